@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -56,6 +57,8 @@ func TestConsole(t *testing.T) {
 		{"a bulk retry can be paused and cancelled", testBulkControls},
 		{"held trees are released together", testReleaseAll},
 		{"one field is set in many dead letters", testPatch},
+		{"queues and limits can be changed", testSettings},
+		{"switching databases keeps the section", testSwitch},
 		{"the blocking child is one click away", testBlockingPath},
 		{"a large tree scrolls to its last child", testLargeTree},
 	} {
@@ -69,6 +72,7 @@ func TestConsole(t *testing.T) {
 }
 
 func testTextStaysText(t *testing.T, s *site, b *tab) {
+	t.Helper()
 	const markup, link = `<img src=x onerror=alert(1)>`, "javascript:alert(1)"
 	text, shown := markup+link+"\u202egpj.exe", markup+link+`\u202egpj.exe`
 	args, err := json.Marshal(map[string]string{"text": text})
@@ -78,7 +82,8 @@ func testTextStaysText(t *testing.T, s *site, b *tab) {
 	s.insertDead(t, anyJob{link, string(args)}, by)
 	s.signIn(text, api.RoleAdmin)
 	b.load("/limits")
-	for _, view := range []string{"/dead-letters", "/dead-letters?tab=entries", fmt.Sprint("/jobs/", id), fmt.Sprint("/trees/", id), "/audit"} {
+	views := []string{"/dead-letters", "/dead-letters?tab=entries", fmt.Sprint("/jobs/", id), fmt.Sprint("/trees/", id), "/audit"}
+	for _, view := range views {
 		b.visit(view)
 		assert.Contains(t, b.text("main"), shown, view)
 		assert.NotContains(t, evaluate[string](b, "document.title + document.body.textContent"), "\u202e", view)
@@ -87,6 +92,7 @@ func testTextStaysText(t *testing.T, s *site, b *tab) {
 }
 
 func testLargeNumbers(t *testing.T, s *site, b *tab) {
+	t.Helper()
 	id := s.insertDead(t, anyJob{"ledger", `{"account":12345678901234567891,"price":1.10,"to":"a"}`}, engine.By{Actor: "test"})
 	b.visit(fmt.Sprint("/dead-letters/", id))
 	b.see("12345678901234567891")
@@ -106,6 +112,7 @@ func testLargeNumbers(t *testing.T, s *site, b *tab) {
 }
 
 func testRefreshMovesNothing(t *testing.T, s *site, b *tab) {
+	t.Helper()
 	job, by := anyJob{"steady", "{}"}, engine.By{Actor: "test"}
 	first, second := s.insertDead(t, job, by), s.insertDead(t, job, by)
 	b.visit("/dead-letters?tab=entries&kind=steady")
@@ -125,6 +132,7 @@ func testRefreshMovesNothing(t *testing.T, s *site, b *tab) {
 }
 
 func testRoles(t *testing.T, s *site, b *tab) {
+	t.Helper()
 	entry := fmt.Sprint("/dead-letters/", s.Typos[0].ID)
 	for role, want := range map[api.Role]string{
 		api.RoleViewer:   "Show in tree",
@@ -150,6 +158,7 @@ func testRoles(t *testing.T, s *site, b *tab) {
 }
 
 func testKeyboardAndTimeZone(t *testing.T, s *site, b *tab) {
+	t.Helper()
 	b.visit("/")
 	b.press("gq")
 	b.until(`document.querySelector("h1").innerText === "Queues"`)
@@ -173,6 +182,7 @@ func testKeyboardAndTimeZone(t *testing.T, s *site, b *tab) {
 }
 
 func testBadInput(t *testing.T, _ *site, b *tab) {
+	t.Helper()
 	b.visit("/jobs")
 	b.click("Insert a job")
 	b.fill("Kind", "typed")
@@ -193,6 +203,7 @@ func testBadInput(t *testing.T, _ *site, b *tab) {
 }
 
 func testBulkControls(t *testing.T, s *site, b *tab) {
+	t.Helper()
 	for range 3 {
 		s.insertDead(t, anyJob{"paced", "{}"}, engine.By{Actor: "test"})
 	}
@@ -211,6 +222,7 @@ func testBulkControls(t *testing.T, s *site, b *tab) {
 }
 
 func testReleaseAll(t *testing.T, s *site, b *tab) {
+	t.Helper()
 	b.visit("/")
 	b.click("Release all")
 	b.click(fmt.Sprintf("Release %d trees", len(s.Held)))
@@ -223,6 +235,7 @@ func testReleaseAll(t *testing.T, s *site, b *tab) {
 }
 
 func testPatch(t *testing.T, s *site, b *tab) {
+	t.Helper()
 	b.visit("/dead-letters?kind=" + incident.KindResize)
 	b.click("Edit all matching")
 	b.fill("Field", "options.quality")
@@ -234,4 +247,44 @@ func testPatch(t *testing.T, s *site, b *tab) {
 	edited, _, err := dlq.New(s.Client.Store()).List(t.Context(), dlq.Filter{Args: []byte(`{"options": {"quality": 80}}`)}, dlq.Page{})
 	require.NoError(t, err)
 	assert.Len(t, edited, s.Size.Albums.Dead)
+}
+
+func testSettings(t *testing.T, s *site, b *tab) {
+	t.Helper()
+	b.visit("/queues")
+	b.clickInRow(incident.QueueMedia, "Pause")
+	b.click("Pause")
+	b.see("Resume")
+	b.click("Settings of " + incident.QueueMedia)
+	b.click("Change retention")
+	b.fill("Dead letters", "30d")
+	b.click("Save")
+	b.see("Keeps dead letters 30d")
+
+	b.visit("/limits")
+	b.click("New limit")
+	b.fill("Key", "tenant/7")
+	b.fill("Starts per second", "30/min")
+	b.click("Save")
+	b.see("30 a minute")
+	b.click("Remove tenant/7")
+	b.click("Remove")
+	b.see("No limits")
+
+	id := s.insert(t, tree.New(anyJob{"unwanted", "{}"}).Add(tree.New(anyJob{"unwanted", "{}"})))
+	b.visit(fmt.Sprint("/jobs/", id))
+	b.click("Cancel")
+	b.click("Cancel 2 jobs")
+	b.until(`document.querySelector(".page-header").innerText.includes("Cancelled")`)
+}
+
+func testSwitch(t *testing.T, s *site, b *tab) {
+	t.Helper()
+	b.visit(fmt.Sprint("/trees/", s.Held[0]))
+	b.find("select", "", "Database")
+	_, err := chromedp.RunResponse(b.ctx, chromedp.Evaluate[chromedp.Void](`found.value = "copy"; found.dispatchEvent(new Event("input"))`))
+	require.NoError(t, err)
+	b.settle()
+	assert.Equal(t, s.url+"copy/#/trees", evaluate[string](b, "location.href"))
+	assert.Equal(t, "copy", evaluate[string](b, `document.querySelector(".sidebar select").value`))
 }

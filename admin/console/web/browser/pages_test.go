@@ -53,7 +53,7 @@ func (s *site) screens(t *testing.T) []screen {
 		{name: "cancel", view: album, text: "cannot be undone", clicks: []string{"Cancel"}},
 		{name: "jobs", view: "/jobs", text: incident.KindMail},
 		{name: "search", view: "/jobs?tab=search&args=sales@@", text: "bad syntax"},
-		{name: "job", view: fmt.Sprint("/jobs/", s.Held[0]), text: "has been held"},
+		{name: "job", view: fmt.Sprint("/jobs/", s.Held[0]), text: "Held since"},
 		{name: "insert", view: "/jobs", text: "Dedup key", clicks: []string{"Insert a job"}},
 		{name: "queues", view: "/queues", text: incident.QueueBilling},
 		{name: "retention", view: "/queues", text: "Finished jobs", clicks: []string{"Settings of mail", "Change retention"}},

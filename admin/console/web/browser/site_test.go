@@ -26,7 +26,6 @@ const prefix = "/ops/jobs"
 // site is the console and the API, on a database with the aftermath of an outage.
 type site struct {
 	*incident.Incident
-	db       *testdb.DB
 	url      string
 	identity atomic.Pointer[api.Identity] // of every request; nil: not signed in
 }
@@ -40,15 +39,26 @@ func fullUnlessShort() incident.Size {
 
 func newSite(t *testing.T, size incident.Size) *site {
 	t.Helper()
-	s := &site{db: testdb.New(t)}
+	s := &site{}
 	var err error
-	s.Incident, err = incident.Create(t.Context(), s.db.Pool, incident.Config{Size: size})
+	s.Incident, err = incident.Create(t.Context(), testdb.New(t).Pool, incident.Config{Size: size})
 	require.NoError(t, err)
 	t.Cleanup(func() { testcheck.AssertInvariants(t, s.Client.Store()) })
 	s.signIn("on-call", api.RoleAdmin)
 
+	mux := http.NewServeMux()
+	s.mount(t, mux, prefix, api.Database{Name: "shop", URL: "./", Current: true}, api.Database{Name: "copy", URL: "copy/"})
+	s.mount(t, mux, prefix+"/copy", api.Database{Name: "shop", URL: "../"}, api.Database{Name: "copy", URL: "./", Current: true})
+	server := httptest.NewServer(mux)
+	t.Cleanup(server.Close)
+	s.url = server.URL + prefix + "/"
+	return s
+}
+
+func (s *site) mount(t *testing.T, mux *http.ServeMux, at string, databases ...api.Database) {
+	t.Helper()
 	handler, err := api.New(api.Config{
-		Store: s.Client.Store(), Context: t.Context(), Logger: slog.New(slog.NewTextHandler(t.Output(), nil)),
+		Store: s.Client.Store(), Context: t.Context(), Databases: databases, Logger: slog.New(slog.NewTextHandler(t.Output(), nil)),
 		Authenticator: api.AuthenticatorFunc(func(*http.Request) (api.Identity, error) {
 			if identity := s.identity.Load(); identity != nil {
 				return *identity, nil
@@ -57,13 +67,8 @@ func newSite(t *testing.T, size incident.Size) *site {
 		}),
 	})
 	require.NoError(t, err)
-	mux := http.NewServeMux()
-	mux.Handle(prefix+"/api/v1/", http.StripPrefix(prefix, handler))
-	mux.Handle(prefix+"/", console.Handler())
-	server := httptest.NewServer(mux)
-	t.Cleanup(server.Close)
-	s.url = server.URL + prefix + "/"
-	return s
+	mux.Handle(at+"/api/v1/", http.StripPrefix(at, handler))
+	mux.Handle(at+"/", console.Handler())
 }
 
 func (s *site) signIn(actor string, role api.Role) {

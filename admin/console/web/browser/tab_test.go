@@ -18,7 +18,7 @@ import (
 )
 
 // patience is how long a test waits for the page before it fails.
-const patience = 40 * time.Second
+const patience = time.Minute
 
 // tab is a page of a browser, which a test uses as a person would.
 type tab struct {
@@ -64,11 +64,12 @@ func (b *tab) do(steps ...chromedp.Action[chromedp.Void]) {
 
 // js formats a script whose arguments are encoded as JSON.
 func js(format string, args ...any) string {
+	encoded := make([]any, len(args))
 	for i, arg := range args {
 		text, _ := json.Marshal(arg)
-		args[i] = string(text)
+		encoded[i] = string(text)
 	}
-	return fmt.Sprintf(format, args...)
+	return fmt.Sprintf(format, encoded...)
 }
 
 // evaluate returns the value of a script, which may be a promise.

@@ -35,6 +35,7 @@ func (s *site) insertDeepTree(t *testing.T) (root, dead tree.ID) {
 }
 
 func testBlockingPath(t *testing.T, s *site, b *tab) {
+	t.Helper()
 	root, dead := s.insertDeepTree(t)
 	b.visit(fmt.Sprint("/trees/", root))
 	assert.Regexp(t, fmt.Sprintf(`^site.publish #%d\s+section.render #\d+\s+page.render #%d\s*$`, root, dead),
@@ -48,6 +49,7 @@ func testBlockingPath(t *testing.T, s *site, b *tab) {
 
 // COPPICE_CONSOLE_CHILDREN sets the number of children; "make soak" uses a million.
 func testLargeTree(t *testing.T, s *site, b *tab) {
+	t.Helper()
 	children := 5_000
 	if text := os.Getenv("COPPICE_CONSOLE_CHILDREN"); text != "" {
 		var err error

@@ -61,7 +61,15 @@ export function AuditList({ params }: { params: Record<string, string | number |
       columns={[
         { name: "Time", cell: (row) => <Time exact at={row.at} /> },
         { name: "Actor", cell: (row) => <span class="clamp">{row.actor}</span> },
-        { name: "Action", cell: (row) => <strong class="nowrap">{label(row.action)}</strong> },
+        {
+          name: "Action",
+          cell: (row) => (
+            <>
+              <strong class="nowrap">{label(row.action)}</strong>
+              <span class="muted small clamp">{row.summary}</span>
+            </>
+          ),
+        },
         { name: "Subject", cell: (row) => <Subject row={row} /> },
         { name: "Reason", cell: (row) => <span class="clamp">{row.reason ?? "–"}</span> },
         {

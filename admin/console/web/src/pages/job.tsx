@@ -60,6 +60,24 @@ function Attempts({ job }: { job: Job }) {
   );
 }
 
+/** Words the reasons whose text has a time, so that it is in the chosen zone. Others keep the server's text. */
+function Obstacle({ reason: { because, text, since, actor, why, key, worker, count: dead = 0 } }: { reason: Schema["Obstacle"] }) {
+  const subjects: Record<string, string> = {
+    held: "Held",
+    paused: `Queue ${key} is paused`,
+    running: `Running on worker #${worker}`,
+    stalled: `Stalled by ${plural(dead, "dead letter")}`,
+  };
+  if (!subjects[because] || !since) return <span>{capitalize(text)}</span>;
+  return (
+    <span>
+      <strong>{subjects[because]}</strong> since <Time exact at={since} />
+      {actor && <span>{` by ${actor}`}</span>}
+      {why && <span>{`: ${why}`}</span>}
+    </span>
+  );
+}
+
 /** Says why a live job is not running. */
 function Explanation({ id }: { id: string }) {
   const reasons = useQuery("/jobs/{id}/explain", { id }).data?.reasons ?? [];
@@ -68,7 +86,7 @@ function Explanation({ id }: { id: string }) {
       <Notice tone={reasons.some((reason) => reason.because === "stalled") ? "warn" : "info"}>
         {reasons.map((reason) => (
           <p key={reason.because}>
-            {capitalize(reason.text)} {reason.cause && <a href={href(`/jobs/${reason.cause}`)}>Open the dead letter</a>}
+            <Obstacle reason={reason} /> {reason.cause && <a href={href(`/jobs/${reason.cause}`)}>Open the dead letter</a>}
           </p>
         ))}
       </Notice>
@@ -131,7 +149,7 @@ function Details({ job }: { job: Job }) {
 
 /** One job, whether it is live, dead or finished. */
 export function JobPage({ id }: { id: string }) {
-  const query = useQuery("/jobs/{id}", { id });
+  const query = useQuery("/jobs/{id}", { id, failures: 1000 });
   const job = query.error instanceof Problem && query.error.status === 404 ? undefined : query.data;
   const section: [string, string] = job?.place === "dead" ? ["Dead letters", href("/dead-letters")] : ["Jobs", href("/jobs")];
   return (

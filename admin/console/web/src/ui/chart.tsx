@@ -48,7 +48,7 @@ function options(element: HTMLElement, { series, format }: Props, onCursor: (ind
     scales: { y: { range: (_, __, max) => [0, max > 0 ? max * 1.1 : 1] } },
     axes: [
       { ...axis, size: 28, space: 70, grid: { show: false }, values: (_, ticks, __, ___, step) => ticks.map((t) => tick(t, step)) },
-      { ...axis, size: 58, space: 36, grid: { stroke: color(element, "--line"), width: 1 }, values: (_, ticks) => ticks.map(format) },
+      { ...axis, size: 50, space: 36, grid: { stroke: color(element, "--line"), width: 1 }, values: (_, ticks) => ticks.map(format) },
     ],
     series: [
       {},
