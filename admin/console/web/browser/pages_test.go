@@ -30,7 +30,7 @@ func (s *site) screens(t *testing.T) []screen {
 	letters := dlq.New(s.Client.Store())
 	bulk, err := letters.Start(ctx, by, dlq.BulkSpec{Kind: dlq.BulkRetry, Filter: dlq.Filter{Kind: incident.KindPoison}})
 	require.NoError(t, err)
-	_, err = letters.Run(ctx, bulk.ID, nil)
+	_, err = letters.Wait(ctx, bulk.ID, nil)
 	require.NoError(t, err)
 	require.NoError(t, s.Drain(ctx))
 	panics, _, err := letters.List(ctx, dlq.Filter{Kind: incident.KindThumbnail}, dlq.Page{})
@@ -60,7 +60,7 @@ func (s *site) screens(t *testing.T) []screen {
 		{name: "limits", view: "/limits", text: "payment-provider"},
 		{name: "workers", view: "/workers", text: "Alive"},
 		{name: "bulks", view: "/bulks", text: "Bulk retry"},
-		{name: "bulk", view: fmt.Sprint("/bulks/", bulk.ID), text: "What is left"},
+		{name: "bulk", view: fmt.Sprint("/bulks/", bulk.ID), text: "died again"},
 		{name: "audit", view: "/audit", text: by.Reason},
 		{name: "empty", view: "/dead-letters?kind=none", text: "No dead letter matches"},
 		{name: "missing", view: "/jobs/999999999", text: "Not found"},

@@ -13,7 +13,7 @@ import { Card, Facts, Notice, Page } from "../ui/layout";
 import { List, Loaded } from "../ui/loaded";
 import { Bar, Legend, State, type Part } from "../ui/state";
 import { Code, JobLink, Time, TreeLink } from "../ui/values";
-import { BulkProgress, bulkTitle } from "./bulks";
+import { BulkProgress, bulkTitle, processed } from "./bulks";
 import { causeColumns, NoDeadLetters, useCauses } from "./dead-letters";
 import { byFilter } from "./dead-selection";
 import { RetryDialog } from "./retry-dialog";
@@ -59,6 +59,7 @@ function Progress({ bulk }: { bulk: Bulk }) {
     sums.detached > 0 && `${count(sums.detached)} detached`,
     sums.reopened > 0 && `${count(sums.reopened)} reopened`,
     bulk.resumed > 0 && `${plural(bulk.resumed, "finalizer")} resumed`,
+    !outcomes && bulk.died > 0 && `${count(bulk.died)} died again so far`,
     refused > 0 && `${count(refused)} refused`,
     failed > 0 && `${count(failed)} failed`,
   ];
@@ -71,10 +72,13 @@ function Progress({ bulk }: { bulk: Bulk }) {
   ];
   return (
     <>
-      <Card title="Progress" actions={<span class="muted">{`${count(bulk.done)} of ${count(bulk.matched)} processed`}</span>}>
+      <Card title="Progress" actions={<span class="muted">{`${count(processed(bulk))} of ${count(bulk.matched)} processed`}</span>}>
         <BulkProgress large bulk={bulk} />
         <p class="muted">{counts.filter(Boolean).join(" · ") || `${count(bulk.left)} left`}</p>
       </Card>
+      {bulk.kind === "retry" && !parts && (
+        <Notice tone="info">The outcome of the restored jobs appears when a reaper has counted it.</Notice>
+      )}
       {parts && (
         <Card
           title="Outcome of the restored jobs"
