@@ -144,6 +144,6 @@ func (r *resolvedCauses) condition(prefix string, readErrors bool) sq.Sqlizer {
 type unresolved struct{}
 
 // ToSql implements [sq.Sqlizer].
-func (unresolved) ToSql() (string, []any, error) { //nolint:revive // the interface has this name //nolint:staticcheck // squirrel names it
+func (unresolved) ToSql() (string, []any, error) { //nolint:revive,staticcheck // the interface has this name
 	return "", nil, errors.New("coppice: internal error: the filter's causes were not resolved")
 }

@@ -53,7 +53,7 @@ func TestHeartbeatOutsideBusyPoolRunsPoolHooks(t *testing.T) {
 			}
 		},
 		"BeforeAcquire": func(c *pgxpool.Config) {
-			c.BeforeAcquire = func(ctx context.Context, conn *pgx.Conn) bool { // deprecated, but programs still use it
+			c.BeforeAcquire = func(ctx context.Context, conn *pgx.Conn) bool { //nolint:staticcheck // programs still use it
 				_, err := conn.Exec(ctx, `SET app.role = 'worker'`)
 				return err == nil
 			}

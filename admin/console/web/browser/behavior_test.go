@@ -107,7 +107,7 @@ func testLargeNumbers(t *testing.T, s *site, b *tab) {
 	for _, id := range []tree.ID{id, evaluate[tree.ID](b, `Number(location.hash.split("/").pop())`)} {
 		job, err := s.Client.Store().Job(t.Context(), id)
 		require.NoError(t, err)
-		assert.Equal(t, `{"account":12345678901234567891,"price":1.10,"to":"b"}`, string(job.Args))
+		assert.Equal(t, `{"account":12345678901234567891,"price":1.10,"to":"b"}`, string(job.Args)) //nolint:testifylint // the bytes must be kept
 	}
 }
 
