@@ -156,7 +156,7 @@ func TestFoldingTakesLinearTime(t *testing.T) {
 			}
 			return fastest
 		}
-		short, long := best(32<<10), best(1<<20)
-		require.Less(t, long, 500*short+50*time.Millisecond, name)
+		short, long := best(128<<10), best(1<<20)
+		require.Less(t, long, 32*short+50*time.Millisecond, name)
 	}
 }

@@ -305,7 +305,7 @@ func TestDeadLetterActionsReportIDsThatAreNotDeadLetters(t *testing.T) {
 	f := newFixture(t)
 	f.addDeadTrees()
 	f.insert("jobs", row{"id": 99})
-	const unknown = "refused: 1\n  job 4711 is not in the dead-letter queue, and neither live nor in the history\n"
+	const unknown = "\n  job 4711 is not in the dead-letter queue, and neither live nor in the history\n"
 	for _, command := range [][]string{
 		{"retry"},
 		{"retry", "--rate", "1"},
@@ -321,8 +321,8 @@ func TestDeadLetterActionsReportIDsThatAreNotDeadLetters(t *testing.T) {
 	}
 	require.Contains(t, f.run("dlq", "retry", "99").out, "job 99 is not in the dead-letter queue: it is ready (see coppice job show 99)\n")
 	require.Contains(t, f.run("dlq", "bulk", "list").err, "no bulk operations found")
-	require.Equal(t, "1 dead letter exempted from retention\n"+unknown, f.run("dlq", "keep", "10", "4711").ok())
-	require.Equal(t, "0 dead letters exempted from retention\n"+unknown,
+	require.Equal(t, "1 dead letter exempted from retention\nrefused: 1"+unknown, f.run("dlq", "keep", "10", "4711").ok())
+	require.Equal(t, "0 dead letters exempted from retention\nrefused: 1"+unknown,
 		f.run("dlq", "keep", "10", "4711").ok(), "repeating it is not an error")
 	require.Equal(t, "0 dead letters exempted from retention\n", f.run("dlq", "keep", "10").ok(), "it is already kept")
 	got := f.run("dlq", "keep", "99", "--json")

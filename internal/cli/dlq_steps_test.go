@@ -32,7 +32,7 @@ func TestInterruptedStepIsConfirmedOrMarkedDoneBeforeARetry(t *testing.T) {
 		`if the step completed, run: coppice dlq edit 12 --step-done 'charge card'`)
 	refused := f.run("dlq", "retry", "12")
 	refused.fails(exitUsage, "stdin is not a terminal")
-	require.Contains(t, refused.err, `1 would repeat an interrupted step that must not run twice ("charge card" of 12)`)
+	require.Contains(t, refused.err, "1 job would repeat an interrupted step that must not run twice\n  job 12 would repeat the interrupted step \"charge card\"")
 
 	f.run("dlq", "edit", "12", "--step-done", "ship").fails(exitFailed, "the job did not die in the middle of that step")
 	f.run("dlq", "edit", "12", "--step-done", "charge card", "--step-result", "{").fails(exitUsage, "invalid JSON")

@@ -27,7 +27,7 @@ func TestDoctorFindsDamage(t *testing.T) {
 	f := newFixture(t)
 	f.addAlbumTree()
 	f.advanceSequences()
-	require.Regexp(t, `^database: .*\nhealthy: all \d+ invariants hold\n`, f.run("doctor").ok())
+	require.Regexp(t, `^database: .*\nneeds attention: 2 dead letters, 1 stalled tree\nhealthy: all \d+ invariants hold\n`, f.run("doctor").ok())
 	require.True(t, readJSON[view.Diagnosis](f.run("doctor", "--json", "--history")).Healthy)
 
 	f.exec(`UPDATE {s}.jobs SET pending = 5 WHERE id = 1`)
@@ -169,7 +169,7 @@ func TestDoctorRepairsAfterShowingTheDamage(t *testing.T) {
 	got := f.run("doctor", "--repair", "--yes", "--actor", "ann", "--why", "a slip")
 	require.Zero(t, got.code)
 	require.Contains(t, got.err, "job 1 of tree 1: pending is 5, live children are 3")
-	require.Regexp(t, `^database: .*\nrepaired: pending_count, 1 row\nhealthy: all \d+ invariants hold\n`, got.out)
+	require.Regexp(t, `^database: .*\nneeds attention: .*\nrepaired: pending_count, 1 row\nhealthy: all \d+ invariants hold\n`, got.out)
 	require.Regexp(t, `repair .*ann.*a slip`, f.run("audit").ok())
 	require.Empty(t, readJSON[view.Diagnosis](f.run("doctor", "--repair", "--json")).Repaired, "nothing to repair, so no prompt")
 }

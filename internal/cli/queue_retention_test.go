@@ -94,7 +94,7 @@ func TestRetentionThatWouldPurgeRowsNeedsConfirmation(t *testing.T) {
 	for _, which := range []string{"7", "--all"} {
 		f.run("dlq", "unkeep", which).fails(exitUsage, "1 dead letter is past its queue's retention, and would be permanently deleted")
 	}
-	require.Equal(t, "1 dead letter released\n", f.run("dlq", "unkeep", "7", "--yes").ok())
+	require.Equal(t, "1 dead letter no longer kept\n", f.run("dlq", "unkeep", "7", "--yes").ok())
 }
 
 func TestPurgePromptsMentionUnblockedFinalizers(t *testing.T) {

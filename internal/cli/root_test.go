@@ -46,10 +46,16 @@ func TestInvalidCommandLinesAreUsageErrors(t *testing.T) {
 		newConsole(t).run(append(words, "--no-such-flag")...).fails(exitUsage,
 			"unknown flag: --no-such-flag (see "+cmd.CommandPath()+" --help)")
 		want := "coppice: un"
-		if strings.Contains(cmd.Use, "...") {
-			want = `invalid ID "surplus"`
-		} else if strings.Contains(cmd.Use, "PRIORITY") {
+		if strings.Contains(cmd.Use, "TERM...") { // any word is a search term
+			continue
+		}
+		if cmd.CommandPath() == "coppice dlq edit" {
+			words = append(words, "--priority", "1")
+		}
+		if strings.Contains(cmd.Use, "PRIORITY") {
 			want = `invalid number "surplus"`
+		} else if strings.Contains(cmd.Use, "...") {
+			want = `invalid ID "surplus"`
 		}
 		newConsole(t).run(append(words, "1", "surplus")...).fails(exitUsage, want)
 	}

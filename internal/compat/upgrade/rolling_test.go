@@ -87,12 +87,14 @@ func rollingUpgrade(t *testing.T, db *testdb.DB, old, current programs) {
 	coppice(current, "dlq", "retry", "--all", "--yes")
 	eventually(t, "every job ends", func() bool { return count(t, db.Pool, `jobs`) == 0 })
 	coppice(current, "doctor")
-	logs += joined.stop(t)
+	currentLogs := joined.stop(t)
 
 	assert.Zero(t, count(t, db.Pool, `dead_jobs`))
 	assert.Equal(t, inserted, count(t, db.Pool, `history WHERE state = 'completed' AND attempt = 1 AND lost = 0`), "jobs that the upgrade cost no attempt")
 	assert.Zero(t, count(t, db.Pool, `job_errors WHERE error NOT LIKE '%connection refused%'`))
 	assert.NotContains(t, logs, "SQLSTATE")
+	// While the schema was rolled back, the current worker missed the tables of later migrations.
+	assert.NotContains(t, strings.ReplaceAll(currentLogs, "does not exist (SQLSTATE 42P01)", ""), "SQLSTATE")
 	assertResults(t, db.Pool)
 }
 

@@ -101,10 +101,12 @@ func CountOutcomes(ctx context.Context, db *pgdb.DB, id BulkID) (*Bulk, error) {
 // countOutcomes counts and stores the outcomes. It returns nil if there is nothing to count, and also returns the counts if
 // it could not store them.
 func countOutcomes(ctx context.Context, db *pgdb.DB, id BulkID) (*BulkOutcomes, error) {
-	o := &BulkOutcomes{}
+	o, mayStore := &BulkOutcomes{}, false
 	err := db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.FreePlan}, pgdb.Step{SQL: pgdb.NoTimeoutsSQL}, pgdb.Step{
 		SQL: db.SQL(countOutcomesSQL), Args: []any{int64(id)},
 		Rows: pgdb.ScanRow(&o.Completed, &o.Died, &o.Cancelled, &o.Live, &o.Held, &o.Stalled, &o.Final, &o.CountedAt),
+	}, pgdb.Step{
+		SQL: `SELECT has_table_privilege($1::text, 'UPDATE')`, Args: []any{db.QuotedSchema() + ".bulk_outcomes"}, Rows: pgdb.ScanValue(&mayStore),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("count the outcomes of bulk operation %d: %w", id, err)
@@ -113,6 +115,9 @@ func countOutcomes(ctx context.Context, db *pgdb.DB, id BulkID) (*BulkOutcomes, 
 		return nil, nil
 	}
 	o.Completed = max(0, o.Completed-o.Cancelled)
+	if !mayStore { // a role that may only read
+		return o, nil
+	}
 	err = db.Batch(ctx, pgdb.TxOptions{Retry: pgdb.NoRetry}, pgdb.Step{SQL: db.SQL(saveOutcomesSQL), Args: []any{
 		int64(id), o.Completed, o.Died, o.Cancelled, o.Live, o.Held, o.Stalled, o.Final, o.CountedAt,
 	}})

@@ -279,7 +279,7 @@ func readSamples(ctx context.Context, db *pgdb.DB, tx pgx.Tx, causes []DeadCause
 	ids := pgdb.Column(causes, func(c DeadCause) int64 { return int64(c.Sample) })
 	samples, err := queryRows[sample](ctx, db, tx, sq.Expr(samplesSQL, ids))
 	for i, s := range samples {
-		causes[i].Error, causes[i].FirstAge, causes[i].LastAge = s.Error, s.Now.Sub(causes[i].First), s.Now.Sub(causes[i].Last)
+		causes[i].Error, causes[i].FirstAge, causes[i].LastAge = s.Error, max(s.Now.Sub(causes[i].First), 0), max(s.Now.Sub(causes[i].Last), 0)
 	}
 	return err
 }
