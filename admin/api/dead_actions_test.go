@@ -141,3 +141,19 @@ func TestKeepAndDeleteDeadLetters(t *testing.T) {
 	require.EqualValues(t, 2, f.awaitBulkDone(started.Bulk.ID).Jobs)
 	require.Empty(t, f.listedDead(""))
 }
+
+func TestNullNeitherWidensASelectionNorEndsADryRun(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	for location, body := range map[string]object{
+		"body.filter.queue": {"filter": object{"queue": nil, "kind": "mail"}},
+		"body.dry_run":      {"filter": object{"kind": "mail"}, "dry_run": nil},
+		"body.ids":          {"filter": object{"kind": "mail"}, "ids": nil},
+	} {
+		for _, path := range []string{"/dead-letters/delete", "/jobs/cancel"} {
+			got := f.post(path, body)
+			require.Contains(t, got.body, "must not be null", path)
+			require.Contains(t, got.body, location, path)
+		}
+	}
+}

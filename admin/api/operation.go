@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"mime"
 	"net/http"
 	"net/url"
@@ -145,7 +146,7 @@ func (s *server) admit(w http.ResponseWriter, r *http.Request, op operation, par
 	case identity.Queues != nil && !op.Scoped:
 		return Identity{}, problemScope.errorf("%s covers all queues, and these credentials are limited to some", op.ID)
 	}
-	if err := cmp.Or(checkParams(r, params), bufferBody(r)); err != nil {
+	if err := cmp.Or(checkParams(r, params), bufferBody(r, op)); err != nil {
 		return Identity{}, err
 	}
 	_ = control.SetReadDeadline(time.Time{}) // an expired deadline would cancel the request
@@ -206,7 +207,7 @@ func checkParams(r *http.Request, params []*huma.Param) error {
 }
 
 // bufferBody replaces the request's body with a copy in memory.
-func bufferBody(r *http.Request) error {
+func bufferBody(r *http.Request, op operation) error {
 	body, err := io.ReadAll(r.Body)
 	mediaType, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	switch {
@@ -224,6 +225,9 @@ func bufferBody(r *http.Request) error {
 		_, err := input.JSON(string(body))
 		return problemMalformed.errorf("body: %v", err)
 	}
+	if at := nullIn(body, "body"); at != "" && !op.OwnValidation {
+		return invalidAt(at, errors.New("must not be null; omit the field instead"))
+	}
 	if len(body) == 0 { // for actions whose fields are all optional
 		body = []byte("{}")
 	}
@@ -231,4 +235,26 @@ func bufferBody(r *http.Request) error {
 	r.Header.Set("Content-Type", "application/json")
 	r.Body = io.NopCloser(bytes.NewReader(body))
 	return nil
+}
+
+// nullIn returns the location of a null in an action's selection, dry_run or args, or "". huma takes a null for an absent
+// field, so a script's unset variable would widen the selection or turn a dry run into a real one.
+func nullIn(object []byte, at string) string {
+	var fields map[string]json.RawMessage
+	_ = json.Unmarshal(object, &fields) // huma rejects other types
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		known := strings.ToLower(name) // as huma matches names
+		if at == "body" && !slices.Contains([]string{"ids", "filter", "dry_run", "args"}, known) {
+			continue
+		}
+		if string(fields[name]) == "null" {
+			return at + "." + name
+		}
+		if at == "body" && known == "filter" {
+			if inner := nullIn(fields[name], "body.filter"); inner != "" {
+				return inner
+			}
+		}
+	}
+	return ""
 }
