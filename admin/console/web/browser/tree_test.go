@@ -44,6 +44,7 @@ func testBlockingPath(t *testing.T, s *site, b *tab) {
 	b.click("Go to the failed job")
 	b.see("template not found")
 	b.click("Show in tree")
+	b.until(`document.querySelector(".node.current")`)
 	assert.Contains(t, b.text(".node.current"), fmt.Sprint("#", dead))
 }
 
