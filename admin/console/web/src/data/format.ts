@@ -87,3 +87,22 @@ export function label(name: string): string {
 export function capitalize(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }
+
+/** The reasons for which a job dies, in words. */
+export const reasons: Record<string, string> = {
+  attempts_spent: "Out of attempts",
+  fatal: "Fatal error",
+  fail_fast: "Fail fast",
+  age_spent: "Too old to retry",
+  lost: "Worker lost",
+  undecodable: "Invalid args",
+  bad_result: "Invalid result",
+  bad_fan_out: "Invalid fan-out",
+  by_hand: "Moved manually",
+  never_sealed: "Never sealed",
+  effect_in_flight: "Step interrupted",
+};
+
+export function reasonLabel(reason: string): string {
+  return reasons[reason] ?? label(reason);
+}

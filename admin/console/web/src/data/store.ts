@@ -31,12 +31,17 @@ export function useStore<T>(store: Store<T>): T {
   return store.value;
 }
 
-/** Returns a store that the browser remembers, unless its storage is disabled. */
+/** Returns a store that the browser remembers and shares between tabs, unless its storage is disabled. */
 function remembered(name: string, fallback: string): Store<string> {
   const key = `coppice.${name}`;
   const store = new Store(fallback);
   try {
-    store.set(localStorage.getItem(key) ?? fallback);
+    const read = () => {
+      const value = localStorage.getItem(key) ?? fallback;
+      if (value !== store.value) store.set(value);
+    };
+    read();
+    addEventListener("storage", read);
     store.subscribe(() => localStorage.setItem(key, store.value));
   } catch {
     // The setting then lasts until the page is closed.

@@ -14,8 +14,9 @@ import { Code, JobLink, Time, TreeLink } from "../ui/values";
 type Row = Schema["AuditRow"];
 
 function Subject({ row }: { row: Row }) {
+  if (!row.job && !row.tree && !row.queue) return "–";
   return (
-    <span class="row">
+    <span class="row subject">
       {row.job && (
         <span class="nowrap">
           Job <JobLink id={row.job} />
@@ -60,7 +61,7 @@ export function AuditList({ params }: { params: Record<string, string | number |
       }
       columns={[
         { name: "Time", cell: (row) => <Time exact at={row.at} /> },
-        { name: "Actor", cell: (row) => <span class="clamp">{row.actor}</span> },
+        { name: "Actor", cell: (row) => <span class="clamp actor">{row.actor}</span> },
         {
           name: "Action",
           cell: (row) => (

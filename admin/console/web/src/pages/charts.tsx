@@ -47,7 +47,7 @@ function Plots({ stats: { points, step_seconds } }: { stats: Stats }) {
       />
       <Chart
         title={capped ? "Queue depth (at least)" : "Queue depth"}
-        none="No reaper has sampled the queues"
+        none="No reaper has sampled the queues in this range."
         times={times}
         format={amount}
         series={[
@@ -58,7 +58,7 @@ function Plots({ stats: { points, step_seconds } }: { stats: Stats }) {
       />
       <Chart
         title="Waiting time"
-        none="No job has started"
+        none="No job has started in this range."
         times={times}
         format={duration}
         series={[

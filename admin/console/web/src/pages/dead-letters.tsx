@@ -1,6 +1,6 @@
 import { CircleCheck, Pencil, Pin, RotateCcw, SearchX, Trash2 } from "lucide";
 import type { Schema } from "../data/api";
-import { count, label, plural, sum } from "../data/format";
+import { count, plural, reasonLabel, reasons, sum } from "../data/format";
 import { href, hrefWith, useRoute } from "../data/route";
 import { useRows } from "../data/rows";
 import { useCan } from "../data/session";
@@ -21,31 +21,13 @@ import { RetryDialog } from "./retry-dialog";
 type Cause = Schema["DeadCause"];
 type Params = Record<string, string[]>;
 
-const reasons = [
-  "attempts_spent",
-  "fatal",
-  "fail_fast",
-  "age_spent",
-  "lost",
-  "undecodable",
-  "bad_result",
-  "bad_fan_out",
-  "by_hand",
-  "never_sealed",
-  "effect_in_flight",
-];
-
 const filters: Filter[] = [
   { name: "text", label: "Text in the error", wide: true },
   { name: "kind", label: "Kind" },
   { name: "queue", label: "Queue" },
   { name: "args", label: "Args, as JSON" },
   { name: "after", label: "Since (2h)" },
-  {
-    name: "reason",
-    label: "Reason",
-    options: [["", "Any reason"], ...reasons.map((reason): [string, string] => [reason, label(reason)])],
-  },
+  { name: "reason", label: "Reason", options: [["", "Any reason"], ...Object.entries(reasons)] },
 ];
 
 const chips = {
@@ -103,7 +85,7 @@ export function causeColumns(params: Params, operator: boolean): Column<Cause>[]
     values.map((value, i) => [
       i > 0 && ", ",
       <a key={value} class="muted" title={`Filter by this ${name}`} href={href("/dead-letters", { ...params, [name]: value })}>
-        {name === "reason" ? label(value) : value}
+        {name === "reason" ? reasonLabel(value) : value}
       </a>,
     ]);
   const columns: Column<Cause>[] = [
@@ -199,7 +181,7 @@ const entryColumns: Column<Schema["DeadLetter"]>[] = [
     name: "Reason",
     cell: (entry) => (
       <span class="row">
-        <span class="nowrap">{label(entry.reason)}</span>
+        <span class="nowrap">{reasonLabel(entry.reason)}</span>
         {entry.orphan && <State state="stalled" text="Orphan" />}
         {entry.kept && <State state="kept" />}
       </span>

@@ -1,11 +1,11 @@
-import { CircleCheck, Network } from "lucide";
+import { Network } from "lucide";
 import { Problem, type Schema } from "../data/api";
-import { capitalize, count, duration, label, plural } from "../data/format";
+import { capitalize, count, duration, label, plural, reasonLabel } from "../data/format";
 import { pretty } from "../data/json";
 import { useQuery } from "../data/query";
 import { href } from "../data/route";
 import { Button } from "../ui/button";
-import { Card, Empty, Facts, Notice, Page } from "../ui/layout";
+import { Card, Facts, Notice, Page } from "../ui/layout";
 import { Loaded } from "../ui/loaded";
 import { Bar, JobState, Legend, State, stateParts } from "../ui/state";
 import { Code, CopyButton, JobLink, Tags, Time, TreeLink } from "../ui/values";
@@ -14,6 +14,8 @@ import { DeadNeighbors } from "./dead-neighbors";
 import { JobActions } from "./job-actions";
 
 type Job = Schema["Job"];
+
+export const noSuchJob = "No job has this id. It may have been deleted, or purged by its queue's retention.";
 
 function Data({ name, value }: { name: string; value: unknown }) {
   if (value === undefined) return null;
@@ -26,7 +28,7 @@ function Data({ name, value }: { name: string; value: unknown }) {
 }
 
 function Attempts({ job }: { job: Job }) {
-  if (job.failures.length === 0) return <Empty icon={CircleCheck} title="No failed attempts are recorded" />;
+  if (job.failures.length === 0) return <p class="card-body muted">No failed attempts are recorded.</p>;
   return (
     <ol class="attempts">
       {job.failures.map((failure, i) => (
@@ -34,7 +36,7 @@ function Attempts({ job }: { job: Job }) {
           <div class="row">
             <strong>{`Attempt ${failure.attempt}`}</strong>
             <State state="failed" text={label(failure.outcome)} />
-            <span class="muted grow">
+            <span class="muted attempt-notes">
               {[
                 failure.round > 0 && `round ${failure.round}`,
                 failure.restore > 0 && `after retry ${failure.restore}`,
@@ -106,7 +108,7 @@ function Details({ job }: { job: Job }) {
             Queue: job.queue,
             Tree: <TreeLink id={job.tree} />,
             Parent: job.parent && <JobLink id={job.parent} />,
-            Reason: job.reason && label(job.reason),
+            Reason: job.reason && reasonLabel(job.reason),
             Attempts: `${count(job.attempt)} of ${count(job.max_attempts)}`,
             Retries: job.restores > 0 && count(job.restores),
             Snoozes: job.snoozes > 0 && count(job.snoozes),
@@ -176,7 +178,7 @@ export function JobPage({ id }: { id: string }) {
         )
       }
     >
-      <Loaded query={query} lines={8}>
+      <Loaded query={query} lines={8} missing={noSuchJob}>
         {(job) => (
           <>
             {job.place === "live" && <Explanation id={id} />}

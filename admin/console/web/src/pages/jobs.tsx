@@ -1,13 +1,14 @@
 import { List as ListIcon, Plus, SearchX } from "lucide";
 import type { Schema } from "../data/api";
 import { label } from "../data/format";
+import { useQuery } from "../data/query";
 import { href, hrefWith, useRoute } from "../data/route";
 import { useRows } from "../data/rows";
 import { useCan } from "../data/session";
 import { Button } from "../ui/button";
 import { openDialog } from "../ui/dialog";
 import { Filters, type Filter } from "../ui/filters";
-import { Card, Empty, Page, Tabs } from "../ui/layout";
+import { Card, Empty, Notice, Page, Tabs } from "../ui/layout";
 import { List } from "../ui/loaded";
 import { JobState } from "../ui/state";
 import { useSelection, type Column } from "../ui/table";
@@ -84,6 +85,23 @@ function LiveJobs({ query }: { query: URLSearchParams }) {
   );
 }
 
+/** Links to the job with an id, if there is one. */
+function ByID({ id }: { id: string }) {
+  const job = useQuery("/jobs/{id}", { id, failures: 0 }, { every: "never" }).data;
+  return (
+    job && (
+      <Notice tone="info">
+        <p>
+          <a href={href(`/jobs/${id}`)}>
+            <span>{job.kind}</span> {`#${id}`}
+          </a>{" "}
+          has this id. The jobs below have it in their args.
+        </p>
+      </Notice>
+    )
+  );
+}
+
 function Search({ query }: { query: URLSearchParams }) {
   const params = { ...commonFilter(query), args: query.getAll("args") };
   const list = useRows(
@@ -94,10 +112,12 @@ function Search({ query }: { query: URLSearchParams }) {
     true,
     { every: "never" },
   );
-  const args = { name: "args", label: "Text in the args, or path=value", wide: true };
+  const args = { name: "args", label: "Id, text in the args, or path=value", wide: true };
+  const id = /^#?(\d+)$/.exec(query.get("args") ?? "")?.[1];
   return (
     <>
       <Filters filters={[args, stateFilter("Any state", [...liveStates, "dead", "completed", "cancelled"]), ...filters]} />
+      {id && <ByID id={id} />}
       <Card flush>
         <List<Schema["JobSummary"]>
           name="Jobs"

@@ -74,7 +74,9 @@ export function LiveDialog({ action, target }: { action: LiveAction; target: Tar
   const danger = action === "cancel" || action === "dead-letter";
   return (
     <ActionDialog
-      title={verb}
+      title={
+        action === "priority" || action === "run-now" ? verb : `${verb} ${target.of === "trees" && target.id ? "the tree" : target.of}`
+      }
       confirm={preview.data ? confirm : verb}
       danger={danger}
       disabled={!preview.current || matched === 0}

@@ -12,6 +12,7 @@ import { Bar, JobState, Legend, stateParts } from "../ui/state";
 import { Time } from "../ui/values";
 import { AuditList } from "./audit";
 import { byFilter } from "./dead-selection";
+import { noSuchJob } from "./job";
 import { LiveActions } from "./live-dialog";
 import { RetryDialog } from "./retry-dialog";
 import { Timeline } from "./timeline";
@@ -133,7 +134,7 @@ export function TreePage({ id }: { id: string }) {
         )
       }
     >
-      <Loaded query={both} lines={8}>
+      <Loaded query={both} lines={8} missing={noSuchJob}>
         {({ job, detail }) => (
           <>
             <Summary job={job} detail={detail} />

@@ -1,6 +1,6 @@
 import { Network } from "lucide";
 import type { Schema } from "../data/api";
-import { count, label, sum } from "../data/format";
+import { count, reasonLabel, sum } from "../data/format";
 import { href, useRoute } from "../data/route";
 import { useRows } from "../data/rows";
 import { useCan } from "../data/session";
@@ -49,7 +49,7 @@ const columns: Column<Schema["Tree"]>[] = [
         <div class="muted small">
           <span>{tree.queue}</span>
           {tree.stalled_by &&
-            ` · blocked by #${tree.stalled_by}${tree.stalled_reason ? ` (${label(tree.stalled_reason).toLowerCase()})` : ""}`}
+            ` · blocked by #${tree.stalled_by}${tree.stalled_reason ? ` (${reasonLabel(tree.stalled_reason).toLowerCase()})` : ""}`}
         </div>
       </>
     ),

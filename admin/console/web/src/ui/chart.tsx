@@ -98,19 +98,20 @@ export function Chart(props: Props) {
     <section class="card chart">
       <h2>{title}</h2>
       <ul class="legend">
-        <li>{empty ? none : index === null ? "Peak" : timestamp((times[index] ?? 0) * 1000).slice(5, 16)}</li>
+        <li>{empty ? "No data" : index === null ? "Peak" : timestamp((times[index] ?? 0) * 1000).slice(5, 16)}</li>
         {!empty &&
-          series.map((s) => {
+          series.map((s, i) => {
             const value = valueOf(s);
             return (
               <li key={s.name} class={s.tone}>
-                <i />
+                <i class={["solid", "dashed", "dotted"][i]} />
                 <strong>{value == null ? "–" : format(value)}</strong> {s.name}
               </li>
             );
           })}
       </ul>
-      <div ref={holder} class="plot" role="img" aria-label={`Chart: ${title}`} />
+      <div ref={holder} class={empty ? "plot blank" : "plot"} role="img" aria-label={`Chart: ${title}`} />
+      {empty && <p class="muted plot-note">{none}</p>}
     </section>
   );
 }

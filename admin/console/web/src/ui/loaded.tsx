@@ -10,12 +10,12 @@ import { Table, type Column, type Selection } from "./table";
 import { toast } from "./toast";
 
 /** Explains why something could not be loaded. */
-export function Failure({ error, retry }: { error: Error; retry: () => void }) {
+export function Failure({ error, retry, missing }: { error: Error; retry: () => void; missing?: string }) {
   const status = error instanceof Problem ? error.status : 500;
   if (status === 404)
     return (
       <Empty icon={SearchX} title="Not found">
-        {error.message}
+        {missing ?? error.message}
       </Empty>
     );
   if (status === 403)
@@ -57,8 +57,16 @@ function Outdated({ query }: { query: Query<unknown> }) {
   );
 }
 
+interface LoadedProps<T> {
+  query: Query<T>;
+  lines?: number;
+  /** What to say if it does not exist. */
+  missing?: string;
+  children: (data: T) => ComponentChildren;
+}
+
 /** Shows a skeleton, then the answer of a query or its failure. */
-export function Loaded<T>({ query, lines, children }: { query: Query<T>; lines?: number; children: (data: T) => ComponentChildren }) {
+export function Loaded<T>({ query, lines, missing, children }: LoadedProps<T>) {
   const removed = query.error instanceof Problem && query.error.status === 404;
   if (query.data !== undefined && !removed)
     return (
@@ -67,7 +75,7 @@ export function Loaded<T>({ query, lines, children }: { query: Query<T>; lines?:
         <Outdated query={query} />
       </>
     );
-  return query.error ? <Failure error={query.error} retry={query.reload} /> : <Skeleton lines={lines} />;
+  return query.error ? <Failure error={query.error} retry={query.reload} missing={missing} /> : <Skeleton lines={lines} />;
 }
 
 interface ListProps<T> {

@@ -116,7 +116,7 @@ export function Bar({ parts, total, large }: { parts: Part[]; total?: number; la
   return (
     <span class={large ? "bar large" : "bar"} role="img" aria-label={text} title={text}>
       {shown.map((part) => (
-        <i key={part.name} class={part.tone} style={{ width: `${(100 * part.count) / whole}%` }} />
+        <i key={part.name} class={part.tone} data-part={part.name} style={{ width: `${(100 * part.count) / whole}%` }} />
       ))}
     </span>
   );
@@ -127,7 +127,7 @@ export function Legend({ parts, atLeast }: { parts: Part[]; atLeast?: boolean })
     <ul class="legend">
       {parts.map((part) => (
         <li key={part.name} class={part.tone}>
-          <i />
+          <i data-part={part.name} />
           <strong>{count(part.count, atLeast)}</strong> {part.name}
         </li>
       ))}

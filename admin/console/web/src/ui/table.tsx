@@ -49,7 +49,7 @@ export function Table<T>({ name, columns, rows, keyOf, selection, gone }: TableP
                     indeterminate={!all && selection.keys.size > 0}
                     onChange={() => selection.set(all ? [] : keys)}
                   />
-                  <span class="sr-only">Select all shown</span>
+                  <span class="select-all">Select all shown</span>
                 </label>
               </th>
             )}
