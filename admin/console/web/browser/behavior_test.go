@@ -58,6 +58,13 @@ func TestConsole(t *testing.T) {
 		{"held trees are released together", testReleaseAll},
 		{"one field is set in many dead letters", testPatch},
 		{"queues and limits can be changed", testSettings},
+		{"a dead letter can be kept from retention", testKeep},
+		{"a running job can be rescued", testRescue},
+		{"an open parent can be sealed", testSeal},
+		{"a queue's data can be hidden", testHide},
+		{"a queue's concurrency can be limited", testConcurrency},
+		{"the chart shows the sampled queue depth", testQueueDepth},
+		{"a page survives an outage of the server", testServerOutage},
 		{"switching databases keeps the section", testSwitch},
 		{"the blocking child is one click away", testBlockingPath},
 		{"a large tree scrolls to its last child", testLargeTree},
@@ -85,7 +92,7 @@ func testTextStaysText(t *testing.T, s *site, b *tab) {
 	views := []string{"/dead-letters", "/dead-letters?tab=entries", fmt.Sprint("/jobs/", id), fmt.Sprint("/trees/", id), "/audit"}
 	for _, view := range views {
 		b.visit(view)
-		assert.Contains(t, b.text("main"), shown, view)
+		b.seeIn("main", shown)
 		assert.NotContains(t, evaluate[string](b, "document.title + document.body.textContent"), "\u202e", view)
 		assert.Zero(t, evaluate[int](b, `document.querySelectorAll("main img, main b, a:not([href^='#/'])").length`), view)
 	}
@@ -100,10 +107,11 @@ func testLargeNumbers(t *testing.T, s *site, b *tab) {
 	b.find("textarea", "", "Args of")
 	b.fill("Args of", evaluate[string](b, `found.value.replace('"a"', '"b"')`))
 	b.click("Save 1 dead letter")
-	b.until(`document.querySelector("main pre").innerText.includes('"to": "b"')`)
+	b.seeIn("main pre", `"to": "b"`)
 	b.click("Duplicate")
 	b.click("Insert")
 	b.see("Inserted job")
+	b.until(`location.hash.startsWith("#/jobs/")`)
 	for _, id := range []tree.ID{id, evaluate[tree.ID](b, `Number(location.hash.split("/").pop())`)} {
 		job, err := s.Client.Store().Job(t.Context(), id)
 		require.NoError(t, err)
@@ -117,6 +125,7 @@ func testRefreshMovesNothing(t *testing.T, s *site, b *tab) {
 	first, second := s.insertDead(t, job, by), s.insertDead(t, job, by)
 	b.visit("/dead-letters?tab=entries&kind=steady")
 	b.click(fmt.Sprint("Select ", first))
+	b.seeExactly(".selection-bar strong", "1 dead letter")
 	const positions = `[...document.querySelectorAll("tbody tr")].map((row) => row.querySelector("a").hash + row.getBoundingClientRect().y)`
 	before := evaluate[[]string](b, positions)
 
@@ -125,10 +134,10 @@ func testRefreshMovesNothing(t *testing.T, s *site, b *tab) {
 	require.NoError(t, err)
 	b.see("1 new, 1 gone")
 	assert.Equal(t, before, evaluate[[]string](b, positions))
-	assert.Equal(t, "1 dead letter", b.text(".selection-bar strong"))
+	b.seeExactly(".selection-bar strong", "1 dead letter")
 
 	b.click("Update list")
-	assert.Equal(t, fmt.Sprintf("steady #%d\nsteady #%d", third, first), b.text("tbody a.clamp"))
+	b.seeExactly("tbody a.clamp", fmt.Sprint("steady #", third), fmt.Sprint("steady #", first))
 }
 
 func testRoles(t *testing.T, s *site, b *tab) {
@@ -141,7 +150,7 @@ func testRoles(t *testing.T, s *site, b *tab) {
 	} {
 		s.signIn("someone", role)
 		b.load(entry)
-		assert.Equal(t, want, b.text(".page-header > .row > .button"), role)
+		b.seeExactly(".page-header > .row > .button", want)
 	}
 	s.signIn("someone", api.RoleProducer)
 	b.load(entry)
@@ -161,7 +170,7 @@ func testKeyboardAndTimeZone(t *testing.T, s *site, b *tab) {
 	t.Helper()
 	b.visit("/")
 	b.press("gq")
-	b.until(`document.querySelector("h1").innerText === "Queues"`)
+	b.seeExactly("h1", "Queues")
 	b.press("?")
 	b.see("Close a dialog")
 	b.assertAccessible("shortcuts")
@@ -195,8 +204,8 @@ func testBadInput(t *testing.T, _ *site, b *tab) {
 	b.see(`"soon"`)
 	b.fill("Delay", "10m")
 	b.click("Insert")
-	b.until(`document.querySelector("h1").innerText.startsWith("typed #")`)
-	assert.Contains(t, b.text(".page-header"), "Scheduled")
+	b.seeIn("h1", "typed #")
+	b.seeIn(".page-header", "Scheduled")
 
 	b.visit("/dead-letters?after=soon")
 	b.see("Check the search")
@@ -212,13 +221,13 @@ func testBulkControls(t *testing.T, s *site, b *tab) {
 	b.fill("Rate", "1/h")
 	b.click("Retry 3 jobs")
 	b.click("Pause")
-	b.see("Paused")
+	b.seeIn(".page-header", "Paused")
 	b.click("Resume")
-	b.see("Running")
+	b.seeIn(".page-header", "Running")
 	b.click("Cancel")
 	b.click("Cancel the operation")
 	b.see("What is left")
-	assert.Contains(t, b.text(".page-header"), "Cancelled")
+	b.seeIn(".page-header", "Cancelled")
 }
 
 func testReleaseAll(t *testing.T, s *site, b *tab) {
@@ -226,7 +235,7 @@ func testReleaseAll(t *testing.T, s *site, b *tab) {
 	b.visit("/")
 	b.click("Release all")
 	b.click(fmt.Sprintf("Release %d trees", len(s.Held)))
-	b.see("Done")
+	b.seeIn(".page-header", "Done")
 	for _, id := range s.Held {
 		job, err := s.Client.Store().Job(t.Context(), id)
 		require.NoError(t, err)
@@ -240,7 +249,7 @@ func testPatch(t *testing.T, s *site, b *tab) {
 	b.click("Edit all matching")
 	b.fill("Field", "options.quality")
 	b.fill("New value", "80")
-	b.until(`document.querySelector(".diff ins")?.innerText.includes("80")`)
+	b.seeIn(".diff ins", "80")
 	b.assertAccessible("setting a field")
 	b.click(fmt.Sprintf("Save %d dead letters", s.Size.Albums.Dead))
 	b.see("Edited")
@@ -254,7 +263,7 @@ func testSettings(t *testing.T, s *site, b *tab) {
 	b.visit("/queues")
 	b.clickInRow(incident.QueueMedia, "Pause")
 	b.click("Pause")
-	b.see("Resume")
+	b.seeIn("tbody", "Resume")
 	b.click("Settings of " + incident.QueueMedia)
 	b.click("Change retention")
 	b.fill("Dead letters", "30d")
@@ -275,7 +284,7 @@ func testSettings(t *testing.T, s *site, b *tab) {
 	b.visit(fmt.Sprint("/jobs/", id))
 	b.click("Cancel")
 	b.click("Cancel 2 jobs")
-	b.until(`document.querySelector(".page-header").innerText.includes("Cancelled")`)
+	b.seeIn(".page-header", "Cancelled")
 }
 
 func testSwitch(t *testing.T, s *site, b *tab) {
@@ -286,5 +295,5 @@ func testSwitch(t *testing.T, s *site, b *tab) {
 	require.NoError(t, err)
 	b.settle()
 	assert.Equal(t, s.url+"copy/#/trees", evaluate[string](b, "location.href"))
-	assert.Equal(t, "copy", evaluate[string](b, `document.querySelector(".sidebar select").value`))
+	b.until(`document.querySelector(".sidebar select")?.value === "copy"`)
 }

@@ -31,8 +31,8 @@ func TestIncidentIsCleanedUpInFifteenActions(t *testing.T) {
 		field := fmt.Sprintf("Args of %s #%d", incident.KindMail, typo.ID)
 		b.find("textarea", "", field)
 		b.fill(field, strings.Replace(evaluate[string](b, "found.value"), typo.To, typo.Corrected, 1))
-		assert.Contains(t, b.text(".diff del"), typo.To)
-		assert.Contains(t, b.text(".diff ins"), typo.Corrected)
+		b.seeIn(".diff del", typo.To)
+		b.seeIn(".diff ins", typo.Corrected)
 	}
 	b.click("Save 5 dead letters")
 	b.see("Edited 5 dead letters")

@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/incident"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // screen is a page, or what some clicks on it lead to.
@@ -20,6 +21,7 @@ type screen struct {
 	name, view string
 	text       string // what it must show
 	clicks     []string
+	scroll     bool // to the end
 }
 
 // screens adds a limit and a bulk retry to the site, so that no page is empty, and returns every page and dialog.
@@ -36,9 +38,16 @@ func (s *site) screens(t *testing.T) []screen {
 	panics, _, err := letters.List(ctx, dlq.Filter{Kind: incident.KindThumbnail}, dlq.Page{})
 	require.NoError(t, err)
 	deep, _ := s.insertDeepTree(t)
+	wide := tree.New(anyJob{"archive.build", "{}"})
+	for range 400 {
+		wide.Add(tree.New(anyJob{"file.compress", "{}"}))
+	}
+	archive := fmt.Sprint("/trees/", s.insert(t, wide))
+	s.reap(t)
 	entry, album := fmt.Sprint("/dead-letters/", panics[0].ID), fmt.Sprint("/trees/", panics[0].RootID)
 	return []screen{
 		{name: "overview", view: "/", text: "stalled trees"},
+		{name: "charts", view: "/?range=15m", text: "Queue depth", scroll: true},
 		{name: "causes", view: "/dead-letters", text: "connection refused"},
 		{name: "selection", view: "/dead-letters", text: "causes,", clicks: []string{"Select all shown"}},
 		{name: "retry", view: "/dead-letters", text: "stay held", clicks: []string{"Retry all", "Start with a canary"}},
@@ -49,13 +58,15 @@ func (s *site) screens(t *testing.T) []screen {
 		{name: "trees", view: "/trees", text: "Stalled"},
 		{name: "tree", view: album, text: incident.KindResize},
 		{name: "deep", view: fmt.Sprint("/trees/", deep), text: "Blocks the tree", clicks: []string{"Expand 7"}},
+		{name: "children", view: archive, text: "oldest first", clicks: []string{"Expand All 400"}},
 		{name: "timeline", view: album + "?tab=timeline", text: incident.KindAlbum},
 		{name: "cancel", view: album, text: "cannot be undone", clicks: []string{"Cancel"}},
-		{name: "jobs", view: "/jobs", text: incident.KindMail},
+		{name: "jobs", view: "/jobs", text: "0 of"},
 		{name: "search", view: "/jobs?tab=search&args=sales@@", text: "bad syntax"},
 		{name: "job", view: fmt.Sprint("/jobs/", s.Held[0]), text: "Held since"},
 		{name: "insert", view: "/jobs", text: "Dedup key", clicks: []string{"Insert a job"}},
 		{name: "queues", view: "/queues", text: incident.QueueBilling},
+		{name: "settings", view: "/queues", text: "No limit", clicks: []string{"Settings of mail"}},
 		{name: "retention", view: "/queues", text: "Finished jobs", clicks: []string{"Settings of mail", "Change retention"}},
 		{name: "limits", view: "/limits", text: "payment-provider"},
 		{name: "workers", view: "/workers", text: "Alive"},
@@ -74,6 +85,10 @@ func (b *tab) show(s screen) {
 		b.click(name)
 	}
 	b.see(s.text)
+	b.settle()
+	if s.scroll {
+		b.until(`(scrollTo(0, document.documentElement.scrollHeight), true)`)
+	}
 }
 
 func TestEveryPageIsAccessibleAndFitsAPhone(t *testing.T) {

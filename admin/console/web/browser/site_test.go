@@ -16,6 +16,7 @@ import (
 	"github.com/coppicehq/coppice/internal/incident"
 	"github.com/coppicehq/coppice/internal/testcheck"
 	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/reaper"
 )
 
 func TestMain(m *testing.M) { testdb.Main(m) }
@@ -28,6 +29,7 @@ type site struct {
 	*incident.Incident
 	url      string
 	identity atomic.Pointer[api.Identity] // of every request; nil: not signed in
+	down     atomic.Bool                  // makes every request fail, as a proxy would
 }
 
 func fullUnlessShort() incident.Size {
@@ -49,7 +51,13 @@ func newSite(t *testing.T, size incident.Size) *site {
 	mux := http.NewServeMux()
 	s.mount(t, mux, prefix, api.Database{Name: "shop", URL: "./", Current: true}, api.Database{Name: "copy", URL: "copy/"})
 	s.mount(t, mux, prefix+"/copy", api.Database{Name: "shop", URL: "../"}, api.Database{Name: "copy", URL: "./", Current: true})
-	server := httptest.NewServer(mux)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if s.down.Load() {
+			w.WriteHeader(http.StatusBadGateway)
+			return
+		}
+		mux.ServeHTTP(w, r)
+	}))
 	t.Cleanup(server.Close)
 	s.url = server.URL + prefix + "/"
 	return s
@@ -86,4 +94,12 @@ func (s *site) startWorker(t *testing.T) {
 		assert.NoError(t, worker.Stop(ctx))
 		assert.NoError(t, s.Client.Close(ctx))
 	})
+}
+
+// reap runs each of the reaper's passes once.
+func (s *site) reap(t *testing.T) {
+	t.Helper()
+	r, err := reaper.New(s.Client.Store(), reaper.Config{})
+	require.NoError(t, err)
+	require.NoError(t, r.Pass(t.Context()))
 }

@@ -20,7 +20,8 @@ import (
 // patience is how long a test waits for the page before it fails.
 const patience = time.Minute
 
-// tab is a page of a browser, which a test uses as a person would.
+// tab is a page of a browser, which a test uses as a person would. The page responds to an action some time after it, so
+// check it with the methods that wait: see, seeIn, seeExactly and until.
 type tab struct {
 	t       *testing.T
 	ctx     context.Context //nolint:containedctx // chromedp identifies a tab by its context
@@ -91,7 +92,7 @@ func (b *tab) until(script string) {
 		requestAnimationFrame(check);
 	})`)
 	if !ok {
-		b.t.Fatalf("never true: %s\n%s", script, b.text("main")+"\n"+b.text("dialog, .toasts"))
+		b.t.Fatalf("never true: %s\n%s", script, evaluate[string](b, textOf("main, dialog, .toasts")))
 	}
 }
 
@@ -104,37 +105,55 @@ func (b *tab) settle() {
 // visit goes to a view, such as "/trees/7", by way of an empty one, so that nothing of the previous view remains.
 func (b *tab) visit(view string) {
 	b.t.Helper()
-	const notFound = `document.querySelector("h1").innerText === "Page not found"`
+	const notFound = `document.querySelector("h1")?.innerText === "Page not found"`
 	b.until(`(location.hash = "/none", ` + notFound + `)`)
 	b.until(js(`(location.hash = %s, !(`+notFound+`))`, view))
 	b.settle()
 }
 
-// load starts the console anew at a view.
+// load reloads the console at a view.
 func (b *tab) load(view string) {
 	b.t.Helper()
 	b.do(chromedp.Navigate("about:blank"), chromedp.Navigate(b.base+"#"+view))
 	b.settle()
 }
 
-func (b *tab) text(selector string) string {
-	b.t.Helper()
-	return evaluate[string](b, js(`[...document.querySelectorAll(%s)].map((e) => e.innerText).join("\n")`, selector))
+// textOf returns a script for the text of all elements that match a selector, one on each line.
+func textOf(selector string) string {
+	return js(`[...document.querySelectorAll(%s)].map((e) => e.innerText).join("\n")`, selector)
 }
 
 // see waits until the page shows a text.
 func (b *tab) see(text string) {
 	b.t.Helper()
-	b.until(js(`document.body.innerText.includes(%s)`, text))
+	b.seeIn("body", text)
 }
 
-// find waits for an enabled control whose name starts with the given one, and stores it in window.found. If a dialog is
-// open, only its controls count. row, unless empty, is a text of the control's table row or list item.
+// seeIn waits until the elements that match a selector show a text.
+func (b *tab) seeIn(selector, text string) {
+	b.t.Helper()
+	b.until(textOf(selector) + js(`.includes(%s)`, text))
+}
+
+// seeExactly waits until the elements that match a selector show these lines and no others.
+func (b *tab) seeExactly(selector string, lines ...string) {
+	b.t.Helper()
+	b.until(textOf(selector) + js(`.trim() === %s`, strings.Join(lines, "\n")))
+}
+
+// control returns a script that looks for an enabled control whose name starts with the given one, and stores it in
+// window.found. If a dialog is open, only its controls count. row, unless empty, is a text of the control's table row or
+// list item.
+func control(selector, row, name string) string {
+	return js(`(window.found = [...(document.querySelector("dialog") ?? document).querySelectorAll(%s)].find((e) =>
+		e.checkVisibility() && !e.disabled && (e.closest("tr, li")?.innerText ?? "").includes(%s) &&
+		(e.ariaLabel ?? e.labels?.[0]?.innerText ?? e.innerText).trim().startsWith(%s)))`, selector, row, name)
+}
+
+// find waits for a [control].
 func (b *tab) find(selector, row, name string) {
 	b.t.Helper()
-	b.until(js(`window.found = [...(document.querySelector("dialog") ?? document).querySelectorAll(%s)].find((e) =>
-		e.checkVisibility() && !e.disabled && (e.closest("tr, li")?.innerText ?? "").includes(%s) &&
-		(e.ariaLabel ?? e.labels?.[0]?.innerText ?? e.innerText).trim().startsWith(%s))`, selector, row, name))
+	b.until(control(selector, row, name))
 }
 
 // click clicks a control with the mouse, and counts that as an action.
@@ -143,15 +162,35 @@ func (b *tab) click(name string) {
 	b.clickInRow("", name)
 }
 
+// aim scrolls to window.found and stores its center in window.target. The next click sets window.hit, or is discarded if it
+// lands elsewhere.
+const aim = `(() => {
+	found.scrollIntoView({block: "center"});
+	const box = found.getClientRects()[0];
+	window.target = [box.x + box.width / 2, box.y + box.height / 2];
+	window.hit = false;
+	window.checkClick ??= (event) => {
+		window.hit = event.composedPath().includes(found);
+		if (hit) return;
+		event.preventDefault();
+		event.stopImmediatePropagation();
+	};
+	addEventListener("click", checkClick, {capture: true, once: true});
+	return true;
+})()`
+
+// clickInRow tries again if the control is moved, covered, disabled or replaced before the click arrives.
 func (b *tab) clickInRow(row, name string) {
 	b.t.Helper()
-	b.find("a, button, input, summary", row, name)
-	at := evaluate[[2]float64](b, `(() => {
-		found.scrollIntoView({block: "center"});
-		const box = found.getClientRects()[0];
-		return [box.x + box.width / 2, box.y + box.height / 2];
-	})()`)
-	b.do(chromedp.MouseClickXY(at[0], at[1]))
+	for end := time.Now().Add(patience); ; {
+		b.until(control("a, button, input, summary", row, name) + " && " + aim)
+		at := evaluate[[2]float64](b, "target")
+		b.do(chromedp.MouseClickXY(at[0], at[1]))
+		if evaluate[bool](b, "hit") {
+			break
+		}
+		require.True(b.t, time.Now().Before(end), "no click reached %q", name)
+	}
 	b.actions++
 	b.settle()
 }
@@ -159,8 +198,8 @@ func (b *tab) clickInRow(row, name string) {
 // fill replaces the text of a field.
 func (b *tab) fill(name, text string) {
 	b.t.Helper()
-	b.find("input, textarea", "", name)
-	b.until(js(`(found.focus(), found.select(), document.execCommand("insertText", false, %s))`, text))
+	b.until(control("input, textarea", "", name) +
+		js(` && (found.focus(), found.select(), document.execCommand(%[1]s ? "insertText" : "delete", false, %[1]s))`, text))
 	b.settle()
 }
 
@@ -170,10 +209,12 @@ func (b *tab) press(keys string) {
 	b.settle()
 }
 
-// setTheme changes the theme as the preferences do.
+// setTheme changes the theme as the preferences of another tab do, and waits until the page is drawn with it.
 func (b *tab) setTheme(theme string) {
 	b.t.Helper()
-	b.until(js(`(localStorage.setItem("coppice.theme", %[1]s), document.documentElement.dataset.theme = %[1]s)`, theme))
+	b.until(js(`(localStorage.setItem("coppice.theme", %s), dispatchEvent(new StorageEvent("storage")))`, theme))
+	b.until(js(`document.documentElement.dataset.theme === %s`, theme))
+	b.until(`[...document.querySelectorAll(".plot")].every((plot) => plot.firstChild?.clientWidth === plot.clientWidth)`)
 }
 
 // assertAccessible runs axe-core on the page as it is.

@@ -38,14 +38,13 @@ func testBlockingPath(t *testing.T, s *site, b *tab) {
 	t.Helper()
 	root, dead := s.insertDeepTree(t)
 	b.visit(fmt.Sprint("/trees/", root))
-	assert.Regexp(t, fmt.Sprintf(`^site.publish #%d\s+section.render #\d+\s+page.render #%d\s*$`, root, dead),
-		b.text(".blocking > .node > .node-name"))
+	path := fmt.Sprintf(`^site.publish #%d\s+section.render #\d+\s+page.render #%d\s*$`, root, dead)
+	b.until(js(`new RegExp(%s)`, path) + ".test(" + textOf(".blocking > .node > .node-name") + ")")
 	b.see("8 × page.render")
 	b.click("Go to the failed job")
 	b.see("template not found")
 	b.click("Show in tree")
-	b.until(`document.querySelector(".node.current")`)
-	assert.Contains(t, b.text(".node.current"), fmt.Sprint("#", dead))
+	b.seeIn(".node.current", fmt.Sprint("#", dead))
 }
 
 // COPPICE_CONSOLE_CHILDREN sets the number of children; "make soak" uses a million.
@@ -66,7 +65,7 @@ func testLargeTree(t *testing.T, s *site, b *tab) {
 	b.click("Expand All " + human.Count(children))
 	shows := func(n int) {
 		t.Helper()
-		b.until(js(`document.querySelector(".virtual").innerText.includes(%s)`, fmt.Sprintf("part-%d-", n)))
+		b.seeIn(".virtual", fmt.Sprintf("part-%d-", n))
 		assert.Less(t, evaluate[int](b, `document.querySelectorAll(".virtual li").length`), 20)
 	}
 	shows(1)

@@ -1,0 +1,127 @@
+package browser_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/storetest"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+func testKeep(t *testing.T, s *site, b *tab) {
+	t.Helper()
+	job, by := anyJob{"evidence", "{}"}, engine.By{Actor: "test"}
+	kept, other := s.insertDead(t, job, by), s.insertDead(t, job, by)
+	b.visit("/dead-letters?tab=entries&kind=evidence")
+	b.click(fmt.Sprint("Select ", kept))
+	b.click("Keep")
+	b.fill("Reason", "for the postmortem")
+	b.assertAccessible("keep")
+	b.click("Keep")
+	b.see("Keeping 1 dead letter")
+	b.visit("/dead-letters?tab=entries&kind=evidence&kept=true")
+	b.seeExactly("tbody a.clamp", fmt.Sprint("evidence #", kept))
+
+	b.visit(fmt.Sprint("/dead-letters/", kept))
+	b.see("Never: it is kept")
+	b.see("for the postmortem")
+	b.click("Stop keeping")
+	b.click("Stop keeping")
+	b.see("Never: the queue keeps dead letters")
+
+	b.visit(fmt.Sprint("/jobs?tab=search&args=", other))
+	b.click(fmt.Sprint("evidence #", other))
+	b.seeExactly("h1", fmt.Sprint("evidence #", other))
+}
+
+func testRescue(t *testing.T, s *site, b *tab) {
+	t.Helper()
+	id := s.insert(t, tree.New(storetest.Task{}))
+	k := &storetest.Fixture{Store: s.Client.Store(), T: t}
+	require.Len(t, k.MustClaim(k.Worker(), tree.DefaultQueue, 1), 1)
+	b.visit(fmt.Sprint("/jobs/", id))
+	b.seeIn(".page-header", "Running")
+	b.click("Rescue")
+	b.seeIn("dialog", "may run twice")
+	b.assertAccessible("rescue")
+	b.click("Rescue")
+	b.see(fmt.Sprint("Rescued job #", id))
+	b.see("Lost attempts")
+	job, err := s.Client.Store().Job(t.Context(), id)
+	require.NoError(t, err)
+	assert.NotEqual(t, tree.Running, job.State)
+}
+
+func testSeal(t *testing.T, s *site, b *tab) {
+	t.Helper()
+	id := s.insert(t, tree.New(anyJob{"open", "{}"}, tree.Open(time.Hour)))
+	b.visit(fmt.Sprint("/jobs/", id))
+	b.seeIn(".page-header", "Waiting")
+	b.click("Seal")
+	b.assertAccessible("seal")
+	b.click("Seal")
+	b.see(fmt.Sprint("Sealed job #", id))
+	b.seeIn(".page-header", "Ready")
+	b.until("!" + control("button", "", "Seal"))
+}
+
+func testHide(t *testing.T, s *site, b *tab) {
+	t.Helper()
+	const secret = "4111-1111"
+	entry := fmt.Sprint("/jobs/", s.insert(t, tree.New(anyJob{"card", `{"number":"` + secret + `"}`}, tree.Queue("cards"))))
+	change := func(button string) {
+		t.Helper()
+		b.visit("/queues")
+		b.click("Settings of cards")
+		b.click("Change args")
+		b.assertAccessible(button)
+		b.click(button)
+	}
+	change("Hide data")
+	b.seeIn("tbody", "Hidden")
+	b.visit(entry)
+	b.seeIn("main", "Details")
+	assert.NotContains(t, evaluate[string](b, "document.body.textContent"), secret)
+
+	change("Show data")
+	b.see("The data of cards is now shown")
+	b.visit(entry)
+	b.see(secret)
+}
+
+func testConcurrency(t *testing.T, s *site, b *tab) {
+	t.Helper()
+	s.insert(t, tree.New(anyJob{"narrow", "{}"}, tree.Queue("narrow")))
+	open := func(current string) {
+		t.Helper()
+		b.click("Settings of narrow")
+		b.seeIn("dialog", current)
+		b.click("Change concurrency")
+	}
+	save := func(text string) {
+		t.Helper()
+		b.fill("Running jobs", text)
+		b.click("Save")
+	}
+	b.visit("/queues")
+	open("No limit")
+	b.assertAccessible("concurrency")
+	save("many")
+	b.seeIn("dialog", `"many" is not a number`)
+	save("1,500")
+	b.seeIn("tbody", "of 1,500")
+
+	open("At most 1,500 running jobs")
+	save("")
+	b.until("!" + textOf("tbody") + `.includes("of 1,500")`)
+	queues, err := s.Client.Store().Queues(t.Context(), store.QueueFilter{Name: "narrow"})
+	require.NoError(t, err)
+	require.Len(t, queues, 1)
+	assert.Zero(t, queues[0].MaxRunning)
+}

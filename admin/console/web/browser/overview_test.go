@@ -1,0 +1,46 @@
+package browser_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/coppicehq/coppice/tree"
+)
+
+func testQueueDepth(t *testing.T, s *site, b *tab) {
+	t.Helper()
+	job, queue := anyJob{"sampled", "{}"}, tree.Queue("sampled")
+	for range 3 {
+		s.insert(t, tree.New(job, queue))
+	}
+	s.insert(t, tree.New(job, queue, tree.Delay(time.Hour)))
+	const chart = `.chart:has([aria-label="Chart: Queue depth"])`
+	b.visit("/?queue=sampled")
+	b.seeIn(chart, "No reaper has sampled the queues")
+
+	s.reap(t)
+	b.press("r")
+	b.seeExactly(chart+" .legend li", "Peak", "3 ready", "0 running", "1 scheduled")
+	// The axes are gray, so a blue pixel belongs to the series of ready jobs.
+	b.until(js(`[...document.querySelectorAll(%s)].some((canvas) => canvas.getContext("2d")
+		.getImageData(0, 0, canvas.width, canvas.height).data
+		.some((red, i, data) => i %% 4 === 0 && data[i + 3] === 255 && data[i + 2] > red + 100))`, chart+" canvas"))
+}
+
+func testServerOutage(t *testing.T, s *site, b *tab) {
+	t.Helper()
+	b.visit("/")
+	b.see("stalled trees")
+	s.down.Store(true)
+	defer s.down.Store(false)
+	b.press("r")
+	b.see("Out of date")
+	b.see("stalled trees")
+
+	b.visit("/queues")
+	b.see("HTTP 502")
+	b.assertAccessible("a failed page")
+	s.down.Store(false)
+	b.press("r")
+	b.see("Keeps dead letters")
+}
