@@ -12,7 +12,11 @@ import "github.com/coppicehq/coppice/internal/store/deadletter"
 //     A tree is restored all at once, and the next one waits correspondingly longer.
 //   - Canary ([*Canary]): if not nil, a retry restores a few trees first. It excludes the options Delay and Spread.
 //   - Stop ([*BulkStop]): if not nil, a retry stops when too many restored jobs die again.
+//   - MaxMatched (*int64): if not nil and more entries match, nothing is changed and the error wraps [ErrTooManyMatches].
 type BulkSpec = deadletter.BulkSpec
+
+// ErrTooManyMatches is wrapped by the error returned when more dead letters match than MaxMatched allows.
+var ErrTooManyMatches = deadletter.ErrTooManyMatches
 
 // BulkKind is what a bulk operation does with dead letters, as a string.
 type BulkKind = deadletter.BulkKind

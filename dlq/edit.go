@@ -43,6 +43,7 @@ type FieldEdit = deadletter.FieldEdit
 //   - Edit ([Edit]): the edit for all matches of Filter.
 //   - Retry (*Options): retries the selected dead letters afterward. If nil, they stay dead.
 //   - DryRun (bool): writes nothing.
+//   - MaxMatched (*int64): if not nil and more entries match, nothing is changed and the error wraps [ErrTooManyMatches].
 type EditSpec = deadletter.EditSpec
 
 // Edited is the result of [Letters.EditMany]. Fields:
@@ -99,7 +100,7 @@ func (l *Letters) EditAndRetry(ctx context.Context, by By, id tree.ID, edit Edit
 // A single named dead letter is edited and retried atomically, as by [Letters.EditAndRetry]. Several are all edited
 // before the first is retried, and stay edited if their retry is refused.
 //
-// Errors: [ErrAll], [ErrBadFilter], [ErrBadPatch], [ErrNotFound], [ErrNotInStep], [ErrTooManyToRetry].
+// Errors: [ErrAll], [ErrBadFilter], [ErrBadPatch], [ErrNotFound], [ErrNotInStep], [ErrTooManyMatches], [ErrTooManyToRetry].
 func (l *Letters) EditMany(ctx context.Context, by By, spec EditSpec) (*Edited, error) {
 	out, err := deadletter.EditMany(ctx, l.db, spec, by)
 	if out.Retried != nil {

@@ -25,6 +25,9 @@ const (
 // ErrAllJobs is returned for a bulk operation on live jobs whose filter is empty, unless All is set.
 var ErrAllJobs = deadletter.ErrAllJobs
 
+// ErrTooManyMatches is wrapped by the error returned when more entries match than MaxMatched allows.
+var ErrTooManyMatches = deadletter.ErrTooManyMatches
+
 // JobFilter selects live jobs, or live trees by their roots. All of its conditions must hold. Its Check method validates it,
 // and IsZero reports whether nothing is set. Fields:
 //
@@ -48,6 +51,7 @@ type JobFilter = control.JobFilter
 //   - Priority (int): for BulkPriority.
 //   - Pace (float64): jobs per second, from one per day to [MaxBulkPace]; zero means no limit. A cancelled tree or branch
 //     counts as one.
+//   - MaxMatched (*int64): if not nil and more entries match, nothing is changed and the error wraps [ErrTooManyMatches].
 type JobBulkSpec = deadletter.JobBulkSpec
 
 // JobBulk is the Live field of a [Bulk] on live jobs or trees. The entries of such an operation are the selected jobs or

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"net/http"
+	"time"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
 	"github.com/coppicehq/coppice/dlq"
@@ -17,6 +18,7 @@ type call struct {
 	store   *store.Store // redacted, as are letters and db
 	letters *dlq.Letters
 	db      *pgdb.DB
+	asOf    time.Time // see now; zero: not needed so far
 
 	server  *server
 	request *http.Request

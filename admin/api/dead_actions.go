@@ -6,10 +6,12 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -59,7 +61,7 @@ type stopRequest struct {
 
 // spec validates the request's options, and returns them as a bulk operation without a selection.
 func (in retryRequest) spec() (spec dlq.BulkSpec, err error) {
-	spec.Kind = dlq.BulkRetry
+	spec.Kind, spec.MaxMatched = dlq.BulkRetry, in.MaxMatched
 	if spec.Options, err = retryOptions(in.RetryOptions); err != nil {
 		return spec, err
 	}
@@ -144,7 +146,7 @@ func retryDeadLetters(ctx context.Context, c *call, in *struct{ Body retryReques
 		return out, err
 	}
 	out.Retry = view.NewRetry(plan, matched, in.Body.DryRun)
-	switch {
+	switch out.AsOf = c.asOf; {
 	case in.Body.DryRun:
 	case byID && spec.Pace == 0 && spec.Canary == nil && spec.Stop == nil:
 		got, err := c.letters.Retry(ctx, by, spec.Options, f.IDs...)
@@ -219,7 +221,7 @@ type deleteRequest struct {
 }
 
 func deleteDeadLetters(ctx context.Context, c *call, in *struct{ Body deleteRequest }) (out view.Delete, err error) {
-	spec := dlq.BulkSpec{Kind: dlq.BulkDelete}
+	spec := dlq.BulkSpec{Kind: dlq.BulkDelete, MaxMatched: in.Body.MaxMatched}
 	spec.Pace, err = parseRate(in.Body.Rate)
 	if err := cmp.Or(err, checkSpec(spec)); err != nil {
 		return out, err
@@ -237,7 +239,7 @@ func deleteDeadLetters(ctx context.Context, c *call, in *struct{ Body deleteRequ
 		return out, err
 	}
 	out = view.NewDelete(plan, refused, in.Body.DryRun)
-	switch {
+	switch out.AsOf = c.asOf; {
 	case in.Body.DryRun:
 	case byID && spec.Pace == 0:
 		got, err := c.letters.Delete(ctx, by, f.IDs...)
@@ -262,8 +264,10 @@ type keepRequest struct {
 
 type keepResult struct {
 	view.Keep
-	DryRun  bool  `json:"dry_run"`
-	Expired int64 `json:"expired" doc:"The dead letters that lose their exemption and are past retention, so that reapers purge them."`
+	AsOf    time.Time `json:"as_of,omitzero" doc:"When the filter was evaluated."`
+	Matched *int64    `json:"matched,omitempty" doc:"Counted only for a dry run or max_matched."`
+	DryRun  bool      `json:"dry_run"`
+	Expired int64     `json:"expired" doc:"The dead letters that lose their exemption and are past retention, so that reapers purge them."`
 }
 
 func keepDeadLetters(keep bool) func(context.Context, *call, *struct{ Body keepRequest }) (keepResult, error) {
@@ -276,7 +280,14 @@ func keepDeadLetters(keep bool) func(context.Context, *call, *struct{ Body keepR
 		if err != nil {
 			return out, err
 		}
-		out = keepResult{Keep: view.NewKeep(0, refused), DryRun: in.Body.DryRun}
+		out = keepResult{Keep: view.NewKeep(0, refused), DryRun: in.Body.DryRun, AsOf: c.asOf}
+		if in.Body.DryRun || in.Body.MaxMatched != nil {
+			n, err := c.letters.Count(ctx, f)
+			if err := cmp.Or(err, deadletter.CheckMatched(n, in.Body.MaxMatched)); err != nil {
+				return out, err
+			}
+			out.Matched = &n
+		}
 		if !keep {
 			plan, err := c.letters.PlanUnkeep(ctx, f)
 			if err != nil {

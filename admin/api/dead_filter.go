@@ -30,7 +30,7 @@ func (c *call) deadFilter(ctx context.Context, in param.DeadFilter) (dlq.Filter,
 	}
 	var now time.Time
 	if selection.Relative() {
-		if now, err = c.store.Now(ctx); err != nil {
+		if now, err = c.now(ctx); err != nil {
 			return dlq.Filter{}, err
 		}
 	}
@@ -107,17 +107,21 @@ func (c *call) rootsOf(ctx context.Context, ids []tree.ID) (roots []tree.ID, err
 // that its IDs were listed in the request. For a caller that is limited to queues, the filter is pinned to its current
 // matches, whose trees must be within those queues.
 func (c *call) deadSelection(ctx context.Context, in param.DeadSelection) (f dlq.Filter, byID bool, err error) {
-	switch {
-	case (in.IDs == nil) == (in.Filter == nil):
+	if (in.IDs == nil) == (in.Filter == nil) {
 		return f, false, invalidAt("body", errors.New(`expected either "ids" or "filter"`))
-	case in.IDs != nil:
+	}
+	if err := c.pin(ctx, in.Confirmed, in.IDs != nil); err != nil {
+		return f, false, err
+	}
+	if in.IDs != nil {
 		f.IDs = in.IDs
 		return f, true, c.checkTrees(ctx, in.IDs...)
 	}
 	if selection, err := in.Filter.Input().Parse(time.Now()); err == nil && selection.At(time.Now()).IsZero() {
 		return f, false, dlq.ErrAll
 	}
-	if f, err = c.deadFilter(ctx, *in.Filter); err != nil || !c.limited() {
+	f, err = c.deadFilter(ctx, *in.Filter)
+	if excludeLater(&f.FailedBefore, in.Confirmed); err != nil || !c.limited() {
 		return f, false, err
 	}
 	ids, more, err := deadletter.DeadIDs(ctx, c.db, f, nil, dlq.MaxFilterIDs)

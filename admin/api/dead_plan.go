@@ -53,7 +53,9 @@ func planDeadLetters(ctx context.Context, c *call, in *struct{ Body planRequest 
 	if err != nil {
 		return out, err
 	}
-	return view.NewRetry(plan, matched, true), nil
+	out = view.NewRetry(plan, matched, true)
+	out.AsOf = c.asOf
+	return out, nil
 }
 
 type editRequest struct {
@@ -98,7 +100,7 @@ func (in *editRequest) spec(f dlq.Filter, byID bool) (spec dlq.EditSpec, err err
 		spec.Retry = &o
 	}
 	if !byID {
-		spec.Filter, spec.Edit = f, edit
+		spec.Filter, spec.Edit, spec.MaxMatched = f, edit, in.MaxMatched
 		return spec, invalid(spec.Check())
 	}
 	spec.Edits = make(map[tree.ID]dlq.Edit, len(f.IDs))
@@ -137,5 +139,7 @@ func editDeadLetters(ctx context.Context, c *call, in *struct{ Body editRequest 
 	if err != nil {
 		return out, err
 	}
-	return view.NewEdit(spec, got, nil), nil
+	out = view.NewEdit(spec, got, nil)
+	out.AsOf = c.asOf
+	return out, nil
 }

@@ -97,7 +97,8 @@ func (c *call) runJobBulk(ctx context.Context, spec store.JobBulkSpec, in param.
 		return out, problemHasChildren.errorf(`%d of the selected jobs have live children; set "below": true to include descendants`,
 			counts.Parents)
 	}
-	if out = view.NewJobBulk(spec, counts, in.DryRun); in.DryRun || counts.Matched == 0 {
+	out = view.NewJobBulk(spec, counts, in.DryRun)
+	if out.AsOf = c.asOf; in.DryRun || counts.Matched == 0 {
 		return out, nil
 	}
 	b, err := c.store.StartJobBulk(ctx, spec, by)
@@ -113,7 +114,10 @@ func (c *call) selectJobs(ctx context.Context, spec *store.JobBulkSpec, in param
 	if (in.IDs == nil) == (in.Filter == nil) {
 		return invalidAt("body", errors.New(`expected either "ids" or "filter"`))
 	}
-	if spec.IDs = in.IDs; in.IDs != nil {
+	if err := c.pin(ctx, in.Confirmed, in.IDs != nil); err != nil {
+		return err
+	}
+	if spec.IDs, spec.MaxMatched = in.IDs, in.MaxMatched; in.IDs != nil {
 		return c.checkTrees(ctx, in.IDs...)
 	}
 	f, err := c.parseJobFilter(ctx, *in.Filter)
@@ -122,7 +126,8 @@ func (c *call) selectJobs(ctx context.Context, spec *store.JobBulkSpec, in param
 		return err
 	case f.IsZero():
 		return problemEmptyFilter.errorf(`the filter is empty; set "all": true to select everything`)
-	case !c.limited():
+	}
+	if excludeLater(&f.CreatedBefore, in.Confirmed); !c.limited() {
 		spec.Filter = f
 		return nil
 	}

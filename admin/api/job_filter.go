@@ -15,7 +15,7 @@ import (
 func (c *call) parseJobFilter(ctx context.Context, in param.JobFilter) (f store.JobFilter, err error) {
 	values, now := in.Input(), time.Now()
 	if values.HasTimes() {
-		if now, err = c.store.Now(ctx); err != nil {
+		if now, err = c.now(ctx); err != nil {
 			return f, err
 		}
 	}

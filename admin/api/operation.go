@@ -244,7 +244,7 @@ func nullIn(object []byte, at string) string {
 	_ = json.Unmarshal(object, &fields) // huma rejects other types
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		known := strings.ToLower(name) // as huma matches names
-		if at == "body" && !slices.Contains([]string{"ids", "filter", "dry_run", "args"}, known) {
+		if at == "body" && !slices.Contains([]string{"ids", "filter", "as_of", "max_matched", "dry_run", "args"}, known) {
 			continue
 		}
 		if string(fields[name]) == "null" {

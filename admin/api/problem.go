@@ -41,6 +41,7 @@ const (
 	problemLocked          problemType = "locked"
 	problemConflict        problemType = "conflict"
 	problemKeyInUse        problemType = "idempotency-key-in-use"
+	problemGrown           problemType = "too-many-matches"
 	problemTooLarge        problemType = "body-too-large"
 	problemMediaType       problemType = "unsupported-media-type"
 	problemInvalid         problemType = "invalid-request"
@@ -63,7 +64,7 @@ func problemStatuses() map[problemType]int {
 		problemForbidden: 403, problemCrossOrigin: 403, problemScope: 403, problemHidden: 403,
 		problemNoRoute: 404, problemNotFound: 404, problemNotDead: 404, problemMethod: 405, problemSlowRequest: 408,
 		problemNotLive: 409, problemNotRunning: 409, problemNotOpen: 409, problemHasChildren: 409, problemDuplicate: 409,
-		problemFloor: 409, problemLocked: 409, problemConflict: 409, problemKeyInUse: 409,
+		problemFloor: 409, problemLocked: 409, problemConflict: 409, problemKeyInUse: 409, problemGrown: 409,
 		problemTooLarge: 413, problemMediaType: 415,
 		problemInvalid: 422, problemBadFilter: 422, problemEmptyFilter: 422, problemBadCursor: 422, problemInvalidJob: 422,
 		problemKeyReused: 422, problemRejected: 422, problemTooMany: 429,
@@ -184,6 +185,8 @@ func libraryProblem(err error) problemType {
 		return problemNotDead
 	case errors.Is(err, dlq.ErrBadFilter):
 		return problemBadFilter
+	case errors.Is(err, dlq.ErrTooManyMatches):
+		return problemGrown
 	case errors.Is(err, dlq.ErrBadCursor):
 		return problemBadCursor
 	case errors.Is(err, tree.ErrInvalid):

@@ -104,7 +104,7 @@ func (a *App) runBulk(
 	ctx context.Context, st *store.Store, t target, spec dlq.BulkSpec, flags bulkFlags, writeJSON func(dlq.Bulk) error,
 ) (dlq.BulkID, error) {
 	if spec.IDs = t.ids; len(t.ids) == 0 {
-		spec.Filter = t.filter
+		spec.Filter, spec.MaxMatched = t.filter, t.maxMatched
 	}
 	b, err := dlq.New(st).Start(ctx, a.flags.by, spec)
 	if err != nil {

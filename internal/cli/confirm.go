@@ -28,6 +28,14 @@ func (a *App) confirm(cmd *cobra.Command, change string) error {
 	return nil
 }
 
+// confirmedCount returns the limit for a change that the user confirmed after seeing this count, or nil if there was no prompt.
+func (a *App) confirmedCount(n int64) *int64 {
+	if a.flags.yes || !a.InTerminal {
+		return nil
+	}
+	return &n
+}
+
 // confirmReversible is confirm for a change that can be undone, which needs no --yes in a script.
 func (a *App) confirmReversible(cmd *cobra.Command, change string) error {
 	if !a.InTerminal {

@@ -64,6 +64,7 @@ watches a bulk operation. After Ctrl-C, any reaper continues it: see "coppice bu
 			}
 		}
 		t.excludeAfter(began)
+		t.maxMatched = a.confirmedCount(plan.Matched)
 		if deletable && (len(t.ids) == 0 || anyBulkFlagSet(cmd.Flags())) {
 			_, err := a.runBulk(ctx, st, t, dlq.BulkSpec{Kind: dlq.BulkDelete, Pace: bulk.rate}, bulk, func(b dlq.Bulk) error {
 				result.SetBulk(b)

@@ -129,6 +129,7 @@ func (a *App) runEdit(cmd *cobra.Command, st *store.Store, spec dlq.EditSpec, se
 		var question []string
 		if result.DryRun = true; byFilter {
 			question = append(diffLines(result), a.editSummary(result)...)
+			spec.MaxMatched = a.confirmedCount(int64(preview.Matched))
 		}
 		if question = append(question, repeatedSteps(spec, preview.Plan)...); len(question) > 0 {
 			if err := a.confirm(cmd, strings.Join(question, "\n")); err != nil {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -8,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/human"
+	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/view"
 )
 
@@ -49,6 +51,12 @@ dead letters below it; use --tree to select a whole tree.` + prompts,
 					describeUnblocked(expired.Finalizers, expired.AtLeast) + "."
 				if err := a.confirm(cmd, what); err != nil {
 					return err
+				}
+				if limit := a.confirmedCount(expired.Matched); limit != nil {
+					expired, err = letters.PlanUnkeep(ctx, t.asFilter())
+					if err := cmp.Or(err, deadletter.CheckMatched(expired.Matched, limit)); err != nil {
+						return err
+					}
 				}
 			}
 		}

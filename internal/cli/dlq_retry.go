@@ -106,6 +106,9 @@ complete, record that first with "coppice dlq edit ID --step-done NAME".`,
 		if !a.flags.yes {
 			t.excludeAfter(began)
 		}
+		if result.Matched != nil {
+			t.maxMatched = a.confirmedCount(*result.Matched)
+		}
 		if len(t.ids) == 0 || anyBulkFlagSet(flags) {
 			return a.retryInBulk(ctx, st, t, bulk, o, strict, result)
 		}

@@ -15,8 +15,9 @@ import (
 
 // target is the dead letters that a command acts on: a list of IDs, or a filter.
 type target struct {
-	ids    []tree.ID
-	filter dlq.Filter
+	ids        []tree.ID
+	filter     dlq.Filter
+	maxMatched *int64 // the count that the user confirmed for the filter
 }
 
 // asFilter returns a filter that matches the target.

@@ -137,7 +137,8 @@ func (a *App) runJobBulk(cmd *cobra.Command, action jobAction, r *actionRequest,
 	if err != nil {
 		return err
 	}
-	if before := &spec.Filter.CreatedBefore; len(ids) == 0 && a.InTerminal && !a.flags.yes && (before.IsZero() || began.Before(*before)) {
+	spec.MaxMatched = a.confirmedCount(counts.Matched)
+	if before := &spec.Filter.CreatedBefore; len(ids) == 0 && spec.MaxMatched != nil && (before.IsZero() || began.Before(*before)) {
 		*before = began // the user did not confirm jobs that were inserted while the prompt was open
 	}
 	b, err := st.StartJobBulk(ctx, spec, r.by)

@@ -54,6 +54,8 @@ type LiveBulk struct {
 
 // JobBulk is the result of an action on many live jobs or trees, or its plan in a dry run.
 type JobBulk struct {
+	AsOf time.Time `json:"as_of,omitzero"` // in the API, when the filter was evaluated
+
 	Action  store.BulkKind `json:"action"`
 	Scope   store.Scope    `json:"scope"`
 	DryRun  bool           `json:"dry_run"`

@@ -2,6 +2,7 @@ package view
 
 import (
 	"maps"
+	"time"
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/store"
@@ -10,6 +11,8 @@ import (
 
 // Retry is the result of retrying dead letters, or its plan in a dry run.
 type Retry struct {
+	AsOf time.Time `json:"as_of,omitzero"` // in the API, when the filter was evaluated
+
 	DryRun  bool   `json:"dry_run"`
 	Matched *int64 `json:"matched,omitempty"` // by the filter; nil: selected by ID
 	More    bool   `json:"more"`              // always false: a plan covers all matches
@@ -103,6 +106,8 @@ func (r *Retry) SetBulk(b dlq.Bulk) {
 
 // Delete is the result of deleting dead letters, or its plan in a dry run.
 type Delete struct {
+	AsOf time.Time `json:"as_of,omitzero"` // in the API, when the filter was evaluated
+
 	DryRun   bool  `json:"dry_run"`
 	Matched  int64 `json:"matched"`       // before the delete
 	Children int64 `json:"live_children"` // matches that are refused because they have live children

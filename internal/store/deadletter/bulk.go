@@ -74,6 +74,8 @@ type BulkSpec struct {
 	Canary *Canary
 	// Stop ends a retry when too many restored jobs die again; nil: never.
 	Stop *BulkStop
+	// MaxMatched, if not nil, fails the start with [ErrTooManyMatches] if more entries match.
+	MaxMatched *int64
 }
 
 // Canary lets a retry restore its oldest trees first. The others follow only if enough of these complete.

@@ -42,8 +42,8 @@ const (
 // filter's ParentID is looked up now and stored with the filter. Named entries that are not dead letters are refused
 // immediately.
 //
-// Errors: [ErrAll], [jobsql.ErrBadFilter]. Locks: none. The count reads every match, using the same index as
-// [DeadLetters].
+// Errors: [ErrAll], [jobsql.ErrBadFilter], [ErrTooManyMatches]. Locks: none. The count reads every match, using the same
+// index as [DeadLetters].
 func StartBulk(ctx context.Context, db *pgdb.DB, p BulkSpec, by jobsql.By) (*Bulk, error) {
 	p, err := p.checked()
 	if err == nil {
@@ -87,6 +87,9 @@ func startBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p BulkSpec, by jobsq
 		if b.Matched, err = countMatching(ctx, db, tx, p.Filter); err != nil {
 			return 0, err
 		}
+	}
+	if err := CheckMatched(b.Matched, p.MaxMatched); err != nil {
+		return 0, err
 	}
 	options, err := encodeBulkOptions(p.Options)
 	if err != nil {

@@ -37,6 +37,8 @@ type JobBulkSpec struct {
 	IDs      []tree.ID
 	Priority int     // for BulkPriority
 	Pace     float64 // jobs per second, as in BulkSpec; a cancelled tree counts as one
+	// MaxMatched, if not nil, fails the start with [ErrTooManyMatches] if more entries match.
+	MaxMatched *int64
 }
 
 // Check reports what is wrong with the operation, or nil.
@@ -117,8 +119,8 @@ const (
 // StartJobBulk starts a bulk operation on live jobs or trees (docs/internals-dlq.md, Bulks on live jobs). It stores the
 // ids of the matches; [StepBulk] does the work. Named jobs that are not live are refused immediately.
 //
-// Errors: those of [JobBulkSpec.Check]; [*control.HasChildrenError] if ScopeJob is to cancel a job with live children.
-// Locks: none.
+// Errors: those of [JobBulkSpec.Check]; [*control.HasChildrenError] if ScopeJob is to cancel a job with live children;
+// [ErrTooManyMatches]. Locks: none.
 func StartJobBulk(ctx context.Context, db *pgdb.DB, p JobBulkSpec, by jobsql.By) (*Bulk, error) {
 	if err := errors.Join(p.Check(), by.Check()); err != nil {
 		return nil, err
@@ -160,6 +162,9 @@ func startJobBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p JobBulkSpec, by
 	var parent []int64 // its id and its live children
 	args := []any{int64(id), entriesPerList, p.Scope == control.ScopeBranch}
 	if err := selection.Scan(ctx, db, tx, storeEntriesSQL, args, &b.Matched, &stored, &parent); err != nil {
+		return 0, err
+	}
+	if err := CheckMatched(b.Matched, p.MaxMatched); err != nil {
 		return 0, err
 	}
 	if p.Kind == BulkCancel && p.Scope == control.ScopeJob && len(parent) > 0 {

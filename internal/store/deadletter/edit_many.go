@@ -31,6 +31,8 @@ type EditSpec struct {
 	Edit   DeadEdit        // for all matches of Filter
 	Retry  *RestoreOptions // restores the selected dead letters afterward; nil: they stay dead
 	DryRun bool
+	// MaxMatched, if not nil, fails the edit with [ErrTooManyMatches] if more dead letters match.
+	MaxMatched *int64
 }
 
 // Check validates the spec without using the database. [EditMany] makes the same check.
@@ -92,6 +94,9 @@ func EditMany(ctx context.Context, db *pgdb.DB, spec EditSpec, by jobsql.By) (*E
 		e.Filter.limitToBefore(now)
 	}
 	out, ids, err := e.pass(ctx, false)
+	if err == nil {
+		err = CheckMatched(int64(out.Matched), spec.MaxMatched)
+	}
 	switch {
 	case err != nil:
 		return &Edited{}, err

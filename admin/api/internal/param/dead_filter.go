@@ -45,8 +45,9 @@ func (f DeadFilter) Input() input.Filter {
 	}
 }
 
-// DeadSelection is embedded in the body of an action on dead letters. Exactly one field must be set.
+// DeadSelection is embedded in the body of an action on dead letters. Exactly one of IDs and Filter must be set.
 type DeadSelection struct {
+	Confirmed
 	IDs    []tree.ID   `json:"ids,omitempty" minItems:"1" maxItems:"10000" minimum:"1" doc:"The dead letters, by job ID."`
 	Filter *DeadFilter `json:"filter,omitempty" doc:"The dead letters that match every field. An alternative to ids."`
 }

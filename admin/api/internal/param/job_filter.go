@@ -35,6 +35,7 @@ type JobFilter struct {
 // LiveAction is embedded in the body of an action on many live jobs or trees, beside its filter.
 type LiveAction struct {
 	Action
+	Confirmed
 	IDs  []tree.ID `json:"ids,omitempty" minItems:"1" maxItems:"10000" minimum:"1" doc:"The jobs, or any job of each tree."`
 	Rate Quantity  `json:"rate,omitempty" doc:"The maximum jobs per second, or a rate such as 30/min."`
 }

@@ -1,8 +1,9 @@
-import { get, send, type Schema } from "../data/api";
+import { send, type Schema } from "../data/api";
 import { count, plural, sum } from "../data/format";
 import { href } from "../data/route";
 import { ActionDialog, Previewed, usePreview, type Outcome } from "../ui/action";
 import { Figure, Figures, Notice } from "../ui/layout";
+import { confirmed } from "./confirmed";
 import { Scope, type DeadSelection } from "./dead-selection";
 
 /** Returns the outcome of an action, and the first refusal if there was one. */
@@ -12,22 +13,11 @@ export function withRefusals(message: string, result: { refused: Record<string, 
   return { message: `${message}; ${count(refused)} refused. ${result.refusals[0]?.sentence ?? ""}`, tone: "warn" };
 }
 
-/** Limits a filter to the jobs that have died so far, so that no more are deleted than were counted. */
-async function pin(selection: DeadSelection, signal: AbortSignal) {
-  const body = selection.body();
-  const newest = body.filter && (await get("/dead-letters", { ...selection.params, limit: 1 }, signal)).letters[0];
-  if (!newest || body.filter?.before) return body;
-  return { filter: { ...body.filter, all: undefined, before: new Date(Date.parse(newest.failed_at) + 1).toISOString() } };
-}
-
 export function DeleteDialog({ selection }: { selection: DeadSelection }) {
-  const preview = usePreview(null, async (signal) => {
-    const body = await pin(selection, signal);
-    return { ...(await send("post", "/dead-letters/delete", { ...body, dry_run: true }, { signal })), body };
-  });
+  const preview = usePreview(null, (signal) => send("post", "/dead-letters/delete", { ...selection.body(), dry_run: true }, { signal }));
   const matched = preview.data?.matched ?? 0;
   const run = async (reason?: string): Promise<Outcome> => {
-    const result = await send("post", "/dead-letters/delete", { ...preview.data?.body, reason });
+    const result = await send("post", "/dead-letters/delete", { ...selection.body(), ...confirmed(preview.data), reason });
     if (result.bulk) return { message: `Deleting ${plural(result.bulk.matched, "dead letter")}.`, next: href(`/bulks/${result.bulk.id}`) };
     return withRefusals(`Deleted ${plural(result.deleted, "dead letter")}`, result);
   };

@@ -7,6 +7,7 @@ import { Button } from "../ui/button";
 import { openDialog } from "../ui/dialog";
 import { Field, useForm } from "../ui/form";
 import { Figure, Figures, Notice } from "../ui/layout";
+import { confirmed } from "./confirmed";
 
 const actions = {
   hold: { verb: "Hold", icon: Pause, effect: "Held jobs do not start until they are released. Running jobs continue." },
@@ -35,6 +36,7 @@ interface Result {
   matched: number;
   /** The selected jobs whose descendants are affected too, but are not counted. */
   parents: number;
+  as_of?: string;
   outcome: Outcome;
 }
 
@@ -42,6 +44,8 @@ interface Request {
   dry_run?: boolean;
   reason?: string;
   priority?: number;
+  as_of?: string;
+  max_matched?: number;
 }
 
 async function apply(action: LiveAction, target: Target, request: Request, signal?: AbortSignal): Promise<Result> {
@@ -53,10 +57,11 @@ async function apply(action: LiveAction, target: Target, request: Request, signa
     return { reached, matched: 1, parents: 0, outcome: { message } };
   }
   const body = { ...request, ids: target.ids, filter: target.filter, below: (of === "jobs" && action === "cancel") || undefined };
-  const { reached, matched, parents, bulk } = await send("post", `/${of}/${action}`, body, { signal });
+  const { reached, matched, parents, as_of, bulk } = await send("post", `/${of}/${action}`, body, { signal });
   return {
     reached,
     matched,
+    as_of,
     parents: body.below ? parents : 0,
     outcome: bulk ? { next: href(`/bulks/${bulk.id}`) } : { message: "Nothing matches any more.", tone: "warn" },
   };
@@ -70,7 +75,7 @@ export function LiveDialog({ action, target }: { action: LiveAction; target: Tar
   const { matched = 0, parents = 0, reached } = preview.data ?? {};
   const what = target.of === "trees" ? plural(matched, "tree") : plural(reached?.jobs ?? 0, "job");
   const confirm = action === "run-now" ? `Run ${what} now` : action === "priority" ? `Set the priority of ${what}` : `${verb} ${what}`;
-  const run = async (reason?: string) => (await apply(action, target, { ...options(), reason })).outcome;
+  const run = async (reason?: string) => (await apply(action, target, { ...options(), ...confirmed(preview.data), reason })).outcome;
   const danger = action === "cancel" || action === "dead-letter";
   return (
     <ActionDialog

@@ -4,6 +4,7 @@ import { parse, parseField } from "../data/json";
 import { ActionDialog, Previewed, usePreview } from "../ui/action";
 import { Check, Field, useForm } from "../ui/form";
 import { JobLink } from "../ui/values";
+import { confirmed } from "./confirmed";
 import { Scope, type DeadSelection } from "./dead-selection";
 
 const shownDiffs = 5;
@@ -47,7 +48,7 @@ export function PatchDialog({ selection }: { selection: DeadSelection }) {
   );
   const changed = preview.data?.changed ?? 0;
   const run = async (reason?: string) => {
-    const result = await send("post", "/dead-letters/edit", { ...body(), reason });
+    const result = await send("post", "/dead-letters/edit", { ...body(), ...confirmed(preview.data), reason });
     return { message: `Edited ${plural(result.changed, "dead letter")}. They stay dead until you retry them.` };
   };
   return (

@@ -1,0 +1,30 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestACommandChangesNothingIfMoreMatchThanWereConfirmed(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	for id := 1; id <= 2; id++ {
+		f.insert("dead_jobs", row{"id": id, "kept": true})
+		f.insert("jobs", row{"id": 10 + id, "round": 1})
+	}
+	f.exec(`UPDATE coppice.dead_jobs SET queue = 'mail', failed_at = now() - interval '2 days'`)
+	f.run("queue", "retention", "mail", "--dead", "1d", "-y").ok()
+	match := func(where string) {
+		for _, table := range []string{"jobs", "dead_jobs"} {
+			f.exec(`UPDATE coppice.` + table + ` SET kind = CASE WHEN ` + where + ` THEN 'a' ELSE 'b' END`)
+		}
+	}
+	f.terminal, f.stdin, f.beforeRead = true, "y\n", func() { match("true") }
+	for _, line := range []string{"dlq retry", "dlq delete", "dlq edit --priority 3", "dlq unkeep", "job cancel", "tree hold"} {
+		match("id IN (1, 11)")
+		f.run(strings.Fields(line+" --kind a")...).fails(1, "2 match now, more than the 1 confirmed")
+	}
+	require.Contains(t, f.run("audit", "--action", "bulk_start,edit,unkeep", "--json").ok(), `"rows": []`)
+}
