@@ -52,6 +52,7 @@ type server struct {
 	huma   huma.API
 	bulks  bulkRunner
 	events eventSource
+	shared sharedReads
 
 	failures failureLimiter
 	recheck  time.Duration // recheckInterval, except in tests

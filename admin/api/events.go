@@ -109,6 +109,12 @@ func (s *server) listen() *listener {
 	return l
 }
 
+func (e *eventSource) count() int {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return len(e.listeners)
+}
+
 func (e *eventSource) remove(l *listener) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -12,8 +12,5 @@ func SetEventTicks(handler http.Handler, ticks <-chan time.Time) {
 
 // Listeners returns the number of a handler's event streams.
 func Listeners(handler http.Handler) int {
-	e := &handler.(*server).events
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return len(e.listeners)
+	return handler.(*server).events.count()
 }

@@ -67,14 +67,24 @@ func register[I, O any](s *server, op operation, handle func(context.Context, *c
 		Middlewares: huma.Middlewares{func(ctx huma.Context, next func(huma.Context)) { s.serve(ctx, op, next) }},
 	}, func(ctx context.Context, in *I) (*output, error) {
 		c := ctx.Value(callKey{}).(*call)
-		body, err := handle(ctx, c, in)
-		if err == nil {
-			err = c.conceal(ctx, &body)
+		answer := func() (any, error) {
+			body, err := handle(ctx, c, in)
+			if err == nil {
+				err = c.conceal(ctx, &body)
+			}
+			return &output{body}, err
+		}
+		var out any
+		var err error
+		if op.Method == http.MethodGet && op.Roles == readers && !op.Stream {
+			out, err = c.read(ctx, answer)
+		} else {
+			out, err = answer()
 		}
 		if err != nil {
 			return nil, s.problemFor(ctx, op, err)
 		}
-		return &output{body}, nil
+		return out.(*output), nil
 	})
 }
 

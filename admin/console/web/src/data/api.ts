@@ -52,15 +52,33 @@ export function address(path: string, params: object = {}): string {
   return `api/v1${filled}${encode(query)}`;
 }
 
+/** What a series of reads and the server tell each other about timing, in seconds. */
+export interface Pace {
+  /** The age of the oldest answer that the next read accepts. */
+  maxAge: number;
+  /** The age of the oldest answer that it got. */
+  age: number;
+  /** The pause that the server asks for. */
+  pause: number;
+}
+
+/** The pace of the reads that are sent with a signal. */
+export const paces = new WeakMap<AbortSignal, Pace>();
+
 /** Sends a request to an address relative to the console, and throws a Problem unless it succeeds. */
 export async function request<T>(url: string, init: RequestInit = {}): Promise<T> {
   let response: Response, text: string;
+  const pace = init.signal && !init.method ? paces.get(init.signal) : undefined;
   try {
-    response = await fetch(url, init);
+    response = await fetch(url, pace?.maxAge ? { ...init, headers: { "Cache-Control": `max-age=${pace.maxAge}` } } : init);
     text = await response.text();
   } catch {
     const unknown = init.method ? " If this was a change, check whether it was applied before you repeat it." : "";
     throw new Problem(0, `The server did not answer.${unknown}`);
+  }
+  if (pace) {
+    pace.age = Math.max(pace.age, Number(response.headers.get("Age")) || 0);
+    pace.pause = Math.max(pace.pause, Number(response.headers.get("Coppice-Refresh-After")) || 0);
   }
   const json = /\bjson\b/.test(response.headers.get("Content-Type") ?? "");
   if (response.ok && (json || text === "")) return (json ? parse(text) : undefined) as T;

@@ -1,5 +1,5 @@
 import { useEffect, useRef, useState } from "preact/hooks";
-import { address, edits, request, type Answer, type Arguments, type Path } from "./api";
+import { address, edits, paces, request, type Answer, type Arguments, type Path } from "./api";
 import { changes } from "./live";
 
 export interface Query<T> {
@@ -20,7 +20,8 @@ export interface Options {
 
 /**
  * Loads something, and again whenever key or the database changes. A null key loads nothing. Refreshes never overlap,
- * and the pause after one is at least five times its duration, so a slow database gets less work.
+ * and the pause after one is at least five times its duration, so a slow database gets less work. The server lengthens
+ * it when many consoles are open, and may then answer a refresh with what it told another console during the pause.
  */
 export function useLoad<T>(key: string | null, load: (signal: AbortSignal) => Promise<T>, { every = 2, poll }: Options = {}): Query<T> {
   const [state, setState] = useState<Omit<Query<T>, "reload"> & { key?: string }>({});
@@ -33,11 +34,13 @@ export function useLoad<T>(key: string | null, load: (signal: AbortSignal) => Pr
     const abort = new AbortController();
     let timer: number | undefined;
     let resting = false;
-    let seen = changes.value;
+    let changedAt = -Infinity;
+    let maxAge = 0;
     const run = async () => {
       const [start, edition] = [performance.now(), edits.value];
       resting = false;
-      seen = changes.value;
+      const pace = { maxAge, age: 0, pause: 0 };
+      paces.set(abort.signal, pace);
       let failed = false;
       try {
         const data = await latest.current(abort.signal);
@@ -49,12 +52,18 @@ export function useLoad<T>(key: string | null, load: (signal: AbortSignal) => Pr
       if (abort.signal.aborted || every === "never") return;
       const wake = () => {
         resting = true;
-        if (!document.hidden && (poll || failed || seen !== changes.value)) void run();
+        if (!document.hidden && (poll || failed || changedAt > start - 1000 * pace.age)) void run();
       };
-      timer = setTimeout(wake, Math.max(1000 * (failed ? 5 : every), 5 * (performance.now() - start)));
+      const pause = Math.max(1000 * (failed ? 5 : every), 1000 * pace.pause, 5 * (performance.now() - start));
+      maxAge = Math.floor(pause / 1000); // so no answer is older than the one before it
+      timer = setTimeout(wake, pause);
     };
     void run();
-    const stops = [changes.subscribe(() => resting && void run()), edits.subscribe(() => setReloads((n) => n + 1))];
+    const changed = () => {
+      changedAt = performance.now();
+      if (resting) void run();
+    };
+    const stops = [changes.subscribe(changed), edits.subscribe(() => setReloads((n) => n + 1))];
     return () => {
       abort.abort();
       clearTimeout(timer);
