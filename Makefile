@@ -78,6 +78,9 @@ bench-short: ## check the benchmarks at small sizes: a few minutes
 bench-page: ## write the results of make bench into bench/RESULTS.md, docs/performance.md and the README; RESULTS names other files
 	cd bench && go run . page $(RESULTS)
 
+bench-console: ## time the console's pages at ROWS (ten million), and drains beside 50 consoles: 20 minutes and 15 GB of disk
+	COPPICE_CONSOLE_ROWS=$(or $(ROWS),10000000) go test -count 1 -v -timeout 90m ./internal/consolebench
+
 bench-go: ## run the Go benchmarks of single functions, with allocations
 	go test -run '^$$' -bench . -benchmem -timeout 30m -p 1 ./...
 
@@ -130,4 +133,4 @@ $(GOLANGCI):
 	mv $(TOOLS)/install/golangci-lint $@
 	rmdir $(TOOLS)/install
 
-.PHONY: help test test-full test-versions test-pgbouncer cover chaos soak fuzz model bench bench-short bench-page bench-go readme-check console console-lint console-test build fmt vet lint clean
+.PHONY: help test test-full test-versions test-pgbouncer cover chaos soak fuzz model bench bench-short bench-page bench-console bench-go readme-check console console-lint console-test build fmt vet lint clean

@@ -23,7 +23,8 @@ type statsWriter struct {
 }
 
 func newStatsWriter(db *pgdb.DB, logger *slog.Logger) *statsWriter {
-	return &statsWriter{Counter: stats.Counter{Clock: time.Now}, db: db, failures: faultlog.Once(logger, slog.LevelWarn,
+	off := pgdb.StateOf[stats.Baseline](db).Load()
+	return &statsWriter{Counter: stats.Counter{Clock: time.Now, Off: off}, db: db, failures: faultlog.Once(logger, slog.LevelWarn,
 		"coppice: could not write statistics; jobs are not affected", "coppice: statistics are written again")}
 }
 

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -19,10 +20,15 @@ import (
 // maxUnwritten bounds the rows that a Counter keeps while flushes fail. The oldest are dropped.
 const maxUnwritten = 5_000
 
+// Baseline is a state of a [pgdb.DB] that benchmarks set before they create a worker, which then counts nothing.
+type Baseline struct{ atomic.Bool }
+
 // Counter counts a worker's claims and outcomes in memory. Only one goroutine at a time may call Flush.
 type Counter struct {
 	// Clock is the worker's clock. It may be wrong, because Flush converts its times to the database's.
 	Clock func() time.Time
+	// Off disables counting; see [Baseline].
+	Off bool
 
 	// unwritten belongs to Flush. Here and in open, times and waits are by the local clock.
 	unwritten []row
@@ -46,7 +52,7 @@ func (c *Counter) rowOf(queue string) *row {
 
 // Claimed counts the jobs that a claim has just returned, and how long they had been due.
 func (c *Counter) Claimed(queue string, jobs []claim.Claim) {
-	if len(jobs) == 0 {
+	if len(jobs) == 0 || c.Off {
 		return
 	}
 	c.mu.Lock()
@@ -66,6 +72,9 @@ func (c *Counter) Claimed(queue string, jobs []claim.Claim) {
 
 // Settled counts the outcomes of a committed settle, except those that were lost.
 func (c *Counter) Settled(batch []settle.Outcome, lost []jobsql.Fence) {
+	if c.Off {
+		return
+	}
 	skip := make(map[jobsql.Fence]bool, len(lost))
 	for _, f := range lost {
 		skip[f] = true

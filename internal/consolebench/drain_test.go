@@ -1,0 +1,143 @@
+package consolebench_test
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"os"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/stats"
+)
+
+type noop struct{}
+
+func (noop) Kind() string { return "noop" }
+
+// cost is what a drain took.
+type cost struct {
+	seconds float64
+	cpu     float64 // seconds, of the whole machine; NaN if unknown
+}
+
+// compareConsoles drains enough jobs, at full size, to outlast about one of the longest pauses between refreshes.
+func (b *bench) compareConsoles(t *testing.T) {
+	client := b.client(t)
+	b.compare(t, b.rows/10, func(with bool) cost {
+		b.fill(t, b.rows/10)
+		if !with {
+			return b.drain(t, client, b.rows/10)
+		}
+		c, refresh, stop := b.openConsoles(t)
+		defer stop()
+		refresh()
+		took := b.drain(t, client, b.rows/10)
+		t.Logf("%d refreshes, %d of them shared; %d events", c.requests.Load(), c.shared.Load(), c.events.Load())
+		return took
+	})
+}
+
+// compareStatistics measures the workers' counting in many short drains. It times the reapers' sample, which is taken once a
+// minute, separately.
+func (b *bench) compareStatistics(t *testing.T) {
+	client, short := b.client(t), *b
+	if b.measuring {
+		short.pairs *= 4
+	}
+	const counted = `SELECT coalesce(sum(completed), 0)::bigint FROM coppice.queue_stats WHERE queue = 'drain' AND minutes = 1`
+	short.compare(t, b.rows/100, func(with bool) cost {
+		pgdb.StateOf[stats.Baseline](pgdb.Of(client.Store())).Store(!with)
+		b.fill(t, b.rows/100)
+		want := b.queryInt(t, counted)
+		if with {
+			want += int64(b.rows / 100)
+		}
+		took := b.drain(t, client, b.rows/100)
+		require.Equal(t, want, b.queryInt(t, counted))
+		return took
+	})
+	b.exec(t, `DELETE FROM coppice.queue_stats WHERE queue = '' AND minutes = 1 AND starts_at > now() - interval '1 minute'`)
+	began := time.Now()
+	require.NoError(t, stats.Sample(t.Context(), pgdb.Of(b.store)))
+	t.Logf("a sample of the queues' depths takes %d ms", time.Since(began).Milliseconds())
+}
+
+// compare runs pairs of drains in alternating order, and prints the ratios of their costs.
+func (b *bench) compare(t *testing.T, jobs int, drain func(with bool) cost) {
+	t.Helper()
+	var times, cpus []float64
+	for pair := range b.pairs {
+		costs := map[bool]cost{}
+		for _, with := range []bool{pair%2 == 0, pair%2 != 0} {
+			costs[with] = drain(with)
+		}
+		with, without, n := costs[true], costs[false], float64(jobs)
+		t.Logf("with: %.0f jobs/s, %.1f µs of CPU a job; without: %.0f jobs/s, %.1f µs",
+			n/with.seconds, 1e6*with.cpu/n, n/without.seconds, 1e6*without.cpu/n)
+		times, cpus = append(times, with.seconds/without.seconds), append(cpus, with.cpu/without.cpu)
+	}
+	t.Logf("with ÷ without, median of %d pairs of %d jobs: time %.3f (%.3f to %.3f), CPU %.3f (%.3f to %.3f)", b.pairs, jobs,
+		median(times), slices.Min(times), slices.Max(times), median(cpus), slices.Min(cpus), slices.Max(cpus))
+}
+
+func (b *bench) client(t *testing.T) *engine.Client {
+	t.Helper()
+	client, err := engine.NewClient(b.connect(t).Pool(), engine.ClientConfig{})
+	require.NoError(t, err)
+	_, err = client.Store().EnsureHistory(t.Context())
+	require.NoError(t, err)
+	return client
+}
+
+func (b *bench) exec(t *testing.T, sql string) {
+	t.Helper()
+	_, err := b.store.Pool().Exec(t.Context(), sql)
+	require.NoError(t, err)
+}
+
+// fill inserts the jobs of a drain, and removes what is left of the one before.
+func (b *bench) fill(t *testing.T, jobs int) {
+	t.Helper()
+	b.exec(t, fmt.Sprintf(`INSERT INTO coppice.jobs (id, root_id, state, queue, kind, args)
+		SELECT id, id, 'ready', 'drain', 'noop', '{}' FROM (SELECT nextval('coppice.job_ids') AS id FROM generate_series(1, %d)) s`, jobs))
+	b.exec(t, `VACUUM ANALYZE coppice.jobs`)
+}
+
+// drain runs the jobs with one worker, until the last outcome is committed.
+func (b *bench) drain(t *testing.T, client *engine.Client, jobs int) cost {
+	t.Helper()
+	var ran atomic.Int64
+	all, registry := make(chan struct{}), engine.NewRegistry()
+	require.NoError(t, engine.Work(registry, func(context.Context, *engine.Job[noop]) (*int, error) {
+		if ran.Add(1) == int64(jobs) {
+			close(all)
+		}
+		return nil, nil
+	}))
+	w, err := engine.NewWorker(client, registry, engine.WorkerConfig{Queues: map[string]engine.QueueConfig{"drain": {}}})
+	require.NoError(t, err)
+	began, cpu := time.Now(), machineCPU()
+	require.NoError(t, w.Start(t.Context()))
+	<-all
+	require.NoError(t, w.Stop(t.Context()))
+	took := cost{time.Since(began).Seconds(), machineCPU() - cpu}
+	require.EqualValues(t, jobs, ran.Load())
+	return took
+}
+
+// machineCPU returns the CPU seconds that all processes have used, which includes the database server's. It needs Linux.
+func machineCPU() float64 {
+	text, _ := os.ReadFile("/proc/stat")
+	var user, nice, system, idle, waiting, irq, softIRQ float64
+	if _, err := fmt.Sscanf(string(text), "cpu %f %f %f %f %f %f %f", &user, &nice, &system, &idle, &waiting, &irq, &softIRQ); err != nil {
+		return math.NaN()
+	}
+	return (user + nice + system + irq + softIRQ) / 100
+}
