@@ -229,14 +229,15 @@ func bufferBody(r *http.Request, op operation) error {
 		return problemMalformed.errorf("cannot read the body: %v", err)
 	case len(body) > 0 && mediaType != "application/json":
 		return problemMediaType.errorf("send the body with Content-Type: application/json")
-	case !utf8.Valid(body):
-		return problemMalformed.errorf("the body is not valid UTF-8")
-	case len(body) > 0 && !json.Valid(body):
-		_, err := input.JSON(string(body))
-		return problemMalformed.errorf("body: %v", err)
+	case len(body) > 0 && (!utf8.Valid(body) || !json.Valid(body)): // it may be a file with a BOM, or in UTF-16
+		if body, err = input.ReadJSON(bytes.NewReader(body), 2*len(body)); err != nil {
+			return problemMalformed.errorf("body: %v", err)
+		}
 	}
-	if at := nullIn(body, "body"); at != "" && !op.OwnValidation {
-		return invalidAt(at, errors.New("must not be null; omit the field instead"))
+	if !op.OwnValidation {
+		if err := checkFields(body, "body"); err != nil {
+			return err
+		}
 	}
 	if len(body) == 0 { // for actions whose fields are all optional
 		body = []byte("{}")
@@ -247,9 +248,13 @@ func bufferBody(r *http.Request, op operation) error {
 	return nil
 }
 
-// nullIn returns the location of a null in an action's selection, dry_run or args, or "". huma takes a null for an absent
-// field, so a script's unset variable would widen the selection or turn a dry run into a real one.
-func nullIn(object []byte, at string) string {
+// checkFields rejects a repeated field in a body or its filter, and a null in an action's selection, dry_run or args. huma
+// keeps the last of repeated fields and takes a null for an absent one, so either could change the selection or turn a
+// dry run into a real one.
+func checkFields(object []byte, at string) error {
+	if name := input.RepeatedKey(object); name != "" {
+		return invalidAt(at+"."+name, errors.New("given more than once"))
+	}
 	var fields map[string]json.RawMessage
 	_ = json.Unmarshal(object, &fields) // huma rejects other types
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
@@ -258,13 +263,13 @@ func nullIn(object []byte, at string) string {
 			continue
 		}
 		if string(fields[name]) == "null" {
-			return at + "." + name
+			return invalidAt(at+"."+name, errors.New("must not be null; omit the field instead"))
 		}
 		if at == "body" && known == "filter" {
-			if inner := nullIn(fields[name], "body.filter"); inner != "" {
-				return inner
+			if err := checkFields(fields[name], "body.filter"); err != nil {
+				return err
 			}
 		}
 	}
-	return ""
+	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
+	"github.com/danielgtaylor/huma/v2/validation"
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
@@ -224,6 +225,9 @@ func replaceValidationError(_ huma.Context, _ string, v any) (any, error) {
 	}
 	p := t.errorf("%s", model.Detail)
 	for i, e := range model.Errors[:min(len(model.Errors), maxFieldErrors)] {
+		if e.Message == validation.MsgExpectedMatchExactlyOneSchema {
+			e.Message = "empty, or of the wrong type"
+		}
 		if one := t.at(e.Location, e.Message); i == 0 {
 			p = one
 		} else {

@@ -1,6 +1,7 @@
 package input
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -75,4 +76,26 @@ func ReadJSON(r io.Reader, limit int) (json.RawMessage, error) {
 		return json.RawMessage(value), nil
 	}
 	return JSON(text) // untrimmed, for the position
+}
+
+// RepeatedKey returns a key that occurs twice at the top level of a JSON object, in any letter case, or "". Go's decoder
+// would keep only the last value.
+func RepeatedKey(object []byte) string {
+	decoder := json.NewDecoder(bytes.NewReader(object))
+	if first, err := decoder.Token(); err != nil || first != json.Delim('{') {
+		return ""
+	}
+	for seen := map[string]bool{}; decoder.More(); {
+		token, err := decoder.Token()
+		key, isKey := token.(string)
+		if err != nil || !isKey || decoder.Decode(new(json.RawMessage)) != nil {
+			break
+		}
+		folded := strings.ToLower(strings.ToUpper(key))
+		if seen[folded] {
+			return key
+		}
+		seen[folded] = true
+	}
+	return ""
 }

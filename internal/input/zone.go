@@ -29,6 +29,8 @@ func zoneOffset(text, zone string) (time.Duration, error) {
 	switch {
 	case ok:
 		return time.Duration(hours) * time.Hour, nil
+	case offsetForm.MatchString("+" + zone):
+		return 0, invalid("time", text, "the offset has no sign; in a URL, write + as %%2B")
 	case zoneName.MatchString(zone):
 		return 0, ambiguous("time", text, "the abbreviation %s does not identify one time zone; write its offset, such as +01:00", zone)
 	}
