@@ -1,15 +1,10 @@
 package cli
 
 import (
-	"bytes"
-	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/netip"
-	"os"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -29,42 +24,6 @@ func (s *webServer) loadCredentials(f serveFlags) (err error) {
 	}
 	if err := s.loadSigningKeys(f.keysFile); err != nil {
 		return fmt.Errorf("--signing-keys: %w", err)
-	}
-	return nil
-}
-
-// signingKey is an entry in the file of --signing-keys.
-type signingKey struct {
-	ID       string    `json:"id"`
-	Secret   []byte    `json:"secret"` // in base64
-	Actor    string    `json:"actor"`  // empty: the ID
-	Role     api.Role  `json:"role"`
-	Queues   []string  `json:"queues"`
-	Expires  time.Time `json:"expires"`
-	Database string    `json:"database"` // the name of a site; empty: the first
-}
-
-func (s *webServer) loadSigningKeys(path string) error {
-	data, err := os.ReadFile(path) //nolint:gosec // G304: the user names the file
-	if err != nil {
-		return err
-	}
-	var keys []signingKey
-	decoder := json.NewDecoder(bytes.NewReader(data))
-	decoder.DisallowUnknownFields() // a mistyped "queues" must not lift the limit
-	if err := decoder.Decode(&keys); err != nil {
-		return fmt.Errorf("expected a JSON array of keys with secrets in base64: %w", err)
-	}
-	if len(keys) == 0 || decoder.More() {
-		return errors.New("expected one JSON array with at least one key")
-	}
-	for _, key := range keys {
-		site := s.site(cmp.Or(key.Database, s.sites[0].name))
-		if site == nil {
-			return fmt.Errorf("key %q is for the database %q, which is not served", key.ID, key.Database)
-		}
-		identity := api.Identity{Actor: cmp.Or(key.Actor, key.ID), Role: key.Role, Queues: key.Queues}
-		site.keys = append(site.keys, api.SigningKey{ID: key.ID, Secret: key.Secret, Identity: identity, Expires: key.Expires})
 	}
 	return nil
 }

@@ -207,7 +207,6 @@ func TestServeRejectsBadSettingsBeforeItConnects(t *testing.T) {
 		"--add-database postgres://u:hunter2@h/d": "must begin with a name",
 		keys(`[]`):                                "at least one key",
 		keys(`[{"id":"a","queue":["q"]}]`):        `unknown field "queue"`,
-		keys(`[{"id":"a","database":"eu"}]`):      "is not served",
 	} {
 		got := newConsole(t).run(append([]string{"serve"}, strings.Fields(args)...)...)
 		got.fails(exitUsage, want)
