@@ -15,8 +15,10 @@ import (
 	"github.com/coppicehq/coppice/admin/api"
 	webconsole "github.com/coppicehq/coppice/admin/console"
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/backoff"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/store"
 )
 
 // Limits of the HTTP server.
@@ -180,20 +182,33 @@ func (s *webServer) secureHeaders(next http.Handler) http.Handler {
 	})
 }
 
-// continueBulks runs the bulk operations that are unfinished at startup, which an earlier server may have started.
+// continueBulks runs the bulk operations that are unfinished at startup, which an earlier server may have started. It
+// retries after errors, since the database may restart and there may be no reaper.
 func continueBulks(ctx context.Context, site *site, logger *slog.Logger) {
-	report := func(err error) {
-		if err != nil && ctx.Err() == nil {
+	retryable := func(err error) bool {
+		switch {
+		case ctx.Err() != nil, errors.Is(err, dlq.ErrNoBulk):
+			return false
+		case store.IsForbidden(err):
 			logger.WarnContext(ctx, "cannot continue a bulk operation; leaving it to a reaper", "database", site.name, "error", err)
+			return false
 		}
+		logger.WarnContext(ctx, "cannot continue a bulk operation; retrying", "database", site.name, "error", err)
+		return true
 	}
-	ids, err := deadletter.OpenBulks(ctx, pgdb.Of(site.store), dlq.DefaultPage)
-	report(err)
+	retry := func(f func() error) { _ = backoff.Retry(ctx, time.Second, time.Minute, retryable, f) } // retryable logs the errors
+	var ids []dlq.BulkID
+	retry(func() (err error) {
+		ids, err = deadletter.OpenBulks(ctx, pgdb.Of(site.store), dlq.DefaultPage)
+		return err
+	})
 	var running sync.WaitGroup
 	for _, id := range ids {
 		running.Go(func() {
-			_, err := dlq.New(site.store).Run(ctx, id, nil)
-			report(err)
+			retry(func() error {
+				_, err := site.store.RunBulk(ctx, id, nil)
+				return err
+			})
 		})
 	}
 	running.Wait()
