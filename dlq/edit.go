@@ -30,7 +30,8 @@ const MaxEditFields = deadletter.MaxEditFields
 // FieldEdit sets or removes one field of the args. Fields:
 //
 //   - Path (string): the field, such as user.name or items[0].sku. A backslash escapes the next character. Missing
-//     objects are created, and the index after an array's last appends to it.
+//     objects are created, and the index after an array's last appends to it. A path below a field named args needs
+//     a leading dot.
 //   - Value (json.RawMessage): the new value. Nil removes the field, if it exists.
 //   - KeepString (bool): if the field holds a string, a Value that is not one is stored as its text.
 type FieldEdit = deadletter.FieldEdit

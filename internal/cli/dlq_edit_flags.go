@@ -137,7 +137,7 @@ func (f *editFlags) readCommon(cmd *cobra.Command) (edit dlq.Edit, err error) {
 
 // readFields reads --unset, --set and --set-json, in that order, by the ID in front of each. Zero is for those without.
 func (f *editFlags) readFields(cmd *cobra.Command) (map[tree.ID][]dlq.FieldEdit, error) {
-	syntax := regexp.MustCompile(`(?s)^(?:(\d+):)?((?:[^=\\]|\\.)*)(=.*)?$`)
+	syntax := regexp.MustCompile(`(?s)^(?:#?(\d+):)?((?:[^=\\]|\\.)*)(=.*)?$`)
 	fields := map[tree.ID][]dlq.FieldEdit{}
 	for _, flag := range []struct {
 		name, form string
@@ -147,6 +147,10 @@ func (f *editFlags) readFields(cmd *cobra.Command) (map[tree.ID][]dlq.FieldEdit,
 			parts := syntax.FindStringSubmatch(text)
 			if parts == nil || (parts[3] == "") != (flag.name == "unset") || !utf8.ValidString(text) {
 				return nil, usage(cmd, "invalid --%s %q: expected %s", flag.name, human.OneLine(text, 60), flag.form)
+			}
+			if path := parts[2]; path != strings.TrimSpace(path) && !strings.HasSuffix(path, `\ `) {
+				return nil, usage(cmd, "invalid --%s %q: remove the spaces around the path, or escape them with a backslash",
+					flag.name, human.OneLine(text, 60))
 			}
 			var id tree.ID
 			var err error
@@ -189,11 +193,17 @@ func (f *editFlags) readEach(cmd *cobra.Command) (map[tree.ID]json.RawMessage, e
 	if json.Unmarshal(raw, &byKey) != nil || len(byKey) == 0 {
 		return nil, usage(cmd, `--each: expected an object with a patch for each ID, such as {"4711": {"to": "a"}}`)
 	}
+	if key := input.RepeatedKey(raw); key != "" {
+		return nil, usage(cmd, "--each: job %s has more than one patch", human.OneLine(key, 60))
+	}
 	patches := make(map[tree.ID]json.RawMessage, len(byKey))
 	for key, patch := range byKey {
 		id, err := parseID(cmd, key)
 		if err != nil {
 			return nil, err
+		}
+		if patches[id] != nil {
+			return nil, usage(cmd, "--each: job %d has more than one patch", id)
 		}
 		patches[id] = patch
 	}

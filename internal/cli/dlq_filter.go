@@ -73,6 +73,9 @@ func (f *filterFlags) check(cmd *cobra.Command) (err error) {
 	case held:
 		f.values.Kept = &f.held
 	}
+	if cmd.Flags().Changed("orphans") && !f.values.Orphans { // ignoring it would widen the selection
+		return usage(cmd, "--orphans=false is not supported; omit it to select both")
+	}
 	warnIfGrouped(cmd, f.values.IDs...)
 	if err := f.readSources(cmd); err != nil {
 		return err

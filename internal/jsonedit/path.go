@@ -12,9 +12,12 @@ const MaxDepth = 32
 // Path is the keys and array indexes that lead to a field.
 type Path []string
 
-// ParsePath parses a path such as user.name, items[0].sku or items.0.sku. As in jq, it may begin with a dot. A backslash
-// escapes the next character.
+// ParsePath parses a path such as user.name, items[0].sku or items.0.sku. It may begin with a dot, as in jq, or with
+// "$.", as in JSONPath. A backslash escapes the next character.
 func ParsePath(text string) (path Path, err error) {
+	if strings.HasPrefix(text, "$.") || strings.HasPrefix(text, "$[") {
+		text = text[1:]
+	}
 	var key strings.Builder
 	escaped, inIndex, afterIndex := false, false, false
 	for i, r := range strings.TrimPrefix(text, ".") {

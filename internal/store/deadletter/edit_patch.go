@@ -70,6 +70,9 @@ func (e *DeadEdit) patchOps() (ops []jsonedit.Op, err error) {
 	}
 	for _, f := range e.Fields {
 		path, err := jsonedit.ParsePath(f.Path)
+		if err == nil && len(path) > 1 && path[0] == "args" && strings.HasPrefix(f.Path, "args") { // as a diff prints it
+			err = errors.New(`a path starts inside the args: omit "args", or write ".args" for a field of that name`)
+		}
 		if err == nil && f.Value != nil {
 			err = check(f.Value)
 		}
