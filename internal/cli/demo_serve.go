@@ -117,7 +117,7 @@ Commands work too, for example:
 
 Press Ctrl-C to stop. The demo then drops its schema.
 
-`, human.Plural(size.DeadLetters(), "dead letter"), human.Plural(size.Trees(), "tree"), a.invocation.command("dlq", "groups"))
+`, human.Plural(size.DeadLetters(), "dead letter"), human.Plural(size.Trees(), "tree"), a.invocation.command("status"))
 	return shop, nil
 }
 

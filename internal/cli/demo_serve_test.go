@@ -22,7 +22,7 @@ func TestDemoServesAnOutageInATemporarySchema(t *testing.T) {
 		return f.Pool.QueryRow(t.Context(), query).Scan(&result) == nil && result
 	}
 	s := f.startServer("demo", "--serve", "--small")
-	schema := s.await(s.err, `dlq groups .*--schema (coppice_demo_\w+)\n`)
+	schema := s.await(s.err, `status .*--schema (coppice_demo_\w+)\n`)
 	s.useLink()
 	page := parseJSON[view.DeadLetterPage](t, s.expect(200, "GET", "api/v1/dead-letters"))
 	require.EqualValues(t, incident.Small().DeadLetters(), page.Counts.Dead)

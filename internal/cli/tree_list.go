@@ -106,11 +106,15 @@ func (a *App) writeTrees(trees []store.TreeRow, next tree.ID) error {
 }
 
 func treeNote(r store.TreeRow) string {
+	stall := "for "
+	if r.Held { // a retry alone would not make it run
+		stall = "held; stalled for "
+	}
 	switch {
 	case r.StalledAt != nil && r.StalledBy != 0:
-		return fmt.Sprintf("for %s by dead letter %d: %s", human.Duration(r.StalledFor), r.StalledBy, r.StalledReason)
+		return fmt.Sprintf("%s%s by dead letter %d: %s", stall, human.Duration(r.StalledFor), r.StalledBy, r.StalledReason)
 	case r.StalledAt != nil:
-		return "for " + human.Duration(r.StalledFor)
+		return stall + human.Duration(r.StalledFor)
 	case r.Reason != "":
 		return string(r.Reason)
 	case !r.State.Live(): // the remaining fields are stale
