@@ -70,7 +70,8 @@ type EditDiff = deadletter.EditDiff
 //   - Before, After (string): the values as JSON text, cut to 1,000 bytes. Empty means that the field is absent.
 type FieldChange = deadletter.FieldChange
 
-// ErrBadPatch is wrapped by the error returned for an [Edit] whose Patch or Fields do not fit a job's args.
+// ErrBadPatch is wrapped by the error returned for an [Edit] whose Patch or Fields do not fit a job's args. A redacted
+// store also returns it for any patch to the args of a hidden queue.
 var ErrBadPatch = deadletter.ErrBadPatch
 
 // ErrTooManyToRetry is returned for an [EditSpec] with Retry whose filter matches more than [MaxEntries] dead letters.

@@ -151,7 +151,7 @@ func retryDeadLetters(ctx context.Context, c *call, in *struct{ Body retryReques
 	case byID && spec.Pace == 0 && spec.Canary == nil && spec.Stop == nil:
 		got, err := c.letters.Retry(ctx, by, spec.Options, f.IDs...)
 		if err != nil {
-			return out, err
+			return out, partly(err, got.Jobs, "job", "restored")
 		}
 		out.SetResult(got)
 		out.Requeued = got.Jobs > 0
@@ -244,7 +244,7 @@ func deleteDeadLetters(ctx context.Context, c *call, in *struct{ Body deleteRequ
 	case byID && spec.Pace == 0:
 		got, err := c.letters.Delete(ctx, by, f.IDs...)
 		if err != nil {
-			return out, err
+			return out, partly(err, got.Entries, "dead letter", "deleted")
 		}
 		out.SetResult(got)
 	case plan.Matched > 0:
@@ -309,6 +309,6 @@ func keepDeadLetters(keep bool) func(context.Context, *call, *struct{ Body keepR
 		default:
 			out.Changed, err = c.letters.Unkeep(ctx, by, f.IDs...)
 		}
-		return out, err
+		return out, partly(err, out.Changed, "dead letter", "changed")
 	}
 }

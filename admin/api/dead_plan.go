@@ -137,7 +137,7 @@ func editDeadLetters(ctx context.Context, c *call, in *struct{ Body editRequest 
 		err = invalid(err)
 	}
 	if err != nil {
-		return out, err
+		return out, partly(err, got.Written, "dead letter", "edited")
 	}
 	out = view.NewEdit(spec, got, nil)
 	out.AsOf = c.asOf

@@ -36,7 +36,7 @@ func TestPlanAndEditDeadLetters(t *testing.T) {
 	require.Equal(t, [3]int{2, 1, 0}, [3]int{plan.Jobs, plan.Skipped, len(plan.Warnings)})
 
 	for _, guess := range []string{"secret", "wrong"} {
-		answer := f.post("/dead-letters/edit", object{"ids": ids[2:], "patch": object{"to": guess}, "dry_run": true})
+		answer := f.post("/dead-letters/edit", object{"ids": ids[2:], "args": object{"to": guess}, "dry_run": true})
 		require.Equal(t, []dlq.FieldChange{{Field: "args", Before: `"(hidden)"`, After: `"(hidden)"`}},
 			decode[view.Edit](answer).Diffs[0].Changes)
 	}

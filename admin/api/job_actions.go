@@ -178,5 +178,5 @@ func (a singleAction) run(ctx context.Context, c *call, id tree.ID, scope store.
 	if out = view.NewJobAction(a.name, id, scope, reach, in.DryRun); !in.DryRun {
 		err = a.apply(ctx, c, by, &out)
 	}
-	return out, err
+	return out, partly(err, out.Changed, "job", "changed")
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/danielgtaylor/huma/v2/validation"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -87,6 +88,8 @@ type problem struct {
 	Status int          `json:"status" doc:"The HTTP status."`
 	Detail string       `json:"detail" doc:"What went wrong, for people. Its wording may change."`
 	Errors []fieldError `json:"errors,omitempty" doc:"The invalid parts of the request."`
+
+	Applied int `json:"applied,omitempty" doc:"The jobs that an action changed before it failed. They stay changed."`
 }
 
 // fieldError is one invalid part of a request.
@@ -147,8 +150,32 @@ func invalidAt(location string, err error) error {
 	return problemInvalid.at(location, err.Error())
 }
 
+// partialError is the failure of an action that has already changed some jobs.
+type partialError struct {
+	cause      error
+	applied    int
+	noun, verb string
+}
+
+func (e *partialError) Error() string {
+	return human.Plural(e.applied, e.noun) + " " + e.verb + " before this error"
+}
+
+// partly adds to an error how much was done before it, as in "3 jobs restored". It returns nil for nil.
+func partly(err error, applied int, noun, verb string) error {
+	if err == nil || applied == 0 {
+		return err
+	}
+	return &partialError{err, applied, noun, verb}
+}
+
 // problemFor converts a handler's error. An unexpected error is logged, and its text is withheld from the client.
 func (s *server) problemFor(ctx context.Context, op operation, err error) *problem {
+	if partial, ok := errors.AsType[*partialError](err); ok {
+		p := s.problemFor(ctx, op, partial.cause)
+		p.Applied, p.Detail = partial.applied, partial.Error()+": "+p.Detail
+		return p
+	}
 	if p, ok := errors.AsType[*problem](err); ok {
 		return p
 	}

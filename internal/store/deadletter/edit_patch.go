@@ -122,18 +122,18 @@ func (e DeadEdit) resolve(job editable) (DeadEdit, error) {
 		return e, err
 	}
 	if e.Args == nil {
+		if job.hidden { // whether a patch fits would reveal their shape and size
+			return e, fmt.Errorf("%w: the queue is hidden, so the args can only be replaced as a whole", ErrBadPatch)
+		}
 		e.Args = json.RawMessage(job.args)
 	}
 	if e.Args, err = jsonedit.Apply(e.Args, ops); err == nil {
 		err = tree.CheckArgs(e.Args)
 	}
-	switch e.Patch, e.Fields = nil, nil; {
-	case err == nil:
-		return e, nil
-	case job.hidden:
-		return e, ErrBadPatch
+	if e.Patch, e.Fields = nil, nil; err != nil {
+		return e, fmt.Errorf("%w: %w", ErrBadPatch, err)
 	}
-	return e, fmt.Errorf("%w: %w", ErrBadPatch, err)
+	return e, nil
 }
 
 // diff compares a job with a resolved edit. Hidden args always count as changed, since equality would reveal them.
