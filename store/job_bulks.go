@@ -44,8 +44,7 @@ type JobFilter = control.JobFilter
 // JobBulkSpec defines a bulk operation on live jobs or trees. Its Check method validates it. Fields:
 //
 //   - Kind ([BulkKind]): [BulkCancel], [BulkHold], [BulkRelease], [BulkPriority] or [BulkRunNow].
-//   - Scope ([Scope]): [ScopeJob] selects jobs, and [ScopeTree] trees. [ScopeBranch], for BulkCancel only, selects jobs and
-//     includes their descendants.
+//   - Scope ([Scope]): [ScopeJob] selects jobs, [ScopeBranch] jobs with their descendants, and [ScopeTree] trees.
 //   - Filter ([JobFilter]): the selection. Exactly one of Filter and IDs must be set.
 //   - IDs ([]tree.ID): at most [MaxBulkIDs] jobs. A tree may be named by any of its jobs.
 //   - Priority (int): for BulkPriority.
@@ -66,7 +65,7 @@ type JobBulk = deadletter.JobBulk
 //
 //   - Matched (int64): jobs or, with [ScopeTree], trees.
 //   - Parents (int64): matches that have live children.
-//   - Jobs (int64): the matching jobs, or all live jobs of the matching trees.
+//   - Jobs (int64): the matching jobs, or all live jobs of the matching branches or trees.
 //   - Ready, Scheduled, Running, Waiting (int64): these jobs by state.
 //   - Held (int64): those on hold, in any state.
 //   - NotLive ([]NotLiveError): named jobs or trees that are not live.

@@ -14,11 +14,6 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-type cancelJobsRequest struct {
-	param.JobsAction
-	Below bool `json:"below,omitempty" doc:"Include descendants. It is required if a selected job has live children."`
-}
-
 type jobsPriorityRequest struct {
 	param.JobsAction
 	Priority int `json:"priority" minimum:"-32768" maximum:"32767" doc:"Lower values run first."`
@@ -46,9 +41,8 @@ func (a bulkAction) operation(title string) operation {
 }
 
 func (s *server) jobBulkRoutes() {
-	cancel := bulkAction{store.BulkCancel, "cancel%s", "Cancel many %s"}
 	for _, a := range []bulkAction{
-		cancel,
+		{store.BulkCancel, "cancel%s", "Cancel many %s"},
 		{store.BulkHold, "hold%s", "Hold many %s"},
 		{store.BulkRelease, "release%s", "Release many %s"},
 		{store.BulkRunNow, "run%sNow", "Run many scheduled %s now"},
@@ -56,18 +50,14 @@ func (s *server) jobBulkRoutes() {
 		register(s, a.operation("Trees"), func(ctx context.Context, c *call, in *struct{ Body param.TreesAction }) (view.JobBulk, error) {
 			return c.runJobBulk(ctx, store.JobBulkSpec{Kind: a.kind, Scope: store.ScopeTree}, in.Body.Jobs())
 		})
-		if a != cancel {
-			register(s, a.operation("Jobs"), func(ctx context.Context, c *call, in *struct{ Body param.JobsAction }) (view.JobBulk, error) {
-				return c.runJobBulk(ctx, store.JobBulkSpec{Kind: a.kind, Scope: store.ScopeJob}, in.Body)
-			})
-		}
+		register(s, a.operation("Jobs"), func(ctx context.Context, c *call, in *struct{ Body param.JobsAction }) (view.JobBulk, error) {
+			return c.runJobBulk(ctx, store.JobBulkSpec{Kind: a.kind, Scope: jobScope(in.Body.Below)}, in.Body)
+		})
 	}
-	register(s, cancel.operation("Jobs"), func(ctx context.Context, c *call, in *struct{ Body cancelJobsRequest }) (view.JobBulk, error) {
-		return c.runJobBulk(ctx, store.JobBulkSpec{Kind: cancel.kind, Scope: jobScope(in.Body.Below)}, in.Body.JobsAction)
-	})
 	a := bulkAction{store.BulkPriority, "set%sPriority", "Set the priority of many %s"}
 	register(s, a.operation("Jobs"), func(ctx context.Context, c *call, in *struct{ Body jobsPriorityRequest }) (view.JobBulk, error) {
-		return c.runJobBulk(ctx, store.JobBulkSpec{Kind: a.kind, Scope: store.ScopeJob, Priority: in.Body.Priority}, in.Body.JobsAction)
+		spec := store.JobBulkSpec{Kind: a.kind, Scope: jobScope(in.Body.Below), Priority: in.Body.Priority}
+		return c.runJobBulk(ctx, spec, in.Body.JobsAction)
 	})
 	register(s, a.operation("Trees"), func(ctx context.Context, c *call, in *struct{ Body treesPriorityRequest }) (view.JobBulk, error) {
 		return c.runJobBulk(ctx, store.JobBulkSpec{Kind: a.kind, Scope: store.ScopeTree, Priority: in.Body.Priority}, in.Body.Jobs())

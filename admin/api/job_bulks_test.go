@@ -40,6 +40,8 @@ func TestActionsOnManyJobsAndTrees(t *testing.T) {
 	require.EqualValues(t, 2, changed(f, "/trees/release", object{"filter": object{"held": true}}))
 	require.EqualValues(t, 3, changed(f, "/jobs/priority", object{"filter": object{"tree": first[0]}, "priority": 4}))
 	require.Equal(t, 4, f.MustJob(first[1]).Priority)
+	require.EqualValues(t, 1, changed(f, "/jobs/priority", object{"ids": first[:1], "below": true, "priority": 5}))
+	require.Equal(t, 5, f.MustJob(first[1]).Priority)
 	require.Nil(t, decode[view.JobBulk](f.post("/jobs/run-now", object{"filter": object{"older_than": "1d"}})).Bulk)
 
 	f.post("/jobs/cancel", object{"filter": object{}}).requireProblem(422, "empty-filter")

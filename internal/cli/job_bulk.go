@@ -78,11 +78,8 @@ func (f *jobBulkFlags) parse(cmd *cobra.Command, action jobAction, r *actionRequ
 
 // open validates the operation, opens the store and resolves the filter.
 func (f *jobBulkFlags) open(a *App, cmd *cobra.Command, spec *store.JobBulkSpec) (st *store.Store, err error) {
-	switch spec.Pace = f.bulk.rate; {
-	case cmd.Flags().Changed("rate") && spec.Pace == 0:
+	if spec.Pace = f.bulk.rate; cmd.Flags().Changed("rate") && spec.Pace == 0 {
 		return nil, usage(cmd, "--rate 0 is ambiguous; omit --rate for no limit")
-	case spec.Scope == store.ScopeBranch && spec.Kind != store.BulkCancel:
-		return nil, usage(cmd, `--below needs a single ID, without bulk flags; for whole trees, use "coppice tree %s"`, cmd.Name())
 	}
 	if st, spec.Filter, err = f.filter.resolve(a, cmd); err != nil {
 		return nil, err
@@ -171,7 +168,7 @@ func describeJobBulk(action jobAction, r view.JobBulk) string {
 	case store.ScopeTree:
 		selection = human.Plural(r.Matched, "tree") + " with " + human.Plural(r.Reached.Jobs, "live job")
 	case store.ScopeBranch:
-		selection += " and all descendants of " + human.Plural(r.Parents, "parent") + " among them"
+		selection += " and " + human.Plural(int64(r.Reached.Jobs)-r.Matched, "descendant")
 	}
 	text := fmt.Sprintf("%s %s: %s", action.name, selection, describeStates(r.Reached))
 	return text + textIf(len(r.NotLive) > 0, "; "+human.Inflect(len(r.NotLive), "ID is", "IDs are")+" not live")
@@ -186,11 +183,9 @@ func jobBulkSummary(b *store.Bulk) string {
 		}
 	}
 	sum := fmt.Sprintf("%s of %s %s", human.Count(b.Entries), human.Plural(b.Matched, entryNoun(b.Live.Scope)), done)
-	switch {
-	case b.Sums.Along > 0:
-		sum += ", and " + human.Count(b.Sums.Along) + " along with a parent"
-	case b.Live.Scope == store.ScopeTree && b.Kind != store.BulkCancel:
-		sum += " (" + human.Plural(b.Jobs, "job") + ")"
+	sum += textIf(b.Sums.Along > 0, ", and "+human.Count(b.Sums.Along)+" along with an ancestor")
+	if b.Live.Scope != store.ScopeJob && b.Kind != store.BulkCancel {
+		sum += " (" + human.Plural(b.Jobs, "job") + textIf(b.Live.Scope == store.ScopeBranch, " with descendants") + ")"
 	}
 	if n := b.Done - b.Entries - b.Failed - b.RefusedBy[store.RefusedHasChildren]; n > 0 {
 		sum += fmt.Sprintf("; %s had ended or needed no change", human.Count(n))

@@ -47,7 +47,6 @@ func TestActionsOnManyJobsAndTrees(t *testing.T) {
 		"job cancel --older-than soon":      "--older-than",
 		"job cancel 1 --queue top":          "cannot be used together",
 		"job cancel --all -y":               "13 selected jobs have live children",
-		"job hold 1 2 --below":              "--below needs a single ID",
 		"job priority --all":                "missing argument PRIORITY",
 		"tree cancel --all":                 "pass --yes",
 		"tree hold --all --rate 0":          "ambiguous",
@@ -56,7 +55,9 @@ func TestActionsOnManyJobsAndTrees(t *testing.T) {
 		f.run(strings.Fields(line)...).fails(2, want)
 	}
 	f.run("job", "hold", "998", "999").fails(1, "there is no job 998")
-	require.Contains(t, f.run("job", "cancel", "--all", "--below", "-y").ok(), "13 of 26 jobs cancelled, and 13 along with a parent")
+	require.Contains(t, f.run("job", "cancel", "1", "2", "--below", "--dry-run").ok(), "cancel 2 live jobs and 2 descendants: 0 running, 2 ready")
+	require.Contains(t, f.run("job", "hold", "1", "2", "--below").ok(), "2 of 2 jobs held (4 jobs with descendants)")
+	require.Contains(t, f.run("job", "cancel", "--all", "--below", "-y").ok(), "13 of 26 jobs cancelled, and 13 along with an ancestor")
 	require.Empty(t, readJSON[view.Jobs](f.run("job", "list", "--json")).Jobs)
 }
 

@@ -61,7 +61,7 @@ type JobBulk struct {
 	DryRun  bool           `json:"dry_run"`
 	Matched int64          `json:"matched"`  // jobs or trees, before the action
 	Parents int64          `json:"parents"`  // those with live children
-	Reached Reach          `json:"reached"`  // the matching jobs, or the live jobs of the matching trees
+	Reached Reach          `json:"reached"`  // the matching jobs, or the live jobs of the matching branches or trees
 	NotLive []tree.ID      `json:"not_live"` // named jobs or trees that have ended or do not exist
 	Bulk    *Bulk          `json:"bulk"`     // null: a dry run, or nothing matched
 }

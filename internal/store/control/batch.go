@@ -27,7 +27,7 @@ const (
 // Batch is one step of a bulk operation on live jobs.
 type Batch struct {
 	Action   string
-	Scope    Scope // ScopeBranch is for ActionCancel only
+	Scope    Scope
 	Priority int
 	By       jobsql.By
 	Bulk     int64 // for the audit log

@@ -22,19 +22,30 @@ func (m member) after(other member) bool {
 	return cmp.Or(cmp.Compare(m.Entry, other.Entry), cmp.Compare(m.Parent, other.Parent), cmp.Compare(m.ID, other.ID)) > 0
 }
 
-// membersSQL lists up to $6 live jobs of the entries ($1), which are trees if $2, in the order of member.after. The first
-// entry continues after the parent $4 and the job $5. It uses jobs_pkey and jobs_tree, and takes no locks. The last
-// condition gives $3 a type for updates without a priority.
-func membersSQL(u update) string {
+// membersSQL lists up to $6 live jobs of the entries ($1), with their descendants if $2, in the order of member.after. The first
+// entry continues after the parent $4 and the job $5. No index has a branch as a range, so its parents are found by reading all
+// of it. It uses jobs_pkey and jobs_tree, and takes no locks. The last condition gives $3 a type for updates without a priority.
+func membersSQL(u update, scope Scope) string {
+	below := `SELECT parent_id, id, ` + u.where + ` FROM {s}.jobs
+		WHERE $2::boolean AND root_id = u.id AND parent_id IS NOT NULL
+			AND (parent_id, id) > (coalesce(u.after_parent, 0), coalesce(u.after_job, 0))
+		ORDER BY parent_id, id LIMIT $6::integer`
+	if scope == ScopeBranch {
+		below = `WITH RECURSIVE parents AS (
+			SELECT id, root_id, pending FROM {s}.jobs WHERE $2::boolean AND id = u.id AND pending > 0
+			UNION ALL SELECT c.id, c.root_id, c.pending FROM parents p` + childrenSQL + ` AND c.pending > 0)
+		SELECT c.* FROM (SELECT id, root_id FROM parents WHERE id >= coalesce(u.after_parent, 0) ORDER BY id OFFSET 0) p
+		CROSS JOIN LATERAL (
+			SELECT parent_id, id, ` + u.where + ` FROM {s}.jobs
+			WHERE root_id = p.root_id AND parent_id = p.id AND id > CASE WHEN p.id = u.after_parent THEN u.after_job ELSE 0 END
+			ORDER BY id LIMIT $6::integer) c`
+	}
 	return `SELECT (u.n - 1)::integer, j.* FROM unnest($1::bigint[], ARRAY[$4::bigint], ARRAY[$5::bigint])
 		WITH ORDINALITY AS u(id, after_parent, after_job, n)
 	CROSS JOIN LATERAL (
 		SELECT 0::bigint, id, ` + u.where + ` FROM {s}.jobs WHERE id = u.id AND coalesce(u.after_job, 0) = 0
 		UNION ALL
-		(SELECT parent_id, id, ` + u.where + ` FROM {s}.jobs
-		WHERE $2::boolean AND root_id = u.id AND parent_id IS NOT NULL
-			AND (parent_id, id) > (coalesce(u.after_parent, 0), coalesce(u.after_job, 0))
-		ORDER BY parent_id, id LIMIT $6::integer)) j
+		(` + below + `)) j
 	WHERE $3::smallint IS NULL OR true LIMIT $6::integer`
 }
 
@@ -46,15 +57,15 @@ const auditEntriesSQL = `INSERT INTO {s}.audit (root_id, job_id, action, queue, 
 	FROM unnest($1::bigint[]) AS u(id) LEFT JOIN LATERAL (
 		SELECT root_id, queue FROM {s}.jobs WHERE id = u.id UNION ALL SELECT root_id, queue FROM {s}.dead_jobs WHERE id = u.id LIMIT 1) j ON true`
 
-// update changes the first jobs of the entries. A hold or release of trees then lists the same range again, for children that
-// were added before their parent was locked. Later children inherit from their parent, or are in a later range.
+// update changes the first jobs of the entries. A hold or release with descendants then lists the same range again, for
+// children that were added before their parent was locked. Later children inherit from their parent, or are in a later range.
 func (t *batchTry) update(ctx context.Context, u update) error {
 	var end *member // the last job of the range; nil: it covers all entries
 	changed := make([]bool, len(t.Entries))
 	for pass := range maxUpdatePasses {
 		var members []member
-		err := t.run(ctx, pgdb.Step{SQL: t.db.SQL(membersSQL(u)), Rows: scanStructs(&members), Args: []any{
-			t.Entries, t.Scope == ScopeTree, u.priority, t.Progress.Parent, t.Progress.Job, int32(jobsql.UpdateChunk),
+		err := t.run(ctx, pgdb.Step{SQL: t.db.SQL(membersSQL(u, t.Scope)), Rows: scanStructs(&members), Args: []any{
+			t.Entries, t.Scope != ScopeJob, u.priority, t.Progress.Parent, t.Progress.Job, int32(jobsql.UpdateChunk),
 		}})
 		if err != nil {
 			return err

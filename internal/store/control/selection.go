@@ -13,8 +13,9 @@ import (
 
 // Selection is the entries of a bulk operation: jobs or, with ScopeTree, the roots of trees.
 type Selection struct {
-	// With is a WITH clause that defines matched, with the columns id, parent_id, pending, state and held. All but id
-	// are NULL for a root that is not live. Its placeholders are question marks, and Args their values.
+	// With is a WITH clause that defines matched, with the columns id, root_id, pending, state and held. All but id are
+	// NULL for a root that is not live. It also defines below, with the same columns: for ScopeBranch the live descendants
+	// of the matches, which may be matches too, and otherwise nothing. Its placeholders are question marks, and Args their values.
 	With string
 	Args []any
 	// NotLive lists the named jobs, or trees, that are left out.
@@ -33,24 +34,32 @@ const namedSQL = `SELECT u.id, coalesce(j.root_id, u.id), coalesce(j.state, ''),
 		UNION ALL SELECT root_id, state FROM {s}.dead_jobs WHERE id = u.id
 		UNION ALL SELECT root_id, state FROM {s}.history WHERE id = u.id LIMIT 1) j ON true`
 
+// childrenSQL joins the jobs p to their live children c, using jobs_tree.
+const childrenSQL = ` CROSS JOIN LATERAL (
+	SELECT id, root_id, pending, state, held FROM {s}.jobs WHERE root_id = p.root_id AND parent_id = p.id OFFSET 0) c WHERE p.pending > 0`
+
 // Select returns the selection of the given jobs or, if there are none, of the filter's matches. A tree may be named
 // by any of its jobs. A filter reads all of jobs, unless a partial index covers it. It takes no locks.
 func Select(ctx context.Context, db *pgdb.DB, tx pgx.Tx, scope Scope, f JobFilter, ids []tree.ID) (s Selection, err error) {
-	query := sq.Select(`r.id, r.parent_id, r.pending, r.state, r.held`).From(`{s}.jobs r`)
+	query := sq.Select(`r.id, r.root_id, r.pending, r.state, r.held`).From(`{s}.jobs r`)
 	switch s.scope = scope; {
 	case len(ids) > 0:
 		live, err := s.resolve(ctx, db, tx, ids)
 		if err != nil {
 			return s, err
 		}
-		query = sq.Select(`u.id, r.parent_id, r.pending, r.state, r.held`).
+		query = sq.Select(`u.id, r.root_id, r.pending, r.state, r.held`).
 			Suffix(`FROM unnest(?::bigint[]) AS u(id) LEFT JOIN {s}.jobs r ON r.id = u.id`, live)
 	case scope == ScopeTree:
 		query = query.Where(treeConditions(f))
 	default:
 		query = query.Where(JobConditions(f))
 	}
-	s.With, s.Args, err = query.Prefix(`WITH matched AS MATERIALIZED (`).Suffix(`)`).ToSql()
+	below := `SELECT * FROM matched WHERE false`
+	if scope == ScopeBranch {
+		below = `SELECT c.* FROM matched p` + childrenSQL + ` UNION SELECT c.* FROM below p` + childrenSQL
+	}
+	s.With, s.Args, err = query.Prefix(`WITH RECURSIVE matched AS MATERIALIZED (`).Suffix(`), below AS (` + below + `)`).ToSql()
 	return s, err
 }
 
@@ -97,16 +106,20 @@ func (s Selection) Scan(ctx context.Context, db *pgdb.DB, tx pgx.Tx, rest string
 type SelectionCounts struct {
 	Matched int64 // jobs or, with ScopeTree, trees
 	Parents int64 // matches that have live children
-	// Jobs counts the matching jobs, or all live jobs of the matching trees. It is the total of the next four.
+	// Jobs counts the matching jobs, or all live jobs of the matching branches or trees. It is the total of the next four.
 	Jobs, Ready, Scheduled, Running, Waiting int64
 	Held                                     int64          // jobs on hold, in any state
 	NotLive                                  []NotLiveError // named jobs or trees that are not live
 }
 
-// Count counts the selection. For trees it reads each of their live jobs.
+// Count counts the selection. For branches and trees it reads each of their live jobs.
 func (s Selection) Count(ctx context.Context, db *pgdb.DB, tx pgx.Tx) (SelectionCounts, error) {
 	jobs := `SELECT state, held FROM matched WHERE state IS NOT NULL`
-	if s.scope == ScopeTree {
+	switch s.scope {
+	case ScopeJob:
+	case ScopeBranch:
+		jobs = `SELECT * FROM matched WHERE state IS NOT NULL UNION SELECT * FROM below`
+	case ScopeTree:
 		jobs += ` UNION ALL SELECT state, held FROM {s}.jobs WHERE parent_id IS NOT NULL AND root_id IN (SELECT id FROM matched)`
 	}
 	n := SelectionCounts{NotLive: s.NotLive}

@@ -247,7 +247,7 @@ type BulkSums struct {
 	Held     int64 `json:"held"`
 	Released int64 `json:"released"`
 	Skipped  int64 `json:"skipped"`
-	Along    int64 `json:"along"` // entries restored or cancelled along with another entry of their tree
+	Along    int64 `json:"along"` // entries restored or changed along with another entry of their tree
 }
 
 func (b *BulkSums) add(r *Restored) {

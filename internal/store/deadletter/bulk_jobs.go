@@ -29,8 +29,7 @@ var ErrAllJobs = errors.New("coppice: the filter is empty and matches every live
 // JobBulkSpec describes a bulk operation on live jobs or trees.
 type JobBulkSpec struct {
 	Kind BulkKind
-	// Scope says what is selected: jobs (ScopeJob), trees (ScopeTree) or, for BulkCancel only, jobs with their
-	// descendants (ScopeBranch).
+	// Scope says what is selected: jobs (ScopeJob), jobs with their descendants (ScopeBranch) or trees (ScopeTree).
 	Scope control.Scope
 	// Filter selects the jobs, or the trees by their roots. Alternatively IDs lists at most MaxBulkIDs jobs.
 	Filter   control.JobFilter
@@ -49,8 +48,6 @@ func (p JobBulkSpec) Check() error {
 		return fmt.Errorf("coppice: invalid kind %q: expected cancel, hold, release, priority or run_now", tree.Clip(string(p.Kind), 40))
 	}
 	switch {
-	case p.Scope == control.ScopeBranch && p.Kind != BulkCancel:
-		return fmt.Errorf("coppice: a bulk %s applies to jobs or to whole trees, not to branches", p.Kind)
 	case p.Scope != control.ScopeJob && p.Scope != control.ScopeBranch && p.Scope != control.ScopeTree:
 		return fmt.Errorf("coppice: invalid scope %q: expected job, branch or tree", tree.Clip(string(p.Scope), 40))
 	case p.Priority != 0 && p.Kind != BulkPriority:
@@ -94,13 +91,13 @@ const (
 	insertJobBulkSQL = `INSERT INTO {s}.job_bulks (kind, state, actor, reason, filter, options, pace, matched, chunk)
 		VALUES ($1::text, 'running', $2::text, $3::text, $4::json, $5::json, $6::double precision, 0, $7::integer) RETURNING id`
 	// storeEntriesSQL continues a control.Selection. It stores the matches, and returns their number, the number that it
-	// stored, and the first that has live children. For branches it leaves out those whose parent matches too: if they ended
-	// first, their finalizer would run.
+	// stored, and the first that has live children. For branches it leaves out those below another match: if they were
+	// cancelled first, the finalizers between the two would run.
 	storeEntriesSQL = `, stored AS (
 			INSERT INTO {s}.job_bulk_entries (bulk_id, list, ids)
 			SELECT ?::bigint, list, array_agg(id ORDER BY id) FROM (
-				SELECT id, (row_number() OVER (ORDER BY id) - 1) / ?::integer AS list FROM matched m
-				WHERE NOT EXISTS (SELECT FROM matched p WHERE ?::boolean AND p.id = m.parent_id)) numbered
+				SELECT id, (row_number() OVER (ORDER BY id) - 1) / ?::integer AS list
+				FROM (SELECT id FROM matched EXCEPT SELECT id FROM below) topmost) numbered
 			GROUP BY list RETURNING cardinality(ids) AS n
 		)
 		SELECT count(*), (SELECT coalesce(sum(n), 0) FROM stored),
@@ -160,7 +157,7 @@ func startJobBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p JobBulkSpec, by
 	b := &bulkRow{}
 	var stored int64
 	var parent []int64 // its id and its live children
-	args := []any{int64(id), entriesPerList, p.Scope == control.ScopeBranch}
+	args := []any{int64(id), entriesPerList}
 	if err := selection.Scan(ctx, db, tx, storeEntriesSQL, args, &b.Matched, &stored, &parent); err != nil {
 		return 0, err
 	}

@@ -167,7 +167,6 @@ func TestBulksOnLiveJobs(t *testing.T) { //nolint:tparallel // the subtests shar
 			"either a filter": {Kind: store.BulkHold, Scope: store.ScopeJob, IDs: []tree.ID{1}, Filter: all},
 			"invalid kind":    {Kind: store.BulkRetry, Scope: store.ScopeJob, Filter: all},
 			"invalid scope":   {Kind: store.BulkHold, Filter: all},
-			"not to branches": {Kind: store.BulkHold, Scope: store.ScopeBranch, Filter: all},
 			"priority 99999":  {Kind: store.BulkPriority, Scope: store.ScopeJob, Filter: all, Priority: 99999},
 			"pace of NaN":     {Kind: store.BulkHold, Scope: store.ScopeJob, Filter: all, Pace: math.NaN()},
 			"invalid state":   {Kind: store.BulkHold, Scope: store.ScopeJob, Filter: store.JobFilter{States: []tree.State{tree.Dead}}},

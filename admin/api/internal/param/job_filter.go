@@ -44,6 +44,7 @@ type LiveAction struct {
 type JobsAction struct {
 	LiveAction
 	Filter *JobFilter `json:"filter,omitempty" doc:"The live jobs that match every field. An alternative to ids."`
+	Below  bool       `json:"below,omitempty" doc:"Include descendants. Cancelling a job with live children requires it."`
 }
 
 // TreesAction is the body of an action on many trees.
@@ -57,5 +58,5 @@ func (a TreesAction) Jobs() JobsAction {
 	if a.Filter == nil {
 		return JobsAction{LiveAction: a.LiveAction}
 	}
-	return JobsAction{a.LiveAction, &JobFilter{TreeFilter: *a.Filter}}
+	return JobsAction{LiveAction: a.LiveAction, Filter: &JobFilter{TreeFilter: *a.Filter}}
 }

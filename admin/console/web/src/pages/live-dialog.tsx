@@ -34,7 +34,7 @@ interface Result {
   reached: Schema["Reach"];
   /** The number of selected jobs or trees. */
   matched: number;
-  /** The selected jobs whose descendants are affected too, but are not counted. */
+  /** The selected jobs whose descendants are affected too. */
   parents: number;
   as_of?: string;
   outcome: Outcome;
@@ -97,7 +97,7 @@ export function LiveDialog({ action, target }: { action: LiveAction; target: Tar
           </Figures>
         )}
       </Previewed>
-      {parents > 0 && <Notice tone="warn">{`${count(parents)} of these jobs have live descendants, which are cancelled too.`}</Notice>}
+      {parents > 0 && <Notice tone="warn">{`${count(parents)} of the selected jobs have live descendants, which are included.`}</Notice>}
       <Notice tone={danger ? "warn" : "info"}>{effect}</Notice>
       {action === "priority" && <Field label="Priority" required autofocus {...bind("priority")} />}
     </ActionDialog>
