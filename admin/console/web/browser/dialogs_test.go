@@ -43,7 +43,7 @@ func testKeep(t *testing.T, s *site, b *tab) {
 func testRescue(t *testing.T, s *site, b *tab) {
 	t.Helper()
 	id := s.insert(t, tree.New(storetest.Task{}))
-	k := &storetest.Fixture{Store: s.Client.Store(), T: t}
+	k := s.fixture(t)
 	require.Len(t, k.MustClaim(k.Worker(), tree.DefaultQueue, 1), 1)
 	b.visit(fmt.Sprint("/jobs/", id))
 	b.seeIn(".page-header", "Running")

@@ -24,7 +24,7 @@ type screen struct {
 	scroll     bool // to the end
 }
 
-// screens adds a limit and a bulk retry to the site, so that no page is empty, and returns every page and dialog.
+// screens adds a limit, a bulk retry, trees and an open circuit to the site, so that no page is empty, and returns every page and dialog.
 func (s *site) screens(t *testing.T) []screen {
 	t.Helper()
 	ctx, by := t.Context(), store.By{Actor: "on-call", Reason: "the provider is back"}
@@ -44,6 +44,9 @@ func (s *site) screens(t *testing.T) []screen {
 	}
 	archive := fmt.Sprint("/trees/", s.insert(t, wide))
 	s.reap(t)
+	k := s.fixture(t)
+	k.Exec(`UPDATE coppice.workers SET circuits = $2::text::json WHERE id = $1`, int64(k.Worker()),
+		`[{"name": "smtp", "state": "open", "for_ms": 600000, "queues": ["mail"], "error": "421 try again later"}]`)
 	entry, album := fmt.Sprint("/dead-letters/", panics[0].ID), fmt.Sprint("/trees/", panics[0].RootID)
 	return []screen{
 		{name: "overview", view: "/", text: "stalled trees"},
@@ -69,7 +72,7 @@ func (s *site) screens(t *testing.T) []screen {
 		{name: "settings", view: "/queues", text: "No limit", clicks: []string{"Settings of mail"}},
 		{name: "retention", view: "/queues", text: "Finished jobs", clicks: []string{"Settings of mail", "Change retention"}},
 		{name: "limits", view: "/limits", text: "payment-provider"},
-		{name: "workers", view: "/workers", text: "Alive"},
+		{name: "workers", view: "/workers", text: "421 try again later"},
 		{name: "bulks", view: "/bulks", text: "Bulk retry"},
 		{name: "bulk", view: fmt.Sprint("/bulks/", bulk.ID), text: "died again"},
 		{name: "audit", view: "/audit", text: by.Reason},

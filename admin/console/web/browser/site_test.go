@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/admin/api"
 	"github.com/coppicehq/coppice/admin/console"
 	"github.com/coppicehq/coppice/internal/incident"
+	"github.com/coppicehq/coppice/internal/storetest"
 	"github.com/coppicehq/coppice/internal/testcheck"
 	"github.com/coppicehq/coppice/internal/testdb"
 	"github.com/coppicehq/coppice/reaper"
@@ -27,6 +28,7 @@ const prefix = "/ops/jobs"
 // site is the console and the API, on a database with the aftermath of an outage.
 type site struct {
 	*incident.Incident
+	db       *testdb.DB
 	url      string
 	identity atomic.Pointer[api.Identity] // of every request; nil: not signed in
 	down     atomic.Bool                  // makes every request fail, as a proxy would
@@ -41,9 +43,9 @@ func fullUnlessShort() incident.Size {
 
 func newSite(t *testing.T, size incident.Size) *site {
 	t.Helper()
-	s := &site{}
+	s := &site{db: testdb.New(t)}
 	var err error
-	s.Incident, err = incident.Create(t.Context(), testdb.New(t).Pool, incident.Config{Size: size})
+	s.Incident, err = incident.Create(t.Context(), s.db.Pool, incident.Config{Size: size})
 	require.NoError(t, err)
 	t.Cleanup(func() { testcheck.AssertInvariants(t, s.Client.Store()) })
 	s.signIn("on-call", api.RoleAdmin)
@@ -94,6 +96,12 @@ func (s *site) startWorker(t *testing.T) {
 		assert.NoError(t, worker.Stop(ctx))
 		assert.NoError(t, s.Client.Close(ctx))
 	})
+}
+
+// fixture lets a test act as a worker.
+func (s *site) fixture(t *testing.T) *storetest.Fixture {
+	t.Helper()
+	return &storetest.Fixture{Store: s.Client.Store(), T: t, DB: s.db}
 }
 
 // reap runs each of the reaper's passes once.

@@ -41,6 +41,9 @@ func testBlockingPath(t *testing.T, s *site, b *tab) {
 	path := fmt.Sprintf(`^site.publish #%d\s+section.render #\d+\s+page.render #%d\s*$`, root, dead)
 	b.until(js(`new RegExp(%s)`, path) + ".test(" + textOf(".blocking > .node > .node-name") + ")")
 	b.see("8 × page.render")
+	b.click("Show all causes")
+	b.see("1 dead letter, 1 cause")
+	b.visit(fmt.Sprint("/trees/", root))
 	b.click("Go to the failed job")
 	b.see("template not found")
 	b.click("Show in tree")
@@ -62,6 +65,7 @@ func testLargeTree(t *testing.T, s *site, b *tab) {
 	})
 	require.NoError(t, err)
 	b.visit(fmt.Sprint("/trees/", streamed.ID))
+	b.until(`/jobs, such as #\d+/.test(document.body.innerText)`)
 	b.click("Expand All " + human.Count(children))
 	shows := func(n int) {
 		t.Helper()

@@ -75,7 +75,7 @@ function Obstacle({ reason: { because, text, since, actor, why, key, worker, cou
     <span>
       <strong>{subjects[because]}</strong> since <Time exact at={since} />
       {actor && <span>{` by ${actor}`}</span>}
-      {why && <span>{`: ${why}`}</span>}
+      {why && <span>{`: ${because === "stalled" ? why.replace(/^\w+: /, "") : why}`}</span>}
     </span>
   );
 }

@@ -165,6 +165,7 @@ const jobs = (queue: Queue, state: string) => href("/jobs", { queue: queue.name,
 const columns: Column<Queue>[] = [
   {
     name: "Queue",
+    kind: "main",
     cell: (q) => (
       <>
         <strong class="wrap">{q.name}</strong>

@@ -9,7 +9,7 @@ import { openDialog } from "../ui/dialog";
 import { Card, Notice, Page, Tabs } from "../ui/layout";
 import { Loaded } from "../ui/loaded";
 import { Bar, JobState, Legend, stateParts } from "../ui/state";
-import { Time } from "../ui/values";
+import { JobLink, Time } from "../ui/values";
 import { AuditList } from "./audit";
 import { byFilter } from "./dead-selection";
 import { noSuchJob } from "./job";
@@ -21,17 +21,32 @@ import { TreePicture } from "./tree-picture";
 type Job = Schema["Job"];
 type Detail = Schema["TreeDetail"];
 
+/** Says why some jobs are not running. The ids at the end of the server's text are replaced by links. */
+function Reason({ reason: { text, jobs, count: n } }: { reason: Schema["ReasonGroup"] }) {
+  return (
+    <p>
+      <span>{capitalize(text.replace(/ \((e\.g\. )?[\d, ]+\)$/, ""))}</span>
+      {n === 1 ? " job" : " jobs"}
+      {jobs.map((id, i) => [i === 0 && n > jobs.length ? ", such as " : ", ", <JobLink key={String(id)} id={id} />])}
+    </p>
+  );
+}
+
 /** Says what keeps the tree from finishing, with a link to the dead letter that blocks it. */
 function Obstacles({ job, blocker }: { job: Job; blocker?: number }) {
   const live = job.place === "live";
   const dead = useQuery("/jobs/{id}", blocker ? { id: blocker, failures: 0 } : null, { every: 10 }).data;
   const reasons = useQuery("/trees/{id}/explain", live && !blocker ? { id: job.id, jobs: 1 } : null, { every: 10 }).data?.reasons ?? [];
   if (!blocker)
-    return reasons.slice(0, 3).map((reason) => (
-      <p key={reason.because + reason.key} class="muted">
-        {capitalize(reason.text)}
-      </p>
-    ));
+    return (
+      reasons.length > 0 && (
+        <Notice tone="neutral">
+          {reasons.slice(0, 3).map((reason) => (
+            <Reason key={reason.because + reason.key} reason={reason} />
+          ))}
+        </Notice>
+      )
+    );
   return (
     <Notice tone="bad">
       <div class="row">
@@ -41,6 +56,7 @@ function Obstacles({ job, blocker }: { job: Job; blocker?: number }) {
           </strong>
           <code class="clamp">{dead?.error ?? "…"}</code>
         </div>
+        <Button href={href("/dead-letters", { tree: job.tree })}>Show all causes</Button>
         <Button icon={Crosshair} href={href(`/dead-letters/${blocker}`)}>
           Go to the failed job
         </Button>

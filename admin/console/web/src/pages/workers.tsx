@@ -1,5 +1,5 @@
 import { Cpu, Unplug } from "lucide";
-import { duration } from "../data/format";
+import { duration, label } from "../data/format";
 import { useRows } from "../data/rows";
 import { Card, Empty, Page } from "../ui/layout";
 import { List } from "../ui/loaded";
@@ -108,7 +108,7 @@ function Maintenance() {
           kind: "main",
           cell: (p) => (
             <>
-              <strong>{p.pass}</strong>
+              <strong>{label(p.pass)}</strong>
               {p.error && <code class="clamp">{p.error}</code>}
             </>
           ),

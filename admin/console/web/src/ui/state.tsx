@@ -88,7 +88,7 @@ export function stateOf(job: Stateful): string {
 export function JobState({ job }: { job: Stateful }) {
   const live = !["completed", "cancelled", "dead"].includes(job.state);
   return (
-    <span class="row">
+    <span class="row job-state">
       <State state={stateOf(job)} />
       {live && job.held && <State state="held" />}
       {live && job.closing && <State state="cancelled" text="Stopping" />}
