@@ -80,7 +80,8 @@ SELECT root FROM trees`
 
 // Audit lists audit rows, newest first, and returns the Before of the next page, or 0 if there is none. The rows for a
 // job include restores of its tree and actions on its tree or an enclosing branch, since these affect more jobs than
-// they name. A filter on a tree or job uses an index; any other scans the log backward until the page is full.
+// they name. A filter on a tree, a job or a period of up to 200,000 rows uses an index; any other scans the log backward
+// until the page is full.
 func (s *Store) Audit(ctx context.Context, f AuditFilter) ([]AuditRow, int64, error) {
 	limit := jobsql.PageSize(f.Limit)
 	out, err := s.auditRows(ctx, f, 0, "a.id DESC", limit+1)
@@ -92,6 +93,15 @@ func (s *Store) Audit(ctx context.Context, f AuditFilter) ([]AuditRow, int64, er
 	}
 	return out[:limit], out[limit-1].ID, nil
 }
+
+// auditPeriodRows is the size up to which a period narrows a scan of the log.
+const auditPeriodRows = 200_000
+
+// auditPeriodSQL returns the lowest and the highest id of a period (audit_at), zeros if it is empty, or no row if it has more than $3.
+// It reads every entry, because a long transaction writes early times under late ids.
+const auditPeriodSQL = `SELECT unnest(ARRAY[coalesce(min(id), 0), coalesce(max(id), 0)]) FROM (
+	SELECT id FROM {s}.audit WHERE at >= coalesce($1::timestamptz, '-infinity') AND at < coalesce($2::timestamptz, 'infinity')
+	ORDER BY at LIMIT $3::integer + 1) p HAVING count(*) <= $3::integer`
 
 // auditRows reads the matching rows with ids above after. It uses audit_tree for a tree, or for a job known to the job
 // tables or the audit, and otherwise audit_pkey. It takes no locks.
@@ -142,6 +152,15 @@ func (s *Store) auditRows(ctx context.Context, f AuditFilter, after int64, order
 	}
 	if !f.Until.IsZero() {
 		q = q.Where("a.at < ?::timestamptz", f.Until)
+	}
+	if !f.Since.IsZero() || !f.Until.IsZero() {
+		ids, err := s.db.QueryIDs(ctx, auditPeriodSQL, pgdb.OrNull(f.Since), pgdb.OrNull(f.Until), int32(auditPeriodRows))
+		if err != nil {
+			return nil, err
+		}
+		if len(ids) > 0 {
+			q = q.Where("a.id BETWEEN ?::bigint AND ?::bigint", slices.Min(ids), slices.Max(ids))
+		}
 	}
 	text, args, err := q.FromSelect(from, "a").OrderBy(order).Suffix("LIMIT ?", limit).ToSql()
 	if err != nil {

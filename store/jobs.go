@@ -120,14 +120,18 @@ type LiveRow struct {
 	Runs      time.Duration `db:"runs"` // time since the attempt started; zero: not running
 }
 
-// liveSQL scans jobs_pkey until the page is full, which reads all of it if few jobs match. The last error is looked up
-// only for the returned rows. It takes no locks.
+// liveSQL scans jobs_pkey until the page is full, which reads all of it if few jobs match. Running jobs come from
+// jobs_running instead. The last error is looked up only for the returned rows. It takes no locks.
 func liveSQL(f LiveFilter, limit int) (string, []any, error) {
 	where, err := liveConditions(f)
 	if err != nil {
 		return "", nil, err
 	}
-	page := sq.Select(`*, NULL AS error, `+errorsFrom+` AS errors_from`).From(`{s}.jobs r`).Where(where).
+	from := `{s}.jobs r`
+	if f.State == tree.Running || slices.Equal(f.States, []tree.State{tree.Running}) {
+		from = `(SELECT * FROM {s}.jobs WHERE state = 'running' ORDER BY worker_id, id OFFSET 0) r`
+	}
+	page := sq.Select(`*, NULL AS error, `+errorsFrom+` AS errors_from`).From(from).Where(where).
 		Suffix(`ORDER BY id LIMIT ?::integer`, int32(limit))
 	return sq.Select(`'live' AS place, `+childColumns+`, '' AS reason, root_id, coalesce(worker_id, 0) AS worker_id, created_at`,
 		pgdb.Nanos("now() - created_at")+` AS age`,

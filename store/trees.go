@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -39,6 +40,12 @@ func (f TreeFilter) root() JobFilter {
 		root.Queues, root.Kinds, root.States, root.Tags = l.Queues, l.Kinds, l.States, l.Tags
 	}
 	return root
+}
+
+// admitsEnded reports whether a root in this state, which is not live, can match.
+func (f TreeFilter) admitsEnded(state tree.State) bool {
+	states := f.root().States
+	return !f.Held && (states == nil || slices.Contains(states, state))
 }
 
 // TreeLists selects the trees whose root has one of the values in each list. Nil matches any, and an empty non-nil list
@@ -119,16 +126,18 @@ func treesSQL(f TreeFilter, limit int) (string, []any, error) {
 	if f.StalledOnly {
 		parts = append(parts, stalledTrees(f))
 	} else {
-		parts = append(parts, treesIn(PlaceLive, "{s}.jobs r", "NULL::timestamptz", "''"),
-			treesIn(PlaceDead, "{s}.dead_jobs r", "r.failed_at", "r.reason"))
-		if f.Finished {
+		parts = append(parts, treesIn(PlaceLive, "{s}.jobs r", "NULL::timestamptz", "''"))
+		if f.admitsEnded(tree.Dead) {
+			parts = append(parts, treesIn(PlaceDead, "{s}.dead_jobs r", "r.failed_at", "r.reason"))
+		}
+		if f.Finished && (f.admitsEnded(tree.Completed) || f.admitsEnded(tree.Cancelled)) {
 			parts = append(parts, treesIn(PlaceHistory, "{s}.history r", "r.finished_at", "''"))
 		}
 	}
 	var union []string
 	var args []any
 	for _, p := range parts {
-		text, a, err := p.Where(filterTrees(f)).OrderBy("r.id DESC").Limit(uint64(limit)).ToSql()
+		text, a, err := p.Where(filterTrees(f)).Limit(uint64(limit)).ToSql()
 		if err != nil {
 			return "", nil, err
 		}
@@ -152,7 +161,7 @@ func treesSQL(f TreeFilter, limit int) (string, []any, error) {
 func treesIn(place Place, table, endedAt, reason string) sq.SelectBuilder {
 	return sq.Select("'"+string(place)+"' AS place").Columns(treeColumns).
 		Columns(endedAt+" AS ended_at", reason+" AS reason").From(table).
-		Where("r.parent_id IS NULL AND r.round > 0")
+		Where("r.parent_id IS NULL AND r.round > 0").OrderBy("r.id DESC")
 }
 
 // stalledTrees selects the roots of trees that have a stalled finalizer. Such a tree has a live root, because a
@@ -164,7 +173,8 @@ func stalledTrees(f TreeFilter) sq.SelectBuilder {
 	}
 	return sq.Select("'live' AS place").Columns(treeColumns).
 		Columns("NULL::timestamptz AS ended_at", "'' AS reason").
-		FromSelect(roots, "st").JoinClause("CROSS JOIN LATERAL (SELECT * FROM {s}.jobs r WHERE r.id = st.root_id OFFSET 0) r")
+		FromSelect(roots, "st").JoinClause("CROSS JOIN LATERAL (SELECT * FROM {s}.jobs r WHERE r.id = st.root_id OFFSET 0) r").
+		OrderBy("st.root_id DESC") // as in jobs_stalled, so that only the roots of the page are read
 }
 
 // filterTrees returns the filter's conditions on root r.
