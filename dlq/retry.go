@@ -60,6 +60,8 @@ type Retried = deadletter.Restored
 //   - CompletedKeys ([]HeldKey): up to 100 other dedup keys with which a job has completed since the dead letter died,
 //     as far as the history shows.
 //   - KeysCompleted (int): the total number of such keys.
+//   - KeysUnknown (int): other dedup keys with which a job may have completed, because the history since the dead letter
+//     died is not kept or may have been purged. The option SkipSuperseded restores these dead letters.
 //   - Superseded ([]HeldKey): up to 100 dead letters that the option SkipSuperseded would cancel for their own keys.
 //   - KeysShared (int): dead letters that had the same dedup key as another one to be restored. They would all run.
 //   - HalfDone ([]HalfDone): up to 10 dead letters that died during a once-only step, which would be repeated unless an

@@ -41,6 +41,7 @@ type Retry struct {
 	Superseded    []dlq.HeldKey `json:"superseded"`     // the first few
 	KeysCompleted int           `json:"keys_completed"` // dropped dedup keys with which a newer job has completed
 	CompletedKeys []dlq.HeldKey `json:"completed_keys"` // the first few
+	KeysUnknown   int           `json:"keys_unknown"`   // dropped dedup keys for which the history is too short to tell
 
 	Finalizers []dlq.RepeatedFinalizer `json:"finalizers"` // the first few that run a second time
 
@@ -68,7 +69,7 @@ func NewRetry(plan *dlq.Plan, matched *int64, dryRun bool) Retry {
 		DryRun: dryRun, Matched: matched,
 		TreesHeld: plan.TreesHeld, HeldTrees: orEmpty(plan.HeldTrees), Finalizers: orEmpty(plan.Finalizers),
 		OrphanParents: plan.OrphanParents, OrphanGroups: orEmpty(plan.OrphanGroups), Superseded: orEmpty(plan.Superseded),
-		KeysCompleted: plan.KeysCompleted, CompletedKeys: orEmpty(plan.CompletedKeys),
+		KeysCompleted: plan.KeysCompleted, CompletedKeys: orEmpty(plan.CompletedKeys), KeysUnknown: plan.KeysUnknown,
 		KeysHeld: plan.KeysHeld, HeldKeys: orEmpty(plan.HeldKeys), KeysShared: plan.KeysShared, Sample: orEmpty(plan.Sample),
 		Groups: plan.Groups, InFlight: plan.InFlight, HalfDone: orEmpty(plan.HalfDone),
 	}

@@ -13,6 +13,7 @@ const (
 	WarnOrphans       = "orphans"        // examples: orphan_groups
 	WarnKeysHeld      = "keys_held"      // examples: held_keys
 	WarnKeysCompleted = "keys_completed" // examples: completed_keys
+	WarnKeysUnknown   = "keys_unknown"
 	WarnKeysShared    = "keys_shared"
 	WarnFinalizers    = "finalizers" // examples: finalizers
 	WarnInFlight      = "in_flight"  // examples: half_done
@@ -55,6 +56,8 @@ func (r *Retry) warnings() []Warning {
 		"dedup keys are held by newer live jobs; both will run", "skip_superseded")
 	add(WarnKeysCompleted, r.KeysCompleted, "job would repeat a newer job with its dedup key that has completed",
 		"jobs would repeat newer jobs with their dedup keys that have completed", "skip_superseded")
+	add(WarnKeysUnknown, r.KeysUnknown, "job may repeat a newer job with its dedup key: the history is purged or not kept",
+		"jobs may repeat newer jobs with their dedup keys: the history is purged or not kept")
 	add(WarnKeysShared, r.KeysShared, "", "of these jobs share dedup keys and may run concurrently", "skip_superseded")
 	add(WarnFinalizers, r.Stopped+r.Reopened, "finalizer has already started or completed and will run again",
 		"finalizers have already started or completed and will run again")

@@ -28,6 +28,9 @@ type RestorePlan struct {
 	// as the history shows. KeysCompleted is their total number.
 	CompletedKeys []HeldKey `json:"completed_keys"`
 	KeysCompleted int       `json:"keys_completed"`
+	// KeysUnknown counts the other dedup keys with which a job may have completed since the dead letter died, because the
+	// history of that time is not kept or may have been purged. SkipSuperseded restores these dead letters.
+	KeysUnknown int `json:"keys_unknown"`
 	// KeysShared counts the dead letters to be restored that had the same dedup key as another of them, such as those
 	// of an hourly job that kept dying. They would all run concurrently.
 	KeysShared int `json:"keys_shared"`

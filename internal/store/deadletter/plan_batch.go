@@ -224,6 +224,8 @@ func (p *planner) addKey(s successors) {
 	case s.completed != 0:
 		plan.KeysCompleted++
 		plan.CompletedKeys = append(plan.CompletedKeys, HeldKey{ID: s.id, Key: s.key, By: s.completed})
+	case s.unknown:
+		plan.KeysUnknown++
 	}
 	if len(p.plan.HeldKeys)+len(p.plan.CompletedKeys) > restoreBatchSize {
 		p.plan.trim()

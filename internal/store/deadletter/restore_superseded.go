@@ -11,15 +11,19 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// successorsSQL finds other jobs with the dedup keys of the picked dead letters and of those in $9, and lists the dead
-// letters that have any. One snapshot covers all three tables, so a job that ends meanwhile is found in one of them. It
-// uses dead_jobs_pkey, jobs_dedup, dead_jobs_dedup and each history partition's index of keys, and takes no locks.
+// successorsSQL finds other jobs with the dedup keys of the picked dead letters and of those in $9, and lists each that
+// has a key. One snapshot covers all three tables, so a job that ends meanwhile is found in one of them. It
+// uses dead_jobs_pkey, jobs_dedup, dead_jobs_dedup, queues_pkey and each history partition's index of keys, and takes no
+// locks. A newer job is assumed to have the same history retention as the dead letter.
 //
 // The history is read once for all keys, because a partition created before that index existed has to be scanned. The
 // hashed IN keeps such a scan from comparing each row with every key. The row comparisons keep the planner from
 // choosing dead_jobs_failed for its order.
-const successorsSQL = `WITH RECURSIVE ` + pickedSQL + `, keyed AS MATERIALIZED (
-	SELECT d.id, d.dropped_key AS key, d.failed_at FROM (SELECT id FROM subtree UNION ALL SELECT unnest($9::bigint[])) b
+var successorsSQL = `WITH RECURSIVE ` + pickedSQL + `, keyed AS MATERIALIZED (
+	SELECT d.id, d.dropped_key AS key, d.failed_at, d.failed_at <= statement_timestamp() - coalesce(d.keep_ms * interval '1 millisecond',
+		(SELECT history_retention FROM {s}.queues WHERE name = d.queue),
+		` + fmt.Sprint(tree.DefaultHistoryRetention.Milliseconds()) + ` * interval '1 millisecond') AS unknown
+	FROM (SELECT id FROM subtree UNION ALL SELECT unnest($9::bigint[])) b
 	CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = b.id OFFSET 0) d WHERE d.dropped_key IS NOT NULL
 ), completed AS (
 	SELECT DISTINCT ON (h.dedup_key) h.dedup_key AS key, h.id, h.finished_at FROM {s}.history h
@@ -27,11 +31,12 @@ const successorsSQL = `WITH RECURSIVE ` + pickedSQL + `, keyed AS MATERIALIZED (
 		AND h.dedup_key IS NOT NULL AND (h.dedup_key IN (SELECT key FROM keyed)) IS TRUE AND h.dedup_key = ANY (ARRAY(SELECT key FROM keyed))
 	ORDER BY h.dedup_key, h.finished_at DESC
 ), merged AS (
-	SELECT id, key, failed_at, CASE WHEN max(finished_at) OVER w >= failed_at THEN max(completed_id) OVER w END AS completed_id
-	FROM (SELECT id, key, failed_at, NULL::bigint AS completed_id, NULL::timestamptz AS finished_at FROM keyed
-		UNION ALL SELECT NULL, key, NULL, id, finished_at FROM completed) u WINDOW w AS (PARTITION BY key)
+	SELECT id, key, failed_at, unknown, CASE WHEN max(finished_at) OVER w >= failed_at THEN max(completed_id) OVER w END AS completed_id
+	FROM (SELECT id, key, failed_at, unknown, NULL::bigint AS completed_id, NULL::timestamptz AS finished_at FROM keyed
+		UNION ALL SELECT NULL, key, NULL, NULL, id, finished_at FROM completed) u WINDOW w AS (PARTITION BY key)
 )
-SELECT k.id, k.key, coalesce(j.id, 0), j.closing IS NOT NULL, coalesce(k.completed_id, 0), coalesce(later.id, 0), earlier.id IS NOT NULL
+SELECT k.id, k.key, coalesce(j.id, 0), j.closing IS NOT NULL, coalesce(k.completed_id, 0), coalesce(later.id, 0), earlier.id IS NOT NULL,
+	k.unknown
 FROM (SELECT * FROM merged WHERE id IS NOT NULL OFFSET 0) k
 LEFT JOIN LATERAL (SELECT id, closing FROM {s}.jobs j WHERE j.dedup_key = k.key OFFSET 0) j ON true
 LEFT JOIN LATERAL (SELECT id, dropped_key FROM {s}.dead_jobs d
@@ -39,8 +44,7 @@ LEFT JOIN LATERAL (SELECT id, dropped_key FROM {s}.dead_jobs d
 	ORDER BY d.dropped_key, d.failed_at, d.id LIMIT 1) later ON later.dropped_key = k.key
 LEFT JOIN LATERAL (SELECT id, dropped_key FROM {s}.dead_jobs d
 	WHERE d.dropped_key IS NOT NULL AND (d.dropped_key, d.failed_at, d.id) < (k.key, k.failed_at, k.id)
-	ORDER BY d.dropped_key DESC, d.failed_at DESC, d.id DESC LIMIT 1) earlier ON earlier.dropped_key = k.key
-WHERE coalesce(j.id, k.completed_id, later.id, earlier.id) IS NOT NULL`
+	ORDER BY d.dropped_key DESC, d.failed_at DESC, d.id DESC LIMIT 1) earlier ON earlier.dropped_key = k.key`
 
 // successors are the other jobs that have had a dead letter's dedup key. Zero means none.
 type successors struct {
@@ -51,6 +55,7 @@ type successors struct {
 	completed   tree.ID // the last to complete since the dead letter died
 	later       tree.ID // the next dead letter
 	hasEarlier  bool    // there is an earlier dead letter
+	unknown     bool    // a job may have completed since, and left no history
 }
 
 // supersededBy returns the job that takes the dead letter's place, or zero.
@@ -64,12 +69,25 @@ func (s successors) supersededBy() tree.ID {
 	return s.later
 }
 
-// eachSuccessor runs successorsSQL for the dead letters that rs restores, and those in more.
+// eachSuccessor finds the successors of each dead letter with a key that rs restores, or that is in more.
 func eachSuccessor(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, more []int64, each func(successors)) error {
 	args, _ := rs.pickedArgs()
 	var s successors
-	targets := []any{&s.id, &s.key, &s.live, &s.terminating, &s.completed, &s.later, &s.hasEarlier}
-	return pgdb.QueryTx(ctx, tx, db.SQL(successorsSQL), append(args, more), scanEach(targets, func() { each(s) }))
+	targets := []any{&s.id, &s.key, &s.live, &s.terminating, &s.completed, &s.later, &s.hasEarlier, &s.unknown}
+	var list []successors
+	err := pgdb.QueryTx(ctx, tx, db.SQL(successorsSQL), append(args, more), scanEach(targets, func() { list = append(list, s) }))
+	for chunk := range slices.Chunk(list, MaxRestoreEntries) {
+		if err == nil {
+			err = addRetried(ctx, db, tx, chunk)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	for _, s := range list {
+		each(s)
+	}
+	return nil
 }
 
 // findSuperseded returns which of the dead letters that rs restores, and of those in more, are superseded.

@@ -20,7 +20,10 @@ WITH RECURSIVE picked AS (
 	CROSS JOIN LATERAL (SELECT ctid AS tid, id, root_id, parent_id, round, dead FROM "coppice".dead_jobs c WHERE c.root_id = b.root_id AND c.parent_id = b.id OFFSET 0) c
 	WHERE b.whole AND b.round > 0
 ), keyed AS MATERIALIZED (
-	SELECT d.id, d.dropped_key AS key, d.failed_at FROM (SELECT id FROM subtree UNION ALL SELECT unnest($9::bigint[])) b
+	SELECT d.id, d.dropped_key AS key, d.failed_at, d.failed_at <= statement_timestamp() - coalesce(d.keep_ms * interval '1 millisecond',
+		(SELECT history_retention FROM "coppice".queues WHERE name = d.queue),
+		604800000 * interval '1 millisecond') AS unknown
+	FROM (SELECT id FROM subtree UNION ALL SELECT unnest($9::bigint[])) b
 	CROSS JOIN LATERAL (SELECT * FROM "coppice".dead_jobs d WHERE d.id = b.id OFFSET 0) d WHERE d.dropped_key IS NOT NULL
 ), completed AS (
 	SELECT DISTINCT ON (h.dedup_key) h.dedup_key AS key, h.id, h.finished_at FROM "coppice".history h
@@ -28,11 +31,12 @@ WITH RECURSIVE picked AS (
 		AND h.dedup_key IS NOT NULL AND (h.dedup_key IN (SELECT key FROM keyed)) IS TRUE AND h.dedup_key = ANY (ARRAY(SELECT key FROM keyed))
 	ORDER BY h.dedup_key, h.finished_at DESC
 ), merged AS (
-	SELECT id, key, failed_at, CASE WHEN max(finished_at) OVER w >= failed_at THEN max(completed_id) OVER w END AS completed_id
-	FROM (SELECT id, key, failed_at, NULL::bigint AS completed_id, NULL::timestamptz AS finished_at FROM keyed
-		UNION ALL SELECT NULL, key, NULL, id, finished_at FROM completed) u WINDOW w AS (PARTITION BY key)
+	SELECT id, key, failed_at, unknown, CASE WHEN max(finished_at) OVER w >= failed_at THEN max(completed_id) OVER w END AS completed_id
+	FROM (SELECT id, key, failed_at, unknown, NULL::bigint AS completed_id, NULL::timestamptz AS finished_at FROM keyed
+		UNION ALL SELECT NULL, key, NULL, NULL, id, finished_at FROM completed) u WINDOW w AS (PARTITION BY key)
 )
-SELECT k.id, k.key, coalesce(j.id, 0), j.closing IS NOT NULL, coalesce(k.completed_id, 0), coalesce(later.id, 0), earlier.id IS NOT NULL
+SELECT k.id, k.key, coalesce(j.id, 0), j.closing IS NOT NULL, coalesce(k.completed_id, 0), coalesce(later.id, 0), earlier.id IS NOT NULL,
+	k.unknown
 FROM (SELECT * FROM merged WHERE id IS NOT NULL OFFSET 0) k
 LEFT JOIN LATERAL (SELECT id, closing FROM "coppice".jobs j WHERE j.dedup_key = k.key OFFSET 0) j ON true
 LEFT JOIN LATERAL (SELECT id, dropped_key FROM "coppice".dead_jobs d
@@ -41,4 +45,3 @@ LEFT JOIN LATERAL (SELECT id, dropped_key FROM "coppice".dead_jobs d
 LEFT JOIN LATERAL (SELECT id, dropped_key FROM "coppice".dead_jobs d
 	WHERE d.dropped_key IS NOT NULL AND (d.dropped_key, d.failed_at, d.id) < (k.key, k.failed_at, k.id)
 	ORDER BY d.dropped_key DESC, d.failed_at DESC, d.id DESC LIMIT 1) earlier ON earlier.dropped_key = k.key
-WHERE coalesce(j.id, k.completed_id, later.id, earlier.id) IS NOT NULL

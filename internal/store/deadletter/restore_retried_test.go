@@ -1,0 +1,78 @@
+package deadletter_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/storetest"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+func TestASuccessorIsFoundAfterItsOwnRetry(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w, skip := k.Worker(), store.RestoreOptions{SkipSuperseded: true}
+	// pair returns two dead letters with one key. The newer is a child, and the older has no parent.
+	pair := func(key string) (older, newer tree.ID) {
+		older = k.InsertDead(w, 1, tree.Dedup(key))[0]
+		newer = k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parent")).Add(tree.New(storetest.Task{}, tree.Queue(key), tree.Dedup(key))))[1]
+		k.Kill(w, key, 1)
+		return older, newer
+	}
+	plan := func(o store.RestoreOptions, id tree.ID) *store.RestorePlan {
+		p, err := k.PlanRestore(t.Context(), []tree.ID{id}, o)
+		require.NoError(t, err)
+		return p
+	}
+	for key, then := range map[string]func(){
+		"live": func() {}, "completed": func() { k.CompleteNext(w, "completed", 1) }, "dead": func() { k.Kill(w, "dead", 1) },
+	} {
+		older, newer := pair(key)
+		k.MustRestore(store.RestoreOptions{}, newer)
+		then()
+		want := []store.HeldKey{{ID: older, Key: key, By: newer}}
+		require.Equal(t, want, plan(skip, older).Superseded, key)
+		if p := plan(store.RestoreOptions{}, older); key != "dead" {
+			require.Equal(t, want, append(p.HeldKeys, p.CompletedKeys...), key)
+		}
+		got := k.MustRestore(skip, older)
+		require.Equal(t, [2]int{1, 0}, [2]int{got.Skipped, got.Jobs}, key)
+	}
+
+	older, newer := pair("cancelled")
+	k.MustRestore(store.RestoreOptions{}, newer)
+	k.MustCancel(newer, store.ScopeJob)
+	p := plan(skip, older)
+	require.Equal(t, [2]int{1, 0}, [2]int{p.Jobs, p.KeysUnknown}, "a cancelled job has not done the work")
+	k.Exec(`DELETE FROM coppice.history WHERE id = $1`, int64(newer))
+	p = plan(skip, older)
+	require.Equal(t, [2]int{1, 1}, [2]int{p.Jobs, p.KeysUnknown}, "its outcome is no longer known")
+
+	older, newer = pair("reversed")
+	k.MustRestore(store.RestoreOptions{Delay: tree.DefaultHistoryRetention}, older)
+	p = plan(skip, newer)
+	require.Equal(t, [2]int{1, 0}, [2]int{p.Jobs, p.KeysUnknown}, "an older job supersedes nothing")
+	k.AgeDead("8 days")
+	require.Equal(t, 1, plan(skip, newer).KeysUnknown, "the history since its death may have been purged")
+	k.Exec(`INSERT INTO coppice.queues (name, history_retention) VALUES ('reversed', '9 days')
+		ON CONFLICT (name) DO UPDATE SET history_retention = excluded.history_retention`)
+	require.Zero(t, plan(skip, newer).KeysUnknown)
+}
+
+func TestRetriedKeysAreLookedUpInTheIndex(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	id := k.InsertDead(k.Worker(), 1, tree.Dedup("key"))[0]
+	tx, err := k.Pool().Begin(t.Context())
+	require.NoError(t, err)
+	defer func() { _ = tx.Rollback(t.Context()) }()
+	_, err = dlq.New(k.Store).InTx(tx).Retry(t.Context(), storetest.Actor(), dlq.Options{SkipSuperseded: true}, id)
+	require.NoError(t, err)
+	var scans [2]int
+	require.NoError(t, tx.QueryRow(t.Context(), `SELECT pg_stat_get_xact_numscans('coppice.audit'::regclass),
+		pg_stat_get_xact_numscans('coppice.audit_dropped_keys'::regclass)`).Scan(&scans[0], &scans[1]))
+	require.Equal(t, [2]int{0, 1}, scans, "even an empty table must not get a sequential scan, since the plan is cached")
+}
