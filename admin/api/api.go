@@ -54,6 +54,8 @@ type server struct {
 	events eventSource
 	shared sharedReads
 
+	outcomes outcomeCounter
+
 	failures failureLimiter
 	recheck  time.Duration // recheckInterval, except in tests
 }

@@ -47,6 +47,9 @@ func listBulks(ctx context.Context, c *call, in *param.Page) (out bulkList, err 
 		return out, err
 	}
 	bulks, err := c.store.Bulks(ctx, before, in.Size())
+	if err == nil && c.server.countOutcomes(ctx, bulks...) {
+		bulks, err = c.store.Bulks(ctx, before, in.Size())
+	}
 	if err != nil {
 		return out, err
 	}
@@ -107,6 +110,9 @@ type getBulkInput struct {
 
 func getBulk(ctx context.Context, c *call, in *getBulkInput) (view.Bulk, error) {
 	b, err := c.store.Bulk(ctx, in.ID)
+	if err == nil && c.allowsBulk(*b) && c.server.countOutcomes(ctx, *b) {
+		b, err = c.store.Bulk(ctx, in.ID)
+	}
 	if err != nil {
 		return view.Bulk{}, err
 	}

@@ -111,6 +111,7 @@ func (a *App) bulkFields(b *store.Bulk) []term.Field {
 	}
 	fields = append(fields,
 		term.Field{"matched", human.Inflect(b.Matched, "entry", "entries") + " at the start, " + human.Count(b.Left()) + " left"},
+		term.Field{"processed", describeProcessed(b)},
 		term.Field{"done", bulkSummary(b)},
 	)
 	if o := b.Outcomes; o != nil {
@@ -123,6 +124,16 @@ func (a *App) bulkFields(b *store.Bulk) []term.Field {
 		fields = append(fields, term.Field{"failed", fmt.Sprintf("%s %d: %s", bulkNoun(b), f.ID, human.OneLine(f.Error, 300))})
 	}
 	return fields
+}
+
+// describeProcessed accounts for the entries that are not left.
+func describeProcessed(b *store.Bulk) string {
+	processed := b.Matched - b.Left()
+	text := human.Count(processed) + " of " + human.Count(b.Matched)
+	if along := min(b.Sums.Along, processed); along > 0 {
+		text += ", including " + human.Count(along) + " along with another entry of their tree"
+	}
+	return text
 }
 
 // describeOptions lists the retry options by their flag names. It returns "" for the defaults.

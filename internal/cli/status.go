@@ -144,7 +144,7 @@ func statusLines(s *dlq.Status, scope []string) []statusLine {
 		case dlq.BulkStopped:
 			verb = "show"
 		}
-		progress := fmt.Sprintf("%s, %s at %s of %s", bulk.Kind, bulk.State, human.Count(bulk.Done), human.Count(bulk.Matched))
+		progress := fmt.Sprintf("%s, %s at %s of %s", bulk.Kind, bulk.State, human.Count(bulk.Matched-bulk.Left()), human.Count(bulk.Matched))
 		lines = append(lines, statusLine{fmt.Sprint("bulk ", bulk.ID), progress, []string{"bulk", verb, fmt.Sprint(bulk.ID)}})
 	}
 	return lines

@@ -26,8 +26,9 @@ type Bulk struct {
 	SteppedAt   *time.Time `json:"stepped_at"`
 	TookSeconds float64    `json:"took_seconds"`
 
-	Matched   int64                          `json:"matched"`
-	Done      int64                          `json:"done"`
+	Matched   int64                          `json:"matched"`   // entries at the start: processed plus left
+	Processed int64                          `json:"processed"` // entries that need no more work; use this for progress
+	Done      int64                          `json:"done"`      // entries that were reached in turn, without those restored along with another
 	Left      int64                          `json:"left"`
 	Entries   int64                          `json:"entries"`
 	Trees     int64                          `json:"trees"`
@@ -105,7 +106,7 @@ func NewBulk(b store.Bulk) Bulk {
 		ID: b.ID, Kind: b.Kind, State: b.State, Why: b.Why, Actor: b.By.Actor, Reason: b.By.Reason,
 		Filter: b.Filter, Options: b.Options, Pace: b.Pace,
 		StartedAt: b.StartedAt, FinishedAt: orNil(b.FinishedAt), SteppedAt: orNil(b.SteppedAt), TookSeconds: b.Took.Seconds(),
-		Matched: b.Matched, Done: b.Done, Left: b.Left(), Entries: b.Entries, Trees: b.Trees, Jobs: b.Jobs, Resumed: b.Resumed,
+		Matched: b.Matched, Processed: b.Matched - b.Left(), Done: b.Done, Left: b.Left(), Entries: b.Entries, Trees: b.Trees, Jobs: b.Jobs, Resumed: b.Resumed,
 		Refused: b.Refused, Failed: b.Failed, Died: b.Died, Sums: b.Sums, RefusedBy: b.RefusedBy,
 		Refusals: orEmpty(b.Refusals), Failures: orEmpty(b.Failures), Outcomes: b.Outcomes,
 	}
