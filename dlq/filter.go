@@ -15,6 +15,8 @@ import (
 //   - Fingerprint (string): the complete [tree.Fingerprint] of the error.
 //   - Causes ([]string): at most [MaxFilterCauses] ids from [Letters.Causes], of which the job must have one. Nil matches
 //     any job. An empty list matches none, and neither does an id that no dead letter has.
+//   - ExcludeCauses ([]string): at most [MaxFilterCauses] ids of causes that the job must not have. A retry still
+//     restores such a job along with an entry of its tree, unless the option Only is set.
 //   - Orphans (bool): only jobs with an ancestor that has completed, was cancelled or no longer exists.
 //   - RootsOnly (bool): excludes children. A job that never had children is a root too.
 //   - Text (string): a literal substring of the error, of at most [MaxFilterText] characters. Case is ignored.
@@ -40,7 +42,7 @@ const (
 	MaxFilterText = deadletter.MaxFilterText // characters of Text
 	MaxFilterArgs = deadletter.MaxFilterArgs // bytes of Args
 
-	MaxFilterCauses = deadletter.MaxFilterCauses // values in Causes
+	MaxFilterCauses = deadletter.MaxFilterCauses // values in Causes, and in ExcludeCauses
 )
 
 // ErrBadFilter is wrapped by the error returned for an invalid [Filter]. The message gives the reason.

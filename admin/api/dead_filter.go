@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -20,10 +21,7 @@ import (
 func (c *call) deadFilter(ctx context.Context, in param.DeadFilter) (dlq.Filter, error) {
 	selection, err := in.Input().Parse(time.Now())
 	if field, ok := errors.AsType[*input.FieldError](err); ok {
-		name := field.Field
-		if name == "after" && in.After == nil || name == "before" && in.Before == nil {
-			name = map[string]string{"after": "since", "before": "until"}[name]
-		}
+		name := cmp.Or(map[string]string{"after": "since", "before": "until"}[field.Field], field.Field)
 		return dlq.Filter{}, problemBadFilter.at(c.filterLocation(name), field.Err.Error())
 	} else if err != nil {
 		return dlq.Filter{}, problemBadFilter.errorf("%v", err)

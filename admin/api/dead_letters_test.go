@@ -42,7 +42,7 @@ func TestListDeadLettersFiltersPagesAndCounts(t *testing.T) {
 	require.Equal(t, []tree.ID{a}, f.listedDead("cursor="+first.Next))
 	for query, want := range map[string][]tree.ID{
 		"oldest=true&limit=999999":               {a, b, secret},
-		"queue=mail&queue=none&after=2h":         {b, a},
+		"queue=mail&queue=none&since=2h":         {b, a},
 		"kept=true":                              {},
 		"kept=false&min_attempts=1&cursor=":      {secret, b, a},
 		fmt.Sprintf("id=%d,%d&tree=%d", a, b, b): {b},
@@ -53,7 +53,8 @@ func TestListDeadLettersFiltersPagesAndCounts(t *testing.T) {
 	}
 	f.get("/dead-letters?queue=pay&text=card").requireProblem(403, "hidden-queue")
 	f.get("/dead-letters?cursor=x").requireProblem(422, "invalid-cursor")
-	require.Contains(t, f.get("/dead-letters?after=soon").requireProblem(422, "invalid-filter"), "query.after")
+	require.Contains(t, f.get("/dead-letters?since=soon").requireProblem(422, "invalid-filter"), "query.since")
+	f.get("/dead-letters?after=2h").requireProblem(422, "invalid-request")
 	require.Contains(t, f.get("/dead-letters?until=soon").requireProblem(422, "invalid-filter"), "query.until")
 	require.Empty(t, f.listedDead("until=2h"))
 	for _, query := range []string{"queu=mail", "queue=", "limit=1&limit=2", "limit=x", "kind=%00", "kind=%ff"} {

@@ -51,7 +51,7 @@ func (m mangler) plausible(name string, s *specSchema) string {
 		return "0.5"
 	}
 	return cmp.Or(map[string]string{
-		"queue": "mail", "name": "mail", "kind": "task", "state": "ready", "action": "edit", "reason": "fail_fast", "before": "now",
+		"queue": "mail", "name": "mail", "kind": "task", "state": "ready", "action": "edit", "reason": "fail_fast", "until": "now",
 		"run_at": "2030-01-01",
 	}[name], fmt.Sprint(1+m.IntN(12)))
 }

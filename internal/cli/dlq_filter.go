@@ -37,6 +37,7 @@ type filterFlags struct {
 func newFilterFlags(cmd *cobra.Command) *filterFlags {
 	f := &filterFlags{}
 	repeatable(cmd, &f.values.Causes, "cause", "string", `with this cause (see "coppice dlq causes")`)
+	repeatable(cmd, &f.values.ExcludeCauses, "exclude-cause", "string", "without this cause")
 	repeatable(cmd, &f.values.Queues, "queue", "string", "in this queue")
 	repeatable(cmd, &f.values.Kinds, "kind", "string", "of this kind")
 	repeatable(cmd, &f.values.Reasons, "reason", "string", "failed for this reason, e.g. attempts_spent")
@@ -56,8 +57,8 @@ func newFilterFlags(cmd *cobra.Command) *filterFlags {
 	cmd.Flags().BoolVar(&f.kept, "kept", false, "exempt from retention; --kept=false selects the others")
 	cmd.Flags().BoolVar(&f.held, "held", false, "")
 	cmd.Flags().Lookup("held").Hidden = true
-	groupFlags(cmd.Flags(), filterGroup, "cause", "queue", "kind", "reason", "tree", "parent", "fingerprint", "id", "text", "args", "tag",
-		"since", "until", "min-attempts", "max-attempts", "roots", "orphans", "kept", "held")
+	groupFlags(cmd.Flags(), filterGroup, "cause", "exclude-cause", "queue", "kind", "reason", "tree", "parent", "fingerprint", "id",
+		"text", "args", "tag", "since", "until", "min-attempts", "max-attempts", "roots", "orphans", "kept", "held")
 	addFormerName(cmd, "since", "after")
 	addFormerName(cmd, "until", "before")
 	return f
@@ -157,7 +158,7 @@ func (f *filterFlags) resolve(a *App, cmd *cobra.Command) (st *store.Store, filt
 			return nil, filter, usage(cmd, "--fingerprint: %v", err)
 		}
 	}
-	if filter.Causes == nil {
+	if filter.Causes == nil && filter.ExcludeCauses == nil {
 		return st, filter, nil
 	}
 	// Resolved once, so that a confirmed action selects what its prompt counted.

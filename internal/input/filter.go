@@ -17,6 +17,8 @@ import (
 type Filter struct {
 	// A dead letter must have one of the values of each of these.
 	Queues, Kinds, Reasons, Fingerprints, Causes, IDs, Trees, Parents []string
+	// A dead letter must have none of these.
+	ExcludeCauses []string
 	// All values of these must hold.
 	Texts, Args, Tags, After, Before, MinAttempts, MaxAttempts []string
 
@@ -72,6 +74,7 @@ func (f Filter) Parse(now time.Time) (Selection, error) {
 	check("reason", noneEmpty(f.Reasons))
 	check("fingerprint", noneEmpty(f.Fingerprints))
 	check("cause", noneEmpty(f.Causes))
+	check("exclude-cause", noneEmpty(f.ExcludeCauses))
 	check("text", noneEmpty(f.Texts))
 	check("tag", noneEmpty(f.Tags))
 	var err error
@@ -79,6 +82,8 @@ func (f Filter) Parse(now time.Time) (Selection, error) {
 	check("reason", err)
 	s.filter.Causes, err = causeIDs(f.Causes)
 	check("cause", err)
+	s.filter.ExcludeCauses, err = causeIDs(f.ExcludeCauses)
+	check("exclude-cause", err)
 	s.filter.IDs, err = JobIDs(f.IDs, IDList)
 	check("id", err)
 	s.filter.RootIDs, err = JobIDs(f.Trees, IDs)

@@ -269,10 +269,11 @@ func saveBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, oldState 
 // ignores unknown fields, and would delete or restore more than was selected. It fails to decode Guard as a time, and
 // then leaves the operation unchanged.
 type guardedFilter struct {
-	Guard  string          `json:"failed_after"`
-	Queue  string          `json:"queue,omitempty"` // statements copy it to the audit
-	Filter json.RawMessage `json:"guarded"`
-	Causes *resolvedCauses `json:"resolved_causes,omitempty"`
+	Guard    string          `json:"failed_after"`
+	Queue    string          `json:"queue,omitempty"` // statements copy it to the audit
+	Filter   json.RawMessage `json:"guarded"`
+	Causes   *resolvedCauses `json:"resolved_causes,omitempty"`
+	Excluded *resolvedCauses `json:"excluded_causes,omitempty"`
 }
 
 // unguardedFilter is the filter column without its guard. An operation stores it when it ends, so that release 0.1.0
@@ -286,7 +287,9 @@ func encodeBulkFilter(conn *pgx.Conn, f DeadFilter) (plain, stored []byte, err e
 	if plain, err = json.Marshal(f); err != nil || !f.hasNewFields() && !misread {
 		return plain, plain, err
 	}
-	stored, err = json.Marshal(guardedFilter{Guard: "this filter needs a Coppice newer than 0.1.0", Queue: f.Queue, Filter: plain, Causes: f.causes})
+	stored, err = json.Marshal(guardedFilter{
+		Guard: "this filter needs a Coppice newer than 0.1.0", Queue: f.Queue, Filter: plain, Causes: f.causes, Excluded: f.excludedCauses,
+	})
 	return plain, stored, err
 }
 
@@ -310,7 +313,7 @@ func decodeBulkFilter(stored []byte) (f *DeadFilter, err error) {
 		return nil, fmt.Errorf("its filter needs a newer version of Coppice: %w", err)
 	}
 	if f != nil {
-		f.causes = guarded.Causes
+		f.causes, f.excludedCauses = guarded.Causes, guarded.Excluded
 	}
 	return f, nil
 }

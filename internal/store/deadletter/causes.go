@@ -98,9 +98,7 @@ func readCauses(ctx context.Context, db *pgdb.DB, tx pgx.Tx, f *DeadFilter, limi
 }
 
 func matchingGroups(ctx context.Context, db *pgdb.DB, tx pgx.Tx, f *DeadFilter, c *catalog) ([]sampledGroup, error) {
-	if f.Causes != nil && f.causes == nil {
-		f.causes = c.resolve(f.Causes)
-	}
+	f.resolveCauses(c)
 	if err := resolveParentTree(ctx, db, tx, f); err != nil {
 		return nil, err
 	}

@@ -37,6 +37,9 @@ type DeadFilter struct {
 	// Causes lists at most MaxFilterCauses ids from [DeadCauses], of which a dead letter must have one. Nil matches any.
 	// An empty non-nil list matches none, and neither does an id that no dead letter has.
 	Causes []string `json:"causes,omitzero"`
+	// ExcludeCauses lists at most MaxFilterCauses ids of causes that a dead letter must not have. An id that no dead letter
+	// has excludes nothing.
+	ExcludeCauses []string `json:"exclude_causes,omitempty"`
 
 	// Orphans selects only dead letters with an ancestor that has completed, was cancelled or no longer exists.
 	Orphans bool `json:"orphans,omitempty"`
@@ -81,7 +84,7 @@ type DeadFilter struct {
 	// reject one without All as a likely mistake. All does not override the other fields.
 	All bool `json:"all,omitempty"`
 
-	causes *resolvedCauses // set by Prepare
+	causes, excludedCauses *resolvedCauses // set by Prepare
 
 	overdue       bool    // only kept dead letters whose retention has expired
 	notRestoredBy BulkID  // excludes jobs last restored by this bulk operation; zero: none
@@ -95,6 +98,9 @@ type DeadFilter struct {
 func (f DeadFilter) IsZero() bool {
 	if len(f.Tags) == 0 {
 		f.Tags = nil
+	}
+	if len(f.ExcludeCauses) == 0 {
+		f.ExcludeCauses = nil
 	}
 	if len(f.AllTexts) == 0 {
 		f.AllTexts = nil
@@ -159,7 +165,8 @@ func (f *DeadFilter) limitToBefore(at time.Time) {
 
 // hasNewFields reports whether the filter uses a field that release 0.1.0 does not know.
 func (f *DeadFilter) hasNewFields() bool {
-	return len(f.groupLists("")) > 0 || f.RootIDs != nil || f.ParentIDs != nil || len(f.AllTexts) > 0 || len(f.AllArgs) > 0 || f.Orphans
+	return len(f.groupLists("")) > 0 || f.RootIDs != nil || f.ParentIDs != nil || len(f.AllTexts) > 0 || len(f.AllArgs) > 0 ||
+		f.Orphans || len(f.ExcludeCauses) > 0
 }
 
 // listedTrees returns RootIDs and the trees that were detached from them.

@@ -40,20 +40,28 @@ type causeRule struct {
 
 // normalizeCauses validates the ids and writes them as [DeadCauses] does.
 func (f *DeadFilter) normalizeCauses() error {
-	if len(f.Causes) > MaxFilterCauses {
-		return fmt.Errorf("%w: it names %d causes; the limit is %d", jobsql.ErrBadFilter, len(f.Causes), MaxFilterCauses)
+	if len(f.ExcludeCauses) == 0 {
+		f.ExcludeCauses = nil
 	}
-	f.Causes = slices.Clone(f.Causes)
-	for i, id := range f.Causes {
+	return cmp.Or(normalizeCauseIDs(&f.Causes, &f.causes), normalizeCauseIDs(&f.ExcludeCauses, &f.excludedCauses))
+}
+
+// normalizeCauseIDs also forgets what the ids stood for, if they have changed.
+func normalizeCauseIDs(list *[]string, resolved **resolvedCauses) error {
+	if len(*list) > MaxFilterCauses {
+		return fmt.Errorf("%w: it names %d causes; the limit is %d", jobsql.ErrBadFilter, len(*list), MaxFilterCauses)
+	}
+	ids := slices.Clone(*list)
+	for i, id := range ids {
 		cluster, status, ok := cause.SplitID(id)
 		if !ok {
 			return fmt.Errorf("%w: invalid cause %q: expected an id from the list of causes, such as 3fa9c2d1 or 3fa9c2d1-503",
 				jobsql.ErrBadFilter, tree.Clip(id, 64))
 		}
-		f.Causes[i] = cause.JoinID(cluster, status)
+		ids[i] = cause.JoinID(cluster, status)
 	}
-	if f.causes != nil && (f.Causes == nil || !slices.Equal(f.causes.IDs, f.Causes)) {
-		f.causes = nil
+	if *list = ids; *resolved != nil && (ids == nil || !slices.Equal((*resolved).IDs, ids)) {
+		*resolved = nil
 	}
 	return nil
 }
@@ -61,23 +69,37 @@ func (f *DeadFilter) normalizeCauses() error {
 // Prepare validates f and resolves its causes, unless they are resolved. Every use of f then selects by the same
 // definition of them. It reads like [DeadCauses], and not at all if f names no causes. Errors: [jobsql.ErrBadFilter].
 func Prepare(ctx context.Context, db *pgdb.DB, f *DeadFilter) error {
-	if err := f.normalize(); err != nil || f.Causes == nil || f.causes != nil {
+	if err := f.normalize(); err != nil || (f.Causes == nil || f.causes != nil) && (f.ExcludeCauses == nil || f.excludedCauses != nil) {
 		return err
 	}
 	return db.Read(ctx, func(tx pgx.Tx) error {
 		c, err := readCatalog(ctx, db, tx)
 		if err == nil {
-			f.causes = c.resolve(f.Causes)
+			f.resolveCauses(c)
 		}
 		return err
 	})
 }
 
-// UnknownCauses returns the causes of a prepared filter that no dead letter had.
+// resolveCauses resolves the lists of causes that are not yet resolved.
+func (f *DeadFilter) resolveCauses(c *catalog) {
+	if f.Causes != nil && f.causes == nil {
+		f.causes = c.resolve(f.Causes)
+	}
+	if f.ExcludeCauses != nil && f.excludedCauses == nil {
+		f.excludedCauses = c.resolve(f.ExcludeCauses)
+	}
+}
+
+// UnknownCauses returns the selected and excluded causes of a prepared filter that no dead letter had.
 func UnknownCauses(f DeadFilter) []string {
-	return slices.DeleteFunc(slices.Clone(f.Causes), func(id string) bool {
-		return f.causes != nil && slices.ContainsFunc(f.causes.Rules, func(r causeRule) bool { return r.ID == id })
+	return slices.DeleteFunc(slices.Concat(f.Causes, f.ExcludeCauses), func(id string) bool {
+		return f.causes.has(id) || f.excludedCauses.has(id)
 	})
+}
+
+func (r *resolvedCauses) has(id string) bool {
+	return r != nil && slices.ContainsFunc(r.Rules, func(rule causeRule) bool { return rule.ID == id })
 }
 
 func (c *catalog) resolve(ids []string) *resolvedCauses {
@@ -103,10 +125,14 @@ func (r *resolvedCauses) hasPatterns() bool {
 	return slices.ContainsFunc(r.Rules, func(rule causeRule) bool { return len(rule.Patterns) > 0 })
 }
 
-// readsErrors reports whether the filter has causes that do not consist of whole groups.
-func (f *DeadFilter) readsErrors() bool {
-	return f.causes != nil &&
-		(f.causes.hasPatterns() || slices.ContainsFunc(f.causes.Rules, func(rule causeRule) bool { return rule.Status != nil }))
+// readsErrors reports whether there are causes that do not consist of whole groups.
+func (r *resolvedCauses) readsErrors() bool {
+	return r != nil && (r.hasPatterns() || slices.ContainsFunc(r.Rules, func(rule causeRule) bool { return rule.Status != nil }))
+}
+
+// exclusion selects the dead letters that condition does not, including those without an error.
+func (r *resolvedCauses) exclusion(prefix string, readErrors bool) sq.Sqlizer {
+	return sq.ConcatExpr("(", r.condition(prefix, readErrors), ") IS NOT TRUE")
 }
 
 // statusOfError is [cause.Status] of d.error.

@@ -137,8 +137,11 @@ func (f *DeadFilter) conditions() (all sq.And) {
 	addIf(f.RootID != 0 && f.IDs != nil, "d.id = ANY (?::bigint[])", pgdb.Bigints(f.IDs))
 	addIf(f.RootsOnly, "d.parent_id IS NULL")
 	all = append(all, f.groupLists("d.")...)
-	if f.readsErrors() {
+	if f.causes.readsErrors() {
 		all = append(all, f.causes.condition("d.", true))
+	}
+	if f.excludedCauses.readsErrors() {
+		all = append(all, f.excludedCauses.exclusion("d.", true))
 	}
 	addIf(f.Orphans, IsOrphan)
 	addIf(f.RootIDs != nil, "d.root_id = ANY (?::bigint[])", f.listedTrees())
@@ -172,6 +175,9 @@ func (f *DeadFilter) groupLists(prefix string) (all sq.And) {
 	}
 	if f.Causes != nil {
 		all = append(all, f.causes.condition(prefix, false))
+	}
+	if len(f.ExcludeCauses) > 0 && !f.excludedCauses.readsErrors() {
+		all = append(all, f.excludedCauses.exclusion(prefix, false))
 	}
 	return all
 }

@@ -65,8 +65,11 @@ func (f *DeadFilter) selectsWholeGroups() bool {
 func (f DeadFilter) withoutGroup() *DeadFilter {
 	f.Queue, f.Kind, f.Reason, f.Fingerprint = "", "", "", ""
 	f.Queues, f.Kinds, f.Reasons, f.Fingerprints = nil, nil, nil, nil
-	if f.causes != nil && !f.readsErrors() {
+	if f.causes != nil && !f.causes.readsErrors() {
 		f.Causes, f.causes = nil, nil
+	}
+	if f.excludedCauses != nil && !f.excludedCauses.readsErrors() {
+		f.ExcludeCauses, f.excludedCauses = nil, nil
 	}
 	return &f
 }

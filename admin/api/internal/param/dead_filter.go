@@ -1,8 +1,6 @@
 package param
 
 import (
-	"slices"
-
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -18,14 +16,14 @@ type DeadFilter struct {
 	Tree        Numbers `query:"tree,explode" json:"tree,omitempty" doc:"In a tree that contains one of these jobs."`
 	Parent      Numbers `query:"parent,explode" json:"parent,omitempty" doc:"Children of one of these jobs."`
 
+	ExcludeCause Strings `query:"exclude_cause,explode" json:"exclude_cause,omitempty" doc:"With none of these causes."`
+
 	Text Strings `query:"text,explode" json:"text,omitempty" doc:"With all these case-insensitive substrings in the error."`
 	Args JSON    `query:"args" json:"args,omitempty" doc:"With args that contain this JSON."`
 	Tag  Strings `query:"tag,explode" json:"tag,omitempty" doc:"With all these tags."`
 
 	Since       Strings `query:"since,explode" json:"since,omitempty" doc:"Failed at or after this time, or within an age such as 90m."`
 	Until       Strings `query:"until,explode" json:"until,omitempty" doc:"Failed before this time or age."`
-	After       Strings `query:"after,explode" json:"after,omitempty" doc:"Another name for since."`
-	Before      Strings `query:"before,explode" json:"before,omitempty" doc:"Another name for until."`
 	MinAttempts Numbers `query:"min_attempts,explode" json:"min_attempts,omitempty" doc:"With at least this many attempts."`
 	MaxAttempts Numbers `query:"max_attempts,explode" json:"max_attempts,omitempty" doc:"With at most this many attempts."`
 
@@ -39,9 +37,9 @@ type DeadFilter struct {
 func (f DeadFilter) Input() input.Filter {
 	return input.Filter{
 		Queues: f.Queue, Kinds: f.Kind, Reasons: f.Reason, Fingerprints: f.Fingerprint, IDs: f.ID, Trees: f.Tree, Parents: f.Parent,
-		Texts: f.Text, Args: f.Args.List(), Tags: f.Tag, After: slices.Concat(f.Since, f.After), Before: slices.Concat(f.Until, f.Before),
+		Texts: f.Text, Args: f.Args.List(), Tags: f.Tag, After: f.Since, Before: f.Until,
 		MinAttempts: f.MinAttempts, MaxAttempts: f.MaxAttempts,
-		Causes: f.Cause, Orphans: f.Orphans, RootsOnly: f.Roots, Kept: f.Kept.Get(), All: f.All,
+		Causes: f.Cause, ExcludeCauses: f.ExcludeCause, Orphans: f.Orphans, RootsOnly: f.Roots, Kept: f.Kept.Get(), All: f.All,
 	}
 }
 

@@ -207,7 +207,7 @@ func testBadInput(t *testing.T, _ *site, b *tab) {
 	b.seeIn("h1", "typed #")
 	b.seeIn(".page-header", "Scheduled")
 
-	b.visit("/dead-letters?after=soon")
+	b.visit("/dead-letters?since=soon")
 	b.see("Check the search")
 }
 

@@ -13,7 +13,7 @@ import { Card, Facts, Notice, Page } from "../ui/layout";
 import { List, Loaded } from "../ui/loaded";
 import { Bar, Legend, State, type Part } from "../ui/state";
 import { Code, JobLink, Time, TreeLink } from "../ui/values";
-import { BulkProgress, bulkTitle, processed } from "./bulks";
+import { BulkProgress, bulkTitle } from "./bulks";
 import { causeColumns, NoDeadLetters, useCauses } from "./dead-letters";
 import { byFilter } from "./dead-selection";
 import { RetryDialog } from "./retry-dialog";
@@ -72,7 +72,7 @@ function Progress({ bulk }: { bulk: Bulk }) {
   ];
   return (
     <>
-      <Card title="Progress" actions={<span class="muted">{`${count(processed(bulk))} of ${count(bulk.matched)} processed`}</span>}>
+      <Card title="Progress" actions={<span class="muted">{`${count(bulk.processed)} of ${count(bulk.matched)} processed`}</span>}>
         <BulkProgress large bulk={bulk} />
         <p class="muted">{counts.filter(Boolean).join(" · ") || `${count(bulk.left)} left`}</p>
       </Card>

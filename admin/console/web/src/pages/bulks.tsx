@@ -14,17 +14,12 @@ export function bulkTitle(bulk: Bulk): string {
   return `Bulk ${label(bulk.kind).toLowerCase()} #${bulk.id}`;
 }
 
-/** Entries that were restored along with their tree are never reached, so a finished operation's own count can be lower. */
-export function processed(bulk: Bulk): number {
-  return bulk.state === "done" ? bulk.matched : bulk.done;
-}
-
 export function BulkProgress({ bulk, large }: { bulk: Bulk; large?: boolean }) {
   return (
     <Bar
       large={large}
       total={bulk.matched}
-      parts={[{ name: `of ${count(bulk.matched)} processed`, count: processed(bulk), tone: bulk.state === "done" ? "good" : "info" }]}
+      parts={[{ name: `of ${count(bulk.matched)} processed`, count: bulk.processed, tone: bulk.state === "done" ? "good" : "info" }]}
     />
   );
 }
@@ -68,7 +63,7 @@ export function BulksPage() {
               cell: (b) => (
                 <div class="stack tight progress">
                   <BulkProgress bulk={b} />
-                  <span class="muted small">{`${count(processed(b))} of ${count(b.matched)}`}</span>
+                  <span class="muted small">{`${count(b.processed)} of ${count(b.matched)}`}</span>
                 </div>
               ),
             },

@@ -26,18 +26,19 @@ const filters: Filter[] = [
   { name: "kind", label: "Kind" },
   { name: "queue", label: "Queue" },
   { name: "args", label: "Args, as JSON" },
-  { name: "after", label: "Since (2h)" },
+  { name: "since", label: "Since (2h)" },
   { name: "reason", label: "Reason", options: [["", "Any reason"], ...Object.entries(reasons)] },
 ];
 
 const chips = {
   cause: "Cause",
+  exclude_cause: "Without cause",
   orphans: "Orphans",
   tree: "Tree",
   parent: "Parent",
   fingerprint: "Fingerprint",
   tag: "Tag",
-  before: "Before",
+  until: "Until",
   roots: "Roots",
   kept: "Kept",
 };

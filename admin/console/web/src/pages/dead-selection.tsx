@@ -15,7 +15,7 @@ export interface DeadSelection {
   text: string;
 }
 
-const lists = ["cause", "queue", "kind", "reason", "fingerprint", "text", "tag", "after", "before"];
+const lists = ["cause", "exclude_cause", "queue", "kind", "reason", "fingerprint", "text", "tag", "since", "until"];
 const ids = ["tree", "parent"];
 const flags = ["orphans", "roots", "kept"];
 

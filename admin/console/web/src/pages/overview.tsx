@@ -164,7 +164,7 @@ export function Findings({ status }: { status: Status }) {
           icon={ListChecks}
           tone={bulk.state === "stopped" ? "bad" : "info"}
           title={`Bulk ${label(bulk.kind).toLowerCase()} #${bulk.id}: ${bulk.state}`}
-          detail={bulk.why ?? `${count(bulk.done)} of ${count(bulk.matched)} processed`}
+          detail={bulk.why ?? `${count(bulk.processed)} of ${count(bulk.matched)} processed`}
         >
           <Button href={href(`/bulks/${bulk.id}`)}>Show progress</Button>
         </Finding>
@@ -189,7 +189,7 @@ export function OverviewPage() {
               <Figure
                 name="Died in the last minute"
                 value={count(status.deaths_per_minute.count, status.deaths_per_minute.at_least)}
-                href={href("/dead-letters", { after: "1m" })}
+                href={href("/dead-letters", { since: "1m" })}
               />
               <Figure
                 name="Stalled trees"
