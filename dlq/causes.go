@@ -6,11 +6,8 @@ import (
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 )
 
-// Limits of [Letters.Causes].
-const (
-	MaxCauses    = deadletter.MaxDeadCauses // causes that it returns
-	CauseEntries = deadletter.CauseEntries  // dead letters that it examines for status codes and trees
-)
+// MaxCauses is how many causes [Letters.Causes] returns at most.
+const MaxCauses = deadletter.MaxDeadCauses
 
 // Cause summarizes the dead letters whose errors have the same cause, in any queue and of any kind. Fields:
 //
@@ -44,7 +41,7 @@ type Causes = deadletter.DeadCauseList
 // in a status code. All jobs that died with [tree.ReasonFailFast] form one cause. In hidden queues, each fingerprint is
 // a cause of its own.
 //
-// Counts are exact for up to [CauseEntries] matches, if the dead-letter queue has at most 4,000 groups ([Group]). Beyond
+// Counts are exact for up to 25,000 matches, if the dead-letter queue has at most 4,000 groups ([Group]). Beyond
 // that, see each cause's Estimated. A filter costs the same as in [Letters.Groups].
 //
 // Errors: [ErrBadFilter].

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -218,14 +219,14 @@ func TestCausesOfLargeGroupAreEstimatedFromBothEnds(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.die(5000, "mail", "send", tree.ReasonFatal, sameError("HTTP 429"))
-	f.die(dlq.CauseEntries, "mail", "send", tree.ReasonFatal, sameError("HTTP 503"))
+	f.die(deadletter.CauseEntries, "mail", "send", tree.ReasonFatal, sameError("HTTP 503"))
 	f.die(7, "mail", "send", tree.ReasonFatal, sameError("status 404"))
 	list := f.causes(dlq.Filter{}).Causes
 	require.Len(t, list, 3)
 	require.Equal(t, []string{"503", "429", "404"}, []string{list[0].Status, list[1].Status, list[2].Status})
 	require.True(t, list[0].Estimated && list[0].MoreTrees && list[1].Estimated)
-	require.EqualValues(t, dlq.CauseEntries+5000, list[0].Count+list[1].Count)
-	require.EqualValues(t, dlq.CauseEntries, list[0].Trees+list[1].Trees+list[2].Trees, "dead letters examined")
+	require.EqualValues(t, deadletter.CauseEntries+5000, list[0].Count+list[1].Count)
+	require.EqualValues(t, deadletter.CauseEntries, list[0].Trees+list[1].Trees+list[2].Trees, "dead letters examined")
 	require.False(t, list[2].Estimated)
 }
 
