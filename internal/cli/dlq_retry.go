@@ -42,13 +42,13 @@ After Ctrl-C, any reaper continues it: see "coppice bulk". --rate never splits a
 tree waits longer instead.
 
 --canary retries a few trees first (dead letters, with --only) and continues if enough succeed in
-time. Jobs that can never succeed fail the canary, so select one cause with --fingerprint and
+time. Jobs that can never succeed fail the canary, so select one cause with --cause and
 --only. Dead letters that a finalizer would otherwise run without are always restored together.
 
 The command also asks before it repeats an interrupted step that must not run twice. If the step did
 complete, record that first with "coppice dlq edit ID --step-done NAME".`,
 		Example: `  coppice dlq retry 4711
-  coppice dlq retry --fingerprint 71c0a9f4d2e85b36 --only --rate 500 --canary 20
+  coppice dlq retry --cause 37f06acd --only --rate 500 --canary 20
   coppice dlq retry --text "connection refused" --dry-run
   coppice dlq retry --all --reopen --skip-superseded --release
   coppice dlq retry 4711 --reopen --yes --json`,

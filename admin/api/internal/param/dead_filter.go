@@ -28,7 +28,7 @@ type DeadFilter struct {
 	MaxAttempts Numbers `query:"max_attempts,explode" json:"max_attempts,omitempty" doc:"With at most this many attempts."`
 
 	Roots   bool           `query:"roots" json:"roots,omitempty" doc:"Without a parent. False is no condition."`
-	Orphans bool           `query:"orphans" json:"orphans,omitempty" doc:"With an ancestor that has ended or is gone. False is no condition."`
+	Orphans bool           `query:"orphans" json:"orphans,omitempty" doc:"With an ancestor that has ended. False is no condition."`
 	Kept    Optional[bool] `query:"kept" json:"kept,omitzero" doc:"Exempt from retention, or not."`
 	All     bool           `query:"all" json:"all,omitempty" doc:"Confirms that an action with no other condition applies to everything."`
 }
