@@ -5,10 +5,8 @@ import (
 	"encoding/json"
 	"reflect"
 	"regexp"
-	"slices"
 	"strings"
 
-	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/lookup"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
@@ -40,11 +38,12 @@ func (c *call) conceal(ctx context.Context, answer any) error {
 			}
 			if row, ok := v.Addr().Interface().(*view.AuditRow); ok && row.Action == "bulk_start" {
 				searches = append(searches, func(hidden []string) {
-					concealed := store.AuditRow{Action: row.Action, Detail: concealDetail(row.Detail, hidden)}
+					concealed := store.AuditRow{Action: row.Action, Detail: row.Detail}
+					view.ConcealAuditRow(&concealed, hidden)
 					row.Detail, row.Summary = concealed.Detail, view.NewAudit([]store.AuditRow{concealed}, 0).Rows[0].Summary
 				})
 			} else if strings.HasSuffix(v.Type().Name(), "Filter") {
-				searches = append(searches, func(hidden []string) { concealFilter(v, hidden) })
+				searches = append(searches, func(hidden []string) { view.ConcealFilter(v.Addr().Interface(), hidden) })
 			}
 			for i := range v.NumField() {
 				walk(v.Field(i))
@@ -69,53 +68,4 @@ func (c *call) withoutForeignError(text string) string {
 		}
 	}
 	return text
-}
-
-// concealSearch hides the search terms of a stored filter, unless it keeps to queues that are not hidden. It returns nil
-// if there is nothing to hide.
-func concealSearch(filter []byte, hidden []string) []byte {
-	var fields map[string]json.RawMessage
-	var scope struct {
-		Queue  string
-		Queues []string
-	}
-	if json.Unmarshal(filter, &fields) != nil || json.Unmarshal(filter, &scope) != nil {
-		return nil
-	}
-	if scope.Queue != "" {
-		scope.Queues = []string{scope.Queue}
-	}
-	if scope.Queues != nil && !slices.ContainsFunc(scope.Queues, func(queue string) bool { return slices.Contains(hidden, queue) }) {
-		return nil
-	}
-	var out []byte
-	for name, value := range map[string]string{
-		"text": jobsql.HiddenJSON, "args": jobsql.HiddenJSON,
-		"all_texts": "[" + jobsql.HiddenJSON + "]", "all_args": "[" + jobsql.HiddenJSON + "]",
-	} {
-		if fields[name] != nil {
-			fields[name] = json.RawMessage(value)
-			out, _ = json.Marshal(fields) // valid JSON always encodes
-		}
-	}
-	return out
-}
-
-func concealFilter(filter reflect.Value, hidden []string) {
-	encoded, _ := json.Marshal(filter.Interface()) // the answer fails in the same way
-	if concealed := concealSearch(encoded, hidden); concealed != nil {
-		filter.SetZero()
-		_ = json.Unmarshal(concealed, filter.Addr().Interface()) // a field that does not decode stays empty
-	}
-}
-
-func concealDetail(detail json.RawMessage, hidden []string) json.RawMessage {
-	var fields map[string]json.RawMessage
-	if json.Unmarshal(detail, &fields) != nil {
-		return json.RawMessage(`"` + store.Hidden + `"`)
-	}
-	if fields["filter"] = concealSearch(fields["filter"], hidden); fields["filter"] != nil {
-		detail, _ = json.Marshal(fields) // valid JSON always encodes
-	}
-	return detail
 }

@@ -85,6 +85,9 @@ still commit the next row. With --follow and --json, each page is printed on one
 				return a.auditAfter(cmd.Context(), st, after, filter, follow)
 			}
 			rows, next, err := st.Audit(cmd.Context(), filter)
+			if err == nil {
+				err = a.concealAudit(cmd.Context(), st, rows)
+			}
 			if err != nil {
 				return err
 			}
@@ -133,6 +136,9 @@ func (f auditFlags) parse(cmd *cobra.Command) (lists store.AuditLists, err error
 func (a *App) auditAfter(ctx context.Context, st *store.Store, after int64, filter store.AuditFilter, follow bool) error {
 	for {
 		rows, next, err := st.AuditAfter(ctx, after, filter)
+		if err == nil {
+			err = a.concealAudit(ctx, st, rows)
+		}
 		switch {
 		case err != nil:
 		case follow && len(rows) == 0:

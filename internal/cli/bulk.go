@@ -69,7 +69,7 @@ func (a *App) openBulk(cmd *cobra.Command, arg string) (*store.Store, *store.Bul
 	if err != nil {
 		return nil, nil, err
 	}
-	b, err := st.Bulk(cmd.Context(), store.BulkID(id))
+	b, err := a.readBulk(cmd.Context(), st, store.BulkID(id))
 	return st, b, bulkNotFound(store.BulkID(id), err)
 }
 
@@ -103,6 +103,9 @@ Columns:
 				return err
 			}
 			rows, err := st.Bulks(cmd.Context(), store.BulkID(before), limit)
+			if err == nil {
+				err = a.concealBulks(cmd.Context(), st, rows...)
+			}
 			if err != nil {
 				return err
 			}
@@ -184,7 +187,7 @@ func (a *App) bulkActionCommand(action bulkAction) *cobra.Command {
 			if err != nil {
 				return bulkNotFound(id, err)
 			}
-			b, err = st.Bulk(cmd.Context(), id)
+			b, err = a.readBulk(cmd.Context(), st, id)
 			if err != nil {
 				return err
 			}

@@ -53,7 +53,7 @@ unless every restored job completed.`,
 // periodic line elsewhere, or a JSON line for each change. If ctx ends first, it prints how to resume watching, and
 // reapers continue the operation.
 func (a *App) watchBulk(ctx context.Context, st *store.Store, id store.BulkID, wait bool) error {
-	b, err := st.Bulk(ctx, id)
+	b, err := a.readBulk(ctx, st, id)
 	if err != nil && ctx.Err() != nil {
 		a.writeDetached(id)
 		return ctx.Err()
@@ -61,7 +61,7 @@ func (a *App) watchBulk(ctx context.Context, st *store.Store, id store.BulkID, w
 	if err != nil {
 		return bulkNotFound(id, err)
 	}
-	w := &bulkWatcher{app: a}
+	w := &bulkWatcher{app: a, filter: b.Filter}
 	if !a.flags.json && !b.State.Ended() {
 		w.progress = a.NewProgress(bulkLabel(b), max(1, b.Matched))
 	}
@@ -161,6 +161,7 @@ func (a *App) writeDetached(id store.BulkID) {
 
 // bulkWatcher prints the progress of a bulk operation.
 type bulkWatcher struct {
+	filter   *store.DeadFilter // as it may be printed
 	app      *App
 	progress *term.Progress // nil: none
 
@@ -192,6 +193,7 @@ func (w *bulkWatcher) writeJSON(b store.Bulk) {
 		state += describeOutcomes(b.Outcomes)
 	}
 	if state != w.last {
+		b.Filter = w.filter
 		w.last, w.err = state, errors.Join(w.err, w.app.WriteJSONLine(view.NewBulk(b)))
 	}
 }

@@ -16,7 +16,7 @@ func (a *App) queueHide(hide bool) *cobra.Command {
 
 Every command then prints ` + store.Hidden + ` in their place, for all users. Use this for queues with
 personal data or secrets. Kinds, keys, tags, metadata and fingerprints stay visible, and filters
-still match args and errors.
+still match args and errors. The search terms of bulk operations that cover the queue are redacted.
 
 This is not access control: --reveal shows everything, and the data stays readable in the database.
 The action is recorded in the audit log.`,
