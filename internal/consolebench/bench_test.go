@@ -52,8 +52,10 @@ func TestConsoleAtScale(t *testing.T) {
 	b.serve(t)
 	b.findNames(t)
 	t.Run("pages", b.timePages)
-	t.Run("consoles", b.compareConsoles)
-	t.Run("statistics", b.compareStatistics)
+	t.Run("consoles alone", b.timeConsoles)
+	t.Run("statistics alone", b.timeStatistics)
+	t.Run("drain with consoles", b.compareConsoles)
+	t.Run("drain with statistics", b.compareStatistics)
 	if temporary {
 		report, err := b.store.Check(t.Context(), store.CheckOptions{})
 		require.NoError(t, err)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"os"
+	"runtime"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -13,7 +14,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/internal/store/stats"
 )
 
@@ -27,25 +30,24 @@ type cost struct {
 	cpu     float64 // seconds, of the whole machine; NaN if unknown
 }
 
-// compareConsoles drains enough jobs, at full size, to outlast about one of the longest pauses between refreshes.
+// compareConsoles drains enough jobs, at full size, to last about as long as the longest pause between refreshes.
 func (b *bench) compareConsoles(t *testing.T) {
 	client := b.client(t)
-	b.compare(t, b.rows/10, func(with bool) cost {
-		b.fill(t, b.rows/10)
+	b.compare(t, b.rows/5, func(with bool) cost {
+		b.fill(t, b.rows/5)
 		if !with {
-			return b.drain(t, client, b.rows/10)
+			return b.drain(t, client, b.rows/5)
 		}
 		c, refresh, stop := b.openConsoles(t)
 		defer stop()
 		refresh()
-		took := b.drain(t, client, b.rows/10)
+		took := b.drain(t, client, b.rows/5)
 		t.Logf("%d refreshes, %d of them shared; %d events", c.requests.Load(), c.shared.Load(), c.events.Load())
 		return took
 	})
 }
 
-// compareStatistics measures the workers' counting in many short drains. It times the reapers' sample, which is taken once a
-// minute, separately.
+// compareStatistics measures the workers' counting and writing in many short drains.
 func (b *bench) compareStatistics(t *testing.T) {
 	client, short := b.client(t), *b
 	if b.measuring {
@@ -63,10 +65,6 @@ func (b *bench) compareStatistics(t *testing.T) {
 		require.Equal(t, want, b.queryInt(t, counted))
 		return took
 	})
-	b.exec(t, `DELETE FROM coppice.queue_stats WHERE queue = '' AND minutes = 1 AND starts_at > now() - interval '1 minute'`)
-	began := time.Now()
-	require.NoError(t, stats.Sample(t.Context(), pgdb.Of(b.store)))
-	t.Logf("a sample of the queues' depths takes %d ms", time.Since(began).Milliseconds())
 }
 
 // compare runs pairs of drains in alternating order, and prints the ratios of their costs.
@@ -85,6 +83,45 @@ func (b *bench) compare(t *testing.T, jobs int, drain func(with bool) cost) {
 	}
 	t.Logf("with ÷ without, median of %d pairs of %d jobs: time %.3f (%.3f to %.3f), CPU %.3f (%.3f to %.3f)", b.pairs, jobs,
 		median(times), slices.Min(times), slices.Max(times), median(cpus), slices.Min(cpus), slices.Max(cpus))
+}
+
+// timeConsoles measures the CPU that the consoles use when there is no drain, but a change at every poll. It varies far less than
+// the ratio of two drains.
+func (b *bench) timeConsoles(t *testing.T) {
+	period := 300 * time.Millisecond
+	if b.measuring {
+		period = 30 * time.Second
+	}
+	c, refresh, stop := b.openConsoles(t)
+	defer stop()
+	began, cpu := time.Now(), machineCPU()
+	refresh()
+	for ticks := time.Tick(period / 60); time.Since(began) < period; <-ticks {
+		b.exec(t, `INSERT INTO coppice.audit (action, actor) VALUES ('hold', 'bench')`)
+	}
+	used := (machineCPU() - cpu) / time.Since(began).Seconds()
+	t.Logf("%d refreshes in %v, %d of them shared: %.0f ms of CPU a second, %.1f%% of %d cores",
+		c.requests.Load(), period, c.shared.Load(), 1000*used, 100*used/float64(runtime.NumCPU()), runtime.NumCPU())
+}
+
+// timeStatistics times the parts of the statistics alone, because their cost is below the variation between drains.
+func (b *bench) timeStatistics(t *testing.T) {
+	const batch = 100
+	db, counter := pgdb.Of(b.store), &stats.Counter{Clock: time.Now}
+	claims := slices.Repeat([]claim.Claim{{CreatedAt: time.Now()}}, batch)
+	outcomes := slices.Repeat([]settle.Outcome{{Queue: "counted", End: settle.Completed}}, batch)
+	b.exec(t, `DELETE FROM coppice.queue_stats WHERE queue = '' AND minutes = 1 AND starts_at > now() - interval '1 minute'`)
+	began := time.Now()
+	for range b.rows / batch {
+		counter.Claimed("counted", claims)
+		counter.Settled(outcomes, nil)
+	}
+	counted := time.Now()
+	require.NoError(t, counter.Flush(t.Context(), db))
+	flushed := time.Now()
+	require.NoError(t, stats.Sample(t.Context(), db))
+	t.Logf("counting: %v a job; a worker's write, every 10 s: %v; a reaper's sample, every minute: %v",
+		counted.Sub(began)/time.Duration(b.rows), flushed.Sub(counted), time.Since(flushed))
 }
 
 func (b *bench) client(t *testing.T) *engine.Client {
