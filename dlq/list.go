@@ -1,6 +1,7 @@
 package dlq
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/coppicehq/coppice/internal/store/deadletter"
@@ -52,6 +53,9 @@ type Page struct {
 	OldestFirst bool
 	// Limit is the page size, capped at MaxPage. Zero or less means DefaultPage.
 	Limit int
+	// Quick bounds the number of dead letters that are examined. The page may then be short or empty although more
+	// match: continue until there is no next cursor.
+	Quick bool
 }
 
 // Check validates the cursor and its sort order without querying the database. Errors: [ErrBadCursor].
@@ -77,9 +81,14 @@ func (l *Letters) List(ctx context.Context, f Filter, p Page) (entries []Entry, 
 	if err != nil {
 		return nil, "", err
 	}
-	entries, last, err := deadletter.DeadLetters(ctx, l.db, f, deadletter.DeadPage{
-		After: after, OldestFirst: p.OldestFirst, Limit: min(limit, MaxPage),
-	})
+	page := deadletter.DeadPage{After: after, OldestFirst: p.OldestFirst, Limit: min(limit, MaxPage)}
+	var searched *deadletter.DeadKey
+	if p.Quick {
+		if f, searched, err = deadletter.Search(ctx, l.db, f, page); err != nil {
+			return nil, "", err
+		}
+	}
+	entries, last, err := deadletter.DeadLetters(ctx, l.db, f, page)
 	if err != nil {
 		return nil, "", err
 	}
@@ -90,5 +99,5 @@ func (l *Letters) List(ctx context.Context, f Filter, p Page) (entries []Entry, 
 	for i, e := range entries {
 		entries[i].Orphan, entries[i].PurgeAt = standings[e.ID].Orphan, standings[e.ID].PurgeAt
 	}
-	return entries, formatCursor(last, order(p.OldestFirst)), nil
+	return entries, formatCursor(cmp.Or(searched, last), order(p.OldestFirst)), nil
 }

@@ -19,11 +19,20 @@ func (s *server) causeRoutes() {
 
 type listCausesInput struct {
 	param.DeadFilter
-	Limit int `query:"limit" minimum:"0" doc:"The number of causes: 100 by default, and reduced to 1,000."`
+	Limit int  `query:"limit" minimum:"0" doc:"The number of causes: 100 by default, and reduced to 1,000."`
+	Quick bool `query:"quick" doc:"If the matches must be read to be counted, count at most 2,000 among 20,000 dead letters."`
 }
 
-func listCauses(ctx context.Context, c *call, in *listCausesInput) (out view.DeadCauses, err error) {
+type causesResult struct {
+	view.DeadCauses
+	Partial bool `json:"partial" doc:"With quick: only a sample was counted, so more dead letters and causes may match."`
+}
+
+func listCauses(ctx context.Context, c *call, in *listCausesInput) (out causesResult, err error) {
 	filter, err := c.deadFilter(ctx, in.DeadFilter)
+	if err == nil && in.Quick {
+		filter, out.Partial, err = c.quickFilter(ctx, filter)
+	}
 	if err != nil {
 		return out, err
 	}
@@ -31,5 +40,6 @@ func listCauses(ctx context.Context, c *call, in *listCausesInput) (out view.Dea
 	if err != nil {
 		return out, err
 	}
-	return view.NewDeadCauses(list), nil
+	out.DeadCauses = view.NewDeadCauses(list)
+	return out, nil
 }

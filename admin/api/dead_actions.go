@@ -217,10 +217,19 @@ func (c *call) refuseNotDead(ctx context.Context, ids []tree.ID) ([]store.Refusa
 type deleteRequest struct {
 	param.DeadSelection
 	param.Action
-	Rate param.Quantity `json:"rate,omitempty" doc:"The maximum dead letters per second, or a rate such as 30/min."`
+	Rate  param.Quantity `json:"rate,omitempty" doc:"The maximum dead letters per second, or a rate such as 30/min."`
+	Quick bool           `json:"quick,omitempty" doc:"In a dry run, examine at most 2,000 matches among 20,000 dead letters."`
 }
 
-func deleteDeadLetters(ctx context.Context, c *call, in *struct{ Body deleteRequest }) (out view.Delete, err error) {
+type deleteResult struct {
+	view.Delete
+	Partial bool `json:"partial,omitempty" doc:"With quick: matched is a lower bound."`
+}
+
+func deleteDeadLetters(ctx context.Context, c *call, in *struct{ Body deleteRequest }) (out deleteResult, err error) {
+	if in.Body.Quick && !in.Body.DryRun {
+		return out, invalidAt("body.quick", errors.New("requires dry_run"))
+	}
 	spec := dlq.BulkSpec{Kind: dlq.BulkDelete, MaxMatched: in.Body.MaxMatched}
 	spec.Pace, err = parseRate(in.Body.Rate)
 	if err := cmp.Or(err, checkSpec(spec)); err != nil {
@@ -230,7 +239,12 @@ func deleteDeadLetters(ctx context.Context, c *call, in *struct{ Body deleteRequ
 	if err != nil {
 		return out, err
 	}
-	plan, err := c.letters.PlanDelete(ctx, f)
+	var plan dlq.DeletePlan
+	if in.Body.Quick {
+		plan, out.Partial, err = c.quickDeletePlan(ctx, f)
+	} else {
+		plan, err = c.letters.PlanDelete(ctx, f)
+	}
 	if err != nil {
 		return out, err
 	}
@@ -238,7 +252,7 @@ func deleteDeadLetters(ctx context.Context, c *call, in *struct{ Body deleteRequ
 	if err != nil {
 		return out, err
 	}
-	out = view.NewDelete(plan, refused, in.Body.DryRun)
+	out.Delete = view.NewDelete(plan, refused, in.Body.DryRun)
 	switch out.AsOf = c.asOf; {
 	case in.Body.DryRun:
 	case byID && spec.Pace == 0:

@@ -26,6 +26,7 @@ type listDeadLettersInput struct {
 	param.DeadFilter
 	param.Page
 	Oldest bool `query:"oldest" doc:"List the oldest first."`
+	Quick  bool `query:"quick" doc:"Examine a bounded number of dead letters. A page may then be short or empty although next is set."`
 }
 
 func listDeadLetters(ctx context.Context, c *call, in *listDeadLettersInput) (out view.DeadLetterPage, err error) {
@@ -33,7 +34,7 @@ func listDeadLetters(ctx context.Context, c *call, in *listDeadLettersInput) (ou
 	if err != nil {
 		return out, err
 	}
-	entries, next, err := c.letters.List(ctx, filter, dlq.Page{Cursor: in.Cursor, Limit: in.Size(), OldestFirst: in.Oldest})
+	entries, next, err := c.letters.List(ctx, filter, dlq.Page{Cursor: in.Cursor, Limit: in.Size(), OldestFirst: in.Oldest, Quick: in.Quick})
 	if err != nil {
 		return out, err
 	}

@@ -17,8 +17,8 @@ func (s *server) deadPlanRoutes() {
 	register(s, operation{
 		ID: "planDeadLetters", Method: http.MethodPost, Path: "/dead-letters/plan", Roles: readers, Scoped: true,
 		Summary: "Show what a retry would do",
-		Description: "Changes nothing. The counts cover the whole selection, so the time grows with it. Each of the warnings names " +
-			"the options that change it.",
+		Description: "Changes nothing. The counts cover the whole selection, so the time grows with it. For a large one, " +
+			"set quick and follow next. Each of the warnings names the options that change it.",
 	}, planDeadLetters)
 	register(s, operation{
 		ID: "editDeadLetters", Method: http.MethodPost, Path: "/dead-letters/edit", Roles: operators, Scoped: true,
@@ -31,9 +31,18 @@ func (s *server) deadPlanRoutes() {
 type planRequest struct {
 	param.DeadSelection
 	param.RetryOptions
+	Quick  bool   `json:"quick,omitempty" doc:"Plan at most 1,000 dead letters. If there may be more, next is set."`
+	Cursor string `json:"cursor,omitempty" doc:"The next of the previous answer to the same request. Plans a further part."`
 }
 
-func planDeadLetters(ctx context.Context, c *call, in *struct{ Body planRequest }) (out view.Retry, err error) {
+type planResult struct {
+	view.Retry
+	Planned *int64 `json:"planned,omitempty" doc:"With more: the matches that the counts cover. matched is then omitted unless it is known."`
+	Next    string `json:"next,omitempty" doc:"With more: the cursor that continues the plan. Each answer replaces the previous one."`
+	AtLeast bool   `json:"at_least,omitempty" doc:"The plan was added up from parts, so groups and keys_shared are lower bounds."`
+}
+
+func planDeadLetters(ctx context.Context, c *call, in *struct{ Body planRequest }) (out planResult, err error) {
 	o, err := retryOptions(in.Body.RetryOptions)
 	if err != nil {
 		return out, err
@@ -41,6 +50,12 @@ func planDeadLetters(ctx context.Context, c *call, in *struct{ Body planRequest 
 	f, byID, err := c.deadSelection(ctx, in.Body.DeadSelection)
 	if err != nil {
 		return out, err
+	}
+	if in.Body.Quick || in.Body.Cursor != "" {
+		// Only a plan by ID reports the jobs that are not dead letters.
+		if out, err = c.planInParts(ctx, f, o, in.Body.Cursor); err != nil || !byID || out.More || *out.Matched == int64(len(f.IDs)) {
+			return out, err
+		}
 	}
 	var plan *dlq.Plan
 	var matched *int64
@@ -53,7 +68,7 @@ func planDeadLetters(ctx context.Context, c *call, in *struct{ Body planRequest 
 	if err != nil {
 		return out, err
 	}
-	out = view.NewRetry(plan, matched, true)
+	out.Retry = view.NewRetry(plan, matched, true)
 	out.AsOf = c.asOf
 	return out, nil
 }

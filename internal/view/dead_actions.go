@@ -15,7 +15,7 @@ type Retry struct {
 
 	DryRun  bool   `json:"dry_run"`
 	Matched *int64 `json:"matched,omitempty"` // by the filter; nil: selected by ID
-	More    bool   `json:"more"`              // always false: a plan covers all matches
+	More    bool   `json:"more"`              // the plan covers only some matches, which the API allows on request
 
 	Entries  int `json:"entries"` // dead letters whose own retry restored a tree
 	Trees    int `json:"trees"`

@@ -25,6 +25,12 @@ const (
 	CauseEntries  = 25_000 // dead letters that it examines for status codes and trees
 )
 
+// With more than manyMatches, nearly all figures that need examining are estimates anyway, so fewer are examined.
+const (
+	manyMatches        = 10 * CauseEntries
+	manyMatchesEntries = 4_000
+)
+
 // DeadCause summarizes the dead letters whose errors have the same cause. dlq.Cause documents the fields.
 type DeadCause struct {
 	ID, Template, Status string
@@ -134,7 +140,7 @@ func (f *DeadFilter) examineGroups(c *catalog, groups []sampledGroup) sq.Sqlizer
 	// Ask for no more than match, or the scan would read all other rows in search of one more.
 	rows := f.selectSample(int(min(groups[0].Total, CauseEntries)), columns)
 	if f.selectsWholeGroups() {
-		rows = groupEnds(groups, columns)
+		rows = c.groupEnds(groups, columns)
 	}
 	status := sq.ConcatExpr(sq.Expr("CASE WHEN d.fingerprint = ANY (?::text[]) THEN ", withStatus), statusOfError(), " ELSE '' END")
 	return sq.Select(groupOfD).Column(status).
@@ -143,12 +149,23 @@ func (f *DeadFilter) examineGroups(c *catalog, groups []sampledGroup) sq.Sqlizer
 }
 
 // groupEnds selects dead letters from both ends of each group. Small groups are read whole, and the large ones share
-// the rest of CauseEntries equally. A group of one is left out, because its sample is known.
-func groupEnds(groups []sampledGroup, columns string) sq.SelectBuilder {
-	groups = slices.DeleteFunc(slices.Clone(groups), func(g sampledGroup) bool { return g.Count == 1 })
+// the rest of CauseEntries equally. A group of one is left out, because its sample is known. Among manyMatches, so are
+// the small groups of a cause that is extrapolated.
+func (c *catalog) groupEnds(groups []sampledGroup, columns string) sq.SelectBuilder {
+	left, small := int64(CauseEntries), int64(0)
+	if total := groups[0].Total; total > manyMatches {
+		if left = manyMatchesEntries; unread(groups) > 0 {
+			small = total / manyMatchesEntries
+		}
+	}
+	groups = slices.DeleteFunc(slices.Clone(groups), func(g sampledGroup) bool {
+		class := c.classOf(&g)
+		return g.Count == 1 || g.Count < small && (class == nil || class.patterns != nil)
+	})
+	left = max(left, 2*int64(len(groups))) // the first and the last of each
 	slices.SortFunc(groups, func(a, b sampledGroup) int { return cmp.Compare(a.Count, b.Count) })
 	var names [4][]string
-	shares, left := make([]int64, len(groups)), int64(CauseEntries)
+	shares := make([]int64, len(groups))
 	for i, g := range groups {
 		shares[i] = min(g.Count, left/int64(len(groups)-i))
 		left -= shares[i]

@@ -50,3 +50,22 @@ func TestCausesReadBoundedNumberOfDeadLetters(t *testing.T) {
 	}
 	testcheck.AssertInvariants(t, f.Store)
 }
+
+// The largest groups by the tallies alone have all been emptied since the last fold.
+func TestCausesFindLargestAmongManyChangedGroups(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	f := storetest.NewTables(t)
+	f.Exec(`INSERT INTO {s}.dead_jobs (id, root_id, state, kind, queue, reason, fingerprint, error, args)
+		SELECT i, i, 'dead', 'k', 'q', 'fatal', CASE WHEN i <= 12000 THEN 'a' || i % 4000 WHEN i <= 12002 THEN 'm' ELSE 'b' || i END,
+			CASE WHEN i IN (12001, 12002) THEN 'disk full' ELSE 'refused' END, '1' FROM generate_series(1, 18000) i`)
+	_, err := f.FoldTallies(t.Context())
+	require.NoError(t, err)
+	f.Exec(`DELETE FROM {s}.dead_jobs WHERE id <= 12000`)
+	list, err := deadletter.DeadCauses(t.Context(), pgdb.Of(f.Store), store.DeadFilter{}, 0)
+	require.NoError(t, err)
+	require.EqualValues(t, 6_000, list.Total)
+	require.Len(t, list.Causes, 2)
+	require.Equal(t, []any{"disk full", int64(2)}, []any{list.Causes[1].Error, list.Causes[1].Count})
+	testcheck.AssertInvariants(t, f.Store)
+}

@@ -91,6 +91,8 @@ type DeadFilter struct {
 	namedByBulk   BulkID  // only jobs named by this bulk operation; zero: any
 	excludedTrees []int64 // leaves out these trees
 	extraTrees    []int64 // also includes these trees, recently detached from RootID or RootIDs
+
+	treeRange *[2]int64 // only trees after the first, up to the second; ignored if the filter names trees or ids
 }
 
 // IsZero reports whether no field is set, not even All. Such a filter matches every dead letter and is easy to write by
@@ -143,7 +145,7 @@ func (f *DeadFilter) needsParentTree() bool { return f.byParent() && !f.byTree()
 
 // narrow reports whether the filter names a tree or ids, which are always found through an index regardless of
 // statistics. Other filters may match most of the table, so a sequential scan is allowed if no order is needed.
-func (f *DeadFilter) narrow() bool { return f.byTree() || f.IDs != nil }
+func (f *DeadFilter) narrow() bool { return f.byTree() || f.IDs != nil || f.treeRange != nil }
 
 // byFingerprint reports whether the filter names one or more fingerprints, directly or through its causes.
 func (f *DeadFilter) byFingerprint() bool {

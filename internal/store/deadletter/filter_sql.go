@@ -99,6 +99,9 @@ func (f *DeadFilter) selectFrom(columns ...string) sq.SelectBuilder {
 			JoinClause("CROSS JOIN LATERAL (SELECT *, ctid FROM {s}.dead_jobs WHERE id = u.id OFFSET 0) d")
 	case f.RootIDs != nil:
 		from = from.FromSelect(sq.Select("*, ctid").From("{s}.dead_jobs").Where("root_id = ANY (?::bigint[])", f.listedTrees()).Offset(0), "d")
+	case f.treeRange != nil:
+		members := sq.Select("*, ctid").From("{s}.dead_jobs").Where("root_id > ? AND root_id <= ?", f.treeRange[0], f.treeRange[1])
+		from = from.FromSelect(members.Offset(0), "d")
 	default:
 		from = from.From("{s}.dead_jobs d")
 	}

@@ -81,11 +81,10 @@ const (
 	selectionOrder = "count DESC, fingerprint, queue, kind, reason"
 )
 
-// groups selects the matching groups, with their sizes as count. The tallies already have one row per group, so only
-// the few changes are aggregated.
-func (f *DeadFilter) groups() sq.SelectBuilder {
-	folded := sq.Select("n", groupColumns).From("{s}.dead_tallies")
-	changes := sq.Select("sum(n)::bigint AS n", groupColumns).From("{s}.dead_changes").GroupBy(groupColumns)
+// tallies selects the matching rows of the tallies, and the sums of their changes.
+func (f *DeadFilter) tallies() (folded, changes sq.SelectBuilder) {
+	folded = sq.Select("n", groupColumns).From("{s}.dead_tallies")
+	changes = sq.Select("sum(n)::bigint AS n", groupColumns).From("{s}.dead_changes").GroupBy(groupColumns)
 	for _, field := range []struct{ column, value string }{
 		{"queue", f.Queue}, {"kind", f.Kind}, {"reason", string(f.Reason)}, {"fingerprint", f.Fingerprint},
 	} {
@@ -96,6 +95,13 @@ func (f *DeadFilter) groups() sq.SelectBuilder {
 	for _, list := range f.groupLists("") {
 		folded, changes = folded.Where(list), changes.Where(list)
 	}
+	return folded, changes
+}
+
+// groups selects the matching groups, with their sizes as count. The tallies already have one row per group, so only
+// the few changes are aggregated.
+func (f *DeadFilter) groups() sq.SelectBuilder {
+	folded, changes := f.tallies()
 	const n = "coalesce(t.n, 0) + coalesce(c.n, 0)"
 	return sq.Select(groupColumns, n+" AS count").FromSelect(folded, "t").
 		JoinClause(sq.ConcatExpr("FULL JOIN (", changes, ") c USING ("+groupColumns+")")).
@@ -143,9 +149,20 @@ func CountDead(ctx context.Context, db *pgdb.DB, f DeadFilter) (n int64, err err
 // count builds the statement that counts the filter's matches.
 func (f *DeadFilter) count() sq.Sqlizer {
 	if f.selectsWholeGroups() {
-		return sq.Select("coalesce(sum(count), 0)::bigint").PlaceholderFormat(sq.Dollar).FromSelect(f.groups(), "g")
+		return f.countInGroups()
 	}
 	return f.withQueueAndTimes(f.selectFrom("count(*)"))
+}
+
+// countInGroups builds the statement that counts the dead letters of the groups that may have matches.
+func (f *DeadFilter) countInGroups() sq.Sqlizer {
+	return sq.Select().Column(f.sumOfTallies()).PlaceholderFormat(sq.Dollar)
+}
+
+// sumOfTallies is the expression for countInGroups.
+func (f *DeadFilter) sumOfTallies() sq.Sqlizer {
+	folded, changes := f.tallies()
+	return sq.ConcatExpr("(SELECT coalesce(sum(n), 0)::bigint FROM (", folded, " UNION ALL ", changes, ") u)")
 }
 
 // queryCount runs q, which counts matches of f. If f is narrow, it fixes the plan for the rest of the transaction.

@@ -26,14 +26,7 @@ func (f *DeadFilter) selectSample(limit int, columns string) sq.SelectBuilder {
 
 // scan returns a query whose first rows, in the returned order, form the page.
 func (f *DeadFilter) scan(p DeadPage, limit int, columns string) (q sq.SelectBuilder, order []string) {
-	first, last := f.keyBounds()
-	if p.OldestFirst {
-		if p.After != nil && (first == nil || first.before(*p.After)) {
-			first = p.After
-		}
-	} else if p.After != nil && (last == nil || p.After.before(*last)) {
-		last = p.After
-	}
+	first, last := f.pageBounds(p)
 	index := indexRange{}
 	switch {
 	case !f.narrow() && f.byFingerprint():
@@ -49,6 +42,19 @@ func (f *DeadFilter) scan(p DeadPage, limit int, columns string) (q sq.SelectBui
 		}
 	}
 	return q, index.order(p.OldestFirst)
+}
+
+// pageBounds returns the exclusive bounds of the keys on a page and after it; nil means unbounded.
+func (f *DeadFilter) pageBounds(p DeadPage) (first, last *DeadKey) {
+	first, last = f.keyBounds()
+	if p.OldestFirst {
+		if p.After != nil && (first == nil || first.before(*p.After)) {
+			first = p.After
+		}
+	} else if p.After != nil && (last == nil || p.After.before(*last)) {
+		last = p.After
+	}
+	return first, last
 }
 
 // keyBounds returns the filter's times as exclusive key bounds; nil means unbounded. No id is zero, so (t, 0) precedes

@@ -120,6 +120,19 @@ func TestAPlanPredictsTheRestoreWhateverItsBatches(t *testing.T) {
 		}
 		require.Equal(rt, lines(plan), lines(parts))
 
+		sum, size := &deadletter.PartialPlan{}, rapid.IntRange(1, 6).Draw(rt, "part")
+		for more := true; more; more = sum.Next != "" {
+			sum, err = deadletter.PlanInSmallParts(ctx, db, filter, o, sum.Next, size)
+			require.NoError(rt, err)
+		}
+		if sum.AtLeast {
+			require.LessOrEqual(rt, sum.KeysShared, plan.KeysShared)
+			sum.KeysShared = plan.KeysShared
+		}
+		require.Equal(rt, restoreCounts(&plan.Restored), restoreCounts(&sum.Restored))
+		require.Equal(rt, lines(plan), lines(&sum.RestorePlan))
+		require.ElementsMatch(rt, plan.Refused, sum.Refused)
+
 		ids, err := k.QueryIDs(`SELECT id FROM coppice.dead_jobs WHERE kind = 'selected' ORDER BY id`)
 		require.NoError(rt, err)
 		got, err := deadletter.Restore(ctx, db, ids, o, storetest.Actor())

@@ -14,10 +14,16 @@ export function withRefusals(message: string, result: { refused: Record<string, 
 }
 
 export function DeleteDialog({ selection }: { selection: DeadSelection }) {
-  const preview = usePreview(null, (signal) => send("post", "/dead-letters/delete", { ...selection.body(), dry_run: true }, { signal }));
+  const dryRun = (quick: boolean, signal: AbortSignal) =>
+    send("post", "/dead-letters/delete", { ...selection.body(), dry_run: true, quick }, { signal });
+  const first = usePreview(null, (signal) => dryRun(true, signal));
+  const full = usePreview(first.data?.at_least, async (signal) => (first.data?.at_least ? dryRun(false, signal) : null));
+  const preview = { ...first, data: full.data ?? first.data };
+  const partial = preview.data?.partial ?? false;
   const matched = preview.data?.matched ?? 0;
   const run = async (reason?: string): Promise<Outcome> => {
-    const result = await send("post", "/dead-letters/delete", { ...selection.body(), ...confirmed(preview.data), reason });
+    const counted = confirmed(partial ? { as_of: preview.data?.as_of } : preview.data);
+    const result = await send("post", "/dead-letters/delete", { ...selection.body(), ...counted, reason });
     if (result.bulk) return { message: `Deleting ${plural(result.bulk.matched, "dead letter")}.`, next: href(`/bulks/${result.bulk.id}`) };
     return withRefusals(`Deleted ${plural(result.deleted, "dead letter")}`, result);
   };
@@ -25,8 +31,8 @@ export function DeleteDialog({ selection }: { selection: DeadSelection }) {
     <ActionDialog
       danger
       title="Delete dead letters"
-      confirm={preview.data ? `Delete ${plural(matched, "dead letter")}` : "Delete"}
-      disabled={!preview.current || matched === 0}
+      confirm={preview.data ? `Delete ${plural(matched, "dead letter", undefined, partial)}` : "Delete"}
+      disabled={!preview.current || (partial ? !full.error : matched === 0)}
       run={run}
     >
       <Scope selection={selection} />
@@ -34,7 +40,11 @@ export function DeleteDialog({ selection }: { selection: DeadSelection }) {
         {(plan) => (
           <>
             <Figures>
-              <Figure name="Dead letters" value={count(plan.matched)} note="deleted permanently" />
+              <Figure
+                name="Dead letters"
+                value={count(plan.matched, partial)}
+                note={partial && !full.error ? "still counting" : "deleted permanently"}
+              />
               <Figure name="Waiting finalizers" value={count(plan.stalled, plan.at_least)} note="may run without them" />
             </Figures>
             {plan.kept > 0 && (

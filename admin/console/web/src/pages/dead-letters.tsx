@@ -1,4 +1,5 @@
 import { CircleCheck, Pencil, Pin, RotateCcw, SearchX, Trash2 } from "lucide";
+import { useState } from "preact/hooks";
 import type { Schema } from "../data/api";
 import { count, plural, reasonLabel, reasons, sum } from "../data/format";
 import { href, hrefWith, useRoute } from "../data/route";
@@ -54,6 +55,8 @@ export function NoDeadLetters({ filtered }: { filtered: boolean }) {
     </Empty>
   );
 }
+
+const noMatchYet = <Empty icon={SearchX} title="No match among the dead letters searched so far" />;
 
 /** The buttons for some dead letters. In a row, they are quiet. */
 export function DeadActions({ select, inRow }: { select: () => DeadSelection; inRow?: boolean }) {
@@ -124,10 +127,10 @@ export function causeColumns(params: Params, operator: boolean): Column<Cause>[]
   ];
 }
 
-export function useCauses(params: Params) {
+export function useCauses(params: Params, quick = false) {
   return useRows(
     "/dead-letters/causes",
-    params,
+    { ...params, quick },
     (answer) => answer.causes,
     (cause) => cause.id,
   );
@@ -135,12 +138,14 @@ export function useCauses(params: Params) {
 
 function Causes({ params }: { params: Params }) {
   const operator = useCan("operate");
-  const list = useCauses(params);
+  const [counted, setCounted] = useState<string>();
+  const list = useCauses(params, counted !== JSON.stringify(params));
+  const partial = list.data?.partial ?? false;
   const selection = useSelection(list);
   const selected = list.rows?.filter((cause) => selection.keys.has(cause.id)) ?? [];
   const title =
     list.data && list.data.total > 0
-      ? `${plural(list.data.total, "dead letter")}, ${plural(list.data.causes.length, "cause", "causes", list.data.more)}`
+      ? `${plural(list.data.total, "dead letter", undefined, partial)}, ${plural(list.data.causes.length, "cause", "causes", list.data.more || partial)}`
       : "Causes";
   return (
     <Card flush title={title}>
@@ -149,8 +154,14 @@ function Causes({ params }: { params: Params }) {
         list={list}
         columns={causeColumns(params, operator)}
         selection={operator ? selection : undefined}
-        empty={<NoDeadLetters filtered={Object.keys(params).length > 0} />}
+        empty={partial ? noMatchYet : <NoDeadLetters filtered={Object.keys(params).length > 0} />}
       />
+      {partial && (
+        <div class="card-footer row">
+          <span class="muted">These figures cover only some of the dead letters. Actions apply to all that match.</span>
+          <Button onClick={() => setCounted(JSON.stringify(params))}>Count all</Button>
+        </div>
+      )}
       {list.data && list.data.other > 0 && (
         <p class="card-footer muted">{`${count(list.data.other)} more have rarer causes. Use the filters to find them.`}</p>
       )}
@@ -197,7 +208,7 @@ function Entries({ params }: { params: Params }) {
   const operator = useCan("operate");
   const list = useRows(
     "/dead-letters",
-    params,
+    { ...params, quick: true },
     (answer) => answer.letters,
     (entry) => String(entry.id),
     true,
@@ -211,7 +222,7 @@ function Entries({ params }: { params: Params }) {
         list={list}
         columns={entryColumns}
         selection={operator ? selection : undefined}
-        empty={<NoDeadLetters filtered={Object.keys(params).length > 0} />}
+        empty={list.more ? noMatchYet : <NoDeadLetters filtered={Object.keys(params).length > 0} />}
       />
       <SelectionBar selection={selection} text={plural(selection.keys.size, "dead letter")}>
         <Button icon={Pin} onClick={() => openDialog(<KeepDialog keep selection={select()} />)}>

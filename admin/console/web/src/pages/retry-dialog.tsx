@@ -1,14 +1,15 @@
 import type { ComponentChildren } from "preact";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { send, type Schema } from "../data/api";
 import { capitalize, count, parseNumber, plural, sum } from "../data/format";
 import { href } from "../data/route";
-import { ActionDialog, Previewed, usePreview, type Outcome } from "../ui/action";
+import { ActionDialog, Previewed, usePreview, type Outcome, type Preview } from "../ui/action";
 import { Check, Choice, Field, useForm } from "../ui/form";
 import { Figure, Figures, Notice } from "../ui/layout";
 import { JobLink, TreeLink } from "../ui/values";
 import { Scope, type DeadSelection } from "./dead-selection";
 
-type Plan = Schema["RetryResult"];
+type Plan = Schema["PlanResult"];
 type Orphans = "leave" | "reopen" | "detach";
 
 const defaults = {
@@ -115,7 +116,7 @@ function Warning({ plan, warning }: { plan: Plan; warning: Schema["Warning"] }) 
   );
 }
 
-function outcome(result: Plan): Outcome {
+function outcome(result: Schema["RetryResult"]): Outcome {
   if (result.bulk) return { next: href(`/bulks/${result.bulk.id}`) };
   const refused = sum(Object.values(result.refused));
   const parts = [
@@ -126,13 +127,47 @@ function outcome(result: Plan): Outcome {
   return { message: `${parts.filter(Boolean).join(", ")}.`, tone: refused > 0 ? "warn" : "good" };
 }
 
+/** Shows a quick first plan, and then continues it until it is complete. stopped is why it could not be continued. */
+function usePlan(input: unknown, body: () => Schema["PlanRequest"]): Preview<Plan> & { stopped?: Error } {
+  const preview = usePreview(input, (signal) => send("post", "/dead-letters/plan", { ...body(), quick: true }, { signal }));
+  const { data: first, current } = preview;
+  const latest = useRef(body);
+  latest.current = body;
+  const [later, setLater] = useState<{ first: Plan; data: Plan; stopped?: Error }>();
+  useEffect(() => {
+    if (!first || !current) return;
+    const abort = new AbortController();
+    let data = first;
+    const follow = async () => {
+      const request = latest.current();
+      for (let cursor = first.next; cursor;) {
+        const part = await send("post", "/dead-letters/plan", { ...request, as_of: first.as_of, cursor }, { signal: abort.signal });
+        if (!part.more || (part.planned ?? 0) > (data.planned ?? 0)) data = { ...part, matched: part.matched ?? first.matched };
+        setLater({ first, data });
+        cursor = part.next;
+      }
+    };
+    follow().catch((stopped: Error) => {
+      if (!abort.signal.aborted) setLater({ first, data, stopped });
+    });
+    return () => abort.abort();
+  }, [first, current]);
+  return later && later.first === first ? { ...preview, data: later.data, stopped: later.stopped } : preview;
+}
+
+/** Says how much of the selection an incomplete plan covers. */
+function Coverage({ plan, stopped }: { plan: Plan; stopped?: Error }) {
+  const planned = plan.planned ?? 0;
+  const part = plan.matched == null ? plural(planned, "dead letter") : `${count(planned)} of ${plural(plan.matched, "dead letter")}`;
+  const rest = stopped ? `The rest could not be planned: ${stopped.message}` : "Planning the rest…";
+  return <Notice tone={stopped ? "warn" : "info"}>{`This plan covers ${part} so far, but a retry takes all that match. ${rest}`}</Notice>;
+}
+
 /** The plan of a retry, with the options that change it. */
 export function RetryDialog({ selection }: { selection: DeadSelection }) {
   const [form, bind] = useForm(defaults);
   const planned = [form.release, form.skip_superseded, form.again, form.orphans, form.only, form.delay, form.spread, form.priority];
-  const preview = usePreview(planned, (signal) =>
-    send("post", "/dead-letters/retry", { ...selection.body(), ...restoreOptions(form), dry_run: true }, { signal }),
-  );
+  const preview = usePlan(planned, () => ({ ...selection.body(), ...restoreOptions(form) }));
   const plan = preview.data;
   const offered = new Set(plan?.warnings.flatMap((warning) => warning.options));
   const offer = (option: "release" | "skip_superseded" | "again") => offered.has(option) || form[option];
@@ -145,25 +180,26 @@ export function RetryDialog({ selection }: { selection: DeadSelection }) {
     <ActionDialog
       wide
       title="Retry dead letters"
-      confirm={plan ? `Retry ${plural(plan.jobs, "job")}` : "Retry"}
-      disabled={!preview.current || changes === 0}
+      confirm={plan?.more ? "Retry all that match" : plan ? `Retry ${plural(plan.jobs, "job")}` : "Retry"}
+      disabled={!preview.current || (changes === 0 && !plan?.more)}
       run={run}
     >
       <Scope selection={selection} />
       <Previewed preview={preview}>
         {(plan) => (
           <Figures>
-            <Figure name="Restored" value={count(plan.jobs)} note={`in ${plural(plan.trees, "tree")}`} />
+            <Figure name="Restored" value={count(plan.jobs, plan.more)} note={`in ${plural(plan.trees, "tree", "trees", plan.more)}`} />
             <Figure
               name="Stay held"
-              value={count(plan.held)}
+              value={count(plan.held, plan.more)}
               note={plan.released > 0 ? `${count(plan.released)} released` : "restored, but not run"}
             />
-            <Figure name="Skipped" value={count(plan.skipped)} note="superseded" />
-            <Figure name="Refused" value={count(sum(Object.values(plan.refused)))} note="stay dead" />
+            <Figure name="Skipped" value={count(plan.skipped, plan.more)} note="superseded" />
+            <Figure name="Refused" value={count(sum(Object.values(plan.refused)), plan.more)} note="stay dead" />
           </Figures>
         )}
       </Previewed>
+      {plan?.more && <Coverage plan={plan} stopped={preview.stopped} />}
       <div class="halves">
         <fieldset class="stack options">
           <legend>
@@ -194,7 +230,11 @@ export function RetryDialog({ selection }: { selection: DeadSelection }) {
           {plan?.warnings.map((warning) => (
             <Warning key={warning.type + warning.because} plan={plan} warning={warning} />
           ))}
+          {plan?.at_least && (
+            <Notice tone="info">This plan was made in parts, so more jobs may share a dedup key or delay a group.</Notice>
+          )}
           {plan?.warnings.length === 0 &&
+            !plan.more &&
             (changes > 0 ? (
               <Notice tone="good">Nothing stays held or is refused, and no completed job runs again.</Notice>
             ) : (
