@@ -30,32 +30,36 @@ type page struct {
 func pages() []page {
 	list := func(request string) []read { return []read{{request, 2}} }
 	once := func(request string) []read { return []read{{request, 0}} }
+	causes := func(filter string) []read { return list("/dead-letters/causes?quick=true" + filter) }
+	letters := func(filter string) []read { return list("/dead-letters?quick=true&limit=50" + filter) }
 	plan := func(filter string) []read {
-		return once(`/dead-letters/retry {"dry_run": true, "filter": ` + filter + `}`)
+		return once(`/dead-letters/plan {"quick": true, "filter": ` + filter + `}`)
 	}
 	const children = "/jobs/{tree}/children?limit=100"
 	return []page{
 		{"Overview", 15, []read{{"/status", 5}, {"/stats", 10}, {"/queues", 0}}},
 		{"Overview, a week of one queue", 0, once("/stats?range=7d&queue=email")},
-		{"Causes", 6, list("/dead-letters/causes")},
-		{"Causes, one queue", 2, list("/dead-letters/causes?queue=email")},
-		{"Causes, last hour", 0, list("/dead-letters/causes?since=1h")},
-		{"Causes, error text", 0, list("/dead-letters/causes?text=refused")},
-		{"Causes, orphans", 0, list("/dead-letters/causes?orphans=true")},
-		{"Causes, large tree", 0, list("/dead-letters/causes?tree={tree}")},
-		{"Dead letters", 2, list("/dead-letters?limit=50")},
-		{"Dead letters, one queue", 0, list("/dead-letters?limit=50&queue=email")},
-		{"Dead letters, largest cause", 2, list("/dead-letters?limit=50&cause={cause}")},
-		{"Dead letters, cause of many fingerprints", 0, list("/dead-letters?limit=50&cause={varied}")},
-		{"Dead letters, error text", 0, list("/dead-letters?limit=50&text=refused")},
-		{"Dead letters, text that none has", 0, list("/dead-letters?limit=50&text=absent")},
-		{"Dead letters, orphans", 0, list("/dead-letters?limit=50&orphans=true")},
-		{"Dead letters, large tree", 0, list("/dead-letters?limit=50&tree={tree}")},
+		{"Causes", 6, causes("")},
+		{"Causes, one queue", 2, causes("&queue=email")},
+		{"Causes, last hour", 0, causes("&since=1h")},
+		{"Causes, error text", 0, causes("&text=refused")},
+		{"Causes, orphans", 0, causes("&orphans=true")},
+		{"Causes, large tree", 0, causes("&tree={tree}")},
+		{"Dead letters", 2, letters("")},
+		{"Dead letters, one queue", 0, letters("&queue=email")},
+		{"Dead letters, largest cause", 2, letters("&cause={cause}")},
+		{"Dead letters, cause of many fingerprints", 0, letters("&cause={varied}")},
+		{"Dead letters, error text", 0, letters("&text=refused")},
+		{"Dead letters, text that none has", 0, letters("&text=absent")},
+		{"Dead letters, orphans", 0, letters("&orphans=true")},
+		{"Dead letters, large tree", 0, letters("&tree={tree}")},
 		{"Dead letter", 2, []read{{"/jobs/{dead}?failures=1000", 2}, {"/jobs/{dead}/next-dead", 0}, {"/jobs/{dead}/path", 0}}},
-		{"Retry plan, one entry", 0, once(`/dead-letters/retry {"dry_run": true, "ids": [{old}]}`)},
+		{"Retry plan, one entry", 0, once(`/dead-letters/plan {"quick": true, "ids": [{old}]}`)},
 		{"Retry plan, largest cause", 0, plan(`{"cause": ["{cause}"]}`)},
 		{"Retry plan, cause of many fingerprints", 0, plan(`{"cause": ["{varied}"]}`)},
 		{"Retry plan, everything", 0, plan(`{"all": true}`)},
+		{"Retry plan, large tree", 0, plan(`{"tree": {tree}}`)},
+		{"Delete dialog, largest cause", 0, once(`/dead-letters/delete {"dry_run": true, "quick": true, "filter": {"cause": ["{cause}"]}}`)},
 		{"Trees", 3, list("/trees?limit=50")},
 		{"Trees, stalled", 1, list("/trees?limit=50&stalled=true")},
 		{"Trees, with finished", 0, list("/trees?limit=50&finished=true")},
