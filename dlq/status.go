@@ -13,6 +13,7 @@ import (
 //   - DeathsPerMinute ([StatusCount]): the dead letters that died in the last minute.
 //   - Causes ([]Cause): the 15 largest causes, as from [Letters.Causes].
 //   - MoreCauses (bool): whether there are others.
+//   - DiedAgain ([]string): the ids of those Causes whose Sample died after a retry, so that another is unlikely to help.
 //   - StalledTrees ([StatusCount]): the trees in which a finalizer waits for a dead child.
 //   - StalledFor (time.Duration): the longest time that one of them has waited.
 //   - Orphans, OrphanTrees ([StatusCount]): the dead letters whose parent has ended, with their dead descendants, and

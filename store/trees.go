@@ -29,6 +29,7 @@ type TreeFilter struct {
 	OneOf *TreeLists // further conditions with several values each; nil: none
 
 	Held          bool      // only trees whose root is live and on hold
+	Incomplete    bool      // only trees whose root completed without some of its own children; implies Finished
 	CreatedAfter  time.Time // the root was inserted at or after this time; zero: any
 	CreatedBefore time.Time // the root was inserted before this time; zero: any
 }
@@ -123,9 +124,12 @@ func (s *Store) Trees(ctx context.Context, f TreeFilter) ([]TreeRow, tree.ID, er
 // dead_jobs_tree. It takes no locks.
 func treesSQL(f TreeFilter, limit int) (string, []any, error) {
 	var parts []sq.SelectBuilder
-	if f.StalledOnly {
+	switch {
+	case f.StalledOnly:
 		parts = append(parts, stalledTrees(f))
-	} else {
+	case f.Incomplete:
+		parts = append(parts, treesIn(PlaceHistory, "{s}.history r", "r.finished_at", "''"))
+	default:
 		parts = append(parts, treesIn(PlaceLive, "{s}.jobs r", "NULL::timestamptz", "''"))
 		if f.admitsEnded(tree.Dead) {
 			parts = append(parts, treesIn(PlaceDead, "{s}.dead_jobs r", "r.failed_at", "r.reason"))
@@ -180,6 +184,9 @@ func stalledTrees(f TreeFilter) sq.SelectBuilder {
 // filterTrees returns the filter's conditions on root r.
 func filterTrees(f TreeFilter) sq.And {
 	where := control.JobConditions(f.root())
+	if f.Incomplete {
+		where = append(where, sq.Expr("r.state = 'completed' AND r.dead + r.removed > 0"))
+	}
 	if f.After != 0 {
 		where = append(where, sq.Lt{"r.id": int64(f.After)})
 	}

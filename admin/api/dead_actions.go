@@ -147,6 +147,12 @@ func retryDeadLetters(ctx context.Context, c *call, in *struct{ Body retryReques
 	}
 	out.Retry = view.NewRetry(plan, matched, in.Body.DryRun)
 	switch out.AsOf = c.asOf; {
+	case in.Body.DryRun && spec.Canary != nil && plan.Jobs > 0:
+		canary, err := c.letters.PlanCanary(ctx, c.selecting(spec, f, byID))
+		if err != nil {
+			return out, err
+		}
+		out.SetCanary(canary)
 	case in.Body.DryRun:
 	case byID && spec.Pace == 0 && spec.Canary == nil && spec.Stop == nil:
 		got, err := c.letters.Retry(ctx, by, spec.Options, f.IDs...)

@@ -35,6 +35,13 @@ func TestPlanAndEditDeadLetters(t *testing.T) {
 	plan = decode[view.Retry](f.post("/dead-letters/plan", object{"filter": all, "skip_superseded": true}))
 	require.Equal(t, [3]int{2, 1, 0}, [3]int{plan.Jobs, plan.Skipped, len(plan.Warnings)})
 
+	f.Exec(`UPDATE coppice.dead_jobs SET kind = 'other' WHERE queue = 'private'`)
+	canary := decode[view.Retry](f.post("/dead-letters/retry", object{"filter": all, "canary": object{"trees": 1}, "dry_run": true})).Canary
+	require.Equal(t, []string{"other"}, canary.MissedKinds)
+	require.Equal(t, "(hidden)", canary.Missed[0].Error)
+	rest := decode[view.Retry](f.post("/dead-letters/plan", object{"filter": object{"exclude_cause": canary.Missed[0].ID}}))
+	require.Equal(t, 2, rest.Jobs)
+
 	for _, guess := range []string{"secret", "wrong"} {
 		answer := f.post("/dead-letters/edit", object{"ids": ids[2:], "args": object{"to": guess}, "dry_run": true})
 		require.Equal(t, []dlq.FieldChange{{Field: "args", Before: `"(hidden)"`, After: `"(hidden)"`}},

@@ -32,19 +32,23 @@ func (s *server) treeRoutes() {
 type listTreesInput struct {
 	param.Page
 	param.TreeFilter
-	Finished bool `query:"finished" doc:"Include finished trees."`
+	Finished   bool `query:"finished" doc:"Include finished trees."`
+	Incomplete bool `query:"incomplete" doc:"Only trees whose root completed although some of its children died."`
 }
 
 func listTrees(ctx context.Context, c *call, in *listTreesInput) (out view.Trees, err error) {
 	if in.Stalled && in.Finished {
 		return out, invalidAt("query.finished", errors.New("cannot be used with stalled: a finished tree is never stalled"))
 	}
+	if in.Incomplete && (in.Stalled || in.Held) {
+		return out, invalidAt("query.incomplete", errors.New("cannot be used with stalled or held: an incomplete tree has finished"))
+	}
 	selected, err := c.jobFilter(ctx, param.JobFilter{TreeFilter: in.TreeFilter})
 	if err != nil {
 		return out, err
 	}
 	f := input.TreeList(selected)
-	f.Finished, f.Limit, f.Totals = in.Finished, in.Size(), true
+	f.Finished, f.Incomplete, f.Limit, f.Totals = in.Finished, in.Incomplete, in.Size(), true
 	if f.After, err = cursorID[tree.ID](in.Page); err != nil {
 		return out, err
 	}

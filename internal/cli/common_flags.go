@@ -17,6 +17,7 @@ type commonFlags struct {
 	reveal              bool
 	json                bool
 	yes                 bool
+	verbose             bool     // all examples of a plan
 	by                  store.By // the actor and reason for the audit log
 }
 

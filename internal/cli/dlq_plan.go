@@ -11,14 +11,16 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// maxPlanExamples is how many examples follow a line of a plan.
-const maxPlanExamples = 20
+// maxPlanExamples is how many examples follow a line of a plan without --verbose.
+const maxPlanExamples = 2
 
 // planLines lists what the user should know about a retry, each with its option and a few examples.
 func (a *App) planLines(r view.Retry) (lines []string) {
-	add := func(text string, examples []string, total int) {
+	add := func(text string, examples []string, total int, all bool) {
 		lines = append(lines, text)
-		examples = examples[:min(len(examples), maxPlanExamples)]
+		if !all && !a.flags.verbose && total > maxPlanExamples+1 { // one more is no longer than the line that counts it
+			examples = examples[:min(len(examples), maxPlanExamples)]
+		}
 		for _, example := range examples {
 			lines = append(lines, "  "+example)
 		}
@@ -28,11 +30,13 @@ func (a *App) planLines(r view.Retry) (lines []string) {
 	}
 	if r.Skipped > 0 {
 		add(human.Plural(r.Skipped, "superseded job")+textIf(r.DryRun, " would be")+" cancelled",
-			keyExamples(r.Superseded, "was taken by job %d"), r.Skipped)
+			keyExamples(r.Superseded, "was taken by job %d"), r.Skipped, false)
 	}
 	for _, w := range r.Warnings {
 		examples, total := a.warningExamples(r, w)
-		add(w.Text+describeRemedy(w, r.DryRun), examples, total)
+		// These examples say what to do about each job, and the user may have named the refused ones.
+		all := w.Type == view.WarnInFlight || w.Type == view.WarnRefused && r.Matched == nil
+		add(w.Text+describeRemedy(w, r.DryRun), examples, total, all)
 	}
 	return lines
 }
@@ -78,6 +82,10 @@ func (a *App) warningExamples(r view.Retry, w view.Warning) (examples []string, 
 						h.ID, human.OneLine(step, 60), a.stepDoneCommand(h.ID, step))
 				}
 			}
+		}
+	case view.WarnCanary:
+		for _, c := range r.Canary.Missed {
+			add("not tried: --cause %s (%s): %s", c.ID, human.Plural(c.Count, "dead letter"), human.OneLine(c.Error, 60))
 		}
 	case view.WarnRefused:
 		refusals := slices.DeleteFunc(slices.Clone(r.Refusals), func(r view.Refusal) bool { return r.Because != w.Because })

@@ -56,3 +56,39 @@ dead letter 2:
 2 dead letters edited; 2 jobs restored
 `, f.run("dlq", "edit", "--each", `{"1": {"to": "ann@example.com"}}`, "--set", "2:to=a=b", "--retry").ok())
 }
+
+func TestThePlanSaysWhatACanaryMisses(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.exec(`INSERT INTO {s}.jobs (id, root_id, state, kind, queue, args, round, dead, stalled_at) VALUES
+		(3, 3, 'waiting', 'k', 'q', '{}', 1, 2, now());
+		INSERT INTO {s}.dead_jobs (id, root_id, parent_id, state, reason, kind, queue, args, error, fingerprint) VALUES
+		(2, 1, 1, 'dead', 'fatal', 'import', 'q', '{}', 'unsupported format', 'a'),
+		(4, 3, 3, 'dead', 'fatal', 'mail', 'q', '{}', 'connection refused', 'b'),
+		(5, 3, 3, 'dead', 'fatal', 'mail', 'q', '{}', 'the disk is full', 'c'),
+		(6, 6, NULL, 'dead', 'fatal', 'import', 'q', '{}', 'unsupported format', 'a'); SELECT setval('{s}.job_ids', 100)`)
+	plan := func(args ...string) string {
+		return f.run(append([]string{"dlq", "retry", "--dry-run"}, args...)...).ok()
+	}
+	require.Regexp(t, `covers 2 of 3 causes; it misses 1 kind: import\n  not tried: --cause \w+ \(2 dead letters\): unsupported format\n`,
+		plan("--all", "--canary", "1"), "the oldest is a refused orphan")
+	require.Contains(t, plan("--all", "--canary", "1", "--only"), "covers 1 of 3 causes")
+	require.Contains(t, plan("--all", "--canary", "1", "--detach"), "covers 1 of 3 causes; it misses 1 kind: mail")
+	require.Contains(t, plan("6", "5", "--canary", "1"), "covers 1 of 2 causes")
+	require.NotContains(t, plan("--all", "--canary", "2"), "canary")
+}
+
+func TestThePlanIsShortUnlessVerbose(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.exec(`INSERT INTO {s}.dead_jobs (id, root_id, parent_id, state, reason, kind, queue, args)
+		SELECT 30 + i, i, i, 'dead', 'fatal', 'k', 'q', '{}' FROM generate_series(1, 30) i;
+		INSERT INTO {s}.dead_jobs (id, root_id, state, reason, kind, queue, args, dropped_key, keep_ms)
+		VALUES (70, 70, 'dead', 'fatal', 'k', 'q', '{}', 'a', 0); SELECT setval('{s}.job_ids', 100)`)
+	require.Contains(t, f.run("dlq", "retry", "--all", "--dry-run", "--skip-superseded").ok(), `
+  parent 2 no longer exists (--detach only): 1 orphan
+  and 28 more
+1 job may repeat a newer job with its dedup key: the history is purged or not kept
+`)
+	require.Equal(t, 30, strings.Count(f.run("dlq", "retry", "--all", "--dry-run", "--verbose").ok(), "no longer exists"))
+}

@@ -42,8 +42,9 @@ After Ctrl-C, any reaper continues it: see "coppice bulk". --rate never splits a
 tree waits longer instead.
 
 --canary retries a few trees first (dead letters, with --only) and continues if enough succeed in
-time. Jobs that can never succeed fail the canary, so select one cause with --cause and
---only. Dead letters that a finalizer would otherwise run without are always restored together.
+time. It takes the oldest, and the plan names the causes that it misses. Jobs that can never succeed
+fail the canary, so use --only with --cause or --exclude-cause. Dead letters that a finalizer would
+otherwise run without are always restored together.
 
 The command also asks before it repeats an interrupted step that must not run twice. If the step did
 complete, record that first with "coppice dlq edit ID --step-done NAME".`,
@@ -62,6 +63,7 @@ complete, record that first with "coppice dlq edit ID --step-done NAME".`,
 	groupFlags(flags, retryGroup, "again", "spread", "priority")
 	bulk.addRetry(flags)
 	flags.BoolVar(&dryRun, "dry-run", false, "show what would be restored, without changing anything")
+	flags.BoolVar(&a.flags.verbose, "verbose", false, "list up to 100 examples for each line of the plan")
 	flags.BoolVar(&strict, "fail-on-refused", false, "exit with status 1 if any dead letter is refused")
 	a.addChangeFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -84,7 +86,7 @@ complete, record that first with "coppice dlq edit ID --step-done NAME".`,
 		if err != nil {
 			return err
 		}
-		result, err := planRetry(ctx, letters, t, o, dryRun)
+		result, err := planRetry(ctx, letters, t, bulk.spec(o), dryRun)
 		if err != nil {
 			return err
 		}
@@ -161,22 +163,33 @@ func (a *App) retryInBulk(
 	return nil
 }
 
-func planRetry(ctx context.Context, letters *dlq.Letters, t target, o dlq.Options, dryRun bool) (view.Retry, error) {
+func planRetry(ctx context.Context, letters *dlq.Letters, t target, spec dlq.BulkSpec, dryRun bool) (view.Retry, error) {
 	var (
 		plan    *dlq.Plan
 		matched *int64
 		err     error
 	)
 	if len(t.ids) > 0 {
-		plan, err = letters.Plan(ctx, o, t.ids...)
+		plan, err = letters.Plan(ctx, spec.Options, t.ids...)
 	} else {
 		matched = new(int64)
-		plan, *matched, err = letters.PlanMatching(ctx, o, t.filter)
+		plan, *matched, err = letters.PlanMatching(ctx, spec.Options, t.filter)
 	}
 	if err != nil {
 		return view.Retry{}, err
 	}
-	return view.NewRetry(plan, matched, dryRun), nil
+	result := view.NewRetry(plan, matched, dryRun)
+	if spec.Canary == nil || plan.Jobs == 0 {
+		return result, nil
+	}
+	if spec.IDs = t.ids; len(t.ids) == 0 {
+		spec.Filter = t.filter
+	}
+	canary, err := letters.PlanCanary(ctx, spec)
+	if err == nil {
+		result.SetCanary(canary)
+	}
+	return result, err
 }
 
 // retryExitError fails a retry that restored nothing, unless its filter matched nothing. If strict is set, any refusal

@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -105,12 +106,8 @@ func (a *App) suggest(args ...string) string {
 func statusLines(s *dlq.Status, scope []string) []statusLine {
 	lines := []statusLine{{label: "dead letters", value: "none"}}
 	if s.DeadLetters > 0 {
-		selection := scope
-		if scope == nil {
-			selection = []string{"--all"}
-		}
 		lines[0].value = fmt.Sprintf("%s; %s in the last minute", human.Count(s.DeadLetters), formatCount(s.DeathsPerMinute))
-		lines[0].next = append([]string{"dlq", "retry", "--dry-run"}, selection...)
+		lines[0].next = nextForDeadLetters(s, scope)
 	}
 	add := func(label string, c dlq.StatusCount, detail string, next ...string) {
 		switch {
@@ -126,7 +123,7 @@ func statusLines(s *dlq.Status, scope []string) []statusLine {
 	if len(s.IncompleteRoots) > 0 {
 		lines = append(lines, statusLine{
 			"incomplete trees", formatCount(s.IncompleteTrees) + " completed without some children",
-			[]string{"tree", "show", s.IncompleteRoots[0].String()},
+			append([]string{"tree", "list", "--incomplete"}, scope...),
 		})
 	}
 	switch n := len(s.PausedQueues); {
@@ -148,6 +145,20 @@ func statusLines(s *dlq.Status, scope []string) []statusLine {
 		lines = append(lines, statusLine{fmt.Sprint("bulk ", bulk.ID), progress, []string{"bulk", verb, fmt.Sprint(bulk.ID)}})
 	}
 	return lines
+}
+
+// nextForDeadLetters suggests a retry of all causes but those that died again.
+func nextForDeadLetters(s *dlq.Status, scope []string) []string {
+	retry := []string{"dlq", "retry", "--dry-run"}
+	switch {
+	case len(s.DiedAgain) == 0 && scope == nil:
+		return append(retry, "--all")
+	case len(s.DiedAgain) == 0:
+		return append(retry, scope...)
+	case len(s.DiedAgain) == len(s.Causes) && !s.MoreCauses:
+		return append([]string{"dlq", "list"}, scope...)
+	}
+	return slices.Concat(retry, []string{"--only", "--exclude-cause", strings.Join(s.DiedAgain, ",")}, scope)
 }
 
 func workersLine(w dlq.StatusWorkers) statusLine {
@@ -173,7 +184,7 @@ func (a *App) formatCauses(b *strings.Builder, s *dlq.Status, scope []string) {
 	subjects, widest := make([]string, len(s.Causes)), 0
 	for i, c := range s.Causes {
 		trees := pluralCount(dlq.StatusCount{N: c.Trees, AtLeast: c.MoreTrees}, "tree")
-		subjects[i] = human.OneLine(strings.Join(c.Kinds, ", "), 32) + " in " + trees
+		subjects[i] = human.OneLine(strings.Join(c.Kinds, ", "), 32) + " in " + trees + textIf(slices.Contains(s.DiedAgain, c.ID), ", died again")
 		widest = max(widest, len([]rune(subjects[i])))
 	}
 	digits, width := len(human.Count(s.Causes[0].Count))+1, a.Width()
@@ -183,9 +194,15 @@ func (a *App) formatCauses(b *strings.Builder, s *dlq.Status, scope []string) {
 	b.WriteString("\ncauses:\n")
 	for i, c := range s.Causes {
 		next := append([]string{"dlq", "retry", "--dry-run", "--cause", c.ID}, scope...)
+		if slices.Contains(s.DiedAgain, c.ID) {
+			next = []string{"dlq", "show", c.Sample.String()}
+		}
 		fmt.Fprintf(b, " %*s  %-*s  %s\n", digits, textIf(c.Estimated, "~")+human.Count(c.Count), widest, subjects[i], a.suggest(next...))
 		sample := human.OneLine(cmp.Or(c.Error, "(no error)"), max(width-digits-4, 40))
 		fmt.Fprintf(b, " %*s  %s\n", digits, "", a.Paint(term.Faint, sample))
+	}
+	if len(s.DiedAgain) > 0 {
+		fmt.Fprintln(b, `  a retry did not help those that died again: fix the cause, or see "coppice dlq edit" and "coppice dlq delete"`)
 	}
 	if s.MoreCauses {
 		fmt.Fprintf(b, "  and smaller ones: %s\n", a.suggest(append([]string{"dlq", "causes"}, scope...)...))

@@ -34,13 +34,18 @@ func TestStatusAndDoctorSummarizeAnIncident(t *testing.T) {
 		`stalled trees +12; the oldest for \S+ +coppice tree list --stalled`,
 		`orphans +9 in 2 trees +coppice dlq list --orphans`,
 		`held trees +2 +coppice tree list --held`,
-		`incomplete trees +2 completed without some children +coppice tree show ` + in.Roots[incident.KindDigest][1].String(),
+		`incomplete trees +2 completed without some children +coppice tree list --incomplete`,
 		`paused queues +mail +coppice queue resume mail`,
 		`bulk 1 +retry, paused at 0 of 4 +coppice bulk resume 1`,
 		` +4  legacy.import in 1 tree +coppice dlq retry --dry-run --cause \w+\n +parse /imports/catalog-\d+.dat: unsupported format version 2`,
 	} {
 		require.Regexp(t, `(?m)^`+line+`$`, out)
 	}
+	incomplete := readJSON[view.Trees](f.run("tree", "list", "--incomplete", "--json")).Trees
+	require.Len(t, incomplete, 2)
+	require.Equal(t, in.Roots[incident.KindDigest][1], incomplete[0].ID)
+	require.Regexp(t, `without \d+ child`, f.run("tree", "list", "--incomplete").ok())
+	f.run("tree", "list", "--incomplete", "--stalled").fails(exitUsage, "cannot be used together")
 	require.Equal(t, exitFailed, f.run("status", "--exit-code").code)
 	require.Contains(t, f.run("status", "--queue", "mail", "--schema", "coppice").ok(), "dlq retry --dry-run --queue mail --schema coppice\n")
 	require.Contains(t, f.run("status", "--queue", "mial").err, `"mail"`)
@@ -62,4 +67,21 @@ func TestStatusAndDoctorSummarizeAnIncident(t *testing.T) {
 			f.run(strings.Fields(command)...).ok()
 		}
 	}
+}
+
+func TestStatusDoesNotSuggestARetryOfWhatDiedAgain(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.exec(`INSERT INTO {s}.dead_jobs (id, root_id, state, reason, kind, queue, args, error, fingerprint, restores) VALUES
+		(1, 1, 'dead', 'fatal', 'import', 'q', '{}', 'unsupported format', 'a', 1),
+		(2, 2, 'dead', 'fatal', 'mail', 'q', '{}', 'connection refused', 'b', 0); SELECT setval('{s}.job_ids', 100)`)
+	again := readJSON[view.Status](f.run("status", "--json")).DiedAgain
+	require.Len(t, again, 1)
+	out := f.run("status").ok()
+	require.Regexp(t, `import in 1 tree, died again +coppice dlq show 1\n`, out)
+	require.Regexp(t, `mail in 1 tree +coppice dlq retry --dry-run --cause`, out)
+	require.Contains(t, out, "coppice dlq retry --dry-run --only --exclude-cause "+again[0]+"\n")
+	f.run("dlq", "retry", "--only", "--exclude-cause", again[0], "--yes").ok()
+	require.Contains(t, f.run("bulk", "show", "1").ok(), "1 of 1")
+	require.NotContains(t, f.run("status").ok(), "dlq retry")
 }

@@ -15,10 +15,11 @@ import (
 
 func (a *App) treeList() *cobra.Command {
 	var (
-		selection *jobFilterFlags
-		finished  bool
-		limit     int
-		after     int64
+		selection  *jobFilterFlags
+		finished   bool
+		incomplete bool
+		limit      int
+		after      int64
 	)
 	cmd := &cobra.Command{
 		Use:   "list",
@@ -49,6 +50,8 @@ jobs are counted only while they are in the history.`,
 				return usage(cmd, "invalid --after %d: expected a tree ID", after)
 			case selection.values.Stalled && finished:
 				return usage(cmd, "--stalled and --finished cannot be used together: a finished tree is never stalled")
+			case incomplete && (selection.values.Stalled || selection.values.Held):
+				return usage(cmd, "--incomplete and --stalled or --held cannot be used together: an incomplete tree has finished")
 			}
 			selection.ignoreEmpty()
 			st, selected, err := selection.resolve(a, cmd)
@@ -56,7 +59,8 @@ jobs are counted only while they are in the history.`,
 				return err
 			}
 			filter := input.TreeList(selected)
-			filter.Finished, filter.After, filter.Limit, filter.Totals = finished, tree.ID(after), limit, true
+			filter.After, filter.Limit, filter.Totals = tree.ID(after), limit, true
+			filter.Incomplete, filter.Finished = incomplete, finished || incomplete
 			trees, next, err := st.Trees(ctx, filter)
 			if err != nil {
 				return err
@@ -76,6 +80,7 @@ jobs are counted only while they are in the history.`,
 	flags := cmd.Flags()
 	selection = newJobFilterFlags(cmd, true)
 	flags.BoolVar(&finished, "finished", false, "include finished trees")
+	flags.BoolVar(&incomplete, "incomplete", false, "list the trees whose root completed without some of its children")
 	addLimitFlag(cmd, &limit, 50)
 	flags.Int64Var(&after, "after", 0, "continue after this tree ID (for paging)")
 	a.addJSONFlag(cmd)
@@ -117,6 +122,8 @@ func treeNote(r store.TreeRow) string {
 		return stall + human.Duration(r.StalledFor)
 	case r.Reason != "":
 		return string(r.Reason)
+	case r.State == tree.Completed && r.Dead+r.Removed > 0:
+		return "without " + human.Inflect(r.Dead+r.Removed, "child", "children")
 	case !r.State.Live(): // the remaining fields are stale
 		return ""
 	case r.Closing != "":

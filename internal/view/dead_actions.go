@@ -55,6 +55,8 @@ type Retry struct {
 	InFlight int              `json:"in_flight"` // jobs that repeat an interrupted once-only step
 	HalfDone []store.HalfDone `json:"half_done"` // the first few
 
+	Canary *CanaryPlan `json:"canary,omitempty"` // in the plan of a retry with a canary
+
 	RefusalSummary
 
 	Warnings []Warning `json:"warnings"` // the lines of the plan, each with its options

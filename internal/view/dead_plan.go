@@ -2,6 +2,7 @@ package view
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/human"
@@ -18,6 +19,7 @@ const (
 	WarnFinalizers    = "finalizers" // examples: finalizers
 	WarnInFlight      = "in_flight"  // examples: half_done
 	WarnGroups        = "groups"
+	WarnCanary        = "canary"  // examples: canary
 	WarnRefused       = "refused" // one for each reason other than being an orphan; examples: refusals
 )
 
@@ -29,6 +31,32 @@ type Warning struct {
 	Text    string             `json:"text"`
 	// Options are alternatives among reopen, detach, skip_superseded, release and again. It is empty if none applies.
 	Options []string `json:"options"`
+}
+
+// CanaryPlan is what a canary would not try, because it takes the oldest dead letters.
+type CanaryPlan struct {
+	Causes      int         `json:"causes"`        // in the selection
+	Missed      []DeadCause `json:"missed_causes"` // largest first
+	MissedKinds []string    `json:"missed_kinds"`
+}
+
+// SetCanary adds the plan of the retry's canary.
+func (r *Retry) SetCanary(plan *dlq.CanaryPlan) {
+	r.Canary = &CanaryPlan{Causes: plan.Causes, Missed: List(plan.Missed, NewDeadCause), MissedKinds: orEmpty(plan.MissedKinds)}
+	r.summarize()
+}
+
+// warning describes what the canary misses, if anything.
+func (c *CanaryPlan) warning() []Warning {
+	if c == nil || len(c.Missed)+len(c.MissedKinds) == 0 {
+		return nil
+	}
+	text := fmt.Sprintf("the canary takes the oldest dead letters, and covers %s of %s",
+		human.Count(c.Causes-len(c.Missed)), human.Plural(c.Causes, "cause"))
+	if len(c.MissedKinds) > 0 {
+		text += "; it misses " + human.Inflect(len(c.MissedKinds), "kind: ", "kinds: ") + human.OneLine(strings.Join(c.MissedKinds, ", "), 80)
+	}
+	return []Warning{{Type: WarnCanary, Count: len(c.Missed), Text: text, Options: []string{}}}
 }
 
 // warnings derives the lines of a plan from its counts.
@@ -56,8 +84,6 @@ func (r *Retry) warnings() []Warning {
 		"dedup keys are held by newer live jobs; both will run", "skip_superseded")
 	add(WarnKeysCompleted, r.KeysCompleted, "job would repeat a newer job with its dedup key that has completed",
 		"jobs would repeat newer jobs with their dedup keys that have completed", "skip_superseded")
-	add(WarnKeysUnknown, r.KeysUnknown, "job may repeat a newer job with its dedup key: the history is purged or not kept",
-		"jobs may repeat newer jobs with their dedup keys: the history is purged or not kept")
 	add(WarnKeysShared, r.KeysShared, "", "of these jobs share dedup keys and may run concurrently", "skip_superseded")
 	add(WarnFinalizers, r.Stopped+r.Reopened, "finalizer has already started or completed and will run again",
 		"finalizers have already started or completed and will run again")
@@ -81,5 +107,7 @@ func (r *Retry) warnings() []Warning {
 			out = append(out, Warning{WarnRefused, reason.because, n, human.Count(n) + " refused: " + reason.text, orEmpty(reason.options)})
 		}
 	}
-	return out
+	add(WarnKeysUnknown, r.KeysUnknown, "job may repeat a newer job with its dedup key: the history is purged or not kept",
+		"jobs may repeat newer jobs with their dedup keys: the history is purged or not kept")
+	return append(out, r.Canary.warning()...)
 }

@@ -16,6 +16,7 @@ type Status struct {
 	DeathsPerMinute StatusCount `json:"deaths_per_minute"` // dead letters from the last minute
 	Causes          []DeadCause `json:"causes"`            // largest first
 	MoreCauses      bool        `json:"more_causes"`       // smaller ones were omitted
+	DiedAgain       []string    `json:"died_again"`        // the ids of the causes whose sample died after a retry
 
 	StalledTrees    StatusCount `json:"stalled_trees"`
 	StalledSeconds  float64     `json:"stalled_seconds"` // the longest wait among them
@@ -48,7 +49,7 @@ func NewStatus(s *dlq.Status) Status {
 	return Status{
 		At: s.At, NeedsAttention: s.NeedsAttention(),
 		DeadLetters: s.DeadLetters, DeathsPerMinute: StatusCount(s.DeathsPerMinute),
-		Causes: List(s.Causes, NewDeadCause), MoreCauses: s.MoreCauses,
+		Causes: List(s.Causes, NewDeadCause), MoreCauses: s.MoreCauses, DiedAgain: orEmpty(s.DiedAgain),
 		StalledTrees: StatusCount(s.StalledTrees), StalledSeconds: s.StalledFor.Seconds(),
 		Orphans: StatusCount(s.Orphans), OrphanTrees: StatusCount(s.OrphanTrees), HeldTrees: StatusCount(s.HeldTrees),
 		IncompleteTrees: StatusCount(s.IncompleteTrees), IncompleteRoots: orEmpty(s.IncompleteRoots),

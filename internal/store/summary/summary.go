@@ -37,6 +37,7 @@ type Status struct {
 	DeathsPerMinute Count
 	Causes          []deadletter.DeadCause
 	MoreCauses      bool
+	DiedAgain       []string
 
 	StalledTrees    Count
 	StalledFor      time.Duration
@@ -111,7 +112,7 @@ FROM (SELECT *, n <= $2::integer AND ($1::text[] IS NULL OR (SELECT ` + inQueues
 // at most limit rows, which is [MaxRows] except in tests.
 func Read(ctx context.Context, db *pgdb.DB, queues []string, limit int) (*Status, error) {
 	s := &Status{}
-	for _, read := range []func(context.Context, *pgdb.DB, []string, int) error{s.readCauses, s.readCounts, s.readOrphans, s.readBulks} {
+	for _, read := range []func(context.Context, *pgdb.DB, []string, int) error{s.readCauses, s.readDiedAgain, s.readCounts, s.readOrphans, s.readBulks} {
 		if err := read(ctx, db, queues, limit); err != nil {
 			return nil, fmt.Errorf("read the status: %w", err)
 		}
@@ -126,6 +127,20 @@ func (s *Status) readCauses(ctx context.Context, db *pgdb.DB, queues []string, _
 	}
 	s.DeadLetters, s.Causes, s.MoreCauses = list.Total, list.Causes, list.More || list.Other > 0
 	return nil
+}
+
+// diedAgainSQL selects the causes $2 whose samples $1 were retried before, and have not been edited since. It uses dead_jobs_pkey.
+const diedAgainSQL = `SELECT u.cause FROM unnest($1::bigint[], $2::text[]) AS u(id, cause)
+	WHERE (SELECT restores > 0 AND reason NOT IN ('by_hand', 'fail_fast') FROM {s}.dead_jobs d WHERE d.id = u.id)`
+
+func (s *Status) readDiedAgain(ctx context.Context, db *pgdb.DB, _ []string, _ int) (err error) {
+	if len(s.Causes) == 0 {
+		return nil
+	}
+	samples := pgdb.Column(s.Causes, func(c deadletter.DeadCause) int64 { return int64(c.Sample) })
+	ids := pgdb.Column(s.Causes, func(c deadletter.DeadCause) string { return c.ID })
+	s.DiedAgain, err = pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowTo[string], diedAgainSQL, samples, ids)
+	return err
 }
 
 func (s *Status) readCounts(ctx context.Context, db *pgdb.DB, queues []string, limit int) error {
