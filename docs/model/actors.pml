@@ -323,21 +323,48 @@ inline selectEntries(ids) {
 proctype Restorer() {
 	byte own_locks, entries, trees, read_set, dies, locked, terminating, restored;
 	bool intact, changed;
+#ifdef SKIPS
+	byte skipped;
+#endif
+#ifdef RELEASES
+	byte branch;
+#endif
 end:	atomic { selectEntries(entries) };
 	do
 	:: d_step {
 			takeReadSet();
 			dies = (intact -> read_set & dead_jobs : read_set);
-			to_lock[_pid] = read_set & jobs
+			to_lock[_pid] = read_set & jobs;
+#ifdef RELEASES
+			heldBranchesSQL(branch);
+#ifndef MUTANT_RELEASE_LAST
+			to_lock[_pid] = to_lock[_pid] | branch;
+			branch = 0
+#endif
+#endif
 		};
 		lock();						/* lockLiveSQL */
+#ifdef MUTANT_RELEASE_LAST
+		to_lock[_pid] = branch & jobs;
+		lock();
+#endif
 		to_lock[_pid] = dies & dead_jobs;
 		lock();						/* lockDeadSQL */
 		atomic { d_step { terminatingAncestorsSQL() } };
 		d_step { decide() };
+#ifdef RELEASES
+		d_step {					/* decideRelease */
+			heldBranchesSQL(branch);
+			changed = changed || (branch & ~own_locks);
+			branch = 0
+		};
+#endif
 		if
 		:: !changed && trees ->
 			d_step { pickedSQL() };
+#ifdef SKIPS
+			atomic { findSkipped() };
+#endif
 			lock();
 			atomic {
 				d_step {

@@ -66,6 +66,36 @@ inline pickedSQL() {
 	to_lock[_pid] = restored
 }
 
+#ifdef SKIPS
+/* findSkipped: any picked dead letter may be superseded, and takes its dead descendants with it. They stay among the rows
+ * to lock, as in lockSkipped. */
+inline findSkipped() {
+	if
+	:: restored & SET(1) -> skipped = SET(1)
+	:: restored & SET(2) -> skipped = SET(2)
+	:: restored & SET(3) -> skipped = SET(3)
+	:: restored & SET(4) -> skipped = SET(4)
+	:: true -> skipped = restored
+	fi;
+	d_step {
+		for (k : 1 .. JOBS) {
+			skipped = skipped | ((restored & SET(k)) && (skipped & SET(PARENT(k))) -> SET(k) : 0)
+		}
+		skip
+	}
+}
+#endif
+
+#ifdef RELEASES
+/* heldBranchesSQL, for a hold on the whole tree: all its live jobs. */
+inline heldBranchesSQL(ids) {
+	ids = 0;
+	for (k : 1 .. JOBS) {
+		ids = ids | ((jobs & SET(k)) && IN_TREES(k) -> SET(k) : 0)
+	}
+}
+#endif
+
 /* restoreSQL moves them, unless one is gone, or is below a dead letter that had no dead children when the locks were
  * taken. */
 inline restoreSQL() {
@@ -73,6 +103,18 @@ inline restoreSQL() {
 	for (k : 1 .. JOBS) {
 		changed = changed || ((restored & SET(k)) && PARENT(k) && !(locked & SET(PARENT(k))))
 	}
+#ifdef SKIPS		/* cancelSkippedSQL changes the parents as a delete does */
+	if
+	:: !changed ->
+		removeSQL(skipped);
+		history = history | skipped;
+#ifndef MUTANT_RESTORE_SKIPPED
+		restored = restored & ~skipped
+#endif
+	:: else
+	fi;
+	skipped = 0;
+#endif
 	for (k : 1 .. JOBS) {
 		if
 		:: !changed && RECEIVER(k) ->
