@@ -25,6 +25,7 @@ func TestUpgradeFromTheRelease(t *testing.T) {
 	for name, run := range map[string]func(*testing.T, *testdb.DB, programs, programs){
 		"its workers keep running through up, down and up": rollingUpgrade,
 		"a demo that it started is finished":               resumedDemo,
+		"its reaper leaves new bulk operations alone":      newBulks,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
