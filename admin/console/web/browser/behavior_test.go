@@ -58,6 +58,7 @@ func TestConsole(t *testing.T) {
 		{"held trees are released together", testReleaseAll},
 		{"one field is set in many dead letters", testPatch},
 		{"queues and limits can be changed", testSettings},
+		{"causes can be excluded from an action", testExclude},
 		{"a dead letter can be kept from retention", testKeep},
 		{"a running job can be rescued", testRescue},
 		{"an open parent can be sealed", testSeal},

@@ -9,10 +9,30 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/human"
+	"github.com/coppicehq/coppice/internal/incident"
 	"github.com/coppicehq/coppice/internal/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
+
+func testExclude(t *testing.T, s *site, b *tab) {
+	t.Helper()
+	const view = "/dead-letters?queue=" + incident.QueueMedia
+	b.visit(view)
+	for i, kind := range []string{incident.KindResize, incident.KindThumbnail} {
+		b.clickInRow(kind, "Select")
+		b.click("Exclude")
+		b.seeIn(".card-header", human.Plural(2-i, "cause"))
+	}
+	b.click("Delete all matching")
+	b.seeIn("dialog", "Except 2 causes")
+	b.click("Delete " + human.Plural(s.Size.Imports.Dead, "dead letter"))
+	b.seeIn(".page-header", "Done")
+	b.visit(view)
+	b.seeIn(".card-header", "2 causes")
+	assert.NotContains(t, evaluate[string](b, textOf("tbody")), incident.KindPoison)
+}
 
 func testKeep(t *testing.T, s *site, b *tab) {
 	t.Helper()

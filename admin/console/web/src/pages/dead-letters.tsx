@@ -1,4 +1,4 @@
-import { CircleCheck, Pencil, Pin, RotateCcw, SearchX, Trash2 } from "lucide";
+import { CircleCheck, CircleMinus, Pencil, Pin, RotateCcw, SearchX, Trash2 } from "lucide";
 import { useState } from "preact/hooks";
 import type { Schema } from "../data/api";
 import { count, plural, reasonLabel, reasons, sum } from "../data/format";
@@ -33,7 +33,7 @@ const filters: Filter[] = [
 
 const chips = {
   cause: "Cause",
-  exclude_cause: "Without cause",
+  exclude_cause: (causes: string[]) => `Except ${plural(causes.length, "cause")}`,
   orphans: "Orphans",
   tree: "Tree",
   parent: "Parent",
@@ -169,6 +169,9 @@ function Causes({ params }: { params: Params }) {
         selection={selection}
         text={`${plural(selected.length, "cause")}, ${plural(sum(selected.map((cause) => cause.count)), "dead letter")}`}
       >
+        <Button icon={CircleMinus} href={hrefWith({ exclude_cause: [...(params.exclude_cause ?? []), ...selection.keys] })}>
+          Exclude
+        </Button>
         <DeadActions select={() => selectCauses(params, selected)} />
       </SelectionBar>
     </Card>

@@ -1,5 +1,5 @@
 import type { Schema } from "../data/api";
-import { label } from "../data/format";
+import { label, plural } from "../data/format";
 import { parseField, toID } from "../data/json";
 
 export type DeadFilter = Schema["DeadFilter"];
@@ -39,9 +39,10 @@ function toFilter(params: Record<string, string[]>): DeadFilter {
 
 /** Selects all that match the parameters of a list. */
 export function byFilter(params: Record<string, string[]>, text?: string): DeadSelection {
-  const conditions = Object.entries(params).map(([name, values]) =>
-    values[0] === "true" ? label(name) : `${label(name)}: ${values.join(", ")}`,
-  );
+  const conditions = Object.entries(params).map(([name, values]) => {
+    if (name === "exclude_cause") return `Except ${plural(values.length, "cause")}`;
+    return values[0] === "true" ? label(name) : `${label(name)}: ${values.join(", ")}`;
+  });
   return {
     body: () => ({ filter: toFilter(params) }),
     params,

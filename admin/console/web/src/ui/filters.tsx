@@ -13,7 +13,7 @@ export interface Filter {
 interface Props {
   filters: Filter[];
   /** Labels of the parameters that have no control because only links set them. They are shown as removable chips. */
-  chips?: Record<string, string>;
+  chips?: Record<string, string | ((values: string[]) => string)>;
 }
 
 /** A form that keeps its filters in the URL. */
@@ -63,7 +63,8 @@ export function Filters({ filters, chips = {} }: Props) {
       </Button>
       {Object.entries(chips).map(([name, label]) => {
         const values = query.getAll(name);
-        const text = values[0] === "true" ? label : `${label}: ${values.length > 1 ? `${values.length} selected` : values[0]}`;
+        const shown = values.length > 1 ? `${values.length} selected` : values[0];
+        const text = typeof label === "function" ? label(values) : shown === "true" ? label : `${label}: ${shown}`;
         return (
           values.length > 0 && (
             <Button key={name} class="chip" icon={X} label={`Remove filter ${text}`} href={hrefWith({ [name]: null })}>
