@@ -13,6 +13,7 @@ import "github.com/coppicehq/coppice/internal/store/deadletter"
 //   - Canary ([*Canary]): if not nil, a retry restores a few trees first. It excludes the options Delay and Spread.
 //   - Stop ([*BulkStop]): if not nil, a retry stops when too many restored jobs die again.
 //   - MaxMatched (*int64): if not nil and more entries match, nothing is changed and the error wraps [ErrTooManyMatches].
+//   - Owner (string): stored with the operation, for a front end that decides who may control it.
 type BulkSpec = deadletter.BulkSpec
 
 // ErrTooManyMatches is wrapped by the error returned when more dead letters match than MaxMatched allows.

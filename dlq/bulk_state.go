@@ -9,7 +9,7 @@ import "github.com/coppicehq/coppice/internal/store/deadletter"
 //   - State ([BulkState]): its current state.
 //   - By ([By]): the actor that started it, and the reason.
 //   - Why (string): why it stopped, or which lock it is waiting for.
-//   - Kind, Options, Pace, Canary, Stop: as in [BulkSpec].
+//   - Kind, Options, Pace, Canary, Stop, Owner: as in [BulkSpec].
 //   - Filter ([*Filter]): nil if the entries were given by id.
 //   - StartedAt (time.Time): jobs that died at or after this time are excluded.
 //   - FinishedAt (time.Time): zero until it ends.

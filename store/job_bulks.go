@@ -51,6 +51,7 @@ type JobFilter = control.JobFilter
 //   - Pace (float64): jobs per second, from one per day to [MaxBulkPace]; zero means no limit. A cancelled tree or branch
 //     counts as one.
 //   - MaxMatched (*int64): if not nil and more entries match, nothing is changed and the error wraps [ErrTooManyMatches].
+//   - Owner (string): stored with the operation, for a front end that decides who may control it.
 type JobBulkSpec = deadletter.JobBulkSpec
 
 // JobBulk is the Live field of a [Bulk] on live jobs or trees. The entries of such an operation are the selected jobs or

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"crypto/subtle"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"net/http"
@@ -105,15 +106,37 @@ func StaticToken(token string, identity Identity) (Authenticator, error) {
 		return nil, err
 	}
 	hash := hashSecret(token)
-	return AuthenticatorFunc(func(r *http.Request) (Identity, error) {
-		switch given := bearerToken(r); {
-		case given == "":
-			return Identity{}, errNoCredentials
-		case !matchesHash(given, hash):
-			return Identity{}, errUnknownToken
+	return staticToken{hash, identity.ownedBy("static", hex.EncodeToString(hash))}, nil
+}
+
+// staticToken is the authenticator that [StaticToken] returns.
+type staticToken struct {
+	hash     []byte
+	identity Identity
+}
+
+// Authenticate implements [Authenticator].
+func (t staticToken) Authenticate(r *http.Request) (Identity, error) {
+	switch given := bearerToken(r); {
+	case given == "":
+		return Identity{}, errNoCredentials
+	case !matchesHash(given, t.hash):
+		return Identity{}, errUnknownToken
+	}
+	return t.identity, nil
+}
+
+// unguessable returns the parts of an authenticator whose tokens are known to be too long to guess.
+func unguessable(a Authenticator) (parts chain) {
+	switch a := a.(type) {
+	case *Tokens, staticToken:
+		return chain{a}
+	case chain:
+		for _, part := range a {
+			parts = append(parts, unguessable(part)...)
 		}
-		return identity, nil
-	}), nil
+	}
+	return parts
 }
 
 // bearerToken returns the token in the Authorization header, or "".
@@ -141,7 +164,12 @@ func matchesHash(secret string, hash []byte) bool {
 func (s *server) identify(r *http.Request) (Identity, error) {
 	if token := bearerToken(r); token != "" {
 		if !s.failures.begin(r.RemoteAddr, token, time.Now()) {
-			return Identity{}, problemTooMany.errorf("too many invalid tokens from this address; try again in a minute")
+			switch _, err := unguessable(s.config.Authenticator).Authenticate(r); { // the address may be a proxy's
+			case errors.Is(err, ErrUnauthenticated):
+				return Identity{}, problemTooMany.errorf("too many invalid tokens from this address; try again in a minute")
+			case err != nil:
+				return Identity{}, err
+			}
 		}
 		identity, err := s.config.Authenticator.Authenticate(r)
 		s.failures.end(r.RemoteAddr, token, err)

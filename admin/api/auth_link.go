@@ -45,7 +45,7 @@ func (l *LoginLink) Authenticate(r *http.Request) (Identity, error) {
 	if bearerToken(r) != "" || !l.signedIn(r) {
 		return Identity{}, errNoCredentials
 	}
-	return l.identity, nil
+	return l.identity.ownedBy("link", l.identity.Actor), nil
 }
 
 // signedIn requires l.mu.

@@ -79,11 +79,11 @@ func (c ProxyConfig) authenticate(r *http.Request) (Identity, error) {
 	}
 	for _, role := range Roles() {
 		if slices.Contains(granted, role) {
-			return Identity{Actor: users[0], Role: role}, nil
+			return Identity{Actor: users[0], Role: role}.ownedBy("proxy", users[0]), nil
 		}
 	}
 	if c.Role == "" {
 		return Identity{}, unauthenticated("none of the user's groups has a role")
 	}
-	return Identity{Actor: users[0], Role: c.Role}, nil
+	return Identity{Actor: users[0], Role: c.Role}.ownedBy("proxy", users[0]), nil
 }

@@ -88,7 +88,7 @@ func (v *verifier) Authenticate(r *http.Request) (Identity, error) {
 			return Identity{}, err
 		}
 	}
-	return key.Identity, nil
+	return key.Identity.ownedBy("key", key.ID), nil
 }
 
 // verify checks the first signature that names a known key. Proxies may add others.

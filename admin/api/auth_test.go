@@ -195,6 +195,7 @@ func TestLoginLinkWorksOnceAndExpires(t *testing.T) {
 	*now = now.Add(11 * time.Hour)
 	identity, err := link.Authenticate(request("Cookie", cookie))
 	require.NoError(t, err)
+	ann.Owner = "link:ann"
 	require.Equal(t, ann, identity)
 	require.Error(t, storetest.ErrorOf(link.Authenticate(request("Cookie", cookie, "Authorization", "Bearer revoked"))))
 	*now = now.Add(time.Hour)

@@ -92,6 +92,6 @@ func (t *Tokens) Authenticate(r *http.Request) (Identity, error) {
 	case !token.Active:
 		return Identity{}, unauthenticated("the token has expired")
 	default:
-		return Identity{Actor: token.Name, Role: Role(token.Role), Queues: token.Queues}, nil
+		return Identity{Actor: token.Name, Role: Role(token.Role), Queues: token.Queues}.ownedBy("token", strconv.FormatInt(id, 10)), nil
 	}
 }

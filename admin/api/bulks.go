@@ -64,10 +64,13 @@ func (c *call) allowsBulk(b store.Bulk) bool {
 	if !c.limited() {
 		return true
 	}
-	if b.Live != nil { // selectJobs always names the jobs
-		return b.By.Actor == c.Actor && b.Live.Filter == nil
+	if b.Owner != c.owner() {
+		return false
 	}
-	if b.By.Actor != c.Actor || b.Filter == nil || b.Filter.IDs == nil {
+	if b.Live != nil { // selectJobs always names the jobs
+		return b.Live.Filter == nil
+	}
+	if b.Filter == nil || b.Filter.IDs == nil {
 		return false
 	}
 	if b.Filter.Queue != "" {
@@ -165,6 +168,7 @@ const (
 // startBulk starts a bulk operation and runs it in the background. It waits briefly, so that the answer for a small
 // operation is final.
 func (c *call) startBulk(ctx context.Context, by store.By, spec dlq.BulkSpec) (*dlq.Bulk, error) {
+	spec.Owner = c.owner()
 	b, err := c.letters.Start(ctx, by, spec)
 	if err != nil {
 		return nil, err

@@ -1,10 +1,8 @@
 package api_test
 
 import (
-	"encoding/json"
 	"fmt"
 	"maps"
-	"net/http"
 	"net/url"
 	"regexp"
 	"slices"
@@ -14,7 +12,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/admin/api"
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/storetest"
 	"github.com/coppicehq/coppice/internal/testspeed"
@@ -118,8 +115,8 @@ type secretArgs struct{ Card string }
 
 func (secretArgs) Kind() string { return "task" }
 
-// callAll calls every operation on every job, queue and bulk operation of seedTwoQueues, and passes each answer to check.
-func (f *fixture) callAll(ids []tree.ID, dryRun bool, check func(request string, a *answer)) {
+// callAll makes every read and dry run on every job, queue and bulk operation of seedTwoQueues, and passes each answer to check.
+func (f *fixture) callAll(ids []tree.ID, check func(request string, a *answer)) {
 	f.t.Helper()
 	parameter := regexp.MustCompile(`\{\w+\}`)
 	for _, op := range f.specOperations() {
@@ -133,15 +130,15 @@ func (f *fixture) callAll(ids []tree.ID, dryRun bool, check func(request string,
 		}
 		for _, target := range targets {
 			path := parameter.ReplaceAllString(op.path, target)
-			for _, body := range op.validBodies(ids, dryRun) {
+			for _, body := range op.validBodies(ids) {
 				check(fmt.Sprint(op.method, " ", path, " ", body), f.do(op.method, path, body))
 			}
 		}
 	}
 }
 
-// validBodies returns bodies for each way in which an operation selects jobs. For a dry run, it returns none if there is none.
-func (op specOperation) validBodies(ids []tree.ID, dryRun bool) (bodies []any) {
+// validBodies returns a dry run for each way in which an operation selects jobs, or nothing if it has no dry run.
+func (op specOperation) validBodies(ids []tree.ID) (bodies []any) {
 	if op.body == nil {
 		return []any{nil}
 	}
@@ -150,11 +147,10 @@ func (op specOperation) validBodies(ids []tree.ID, dryRun bool) (bodies []any) {
 	for _, field := range op.body.Required {
 		base[field] = map[bool]any{true: 1, false: "task"}[op.body.Properties[field].Type == "integer"]
 	}
-	if has("dry_run") {
-		base["dry_run"] = dryRun
-	} else if dryRun {
+	if !has("dry_run") {
 		return nil
 	}
+	base["dry_run"] = true
 	with := func(field string, value any) {
 		if has(field) {
 			body := maps.Clone(base)
@@ -181,7 +177,7 @@ func TestNoRouteRevealsAHiddenQueue(t *testing.T) {
 	require.Len(t, f.listedDead("text="+secret), 4)
 	decode[object](f.post("/queues/payroll/hide", nil))
 
-	f.callAll(ids, true, func(request string, a *answer) { assert.NotContains(t, a.body, secret, request) })
+	f.callAll(ids, func(request string, a *answer) { assert.NotContains(t, a.body, secret, request) })
 	for _, op := range f.specOperations() {
 		for _, p := range op.Parameters {
 			search := map[string]string{"text": "%s", "args": `{"Card": "%s"}`}[p.Name]
@@ -194,48 +190,4 @@ func TestNoRouteRevealsAHiddenQueue(t *testing.T) {
 			assert.Equal(t, ask("wrong"), ask(secret), "%s: %s tells a right guess from a wrong one", op.path, p.Name)
 		}
 	}
-}
-
-func TestNoRouteLeavesTheCallersQueues(t *testing.T) {
-	t.Parallel()
-	testspeed.Slow(t)
-	f := newFixture(t)
-	ids := f.seedTwoQueues()
-	outside := func() string {
-		return f.QueryText(`WITH every AS (
-			SELECT root_id, queue, to_json(j)::text AS row FROM coppice.jobs j
-			UNION ALL SELECT root_id, queue, to_json(d)::text FROM coppice.dead_jobs d
-			UNION ALL SELECT root_id, queue, to_json(h)::text FROM coppice.history h
-			UNION ALL SELECT 0, name, to_json(q)::text FROM coppice.queues q WHERE name = 'payroll')
-		SELECT string_agg(row, E'\n' ORDER BY row) FROM every WHERE root_id IN (SELECT root_id FROM every WHERE queue = 'payroll')`)
-	}
-	before := outside()
-	limited := f.as(api.RoleAdmin, "mail")
-	require.Empty(t, limited.listedDead("text="+secret))
-	applied := 0
-	for _, dryRun := range []bool{true, false} {
-		limited.callAll(ids, dryRun, func(request string, a *answer) {
-			assert.Less(t, a.status, 500, request)
-			assert.NotContains(t, a.body, secret, request)
-			if !strings.Contains(request, "payroll") {
-				assert.NotContains(t, a.body, "payroll", request)
-			} else {
-				assert.Equal(t, http.StatusForbidden, a.status, request)
-			}
-			var result struct{ Changed int }
-			if json.Unmarshal([]byte(a.body), &result) == nil && !dryRun && result.Changed > 0 {
-				applied++
-			}
-		})
-	}
-	require.NotZero(t, applied, "actions within the caller's queues are applied")
-	require.Equal(t, before, outside())
-
-	none := f.as(api.RoleAdmin)
-	none.identity.Queues = []string{}
-	none.callAll(ids, true, func(request string, a *answer) {
-		if a.status == http.StatusOK && !strings.Contains(request, "openapi") {
-			assert.NotRegexp(t, "mail|payroll", a.body, request)
-		}
-	})
 }

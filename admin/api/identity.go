@@ -1,6 +1,8 @@
 package api
 
 import (
+	"cmp"
+	"encoding/hex"
 	"errors"
 	"net/http"
 )
@@ -25,6 +27,21 @@ type Identity struct {
 	// Queues limits the caller to these queues, and to trees that are entirely within them. Nil means all queues, and
 	// an empty list none.
 	Queues []string
+	// Owner tells apart callers with the same Actor. Idempotency keys belong to it, as do the bulk operations of a caller that
+	// is limited to queues. If it is empty, the authenticators of this package use the token, key or user, and otherwise it
+	// is the Actor. [Tokens.Create] ignores it.
+	Owner string
+}
+
+// ownedBy returns the identity with a default owner: the credential of this kind and name.
+func (id Identity) ownedBy(kind, name string) Identity {
+	id.Owner = cmp.Or(id.Owner, kind+":"+name)
+	return id
+}
+
+// owner returns the owner as it is stored.
+func (id Identity) owner() string {
+	return hex.EncodeToString(hashSecret(id.ownedBy("actor", id.Actor).Owner))
 }
 
 // Authenticator identifies the caller of a request. It must be safe for concurrent use.

@@ -25,12 +25,17 @@ func (s *server) insertRoutes() {
 		ID: "insertJob", Method: http.MethodPost, Path: "/jobs", Roles: producers, Scoped: true, OwnValidation: true,
 		Summary:     "Insert a job",
 		Description: "The job has no children. If a live job holds its dedup key, the answer has that job's ID.",
-	}, insert(false))
+	}, insertOne(false))
 	register(s, operation{
 		ID: "insertTree", Method: http.MethodPost, Path: "/trees", Roles: producers, Scoped: true, OwnValidation: true,
 		Summary:     "Insert a tree",
 		Description: "The body is the root, with its children. All jobs are inserted in one transaction, or none.",
-	}, insert(true))
+	}, insertOne(true))
+	register(s, operation{
+		ID: "insertBatch", Method: http.MethodPost, Path: "/jobs/batch", Roles: producers, Scoped: true, OwnValidation: true,
+		Summary:     "Insert several jobs or trees",
+		Description: "All are inserted in one transaction, or none. They may have as many jobs in all as one tree.",
+	}, insertBatch)
 }
 
 // jobDocument is an unparsed [treedoc.Job].
@@ -48,32 +53,66 @@ func (*jobDocument) Schema(r huma.Registry) *huma.Schema {
 	return r.Schema(reflect.TypeFor[treedoc.Job](), true, "")
 }
 
-type insertInput struct {
+type insertInput[Document any] struct {
 	Key  string `header:"Idempotency-Key" maxLength:"255" doc:"For 24 hours, a repeat with this key and body gets the first answer."`
-	Body jobDocument
+	Body Document
 }
 
-func insert(isTree bool) func(context.Context, *call, *insertInput) (view.Insert, error) {
-	return func(ctx context.Context, c *call, in *insertInput) (out view.Insert, err error) {
+// listDocument is an unparsed [treedoc.List].
+type listDocument jobDocument
+
+// UnmarshalJSON keeps the bytes as they were sent.
+func (d *listDocument) UnmarshalJSON(data []byte) error { return (*jobDocument)(d).UnmarshalJSON(data) }
+
+// Schema implements [huma.SchemaProvider].
+func (*listDocument) Schema(r huma.Registry) *huma.Schema {
+	r.RegisterTypeAlias(reflect.TypeFor[treedoc.Duration](), reflect.TypeFor[param.Quantity]())
+	return r.Schema(reflect.TypeFor[treedoc.List](), true, "")
+}
+
+func insertOne(isTree bool) func(context.Context, *call, *insertInput[jobDocument]) (view.Insert, error) {
+	return func(ctx context.Context, c *call, in *insertInput[jobDocument]) (view.Insert, error) {
 		plan, err := planDocument(in.Body.data, isTree)
 		if err != nil {
-			return out, err
+			return view.Insert{}, documentProblem(err)
 		}
-		if err := c.checkQueues(plan.Queues()...); err != nil {
-			return out, err
-		}
-		if c.limited() && slices.ContainsFunc(plan.Specs, func(s tree.Spec) bool { return s.OnDuplicate == tree.Replace }) {
-			return out, problemScope.errorf("credentials that are limited to queues cannot replace a duplicate, which may be in any queue")
-		}
-		out, err = c.insertPlan(ctx, plan, in)
-		if held, ok := errors.AsType[*store.DuplicateError](err); ok {
-			return out, problemDuplicate.at(bodyPath(treedoc.Path(held.Path))+".dedup_key", "live job "+held.ID.String()+" holds the key")
-		}
-		if err == nil {
-			c.wake(ctx, plan.Queues(), nil)
-		}
+		return insert(ctx, c, insertion{plan, in.Key, in.Body.data, treedoc.Path}, view.NewInsert)
+	}
+}
+
+func insertBatch(ctx context.Context, c *call, in *insertInput[listDocument]) (view.Inserts, error) {
+	plan, err := treedoc.PlanList(in.Body.data)
+	if err != nil {
+		return view.Inserts{}, documentProblem(err)
+	}
+	answer := func(jobs []store.Inserted) view.Inserts { return view.NewInserts(plan, jobs) }
+	return insert(ctx, c, insertion{plan, in.Key, in.Body.data, treedoc.ListPath}, answer)
+}
+
+// insertion is a valid request to insert jobs.
+type insertion struct {
+	plan *tree.Plan
+	key  string // the Idempotency-Key, or empty
+	body []byte
+	path func(inPlan string) string // locates a job in the body
+}
+
+// insert checks the caller's queues, inserts the jobs and wakes workers.
+func insert[Out any](ctx context.Context, c *call, in insertion, answer func([]store.Inserted) Out) (out Out, err error) {
+	if err := c.checkQueues(in.plan.Queues()...); err != nil {
 		return out, err
 	}
+	if c.limited() && slices.ContainsFunc(in.plan.Specs, func(s tree.Spec) bool { return s.OnDuplicate == tree.Replace }) {
+		return out, problemScope.errorf("credentials that are limited to queues cannot replace a duplicate, which may be in any queue")
+	}
+	out, err = insertOnce(ctx, c, in, answer)
+	if held, ok := errors.AsType[*store.DuplicateError](err); ok {
+		return out, problemDuplicate.at(bodyPath(in.path(held.Path))+".dedup_key", "live job "+held.ID.String()+" holds the key")
+	}
+	if err == nil {
+		c.wake(ctx, in.plan.Queues(), nil)
+	}
+	return out, err
 }
 
 func planDocument(data []byte, isTree bool) (plan *tree.Plan, err error) {
@@ -87,34 +126,39 @@ func planDocument(data []byte, isTree bool) (plan *tree.Plan, err error) {
 	default:
 		plan, err = job.Plan()
 	}
-	if invalid, ok := errors.AsType[*treedoc.Error](err); ok {
-		return nil, problemInvalidJob.at(bodyPath(invalid.Path), invalid.Problem)
-	}
 	return plan, err
+}
+
+func documentProblem(err error) error {
+	if invalid, ok := errors.AsType[*treedoc.Error](err); ok {
+		return problemInvalidJob.at(bodyPath(invalid.Path), invalid.Problem)
+	}
+	return err
 }
 
 func bodyPath(path string) string { return strings.TrimSuffix("body."+path, ".") }
 
-func (c *call) insertPlan(ctx context.Context, plan *tree.Plan, in *insertInput) (out view.Insert, err error) {
-	if in.Key == "" {
-		jobs, err := c.store.Insert(ctx, plan)
+// insertOnce inserts the jobs, unless the caller has done so with the same key.
+func insertOnce[Out any](ctx context.Context, c *call, in insertion, answer func([]store.Inserted) Out) (out Out, err error) {
+	if in.key == "" {
+		jobs, err := c.store.Insert(ctx, in.plan)
 		if err != nil {
 			return out, err
 		}
-		return view.NewInsert(jobs), nil
+		return answer(jobs), nil
 	}
 	var content bytes.Buffer
-	if err := json.Compact(&content, in.Body.data); err != nil {
+	if err := json.Compact(&content, in.body); err != nil {
 		return out, err
 	}
-	key := strings.TrimSuffix(strings.TrimPrefix(in.Key, `"`), `"`) // the standard's form is a quoted string
-	request := idempotency.Request{Actor: c.Actor, Key: key, Content: content.Bytes()}
-	answer, replayed, err := idempotency.Do(ctx, c.db, request, func(tx store.Tx) ([]byte, error) {
-		jobs, err := c.store.InsertTx(ctx, tx, plan)
+	key := strings.TrimSuffix(strings.TrimPrefix(in.key, `"`), `"`) // the standard's form is a quoted string
+	request := idempotency.Request{Owner: c.owner(), Key: key, Content: content.Bytes()}
+	stored, replayed, err := idempotency.Do(ctx, c.db, request, func(tx store.Tx) ([]byte, error) {
+		jobs, err := c.store.InsertTx(ctx, tx, in.plan)
 		if err != nil {
 			return nil, err
 		}
-		return json.Marshal(view.NewInsert(jobs))
+		return json.Marshal(answer(jobs))
 	})
 	switch {
 	case errors.Is(err, idempotency.ErrInUse):
@@ -127,6 +171,6 @@ func (c *call) insertPlan(ctx context.Context, plan *tree.Plan, in *insertInput)
 	case replayed:
 		c.writer.Header().Set("Idempotent-Replayed", "true")
 	}
-	err = json.Unmarshal(answer, &out)
+	err = json.Unmarshal(stored, &out)
 	return out, err
 }

@@ -97,3 +97,29 @@ func TestIdempotencyKeyInsertsOnce(t *testing.T) {
 	require.NoError(t, r.Pass(t.Context()))
 	require.Equal(t, 1, f.QueryInt(`SELECT count(*) FROM coppice.idempotency_keys`))
 }
+
+func TestABatchIsInsertedOnceOrNotAtAll(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t).as(api.RoleProducer)
+	const body = `{"jobs": [{"kind": "a", "dedup_key": "k"}, {"kind": "b", "children": [{"kind": "c"}]}, {"kind": "a", "dedup_key": "k"}]}`
+	first := f.send(f.keyed("/jobs/batch", "key", body))
+	got := decode[view.Inserts](first)
+	require.Equal(t, []int{1, 2, 0}, view.List(got.Jobs, func(j view.Insert) int { return j.Inserted }))
+	require.Equal(t, 3, got.Inserted)
+	require.Equal(t, got.Jobs[1].ID, f.MustJob(got.Jobs[1].IDs[1]).ParentID)
+	require.Equal(t, view.Insert{ID: got.Jobs[0].ID, Duplicate: true, IDs: got.Jobs[0].IDs}, got.Jobs[2])
+	require.Equal(t, first.body, f.send(f.keyed("/jobs/batch", "key", body)).body)
+
+	for list, want := range map[string]string{
+		`[]`: "at least one job", `7`: "body.jobs: expected a list", `[{"kind": "a"}], "queue": "q"`: "only field",
+		`[{"kind": "a", "priority": 99999}]`:                                             "body.jobs[0].priority",
+		`[{"kind": "a"}, {"kind": "a", "delay": "soon"}]`:                                "body.jobs[1].delay",
+		`[{"kind": "a"}, {"kind": "a", "children": [{"kind": "b", "priority": 99999}]}]`: "body.jobs[1].children[0].priority",
+	} {
+		require.Contains(t, f.post("/jobs/batch", `{"jobs": `+list+`}`).requireProblem(422, "invalid-job"), want)
+	}
+	const taken = `{"jobs": [{"kind": "a", "queue": "mail"}, {"kind": "b", "children": [{"kind": "a", "dedup_key": "k"}]}]}`
+	require.Contains(t, f.post("/jobs/batch", taken).requireProblem(409, "duplicate-job"), "body.jobs[1].children[0].dedup_key")
+	f.as(api.RoleProducer, "mail").post("/jobs/batch", taken).requireProblem(403, "outside-queues")
+	require.Equal(t, 3, f.QueryInt(`SELECT count(*) FROM coppice.jobs`))
+}

@@ -91,6 +91,7 @@ func (c *call) runJobBulk(ctx context.Context, spec store.JobBulkSpec, in param.
 	if out.AsOf = c.asOf; in.DryRun || counts.Matched == 0 {
 		return out, nil
 	}
+	spec.Owner = c.owner()
 	b, err := c.store.StartJobBulk(ctx, spec, by)
 	if err == nil {
 		out.Bulk = new(view.NewBulk(*c.followBulk(ctx, b)))

@@ -15,12 +15,14 @@ func (s *server) routes() {
 	s.retentionRoutes()
 	s.limitRoutes()
 	s.workerRoutes()
+	s.reaperRoutes()
 	s.bulkRoutes()
 	s.auditRoutes()
 	s.deadActionRoutes()
 	s.deadPlanRoutes()
 	s.deadLetterRoutes()
 	s.causeRoutes()
+	s.deadGroupRoutes()
 
 	s.sessionRoutes()
 }

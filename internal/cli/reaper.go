@@ -31,7 +31,7 @@ workers, enforce deadlines and apply retention.`,
 }
 
 func (a *App) reaperRun() *cobra.Command {
-	var drain bool
+	var drain, dryRun bool
 	var keepErrors, keepAudit, keepIdle retentionValue // zero: forever
 	cmd := &cobra.Command{
 		Use:   "run",
@@ -65,6 +65,13 @@ database, so this command deletes them only if you pass the matching --keep flag
 			if err != nil {
 				return err
 			}
+			if dryRun {
+				due, err := st.DueDead(cmd.Context())
+				if err != nil {
+					return err
+				}
+				return a.writeResult(view.NewReaperRun(due, true), "%s past retention; no changes made", human.Plural(due, "dead letter"))
+			}
 			var passes []store.Pass
 			r, err := reaper.New(st, reaper.Config{
 				KeepErrors: &keepErrors.Duration, KeepAudit: &keepAudit.Duration, KeepIdle: &keepIdle.Duration,
@@ -82,6 +89,7 @@ database, so this command deletes them only if you pass the matching --keep flag
 		},
 	}
 	cmd.Flags().BoolVar(&drain, "drain", false, "repeat until no work is due (reads the whole history)")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only count the expired dead letters")
 	cmd.Flags().Var(&keepErrors, "keep-errors", "delete errors of removed jobs older than this, e.g. 30d")
 	cmd.Flags().Var(&keepAudit, "keep-audit", "delete audit rows and ended bulk operations after this, e.g. 400d")
 	cmd.Flags().Var(&keepIdle, "keep-idle", "remove queues unused for this long, e.g. 30d")

@@ -59,3 +59,13 @@ func TestOldErrorsAndAuditRowsArePurgedOnlyWithKeepFlags(t *testing.T) {
 	require.Equal(t, [2]int{0, 0}, left())
 	f.run("reaper", "run", "--keep-audit", "0").fails(exitUsage, "omit it")
 }
+
+func TestADryRunOfTheReaperOnlyCounts(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.insert("dead_jobs", row{"id": 1, "queue": "mail"})
+	f.exec(`UPDATE coppice.dead_jobs SET failed_at = now() - interval '2 days'`)
+	f.run("queue", "retention", "mail", "--dead", "1d", "-y").ok()
+	require.Equal(t, "1 dead letter past retention; no changes made\n", f.run("reaper", "run", "--drain", "--dry-run").ok())
+	f.run("dlq", "show", "1").ok()
+}

@@ -17,19 +17,27 @@ import (
 // Parse reads a document. It rejects unknown and repeated fields, and treats null as absent, except in args. [Job.Plan]
 // checks the values. Errors: [*Error].
 func Parse(data []byte) (*Job, error) {
+	p, err := newParser(data)
+	if err != nil {
+		return nil, err
+	}
+	return p.job()
+}
+
+func newParser(data []byte) (*parser, error) {
 	if !utf8.Valid(data) {
 		return nil, &Error{Problem: "the document is not valid UTF-8"}
 	}
 	if _, err := input.JSON(string(data)); err != nil {
 		return nil, &Error{Problem: err.Error()}
 	}
-	p := parser{decoder: json.NewDecoder(bytes.NewReader(data)), fields: map[string]int{}}
+	p := &parser{decoder: json.NewDecoder(bytes.NewReader(data)), fields: map[string]int{}}
 	p.decoder.DisallowUnknownFields()
 	for f := range reflect.TypeFor[Job]().Fields() {
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 		p.fields[name], p.names = f.Index[0], append(p.names, name)
 	}
-	return p.job()
+	return p, nil
 }
 
 // parser reads valid JSON in one pass, so that it knows the path of an error.

@@ -17,12 +17,17 @@ func (j *Job) Plan() (*tree.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	plan, err := tree.NewPlan(node)
+	return newPlan(Path, node)
+}
+
+// newPlan plans the nodes. path locates an invalid one in the document.
+func newPlan(path func(inPlan string) string, nodes ...*tree.Node) (*tree.Plan, error) {
+	plan, err := tree.NewPlan(nodes...)
 	if invalid, ok := errors.AsType[*tree.InvalidError](err); ok {
 		field := strings.ReplaceAll(invalid.Field, " ", "_")
 		field = cmp.Or(map[string]string{"seal_by": "open", "due_time": "run_at"}[field], field)
 		problem := strings.NewReplacer("tree.NoTimeout", `"none"`, "tree.Dedup", "dedup_key").Replace(invalid.Problem)
-		return nil, &Error{strings.TrimPrefix(Path(invalid.Path)+"."+field, "."), problem}
+		return nil, &Error{strings.TrimPrefix(path(invalid.Path)+"."+field, "."), problem}
 	}
 	return plan, err
 }

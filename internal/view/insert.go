@@ -33,3 +33,21 @@ func NewInsert(jobs []store.Inserted) Insert {
 	}
 	return out
 }
+
+// Inserts is the result of inserting several jobs or trees.
+type Inserts struct {
+	Inserted int      `json:"inserted"` // new jobs in all
+	Jobs     []Insert `json:"jobs"`     // in the order of the request
+}
+
+// NewInserts returns the result of inserting a plan.
+func NewInserts(plan *tree.Plan, jobs []store.Inserted) (out Inserts) {
+	start := 0
+	for end := 1; end <= len(jobs); end++ {
+		if end == len(jobs) || plan.Specs[end].Parent < 0 {
+			one := NewInsert(jobs[start:end])
+			out.Inserted, out.Jobs, start = out.Inserted+one.Inserted, append(out.Jobs, one), end
+		}
+	}
+	return out
+}

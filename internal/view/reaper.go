@@ -22,3 +22,13 @@ type Pass struct {
 func NewPass(p store.Pass) Pass {
 	return Pass{p.Name, p.StartedAt, orNullSeconds(p.Took), p.Rows, p.Queues, p.Host, p.PID, p.Error}
 }
+
+// ReaperRun is the result of running every maintenance pass, or its plan in a dry run.
+type ReaperRun struct {
+	DryRun  bool   `json:"dry_run"`
+	Expired int64  `json:"expired"` // dead letters that were past their retention before the run
+	Passes  []Pass `json:"passes"`
+}
+
+// NewReaperRun returns the plan of a run.
+func NewReaperRun(expired int64, dryRun bool) ReaperRun { return ReaperRun{dryRun, expired, []Pass{}} }

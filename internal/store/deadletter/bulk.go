@@ -76,6 +76,8 @@ type BulkSpec struct {
 	Stop *BulkStop
 	// MaxMatched, if not nil, fails the start with [ErrTooManyMatches] if more entries match.
 	MaxMatched *int64
+	// Owner is stored with the operation, for a front end that decides who may control it.
+	Owner string
 }
 
 // Canary lets a retry restore its oldest trees first. The others follow only if enough of these complete.
@@ -198,6 +200,7 @@ type Bulk struct {
 	Kind  BulkKind
 	State BulkState
 	By    jobsql.By // the actor that started it, and the reason
+	Owner string    // as in BulkSpec
 	Why   string    // why it stopped, or which lock it is waiting for
 
 	Filter  *DeadFilter // nil: the entries were named

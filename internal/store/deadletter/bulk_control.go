@@ -22,9 +22,10 @@ const (
 	// are significant.
 	startBulkSQL = `WITH inserted AS (
 			INSERT INTO {s}.bulks (kind, state, actor, reason, filter, ids, options, pace, canary_trees, canary_share, canary_ms,
-				stop_share, stop_after, matched, refused, refused_by, refusals, chunk)
+				stop_share, stop_after, matched, refused, refused_by, refusals, chunk, owner)
 			VALUES ($1::text, $2::text, $3::text, $4::text, $19::json, $6::bigint[], $7::json, $8::double precision, $9::integer,
-				$10::double precision, $11::bigint, $12::double precision, $13::integer, $14::bigint, $15::bigint, $16::json, $17::json, $18::integer)
+				$10::double precision, $11::bigint, $12::double precision, $13::integer, $14::bigint, $15::bigint, $16::json, $17::json, $18::integer,
+				$20::text)
 			RETURNING id
 		), audited AS (
 			INSERT INTO {s}.audit (action, queue, actor, reason, detail)
@@ -102,7 +103,7 @@ func startBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p BulkSpec, by jobsq
 	args := []any{
 		string(p.Kind), string(BulkRunning), by.Actor, pgdb.OrNull(by.Reason), pgdb.OrNull(string(filter)), named, string(options),
 		pgdb.OrNull(p.Pace), nil, nil, nil, nil, nil, // the canary and the stop condition follow
-		b.Matched, b.Refused, refusedBy, refusals, firstStepSize, pgdb.OrNull(string(stored)),
+		b.Matched, b.Refused, refusedBy, refusals, firstStepSize, pgdb.OrNull(string(stored)), pgdb.OrNull(p.Owner),
 	}
 	if c := p.Canary; c != nil {
 		args[1], args[8], args[9], args[10] = string(BulkCanary), c.Trees, c.Share, pgdb.Millis(c.Within)

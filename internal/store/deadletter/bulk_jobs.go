@@ -38,6 +38,8 @@ type JobBulkSpec struct {
 	Pace     float64 // jobs per second, as in BulkSpec; a cancelled tree counts as one
 	// MaxMatched, if not nil, fails the start with [ErrTooManyMatches] if more entries match.
 	MaxMatched *int64
+	// Owner is stored with the operation, for a front end that decides who may control it.
+	Owner string
 }
 
 // Check reports what is wrong with the operation, or nil.
@@ -88,8 +90,8 @@ const (
 	// entriesPerList is the length of a row of job_bulk_entries, and so the most entries of a step.
 	entriesPerList = 1_000
 
-	insertJobBulkSQL = `INSERT INTO {s}.job_bulks (kind, state, actor, reason, filter, options, pace, matched, chunk)
-		VALUES ($1::text, 'running', $2::text, $3::text, $4::json, $5::json, $6::double precision, 0, $7::integer) RETURNING id`
+	insertJobBulkSQL = `INSERT INTO {s}.job_bulks (kind, state, actor, reason, filter, options, pace, matched, chunk, owner)
+		VALUES ($1::text, 'running', $2::text, $3::text, $4::json, $5::json, $6::double precision, 0, $7::integer, $8::text) RETURNING id`
 	// storeEntriesSQL continues a control.Selection. It stores the matches, and returns their number, the number that it
 	// stored, and the first that has live children. For branches it leaves out those below another match: if they were
 	// cancelled first, the finalizers between the two would run.
@@ -150,7 +152,7 @@ func startJobBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p JobBulkSpec, by
 		return 0, err
 	}
 	err = tx.QueryRow(ctx, db.SQL(insertJobBulkSQL), string(p.Kind), by.Actor, pgdb.OrNull(by.Reason), pgdb.OrNull(string(filter)),
-		string(options), pgdb.OrNull(p.Pace), entriesPerList).Scan(&id)
+		string(options), pgdb.OrNull(p.Pace), entriesPerList, pgdb.OrNull(p.Owner)).Scan(&id)
 	if err != nil {
 		return 0, err
 	}

@@ -66,7 +66,7 @@ const (
 		b.started_at, b.finished_at, b.stepped_at, clock_timestamp(), b.matched, b.done, b.entries,
 			b.trees, b.jobs, b.resumed, b.refused, b.failed,
 		b.sums, b.refused_by, b.refusals, b.failures, b.canary, b.canary_passed,
-		b.after_at, b.after_id, b.paced_at, b.tokens, b.canary_at, b.checked_at, b.chunk, ` + outcomesColumn
+		b.after_at, b.after_id, b.paced_at, b.tokens, b.canary_at, b.checked_at, b.chunk, coalesce(b.owner, ''), ` + outcomesColumn
 	// currentDeaths adds up to 100,000 more recent deaths to the count made by the steps, using dead_jobs_bulk.
 	currentDeaths = `greatest(b.died, b.died_before + (SELECT count(*) FROM (
 		SELECT FROM {s}.dead_jobs d WHERE d.bulk_id = b.id AND d.failed_at >= b.died_from LIMIT 100000) d))`
@@ -99,7 +99,7 @@ func scanBulk(row pgx.CollectableRow) (*bulkRow, error) {
 		&canaryTrees, &canaryShare, &canaryMS, &stopShare, &stopAfter,
 		&b.StartedAt, &finished, &stepped, &b.now, &b.Matched, &b.Done, &b.Entries, &b.Trees, &b.Jobs, &b.Resumed, &b.Refused, &b.Failed,
 		&sums, &refusedBy, &refusals, &failures, &b.CanaryTrees, &b.CanaryPassed,
-		&afterAt, &afterID, &b.pacedAt, &b.tokens, &b.canaryAt, &b.checkedAt, &b.stepSize, &outcomes, &b.Died)
+		&afterAt, &afterID, &b.pacedAt, &b.tokens, &b.canaryAt, &b.checkedAt, &b.stepSize, &b.Owner, &outcomes, &b.Died)
 	if err != nil {
 		return nil, err
 	}

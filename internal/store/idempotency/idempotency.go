@@ -24,9 +24,9 @@ var (
 	ErrReused = errors.New("this key was used for a different request")
 )
 
-// Request identifies a write. Keys of different actors are independent.
+// Request identifies a write. Keys of different owners are independent.
 type Request struct {
-	Actor   string // the caller
+	Owner   string // the caller's credentials
 	Key     string // chosen by the caller
 	Content []byte // what a repeat must match
 }
@@ -49,7 +49,7 @@ const (
 // It tries an advisory lock for the key without waiting, and only then reads the key, so that it sees the commit of the
 // lock's last holder. Errors: [ErrInUse], [ErrReused].
 func Do(ctx context.Context, db *pgdb.DB, r Request, write func(pgdb.Tx) ([]byte, error)) (answer []byte, replayed bool, err error) {
-	key, content := sha256.Sum256([]byte(r.Actor+"\x00"+r.Key)), sha256.Sum256(r.Content)
+	key, content := sha256.Sum256([]byte(r.Owner+"\x00"+r.Key)), sha256.Sum256(r.Content)
 	lock := sha256.Sum256(append([]byte(db.Schema()), key[:]...))
 	err = db.Transact(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, func(tx pgx.Tx) error {
 		var locked bool

@@ -1,0 +1,53 @@
+package api
+
+import (
+	"context"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/reaper"
+)
+
+func (s *server) reaperRoutes() {
+	register(s, operation{
+		ID: "runReaper", Method: http.MethodPost, Path: "/reaper/run", Roles: admins,
+		Summary: "Run all reaper passes once",
+		Description: "Rescues jobs, enforces deadlines, advances bulk operations, and permanently deletes expired dead letters and " +
+			"finished jobs. It never deletes audit rows or idle queues, whose retention is configured in programs.",
+	}, runReaper)
+}
+
+type runReaperRequest struct {
+	DryRun bool `json:"dry_run,omitempty" doc:"Only count the expired dead letters."`
+	Drain  bool `json:"drain,omitempty" doc:"Repeat until no work is due, instead of purging at most 1,000 dead letters per queue."`
+}
+
+func runReaper(ctx context.Context, c *call, in *struct{ Body runReaperRequest }) (view.ReaperRun, error) {
+	expired, err := c.store.DueDead(ctx)
+	out := view.NewReaperRun(expired, in.Body.DryRun)
+	if err != nil || out.DryRun {
+		return out, err
+	}
+	var mu sync.Mutex // OnPass may outlive a request that times out
+	forever := new(time.Duration)
+	r, err := reaper.New(c.store, reaper.Config{
+		KeepErrors: forever, KeepAudit: forever, KeepIdle: forever, Logger: c.server.config.Logger.With("actor", c.Actor),
+		OnPass: func(p reaper.Pass) {
+			mu.Lock()
+			defer mu.Unlock()
+			out.Passes = append(out.Passes, view.NewPass(p))
+		},
+	})
+	switch {
+	case err != nil:
+	case in.Body.Drain:
+		err = r.Drain(ctx, reaper.DrainOptions{})
+	default:
+		err = r.Pass(ctx)
+	}
+	mu.Lock()
+	defer mu.Unlock()
+	return out, err
+}
