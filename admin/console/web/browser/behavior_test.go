@@ -65,6 +65,7 @@ func TestConsole(t *testing.T) {
 		{"a queue's data can be hidden", testHide},
 		{"a queue's concurrency can be limited", testConcurrency},
 		{"the chart shows the sampled queue depth", testQueueDepth},
+		{"the overview leads to the incomplete trees", testIncompleteTrees},
 		{"a page survives an outage of the server", testServerOutage},
 		{"switching databases keeps the section", testSwitch},
 		{"the blocking child is one click away", testBlockingPath},

@@ -1,9 +1,11 @@
 package browser_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/incident"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -25,6 +27,13 @@ func testQueueDepth(t *testing.T, s *site, b *tab) {
 	b.until(js(`[...document.querySelectorAll(%s)].some((canvas) => canvas.getContext("2d")
 		.getImageData(0, 0, canvas.width, canvas.height).data
 		.some((red, i, data) => i %% 4 === 0 && data[i + 3] === 255 && data[i + 2] > red + 100))`, chart+" canvas"))
+}
+
+func testIncompleteTrees(t *testing.T, s *site, b *tab) {
+	t.Helper()
+	b.visit("/")
+	b.click("Show incomplete trees")
+	b.seeExactly("tbody a.clamp > span", slices.Repeat([]string{incident.KindDigest}, s.Size.Digests.Trees)...)
 }
 
 func testServerOutage(t *testing.T, s *site, b *tab) {

@@ -11,7 +11,6 @@ import { Icon } from "../ui/icon";
 import { Card, Figure, Figures, Page } from "../ui/layout";
 import { Loaded } from "../ui/loaded";
 import { State, type Tone } from "../ui/state";
-import { TreeLink } from "../ui/values";
 import { Charts } from "./charts";
 import { byFilter } from "./dead-selection";
 import { LiveDialog } from "./live-dialog";
@@ -131,17 +130,12 @@ export function Findings({ status }: { status: Status }) {
           icon={GitBranch}
           tone="neutral"
           title={`${counted(incomplete_trees, "tree")} completed without some children`}
-          detail={
-            <>
-              In the last 24 hours. Newest:{" "}
-              {status.incomplete_roots.map((id) => (
-                <span key={id}>
-                  <TreeLink id={id} />{" "}
-                </span>
-              ))}
-            </>
-          }
-        />
+          detail="Their roots completed in the last 24 hours, although some children had died."
+        >
+          <Button label="Show incomplete trees" href={href("/trees", { state: "incomplete" })}>
+            Show
+          </Button>
+        </Finding>
       )}
       {paused_queues.length > 0 && (
         <Finding icon={CirclePause} tone="warn" title={plural(paused_queues.length, "paused queue")} detail={paused_queues.join(", ")}>

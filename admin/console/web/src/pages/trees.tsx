@@ -30,6 +30,7 @@ const filters: Filter[] = [
       ["", "Unfinished"],
       ["stalled", "Stalled"],
       ["held", "Held"],
+      ["incomplete", "Incomplete"],
       ["all", "Finished too"],
     ],
   },
@@ -66,12 +67,14 @@ const columns: Column<Schema["Tree"]>[] = [
 
 export function TreesPage() {
   const { query } = useRoute();
-  const operator = useCan("operate");
   const state = query.get("state");
+  // Incomplete trees have finished, so no action applies to them.
+  const incomplete = state === "incomplete";
+  const operator = useCan("operate") && !incomplete;
   const filter = { kind: query.getAll("kind"), queue: query.getAll("queue"), stalled: state === "stalled", held: state === "held" };
   const list = useRows(
     "/trees",
-    { ...filter, finished: state === "all" },
+    { ...filter, finished: state === "all", incomplete },
     (answer) => answer.trees,
     (tree) => String(tree.id),
     true,
@@ -80,7 +83,11 @@ export function TreesPage() {
   return (
     <Page
       title="Trees"
-      summary="Jobs with children. Each parent waits for its children, and then runs with their results."
+      summary={
+        incomplete
+          ? "Trees whose root completed although some of its children died."
+          : "Jobs with children. Each parent waits for its children, and then runs with their results."
+      }
       actions={operator && <AllMatching of="trees" filter={filter} />}
     >
       <Filters filters={filters} />
@@ -92,7 +99,9 @@ export function TreesPage() {
           selection={operator ? selection : undefined}
           empty={
             <Empty icon={Network} title="No tree matches">
-              Finished trees are listed only if you choose them in the filter.
+              {incomplete || state === "all"
+                ? "Finished trees are kept only for their queue's retention."
+                : "Finished trees are listed only if you choose them in the filter."}
             </Empty>
           }
         />
