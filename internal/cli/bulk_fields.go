@@ -110,8 +110,7 @@ func (a *App) bulkFields(b *store.Bulk) []term.Field {
 		})
 	}
 	fields = append(fields,
-		term.Field{"matched", human.Inflect(b.Matched, "entry", "entries") + " at the start, " + human.Count(b.Left()) + " left"},
-		term.Field{"processed", describeProcessed(b)},
+		term.Field{"matched", describeMatched(b)},
 		term.Field{"done", bulkSummary(b)},
 	)
 	if o := b.Outcomes; o != nil {
@@ -126,12 +125,13 @@ func (a *App) bulkFields(b *store.Bulk) []term.Field {
 	return fields
 }
 
-// describeProcessed accounts for the entries that are not left.
-func describeProcessed(b *store.Bulk) string {
+// describeMatched accounts for all entries.
+func describeMatched(b *store.Bulk) string {
 	processed := b.Matched - b.Left()
-	text := human.Count(processed) + " of " + human.Count(b.Matched)
+	text := fmt.Sprintf("%s at the start, %s left, %s processed",
+		human.Inflect(b.Matched, "entry", "entries"), human.Count(b.Left()), human.Count(processed))
 	if along := min(b.Sums.Along, processed); along > 0 {
-		text += ", including " + human.Count(along) + " along with another entry of their tree"
+		text += " (" + human.Count(along) + " along with another entry of their tree)"
 	}
 	return text
 }

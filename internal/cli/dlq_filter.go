@@ -53,7 +53,7 @@ func newFilterFlags(cmd *cobra.Command) *filterFlags {
 	repeatable(cmd, &f.values.MinAttempts, "min-attempts", "int", "with at least this many attempts")
 	repeatable(cmd, &f.values.MaxAttempts, "max-attempts", "int", "with at most this many attempts")
 	cmd.Flags().BoolVar(&f.values.RootsOnly, "roots", false, "without a parent")
-	cmd.Flags().BoolVar(&f.values.Orphans, "orphans", false, "with an ancestor that has completed, was cancelled or no longer exists")
+	cmd.Flags().BoolVar(&f.values.Orphans, "orphans", false, "with an ancestor that completed, was cancelled or no longer exists")
 	cmd.Flags().BoolVar(&f.kept, "kept", false, "exempt from retention; --kept=false selects the others")
 	cmd.Flags().BoolVar(&f.held, "held", false, "")
 	cmd.Flags().Lookup("held").Hidden = true

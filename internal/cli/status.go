@@ -195,7 +195,7 @@ func (a *App) formatCauses(b *strings.Builder, s *dlq.Status, scope []string) {
 	for i, c := range s.Causes {
 		next := append([]string{"dlq", "retry", "--dry-run", "--cause", c.ID}, scope...)
 		if slices.Contains(s.DiedAgain, c.ID) {
-			next = []string{"dlq", "show", c.Sample.String()}
+			next = append([]string{"dlq", "list", "--cause", c.ID}, scope...)
 		}
 		fmt.Fprintf(b, " %*s  %-*s  %s\n", digits, textIf(c.Estimated, "~")+human.Count(c.Count), widest, subjects[i], a.suggest(next...))
 		sample := human.OneLine(cmp.Or(c.Error, "(no error)"), max(width-digits-4, 40))

@@ -78,10 +78,10 @@ func TestStatusDoesNotSuggestARetryOfWhatDiedAgain(t *testing.T) {
 	again := readJSON[view.Status](f.run("status", "--json")).DiedAgain
 	require.Len(t, again, 1)
 	out := f.run("status").ok()
-	require.Regexp(t, `import in 1 tree, died again +coppice dlq show 1\n`, out)
+	require.Regexp(t, `import in 1 tree, died again +coppice dlq list --cause `+again[0], out)
 	require.Regexp(t, `mail in 1 tree +coppice dlq retry --dry-run --cause`, out)
 	require.Contains(t, out, "coppice dlq retry --dry-run --only --exclude-cause "+again[0]+"\n")
 	f.run("dlq", "retry", "--only", "--exclude-cause", again[0], "--yes").ok()
-	require.Contains(t, f.run("bulk", "show", "1").ok(), "1 of 1")
+	require.Contains(t, f.run("bulk", "show", "1").ok(), "0 left, 1 processed")
 	require.NotContains(t, f.run("status").ok(), "dlq retry")
 }

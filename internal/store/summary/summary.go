@@ -133,13 +133,14 @@ func (s *Status) readCauses(ctx context.Context, db *pgdb.DB, queues []string, _
 const diedAgainSQL = `SELECT u.cause FROM unnest($1::bigint[], $2::text[]) AS u(id, cause)
 	WHERE (SELECT restores > 0 AND reason NOT IN ('by_hand', 'fail_fast') FROM {s}.dead_jobs d WHERE d.id = u.id)`
 
-func (s *Status) readDiedAgain(ctx context.Context, db *pgdb.DB, _ []string, _ int) (err error) {
+func (s *Status) readDiedAgain(ctx context.Context, db *pgdb.DB, _ []string, _ int) error {
 	if len(s.Causes) == 0 {
 		return nil
 	}
 	samples := pgdb.Column(s.Causes, func(c deadletter.DeadCause) int64 { return int64(c.Sample) })
 	ids := pgdb.Column(s.Causes, func(c deadletter.DeadCause) string { return c.ID })
-	s.DiedAgain, err = pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowTo[string], diedAgainSQL, samples, ids)
+	found, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowTo[string], diedAgainSQL, samples, ids)
+	s.DiedAgain = append(s.DiedAgain, found...)
 	return err
 }
 
