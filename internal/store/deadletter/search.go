@@ -149,11 +149,20 @@ func (s *search) examineNext(ctx context.Context) error {
 	return nil
 }
 
-// examine adds those of the dead letters that match.
+// examine adds those of the dead letters that match. If the first ones overfill the page, it does not read the others.
 func (s *search) examine(ctx context.Context, keys []DeadKey) error {
-	match, err := matchingIDs(ctx, s.db, pgdb.PgxTx(s.tx), s.f, pgdb.Column(keys, func(k DeadKey) int64 { return int64(k.ID) }))
-	s.found = append(s.found, slices.DeleteFunc(slices.Clone(keys), func(k DeadKey) bool { return !match[int64(k.ID)] })...)
-	return err
+	n := min(s.page.Limit+1-len(s.found), len(keys))
+	for _, part := range [][]DeadKey{keys[:n], keys[n:]} {
+		if len(part) == 0 || len(s.found) > s.page.Limit {
+			break
+		}
+		match, err := matchingIDs(ctx, s.db, pgdb.PgxTx(s.tx), s.f, pgdb.Column(part, func(k DeadKey) int64 { return int64(k.ID) }))
+		if err != nil {
+			return err
+		}
+		s.found = append(s.found, slices.DeleteFunc(slices.Clone(part), func(k DeadKey) bool { return !match[int64(k.ID)] })...)
+	}
+	return nil
 }
 
 // advance returns at most n dead letters after s.next, in list order, and moves s.next to where they end. No match in
