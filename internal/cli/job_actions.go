@@ -215,7 +215,7 @@ func (a *App) actionCommand(action jobAction, trees bool) *cobra.Command {
 		case err != nil && r.result.Changed+r.result.Stopping == 0:
 			return err
 		case r.dryRun:
-			return a.writeResult(r.result, "%s; no changes made", describeSelection(r.result))
+			return a.writeResult(r.result, "%s; no changes made", describeSelection(action, r))
 		}
 		return errors.Join(a.writeResult(r.result, "%s", a.invocation.rewrite(describeResult(r.result, action, group))), err)
 	}
@@ -266,7 +266,7 @@ func (a *App) runAction(cmd *cobra.Command, action jobAction, r *actionRequest) 
 	case action.destructive:
 		return a.runDestructive(cmd, st, action, r)
 	}
-	if err := a.confirmReversible(cmd, describeSelection(r.result)+"."); err != nil {
+	if err := a.confirmReversible(cmd, describeSelection(action, r)+"."); err != nil {
 		return err
 	}
 	err = action.run(ctx, st, r)
@@ -277,7 +277,7 @@ func (a *App) runAction(cmd *cobra.Command, action jobAction, r *actionRequest) 
 // runDestructive confirms and applies an action with a progress bar. After an interrupt, it says what remains.
 func (a *App) runDestructive(cmd *cobra.Command, st *store.Store, action jobAction, r *actionRequest) error {
 	ctx := cmd.Context()
-	if err := a.confirm(cmd, describeSelection(r.result)+"."); err != nil {
+	if err := a.confirm(cmd, describeSelection(action, r)+"."); err != nil {
 		return err
 	}
 	started, total := false, int64(r.result.Reached.Jobs)
@@ -311,7 +311,8 @@ func hasChildren(cmd *cobra.Command, id tree.ID, n int) error {
 }
 
 // describeSelection names an action and counts the jobs that it selects.
-func describeSelection(r view.JobAction) string {
+func describeSelection(action jobAction, request *actionRequest) string {
+	r := request.result
 	selection := "tree " + r.Tree.String()
 	switch r.Scope {
 	case store.ScopeJob:
@@ -319,7 +320,15 @@ func describeSelection(r view.JobAction) string {
 	case store.ScopeBranch:
 		selection = "job " + r.Job.String() + " and its descendants"
 	}
-	return fmt.Sprintf("%s %s: %s: %s", r.Action, selection, human.Plural(r.Reached.Jobs, "live job"), describeStates(r.Reached))
+	return fmt.Sprintf("%s: %s: %s", action.describe(selection, request.priority), human.Plural(r.Reached.Jobs, "live job"), describeStates(r.Reached))
+}
+
+// describe says what the action would do to a selection.
+func (action jobAction) describe(selection string, priority int) string {
+	if action.bulk == store.BulkPriority {
+		return fmt.Sprintf("set the priority of %s to %d", selection, priority)
+	}
+	return action.name + " " + selection
 }
 
 func describeStates(n view.Reach) string {

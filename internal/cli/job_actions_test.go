@@ -229,6 +229,7 @@ func TestHoldReleaseRunNowAndPriorityUpdateJobs(t *testing.T) {
 	got := readJSON[view.JobAction](f.run("job", "priority", ids[2].String(), "7", "--json"))
 	require.Equal(t, 1, got.Changed)
 	require.Equal(t, store.ScopeJob, got.Scope)
+	require.Contains(t, f.run("job", "priority", ids[2].String(), "8", "--dry-run").ok(), "set the priority of job "+ids[2].String()+" to 8: ")
 	require.Contains(t, f.run("job", "priority", "--help").ok(), "coppice job priority 4711 5 --dry-run --json\n", "the ID comes first")
 	f.run("job", "priority", ids[2].String(), "high").fails(2, `PRIORITY: invalid number "high"`)
 	f.run("job", "priority", ids[2].String(), "40000").fails(exitUsage, "invalid PRIORITY 40000: expected")

@@ -125,11 +125,11 @@ func (a *App) runJobBulk(cmd *cobra.Command, action jobAction, r *actionRequest,
 		return usage(cmd, "%s live children; to cancel descendants too, pass --below",
 			human.Inflect(counts.Parents, "selected job has", "selected jobs have"))
 	case r.dryRun:
-		return a.writeResult(result, "%s; no changes made", describeJobBulk(action, result))
+		return a.writeResult(result, "%s; no changes made", describeJobBulk(action, result, r.priority))
 	case action.destructive:
-		err = a.confirm(cmd, describeJobBulk(action, result)+".")
+		err = a.confirm(cmd, describeJobBulk(action, result, r.priority)+".")
 	default:
-		err = a.confirmReversible(cmd, describeJobBulk(action, result)+".")
+		err = a.confirmReversible(cmd, describeJobBulk(action, result, r.priority)+".")
 	}
 	if err != nil {
 		return err
@@ -162,7 +162,7 @@ func entryNoun(scope store.Scope) string {
 }
 
 // describeJobBulk names an action and counts what it selects.
-func describeJobBulk(action jobAction, r view.JobBulk) string {
+func describeJobBulk(action jobAction, r view.JobBulk, priority int) string {
 	selection := human.Plural(r.Matched, "live job")
 	switch r.Scope {
 	case store.ScopeTree:
@@ -170,7 +170,7 @@ func describeJobBulk(action jobAction, r view.JobBulk) string {
 	case store.ScopeBranch:
 		selection += " and " + human.Plural(int64(r.Reached.Jobs)-r.Matched, "descendant")
 	}
-	text := fmt.Sprintf("%s %s: %s", action.name, selection, describeStates(r.Reached))
+	text := action.describe(selection, priority) + ": " + describeStates(r.Reached)
 	return text + textIf(len(r.NotLive) > 0, "; "+human.Inflect(len(r.NotLive), "ID is", "IDs are")+" not live")
 }
 
