@@ -171,7 +171,7 @@ func TestCausesRevealNothingOfHiddenQueues(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	visible := f.die(2, "mail", "send", tree.ReasonFatal, sameError("card declined: HTTP 402"))
-	hidden := f.die(3, "pay", "charge", tree.ReasonFatal, oneOf("card declined: HTTP %s", "402", "403"))
+	hidden := f.die(3, "pay", "charge", tree.ReasonFatal, oneOf("card %s", "declined: HTTP 402", "declined: HTTP 403", "was stolen"))
 	f.exec(`INSERT INTO coppice.queues (name, hidden) VALUES ('pay', true)`)
 	revealed := f.causes(dlq.Filter{}).Causes
 	f.Letters = dlq.New(f.store.Redacted())

@@ -2,6 +2,7 @@ package deadletter
 
 import (
 	"context"
+	"fmt"
 	"regexp"
 	"slices"
 	"time"
@@ -101,7 +102,7 @@ type causeScope string
 const (
 	scopeText     causeScope = "text"      // clustered by the text of the error
 	scopeFailFast causeScope = "fail_fast" // died because another job did: one cause, whatever the text
-	scopeHidden   causeScope = "hidden"    // in a hidden queue: one cause for each fingerprint, which reveals nothing more
+	scopeHidden   causeScope = "hidden"    // in a hidden queue: one cause for each queue, kind and reason, whatever the text
 )
 
 // errorClass is a cause before it is split by status code.
@@ -111,6 +112,14 @@ type errorClass struct {
 	fingerprints []string
 	patterns     []*regexp.Regexp // for the errors of groups that were not read
 	hasStatus    bool
+	hidden       *hiddenCause // in place of fingerprints
+}
+
+// hiddenCause identifies a cause in a hidden queue.
+type hiddenCause struct {
+	Queue  string      `json:"queue"`
+	Kind   string      `json:"kind"`
+	Reason tree.Reason `json:"reason"`
 }
 
 // catalog classifies all dead letters. It never depends on a filter, so that an id means the same with any.
@@ -152,7 +161,7 @@ func (c *catalog) keyOf(g *sampledGroup) scopedFingerprint {
 	case g.Reason == tree.ReasonFailFast:
 		return scopedFingerprint{scopeFailFast, g.Fingerprint}
 	case slices.Contains(c.hiddenQueues, g.Queue):
-		return scopedFingerprint{scopeHidden, g.Fingerprint}
+		return scopedFingerprint{scopeHidden, fmt.Sprintf("%q %q %s", g.Queue, g.Kind, g.Reason)}
 	}
 	return scopedFingerprint{scopeText, g.Fingerprint}
 }
@@ -166,7 +175,9 @@ func (c *catalog) build() {
 		case key.scope == scopeFailFast:
 			c.add(key, cause.ID("fail_fast:"), "stopped because another job in the tree died")
 		case key.scope == scopeHidden:
-			c.add(key, cause.ID("hidden:"+key.fingerprint), jobsql.Hidden)
+			g := &c.groups[i]
+			class := c.add(key, cause.ID("hidden:"+key.fingerprint), jobsql.Hidden)
+			class.fingerprints, class.hidden = nil, &hiddenCause{g.Queue, g.Kind, g.Reason}
 		case key.fingerprint == "": // inserted manually: the errors need not be alike
 			c.add(key, cause.ID("none:"), "(no fingerprint)")
 		case len(fingerprints) == 0 || fingerprints[len(fingerprints)-1] != key.fingerprint:

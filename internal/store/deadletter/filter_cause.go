@@ -36,6 +36,8 @@ type causeRule struct {
 	Fingerprints []string `json:"fingerprints"`
 	Patterns     []string `json:"patterns,omitempty"`
 	Status       *string  `json:"status,omitempty"` // the error's status code; "": none; nil: any
+
+	Hidden *hiddenCause `json:"hidden,omitempty"` // in place of Fingerprints
 }
 
 // normalizeCauses validates the ids and writes them as [DeadCauses] does.
@@ -110,7 +112,7 @@ func (c *catalog) resolve(ids []string) *resolvedCauses {
 		if class == nil || status != "" && !class.hasStatus {
 			continue
 		}
-		rule := causeRule{ID: id, Scope: class.scope, Fingerprints: class.fingerprints}
+		rule := causeRule{ID: id, Scope: class.scope, Fingerprints: class.fingerprints, Hidden: class.hidden}
 		rule.Patterns = pgdb.Column(class.patterns, (*regexp.Regexp).String)
 		if class.hasStatus {
 			rule.Status = &status
@@ -153,9 +155,12 @@ func (r *resolvedCauses) condition(prefix string, readErrors bool) sq.Sqlizer {
 			all = append(all, sq.Expr("("+prefix+"queue = ANY (?::text[])) = ?", r.HiddenQueues, rule.Scope == scopeHidden))
 		}
 		listed := sq.Expr(prefix+"fingerprint = ANY (?::text[])", rule.Fingerprints)
-		if len(rule.Patterns) == 0 {
+		switch h := rule.Hidden; {
+		case h != nil:
+			all = append(all, sq.Eq{prefix + "queue": h.Queue, prefix + "kind": h.Kind, prefix + "reason": string(h.Reason)})
+		case len(rule.Patterns) == 0:
 			all = append(all, listed)
-		} else if readErrors {
+		case readErrors:
 			all = append(all, sq.Or{listed, sq.Expr("d.error ~ ANY (?::text[])", rule.Patterns)})
 		}
 		if readErrors && rule.Status != nil {
