@@ -106,7 +106,8 @@ func NewBulk(b store.Bulk) Bulk {
 		ID: b.ID, Kind: b.Kind, State: b.State, Why: b.Why, Actor: b.By.Actor, Reason: b.By.Reason,
 		Filter: b.Filter, Options: b.Options, Pace: b.Pace,
 		StartedAt: b.StartedAt, FinishedAt: orNil(b.FinishedAt), SteppedAt: orNil(b.SteppedAt), TookSeconds: b.Took.Seconds(),
-		Matched: b.Matched, Processed: b.Matched - b.Left(), Done: b.Done, Left: b.Left(), Entries: b.Entries, Trees: b.Trees, Jobs: b.Jobs, Resumed: b.Resumed,
+		Matched: b.Matched, Processed: b.Matched - b.Left(), Done: b.Done, Left: b.Left(),
+		Entries: b.Entries, Trees: b.Trees, Jobs: b.Jobs, Resumed: b.Resumed,
 		Refused: b.Refused, Failed: b.Failed, Died: b.Died, Sums: b.Sums, RefusedBy: b.RefusedBy,
 		Refusals: orEmpty(b.Refusals), Failures: orEmpty(b.Failures), Outcomes: b.Outcomes,
 	}

@@ -18,7 +18,8 @@ func TestASuccessorIsFoundAfterItsOwnRetry(t *testing.T) {
 	// pair returns two dead letters with one key. The newer is a child, and the older has no parent.
 	pair := func(key string) (older, newer tree.ID) {
 		older = k.InsertDead(w, 1, tree.Dedup(key))[0]
-		newer = k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parent")).Add(tree.New(storetest.Task{}, tree.Queue(key), tree.Dedup(key))))[1]
+		child := tree.New(storetest.Task{}, tree.Queue(key), tree.Dedup(key))
+		newer = k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parent")).Add(child))[1]
 		k.Kill(w, key, 1)
 		return older, newer
 	}

@@ -112,7 +112,9 @@ FROM (SELECT *, n <= $2::integer AND ($1::text[] IS NULL OR (SELECT ` + inQueues
 // at most limit rows, which is [MaxRows] except in tests.
 func Read(ctx context.Context, db *pgdb.DB, queues []string, limit int) (*Status, error) {
 	s := &Status{}
-	for _, read := range []func(context.Context, *pgdb.DB, []string, int) error{s.readCauses, s.readDiedAgain, s.readCounts, s.readOrphans, s.readBulks} {
+	for _, read := range []func(context.Context, *pgdb.DB, []string, int) error{
+		s.readCauses, s.readDiedAgain, s.readCounts, s.readOrphans, s.readBulks,
+	} {
 		if err := read(ctx, db, queues, limit); err != nil {
 			return nil, fmt.Errorf("read the status: %w", err)
 		}
