@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -72,4 +73,20 @@ func TestSelectiveListsReadLittleMoreThanTheyReturn(t *testing.T) {
 		}))
 		require.Less(t, read, c.most, name)
 	}
+}
+
+func TestQuickListsOfTreesExamineAWindowAndMissNothing(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	// The first page ends with tree 11.
+	k.Exec(`INSERT INTO coppice.history (id, root_id, state, kind, queue, args, round)
+		SELECT i, i, 'completed', CASE WHEN i IN (10, 11, 900) THEN 'rare' ELSE 'task' END, 'q', '{}', 1 FROM generate_series(1, 5010) i`)
+	f := store.TreeFilter{Finished: true, Kind: "rare", Quick: true}
+	for _, want := range [][]tree.ID{{900, 11}, {10}} {
+		rows, next, err := k.Trees(t.Context(), f)
+		require.NoError(t, err)
+		require.Equal(t, want, pgdb.Column(rows, func(r store.TreeRow) tree.ID { return r.RootID }))
+		f.After = next
+	}
+	require.Zero(t, f.After)
 }

@@ -1,14 +1,17 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
 
 	sq "github.com/Masterminds/squirrel"
+	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/control"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
@@ -32,6 +35,10 @@ type TreeFilter struct {
 	Incomplete    bool      // only trees whose root completed without some of its own children; implies Finished
 	CreatedAfter  time.Time // the root was inserted at or after this time; zero: any
 	CreatedBefore time.Time // the root was inserted before this time; zero: any
+
+	// Quick examines at most 5,000 dead and 5,000 finished roots for the first page, and 100,000 for each later one. A page may
+	// then be short or empty although another follows.
+	Quick bool
 }
 
 // root returns the conditions on the root that trees share with jobs.
@@ -47,6 +54,10 @@ func (f TreeFilter) root() JobFilter {
 func (f TreeFilter) admitsEnded(state tree.State) bool {
 	states := f.root().States
 	return !f.Held && (states == nil || slices.Contains(states, state))
+}
+
+func (f TreeFilter) admitsFinished() bool {
+	return (f.Finished || f.Incomplete) && (f.admitsEnded(tree.Completed) || f.admitsEnded(tree.Cancelled))
 }
 
 // TreeLists selects the trees whose root has one of the values in each list. Nil matches any, and an empty non-nil list
@@ -102,7 +113,11 @@ func (s *Store) Trees(ctx context.Context, f TreeFilter) ([]TreeRow, tree.ID, er
 	if err != nil {
 		return nil, 0, fmt.Errorf("list trees: %w", err)
 	}
-	text, args, err := treesSQL(f, limit+1)
+	lowest, err := s.lowestQuickRoot(ctx, f)
+	if err != nil {
+		return nil, 0, fmt.Errorf("list trees: %w", err)
+	}
+	text, args, err := treesSQL(f, lowest, limit+1)
 	if err != nil {
 		return nil, 0, fmt.Errorf("list trees: %w", err)
 	}
@@ -111,6 +126,7 @@ func (s *Store) Trees(ctx context.Context, f TreeFilter) ([]TreeRow, tree.ID, er
 		return nil, 0, fmt.Errorf("list trees: %w", err)
 	}
 	out, next := jobsql.Page(out, limit, func(r TreeRow) tree.ID { return r.RootID })
+	next = cmp.Or(next, lowest)
 	if f.Totals {
 		if err := s.countTotals(ctx, out); err != nil {
 			return nil, 0, fmt.Errorf("count the jobs of trees: %w", err)
@@ -119,10 +135,33 @@ func (s *Store) Trees(ctx context.Context, f TreeFilter) ([]TreeRow, tree.ID, er
 	return out, next, nil
 }
 
+// The roots of each table that a quick list examines.
+const (
+	quickFirstRoots = 5_000
+	quickLaterRoots = 100_000
+)
+
+// lowestQuickRoot returns the lowest id that a quick page examines, or zero if there is no bound. It reads only dead_jobs_roots
+// and history_roots, whereas a filter reads a page of the table for nearly every root. It takes no locks.
+func (s *Store) lowestQuickRoot(ctx context.Context, f TreeFilter) (tree.ID, error) {
+	if !f.Quick || f.StalledOnly {
+		return 0, nil
+	}
+	roots := int32(quickFirstRoots)
+	if f.After != 0 {
+		roots = quickLaterRoots
+	}
+	const last = ` WHERE parent_id IS NULL AND round > 0 AND id < $1::bigint ORDER BY id DESC OFFSET $2::integer - 1 LIMIT 1)`
+	return pgdb.QueryOne(ctx, s.db, pgdb.TxOptions{}, pgx.RowTo[tree.ID], `SELECT greatest(0,
+		CASE WHEN $3::boolean THEN (SELECT id FROM {s}.dead_jobs`+last+` END,
+		CASE WHEN $4::boolean THEN (SELECT id FROM {s}.history`+last+` END)`,
+		int64(cmp.Or(f.After, math.MaxInt64)), roots, f.admitsEnded(tree.Dead) && !f.Incomplete, f.admitsFinished())
+}
+
 // treesSQL reads at most one page of results per table, in index order: jobs_roots, dead_jobs_roots, and every
 // partition's history_roots. It finds a stalled tree using jobs_stalled, its root using jobs_pkey, and the cause using
 // dead_jobs_tree. It takes no locks.
-func treesSQL(f TreeFilter, limit int) (string, []any, error) {
+func treesSQL(f TreeFilter, lowest tree.ID, limit int) (string, []any, error) {
 	var parts []sq.SelectBuilder
 	switch {
 	case f.StalledOnly:
@@ -134,13 +173,16 @@ func treesSQL(f TreeFilter, limit int) (string, []any, error) {
 		if f.admitsEnded(tree.Dead) {
 			parts = append(parts, treesIn(PlaceDead, "{s}.dead_jobs r", "r.failed_at", "r.reason"))
 		}
-		if f.Finished && (f.admitsEnded(tree.Completed) || f.admitsEnded(tree.Cancelled)) {
+		if f.admitsFinished() {
 			parts = append(parts, treesIn(PlaceHistory, "{s}.history r", "r.finished_at", "''"))
 		}
 	}
 	var union []string
 	var args []any
 	for _, p := range parts {
+		if lowest != 0 {
+			p = p.Where(sq.GtOrEq{"r.id": int64(lowest)})
+		}
 		text, a, err := p.Where(filterTrees(f)).Limit(uint64(limit)).ToSql()
 		if err != nil {
 			return "", nil, err

@@ -33,6 +33,7 @@ type listTreesInput struct {
 	param.Page
 	param.TreeFilter
 	Finished   bool `query:"finished" doc:"Include finished trees."`
+	Quick      bool `query:"quick" doc:"Examine a bounded number of trees, so a page may be short or empty although another follows."`
 	Incomplete bool `query:"incomplete" doc:"Only trees whose root completed although some of its children died."`
 }
 
@@ -48,7 +49,7 @@ func listTrees(ctx context.Context, c *call, in *listTreesInput) (out view.Trees
 		return out, err
 	}
 	f := input.TreeList(selected)
-	f.Finished, f.Incomplete, f.Limit, f.Totals = in.Finished, in.Incomplete, in.Size(), true
+	f.Finished, f.Incomplete, f.Quick, f.Limit, f.Totals = in.Finished, in.Incomplete, in.Quick, in.Size(), true
 	if f.After, err = cursorID[tree.ID](in.Page); err != nil {
 		return out, err
 	}

@@ -92,15 +92,20 @@ func (b *bench) timeConsoles(t *testing.T) {
 	if b.measuring {
 		period = 30 * time.Second
 	}
+	cpuPerSecond := func(d time.Duration) float64 {
+		began, cpu := time.Now(), machineCPU()
+		for ticks := time.Tick(period / 60); time.Since(began) < d; <-ticks {
+			b.exec(t, `INSERT INTO coppice.audit (action, actor) VALUES ('hold', 'bench')`)
+		}
+		return (machineCPU() - cpu) / time.Since(began).Seconds()
+	}
+	idle := cpuPerSecond(period / 3)
 	c, refresh, stop := b.openConsoles(t)
 	defer stop()
-	began, cpu := time.Now(), machineCPU()
 	refresh()
-	for ticks := time.Tick(period / 60); time.Since(began) < period; <-ticks {
-		b.exec(t, `INSERT INTO coppice.audit (action, actor) VALUES ('hold', 'bench')`)
-	}
-	used := (machineCPU() - cpu) / time.Since(began).Seconds()
-	t.Logf("%d refreshes in %v, %d of them shared: %.0f ms of CPU a second, %.1f%% of %d cores",
+	used := cpuPerSecond(period) - idle
+	t.Logf("without consoles: %.0f ms of CPU a second", 1000*idle)
+	t.Logf("%d refreshes in %v, %d of them shared: %.0f ms more, %.1f%% of %d cores",
 		c.requests.Load(), period, c.shared.Load(), 1000*used, 100*used/float64(runtime.NumCPU()), runtime.NumCPU())
 }
 

@@ -37,7 +37,8 @@ func pages() []page {
 	}
 	const children = "/jobs/{tree}/children?limit=100"
 	return []page{
-		{"Overview", 15, []read{{"/status", 5}, {"/stats", 10}, {"/queues", 0}}},
+		{"Overview", 15, []read{{"/status", 5}, {"/stats", 10}}},
+		{"Overview, then its charts", 0, []read{{"/stats", 0}, {"/queues", 0}}},
 		{"Overview, a week of one queue", 0, once("/stats?range=7d&queue=email")},
 		{"Causes", 6, causes("")},
 		{"Causes, one queue", 2, causes("&queue=email")},
@@ -60,11 +61,12 @@ func pages() []page {
 		{"Retry plan, everything", 0, plan(`{"all": true}`)},
 		{"Retry plan, large tree", 0, plan(`{"tree": {tree}}`)},
 		{"Delete dialog, largest cause", 0, once(`/dead-letters/delete {"dry_run": true, "quick": true, "filter": {"cause": ["{cause}"]}}`)},
-		{"Trees", 3, list("/trees?limit=50")},
-		{"Trees, stalled", 1, list("/trees?limit=50&stalled=true")},
-		{"Trees, with finished", 0, list("/trees?limit=50&finished=true")},
-		{"Trees, held", 0, list("/trees?limit=50&held=true")},
-		{"Trees, a rare kind", 0, list("/trees?limit=50&finished=true&kind=import.file")},
+		{"Trees", 3, list("/trees?quick=true&limit=50")},
+		{"Trees, stalled", 1, list("/trees?quick=true&limit=50&stalled=true")},
+		{"Trees, with finished", 0, list("/trees?quick=true&limit=50&finished=true")},
+		{"Trees, held", 0, list("/trees?quick=true&limit=50&held=true")},
+		{"Trees, incomplete", 0, list("/trees?quick=true&limit=50&incomplete=true")},
+		{"Trees, a rare kind", 0, list("/trees?quick=true&limit=50&finished=true&kind=import.file")},
 		{"Large tree", 4, []read{{"/jobs/{tree}?failures=0", 2}, {"/trees/{tree}?depth=4&children=100&summary=true", 3}}},
 		{"Large tree, explanation", 0, once("/trees/{tree}/explain?jobs=1")},
 		{"Large tree, first children", 1, []read{{"/jobs/{tree}/children?limit=1", 10}, {children, 5}}},

@@ -70,7 +70,9 @@ func (s *search) read(ctx context.Context, find func(context.Context) error) err
 			if err := resolveParentTree(ctx, s.db, tx, s.f); err != nil {
 				return err
 			}
-			if _, err := tx.Exec(ctx, pgdb.TxOptions{Plan: pgdb.FixedPlan}.Settings()); err != nil {
+			// Only a custom plan hashes the thousands of fingerprints that a cause may have.
+			const custom = `, set_config('plan_cache_mode', 'force_custom_plan', true)`
+			if _, err := tx.Exec(ctx, pgdb.TxOptions{Plan: pgdb.FixedPlan}.Settings()+custom); err != nil {
 				return err
 			}
 			return find(ctx)

@@ -74,7 +74,7 @@ export function TreesPage() {
   const filter = { kind: query.getAll("kind"), queue: query.getAll("queue"), stalled: state === "stalled", held: state === "held" };
   const list = useRows(
     "/trees",
-    { ...filter, finished: state === "all", incomplete },
+    { ...filter, quick: true, finished: state === "all", incomplete },
     (answer) => answer.trees,
     (tree) => String(tree.id),
     true,
@@ -98,7 +98,7 @@ export function TreesPage() {
           columns={columns}
           selection={operator ? selection : undefined}
           empty={
-            <Empty icon={Network} title="No tree matches">
+            <Empty icon={Network} title={list.more ? "No match among the trees searched so far" : "No tree matches"}>
               {incomplete || state === "all"
                 ? "Finished trees are kept only for their queue's retention."
                 : "Finished trees are listed only if you choose them in the filter."}
