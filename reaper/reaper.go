@@ -11,6 +11,7 @@ import (
 
 	"github.com/robfig/cron/v3"
 
+	cronexpr "github.com/coppicehq/coppice/internal/cron"
 	"github.com/coppicehq/coppice/internal/faultlog"
 	"github.com/coppicehq/coppice/internal/store/lease"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
@@ -83,7 +84,7 @@ func New(st *store.Store, config Config) (*Reaper, error) {
 	reported := map[string]bool{} // invalid specs; other passes may share Upkeep's
 	var rescue cron.Schedule
 	for _, t := range r.tasks() {
-		schedule, err := parseSchedule(t.spec)
+		schedule, err := cronexpr.ParseStandard(t.spec)
 		if err != nil {
 			if !reported[t.spec] {
 				reported[t.spec] = true

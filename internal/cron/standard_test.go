@@ -1,13 +1,15 @@
-package reaper
+package cron_test
 
 import (
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/cron"
 )
 
-func TestScheduleHandlesDaylightSavingChanges(t *testing.T) {
+func TestStandardScheduleHandlesDaylightSavingChanges(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		spec, zone, from string
@@ -34,13 +36,13 @@ func TestScheduleHandlesDaylightSavingChanges(t *testing.T) {
 	} {
 		zone, err := time.LoadLocation(c.zone)
 		require.NoError(t, err)
-		s, err := parseSchedule(c.spec)
+		s, err := cron.ParseStandard(c.spec)
 		require.NoError(t, err)
 		at, err := time.Parse(time.RFC3339, c.from)
 		require.NoError(t, err)
 		at = at.In(zone)
 		for _, want := range c.next {
-			at = s.Next(at)
+			at = s.Next(at).In(zone)
 			require.Equal(t, want, at.Format(time.RFC3339), "%s in %s", c.spec, c.zone)
 		}
 	}
