@@ -2,11 +2,11 @@ package engine
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"iter"
 
 	"github.com/coppicehq/coppice/engine/internal/batcher"
+	"github.com/coppicehq/coppice/internal/payload"
 	"github.com/coppicehq/coppice/internal/store/attempt"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
@@ -26,6 +26,7 @@ type Children struct {
 	// The counts always include all children.
 	Round int
 
+	job    *JobInfo // the parent
 	runner *runner
 	fence  jobsql.Fence // the parent's claim
 	root   tree.ID
@@ -91,7 +92,7 @@ func newResultsBatcher(db *pgdb.DB) *resultsBatcher {
 // memory use is bounded.
 //
 // A result that cannot be decoded yields an error with the child's id, and the iteration can continue. A database error
-// ends the iteration, except that an unreachable database is retried until ctx ends.
+// or [ErrDecrypt] ends the iteration, except that an unreachable database is retried until ctx ends.
 //
 // For children of several kinds, use T = json.RawMessage and decode by Kind. A JSON object that has none of T's fields
 // decodes as the zero value, without an error.
@@ -121,11 +122,11 @@ func Results[T any](ctx context.Context, kids *Children) iter.Seq2[Result[T], er
 			for _, row := range page {
 				size += len(row.Value)
 				r := Result[T]{ID: row.ChildID, Kind: row.Kind, Key: row.Key}
-				err := json.Unmarshal(row.Value, &r.Value)
+				err := kids.job.decodePayload(payload.Result(row.Kind), row.Value, &r.Value)
 				if err != nil {
 					err = fmt.Errorf("decode the result of child %d (kind %q): %w", row.ChildID, row.Kind, err)
 				}
-				if !yield(r, err) {
+				if !yield(r, err) || isDecryptError(err) {
 					return
 				}
 			}

@@ -25,6 +25,10 @@ type ClientConfig struct {
 	// Up to 50 dead jobs are logged per 30 seconds. If more die, the last is logged when that interval ends or the
 	// worker stops, with the number omitted as failures_since. All of them are in the dead-letter queue.
 	Logger *slog.Logger
+	// Codec encrypts the args, results, checkpoints and step results that the client and its workers store, and decrypts
+	// those that they read. Payloads that were stored as plaintext stay readable. Nil stores plaintext. See package
+	// engine/encryption.
+	Codec Codec
 }
 
 // Client inserts jobs, waits for them ([Wait]), and changes them. It needs no handlers and no worker, is
@@ -53,6 +57,7 @@ func NewClient(pool *pgxpool.Pool, config ClientConfig) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	st = st.WithCodec(config.Codec)
 	config.Logger = faultlog.Guard(config.Logger)
 	c := &Client{created: time.Now(), store: st, db: pgdb.Of(st), logger: config.Logger, local: map[*fetcherSet]struct{}{}}
 	c.notifier = notifier.New(c.db, config.Logger)

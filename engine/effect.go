@@ -2,7 +2,6 @@ package engine
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/backoff"
+	"github.com/coppicehq/coppice/internal/payload"
 	"github.com/coppicehq/coppice/internal/store/attempt"
 	"github.com/coppicehq/coppice/internal/store/control"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
@@ -63,12 +63,15 @@ func Effect[R any](ctx context.Context, class EffectClass, name string, f func(c
 	if job == nil || job.runner == nil {
 		return result, fmt.Errorf("coppice: the step %q has no job: its context is not that of a handler", name)
 	}
+	if err := job.undecrypted.err(); err != nil { // the step could act on incomplete input
+		return result, err
+	}
 	earlier, done, err := job.beginStep(ctx, name)
 	if err != nil {
 		return result, err
 	}
 	if done {
-		if err := json.Unmarshal(earlier, &result); err != nil {
+		if err := job.decodePayload(payload.Step(job.Kind, name), earlier, &result); err != nil {
 			return result, fmt.Errorf("coppice: decode the result of the step %q of job %d: %w", name, job.ID, err)
 		}
 		return result, nil
@@ -79,8 +82,11 @@ func Effect[R any](ctx context.Context, class EffectClass, name string, f func(c
 	}
 	var raw []byte
 	if err == nil {
-		if raw, err = encode(result); err == nil && raw != nil {
+		if raw, err = job.encode(result); err == nil && raw != nil {
 			err = tree.CheckJSON(raw, tree.MaxCheckpointBytes)
+		}
+		if err == nil {
+			raw, err = job.cipher().Encrypt(payload.Step(job.Kind, name), raw)
 		}
 		if err != nil { // the step was done, but later attempts could not get its result
 			return result, fmt.Errorf("coppice: the step %q was done, but its result cannot be kept: %w", name, err)

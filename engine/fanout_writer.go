@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/engine/internal/settler"
+	"github.com/coppicehq/coppice/internal/payload"
 	"github.com/coppicehq/coppice/internal/store/enqueue"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/settle"
@@ -44,7 +45,7 @@ func (w *fanOutWriter) settle(a *jobAttempt) bool {
 		plan, err = tree.NewOpenFanOut(c.delay, c.nodes...)
 	}
 	if err != nil {
-		a.err = &badFanOutError{err}
+		a.err = &badFanOutError{w.client.db.Cipher().RedactPlanError(err)}
 		return false
 	}
 	if err := w.write(a, plan); err != nil {
@@ -94,7 +95,7 @@ func (w *fanOutWriter) write(a *jobAttempt, plan *tree.Plan) error {
 			return deadlockedKeyError(claimed.ID, duplicate)
 		case errors.As(err, &duplicate):
 			return duplicate
-		case pgdb.IsRejected(err), errors.Is(err, enqueue.ErrNoNewChild):
+		case pgdb.IsRejected(err), errors.Is(err, enqueue.ErrNoNewChild), errors.Is(err, payload.ErrEncrypt):
 			return err // nothing was written, and a retry would fail too
 		case w.sinceStart() > deadline && pgdb.IsStatementCancelled(err):
 			return err // not written because it exceeds statement_timeout, which the user needs to know

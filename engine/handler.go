@@ -2,8 +2,8 @@ package engine
 
 import (
 	"context"
-	"encoding/json"
 
+	"github.com/coppicehq/coppice/internal/payload"
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -31,6 +31,9 @@ func untyped[A tree.Args, R any](
 		if err != nil {
 			return nil, err
 		}
+		if err := info.checkCheckpoint(); err != nil {
+			return nil, err
+		}
 		if guard != nil {
 			if info.attempt.skipped, err = guard(ctx, job); err != nil || info.attempt.skipped != "" {
 				return nil, err
@@ -40,14 +43,19 @@ func untyped[A tree.Args, R any](
 		if err != nil {
 			return nil, err
 		}
-		return encode(result)
+		return info.encode(result)
 	}
 }
 
-// undecodableError means that a job's args cannot be decoded for its handler. A retry would not help.
+// undecodableError means that a job's args cannot be decoded, or a payload cannot be decrypted. A retry would not help.
 type undecodableError struct{ err error }
 
-func (e *undecodableError) Error() string { return "args do not decode: " + e.err.Error() }
+func (e *undecodableError) Error() string {
+	if isDecryptError(e.err) {
+		return e.err.Error()
+	}
+	return "args do not decode: " + e.err.Error()
+}
 
 func (e *undecodableError) Unwrap() error { return e.err }
 
@@ -60,19 +68,20 @@ func (e *badResultError) Unwrap() error { return e.err }
 
 func decode[A tree.Args](info *JobInfo, claimed *claim.Claim) (*Job[A], error) {
 	job := &Job[A]{JobInfo: info}
-	if err := json.Unmarshal(claimed.Args, &job.Args); err != nil {
+	if err := info.decodePayload(payload.Args(claimed.Kind), claimed.Args, &job.Args); err != nil {
 		return nil, &undecodableError{err}
 	}
 	return job, nil
 }
 
-func encode(result any) ([]byte, error) {
+// encode returns a result as plaintext JSON, or nil if there is none.
+func (j *JobInfo) encode(result any) ([]byte, error) {
 	if _, none := result.(None); none {
 		return nil, nil
 	}
 	raw, err := tree.Encode(result)
 	if err != nil {
-		return nil, &badResultError{err}
+		return nil, &badResultError{j.cipher().Redact(err)}
 	}
 	if string(raw) == "null" {
 		return nil, nil

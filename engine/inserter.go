@@ -97,7 +97,7 @@ func (i Inserter) InsertMany(ctx context.Context, nodes ...*tree.Node) ([]Receip
 	}
 	plan, err := tree.NewPlan(nodes...)
 	if err != nil {
-		return nil, err
+		return nil, i.client.db.Cipher().RedactPlanError(err)
 	}
 	var rows []enqueue.Inserted
 	if i.tx != nil {
@@ -178,6 +178,7 @@ func (i Inserter) AddChildren(ctx context.Context, parent tree.ID, children ...*
 	var added *enqueue.AddResult
 	switch {
 	case err != nil:
+		err = i.client.db.Cipher().RedactPlanError(err)
 	case i.tx == nil:
 		added, err = i.client.addPlan(ctx, parent, plan)
 	default:

@@ -32,6 +32,8 @@ type JobInfo struct {
 	attempt    *jobAttempt
 	fence      jobsql.Fence
 	steps      steps
+
+	undecrypted decryptFailure
 }
 
 // Job is a job with its args, as a handler gets it.

@@ -2,9 +2,9 @@ package engine
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 
+	"github.com/coppicehq/coppice/internal/payload"
 	"github.com/coppicehq/coppice/internal/store/attempt"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -24,11 +24,14 @@ func (j *JobInfo) SetProgress(ctx context.Context, fraction float64, checkpoint 
 	if !(fraction >= 0 && fraction <= 1) { // written so that NaN fails
 		return fmt.Errorf("coppice: progress %v is outside 0 to 1", fraction)
 	}
+	if err := j.undecrypted.err(); err != nil { // the checkpoint could be based on incomplete input
+		return err
+	}
 	var raw []byte
 	if checkpoint != nil {
 		var err error
 		if raw, err = tree.Encode(checkpoint); err != nil {
-			return fmt.Errorf("coppice: the checkpoint does not encode as JSON: %w", err)
+			return fmt.Errorf("coppice: the checkpoint does not encode as JSON: %w", j.cipher().Redact(err))
 		}
 		if err = tree.CheckJSON(raw, tree.MaxCheckpointBytes); err == nil {
 			err = tree.CheckStrings(checkpoint, raw)
@@ -38,6 +41,9 @@ func (j *JobInfo) SetProgress(ctx context.Context, fraction float64, checkpoint 
 		}
 		if string(raw) == "null" { // treat a nil pointer or map as nil, or it would erase the checkpoint
 			raw = nil
+		}
+		if raw, err = j.cipher().Encrypt(payload.Checkpoint(j.Kind), raw); err != nil {
+			return fmt.Errorf("coppice: %w", err)
 		}
 	}
 	// Round to the stored precision: PostgreSQL rejects a number sent as text if it is too small for a real.
@@ -52,7 +58,7 @@ func (j *JobInfo) Checkpoint(into any) (bool, error) {
 	if len(j.checkpoint) == 0 {
 		return false, nil
 	}
-	if err := json.Unmarshal(j.checkpoint, into); err != nil {
+	if err := j.decodePayload(payload.Checkpoint(j.Kind), j.checkpoint, into); err != nil {
 		return false, fmt.Errorf("coppice: decode the checkpoint of job %d: %w", j.ID, err)
 	}
 	return true, nil

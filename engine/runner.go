@@ -178,10 +178,10 @@ func (r *runner) try(ctx context.Context, a *jobAttempt) {
 	returned := false
 	defer a.catch(ctx, &returned)
 	a.err = r.handle(ctx, a.info)
-	if a.err == nil && a.result != nil {
-		if err := tree.CheckJSON(a.result, r.config.MaxResultBytes); err != nil {
-			a.err = &badResultError{err}
-		}
+	if a.err == nil {
+		a.result, a.err = a.info.storedResult(a.result, r.config.MaxResultBytes)
+	} else if err := a.info.undecrypted.err(); err != nil {
+		a.err = err
 	}
 	returned = true
 }
@@ -189,16 +189,16 @@ func (r *runner) try(ctx context.Context, a *jobAttempt) {
 // runHandler is the innermost [Next]: it calls the job's handler.
 func runHandler(ctx context.Context, info *JobInfo) (err error) {
 	a := info.attempt
-	a.result, err = a.handler.run(ctx, info, a.claim, info.runner.childrenOf(a.claim))
+	a.result, err = a.handler.run(ctx, info, a.claim, info.runner.childrenOf(info, a.claim))
 	return err
 }
 
-func (r *runner) childrenOf(c *claim.Claim) *Children {
+func (r *runner) childrenOf(job *JobInfo, c *claim.Claim) *Children {
 	if c.Round == 0 {
 		return nil
 	}
 	return &Children{
 		Completed: c.Completed, Dead: c.Dead, Cancelled: c.Cancelled, Removed: c.Removed,
-		runner: r, fence: c.Fence, root: c.RootID,
+		job: job, runner: r, fence: c.Fence, root: c.RootID,
 	}
 }

@@ -106,7 +106,7 @@ func (c *Client) Stream(ctx context.Context, parent *tree.Node, children iter.Se
 	}
 	plan, err := tree.NewPlan(parent)
 	if err != nil {
-		return Streamed{}, err
+		return Streamed{}, c.db.Cipher().RedactPlanError(err)
 	}
 	began := time.Now()
 	rows, err := enqueue.Insert(ctx, c.db, plan)
@@ -229,6 +229,7 @@ func (c *Client) stream(
 					fit, err = chunk.Add(child)
 				}
 			}
+			err = c.db.Cipher().RedactPlanError(err)
 			switch fit {
 			case tree.FitFound:
 				out.Found++

@@ -2,10 +2,10 @@ package engine
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 
+	"github.com/coppicehq/coppice/internal/payload"
 	"github.com/coppicehq/coppice/internal/store/enqueue"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -63,8 +63,8 @@ func (e *SkippedError) Error() string {
 // expires.
 //
 // Errors: [*DeadError] as soon as the job is in the dead-letter queue, even if it is retried later; [*CancelledError];
-// [*SkippedError]; [ErrNotKept]; an error decoding the result as R; the context's error; a database error if the pool
-// is closed or the query is rejected (the role needs permission to write to the job's row).
+// [*SkippedError]; [ErrNotKept]; [ErrDecrypt]; an error decoding the result as R; the context's error; a database error
+// if the pool is closed or the query is rejected (the role needs permission to write to the job's row).
 //
 // The job must exist: for an unknown id, or one whose insert has not committed, Wait returns ErrNotKept at
 // once. Where no history is kept (tree.KeepFor) a result cannot be read after the job's end, with one
@@ -98,7 +98,7 @@ func Wait[R any](ctx context.Context, c *Client, id tree.ID) (R, error) {
 	case len(e.Result) == 0:
 		return result, nil
 	}
-	if err := json.Unmarshal(e.Result, &result); err != nil {
+	if err := c.db.Cipher().Decode(payload.Result(e.Kind), e.Result, &result); err != nil {
 		return result, fmt.Errorf("coppice: decode the result of job %d: %w", id, err)
 	}
 	return result, nil

@@ -7,12 +7,14 @@ package batcher
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/coppicehq/coppice/engine/internal/ctxerr"
+	"github.com/coppicehq/coppice/internal/payload"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 )
 
@@ -234,7 +236,7 @@ func (b *Batcher[Q, R]) run(ctx context.Context, tx *batch[Q, R]) {
 	case pgdb.IsStatementCancelled(err):
 		b.size.Shrink(tx.rows)
 	}
-	retryAlone := len(requests) > 1 && (pgdb.IsRejected(err) || pgdb.IsStatementCancelled(err))
+	retryAlone := len(requests) > 1 && (pgdb.IsRejected(err) || pgdb.IsStatementCancelled(err) || errors.Is(err, payload.ErrEncrypt))
 	wait := b.expectCallers(tx)
 	for i, c := range tx.calls {
 		if c.err, c.retryAlone = err, retryAlone; err == nil {

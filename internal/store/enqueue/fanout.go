@@ -45,6 +45,9 @@ var ErrNoNewChild = errors.New("no child of it is new, and that costs an attempt
 //
 // Locks: the job's row, then the new rows, which have higher ids, and their unique keys in ascending order.
 func FanOut(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, f jobsql.Fence, plan *tree.Plan) (out *FanOutResult, err error) {
+	if plan, err = db.Cipher().EncryptPlan(plan); err != nil {
+		return nil, err
+	}
 	err = retryRaces(ctx, func() error {
 		return db.Transact(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, func(tx pgx.Tx) (err error) {
 			out, err = fanOut(ctx, db, tx, worker, f, plan)

@@ -59,6 +59,9 @@ func (e *NotOpenError) Error() string {
 // Locks: the parent, before the insert if keys must be compared and otherwise briefly after it; the new rows, which
 // have higher ids; unique keys in ascending order.
 func AddChildren(ctx context.Context, db *pgdb.DB, parent tree.ID, plan *tree.Plan) (out *AddResult, err error) {
+	if plan, err = db.Cipher().EncryptPlan(plan); err != nil {
+		return nil, err
+	}
 	err = retryRaces(ctx, func() error {
 		return transact(ctx, db, func(tx pgdb.Tx) (err error) {
 			out, err = addChildren(ctx, db, tx, parent, plan, false)
@@ -75,6 +78,9 @@ func AddChildren(ctx context.Context, db *pgdb.DB, parent tree.ID, plan *tree.Pl
 // The parent stays locked until the transaction ends, which delays the whole batch of any worker that settles one of
 // its children. Commit promptly, and add to multiple parents in id order.
 func AddChildrenTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parent tree.ID, plan *tree.Plan) (out *AddResult, err error) {
+	if plan, err = db.Cipher().EncryptPlan(plan); err != nil {
+		return nil, err
+	}
 	err = retryRaces(ctx, func() error {
 		return inCallerSession(ctx, db, tx, plan, func(tx pgdb.Tx, plan *tree.Plan) error {
 			return pgdb.WithSavepoint(ctx, tx, func(tx pgdb.Tx) (err error) {

@@ -18,6 +18,7 @@ type FinalState struct {
 	ID     tree.ID
 	State  tree.State // completed, cancelled or dead; "": the history was not kept, or the job does not exist
 	Result json.RawMessage
+	Kind   string // of a job that completed or was cancelled
 	// Skipped is set if the job completed without running.
 	Skipped bool
 	Reason  tree.Reason // of a dead letter
@@ -39,13 +40,13 @@ RETURNING CASE WHEN j.state = 'ready' THEN j.queue ELSE '' END`
 // results_pkey. It also returns live jobs that are not flagged or whose parent is not yet known. It takes no locks.
 const endedSQL = `
 SELECT u.id, j.live IS NOT NULL, coalesce(NOT j.awaited, false), coalesce(j.parent_id, -1),
-	coalesce(d.state, h.state, r.state, ''), coalesce(h.result, r.value),
+	coalesce(d.state, h.state, r.state, ''), coalesce(h.result, r.value), coalesce(h.kind, r.kind, ''),
 	coalesce(h.skipped, false), coalesce(d.reason, ''), coalesce(h.actor, '') AS actor, coalesce(d.error, h.error, '') AS error
 FROM unnest($1::bigint[], $2::bigint[]) AS u(id, parent)
 LEFT JOIN LATERAL (SELECT true AS live, j.parent_id, j.awaited FROM {s}.jobs j WHERE j.id = u.id OFFSET 0) j ON true
 LEFT JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d ON true
 LEFT JOIN LATERAL (SELECT * FROM {s}.history h WHERE h.id = u.id LIMIT 1) h ON true
-LEFT JOIN LATERAL (SELECT 'completed' AS state, r.value FROM {s}.results r
+LEFT JOIN LATERAL (SELECT 'completed' AS state, r.value, r.kind FROM {s}.results r
 	WHERE r.parent_id = u.parent AND r.child_id = u.id AND r.value IS NOT NULL) r ON true
 WHERE j.live IS NULL OR u.parent = 0 OR NOT j.awaited`
 
@@ -88,7 +89,7 @@ func Await(ctx context.Context, db *pgdb.DB, jobs []Awaited) (*AwaitResult, erro
 			var e FinalState
 			var live, missed bool
 			var parent tree.ID
-			columns := []any{&e.ID, &live, &missed, &parent, &e.State, &e.Result, &e.Skipped, &e.Reason, &e.Actor, &e.Error}
+			columns := []any{&e.ID, &live, &missed, &parent, &e.State, &e.Result, &e.Kind, &e.Skipped, &e.Reason, &e.Actor, &e.Error}
 			_, err := pgx.ForEachRow(rows, columns, func() error {
 				if missed {
 					out.Missed = append(out.Missed, e.ID)

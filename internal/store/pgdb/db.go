@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/coppicehq/coppice/internal/payload"
 	"github.com/coppicehq/coppice/migrations"
 )
 
@@ -24,6 +25,7 @@ type DB struct {
 	quoted     string // as SQL
 	textParams bool   // the pool sends parameters as text
 	statements *statementCache
+	cipher     payload.Cipher
 
 	// Redacted copies share the following fields.
 
@@ -56,6 +58,16 @@ func (db *DB) Redacted() *DB {
 	redacted.statements = newStatementCache(db.quoted, true)
 	return &redacted
 }
+
+// WithCodec returns a copy of db whose [DB.Cipher] uses codec, which may be nil.
+func (db *DB) WithCodec(codec payload.Codec) *DB {
+	encrypting := *db
+	encrypting.cipher = payload.NewCipher(codec)
+	return &encrypting
+}
+
+// Cipher returns what encrypts and decrypts payloads. Without a codec, it stores them as they are.
+func (db *DB) Cipher() payload.Cipher { return db.cipher }
 
 // Schema returns the schema's name as it was given.
 func (db *DB) Schema() string { return db.schema }
