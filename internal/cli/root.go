@@ -53,6 +53,7 @@ usage error, 3 database unreachable or schema incompatible, 130 interrupted or o
 		a.jobCommand(),
 		a.dlqCommand(),
 		a.bulkCommand(),
+		a.scheduleCommand(),
 		a.queueCommand(),
 		a.limitCommand(),
 		a.auditCommand(),

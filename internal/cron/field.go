@@ -163,7 +163,7 @@ func (f field) checkStep(low, high, step int, open bool) (note string, err error
 		return "", fmt.Errorf("a step must be at least 1; for every %s, write *", f.unit)
 	case step == 1, open && even && (step == size || low+step <= high):
 		return "", nil
-	case open && 2*step > size, low+step > high:
+	case step > high-low, open && 2*step > size:
 		var values []string
 		for n := 0; n <= (high-low)/step; n++ {
 			values = append(values, strconv.Itoa(low+n*step))

@@ -19,7 +19,7 @@ const MaxLength = 1000
 const expectedFields = "five fields (minute, hour, day of month, month, day of week), or six with the second first"
 
 var (
-	zonePrefix  = regexp.MustCompile(`(?i)^(?:CRON_)?TZ ?= ?(\S*) ?`)
+	zonePrefix  = regexp.MustCompile(`(?i)^(?:CRON_)?TZ=(\S*) ?`)
 	comment     = regexp.MustCompile(`(^| )#.*`)
 	spacedComma = regexp.MustCompile(` ?, ?`)
 )

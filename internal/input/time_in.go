@@ -1,0 +1,43 @@
+package input
+
+import (
+	"strings"
+	"time"
+)
+
+// TimeIn parses a [Time] as seen from now, and reads one without a zone in the given zone. A date alone is its first second or, if
+// endOfDay is set, its last.
+func TimeIn(text string, zone *time.Location, now time.Time, endOfDay bool) (time.Time, error) {
+	moment, err := Time(text)
+	if err != nil {
+		return time.Time{}, err
+	}
+	at, upper := moment.From(now), strings.ToUpper(strings.Join(strings.Fields(text), " "))
+	m := timeForm.FindStringSubmatch(numericDate(upper))
+	switch {
+	case m == nil, m[9] != "":
+		return at, nil
+	case strings.HasSuffix(upper, " UTC"):
+		zone = time.UTC
+	}
+	if m[4] == "" && endOfDay {
+		return inZone(at.AddDate(0, 0, 1), zone).Add(-time.Second), nil
+	}
+	return inZone(at, zone), nil
+}
+
+// inZone returns when a zone's clock first shows the time that wall has in UTC, or the end of the gap if it skips that time.
+func inZone(wall time.Time, zone *time.Location) time.Time {
+	offsetAt := func(t time.Time) time.Duration {
+		_, seconds := t.In(zone).Zone()
+		return time.Duration(seconds) * time.Second
+	}
+	before, after := offsetAt(wall.Add(-day)), offsetAt(wall.Add(day))
+	for _, offset := range []time.Duration{before, after} {
+		if at := wall.Add(-offset); offsetAt(at) == offset {
+			return at
+		}
+	}
+	start, _ := wall.Add(-before).In(zone).ZoneBounds()
+	return start.UTC()
+}
