@@ -41,7 +41,7 @@ const (
 	// another dead letter of its tree.
 	RefusedOften RefusedBecause = deadletter.RefusedOften
 	// RefusedSuperseded means that SkipSuperseded cannot cancel a superseded dead letter of the tree, because it has
-	// live descendants. Cancel them or wait for them first.
+	// live descendants, or Reopen would give it some. Cancel them or wait for them first, or use Detach.
 	RefusedSuperseded RefusedBecause = deadletter.RefusedSuperseded
 	// RefusedLiveChildren means that the entry cannot be deleted because it has live children.
 	RefusedLiveChildren RefusedBecause = deadletter.RefusedLiveChildren

@@ -98,7 +98,7 @@ func (r *Retry) warnings() []Warning {
 	}{
 		{dlq.RefusedOften, fmt.Sprintf("died again after %d retries", dlq.MaxRestores), []string{"again"}},
 		{dlq.RefusedInFlight, "another job of the tree died in a step that must not run twice", nil},
-		{dlq.RefusedSuperseded, "a superseded job of the tree still has live descendants", nil},
+		{dlq.RefusedSuperseded, "a superseded job of the tree has live or reopened descendants", nil},
 		{dlq.RefusedClosing, "an ancestor is being cancelled or stopped", nil},
 		{dlq.RefusedBusy, "the parent is running a step that must not run twice", nil},
 		{dlq.RefusedNotDead, "not in the dead-letter queue", nil},

@@ -40,7 +40,7 @@ const (
 	// dead letter of its tree.
 	RefusedOften RefusedBecause = "died_often"
 	// RefusedSuperseded means that RestoreOptions.SkipSuperseded cannot cancel a superseded dead letter of the tree,
-	// because it has live descendants. Cancel them or wait for them first.
+	// because it has live descendants, or Reopen would give it some. Cancel them or wait for them first, or use Detach.
 	RefusedSuperseded RefusedBecause = "superseded"
 	// RefusedLiveChildren means that a dead letter cannot be deleted because it has live children. Cancel them or wait
 	// for them first.
@@ -98,7 +98,8 @@ func (r Refusal) String() string {
 	case RefusedLiveChildren:
 		why = "has live children; cancel them first, or wait for them"
 	case RefusedSuperseded:
-		why = fmt.Sprintf("has to wait: job %d of its tree is superseded but has live descendants; cancel them, or wait for them", r.Ancestor)
+		why = fmt.Sprintf("has to wait: job %d of its tree is superseded but has live or reopened descendants; "+
+			"cancel them, wait for them, or detach instead of reopening", r.Ancestor)
 	case RefusedClosing:
 		why = fmt.Sprintf("has to wait: its ancestor %d is being cancelled or stopped; try again when that has ended", r.Ancestor)
 	case RefusedBusy:

@@ -77,3 +77,18 @@ func TestRetriedKeysAreLookedUpInTheIndex(t *testing.T) {
 		pg_stat_get_xact_numscans('coppice.audit_dropped_keys'::regclass)`).Scan(&scans[0], &scans[1]))
 	require.Equal(t, [2]int{0, 1}, scans, "even an empty table must not get a sequential scan, since the plan is cached")
 }
+
+func TestNoFinalizerIsReopenedBelowASupersededJob(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	k.Exec(`SELECT setval('coppice.job_ids', 10);
+		INSERT INTO coppice.jobs (id, root_id, state, kind, queue, args, dedup_key) VALUES (4, 4, 'ready', 'k', 'q', '{}', 'key');
+		INSERT INTO coppice.history (id, root_id, parent_id, state, kind, queue, args, round, dead, on_dead)
+			VALUES (2, 1, 1, 'completed', 'k', 'q', '{}', 1, 1, 'proceed');
+		INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, reason, kind, queue, args, round, completed, dropped_key)
+			VALUES (1, 1, NULL, 'dead', 'fatal', 'k', 'q', '{}', 1, 1, 'key'), (3, 1, 2, 'dead', 'fatal', 'k', 'q', '{}', 0, 0, NULL)`)
+	got := k.MustRestore(store.RestoreOptions{SkipSuperseded: true, Reopen: true}, 3)
+	require.Equal(t, []dlq.Refusal{{ID: 3, Because: dlq.RefusedSuperseded, Ancestor: 1}}, got.Refused)
+	got = k.MustRestore(store.RestoreOptions{SkipSuperseded: true, Detach: true}, 1, 3)
+	require.Equal(t, [2]int{1, 1}, [2]int{got.Skipped, got.Jobs})
+}

@@ -135,14 +135,14 @@ const (
 )
 
 // decideSkipping is decideRestorable with SkipSuperseded. It fills in rs.skip, and leaves the read set as if those dead
-// letters were gone. It refuses the entries of a tree in which one of them has live children, which need their parent.
+// letters were gone. It refuses the entries of a tree in which one of them has live or reopened children, which need it.
 func decideSkipping(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, e entrySet, roots []int64, o RestoreOptions) error {
 	var refused []Refusal
 	for {
 		if err := findSkipped(ctx, db, tx, rs, e, roots, o); err != nil {
 			return err
 		}
-		blocked := rs.skip.blockedTrees()
+		blocked := rs.blockedTrees()
 		if len(blocked) == 0 {
 			rs.refused = append(rs.refused, refused...)
 			return rs.excludeSkipped(ctx, db, tx)
@@ -219,11 +219,15 @@ func (s *skipSet) successorOf() func(int64) HeldKey {
 	})
 }
 
-// blockedTrees returns, by tree, the first superseded job that has live descendants.
-func (s *skipSet) blockedTrees() map[int64]int64 {
-	blocked, above := map[int64]int64{}, s.successorOf()
-	for _, id := range pgdb.SortedKeys(s.jobs) {
-		if job := s.jobs[id]; job.pending > 0 && blocked[job.root] == 0 {
+// blockedTrees returns, by tree, the first superseded job that has live descendants, or would once they are reopened.
+func (rs *readSet) blockedTrees() map[int64]int64 {
+	regains := map[int64]bool{}
+	for id := range rs.reopened {
+		regains[rs.parentOf(id)] = true
+	}
+	blocked, above := map[int64]int64{}, rs.skip.successorOf()
+	for _, id := range pgdb.SortedKeys(rs.skip.jobs) {
+		if job := rs.skip.jobs[id]; (job.pending > 0 || regains[id]) && blocked[job.root] == 0 {
 			blocked[job.root] = int64(above(id).ID)
 		}
 	}
