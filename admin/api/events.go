@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	eventInterval  = time.Second      // between the source's queries
+	eventInterval  = time.Second      // between the source's queries, at least
+	maxEventPause  = 15 * time.Second // and at most: they are paced like a refresh
 	eventHeartbeat = 15 * time.Second // keeps proxies from closing a quiet stream, and detects a vanished client
 	eventStreamAge = 5 * time.Minute  // then the client reconnects, so a vanished one is dropped in any case
 	maxListeners   = 1_000
@@ -70,7 +71,7 @@ func streamEvents(ctx context.Context, c *call, _ *struct{}) (func(huma.Context)
 
 // eventSource polls the database once for all listeners, and only while there are any. It never waits for a listener.
 type eventSource struct {
-	ticks <-chan time.Time // replaces the ticker in tests
+	ticks <-chan time.Time // replaces the pauses in tests
 
 	mu        sync.Mutex
 	listeners map[*listener]struct{}
@@ -125,11 +126,8 @@ func (e *eventSource) remove(l *listener) {
 }
 
 func (s *server) pollChanges(ctx context.Context) {
-	ticks := s.events.ticks
-	if ticks == nil {
-		ticks = time.Tick(eventInterval)
-	}
 	for failing := false; ; {
+		began := time.Now()
 		// Cancelling a query would close its connection, so one that has started may finish.
 		query, cancel := context.WithTimeout(context.WithoutCancel(ctx), readyTimeout)
 		versions, err := changes.Versions(query, pgdb.Of(s.config.Store))
@@ -143,6 +141,11 @@ func (s *server) pollChanges(ctx context.Context) {
 			s.config.Logger.WarnContext(ctx, "cannot look for changes; retrying", "error", err)
 		}
 		failing = err != nil
+		ticks := s.events.ticks
+		if ticks == nil {
+			pause := time.Duration(s.events.count()) * pausePerCost * time.Since(began)
+			ticks = time.After(min(max(pause, eventInterval), maxEventPause))
+		}
 		select {
 		case <-ctx.Done():
 			return

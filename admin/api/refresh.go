@@ -19,9 +19,9 @@ const (
 	refreshAfterHeader = "Coppice-Refresh-After"
 
 	pausePerStream = 100 * time.Millisecond
-	pausePerCost   = 10               // times the duration of the read, for each stream
-	maxRefreshAge  = 30 * time.Second // the longest pause, and the oldest shared answer
-	maxSharedReads = 200
+	pausePerCost   = 20              // times the duration of the read, for each stream
+	maxRefreshAge  = 5 * time.Minute // the longest pause, and the oldest shared answer
+	maxSharedReads = 500
 )
 
 // sharedReads holds the answers to recent refreshes.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -29,6 +30,7 @@ type bench struct {
 	rows, pairs int
 	measuring   bool // false: the run only checks the benchmark
 	url         string
+	random      *rand.Rand
 	store       *store.Store
 	server      *httptest.Server
 	cookies     []*http.Cookie    // of a browser's session
@@ -38,6 +40,7 @@ type bench struct {
 func TestConsoleAtScale(t *testing.T) {
 	testspeed.Slow(t)
 	b := &bench{rows: consolebench.MinRows, pairs: 1, url: os.Getenv("COPPICE_CONSOLE_DATABASE")}
+	b.random = rand.New(rand.NewPCG(1, 1))
 	if rows := os.Getenv("COPPICE_CONSOLE_ROWS"); rows != "" {
 		b.measuring, b.rows, b.pairs = true, number(t, rows), number(t, cmp.Or(os.Getenv("COPPICE_CONSOLE_PAIRS"), "4"))
 	}

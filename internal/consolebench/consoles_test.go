@@ -27,8 +27,8 @@ type crowd struct {
 	events   atomic.Int64
 }
 
-// openConsoles opens the event streams. The pages count as loaded: refresh starts their refreshes, which are spread evenly over
-// their pauses, and stop closes everything.
+// openConsoles opens the event streams. The pages count as loaded: refresh starts their refreshes, and stop closes everything.
+// Each read starts at a random point of its pause, so that on average a short period sees as many as a long one.
 func (b *bench) openConsoles(t *testing.T) (c *crowd, refresh, stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -44,15 +44,16 @@ func (b *bench) openConsoles(t *testing.T) (c *crowd, refresh, stop func()) {
 		}
 	}
 	require.Len(t, streams, consoles)
-	for n, p := range shown {
+	for _, p := range shown {
 		for _, read := range p.reads {
 			if read.every == 0 {
 				continue
 			}
 			r := b.request(t, read.request).WithContext(ctx)
 			pause, _ := c.load(r, read.every, 0)
+			first := b.random.Float64()
 			for i, changedAt := range streams[:p.open] {
-				phase := (float64(i) + float64(n)/float64(len(shown))) / float64(p.open)
+				phase := first + float64(i)/float64(p.open)
 				c.running.Go(func() {
 					<-start
 					c.refresh(r, read.every, changedAt, pause, time.Duration(phase*float64(pause)))

@@ -30,7 +30,6 @@ type cost struct {
 	cpu     float64 // seconds, of the whole machine; NaN if unknown
 }
 
-// compareConsoles drains enough jobs, at full size, to last about as long as the longest pause between refreshes.
 func (b *bench) compareConsoles(t *testing.T) {
 	client := b.client(t)
 	b.compare(t, b.rows/5, func(with bool) cost {
@@ -90,16 +89,16 @@ func (b *bench) compare(t *testing.T, jobs int, drain func(with bool) cost) {
 func (b *bench) timeConsoles(t *testing.T) {
 	period := 300 * time.Millisecond
 	if b.measuring {
-		period = 30 * time.Second
+		period = 5 * time.Minute // the longest pause between refreshes
 	}
 	cpuPerSecond := func(d time.Duration) float64 {
 		began, cpu := time.Now(), machineCPU()
-		for ticks := time.Tick(period / 60); time.Since(began) < d; <-ticks {
+		for ticks := time.Tick(min(period/60, 500*time.Millisecond)); time.Since(began) < d; <-ticks {
 			b.exec(t, `INSERT INTO coppice.audit (action, actor) VALUES ('hold', 'bench')`)
 		}
 		return (machineCPU() - cpu) / time.Since(began).Seconds()
 	}
-	idle := cpuPerSecond(period / 3)
+	idle := cpuPerSecond(period / 10)
 	c, refresh, stop := b.openConsoles(t)
 	defer stop()
 	refresh()
