@@ -66,6 +66,8 @@ func TestConsole(t *testing.T) {
 		{"a queue's concurrency can be limited", testConcurrency},
 		{"the chart shows the sampled queue depth", testQueueDepth},
 		{"the overview leads to the incomplete trees", testIncompleteTrees},
+		{"the overview names causes that recurred", testRecurredCause},
+		{"delayed updates are announced", testDelayedUpdates},
 		{"a page survives an outage of the server", testServerOutage},
 		{"switching databases keeps the section", testSwitch},
 		{"the blocking child is one click away", testBlockingPath},

@@ -52,6 +52,7 @@ func testKeep(t *testing.T, s *site, b *tab) {
 	b.see("Never: it is kept")
 	b.see("for the postmortem")
 	b.click("Stop keeping")
+	b.seeIn("dialog", "deleted by the next purge")
 	b.click("Stop keeping")
 	b.see("Never: the queue keeps dead letters")
 

@@ -51,6 +51,7 @@ func TestIncidentIsCleanedUpInFifteenActions(t *testing.T) {
 	b.click("Detach orphans")
 	b.see("Nothing stays held or is refused")
 	b.click("Start with a canary")
+	b.see("The canary takes the oldest dead letters")
 	b.click("Retry " + human.Plural(size.DeadLetters()-size.Imports.Dead-len(s.Superseded), "job"))
 	b.see("No dead letters")
 	require.NoError(t, s.Drain(t.Context()))

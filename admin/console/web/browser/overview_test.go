@@ -1,10 +1,15 @@
 package browser_test
 
 import (
+	"fmt"
+	"net/http"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/incident"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -34,6 +39,33 @@ func testIncompleteTrees(t *testing.T, s *site, b *tab) {
 	b.visit("/")
 	b.click("Show incomplete trees")
 	b.seeExactly("tbody a.clamp > span", slices.Repeat([]string{incident.KindDigest}, s.Size.Digests.Trees)...)
+}
+
+func testRecurredCause(t *testing.T, s *site, b *tab) {
+	t.Helper()
+	id := s.insertDead(t, anyJob{"recurring", "{}"}, engine.By{Actor: "test", Reason: "the printer is out of paper"})
+	_, err := s.Client.Store().Pool().Exec(t.Context(), `UPDATE coppice.dead_jobs SET restores = 1, reason = 'fatal' WHERE id = $1`, int64(id))
+	require.NoError(t, err)
+	b.visit("/")
+	b.see("recurred after a retry")
+	b.click("Review jobs")
+	b.see(fmt.Sprint("recurring #", id))
+}
+
+// Each event stream lengthens the pause between refreshes by a tenth of a second.
+func testDelayedUpdates(t *testing.T, s *site, b *tab) {
+	t.Helper()
+	for range 610 {
+		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, s.url+"api/v1/events", nil)
+		require.NoError(t, err)
+		response, err := http.DefaultClient.Do(request)
+		require.NoError(t, err)
+		defer response.Body.Close()
+		require.Equal(t, http.StatusOK, response.StatusCode)
+	}
+	b.visit("/queues")
+	b.see("Updates are delayed")
+	b.assertAccessible("a page with delayed updates")
 }
 
 func testServerOutage(t *testing.T, s *site, b *tab) {

@@ -41,6 +41,10 @@ export const refusals = new Store(0);
 /** Counts the changes made from this page, after which everything is read again. */
 export const edits = new Store(0);
 
+export function refreshAll() {
+  edits.set(edits.value + 1);
+}
+
 /** Returns the address of a route. Parameters that its path does not name go into the query. */
 export function address(path: string, params: object = {}): string {
   const query = { ...params } as Params;

@@ -8,8 +8,12 @@ export interface Query<T> {
   error?: Error;
   /** The number of edits that had been made from this page when the answer was requested. */
   edition?: number;
+  /** Whether the server has asked for a long pause before the next answer. */
+  slow?: boolean;
   reload: () => void;
 }
+
+const longPauseSeconds = 60;
 
 export interface Options {
   /** The shortest pause between refreshes in seconds, or "never" to refresh only after edits from this page. */
@@ -44,7 +48,7 @@ export function useLoad<T>(key: string | null, load: (signal: AbortSignal) => Pr
       let failed = false;
       try {
         const data = await latest.current(abort.signal);
-        if (!abort.signal.aborted) setState({ key, data, edition });
+        if (!abort.signal.aborted) setState({ key, data, edition, slow: pace.pause > longPauseSeconds });
       } catch (error) {
         failed = true;
         if (!abort.signal.aborted) setState((old) => ({ ...(old.key === key && old), key, error: error as Error }));

@@ -64,14 +64,28 @@ export function DeleteDialog({ selection }: { selection: DeadSelection }) {
 }
 
 export function KeepDialog({ selection, keep }: { selection: DeadSelection; keep: boolean }) {
+  const path = keep ? "/dead-letters/keep" : "/dead-letters/unkeep";
+  const preview = usePreview(null, (signal) => send("post", path, { ...selection.body(), dry_run: true }, { signal }));
   const run = async (reason?: string) => {
-    const result = await send("post", keep ? "/dead-letters/keep" : "/dead-letters/unkeep", { ...selection.body(), reason });
+    const result = await send("post", path, { ...selection.body(), ...confirmed(preview.data), reason });
     return withRefusals(`${keep ? "Keeping" : "No longer keeping"} ${plural(result.changed, "dead letter")}`, result);
   };
   return (
-    <ActionDialog title={keep ? "Keep dead letters" : "Stop keeping dead letters"} confirm={keep ? "Keep" : "Stop keeping"} run={run}>
+    <ActionDialog
+      title={keep ? "Keep dead letters" : "Stop keeping dead letters"}
+      confirm={keep ? "Keep" : "Stop keeping"}
+      disabled={!preview.current}
+      run={run}
+    >
       <Scope selection={selection} />
-      <p>{keep ? "Retention will not purge them." : "Retention will purge them when their queue's period has passed."}</p>
+      <Previewed preview={preview}>
+        {(plan) => (
+          <Figures>
+            <Figure name="Dead letters" value={count(plan.matched ?? 0)} note={keep ? "exempt from retention" : "subject to retention"} />
+            {!keep && <Figure name="Past retention" value={count(plan.expired)} note="deleted by the next purge" />}
+          </Figures>
+        )}
+      </Previewed>
     </ActionDialog>
   );
 }

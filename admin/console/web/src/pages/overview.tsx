@@ -75,6 +75,16 @@ export function Findings({ status }: { status: Status }) {
           </Button>
         </Finding>
       )}
+      {status.died_again.length > 0 && (
+        <Finding
+          icon={TriangleAlert}
+          tone="bad"
+          title={`${plural(status.died_again.length, "cause")} recurred after a retry`}
+          detail="Another retry is likely to fail too, unless the cause or the args have changed."
+        >
+          <Button href={href("/dead-letters", { tab: "entries", cause: status.died_again })}>Review jobs</Button>
+        </Finding>
+      )}
       {stalled_trees.count > 0 && (
         <Finding
           icon={TriangleAlert}

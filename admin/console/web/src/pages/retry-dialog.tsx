@@ -7,6 +7,7 @@ import { ActionDialog, Previewed, usePreview, type Outcome, type Preview } from 
 import { Check, Choice, Field, useForm } from "../ui/form";
 import { Figure, Figures, Notice } from "../ui/layout";
 import { JobLink, TreeLink } from "../ui/values";
+import { confirmed } from "./confirmed";
 import { Scope, type DeadSelection } from "./dead-selection";
 
 type Plan = Schema["PlanResult"];
@@ -173,8 +174,15 @@ export function RetryDialog({ selection }: { selection: DeadSelection }) {
   const offer = (option: "release" | "skip_superseded" | "again") => offered.has(option) || form[option];
   const offerOrphans = offered.has("detach") || form.orphans !== "leave";
   const changes = plan ? plan.jobs + plan.skipped : 0;
-  const run = async (reason?: string) =>
-    outcome(await send("post", "/dead-letters/retry", { ...selection.body(), ...restoreOptions(form), ...rolloutOptions(form), reason }));
+  const body = () => ({ ...selection.body(), ...restoreOptions(form), ...rolloutOptions(form) });
+  const canary = usePreview([planned, form.canary, form.canaryTrees], async (signal) =>
+    form.canary ? send("post", "/dead-letters/retry", { ...body(), dry_run: true }, { signal }) : null,
+  );
+  const missed = canary.current && canary.data?.warnings.find((warning) => warning.type === "canary");
+  const run = async (reason?: string) => {
+    const counted = confirmed(plan?.more ? { as_of: plan.as_of } : plan);
+    return outcome(await send("post", "/dead-letters/retry", { ...body(), ...counted, reason }));
+  };
 
   return (
     <ActionDialog
@@ -265,6 +273,7 @@ export function RetryDialog({ selection }: { selection: DeadSelection }) {
               {form.stop && <Field label="Failure threshold (%)" {...bind("stopPercent")} />}
             </div>
           </div>
+          {missed && <Notice tone="warn">{capitalize(missed.text)}</Notice>}
         </fieldset>
       )}
       <div class="fields">

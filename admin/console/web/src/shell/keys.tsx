@@ -1,6 +1,6 @@
 import { Fragment } from "preact";
 import { useState } from "preact/hooks";
-import { edits } from "../data/api";
+import { refreshAll } from "../data/api";
 import { href, navigate } from "../data/route";
 import { shortcuts, theme, timeZone, useStore } from "../data/store";
 import { Button } from "../ui/button";
@@ -20,7 +20,7 @@ export function listenForKeys(): () => void {
     if (section) navigate(href(section.path));
     else if (event.key === "?") openDialog(<ShortcutsDialog />);
     else if (event.key === "/") openDialog(<FindDialog />);
-    else if (event.key === "r") edits.set(edits.value + 1);
+    else if (event.key === "r") refreshAll();
     else return;
     event.preventDefault();
   };

@@ -1,6 +1,6 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { edits } from "../data/api";
+import { refreshAll } from "../data/api";
 import { navigate } from "../data/route";
 import { Button } from "./button";
 import { closeDialog, Dialog } from "./dialog";
@@ -69,7 +69,7 @@ export function perform(change: () => Promise<Outcome>) {
 
 function finish({ message, tone, next }: Outcome) {
   closeDialog();
-  edits.set(edits.value + 1);
+  refreshAll();
   if (message) toast(message, tone);
   if (next) navigate(next);
 }

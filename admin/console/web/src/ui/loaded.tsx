@@ -1,6 +1,6 @@
 import { CloudOff, Lock, RefreshCw, SearchX, TriangleAlert } from "lucide";
 import type { ComponentChildren } from "preact";
-import { Problem } from "../data/api";
+import { Problem, refreshAll } from "../data/api";
 import { count } from "../data/format";
 import type { Query } from "../data/query";
 import type { Rows } from "../data/rows";
@@ -46,8 +46,14 @@ export function Failure({ error, retry, missing }: { error: Error; retry: () => 
   );
 }
 
-/** Marks data whose refresh failed, without moving it. */
+/** Marks data whose refresh failed or is far off, without moving it. */
 function Outdated({ query }: { query: Query<unknown> }) {
+  if (!query.error && query.slow)
+    return (
+      <Button class="outdated" icon={RefreshCw} onClick={refreshAll}>
+        Updates are delayed. Refresh now
+      </Button>
+    );
   return (
     query.error && (
       <Button class="outdated" icon={CloudOff} label={`Out of date. ${query.error.message}`} onClick={query.reload}>
