@@ -42,6 +42,7 @@ type Client struct {
 	notifier *notifier.Notifier
 	waiters  *waiters
 	inserts  *insertBatcher
+	hooks    clientHooks
 
 	created time.Time
 	silence silence // how long inserts have had no response
@@ -67,9 +68,14 @@ func NewClient(pool *pgxpool.Pool, config ClientConfig) (*Client, error) {
 	return c, nil
 }
 
-// Close waits until the wake-ups of earlier inserts have been sent, or ctx ends. Call it before a
-// short-lived program exits; the client can still be used.
-func (c *Client) Close(ctx context.Context) error { return c.notifier.Flush(ctx) }
+// Close waits until the wake-ups of earlier inserts have been sent and queued [Hooks] have been called, or ctx ends. Call
+// it before a short-lived program exits; the client can still be used.
+func (c *Client) Close(ctx context.Context) error {
+	if err := c.notifier.Flush(ctx); err != nil {
+		return err
+	}
+	return c.hooks.flush(ctx)
+}
 
 // Store returns the store that the client works on.
 func (c *Client) Store() *store.Store { return c.store }

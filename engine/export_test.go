@@ -50,3 +50,6 @@ func (w *Worker) SetLinger(d time.Duration) { w.settler.Linger = d }
 
 // LingerPaused reports whether lingering is paused.
 func (w *Worker) LingerPaused() bool { return w.settler.LingerPaused() }
+
+// LimitHookQueue sets the size of the queue of the ith set of hooks, which must not have been used.
+func (c *Client) LimitHookQueue(i, bytes int) { c.hooks.load().sets[i].queue.limit = bytes }

@@ -48,7 +48,13 @@ func (w *fanOutWriter) settle(a *jobAttempt) bool {
 		a.err = &badFanOutError{w.client.db.Cipher().RedactPlanError(err)}
 		return false
 	}
-	if err := w.write(a, plan); err != nil {
+	call, err := w.beginFanOut(a, plan)
+	if err != nil {
+		a.err = err
+		return false
+	}
+	if err := w.write(a, plan, call); err != nil {
+		call.end(nil, Streamed{ID: a.claim.ID}, err)
 		a.err = err
 		return false
 	}
@@ -71,7 +77,7 @@ const (
 // write writes a fan-out. Like a settle, it retries until the database is available or, if the worker is
 // stopping, for the length of a lease. The fence makes this safe: repeating a committed fan-out reports a lost claim.
 // If tries keep failing for a lease although the database is available, it returns the error.
-func (w *fanOutWriter) write(a *jobAttempt, plan *tree.Plan) error {
+func (w *fanOutWriter) write(a *jobAttempt, plan *tree.Plan, call *insertCall) error {
 	claimed := a.claim
 	deadline := w.sinceStart() + w.config.Lease
 	failAt := deadline // a lease after the database was last unavailable
@@ -87,6 +93,7 @@ func (w *fanOutWriter) write(a *jobAttempt, plan *tree.Plan) error {
 		var duplicate *DuplicateError
 		switch {
 		case err == nil:
+			w.report(a, call, got, try > 0)
 			w.written(a, plan, got, try > 0)
 			return nil
 		case errors.As(err, &dead):
@@ -105,6 +112,8 @@ func (w *fanOutWriter) write(a *jobAttempt, plan *tree.Plan) error {
 			w.held.forget(claimed.Fence)
 			w.doubtClaims()
 			w.abandoned.Add(1)
+			call.end(nil, Streamed{ID: claimed.ID}, err)
+			w.reports.report(a, StatusUnknown)
 			w.logs.job(slog.LevelWarn, "coppice: fan-out given up", claimed, slog.String("error", err.Error()))
 			return nil
 		case w.sinceStart() > failAt:
@@ -115,6 +124,27 @@ func (w *fanOutWriter) write(a *jobAttempt, plan *tree.Plan) error {
 		<-time.After(retryDelay(try))
 	}
 }
+
+// report tells hooks the result of a fan-out.
+func (w *fanOutWriter) report(a *jobAttempt, call *insertCall, got *enqueue.FanOutResult, repeated bool) {
+	children := Streamed{ID: a.claim.ID, Made: got.Made, Found: got.Found}
+	switch {
+	case got.Stopped:
+		call.end(nil, children, errFanOutStopped)
+		w.reports.expect(a)
+	case got.Lost && repeated:
+		call.end(nil, children, ErrClaimLost)
+		w.reports.report(a, StatusUnknown)
+	case got.Lost:
+		call.end(nil, children, ErrClaimLost)
+		w.reports.report(a, StatusLost)
+	default:
+		call.end(nil, children, nil)
+		w.reports.report(a, StatusFannedOut)
+	}
+}
+
+var errFanOutStopped = errors.New("coppice: the fan-out was discarded because the job was asked to stop")
 
 // written handles the result of a fan-out. If it was repeated, a lost claim may mean that an earlier try committed.
 func (w *fanOutWriter) written(a *jobAttempt, plan *tree.Plan, got *enqueue.FanOutResult, repeated bool) {

@@ -99,6 +99,10 @@ func (i Inserter) InsertMany(ctx context.Context, nodes ...*tree.Node) ([]Receip
 	if err != nil {
 		return nil, i.client.db.Cipher().RedactPlanError(err)
 	}
+	call, err := i.client.beginInsert(ctx, plan, 0, i.tx != nil)
+	if err != nil {
+		return nil, err
+	}
 	var rows []enqueue.Inserted
 	if i.tx != nil {
 		rows, err = enqueue.InsertTx(ctx, i.client.db, i.tx, plan)
@@ -108,6 +112,7 @@ func (i Inserter) InsertMany(ctx context.Context, nodes ...*tree.Node) ([]Receip
 		i.client.inserted(began, err)
 	}
 	if err != nil {
+		call.end(nil, Streamed{}, err)
 		return nil, err
 	}
 	signal := Signal{Cause: ErrInTransaction}
@@ -120,6 +125,7 @@ func (i Inserter) InsertMany(ctx context.Context, nodes ...*tree.Node) ([]Receip
 			out[n].Signal = signal
 		}
 	}
+	call.end(out, Streamed{}, nil)
 	if job := JobFrom(ctx); job != nil && job.runner != nil {
 		job.runner.settler.PauseLinger()
 		job.runner.logs.warnIfOwnDuplicate(job, out)
@@ -175,19 +181,24 @@ func (i Inserter) AddChildren(ctx context.Context, parent tree.ID, children ...*
 		return out, fmt.Errorf("coppice: add children to job %d: %w", parent, err)
 	}
 	plan, err := tree.NewFanOut(children...)
+	if err != nil {
+		return out, i.client.db.Cipher().RedactPlanError(err)
+	}
+	call, err := i.client.beginInsert(ctx, plan, parent, i.tx != nil)
+	if err != nil {
+		return out, err
+	}
 	var added *enqueue.AddResult
-	switch {
-	case err != nil:
-		err = i.client.db.Cipher().RedactPlanError(err)
-	case i.tx == nil:
+	if i.tx == nil {
 		added, err = i.client.addPlan(ctx, parent, plan)
-	default:
+	} else {
 		added, err = enqueue.AddChildrenTx(ctx, i.client.db, i.tx, parent, plan)
 	}
 	if err == nil {
 		out.count(added)
 		out.IDs = added.IDs
 	}
+	call.end(nil, out, err)
 	return out, err
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"runtime/debug"
+	"time"
 
 	"github.com/coppicehq/coppice/engine/internal/settler"
 	"github.com/coppicehq/coppice/internal/store/claim"
@@ -63,6 +64,9 @@ func (r *runner) run(f *fetcher, claimed *claim.Claim) (ran bool) {
 		r.held.finish(claimed.Fence)
 		r.concludeSafely(&a)
 	}()
+	if a.ctx = ctx; r.client.hooks.load().outcomes {
+		a.started = time.Now()
+	}
 	if !r.admit(ctx, &a) {
 		return false
 	}
@@ -121,12 +125,14 @@ func (r *runner) conclude(a *jobAttempt) {
 	if errors.Is(a.cause, ErrClaimLost) && (!errors.Is(a.cause, errLeaseExpired) || !a.finished()) {
 		r.held.forget(a.claim.Fence)
 		r.doubtClaims()
+		r.reports.report(a, StatusLost)
 		r.logs.job(slog.LevelDebug, "coppice: claim lost while the handler ran", a.claim)
 		return
 	}
 	if a.inFlight == "" && r.fanOuts.settle(a) {
 		return
 	}
+	r.reports.expect(a)
 	var stop *StopError
 	if a.err != nil && a.inFlight == "" && errors.As(a.cause, &stop) {
 		r.settler.Add(classifyStopped(a, stop))
@@ -189,6 +195,7 @@ func (r *runner) try(ctx context.Context, a *jobAttempt) {
 // runHandler is the innermost [Next]: it calls the job's handler.
 func runHandler(ctx context.Context, info *JobInfo) (err error) {
 	a := info.attempt
+	a.ctx = ctx
 	a.result, err = a.handler.run(ctx, info, a.claim, info.runner.childrenOf(info, a.claim))
 	return err
 }

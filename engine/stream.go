@@ -108,12 +108,18 @@ func (c *Client) Stream(ctx context.Context, parent *tree.Node, children iter.Se
 	if err != nil {
 		return Streamed{}, c.db.Cipher().RedactPlanError(err)
 	}
+	call, err := c.beginInsert(ctx, plan, 0, false)
+	if err != nil {
+		return Streamed{}, err
+	}
 	began := time.Now()
 	rows, err := enqueue.Insert(ctx, c.db, plan)
 	c.inserted(began, err)
 	if err != nil {
+		call.end(nil, Streamed{}, err)
 		return Streamed{}, err
 	}
+	call.end(receipts(plan, rows), Streamed{}, nil)
 	if rows[0].Duplicate {
 		return Streamed{}, &DuplicateError{Path: plan.Path(0), Key: plan.Specs[0].DedupKey, ID: rows[0].ID}
 	}
@@ -213,7 +219,15 @@ func (c *Client) stream(
 		if err != nil {
 			return err
 		}
-		return c.addChunk(ctx, &out, plan, size)
+		call, err := c.beginInsert(ctx, plan, parent, false)
+		if err != nil {
+			return err
+		}
+		added := Streamed{ID: parent}
+		err = c.addChunk(ctx, &added, plan, size)
+		call.end(nil, added, err)
+		out.Made, out.Found, out.Dead, out.Skipped = out.Made+added.Made, out.Found+added.Found, out.Dead+added.Dead, out.Skipped+added.Skipped
+		return err
 	}
 	for child, err := range children {
 		if err == nil && ctx.Err() != nil {

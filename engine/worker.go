@@ -195,6 +195,9 @@ func (w *Worker) shutdown() error {
 	if ctx.Err() == nil { // otherwise the database does not respond
 		env.stats.flush(life.background)
 	}
+	if err := env.client.hooks.flush(context.Background()); err != nil {
+		env.config.Logger.Warn("coppice: the worker stops before hooks have been given every event", "error", err)
+	}
 	return err
 }
 
@@ -208,5 +211,6 @@ func (w *Worker) settled(batch []settle.Outcome, result *settle.Result) {
 	}
 	w.env.client.notify(result.Woken, result.Ended)
 	w.env.stats.Settled(batch, result.Lost)
+	w.env.reports.settled(batch, result)
 	w.env.logs.completed(batch, result)
 }

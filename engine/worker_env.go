@@ -16,6 +16,7 @@ type workerEnv struct {
 	logs    *workerLogs
 	held    *heldClaims
 	stats   *statsWriter
+	reports *outcomeReporter
 	created time.Time // the origin of the worker's monotonic clock
 
 	id        atomic.Int64
@@ -27,6 +28,7 @@ type workerEnv struct {
 func newWorkerEnv(client *Client, config WorkerConfig) *workerEnv {
 	return &workerEnv{
 		client: client, config: config, logs: newWorkerLogs(config.Logger), held: newHeldClaims(), created: time.Now(), renew: newTrigger(),
+		reports: &outcomeReporter{client: client},
 	}
 }
 

@@ -173,6 +173,7 @@ func (r *Reaper) record(ctx context.Context, t task, drain *DrainOptions, record
 		r.config.Logger.Info("coppice: reaper pass finished",
 			"pass", pass.Name, "rows", pass.Rows, "queues", pass.Queues, "took", *pass.Took)
 	}
+	retention.ReportPass(r.db, *pass)
 	r.hook.call(recordCtx, *pass)
 	return err
 }

@@ -25,27 +25,31 @@ func (n *Node) fill(s *Spec) error {
 	s.Queue, s.MaxAttempts = DefaultQueue, DefaultMaxAttempts
 	s.OnDead, s.OnLost, s.OnDuplicate = Wait, LostRetry, Ignore
 	position := *s
-	if err := n.apply(s); err != nil {
+	pointer := asPointer(n.args) // which has the methods of both receivers
+	if err = applyDefaults(s, pointer); err == nil {
+		err = applyOptions(s, n.options)
+	}
+	if err != nil {
 		s.Kind = kind
 		return err
 	}
 	s.Parent, s.Root, s.ordinal = position.Parent, position.Root, position.ordinal // options must not change these
 	s.Kind, s.Children, s.Finalizes = kind, len(n.children), n.finalizes || s.SealBy > 0
-	if err := n.fillArgs(s); err != nil {
+	if err := n.fillArgs(s, pointer); err != nil {
 		return err
 	}
 	return s.check()
 }
 
-// apply applies the options to s and turns a panic into an error. Options may be user code, and a fan-out is planned
+// applyOptions applies the options to s and turns a panic into an error. Options may be user code, and a fan-out is planned
 // after the handler has ended, where nothing else would recover a panic.
-func (n *Node) apply(s *Spec) (err error) {
+func applyOptions(s *Spec, options []Option) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fieldErrorf("options", "one panicked: %s", CleanText(fmt.Sprint(p), 200))
 		}
 	}()
-	for _, option := range n.options {
+	for _, option := range options {
 		if option == nil {
 			return fieldErrorf("options", "one is nil")
 		}
@@ -54,8 +58,8 @@ func (n *Node) apply(s *Spec) (err error) {
 	return nil
 }
 
-func (n *Node) fillArgs(s *Spec) error {
-	raw, err := encode(n.args)
+func (n *Node) fillArgs(s *Spec, pointer any) error {
+	raw, err := encode(n.args, pointer)
 	if err != nil {
 		return fieldErrorf("args", "do not encode as JSON: %s", CleanText(err.Error(), 500))
 	}
@@ -69,12 +73,12 @@ func (n *Node) fillArgs(s *Spec) error {
 	return nil
 }
 
-// encode is like Encode but turns a panic in a custom encoder into an error.
-func encode(v any) (raw []byte, err error) {
+// encode encodes v through a pointer to it, and turns a panic in a custom encoder into an error.
+func encode(v, pointer any) (raw []byte, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("the encoder of %T panicked: %v", v, p)
 		}
 	}()
-	return Encode(v)
+	return Encode(pointer)
 }

@@ -5,7 +5,7 @@ import "slices"
 // Args is a job's input: any type that encodes as JSON and names its kind. Kind must work on the zero
 // value, return the same string for every value, and never change while jobs of the kind exist; to rename a
 // kind, register the old name as an alias (engine.Alias). A struct that embeds other args inherits their
-// kind unless it has a Kind method of its own.
+// kind unless it has a Kind method of its own. Args may also declare default options; see [Defaulter].
 //
 // Args are stored, and returned byte for byte, as json.Marshal encodes a pointer to them. A json.RawMessage keeps its
 // order, duplicate keys and digits, but not its white space, and <, >, &, U+2028 and U+2029 are escaped.

@@ -32,8 +32,9 @@ func (s *Settler) write(ctx context.Context, batch []settle.Outcome, repeated bo
 		if err == nil {
 			s.writeLog.Recovered()
 			s.size.Grow(len(batch))
+			result.Resent = repeated || try > 0 // then "lost" may mean "written the first time"
 			s.OnWritten(batch, result)
-			if len(result.Lost) > 0 && !repeated && try == 0 { // on a repeat, "lost" may mean "written the first time"
+			if len(result.Lost) > 0 && !result.Resent {
 				s.Logger.Warn("coppice: claims were lost; their outcomes are not recorded",
 					"jobs", len(result.Lost), "first", int64(result.Lost[0].ID))
 			}

@@ -58,6 +58,7 @@ type BatchResult struct {
 
 	swept       Swept     // whom to notify
 	terminating []tree.ID // trees that may need a cascade
+	deaths      settle.Deaths
 }
 
 // batchTry is one try at a batch.
@@ -135,6 +136,7 @@ func (t *batchTry) run(ctx context.Context, steps ...pgdb.Step) error {
 // FinishBatch notifies workers and waiting clients of a committed batch, and cascades its cancellations. Reapers finish
 // whatever it leaves, so it reports no error.
 func FinishBatch(ctx context.Context, db *pgdb.DB, r BatchResult) {
+	r.deaths.Report(db)
 	hints := context.WithoutCancel(ctx)
 	notify.Directives(hints, db, r.swept.Workers)
 	if len(r.terminating) > 0 {

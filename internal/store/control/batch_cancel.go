@@ -56,8 +56,8 @@ func (t *batchTry) cancel(ctx context.Context) error {
 	}
 	steps := append(settle.LockSteps(t.db, pgdb.Union(ids, parents), pgdb.Union(nil, parents)),
 		req.startStep(t.db, ids, scanStructs(&started)),
-		pgdb.Step{SQL: t.db.SQL(propagateDownSQL), Args: []any{children, parents}, Rows: r.readMarked},
-		pgdb.Step{SQL: t.db.SQL(endJobsSQL), Args: []any{ids}, Rows: r.readEnded},
+		pgdb.Step{SQL: t.db.SQL(propagateDownSQL), Args: []any{children, parents}, Rows: r.readMarked})
+	steps = append(append(steps, r.endSteps(t.db, ids)...),
 		pgdb.Step{SQL: t.db.SQL(notTerminatingSQL), Args: []any{ids}, Rows: pgdb.ScanRows(&t.result.HasChildren, pgx.RowTo[int64])})
 	if err := t.run(ctx, steps...); err != nil {
 		return err
@@ -73,6 +73,7 @@ func (t *batchTry) cancel(ctx context.Context) error {
 	t.result.Changed, t.result.Jobs = len(changed), len(started)
 	t.result.terminating = slices.Compact(slices.Sorted(slices.Values(t.result.terminating)))
 	t.result.swept.Add(r.Swept)
+	t.result.deaths.Jobs = append(t.result.deaths.Jobs, r.deaths.Jobs...)
 	return nil
 }
 

@@ -148,9 +148,8 @@ func (t *terminator) terminate(ctx context.Context, ids []int64, req *terminatio
 		case failing:
 			steps = append(steps, pgdb.Step{SQL: t.db.SQL(propagateUpSQL), Args: []any{ids}, Rows: r.readMarked})
 		}
-		steps = append(steps,
-			pgdb.Step{SQL: t.db.SQL(propagateDownSQL), Args: []any{children, parents}, Rows: r.readMarked},
-			pgdb.Step{SQL: t.db.SQL(endJobsSQL), Args: []any{ids}, Rows: r.readEnded})
+		steps = append(steps, pgdb.Step{SQL: t.db.SQL(propagateDownSQL), Args: []any{children, parents}, Rows: r.readMarked})
+		steps = append(steps, r.endSteps(t.db, ids)...)
 
 		err = t.commit(ctx, steps, &r)
 		switch {
@@ -186,6 +185,7 @@ func (t *terminator) commit(ctx context.Context, steps []pgdb.Step, r *terminate
 		return err
 	}
 	t.total.Add(r.Swept)
+	r.deaths.Report(t.db)
 	if t.progress != nil {
 		t.progress(t.total)
 	}
@@ -196,6 +196,12 @@ func (t *terminator) commit(ctx context.Context, steps []pgdb.Step, r *terminate
 type terminateResult struct {
 	Swept
 	marked []int64 // the jobs that became terminating and are not running
+	deaths settle.Deaths
+}
+
+// endSteps returns the steps that run endJobsSQL on locked jobs and read its result.
+func (r *terminateResult) endSteps(db *pgdb.DB, ids []int64) []pgdb.Step {
+	return r.deaths.Watch(db, ids, pgdb.Step{SQL: db.SQL(endJobsSQL), Args: []any{ids}, Rows: r.readEnded})
 }
 
 // readMarked reads the jobs that a statement marked as terminating, with their workers.

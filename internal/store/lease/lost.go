@@ -91,7 +91,7 @@ func writeLost(ctx context.Context, db *pgdb.DB, tx pgx.Tx, worker tree.WorkerID
 	if err != nil {
 		return r, err
 	}
-	r.Closing, r.Ended = settled.Closing, settled.Ended
+	r.Closing, r.Ended, r.deaths = settled.Closing, settled.Ended, settled.Deaths
 	// Wake every job's queue, since a limited queue now has free capacity.
 	r.Woken = pgdb.Union(settled.Woken, pgdb.Column(outcomes, func(o *settle.Outcome) string { return o.Queue }))
 	for _, o := range outcomes {

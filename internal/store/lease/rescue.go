@@ -27,6 +27,8 @@ type RescueResult struct {
 	Closing      []tree.ID // trees that need a [control.Cascade]
 	Ended        []tree.ID // awaited jobs that ended
 	Suspects     []tree.ID // started jobs that have lost SuspectAfter or more workers, and may be the cause
+
+	deaths settle.Deaths // of one transaction
 }
 
 func (r *RescueResult) jobs() int { return r.Retried + r.DeadLettered + r.Stopped }

@@ -44,6 +44,7 @@ func RescueJob(ctx context.Context, db *pgdb.DB, id tree.ID, by jobsql.By) (out 
 		return RescueResult{}, fmt.Errorf("rescue job %d: %w", id, err)
 	}
 	if out.jobs() > 0 {
+		out.deaths.Report(db)
 		notify.Directives(ctx, db, []tree.WorkerID{worker})
 		for _, root := range out.Closing { // a reaper finishes whatever is left
 			cascaded, _ := control.Cascade(ctx, db, root)

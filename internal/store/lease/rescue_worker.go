@@ -54,6 +54,7 @@ func (r *rescuer) rescueWorker(ctx context.Context, worker tree.WorkerID, search
 		case err == nil:
 			size.Grow(result.jobs())
 			r.total.add(result)
+			result.deaths.Report(r.db)
 			limit, locked = min(2*limit, r.limit), locked+b.locked
 			switch {
 			case rejected == nil && locked == 0:

@@ -25,6 +25,12 @@ type Result struct {
 	Closing []tree.ID
 	// Ended lists the awaited jobs that ended, in ascending order.
 	Ended []tree.ID
+	// Stopped lists the attempts whose outcomes were overruled by a stop request or a once-only step.
+	Stopped []jobsql.Fence
+	// Deaths holds the new dead letters, if they are observed. [Settle] has reported them; after [WriteTx], the caller must.
+	Deaths Deaths
+	// Resent is for the caller to record that an earlier try may have written the outcomes in Lost. A settle leaves it false.
+	Resent bool
 }
 
 // statementResult is the one row that each write returns.
@@ -43,6 +49,7 @@ type statementResult struct {
 // collector builds a [Result] from the transactions of one settle.
 type collector struct {
 	uncommitted []statementResult
+	deaths      Deaths                    // also uncommitted
 	written     map[jobsql.Fence]struct{} // by fence, since a batch may hold an old and a new claim of one job
 	total       Result
 }
@@ -63,10 +70,11 @@ func (c *collector) read(rows pgx.Rows) error {
 // commit runs the steps for a batch in one transaction, and keeps their results if it succeeds.
 func (c *collector) commit(ctx context.Context, db *pgdb.DB, steps []pgdb.Step, batch []*Outcome) error {
 	err := db.Batch(ctx, pgdb.TxOptions{
-		Plan: pgdb.CachedPlan, LockWait: pgdb.BriefWait, PoolWait: pgdb.ShortPoolWait, Reset: func() { c.uncommitted = nil },
+		Plan: pgdb.CachedPlan, LockWait: pgdb.BriefWait, PoolWait: pgdb.ShortPoolWait, Reset: func() { c.uncommitted, c.deaths = nil, Deaths{} },
 	}, steps...)
 	if err == nil {
 		c.keep(batch)
+		c.deaths.Report(db)
 	}
 	return err
 }
@@ -88,6 +96,7 @@ func (c *collector) keep(batch []*Outcome) {
 		t.Ended = pgdb.Union(t.Ended, pgdb.Column(r.awaited, toID))
 	}
 	t.Woken = pgdb.Union(t.Woken, keyedQueues(batch))
+	t.Deaths.Jobs = append(t.Deaths.Jobs, c.deaths.Jobs...)
 }
 
 // unwritten returns the outcomes that no transaction has written, in the batch's order.

@@ -48,6 +48,9 @@ func writeSteps(db *pgdb.DB, worker tree.WorkerID, batch []*Outcome, c *collecto
 	add(dead, deadLetterSQL, deadLetterArgs)
 	add(rescheduled, rescheduleSQL, rescheduleArgs)
 	add(stopped, stopSQL, stopArgs)
+	if len(dead)+len(stopped) > 0 {
+		steps = c.deaths.Watch(db, sortedIDs(slices.Concat(dead, stopped)), steps...)
+	}
 	return append(steps, UnparkSteps(db, slices.Concat(dead, rescheduled, stopped))...)
 }
 
@@ -111,6 +114,10 @@ func keyedQueues(outcomes []*Outcome) []string {
 	}
 	slices.Sort(queues)
 	return slices.Compact(queues)
+}
+
+func sortedIDs(outcomes []*Outcome) []int64 {
+	return pgdb.Union(nil, pgdb.Column(outcomes, func(o *Outcome) int64 { return int64(o.ID) }))
 }
 
 func fenceArgs(outcomes []*Outcome) (ids, seqs []int64) {

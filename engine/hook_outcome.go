@@ -1,0 +1,167 @@
+package engine
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/settle"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Status is what became of an attempt. New values may be added.
+type Status string
+
+// The statuses of an [Outcome].
+const (
+	StatusCompleted Status = "completed"  // the job is finished
+	StatusSkipped   Status = "skipped"    // the job is finished, because its guard said that it need not run
+	StatusFannedOut Status = "fanned_out" // the job waits for the children that it returned
+	StatusRetrying  Status = "retrying"   // the attempt failed, and the job runs again after Delay
+	StatusSnoozed   Status = "snoozed"    // the handler or an open circuit postponed the job by Delay
+	StatusReleased  Status = "released"   // a shutdown interrupted the attempt, which does not count
+	StatusCancelled Status = "cancelled"  // by the handler, an operator or a deadline
+	StatusDead      Status = "dead"       // the job is in the dead-letter queue, for Reason
+	// StatusLost means that the worker had lost its claim, so nothing was recorded. The job is another attempt's concern.
+	StatusLost Status = "lost"
+	// StatusUnknown means that the outcome may or may not have been recorded, because a response from the database was lost.
+	StatusUnknown Status = "unknown"
+)
+
+// Outcome describes the end of one attempt, for [Hooks.OnOutcome].
+type Outcome struct {
+	Job     *JobInfo
+	Status  Status
+	Failure tree.Outcome  // how the attempt failed; "": it did not
+	Reason  tree.Reason   // for StatusDead
+	Error   string        // the attempt's error, or why the job was cancelled or skipped
+	Delay   time.Duration // for StatusRetrying and StatusSnoozed
+
+	// Started is when the attempt began, by the local clock, and Run is how long it took, including middleware.
+	Started time.Time
+	Run     time.Duration
+	// Wait is how long the job had been due at Started. It compares the local clock with the database's, and is never
+	// negative. For the first attempt of a finalizer's round, it includes the time spent waiting for children.
+	Wait time.Duration
+}
+
+// outcomeReporter passes the outcomes of a worker's attempts to hooks, once the database has answered.
+type outcomeReporter struct {
+	client *Client
+	used   atomic.Bool // an outcome has been added to pending
+
+	mu      sync.Mutex // protects following field
+	pending map[jobsql.Fence]Outcome
+}
+
+// describe returns the facts of an attempt that is observed.
+func (r *outcomeReporter) describe(a *jobAttempt) Outcome {
+	c := a.claim
+	due := c.Position.RunAt
+	if due.Before(c.CreatedAt) {
+		due = c.CreatedAt
+	}
+	return Outcome{
+		Job: newJobInfo(c, r.client), Started: a.started, Wait: max(a.started.Sub(due), 0), Run: max(a.elapsed-a.started.Sub(c.TakenAt), 0),
+	}
+}
+
+// report reports an attempt whose outcome does not pass through the settler.
+func (r *outcomeReporter) report(a *jobAttempt, status Status) {
+	if !a.started.IsZero() {
+		o := r.describe(a)
+		o.Status = status
+		r.send(o)
+	}
+}
+
+// expect keeps the facts of an attempt until its outcome is written. Call it before handing the outcome to the settler.
+func (r *outcomeReporter) expect(a *jobAttempt) {
+	if a.started.IsZero() {
+		return
+	}
+	o := r.describe(a)
+	r.used.Store(true)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.pending == nil {
+		r.pending = map[jobsql.Fence]Outcome{}
+	}
+	r.pending[a.claim.Fence] = o
+}
+
+func (r *outcomeReporter) take(f jobsql.Fence) (Outcome, bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	o, ok := r.pending[f]
+	delete(r.pending, f)
+	return o, ok
+}
+
+// settled reports the expected attempts of a batch that the database has answered.
+func (r *outcomeReporter) settled(batch []settle.Outcome, result *settle.Result) {
+	if !r.used.Load() {
+		return
+	}
+	overruled := map[jobsql.Fence]Status{}
+	for _, f := range result.Stopped {
+		overruled[f] = StatusCancelled
+	}
+	for _, f := range result.Lost {
+		if overruled[f] = StatusLost; result.Resent {
+			overruled[f] = StatusUnknown
+		}
+	}
+	reasons := make(map[tree.ID]tree.Reason, len(result.Deaths.Jobs))
+	for i := range result.Deaths.Jobs {
+		reasons[result.Deaths.Jobs[i].ID] = result.Deaths.Jobs[i].Reason
+	}
+	for i := range batch {
+		written := &batch[i]
+		o, ok := r.take(written.Fence)
+		if !ok {
+			continue
+		}
+		o.Failure, o.Error = written.Outcome, written.Error
+		if o.Status = overruled[written.Fence]; o.Status == "" {
+			o.Status = statusOf(written)
+		}
+		switch reason, died := reasons[written.ID]; {
+		case o.Status == StatusRetrying, o.Status == StatusSnoozed:
+			o.Delay = written.Delay
+		case died && o.Status != StatusLost && o.Status != StatusUnknown: // the database knows why a job was asked to stop
+			o.Status, o.Reason = StatusDead, reason
+		}
+		r.send(o)
+	}
+}
+
+func statusOf(o *settle.Outcome) Status {
+	switch o.End {
+	case settle.Completed:
+		if o.Error != "" {
+			return StatusSkipped
+		}
+		return StatusCompleted
+	case settle.Retry:
+		return StatusRetrying
+	case settle.Snoozed:
+		return StatusSnoozed
+	case settle.Released:
+		return StatusReleased
+	case settle.Dead:
+		return StatusDead
+	}
+	return StatusCancelled
+}
+
+func (r *outcomeReporter) send(o Outcome) {
+	o.Job.checkpoint, o.Job.Tags = nil, slices.Clone(o.Job.Tags)
+	for _, set := range r.client.hooks.load().sets {
+		if set.OnOutcome != nil {
+			set.queue.add("OnOutcome", eventBytes+len(o.Error)+len(o.Job.meta), func() { set.OnOutcome(o) })
+		}
+	}
+}

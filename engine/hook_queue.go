@@ -1,0 +1,128 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"runtime/debug"
+	"sync"
+	"time"
+
+	"github.com/coppicehq/coppice/engine/internal/ctxerr"
+	"github.com/coppicehq/coppice/internal/faultlog"
+)
+
+const (
+	// maxHookBytes is the estimated size of the events that may wait for one set of hooks. An event is accepted as long
+	// as the queue is below it, however large the event is.
+	maxHookBytes = 64 << 20
+	// eventBytes is the estimated size of an event, or of one job in it, apart from its texts.
+	eventBytes = 512
+	// hookFlushTimeout is how long a shutdown waits for hooks.
+	hookFlushTimeout = 5 * time.Second
+)
+
+var errHookBehind = errors.New("too many events are waiting")
+
+// hookQueue calls the observers of one set of hooks in order. It has a goroutine only while calls are queued.
+type hookQueue struct {
+	limit           int // maxHookBytes, except in tests
+	dropped, panics *faultlog.Log
+
+	mu      sync.Mutex // protects following fields
+	calls   []hookCall
+	bytes   int
+	running bool
+}
+
+type hookCall struct {
+	name  string
+	bytes int
+	call  func()
+}
+
+func newHookQueue(logger *slog.Logger) *hookQueue {
+	return &hookQueue{
+		limit:   maxHookBytes,
+		dropped: faultlog.Events(logger, slog.LevelWarn, "coppice: a hook is blocked or too slow; its events are dropped", 1),
+		panics:  faultlog.Events(logger, slog.LevelError, "coppice: a hook panicked; jobs are not affected", 1),
+	}
+}
+
+// add queues a call, or drops it if the queue is full. It never waits for a hook.
+func (q *hookQueue) add(name string, bytes int, call func()) {
+	q.mu.Lock()
+	full := q.bytes >= q.limit
+	if !full {
+		q.pushLocked(hookCall{name, bytes, call})
+	}
+	q.mu.Unlock()
+	if full {
+		q.dropped.Failed(errHookBehind, "hook", name)
+	}
+}
+
+func (q *hookQueue) pushLocked(c hookCall) {
+	q.calls, q.bytes = append(q.calls, c), q.bytes+c.bytes
+	if !q.running {
+		q.running = true
+		go q.run()
+	}
+}
+
+// next removes the first call. If there is none, the goroutine must end.
+func (q *hookQueue) next() (c hookCall, ok bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.calls) == 0 {
+		q.calls, q.running = nil, false
+		return c, false
+	}
+	c, q.calls[0] = q.calls[0], hookCall{}
+	q.calls, q.bytes = q.calls[1:], q.bytes-c.bytes
+	return c, true
+}
+
+// run makes the calls. If one panics or ends the goroutine, another goroutine takes over.
+func (q *hookQueue) run() {
+	c, ok := q.next()
+	defer func() {
+		if p := recover(); ok {
+			q.panics.Failed(hookPanicError(p), "hook", c.name, "stack", string(debug.Stack()))
+			go q.run()
+		}
+	}()
+	for ; ok; c, ok = q.next() {
+		c.call()
+	}
+}
+
+func hookPanicError(p any) error {
+	if p == nil {
+		return errors.New("the hook ended its goroutine (runtime.Goexit)")
+	}
+	return panicError(p)
+}
+
+// flush waits for the calls that are queued now.
+func (q *hookQueue) flush(ctx context.Context) error {
+	defer q.dropped.Flush()
+	defer q.panics.Flush()
+	done := make(chan struct{})
+	q.mu.Lock()
+	running := q.running
+	if running {
+		q.pushLocked(hookCall{call: func() { close(done) }})
+	}
+	q.mu.Unlock()
+	if !running {
+		return nil
+	}
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("coppice: a hook has not returned: %w", ctxerr.Of(ctx))
+	}
+}

@@ -1,0 +1,45 @@
+package tree
+
+import (
+	"bytes"
+	"errors"
+)
+
+// Apply applies more options to spec i and validates it again. They cannot change what relates the job to others: its
+// kind, its keys ([Dedup], [Key]), or whether it is a finalizer. After an [*InvalidError], the spec is unchanged.
+func (p *Plan) Apply(i int, options ...Option) error {
+	old := &p.Specs[i]
+	s := *old
+	err := applyOptions(&s, options)
+	if err == nil {
+		err = s.checkChange(old)
+	}
+	var fe fieldError
+	if errors.As(err, &fe) {
+		return p.invalid(i, fe.field, fe.problem)
+	}
+	if err == nil {
+		*old = s
+	}
+	return err
+}
+
+// checkChange validates a spec that options have derived from a valid one.
+func (s *Spec) checkChange(old *Spec) error {
+	s.Parent, s.Root, s.Children, s.Finalizes, s.Kind = old.Parent, old.Root, old.Children, old.Finalizes, old.Kind
+	s.ordinal, s.child = old.ordinal, old.child
+	switch {
+	case s.DedupKey != old.DedupKey:
+		return fieldErrorf("dedup key", "cannot be changed once the job is planned")
+	case s.ChildKey != old.ChildKey:
+		return fieldErrorf("key", "cannot be changed once the job is planned")
+	case (s.SealBy == 0) != (old.SealBy == 0):
+		return fieldErrorf("seal by", "a job cannot be opened or sealed once it is planned")
+	}
+	if !bytes.Equal(s.Args, old.Args) {
+		if err := CheckJSON(s.Args, MaxArgsBytes); err != nil {
+			return fieldErrorf("args", "%v", err)
+		}
+	}
+	return s.check()
+}
