@@ -10,6 +10,7 @@ import (
 )
 
 type handlerOptions struct {
+	kind    *string // nil: that of the args type
 	aliases []string
 	timeout time.Duration
 	backoff *tree.Backoff
@@ -26,6 +27,10 @@ type HandlerOption func(*handlerOptions)
 func Alias(kinds ...string) HandlerOption {
 	return func(o *handlerOptions) { o.aliases = append(o.aliases, kinds...) }
 }
+
+// HandlerKind registers the handler under a kind that is known only at run time, instead of the kind of its args type.
+// One args type can then serve several kinds.
+func HandlerKind(kind string) HandlerOption { return func(o *handlerOptions) { o.kind = &kind } }
 
 // HandlerTimeout sets the timeout for jobs of the kind that do not set their own. tree.NoTimeout disables it. Zero
 // means the worker's default.
@@ -46,6 +51,11 @@ func Guard[A tree.Args](f func(ctx context.Context, job *Job[A]) (skip string, e
 
 // check fills in defaults and lists everything that is wrong.
 func (o *handlerOptions) check() (errs []error) {
+	if o.kind != nil {
+		if err := tree.CheckKind(*o.kind); err != nil {
+			errs = append(errs, fmt.Errorf("kind: %w", err))
+		}
+	}
 	for _, alias := range o.aliases {
 		if err := tree.CheckKind(alias); err != nil {
 			errs = append(errs, fmt.Errorf("alias: %w", err))

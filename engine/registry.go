@@ -92,6 +92,9 @@ func add[A tree.Args, R any](reg *Registry, into *map[string]*handler, options [
 		}
 		option(&h.options)
 	}
+	if h.options.kind != nil {
+		kind, h.name = *h.options.kind, *h.options.kind
+	}
 	errs = append(errs, h.options.check()...)
 	guard, err := optionFunc[func(context.Context, *Job[A]) (string, error)]("the guard", h.options.guard)
 	if err != nil {

@@ -1,0 +1,182 @@
+package pipeline
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// form says which function added a stage. The values are stored with every run, and must not change.
+type form string
+
+const (
+	single form = "then"
+	stream form = "stream"
+	each   form = "each"
+	merge  form = "merge"
+)
+
+// stage is a stage with its types erased.
+type stage struct {
+	name    string
+	form    form
+	options []tree.Option
+	run     runFunc                                          // nil: the handler is missing
+	split   func(json.RawMessage) ([]json.RawMessage, error) // of an Each: turns its input into items
+}
+
+// runFunc runs a stage's handler and returns its output.
+type runFunc func(ctx context.Context, c call) (any, error)
+
+// call is an attempt at a stage's job.
+type call struct {
+	job     *engine.Job[stageArgs]
+	kids    *engine.Children // nil unless it is a merge
+	version *version
+	index   int // of the stage in the version
+}
+
+// stageArgs are the args of a stage's job.
+type stageArgs struct {
+	kind string
+
+	Input   json.RawMessage `json:"input,omitempty"`
+	Args    json.RawMessage `json:"args"`    // the pipeline's
+	Version string          `json:"version"` // identifies the list of stages
+	// Items is set for a Stream. It has the defaults for the jobs that it inserts, which its own options may differ from.
+	Items *defaults `json:"items,omitempty"`
+}
+
+// Kind implements [tree.Args].
+func (a stageArgs) Kind() string {
+	if a.kind == "" { // the zero value, which handlers are registered with
+		return "pipeline stage"
+	}
+	return a.kind
+}
+
+// defaults are what the jobs of stages inherit from the pipeline's job.
+type defaults struct {
+	Queue    string `json:"queue"`
+	Priority int    `json:"priority"`
+}
+
+// decode returns the job and the input that a handler takes. A missing input is the zero value.
+func decode[A tree.Args, In any](c call) (job *engine.Job[A], in In, err error) {
+	job = &engine.Job[A]{JobInfo: c.job.JobInfo}
+	if err := json.Unmarshal(c.job.Args.Args, &job.Args); err != nil {
+		return nil, in, engine.Fatal(fmt.Errorf("the pipeline's args do not decode: %w", err))
+	}
+	if raw := c.job.Args.Input; raw != nil {
+		if err := json.Unmarshal(raw, &in); err != nil {
+			return nil, in, engine.Fatal(fmt.Errorf("the stage's input does not decode: %w", err))
+		}
+	}
+	return job, in, nil
+}
+
+// work erases the types of the handler of a Then or an Each.
+func work[A tree.Args, In, Out any](f func(context.Context, *engine.Job[A], In) (Out, error)) runFunc {
+	if f == nil {
+		return nil
+	}
+	return func(ctx context.Context, c call) (any, error) {
+		job, in, err := decode[A, In](c)
+		if err != nil {
+			return nil, err
+		}
+		out, err := f(ctx, job, in)
+		return out, err
+	}
+}
+
+// gather erases the types of the handler of a Merge.
+func gather[A tree.Args, In, Out any](f func(context.Context, *engine.Job[A], *Results[In]) (Out, error)) runFunc {
+	if f == nil {
+		return nil
+	}
+	return func(ctx context.Context, c call) (any, error) {
+		job, _, err := decode[A, engine.None](c)
+		if err != nil {
+			return nil, err
+		}
+		items := *c.kids
+		if c.version.streamed(c.index) { // the job that listed the items is their sibling
+			items.Completed = max(items.Completed-1, 0)
+		}
+		out, err := f(ctx, job, &Results[In]{&items})
+		return out, err
+	}
+}
+
+// errStreamEnded is returned by emit after the stream has failed. The attempt records the stream's own error.
+var errStreamEnded = errors.New("coppice: no more items can be added")
+
+// list erases the types of the handler of a Stream. Its job is a child of the merge, which is open until it returns.
+func list[A tree.Args, In, Item any](f func(context.Context, *engine.Job[A], In, func(string, Item) error) error) runFunc {
+	if f == nil {
+		return nil
+	}
+	return func(ctx context.Context, c call) (any, error) {
+		job, in, err := decode[A, In](c)
+		if err != nil {
+			return nil, err
+		}
+		if c.job.Args.Items == nil || job.ParentID == 0 {
+			return nil, engine.Fatal(errors.New("the stage's job is not part of a run of its pipeline"))
+		}
+		r := run{version: c.version, args: c.job.Args.Args, defaults: *c.job.Args.Items}
+		var failed error // the handler's
+		_, err = job.Client().ContinueStream(ctx, job.ParentID, func(yield func(*tree.Node, error) bool) {
+			open := true
+			err := f(ctx, job, in, func(key string, item Item) error {
+				if open {
+					open = yield(r.item(c.index+1, key, item))
+				}
+				if !open {
+					return errStreamEnded
+				}
+				return nil
+			})
+			if err != nil && open {
+				failed = err
+				yield(nil, err)
+			}
+		})
+		notOpen, closed := errors.AsType[*engine.NotOpenError](err)
+		switch {
+		case failed != nil:
+			return nil, failed
+		case closed && notOpen.Sealed && notOpen.Closing == "":
+			return nil, nil // an earlier attempt ended the list, and the source has grown since
+		case errors.Is(err, tree.ErrInvalid):
+			return nil, engine.Fatal(fmt.Errorf("add an item: %w", errors.Unwrap(err)))
+		case err != nil:
+			return nil, fmt.Errorf("add items: %w", errors.Unwrap(err)) // without the advice to call ContinueStream
+		}
+		return nil, nil
+	}
+}
+
+// split returns the items of a list. It decodes them as their type first, since not every slice encodes as an array.
+func split[Item any](raw json.RawMessage) ([]json.RawMessage, error) {
+	if raw == nil {
+		return nil, nil
+	}
+	var items []Item
+	if err := json.Unmarshal(raw, &items); err != nil {
+		return nil, err
+	}
+	out := make([]json.RawMessage, len(items))
+	for i, item := range items {
+		var err error
+		if out[i], err = tree.Encode(item); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}
