@@ -31,8 +31,8 @@ func TestSelectiveListsReadLittleMoreThanTheyReturn(t *testing.T) {
 		SELECT timestamptz '2026-01-01Z' + i * interval '1 minute', 'hold', 'ann' FROM generate_series(1, $1::integer) i`, crowd)
 	k.Exec(`UPDATE coppice.audit SET at = '2026-01-01 16:40:30Z' WHERE id = 1020`) // written by a long transaction
 	k.Exec(`ANALYZE`)
-	minute := func(n time.Duration) time.Time {
-		return time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC).Add(n * time.Minute)
+	minute := func(n int) time.Time {
+		return time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC).Add(time.Duration(n) * time.Minute)
 	}
 
 	st, recorder := k.WithRecorder()

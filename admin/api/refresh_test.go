@@ -66,7 +66,8 @@ func TestRefreshesShareAnswersBetweenEqualCallers(t *testing.T) {
 	require.False(t, shared(refresh(f, next, "30")), "hiding takes effect at once")
 
 	for range 10 {
-		defer f.openEvents().body.Close()
+		events := f.openEvents()
+		t.Cleanup(func() { _ = events.body.Close() })
 	}
 	require.NotEqual(t, "0", f.get("/jobs").header.Get("Coppice-Refresh-After"))
 }

@@ -38,8 +38,7 @@ Delayed jobs keep their place in their groups, so later jobs of those groups wai
 
 With a filter, the command shows the plan, asks for confirmation, then starts and watches a bulk
 operation. This retries the dead letters that existed when it started, oldest first and once each.
-After Ctrl-C, any reaper continues it: see "coppice bulk". --rate never splits a tree; the next
-tree waits longer instead.
+After Ctrl-C, any reaper continues it: see "coppice bulk". --rate never splits a tree.
 
 --canary retries a few trees first (dead letters, with --only) and continues if enough succeed in
 time. It takes the oldest, and the plan names the causes that it misses. Jobs that can never succeed

@@ -186,7 +186,7 @@ func TestEveryActionCountsAndPromptsUnlessYesIsSet(t *testing.T) {
 	f.terminal, f.stdin = true, "n\n"
 	for _, command := range actions {
 		f.run(command...).fails(1, "Continue? [y/N]")
-		require.Regexp(t, `(^|\n)`+command[1]+` .*[0-9] ready`, f.run(command...).err, "%v", command)
+		require.Regexp(t, `(^|\n)(set the )?`+command[1]+` .*[0-9] ready`, f.run(command...).err, "%v", command)
 	}
 	require.Zero(t, audits(), "aborted: no changes made")
 	for _, command := range actions {

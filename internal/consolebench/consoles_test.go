@@ -78,7 +78,7 @@ func (c *crowd) listen(ctx context.Context) *atomic.Int64 {
 	require.Equal(c.t, http.StatusOK, response.StatusCode)
 	changedAt := new(atomic.Int64)
 	c.running.Go(func() {
-		defer response.Body.Close()
+		defer func() { _ = response.Body.Close() }()
 		for lines := bufio.NewScanner(response.Body); lines.Scan(); {
 			if strings.HasPrefix(lines.Text(), "data:") {
 				changedAt.Store(time.Now().UnixNano())

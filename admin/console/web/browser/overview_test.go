@@ -60,7 +60,7 @@ func testDelayedUpdates(t *testing.T, s *site, b *tab) {
 		require.NoError(t, err)
 		response, err := http.DefaultClient.Do(request)
 		require.NoError(t, err)
-		defer response.Body.Close()
+		t.Cleanup(func() { _ = response.Body.Close() })
 		require.Equal(t, http.StatusOK, response.StatusCode)
 	}
 	b.visit("/queues")
