@@ -225,6 +225,14 @@ linters:
             - github.com/coppicehq/coppice/internal/store/pgdb
             - github.com/coppicehq/coppice/internal/store/jobsql
           deny: *layers
+        store-schedule:
+          files: ["**/internal/store/schedule/*.go", "!$test"]
+          list-mode: lax
+          allow:
+            - github.com/coppicehq/coppice/internal/store/pgdb
+            - github.com/coppicehq/coppice/internal/store/jobsql
+            - github.com/coppicehq/coppice/internal/store/control
+          deny: *layers
         store-standalone:
           files: ["**/internal/store/changes/*.go", "**/internal/store/idempotency/*.go", "!$test"]
           list-mode: lax
@@ -240,6 +248,9 @@ linters:
               desc: only programs that serve the API link huma
         admin:
           files: ["**/admin/**", "!$test"]
+          list-mode: lax
+          allow:
+            - github.com/coppicehq/coppice/engine/schedule
           deny:
             - pkg: github.com/coppicehq/coppice/internal/cli
               desc: admin is below the command line

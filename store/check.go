@@ -108,6 +108,7 @@ const (
 	TallyCount     = integrity.TallyCount     // the stored counts match the dead letters of each group
 	HistoryDefault = integrity.HistoryDefault // the history has a default partition
 	HistoryDay     = integrity.HistoryDay     // only a purge drops a history partition
+	ScheduleRuns   = integrity.ScheduleRuns   // a schedule handles each tick once
 )
 
 // Repaired is the result of repairing one invariant. Fields:

@@ -62,6 +62,9 @@ type Cipher struct{ codec Codec }
 // NewCipher returns a cipher that uses codec, which may be nil.
 func NewCipher(codec Codec) Cipher { return Cipher{codec} }
 
+// Codec returns the cipher's codec, or nil.
+func (c Cipher) Codec() Codec { return c.codec }
+
 // HasCodec reports whether the cipher can decrypt.
 func (c Cipher) HasCodec() bool { return c.codec != nil }
 

@@ -1,0 +1,13 @@
+// Package schedule inserts jobs and trees on a recurring schedule. docs/schedules.md is the manual.
+//
+// Schedules are rows in the database. A program declares them in [Config], or manages them at run time with
+// [Scheduler.Create]. A tick inserts its job in the transaction that records the tick, so it happens exactly once,
+// however many schedulers run, and there is no leader.
+//
+//	s, err := schedule.New(client, schedule.Config{Schedules: []schedule.Definition{
+//		{Name: "nightly-report", Cron: "30 2 * * *", Zone: "Europe/Berlin", Job: tree.New(Report{})},
+//	}})
+//	err = s.Run(ctx)
+//
+// A handler gets the time that its job was scheduled for from [TickOf].
+package schedule

@@ -1,0 +1,94 @@
+package schedule
+
+import (
+	"context"
+
+	rows "github.com/coppicehq/coppice/internal/store/schedule"
+)
+
+// Create adds a schedule that is managed at run time. Any scheduler of the schema may run its ticks, the first of which
+// is after now. Errors: [ErrInvalid], [ErrExists].
+func (s *Scheduler) Create(ctx context.Context, def Definition, by By) (Schedule, error) {
+	return s.changed(ctx, def.Name, rows.Create(ctx, s.db, def, by))
+}
+
+// Update changes a schedule that is managed at run time. edit gets the stored definition, never redacted, while the
+// schedule is locked. It may be called more than once, and must not change the name. A new expression or zone applies
+// from now on. Errors: [ErrNotFound], [ErrInvalid], [ErrConflict] if the schedule is declared in code, or edit's.
+func (s *Scheduler) Update(ctx context.Context, name string, edit func(*Definition) error, by By) (Schedule, error) {
+	return s.changed(ctx, name, rows.Update(ctx, s.db, name, edit, by))
+}
+
+// Delete deletes a schedule and the record of its runs. Jobs that it inserted are unaffected. Errors: [ErrNotFound],
+// [ErrConflict] if a program has declared it within the last minute.
+func (s *Scheduler) Delete(ctx context.Context, name string, by By) error {
+	return rows.Delete(ctx, s.db, name, by)
+}
+
+// Pause stops a schedule's ticks, and its backfill in progress, until [Scheduler.Resume]. by.Reason is the note. Pausing
+// again replaces the note. Deployments do not lift a pause. Errors: [ErrNotFound].
+func (s *Scheduler) Pause(ctx context.Context, name string, by By) (Schedule, error) {
+	return s.changed(ctx, name, rows.Pause(ctx, s.db, name, by))
+}
+
+// Resume lifts a pause, if there is one. The ticks of the pause are recorded as skipped, and [Scheduler.Backfill] can
+// run them. Errors: [ErrNotFound].
+func (s *Scheduler) Resume(ctx context.Context, name string, by By) (Schedule, error) {
+	return s.changed(ctx, name, rows.Resume(ctx, s.db, name, by))
+}
+
+// Trigger runs a schedule now, even if it is paused or has ended. overlap overrides the schedule's policy unless it is
+// empty, so the run may be skipped or queued. If another program declares the schedule, the run is [RunRequested] until
+// that program starts it, and triggering again meanwhile returns the same run. Errors: [ErrNotFound], [ErrInvalid],
+// [ErrConflict] if the schedule was removed, or the insert's.
+func (s *Scheduler) Trigger(ctx context.Context, name string, overlap OverlapPolicy, by By) (Run, error) {
+	run, err := s.runner.Trigger(ctx, name, overlap, by)
+	s.wake()
+	s.flush(ctx)
+	return run, err
+}
+
+// Backfill counts the ticks of a past range that have not run, at most 100,000, and has schedulers run them, oldest
+// first. It returns at once, and [Schedule] has the progress. Unless the schedule allows overlap, each run waits for the
+// one before. Errors: [ErrNotFound], [ErrInvalid], [ErrConflict] if a backfill is in progress or the schedule was removed.
+func (s *Scheduler) Backfill(ctx context.Context, name string, options BackfillOptions, by By) (Backfill, error) {
+	backfill, err := rows.StartBackfill(ctx, s.db, name, options, by)
+	s.wake()
+	return backfill, err
+}
+
+// CancelBackfill ends the backfill in progress. Runs that it has started continue. Errors: [ErrNotFound], [ErrConflict]
+// if there is none.
+func (s *Scheduler) CancelBackfill(ctx context.Context, name string, by By) (Backfill, error) {
+	return rows.CancelBackfill(ctx, s.db, name, by)
+}
+
+// Get returns a schedule. Errors: [ErrNotFound].
+func (s *Scheduler) Get(ctx context.Context, name string) (Schedule, error) {
+	return rows.Get(ctx, s.db, name)
+}
+
+// List returns schedules by name, without their Document, and the After of the next page, or "" if there is none.
+func (s *Scheduler) List(ctx context.Context, options ListOptions) ([]Schedule, string, error) {
+	return rows.List(ctx, s.db, options)
+}
+
+// Runs returns up to limit of a schedule's runs and skipped ticks, newest first; zero means all. A schedule keeps its
+// last 100 runs, its last 100 records of skipped ticks, and up to 1,000 runs in progress. Errors: [ErrNotFound].
+func (s *Scheduler) Runs(ctx context.Context, name string, limit int) ([]Run, error) {
+	return rows.Runs(ctx, s.db, name, limit)
+}
+
+// Summary returns totals for monitoring. It reads one row per schedule.
+func (s *Scheduler) Summary(ctx context.Context) (Summary, error) {
+	return rows.Summarize(ctx, s.db)
+}
+
+// changed returns a schedule after a change that ended with err.
+func (s *Scheduler) changed(ctx context.Context, name string, err error) (Schedule, error) {
+	if err != nil {
+		return Schedule{}, err
+	}
+	s.wake()
+	return s.Get(ctx, name)
+}

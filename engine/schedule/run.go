@@ -1,0 +1,178 @@
+package schedule
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/backoff"
+	"github.com/coppicehq/coppice/internal/faultlog"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	rows "github.com/coppicehq/coppice/internal/store/schedule"
+	"github.com/coppicehq/coppice/migrations"
+)
+
+const (
+	// passGap separates passes that did work, and lockedGap those that found a due schedule locked.
+	passGap   = 10 * time.Millisecond
+	lockedGap = 100 * time.Millisecond
+	// A schedule that fails is tried again after a delay between these.
+	minRetry = time.Second
+	maxRetry = 30 * time.Second
+)
+
+// RunDue declares the schedules of the configuration, handles each schedule that is due once, and returns how many runs
+// it started. It suits tests and programs that are started periodically. Paced ticks may remain. A schedule that fails
+// does not stop the others, and the errors are joined.
+func (s *Scheduler) RunDue(ctx context.Context) (started int, err error) {
+	failures, err := s.runner.Declared.Declare(ctx, s.db, true)
+	if err != nil {
+		return 0, err
+	}
+	pending, err := s.runner.Pending(ctx, 0)
+	for _, p := range pending {
+		if (p.In == 0 || p.Watching) && ctx.Err() == nil {
+			result, err := s.step(ctx, p.Name, true)
+			started, failures = started+len(result.Started), append(failures, err)
+		}
+	}
+	s.flush(ctx)
+	return started, errors.Join(append(failures, err, ctx.Err())...)
+}
+
+// step handles one schedule, and logs what happened.
+func (s *Scheduler) step(ctx context.Context, name string, force bool) (rows.Result, error) {
+	result, err := s.runner.Step(ctx, name, force)
+	for _, run := range result.Started {
+		s.logger.DebugContext(ctx, "coppice: started a scheduled run",
+			"schedule", name, "scheduled_at", run.ScheduledAt, "cause", run.Cause, "job_id", int64(run.JobID))
+	}
+	if result.Missed > 0 {
+		s.logger.WarnContext(ctx, "coppice: skipped missed ticks of a schedule", "schedule", name, "ticks", result.Missed)
+	}
+	if result.Paused != "" {
+		s.logger.WarnContext(ctx, "coppice: paused a schedule after a failure", "schedule", name, "note", result.Paused)
+	}
+	return result, err
+}
+
+// Run declares the schedules of the configuration and runs ticks until ctx ends, then returns nil. It outlasts database
+// outages and failing schedules, which it logs. It returns an error only if the pool is closed, or if the schema is not
+// at a usable version when it starts.
+func (s *Scheduler) Run(ctx context.Context) error {
+	l := &loop{
+		Scheduler: s, retries: map[string]retry{},
+		outages:  faultlog.New(s.logger, slog.LevelWarn, "coppice: cannot run schedules", "coppice: schedules are running again"),
+		failures: faultlog.Events(s.logger, slog.LevelError, "coppice: a schedule failed", 10),
+	}
+	defer l.failures.Flush()
+	defer s.flush(context.WithoutCancel(ctx))
+	for {
+		wait, err := l.pass(ctx)
+		switch {
+		case ctx.Err() != nil:
+			return nil //nolint:nilerr // the pass was interrupted on request
+		case err == nil:
+			l.outages.Recovered()
+		case pgdb.IsPoolClosed(err), !l.schemaChecked && isWrongVersion(err):
+			return err
+		default:
+			l.outages.Failed(err)
+			l.interruptedAt, wait = time.Now(), backoff.Jitter(min(s.poll, minRetry))
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-s.wakeups:
+			clear(l.retries) // the change may have fixed a schedule
+		case <-time.After(wait):
+		}
+	}
+}
+
+func isWrongVersion(err error) bool {
+	return errors.As(err, new(*migrations.MissingError)) || errors.As(err, new(*migrations.OutdatedError)) ||
+		errors.As(err, new(*migrations.NewerError))
+}
+
+// loop is the state of one call of Run.
+type loop struct {
+	*Scheduler
+	outages, failures *faultlog.Log
+	schemaChecked     bool
+	declaredAt        time.Time
+	interruptedAt     time.Time        // when the database was last out of reach
+	retries           map[string]retry // by schedule; local, because other hosts may succeed
+}
+
+type retry struct {
+	at       time.Time
+	failures int
+}
+
+// pass handles the schedules that are due, and returns the time until the next pass.
+func (l *loop) pass(ctx context.Context) (time.Duration, error) {
+	if !l.schemaChecked {
+		if err := l.db.CheckSchema(ctx); err != nil {
+			return 0, err
+		}
+		l.schemaChecked = true
+	}
+	if err := l.declare(ctx); err != nil {
+		return 0, err
+	}
+	pending, err := l.runner.Pending(ctx, l.poll)
+	if err != nil {
+		return 0, err
+	}
+	maps.DeleteFunc(l.retries, func(_ string, r retry) bool { return time.Since(r.at) > 2*maxRetry })
+	wait := min(l.poll, rows.DeclareEvery)
+	for _, p := range pending {
+		if in := max(p.In, time.Until(l.retries[p.Name].at)); in > 0 {
+			wait = min(wait, in)
+			continue
+		}
+		switch result, err := l.step(ctx, p.Name, false); {
+		case ctx.Err() != nil || pgdb.IsPoolClosed(err):
+			return 0, err
+		case err != nil:
+			n := l.retries[p.Name].failures
+			if pgdb.IsConnectionError(err) { // probably an outage, which the next pass finds
+				n = 0
+			}
+			l.failures.Failed(err, "schedule", p.Name)
+			l.retries[p.Name] = retry{time.Now().Add(backoff.Delay(minRetry, maxRetry, n)), n + 1}
+			wait = min(wait, passGap)
+		case result.Handled:
+			delete(l.retries, p.Name)
+			wait = min(wait, passGap)
+		default:
+			wait = min(wait, lockedGap)
+		}
+		if err := l.declare(ctx); err != nil { // a long pass must not let the declarations expire
+			return 0, err
+		}
+	}
+	return wait, nil
+}
+
+// declare renews the declarations if it is time to.
+func (l *loop) declare(ctx context.Context) error {
+	if time.Since(l.declaredAt) < rows.DeclareEvery {
+		return nil
+	}
+	if !l.declaredAt.IsZero() && time.Since(l.declaredAt) > 3*rows.DeclareEvery {
+		l.interruptedAt = time.Now()
+	}
+	// After an outage, other processes need time to renew theirs.
+	refused, err := l.runner.Declared.Declare(ctx, l.db, time.Since(l.interruptedAt) > 2*rows.DeclareEvery)
+	for _, err := range refused {
+		l.failures.Failed(err)
+	}
+	if err == nil {
+		l.declaredAt = time.Now()
+	}
+	return err
+}

@@ -1,0 +1,51 @@
+package schedule
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	rows "github.com/coppicehq/coppice/internal/store/schedule"
+)
+
+// The keys of the metadata that a run adds to every job of the schedule's definition.
+const (
+	MetaName  = rows.MetaName  // "coppice.schedule": the schedule's name
+	MetaTime  = rows.MetaTime  // "coppice.scheduled_at": the tick, in RFC 3339 and UTC
+	MetaCause = rows.MetaCause // "coppice.schedule_cause": the Cause
+)
+
+// Tick is what a job was scheduled for.
+type Tick struct {
+	Schedule string    // the schedule's name
+	Time     time.Time // in UTC and without jitter, however late the job runs; for a trigger, when it was requested
+	Cause    Cause
+}
+
+// ErrNotScheduled is returned by [TickOf] for a job whose tree no schedule inserted.
+var ErrNotScheduled = errors.New("coppice: the job was not inserted by a schedule")
+
+// TickOf returns the tick that inserted a job's tree. For a child that a handler added, it reads the root's metadata
+// from the database. Errors: [ErrNotScheduled], or a database error.
+func TickOf(ctx context.Context, job *engine.JobInfo) (tick Tick, err error) {
+	if job == nil {
+		return tick, ErrNotScheduled
+	}
+	meta := job.Meta()
+	if meta[MetaName] == "" && job.ParentID != 0 && job.Client() != nil {
+		if meta, err = rows.RootMeta(ctx, pgdb.Of(job.Client().Store()), job.RootID); err != nil {
+			return tick, err
+		}
+	}
+	if meta[MetaName] == "" {
+		return tick, ErrNotScheduled
+	}
+	at, err := time.Parse(time.RFC3339Nano, meta[MetaTime])
+	if err != nil {
+		return tick, fmt.Errorf("coppice: invalid metadata %s of job %d: %w", MetaTime, job.ID, err)
+	}
+	return Tick{Schedule: meta[MetaName], Time: at, Cause: Cause(meta[MetaCause])}, nil
+}

@@ -1,0 +1,191 @@
+package schedule
+
+import (
+	rows "github.com/coppicehq/coppice/internal/store/schedule"
+	"github.com/coppicehq/coppice/store"
+)
+
+// By is the actor and the reason of a change, which the audit log records. See [store.By].
+type By = store.By
+
+// Definition says what a schedule inserts, and when. Name, Cron, and either Job or Document are required. Its fields are:
+//
+//	Name           string          // unique in the schema; up to 128 letters, digits and "._:@-", beginning with a letter or digit
+//	Cron           string          // such as "30 2 * * *", "@daily" or "@every 90s"
+//	Zone           string          // such as "Europe/Berlin"; "": UTC
+//	Job            *tree.Node      // the job or tree; nil in a definition that was read
+//	Document       json.RawMessage // the same as a tree document (docs/api.md); ignored if Job is set
+//	Jitter         time.Duration   // delays each tick by up to this long, but not past the next tick
+//	Start, End     time.Time       // there are no ticks before Start or after End; zero: no bound
+//	Missed         MissedPolicy    // "": MissedLatest
+//	Window         time.Duration   // older missed ticks never run; 0: a day for MissedAll, otherwise no limit
+//	Pace           float64         // missed ticks started per second under MissedAll, 0.001 to 1,000; 0: 10
+//	Overlap        OverlapPolicy   // "": OverlapSkip
+//	PauseOnFailure bool            // pause when a run's root dies or its tree stalls
+//	Paused         bool            // create the schedule paused; ignored if it exists, and false when read
+//
+// A job is encoded once, when the schedule is defined. It may have up to 10,000 nodes and 4 MiB of JSON, and no fixed
+// due time (tree.At).
+type Definition = rows.Definition
+
+// MissedPolicy decides what happens to missed ticks. A tick is missed if no scheduler handles it within a minute, or
+// before the next tick is due.
+type MissedPolicy = rows.MissedPolicy
+
+// The policies for missed ticks.
+const (
+	MissedSkip   = rows.MissedSkip   // "skip": none runs
+	MissedLatest = rows.MissedLatest // "latest": only the most recent tick runs
+	MissedAll    = rows.MissedAll    // "all": all within the window run, oldest first and paced
+)
+
+// OverlapPolicy decides what happens to a tick while an earlier run is in progress, which it is as long as any job of its
+// tree is live. A stalled tree is in progress. A dead root is not, unless it is retried.
+type OverlapPolicy = rows.OverlapPolicy
+
+// The policies for overlapping runs.
+const (
+	OverlapSkip   = rows.OverlapSkip   // "skip": the tick is skipped
+	OverlapQueue  = rows.OverlapQueue  // "queue": one tick waits for the run to end, and further ones are skipped
+	OverlapCancel = rows.OverlapCancel // "cancel": the run is cancelled, and the tick starts when it has ended
+	OverlapAllow  = rows.OverlapAllow  // "allow": the tick starts at once
+)
+
+// Schedule is a stored schedule and its status. Its fields are:
+//
+//	Definition                   // embedded, with defaults filled in; Document is "(hidden)" if it is redacted
+//	State        State
+//	Owner        string          // the program that declares it; "": it is managed at run time
+//	Kind         string          // of the root job
+//	Queues       []string        // of all its jobs, the root's first
+//	CreatedAt    time.Time
+//	UpdatedAt    time.Time       // when the definition last changed
+//	PausedAt     time.Time       // zero: not paused
+//	PausedBy     string
+//	Note         string          // why it is paused
+//	Next         []time.Time     // up to 10 ticks that are yet to be handled, without jitter; none unless it is active
+//	Last         *Run            // the newest run that started; nil: none
+//	Backfill     *Backfill       // the newest backfill; nil: none
+//	Lag          time.Duration   // how long it has been waiting for a scheduler
+//	Overdue      bool            // Lag is more than a minute
+//	Error        string          // why a tick last failed; cleared when one starts or the definition changes
+//	ErrorAt      time.Time
+//	RunsStarted  int64           // since it was created
+//	TicksSkipped int64           // for any reason
+//	TicksMissed  int64           // the part of TicksSkipped with SkipMissed
+type Schedule = rows.Schedule
+
+// State says whether a schedule ticks.
+type State = rows.State
+
+// The states of a schedule.
+const (
+	Active  = rows.Active  // "active"
+	Paused  = rows.Paused  // "paused": by an operator or a failure
+	Ended   = rows.Ended   // "ended": it has no more ticks
+	Removed = rows.Removed // "removed": its program no longer declares it
+)
+
+// Run records what became of a tick, or of consecutive ticks that were skipped for the same reason. Its fields are:
+//
+//	ID          int64
+//	ScheduledAt time.Time  // the tick, without jitter; for a trigger, when it was requested
+//	Through     time.Time  // the last of several skipped ticks; otherwise ScheduledAt
+//	Ticks       int64      // 1, unless several were skipped; one outage or pause counts for at most 100,000
+//	Cause       Cause
+//	State       RunState
+//	Reason      SkipReason // "": not skipped
+//	JobID       tree.ID    // the root that was inserted; if skipped, the job that was in the way; 0: none
+//	StartedAt   time.Time  // when the job was inserted; zero: it was not
+type Run = rows.Run
+
+// Cause is what made a run.
+type Cause = rows.Cause
+
+// The causes of a run.
+const (
+	CauseTick     = rows.CauseTick     // "tick"
+	CauseTrigger  = rows.CauseTrigger  // "trigger"
+	CauseBackfill = rows.CauseBackfill // "backfill"
+)
+
+// RunState is the state of a run.
+type RunState = rows.RunState
+
+// The states of a run.
+const (
+	RunRequested = rows.RunRequested // "requested": a trigger that waits for the program that declares the schedule
+	RunQueued    = rows.RunQueued    // "queued": it waits for an earlier run to end
+	RunSkipped   = rows.RunSkipped   // "skipped"
+	RunRunning   = rows.RunRunning   // "running": its tree has live jobs
+	RunStalled   = rows.RunStalled   // "stalled": a dead letter blocks its tree
+	RunCompleted = rows.RunCompleted // "completed"
+	RunCancelled = rows.RunCancelled // "cancelled"
+	RunDead      = rows.RunDead      // "dead": its root is a dead letter
+	RunEnded     = rows.RunEnded     // "ended": its root is in neither the history nor the dead-letter queue
+)
+
+// SkipReason says why a tick did not run.
+type SkipReason = rows.SkipReason
+
+// The reasons for skipping a tick.
+const (
+	SkipMissed    = rows.SkipMissed    // "missed": see MissedPolicy
+	SkipOverlap   = rows.SkipOverlap   // "overlap": see OverlapPolicy
+	SkipPaused    = rows.SkipPaused    // "paused": the schedule was paused
+	SkipDuplicate = rows.SkipDuplicate // "duplicate": a live job held a dedup key of the job
+)
+
+// ListOptions selects schedules. Its fields are:
+//
+//	After  string   // only names that sort after this one, bytewise
+//	Limit  int      // 1 to store.MaxPage; 0: store.DefaultPage
+//	Queues []string // only schedules whose jobs are all in these queues; nil: any
+type ListOptions = rows.ListOptions
+
+// BackfillOptions describes a backfill. Its fields are:
+//
+//	From, To time.Time // both inclusive and required; ticks in the future are left out
+//	Pace     float64   // ticks started per second, 0.001 to 1,000; 0: the schedule's
+//	Rerun    bool      // include ticks that have already run
+//	DryRun   bool      // only count
+type BackfillOptions = rows.BackfillOptions
+
+// Backfill is the plan and the progress of a backfill. Its fields are:
+//
+//	From, To   time.Time
+//	Pace       float64
+//	Rerun      bool
+//	Ticks      int64     // to run, when it began
+//	AlreadyRun int64     // ticks of the range that were left out, when it began
+//	Done       int64     // ticks handled so far
+//	Actor      string
+//	StartedAt  time.Time // zero in a dry run
+//	FinishedAt time.Time // zero: in progress
+//	Cancelled  bool
+//	Paused     bool      // the schedule was paused after the backfill began, and it waits for the resume
+type Backfill = rows.Backfill
+
+// Summary describes all schedules that are not removed. Its fields are:
+//
+//	Schedules    int
+//	Paused       int
+//	Overdue      int           // how many have waited more than a minute for a scheduler
+//	Failing      int           // how many have an Error
+//	OverdueNames []string      // the first five, by name
+//	FailingNames []string      // likewise
+//	Lag          time.Duration // the longest
+//	RunsStarted  int64         // the sums over all schedules, including removed ones; they fall when one is deleted
+//	TicksSkipped int64
+//	TicksMissed  int64
+type Summary = rows.Summary
+
+// Errors that the methods of [Scheduler] wrap.
+var (
+	ErrNotFound = rows.ErrNotFound // there is no schedule with the name
+	ErrExists   = rows.ErrExists   // the name is taken
+	ErrInvalid  = rows.ErrInvalid  // a definition or an option is invalid
+	// ErrConflict means that the schedule's state rules the operation out: it is declared in code, it was removed, or
+	// a backfill is, or is not, in progress.
+	ErrConflict = rows.ErrConflict
+)

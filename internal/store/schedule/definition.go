@@ -1,0 +1,183 @@
+package schedule
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/treedoc"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Limits and defaults of a definition.
+const (
+	maxNodes         = 10_000
+	maxDocumentBytes = 4 << 20
+	minPace          = 0.001
+	maxPace          = 1_000
+	defaultPace      = 10
+	defaultWindow    = 24 * time.Hour // of MissedAll
+)
+
+// validName keeps names usable in a URL's path and as a command's argument.
+var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._:@-]{0,127}$`)
+
+// Prepared is a valid definition in the form in which it is stored.
+type Prepared struct {
+	def     Definition // with defaults, and with a Document instead of a Job
+	kind    string
+	queues  []string
+	version string
+}
+
+// Name returns the schedule's name.
+func (p *Prepared) Name() string { return p.def.Name }
+
+// Prepare validates a definition and fills in its defaults. Errors: [ErrInvalid].
+func Prepare(def Definition) (*Prepared, error) {
+	def.Cron, def.Zone = strings.TrimSpace(def.Cron), strings.TrimSpace(def.Zone)
+	def.Missed, def.Overlap = cmp.Or(def.Missed, MissedLatest), cmp.Or(def.Overlap, OverlapSkip)
+	def.Pace = cmp.Or(def.Pace, defaultPace)
+	if def.Missed == MissedAll {
+		def.Window = cmp.Or(def.Window, defaultWindow)
+	}
+	if err := checkSettings(def); err != nil {
+		return nil, err
+	}
+	def.Start, def.End = def.Start.UTC().Truncate(time.Microsecond), def.End.UTC().Truncate(time.Microsecond)
+	if _, err := newTiming(def); err != nil {
+		return nil, invalidf("%w", err)
+	}
+	document, plan, err := encodeJob(def)
+	if err != nil {
+		return nil, invalidf("invalid job: %w", err)
+	}
+	def.Job, def.Document = nil, document
+	identity, _ := json.Marshal([]any{settingsOf(def), document}) // all values were checked
+	hash := sha256.Sum256(identity)
+	return &Prepared{def: def, kind: plan.Specs[0].Kind, queues: plan.Queues(), version: fmt.Sprintf("%x", hash[:12])}, nil
+}
+
+func checkSettings(def Definition) error {
+	switch {
+	case !validName.MatchString(def.Name):
+		return invalidf(`invalid name: expected 1 to 128 letters, digits and characters of "._:@-", beginning with a letter or digit`)
+	case def.Job == nil && len(def.Document) == 0:
+		return invalidf("a job is required")
+	case def.Jitter < 0 || def.Jitter > tree.MaxDuration:
+		return invalidf("invalid jitter %v: expected a duration from 0 to 10 years", def.Jitter)
+	case def.Window < 0 || def.Window > tree.MaxDuration:
+		return invalidf("invalid window %v: expected a duration from 0 to 10 years", def.Window)
+	case !def.End.IsZero() && def.End.Before(def.Start):
+		return invalidf("the end, %s, is before the start, %s", def.End.Format(time.RFC3339), def.Start.Format(time.RFC3339))
+	case !slices.Contains([]MissedPolicy{MissedSkip, MissedLatest, MissedAll}, def.Missed):
+		return invalidf("invalid policy for missed ticks %q: expected skip, latest or all", tree.Clip(string(def.Missed), 60))
+	}
+	return cmp.Or(checkOverlap(def.Overlap), checkPace(def.Pace), checkTime("start", def.Start), checkTime("end", def.End))
+}
+
+func checkOverlap(policy OverlapPolicy) error {
+	if !slices.Contains([]OverlapPolicy{OverlapSkip, OverlapQueue, OverlapCancel, OverlapAllow}, policy) {
+		return invalidf("invalid overlap policy %q: expected skip, queue, cancel or allow", tree.Clip(string(policy), 60))
+	}
+	return nil
+}
+
+func checkPace(pace float64) error {
+	if pace >= minPace && pace <= maxPace {
+		return nil
+	}
+	return invalidf("invalid pace %v: expected %v to %v ticks per second", pace, minPace, maxPace)
+}
+
+func checkTime(what string, at time.Time) error {
+	if year := at.UTC().Year(); !at.IsZero() && (year < 1970 || year > 9999) {
+		return invalidf("invalid %s: the year %d is outside 1970 to 9999", what, year)
+	}
+	return nil
+}
+
+// encodeJob returns the document that is stored in schedules.job, and the plan of one run. The document has the args of
+// every job, and nothing else stores or logs them until a tick inserts the node that [decodeJob] returns.
+func encodeJob(def Definition) (json.RawMessage, *tree.Plan, error) {
+	document := def.Document
+	if def.Job != nil {
+		plan, err := tree.NewPlan(def.Job)
+		if err != nil {
+			return nil, nil, err
+		}
+		job, err := treedoc.FromPlan(plan)
+		if err != nil {
+			return nil, nil, err
+		}
+		if document, err = json.Marshal(job); err != nil {
+			return nil, nil, err
+		}
+	}
+	if len(document) > maxDocumentBytes {
+		return nil, nil, fmt.Errorf("it has %d bytes of JSON, and the limit is %d", len(document), maxDocumentBytes)
+	}
+	// The longest metadata that a run adds must fit too.
+	job, err := decodeJob(document, def.Name, time.UnixMicro(1), CauseBackfill)
+	if err != nil {
+		return nil, nil, err
+	}
+	plan, err := job.Plan()
+	switch {
+	case err != nil:
+		return nil, nil, err
+	case len(plan.Specs) > maxNodes:
+		return nil, nil, fmt.Errorf("it has %d jobs, and the limit is %d; let a handler fan out instead", len(plan.Specs), maxNodes)
+	}
+	for i := range plan.Specs {
+		if !plan.Specs[i].DueAt.IsZero() {
+			return nil, nil, fmt.Errorf("%s has a fixed due time, which cannot recur; use a delay", plan.Path(i))
+		}
+	}
+	var compact bytes.Buffer
+	err = json.Compact(&compact, document)
+	return compact.Bytes(), plan, err
+}
+
+// decodeJob returns the job of one run, with the tick in the metadata of every node.
+func decodeJob(document []byte, name string, tick time.Time, cause Cause) (*treedoc.Job, error) {
+	root, err := treedoc.Parse(document)
+	if err != nil {
+		return nil, err
+	}
+	at := tick.UTC().Format(time.RFC3339Nano)
+	for jobs := []*treedoc.Job{root}; len(jobs) > 0; {
+		job := jobs[0]
+		jobs = append(jobs[1:], job.Children...)
+		if job.Meta == nil {
+			job.Meta = map[string]string{}
+		}
+		job.Meta[MetaName], job.Meta[MetaTime], job.Meta[MetaCause] = name, at, string(cause)
+	}
+	return root, nil
+}
+
+// settingsOf returns a definition without its job, as the audit log shows it. Durations are in seconds.
+func settingsOf(def Definition) any {
+	return struct {
+		Cron           string        `json:"cron"`
+		Zone           string        `json:"zone,omitzero"`
+		Jitter         float64       `json:"jitter,omitzero"`
+		Start          time.Time     `json:"start,omitzero"`
+		End            time.Time     `json:"end,omitzero"`
+		Missed         MissedPolicy  `json:"missed"`
+		Window         float64       `json:"window,omitzero"`
+		Pace           float64       `json:"pace"`
+		Overlap        OverlapPolicy `json:"overlap"`
+		PauseOnFailure bool          `json:"pause_on_failure,omitzero"`
+	}{
+		def.Cron, def.Zone, def.Jitter.Seconds(), def.Start, def.End,
+		def.Missed, def.Window.Seconds(), def.Pace, def.Overlap, def.PauseOnFailure,
+	}
+}

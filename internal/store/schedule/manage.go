@@ -1,0 +1,194 @@
+package schedule
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+)
+
+const (
+	definitionColumns = `(cron, zone, start_at, end_at, jitter_us, on_missed, window_us, pace, on_overlap, pause_on_failure,
+		kind, queues, job, version`
+	definitionValues = `($2::text, $3::text, $4::timestamptz, $5::timestamptz, $6::bigint, $7::text, $8::bigint, $9::float8, $10::text,
+		$11::boolean, $12::text, $13::text[], $14::text::json, $15::text`
+
+	// createSQL waits only for a concurrent insert of the same name.
+	createSQL = `INSERT INTO {s}.schedules ` + definitionColumns + `, name, cursor_at) VALUES ` + definitionValues + `, $1::text, now())
+		ON CONFLICT (name) DO NOTHING RETURNING ` + rowColumns
+	// redefineSQL updates the locked row by schedules_pkey.
+	redefineSQL = `UPDATE {s}.schedules SET ` + definitionColumns + `, updated_at) = ` + definitionValues + `, now()) WHERE name = $1::text`
+	// deleteSQL deletes the locked row and its runs, by their primary keys.
+	deleteSQL = `WITH runs AS (DELETE FROM {s}.schedule_runs WHERE schedule = $1::text) DELETE FROM {s}.schedules WHERE name = $1::text`
+)
+
+// args returns the parameters of createSQL and redefineSQL.
+func (p *Prepared) args() []any {
+	d := p.def
+	return []any{
+		d.Name, d.Cron, d.Zone, orNull(d.Start), orNull(d.End), pgdb.MicrosUp(d.Jitter), string(d.Missed), pgdb.MicrosUp(d.Window), d.Pace,
+		string(d.Overlap), d.PauseOnFailure, p.kind, p.queues, string(d.Document), p.version,
+	}
+}
+
+// Create adds a schedule that is managed at run time.
+func Create(ctx context.Context, db *pgdb.DB, def Definition, by jobsql.By) error {
+	if err := by.Check(); err != nil {
+		return err
+	}
+	p, err := Prepare(def)
+	if err == nil {
+		err = create(ctx, db, p, "", by)
+	}
+	return wrap(db, "create", def.Name, err)
+}
+
+// create inserts a schedule. Errors: [ErrExists].
+func create(ctx context.Context, db *pgdb.DB, p *Prepared, owner string, by jobsql.By) error {
+	return db.Transact(ctx, txOptions(), func(tx pgx.Tx) error {
+		s, err := lock(ctx, db, tx, createSQL, p.args()...)
+		if errors.Is(err, ErrNotFound) {
+			return ErrExists
+		} else if err != nil {
+			return err
+		}
+		if owner != "" {
+			s.Owner, s.versions, s.versionSeenAt, s.seenAt = owner, []string{p.version}, s.clock, s.clock
+		}
+		if p.def.Paused {
+			s.PausedAt, s.PausedBy, s.Note = s.now, by.Actor, "created paused"
+		}
+		if err := s.audit(ctx, by, "schedule_create", "kind", p.kind, "after", settingsOf(p.def)); err != nil {
+			return err
+		}
+		s.plan()
+		return s.save(ctx)
+	})
+}
+
+// Update changes a schedule that is managed at run time.
+func Update(ctx context.Context, db *pgdb.DB, name string, edit func(*Definition) error, by jobsql.By) error {
+	if err := by.Check(); err != nil {
+		return err
+	}
+	return modify(ctx, db, "update", name, func(s *locked) (err error) {
+		if s.Owner != "" {
+			return conflictf("it is declared in the code of %s; change it there, or pause it", s.Owner)
+		}
+		def := s.Definition
+		if def.Document, err = s.document(ctx); err != nil {
+			return err
+		}
+		if err := edit(&def); err != nil {
+			return err
+		}
+		if def.Name != name {
+			return invalidf("a schedule cannot be renamed; create another and delete this one")
+		}
+		p, err := Prepare(def)
+		if err != nil {
+			return err
+		}
+		return s.redefine(ctx, p, by)
+	})
+}
+
+// redefine replaces the definition if it differs. The new one has no ticks in the past, except for those that are
+// pending under the same expression and zone.
+func (s *locked) redefine(ctx context.Context, p *Prepared, by jobsql.By) error {
+	if p.version == s.version {
+		return nil
+	}
+	before, err := s.document(ctx)
+	if err != nil {
+		return err
+	}
+	if _, err := s.tx.Exec(ctx, s.db.SQL(redefineSQL), p.args()...); err != nil {
+		return err
+	}
+	switch {
+	case p.def.Cron != s.Cron || p.def.Zone != s.Zone:
+		reason := SkipMissed
+		if s.paused() {
+			reason = SkipPaused
+		}
+		s.skipPending(reason)
+		s.covered = s.covered.through(s.now)
+	case s.timing != nil:
+		if tick := s.timing.next(s.cursor); tick.IsZero() || tick.After(s.now) {
+			s.cursor = latest(s.cursor, s.now)
+		} else {
+			s.cursor = tick.Add(-time.Microsecond)
+		}
+	}
+	old := settingsOf(s.Definition)
+	s.Definition, s.Kind, s.Queues, s.version, s.Error, s.ErrorAt = p.def, p.kind, p.queues, p.version, "", time.Time{}
+	s.timing, s.timingErr = newTiming(p.def)
+	return s.audit(ctx, by, "schedule_update", "kind", p.kind, "before", old, "after", settingsOf(p.def),
+		"job_changed", string(before) != string(p.def.Document))
+}
+
+// Delete deletes a schedule and its runs.
+func Delete(ctx context.Context, db *pgdb.DB, name string, by jobsql.By) error {
+	if err := by.Check(); err != nil {
+		return err
+	}
+	return modify(ctx, db, "delete", name, func(s *locked) error {
+		if s.isDeclared() {
+			return conflictf("it is declared in the code of %s, which would create it again; remove it there, or pause it", s.Owner)
+		}
+		if _, err := s.tx.Exec(ctx, s.db.SQL(deleteSQL), name); err != nil {
+			return err
+		}
+		return s.audit(ctx, by, "schedule_delete", "kind", s.Kind, "before", settingsOf(s.Definition))
+	})
+}
+
+// Pause pauses a schedule, with by.Reason as the note.
+func Pause(ctx context.Context, db *pgdb.DB, name string, by jobsql.By) error {
+	if err := by.Check(); err != nil {
+		return err
+	}
+	return modify(ctx, db, "pause", name, func(s *locked) error { return s.pause(ctx, by) })
+}
+
+func (s *locked) pause(ctx context.Context, by jobsql.By) error {
+	if !s.paused() {
+		s.PausedAt = s.now
+	}
+	s.PausedBy, s.Note = by.Actor, by.Reason
+	s.backfill.setPaused(true)
+	if queued := s.find(RunQueued); queued != nil && queued.Cause == CauseTick {
+		s.skip(queued, SkipPaused, 0)
+	}
+	return s.audit(ctx, by, "schedule_pause")
+}
+
+// Resume lifts a pause, and skips the ticks that fell into it.
+func Resume(ctx context.Context, db *pgdb.DB, name string, by jobsql.By) error {
+	if err := by.Check(); err != nil {
+		return err
+	}
+	return modify(ctx, db, "resume", name, func(s *locked) error {
+		if !s.paused() {
+			return pgdb.ErrRollback
+		}
+		for _, r := range s.runs { // failures so far must not pause it again
+			if r.current != r.State {
+				r.setState(r.current)
+			}
+		}
+		s.skipPending(SkipPaused)
+		s.PausedAt, s.PausedBy, s.Note = time.Time{}, "", ""
+		s.backfill.setPaused(false)
+		return s.audit(ctx, by, "schedule_resume")
+	})
+}
+
+func (s *locked) errRemoved() error {
+	return conflictf("it was removed from the code of %s", s.Owner)
+}

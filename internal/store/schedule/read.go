@@ -1,0 +1,184 @@
+package schedule
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// upcoming is how many future ticks a schedule shows.
+const upcoming = 10
+
+// hiddenExpr is true if the data of schedule s must be withheld. It uses queues_pkey.
+var hiddenExpr = `EXISTS (SELECT FROM unnest(s.queues) AS u(queue) WHERE NOT ` + jobsql.Visible("u.queue") + `)`
+
+// These statements use the primary keys, without locks.
+var (
+	getSQL  = `SELECT ` + rowColumns + `, ` + hiddenExpr + `, job::text FROM {s}.schedules s WHERE name = $1::text`
+	listSQL = `SELECT ` + rowColumns + `, ` + hiddenExpr + `, NULL::text FROM {s}.schedules s
+		WHERE name > $1::text AND ($2::text[] IS NULL OR queues <@ $2::text[]) ORDER BY name LIMIT $3::integer`
+	lastRunsSQL = `SELECT ` + runColumns + `, r.schedule FROM unnest($1::text[]) AS u(name) CROSS JOIN LATERAL (
+		SELECT * FROM {s}.schedule_runs r WHERE r.schedule = u.name AND r.started_at IS NOT NULL ORDER BY r.id DESC LIMIT 1) r`
+)
+
+// Get returns a schedule.
+func Get(ctx context.Context, db *pgdb.DB, name string) (Schedule, error) {
+	if !validName.MatchString(name) {
+		return Schedule{}, wrap(db, "read", name, ErrNotFound)
+	}
+	found, err := read(ctx, db, getSQL, name)
+	if err == nil && len(found) == 0 {
+		err = ErrNotFound
+	}
+	if err != nil {
+		return Schedule{}, wrap(db, "read", name, err)
+	}
+	return found[0], nil
+}
+
+// List returns a page of schedules, and the After of the next.
+func List(ctx context.Context, db *pgdb.DB, o ListOptions) ([]Schedule, string, error) {
+	for _, term := range append([]string{o.After}, o.Queues...) {
+		if err := jobsql.CheckSearchTerm("name", term); err != nil {
+			return nil, "", invalidf("list schedules: %w", err)
+		}
+	}
+	limit := jobsql.PageSize(o.Limit)
+	page, err := read(ctx, db, listSQL, o.After, o.Queues, int32(limit+1))
+	if err != nil {
+		return nil, "", fmt.Errorf("list schedules: %w", db.ExplainMissing(err))
+	}
+	if len(page) > limit {
+		return page[:limit], page[limit-1].Name, nil
+	}
+	return page, "", nil
+}
+
+func read(ctx context.Context, db *pgdb.DB, text string, args ...any) ([]Schedule, error) {
+	found, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, rowToSchedule, text, args...)
+	if err != nil || len(found) == 0 {
+		return nil, err
+	}
+	names := pgdb.Column(found, func(s Schedule) string { return s.Name })
+	_, err = pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, func(row pgx.CollectableRow) (name string, err error) {
+		r, err := scanRun(row, &name)
+		if err == nil {
+			found[slices.Index(names, name)].Last = new(r.public())
+		}
+		return name, err
+	}, lastRunsSQL, names)
+	return found, err
+}
+
+func rowToSchedule(from pgx.CollectableRow) (Schedule, error) {
+	var hidden bool
+	var document *string
+	r, err := scanRow(from, &hidden, &document)
+	if err != nil {
+		return Schedule{}, err
+	}
+	s := r.status()
+	if document != nil {
+		if s.Document = json.RawMessage(*document); hidden {
+			s.Document = json.RawMessage(jobsql.HiddenJSON)
+		}
+	}
+	if hidden && s.Error != "" { // it may quote args
+		s.Error = jobsql.Hidden
+	}
+	return s, nil
+}
+
+// status returns the schedule with its derived fields.
+func (r *row) status() Schedule {
+	s := r.Schedule
+	if r.backfill != nil {
+		s.Backfill = &r.backfill.Backfill
+	}
+	if !r.dueAt.IsZero() {
+		s.Lag = max(0, r.clock.Sub(r.dueAt))
+		s.Overdue = s.Lag > grace
+	}
+	timing, err := newTiming(r.Definition)
+	switch {
+	case r.removed():
+		s.State = Removed
+	case r.paused():
+		s.State = Paused
+	case err != nil:
+		if s.State = Active; s.Error == "" {
+			s.Error, s.ErrorAt = err.Error(), r.clock
+		}
+	case timing.next(r.cursor).IsZero():
+		s.State = Ended
+	default:
+		s.State = Active
+		for tick := timing.next(r.cursor); !tick.IsZero() && len(s.Next) < upcoming; tick = timing.next(tick) {
+			s.Next = append(s.Next, tick)
+		}
+	}
+	return s
+}
+
+// Runs returns up to limit runs of a schedule, newest first.
+func Runs(ctx context.Context, db *pgdb.DB, name string, limit int) ([]Run, error) {
+	var exists bool
+	var runs []*run
+	var err error
+	if validName.MatchString(name) {
+		err = db.Batch(ctx, pgdb.TxOptions{},
+			pgdb.Step{SQL: db.SQL(`SELECT FROM {s}.schedules WHERE name = $1::text`), Args: []any{name}, Rows: pgdb.ScanFound(&exists)},
+			pgdb.Step{SQL: db.SQL(runsSQL), Args: []any{name}, Rows: pgdb.ScanRows(&runs, rowToRun)})
+	}
+	if err == nil && !exists {
+		err = ErrNotFound
+	}
+	if err != nil {
+		return nil, wrap(db, "list the runs of", name, err)
+	}
+	if slices.Reverse(runs); limit > 0 {
+		runs = runs[:min(limit, len(runs))]
+	}
+	return pgdb.Column(runs, (*run).public), nil
+}
+
+// summarySQL reads the whole table, without locks.
+var summarySQL = `SELECT count(*) FILTER (WHERE present), count(*) FILTER (WHERE present AND paused_at IS NOT NULL),
+		count(*) FILTER (WHERE overdue), count(*) FILTER (WHERE failing),
+		(array_agg(name ORDER BY name) FILTER (WHERE overdue))[:5], (array_agg(name ORDER BY name) FILTER (WHERE failing))[:5],
+		coalesce(` + pgdb.Nanos("now() - min(due_at)") + `, 0),
+		coalesce(sum(runs_started), 0)::bigint, coalesce(sum(ticks_skipped), 0)::bigint, coalesce(sum(ticks_missed), 0)::bigint
+	FROM {s}.schedules, LATERAL (SELECT removed_at IS NULL AS present, removed_at IS NULL AND error IS NOT NULL AS failing,
+		due_at < now() - $1::bigint * interval '1 microsecond' AS overdue) flags`
+
+// Summarize returns the totals of all schedules.
+func Summarize(ctx context.Context, db *pgdb.DB) (Summary, error) {
+	summary, err := pgdb.QueryOne(ctx, db, pgdb.AdHoc(), pgx.RowToStructByPos[Summary], summarySQL, grace.Microseconds())
+	if err != nil {
+		return summary, fmt.Errorf("summarize schedules: %w", db.ExplainMissing(err))
+	}
+	return summary, nil
+}
+
+// rootMetaSQL uses jobs_pkey and dead_jobs_pkey, without locks. The root of a live job is in one of these tables.
+const rootMetaSQL = `SELECT coalesce((SELECT meta FROM {s}.jobs WHERE id = $1::bigint),
+	(SELECT meta FROM {s}.dead_jobs WHERE id = $1::bigint), '{}')::text`
+
+// RootMeta returns the metadata of a root that is live or dead.
+func RootMeta(ctx context.Context, db *pgdb.DB, root tree.ID) (meta map[string]string, err error) {
+	text, err := pgdb.QueryOne(ctx, db, pgdb.TxOptions{PoolWait: pgdb.ShortPoolWait}, pgx.RowTo[string], rootMetaSQL, int64(root))
+	if err == nil {
+		err = json.Unmarshal([]byte(text), &meta)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the metadata of job %d: %w", root, err)
+	}
+	return meta, nil
+}

@@ -1,0 +1,251 @@
+package schedule
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// systemActor is the actor of automatic changes.
+const systemActor = "coppice"
+
+// row is a row of schedules, without its document. Schedule's derived fields are not set.
+type row struct {
+	Schedule
+	version       string
+	versions      []string
+	versionSeenAt time.Time
+	seenAt        time.Time
+	removedAt     time.Time
+	cursor        time.Time
+	pacedAt       time.Time
+	dueAt         time.Time
+	watching      bool
+	covered       coverage
+	backfill      *backfillState
+
+	clock  time.Time     // the database's time; leases and dueAt use it
+	offset time.Duration // see SkipTime
+	now    time.Time     // clock plus offset; ticks use it
+}
+
+const rowColumns = `name, created_at, updated_at, cron, zone, start_at, end_at, jitter_us * 1000, on_missed, window_us * 1000, pace,
+	on_overlap, pause_on_failure, kind, queues, coalesce(owner, ''), version, versions, version_seen_at, seen_at, removed_at,
+	paused_at, coalesce(paused_by, ''), coalesce(note, ''), cursor_at, paced_at, due_at, watching, covered, backfill::text,
+	runs_started, ticks_skipped, ticks_missed, coalesce(error, ''), error_at, clock_offset_us * 1000, clock_timestamp()`
+
+// utc scans a timestamp in UTC, and NULL as the zero time.
+type utc struct{ into *time.Time }
+
+// Scan implements sql.Scanner.
+func (u utc) Scan(value any) error {
+	at, ok := value.(time.Time)
+	if !ok && value != nil {
+		return fmt.Errorf("expected a finite time, got %v", value)
+	}
+	*u.into = at.UTC()
+	return nil
+}
+
+// scanRow reads rowColumns, followed by more.
+func scanRow(from pgx.Row, more ...any) (*row, error) {
+	r := new(row)
+	var backfill *string
+	err := from.Scan(append([]any{
+		&r.Name, utc{&r.CreatedAt}, utc{&r.UpdatedAt}, &r.Cron, &r.Zone, utc{&r.Start}, utc{&r.End}, (*int64)(&r.Jitter), &r.Missed,
+		(*int64)(&r.Window), &r.Pace, &r.Overlap, &r.PauseOnFailure, &r.Kind, &r.Queues, &r.Owner, &r.version, &r.versions,
+		utc{&r.versionSeenAt}, utc{&r.seenAt}, utc{&r.removedAt}, utc{&r.PausedAt}, &r.PausedBy, &r.Note, utc{&r.cursor}, utc{&r.pacedAt},
+		utc{&r.dueAt}, &r.watching, (*[]int64)(&r.covered), &backfill, &r.RunsStarted, &r.TicksSkipped, &r.TicksMissed, &r.Error,
+		utc{&r.ErrorAt}, (*int64)(&r.offset), utc{&r.clock},
+	}, more...)...)
+	if errors.Is(err, pgx.ErrNoRows) {
+		return nil, ErrNotFound
+	}
+	if err == nil && backfill != nil {
+		err = json.Unmarshal([]byte(*backfill), &r.backfill)
+	}
+	r.now = r.clock.Add(r.offset)
+	return r, err
+}
+
+func (r *row) paused() bool { return !r.PausedAt.IsZero() }
+
+func (r *row) removed() bool { return !r.removedAt.IsZero() }
+
+// locked is a schedule whose row a transaction has locked.
+type locked struct {
+	*row
+	db   *pgdb.DB
+	tx   pgx.Tx
+	runs []*run // oldest first
+
+	timing    *timing // nil if this host cannot parse the expression or the zone
+	timingErr error
+
+	// What the pending ticks wait for, if not for their time.
+	ticksBlocked, backfillBlocked bool
+}
+
+// txOptions keeps a frozen process from holding a schedule's lock for long.
+func txOptions() pgdb.TxOptions {
+	return pgdb.TxOptions{
+		LockWait: pgdb.InteractiveWait, PoolWait: pgdb.ShortPoolWait,
+		Set: `set_config('idle_in_transaction_session_timeout', '20s', true)`,
+	}
+}
+
+// lockSQL locks a schedule by schedules_pkey. The outer query reads the clock after any wait.
+const lockSQL = `SELECT ` + rowColumns + ` FROM (SELECT * FROM {s}.schedules WHERE name = $1::text FOR UPDATE) s`
+
+// lock runs a statement like lockSQL, and reads the schedule's runs. Errors: [ErrNotFound].
+func lock(ctx context.Context, db *pgdb.DB, tx pgx.Tx, text string, args ...any) (*locked, error) {
+	r, err := scanRow(tx.QueryRow(ctx, db.SQL(text), args...))
+	if err != nil {
+		return nil, err
+	}
+	s := &locked{row: r, db: db, tx: tx}
+	s.timing, s.timingErr = newTiming(r.Definition)
+	s.runs, err = readRuns(ctx, db, tx, r.Name)
+	return s, err
+}
+
+// modify locks a schedule, calls change and saves the result. verb names the operation in errors.
+func modify(ctx context.Context, db *pgdb.DB, verb, name string, change func(*locked) error) error {
+	if !validName.MatchString(name) {
+		return wrap(db, verb, name, ErrNotFound)
+	}
+	return wrap(db, verb, name, db.Transact(ctx, txOptions(), func(tx pgx.Tx) error {
+		s, err := lock(ctx, db, tx, lockSQL, name)
+		if err != nil {
+			return err
+		}
+		if err := change(s); err != nil {
+			return err
+		}
+		s.plan()
+		return s.save(ctx)
+	}))
+}
+
+// wrap adds the operation to an error. An intended rollback is a success.
+func wrap(db *pgdb.DB, verb, name string, err error) error {
+	if err == nil || errors.Is(err, pgdb.ErrRollback) {
+		return nil
+	}
+	return fmt.Errorf("%s schedule %q: %w", verb, tree.Clip(name, 128), db.ExplainMissing(err))
+}
+
+// A scheduler checks a run that something waits for at intervals that grow with the run's age.
+const (
+	minWatch = 100 * time.Millisecond
+	maxWatch = 5 * time.Second
+)
+
+// plan sets when a scheduler next has work.
+func (s *locked) plan() {
+	var due time.Time
+	consider := func(at time.Time) {
+		if due.IsZero() || at.Before(due) {
+			due = at
+		}
+	}
+	switch {
+	case s.paused(), s.ticksBlocked:
+	case s.timing == nil: // another host may know the zone
+		consider(s.now)
+	default:
+		if tick := s.timing.next(s.cursor); !tick.IsZero() {
+			at := s.timing.due(tick)
+			if s.Missed == MissedAll && s.timing.isMissed(tick, s.now) {
+				at = latest(at, s.pacedAt)
+			}
+			consider(at)
+		}
+	}
+	if s.backfill.active() && !s.backfillBlocked {
+		consider(s.backfill.PacedAt)
+	}
+	if requested := s.find(RunRequested); requested != nil {
+		consider(requested.ScheduledAt)
+	}
+	busy := s.inProgress()
+	s.watching = s.ticksBlocked || s.backfillBlocked || s.find(RunQueued) != nil || s.PauseOnFailure && len(busy) > 0
+	if s.watching {
+		var age time.Duration
+		if len(busy) > 0 {
+			age = s.now.Sub(busy[len(busy)-1].StartedAt)
+		}
+		consider(s.now.Add(min(max(age/4, minWatch), maxWatch)))
+	}
+	if s.dueAt = (time.Time{}); !due.IsZero() && !s.removed() {
+		s.dueAt = due.Add(-s.offset)
+	}
+}
+
+func latest(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}
+
+// saveSQL updates the locked row, by schedules_pkey, except for its definition.
+const saveSQL = `UPDATE {s}.schedules SET owner = $2::text, versions = coalesce($3::text[], '{}'), version_seen_at = $4::timestamptz,
+	seen_at = $5::timestamptz, removed_at = $6::timestamptz, paused_at = $7::timestamptz, paused_by = $8::text, note = $9::text,
+	cursor_at = $10::timestamptz, paced_at = $11::timestamptz, due_at = $12::timestamptz, watching = $13::boolean,
+	covered = coalesce($14::bigint[], '{}'), backfill = $15::text::json, runs_started = $16::bigint, ticks_skipped = $17::bigint,
+	ticks_missed = $18::bigint, error = $19::text, error_at = $20::timestamptz WHERE name = $1::text`
+
+// save writes the row and the runs that changed.
+func (s *locked) save(ctx context.Context) error {
+	var backfill *string
+	if s.backfill != nil {
+		text, err := json.Marshal(s.backfill)
+		if err != nil {
+			return err
+		}
+		backfill = new(string(text))
+	}
+	var b pgx.Batch
+	b.Queue(s.db.SQL(saveSQL), s.Name, pgdb.OrNull(s.Owner), s.versions, orNull(s.versionSeenAt), orNull(s.seenAt), orNull(s.removedAt),
+		orNull(s.PausedAt), pgdb.OrNull(s.PausedBy), pgdb.OrNull(s.Note), s.cursor, orNull(s.pacedAt), orNull(s.dueAt), s.watching,
+		[]int64(s.covered), backfill, s.RunsStarted, s.TicksSkipped, s.TicksMissed, pgdb.OrNull(s.Error), orNull(s.ErrorAt))
+	s.queueRunChanges(&b)
+	return s.tx.SendBatch(ctx, &b).Close()
+}
+
+func orNull(at time.Time) *time.Time {
+	if at.IsZero() {
+		return nil
+	}
+	return &at
+}
+
+// document reads the job, by schedules_pkey.
+func (s *locked) document(ctx context.Context) (document []byte, err error) {
+	err = s.tx.QueryRow(ctx, s.db.SQL(`SELECT job::text FROM {s}.schedules WHERE name = $1::text`), s.Name).Scan(&document)
+	return document, err
+}
+
+// audit records a change. detail alternates keys and values, and must not contain args.
+func (s *locked) audit(ctx context.Context, by jobsql.By, action string, detail ...any) error {
+	fields := map[string]any{"schedule": s.Name}
+	for i := 0; i < len(detail); i += 2 {
+		fields[detail[i].(string)] = detail[i+1]
+	}
+	text, err := json.Marshal(fields)
+	if err != nil {
+		return err
+	}
+	_, err = s.tx.Exec(ctx, s.db.SQL(`INSERT INTO {s}.audit (action, queue, actor, reason, detail)
+		VALUES ($1::text, $2::text, $3::text, $4::text, $5::text::json)`), action, s.Queues[0], by.Actor, pgdb.OrNull(by.Reason), string(text))
+	return err
+}

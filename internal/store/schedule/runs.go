@@ -1,0 +1,189 @@
+package schedule
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// How many records a schedule keeps.
+const (
+	keepFinished   = 100
+	keepSkipped    = 100
+	keepInProgress = 1_000
+)
+
+// run is a row of schedule_runs. Its ID is zero until it is saved.
+type run struct {
+	Run
+	overlap OverlapPolicy // while it waits
+	current RunState      // of its tree when it was read; State is what a scheduler last saw
+	closing bool          // its root is already terminating
+	changed bool
+}
+
+// runColumns reads row r of schedule_runs and the state of its tree, using jobs_stalled, jobs_pkey, jobs_tree,
+// dead_jobs_pkey and history_id. A run that has finished is checked too, because a retry can revive its tree.
+const runColumns = `r.id, r.scheduled_at, r.through_at, r.ticks, r.cause, r.state, coalesce(r.reason, ''), coalesce(r.job_id, 0),
+	r.started_at, coalesce(r.on_overlap, ''),
+	CASE WHEN r.started_at IS NULL THEN r.state ELSE coalesce(
+		(SELECT 'stalled' FROM {s}.jobs j
+			WHERE j.root_id = r.job_id AND j.state = 'waiting' AND j.stalled_at IS NOT NULL AND j.closing IS NULL LIMIT 1),
+		(SELECT 'running' FROM {s}.jobs j WHERE j.id = r.job_id),
+		(SELECT 'running' FROM {s}.jobs j WHERE j.root_id = r.job_id AND j.parent_id IS NOT NULL LIMIT 1),
+		(SELECT 'dead' FROM {s}.dead_jobs d WHERE d.id = r.job_id),
+		CASE WHEN r.state IN ('completed', 'cancelled', 'ended') THEN r.state END,
+		(SELECT h.state FROM {s}.history h WHERE h.id = r.job_id LIMIT 1),
+		'ended') END,
+	coalesce((SELECT j.closing IS NOT NULL FROM {s}.jobs j WHERE j.id = r.job_id), false)`
+
+// scanRun reads runColumns, followed by more.
+func scanRun(from pgx.Row, more ...any) (*run, error) {
+	r := new(run)
+	err := from.Scan(append([]any{
+		&r.ID, utc{&r.ScheduledAt}, utc{&r.Through}, &r.Ticks, &r.Cause, &r.State, &r.Reason, &r.JobID, utc{&r.StartedAt}, &r.overlap,
+		&r.current, &r.closing,
+	}, more...)...)
+	return r, err
+}
+
+// runsSQL lists a schedule's runs by schedule_runs_pkey, without locks.
+const runsSQL = `SELECT ` + runColumns + ` FROM {s}.schedule_runs r WHERE r.schedule = $1::text ORDER BY r.id`
+
+func rowToRun(row pgx.CollectableRow) (*run, error) { return scanRun(row) }
+
+func readRuns(ctx context.Context, db *pgdb.DB, tx pgx.Tx, name string) ([]*run, error) {
+	rows, _ := tx.Query(ctx, db.SQL(runsSQL), name) //nolint:sqlclosecheck // CollectRows closes them, and returns the error
+	return pgx.CollectRows(rows, rowToRun)
+}
+
+// public returns the run with the current state of its tree.
+func (r *run) public() Run {
+	out := r.Run
+	out.State = r.current
+	return out
+}
+
+func (r *run) setState(state RunState) { r.State, r.current, r.changed = state, state, true }
+
+// newRun returns a run that is not recorded until it is started, queued or skipped.
+func newRun(tick time.Time, cause Cause, overlap OverlapPolicy) *run {
+	return &run{Run: Run{ScheduledAt: tick, Through: tick, Ticks: 1, Cause: cause}, overlap: overlap}
+}
+
+// record sets the state of a run, and adds it to the schedule's if it is new.
+func (s *locked) record(r *run, state RunState) {
+	if r.State == "" {
+		s.runs = append(s.runs, r)
+	}
+	r.setState(state)
+}
+
+// skip records that a run does not start. Consecutive ticks that are skipped for one reason share a record.
+func (s *locked) skip(r *run, reason SkipReason, obstacle tree.ID) {
+	if s.TicksSkipped += r.Ticks; reason == SkipMissed {
+		s.TicksMissed += r.Ticks
+	}
+	if n := len(s.runs); n > 0 && r.State == "" && r.Cause == CauseTick {
+		if last := s.runs[n-1]; last.Cause == CauseTick && last.Reason == reason && last.JobID == obstacle {
+			last.Through, last.Ticks, last.changed = r.Through, last.Ticks+r.Ticks, true
+			return
+		}
+	}
+	r.Reason, r.JobID = reason, obstacle
+	s.record(r, RunSkipped)
+}
+
+// skipLeading skips the pending ticks up to now, as far as they match.
+func (s *locked) skipLeading(reason SkipReason, match func(tick time.Time) bool) {
+	if s.timing == nil {
+		return
+	}
+	if ticks := s.timing.leading(s.cursor, s.now, match); ticks.ticks > 0 {
+		s.skip(&run{Run: Run{ScheduledAt: ticks.first, Through: ticks.last, Ticks: ticks.ticks, Cause: CauseTick}}, reason, 0)
+		s.cursor = ticks.last
+	}
+}
+
+// skipPending skips all pending ticks up to now.
+func (s *locked) skipPending(reason SkipReason) {
+	s.skipLeading(reason, func(time.Time) bool { return true })
+	s.cursor = latest(s.cursor, s.now)
+}
+
+// find returns the run in a state that at most one run has, or nil.
+func (s *locked) find(state RunState) *run {
+	for _, r := range s.runs {
+		if r.State == state {
+			return r
+		}
+	}
+	return nil
+}
+
+// inProgress returns the runs in progress, oldest first.
+func (s *locked) inProgress() (busy []*run) {
+	for _, r := range s.runs {
+		if r.State.inProgress() {
+			busy = append(busy, r)
+		}
+	}
+	return busy
+}
+
+// These statements use schedule_runs_pkey. The lock on the schedule's row protects its runs.
+const (
+	insertRunSQL = `INSERT INTO {s}.schedule_runs
+		(schedule, through_at, ticks, state, reason, job_id, started_at, on_overlap, scheduled_at, cause)
+		VALUES ($1::text, $2::timestamptz, $3::bigint, $4::text, $5::text, $6::bigint, $7::timestamptz, $8::text, $9::timestamptz, $10::text)
+		RETURNING id`
+	updateRunSQL = `UPDATE {s}.schedule_runs SET through_at = $2::timestamptz, ticks = $3::bigint, state = $4::text, reason = $5::text,
+		job_id = $6::bigint, started_at = $7::timestamptz, on_overlap = $8::text WHERE schedule = $1::text AND id = $9::bigint`
+	deleteRunsSQL = `DELETE FROM {s}.schedule_runs WHERE schedule = $1::text AND id = ANY ($2::bigint[])`
+)
+
+// queueRunChanges adds the statements that save the runs and delete the oldest.
+func (s *locked) queueRunChanges(b *pgx.Batch) {
+	for _, r := range s.runs {
+		if !r.changed {
+			continue
+		}
+		if !r.State.waiting() {
+			r.overlap = ""
+		}
+		args := []any{
+			s.Name, r.Through, r.Ticks, string(r.State), pgdb.OrNull(string(r.Reason)), pgdb.OrNull(int64(r.JobID)), orNull(r.StartedAt),
+			pgdb.OrNull(string(r.overlap)),
+		}
+		if r.ID != 0 {
+			b.Queue(s.db.SQL(updateRunSQL), append(args, r.ID)...)
+			continue
+		}
+		b.Queue(s.db.SQL(insertRunSQL), append(args, r.ScheduledAt, string(r.Cause))...).
+			QueryRow(func(row pgx.Row) error { return row.Scan(&r.ID) })
+	}
+	var old []int64
+	finished, skipped, inProgress := keepFinished, keepSkipped, keepInProgress
+	for _, r := range slices.Backward(s.runs) {
+		room := &finished
+		switch {
+		case r.State.waiting():
+			continue
+		case r.State == RunSkipped:
+			room = &skipped
+		case r.State.inProgress() || r.current.inProgress():
+			room = &inProgress
+		}
+		if *room--; *room < 0 {
+			old = append(old, r.ID)
+		}
+	}
+	if len(old) > 0 {
+		b.Queue(s.db.SQL(deleteRunsSQL), s.Name, old)
+	}
+}

@@ -1,0 +1,248 @@
+package schedule
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/coppicehq/coppice/internal/store/control"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Client is what a [Runner] needs of the engine.
+type Client interface {
+	// Insert inserts a node in tx. If a live job holds a dedup key of the node, it returns that job and true.
+	Insert(ctx context.Context, tx pgx.Tx, node *tree.Node) (id tree.ID, duplicate bool, err error)
+	// Cancel cancels a tree.
+	Cancel(ctx context.Context, root tree.ID, by jobsql.By) error
+	// Wake notifies the workers of queues.
+	Wake(queues ...string)
+}
+
+// Runner starts the runs of the schedules that are managed at run time, and of those that its process declares.
+type Runner struct {
+	DB       *pgdb.DB
+	Client   Client
+	Declared *Declarations
+}
+
+// Pending is a schedule that has work, or soon will.
+type Pending struct {
+	Name     string
+	In       time.Duration // until it is due; zero: it is
+	Watching bool          // it waits for a run to end, and may have work before it is due
+}
+
+// pendingSQL uses schedules_due, without locks.
+var pendingSQL = `SELECT name, ` + pgdb.Nanos("due_at - now()") + `, watching FROM {s}.schedules
+	WHERE due_at <= now() + $1::bigint * interval '1 microsecond' AND (owner IS NULL OR name = ANY ($2::text[])) ORDER BY due_at`
+
+// Pending lists the schedules that are due within a time or wait for a run, the earliest first.
+func (r *Runner) Pending(ctx context.Context, within time.Duration) ([]Pending, error) {
+	o := pgdb.TxOptions{PoolWait: pgdb.ShortPoolWait, Timeout: stepTimeout}
+	pending, err := pgdb.QueryAll(ctx, r.DB, o, pgx.RowToStructByPos[Pending], pendingSQL,
+		max(within, maxWatch).Microseconds(), r.Declared.names())
+	if err != nil {
+		return nil, fmt.Errorf("list due schedules: %w", r.DB.ExplainMissing(err))
+	}
+	return pending, nil
+}
+
+const (
+	// stepTimeout bounds the time for which one schedule can hold up the others.
+	stepTimeout = 15 * time.Second
+	// A step starts no more runs after stepBudget, or maxStarts of them.
+	stepBudget = time.Second
+	maxStarts  = 50
+)
+
+// tryLockSQL is lockSQL for a schedule that is due and that no other process has locked.
+const tryLockSQL = `SELECT ` + rowColumns + ` FROM {s}.schedules WHERE name = $1::text AND due_at <= now() FOR UPDATE SKIP LOCKED`
+
+// Result is what a step did.
+type Result struct {
+	Handled bool   // the schedule was locked and saved
+	Started []Run  // oldest first
+	Missed  int64  // ticks that were dropped
+	Paused  string // the note, if a failure paused the schedule
+}
+
+// step is one transaction that may start runs.
+type step struct {
+	*locked
+	client  Client
+	budget  <-chan time.Time // fires after stepBudget, and is then nil
+	job     []byte           // the document, once it was needed
+	started []*run
+	note    string // if a failure paused the schedule
+}
+
+// Step does a schedule's pending work in one transaction: it records how runs ended, and starts or skips the ticks that
+// are due. Unless force is set, it does nothing if the schedule is not due or another process has it. A failure is also
+// stored in the schedule, and leaves its ticks pending.
+func (r *Runner) Step(ctx context.Context, name string, force bool) (result Result, err error) {
+	text := tryLockSQL
+	if force {
+		text = lockSQL
+	}
+	limited, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	var s *step
+	err = r.DB.Transact(limited, txOptions(), func(tx pgx.Tx) error {
+		s = nil
+		l, err := lock(limited, r.DB, tx, text, name)
+		if errors.Is(err, ErrNotFound) || err == nil && !r.mayRun(l.row) {
+			return pgdb.ErrRollback
+		} else if err != nil {
+			return err
+		}
+		s, result.Missed = r.newStep(l), -l.TicksMissed
+		return s.run(limited)
+	})
+	if err == nil {
+		result = Result{Handled: true, Missed: result.Missed + s.TicksMissed, Paused: s.note}
+		result.Started = pgdb.Column(s.started, (*run).public)
+		err = s.afterCommit(limited)
+	} else {
+		result = Result{}
+	}
+	if err = wrap(r.DB, "run", name, err); err != nil && ctx.Err() == nil && !pgdb.IsConnectionError(err) {
+		recordError(ctx, r.DB, name, errors.Unwrap(err))
+	}
+	return result, err
+}
+
+func (r *Runner) mayRun(s *row) bool { return s.Owner == "" || !s.removed() && r.Declared.has(s.Name) }
+
+func (r *Runner) newStep(s *locked) *step {
+	return &step{locked: s, client: r.Client, budget: time.After(stepBudget)}
+}
+
+func (s *step) run(ctx context.Context) error {
+	if s.timing == nil {
+		return s.timingErr
+	}
+	for _, part := range []func(context.Context) error{s.observe, s.startWaiting, s.startTicks, s.startBackfill} {
+		if err := part(ctx); err != nil {
+			return err
+		}
+	}
+	if s.plan(); !s.dueAt.IsZero() {
+		s.dueAt = latest(s.dueAt, s.clock) // a backlog that is being worked off is not lag
+	}
+	return s.save(ctx)
+}
+
+// observe records what became of the runs, and pauses the schedule if one has newly failed and it asks for that.
+func (s *step) observe(ctx context.Context) error {
+	var failed *run
+	for _, r := range s.runs {
+		if r.current == r.State {
+			continue
+		}
+		if r.current.failed() && !r.State.failed() {
+			failed = r
+		}
+		r.setState(r.current)
+	}
+	if failed == nil || !s.PauseOnFailure {
+		return nil
+	}
+	if s.paused() { // keep the note
+		s.backfill.setPaused(true)
+		return nil
+	}
+	s.note = fmt.Sprintf("the run of %s failed: job %d is %s", failed.ScheduledAt.Format(time.RFC3339), failed.JobID, failed.State)
+	return s.pause(ctx, jobsql.By{Actor: systemActor, Reason: s.note})
+}
+
+// afterCommit wakes workers, and cancels the runs that a queued one replaces. If the process dies first, the next step
+// cancels them.
+func (s *step) afterCommit(ctx context.Context) error {
+	if len(s.started) > 0 {
+		s.client.Wake(s.Queues...)
+	}
+	queued := s.find(RunQueued)
+	if queued == nil || queued.overlap != OverlapCancel {
+		return nil
+	}
+	by := jobsql.By{
+		Actor: systemActor, Reason: fmt.Sprintf("replaced by the run of schedule %s at %s", s.Name, queued.ScheduledAt.Format(time.RFC3339)),
+	}
+	for _, r := range s.inProgress() {
+		if r.closing || r.Cause == CauseBackfill && queued.Cause == CauseTick {
+			continue
+		}
+		err := s.client.Cancel(ctx, r.JobID, by)
+		if _, ended := errors.AsType[*control.NotLiveError](err); err != nil && !ended {
+			return err
+		}
+	}
+	return nil
+}
+
+// recordErrorSQL updates one row by schedules_pkey, unless it is locked.
+const recordErrorSQL = `UPDATE {s}.schedules SET error = $2::text, error_at = now()
+	WHERE name = (SELECT name FROM {s}.schedules WHERE name = $1::text FOR UPDATE SKIP LOCKED)`
+
+// recordError shows a failure in the schedule's status, if it can. The caller reports it too.
+func recordError(ctx context.Context, db *pgdb.DB, name string, failure error) {
+	text := tree.CleanText(failure.Error(), tree.MaxErrorBytes)
+	o := pgdb.TxOptions{PoolWait: pgdb.ShortPoolWait, Timeout: 5 * time.Second}
+	_ = db.Batch(ctx, o, pgdb.Step{SQL: db.SQL(recordErrorSQL), Args: []any{name, text}})
+}
+
+// Trigger runs a schedule now, or requests that if another program declares it.
+func (r *Runner) Trigger(ctx context.Context, name string, overlap OverlapPolicy, by jobsql.By) (Run, error) {
+	if err := cmp.Or(by.Check(), checkOverlap(cmp.Or(overlap, OverlapSkip))); err != nil {
+		return Run{}, err
+	}
+	var s *step
+	var triggered *run
+	err := modify(ctx, r.DB, "trigger", name, func(l *locked) error {
+		if s = r.newStep(l); s.removed() {
+			return s.errRemoved()
+		}
+		if triggered = s.find(RunRequested); triggered == nil {
+			triggered = newRun(s.now, CauseTrigger, "")
+			s.record(triggered, RunRequested)
+		}
+		triggered.overlap, triggered.changed = cmp.Or(overlap, s.Overlap), true
+		err := s.audit(ctx, by, "schedule_trigger", "overlap", triggered.overlap)
+		if err != nil || !r.mayRun(s.row) {
+			return err
+		}
+		if err := s.observe(ctx); err != nil {
+			return err
+		}
+		return s.startWaiting(ctx)
+	})
+	if err != nil {
+		return Run{}, err
+	}
+	return triggered.public(), wrap(r.DB, "cancel the previous run of", name, s.afterCommit(ctx))
+}
+
+// SkipTime moves the clock of every schedule forward, for tests. Later ticks have scheduled times that are ahead of the
+// database's clock. It locks all schedules, by name.
+func SkipTime(ctx context.Context, db *pgdb.DB, d time.Duration) error {
+	return db.Batch(ctx, pgdb.AdHoc(), pgdb.Step{Args: []any{pgdb.MicrosUp(d)}, SQL: db.SQL(`UPDATE {s}.schedules
+		SET clock_offset_us = clock_offset_us + $1::bigint, due_at = due_at - $1::bigint * interval '1 microsecond'
+		WHERE name IN (SELECT name FROM {s}.schedules ORDER BY name FOR UPDATE)`)})
+}
+
+// UntilDue returns the time until a schedule next has work, and false if none ever will. It takes no locks.
+func UntilDue(ctx context.Context, db *pgdb.DB) (time.Duration, bool, error) {
+	nanos, err := db.QueryIDs(ctx, `SELECT `+pgdb.Nanos("due_at - now()")+` FROM {s}.schedules
+		WHERE due_at IS NOT NULL ORDER BY due_at LIMIT 1`)
+	if len(nanos) == 0 {
+		return 0, false, err
+	}
+	return time.Duration(nanos[0]), true, err
+}

@@ -1,0 +1,119 @@
+package schedule
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/coppicehq/coppice/tree"
+)
+
+// startWaiting starts the queued run if nothing is in its way any more, and then handles a requested one.
+func (s *step) startWaiting(ctx context.Context) error {
+	if r := s.find(RunQueued); r != nil && (len(s.inProgress()) == 0 || r.Cause == CauseTick && s.Overlap == OverlapAllow) {
+		if err := s.start(ctx, r); err != nil {
+			return err
+		}
+	}
+	if r := s.find(RunRequested); r != nil {
+		return s.offer(ctx, r)
+	}
+	return nil
+}
+
+// startTicks handles the ticks that are due, in order.
+func (s *step) startTicks(ctx context.Context) error {
+	if s.paused() {
+		return nil
+	}
+	s.skipLeading(SkipMissed, func(tick time.Time) bool { return s.timing.isDropped(tick, s.now) })
+	for tick := s.timing.next(s.cursor); s.timing.isDue(tick, s.now) && s.hasBudget(); tick = s.timing.next(tick) {
+		if s.covered.contains(tick) { // a backfill was faster
+			s.cursor = tick
+			continue
+		}
+		if s.Missed == MissedAll && s.timing.isMissed(tick, s.now) {
+			// Missed ticks wait for each other, or the overlap policy would skip all but the first.
+			s.ticksBlocked = s.find(RunQueued) != nil || len(s.inProgress()) > 0 && (s.Overlap == OverlapSkip || s.Overlap == OverlapQueue)
+			if s.ticksBlocked || s.pacedAt.After(s.now) {
+				return nil
+			}
+			s.pacedAt = paced(s.pacedAt, s.now, s.Pace)
+		}
+		if err := s.offer(ctx, newRun(tick, CauseTick, s.Overlap)); err != nil {
+			return err
+		}
+		s.cursor = tick
+	}
+	return nil
+}
+
+func (s *step) hasBudget() bool {
+	select {
+	case <-s.budget:
+		s.budget = nil
+	default:
+	}
+	return len(s.started) == 0 || len(s.started) < maxStarts && s.budget != nil
+}
+
+// offer starts, queues or skips a run, as its overlap policy says.
+func (s *step) offer(ctx context.Context, r *run) error {
+	busy, queued := s.inProgress(), s.find(RunQueued)
+	if r.overlap == OverlapAllow || len(busy) == 0 {
+		return s.start(ctx, r)
+	}
+	obstacle := busy[len(busy)-1].JobID
+	// A backfill must not cost the schedule a regular tick.
+	behindBackfill := r.Cause == CauseTick && !slices.ContainsFunc(busy, func(b *run) bool { return b.Cause != CauseBackfill })
+	switch {
+	case r.overlap == OverlapCancel && queued != nil:
+		s.skip(queued, SkipOverlap, obstacle)
+	case queued != nil, r.overlap == OverlapSkip && !behindBackfill:
+		s.skip(r, SkipOverlap, obstacle)
+		return nil
+	}
+	s.record(r, RunQueued)
+	return nil
+}
+
+// start inserts the job of a run.
+func (s *step) start(ctx context.Context, r *run) error {
+	id, duplicate, err := s.insert(ctx, r)
+	if err != nil {
+		return fmt.Errorf("insert the job of %s: %w", r.ScheduledAt.Format(time.RFC3339), err)
+	}
+	if s.Error, s.ErrorAt = "", (time.Time{}); duplicate {
+		s.skip(r, SkipDuplicate, id)
+		return nil
+	}
+	if r.Cause != CauseTrigger {
+		end := r.ScheduledAt.Add(time.Microsecond)
+		if s.timing != nil {
+			end = r.ScheduledAt.Add(s.timing.gap(r.ScheduledAt))
+		}
+		s.covered = s.covered.with(r.ScheduledAt, end)
+	}
+	r.JobID, r.StartedAt = id, s.now
+	s.record(r, RunRunning)
+	s.started, s.RunsStarted = append(s.started, r), s.RunsStarted+1
+	return nil
+}
+
+func (s *step) insert(ctx context.Context, r *run) (id tree.ID, duplicate bool, err error) {
+	if s.job == nil {
+		if s.job, err = s.document(ctx); err != nil {
+			return 0, false, err
+		}
+	}
+	job, err := decodeJob(s.job, s.Name, r.ScheduledAt, r.Cause)
+	if err != nil {
+		return 0, false, err
+	}
+	node, err := job.Node()
+	if err != nil {
+		return 0, false, err
+	}
+	return s.client.Insert(ctx, s.tx, node)
+}

@@ -1,0 +1,215 @@
+package schedule
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Definition says what a schedule inserts, and when.
+type Definition struct {
+	Name           string
+	Cron           string
+	Zone           string
+	Job            *tree.Node
+	Document       json.RawMessage
+	Jitter         time.Duration
+	Start, End     time.Time
+	Missed         MissedPolicy
+	Window         time.Duration
+	Pace           float64
+	Overlap        OverlapPolicy
+	PauseOnFailure bool
+	Paused         bool
+}
+
+// MissedPolicy decides what happens to missed ticks.
+type MissedPolicy string
+
+// The policies for missed ticks.
+const (
+	MissedSkip   MissedPolicy = "skip"
+	MissedLatest MissedPolicy = "latest"
+	MissedAll    MissedPolicy = "all"
+)
+
+// OverlapPolicy decides what happens to a tick while an earlier run is in progress.
+type OverlapPolicy string
+
+// The policies for overlapping runs.
+const (
+	OverlapSkip   OverlapPolicy = "skip"
+	OverlapQueue  OverlapPolicy = "queue"
+	OverlapCancel OverlapPolicy = "cancel"
+	OverlapAllow  OverlapPolicy = "allow"
+)
+
+// Schedule is a stored schedule and its status.
+type Schedule struct {
+	Definition
+	State        State
+	Owner        string
+	Kind         string
+	Queues       []string
+	CreatedAt    time.Time
+	UpdatedAt    time.Time
+	PausedAt     time.Time
+	PausedBy     string
+	Note         string
+	Next         []time.Time
+	Last         *Run
+	Backfill     *Backfill
+	Lag          time.Duration
+	Overdue      bool
+	Error        string
+	ErrorAt      time.Time
+	RunsStarted  int64
+	TicksSkipped int64
+	TicksMissed  int64
+}
+
+// State says whether a schedule ticks.
+type State string
+
+// The states of a schedule.
+const (
+	Active  State = "active"
+	Paused  State = "paused"
+	Ended   State = "ended"
+	Removed State = "removed"
+)
+
+// Run records what became of a tick, or of consecutive ticks that were skipped for the same reason.
+type Run struct {
+	ID          int64
+	ScheduledAt time.Time
+	Through     time.Time
+	Ticks       int64
+	Cause       Cause
+	State       RunState
+	Reason      SkipReason
+	JobID       tree.ID
+	StartedAt   time.Time
+}
+
+// Cause is what made a run.
+type Cause string
+
+// The causes of a run.
+const (
+	CauseTick     Cause = "tick"
+	CauseTrigger  Cause = "trigger"
+	CauseBackfill Cause = "backfill"
+)
+
+// RunState is the state of a run.
+type RunState string
+
+// The states of a run.
+const (
+	RunRequested RunState = "requested"
+	RunQueued    RunState = "queued"
+	RunSkipped   RunState = "skipped"
+	RunRunning   RunState = "running"
+	RunStalled   RunState = "stalled"
+	RunCompleted RunState = "completed"
+	RunCancelled RunState = "cancelled"
+	RunDead      RunState = "dead"
+	RunEnded     RunState = "ended"
+)
+
+func (s RunState) inProgress() bool { return s == RunRunning || s == RunStalled }
+
+func (s RunState) failed() bool { return s == RunDead || s == RunStalled }
+
+func (s RunState) waiting() bool { return s == RunRequested || s == RunQueued }
+
+// SkipReason says why a tick did not run.
+type SkipReason string
+
+// The reasons for skipping a tick.
+const (
+	SkipMissed    SkipReason = "missed"
+	SkipOverlap   SkipReason = "overlap"
+	SkipPaused    SkipReason = "paused"
+	SkipDuplicate SkipReason = "duplicate"
+)
+
+// ListOptions selects schedules.
+type ListOptions struct {
+	After  string   // only names that sort after this one
+	Limit  int      // zero: the default page size
+	Queues []string // only schedules whose jobs are all in these queues; nil: any
+}
+
+// BackfillOptions describes a backfill.
+type BackfillOptions struct {
+	From, To time.Time // inclusive
+	Pace     float64   // ticks per second; zero: the schedule's
+	Rerun    bool      // include ticks that have already run
+	DryRun   bool      // only count
+}
+
+// Backfill is the plan and the progress of a backfill. It is stored as JSON.
+type Backfill struct {
+	From       time.Time `json:"from"`
+	To         time.Time `json:"to"`
+	Pace       float64   `json:"pace"`
+	Rerun      bool      `json:"rerun"`
+	Ticks      int64     `json:"ticks"`
+	AlreadyRun int64     `json:"already_run"`
+	Done       int64     `json:"done"`
+	Actor      string    `json:"actor"`
+	StartedAt  time.Time `json:"started_at"`
+	FinishedAt time.Time `json:"finished_at,omitzero"`
+	Cancelled  bool      `json:"cancelled"`
+	Paused     bool      `json:"paused"`
+}
+
+// Summary describes all schedules that are not removed.
+type Summary struct {
+	Schedules    int
+	Paused       int
+	Overdue      int
+	Failing      int
+	OverdueNames []string
+	FailingNames []string
+	Lag          time.Duration
+	RunsStarted  int64
+	TicksSkipped int64
+	TicksMissed  int64
+}
+
+// The keys of the metadata that every job of a run's document gets.
+const (
+	MetaName  = "coppice.schedule"
+	MetaTime  = "coppice.scheduled_at"
+	MetaCause = "coppice.schedule_cause"
+)
+
+// Errors that callers act on.
+var (
+	ErrNotFound = errors.New("no such schedule")
+	ErrExists   = errors.New("a schedule with this name already exists")
+	ErrInvalid  = errors.New("invalid schedule")
+	ErrConflict = errors.New("the schedule's state does not allow this")
+)
+
+// classifiedError matches one of the errors above without repeating its text.
+type classifiedError struct {
+	error
+	class error
+}
+
+func (e classifiedError) Unwrap() []error { return []error{e.error, e.class} }
+
+func invalidf(format string, args ...any) error {
+	return classifiedError{fmt.Errorf(format, args...), ErrInvalid}
+}
+
+func conflictf(format string, args ...any) error {
+	return classifiedError{fmt.Errorf(format, args...), ErrConflict}
+}

@@ -1,0 +1,99 @@
+package treedoc
+
+import (
+	"reflect"
+	"time"
+
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Node returns the job and its descendants as a node, which is validated when it is planned. Errors: [*Error].
+func (j *Job) Node() (*tree.Node, error) { return j.node(nil) }
+
+// FromPlan returns the document that defines a plan with one root. It fails if the document would lose an option.
+// Errors: [*Error].
+func FromPlan(plan *tree.Plan) (*Job, error) {
+	jobs := make([]*Job, len(plan.Specs))
+	for i := range plan.Specs {
+		s := &plan.Specs[i]
+		if jobs[i] = fromSpec(s); s.Parent >= 0 {
+			jobs[s.Parent].Children = append(jobs[s.Parent].Children, jobs[i])
+		}
+	}
+	again, err := jobs[0].Plan()
+	if err != nil {
+		return nil, err
+	}
+	for i := range plan.Specs {
+		want, got := reflect.ValueOf(plan.Specs[i]), reflect.ValueOf(again.Specs[i])
+		for f := range want.Type().Fields() {
+			if f.IsExported() && !sameOption(want.FieldByIndex(f.Index), got.FieldByIndex(f.Index)) {
+				return nil, &Error{Path(plan.Path(i)), "a tree document cannot hold the option " + f.Name}
+			}
+		}
+	}
+	return jobs[0], nil
+}
+
+// sameOption compares two values of a field of [tree.Spec].
+func sameOption(a, b reflect.Value) bool {
+	if at, ok := a.Interface().(time.Time); ok {
+		return at.Equal(b.Interface().(time.Time))
+	}
+	if kind := a.Kind(); (kind == reflect.Slice || kind == reflect.Map) && a.Len() == 0 {
+		return b.Len() == 0
+	}
+	return reflect.DeepEqual(a.Interface(), b.Interface())
+}
+
+// fromSpec returns a job without its children. It omits defaults.
+func fromSpec(s *tree.Spec) *Job {
+	j := &Job{
+		Kind: s.Kind, Args: s.Args, Key: unless(s.ChildKey, ""),
+		Queue: unless(s.Queue, tree.DefaultQueue), Priority: s.Priority, Delay: durationOf(s.Delay),
+		Group: unless(s.GroupKey, ""), Limit: unless(s.LimitKey, ""),
+		MaxAttempts: unless(s.MaxAttempts, tree.DefaultMaxAttempts), Timeout: durationOf(s.Timeout), MaxAge: durationOf(s.MaxAge),
+		DedupKey: unless(s.DedupKey, ""), Tolerate: s.Tolerate, TolerateRatio: s.TolerateRatio,
+		Deadline: durationOf(s.Deadline), Open: durationOf(s.SealBy), Tags: s.Tags, Meta: s.Meta,
+	}
+	if s.Finalizes {
+		j.Children = []*Job{}
+	}
+	if !s.DueAt.IsZero() {
+		j.RunAt = s.DueAt.UTC().Format(time.RFC3339Nano)
+	}
+	if s.Timeout == tree.NoTimeout {
+		j.Timeout = "none"
+	}
+	if b := s.Backoff; b != nil {
+		j.Backoff = &Backoff{Base: durationOf(b.Base), Factor: b.Factor, Cap: durationOf(b.Cap), Jitter: b.Jitter}
+	}
+	if s.KeepFor != nil {
+		j.KeepFor = Duration(s.KeepFor.String())
+	}
+	if s.OnLost != tree.LostRetry {
+		j.OnLost = s.OnLost
+	}
+	if s.OnDuplicate != tree.Ignore {
+		j.OnDuplicate = s.OnDuplicate
+	}
+	if s.OnDead != tree.Wait {
+		j.OnDead = s.OnDead
+	}
+	return j
+}
+
+// unless returns a pointer to value, or nil if it is the default.
+func unless[T comparable](value, byDefault T) *T {
+	if value == byDefault {
+		return nil
+	}
+	return &value
+}
+
+func durationOf(d time.Duration) Duration {
+	if d == 0 {
+		return ""
+	}
+	return Duration(d.String())
+}
