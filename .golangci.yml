@@ -233,6 +233,13 @@ linters:
             - github.com/coppicehq/coppice/internal/store/jobsql
             - github.com/coppicehq/coppice/internal/store/control
           deny: *layers
+        store-rekey-impact:
+          files: ["**/internal/store/rekey/*.go", "**/internal/store/impact/*.go", "!$test"]
+          list-mode: lax
+          allow:
+            - github.com/coppicehq/coppice/internal/store/pgdb
+            - github.com/coppicehq/coppice/internal/store/jobsql
+          deny: *layers
         store-standalone:
           files: ["**/internal/store/changes/*.go", "**/internal/store/idempotency/*.go", "!$test"]
           list-mode: lax

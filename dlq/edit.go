@@ -74,6 +74,10 @@ type FieldChange = deadletter.FieldChange
 // store also returns it for any patch to the args of a hidden queue.
 var ErrBadPatch = deadletter.ErrBadPatch
 
+// ErrEncrypted is wrapped by the error returned for an [Edit] of the args or a step result of an encrypted job, unless the
+// store has a codec ([store.Store.WithCodec]) with the keys that it needs.
+var ErrEncrypted = deadletter.ErrEncrypted
+
 // ErrTooManyToRetry is returned for an [EditSpec] with Retry whose filter matches more than [MaxEntries] dead letters.
 var ErrTooManyToRetry = deadletter.ErrTooManyToRetry
 

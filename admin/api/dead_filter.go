@@ -61,7 +61,7 @@ func (c *call) deadFilter(ctx context.Context, in param.DeadFilter) (dlq.Filter,
 			return f, problemBadFilter.at(c.filterLocation("fingerprint"), err.Error())
 		}
 	}
-	return f, nil
+	return f, deadletter.CheckSearchable(ctx, c.db, f)
 }
 
 // searchableReasons narrows the reasons of a search in errors. The error of a fail_fast job quotes another job's, which

@@ -42,6 +42,7 @@ const (
 	problemFloor           problemType = "below-retention-floor"
 	problemLocked          problemType = "locked"
 	problemConflict        problemType = "conflict"
+	problemEncrypted       problemType = "encrypted-job"
 	problemKeyInUse        problemType = "idempotency-key-in-use"
 	problemGrown           problemType = "too-many-matches"
 	problemTooLarge        problemType = "body-too-large"
@@ -67,7 +68,7 @@ func problemStatuses() map[problemType]int {
 		problemNoRoute: 404, problemNotFound: 404, problemNotDead: 404, problemMethod: 405, problemSlowRequest: 408,
 		problemNotLive: 409, problemNotRunning: 409, problemNotOpen: 409, problemHasChildren: 409, problemDuplicate: 409,
 		problemFloor: 409, problemLocked: 409, problemConflict: 409, problemKeyInUse: 409, problemGrown: 409,
-		problemTooLarge: 413, problemMediaType: 415,
+		problemEncrypted: 409, problemTooLarge: 413, problemMediaType: 415,
 		problemInvalid: 422, problemBadFilter: 422, problemEmptyFilter: 422, problemBadCursor: 422, problemInvalidJob: 422,
 		problemKeyReused: 422, problemRejected: 422, problemTooMany: 429,
 		problemInternal: 500, problemUnavailable: 503, problemTimeout: 503,
@@ -213,6 +214,8 @@ func libraryProblem(err error) problemType {
 		return problemNotDead
 	case errors.Is(err, dlq.ErrBadFilter):
 		return problemBadFilter
+	case errors.Is(err, dlq.ErrEncrypted):
+		return problemEncrypted
 	case errors.Is(err, dlq.ErrTooManyMatches):
 		return problemGrown
 	case errors.Is(err, dlq.ErrBadCursor):

@@ -27,6 +27,7 @@ type database struct {
 	pool   *pgxpool.Pool
 	schema string
 	server *pglocal.Server // the private server; nil if a database is configured
+	codec  store.Codec     // nil: no keys are configured
 	reveal bool            // do not redact hidden queues
 
 	ignored *ignoredVariables // set if the private server is used although the environment names another
@@ -63,8 +64,11 @@ func (d *database) store(ctx context.Context) (*store.Store, error) {
 		return nil, d.suggestSchema(ctx, err)
 	}
 	s, err := store.New(d.pool, d.schema)
-	if err != nil || d.reveal {
-		return s, err
+	if err != nil {
+		return nil, err
+	}
+	if s = s.WithCodec(d.codec); d.reveal {
+		return s, nil
 	}
 	return s.Redacted(), nil
 }
@@ -104,6 +108,12 @@ func (a *App) connect(ctx context.Context, runsJobs bool) (*database, error) {
 	if err := migrations.ValidSchema(db.schema); err != nil {
 		return nil, &databaseError{err, "check --schema or " + schemaEnv}
 	}
+	var err error
+	if !runsJobs { // the demo's and the benchmarks' workers have no keys
+		if db.codec, err = a.codec(); err != nil {
+			return nil, err
+		}
+	}
 	url := a.databaseURL()
 	if url == "" {
 		if db.ignored = a.ignoredVariables(ctx); db.ignored != nil {
@@ -120,7 +130,6 @@ func (a *App) connect(ctx context.Context, runsJobs bool) (*database, error) {
 		}
 		db.server, url = server, server.URL()
 	}
-	var err error
 	if db.pool, err = connectPool(ctx, url, runsJobs); err != nil {
 		return nil, err
 	}

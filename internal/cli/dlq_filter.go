@@ -158,6 +158,9 @@ func (f *filterFlags) resolve(a *App, cmd *cobra.Command) (st *store.Store, filt
 			return nil, filter, usage(cmd, "--fingerprint: %v", err)
 		}
 	}
+	if err := deadletter.CheckSearchable(cmd.Context(), pgdb.Of(st), filter); err != nil {
+		return nil, filter, err
+	}
 	if filter.Causes == nil && filter.ExcludeCauses == nil {
 		return st, filter, nil
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/human"
+	"github.com/coppicehq/coppice/internal/payload"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -164,6 +165,9 @@ func describeTimeout(d time.Duration) string {
 func formatJSON(raw json.RawMessage) string {
 	if len(raw) == 0 {
 		return ""
+	}
+	if key := payload.KeyID(raw); key != "" {
+		return "(encrypted with key " + key + ")"
 	}
 	text := string(raw)
 	if len(raw) > 100 {

@@ -5,5 +5,5 @@
 //   - children.go: children by state and by position
 //   - subtree.go: subtree totals, and children grouped by kind and state
 //   - path.go: ancestors, and the neighboring dead letter
-//   - search.go: the search by id, kind, tag and args
+//   - search.go: the search by id, kind, tag and args. encrypted.go refuses it where args are encrypted.
 package browse

@@ -55,9 +55,19 @@ type Found struct {
 // jobs_pkey, dead_jobs_pkey and history_id backward until the page is full or it reaches a limit.
 func Find(ctx context.Context, db *pgdb.DB, s Search) (out Found, err error) {
 	where, err := s.conditions()
+	if err == nil {
+		out, err = find(ctx, db, s, where)
+	}
+	if err == nil && len(out.IDs) == 0 && s.Before == 0 && (s.Text != "" || len(s.Args) > 0) {
+		err = checkSearchable(ctx, db, s)
+	}
+	return out, err
+}
+
+func find(ctx context.Context, db *pgdb.DB, s Search, where sq.And) (out Found, err error) {
 	tables := tablesOf(s.States)
-	if err != nil || len(tables) == 0 {
-		return out, err
+	if len(tables) == 0 {
+		return out, nil
 	}
 	condition, args, err := where.ToSql()
 	if err == nil {
@@ -120,7 +130,7 @@ func (s Search) conditions() (sq.And, error) {
 		where = append(where, hasText(s.Text))
 	}
 	if s.Text != "" || len(s.Args) > 0 {
-		where = append(where, sq.Expr(jobsql.Visible("r.queue")))
+		where = append(where, sq.Expr(jobsql.Visible("r.queue")), isPlaintext())
 	}
 	return where, nil
 }

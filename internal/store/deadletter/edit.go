@@ -95,7 +95,8 @@ var ErrNotInStep = errors.New("the job did not die in the middle of that step")
 
 // editedDetail is the audit detail of an edit, from the old row p and the new row e.
 const editedDetail = `
-	'before', json_build_object('args', p.args, 'tags', p.tags, 'priority', p.priority, 'max_attempts', p.max_attempts),
+	'before', json_build_object('args', coalesce($11::text::json, p.args), 'tags', p.tags, 'priority', p.priority,
+		'max_attempts', p.max_attempts),
 	'after', json_build_object('args', e.args, 'tags', e.tags, 'priority', e.priority, 'max_attempts', e.max_attempts)`
 
 // The tables in which a job can be edited.
@@ -191,13 +192,17 @@ func EditAndRestore(ctx context.Context, db *pgdb.DB, id tree.ID, edit DeadEdit,
 
 // applyEdit changes one job in deadTable or liveTable.
 func applyEdit(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, table string, id tree.ID, edit DeadEdit, by jobsql.By) error {
-	if edit.Patch != nil || len(edit.Fields) > 0 {
+	var before []byte
+	if c := db.Cipher(); edit.Args != nil || edit.Patch != nil || len(edit.Fields) > 0 || edit.StepResult != nil || c.Encrypts() {
 		jobs, err := readEditable(ctx, db, tx, table, forUpdate, []int64{int64(id)})
 		if err == nil && len(jobs) == 0 {
 			err = ErrNotDead
 		}
 		if err == nil {
-			edit, err = edit.resolve(jobs[0])
+			edit, err = edit.resolve(c, jobs[0])
+		}
+		if err == nil {
+			before, err = edit.encrypt(c, jobs[0])
 		}
 		if err != nil {
 			return fmt.Errorf("edit dead letter %d: %w", id, err)
@@ -218,7 +223,7 @@ func applyEdit(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, table string, id tr
 	found, edited := 0, 0
 	err := pgdb.QueryTx(ctx, tx, db.SQL(change), []any{
 		int64(id), args, edit.Tags != nil, tags, edit.Priority, edit.MaxAttempts, by.Actor, pgdb.OrNull(by.Reason),
-		pgdb.OrNull(edit.StepDone), cmp.Or(string(edit.StepResult), "null"),
+		pgdb.OrNull(edit.StepDone), cmp.Or(string(edit.StepResult), "null"), pgdb.OrNull(string(before)),
 	}, pgdb.ScanTxRow(&found, &edited))
 	switch {
 	case err != nil:

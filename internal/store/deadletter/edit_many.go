@@ -177,7 +177,7 @@ func (e *editor) batch(ctx context.Context, tx pgdb.Tx, ids []int64, write bool)
 		case !named:
 			edit = e.Edit
 		}
-		if edit, err = edit.resolve(job); err == nil && edit.StepDone != "" &&
+		if edit, err = edit.resolve(e.db.Cipher(), job); err == nil && edit.StepDone != "" &&
 			!slices.Contains(strings.Split(job.steps, tree.StepSeparator), edit.StepDone) {
 			err = fmt.Errorf("%w: %q", ErrNotInStep, edit.StepDone)
 		}

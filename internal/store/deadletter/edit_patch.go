@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/internal/jsonedit"
+	"github.com/coppicehq/coppice/internal/payload"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -90,7 +91,7 @@ func (e *DeadEdit) patchOps() (ops []jsonedit.Op, err error) {
 // editable is a job as an edit reads it.
 type editable struct {
 	id                    int64
-	args                  string
+	kind, args            string
 	tags                  []string
 	priority, maxAttempts int
 	steps                 string // in flight
@@ -99,13 +100,13 @@ type editable struct {
 
 // readEditable reads jobs in array order, using the table's primary key.
 func readEditable(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, table, lock string, ids []int64) (jobs []editable, err error) {
-	text := `SELECT j.id, j.args::text, coalesce(array_to_json(j.tags), '[]')::text, j.priority, j.max_attempts, coalesce(j.effect, ''),
-			(` + jobsql.RedactJSON(`'0'::json`, "j.queue") + `)::text <> '0'
+	text := `SELECT j.id, j.kind, j.args::text, coalesce(array_to_json(j.tags), '[]')::text, j.priority, j.max_attempts,
+			coalesce(j.effect, ''), (` + jobsql.RedactJSON(`'0'::json`, "j.queue") + `)::text <> '0'
 		FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (SELECT * FROM {s}.` + table + ` j WHERE j.id = u.id OFFSET 0` + lock + `) j`
 	err = pgdb.QueryTx(ctx, tx, db.SQL(text), []any{ids}, pgdb.EachRow(func(row pgdb.RowScanner) error {
 		var j editable
 		var tags []byte
-		if err := row.Scan(&j.id, &j.args, &tags, &j.priority, &j.maxAttempts, &j.steps, &j.hidden); err != nil {
+		if err := row.Scan(&j.id, &j.kind, &j.args, &tags, &j.priority, &j.maxAttempts, &j.steps, &j.hidden); err != nil {
 			return err
 		}
 		err := json.Unmarshal(tags, &j.tags)
@@ -116,8 +117,11 @@ func readEditable(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, table, lock stri
 }
 
 // resolve returns the edit with its patch and fields applied to the job's args, or to its own new args.
-func (e DeadEdit) resolve(job editable) (DeadEdit, error) {
+func (e DeadEdit) resolve(c payload.Cipher, job editable) (DeadEdit, error) {
 	ops, err := e.patchOps()
+	if err == nil {
+		err = e.checkEncrypted(c, job, len(ops) > 0)
+	}
 	if err != nil || len(ops) == 0 {
 		return e, err
 	}
@@ -136,7 +140,8 @@ func (e DeadEdit) resolve(job editable) (DeadEdit, error) {
 	return e, nil
 }
 
-// diff compares a job with a resolved edit. Hidden args always count as changed, since equality would reveal them.
+// diff compares a job with a resolved edit. Hidden or encrypted args always count as changed, since equality would
+// reveal them.
 func (e *DeadEdit) diff(job editable) EditDiff {
 	out := EditDiff{ID: tree.ID(job.id), Changes: []FieldChange{}}
 	add := func(field, before, after string) {
@@ -151,6 +156,8 @@ func (e *DeadEdit) diff(job editable) EditDiff {
 	case e.Args == nil:
 	case job.hidden:
 		add("args", jobsql.HiddenJSON, jobsql.HiddenJSON)
+	case payload.IsEncrypted([]byte(job.args)):
+		add("args", encryptedJSON, encryptedJSON)
 	default:
 		jsonedit.Diff(jsonedit.Path{"args"}, []byte(job.args), e.Args, func(path jsonedit.Path, before, after string) {
 			add(path.String(), before, after)

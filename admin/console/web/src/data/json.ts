@@ -54,3 +54,8 @@ export function showControls(text: string): string {
 export function pretty(value: unknown): string {
   return showControls(JSON.stringify(value ?? null, null, 2));
 }
+
+/** Returns the ID of the key that encrypted a payload, or undefined if it is not encrypted. */
+export function encryptionKey(value: unknown): string | undefined {
+  return Array.isArray(value) && value[0] === "coppice.encrypted" ? String(value[2]) : undefined;
+}

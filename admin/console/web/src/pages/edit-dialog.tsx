@@ -1,7 +1,7 @@
 import { useRef, useState } from "preact/hooks";
 import { get, send, type Schema } from "../data/api";
 import { plural } from "../data/format";
-import { parseField, pretty } from "../data/json";
+import { encryptionKey, parseField, pretty } from "../data/json";
 import { ActionDialog, Previewed, usePreview } from "../ui/action";
 import { Dialog } from "../ui/dialog";
 import { Field } from "../ui/form";
@@ -77,7 +77,8 @@ export function EditDialog({ selection }: { selection: DeadSelection }) {
       if ((await get("/queues/{name}", { name }, signal)).hidden)
         throw new Error(`The args of queue ${name} are hidden, so they cannot be edited here.`);
     }
-    return Promise.all(letters.map(({ id }) => get("/dead-letters/{id}", { id }, signal)));
+    const jobs = await Promise.all(letters.map(({ id }) => get("/dead-letters/{id}", { id }, signal)));
+    return jobs.some((job) => encryptionKey(job.args)) ? null : jobs; // the server can patch what the console cannot show
   });
   if (preview.data === null) return <PatchDialog selection={selection} />;
   if (preview.data?.length) return <Editors jobs={preview.data} />;

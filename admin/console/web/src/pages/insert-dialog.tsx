@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
 import { send, type Schema } from "../data/api";
 import { parseList, parseNumber } from "../data/format";
-import { parseField, pretty } from "../data/json";
+import { encryptionKey, parseField, pretty } from "../data/json";
 import { href } from "../data/route";
 import { ActionDialog, type Outcome } from "../ui/action";
 import { Field, useForm } from "../ui/form";
@@ -47,6 +47,7 @@ export function InsertDialog({ from }: { from?: Schema["Job"] }) {
   return (
     <ActionDialog wide noReason title={from ? `Duplicate job #${from.id}` : "Insert a job"} confirm="Insert" run={run}>
       {from && <Notice tone="info">The copy has only the settings below, and no parent or children.</Notice>}
+      {encryptionKey(from?.args) && <Notice tone="info">The args are encrypted. They can be copied only to a job of the same kind.</Notice>}
       {hidden && <Notice tone="warn">The args of this queue are hidden, so they were not copied.</Notice>}
       <div class="fields">
         <Field label="Kind" required autofocus {...bind("kind")} />

@@ -1,7 +1,7 @@
 import { Network } from "lucide";
 import { Problem, type Schema } from "../data/api";
 import { capitalize, count, duration, label, plural, reasonLabel } from "../data/format";
-import { pretty } from "../data/json";
+import { encryptionKey, pretty } from "../data/json";
 import { useQuery } from "../data/query";
 import { href } from "../data/route";
 import { Button } from "../ui/button";
@@ -19,6 +19,13 @@ export const noSuchJob = "No job has this id. It may have been deleted, or purge
 
 function Data({ name, value }: { name: string; value: unknown }) {
   if (value === undefined) return null;
+  const key = encryptionKey(value);
+  if (key)
+    return (
+      <Card title={name}>
+        <p class="muted">{`Encrypted with key ${key}. To read it, run coppice encryption decrypt.`}</p>
+      </Card>
+    );
   const text = pretty(value);
   return (
     <Card title={name} actions={<CopyButton name={name.toLowerCase()} text={text} />}>

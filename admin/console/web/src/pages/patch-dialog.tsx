@@ -75,7 +75,7 @@ export function PatchDialog({ selection }: { selection: DeadSelection }) {
               ))}
             </>
           ) : (
-            <p class="muted">To give each dead letter its own args, select ten or fewer.</p>
+            <p class="muted">To give each dead letter its own args, select ten or fewer that are not encrypted.</p>
           )
         }
       </Previewed>

@@ -1,0 +1,61 @@
+// Package rekey counts stored payloads by their encryption key, and encrypts them again with the current one.
+//
+//   - places.go: the columns that hold payloads. A migration that adds such a column must be matched here.
+//   - usage.go: the counts
+//   - rekey.go: the rewrite
+package rekey
+
+import (
+	"strings"
+
+	"github.com/coppicehq/coppice/internal/payload"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+)
+
+// place is a table with payloads, whose rows are r in statements.
+type place struct {
+	table   string
+	key     []string // bigint columns that an index begins with, and that identify a row
+	columns []column
+}
+
+// column is a json column with payloads.
+type column struct {
+	name string
+	// values is a FROM item that yields the column's payloads as v(value).
+	values string
+	// rewrite returns the column's content with each payload replaced by what f returns for it.
+	rewrite func(kind string, stored []byte, f func(payload.Field, []byte) []byte) ([]byte, error)
+}
+
+func single(name string, field func(kind string) payload.Field) column {
+	return column{name, `(SELECT r.` + name + `) v(value)`,
+		func(kind string, stored []byte, f func(payload.Field, []byte) []byte) ([]byte, error) {
+			return f(field(kind), stored), nil
+		}}
+}
+
+func places() []place {
+	job := func(more ...column) []column {
+		return append([]column{
+			single("args", payload.Args), single("checkpoint", payload.Checkpoint), single("round_checkpoint", payload.Checkpoint),
+			{"steps", `(SELECT value FROM json_each(r.steps) WHERE value::text <> 'null') v(value)`, payload.MapSteps},
+		}, more...)
+	}
+	id := []string{"id"}
+	return []place{ // in the order in which jobs usually move
+		{"jobs", id, job()},
+		{"results", []string{"parent_id", "child_id"}, []column{single("value", payload.Result)}},
+		{"dead_jobs", id, job()},
+		{"history", id, job(single("result", payload.Result))},
+	}
+}
+
+// keysSQL selects the key of each payload of row r, which is empty for plaintext.
+func (p place) keysSQL() string {
+	parts := make([]string, len(p.columns))
+	for i, c := range p.columns {
+		parts[i] = `SELECT coalesce(` + jobsql.KeyOf("v.value") + `, '') AS key FROM ` + c.values + ` WHERE v.value IS NOT NULL`
+	}
+	return strings.Join(parts, " UNION ALL ")
+}
