@@ -27,6 +27,8 @@ import (
 //     matches none. A list has at most [MaxFilterIDs] values, and none may be empty or zero.
 //   - Reasons ([]tree.Reason): likewise.
 //   - RootIDs, ParentIDs ([]tree.ID): likewise.
+//   - Subjects, Origins ([]string): likewise.
+//   - Impacts ([]tree.Impact): likewise, by the mapping of origins at the time of each read.
 //   - AllTexts ([]string): further values of Text, all of which must match.
 //   - AllArgs ([]json.RawMessage): further values of Args, all of which must match.
 //   - FailedAfter, FailedBefore (time.Time): bounds on when the job died, inclusive and exclusive respectively, in the

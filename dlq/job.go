@@ -17,6 +17,8 @@ import "github.com/coppicehq/coppice/internal/store/jobsql"
 //
 //   - Args, Meta (json.RawMessage): the args, byte for byte as inserted, and the metadata.
 //   - Tags ([]string): the job's tags.
+//   - Subject, Origin (string): as in [tree.Subject] and [tree.Origin].
+//   - Impact (tree.Impact): its impact while it is live or dead, by the current mapping of origins.
 //   - DedupKey, ChildKey, GroupKey, LimitKey (string): the keys that it was inserted with.
 //   - Checkpoint, Steps (json.RawMessage): the last checkpoint, and the completed once-only steps with their results.
 //   - Effect (string): the once-only steps that were in flight when it ended.

@@ -32,6 +32,7 @@ const (
 //   - DroppedKey (string): its former dedup key, if any.
 //   - Counters (embedded [Counters]): its children by state, as Pending, Completed, Dead, Cancelled and Removed.
 //   - Tags ([]string): the job's tags.
+//   - Subject, Origin (string), Impact (tree.Impact): as in [JobRow].
 //   - Kept (bool): whether it is exempt from retention.
 //   - Orphan (bool), PurgeAt (*time.Time): as in [Letter].
 type Entry = deadletter.DeadRow

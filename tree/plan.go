@@ -133,6 +133,10 @@ func (p *Plan) walk(maxNodes, first int, nodes []*Node) error {
 			}
 			return err
 		}
+		if f.parent >= 0 {
+			meta := p.Specs[f.parent].Meta
+			s.inherit(meta[MetaSubject], meta[MetaOrigin])
+		}
 		for c := len(f.node.children) - 1; c >= 0; c-- {
 			stack = append(stack, frame{node: f.node.children[c], parent: i, ordinal: c, depth: f.depth + 1})
 		}

@@ -121,6 +121,9 @@ func (s *Spec) checkLabels() error {
 	if err := CheckTags(s.Tags); err != nil {
 		return err
 	}
+	if err := checkSubjectAndOrigin(s.Meta); err != nil {
+		return err
+	}
 	return checkMeta(s.Meta)
 }
 

@@ -14,6 +14,7 @@ func (s *server) routes() {
 	s.statsRoutes()
 	s.retentionRoutes()
 	s.limitRoutes()
+	s.impactRoutes()
 	s.workerRoutes()
 	s.reaperRoutes()
 	s.bulkRoutes()

@@ -20,8 +20,9 @@ import (
 
 // filterHelp follows the filter flags in the help.
 const filterHelp = `A dead letter must match every filter flag. A repeated --cause, --queue, --kind, --reason,
---fingerprint, --tree, --parent or --id matches any of its values; other repeated flags must all
-match. Names match exactly, without patterns. A time is 2026-01-31, "2026-01-31 15:04" (UTC),
+--subject, --origin, --impact, --fingerprint, --tree, --parent or --id matches any of its values;
+other repeated flags must all match.
+Names match exactly, without patterns. A time is 2026-01-31, "2026-01-31 15:04" (UTC),
 2026-01-31T15:04+01:00, or an age such as 90m, 30d or "2h ago". Job IDs can be listed as 4711,4712,
 or read from standard input with "-". --since, --until and --kept also work under their former
 names --after, --before and --held.`
@@ -41,6 +42,9 @@ func newFilterFlags(cmd *cobra.Command) *filterFlags {
 	repeatable(cmd, &f.values.Queues, "queue", "string", "in this queue")
 	repeatable(cmd, &f.values.Kinds, "kind", "string", "of this kind")
 	repeatable(cmd, &f.values.Reasons, "reason", "string", "failed for this reason, e.g. attempts_spent")
+	repeatable(cmd, &f.values.Subjects, "subject", "string", "with this subject")
+	repeatable(cmd, &f.values.Origins, "origin", "string", "with this origin")
+	repeatable(cmd, &f.values.Impacts, "impact", "string", "with this impact: none, degraded or blocking")
 	repeatable(cmd, &f.values.Trees, "tree", "int", "in the tree that contains this job")
 	repeatable(cmd, &f.values.Parents, "parent", "int", "children of this job")
 	repeatable(cmd, &f.values.Fingerprints, "fingerprint", "string", `with this fingerprint or unique prefix (see "coppice dlq show")`)
@@ -57,8 +61,9 @@ func newFilterFlags(cmd *cobra.Command) *filterFlags {
 	cmd.Flags().BoolVar(&f.kept, "kept", false, "exempt from retention; --kept=false selects the others")
 	cmd.Flags().BoolVar(&f.held, "held", false, "")
 	cmd.Flags().Lookup("held").Hidden = true
-	groupFlags(cmd.Flags(), filterGroup, "cause", "exclude-cause", "queue", "kind", "reason", "tree", "parent", "fingerprint", "id",
-		"text", "args", "tag", "since", "until", "min-attempts", "max-attempts", "roots", "orphans", "kept", "held")
+	groupFlags(cmd.Flags(), filterGroup, "cause", "exclude-cause", "queue", "kind", "reason", "subject", "origin", "impact",
+		"tree", "parent", "fingerprint", "id", "text", "args", "tag", "since", "until", "min-attempts", "max-attempts",
+		"roots", "orphans", "kept", "held")
 	addFormerName(cmd, "since", "after")
 	addFormerName(cmd, "until", "before")
 	return f

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -26,7 +27,8 @@ Columns:
   DIED      time since the job became a dead letter
   REASON    why it did; "kept" means exempt from retention, "orphan" that an ancestor has ended
   ATTEMPTS  attempts started / allowed
-  TREE      ID of the root; empty if the job is a root`,
+  TREE      ID of the root; empty if the job is a root
+  IMPACT    on its SUBJECT; both are shown if a listed job has a subject or an origin`,
 		Example: `  coppice dlq list --queue mail
   coppice dlq list --text "connection refused" --since 2h
   coppice dlq list --args '{"customer": 42}' --roots
@@ -71,7 +73,12 @@ func (a *App) writeLetters(entries []dlq.Entry, next string) error {
 		a.hint(noDeadLetters)
 		return nil
 	}
-	t := term.NewTable("job>", "died>", "queue~", "kind~", "reason", "attempts>", "tree>", "error")
+	columns := []string{"job>", "died>", "queue~", "kind~", "reason", "attempts>", "tree>"}
+	impacts := slices.ContainsFunc(entries, func(e dlq.Entry) bool { return e.Subject != "" || e.Origin != "" })
+	if impacts {
+		columns = append(columns, "impact", "subject~")
+	}
+	t := term.NewTable(append(columns, "error")...)
 	for _, e := range entries {
 		reason := string(e.Reason)
 		if e.Kept {
@@ -80,10 +87,14 @@ func (a *App) writeLetters(entries []dlq.Entry, next string) error {
 		if e.Orphan {
 			reason += ", orphan"
 		}
-		t.AddRow(
+		cells := []any{
 			e.ID, human.Duration(e.DeadFor), human.OneLine(e.Queue, 30), human.OneLine(e.Kind, 40), a.Paint(term.Red, reason),
-			human.Count(e.Attempt)+"/"+human.Count(e.MaxAttempts), textIf(e.RootID != e.ID, e.RootID.String()), human.OneLine(e.Error, 80),
-		)
+			human.Count(e.Attempt) + "/" + human.Count(e.MaxAttempts), textIf(e.RootID != e.ID, e.RootID.String()),
+		}
+		if impacts {
+			cells = append(cells, string(e.Impact), human.OneLine(e.Subject, 40))
+		}
+		t.AddRow(append(cells, human.OneLine(e.Error, 80))...)
 	}
 	if err := a.WriteTable(t); err != nil {
 		return err

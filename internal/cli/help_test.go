@@ -24,7 +24,7 @@ func TestHelpOpensWithOneSentenceAndFits100Columns(t *testing.T) {
 
 func TestRootHelpFitsOneScreen(t *testing.T) {
 	t.Parallel()
-	require.LessOrEqual(t, strings.Count(newConsole(t).run("--help").ok(), "\n"), 44)
+	require.LessOrEqual(t, strings.Count(newConsole(t).run("--help").ok(), "\n"), 48)
 }
 
 func TestHelpGroupsFlagsByPurpose(t *testing.T) {

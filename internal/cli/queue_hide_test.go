@@ -69,6 +69,9 @@ func TestHiddenQueueIsRedactedByEveryCommandUnlessRevealed(t *testing.T) {
 			slices.ContainsFunc(words, func(word string) bool { return slices.Contains(actions, word) }) {
 			continue
 		}
+		if strings.Contains(cmd.Use, "SUBJECT") {
+			words = append(words, "user:1")
+		}
 		if !strings.Contains(cmd.Use, "ID") || strings.Contains(cmd.Use, "[") {
 			queries = append(queries, words)
 			continue

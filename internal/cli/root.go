@@ -56,6 +56,7 @@ usage error, 3 database unreachable or schema incompatible, 130 interrupted or o
 		a.scheduleCommand(),
 		a.queueCommand(),
 		a.limitCommand(),
+		a.impactCommand(),
 		a.encryptionCommand(),
 		a.auditCommand(),
 		a.workerCommand(),

@@ -54,6 +54,8 @@ func TestInvalidCommandLinesAreUsageErrors(t *testing.T) {
 		}
 		if strings.Contains(cmd.Use, "PRIORITY") {
 			want = `invalid number "surplus"`
+		} else if strings.Contains(cmd.Use, "IMPACT") {
+			want = `invalid impact "surplus"`
 		} else if strings.Contains(cmd.Use, "...") {
 			want = `invalid ID "surplus"`
 		}
@@ -129,6 +131,7 @@ func TestExpectedCommandsHaveAJSONFlag(t *testing.T) {
 		"coppice dlq delete", "coppice dlq edit", "coppice dlq groups", "coppice dlq keep", "coppice dlq list", "coppice dlq retry",
 		"coppice dlq show", "coppice dlq unkeep", "coppice doctor",
 		"coppice encryption decrypt", "coppice encryption reencrypt", "coppice encryption status",
+		"coppice impact delete", "coppice impact list", "coppice impact set", "coppice impact show",
 		"coppice job cancel", "coppice job dead-letter",
 		"coppice job explain", "coppice job hold", "coppice job list", "coppice job priority", "coppice job release",
 		"coppice job rescue", "coppice job run-now", "coppice job seal", "coppice job search", "coppice job show",

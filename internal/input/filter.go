@@ -17,6 +17,7 @@ import (
 type Filter struct {
 	// A dead letter must have one of the values of each of these.
 	Queues, Kinds, Reasons, Fingerprints, Causes, IDs, Trees, Parents []string
+	Subjects, Origins, Impacts                                        []string
 	// A dead letter must have none of these.
 	ExcludeCauses []string
 	// All values of these must hold.
@@ -67,7 +68,7 @@ func (f Filter) Parse(now time.Time) (Selection, error) {
 	}
 	s := Selection{filter: store.DeadFilter{
 		Queues: f.Queues, Kinds: f.Kinds, Fingerprints: f.Fingerprints, AllTexts: f.Texts, Tags: f.Tags,
-		RootsOnly: f.RootsOnly, Orphans: f.Orphans, Kept: f.Kept, All: f.All,
+		Subjects: f.Subjects, Origins: f.Origins, RootsOnly: f.RootsOnly, Orphans: f.Orphans, Kept: f.Kept, All: f.All,
 	}}
 	check("queue", noneEmpty(f.Queues))
 	check("kind", noneEmpty(f.Kinds))
@@ -77,7 +78,12 @@ func (f Filter) Parse(now time.Time) (Selection, error) {
 	check("exclude-cause", noneEmpty(f.ExcludeCauses))
 	check("text", noneEmpty(f.Texts))
 	check("tag", noneEmpty(f.Tags))
+	check("subject", noneEmpty(f.Subjects))
+	check("origin", noneEmpty(f.Origins))
+	check("impact", noneEmpty(f.Impacts))
 	var err error
+	s.filter.Impacts, err = Names("impact", f.Impacts, tree.Impacts())
+	check("impact", err)
 	s.filter.Reasons, err = Names("reason", f.Reasons, tree.Reasons())
 	check("reason", err)
 	s.filter.Causes, err = causeIDs(f.Causes)

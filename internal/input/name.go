@@ -41,7 +41,8 @@ func LiveStates(texts []string) ([]tree.State, error) {
 // Actions parses audit actions. The name of a command, such as "retry" or "dlq retry", stands for the actions that it records.
 func Actions(texts []string) (actions []string, err error) {
 	ofCommand := map[string][]string{
-		"retry": {"restore"}, "dlq_hold": {"keep"}, "dlq_release": {"unkeep"}, "hide": {"queue_hide"}, "unhide": {"queue_unhide"},
+		"encryption_reencrypt": {"reencrypt"},
+		"retry":                {"restore"}, "dlq_hold": {"keep"}, "dlq_release": {"unkeep"}, "hide": {"queue_hide"}, "unhide": {"queue_unhide"},
 		"pause": {"queue_pause", "bulk_pause"}, "resume": {"queue_resume", "bulk_resume"}, "set": {"limit_set"},
 		"limit": {"queue_limit", "limit_set", "limit_delete"}, "retention": {"dead_retention", "dead_floor", "history_retention"},
 		"doctor": {"repair"}, "create": {"token_create"}, "revoke": {"token_revoke"},

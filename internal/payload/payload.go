@@ -16,7 +16,9 @@ import (
 
 // Codec encrypts and decrypts. Package store documents it.
 type Codec interface {
+	// Encrypt returns the id of the key that it used, and the ciphertext.
 	Encrypt(plaintext, additionalData []byte) (keyID string, ciphertext []byte, err error)
+	// Decrypt fails unless additionalData is what Encrypt was given.
 	Decrypt(keyID string, ciphertext, additionalData []byte) (plaintext []byte, err error)
 }
 

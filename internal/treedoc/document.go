@@ -37,6 +37,9 @@ type Job struct {
 	Deadline      Duration        `json:"deadline,omitempty" doc:"How long after the insert it and its descendants are cancelled."`
 	Open          Duration        `json:"open,omitempty" doc:"Leaves it open to more children; it must be sealed within this time."`
 
+	Subject *string `json:"subject,omitempty" doc:"Who or what waits for it, such as user:42. Children inherit it."`
+	Origin  *string `json:"origin,omitempty" doc:"Where it comes from, which determines its impact. Children inherit it."`
+
 	Tags    []string          `json:"tags,omitempty"`
 	Meta    map[string]string `json:"meta,omitempty" doc:"Stored, and not interpreted."`
 	KeepFor Duration          `json:"keep_for,omitempty" doc:"How long it stays in the history. By default, the queue decides."`

@@ -32,6 +32,9 @@ type DeadLetter struct {
 	DroppedKey  string        `json:"dropped_key,omitempty"`
 	Children    Counters      `json:"children"`
 	Tags        []string      `json:"tags"`
+	Subject     string        `json:"subject,omitempty"`
+	Origin      string        `json:"origin,omitempty"`
+	Impact      tree.Impact   `json:"impact"` // on its subject: none, degraded or blocking
 	Kept        bool          `json:"kept"`
 	Orphan      bool          `json:"orphan"`
 	PurgeAt     *time.Time    `json:"purge_at"` // when its retention ends; null: never
@@ -66,6 +69,7 @@ func NewDeadLetters(entries []dlq.Entry, next string) DeadLetters {
 			Error: e.Error, FailedAt: e.FailedAt, CreatedAt: e.CreatedAt, Attempt: e.Attempt, MaxAttempts: e.MaxAttempts, Lost: e.Lost,
 			Worker: e.WorkerID, DroppedKey: e.DroppedKey, Children: NewCounters(e.Counters),
 			Tags: append([]string{}, e.Tags...), Kept: e.Kept, Orphan: e.Orphan, PurgeAt: encodable(e.PurgeAt),
+			Subject: e.Subject, Origin: e.Origin, Impact: e.Impact,
 		})
 	}
 	return out

@@ -55,6 +55,9 @@ type Job struct {
 	DedupKey       string          `json:"dedup_key,omitempty"`
 	DroppedKey     string          `json:"dropped_key,omitempty"`
 	Tags           []string        `json:"tags"`
+	Subject        string          `json:"subject,omitempty"`
+	Origin         string          `json:"origin,omitempty"`
+	Impact         tree.Impact     `json:"impact"` // on its subject, while it is live or dead: none, degraded or blocking
 	Args           json.RawMessage `json:"args"`
 	Meta           json.RawMessage `json:"meta,omitempty"`
 	Result         json.RawMessage `json:"result,omitempty"`
@@ -118,6 +121,7 @@ func NewJob(j *store.JobRow, stalledBy tree.ID, failed []store.AttemptError) Job
 		Children: NewCounters(j.Counters), Key: j.ChildKey, DedupKey: j.DedupKey, DroppedKey: j.DroppedKey,
 		Tags: append([]string{}, j.Tags...), Args: j.Args, Meta: j.Meta, Result: j.Result, Reason: j.Reason,
 		Error: j.Error, Fingerprint: j.Fingerprint, Kept: j.Kept, Failures: []Failure{},
+		Subject: j.Subject, Origin: j.Origin, Impact: j.Impact,
 	}
 	if j.Timeout == tree.NoTimeout {
 		out.TimeoutSeconds = -1

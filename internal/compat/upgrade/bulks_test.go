@@ -27,11 +27,12 @@ func newBulks(t *testing.T, db *testdb.DB, old, current programs) {
 	_, err := db.Pool.Exec(t.Context(), `
 		INSERT INTO coppice.dead_jobs (id, root_id, state, reason, kind, queue, args, error, fingerprint, dropped_key)
 		SELECT id, id, 'dead', 'fatal', kind, queue, '{}', error, kind, queue || kind
-		FROM (SELECT 1 + row_number() OVER () AS id, * FROM unnest('{lists,cause,exclude,orphans,skip,release,plain,last}'::text[]) AS queue,
+		FROM (SELECT 1 + row_number() OVER () AS id, * FROM unnest('{lists,cause,exclude,orphans,skip,release,impact,plain,last}'::text[]) AS queue,
 			(VALUES ('poison', 'unsupported format'), ('mail', 'connection refused')) AS k(kind, error)) d;
 		INSERT INTO coppice.jobs (id, root_id, state, kind, queue, args, dedup_key) VALUES
 			(101, 101, 'ready', 'mail', 'hold', '{}', 'skipmail'), (102, 102, 'ready', 'mail', 'cancel', '{}', NULL);
 		UPDATE coppice.dead_jobs SET root_id = 1, parent_id = 1 WHERE queue = 'orphans' AND kind = 'mail';
+		UPDATE coppice.dead_jobs SET meta = '{"coppice.subject": "user:1"}' WHERE queue = 'impact' AND kind = 'mail';
 		SELECT setval('coppice.job_ids', 1000)`)
 	require.NoError(t, err)
 	var found struct{ Causes []struct{ ID string } }
@@ -42,6 +43,7 @@ func newBulks(t *testing.T, db *testdb.DB, old, current programs) {
 		{"dlq", "delete", "--queue", "cause", "--cause", poison},
 		{"dlq", "delete", "--queue", "exclude", "--exclude-cause", poison},
 		{"dlq", "delete", "--queue", "orphans", "--orphans"},
+		{"dlq", "delete", "--queue", "impact", "--impact", "none"},
 		{"dlq", "retry", "--queue", "skip", "--skip-superseded"},
 		{"dlq", "retry", "--queue", "release", "--release"},
 		{"job", "hold", "--queue", "hold"},
@@ -64,12 +66,12 @@ func newBulks(t *testing.T, db *testdb.DB, old, current programs) {
 	}
 	require.Contains(t, reaper.stop(t), "a step of a bulk operation failed")
 	require.Equal(t, before, state())
-	require.Equal(t, 12, count(t, db.Pool, `dead_jobs`))
+	require.Equal(t, 14, count(t, db.Pool, `dead_jobs`))
 
 	for i := range operations {
 		coppice("bulk", "watch", strconv.Itoa(i+1))
 	}
-	require.Equal(t, []string{"cause mail", "exclude poison", "lists poison", "orphans poison"},
+	require.Equal(t, []string{"cause mail", "exclude poison", "impact mail", "lists poison", "orphans poison"},
 		list[string](t, db.Pool, `SELECT queue || ' ' || kind FROM coppice.dead_jobs ORDER BY 1`))
 	require.Equal(t, []string{"cancel mail", "skip mail"},
 		list[string](t, db.Pool, `SELECT queue || ' ' || kind FROM coppice.history WHERE state = 'cancelled' ORDER BY 1`))

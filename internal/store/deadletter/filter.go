@@ -63,6 +63,9 @@ type DeadFilter struct {
 	Fingerprints []string      `json:"fingerprints,omitzero"`
 	RootIDs      []tree.ID     `json:"root_ids,omitzero"`
 	ParentIDs    []tree.ID     `json:"parent_ids,omitzero"`
+	Subjects     []string      `json:"subjects,omitzero"`
+	Origins      []string      `json:"origins,omitzero"`
+	Impacts      []tree.Impact `json:"impacts,omitzero"` // by the mapping of origins at the time of each read
 
 	// AllTexts and AllArgs are further values of Text and Args, all of which must match. Empty matches any.
 	AllTexts []string          `json:"all_texts,omitempty"`
@@ -153,9 +156,9 @@ func (f *DeadFilter) byFingerprint() bool {
 }
 
 // usesMutableFields reports whether a dead letter can stop matching the filter while it stays dead, by being edited,
-// kept, detached or given its ancestors back. Why, when and in which queue it died never change.
+// kept, detached, given its ancestors back or given another impact. Why, when and in which queue it died never change.
 func (f *DeadFilter) usesMutableFields() bool {
-	return len(f.args()) > 0 || len(f.Tags) > 0 || f.Kept != nil || f.Orphans || f.byTree() || f.byParent()
+	return len(f.args()) > 0 || len(f.Tags) > 0 || f.Kept != nil || f.Orphans || f.byTree() || f.byParent() || f.Impacts != nil
 }
 
 // limitToBefore narrows a filter to what died before a moment.
@@ -168,7 +171,7 @@ func (f *DeadFilter) limitToBefore(at time.Time) {
 // hasNewFields reports whether the filter uses a field that release 0.1.0 does not know.
 func (f *DeadFilter) hasNewFields() bool {
 	return len(f.groupLists("")) > 0 || f.RootIDs != nil || f.ParentIDs != nil || len(f.AllTexts) > 0 || len(f.AllArgs) > 0 ||
-		f.Orphans || len(f.ExcludeCauses) > 0
+		f.Orphans || len(f.ExcludeCauses) > 0 || f.Subjects != nil || f.Origins != nil || f.Impacts != nil
 }
 
 // listedTrees returns RootIDs and the trees that were detached from them.

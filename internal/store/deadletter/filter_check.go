@@ -32,6 +32,11 @@ func (f *DeadFilter) normalize() error {
 		return fmt.Errorf("%w: invalid reason %q: expected one of %s",
 			jobsql.ErrBadFilter, tree.Clip(string(reason), tree.MaxKindBytes), strings.Join(pgdb.Strings(tree.Reasons()), ", "))
 	}
+	for _, impact := range f.Impacts {
+		if err := impact.Check(); err != nil {
+			return fmt.Errorf("%w: %w", jobsql.ErrBadFilter, err)
+		}
+	}
 	f.Text = tree.CleanText(f.Text, 3*len(f.Text)) // to match stored errors, and so that it can be stored
 	f.AllTexts = slices.Clone(f.AllTexts)
 	for i, text := range f.AllTexts {
@@ -42,7 +47,7 @@ func (f *DeadFilter) normalize() error {
 			return fmt.Errorf("%w: the text has %d characters; the limit is %d", jobsql.ErrBadFilter, n, MaxFilterText)
 		}
 	}
-	for _, word := range slices.Concat([]string{f.Queue, f.Kind, f.Fingerprint}, f.Tags, f.Queues, f.Kinds, f.Fingerprints) {
+	for _, word := range slices.Concat([]string{f.Queue, f.Kind, f.Fingerprint}, f.Tags, f.Queues, f.Kinds, f.Fingerprints, f.Subjects, f.Origins) {
 		if word != tree.CleanText(word, len(word)) {
 			return fmt.Errorf("%w: %q contains NUL or invalid UTF-8",
 				jobsql.ErrBadFilter, tree.Clip(word, tree.MaxKindBytes))
@@ -121,7 +126,8 @@ func (f *DeadFilter) normalizeLists() error {
 	return errors.Join(
 		checkList("Queues", &f.Queues, &f.Queue), checkList("Kinds", &f.Kinds, &f.Kind), checkList("Reasons", &f.Reasons, &f.Reason),
 		checkList("Fingerprints", &f.Fingerprints, &f.Fingerprint), checkList("RootIDs", &f.RootIDs, &f.RootID),
-		checkList("ParentIDs", &f.ParentIDs, &f.ParentID), checkList("AllTexts", &f.AllTexts, &f.Text))
+		checkList("ParentIDs", &f.ParentIDs, &f.ParentID), checkList("AllTexts", &f.AllTexts, &f.Text),
+		checkList("Subjects", &f.Subjects, nil), checkList("Origins", &f.Origins, nil), checkList("Impacts", &f.Impacts, nil))
 }
 
 func checkList[T comparable](name string, list *[]T, single *T) error {
@@ -131,7 +137,7 @@ func checkList[T comparable](name string, list *[]T, single *T) error {
 		return fmt.Errorf("%w: %s has %d values; the limit is %d", jobsql.ErrBadFilter, name, len(*list), MaxFilterIDs)
 	case slices.Contains(*list, zero):
 		return fmt.Errorf("%w: %s has an empty value", jobsql.ErrBadFilter, name)
-	case len(*list) == 1 && *single == zero:
+	case len(*list) == 1 && single != nil && *single == zero:
 		*single, *list = (*list)[0], nil
 	}
 	return nil

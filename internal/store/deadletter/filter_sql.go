@@ -7,6 +7,7 @@ import (
 	sq "github.com/Masterminds/squirrel"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -158,6 +159,9 @@ func (f *DeadFilter) conditions() (all sq.And) {
 	addIf(f.MinAttempts > 0, "d.attempt >= ?", f.MinAttempts)
 	addIf(f.MaxAttempts > 0, "d.attempt <= ?", f.MaxAttempts)
 	addIf(len(f.Tags) > 0, "d.tags @> ?", f.Tags)
+	addIf(f.Subjects != nil, jobsql.HasSubject("d.meta")+" AND "+jobsql.Subject("d.meta")+" = ANY (?::text[])", f.Subjects)
+	addIf(f.Origins != nil, jobsql.Origin("d.meta")+" = ANY (?::text[])", f.Origins)
+	addIf(f.Impacts != nil, jobsql.Impact("d.meta")+" = ANY (?::text[])", pgdb.Strings(f.Impacts))
 	addIf(f.notRestoredBy != 0, "d.bulk_id IS DISTINCT FROM ?", int64(f.notRestoredBy))
 	addIf(len(f.excludedTrees) > 0, "d.root_id <> ALL (?::bigint[])", f.excludedTrees)
 	addIf(f.namedByBulk != 0, "d.id = ANY (ARRAY(SELECT unnest(ids) FROM {s}.bulks WHERE id = ?))", int64(f.namedByBulk))

@@ -55,6 +55,9 @@ type DeadRow struct {
 	DroppedKey      string        `db:"dropped_key"` // its former dedup key; "": none
 	jobsql.Counters               // of its own children
 	Tags            []string      `db:"tags"`
+	Subject         string        `db:"subject"`
+	Origin          string        `db:"origin"`
+	Impact          tree.Impact   `db:"impact"`
 	Kept            bool          `db:"kept"` // exempt from retention
 	Orphan          bool          `db:"-"`    // set by dlq, from ReadStandings
 	PurgeAt         *time.Time    `db:"-"`    // likewise
@@ -86,7 +89,7 @@ var deadRowColumns = `d.id, d.root_id, coalesce(d.parent_id, 0) AS parent_id, d.
 	coalesce(` + jobsql.RedactText("d.error", "d.queue") + `, '') AS error, d.failed_at, ` + pgdb.Nanos("now() - d.failed_at") + ` AS dead_for,
 	d.attempt, d.max_attempts, d.lost, coalesce(d.worker_id, 0) AS worker_id, d.created_at,
 	coalesce(d.dropped_key, '') AS dropped_key, d.pending, d.completed, d.dead, d.cancelled, d.removed,
-	d.tags, d.kept`
+	d.tags, d.kept, ` + jobsql.ImpactColumns("d.meta")
 
 // MaxDeadIDs is how many ids one call of DeadIDs reads at most.
 const MaxDeadIDs = 10_000

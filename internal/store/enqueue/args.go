@@ -27,6 +27,8 @@ type parentLink struct {
 	round  int32 // the parent's round that the children belong to
 	held   bool  // the new jobs inherit the parent's hold
 	bulk   int64 // the parent's bulk operation; 0: none
+
+	subject, origin string // the parent's, which the new jobs inherit
 }
 
 // specRows turns the arrays of specArgs into rows n, one per spec. In a select list, unnest streams its elements; in

@@ -67,9 +67,10 @@ func fanOut(ctx context.Context, db *pgdb.DB, tx pgx.Tx, worker tree.WorkerID, f
 	// It uses jobs_pkey.
 	err := tx.QueryRow(ctx, db.SQL(`
 		SELECT root_id, round + 1, hold_below, coalesce(bulk_id, 0), queue, closing IS NOT NULL OR effect IS NOT NULL,
-			attempt >= max_attempts FROM {s}.jobs
+			attempt >= max_attempts, `+inheritedColumns+` FROM {s}.jobs
 		WHERE id = $1::bigint AND claim_seq = $2::bigint AND worker_id = $3::bigint FOR UPDATE`),
-		int64(f.ID), f.Seq, int64(worker)).Scan(&link.root, &link.round, &link.held, &link.bulk, &queue, &stopped, &lastAttempt)
+		int64(f.ID), f.Seq, int64(worker)).Scan(&link.root, &link.round, &link.held, &link.bulk, &queue, &stopped, &lastAttempt,
+		&link.subject, &link.origin)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return &FanOutResult{Lost: true}, nil
 	}

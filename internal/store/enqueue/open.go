@@ -182,14 +182,17 @@ func rootIDs(plan *tree.Plan, all []tree.ID) (ids []tree.ID) {
 }
 
 // parentColumns are the columns that readOpenParent reads.
-const parentColumns = `root_id, round, hold_below, coalesce(bulk_id, 0), state, sealed, coalesce(closing, '')`
+var parentColumns = `root_id, round, hold_below, coalesce(bulk_id, 0), state, sealed, coalesce(closing, ''), ` + inheritedColumns
+
+// inheritedColumns are a parent's subject and origin.
+var inheritedColumns = jobsql.Subject("meta") + `, ` + jobsql.Origin("meta")
 
 // readOpenParent runs a statement that returns parentColumns, and reads them into link. It returns an error if the parent
 // does not accept children.
 func readOpenParent(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, text string, link *parentLink, more ...any) error {
 	p := NotOpenError{ID: tree.ID(link.parent)}
 	err := pgdb.QueryTx(ctx, tx, db.SQL(text), append([]any{link.parent}, more...),
-		pgdb.ScanTxRow(&link.root, &link.round, &link.held, &link.bulk, &p.State, &p.Sealed, &p.Closing))
+		pgdb.ScanTxRow(&link.root, &link.round, &link.held, &link.bulk, &p.State, &p.Sealed, &p.Closing, &link.subject, &link.origin))
 	switch {
 	case err != nil:
 		return err

@@ -16,6 +16,10 @@ type DeadFilter struct {
 	Tree        Numbers `query:"tree,explode" json:"tree,omitempty" doc:"In a tree that contains one of these jobs."`
 	Parent      Numbers `query:"parent,explode" json:"parent,omitempty" doc:"Children of one of these jobs."`
 
+	Subject Strings `query:"subject,explode" json:"subject,omitempty" doc:"With one of these subjects."`
+	Origin  Strings `query:"origin,explode" json:"origin,omitempty" doc:"With one of these origins."`
+	Impact  Strings `query:"impact,explode" json:"impact,omitempty" doc:"With one of these impacts: none, degraded or blocking."`
+
 	ExcludeCause Strings `query:"exclude_cause,explode" json:"exclude_cause,omitempty" doc:"With none of these causes."`
 
 	Text Strings `query:"text,explode" json:"text,omitempty" doc:"With all these case-insensitive substrings in the error."`
@@ -38,7 +42,7 @@ func (f DeadFilter) Input() input.Filter {
 	return input.Filter{
 		Queues: f.Queue, Kinds: f.Kind, Reasons: f.Reason, Fingerprints: f.Fingerprint, IDs: f.ID, Trees: f.Tree, Parents: f.Parent,
 		Texts: f.Text, Args: f.Args.List(), Tags: f.Tag, After: f.Since, Before: f.Until,
-		MinAttempts: f.MinAttempts, MaxAttempts: f.MaxAttempts,
+		MinAttempts: f.MinAttempts, MaxAttempts: f.MaxAttempts, Subjects: f.Subject, Origins: f.Origin, Impacts: f.Impact,
 		Causes: f.Cause, ExcludeCauses: f.ExcludeCause, Orphans: f.Orphans, RootsOnly: f.Roots, Kept: f.Kept.Get(), All: f.All,
 	}
 }

@@ -60,6 +60,8 @@ func TestConsole(t *testing.T) {
 		{"queues and limits can be changed", testSettings},
 		{"causes can be excluded from an action", testExclude},
 		{"a dead letter can be kept from retention", testKeep},
+		{"dead letters show their impact", testImpact},
+		{"encrypted args are named, and not edited without keys", testEncrypted},
 		{"a running job can be rescued", testRescue},
 		{"an open parent can be sealed", testSeal},
 		{"a queue's data can be hidden", testHide},

@@ -29,6 +29,16 @@ const filters: Filter[] = [
   { name: "args", label: "Args, as JSON" },
   { name: "since", label: "Since (2h)" },
   { name: "reason", label: "Reason", options: [["", "Any reason"], ...Object.entries(reasons)] },
+  {
+    name: "impact",
+    label: "Impact",
+    options: [
+      ["", "Any impact"],
+      ["blocking", "Blocking"],
+      ["degraded", "Degraded"],
+      ["none", "No impact"],
+    ],
+  },
 ];
 
 const chips = {
@@ -39,6 +49,8 @@ const chips = {
   parent: "Parent",
   fingerprint: "Fingerprint",
   tag: "Tag",
+  subject: "Subject",
+  origin: "Origin",
   until: "Until",
   roots: "Roots",
   kept: "Kept",
@@ -207,6 +219,21 @@ const entryColumns: Column<Schema["DeadLetter"]>[] = [
   { name: "Died", cell: (entry) => <Time at={entry.failed_at} /> },
 ];
 
+/** Shown only if a listed job has a subject or an origin. */
+const impactColumn: Column<Schema["DeadLetter"]> = {
+  name: "Impact",
+  cell: (entry) => (
+    <span class="row">
+      {entry.impact === "none" ? <span class="muted">None</span> : <State state={entry.impact} />}
+      {entry.subject && (
+        <a class="clamp" title="Filter by this subject" href={hrefWith({ subject: entry.subject })}>
+          {entry.subject}
+        </a>
+      )}
+    </span>
+  ),
+};
+
 function Entries({ params }: { params: Params }) {
   const operator = useCan("operate");
   const list = useRows(
@@ -223,7 +250,7 @@ function Entries({ params }: { params: Params }) {
       <List
         name="Dead letters"
         list={list}
-        columns={entryColumns}
+        columns={list.rows?.some((entry) => entry.subject ?? entry.origin) ? [...entryColumns, impactColumn] : entryColumns}
         selection={operator ? selection : undefined}
         empty={list.more ? noMatchYet : <NoDeadLetters filtered={Object.keys(params).length > 0} />}
       />

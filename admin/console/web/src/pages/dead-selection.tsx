@@ -15,7 +15,21 @@ export interface DeadSelection {
   text: string;
 }
 
-const lists = ["cause", "exclude_cause", "queue", "kind", "reason", "fingerprint", "text", "tag", "since", "until"];
+const lists = [
+  "cause",
+  "exclude_cause",
+  "queue",
+  "kind",
+  "reason",
+  "fingerprint",
+  "text",
+  "tag",
+  "subject",
+  "origin",
+  "impact",
+  "since",
+  "until",
+];
 const ids = ["tree", "parent"];
 const flags = ["orphans", "roots", "kept"];
 

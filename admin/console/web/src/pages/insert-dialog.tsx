@@ -47,7 +47,9 @@ export function InsertDialog({ from }: { from?: Schema["Job"] }) {
   return (
     <ActionDialog wide noReason title={from ? `Duplicate job #${from.id}` : "Insert a job"} confirm="Insert" run={run}>
       {from && <Notice tone="info">The copy has only the settings below, and no parent or children.</Notice>}
-      {encryptionKey(from?.args) && <Notice tone="info">The args are encrypted. They can be copied only to a job of the same kind.</Notice>}
+      {encryptionKey(from?.args) && (
+        <Notice tone="info">The args are encrypted. They can be copied only to a job of the same kind.</Notice>
+      )}
       {hidden && <Notice tone="warn">The args of this queue are hidden, so they were not copied.</Notice>}
       <div class="fields">
         <Field label="Kind" required autofocus {...bind("kind")} />

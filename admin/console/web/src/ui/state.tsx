@@ -48,6 +48,9 @@ const looks: Record<string, [Tone, IconNode]> = {
   open: ["bad", CircleAlert],
   half_open: ["warn", CircleAlert],
   failed: ["bad", CircleX],
+  // Impacts.
+  degraded: ["warn", TriangleAlert],
+  blocking: ["bad", OctagonX],
   // Others.
   connected: ["good", Radio],
   polling: ["neutral", RefreshCw],

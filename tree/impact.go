@@ -1,0 +1,88 @@
+package tree
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+)
+
+// The keys of a job's metadata that hold its [Subject] and [Origin].
+const (
+	MetaSubject = "coppice.subject"
+	MetaOrigin  = "coppice.origin"
+)
+
+// Subject names who or what waits for the job, such as "user:42" or "order:1017": 1 to [MaxKeyBytes] bytes.
+// store.Store.SubjectImpact reports how a subject is affected by its live and dead jobs. Children inherit the subject
+// unless they name their own, also those that are added later.
+func Subject(subject string) Option { return Meta(MetaSubject, subject) }
+
+// Origin names the part of the application that the job comes from, such as "checkout": 1 to [MaxKindBytes] bytes.
+// store.Store.SetImpacts gives each origin its [Impact]. Children inherit it like a [Subject].
+func Origin(origin string) Option { return Meta(MetaOrigin, origin) }
+
+// Impact is what an unfinished job, live or dead, means for its subject. It follows from the job's origin. A job with a
+// subject or an origin is [ImpactDegraded] unless its origin is mapped, and a job with neither is [ImpactNone].
+type Impact string
+
+// The impacts.
+const (
+	ImpactNone     Impact = "none"     // the subject does not notice
+	ImpactDegraded Impact = "degraded" // the subject works, but something is missing or out of date
+	ImpactBlocking Impact = "blocking" // the subject cannot proceed
+)
+
+// Impacts returns all impacts, from the least to the worst.
+func Impacts() []Impact { return []Impact{ImpactNone, ImpactDegraded, ImpactBlocking} }
+
+// Compare returns a negative number if i is less severe than other, zero if they are equal, and otherwise a positive one.
+func (i Impact) Compare(other Impact) int {
+	return slices.Index(Impacts(), i) - slices.Index(Impacts(), other)
+}
+
+// Check returns an error unless i is one of [Impacts].
+func (i Impact) Check() error {
+	if !slices.Contains(Impacts(), i) {
+		return fmt.Errorf("invalid impact %q: expected none, degraded or blocking", Clip(string(i), 40))
+	}
+	return nil
+}
+
+func checkSubjectAndOrigin(meta map[string]string) error {
+	if subject, ok := meta[MetaSubject]; ok {
+		if err := CheckKey(subject); err != nil {
+			return fieldErrorf("subject", "%v", err)
+		}
+	}
+	if origin, ok := meta[MetaOrigin]; ok {
+		if err := CheckKind(origin); err != nil {
+			return fieldErrorf("origin", "%v", err)
+		}
+	}
+	return nil
+}
+
+// Below returns the plan for insertion below a job with the given subject and origin, each of which may be empty. Its jobs
+// inherit those that they lack. It does not change p.
+func (p *Plan) Below(subject, origin string) *Plan {
+	if subject == "" && origin == "" {
+		return p
+	}
+	out := *p
+	out.Specs = slices.Clone(p.Specs)
+	for i := range out.Specs {
+		out.Specs[i].inherit(subject, origin)
+	}
+	return &out
+}
+
+// inherit gives the spec the subject and origin that it lacks. It copies the metadata, which may be shared.
+func (s *Spec) inherit(subject, origin string) {
+	for _, field := range [...]struct{ key, value string }{{MetaSubject, subject}, {MetaOrigin, origin}} {
+		if field.value != "" && s.Meta[field.key] == "" {
+			meta := map[string]string{field.key: field.value}
+			maps.Copy(meta, s.Meta)
+			s.Meta = meta
+		}
+	}
+}
