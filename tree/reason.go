@@ -18,13 +18,17 @@ const (
 	ReasonNeverSealed   Reason = "never_sealed"   // it or an ancestor was still open at its seal deadline
 	// ReasonEffectInFlight means that an attempt ended during a once-only step, which may or may not have taken effect.
 	ReasonEffectInFlight Reason = "effect_in_flight"
+	// ReasonRejected means that the signal for a [WaitFor] step was a rejection.
+	ReasonRejected Reason = "rejected"
+	// ReasonSignalTimeout means that no signal arrived for a [WaitFor] step within its timeout.
+	ReasonSignalTimeout Reason = "signal_timeout"
 )
 
 // Reasons returns all reasons.
 func Reasons() []Reason {
 	return []Reason{
 		ReasonFatal, ReasonAttemptsSpent, ReasonAgeSpent, ReasonUndecodable, ReasonBadResult, ReasonBadFanOut,
-		ReasonLost, ReasonFailFast, ReasonNeverSealed, ReasonByHand, ReasonEffectInFlight,
+		ReasonLost, ReasonFailFast, ReasonNeverSealed, ReasonByHand, ReasonEffectInFlight, ReasonRejected, ReasonSignalTimeout,
 	}
 }
 

@@ -37,7 +37,8 @@ type Spec struct {
 	Deadline      time.Duration     // time from insertion until the live subtree is cancelled; 0: never
 	SealBy        time.Duration     // maximum time open to more children; 0: sealed
 
-	ordinal          int // among its siblings, or among the plan's roots
+	expect           []string // until checkSignals moves them to Meta
+	ordinal          int      // among its siblings, or among the plan's roots
 	hasDedup, hasKey bool
 	hasGroup         bool
 	hasLimit         bool

@@ -15,6 +15,9 @@ func (s *Spec) check() error {
 	if s.MaxAttempts < 1 || s.MaxAttempts > MaxAttemptLimit {
 		return fieldErrorf("max attempts", "%d is outside 1 to %d", s.MaxAttempts, MaxAttemptLimit)
 	}
+	if err := s.checkSignals(); err != nil {
+		return err
+	}
 	if err := s.checkTimes(); err != nil {
 		return err
 	}

@@ -71,7 +71,9 @@ func TestRecipesShowCodeThatRuns(t *testing.T) {
 func TestManualNamesTheLimits(t *testing.T) {
 	t.Parallel()
 	want := map[string]int{
-		"MaxArgsBytes": tree.MaxArgsBytes, "MaxResultBytes": tree.MaxResultBytes, "MaxMetaBytes": tree.MaxMetaBytes,
+		"MaxSignalNameBytes": tree.MaxSignalNameBytes, "MaxPromptBytes": tree.MaxPromptBytes,
+		"MaxSignalPayloadBytes": tree.MaxSignalPayloadBytes,
+		"MaxArgsBytes":          tree.MaxArgsBytes, "MaxResultBytes": tree.MaxResultBytes, "MaxMetaBytes": tree.MaxMetaBytes,
 		"MaxCheckpointBytes": tree.MaxCheckpointBytes, "MaxStepsBytes": tree.MaxStepsBytes,
 		"MaxJSONDepth": tree.MaxJSONDepth, "MaxKindBytes": tree.MaxKindBytes, "MaxQueueBytes": tree.MaxQueueBytes,
 		"MaxKeyBytes": tree.MaxKeyBytes, "MaxTagBytes": tree.MaxTagBytes, "MaxTags": tree.MaxTags,
