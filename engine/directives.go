@@ -50,7 +50,7 @@ func (w *workerEnv) applyDirectives(ctx context.Context) {
 		return
 	}
 	w.held.apply(directives)
-	w.held.lose(gone...)
+	w.held.lose(w.withoutCompleted(ctx, gone...)...)
 }
 
 // ignoreStopRequest returns the context for an operation that may stop the calling handler's own job, as when a handler

@@ -3,6 +3,7 @@ package engine
 import (
 	"maps"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -18,6 +19,8 @@ type workerEnv struct {
 	stats   *statsWriter
 	reports *outcomeReporter
 	created time.Time // the origin of the worker's monotonic clock
+
+	completions sync.Map // of the attempts that called CompleteTx: jobsql.Fence to *txCompletions
 
 	id        atomic.Int64
 	stopping  atomic.Bool  // the worker is stopping; unstarted jobs are released

@@ -31,6 +31,7 @@ type workerLogs struct {
 	deadJobs       *faultlog.Log
 	failedAttempts *faultlog.Log
 	panics         *faultlog.Log
+	lateErrors     *faultlog.Log
 	noReaper       *faultlog.Log
 	notListening   *faultlog.Log
 }
@@ -55,6 +56,8 @@ func newWorkerLogs(logger *slog.Logger) *workerLogs {
 		failedAttempts: faultlog.Events(logger, slog.LevelInfo, "coppice: an attempt failed and will be tried again", 1),
 		panics: faultlog.Events(logger, slog.LevelWarn,
 			"coppice: a handler panicked and will be tried again; coppice job show --stacks prints the stack trace", 1),
+		lateErrors: faultlog.Events(logger, slog.LevelWarn,
+			"coppice: a handler failed after its transaction had completed the job; the job stays completed", 1),
 		noReaper: faultlog.Once(logger, slog.LevelWarn,
 			"coppice: no reaper is rescuing the jobs of dead workers: they stay running",
 			"coppice: the jobs of dead workers are being rescued again"),
@@ -69,6 +72,7 @@ func (l *workerLogs) flush() {
 	l.deadJobs.Flush()
 	l.failedAttempts.Flush()
 	l.panics.Flush()
+	l.lateErrors.Flush()
 }
 
 // job logs a line with the attributes of a claimed job.

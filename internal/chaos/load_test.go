@@ -61,6 +61,7 @@ const fanOutChildren = 2
 // newRegistry returns the load's handlers. A finalizer fails fatally if its sum differs from its "leaves" metadata.
 func newRegistry() *engine.Registry {
 	reg := engine.NewRegistry()
+	registerPostings(reg)
 	engine.MustWork(reg, func(ctx context.Context, job *engine.Job[leaf]) (int, error) {
 		select {
 		case <-ctx.Done():

@@ -3,6 +3,7 @@ package pgdb
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"time"
 
@@ -47,6 +48,38 @@ func (db *DB) QueryIDsTx(ctx context.Context, tx Tx, text string, ids []int64) (
 		return nil
 	}))
 	return out, err
+}
+
+// ExecSteps runs the steps in tx, one by one, and ignores their rows.
+func ExecSteps(ctx context.Context, tx Tx, steps []Step) error {
+	for _, step := range steps {
+		if err := tx.query(ctx, step.SQL, step.Args, DiscardRows); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// abortSQL discards the transaction's writes and savepoints, and leaves a failed transaction in its place. An error alone
+// could be undone by rolling back to a savepoint.
+const abortSQL = `ROLLBACK AND CHAIN; DO 'BEGIN RAISE EXCEPTION ''coppice: the job was not completed, so the transaction must fail''; END'`
+
+// Abort makes the caller's transaction fail, so that its commit and every later statement return an error. It works even
+// if ctx has ended.
+func Abort(ctx context.Context, tx Tx) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+	defer cancel()
+	switch t := tx.(type) {
+	case pgxTx:
+		// Without a response, the connection is broken or busy. That of a closed transaction may have another user.
+		if err := t.exec(ctx, abortSQL); serverError(err) == nil && !errors.Is(err, pgx.ErrTxClosed) {
+			_ = t.tx.Conn().Close(ctx)
+		}
+	case sqlTx:
+		if serverError(t.exec(ctx, abortSQL)) == nil {
+			_ = t.tx.Rollback()
+		}
+	}
 }
 
 // UnwrapPgx returns the transaction that was given to [PgxTx], and false for any other Tx.

@@ -1,0 +1,223 @@
+package engine
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/coppicehq/coppice/internal/backoff"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/settle"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// CompleteTx completes the handler's job with a result in tx, so that the transaction's other writes commit exactly
+// once. ctx must be the handler's context or derived from it, and tx must be on the worker's database. For no result,
+// pass [None].
+//
+// Any error fails the whole transaction, including its savepoints, so that it cannot commit even if the error is
+// ignored. The handler may try again in a new one, as after a serialization failure.
+//
+// Call it last, and then commit. Until then the job and its parent are locked, which delays the outcomes of its
+// siblings. If the transaction is idle for [WorkerConfig.Lease] after the call, the server rolls it back and closes its
+// connection.
+//
+// When the handler returns, the worker asks the database whether the completion committed. If so, the job has this
+// result, whatever the handler returned. If not, the handler's error applies as usual, and nil fails the attempt.
+//
+// Errors: [ErrClaimLost] if this worker no longer owns the job, or has already completed it; a result that cannot be
+// stored; the cause of ctx ending; a database error.
+func CompleteTx[R any](ctx context.Context, tx pgx.Tx, result R) error {
+	if tx == nil {
+		return completeTx(ctx, nil, result)
+	}
+	return completeTx(ctx, pgdb.PgxTx(tx), result)
+}
+
+// CompleteSQLTx is like [CompleteTx] for a database/sql transaction, with any PostgreSQL driver.
+func CompleteSQLTx[R any](ctx context.Context, tx *sql.Tx, result R) error {
+	if tx == nil {
+		return completeTx(ctx, nil, result)
+	}
+	return completeTx(ctx, pgdb.SQLTx(tx), result)
+}
+
+func completeTx(ctx context.Context, tx pgdb.Tx, result any) error {
+	var done *settle.Completion
+	defer func() { // also if the result's encoder panics
+		if done == nil && tx != nil {
+			pgdb.Abort(ctx, tx)
+		}
+	}()
+	job := JobFrom(ctx)
+	if job == nil || job.runner == nil {
+		return errors.New("coppice: there is no job to complete: the context is not that of a worker's handler")
+	}
+	done, err := job.writeCompletion(ctx, tx, result)
+	if err != nil {
+		err = fmt.Errorf("coppice: complete job %d in the transaction: %w", job.ID, err)
+	}
+	job.txCompletions().add(done, err)
+	if errors.Is(err, ErrClaimLost) {
+		job.runner.held.lose(job.runner.withoutCompleted(ctx, job.fence)...)
+	}
+	return err
+}
+
+func (j *JobInfo) writeCompletion(ctx context.Context, tx pgdb.Tx, result any) (*settle.Completion, error) {
+	if tx == nil {
+		return nil, errors.New("the transaction is nil")
+	}
+	r, a := j.runner, j.attempt
+	outcome := outcomeOf(a.claim, settle.Completed)
+	outcome.Keep = a.keepsHistory()
+	raw, err := j.encode(result)
+	if err == nil {
+		outcome.Result, err = j.storedResult(raw, r.config.MaxResultBytes)
+	}
+	if err != nil {
+		return nil, err
+	}
+	done, err := settle.CompleteTx(ctx, r.client.db, tx, r.ID(), outcome, r.config.Lease)
+	if errors.Is(err, settle.ErrStale) {
+		return nil, ErrClaimLost
+	}
+	if cause := context.Cause(ctx); err != nil && cause != nil && !errors.Is(err, cause) {
+		err = fmt.Errorf("%w: %w", cause, err) // the driver reports only ctx.Err()
+	}
+	return done, r.client.db.ExplainMissing(err)
+}
+
+// txCompletions records an attempt's calls of CompleteTx. At most one of them commits.
+type txCompletions struct {
+	mu      sync.Mutex // protects following fields
+	written []*settle.Completion
+	lastErr error // of the latest call
+}
+
+// txCompletions returns the attempt's record, which the first call creates.
+func (j *JobInfo) txCompletions() *txCompletions {
+	j.attempt.usedTx.Store(true)
+	c, _ := j.runner.completions.LoadOrStore(j.fence, &txCompletions{})
+	return c.(*txCompletions)
+}
+
+func (c *txCompletions) add(done *settle.Completion, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.lastErr = err; done != nil {
+		c.written = append(c.written, done)
+	}
+}
+
+// status returns the completion that committed, if any, or else whether one still may.
+func (c *txCompletions) status(ctx context.Context, db *pgdb.DB) (done *settle.Completion, open bool, err error) {
+	c.mu.Lock()
+	written := c.written
+	c.mu.Unlock()
+	for _, w := range slices.Backward(written) { // of several in one transaction, only the last can have taken effect
+		committed, stillOpen, err := w.Status(ctx, db)
+		if committed || err != nil {
+			return w, false, err
+		}
+		open = open || stillOpen
+	}
+	return nil, open, nil
+}
+
+var errNotCommitted = errors.New("the handler returned nil, but the transaction in which it completed the job did not commit")
+
+// failure returns the error of an attempt that returned nil although no completion committed.
+func (c *txCompletions) failure() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.lastErr != nil {
+		return c.lastErr
+	}
+	return errNotCommitted
+}
+
+// withoutCompleted returns the claims, which are gone from the database, without those that their handlers may have completed.
+func (w *workerEnv) withoutCompleted(ctx context.Context, gone ...jobsql.Fence) []jobsql.Fence {
+	return slices.DeleteFunc(gone, func(f jobsql.Fence) bool {
+		c, ok := w.completions.Load(f)
+		if !ok {
+			return false
+		}
+		done, _, err := c.(*txCompletions).status(ctx, w.client.db)
+		return done != nil || err != nil
+	})
+}
+
+// concludeTx reports whether it has concluded an attempt that called CompleteTx. If not, the attempt has failed.
+func (r *runner) concludeTx(a *jobAttempt) bool {
+	c := a.info.txCompletions()
+	defer r.completions.Delete(a.claim.Fence)
+	done, err := r.awaitCommit(a, c)
+	if err == nil && done == nil {
+		if a.err == nil {
+			a.err, a.result = c.failure(), nil
+		}
+		return false
+	}
+	late := a.err
+	if err == nil {
+		a.err, a.panicked, a.result = nil, false, done.Outcome.Result
+	}
+	if a.leave != nil {
+		a.leave()
+	}
+	if err != nil { // if it did not commit, the job returns to its queue as an unknown claim, or when the lease expires
+		r.held.forget(a.claim.Fence)
+		r.doubtClaims()
+		r.fanOuts.abandoned.Add(1)
+		r.reports.report(a, StatusUnknown)
+		r.logs.job(slog.LevelWarn, "coppice: could not learn whether the handler's transaction committed", a.claim,
+			slog.String("error", err.Error()))
+		return true
+	}
+	r.reports.expect(a)
+	r.settler.OnWritten([]settle.Outcome{done.Outcome}, done.Result)
+	if late != nil {
+		r.logs.lateErrors.Failed(errors.New(tree.CleanText(errorText(late), tree.MaxErrorBytes)),
+			"job_id", int64(a.claim.ID), "kind", a.claim.Kind)
+	}
+	return true
+}
+
+// awaitCommit returns the completion that committed, or nil once none can. It waits for open transactions and for the
+// database, except that a stopping worker gives up after a lease.
+func (r *runner) awaitCommit(a *jobAttempt, c *txCompletions) (*settle.Completion, error) {
+	began := r.sinceStart()
+	for try := 0; ; try++ {
+		ctx, cancel := context.WithTimeout(r.fanOuts.ctx, r.config.callTimeout(try))
+		done, open, err := c.status(ctx, r.client.db)
+		cancel()
+		waited := r.sinceStart() - began
+		switch {
+		case err == nil && !open:
+			return done, nil
+		case err == nil:
+			err = errors.New("it is still open")
+			if waited > r.config.Lease/2 {
+				r.logs.warnOnce(a.info, "coppice: a handler returned without ending the transaction in which it completed its job")
+			}
+		case pgdb.IsRejected(err) || pgdb.IsPermissionDenied(err):
+			return nil, err
+		default:
+			r.client.db.ResetAfterTimeout(err)
+		}
+		if r.stopping.Load() && (waited > r.config.Lease || r.fanOuts.ctx.Err() != nil || pgdb.IsPoolClosed(err)) {
+			return nil, err
+		}
+		<-time.After(backoff.Delay(5*time.Millisecond, time.Second, try))
+	}
+}
