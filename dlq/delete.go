@@ -7,7 +7,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Deleted is the result of a delete. Fields:
+// Deleted is the result of a delete. Its Err method turns refusals into a [*RefusedError]. Fields:
 //
 //   - Entries (int): the dead letters removed.
 //   - Resumed (int): the finalizers that have nothing left to wait for.

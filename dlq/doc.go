@@ -20,7 +20,8 @@
 //
 // [Letters.Retry] restores dead letters by id, and [Letters.RetryMatching] by filter. Each is restored atomically with
 // the other dead letters of its tree. An entry that cannot be restored is not an error, so check the result's Refused
-// field, which has a [Refusal] for each. [Letters.Plan] and [Letters.PlanMatching] are dry runs.
+// field, which has a [Refusal] for each, or call its Err method for a [*RefusedError]. [Letters.Plan] and
+// [Letters.PlanMatching] are dry runs.
 //
 //	retried, err := letters.Retry(ctx, by, dlq.Options{}, letter.ID)
 //	if len(retried.Refused) > 0 && retried.Refused[0].Because == dlq.RefusedOrphan {

@@ -12,6 +12,12 @@ import "github.com/coppicehq/coppice/internal/store/deadletter"
 //   - State (tree.State): the entry's state if it is not a dead letter. It is empty if there is no record of the job.
 type Refusal = deadletter.Refusal
 
+// RefusedError is what the Err method of a [Retried], [Plan] or [Deleted] returns if any entry was refused. The other
+// entries are not affected. Fields:
+//
+//   - Refused ([]Refusal): the result's Refused field, which is not empty.
+type RefusedError = deadletter.RefusedError
+
 // RefusedBecause is the reason for a [Refusal], a string such as [RefusedOrphan]. Values never change their meaning.
 type RefusedBecause = deadletter.RefusedBecause
 

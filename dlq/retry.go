@@ -27,7 +27,7 @@ import (
 //   - Priority (*int): is assigned to every restored job. If nil, jobs keep their priority.
 type Options = deadletter.RestoreOptions
 
-// Retried is the result of a retry. Fields:
+// Retried is the result of a retry. Its Err method turns refusals into a [*RefusedError]. Fields:
 //
 //   - Entries (int): the entries that caused a tree's restore, which is the first in each tree.
 //   - Trees (int): the trees in which jobs were restored.

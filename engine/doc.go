@@ -9,21 +9,21 @@
 //
 //	func (Resize) Kind() string { return "resize" }
 //
-// A [Registry] maps kinds to handlers, a [Client] inserts jobs, and a [Worker] runs them:
+// A [Registry] maps kinds to handlers, a [Client] inserts jobs, and a [Worker] runs them. Package engine/service runs a
+// worker along with schedules and a reaper:
 //
 //	reg := engine.NewRegistry()
 //	engine.MustWork(reg, func(ctx context.Context, job *engine.Job[Resize]) (Size, error) {
 //		return resize(ctx, job.Args.Path)
 //	})
 //
-//	client, err := engine.NewClient(pool, engine.ClientConfig{Logger: slog.Default()})
+//	svc, err := service.New(service.Config{Pool: pool, Handlers: reg})
+//	client := svc.Client()
 //	receipt, err := client.Insert(ctx, tree.New(Resize{Path: "a.png"}))
+//	err = svc.Run(ctx) // until ctx ends
 //
-//	worker, err := engine.NewWorker(client, reg, engine.WorkerConfig{})
-//	err = worker.Run(ctx) // until ctx ends
-//
-// Also run at least one reaper, from package reaper or the command line. It rescues the jobs of dead workers, enforces
-// deadlines and purges old rows.
+// A program that only inserts jobs calls [NewClient]. If you call [NewWorker] yourself, also run at least one reaper, from
+// package reaper or the command line. It rescues the jobs of dead workers, enforces deadlines and purges old rows.
 //
 // A job runs at least once: it runs again if its worker dies or cannot write the outcome before its lease expires. An
 // outcome is recorded at most once.
@@ -32,7 +32,8 @@
 //
 // [tree.New] describes a job. Its options choose the queue and order ([tree.Queue], [tree.Priority], [tree.Delay],
 // [tree.At]), prevent duplicates ([tree.Dedup]), restrict concurrency ([tree.Group], [tree.Limit]) and bound the work
-// ([tree.MaxAttempts], [tree.Timeout], [tree.Deadline]). See [tree.Option] for the rest.
+// ([tree.MaxAttempts], [tree.Timeout], [tree.Deadline]). See [tree.Option] for the rest, and [tree.Defaulter] for a kind's
+// defaults.
 //
 // A Client embeds an [Inserter], whose [Inserter.Insert] and [Inserter.InsertMany] are atomic. To insert in your own
 // transaction, use [Client.InTx] or [Client.InSQLTx], and call [Client.Wake] after the commit so that workers need not
@@ -60,7 +61,8 @@
 //
 // Handler options set a kind's defaults ([HandlerTimeout], [HandlerBackoff]), accept its former names ([Alias]), skip
 // work that is no longer needed ([Guard]) and postpone jobs while a dependency is down ([Circuit], [CircuitKey]).
-// [Middleware] wraps every attempt, and can use [Failed] to recognize failures.
+// [Middleware] wraps every attempt, and can use [Failed] to recognize failures. [Hooks] change or refuse inserts, and
+// observe outcomes and dead letters.
 //
 // # Trees
 //

@@ -1,7 +1,5 @@
 package engine_test
 
-// README.md shows what follows, up to the next mark, as a program of its own.
-
 import (
 	"context"
 	"fmt"
@@ -28,7 +26,9 @@ type Report struct{ Title string }
 
 func (Report) Kind() string { return "report" }
 
-func main() {
+// The parts of a program, started one by one. Package engine/service does this in one call.
+func Example() {
+	defer databaseOfExample()()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	pool, err := pgxpool.New(ctx, os.Getenv("COPPICE_DATABASE_URL"))
 	orExit(err)
@@ -67,18 +67,11 @@ func main() {
 	orExit(err)
 	orExit(worker.Run(ctx)) // returns when ctx has ended and the last handler has returned
 	orExit(upkeep.Stop(context.Background()))
+	// Output: Poems: 7 words in 2 texts
 }
 
 func orExit(err error) {
 	if err != nil {
 		log.Fatal(err)
 	}
-}
-
-// That is all of it.
-
-func Example() {
-	defer databaseOfExample()()
-	main()
-	// Output: Poems: 7 words in 2 texts
 }

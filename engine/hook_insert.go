@@ -24,6 +24,7 @@ type Insertion struct {
 	// InTx is set if the jobs are written in the caller's transaction.
 	InTx bool
 
+	client *Client
 	plan   *tree.Plan
 	frozen atomic.Bool // the BeforeInsert hooks have returned
 }
@@ -45,7 +46,7 @@ func (in *Insertion) Apply(i int, options ...tree.Option) error {
 	case i < 0 || i >= in.Len():
 		return fmt.Errorf("coppice: the insert has no job at index %d; it has %d jobs", i, in.Len())
 	}
-	return in.plan.Apply(i, options...)
+	return in.client.db.Cipher().RedactPlanError(in.plan.Apply(i, options...))
 }
 
 // InsertResult is how an [Insertion] ended.
@@ -76,7 +77,8 @@ func (c *Client) beginInsert(ctx context.Context, plan *tree.Plan, parent tree.I
 	if !hooks.inserts {
 		return nil, nil
 	}
-	return (&insertCall{in: Insertion{ParentID: parent, From: JobFrom(ctx), InTx: inTx, plan: plan}, sets: hooks.sets}).begin(ctx)
+	call := &insertCall{in: Insertion{ParentID: parent, From: JobFrom(ctx), InTx: inTx, client: c, plan: plan}, sets: hooks.sets}
+	return call.begin(ctx)
 }
 
 // beginFanOut is beginInsert for the children that an attempt has returned.
@@ -87,7 +89,8 @@ func (w *fanOutWriter) beginFanOut(a *jobAttempt, plan *tree.Plan) (*insertCall,
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(a.ctx), w.config.Lease)
 	defer cancel()
-	return (&insertCall{in: Insertion{ParentID: a.claim.ID, From: a.info, FanOut: true, plan: plan}, sets: hooks.sets}).begin(ctx)
+	call := &insertCall{in: Insertion{ParentID: a.claim.ID, From: a.info, FanOut: true, client: w.client, plan: plan}, sets: hooks.sets}
+	return call.begin(ctx)
 }
 
 func (c *insertCall) begin(ctx context.Context) (*insertCall, error) {

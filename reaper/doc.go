@@ -3,8 +3,8 @@
 // operations on dead letters. See docs/operations.md for the retention rules. Every [Pass] is recorded in
 // the database, where "coppice reaper status" and [store.Store.Passes] read it.
 //
-// There is no leader election. One reaper is enough, and any number can safely run concurrently. A program that
-// runs a worker usually also runs a reaper:
+// There is no leader election. One reaper is enough, and any number can safely run concurrently. Package
+// engine/service runs one. To run it yourself:
 //
 //	r, err := reaper.New(client.Store(), reaper.Config{})
 //	err = r.Start()

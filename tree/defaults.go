@@ -11,6 +11,7 @@ import "fmt"
 // the HTTP API, has only the options that are given with it.
 type Defaulter interface {
 	Args
+	// DefaultOptions is called for each job that is inserted.
 	DefaultOptions() []Option
 }
 

@@ -52,23 +52,28 @@ type Scheduler struct {
 // Errors: [ErrInvalid].
 func New(client *engine.Client, config Config) (*Scheduler, error) {
 	declared := &rows.Declarations{Owner: cmp.Or(config.Owner, programName())}
-	switch poll := config.PollInterval; {
-	case client == nil:
+	if client == nil {
 		return nil, errors.New("coppice: a scheduler needs a client")
-	case poll != 0 && (poll < 10*time.Millisecond || poll > 30*time.Second):
-		return nil, fmt.Errorf("coppice: %w: PollInterval %v is outside 10ms to 30s", ErrInvalid, poll)
-	case By{Actor: declared.Owner}.Check() != nil:
-		return nil, fmt.Errorf("coppice: %w: Owner is longer than %d bytes, or not text", ErrInvalid, store.MaxActorBytes)
+	}
+	var errs []error
+	if poll := config.PollInterval; poll != 0 && (poll < 10*time.Millisecond || poll > 30*time.Second) {
+		errs = append(errs, fmt.Errorf("coppice: %w: PollInterval %v is outside 10ms to 30s", ErrInvalid, poll))
+	}
+	if (By{Actor: declared.Owner}).Check() != nil {
+		errs = append(errs, fmt.Errorf("coppice: %w: Owner is longer than %d bytes, or not text", ErrInvalid, store.MaxActorBytes))
 	}
 	for _, def := range config.Schedules {
-		p, err := rows.Prepare(def)
-		if err != nil {
-			return nil, fmt.Errorf("coppice: schedule %q: %w", tree.Clip(def.Name, 128), err)
+		switch p, err := rows.Prepare(def); {
+		case err != nil:
+			errs = append(errs, fmt.Errorf("coppice: schedule %q: %w", tree.Clip(def.Name, 128), err))
+		case slices.ContainsFunc(declared.Schedules, func(other *rows.Prepared) bool { return other.Name() == def.Name }):
+			errs = append(errs, fmt.Errorf("coppice: %w: %q is declared twice", ErrInvalid, def.Name))
+		default:
+			declared.Schedules = append(declared.Schedules, p)
 		}
-		if slices.ContainsFunc(declared.Schedules, func(other *rows.Prepared) bool { return other.Name() == def.Name }) {
-			return nil, fmt.Errorf("coppice: %w: %q is declared twice", ErrInvalid, def.Name)
-		}
-		declared.Schedules = append(declared.Schedules, p)
+	}
+	if len(errs) > 0 {
+		return nil, errors.Join(errs...)
 	}
 	return newScheduler(client, client.Store(), declared, config), nil
 }

@@ -3,15 +3,16 @@ package outage
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/engine/service"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -33,31 +34,29 @@ type shop struct {
 	roots   []tree.ID // of the mailings, which are numbered from 1
 }
 
-// Run runs the example on a migrated schema, and prints each step to out.
-func Run(ctx context.Context, pool *pgxpool.Pool, schema string, out io.Writer) (err error) {
-	client, err := engine.NewClient(pool, engine.ClientConfig{Schema: schema})
+// Run runs the example in a schema, which it creates if necessary, and prints each step to out.
+func Run(ctx context.Context, pool *pgxpool.Pool, schema string, out io.Writer) error {
+	server, handlers := &Server{}, engine.NewRegistry()
+	if err := server.Register(handlers); err != nil {
+		return err
+	}
+	svc, err := service.New(service.Config{
+		Pool: pool, Migrate: true, Handlers: handlers,
+		Client: engine.ClientConfig{Schema: schema, Logger: slog.New(slog.DiscardHandler)}, // or each dead letter would be logged
+		Worker: engine.WorkerConfig{Queues: map[string]engine.QueueConfig{queue: {}}},
+	})
 	if err != nil {
 		return err
 	}
 	s := &shop{
-		Client: client, server: &Server{}, letters: dlq.New(client.Store()), out: out,
+		Client: svc.Client(), server: server, letters: dlq.New(svc.Client().Store()), out: out,
 		by: dlq.By{Actor: "examples/outage", Reason: "the mail server is back"},
 	}
-	reg := engine.NewRegistry()
-	if err := s.server.Register(reg); err != nil {
-		return err
-	}
-	worker, err := engine.NewWorker(client, reg, engine.WorkerConfig{Queues: map[string]engine.QueueConfig{queue: {}}})
-	if err != nil {
-		return err
-	}
-	if err := worker.Start(ctx); err != nil {
-		return err
-	}
-	defer func() {
-		stopCtx := context.WithoutCancel(ctx)
-		err = errors.Join(err, worker.Stop(stopCtx), client.Close(stopCtx))
-	}()
+	return svc.Run(ctx, s.steps)
+}
+
+// steps causes the outage and recovers from it.
+func (s *shop) steps(ctx context.Context) error {
 	if err := s.outage(ctx); err != nil {
 		return err
 	}

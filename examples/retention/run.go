@@ -2,15 +2,16 @@ package retention
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/engine/service"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -28,39 +29,32 @@ type shop struct {
 	by     dlq.By
 }
 
-// Run runs the example on a migrated schema, and prints each step to out.
-func Run(ctx context.Context, pool *pgxpool.Pool, schema string, out io.Writer) (err error) {
-	client, err := engine.NewClient(pool, engine.ClientConfig{Schema: schema})
-	if err != nil {
-		return err
-	}
+// Run runs the example in a schema, which it creates if necessary, and prints each step to out.
+func Run(ctx context.Context, pool *pgxpool.Pool, schema string, out io.Writer) error {
 	s := &shop{
-		Client: client, pool: pool, schema: schema, out: out, passes: make(chan reaper.Pass, 1),
+		pool: pool, schema: schema, out: out, passes: make(chan reaper.Pass, 1),
 		by: dlq.By{Actor: "examples/retention", Reason: "to show what a reaper does"},
 	}
-	worker, err := engine.NewWorker(client, handlers(), engine.WorkerConfig{
-		Queues: map[string]engine.QueueConfig{receipts: {}, letters: {}, issues: {}},
+	svc, err := service.New(service.Config{
+		Pool: pool, Migrate: true, Handlers: handlers(),
+		Client: engine.ClientConfig{Schema: schema, Logger: slog.New(slog.DiscardHandler)}, // or each dead letter would be logged
+		Worker: engine.WorkerConfig{Queues: map[string]engine.QueueConfig{receipts: {}, letters: {}, issues: {}}},
+		Reaper: reaper.Config{Purge: "@every 1s", History: "@every 1s", OnPass: func(p reaper.Pass) {
+			select {
+			case s.passes <- p:
+			default: // no step is waiting for a pass
+			}
+		}},
 	})
 	if err != nil {
 		return err
 	}
-	if err := worker.Start(ctx); err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, worker.Stop(context.WithoutCancel(ctx))) }()
-	reap, err := reaper.New(client.Store(), reaper.Config{Purge: "@every 1s", History: "@every 1s", OnPass: func(p reaper.Pass) {
-		select {
-		case s.passes <- p:
-		default: // no step is waiting for a pass
-		}
-	}})
-	if err != nil {
-		return err
-	}
-	if err := reap.Start(); err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, reap.Stop(context.WithoutCancel(ctx))) }()
+	s.Client = svc.Client()
+	return svc.Run(ctx, s.steps)
+}
+
+// steps runs some jobs and has them purged.
+func (s *shop) steps(ctx context.Context) error {
 	root, err := s.work(ctx)
 	if err != nil {
 		return err

@@ -11,6 +11,9 @@ import (
 	"github.com/coppicehq/coppice/engine"
 )
 
+// Register registers the handlers of files and folders, for a program that runs its own worker or service.
+func Register(reg *engine.Registry) error { return register(reg, new(disk)) }
+
 // register registers the handlers of files and folders, which read from d.
 func register(reg *engine.Registry, d *disk) error {
 	return errors.Join(engine.Work(reg, d.measureFile), engine.Finalize(reg, addUpFolder))

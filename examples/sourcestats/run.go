@@ -99,7 +99,28 @@ func work(
 	if err != nil {
 		return Report{}, err
 	}
-	job, err := config.await(ctx, client.Store(), root, d)
+	return config.report(ctx, client.Store(), root, d)
+}
+
+// Count is like [Run] for a program that already runs the handlers of [Register]. It ignores Outage.
+func Count(ctx context.Context, client *engine.Client, config RunConfig) (Report, error) {
+	node, counts, err := Tree(config.Root, config.Files, tree.Queue(cmp.Or(config.Queue, tree.DefaultQueue)))
+	if err != nil {
+		return Report{}, err
+	}
+	receipt, err := client.Insert(ctx, node)
+	if err != nil {
+		return Report{}, err
+	}
+	if config.Inserted != nil {
+		config.Inserted(receipt.ID, counts)
+	}
+	return config.report(ctx, client.Store(), receipt.ID, new(disk))
+}
+
+// report waits for the tree and returns its root's result.
+func (config *RunConfig) report(ctx context.Context, st *store.Store, root tree.ID, d *disk) (report Report, err error) {
+	job, err := config.await(ctx, st, root, d)
 	if err != nil {
 		return Report{}, err
 	}

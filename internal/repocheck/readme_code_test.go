@@ -17,7 +17,7 @@ import (
 func TestReadmeProgramMatchesItsExample(t *testing.T) {
 	t.Parallel()
 	const begin, end = "shows what follows, up to the next mark, as a program of its own.\n", "// That is all of it.\n"
-	_, program, found := strings.Cut(read(t, "engine/example_test.go"), begin)
+	_, program, found := strings.Cut(read(t, "engine/service/example_test.go"), begin)
 	require.True(t, found, "the comment where the program begins")
 	program, _, found = strings.Cut(program, end)
 	require.True(t, found, "the comment where the program ends")
@@ -25,7 +25,7 @@ func TestReadmeProgramMatchesItsExample(t *testing.T) {
 	blocks := regexp.MustCompile("(?ms)^```go\n(.*?)^```$").FindAllStringSubmatch(read(t, "README.md"), -1)
 	require.NotEmpty(t, blocks)
 	assert.Equal(t, "package main\n\n"+strings.TrimSpace(program)+"\n", blocks[0][1],
-		"README.md's first block of Go is the program of engine/example_test.go")
+		"README.md's first block of Go is the program of engine/service/example_test.go")
 }
 
 // TestManualShowsOnlyCodeFromExamples requires each block of Go in the manual to be an excerpt of an example test,

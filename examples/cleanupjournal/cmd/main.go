@@ -6,24 +6,20 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"strings"
-	"syscall"
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/engine/service"
 	"github.com/coppicehq/coppice/examples/cleanupjournal"
-	"github.com/coppicehq/coppice/internal/pglocal"
+	"github.com/coppicehq/coppice/examples/internal/exampledb"
 	"github.com/coppicehq/coppice/internal/sample"
-	"github.com/coppicehq/coppice/migrations"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -31,17 +27,11 @@ import (
 const maxAlbums = 40
 
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	from := ""
 	if len(os.Args) > 1 {
 		from = os.Args[1]
 	}
-	err := run(ctx, from)
-	stop()
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "cleanupjournal:", err)
-		os.Exit(1)
-	}
+	exampledb.Main("cleanupjournal", func(ctx context.Context) error { return run(ctx, from) })
 }
 
 func run(ctx context.Context, from string) (err error) {
@@ -51,51 +41,45 @@ func run(ctx context.Context, from string) (err error) {
 		}
 		defer func() { err = errors.Join(err, os.RemoveAll(from)) }() //nolint:gosec // the folder is one that this program made
 	}
-	url := os.Getenv("COPPICE_DATABASE_URL")
-	if url == "" {
-		server, err := pglocal.Start(ctx, pglocal.Options{})
-		if err != nil {
-			return err
-		}
-		defer server.Close(context.WithoutCancel(ctx)) //nolint:errcheck // the next program adopts a server that did not stop
-		url = server.URL()
-	}
-	pool, err := pgxpool.New(ctx, url)
-	if err != nil {
-		return err
-	}
-	defer pool.Close()
-	schema := cmp.Or(os.Getenv("COPPICE_SCHEMA"), migrations.DefaultSchema)
-	m, err := migrations.ForPool(pool, schema)
-	if err != nil {
-		return err
-	}
-	if _, err := m.Up(ctx); err != nil {
-		return err
-	}
 	folder, err := os.MkdirTemp("", "albums")
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(folder)) }()
-	library := &cleanupjournal.Library{Folder: folder, Pool: pool}
-	if err := library.Prepare(ctx); err != nil {
-		return err
-	}
-	albums, err := fill(ctx, library, from)
-	if err != nil {
-		return err
-	}
+	return exampledb.With(ctx, func(pool *pgxpool.Pool, schema string) error {
+		library, handlers := &cleanupjournal.Library{Folder: folder, Pool: pool}, engine.NewRegistry()
+		if err := errors.Join(library.Prepare(ctx), library.Register(handlers)); err != nil {
+			return err
+		}
+		ready := make(chan struct{})
+		svc, err := service.New(service.Config{
+			Pool: pool, Migrate: true, Handlers: handlers, Client: engine.ClientConfig{Schema: schema},
+			Worker: engine.WorkerConfig{Middleware: []engine.Middleware{after(ready)}},
+		})
+		if err != nil {
+			return err
+		}
+		return svc.Run(ctx, func(ctx context.Context) error { return clean(ctx, svc.Client(), library, from, ready) })
+	})
+}
 
-	client, err := engine.NewClient(pool, engine.ClientConfig{Schema: schema})
-	if err != nil {
-		return err
+// after delays every attempt until the channel is closed, so that the example can recreate an album before its cleanup.
+func after(open <-chan struct{}) engine.Middleware {
+	return func(next engine.Next) engine.Next {
+		return func(ctx context.Context, job *engine.JobInfo) error {
+			select {
+			case <-open:
+				return next(ctx, job)
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		}
 	}
-	reg := engine.NewRegistry()
-	if err := library.Register(reg); err != nil {
-		return err
-	}
-	worker, err := engine.NewWorker(client, reg, engine.WorkerConfig{Logger: slog.Default()})
+}
+
+// clean creates the albums, removes every other one, closes ready, and waits for the cleanups.
+func clean(ctx context.Context, client *engine.Client, library *cleanupjournal.Library, from string, ready chan<- struct{}) error {
+	albums, err := fill(ctx, library, from)
 	if err != nil {
 		return err
 	}
@@ -113,9 +97,7 @@ func run(ctx context.Context, from string) (err error) {
 	if err := library.Add(ctx, albums[0], map[string][]byte{"cover.txt": []byte("again")}); err != nil {
 		return err
 	}
-	if err := worker.Start(ctx); err != nil {
-		return err
-	}
+	close(ready)
 	removed, skipped := 0, 0
 	for _, id := range jobs {
 		n, err := engine.Wait[int](ctx, client, id)
@@ -125,20 +107,17 @@ func run(ctx context.Context, from string) (err error) {
 			skipped++
 			fmt.Printf("job %d skipped: %s\n", id, obsolete.Why)
 		case err != nil:
-			return errors.Join(err, worker.Stop(context.WithoutCancel(ctx)))
+			return err
 		}
 		removed += n
 	}
-	if err := worker.Stop(context.WithoutCancel(ctx)); err != nil {
-		return err
-	}
-	left, err := os.ReadDir(folder)
+	left, err := os.ReadDir(library.Folder)
 	if err != nil {
 		return err
 	}
 	fmt.Printf("%d albums, %d removed with %d files and folders, %d cleanup skipped; %d folders are left\n",
 		len(albums), len(jobs), removed, skipped, len(left))
-	_, err = pool.Exec(ctx, `DROP TABLE cleanupjournal_albums`)
+	_, err = library.Pool.Exec(ctx, `DROP TABLE cleanupjournal_albums`)
 	return err
 }
 

@@ -7,23 +7,20 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
 	"os"
-	"os/signal"
-	"syscall"
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/engine/service"
+	"github.com/coppicehq/coppice/examples/internal/exampledb"
 	"github.com/coppicehq/coppice/examples/sourcestats"
-	"github.com/coppicehq/coppice/internal/pglocal"
 	"github.com/coppicehq/coppice/internal/sample"
-	"github.com/coppicehq/coppice/migrations"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -31,13 +28,7 @@ func main() {
 	files := flag.Int("files", 0, "maximum number of files to count")
 	asJSON := flag.Bool("json", false, "print the report as JSON")
 	flag.Parse()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := run(ctx, flag.Arg(0), *files, *asJSON)
-	stop()
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "sourcestats:", err)
-		os.Exit(1)
-	}
+	exampledb.Main("sourcestats", func(ctx context.Context) error { return run(ctx, flag.Arg(0), *files, *asJSON) })
 }
 
 func run(ctx context.Context, root string, files int, asJSON bool) (err error) {
@@ -50,21 +41,11 @@ func run(ctx context.Context, root string, files int, asJSON bool) (err error) {
 		}
 		defer func() { err = errors.Join(err, os.RemoveAll(root)) }()
 	}
-	url := os.Getenv("COPPICE_DATABASE_URL")
-	if url == "" {
-		server, err := pglocal.Start(ctx, pglocal.Options{})
-		if err != nil {
-			return err
-		}
-		defer server.Close(context.WithoutCancel(ctx)) //nolint:errcheck // the next program adopts a server that did not stop
-		url = server.URL()
-	}
-	pool, err := pgxpool.New(ctx, url)
-	if err != nil {
+	var report sourcestats.Report
+	err = exampledb.With(ctx, func(pool *pgxpool.Pool, schema string) (err error) {
+		report, err = count(ctx, pool, schema, root, files)
 		return err
-	}
-	defer pool.Close()
-	report, err := count(ctx, pool, root, files)
+	})
 	if err != nil {
 		return err
 	}
@@ -88,24 +69,24 @@ func run(ctx context.Context, root string, files int, asJSON bool) (err error) {
 }
 
 // count runs the tree of jobs in the schema, which it migrates first.
-func count(ctx context.Context, pool *pgxpool.Pool, root string, files int) (sourcestats.Report, error) {
-	schema := cmp.Or(os.Getenv("COPPICE_SCHEMA"), migrations.DefaultSchema)
-	m, err := migrations.ForPool(pool, schema)
+func count(ctx context.Context, pool *pgxpool.Pool, schema, root string, files int) (report sourcestats.Report, err error) {
+	handlers := engine.NewRegistry()
+	if err := sourcestats.Register(handlers); err != nil {
+		return report, err
+	}
+	svc, err := service.New(service.Config{Pool: pool, Migrate: true, Handlers: handlers, Client: engine.ClientConfig{Schema: schema}})
 	if err != nil {
-		return sourcestats.Report{}, err
+		return report, err
 	}
-	if _, err := m.Up(ctx); err != nil {
-		return sourcestats.Report{}, err
-	}
-	client, err := engine.NewClient(pool, engine.ClientConfig{Schema: schema})
-	if err != nil {
-		return sourcestats.Report{}, err
-	}
-	return sourcestats.Run(ctx, client, sourcestats.RunConfig{
-		Root:  root,
-		Files: files,
-		Inserted: func(id tree.ID, counts sourcestats.Counts) {
-			fmt.Fprintf(os.Stderr, "tree %d: %d files in %d folders\n", id, counts.Files, counts.Folders)
-		},
+	err = svc.Run(ctx, func(ctx context.Context) (err error) {
+		report, err = sourcestats.Count(ctx, svc.Client(), sourcestats.RunConfig{
+			Root:  root,
+			Files: files,
+			Inserted: func(id tree.ID, counts sourcestats.Counts) {
+				fmt.Fprintf(os.Stderr, "tree %d: %d files in %d folders\n", id, counts.Files, counts.Folders)
+			},
+		})
+		return err
 	})
+	return report, err
 }

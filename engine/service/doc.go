@@ -1,0 +1,13 @@
+// Package service runs everything that a program needs to process jobs: migrations if it asks for them, a worker, a
+// reaper and a scheduler. docs/service.md is the manual.
+//
+//	svc, err := service.New(service.Config{URL: url, Migrate: true, Handlers: handlers})
+//	err = svc.Run(ctx) // until ctx ends
+//
+// Insert jobs with [Service.Client]. A program that only inserts jobs needs no service, only an [engine.Client].
+//
+// This package links no HTTP server and no telemetry library. For metrics and traces, pass the client to
+// engine/telemetry:
+//
+//	tel, err := telemetry.New(svc.Client(), telemetry.Config{})
+package service

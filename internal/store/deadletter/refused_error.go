@@ -1,0 +1,45 @@
+package deadletter
+
+import (
+	"fmt"
+	"strings"
+)
+
+// RefusedError reports the entries that a retry or delete left unchanged.
+type RefusedError struct {
+	Refused []Refusal // never empty
+}
+
+// quotedRefusals is how many refusals the text of a [RefusedError] explains.
+const quotedRefusals = 3
+
+func (e *RefusedError) Error() string {
+	if len(e.Refused) == 1 {
+		return "coppice: " + e.Refused[0].String()
+	}
+	var text strings.Builder
+	fmt.Fprintf(&text, "coppice: %d entries were refused:", len(e.Refused))
+	for _, r := range e.Refused[:min(len(e.Refused), quotedRefusals)] {
+		text.WriteString("\n" + r.String())
+	}
+	if more := len(e.Refused) - quotedRefusals; more > 0 {
+		fmt.Fprintf(&text, "\nand %d more", more)
+	}
+	return text.String()
+}
+
+// Err returns a [*RefusedError] if any entry was refused, and otherwise nil. r may be nil.
+func (r *Restored) Err() error {
+	if r == nil || len(r.Refused) == 0 {
+		return nil
+	}
+	return &RefusedError{r.Refused}
+}
+
+// Err returns a [*RefusedError] if any entry was refused, and otherwise nil. d may be nil.
+func (d *Deleted) Err() error {
+	if d == nil || len(d.Refused) == 0 {
+		return nil
+	}
+	return &RefusedError{d.Refused}
+}
