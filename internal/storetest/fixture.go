@@ -59,7 +59,8 @@ func NewSparse(t *testing.T) *Fixture {
 		FOR r IN SELECT oid FROM pg_class WHERE relnamespace = 'coppice'::regnamespace AND relkind = 'r' LOOP
 			EXECUTE format('ALTER TABLE %s SET (fillfactor = 10)', r);
 		END LOOP;
-		FOR r IN SELECT oid FROM pg_class WHERE relnamespace = 'coppice'::regnamespace AND relkind = 'i' LOOP
+		FOR r IN SELECT oid FROM pg_class WHERE relnamespace = 'coppice'::regnamespace AND relkind = 'i'
+				AND relam = (SELECT oid FROM pg_am WHERE amname = 'btree') LOOP
 			EXECUTE format('ALTER INDEX %s SET (fillfactor = 10)', r);
 		END LOOP;
 	END $$`)
