@@ -218,6 +218,15 @@ linters:
             - github.com/coppicehq/coppice/internal/store/jobsql
             - github.com/coppicehq/coppice/internal/store/deadletter
           deny: *layers
+        store-gauges:
+          files: ["**/internal/store/gauges/*.go", "!$test"]
+          list-mode: lax
+          allow:
+            - github.com/coppicehq/coppice/internal/store/pgdb
+            - github.com/coppicehq/coppice/internal/store/jobsql
+            - github.com/coppicehq/coppice/internal/store/lease
+            - github.com/coppicehq/coppice/internal/store/summary
+          deny: *layers
         store-credentials:
           files: ["**/internal/store/credentials/*.go", "!$test"]
           list-mode: lax

@@ -11,6 +11,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine/internal/ctxerr"
 	"github.com/coppicehq/coppice/internal/faultlog"
+	"github.com/coppicehq/coppice/internal/probe"
 )
 
 const (
@@ -29,6 +30,7 @@ var errHookBehind = errors.New("too many events are waiting")
 type hookQueue struct {
 	limit           int // maxHookBytes, except in tests
 	dropped, panics *faultlog.Log
+	state           *probe.State
 
 	mu      sync.Mutex // protects following fields
 	calls   []hookCall
@@ -42,9 +44,10 @@ type hookCall struct {
 	call  func()
 }
 
-func newHookQueue(logger *slog.Logger) *hookQueue {
+func newHookQueue(logger *slog.Logger, state *probe.State) *hookQueue {
 	return &hookQueue{
 		limit:   maxHookBytes,
+		state:   state,
 		dropped: faultlog.Events(logger, slog.LevelWarn, "coppice: a hook is blocked or too slow; its events are dropped", 1),
 		panics:  faultlog.Events(logger, slog.LevelError, "coppice: a hook panicked; jobs are not affected", 1),
 	}
@@ -59,6 +62,7 @@ func (q *hookQueue) add(name string, bytes int, call func()) {
 	}
 	q.mu.Unlock()
 	if full {
+		q.state.EventsDropped.Add(1)
 		q.dropped.Failed(errHookBehind, "hook", name)
 	}
 }

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/probe"
 	"github.com/coppicehq/coppice/internal/store/retention"
 	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/tree"
@@ -16,9 +18,9 @@ import (
 // Hooks are functions that a client calls as jobs are inserted and end. Install them with [Client.AddHooks]. Any field
 // may be nil, and then costs nothing.
 //
-// BeforeInsert is part of the insert. All others only observe: they are called after the database has answered, on a
-// goroutine of their own, one call at a time for each Hooks value. They cannot delay or change a job. A panic is
-// logged, and the next call is made as usual.
+// BeforeInsert is part of the insert, and Middleware of the attempt. All others only observe: they are called after the
+// database has answered, on a goroutine of their own, one call at a time for each Hooks value. They cannot delay or change
+// a job. A panic is logged, and the next call is made as usual.
 //
 // Observers are called at most once per event, in the process that caused it. An event is lost if that process dies
 // before the call, if the response to a commit is lost, or if about 64 MiB of events are already waiting for the
@@ -35,6 +37,10 @@ type Hooks struct {
 	// AfterInsert reports the end of every insert that passed validation, whether it succeeded or not. ctx has the
 	// values of the context from BeforeInsert, and is never cancelled. If in.InTx is set, the caller may still roll back.
 	AfterInsert func(ctx context.Context, in *Insertion, result InsertResult)
+
+	// Middleware wraps every attempt of the client's workers, outside [WorkerConfig.Middleware]. [Client.AddHooks] calls it
+	// once, and panics if it returns nil.
+	Middleware Middleware
 
 	// OnOutcome reports how an attempt on one of the client's workers ended, once the database has recorded or refused it.
 	OnOutcome func(Outcome)
@@ -95,7 +101,10 @@ func (c *Client) AddHooks(hooks ...Hooks) {
 	defer c.hooks.mu.Unlock()
 	next := *c.hooks.load()
 	for _, h := range hooks {
-		next.sets = append(slices.Clip(next.sets), &hookSet{Hooks: h, queue: newHookQueue(c.logger)})
+		next.sets = append(slices.Clip(next.sets), &hookSet{Hooks: h, queue: newHookQueue(c.logger, probe.Of(c.db))})
+		if h.Middleware != nil {
+			c.hooks.last = cmp.Or(c.hooks.last, &c.hooks.first).extend(h.Middleware)
+		}
 		next.inserts = next.inserts || h.BeforeInsert != nil || h.AfterInsert != nil
 		next.outcomes = next.outcomes || h.OnOutcome != nil
 		if h.OnOutcome != nil || h.OnDeadLetter != nil || h.OnStall != nil { // an outcome may turn out to be a death
@@ -113,6 +122,8 @@ type clientHooks struct {
 	mu        sync.Mutex // serializes changes
 	installed atomic.Pointer[installedHooks]
 	none      installedHooks
+	first     middlewareLink
+	last      *middlewareLink // nil: first
 }
 
 // installedHooks is never changed once it is stored.

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/probe"
 	"github.com/coppicehq/coppice/internal/store/lease"
 )
 
@@ -56,6 +57,7 @@ func (k *leaseKeeper) run(ctx context.Context) {
 			k.held.loseAll(errLeaseExpired)
 			k.doubtClaims()
 			if !expired {
+				probe.Of(k.client.db).LeasesLost.Add(1)
 				k.config.Logger.Warn("coppice: the lease could not be renewed in time; handlers are cancelled")
 			}
 			expired = true
@@ -108,7 +110,9 @@ func (k *leaseKeeper) renewLease(ctx context.Context, expired bool) error {
 		k.logs.leaseFailures.Recovered()
 		return nil
 	}
-	k.expiresAt.Store(int64(k.sinceStart()))
+	if now := int64(k.sinceStart()); k.expiresAt.Swap(now) > now { // otherwise its expiry has been counted
+		probe.Of(k.client.db).LeasesLost.Add(1)
+	}
 	k.held.loseAll(ErrClaimLost)
 	k.config.Logger.Warn("coppice: the lease was lost; handlers are cancelled and the worker re-registers")
 	ctx, cancel := context.WithTimeout(ctx, min(k.config.Lease, k.config.callTimeout(maxTimeoutDoublings)))

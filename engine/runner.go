@@ -186,7 +186,7 @@ func (r *runner) admit(ctx context.Context, a *jobAttempt) bool {
 func (r *runner) try(ctx context.Context, a *jobAttempt) {
 	returned := false
 	defer a.catch(ctx, &returned)
-	a.err = r.handle(ctx, a.info)
+	a.err = r.client.hooks.first.run(ctx, a.info)
 	if a.err == nil {
 		a.result, a.err = a.info.storedResult(a.result, r.config.MaxResultBytes)
 	} else if err := a.info.undecrypted.err(); err != nil {

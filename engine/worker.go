@@ -37,6 +37,7 @@ type Worker struct {
 	lease      *leaseKeeper
 	reconciler *reconciler
 	listener   *listener
+	unpublish  func() // set by Start
 }
 
 // NewWorker creates a worker with the handlers currently in reg. It performs no I/O. The error lists every problem in
@@ -94,6 +95,7 @@ func (w *Worker) Start(ctx context.Context) error {
 		}
 		life := w.lifecycle
 		w.fetchers.start()
+		w.publish()
 		life.settling.Go(func() { life.unwritten, life.writeErr = w.settler.Run(life.background) })
 		life.spawn(w.lease.run)
 		life.spawn(w.lease.inspect)
@@ -167,6 +169,7 @@ func (w *Worker) Stop(ctx context.Context) error {
 // shutdown stops the parts in an order that loses nothing (docs/internals/leases.md, Shutdown).
 func (w *Worker) shutdown() error {
 	env, life := w.env, w.lifecycle
+	defer w.unpublish()
 	w.fetchers.stop()
 	// Start the grace period now: a claim may be waiting for a connection that handlers hold until they are cancelled.
 	grace := time.AfterFunc(max(env.config.Grace, 0), w.runner.cancelHandlers)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/probe"
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/control"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
@@ -28,6 +29,8 @@ const (
 
 func (r *Reaper) rescue(ctx context.Context, _ *DrainOptions) (result, error) {
 	rescued, err := r.rescueJobs(ctx)
+	probe.Of(r.db).RescuedWorkers.Add(int64(rescued.Workers))
+	probe.Of(r.db).RescuedJobs.Add(int64(rescued.Retried + rescued.DeadLettered + rescued.Stopped))
 	if rescued.Retried+rescued.DeadLettered+rescued.Workers > 0 {
 		r.config.Logger.Warn("coppice: rescued the jobs of dead workers",
 			"workers", rescued.Workers, "retried", rescued.Retried, "dead", rescued.DeadLettered)

@@ -43,6 +43,8 @@ type Config struct {
 	MaxBodyBytes int64
 	// Databases lists the schemas between which the console can switch, including this one. Each needs its own handler.
 	Databases []Database
+	// Metrics, if not nil, is served at /metrics to the viewers, operators and admins of all queues. See package telemetry.
+	Metrics http.Handler
 }
 
 // server is the state that all requests share.
@@ -84,6 +86,9 @@ func newServer(config Config) *server {
 	s.huma = newHuma(s.mux)
 	s.mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { writeProbe(w, true) })
 	s.mux.HandleFunc("GET /readyz", s.serveReady)
+	if config.Metrics != nil {
+		s.mux.HandleFunc("GET /metrics", s.serveMetrics)
+	}
 	s.routes()
 	return s
 }

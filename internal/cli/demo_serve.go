@@ -55,7 +55,7 @@ func (d *consoleDemo) checkFlags(cmd *cobra.Command) error {
 
 func (d *consoleDemo) run(cmd *cobra.Command, a *App) error {
 	ctx := cmd.Context()
-	server := &webServer{app: a, timeout: api.DefaultTimeout, loginLink: true}
+	server := &webServer{app: a, timeout: api.DefaultTimeout, loginLink: true, openMetrics: true}
 	if err := server.setAddress(cmp.Or(d.listen, "0")); err != nil {
 		return usage(cmd, "%v", err)
 	}

@@ -54,6 +54,10 @@ browser as an admin. To listen on other addresses, configure at least one of the
 Added schemas and databases are served at /db/NAME/. Tokens and signing keys are valid in only one
 of them; ` + adminTokenEnv + `, the proxy and the login link are valid in all.
 
+Prometheus metrics are at /metrics. They require the credentials of a viewer, operator or admin, or
+the token in ` + metricsTokenEnv + `, which is valid for nothing else. On loopback, they are
+open if no credentials and no --allow-host are configured.
+
 The server runs bulk operations, including unfinished ones that it finds at startup. It does not
 replace a reaper.`,
 		Example: `  coppice serve
@@ -166,7 +170,8 @@ func (s *webServer) serve(cmd *cobra.Command) error {
 		return err
 	case configured:
 	case s.loopback && !cmd.Flags().Changed("login-link"):
-		s.loginLink = true
+		s.loginLink, s.openMetrics = true, len(s.hosts) == 0 // other host names imply a proxy
+	case s.metricsToken != nil:
 	default:
 		return usage(cmd, `refusing to listen on %s without credentials: run "coppice token create NAME --role admin" or set %s`,
 			s.address, adminTokenEnv)

@@ -19,6 +19,9 @@ func (s *webServer) loadCredentials(f serveFlags) (err error) {
 			return fmt.Errorf("invalid %s: %s", adminTokenEnv, unprefixed(err))
 		}
 	}
+	if err := s.loadMetricsToken(); err != nil {
+		return err
+	}
 	if s.proxy, err = f.proxy.authenticator(); err != nil || f.keysFile == "" {
 		return err
 	}

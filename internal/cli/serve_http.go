@@ -44,6 +44,8 @@ type webServer struct {
 	sites             []*site
 	adminToken, proxy api.Authenticator // nil: not configured
 	loginLink         bool
+	metricsToken      api.Authenticator // nil: not configured
+	openMetrics       bool              // without a metricsToken, /metrics needs no credentials
 }
 
 // run serves until ctx ends, and then waits for the requests in progress.
@@ -126,9 +128,13 @@ func (s *webServer) handler(ctx context.Context, link *api.LoginLink, logger *sl
 		if err != nil {
 			return nil, &usageError{"coppice serve", "--signing-keys: " + unprefixed(err)}
 		}
+		metrics, err := metricsOf(site, logger.With("database", site.name))
+		if err != nil {
+			return nil, err
+		}
 		handler, err := api.New(api.Config{
 			Store: site.store, Authenticator: authenticator, Context: ctx, Logger: logger.With("database", site.name),
-			Timeout: s.timeout, MaxBodyBytes: s.maxBodyBytes, Databases: s.databasesFrom(site),
+			Timeout: s.timeout, MaxBodyBytes: s.maxBodyBytes, Databases: s.databasesFrom(site), Metrics: metrics,
 		})
 		if err != nil {
 			return nil, err
@@ -137,6 +143,7 @@ func (s *webServer) handler(ctx context.Context, link *api.LoginLink, logger *sl
 		for _, path := range []string{"api/", "healthz", "readyz"} {
 			mux.Handle(base+path, http.StripPrefix(strings.TrimSuffix(base, "/"), handler))
 		}
+		mux.Handle(base+"metrics", http.StripPrefix(strings.TrimSuffix(base, "/"), s.routeMetrics(metrics, handler)))
 		mux.Handle(base+"{$}", pages)
 		mux.Handle(base+"{file}", pages)
 	}

@@ -187,6 +187,16 @@ func TestHTTPComparerTellsBreaksFromAdditions(t *testing.T) {
 	}
 }
 
+func TestOnlyPackageTelemetryLinksItsLibraries(t *testing.T) {
+	t.Parallel()
+	with := string(goCommand(t, moduleRoot, "list", "-deps", "./engine/telemetry"))
+	without := string(goCommand(t, moduleRoot, "list", "-deps", "./engine", "./dlq", "./reaper", "./store", "./admin/api"))
+	for _, library := range []string{"go.opentelemetry.io/otel/sdk", "github.com/prometheus/"} {
+		require.Contains(t, with, library)
+		require.NotContains(t, without, library)
+	}
+}
+
 func TestOnlyAdminPackagesLinkHuma(t *testing.T) {
 	t.Parallel()
 	const huma = "github.com/danielgtaylor/huma"

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/engine/internal/ctxerr"
+	"github.com/coppicehq/coppice/internal/probe"
 	"github.com/coppicehq/coppice/internal/store/notify"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -138,6 +139,7 @@ func (n *Notifier) send(queues []string, ended []tree.ID) {
 		err := notify.WakeOthers(ctx, n.db, n.sender, queues)
 		if err != nil {
 			n.db.ResetAfterTimeout(err)
+			probe.Of(n.db).WakeupsFailed.Add(int64(len(queues)))
 			n.logger.Debug("coppice: wake-up not sent; polling will find the jobs", "error", err)
 		}
 		n.mu.Lock()

@@ -41,6 +41,13 @@ FROM (SELECT root_id, row_number() OVER () <= $2::integer AND ` + inQueues + ` A
 const deadChildren = `(SELECT root_id, id, round, queue FROM {s}.dead_jobs WHERE root_id = p.root_id AND parent_id = p.id
 	ORDER BY root_id, parent_id, id OFFSET 0) d`
 
+// CountOrphans counts the orphans of all queues, as [Read] does.
+func CountOrphans(ctx context.Context, db *pgdb.DB, limit int) (Count, error) {
+	s := Status{DeadLetters: 1} // not known to be none
+	err := s.readOrphans(ctx, db, nil, limit)
+	return s.Orphans, err
+}
+
 // readOrphans counts the orphans of the newest trees. No index lists orphans, because a dead letter becomes one without
 // being written. So it walks the dead letters by parent, and skips the rest of a parent's children at the end of each
 // window: a million siblings then cost one window, and do not hide the orphans of older trees.

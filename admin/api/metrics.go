@@ -1,0 +1,18 @@
+package api
+
+import (
+	"context"
+	"net/http"
+)
+
+// serveMetrics passes the requests of readers of all queues to [Config.Metrics].
+func (s *server) serveMetrics(w http.ResponseWriter, r *http.Request) {
+	op := operation{ID: "/metrics", Roles: readers}
+	ctx, cancel := context.WithTimeout(r.Context(), s.config.Timeout)
+	defer cancel()
+	if _, err := s.admit(w, r.WithContext(ctx), op, nil); err != nil {
+		s.problemFor(ctx, op, err).write(w)
+		return
+	}
+	s.config.Metrics.ServeHTTP(w, r)
+}

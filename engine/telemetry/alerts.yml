@@ -1,0 +1,233 @@
+# Prometheus alert rules for Coppice; see docs/telemetry.md. Copy them, and adjust the thresholds to your jobs.
+#
+# Every process reports the same gauges, so the rules aggregate them with max. If you monitor several databases, give each
+# scrape target a "database" label.
+groups:
+  - name: coppice-metrics
+    rules:
+      - alert: CoppiceDatabaseDown
+        expr: max by (database, schema) (coppice_database_up) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: No process can read the database
+          description: Check the server and the network. The logs of the scraped processes have the error.
+
+      - alert: CoppiceGaugesMissing
+        expr: |
+          max by (database, schema, part) (coppice_database_up) == 0
+          and on (database, schema) max by (database, schema) (coppice_database_up) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The gauges of {{ $labels.part }} cannot be read
+          description: Alerts that depend on them cannot fire. Run "coppice doctor" to find locks, old snapshots and missing privileges.
+
+      - alert: CoppiceMetricsAbsent
+        expr: absent(coppice_database_up)
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: No process exports Coppice's gauges
+          description: Check the scrape targets. A token from "coppice token" cannot be verified while the database is down.
+
+  - name: coppice-queues
+    rules:
+      - alert: CoppiceOutage
+        expr: |
+          max by (database, schema, queue) (coppice_dead_letters_recent) >= 10
+          unless max by (database, schema, queue) (coppice_queue_recent_attempts{outcome="completed"}) > max by (database, schema, queue) (coppice_dead_letters_recent)
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $value | printf "%.0f" }} jobs in {{ $labels.queue }} died in five minutes, and no more than that completed'
+          description: Run "coppice status" to see the causes, and follow docs/runbook.md.
+
+      - alert: CoppiceDeadLettersGrowing
+        expr: max by (database, schema, queue) (coppice_dead_letters_recent) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Jobs in {{ $labels.queue }} keep dying
+          description: Run "coppice dlq causes".
+
+      - alert: CoppiceFailureRateHigh
+        expr: |
+          (max by (database, schema, queue) (coppice_queue_recent_attempts{outcome="failed"}) >= 10)
+          / sum by (database, schema, queue) (max by (database, schema, queue, outcome) (coppice_queue_recent_attempts)) > 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $value | humanizePercentage }} of the attempts in {{ $labels.queue }} fail'
+          description: Run "coppice job list --state scheduled" to find jobs that are waiting to be retried.
+
+      - alert: CoppiceQueueLagging
+        expr: |
+          max by (database, schema, queue) (coppice_queue_oldest_job_age_seconds{state="ready"}) > 300
+          unless max by (database, schema, queue) (coppice_queue_paused) == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: A job in {{ $labels.queue }} has been due for {{ $value | humanizeDuration }}
+          description: Add workers, or run "coppice job explain" on the job to see what holds it back.
+
+      - alert: CoppiceNoWorker
+        expr: |
+          max by (database, schema, queue) (coppice_queue_jobs{state="ready"}) > 0
+          and max by (database, schema, queue) (coppice_queue_workers) == 0
+          unless max by (database, schema, queue) (coppice_queue_paused) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.queue }} has ready jobs and no worker'
+          description: Start a worker for the queue, or check the spelling of its name.
+
+      - alert: CoppiceJobRunningLong
+        expr: max by (database, schema, queue) (coppice_queue_oldest_job_age_seconds{state="running"}) > 600
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: A job in {{ $labels.queue }} has been running for {{ $value | humanizeDuration }}
+          description: Run "coppice job list --state running". If a handler is stuck, "coppice job rescue" takes its job.
+
+      - alert: CoppiceCircuitOpen
+        expr: max by (database, schema, queue) (coppice_circuits) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A circuit postpones jobs in {{ $labels.queue }}
+          description: Run "coppice queue list" to see its name and the latest error.
+
+      - alert: CoppiceTreeStalled
+        expr: max by (database, schema, queue) (coppice_stalled_trees_oldest_age_seconds) > 900
+        labels: {severity: warning}
+        annotations:
+          summary: A tree in {{ $labels.queue }} has been stalled for {{ $value | humanizeDuration }}
+          description: Run "coppice tree list --stalled", and retry or delete the dead letters that block it.
+
+      - alert: CoppiceBulkStopped
+        expr: max by (database, schema, action) (coppice_bulks{state="stopped"}) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: A bulk {{ $labels.action }} has stopped itself
+          description: Run "coppice bulk list" to see why.
+
+  - name: coppice-workers
+    rules:
+      - alert: CoppiceJobsRepeatedlyLost
+        expr: max by (database, schema, queue) (coppice_queue_jobs_repeatedly_lost) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Workers keep dying while they run the same jobs in {{ $labels.queue }}
+          description: The jobs may be crashing them. The reaper's log has their ids.
+
+      - alert: CoppiceLeasesLost
+        expr: |
+          sum by (database, schema) (increase(coppice_leases_lost_total[10m])) > 0
+          or sum by (database, schema) (increase(coppice_reaper_rescued_workers_total[10m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Workers have lost their leases
+          description: Their jobs run again. Look for crashes, long pauses and lost connections.
+
+      - alert: CoppiceWakeupsNotDelivered
+        expr: |
+          sum by (database, schema) (rate(coppice_wakeups_failed_total[5m])) > 0
+          or sum by (database, schema) (coppice_worker_listeners_down) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Wake-ups do not reach the workers
+          description: Jobs start only when workers poll. Behind a transaction pooler, set WorkerConfig.PollOnly.
+
+      - alert: CoppiceReaperSilent
+        expr: |
+          max by (database, schema) (coppice_reaper_lag_seconds{pass="rescue"}) > 300
+          or (max by (database, schema) (coppice_workers) > 0
+            unless max by (database, schema) (coppice_reaper_lag_seconds{pass="rescue"}))
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: No reaper is rescuing jobs
+          description: The jobs of a crashed worker stay running, and nothing is purged. Run "coppice reaper status".
+
+      - alert: CoppiceReaperFailing
+        expr: max by (database, schema, pass) (coppice_reaper_consecutive_failures) >= 3
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The reaper's {{ $labels.pass }} passes fail
+          description: Run "coppice reaper status" to see the error.
+
+  - name: coppice-schedules
+    rules:
+      - alert: CoppiceScheduleLagging
+        expr: max by (database, schema, schedule) (coppice_schedule_lag_seconds) > 60
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: The schedule {{ $labels.schedule }} has been due for {{ $value | humanizeDuration }}
+          description: Check that a scheduler is running, and that a process still declares the schedule.
+
+      - alert: CoppiceScheduleFailing
+        expr: max by (database, schema, schedule) (coppice_schedule_failing) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The schedule {{ $labels.schedule }} cannot start its runs
+          description: Run "coppice schedule show" to see the error.
+
+      - alert: CoppiceTicksMissed
+        expr: |
+          max by (database, schema, schedule) (coppice_schedule_ticks_total{outcome="missed"})
+          - max by (database, schema, schedule) (coppice_schedule_ticks_total{outcome="missed"} offset 30m) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: The schedule {{ $labels.schedule }} has missed {{ $value | printf "%.0f" }} ticks
+          description: No scheduler handled them in time. "coppice schedule backfill" runs them.
+
+  - name: coppice-postgres
+    rules:
+      - alert: CoppiceOldSnapshot
+        expr: max by (database, schema) (coppice_oldest_snapshot_age_seconds) > 600
+        labels: {severity: warning}
+        annotations:
+          summary: A transaction has been open for {{ $value | humanizeDuration }}
+          description: Vacuum cannot remove finished jobs, so claims may slow down. "coppice doctor" names the session.
+
+      - alert: CoppiceTableBloated
+        expr: |
+          (max by (database, schema, table) (coppice_table_rows{state="dead"}) > 100000)
+          / sum by (database, schema, table) (max by (database, schema, table, state) (coppice_table_rows)) > 0.2
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $value | humanizePercentage }} of the rows in {{ $labels.table }} are dead'
+          description: Look for an old snapshot, and check that autovacuum keeps up.
+
+      - alert: CoppiceVacuumOverdue
+        expr: |
+          max by (database, schema, table) (coppice_table_vacuum_age_seconds{table=~"jobs|results"}) > 86400
+          and max by (database, schema, table) (coppice_table_rows{state="dead"}) > 25000
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.table }} has not been vacuumed for {{ $value | humanizeDuration }}'
+          description: Run "coppice doctor" to check the autovacuum settings.
+
+      - alert: CoppiceNeverVacuumed
+        expr: |
+          max by (database, schema, table) (coppice_table_rows{state="dead", table=~"jobs|results"}) > 25000
+          unless max by (database, schema, table) (coppice_table_vacuum_age_seconds)
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.table }} has dead rows and has never been vacuumed'
+          description: Run "coppice doctor" to check the autovacuum settings.
+
+      - alert: CoppiceTransactionIDAge
+        expr: max by (database, schema, table) (coppice_table_xid_age) > 1e9
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.table }} is approaching transaction ID wraparound'
+          description: End old transactions, and run VACUUM FREEZE on the table.

@@ -1,0 +1,111 @@
+package telemetry
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"go.opentelemetry.io/otel"
+	"go.opentelemetry.io/otel/metric"
+	"go.opentelemetry.io/otel/propagation"
+	"go.opentelemetry.io/otel/trace"
+
+	"github.com/coppicehq/coppice/internal/faultlog"
+)
+
+// Default values for [Config].
+const (
+	DefaultMaxQueues    = 100
+	DefaultMaxKinds     = 250
+	DefaultMaxSchedules = 100
+	DefaultTimeout      = 5 * time.Second
+	DefaultMaxAge       = 5 * time.Second
+	DefaultDegradedLag  = time.Minute
+	DefaultUnhealthyLag = 10 * time.Minute
+)
+
+// Overflow is the label value of the queues, kinds and schedules beyond the limits in [Config].
+const Overflow = "_other"
+
+// maxLabelValues is the highest MaxQueues, MaxKinds and MaxSchedules.
+const maxLabelValues = 10_000
+
+// Config configures telemetry. The zero value is ready to use.
+type Config struct {
+	// MeterProvider receives the metrics, for example to send them by OTLP. Nil means that they are kept for
+	// [Telemetry.MetricsHandler] and [Telemetry.Collector].
+	MeterProvider metric.MeterProvider
+	// TracerProvider receives the spans. Nil means the global provider, which discards them until the program sets one.
+	TracerProvider trace.TracerProvider
+	// Propagator writes the trace context to a job's metadata, and reads it. Nil means W3C Trace Context, with the keys
+	// traceparent and tracestate.
+	Propagator propagation.TextMapPropagator
+	// OmitErrorText keeps the text of errors out of spans. Set it if errors may quote confidential data.
+	OmitErrorText bool
+
+	// MaxQueues is the number of queues that get their own label value, from 1 to 10,000. Zero means DefaultMaxQueues.
+	MaxQueues int
+	// MaxKinds is the same for kinds. A kind counts once for each of its queues. Zero means DefaultMaxKinds.
+	MaxKinds int
+	// MaxSchedules is the same for schedules. Zero means DefaultMaxSchedules.
+	MaxSchedules int
+
+	// SkipGauges leaves out the metrics that are read from the database. Set it if another process, such as
+	// "coppice serve", exports them. [Telemetry.Health] still reads the database.
+	SkipGauges bool
+	// Timeout limits the database reads of one collection or health check. It must be shorter than Prometheus's
+	// scrape_timeout. Zero means DefaultTimeout.
+	Timeout time.Duration
+	// MaxAge is how long a reading of the database is reused. Zero means DefaultMaxAge; if negative, it is shared only
+	// by concurrent calls.
+	MaxAge time.Duration
+
+	// DegradedLag is the lag from which the status is [Degraded]. Zero means DefaultDegradedLag, or UnhealthyLag if that
+	// is shorter. A negative value means never.
+	DegradedLag time.Duration
+	// UnhealthyLag is the lag from which the status is [Unhealthy]. Zero means DefaultUnhealthyLag, or DegradedLag if that
+	// is longer. A negative value means never.
+	UnhealthyLag time.Duration
+
+	// Logger is told why the database cannot be read. Nil means [slog.Default].
+	Logger *slog.Logger
+}
+
+// withDefaults replaces zero fields with their defaults and returns all validation errors together.
+func (c Config) withDefaults() (Config, error) {
+	var errs []error
+	invalid := func(format string, a ...any) { errs = append(errs, fmt.Errorf(format, a...)) }
+	if c.TracerProvider == nil {
+		c.TracerProvider = otel.GetTracerProvider()
+	}
+	if c.Propagator == nil {
+		c.Propagator = propagation.TraceContext{}
+	}
+	if c.MaxQueues = cmp.Or(c.MaxQueues, DefaultMaxQueues); c.MaxQueues < 1 || c.MaxQueues > maxLabelValues {
+		invalid("MaxQueues: %d is outside 1 to %d", c.MaxQueues, maxLabelValues)
+	}
+	if c.MaxKinds = cmp.Or(c.MaxKinds, DefaultMaxKinds); c.MaxKinds < 1 || c.MaxKinds > maxLabelValues {
+		invalid("MaxKinds: %d is outside 1 to %d", c.MaxKinds, maxLabelValues)
+	}
+	if c.MaxSchedules = cmp.Or(c.MaxSchedules, DefaultMaxSchedules); c.MaxSchedules < 1 || c.MaxSchedules > maxLabelValues {
+		invalid("MaxSchedules: %d is outside 1 to %d", c.MaxSchedules, maxLabelValues)
+	}
+	if c.Timeout = cmp.Or(c.Timeout, DefaultTimeout); c.Timeout < 10*time.Millisecond || c.Timeout > time.Hour {
+		invalid("Timeout: %v is outside 10ms to 1h", c.Timeout)
+	}
+	c.MaxAge = cmp.Or(c.MaxAge, DefaultMaxAge)
+	c.UnhealthyLag = cmp.Or(c.UnhealthyLag, max(DefaultUnhealthyLag, c.DegradedLag))
+	if c.UnhealthyLag > 0 {
+		c.DegradedLag = cmp.Or(c.DegradedLag, min(DefaultDegradedLag, c.UnhealthyLag))
+	}
+	if c.DegradedLag = cmp.Or(c.DegradedLag, DefaultDegradedLag); c.UnhealthyLag > 0 && c.DegradedLag > c.UnhealthyLag {
+		invalid("DegradedLag: %v is longer than the UnhealthyLag of %v", c.DegradedLag, c.UnhealthyLag)
+	}
+	c.Logger = faultlog.Guard(cmp.Or(c.Logger, slog.Default()))
+	if len(errs) > 0 {
+		return c, fmt.Errorf("coppice: telemetry configuration: %w", errors.Join(errs...))
+	}
+	return c, nil
+}

@@ -1,0 +1,93 @@
+package telemetry
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+	otelprom "go.opentelemetry.io/otel/exporters/prometheus"
+	"go.opentelemetry.io/otel/metric"
+	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
+	"go.opentelemetry.io/otel/sdk/metric/exemplar"
+
+	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/probe"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+)
+
+// Telemetry exports the metrics, traces and health of one client. It is safe for concurrent use, and has no goroutine
+// while it is idle.
+type Telemetry struct {
+	config   Config
+	state    *probe.State
+	readings *readings
+	registry *prometheus.Registry // empty if there is a Config.MeterProvider
+	meter    *meter
+}
+
+// New instruments a client, its workers, and the reapers that use [engine.Client.Store]. Call it once for a client; it applies
+// to the inserts and attempts that begin afterwards. It performs no I/O. The error lists every problem in the configuration.
+func New(client *engine.Client, config Config) (*Telemetry, error) {
+	if client == nil {
+		return nil, errors.New("coppice: telemetry needs a client")
+	}
+	config, err := config.withDefaults()
+	if err != nil {
+		return nil, err
+	}
+	db := pgdb.Of(client.Store())
+	t := &Telemetry{config: config, state: probe.Of(db), readings: newReadings(db, config), registry: prometheus.NewRegistry()}
+	provider := config.MeterProvider
+	if provider == nil {
+		if provider, err = prometheusProvider(t.registry); err != nil {
+			return nil, fmt.Errorf("coppice: create the Prometheus exporter: %w", err)
+		}
+	}
+	t.meter = newMeter(provider, db.Schema())
+	events := newEvents(t.meter, config)
+	observeProcess(t.meter, t.state)
+	if !config.SkipGauges {
+		observeDatabase(t)
+	}
+	if t.meter.err != nil {
+		return nil, errors.Join(fmt.Errorf("coppice: create metrics: %w", t.meter.err), t.Close())
+	}
+	tracer := newTracer(db, config)
+	client.AddHooks(
+		engine.Hooks{AfterInsert: events.inserted, OnOutcome: events.ended, OnDeadLetter: events.died, OnPass: events.passed},
+		engine.Hooks{BeforeInsert: tracer.beforeInsert, AfterInsert: tracer.afterInsert, Middleware: tracer.middleware},
+	)
+	return t, nil
+}
+
+// prometheusProvider returns a provider whose metrics are gathered by registry. The labels are bounded before they reach it.
+func prometheusProvider(registry *prometheus.Registry) (metric.MeterProvider, error) {
+	exporter, err := otelprom.New(otelprom.WithRegisterer(registry), otelprom.WithoutScopeInfo(), otelprom.WithoutTargetInfo())
+	if err != nil {
+		return nil, err
+	}
+	return sdkmetric.NewMeterProvider(sdkmetric.WithReader(exporter), sdkmetric.WithCardinalityLimit(0),
+		sdkmetric.WithExemplarFilter(exemplar.AlwaysOffFilter)), nil
+}
+
+// MetricsHandler serves the metrics in Prometheus's format. It checks no credentials, and shows the names of queues and kinds
+// but nothing that jobs carry. If there is a [Config.MeterProvider], it answers 404.
+func (t *Telemetry) MetricsHandler() http.Handler {
+	if t.config.MeterProvider != nil {
+		return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			http.Error(w, "the metrics go to telemetry.Config.MeterProvider", http.StatusNotFound)
+		})
+	}
+	return promhttp.HandlerFor(t.registry, promhttp.HandlerOpts{ErrorLog: slog.NewLogLogger(t.config.Logger.Handler(), slog.LevelWarn)})
+}
+
+// Collector returns the metrics for a program that has its own Prometheus registry. It is empty if there is a
+// [Config.MeterProvider].
+func (t *Telemetry) Collector() prometheus.Collector { return t.registry }
+
+// Close stops reporting gauges and counters, so that a MeterProvider that outlives the pool does not report an outage. Other
+// programs need not call it. The providers stay open.
+func (t *Telemetry) Close() error { return t.meter.unregister() }

@@ -1,0 +1,220 @@
+package telemetry
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/codes"
+	"go.opentelemetry.io/otel/propagation"
+	"go.opentelemetry.io/otel/trace"
+
+	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/attempt"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// The attributes of spans for which there is no convention.
+const (
+	keySchema  = attribute.Key("coppice.schema")
+	keyKind    = attribute.Key("coppice.job.kind")
+	keyAttempt = attribute.Key("coppice.job.attempt")
+	keyRound   = attribute.Key("coppice.job.round")
+	keyParent  = attribute.Key("coppice.job.parent_id")
+	keyCause   = attribute.Key("coppice.link.cause")
+)
+
+const (
+	maxStatusBytes   = 1024                   // of an error in a span
+	childLinkTimeout = 500 * time.Millisecond // how long a finalizer may wait for its link
+)
+
+// tracer makes a span for each insert and each attempt. An attempt begins a trace of its own and links to the insert, so
+// no trace grows with the size of a tree.
+type tracer struct {
+	db      *pgdb.DB
+	config  Config
+	otel    trace.Tracer
+	byQueue sync.Map // of *spanStart, for the queues that workers serve
+}
+
+// spanStart is what the attempts in one queue have in common.
+type spanStart struct {
+	name    string
+	options []trace.SpanStartOption
+}
+
+func newTracer(db *pgdb.DB, config Config) *tracer {
+	return &tracer{db: db, config: config, otel: config.TracerProvider.Tracer(scope, trace.WithSchemaURL(schemaURL))}
+}
+
+// sendKey is the context key of an insert's span. Other hooks may start spans of their own.
+type sendKey struct{ *tracer }
+
+func (t *tracer) beforeInsert(ctx context.Context, in *engine.Insertion) (context.Context, error) {
+	var queue, kind string // if all jobs have the same
+	for i, job := range in.Jobs() {
+		if i == 0 {
+			queue, kind = job.Queue, job.Kind
+		}
+		if job.Queue != queue {
+			queue = ""
+		}
+		if job.Kind != kind {
+			kind = ""
+		}
+	}
+	name, attrs := operationSend, append(messaging(operationSend, queue), keySchema.String(t.db.Schema()))
+	if queue != "" {
+		name += " " + queue
+	}
+	if kind != "" {
+		attrs = append(attrs, keyKind.String(kind))
+	}
+	if in.Len() != 1 {
+		attrs = append(attrs, keyBatchCount.Int(in.Len()))
+	}
+	if in.ParentID != 0 {
+		attrs = append(attrs, keyParent.String(formatID(in.ParentID)))
+	}
+	ctx, span := t.otel.Start(ctx, name, trace.WithSpanKind(trace.SpanKindProducer), trace.WithAttributes(attrs...))
+	t.inject(ctx, in)
+	return context.WithValue(ctx, sendKey{t}, span), nil
+}
+
+// inject adds the trace context to the metadata of every job that has none of its own.
+func (t *tracer) inject(ctx context.Context, in *engine.Insertion) {
+	carrier := propagation.MapCarrier{}
+	if t.config.Propagator.Inject(ctx, carrier); len(carrier) == 0 {
+		return
+	}
+	add := func(s *tree.Spec) {
+		if len(s.Meta) == 0 {
+			s.Meta = carrier // options never change a map, so a million jobs can share one
+			return
+		}
+		for key := range carrier {
+			if _, ok := s.Meta[key]; ok {
+				return
+			}
+		}
+		s.Meta = maps.Clone(s.Meta)
+		maps.Copy(s.Meta, carrier)
+	}
+	for i := range in.Len() {
+		_ = in.Apply(i, add) // a job whose metadata is full is inserted without the context
+	}
+}
+
+func (t *tracer) afterInsert(ctx context.Context, _ *engine.Insertion, result engine.InsertResult) {
+	span, ok := ctx.Value(sendKey{t}).(trace.Span)
+	if !ok { // an earlier hook refused the insert
+		return
+	}
+	if result.Err != nil {
+		t.fail(span, insertErrorType(result.Err), result.Err)
+	}
+	if len(result.Receipts) == 1 {
+		id := formatID(result.Receipts[0].ID)
+		span.SetAttributes(keyMessageID.String(id), keyConversation.String(id))
+	}
+	span.End(trace.WithTimestamp(result.Began.Add(result.Took)))
+}
+
+func (t *tracer) middleware(next engine.Next) engine.Next {
+	return func(ctx context.Context, job *engine.JobInfo) (err error) {
+		start := t.startOf(job.Queue)
+		options := start.options
+		var inserted trace.SpanContext
+		if meta := job.Meta(); meta != nil {
+			ctx, inserted = t.extract(ctx, meta)
+		}
+		if inserted.IsValid() {
+			options = append(slices.Clip(options), trace.WithLinks(link(inserted, "insert")))
+		}
+		ctx, span := t.otel.Start(ctx, start.name, options...)
+		if !span.IsRecording() {
+			return next(ctx, job)
+		}
+		t.describe(ctx, span, job, inserted)
+		returned := false
+		defer func() {
+			switch {
+			case !returned:
+				t.fail(span, string(tree.OutcomePanic), nil)
+			case !engine.Failed(err):
+			case errors.Is(context.Cause(ctx), engine.ErrTimeout):
+				t.fail(span, string(tree.OutcomeTimeout), err)
+			default:
+				t.fail(span, string(tree.OutcomeError), err)
+			}
+			span.End()
+		}()
+		err = next(ctx, job)
+		returned = true
+		return err
+	}
+}
+
+func (t *tracer) startOf(queue string) *spanStart {
+	start, ok := t.byQueue.Load(queue)
+	if !ok {
+		start, _ = t.byQueue.LoadOrStore(queue, &spanStart{operationProcess + " " + queue, []trace.SpanStartOption{
+			trace.WithSpanKind(trace.SpanKindConsumer),
+			trace.WithAttributes(append(messaging(operationProcess, queue), keySchema.String(t.db.Schema()))...),
+		}})
+	}
+	return start.(*spanStart)
+}
+
+// extract returns the span that metadata names, and a context with whatever else the propagator finds, such as baggage.
+func (t *tracer) extract(ctx context.Context, meta map[string]string) (context.Context, trace.SpanContext) {
+	ctx = t.config.Propagator.Extract(ctx, propagation.MapCarrier(meta))
+	return trace.ContextWithSpanContext(ctx, trace.SpanContext{}), trace.SpanContextFromContext(ctx)
+}
+
+// describe adds what is worth computing only for a span that is recorded.
+func (t *tracer) describe(ctx context.Context, span trace.Span, job *engine.JobInfo, inserted trace.SpanContext) {
+	span.SetAttributes(keyMessageID.String(formatID(job.ID)), keyConversation.String(formatID(job.RootID)),
+		keyKind.String(job.Kind), keyAttempt.Int(job.Attempt), keyRound.Int(job.Round))
+	if job.ParentID != 0 {
+		span.SetAttributes(keyParent.String(formatID(job.ParentID)))
+	}
+	if job.Round == 0 {
+		return
+	}
+	// A finalizer also runs because of the fan-out or stream that added its children. Only their metadata names that.
+	ctx, cancel := context.WithTimeout(ctx, childLinkTimeout)
+	defer cancel()
+	var meta map[string]string
+	if text, err := attempt.LastChildMeta(ctx, t.db, job.RootID, job.ID); err != nil || json.Unmarshal(text, &meta) != nil {
+		return
+	}
+	if _, added := t.extract(context.Background(), meta); added.IsValid() && !added.Equal(inserted) {
+		span.AddLink(link(added, "children"))
+	}
+}
+
+// fail marks a span as failed. err is nil after a panic.
+func (t *tracer) fail(span trace.Span, errorType string, err error) {
+	text := ""
+	if err != nil && !t.config.OmitErrorText {
+		text = tree.CleanText(fmt.Sprint(err), maxStatusBytes) // fmt recovers if the Error method panics
+	}
+	span.SetAttributes(keyErrorType.String(errorType))
+	span.SetStatus(codes.Error, text)
+}
+
+func link(to trace.SpanContext, cause string) trace.Link {
+	return trace.Link{SpanContext: to, Attributes: []attribute.KeyValue{keyCause.String(cause)}}
+}
+
+func formatID(id tree.ID) string { return strconv.FormatInt(int64(id), 10) }

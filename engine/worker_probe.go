@@ -1,0 +1,18 @@
+package engine
+
+import "github.com/coppicehq/coppice/internal/probe"
+
+// publish lists the worker for package telemetry until it has stopped.
+func (w *Worker) publish() {
+	listed := &probe.Worker{Health: func() (running int, disconnected bool, err error) {
+		h := w.Health()
+		if !h.Working { // starting or stopping, which is no fault
+			return h.Running, false, nil
+		}
+		return h.Running, !h.Listening && !w.env.config.PollOnly, h.Err()
+	}}
+	for _, q := range w.env.config.Queues {
+		listed.Slots += q.MaxRunning
+	}
+	w.unpublish = probe.Of(w.env.client.db).Add(listed)
+}

@@ -1,0 +1,56 @@
+package cli
+
+import (
+	"fmt"
+	"log/slog"
+	"net/http"
+	"strings"
+
+	"github.com/coppicehq/coppice/admin/api"
+	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/engine/telemetry"
+)
+
+// metricsTokenEnv holds a token that is valid only for /metrics. Unlike a stored token, it works while the database is down.
+const metricsTokenEnv = "COPPICE_METRICS_TOKEN" //nolint:gosec // G101: the name of a variable
+
+func (s *webServer) loadMetricsToken() (err error) {
+	token := strings.TrimSpace(s.app.Env(metricsTokenEnv))
+	if token == "" {
+		return nil
+	}
+	if s.metricsToken, err = api.StaticToken(token, api.Identity{Actor: "metrics token", Role: api.RoleViewer}); err != nil {
+		return fmt.Errorf("invalid %s: %s", metricsTokenEnv, unprefixed(err))
+	}
+	return nil
+}
+
+// metricsOf returns the handler of a site's gauges. It checks no credentials.
+func metricsOf(site *site, logger *slog.Logger) (http.Handler, error) {
+	client, err := engine.NewClient(site.store.Pool(), engine.ClientConfig{Schema: site.schema})
+	if err != nil {
+		return nil, err
+	}
+	t, err := telemetry.New(client, telemetry.Config{Logger: logger})
+	if err != nil {
+		return nil, err
+	}
+	return t.MetricsHandler(), nil
+}
+
+// routeMetrics serves metrics if they are open or the request has the metrics token. Other requests go to the API, which
+// accepts the credentials of readers and limits failed tries.
+func (s *webServer) routeMetrics(metrics, guarded http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		allowed := s.openMetrics
+		if s.metricsToken != nil {
+			_, err := s.metricsToken.Authenticate(r)
+			allowed = err == nil
+		}
+		if allowed && (r.Method == http.MethodGet || r.Method == http.MethodHead) {
+			metrics.ServeHTTP(w, r)
+		} else {
+			guarded.ServeHTTP(w, r)
+		}
+	})
+}
