@@ -79,7 +79,8 @@ func (r documentedRoute) mayCall(role api.Role) bool {
 	case r.method == http.MethodGet, r.path == "/dead-letters/plan":
 		return true
 	}
-	return role == api.RoleOperator && !inserts && !regexp.MustCompile(`/(hide|unhide|retention|reaper/run)$`).MatchString(r.path)
+	adminOnly := regexp.MustCompile(`/(hide|unhide|retention|reaper/run|schedules(/\{name}(/delete)?)?)$`)
+	return role == api.RoleOperator && !inserts && !adminOnly.MatchString(r.path)
 }
 
 // sendOnly is send, but does not wait for the end of an event stream.

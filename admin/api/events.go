@@ -29,8 +29,8 @@ func (s *server) eventRoutes() {
 		ID: "streamEvents", Method: http.MethodGet, Path: "/events", Roles: readers, Stream: true,
 		Summary: "Stream changes as server-sent events",
 		Description: `Each event is named change, and its data, such as {"changed": ["jobs", "queues"]}, lists the resources to read ` +
-			`again: jobs, trees, dead-letters, queues, limits, workers, bulks, audit and reaper. The first event lists all of them. ` +
-			`There is at most one event a second. The server ends a stream after five minutes; reconnect then.`,
+			`again: jobs, trees, dead-letters, queues, limits, workers, bulks, audit, reaper and schedules. The first event lists ` +
+			`all of them. There is at most one event a second. The server ends a stream after five minutes; reconnect then.`,
 	}, streamEvents)
 }
 

@@ -107,6 +107,10 @@ func (f *fixture) seedTwoQueues() (ids []tree.ID) {
 	bulk := f.MustStartBulk(dlq.BulkSpec{Kind: dlq.BulkDelete, Filter: dlq.Filter{Text: secret}})
 	_, err = dlq.New(f.Store).Cancel(f.t.Context(), storetest.Actor(), bulk.ID)
 	require.NoError(f.t, err)
+	for queue, args := range map[string]any{"mail": object{}, "payroll": secretArgs{secret}} {
+		job := object{"kind": "task", "queue": queue, "args": args}
+		decode[object](f.post("/schedules", object{"name": queue, "cron": "@daily", "job": job}))
+	}
 	f.openCircuit(secret, "mail", "payroll")
 	return ids
 }
@@ -171,7 +175,10 @@ func TestNoRouteRevealsAHiddenQueue(t *testing.T) {
 	testspeed.Slow(t)
 	f := newFixture(t)
 	ids := f.seedTwoQueues()
-	for _, path := range []string{"/dead-letters", "/audit", "/bulks", "/queues", "/workers/circuits", fmt.Sprint("/jobs/", ids[1])} {
+	for _, path := range []string{
+		"/dead-letters", "/audit", "/bulks", "/queues", "/workers/circuits", "/schedules/payroll",
+		fmt.Sprint("/jobs/", ids[1]),
+	} {
 		require.Contains(t, f.get(path).body, secret, "before the queue is hidden")
 	}
 	require.Len(t, f.listedDead("text="+secret), 4)

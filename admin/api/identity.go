@@ -13,9 +13,9 @@ type Role string
 // The roles.
 const (
 	RoleViewer   Role = "viewer"   // reads
-	RoleOperator Role = "operator" // also acts on jobs, trees, dead letters, queues and limits
+	RoleOperator Role = "operator" // also acts on jobs, trees, dead letters, queues, limits and schedules
 	RoleProducer Role = "producer" // only inserts jobs and trees
-	RoleAdmin    Role = "admin"    // does everything, including changes to retention and hiding
+	RoleAdmin    Role = "admin"    // does everything, including changes to retention, hiding and the definitions of schedules
 )
 
 // Identity is the caller of a request.

@@ -97,13 +97,21 @@ type insertion struct {
 	path func(inPlan string) string // locates a job in the body
 }
 
+// checkInsert refuses jobs that would reach beyond the caller's queues.
+func (c *call) checkInsert(plan *tree.Plan) error {
+	if err := c.checkQueues(plan.Queues()...); err != nil {
+		return err
+	}
+	if c.limited() && slices.ContainsFunc(plan.Specs, func(s tree.Spec) bool { return s.OnDuplicate == tree.Replace }) {
+		return problemScope.errorf("credentials that are limited to queues cannot replace a duplicate, which may be in any queue")
+	}
+	return nil
+}
+
 // insert checks the caller's queues, inserts the jobs and wakes workers.
 func insert[Out any](ctx context.Context, c *call, in insertion, answer func([]store.Inserted) Out) (out Out, err error) {
-	if err := c.checkQueues(in.plan.Queues()...); err != nil {
+	if err := c.checkInsert(in.plan); err != nil {
 		return out, err
-	}
-	if c.limited() && slices.ContainsFunc(in.plan.Specs, func(s tree.Spec) bool { return s.OnDuplicate == tree.Replace }) {
-		return out, problemScope.errorf("credentials that are limited to queues cannot replace a duplicate, which may be in any queue")
 	}
 	out, err = insertOnce(ctx, c, in, answer)
 	if held, ok := errors.AsType[*store.DuplicateError](err); ok {

@@ -52,7 +52,7 @@ func (m mangler) plausible(name string, s *specSchema) string {
 	}
 	return cmp.Or(map[string]string{
 		"queue": "mail", "name": "mail", "kind": "task", "state": "ready", "action": "edit", "reason": "fail_fast", "until": "now",
-		"run_at": "2030-01-01",
+		"run_at": "2030-01-01", "cron": "@daily", "zone": "Europe/Berlin", "from": "3d",
 	}[name], fmt.Sprint(1+m.IntN(12)))
 }
 

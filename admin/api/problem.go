@@ -13,6 +13,7 @@ import (
 	"github.com/danielgtaylor/huma/v2/validation"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
@@ -45,6 +46,8 @@ const (
 	problemEncrypted       problemType = "encrypted-job"
 	problemKeyInUse        problemType = "idempotency-key-in-use"
 	problemGrown           problemType = "too-many-matches"
+	problemScheduleExists  problemType = "schedule-exists"
+	problemScheduleState   problemType = "wrong-schedule-state"
 	problemTooLarge        problemType = "body-too-large"
 	problemMediaType       problemType = "unsupported-media-type"
 	problemInvalid         problemType = "invalid-request"
@@ -69,6 +72,7 @@ func problemStatuses() map[problemType]int {
 		problemNotLive: 409, problemNotRunning: 409, problemNotOpen: 409, problemHasChildren: 409, problemDuplicate: 409,
 		problemFloor: 409, problemLocked: 409, problemConflict: 409, problemKeyInUse: 409, problemGrown: 409,
 		problemEncrypted: 409, problemTooLarge: 413, problemMediaType: 415,
+		problemScheduleExists: 409, problemScheduleState: 409,
 		problemInvalid: 422, problemBadFilter: 422, problemEmptyFilter: 422, problemBadCursor: 422, problemInvalidJob: 422,
 		problemKeyReused: 422, problemRejected: 422, problemTooMany: 429,
 		problemInternal: 500, problemUnavailable: 503, problemTimeout: 503,
@@ -208,7 +212,7 @@ func libraryProblem(err error) problemType {
 	switch {
 	case isNotLive && notLive.State != "":
 		return problemNotLive
-	case isNotLive, errors.Is(err, store.ErrNotFound), errors.Is(err, dlq.ErrNoBulk):
+	case isNotLive, errors.Is(err, store.ErrNotFound), errors.Is(err, dlq.ErrNoBulk), errors.Is(err, schedule.ErrNotFound):
 		return problemNotFound
 	case errors.Is(err, dlq.ErrNotFound):
 		return problemNotDead
@@ -222,6 +226,12 @@ func libraryProblem(err error) problemType {
 		return problemBadCursor
 	case errors.Is(err, tree.ErrInvalid):
 		return problemInvalidJob
+	case errors.Is(err, schedule.ErrInvalid):
+		return problemInvalid
+	case errors.Is(err, schedule.ErrExists):
+		return problemScheduleExists
+	case errors.Is(err, schedule.ErrConflict):
+		return problemScheduleState
 	case isType[*store.NotRunningError](err):
 		return problemNotRunning
 	case isType[*store.NotOpenError](err):

@@ -10,6 +10,7 @@ func (s *server) routes() {
 	s.browseRoutes()
 	s.insertRoutes()
 	s.eventRoutes()
+	s.scheduleRoutes()
 	s.queueRoutes()
 	s.statsRoutes()
 	s.retentionRoutes()

@@ -22,7 +22,7 @@ import (
 // attempts returns requests that try to reach the jobs with the given IDs, and the queue "payroll", through a route.
 func (r documentedRoute) attempts(f *fixture, ids []tree.ID) (requests []*http.Request) {
 	paths := []string{r.pathWith(1, "payroll")} // also the ID of the first bulk operation
-	queries := map[string][]any{"queue": {"payroll"}, "text": {secret}}
+	queries := map[string][]any{"queue": {"payroll"}, "text": {secret}, "cron": {"@daily"}}
 	bodies := []object{{}, {"filter": object{"all": true}}, {"filter": object{"queue": "payroll"}}, {"queue": "payroll"}, {"below": true}}
 	for _, id := range ids {
 		paths = append(paths, r.pathWith(id, "payroll"))
@@ -34,6 +34,7 @@ func (r documentedRoute) attempts(f *fixture, ids []tree.ID) (requests []*http.R
 	bodies = append(bodies, object{"queue": "mail", "children": []object{{"kind": "k", "queue": "payroll"}}})
 	bodies = append(bodies, object{"jobs": []object{{"kind": "k", "queue": "mail"}, {"kind": "k", "queue": "payroll"}}})
 	examples := object{"priority": 7, "max_running": 7, "kind": "k", "args": object{"edited": true}}
+	maps.Copy(examples, object{"name": "new", "cron": "@daily", "job": object{"kind": "k", "queue": "payroll"}, "from": "3d"})
 
 	for _, target := range slices.Compact(paths) {
 		if r.method == http.MethodGet {
@@ -77,6 +78,7 @@ func TestNoRouteLetsACallerOutOfItsQueues(t *testing.T) { //nolint:tparallel // 
 			UNION ALL SELECT root_id, queue, d::text FROM coppice.dead_jobs d
 			UNION ALL SELECT root_id, queue, h::text FROM coppice.history h
 			UNION ALL SELECT 0, name, q::text FROM coppice.queues q WHERE name = 'payroll'
+			UNION ALL SELECT 0, 'payroll', s::text FROM coppice.schedules s WHERE 'payroll' = ANY (queues)
 			UNION ALL SELECT 0, 'payroll', b::text FROM coppice.bulks b WHERE id <= $1)
 		SELECT string_agg(row, E'\n' ORDER BY row) FROM every WHERE root_id IN (SELECT root_id FROM every WHERE queue = 'payroll')`, lastBulk)
 	}

@@ -274,7 +274,11 @@ func TestDoctorFindsEverySequenceThatACopyLeftBehind(t *testing.T) {
 	require.NoError(t, err)
 	f.env[schemaEnv], f.Schema = schema, pgx.Identifier{schema}.Sanitize()
 	f.addAlbumTree()
+	f.run("schedule", "create", "s", "--cron", "@daily", "--kind", "k").ok()
+	f.run("schedule", "pause", "s").ok()
 	f.exec(`INSERT INTO {s}.audit (action, actor) VALUES ('hold', 'ann');
+		INSERT INTO {s}.schedule_runs (schedule, scheduled_at, through_at, ticks, cause, state, reason)
+		VALUES ('s', now(), now(), 1, 'trigger', 'skipped', 'overlap');
 		INSERT INTO {s}.api_tokens (name, role, created_by, hash) VALUES ('ci', 'viewer', 'ann', '');
 		INSERT INTO {s}.marks (queue, group_keys, limit_keys) VALUES ('q', '{}', '{}');
 		INSERT INTO {s}.passes (name, host, pid) VALUES ('rescue', 'h', 1);

@@ -38,6 +38,8 @@ func (f *fixture) addSecretJobs() {
 	f.insert("history",
 		row{"id": 6, "root_id": 5, "parent_id": 5, "queue": "vault", "state": "cancelled", "error": "refused " + secret, "args": args})
 	f.insert("dead_jobs", row{"id": 7, "queue": "open", "error": "the disk is full", "args": `{"path": "a.png"}`})
+	f.run("schedule", "create", "billing", "--cron", "@daily", "--kind", "k", "--queue", "vault", "--args", args).ok()
+	f.exec(`UPDATE {s}.schedules SET error = 'refused ` + secret + `', error_at = now()`)
 	f.exec(`INSERT INTO {s}.job_errors (job_id, root_id, attempt, round, outcome, error, stack)
 			SELECT i, 1, 1, 0, 'panic', 'refused ` + secret + `', 'main.pay(` + secret + `)' FROM generate_series(2, 3) i;
 		INSERT INTO {s}.audit (root_id, job_id, queue, action, actor, detail) SELECT 1, 2, 'vault', a, 'ann', '{"before": "` +
@@ -55,7 +57,8 @@ func TestHiddenQueueIsRedactedByEveryCommandUnlessRevealed(t *testing.T) {
 	f.addSecretJobs()
 	// These commands make changes, or run as long as a job is live.
 	actions := strings.Fields(`bench db migrate demo version run cancel rescue seal hold release priority run-now
-		dead-letter delete edit keep unkeep pause resume retention limit hide unhide set watch bulk retry create revoke reencrypt preview`)
+		dead-letter delete edit keep unkeep pause resume retention limit hide unhide set watch bulk retry create revoke reencrypt preview
+		update trigger backfill`)
 	queries := [][]string{
 		{"dlq", "retry", "--queue", "vault", "--dry-run"},
 		{"dlq", "show", "2", "--stacks"},
@@ -71,6 +74,9 @@ func TestHiddenQueueIsRedactedByEveryCommandUnlessRevealed(t *testing.T) {
 		}
 		if strings.Contains(cmd.Use, "SUBJECT") {
 			words = append(words, "user:1")
+		}
+		if strings.Contains(cmd.Use, "NAME") {
+			words = append(words, "billing")
 		}
 		if !strings.Contains(cmd.Use, "ID") || strings.Contains(cmd.Use, "[") {
 			queries = append(queries, words)

@@ -31,7 +31,7 @@ workers, enforce deadlines and apply retention.`,
 }
 
 func (a *App) reaperRun() *cobra.Command {
-	var drain, dryRun bool
+	var drain, dryRun, noSchedules bool
 	var keepErrors, keepAudit, keepIdle retentionValue // zero: forever
 	cmd := &cobra.Command{
 		Use:   "run",
@@ -44,7 +44,8 @@ Passes:
   purge    deletes expired dead letters, at most ` + human.Count(store.PurgeLimit) + ` per queue
   history  deletes expired finished jobs; with --keep-errors and --keep-audit, those records too
 
-The command also advances each active bulk operation by one batch (see "coppice bulk list").
+The command also advances each active bulk operation by one batch (see "coppice bulk list"), and
+handles the due ticks of schedules as "coppice schedule run --once" does.
 
 The retention of errors, the audit log and idle queues is configured in your programs, not in the
 database, so this command deletes them only if you pass the matching --keep flag.`,
@@ -85,11 +86,18 @@ database, so this command deletes them only if you pass the matching --keep flag
 			} else {
 				err = r.Pass(cmd.Context())
 			}
+			if err == nil && !noSchedules {
+				var started int
+				if started, err = a.runDueSchedules(cmd.Context(), st); started > 0 {
+					defer fmt.Fprintln(a.Err, human.Plural(started, "scheduled run"), "started")
+				}
+			}
 			return cmp.Or(err, a.writePasses(passes))
 		},
 	}
 	cmd.Flags().BoolVar(&drain, "drain", false, "repeat until no work is due (reads the whole history)")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "count the expired dead letters, without changing anything")
+	cmd.Flags().BoolVar(&noSchedules, "no-schedules", false, "do not handle the ticks of schedules")
 	cmd.Flags().Var(&keepErrors, "keep-errors", "delete errors of removed jobs older than this, e.g. 30d")
 	cmd.Flags().Var(&keepAudit, "keep-audit", "delete audit rows and ended bulk operations after this, e.g. 400d")
 	cmd.Flags().Var(&keepIdle, "keep-idle", "remove queues unused for this long, e.g. 30d")

@@ -10,7 +10,9 @@ import (
 
 func TestSchedulePreviewNeedsNoDatabase(t *testing.T) {
 	t.Parallel()
-	preview := func(args ...string) result { return newConsole(t).run(append([]string{"schedule", "preview"}, args...)...) }
+	preview := func(args ...string) result {
+		return newConsole(t).run(append([]string{"schedule", "preview"}, args...)...)
+	}
 	got := preview("30 2 * * *", "--zone", "Europe/Berlin", "--after", "2027-03-27T01:30:00Z", "--count", "2", "--json")
 	require.JSONEq(t, `{"ticks": ["2027-03-28T03:00:00+02:00", "2027-03-29T02:30:00+02:00"]}`, got.ok())
 

@@ -139,7 +139,7 @@ func TestActionNamesAreResolvedAndTyposMatched(t *testing.T) {
 	parses(t, func(text string) ([]string, error) { return input.Actions([]string{text}) }, map[string][]string{
 		"[run_now]": {"run_now", "RUN-NOW", "job run-now"}, "[restore]": {"retry", "dlq retry"},
 		"[keep]": {"dlq hold"}, "[hold edit]": {"hold,edit"},
-		"[queue_pause]": {"queue pause"}, "[queue_pause bulk_pause]": {"pause"},
+		"[queue_pause]": {"queue pause"}, "[queue_pause bulk_pause schedule_pause]": {"pause"},
 		"[bulk_cancel]": {"dlq bulk cancel"}, "!expected one of": {"", "restored"},
 	})
 	known := []string{"mail", "media", "media.resize"}

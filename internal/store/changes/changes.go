@@ -12,14 +12,14 @@ import (
 
 // Topics returns the parts of a schema that [Versions] covers.
 func Topics() []string {
-	return []string{"jobs", "trees", "dead-letters", "queues", "limits", "workers", "bulks", "audit", "reaper"}
+	return []string{"jobs", "trees", "dead-letters", "queues", "limits", "workers", "bulks", "audit", "reaper", "schedules"}
 }
 
 // versionsSQL returns a version of each topic, in order. It combines values that show the usual changes at once with
 // the server's counts of written rows, which show all others, up to about ten seconds late. Heartbeats do not count.
 //
 // It reads the ends of jobs_pkey, dead_jobs_failed, audit_pkey and passes_pkey, all of jobs_running and bulks_open, and
-// the workers. It takes no locks.
+// the workers and the schedules. It takes no locks.
 const versionsSQL = `WITH written AS MATERIALIZED (
 	SELECT name, pg_stat_get_tuples_inserted(t) + pg_stat_get_tuples_updated(t) + pg_stat_get_tuples_deleted(t) AS n
 	FROM unnest('{jobs,dead_jobs,queues,limits,bulks,audit}'::text[]) name, to_regclass($1::text || '.' || name) t
@@ -39,7 +39,9 @@ SELECT ARRAY[
 	concat_ws(' ', audit, (SELECT sum(done) FROM {s}.bulks WHERE state IN ('running', 'canary')),
 		(SELECT n FROM written WHERE name = 'bulks')),
 	concat_ws(' ', audit, (SELECT n FROM written WHERE name = 'audit')),
-	concat((SELECT max(id) FROM {s}.passes))
+	concat((SELECT max(id) FROM {s}.passes)),
+	concat_ws(' ', audit, (SELECT sum(runs_started + ticks_skipped) || ' ' || count(error) || ' ' || count(removed_at) FROM {s}.schedules),
+		CASE WHEN EXISTS (SELECT FROM {s}.schedules) THEN jobs END)
 ] FROM v`
 
 // Versions returns an opaque version for each of [Topics]. A version may change although its topic has not.

@@ -15,10 +15,12 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
+// MaxDocumentBytes is the size of the largest job, as JSON.
+const MaxDocumentBytes = 4 << 20
+
 // Limits and defaults of a definition.
 const (
 	maxNodes         = 10_000
-	maxDocumentBytes = 4 << 20
 	minPace          = 0.001
 	maxPace          = 1_000
 	defaultPace      = 10
@@ -120,8 +122,8 @@ func encodeJob(def Definition) (json.RawMessage, *tree.Plan, error) {
 			return nil, nil, err
 		}
 	}
-	if len(document) > maxDocumentBytes {
-		return nil, nil, fmt.Errorf("it has %d bytes of JSON, and the limit is %d", len(document), maxDocumentBytes)
+	if len(document) > MaxDocumentBytes {
+		return nil, nil, fmt.Errorf("it has %d bytes of JSON, and the limit is %d", len(document), MaxDocumentBytes)
 	}
 	// The longest metadata that a run adds must fit too.
 	job, err := decodeJob(document, def.Name, time.UnixMicro(1), CauseBackfill)

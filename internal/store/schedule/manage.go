@@ -50,19 +50,8 @@ func Create(ctx context.Context, db *pgdb.DB, def Definition, by jobsql.By) erro
 // create inserts a schedule. Errors: [ErrExists].
 func create(ctx context.Context, db *pgdb.DB, p *Prepared, owner string, by jobsql.By) error {
 	return db.Transact(ctx, txOptions(), func(tx pgx.Tx) error {
-		s, err := lock(ctx, db, tx, createSQL, p.args()...)
-		if errors.Is(err, ErrNotFound) {
-			return ErrExists
-		} else if err != nil {
-			return err
-		}
-		if owner != "" {
-			s.Owner, s.versions, s.versionSeenAt, s.seenAt = owner, []string{p.version}, s.clock, s.clock
-		}
-		if p.def.Paused {
-			s.PausedAt, s.PausedBy, s.Note = s.now, by.Actor, "created paused"
-		}
-		if err := s.audit(ctx, by, "schedule_create", "kind", p.kind, "after", settingsOf(p.def)); err != nil {
+		s, err := insert(ctx, db, tx, p, owner, by)
+		if err != nil {
 			return err
 		}
 		s.plan()
@@ -70,31 +59,50 @@ func create(ctx context.Context, db *pgdb.DB, p *Prepared, owner string, by jobs
 	})
 }
 
+// insert adds the row of a schedule, which the caller must plan and save.
+func insert(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p *Prepared, owner string, by jobsql.By) (*locked, error) {
+	s, err := lock(ctx, db, tx, createSQL, p.args()...)
+	if errors.Is(err, ErrNotFound) {
+		return nil, ErrExists
+	} else if err != nil {
+		return nil, err
+	}
+	if owner != "" {
+		s.Owner, s.versions, s.versionSeenAt, s.seenAt = owner, []string{p.version}, s.clock, s.clock
+	}
+	if p.def.Paused {
+		s.PausedAt, s.PausedBy, s.Note = s.now, by.Actor, "created paused"
+	}
+	return s, s.audit(ctx, by, "schedule_create", "kind", p.kind, "after", settingsOf(p.def))
+}
+
 // Update changes a schedule that is managed at run time.
 func Update(ctx context.Context, db *pgdb.DB, name string, edit func(*Definition) error, by jobsql.By) error {
 	if err := by.Check(); err != nil {
 		return err
 	}
-	return modify(ctx, db, "update", name, func(s *locked) (err error) {
-		if s.Owner != "" {
-			return conflictf("it is declared in the code of %s; change it there, or pause it", s.Owner)
-		}
-		def := s.Definition
-		if def.Document, err = s.document(ctx); err != nil {
-			return err
-		}
-		if err := edit(&def); err != nil {
-			return err
-		}
-		if def.Name != name {
-			return invalidf("a schedule cannot be renamed; create another and delete this one")
-		}
-		p, err := Prepare(def)
-		if err != nil {
-			return err
-		}
-		return s.redefine(ctx, p, by)
-	})
+	return modify(ctx, db, "update", name, func(s *locked) error { return s.update(ctx, edit, by) })
+}
+
+func (s *locked) update(ctx context.Context, edit func(*Definition) error, by jobsql.By) (err error) {
+	if s.Owner != "" {
+		return conflictf("it is declared in the code of %s; change it there, or pause it", s.Owner)
+	}
+	def := s.Definition
+	if def.Document, err = s.document(ctx); err != nil {
+		return err
+	}
+	if err := edit(&def); err != nil {
+		return err
+	}
+	if def.Name != s.Name {
+		return invalidf("a schedule cannot be renamed; create another and delete this one")
+	}
+	p, err := Prepare(def)
+	if err != nil {
+		return err
+	}
+	return s.redefine(ctx, p, by)
 }
 
 // redefine replaces the definition if it differs. The new one has no ticks in the past, except for those that are
@@ -138,14 +146,21 @@ func Delete(ctx context.Context, db *pgdb.DB, name string, by jobsql.By) error {
 		return err
 	}
 	return modify(ctx, db, "delete", name, func(s *locked) error {
-		if s.isDeclared() {
-			return conflictf("it is declared in the code of %s, which would create it again; remove it there, or pause it", s.Owner)
+		if err := s.checkDelete(); err != nil {
+			return err
 		}
 		if _, err := s.tx.Exec(ctx, s.db.SQL(deleteSQL), name); err != nil {
 			return err
 		}
 		return s.audit(ctx, by, "schedule_delete", "kind", s.Kind, "before", settingsOf(s.Definition))
 	})
+}
+
+func (s *locked) checkDelete() error {
+	if s.isDeclared() {
+		return conflictf("it is declared in the code of %s, which would create it again; remove it there, or pause it", s.Owner)
+	}
+	return nil
 }
 
 // Pause pauses a schedule, with by.Reason as the note.

@@ -48,7 +48,7 @@ func (s *site) screens(t *testing.T) []screen {
 	k.Exec(`UPDATE coppice.workers SET circuits = $2::text::json WHERE id = $1`, int64(k.Worker()),
 		`[{"name": "smtp", "state": "open", "for_ms": 600000, "queues": ["mail"], "error": "421 try again later"}]`)
 	entry, album := fmt.Sprint("/dead-letters/", panics[0].ID), fmt.Sprint("/trees/", panics[0].RootID)
-	return []screen{
+	return append([]screen{
 		{name: "overview", view: "/", text: "stalled trees"},
 		{name: "charts", view: "/?range=15m", text: "Queue depth", scroll: true},
 		{name: "causes", view: "/dead-letters", text: "connection refused"},
@@ -78,7 +78,7 @@ func (s *site) screens(t *testing.T) []screen {
 		{name: "audit", view: "/audit", text: by.Reason},
 		{name: "empty", view: "/dead-letters?kind=none", text: "No dead letter matches"},
 		{name: "missing", view: "/jobs/999999999", text: "Not found"},
-	}
+	}, s.scheduleScreens(t)...)
 }
 
 func (b *tab) show(s screen) {

@@ -9,6 +9,8 @@ import { JobsPage } from "../pages/jobs";
 import { LimitsPage } from "../pages/limits";
 import { OverviewPage } from "../pages/overview";
 import { QueuesPage } from "../pages/queues";
+import { SchedulePage } from "../pages/schedule";
+import { SchedulesPage } from "../pages/schedules";
 import { TreePage } from "../pages/tree";
 import { TreesPage } from "../pages/trees";
 import { WorkersPage } from "../pages/workers";
@@ -23,6 +25,8 @@ const pages = new Map<string, FunctionComponent<{ id: string }>>([
   ["/trees/{id}", TreePage],
   ["/jobs", JobsPage],
   ["/jobs/{id}", JobPage],
+  ["/schedules", SchedulesPage],
+  ["/schedules/{id}", SchedulePage],
   ["/queues", QueuesPage],
   ["/limits", LimitsPage],
   ["/workers", WorkersPage],
@@ -43,7 +47,7 @@ function NotFoundPage() {
 
 /** Shows the page that a path names. */
 export function CurrentPage({ path }: { path: string }) {
-  const [, section, id] = /^(\/[a-z-]*)(?:\/(\d+))?\/?$/.exec(path) ?? [];
+  const [, section, id] = /^(\/schedules)\/([\w.:@-]+)\/?$/.exec(path) ?? /^(\/[a-z-]*)(?:\/(\d+))?\/?$/.exec(path) ?? [];
   const Component = pages.get(id ? `${section}/{id}` : (section ?? "")) ?? NotFoundPage;
   return <Component id={id ?? ""} />;
 }

@@ -1,4 +1,4 @@
-import { CircleX, Cpu, Gauge, Layers, LayoutDashboard, List, ListChecks, Network, ScrollText } from "lucide";
+import { CalendarClock, CircleX, Cpu, Gauge, Layers, LayoutDashboard, List, ListChecks, Network, ScrollText } from "lucide";
 
 /** The entries of the navigation. "g" followed by the key goes there. */
 export const sections = [
@@ -6,6 +6,7 @@ export const sections = [
   { path: "/dead-letters", name: "Dead letters", icon: CircleX, key: "d" },
   { path: "/trees", name: "Trees", icon: Network, key: "t" },
   { path: "/jobs", name: "Jobs", icon: List, key: "j" },
+  { path: "/schedules", name: "Schedules", icon: CalendarClock, key: "s" },
   { path: "/queues", name: "Queues", icon: Layers, key: "q" },
   { path: "/limits", name: "Limits", icon: Gauge, key: "l" },
   { path: "/workers", name: "Workers", icon: Cpu, key: "w" },

@@ -15,6 +15,7 @@ import {
   Pin,
   Radio,
   RefreshCw,
+  SkipForward,
   TriangleAlert,
   type IconNode,
 } from "lucide";
@@ -51,6 +52,11 @@ const looks: Record<string, [Tone, IconNode]> = {
   // Impacts.
   degraded: ["warn", TriangleAlert],
   blocking: ["bad", OctagonX],
+  // Schedules and their runs.
+  skipped: ["warn", SkipForward],
+  queued: ["neutral", Hourglass],
+  requested: ["neutral", Hourglass],
+  removed: ["neutral", Ban],
   // Others.
   connected: ["good", Radio],
   polling: ["neutral", RefreshCw],

@@ -1,0 +1,121 @@
+package api
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/coppicehq/coppice/admin/api/internal/param"
+	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/internal/scheduleform"
+	"github.com/coppicehq/coppice/internal/view"
+)
+
+func (s *server) scheduleActionRoutes() {
+	register(s, operation{
+		ID: "pauseSchedule", Method: http.MethodPost, Path: "/schedules/{name}/pause", Roles: operators, Scoped: true,
+		Summary: "Pause a schedule", Description: "The reason is its note. Runs in progress continue, and a backfill waits.",
+	}, pauseSchedule)
+	register(s, operation{
+		ID: "resumeSchedule", Method: http.MethodPost, Path: "/schedules/{name}/resume", Roles: operators, Scoped: true,
+		Summary: "Resume a schedule", Description: "The ticks of the pause are recorded as skipped.",
+	}, resumeSchedule)
+	register(s, operation{
+		ID: "triggerSchedule", Method: http.MethodPost, Path: "/schedules/{name}/trigger", Roles: operators, Scoped: true,
+		Summary:     "Run a schedule now",
+		Description: "The run may be skipped or queued. It is only requested if a program declares the schedule, until that starts it.",
+	}, triggerSchedule)
+	register(s, operation{
+		ID: "backfillSchedule", Method: http.MethodPost, Path: "/schedules/{name}/backfill", Roles: operators, Scoped: true,
+		Summary:     "Run a schedule's past ticks",
+		Description: "Schedulers run them, oldest first, and the schedule has the progress. Times without an offset are in its zone.",
+	}, backfillSchedule)
+	register(s, operation{
+		ID: "cancelBackfill", Method: http.MethodPost, Path: "/schedules/{name}/backfill/cancel", Roles: operators, Scoped: true,
+		Summary: "End a schedule's backfill", Description: "Runs that it has started continue.",
+	}, cancelBackfill)
+}
+
+func pauseSchedule(ctx context.Context, c *call, in *scheduleInput[param.Action]) (view.ScheduleChange, error) {
+	s, by, err := c.scheduleToChange(ctx, in.Name, in.Body.Reason)
+	changed := s.PausedAt.IsZero() || s.Note != by.Reason
+	if err == nil && !in.Body.DryRun {
+		s, err = c.scheduler().Pause(ctx, in.Name, by)
+	}
+	return view.ScheduleChange{DryRun: in.Body.DryRun, Changed: changed, Schedule: view.NewSchedule(s)}, err
+}
+
+func resumeSchedule(ctx context.Context, c *call, in *scheduleInput[param.Action]) (view.ScheduleChange, error) {
+	s, by, err := c.scheduleToChange(ctx, in.Name, in.Body.Reason)
+	changed := !s.PausedAt.IsZero()
+	if err == nil && !in.Body.DryRun {
+		s, err = c.scheduler().Resume(ctx, in.Name, by)
+	}
+	return view.ScheduleChange{DryRun: in.Body.DryRun, Changed: changed, Schedule: view.NewSchedule(s)}, err
+}
+
+type triggerRequest struct {
+	param.Action
+	Overlap string `json:"overlap,omitempty" doc:"Replaces the schedule's policy for this run: skip, queue, cancel or allow."`
+}
+
+func triggerSchedule(ctx context.Context, c *call, in *scheduleInput[triggerRequest]) (out view.ScheduleTrigger, err error) {
+	s, by, err := c.scheduleToChange(ctx, in.Name, in.Body.Reason)
+	if err != nil {
+		return out, err
+	}
+	overlap, err := scheduleform.Overlap(in.Body.Overlap)
+	if err != nil {
+		return out, invalidAt("body.overlap", err)
+	}
+	if s.State == schedule.Removed {
+		return out, problemScheduleState.errorf("the schedule was removed from the program that declared it")
+	}
+	runs, err := c.scheduler().Runs(ctx, in.Name, 0)
+	if out = view.NewScheduleTrigger(s, runs, overlap); err != nil || in.Body.DryRun {
+		return out, err
+	}
+	run, err := c.scheduler().Trigger(ctx, in.Name, overlap, by)
+	out.DryRun, out.Run = false, new(view.NewScheduleRun(run))
+	return out, err
+}
+
+type backfillRequest struct {
+	param.Action
+	From  string         `json:"from" minLength:"1" doc:"The first time or date of the range, or an age such as 3d."`
+	To    string         `json:"to,omitempty" minLength:"1" doc:"The last time or date of the range; by default, now."`
+	Pace  param.Quantity `json:"pace,omitempty" doc:"Ticks to start per second, or a rate such as 30/min; by default, the schedule's."`
+	Rerun bool           `json:"rerun,omitempty" doc:"Include ticks that have already run."`
+}
+
+func backfillSchedule(ctx context.Context, c *call, in *scheduleInput[backfillRequest]) (out view.ScheduleBackfill, err error) {
+	s, by, err := c.scheduleToChange(ctx, in.Name, in.Body.Reason)
+	var now time.Time
+	if err == nil {
+		now, err = c.now(ctx)
+	}
+	if err != nil {
+		return out, err
+	}
+	options, err := scheduleform.Backfill(in.Body.From, in.Body.To, string(in.Body.Pace), s.Definition, now)
+	if err != nil {
+		return out, scheduleProblem(err)
+	}
+	options.Rerun, options.DryRun = in.Body.Rerun, in.Body.DryRun
+	backfill, err := c.scheduler().Backfill(ctx, in.Name, options, by)
+	return view.NewScheduleBackfill(backfill), err
+}
+
+func cancelBackfill(ctx context.Context, c *call, in *scheduleInput[param.Action]) (out view.ScheduleBackfill, err error) {
+	s, by, err := c.scheduleToChange(ctx, in.Name, in.Body.Reason)
+	switch {
+	case err != nil:
+		return out, err
+	case !in.Body.DryRun:
+		backfill, err := c.scheduler().CancelBackfill(ctx, in.Name, by)
+		return view.NewScheduleBackfill(backfill), err
+	case s.Backfill == nil || !s.Backfill.FinishedAt.IsZero():
+		return out, problemScheduleState.errorf("the schedule has no backfill in progress")
+	}
+	return view.NewScheduleBackfill(*s.Backfill), nil
+}

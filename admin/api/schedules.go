@@ -1,0 +1,236 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"strings"
+
+	"github.com/coppicehq/coppice/admin/api/internal/param"
+	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/internal/cron"
+	"github.com/coppicehq/coppice/internal/input"
+	schedules "github.com/coppicehq/coppice/internal/store/schedule"
+	"github.com/coppicehq/coppice/internal/treedoc"
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/tree"
+)
+
+func (s *server) scheduleRoutes() {
+	register(s, operation{
+		ID: "listSchedules", Method: http.MethodGet, Path: "/schedules", Roles: readers, Scoped: true,
+		Summary: "List schedules", Description: "They are ordered by name, and lack their job.",
+	}, listSchedules)
+	register(s, operation{
+		ID: "getSchedule", Method: http.MethodGet, Path: "/schedules/{name}", Roles: readers, Scoped: true,
+		Summary: "Get a schedule, with its recent runs and skipped ticks",
+	}, getSchedule)
+	register(s, operation{
+		ID: "previewTicks", Method: http.MethodGet, Path: "/cron/ticks", Roles: readers, Scoped: true,
+		Summary: "Check a cron expression, and list its next ticks",
+	}, previewTicks)
+	register(s, operation{
+		ID: "createSchedule", Method: http.MethodPost, Path: "/schedules", Roles: admins, Scoped: true,
+		Summary:     "Create a schedule",
+		Description: "The server does not run ticks; a scheduler does. Times without an offset are in the schedule's zone.",
+	}, createSchedule)
+	register(s, operation{
+		ID: "updateSchedule", Method: http.MethodPost, Path: "/schedules/{name}", Roles: admins, Scoped: true,
+		Summary: "Change a schedule", Description: "Omitted settings are kept. A schedule that is declared in code cannot be changed.",
+	}, updateSchedule)
+	register(s, operation{
+		ID: "deleteSchedule", Method: http.MethodPost, Path: "/schedules/{name}/delete", Roles: admins, Scoped: true,
+		Summary: "Delete a schedule and the record of its runs", Description: "Jobs that it inserted are unaffected.",
+	}, deleteSchedule)
+	s.scheduleActionRoutes()
+}
+
+func (c *call) scheduler() *schedule.Scheduler { return schedule.ForStore(c.store, nil) }
+
+// schedule reads a schedule, and refuses it unless all its jobs are in the caller's queues.
+func (c *call) schedule(ctx context.Context, name string) (schedule.Schedule, error) {
+	s, err := c.scheduler().Get(ctx, name)
+	if err != nil {
+		return s, err
+	}
+	return s, c.checkSchedule(s.Queues)
+}
+
+func (c *call) checkSchedule(queues []string) error {
+	if c.checkQueues(queues...) != nil {
+		return problemScope.errorf("the schedule inserts a job into a queue that these credentials do not cover")
+	}
+	return nil
+}
+
+// scheduleProblem locates an error about one field of the body.
+func scheduleProblem(err error) error {
+	if field, ok := errors.AsType[*input.FieldError](err); ok {
+		return invalidAt("body."+field.Field, field.Err)
+	}
+	return err
+}
+
+type scheduleList struct {
+	Schedules []view.Schedule `json:"schedules"`
+	Next      string          `json:"next" doc:"The cursor of the next page, or empty."`
+}
+
+func listSchedules(ctx context.Context, c *call, in *param.Page) (scheduleList, error) {
+	rows, next, err := c.scheduler().List(ctx, schedule.ListOptions{After: in.Cursor, Limit: in.Size(), Queues: c.Queues})
+	return scheduleList{view.List(rows, view.NewSchedule), next}, err
+}
+
+type getScheduleInput struct {
+	param.SchedulePath
+	Runs int `query:"runs" minimum:"0" maximum:"1000" doc:"The most runs and skipped ticks to return; by default, all that are kept."`
+}
+
+func getSchedule(ctx context.Context, c *call, in *getScheduleInput) (view.ScheduleDetail, error) {
+	s, err := c.schedule(ctx, in.Name)
+	if err != nil {
+		return view.ScheduleDetail{}, err
+	}
+	runs, err := c.scheduler().Runs(ctx, in.Name, in.Runs)
+	return view.NewScheduleDetail(s, runs), err
+}
+
+type previewTicksInput struct {
+	Cron  string `query:"cron" required:"true" doc:"An expression such as 30 2 * * *, @daily or @every 90m."`
+	Zone  string `query:"zone" doc:"A time zone such as Europe/Berlin; by default, UTC."`
+	After string `query:"after" doc:"A time, which is in the zone unless it has an offset; by default, now."`
+	Count int    `query:"count" minimum:"1" maximum:"1000" default:"10"`
+}
+
+func previewTicks(ctx context.Context, c *call, in *previewTicksInput) (out view.Ticks, err error) {
+	if _, err := cron.LoadZone(in.Zone); err != nil {
+		return out, invalidAt("query.zone", err)
+	}
+	expr, err := cron.Parse(in.Cron, in.Zone)
+	if err != nil {
+		return out, invalidAt("query.cron", err)
+	}
+	now, err := c.now(ctx)
+	if err != nil {
+		return out, err
+	}
+	after, err := input.TimeIn(cmp.Or(in.After, "now"), expr.Location(), now, false)
+	if err != nil {
+		return out, invalidAt("query.after", err)
+	}
+	return view.NewTicks(expr, after, in.Count), nil
+}
+
+type createScheduleRequest struct {
+	param.Action
+	param.ScheduleSettings
+	Name   string      `json:"name" doc:"1 to 128 letters, digits and characters of ._:@-"`
+	Cron   string      `json:"cron" doc:"An expression such as 30 2 * * *, @daily or @every 90m."`
+	Job    jobDocument `json:"job"`
+	Paused bool        `json:"paused,omitempty" doc:"Create it paused."`
+}
+
+func createSchedule(ctx context.Context, c *call, in *struct{ Body createScheduleRequest }) (out view.ScheduleChange, err error) {
+	by, err := c.by(in.Body.Reason)
+	if err := cmp.Or(err, c.checkScheduledJob(in.Body.Job.data)); err != nil {
+		return out, err
+	}
+	now, err := c.now(ctx)
+	if err != nil {
+		return out, err
+	}
+	def := schedule.Definition{Name: in.Body.Name, Paused: in.Body.Paused}
+	var s schedule.Schedule
+	switch err = in.Body.Form(in.Body.Cron, in.Body.Job.data).Apply(&def, now); {
+	case err != nil:
+	case in.Body.DryRun:
+		s, err = schedules.PreviewCreate(ctx, c.db, def, by)
+	default:
+		s, err = c.scheduler().Create(ctx, def, by)
+	}
+	return view.ScheduleChange{DryRun: in.Body.DryRun, Changed: true, Schedule: view.NewSchedule(s)}, scheduleProblem(err)
+}
+
+// checkScheduledJob validates a document, and refuses one that the caller could not insert.
+func (c *call) checkScheduledJob(document []byte) error {
+	plan, err := planScheduledJob(document)
+	if err != nil {
+		return err
+	}
+	return c.checkInsert(plan)
+}
+
+func planScheduledJob(document []byte) (plan *tree.Plan, err error) {
+	job, err := treedoc.Parse(document)
+	if err == nil {
+		plan, err = job.Plan()
+	}
+	if invalid, ok := errors.AsType[*treedoc.Error](err); ok {
+		return nil, problemInvalidJob.at(strings.TrimSuffix("body.job."+invalid.Path, "."), invalid.Problem)
+	}
+	return plan, err
+}
+
+type scheduleInput[Body any] struct {
+	param.SchedulePath
+	Body Body
+}
+
+type updateScheduleRequest struct {
+	param.Action
+	param.ScheduleSettings
+	Cron string      `json:"cron,omitempty" minLength:"1" doc:"A new expression, which applies from now on."`
+	Job  jobDocument `json:"job,omitempty"`
+}
+
+func updateSchedule(ctx context.Context, c *call, in *scheduleInput[updateScheduleRequest]) (out view.ScheduleChange, err error) {
+	before, by, err := c.scheduleToChange(ctx, in.Name, in.Body.Reason)
+	if err == nil && in.Body.Job.data != nil {
+		err = c.checkScheduledJob(in.Body.Job.data)
+	}
+	if err != nil {
+		return out, err
+	}
+	now, err := c.now(ctx)
+	if err != nil {
+		return out, err
+	}
+	edit := func(def *schedule.Definition) error {
+		if c.limited() { // the job may have changed before the schedule was locked
+			plan, err := planScheduledJob(def.Document)
+			if err != nil || c.checkSchedule(plan.Queues()) != nil {
+				return problemScope.errorf("the schedule's job cannot be checked against the queues of these credentials")
+			}
+		}
+		return in.Body.Form(in.Body.Cron, in.Body.Job.data).Apply(def, now)
+	}
+	var s schedule.Schedule
+	if in.Body.DryRun {
+		s, err = schedules.PreviewUpdate(ctx, c.db, in.Name, edit, by)
+	} else {
+		s, err = c.scheduler().Update(ctx, in.Name, edit, by)
+	}
+	out = view.ScheduleChange{DryRun: in.Body.DryRun, Changed: !s.UpdatedAt.Equal(before.UpdatedAt), Schedule: view.NewSchedule(s)}
+	return out, scheduleProblem(err)
+}
+
+func deleteSchedule(ctx context.Context, c *call, in *scheduleInput[param.Action]) (out view.ScheduleChange, err error) {
+	s, by, err := c.scheduleToChange(ctx, in.Name, in.Body.Reason)
+	switch {
+	case err != nil:
+	case in.Body.DryRun:
+		err = schedules.PreviewDelete(ctx, c.db, in.Name)
+	default:
+		err = c.scheduler().Delete(ctx, in.Name, by)
+	}
+	return view.ScheduleChange{DryRun: in.Body.DryRun, Changed: true, Schedule: view.NewSchedule(s)}, err
+}
+
+// scheduleToChange reads a schedule that the caller may use, and checks the reason for changing it.
+func (c *call) scheduleToChange(ctx context.Context, name, reason string) (s schedule.Schedule, by schedule.By, err error) {
+	if by, err = c.by(reason); err == nil {
+		s, err = c.schedule(ctx, name)
+	}
+	return s, by, err
+}

@@ -1,0 +1,214 @@
+import { Ban, CalendarClock, History } from "lucide";
+import { useState } from "preact/hooks";
+import { Problem, type Schema } from "../data/api";
+import { capitalize, count, duration, label, plural } from "../data/format";
+import { pretty } from "../data/json";
+import { useQuery } from "../data/query";
+import { href, hrefWith, useRoute } from "../data/route";
+import { useCan } from "../data/session";
+import { Button } from "../ui/button";
+import { openDialog } from "../ui/dialog";
+import { Card, Empty, Facts, Notice, Page, Tabs } from "../ui/layout";
+import { Loaded } from "../ui/loaded";
+import { Bar, State } from "../ui/state";
+import { Table, type Column } from "../ui/table";
+import { Code, JobLink, Time, TreeLink } from "../ui/values";
+import { BackfillDialog, CancelBackfillDialog, ScheduleActions } from "./schedule-actions";
+import { missedPolicies, overlapPolicies, Ticks } from "./schedule-dialog";
+import { ScheduleState } from "./schedules";
+
+type Schedule = Schema["Schedule"];
+type Run = Schema["ScheduleRun"];
+
+const firstRuns = 15;
+
+function Notices({ schedule: s }: { schedule: Schedule }) {
+  return (
+    <>
+      {s.error && (
+        <Notice tone="bad">
+          <p>
+            A tick failed <Time at={s.error_at} />: <code>{s.error}</code>
+          </p>
+        </Notice>
+      )}
+      {s.overdue && !s.error && (
+        <Notice tone="warn">
+          <p>
+            {`It has been waiting for a scheduler for ${duration(s.lag_seconds)}. Start `}
+            <code>{s.owner || "coppice schedule run"}</code>
+            {s.owner ? ", the program that declares it." : " or a program that runs schedules."}
+          </p>
+        </Notice>
+      )}
+      {s.paused_at && (
+        <Notice tone="warn">
+          <p>
+            Paused <Time at={s.paused_at} /> by <span>{s.paused_by}</span>
+            {s.pause_note && <span>{`: ${s.pause_note}`}</span>}
+          </p>
+        </Notice>
+      )}
+      {s.state === "removed" && <Notice tone="info">{`It has stopped, because ${s.owner} no longer declares it.`}</Notice>}
+    </>
+  );
+}
+
+function Backfill({ name, backfill: b }: { name: string; backfill: Schema["ScheduleBackfill"] }) {
+  const cancellable = useCan("operate") && !b.finished_at;
+  return (
+    <Card
+      title="Backfill"
+      actions={
+        <>
+          <State state={b.state} />
+          {cancellable && (
+            <Button icon={Ban} onClick={() => openDialog(<CancelBackfillDialog name={name} backfill={b} />)}>
+              Cancel
+            </Button>
+          )}
+        </>
+      }
+    >
+      <Bar
+        large
+        total={b.ticks}
+        parts={[{ name: `of ${count(b.ticks)} handled`, count: b.done, tone: b.state === "done" ? "good" : "info" }]}
+      />
+      <p class="muted">
+        {`${count(b.done)} of ${plural(b.ticks, "tick")} from `}
+        <Time exact at={b.from} /> to <Time exact at={b.to} />, started <Time at={b.started_at} /> by <span>{b.actor}</span>
+      </p>
+    </Card>
+  );
+}
+
+function Runs({ schedule, runs }: { schedule: Schedule; runs: Run[] }) {
+  const tab = useRoute().query.get("tab") ?? "";
+  const [all, setAll] = useState(false);
+  const canBackfill = useCan("operate") && schedule.state !== "removed" && schedule.backfill?.finished_at !== null;
+  const rows = runs.filter((run) => !tab || (run.state === "skipped") === (tab === "skipped"));
+  const columns: Column<Run>[] = [
+    {
+      name: "Scheduled for",
+      kind: "main",
+      cell: (run) => (
+        <>
+          <Time exact at={run.scheduled_at} />
+          {run.ticks > 1 && [" to ", <Time key="through" exact at={run.through} />]}
+          {run.explanation && (
+            <div class="muted small">
+              {capitalize(run.explanation)} {run.blocked_by && <JobLink id={run.blocked_by} />}
+            </div>
+          )}
+        </>
+      ),
+    },
+    { name: "State", cell: (run) => <State state={run.state} /> },
+    { name: "Cause", cell: (run) => label(run.cause) },
+    { name: "Tree", cell: (run) => (run.job ? <TreeLink id={run.job} /> : <span class="muted">–</span>) },
+    {
+      name: "Actions",
+      kind: "actions",
+      cell: (run) =>
+        canBackfill &&
+        run.state === "skipped" &&
+        run.cause !== "trigger" && (
+          <Button
+            kind="quiet"
+            icon={History}
+            label={`Run the ${plural(run.ticks, "skipped tick")}`}
+            onClick={() => openDialog(<BackfillDialog schedule={schedule} from={run.scheduled_at} to={run.through} />)}
+          />
+        ),
+    },
+  ];
+  const tabs = Object.entries({ "": "All", runs: "Runs", skipped: "Skipped" });
+  return (
+    <>
+      <Tabs name="Ticks" tabs={tabs.map(([key, text]) => ({ text, href: hrefWith({ tab: key }), current: key === tab }))} />
+      <Card flush>
+        {rows.length === 0 ? (
+          <Empty icon={CalendarClock} title={tab === "skipped" ? "No skipped ticks" : "No runs yet"} />
+        ) : (
+          <Table name="Runs" columns={columns} rows={all ? rows : rows.slice(0, firstRuns)} keyOf={(run) => String(run.id)} />
+        )}
+        {!all && rows.length > firstRuns && (
+          <div class="card-footer">
+            <Button kind="quiet" onClick={() => setAll(true)}>{`Show all ${count(rows.length)}`}</Button>
+          </div>
+        )}
+      </Card>
+    </>
+  );
+}
+
+function Settings({ schedule: s }: { schedule: Schedule }) {
+  return (
+    <Card title="Details">
+      <Facts
+        of={{
+          "Declared by": s.owner,
+          Queues: s.queues.join(", "),
+          Overlap: overlapPolicies[s.overlap] ?? s.overlap,
+          "Missed ticks": (missedPolicies[s.missed] ?? s.missed) + (s.window_seconds ? `, within ${duration(s.window_seconds)}` : ""),
+          "On failure": s.pause_on_failure ? "Pause" : "Continue",
+          Jitter: s.jitter_seconds > 0 && `Up to ${duration(s.jitter_seconds)}`,
+          Start: s.start && <Time exact at={s.start} />,
+          End: s.end && <Time exact at={s.end} />,
+          Runs: count(s.runs_started),
+          Skipped: count(s.ticks_skipped) + (s.ticks_missed ? `, of which ${count(s.ticks_missed)} missed` : ""),
+          Changed: <Time at={s.updated_at} />,
+        }}
+      />
+    </Card>
+  );
+}
+
+export function SchedulePage({ id: name }: { id: string }) {
+  const query = useQuery("/schedules/{name}", { name });
+  const s = query.error instanceof Problem && query.error.status === 404 ? undefined : query.data?.schedule;
+  return (
+    <Page
+      title={name}
+      crumbs={[["Schedules", href("/schedules")]]}
+      badges={s && <ScheduleState schedule={s} />}
+      summary={
+        s && (
+          <>
+            {`Inserts ${s.kind} at `}
+            <code>{s.cron}</code>
+            {` in ${s.zone}`}
+          </>
+        )
+      }
+      actions={s && <ScheduleActions schedule={s} />}
+    >
+      <Loaded query={query}>
+        {({ schedule, runs }) => (
+          <>
+            <Notices schedule={schedule} />
+            <div class="columns">
+              <div class="stack">
+                {schedule.backfill && <Backfill name={name} backfill={schedule.backfill} />}
+                <Runs schedule={schedule} runs={runs} />
+                <Card title="Job">{schedule.job === "(hidden)" ? <State state="hidden" /> : <Code text={pretty(schedule.job)} />}</Card>
+              </div>
+              <div class="stack">
+                <Card title="Next ticks">
+                  {schedule.next.length > 0 ? <Ticks ticks={schedule.next} /> : <p class="muted">{`None: it is ${schedule.state}.`}</p>}
+                  {schedule.notes?.map((note) => (
+                    <p key={note} class="muted small">
+                      {note}
+                    </p>
+                  ))}
+                </Card>
+                <Settings schedule={schedule} />
+              </div>
+            </div>
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
+}

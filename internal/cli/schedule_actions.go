@@ -1,0 +1,211 @@
+package cli
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/internal/human"
+	"github.com/coppicehq/coppice/internal/scheduleform"
+	"github.com/coppicehq/coppice/internal/view"
+)
+
+func (a *App) schedulePause() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "pause NAME",
+		Short: "Pause a schedule",
+		Long: `Skip a schedule's ticks until it is resumed.
+
+Runs in progress continue, a backfill in progress waits, and deployments do not lift the pause.
+--why is shown with the schedule as its note.`,
+		Example: `  coppice schedule pause nightly --why "the warehouse is being migrated"`,
+		Args:    operands("NAME"),
+		RunE: a.withSchedule(func(cmd *cobra.Command, target scheduleTarget) error {
+			s, err := target.scheduler.Pause(cmd.Context(), target.Name, a.flags.by)
+			if err != nil {
+				return err
+			}
+			result := view.ScheduleChange{Changed: target.PausedAt.IsZero() || s.Note != target.Note, Schedule: view.NewSchedule(s)}
+			done := "paused"
+			if !target.PausedAt.IsZero() {
+				done = "was already paused" + textIf(result.Changed, "; its note was replaced")
+			}
+			return a.writeResult(result, "schedule %s %s", s.Name, done)
+		}),
+	}
+	a.addChangeFlags(cmd)
+	addFormerName(cmd, "why", "note")
+	return cmd
+}
+
+func (a *App) scheduleResume() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "resume NAME",
+		Short: "Resume a paused schedule",
+		Long: `Resume a paused schedule with its next tick.
+
+The ticks of the pause are recorded as skipped. To run them, use "coppice schedule backfill".`,
+		Example: "  coppice schedule resume nightly",
+		Args:    operands("NAME"),
+		RunE: a.withSchedule(func(cmd *cobra.Command, target scheduleTarget) error {
+			s, err := target.scheduler.Resume(cmd.Context(), target.Name, a.flags.by)
+			if err != nil {
+				return err
+			}
+			result := view.ScheduleChange{Changed: !target.PausedAt.IsZero(), Schedule: view.NewSchedule(s)}
+			done := map[bool]string{true: "resumed", false: "was not paused"}[result.Changed]
+			if skipped := s.TicksSkipped - target.TicksSkipped; result.Changed && skipped > 0 {
+				defer a.hint("skipped during the pause: %s; to backfill, run coppice schedule backfill %s --from %s",
+					human.Plural(skipped, "tick"), s.Name, target.PausedAt.UTC().Format(time.RFC3339))
+			}
+			return a.writeResult(result, "schedule %s %s; %s", s.Name, done, describeNext(result.Schedule))
+		}),
+	}
+	a.addChangeFlags(cmd)
+	return cmd
+}
+
+func (a *App) scheduleTrigger() *cobra.Command {
+	var policy string
+	var overlap schedule.OverlapPolicy
+	cmd := &cobra.Command{
+		Use:   "trigger NAME",
+		Short: "Run a schedule now",
+		Long: `Run a schedule once, now, even if it is paused or has ended.
+
+The schedule's overlap policy applies unless --overlap replaces it. If the run is skipped, the exit
+code is 1. A schedule that is declared in code is run by its program, usually within a second.`,
+		Example: "  coppice schedule trigger nightly\n  coppice schedule trigger nightly --overlap allow --json | jq .run.job",
+		Args:    operands("NAME"),
+		PreRunE: func(cmd *cobra.Command, _ []string) (err error) {
+			if overlap, err = scheduleform.Overlap(policy); err != nil {
+				return usage(cmd, "--overlap: %v", err)
+			}
+			return nil
+		},
+		RunE: a.withSchedule(func(cmd *cobra.Command, target scheduleTarget) error {
+			runs, err := target.scheduler.Runs(cmd.Context(), target.Name, 0)
+			if err != nil {
+				return err
+			}
+			result := view.NewScheduleTrigger(target.Schedule, runs, overlap)
+			if result.InProgress > 0 && result.Overlap == string(schedule.OverlapCancel) {
+				if err := a.confirm(cmd, "This cancels "+human.Plural(result.InProgress, "run")+" in progress."); err != nil {
+					return err
+				}
+			}
+			run, err := target.scheduler.Trigger(cmd.Context(), target.Name, overlap, a.flags.by)
+			if err != nil {
+				return err
+			}
+			result.DryRun, result.Run = false, new(view.NewScheduleRun(run))
+			outcome := fmt.Sprintf("run %s: %s", run.State, result.Run.Explanation)
+			if result.Run.Job != 0 {
+				outcome = "started job " + run.JobID.String()
+			}
+			if err := a.writeResult(result, "schedule %s: %s", target.Name, outcome); err != nil || run.State != schedule.RunSkipped {
+				return err
+			}
+			if run.Reason == schedule.SkipOverlap {
+				a.hint("to run it anyway, pass --overlap allow, queue or cancel")
+			}
+			return errReported
+		}),
+	}
+	cmd.Flags().StringVar(&policy, "overlap", "", "if a run is in progress: skip, queue, cancel or allow")
+	a.addChangeFlags(cmd)
+	return cmd
+}
+
+// backfillFlags are the flags of "schedule backfill".
+type backfillFlags struct {
+	from, to, pace        string
+	rerun, dryRun, cancel bool
+}
+
+func (a *App) scheduleBackfill() *cobra.Command {
+	var f backfillFlags
+	cmd := &cobra.Command{
+		Use:   "backfill NAME",
+		Short: "Run a schedule's past ticks",
+		Long: `Count the ticks of a past range that have not run, and have the schedulers run them.
+
+Both ends are included, and times without an offset are in the schedule's zone. The ticks run oldest
+first. Unless the schedule allows overlap, each run waits for the one before.
+
+The command returns at once. "coppice schedule show" has the progress.`,
+		Example: `  coppice schedule backfill nightly --from 2026-03-01 --to 2026-03-31 --dry-run
+  coppice schedule backfill nightly --from 3d --pace 30/min
+  coppice schedule backfill nightly --cancel`,
+		Args: operands("NAME"),
+		PreRunE: func(cmd *cobra.Command, _ []string) error {
+			switch {
+			case f.cancel && f != backfillFlags{cancel: true}:
+				return usage(cmd, "--cancel cannot be used with the flags that describe a backfill")
+			case !f.cancel && f.from == "":
+				return usage(cmd, "--from is required")
+			case f.to == "" && cmd.Flags().Changed("to"):
+				return usage(cmd, "--to is empty (is a shell variable unset?); omit it to backfill until now")
+			}
+			return nil
+		},
+		RunE: a.withSchedule(func(cmd *cobra.Command, target scheduleTarget) error {
+			if !f.cancel {
+				return a.startBackfill(cmd, target, f)
+			}
+			if b := target.Backfill; b != nil && b.FinishedAt.IsZero() {
+				change := fmt.Sprintf("This cancels the backfill with %s of %s left.", human.Count(b.Ticks-b.Done), human.Plural(b.Ticks, "tick"))
+				if err := a.confirmReversible(cmd, change); err != nil {
+					return err
+				}
+			}
+			b, err := target.scheduler.CancelBackfill(cmd.Context(), target.Name, a.flags.by)
+			if err != nil {
+				return err
+			}
+			return a.writeResult(view.NewScheduleBackfill(b), "backfill of %s cancelled after %s of %s",
+				target.Name, human.Count(b.Done), human.Plural(b.Ticks, "tick"))
+		}),
+	}
+	cmd.Flags().StringVar(&f.from, "from", "", "first time or date of the range, or an age such as 3d")
+	cmd.Flags().StringVar(&f.to, "to", "", "last time or date of the range (default now)")
+	cmd.Flags().StringVar(&f.pace, "pace", "", "ticks to start per second, or e.g. 30/min (default: the schedule's)")
+	cmd.Flags().BoolVar(&f.rerun, "rerun", false, "include ticks that have already run")
+	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "count the ticks, without changing anything")
+	cmd.Flags().BoolVar(&f.cancel, "cancel", false, "end the backfill in progress")
+	a.addChangeFlags(cmd)
+	return cmd
+}
+
+func (a *App) startBackfill(cmd *cobra.Command, target scheduleTarget, f backfillFlags) error {
+	ctx := cmd.Context()
+	now, err := target.store.Now(ctx)
+	if err != nil {
+		return err
+	}
+	options, err := scheduleform.Backfill(f.from, f.to, f.pace, target.Definition, now)
+	if err != nil {
+		return err
+	}
+	options.Rerun, options.DryRun = f.rerun, true
+	b, err := target.scheduler.Backfill(ctx, target.Name, options, a.flags.by)
+	if err != nil {
+		return err
+	}
+	count := fmt.Sprintf("%s from %s to %s", human.Plural(b.Ticks, "tick"), human.Time(&b.From), human.Time(&b.To)) +
+		textIf(b.AlreadyRun > 0, ", leaving out "+human.Count(b.AlreadyRun)+" that already ran (see --rerun)")
+	if f.dryRun || b.Ticks == 0 {
+		return a.writeResult(view.NewScheduleBackfill(b), "would run %s; no changes made", count)
+	}
+	if err := a.confirm(cmd, "This runs "+count+"."); err != nil {
+		return err
+	}
+	options.DryRun = false
+	if b, err = target.scheduler.Backfill(ctx, target.Name, options, a.flags.by); err != nil {
+		return err
+	}
+	defer a.hint("for its progress, run coppice schedule show %s", target.Name)
+	return a.writeResult(view.NewScheduleBackfill(b), "backfill of %s started", human.Plural(b.Ticks, "tick"))
+}

@@ -1,0 +1,97 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/cron"
+	"github.com/coppicehq/coppice/internal/human"
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+func (a *App) scheduleShow() *cobra.Command {
+	var limit int
+	cmd := &cobra.Command{
+		Use:   "show NAME",
+		Short: "Show a schedule, its runs and its skipped ticks",
+		Long: `Show a schedule's settings and next ticks, its last runs, and what was skipped and why.
+
+Ticks are in the schedule's time zone. To inspect a run, pass its TREE to "coppice tree show".`,
+		Example: "  coppice schedule show nightly\n  coppice schedule show nightly --json | jq .schedule.job",
+		Args:    operands("NAME"),
+		RunE: a.withSchedule(func(cmd *cobra.Command, target scheduleTarget) error {
+			runs, err := target.scheduler.Runs(cmd.Context(), target.Name, limit)
+			if err != nil {
+				return err
+			}
+			detail := view.NewScheduleDetail(target.Schedule, runs)
+			defer a.hintScheduler(detail.Schedule)
+			if a.flags.json {
+				return a.WriteJSON(detail)
+			}
+			if err := a.WriteFields(a.scheduleFields(detail.Schedule)...); err != nil || len(runs) == 0 {
+				return err
+			}
+			fmt.Fprintln(a.Out)
+			return a.writeScheduleRuns(detail.Runs, detail.Schedule.Zone)
+		}),
+	}
+	boundedInt(cmd, &limit, "runs", 10, 1, store.MaxPage, "maximum number of runs and skipped ticks")
+	a.addJSONFlag(cmd)
+	return cmd
+}
+
+// scheduleFields describes a schedule. Fields without a value are not printed.
+func (a *App) scheduleFields(s view.Schedule) []term.Field {
+	seconds := func(n float64) string { return human.Duration(time.Duration(n * float64(time.Second))) }
+	fields := []term.Field{
+		{"schedule", s.Name},
+		{"state", a.scheduleState(s)},
+		{"paused", textIf(s.PausedAt != nil, human.Time(s.PausedAt)+" by "+human.OneLine(s.PausedBy, 200))},
+		{"pause note", human.OneLine(s.PauseNote, 2000)},
+		{"error", textIf(s.Error != "", human.OneLine(s.Error, 2000)+" ("+human.Time(s.ErrorAt)+")")},
+		{"lag", textIf(s.Overdue, seconds(s.LagSeconds))},
+		{"cron", human.OneLine(s.Cron, cron.MaxLength)},
+		{"zone", s.Zone},
+		{"note", strings.Join(s.Notes, " ")},
+		{"declared by", human.OneLine(s.Owner, 200)},
+		{"kind", human.OneLine(s.Kind, tree.MaxKindBytes)},
+		{"queues", human.OneLine(strings.Join(s.Queues, ", "), 2000)},
+		{"job", formatJSON(s.Job)},
+		{"jitter", textIf(s.JitterSeconds > 0, seconds(s.JitterSeconds))},
+		{"start", human.Time(s.Start)},
+		{"end", human.Time(s.End)},
+		{"overlap", s.Overlap},
+		{"missed", s.Missed + textIf(s.WindowSeconds > 0, ", within "+seconds(s.WindowSeconds)) +
+			textIf(s.Missed == string(schedule.MissedAll), fmt.Sprintf(", %g/s", s.Pace))},
+		{"on failure", textIf(s.PauseOnFailure, "pause")},
+		{"runs", fmt.Sprintf("%s started, %s skipped", human.Count(s.RunsStarted), human.Plural(s.TicksSkipped, "tick"))},
+	}
+	if b := s.Backfill; b != nil {
+		fields = append(fields, term.Field{"backfill", fmt.Sprintf("%s: %s of %s from %s to %s",
+			b.State, human.Count(b.Done), human.Plural(b.Ticks, "tick"), human.Time(&b.From), human.Time(&b.To))})
+	}
+	const shownTicks = 5
+	return append(fields, term.Field{"next ticks", strings.Join(view.List(s.Next[:min(len(s.Next), shownTicks)], formatTick), "\n")})
+}
+
+func (a *App) writeScheduleRuns(runs []view.ScheduleRun, zone string) error {
+	location, _ := cron.LoadZone(zone) // nil if this program does not know it
+	location = cmp.Or(location, time.UTC)
+	t := term.NewTable("scheduled", "cause", "state", "tree>", "detail")
+	for _, r := range runs {
+		detail := r.Explanation + textIf(r.BlockedBy != 0, " (job "+r.BlockedBy.String()+")") +
+			textIf(r.Ticks > 1, "; through "+formatTick(r.Through.In(location)))
+		t.AddRow(formatTick(r.ScheduledAt.In(location)), r.Cause, a.paintState(tree.State(r.State)),
+			cmp.Or(textIf(r.Job != 0, r.Job.String()), "-"), detail)
+	}
+	return a.WriteTable(t)
+}

@@ -1,0 +1,181 @@
+package cli
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	schedules "github.com/coppicehq/coppice/internal/store/schedule"
+	"github.com/coppicehq/coppice/internal/storetest"
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// schedule runs a schedule command. Its words are split at spaces, and more are passed as they are.
+func (f *fixture) schedule(words string, more ...string) result {
+	f.t.Helper()
+	return f.run(append(strings.Fields("schedule "+words), more...)...)
+}
+
+func (f *fixture) scheduleDetail(name string) view.ScheduleDetail {
+	f.t.Helper()
+	return readJSON[view.ScheduleDetail](f.schedule("show --json " + name))
+}
+
+func TestScheduleCommands(t *testing.T) { //nolint:tparallel // the subtests share a database
+	t.Parallel()
+	f := newFixture(t)
+	for name, test := range map[string]func(*testing.T, *fixture){
+		"create, update and delete": testScheduleEdits, "pause and trigger": testScheduleActions, "backfill": testScheduleBackfill,
+		"declared in code": testDeclaredSchedule, "run": testScheduleRun,
+	} {
+		t.Run(name, func(t *testing.T) {
+			f.console.t = t
+			f.exec(`DELETE FROM {s}.schedules; DELETE FROM {s}.schedule_runs; DELETE FROM {s}.jobs`)
+			test(t, f)
+		})
+	}
+}
+
+func testScheduleEdits(t *testing.T, f *fixture) {
+	t.Helper()
+	create := "create digest --kind mail --queue out --start 2090-01-01 --zone europe/berlin --missed ALL --pace 30/min --jitter 5m"
+	more := []string{"--cron", ` '30 7  * * *' `, "--args", `{"id":12345678901234567890,"to":"<a>"}`}
+	require.Regexp(t, `next ticks +Sun 2090-01-01 07:30:00 \+01:00\n +Mon`, f.schedule(create+" --dry-run", more...).ok())
+	require.Contains(t, f.schedule("list").err, "no schedules found")
+	require.Equal(t, "schedule digest created; next tick: Sun 2090-01-01 07:30:00 +01:00\n", f.schedule(create, more...).ok())
+	f.schedule(create+" --dry-run", more...).fails(exitFailed, "use coppice schedule update")
+	require.Regexp(t, `digest +active +30 7 \* \* \* +Europe/Berlin +mail +- +2090-01-01 06:30:00 UTC`, f.schedule("list").ok())
+
+	before := f.scheduleDetail("digest").Schedule
+	require.Equal(t, []any{"all", 0.5, 300.0}, []any{before.Missed, before.Pace, before.JitterSeconds})
+	require.Contains(t, f.schedule("update digest --zone Asia/Tokyo --dry-run").ok(), "+09:00")
+	require.Contains(t, f.schedule("update digest --queue out --jitter 300s").ok(), "already had these settings")
+	require.Equal(t, before, f.scheduleDetail("digest").Schedule)
+
+	changed := readJSON[view.ScheduleChange](f.schedule("update digest --json --kind letter --jitter none --end 2090-01-02 --cron",
+		"CRON_TZ=Asia/Tokyo 0 22 * * *"))
+	require.True(t, changed.Changed)
+	require.Zero(t, changed.Schedule.JitterSeconds)
+	require.Equal(t, []string{"Sun 2090-01-01 22:00:00 +09:00", "Mon 2090-01-02 22:00:00 +09:00"}, view.List(changed.Schedule.Next, formatTick))
+	require.Contains(t, f.schedule("show digest").ok(), `{"kind":"letter","args":{"id":12345678901234567890,"to":"<a>"},"queue":"out"}`)
+
+	f.schedule("update digest --end 2089-01-01").fails(exitUsage, "before the start")
+	f.schedule("update digest --job", `{"kind": "k", "childs": []}`).fails(exitUsage, "childs: unknown field")
+	f.schedule("create a/b --cron @daily --kind k").fails(exitUsage, "invalid name")
+	f.schedule("show digets").fails(exitFailed, `did you mean "digest"?`)
+
+	f.schedule("delete digest").fails(exitUsage, "pass --yes")
+	require.Equal(t, "schedule digest deleted\n", f.schedule("delete digest --yes --why retired").ok())
+	require.Contains(t, f.run("audit", "--action", "schedule delete").ok(), "retired")
+	f.schedule("show digest").fails(exitFailed, "no such schedule")
+}
+
+func testScheduleActions(t *testing.T, f *fixture) {
+	t.Helper()
+	f.stdin = `{"kind": "report", "children": [{"kind": "part", "queue": "parts"}]}`
+	f.schedule("create report --job @- --start 2090-01-01 --cron @daily").ok()
+	require.Equal(t, "schedule report paused\n", f.schedule("pause report --actor ann --note migrating").ok())
+	require.Regexp(t, `paused .* by ann\npause note +migrating`, f.schedule("show report").ok())
+
+	first := readJSON[view.ScheduleTrigger](f.schedule("trigger report --json")).Run
+	require.Contains(t, f.run("tree", "show", first.Job.String()).ok(), "part")
+	f.schedule("trigger report").fails(exitFailed, "pass --overlap")
+	require.Contains(t, f.schedule("show report").ok(), "an earlier run was in progress (job "+first.Job.String()+")")
+	f.schedule("trigger report --overlap cancel").fails(exitUsage, "This cancels 1 run in progress.")
+	require.Contains(t, f.schedule("trigger report --overlap allow").ok(), "started job")
+
+	require.Contains(t, f.schedule("resume report").ok(), "resumed; next tick: Sun 2090-01-01")
+	require.Contains(t, f.schedule("resume report").ok(), "was not paused")
+}
+
+func testScheduleBackfill(t *testing.T, f *fixture) {
+	t.Helper()
+	f.schedule("create daily --kind k --zone Europe/Berlin --overlap allow --end 2025-12-31 --cron", "30 0 * * *").ok()
+	const march = "backfill daily --from 2025-03-01 --to 2025-03-31 --pace 1/h"
+	require.Equal(t, "would run 31 ticks from 2025-02-28 23:00:00 UTC to 2025-03-31 21:59:59 UTC; no changes made\n",
+		f.schedule(march+" --dry-run --pace 1/min").ok())
+	f.schedule(march+" --yes").fails(exitUsage, "invalid pace")
+	f.schedule(march+" --pace 4/h").fails(exitUsage, "This runs 31 ticks")
+	require.Nil(t, f.scheduleDetail("daily").Schedule.Backfill)
+
+	require.Equal(t, "backfill of 31 ticks started\n", f.schedule(march+" --pace 4/h --yes").ok())
+	f.schedule(march+" --pace 1 --yes").fails(exitFailed, "a backfill is in progress")
+	require.Equal(t, "1 run started\n", f.schedule("run --once").ok())
+	require.Regexp(t, `(?s)running: 1 of 31 ticks.*Sat 2025-03-01 00:30:00 \+01:00 +backfill +running`, f.schedule("show daily").ok())
+	require.Contains(t, f.schedule("backfill daily --cancel").ok(), "cancelled after 1 of 31 ticks")
+	require.Contains(t, f.schedule(march+" --pace 1 --dry-run").ok(), "leaving out 1 that already ran")
+	f.schedule("backfill daily --from", "in 1h").fails(exitUsage, "--from: it is in the future")
+}
+
+func testDeclaredSchedule(t *testing.T, f *fixture) {
+	t.Helper()
+	client, err := engine.NewClient(f.Pool, engine.ClientConfig{})
+	require.NoError(t, err)
+	program, err := schedule.New(client, schedule.Config{Owner: "shop", Schedules: []schedule.Definition{
+		{Name: "sweep", Cron: "CRON_TZ=Asia/Tokyo @daily", Start: time.Date(2090, 1, 1, 0, 0, 0, 0, time.UTC), Job: tree.New(storetest.Task{})},
+	}})
+	require.NoError(t, err)
+	_, err = program.RunDue(t.Context())
+	require.NoError(t, err)
+
+	require.Regexp(t, `zone +Asia/Tokyo\ndeclared by +shop`, f.schedule("show sweep").ok())
+	f.schedule("update sweep --cron @hourly --dry-run").fails(exitFailed, "declared in the code of shop")
+	f.schedule("delete sweep").fails(exitFailed, "declared in the code of shop")
+	require.Contains(t, f.schedule("trigger sweep").ok(), "run requested: waiting for the program")
+	f.exec(`UPDATE {s}.schedules SET due_at = now() - interval '1 hour'`)
+	require.Contains(t, f.schedule("list").ok(), "active (overdue)")
+	require.Contains(t, f.schedule("show sweep").err, "no scheduler is running it; start shop")
+}
+
+func testScheduleRun(t *testing.T, f *fixture) {
+	t.Helper()
+	f.schedule("create weekly --kind k --cron @weekly --overlap allow").ok()
+	require.NoError(t, schedules.SkipTime(t.Context(), pgdb.Of(f.store), 3*7*24*time.Hour))
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	ended := make(chan result, 1)
+	go func() { ended <- f.runUntil(ctx, "schedule", "run") }()
+	require.Eventually(t, func() bool { return f.scheduleDetail("weekly").Schedule.RunsStarted > 0 }, storetest.Timeout, 10*time.Millisecond)
+	interrupt()
+	(<-ended).ok()
+	require.Contains(t, f.schedule("show weekly").ok(), "2 ticks: no scheduler handled them in time; through Sun")
+
+	f.schedule("pause weekly").ok()
+	require.NoError(t, schedules.SkipTime(t.Context(), pgdb.Of(f.store), 7*24*time.Hour))
+	require.Contains(t, f.schedule("resume weekly").err, "skipped during the pause: 1 tick; to backfill, run coppice schedule backfill weekly")
+
+	require.NoError(t, schedules.SkipTime(t.Context(), pgdb.Of(f.store), 7*24*time.Hour))
+	require.Empty(t, f.run("reaper", "run", "--no-schedules").err)
+	require.Contains(t, f.run("reaper", "run").err, "1 scheduled run started")
+}
+
+func TestScheduleFlagsAreCheckedBeforeConnecting(t *testing.T) {
+	t.Parallel()
+	for words, want := range map[string]string{
+		"create s --kind k":                  "--cron is required",
+		"create s --cron @daily":             "--kind or --job is required",
+		"create s --cron @reboot --kind k":   "--cron: invalid cron expression",
+		"update s":                           "nothing to change",
+		"update s --zone Berlin":             "--zone: unknown time zone",
+		"update s --end=":                    "--end is empty",
+		"update s --end 30d":                 `write it like "in 30d"`,
+		"update s --jitter 5":                "--jitter: ambiguous duration",
+		"update s --overlap forbid":          "expected one of skip, queue, cancel, allow",
+		"update s --job tree.json":           "put @ before its name",
+		`update s --args "(hidden)"`:         "placeholder",
+		"trigger s --overlap maybe":          "--overlap: invalid policy",
+		"backfill s":                         "--from is required",
+		"backfill s --cancel --dry-run":      "--cancel cannot be used",
+		"backfill s --from 2025-01-01 --to=": "--to is empty",
+		"run --json":                         "requires --once",
+	} {
+		newConsole(t).run(strings.Fields("schedule "+words)...).fails(exitUsage, want)
+	}
+}

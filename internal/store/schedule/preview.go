@@ -1,0 +1,55 @@
+package schedule
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+)
+
+// The dry runs in this file make their change and roll it back, so they fail exactly when the change would.
+
+// PreviewCreate returns the schedule that [Create] would add.
+func PreviewCreate(ctx context.Context, db *pgdb.DB, def Definition, by jobsql.By) (out Schedule, err error) {
+	p, err := Prepare(def)
+	if err == nil {
+		err = db.Transact(ctx, txOptions(), func(tx pgx.Tx) error {
+			s, err := insert(ctx, db, tx, p, "", by)
+			if err != nil {
+				return err
+			}
+			return s.preview(ctx, &out)
+		})
+	}
+	return out, wrap(db, "create", def.Name, err)
+}
+
+// PreviewUpdate returns a schedule as [Update] would leave it.
+func PreviewUpdate(ctx context.Context, db *pgdb.DB, name string, edit func(*Definition) error, by jobsql.By) (out Schedule, err error) {
+	err = modify(ctx, db, "update", name, func(s *locked) error {
+		if err := s.update(ctx, edit, by); err != nil {
+			return err
+		}
+		return s.preview(ctx, &out)
+	})
+	return out, err
+}
+
+// PreviewDelete returns the error that [Delete] would.
+func PreviewDelete(ctx context.Context, db *pgdb.DB, name string) error {
+	return modify(ctx, db, "delete", name, func(s *locked) error { return cmp.Or(s.checkDelete(), pgdb.ErrRollback) })
+}
+
+// preview saves the schedule, reads it as [Get] does, and asks for a rollback.
+func (s *locked) preview(ctx context.Context, out *Schedule) error {
+	s.plan()
+	err := s.save(ctx)
+	if err == nil {
+		rows, _ := s.tx.Query(ctx, s.db.SQL(getSQL), s.Name) //nolint:sqlclosecheck // CollectOneRow closes them, and returns the error
+		*out, err = pgx.CollectOneRow(rows, rowToSchedule)
+	}
+	return cmp.Or(err, pgdb.ErrRollback)
+}

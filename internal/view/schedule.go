@@ -1,0 +1,204 @@
+package view
+
+import (
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/cron"
+	"github.com/coppicehq/coppice/internal/human"
+	"github.com/coppicehq/coppice/internal/store/schedule"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Schedule is the settings and the status of a recurring job.
+type Schedule struct {
+	Name   string          `json:"name"`
+	State  string          `json:"state"` // active, paused, ended (no more ticks) or removed (its program no longer declares it)
+	Cron   string          `json:"cron"`
+	Zone   string          `json:"zone"`
+	Notes  []string        `json:"notes,omitempty"` // what may be surprising about the ticks, for people
+	Owner  string          `json:"owner"`           // the program that declares it; empty: it is managed at run time
+	Kind   string          `json:"kind"`            // of the root job
+	Queues []string        `json:"queues"`          // of all its jobs, the root's first
+	Job    json.RawMessage `json:"job,omitempty"`   // a tree document, or "(hidden)"; omitted in a list
+
+	JitterSeconds  float64    `json:"jitter_seconds"`
+	Start          *time.Time `json:"start"`
+	End            *time.Time `json:"end"`
+	Missed         string     `json:"missed"`         // which missed ticks run: skip (none), latest or all
+	WindowSeconds  float64    `json:"window_seconds"` // older missed ticks never run; 0: no limit
+	Pace           float64    `json:"pace"`           // missed ticks started per second
+	Overlap        string     `json:"overlap"`        // what a tick does while a run is in progress: skip, queue, cancel or allow
+	PauseOnFailure bool       `json:"pause_on_failure"`
+
+	CreatedAt time.Time  `json:"created_at"`
+	UpdatedAt time.Time  `json:"updated_at"`
+	PausedAt  *time.Time `json:"paused_at"`
+	PausedBy  string     `json:"paused_by,omitempty"`
+	PauseNote string     `json:"pause_note,omitempty"`
+
+	Next     []time.Time       `json:"next"` // up to ten ticks, without jitter; none unless it is active
+	Last     *ScheduleRun      `json:"last,omitempty"`
+	Backfill *ScheduleBackfill `json:"backfill,omitempty"` // the newest
+
+	LagSeconds   float64    `json:"lag_seconds"`     // how long it has been waiting for a scheduler
+	Overdue      bool       `json:"overdue"`         // it has waited for more than a minute
+	Error        string     `json:"error,omitempty"` // why its last tick failed
+	ErrorAt      *time.Time `json:"error_at"`
+	RunsStarted  int64      `json:"runs_started"`
+	TicksSkipped int64      `json:"ticks_skipped"` // for any reason
+	TicksMissed  int64      `json:"ticks_missed"`  // the part of ticks_skipped that no scheduler handled in time
+}
+
+// ScheduleRun is what became of a tick, or of consecutive ticks that were skipped for the same reason.
+type ScheduleRun struct {
+	ID          int64      `json:"id"`
+	ScheduledAt time.Time  `json:"scheduled_at"`
+	Through     time.Time  `json:"through"` // the last of several skipped ticks; otherwise scheduled_at
+	Ticks       int64      `json:"ticks"`
+	Cause       string     `json:"cause"`                // tick, trigger or backfill
+	State       string     `json:"state"`                // requested, queued, skipped, running, stalled, completed, cancelled, dead or ended
+	Reason      string     `json:"reason,omitempty"`     // why it was skipped: missed, overlap, paused or duplicate
+	Job         tree.ID    `json:"job,omitempty"`        // the root that was inserted
+	BlockedBy   tree.ID    `json:"blocked_by,omitempty"` // the job because of which it was skipped
+	StartedAt   *time.Time `json:"started_at"`
+	Explanation string     `json:"explanation,omitempty"` // of the state, for people
+}
+
+// ScheduleBackfill is the plan and the progress of a backfill.
+type ScheduleBackfill struct {
+	State      string     `json:"state"` // planned (a dry run), running, paused, done or cancelled
+	From       time.Time  `json:"from"`
+	To         time.Time  `json:"to"`
+	Pace       float64    `json:"pace"` // ticks started per second
+	Rerun      bool       `json:"rerun"`
+	Ticks      int64      `json:"ticks"`       // to run
+	AlreadyRun int64      `json:"already_run"` // ticks of the range that are left out
+	Done       int64      `json:"done"`        // ticks handled so far
+	Actor      string     `json:"actor,omitempty"`
+	StartedAt  *time.Time `json:"started_at"`
+	FinishedAt *time.Time `json:"finished_at"`
+}
+
+// ScheduleDetail is a schedule with its recent runs.
+type ScheduleDetail struct {
+	Schedule Schedule      `json:"schedule"`
+	Runs     []ScheduleRun `json:"runs"` // newest first, with the skipped ticks
+}
+
+// ScheduleChange is the result of creating, changing, pausing, resuming or deleting a schedule.
+type ScheduleChange struct {
+	DryRun   bool     `json:"dry_run"`
+	Changed  bool     `json:"changed"`  // false: it already was as requested
+	Schedule Schedule `json:"schedule"` // as it now is, or as it was if it is deleted
+}
+
+// ScheduleTrigger is the result of running a schedule at once.
+type ScheduleTrigger struct {
+	DryRun     bool         `json:"dry_run"`
+	Overlap    string       `json:"overlap"`       // the policy that applies
+	InProgress int          `json:"in_progress"`   // earlier runs that had not ended
+	Run        *ScheduleRun `json:"run,omitempty"` // omitted in a dry run
+}
+
+// SchedulePass is the result of handling the ticks that are due.
+type SchedulePass struct {
+	Started int `json:"started"` // runs
+}
+
+// NewSchedule returns the view of a schedule. Its ticks have the offset of its zone.
+func NewSchedule(s schedule.Schedule) Schedule {
+	out := Schedule{
+		Name: s.Name, State: string(s.State), Cron: s.Cron, Zone: s.Zone, Owner: s.Owner, Kind: s.Kind, Queues: orEmpty(s.Queues),
+		Job: s.Document, JitterSeconds: s.Jitter.Seconds(), Start: encodable(orNil(s.Start)), End: encodable(orNil(s.End)),
+		Missed: string(s.Missed), WindowSeconds: s.Window.Seconds(), Pace: s.Pace, Overlap: string(s.Overlap),
+		PauseOnFailure: s.PauseOnFailure, CreatedAt: s.CreatedAt, UpdatedAt: s.UpdatedAt, PausedAt: orNil(s.PausedAt),
+		PausedBy: s.PausedBy, PauseNote: s.Note, Next: orEmpty(s.Next), LagSeconds: s.Lag.Seconds(), Overdue: s.Overdue,
+		Error: s.Error, ErrorAt: orNil(s.ErrorAt), RunsStarted: s.RunsStarted, TicksSkipped: s.TicksSkipped, TicksMissed: s.TicksMissed,
+	}
+	if expr, err := cron.Parse(s.Cron, s.Zone); err == nil { // a newer release may have stored it
+		out.Cron, out.Zone, out.Notes = expr.String(), expr.Location().String(), expr.Notes()
+		out.Next = List(s.Next, func(at time.Time) time.Time { return at.In(expr.Location()) })
+	}
+	if s.Last != nil {
+		out.Last = new(NewScheduleRun(*s.Last))
+	}
+	if s.Backfill != nil {
+		out.Backfill = new(NewScheduleBackfill(*s.Backfill))
+	}
+	return out
+}
+
+// NewScheduleDetail returns the view of a schedule with its runs.
+func NewScheduleDetail(s schedule.Schedule, runs []schedule.Run) ScheduleDetail {
+	return ScheduleDetail{NewSchedule(s), List(runs, NewScheduleRun)}
+}
+
+// NewScheduleRun returns the view of a run.
+func NewScheduleRun(r schedule.Run) ScheduleRun {
+	out := ScheduleRun{
+		ID: r.ID, ScheduledAt: r.ScheduledAt, Through: r.Through, Ticks: r.Ticks, Cause: string(r.Cause), State: string(r.State),
+		Reason: string(r.Reason), Job: r.JobID, StartedAt: orNil(r.StartedAt), Explanation: explainRun(r),
+	}
+	if r.State == schedule.RunSkipped {
+		out.Job, out.BlockedBy = 0, r.JobID
+	}
+	return out
+}
+
+func explainRun(r schedule.Run) string {
+	switch r.State {
+	case schedule.RunRequested:
+		return "waiting for the program that declares the schedule"
+	case schedule.RunQueued:
+		return "waiting for an earlier run to end"
+	case schedule.RunStalled:
+		return "a dead letter blocks its tree"
+	case schedule.RunEnded:
+		return "its job is no longer in the history"
+	}
+	reason := map[schedule.SkipReason]string{
+		schedule.SkipMissed: "no scheduler handled it in time", schedule.SkipOverlap: "an earlier run was in progress",
+		schedule.SkipPaused: "the schedule was paused", schedule.SkipDuplicate: "a live job held its dedup key",
+	}[r.Reason]
+	switch {
+	case r.Ticks <= 1:
+		return reason
+	case r.Reason == schedule.SkipMissed:
+		reason = "no scheduler handled them in time"
+	}
+	return fmt.Sprintf("%s: %s", human.Plural(r.Ticks, "tick"), reason)
+}
+
+// NewScheduleBackfill returns the view of a backfill.
+func NewScheduleBackfill(b schedule.Backfill) ScheduleBackfill {
+	state := "running"
+	switch {
+	case b.StartedAt.IsZero():
+		state = "planned"
+	case b.Cancelled:
+		state = "cancelled"
+	case !b.FinishedAt.IsZero():
+		state = "done"
+	case b.Paused:
+		state = "paused"
+	}
+	return ScheduleBackfill{
+		state, b.From, b.To, b.Pace, b.Rerun, b.Ticks, b.AlreadyRun, b.Done, b.Actor, orNil(b.StartedAt), orNil(b.FinishedAt),
+	}
+}
+
+// NewScheduleTrigger returns the dry run of a trigger, given all the schedule's runs. An empty overlap means the schedule's.
+func NewScheduleTrigger(s schedule.Schedule, runs []schedule.Run, overlap schedule.OverlapPolicy) ScheduleTrigger {
+	if overlap == "" {
+		overlap = s.Overlap
+	}
+	out := ScheduleTrigger{DryRun: true, Overlap: string(overlap)}
+	for _, r := range runs {
+		if r.State == schedule.RunRunning || r.State == schedule.RunStalled {
+			out.InProgress++
+		}
+	}
+	return out
+}
