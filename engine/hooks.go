@@ -36,6 +36,7 @@ type Hooks struct {
 	BeforeInsert func(ctx context.Context, in *Insertion) (context.Context, error)
 	// AfterInsert reports the end of every insert that passed validation, whether it succeeded or not. ctx has the
 	// values of the context from BeforeInsert, and is never cancelled. If in.InTx is set, the caller may still roll back.
+	// After a refusal by an earlier set of hooks, it is called although this set's BeforeInsert was not.
 	AfterInsert func(ctx context.Context, in *Insertion, result InsertResult)
 
 	// Middleware wraps every attempt of the client's workers, outside [WorkerConfig.Middleware]. [Client.AddHooks] calls it

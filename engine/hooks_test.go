@@ -205,23 +205,31 @@ func TestOutcomeHookReportsWhatTheDatabaseRecorded(t *testing.T) {
 		{returns(engine.Snooze(time.Hour)), engine.Outcome{Status: engine.StatusSnoozed, Delay: time.Hour}, tree.Scheduled},
 		{
 			returns(engine.RetryAfter(time.Hour, errBoom)),
-			engine.Outcome{Status: engine.StatusRetrying, Failure: tree.OutcomeError, Delay: time.Hour}, tree.Scheduled,
+			engine.Outcome{Status: engine.StatusRetrying, Failure: tree.OutcomeError, Delay: time.Hour},
+			tree.Scheduled,
 		},
 		{returns(engine.Cancel(errBoom)), engine.Outcome{Status: engine.StatusCancelled}, tree.Cancelled},
 		{
 			returns(engine.Fatal(errBoom)),
-			engine.Outcome{Status: engine.StatusDead, Failure: tree.OutcomeError, Reason: tree.ReasonFatal}, tree.Dead,
+			engine.Outcome{Status: engine.StatusDead, Failure: tree.OutcomeError, Reason: tree.ReasonFatal},
+			tree.Dead,
 		},
 		{returns(engine.FanOut(tree.New(leaf{}))), engine.Outcome{Status: engine.StatusFannedOut}, tree.Waiting},
-		{overrule(`closing = 'cancelled'`, errBoom), engine.Outcome{Status: engine.StatusCancelled, Failure: tree.OutcomeError}, tree.Cancelled},
+		{
+			overrule(`closing = 'cancelled'`, errBoom),
+			engine.Outcome{Status: engine.StatusCancelled, Failure: tree.OutcomeError},
+			tree.Cancelled,
+		},
 		{overrule(`closing = 'cancelled'`, engine.FanOut()), engine.Outcome{Status: engine.StatusCancelled}, tree.Cancelled},
 		{
 			overrule(`closing = 'by_hand'`, errBoom),
-			engine.Outcome{Status: engine.StatusDead, Failure: tree.OutcomeError, Reason: tree.ReasonByHand}, tree.Dead,
+			engine.Outcome{Status: engine.StatusDead, Failure: tree.OutcomeError, Reason: tree.ReasonByHand},
+			tree.Dead,
 		},
 		{
 			overrule(`state = 'scheduled', run_at = now() + interval '1 day', worker_id = NULL`, nil),
-			engine.Outcome{Status: engine.StatusLost}, tree.Scheduled,
+			engine.Outcome{Status: engine.StatusLost},
+			tree.Scheduled,
 		},
 	} {
 		results <- c.run
@@ -320,4 +328,56 @@ func TestBrokenHooksAffectNeitherJobsNorOtherHooks(t *testing.T) {
 	require.EqualValues(t, jobs, panicked.Load())
 	require.Positive(t, resumed.Load())
 	require.Less(t, resumed.Load(), int32(jobs), "a full queue drops events")
+}
+
+func TestDeadLettersAreReadOnlyForHooks(t *testing.T) {
+	t.Parallel()
+	var reads atomic.Int32
+	k := newFixture(t).intercepted(8, func(_ context.Context, sql string, _ []any) string {
+		if strings.Contains(sql, "stalled_at = now() AS stalled") {
+			reads.Add(1)
+		}
+		return ""
+	})
+	k.AddHooks(engine.Hooks{OnPass: func(engine.Pass) {}})
+	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
+		if job.Args.N > 0 {
+			return nil, nil
+		}
+		return nil, engine.Fatal(errors.New("boom"))
+	})
+	k.work(engine.WorkerConfig{})
+	k.await(k.insert(tree.New(roll{}, tree.OnDead(tree.Fail)).Add(tree.New(task{}), tree.New(leaf{}))).ID, tree.Dead)
+	o := observe(k.Client)
+	k.await(k.insert(tree.New(task{1})).ID, tree.Completed)
+	require.Zero(t, reads.Load(), "neither without a hook, nor for a completion")
+	k.insert(tree.New(task{}))
+	receive(t, o.dead)
+	require.EqualValues(t, 1, reads.Load())
+}
+
+func TestOutcomeIsUnknownIfAResentWriteFindsNoClaim(t *testing.T) {
+	t.Parallel()
+	var cut atomic.Bool
+	k := newFixture(t).intercepted(8, func(_ context.Context, sql string, _ []any) string {
+		if strings.Contains(sql, "AS cancels") && !cut.Swap(true) {
+			return `SELECT pg_terminate_backend(pg_backend_pid())`
+		}
+		return ""
+	})
+	o := observe(k.Client)
+	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
+		if job.Args.N == 0 { // as if the first write had committed
+			_, err := k.db.Pool.Exec(ctx, `DELETE FROM coppice.jobs WHERE id = $1`, job.ID)
+			return nil, err
+		}
+		return nil, nil
+	})
+	k.work(engine.WorkerConfig{})
+	k.insert(tree.New(task{}))
+	require.Equal(t, engine.StatusUnknown, receive(t, o.outcomes).Status)
+	cut.Store(false)
+	k.insert(tree.New(task{1}))
+	require.Equal(t, engine.StatusCompleted, receive(t, o.outcomes).Status)
+	require.True(t, cut.Load())
 }

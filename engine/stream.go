@@ -226,7 +226,8 @@ func (c *Client) stream(
 		added := Streamed{ID: parent}
 		err = c.addChunk(ctx, &added, plan, size)
 		call.end(nil, added, err)
-		out.Made, out.Found, out.Dead, out.Skipped = out.Made+added.Made, out.Found+added.Found, out.Dead+added.Dead, out.Skipped+added.Skipped
+		out.Made, out.Found = out.Made+added.Made, out.Found+added.Found
+		out.Dead, out.Skipped = out.Dead+added.Dead, out.Skipped+added.Skipped
 		return err
 	}
 	for child, err := range children {

@@ -75,12 +75,15 @@ func (c *Config) openPool() (*pgxpool.Pool, error) {
 // warnings is a log handler that omits everything below the level Warn.
 type warnings struct{ slog.Handler }
 
+// Enabled implements [slog.Handler].
 func (w warnings) Enabled(ctx context.Context, level slog.Level) bool {
 	return level >= slog.LevelWarn && w.Handler.Enabled(ctx, level)
 }
 
+// WithAttrs implements [slog.Handler].
 func (w warnings) WithAttrs(attrs []slog.Attr) slog.Handler {
 	return warnings{w.Handler.WithAttrs(attrs)}
 }
 
+// WithGroup implements [slog.Handler].
 func (w warnings) WithGroup(name string) slog.Handler { return warnings{w.Handler.WithGroup(name)} }

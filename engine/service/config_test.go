@@ -53,7 +53,8 @@ func TestPoolsAndSingleUse(t *testing.T) {
 	require.NoError(t, db.Pool.Ping(t.Context()), "the caller's pool stays open")
 	require.ErrorIs(t, borrowed.Run(t.Context()), service.ErrStarted)
 
-	own := newService(t, service.Config{URL: db.URL, Worker: engine.WorkerConfig{Queues: map[string]engine.QueueConfig{"default": {}, "b": {}}}})
+	queues := map[string]engine.QueueConfig{"default": {}, "b": {}}
+	own := newService(t, service.Config{URL: db.URL, Worker: engine.WorkerConfig{Queues: queues}})
 	pool := own.Client().Store().Pool()
 	require.EqualValues(t, 17, pool.Config().MaxConns)
 	require.NoError(t, own.Run(t.Context(), func(ctx context.Context) error {

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/engine/service"
 	"github.com/coppicehq/coppice/internal/testdb"
 	"github.com/coppicehq/coppice/internal/testspeed"
@@ -42,6 +43,9 @@ func TestShutdownStopsTasksThenTheWorkerThenTheReaperThenHooksThenThePool(t *tes
 	passes := make(chan reaper.Pass, 1_000)
 	svc := newService(t, service.Config{
 		URL: db.URL, Handlers: handlers, Worker: engine.WorkerConfig{Grace: time.Hour},
+		Schedule: schedule.Config{Schedules: []schedule.Definition{
+			{Name: "count", Cron: "@every 1s", Overlap: schedule.OverlapAllow, Job: tree.New(CountWords{})},
+		}},
 		Reaper: reaper.Config{Rescue: "@every 1s", OnPass: func(p reaper.Pass) { passes <- p }},
 	})
 	pool := svc.Client().Store().Pool()
@@ -68,10 +72,14 @@ func TestShutdownStopsTasksThenTheWorkerThenTheReaperThenHooksThenThePool(t *tes
 	cancel()
 	require.NoError(t, receive(t, lastJob), "the worker runs jobs until the tasks have returned")
 	eventually(t, func() bool { return !svc.Worker().Health().Working })
-	now, err := svc.Client().Store().Now(t.Context())
+	stopping, err := svc.Client().Store().Now(t.Context())
 	require.NoError(t, err)
-	for !receive(t, passes).StartedAt.After(now) { //nolint:revive // the reaper runs until the handlers have returned
+	for late := false; !late; { // the reaper runs until the handlers have returned
+		late = receive(t, passes).StartedAt.After(stopping.Add(1500 * time.Millisecond))
 	}
+	var ticks int
+	require.NoError(t, db.Pool.QueryRow(t.Context(), `SELECT count(*) FROM coppice.jobs WHERE created_at > $1`, stopping).Scan(&ticks))
+	require.Zero(t, ticks, "the scheduler stops before the worker")
 	require.Empty(t, ended)
 
 	close(release)
@@ -84,7 +92,7 @@ func TestShutdownStopsTasksThenTheWorkerThenTheReaperThenHooksThenThePool(t *tes
 	require.Zero(t, workers)
 }
 
-func TestAnyPartThatEndsStopsTheOthers(t *testing.T) {
+func TestAnyPartThatEndsStopsTheOthers(t *testing.T) { //nolint:tparallel // the subtests share a queue
 	t.Parallel()
 	db := checked(t, testdb.New(t))
 	untilCancelled := func(ctx context.Context) error {

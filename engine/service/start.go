@@ -69,7 +69,8 @@ func (s *Service) tryStart(ctx context.Context) error {
 func unavailable(err error) bool {
 	if pg, ok := errors.AsType[*pgconn.PgError](err); ok {
 		const tooManyConnections = "53300"
-		return strings.HasPrefix(pg.Code, "08") || strings.HasPrefix(pg.Code, "57P") || pg.Code == tooManyConnections || pgdb.IsReadOnly(err)
+		return strings.HasPrefix(pg.Code, "08") || strings.HasPrefix(pg.Code, "57P") || pg.Code == tooManyConnections ||
+			pgdb.IsReadOnly(err)
 	}
 	return pgdb.IsConnectionError(err) || errors.Is(err, errNoResponse)
 }

@@ -73,7 +73,9 @@ func TestWaitingForTheDatabaseEnds(t *testing.T) {
 		var out logs
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		svc := newService(t, service.Config{Pool: refusingPool(t), StartTimeout: time.Hour, Client: engine.ClientConfig{Logger: out.logger()}})
+		svc := newService(t, service.Config{
+			Pool: refusingPool(t), StartTimeout: time.Hour, Client: engine.ClientConfig{Logger: out.logger()},
+		})
 		ended := run(ctx, svc, tasks...)
 		out.await(t, "the service waits for it")
 		require.Error(t, svc.Worker().Health().Err())

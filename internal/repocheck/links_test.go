@@ -13,7 +13,8 @@ import (
 // A program pays for an HTTP server or a telemetry library only if it imports the package that needs one.
 func TestProgramsThatRunJobsLinkNoHTTPOrTelemetry(t *testing.T) {
 	t.Parallel()
-	unwanted := regexp.MustCompile(`(?m)^(net/http|expvar|go\.opentelemetry\.io|github\.com/(prometheus|danielgtaylor)|google\.golang\.org)\b.*`)
+	unwanted := regexp.MustCompile(
+		`(?m)^(net/http|expvar|go\.opentelemetry\.io|github\.com/(prometheus|danielgtaylor)|google\.golang\.org)\b.*`)
 	linked := func(pkg string) []string {
 		list := exec.CommandContext(t.Context(), "go", "list", "-deps", pkg)
 		list.Dir = root(t)
