@@ -9,7 +9,6 @@ import (
 	"github.com/coppicehq/coppice/internal/payload"
 	"github.com/coppicehq/coppice/internal/store/attempt"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
-	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -77,12 +76,12 @@ const (
 // otherwise use 100 connections.
 type resultsBatcher = batcher.Batcher[attempt.ResultsQuery, attempt.ResultsPage]
 
-func newResultsBatcher(db *pgdb.DB) *resultsBatcher {
+func newResultsBatcher(env *workerEnv) *resultsBatcher {
 	return &resultsBatcher{
-		Name: "read results", MaxRows: 4 * resultsPage, MaxWait: batcher.DefaultMaxWait, Disabled: db.PoolHasPrepareHook(),
+		Name: "read results", MaxRows: 4 * resultsPage, MaxWait: batcher.DefaultMaxWait, Disabled: env.client.db.PoolHasPrepareHook(),
 		Size: func(q attempt.ResultsQuery) (rows, bytes int) { return q.Limit, 0 },
 		Exec: func(ctx context.Context, queries []attempt.ResultsQuery) ([]attempt.ResultsPage, error) {
-			return attempt.ResultsForClaims(ctx, db, queries...)
+			return env.store.Results(ctx, queries)
 		},
 	}
 }
@@ -147,7 +146,7 @@ func (k *Children) DeadJobs(ctx context.Context) iter.Seq2[DeadChild, error] {
 			var page []DeadChild
 			err := k.runner.retryFenced(ctx, k.fence, func(ctx context.Context) (held bool, err error) {
 				r := k.runner
-				page, held, err = attempt.DeadChildrenForClaim(ctx, r.client.db, r.ID(), k.fence, k.root, k.Round, after, resultsPage)
+				page, held, err = r.store.DeadChildren(ctx, r.ID(), k.fence, k.root, k.Round, after, resultsPage)
 				return held, err
 			})
 			if err != nil {

@@ -12,8 +12,10 @@ import (
 
 	"github.com/coppicehq/coppice/engine/internal/notifier"
 	"github.com/coppicehq/coppice/internal/faultlog"
+	"github.com/coppicehq/coppice/internal/store/enqueue"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // ClientConfig configures a client. The zero value is ready to use.
@@ -43,6 +45,8 @@ type Client struct {
 	waiters  *waiters
 	inserts  *insertBatcher
 	hooks    clientHooks
+
+	fakeInsert func(*tree.Plan) []enqueue.Inserted // replaces the database in enginetest.Call; otherwise nil
 
 	created time.Time
 	silence silence // how long inserts have had no response

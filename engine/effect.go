@@ -160,7 +160,7 @@ func (j *JobInfo) beginStep(ctx context.Context, name string) (earlier []byte, d
 			return nil, false, err
 		}
 		limited, cancel := context.WithTimeout(ctx, j.runner.config.callTimeout(try))
-		begun, err = attempt.BeginStep(limited, j.client.db, j.runner.ID(), j.fence, name, strings.Join(names, tree.StepSeparator))
+		begun, err = j.runner.store.BeginStep(limited, j.runner.ID(), j.fence, name, strings.Join(names, tree.StepSeparator))
 		cancel()
 		if err == nil {
 			if try > 0 {
@@ -213,7 +213,7 @@ func (j *JobInfo) recordStepEnd(name string, inFlight []string, done bool, resul
 	deadline := w.sinceStart() + w.config.Lease
 	for try := 0; ; try++ {
 		ctx, cancel := context.WithTimeout(context.Background(), w.config.callTimeout(try))
-		held, err := attempt.EndStep(ctx, w.client.db, w.ID(), j.fence, name, strings.Join(inFlight, tree.StepSeparator), done, result)
+		held, err := w.store.EndStep(ctx, w.ID(), j.fence, name, strings.Join(inFlight, tree.StepSeparator), done, result)
 		completed := err == nil && !held && len(w.withoutCompleted(ctx, j.fence)) == 0 // by CompleteTx, inside the step
 		cancel()
 		switch {

@@ -84,7 +84,7 @@ func (w *fanOutWriter) write(a *jobAttempt, plan *tree.Plan, call *insertCall) e
 	forSize := time.Duration(len(plan.Specs))*fanOutPerJob + time.Duration(bytesOf(plan))*fanOutPerByte
 	for try := 0; ; try++ {
 		ctx, cancel := context.WithTimeout(w.ctx, w.config.callTimeout(try)+forSize)
-		got, err := enqueue.FanOut(ctx, w.client.db, w.ID(), claimed.Fence, plan)
+		got, err := w.store.FanOut(ctx, w.ID(), claimed.Fence, plan)
 		if err != nil && (ctx.Err() != nil || unavailable(err)) {
 			failAt = w.sinceStart() + w.config.Lease
 		}

@@ -40,6 +40,9 @@ func newInsertBatcher(db *pgdb.DB) *insertBatcher {
 
 // insert writes a plan, in a shared transaction if that is safe.
 func (c *Client) insert(ctx context.Context, plan *tree.Plan) ([]enqueue.Inserted, error) {
+	if c.fakeInsert != nil {
+		return c.fakeInsert(plan), nil
+	}
 	if !canBatch(plan) {
 		return enqueue.Insert(ctx, c.db, plan)
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/coppicehq/coppice/internal/payload"
-	"github.com/coppicehq/coppice/internal/store/attempt"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -48,7 +47,7 @@ func (j *JobInfo) SetProgress(ctx context.Context, fraction float64, checkpoint 
 	}
 	// Round to the stored precision: PostgreSQL rejects a number sent as text if it is too small for a real.
 	return j.runner.retryFenced(ctx, j.fence, func(ctx context.Context) (held bool, err error) {
-		return attempt.SaveProgress(ctx, j.client.db, j.runner.ID(), j.fence, float64(float32(fraction)), raw)
+		return j.runner.store.SaveProgress(ctx, j.runner.ID(), j.fence, float64(float32(fraction)), raw)
 	})
 }
 

@@ -32,7 +32,7 @@ type runner struct {
 func newRunner(env *workerEnv, handlers handlerSet, handle Next, circuits *circuitSet, outcomes *settler.Settler) *runner {
 	r := &runner{
 		workerEnv: env, handlers: handlers, handle: handle, circuits: circuits, settler: outcomes,
-		starts: newStartRecorder(env), fanOuts: newFanOutWriter(env, handlers, outcomes), results: newResultsBatcher(env.client.db),
+		starts: newStartRecorder(env), fanOuts: newFanOutWriter(env, handlers, outcomes), results: newResultsBatcher(env),
 	}
 	r.ctx, r.cancel = context.WithCancelCause(context.Background())
 	return r

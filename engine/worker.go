@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/internal/bridge"
 	"github.com/coppicehq/coppice/engine/internal/ctxerr"
 	"github.com/coppicehq/coppice/engine/internal/settler"
 	"github.com/coppicehq/coppice/internal/store/settle"
@@ -28,6 +29,7 @@ var (
 // Worker claims jobs from its queues, runs their handlers and settles them. Create one with [NewWorker]. It runs
 // between Start and Stop and cannot be restarted.
 type Worker struct {
+	driverHandle
 	env        *workerEnv
 	lifecycle  *lifecycle
 	fetchers   *fetcherSet
@@ -59,6 +61,7 @@ func NewWorker(client *Client, reg *Registry, config WorkerConfig) (*Worker, err
 		return nil, err
 	}
 	env := newWorkerEnv(client, config)
+	env.store = bridge.Database{DB: client.db}
 	env.stats = newStatsWriter(client.db, config.Logger)
 	w := &Worker{env: env, lifecycle: newLifecycle(), cascader: newCascader(client, config.Logger)}
 	w.settler = settler.New(settler.Config{
@@ -76,6 +79,7 @@ func NewWorker(client *Client, reg *Registry, config WorkerConfig) (*Worker, err
 		circuits:     circuits, reconciler: w.reconciler, monitor: &monitor{workerEnv: env},
 		abandonWrites: w.runner.fanOuts.abandon, renewed: newTrigger(),
 	}
+	w.driverHandle = bridge.NewHandle(driver{w})
 	return w, nil
 }
 

@@ -7,12 +7,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/internal/bridge"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // workerEnv is the state that all parts of a worker share. They embed it.
 type workerEnv struct {
 	client  *Client
+	store   bridge.Store
 	config  WorkerConfig
 	logs    *workerLogs
 	held    *heldClaims

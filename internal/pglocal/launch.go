@@ -80,16 +80,7 @@ func (f folder) launchOnce(ctx context.Context, o Options, b binaries, acc *acco
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("pglocal: start %s: %w", cmd.Path, err)
 	}
-	exited := make(chan struct{})
-	go reap(cmd, exited)
-	p, err := f.await(ctx, func() bool {
-		select {
-		case <-exited:
-			return false
-		default:
-			return true
-		}
-	})
+	p, err := f.await(ctx, watch(cmd, o))
 	if err == nil {
 		return p, nil
 	}
@@ -105,6 +96,25 @@ func (f folder) abandon(b binaries) {
 	defer cancel()
 	if p := f.running(); p != nil {
 		_ = shutDown(ctx, f, p, b)
+	}
+}
+
+// watch returns a function that reports whether a launch may still lead to a running server.
+func watch(cmd *exec.Cmd, o Options) (alive func() bool) {
+	if o.NoGoroutine && launchIsServer {
+		pid := cmd.Process.Pid
+		_ = cmd.Process.Release() // it frees only the handle
+		return func() bool { return !collect(pid) }
+	}
+	exited := make(chan struct{})
+	go reap(cmd, exited)
+	return func() bool {
+		select {
+		case <-exited:
+			return false
+		default:
+			return true
+		}
 	}
 }
 

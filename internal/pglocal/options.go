@@ -49,6 +49,10 @@ type Options struct {
 	// Force lets Stop and Reset proceed while other programs use the server.
 	Force bool
 
+	// NoGoroutine starts no goroutine to wait for a server that this program launches, for tests that look for leaked
+	// goroutines. If another program stops that server, its process remains as a zombie until this program ends.
+	NoGoroutine bool
+
 	// Progress, if not nil, is called before slow steps such as a download, on the caller's goroutine.
 	Progress func(step string)
 

@@ -53,3 +53,9 @@ func kill(pid int, signal syscall.Signal) error {
 	}
 	return nil
 }
+
+// collect removes the zombie of a child process, without waiting, and reports whether there was one.
+func collect(pid int) bool {
+	got, err := syscall.Wait4(pid, nil, syscall.WNOHANG, nil)
+	return err == nil && got == pid
+}

@@ -40,3 +40,6 @@ func shutDown(ctx context.Context, f folder, _ *postmaster, b binaries) error {
 	}
 	return nil
 }
+
+// collect does nothing, because Windows has no zombies.
+func collect(int) bool { return false }

@@ -12,6 +12,8 @@ type Server struct {
 	bin    binaries
 	info   Info
 	url    string
+	// unwatched is set if no goroutine waits for the server's process.
+	unwatched bool
 
 	mu      sync.Mutex
 	release func() // removes this program from the server's users; nil once closed
@@ -34,8 +36,8 @@ type Info struct {
 // The first call creates the cluster, which takes a second or two, and downloads PostgreSQL if it is not installed.
 // Start fails with a *[NoBinariesError], with a *[ServerError], or when ctx ends.
 //
-// If this program launched the server, a goroutine waits for the server to exit. It outlives Close while other programs
-// use the server.
+// If this program launched the server, a goroutine waits for the server to exit, unless o.NoGoroutine is set. It
+// outlives Close while other programs use the server.
 func Start(ctx context.Context, o Options) (*Server, error) { return start(ctx, o, false) }
 
 // StartDetached is Start for a server that stays up, whether it is used or not,
@@ -67,7 +69,7 @@ func start(ctx context.Context, o Options, keep bool) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{folder: f, bin: bin, info: f.info(p)}
+	s := &Server{folder: f, bin: bin, info: f.info(p), unwatched: o.NoGoroutine}
 	if s.url, err = f.connURL(p.addr, superuser); err != nil {
 		return nil, err
 	}

@@ -26,7 +26,10 @@ func (s *Server) Close(ctx context.Context) error {
 	if err != nil || len(users) > 0 || s.folder.kept() {
 		return err
 	}
-	return s.folder.ensureStopped(ctx, s.bin)
+	if err = s.folder.ensureStopped(ctx, s.bin); err == nil && s.unwatched {
+		collect(s.info.PID)
+	}
+	return err
 }
 
 // Stop stops the server that o selects, even one started with StartDetached. It does nothing if no server is running.

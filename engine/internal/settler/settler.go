@@ -107,6 +107,12 @@ func (s *Settler) Full(maxQueued int) bool {
 	return queued > maxQueued || bytes > maxBacklogBytes
 }
 
+// Take removes and returns the first batch of queued outcomes, for a caller that writes them instead of [Settler.Run].
+func (s *Settler) Take() []settle.Outcome {
+	batch, _ := s.backlog.take()
+	return batch
+}
+
 // Close lets [Settler.Run] return once the queued outcomes are written.
 func (s *Settler) Close() {
 	s.backlog.close()

@@ -1,0 +1,108 @@
+package engine
+
+import (
+	"context"
+	"time"
+
+	"github.com/coppicehq/coppice/engine/internal/bridge"
+	"github.com/coppicehq/coppice/internal/store/claim"
+	"github.com/coppicehq/coppice/internal/store/enqueue"
+	"github.com/coppicehq/coppice/internal/store/settle"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// driverHandle keeps the embedded field of [Worker] unexported.
+type driverHandle = bridge.Handle
+
+// driver runs the attempts of a worker that is never started, for package enginetest.
+type driver struct{ w *Worker }
+
+// Kinds implements [bridge.Worker].
+func (d driver) Kinds() (work, finalize []string) {
+	return d.w.fetchers.workKinds, d.w.fetchers.finalizeKinds
+}
+
+// SetStore implements [bridge.Worker].
+func (d driver) SetStore(s bridge.Store) { d.w.env.store = s }
+
+// SetInsert implements [bridge.Worker].
+func (d driver) SetInsert(f func(*tree.Plan) []enqueue.Inserted) { d.w.env.client.fakeInsert = f }
+
+// Serve implements [bridge.Worker].
+func (d driver) Serve(id tree.WorkerID, queues []string) {
+	d.w.env.id.Store(int64(id))
+	set := d.w.fetchers
+	for _, queue := range queues {
+		if set.byQueue[queue] == nil {
+			set.byQueue[queue] = newFetcher(set, queue, 1)
+		}
+	}
+}
+
+// ReadSettings implements [bridge.Worker].
+func (d driver) ReadSettings(ctx context.Context) error { return d.w.fetchers.refreshSettings(ctx) }
+
+// Run implements [bridge.Worker].
+func (d driver) Run(claimed *claim.Claim) (ran bridge.Ran) {
+	r := d.w.runner
+	claimed.TakenAt = time.Now()
+	r.held.take([]claim.Claim{*claimed})
+	var a *jobAttempt // stays nil if a circuit postpones the job
+	handle := r.handle
+	r.handle = func(ctx context.Context, job *JobInfo) error {
+		a = job.attempt
+		return handle(ctx, job)
+	}
+	done := make(chan struct{})
+	go func() { // the handler may end its goroutine
+		defer close(done)
+		r.run(d.w.fetchers.byQueue[claimed.Queue], claimed)
+	}()
+	<-done
+	r.handle = handle
+	if a != nil {
+		ran.Result, ran.Err, ran.Stack = a.result, a.err, a.stack
+	}
+	ran.Outcomes = r.settler.Take()
+	return ran
+}
+
+// Settled implements [bridge.Worker].
+func (d driver) Settled(batch []settle.Outcome, result *settle.Result) { d.w.settled(batch, result) }
+
+// Interrupt implements [bridge.Worker].
+func (d driver) Interrupt(cause error) { d.w.env.held.loseAll(cause) }
+
+// ApplyDirectives implements [bridge.Worker].
+func (d driver) ApplyDirectives(ctx context.Context) { d.w.env.applyDirectives(ctx) }
+
+// FlushHooks implements [bridge.Worker].
+func (d driver) FlushHooks(ctx context.Context) error { return d.w.env.client.hooks.flush(ctx) }
+
+// SkipTime implements [bridge.Worker]. A breaker reads the real clock, so a circuit is discarded, and thus closed, once
+// its cooldown has been skipped, or the whole period in which it counts failures.
+func (d driver) SkipTime(by time.Duration) {
+	for _, s := range d.w.runner.circuits.byHandler {
+		s.mu.Lock()
+		for key, c := range s.byKey {
+			c.mu.Lock()
+			opened := !c.until.IsZero()
+			if opened {
+				c.until, c.next = c.until.Add(-by), c.next.Add(-by)
+			}
+			if opened && time.Until(c.until) <= 0 || !opened && by >= s.config.Within {
+				delete(s.byKey, key)
+			}
+			c.mu.Unlock()
+		}
+		s.mu.Unlock()
+	}
+}
+
+// Close implements [bridge.Worker].
+func (d driver) Close() {
+	d.w.env.stopping.Store(true)
+	d.w.runner.cancelHandlers()
+	d.w.runner.fanOuts.abandon()
+	d.w.env.logs.flush()
+}

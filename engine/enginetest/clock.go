@@ -1,0 +1,100 @@
+package enginetest
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	rows "github.com/coppicehq/coppice/internal/store/schedule"
+	"github.com/coppicehq/coppice/reaper"
+)
+
+// movedColumns returns, by table, the times that move back when time is skipped. A test requires every column that holds
+// a time to be here or in [fixedColumns].
+func movedColumns() map[string][]string {
+	job := []string{"run_at", "created_at", "started_at", "age_from", "stalled_at", "unparked_at", "deadline_at", "seal_by"}
+	bulk := []string{"started_at", "finished_at", "stepped_at", "after_at", "paced_at", "canary_at", "checked_at", "died_from"}
+	return map[string][]string{
+		"jobs":             job,
+		"dead_jobs":        slices.Concat(job, []string{"failed_at"}),
+		"history":          slices.Concat(job, []string{"finished_at"}),
+		"history_parts":    {"due_at", "next_due"},
+		"job_errors":       {"at"},
+		"queues":           {"created_at", "paused_at", "idle_since"},
+		"limits":           {"refilled_at", "retry_at"},
+		"bulks":            bulk,
+		"job_bulks":        bulk,
+		"bulk_outcomes":    {"created_before", "due_at", "changed_at", "counted_at"},
+		"audit":            {"at"},
+		"passes":           {"started_at", "ended_at"},
+		"api_tokens":       {"created_at", "expires_at", "revoked_at"},
+		"api_sessions":     {"expires_at"},
+		"api_nonces":       {"expires_at"},
+		"idempotency_keys": {"expires_at"},
+	}
+}
+
+// fixedColumns returns, by table, the times that stay as they are.
+func fixedColumns() map[string][]string {
+	return map[string][]string{
+		"workers":          {"started_at", "beat_at", "expires_at", "outage_at"}, // a live worker would have renewed its lease
+		"queue_stats":      {"starts_at"},                                        // whole minutes and hours of the real clock
+		"goose_db_version": {"tstamp"},
+		// Ticks are dates in a calendar, which cannot move. Each schedule has a clock that moves forward instead.
+		"schedules": {
+			"created_at", "updated_at", "start_at", "end_at", "version_seen_at", "seen_at", "removed_at", "paused_at", "cursor_at",
+			"paced_at", "due_at", "error_at",
+		},
+		"schedule_runs": {"scheduled_at", "through_at", "started_at"},
+	}
+}
+
+// shiftSQL returns a script that moves all stored times back by d, in one transaction. It scans the tables and locks all
+// their rows, which only an open transaction of the test can prevent.
+func shiftSQL(schema string, d time.Duration) string {
+	script := []string{"SET LOCAL lock_timeout = '5s'"}
+	moved := movedColumns()
+	for _, table := range slices.Sorted(maps.Keys(moved)) {
+		var set []string
+		for _, column := range moved[table] {
+			set = append(set, fmt.Sprintf("%[1]s = %[1]s - interval '%[2]d microseconds'", column, pgdb.MicrosUp(d)))
+		}
+		script = append(script, fmt.Sprintf("UPDATE %s.%s SET %s", schema, table, strings.Join(set, ", ")))
+	}
+	return strings.Join(script, ";\n")
+}
+
+// Skipped returns how much time the Env has skipped in all.
+func (e *Env) Skipped() time.Duration { return time.Duration(e.skipped.Load()) }
+
+// skipTime makes everything that has happened d older.
+func (e *Env) skipTime(d time.Duration) error {
+	ctx, cancel := operation()
+	defer cancel()
+	if _, err := e.database.pool.Exec(ctx, shiftSQL(e.db.QuotedSchema(), d)); pgdb.IsLockTimeout(err) {
+		return fmt.Errorf("skip time: an open transaction has locked some jobs; end it first: %w", err)
+	} else if err != nil {
+		return fmt.Errorf("skip time: %w", err)
+	}
+	if err := rows.SkipTime(ctx, e.db, d); err != nil {
+		return fmt.Errorf("skip time: %w", err)
+	}
+	e.skipped.Add(int64(d))
+	if e.worker != nil {
+		e.worker.driver.SkipTime(d)
+	}
+	return nil
+}
+
+// reap runs all of the reaper's passes.
+func (e *Env) reap() error {
+	ctx, cancel := operation()
+	defer cancel()
+	if err := e.reaper.Drain(ctx, reaper.DrainOptions{}); err != nil {
+		return err
+	}
+	return e.client.Close(ctx) // waits for hooks
+}

@@ -1,0 +1,192 @@
+package enginetest
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/reaper"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// defaultMaxSteps ends a run that would never finish within a few seconds.
+const defaultMaxSteps = 1_000
+
+// Config configures an [Env]. The zero value is ready to use.
+type Config struct {
+	// Client configures [Env.Client]. Its Schema is ignored. Without a Logger, warnings go to the test's log.
+	Client engine.ClientConfig
+	// Worker supplies the middleware, and the default backoff and timeout. Without Queues, all queues are served.
+	Worker engine.WorkerConfig
+	// Reaper configures the passes that follow [Env.Advance] and [Env.RunFor]. Its schedules are not used.
+	Reaper reaper.Config
+	// Schedules are declared as by a scheduler. They tick as time is skipped.
+	Schedules []schedule.Definition
+	// SchedulesFrom is the time at which the clocks of Schedules start, so that their ticks do not depend on when the test
+	// runs. Zero means now.
+	SchedulesFrom time.Time
+	// DatabaseURL names a database in which the role may create schemas. Empty means the one that [URLEnv] names, or
+	// else the private server's.
+	DatabaseURL string
+	// MaxSteps bounds the attempts that one call runs, and separately its skips of time. Zero means 1,000.
+	MaxSteps int
+	// Timeout bounds one attempt, and the wait for connections at the end of the test. Zero means a minute.
+	Timeout time.Duration
+}
+
+// Env is a test's own schema, with a client and a worker that runs only on request. Subtests may share one if they do not
+// run jobs at the same time.
+type Env struct {
+	config    Config
+	registry  *engine.Registry
+	database  *database
+	client    *engine.Client
+	db        *pgdb.DB
+	reaper    *reaper.Reaper
+	scheduler *schedule.Scheduler
+
+	busy    atomic.Bool  // a call is running jobs or skipping time, and owns the following fields
+	worker  *worker      // nil before the first run
+	skipped atomic.Int64 // ns in all
+
+	mu         sync.Mutex // protects following fields
+	attempts   []*Attempt
+	injections []*injection
+}
+
+// New creates a schema for the test, and starts the private server unless a database is configured or the server is
+// running. The handlers in reg are read when the first job runs, so they can be registered later and use [Env.Pool]. reg
+// may be nil if the test runs no jobs.
+//
+// When the test ends, it fails if Coppice's invariants do not hold, an injected fault has not happened, or a connection
+// is still in use. A failed test logs its attempts and jobs. The schema is dropped, and the private server stops unless
+// another test, in any package, is using it.
+func New(t testing.TB, reg *engine.Registry, config Config) *Env {
+	t.Helper()
+	if config.MaxSteps < 0 || config.Timeout < 0 {
+		t.Fatalf("enginetest: MaxSteps and Timeout must not be negative")
+	}
+	config.MaxSteps, config.Timeout = cmp.Or(config.MaxSteps, defaultMaxSteps), cmp.Or(config.Timeout, defaultTimeout)
+	database, err := openDatabase(config.DatabaseURL, defaultTimeout, func(step string) { t.Logf("enginetest: %s", step) })
+	log := &testLog{t: t}
+	t.Cleanup(func() {
+		defer log.close()
+		if err := database.close(min(graceTime, config.Timeout)); err != nil {
+			t.Errorf("enginetest: %v", err)
+		}
+	})
+	check(t, err, "set up the database")
+
+	config.Client.Schema, config.Client.Logger = database.schema, cmp.Or(config.Client.Logger, log.logger())
+	config.Reaper.Logger = cmp.Or(config.Reaper.Logger, config.Client.Logger)
+	e := &Env{config: config, registry: reg, database: database}
+	e.client, err = engine.NewClient(database.pool, config.Client)
+	check(t, err, "create the client")
+	e.db = pgdb.Of(e.client.Store())
+	e.reaper, err = reaper.New(e.client.Store(), config.Reaper)
+	check(t, err, "create the reaper")
+	t.Cleanup(func() { e.close(t) })
+	check(t, e.declareSchedules(), "declare the schedules")
+	return e
+}
+
+// Client returns the client of the test's schema. Give it to the code under test.
+func (e *Env) Client() *engine.Client { return e.client }
+
+// Pool returns the client's pool. Its search path starts with an empty schema that is dropped with the test, so that
+// each test can create the application's tables.
+func (e *Env) Pool() *pgxpool.Pool { return e.database.pool }
+
+// URL returns the connection string of [Env.Pool], for database/sql or another process.
+func (e *Env) URL() string { return e.database.url }
+
+// Schema returns the name of the schema that has Coppice's tables.
+func (e *Env) Schema() string { return e.database.schema }
+
+// Insert inserts a job or a tree and returns its id, or that of the live job that has its dedup key.
+func (e *Env) Insert(t testing.TB, job *tree.Node) tree.ID {
+	t.Helper()
+	ctx, cancel := operation()
+	defer cancel()
+	receipt, err := e.client.Insert(ctx, job)
+	check(t, err, "insert a job")
+	check(t, e.client.Close(ctx), "wait for hooks")
+	return receipt.ID
+}
+
+// Attempts returns all attempts that the Env has run, in order.
+func (e *Env) Attempts() []*Attempt {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return slices.Clone(e.attempts)
+}
+
+// operation returns the context of some work on the database. It is not the test's, which has ended during cleanups.
+func operation() (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.Background(), defaultTimeout)
+}
+
+// acquire reserves the worker and the clock until release is called.
+func (e *Env) acquire(t testing.TB) (release func()) {
+	t.Helper()
+	if e.busy.Swap(true) {
+		t.Fatalf("enginetest: the Env is already running jobs; handlers cannot run others, and parallel tests need an Env each")
+	}
+	return func() { e.busy.Store(false) }
+}
+
+func (e *Env) close(t testing.TB) {
+	ctx, cancel := operation()
+	defer cancel()
+	if e.worker != nil {
+		e.worker.driver.Close()
+	}
+	if err := e.client.Close(ctx); err != nil {
+		t.Errorf("enginetest: close the client: %v", err)
+	}
+	if !t.Failed() { // a test that stopped early has not had the chance
+		e.checkInjections(t)
+	}
+	switch report, err := e.client.Store().Check(ctx, store.CheckOptions{Rows: 20, History: true}); {
+	case err != nil:
+		t.Errorf("enginetest: check the invariants: %v", err)
+	case !report.OK():
+		t.Errorf("enginetest: the test left the tables inconsistent: %v", report)
+	}
+	if t.Failed() {
+		jobs, _ := e.read(ctx, e.db.Autocommit(), 0)
+		t.Logf("enginetest: at the end of the test\n%s\njobs:\n%s", describeAttempts(e.Attempts(), 20), indent(jobs.String()))
+	}
+}
+
+// describeAttempts lists the last n attempts, and the stack of the last panic.
+func describeAttempts(attempts []*Attempt, n int) string {
+	if len(attempts) == 0 {
+		return "attempts: none"
+	}
+	lines, stack := []string{"attempts:"}, ""
+	if len(attempts) > n {
+		lines[0] = fmt.Sprintf("the last %d of %d attempts:", n, len(attempts))
+	}
+	for _, a := range attempts[max(len(attempts)-n, 0):] {
+		lines, stack = append(lines, indent(a.String())), cmp.Or(a.Stack, stack)
+	}
+	if stack != "" {
+		lines = append(lines, "the last panic:", indent(strings.TrimSpace(stack)))
+	}
+	return strings.Join(lines, "\n")
+}
+
+func indent(text string) string { return "  " + strings.ReplaceAll(text, "\n", "\n  ") }

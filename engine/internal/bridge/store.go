@@ -1,0 +1,66 @@
+package bridge
+
+import (
+	"context"
+
+	"github.com/coppicehq/coppice/internal/store/attempt"
+	"github.com/coppicehq/coppice/internal/store/enqueue"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Store is what an attempt reads and writes under its claim.
+type Store interface {
+	// SaveProgress records progress and a checkpoint.
+	SaveProgress(ctx context.Context, w tree.WorkerID, f jobsql.Fence, fraction float64, checkpoint []byte) (bool, error)
+	// BeginStep marks a once-only step as begun.
+	BeginStep(ctx context.Context, w tree.WorkerID, f jobsql.Fence, name, inFlight string) (attempt.StepStatus, error)
+	// EndStep removes the mark, and records the result if the step is done.
+	EndStep(ctx context.Context, w tree.WorkerID, f jobsql.Fence, name, inFlight string, done bool, result []byte) (bool, error)
+	// Results reads pages of children's results.
+	Results(ctx context.Context, queries []attempt.ResultsQuery) ([]attempt.ResultsPage, error)
+	// DeadChildren reads a page of dead children.
+	DeadChildren(
+		ctx context.Context, w tree.WorkerID, f jobsql.Fence, root tree.ID, round int, after tree.ID, limit int,
+	) ([]attempt.DeadChild, bool, error)
+	// FanOut inserts children and makes the job wait.
+	FanOut(ctx context.Context, w tree.WorkerID, f jobsql.Fence, plan *tree.Plan) (*enqueue.FanOutResult, error)
+}
+
+// Database is the [Store] of every worker outside tests.
+type Database struct{ DB *pgdb.DB }
+
+// SaveProgress calls [attempt.SaveProgress].
+func (d Database) SaveProgress(ctx context.Context, w tree.WorkerID, f jobsql.Fence, fraction float64, checkpoint []byte) (bool, error) {
+	return attempt.SaveProgress(ctx, d.DB, w, f, fraction, checkpoint)
+}
+
+// BeginStep calls [attempt.BeginStep].
+func (d Database) BeginStep(ctx context.Context, w tree.WorkerID, f jobsql.Fence, name, inFlight string) (attempt.StepStatus, error) {
+	return attempt.BeginStep(ctx, d.DB, w, f, name, inFlight)
+}
+
+// EndStep calls [attempt.EndStep].
+func (d Database) EndStep(
+	ctx context.Context, w tree.WorkerID, f jobsql.Fence, name, inFlight string, done bool, result []byte,
+) (bool, error) {
+	return attempt.EndStep(ctx, d.DB, w, f, name, inFlight, done, result)
+}
+
+// Results calls [attempt.ResultsForClaims].
+func (d Database) Results(ctx context.Context, queries []attempt.ResultsQuery) ([]attempt.ResultsPage, error) {
+	return attempt.ResultsForClaims(ctx, d.DB, queries...)
+}
+
+// DeadChildren calls [attempt.DeadChildrenForClaim].
+func (d Database) DeadChildren(
+	ctx context.Context, w tree.WorkerID, f jobsql.Fence, root tree.ID, round int, after tree.ID, limit int,
+) ([]attempt.DeadChild, bool, error) {
+	return attempt.DeadChildrenForClaim(ctx, d.DB, w, f, root, round, after, limit)
+}
+
+// FanOut calls [enqueue.FanOut].
+func (d Database) FanOut(ctx context.Context, w tree.WorkerID, f jobsql.Fence, plan *tree.Plan) (*enqueue.FanOutResult, error) {
+	return enqueue.FanOut(ctx, d.DB, w, f, plan)
+}
