@@ -25,6 +25,8 @@ import (
 //   - PausedQueues ([]string): their names, in ascending order.
 //   - Workers ([StatusWorkers]): the registered workers.
 //   - Bulks ([]Bulk): up to ten bulk operations that are unfinished, or stopped themselves in the last 24 hours.
+//   - OverdueSchedules, FailingSchedules, PausedSchedules ([]string): the first ten names each of the schedules that
+//     have waited more than a minute for a scheduler, whose last tick failed, and that are paused.
 type Status = summary.Status
 
 // StatusCount is a count that examines a limited number of rows, newest first. Fields:

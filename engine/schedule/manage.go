@@ -14,7 +14,8 @@ func (s *Scheduler) Create(ctx context.Context, def Definition, by By) (Schedule
 
 // Update changes a schedule that is managed at run time. edit gets the stored definition, never redacted, while the
 // schedule is locked. It may be called more than once, and must not change the name. A new expression or zone applies
-// from now on. Errors: [ErrNotFound], [ErrInvalid], [ErrConflict] if the schedule is declared in code, or edit's.
+// from now on. A client with a codec encrypts the args with its current key.
+// Errors: [ErrNotFound], [ErrInvalid], [ErrConflict] if the schedule is declared in code, or edit's.
 func (s *Scheduler) Update(ctx context.Context, name string, edit func(*Definition) error, by By) (Schedule, error) {
 	return s.changed(ctx, name, rows.Update(ctx, s.db, name, edit, by))
 }

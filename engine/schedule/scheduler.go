@@ -48,8 +48,8 @@ type Scheduler struct {
 	wakeups chan struct{}
 }
 
-// New returns a scheduler that inserts jobs with client, so that the client's insert hooks apply. It performs no I/O.
-// Errors: [ErrInvalid].
+// New returns a scheduler that inserts jobs with client, so that the client's insert hooks and codec apply. It performs
+// no I/O. Errors: [ErrInvalid].
 func New(client *engine.Client, config Config) (*Scheduler, error) {
 	declared := &rows.Declarations{Owner: cmp.Or(config.Owner, programName())}
 	if client == nil {
@@ -63,7 +63,7 @@ func New(client *engine.Client, config Config) (*Scheduler, error) {
 		errs = append(errs, fmt.Errorf("coppice: %w: Owner is longer than %d bytes, or not text", ErrInvalid, store.MaxActorBytes))
 	}
 	for _, def := range config.Schedules {
-		switch p, err := rows.Prepare(def); {
+		switch p, err := rows.Prepare(def, pgdb.Of(client.Store()).Cipher(), true); {
 		case err != nil:
 			errs = append(errs, fmt.Errorf("coppice: schedule %q: %w", tree.Clip(def.Name, 128), err))
 		case slices.ContainsFunc(declared.Schedules, func(other *rows.Prepared) bool { return other.Name() == def.Name }):

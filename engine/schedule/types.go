@@ -25,7 +25,7 @@ type By = store.By
 //	Paused         bool            // create the schedule paused; ignored if it exists, and false when read
 //
 // A job is encoded once, when the schedule is defined. It may have up to 10,000 nodes and 4 MiB of JSON, and no fixed
-// due time (tree.At).
+// due time (tree.At). If the client has a codec, its args are stored encrypted, and Document returns them as stored.
 type Definition = rows.Definition
 
 // MissedPolicy decides what happens to missed ticks. A tick is missed if no scheduler handles it within a minute, or

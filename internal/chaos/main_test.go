@@ -20,6 +20,8 @@ const (
 	leaseEnv   = "COPPICE_CHAOS_LEASE"   // that worker's lease; unset: shortLease
 	journalEnv = "COPPICE_CHAOS_JOURNAL" // the worker's journal; unset: none
 	ledgerEnv  = "COPPICE_CHAOS_LEDGER"  // the file that once-only steps write to
+
+	schedulerEnv = "COPPICE_CHAOS_SCHEDULER" // set: the process runs a scheduler instead of a worker
 )
 
 func TestMain(m *testing.M) {
@@ -32,7 +34,11 @@ func TestMain(m *testing.M) {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	if err := workerProcess(ctx, url); err != nil {
+	run := workerProcess
+	if os.Getenv(schedulerEnv) != "" {
+		run = schedulerProcess
+	}
+	if err := run(ctx, url); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1) //nolint:gocritic // nothing is left to clean up
 	}

@@ -30,11 +30,12 @@ Lines that would show zero are omitted, except for dead letters and workers:
   held trees        their jobs do not start, even after a retry, until they are released
   incomplete trees  the root completed in the last 24 hours without some of its children
   paused queues     their jobs do not start until they are resumed
+  schedules         overdue because no scheduler is running them, failing, or paused
   workers           live, stopping, or expired and not yet removed by a reaper
   bulk ID           an unfinished bulk operation, or one that stopped itself in the last 24 hours
 
 Most counts examine the newest 10,000 trees or rows, and end in "+" if there are more; "~" marks an
-estimate. Incomplete trees and stopped bulk operations are past events, which --exit-code ignores.`,
+estimate. --exit-code ignores incomplete trees, stopped bulk operations and paused schedules.`,
 		Example: `  coppice status
   coppice status --queue mail
   coppice status --json | jq .orphans.count`,
@@ -132,7 +133,7 @@ func statusLines(s *dlq.Status, scope []string) []statusLine {
 	case n > 0:
 		lines = append(lines, statusLine{"paused queues", human.OneLine(strings.Join(s.PausedQueues, ", "), 40), []string{"queue", "list"}})
 	}
-	lines = append(lines, workersLine(s.Workers))
+	lines = append(append(lines, scheduleLines(s)...), workersLine(s.Workers))
 	for _, bulk := range s.Bulks {
 		verb := "watch"
 		switch bulk.State {
@@ -235,6 +236,8 @@ func attentionSummary(s *dlq.Status) string {
 	add(s.HeldTrees, "held tree")
 	add(dlq.StatusCount{N: int64(len(s.PausedQueues))}, "paused queue")
 	add(dlq.StatusCount{N: int64(s.Workers.Expired)}, "expired worker")
+	add(dlq.StatusCount{N: int64(len(s.OverdueSchedules)), AtLeast: len(s.OverdueSchedules) == 10}, "overdue schedule")
+	add(dlq.StatusCount{N: int64(len(s.FailingSchedules)), AtLeast: len(s.FailingSchedules) == 10}, "failing schedule")
 	add(unfinished, "unfinished bulk operation")
 	return strings.Join(parts, ", ")
 }

@@ -10,6 +10,15 @@ import (
 // Node returns the job and its descendants as a node, which is validated when it is planned. Errors: [*Error].
 func (j *Job) Node() (*tree.Node, error) { return j.node(nil) }
 
+// All returns the job and its descendants, level by level.
+func (j *Job) All() []*Job {
+	jobs := []*Job{j}
+	for i := 0; i < len(jobs); i++ {
+		jobs = append(jobs, jobs[i].Children...)
+	}
+	return jobs
+}
+
 // FromPlan returns the document that defines a plan with one root. It fails if the document would lose an option.
 // Errors: [*Error].
 func FromPlan(plan *tree.Plan) (*Job, error) {

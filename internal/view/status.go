@@ -29,6 +29,10 @@ type Status struct {
 	PausedQueues []string      `json:"paused_queues"`
 	Workers      StatusWorkers `json:"workers"`
 	Bulks        []Bulk        `json:"bulks"` // unfinished, or stopped in the last 24 hours
+
+	OverdueSchedules []string `json:"overdue_schedules"` // the first ten that no scheduler is running
+	FailingSchedules []string `json:"failing_schedules"` // the first ten whose last tick failed
+	PausedSchedules  []string `json:"paused_schedules"`  // the first ten
 }
 
 // StatusCount is a count that examines a limited number of rows.
@@ -54,5 +58,6 @@ func NewStatus(s *dlq.Status) Status {
 		Orphans: StatusCount(s.Orphans), OrphanTrees: StatusCount(s.OrphanTrees), HeldTrees: StatusCount(s.HeldTrees),
 		IncompleteTrees: StatusCount(s.IncompleteTrees), IncompleteRoots: orEmpty(s.IncompleteRoots),
 		PausedQueues: orEmpty(s.PausedQueues), Workers: StatusWorkers(s.Workers), Bulks: List(s.Bulks, NewBulk),
+		OverdueSchedules: orEmpty(s.OverdueSchedules), FailingSchedules: orEmpty(s.FailingSchedules), PausedSchedules: orEmpty(s.PausedSchedules),
 	}
 }

@@ -1,6 +1,7 @@
 // Package rekey counts stored payloads by their encryption key, and encrypts them again with the current one.
 //
 //   - places.go: the columns that hold payloads. A migration that adds such a column must be matched here.
+//   - schedules.go: the args in the documents of schedules
 //   - usage.go: the counts
 //   - rekey.go: the rewrite
 package rekey

@@ -49,6 +49,9 @@ func Run(ctx context.Context, db *pgdb.DB, by jobsql.By) (out Result, err error)
 			return out, fmt.Errorf("re-encrypt the payloads in %s: %w", p.table, err)
 		}
 	}
+	if err := rewriteSchedules(ctx, db, &out); err != nil {
+		return out, fmt.Errorf("re-encrypt the payloads in schedules: %w", err)
+	}
 	uses, err := Usage(ctx, db)
 	out.Remaining = Outdated(uses, out.KeyID)
 	return out, err

@@ -1,8 +1,10 @@
 package rekey
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
@@ -25,10 +27,15 @@ func Usage(ctx context.Context, db *pgdb.DB) ([]KeyUse, error) {
 		parts = append(parts, `SELECT k.key, '`+p.table+`' AS place, count(*)
 			FROM {s}.`+p.table+` r CROSS JOIN LATERAL (`+p.keysSQL()+`) k GROUP BY k.key`)
 	}
-	text := `SELECT * FROM (` + strings.Join(parts, " UNION ALL ") + `) u ORDER BY key COLLATE "C", place COLLATE "C"`
-	uses, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{Plan: pgdb.FreePlan}, pgx.RowToStructByPos[KeyUse], text)
+	uses, err := scheduleUsage(ctx, db) // first, because ticks copy these args into jobs
+	if err == nil {
+		var more []KeyUse
+		more, err = pgdb.QueryAll(ctx, db, pgdb.TxOptions{Plan: pgdb.FreePlan}, pgx.RowToStructByPos[KeyUse], strings.Join(parts, " UNION ALL "))
+		uses = append(more, uses...)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("count payloads by key: %w", err)
 	}
+	slices.SortFunc(uses, func(a, b KeyUse) int { return cmp.Or(cmp.Compare(a.KeyID, b.KeyID), cmp.Compare(a.Table, b.Table)) })
 	return uses, nil
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/payload"
 	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -20,11 +21,11 @@ const MaxDocumentBytes = 4 << 20
 
 // Limits and defaults of a definition.
 const (
-	maxNodes         = 10_000
-	minPace          = 0.001
-	maxPace          = 1_000
-	defaultPace      = 10
-	defaultWindow    = 24 * time.Hour // of MissedAll
+	maxNodes      = 10_000
+	minPace       = 0.001
+	maxPace       = 1_000
+	defaultPace   = 10
+	defaultWindow = 24 * time.Hour // of MissedAll
 )
 
 // validName keeps names usable in a URL's path and as a command's argument.
@@ -41,8 +42,9 @@ type Prepared struct {
 // Name returns the schedule's name.
 func (p *Prepared) Name() string { return p.def.Name }
 
-// Prepare validates a definition and fills in its defaults. Errors: [ErrInvalid].
-func Prepare(def Definition) (*Prepared, error) {
+// Prepare validates a definition, fills in its defaults and encrypts its args. declared says whether it is in a program's
+// code. Errors: [ErrInvalid].
+func Prepare(def Definition, cipher payload.Cipher, declared bool) (*Prepared, error) {
 	def.Cron, def.Zone = strings.TrimSpace(def.Cron), strings.TrimSpace(def.Zone)
 	def.Missed, def.Overlap = cmp.Or(def.Missed, MissedLatest), cmp.Or(def.Overlap, OverlapSkip)
 	def.Pace = cmp.Or(def.Pace, defaultPace)
@@ -58,10 +60,22 @@ func Prepare(def Definition) (*Prepared, error) {
 	}
 	document, plan, err := encodeJob(def)
 	if err != nil {
-		return nil, invalidf("invalid job: %w", err)
+		return nil, invalidf("invalid job: %w", cipher.RedactPlanError(err))
 	}
 	def.Job, def.Document = nil, document
-	identity, _ := json.Marshal([]any{settingsOf(def), document}) // all values were checked
+	var keyID string
+	if cipher.Encrypts() {
+		if def.Document, keyID, err = encryptDocument(cipher, document); err != nil {
+			return nil, err
+		}
+		if _, _, err := encodeJob(def); err != nil {
+			return nil, invalidf("invalid job once it is encrypted: %w", err)
+		}
+		if !declared { // only declarations must agree between processes, whose ciphertexts differ
+			document = def.Document
+		}
+	}
+	identity, _ := json.Marshal([]any{settingsOf(def), document, keyID}) // all values were checked
 	hash := sha256.Sum256(identity)
 	return &Prepared{def: def, kind: plan.Specs[0].Kind, queues: plan.Queues(), version: fmt.Sprintf("%x", hash[:12])}, nil
 }
@@ -105,8 +119,7 @@ func checkTime(what string, at time.Time) error {
 	return nil
 }
 
-// encodeJob returns the document that is stored in schedules.job, and the plan of one run. The document has the args of
-// every job, and nothing else stores or logs them until a tick inserts the node that [decodeJob] returns.
+// encodeJob returns the job as a valid document, and the plan of one run. Args are stored in schedules.job, and nowhere else.
 func encodeJob(def Definition) (json.RawMessage, *tree.Plan, error) {
 	document := def.Document
 	if def.Job != nil {
@@ -154,9 +167,7 @@ func decodeJob(document []byte, name string, tick time.Time, cause Cause) (*tree
 		return nil, err
 	}
 	at := tick.UTC().Format(time.RFC3339Nano)
-	for jobs := []*treedoc.Job{root}; len(jobs) > 0; {
-		job := jobs[0]
-		jobs = append(jobs[1:], job.Children...)
+	for _, job := range root.All() {
 		if job.Meta == nil {
 			job.Meta = map[string]string{}
 		}

@@ -2,6 +2,6 @@
 // package engine/schedule documents the types.
 //
 // Every change locks the schedule's row, decides in Go, and writes the row back (row.go, runs.go). definition.go
-// validates definitions, timing.go computes ticks, and step.go and ticks.go start them. declare.go reconciles schedules
-// that are declared in code. manage.go, backfill.go and read.go have the operator's calls.
+// and encrypt.go prepare definitions, timing.go computes ticks, and step.go and ticks.go start them. declare.go reconciles
+// schedules that are declared in code. manage.go, backfill.go and read.go have the operator's calls.
 package schedule

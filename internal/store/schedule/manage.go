@@ -40,7 +40,7 @@ func Create(ctx context.Context, db *pgdb.DB, def Definition, by jobsql.By) erro
 	if err := by.Check(); err != nil {
 		return err
 	}
-	p, err := Prepare(def)
+	p, err := Prepare(def, db.Cipher(), false)
 	if err == nil {
 		err = create(ctx, db, p, "", by)
 	}
@@ -98,7 +98,7 @@ func (s *locked) update(ctx context.Context, edit func(*Definition) error, by jo
 	if def.Name != s.Name {
 		return invalidf("a schedule cannot be renamed; create another and delete this one")
 	}
-	p, err := Prepare(def)
+	p, err := Prepare(def, s.db.Cipher(), false)
 	if err != nil {
 		return err
 	}

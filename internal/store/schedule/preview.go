@@ -14,7 +14,7 @@ import (
 
 // PreviewCreate returns the schedule that [Create] would add.
 func PreviewCreate(ctx context.Context, db *pgdb.DB, def Definition, by jobsql.By) (out Schedule, err error) {
-	p, err := Prepare(def)
+	p, err := Prepare(def, db.Cipher(), false)
 	if err == nil {
 		err = db.Transact(ctx, txOptions(), func(tx pgx.Tx) error {
 			s, err := insert(ctx, db, tx, p, "", by)

@@ -156,11 +156,11 @@ var summarySQL = `SELECT count(*) FILTER (WHERE present), count(*) FILTER (WHERE
 		coalesce(` + pgdb.Nanos("now() - min(due_at)") + `, 0),
 		coalesce(sum(runs_started), 0)::bigint, coalesce(sum(ticks_skipped), 0)::bigint, coalesce(sum(ticks_missed), 0)::bigint
 	FROM {s}.schedules, LATERAL (SELECT removed_at IS NULL AS present, removed_at IS NULL AND error IS NOT NULL AS failing,
-		due_at < now() - $1::bigint * interval '1 microsecond' AS overdue) flags`
+		` + jobsql.ScheduleOverdue + ` AS overdue) flags`
 
 // Summarize returns the totals of all schedules.
 func Summarize(ctx context.Context, db *pgdb.DB) (Summary, error) {
-	summary, err := pgdb.QueryOne(ctx, db, pgdb.AdHoc(), pgx.RowToStructByPos[Summary], summarySQL, grace.Microseconds())
+	summary, err := pgdb.QueryOne(ctx, db, pgdb.AdHoc(), pgx.RowToStructByPos[Summary], summarySQL)
 	if err != nil {
 		return summary, fmt.Errorf("summarize schedules: %w", db.ExplainMissing(err))
 	}

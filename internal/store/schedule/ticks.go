@@ -111,6 +111,7 @@ func (s *step) insert(ctx context.Context, r *run) (id tree.ID, duplicate bool, 
 	if err != nil {
 		return 0, false, err
 	}
+	decryptArgs(s.db.Cipher(), job)
 	node, err := job.Node()
 	if err != nil {
 		return 0, false, err

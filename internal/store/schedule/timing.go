@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// grace is how late a tick may be before it is missed, and a schedule before it is overdue.
+	// grace is how late a tick may be before it is missed, and a schedule before it is overdue (jobsql.ScheduleOverdue).
 	grace = time.Minute
 	// maxTicks bounds the ticks that one transaction counts, and so the size of a backfill.
 	maxTicks = 100_000

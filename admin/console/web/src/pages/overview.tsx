@@ -43,6 +43,23 @@ function counted(n: Schema["StatusCount"], noun: string): string {
   return plural(n.count, noun, undefined, n.at_least);
 }
 
+/** The status lists at most ten names. */
+function ScheduleFinding({ names, tone, noun, why }: { names: string[]; tone: Tone; noun: string; why: string }) {
+  if (names.length === 0) return null;
+  return (
+    <Finding
+      icon={tone === "bad" ? TriangleAlert : CirclePause}
+      tone={tone}
+      title={plural(names.length, noun, undefined, names.length === 10)}
+      detail={`${why} ${names.join(", ")}.`}
+    >
+      <Button label={`Show ${noun}s`} href={href("/schedules")}>
+        Show
+      </Button>
+    </Finding>
+  );
+}
+
 /** What needs attention, each line with its next step. */
 export function Findings({ status }: { status: Status }) {
   const operator = useCan("operate");
@@ -152,6 +169,9 @@ export function Findings({ status }: { status: Status }) {
           <Button href={href("/queues")}>Show queues</Button>
         </Finding>
       )}
+      <ScheduleFinding names={status.overdue_schedules} tone="bad" noun="overdue schedule" why="No scheduler is running" />
+      <ScheduleFinding names={status.failing_schedules} tone="bad" noun="failing schedule" why="A tick could not start in" />
+      <ScheduleFinding names={status.paused_schedules} tone="warn" noun="paused schedule" why="Ticks are skipped in" />
       {(workers.live === 0 || workers.expired > 0) && (
         <Finding
           icon={Cpu}
