@@ -30,6 +30,7 @@ const (
 	BecauseGroup     Because = "group"      // behind Jobs[0] in group Key
 	BecauseLimit     Because = "limit"      // limit Key has Count of Most jobs running, or no rate token for In
 	BecauseQueueFull Because = "queue_full" // its queue has Count of Most jobs running
+	BecauseTreeFull  Because = "tree_full"  // its tree has Count of Most jobs running (tree.MaxRunning)
 	BecauseNoWorker  Because = "no_worker"  // no live worker serves its queue, Key
 	BecauseNoHandler Because = "no_handler" // its queue's live workers lack handler Why (Work, Finalize) for kind Key
 	BecauseLocked    Because = "locked"     // locked by a transaction (role Actor, pid Key, Since; unset if ambiguous)

@@ -44,6 +44,9 @@ func (x *explainer) live() {
 	if j.State == tree.Ready {
 		x.group()
 		x.limit()
+		if t := x.treeState(j.RootID); t.full() {
+			x.add(Obstacle{Because: BecauseTreeFull, Count: t.running, Most: t.maxRunning})
+		}
 	}
 	if len(x.e.Reasons) == 0 {
 		x.jobsAhead()

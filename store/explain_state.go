@@ -76,6 +76,18 @@ func (x *explainer) limitStates(keys ...string) map[string]limitState {
 		FROM unnest($1::text[]) AS u(key) CROSS JOIN LATERAL (SELECT * FROM {s}.limits l WHERE l.key = u.key) l`)
 }
 
+// treeState holds the usage of a tree's limit. The zero value blocks no job.
+type treeState struct{ maxRunning, running int }
+
+func (t treeState) full() bool { return t.maxRunning > 0 && t.running >= t.maxRunning }
+
+// treeState uses jobs_pkey, dead_jobs_pkey and jobs_tree_limit. It takes no locks.
+func (x *explainer) treeState(root tree.ID) (t treeState) {
+	x.queryRow([]any{&t.maxRunning, &t.running},
+		`SELECT coalesce(`+jobsql.TreeLimit+`, 0), `+jobsql.RunningInTree+` FROM (SELECT $1::bigint AS root_id) t`, int64(root))
+	return t
+}
+
 // workerStates summarizes the workers with a valid lease.
 type workerStates struct {
 	alive   map[tree.WorkerID]bool

@@ -55,8 +55,8 @@ type sampledJob struct {
 func (x *explainer) sample(root tree.ID) (jobs []sampledJob, more bool) {
 	read := func(where string, args ...any) []sampledJob {
 		return collect[sampledJob](x, `
-			SELECT id, coalesce(parent_id, 0), state, queue, kind, coalesce(group_key, ''), coalesce(limit_key, ''), held, closing IS NOT NULL,
-				round > 0, dead > 0 AND (stalled_at IS NOT NULL OR pending = 0 AND sealed), pending > 0,
+			SELECT id, coalesce(parent_id, 0), state, queue, kind, coalesce(group_key, ''), `+jobsql.OwnLimitKey+`, held,
+				closing IS NOT NULL, round > 0, dead > 0 AND (stalled_at IS NOT NULL OR pending = 0 AND sealed), pending > 0,
 				`+pgdb.NanosBetween("now()", "run_at")+`, coalesce(worker_id, 0), coalesce(circuit, '')
 			FROM {s}.jobs WHERE `+where, args...)
 	}
@@ -90,6 +90,7 @@ type classifier struct {
 	heads   map[string]groupHead
 	limits  map[string]limitState
 	workers workerStates
+	tree    treeState
 }
 
 // classifier reads the state for the given jobs and returns the jobs that it covers. It omits those whose queue, group
@@ -153,6 +154,8 @@ func (f *classifier) classify(j *sampledJob) Crowd {
 		c.Because, c.Key, c.First = BecauseGroup, j.Group, head
 	case limit.blocks():
 		c.Because, c.Key, c.In = BecauseLimit, j.Limit, limit.NextToken
+	case f.tree.full():
+		c.Because = BecauseTreeFull
 	default:
 		c.Because = BecauseTurn
 	}
@@ -163,6 +166,7 @@ func (f *classifier) classify(j *sampledJob) Crowd {
 func (x *explainer) summarize(out *TreeExplanation) {
 	sample, more := x.sample(out.RootID)
 	classifier, jobs := x.classifier(sample)
+	classifier.tree = x.treeState(out.RootID)
 	out.Looked, out.More = len(jobs), more || len(jobs) < len(sample)
 	type reasonAndKey struct {
 		reason Because

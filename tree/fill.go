@@ -33,7 +33,7 @@ func (n *Node) fill(s *Spec) error {
 		s.Kind = kind
 		return err
 	}
-	s.Parent, s.Root, s.ordinal = position.Parent, position.Root, position.ordinal // options must not change these
+	s.Parent, s.Root, s.Depth, s.ordinal = position.Parent, position.Root, position.Depth, position.ordinal // options must not change these
 	s.Kind, s.Children, s.Finalizes = kind, len(n.children), n.finalizes || s.SealBy > 0
 	if err := n.fillArgs(s, pointer); err != nil {
 		return err

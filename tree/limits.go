@@ -18,6 +18,7 @@ const (
 	MaxNodes           = 1_000_000 // jobs in one call to insert
 	MaxDepth           = 10_000    // levels of a tree in one call to insert
 	MaxAttemptLimit    = 10_000    // the largest value of MaxAttempts
+	MaxRunningLimit    = 1_000_000 // the largest value of MaxRunning
 	MinPriority        = -32_768   // first to run
 	MaxPriority        = 32_767    // last to run
 )

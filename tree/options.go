@@ -77,6 +77,13 @@ func Limit(key string) Option {
 	return func(s *Spec) { s.LimitKey, s.hasLimit = key, true }
 }
 
+// MaxRunning limits how many jobs of a tree run at once, across all queues and processes, from 1 to [MaxRunningLimit].
+// It is an option of the root, and covers the children that are added later. Zero, the default, means no limit.
+//
+// Among the tree's jobs of one priority, the deepest start first, so that a recursive fan-out finishes branches before
+// it opens others. Finalizers do not count while they wait. Groups and limits also apply.
+func MaxRunning(n int) Option { return func(s *Spec) { s.MaxRunning = n } }
+
 // Deadline cancels the job and its descendants if they are still live d after its insertion. That must be later than
 // its [Delay] or [At]. Zero means never. On a root, it is the deadline of the whole tree.
 func Deadline(d time.Duration) Option { return func(s *Spec) { s.Deadline = d } }

@@ -108,7 +108,7 @@ func (p *Plan) walk(maxNodes, first int, nodes []*Node) error {
 		if i == cap(p.Specs) { // specs are large, so grow faster than append: double, or fit all pending nodes
 			p.Specs = slices.Grow(p.Specs, max(1+len(stack), i))
 		}
-		p.Specs = append(p.Specs, Spec{Parent: f.parent, Root: i, ordinal: f.ordinal, child: f.parent >= 0 || p.FanOut})
+		p.Specs = append(p.Specs, Spec{Parent: f.parent, Root: i, Depth: f.depth, ordinal: f.ordinal, child: f.parent >= 0 || p.FanOut})
 		s := &p.Specs[i]
 		if f.parent >= 0 {
 			s.Root = p.Specs[f.parent].Root

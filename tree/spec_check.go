@@ -21,6 +21,12 @@ func (s *Spec) check() error {
 	if err := s.checkTimes(); err != nil {
 		return err
 	}
+	if s.MaxRunning < 0 || s.MaxRunning > MaxRunningLimit {
+		return fieldErrorf("max running", "%d is outside 0 to %d", s.MaxRunning, MaxRunningLimit)
+	}
+	if s.MaxRunning > 0 && s.child {
+		return fieldErrorf("max running", "applies to a whole tree, and this node is a child; set it on the root")
+	}
 	if !s.OnDead.valid() {
 		return fieldErrorf("on dead", "%q is no dead-child policy; there are %q, %q and %q",
 			Clip(string(s.OnDead), 40), Wait, Proceed, Fail)

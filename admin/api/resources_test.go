@@ -55,6 +55,8 @@ func TestJobAndTreeRoutes(t *testing.T) {
 	require.Equal(t, 3, changed(whole("/release"), nil))
 	require.Equal(t, 3, changed(job(root, "/hold"), object{"below": true}))
 	require.Equal(t, 3, changed(job(root, "/release"), object{"below": true}))
+	require.True(t, decode[view.TreeLimit](f.post(whole("/limit"), object{"max_running": 2})).Changed)
+	require.Equal(t, 2, decode[view.TreeDetail](f.get(whole(""))).MaxRunning)
 	require.Equal(t, 3, changed(whole("/priority"), object{"priority": 5}))
 	require.Equal(t, 1, changed(job(child, "/priority"), object{"priority": -5}))
 	require.Equal(t, []int{-5, 5}, []int{f.MustJob(child).Priority, f.MustJob(later).Priority})

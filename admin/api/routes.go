@@ -7,6 +7,7 @@ func (s *server) routes() {
 	s.jobActionRoutes()
 	s.jobBulkRoutes()
 	s.treeRoutes()
+	s.treeLimitRoutes()
 	s.browseRoutes()
 	s.insertRoutes()
 	s.eventRoutes()

@@ -59,6 +59,7 @@ func (a *App) jobFields(j *store.JobRow, stalledBy tree.ID) []term.Field {
 		term.Field{"deadline", human.Time(j.DeadlineAt)},
 		term.Field{"group", human.OneLine(j.GroupKey, tree.MaxKeyBytes)},
 		term.Field{"limit", human.OneLine(j.LimitKey, tree.MaxKeyBytes)},
+		term.Field{"max running", textIf(j.MaxRunning > 0, human.Plural(j.MaxRunning, "job")+" of the tree")},
 		term.Field{"priority", fmt.Sprint(j.Priority)},
 		term.Field{"created", human.Time(&j.CreatedAt)},
 		term.Field{"started", human.Time(j.StartedAt)},

@@ -145,7 +145,7 @@ func TestExpectedCommandsHaveAJSONFlag(t *testing.T) {
 		"coppice status",
 		"coppice token create", "coppice token list", "coppice token revoke",
 		"coppice tree cancel", "coppice tree dead-letter", "coppice tree explain", "coppice tree hold",
-		"coppice tree list", "coppice tree priority", "coppice tree release",
+		"coppice tree limit", "coppice tree list", "coppice tree priority", "coppice tree release",
 		"coppice tree run-now", "coppice tree show", "coppice tree watch", "coppice version", "coppice worker list",
 	}, with)
 }

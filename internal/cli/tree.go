@@ -14,6 +14,6 @@ A tree is identified by the ID of its root.`,
   coppice tree watch 4711
   coppice tree cancel 4711
   coppice tree release --held`,
-		append([]*cobra.Command{a.treeList(), a.treeShow(), a.treeWatch(), a.treeExplain()}, a.actionCommands(true)...)...,
+		append([]*cobra.Command{a.treeList(), a.treeShow(), a.treeWatch(), a.treeExplain(), a.treeLimit()}, a.actionCommands(true)...)...,
 	)
 }

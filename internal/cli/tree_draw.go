@@ -81,8 +81,9 @@ func sum(states map[tree.State]int64) (total int64) {
 
 // summarizeTree counts the jobs of the whole tree.
 func summarizeTree(t *view.TreeDetail) string {
-	return fmt.Sprintf("tree %d: %s%s: %s", t.Tree, textIf(t.AtLeast, "at least "),
-		human.Plural(sum(t.States), "job"), countStates(t.States))
+	return fmt.Sprintf("tree %d: %s%s: %s%s", t.Tree, textIf(t.AtLeast, "at least "),
+		human.Plural(sum(t.States), "job"), countStates(t.States),
+		textIf(t.MaxRunning > 0, "; at most "+human.Count(t.MaxRunning)+" running"))
 }
 
 // describe returns the line of one job.

@@ -45,9 +45,10 @@ func Actions(texts []string) (actions []string, err error) {
 		"retry":                {"restore"}, "dlq_hold": {"keep"}, "dlq_release": {"unkeep"}, "hide": {"queue_hide"}, "unhide": {"queue_unhide"},
 		"pause": {"queue_pause", "bulk_pause", "schedule_pause"}, "resume": {"queue_resume", "bulk_resume", "schedule_resume"},
 		"trigger": {"schedule_trigger"}, "backfill": {"schedule_backfill", "schedule_backfill_cancel"}, "set": {"limit_set"},
-		"update": {"schedule_update"},
-		"limit": {"queue_limit", "limit_set", "limit_delete"}, "retention": {"dead_retention", "dead_floor", "history_retention"},
-		"doctor": {"repair"}, "create": {"token_create", "schedule_create"}, "revoke": {"token_revoke"},
+		"update":    {"schedule_update"},
+		"limit":     {"queue_limit", "limit_set", "limit_delete", "tree_limit"},
+		"retention": {"dead_retention", "dead_floor", "history_retention"},
+		"doctor":    {"repair"}, "create": {"token_create", "schedule_create"}, "revoke": {"token_revoke"},
 	}
 	for _, text := range splitCommas(texts) {
 		name := canonical(text)

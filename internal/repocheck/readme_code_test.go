@@ -80,7 +80,7 @@ func TestManualNamesTheLimits(t *testing.T) {
 		"MaxJSONDepth": tree.MaxJSONDepth, "MaxKindBytes": tree.MaxKindBytes, "MaxQueueBytes": tree.MaxQueueBytes,
 		"MaxKeyBytes": tree.MaxKeyBytes, "MaxTagBytes": tree.MaxTagBytes, "MaxTags": tree.MaxTags,
 		"MaxNodes": tree.MaxNodes, "MaxDepth": tree.MaxDepth, "MaxAttemptLimit": tree.MaxAttemptLimit,
-		"MinPriority": tree.MinPriority, "MaxPriority": tree.MaxPriority,
+		"MinPriority": tree.MinPriority, "MaxPriority": tree.MaxPriority, "MaxRunningLimit": tree.MaxRunningLimit,
 		"MaxErrorBytes": tree.MaxErrorBytes, "MaxStackBytes": tree.MaxStackBytes,
 		"MaxDuration": int(tree.MaxDuration.Hours() / 24), // in days
 	}

@@ -22,6 +22,8 @@ type Job struct {
 	Group    *string  `json:"group,omitempty" doc:"Jobs of a group run one at a time, in order."`
 	Limit    *string  `json:"limit,omitempty" doc:"The key whose concurrency and rate limits apply."`
 
+	MaxRunning int `json:"max_running,omitempty" doc:"Of a root: how many jobs of its tree may run at once."`
+
 	MaxAttempts *int            `json:"max_attempts,omitempty" doc:"From 1 to 10,000; by default, 10."`
 	Timeout     Duration        `json:"timeout,omitempty" doc:"Of one attempt, or none. By default, the worker decides."`
 	MaxAge      Duration        `json:"max_age,omitempty" doc:"How long after the insert it may be retried."`

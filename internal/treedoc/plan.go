@@ -88,6 +88,7 @@ func (j *Job) plainOptions() []tree.Option {
 	options := []tree.Option{func(s *tree.Spec) {
 		s.Priority, s.Tolerate, s.TolerateRatio, s.Tags = j.Priority, j.Tolerate, j.TolerateRatio, j.Tags
 		s.OnDead, s.OnDuplicate, s.OnLost = cmp.Or(j.OnDead, s.OnDead), cmp.Or(j.OnDuplicate, s.OnDuplicate), cmp.Or(j.OnLost, s.OnLost)
+		s.MaxRunning = cmp.Or(j.MaxRunning, s.MaxRunning)
 		if len(j.Meta) > 0 {
 			s.Meta = j.Meta
 		}

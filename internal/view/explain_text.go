@@ -44,6 +44,8 @@ func describeObstacle(o store.Obstacle) string {
 		return fmt.Sprintf("its limit %s is reached: %s of %s running", key, human.Count(o.Count), human.Count(o.Most))
 	case store.BecauseQueueFull:
 		return fmt.Sprintf("the limit of queue %s is reached: %s of %s running", key, human.Count(o.Count), human.Count(o.Most))
+	case store.BecauseTreeFull:
+		return fmt.Sprintf("the limit of its tree is reached: %s of %s running", human.Count(o.Count), human.Count(o.Most))
 	case store.BecauseNoWorker:
 		return "no live worker serves queue " + key
 	case store.BecauseNoHandler:
@@ -171,6 +173,7 @@ func describeReasonGroup(c store.Crowd) string {
 		store.BecauseGroup:     "behind other jobs in group " + key,
 		store.BecauseLimit:     "limit " + key + " is reached",
 		store.BecauseQueueFull: "the limit of queue " + key + " is reached",
+		store.BecauseTreeFull:  "the limit of the tree is reached",
 		store.BecauseNoWorker:  "due, and no live worker serves queue " + key,
 		store.BecauseNoHandler: "due, and no live worker has the required handler for " + key,
 		store.BecauseTurn:      "ready, waiting their turn",

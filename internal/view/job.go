@@ -49,6 +49,7 @@ type Job struct {
 	Actor          string          `json:"actor,omitempty"`
 	Group          string          `json:"group,omitempty"`
 	Limit          string          `json:"limit,omitempty"`
+	MaxRunning     int             `json:"max_running,omitempty"` // of a root: the limit of its tree
 	OnDead         tree.DeadPolicy `json:"on_dead"`
 	Children       Counters        `json:"children"`
 	Key            string          `json:"key,omitempty"`
@@ -117,7 +118,7 @@ func NewJob(j *store.JobRow, stalledBy tree.ID, failed []store.AttemptError) Job
 		Closing: j.Closing, ClosingBy: j.ClosingBy, ClosingWhy: j.ClosingWhy,
 		SealBy: encodable(j.SealBy), DeadlineAt: encodable(j.DeadlineAt), Progress: j.Progress, Checkpoint: j.Checkpoint,
 		StepInFlight: j.Effect, Steps: j.Steps, Circuit: j.Circuit, Skipped: j.Skipped,
-		Actor: j.Actor, Group: j.GroupKey, Limit: j.LimitKey, OnDead: j.OnDead,
+		Actor: j.Actor, Group: j.GroupKey, Limit: j.LimitKey, MaxRunning: j.MaxRunning, OnDead: j.OnDead,
 		Children: NewCounters(j.Counters), Key: j.ChildKey, DedupKey: j.DedupKey, DroppedKey: j.DroppedKey,
 		Tags: append([]string{}, j.Tags...), Args: j.Args, Meta: j.Meta, Result: j.Result, Reason: j.Reason,
 		Error: j.Error, Fingerprint: j.Fingerprint, Kept: j.Kept, Failures: []Failure{},

@@ -17,6 +17,8 @@ type TreeDetail struct {
 	AtLeast bool                 `json:"states_at_least"` // there are more than States counts
 	Job     Branch               `json:"job"`
 	Orphans []store.Orphans      `json:"orphans,omitempty"` // dead letters below jobs that are gone
+	// MaxRunning is how many jobs of the tree may run at once, if it has a limit.
+	MaxRunning int `json:"max_running,omitempty"`
 	// BlockingPath leads from Job to a dead letter that blocks it. Only [TreeDetail.Summarize] sets it.
 	BlockingPath []tree.ID `json:"blocking_path,omitempty"`
 }
@@ -53,6 +55,9 @@ func ReadTree(ctx context.Context, st *store.Store, id tree.ID, depth, children 
 		return nil, err
 	}
 	t := &TreeDetail{Tree: job.RootID, States: counts.States, AtLeast: counts.More}
+	if t.MaxRunning, err = maxRunningOf(ctx, st, job); err != nil {
+		return nil, err
+	}
 	if job.ID == job.RootID && counts.States[tree.Dead] > 0 {
 		if t.Orphans, err = st.Orphans(ctx, job.RootID, children); err != nil {
 			return nil, err

@@ -23,12 +23,16 @@ const (
 // Each started job consumes a rate token. If a job is parked for lack of one, the limit's row records when the next is
 // due. If a group keeps a job from using its limit's capacity, an unpark request offers it to the limit's other jobs.
 //
+// A job of a limited tree must also be among the next of its tree (nextOfTree). If it is not, it is parked for its tree, or
+// for its own limit if this claim uses that up. A request for the tree is written if one of its next jobs is left parked, or
+// if it may have capacity for more than were listed.
+//
 // $5 is the number of jobs wanted and $7 the number of free slots. Jobs with a limit, and all jobs in a limited queue,
 // must be among the first $7.
 func admitSQL(ranges int) string {
 	plain := search{limit: `coalesce((SELECT greatest(capacity, 0) FROM capacity), 0)`, lock: true}
 	keyed := search{
-		keyed: true, columns: `, j.group_key, j.limit_key`,
+		keyed: true, columns: `, j.group_key, j.limit_key, j.root_id, j.tree_limit`,
 		limit: `coalesce((SELECT CASE WHEN capacity > 0 THEN $6::integer END FROM capacity), 0)`, lock: true,
 	}
 	return `WITH capacity AS MATERIALIZED (
@@ -41,20 +45,25 @@ func admitSQL(ranges int) string {
 	` + plain.text(ranges) + `
 ), keyed AS MATERIALIZED (
 	` + keyed.text(ranges) + `
+), tree_next AS MATERIALIZED (
+	SELECT t.root_id, n.id, n.parked
+	FROM (SELECT DISTINCT root_id FROM keyed WHERE tree_limit IS NOT NULL) t CROSS JOIN LATERAL (` + nextOfTree + `) n
 ), examined AS MATERIALIZED (
-	SELECT j.*, f.id AS first, f.running, f.followed, f.id IS NULL OR f.id = j.id AS is_first
+	SELECT j.*, f.id AS first, f.running, f.followed, f.id IS NULL OR f.id = j.id AS is_head,
+		(f.id IS NULL OR f.id = j.id) AND (j.tree_limit IS NULL OR j.id IN (SELECT id FROM tree_next)) AS is_first
 	FROM keyed j
 	` + joinFirst + `
 ), ` + flagWaiters + `, limited AS MATERIALIZED (
-	SELECT k.limit_key, ` + jobsql.LimitCapacity + ` AS capacity
-	FROM (SELECT DISTINCT limit_key FROM examined WHERE limit_key IS NOT NULL) k
+	SELECT k.limit_key, k.asking, ` + jobsql.LimitCapacity + ` AS capacity
+	FROM (SELECT limit_key, count(*) FILTER (WHERE is_first) AS asking FROM examined WHERE limit_key IS NOT NULL GROUP BY limit_key) k
 	CROSS JOIN LATERAL (SELECT * FROM {s}.limits l WHERE l.key = k.limit_key) l
 ), ranked AS MATERIALIZED (
 	SELECT t.*, row_number() OVER (PARTITION BY t.limit_key, t.is_first ORDER BY t.priority, t.run_at, t.id) AS n,
-		bool_or(NOT t.is_first) OVER (PARTITION BY t.group_key) AND t.group_key IS NOT NULL AS has_waiters
+		bool_or(NOT t.is_head) OVER (PARTITION BY t.group_key) AND t.group_key IS NOT NULL AS has_waiters
 	FROM examined t
 ), admitted AS MATERIALIZED (
-	SELECT r.*, r.is_first AND (r.limit_key IS NULL OR r.n <= coalesce(l.capacity, 2147483647)) AS admit
+	SELECT r.*, r.is_first AND (r.limit_key IS NULL OR r.n <= coalesce(l.capacity, 2147483647)) AS admit,
+		r.is_first OR r.is_head AND coalesce(l.capacity <= l.asking, false) AS for_limit
 	FROM ranked r LEFT JOIN limited l ON l.limit_key = r.limit_key
 ), picked AS MATERIALIZED (
 	SELECT place, id, group_key, has_waiters FROM (
@@ -63,18 +72,18 @@ func admitSQL(ranges int) string {
 			UNION ALL SELECT place, id, priority, run_at, group_key, limit_key, has_waiters FROM admitted WHERE admit) AS both_kinds
 	) AS merged WHERE limit_key IS NULL OR n <= $7::bigint ORDER BY n LIMIT coalesce((SELECT greatest(capacity, 0) FROM capacity), 0)
 ), parked AS (
-	UPDATE {s}.jobs j SET parked = true, followed = NOT a.is_first
+	UPDATE {s}.jobs j SET parked = true, followed = NOT a.for_limit, tree_parked = nullif(a.is_head AND NOT a.for_limit, false)
 	FROM admitted a
 	WHERE j.ctid = a.place AND NOT a.admit
-		AND (a.is_first OR NOT a.running OR a.followed OR a.first IN (SELECT id FROM flagged))
-	RETURNING a.is_first, a.limit_key
+		AND (a.is_head OR NOT a.running OR a.followed OR a.first IN (SELECT id FROM flagged))
+	RETURNING a.id, a.for_limit, a.limit_key
 ), spent AS (
 	UPDATE {s}.limits l SET tokens = ` + jobsql.BucketTokens + ` - k.started, refilled_at = clock_timestamp(),
 		retry_at = CASE WHEN k.waiting = 0 OR ` + jobsql.BucketTokens + ` - k.started >= 1 THEN l.retry_at
 			ELSE clock_timestamp() + greatest(0, 1 - (` + jobsql.BucketTokens + ` - k.started)) / l.rate * interval '1 second' END,
 		retry_queue = CASE WHEN k.waiting = 0 OR ` + jobsql.BucketTokens + ` - k.started >= 1 THEN l.retry_queue ELSE $1::text END
 	FROM (
-		SELECT a.limit_key, count(p.id) AS started, count(*) FILTER (WHERE a.is_first AND NOT a.admit)
+		SELECT a.limit_key, count(p.id) AS started, count(*) FILTER (WHERE a.for_limit AND NOT a.admit)
 			+ (SELECT count(*) FROM (SELECT FROM {s}.jobs j WHERE j.limit_key = a.limit_key
 				AND ` + jobsql.ParkedForLimit + ` LIMIT 1) one) AS waiting
 		FROM admitted a LEFT JOIN picked p ON p.id = a.id
@@ -84,7 +93,13 @@ func admitSQL(ranges int) string {
 ), offered AS (
 	INSERT INTO {s}.marks (queue, group_keys, limit_keys)
 	SELECT $1::text, '{}', array_agg(DISTINCT p.limit_key) FROM parked p
-	WHERE p.limit_key IS NOT NULL AND NOT p.is_first HAVING count(*) > 0
+	WHERE p.limit_key <> '` + jobsql.TreeOnlyKey + `' AND NOT p.for_limit HAVING count(*) > 0
+), offered_in_trees AS (
+	INSERT INTO {s}.marks (queue, group_keys, limit_keys, tree_ids)
+	SELECT $1::text, '{}', '{}', array_agg(root_id) FROM (
+		SELECT root_id FROM tree_next GROUP BY root_id
+		HAVING bool_or(parked OR id IN (SELECT id FROM parked)) OR count(*) = ` + maxNextOfTree + ` AND bool_or(id IN (SELECT id FROM picked))
+	) t HAVING count(*) > 0
 )
 UPDATE {s}.jobs j
 SET worker_id = $4::bigint,

@@ -38,7 +38,7 @@ const unparkNext = `unlocked AS MATERIALIZED (
 	WHERE j.id = ANY (ARRAY[l.id])
 	RETURNING j.queue, j.kind, j.round, j.limit_key
 ), locked AS (
-	INSERT INTO {s}.marks (queue, group_keys, limit_keys)
+	INSERT INTO {s}.marks (queue, group_keys, limit_keys, tree_ids)
 	SELECT j.queue, ` + jobsql.UnparkKeys + `
 	FROM (SELECT id FROM next EXCEPT SELECT id FROM unlocked) n
 	CROSS JOIN LATERAL (SELECT * FROM {s}.jobs j WHERE j.id = ANY (ARRAY[n.id]) LIMIT 1) j
@@ -55,14 +55,14 @@ SELECT DISTINCT queue, false FROM freed UNION ALL SELECT queue, true FROM locked
 
 // unparkSQL consumes the queue's unpark requests and due token timers, and unparks the next jobs. For a group, that is
 // its first job (jobs_group). For a limit, it is as many jobs per queue as there is capacity for, at least one, excluding
-// jobs blocked by their group (jobs_limit_parked).
+// jobs blocked by their group (jobs_limit_parked). For a tree, see toUnparkOfTree.
 const unparkSQL = `WITH taken AS MATERIALIZED (
 	DELETE FROM {s}.marks m WHERE m.queue = $1::text AND m.id = ANY (array(
 		SELECT id FROM (
 			SELECT id, sum(cardinality(limit_keys)) OVER (ORDER BY id) - cardinality(limit_keys) AS before
 			FROM (SELECT id, limit_keys FROM {s}.marks WHERE queue = $1::text ORDER BY id LIMIT least($2::integer, 100)) AS first
 		) AS oldest WHERE before < $2::integer))
-	RETURNING m.group_keys, m.limit_keys
+	RETURNING m.group_keys, m.limit_keys, m.tree_ids
 ), due_tokens AS MATERIALIZED (
 	UPDATE {s}.limits l SET retry_at = NULL, retry_queue = NULL
 	WHERE l.retry_queue = $1::text AND l.retry_at <= clock_timestamp()
@@ -83,12 +83,14 @@ const unparkSQL = `WITH taken AS MATERIALIZED (
 		SELECT j.id FROM {s}.jobs j WHERE j.limit_key = k.limit_key AND j.queue = q.queue
 			AND ` + jobsql.ParkedForLimit + ` AND ` + jobsql.IsGroupHead + `
 		ORDER BY j.priority, j.run_at, j.id LIMIT least(greatest(coalesce(l.capacity, 1000), 1), 1000)) p
+	UNION
+	SELECT n.id FROM (SELECT DISTINCT root_id FROM taken, unnest(tree_ids) AS root_id) t CROSS JOIN LATERAL (` + toUnparkOfTree + `) n
 ), ` + unparkNext
 
 const (
 	// couldStart is true if job j is parked although it could start, and its queue has no unparked ready job of the
 	// same limit that would eventually pass the capacity on.
-	couldStart = `j.parked AND NOT j.held AND ` + jobsql.IsGroupHead + `
+	couldStart = `j.parked AND NOT j.held AND j.tree_parked IS NULL AND ` + jobsql.IsGroupHead + `
 		AND NOT EXISTS (SELECT FROM {s}.limits l WHERE l.key = j.limit_key AND (l.retry_at > now() - interval '10 seconds'
 			OR l.max_running <= (SELECT count(*) FROM {s}.jobs r WHERE r.limit_key = l.key AND r.state = 'running')))
 		AND NOT EXISTS (SELECT FROM {s}.jobs r WHERE r.queue = j.queue AND r.limit_key = j.limit_key AND r.state = 'ready'
@@ -96,10 +98,10 @@ const (
 	// noUnparkRequest is true if no unpark request names job j's group or limit. The claim that consumes one unparks the next jobs.
 	noUnparkRequest = `NOT EXISTS (SELECT FROM {s}.marks m WHERE j.group_key = ANY (m.group_keys) OR j.limit_key = ANY (m.limit_keys))`
 	// StrandedJob is true if job j is parked and nothing will unpark it: no request, no rate token, and not the end of its
-	// group's running job.
-	StrandedJob = `(` + couldStart + ` OR j.parked AND (SELECT f.state = 'running' AND NOT f.followed ` + jobsql.FromGroupHead + `))
+	// group's running job or of a job of its tree.
+	StrandedJob = `(` + strandedInTree + ` OR (` + couldStart + ` OR j.parked AND (SELECT f.state = 'running' AND NOT f.followed ` + jobsql.FromGroupHead + `))
 		AND ` + noUnparkRequest + `
-		AND NOT EXISTS (SELECT FROM {s}.limits l WHERE l.key = j.limit_key AND l.retry_at IS NOT NULL)`
+		AND NOT EXISTS (SELECT FROM {s}.limits l WHERE l.key = j.limit_key AND l.retry_at IS NOT NULL))`
 )
 
 // stuckSQL scans only parked jobs (jobs_group_parked, jobs_limit_parked) rather than all live ones, because every
@@ -195,7 +197,8 @@ func PassOnUnservedCapacity(ctx context.Context, db *pgdb.DB) (woken []string, e
 
 // Unpark makes up to limit parked jobs claimable if their group and limit have capacity, and returns their queues.
 // Normally the end of another job does this; reapers call Unpark in case that job's queue had no worker or the tables
-// were changed manually. If the server's clock has moved backward, it first makes token buckets refill from now.
+// were changed manually. If the server's clock has moved backward, it first makes token buckets refill from now. It
+// also unparks the next jobs of every limited tree, whose capacity may have gone to a queue that then stopped.
 //
 // The search can take seconds with hundreds of thousands of parked jobs, so it runs without the claim lock. Each job is
 // then rechecked under that lock, and jobs covered by an unpark request are left to the claim that consumes it. All
@@ -209,13 +212,16 @@ func Unpark(ctx context.Context, db *pgdb.DB, limit int) (woken []string, err er
 	if err != nil {
 		return nil, err
 	}
+	if woken, err = unparkAllTrees(ctx, db); err != nil {
+		return woken, err
+	}
 	var ids []int64
 	err = db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.JoinPlan}, pgdb.Step{
 		SQL: db.SQL(stuckSQL), Args: []any{int32(limit), "coppice unpark " + db.Schema()},
 		Rows: pgdb.ScanRows(&ids, pgx.RowTo[int64]),
 	})
 	if err != nil || len(ids) == 0 {
-		return nil, err
+		return woken, err
 	}
 	err = pgdb.InBatches(&pgdb.StateOf[claimSizes](db).unpark, ids, func(batch []int64) error {
 		var queues []string

@@ -118,9 +118,9 @@ func (u update) changeSQL() string {
 		FROM unnest($1::bigint[]) AS u(id)
 		WHERE j.id = ANY (ARRAY[u.id]) AND ` + u.where + `
 		RETURNING j.id, CASE WHEN j.state IN ('ready', 'scheduled') AND NOT j.held THEN j.queue END AS to_wake,
-			CASE WHEN j.held THEN j.worker_id END AS worker, j.queue, j.group_key, j.limit_key
+			CASE WHEN j.held THEN j.worker_id END AS worker, j.queue, j.group_key, j.limit_key, j.root_id, j.tree_limit
 	), unpark_requests AS (
-		INSERT INTO {s}.marks (queue, group_keys, limit_keys)
+		INSERT INTO {s}.marks (queue, group_keys, limit_keys, tree_ids)
 		SELECT queue, ` + jobsql.UnparkKeys + ` FROM changed WHERE group_key IS NOT NULL OR limit_key IS NOT NULL GROUP BY queue
 	)`
 }

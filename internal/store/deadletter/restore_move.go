@@ -347,15 +347,15 @@ func unparkAfterSuspend(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSe
 	}
 	var left []*settle.Outcome
 	var woken []string
-	for _, p := range rs.live {
+	for id, p := range rs.live {
 		if p.suspended && p.keys != (jobsql.Keys{}) {
-			left = append(left, &settle.Outcome{Queue: p.queue, Keys: p.keys})
+			left = append(left, &settle.Outcome{Fence: jobsql.Fence{ID: tree.ID(id)}, Queue: p.queue, Keys: p.keys})
 		}
 		if p.suspended && (p.running || p.keys != (jobsql.Keys{})) {
 			woken = append(woken, p.queue)
 		}
 	}
-	for _, step := range settle.UnparkSteps(db, left) {
+	for _, step := range append(settle.UnparkSteps(db, left), settle.UnparkTreeSteps(db, left)...) {
 		if err := db.ExecTx(ctx, tx, step.SQL, step.Args...); err != nil {
 			return err
 		}

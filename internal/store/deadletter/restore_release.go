@@ -35,9 +35,9 @@ const (
 			UPDATE {s}.jobs j SET held = false, hold_below = false, parked = false,
 				seal_by = CASE WHEN sealed THEN seal_by ELSE ` + jobsql.ExtendedSealBy + ` END
 			FROM unnest($1::bigint[]) AS u(id) WHERE j.id = ANY (ARRAY[u.id])
-			RETURNING j.id, j.root_id, j.state, j.queue, j.group_key, j.limit_key
+			RETURNING j.id, j.root_id, j.state, j.queue, j.group_key, j.limit_key, j.tree_limit
 		), unpark_requests AS (
-			INSERT INTO {s}.marks (queue, group_keys, limit_keys)
+			INSERT INTO {s}.marks (queue, group_keys, limit_keys, tree_ids)
 			SELECT queue, ` + jobsql.UnparkKeys + ` FROM released WHERE group_key IS NOT NULL OR limit_key IS NOT NULL GROUP BY queue
 		), audited AS (
 			INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason, detail)

@@ -29,6 +29,8 @@ type parentLink struct {
 	bulk   int64 // the parent's bulk operation; 0: none
 
 	subject, origin string // the parent's, which the new jobs inherit
+	level     int32 // the tree_level of its children; 0: the tree has no limit
+	treeLimit int32 // the parent's tree_limit
 }
 
 // specRows turns the arrays of specArgs into rows n, one per spec. In a select list, unnest streams its elements; in
@@ -42,7 +44,8 @@ const specRows = `(SELECT unnest($1::integer[]) AS children, unnest($2::boolean[
 		unnest($21::text[]) AS on_dead, unnest($22::text[]) AS on_lost, unnest($23::bigint[]) AS id, unnest($24::bigint[]) AS parent,
 		unnest($25::bigint[]) AS root, unnest($26::integer[]) AS parent_round, unnest($27::integer[]) AS tolerate_count,
 		unnest($28::real[]) AS tolerate_ratio, unnest($29::text[]) AS group_key, unnest($30::text[]) AS limit_key,
-		unnest($31::bigint[]) AS deadline_ms, unnest($32::bigint[]) AS seal_ms) AS n`
+		unnest($31::bigint[]) AS deadline_ms, unnest($32::bigint[]) AS seal_ms,
+		unnest($34::integer[]) AS tree_limit, unnest($35::integer[]) AS tree_level) AS n`
 
 // parentOf returns the id of a spec's parent, or nil for a root. ids has one element per spec of the plan.
 func (l *parentLink) parentOf(s *tree.Spec, ids []int64) *int64 {
@@ -71,10 +74,11 @@ func (l *parentLink) roundOf(s *tree.Spec) *int32 {
 	return &l.round
 }
 
-// specArgs returns the parameters of specRows for the specs at the given indexes, followed by whether they are held.
+// specArgs returns the parameters of specRows for the specs at the given indexes. $33 is whether they are held.
 // ids has one element per spec of the plan.
 func specArgs(plan *tree.Plan, at []int, ids []int64, link *parentLink) []any {
 	specs := pgdb.Column(at, func(i int) *tree.Spec { return &plan.Specs[i] })
+	limited := treeLimits{plan, link}
 	return []any{
 		pgdb.Column(specs, func(s *tree.Spec) int32 { return int32(s.Children) }),
 		pgdb.Column(specs, func(s *tree.Spec) bool { return s.Finalizes }),
@@ -103,10 +107,11 @@ func specArgs(plan *tree.Plan, at []int, ids []int64, link *parentLink) []any {
 		pgdb.Column(specs, func(s *tree.Spec) int32 { return int32(s.Tolerate) }),
 		pgdb.Column(specs, func(s *tree.Spec) float32 { return float32(s.TolerateRatio) }),
 		pgdb.SparseColumn(specs, func(s *tree.Spec) *string { return pgdb.OrNull(s.GroupKey) }),
-		pgdb.SparseColumn(specs, func(s *tree.Spec) *string { return pgdb.OrNull(s.LimitKey) }),
+		pgdb.SparseColumn(specs, limited.key),
 		pgdb.SparseColumn(specs, func(s *tree.Spec) *int64 { return orNullMillis(s.Deadline) }),
 		pgdb.SparseColumn(specs, func(s *tree.Spec) *int64 { return orNullMillis(s.SealBy) }),
 		link != nil && link.held,
+		pgdb.SparseColumn(specs, limited.limit), pgdb.SparseColumn(specs, limited.level),
 	}
 }
 

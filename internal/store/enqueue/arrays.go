@@ -18,7 +18,7 @@ func insertText(with, id, parent, root, from, order string) string {
 	INSERT INTO {s}.jobs (id, parent_id, root_id, state, run_at, pending, round, kind, args, queue, priority,
 		max_attempts, timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, backoff_factor, backoff_jitter,
 		dedup_key, child_key, tags, meta, keep_ms, on_dead, on_lost, parent_round,
-		tolerate_count, tolerate_ratio, group_key, limit_key, deadline_at, seal_by, sealed, held, hold_below)
+		tolerate_count, tolerate_ratio, group_key, limit_key, deadline_at, seal_by, sealed, held, hold_below, tree_limit, tree_level)
 	SELECT ` + id + `, ` + parent + `, ` + root + `,
 		CASE WHEN n.children > 0 OR n.seal_ms IS NOT NULL THEN 'waiting'
 			WHEN coalesce(n.delay_ms, 0) > 0 OR n.due_at > now() THEN 'scheduled' ELSE 'ready' END,
@@ -28,7 +28,7 @@ func insertText(with, id, parent, root, from, order string) string {
 		n.backoff_jitter, n.dedup_key, n.child_key, n.tags::text[], n.meta::json, n.keep_ms, n.on_dead, n.on_lost,
 		n.parent_round, n.tolerate_count, n.tolerate_ratio, n.group_key, n.limit_key,
 		statement_timestamp() + n.deadline_ms * interval '1 millisecond', statement_timestamp() + n.seal_ms * interval '1 millisecond',
-		n.seal_ms IS NULL, $33::boolean, $33::boolean
+		n.seal_ms IS NULL, $33::boolean, $33::boolean, n.tree_limit, n.tree_level
 	FROM ` + from + specRows + order
 }
 
@@ -36,7 +36,7 @@ func insertText(with, id, parent, root, from, order string) string {
 // The ids are subscripted as an array rather than joined, so that no query plan can be quadratic.
 func allocatingInsertText(suffix string) string {
 	return insertText(`WITH allocated AS MATERIALIZED (
-		SELECT array(SELECT nextval({seq}) FROM generate_series(1, $34::integer)) AS ids
+		SELECT array(SELECT nextval({seq}) FROM generate_series(1, $36::integer)) AS ids
 	), inserted AS (`, `d.ids[n.id]`, `d.ids[n.parent]`, `d.ids[n.root]`, `allocated d CROSS JOIN `, suffix)
 }
 

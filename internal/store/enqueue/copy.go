@@ -68,7 +68,7 @@ type copyRows struct {
 
 // columns returns the columns that the plan needs.
 func (r copyRows) columns() []copyColumn {
-	p, now := r.plan, any(r.now)
+	p, now, limited := r.plan, any(r.now), treeLimits{r.plan, r.link}
 	held := func(*tree.Spec) bool { return r.link != nil && r.link.held }
 	return slices.DeleteFunc([]copyColumn{
 		{"id", func(i int) any { return r.ids[i] }},
@@ -93,7 +93,9 @@ func (r copyRows) columns() []copyColumn {
 		optional(p, "backoff_jitter", nil, backoffJitter),
 		optional(p, "child_key", nil, func(s *tree.Spec) *string { return pgdb.OrNull(s.ChildKey) }),
 		optional(p, "group_key", nil, func(s *tree.Spec) *string { return pgdb.OrNull(s.GroupKey) }),
-		optional(p, "limit_key", nil, func(s *tree.Spec) *string { return pgdb.OrNull(s.LimitKey) }),
+		optional(p, "limit_key", nil, limited.key),
+		optional(p, "tree_limit", nil, limited.limit),
+		optional(p, "tree_level", nil, limited.level),
 		optional(p, "tags", nil, tagsOf),
 		optional(p, "meta", nil, func(s *tree.Spec) *string { return metaJSON(s.Meta) }),
 		optional(p, "keep_ms", nil, keepFor),

@@ -70,7 +70,7 @@ func fanOut(ctx context.Context, db *pgdb.DB, tx pgx.Tx, worker tree.WorkerID, f
 			attempt >= max_attempts, `+inheritedColumns+` FROM {s}.jobs
 		WHERE id = $1::bigint AND claim_seq = $2::bigint AND worker_id = $3::bigint FOR UPDATE`),
 		int64(f.ID), f.Seq, int64(worker)).Scan(&link.root, &link.round, &link.held, &link.bulk, &queue, &stopped, &lastAttempt,
-		&link.subject, &link.origin)
+		&link.subject, &link.origin, &link.treeLimit, &link.level)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return &FanOutResult{Lost: true}, nil
 	}
@@ -110,7 +110,12 @@ func fanOut(ctx context.Context, db *pgdb.DB, tx pgx.Tx, worker tree.WorkerID, f
 	if err != nil {
 		return nil, err
 	}
-	for _, step := range settle.UnparkSteps(db, []*settle.Outcome{{Queue: queue, Keys: keys}}) {
+	left := []*settle.Outcome{{Fence: f, Queue: queue, Keys: keys}}
+	steps := settle.UnparkSteps(db, left)
+	if link.level > 0 {
+		steps = append(steps, settle.UnparkTreeSteps(db, left)...)
+	}
+	for _, step := range steps {
 		if _, err := tx.Exec(ctx, step.SQL, step.Args...); err != nil {
 			return nil, err
 		}

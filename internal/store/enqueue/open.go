@@ -100,8 +100,8 @@ func wrapAdd(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parent tree.ID, err e
 	return fmt.Errorf("add children to job %d: %w", parent, db.ExplainMissing(explainDuplicate(ctx, db, tx, parent, err)))
 }
 
-// errParentChanged means that, during the insert, the parent's branch was held or released, or the parent ran and
-// became open again in another round.
+// errParentChanged means that, during the insert, the parent's branch was held or released, its tree's limit changed, or
+// the parent ran and became open again in another round.
 var errParentChanged = errors.New("the parent's hold or round changed; add the children again")
 
 // addChildren works in a transaction of its own, or in a savepoint of the caller's.
@@ -184,15 +184,16 @@ func rootIDs(plan *tree.Plan, all []tree.ID) (ids []tree.ID) {
 // parentColumns are the columns that readOpenParent reads.
 var parentColumns = `root_id, round, hold_below, coalesce(bulk_id, 0), state, sealed, coalesce(closing, ''), ` + inheritedColumns
 
-// inheritedColumns are a parent's subject and origin.
-var inheritedColumns = jobsql.Subject("meta") + `, ` + jobsql.Origin("meta")
+// inheritedColumns are a parent's subject, origin and tree limit.
+var inheritedColumns = jobsql.Subject("meta") + `, ` + jobsql.Origin("meta") + `, ` + treeLimitColumns
 
 // readOpenParent runs a statement that returns parentColumns, and reads them into link. It returns an error if the parent
 // does not accept children.
 func readOpenParent(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, text string, link *parentLink, more ...any) error {
 	p := NotOpenError{ID: tree.ID(link.parent)}
 	err := pgdb.QueryTx(ctx, tx, db.SQL(text), append([]any{link.parent}, more...),
-		pgdb.ScanTxRow(&link.root, &link.round, &link.held, &link.bulk, &p.State, &p.Sealed, &p.Closing, &link.subject, &link.origin))
+		pgdb.ScanTxRow(&link.root, &link.round, &link.held, &link.bulk, &p.State, &p.Sealed, &p.Closing,
+			&link.subject, &link.origin, &link.treeLimit, &link.level))
 	switch {
 	case err != nil:
 		return err

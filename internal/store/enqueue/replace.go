@@ -67,7 +67,7 @@ func lockReplaced(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan,
 // attempts and progress. It writes unpark requests for their former groups and limits in their new queue, which is the
 // one that gets woken. The parameters are those of insertText, with the holders' ids.
 const replaceSQL = `WITH held AS MATERIALIZED (
-	SELECT j.id, u.queue, j.group_key, j.limit_key
+	SELECT j.id, u.queue, j.group_key, j.limit_key, j.root_id, j.tree_limit
 	FROM unnest($23::bigint[], $5::text[]) AS u(id, queue) CROSS JOIN LATERAL (SELECT * FROM {s}.jobs j WHERE j.id = u.id LIMIT 1) j
 ), replaced AS (
 	UPDATE {s}.jobs j SET
@@ -78,6 +78,7 @@ const replaceSQL = `WITH held AS MATERIALIZED (
 		backoff_factor = n.backoff_factor, backoff_jitter = n.backoff_jitter, tags = n.tags::text[], meta = n.meta::json,
 		keep_ms = n.keep_ms, on_dead = n.on_dead, on_lost = n.on_lost, tolerate_count = n.tolerate_count,
 		tolerate_ratio = n.tolerate_ratio, group_key = n.group_key, limit_key = n.limit_key,
+		tree_limit = n.tree_limit, tree_level = n.tree_level,
 		deadline_at = statement_timestamp() + n.deadline_ms * interval '1 millisecond',
 		claim_seq = j.claim_seq + 1, attempt = 0, lost = 0, snoozes = 0, restores = 0, age_from = statement_timestamp(), parked = false,
 		progress = NULL, checkpoint = NULL, steps = NULL, circuit = NULL
@@ -85,7 +86,7 @@ const replaceSQL = `WITH held AS MATERIALIZED (
 	WHERE j.id = ANY (ARRAY[n.id]) AND $33::boolean IS NOT NULL
 	RETURNING j.id
 ), unpark AS (
-	INSERT INTO {s}.marks (queue, group_keys, limit_keys)
+	INSERT INTO {s}.marks (queue, group_keys, limit_keys, tree_ids)
 	SELECT queue, ` + jobsql.UnparkKeys + ` FROM held WHERE group_key IS NOT NULL OR limit_key IS NOT NULL GROUP BY queue
 )
 SELECT id FROM replaced`

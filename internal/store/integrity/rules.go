@@ -109,7 +109,7 @@ func rules(history bool) []rule {
 		 FROM {s}.jobs WHERE effect IS NOT NULL AND state <> 'running'`,
 		},
 		{
-			StrandedJob, "A parked job is ready, and either its group or limit is full or an unpark request is pending.",
+			StrandedJob, "A parked job is ready, and either its group, limit or tree is full or an unpark request is pending.",
 			`SELECT j.id AS job, j.root_id AS root,
 		   format('it is %s and parked, of group %L and limit %L, which have capacity', j.state, j.group_key, j.limit_key) AS detail
 		 FROM {s}.jobs j WHERE (j.parked AND j.state <> 'ready') OR ` + claim.StrandedJob,

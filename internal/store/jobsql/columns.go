@@ -14,7 +14,7 @@ const JobColumns = `id, root_id, parent_id, claim_seq, run_at, created_at, start
 	pending, completed, dead, cancelled, removed, attempt, max_attempts, lost, snoozes, round, parent_round, restores,
 	tolerate_count, tolerate_ratio, backoff_factor, backoff_jitter, progress, priority, sealed, held,
 	hold_below, queue, kind, on_dead, on_lost, closing, closing_by, closing_why, child_key, group_key, limit_key, effect, tags, meta,
-	checkpoint, round_checkpoint, steps, args`
+	tree_limit, tree_level, checkpoint, round_checkpoint, steps, args`
 
 func jobColumnNames() []string {
 	return strings.FieldsFunc(JobColumns, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })

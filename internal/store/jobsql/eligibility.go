@@ -50,8 +50,9 @@ const IsGroupHead = `(j.group_key IS NULL OR j.id = (SELECT f.id ` + FromGroupHe
 // the condition of the index jobs_limit_parked.
 const ParkedForLimit = `j.parked AND NOT j.held AND NOT j.followed`
 
-// UnparkKeys aggregates a queue's rows, each with a group_key or a limit_key, into one unpark request.
-const UnparkKeys = `array_agg(group_key), array_agg(limit_key)`
+// UnparkKeys aggregates a queue's rows, each with a group_key or a limit_key, into one unpark request: the
+// columns group_keys, limit_keys and tree_ids.
+const UnparkKeys = `array_agg(group_key), array_agg(limit_key), ` + UnparkTrees
 
 // RequestUnparkSQL records that jobs with the given groups and limits have left or changed.
 const RequestUnparkSQL = `INSERT INTO {s}.marks (queue, group_keys, limit_keys) VALUES ($1::text, $2::text[], $3::text[])`

@@ -65,6 +65,7 @@ type JobRow struct {
 	OnDead        tree.DeadPolicy `db:"on_dead"`
 	TolerateCount int             `db:"tolerate_count"` // number of dead children that count as settled
 	TolerateRatio float32         `db:"tolerate_ratio"` // share of the children that may be dead
+	MaxRunning    int             `db:"max_running"`    // of a root: how many jobs of its tree may run at once; zero: no limit
 
 	DedupKey string          `db:"dedup_key"`
 	ChildKey string          `db:"child_key"`
@@ -116,7 +117,8 @@ var sharedSQL = `id, root_id, coalesce(parent_id, 0) AS parent_id, kind, queue, 
 	coalesce(closing, '') AS closing, coalesce(closing_by, '') AS closing_by, coalesce(closing_why, '') AS closing_why,
 	on_dead, tolerate_count, tolerate_ratio,
 	coalesce(dedup_key, '') AS dedup_key, coalesce(child_key, '') AS child_key,
-	coalesce(group_key, '') AS group_key, coalesce(limit_key, '') AS limit_key, coalesce(effect, '') AS effect,
+	coalesce(group_key, '') AS group_key, ` + OwnLimitKey + ` AS limit_key, coalesce(effect, '') AS effect,
+	CASE WHEN parent_id IS NULL THEN coalesce(tree_limit, 0) ELSE 0 END AS max_running,
 	CASE WHEN state = 'scheduled' THEN coalesce(circuit, '') ELSE '' END AS circuit,
 	keep_ms * 1000000 AS keep, tags, meta,
 	` + RedactJSON("args", "queue") + ` AS args, ` + RedactJSON("checkpoint", "queue") + ` AS checkpoint,

@@ -50,7 +50,7 @@ func (t Type) sources() []source {
 		},
 		Kind:  {{"{s}.workers", "unnest(kinds || finalizes)"}, {tallies, "kind"}, {"{s}.jobs", "kind"}, {"{s}.history", "kind"}},
 		Tag:   {{"{s}.dead_jobs", tags}, {"{s}.jobs", tags}},
-		Limit: {{"{s}.limits", "key"}, {"{s}.jobs", "limit_key"}},
+		Limit: {{"{s}.limits", "key"}, {"{s}.jobs", "nullif(limit_key, '" + jobsql.TreeOnlyKey + "')"}},
 		Actor: {{"{s}.audit", "actor"}},
 	}[t]
 }

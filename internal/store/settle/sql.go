@@ -86,7 +86,7 @@ const deleteFencedSQL = `
 // removedColumns lists the columns of a deleted row j. Several parts of a statement read the row, each only up to the last
 // column it needs, so the columns they filter on come first.
 var removedColumns = jobsql.JobColumnsFrom("j", "id", "claim_seq", "awaited", "parent_id", "round", "followed", "limit_key",
-	"closing", "closing_why", "parent_round", "child_key", "kind", "worker_id", "dedup_key")
+	"tree_limit", "root_id", "closing", "closing_why", "parent_round", "child_key", "kind", "worker_id", "dedup_key")
 
 // removeByIDSQL completes or cancels jobs as their handlers decided. A job that was asked to stop may still complete,
 // but if it cancels itself it is left to stopSQL.
@@ -108,9 +108,18 @@ const historySQL = `archived AS (
 
 // unparkSQL writes unpark requests for the groups and limits of ended jobs. A group needs one only if it may have parked jobs.
 const unparkSQL = `unpark_requests AS (
-	INSERT INTO {s}.marks (queue, group_keys, limit_keys)
+	INSERT INTO {s}.marks (queue, group_keys, limit_keys, tree_ids)
 	SELECT queue, ` + jobsql.UnparkKeys + ` FROM removed WHERE followed OR limit_key IS NOT NULL GROUP BY queue
 )`
+
+// unparkTreesOf returns a CTE that writes unpark requests for the limited trees of the rows in another. The worker's keys
+// would not do, because a tree may get its limit while the job runs.
+func unparkTreesOf(rows string) string {
+	return `tree_requests AS (
+	INSERT INTO {s}.marks (queue, group_keys, limit_keys, tree_ids)
+	SELECT queue, '{}', '{}', array_agg(DISTINCT root_id) FROM ` + rows + ` WHERE tree_limit IS NOT NULL GROUP BY queue
+)`
+}
 
 // resultsSQL stores the results of the rows in removed for their parents, and deletes the results of their own children, using
 // results_pkey.
@@ -173,12 +182,12 @@ var deadLetterSQL = `WITH b AS (
 ), recorded_errors AS (
 	INSERT INTO {s}.job_errors (job_id, root_id, worker_id, attempt, round, outcome, error, stack)
 	SELECT id, root_id, worker_id, attempt, round, new_outcome, new_error, new_stack FROM removed
-), ` + updateParentsSQL + selectSettledAndParents
+), ` + unparkTreesOf("removed") + `, ` + updateParentsSQL + selectSettledAndParents
 
 // rescheduleSQL returns jobs to their queue, to run now or later, and records the error if there is one. It leaves to
 // stopSQL jobs that were asked to stop and jobs with a once-only step in flight, which must not rerun automatically. A
 // snooze resets restores: the job is healthy, so a later death does not count as a repeat.
-const rescheduleSQL = `WITH b AS (
+var rescheduleSQL = `WITH b AS (
 	SELECT * FROM unnest($1::bigint[], $2::bigint[], $4::bigint[], $5::integer[], $6::integer[], $7::text[], $8::text[],
 		$9::text[], $10::text[])
 		AS b(id, seq, delay_us, refund, snoozed, new_outcome, new_error, new_stack, new_circuit)
@@ -191,12 +200,12 @@ const rescheduleSQL = `WITH b AS (
 	FROM b
 	WHERE j.id = ANY (ARRAY[b.id]) AND j.claim_seq = b.seq AND j.worker_id + 0 = $3::bigint
 		AND j.closing IS NULL AND j.effect IS NULL
-	RETURNING j.id, j.claim_seq, j.root_id, j.attempt, j.round, j.queue, j.state, b.new_outcome, b.new_error, b.new_stack
+	RETURNING j.id, j.claim_seq, j.root_id, j.attempt, j.round, j.queue, j.state, j.tree_limit, b.new_outcome, b.new_error, b.new_stack
 ), recorded_errors AS (
 	INSERT INTO {s}.job_errors (job_id, root_id, worker_id, attempt, round, outcome, error, stack)
 	SELECT id, root_id, $3::bigint, attempt, round, new_outcome, new_error, new_stack
 	FROM rescheduled WHERE new_outcome IS NOT NULL
-)
+), ` + unparkTreesOf("rescheduled") + `
 SELECT array_agg(id), array_agg(claim_seq), NULL::bigint[], array_agg(DISTINCT queue) FILTER (WHERE state = 'ready'),
 	NULL::bigint[], NULL::text[], NULL::smallint[], NULL::timestamptz[], NULL::bigint[]
 FROM rescheduled`

@@ -88,7 +88,7 @@ var TerminateSQL = `archived AS (
 ), deleted_results AS (
 	DELETE FROM {s}.results r USING removed g WHERE g.final_state = 'cancelled' AND g.round > 0 AND r.parent_id = ANY (ARRAY[g.id])
 ), unpark_requests AS (
-	INSERT INTO {s}.marks (queue, group_keys, limit_keys)
+	INSERT INTO {s}.marks (queue, group_keys, limit_keys, tree_ids)
 	SELECT queue, ` + jobsql.UnparkKeys + ` FROM removed WHERE group_key IS NOT NULL OR limit_key IS NOT NULL GROUP BY queue
 ), ` + updateParentsWhere(`parent_id NOT IN (SELECT id FROM removed)`)
 

@@ -104,6 +104,19 @@ func UnparkSteps(db *pgdb.DB, outcomes []*Outcome) []pgdb.Step {
 	return steps
 }
 
+// UnparkTreeSteps returns the step that writes unpark requests for the limited trees of jobs that went back to waiting,
+// if any of them has a limit key. It uses jobs_pkey.
+func UnparkTreeSteps(db *pgdb.DB, outcomes []*Outcome) []pgdb.Step {
+	if !slices.ContainsFunc(outcomes, func(o *Outcome) bool { return o.Keys.Limit != "" }) {
+		return nil
+	}
+	ids, _ := fenceArgs(outcomes)
+	return []pgdb.Step{{Args: []any{ids}, SQL: db.SQL(`WITH suspended AS (
+		SELECT j.* FROM unnest($1::bigint[]) AS u(id)
+		CROSS JOIN LATERAL (SELECT j.queue, j.root_id, j.tree_limit FROM {s}.jobs j WHERE j.id = u.id LIMIT 1) j
+	), ` + unparkTreesOf("suspended") + ` SELECT`)}}
+}
+
 // keyedQueues returns the queues of the jobs that have a group or a limit, in ascending order.
 func keyedQueues(outcomes []*Outcome) []string {
 	var queues []string

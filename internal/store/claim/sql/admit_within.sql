@@ -21,21 +21,41 @@ WITH capacity AS MATERIALIZED (
 	SELECT DISTINCT ON (j.priority, j.run_at, j.id) j.* FROM (SELECT * FROM (SELECT found.*
 	FROM (SELECT unnest($9::smallint[]), unnest($10::timestamptz[]), unnest($11::bigint[]), unnest($12::smallint[]), unnest($13::timestamptz[]), unnest($14::bigint[]), unnest($15::bigint[])) AS r(priority, run_at, id, until_priority, until_run_at, until_id, only_id)
 	CROSS JOIN LATERAL (
-		SELECT * FROM (SELECT j.ctid AS place, j.priority, j.run_at, j.id, j.group_key, j.limit_key FROM "coppice".jobs j WHERE j.queue = $1::text AND NOT j.held
+		SELECT * FROM (SELECT j.ctid AS place, j.priority, j.run_at, j.id, j.group_key, j.limit_key, j.root_id, j.tree_limit FROM "coppice".jobs j WHERE j.queue = $1::text AND NOT j.held
 			AND ((j.round = 0 AND j.kind = ANY ($2::text[])) OR (j.round > 0 AND j.kind = ANY ($3::text[]))) AND NOT j.parked AND (j.group_key IS NOT NULL OR j.limit_key IS NOT NULL) AND j.state || '' = 'ready'
 			AND r.only_id <> 0 AND j.id = ANY (ARRAY[r.only_id]) AND j.priority = r.priority AND j.run_at = r.run_at FOR UPDATE OF j SKIP LOCKED) AS one
 		UNION ALL
-		SELECT * FROM (SELECT j.ctid AS place, j.priority, j.run_at, j.id, j.group_key, j.limit_key FROM "coppice".jobs j WHERE j.queue = $1::text AND NOT j.held
+		SELECT * FROM (SELECT j.ctid AS place, j.priority, j.run_at, j.id, j.group_key, j.limit_key, j.root_id, j.tree_limit FROM "coppice".jobs j WHERE j.queue = $1::text AND NOT j.held
 			AND ((j.round = 0 AND j.kind = ANY ($2::text[])) OR (j.round > 0 AND j.kind = ANY ($3::text[]))) AND NOT j.parked AND (j.group_key IS NOT NULL OR j.limit_key IS NOT NULL) AND j.state = 'ready'
 			AND r.only_id = 0 AND (j.priority, j.run_at, j.id) > (r.priority, r.run_at, r.id)
 			AND (j.priority, j.run_at, j.id) <= (r.until_priority, r.until_run_at, r.until_id) ORDER BY j.priority, j.run_at, j.id FOR UPDATE OF j SKIP LOCKED) AS many) found
 	WHERE true LIMIT coalesce((SELECT CASE WHEN capacity > 0 THEN $6::integer END FROM capacity), 0)) AS ranges
-	UNION ALL SELECT * FROM (SELECT j.ctid AS place, j.priority, j.run_at, j.id, j.group_key, j.limit_key FROM "coppice".jobs j WHERE true AND j.queue = $1::text AND NOT j.held
+	UNION ALL SELECT * FROM (SELECT j.ctid AS place, j.priority, j.run_at, j.id, j.group_key, j.limit_key, j.root_id, j.tree_limit FROM "coppice".jobs j WHERE true AND j.queue = $1::text AND NOT j.held
 			AND ((j.round = 0 AND j.kind = ANY ($2::text[])) OR (j.round > 0 AND j.kind = ANY ($3::text[]))) AND NOT j.parked AND j.state = 'ready' AND coalesce(j.group_key, j.limit_key) IS NOT NULL
 		AND j.unparked_at > now() - $16::bigint * interval '1 millisecond'
 	ORDER BY j.unparked_at LIMIT coalesce((SELECT CASE WHEN capacity > 0 THEN $6::integer END FROM capacity), 0) FOR UPDATE OF j SKIP LOCKED) AS unparked) j ORDER BY j.priority, j.run_at, j.id LIMIT coalesce((SELECT CASE WHEN capacity > 0 THEN $6::integer END FROM capacity), 0)
+), tree_next AS MATERIALIZED (
+	SELECT t.root_id, n.id, n.parked
+	FROM (SELECT DISTINCT root_id FROM keyed WHERE tree_limit IS NOT NULL) t CROSS JOIN LATERAL (SELECT j.id, j.parked FROM (
+		SELECT greatest(0, least(nullif(coalesce((SELECT r.tree_limit FROM "coppice".jobs r WHERE r.id = t.root_id),
+		(SELECT r.tree_limit FROM "coppice".dead_jobs r WHERE r.id = t.root_id)), 0) - (SELECT count(*) FROM "coppice".jobs r WHERE r.root_id = t.root_id AND r.tree_limit IS NOT NULL AND r.state = 'running'), 1000)) AS capacity OFFSET 0) c
+	CROSS JOIN LATERAL (
+		SELECT j.id, j.parked FROM (SELECT q.queue FROM (WITH RECURSIVE queues AS (
+			(SELECT j.queue FROM "coppice".jobs j WHERE j.root_id = t.root_id AND j.tree_limit IS NOT NULL AND j.state = 'ready' AND NOT j.held AND (NOT j.parked OR j.tree_parked) ORDER BY j.queue LIMIT 1)
+			UNION ALL
+			SELECT (SELECT j.queue FROM "coppice".jobs j WHERE j.root_id = t.root_id AND j.tree_limit IS NOT NULL AND j.state = 'ready' AND NOT j.held AND (NOT j.parked OR j.tree_parked) AND j.queue > q.queue
+				ORDER BY j.queue LIMIT 1)
+			FROM queues q WHERE q.queue IS NOT NULL
+		) SELECT queue FROM queues WHERE queue IS NOT NULL) q WHERE EXISTS (SELECT FROM "coppice".workers w WHERE w.expires_at > now() AND NOT w.stopping AND q.queue = ANY (w.queues) OFFSET 0)
+			AND NOT EXISTS (SELECT FROM "coppice".queues p WHERE p.name = q.queue AND p.paused_at IS NOT NULL OFFSET 0) OFFSET 0) q
+		CROSS JOIN LATERAL (
+			SELECT j.id, j.parked, j.priority, j.tree_level FROM "coppice".jobs j
+			WHERE j.root_id = t.root_id AND j.queue = q.queue AND j.tree_limit IS NOT NULL AND j.state = 'ready' AND NOT j.held AND (NOT j.parked OR j.tree_parked) AND EXISTS (SELECT FROM "coppice".workers w WHERE w.expires_at > now() AND NOT w.stopping AND q.queue = ANY (w.queues)
+				AND j.kind = ANY (CASE WHEN j.round = 0 THEN w.kinds ELSE w.finalizes END) OFFSET 0) ORDER BY j.priority, j.tree_level DESC, j.id LIMIT c.capacity) j
+		 ORDER BY j.priority, j.tree_level DESC, j.id LIMIT c.capacity) j) n
 ), examined AS MATERIALIZED (
-	SELECT j.*, f.id AS first, f.running, f.followed, f.id IS NULL OR f.id = j.id AS is_first
+	SELECT j.*, f.id AS first, f.running, f.followed, f.id IS NULL OR f.id = j.id AS is_head,
+		(f.id IS NULL OR f.id = j.id) AND (j.tree_limit IS NULL OR j.id IN (SELECT id FROM tree_next)) AS is_first
 	FROM keyed j
 	LEFT JOIN LATERAL (SELECT f.id, f.state = 'running' AS running, f.followed FROM "coppice".jobs f WHERE f.group_key = j.group_key AND f.state <> 'waiting'
 			ORDER BY CASE WHEN f.state = 'running' THEN 0 ELSE f.id END LIMIT 1) f ON true
@@ -46,18 +66,19 @@ WITH capacity AS MATERIALIZED (
 	WHERE j.id = ANY (ARRAY[l.id])
 	RETURNING j.id
 ), limited AS MATERIALIZED (
-	SELECT k.limit_key, greatest(0, least(
+	SELECT k.limit_key, k.asking, greatest(0, least(
 		CASE WHEN l.max_running IS NULL THEN 2147483647
 			ELSE l.max_running - (SELECT count(*) FROM "coppice".jobs r WHERE r.limit_key = l.key AND r.state = 'running') END,
 		CASE WHEN l.rate IS NULL THEN 2147483647 ELSE floor(least(l.burst, l.tokens + l.rate * greatest(0, extract(epoch FROM clock_timestamp() - l.refilled_at))) + 1e-9) END))::bigint AS capacity
-	FROM (SELECT DISTINCT limit_key FROM examined WHERE limit_key IS NOT NULL) k
+	FROM (SELECT limit_key, count(*) FILTER (WHERE is_first) AS asking FROM examined WHERE limit_key IS NOT NULL GROUP BY limit_key) k
 	CROSS JOIN LATERAL (SELECT * FROM "coppice".limits l WHERE l.key = k.limit_key) l
 ), ranked AS MATERIALIZED (
 	SELECT t.*, row_number() OVER (PARTITION BY t.limit_key, t.is_first ORDER BY t.priority, t.run_at, t.id) AS n,
-		bool_or(NOT t.is_first) OVER (PARTITION BY t.group_key) AND t.group_key IS NOT NULL AS has_waiters
+		bool_or(NOT t.is_head) OVER (PARTITION BY t.group_key) AND t.group_key IS NOT NULL AS has_waiters
 	FROM examined t
 ), admitted AS MATERIALIZED (
-	SELECT r.*, r.is_first AND (r.limit_key IS NULL OR r.n <= coalesce(l.capacity, 2147483647)) AS admit
+	SELECT r.*, r.is_first AND (r.limit_key IS NULL OR r.n <= coalesce(l.capacity, 2147483647)) AS admit,
+		r.is_first OR r.is_head AND coalesce(l.capacity <= l.asking, false) AS for_limit
 	FROM ranked r LEFT JOIN limited l ON l.limit_key = r.limit_key
 ), picked AS MATERIALIZED (
 	SELECT place, id, group_key, has_waiters FROM (
@@ -66,18 +87,18 @@ WITH capacity AS MATERIALIZED (
 			UNION ALL SELECT place, id, priority, run_at, group_key, limit_key, has_waiters FROM admitted WHERE admit) AS both_kinds
 	) AS merged WHERE limit_key IS NULL OR n <= $7::bigint ORDER BY n LIMIT coalesce((SELECT greatest(capacity, 0) FROM capacity), 0)
 ), parked AS (
-	UPDATE "coppice".jobs j SET parked = true, followed = NOT a.is_first
+	UPDATE "coppice".jobs j SET parked = true, followed = NOT a.for_limit, tree_parked = nullif(a.is_head AND NOT a.for_limit, false)
 	FROM admitted a
 	WHERE j.ctid = a.place AND NOT a.admit
-		AND (a.is_first OR NOT a.running OR a.followed OR a.first IN (SELECT id FROM flagged))
-	RETURNING a.is_first, a.limit_key
+		AND (a.is_head OR NOT a.running OR a.followed OR a.first IN (SELECT id FROM flagged))
+	RETURNING a.id, a.for_limit, a.limit_key
 ), spent AS (
 	UPDATE "coppice".limits l SET tokens = least(l.burst, l.tokens + l.rate * greatest(0, extract(epoch FROM clock_timestamp() - l.refilled_at))) - k.started, refilled_at = clock_timestamp(),
 		retry_at = CASE WHEN k.waiting = 0 OR least(l.burst, l.tokens + l.rate * greatest(0, extract(epoch FROM clock_timestamp() - l.refilled_at))) - k.started >= 1 THEN l.retry_at
 			ELSE clock_timestamp() + greatest(0, 1 - (least(l.burst, l.tokens + l.rate * greatest(0, extract(epoch FROM clock_timestamp() - l.refilled_at))) - k.started)) / l.rate * interval '1 second' END,
 		retry_queue = CASE WHEN k.waiting = 0 OR least(l.burst, l.tokens + l.rate * greatest(0, extract(epoch FROM clock_timestamp() - l.refilled_at))) - k.started >= 1 THEN l.retry_queue ELSE $1::text END
 	FROM (
-		SELECT a.limit_key, count(p.id) AS started, count(*) FILTER (WHERE a.is_first AND NOT a.admit)
+		SELECT a.limit_key, count(p.id) AS started, count(*) FILTER (WHERE a.for_limit AND NOT a.admit)
 			+ (SELECT count(*) FROM (SELECT FROM "coppice".jobs j WHERE j.limit_key = a.limit_key
 				AND j.parked AND NOT j.held AND NOT j.followed LIMIT 1) one) AS waiting
 		FROM admitted a LEFT JOIN picked p ON p.id = a.id
@@ -87,7 +108,13 @@ WITH capacity AS MATERIALIZED (
 ), offered AS (
 	INSERT INTO "coppice".marks (queue, group_keys, limit_keys)
 	SELECT $1::text, '{}', array_agg(DISTINCT p.limit_key) FROM parked p
-	WHERE p.limit_key IS NOT NULL AND NOT p.is_first HAVING count(*) > 0
+	WHERE p.limit_key <> ' ' AND NOT p.for_limit HAVING count(*) > 0
+), offered_in_trees AS (
+	INSERT INTO "coppice".marks (queue, group_keys, limit_keys, tree_ids)
+	SELECT $1::text, '{}', '{}', array_agg(root_id) FROM (
+		SELECT root_id FROM tree_next GROUP BY root_id
+		HAVING bool_or(parked OR id IN (SELECT id FROM parked)) OR count(*) = 1000 AND bool_or(id IN (SELECT id FROM picked))
+	) t HAVING count(*) > 0
 )
 UPDATE "coppice".jobs j
 SET worker_id = $4::bigint,

@@ -4,7 +4,7 @@ WITH taken AS MATERIALIZED (
 			SELECT id, sum(cardinality(limit_keys)) OVER (ORDER BY id) - cardinality(limit_keys) AS before
 			FROM (SELECT id, limit_keys FROM "coppice".marks WHERE queue = $1::text ORDER BY id LIMIT least($2::integer, 100)) AS first
 		) AS oldest WHERE before < $2::integer))
-	RETURNING m.group_keys, m.limit_keys
+	RETURNING m.group_keys, m.limit_keys, m.tree_ids
 ), due_tokens AS MATERIALIZED (
 	UPDATE "coppice".limits l SET retry_at = NULL, retry_queue = NULL
 	WHERE l.retry_queue = $1::text AND l.retry_at <= clock_timestamp()
@@ -36,6 +36,37 @@ WITH taken AS MATERIALIZED (
 			AND j.parked AND NOT j.held AND NOT j.followed AND (j.group_key IS NULL OR j.id = (SELECT f.id FROM "coppice".jobs f WHERE f.group_key = j.group_key AND f.state <> 'waiting'
 			ORDER BY CASE WHEN f.state = 'running' THEN 0 ELSE f.id END LIMIT 1))
 		ORDER BY j.priority, j.run_at, j.id LIMIT least(greatest(coalesce(l.capacity, 1000), 1), 1000)) p
+	UNION
+	SELECT n.id FROM (SELECT DISTINCT root_id FROM taken, unnest(tree_ids) AS root_id) t CROSS JOIN LATERAL (SELECT n.id FROM (SELECT j.id, j.parked FROM (
+		SELECT greatest(0, least(nullif(coalesce((SELECT r.tree_limit FROM "coppice".jobs r WHERE r.id = t.root_id),
+		(SELECT r.tree_limit FROM "coppice".dead_jobs r WHERE r.id = t.root_id)), 0) - (SELECT count(*) FROM "coppice".jobs r WHERE r.root_id = t.root_id AND r.tree_limit IS NOT NULL AND r.state = 'running'), 1000)) AS capacity OFFSET 0) c
+	CROSS JOIN LATERAL (
+		SELECT j.id, j.parked FROM (SELECT q.queue FROM (WITH RECURSIVE queues AS (
+			(SELECT j.queue FROM "coppice".jobs j WHERE j.root_id = t.root_id AND j.tree_limit IS NOT NULL AND j.state = 'ready' AND NOT j.held AND (NOT j.parked OR j.tree_parked) ORDER BY j.queue LIMIT 1)
+			UNION ALL
+			SELECT (SELECT j.queue FROM "coppice".jobs j WHERE j.root_id = t.root_id AND j.tree_limit IS NOT NULL AND j.state = 'ready' AND NOT j.held AND (NOT j.parked OR j.tree_parked) AND j.queue > q.queue
+				ORDER BY j.queue LIMIT 1)
+			FROM queues q WHERE q.queue IS NOT NULL
+		) SELECT queue FROM queues WHERE queue IS NOT NULL) q WHERE EXISTS (SELECT FROM "coppice".workers w WHERE w.expires_at > now() AND NOT w.stopping AND q.queue = ANY (w.queues) OFFSET 0)
+			AND NOT EXISTS (SELECT FROM "coppice".queues p WHERE p.name = q.queue AND p.paused_at IS NOT NULL OFFSET 0) OFFSET 0) q
+		CROSS JOIN LATERAL (
+			SELECT j.id, j.parked, j.priority, j.tree_level FROM "coppice".jobs j
+			WHERE j.root_id = t.root_id AND j.queue = q.queue AND j.tree_limit IS NOT NULL AND j.state = 'ready' AND NOT j.held AND (NOT j.parked OR j.tree_parked) AND EXISTS (SELECT FROM "coppice".workers w WHERE w.expires_at > now() AND NOT w.stopping AND q.queue = ANY (w.queues)
+				AND j.kind = ANY (CASE WHEN j.round = 0 THEN w.kinds ELSE w.finalizes END) OFFSET 0) ORDER BY j.priority, j.tree_level DESC, j.id LIMIT c.capacity) j
+		 ORDER BY j.priority, j.tree_level DESC, j.id LIMIT c.capacity) j) n WHERE n.parked
+	UNION ALL
+	SELECT j.id FROM (WITH RECURSIVE queues AS (
+			(SELECT j.queue FROM "coppice".jobs j WHERE j.root_id = t.root_id AND j.tree_limit IS NOT NULL AND j.state = 'ready' AND NOT j.held AND (NOT j.parked OR j.tree_parked) ORDER BY j.queue LIMIT 1)
+			UNION ALL
+			SELECT (SELECT j.queue FROM "coppice".jobs j WHERE j.root_id = t.root_id AND j.tree_limit IS NOT NULL AND j.state = 'ready' AND NOT j.held AND (NOT j.parked OR j.tree_parked) AND j.queue > q.queue
+				ORDER BY j.queue LIMIT 1)
+			FROM queues q WHERE q.queue IS NOT NULL
+		) SELECT queue FROM queues WHERE queue IS NOT NULL) q CROSS JOIN LATERAL (
+		SELECT j.id, j.parked, j.kind, j.round FROM "coppice".jobs j
+		WHERE j.root_id = t.root_id AND j.queue = q.queue AND j.tree_limit IS NOT NULL AND j.state = 'ready' AND NOT j.held AND (NOT j.parked OR j.tree_parked) ORDER BY j.priority, j.tree_level DESC, j.id LIMIT 1) j
+	WHERE j.parked AND NOT (EXISTS (SELECT FROM "coppice".workers w WHERE w.expires_at > now() AND NOT w.stopping AND q.queue = ANY (w.queues) OFFSET 0)
+			AND NOT EXISTS (SELECT FROM "coppice".queues p WHERE p.name = q.queue AND p.paused_at IS NOT NULL OFFSET 0) AND EXISTS (SELECT FROM "coppice".workers w WHERE w.expires_at > now() AND NOT w.stopping AND q.queue = ANY (w.queues)
+				AND j.kind = ANY (CASE WHEN j.round = 0 THEN w.kinds ELSE w.finalizes END) OFFSET 0))) n
 ), unlocked AS MATERIALIZED (
 	SELECT l.id FROM next n
 	CROSS JOIN LATERAL (SELECT l.id FROM "coppice".jobs l WHERE l.id = ANY (ARRAY[n.id]) AND l.parked FOR UPDATE SKIP LOCKED) l
@@ -44,8 +75,8 @@ WITH taken AS MATERIALIZED (
 	WHERE j.id = ANY (ARRAY[l.id])
 	RETURNING j.queue, j.kind, j.round, j.limit_key
 ), locked AS (
-	INSERT INTO "coppice".marks (queue, group_keys, limit_keys)
-	SELECT j.queue, array_agg(group_key), array_agg(limit_key)
+	INSERT INTO "coppice".marks (queue, group_keys, limit_keys, tree_ids)
+	SELECT j.queue, array_agg(group_key), array_agg(limit_key), array_agg(root_id) FILTER (WHERE tree_limit IS NOT NULL)
 	FROM (SELECT id FROM next EXCEPT SELECT id FROM unlocked) n
 	CROSS JOIN LATERAL (SELECT * FROM "coppice".jobs j WHERE j.id = ANY (ARRAY[n.id]) LIMIT 1) j
 	WHERE j.parked GROUP BY j.queue

@@ -2,10 +2,10 @@ WITH released AS (
 			UPDATE "coppice".jobs j SET held = false, hold_below = false, parked = false,
 				seal_by = CASE WHEN sealed THEN seal_by ELSE greatest(seal_by, now() + least(greatest(seal_by - greatest(created_at, age_from, started_at), interval '1 minute'), interval '1 day')) END
 			FROM unnest($1::bigint[]) AS u(id) WHERE j.id = ANY (ARRAY[u.id])
-			RETURNING j.id, j.root_id, j.state, j.queue, j.group_key, j.limit_key
+			RETURNING j.id, j.root_id, j.state, j.queue, j.group_key, j.limit_key, j.tree_limit
 		), unpark_requests AS (
-			INSERT INTO "coppice".marks (queue, group_keys, limit_keys)
-			SELECT queue, array_agg(group_key), array_agg(limit_key) FROM released WHERE group_key IS NOT NULL OR limit_key IS NOT NULL GROUP BY queue
+			INSERT INTO "coppice".marks (queue, group_keys, limit_keys, tree_ids)
+			SELECT queue, array_agg(group_key), array_agg(limit_key), array_agg(root_id) FILTER (WHERE tree_limit IS NOT NULL) FROM released WHERE group_key IS NOT NULL OR limit_key IS NOT NULL GROUP BY queue
 		), audited AS (
 			INSERT INTO "coppice".audit (root_id, job_id, action, queue, actor, reason, detail)
 			SELECT root_id, id, 'release', queue, $3::text, $4::text, json_build_object('scope', 'branch')

@@ -8,8 +8,8 @@ WITH p AS (
 	pending, completed, dead, cancelled, removed, attempt, max_attempts, lost, snoozes, round, parent_round, restores,
 	tolerate_count, tolerate_ratio, backoff_factor, backoff_jitter, progress, priority, sealed, held,
 	hold_below, queue, kind, on_dead, on_lost, closing, closing_by, closing_why, child_key, group_key, limit_key, effect, tags, meta,
-	checkpoint, round_checkpoint, steps, args, judged, state)
-			SELECT p.id, p.root_id, p.parent_id, p.claim_seq + 1, now(), p.created_at, NULL, statement_timestamp(), NULL, NULL, p.seal_by, p.timeout_ms, p.max_age_ms, p.backoff_base_ms, p.backoff_cap_ms, p.keep_ms, $4::bigint, p.pending, p.completed, p.dead_now, p.cancelled, p.removed + p.dead - p.dead_now, 0, p.max_attempts, 0, 0, p.round, p.parent_round, p.restores, p.tolerate_count, p.tolerate_ratio, p.backoff_factor, p.backoff_jitter, p.progress, p.priority, p.sealed, p.inherited_hold, p.inherited_hold, p.queue, p.kind, p.on_dead, p.on_lost, NULL, NULL, NULL, p.child_key, p.group_key, p.limit_key, p.effect, p.tags, p.meta, p.round_checkpoint, p.round_checkpoint, p.steps, p.args, $6::boolean, 'waiting' FROM p
+	tree_limit, tree_level, checkpoint, round_checkpoint, steps, args, judged, state)
+			SELECT p.id, p.root_id, p.parent_id, p.claim_seq + 1, now(), p.created_at, NULL, statement_timestamp(), NULL, NULL, p.seal_by, p.timeout_ms, p.max_age_ms, p.backoff_base_ms, p.backoff_cap_ms, p.keep_ms, $4::bigint, p.pending, p.completed, p.dead_now, p.cancelled, p.removed + p.dead - p.dead_now, 0, p.max_attempts, 0, 0, p.round, p.parent_round, p.restores, p.tolerate_count, p.tolerate_ratio, p.backoff_factor, p.backoff_jitter, p.progress, p.priority, p.sealed, p.inherited_hold, p.inherited_hold, p.queue, p.kind, p.on_dead, p.on_lost, NULL, NULL, NULL, p.child_key, p.group_key, p.limit_key, p.effect, p.tags, p.meta, p.tree_limit, p.tree_level, p.round_checkpoint, p.round_checkpoint, p.steps, p.args, $6::boolean, 'waiting' FROM p
 		), audited AS (
 			INSERT INTO "coppice".audit (root_id, job_id, action, queue, actor, reason, detail)
 			SELECT root_id, id, 'reopen', queue, $2::text, $3::text,

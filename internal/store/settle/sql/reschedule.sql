@@ -11,11 +11,14 @@ WITH b AS (
 	FROM b
 	WHERE j.id = ANY (ARRAY[b.id]) AND j.claim_seq = b.seq AND j.worker_id + 0 = $3::bigint
 		AND j.closing IS NULL AND j.effect IS NULL
-	RETURNING j.id, j.claim_seq, j.root_id, j.attempt, j.round, j.queue, j.state, b.new_outcome, b.new_error, b.new_stack
+	RETURNING j.id, j.claim_seq, j.root_id, j.attempt, j.round, j.queue, j.state, j.tree_limit, b.new_outcome, b.new_error, b.new_stack
 ), recorded_errors AS (
 	INSERT INTO "coppice".job_errors (job_id, root_id, worker_id, attempt, round, outcome, error, stack)
 	SELECT id, root_id, $3::bigint, attempt, round, new_outcome, new_error, new_stack
 	FROM rescheduled WHERE new_outcome IS NOT NULL
+), tree_requests AS (
+	INSERT INTO "coppice".marks (queue, group_keys, limit_keys, tree_ids)
+	SELECT queue, '{}', '{}', array_agg(DISTINCT root_id) FROM rescheduled WHERE tree_limit IS NOT NULL GROUP BY queue
 )
 SELECT array_agg(id), array_agg(claim_seq), NULL::bigint[], array_agg(DISTINCT queue) FILTER (WHERE state = 'ready'),
 	NULL::bigint[], NULL::text[], NULL::smallint[], NULL::timestamptz[], NULL::bigint[]

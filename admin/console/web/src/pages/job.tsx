@@ -129,6 +129,7 @@ function Details({ job }: { job: Job }) {
             Worker: job.worker && `#${job.worker}`,
             Group: job.group,
             Limit: job.limit,
+            "Running jobs of the tree": job.max_running && `At most ${count(job.max_running)}`,
             Circuit: job.circuit,
             Key: job.key,
             "Dedup key": job.dedup_key ?? job.dropped_key,

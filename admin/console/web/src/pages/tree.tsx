@@ -16,6 +16,7 @@ import { noSuchJob } from "./job";
 import { LiveActions } from "./live-dialog";
 import { RetryDialog } from "./retry-dialog";
 import { Timeline } from "./timeline";
+import { LimitTree } from "./tree-limit";
 import { TreePicture } from "./tree-picture";
 
 type Job = Schema["Job"];
@@ -88,7 +89,7 @@ function Summary({ job, detail }: { job: Job; detail: Detail }) {
   );
 }
 
-function Actions({ job, dead }: { job: Job; dead: number }) {
+function Actions({ job, dead, maxRunning }: { job: Job; dead: number; maxRunning?: number }) {
   const root = !job.parent;
   const target = () => ({
     of: root ? ("trees" as const) : ("jobs" as const),
@@ -99,6 +100,7 @@ function Actions({ job, dead }: { job: Job; dead: number }) {
     openDialog(<RetryDialog selection={byFilter({ tree: [String(job.tree)] }, `The dead letters of tree #${job.tree}`)} />);
   return (
     <>
+      {root && job.place !== "history" && <LimitTree tree={job.tree} maxRunning={maxRunning} />}
       {job.place === "live" && <LiveActions target={target} names={[job.held ? "release" : "hold", "run-now", "priority", "cancel"]} />}
       {dead > 0 && (
         <Button kind="primary" icon={RotateCcw} onClick={retry}>
@@ -118,6 +120,7 @@ export function TreePage({ id }: { id: string }) {
   const detail = useQuery("/trees/{id}", { id, depth: 4, children: 100, summary: true }, { every: 3 });
   const both = { ...detail, error: job.error ?? detail.error, data: job.data && detail.data && { job: job.data, detail: detail.data } };
   const top = job.data;
+  const maxRunning = detail.data?.max_running;
   const crumbs: [string, string][] = [["Trees", href("/trees")]];
   if (top?.parent) crumbs.push([`Tree #${top.tree}`, href(`/trees/${top.tree}`, { job: id })]);
   const tabs = [
@@ -134,6 +137,7 @@ export function TreePage({ id }: { id: string }) {
         top && (
           <>
             Queue <span>{top.queue}</span>, created <Time at={top.created_at} />
+            {maxRunning !== undefined && `, at most ${plural(maxRunning, "job")} of the tree running`}
           </>
         )
       }
@@ -145,7 +149,7 @@ export function TreePage({ id }: { id: string }) {
                 Up to the parent
               </Button>
             )}
-            {operator && <Actions job={top} dead={detail.data?.states.dead ?? 0} />}
+            {operator && <Actions job={top} dead={detail.data?.states.dead ?? 0} maxRunning={maxRunning} />}
           </>
         )
       }
