@@ -146,6 +146,15 @@ linters:
             - github.com/coppicehq/coppice/internal/store/jobsql
             - github.com/coppicehq/coppice/internal/store/control
           deny: *layers
+        store-signals:
+          files: ["**/internal/store/signals/*.go", "!$test"]
+          list-mode: lax
+          allow:
+            - github.com/coppicehq/coppice/internal/store/pgdb
+            - github.com/coppicehq/coppice/internal/store/jobsql
+            - github.com/coppicehq/coppice/internal/store/settle
+            - github.com/coppicehq/coppice/internal/store/control
+          deny: *layers
         store-enqueue:
           files: ["**/internal/store/enqueue/*.go", "!$test"]
           list-mode: lax
@@ -154,6 +163,7 @@ linters:
             - github.com/coppicehq/coppice/internal/store/jobsql
             - github.com/coppicehq/coppice/internal/store/settle
             - github.com/coppicehq/coppice/internal/store/control
+            - github.com/coppicehq/coppice/internal/store/signals
           deny: *layers
         store-lease:
           files: ["**/internal/store/lease/*.go", "!$test"]
@@ -217,6 +227,7 @@ linters:
             - github.com/coppicehq/coppice/internal/store/pgdb
             - github.com/coppicehq/coppice/internal/store/jobsql
             - github.com/coppicehq/coppice/internal/store/deadletter
+            - github.com/coppicehq/coppice/internal/store/signals
           deny: *layers
         store-gauges:
           files: ["**/internal/store/gauges/*.go", "!$test"]

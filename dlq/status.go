@@ -22,6 +22,7 @@ import (
 //   - IncompleteTrees ([StatusCount]): the trees whose root completed in the last 24 hours although some of its own
 //     children are dead, or were deleted or detached.
 //   - IncompleteRoots ([]tree.ID): the newest ten of those.
+//   - WaitingSignals ([StatusCount]): the steps that wait for a signal. They do not count as needing attention.
 //   - PausedQueues ([]string): their names, in ascending order.
 //   - Workers ([StatusWorkers]): the registered workers.
 //   - Bulks ([]Bulk): up to ten bulk operations that are unfinished, or stopped themselves in the last 24 hours.

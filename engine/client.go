@@ -35,7 +35,7 @@ type ClientConfig struct {
 
 // Client inserts jobs, waits for them ([Wait]), and changes them. It needs no handlers and no worker, is
 // safe for concurrent use, and has no goroutine while it is idle. It has the methods of the [Inserter] that it
-// embeds: [Inserter.Insert], [Inserter.InsertMany], [Inserter.AddChildren] and [Inserter.Seal].
+// embeds: [Inserter.Insert], [Inserter.InsertMany], [Inserter.AddChildren], [Inserter.Seal] and [Inserter.SendSignal].
 type Client struct {
 	Inserter
 	store    *store.Store

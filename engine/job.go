@@ -4,10 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
+	"maps"
+	"strings"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/signals"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -47,6 +50,7 @@ func (j *JobInfo) Meta() map[string]string {
 	var m map[string]string
 	if len(j.meta) > 0 {
 		_ = json.Unmarshal(j.meta, &m) // written by package store from such a map
+		maps.DeleteFunc(m, func(key, _ string) bool { return strings.HasPrefix(key, signals.EarlyPrefix) })
 	}
 	return m
 }

@@ -233,6 +233,7 @@ func (s *Store) jobAncestry(ctx context.Context, id tree.ID) (root int64, ancest
 func AuditActions() []string {
 	return []string{
 		"cancel", "deadline", "never_sealed", "hold", "release", "run_now", "priority", "rescue", "seal",
+		"signal", "signal_early", "signal_timeout",
 		"dead_letter", "restore", "drop_keys", "skip_superseded", "reopen", "detach", "edit", "keep", "unkeep", "delete", "purge",
 		"bulk_start", "bulk_canary_passed", "bulk_pause", "bulk_resume", "bulk_cancel", "bulk_stop", "bulk_done",
 		"queue_pause", "queue_resume", "queue_limit", "queue_hide", "queue_unhide",

@@ -104,6 +104,7 @@ const (
 	WaitingLeaf    = integrity.WaitingLeaf    // only finalizers wait
 	ClosingState   = integrity.ClosingState   // only waiting and running jobs are terminating
 	StrandedJob    = integrity.StrandedJob    // no job is parked without a reason
+	SignalStep     = integrity.SignalStep     // a step that waits for a signal is open
 	StrayEffect    = integrity.StrayEffect    // only a running job is in a once-only step
 	TallyCount     = integrity.TallyCount     // the stored counts match the dead letters of each group
 	HistoryDefault = integrity.HistoryDefault // the history has a default partition

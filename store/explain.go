@@ -27,6 +27,7 @@ const (
 	BecauseChildren  Because = "children"   // waiting for Count of its Most children; Jobs lists some
 	BecauseStalled   Because = "stalled"    // blocked by Count dead letters (Since, Indirect, Cause, Why); Jobs lists some
 	BecauseUnsealed  Because = "unsealed"   // open to more children (Since); In is the time to the seal deadline
+	BecauseSignal    Because = "signal"     // waiting for the signal Key (Since); In is the time to its timeout, or 0 without one
 	BecauseGroup     Because = "group"      // behind Jobs[0] in group Key
 	BecauseLimit     Because = "limit"      // limit Key has Count of Most jobs running, or no rate token for In
 	BecauseQueueFull Because = "queue_full" // its queue has Count of Most jobs running

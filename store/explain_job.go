@@ -7,6 +7,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/lease"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/signals"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -96,7 +97,13 @@ func (x *explainer) waiting() {
 	}
 	x.stalled()
 	x.children()
-	if !j.Sealed {
+	if !j.Sealed && j.Kind == tree.SignalKind {
+		o := Obstacle{Because: BecauseSignal}
+		x.queryRow([]any{&o.Key, &o.In, &o.Since}, `SELECT `+signals.NameSQL+`,
+				CASE WHEN `+signals.TimesOut+` THEN greatest(`+pgdb.NanosBetween("now()", "seal_by")+`, 1) ELSE 0 END, greatest(created_at, age_from)
+			FROM {s}.jobs WHERE id = $1::bigint`, int64(j.ID))
+		x.add(o)
+	} else if !j.Sealed {
 		o := Obstacle{Because: BecauseUnsealed}
 		sealBy := "CASE WHEN held AND isfinite(seal_by) THEN " + jobsql.ExtendedSealBy + " ELSE seal_by END"
 		// Uses jobs_pkey. It was opened by its insert, its newest attempt or a restore.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/signals"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -48,6 +49,7 @@ type sampledJob struct {
 	Due                time.Duration
 	Worker             tree.WorkerID
 	Circuit            string // the circuit that postponed it, if it is scheduled
+	Signal             string // the signal that it waits for
 }
 
 // sample reads the tree's root (jobs_pkey) and its live jobs from both ends (jobs_tree). more is set if some may have
@@ -57,7 +59,7 @@ func (x *explainer) sample(root tree.ID) (jobs []sampledJob, more bool) {
 		return collect[sampledJob](x, `
 			SELECT id, coalesce(parent_id, 0), state, queue, kind, coalesce(group_key, ''), `+jobsql.OwnLimitKey+`, held,
 				closing IS NOT NULL, round > 0, dead > 0 AND (stalled_at IS NOT NULL OR pending = 0 AND sealed), pending > 0,
-				`+pgdb.NanosBetween("now()", "run_at")+`, coalesce(worker_id, 0), coalesce(circuit, '')
+				`+pgdb.NanosBetween("now()", "run_at")+`, coalesce(worker_id, 0), coalesce(circuit, ''), `+signals.NameSQL+`
 			FROM {s}.jobs WHERE `+where, args...)
 	}
 	jobs = read(`id = $1::bigint AND parent_id IS NULL`, int64(root))
@@ -134,6 +136,8 @@ func (f *classifier) classify(j *sampledJob) Crowd {
 		c.Because = BecauseStalled
 	case j.State == tree.Waiting && j.Unsettled:
 		c.Because = BecauseChildren
+	case j.State == tree.Waiting && j.Signal != "":
+		c.Because, c.Key = BecauseSignal, j.Signal
 	case j.State == tree.Waiting:
 		c.Because = BecauseUnsealed
 	case j.State == tree.Scheduled && j.Due > 0 && j.Circuit != "":

@@ -22,6 +22,7 @@ const (
 	metaSignal = "coppice.signal"
 	metaPrompt = "coppice.prompt"
 	metaExpect = "coppice.expect"
+	metaEarly  = "coppice.early." // followed by a name; only the database writes these
 )
 
 // WaitFor describes a step that waits for the named signal, such as an approval or a callback. No worker runs it. The
@@ -34,7 +35,7 @@ func WaitFor(name string, timeout time.Duration, options ...Option) *Node {
 	if timeout == 0 {
 		timeout = MaxDuration
 	}
-	return New(signalArgs{}, append([]Option{Open(timeout), Meta(metaSignal, name)}, options...)...)
+	return New(signalArgs{}, append(slices.Clip(options), Open(timeout), Meta(metaSignal, name))...)
 }
 
 type signalArgs struct{}
@@ -66,6 +67,9 @@ func CheckSignalName(name string) error { return checkName(name, MaxSignalNameBy
 // checkSignals validates the signal settings, and stores the expected names in the metadata.
 func (s *Spec) checkSignals() error {
 	if len(s.expect) > 0 {
+		var earlier []string // of a spec that is checked again
+		_ = json.Unmarshal([]byte(s.Meta[metaExpect]), &earlier)
+		s.expect = append(earlier, s.expect...)
 		for _, name := range s.expect {
 			if err := CheckSignalName(name); err != nil {
 				return fieldErrorf("expect", "%v", err)
@@ -91,7 +95,7 @@ func (s *Spec) checkSignals() error {
 	case err != nil:
 		return fieldErrorf("signal", "%v", err)
 	case s.SealBy < 0 || s.SealBy > MaxDuration:
-		return fieldErrorf("timeout", "%v is outside 0 to %v", s.SealBy, MaxDuration)
+		return fieldErrorf("signal timeout", "%v is outside 0 to %v", s.SealBy, MaxDuration)
 	case len(prompt) > MaxPromptBytes:
 		return fieldErrorf("prompt", "%d bytes are more than %d", len(prompt), MaxPromptBytes)
 	case s.Children > 0:

@@ -2,6 +2,7 @@ package tree
 
 import (
 	"encoding/json"
+	"strings"
 	"time"
 )
 
@@ -146,6 +147,9 @@ func checkMeta(meta map[string]string) error {
 		}
 		if k == "" {
 			return fieldErrorf("meta", "a key is empty")
+		}
+		if strings.HasPrefix(k, metaEarly) {
+			return fieldErrorf("meta", "the key %q is reserved for a signal that the job has received", Clip(k, 40))
 		}
 		size += len(k) + len(v) + 6
 	}

@@ -259,7 +259,7 @@ func checkFields(object []byte, at string) error {
 	_ = json.Unmarshal(object, &fields) // huma rejects other types
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		known := strings.ToLower(name) // as huma matches names
-		if at == "body" && !slices.Contains([]string{"ids", "filter", "as_of", "max_matched", "dry_run", "args"}, known) {
+		if at == "body" && !slices.Contains([]string{"ids", "filter", "as_of", "max_matched", "dry_run", "args", "reject"}, known) {
 			continue
 		}
 		if string(fields[name]) == "null" {

@@ -39,6 +39,8 @@ const (
 	problemNotRunning      problemType = "job-not-running"
 	problemNotOpen         problemType = "job-not-open"
 	problemHasChildren     problemType = "job-has-children"
+	problemUnknownSignal   problemType = "unknown-signal"
+	problemSignalRefused   problemType = "signal-refused"
 	problemDuplicate       problemType = "duplicate-job"
 	problemFloor           problemType = "below-retention-floor"
 	problemLocked          problemType = "locked"
@@ -73,6 +75,7 @@ func problemStatuses() map[problemType]int {
 		problemFloor: 409, problemLocked: 409, problemConflict: 409, problemKeyInUse: 409, problemGrown: 409,
 		problemEncrypted: 409, problemTooLarge: 413, problemMediaType: 415,
 		problemScheduleExists: 409, problemScheduleState: 409,
+		problemUnknownSignal: 404, problemSignalRefused: 409,
 		problemInvalid: 422, problemBadFilter: 422, problemEmptyFilter: 422, problemBadCursor: 422, problemInvalidJob: 422,
 		problemKeyReused: 422, problemRejected: 422, problemTooMany: 429,
 		problemInternal: 500, problemUnavailable: 503, problemTimeout: 503,

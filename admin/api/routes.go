@@ -6,6 +6,7 @@ func (s *server) routes() {
 	s.jobRoutes()
 	s.jobActionRoutes()
 	s.jobBulkRoutes()
+	s.signalRoutes()
 	s.treeRoutes()
 	s.treeLimitRoutes()
 	s.browseRoutes()

@@ -39,7 +39,9 @@ func (a *App) jobFields(j *store.JobRow, stalledBy tree.ID) []term.Field {
 		{"attempts", describeAttempts(j)},
 		{"retried", describeRestores(j)},
 	}
-	if j.Round > 0 {
+	if j.Kind == tree.SignalKind {
+		fields = append(fields, a.signalFields(j)...)
+	} else if j.Round > 0 {
 		fields = append(fields,
 			term.Field{"children", describeChildren(view.NewCounters(j.Counters))},
 			term.Field{"round", fmt.Sprint(j.Round)},

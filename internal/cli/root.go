@@ -51,6 +51,7 @@ usage error, 3 database unreachable or schema incompatible, 130 interrupted or o
 		a.tokenCommand(),
 		a.treeCommand(),
 		a.jobCommand(),
+		a.signalCommand(),
 		a.dlqCommand(),
 		a.bulkCommand(),
 		a.scheduleCommand(),

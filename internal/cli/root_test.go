@@ -142,7 +142,7 @@ func TestExpectedCommandsHaveAJSONFlag(t *testing.T) {
 		"coppice schedule backfill", "coppice schedule create", "coppice schedule delete", "coppice schedule list",
 		"coppice schedule pause", "coppice schedule preview", "coppice schedule resume", "coppice schedule run", "coppice schedule show",
 		"coppice schedule trigger", "coppice schedule update",
-		"coppice status",
+		"coppice signal list", "coppice signal reject", "coppice signal send", "coppice status",
 		"coppice token create", "coppice token list", "coppice token revoke",
 		"coppice tree cancel", "coppice tree dead-letter", "coppice tree explain", "coppice tree hold",
 		"coppice tree limit", "coppice tree list", "coppice tree priority", "coppice tree release",

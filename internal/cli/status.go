@@ -29,13 +29,14 @@ Lines that would show zero are omitted, except for dead letters and workers:
   orphans           dead letters whose parent has ended without them
   held trees        their jobs do not start, even after a retry, until they are released
   incomplete trees  the root completed in the last 24 hours without some of its children
+  signals           steps that wait for a signal or an approval
   paused queues     their jobs do not start until they are resumed
   schedules         overdue because no scheduler is running them, failing, or paused
   workers           live, stopping, or expired and not yet removed by a reaper
   bulk ID           an unfinished bulk operation, or one that stopped itself in the last 24 hours
 
 Most counts examine the newest 10,000 trees or rows, and end in "+" if there are more; "~" marks an
-estimate. --exit-code ignores incomplete trees, stopped bulk operations and paused schedules.`,
+estimate. --exit-code ignores signals, incomplete trees, stopped bulks and paused schedules.`,
 		Example: `  coppice status
   coppice status --queue mail
   coppice status --json | jq .orphans.count`,
@@ -121,6 +122,7 @@ func statusLines(s *dlq.Status, scope []string) []statusLine {
 	add("stalled trees", s.StalledTrees, "; the oldest for "+human.Duration(s.StalledFor), "tree", "list", "--stalled")
 	add("orphans", s.Orphans, " in "+pluralCount(s.OrphanTrees, "tree"), "dlq", "list", "--orphans")
 	add("held trees", s.HeldTrees, "", "tree", "list", "--held")
+	add("signals", s.WaitingSignals, " awaited", "signal", "list")
 	if len(s.IncompleteRoots) > 0 {
 		lines = append(lines, statusLine{
 			"incomplete trees", formatCount(s.IncompleteTrees) + " completed without some children",

@@ -48,12 +48,13 @@ func Actions(texts []string) (actions []string, err error) {
 		"update":    {"schedule_update"},
 		"limit":     {"queue_limit", "limit_set", "limit_delete", "tree_limit"},
 		"retention": {"dead_retention", "dead_floor", "history_retention"},
-		"doctor":    {"repair"}, "create": {"token_create", "schedule_create"}, "revoke": {"token_revoke"},
+		"send":      {"signal", "signal_early"}, "reject": {"signal", "signal_early"},
+		"doctor": {"repair"}, "create": {"token_create", "schedule_create"}, "revoke": {"token_revoke"},
 	}
 	for _, text := range splitCommas(texts) {
 		name := canonical(text)
 		if group, rest, ok := strings.Cut(name, "_"); ok && ofCommand[name] == nil && !slices.Contains(store.AuditActions(), name) &&
-			slices.Contains([]string{"dlq", "tree", "job", "queue"}, group) {
+			slices.Contains([]string{"dlq", "tree", "job", "queue", "signal"}, group) {
 			name = rest
 		}
 		switch {

@@ -10,7 +10,7 @@ import (
 
 // Job defines a job and its descendants. Its fields are the options of package tree, with the same defaults.
 type Job struct {
-	Kind     string          `json:"kind" doc:"Selects the handler."`
+	Kind     string          `json:"kind" doc:"Selects the handler. It is coppice.signal for a job with wait_for."`
 	Args     json.RawMessage `json:"args,omitempty" doc:"Any JSON of at most 1 MiB; by default, {}. Numbers keep their digits."`
 	Children []*Job          `json:"children,omitzero" doc:"The jobs to wait for. Even an empty list makes this job a finalizer."`
 	Key      *string         `json:"key,omitempty" doc:"Names a child among its siblings."`
@@ -42,9 +42,19 @@ type Job struct {
 	Subject *string `json:"subject,omitempty" doc:"Who or what waits for it, such as user:42. Children inherit it."`
 	Origin  *string `json:"origin,omitempty" doc:"Where it comes from, which determines its impact. Children inherit it."`
 
+	WaitFor *WaitFor `json:"wait_for,omitempty" doc:"Makes it a step that waits for a signal."`
+	Expect  []string `json:"expect,omitempty" doc:"The signals of steps that are added below it later. They may be sent early."`
+
 	Tags    []string          `json:"tags,omitempty"`
 	Meta    map[string]string `json:"meta,omitempty" doc:"Stored, and not interpreted."`
 	KeepFor Duration          `json:"keep_for,omitempty" doc:"How long it stays in the history. By default, the queue decides."`
+}
+
+// WaitFor is the settings of [tree.WaitFor].
+type WaitFor struct {
+	Name    string   `json:"name" doc:"The signal's name."`
+	Timeout Duration `json:"timeout,omitempty" doc:"How long it waits before it becomes a dead letter; by default, indefinitely."`
+	Prompt  string   `json:"prompt,omitempty" doc:"Shown to whoever decides."`
 }
 
 // Backoff is a [tree.Backoff].

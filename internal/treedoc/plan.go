@@ -25,8 +25,10 @@ func newPlan(path func(inPlan string) string, nodes ...*tree.Node) (*tree.Plan, 
 	plan, err := tree.NewPlan(nodes...)
 	if invalid, ok := errors.AsType[*tree.InvalidError](err); ok {
 		field := strings.ReplaceAll(invalid.Field, " ", "_")
-		field = cmp.Or(map[string]string{"seal_by": "open", "due_time": "run_at"}[field], field)
-		problem := strings.NewReplacer("tree.NoTimeout", `"none"`, "tree.Dedup", "dedup_key").Replace(invalid.Problem)
+		field = cmp.Or(map[string]string{
+			"seal_by": "open", "due_time": "run_at", "signal": "wait_for.name", "prompt": "wait_for.prompt", "signal_timeout": "wait_for.timeout",
+		}[field], field)
+		problem := strings.NewReplacer("tree.NoTimeout", `"none"`, "tree.Dedup", "dedup_key", "tree.WaitFor", "wait_for").Replace(invalid.Problem)
 		return nil, &Error{strings.TrimPrefix(path(invalid.Path)+"."+field, "."), problem}
 	}
 	return plan, err
@@ -67,7 +69,13 @@ func (j *Job) node(path position) (*tree.Node, error) {
 	if args.json == nil {
 		args.json = json.RawMessage("{}")
 	}
-	node := tree.New(args, append(options, j.plainOptions()...)...)
+	options = append(append(options, j.plainOptions()...), tree.Expect(j.Expect...))
+	node := tree.New(args, options...)
+	if j.WaitFor != nil {
+		if node, err = j.waitingStep(path, options); err != nil {
+			return nil, err
+		}
+	}
 	if j.Children != nil {
 		node.Add()
 	}
@@ -81,6 +89,27 @@ func (j *Job) node(path position) (*tree.Node, error) {
 		path = path[:len(path)-1]
 	}
 	return node, nil
+}
+
+// waitingStep returns the node of a job with wait_for.
+func (j *Job) waitingStep(path position, options []tree.Option) (_ *tree.Node, err error) {
+	var timeout time.Duration
+	switch {
+	case j.Kind != tree.SignalKind:
+		return nil, path.errorf("kind", "must be %q for a job with wait_for", tree.SignalKind)
+	case j.Args != nil:
+		return nil, path.errorf("args", "cannot be used with wait_for; use its prompt")
+	case j.Open != "" || j.Timeout != "":
+		return nil, path.errorf("wait_for", "cannot be used with open or timeout; it has a timeout of its own")
+	case j.WaitFor.Timeout != "" && j.WaitFor.Timeout != "none":
+		if timeout, err = input.DurationOrSeconds(string(j.WaitFor.Timeout)); err != nil {
+			return nil, path.errorf("wait_for.timeout", "%v", err)
+		}
+	}
+	if j.WaitFor.Prompt != "" {
+		options = append(options, tree.Prompt(j.WaitFor.Prompt))
+	}
+	return tree.WaitFor(j.WaitFor.Name, timeout, options...), nil
 }
 
 // plainOptions returns the options that need no parsing.

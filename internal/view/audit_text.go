@@ -81,7 +81,7 @@ func describeMember(m member, depth int) (parts []string) {
 	members, isObject := membersOf(m.value)
 	var list []json.RawMessage
 	switch {
-	case text == "null" || text == "false":
+	case text == "null" || text == "false" || m.key == "ancestors":
 		return nil
 	case text == "true":
 		return []string{name}

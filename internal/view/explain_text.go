@@ -35,6 +35,11 @@ func describeObstacle(o store.Obstacle) string {
 		return describeStall(o)
 	case store.BecauseUnsealed:
 		return fmt.Sprintf("it has been open to more children%s; unless it is sealed, it fails in %s", since(o), human.Duration(o.In))
+	case store.BecauseSignal:
+		if o.In == 0 {
+			return "it has been waiting for the signal " + key + since(o)
+		}
+		return fmt.Sprintf("it has been waiting for the signal %s%s; it times out in %s", key, since(o), human.Duration(o.In))
 	case store.BecauseGroup:
 		return "another job is ahead of it in group " + key + listRelated(o)
 	case store.BecauseLimit:
@@ -170,6 +175,7 @@ func describeReasonGroup(c store.Crowd) string {
 		store.BecauseChildren:  "waiting for live children",
 		store.BecauseStalled:   "stalled by dead letters",
 		store.BecauseUnsealed:  "open to more children",
+		store.BecauseSignal:    "waiting for the signal " + key,
 		store.BecauseGroup:     "behind other jobs in group " + key,
 		store.BecauseLimit:     "limit " + key + " is reached",
 		store.BecauseQueueFull: "the limit of queue " + key + " is reached",

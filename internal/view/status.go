@@ -25,6 +25,7 @@ type Status struct {
 	HeldTrees       StatusCount `json:"held_trees"`
 	IncompleteTrees StatusCount `json:"incomplete_trees"` // completed without some children, in the last 24 hours
 	IncompleteRoots []tree.ID   `json:"incomplete_roots"` // the newest ten of those
+	WaitingSignals  StatusCount `json:"waiting_signals"`  // steps that wait for a signal
 
 	PausedQueues []string      `json:"paused_queues"`
 	Workers      StatusWorkers `json:"workers"`
@@ -56,7 +57,7 @@ func NewStatus(s *dlq.Status) Status {
 		Causes: List(s.Causes, NewDeadCause), MoreCauses: s.MoreCauses, DiedAgain: orEmpty(s.DiedAgain),
 		StalledTrees: StatusCount(s.StalledTrees), StalledSeconds: s.StalledFor.Seconds(),
 		Orphans: StatusCount(s.Orphans), OrphanTrees: StatusCount(s.OrphanTrees), HeldTrees: StatusCount(s.HeldTrees),
-		IncompleteTrees: StatusCount(s.IncompleteTrees), IncompleteRoots: orEmpty(s.IncompleteRoots),
+		IncompleteTrees: StatusCount(s.IncompleteTrees), IncompleteRoots: orEmpty(s.IncompleteRoots), WaitingSignals: StatusCount(s.WaitingSignals),
 		PausedQueues: orEmpty(s.PausedQueues), Workers: StatusWorkers(s.Workers), Bulks: List(s.Bulks, NewBulk),
 		OverdueSchedules: orEmpty(s.OverdueSchedules), FailingSchedules: orEmpty(s.FailingSchedules), PausedSchedules: orEmpty(s.PausedSchedules),
 	}

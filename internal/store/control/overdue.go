@@ -20,8 +20,8 @@ const (
 	maxOverdueSkipped = 1_000
 )
 
-// TerminateOverdue starts cancelling jobs that are past their deadline and dead-lettering parents that were not sealed in
-// time, along with their descendants. It handles limit jobs per transaction, in at most 40 transactions of each kind.
+// TerminateOverdue starts cancelling jobs that are past their deadline and dead-lettering jobs that were not sealed or
+// signalled in time, along with their descendants. It handles limit jobs per transaction, in at most 40 transactions of each kind.
 // It reports what ended immediately; to finish, call [Cascade] on the trees from [TerminatingTrees]. Jobs that
 // stay locked for seconds are left for a later call without an error. Jobs that the server rejects cause an error but
 // do not block the others. Locks: docs/internals/settle.md, Termination.
@@ -33,7 +33,10 @@ func TerminateOverdue(ctx context.Context, db *pgdb.DB, limit int) (Swept, error
 	sealErr := t.terminateListed(ctx, unsealedSQL, limit, &termination{
 		outcome: string(tree.ReasonNeverSealed), action: "never_sealed", by: jobsql.By{Reason: settle.NeverSealedError},
 	})
-	return t.total, t.finish(ctx, errors.Join(deadlineErr, sealErr))
+	signalErr := t.terminateListed(ctx, unsignalledSQL, limit, &termination{
+		outcome: string(tree.ReasonSignalTimeout), action: "signal_timeout", by: jobsql.By{Reason: settle.SignalTimeoutError},
+	})
+	return t.total, t.finish(ctx, errors.Join(deadlineErr, sealErr, signalErr))
 }
 
 // terminateListed terminates the jobs that a query lists, limit at a time. It needs no cursor, since terminating jobs no
@@ -60,9 +63,12 @@ const (
 	// overdueSQL uses jobs_deadline.
 	overdueSQL = `
 		SELECT id FROM {s}.jobs WHERE deadline_at <= now() AND closing IS NULL ORDER BY deadline_at LIMIT $1::integer`
-	// unsealedSQL uses jobs_unsealed. It skips held jobs, whose time to seal restarts when they are released.
-	unsealedSQL = `
-		SELECT id FROM {s}.jobs WHERE seal_by <= now() AND NOT sealed AND closing IS NULL AND NOT held ORDER BY seal_by LIMIT $1::integer`
+	// unsealedSQL and unsignalledSQL use jobs_unsealed. They skip held jobs, whose time restarts when they are released.
+	unsealedSQL    = openTooLong + ` AND NOT ` + isSignalStep + ` ORDER BY seal_by LIMIT $1::integer`
+	unsignalledSQL = openTooLong + ` AND ` + isSignalStep + ` ORDER BY seal_by LIMIT $1::integer`
+
+	openTooLong  = `SELECT id FROM {s}.jobs WHERE seal_by <= now() AND NOT sealed AND closing IS NULL AND NOT held`
+	isSignalStep = `(kind = '` + tree.SignalKind + `' AND pending = 0)`
 )
 
 // TerminatingTrees lists trees in which [Cascade] may have work, because a terminating job is not running. It examines up

@@ -11,9 +11,9 @@ import (
 const startTerminationSQL = `WITH started AS (
 	UPDATE {s}.jobs j SET closing = $2::text, closing_by = $3::text, closing_why = $4::text
 	FROM unnest($1::bigint[]) AS u(id)
-	WHERE j.id = ANY (ARRAY[u.id]) AND j.closing IS NULL AND NOT ($6::boolean AND j.pending > 0) AND CASE $5::text
-		WHEN 'deadline' THEN coalesce(j.deadline_at, 'infinity') <= now()
-		WHEN 'never_sealed' THEN j.sealed IS NOT TRUE AND NOT j.held AND coalesce(j.seal_by, 'infinity') <= now()
+	WHERE j.id = ANY (ARRAY[u.id]) AND j.closing IS NULL AND NOT ($6::boolean AND j.pending > 0) AND CASE
+		WHEN $5::text = 'deadline' THEN coalesce(j.deadline_at, 'infinity') <= now()
+		WHEN $5::text IN ('never_sealed', 'signal_timeout') THEN j.sealed IS NOT TRUE AND NOT j.held AND coalesce(j.seal_by, 'infinity') <= now()
 		ELSE true END
 	RETURNING j.id, j.root_id, j.worker_id, j.queue
 ), audited AS (

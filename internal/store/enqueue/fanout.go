@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/settle"
+	"github.com/coppicehq/coppice/internal/store/signals"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -43,29 +44,40 @@ var ErrNoNewChild = errors.New("no child of it is new, and that costs an attempt
 // After these errors, nothing was written and the claim is still valid: [*DeadChildError], [*DuplicateError] for a held
 // dedup key, and [ErrNoNewChild].
 //
-// Locks: the job's row, then the new rows, which have higher ids, and their unique keys in ascending order.
+// Locks: ancestors that expect the signal of a new step; the job's row; the new rows, which have higher ids, and their
+// unique keys in ascending order.
 func FanOut(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, f jobsql.Fence, plan *tree.Plan) (out *FanOutResult, err error) {
 	if plan, err = db.Cipher().EncryptPlan(plan); err != nil {
 		return nil, err
 	}
+	var early signals.Effects
 	err = retryRaces(ctx, func() error {
 		return db.Transact(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, func(tx pgx.Tx) (err error) {
-			out, err = fanOut(ctx, db, tx, worker, f, plan)
+			out, err = fanOut(ctx, db, tx, worker, f, plan, &early)
 			return err
 		})
 	})
 	if err != nil {
 		return nil, fmt.Errorf("fan out from job %d: %w", f.ID, explainDuplicate(ctx, db, db.Autocommit(), f.ID, err))
 	}
+	out.Woken = append(out.Woken, early.Finish(ctx, db).Woken...)
 	return out, nil
 }
 
-func fanOut(ctx context.Context, db *pgdb.DB, tx pgx.Tx, worker tree.WorkerID, f jobsql.Fence, plan *tree.Plan) (*FanOutResult, error) {
+// fanOut sets early to the effects of the signals that were kept for new steps.
+func fanOut(
+	ctx context.Context, db *pgdb.DB, tx pgx.Tx, worker tree.WorkerID, f jobsql.Fence, plan *tree.Plan, early *signals.Effects,
+) (*FanOutResult, error) {
+	*early = signals.Effects{}
+	expecting, err := signals.LockExpecting(ctx, db, pgdb.PgxTx(tx), f.ID, plan)
+	if err != nil {
+		return nil, err
+	}
 	link := parentLink{parent: int64(f.ID)}
 	var queue string
 	var stopped, lastAttempt bool
 	// It uses jobs_pkey.
-	err := tx.QueryRow(ctx, db.SQL(`
+	err = tx.QueryRow(ctx, db.SQL(`
 		SELECT root_id, round + 1, hold_below, coalesce(bulk_id, 0), queue, closing IS NOT NULL OR effect IS NOT NULL,
 			attempt >= max_attempts, `+inheritedColumns+` FROM {s}.jobs
 		WHERE id = $1::bigint AND claim_seq = $2::bigint AND worker_id = $3::bigint FOR UPDATE`),
@@ -86,8 +98,9 @@ func fanOut(ctx context.Context, db *pgdb.DB, tx pgx.Tx, worker tree.WorkerID, f
 			return nil, err
 		}
 	}
-	rest, _ := plan.Without(slices.Sorted(maps.Keys(existing)))
-	if rest, _, err = insertChildren(ctx, db, pgdb.PgxTx(tx), rest, &link); err != nil {
+	missing, _ := plan.Without(slices.Sorted(maps.Keys(existing)))
+	rest, rows, err := insertChildren(ctx, db, pgdb.PgxTx(tx), missing, &link)
+	if err != nil {
 		return nil, err
 	}
 	noProgress := rest.Roots == 0 && link.round > 1 && plan.SealBy == 0
@@ -127,5 +140,6 @@ func fanOut(ctx context.Context, db *pgdb.DB, tx pgx.Tx, worker tree.WorkerID, f
 	case jobsql.HasKeys(keys):
 		out.Woken = append(out.Woken, queue)
 	}
-	return out, nil
+	*early, err = expecting.Deliver(ctx, db, pgdb.PgxTx(tx), missing, newID(rows))
+	return out, err
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/signals"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -46,6 +47,8 @@ func (e *NotOpenError) Error() string {
 	case e.Sealed:
 		return fmt.Sprintf("coppice: job %d takes no more children: it is sealed; "+
 			"only jobs that are open do (tree.Open, engine.FanOutOpen)", e.ID)
+	case e.State == tree.Waiting:
+		return fmt.Sprintf("coppice: job %d cannot get children or be sealed: it waits for a signal", e.ID)
 	}
 	return fmt.Sprintf("coppice: job %d takes no children: it is %s", e.ID, e.State)
 }
@@ -62,15 +65,17 @@ func AddChildren(ctx context.Context, db *pgdb.DB, parent tree.ID, plan *tree.Pl
 	if plan, err = db.Cipher().EncryptPlan(plan); err != nil {
 		return nil, err
 	}
+	var early signals.Effects
 	err = retryRaces(ctx, func() error {
 		return transact(ctx, db, func(tx pgdb.Tx) (err error) {
-			out, err = addChildren(ctx, db, tx, parent, plan, false)
+			out, err = addChildren(ctx, db, tx, parent, plan, false, &early)
 			return err
 		})
 	})
 	if err != nil {
 		return nil, wrapAdd(ctx, db, db.Autocommit(), parent, err)
 	}
+	out.Woken = append(out.Woken, early.Finish(ctx, db).Woken...)
 	return out, nil
 }
 
@@ -84,7 +89,7 @@ func AddChildrenTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parent tree.ID,
 	err = retryRaces(ctx, func() error {
 		return inCallerSession(ctx, db, tx, plan, func(tx pgdb.Tx, plan *tree.Plan) error {
 			return pgdb.WithSavepoint(ctx, tx, func(tx pgdb.Tx) (err error) {
-				out, err = addChildren(ctx, db, tx, parent, plan, true)
+				out, err = addChildren(ctx, db, tx, parent, plan, true, new(signals.Effects))
 				return err
 			})
 		})
@@ -104,8 +109,16 @@ func wrapAdd(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parent tree.ID, err e
 // the parent ran and became open again in another round.
 var errParentChanged = errors.New("the parent's hold or round changed; add the children again")
 
-// addChildren works in a transaction of its own, or in a savepoint of the caller's.
-func addChildren(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parent tree.ID, plan *tree.Plan, inCallerTx bool) (*AddResult, error) {
+// addChildren works in a transaction of its own, or in a savepoint of the caller's. It sets early to the effects of the
+// signals that were kept for new steps.
+func addChildren(
+	ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parent tree.ID, plan *tree.Plan, inCallerTx bool, early *signals.Effects,
+) (*AddResult, error) {
+	*early = signals.Effects{}
+	expecting, err := signals.LockExpecting(ctx, db, tx, parent, plan)
+	if err != nil {
+		return nil, err
+	}
 	lock := ""
 	if hasDedupKeys(plan) || len(keyedChildren(plan)) > 0 {
 		lock = " FOR UPDATE"
@@ -123,7 +136,6 @@ func addChildren(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parent tree.ID, p
 		existing, err = existingChildren(ctx, db, tx, link.parent, plan)
 		return err
 	}
-	var err error
 	if lock != "" && inCallerTx {
 		err = pgdb.ReadWithFixedPlan(ctx, tx, lookUp)
 	} else if lock != "" {
@@ -166,9 +178,21 @@ func addChildren(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parent tree.ID, p
 			all[index] = rows[i].ID
 		}
 	}
+	*early, err = expecting.Deliver(ctx, db, tx, missing, newID(rows))
 	return &AddResult{
-		Made: rest.Roots, Found: len(existing), Skipped: missing.Roots - rest.Roots, Woken: rest.Queues(), IDs: rootIDs(plan, all),
-	}, nil
+		Made: rest.Roots, Found: len(existing), Skipped: missing.Roots - rest.Roots, Woken: append(rest.Queues(), early.Woken...),
+		IDs: rootIDs(plan, all),
+	}, err
+}
+
+// newID returns a function that gives the id of a spec that was inserted, and 0 for one that was left out.
+func newID(rows []Inserted) func(int) tree.ID {
+	return func(i int) tree.ID {
+		if rows[i].Skipped || rows[i].Duplicate {
+			return 0
+		}
+		return rows[i].ID
+	}
 }
 
 // rootIDs returns the ids of a plan's roots, given the ids of all its specs.
@@ -182,7 +206,8 @@ func rootIDs(plan *tree.Plan, all []tree.ID) (ids []tree.ID) {
 }
 
 // parentColumns are the columns that readOpenParent reads.
-var parentColumns = `root_id, round, hold_below, coalesce(bulk_id, 0), state, sealed, coalesce(closing, ''), ` + inheritedColumns
+var parentColumns = `root_id, round, hold_below, coalesce(bulk_id, 0), state, sealed, coalesce(closing, ''),
+	kind = '` + tree.SignalKind + `', ` + inheritedColumns
 
 // inheritedColumns are a parent's subject, origin and tree limit.
 var inheritedColumns = jobsql.Subject("meta") + `, ` + jobsql.Origin("meta") + `, ` + treeLimitColumns
@@ -191,15 +216,16 @@ var inheritedColumns = jobsql.Subject("meta") + `, ` + jobsql.Origin("meta") + `
 // does not accept children.
 func readOpenParent(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, text string, link *parentLink, more ...any) error {
 	p := NotOpenError{ID: tree.ID(link.parent)}
+	var signal bool
 	err := pgdb.QueryTx(ctx, tx, db.SQL(text), append([]any{link.parent}, more...),
-		pgdb.ScanTxRow(&link.root, &link.round, &link.held, &link.bulk, &p.State, &p.Sealed, &p.Closing,
+		pgdb.ScanTxRow(&link.root, &link.round, &link.held, &link.bulk, &p.State, &p.Sealed, &p.Closing, &signal,
 			&link.subject, &link.origin, &link.treeLimit, &link.level))
 	switch {
 	case err != nil:
 		return err
 	case p.State == "":
 		return explainNotOpen(ctx, db, tx, p.ID)
-	case p.State != tree.Waiting || p.Sealed || p.Closing != "":
+	case p.State != tree.Waiting || p.Sealed || p.Closing != "" || signal:
 		return &p
 	}
 	return nil

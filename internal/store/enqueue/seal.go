@@ -24,7 +24,7 @@ UPDATE {s}.jobs p SET sealed = true, seal_by = NULL,
 		p.dead, ` + jobsql.ChildCount + `, p.id) END,
 	state = CASE WHEN NOT ` + jobsql.CanFinalizeIfSealed + ` THEN p.state WHEN p.run_at > now() THEN 'scheduled' ELSE 'ready' END
 FROM (SELECT 0 AS n, 0 AS dead) m
-WHERE p.id = $1::bigint AND p.state = 'waiting' AND p.sealed IS NOT TRUE AND p.closing IS NULL
+WHERE p.id = $1::bigint AND p.state = 'waiting' AND p.sealed IS NOT TRUE AND p.closing IS NULL AND p.kind <> '` + tree.SignalKind + `'
 RETURNING CASE WHEN p.state = 'waiting' THEN '' ELSE p.queue END, CASE WHEN p.closing IS NOT NULL THEN p.root_id ELSE 0 END`
 
 // SealResult is the result of a seal.

@@ -20,7 +20,7 @@ func TestCheckPassesValidForest(t *testing.T) {
 	report, err := f.Check(t.Context(), store.CheckOptions{})
 	require.NoError(t, err)
 	require.True(t, report.OK(), report.String())
-	require.Equal(t, 21, report.Checked)
+	require.Equal(t, 22, report.Checked)
 	require.False(t, report.At.IsZero())
 }
 
@@ -212,6 +212,11 @@ func TestCheckFindsReadyJobThatIsTerminating(t *testing.T) {
 func TestCheckFindsReadyJobWithStepInFlight(t *testing.T) {
 	requireFinding(t, `UPDATE {s}.jobs SET effect = 'pay' WHERE id = 80`,
 		store.StrayEffect, store.Offender{Job: 80, RootID: 80, Detail: "it is ready, in the middle of the step 'pay'"})
+}
+
+func TestCheckFindsSealedSignalStep(t *testing.T) {
+	requireFinding(t, `UPDATE {s}.jobs SET kind = 'coppice.signal' WHERE id = 80`,
+		store.SignalStep, store.Offender{Job: 80, RootID: 80, Detail: "it is sealed, and no worker can run it"})
 }
 
 func TestCheckFindsWrongTallies(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/settle"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // fix is a statement that repairs one invariant.
@@ -43,6 +44,9 @@ func fixes() []fix {
 		{NegativeCount, fixNegativeSQL("dead_jobs")},
 		{StuckFinalizer, `UPDATE {s}.jobs SET state = CASE WHEN run_at > now() THEN 'scheduled' ELSE 'ready' END
 		WHERE state = 'waiting' AND round > 0 AND closing IS NULL AND ` + canFinalize},
+		// Its timeout was lost with the seal.
+		{SignalStep, `UPDATE {s}.jobs SET sealed = false, seal_by = now() + interval '1 day', state = 'waiting', parked = false,
+			round = greatest(round, 1) WHERE kind = '` + tree.SignalKind + `' AND sealed AND state <> 'running'`},
 		// The step's outcome is unknown, so finishRepair dead-letters the job.
 		{StrayEffect, `UPDATE {s}.jobs j SET state = 'waiting', parked = false, closing = 'effect_in_flight',
 		closing_why = ` + settle.StepInFlightErrorSQL + `

@@ -5,6 +5,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // Invariant is the stable name of a rule that no committed state may break.
@@ -29,6 +30,7 @@ const (
 	WaitingLeaf    Invariant = "waiting_leaf"    // only finalizers wait
 	ClosingState   Invariant = "closing_state"   // only waiting and running jobs close
 	StrandedJob    Invariant = "stranded_job"    // no job is parked without a reason
+	SignalStep     Invariant = "signal_step"     // a step that waits for a signal is open
 	StrayEffect    Invariant = "stray_effect"    // only a running job is in the middle of a step
 	TallyCount     Invariant = "tally_count"     // the tallies count the dead letters of each group
 	HistoryDefault Invariant = "history_default" // the history has a default partition
@@ -102,6 +104,11 @@ func rules(history bool) []rule {
 			 FROM {s}.jobs WHERE closing IS NOT NULL
 			   AND (state NOT IN ('waiting', 'running')
 			     OR closing NOT IN ('cancelled', 'fail_fast', 'never_sealed', 'by_hand', 'effect_in_flight'))`,
+		},
+		{
+			SignalStep, "A step that waits for a signal is open.",
+			`SELECT id AS job, root_id AS root, 'it is sealed, and no worker can run it' AS detail
+			 FROM {s}.jobs WHERE kind = '` + tree.SignalKind + `' AND sealed AND state <> 'running'`,
 		},
 		{
 			StrayEffect, "A live job that is in the middle of a once-only step is running.",

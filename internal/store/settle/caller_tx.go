@@ -44,8 +44,12 @@ func forCallerTx(statement, result string) string {
 		`result, skipped)`, `result, skipped, finished_at)`,
 		`AND note IS NOT NULL`, `AND note IS NOT NULL, statement_timestamp()`,
 	).Replace(strings.TrimSuffix(statement, result))
-	return writes + "\nSELECT to_json(r)::text FROM (" + result +
-		`) AS r(ids, seqs, awaited, woken, terminating, queues, priorities, times, ready)`
+	return writes + asJSON(result)
+}
+
+// asJSON returns a query for the statementResult of another, as JSON.
+func asJSON(result string) string {
+	return "\nSELECT to_json(r)::text FROM (" + result + `) AS r(ids, seqs, awaited, woken, terminating, queues, priorities, times, ready)`
 }
 
 // CompleteTx writes a completion in the caller's transaction (docs/internals/settle.md, In the caller's transaction). The
@@ -82,7 +86,7 @@ func CompleteTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, worker tree.Worker
 	return done, nil
 }
 
-// readJSON reads the row of a statement from forCallerTx.
+// readJSON reads the row of asJSON.
 func (c *collector) readJSON(row pgdb.RowScanner) error {
 	var text string
 	if err := row.Scan(&text); err != nil {

@@ -35,14 +35,16 @@ const quotedErrorSQL = `chr(96) || translate(CASE
 			ELSE o.error END, chr(96) || chr(10), chr(39) || ' ') || chr(96)`
 
 // terminationFingerprintSQL is the tree.Fingerprint of term_error. The only possible texts are "job 17 died", failFastErrorSQL, the
-// error of a failed seal, NeverSealedError, byHandError (used whatever reason was given), StepInFlightErrorSQL, and the
-// default for no reason. Fingerprints never change, so they are hard-coded.
+// error of a failed seal, NeverSealedError, SignalTimeoutError, byHandError and rejectedError (used whatever reason was
+// given), StepInFlightErrorSQL, and the default for no reason. Fingerprints never change, so they are hard-coded.
 const terminationFingerprintSQL = `CASE WHEN term_reason IS NULL AND term_outcome <> 'by_hand' THEN '` + fingerprintStopped + `'
 		WHEN term_outcome = 'fail_fast' AND right(term_error, 1) = chr(96) THEN '` + fingerprintFailCause + `'
 		WHEN term_outcome = 'fail_fast' AND term_error LIKE '%sealed' THEN '` + fingerprintFailSealed + `'
 		WHEN term_outcome = 'fail_fast' THEN '` + fingerprintFailFast + `'
 		WHEN term_outcome = 'never_sealed' THEN '` + fingerprintNeverSealed + `'
 		WHEN term_outcome = 'by_hand' THEN '` + fingerprintByHand + `'
+		WHEN term_outcome = 'rejected' THEN '` + fingerprintRejected + `'
+		WHEN term_outcome = 'signal_timeout' THEN '` + fingerprintNoSignal + `'
 		WHEN term_outcome = 'effect_in_flight' THEN '` + fingerprintInFlight + `'
 		ELSE '` + fingerprintStopped + `' END`
 
@@ -53,8 +55,12 @@ const StepInFlightErrorSQL = `'it ended in the middle of the step "' || translat
 // NeverSealedError is the error text for a job that was not sealed in time.
 const NeverSealedError = "it was not sealed in time: whoever added its children stopped half-way"
 
+// SignalTimeoutError is the error text for a step whose signal did not arrive.
+const SignalTimeoutError = "no signal arrived in time"
+
 const (
-	byHandError = "it was sent to the dead-letter queue by hand"
+	byHandError   = "it was sent to the dead-letter queue by hand"
+	rejectedError = "it was rejected"
 
 	fingerprintFailFast    = "f3bfc9cdff87ef8b"
 	fingerprintFailCause   = "b30cbf4f308e9b7b" // of failFastErrorSQL
@@ -62,6 +68,8 @@ const (
 	fingerprintNeverSealed = "21b1c86d9219eab9"
 	fingerprintByHand      = "a57bd676711172f3" // of byHandError
 	fingerprintStopped     = "c24c99292fa2e651" // of "it was asked to stop"
+	fingerprintRejected    = "17e02fe5e39b37a6" // of rejectedError
+	fingerprintNoSignal    = "e7258da84fefaf00" // of SignalTimeoutError
 	fingerprintInFlight    = "21f6feab2727f469" // of StepInFlightErrorSQL
 )
 

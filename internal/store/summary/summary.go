@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/signals"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -46,6 +47,7 @@ type Status struct {
 	HeldTrees       Count
 	IncompleteTrees Count
 	IncompleteRoots []tree.ID
+	WaitingSignals  Count
 
 	PausedQueues []string
 	Workers      Workers
@@ -82,6 +84,11 @@ const (
 	heldSQL = `SELECT count(*) FILTER (WHERE held AND n <= $2::integer AND ` + inQueues + `), count(*) > $2::integer FROM (
 		SELECT queue, held, row_number() OVER (ORDER BY id DESC) AS n FROM {s}.jobs
 		WHERE parent_id IS NULL AND round > 0 ORDER BY id DESC LIMIT $2::integer + 1) r`
+
+	// signalsSQL reads the first entries of jobs_unsealed.
+	signalsSQL = `SELECT count(*) FILTER (WHERE waits AND n <= $2::integer AND ` + inQueues + `), count(*) > $2::integer FROM (
+		SELECT queue, ` + signals.Waits + ` AS waits, row_number() OVER (ORDER BY seal_by ROWS UNBOUNDED PRECEDING) AS n FROM {s}.jobs
+		WHERE NOT sealed AND closing IS NULL ORDER BY seal_by LIMIT $2::integer + 1) o`
 
 	// incompleteSQL reads the newest finished roots, using each partition's history_roots. Older ones are assumed to have
 	// finished more than a day ago if the last of these did.
@@ -159,6 +166,7 @@ func (s *Status) readCounts(ctx context.Context, db *pgdb.DB, queues []string, l
 		count(deathsSQL, &s.DeathsPerMinute),
 		count(stalledSQL, &s.StalledTrees, (*int64)(&s.StalledFor)),
 		count(heldSQL, &s.HeldTrees),
+		count(signalsSQL, &s.WaitingSignals),
 		count(incompleteSQL, &s.IncompleteTrees, &s.IncompleteRoots),
 		pgdb.Step{
 			SQL: db.SQL(workersSQL), Args: []any{queues},

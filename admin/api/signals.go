@@ -1,0 +1,85 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+
+	"github.com/coppicehq/coppice/admin/api/internal/param"
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+func (s *server) signalRoutes() {
+	register(s, operation{
+		ID: "listSignals", Method: http.MethodGet, Path: "/signals", Roles: readers, Scoped: true,
+		Summary: "List the steps that wait for a signal", Description: "Oldest first.",
+	}, listSignals)
+	register(s, operation{
+		ID: "sendSignal", Method: http.MethodPost, Path: "/jobs/{id}/signal", Roles: operators, Scoped: true,
+		Summary: "Send a signal, approval or rejection",
+		Description: "The id is that of the waiting step, of an ancestor or of its tree. The reason is the note of an approval or rejection. " +
+			"A signal that is expected may be sent before its step exists. The request is safe to repeat.",
+	}, sendSignal)
+}
+
+type listSignalsInput struct {
+	param.Page
+	Tree   tree.ID       `query:"tree" minimum:"1" doc:"Only in this tree."`
+	Name   string        `query:"name" doc:"Only for this signal."`
+	Queues param.Strings `query:"queue,explode" doc:"Only in these queues."`
+}
+
+type signalList struct {
+	Signals []view.WaitingSignal `json:"signals"`
+	Next    tree.ID              `json:"next" doc:"The cursor of the next page, or 0."`
+}
+
+func listSignals(ctx context.Context, c *call, in *listSignalsInput) (out signalList, err error) {
+	filter := store.SignalFilter{RootID: in.Tree, Name: in.Name, Limit: in.Size()}
+	if filter.After, err = cursorID[tree.ID](in.Page); err != nil {
+		return out, err
+	}
+	if filter.Queues, err = c.queueFilter(in.Queues); err != nil {
+		return out, err
+	}
+	steps, next, err := c.store.WaitingSignals(ctx, filter)
+	for i := 0; i < len(steps) && c.limited(); i++ {
+		steps[i].RootKind = "" // the root may be in another queue
+	}
+	return signalList{view.List(steps, view.NewWaitingSignal), next}, err
+}
+
+type signalRequest struct {
+	param.Action
+	Name    string          `json:"name,omitempty" doc:"The signal's name. Optional if the id is that of the step."`
+	Payload json.RawMessage `json:"payload,omitempty" doc:"The step's result: any JSON of at most 64 KiB."`
+	Reject  bool            `json:"reject,omitempty" doc:"Make the step a dead letter instead of completing it."`
+}
+
+func sendSignal(ctx context.Context, c *call, in *jobActionInput[signalRequest]) (out view.SentSignal, err error) {
+	by, err := c.by(in.Body.Reason)
+	if err != nil {
+		return out, err
+	}
+	if err := c.checkTrees(ctx, in.ID); err != nil {
+		return out, err
+	}
+	d := store.Delivery{Name: in.Body.Name, Payload: in.Body.Payload, Reject: in.Body.Reject, Actor: by.Actor, Note: by.Reason}
+	send := c.store.SendSignal
+	if in.Body.DryRun {
+		send = c.store.PlanSignal
+	}
+	receipt, err := send(ctx, in.ID, d)
+	switch {
+	case errors.Is(err, store.ErrInvalidSignal):
+		return out, invalid(err)
+	case errors.Is(err, store.ErrUnknownSignal):
+		return out, problemUnknownSignal.errorf("%v", err)
+	case errors.Is(err, store.ErrSignalRefused):
+		return out, problemSignalRefused.errorf("%v", err)
+	}
+	return view.NewSentSignal(receipt, d.Reject, in.Body.DryRun), err
+}

@@ -1,0 +1,8 @@
+// Package signals delivers signals to the steps that wait for them. The protocol is described in docs/internals/settle.md,
+// Signals.
+//
+//   - send.go: sending a signal
+//   - resolve.go: finding what a signal is for
+//   - early.go: keeping a signal until its step is inserted
+//   - list.go: the steps that are waiting
+package signals

@@ -1,0 +1,195 @@
+package signals
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// The keys of a job's metadata, the first three as package tree writes them.
+const (
+	metaName   = "coppice.signal"
+	metaPrompt = "coppice.prompt"
+	metaExpect = "coppice.expect"
+	// EarlyPrefix, followed by a name, is the key of a signal that the job keeps for a later step.
+	EarlyPrefix = "coppice.early."
+)
+
+const (
+	isStep    = `kind = '` + tree.SignalKind + `'`
+	nameOf    = `meta ->> '` + metaName + `'`
+	mayExpect = `strpos(meta::text, '"` + metaExpect + `"') > 0` // cheaper than parsing
+)
+
+// job is what a signal needs to know of a job.
+type job struct {
+	id, root, parent tree.ID
+	step             bool
+	state            tree.State
+	reason           tree.Reason // of a dead letter
+	blocked          bool        // it or its parent is terminating, or it is a step that an older release gave children
+	meta             map[string]string
+}
+
+func (j *job) expected() (names []string) {
+	_ = json.Unmarshal([]byte(j.meta[metaExpect]), &names) // anything else expects nothing
+	return names
+}
+
+const jobColumns = `id, root_id, coalesce(parent_id, 0), ` + isStep + `, state, coalesce(meta::text, '{}')`
+
+// jobs runs a query for jobColumns, the reason and whether the job is blocked.
+func (s session) jobs(ctx context.Context, text string, args ...any) (found []job, err error) {
+	err = s.query(ctx, text, pgdb.EachRow(func(row pgdb.RowScanner) error {
+		var j job
+		var meta string
+		if err := row.Scan(&j.id, &j.root, &j.parent, &j.step, &j.state, &meta, &j.reason, &j.blocked); err != nil {
+			return err
+		}
+		_ = json.Unmarshal([]byte(meta), &j.meta) // it may have been edited with SQL
+		found = append(found, j)
+		return nil
+	}), args...)
+	return found, err
+}
+
+// jobSQL uses jobs_pkey, dead_jobs_pkey and history_id. Like all queries of this file, it takes no locks.
+const jobSQL = `SELECT ` + jobColumns + `, '', false FROM {s}.jobs WHERE id = $1::bigint
+UNION ALL SELECT ` + jobColumns + `, reason, false FROM {s}.dead_jobs WHERE id = $1::bigint
+UNION ALL SELECT ` + jobColumns + `, '', false FROM {s}.history WHERE id = $1::bigint LIMIT 1`
+
+// candidatesSQL returns the steps named $3, and then the jobs that may expect the JSON string $4, among job $1 and its
+// live or dead descendants in tree $2. An empty name matches all. It reads the whole branch, by jobs_tree and dead_jobs_tree.
+const candidatesSQL = `WITH RECURSIVE branch AS (
+	SELECT ` + branchColumns + `, '' COLLATE "C" AS reason, (SELECT p.closing IS NOT NULL FROM {s}.jobs p WHERE p.id = j.parent_id) AS stopping
+	FROM {s}.jobs j WHERE id = $1::bigint
+	UNION ALL
+	SELECT ` + branchColumns + `, reason, false FROM {s}.dead_jobs WHERE id = $1::bigint
+	UNION ALL
+	SELECT c.*, b.stopping OR b.closing IS NOT NULL AND b.state <> 'dead' FROM branch b CROSS JOIN LATERAL (
+		SELECT ` + branchColumns + `, '' AS reason FROM {s}.jobs WHERE root_id = $2::bigint AND parent_id = b.id
+		UNION ALL
+		SELECT ` + branchColumns + `, reason FROM {s}.dead_jobs WHERE root_id = $2::bigint AND parent_id = b.id OFFSET 0) c
+	WHERE b.pending + b.dead > 0
+)
+SELECT ` + jobColumns + `, reason, stopping IS TRUE OR closing IS NOT NULL OR ` + isStep + ` AND (pending > 0 OR state = 'running')
+FROM branch WHERE CASE WHEN ` + isStep + ` THEN $3::text IN ('', ` + nameOf + `)
+	ELSE meta IS NOT NULL AND strpos(meta ->> '` + metaExpect + `', $4::text) > 0 END
+ORDER BY NOT ` + isStep + `, state = 'dead', id LIMIT 10`
+
+const branchColumns = `id, root_id, parent_id, kind, state, pending, dead, closing,
+	CASE WHEN ` + isStep + ` OR ` + mayExpect + ` THEN meta END AS meta`
+
+// earlierSQL returns the latest signal named $3 in tree $2 that was for job $1 or a descendant. It uses audit_tree.
+const earlierSQL = `SELECT job_id, actor, at, (detail ->> 'rejected')::boolean FROM {s}.audit
+WHERE root_id = $2::bigint AND CASE WHEN action IN ('signal', 'signal_early') THEN detail ->> 'name' = $3::text
+	AND (job_id = $1::bigint OR (detail -> 'ancestors')::jsonb @> to_jsonb($1::bigint)) END
+ORDER BY id DESC LIMIT 1`
+
+// resolve decides what becomes of a signal, and returns the step to end or the job that is to keep it.
+func (s session) resolve(ctx context.Context, to tree.ID, m message) (r Receipt, target job, err error) {
+	addressed := job{id: to, root: to} // a tree without history may still be in the audit log
+	found, err := s.jobs(ctx, jobSQL, int64(to))
+	if err != nil {
+		return r, target, err
+	}
+	if len(found) > 0 {
+		addressed = found[0]
+	}
+	if addressed.step {
+		m.Name = cmp.Or(m.Name, addressed.meta[metaName])
+	}
+	r = Receipt{Name: m.Name, RootID: addressed.root, Actor: m.Actor}
+	if m.Name == "" {
+		return r, target, s.unknown(ctx, addressed, "")
+	}
+	quoted, _ := json.Marshal(m.Name) // a string always encodes
+	if found, err = s.jobs(ctx, candidatesSQL, int64(to), int64(addressed.root), m.Name, string(quoted)); err != nil {
+		return r, target, err
+	}
+	waiting := only(found, func(j *job) bool { return j.step && j.state != tree.Dead })
+	if len(waiting) > 0 {
+		target, err = single(waiting, m.Name, "wait for")
+		r.Status, r.JobID = Delivered, target.id
+		return r, target, err
+	}
+	if dead := only(found, func(j *job) bool { return j.step }); len(dead) > 0 && (!m.Reject || dead[0].reason != tree.ReasonRejected) {
+		return r, target, fmt.Errorf("%w: job %d, which waited for %q, is a dead letter (%s); retry it, and it waits again",
+			ErrRefused, dead[0].id, m.Name, dead[0].reason)
+	}
+	var rejected bool
+	err = s.query(ctx, earlierSQL, pgdb.ScanTxRow(&r.JobID, &r.Actor, &r.SentAt, &rejected), int64(to), int64(addressed.root), m.Name)
+	switch {
+	case err != nil:
+		return r, target, err
+	case r.JobID != 0 && rejected != m.Reject:
+		return r, target, fmt.Errorf("%w: %s has already %s %q", ErrRefused, r.Actor, map[bool]string{true: "rejected", false: "sent"}[rejected], m.Name)
+	case r.JobID != 0:
+		r.Status = Repeated
+		return r, target, nil
+	}
+	expecting := only(found, func(j *job) bool { return slices.Contains(j.expected(), m.Name) })
+	if len(expecting) == 0 {
+		return r, target, s.unknown(ctx, addressed, m.Name)
+	}
+	if expecting[0].id == to { // it keeps the signal for all its descendants
+		expecting = expecting[:1]
+	}
+	target, err = single(expecting, m.Name, "expect")
+	r.Status, r.JobID = Kept, target.id
+	return r, target, err
+}
+
+func only(jobs []job, keep func(*job) bool) []job {
+	return slices.DeleteFunc(slices.Clone(jobs), func(j job) bool { return !keep(&j) })
+}
+
+// single returns the only job, if it can take a signal.
+func single(jobs []job, name, verb string) (job, error) {
+	switch j := jobs[0]; {
+	case len(jobs) > 1:
+		return j, fmt.Errorf("%w: several jobs %s %q, such as %d and %d; send it to one of them", ErrRefused, verb, name, j.id, jobs[1].id)
+	case j.state == tree.Dead:
+		return j, fmt.Errorf("%w: job %d, which expects %q, is a dead letter; retry it first", ErrRefused, j.id, name)
+	case j.blocked:
+		return j, fmt.Errorf("%w: job %d is being stopped, or waits for children", ErrRefused, j.id)
+	default:
+		return j, nil
+	}
+}
+
+// unknown returns the error for a name that nothing waits for or expects.
+func (s session) unknown(ctx context.Context, addressed job, name string) error {
+	switch addressed.state {
+	case "":
+		return jobsql.ErrNotFound
+	case tree.Completed, tree.Cancelled:
+		return fmt.Errorf("%w: job %d is %s", ErrRefused, addressed.id, addressed.state)
+	}
+	found, err := s.jobs(ctx, candidatesSQL, int64(addressed.id), int64(addressed.root), "", "")
+	if err != nil {
+		return err
+	}
+	var names []string
+	for _, j := range found {
+		if names = append(names, j.expected()...); j.step {
+			names = append(names, j.meta[metaName])
+		}
+	}
+	known := "it waits for no signal, and expects none (tree.Expect)"
+	if names = pgdb.Union(nil, names); len(names) > 0 {
+		known = "its signals include " + strings.Join(pgdb.Column(names[:min(len(names), 10)], strconv.Quote), ", ")
+	}
+	if name == "" {
+		return fmt.Errorf("%w: a name is required, because the job is not itself a step that waits; %s", ErrInvalid, known)
+	}
+	return fmt.Errorf("%w %q: %s", ErrUnknown, name, known)
+}

@@ -1,0 +1,54 @@
+package view
+
+import (
+	"encoding/json"
+	"time"
+
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// WaitingSignal is a step that waits for a signal.
+type WaitingSignal struct {
+	Job       tree.ID    `json:"job"`
+	Tree      tree.ID    `json:"tree"`
+	TreeKind  string     `json:"tree_kind"` // the kind of its root, if that is live
+	Name      string     `json:"name"`
+	Prompt    string     `json:"prompt"`
+	Queue     string     `json:"queue"`
+	Since     time.Time  `json:"since"`
+	TimeoutAt *time.Time `json:"timeout_at,omitempty"` // absent if it has no timeout, or is held
+	Held      bool       `json:"held"`
+}
+
+// NewWaitingSignal returns the view of a waiting step.
+func NewWaitingSignal(s store.WaitingSignal) WaitingSignal {
+	return WaitingSignal{s.ID, s.RootID, s.RootKind, s.Name, s.Prompt, s.Queue, s.Since, s.TimeoutAt, s.Held}
+}
+
+// SentSignal is the result of sending a signal.
+type SentSignal struct {
+	Status   store.SignalStatus `json:"status" enum:"delivered,kept,repeated"`
+	Name     string             `json:"name"`
+	Rejected bool               `json:"rejected"`
+	Job      tree.ID            `json:"job"` // the step, or the job that keeps the signal until the step exists
+	Tree     tree.ID            `json:"tree"`
+	Actor    string             `json:"actor"`            // of a repeated signal, its first sender
+	SentAt   time.Time          `json:"sent_at,omitzero"` // likewise; absent if a dry run would send it
+	DryRun   bool               `json:"dry_run"`
+}
+
+// NewSentSignal returns the view of a signal's receipt.
+func NewSentSignal(r store.SignalReceipt, rejected, dryRun bool) SentSignal {
+	return SentSignal{r.Status, r.Name, rejected, r.JobID, r.RootID, r.Actor, r.SentAt, dryRun}
+}
+
+// SignalOf returns the name and prompt of a job that is a step for a signal. They are empty if its queue is hidden.
+func SignalOf(j *store.JobRow) (name, prompt string) {
+	var meta struct {
+		Name   string `json:"coppice.signal"`
+		Prompt string `json:"coppice.prompt"`
+	}
+	_ = json.Unmarshal(j.Meta, &meta)
+	return meta.Name, meta.Prompt
+}
