@@ -36,7 +36,7 @@ func (e *Env) declareSchedules() (err error) {
 	defer cancel()
 	declared := &rows.Declarations{Owner: scheduleOwner}
 	for _, definition := range e.config.Schedules {
-		prepared, err := rows.Prepare(definition)
+		prepared, err := rows.Prepare(definition, e.db.Cipher(), true)
 		if err != nil {
 			return err
 		}
