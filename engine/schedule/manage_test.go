@@ -149,6 +149,9 @@ func TestManagement(t *testing.T) {
 			require.Contains(f.t, f.get().Error, "over quota")
 			_, err = f.Pause(ctx, "zone", ann())
 			require.NoError(f.t, err)
+			summary, err = f.Summary(ctx)
+			require.NoError(f.t, err)
+			require.Equal(f.t, []string{"panic", "s"}, summary.FailingNames)
 
 			f.exec(`INSERT INTO coppice.queues (name, hidden) VALUES ('secret', true)`)
 			f.Scheduler = schedule.ForStore(f.client.Store().Redacted(), nil)

@@ -7,10 +7,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -50,6 +53,34 @@ func TestTicks(t *testing.T) {
 			require.ErrorContains(f.t, err, "refuse")
 			require.Empty(f.t, f.insertedDays())
 			require.Equal(f.t, 1, f.runDue(f.Scheduler))
+		},
+		"an error outlasts the tick that it cost, and no more": func(f *fixture) {
+			f.create(schedule.Definition{Missed: schedule.MissedSkip, PauseOnFailure: true})
+			f.at(f.on(1))
+			f.exec(`UPDATE coppice.schedules SET error = 'over quota'`)
+			f.at(f.on(2).Add(time.Hour))
+			require.Equal(f.t, "over quota", f.get().Error)
+			f.runDue(f.Scheduler)
+			require.Empty(f.t, f.get().Error)
+		},
+		"parameters may be sent as text, as behind a pooler": func(f *fixture) {
+			config := f.db.Pool.Config()
+			config.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeSimpleProtocol
+			config.ConnConfig.RuntimeParams["datestyle"], config.ConnConfig.RuntimeParams["timezone"] = "German", "Asia/Kathmandu"
+			pool, err := pgxpool.NewWithConfig(f.t.Context(), config)
+			require.NoError(f.t, err)
+			defer pool.Close()
+			client, err := engine.NewClient(pool, engine.ClientConfig{})
+			require.NoError(f.t, err)
+			f.Scheduler, err = schedule.New(client, schedule.Config{Schedules: []schedule.Definition{f.version("it's")}})
+			require.NoError(f.t, err)
+			f.runDue(f.Scheduler)
+			f.at(f.on(2))
+			_, err = f.Backfill(f.t.Context(), "s", schedule.BackfillOptions{From: f.on(1), To: f.on(2)}, ann())
+			require.NoError(f.t, err)
+			f.runDue(f.Scheduler)
+			f.requireRuns("1 missed", "2 running", "1 running")
+			f.requireVersion("it's")
 		},
 		"the end is inclusive": func(f *fixture) {
 			f.daily(schedule.Definition{})

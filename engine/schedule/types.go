@@ -68,7 +68,7 @@ const (
 //	Backfill     *Backfill       // the newest backfill; nil: none
 //	Lag          time.Duration   // how long it has been waiting for a scheduler
 //	Overdue      bool            // Lag is more than a minute
-//	Error        string          // why a tick last failed; cleared when one starts or the definition changes
+//	Error        string          // why a tick last failed; cleared by a success or a new definition
 //	ErrorAt      time.Time
 //	RunsStarted  int64           // since it was created
 //	TicksSkipped int64           // for any reason
@@ -171,7 +171,7 @@ type Backfill = rows.Backfill
 //	Schedules    int
 //	Paused       int
 //	Overdue      int           // how many have waited more than a minute for a scheduler
-//	Failing      int           // how many have an Error
+//	Failing      int           // how many have an Error, apart from idle paused ones
 //	OverdueNames []string      // the first five, by name
 //	FailingNames []string      // likewise
 //	Lag          time.Duration // the longest

@@ -22,7 +22,7 @@ func scheduleNotes(ctx context.Context, st *store.Store, _ time.Time) (notes []s
 	for _, s := range all {
 		name := human.OneLine(s.Name, 128)
 		switch {
-		case s.State == schedule.Removed:
+		case s.State == schedule.Removed, s.State == schedule.Paused && s.Lag == 0:
 		case s.Error != "":
 			notes = append(notes, fmt.Sprintf("schedule %s is failing: %s", name, human.OneLine(s.Error, 500)))
 		case s.Overdue && s.Owner == "":

@@ -155,8 +155,8 @@ var summarySQL = `SELECT count(*) FILTER (WHERE present), count(*) FILTER (WHERE
 		(array_agg(name ORDER BY name) FILTER (WHERE overdue))[:5], (array_agg(name ORDER BY name) FILTER (WHERE failing))[:5],
 		coalesce(` + pgdb.Nanos("now() - min(due_at)") + `, 0),
 		coalesce(sum(runs_started), 0)::bigint, coalesce(sum(ticks_skipped), 0)::bigint, coalesce(sum(ticks_missed), 0)::bigint
-	FROM {s}.schedules, LATERAL (SELECT removed_at IS NULL AS present, removed_at IS NULL AND error IS NOT NULL AS failing,
-		` + jobsql.ScheduleOverdue + ` AS overdue) flags`
+	FROM {s}.schedules, LATERAL (SELECT removed_at IS NULL AS present,
+		removed_at IS NULL AND ` + jobsql.ScheduleFailing + ` AS failing, ` + jobsql.ScheduleOverdue + ` AS overdue) flags`
 
 // Summarize returns the totals of all schedules.
 func Summarize(ctx context.Context, db *pgdb.DB) (Summary, error) {

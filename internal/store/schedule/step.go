@@ -128,10 +128,14 @@ func (s *step) run(ctx context.Context) error {
 	if s.timing == nil {
 		return s.timingErr
 	}
+	missed := s.TicksMissed
 	for _, part := range []func(context.Context) error{s.observe, s.startWaiting, s.startTicks, s.startBackfill} {
 		if err := part(ctx); err != nil {
 			return err
 		}
+	}
+	if s.TicksMissed == missed { // otherwise the error may explain the loss
+		s.Error, s.ErrorAt = "", time.Time{}
 	}
 	if s.plan(); !s.dueAt.IsZero() {
 		s.dueAt = latest(s.dueAt, s.clock) // a backlog that is being worked off is not lag
