@@ -26,7 +26,7 @@ func (f *fixture) requireVersion(text string) {
 	require.JSONEq(f.t, `{"kind": "note", "args": {"Text": "`+text+`"}}`, string(f.get().Document))
 }
 
-func TestDeclarations(t *testing.T) {
+func TestDeclarations(t *testing.T) { //nolint:tparallel // the scenarios share a database
 	t.Parallel()
 	scenarios(t, map[string]func(*fixture){
 		"a deployment and its rollback change the definition once each": func(f *fixture) {

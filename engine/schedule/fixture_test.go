@@ -75,7 +75,7 @@ func (f *fixture) exec(text string, args ...any) {
 
 func column[T any](f *fixture, text string, args ...any) []T {
 	f.t.Helper()
-	found, err := f.db.Pool.Query(f.t.Context(), text, args...) //nolint:sqlclosecheck // CollectRows closes them
+	found, err := f.db.Pool.Query(f.t.Context(), text, args...)
 	require.NoError(f.t, err)
 	values, err := pgx.CollectRows(found, pgx.RowTo[T])
 	require.NoError(f.t, err)

@@ -74,7 +74,7 @@ func (f *fixture) createAnother(name string, job *tree.Node) {
 	require.NoError(f.t, err)
 }
 
-func TestManagement(t *testing.T) {
+func TestManagement(t *testing.T) { //nolint:tparallel // the scenarios share a database
 	t.Parallel()
 	scenarios(t, map[string]func(*fixture){
 		"schedules are listed, updated and deleted": func(f *fixture) {
@@ -98,7 +98,10 @@ func TestManagement(t *testing.T) {
 			require.Len(f.t, page, 1)
 
 			for range 2 {
-				s, err := f.Update(ctx, "s", func(d *schedule.Definition) error { d.Cron, d.Zone = "0 12 * * *", "Asia/Tokyo"; return nil }, ann())
+				s, err := f.Update(ctx, "s", func(d *schedule.Definition) error {
+					d.Cron, d.Zone = "0 12 * * *", "Asia/Tokyo"
+					return nil
+				}, ann())
 				require.NoError(f.t, err)
 				require.Equal(f.t, f.on(1).Add(3*time.Hour), s.Next[0])
 			}
@@ -112,8 +115,8 @@ func TestManagement(t *testing.T) {
 				}
 			}
 		},
-		"a tree keeps its signals and subject": func(f *fixture) {
-			f.create(schedule.Definition{Job: tree.New(note{}, tree.Subject("user:1"), tree.Expect("later")).
+		"a tree keeps its signals, subject and cap": func(f *fixture) {
+			f.create(schedule.Definition{Job: tree.New(note{}, tree.Subject("user:1"), tree.Expect("later"), tree.MaxRunning(2)).
 				Add(tree.WaitFor("approval", 0, tree.Prompt("Publish?")))})
 			require.Equal(f.t, 1, f.at(f.on(1)))
 			require.Equal(f.t, []string{"waiting user:1 approval"}, column[string](f, `SELECT

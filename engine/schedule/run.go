@@ -73,7 +73,7 @@ func (s *Scheduler) Run(ctx context.Context) error {
 		wait, err := l.pass(ctx)
 		switch {
 		case ctx.Err() != nil:
-			return nil //nolint:nilerr // the pass was interrupted on request
+			return nil
 		case err == nil:
 			l.outages.Recovered()
 		case pgdb.IsPoolClosed(err), !l.schemaChecked && isWrongVersion(err):

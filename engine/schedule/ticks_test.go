@@ -18,7 +18,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestTicks(t *testing.T) {
+func TestTicks(t *testing.T) { //nolint:tparallel // the scenarios share a database
 	t.Parallel()
 	scenarios(t, map[string]func(*fixture){
 		"many processes insert a tick once": func(f *fixture) {
@@ -119,7 +119,8 @@ func TestTicks(t *testing.T) {
 			f.create(schedule.Definition{Missed: schedule.MissedAll, Window: 3 * day, Pace: 0.01, Overlap: schedule.OverlapAllow})
 			back := f.on(5).Add(time.Hour)
 			require.Equal(f.t, []int{1, 0, 1, 1, 0}, []int{
-				f.at(back), f.at(back.Add(time.Second)), f.at(back.Add(3 * time.Minute)), f.at(back.Add(time.Hour)), f.at(back.Add(2 * time.Hour)),
+				f.at(back), f.at(back.Add(time.Second)), f.at(back.Add(3 * time.Minute)),
+				f.at(back.Add(time.Hour)), f.at(back.Add(2 * time.Hour)),
 			})
 			f.requireRuns("1-2 missed", "3 running", "4 running", "5 running")
 		},
@@ -151,7 +152,7 @@ func TestTicks(t *testing.T) {
 	})
 }
 
-func TestOverlap(t *testing.T) {
+func TestOverlap(t *testing.T) { //nolint:tparallel // the scenarios share a database
 	t.Parallel()
 	pipeline := func() *tree.Node { return tree.New(note{}, tree.KeepFor(0)).Add(tree.New(note{})) }
 	scenarios(t, map[string]func(*fixture){
@@ -242,7 +243,7 @@ func TestOverlap(t *testing.T) {
 	})
 }
 
-func TestBackfill(t *testing.T) {
+func TestBackfill(t *testing.T) { //nolint:tparallel // the scenarios share a database
 	t.Parallel()
 	backfill := func(f *fixture, o schedule.BackfillOptions) schedule.Backfill {
 		b, err := f.Backfill(f.t.Context(), "s", o, ann())

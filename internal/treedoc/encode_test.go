@@ -20,10 +20,10 @@ func TestEveryOptionSurvivesADocument(t *testing.T) {
 		tree.Queue("q"), tree.Priority(-1), tree.Delay(1500*time.Microsecond), tree.MaxAttempts(3), tree.Timeout(tree.NoTimeout),
 		tree.MaxAge(400*time.Hour), tree.WithBackoff(tree.Backoff{Base: time.Minute, Jitter: 0.5}), tree.Tags("a"), tree.Meta("k", "v"),
 		tree.KeepFor(0), tree.OnDead(tree.Fail), tree.Tolerate(1), tree.TolerateRatio(0.1), tree.OnLost(tree.LostDeadLetter),
-		tree.Deadline(90*time.Minute), tree.Open(0),
+		tree.Deadline(90*time.Minute), tree.Open(0), tree.MaxRunning(2),
 	).Add(
-		tree.New(args, tree.Key("c"), tree.Dedup("d"), tree.OnDuplicate(tree.Skip), tree.Group("g"), tree.Limit("l"), tree.Timeout(time.Second)),
-		tree.New(args, tree.At(time.Date(2099, 1, 2, 3, 4, 5, 6000, time.FixedZone("", 3600)))).Add(),
+		tree.New(args, tree.Key("c"), tree.Dedup("d"), tree.OnDuplicate(tree.Skip), tree.Group("g"), tree.Limit("l")),
+		tree.New(args, tree.Timeout(time.Second), tree.At(time.Date(2099, 1, 2, 3, 4, 5, 6000, time.FixedZone("", 3600)))).Add(),
 	))
 	require.NoError(t, err)
 	for f := range reflect.TypeFor[tree.Spec]().Fields() {

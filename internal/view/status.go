@@ -59,6 +59,7 @@ func NewStatus(s *dlq.Status) Status {
 		Orphans: StatusCount(s.Orphans), OrphanTrees: StatusCount(s.OrphanTrees), HeldTrees: StatusCount(s.HeldTrees),
 		IncompleteTrees: StatusCount(s.IncompleteTrees), IncompleteRoots: orEmpty(s.IncompleteRoots), WaitingSignals: StatusCount(s.WaitingSignals),
 		PausedQueues: orEmpty(s.PausedQueues), Workers: StatusWorkers(s.Workers), Bulks: List(s.Bulks, NewBulk),
-		OverdueSchedules: orEmpty(s.OverdueSchedules), FailingSchedules: orEmpty(s.FailingSchedules), PausedSchedules: orEmpty(s.PausedSchedules),
+		OverdueSchedules: orEmpty(s.OverdueSchedules), FailingSchedules: orEmpty(s.FailingSchedules),
+		PausedSchedules: orEmpty(s.PausedSchedules),
 	}
 }

@@ -30,7 +30,8 @@ func Usage(ctx context.Context, db *pgdb.DB) ([]KeyUse, error) {
 	uses, err := scheduleUsage(ctx, db) // first, because ticks copy these args into jobs
 	if err == nil {
 		var more []KeyUse
-		more, err = pgdb.QueryAll(ctx, db, pgdb.TxOptions{Plan: pgdb.FreePlan}, pgx.RowToStructByPos[KeyUse], strings.Join(parts, " UNION ALL "))
+		text := strings.Join(parts, " UNION ALL ")
+		more, err = pgdb.QueryAll(ctx, db, pgdb.TxOptions{Plan: pgdb.FreePlan}, pgx.RowToStructByPos[KeyUse], text)
 		uses = append(more, uses...)
 	}
 	if err != nil {

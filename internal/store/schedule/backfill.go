@@ -65,7 +65,8 @@ func (s *locked) countBackfill(o BackfillOptions) (Backfill, error) {
 	case s.removed():
 		return b, s.errRemoved()
 	case s.backfill.open():
-		return b, conflictf("a backfill is in progress, with %d of %d ticks done; wait for it or cancel it", s.backfill.Done, s.backfill.Ticks)
+		return b, conflictf("a backfill is in progress, with %d of %d ticks done; wait for it or cancel it",
+			s.backfill.Done, s.backfill.Ticks)
 	case b.To.After(s.now):
 		b.To = s.now
 	}

@@ -84,7 +84,8 @@ func (d *Declarations) Declare(ctx context.Context, db *pgdb.DB, trustExpiry boo
 	err = db.Batch(ctx, pgdb.TxOptions{PoolWait: pgdb.ShortPoolWait, Timeout: stepTimeout},
 		pgdb.Step{SQL: db.SQL(renewSQL), Args: []any{names, versions, d.Owner}, Rows: pgdb.ScanRows(&renewed, pgx.RowTo[string])},
 		pgdb.Step{
-			SQL: db.SQL(undeclaredSQL), Args: []any{d.Owner, declarationLease.Microseconds()}, Rows: pgdb.ScanRows(&undeclared, pgx.RowTo[string]),
+			SQL: db.SQL(undeclaredSQL), Args: []any{d.Owner, declarationLease.Microseconds()},
+			Rows: pgdb.ScanRows(&undeclared, pgx.RowTo[string]),
 		})
 	if err != nil {
 		return nil, fmt.Errorf("declare schedules: %w", db.ExplainMissing(err))

@@ -48,7 +48,7 @@ func (s *locked) preview(ctx context.Context, out *Schedule) error {
 	s.plan()
 	err := s.save(ctx)
 	if err == nil {
-		rows, _ := s.tx.Query(ctx, s.db.SQL(getSQL), s.Name) //nolint:sqlclosecheck // CollectOneRow closes them, and returns the error
+		rows, _ := s.tx.Query(ctx, s.db.SQL(getSQL), s.Name) // CollectOneRow returns the error
 		*out, err = pgx.CollectOneRow(rows, rowToSchedule)
 	}
 	return cmp.Or(err, pgdb.ErrRollback)

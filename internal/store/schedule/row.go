@@ -59,13 +59,14 @@ func (u utc) Scan(value any) error {
 func scanRow(from pgx.Row, more ...any) (*row, error) {
 	r := new(row)
 	var backfill *string
-	err := from.Scan(append([]any{
+	targets := []any{
 		&r.Name, utc{&r.CreatedAt}, utc{&r.UpdatedAt}, &r.Cron, &r.Zone, utc{&r.Start}, utc{&r.End}, (*int64)(&r.Jitter), &r.Missed,
 		(*int64)(&r.Window), &r.Pace, &r.Overlap, &r.PauseOnFailure, &r.Kind, &r.Queues, &r.Owner, &r.version, &r.versions,
 		utc{&r.versionSeenAt}, utc{&r.seenAt}, utc{&r.removedAt}, utc{&r.PausedAt}, &r.PausedBy, &r.Note, utc{&r.cursor}, utc{&r.pacedAt},
 		utc{&r.dueAt}, &r.watching, (*[]int64)(&r.covered), &backfill, &r.RunsStarted, &r.TicksSkipped, &r.TicksMissed, &r.Error,
 		utc{&r.ErrorAt}, (*int64)(&r.offset), utc{&r.clock},
-	}, more...)...)
+	}
+	err := from.Scan(append(targets, more...)...)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return nil, ErrNotFound
 	}
@@ -238,7 +239,7 @@ func (s *locked) document(ctx context.Context) (document []byte, err error) {
 // audit records a change. detail alternates keys and values, and must not contain args.
 func (s *locked) audit(ctx context.Context, by jobsql.By, action string, detail ...any) error {
 	fields := map[string]any{"schedule": s.Name}
-	for i := 0; i < len(detail); i += 2 {
+	for i := 0; i+1 < len(detail); i += 2 {
 		fields[detail[i].(string)] = detail[i+1]
 	}
 	text, err := json.Marshal(fields)
@@ -246,6 +247,7 @@ func (s *locked) audit(ctx context.Context, by jobsql.By, action string, detail 
 		return err
 	}
 	_, err = s.tx.Exec(ctx, s.db.SQL(`INSERT INTO {s}.audit (action, queue, actor, reason, detail)
-		VALUES ($1::text, $2::text, $3::text, $4::text, $5::text::json)`), action, s.Queues[0], by.Actor, pgdb.OrNull(by.Reason), string(text))
+		VALUES ($1::text, $2::text, $3::text, $4::text, $5::text::json)`),
+		action, s.Queues[0], by.Actor, pgdb.OrNull(by.Reason), string(text))
 	return err
 }

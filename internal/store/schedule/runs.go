@@ -45,10 +45,11 @@ const runColumns = `r.id, r.scheduled_at, r.through_at, r.ticks, r.cause, r.stat
 // scanRun reads runColumns, followed by more.
 func scanRun(from pgx.Row, more ...any) (*run, error) {
 	r := new(run)
-	err := from.Scan(append([]any{
+	targets := []any{
 		&r.ID, utc{&r.ScheduledAt}, utc{&r.Through}, &r.Ticks, &r.Cause, &r.State, &r.Reason, &r.JobID, utc{&r.StartedAt}, &r.overlap,
 		&r.current, &r.closing,
-	}, more...)...)
+	}
+	err := from.Scan(append(targets, more...)...)
 	return r, err
 }
 
@@ -58,7 +59,7 @@ const runsSQL = `SELECT ` + runColumns + ` FROM {s}.schedule_runs r WHERE r.sche
 func rowToRun(row pgx.CollectableRow) (*run, error) { return scanRun(row) }
 
 func readRuns(ctx context.Context, db *pgdb.DB, tx pgx.Tx, name string) ([]*run, error) {
-	rows, _ := tx.Query(ctx, db.SQL(runsSQL), name) //nolint:sqlclosecheck // CollectRows closes them, and returns the error
+	rows, _ := tx.Query(ctx, db.SQL(runsSQL), name) // CollectRows returns the error
 	return pgx.CollectRows(rows, rowToRun)
 }
 
@@ -140,8 +141,8 @@ func (s *locked) inProgress() (busy []*run) {
 const (
 	insertRunSQL = `INSERT INTO {s}.schedule_runs
 		(schedule, through_at, ticks, state, reason, job_id, started_at, on_overlap, scheduled_at, cause)
-		VALUES ($1::text, $2::timestamptz, $3::bigint, $4::text, $5::text, $6::bigint, $7::timestamptz, $8::text, $9::timestamptz, $10::text)
-		RETURNING id`
+		VALUES ($1::text, $2::timestamptz, $3::bigint, $4::text, $5::text, $6::bigint, $7::timestamptz, $8::text, $9::timestamptz,
+			$10::text) RETURNING id`
 	updateRunSQL = `UPDATE {s}.schedule_runs SET through_at = $2::timestamptz, ticks = $3::bigint, state = $4::text, reason = $5::text,
 		job_id = $6::bigint, started_at = $7::timestamptz, on_overlap = $8::text WHERE schedule = $1::text AND id = $9::bigint`
 	deleteRunsSQL = `DELETE FROM {s}.schedule_runs WHERE schedule = $1::text AND id = ANY ($2::bigint[])`

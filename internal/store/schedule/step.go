@@ -177,7 +177,8 @@ func (s *step) afterCommit(ctx context.Context) error {
 		return nil
 	}
 	by := jobsql.By{
-		Actor: systemActor, Reason: fmt.Sprintf("replaced by the run of schedule %s at %s", s.Name, queued.ScheduledAt.Format(time.RFC3339)),
+		Actor:  systemActor,
+		Reason: fmt.Sprintf("replaced by the run of schedule %s at %s", s.Name, queued.ScheduledAt.Format(time.RFC3339)),
 	}
 	for _, r := range s.inProgress() {
 		if r.closing || r.Cause == CauseBackfill && queued.Cause == CauseTick {

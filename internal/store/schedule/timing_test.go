@@ -36,7 +36,8 @@ func TestCoverageMatchesASetAndNeverForgetsATick(t *testing.T) {
 func TestALongOutageEndsAtTheRightTick(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2030, 1, 1, 0, 0, 0, 5e8, time.UTC)
-	for policy, last := range map[MissedPolicy]time.Duration{MissedLatest: 1500 * time.Millisecond, MissedAll: time.Hour + 500*time.Millisecond} {
+	ages := map[MissedPolicy]time.Duration{MissedLatest: 1500 * time.Millisecond, MissedAll: time.Hour + 500*time.Millisecond}
+	for policy, last := range ages {
 		timing, err := newTiming(Definition{Cron: "@every 1s", Missed: policy, Window: time.Hour})
 		require.NoError(t, err)
 		dropped := timing.leading(now.AddDate(-3, 0, 0), now, func(tick time.Time) bool { return timing.isDropped(tick, now) })
