@@ -19,7 +19,7 @@ func TestEncryptedPayloads(t *testing.T) {
 	keyring, err := encryption.NewKeyring(encryption.Key{ID: "k", Secret: make([]byte, encryption.KeySize)})
 	require.NoError(t, err)
 	without := newFixture(t)
-	st := without.Store.WithCodec(keyring)
+	st := without.WithCodec(keyring)
 	with := serveFixture(t, without.Fixture, func(c *api.Config) { c.Store = st })
 	type object = map[string]any
 

@@ -79,7 +79,7 @@ func payments(charges *atomic.Int64) *engine.Registry {
 	}, engine.Alias("old_payment"))
 	engine.MustFinalize(handlers, func(ctx context.Context, _ *engine.Job[payment], kids *engine.Children) (string, error) {
 		var all []string
-		for kid := range engine.Results[string](ctx, kids) { // ignores errors, as a careless finalizer would
+		for kid := range engine.Results[string](ctx, kids) { //nolint:errcheck // as a careless finalizer would
 			all = append(all, kid.Value)
 		}
 		return strings.Join(all, " "), nil
@@ -172,8 +172,8 @@ func TestAJobThatCannotBeDecryptedIsKeptUntilTheKeyIsBack(t *testing.T) {
 	f.dead(full, step)
 	stop()
 	_, err = f.db.Pool.Exec(ctx, `UPDATE coppice.dead_jobs
-		SET steps = CASE WHEN id = $1 THEN to_json(json_object_of) ELSE steps END, checkpoint = CASE WHEN id = $1 THEN checkpoint ELSE to_json($2::text) END
-		FROM json_build_object('charge', $2::text) AS json_object_of`, int64(checkpoint), secret)
+		SET steps = CASE WHEN id = $1 THEN json_build_object('charge', $2::text) ELSE steps END,
+			checkpoint = CASE WHEN id = $1 THEN checkpoint ELSE to_json($2::text) END`, int64(checkpoint), secret)
 	require.NoError(t, err)
 	require.NoError(t, plain.Seal(ctx, parent.ID))
 	fields := map[tree.ID]string{
@@ -222,7 +222,8 @@ func TestLimitsApplyToThePlaintext(t *testing.T) {
 	handlers := engine.NewRegistry()
 	engine.MustWork(handlers, func(ctx context.Context, job *engine.Job[payment]) (string, error) {
 		assert.Error(t, job.SetProgress(ctx, 0, strings.Repeat("x", tree.MaxCheckpointBytes-1)))
-		return strings.Repeat("x", tree.MaxResultBytes-2+len(job.Args.Then)), job.SetProgress(ctx, 0, strings.Repeat("x", tree.MaxCheckpointBytes-2))
+		err := job.SetProgress(ctx, 0, strings.Repeat("x", tree.MaxCheckpointBytes-2))
+		return strings.Repeat("x", tree.MaxResultBytes-2+len(job.Args.Then)), err
 	})
 	f.work(c, handlers)
 	largest := strings.Repeat("x", tree.MaxArgsBytes-len(`{"Card":""}`))

@@ -120,7 +120,8 @@ func (f *fixture) leaks() (places []string) {
 	require.NoError(f.t, err)
 	for _, table := range tables {
 		var found bool
-		require.NoError(f.t, f.db.Pool.QueryRow(ctx, `SELECT EXISTS (SELECT FROM `+table+` t WHERE strpos(t::text, $1) > 0)`, secret).Scan(&found))
+		err := f.db.Pool.QueryRow(ctx, `SELECT EXISTS (SELECT FROM `+table+` t WHERE strpos(t::text, $1) > 0)`, secret).Scan(&found)
+		require.NoError(f.t, err)
 		if found {
 			places = append(places, table)
 		}

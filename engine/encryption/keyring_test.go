@@ -53,7 +53,9 @@ func TestStoredFormat(t *testing.T) {
 	var indented bytes.Buffer
 	require.NoError(t, json.Indent(&indented, first, "", "  "))
 	assert.Equal(t, "a", payload.KeyID(indented.Bytes()))
-	for _, into := range []any{new(payment), new(struct{}), new(map[string]any), new(string), new(int), new([]string), new([]int), new([]byte)} {
+	for _, into := range []any{
+		new(payment), new(struct{}), new(map[string]any), new(string), new(int), new([]string), new([]int), new([]byte),
+	} {
 		assert.Error(t, json.Unmarshal(first, into), "a program without a codec would read a %T", into)
 	}
 }

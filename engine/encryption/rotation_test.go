@@ -23,7 +23,8 @@ func TestReencryptTurnsEncryptionOnRotatesAndTurnsItOff(t *testing.T) {
 	handlers := payments(new(atomic.Int64))
 	reading := f.client(encryption.DecryptOnly(ring(t, "a")))
 	stop := f.work(reading, handlers)
-	stalled, err := reading.Insert(ctx, tree.New(payment{Card: secret}).Add(tree.New(oldPayment{Card: secret}), tree.New(payment{secret, "die"})))
+	stalled, err := reading.Insert(ctx, tree.New(payment{Card: secret}).
+		Add(tree.New(oldPayment{Card: secret}), tree.New(payment{secret, "die"})))
 	require.NoError(t, err)
 	_, err = wait[string](f, reading, stalled.IDs[1])
 	require.NoError(t, err)
@@ -42,8 +43,10 @@ func TestReencryptTurnsEncryptionOnRotatesAndTurnsItOff(t *testing.T) {
 		uses, err := encryption.KeysInUse(ctx, f.client(nil).Store())
 		require.NoError(t, err)
 		require.Equal(t, []encryption.KeyUse{
-			{KeyID: key, Table: "dead_jobs", Payloads: 3}, {KeyID: key, Table: "history", Payloads: 4},
-			{KeyID: key, Table: "jobs", Payloads: 121}, {KeyID: key, Table: "results", Payloads: 1},
+			{KeyID: key, Table: "dead_jobs", Payloads: 3},
+			{KeyID: key, Table: "history", Payloads: 4},
+			{KeyID: key, Table: "jobs", Payloads: 121},
+			{KeyID: key, Table: "results", Payloads: 1},
 		}, uses)
 	}
 	reencrypt := func(codec engine.Codec) encryption.Reencrypted {

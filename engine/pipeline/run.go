@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/payload"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -16,7 +17,8 @@ import (
 type run struct {
 	*version
 	defaults
-	args json.RawMessage
+	args   json.RawMessage
+	cipher payload.Cipher
 }
 
 // checkpoint is the checkpoint of a pipeline's job.
@@ -25,11 +27,12 @@ type checkpoint struct {
 }
 
 func newRun[A tree.Args](v *version, job *engine.Job[A]) (run, error) {
+	cipher := cipherOf(job.JobInfo)
 	args, err := tree.Encode(job.Args)
 	if err != nil {
-		return run{}, engine.Fatal(fmt.Errorf("the pipeline's args do not encode: %w", err))
+		return run{}, engine.Fatal(fmt.Errorf("the pipeline's args do not encode: %w", cipher.Redact(err)))
 	}
-	return run{version: v, args: args, defaults: defaults{job.Queue, job.Priority}}, nil
+	return run{version: v, args: args, cipher: cipher, defaults: defaults{job.Queue, job.Priority}}, nil
 }
 
 // begin is the Work handler of a pipeline's job.
@@ -104,7 +107,7 @@ func (r run) start(done int, input json.RawMessage) error {
 	}
 	items, err := r.stages[i-1].split(input)
 	if err != nil {
-		return engine.Fatal(fmt.Errorf("the input of stage %q does not decode: %w", r.stages[i-1].name, err))
+		return engine.Fatal(fmt.Errorf("the input of stage %q does not decode: %w", r.stages[i-1].name, r.cipher.Redact(err)))
 	}
 	for n, item := range items {
 		parent.Add(r.node(i-1, stageArgs{Input: item}).With(tree.Key(strconv.Itoa(n))))
@@ -121,7 +124,7 @@ func (r run) node(i int, args stageArgs, options ...tree.Option) *tree.Node {
 // item describes the job of stage i for a streamed item.
 func (r run) item(i int, key string, item any) (*tree.Node, error) {
 	raw, err := tree.Encode(item)
-	if err == nil {
+	if err = r.cipher.Redact(err); err == nil {
 		err = tree.CheckStrings(item, raw)
 	}
 	if err != nil {

@@ -7,6 +7,8 @@ import (
 	"fmt"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/payload"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -69,14 +71,22 @@ type defaults struct {
 func decode[A tree.Args, In any](c call) (job *engine.Job[A], in In, err error) {
 	job = &engine.Job[A]{JobInfo: c.job.JobInfo}
 	if err := json.Unmarshal(c.job.Args.Args, &job.Args); err != nil {
-		return nil, in, engine.Fatal(fmt.Errorf("the pipeline's args do not decode: %w", err))
+		return nil, in, engine.Fatal(fmt.Errorf("the pipeline's args do not decode: %w", cipherOf(job.JobInfo).Redact(err)))
 	}
 	if raw := c.job.Args.Input; raw != nil {
 		if err := json.Unmarshal(raw, &in); err != nil {
-			return nil, in, engine.Fatal(fmt.Errorf("the stage's input does not decode: %w", err))
+			return nil, in, engine.Fatal(fmt.Errorf("the stage's input does not decode: %w", cipherOf(job.JobInfo).Redact(err)))
 		}
 	}
 	return job, in, nil
+}
+
+// cipherOf returns the cipher of a job's client, for keeping payloads out of errors.
+func cipherOf(job *engine.JobInfo) payload.Cipher {
+	if job.Client() == nil {
+		return payload.Cipher{}
+	}
+	return pgdb.Of(job.Client().Store()).Cipher()
 }
 
 // work erases the types of the handler of a Then or an Each.
@@ -129,7 +139,7 @@ func list[A tree.Args, In, Item any](f func(context.Context, *engine.Job[A], In,
 		if c.job.Args.Items == nil || job.ParentID == 0 {
 			return nil, engine.Fatal(errors.New("the stage's job is not part of a run of its pipeline"))
 		}
-		r := run{version: c.version, args: c.job.Args.Args, defaults: *c.job.Args.Items}
+		r := run{version: c.version, cipher: cipherOf(job.JobInfo), args: c.job.Args.Args, defaults: *c.job.Args.Items}
 		var failed error // the handler's
 		_, err = job.Client().ContinueStream(ctx, job.ParentID, func(yield func(*tree.Node, error) bool) {
 			open := true

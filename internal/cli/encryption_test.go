@@ -23,7 +23,8 @@ func TestEncryptionCommands(t *testing.T) {
 	f.run("encryption", "status").fails(exitFailed, keysEnv+": encryption key 1: expected ID:SECRET")
 	f.env[keysEnv] = first
 	f.run("encryption", "reencrypt").fails(exitUsage, "This encrypts 1 payload with key k1")
-	assert.Equal(t, view.Reencrypted{Key: "k1", Rewritten: 1}, readJSON[view.Reencrypted](f.run("encryption", "reencrypt", "--yes", "--json")))
+	assert.Equal(t, view.Reencrypted{Key: "k1", Rewritten: 1},
+		readJSON[view.Reencrypted](f.run("encryption", "reencrypt", "--yes", "--json")))
 	assert.Contains(t, f.run("dlq", "show", "1").ok(), "(encrypted with key k1)")
 	assert.NotContains(t, f.run("dlq", "edit", "1", "--set", "name=ann").ok(), "4242")
 	assert.JSONEq(t, `{"card": "4242", "name": "ann"}`, string(readJSON[view.Payloads](f.run("encryption", "decrypt", "1", "--json")).Args))
@@ -35,7 +36,8 @@ func TestEncryptionCommands(t *testing.T) {
 	f.run("encryption", "reencrypt", "--yes").ok()
 
 	delete(f.env, keysEnv)
-	require.Equal(t, []view.KeyUse{{Key: "k2", Table: "dead_jobs", Payloads: 1}}, readJSON[[]view.KeyUse](f.run("encryption", "status", "--json")))
+	require.Equal(t, []view.KeyUse{{Key: "k2", Table: "dead_jobs", Payloads: 1}},
+		readJSON[[]view.KeyUse](f.run("encryption", "status", "--json")))
 	f.run("encryption", "decrypt", "1").fails(exitFailed, `cannot decrypt the args with key "k2"`)
 	f.run("dlq", "edit", "1", "--set", "name=bob").fails(exitFailed, "only by a program that has the encryption keys")
 	assert.Contains(t, f.run("dlq", "list", "--args", `{"card": "4242"}`).err, "encrypted and cannot be searched")

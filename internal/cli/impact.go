@@ -73,9 +73,9 @@ Columns:
 
 func (a *App) impactList() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "list",
-		Short:   "List the impacts of origins",
-		Long:    `List the mapped origins and their impacts.
+		Use:   "list",
+		Short: "List the impacts of origins",
+		Long: `List the mapped origins and their impacts.
 
 Jobs of any other origin are degraded.`,
 		Example: "  coppice impact list\n  coppice impact list --json",

@@ -19,7 +19,8 @@ func TestImpactCommands(t *testing.T) {
 
 	f.run("impact", "set", "checkout", "blocked").fails(exitUsage, "blocking")
 	f.run("impact", "set", "checkout", "Blocking").ok()
-	assert.Equal(t, []view.Origin{{Origin: "checkout", Impact: tree.ImpactBlocking}}, readJSON[view.Origins](f.run("impact", "list", "--json")).Origins)
+	assert.Equal(t, []view.Origin{{Origin: "checkout", Impact: tree.ImpactBlocking}},
+		readJSON[view.Origins](f.run("impact", "list", "--json")).Origins)
 	assert.Equal(t, tree.ImpactBlocking, readJSON[view.SubjectImpact](f.run("impact", "show", "user:1", "--json")).Impact)
 	assert.Regexp(t, `impact:? +blocking`, f.run("dlq", "show", "1").ok())
 	assert.Regexp(t, `blocking +user:1`, f.run("dlq", "list", "--impact", "degraded,blocking").ok())

@@ -126,8 +126,13 @@ func (j *Job) plainOptions() []tree.Option {
 		value  *string
 		option func(string) tree.Option
 	}{
-		{j.Queue, tree.Queue}, {j.Key, tree.Key}, {j.Group, tree.Group}, {j.Limit, tree.Limit}, {j.DedupKey, tree.Dedup},
-		{j.Subject, tree.Subject}, {j.Origin, tree.Origin},
+		{j.Queue, tree.Queue},
+		{j.Key, tree.Key},
+		{j.Group, tree.Group},
+		{j.Limit, tree.Limit},
+		{j.DedupKey, tree.Dedup},
+		{j.Subject, tree.Subject},
+		{j.Origin, tree.Origin},
 	} {
 		if name.value != nil {
 			options = append(options, name.option(*name.value))

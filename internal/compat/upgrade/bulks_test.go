@@ -27,7 +27,8 @@ func newBulks(t *testing.T, db *testdb.DB, old, current programs) {
 	_, err := db.Pool.Exec(t.Context(), `
 		INSERT INTO coppice.dead_jobs (id, root_id, state, reason, kind, queue, args, error, fingerprint, dropped_key)
 		SELECT id, id, 'dead', 'fatal', kind, queue, '{}', error, kind, queue || kind
-		FROM (SELECT 1 + row_number() OVER () AS id, * FROM unnest('{lists,cause,exclude,orphans,skip,release,impact,plain,last}'::text[]) AS queue,
+		FROM (SELECT 1 + row_number() OVER () AS id, *
+			FROM unnest('{lists,cause,exclude,orphans,skip,release,impact,plain,last}'::text[]) AS queue,
 			(VALUES ('poison', 'unsupported format'), ('mail', 'connection refused')) AS k(kind, error)) d;
 		INSERT INTO coppice.jobs (id, root_id, state, kind, queue, args, dedup_key) VALUES
 			(101, 101, 'ready', 'mail', 'hold', '{}', 'skipmail'), (102, 102, 'ready', 'mail', 'cancel', '{}', NULL);

@@ -26,6 +26,7 @@ func TestUpgradeFromTheRelease(t *testing.T) {
 		"its workers keep running through up, down and up": rollingUpgrade,
 		"a demo that it started is finished":               resumedDemo,
 		"its reaper leaves new bulk operations alone":      newBulks,
+		"its workers keep encrypted jobs and subjects":     encryptedJob,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

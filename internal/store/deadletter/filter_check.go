@@ -47,7 +47,8 @@ func (f *DeadFilter) normalize() error {
 			return fmt.Errorf("%w: the text has %d characters; the limit is %d", jobsql.ErrBadFilter, n, MaxFilterText)
 		}
 	}
-	for _, word := range slices.Concat([]string{f.Queue, f.Kind, f.Fingerprint}, f.Tags, f.Queues, f.Kinds, f.Fingerprints, f.Subjects, f.Origins) {
+	words := slices.Concat([]string{f.Queue, f.Kind, f.Fingerprint}, f.Tags, f.Queues, f.Kinds, f.Fingerprints, f.Subjects, f.Origins)
+	for _, word := range words {
 		if word != tree.CleanText(word, len(word)) {
 			return fmt.Errorf("%w: %q contains NUL or invalid UTF-8",
 				jobsql.ErrBadFilter, tree.Clip(word, tree.MaxKindBytes))

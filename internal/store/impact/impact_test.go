@@ -66,7 +66,8 @@ func TestASubjectIsAffectedUntilItsJobsHaveEnded(t *testing.T) {
 	require.NoError(t, k.SetImpacts(ctx, mapping(), storetest.Actor()))
 	assert.Equal(t, 3, k.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action = 'impact_set'`), "only changes")
 
-	require.ErrorContains(t, k.SetImpacts(ctx, map[string]tree.Impact{"a": "none", "b": "fatal"}, storetest.Actor()), `invalid impact "fatal"`)
+	require.ErrorContains(t, k.SetImpacts(ctx, map[string]tree.Impact{"a": "none", "b": "fatal"}, storetest.Actor()),
+		`invalid impact "fatal"`)
 	require.ErrorContains(t, k.SetImpacts(ctx, map[string]tree.Impact{"": "none"}, storetest.Actor()), "origin is empty")
 	got, err := k.Impacts(ctx)
 	require.NoError(t, err)

@@ -23,7 +23,8 @@ func Origin(meta string) string { return metaValue(meta, tree.MetaOrigin) }
 
 // ImpactOfOrigin returns the impact of an origin, using origins_pkey.
 func ImpactOfOrigin(origin string) string {
-	return `coalesce((SELECT mapped.impact FROM {s}.origins mapped WHERE mapped.name = ` + origin + `), '` + string(tree.ImpactDegraded) + `')`
+	return `coalesce((SELECT mapped.impact FROM {s}.origins mapped WHERE mapped.name = ` + origin + `),
+		'` + string(tree.ImpactDegraded) + `')`
 }
 
 // Impact returns a job's impact.

@@ -16,8 +16,9 @@ func testImpact(t *testing.T, s *site, b *tab) {
 	require.NoError(t, k.Store.SetImpacts(t.Context(), map[string]tree.Impact{"checkout": tree.ImpactBlocking}, by))
 	var ids []tree.ID
 	for i, origin := range []string{"checkout", "search"} {
-		id := s.insert(t, tree.New(anyJob{"order", "{}"}, tree.Queue("orders"), tree.Subject(fmt.Sprint("user:", i)), tree.Origin(origin)))
-		k.KillWithError(k.Worker(), "orders", "declined")
+		id := s.insert(t, tree.New(anyJob{"order", "{}"}, tree.Subject(fmt.Sprint("user:", i)), tree.Origin(origin)))
+		_, err := s.Client.DeadLetter(t.Context(), id, engine.ScopeJob, by)
+		require.NoError(t, err)
 		ids = append(ids, id)
 	}
 	b.visit("/dead-letters?tab=entries&kind=order")

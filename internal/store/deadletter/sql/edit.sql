@@ -13,10 +13,12 @@ WITH p AS MATERIALIZED (
 		INSERT INTO "coppice".audit (root_id, job_id, action, queue, actor, reason, detail)
 		SELECT p.root_id, p.id, 'edit', p.queue, $7::text, $8::text, CASE WHEN $9::text IS NULL
 			THEN json_build_object(
-	'before', json_build_object('args', p.args, 'tags', p.tags, 'priority', p.priority, 'max_attempts', p.max_attempts),
+	'before', json_build_object('args', coalesce($11::text::json, p.args), 'tags', p.tags, 'priority', p.priority,
+		'max_attempts', p.max_attempts),
 	'after', json_build_object('args', e.args, 'tags', e.tags, 'priority', e.priority, 'max_attempts', e.max_attempts))
 			ELSE json_build_object(
-	'before', json_build_object('args', p.args, 'tags', p.tags, 'priority', p.priority, 'max_attempts', p.max_attempts),
+	'before', json_build_object('args', coalesce($11::text::json, p.args), 'tags', p.tags, 'priority', p.priority,
+		'max_attempts', p.max_attempts),
 	'after', json_build_object('args', e.args, 'tags', e.tags, 'priority', e.priority, 'max_attempts', e.max_attempts), 'step_done', $9::text, 'step_result', $10::text::json) END
 		FROM p, edited e
 	)

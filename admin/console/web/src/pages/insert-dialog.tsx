@@ -31,6 +31,8 @@ export function InsertDialog({ from }: { from?: Schema["Job"] }) {
       queue: optional(form.queue),
       args: parseField("Args", form.args),
       tags: parseList(form.tags),
+      subject: from?.subject,
+      origin: from?.origin,
       priority: parseNumber("Priority", form.priority),
       max_attempts: parseNumber("Maximum attempts", form.attempts),
       group: optional(form.group),

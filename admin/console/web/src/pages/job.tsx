@@ -23,7 +23,10 @@ function Data({ name, value }: { name: string; value: unknown }) {
   if (key)
     return (
       <Card title={name}>
-        <p class="muted">{`Encrypted with key ${key}. To read it, run coppice encryption decrypt.`}</p>
+        <p class="muted">
+          {`Encrypted with key ${key}. To read it, run `}
+          <code>coppice encryption decrypt</code>.
+        </p>
       </Card>
     );
   const text = pretty(value);
