@@ -87,7 +87,8 @@ func TestNoFinalizerIsReopenedBelowASupersededJob(t *testing.T) {
 			VALUES (2, 1, 1, 'completed', 'k', 'q', '{}', 1, 1, 'proceed');
 		INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, reason, kind, queue, args, round, completed, dropped_key)
 			VALUES (1, 1, NULL, 'dead', 'fatal', 'k', 'q', '{}', 1, 1, 'key'), (3, 1, 2, 'dead', 'fatal', 'k', 'q', '{}', 0, 0, NULL)`)
-	got := k.MustRestore(store.RestoreOptions{SkipSuperseded: true, Reopen: true}, 3)
+	got, err := k.Restore(t.Context(), []tree.ID{3}, store.RestoreOptions{SkipSuperseded: true, Reopen: true}, storetest.Actor())
+	require.NoError(t, err)
 	require.Equal(t, []dlq.Refusal{{ID: 3, Because: dlq.RefusedSuperseded, Ancestor: 1}}, got.Refused)
 	got = k.MustRestore(store.RestoreOptions{SkipSuperseded: true, Detach: true}, 1, 3)
 	require.Equal(t, [2]int{1, 1}, [2]int{got.Skipped, got.Jobs})
