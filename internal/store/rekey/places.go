@@ -30,10 +30,12 @@ type column struct {
 }
 
 func single(name string, field func(kind string) payload.Field) column {
-	return column{name, `(SELECT r.` + name + `) v(value)`,
+	return column{
+		name, `(SELECT r.` + name + `) v(value)`,
 		func(kind string, stored []byte, f func(payload.Field, []byte) []byte) ([]byte, error) {
 			return f(field(kind), stored), nil
-		}}
+		},
+	}
 }
 
 func places() []place {
