@@ -259,6 +259,7 @@ linters:
           allow:
             - github.com/coppicehq/coppice/internal/store/pgdb
             - github.com/coppicehq/coppice/internal/store/jobsql
+            - github.com/coppicehq/coppice/internal/store/signals
           deny: *layers
         store-standalone:
           files: ["**/internal/store/changes/*.go", "**/internal/store/idempotency/*.go", "!$test"]

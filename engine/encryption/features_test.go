@@ -129,3 +129,35 @@ func TestTransactionalCompletionEncryptsTheResult(t *testing.T) {
 	assert.Equal(t, tree.ReasonBadResult, f.dead(c, f.insert(c, tree.New(payment{secret, "bad result"}))).Reason)
 	f.assertNoLeaks()
 }
+
+func TestSignalsAreEncryptedAndRotated(t *testing.T) {
+	t.Parallel()
+	f, ctx := newFixture(t), t.Context()
+	old := f.client(ring(t, "a"))
+	root := f.insert(old, tree.New(payment{}, tree.Open(0), tree.Expect("early", "empty"), tree.Subject("user:1")).
+		Add(tree.WaitFor("waiting", 0)))
+	for name, value := range map[string]any{"waiting": secret, "early": secret, "empty": nil} {
+		_, err := old.SendSignal(ctx, root, engine.Delivery{Name: name, Payload: value, Actor: "test"})
+		require.NoError(t, err)
+	}
+	f.assertNoLeaks()
+	uses, err := encryption.KeysInUse(ctx, old.Store())
+	require.NoError(t, err)
+	assert.Contains(t, uses, encryption.KeyUse{KeyID: "a", Table: "jobs", Payloads: 2}, "the root's args, and the early signal")
+	got, err := encryption.Reencrypt(ctx, f.client(ring(t, "b", "a")).Store(), by())
+	require.NoError(t, err)
+	assert.Zero(t, got.Remaining)
+	user, err := old.Store().SubjectImpact(ctx, "user:1")
+	require.NoError(t, err)
+	assert.Equal(t, tree.ImpactDegraded, user.Impact, "the rest of the metadata is kept")
+
+	c := f.client(ring(t, "b"))
+	_, err = c.AddChildren(ctx, root, tree.WaitFor("early", 0), tree.WaitFor("empty", 0))
+	require.NoError(t, err)
+	require.NoError(t, c.Seal(ctx, root))
+	f.work(c, payments(new(atomic.Int64)))
+	result, err := wait[string](f, c, root)
+	require.NoError(t, err)
+	assert.Equal(t, secret+" "+secret, result)
+	f.assertNoLeaks()
+}

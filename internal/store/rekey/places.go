@@ -2,6 +2,7 @@
 //
 //   - places.go: the columns that hold payloads. A migration that adds such a column must be matched here.
 //   - schedules.go: the args in the documents of schedules
+//   - signals.go: the payloads of early signals, in metadata
 //   - usage.go: the counts
 //   - rekey.go: the rewrite
 package rekey
@@ -43,6 +44,7 @@ func places() []place {
 		return append([]column{
 			single("args", payload.Args), single("checkpoint", payload.Checkpoint), single("round_checkpoint", payload.Checkpoint),
 			{"steps", `(SELECT value FROM json_each(r.steps) WHERE value::text <> 'null') v(value)`, payload.MapSteps},
+			{"meta", earlyPayloads, rewriteEarlySignals},
 		}, more...)
 	}
 	id := []string{"id"}
