@@ -12,6 +12,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine/internal/notifier"
 	"github.com/coppicehq/coppice/internal/faultlog"
+	"github.com/coppicehq/coppice/internal/probe"
 	"github.com/coppicehq/coppice/internal/store/enqueue"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
@@ -66,6 +67,7 @@ func NewClient(pool *pgxpool.Pool, config ClientConfig) (*Client, error) {
 	config.Logger = faultlog.Guard(config.Logger)
 	c := &Client{created: time.Now(), store: st, db: pgdb.Of(st), logger: config.Logger, local: map[*fetcherSet]struct{}{}}
 	c.notifier = notifier.New(c.db, config.Logger)
+	c.hooks.attempts = attemptFeed{state: probe.Of(c.db), queue: newHookQueue(c.logger, probe.Of(c.db))}
 	c.waiters = newWaiters(c)
 	c.inserts = newInsertBatcher(c.db)
 	c.Inserter = Inserter{client: c}

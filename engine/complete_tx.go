@@ -184,8 +184,7 @@ func (r *runner) concludeTx(a *jobAttempt) bool {
 			slog.String("error", err.Error()))
 		return true
 	}
-	r.reports.expect(a)
-	r.settler.OnWritten([]settle.Outcome{done.Outcome}, done.Result)
+	r.settler.OnWritten([]settle.Outcome{r.reports.observed(a, done.Outcome)}, done.Result)
 	if late != nil {
 		r.logs.lateErrors.Failed(errors.New(tree.CleanText(errorText(late), tree.MaxErrorBytes)),
 			"job_id", int64(a.claim.ID), "kind", a.claim.Kind)

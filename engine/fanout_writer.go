@@ -131,7 +131,6 @@ func (w *fanOutWriter) report(a *jobAttempt, call *insertCall, got *enqueue.FanO
 	switch {
 	case got.Stopped:
 		call.end(nil, children, errFanOutStopped)
-		w.reports.expect(a)
 	case got.Lost && repeated:
 		call.end(nil, children, ErrClaimLost)
 		w.reports.report(a, StatusUnknown)
@@ -150,7 +149,7 @@ var errFanOutStopped = errors.New("coppice: the fan-out was discarded because th
 func (w *fanOutWriter) written(a *jobAttempt, plan *tree.Plan, got *enqueue.FanOutResult, repeated bool) {
 	claimed := a.claim
 	if got.Stopped {
-		w.settler.Add(outcomeOf(claimed, settle.Stopped))
+		w.settler.Add(w.reports.observed(a, outcomeOf(claimed, settle.Stopped)))
 		return
 	}
 	w.held.forget(claimed.Fence)

@@ -2,10 +2,9 @@ package engine
 
 import (
 	"slices"
-	"sync"
-	"sync/atomic"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/probe"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/tree"
@@ -50,59 +49,53 @@ type Outcome struct {
 // outcomeReporter passes the outcomes of a worker's attempts to hooks, once the database has answered.
 type outcomeReporter struct {
 	client *Client
-	used   atomic.Bool // an outcome has been added to pending
-
-	mu      sync.Mutex // protects following field
-	pending map[jobsql.Fence]Outcome
 }
 
-// describe returns the facts of an attempt that is observed.
-func (r *outcomeReporter) describe(a *jobAttempt) Outcome {
+// attemptFacts is what is known of an observed attempt before its outcome is written.
+type attemptFacts struct {
+	queue, kind string
+	started     time.Time
+	run, wait   time.Duration
+	firstTry    bool     // it is a finalizer's first attempt in its round
+	job         *JobInfo // nil: there is no OnOutcome hook
+}
+
+func (r *outcomeReporter) describe(a *jobAttempt) attemptFacts {
 	c := a.claim
 	due := c.Position.RunAt
 	if due.Before(c.CreatedAt) {
 		due = c.CreatedAt
 	}
-	return Outcome{
-		Job: newJobInfo(c, r.client), Started: a.started, Wait: max(a.started.Sub(due), 0), Run: max(a.elapsed-a.started.Sub(c.TakenAt), 0),
+	facts := attemptFacts{
+		queue: c.Queue, kind: c.Kind, started: a.started, firstTry: c.Round > 0 && c.Attempt <= 1,
+		wait: max(a.started.Sub(due), 0), run: max(a.elapsed-a.started.Sub(c.TakenAt), 0),
 	}
+	if r.client.hooks.load().outcomes {
+		facts.job = newJobInfo(c, r.client)
+	}
+	return facts
 }
 
 // report reports an attempt whose outcome does not pass through the settler.
 func (r *outcomeReporter) report(a *jobAttempt, status Status) {
 	if !a.started.IsZero() {
-		o := r.describe(a)
-		o.Status = status
-		r.send(o)
+		facts, attempts := r.describe(a), r.client.hooks.attempts.newBatch()
+		r.send(&facts, Outcome{Status: status}, attempts)
+		r.client.hooks.attempts.send(attempts)
 	}
 }
 
-// expect keeps the facts of an attempt until its outcome is written. Call it before handing the outcome to the settler.
-func (r *outcomeReporter) expect(a *jobAttempt) {
-	if a.started.IsZero() {
-		return
+// observed returns the outcome of an attempt, with the facts to report once it is written.
+func (r *outcomeReporter) observed(a *jobAttempt, outcome settle.Outcome) settle.Outcome {
+	if !a.started.IsZero() {
+		settle.Attach(&outcome, new(r.describe(a)))
 	}
-	o := r.describe(a)
-	r.used.Store(true)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.pending == nil {
-		r.pending = map[jobsql.Fence]Outcome{}
-	}
-	r.pending[a.claim.Fence] = o
+	return outcome
 }
 
-func (r *outcomeReporter) take(f jobsql.Fence) (Outcome, bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	o, ok := r.pending[f]
-	delete(r.pending, f)
-	return o, ok
-}
-
-// settled reports the expected attempts of a batch that the database has answered.
+// settled reports the observed attempts of a batch that the database has answered.
 func (r *outcomeReporter) settled(batch []settle.Outcome, result *settle.Result) {
-	if !r.used.Load() {
+	if !r.client.hooks.observesOutcomes() {
 		return
 	}
 	overruled := map[jobsql.Fence]Status{}
@@ -118,13 +111,15 @@ func (r *outcomeReporter) settled(batch []settle.Outcome, result *settle.Result)
 	for i := range result.Deaths.Jobs {
 		reasons[result.Deaths.Jobs[i].ID] = result.Deaths.Jobs[i].Reason
 	}
+	attempts := r.client.hooks.attempts.newBatch()
+	defer r.client.hooks.attempts.send(attempts)
 	for i := range batch {
 		written := &batch[i]
-		o, ok := r.take(written.Fence)
+		facts, ok := settle.Attached(written).(*attemptFacts)
 		if !ok {
 			continue
 		}
-		o.Failure, o.Error = written.Outcome, written.Error
+		o := Outcome{Failure: written.Outcome, Error: written.Error}
 		if o.Status = overruled[written.Fence]; o.Status == "" {
 			o.Status = statusOf(written)
 		}
@@ -134,7 +129,7 @@ func (r *outcomeReporter) settled(batch []settle.Outcome, result *settle.Result)
 		case died && o.Status != StatusLost && o.Status != StatusUnknown: // the database knows why a job was asked to stop
 			o.Status, o.Reason = StatusDead, reason
 		}
-		r.send(o)
+		r.send(facts, o, attempts)
 	}
 }
 
@@ -157,7 +152,22 @@ func statusOf(o *settle.Outcome) Status {
 	return StatusCancelled
 }
 
-func (r *outcomeReporter) send(o Outcome) {
+// send completes an outcome with the facts of its attempt, adds it to a batch for telemetry, and passes it to hooks.
+func (r *outcomeReporter) send(facts *attemptFacts, o Outcome, batch *[]probe.Attempt) {
+	attempt := probe.Attempt{
+		Queue: facts.queue, Kind: facts.kind, Status: string(o.Status), Failure: o.Failure, Reason: o.Reason, Run: facts.run, Wait: facts.wait,
+	}
+	if facts.firstTry {
+		attempt.Wait = -1
+	}
+	*batch = append(*batch, attempt)
+	if facts.job != nil {
+		o.Job, o.Started, o.Run, o.Wait = facts.job, facts.started, facts.run, facts.wait
+		r.callHooks(o)
+	}
+}
+
+func (r *outcomeReporter) callHooks(o Outcome) {
 	o.Job.checkpoint, o.Job.Tags = nil, slices.Clone(o.Job.Tags)
 	for _, set := range r.client.hooks.load().sets {
 		if set.OnOutcome != nil {

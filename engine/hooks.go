@@ -123,6 +123,7 @@ type clientHooks struct {
 	mu        sync.Mutex // serializes changes
 	installed atomic.Pointer[installedHooks]
 	none      installedHooks
+	attempts  attemptFeed
 	first     middlewareLink
 	last      *middlewareLink // nil: first
 }
@@ -144,6 +145,8 @@ func (h *clientHooks) load() *installedHooks {
 	}
 	return &h.none
 }
+
+func (h *clientHooks) observesOutcomes() bool { return h.load().outcomes || h.attempts.observed() }
 
 func (h *clientHooks) reportDeaths(deaths []settle.Death) {
 	for _, set := range h.load().sets {
@@ -196,5 +199,5 @@ func (h *clientHooks) flush(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	return h.attempts.queue.flush(ctx)
 }

@@ -64,7 +64,7 @@ func (r *runner) run(f *fetcher, claimed *claim.Claim) (ran bool) {
 		r.held.finish(claimed.Fence)
 		r.concludeSafely(&a)
 	}()
-	if a.ctx = ctx; r.client.hooks.load().outcomes {
+	if a.ctx = ctx; r.client.hooks.observesOutcomes() {
 		a.started = time.Now()
 	}
 	if !r.admit(ctx, &a) {
@@ -135,10 +135,9 @@ func (r *runner) conclude(a *jobAttempt) {
 	if a.inFlight == "" && r.fanOuts.settle(a) {
 		return
 	}
-	r.reports.expect(a)
 	var stop *StopError
 	if a.err != nil && a.inFlight == "" && errors.As(a.cause, &stop) {
-		r.settler.Add(classifyStopped(a, stop))
+		r.settler.Add(r.reports.observed(a, classifyStopped(a, stop)))
 		r.logs.job(slog.LevelDebug, "coppice: job stopped", a.claim, slog.String("closing", stop.Closing), slog.String("why", stop.Why))
 		return
 	}
@@ -152,7 +151,7 @@ func (r *runner) conclude(a *jobAttempt) {
 		outcome.Result = a.result
 	}
 	outcome.Location, outcome.Keep = a.claim.Location, a.keepsHistory()
-	if a.mayLinger() {
+	if outcome = r.reports.observed(a, outcome); a.mayLinger() {
 		r.settler.AddLingering(outcome)
 	} else {
 		r.settler.Add(outcome)

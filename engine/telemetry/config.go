@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"time"
 
-	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/trace"
@@ -77,9 +76,6 @@ type Config struct {
 func (c Config) withDefaults() (Config, error) {
 	var errs []error
 	invalid := func(format string, a ...any) { errs = append(errs, fmt.Errorf(format, a...)) }
-	if c.TracerProvider == nil {
-		c.TracerProvider = otel.GetTracerProvider()
-	}
 	if c.Propagator == nil {
 		c.Propagator = propagation.TraceContext{}
 	}

@@ -10,6 +10,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/probe"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -25,7 +26,7 @@ func jobBuckets() []float64 {
 
 // events turns the calls of hooks into counters and histograms. Hooks are called apart from the jobs, so this delays none.
 //
-// A job can take as little as 30 µs, so an outcome costs one map lookup and two histogram records with attributes that are
+// A job can take under 20 µs, so attempts arrive in batches, and each costs only two histogram records with attributes that are
 // built once. Counters are plain integers until they are collected.
 type events struct {
 	meter                                           *meter
@@ -90,20 +91,38 @@ func (e *events) collect(_ context.Context, ps points) {
 	}
 }
 
-func (e *events) ended(o engine.Outcome) {
-	key := outcomeKey{queueKind{o.Job.Queue, o.Job.Kind}, o.Status, o.Failure, o.Reason}
+func (e *events) ended(attempts []probe.Attempt) {
+	ctx := context.Background()
+	for len(attempts) > 0 {
+		key, n := keyOf(&attempts[0]), 1
+		for n < len(attempts) && keyOf(&attempts[n]) == key {
+			n++
+		}
+		s := e.count(key, n)
+		for i := range n {
+			e.runTime.Record(ctx, attempts[i].Run.Seconds(), s.run...)
+			if wait := attempts[i].Wait; wait >= 0 {
+				e.waitTime.Record(ctx, wait.Seconds(), s.wait...)
+			}
+		}
+		attempts = attempts[n:]
+	}
+}
+
+func keyOf(a *probe.Attempt) outcomeKey {
+	return outcomeKey{queueKind{a.Queue, a.Kind}, engine.Status(a.Status), a.Failure, a.Reason}
+}
+
+// count adds n outcomes to their series, and returns it.
+func (e *events) count(key outcomeKey, n int) *outcomeSeries {
 	e.mu.Lock()
+	defer e.mu.Unlock()
 	s := e.outcomes[key]
 	if s == nil {
 		s = e.addSeriesLocked(key)
 	}
-	s.n++
-	e.mu.Unlock()
-	ctx := context.Background()
-	e.runTime.Record(ctx, o.Run.Seconds(), s.run...)
-	if o.Job.Round == 0 || o.Job.Attempt > 1 { // otherwise the wait includes the time that the children took
-		e.waitTime.Record(ctx, o.Wait.Seconds(), s.wait...)
-	}
+	s.n += int64(n)
+	return s
 }
 
 // addSeriesLocked returns the series of an outcome that is new, or whose labels overflow.
@@ -139,7 +158,7 @@ func (e *events) inserted(ctx context.Context, in *engine.Insertion, result engi
 		}
 	}
 	e.mu.Unlock()
-	attrs := messaging(operationSend, only)
+	attrs := append(messaging(operationSend, only), keyOperationType.String(operationSend))
 	if failure != "" {
 		attrs = append(attrs, keyErrorType.String(failure))
 	}

@@ -36,7 +36,8 @@ func observeDatabase(t *Telemetry) {
 	g := &databaseGauges{
 		t: t,
 
-		up:       m.gauge("coppice.database.up", "", "1 if a part of the gauges could be read. Otherwise its gauges are absent.", math.Min, "part"),
+		up: m.gauge("coppice.database.up", "",
+			"1 if a part of the gauges could be read. Otherwise its gauges are absent.", math.Min, "part"),
 		readTime: m.gauge("coppice.database.read.duration", "s", "How long this collection waited for a part.", math.Max, "part"),
 		capped:   m.gauge("coppice.count.capped", "", "1 if a count stopped at its limit, and may be too low.", math.Max, "count"),
 		health:   m.gauge("coppice.health.status", "", "0 if healthy, 1 if degraded, 2 if unhealthy.", math.Max),

@@ -31,9 +31,9 @@ const (
 	operationProcess = "process"
 )
 
-// messaging returns the conventional attributes of an operation. The queue is empty if there are several.
+// messaging returns the attributes that the conventions give all spans and metrics. The queue is empty if there are several.
 func messaging(operation, queue string) []attribute.KeyValue {
-	attrs := []attribute.KeyValue{keySystem.String("coppice"), keyOperationName.String(operation), keyOperationType.String(operation)}
+	attrs := []attribute.KeyValue{keySystem.String("coppice"), keyOperationName.String(operation)}
 	if queue != "" {
 		attrs = append(attrs, keyDestination.String(queue))
 	}

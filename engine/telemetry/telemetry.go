@@ -56,8 +56,9 @@ func New(client *engine.Client, config Config) (*Telemetry, error) {
 		return nil, errors.Join(fmt.Errorf("coppice: create metrics: %w", t.meter.err), t.Close())
 	}
 	tracer := newTracer(db, config)
+	t.state.ObserveAttempts(events.ended)
 	client.AddHooks(
-		engine.Hooks{AfterInsert: events.inserted, OnOutcome: events.ended, OnDeadLetter: events.died, OnPass: events.passed},
+		engine.Hooks{AfterInsert: events.inserted, OnDeadLetter: events.died, OnPass: events.passed},
 		engine.Hooks{BeforeInsert: tracer.beforeInsert, AfterInsert: tracer.afterInsert, Middleware: tracer.middleware},
 	)
 	return t, nil

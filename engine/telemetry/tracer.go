@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/propagation"
@@ -40,10 +41,11 @@ const (
 // tracer makes a span for each insert and each attempt. An attempt begins a trace of its own and links to the insert, so
 // no trace grows with the size of a tree.
 type tracer struct {
-	db      *pgdb.DB
-	config  Config
-	otel    trace.Tracer
-	byQueue sync.Map // of *spanStart, for the queues that workers serve
+	db          *pgdb.DB
+	config      Config
+	otel        trace.Tracer
+	placeholder trace.TracerProvider // the global provider, if it was not set at first; it forwards to the one set later
+	byQueue     sync.Map             // of *spanStart, for the queues that workers serve
 }
 
 // spanStart is what the attempts in one queue have in common.
@@ -53,7 +55,25 @@ type spanStart struct {
 }
 
 func newTracer(db *pgdb.DB, config Config) *tracer {
-	return &tracer{db: db, config: config, otel: config.TracerProvider.Tracer(scope, trace.WithSchemaURL(schemaURL))}
+	t, provider := &tracer{db: db, config: config}, config.TracerProvider
+	if provider == nil {
+		provider = otel.GetTracerProvider()
+		// The package has no function that says whether a provider is set. If this type is renamed, attempts only cost more.
+		if fmt.Sprintf("%T", provider) == "*global.tracerProvider" {
+			t.placeholder = provider
+		}
+	}
+	t.otel = provider.Tracer(scope, trace.WithSchemaURL(schemaURL))
+	return t
+}
+
+// unset reports whether spans go to the global provider, and the program has not set one yet.
+func (t *tracer) unset() bool {
+	return t.placeholder != nil && otel.GetTracerProvider() == t.placeholder
+}
+
+func (t *tracer) attributes(operation, queue string) []attribute.KeyValue {
+	return append(messaging(operation, queue), keyOperationType.String(operation), keySchema.String(t.db.Schema()))
 }
 
 // sendKey is the context key of an insert's span. Other hooks may start spans of their own.
@@ -72,7 +92,7 @@ func (t *tracer) beforeInsert(ctx context.Context, in *engine.Insertion) (contex
 			kind = ""
 		}
 	}
-	name, attrs := operationSend, append(messaging(operationSend, queue), keySchema.String(t.db.Schema()))
+	name, attrs := operationSend, t.attributes(operationSend, queue)
 	if queue != "" {
 		name += " " + queue
 	}
@@ -131,10 +151,14 @@ func (t *tracer) afterInsert(ctx context.Context, _ *engine.Insertion, result en
 
 func (t *tracer) middleware(next engine.Next) engine.Next {
 	return func(ctx context.Context, job *engine.JobInfo) (err error) {
+		meta := job.Meta()
+		if meta == nil && t.unset() { // even a span that is discarded would slow down short jobs
+			return next(ctx, job)
+		}
 		start := t.startOf(job.Queue)
 		options := start.options
 		var inserted trace.SpanContext
-		if meta := job.Meta(); meta != nil {
+		if meta != nil {
 			ctx, inserted = t.extract(ctx, meta)
 		}
 		if inserted.IsValid() {
@@ -169,7 +193,7 @@ func (t *tracer) startOf(queue string) *spanStart {
 	if !ok {
 		start, _ = t.byQueue.LoadOrStore(queue, &spanStart{operationProcess + " " + queue, []trace.SpanStartOption{
 			trace.WithSpanKind(trace.SpanKindConsumer),
-			trace.WithAttributes(append(messaging(operationProcess, queue), keySchema.String(t.db.Schema()))...),
+			trace.WithAttributes(t.attributes(operationProcess, queue)...),
 		}})
 	}
 	return start.(*spanStart)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/metric/noop"
@@ -20,6 +21,7 @@ import (
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/telemetry"
 	"github.com/coppicehq/coppice/internal/storetest"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -166,6 +168,24 @@ func TestHandlersRunInTheSpanAndErrorTextCanBeOmitted(t *testing.T) {
 	attempt := recorder.Ended()[0]
 	assert.Equal(t, idsOf(attempt, attempt), seen)
 	assert.Equal(t, sdktrace.Status{Code: codes.Error}, attempt.Status())
+}
+
+// The global provider can be set only once, and before the parallel tests start.
+func TestTheGlobalProviderMayBeSetAfterwards(t *testing.T) {
+	testspeed.Slow(t)
+	f := newFixture(t, telemetry.Config{})
+	f.start(engine.WorkerConfig{})
+	recorder, unset := tracetest.NewSpanRecorder(), otel.GetTracerProvider()
+	if _, repeated := unset.(*sdktrace.TracerProvider); repeated {
+		t.Skip("an earlier run has set it")
+	}
+	provider := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(recorder))
+	otel.SetTracerProvider(provider)
+	f.MustInsert(tree.New(step{})) // without metadata
+	f.client.Wake(tree.DefaultQueue)
+	f.await(1)
+	assert.Len(t, recorder.Ended(), 1)
+	require.NoError(t, provider.Shutdown(t.Context()))
 }
 
 // hangingProvider has histograms that panic once, and then block until release is closed.

@@ -1,5 +1,5 @@
 // Package probe holds what a client, its workers and its reapers know about themselves, for package telemetry to export.
-// Only rare events change it, so it costs nothing if nobody reads it.
+// Its counters change only on rare events, so it costs nothing if nobody reads it.
 package probe
 
 import (
@@ -19,7 +19,9 @@ type State struct {
 	RescuedWorkers atomic.Int64 // dead workers that a reaper removed
 	RescuedJobs    atomic.Int64 // jobs that a reaper took from dead workers
 
-	mu      sync.Mutex // protects following field
+	observers atomic.Pointer[[]func([]Attempt)]
+
+	mu      sync.Mutex // protects following field, and serializes changes of observers
 	workers map[*Worker]struct{}
 }
 

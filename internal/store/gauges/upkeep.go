@@ -31,8 +31,8 @@ CROSS JOIN LATERAL (
 ) p WHERE ok.id IS NOT NULL OR p.first IS NOT NULL`
 
 // workersSQL scans workers, which has one row per process.
-const workersSQL = `SELECT count(*) FILTER (WHERE expires_at > now() AND NOT stopping), count(*) FILTER (WHERE expires_at > now() AND stopping),
-	count(*) FILTER (WHERE expires_at <= now()) FROM {s}.workers`
+const workersSQL = `SELECT count(*) FILTER (WHERE expires_at > now() AND NOT stopping),
+	count(*) FILTER (WHERE expires_at > now() AND stopping), count(*) FILTER (WHERE expires_at <= now()) FROM {s}.workers`
 
 // Upkeep returns the gauges of reapers and workers.
 func (r Reader) Upkeep(ctx context.Context) (Upkeep, error) {

@@ -39,7 +39,16 @@ type Outcome struct {
 	Circuit  string          // Snoozed: the open circuit that postponed the job; "": the handler snoozed
 	Error    string
 	Stack    string // "": none
+
+	attached any
 }
+
+// Attach has an outcome carry a value of the caller's, which is not written. It is not a field or method, because package
+// store exports the type.
+func Attach(o *Outcome, value any) { o.attached = value }
+
+// Attached returns the value that was given to [Attach], or nil.
+func Attached(o *Outcome) any { return o.attached }
 
 // ASCII returns o with its texts escaped to ASCII, which every database encoding accepts, and reports whether anything
 // changed. Result remains equivalent JSON.
