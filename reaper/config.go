@@ -49,7 +49,8 @@ type Config struct {
 	// schedule.
 	History string
 	// Location is the time zone of the schedules. Nil means UTC. Across a daylight saving change, a pass set for a
-	// time of day runs once: after the gap if that time is skipped, or at its first occurrence if it is repeated.
+	// fixed time of day runs once: after the gap if that time is skipped, or at its first occurrence if it is repeated.
+	// One with *, a range or a step in its minute or hour runs in both passes of a repeated hour.
 	Location *time.Location
 
 	// KeepErrors is how long an attempt's error is kept, counted from the attempt. Errors are never removed while

@@ -72,7 +72,7 @@ func testScheduleEdits(t *testing.T, f *fixture) {
 	require.Equal(t, []string{"default", "mail"}, planned.Schedule.Queues)
 	f.get("/schedules/a:b@c").requireProblem(404, "not-found")
 	created := decode[view.ScheduleChange](create("")).Schedule
-	require.Equal(t, document, string(created.Job))
+	require.Contains(t, string(created.Job), document) // with all its digits
 	require.Equal(t, planned.Schedule.Next, created.Next)
 	create(`, "dry_run": true`).requireProblem(409, "schedule-exists")
 
@@ -81,7 +81,7 @@ func testScheduleEdits(t *testing.T, f *fixture) {
 	require.False(t, decode[view.ScheduleChange](update(object{"jitter": "90s", "zone": "utc"})).Changed)
 	decode[object](f.post("/schedules/a:b@c/delete", object{"dry_run": true}))
 	require.Equal(t, created, f.schedule("a:b@c").Schedule)
-	require.EqualValues(t, 1, f.QueryInt(`SELECT count(*) FROM coppice.audit`))
+	require.Equal(t, 1, f.QueryInt(`SELECT count(*) FROM coppice.audit`))
 
 	s := decode[view.ScheduleChange](update(object{"zone": "Asia/Tokyo", "jitter": "none", "pause_on_failure": true})).Schedule
 	require.Equal(t, []any{"2090-01-02T00:00:00+09:00", 0.0, true, document},

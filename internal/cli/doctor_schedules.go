@@ -26,7 +26,7 @@ func scheduleNotes(ctx context.Context, st *store.Store, _ time.Time) (notes []s
 		case s.Error != "":
 			notes = append(notes, fmt.Sprintf("schedule %s is failing: %s", name, human.OneLine(s.Error, 500)))
 		case s.Overdue && s.Owner == "":
-			notes = append(notes, fmt.Sprintf(`schedule %s is overdue by %s because nothing runs it; start "coppice reaper run" `+
+			notes = append(notes, fmt.Sprintf(`schedule %s is overdue by %s because nothing runs it; start "coppice schedule run" `+
 				`or a program with a scheduler`, name, human.Duration(s.Lag)))
 		case s.Overdue:
 			notes = append(notes, fmt.Sprintf(`schedule %s is overdue by %s because %s, which declares it, is not running it; `+

@@ -37,7 +37,7 @@ func TestStatusAndDoctorNameSchedulesThatNothingRuns(t *testing.T) {
 	require.False(t, readJSON[view.Status](f.run("status", "--queue", "mail", "--json")).NeedsAttention)
 	doctor := f.run("doctor").ok()
 	for _, want := range []string{
-		"2 overdue schedules, 1 failing schedule", `because nothing runs it; start "coppice reaper run"`,
+		"2 overdue schedules, 1 failing schedule", `because nothing runs it; start "coppice schedule run"`,
 		"because shop, which declares it, is not running it", "schedule broken is failing: over quota",
 	} {
 		require.Contains(t, doctor, want)

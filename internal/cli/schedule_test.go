@@ -36,7 +36,7 @@ func TestScheduleCommands(t *testing.T) { //nolint:tparallel // the subtests sha
 		"declared in code": testDeclaredSchedule, "run": testScheduleRun,
 	} {
 		t.Run(name, func(t *testing.T) {
-			f.console.t = t
+			f.t = t
 			f.exec(`DELETE FROM {s}.schedules; DELETE FROM {s}.schedule_runs; DELETE FROM {s}.jobs`)
 			test(t, f)
 		})
@@ -63,13 +63,17 @@ func testScheduleEdits(t *testing.T, f *fixture) {
 		"CRON_TZ=Asia/Tokyo 0 22 * * *"))
 	require.True(t, changed.Changed)
 	require.Zero(t, changed.Schedule.JitterSeconds)
-	require.Equal(t, []string{"Sun 2090-01-01 22:00:00 +09:00", "Mon 2090-01-02 22:00:00 +09:00"}, view.List(changed.Schedule.Next, formatTick))
+	require.Equal(t, []string{"Sun 2090-01-01 22:00:00 +09:00", "Mon 2090-01-02 22:00:00 +09:00"},
+		view.List(changed.Schedule.Next, formatTick))
 	require.Contains(t, f.schedule("show digest").ok(), `{"kind":"letter","args":{"id":12345678901234567890,"to":"<a>"},"queue":"out"}`)
 
 	f.schedule("update digest --end 2089-01-01").fails(exitUsage, "before the start")
 	f.schedule("update digest --job", `{"kind": "k", "childs": []}`).fails(exitUsage, "childs: unknown field")
 	f.schedule("create a/b --cron @daily --kind k").fails(exitUsage, "invalid name")
 	f.schedule("show digets").fails(exitFailed, `did you mean "digest"?`)
+
+	f.schedule("update digest --args", `["coppice.encrypted",1,"k1","AAAA"]`).ok()
+	f.schedule("update digest --kind other").fails(exitUsage, "encrypted for its present kind")
 
 	f.schedule("delete digest").fails(exitUsage, "pass --yes")
 	require.Equal(t, "schedule digest deleted\n", f.schedule("delete digest --yes --why retired").ok())

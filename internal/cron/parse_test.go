@@ -162,7 +162,8 @@ func TestStandardSyntaxStaysLenient(t *testing.T) {
 	from := time.Date(2027, 1, 1, 0, 0, 1, 0, time.UTC)
 	for expr, wait := range map[string]time.Duration{
 		"*/90 * * * *": time.Hour - time.Second, "0 0 */2 * 1": 48*time.Hour - time.Second, "@every 1500ms": time.Second,
-		"@every 1h": time.Hour, "TZ=UTC @every 1ms": time.Second, "+1,,2 * * * *": 59 * time.Second, "TZ=EST 0 0 * * *": 5*time.Hour - time.Second,
+		"@every 1h": time.Hour, "TZ=UTC @every 1ms": time.Second, "+1,,2 * * * *": 59 * time.Second,
+		"TZ=EST 0 0 * * *": 5*time.Hour - time.Second,
 	} {
 		s, err := cron.ParseStandard(expr)
 		require.NoError(t, err)

@@ -124,6 +124,9 @@ func TestOperatingASchedule(t *testing.T) {
 	b.click("Runs")
 	b.click(fmt.Sprint("#", root))
 	b.until(js(`location.hash === %s`, fmt.Sprint("#/trees/", root)))
+	b.visit(fmt.Sprint("/jobs/", root))
+	b.click("digest@eu")
+	b.seeExactly("h1", "digest@eu")
 
 	for role, controls := range map[api.Role][]string{api.RoleViewer: nil, api.RoleOperator: {"Trigger", "Backfill", "Pause"}} {
 		s.signIn("on-call", role)

@@ -110,6 +110,7 @@ function Details({ job }: { job: Job }) {
   const at = (time?: string | null) => time && <Time exact at={time} />;
   const { pending, completed, dead, cancelled } = job.children;
   const children = stateParts({ live: pending, completed, dead, cancelled });
+  const schedule = (job.meta as Record<string, string> | undefined)?.["coppice.schedule"];
   return (
     <div class="stack">
       <Card title="Details">
@@ -118,6 +119,7 @@ function Details({ job }: { job: Job }) {
             Queue: job.queue,
             Tree: <TreeLink id={job.tree} />,
             Parent: job.parent && <JobLink id={job.parent} />,
+            Schedule: schedule && <a href={href(`/schedules/${schedule}`)}>{schedule}</a>,
             Reason: job.reason && reasonLabel(job.reason),
             Subject: job.subject && <a href={href("/dead-letters", { tab: "entries", subject: job.subject })}>{job.subject}</a>,
             Origin: job.origin,
