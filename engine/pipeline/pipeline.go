@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 	"slices"
+	"time"
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/tree"
@@ -71,10 +72,31 @@ func (r *Results[T]) All(ctx context.Context) iter.Seq2[engine.Result[T], error]
 	return engine.Results[T](ctx, r.Children)
 }
 
+// Signal is the output of an [Await].
+type Signal[In, Payload any] struct {
+	Input   In      `json:"input"`   // the output of the stage before
+	Payload Payload `json:"payload"` // the zero value if the signal had none
+}
+
+// Await adds a stage that waits for the signal with the stage's name, such as an approval. It is a [tree.WaitFor] step,
+// and takes its options, including [tree.Prompt]. A rejection or the timeout, which is none if zero, makes it a dead
+// letter, and a retry waits again.
+func Await[Payload any, A tree.Args, In any](
+	p *Pipeline[A, In], name string, timeout time.Duration, options ...tree.Option,
+) *Pipeline[A, Signal[In, Payload]] {
+	return &Pipeline[A, Signal[In, Payload]]{with(p.stages, stage{name: name, form: await, timeout: timeout}, options)}
+}
+
 // Node describes a run of the pipeline, which can be inserted, scheduled or made the child of another job. The options
-// apply to the pipeline's own job.
+// apply to the pipeline's own job. It expects the signals of its [Await] stages, so they may be sent early.
 func (p *Pipeline[A, Out]) Node(args A, options ...tree.Option) *tree.Node {
-	return tree.New(args, options...)
+	node := tree.New(args, options...)
+	for _, s := range p.stages {
+		if s.form == await {
+			node = node.With(tree.Expect(s.name))
+		}
+	}
+	return node
 }
 
 // Wait is [engine.Wait] for a run of the pipeline. It returns the output of the last stage.

@@ -136,7 +136,7 @@ func TestStreamRepeatsNoItem(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	item := strings.Repeat("x", 300) // the list is larger than a result may be
-	items := pipeline.Stream(pipeline.New[Report](), "list", func(_ context.Context, j *job, _ engine.None, emit func(string, string) error) error {
+	list := func(_ context.Context, j *job, _ engine.None, emit func(string, string) error) error {
 		n, err := strconv.Atoi(j.Args.Text)
 		if err != nil {
 			return emit("", item)
@@ -150,7 +150,8 @@ func TestStreamRepeatsNoItem(t *testing.T) {
 			}
 		}
 		return nil
-	}, tree.Queue("cpu"))
+	}
+	items := pipeline.Stream(pipeline.New[Report](), "list", list, tree.Queue("cpu"))
 	p := pipeline.Merge(pipeline.Each(items, "count", counted(k, "count", countWords)), "sum", tallyOf)
 	k.work(registered(p))
 	requireOutput(k, p, k.insert(p.Node(Report{"0"})), tally{})

@@ -67,6 +67,8 @@ func (known versions) registerStages(reg *engine.Registry) error {
 		for i, s := range v.stages {
 			h := handler{v.kindOf(i), s.form == merge}
 			switch {
+			case s.form == await:
+				continue
 			case registered[h]:
 			case h.finalizes:
 				errs = append(errs, engine.Finalize(reg, known.runStage, engine.HandlerKind(h.kind)))

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/coppicehq/coppice/engine"
@@ -12,8 +13,9 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// run is one run of a pipeline. Its job has one child in each round: the job of a Then, or that of a Merge with the
-// jobs of its Stream and Each below it. The checkpoint lists the stages that the run began with.
+// run is one run of a pipeline. Its job has one child in each round: the job of a Then or an Await, or that of a
+// Merge with the jobs of its Stream and Each below it.
+// The checkpoint lists the stages that the run began with.
 type run struct {
 	*version
 	defaults
@@ -91,14 +93,23 @@ func (v *version) output(ctx context.Context, kids *engine.Children, round int) 
 		}
 		out = result.Value
 	}
-	return out, nil
+	if v.stages[v.rounds[round-1]].form != await {
+		return out, nil
+	}
+	signal := Signal[json.RawMessage, json.RawMessage]{Payload: out}
+	if round > 1 {
+		if signal.Input, err = v.output(ctx, kids, round-1); err != nil {
+			return nil, err
+		}
+	}
+	return tree.Encode(signal)
 }
 
 // start returns the fan-out of the round that follows done others.
 func (r run) start(done int, input json.RawMessage) error {
 	i := r.rounds[done]
 	key := tree.Key(r.stages[i].name)
-	if r.stages[i].form == single {
+	if r.stages[i].form != merge {
 		return engine.FanOut(r.node(i, stageArgs{Input: input}).With(key))
 	}
 	parent := r.node(i, stageArgs{}, deadPolicy(r.stages[i-1].options)).With(key).Add()
@@ -118,7 +129,12 @@ func (r run) start(done int, input json.RawMessage) error {
 // node describes a job of stage i. The stage's own options override the given ones.
 func (r run) node(i int, args stageArgs, options ...tree.Option) *tree.Node {
 	args.kind, args.Args, args.Version = r.kindOf(i), r.args, r.id
-	return tree.New(args, append(options, tree.Queue(r.Queue), tree.Priority(r.Priority))...).With(r.stages[i].options...)
+	s := r.stages[i]
+	options = slices.Concat(options, []tree.Option{tree.Queue(r.Queue), tree.Priority(r.Priority)}, s.options)
+	if s.form == await {
+		return tree.WaitFor(s.name, s.timeout, options...)
+	}
+	return tree.New(args, options...)
 }
 
 // item describes the job of stage i for a streamed item.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/payload"
@@ -20,6 +21,7 @@ const (
 	stream form = "stream"
 	each   form = "each"
 	merge  form = "merge"
+	await  form = "await"
 )
 
 // stage is a stage with its types erased.
@@ -27,7 +29,8 @@ type stage struct {
 	name    string
 	form    form
 	options []tree.Option
-	run     runFunc                                          // nil: the handler is missing
+	timeout time.Duration                                    // of an Await
+	run     runFunc                                          // nil for an Await
 	split   func(json.RawMessage) ([]json.RawMessage, error) // of an Each: turns its input into items
 }
 

@@ -86,12 +86,12 @@ func (v *version) checkStage(i int) error {
 	switch {
 	case slices.ContainsFunc(v.stages[:i], func(other stage) bool { return other.name == s.name }):
 		return errors.New("another stage has the same name")
-	case s.run == nil:
+	case s.run == nil && s.form != await:
 		return errors.New("the handler is nil")
 	case s.form == stream && (i+1 == len(v.stages) || v.stages[i+1].form != each):
 		return errors.New("a Stream must be followed by Each, because its items are not stored as a list")
 	}
-	plan, err := tree.NewFanOut(tree.New(stageArgs{kind: v.kindOf(i)}, s.options...))
+	plan, err := tree.NewFanOut(run{version: v, defaults: defaults{Queue: tree.DefaultQueue}}.node(i, stageArgs{}))
 	if invalid, ok := errors.AsType[*tree.InvalidError](err); ok {
 		return fmt.Errorf("%s: %s", invalid.Field, invalid.Problem)
 	}
@@ -99,7 +99,7 @@ func (v *version) checkStage(i int) error {
 		return err
 	}
 	switch spec := plan.Specs[0]; {
-	case spec.ChildKey != "" || spec.SealBy != 0:
+	case spec.ChildKey != "" || spec.SealBy != 0 && s.form != await:
 		return errors.New("tree.Key and tree.Open cannot be used, because the pipeline sets them")
 	case spec.DedupKey != "":
 		return errors.New("tree.Dedup cannot be used, because all runs would share the key; give it to the pipeline's job")

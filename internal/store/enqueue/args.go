@@ -29,8 +29,8 @@ type parentLink struct {
 	bulk   int64 // the parent's bulk operation; 0: none
 
 	subject, origin string // the parent's, which the new jobs inherit
-	level     int32 // the tree_level of its children; 0: the tree has no limit
-	treeLimit int32 // the parent's tree_limit
+	level           int32  // the tree_level of its children; 0: the tree has no limit
+	treeLimit       int32  // the parent's tree_limit
 }
 
 // specRows turns the arrays of specArgs into rows n, one per spec. In a select list, unnest streams its elements; in

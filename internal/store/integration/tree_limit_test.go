@@ -212,3 +212,31 @@ func TestTreeLimitBoundsTheLiveJobsOfADeepFanOut(t *testing.T) {
 	require.LessOrEqual(t, peak, limit*width*depth)
 	require.Greater(t, finalized, steps/20)
 }
+
+func TestClaimInALimitedTreeReadsNoParkedJobs(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	for _, analyzed := range []string{"never", "empty", "full"} {
+		k := newLimitedTrees(t)
+		k.DisableAutovacuum()
+		if analyzed == "empty" {
+			k.Exec(`ANALYZE coppice.jobs`)
+		}
+		k.MustInsert(limitedRoot(2, storetest.Tasks(5_000)...))
+		running := k.MustClaim(k.w, "default", 100)
+		k.Exec(`UPDATE coppice.jobs SET parked = true, followed = true, tree_parked = true WHERE state = 'ready'`)
+		k.Exec(`VACUUM coppice.jobs`)
+		if analyzed == "full" {
+			k.Exec(`ANALYZE coppice.jobs`)
+		}
+		k.complete(running[0])
+		recorded, recorder := k.WithRecorder()
+		got, err := recorded.Claim(t.Context(), storetest.ClaimRequest(k.w, "default", 10))
+		require.NoError(t, err)
+		require.Len(t, got.Jobs, 1)
+		k.complete(running[1])
+		for name, plan := range k.MustExplain(recorder.Sent, "force_generic_plan", true) {
+			require.Less(t, plan.RowsRead(), 100, "%s, analyzed %s", name, analyzed)
+		}
+	}
+}

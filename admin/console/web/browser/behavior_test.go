@@ -61,6 +61,7 @@ func TestConsole(t *testing.T) {
 		{"causes can be excluded from an action", testExclude},
 		{"a dead letter can be kept from retention", testKeep},
 		{"dead letters show their impact", testImpact},
+		{"a tree's limit is shown and changed", testTreeLimit},
 		{"encrypted args are named, and not edited without keys", testEncrypted},
 		{"a running job can be rescued", testRescue},
 		{"an open parent can be sealed", testSeal},

@@ -64,6 +64,7 @@ func (s *site) screens(t *testing.T) []screen {
 		{name: "children", view: archive, text: "oldest first", clicks: []string{"Expand All 400"}},
 		{name: "timeline", view: album + "?tab=timeline", text: incident.KindAlbum},
 		{name: "cancel", view: album, text: "cannot be undone", clicks: []string{"Cancel"}},
+		{name: "tree-limit", view: album, text: "across all queues", clicks: []string{"Set limit"}},
 		{name: "jobs", view: "/jobs", text: "0 of"},
 		{name: "search", view: "/jobs?tab=search&args=sales@@", text: "bad syntax"},
 		{name: "job", view: fmt.Sprint("/jobs/", s.Held[0]), text: "Held since"},

@@ -31,7 +31,7 @@ function LimitDialog({ tree, maxRunning }: Props) {
 export function LimitTree(props: Props) {
   return (
     <Button icon={Gauge} onClick={() => openDialog(<LimitDialog {...props} />)}>
-      Limit
+      Set limit
     </Button>
   );
 }
