@@ -42,7 +42,8 @@ func TestManualShowsOnlyCodeFromExamples(t *testing.T) {
 	comparedWhole := map[string]string{"README.md": "package main\n", "docs/recipes.md": "func TestWordsAreCounted("}
 	goBlock := regexp.MustCompile("(?ms)^```go\n(.*?)^```$")
 	for _, page := range []string{
-		"README.md", "docs/getting-started.md", "docs/trees.md", "docs/dead-letters.md", "docs/recipes.md", "docs/schedules.md", "docs/telemetry.md",
+		"README.md", "docs/getting-started.md", "docs/trees.md", "docs/dead-letters.md", "docs/recipes.md",
+		"docs/schedules.md", "docs/telemetry.md", "docs/service.md", "docs/hooks.md",
 	} {
 		blocks := goBlock.FindAllStringSubmatch(read(t, page), -1)
 		require.NotEmpty(t, blocks, page)
