@@ -68,7 +68,8 @@ func observeDatabase(t *Telemetry) {
 
 		scheduleLag:     m.gauge("coppice.schedule.lag", "s", "How long a schedule has been waiting for a scheduler.", math.Max, "schedule"),
 		scheduleFailing: m.gauge("coppice.schedule.failing", "", "1 if a schedule's latest tick could not be handled.", math.Max, "schedule"),
-		ticks:           m.counter("coppice.schedule.ticks", "{tick}", "Runs started and ticks not run, by all schedulers.", "schedule", "outcome"),
+		ticks: m.counter("coppice.schedule.ticks", "{tick}",
+			"Runs started and ticks not run, by all schedulers.", "schedule", "outcome"),
 
 		rows:      m.gauge("coppice.table.rows", "{row}", "The server's estimate of live and dead rows.", sum, "table", "state"),
 		size:      m.gauge("coppice.table.size", "By", "Size of a table with its indexes.", sum, "table"),
