@@ -283,11 +283,7 @@ func TestDoctorFindsEverySequenceThatACopyLeftBehind(t *testing.T) {
 		INSERT INTO {s}.marks (queue, group_keys, limit_keys) VALUES ('q', '{}', '{}');
 		INSERT INTO {s}.passes (name, host, pid) VALUES ('rescue', 'h', 1);
 		INSERT INTO {s}.bulks (matched, chunk, kind, state, actor, options, ids) VALUES (0, 1, 'retry', 'paused', 'ann', '{}', '{}');
-		INSERT INTO {s}.results (parent_id, child_id, round, kind) VALUES (1, 70, 1, 'kept no history');
-		INSERT INTO {s}.schedules (name, cron, zone, jitter_us, on_missed, window_us, pace, on_overlap, pause_on_failure, kind, queues, job,
-			version, cursor_at) VALUES ('s', '@daily', '', 0, 'skip', 0, 1, 'skip', false, 'k', '{q}', '{"kind": "k"}', '', now());
-		INSERT INTO {s}.schedule_runs (schedule, scheduled_at, through_at, ticks, cause, state)
-			VALUES ('s', now(), now(), 1, 'trigger', 'ended')`)
+		INSERT INTO {s}.results (parent_id, child_id, round, kind) VALUES (1, 70, 1, 'kept no history')`)
 	restart := f.text(`SELECT string_agg(format('ALTER SEQUENCE %I.%I RESTART', schemaname, sequencename), ` +
 		`';') FROM pg_sequences WHERE schemaname <> 'coppice'`)
 	sequences := strings.Count(restart, "RESTART")
