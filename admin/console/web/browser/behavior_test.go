@@ -65,6 +65,7 @@ func TestConsole(t *testing.T) {
 		{"encrypted args are named, and not edited without keys", testEncrypted},
 		{"a running job can be rescued", testRescue},
 		{"an open parent can be sealed", testSeal},
+		{"waiting steps can be approved and rejected", testSignals},
 		{"a queue's data can be hidden", testHide},
 		{"a queue's concurrency can be limited", testConcurrency},
 		{"the chart shows the sampled queue depth", testQueueDepth},

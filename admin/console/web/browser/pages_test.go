@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/chromedp/chromedp"
 	"github.com/stretchr/testify/assert"
@@ -43,6 +44,8 @@ func (s *site) screens(t *testing.T) []screen {
 		wide.Add(tree.New(anyJob{"file.compress", "{}"}))
 	}
 	archive := fmt.Sprint("/trees/", s.insert(t, wide))
+	gated := s.insert(t, tree.New(anyJob{"report.publish", "{}"}).Add(
+		tree.WaitFor("approve", 48*time.Hour, tree.Prompt("Publish the report for March, with 1,204 rows?"))))
 	s.reap(t)
 	k := s.fixture(t)
 	k.Exec(`UPDATE coppice.workers SET circuits = $2::text::json WHERE id = $1`, int64(k.Worker()),
@@ -69,6 +72,9 @@ func (s *site) screens(t *testing.T) []screen {
 		{name: "search", view: "/jobs?tab=search&args=sales@@", text: "bad syntax"},
 		{name: "job", view: fmt.Sprint("/jobs/", s.Held[0]), text: "Held since"},
 		{name: "insert", view: "/jobs", text: "Dedup key", clicks: []string{"Insert a job"}},
+		{name: "signals", view: "/signals", text: "Publish the report"},
+		{name: "gated", view: fmt.Sprint("/trees/", gated), text: "Publish the report"},
+		{name: "approve", view: fmt.Sprint("/jobs/", gated+1), text: "Optional JSON", clicks: []string{"Approve"}},
 		{name: "queues", view: "/queues", text: incident.QueueBilling},
 		{name: "settings", view: "/queues", text: "No limit", clicks: []string{"Settings of mail"}},
 		{name: "retention", view: "/queues", text: "Finished jobs", clicks: []string{"Settings of mail", "Change retention"}},

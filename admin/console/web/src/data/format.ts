@@ -101,6 +101,8 @@ export const reasons: Record<string, string> = {
   by_hand: "Moved manually",
   never_sealed: "Never sealed",
   effect_in_flight: "Step interrupted",
+  rejected: "Rejected",
+  signal_timeout: "No signal in time",
 };
 
 export function reasonLabel(reason: string): string {

@@ -9,6 +9,7 @@ import { DeadActions } from "./dead-letters";
 import { byIDs } from "./dead-selection";
 import { InsertDialog } from "./insert-dialog";
 import { LiveActions } from "./live-dialog";
+import { signalKind } from "./signals";
 
 type Job = Schema["Job"];
 
@@ -47,7 +48,7 @@ export function JobActions({ job }: { job: Job }) {
   });
   return (
     <>
-      {producer && (
+      {producer && job.kind !== signalKind && (
         <Button icon={CopyPlus} onClick={() => openDialog(<InsertDialog from={job} />)}>
           Duplicate
         </Button>
@@ -67,7 +68,7 @@ export function JobActions({ job }: { job: Job }) {
               Rescue
             </Button>
           )}
-          {!job.sealed && job.seal_by && (
+          {!job.sealed && job.seal_by && job.kind !== signalKind && (
             <Button icon={Lock} onClick={() => openDialog(<RepairDialog id={id} action="seal" />)}>
               Seal
             </Button>

@@ -12,6 +12,7 @@ import { Code, CopyButton, JobLink, Tags, Time, TreeLink } from "../ui/values";
 import { AuditList } from "./audit";
 import { DeadNeighbors } from "./dead-neighbors";
 import { JobActions } from "./job-actions";
+import { signalKind, WaitingSteps } from "./signals";
 
 type Job = Schema["Job"];
 
@@ -92,7 +93,7 @@ function Obstacle({ reason: { because, text, since, actor, why, key, worker, cou
 
 /** Says why a live job is not running. */
 function Explanation({ id }: { id: string }) {
-  const reasons = useQuery("/jobs/{id}/explain", { id }).data?.reasons ?? [];
+  const reasons = useQuery("/jobs/{id}/explain", { id }).data?.reasons.filter((reason) => reason.because !== "signal") ?? [];
   return (
     reasons.length > 0 && (
       <Notice tone={reasons.some((reason) => reason.because === "stalled") ? "warn" : "info"}>
@@ -197,6 +198,9 @@ export function JobPage({ id }: { id: string }) {
       <Loaded query={query} lines={8} missing={noSuchJob}>
         {(job) => (
           <>
+            {job.place === "live" && job.state === "waiting" && (job.kind === signalKind || !job.parent) && (
+              <WaitingSteps tree={job.tree} only={job.parent ? job.id : undefined} />
+            )}
             {job.place === "live" && <Explanation id={id} />}
             {job.place !== "live" && job.error && (
               <Notice tone={job.place === "dead" ? "bad" : "neutral"}>

@@ -1,4 +1,16 @@
-import { CircleCheck, CirclePause, CircleX, Cpu, GitBranch, ListChecks, RotateCcw, TriangleAlert, Unlink, type IconNode } from "lucide";
+import {
+  CircleCheck,
+  CirclePause,
+  CircleX,
+  Cpu,
+  GitBranch,
+  Hourglass,
+  ListChecks,
+  RotateCcw,
+  TriangleAlert,
+  Unlink,
+  type IconNode,
+} from "lucide";
 import type { ComponentChildren } from "preact";
 import type { Schema } from "../data/api";
 import { count, duration, label, plural } from "../data/format";
@@ -110,6 +122,18 @@ export function Findings({ status }: { status: Status }) {
           detail={`Waiting for dead letters, for up to ${duration(status.stalled_seconds)}.`}
         >
           <Button label="Show stalled trees" href={href("/trees", { state: "stalled" })}>
+            Show
+          </Button>
+        </Finding>
+      )}
+      {status.waiting_signals.count > 0 && (
+        <Finding
+          icon={Hourglass}
+          tone="info"
+          title={`${counted(status.waiting_signals, "signal")} awaited`}
+          detail="Steps that wait for an approval or another system."
+        >
+          <Button label="Show signals" href={href("/signals")}>
             Show
           </Button>
         </Finding>

@@ -15,6 +15,7 @@ import { byFilter } from "./dead-selection";
 import { noSuchJob } from "./job";
 import { LiveActions } from "./live-dialog";
 import { RetryDialog } from "./retry-dialog";
+import { WaitingSteps } from "./signals";
 import { Timeline } from "./timeline";
 import { LimitTree } from "./tree-limit";
 import { TreePicture } from "./tree-picture";
@@ -76,6 +77,7 @@ function Summary({ job, detail }: { job: Job; detail: Detail }) {
         <Legend parts={parts} atLeast={detail.states_at_least} />
       </div>
       <Bar large parts={parts} />
+      {job.place === "live" && <WaitingSteps tree={job.tree} />}
       <Obstacles job={job} blocker={detail.job.stalled_by} />
       {detail.orphans && (
         <Notice tone="warn">

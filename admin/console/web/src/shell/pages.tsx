@@ -11,6 +11,7 @@ import { OverviewPage } from "../pages/overview";
 import { QueuesPage } from "../pages/queues";
 import { SchedulePage } from "../pages/schedule";
 import { SchedulesPage } from "../pages/schedules";
+import { SignalsPage } from "../pages/signals";
 import { TreePage } from "../pages/tree";
 import { TreesPage } from "../pages/trees";
 import { WorkersPage } from "../pages/workers";
@@ -27,6 +28,7 @@ const pages = new Map<string, FunctionComponent<{ id: string }>>([
   ["/jobs/{id}", JobPage],
   ["/schedules", SchedulesPage],
   ["/schedules/{id}", SchedulePage],
+  ["/signals", SignalsPage],
   ["/queues", QueuesPage],
   ["/limits", LimitsPage],
   ["/workers", WorkersPage],

@@ -1,4 +1,4 @@
-import { CalendarClock, CircleX, Cpu, Gauge, Layers, LayoutDashboard, List, ListChecks, Network, ScrollText } from "lucide";
+import { CalendarClock, CircleX, Cpu, Gauge, Hourglass, Layers, LayoutDashboard, List, ListChecks, Network, ScrollText } from "lucide";
 
 /** The entries of the navigation. "g" followed by the key goes there. */
 export const sections = [
@@ -7,6 +7,7 @@ export const sections = [
   { path: "/trees", name: "Trees", icon: Network, key: "t" },
   { path: "/jobs", name: "Jobs", icon: List, key: "j" },
   { path: "/schedules", name: "Schedules", icon: CalendarClock, key: "s" },
+  { path: "/signals", name: "Signals", icon: Hourglass, key: "i" },
   { path: "/queues", name: "Queues", icon: Layers, key: "q" },
   { path: "/limits", name: "Limits", icon: Gauge, key: "l" },
   { path: "/workers", name: "Workers", icon: Cpu, key: "w" },

@@ -1,0 +1,133 @@
+import { Check, Hourglass, X } from "lucide";
+import { send, type Schema } from "../data/api";
+import { parseField } from "../data/json";
+import { useQuery } from "../data/query";
+import { href, useRoute } from "../data/route";
+import { useRows } from "../data/rows";
+import { useCan } from "../data/session";
+import { ActionDialog } from "../ui/action";
+import { Button } from "../ui/button";
+import { openDialog } from "../ui/dialog";
+import { Field, useForm } from "../ui/form";
+import { Card, Empty, Notice, Page } from "../ui/layout";
+import { List } from "../ui/loaded";
+import { JobLink, Time, TreeLink } from "../ui/values";
+
+type Step = Schema["WaitingSignal"];
+
+export const signalKind = "coppice.signal";
+
+/** The most steps that a tree's page shows. */
+const shownSteps = 3;
+
+function SignalDialog({ step, reject }: { step: Step; reject: boolean }) {
+  const [{ payload, note }, bind] = useForm({ payload: "", note: "" });
+  const verb = reject ? "Reject" : "Approve";
+  const run = async () => {
+    const body = { reject, reason: note.trim() || undefined, payload: payload.trim() ? parseField("Payload", payload) : undefined };
+    const sent = await send("post", "/jobs/{id}/signal", body, { params: { id: step.job } });
+    const done = reject ? "rejected" : "approved";
+    return sent.status === "repeated"
+      ? { message: `${sent.actor} had already ${done} job #${step.job}. Nothing changed.`, tone: "warn" as const }
+      : { message: `You ${done} job #${step.job}.` };
+  };
+  return (
+    <ActionDialog noReason title={`${verb} job #${step.job}`} confirm={verb} danger={reject} run={run}>
+      <Subject step={step} />
+      <p>{reject ? "The step becomes a dead letter. If it is retried, it waits again." : "The step completes. This cannot be undone."}</p>
+      {!reject && <Field label="Payload" rows={4} hint="Optional JSON, which becomes the step's result." {...bind("payload")} />}
+      <Field label="Note" placeholder="Optional; recorded in the audit log" {...bind("note")} />
+    </ActionDialog>
+  );
+}
+
+function Subject({ step }: { step: Step }) {
+  return (
+    <div>
+      <strong class="wrap">{step.name}</strong>
+      {step.prompt && <div class="wrap">{step.prompt}</div>}
+    </div>
+  );
+}
+
+function Answers({ step }: { step: Step }) {
+  return (
+    useCan("operate") && (
+      <div class="row">
+        <Button icon={X} onClick={() => openDialog(<SignalDialog reject step={step} />)}>
+          Reject
+        </Button>
+        <Button kind="primary" icon={Check} onClick={() => openDialog(<SignalDialog reject={false} step={step} />)}>
+          Approve
+        </Button>
+      </div>
+    )
+  );
+}
+
+/** Shows the steps of a tree that wait for a signal, or only the given one, with their answers. */
+export function WaitingSteps({ tree, only }: { tree: number; only?: number }) {
+  const page = only ? { cursor: String(BigInt(String(only)) - 1n), limit: 1 } : { limit: shownSteps };
+  const answer = useQuery("/signals", { tree, ...page }, { every: 3 }).data;
+  const steps = answer?.signals.filter((step) => !only || String(step.job) === String(only)) ?? [];
+  return (
+    <>
+      {steps.map((step) => (
+        <Notice key={String(step.job)} tone="warn">
+          <div class="row">
+            <div class="grow">
+              <Subject step={step} />
+              <div class="small">
+                <JobLink id={step.job} /> has waited for this signal since <Time exact at={step.since} />
+                {step.timeout_at && [", and times out at ", <Time key="timeout" exact at={step.timeout_at} />]}
+              </div>
+            </div>
+            <Answers step={step} />
+          </div>
+        </Notice>
+      ))}
+      {!only && Boolean(answer?.next) && <a href={href("/signals", { tree: String(tree) })}>Show all steps that wait for a signal</a>}
+    </>
+  );
+}
+
+export function SignalsPage() {
+  const tree = useRoute().query.get("tree");
+  const list = useRows(
+    "/signals",
+    { tree: tree ?? undefined },
+    (answer) => answer.signals,
+    (step) => String(step.job),
+    true,
+  );
+  return (
+    <Page title={tree ? `Signals of tree #${tree}` : "Signals"} summary="The steps that wait for a signal or an approval, oldest first.">
+      <Card flush>
+        <List
+          name="Waiting steps"
+          list={list}
+          empty={
+            <Empty icon={Hourglass} tone="good" title="Nothing waits for a signal">
+              Steps that wait for an approval or another system appear here.
+            </Empty>
+          }
+          columns={[
+            { name: "Signal", kind: "main", cell: (s) => <Subject step={s} /> },
+            { name: "Job", cell: (s) => <JobLink id={s.job} /> },
+            {
+              name: "Tree",
+              cell: (s) => (
+                <>
+                  <span>{s.tree_kind}</span> <TreeLink id={s.tree} />
+                </>
+              ),
+            },
+            { name: "Since", cell: (s) => <Time at={s.since} /> },
+            { name: "Times out", cell: (s) => (s.held ? "Held" : <Time at={s.timeout_at} />) },
+            { name: "Answer", kind: "actions", cell: (s) => <Answers step={s} /> },
+          ]}
+        />
+      </Card>
+    </Page>
+  );
+}
