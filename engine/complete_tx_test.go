@@ -292,7 +292,8 @@ func TestCompleteTxCommitsTheHandlersWritesOnce(t *testing.T) {
 					assert.Error(t, tx.Commit())
 					return nil, nil
 				}
-				_, err = tx.ExecContext(ctx, `SET LOCAL array_nulls = off; SET LOCAL timezone = 'Asia/Tokyo'; SET LOCAL enable_nestloop = off`)
+				_, err = tx.ExecContext(ctx,
+					`SET LOCAL array_nulls = off; SET LOCAL timezone = 'Asia/Tokyo'; SET LOCAL enable_nestloop = off`)
 				var before, after string
 				assert.NoError(t, errors.Join(err, tx.QueryRowContext(ctx, settings).Scan(&before), engine.CompleteSQLTx(ctx, tx, 2),
 					tx.QueryRowContext(ctx, settings).Scan(&after)))
@@ -322,7 +323,8 @@ func TestHandlerKeepsRunningAfterItsTransactionCompletedTheJob(t *testing.T) {
 	var began time.Time
 	id := k.insert(k.node(func(ctx context.Context, job *engine.JobInfo) (any, error) {
 		tx := k.open(job, "")
-		assert.NoError(t, errors.Join(tx.QueryRow(ctx, `SELECT clock_timestamp()`).Scan(&began), engine.CompleteTx(ctx, tx, 1), tx.Commit(ctx)))
+		assert.NoError(t, tx.QueryRow(ctx, `SELECT clock_timestamp()`).Scan(&began))
+		assert.NoError(t, errors.Join(engine.CompleteTx(ctx, tx, 1), tx.Commit(ctx)))
 		for range 4 { // each heartbeat finds that the claim is gone
 			beat := one[time.Time](k.fixture, `SELECT beat_at FROM coppice.workers`)
 			k.eventually(func() bool { return one[bool](k.fixture, `SELECT beat_at > $1 FROM coppice.workers`, beat) }, "no heartbeat")

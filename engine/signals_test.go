@@ -254,7 +254,8 @@ func TestSignals(t *testing.T) {
 			require.Equal(t, store.SignalKept, r.Status)
 			_, runErr := k.RunNow(t.Context(), root[1], engine.ScopeJob, by)
 			k.eventually(func() bool {
-				return one[bool](k.fixture, `SELECT count(*) > 0 FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`)
+				return one[bool](k.fixture, `SELECT count(*) > 0 FROM pg_stat_activity
+					WHERE datname = current_database() AND wait_event_type = 'Lock'`)
 			}, "the fan-out does not wait")
 			return errors.Join(err, runErr)
 		}))

@@ -100,7 +100,8 @@ func (x *explainer) waiting() {
 	if !j.Sealed && j.Kind == tree.SignalKind {
 		o := Obstacle{Because: BecauseSignal}
 		x.queryRow([]any{&o.Key, &o.In, &o.Since}, `SELECT `+signals.NameSQL+`,
-				CASE WHEN `+signals.TimesOut+` THEN greatest(`+pgdb.NanosBetween("now()", "seal_by")+`, 1) ELSE 0 END, greatest(created_at, age_from)
+				CASE WHEN `+signals.TimesOut+` THEN greatest(`+pgdb.NanosBetween("now()", "seal_by")+`, 1) ELSE 0 END,
+				greatest(created_at, age_from)
 			FROM {s}.jobs WHERE id = $1::bigint`, int64(j.ID))
 		x.add(o)
 	} else if !j.Sealed {

@@ -20,7 +20,8 @@ func (s *server) signalRoutes() {
 	register(s, operation{
 		ID: "sendSignal", Method: http.MethodPost, Path: "/jobs/{id}/signal", Roles: operators, Scoped: true,
 		Summary: "Send a signal, approval or rejection",
-		Description: "The id is that of the waiting step, of an ancestor or of its tree. The reason is the note of an approval or rejection. " +
+		Description: "The id is that of the waiting step, of an ancestor or of its tree. " +
+			"The reason is the note of an approval or rejection. " +
 			"A signal that is expected may be sent before its step exists. The request is safe to repeat.",
 	}, sendSignal)
 }

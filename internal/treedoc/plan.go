@@ -26,9 +26,11 @@ func newPlan(path func(inPlan string) string, nodes ...*tree.Node) (*tree.Plan, 
 	if invalid, ok := errors.AsType[*tree.InvalidError](err); ok {
 		field := strings.ReplaceAll(invalid.Field, " ", "_")
 		field = cmp.Or(map[string]string{
-			"seal_by": "open", "due_time": "run_at", "signal": "wait_for.name", "prompt": "wait_for.prompt", "signal_timeout": "wait_for.timeout",
+			"seal_by": "open", "due_time": "run_at",
+			"signal": "wait_for.name", "prompt": "wait_for.prompt", "signal_timeout": "wait_for.timeout",
 		}[field], field)
-		problem := strings.NewReplacer("tree.NoTimeout", `"none"`, "tree.Dedup", "dedup_key", "tree.WaitFor", "wait_for").Replace(invalid.Problem)
+		problem := strings.NewReplacer("tree.NoTimeout", `"none"`, "tree.Dedup", "dedup_key", "tree.WaitFor", "wait_for").
+			Replace(invalid.Problem)
 		return nil, &Error{strings.TrimPrefix(path(invalid.Path)+"."+field, "."), problem}
 	}
 	return plan, err

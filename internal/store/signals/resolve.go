@@ -69,7 +69,8 @@ UNION ALL SELECT ` + jobColumns + `, '', false FROM {s}.history WHERE id = $1::b
 // candidatesSQL returns the steps named $3, and then the jobs that may expect the JSON string $4, among job $1 and its
 // live or dead descendants in tree $2. An empty name matches all. It reads the whole branch, by jobs_tree and dead_jobs_tree.
 const candidatesSQL = `WITH RECURSIVE branch AS (
-	SELECT ` + branchColumns + `, '' COLLATE "C" AS reason, (SELECT p.closing IS NOT NULL FROM {s}.jobs p WHERE p.id = j.parent_id) AS stopping
+	SELECT ` + branchColumns + `, '' COLLATE "C" AS reason,
+		(SELECT p.closing IS NOT NULL FROM {s}.jobs p WHERE p.id = j.parent_id) AS stopping
 	FROM {s}.jobs j WHERE id = $1::bigint
 	UNION ALL
 	SELECT ` + branchColumns + `, reason, false FROM {s}.dead_jobs WHERE id = $1::bigint
@@ -130,8 +131,10 @@ func (s session) resolve(ctx context.Context, to tree.ID, m message) (r Receipt,
 	switch {
 	case err != nil:
 		return r, target, err
-	case r.JobID != 0 && rejected != m.Reject:
-		return r, target, fmt.Errorf("%w: %s has already %s %q", ErrRefused, r.Actor, map[bool]string{true: "rejected", false: "sent"}[rejected], m.Name)
+	case r.JobID != 0 && rejected && !m.Reject:
+		return r, target, fmt.Errorf("%w: %s has already rejected %q", ErrRefused, r.Actor, m.Name)
+	case r.JobID != 0 && !rejected && m.Reject:
+		return r, target, fmt.Errorf("%w: %s has already sent %q", ErrRefused, r.Actor, m.Name)
 	case r.JobID != 0:
 		r.Status = Repeated
 		return r, target, nil
