@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
-	"sync/atomic"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/claim"
@@ -32,7 +31,6 @@ type jobAttempt struct {
 	backoff  tree.Backoff
 	started  time.Time       // zero if no hook observes the outcome
 	ctx      context.Context //nolint:containedctx // the handler's, whose values the hooks of a fan-out get
-	usedTx   atomic.Bool     // the handler called CompleteTx
 }
 
 // finished reports whether a handler whose context has ended still reached a result or a decision of its own. Any other

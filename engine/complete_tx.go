@@ -105,7 +105,7 @@ type txCompletions struct {
 
 // txCompletions returns the attempt's record, which the first call creates.
 func (j *JobInfo) txCompletions() *txCompletions {
-	j.attempt.usedTx.Store(true)
+	j.usedTx.Store(true)
 	c, _ := j.runner.completions.LoadOrStore(j.fence, &txCompletions{})
 	return c.(*txCompletions)
 }

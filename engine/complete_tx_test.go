@@ -126,7 +126,7 @@ func (k *txFixture) requireCountedOnce() {
 	require.NotContains(k.t, k.warnings.String(), "could not")
 }
 
-func TestCompleteTxCommitsTheHandlersWritesOnce(t *testing.T) {
+func TestCompleteTxCommitsTheHandlersWritesOnce(t *testing.T) { //nolint:tparallel // the subtests share a worker
 	t.Parallel()
 	k := newTxFixture(t, engine.WorkerConfig{})
 	background := context.Background()

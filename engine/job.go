@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"maps"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/claim"
@@ -35,6 +36,7 @@ type JobInfo struct {
 	attempt    *jobAttempt
 	fence      jobsql.Fence
 	steps      steps
+	usedTx     atomic.Bool // the handler called CompleteTx
 
 	undecrypted decryptFailure
 }

@@ -114,7 +114,7 @@ func (r *runner) concludeSafely(a *jobAttempt) {
 
 // conclude hands the outcome of a finished attempt to the settler. It calls no user code after doing so.
 func (r *runner) conclude(a *jobAttempt) {
-	if a.usedTx.Load() && r.concludeTx(a) {
+	if a.info.usedTx.Load() && r.concludeTx(a) {
 		return
 	}
 	if a.leave != nil {

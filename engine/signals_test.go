@@ -119,7 +119,7 @@ func (k *signalFixture) retry(t *testing.T, id tree.ID) {
 	require.Empty(t, got.Refused)
 }
 
-func TestSignals(t *testing.T) {
+func TestSignals(t *testing.T) { //nolint:tparallel // the subtests share a worker
 	t.Parallel()
 	k := newSignalFixture(newFixture(t))
 	by := engine.By{Actor: "test"}

@@ -16,7 +16,7 @@ func TestSignalIsShownRejectedAndSent(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	require.Contains(t, f.run("signal", "list").err, "no waiting steps found")
-	client, err := engine.NewClient(f.DB.Pool, engine.ClientConfig{})
+	client, err := engine.NewClient(f.Pool, engine.ClientConfig{})
 	require.NoError(t, err)
 	r, err := client.Insert(t.Context(),
 		tree.New(storetest.Task{}, tree.Expect("paid")).Add(tree.WaitFor("approve", time.Hour, tree.Prompt("Publish?\x1b[2J"))))
