@@ -127,7 +127,7 @@ func TestLabelsAreBounded(t *testing.T) {
 		"messaging_client_sent_messages_total": {4, 60}, "coppice_queue_jobs": {4 * 5, 30}, "coppice_dead_letters_recent": {4, 30},
 	} {
 		assert.LessOrEqual(t, len(s.named(name)), want.series, name)
-		assert.EqualValues(t, want.sum, s.named(name).sum(), name)
+		assert.Equal(t, want.sum, int(s.named(name).sum()), name)
 	}
 	assert.Contains(t, fmt.Sprint(s.named("coppice_attempts_total")), "kind=_other")
 }
@@ -141,7 +141,7 @@ func TestAFailingDatabaseIsAMetricAndNotAZero(t *testing.T) {
 	f.await(0)
 	before := f.scrape()
 	before.has(t, "coppice_queue_jobs queue=default state=ready 1", "coppice_health_status 0", "coppice_wakeups_failed_total 0")
-	assert.EqualValues(t, len(before.named("coppice_database_up")), before.named("coppice_database_up").sum())
+	assert.Len(t, before.named("coppice_database_up"), int(before.named("coppice_database_up").sum()))
 
 	f.Exec(`ALTER TABLE coppice.dead_changes RENAME TO gone`)
 	partly := f.scrape()

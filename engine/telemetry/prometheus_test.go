@@ -55,8 +55,8 @@ func TestAlertRules(t *testing.T) {
 	}
 	tests, manual := readFile(t, "testdata/alerts_test.yml"), readFile(t, "../../docs/telemetry.md")
 	for _, alert := range regexp.MustCompile(`alert: Coppice(\w+)`).FindAllStringSubmatch(readFile(t, "alerts.yml"), -1) {
-		assert.True(t, strings.Contains(tests, `"Coppice`+alert[1]+`"`), "%s never fires in a test", alert[1])
-		assert.True(t, strings.Contains(manual, "`"+alert[1]+"`"), "%s is not in the manual", alert[1])
+		assert.Contains(t, tests, `"Coppice`+alert[1]+`"`, "%s never fires in a test", alert[1])
+		assert.Contains(t, manual, "`"+alert[1]+"`", "%s is not in the manual", alert[1])
 	}
 }
 
@@ -126,7 +126,7 @@ func TestRulesDashboardAndManualNameExportedMetrics(t *testing.T) {
 	manual := readFile(t, "../../docs/telemetry.md")
 	for _, family := range regexp.MustCompile(`# TYPE (\S+)`).FindAllStringSubmatch(page, -1) {
 		assert.Regexp(t, metricName, family[1])
-		assert.True(t, strings.Contains(manual, "`"+family[1]+"`"), "%s is not in the manual", family[1])
+		assert.Contains(t, manual, "`"+family[1]+"`", "%s is not in the manual", family[1])
 	}
 	lint := command(t, "promtool", "check", "metrics")
 	lint.Stdin = strings.NewReader(page)
@@ -165,7 +165,7 @@ func (p prometheusServer) query(expr string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	defer response.Body.Close()
+	defer func() { _ = response.Body.Close() }()
 	var answer struct {
 		Error string
 		Data  struct{ Result []any }
