@@ -8,6 +8,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/enginetest"
+	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -98,4 +99,21 @@ func ExampleJob_RequireShape() {
 	//     resize completed
 	// -   resize completed
 	// +   resize dead key=notes.txt reason=fatal # the photo is corrupt
+}
+
+func ExampleEnv_RunFor() {
+	asTest(func(t testing.TB) {
+		env := enginetest.New(t, handlers(), enginetest.Config{
+			Schedules:     []schedule.Definition{{Name: "digest", Cron: "0 9 * * MON-FRI", Job: tree.New(Mail{Subject: "Digest"})}},
+			SchedulesFrom: time.Date(2026, time.March, 6, 12, 0, 0, 0, time.UTC), // a Friday
+		})
+		env.RunFor(t, 4*24*time.Hour)
+		env.Jobs(t).RequireShape(t, "mail completed x2")
+		for _, job := range env.Jobs(t) {
+			fmt.Println(job.Options.Meta[schedule.MetaTime])
+		}
+	})
+	// Output:
+	// 2026-03-09T09:00:00Z
+	// 2026-03-10T09:00:00Z
 }

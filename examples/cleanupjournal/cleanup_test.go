@@ -1,7 +1,6 @@
 package cleanupjournal
 
 import (
-	"context"
 	"os"
 	"path/filepath"
 	"testing"
@@ -10,29 +9,24 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
-	"github.com/coppicehq/coppice/internal/testcheck"
-	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/engine/enginetest"
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestMain(m *testing.M) { testdb.Main(m) }
-
-// fixture is a library with its own database.
+// fixture is a library with its own schema.
 type fixture struct {
 	*Library
-	*engine.Client
-	t  *testing.T
-	db *testdb.DB
+	t   *testing.T
+	env *enginetest.Env
 }
 
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	db := testdb.New(t)
-	client, err := engine.NewClient(db.Pool, engine.ClientConfig{Schema: db.Schema})
-	require.NoError(t, err)
-	f := &fixture{Library: &Library{Folder: t.TempDir(), Pool: db.Pool}, Client: client, t: t, db: db}
+	handlers := engine.NewRegistry()
+	env := enginetest.New(t, handlers, enginetest.Config{})
+	f := &fixture{Library: &Library{Folder: t.TempDir(), Pool: env.Pool()}, t: t, env: env}
 	require.NoError(t, f.Prepare(t.Context()))
-	t.Cleanup(func() { testcheck.AssertInvariants(t, client.Store()) })
+	require.NoError(t, f.Register(handlers))
 	return f
 }
 
@@ -47,32 +41,19 @@ func (f *fixture) has(path string) bool {
 	return err == nil
 }
 
-func (f *fixture) work() {
-	f.t.Helper()
-	reg := engine.NewRegistry()
-	require.NoError(f.t, f.Register(reg))
-	fast := tree.Backoff{Base: 20 * time.Millisecond, Factor: 1.5, Cap: time.Second}
-	w, err := engine.NewWorker(f.Client, reg, engine.WorkerConfig{Backoff: &fast, PollInterval: 10 * time.Millisecond})
-	require.NoError(f.t, err)
-	require.NoError(f.t, w.Start(f.t.Context()))
-	f.t.Cleanup(func() { require.NoError(f.t, w.Stop(context.Background())) })
-}
-
 func TestRemovingAnAlbumDeletesItsFiles(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.add("summer")
 	f.add("winter")
-	id, err := f.Remove(t.Context(), f.Client, "summer")
+	id, err := f.Remove(t.Context(), f.env.Client(), "summer")
 	require.NoError(t, err)
 	exists, err := f.Has(t.Context(), "summer")
 	require.NoError(t, err)
 	require.False(t, exists)
 	require.True(t, f.has("summer/a.png"), "until the job runs")
-	f.work()
-	removed, err := engine.Wait[int](t.Context(), f.Client, id)
-	require.NoError(t, err)
-	require.Equal(t, 5, removed)
+	f.env.Drain(t)
+	require.Equal(t, 5, enginetest.Result[int](t, f.env.Tree(t, id)))
 	require.False(t, f.has("summer"))
 	require.True(t, f.has("winter/small/c.png"))
 }
@@ -81,11 +62,11 @@ func TestAlbumRemainsIfItsJobCannotBeInserted(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.add("summer")
-	_, err := f.db.Pool.Exec(t.Context(), `ALTER TABLE coppice.jobs RENAME TO gone`)
+	_, err := f.Pool.Exec(t.Context(), `ALTER TABLE `+f.env.Schema()+`.jobs RENAME TO gone`)
 	require.NoError(t, err)
-	_, err = f.Remove(t.Context(), f.Client, "summer")
+	_, err = f.Remove(t.Context(), f.env.Client(), "summer")
 	require.ErrorContains(t, err, "remove summer")
-	_, err = f.db.Pool.Exec(t.Context(), `ALTER TABLE coppice.gone RENAME TO jobs`)
+	_, err = f.Pool.Exec(t.Context(), `ALTER TABLE `+f.env.Schema()+`.gone RENAME TO jobs`)
 	require.NoError(t, err)
 	exists, err := f.Has(t.Context(), "summer")
 	require.NoError(t, err)
@@ -97,24 +78,20 @@ func TestObsoleteCleanupIsSkippedAndRecorded(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.add("summer")
-	id, err := f.Remove(t.Context(), f.Client, "summer")
+	id, err := f.Remove(t.Context(), f.env.Client(), "summer")
 	require.NoError(t, err)
 	f.add("summer")
-	f.work()
-	_, err = engine.Wait[int](t.Context(), f.Client, id)
-	var skipped *engine.SkippedError
-	require.ErrorAs(t, err, &skipped)
-	require.Equal(t, "album summer is there again", skipped.Why)
+	require.Equal(t, "album summer is there again", f.env.Step(t, id).Require(t, engine.StatusSkipped).Message)
 	require.True(t, f.has("summer/a.png"))
-	row, err := f.Store().Job(t.Context(), id)
+	row, err := f.env.Client().Store().Job(t.Context(), id)
 	require.NoError(t, err)
 	require.True(t, row.Skipped)
 }
 
 func TestInterruptedCleanupCanBeRepeated(t *testing.T) {
 	t.Parallel()
+	f := newFixture(t)
 	for done := range 6 {
-		f := newFixture(t)
 		f.add("summer")
 		plan, err := f.plan("summer")
 		require.NoError(t, err)
@@ -134,19 +111,17 @@ func TestFailedCleanupIsRetriedUntilItSucceeds(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.add("summer")
-	id, err := f.Remove(t.Context(), f.Client, "summer")
+	id, err := f.Remove(t.Context(), f.env.Client(), "summer")
 	require.NoError(t, err)
 	// A file that is not in the plan keeps its folder from being removed.
 	stray := filepath.Join(f.Folder, "summer", "small", "stray.png")
 	require.NoError(t, os.WriteFile(stray, nil, 0o600))
-	f.work()
-	require.Eventually(t, func() bool {
-		errs, err := f.Store().Errors(t.Context(), id, 0)
-		return err == nil && len(errs) > 1
-	}, 2*time.Minute, time.Millisecond, "it fails, and is tried again")
+	f.env.RunFor(t, time.Hour)
+	require.Greater(t, f.env.Tree(t, id).Attempt, 1)
 	require.NoError(t, os.Remove(stray))
-	_, err = engine.Wait[int](t.Context(), f.Client, id)
-	require.NoError(t, err)
+	f.env.Inject(t, enginetest.OfKind(Cleanup{}.Kind()), enginetest.DeliverTwice())
+	f.env.Drain(t)
+	f.env.Tree(t, id).RequireShape(t, "cleanupjournal.cleanup completed")
 	require.False(t, f.has("summer"))
 }
 
@@ -155,29 +130,28 @@ func TestEitherTheAlbumOrItsJobExistsAfterACrash(t *testing.T) {
 	f := newFixture(t)
 	f.add("summer")
 	exec := func(sql string) {
-		_, err := f.db.Pool.Exec(t.Context(), sql)
+		_, err := f.Pool.Exec(t.Context(), sql)
 		require.NoError(t, err)
 	}
 	expect := func(album bool, jobs int) {
 		exists, err := f.Has(t.Context(), "summer")
 		require.NoError(t, err)
 		require.Equal(t, album, exists)
-		var n int
-		require.NoError(t, f.db.Pool.QueryRow(t.Context(), `SELECT count(*) FROM coppice.jobs`).Scan(&n))
-		require.Equal(t, jobs, n)
+		f.env.Jobs(t).RequireCount(t, jobs, enginetest.OfKind(Cleanup{}.Kind(), tree.MaxAttempts(maxAttempts)))
 	}
 	exec(`CREATE FUNCTION die() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 		PERFORM pg_terminate_backend(pg_backend_pid()), pg_sleep(60); RETURN NULL; END $$`)
+	jobs := f.env.Schema() + ".jobs"
 	// The session of Remove ends after its insert, after its delete, and in its commit.
-	for _, at := range [][2]string{{"coppice.jobs", "IMMEDIATE"}, {"cleanupjournal_albums", "IMMEDIATE"}, {"coppice.jobs", "DEFERRED"}} {
+	for _, at := range [][2]string{{jobs, "IMMEDIATE"}, {"cleanupjournal_albums", "IMMEDIATE"}, {jobs, "DEFERRED"}} {
 		exec(`CREATE CONSTRAINT TRIGGER die AFTER INSERT OR DELETE ON ` + at[0] + `
 			INITIALLY ` + at[1] + ` FOR EACH ROW EXECUTE FUNCTION die()`)
-		_, err := f.Remove(t.Context(), f.Client, "summer")
+		_, err := f.Remove(t.Context(), f.env.Client(), "summer")
 		require.ErrorContains(t, err, "remove summer")
 		exec(`DROP TRIGGER die ON ` + at[0])
 		expect(true, 0)
 	}
-	_, err := f.Remove(t.Context(), f.Client, "summer")
+	_, err := f.Remove(t.Context(), f.env.Client(), "summer")
 	require.NoError(t, err)
 	expect(false, 1)
 }

@@ -6,21 +6,19 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/internal/testcheck"
-	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/engine/enginetest"
 	"github.com/coppicehq/coppice/internal/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
-
-func TestMain(m *testing.M) { testdb.Main(m) }
 
 func TestRunPrintsEachStepOfTheRecovery(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	db := testdb.New(t)
+	env := enginetest.New(t, nil, enginetest.Config{})
 	var out strings.Builder
-	require.NoError(t, Run(t.Context(), db.Pool, db.Schema, &out))
+	require.NoError(t, Run(t.Context(), env.Pool(), env.Schema(), &out))
 	s := Server{}
 	mistyped := tree.Fingerprint(s.Send(mistyped).Error())
 	s.down.Store(true)
@@ -37,8 +35,32 @@ bulk retry of the other 89: canary
 still dead (fatal): "ann.example.com" is no address; resending to ann@example.com
 12 mailings completed, 0 letters are dead
 `, out.String())
-	st, err := store.New(db.Pool, db.Schema)
+}
+
+func TestRetryingOneLetterCompletesItsMailing(t *testing.T) {
+	t.Parallel()
+	server, handlers := &Server{}, engine.NewRegistry()
+	require.NoError(t, server.Register(handlers))
+	env := enginetest.New(t, handlers, enginetest.Config{})
+	id := env.Insert(t, mailing(1))
+
+	server.down.Store(true)
+	env.RunUntilBlocked(t, id)
+	dead := env.Tree(t, id)
+	dead.RequireShape(t, `
+		outage.mailing waiting
+		  outage.letter dead reason=attempts_spent x10`)
+
+	server.down.Store(false)
+	_, err := dlq.New(env.Client().Store()).Retry(t.Context(), dlq.By{Actor: "test"}, dlq.Options{}, dead.Children[0].ID)
 	require.NoError(t, err)
-	testcheck.AssertInvariants(t, st)
-	db.AssertNoDeadlocks(t)
+	env.Drain(t, id)
+	require.Equal(t, "10 letters sent", enginetest.Result[string](t, env.Tree(t, id)))
+}
+
+func TestAMistypedAddressIsNotRetried(t *testing.T) {
+	t.Parallel()
+	handlers := engine.NewRegistry()
+	require.NoError(t, new(Server).Register(handlers))
+	enginetest.Call(t, handlers, tree.New(Letter{mistyped}), enginetest.Input{}).Require(t, engine.StatusDead)
 }

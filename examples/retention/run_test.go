@@ -3,23 +3,21 @@ package retention
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/internal/testcheck"
-	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/engine/enginetest"
 	"github.com/coppicehq/coppice/internal/testspeed"
-	"github.com/coppicehq/coppice/store"
 )
-
-func TestMain(m *testing.M) { testdb.Main(m) }
 
 func TestRunPrintsWhatIsPurgedAndWhatIsKept(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	db := testdb.New(t)
+	env := enginetest.New(t, nil, enginetest.Config{})
 	var out strings.Builder
-	require.NoError(t, Run(t.Context(), db.Pool, db.Schema, &out))
+	require.NoError(t, Run(t.Context(), env.Pool(), env.Schema(), &out))
 	require.Equal(t, `all jobs have run; without a retention, dead letters are kept forever
   receipts   3 dead,  7 finished
   letters    1 dead,  9 finished
@@ -37,8 +35,21 @@ the issue has no live or dead jobs left, so its history is purged
   letters    0 dead,  0 finished
   issues     0 dead,  0 finished
 `, out.String())
-	st, err := store.New(db.Pool, db.Schema)
+}
+
+func TestAnIssueCompletesWhenItsDeadLetterIsPurged(t *testing.T) {
+	t.Parallel()
+	const day = 24 * time.Hour
+	env := enginetest.New(t, handlers(), enginetest.Config{})
+	_, err := dlq.New(env.Client().Store()).SetRetention(t.Context(), dlq.By{Actor: "test"}, letters, 90*day)
 	require.NoError(t, err)
-	testcheck.AssertInvariants(t, st)
-	db.AssertNoDeadlocks(t)
+	id := env.Insert(t, issue(1, 3))
+
+	env.RunFor(t, 89*day)
+	env.Tree(t, id).RequireShape(t, `
+		retention.issue waiting
+		  retention.letter completed x2
+		  retention.letter dead reason=fatal`)
+	env.RunFor(t, 2*day)
+	require.Equal(t, "2 letters sent, 1 given up", enginetest.Result[string](t, env.Tree(t, id)))
 }

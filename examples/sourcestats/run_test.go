@@ -1,7 +1,6 @@
 package sourcestats_test
 
 import (
-	"context"
 	"os"
 	"path/filepath"
 	"testing"
@@ -9,25 +8,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/engine/enginetest"
 	"github.com/coppicehq/coppice/examples/sourcestats"
-	"github.com/coppicehq/coppice/internal/testcheck"
-	"github.com/coppicehq/coppice/internal/testdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestMain(m *testing.M) { testdb.Main(m) }
-
+// newClient returns a client for sourcestats.Run, which starts its own worker.
 func newClient(t *testing.T) *engine.Client {
 	t.Helper()
-	db := testdb.New(t)
-	client, err := engine.NewClient(db.Pool, engine.ClientConfig{})
-	require.NoError(t, err)
-	t.Cleanup(func() {
-		require.NoError(t, client.Close(context.Background()))
-		testcheck.AssertInvariants(t, client.Store())
-		db.AssertNoDeadlocks(t)
-	})
-	return client
+	return enginetest.New(t, nil, enginetest.Config{}).Client()
 }
 
 func TestTreeOfJobsMatchesThePlainWalk(t *testing.T) {
@@ -63,4 +52,30 @@ func TestMissingFileStopsTheRun(t *testing.T) {
 	var dead *sourcestats.DeadError
 	require.ErrorAs(t, err, &dead)
 	require.ErrorContains(t, err, "died: open "+filepath.Join(root, "b", "one.go")+": no such file or directory (coppice tree show 1)")
+}
+
+func TestTheResultSurvivesLostWorkersAndSecondDeliveries(t *testing.T) {
+	t.Parallel()
+	root, handlers := sample(t), engine.NewRegistry()
+	require.NoError(t, sourcestats.Register(handlers))
+	env := enginetest.New(t, handlers, enginetest.Config{})
+	env.Inject(t, enginetest.OfKind(sourcestats.FileArgs{}.Kind()), enginetest.DeliverTwice(), enginetest.LoseWorker())
+	env.Inject(t, enginetest.OfKind(sourcestats.FolderArgs{}.Kind()), enginetest.LoseWorker(), enginetest.DeliverTwice())
+	node, _, err := sourcestats.Tree(root, 0)
+	require.NoError(t, err)
+	want, err := sourcestats.Walk(root, 0)
+	require.NoError(t, err)
+	require.NoError(t, sourcestats.Verify(enginetest.Result[sourcestats.FolderStats](t, env.Run(t, node)), want))
+}
+
+func TestAFolderCountsItsMissingChildren(t *testing.T) {
+	t.Parallel()
+	handlers := engine.NewRegistry()
+	require.NoError(t, sourcestats.Register(handlers))
+	file := enginetest.Child{Kind: sourcestats.FileArgs{}.Kind(), Key: "a.go", Result: sourcestats.FileStats{Lines: 7}}
+	attempt := enginetest.Call(t, handlers, tree.New(sourcestats.FolderArgs{Path: "."}, tree.OnDead(tree.Proceed)), enginetest.Input{
+		Children: []enginetest.Child{file, {Err: os.ErrNotExist}, {Cancelled: true}},
+	})
+	stats := enginetest.Result[sourcestats.FolderStats](t, attempt)
+	require.Equal(t, []int64{1, 7, 2}, []int64{stats.Files, stats.Lines, stats.Missing})
 }
