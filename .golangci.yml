@@ -406,6 +406,9 @@ linters:
       # Tests use fixed inputs, and their helpers may ignore contexts and parameters.
       - path: _test\.go
         linters: [gosec, noctx, unparam]
+      # The test kit's tests pass it a testing.TB that records failures. Those functions are tests, not helpers.
+      - path: ^engine/enginetest/.*_test\.go
+        linters: [thelper]
       # pglocal runs PostgreSQL's programs and creates files, some of which another account must read.
       - path: ^internal/pglocal/
         linters: [gosec]

@@ -153,11 +153,11 @@ func (in *Input) claim(s *tree.Spec) (c *claim.Claim, err error) {
 	for i, child := range in.Children {
 		switch {
 		case child.Round < 0 || in.Round > 0 && child.Round > in.Round:
-			return nil, fmt.Errorf("Children[%d] is in round %d, but Round is %d", i, child.Round, in.Round)
+			return nil, fmt.Errorf("the child Children[%d] is in round %d, but Round is %d", i, child.Round, in.Round)
 		case child.Err != nil && child.Cancelled, child.Result != nil && (child.Err != nil || child.Cancelled):
-			return nil, fmt.Errorf("Children[%d] may have only one of Result, Err and Cancelled", i)
+			return nil, fmt.Errorf("the child Children[%d] may have only one of Result, Err and Cancelled", i)
 		case child.Reason != "" && child.Err == nil:
-			return nil, fmt.Errorf("Children[%d] has a Reason but no Err", i)
+			return nil, fmt.Errorf("the child Children[%d] has a Reason but no Err", i)
 		case child.Err != nil:
 			c.Dead++
 		case child.Cancelled:

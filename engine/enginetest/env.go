@@ -148,6 +148,7 @@ func (e *Env) acquire(t testing.TB) (release func()) {
 }
 
 func (e *Env) close(t testing.TB) {
+	t.Helper()
 	ctx, cancel := operation()
 	defer cancel()
 	if e.worker != nil {

@@ -106,6 +106,7 @@ func checkFaults(faults []Fault) error {
 }
 
 func (e *Env) checkInjections(t testing.TB) {
+	t.Helper()
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, in := range e.injections {

@@ -137,6 +137,7 @@ type row struct {
 	Meta          map[string]string `json:"meta"`
 	OnDead        tree.DeadPolicy   `json:"on_dead"`
 	OnLost        tree.LostPolicy   `json:"on_lost"`
+	TreeLimit     int               `json:"tree_limit"`
 	Tolerate      int               `json:"tolerate_count"`
 	TolerateRatio float64           `json:"tolerate_ratio"`
 }
@@ -145,7 +146,7 @@ type row struct {
 func storedOptions() []string {
 	return []string{
 		"Queue", "Priority", "Delay", "DueAt", "MaxAttempts", "Timeout", "MaxAge", "Backoff", "DedupKey", "ChildKey", "Tags", "Meta",
-		"KeepFor", "OnDead", "Tolerate", "TolerateRatio", "OnLost", "GroupKey", "LimitKey", "Deadline", "SealBy",
+		"KeepFor", "OnDead", "Tolerate", "TolerateRatio", "OnLost", "GroupKey", "LimitKey", "Deadline", "SealBy", "MaxRunning",
 	}
 }
 
@@ -168,6 +169,9 @@ func (r *row) job(cipher payload.Cipher) *Job {
 		j.Options.Backoff = &tree.Backoff{
 			Base: millis(r.BackoffBase), Cap: millis(r.BackoffCap), Factor: r.BackoffFactor, Jitter: r.BackoffJitter,
 		}
+	}
+	if r.ParentID == 0 { // descendants have a copy
+		j.Options.MaxRunning = r.TreeLimit
 	}
 	if r.Keep != nil {
 		j.Options.KeepFor = new(millis(*r.Keep))

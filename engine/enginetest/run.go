@@ -79,6 +79,7 @@ func (e *Env) Step(t testing.TB, trees ...tree.ID) *Attempt {
 	if !ran {
 		t.Fatalf("enginetest: step: no job can run now\n%s", r.explain())
 	}
+	check(t, r.look(), "step") // the outcome may have failed a tree
 	return r.attempts[0]
 }
 
@@ -248,8 +249,8 @@ func (r *run) skip(d time.Duration) error {
 }
 
 func (r *run) tooManySteps(what string) error {
-	return fmt.Errorf("not finished after %d %s. A job may snooze or fan out forever: use RunFor for such a job, "+
-		"or raise Config.MaxSteps\n%s", r.config.MaxSteps, what, describeAttempts(r.attempts, 5))
+	return fmt.Errorf("not finished after %d %s. If a job snoozes or fans out forever, give RunFor a short time; "+
+		"otherwise raise Config.MaxSteps\n%s", r.config.MaxSteps, what, describeAttempts(r.attempts, 5))
 }
 
 // maxExplained is how many trees, and jobs in each, a message explains.

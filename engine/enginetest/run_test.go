@@ -12,10 +12,12 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/enginetest"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
+//nolint:gochecknoglobals // they are never changed
 var (
 	tester  = store.By{Actor: "test"}
 	errDown = errors.New("the server is down")
@@ -94,7 +96,10 @@ func TestDrain(t *testing.T) { //nolint:tparallel // the subtests share a schema
 		requireSkipped(t, env, 15*time.Minute, func() { require.Len(t, env.Drain(t), 2) })
 	})
 	t.Run("finishes a tree that fails fast", func(t *testing.T) {
-		env.Run(t, tree.New(Album{Photos: []string{"a.txt", "b"}}, tree.OnDead(tree.Fail))).RequireShape(t, `
+		id := env.Insert(t, tree.New(Album{Photos: []string{"a.txt", "b"}}, tree.OnDead(tree.Fail)))
+		env.Step(t, id).Require(t, engine.StatusFannedOut)
+		env.Step(t, id).Require(t, engine.StatusDead)
+		env.Tree(t, id).RequireShape(t, `
 			album dead
 			  resize dead reason=fatal
 			  resize dead reason=fail_fast`)
@@ -139,6 +144,7 @@ func TestDrainSaysWhyItCannotFinish(t *testing.T) {
 }
 
 func TestAdvanceAppliesTimeoutsAndRetention(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	env := enginetest.New(t, handlers(), enginetest.Config{})
 	var dead []tree.Reason
@@ -164,6 +170,7 @@ func setDeadRetention(ctx context.Context, env *enginetest.Env, keep time.Durati
 }
 
 func TestSkippingTimeClosesACircuit(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	reg := withTask(returning(1, nil), engine.Circuit(engine.CircuitConfig{Failures: 2, Cooldown: 30 * time.Minute}))
 	env := enginetest.New(t, reg, enginetest.Config{})

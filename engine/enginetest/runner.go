@@ -59,7 +59,7 @@ type script struct {
 func newRunner(client *engine.Client, reg *engine.Registry, config engine.WorkerConfig, store bridge.Store) (*runner, error) {
 	r := &runner{Store: store, cipher: pgdb.Of(client.Store()).Cipher(), timeout: defaultTimeout}
 	if i := slices.IndexFunc(config.Middleware, func(m engine.Middleware) bool { return m == nil }); i >= 0 {
-		return nil, fmt.Errorf("Middleware[%d] is nil", i) // the worker would report the index in the longer list
+		return nil, fmt.Errorf("the worker's Middleware[%d] is nil", i) // the worker would report the index in the longer list
 	}
 	config.Middleware = slices.Concat([]engine.Middleware{r.outermost}, config.Middleware, []engine.Middleware{r.innermost})
 	worker, err := engine.NewWorker(client, reg, config)

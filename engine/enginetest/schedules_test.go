@@ -10,10 +10,12 @@ import (
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/enginetest"
 	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
 func TestSchedulesTickAsTimePasses(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	var ticks []string
 	reg := withTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {

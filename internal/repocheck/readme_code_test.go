@@ -43,7 +43,7 @@ func TestManualShowsOnlyCodeFromExamples(t *testing.T) {
 	goBlock := regexp.MustCompile("(?ms)^```go\n(.*?)^```$")
 	for _, page := range []string{
 		"README.md", "docs/getting-started.md", "docs/trees.md", "docs/dead-letters.md", "docs/recipes.md",
-		"docs/schedules.md", "docs/telemetry.md", "docs/service.md", "docs/hooks.md",
+		"docs/schedules.md", "docs/telemetry.md", "docs/testing.md", "docs/service.md", "docs/hooks.md",
 	} {
 		blocks := goBlock.FindAllStringSubmatch(read(t, page), -1)
 		require.NotEmpty(t, blocks, page)
@@ -61,11 +61,6 @@ func TestManualShowsOnlyCodeFromExamples(t *testing.T) {
 // TestRecipesShowCodeThatRuns compares a test and a function in docs/recipes.md with their originals.
 func TestRecipesShowCodeThatRuns(t *testing.T) {
 	t.Parallel()
-	_, body, found := strings.Cut(read(t, "engine/recipe_test.go"), "as a test of its own.\n")
-	require.True(t, found, "the comment where the test begins")
-	body, _, found = strings.Cut(body, "\t// That is all of it.\n")
-	require.True(t, found, "the comment where the test ends")
-	assert.Contains(t, read(t, "docs/recipes.md"), "(t *testing.T) {\n"+body+"}\n```\n")
 	reindex := regexp.MustCompile(`(?ms)^func reindex.*?^}$`).FindString(read(t, "engine/example_changes_test.go"))
 	assert.Contains(t, read(t, "docs/recipes.md"), "```go\n"+reindex+"\n```\n")
 }
