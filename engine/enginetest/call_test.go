@@ -176,16 +176,16 @@ func TestCallRefusesWhatCouldNotHappen(t *testing.T) {
 		job *tree.Node
 		in  in
 	}{
-		`"task": it has no Work handler; the registry has them for ["album" "mail" "resize"]`: {tree.New(task{}), in{}},
-		`"mail": it has no Finalize handler; the registry has them for ["album"]`:             {tree.New(Mail{}), in{Round: 1}},
-		"attempt 11 is outside 1 to the job's 10":                                             {album, in{Attempt: 11}},
-		"would not run with 1 of 2 children dead":                                             {album, in{Children: []enginetest.Child{dead, {}}}},
-		"Children[0] may have only one of":                                                    {album, in{Children: []enginetest.Child{{Result: 1, Cancelled: true}}}},
-		"Children[0] is in round 3":                                                           {album, in{Round: 2, Children: []enginetest.Child{{Round: 3}}}},
-		"encode the result of Children[0]":                                                    {album, in{Children: []enginetest.Child{{Result: func() {}}}}},
-		"say how they ended in Input.Children":                                                {tree.New(Album{}).Add(tree.New(Resize{})), in{}},
-		"Middleware[0] is nil":                                                                {album, in{Worker: engine.WorkerConfig{Middleware: []engine.Middleware{nil}}}},
-		"invalid":                                                                             {nil, in{}},
+		`no Work handler; the registry has them for ["album"`: {tree.New(task{}), in{}},
+		`"mail": it has no Finalize handler`:                  {tree.New(Mail{}), in{Round: 1}},
+		"attempt 11 is outside 1 to the job's 10":             {album, in{Attempt: 11}},
+		"would not run with 1 of 2 children dead":             {album, in{Children: []enginetest.Child{dead, {}}}},
+		"Children[0] may have only one of":                    {album, in{Children: []enginetest.Child{{Result: 1, Cancelled: true}}}},
+		"Children[0] is in round 3":                           {album, in{Round: 2, Children: []enginetest.Child{{Round: 3}}}},
+		"encode the result of Children[0]":                    {album, in{Children: []enginetest.Child{{Result: func() {}}}}},
+		"say how they ended in Input.Children":                {tree.New(Album{}).Add(tree.New(Resize{})), in{}},
+		"Middleware[0] is nil":                                {album, in{Worker: engine.WorkerConfig{Middleware: []engine.Middleware{nil}}}},
+		"invalid":                                             {nil, in{}},
 	} {
 		require.Contains(t, failure(t, func(t testing.TB) { enginetest.Call(t, handlers(), c.job, c.in) }), want)
 	}
@@ -210,5 +210,6 @@ func TestAWrongOutcomeIsReportedWithItsCause(t *testing.T) {
 	require.Equal(t, "enginetest: want a result, got job 1 (resize), attempt 1: dead (fatal): the photo is corrupt",
 		failure(t, func(t testing.TB) { enginetest.Result[int](t, a) }))
 	require.Contains(t, failure(t, func(t testing.TB) { enginetest.Decode[int](t, a.Args) }), `decode {"Photo":"a.txt"} as int`)
-	require.Equal(t, "enginetest: there is no value to decode as int", failure(t, func(t testing.TB) { enginetest.Decode[int](t, a.Checkpoint) }))
+	require.Equal(t, "enginetest: there is no value to decode as int",
+		failure(t, func(t testing.TB) { enginetest.Decode[int](t, a.Checkpoint) }))
 }

@@ -115,7 +115,8 @@ func TestTheEndOfATestReportsWhatItLeftAndDropsItsSchemas(t *testing.T) {
 	t.Parallel()
 	other := enginetest.New(t, nil, enginetest.Config{})
 	stale := "enginetest_stale" + other.Schema()[len(other.Schema())-11:]
-	_, err := other.Pool().Exec(t.Context(), "CREATE TABLE jobs (); CREATE SCHEMA "+stale+"; COMMENT ON SCHEMA "+stale+" IS 'created 1000000000'")
+	_, err := other.Pool().Exec(t.Context(),
+		"CREATE TABLE jobs (); CREATE SCHEMA "+stale+"; COMMENT ON SCHEMA "+stale+" IS 'created 1000000000'")
 	require.NoError(t, err)
 
 	var schema string

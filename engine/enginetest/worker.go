@@ -108,7 +108,8 @@ func (w *worker) claim(ctx context.Context, queues []string, exclude []tree.ID) 
 
 // expireSQL ends a worker's lease, using workers_pkey, and locks that row. The lease gets no length, or the server's
 // recent start would extend it.
-const expireSQL = `UPDATE {s}.workers SET beat_at = now() - interval '1 hour', expires_at = now() - interval '1 hour' WHERE id = $1::bigint`
+const expireSQL = `UPDATE {s}.workers SET beat_at = now() - interval '1 hour', expires_at = now() - interval '1 hour'
+	WHERE id = $1::bigint`
 
 // lose lets the worker's lease expire during an attempt, and rescues the job as a reaper does.
 func (w *worker) lose(ctx context.Context) error {

@@ -92,10 +92,12 @@ func TestPricesArePublishedOnceAfterTheApproval(t *testing.T) {
 		    nightlyimport.load completed attempt=2
 		    nightlyimport.load completed attempt=1
 		  coppice.signal waiting key=approve`)
-	require.Equal(t, nightlyimport.Summary{Files: 2, Unreadable: 1, New: 4, Loaded: nightlyimport.Loaded{Rows: 4, Skipped: 1, Problems: []string{
+	loaded := nightlyimport.Loaded{Rows: 4, Skipped: 1, Problems: []string{
 		"Notes.CSV: not a price list: its first row must name the columns sku, name and price",
 		`north.csv: line 4: the price "ask" is not an amount such as 12.50`,
-	}}}, enginetest.Result[nightlyimport.Summary](t, run.Children[1]))
+	}}
+	require.Equal(t, nightlyimport.Summary{Files: 2, Unreadable: 1, New: 4, Loaded: loaded},
+		enginetest.Result[nightlyimport.Summary](t, run.Children[1]))
 	require.Empty(t, s.catalog(t))
 
 	require.Equal(t, 4, enginetest.Result[int](t, s.approve(t, run)))
