@@ -110,6 +110,14 @@ func TestDeclarations(t *testing.T) { //nolint:tparallel // the scenarios share 
 			require.Equal(f.t, []int{0, 1}, []int{f.runDue(f.Scheduler), f.runDue(shop)})
 			f.requireRuns("trigger running")
 		},
+		"a tick during the deployment is kept if the expression is only spelled differently": func(f *fixture) {
+			f.runDue(f.process("shop", f.version("1")))
+			f.travel(f.on(1).Add(time.Hour))
+			respelled := f.version("1")
+			respelled.Cron, respelled.Zone = "0 0 * * *", "UTC"
+			require.Equal(f.t, 1, f.runDue(f.process("shop", respelled)))
+			f.requireRuns("1 running")
+		},
 		"a tick during the deployment is kept, unless the expression changes": func(f *fixture) {
 			f.runDue(f.process("shop", f.version("1")))
 			f.travel(f.on(1).Add(time.Hour))

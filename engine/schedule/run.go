@@ -52,6 +52,10 @@ func (s *Scheduler) step(ctx context.Context, name string, force bool) (rows.Res
 	if result.Missed > 0 {
 		s.logger.WarnContext(ctx, "coppice: skipped missed ticks of a schedule", "schedule", name, "ticks", result.Missed)
 	}
+	for _, run := range result.Stalled {
+		s.logger.WarnContext(ctx, "coppice: a schedule starts no more runs until its stalled tree is retried or cancelled",
+			"schedule", name, "scheduled_at", run.ScheduledAt, "root_id", int64(run.JobID))
+	}
 	if result.Paused != "" {
 		s.logger.WarnContext(ctx, "coppice: paused a schedule after a failure", "schedule", name, "note", result.Paused)
 	}

@@ -33,7 +33,7 @@ type Config struct {
 	// PollInterval is how soon the scheduler notices changes made by other processes, from 10 ms to 30 seconds. It does
 	// not limit the precision of ticks. Zero means one second.
 	PollInterval time.Duration
-	// Logger gets failures, missed ticks and pauses on failure. Nil disables logging.
+	// Logger gets failures, missed ticks, pauses on failure and stalled runs that hold up ticks. Nil disables logging.
 	Logger *slog.Logger
 }
 

@@ -1,7 +1,9 @@
 package schedule_test
 
 import (
+	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -163,6 +165,20 @@ func TestOverlap(t *testing.T) { //nolint:tparallel // the scenarios share a dat
 			f.at(f.on(2))
 			f.at(f.on(3))
 			f.requireRuns("1 stalled", "2-3 overlap")
+		},
+		"a stalled tree that holds up ticks is logged once": func(f *fixture) {
+			var log strings.Builder
+			var err error
+			f.Scheduler, err = schedule.New(f.client, schedule.Config{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+			require.NoError(f.t, err)
+			f.create(schedule.Definition{Job: pipeline(), Missed: schedule.MissedAll, Window: 9 * day})
+			f.at(f.on(1))
+			f.kill(f.get().Last.JobID + 1)
+			f.at(f.on(2).Add(time.Hour))
+			f.at(f.on(3).Add(time.Hour))
+			f.requireRuns("1 stalled")
+			require.Equal(f.t, 1, strings.Count(log.String(), "until its stalled tree is retried or cancelled"), log.String())
+			require.Contains(f.t, log.String(), "root_id="+f.get().Last.JobID.String())
 		},
 		"a dead root is not, until it is retried": func(f *fixture) {
 			f.create(schedule.Definition{})

@@ -115,11 +115,23 @@ func (s *Schedule) parseFields(texts []string) error {
 	if err != nil {
 		return err
 	}
+	s.noteBursts(texts[0], texts[1], texts[2])
 	s.sets, s.bothPasses = *parsed.(*robfig.SpecSchedule), recurs(texts[:3])
 	if !s.fires() {
 		return errors.New("it never fires, because none of its months has such a day; choose an earlier day or another month")
 	}
 	return s.checkDays(numeric[3], numeric[5])
+}
+
+// noteBursts points out a * where 0 is usually meant, as in "* 2 * * *". A range, such as office hours, is taken to be intended.
+func (s *Schedule) noteBursts(second, minute, hour string) {
+	points := func(text string) bool { return text != "*" && text != "?" && !strings.Contains(text, "-") }
+	switch {
+	case second == "*" && points(minute):
+		s.notes = append(s.notes, "It fires every second of each minute that matches. To fire once, write 0 in the first field.")
+	case minute == "*" && points(hour):
+		s.notes = append(s.notes, "It fires every minute of each hour that matches. To fire once, write 0 for the minute.")
+	}
 }
 
 // recurs reports whether the fields for the time of day describe a recurrence, rather than fixed times.

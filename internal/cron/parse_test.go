@@ -144,6 +144,7 @@ func TestNotesExplainSurprisingTicks(t *testing.T) {
 	t.Parallel()
 	for expr, note := range map[string]string{
 		"*/7 * * * *": "not evenly spaced", "0 0 */2 * *": "every month", "0 0 1-7 * MON": "either", "0 0 31 * *": "lack the day",
+		"* 2 * * *": "every minute", "* */2 * * *": "every minute", "* */5 * * * *": "every second", "* 9-17 * * *": "", "* * * * * *": "",
 		"@every 1w": "1970", "TZ=Asia/Tokyo @every 24h": "1970",
 		"*/5 */6 * */3 *": "", "0 9-17/3 * * *": "", "0 0 31 1 *": "", "0 0 28-31 * *": "", "@every 6h": "",
 	} {

@@ -35,6 +35,14 @@ func (s *Schedule) String() string { return s.text }
 // Location returns the schedule's time zone. [Parse] accepts its name.
 func (s *Schedule) Location() *time.Location { return s.zone }
 
+// Equal reports whether two expressions differ at most in spelling, as @daily and "0 0 * * *" do, and are in the same zone.
+func (s *Schedule) Equal(other *Schedule) bool {
+	if s.every > 0 || other.every > 0 { // intervals ignore the zone
+		return s.every == other.every
+	}
+	return s.sets == other.sets && s.bothPasses == other.bothPasses && s.zone.String() == other.zone.String()
+}
+
 // Notes returns sentences about ticks that may surprise the expression's author, such as those of a step that does not divide the hour.
 func (s *Schedule) Notes() []string { return slices.Clone(s.notes) }
 

@@ -33,7 +33,7 @@ func (f Form) Apply(def *schedule.Definition, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	// Another spelling of the same expression would count as a new one, which drops the pending ticks.
+	// Another spelling of the same expression would count as a change.
 	if old, err := cron.Parse(def.Cron, def.Zone); err != nil || old.String() != expr.String() ||
 		old.Location().String() != expr.Location().String() {
 		def.Cron, def.Zone = expr.String(), expr.Location().String()

@@ -119,7 +119,7 @@ func (s *locked) redefine(ctx context.Context, p *Prepared, by jobsql.By) error 
 		return err
 	}
 	switch {
-	case p.def.Cron != s.Cron || p.def.Zone != s.Zone:
+	case !sameTicks(p.def, s.Definition):
 		reason := SkipMissed
 		if s.paused() {
 			reason = SkipPaused

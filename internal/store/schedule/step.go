@@ -71,6 +71,7 @@ type Result struct {
 	Started []Run  // oldest first
 	Missed  int64  // ticks that were dropped
 	Paused  string // the note, if a failure paused the schedule
+	Stalled []Run  // runs that have newly stalled, and so hold up later ticks
 }
 
 // step is one transaction that may start runs.
@@ -80,6 +81,7 @@ type step struct {
 	budget  <-chan time.Time // fires after stepBudget, and is then nil
 	job     []byte           // the document, once it was needed
 	started []*run
+	stalled []*run
 	note    string // if a failure paused the schedule
 }
 
@@ -108,6 +110,9 @@ func (r *Runner) Step(ctx context.Context, name string, force bool) (result Resu
 	if err == nil {
 		result = Result{Handled: true, Missed: result.Missed + s.TicksMissed, Paused: s.note}
 		result.Started = pgdb.Column(s.started, (*run).public)
+		if !s.paused() && (s.Overlap == OverlapSkip || s.Overlap == OverlapQueue) {
+			result.Stalled = pgdb.Column(s.stalled, (*run).public)
+		}
 		err = s.afterCommit(limited)
 	} else {
 		result = Result{}
@@ -152,6 +157,9 @@ func (s *step) observe(ctx context.Context) error {
 		}
 		if r.current.failed() && !r.State.failed() {
 			failed = r
+		}
+		if r.current == RunStalled {
+			s.stalled = append(s.stalled, r)
 		}
 		r.setState(r.current)
 	}

@@ -31,6 +31,16 @@ func newTiming(def Definition) (*timing, error) {
 	return &timing{def, parsed}, nil
 }
 
+// sameTicks reports whether two definitions have the same expression and zone, however these are spelled.
+func sameTicks(a, b Definition) bool {
+	x, errX := cron.Parse(a.Cron, a.Zone)
+	y, errY := cron.Parse(b.Cron, b.Zone)
+	if errX != nil || errY != nil {
+		return a.Cron == b.Cron && a.Zone == b.Zone
+	}
+	return x.Equal(y)
+}
+
 // next returns the first tick after a time and within the schedule's bounds, or zero if there is none.
 func (t *timing) next(after time.Time) time.Time {
 	if after.Before(t.def.Start) {
