@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -58,13 +59,25 @@ The ticks of the pause are recorded as skipped. To run them, use "coppice schedu
 			done := map[bool]string{true: "resumed", false: "was not paused"}[result.Changed]
 			if skipped := s.TicksSkipped - target.TicksSkipped; result.Changed && skipped > 0 {
 				defer a.hint("skipped during the pause: %s; to backfill, run coppice schedule backfill %s --from %s",
-					human.Plural(skipped, "tick"), s.Name, target.PausedAt.UTC().Format(time.RFC3339))
+					human.Plural(skipped, "tick"), s.Name, firstPausedTick(cmd.Context(), target).UTC().Format(time.RFC3339))
 			}
 			return a.writeResult(result, "schedule %s %s; %s", s.Name, done, describeNext(result.Schedule))
 		}),
 	}
 	a.addChangeFlags(cmd)
 	return cmd
+}
+
+// firstPausedTick returns where the ticks begin that a resume has just skipped. Those that were pending when the schedule was
+// paused are older than the pause.
+func firstPausedTick(ctx context.Context, target scheduleTarget) time.Time {
+	runs, _ := target.scheduler.Runs(ctx, target.Name, 0) // the resume has succeeded, and this is only for a hint
+	for _, run := range runs {
+		if run.Reason == schedule.SkipPaused {
+			return run.ScheduledAt
+		}
+	}
+	return target.PausedAt
 }
 
 func (a *App) scheduleTrigger() *cobra.Command {

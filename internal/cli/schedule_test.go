@@ -151,9 +151,12 @@ func testScheduleRun(t *testing.T, f *fixture) {
 	(<-ended).ok()
 	require.Contains(t, f.schedule("show weekly").ok(), "2 ticks: no scheduler handled them in time; through Sun")
 
+	require.NoError(t, schedules.SkipTime(t.Context(), pgdb.Of(f.store), 7*24*time.Hour))
+	pending := f.scheduleDetail("weekly").Schedule.Next[0]
 	f.schedule("pause weekly").ok()
 	require.NoError(t, schedules.SkipTime(t.Context(), pgdb.Of(f.store), 7*24*time.Hour))
-	require.Contains(t, f.schedule("resume weekly").err, "skipped during the pause: 1 tick; to backfill, run coppice schedule backfill weekly")
+	require.Contains(t, f.schedule("resume weekly").err,
+		"skipped during the pause: 2 ticks; to backfill, run coppice schedule backfill weekly --from "+pending.UTC().Format(time.RFC3339))
 
 	require.NoError(t, schedules.SkipTime(t.Context(), pgdb.Of(f.store), 7*24*time.Hour))
 	require.Empty(t, f.run("reaper", "run", "--no-schedules").err)
