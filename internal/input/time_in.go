@@ -6,8 +6,12 @@ import (
 )
 
 // TimeIn parses a [Time] as seen from now, and reads one without a zone in the given zone. A date alone is its first second or, if
-// endOfDay is set, its last.
+// endOfDay is set, its last. Since the zone is known, "yesterday", "today" and "tomorrow" are dates too.
 func TimeIn(text string, zone *time.Location, now time.Time, endOfDay bool) (time.Time, error) {
+	if days, ok := map[string]int{"yesterday": -1, "today": 0, "tomorrow": 1}[strings.ToLower(strings.TrimSpace(text))]; ok {
+		year, month, date := now.In(zone).Date()
+		text = time.Date(year, month, date+days, 0, 0, 0, 0, time.UTC).Format(time.DateOnly)
+	}
 	moment, err := Time(text)
 	if err != nil {
 		return time.Time{}, err
