@@ -95,10 +95,14 @@ func (t *Telemetry) judge(queues map[string]*gauges.Queue, schedules []gauges.Sc
 	for _, s := range schedules {
 		late(s.Lag, fmt.Sprintf("the schedule %q", s.Name))
 	}
+	silence := time.Since(t.created) // if no reaper has ever run
 	for _, p := range upkeep.Passes {
-		if p.Name == "rescue" && p.Lag >= reaperSilence {
-			report(Degraded, "no reaper has completed a rescue pass for %s", human.Duration(p.Lag))
+		if p.Name == "rescue" {
+			silence = p.Lag
 		}
+	}
+	if err == nil && silence >= reaperSilence {
+		report(Degraded, "no reaper has completed a rescue pass for %s", human.Duration(silence))
 	}
 	for _, status := range []Status{Degraded, Unhealthy} {
 		if len(problems[status]) > 0 {

@@ -52,6 +52,11 @@ func TestHealthFollowsTheLag(t *testing.T) {
 	assert.Equal(t, telemetry.Healthy, first.Status, "the work of a finalizer's children is not lag")
 	assert.Greater(t, health().Lag, first.Lag, "but its own wait is")
 
+	f.tel.Backdate(2 * time.Hour)
+	h = health()
+	require.Equal(t, telemetry.Degraded, h.Status, "no reaper has ever run")
+	assert.Contains(t, h.Problems[0], "no reaper has completed a rescue pass for 2h")
+
 	f.Exec(`INSERT INTO coppice.passes (name, pid, host, ended_at) VALUES ('rescue', 1, 'h', now() - interval '1 hour')`)
 	h = health()
 	assert.Equal(t, telemetry.Degraded, h.Status)

@@ -172,6 +172,14 @@ func TestAScrapeDoesNotWaitForALockedTable(t *testing.T) {
 	assert.Positive(t, s.named("coppice_database_read_duration_seconds").sum())
 }
 
+func TestALockedTableLeavesTimeForTheOtherParts(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	f := newFixture(t, telemetry.Config{Timeout: 12 * time.Second})
+	defer f.Lock(`LOCK TABLE coppice.schedules; SELECT 1`)() // no connection has prepared its statement yet
+	f.scrape().has(t, "coppice_database_up part=schedules 0", "coppice_database_up part=queues 1")
+}
+
 func TestReadingsAreSharedAndOptional(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)

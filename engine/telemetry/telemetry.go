@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -26,6 +27,7 @@ type Telemetry struct {
 	readings *readings
 	registry *prometheus.Registry // empty if there is a Config.MeterProvider
 	meter    *meter
+	created  time.Time
 }
 
 // New instruments a client, its workers, and the reapers that use [engine.Client.Store]. Call it once for a client; it applies
@@ -40,6 +42,7 @@ func New(client *engine.Client, config Config) (*Telemetry, error) {
 	}
 	db := pgdb.Of(client.Store())
 	t := &Telemetry{config: config, state: probe.Of(db), readings: newReadings(db, config), registry: prometheus.NewRegistry()}
+	t.created = time.Now()
 	provider := config.MeterProvider
 	if provider == nil {
 		if provider, err = prometheusProvider(t.registry); err != nil {

@@ -22,6 +22,7 @@ type Reader struct {
 // read runs steps in one snapshot.
 func (r Reader) read(ctx context.Context, o pgdb.TxOptions, steps ...pgdb.Step) error {
 	o.Snapshot, o.PoolWait = true, pgdb.ShortPoolWait
+	o.Timeout = r.Timeout + r.Timeout/4 // statements are prepared before the server's limit is set, and that waits for locks too
 	return r.DB.Batch(ctx, o, append([]pgdb.Step{pgdb.CancelAfter(r.Timeout)}, steps...)...)
 }
 
