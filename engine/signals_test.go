@@ -237,6 +237,18 @@ func TestSignals(t *testing.T) { //nolint:tparallel // the subtests share a work
 		require.NotContains(t, string(k.await(root, tree.Completed).Meta), "early")
 	})
 
+	t.Run("a job that is replaced drops its early signal, and keeps the next", func(t *testing.T) {
+		node := tree.New(task{0}, tree.Expect("ok"), tree.Dedup("replaced"), tree.OnDuplicate(tree.Replace), tree.Delay(time.Hour))
+		root := k.insert(node).ID
+		k.send(t, root, rejectionOfOK(), store.SignalKept)
+		require.Equal(t, root, k.insert(node).ID)
+		require.Equal(t, "ada", k.send(t, root, signalOK(7), store.SignalKept).Actor)
+		k.send(t, root, signalOK(8), store.SignalRepeated)
+		_, err := k.RunNow(t.Context(), root, engine.ScopeJob, by)
+		require.NoError(t, err)
+		k.requireResult(t, root, 7)
+	})
+
 	t.Run("an early rejection applies once", func(t *testing.T) {
 		root, start := k.later(0)
 		k.send(t, root, rejectionOfOK(), store.SignalKept)

@@ -89,8 +89,9 @@ ORDER BY NOT ` + isStep + `, state = 'dead', id LIMIT 10`
 const branchColumns = `id, root_id, parent_id, kind, state, pending, dead, closing,
 	CASE WHEN ` + isStep + ` OR ` + mayExpect + ` THEN meta END AS meta`
 
-// earlierSQL returns the latest signal named $3 in tree $2 that was for job $1 or a descendant. It uses audit_tree.
-const earlierSQL = `SELECT job_id, actor, at, (detail ->> 'rejected')::boolean FROM {s}.audit
+// earlierSQL returns the latest signal named $3 in tree $2 that was for job $1 or a descendant, and whether it has only
+// been kept so far. It uses audit_tree.
+const earlierSQL = `SELECT job_id, actor, at, (detail ->> 'rejected')::boolean, action = 'signal_early' FROM {s}.audit
 WHERE root_id = $2::bigint AND CASE WHEN action IN ('signal', 'signal_early') THEN detail ->> 'name' = $3::text
 	AND (job_id = $1::bigint OR (detail -> 'ancestors')::jsonb @> to_jsonb($1::bigint)) END
 ORDER BY id DESC LIMIT 1`
@@ -126,11 +127,13 @@ func (s session) resolve(ctx context.Context, to tree.ID, m message) (r Receipt,
 		return r, target, fmt.Errorf("%w: job %d, which waited for %q, is a dead letter (%s); retry it, and it waits again",
 			ErrRefused, dead[0].id, m.Name, dead[0].reason)
 	}
-	var rejected bool
-	err = s.query(ctx, earlierSQL, pgdb.ScanTxRow(&r.JobID, &r.Actor, &r.SentAt, &rejected), int64(to), int64(addressed.root), m.Name)
+	var rejected, early bool
+	err = s.query(ctx, earlierSQL, pgdb.ScanTxRow(&r.JobID, &r.Actor, &r.SentAt, &rejected, &early), int64(to), int64(addressed.root), m.Name)
 	switch {
 	case err != nil:
 		return r, target, err
+	case early && slices.ContainsFunc(found, func(j job) bool { return j.id == r.JobID && j.meta[EarlyPrefix+m.Name] == "" }):
+		r = Receipt{Name: m.Name, RootID: addressed.root, Actor: m.Actor} // a duplicate has replaced the job that kept it
 	case r.JobID != 0 && rejected && !m.Reject:
 		return r, target, fmt.Errorf("%w: %s has already rejected %q", ErrRefused, r.Actor, m.Name)
 	case r.JobID != 0 && !rejected && m.Reject:
