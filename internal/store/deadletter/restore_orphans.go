@@ -38,12 +38,16 @@ const (
 	detachedIDsSQL = `WITH RECURSIVE ` + orphanSubtreesSQL + ` SELECT id FROM subtree WHERE place = 'd'`
 	// detachSQL makes each orphan the root of a new tree containing its descendants in any table. It locks dead letters
 	// by ascending id; live jobs are already locked. It uses the primary keys, dead_jobs_tree, jobs_tree, history_tree,
-	// history_id and job_errors_job.
+	// history_id and job_errors_job. A new root takes the limit of the old one, since its own copy may be out of date.
 	detachSQL = `WITH RECURSIVE ` + orphanSubtreesSQL + `, ordered AS MATERIALIZED (SELECT * FROM subtree ORDER BY id
 		), moved_dead AS (
 			UPDATE {s}.dead_jobs p SET root_id = o.top,
 				parent_id = CASE WHEN p.id = o.top THEN NULL ELSE p.parent_id END,
-				parent_round = CASE WHEN p.id = o.top THEN NULL ELSE p.parent_round END
+				parent_round = CASE WHEN p.id = o.top THEN NULL ELSE p.parent_round END,
+				tree_limit = CASE WHEN p.id = o.top AND p.tree_limit IS NOT NULL THEN coalesce(
+					(SELECT r.tree_limit FROM {s}.jobs r WHERE r.id = o.root_id),
+					(SELECT r.tree_limit FROM {s}.dead_jobs r WHERE r.id = o.root_id),
+					(SELECT r.tree_limit FROM {s}.history r WHERE r.id = o.root_id LIMIT 1), p.tree_limit) ELSE p.tree_limit END
 			FROM ordered o WHERE p.id = ANY (ARRAY[o.id]) AND o.place = 'd'
 			RETURNING p.id, o.root_id AS old_root, o.top, p.queue
 		), moved_live AS (

@@ -13,7 +13,11 @@ WITH RECURSIVE subtree AS (
 		), moved_dead AS (
 			UPDATE "coppice".dead_jobs p SET root_id = o.top,
 				parent_id = CASE WHEN p.id = o.top THEN NULL ELSE p.parent_id END,
-				parent_round = CASE WHEN p.id = o.top THEN NULL ELSE p.parent_round END
+				parent_round = CASE WHEN p.id = o.top THEN NULL ELSE p.parent_round END,
+				tree_limit = CASE WHEN p.id = o.top AND p.tree_limit IS NOT NULL THEN coalesce(
+					(SELECT r.tree_limit FROM "coppice".jobs r WHERE r.id = o.root_id),
+					(SELECT r.tree_limit FROM "coppice".dead_jobs r WHERE r.id = o.root_id),
+					(SELECT r.tree_limit FROM "coppice".history r WHERE r.id = o.root_id LIMIT 1), p.tree_limit) ELSE p.tree_limit END
 			FROM ordered o WHERE p.id = ANY (ARRAY[o.id]) AND o.place = 'd'
 			RETURNING p.id, o.root_id AS old_root, o.top, p.queue
 		), moved_live AS (
