@@ -66,6 +66,9 @@ func (c *controlError) Error() string {
 
 func (c *controlError) Unwrap() error { return c.err }
 
+// Cancels lets package pipeline recognize [Cancel].
+func (c *controlError) Cancels() bool { return c.action == actCancel }
+
 // Fatal marks err, which may be nil, as an error that no retry can fix: the job goes to the dead-letter queue
 // immediately. Like the other control errors, it works anywhere in the chain of the handler's error. If there are
 // several, the outermost applies.

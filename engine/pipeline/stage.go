@@ -160,10 +160,11 @@ func list[A tree.Args, In, Item any](f func(context.Context, *engine.Job[A], In,
 				yield(nil, err)
 			}
 		})
+		if failed != nil {
+			return nil, abandon(ctx, job.JobInfo, failed)
+		}
 		notOpen, closed := errors.AsType[*engine.NotOpenError](err)
 		switch {
-		case failed != nil:
-			return nil, failed
 		case closed && notOpen.Sealed && notOpen.Closing == "":
 			return nil, nil // an earlier attempt ended the list, and the source has grown since
 		case errors.Is(err, tree.ErrInvalid):
@@ -173,6 +174,28 @@ func list[A tree.Args, In, Item any](f func(context.Context, *engine.Job[A], In,
 		}
 		return nil, nil
 	}
+}
+
+// controlError is an error of package engine that says what becomes of the job.
+type controlError interface {
+	error
+	Cancels() bool
+}
+
+// abandon returns the error of a Stream whose handler returned failed. If that cancels the job, nothing would seal the
+// merge, so abandon cancels it too.
+func abandon(ctx context.Context, job *engine.JobInfo, failed error) error {
+	if engine.Failed(failed) {
+		return failed
+	}
+	if control, ok := errors.AsType[controlError](failed); !ok || !control.Cancels() {
+		return failed
+	}
+	by := engine.By{Actor: job.Kind, Reason: tree.Clip(tree.CleanText(failed.Error(), tree.MaxErrorBytes), 200)}
+	if _, err := job.Client().Cancel(ctx, job.ParentID, engine.ScopeBranch, by); err != nil {
+		return fmt.Errorf("cancel the items and their merge: %w", err)
+	}
+	return failed
 }
 
 // split returns the items of a list. It decodes them as their type first, since not every slice encodes as an array.
