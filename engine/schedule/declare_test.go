@@ -1,14 +1,18 @@
 package schedule_test
 
 import (
+	"context"
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	rows "github.com/coppicehq/coppice/internal/store/schedule"
+	"github.com/coppicehq/coppice/internal/storetest"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -59,6 +63,32 @@ func TestDeclarations(t *testing.T) { //nolint:tparallel // the scenarios share 
 				require.Empty(f.t, refused)
 			}
 			require.Equal(f.t, []string{"schedule_create", "schedule_update"}, f.audited())
+		},
+		"nor is a restart of the server, by a process that starts after it": func(f *fixture) {
+			f.runDue(f.process("shop", f.version("1")))
+			f.runDue(f.process("shop", f.version("2")))
+			f.expire()
+			f.exec(`CREATE SCHEMA restarted; CREATE FUNCTION restarted.pg_postmaster_start_time() RETURNS timestamptz
+				LANGUAGE sql AS $$SELECT now()$$`)
+			config := f.db.Pool.Config()
+			config.ConnConfig.RuntimeParams["search_path"] = "restarted, pg_catalog"
+			pool, err := pgxpool.NewWithConfig(f.t.Context(), config)
+			require.NoError(f.t, err)
+			defer pool.Close()
+			client, err := engine.NewClient(pool, engine.ClientConfig{})
+			require.NoError(f.t, err)
+			old, err := schedule.New(client, schedule.Config{Owner: "shop", Schedules: []schedule.Definition{f.version("1")}})
+			require.NoError(f.t, err)
+
+			ctx, stop := context.WithCancel(f.t.Context())
+			defer stop()
+			ended := make(chan error, 1)
+			f.travel(f.on(1))
+			go func() { ended <- old.Run(ctx) }()
+			require.Eventually(f.t, func() bool { return f.get().RunsStarted > 0 }, storetest.Timeout, 10*time.Millisecond)
+			stop()
+			require.NoError(f.t, <-ended)
+			f.requireVersion("2")
 		},
 		"a schedule stops with the last process that declares it": func(f *fixture) {
 			old, next := f.process("shop", f.version("1")), f.process("shop")

@@ -123,6 +123,9 @@ func (l *loop) pass(ctx context.Context) (time.Duration, error) {
 			return 0, err
 		}
 		l.schemaChecked = true
+		if uptime, err := rows.Uptime(ctx, l.db); err == nil && l.interruptedAt.IsZero() { // not every server tells
+			l.interruptedAt = time.Now().Add(-uptime)
+		}
 	}
 	if err := l.declare(ctx); err != nil {
 		return 0, err
