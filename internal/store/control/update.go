@@ -59,8 +59,7 @@ func Release(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsq
 func releaseUpdate(scope Scope) update {
 	return update{
 		action: ActionRelease, where: `(held OR hold_below)`, wakes: true, repeat: scope != ScopeJob,
-		set: `held = false, hold_below = false, parked = false,
-			seal_by = CASE WHEN sealed THEN seal_by ELSE ` + jobsql.ExtendedSealBy + ` END`,
+		set: jobsql.Released,
 	}
 }
 

@@ -32,8 +32,7 @@ const (
 	// releaseSQL lifts the holds of live jobs ($1), as control.Release does, and audits the tops of their branches ($2).
 	// It returns the queues to wake. It uses jobs_pkey; the rows are already locked.
 	releaseSQL = `WITH released AS (
-			UPDATE {s}.jobs j SET held = false, hold_below = false, parked = false,
-				seal_by = CASE WHEN sealed THEN seal_by ELSE ` + jobsql.ExtendedSealBy + ` END
+			UPDATE {s}.jobs j SET ` + jobsql.Released + `
 			FROM unnest($1::bigint[]) AS u(id) WHERE j.id = ANY (ARRAY[u.id])
 			RETURNING j.id, j.root_id, j.state, j.queue, j.group_key, j.limit_key, j.tree_limit
 		), unpark_requests AS (

@@ -1,5 +1,7 @@
 package jobsql
 
+import "github.com/coppicehq/coppice/tree"
+
 // Stalled is true if a live job is stalled now. stalled_at alone is not enough, since it can outlast its cause. A
 // terminating job (closing) does not count, because it needs no operator's decision.
 const Stalled = `state = 'waiting' AND stalled_at IS NOT NULL AND closing IS NULL`
@@ -32,4 +34,12 @@ const (
 	// ExtendedSealBy is the seal deadline of an open job that is released now. It is capped because TimeToSeal includes
 	// earlier extensions.
 	ExtendedSealBy = `greatest(seal_by, now() + least(` + TimeToSeal + `, interval '1 day'))`
+	// Released is the SET list that lifts a job's holds. A step that waits for a signal gets its whole timeout again. Its
+	// age_from moves too, so that TimeToSeal remains that timeout.
+	Released = `held = false, hold_below = false, parked = false,
+		age_from = CASE WHEN ` + isSignalStep + ` THEN statement_timestamp() ELSE age_from END,
+		seal_by = CASE WHEN sealed THEN seal_by WHEN ` + isSignalStep + ` THEN statement_timestamp() + ` + TimeToSeal + `
+			ELSE ` + ExtendedSealBy + ` END`
+
+	isSignalStep = `kind = '` + tree.SignalKind + `'`
 )

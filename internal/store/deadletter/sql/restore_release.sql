@@ -1,6 +1,8 @@
 WITH released AS (
 			UPDATE "coppice".jobs j SET held = false, hold_below = false, parked = false,
-				seal_by = CASE WHEN sealed THEN seal_by ELSE greatest(seal_by, now() + least(greatest(seal_by - greatest(created_at, age_from, started_at), interval '1 minute'), interval '1 day')) END
+		age_from = CASE WHEN kind = 'coppice.signal' THEN statement_timestamp() ELSE age_from END,
+		seal_by = CASE WHEN sealed THEN seal_by WHEN kind = 'coppice.signal' THEN statement_timestamp() + greatest(seal_by - greatest(created_at, age_from, started_at), interval '1 minute')
+			ELSE greatest(seal_by, now() + least(greatest(seal_by - greatest(created_at, age_from, started_at), interval '1 minute'), interval '1 day')) END
 			FROM unnest($1::bigint[]) AS u(id) WHERE j.id = ANY (ARRAY[u.id])
 			RETURNING j.id, j.root_id, j.state, j.queue, j.group_key, j.limit_key, j.tree_limit
 		), unpark_requests AS (
