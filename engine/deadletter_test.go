@@ -3,6 +3,7 @@ package engine_test
 import (
 	"context"
 	"encoding/json"
+	"sync"
 	"testing"
 	"time"
 
@@ -20,8 +21,8 @@ func TestDeadLetterKeepsEveryColumn(t *testing.T) {
 		err     error
 		changed map[string]any // by column: the value after the move
 	}{
-		"dead_jobs": {engine.Fatal(errBoom), map[string]any{"state": "dead", "dedup_key": nil, "circuit": nil, "unparked_at": nil}},
-		"history":   {engine.Cancel(errBoom), map[string]any{"state": "cancelled", "circuit": nil, "unparked_at": nil}},
+		"dead_jobs": {engine.Fatal(errBoom), map[string]any{"state": "dead", "dedup_key": nil}},
+		"history":   {engine.Cancel(errBoom), map[string]any{"state": "cancelled"}},
 	} {
 		t.Run(table, func(t *testing.T) {
 			t.Parallel()
@@ -41,14 +42,16 @@ func TestDeadLetterKeepsEveryColumn(t *testing.T) {
 				tree.Timeout(time.Hour), tree.MaxAge(2*time.Hour), tree.WithBackoff(tree.Backoff{Factor: 1.5}), tree.Dedup("d"),
 				tree.Key("k"), tree.Tags("a", "b,\"c\\"), tree.Meta("m", "n"), tree.KeepFor(3*time.Hour),
 				tree.OnDead(tree.Proceed), tree.OnLost(tree.LostDeadLetter)).Add()))
-			id := receive(t, running)
+			id, release := receive(t, running), sync.OnceFunc(func() { close(resume) })
+			defer release()
 			// The move must also keep the columns that no option sets.
 			k.exec(`UPDATE coppice.jobs SET age_from = now(), deadline_at = now() + interval '1 day', seal_by = now(),
 				stalled_at = now(), unparked_at = now(), completed = 1, cancelled = 2, removed = 3, lost = 4,
 				snoozes = 5, parent_round = 6, restores = 8, bulk_id = 9,
 				tolerate_count = 7, tolerate_ratio = 0.5, progress = 0.25, group_key = 'g', limit_key = 'l', effect = 'e',
 				checkpoint = '[1 ,2]', round_checkpoint = '[1]', steps = '{"s" : 1}', circuit = 'c', held = true,
-				hold_below = true, closing_by = 'b', closing_why = 'w' WHERE id = $1`, id)
+				hold_below = true, closing_by = 'b', closing_why = 'w', tree_limit = 10, tree_level = 1, tree_parked = false
+				WHERE id = $1`, id)
 			read := func(from string) (row map[string]any) {
 				text := one[string](k, `SELECT row_to_json(j)::text FROM coppice.`+from+` j WHERE id = $1`, id)
 				require.NoError(t, json.Unmarshal([]byte(text), &row))
@@ -62,9 +65,10 @@ func TestDeadLetterKeepsEveryColumn(t *testing.T) {
 					require.NotNil(t, v, "the test leaves %s empty", column)
 				}
 			}
-			close(resume)
+			release()
 			k.await(root.ID, tree.Completed)
 			gone := read(table)
+			live["circuit"], live["unparked_at"], live["tree_parked"] = nil, nil, nil
 			for column, v := range c.changed {
 				live[column] = v
 			}

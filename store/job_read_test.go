@@ -80,6 +80,7 @@ func TestJobReadsEveryColumn(t *testing.T) {
 		return got
 	}
 
+	want.Impact = tree.ImpactNone
 	live := want
 	live.Place, live.State, live.WorkerID, live.DedupKey = store.PlaceLive, tree.Running, storetest.ForestWorker, "d"
 	got := put("jobs", storetest.Row{"state": "running", "worker_id": storetest.ForestWorker, "dedup_key": "d"})
@@ -121,7 +122,7 @@ func TestJobWithoutOptionsReadsAsZeros(t *testing.T) {
 	got, err := f.Job(t.Context(), 80)
 	require.NoError(t, err)
 	require.Equal(t, store.JobRow{
-		Place: store.PlaceLive, ID: 80, RootID: 80, Kind: "k", Queue: "q", State: tree.Ready, CreatedAt: got.CreatedAt,
+		Impact: tree.ImpactNone, Place: store.PlaceLive, ID: 80, RootID: 80, Kind: "k", Queue: "q", State: tree.Ready, CreatedAt: got.CreatedAt,
 		RunAt: got.RunAt, Age: got.Age, MaxAttempts: 10, OnLost: "retry", ParentRound: 1, Sealed: true, OnDead: tree.Wait,
 		DedupKey: "d", Args: json.RawMessage("{}"),
 	}, *got)

@@ -90,8 +90,12 @@ func TestARunningJobCompletesAfterItsRowIsReencrypted(t *testing.T) {
 	c, rotated := f.client(ring(t, "a", "b")), f.client(ring(t, "b", "a"))
 	handlers := engine.NewRegistry()
 	engine.MustWork(handlers, func(ctx context.Context, job *engine.Job[payment]) ([2]int64, error) {
-		got, err := encryption.Reencrypt(ctx, rotated.Store(), by())
-		return [2]int64{got.Rewritten, int64(job.Attempt)}, err
+		for { // the row is skipped while the worker records the job's start
+			got, err := encryption.Reencrypt(ctx, rotated.Store(), by())
+			if err != nil || got.Remaining == 0 {
+				return [2]int64{got.Rewritten, int64(job.Attempt)}, err
+			}
+		}
 	})
 	f.work(c, handlers)
 	got, err := wait[[2]int64](f, c, f.insert(c, tree.New(payment{Card: secret})))

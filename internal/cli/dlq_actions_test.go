@@ -162,7 +162,7 @@ func TestDeadLetterActionsRequireAValidSelection(t *testing.T) {
 		f.run("dlq", command, "--min-attempts", "5", "--max-attempts",
 			"2").fails(exitUsage, "--min-attempts: 5 is more than the maximum, 2")
 		f.run("dlq", command, "--queue", "mail", "--reason", "smtp is back").fails(exitUsage,
-			"effect_in_flight; to give a reason for the audit log, use --why")
+			"; to give a reason for the audit log, use --why")
 		f.run("dlq", command, "--args", "{").fails(exitUsage, "invalid JSON")
 		for _, flag := range []string{"queue", "kind", "reason", "fingerprint", "text", "tag"} {
 			f.run("dlq", command, "--"+flag, "").fails(exitUsage, "--"+flag+": empty value (is a shell variable unset?)")

@@ -50,8 +50,8 @@ If dead letters or anything else in "coppice status" needs attention, doctor say
 with that summary. This does not affect the exit code.
 
 Notes do not affect the exit code either, but may explain why jobs are not running: silent workers,
-paused queues, held jobs, open circuits, due jobs without a worker, stalled trees, no reaper, overdue
-or failing schedules, long transactions, disabled autovacuum, or an encoding other than UTF-8.`,
+paused queues, held jobs, open circuits, due jobs without a worker, stalled trees, no reaper,
+overdue or failing schedules, long transactions, disabled autovacuum, or a non-UTF-8 encoding.`,
 		Example: `  coppice doctor
   coppice doctor --repair --why "a DELETE by hand"
   coppice doctor --history --rows 1000 --json`,

@@ -52,6 +52,9 @@ func TestInvalidCommandLinesAreUsageErrors(t *testing.T) {
 		if cmd.CommandPath() == "coppice dlq edit" {
 			words = append(words, "--priority", "1")
 		}
+		if strings.Contains(cmd.Use, "ID [NAME]") {
+			words = append(words, "1")
+		}
 		if strings.Contains(cmd.Use, "PRIORITY") {
 			want = `invalid number "surplus"`
 		} else if strings.Contains(cmd.Use, "IMPACT") {
