@@ -42,11 +42,13 @@ const rowColumns = `name, created_at, updated_at, cron, zone, start_at, end_at, 
 	paused_at, coalesce(paused_by, ''), coalesce(note, ''), cursor_at, paced_at, due_at, watching, covered, backfill::text,
 	runs_started, ticks_skipped, ticks_missed, coalesce(error, ''), error_at, clock_offset_us * 1000, clock_timestamp()`
 
-// utc scans a timestamp in UTC, and NULL as the zero time.
-type utc struct{ into *time.Time }
+// utcScanner scans a timestamp in UTC, and NULL as the zero time.
+type utcScanner struct{ into *time.Time }
+
+func utc(into *time.Time) utcScanner { return utcScanner{into} }
 
 // Scan implements sql.Scanner.
-func (u utc) Scan(value any) error {
+func (u utcScanner) Scan(value any) error {
 	at, ok := value.(time.Time)
 	if !ok && value != nil {
 		return fmt.Errorf("expected a finite time, got %v", value)
@@ -60,11 +62,11 @@ func scanRow(from pgx.Row, more ...any) (*row, error) {
 	r := new(row)
 	var backfill *string
 	targets := []any{
-		&r.Name, utc{&r.CreatedAt}, utc{&r.UpdatedAt}, &r.Cron, &r.Zone, utc{&r.Start}, utc{&r.End}, (*int64)(&r.Jitter), &r.Missed,
+		&r.Name, utc(&r.CreatedAt), utc(&r.UpdatedAt), &r.Cron, &r.Zone, utc(&r.Start), utc(&r.End), (*int64)(&r.Jitter), &r.Missed,
 		(*int64)(&r.Window), &r.Pace, &r.Overlap, &r.PauseOnFailure, &r.Kind, &r.Queues, &r.Owner, &r.version, &r.versions,
-		utc{&r.versionSeenAt}, utc{&r.seenAt}, utc{&r.removedAt}, utc{&r.PausedAt}, &r.PausedBy, &r.Note, utc{&r.cursor}, utc{&r.pacedAt},
-		utc{&r.dueAt}, &r.watching, (*[]int64)(&r.covered), &backfill, &r.RunsStarted, &r.TicksSkipped, &r.TicksMissed, &r.Error,
-		utc{&r.ErrorAt}, (*int64)(&r.offset), utc{&r.clock},
+		utc(&r.versionSeenAt), utc(&r.seenAt), utc(&r.removedAt), utc(&r.PausedAt), &r.PausedBy, &r.Note, utc(&r.cursor), utc(&r.pacedAt),
+		utc(&r.dueAt), &r.watching, (*[]int64)(&r.covered), &backfill, &r.RunsStarted, &r.TicksSkipped, &r.TicksMissed, &r.Error,
+		utc(&r.ErrorAt), (*int64)(&r.offset), utc(&r.clock),
 	}
 	err := from.Scan(append(targets, more...)...)
 	if errors.Is(err, pgx.ErrNoRows) {

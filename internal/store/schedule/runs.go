@@ -46,7 +46,7 @@ const runColumns = `r.id, r.scheduled_at, r.through_at, r.ticks, r.cause, r.stat
 func scanRun(from pgx.Row, more ...any) (*run, error) {
 	r := new(run)
 	targets := []any{
-		&r.ID, utc{&r.ScheduledAt}, utc{&r.Through}, &r.Ticks, &r.Cause, &r.State, &r.Reason, &r.JobID, utc{&r.StartedAt}, &r.overlap,
+		&r.ID, utc(&r.ScheduledAt), utc(&r.Through), &r.Ticks, &r.Cause, &r.State, &r.Reason, &r.JobID, utc(&r.StartedAt), &r.overlap,
 		&r.current, &r.closing,
 	}
 	err := from.Scan(append(targets, more...)...)
