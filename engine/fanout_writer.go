@@ -29,7 +29,7 @@ type fanOutWriter struct {
 
 func newFanOutWriter(env *workerEnv, handlers handlerSet, outcomes *settler.Settler) *fanOutWriter {
 	w := &fanOutWriter{workerEnv: env, handlers: handlers, settler: outcomes}
-	w.ctx, w.abandon = context.WithCancel(context.Background()) //nolint:gosec // shutdown calls abandon
+	w.ctx, w.abandon = context.WithCancel(context.Background())
 	return w
 }
 
