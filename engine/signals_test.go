@@ -194,6 +194,18 @@ func TestSignals(t *testing.T) { //nolint:tparallel // the subtests share a work
 		k.requireResult(t, r.ID, 111)
 	})
 
+	t.Run("a signal is no repeat if another branch expects it", func(t *testing.T) {
+		later := func() *tree.Node { return tree.New(task{}, tree.Expect("ok"), tree.Delay(time.Hour)) }
+		r := k.insert(tree.New(roll{}).Add(later(), later()))
+		k.send(t, r.IDs[1], signalOK(1), store.SignalKept)
+		k.refuses(t, r.ID, signalOK(1), store.ErrSignalRefused, "expects it too")
+		_, err := k.Cancel(t.Context(), r.IDs[2], engine.ScopeJob, by)
+		require.NoError(t, err)
+		k.send(t, r.ID, signalOK(1), store.SignalRepeated)
+		_, err = k.Cancel(t.Context(), r.ID, engine.ScopeTree, by)
+		require.NoError(t, err)
+	})
+
 	t.Run("after a rejection and a timeout, a retry waits again", func(t *testing.T) {
 		root, step := k.gated(tree.OnDead(tree.Fail))
 		k.send(t, root, rejectionOfOK(), store.SignalDelivered)

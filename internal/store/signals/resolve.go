@@ -89,9 +89,10 @@ ORDER BY NOT ` + isStep + `, state = 'dead', id LIMIT 10`
 const branchColumns = `id, root_id, parent_id, kind, state, pending, dead, closing,
 	CASE WHEN ` + isStep + ` OR ` + mayExpect + ` THEN meta END AS meta`
 
-// earlierSQL returns the latest signal named $3 in tree $2 that was for job $1 or a descendant, and whether it has only
-// been kept so far. It uses audit_tree.
-const earlierSQL = `SELECT job_id, actor, at, (detail ->> 'rejected')::boolean, action = 'signal_early' FROM {s}.audit
+// earlierSQL returns the latest signal named $3 in tree $2 that was for job $1 or a descendant, whether it has only
+// been kept so far, and the ancestors of its job as JSON. It uses audit_tree.
+const earlierSQL = `SELECT job_id, actor, at, (detail ->> 'rejected')::boolean, action = 'signal_early', detail ->> 'ancestors'
+FROM {s}.audit
 WHERE root_id = $2::bigint AND CASE WHEN action IN ('signal', 'signal_early') THEN detail ->> 'name' = $3::text
 	AND (job_id = $1::bigint OR (detail -> 'ancestors')::jsonb @> to_jsonb($1::bigint)) END
 ORDER BY id DESC LIMIT 1`
@@ -128,12 +129,18 @@ func (s session) resolve(ctx context.Context, to tree.ID, m message) (r Receipt,
 			ErrRefused, dead[0].id, m.Name, dead[0].reason)
 	}
 	var rejected, early bool
-	err = s.query(ctx, earlierSQL, pgdb.ScanTxRow(&r.JobID, &r.Actor, &r.SentAt, &rejected, &early), int64(to), int64(addressed.root), m.Name)
-	switch {
+	var ancestors string
+	earlier := pgdb.ScanTxRow(&r.JobID, &r.Actor, &r.SentAt, &rejected, &early, &ancestors)
+	err = s.query(ctx, earlierSQL, earlier, int64(to), int64(addressed.root), m.Name)
+	expecting := only(found, func(j *job) bool { return slices.Contains(j.expected(), m.Name) })
+	switch others := besides(expecting, to, r.JobID, ancestors); {
 	case err != nil:
 		return r, target, err
 	case early && slices.ContainsFunc(found, func(j job) bool { return j.id == r.JobID && j.meta[EarlyPrefix+m.Name] == "" }):
 		r = Receipt{Name: m.Name, RootID: addressed.root, Actor: m.Actor} // a duplicate has replaced the job that kept it
+	case r.JobID != 0 && len(others) > 0: // it may be meant for one of these, and so is no repeat
+		return r, target, fmt.Errorf("%w: job %d has received %q, and job %d expects it too; send it to one of them",
+			ErrRefused, r.JobID, m.Name, others[0].id)
 	case r.JobID != 0 && rejected && !m.Reject:
 		return r, target, fmt.Errorf("%w: %s has already rejected %q", ErrRefused, r.Actor, m.Name)
 	case r.JobID != 0 && !rejected && m.Reject:
@@ -142,7 +149,6 @@ func (s session) resolve(ctx context.Context, to tree.ID, m message) (r Receipt,
 		r.Status = Repeated
 		return r, target, nil
 	}
-	expecting := only(found, func(j *job) bool { return slices.Contains(j.expected(), m.Name) })
 	if len(expecting) == 0 {
 		return r, target, s.unknown(ctx, addressed, m.Name)
 	}
@@ -152,6 +158,17 @@ func (s session) resolve(ctx context.Context, to tree.ID, m message) (r Receipt,
 	target, err = single(expecting, m.Name, "expect")
 	r.Status, r.JobID = Kept, target.id
 	return r, target, err
+}
+
+// besides returns the jobs that expect a signal, other than its recipient and the recipient's ancestors. There are none if
+// the addressed job expects it, since that keeps it for all its descendants.
+func besides(expecting []job, addressed, recipient tree.ID, ancestors string) []job {
+	if len(expecting) == 0 || expecting[0].id == addressed {
+		return nil
+	}
+	var above []tree.ID
+	_ = json.Unmarshal([]byte(ancestors), &above) // empty if there is no recipient
+	return only(expecting, func(j *job) bool { return j.id != recipient && !slices.Contains(above, j.id) })
 }
 
 func only(jobs []job, keep func(*job) bool) []job {
