@@ -106,6 +106,7 @@ func testScheduleBackfill(t *testing.T, f *fixture) {
 	require.Equal(t, "would run 31 ticks from 2025-02-28 23:00:00 UTC to 2025-03-31 21:59:59 UTC; no changes made\n",
 		f.schedule(march+" --dry-run --pace 1/min").ok())
 	f.schedule(march+" --yes").fails(exitUsage, "invalid pace")
+	f.schedule(march+" --yes --pace 0").fails(exitUsage, "more than 0")
 	f.schedule(march+" --pace 4/h").fails(exitUsage, "This runs 31 ticks")
 	require.Nil(t, f.scheduleDetail("daily").Schedule.Backfill)
 

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-const expectedTime = "a time such as 2026-01-31, 2026-01-31 15:04 (UTC) or 2026-01-31T15:04+01:00, or an age such as 90m or 30d"
+const expectedTime = "a time such as 2026-01-31, 2026-01-31 15:04 or 2026-01-31T15:04+01:00, or an age such as 90m or 30d"
 
 // Moment is a time, or a distance from a clock that the caller reads later.
 type Moment struct {

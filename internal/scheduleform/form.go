@@ -55,7 +55,7 @@ func (f Form) Apply(def *schedule.Definition, now time.Time) error {
 	return cmp.Or(
 		set(&def.Jitter, "jitter", f.Jitter, orNone(f.Duration)),
 		set(&def.Window, "window", f.Window, orNone(f.Duration)),
-		set(&def.Pace, "pace", f.Pace, orNone(input.Rate)),
+		set(&def.Pace, "pace", f.Pace, orNone(parsePace)),
 		set(&def.Start, "start", f.Start, orNone(bound(false))),
 		set(&def.End, "end", f.End, orNone(bound(true))),
 		set(&def.Missed, "missed", f.Missed, missed),
@@ -101,6 +101,15 @@ func orNone[T any](parse func(string) (T, error)) func(string) (T, error) {
 	}
 }
 
+// parsePace refuses zero, which a definition takes for the default.
+func parsePace(text string) (float64, error) {
+	rate, err := input.Rate(text)
+	if err == nil && rate == 0 {
+		err = errors.New("it must be more than 0")
+	}
+	return rate, err
+}
+
 func missed(text string) (schedule.MissedPolicy, error) {
 	return input.Name("policy", text, []schedule.MissedPolicy{schedule.MissedLatest, schedule.MissedSkip, schedule.MissedAll})
 }
@@ -127,7 +136,7 @@ func Backfill(from, to, pace string, def schedule.Definition, now time.Time) (op
 	err = cmp.Or(
 		set(&options.From, "from", from, bound(false)),
 		set(&options.To, "to", to, bound(true)),
-		set(&options.Pace, "pace", pace, input.Rate),
+		set(&options.Pace, "pace", pace, parsePace),
 	)
 	if to == "" || options.To.After(now) {
 		options.To = now
