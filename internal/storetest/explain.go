@@ -134,7 +134,7 @@ func (k *Fixture) PagesWithMode(sent []Statement, mode string) map[string]int {
 			_, err = tx.Exec(k.T.Context(), settings)
 			require.NoError(k.T, err)
 		}
-		if ends || settings != "" {
+		if ends || settings != "" || strings.HasSuffix(st.SQL, "SAVEPOINT coppice") {
 			continue
 		}
 		pages[st.SQL] = max(pages[st.SQL], Explain(k.T, tx, st, "ANALYZE, BUFFERS, TIMING OFF, FORMAT JSON").Buffers())

@@ -1,6 +1,8 @@
 package deadletter_test
 
 import (
+	"maps"
+	"strings"
 	"testing"
 	"time"
 
@@ -105,7 +107,9 @@ func TestDeadLetterPagesUseIndex(t *testing.T) {
 			require.Len(t, got, l.rows, l.name)
 			custom, generic := f.AnalyzeLast()
 			for mode, p := range map[string]*storetest.Node{"custom": custom, "generic": generic} {
-				require.Equal(t, map[string]bool{l.index: true}, p.Scans(), "%s, %s, %s", l.name, statistics, mode)
+				scans := p.Scans()
+				maps.DeleteFunc(scans, func(scan string, _ bool) bool { return strings.Contains(scan, "origins") }) // a small table
+				require.Equal(t, map[string]bool{l.index: true}, scans, "%s, %s, %s", l.name, statistics, mode)
 				require.Equal(t, l.index == "dead_jobs_tree", p.Sorts(), "%s, %s, %s: only a tree is sorted", l.name, statistics, mode)
 				require.LessOrEqual(t, p.RowsRead(), l.read, "%s, %s, %s", l.name, statistics, mode)
 				require.LessOrEqual(t, p.Hit+p.Read, 2*l.read+20, "%s, %s, %s: pages", l.name, statistics, mode)
