@@ -117,7 +117,7 @@ func TestGroupsAndLimitsProgressWithoutHeadScans(t *testing.T) {
 					if hang.Load() {
 						<-held.Done()
 					}
-				case strings.Contains(sql, "ORDER BY j.priority") && strings.Contains(sql, "j.kind = ANY") &&
+				case strings.Contains(sql, "ORDER BY j.priority") && strings.Contains(sql, "j.kind = ANY ($") &&
 					!strings.Contains(sql, "only_id"):
 					return testdb.CutOff
 				}
