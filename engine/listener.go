@@ -32,7 +32,8 @@ func (l *listener) run(ctx context.Context) {
 				failures = 0
 				l.listening.Store(true)
 				l.logs.notListening.Recovered()
-				l.fetchers.wakeAll() // catch up on wake-ups missed while not listening
+				l.fetchers.wakeAll() // catch up on what was missed while not listening
+				withTimeout(l.fetchers.tryRefreshSettings)
 				withTimeout(l.applyDirectives)
 			},
 			Wake:    l.fetchers.wake,

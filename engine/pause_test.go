@@ -85,3 +85,26 @@ func TestResumeWakesWorkersThatMissedThePause(t *testing.T) {
 	require.NoError(t, err)
 	k.await(id, tree.Completed)
 }
+
+func TestAPauseThatWasMissedAppliesWhenTheListenerReconnects(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := newFixture(t)
+	resume := make(chan struct{})
+	defer close(resume)
+	k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
+		<-resume
+		return nil, nil
+	})
+	queues := map[string]engine.QueueConfig{tree.DefaultQueue: {MaxRunning: 1}}
+	w := k.work(engine.WorkerConfig{Queues: queues, PollInterval: time.Hour, Lease: time.Hour})
+	w.ForcePrefetch(tree.DefaultQueue)
+	_, err := k.InsertMany(t.Context(), tree.New(task{1}), tree.New(task{2}), tree.New(task{3}))
+	require.NoError(t, err)
+	running := func() int { return one[int](k, `SELECT count(*) FROM coppice.jobs WHERE state = 'running'`) }
+	k.eventually(func() bool { return running() > 1 && w.Health().Listening }, "nothing was prefetched")
+
+	k.exec(`UPDATE coppice.queues SET paused_at = now()`)
+	k.exec(`SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = current_database() AND query LIKE 'LISTEN%'`)
+	k.eventually(func() bool { return running() <= 1 }, "the prefetched jobs were not released")
+}
