@@ -13,7 +13,7 @@ import (
 func testImpact(t *testing.T, s *site, b *tab) {
 	t.Helper()
 	k, by := s.fixture(t), engine.By{Actor: "test"}
-	require.NoError(t, k.Store.SetImpacts(t.Context(), map[string]tree.Impact{"checkout": tree.ImpactBlocking}, by))
+	require.NoError(t, k.SetImpacts(t.Context(), map[string]tree.Impact{"checkout": tree.ImpactBlocking}, by))
 	var ids []tree.ID
 	for i, origin := range []string{"checkout", "search"} {
 		id := s.insert(t, tree.New(anyJob{"order", "{}"}, tree.Subject(fmt.Sprint("user:", i)), tree.Origin(origin)))

@@ -77,7 +77,7 @@ func TestOperatingASchedule(t *testing.T) {
 	b.click("Create")
 	b.seeExactly("h1", "digest@eu")
 	b.see("None: it is ended")
-	assert.Equal(t, job, string(stored().Document))
+	assert.Equal(t, job, string(stored().Document)) //nolint:testifylint // the bytes must be the same
 
 	b.click("Backfill")
 	b.fill("From", "2025-02-01")
