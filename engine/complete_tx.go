@@ -52,12 +52,16 @@ func CompleteSQLTx[R any](ctx context.Context, tx *sql.Tx, result R) error {
 
 func completeTx(ctx context.Context, tx pgdb.Tx, result any) error {
 	var done *settle.Completion
+	job := JobFrom(ctx)
 	defer func() { // also if the result's encoder panics
-		if done == nil && tx != nil {
-			pgdb.Abort(ctx, tx)
+		if done != nil || tx == nil {
+			return
+		}
+		pgdb.Abort(ctx, tx)
+		if job != nil && job.runner != nil { // a claim may have skipped a rescued job while the transaction had it locked
+			job.runner.client.Wake(job.Queue)
 		}
 	}()
-	job := JobFrom(ctx)
 	if job == nil || job.runner == nil {
 		return errors.New("coppice: there is no job to complete: the context is not that of a worker's handler")
 	}
