@@ -64,6 +64,7 @@ func (f *Tables) SeedDead(n int) {
 	}
 	_, err := f.FoldTallies(f.t.Context())
 	require.NoError(f.t, err)
+	awaitVacuumable(f.t, f.Pool())
 	f.Exec(`VACUUM ANALYZE {s}.dead_jobs`)
 }
 

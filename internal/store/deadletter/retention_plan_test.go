@@ -45,7 +45,7 @@ func TestPurgeDoesNotScanKeptDeadLetters(t *testing.T) {
 					require.Less(t, pages, 200, "pages of %s", sql)
 				}
 				k.Exec(`DELETE FROM coppice.dead_jobs WHERE NOT kept`)
-				k.Exec(`VACUUM coppice.dead_jobs`)
+				k.Vacuum(`coppice.dead_jobs`)
 			}
 			require.Greater(t, k.QueryInt(`SELECT pg_relation_size('coppice.dead_jobs') / 8192`), 1_000)
 		})

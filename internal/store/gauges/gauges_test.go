@@ -145,8 +145,7 @@ func TestReadsNoMorePagesAsTheTablesGrow(t *testing.T) {
 	defer k.Exec(`TRUNCATE coppice.jobs, coppice.dead_jobs`) // the parked jobs have nothing to wait for
 	pages := func() map[string]int {
 		must(k.FoldTallies(t.Context()))
-		k.Exec(`TRUNCATE coppice.dead_changes`) // another test's transaction may keep VACUUM from removing the folded rows
-		k.Exec(`VACUUM ANALYZE`)
+		k.Vacuum(`ANALYZE`)
 		st, recorder := k.WithRecorder()
 		r, ctx := reader(st, 20), t.Context()
 		require.NoError(t, errors.Join(storetest.ErrorOf(r.Queues(ctx)), storetest.ErrorOf(r.Dead(ctx)), storetest.ErrorOf(r.Orphans(ctx)),

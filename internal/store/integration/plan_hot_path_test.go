@@ -149,7 +149,7 @@ func TestHotPathPlansIgnoreStatistics(t *testing.T) {
 		k.SeedJobs(rows)
 		k.Exec(`DELETE FROM coppice.results; DELETE FROM coppice.dead_jobs WHERE queue = 'crowd'; DELETE FROM coppice.jobs WHERE queue = 'crowd'`)
 		k.MustInsert(tree.New(storetest.Task{}, tree.Delay(tree.MaxDuration)))
-		k.Exec(`VACUUM ANALYZE`)
+		k.Vacuum(`ANALYZE`)
 		requireHotPath(t, k, w, "one left and analysed") // like a quiet night before a burst in the morning
 	})
 	t.Run("analysed when all were running", func(t *testing.T) {

@@ -225,7 +225,7 @@ func TestClaimInALimitedTreeReadsNoParkedJobs(t *testing.T) {
 		k.MustInsert(limitedRoot(2, storetest.Tasks(5_000)...))
 		running := k.MustClaim(k.w, "default", 100)
 		k.Exec(`UPDATE coppice.jobs SET parked = true, followed = true, tree_parked = true WHERE state = 'ready'`)
-		k.Exec(`VACUUM coppice.jobs`)
+		k.Vacuum(`coppice.jobs`)
 		if analyzed == "full" {
 			k.Exec(`ANALYZE coppice.jobs`)
 		}

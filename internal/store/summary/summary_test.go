@@ -119,9 +119,9 @@ func TestStatusReadsNoMorePagesAsTheTablesGrow(t *testing.T) {
 	t.Parallel()
 	k := storetest.NewWithoutAutovacuum(t)
 	pages := func() map[string]int {
-		k.Exec(`VACUUM ANALYZE`)
 		_, err := k.FoldTallies(t.Context())
 		require.NoError(t, err)
+		k.Vacuum(`ANALYZE`)
 		st, recorder := k.WithRecorder()
 		for _, queues := range [][]string{nil, {"q"}} {
 			require.NoError(t, summary.ReadCounts(t.Context(), pgdb.Of(st), queues, 20))

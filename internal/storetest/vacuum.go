@@ -1,0 +1,31 @@
+package storetest
+
+import (
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/stretchr/testify/require"
+)
+
+// Vacuum runs VACUUM with the given arguments, once it can remove every dead row and mark every page all-visible. Tests
+// that count pages need that.
+func (k *Fixture) Vacuum(arguments string) {
+	k.T.Helper()
+	awaitVacuumable(k.T, k.DB.Pool)
+	k.Exec(`VACUUM ` + arguments)
+}
+
+// awaitVacuumable waits out the two things that hold VACUUM back on the shared server: asynchronous commits that are not
+// on disk yet, and older transactions in other tests' databases.
+func awaitVacuumable(t testing.TB, pool *pgxpool.Pool) {
+	t.Helper()
+	var xid string
+	require.NoError(t, pool.QueryRow(t.Context(), `SELECT pg_current_xact_id()::text,
+		set_config('synchronous_commit', 'on', true), pg_logical_emit_message(true, 'test', '')::text`).Scan(&xid, nil, nil))
+	require.Eventually(t, func() bool {
+		var oldest bool
+		err := pool.QueryRow(t.Context(), `SELECT pg_snapshot_xmin(pg_current_snapshot()) > $1::text::xid8`, xid).Scan(&oldest)
+		return err == nil && oldest
+	}, Timeout, 20*time.Millisecond, "another test keeps a transaction open")
+}
