@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// The keys of a job's metadata that hold its [Subject] and [Origin].
+// The keys of a job's metadata that hold its [Subject] and [Origin], for handlers and hooks that read them.
 const (
 	MetaSubject = "coppice.subject"
 	MetaOrigin  = "coppice.origin"
@@ -60,20 +60,6 @@ func checkSubjectAndOrigin(meta map[string]string) error {
 		}
 	}
 	return nil
-}
-
-// Below returns the plan for insertion below a job with the given subject and origin, each of which may be empty. Its jobs
-// inherit those that they lack. It does not change p.
-func (p *Plan) Below(subject, origin string) *Plan {
-	if subject == "" && origin == "" {
-		return p
-	}
-	out := *p
-	out.Specs = slices.Clone(p.Specs)
-	for i := range out.Specs {
-		out.Specs[i].inherit(subject, origin)
-	}
-	return &out
 }
 
 // inherit gives the spec the subject and origin that it lacks. It copies the metadata, which may be shared.

@@ -53,17 +53,6 @@ func Expect(names ...string) Option {
 	return func(s *Spec) { s.expect = append(slices.Clip(s.expect), names...) }
 }
 
-// SignalName returns the name of the signal that the job waits for, or "" if it is not a [WaitFor] step.
-func (s *Spec) SignalName() string {
-	if s.Kind != SignalKind {
-		return ""
-	}
-	return s.Meta[metaSignal]
-}
-
-// CheckSignalName returns an error if a signal's name is invalid.
-func CheckSignalName(name string) error { return checkName(name, MaxSignalNameBytes) }
-
 // checkSignals validates the signal settings, and stores the expected names in the metadata.
 func (s *Spec) checkSignals() error {
 	if len(s.expect) > 0 {
@@ -71,7 +60,7 @@ func (s *Spec) checkSignals() error {
 		_ = json.Unmarshal([]byte(s.Meta[metaExpect]), &earlier)
 		s.expect = append(earlier, s.expect...)
 		for _, name := range s.expect {
-			if err := CheckSignalName(name); err != nil {
+			if err := checkName(name, MaxSignalNameBytes); err != nil {
 				return fieldErrorf("expect", "%v", err)
 			}
 		}
@@ -89,7 +78,7 @@ func (s *Spec) checkSignals() error {
 		return nil
 	}
 	name, named := s.Meta[metaSignal]
-	switch err := CheckSignalName(name); {
+	switch err := checkName(name, MaxSignalNameBytes); {
 	case !named || s.SealBy == 0:
 		return fieldErrorf("kind", "%q is reserved for steps that wait for a signal; use tree.WaitFor", SignalKind)
 	case err != nil:

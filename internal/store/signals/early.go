@@ -51,7 +51,7 @@ const lockExpectingSQL = `SELECT j.* FROM unnest($1::bigint[]) AS u(job) CROSS J
 func LockExpecting(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parent tree.ID, plan *tree.Plan) (Expecting, error) {
 	var names map[string]bool
 	for i := range plan.Specs {
-		if name := plan.Specs[i].SignalName(); name != "" {
+		if name := awaitedBy(&plan.Specs[i]); name != "" {
 			if names == nil {
 				names = map[string]bool{}
 			}
@@ -85,7 +85,7 @@ func (x Expecting) Deliver(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *t
 	s := session{db, tx}
 	err = pgdb.WithFixedPlan(ctx, tx, func() error {
 		for i := range plan.Specs {
-			m := message{Name: plan.Specs[i].SignalName()}
+			m := message{Name: awaitedBy(&plan.Specs[i])}
 			if m.Name == "" || idOf(i) == 0 || !x.take(&m) {
 				continue
 			}

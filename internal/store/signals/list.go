@@ -70,7 +70,7 @@ const treeSizeSQL = `SELECT count(*) FROM (SELECT FROM {s}.jobs WHERE root_id = 
 // List returns a page of waiting steps by ascending id, and the After of the next page, or 0.
 func List(ctx context.Context, db *pgdb.DB, f Filter) (steps []Step, next tree.ID, err error) {
 	f.Limit = jobsql.PageSize(f.Limit)
-	if err := tree.CheckSignalName(f.Name); err != nil && f.Name != "" {
+	if err := checkName(f.Name); err != nil && f.Name != "" {
 		return nil, 0, fmt.Errorf("%w: the name %w", jobsql.ErrBadFilter, err)
 	}
 	for _, queue := range f.Queues {

@@ -92,7 +92,7 @@ func newMessage(db *pgdb.DB, d Delivery) (m message, err error) {
 	if err := (jobsql.By{Actor: d.Actor, Reason: d.Note}).Check(); err != nil {
 		return m, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	if err := tree.CheckSignalName(d.Name); err != nil && d.Name != "" {
+	if err := checkName(d.Name); err != nil && d.Name != "" {
 		return m, fmt.Errorf("%w: the name %w", ErrInvalid, err)
 	}
 	raw, err := tree.Encode(d.Payload)

@@ -1,0 +1,17 @@
+package signals
+
+import "github.com/coppicehq/coppice/tree"
+
+// checkName validates the name of a signal, which follows the rules for a kind.
+func checkName(name string) error {
+	_ = [tree.MaxKindBytes]struct{}([tree.MaxSignalNameBytes]struct{}{}) // compiles only while the limits are equal
+	return tree.CheckKind(name)
+}
+
+// awaitedBy returns the name of the signal that a job waits for, or "" if it is not such a step.
+func awaitedBy(s *tree.Spec) string {
+	if s.Kind != tree.SignalKind {
+		return ""
+	}
+	return s.Meta[metaName]
+}
