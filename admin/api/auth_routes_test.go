@@ -75,7 +75,7 @@ func (r documentedRoute) mayCall(role api.Role) bool {
 	case role == api.RoleAdmin, r.path == "/session", r.path == "/openapi.json":
 		return true
 	case role == api.RoleProducer:
-		return inserts
+		return inserts || r.path == "/jobs/{id}/outcome"
 	case r.method == http.MethodGet, r.path == "/dead-letters/plan":
 		return true
 	}

@@ -14,7 +14,7 @@ type Role string
 const (
 	RoleViewer   Role = "viewer"   // reads
 	RoleOperator Role = "operator" // also acts on jobs, trees, dead letters, queues, limits and schedules
-	RoleProducer Role = "producer" // only inserts jobs and trees
+	RoleProducer Role = "producer" // inserts jobs and trees, and reads outcomes
 	RoleAdmin    Role = "admin"    // does everything, including changes to retention, hiding and the definitions of schedules
 )
 

@@ -4,6 +4,7 @@ package api
 func (s *server) routes() {
 	s.statusRoutes()
 	s.jobRoutes()
+	s.jobOutcomeRoutes()
 	s.jobActionRoutes()
 	s.jobBulkRoutes()
 	s.signalRoutes()

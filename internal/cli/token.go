@@ -47,7 +47,7 @@ The audit log records the token's actions under NAME. Several tokens may have th
 Roles:
   viewer    reads everything
   operator  also acts on jobs, trees, dead letters, queues and limits
-  producer  only inserts jobs and trees
+  producer  inserts jobs and trees, and waits for their outcomes
   admin     does everything, including changes to retention and hiding`,
 		Example: `  coppice token create alice --role operator --expires 90d
   TOKEN=$(coppice token create shop --role producer --queue mail --queue media)`,

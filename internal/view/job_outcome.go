@@ -1,0 +1,38 @@
+package view
+
+import (
+	"encoding/json"
+
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// JobOutcome is how a job ended, or that it has not.
+type JobOutcome struct {
+	ID        tree.ID         `json:"id"`
+	Outcome   string          `json:"outcome"`              // completed, skipped, dead, cancelled, stalled or pending
+	Result    json.RawMessage `json:"result,omitempty"`     // of a completed job that has one
+	Reason    tree.Reason     `json:"reason,omitempty"`     // of a dead letter
+	Error     string          `json:"error,omitempty"`      // why it died, was cancelled or was skipped
+	StalledBy tree.ID         `json:"stalled_by,omitempty"` // a dead letter that blocks it, at any depth
+}
+
+// OutcomePending is the outcome of a live job that is not stalled.
+const OutcomePending = "pending"
+
+// NewJobOutcome returns the outcome of a job. stalledBy is its entry in store.StalledJobs, or 0.
+func NewJobOutcome(j *store.JobRow, stalledBy tree.ID) JobOutcome {
+	switch {
+	case j.State == tree.Completed && j.Skipped:
+		return JobOutcome{ID: j.ID, Outcome: "skipped", Error: j.Error}
+	case j.State == tree.Completed:
+		return JobOutcome{ID: j.ID, Outcome: "completed", Result: j.Result}
+	case j.State == tree.Dead:
+		return JobOutcome{ID: j.ID, Outcome: "dead", Reason: j.Reason, Error: j.Error}
+	case j.State == tree.Cancelled:
+		return JobOutcome{ID: j.ID, Outcome: "cancelled", Error: j.Error}
+	case stalledBy != 0:
+		return JobOutcome{ID: j.ID, Outcome: "stalled", StalledBy: stalledBy}
+	}
+	return JobOutcome{ID: j.ID, Outcome: OutcomePending}
+}
