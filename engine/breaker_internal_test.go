@@ -269,7 +269,7 @@ func TestAttemptVerdictForItsCircuit(t *testing.T) {
 		{jobAttempt{err: Cancel(errDown)}, func(error) bool { return true }, inconclusive},
 		{jobAttempt{err: FanOut(tree.New(nil))}, nil, success},
 		{jobAttempt{err: &undecodableError{errDown}}, nil, inconclusive},
-		{jobAttempt{err: &badResultError{errDown}}, nil, inconclusive},
+		{jobAttempt{err: &badResultError{Err: errDown}}, nil, inconclusive},
 		{jobAttempt{err: errDown}, exceptDown, inconclusive},
 		{jobAttempt{err: Fatal(errors.New("poison"))}, exceptDown, failure},
 		{jobAttempt{err: &undecodableError{errors.New("poison")}}, exceptDown, inconclusive},

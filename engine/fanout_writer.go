@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/engine/internal/settler"
+	"github.com/coppicehq/coppice/internal/joberr"
 	"github.com/coppicehq/coppice/internal/payload"
 	"github.com/coppicehq/coppice/internal/store/enqueue"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
@@ -45,7 +46,7 @@ func (w *fanOutWriter) settle(a *jobAttempt) bool {
 		plan, err = tree.NewOpenFanOut(c.delay, c.nodes...)
 	}
 	if err != nil {
-		a.err = &badFanOutError{w.client.db.Cipher().RedactPlanError(err)}
+		a.err = &badFanOutError{Err: w.client.db.Cipher().RedactPlanError(err)}
 		return false
 	}
 	call, err := w.beginFanOut(a, plan)
@@ -61,11 +62,7 @@ func (w *fanOutWriter) settle(a *jobAttempt) bool {
 	return true
 }
 
-// badFanOutError means that the children cannot be inserted and that a retry would not help.
-type badFanOutError struct{ err error }
-
-func (e *badFanOutError) Error() string { return "fan-out refused: " + e.err.Error() }
-func (e *badFanOutError) Unwrap() error { return e.err }
+type badFanOutError = joberr.BadFanOut
 
 // A fan-out's timeout grows by these amounts, many times what is normally needed. With less, a fan-out of a million jobs
 // or of a gigabyte on a slow database would time out and be retried forever.
@@ -187,7 +184,7 @@ func deadlockedKeyError(parent tree.ID, duplicate *DuplicateError) error {
 	case duplicate.ID != parent:
 		holder = fmt.Sprintf("that of job %d above it", duplicate.ID)
 	}
-	return &badFanOutError{fmt.Errorf(
+	return &badFanOutError{Err: fmt.Errorf(
 		"dedup key %q of %s is %s, which holds it for as long as it waits; name children with tree.Key, or use another key",
 		duplicate.Key, duplicate.Path, holder)}
 }

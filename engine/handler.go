@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 
+	"github.com/coppicehq/coppice/internal/joberr"
 	"github.com/coppicehq/coppice/internal/payload"
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/tree"
@@ -59,12 +60,7 @@ func (e *undecodableError) Error() string {
 
 func (e *undecodableError) Unwrap() error { return e.err }
 
-// badResultError means that a result cannot be stored. A retry would produce the same result.
-type badResultError struct{ err error }
-
-func (e *badResultError) Error() string { return "result cannot be stored: " + e.err.Error() }
-
-func (e *badResultError) Unwrap() error { return e.err }
+type badResultError = joberr.BadResult
 
 func decode[A tree.Args](info *JobInfo, claimed *claim.Claim) (*Job[A], error) {
 	job := &Job[A]{JobInfo: info}
@@ -81,13 +77,13 @@ func (j *JobInfo) encode(result any) ([]byte, error) {
 	}
 	raw, err := tree.Encode(result)
 	if err != nil {
-		return nil, &badResultError{j.cipher().Redact(err)}
+		return nil, &badResultError{Err: j.cipher().Redact(err)}
 	}
 	if string(raw) == "null" {
 		return nil, nil
 	}
 	if err := tree.CheckStrings(result, raw); err != nil {
-		return nil, &badResultError{err}
+		return nil, &badResultError{Err: err}
 	}
 	return raw, nil
 }

@@ -69,7 +69,7 @@ func (j *JobInfo) storedResult(raw []byte, limit int) ([]byte, error) {
 		return nil, err
 	}
 	if err := tree.CheckJSON(raw, limit); err != nil {
-		return nil, &badResultError{err}
+		return nil, &badResultError{Err: err}
 	}
 	return j.cipher().Encrypt(payload.Result(j.Kind), raw)
 }

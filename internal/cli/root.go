@@ -48,6 +48,7 @@ usage error, 3 database unreachable or schema incompatible, 130 interrupted or o
 		a.demoCommand(),
 		a.benchCommand(),
 		a.serveCommand(),
+		a.workCommand(),
 		a.tokenCommand(),
 		a.treeCommand(),
 		a.jobCommand(),

@@ -23,6 +23,11 @@ func (j *Job) Plan() (*tree.Plan, error) {
 // newPlan plans the nodes. path locates an invalid one in the document.
 func newPlan(path func(inPlan string) string, nodes ...*tree.Node) (*tree.Plan, error) {
 	plan, err := tree.NewPlan(nodes...)
+	return plan, planError(path, err)
+}
+
+// planError converts an error of package tree to an [*Error].
+func planError(path func(inPlan string) string, err error) error {
 	if invalid, ok := errors.AsType[*tree.InvalidError](err); ok {
 		field := strings.ReplaceAll(invalid.Field, " ", "_")
 		field = cmp.Or(map[string]string{
@@ -31,9 +36,9 @@ func newPlan(path func(inPlan string) string, nodes ...*tree.Node) (*tree.Plan, 
 		}[field], field)
 		problem := strings.NewReplacer("tree.NoTimeout", `"none"`, "tree.Dedup", "dedup_key", "tree.WaitFor", "wait_for").
 			Replace(invalid.Problem)
-		return nil, &Error{strings.TrimPrefix(path(invalid.Path)+"."+field, "."), problem}
+		return &Error{strings.TrimPrefix(path(invalid.Path)+"."+field, "."), problem}
 	}
-	return plan, err
+	return err
 }
 
 // Path converts the position of a job in a plan ([tree.Plan.Path]) to its path in the document.
