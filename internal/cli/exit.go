@@ -23,6 +23,7 @@ const (
 	exitFailed      = 1 // a negative result, or any other failure
 	exitUsage       = 2
 	exitDatabase    = 3
+	exitTimeout     = 124 // of a wait, as in timeout(1)
 	exitInterrupted = 130 // the shell convention: 128 + SIGINT
 )
 
@@ -112,6 +113,8 @@ func exitCode(err error) int {
 		return exitOK
 	case hasType[*usageError](err):
 		return exitUsage
+	case errors.Is(err, errWaitTimeout):
+		return exitTimeout
 	case errors.Is(err, context.Canceled):
 		return exitInterrupted // nothing but a signal cancels a command
 	case hasType[*databaseError](err), isUnusable(err):

@@ -15,7 +15,7 @@ import (
 // commandTemplates returns command lines with one blank each: a flag value or an argument. It covers all commands that
 // terminate on their own and leave the database usable.
 func commandTemplates() (lines [][]string) {
-	long := regexp.MustCompile(`^coppice (bench|demo|serve|work|schedule run|db|migrate (up|down)|completion|help|.* watch)\b`)
+	long := regexp.MustCompile(`^coppice (bench|demo|serve|work|schedule run|db|migrate (up|down)|completion|help|tree wait|.* watch)\b`)
 	operand := regexp.MustCompile(`\b[A-Z]+\b`)
 	for _, cmd := range commands((&App{}).rootCommand()) {
 		if long.MatchString(cmd.CommandPath()) {

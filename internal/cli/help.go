@@ -15,6 +15,7 @@ const (
 	editGroup      = "Edit Flags"
 	retryGroup     = "Retry Flags"
 	bulkGroup      = "Bulk Operation Flags"
+	optionGroup    = "Job Option Flags"
 	otherGroup     = "Flags" // for flags without a group
 )
 
@@ -62,7 +63,7 @@ func writeUsage(cmd *cobra.Command) error {
 	}
 	add("Examples", cmd.Example)
 	add("Available Commands", commands.String())
-	for _, heading := range []string{filterGroup, jobFilterGroup, editGroup, retryGroup, bulkGroup, otherGroup} {
+	for _, heading := range []string{filterGroup, jobFilterGroup, editGroup, retryGroup, bulkGroup, optionGroup, otherGroup} {
 		flags := pflag.NewFlagSet(heading, pflag.ContinueOnError)
 		cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
 			if groupOf(flag) == heading {

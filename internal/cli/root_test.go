@@ -136,7 +136,7 @@ func TestExpectedCommandsHaveAJSONFlag(t *testing.T) {
 		"coppice encryption decrypt", "coppice encryption reencrypt", "coppice encryption status",
 		"coppice impact delete", "coppice impact list", "coppice impact set", "coppice impact show",
 		"coppice job cancel", "coppice job dead-letter",
-		"coppice job explain", "coppice job hold", "coppice job list", "coppice job priority", "coppice job release",
+		"coppice job explain", "coppice job hold", "coppice job insert", "coppice job list", "coppice job priority", "coppice job release",
 		"coppice job rescue", "coppice job run-now", "coppice job seal", "coppice job search", "coppice job show",
 		"coppice limit delete", "coppice limit list", "coppice limit set",
 		"coppice migrate status", "coppice queue hide", "coppice queue limit", "coppice queue list",
@@ -148,8 +148,8 @@ func TestExpectedCommandsHaveAJSONFlag(t *testing.T) {
 		"coppice signal list", "coppice signal reject", "coppice signal send", "coppice status",
 		"coppice token create", "coppice token list", "coppice token revoke",
 		"coppice tree cancel", "coppice tree dead-letter", "coppice tree explain", "coppice tree hold",
-		"coppice tree limit", "coppice tree list", "coppice tree priority", "coppice tree release",
-		"coppice tree run-now", "coppice tree show", "coppice tree watch", "coppice version", "coppice worker list",
+		"coppice tree insert", "coppice tree limit", "coppice tree list", "coppice tree priority", "coppice tree release",
+		"coppice tree run-now", "coppice tree show", "coppice tree wait", "coppice tree watch", "coppice version", "coppice worker list",
 	}, with)
 }
 

@@ -4,16 +4,19 @@ import "github.com/spf13/cobra"
 
 func (a *App) treeCommand() *cobra.Command {
 	return group("tree",
-		"Inspect and control trees of jobs",
-		`Inspect trees of jobs, and cancel, hold, reschedule or reprioritize them.
+		"Insert, inspect and control trees of jobs",
+		`Insert and inspect trees of jobs, and cancel, hold, reschedule or reprioritize them.
 
 A tree is identified by the ID of its root.`,
-		`  coppice tree list --stalled
+		`  coppice tree insert tree.yaml --wait
+  coppice tree list --stalled
   coppice tree show 4711
   coppice tree explain 4711
   coppice tree watch 4711
   coppice tree cancel 4711
   coppice tree release --held`,
-		append([]*cobra.Command{a.treeList(), a.treeShow(), a.treeWatch(), a.treeExplain(), a.treeLimit()}, a.actionCommands(true)...)...,
+		append([]*cobra.Command{
+			a.treeInsert(), a.treeList(), a.treeShow(), a.treeWatch(), a.treeWait(), a.treeExplain(), a.treeLimit(),
+		}, a.actionCommands(true)...)...,
 	)
 }

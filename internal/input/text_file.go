@@ -3,6 +3,7 @@ package input
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 )
 
@@ -18,3 +19,6 @@ func TextFile(path string, limit int) (string, error) {
 	}
 	return text, nil
 }
+
+// Text is [TextFile] for a stream.
+func Text(r io.Reader, limit int) (string, error) { return readText(r, limit) }

@@ -1,4 +1,4 @@
-// Package treedoc reads the JSON document that defines a job or a tree. docs/api.md describes the format.
+// Package treedoc reads the JSON document that defines a job or a tree. docs/documents.md describes the format.
 package treedoc
 
 import (
@@ -48,6 +48,8 @@ type Job struct {
 	Tags    []string          `json:"tags,omitempty"`
 	Meta    map[string]string `json:"meta,omitempty" doc:"Stored, and not interpreted."`
 	KeepFor Duration          `json:"keep_for,omitempty" doc:"How long it stays in the history. By default, the queue decides."`
+
+	Schema string `json:"$schema,omitempty" doc:"Where an editor finds the JSON Schema. It is ignored."`
 }
 
 // WaitFor is the settings of [tree.WaitFor].

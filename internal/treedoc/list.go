@@ -4,14 +4,16 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"reflect"
 	"strings"
 
 	"github.com/coppicehq/coppice/tree"
 )
 
-// List is a document with several jobs or trees.
+// List is a document with several jobs or trees. It can also be written as a bare list of jobs.
 type List struct {
-	Jobs []*Job `json:"jobs" minItems:"1" doc:"Jobs, or roots with their children."`
+	Jobs   []*Job `json:"jobs" minItems:"1" doc:"Jobs, or roots with their children."`
+	Schema string `json:"$schema,omitempty" doc:"Where an editor finds the JSON Schema. It is ignored."`
 }
 
 // PlanList parses and validates a [List], as [Parse] and [Job.Plan] do for one job. Errors: [*Error].
@@ -32,18 +34,16 @@ func listNodes(data []byte) (nodes []*tree.Node, err error) {
 	if err != nil {
 		return nil, err
 	}
-	malformed := &Error{Problem: `expected an object whose only field is "jobs", with at least one job`}
-	for _, want := range []json.Token{json.Delim('{'), "jobs"} {
-		if token, _ := p.decoder.Token(); token != want {
-			return nil, malformed
-		}
+	read := p.list
+	if isArray(data) {
+		read = p.children
 	}
-	jobs, err := p.children()
+	jobs, err := read()
 	if err != nil {
 		return nil, err
 	}
-	if len(jobs) == 0 || p.decoder.More() {
-		return nil, malformed
+	if len(jobs) == 0 {
+		return nil, malformedList()
 	}
 	for i, job := range jobs {
 		node, err := job.node(position{i})
@@ -53,6 +53,32 @@ func listNodes(data []byte) (nodes []*tree.Node, err error) {
 		nodes = append(nodes, node)
 	}
 	return nodes, nil
+}
+
+func malformedList() error {
+	return &Error{Problem: `expected an object whose only field is "jobs", with at least one job`}
+}
+
+// list reads the object form of a list.
+func (p *parser) list() (jobs []*Job, err error) {
+	if token, _ := p.decoder.Token(); token != json.Delim('{') {
+		return nil, malformedList()
+	}
+	for seen := map[json.Token]bool{}; p.decoder.More() && err == nil; {
+		name, _ := p.decoder.Token()
+		switch {
+		case seen[name]:
+			err = malformedList()
+		case name == "jobs":
+			jobs, err = p.children()
+		case name == "$schema":
+			err = p.value("$schema", reflect.ValueOf(new(string)).Elem())
+		default:
+			err = malformedList()
+		}
+		seen[name] = true
+	}
+	return jobs, err
 }
 
 // ListPath is [Path] for a list.

@@ -31,11 +31,10 @@ func newParser(data []byte) (*parser, error) {
 	if _, err := input.JSON(string(data)); err != nil {
 		return nil, &Error{Problem: err.Error()}
 	}
-	p := &parser{decoder: json.NewDecoder(bytes.NewReader(data)), fields: map[string]int{}}
+	p := &parser{decoder: json.NewDecoder(bytes.NewReader(data)), fields: map[string]int{}, names: fieldNames(reflect.TypeFor[Job]())}
 	p.decoder.DisallowUnknownFields()
-	for f := range reflect.TypeFor[Job]().Fields() {
-		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		p.fields[name], p.names = f.Index[0], append(p.names, name)
+	for i, name := range p.names {
+		p.fields[name] = i
 	}
 	return p, nil
 }
@@ -82,7 +81,7 @@ func (p *parser) job() (*Job, error) {
 		var err error
 		switch {
 		case !known:
-			err = p.path.errorf(tree.Clip(name, 60), "unknown field; expected one of %s", strings.Join(p.names, ", "))
+			err = p.path.errorf(tree.Clip(name, 60), "unknown field; %s", suggest(name, p.names))
 		case seen&(1<<i) != 0:
 			err = p.path.errorf(name, "given more than once")
 		case name == "children":
@@ -127,8 +126,40 @@ func (p *parser) value(name string, field reflect.Value) error {
 			reflect.Map: "an object", reflect.Struct: "an object",
 		}[wrong.Type.Kind()]
 		return p.path.errorf(strings.TrimSuffix(name+"."+wrong.Field, "."), "expected %s, got %s", expected, tree.Clip(wrong.Value, 60))
-	} else if err != nil {
-		return p.path.errorf(name, "%s", tree.Clip(strings.TrimPrefix(err.Error(), "json: "), 200))
+	} else if err == nil {
+		return nil
 	}
-	return nil
+	problem := strings.TrimPrefix(err.Error(), "json: ")
+	if unknown, ok := strings.CutPrefix(problem, "unknown field "); ok {
+		problem = tree.Clip(problem, 80) + "; " + suggest(strings.Trim(unknown, `"`), fieldNames(field.Type().Elem()))
+	}
+	return p.path.errorf(name, "%s", tree.Clip(problem, 200))
+}
+
+// fieldNames returns the JSON names of a struct's fields.
+func fieldNames(t reflect.Type) (names []string) {
+	for f := range t.Fields() {
+		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		names = append(names, name)
+	}
+	return names
+}
+
+// synonyms are what other job queues call the fields.
+var synonyms = map[string]string{
+	"type": "kind", "task": "kind", "name": "kind", "payload": "args", "data": "args", "params": "args", "arguments": "args",
+	"input": "args", "jobs": "children", "steps": "children", "retries": "max_attempts", "max_retries": "max_attempts",
+	"scheduled_at": "run_at", "unique_key": "dedup_key", "metadata": "meta", "labels": "tags", "max": "cap",
+}
+
+// suggest says which of the known fields was meant by an unknown one.
+func suggest(name string, known []string) string {
+	meant := synonyms[strings.ToLower(name)]
+	if !slices.Contains(known, meant) {
+		meant = input.Nearest(tree.Clip(name, 60), known)
+	}
+	if meant != "" {
+		return fmt.Sprintf("did you mean %q?", meant)
+	}
+	return "expected one of " + strings.Join(slices.DeleteFunc(slices.Clone(known), func(s string) bool { return s == "$schema" }), ", ")
 }

@@ -1,6 +1,8 @@
 package view
 
 import (
+	"encoding/json"
+
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -50,4 +52,11 @@ func NewInserts(plan *tree.Plan, jobs []store.Inserted) (out Inserts) {
 		}
 	}
 	return out
+}
+
+// InsertDryRun is a valid document that was not inserted.
+type InsertDryRun struct {
+	DryRun   bool            `json:"dry_run"`
+	Jobs     int             `json:"jobs"`
+	Document json.RawMessage `json:"document"` // as JSON, whatever its format was
 }

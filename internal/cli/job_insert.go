@@ -1,0 +1,66 @@
+package cli
+
+import (
+	"encoding/json"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+func (a *App) jobInsert() *cobra.Command {
+	var (
+		options jobFlags
+		insert  insertFlags
+		args    string
+	)
+	cmd := &cobra.Command{
+		Use:   "insert",
+		Short: "Insert a job",
+		Long: `Insert one job, and print its ID.
+
+If a live job holds the --dedup-key, nothing is inserted, and the command prints that job's ID. For
+a job with children, or for several jobs, see "coppice tree insert".
+
+` + insertWaitHelp,
+		Example: `  coppice job insert --kind mail.send --args '{"user": 7}'
+  coppice job insert --kind report --args @args.json --queue reports --delay 1h
+  coppice job insert --kind thumbnail --args '{"file": "a.png"}' --wait --timeout 5m`,
+		Args: func(cmd *cobra.Command, rest []string) error {
+			if len(rest) > 0 && args != "" && !json.Valid([]byte(args)) && args[0] != '@' {
+				return usage(cmd, "--args: the shell has split the JSON at a space; %s", jsonHint("args", args))
+			}
+			return operands()(cmd, rest)
+		},
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			job, err := options.job(cmd)
+			if err != nil {
+				return err
+			}
+			if err := insert.wait.check(cmd); err != nil {
+				return err
+			}
+			if cmd.Flags().Changed("args") {
+				if job.Args, err = readJSONFlag(cmd, "args", args, tree.MaxArgsBytes); err != nil {
+					return err
+				}
+				if string(job.Args) == `"`+store.Hidden+`"` {
+					return usage(cmd, "--args: %s is the placeholder for a redacted value; read the args with --reveal", job.Args)
+				}
+			}
+			doc := &document{}
+			if doc.plan, err = job.Plan(); err != nil {
+				return options.usage(cmd, err)
+			}
+			if doc.json, err = encodeJob(job); err != nil {
+				return err
+			}
+			return a.insertDocument(cmd, doc, &insert)
+		},
+	}
+	options.declare(cmd, "")
+	cmd.Flags().StringVar(&args, "args", "", "args of the job as JSON, @FILE or @- (default {})")
+	a.addInsertFlags(cmd, &insert)
+	return cmd
+}
