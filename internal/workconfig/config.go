@@ -154,13 +154,17 @@ func (l *loader) kind(name, v value) error {
 	known["webhook"] = func(v value) error { webhook = &v; return nil }
 	known["timeout"] = parsed(&k.Timeout, Timeout)
 	known["backoff"] = k.readBackoff
-	known["circuit"] = k.readCircuit
+	circuitGiven := false
+	known["circuit"] = func(v value) error { circuitGiven = true; return k.readCircuit(v) }
 	err := v.object(known)
 	switch {
 	case err != nil:
 	case webhook != nil && command.first != nil:
 		err = command.first.errorf(`cannot be used with "webhook"`)
 	case webhook != nil:
+		if !circuitGiven {
+			k.Circuit = &engine.CircuitConfig{}
+		}
 		err = l.webhook(k, *webhook)
 	case command.command == nil:
 		err = name.errorf(`needs "command" or "webhook"`)
