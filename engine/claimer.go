@@ -16,6 +16,8 @@ const (
 	// The delay after a failed claim doubles from minClaimBackoff to maxClaimBackoff.
 	minClaimBackoff = 100 * time.Millisecond
 	maxClaimBackoff = 5 * time.Second
+	// minStreamBatch is the smallest claim after which the next one waits for more jobs to arrive.
+	minStreamBatch = 16
 )
 
 // claimer is the state of a fetcher's claiming goroutine. Times are relative to the worker's start.
@@ -28,9 +30,9 @@ type claimer struct {
 	drained bool // the last claim took all the jobs that it could
 	promote bool // the next claim also makes due jobs ready
 
-	size         pgdb.BatchSize // how many rows a statement of a claim may change
-	failures     int            // consecutive failed claims
-	backoffUntil time.Duration
+	size      pgdb.BatchSize // how many rows a statement of a claim may change
+	failures  int            // consecutive failed claims
+	notBefore time.Duration  // the next claim waits until then, after a failure or for a larger batch
 
 	claimedAt  time.Duration // the end of the last claim
 	promotedAt time.Duration // the last check for due jobs
@@ -67,6 +69,7 @@ func (c *claimer) claim(ctx context.Context, want int) {
 		c.failed(claimCtx, &request, err)
 	} else {
 		c.succeeded(&request, got)
+		c.notBefore = c.claimedAt + c.linger(got, c.claimedAt-began)
 		clear(got.Jobs) // the state reuses their memory, and must not keep their args alive
 	}
 	c.startHeadScan(ctx)
@@ -132,6 +135,16 @@ func (c *claimer) succeeded(request *claim.Request, got *claim.Result) {
 	c.drained = len(got.Jobs) < got.Asked && !c.promote && !got.More && !again
 }
 
+// linger returns how long the next claim waits. A fetcher that keeps up with a fast stream of inserts would otherwise
+// make a small claim for each of them. It waits for as long as the last claim took, so a producer that waits for its
+// jobs loses little: they have to be settled and replaced in that time.
+func (c *claimer) linger(got *claim.Result, took time.Duration) time.Duration {
+	if !c.drained || got.Contended || len(got.Jobs) < minStreamBatch {
+		return 0
+	}
+	return max(0, min(took, c.set.config.Linger))
+}
+
 // failed backs off after a failed claim, so that an outage floods neither the database nor the log. The claim may have
 // committed.
 func (c *claimer) failed(ctx context.Context, request *claim.Request, err error) {
@@ -148,7 +161,7 @@ func (c *claimer) failed(ctx context.Context, request *claim.Request, err error)
 	} else {
 		c.failures++
 	}
-	c.backoffUntil = c.claimedAt + delay
+	c.notBefore = c.claimedAt + delay
 	c.dueIn(delay)
 	// A single cancellation is not enough, because the server may have been briefly slow.
 	if pgdb.IsRejected(err) || cancelled && request.MaxRows == 1 && c.failures > 1 {

@@ -49,7 +49,8 @@ type WorkerConfig struct {
 	PollOnly bool
 	// Linger is how long a busy worker may wait for a larger batch, at most 1 s. It records successful jobs that are
 	// outside trees, groups and limits at most this often, unless a batch is full. The first outcome after a quiet
-	// interval never waits. Zero means DefaultLinger; a negative value disables it, at the cost of more transactions.
+	// interval never waits. It also bounds the pause between claims behind a fast stream of inserts. Zero means
+	// DefaultLinger; a negative value disables it, at the cost of more transactions.
 	Linger time.Duration
 	// Lease is how long the worker may fail to reach the database before its jobs are rescued, from 1 s to an hour.
 	// Zero means DefaultLease.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -36,7 +37,7 @@ func TestLongJobDoesNotRetainTheRestOfItsBatch(t *testing.T) {
 	t.Parallel()
 	c := claimer{fetcher: newFetcher(newTestFetcherSet(WorkerConfig{}), "default", 1)}
 	started := make(chan *store.Claim)
-	c.pool.run = func(claim *store.Claim) { started <- claim }
+	c.pool.run = func(job *store.Claim) { started <- job }
 	defer c.pool.close()
 	short, long := claimOf(1, 1), claimOf(2, 1)
 	short.Args = make([]byte, 1<<20)
@@ -73,5 +74,25 @@ func TestUnstartedJobsDoNotCountAsShortJobs(t *testing.T) {
 		f.paused.Store(paused)
 		f.runOne(&store.Claim{Backoff: &tree.Backoff{}})
 		require.Zero(t, f.meanRun.Load(), "paused: %v", paused)
+	}
+}
+
+func TestClaimsLingerOnlyBehindAFastStream(t *testing.T) {
+	t.Parallel()
+	const took = 3 * time.Millisecond
+	for name, tc := range map[string]struct {
+		linger, want       time.Duration
+		jobs               int
+		backlog, contended bool
+	}{
+		"a fast stream":         {linger: time.Second, jobs: minStreamBatch, want: took},
+		"a short linger":        {linger: time.Millisecond, jobs: minStreamBatch, want: time.Millisecond},
+		"no linger":             {linger: -1, jobs: minStreamBatch},
+		"a slow stream":         {linger: time.Second, jobs: minStreamBatch - 1},
+		"more jobs are ready":   {linger: time.Second, jobs: minStreamBatch, backlog: true},
+		"jobs wait for a limit": {linger: time.Second, jobs: minStreamBatch, contended: true},
+	} {
+		c := claimer{fetcher: newFetcher(newTestFetcherSet(WorkerConfig{Linger: tc.linger}), "default", 1), drained: !tc.backlog}
+		require.Equal(t, tc.want, c.linger(&claim.Result{Jobs: make([]claim.Claim, tc.jobs), Contended: tc.contended}, took), name)
 	}
 }

@@ -35,8 +35,10 @@ func (f *fetcher) loop(ctx context.Context) {
 		switch now := f.set.sinceStart(); {
 		case full:
 			c.unpark(ctx)
-			c.wait(ctx, c.unparkIn(f.set.sinceStart()))
-		case now < c.backoffUntil || c.drained && !f.woken.Load() && c.pollIn(now) > 0:
+			c.wait(ctx, max(c.unparkIn(f.set.sinceStart()), c.notBefore-now))
+		case now < c.notBefore:
+			c.wait(ctx, c.notBefore-now)
+		case c.drained && !f.woken.Load() && c.pollIn(now) > 0:
 			c.wait(ctx, c.pollIn(now))
 		default:
 			c.claim(ctx, want)
@@ -59,13 +61,10 @@ func (c *claimer) pollIn(now time.Duration) time.Duration {
 	return min(c.promoteIn(now), c.cursor.ScanIn(now))
 }
 
-// wait sleeps for d or until the next nudge. A backoff overrides d.
+// wait sleeps for d or until the next nudge.
 func (c *claimer) wait(ctx context.Context, d time.Duration) {
 	if c.pool.prefetched() > 0 {
 		d = min(d, defaultPrefetchTimeout)
-	}
-	if backoff := c.backoffUntil - c.set.sinceStart(); backoff > 0 {
-		d = backoff
 	}
 	c.busySince.Store(0)
 	select {
@@ -88,7 +87,7 @@ func (c *claimer) unparkIn(now time.Duration) time.Duration {
 // unpark lets jobs of other queues use the group and limit capacity that this queue's jobs have freed. Claims normally
 // consume a queue's unpark requests, but a fetcher that is full or paused may not claim for hours.
 func (c *claimer) unpark(ctx context.Context) {
-	if now := c.set.sinceStart(); c.unparkIn(now) > 0 || now < c.backoffUntil {
+	if now := c.set.sinceStart(); c.unparkIn(now) > 0 || now < c.notBefore {
 		return
 	}
 	c.mayUnpark.Store(false)
