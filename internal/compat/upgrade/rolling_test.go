@@ -27,6 +27,8 @@ func TestUpgradeFromTheRelease(t *testing.T) {
 		"a demo that it started is finished":               resumedDemo,
 		"its reaper leaves new bulk operations alone":      newBulks,
 		"its workers keep encrypted jobs and subjects":     encryptedJob,
+		"its workers and reaper handle signal steps":       signalSteps,
+		"its workers lose no job of a limited tree":        limitedTrees,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
