@@ -12,6 +12,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/internal/faultlog"
 	"github.com/coppicehq/coppice/reaper"
 )
 
@@ -35,7 +36,7 @@ type Config struct {
 	Handlers *engine.Registry
 
 	// Client sets the schema, the logger and the codec. Its Logger is used by every part that has none of its own. If it
-	// is nil, warnings and errors go to [slog.Default].
+	// is nil, warnings, errors and the recoveries from them go to [slog.Default].
 	Client engine.ClientConfig
 	// Worker sets the queues, their concurrency and the grace period of a shutdown.
 	Worker engine.WorkerConfig
@@ -72,12 +73,13 @@ func (c *Config) openPool() (*pgxpool.Pool, error) {
 	return pgxpool.NewWithConfig(context.Background(), config)
 }
 
-// warnings is a log handler that omits everything below the level Warn.
+// warnings is a log handler that omits everything below the level Warn, except the recovery from a failure that it showed.
 type warnings struct{ slog.Handler }
 
 // Enabled implements [slog.Handler].
 func (w warnings) Enabled(ctx context.Context, level slog.Level) bool {
-	return level >= slog.LevelWarn && w.Handler.Enabled(ctx, level)
+	failure, recovered := faultlog.Ends(ctx)
+	return (level >= slog.LevelWarn || recovered && failure >= slog.LevelWarn) && w.Handler.Enabled(ctx, level)
 }
 
 // WithAttrs implements [slog.Handler].

@@ -5,9 +5,13 @@ import (
 	"errors"
 	"log"
 	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
@@ -71,7 +75,7 @@ func TestPoolsAndSingleUse(t *testing.T) {
 	require.ErrorIs(t, unused.Run(t.Context()), service.ErrStarted)
 }
 
-func TestWarningsGoToTheDefaultLogger(t *testing.T) { // not parallel: it sets the default logger
+func TestWarningsAndRecoveriesGoToTheDefaultLogger(t *testing.T) { // not parallel: it sets the default logger
 	var out logs
 	logger, writer, flags := slog.Default(), log.Writer(), log.Flags()
 	slog.SetDefault(out.logger())
@@ -84,8 +88,23 @@ func TestWarningsGoToTheDefaultLogger(t *testing.T) { // not parallel: it sets t
 	engine.MustWork(handlers, func(_ context.Context, job *engine.Job[CountWords]) (int, error) {
 		return 0, engine.RetryAfter(0, errors.New("boom"))
 	})
-	svc := newService(t, service.Config{Pool: checked(t, testdb.New(t)).Pool, Handlers: handlers})
+	db := checked(t, testdb.New(t))
+	svc := newService(t, service.Config{Pool: db.Pool, Handlers: handlers})
 	require.ErrorAs(t, svc.Run(t.Context(), oneJob(svc)), new(*engine.DeadError))
 	require.Contains(t, out.String(), `level=WARN msg="coppice: job is dead"`)
 	require.NotRegexp(t, "level=(INFO|DEBUG)", out.String())
+
+	config := db.Pool.Config()
+	config.BeforeConnect = func(context.Context, *pgx.ConnConfig) error {
+		if !strings.Contains(out.String(), "the database is unavailable") {
+			return &pgconn.PgError{Code: "57P03", Message: "the database system is starting up"}
+		}
+		return nil
+	}
+	pool, err := pgxpool.NewWithConfig(t.Context(), config)
+	require.NoError(t, err)
+	defer pool.Close()
+	svc = newService(t, service.Config{Pool: pool})
+	require.NoError(t, svc.Run(t.Context(), oneJob(svc)))
+	out.await(t, `level=INFO msg="coppice: the database is available"`)
 }

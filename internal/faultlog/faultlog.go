@@ -91,6 +91,15 @@ func (l *Log) Recovered() {
 	defer l.mu.Unlock()
 	if l.failing {
 		l.failing = false
-		l.logger.Info(l.recovery)
+		l.logger.InfoContext(context.WithValue(context.Background(), endsKey{}, l.level), l.recovery)
 	}
+}
+
+type endsKey struct{}
+
+// Ends returns the level of the failure whose recovery is being logged with ctx, so that a handler that shows the one can show
+// the other. For any other line it returns false.
+func Ends(ctx context.Context) (slog.Level, bool) {
+	level, ok := ctx.Value(endsKey{}).(slog.Level)
+	return level, ok
 }
