@@ -12,6 +12,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/engine/internal/bridge"
 	"github.com/coppicehq/coppice/internal/backoff"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
@@ -34,7 +35,7 @@ import (
 // result, whatever the handler returned. If not, the handler's error applies as usual, and nil fails the attempt.
 //
 // Errors: [ErrClaimLost] if this worker no longer owns the job, or has already completed it; a result that cannot be
-// stored; the cause of ctx ending; a database error.
+// stored; the cause of ctx ending; a database error; a [Fatal] error in the Stream stage of a pipeline.
 func CompleteTx[R any](ctx context.Context, tx pgx.Tx, result R) error {
 	if tx == nil {
 		return completeTx(ctx, nil, result)
@@ -79,6 +80,9 @@ func completeTx(ctx context.Context, tx pgdb.Tx, result any) error {
 func (j *JobInfo) writeCompletion(ctx context.Context, tx pgdb.Tx, result any) (*settle.Completion, error) {
 	if tx == nil {
 		return nil, errors.New("the transaction is nil")
+	}
+	if err := bridge.CompletionRefusal(ctx); err != nil {
+		return nil, err
 	}
 	r, a := j.runner, j.attempt
 	outcome := outcomeOf(a.claim, settle.Completed)

@@ -51,6 +51,26 @@ func TestStagesCompleteInTheirTransactions(t *testing.T) {
 	requireOutput(k, p, k.insert(p.Node(Report{"a b\nc\nd"}, tree.MaxRunning(1))), 4)
 }
 
+func TestAStreamCannotCompleteInATransaction(t *testing.T) {
+	t.Parallel()
+	k := newFixture(t)
+	lines := pipeline.Stream(pipeline.New[Report](), "list", func(ctx context.Context, _ *job, _ engine.None, _ func(string, string) error) error {
+		return pgx.BeginFunc(ctx, k.db.Pool, func(tx pgx.Tx) error {
+			if _, err := tx.Exec(ctx, `CREATE TABLE listed ()`); err != nil {
+				return err
+			}
+			return engine.CompleteTx(ctx, tx, engine.None{})
+		})
+	})
+	p := pipeline.Merge(pipeline.Each(lines, "count", countWords), "sum", sum)
+	k.work(registered(p))
+	_, text := k.dead(k.insert(p.Node(Report{})), "report.list")
+	require.Contains(t, text, "a Stream stage cannot complete in a transaction")
+	var written bool
+	require.NoError(t, k.db.Pool.QueryRow(t.Context(), `SELECT to_regclass('listed') IS NOT NULL`).Scan(&written))
+	require.False(t, written)
+}
+
 // inTx completes a handler's job in a transaction and then fails, so that only the committed output can be used.
 func inTx[In, Out any](k *fixture, f func(context.Context, *job, In) (Out, error)) func(context.Context, *job, In) (Out, error) {
 	return func(ctx context.Context, j *job, in In) (none Out, err error) {

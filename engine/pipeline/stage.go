@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/engine/internal/bridge"
 	"github.com/coppicehq/coppice/internal/payload"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -129,6 +130,11 @@ func gather[A tree.Args, In, Out any](f func(context.Context, *engine.Job[A], *R
 // errStreamEnded is returned by emit after the stream has failed. The attempt records the stream's own error.
 var errStreamEnded = errors.New("coppice: no more items can be added")
 
+// errStreamCompletes refuses a completion that would end a Stream's job before the merge is sealed. After a crash, nothing
+// would insert the remaining items or seal it.
+var errStreamCompletes = errors.New("a Stream stage cannot complete in a transaction, since its items are inserted outside it; " +
+	"use Then and return a slice, or write in the stage that follows")
+
 // list erases the types of the handler of a Stream. Its job is a child of the merge, which is open until it returns.
 func list[A tree.Args, In, Item any](f func(context.Context, *engine.Job[A], In, func(string, Item) error) error) runFunc {
 	if f == nil {
@@ -146,7 +152,7 @@ func list[A tree.Args, In, Item any](f func(context.Context, *engine.Job[A], In,
 		var failed error // the handler's
 		_, err = job.Client().ContinueStream(ctx, job.ParentID, func(yield func(*tree.Node, error) bool) {
 			open := true
-			err := f(ctx, job, in, func(key string, item Item) error {
+			err := f(bridge.RefuseCompletion(ctx, engine.Fatal(errStreamCompletes)), job, in, func(key string, item Item) error {
 				if open {
 					open = yield(r.item(c.index+1, key, item))
 				}
