@@ -64,12 +64,12 @@ func TestDeclarations(t *testing.T) { //nolint:tparallel // the scenarios share 
 			}
 			require.Equal(f.t, []string{"schedule_create", "schedule_update"}, f.audited())
 		},
-		"nor is a restart of the server, by a process that starts after it": func(f *fixture) {
+		"nor is a failover to a server that has long been up, by a process that starts after it": func(f *fixture) {
 			f.runDue(f.process("shop", f.version("1")))
 			f.runDue(f.process("shop", f.version("2")))
 			f.expire()
 			f.exec(`CREATE SCHEMA restarted; CREATE FUNCTION restarted.pg_postmaster_start_time() RETURNS timestamptz
-				LANGUAGE sql AS $$SELECT now()$$`)
+				LANGUAGE sql AS $$SELECT now() - interval '1 day'$$`)
 			config := f.db.Pool.Config()
 			config.ConnConfig.RuntimeParams["search_path"] = "restarted, pg_catalog"
 			pool, err := pgxpool.NewWithConfig(f.t.Context(), config)

@@ -107,7 +107,7 @@ type loop struct {
 	outages, failures *faultlog.Log
 	schemaChecked     bool
 	declaredAt        time.Time
-	interruptedAt     time.Time        // when the database was last out of reach
+	interruptedAt     time.Time        // when the database may last have been out of reach
 	retries           map[string]retry // by schedule; local, because other hosts may succeed
 }
 
@@ -122,10 +122,7 @@ func (l *loop) pass(ctx context.Context) (time.Duration, error) {
 		if err := l.db.CheckSchema(ctx); err != nil {
 			return 0, err
 		}
-		l.schemaChecked = true
-		if uptime, err := rows.Uptime(ctx, l.db); err == nil && l.interruptedAt.IsZero() { // not every server tells
-			l.interruptedAt = time.Now().Add(-uptime)
-		}
+		l.schemaChecked, l.interruptedAt = true, time.Now() // it cannot know whether an outage has just ended
 	}
 	if err := l.declare(ctx); err != nil {
 		return 0, err

@@ -117,12 +117,6 @@ func (d *Declarations) Declare(ctx context.Context, db *pgdb.DB, trustExpiry boo
 	return refused, nil
 }
 
-// Uptime returns the time since the server started. A process that starts with it has not seen the outage before.
-func Uptime(ctx context.Context, db *pgdb.DB) (time.Duration, error) {
-	o := pgdb.TxOptions{PoolWait: pgdb.ShortPoolWait, Timeout: stepTimeout}
-	return pgdb.QueryOne(ctx, db, o, pgx.RowTo[time.Duration], `SELECT `+pgdb.Nanos("now() - pg_postmaster_start_time()"))
-}
-
 func (d *Declarations) declare(ctx context.Context, db *pgdb.DB, p *Prepared, trustExpiry bool) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
