@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"path"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -57,6 +58,8 @@ type server struct {
 	shared sharedReads
 
 	outcomes outcomeCounter
+
+	plaintextCheckedAt atomic.Pointer[time.Time] // nil: never
 
 	failures failureLimiter
 	recheck  time.Duration // recheckInterval, except in tests

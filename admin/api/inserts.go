@@ -113,6 +113,7 @@ func insert[Out any](ctx context.Context, c *call, in insertion, answer func([]s
 	if err := c.checkInsert(in.plan); err != nil {
 		return out, err
 	}
+	c.warnOfPlaintext(ctx)
 	out, err = insertOnce(ctx, c, in, answer)
 	if held, ok := errors.AsType[*store.DuplicateError](err); ok {
 		return out, problemDuplicate.at(bodyPath(in.path(held.Path))+".dedup_key", "live job "+held.ID.String()+" holds the key")

@@ -140,6 +140,7 @@ func createSchedule(ctx context.Context, c *call, in *struct{ Body createSchedul
 	if err != nil {
 		return out, err
 	}
+	c.warnOfPlaintext(ctx)
 	def := schedule.Definition{Name: in.Body.Name, Paused: in.Body.Paused}
 	var s schedule.Schedule
 	switch err = in.Body.Form(in.Body.Cron, in.Body.Job.data).Apply(&def, now); {
@@ -187,6 +188,7 @@ type updateScheduleRequest struct {
 func updateSchedule(ctx context.Context, c *call, in *scheduleInput[updateScheduleRequest]) (out view.ScheduleChange, err error) {
 	before, by, err := c.scheduleToChange(ctx, in.Name, in.Body.Reason)
 	if err == nil && in.Body.Job.data != nil {
+		c.warnOfPlaintext(ctx)
 		err = c.checkScheduledJob(in.Body.Job.data)
 	}
 	if err != nil {

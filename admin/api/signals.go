@@ -73,6 +73,9 @@ func sendSignal(ctx context.Context, c *call, in *jobActionInput[signalRequest])
 	if in.Body.DryRun {
 		send = c.store.PlanSignal
 	}
+	if len(in.Body.Payload) > 0 {
+		c.warnOfPlaintext(ctx)
+	}
 	receipt, err := send(ctx, in.ID, d)
 	switch {
 	case errors.Is(err, store.ErrInvalidSignal):

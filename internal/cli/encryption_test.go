@@ -17,6 +17,8 @@ func TestEncryptionCommands(t *testing.T) {
 	first, second := f.run("encryption", "keygen", "k1").ok(), f.run("encryption", "keygen", "k2").ok()
 	f.run("encryption", "keygen", "a:b").fails(exitUsage, "a key id must be")
 	assert.Contains(t, f.run("encryption", "status").ok(), "(plaintext)")
+	const create, warning = "create s --kind k --cron @daily --dry-run", "stored as plaintext"
+	assert.NotContains(t, f.schedule(create).err, warning, "nothing is encrypted")
 	f.run("encryption", "reencrypt", "--yes").fails(exitUsage, keysEnv+" is not set")
 
 	f.env[keysEnv] = strings.TrimPrefix(first, "k1:")
@@ -35,7 +37,9 @@ func TestEncryptionCommands(t *testing.T) {
 	f.env[keysEnv] = second + first
 	f.run("encryption", "reencrypt", "--yes").ok()
 
+	assert.NotContains(t, f.schedule(create).err, warning, "it has keys")
 	delete(f.env, keysEnv)
+	assert.Contains(t, f.schedule(create).err, warning)
 	require.Equal(t, []view.KeyUse{{Key: "k2", Table: "dead_jobs", Payloads: 1}},
 		readJSON[[]view.KeyUse](f.run("encryption", "status", "--json")))
 	f.run("encryption", "decrypt", "1").fails(exitFailed, `cannot decrypt the args with key "k2"`)

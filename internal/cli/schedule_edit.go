@@ -161,6 +161,7 @@ Describe a single job with --kind, --queue and --args. For a tree or for other j
 			if err != nil {
 				return err
 			}
+			a.warnOfPlaintext(ctx, st)
 			def := schedule.Definition{Name: args[0], Paused: paused}
 			var s schedule.Schedule
 			switch err = f.apply(&def, now); {
@@ -209,6 +210,7 @@ the job. The value "none" resets --jitter, --start, --end, --window and --pace.
 			if err != nil {
 				return err
 			}
+			a.warnOfPlaintext(cmd.Context(), target.store)
 			edit := func(def *schedule.Definition) error { return f.apply(def, now) }
 			var s schedule.Schedule
 			if f.dryRun {

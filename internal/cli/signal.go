@@ -143,6 +143,9 @@ func (a *App) sendSignal(cmd *cobra.Command, args []string, d store.Delivery, dr
 		return usage(cmd, "%v", err)
 	}
 	if err == nil && !dryRun && receipt.Status != store.SignalRepeated {
+		if d.Payload != nil {
+			a.warnOfPlaintext(cmd.Context(), st)
+		}
 		if err = a.confirmReversible(cmd, describeSignal(receipt, d.Reject, true)); err == nil {
 			receipt, err = st.SendSignal(cmd.Context(), id, d)
 		}
