@@ -236,6 +236,7 @@ linters:
             - github.com/coppicehq/coppice/internal/store/pgdb
             - github.com/coppicehq/coppice/internal/store/jobsql
             - github.com/coppicehq/coppice/internal/store/lease
+            - github.com/coppicehq/coppice/internal/store/schedule
             - github.com/coppicehq/coppice/internal/store/summary
           deny: *layers
         store-credentials:

@@ -132,6 +132,14 @@ func (f *fixture) get() schedule.Schedule {
 	return s
 }
 
+// requireLag compares the lag of the schedule and of the summary, to the hour.
+func (f *fixture) requireLag(want time.Duration) {
+	f.t.Helper()
+	summary, err := f.Summary(f.t.Context())
+	require.NoError(f.t, err)
+	require.Equal(f.t, []time.Duration{want, want}, []time.Duration{f.get().Lag.Round(time.Hour), summary.Lag.Round(time.Hour)})
+}
+
 // requireRuns compares the runs, oldest first, as "DAY STATE", "FIRST-LAST REASON" or "trigger STATE".
 func (f *fixture) requireRuns(want ...string) {
 	f.t.Helper()

@@ -126,12 +126,22 @@ func TestTicks(t *testing.T) { //nolint:tparallel // the scenarios share a datab
 			})
 			f.requireRuns("1-2 missed", "3 running", "4 running", "5 running")
 		},
+		"a paced backlog is lag, until a pause": func(f *fixture) {
+			f.create(schedule.Definition{Missed: schedule.MissedAll, Window: 9 * day, Pace: 0.001, Overlap: schedule.OverlapAllow})
+			f.at(f.on(3))
+			f.requireLag(day)
+			_, err := f.Pause(f.t.Context(), "s", ann())
+			require.NoError(f.t, err)
+			f.requireLag(0)
+		},
 		"missed ticks wait for each other instead of overlapping": func(f *fixture) {
 			f.create(schedule.Definition{Missed: schedule.MissedAll, Window: 9 * day})
 			require.Equal(f.t, []int{1, 0}, []int{f.at(f.on(2).Add(time.Hour)), f.at(f.on(2).Add(2 * time.Hour))})
 			require.False(f.t, f.get().Overdue)
+			f.requireLag(2 * time.Hour)
 			f.endLast()
 			f.runDue(f.Scheduler)
+			f.requireLag(0)
 			f.requireRuns("1 cancelled", "2 running")
 		},
 		"a held dedup key skips the tick": func(f *fixture) {

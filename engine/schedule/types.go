@@ -66,8 +66,8 @@ const (
 //	Next         []time.Time     // up to 10 ticks that are yet to be handled, without jitter; none unless it is active
 //	Last         *Run            // the newest run that started; nil: none
 //	Backfill     *Backfill       // the newest backfill; nil: none
-//	Lag          time.Duration   // how long it has been waiting for a scheduler
-//	Overdue      bool            // Lag is more than a minute
+//	Lag          time.Duration   // how long it has been waiting for a scheduler, or its oldest missed tick for its turn
+//	Overdue      bool            // it has been waiting for a scheduler for more than a minute
 //	Error        string          // why a tick last failed; cleared by a success or a new definition
 //	ErrorAt      time.Time
 //	RunsStarted  int64           // since it was created

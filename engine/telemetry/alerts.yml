@@ -166,7 +166,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The schedule {{ $labels.schedule }} has been due for {{ $value | humanizeDuration }}
-          description: Check that a scheduler is running, and that a process still declares the schedule.
+          description: Run "coppice doctor". No scheduler is running the schedule, or it is catching up on missed ticks.
 
       - alert: CoppiceScheduleFailing
         expr: max by (database, schema, schedule) (coppice_schedule_failing) == 1

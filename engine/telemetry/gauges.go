@@ -66,7 +66,7 @@ func observeDatabase(t *Telemetry) {
 		reaperLag:      m.gauge("coppice.reaper.lag", "s", "Time since a pass last succeeded. Absent if it never ran.", math.Max, "pass"),
 		reaperFailures: m.gauge("coppice.reaper.consecutive_failures", "{pass}", "Passes that have failed since then.", sum, "pass"),
 
-		scheduleLag:     m.gauge("coppice.schedule.lag", "s", "How long a schedule has been waiting for a scheduler.", math.Max, "schedule"),
+		scheduleLag:     m.gauge("coppice.schedule.lag", "s", "How long a schedule's oldest pending tick has been due.", math.Max, "schedule"),
 		scheduleFailing: m.gauge("coppice.schedule.failing", "", "1 if a schedule's latest tick could not be handled.", math.Max, "schedule"),
 		ticks: m.counter("coppice.schedule.ticks", "{tick}",
 			"Runs started and ticks not run, by all schedulers.", "schedule", "outcome"),

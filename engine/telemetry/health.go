@@ -37,8 +37,8 @@ const (
 // Health is the result of a health check.
 type Health struct {
 	Status Status
-	// Lag is the longest that a job has been due without being claimed, or a schedule without being handled. Jobs that are
-	// not due yet, held, parked or in a paused queue do not count.
+	// Lag is the longest that a job has been due without being claimed, or a schedule's tick without being handled. Jobs that
+	// are not due yet, held, parked or in a paused queue do not count.
 	Lag time.Duration
 	// Problems gives up to 20 reasons for a status other than Healthy, the most serious first.
 	Problems []string

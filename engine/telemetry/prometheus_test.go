@@ -91,6 +91,17 @@ func TestSchedulesReportLagAndMissedTicks(t *testing.T) {
 	s.has(t, fmt.Sprint("coppice_schedule_ticks_total outcome=missed schedule=a ", missed), "coppice_schedule_failing schedule=a 0",
 		"coppice_schedule_ticks_total outcome=skipped schedule=a 0", "coppice_schedule_ticks_total outcome=started schedule=_other 2")
 	assert.Less(t, s["coppice_schedule_lag_seconds schedule=a"], 3600.0)
+
+	_, err = scheduler.Update(t.Context(), "a", func(def *schedule.Definition) error {
+		def.Missed = schedule.MissedAll
+		return nil
+	}, storetest.Actor())
+	require.NoError(t, err)
+	require.NoError(t, schedulerows.SkipTime(t.Context(), pgdb.Of(f.Store), 4*time.Hour))
+	_, err = scheduler.RunDue(t.Context()) // the missed ticks wait for the run above
+	require.NoError(t, err)
+	assert.InDelta(t, 3.5, f.scrape()["coppice_schedule_lag_seconds schedule=a"]/3600, 0.6, "a backlog is lag")
+	assert.Equal(t, telemetry.Unhealthy, f.tel.Health(t.Context()).Status)
 }
 
 // exercise gives every metric a series. Twelve jobs die, as in an outage of their dependency.

@@ -12,7 +12,10 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-// scheduleNotes reports schedules that fail, or that nothing runs.
+// scheduleBehind is the lag above which a schedule is reported as behind.
+const scheduleBehind = time.Minute
+
+// scheduleNotes reports schedules that fail, that nothing runs, or that are behind.
 func scheduleNotes(ctx context.Context, st *store.Store, _ time.Time) (notes []string, err error) {
 	scheduler := schedule.ForStore(st, nil)
 	all, err := readAllPages(func(last schedule.Schedule) ([]schedule.Schedule, error) {
@@ -31,6 +34,9 @@ func scheduleNotes(ctx context.Context, st *store.Store, _ time.Time) (notes []s
 		case s.Overdue:
 			notes = append(notes, fmt.Sprintf(`schedule %s is overdue by %s because %s, which declares it, is not running it; `+
 				`start that program, or run "coppice schedule delete %[1]s"`, name, human.Duration(s.Lag), human.OneLine(s.Owner, 200)))
+		case s.Lag > scheduleBehind:
+			notes = append(notes, fmt.Sprintf(`schedule %s is %s behind because it runs every missed tick; to drop these, `+
+				`pause and resume it`, name, human.Duration(s.Lag)))
 		}
 	}
 	return notes, err

@@ -140,6 +140,8 @@ func (a *App) scheduleState(s view.Schedule) string {
 		return a.Paint(term.Red, s.State+" (failing)")
 	case s.Overdue:
 		return a.Paint(term.Red, s.State+" (overdue)")
+	case s.LagSeconds > scheduleBehind.Seconds():
+		return a.Paint(term.Yellow, s.State+" (behind)")
 	case s.State == string(schedule.Paused):
 		return a.Paint(term.Yellow, s.State)
 	}

@@ -58,7 +58,7 @@ func (a *App) scheduleFields(s view.Schedule) []term.Field {
 		{"paused", textIf(s.PausedAt != nil, human.Time(s.PausedAt)+" by "+human.OneLine(s.PausedBy, 200))},
 		{"pause note", human.OneLine(s.PauseNote, 2000)},
 		{"error", textIf(s.Error != "", human.OneLine(s.Error, 2000)+" ("+human.Time(s.ErrorAt)+")")},
-		{"lag", textIf(s.Overdue, seconds(s.LagSeconds))},
+		{"lag", textIf(s.LagSeconds > scheduleBehind.Seconds(), seconds(s.LagSeconds))},
 		{"cron", human.OneLine(s.Cron, cron.MaxLength)},
 		{"zone", s.Zone},
 		{"note", strings.Join(s.Notes, " ")},

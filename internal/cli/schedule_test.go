@@ -33,7 +33,7 @@ func TestScheduleCommands(t *testing.T) { //nolint:tparallel // the subtests sha
 	f := newFixture(t)
 	for name, test := range map[string]func(*testing.T, *fixture){
 		"create, update and delete": testScheduleEdits, "pause and trigger": testScheduleActions, "backfill": testScheduleBackfill,
-		"declared in code": testDeclaredSchedule, "run": testScheduleRun,
+		"declared in code": testDeclaredSchedule, "run": testScheduleRun, "backlog": testScheduleBacklog,
 	} {
 		t.Run(name, func(t *testing.T) {
 			f.t = t
@@ -137,6 +137,17 @@ func testDeclaredSchedule(t *testing.T, f *fixture) {
 	f.exec(`UPDATE {s}.schedules SET due_at = now() - interval '1 hour'`)
 	require.Contains(t, f.schedule("list").ok(), "active (overdue)")
 	require.Contains(t, f.schedule("show sweep").err, "no scheduler is running it; start shop")
+}
+
+func testScheduleBacklog(t *testing.T, f *fixture) {
+	t.Helper()
+	f.schedule("create hourly --kind k --cron @hourly --missed all").ok()
+	require.NoError(t, schedules.SkipTime(t.Context(), pgdb.Of(f.store), 5*time.Hour))
+	f.schedule("run --once").ok()
+	require.Regexp(t, `(?s)active \(behind\).*lag +[34]h`, f.schedule("show hourly").ok())
+	notes, err := scheduleNotes(t.Context(), f.store, time.Time{})
+	require.NoError(t, err)
+	require.Regexp(t, `schedule hourly is [34]h.* behind`, strings.Join(notes, "\n"))
 }
 
 func testScheduleRun(t *testing.T, f *fixture) {

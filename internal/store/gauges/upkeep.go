@@ -1,10 +1,13 @@
 package gauges
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/schedule"
 )
 
 // Pass describes the reaper passes of one name.
@@ -45,7 +48,7 @@ func (r Reader) Upkeep(ctx context.Context) (Upkeep, error) {
 // Schedule holds the gauges and totals of a schedule.
 type Schedule struct {
 	Name                     string
-	Lag                      time.Duration // for which it has had work for a scheduler
+	Lag                      time.Duration // for which it has had work for a scheduler, or a missed tick to run
 	Failing                  bool          // the latest try to do that work failed
 	Started, Skipped, Missed int64         // since it was created; Skipped does not include Missed
 }
@@ -61,6 +64,12 @@ const scheduleColumns = `SELECT name, due_at, error, runs_started, ticks_skipped
 // Schedules returns the schedules that have not been removed, by name.
 func (r Reader) Schedules(ctx context.Context) ([]Schedule, error) {
 	var schedules []Schedule
-	err := r.read(ctx, pgdb.TxOptions{}, list(r, &schedules, schedulesSQL, int32(r.Limit)))
+	var backlogs []schedule.Backlog
+	err := r.read(ctx, pgdb.TxOptions{}, list(r, &schedules, schedulesSQL, int32(r.Limit)), schedule.ReadBacklogs(r.DB, r.Limit, &backlogs))
+	for _, b := range backlogs {
+		if i, ok := slices.BinarySearchFunc(schedules, b.Name, func(s Schedule, name string) int { return cmp.Compare(s.Name, name) }); ok {
+			schedules[i].Lag = max(schedules[i].Lag, b.Lag)
+		}
+	}
 	return schedules, err
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/jackc/pgx/v5"
@@ -106,6 +107,7 @@ func (r *row) status() Schedule {
 		s.Lag = max(0, r.clock.Sub(r.dueAt))
 		s.Overdue = s.Lag > grace
 	}
+	s.Lag = max(s.Lag, r.backlog())
 	timing, err := newTiming(r.Definition)
 	switch {
 	case r.removed():
@@ -160,9 +162,16 @@ var summarySQL = `SELECT count(*) FILTER (WHERE present), count(*) FILTER (WHERE
 
 // Summarize returns the totals of all schedules.
 func Summarize(ctx context.Context, db *pgdb.DB) (Summary, error) {
-	summary, err := pgdb.QueryOne(ctx, db, pgdb.AdHoc(), pgx.RowToStructByPos[Summary], summarySQL)
+	var totals []Summary
+	var backlogs []Backlog
+	err := db.Batch(ctx, pgdb.AdHoc(), pgdb.Step{SQL: db.SQL(summarySQL), Rows: pgdb.ScanRows(&totals, pgx.RowToStructByPos[Summary])},
+		ReadBacklogs(db, math.MaxInt32, &backlogs))
 	if err != nil {
-		return summary, fmt.Errorf("summarize schedules: %w", db.ExplainMissing(err))
+		return Summary{}, fmt.Errorf("summarize schedules: %w", db.ExplainMissing(err))
+	}
+	summary := totals[0]
+	for _, b := range backlogs {
+		summary.Lag = max(summary.Lag, b.Lag)
 	}
 	return summary, nil
 }

@@ -143,7 +143,7 @@ func (s *step) run(ctx context.Context) error {
 		s.Error, s.ErrorAt = "", time.Time{}
 	}
 	if s.plan(); !s.dueAt.IsZero() {
-		s.dueAt = latest(s.dueAt, s.clock) // a backlog that is being worked off is not lag
+		s.dueAt = latest(s.dueAt, s.clock) // a schedule whose backlog is being worked off is not overdue
 	}
 	return s.save(ctx)
 }

@@ -35,10 +35,15 @@ function Notices({ schedule: s }: { schedule: Schedule }) {
       {s.overdue && !s.error && (
         <Notice tone="warn">
           <p>
-            {`It has been waiting for a scheduler for ${duration(s.lag_seconds)}. Start `}
+            {`It is ${duration(s.lag_seconds)} behind, and is waiting for a scheduler. Start `}
             <code>{s.owner || "coppice schedule run"}</code>
             {s.owner ? ", the program that declares it." : " or a program that runs schedules."}
           </p>
+        </Notice>
+      )}
+      {!s.overdue && !s.error && s.lag_seconds > 60 && (
+        <Notice tone="warn">
+          <p>{`It is ${duration(s.lag_seconds)} behind, because it runs every missed tick. To drop these, pause and resume it.`}</p>
         </Notice>
       )}
       {s.paused_at && (
