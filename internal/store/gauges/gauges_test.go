@@ -145,6 +145,7 @@ func TestReadsNoMorePagesAsTheTablesGrow(t *testing.T) {
 	defer k.Exec(`TRUNCATE coppice.jobs, coppice.dead_jobs`) // the parked jobs have nothing to wait for
 	pages := func() map[string]int {
 		must(k.FoldTallies(t.Context()))
+		k.Exec(`TRUNCATE coppice.dead_changes`) // VACUUM does not always give back the pages of the folded rows
 		k.Vacuum(`ANALYZE`)
 		st, recorder := k.WithRecorder()
 		r, ctx := reader(st, 20), t.Context()
