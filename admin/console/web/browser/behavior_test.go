@@ -58,6 +58,7 @@ func TestConsole(t *testing.T) {
 		{"held trees are released together", testReleaseAll},
 		{"one field is set in many dead letters", testPatch},
 		{"queues and limits can be changed", testSettings},
+		{"a subject's impact follows the mapping of origins", testImpactPage},
 		{"causes can be excluded from an action", testExclude},
 		{"a dead letter can be kept from retention", testKeep},
 		{"dead letters show their impact", testImpact},

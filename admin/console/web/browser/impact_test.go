@@ -36,3 +36,21 @@ func testImpact(t *testing.T, s *site, b *tab) {
 	b.seeIn(".page-header", "Done")
 	k.RequireState(tree.Dead, ids[0])
 }
+
+func testImpactPage(t *testing.T, s *site, b *tab) {
+	t.Helper()
+	s.insert(t, tree.New(anyJob{"unwanted", "{}"}, tree.Subject("shop/user:42"), tree.Origin("web/checkout")))
+	b.visit("/impact")
+	b.fill("Subject", " shop/user:42 ")
+	b.click("Look up")
+	b.seeIn("tbody", "Degraded")
+
+	b.click("Map an origin")
+	b.fill("Origin", "web/checkout")
+	b.click("Blocking")
+	b.click("Save")
+	b.seeIn("tbody", "Blocking")
+	b.click("Remove web/checkout")
+	b.click("Remove")
+	b.seeIn("tbody", "Degraded")
+}

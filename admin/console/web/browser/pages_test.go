@@ -75,6 +75,7 @@ func (s *site) screens(t *testing.T) []screen {
 		{name: "signals", view: "/signals", text: "Publish the report"},
 		{name: "gated", view: fmt.Sprint("/trees/", gated), text: "Publish the report"},
 		{name: "approve", view: fmt.Sprint("/jobs/", gated+1), text: "Optional JSON", clicks: []string{"Approve"}},
+		{name: "impact", view: "/impact?subject=user:0", text: "No live or dead jobs"},
 		{name: "queues", view: "/queues", text: incident.QueueBilling},
 		{name: "settings", view: "/queues", text: "No limit", clicks: []string{"Settings of mail"}},
 		{name: "retention", view: "/queues", text: "Finished jobs", clicks: []string{"Settings of mail", "Change retention"}},

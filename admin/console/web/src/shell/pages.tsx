@@ -4,6 +4,7 @@ import { AuditPage } from "../pages/audit";
 import { BulkPage } from "../pages/bulk";
 import { BulksPage } from "../pages/bulks";
 import { DeadLettersPage } from "../pages/dead-letters";
+import { ImpactPage } from "../pages/impact";
 import { JobPage } from "../pages/job";
 import { JobsPage } from "../pages/jobs";
 import { LimitsPage } from "../pages/limits";
@@ -29,6 +30,7 @@ const pages = new Map<string, FunctionComponent<{ id: string }>>([
   ["/schedules", SchedulesPage],
   ["/schedules/{id}", SchedulePage],
   ["/signals", SignalsPage],
+  ["/impact", ImpactPage],
   ["/queues", QueuesPage],
   ["/limits", LimitsPage],
   ["/workers", WorkersPage],

@@ -1,4 +1,17 @@
-import { CalendarClock, CircleX, Cpu, Gauge, Hourglass, Layers, LayoutDashboard, List, ListChecks, Network, ScrollText } from "lucide";
+import {
+  CalendarClock,
+  CircleX,
+  Cpu,
+  Gauge,
+  Hourglass,
+  Layers,
+  LayoutDashboard,
+  List,
+  ListChecks,
+  Network,
+  ScrollText,
+  Users,
+} from "lucide";
 
 /** The entries of the navigation. "g" followed by the key goes there. */
 export const sections = [
@@ -8,6 +21,7 @@ export const sections = [
   { path: "/jobs", name: "Jobs", icon: List, key: "j" },
   { path: "/schedules", name: "Schedules", icon: CalendarClock, key: "s" },
   { path: "/signals", name: "Signals", icon: Hourglass, key: "i" },
+  { path: "/impact", name: "Impact", icon: Users, key: "m" },
   { path: "/queues", name: "Queues", icon: Layers, key: "q" },
   { path: "/limits", name: "Limits", icon: Gauge, key: "l" },
   { path: "/workers", name: "Workers", icon: Cpu, key: "w" },
