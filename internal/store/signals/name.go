@@ -4,7 +4,7 @@ import "github.com/coppicehq/coppice/tree"
 
 // checkName validates the name of a signal, which follows the rules for a kind.
 func checkName(name string) error {
-	_ = [tree.MaxKindBytes]struct{}([tree.MaxSignalNameBytes]struct{}{}) // compiles only while the limits are equal
+	_ = [1]struct{}{}[tree.MaxSignalNameBytes-tree.MaxKindBytes] // compiles only while the limits are equal
 	return tree.CheckKind(name)
 }
 
