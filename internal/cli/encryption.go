@@ -48,8 +48,8 @@ func (a *App) encryptionCommand() *cobra.Command {
 		`Manage encrypted payloads: the args, results, checkpoints and step results of jobs.
 
 `+keysEnv+` lists keys as ID:SECRET, separated by commas. The first encrypts, and all
-decrypt. If it is set, "coppice dlq edit" and "coppice serve" encrypt what they store. Only "coppice
-encryption decrypt" prints plaintext.`,
+decrypt. If it is set, commands encrypt what they store; otherwise they store plaintext.
+Only "coppice encryption decrypt" prints plaintext.`,
 		`  coppice encryption keygen 2026-01
   coppice encryption status
   coppice encryption reencrypt`,

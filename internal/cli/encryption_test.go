@@ -49,4 +49,6 @@ func TestEncryptionCommands(t *testing.T) {
 	f.insert("dead_jobs", row{"id": 2, "args": `{"card": "4242"}`})
 	assert.Len(t, readJSON[view.DeadLetters](f.run("dlq", "list", "--args", `{"card": "4242"}`, "--json")).Letters, 1)
 	f.run("job", "search", "coppice").ok()
+	f.exec(`SELECT setval('{s}.job_ids', 100)`)
+	assert.Contains(t, f.run("job", "insert", "--kind", "task").err, warning)
 }

@@ -55,6 +55,7 @@ func (a *App) insertDocument(cmd *cobra.Command, doc *document, f *insertFlags) 
 	if err != nil {
 		return err
 	}
+	a.warnOfPlaintext(ctx, st)
 	jobs, err := st.Insert(ctx, doc.plan)
 	if held, ok := errors.AsType[*store.DuplicateError](err); ok {
 		return doc.errorAt(held.Path, "dedup_key", fmt.Sprintf("live job %d holds the key, so nothing was inserted", held.ID))
