@@ -72,7 +72,7 @@ func (r documentedRoute) pathWith(id any, name string) string {
 func (r documentedRoute) mayCall(role api.Role) bool {
 	inserts := r.method == http.MethodPost && (r.path == "/jobs" || r.path == "/trees" || r.path == "/jobs/batch")
 	switch {
-	case role == api.RoleAdmin, r.path == "/session", r.path == "/openapi.json":
+	case role == api.RoleAdmin, r.path == "/session", strings.HasSuffix(r.path, ".json"):
 		return true
 	case role == api.RoleProducer:
 		return inserts || r.path == "/jobs/{id}/outcome"

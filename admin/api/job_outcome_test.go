@@ -19,7 +19,9 @@ func TestAProducerWaitsForOutcomes(t *testing.T) {
 	w, producer := f.Worker(), f.as(api.RoleProducer, "mail")
 	job := func() *tree.Node { return tree.New(storetest.Task{}, tree.Queue("mail")) }
 	path := func(id tree.ID, query string) string { return fmt.Sprintf("/jobs/%d/outcome%s", id, query) }
-	outcome := func(id tree.ID, query string) view.JobOutcome { return decode[view.JobOutcome](producer.get(path(id, query))) }
+	outcome := func(id tree.ID, query string) view.JobOutcome {
+		return decode[view.JobOutcome](producer.get(path(id, query)))
+	}
 	complete := func(result string) {
 		done := storetest.Completed(&f.MustClaim(w, "mail", 1)[0])
 		done.Result = []byte(result)

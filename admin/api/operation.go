@@ -82,7 +82,7 @@ func register[I, O any](s *server, op operation, handle func(context.Context, *c
 			out, err = answer()
 		}
 		if err != nil {
-			return nil, s.problemFor(ctx, op, err)
+			return nil, c.withLine(s.problemFor(ctx, op, err))
 		}
 		return out.(*output), nil
 	})
@@ -244,7 +244,7 @@ func bufferBody(r *http.Request, op operation) error {
 	}
 	r.Header = r.Header.Clone()
 	r.Header.Set("Content-Type", "application/json")
-	r.Body = io.NopCloser(bytes.NewReader(body))
+	r.Body = bufferedBody{bytes.NewReader(body), body}
 	return nil
 }
 

@@ -104,6 +104,7 @@ type problem struct {
 type fieldError struct {
 	Location string `json:"location" doc:"Such as query.after or body.children[2].kind."`
 	Message  string `json:"message"`
+	Line     int    `json:"line,omitempty" doc:"The line of the body, from 1, for an error in the definition of a job."`
 }
 
 // errorf returns a problem of this type.
@@ -117,7 +118,7 @@ func (t problemType) errorf(format string, args ...any) *problem {
 // at returns a problem of this type about one part of the request.
 func (t problemType) at(location, message string) *problem {
 	p := t.errorf("%s: %s", location, clipDetail(message))
-	p.Errors = []fieldError{{clipDetail(location), clipDetail(message)}}
+	p.Errors = []fieldError{{Location: clipDetail(location), Message: clipDetail(message)}}
 	return p
 }
 

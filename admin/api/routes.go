@@ -12,6 +12,7 @@ func (s *server) routes() {
 	s.treeLimitRoutes()
 	s.browseRoutes()
 	s.insertRoutes()
+	s.documentRoutes()
 	s.eventRoutes()
 	s.scheduleRoutes()
 	s.queueRoutes()

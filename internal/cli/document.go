@@ -6,13 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/treedoc"
+	"github.com/coppicehq/coppice/internal/treedoc/yamldoc"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -29,32 +31,61 @@ type document struct {
 
 // readDocument reads and validates a file, or standard input if the name is "-".
 func readDocument(cmd *cobra.Command, name string) (*document, error) {
-	text, err := readSource(cmd, name, func(r io.Reader) (string, error) { return input.Text(r, maxDocumentBytes) })
-	if name == "-" {
-		name = "standard input"
+	d, err := loadDocument(cmd, name)
+	if err == nil {
+		err = d.check()
 	}
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
+	if err == nil {
+		return d, nil
 	}
-	return parseDocument(name, text)
+	isTable := slices.Contains([]string{".csv", ".tsv", ".jsonl", ".ndjson"}, strings.ToLower(filepath.Ext(name)))
+	if isTable || strings.Contains(err.Error(), "only one value is allowed") {
+		err = fmt.Errorf("%w; to insert a child for each row of a file, use --each", err)
+	}
+	return nil, err
 }
 
-// readSource passes a file to read, or standard input if the name is "-".
-func readSource[T any](cmd *cobra.Command, name string, read func(io.Reader) (T, error)) (value T, err error) {
+// loadDocument is [readDocument] without [document.check].
+func loadDocument(cmd *cobra.Command, name string) (d *document, err error) {
+	d = &document{source: name}
+	var text string
 	if name == "-" {
-		return readStdin(cmd, read)
+		d.source = "standard input"
+		if text, err = readStdin(cmd, func(r io.Reader) (string, error) { return input.Text(r, maxDocumentBytes) }); err != nil {
+			return nil, fmt.Errorf("%s: %w", d.source, err)
+		}
+	} else if text, err = input.TextFile(name, maxDocumentBytes); err != nil {
+		if strings.HasPrefix(strings.TrimLeft(name, "' "), "{") {
+			return nil, errors.New(`expected the name of a file; to pass the document itself, pipe it to "-"`)
+		}
+		return nil, err
 	}
-	file, err := os.Open(name) //nolint:gosec // the user names it
-	if err != nil {
-		return value, err
+	if d.json, err = input.JSON(text); err != nil && isYAML(name, text) {
+		d.json, err = yamldoc.ToJSON(text, maxDocumentBytes)
 	}
-	value, err = read(file)
-	return value, errors.Join(err, file.Close())
+	if invalid, ok := errors.AsType[*yamldoc.Error](err); ok {
+		return nil, fmt.Errorf("%s:%d: %w", d.source, invalid.Line, &treedoc.Error{Path: invalid.Path, Problem: invalid.Problem})
+	} else if err != nil {
+		return nil, fmt.Errorf("%s: %w", d.source, err)
+	}
+	d.isList = treedoc.IsList(d.json)
+	return d, nil
 }
 
-func parseDocument(source, text string) (d *document, err error) {
-	d = &document{source: source, json: []byte(text)}
-	if d.isList = treedoc.IsList(d.json); d.isList {
+// isYAML reports whether a text that is not valid JSON is meant as YAML. Broken JSON is often valid YAML with another meaning.
+func isYAML(name, text string) bool {
+	switch strings.ToLower(filepath.Ext(name)) {
+	case ".yaml", ".yml":
+		return true
+	case ".json":
+		return false
+	}
+	return strings.IndexAny(strings.TrimSpace(text), "{[/") != 0
+}
+
+// check validates the document, and sets its plan.
+func (d *document) check() (err error) {
+	if d.isList {
 		d.plan, err = treedoc.PlanList(d.json)
 	} else {
 		var job *treedoc.Job
@@ -63,9 +94,9 @@ func parseDocument(source, text string) (d *document, err error) {
 		}
 	}
 	if invalid, ok := errors.AsType[*treedoc.Error](err); ok {
-		return nil, d.locate(invalid)
+		return d.locate(invalid)
 	}
-	return d, err
+	return err
 }
 
 // locate adds the file and the line to an error.

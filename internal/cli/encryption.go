@@ -49,7 +49,7 @@ func (a *App) encryptionCommand() *cobra.Command {
 
 `+keysEnv+` lists keys as ID:SECRET, separated by commas. The first encrypts, and all
 decrypt. If it is set, commands encrypt what they store; otherwise they store plaintext.
-Only "coppice encryption decrypt" prints plaintext.`,
+Only "coppice encryption decrypt" and commands that wait for a result print plaintext.`,
 		`  coppice encryption keygen 2026-01
   coppice encryption status
   coppice encryption reencrypt`,

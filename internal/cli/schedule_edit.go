@@ -51,7 +51,7 @@ func (f *scheduleFlags) declare(cmd *cobra.Command) {
 	}{
 		{&f.form.Cron, "cron", `cron expression; see "coppice schedule preview --help"`},
 		{&f.form.Zone, "zone", "time zone, e.g. Europe/Berlin; a new schedule's is UTC"},
-		{&f.job, "job", "the whole job or tree as JSON, @FILE or @-"},
+		{&f.job, "job", "the whole job or tree as JSON, or JSON or YAML in @FILE or @-"},
 		{&f.kind, "kind", "kind of the job"},
 		{&f.queue, "queue", "queue of the job"},
 		{&f.args, "args", "args of the job as JSON, @FILE or @-"},
@@ -84,7 +84,7 @@ func (f *scheduleFlags) read(cmd *cobra.Command) (err error) {
 		f.form.PauseOnFailure, f.given = &f.pauseOnFailure, f.given+1
 	}
 	if f.job != "" {
-		if f.form.Job, err = readJSONFlag(cmd, "job", f.job, schedules.MaxDocumentBytes); err != nil {
+		if f.form.Job, err = f.readJob(cmd); err != nil {
 			return err
 		}
 	}
@@ -94,6 +94,26 @@ func (f *scheduleFlags) read(cmd *cobra.Command) (err error) {
 		}
 	}
 	return cmp.Or(err, scheduleUsage(cmd, f.form.Apply(&schedule.Definition{Cron: "@daily"}, time.Now())))
+}
+
+// readJob reads --job.
+func (f *scheduleFlags) readJob(cmd *cobra.Command) (json.RawMessage, error) {
+	name, isFile := strings.CutPrefix(f.job, "@")
+	if !isFile {
+		return readJSONFlag(cmd, "job", f.job, schedules.MaxDocumentBytes)
+	}
+	doc, err := loadDocument(cmd, name)
+	switch {
+	case err != nil:
+	case doc.isList:
+		err = fmt.Errorf("%s is a list, and a schedule inserts one job or tree; make the jobs the children of one root", doc.source)
+	case f.kind+f.queue+f.args == "": // these may complete it
+		err = doc.check()
+	}
+	if err != nil {
+		return nil, usage(cmd, "--job: %v", err)
+	}
+	return doc.json, nil
 }
 
 // apply changes a definition. --kind, --queue and --args change the root of its job.
@@ -120,11 +140,7 @@ func (f *scheduleFlags) apply(def *schedule.Definition, now time.Time) error {
 	if f.rootArgs != nil {
 		root.Args = f.rootArgs
 	}
-	var document strings.Builder
-	encoder := json.NewEncoder(&document)
-	encoder.SetEscapeHTML(false)
-	err = encoder.Encode(root)
-	def.Document = json.RawMessage(document.String())
+	def.Document, err = encodeJob(root)
 	return err
 }
 
@@ -137,11 +153,11 @@ func (a *App) scheduleCreate() *cobra.Command {
 		Long: `Create a schedule that inserts a job or a tree at each tick of --cron.
 
 Describe a single job with --kind, --queue and --args. For a tree or for other job options, pass
---job the document that the HTTP API inserts, such as {"kind": "report", "children": [...]}.
+--job a document as for "coppice tree insert", such as {"kind": "report", "children": [...]}.
 
 ` + schedulePoliciesHelp,
 		Example: `  coppice schedule create digest --cron "0 7 * * MON-FRI" --zone Europe/Berlin --kind mail.digest
-  coppice schedule create import --cron @hourly --job @tree.json --overlap queue --missed all`,
+  coppice schedule create import --cron @hourly --job @tree.yaml --overlap queue --missed all`,
 		Args: operands("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch err := f.read(cmd); {

@@ -92,5 +92,14 @@ func jsonHint(flag, value string) string {
 	if _, err := os.Stat(value); err == nil || value == "-" || strings.HasSuffix(strings.ToLower(value), ".json") {
 		return fmt.Sprintf("to read a file, put @ before its name: --%s %s", flag, shell.Quote("@"+value))
 	}
-	return fmt.Sprintf(`quote it for the shell, as in --%s '{"user": 7}'`, flag)
+	hint := fmt.Sprintf(`quote it for the shell, as in --%s '{"user": 7}'`, flag)
+	switch value = strings.TrimSpace(value); {
+	case strings.HasPrefix(value, "'"):
+		return fmt.Sprintf(`cmd.exe does not take single quotes: write --%s "{\"user\": 7}", or use --%[1]s @FILE`, flag)
+	case strings.HasPrefix(value, `{\"`):
+		return "this shell needs no backslashes: " + hint
+	case strings.IndexAny(value, "{[") == 0 && !strings.Contains(value, `"`):
+		return hint + fmt.Sprintf("; Windows PowerShell and cmd.exe remove the inner quotes, so there use --%s \"@FILE\"", flag)
+	}
+	return hint
 }

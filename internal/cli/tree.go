@@ -16,7 +16,7 @@ A tree is identified by the ID of its root.`,
   coppice tree cancel 4711
   coppice tree release --held`,
 		append([]*cobra.Command{
-			a.treeInsert(), a.treeList(), a.treeShow(), a.treeWatch(), a.treeWait(), a.treeExplain(), a.treeLimit(),
+			a.treeInsert(), a.treeList(), a.treeShow(), a.treeWatch(), a.treeWait(), a.treeExplain(), a.treeLimit(), a.treeSchema(),
 		}, a.actionCommands(true)...)...,
 	)
 }

@@ -148,7 +148,7 @@ func fieldNames(t reflect.Type) (names []string) {
 // synonyms are what other job queues call the fields.
 var synonyms = map[string]string{
 	"type": "kind", "task": "kind", "name": "kind", "payload": "args", "data": "args", "params": "args", "arguments": "args",
-	"input": "args", "jobs": "children", "steps": "children", "retries": "max_attempts", "max_retries": "max_attempts",
+	"input": "args", "jobs": "children", "childs": "children", "steps": "children", "retries": "max_attempts", "max_retries": "max_attempts",
 	"scheduled_at": "run_at", "unique_key": "dedup_key", "metadata": "meta", "labels": "tags", "max": "cap",
 }
 

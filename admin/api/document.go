@@ -1,0 +1,41 @@
+package api
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/coppicehq/coppice/internal/treedoc"
+)
+
+func (s *server) documentRoutes() {
+	register(s, operation{
+		ID: "getTreeSchema", Method: http.MethodGet, Path: "/tree.schema.json", Roles: everyone, Scoped: true,
+		Summary: "Get the JSON Schema of jobs and trees",
+	}, func(context.Context, *call, *struct{}) (json.RawMessage, error) { return treedoc.JSONSchema(), nil })
+}
+
+// bufferedBody is the body of an admitted request.
+type bufferedBody struct {
+	*bytes.Reader
+	data []byte
+}
+
+// Close implements [io.Closer].
+func (bufferedBody) Close() error { return nil }
+
+// withLine adds the line of the body to a problem with a job's document.
+func (c *call) withLine(p *problem) *problem {
+	body, buffered := c.request.Body.(bufferedBody)
+	if !buffered || len(p.Errors) != 1 || p.Type != problemPrefix+string(problemInvalidJob) && p.Type != problemPrefix+string(problemDuplicate) {
+		return p
+	}
+	if path, ok := strings.CutPrefix(p.Errors[0].Location, "body"); ok {
+		p.Errors[0].Line = treedoc.Line(body.data, strings.TrimPrefix(path, "."))
+		p.Detail += fmt.Sprintf(" (line %d)", p.Errors[0].Line)
+	}
+	return p
+}
