@@ -1,0 +1,124 @@
+"""What handlers and finalizers get."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
+
+from . import _json
+from ._outcomes import Interrupted
+
+if TYPE_CHECKING:
+    from ._attempt import Attempt
+
+
+class Job:
+    """One attempt of a job."""
+
+    def __init__(self, attempt: Attempt) -> None:
+        facts = attempt.facts
+        self._attempt = attempt
+        self.id: int = facts["id"]
+        self.kind: str = facts["kind"]
+        self.queue: str = facts["queue"]
+        self.args: Any = facts.get("args")
+        self.attempt: int = facts["attempt"]
+        """Counts from 1."""
+        self.max_attempts: int = facts["max_attempts"]
+        self.claim: int = facts["claim"]
+        """Rises with every claim of the job, so it can serve as a fencing token."""
+        self.root_id: int = facts["root_id"]
+        self.parent_id: int | None = facts.get("parent_id")
+        self.key: str | None = facts.get("key")
+        self.priority: int = facts.get("priority", 0)
+        self.tags: list[str] = facts.get("tags") or []
+        self.meta: dict[str, str] = facts.get("meta") or {}
+        self.created_at: str = facts["created_at"]
+        self.finalizer: bool = facts.get("finalizer", False)
+        self.round: int = facts.get("round", 0)
+        """Counts a finalizer's rounds from 1. It is 0 in a handler."""
+        self.checkpoint: Any = facts.get("checkpoint")
+        """What was last saved with save_checkpoint, or None."""
+        self.interrupted: threading.Event = attempt.interrupted
+        """Set on cancellation, timeout, shutdown or the loss of the job. Then raise: returning would complete the job."""
+
+    def __repr__(self) -> str:
+        return f"Job(id={self.id}, kind={self.kind!r}, attempt={self.attempt})"
+
+    def raise_if_interrupted(self) -> None:
+        """Raises Interrupted if the handler should stop."""
+        if self._attempt.reason is not None:
+            raise Interrupted(self._attempt.reason)
+
+    def sleep(self, seconds: float) -> None:
+        """Like time.sleep, but raises Interrupted as soon as the handler should stop."""
+        self.interrupted.wait(seconds)
+        self.raise_if_interrupted()
+
+    def report_progress(self, fraction: float) -> None:
+        """Reports progress from 0 to 1. It does not block: the latest value is sent in the background."""
+        if not 0 <= fraction <= 1:
+            raise ValueError(f"progress is from 0 to 1, not {fraction}")
+        self._attempt.progress = float(fraction)
+
+    def save_checkpoint(self, value: Any) -> None:
+        """Stores JSON of at most 64 KiB, which later attempts get as `checkpoint`."""
+        self._attempt.request("POST", "progress", _json.encode({"claim": self.claim, "checkpoint": value}))
+        self.checkpoint = value
+
+
+@dataclass(frozen=True)
+class Result:
+    """The result of a completed child."""
+
+    id: int
+    key: str | None
+    kind: str
+    result: Any
+
+
+@dataclass(frozen=True)
+class DeadChild:
+    """A child that is a dead letter."""
+
+    id: int
+    key: str | None
+    kind: str
+    reason: str
+    error: str
+
+
+class Children:
+    """How a finalizer's children ended. The counts cover all rounds."""
+
+    def __init__(self, attempt: Attempt) -> None:
+        counts = attempt.facts.get("children", {})
+        self._attempt = attempt
+        self.completed: int = counts.get("completed", 0)
+        self.dead: int = counts.get("dead", 0)
+        self.cancelled: int = counts.get("cancelled", 0)
+        self.removed: int = counts.get("removed", 0)
+
+    def __repr__(self) -> str:
+        return f"Children(completed={self.completed}, dead={self.dead}, cancelled={self.cancelled}, removed={self.removed})"
+
+    def results(self, *, round: int | None = None) -> Iterator[Result]:
+        """Yields the results of one round or all, in the children's order, a page at a time. Children without one are omitted."""
+        for row in self._rows("results", "results", round):
+            yield Result(row["id"], row.get("key"), row["kind"], row.get("result"))
+
+    def dead_children(self, *, round: int | None = None) -> Iterator[DeadChild]:
+        """Yields the dead children of one round or all, a page at a time."""
+        for row in self._rows("dead-children", "dead_children", round):
+            yield DeadChild(row["id"], row.get("key"), row["kind"], row.get("reason", ""), row.get("error", ""))
+
+    def _rows(self, route: str, field: str, round: int | None) -> Iterator[dict[str, Any]]:
+        first = path = f"{route}?claim={self._attempt.facts['claim']}" + (f"&round={round:d}" if round else "")
+        while True:
+            page = self._attempt.request("GET", path)
+            yield from page[field]
+            if not page.get("next"):
+                return
+            path = f"{first}&after={page['next']}"

@@ -1,0 +1,140 @@
+import http from "node:http";
+import https from "node:https";
+
+import { APIError, CoppiceError, UnavailableError } from "./errors.js";
+import type { Logger } from "./job.js";
+import { decode } from "./json.js";
+import { now, sleep } from "./time.js";
+
+export interface RequestOptions {
+  body?: string;
+  /** The Idempotency-Key. */
+  key?: string;
+  /** Limits the silence in one try. */
+  timeout?: number;
+  /** No try starts after this many seconds. */
+  retryFor?: number;
+  signal?: AbortSignal;
+}
+
+interface Answer {
+  status: number;
+  statusText: string;
+  retryAfter: number;
+  text: string;
+}
+
+const transientProblems = ["locked", "conflict", "idempotency-key-in-use"];
+
+/** Sends requests to one server over kept-alive connections, and repeats them. It follows no redirect. */
+export class Transport {
+  readonly url: string;
+  readonly #token: string;
+  readonly #module: typeof http | typeof https;
+  readonly #agent: http.Agent;
+
+  constructor(
+    url: string,
+    token: string,
+    readonly logger: Logger,
+  ) {
+    const parts = URL.canParse(url) ? new URL(url) : undefined;
+    if (!parts || !/^https?:$/.test(parts.protocol) || parts.username || parts.password || parts.search || parts.hash) {
+      throw new TypeError("the URL must look like http://HOST:PORT or https://HOST/PREFIX, without credentials or a query");
+    }
+    this.#token = token.trim();
+    if (!/^[!-~]+$/.test(this.#token)) throw new TypeError("the token is empty, or has spaces or characters outside ASCII");
+    this.url = parts.origin + parts.pathname.replace(/\/+$/, "").replace(/\/api\/v1$/, "");
+    this.#module = parts.protocol === "https:" ? https : http;
+    this.#agent = new this.#module.Agent({ keepAlive: true, maxFreeSockets: 16 });
+  }
+
+  /** Returns the decoded answer. If the signal is aborted, it throws the signal's reason. */
+  async request<T>(method: string, path: string | (() => string), options: RequestOptions = {}): Promise<T> {
+    const { signal, retryFor = Infinity } = options;
+    const deadline = now() + retryFor;
+    for (let backoff = 0.05, warned = -Infinity; ; backoff = Math.min(backoff * 2, 2)) {
+      signal?.throwIfAborted();
+      let pause = backoff * (0.5 + Math.random() / 2);
+      let failure: string;
+      try {
+        const answer = await this.#exchange(method, typeof path === "string" ? path : path(), options);
+        pause = Math.max(pause, Math.min(answer.retryAfter, 60));
+        return this.#read(answer) as T;
+      } catch (error) {
+        signal?.throwIfAborted();
+        if (error instanceof APIError && !isTransient(error)) throw error;
+        const { message, code = "" } = error as NodeJS.ErrnoException;
+        failure = this.#redact(message || code);
+        if (/CERT|UNABLE_TO_VERIFY/.test(code)) {
+          throw new CoppiceError(`cannot trust ${this.url}: ${failure}; NODE_EXTRA_CA_CERTS names other authorities`);
+        }
+      }
+      if (now() >= deadline) throw new UnavailableError(`${this.url} is unavailable: ${failure}`);
+      if (backoff > 0.1 && now() - warned > 30) {
+        this.logger.warn(`coppice: ${this.url} is unavailable, trying again: ${failure}`);
+        warned = now();
+      }
+      await sleep(Math.max(Math.min(pause, deadline - now()), 0), signal);
+    }
+  }
+
+  #exchange(method: string, path: string, { body, key, timeout = 45, signal }: RequestOptions): Promise<Answer> {
+    const headers = {
+      Authorization: `Bearer ${this.#token}`,
+      "User-Agent": "coppice-typescript",
+      "Content-Type": "application/json",
+      ...(key === undefined ? {} : { "Idempotency-Key": key }),
+    };
+    return new Promise((resolve, reject) => {
+      const request = this.#module.request(`${this.url}/api/v1${path}`, { method, headers, agent: this.#agent, timeout: timeout * 1000 });
+      const abort = () => request.destroy(new Error("aborted"));
+      signal?.addEventListener("abort", abort);
+      request.on("close", () => signal?.removeEventListener("abort", abort));
+      request.on("timeout", () => request.destroy(new Error("timed out")));
+      request.on("error", reject);
+      request.on("response", (response) => {
+        const chunks: Buffer[] = [];
+        response.on("data", (chunk: Buffer) => chunks.push(chunk));
+        response.on("error", reject);
+        response.on("end", () => {
+          const retryAfter = Number(response.headers["retry-after"]) || 0;
+          resolve({ status: response.statusCode ?? 0, statusText: response.statusMessage ?? "", retryAfter, text: Buffer.concat(chunks).toString() });
+        });
+      });
+      request.end(body);
+    });
+  }
+
+  #read({ status, statusText, text }: Answer): unknown {
+    if (status >= 300 && status < 400) {
+      throw new APIError(status, "", `${this.url} redirects, and redirects are not followed; use the final URL`);
+    }
+    let answer: unknown;
+    try {
+      answer = decode(text);
+    } catch {
+      answer = null;
+    }
+    if (typeof answer !== "object" || answer === null) {
+      const hint = `${this.url} did not answer as the API does; check the URL and its prefix`;
+      throw new APIError(status, "", status < 300 || status === 404 || status === 405 ? hint : this.#redact(statusText));
+    }
+    if (status < 300) return answer;
+    const { type = "", detail = statusText } = answer as { type?: string; detail?: string };
+    throw new APIError(status, this.#redact(String(type).replace("urn:coppice:problem:", "")), this.#redact(String(detail)));
+  }
+
+  #redact(text: string): string {
+    return this.#token.length >= 8 ? text.replaceAll(this.#token, "[token]") : text; // a shorter one would match words
+  }
+}
+
+function isTransient({ status, type }: APIError): boolean {
+  return status >= 500 || status === 408 || status === 429 || transientProblems.includes(type);
+}
+
+/** Reports whether the server refused a request with one of these problems. */
+export function isProblem(error: unknown, ...types: string[]): boolean {
+  return error instanceof APIError && types.includes(error.type);
+}

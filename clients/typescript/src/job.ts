@@ -1,0 +1,71 @@
+/** One attempt of a job. The type of its args is not checked at run time. */
+export interface Job<Args = unknown> {
+  readonly id: number;
+  readonly kind: string;
+  readonly queue: string;
+  /** An integer beyond Number.MAX_SAFE_INTEGER is a bigint. */
+  readonly args: Args;
+  /** Counts from 1. */
+  readonly attempt: number;
+  readonly max_attempts: number;
+  /** Rises with every claim of the job, so it can serve as a fencing token. */
+  readonly claim: number;
+  readonly root_id: number;
+  readonly parent_id?: number;
+  readonly key?: string;
+  readonly priority: number;
+  readonly tags: readonly string[];
+  readonly meta: Readonly<Record<string, string>>;
+  readonly created_at: string;
+  readonly finalizer: boolean;
+  /** Counts a finalizer's rounds from 1. It is 0 in a handler. */
+  readonly round: number;
+  /** What was last saved with saveCheckpoint. */
+  readonly checkpoint?: unknown;
+  /** Aborted on cancellation, timeout, shutdown or the loss of the job. Then throw: returning would complete the job. */
+  readonly signal: AbortSignal;
+  /** Reports progress from 0 to 1. The latest value is sent in the background. */
+  readonly reportProgress: (fraction: number) => void;
+  /** Stores JSON of at most 64 KiB, which later attempts get as `checkpoint`. */
+  readonly saveCheckpoint: (value: unknown) => Promise<void>;
+}
+
+/** The result of a completed child. */
+export interface Result<Value = unknown> {
+  id: number;
+  key?: string;
+  kind: string;
+  result: Value;
+}
+
+/** A child that is a dead letter. */
+export interface DeadChild {
+  id: number;
+  key?: string;
+  kind: string;
+  reason: string;
+  error?: string;
+}
+
+/** How a finalizer's children ended. The counts cover all rounds. */
+export interface Children {
+  readonly completed: number;
+  readonly dead: number;
+  readonly cancelled: number;
+  readonly removed: number;
+  /** Yields the results of one round or all, in the children's order, a page at a time. Children without one are omitted. */
+  readonly results: <Value = unknown>(options?: { round?: number }) => AsyncIterable<Result<Value>>;
+  /** Yields the dead children of one round or all, a page at a time. */
+  readonly deadChildren: (options?: { round?: number }) => AsyncIterable<DeadChild>;
+}
+
+/** Runs a job. What it returns or resolves to is the job's result. */
+export type Handler<Args = unknown> = (job: Job<Args>) => unknown;
+
+/** Runs a job after its children. */
+export type Finalizer<Args = unknown> = (job: Job<Args>, children: Children) => unknown;
+
+/** The part of the console that the client uses. */
+export interface Logger {
+  warn(message: string): void;
+}
