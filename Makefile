@@ -33,6 +33,14 @@ RESULTS ?= out/results.json
 WEB := admin/console/web
 WEB_PACKAGES := $(WEB)/node_modules/.package-lock.json
 
+# The tools of the clients. Python's are installed into TOOLS; PYTHON is the interpreter that runs the client's tests.
+export RUFF_VERSION := 0.16.9
+export MYPY_VERSION := 2.3.0
+PYTHON_TOOLS := $(TOOLS)/python-ruff$(RUFF_VERSION)-mypy$(MYPY_VERSION)
+PYTHON ?= $(PYTHON_TOOLS)/bin/python
+TYPESCRIPT := clients/typescript
+CLIENT_TOOLS := $(PYTHON_TOOLS)/installed $(TYPESCRIPT)/node_modules/.package-lock.json
+
 PGBOUNCER ?= $(shell command -v pgbouncer || echo /usr/sbin/pgbouncer)
 
 .DEFAULT_GOAL := help
@@ -106,6 +114,16 @@ console-lint: $(WEB_PACKAGES) ## check the console's types against the OpenAPI d
 console-test: $(WEB_PACKAGES) ## check that the bundle matches its source, and test the console in Chromium
 	cd $(WEB) && go test -count 1 -timeout 15m ./...
 
+clients-lint: $(CLIENT_TOOLS) ## run ruff on all Python, and mypy, tsc, ESLint and Prettier on the clients; needs npm
+	$(PYTHON_TOOLS)/bin/ruff check --no-cache .
+	$(PYTHON_TOOLS)/bin/ruff format --no-cache --check .
+	$(PYTHON_TOOLS)/bin/mypy --strict --cache-dir $(PYTHON_TOOLS)/cache clients/python/src clients/python/examples
+	cd $(TYPESCRIPT) && npm run --silent lint
+
+clients-test: $(CLIENT_TOOLS) ## test the Python and TypeScript clients against coppice serve; needs npm
+	cd $(TYPESCRIPT) && npm run --silent build
+	COPPICE_CLIENTS_PYTHON=$(PYTHON) go test -count 1 -vet=off -timeout 10m ./internal/clienttest
+
 build: ## build the coppice command into bin/
 	go build -o bin/ ./cmd/...
 
@@ -123,14 +141,20 @@ lint: $(GOLANGCI) ## run the linters of .golangci.yml
 	cd $(WEB) && $(GOLANGCI) run ./...
 
 clean: ## remove what the other targets built
-	rm -rf bin coverage.out bench/out bench/peers/node/node_modules $(WEB)/node_modules
+	rm -rf bin coverage.out bench/out bench/peers/node/node_modules $(WEB)/node_modules $(addprefix $(TYPESCRIPT)/,node_modules dist test/build)
 
 $(WEB_PACKAGES): $(WEB)/package-lock.json
 	cd $(WEB) && npm ci --ignore-scripts
+
+$(TYPESCRIPT)/node_modules/.package-lock.json: $(TYPESCRIPT)/package-lock.json
+	cd $(TYPESCRIPT) && npm ci --ignore-scripts
+
+$(PYTHON_TOOLS)/installed:
+	.ci/python-tools $(PYTHON_TOOLS)
 
 $(GOLANGCI):
 	GOBIN=$(TOOLS)/install go install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(GOLANGCI_VERSION)
 	mv $(TOOLS)/install/golangci-lint $@
 	rmdir $(TOOLS)/install
 
-.PHONY: help test test-full test-versions test-pgbouncer cover chaos soak fuzz model bench bench-short bench-page bench-console bench-go readme-check console console-lint console-test build fmt vet lint clean
+.PHONY: help test test-full test-versions test-pgbouncer cover chaos soak fuzz model bench bench-short bench-page bench-console bench-go readme-check console console-lint console-test clients-lint clients-test build fmt vet lint clean

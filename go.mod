@@ -2,6 +2,8 @@ module github.com/coppicehq/coppice
 
 go 1.26.0
 
+ignore ./clients/typescript/node_modules
+
 require (
 	github.com/Masterminds/squirrel v1.5.4
 	github.com/danielgtaylor/huma/v2 v2.40.0

@@ -121,7 +121,7 @@ export class Attempt {
 
   async *#rows<Row>(route: string, field: "results" | "dead_children", round?: number): AsyncIterable<Row> {
     const first = `${route}?claim=${this.fence.claim}${round ? `&round=${Number(round)}` : ""}`;
-    for (let path = first; ; ) {
+    for (let path = first; ;) {
       const page = await this.#request<Record<typeof field, Row[]> & { next?: number }>("GET", path);
       yield* page[field];
       if (!page.next) return;

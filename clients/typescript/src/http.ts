@@ -99,7 +99,12 @@ export class Transport {
         response.on("error", reject);
         response.on("end", () => {
           const retryAfter = Number(response.headers["retry-after"]) || 0;
-          resolve({ status: response.statusCode ?? 0, statusText: response.statusMessage ?? "", retryAfter, text: Buffer.concat(chunks).toString() });
+          resolve({
+            status: response.statusCode ?? 0,
+            statusText: response.statusMessage ?? "",
+            retryAfter,
+            text: Buffer.concat(chunks).toString(),
+          });
         });
       });
       request.end(body);

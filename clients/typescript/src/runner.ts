@@ -115,7 +115,15 @@ export class Runner {
   async #register(): Promise<Registration> {
     const { queues, handlers, finalizers, lease, name } = this.settings;
     const kinds = (map: Map<string, unknown>) => (map.size > 0 ? [...map.keys()] : undefined);
-    const body = encode({ queues, kinds: kinds(handlers), finalizer_kinds: kinds(finalizers), lease, name, host: hostname(), pid: process.pid });
+    const body = encode({
+      queues,
+      kinds: kinds(handlers),
+      finalizer_kinds: kinds(finalizers),
+      lease,
+      name,
+      host: hostname(),
+      pid: process.pid,
+    });
     type Answer = { worker: string; lease: number; heartbeat_interval: number };
     const answer = await this.transport.request<Answer>("POST", "/workers", { body, signal: this.#stopping.signal });
     const path = `/workers/${answer.worker}`;
@@ -133,7 +141,7 @@ export class Runner {
   async #claimLoop(): Promise<void> {
     const { signal } = this.#stopping;
     let registration = await this.#register();
-    for (let idleClaims = 0; !signal.aborted; ) {
+    for (let idleClaims = 0; !signal.aborted;) {
       const held = this.#held.size;
       if (held >= this.settings.concurrency) {
         await this.#slotFreed.wait();
@@ -143,7 +151,10 @@ export class Runner {
       const wait = this.untilIdle ? idleWait : claimWait;
       const body = encode({ limit: this.settings.concurrency - held, wait, cursor: registration.cursor || undefined });
       try {
-        const answer = await this.transport.request<{ cursor: string; jobs: Facts[] }>("POST", `${registration.path}/claim`, { body, signal });
+        const answer = await this.transport.request<{ cursor: string; jobs: Facts[] }>("POST", `${registration.path}/claim`, {
+          body,
+          signal,
+        });
         registration.cursor = answer.cursor;
         for (const facts of answer.jobs) this.#accept(registration, facts);
         idleClaims = held > 0 || answer.jobs.length > 0 ? 0 : idleClaims + 1;
@@ -176,7 +187,7 @@ export class Runner {
   }
 
   async #heartbeatLoop(): Promise<void> {
-    for (let pause = 1, failures = 0; ; ) {
+    for (let pause = 1, failures = 0; ;) {
       await this.#beatNow.wait(pause);
       if (this.#ended.signal.aborted) return;
       const registration = this.#registration;
@@ -197,7 +208,11 @@ export class Runner {
   async #heartbeat(registration: Registration): Promise<void> {
     const key = ({ id, claim }: Fence) => `${id}/${claim}`;
     const own = [...this.#held].filter((attempt) => attempt.worker === registration.path && !attempt.stale);
-    const body = encode({ jobs: own.map((attempt) => attempt.fence), cursor: registration.cursor, stopping: this.#stopping.signal.aborted });
+    const body = encode({
+      jobs: own.map((attempt) => attempt.fence),
+      cursor: registration.cursor,
+      stopping: this.#stopping.signal.aborted,
+    });
     const sent = now();
     const options = { body, timeout: Math.min(Math.max(registration.lease / 3, 1), 10), retryFor: 0, signal: this.#ended.signal };
     const answer = await this.transport.request<{ cancel?: Fence[]; lost?: Fence[] }>("POST", `${registration.path}/heartbeat`, options);

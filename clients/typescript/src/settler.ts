@@ -39,7 +39,7 @@ export class Settler {
       await setImmediate(); // handlers that end together share a request
       const batch: Attempt[] = [];
       const worker = this.#pending[0]?.worker;
-      for (let length = 0; batch.length < maxItems && length < maxLength && worker && this.#pending[0]?.worker === worker; ) {
+      for (let length = 0; batch.length < maxItems && length < maxLength && worker && this.#pending[0]?.worker === worker;) {
         const attempt = this.#pending.shift()!;
         if (attempt.stale) this.done(attempt);
         else batch.push(attempt);

@@ -10,7 +10,7 @@ export interface WorkerOptions {
   concurrency?: number;
   /** Its jobs run again if the worker is silent, or its event loop blocked, for this long. By default, 30. */
   lease?: number;
-  /** The limit of jobs that have none of their own; 0 means none. By default, DEFAULT_TIMEOUT. */
+  /** The limit of jobs that have none of their own; 0 means none. By default, 600. */
   timeout?: number;
   /** How long handlers have to finish at shutdown. By default, 10. */
   grace?: number;
@@ -34,7 +34,7 @@ export class Worker {
   #runner: Runner | undefined;
 
   constructor(client: Client, options: WorkerOptions = {}) {
-    const { queues = "default", concurrency = 10, lease = 30, timeout = DEFAULT_TIMEOUT, grace = 10, name } = options;
+    const { queues = "default", concurrency = 10, lease = 30, timeout = 600, grace = 10, name } = options;
     if (!client?.transport) throw new TypeError("a worker needs a client: new Worker(new Client(), options)");
     const unknown = Object.keys(options).find((key) => !["queues", "concurrency", "lease", "timeout", "grace", "name"].includes(key));
     if (unknown) throw new TypeError(`unknown option ${unknown}; expected queues, concurrency, lease, timeout, grace or name`);

@@ -174,7 +174,10 @@ class Runner:
                 return
             if registration.gone:
                 registration = self._register()
-            fields: dict[str, object] = {"limit": self._settings.concurrency - held, "wait": _IDLE_WAIT if self._until_idle else _CLAIM_WAIT}
+            fields: dict[str, object] = {
+                "limit": self._settings.concurrency - held,
+                "wait": _IDLE_WAIT if self._until_idle else _CLAIM_WAIT,
+            }
             body = _json.encode(fields | ({"cursor": registration.cursor} if registration.cursor else {}))
             try:
                 answer = self._transport.request("POST", registration.path + "/claim", body, abort=self._stopping)

@@ -31,7 +31,7 @@ class Worker:
         queues: str | Iterable[str] = "default",
         concurrency: int = 10,
         lease: float = 30,
-        timeout: float | None = DEFAULT_TIMEOUT,
+        timeout: float | None = 600,
         grace: float = 10,
         name: str | None = None,
     ) -> None:

@@ -1,0 +1,3 @@
+// Package clienttest runs the tests of the Python and TypeScript clients against coppice serve, behind a proxy that injects
+// faults. Run it with make clients-test.
+package clienttest
