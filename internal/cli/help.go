@@ -15,6 +15,10 @@ const (
 	editGroup      = "Edit Flags"
 	retryGroup     = "Retry Flags"
 	bulkGroup      = "Bulk Operation Flags"
+	importGroup    = "Import Flags"
+	formatGroup    = "File Format Flags (default: detected)"
+	childGroup     = "Child Flags"
+	parentGroup    = "Parent and Tree Flags"
 	optionGroup    = "Job Option Flags"
 	otherGroup     = "Flags" // for flags without a group
 )
@@ -63,7 +67,9 @@ func writeUsage(cmd *cobra.Command) error {
 	}
 	add("Examples", cmd.Example)
 	add("Available Commands", commands.String())
-	for _, heading := range []string{filterGroup, jobFilterGroup, editGroup, retryGroup, bulkGroup, optionGroup, otherGroup} {
+	for _, heading := range []string{
+		filterGroup, jobFilterGroup, editGroup, retryGroup, bulkGroup, optionGroup, importGroup, formatGroup, childGroup, parentGroup, otherGroup,
+	} {
 		flags := pflag.NewFlagSet(heading, pflag.ContinueOnError)
 		cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
 			if groupOf(flag) == heading {

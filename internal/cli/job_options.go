@@ -116,30 +116,22 @@ type jobFlags struct {
 // declare adds --kind and the options, each with the prefix. With names, it adds only those options.
 func (f *jobFlags) declare(cmd *cobra.Command, prefix string, names ...string) {
 	f.prefix = prefix
+	repeatable(cmd, &f.kind, prefix+"kind", "string", "kind of the "+cmp.Or(strings.TrimSuffix(prefix, "-"), "job"))
+	f.declareOptions(cmd, names...)
+}
+
+// declareOptions is [jobFlags.declare] without --kind.
+func (f *jobFlags) declareOptions(cmd *cobra.Command, names ...string) {
 	for _, o := range slices.Concat(leafOptions, parentOptions) {
 		if len(names) == 0 || slices.Contains(names, o.name) {
 			f.options = append(f.options, o)
 		}
 	}
-	repeatable(cmd, &f.kind, prefix+"kind", "string", "kind of the "+cmp.Or(strings.TrimSuffix(prefix, "-"), "job"))
 	f.values = make([][]string, len(f.options))
 	for i, o := range f.options {
-		repeatable(cmd, &f.values[i], prefix+o.name, o.typeName, o.help)
-		groupFlags(cmd.Flags(), optionGroup, prefix+o.name)
+		repeatable(cmd, &f.values[i], f.prefix+o.name, o.typeName, o.help)
+		groupFlags(cmd.Flags(), optionGroup, f.prefix+o.name)
 	}
-}
-
-// given returns the name of a flag that is on the command line, or "" if none is.
-func (f *jobFlags) given() string {
-	if len(f.kind) > 0 {
-		return f.prefix + "kind"
-	}
-	for i, o := range f.options {
-		if len(f.values[i]) > 0 {
-			return f.prefix + o.name
-		}
-	}
-	return ""
 }
 
 // job returns the job that the flags define, without args. Its plan checks it: see [jobFlags.usage].
@@ -149,11 +141,14 @@ func (f *jobFlags) job(cmd *cobra.Command) (*treedoc.Job, error) {
 	}
 	job := new(treedoc.Job)
 	kind := jobOption{name: "kind", set: plainText(func(j *treedoc.Job) *string { return &j.Kind })}
-	err := f.apply(cmd, job, kind, f.kind)
+	return job, cmp.Or(f.apply(cmd, job, kind, f.kind), f.applyOptions(cmd, job))
+}
+
+func (f *jobFlags) applyOptions(cmd *cobra.Command, job *treedoc.Job) (err error) {
 	for i, o := range f.options {
 		err = cmp.Or(err, f.apply(cmd, job, o, f.values[i]))
 	}
-	return job, err
+	return err
 }
 
 func (f *jobFlags) apply(cmd *cobra.Command, job *treedoc.Job, o jobOption, values []string) error {

@@ -3,7 +3,10 @@ package cli
 import "github.com/spf13/cobra"
 
 func (a *App) treeInsert() *cobra.Command {
-	var insert insertFlags
+	var (
+		insert insertFlags
+		each   eachFlags
+	)
 	cmd := &cobra.Command{
 		Use:   "insert FILE",
 		Short: "Insert a tree from a file",
@@ -12,15 +15,30 @@ func (a *App) treeInsert() *cobra.Command {
 FILE is "-" for standard input. All jobs are inserted in one transaction, or none. "coppice tree
 schema" prints the format.
 
+--each FILE instead inserts a parent with a child for each row of a CSV, TSV or JSON Lines file. A
+child's args are its row, keyed by the header, and cells stay text. The whole input is checked
+first, so a pipe is copied to a temporary file. The parent runs after the last child.
+
+After an interruption, the same command continues the same tree, without duplicates. Once all rows
+are in, it only prints that tree's ID or waits for it. To run the same rows again, add --new.
+
 ` + insertWaitHelp,
 		Example: `  coppice tree insert tree.yaml --dry-run
   coppice tree insert tree.yaml --wait --timeout 1h
-  echo '{"kind": "sum", "children": [{"kind": "count"}]}' | coppice tree insert -`,
-		Args: operands("FILE"),
+  echo '{"kind": "sum", "children": [{"kind": "count"}]}' | coppice tree insert -
+  coppice tree insert --each orders.csv --kind order --parent-kind total --dry-run
+  coppice tree insert --each orders.csv --kind order --parent-kind total --key id --wait
+  gzip -dc events.jsonl.gz | coppice tree insert --each - --kind event --parent-kind report`,
+		Args: each.operands,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return a.insertEach(cmd, &each, &insert)
+			}
 			return a.insertFile(cmd, args[0], &insert)
 		},
 	}
+	each.declare(cmd)
 	a.addInsertFlags(cmd, &insert)
+	cmd.Flags().Lookup("dry-run").Usage = "check the input and show how it is read, without connecting"
 	return cmd
 }

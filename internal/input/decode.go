@@ -148,7 +148,8 @@ func chooseEncoding(head []byte, name string) (string, error) {
 
 // unmarkedUTF16 recognizes UTF-16 by the zero byte beside its first character or a line feed, and returns "" for other text.
 func unmarkedUTF16(head []byte) string {
-	for i := 0; i+1 < len(head); i += 2 {
+	few := 2*bytes.Count(head, []byte{0}) <= bytes.Count(head, []byte{'\n'}) // stray zeros in UTF-8
+	for i := 0; i+1 < len(head) && !few; i += 2 {
 		switch a, b := head[i], head[i+1]; {
 		case b == 0 && (a == '\n' || a == '\r' || i == 0 && a != 0 && a < utf8.RuneSelf):
 			return utf16LEName

@@ -20,7 +20,8 @@ import (
 const maxNotedLines = 10
 
 var (
-	rowCount = regexp.MustCompile(`^\((\d+) rows?\)$`)                 // psql's last line
+	rowCount = regexp.MustCompile(`^\((\d+) rows?\)$`) // psql's last line
+	total    = regexp.MustCompile(`(?i)^(?:(?:grand )?totals?|sum|summe|gesamt):?$`)
 	rule     = regexp.MustCompile(`^[ |:]*-{2,}(?:[ |:+]+-+)*[ |:]*$`) // below the header of a table drawn in text
 )
 
@@ -96,6 +97,9 @@ func (t *Table) describe(ctx context.Context, p pass) error {
 		return err
 	}
 	t.HeaderLine, t.Columns = c.header.line, c.named()
+	if t.layout.spaced && len(t.First) > 0 && bytes.Contains(t.First[0].Args, []byte(`":" `)) {
+		t.Notes = append(t.Notes, fmt.Sprintf("the spaces after %s are part of the cells", DelimiterName(t.Delimiter)))
+	}
 	if p.blank > 0 {
 		t.Notes = append(t.Notes, "skipped "+human.Plural(p.blank, "blank row"))
 	}
@@ -173,7 +177,9 @@ func (t *Table) readDelimited(s *scanner, p *pass, emit func(Row) (bool, error))
 	}
 	p.quoted = c.header.quoted
 	var footer *record // held back until it is known to be the last
+	var last record
 	add := func(r *record) (bool, error) {
+		last = *r
 		row, err := t.row(&c, r, p.rows == 0)
 		if err != nil {
 			return false, err
@@ -187,6 +193,9 @@ func (t *Table) readDelimited(s *scanner, p *pass, emit func(Row) (bool, error))
 			p.footer = fmt.Sprintf("skipped line %d, the count of rows: %s", footer.line, footer.show(t.Delimiter))
 			return nil
 		case errors.Is(err, io.EOF):
+			if p.rows > 1 && c.needed > 1 && total.MatchString(last.first()) {
+				p.footer = fmt.Sprintf("line %d looks like a total, and is a row like any other: %s", last.line, last.show(t.Delimiter))
+			}
 			return nil
 		case err != nil:
 			return err

@@ -133,6 +133,7 @@ func (r *reading) findHeader() {
 	case header.hasValue() && !evidence, header.filled() < 2:
 		r.doubtTitle()
 	case named && (wider || header.afterBlank), header.afterBlank && (wider || evidence):
+	case wider && !slices.ContainsFunc(r.records[:at], func(s sampled) bool { return !strings.HasPrefix(s.first(), "# ") }):
 	case wider && evidence && !top.hasCommonName() && (len(top.cells) > 1 || !r.isProse()):
 	case wider && header.filled() > 2 && top.isPhrase() && !r.isProse():
 	default:
@@ -142,7 +143,7 @@ func (r *reading) findHeader() {
 
 // isOneColumn reports whether the delimiters below a first line that has none are part of the cells.
 func (r *reading) isOneColumn(evidence bool) bool {
-	if r.fit() < 0.8 && !(evidence && r.records[r.header].afterBlank) || r.header == len(r.records)-1 && r.header > 1 {
+	if r.fit() <= 0.5 && !(evidence && r.records[r.header].afterBlank) || r.header == len(r.records)-1 && r.header > 1 {
 		return true
 	}
 	if r.isProse() {

@@ -82,7 +82,8 @@ func (t *Table) objectRow(line int, text []byte) (Row, error) {
 	case key == nil:
 		return row, errorAt(line, "%v", noKeyColumn(t.options.Key, fieldNames(args)))
 	case key[0] == '"':
-		return row, json.Unmarshal(key, &row.Key)
+		err := json.Unmarshal(key, &row.Key)
+		return row, err
 	case key[0] == '-' || key[0] >= '0' && key[0] <= '9':
 		row.Key = string(key)
 		return row, nil

@@ -138,7 +138,7 @@ func (t *Table) Rows(ctx context.Context) iter.Seq2[Row, error] {
 type pass struct {
 	rows       int
 	blank      int    // blank rows between others
-	footer     string // a note
+	footer     string // a note about the last line
 	quoted     bool   // a cell was in quotes
 	strayQuote bool   // a cell that was not in quotes contained one
 	multiline  int    // the first line on which a cell with a line break begins
@@ -222,6 +222,8 @@ func (t *Table) findFormat(ctx context.Context) error {
 	t.Encoding, t.Format = encoding, t.options.Format
 	extension := strings.ToLower(filepath.Ext(t.options.Name))
 	switch {
+	case bytes.HasPrefix(head, []byte("```")):
+		return errors.New("the input begins with a Markdown code fence; remove it, and the one at the end")
 	case t.Format == CSV, t.Format == TSV, t.Format == "" && (t.options.Delimiter != 0 || t.options.HeaderLine != 0):
 	case arrayStart.Match(head):
 		return errors.New("the input is a JSON array, and JSON Lines has one object on each line; convert it with jq -c '.[]'")

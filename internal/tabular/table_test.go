@@ -146,6 +146,9 @@ func TestRefusalsNameTheCause(t *testing.T) {
 		{text: "who,,\nx,y,z\np,q,r\n", want: "line 1: .* could be the header, or a title"},
 		{text: "a,b\n1,2\n\ufeffa,b\n3,4\n", want: "line 3: the header is repeated"},
 		{text: " a | b \n---+---\n 1 | 2\n(1 row)\n", want: "line 2: .*psql --csv"},
+		{text: "My list\nfoo,bar\na,b\nc,d\ne\n", want: "could be the header, or a title"},
+		{text: "```csv\na\nx\n```\n", want: "code fence"},
+		{text: "a\tb\n12\t3\x00\n4\t5\n", want: "line 2: a NUL byte"},
 		{text: "PK\x03\x04\x14\x00", want: `\.xlsx`},
 		{text: "\x1f\x8b\x08\x00", want: "gzip"},
 		{text: "\x7fELF\x02\x01\x01\x00\x00", want: "not text"},
@@ -176,6 +179,10 @@ func TestNotesSayWhatWasSkipped(t *testing.T) {
 	assert.Equal(t, []string{`skipped line 1, above the header: "People"`, "skipped 1 blank row"}, table.Notes)
 	assert.Equal(t, []string{"id", "name"}, table.Columns)
 	assert.Equal(t, 3, table.HeaderLine)
+
+	table, _, err = check(t, "item, price\nA, 1\nTotal, 1\n", Options{})
+	require.NoError(t, err)
+	assert.Regexp(t, "spaces after commas.*line 3 looks like a total", strings.Join(table.Notes, " "))
 }
 
 func TestRepeatedKeyIsFoundInAnyBatch(t *testing.T) {

@@ -1,0 +1,188 @@
+package cli
+
+import (
+	"encoding/csv"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/tabular"
+	"github.com/coppicehq/coppice/internal/treedoc"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// eachFlags are the flags of "tree insert --each".
+type eachFlags struct {
+	files         []string
+	child, parent jobFlags
+	whole         jobFlags // the parent's options that concern the whole tree, which have no prefix
+
+	args, parentArgs string
+	open             time.Duration
+	anew             bool
+
+	format, delimiter, encoding, quotes, columns, key string
+	headerRow, expectRows                             int
+	padRows                                           bool
+
+	names []string // of all these flags
+}
+
+func (f *eachFlags) declare(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	repeatable(cmd, &f.files, "each", "file", `insert a child for each row of this file, or of "-"`)
+	flags.StringVar(&f.key, "key", "", "column with each child's key (default: the row's number)")
+	flags.BoolVar(&f.anew, "new", false, "insert a new tree even if these rows were inserted before")
+	flags.IntVar(&f.expectRows, "expect-rows", 0, "insert nothing unless there are this many rows")
+	flags.DurationVar(&f.open, "open", 0, "how long an interrupted import can be continued (default 24h)")
+
+	options := []string{
+		"queue", "priority", "delay", "run-at", "group", "limit-key", "max-attempts", "attempt-timeout", "max-age", "on-lost",
+		"keep-for", "tag", "meta",
+	}
+	f.child.declare(cmd, "", options...)
+	flags.StringVar(&f.args, "args", "", "fields to add to every row, as JSON, @FILE or @-")
+	f.parent.declare(cmd, "parent-", "queue", "priority", "max-attempts", "attempt-timeout", "on-lost", "keep-for", "tag", "meta")
+	flags.StringVar(&f.parentArgs, "parent-args", "", "args as JSON, @FILE or @- (default {})")
+	f.whole.declareOptions(cmd, "deadline", "subject", "origin", "max-running", "on-dead", "tolerate", "tolerate-ratio")
+	flags.Lookup("kind").Usage = "kind of the children"
+	flags.Lookup("parent-queue").Usage = "queue (default: that of the children)"
+
+	flags.StringVar(&f.format, "format", "", "csv, tsv or jsonl")
+	flags.StringVar(&f.delimiter, "delimiter", "", `one character, "tab", or "none" for one column`)
+	flags.StringVar(&f.encoding, "encoding", "", "needed unless it is UTF-8 or UTF-16, e.g. windows-1252")
+	flags.StringVar(&f.quotes, "quotes", "", `"double" if quotes enclose cells, "none" if they are text`)
+	flags.IntVar(&f.headerRow, "header-row", 0, "line of the header, from 1; 0 if there is none")
+	flags.StringVar(&f.columns, "columns", "", "names of the columns, with commas; needs --header-row")
+	flags.BoolVar(&f.padRows, "pad-rows", false, "take cells that are missing at a row's end as empty")
+
+	flags.VisitAll(func(flag *pflag.Flag) {
+		f.names = append(f.names, flag.Name)
+		groupFlags(flags, parentGroup, flag.Name)
+	})
+	groupFlags(flags, importGroup, "each", "kind", "parent-kind", "key", "new", "open", "expect-rows")
+	groupFlags(flags, childGroup, append(options, "args")...)
+	groupFlags(flags, formatGroup, "format", "delimiter", "encoding", "quotes", "header-row", "columns", "pad-rows")
+}
+
+// operands requires either a FILE or --each, and refuses the flags of --each without it.
+func (f *eachFlags) operands(cmd *cobra.Command, args []string) error {
+	switch {
+	case len(f.files) > 1, len(f.files) == 1 && len(args) > 0:
+		return usage(cmd, "unexpected argument %q: --each reads one file", slices.Concat(f.files, args)[1])
+	case len(f.files) == 1:
+		return nil
+	}
+	if at := slices.IndexFunc(f.names, cmd.Flags().Changed); at >= 0 {
+		return usage(cmd, "--%s needs --each FILE; in a JSON or YAML file, options are fields", f.names[at])
+	}
+	return operands("FILE")(cmd, args)
+}
+
+// jobs returns the parent, and the child without its row.
+func (f *eachFlags) jobs(cmd *cobra.Command) (parent, child *treedoc.Job, err error) {
+	if child, err = f.child.job(cmd); err != nil {
+		return nil, nil, err
+	}
+	if _, err := child.Plan(); err != nil {
+		return nil, nil, f.child.usage(cmd, err)
+	}
+	if parent, err = f.parent.job(cmd); err != nil {
+		return nil, nil, err
+	}
+	if parent.Children = []*treedoc.Job{}; parent.Queue == nil {
+		parent.Queue = child.Queue
+	}
+	if cmd.Flags().Changed("parent-args") {
+		if parent.Args, err = readJSONFlag(cmd, "parent-args", f.parentArgs, tree.MaxArgsBytes); err != nil {
+			return nil, nil, err
+		}
+	}
+	if _, err := parent.Plan(); err != nil {
+		return nil, nil, f.parent.usage(cmd, err)
+	}
+	if err := f.whole.applyOptions(cmd, parent); err != nil {
+		return nil, nil, err
+	}
+	if _, err := parent.Plan(); err != nil {
+		return nil, nil, f.whole.usage(cmd, err)
+	}
+	if cmd.Flags().Changed("open") && (f.open <= 0 || f.open > tree.MaxDuration) {
+		return nil, nil, usage(cmd, "invalid --open %v: it must be more than 0 and at most 3650d", f.open)
+	}
+	return parent, child, nil
+}
+
+// tableOptions returns how the file is to be read.
+func (f *eachFlags) tableOptions(cmd *cobra.Command) (o tabular.Options, err error) {
+	given := cmd.Flags().Changed
+	for _, name := range []string{"each", "key", "format", "delimiter", "encoding", "quotes", "columns"} {
+		if given(name) && cmd.Flags().Lookup(name).Value.String() == "" {
+			return o, usage(cmd, "--%s is empty (is a shell variable unset?)", name)
+		}
+	}
+	o = tabular.Options{Name: f.files[0], Key: f.key, PadRows: f.padRows, HeaderLine: f.headerRow, Encoding: f.encoding}
+	switch o.Format = strings.ToLower(f.format); o.Format {
+	case "", tabular.CSV, tabular.TSV, tabular.JSONL:
+	case "ndjson", "jsonlines", "json":
+		o.Format = tabular.JSONL
+	default:
+		return o, usage(cmd, "invalid --format %q: expected csv, tsv or jsonl", f.format)
+	}
+	switch strings.ToLower(f.quotes) {
+	case "":
+	case "double", `"`:
+		o.Quoting = new(true)
+	case "none":
+		o.Quoting = new(false)
+	default:
+		return o, usage(cmd, "invalid --quotes %q: expected double or none", f.quotes)
+	}
+	if o.Delimiter, err = parseDelimiter(f.delimiter); err != nil {
+		return o, usage(cmd, "invalid --delimiter %q: %v", f.delimiter, err)
+	}
+	if given("encoding") {
+		if _, err := input.Encoding(f.encoding); err != nil {
+			return o, usage(cmd, "--encoding: %v", err)
+		}
+	}
+	if given("columns") {
+		if o.Columns, err = csv.NewReader(strings.NewReader(f.columns)).Read(); err != nil {
+			return o, usage(cmd, "invalid --columns %q: expected names with commas between them", f.columns)
+		}
+	}
+	switch {
+	case f.headerRow < 0:
+		return o, usage(cmd, "invalid --header-row %d: expected a line number, or 0 for no header", f.headerRow)
+	case given("columns") && !given("header-row"):
+		return o, usage(cmd, "--columns needs --header-row: 0 if the file has no header, or the line of the one to replace")
+	case given("header-row") && f.headerRow == 0 && !given("columns"):
+		return o, usage(cmd, "--header-row 0 means that there is no header, so --columns must name the columns; the first line is 1")
+	case given("header-row") && f.headerRow == 0:
+		o.HeaderLine = tabular.NoHeader
+	}
+	if given("args") {
+		o.Extra, err = readJSONFlag(cmd, "args", f.args, tree.MaxArgsBytes)
+	}
+	return o, err
+}
+
+// parseDelimiter returns 0 for the empty text.
+func parseDelimiter(text string) (byte, error) {
+	named := map[string]byte{
+		"": 0, "tab": '\t', `\t`: '\t', "`t": '\t', "comma": ',', "semicolon": ';', "pipe": '|', "space": ' ', "none": tabular.NoDelimiter,
+	}
+	if delimiter, ok := named[strings.ToLower(text)]; ok {
+		return delimiter, nil
+	}
+	if c := rune(text[0]); len(text) > 1 || c > unicode.MaxASCII || unicode.IsLetter(c) || strings.ContainsRune("\"\r\n\x00", c) {
+		return 0, errors.New(`expected one ASCII character other than a letter or a quote, "tab" or "none"`)
+	}
+	return text[0], nil
+}
