@@ -262,6 +262,17 @@ linters:
             - github.com/coppicehq/coppice/internal/store/jobsql
             - github.com/coppicehq/coppice/internal/store/signals
           deny: *layers
+        store-failure-remote:
+          files: ["**/internal/store/failure/*.go", "**/internal/store/remote/*.go", "!$test"]
+          list-mode: lax
+          allow:
+            - github.com/coppicehq/coppice/internal/store/pgdb
+            - github.com/coppicehq/coppice/internal/store/jobsql
+            - github.com/coppicehq/coppice/internal/store/claim
+            - github.com/coppicehq/coppice/internal/store/settle
+            - github.com/coppicehq/coppice/internal/store/enqueue
+            - github.com/coppicehq/coppice/internal/store/lease
+          deny: *layers
         store-standalone:
           files: ["**/internal/store/changes/*.go", "**/internal/store/idempotency/*.go", "!$test"]
           list-mode: lax

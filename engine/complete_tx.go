@@ -14,6 +14,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine/internal/bridge"
 	"github.com/coppicehq/coppice/internal/backoff"
+	"github.com/coppicehq/coppice/internal/store/failure"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/settle"
@@ -85,7 +86,7 @@ func (j *JobInfo) writeCompletion(ctx context.Context, tx pgdb.Tx, result any) (
 		return nil, err
 	}
 	r, a := j.runner, j.attempt
-	outcome := outcomeOf(a.claim, settle.Completed)
+	outcome := failure.OutcomeOf(a.claim, settle.Completed)
 	outcome.Keep = a.keepsHistory()
 	raw, err := j.encode(result)
 	if err == nil {

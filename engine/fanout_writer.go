@@ -3,15 +3,14 @@ package engine
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"sync/atomic"
 	"time"
 
 	"github.com/coppicehq/coppice/engine/internal/settler"
 	"github.com/coppicehq/coppice/internal/joberr"
-	"github.com/coppicehq/coppice/internal/payload"
 	"github.com/coppicehq/coppice/internal/store/enqueue"
+	"github.com/coppicehq/coppice/internal/store/failure"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/tree"
@@ -86,21 +85,14 @@ func (w *fanOutWriter) write(a *jobAttempt, plan *tree.Plan, call *insertCall) e
 			failAt = w.sinceStart() + w.config.Lease
 		}
 		cancel()
-		var dead *DeadChildError
-		var duplicate *DuplicateError
+		refusal := failure.OfFanOut(claimed.ID, err)
 		switch {
 		case err == nil:
 			w.report(a, call, got, try > 0)
 			w.written(a, plan, got, try > 0)
 			return nil
-		case errors.As(err, &dead):
-			return dead
-		case errors.As(err, &duplicate) && (duplicate.Waits || duplicate.Behind):
-			return deadlockedKeyError(claimed.ID, duplicate)
-		case errors.As(err, &duplicate):
-			return duplicate
-		case pgdb.IsRejected(err), errors.Is(err, enqueue.ErrNoNewChild), errors.Is(err, payload.ErrEncrypt):
-			return err // nothing was written, and a retry would fail too
+		case refusal != nil:
+			return refusal // nothing was written
 		case w.sinceStart() > deadline && pgdb.IsStatementCancelled(err):
 			return err // not written because it exceeds statement_timeout, which the user needs to know
 		case (w.sinceStart() > deadline || w.ctx.Err() != nil || pgdb.IsPoolClosed(err)) && w.stopping.Load():
@@ -146,7 +138,7 @@ var errFanOutStopped = errors.New("coppice: the fan-out was discarded because th
 func (w *fanOutWriter) written(a *jobAttempt, plan *tree.Plan, got *enqueue.FanOutResult, repeated bool) {
 	claimed := a.claim
 	if got.Stopped {
-		w.settler.Add(w.reports.observed(a, outcomeOf(claimed, settle.Stopped)))
+		w.settler.Add(w.reports.observed(a, failure.OutcomeOf(claimed, settle.Stopped)))
 		return
 	}
 	w.held.forget(claimed.Fence)
@@ -173,20 +165,6 @@ func (w *fanOutWriter) written(a *jobAttempt, plan *tree.Plan, got *enqueue.FanO
 	if repeated {
 		w.logs.fanOutFailures.Recovered()
 	}
-}
-
-// deadlockedKeyError describes a child whose dedup key is held by a job that cannot end before the parent does.
-func deadlockedKeyError(parent tree.ID, duplicate *DuplicateError) error {
-	holder := "the job's own"
-	switch {
-	case duplicate.Behind:
-		holder = fmt.Sprintf("that of job %d behind it in its group", duplicate.ID)
-	case duplicate.ID != parent:
-		holder = fmt.Sprintf("that of job %d above it", duplicate.ID)
-	}
-	return &badFanOutError{Err: fmt.Errorf(
-		"dedup key %q of %s is %s, which holds it for as long as it waits; name children with tree.Key, or use another key",
-		duplicate.Key, duplicate.Path, holder)}
 }
 
 // unavailable reports whether err means that the database cannot take a write at the moment, whatever it contains.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine/internal/cursor"
 	"github.com/coppicehq/coppice/internal/store/claim"
+	"github.com/coppicehq/coppice/internal/store/failure"
 	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -111,5 +112,5 @@ func (f *fetcher) runOne(job *claim.Claim) {
 
 // release returns an unstarted job to its queue.
 func (f *fetcher) release(job *claim.Claim) {
-	f.set.settler.Add(outcomeOf(job, settle.Released))
+	f.set.settler.Add(failure.OutcomeOf(job, settle.Released))
 }

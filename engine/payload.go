@@ -4,8 +4,8 @@ import (
 	"sync/atomic"
 
 	"github.com/coppicehq/coppice/internal/payload"
+	"github.com/coppicehq/coppice/internal/store/failure"
 	"github.com/coppicehq/coppice/store"
-	"github.com/coppicehq/coppice/tree"
 )
 
 // Codec encrypts payloads: see [ClientConfig.Codec]. [store.Codec] describes its methods.
@@ -68,8 +68,5 @@ func (j *JobInfo) storedResult(raw []byte, limit int) ([]byte, error) {
 	if err := j.undecrypted.err(); err != nil || raw == nil {
 		return nil, err
 	}
-	if err := tree.CheckJSON(raw, limit); err != nil {
-		return nil, &badResultError{Err: err}
-	}
-	return j.cipher().Encrypt(payload.Result(j.Kind), raw)
+	return failure.StoredResult(j.cipher(), j.Kind, raw, limit)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine/internal/settler"
 	"github.com/coppicehq/coppice/internal/store/claim"
+	"github.com/coppicehq/coppice/internal/store/failure"
 	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -88,7 +89,7 @@ func (r *runner) decline(claimed *claim.Claim, how disposition) {
 	if how == claimIgnore {
 		return
 	}
-	outcome := outcomeOf(claimed, settle.Released)
+	outcome := failure.OutcomeOf(claimed, settle.Released)
 	switch how {
 	case claimStop:
 		outcome.End = settle.Stopped
@@ -141,7 +142,7 @@ func (r *runner) conclude(a *jobAttempt) {
 		r.logs.job(slog.LevelDebug, "coppice: job stopped", a.claim, slog.String("closing", stop.Closing), slog.String("why", stop.Why))
 		return
 	}
-	outcome := outcomeOf(a.claim, settle.Completed)
+	outcome := failure.OutcomeOf(a.claim, settle.Completed)
 	switch {
 	case a.err != nil:
 		outcome = classify(a)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/coppicehq/coppice/admin/api/internal/work"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
 )
@@ -33,7 +34,7 @@ type Config struct {
 	Store *store.Store
 	// Authenticator identifies callers. Required.
 	Authenticator Authenticator
-	// Context bounds the work that outlasts a request: event streams, and the bulk operations that the handler runs.
+	// Context bounds the work that outlasts a request: event streams, waiting claims and bulk operations.
 	// Cancel it before shutting down the server. Nil means that they end only when the store's pool is closed.
 	Context context.Context //nolint:containedctx // bounds the handler's lifetime
 	// Logger receives failures of the server, never request bodies. Nil means [slog.Default].
@@ -56,6 +57,7 @@ type server struct {
 	bulks  bulkRunner
 	events eventSource
 	shared sharedReads
+	work   *work.Service // nil when only the document is built
 
 	outcomes outcomeCounter
 
@@ -86,6 +88,9 @@ func New(config Config) (http.Handler, error) {
 
 func newServer(config Config) *server {
 	s := &server{config: config, mux: http.NewServeMux(), recheck: recheckInterval}
+	if config.Store != nil {
+		s.work = work.New(config.Context, pgdb.Of(config.Store), config.Logger, config.Timeout)
+	}
 	s.huma = newHuma(s.mux)
 	s.mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { writeProbe(w, true) })
 	s.mux.HandleFunc("GET /readyz", s.serveReady)

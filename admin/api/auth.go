@@ -32,8 +32,8 @@ func unauthenticated(format string, args ...any) error {
 func Roles() []Role { return everyone.list() }
 
 func (r Role) check() error {
-	if !slices.Contains(Roles(), r) {
-		return fmt.Errorf("coppice: invalid role %q: expected viewer, operator, producer or admin", r)
+	if slices.ContainsFunc(r.parts(), func(part Role) bool { return !slices.Contains(Roles(), part) }) {
+		return fmt.Errorf("coppice: invalid role %q: expected viewer, operator, producer, worker or admin", r)
 	}
 	return nil
 }

@@ -78,8 +78,8 @@ func (c ProxyConfig) authenticate(r *http.Request) (Identity, error) {
 		granted = append(granted, c.Groups[strings.TrimSpace(group)])
 	}
 	for _, role := range Roles() {
-		if slices.Contains(granted, role) {
-			return Identity{Actor: users[0], Role: role}.ownedBy("proxy", users[0]), nil
+		if i := slices.IndexFunc(granted, func(r Role) bool { return slices.Contains(r.parts(), role) }); i >= 0 {
+			return Identity{Actor: users[0], Role: granted[i]}.ownedBy("proxy", users[0]), nil
 		}
 	}
 	if c.Role == "" {

@@ -71,9 +71,12 @@ func (r documentedRoute) pathWith(id any, name string) string {
 // mayCall states what each role is for, independently of the roles that the routes declare.
 func (r documentedRoute) mayCall(role api.Role) bool {
 	inserts := r.method == http.MethodPost && (r.path == "/jobs" || r.path == "/trees" || r.path == "/jobs/batch")
+	works := r.method == http.MethodPost && r.path == "/workers" || strings.HasPrefix(r.path, "/workers/{worker}")
 	switch {
 	case role == api.RoleAdmin, r.path == "/session", strings.HasSuffix(r.path, ".json"):
 		return true
+	case role == api.RoleWorker, works:
+		return role == api.RoleWorker && works
 	case role == api.RoleProducer:
 		return inserts || r.path == "/jobs/{id}/outcome"
 	case r.method == http.MethodGet, r.path == "/dead-letters/plan":

@@ -39,6 +39,7 @@ func (c *call) by(reason string) (store.By, error) {
 // wake notifies the workers of queues, and the clients that wait for ended jobs. It ignores errors, because both also poll.
 func (c *call) wake(ctx context.Context, queues []string, ended []tree.ID) {
 	if len(queues) > 0 {
+		c.server.work.Wake(queues) // also without notifications
 		_ = c.store.Notify(ctx, queues)
 	}
 	if len(ended) > 0 {

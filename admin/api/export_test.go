@@ -14,3 +14,8 @@ func SetEventTicks(handler http.Handler, ticks <-chan time.Time) {
 func Listeners(handler http.Handler) int {
 	return handler.(*server).events.count()
 }
+
+// SetPollInterval sets how often a handler's waiting claims look for jobs without a wake-up.
+func SetPollInterval(handler http.Handler, d time.Duration) {
+	handler.(*server).work.PollInterval = d
+}

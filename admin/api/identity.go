@@ -5,9 +5,12 @@ import (
 	"encoding/hex"
 	"errors"
 	"net/http"
+	"slices"
+	"strings"
 )
 
-// Role decides which operations a caller may use. The OpenAPI document lists the roles of each as x-roles.
+// Role decides which operations a caller may use. The OpenAPI document lists the roles of each as x-roles. Several
+// roles can be joined with commas, as in "worker,producer".
 type Role string
 
 // The roles.
@@ -15,6 +18,7 @@ const (
 	RoleViewer   Role = "viewer"   // reads
 	RoleOperator Role = "operator" // also acts on jobs, trees, dead letters, queues, limits and schedules
 	RoleProducer Role = "producer" // inserts jobs and trees, and reads outcomes
+	RoleWorker   Role = "worker"   // only runs jobs, as a remote worker
 	RoleAdmin    Role = "admin"    // does everything, including changes to retention, hiding and the definitions of schedules
 )
 
@@ -22,7 +26,7 @@ const (
 type Identity struct {
 	// Actor names the caller in the audit log, in 1 to [store.MaxActorBytes] bytes.
 	Actor string
-	// Role is one of the four roles.
+	// Role is one of the roles, or several joined with commas.
 	Role Role
 	// Queues limits the caller to these queues, and to trees that are entirely within them. Nil means all queues, and
 	// an empty list none.
@@ -70,15 +74,34 @@ const (
 	operators         = admins | 2
 	readers           = operators | 4
 	producers         = admins | 8
-	everyone          = readers | producers
+	workers           = admins | 16
+	everyone          = readers | producers | workers
 )
 
 // list returns the roles in the set.
 func (s roleSet) list() (roles []Role) {
-	for i, role := range []Role{RoleAdmin, RoleOperator, RoleViewer, RoleProducer} {
+	for i, role := range []Role{RoleAdmin, RoleOperator, RoleViewer, RoleProducer, RoleWorker} {
 		if s&(1<<i) != 0 {
 			roles = append(roles, role)
 		}
 	}
 	return roles
+}
+
+// allows reports whether one of the caller's roles is in the set.
+func (s roleSet) allows(r Role) bool {
+	return slices.ContainsFunc(r.parts(), func(part Role) bool { return slices.Contains(s.list(), part) })
+}
+
+// parts returns the roles that r joins.
+func (r Role) parts() (roles []Role) {
+	for part := range strings.SplitSeq(string(r), ",") {
+		roles = append(roles, Role(part))
+	}
+	return roles
+}
+
+// ranked returns the valid parts of r, in the order of [Roles].
+func (r Role) ranked() []Role {
+	return slices.DeleteFunc(Roles(), func(role Role) bool { return !slices.Contains(r.parts(), role) })
 }

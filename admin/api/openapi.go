@@ -4,6 +4,7 @@ import (
 	"cmp"
 	_ "embed"
 	"encoding/json"
+	"io"
 	"maps"
 	"net/http"
 	"path"
@@ -25,7 +26,16 @@ Each operation lists the roles that may call it as x-roles. Credentials that are
 x-queue-scoped is true. Lists return the cursor of their next page as "next". Errors are RFC 9457 problems. Later
 releases add operations, parameters, fields and enum values, and remove none.`
 
+// marshalAnswer encodes an answer as JSON. One with payloads for a remote worker encodes itself.
+func marshalAnswer(w io.Writer, answer any) error {
+	if v, ok := answer.(interface{ WriteVerbatim(io.Writer) error }); ok {
+		return v.WriteVerbatim(w)
+	}
+	return huma.DefaultJSONFormat.Marshal(w, answer)
+}
+
 func newHuma(mux *http.ServeMux) huma.API {
+	format := huma.Format{Marshal: marshalAnswer, Unmarshal: huma.DefaultJSONFormat.Unmarshal}
 	return humago.New(mux, huma.Config{
 		OpenAPI: &huma.OpenAPI{
 			Info:     &huma.Info{Title: "Coppice API", Version: "1", Description: apiDescription},
@@ -38,7 +48,7 @@ func newHuma(mux *http.ServeMux) huma.API {
 				},
 			},
 		},
-		Formats:      map[string]huma.Format{"application/json": huma.DefaultJSONFormat, "json": huma.DefaultJSONFormat},
+		Formats:      map[string]huma.Format{"application/json": format, "json": format},
 		Transformers: []huma.Transformer{replaceValidationError},
 	})
 }

@@ -35,12 +35,14 @@ type operation struct {
 	Summary     string
 	Description string
 
-	Roles  roleSet // required: readers, operators, producers, admins or everyone
+	Roles  roleSet // required: readers, operators, producers, workers, admins or everyone
 	Scoped bool    // the handler keeps to the caller's queues; otherwise callers that are limited to queues are refused
 	Status int     // of a success; zero: 200
 	Stream bool    // the answer is sent for as long as the client listens, so the handler sets its own deadlines
 
 	OwnValidation bool // the handler checks the body, not huma
+	Waits         bool // the handler sets its own deadlines, and its context ends if the credentials become invalid
+	Payloads      bool // the answer is for a remote worker, and nothing in it is concealed
 }
 
 // callKey is the context key of a request's call.
@@ -69,7 +71,7 @@ func register[I, O any](s *server, op operation, handle func(context.Context, *c
 		c := ctx.Value(callKey{}).(*call)
 		answer := func() (any, error) {
 			body, err := handle(ctx, c, in)
-			if err == nil {
+			if err == nil && !op.Payloads {
 				err = c.conceal(ctx, &body)
 			}
 			return &output{body}, err
@@ -124,7 +126,7 @@ func (s *server) serve(hctx huma.Context, op operation, next func(huma.Context))
 		s.problemFor(ctx, op, err).write(w)
 		return
 	}
-	if op.Stream {
+	if op.Stream || op.Waits {
 		ctx, cancel = s.whileAuthenticated(r.Context(), admitted, identity)
 	} else {
 		ctx, cancel = context.WithTimeout(r.Context(), s.config.Timeout)
@@ -151,7 +153,7 @@ func (s *server) admit(w http.ResponseWriter, r *http.Request, op operation, par
 	switch {
 	case err != nil:
 		return Identity{}, err
-	case !slices.Contains(op.Roles.list(), identity.Role):
+	case !op.Roles.allows(identity.Role):
 		return Identity{}, problemForbidden.errorf("the role %s may not call %s; it needs one of %v", identity.Role, op.ID, op.Roles.list())
 	case identity.Queues != nil && !op.Scoped:
 		return Identity{}, problemScope.errorf("%s covers all queues, and these credentials are limited to some", op.ID)

@@ -12,10 +12,13 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/validation"
 
+	"github.com/coppicehq/coppice/admin/api/internal/work"
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/remote"
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -50,6 +53,10 @@ const (
 	problemGrown           problemType = "too-many-matches"
 	problemScheduleExists  problemType = "schedule-exists"
 	problemScheduleState   problemType = "wrong-schedule-state"
+	problemStaleClaim      problemType = "stale-claim"
+	problemLeaseExpired    problemType = "lease-expired"
+	problemWorkerGone      problemType = "worker-gone"
+	problemShuttingDown    problemType = "shutting-down"
 	problemTooLarge        problemType = "body-too-large"
 	problemMediaType       problemType = "unsupported-media-type"
 	problemInvalid         problemType = "invalid-request"
@@ -75,6 +82,7 @@ func problemStatuses() map[problemType]int {
 		problemFloor: 409, problemLocked: 409, problemConflict: 409, problemKeyInUse: 409, problemGrown: 409,
 		problemEncrypted: 409, problemTooLarge: 413, problemMediaType: 415,
 		problemScheduleExists: 409, problemScheduleState: 409,
+		problemStaleClaim: 409, problemLeaseExpired: 409, problemWorkerGone: 410, problemShuttingDown: 503,
 		problemUnknownSignal: 404, problemSignalRefused: 409,
 		problemInvalid: 422, problemBadFilter: 422, problemEmptyFilter: 422, problemBadCursor: 422, problemInvalidJob: 422,
 		problemKeyReused: 422, problemRejected: 422, problemTooMany: 429,
@@ -98,6 +106,8 @@ type problem struct {
 	Errors []fieldError `json:"errors,omitempty" doc:"The invalid parts of the request."`
 
 	Applied int `json:"applied,omitempty" doc:"The jobs that an action changed before it failed. They stay changed."`
+
+	Outcomes []view.SettledJob `json:"outcomes,omitempty" doc:"Of a settle whose claims are all stale."`
 }
 
 // fieldError is one invalid part of a request.
@@ -220,6 +230,12 @@ func libraryProblem(err error) problemType {
 		return problemNotFound
 	case errors.Is(err, dlq.ErrNotFound):
 		return problemNotDead
+	case errors.Is(err, work.ErrStale):
+		return problemStaleClaim
+	case errors.Is(err, work.ErrLeaseExpired):
+		return problemLeaseExpired
+	case errors.Is(err, remote.ErrGone):
+		return problemWorkerGone
 	case errors.Is(err, dlq.ErrBadFilter):
 		return problemBadFilter
 	case errors.Is(err, dlq.ErrEncrypted):

@@ -21,6 +21,7 @@ func (s *server) routes() {
 	s.limitRoutes()
 	s.impactRoutes()
 	s.workerRoutes()
+	s.workRoutes()
 	s.reaperRoutes()
 	s.bulkRoutes()
 	s.auditRoutes()

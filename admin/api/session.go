@@ -12,7 +12,8 @@ import (
 // session is the caller's identity and what the server serves.
 type session struct {
 	Actor   string   `json:"actor" doc:"The caller's name in the audit log."`
-	Role    Role     `json:"role" enum:"viewer,operator,producer,admin"`
+	Role    Role     `json:"role" enum:"viewer,operator,producer,admin,worker" doc:"The first of roles."`
+	Roles   []Role   `json:"roles" doc:"All of the caller's roles, beginning with the most privileged."`
 	Queues  []string `json:"queues" nullable:"true" doc:"The queues that the caller is limited to. Null means all."`
 	Schema  string   `json:"schema" doc:"The PostgreSQL schema."`
 	Version string   `json:"version" doc:"The server's release."`
@@ -23,7 +24,8 @@ type session struct {
 
 func (c *call) session() session {
 	databases := append([]Database{}, c.server.config.Databases...)
-	return session{c.Actor, c.Role, c.Queues, c.store.Schema(), view.NewBuild().Version, hasSession(c.request), databases}
+	roles := c.Role.ranked()
+	return session{c.Actor, roles[0], roles, c.Queues, c.store.Schema(), view.NewBuild().Version, hasSession(c.request), databases}
 }
 
 func (s *server) sessionRoutes() {

@@ -29,6 +29,7 @@ type serveFlags struct {
 	timeout            time.Duration
 	maxBodyMiB         int
 	loginLink          bool
+	noReaper           bool
 	keysFile           string
 	proxy              proxyFlags
 	schemas, databases []string
@@ -58,8 +59,8 @@ Prometheus metrics are at /metrics. They require the credentials of a viewer, op
 the token in ` + metricsTokenEnv + `, which is valid for nothing else. On loopback, they are
 open if no credentials and no --allow-host are configured.
 
-The server runs bulk operations, including unfinished ones that it finds at startup. It does not
-replace a reaper.`,
+The server runs bulk operations, including unfinished ones that it finds at startup. Once a remote
+worker has registered, it also runs a reaper, which deletes no errors or audit rows.`,
 		Example: `  coppice serve
   coppice serve --listen :8443 --tls-cert cert.pem --tls-key key.pem
   coppice serve --prefix /jobs --proxy 127.0.0.1 --proxy-role operator --allow-host ops.example.com
@@ -83,6 +84,7 @@ replace a reaper.`,
 	boundedInt(cmd, &f.maxBodyMiB, "max-body", api.DefaultMaxBodyBytes>>20, 1, 1024, "maximum size of a request body, in MiB")
 	flags.BoolVar(&f.loginLink, "login-link", false, "print a login link (default: only without other credentials)")
 	flags.StringVar(&f.keysFile, "signing-keys", "", "JSON file with the keys of signed requests")
+	flags.BoolVar(&f.noReaper, "no-reaper", false, "run no reaper for remote workers")
 	f.proxy.declare(cmd)
 	repeatable(cmd, &f.schemas, "add-schema", "string", "also serve [NAME=]SCHEMA of this database; may be repeated")
 	repeatable(cmd, &f.databases, "add-database", "string", "also serve the database NAME[=URL]; may be repeated")
@@ -92,6 +94,7 @@ replace a reaper.`,
 // newWebServer checks the flags and reads the files that they name. It neither connects nor listens.
 func (a *App) newWebServer(cmd *cobra.Command, f serveFlags) (*webServer, error) {
 	s := &webServer{app: a, hosts: f.hosts, timeout: f.timeout, maxBodyBytes: int64(f.maxBodyMiB) << 20, loginLink: f.loginLink}
+	s.noReaper = f.noReaper
 	if err := s.setAddress(f.listen); err != nil {
 		return nil, usage(cmd, "%v", err)
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/admin/api"
-	"github.com/coppicehq/coppice/internal/input"
 )
 
 // loadCredentials reads the credentials that are configured outside the databases.
@@ -72,7 +71,7 @@ func (f *proxyFlags) authenticator() (_ api.Authenticator, err error) {
 		config.Networks = append(config.Networks, network)
 	}
 	if f.role != "" {
-		if config.Role, err = input.Name("role", f.role, api.Roles()); err != nil {
+		if config.Role, err = parseRole(f.role); err != nil {
 			return nil, fmt.Errorf("--proxy-role: %w", err)
 		}
 	}
@@ -81,7 +80,7 @@ func (f *proxyFlags) authenticator() (_ api.Authenticator, err error) {
 		if i < 1 {
 			return nil, fmt.Errorf("invalid --proxy-group %q: expected GROUP=ROLE", text)
 		}
-		if config.Groups[text[:i]], err = input.Name("role", text[i+1:], api.Roles()); err != nil {
+		if config.Groups[text[:i]], err = parseRole(text[i+1:]); err != nil {
 			return nil, fmt.Errorf("--proxy-group: %w", err)
 		}
 	}

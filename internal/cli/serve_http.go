@@ -40,6 +40,7 @@ type webServer struct {
 	hosts        []string
 	timeout      time.Duration
 	maxBodyBytes int64
+	noReaper     bool
 
 	sites             []*site
 	adminToken, proxy api.Authenticator // nil: not configured
@@ -84,6 +85,9 @@ func (s *webServer) run(ctx context.Context) error {
 	})
 	for _, site := range s.sites {
 		background.Go(func() { continueBulks(ctx, site, logger) })
+		if !s.noReaper {
+			background.Go(func() { reapForRemoteWorkers(ctx, site, logger) })
+		}
 	}
 	select {
 	case err := <-failed:

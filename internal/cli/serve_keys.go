@@ -88,7 +88,7 @@ func (k signingKey) parse() (key api.SigningKey, err error) {
 	if key.Secret, err = decodeSecret(k.Secret); err != nil {
 		return key, err
 	}
-	if key.Identity.Role, err = input.Name("role", k.Role, api.Roles()); err != nil {
+	if key.Identity.Role, err = parseRole(k.Role); err != nil {
 		return key, err
 	}
 	if k.Expires == "" || strings.EqualFold(strings.TrimSpace(k.Expires), "never") {

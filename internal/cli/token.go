@@ -44,16 +44,18 @@ func (a *App) tokenCreate() *cobra.Command {
 
 The audit log records the token's actions under NAME. Several tokens may have the same name.
 
-Roles:
+Roles, which can be joined with commas:
   viewer    reads everything
   operator  also acts on jobs, trees, dead letters, queues and limits
   producer  inserts jobs and trees, and waits for their outcomes
+  worker    only runs jobs, as a remote worker
   admin     does everything, including changes to retention and hiding`,
 		Example: `  coppice token create alice --role operator --expires 90d
-  TOKEN=$(coppice token create shop --role producer --queue mail --queue media)`,
+  TOKEN=$(coppice token create shop --role producer --queue mail --queue media)
+  TOKEN=$(coppice token create resizer --role worker,producer --queue images)`,
 		Args: operands("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			known, err := input.Name("role", role, api.Roles())
+			known, err := parseRole(role)
 			if err != nil {
 				return usage(cmd, "--role: %v", err)
 			}
@@ -80,12 +82,27 @@ Roles:
 			return a.writeResult(result, "%s", secret)
 		},
 	}
-	cmd.Flags().StringVar(&role, "role", string(api.RoleViewer), "viewer, operator, producer or admin")
+	cmd.Flags().StringVar(&role, "role", string(api.RoleViewer), "viewer, operator, producer, worker or admin")
 	repeatable(cmd, &queues, "queue", "string", "limit the token to this queue; may be repeated")
 	cmd.Flags().StringVar(&expires, "expires", "never", "time until the token expires, e.g. 12h or 90d")
 	a.addAuditFlags(cmd)
 	a.addJSONFlag(cmd)
 	return cmd
+}
+
+// parseRole parses a role, or several that are joined with commas.
+func parseRole(text string) (api.Role, error) {
+	var roles []string
+	for part := range strings.SplitSeq(text, ",") {
+		role, err := input.Name("role", part, api.Roles())
+		if err != nil {
+			return "", err
+		}
+		if !slices.Contains(roles, string(role)) {
+			roles = append(roles, string(role))
+		}
+	}
+	return api.Role(strings.Join(roles, ",")), nil
 }
 
 // unprefixed returns the text of a library error, for use inside another message.
@@ -123,7 +140,7 @@ func (a *App) writeTokens(tokens []api.Token) error {
 		if token.ExpiresAt != nil {
 			expires = human.Time(token.ExpiresAt)
 		}
-		t.AddRow(strconv.FormatInt(token.ID, 10), human.OneLine(token.Name, 40), human.OneLine(token.Role, 20),
+		t.AddRow(strconv.FormatInt(token.ID, 10), human.OneLine(token.Name, 40), human.OneLine(token.Role, 40),
 			human.OneLine(cmp.Or(strings.Join(token.Queues, ", "), "(all)"), 60), view.NewToken(token).State,
 			human.Time(&token.CreatedAt), expires)
 	}

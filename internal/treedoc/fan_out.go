@@ -1,6 +1,11 @@
 package treedoc
 
-import "github.com/coppicehq/coppice/tree"
+import (
+	"cmp"
+	"strings"
+
+	"github.com/coppicehq/coppice/tree"
+)
 
 // Child parses and validates the document of one child of a fan-out. What concerns several children, such as a repeated
 // key, is checked by [tree.NewFanOut]. Errors: [*Error].
@@ -15,4 +20,31 @@ func Child(data []byte) (*tree.Node, error) {
 	}
 	_, err = tree.NewFanOut(node)
 	return node, planError(Path, err)
+}
+
+// PlanFanOut parses and validates the children of a fan-out, which are a list of documents. Errors: [*Error].
+func PlanFanOut(data []byte) (*tree.Plan, error) {
+	p, err := newParser(data)
+	if err != nil {
+		return nil, err
+	}
+	jobs, err := p.children()
+	if err != nil {
+		return nil, err
+	}
+	nodes := make([]*tree.Node, len(jobs))
+	for i, job := range jobs {
+		if nodes[i], err = job.node(position{i}); err != nil {
+			return nil, err
+		}
+	}
+	plan, err := tree.NewFanOut(nodes...)
+	return plan, planError(fanOutPath, err)
+}
+
+// fanOutPath is [Path] for the children of a fan-out.
+func fanOutPath(inPlan string) string {
+	first, _, _ := strings.Cut(inPlan, "/")
+	_, index, _ := strings.Cut(first, "[")
+	return strings.TrimSuffix("children["+cmp.Or(index, "0]")+"."+Path(inPlan), ".")
 }

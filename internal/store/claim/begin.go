@@ -36,10 +36,7 @@ const stillHeld = `FROM {s}.jobs j WHERE j.id = ANY (ARRAY[b.id]) AND j.claim_se
 // was recorded, and Begin must be called again. The record is on disk when Begin returns. The call is safe to repeat.
 // Locks: the jobs, SKIP LOCKED.
 func Begin(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, claims []jobsql.Fence) (held map[jobsql.Fence]bool, err error) {
-	ids, seqs := make([]int64, len(claims)), make([]int64, len(claims))
-	for i, f := range claims {
-		ids[i], seqs[i] = int64(f.ID), f.Seq
-	}
+	ids, seqs := jobsql.FenceArrays(claims)
 	err = db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, Commit: pgdb.DurableCommit}, pgdb.Step{
 		SQL: db.SQL(beginSQL), Args: []any{ids, seqs, int64(worker)},
 		Rows: func(rows pgx.Rows) error {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -112,7 +114,7 @@ func Jobs(ctx context.Context, db *pgdb.DB, r Request, hints Hints) (*Result, Pr
 	}
 	var err error
 	if !hints.Keyed {
-		err = o.run(ctx, before, o.plainSteps(), after)
+		err = o.run(ctx, func() []Claim { return o.Jobs }, before, o.plainSteps(), after)
 		before, after = nil, nil
 	}
 	if err == nil && o.progress.Keyed {
@@ -127,11 +129,20 @@ func Jobs(ctx context.Context, db *pgdb.DB, r Request, hints Hints) (*Result, Pr
 	return &o.Result, o.progress, nil
 }
 
-// run runs one transaction of the claim, and adds its server time to Took.
-func (o *operation) run(ctx context.Context, steps ...[]pgdb.Step) error {
+// run runs one transaction of the claim, and adds its server time to Took. claimed returns the jobs that its steps read.
+func (o *operation) run(ctx context.Context, claimed func() []Claim, steps ...[]pgdb.Step) error {
 	all := slices.Concat(steps...)
 	if !o.hints.Untimed {
 		all = append(all, pgdb.AddTime(&o.Took))
 	}
-	return o.db.Batch(ctx, claimOptions(o.Exclude), all...)
+	options := claimOptions(o.Exclude)
+	if o.hints.Record != nil {
+		options.BeforeCommit = func(conn *pgx.Conn) error {
+			if jobs := claimed(); len(jobs) > 0 {
+				return o.hints.Record(conn, jobs)
+			}
+			return nil
+		}
+	}
+	return o.db.Batch(ctx, options, all...)
 }

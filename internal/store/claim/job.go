@@ -48,24 +48,45 @@ func (c *Claim) InTree() bool { return c.ParentID != 0 || c.Round > 0 }
 
 // claimedColumns are the columns that a claim returns for each claimed row j.
 const claimedColumns = `j.id, j.claim_seq, j.root_id, coalesce(j.parent_id, 0), j.kind, j.args, j.tags, j.meta, j.attempt, j.max_attempts,
-	j.round, j.timeout_ms,
-	CASE WHEN j.max_age_ms IS NOT NULL
-		THEN (extract(epoch FROM coalesce(j.age_from, j.created_at) - now()) * 1000)::bigint + j.max_age_ms END,
-	j.backoff_base_ms, j.backoff_cap_ms, j.backoff_factor, j.backoff_jitter, j.keep_ms,
+	j.round, ` + policyColumns + `,
 	j.completed, j.dead, j.cancelled, j.removed, j.created_at, j.priority, j.run_at, j.checkpoint,
 	j.started_at IS NULL, j.ctid`
+
+// policyColumns are the limits and retention of row j, which a [policy] receives.
+const policyColumns = `j.timeout_ms,
+	CASE WHEN j.max_age_ms IS NOT NULL
+		THEN (extract(epoch FROM coalesce(j.age_from, j.created_at) - now()) * 1000)::bigint + j.max_age_ms END,
+	j.backoff_base_ms, j.backoff_cap_ms, j.backoff_factor, j.backoff_jitter, j.keep_ms`
+
+// policy holds the values of policyColumns.
+type policy struct {
+	timeout, age, base, limit, keep pgtype.Int8
+	factor, jitter                  pgtype.Float4
+}
+
+// apply sets the fields of a claim that has none of them yet.
+func (p *policy) apply(c *Claim) {
+	c.Timeout, c.HasAge, c.AgeLeft = fromMillis(p.timeout), p.age.Valid, fromMillis(p.age)
+	if p.base.Valid && p.limit.Valid && p.factor.Valid && p.jitter.Valid {
+		c.Backoff = &tree.Backoff{
+			Base: fromMillis(p.base), Cap: fromMillis(p.limit), Factor: float64(p.factor.Float32), Jitter: float64(p.jitter.Float32),
+		}
+	}
+	if p.keep.Valid {
+		c.KeepFor = new(fromMillis(p.keep))
+	}
+}
 
 // scanClaims reads the rows returned by a claim. Those of a keyed claim also include the jobs' keys.
 func scanClaims(rows pgx.Rows, r *Request, keyed bool, into *[]Claim) error {
 	var ( // reused for all rows: these escape to the heap, and a claim often has a thousand rows
-		c                                           Claim
-		timeout, age, backoffBase, backoffCap, keep pgtype.Int8
-		factor, jitter                              pgtype.Float4
+		c Claim
+		p policy
 	)
 	fields := []any{ // types that pgx scans without reflection
 		(*int64)(&c.ID), &c.Seq, (*int64)(&c.RootID), (*int64)(&c.ParentID), &c.Kind, &c.Args,
 		(*pgtype.FlatArray[string])(&c.Tags), &c.Meta, &c.Attempt,
-		&c.MaxAttempts, &c.Round, &timeout, &age, &backoffBase, &backoffCap, &factor, &jitter, &keep,
+		&c.MaxAttempts, &c.Round, &p.timeout, &p.age, &p.base, &p.limit, &p.factor, &p.jitter, &p.keep,
 		&c.Completed, &c.Dead, &c.Cancelled, &c.Removed, &c.CreatedAt,
 		&c.Position.Priority, (*jobsql.DueTime)(&c.Position.RunAt), &c.Checkpoint, &c.MustBegin,
 		&c.Location, &c.Keys.Group, &c.Keys.Limit,
@@ -95,16 +116,7 @@ func scanClaims(rows pgx.Rows, r *Request, keyed bool, into *[]Claim) error {
 		if len(*into) == cap(*into) { // grow faster than append: there are often a thousand large claims
 			*into = slices.Grow(*into, 3*len(*into)+4)
 		}
-		c.Timeout, c.HasAge, c.AgeLeft = fromMillis(timeout), age.Valid, fromMillis(age)
-		if backoffBase.Valid && backoffCap.Valid && factor.Valid && jitter.Valid {
-			c.Backoff = &tree.Backoff{
-				Base: fromMillis(backoffBase), Cap: fromMillis(backoffCap), Factor: float64(factor.Float32),
-				Jitter: float64(jitter.Float32),
-			}
-		}
-		if keep.Valid {
-			c.KeepFor = new(fromMillis(keep))
-		}
+		p.apply(&c)
 		*into = append(*into, c)
 	}
 	return rows.Err()

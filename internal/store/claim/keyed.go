@@ -56,6 +56,9 @@ func (o *operation) claimKeyed(ctx context.Context, before, after []pgdb.Step) e
 		}
 		before, after, c.examine = nil, nil, min(4*c.examine, maxExamine)
 		c.Jobs = append(c.Jobs, jobs...)
+		if len(jobs) > 0 && c.hints.Record != nil {
+			break
+		}
 		if saturated { // if there were too few, another round finds what is left
 			c.More = len(c.Jobs) < c.Limit
 			continue
@@ -122,7 +125,7 @@ func (c *keyedClaim) round(ctx context.Context, saturated bool, before, after []
 			steps = append(steps, c.searchStep(unblockedSearchSQL, c.scanUnblocked, c.capRows(maxExamine)))
 		}
 	}
-	if err = c.run(ctx, steps, c.unparkedSteps(), after); err == nil {
+	if err = c.run(ctx, func() []Claim { return jobs }, steps, c.unparkedSteps(), after); err == nil {
 		c.dueInMillis(nextToken)
 	}
 	c.hints.UnparkedWithin += c.progress.Waited - waited // the next transaction counts back from its own start

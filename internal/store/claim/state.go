@@ -5,6 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 )
@@ -30,6 +32,10 @@ type Hints struct {
 	SkipBlocked bool
 	Untimed     bool    // leave Result.Took zero, which saves a statement
 	Buffer      []Claim // memory for Result.Jobs
+
+	// Record, if not nil, is called in the transaction that has claimed jobs, which an error rolls back. The claim then has
+	// only one such transaction.
+	Record func(*pgx.Conn, []Claim) error
 }
 
 // Progress is the output of a claim from which the next one's [Hints] are derived.

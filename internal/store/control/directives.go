@@ -43,10 +43,7 @@ const directivesPoolWait = 100 * time.Millisecond
 func Directives(
 	ctx context.Context, db *pgdb.DB, worker tree.WorkerID, claims []jobsql.Fence,
 ) (directives []Directive, gone []jobsql.Fence, err error) {
-	ids, seqs := make([]int64, len(claims)), make([]int64, len(claims))
-	for i, f := range claims {
-		ids[i], seqs[i] = int64(f.ID), f.Seq
-	}
+	ids, seqs := jobsql.FenceArrays(claims)
 	err = db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, Retry: pgdb.NoRetry, PoolWait: directivesPoolWait}, pgdb.Step{
 		SQL: db.SQL(directivesSQL), Args: []any{int64(worker), ids, seqs},
 		Rows: func(rows pgx.Rows) error {

@@ -24,6 +24,15 @@ type Fence struct {
 	Seq int64
 }
 
+// FenceArrays returns the ids and the claim numbers of fences, as parameters.
+func FenceArrays(fences []Fence) (ids, seqs []int64) {
+	ids, seqs = make([]int64, len(fences)), make([]int64, len(fences))
+	for i, f := range fences {
+		ids[i], seqs[i] = int64(f.ID), f.Seq
+	}
+	return ids, seqs
+}
+
 // Place is the table that has a job's row.
 type Place string
 

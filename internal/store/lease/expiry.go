@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // leaseEndSQL is when a worker's lease expires. After a server start every worker gets a full lease, because none could
@@ -26,14 +27,18 @@ const maxOutages = `3`
 // extendSQL shifts leases later by $1 milliseconds, but lets none start in the future. This also corrects heartbeats that
 // are in the future because the clock moved backward, which would delay a dead worker's rescue. It scans workers.
 // Locks: the changed rows, without waiting.
-const extendSQL = `UPDATE {s}.workers SET beat_at = least(now(), beat_at + $1::bigint * interval '1 millisecond'),
+const extendSQL = extendWhereSQL + ` FOR UPDATE SKIP LOCKED)`
+
+// extendRemoteSQL is extendSQL for remote workers.
+const extendRemoteSQL = extendWhereSQL + ` AND owner IS NOT NULL FOR UPDATE SKIP LOCKED)`
+
+const extendWhereSQL = `UPDATE {s}.workers SET beat_at = least(now(), beat_at + $1::bigint * interval '1 millisecond'),
 	expires_at = least(now(), beat_at + $1::bigint * interval '1 millisecond') + (expires_at - beat_at),
 	outages = CASE WHEN ` + sameOutageSQL + ` THEN outages ELSE outages + 1 END,
 	outage_at = CASE WHEN ` + sameOutageSQL + ` THEN least(outage_at, now()) ELSE now() END
 WHERE id IN (SELECT id FROM {s}.workers
 	WHERE isfinite(expires_at) AND (beat_at > now() + interval '10 seconds'
-		OR $1::bigint > 0 AND (outages < ` + maxOutages + ` OR ` + sameOutageSQL + `))
-	FOR UPDATE SKIP LOCKED)`
+		OR $1::bigint > 0 AND (outages < ` + maxOutages + ` OR ` + sameOutageSQL + `))`
 
 // ExtendLeases credits workers with the time during which the server was unreachable and no lease could be renewed. A
 // reaper calls it after an outage and before the next rescue, so that pending outcomes can still be written. A dead
@@ -47,6 +52,16 @@ func ExtendLeases(ctx context.Context, db *pgdb.DB, outage func() time.Duration)
 	})
 	if err != nil {
 		return fmt.Errorf("extend leases: %w", err)
+	}
+	return nil
+}
+
+// ExtendRemoteLeases gives remote workers a whole lease from now, within the bounds of [ExtendLeases]. An API server calls
+// it before it starts a reaper, because there may have been no server to send heartbeats to.
+func ExtendRemoteLeases(ctx context.Context, db *pgdb.DB) error {
+	err := db.Batch(ctx, pgdb.TxOptions{}, pgdb.Step{SQL: db.SQL(extendRemoteSQL), Args: []any{pgdb.Millis(tree.MaxDuration)}})
+	if err != nil {
+		return fmt.Errorf("extend the leases of remote workers: %w", err)
 	}
 	return nil
 }

@@ -24,9 +24,9 @@ type WorkerInfo struct {
 	Lease     time.Duration // how long it may go without a heartbeat
 }
 
-// createdAtSQL is a worker row's creation time in microseconds since 1970. As text, it would depend on the session's
+// CreatedAtSQL is a worker row's creation time in microseconds since 1970. As text, it would depend on the session's
 // DateStyle.
-const createdAtSQL = `(extract(epoch FROM started_at) * 1000000)::bigint`
+const CreatedAtSQL = `(extract(epoch FROM started_at) * 1000000)::bigint`
 
 // Register creates a worker's row and lease, and any missing rows for its queues. It returns the worker's id, which
 // identifies one run of one process, and its creation time, for [Heartbeat]. If the schema is recreated or restored, a
@@ -51,7 +51,7 @@ func InsertWorker(ctx context.Context, db *pgdb.DB, tx pgx.Tx, w WorkerInfo) (id
 		INSERT INTO {s}.workers (id, expires_at, pid, name, host, queues, kinds, finalizes)
 		VALUES (nextval({workers}), now() + $1::bigint * interval '1 millisecond', $2::integer, $3::text, $4::text,
 			$5::text[], coalesce($6::text[], '{}'), coalesce($7::text[], '{}'))
-		RETURNING id, `+createdAtSQL),
+		RETURNING id, `+CreatedAtSQL),
 		pgdb.Millis(w.Lease), int32(w.PID), w.Name, w.Host, w.Queues, w.Kinds, w.Finalizes).Scan(&id, &createdAt)
 	return id, createdAt, err
 }
@@ -59,7 +59,7 @@ func InsertWorker(ctx context.Context, db *pgdb.DB, tx pgx.Tx, w WorkerInfo) (id
 // HeartbeatSQL renews one worker's lease, using workers_pkey.
 const HeartbeatSQL = `UPDATE {s}.workers SET beat_at = now(), expires_at = now() + $2::bigint * interval '1 millisecond',
 		stopping = $3::boolean, circuits = $4::text::json, outages = 0, outage_at = NULL
-	WHERE id = $1::bigint AND ` + createdAtSQL + ` = $5::bigint`
+	WHERE id = $1::bigint AND ` + CreatedAtSQL + ` = $5::bigint`
 
 // Heartbeat renews the lease of the worker with the id and createdAt from [Register], and records its open and half-open
 // circuits. It returns false if the row is gone or belongs to another worker, which means that its claims are lost. It

@@ -28,6 +28,10 @@ type TxOptions struct {
 	SetArgs []any         // the parameters of Set
 	Timeout time.Duration // for all tries together; zero is none
 	Reset   func()        // discards the results of an earlier try; it is called before each one
+
+	// BeforeCommit, if not nil, is called in the transaction once the steps have been read, which costs a round trip. An
+	// error rolls the transaction back.
+	BeforeCommit func(*pgx.Conn) error
 }
 
 // ShortPoolWait is the PoolWait of transactions that must make progress while handlers occupy the pool.
@@ -74,12 +78,26 @@ func (db *DB) Batch(ctx context.Context, o TxOptions, steps ...Step) error {
 		if o.Commit == DurableCommit {
 			b.Queue(durableSQL)
 		}
-		err := send(ctx, conn, &b, steps, "COMMIT")
+		err := sendAndCommit(ctx, conn, &b, steps, o.BeforeCommit)
 		if err != nil {
 			rollback(conn)
 		}
 		return err
 	})
+}
+
+func sendAndCommit(ctx context.Context, conn *pgx.Conn, b *pgx.Batch, steps []Step, beforeCommit func(*pgx.Conn) error) error {
+	if beforeCommit == nil {
+		return send(ctx, conn, b, steps, "COMMIT")
+	}
+	if err := send(ctx, conn, b, steps, "SELECT"); err != nil {
+		return err
+	}
+	if err := beforeCommit(conn); err != nil {
+		return err
+	}
+	_, err := conn.Exec(ctx, "COMMIT")
+	return err
 }
 
 // Transact runs f in a transaction, which it commits if f returns nil. Beginning it and applying its settings take one

@@ -42,6 +42,11 @@ type Action struct {
 	DryRun bool `json:"dry_run,omitempty" doc:"Answer with counts, and change nothing."`
 }
 
+// WorkerPath names a remote worker in a path.
+type WorkerPath struct {
+	Worker string `path:"worker" doc:"The field worker of the worker's registration."`
+}
+
 // JobPath is the ID of a job in a path.
 type JobPath struct {
 	ID tree.ID `path:"id" minimum:"1" doc:"The ID of a job."`

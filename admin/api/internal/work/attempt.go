@@ -1,0 +1,103 @@
+package work
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/coppicehq/coppice/internal/payload"
+	"github.com/coppicehq/coppice/internal/store/attempt"
+	"github.com/coppicehq/coppice/internal/store/claim"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/remote"
+	"github.com/coppicehq/coppice/internal/store/settle"
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// running returns a job that the worker holds. Errors: [ErrStale].
+func (s *Service) running(ctx context.Context, w *remote.Worker, f jobsql.Fence) (*claim.Claim, error) {
+	jobs, err := claim.LookUp(ctx, s.db, w.ID, []jobsql.Fence{f})
+	if err != nil || jobs[0].ID == 0 {
+		return nil, cmp.Or(err, ErrStale)
+	}
+	return &jobs[0].Claim, nil
+}
+
+// SaveProgress records a job's progress and checkpoint. One that is nil stays as it is. Errors: [ErrStale].
+func (s *Service) SaveProgress(ctx context.Context, w *remote.Worker, f jobsql.Fence, progress *float64, checkpoint []byte) error {
+	job, err := s.running(ctx, w, f)
+	if err != nil {
+		return err
+	}
+	if checkpoint, err = s.db.Cipher().Encrypt(payload.Checkpoint(job.Kind), checkpoint); err != nil {
+		return err
+	}
+	fraction := attempt.KeepProgress
+	if progress != nil {
+		fraction = float64(float32(*progress)) // PostgreSQL rejects a number sent as text if it is too small for a real
+	}
+	if held, err := attempt.SaveProgress(ctx, s.db, w.ID, f, fraction, checkpoint); err != nil || !held {
+		return cmp.Or(err, ErrStale)
+	}
+	return nil
+}
+
+// Page selects children of a job.
+type Page struct {
+	Parent jobsql.Fence
+	Round  int // 0: all
+	After  tree.ID
+	Limit  int
+}
+
+// Results returns a page of the results of a job's children. If one cannot be decrypted, the job becomes a dead letter,
+// because completing it would discard the result. Errors: [ErrStale], [payload.ErrDecrypt].
+func (s *Service) Results(ctx context.Context, w *remote.Worker, p Page) (out view.ChildResults, err error) {
+	job, err := s.running(ctx, w, p.Parent)
+	if err != nil {
+		return out, err
+	}
+	pages, err := attempt.ResultsForClaims(ctx, s.db, attempt.ResultsQuery{
+		Worker: w.ID, Parent: p.Parent, Round: p.Round, After: p.After, Limit: p.Limit, MaxBytes: MaxAnswerBytes,
+	})
+	if err != nil || !pages[0].Held {
+		return out, cmp.Or(err, ErrStale)
+	}
+	rows := pages[0].Rows
+	out.Results = make([]view.ChildResult, len(rows))
+	for i, row := range rows {
+		value, err := s.db.Cipher().Decrypt(payload.Result(row.Kind), row.Value)
+		if err != nil {
+			err = fmt.Errorf("the result of child %d (kind %q): %w", row.ChildID, row.Kind, err)
+			return out, cmp.Or(s.writeAll(ctx, w, []settle.Outcome{undecodable(job, err)}), err)
+		}
+		out.Results[i] = view.ChildResult{ID: row.ChildID, Key: row.Key, Kind: row.Kind, Result: value}
+	}
+	if len(rows) == p.Limit || pages[0].Cut {
+		out.Next = rows[len(rows)-1].ChildID
+	}
+	return out, nil
+}
+
+// DeadChildren returns a page of a job's dead children. Errors: [ErrStale].
+func (s *Service) DeadChildren(ctx context.Context, w *remote.Worker, p Page) (out view.DeadChildren, err error) {
+	job, err := s.running(ctx, w, p.Parent)
+	if err != nil {
+		return out, err
+	}
+	rows, held, err := attempt.DeadChildrenForClaim(ctx, s.db, w.ID, p.Parent, job.RootID, p.Round, p.After, p.Limit)
+	if err != nil || !held {
+		return out, cmp.Or(err, ErrStale)
+	}
+	out.DeadChildren = make([]view.DeadChild, 0, len(rows))
+	size := 0
+	for _, row := range rows {
+		out.DeadChildren = append(out.DeadChildren, view.DeadChild{ID: row.ID, Key: row.Key, Kind: row.Kind, Reason: row.Reason, Error: row.Error})
+		if size += len(row.Error); size >= MaxAnswerBytes || len(out.DeadChildren) == p.Limit {
+			out.Next = row.ID
+			break
+		}
+	}
+	return out, nil
+}

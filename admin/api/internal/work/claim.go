@@ -1,0 +1,322 @@
+package work
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/backoff"
+	"github.com/coppicehq/coppice/internal/payload"
+	"github.com/coppicehq/coppice/internal/store/claim"
+	"github.com/coppicehq/coppice/internal/store/failure"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/remote"
+	"github.com/coppicehq/coppice/internal/store/settle"
+	"github.com/coppicehq/coppice/internal/store/signals"
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/tree"
+)
+
+const (
+	hintLifetime    = 30 * time.Second
+	maxExcluded     = 1_000
+	maxClaimTries   = 10 // of one queue in one pass
+	maxPasses       = 12 // that follow each other without waiting, once the wait is over
+	minRetryDelay   = 2 * time.Millisecond
+	maxRetryDelay   = 200 * time.Millisecond
+	pollPerQueue    = 50 * time.Millisecond // lengthens the poll interval of a worker with many queues
+	maxBeginRetries = 8
+)
+
+// queueHints is what recent claims have learned about a queue.
+type queueHints struct {
+	limit   int       // how many of its jobs fit into an answer or a statement_timeout; 0: unknown
+	exclude []tree.ID // jobs that cannot be claimed or read
+	until   time.Time
+}
+
+func (s *Service) hints(queue string) queueHints {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if hints, ok := s.queues[queue]; ok && time.Now().After(hints.until) {
+		delete(s.queues, queue)
+	}
+	return s.queues[queue]
+}
+
+func (s *Service) setHints(queue string, hints queueHints) {
+	if hints.until.IsZero() {
+		hints.until = time.Now().Add(hintLifetime)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.queues[queue] = hints
+}
+
+// poll is a claim request in progress.
+type poll struct {
+	*Service
+	worker *remote.Worker
+	cursor string // of the last claim that the worker has received or no longer holds
+	limit  int
+
+	again bool          // look at all queues again without waiting for a wake-up
+	due   time.Duration // until a job may be due; negative: unknown
+}
+
+// Claim returns the jobs of the worker's last claim unless cursor acknowledges it, and otherwise up to limit new ones. It
+// waits for them without a connection, until wait is over, ctx ends or the server shuts down. Errors: [remote.ErrGone],
+// [ErrLeaseExpired].
+func (s *Service) Claim(ctx context.Context, w *remote.Worker, cursor string, limit int, wait time.Duration) (view.Claimed, error) {
+	p := &poll{Service: s, worker: w, cursor: cursor, limit: limit}
+	waiter := new(waiter)
+	if wait > 0 {
+		waiter = s.wakeups.add(w.Queues) // before the first pass, so that no insert is missed
+		defer s.wakeups.remove(waiter)
+	}
+	end, interval := time.Now().Add(wait), max(s.PollInterval, time.Duration(len(w.Queues))*pollPerQueue)
+	var pollAt time.Time
+	for passes, hurried := 0, 0; ; passes++ {
+		queues := s.wakeups.take(waiter)
+		if !time.Now().Before(pollAt) {
+			queues, pollAt = w.Queues, time.Now().Add(interval)
+		}
+		jobs, err := p.pass(ctx, queues, passes > 0)
+		if err != nil || len(jobs) > 0 {
+			return view.Claimed{Cursor: p.cursor, Jobs: jobs}, err
+		}
+		if p.again {
+			p.dueIn(backoff.Delay(minRetryDelay, maxRetryDelay, hurried))
+			hurried++
+		} else {
+			hurried = 0
+		}
+		if at := time.Now().Add(p.due); p.due >= 0 && at.Before(pollAt) {
+			pollAt = at
+		}
+		over := time.After(time.Until(end))
+		if p.again && hurried < maxPasses { // even without a wait, report an empty queue only if it is
+			over = nil
+		}
+		select {
+		case <-waiter.signal:
+			if time.Now().Before(end) {
+				continue
+			}
+		case <-time.After(time.Until(pollAt)):
+			if over == nil || time.Now().Before(end) {
+				continue
+			}
+		case <-over:
+		case <-ctx.Done():
+		case <-s.life.Done():
+		}
+		return view.Claimed{Cursor: p.cursor, Jobs: []view.ClaimedJob{}}, nil
+	}
+}
+
+func (p *poll) dueIn(d time.Duration) {
+	if d >= 0 && (p.due < 0 || d < p.due) {
+		p.due = d
+	}
+}
+
+// pass looks for jobs once, in the given queues.
+func (p *poll) pass(request context.Context, queues []string, reread bool) (_ []view.ClaimedJob, err error) {
+	// Cancelling a statement would close its connection, so one that has started may finish.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(request), p.timeout)
+	defer cancel()
+	defer func() { p.db.ResetAfterTimeout(err) }()
+	p.again, p.due = false, -1
+	if reread {
+		if p.worker, err = remote.Get(ctx, p.db, p.worker.ID, p.worker.CreatedAt); err != nil {
+			return nil, err
+		}
+	}
+	w := p.worker
+	switch {
+	case w.Expired:
+		return nil, ErrLeaseExpired
+	case w.Stopping:
+		return nil, nil
+	case w.Cursor != p.cursor && w.Unacked:
+		if jobs, err := p.resend(ctx); err != nil || len(jobs) > 0 {
+			return jobs, err
+		}
+	}
+	p.cursor = w.Cursor
+	first := slices.Index(w.Queues, w.LastQueue) + 1
+	for _, queue := range slices.Concat(w.Queues[first:], w.Queues[:first]) {
+		if !slices.Contains(queues, queue) || request.Err() != nil {
+			continue
+		}
+		got, cursor, err := p.claimFrom(ctx, queue)
+		switch {
+		case errors.Is(err, remote.ErrChanged):
+			p.again = true
+			return nil, nil
+		case err != nil:
+			return nil, err
+		}
+		p.followUp(ctx, got.Woken, nil, nil)
+		if len(got.Jobs) > 0 {
+			p.stats.Claimed(queue, got.Jobs)
+			p.counted()
+			p.cursor, p.again = cursor, true // in case none of them can be sent
+			return p.prepare(ctx, got.Jobs)
+		}
+		p.again = p.again || got.More || got.Promoted > 0
+		p.dueIn(got.NextDue)
+	}
+	return nil, nil
+}
+
+// resend returns the jobs of the last claim that the worker still holds, or releases them if the claim was abandoned.
+func (p *poll) resend(ctx context.Context) ([]view.ClaimedJob, error) {
+	w := p.worker
+	last, err := remote.Resend(ctx, p.db, w)
+	switch {
+	case err != nil || len(last.Jobs) == 0:
+		return nil, err
+	case last.Abandoned:
+		return nil, p.release(ctx, w, last.Jobs)
+	}
+	jobs, err := claim.Reread(ctx, p.db, w.ID, w.LastQueue, last.Jobs)
+	if err != nil {
+		return nil, err
+	}
+	p.cursor = w.Cursor
+	return p.prepare(ctx, jobs)
+}
+
+// claimFrom claims from one queue. It retries with fewer jobs, or without those that make the claim fail.
+func (p *poll) claimFrom(ctx context.Context, queue string) (*claim.Result, string, error) {
+	w, hints := p.worker, p.hints(queue)
+	for try := 1; ; try++ {
+		r := claim.Request{WorkerID: w.ID, Queue: queue, WorkKinds: w.Kinds, FinalizeKinds: w.Finalizes, Limit: p.limit, Exclude: hints.exclude}
+		if hints.limit > 0 {
+			r.Limit, r.MaxRows = min(r.Limit, hints.limit), hints.limit
+		}
+		got, cursor, err := remote.Claim(ctx, p.db, w, r, MaxAnswerBytes)
+		tooLarge, isTooLarge := errors.AsType[*remote.TooLargeError](err)
+		switch {
+		case err == nil || try == maxClaimTries:
+			return got, cursor, err
+		case isTooLarge:
+			hints.limit = tooLarge.Fit
+		case pgdb.IsStatementCancelled(err) && hints.limit != 1:
+			hints.limit = max(r.Limit/4, 1)
+		default:
+			ids := p.culprits(ctx, r, err)
+			if len(ids) == 0 || len(hints.exclude) >= maxExcluded {
+				return nil, "", err
+			}
+			p.unclaimable.Failed(err, "queue", queue, "jobs", len(ids), "first", int64(ids[0]))
+			hints.exclude = slices.Concat(hints.exclude, ids)
+		}
+		p.setHints(queue, hints)
+	}
+}
+
+// culprits returns the jobs that made a claim fail, if particular jobs did.
+func (p *poll) culprits(ctx context.Context, r claim.Request, cause error) (ids []tree.ID) {
+	if unreadable, ok := errors.AsType[*claim.UnreadableError](cause); ok {
+		found, _ := claim.Unreadable(ctx, p.db, r) // the claim's own error is reported
+		for _, job := range append(found, unreadable) {
+			if job.ID != 0 {
+				ids = append(ids, job.ID)
+			}
+		}
+	} else if pgdb.IsRejected(cause) || pgdb.IsStatementCancelled(cause) {
+		ids, _ = claim.Unclaimable(ctx, p.db, r)
+	}
+	return ids
+}
+
+// prepare returns claimed jobs as they are sent. It leaves out those that cannot be decrypted, which become dead letters.
+func (p *poll) prepare(ctx context.Context, jobs []claim.Claim) ([]view.ClaimedJob, error) {
+	keys, err := remote.ChildKeys(ctx, p.db, jobs)
+	if err != nil {
+		return nil, err
+	}
+	out := make([]view.ClaimedJob, 0, len(jobs))
+	var unreadable []settle.Outcome
+	var mustBegin []jobsql.Fence
+	for i := range jobs {
+		c := &jobs[i]
+		job, err := newJob(p.db.Cipher(), c)
+		if err != nil {
+			unreadable = append(unreadable, undecodable(c, err))
+			continue
+		}
+		if c.MustBegin {
+			mustBegin = append(mustBegin, c.Fence)
+		}
+		job.Key = keys[c.ID]
+		out = append(out, job)
+	}
+	if err := p.writeAll(ctx, p.worker, unreadable); err != nil {
+		return nil, err
+	}
+	// A job that its worker's death would dead-letter counts as started before it is sent.
+	for try := 0; len(mustBegin) > 0; try++ {
+		if try == maxBeginRetries {
+			return nil, pgdb.ErrLocked
+		}
+		held, err := claim.Begin(ctx, p.db, p.worker.ID, mustBegin)
+		if err != nil {
+			return nil, err
+		}
+		stale := map[tree.ID]bool{}
+		mustBegin = slices.DeleteFunc(mustBegin, func(f jobsql.Fence) bool {
+			begun, ok := held[f]
+			stale[f.ID] = !ok
+			return begun || !ok
+		})
+		out = slices.DeleteFunc(out, func(job view.ClaimedJob) bool { return stale[job.ID] })
+		if len(mustBegin) > 0 {
+			_ = backoff.Sleep(ctx, backoff.Delay(minRetryDelay, maxRetryDelay, try)) // Begin reports the end of ctx
+		}
+	}
+	return out, nil
+}
+
+// undecodable returns the outcome of a job with a payload that cannot be decrypted.
+func undecodable(c *claim.Claim, err error) settle.Outcome {
+	return failure.Classify(c, &failure.Attempt{Cause: failure.Undecodable, Error: err.Error()})
+}
+
+func newJob(cipher payload.Cipher, c *claim.Claim) (job view.ClaimedJob, err error) {
+	job = view.ClaimedJob{
+		ID: c.ID, Claim: c.Seq, Kind: c.Kind, Queue: c.Queue, Attempt: c.Attempt, MaxAttempts: c.MaxAttempts, RootID: c.RootID,
+		CreatedAt: c.CreatedAt.UTC(), ParentID: c.ParentID, Priority: int(c.Position.Priority), Tags: c.Tags,
+		Finalizer: c.Round > 0, Round: c.Round,
+	}
+	if year := job.CreatedAt.Year(); year < 0 || year > 9999 { // set with SQL; it could not be encoded
+		job.CreatedAt = time.Time{}
+	}
+	if job.Finalizer {
+		job.Children = &view.ChildCounts{
+			Total:     c.Completed + c.Dead + c.Cancelled + c.Removed,
+			Completed: c.Completed, Dead: c.Dead, Cancelled: c.Cancelled, Removed: c.Removed,
+		}
+	}
+	if c.Timeout != 0 {
+		job.Timeout = new(max(c.Timeout, 0).Seconds())
+	}
+	if len(c.Meta) > 0 {
+		var meta map[string]string
+		_ = json.Unmarshal(c.Meta, &meta) // written from such a map
+		maps.DeleteFunc(meta, func(key, _ string) bool { return strings.HasPrefix(key, signals.EarlyPrefix) })
+		job.Meta = meta
+	}
+	if job.Args, err = cipher.Decrypt(payload.Args(c.Kind), c.Args); err == nil {
+		job.Checkpoint, err = cipher.Decrypt(payload.Checkpoint(c.Kind), c.Checkpoint)
+	}
+	return job, err
+}

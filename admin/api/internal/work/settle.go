@@ -1,0 +1,280 @@
+package work
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/joberr"
+	"github.com/coppicehq/coppice/internal/store/claim"
+	"github.com/coppicehq/coppice/internal/store/enqueue"
+	"github.com/coppicehq/coppice/internal/store/failure"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/remote"
+	"github.com/coppicehq/coppice/internal/store/settle"
+	"github.com/coppicehq/coppice/internal/treedoc"
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// The outcomes that a worker reports.
+const (
+	Complete = "complete"
+	Retry    = "retry"
+	Fatal    = "fatal"
+	Snooze   = "snooze"
+	Cancel   = "cancel"
+	Release  = "release"
+	FanOut   = "fan_out"
+)
+
+// The statuses of a report.
+const (
+	Recorded        = "recorded"
+	AlreadyRecorded = "already_recorded"
+	Stale           = "stale"
+	TryAgain        = "try_again"
+	Invalid         = "invalid"
+)
+
+// fanOutPerJob is added to the timeout of a fan-out, which could otherwise time out whenever it is repeated.
+const fanOutPerJob = time.Millisecond
+
+// Report is what a worker says about the end of an attempt.
+type Report struct {
+	jobsql.Fence
+	Invalid error // why it cannot be used, if it cannot
+
+	Outcome      string
+	Result       json.RawMessage // nil: none
+	Children     json.RawMessage
+	Error, Stack string
+	Failure      tree.Outcome // "": an error
+	Delay        *time.Duration
+}
+
+// settlement is a settle request in progress.
+type settlement struct {
+	*writer
+	reports     []Report
+	jobs        []claim.Running // of each report
+	answers     []view.SettledJob
+	checkFanOut func(*tree.Plan) error
+}
+
+// Settle records reports, and returns the status of each. checkFanOut may refuse children. After an error, some reports may
+// have been recorded. It finishes even if the client goes away.
+func (s *Service) Settle(
+	request context.Context, w *remote.Worker, reports []Report, checkFanOut func(*tree.Plan) error,
+) ([]view.SettledJob, error) {
+	request = context.WithoutCancel(request)
+	ctx, cancel := context.WithTimeout(request, s.timeout)
+	defer cancel()
+	jobs, err := claim.LookUp(ctx, s.db, w.ID, pgdb.Column(reports, func(r Report) jobsql.Fence { return r.Fence }))
+	if err != nil {
+		return nil, err
+	}
+	t := &settlement{writer: s.newWriter(w), reports: reports, jobs: jobs, answers: Refuse(reports), checkFanOut: checkFanOut}
+	defer t.finish(request)
+	outcomes, fanOuts := make([]settle.Outcome, 0, len(reports)), []int{}
+	seen := make(map[tree.ID]bool, len(reports))
+	for i := range reports {
+		if reports[i].Invalid != nil || jobs[i].ID == 0 || seen[jobs[i].ID] {
+			continue
+		}
+		seen[jobs[i].ID], t.answers[i].Status = true, Recorded
+		if jobs[i].TreeLimited {
+			t.wake(jobs[i].Queue)
+		}
+		if reports[i].Outcome == FanOut {
+			fanOuts = append(fanOuts, i)
+		} else {
+			outcomes = append(outcomes, t.outcome(i))
+		}
+	}
+	if err := t.write(ctx, outcomes); err != nil {
+		return nil, err
+	}
+	if len(fanOuts) > 0 {
+		if outcomes, err = t.fanOuts(ctx, fanOuts); err != nil {
+			return nil, err
+		}
+		ctx, cancel = context.WithTimeout(request, s.timeout)
+		defer cancel()
+		if err := t.write(ctx, outcomes); err != nil {
+			return nil, err
+		}
+	}
+	return t.answers, t.explainUnwritten(ctx)
+}
+
+// Refuse returns the answers for a worker that holds none of the claims.
+func Refuse(reports []Report) []view.SettledJob {
+	answers := make([]view.SettledJob, len(reports))
+	for i := range reports {
+		r := &reports[i]
+		if answers[i] = (view.SettledJob{ID: r.ID, Claim: r.Seq, Status: Stale}); r.Invalid != nil {
+			answers[i].Status, answers[i].Error = Invalid, errorText(r.Invalid)
+		}
+	}
+	return answers
+}
+
+// errorText bounds an error in an answer.
+func errorText(err error) string { return tree.CleanText(err.Error(), 1_000) }
+
+// outcome returns what to record for report i, which is not a fan-out.
+func (t *settlement) outcome(i int) settle.Outcome {
+	r, c := &t.reports[i], &t.jobs[i].Claim
+	a := failure.Attempt{Error: r.Error, Stack: r.Stack, Outcome: r.Failure}
+	if r.Delay != nil {
+		a.Cause, a.Delay = failure.RetryAfter, *r.Delay
+	}
+	switch r.Outcome {
+	case Complete:
+		o := failure.OutcomeOf(c, settle.Completed)
+		o.Location, o.Keep = c.Location, t.keepsHistory(c)
+		if r.Result != nil {
+			var err error
+			if o.Result, err = failure.StoredResult(t.db.Cipher(), c.Kind, r.Result, tree.MaxResultBytes); err != nil {
+				return t.refuse(i, err)
+			}
+		}
+		return o
+	case Retry:
+		a.Error = cmp.Or(a.Error, "the worker reported a failure without an error")
+	case Fatal:
+		a.Cause, a.Error = failure.Fatal, cmp.Or(a.Error, "the worker reported a fatal failure without an error")
+	case Snooze:
+		a.Cause = failure.Snooze
+	case Cancel:
+		a.Cause, a.Error = failure.Cancel, cmp.Or(a.Error, "cancelled by its handler")
+	case Release:
+		a.Cause = failure.Shutdown
+	}
+	return t.classify(c, &a)
+}
+
+// refuse returns the outcome of report i if its result or its children cannot be stored.
+func (t *settlement) refuse(i int, err error) settle.Outcome {
+	a := failure.Attempt{Error: err.Error()}
+	switch {
+	case errors.As(err, new(*joberr.BadResult)):
+		a.Cause = failure.BadResult
+	case errors.As(err, new(*joberr.BadFanOut)):
+		a.Cause = failure.BadFanOut
+	}
+	t.answers[i].Error = errorText(err)
+	return t.classify(&t.jobs[i].Claim, &a)
+}
+
+func (t *settlement) classify(c *claim.Claim, a *failure.Attempt) settle.Outcome {
+	a.Outcome, a.Backoff = cmp.Or(a.Outcome, tree.OutcomeError), cmp.Or(c.Backoff, new(tree.DefaultBackoff())).WithDefaults()
+	o := failure.Classify(c, a)
+	o.Keep = t.keepsHistory(c)
+	return o
+}
+
+func (t *settlement) keepsHistory(c *claim.Claim) bool {
+	if c.KeepFor != nil {
+		return *c.KeepFor > 0
+	}
+	return !slices.Contains(t.worker.NoHistory, c.Queue)
+}
+
+// fanOuts writes the fan-outs of the given reports, each in its own transaction. It returns the outcomes of those that
+// failed. It starts none after the deadline of ctx.
+func (t *settlement) fanOuts(ctx context.Context, reports []int) (failed []settle.Outcome, err error) {
+	t.deferLocked(ctx, pgdb.Column(reports, func(i int) settle.Outcome { return failure.OutcomeOf(&t.jobs[i].Claim, settle.Released) }))
+	for _, i := range reports {
+		c := &t.jobs[i].Claim
+		if ctx.Err() != nil {
+			t.deferred[c.Fence] = errors.New("the request ran out of time")
+		}
+		if t.deferred[c.Fence] != nil {
+			continue
+		}
+		plan, err := treedoc.PlanFanOut(t.reports[i].Children)
+		if err == nil {
+			err = t.checkFanOut(plan)
+		}
+		if err != nil {
+			failed = append(failed, t.refuse(i, &joberr.BadFanOut{Err: err}))
+			continue
+		}
+		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), t.timeout+time.Duration(len(plan.Specs))*fanOutPerJob)
+		got, err := enqueue.FanOut(limited, t.db, t.worker.ID, c.Fence, plan)
+		cancel()
+		switch refusal := failure.OfFanOut(c.ID, err); {
+		case refusal != nil:
+			failed = append(failed, t.refuse(i, refusal))
+		case pgdb.IsStatementCancelled(err): // it exceeds statement_timeout, which the user needs to know
+			failed = append(failed, t.refuse(i, err))
+		case pgdb.IsLockTimeout(err), errors.Is(err, context.DeadlineExceeded):
+			t.deferred[c.Fence] = pgdb.ErrLocked
+		case err != nil:
+			return nil, err
+		case got.Lost:
+			t.lost[c.Fence] = true
+		case got.Stopped:
+			failed = append(failed, failure.OutcomeOf(c, settle.Stopped))
+		case slices.Contains(t.worker.Limited, c.Queue):
+			t.wake(append(got.Woken, c.Queue)...)
+		default:
+			t.wake(got.Woken...)
+		}
+	}
+	return failed, nil
+}
+
+// explainUnwritten sets the status of the reports that this request has not recorded.
+func (t *settlement) explainUnwritten(ctx context.Context) error {
+	var unknown []int
+	for i := range t.answers {
+		switch a, fence := &t.answers[i], t.reports[i].Fence; {
+		case a.Status == Invalid:
+		case t.deferred[fence] != nil:
+			a.Status, a.Error = TryAgain, t.deferred[fence].Error()
+		case a.Status == Stale, t.lost[fence]:
+			a.Status, a.Error, unknown = Stale, "", append(unknown, i)
+		}
+	}
+	if unknown == nil {
+		return nil
+	}
+	traces, err := remote.Traces(ctx, t.db, t.worker, pgdb.Column(unknown, func(i int) jobsql.Fence { return t.reports[i].Fence }))
+	for n, trace := range traces {
+		switch i := unknown[n]; {
+		case trace.State == tree.Running:
+			t.answers[i].Status = TryAgain
+		case leadsTo(t.reports[i].Outcome, trace):
+			t.answers[i].Status = AlreadyRecorded
+		}
+	}
+	return err
+}
+
+// leadsTo reports whether a trace is one that the outcome leaves.
+func leadsTo(outcome string, t remote.Trace) bool {
+	requeued := t.State == tree.Ready || t.State == tree.Scheduled
+	failed := requeued && t.Failed || t.Reason == tree.ReasonAttemptsSpent || t.Reason == tree.ReasonAgeSpent
+	switch {
+	case outcome == Complete:
+		return t.State == tree.Completed || t.Reason == tree.ReasonBadResult
+	case t.Stopped:
+		return t.State != tree.Completed
+	case outcome == Retry:
+		return failed
+	case outcome == Fatal:
+		return t.Reason == tree.ReasonFatal
+	case outcome == Cancel:
+		return t.State == tree.Cancelled
+	case outcome == FanOut:
+		return t.NewRound || t.State == tree.Waiting || t.Reason == tree.ReasonBadFanOut || failed
+	}
+	return requeued && !t.Failed
+}

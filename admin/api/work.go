@@ -1,0 +1,228 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/coppicehq/coppice/admin/api/internal/param"
+	"github.com/coppicehq/coppice/admin/api/internal/work"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/lease"
+	"github.com/coppicehq/coppice/internal/store/lookup"
+	"github.com/coppicehq/coppice/internal/store/remote"
+	"github.com/coppicehq/coppice/internal/store/retention"
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// The lease of a remote worker.
+const (
+	minLease     = time.Second
+	defaultLease = 30 * time.Second
+	maxLease     = time.Hour
+)
+
+// workRoutes registers the routes of remote workers (docs/remote-workers.md).
+func (s *server) workRoutes() {
+	register(s, operation{
+		ID: "registerWorker", Method: http.MethodPost, Path: "/workers", Roles: workers, Scoped: true,
+		Summary:     "Register a remote worker",
+		Description: "The worker belongs to the caller's credentials. It must send heartbeats, or its jobs are rescued.",
+	}, registerWorker)
+	register(s, operation{
+		ID: "claimJobs", Method: http.MethodPost, Path: "/workers/{worker}/claim", Roles: workers, Scoped: true, Waits: true, Payloads: true,
+		Summary:     "Claim jobs",
+		Description: "Until the answer's cursor is sent back, claims return the same jobs again. Send one claim at a time.",
+	}, claimJobs)
+	register(s, operation{
+		ID: "sendHeartbeat", Method: http.MethodPost, Path: "/workers/{worker}/heartbeat", Roles: workers, Scoped: true,
+		Summary: "Renew a worker's lease", Description: "The answer lists the jobs to interrupt.",
+	}, sendHeartbeat)
+	register(s, operation{
+		ID: "unregisterWorker", Method: http.MethodDelete, Path: "/workers/{worker}", Roles: workers, Scoped: true,
+		Summary: "Unregister a remote worker", Description: "Jobs that it still holds are released without using an attempt.",
+	}, unregisterWorker)
+	s.workJobRoutes()
+}
+
+// checkMayWork refuses queues outside the caller's scope. It also refuses an admin while a queue is hidden, whose data could
+// be among the args or the children's results.
+func (c *call) checkMayWork(ctx context.Context, queues []string) error {
+	if err := c.checkQueues(queues...); err != nil || slices.Contains(c.Role.parts(), RoleWorker) {
+		return err
+	}
+	hidden, err := lookup.HiddenQueues(ctx, c.db)
+	if len(hidden) > 0 {
+		return problemHidden.errorf("the queue %q is hidden, so only the role worker may run jobs", hidden[0])
+	}
+	return err
+}
+
+// worker returns the caller's worker with the name from its registration, or with this ID. Errors: [remote.ErrGone].
+func (c *call) worker(ctx context.Context, path param.WorkerPath) (*remote.Worker, error) {
+	number, suffix, hasSuffix := strings.Cut(path.Worker, "-")
+	id, err := strconv.ParseInt(number, 10, 64)
+	var createdAt int64
+	if err == nil && hasSuffix {
+		createdAt, err = strconv.ParseInt(suffix, 36, 64)
+	}
+	if err != nil {
+		return nil, invalidAt("path.worker", errors.New(`expected the field "worker" of the answer to POST /workers`))
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.server.config.Timeout)
+	defer cancel()
+	w, err := remote.Get(ctx, c.db, tree.WorkerID(id), createdAt)
+	switch {
+	case err != nil:
+		return nil, err
+	case w.Owner != c.owner():
+		return nil, problemForbidden.errorf("worker %d was not registered with these credentials", id)
+	}
+	return w, c.checkMayWork(ctx, w.Queues)
+}
+
+type registerWorkerRequest struct {
+	Queues         []string       `json:"queues,omitempty" maxItems:"100" doc:"Where to claim; by default, the queue default."`
+	Kinds          []string       `json:"kinds,omitempty" maxItems:"1000" doc:"The kinds that it has a handler for."`
+	FinalizerKinds []string       `json:"finalizer_kinds,omitempty" maxItems:"1000" doc:"The kinds that it has a finalizer for."`
+	Lease          param.Quantity `json:"lease,omitempty" doc:"How long it may go without a heartbeat: from 1s to 1h, by default 30s."`
+	Name           string         `json:"name,omitempty" doc:"For operators; by default, the caller's name."`
+	Host           string         `json:"host,omitempty" doc:"For operators."`
+	PID            int            `json:"pid,omitempty" minimum:"0" maximum:"2147483647" doc:"For operators."`
+}
+
+func (r *registerWorkerRequest) info(actor string) (info lease.WorkerInfo, err error) {
+	names := func(field string, list []string, check func(string) error) []string {
+		for i, name := range list {
+			err = cmp.Or(err, invalidAt(fmt.Sprintf("body.%s[%d]", field, i), check(name)))
+		}
+		return slices.Compact(slices.Sorted(slices.Values(list)))
+	}
+	info = lease.WorkerInfo{
+		Name: tree.CleanText(cmp.Or(r.Name, actor), tree.MaxKindBytes), Host: tree.CleanText(r.Host, tree.MaxKindBytes), PID: r.PID,
+		Queues: names("queues", r.Queues, tree.CheckQueue), Kinds: names("kinds", r.Kinds, tree.CheckKind),
+		Finalizes: names("finalizer_kinds", r.FinalizerKinds, tree.CheckKind), Lease: defaultLease,
+	}
+	if len(info.Queues) == 0 {
+		info.Queues = []string{tree.DefaultQueue}
+	}
+	switch {
+	case err != nil:
+		return info, err
+	case len(info.Kinds)+len(info.Finalizes) == 0:
+		return info, invalidAt("body.kinds", errors.New("list at least one kind in kinds or finalizer_kinds"))
+	case r.Lease == "":
+		return info, nil
+	}
+	if info.Lease, err = r.Lease.Duration(); err == nil && (info.Lease < minLease || info.Lease > maxLease) {
+		err = fmt.Errorf("%v is outside 1s to 1h", info.Lease)
+	}
+	return info, invalidAt("body.lease", err)
+}
+
+func registerWorker(ctx context.Context, c *call, in *struct{ Body registerWorkerRequest }) (view.Registration, error) {
+	info, err := in.Body.info(c.Actor)
+	if err == nil {
+		err = c.checkMayWork(ctx, info.Queues)
+	}
+	if err != nil {
+		return view.Registration{}, err
+	}
+	if _, err := retention.EnsurePartitions(ctx, c.db); err != nil { // the role may not be allowed to create tables
+		c.server.config.Logger.WarnContext(ctx, "cannot create history partitions; finished jobs go to the default partition", "error", err)
+	}
+	id, createdAt, err := remote.Register(ctx, c.db, info, c.owner())
+	return view.Registration{
+		ID: id, Worker: fmt.Sprintf("%d-%s", id, strconv.FormatInt(createdAt, 36)),
+		Lease: info.Lease.Seconds(), HeartbeatInterval: work.HeartbeatInterval(info.Lease).Seconds(),
+	}, err
+}
+
+type claimRequest struct {
+	Cursor string         `json:"cursor,omitempty" doc:"The cursor of the last answer that the worker received."`
+	Limit  *int           `json:"limit,omitempty" minimum:"1" doc:"How many jobs it can start now: 1 by default, and reduced to 1,000."`
+	Wait   param.Quantity `json:"wait,omitempty" doc:"How long to wait for a job: 0 by default, and reduced to 60s."`
+}
+
+type claimInput struct {
+	param.WorkerPath
+	Body claimRequest
+}
+
+func claimJobs(ctx context.Context, c *call, in *claimInput) (view.Claimed, error) {
+	wait, err := in.Body.Wait.Duration()
+	switch {
+	case err != nil:
+		return view.Claimed{}, invalidAt("body.wait", err)
+	case c.server.config.Context.Err() != nil:
+		return view.Claimed{}, problemShuttingDown.errorf("this server is shutting down; repeat the request on another")
+	}
+	w, err := c.worker(ctx, in.WorkerPath)
+	if err != nil {
+		return view.Claimed{}, err
+	}
+	limit := min(*cmp.Or(in.Body.Limit, new(1)), work.MaxBatch)
+	return c.server.work.Claim(ctx, w, in.Body.Cursor, limit, c.allowWait(min(wait, work.MaxWait)))
+}
+
+// allowWait postpones the answer's deadline by wait. If a middleware prevents that, it returns a wait within the server's.
+func (c *call) allowWait(wait time.Duration) time.Duration {
+	if http.NewResponseController(c.writer).SetWriteDeadline(time.Now().Add(wait+3*c.server.config.Timeout)) == nil {
+		return wait
+	}
+	if server, ok := c.request.Context().Value(http.ServerContextKey).(*http.Server); ok {
+		for _, limit := range []time.Duration{server.WriteTimeout, server.ReadTimeout} {
+			if limit > 0 {
+				wait = min(wait, limit/2)
+			}
+		}
+	}
+	return wait
+}
+
+type heartbeatRequest struct {
+	Jobs     []view.ClaimRef `json:"jobs,omitempty" maxItems:"10000" doc:"The jobs that the worker has received and not yet settled."`
+	Cursor   *string         `json:"cursor,omitempty" doc:"As for a claim. Jobs of an answer that never arrived are then released."`
+	Stopping bool            `json:"stopping,omitempty" doc:"The worker is shutting down, and gets no more jobs."`
+}
+
+type heartbeatInput struct {
+	param.WorkerPath
+	Body heartbeatRequest
+}
+
+func sendHeartbeat(ctx context.Context, c *call, in *heartbeatInput) (view.Heartbeat, error) {
+	w, err := c.worker(ctx, in.WorkerPath)
+	if err != nil {
+		return view.Heartbeat{}, err
+	}
+	beat := work.Beat{Cursor: in.Body.Cursor, Stopping: in.Body.Stopping}
+	if in.Body.Jobs != nil {
+		beat.Jobs = make([]jobsql.Fence, len(in.Body.Jobs))
+	}
+	for i, job := range in.Body.Jobs {
+		beat.Jobs[i] = jobsql.Fence{ID: job.ID, Seq: job.Claim}
+	}
+	return c.server.work.Heartbeat(ctx, w, beat)
+}
+
+// done is the answer of a request that has nothing to report.
+type done struct{}
+
+func unregisterWorker(ctx context.Context, c *call, in *param.WorkerPath) (done, error) {
+	w, err := c.worker(ctx, *in)
+	switch {
+	case errors.Is(err, remote.ErrGone):
+		return done{}, nil
+	case err != nil:
+		return done{}, err
+	}
+	return done{}, c.server.work.Unregister(ctx, w)
+}

@@ -1,0 +1,47 @@
+package cli
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/backoff"
+	"github.com/coppicehq/coppice/internal/store/lease"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/remote"
+	"github.com/coppicehq/coppice/reaper"
+)
+
+// remoteCheckInterval is how often a server without a reaper looks for remote workers.
+const remoteCheckInterval = time.Second
+
+// reapForRemoteWorkers runs a reaper from when the site has a remote worker until ctx ends, since there may be no Go program
+// to run one. It deletes no errors, audit rows or idle queues, whose retention such a program would configure.
+func reapForRemoteWorkers(ctx context.Context, site *site, logger *slog.Logger) {
+	db := pgdb.Of(site.store)
+	for {
+		query, cancel := context.WithTimeout(ctx, headerTimeout)
+		found, _ := remote.Any(query, db) // requests report a database that is unavailable
+		found = found && lease.ExtendRemoteLeases(query, db) == nil
+		cancel()
+		if found {
+			break
+		}
+		if backoff.Sleep(ctx, remoteCheckInterval) != nil {
+			return
+		}
+	}
+	forever := new(time.Duration)
+	logger = logger.With("database", site.name)
+	r, err := reaper.New(site.store, reaper.Config{KeepErrors: forever, KeepAudit: forever, KeepIdle: forever, Logger: logger})
+	if err == nil {
+		err = r.Start()
+	}
+	if err != nil {
+		logger.ErrorContext(ctx, "cannot start a reaper", "error", err)
+		return
+	}
+	logger.InfoContext(ctx, "running a reaper for remote workers")
+	<-ctx.Done()
+	_ = r.Stop(context.WithoutCancel(ctx)) // only its context could fail it
+}

@@ -1,0 +1,149 @@
+package remote
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/coppicehq/coppice/internal/store/claim"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// ErrChanged means that another request has changed or locked the worker's row since it was read. Read it again.
+var ErrChanged = errors.New("the worker has changed")
+
+// TooLargeError means that a claim was rolled back because only its first Fit jobs are within the size limit.
+type TooLargeError struct{ Fit int }
+
+func (e *TooLargeError) Error() string { return fmt.Sprintf("only %d jobs fit into an answer", e.Fit) }
+
+// recordSQL replaces the record of the last claim, if that is still $2, using workers_pkey. It skips a locked row, because
+// its transaction has locked jobs.
+const recordSQL = `UPDATE {s}.workers
+SET claim_cursor = $3::text, claim_queue = $4::text, claim_ids = $5::bigint[], claim_seqs = $6::bigint[], claim_at = now()
+WHERE id = (SELECT id FROM {s}.workers
+	WHERE id = $1::bigint AND coalesce(claim_cursor, '') = $2::text AND NOT stopping FOR UPDATE SKIP LOCKED)`
+
+// Claim is [claim.Jobs] for a worker that has received the claim w.Cursor, or holds none of its jobs. It records the jobs
+// in the same transaction, and returns the new cursor if there are any. Their payloads take at most maxBytes, unless there
+// is only one. After [ErrChanged] and [*TooLargeError], nothing was claimed.
+func Claim(ctx context.Context, db *pgdb.DB, w *Worker, r claim.Request, maxBytes int) (got *claim.Result, cursor string, err error) {
+	r.WorkerID, r.WorkKinds, r.FinalizeKinds, r.MaxBytes, r.Promote = w.ID, w.Kinds, w.Finalizes, maxBytes, true
+	record := func(conn *pgx.Conn, jobs []claim.Claim) error {
+		size := 0
+		for i := range jobs {
+			if size += Size(&jobs[i]); jobs[i].Dropped || i > 0 && size > maxBytes {
+				return &TooLargeError{Fit: max(i, 1)}
+			}
+		}
+		cursor = rand.Text()[:13]
+		ids, seqs := jobsql.FenceArrays(Fences(jobs))
+		tag, err := conn.Exec(ctx, db.SQL(recordSQL), int64(w.ID), w.Cursor, cursor, r.Queue, ids, seqs)
+		if err == nil && tag.RowsAffected() == 0 {
+			return ErrChanged
+		}
+		return err
+	}
+	got, _, err = claim.Jobs(ctx, db, r, claim.Hints{Untimed: true, SkipBlocked: true, Record: record})
+	return got, cursor, err
+}
+
+// Size returns the bytes of a job's payloads and tags.
+func Size(c *claim.Claim) int {
+	size := len(c.Args) + len(c.Meta) + len(c.Checkpoint)
+	for _, tag := range c.Tags {
+		size += len(tag)
+	}
+	return size
+}
+
+// Fences returns the fences of claims.
+func Fences(jobs []claim.Claim) []jobsql.Fence {
+	fences := make([]jobsql.Fence, len(jobs))
+	for i := range jobs {
+		fences[i] = jobs[i].Fence
+	}
+	return fences
+}
+
+// Unacked is a claim that a worker is not known to have received.
+type Unacked struct {
+	Jobs      []jobsql.Fence // it may no longer hold them
+	Abandoned bool           // they will not be sent again, and must be released
+}
+
+// The statements about an unacknowledged claim lock the worker's row, by workers_pkey, and no other.
+const (
+	ofClaim = ` WHERE id = $1::bigint AND claim_cursor = $2::text AND claim_ids IS NOT NULL
+RETURNING claim_ids, claim_seqs, claim_at IS NULL`
+
+	resendSQL  = `UPDATE {s}.workers SET claim_at = CASE WHEN claim_at IS NOT NULL THEN now() END` + ofClaim
+	abandonSQL = `UPDATE {s}.workers SET claim_at = CASE WHEN claim_at > now() - (expires_at - beat_at) THEN claim_at END` + ofClaim
+	ackSQL     = `UPDATE {s}.workers SET claim_ids = NULL, claim_seqs = NULL` + ofClaim
+)
+
+// Resend returns the claim w.Cursor, and records that it is being sent again unless it has been abandoned. It returns no
+// jobs if the claim has been acknowledged or replaced.
+func Resend(ctx context.Context, db *pgdb.DB, w *Worker) (Unacked, error) {
+	return updateClaim(ctx, db, w, resendSQL)
+}
+
+// AbandonIfOld returns the claim w.Cursor, like [Resend]. It abandons the claim if it was last sent a lease ago.
+func AbandonIfOld(ctx context.Context, db *pgdb.DB, w *Worker) (Unacked, error) {
+	return updateClaim(ctx, db, w, abandonSQL)
+}
+
+// Ack forgets the jobs of the claim w.Cursor, which the worker has received or no longer holds.
+func Ack(ctx context.Context, db *pgdb.DB, w *Worker) error {
+	_, err := updateClaim(ctx, db, w, ackSQL)
+	return err
+}
+
+func updateClaim(ctx context.Context, db *pgdb.DB, w *Worker, sql string) (out Unacked, err error) {
+	var ids, seqs []int64
+	err = db.Batch(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts, PoolWait: pgdb.ShortPoolWait},
+		pgdb.Step{SQL: db.SQL(sql), Args: []any{int64(w.ID), w.Cursor}, Rows: pgdb.ScanRow(&ids, &seqs, &out.Abandoned)})
+	if err != nil {
+		return Unacked{}, fmt.Errorf("update the last claim of worker %d: %w", w.ID, err)
+	}
+	for i := range min(len(ids), len(seqs)) {
+		out.Jobs = append(out.Jobs, jobsql.Fence{ID: tree.ID(ids[i]), Seq: seqs[i]})
+	}
+	return out, nil
+}
+
+// childKeysSQL uses jobs_pkey and takes no locks.
+const childKeysSQL = `SELECT u.id, j.child_key FROM unnest($1::bigint[]) AS u(id)
+CROSS JOIN LATERAL (SELECT j.child_key FROM {s}.jobs j WHERE j.id = u.id AND j.child_key IS NOT NULL OFFSET 0) j`
+
+// ChildKeys returns the keys of those jobs that have one. It sends no statement if all are roots.
+func ChildKeys(ctx context.Context, db *pgdb.DB, jobs []claim.Claim) (map[tree.ID]string, error) {
+	var ids []int64
+	for i := range jobs {
+		if jobs[i].ParentID != 0 {
+			ids = append(ids, int64(jobs[i].ID))
+		}
+	}
+	keys := map[tree.ID]string{}
+	if ids == nil {
+		return keys, nil
+	}
+	read := func(rows pgx.Rows) error {
+		var id int64
+		var key string
+		_, err := pgx.ForEachRow(rows, []any{&id, &key}, func() error {
+			keys[tree.ID(id)] = key
+			return nil
+		})
+		return err
+	}
+	if err := db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan}, pgdb.Step{SQL: db.SQL(childKeysSQL), Args: []any{ids}, Rows: read}); err != nil {
+		return nil, fmt.Errorf("read the keys of %d jobs: %w", len(ids), err)
+	}
+	return keys, nil
+}
