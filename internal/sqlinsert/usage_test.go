@@ -100,13 +100,16 @@ func TestWorkersRunTheExamplesOfTheManual(t *testing.T) {
 	})
 	client, err := engine.NewClient(k.DB.Pool, engine.ClientConfig{})
 	require.NoError(t, err)
-	worker, err := engine.NewWorker(client, handlers, engine.WorkerConfig{})
+	worker, err := engine.NewWorker(client, handlers, engine.WorkerConfig{PollInterval: time.Hour})
 	require.NoError(t, err)
 	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 	var running errgroup.Group
 	running.Go(func() error { return worker.Run(ctx) })
 	var got []string
-	for range cap(done) {
+	for i := range 4 {
+		if i == 3 { // the worker has nothing left to do, and does not poll
+			k.Exec(`INSERT INTO orders VALUES (1018)`)
+		}
 		select {
 		case line := <-done:
 			got = append(got, line)
@@ -115,7 +118,7 @@ func TestWorkersRunTheExamplesOfTheManual(t *testing.T) {
 	}
 	stop()
 	require.NoError(t, running.Wait())
-	assert.ElementsMatch(t, []string{"7 words", "6 words", "order 1017"}, got)
+	assert.ElementsMatch(t, []string{"7 words", "6 words", "order 1017", "order 1018"}, got)
 }
 
 func TestCalls(t *testing.T) { //nolint:tparallel // the subtests share a connection
