@@ -255,7 +255,7 @@ linters:
             - github.com/coppicehq/coppice/internal/store/control
           deny: *layers
         store-rekey-impact:
-          files: ["**/internal/store/rekey/*.go", "**/internal/store/impact/*.go", "!$test"]
+          files: ["**/internal/store/rekey/*.go", "**/internal/store/impact/*.go", "**/internal/store/backlog/*.go", "!$test"]
           list-mode: lax
           allow:
             - github.com/coppicehq/coppice/internal/store/pgdb

@@ -9,9 +9,11 @@ import (
 	"syscall"
 
 	"github.com/coppicehq/coppice/internal/cli"
+	"github.com/coppicehq/coppice/internal/program"
 )
 
 func main() {
+	program.Supervise()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop)                            // a second Ctrl-C kills the process
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // a closed pipe fails the write instead of killing the process

@@ -1,69 +1,254 @@
 package cli
 
 import (
-	"cmp"
-	"context"
-	"fmt"
-	"log/slog"
+	"os"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/engine"
-	"github.com/coppicehq/coppice/engine/service"
-	"github.com/coppicehq/coppice/internal/external"
+	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/program"
 	"github.com/coppicehq/coppice/internal/workconfig"
+	"github.com/coppicehq/coppice/tree"
 )
 
+// workFlags are the flags of "coppice work".
+type workFlags struct {
+	config, timeout                    string
+	kinds, queues, env, fatalCodes     []string
+	concurrency                        int
+	grace, killAfter, lease, dueWithin time.Duration
+	untilIdle, showStderr              bool
+}
+
 func (a *App) workCommand() *cobra.Command {
-	var path string
+	var f workFlags
 	cmd := &cobra.Command{
-		Use:     "work",
-		Short:   "Run jobs with programs or webhooks",
-		Long:    `Run jobs with programs or webhooks.`,
-		Example: `  coppice work --config coppice.yaml`,
-		Args:    operands(),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			config, err := workconfig.Load(path, a.Env)
+		Use:   "work [flags] [-- PROGRAM [ARG...]]",
+		Short: "Run jobs with programs or webhooks",
+		Long: `Run jobs with programs or webhooks, until interrupted or idle.
+
+The program runs once for each attempt, without a shell. It gets the job's args as JSON on standard
+input, and its standard output is the result. Exit code 0 completes the job, 65 makes it a dead
+letter, and any other is retried. The end of standard error is recorded as the error.
+
+Variables of the program (docs/programs.md lists all):
+  COPPICE_JOB_ID, COPPICE_KIND, COPPICE_ATTEMPT   the job
+  COPPICE_FAN_OUT_FILE    write children here, one per line: {"kind": "resize", "args": {...}}
+  COPPICE_FINALIZER       1 when the job runs again because its children have finished, else empty
+  COPPICE_RESULTS_FILE    in a finalizer, the children's results, one per line
+  COPPICE_PROGRESS_FILE   write lines such as 0.25 here
+  COPPICE_OUTCOME_FILE    write "retry 5m", "snooze 30s", "fatal" or "cancel" here
+
+Programs inherit the environment, except for database settings, tokens and keys; see --env.
+The worker also runs schedules and the reaper. Flags override the settings at the top of --config.
+
+--until-idle waits for retries, for the children of finalizers and for open jobs, but not for
+stalled trees or other kinds. It prints a summary, and exits with 1 if a job died.`,
+		Example: `  coppice work --kind resize -- ./resize.sh --quality 80
+  coppice work --kind row --kind total --until-idle -- python3 import.py
+  coppice work --config coppice.yaml`,
+		Args: cobra.ArbitraryArgs, // checked together with the flags
+		RunE: func(cmd *cobra.Command, args []string) error {
+			config, err := a.workConfig(cmd, &f, args)
 			if err != nil {
-				return usage(cmd, "%v", err)
+				return err
 			}
-			return a.work(cmd.Context(), config)
+			return a.work(cmd.Context(), config, &f)
 		},
 	}
-	cmd.Flags().StringVar(&path, "config", "", "YAML or JSON file that says how each kind runs")
+	flags := cmd.Flags()
+	flags.SetInterspersed(false) // flags after the program are its own
+	flags.StringVar(&f.config, "config", "", "YAML or JSON file that says how each kind runs")
+	repeatable(cmd, &f.kinds, "kind", "string", "kind to run; with --config, only this one (repeatable)")
+	repeatable(cmd, &f.queues, "queue", "string", "queue to serve (repeatable; default: all with jobs of the kinds)")
+	boundedInt(cmd, &f.concurrency, "concurrency", 0, 1, workconfig.MaxConcurrency, "jobs at once in each queue (default: the number of CPUs)")
+	flags.StringVar(&f.timeout, "timeout", "", `time limit of an attempt, or "none" (default 10m)`)
+	flags.DurationVar(&f.grace, "grace", engine.DefaultGrace, "time for running jobs to finish at shutdown")
+	flags.DurationVar(&f.killAfter, "kill-after", program.DefaultKillAfter, "time between SIGTERM and SIGKILL")
+	flags.DurationVar(&f.lease, "lease", engine.DefaultLease, "time after a crash until the worker's jobs are rescued")
+	repeatable(cmd, &f.env, "env", "string", "NAME=VALUE to set, or NAME to pass to programs (repeatable)")
+	repeatable(cmd, &f.fatalCodes, "fatal-code", "int", "exit code that makes a dead letter (repeatable; default 65)")
+	flags.BoolVar(&f.showStderr, "show-stderr", false, "print the programs' standard error")
+	flags.BoolVar(&f.untilIdle, "until-idle", false, "exit when no job is left that this worker could run")
+	flags.DurationVar(&f.dueWithin, "due-within", time.Minute, "with --until-idle, wait for delayed jobs due so soon")
+	a.addJSONFlag(cmd)
 	return cmd
 }
 
-func (a *App) work(ctx context.Context, config *workconfig.Config) error {
-	handlers := engine.NewRegistry()
+// workConfig combines the file and the command line, and fills in the defaults.
+func (a *App) workConfig(cmd *cobra.Command, f *workFlags, args []string) (config *workconfig.Config, err error) {
+	changed := cmd.Flags().Changed
+	for _, name := range []string{"json", "due-within"} {
+		if changed(name) && !f.untilIdle {
+			return nil, usage(cmd, "--%s requires --until-idle", name)
+		}
+	}
+	switch {
+	case changed("config") && len(args) > 0:
+		return nil, usage(cmd, "give --config or a program, not both")
+	case changed("config") && f.config == "":
+		return nil, usage(cmd, "--config is empty (is a shell variable unset?)")
+	case changed("config"):
+		config, err = a.workFromFile(cmd, f)
+	case len(args) == 0:
+		return nil, usage(cmd, "missing program; use --kind KIND -- PROGRAM [ARG...], or --config FILE")
+	default:
+		config, err = a.workFromFlags(cmd, f, args)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return config, f.apply(cmd, config)
+}
+
+func (a *App) workFromFile(cmd *cobra.Command, f *workFlags) (*workconfig.Config, error) {
+	config, err := workconfig.Load(f.config, a.Env)
+	if err != nil {
+		return nil, usage(cmd, "%v", err)
+	}
+	if len(f.kinds) > 0 {
+		for _, name := range f.kinds {
+			if !slices.Contains(kindNames(config), name) {
+				return nil, usage(cmd, "--kind: %s has no kind %q; it has %s", f.config, name, strings.Join(kindNames(config), ", "))
+			}
+		}
+		config.Kinds = slices.DeleteFunc(config.Kinds, func(k *workconfig.Kind) bool { return !slices.Contains(f.kinds, k.Name) })
+	}
+	shared, err := a.sharedCommand(cmd, f)
+	if err != nil {
+		return nil, err
+	}
 	for _, kind := range config.Kinds {
-		if kind.Webhook == nil {
-			return fmt.Errorf("kind %q: this version cannot run commands", kind.Name)
+		if c := kind.Command; c != nil {
+			if c.Env = slices.Concat(shared.Env, c.Env); c.FatalCodes == nil {
+				c.FatalCodes = shared.FatalCodes
+			}
 		}
-		if err := external.Register(handlers, kind.Name, kind.Webhook, kind.Options()...); err != nil {
-			return err
+	}
+	return config, nil
+}
+
+func (a *App) workFromFlags(cmd *cobra.Command, f *workFlags, args []string) (*workconfig.Config, error) {
+	if len(f.kinds) == 0 {
+		return nil, usage(cmd, "missing --kind, which must come before the program")
+	}
+	if i := slices.IndexFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "--") }); i >= 0 && cmd.ArgsLenAtDash() < 0 {
+		// It may be meant for either, and a program that got --database-url would work on the wrong database.
+		return nil, usage(cmd, `%q follows the program %q; put the worker's flags first, then "--" and the program`,
+			strings.Split(args[i], "=")[0], args[0])
+	}
+	command, err := a.sharedCommand(cmd, f)
+	if err != nil {
+		return nil, err
+	}
+	dir, err := os.Getwd()
+	if err != nil {
+		return nil, err
+	}
+	if command.Work, err = program.Find(args, dir, command.Env); err != nil {
+		return nil, usage(cmd, "%v", err)
+	}
+	config := &workconfig.Config{}
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(f.kinds))) {
+		if err := tree.CheckKind(name); err != nil {
+			return nil, usage(cmd, "--kind: %v", err)
+		}
+		if strings.Contains(name, ",") {
+			a.hint("warning: %q is one kind; for several, repeat --kind", name)
+		}
+		config.Kinds = append(config.Kinds, &workconfig.Kind{Name: name, Command: command})
+	}
+	return config, nil
+}
+
+// sharedCommand returns the settings that flags give every command.
+func (a *App) sharedCommand(cmd *cobra.Command, f *workFlags) (*program.Command, error) {
+	c := &program.Command{}
+	for _, text := range f.env {
+		variable, err := program.Variable(text, a.Env)
+		if err != nil {
+			return nil, usage(cmd, "--env: %v", err)
+		}
+		c.Env = append(c.Env, variable)
+	}
+	for text := range strings.SplitSeq(strings.Join(f.fatalCodes, ","), ",") {
+		if code, err := input.Int(text); err == nil && code >= 1 && code <= 255 {
+			c.FatalCodes = append(c.FatalCodes, int(code))
+		} else if len(f.fatalCodes) > 0 {
+			return nil, usage(cmd, "invalid --fatal-code %s: expected 1 to 255", strconv.Quote(text))
 		}
 	}
-	db, err := a.connect(ctx, true)
-	if err != nil {
-		return err
+	return c, nil
+}
+
+// apply overrides the settings of the whole worker with the flags that were given, and fills in the defaults.
+func (f *workFlags) apply(cmd *cobra.Command, config *workconfig.Config) (err error) {
+	changed := cmd.Flags().Changed
+	for _, d := range []struct {
+		name             string
+		value, low, high time.Duration
+	}{
+		{"grace", f.grace, 0, workconfig.MaxGrace},
+		{"kill-after", f.killAfter, 0, workconfig.MaxGrace},
+		{"lease", f.lease, time.Second, time.Hour},
+		{"due-within", f.dueWithin, 0, tree.MaxDuration},
+	} {
+		if d.value < d.low || d.value > d.high {
+			return usage(cmd, "invalid --%s %v: expected %v to %v", d.name, d.value, d.low, d.high)
+		}
 	}
-	if db.codec, err = a.codec(); err != nil {
-		return err
+	if changed("grace") || config.Grace == nil {
+		config.Grace = &f.grace
 	}
-	if _, err := db.store(ctx); err != nil {
-		return err
+	if changed("kill-after") || config.KillAfter == nil {
+		config.KillAfter = &f.killAfter
 	}
-	worker := engine.WorkerConfig{Queues: map[string]engine.QueueConfig{}, Timeout: config.Timeout, Lease: config.Lease}
-	for name, concurrency := range config.Queues {
-		worker.Queues[name] = engine.QueueConfig{MaxRunning: cmp.Or(concurrency, config.Concurrency)}
+	if changed("lease") {
+		config.Lease = f.lease
 	}
-	svc, err := service.New(service.Config{
-		Pool: db.pool, Handlers: handlers, Worker: worker,
-		Client: engine.ClientConfig{Schema: db.schema, Codec: db.codec, Logger: slog.New(slog.NewTextHandler(a.Err, nil))},
-	})
-	if err != nil {
-		return err
+	if changed("timeout") {
+		if config.Timeout, err = workconfig.Timeout(f.timeout); err != nil {
+			return usage(cmd, "--timeout: %v", err)
+		}
 	}
-	return svc.Run(ctx)
+	if len(f.queues) > 0 {
+		inFile := config.Queues
+		config.Queues = map[string]int{}
+		for _, name := range f.queues {
+			if err := tree.CheckQueue(name); err != nil {
+				return usage(cmd, "--queue: %v", err)
+			}
+			config.Queues[name] = inFile[name]
+		}
+	}
+	switch {
+	case changed("concurrency"):
+		config.Concurrency = f.concurrency
+		for name := range config.Queues {
+			config.Queues[name] = 0
+		}
+	case config.Concurrency > 0:
+	case hasCommands(config):
+		config.Concurrency = runtime.GOMAXPROCS(0) // which respects a container's limit
+	default:
+		config.Concurrency = engine.DefaultMaxRunning
+	}
+	return nil
+}
+
+func kindNames(config *workconfig.Config) (names []string) {
+	for _, kind := range config.Kinds {
+		names = append(names, kind.Name)
+	}
+	return names
+}
+
+func hasCommands(config *workconfig.Config) bool {
+	return slices.ContainsFunc(config.Kinds, func(k *workconfig.Kind) bool { return k.Command != nil })
 }

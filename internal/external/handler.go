@@ -8,6 +8,8 @@ import (
 	"iter"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/lookup"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/view"
 )
 
@@ -35,8 +37,8 @@ func Register(reg *engine.Registry, kind string, h Handler, options ...engine.Ha
 }
 
 // Facts describes a job to whatever runs it.
-func Facts(ctx context.Context, job *Job, kids *engine.Children) (view.JobFacts, error) {
-	facts := view.JobFacts{
+func Facts(ctx context.Context, job *Job, kids *engine.Children) (facts view.JobFacts, err error) {
+	facts = view.JobFacts{
 		ID: job.ID, RootID: job.RootID, ParentID: job.ParentID, Kind: job.Kind, Queue: job.Queue, Args: job.Args.RawMessage,
 		Priority: job.Priority, Attempt: job.Attempt, MaxAttempts: job.MaxAttempts, Round: job.Round, Finalizer: kids != nil,
 		Tags: append([]string{}, job.Tags...), Meta: job.Meta(), FencingToken: job.FencingToken(), CreatedAt: job.CreatedAt.UTC(),
@@ -52,7 +54,10 @@ func Facts(ctx context.Context, job *Job, kids *engine.Children) (view.JobFacts,
 	if _, err := job.Checkpoint(&facts.Checkpoint); err != nil {
 		return facts, err
 	}
-	return facts, ctx.Err()
+	if job.ParentID != 0 {
+		facts.Key, err = lookup.ChildKey(ctx, pgdb.Of(job.Client().Store()), job.ID)
+	}
+	return facts, err
 }
 
 // Results yields the results of a finalizer's children, as [engine.Results] does. The attempt must fail on any error.

@@ -43,7 +43,9 @@ func (l *loader) command(values *commandValues) (*program.Command, error) {
 			return dir, err
 		})},
 		{values.passEnv, func(v value) error { return v.oneOrMore(func(name value) error { return l.passVariable(c, name) }) }},
-		{values.env, func(v value) error { return v.entries(func(name, entry value) error { return setVariable(c, name, entry) }) }},
+		{values.env, func(v value) error {
+			return v.entries(func(name, entry value) error { return setVariable(c, name, entry) })
+		}},
 		{values.command, func(v value) (err error) { c.Work, err = l.program(c, v); return err }},
 		{values.finalizer, func(v value) (err error) { c.Finalize, err = l.program(c, v); return err }},
 		{values.fatalCodes, func(v value) error {

@@ -1,0 +1,44 @@
+package program
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"os"
+	"path/filepath"
+
+	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/external"
+)
+
+// writeChildren copies the results and the dead children of a finalizer to files, a page at a time. The program starts
+// only when both are complete. A reader of a pipe could not tell a failure from the end.
+func writeChildren(ctx context.Context, kids *engine.Children, dir string) error {
+	if err := writeLines(filepath.Join(dir, resultsFile), external.Results(ctx, kids)); err != nil {
+		return fmt.Errorf("copy the children's results: %w", err)
+	}
+	if err := writeLines(filepath.Join(dir, deadFile), external.DeadChildren(ctx, kids)); err != nil {
+		return fmt.Errorf("copy the list of dead children: %w", err)
+	}
+	return nil
+}
+
+func writeLines[T any](path string, values iter.Seq2[T, error]) (err error) {
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600) //nolint:gosec // G304: in the job's directory
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, file.Close()) }()
+	buffered := bufio.NewWriter(file)
+	for value, err := range values {
+		if err == nil {
+			_, err = buffered.WriteString(compact(value) + "\n")
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return buffered.Flush()
+}

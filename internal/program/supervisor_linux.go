@@ -1,0 +1,90 @@
+package program
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"strconv"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// executable returns a path that works even after the file has been replaced.
+func executable() (string, error) {
+	const self = "/proc/self/exe"
+	if _, err := os.Lstat(self); err != nil {
+		return os.Executable()
+	}
+	return self, nil
+}
+
+// adoptOrphans makes this process the parent of descendants whose own parent ends, so that a daemon cannot escape.
+func adoptOrphans() {
+	_ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
+	_ = os.WriteFile("/proc/self/comm", []byte(supervisorName), 0)
+}
+
+func processAttr() *syscall.SysProcAttr {
+	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+}
+
+// killGroupOnExit makes the kernel kill a process group if the supervisor is killed too. When one end of a pipe closes,
+// the owner of the other gets the signal that was chosen for it.
+func killGroupOnExit(group int) (release func()) {
+	var ends [2]int
+	if unix.Pipe2(ends[:], unix.O_CLOEXEC) != nil {
+		return func() {}
+	}
+	for _, fd := range ends {
+		_, _ = unix.FcntlInt(uintptr(fd), unix.F_SETOWN, -group)
+		_, _ = unix.FcntlInt(uintptr(fd), unix.F_SETSIG, int(unix.SIGKILL))
+		_, _ = unix.FcntlInt(uintptr(fd), unix.F_SETFL, unix.O_ASYNC)
+	}
+	return func() { _, _ = unix.Close(ends[0]), unix.Close(ends[1]) }
+}
+
+// hasOrphans reports whether processes remain that are not below the supervisor. It adopts them all.
+func (*group) hasOrphans() bool { return false }
+
+// signal signals the process group, and the descendants that have left it.
+func (g *group) signal(sig syscall.Signal) {
+	inGroup := !g.exited // once the group is empty, its number may be reused
+	for _, p := range descendants() {
+		if p.group == g.pid {
+			inGroup = true
+		} else {
+			_ = syscall.Kill(p.pid, sig)
+		}
+	}
+	if inGroup {
+		_ = syscall.Kill(-g.pid, sig)
+	}
+}
+
+type process struct{ pid, group int }
+
+// descendants lists the processes below this one.
+func descendants() []process {
+	entries, _ := os.ReadDir("/proc")
+	children := map[int][]process{}
+	for _, entry := range entries {
+		pid, err := strconv.Atoi(entry.Name())
+		if err != nil {
+			continue
+		}
+		stat, _ := os.ReadFile("/proc/" + entry.Name() + "/stat") // it may have ended
+		var state string
+		var parent, group int
+		if _, err := fmt.Sscan(string(stat[bytes.LastIndexByte(stat, ')')+1:]), &state, &parent, &group); err == nil {
+			children[parent] = append(children[parent], process{pid, group})
+		}
+	}
+	found := []process{{pid: os.Getpid()}}
+	for i := 0; i < len(found); i++ {
+		parent := found[i].pid
+		found = append(found, children[parent]...)
+		delete(children, parent)
+	}
+	return found[1:]
+}

@@ -1,0 +1,23 @@
+//go:build unix && !linux
+
+package program
+
+import (
+	"os"
+	"syscall"
+)
+
+func executable() (string, error) { return os.Executable() }
+
+// adoptOrphans does nothing: here, a process that leaves its process group is out of reach.
+func adoptOrphans() {}
+
+func processAttr() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
+
+// killGroupOnExit does nothing: here, only the worker can kill the group if the supervisor is killed.
+func killGroupOnExit(int) (release func()) { return func() {} }
+
+// hasOrphans reports whether processes remain that are not below the supervisor.
+func (g *group) hasOrphans() bool { return syscall.Kill(-g.pid, 0) == nil }
+
+func (g *group) signal(sig syscall.Signal) { _ = syscall.Kill(-g.pid, sig) }
