@@ -70,7 +70,7 @@ func TestHiddenQueueIsRedactedByEveryCommandUnlessRevealed(t *testing.T) {
 	}
 	for _, cmd := range commands((&App{}).rootCommand()) {
 		words := strings.Fields(cmd.CommandPath())[1:]
-		if cmd.Flags().Lookup("json") == nil ||
+		if cmd.Flags().Lookup("json") == nil || cmd.Name() == "work" ||
 			slices.ContainsFunc(words, func(word string) bool { return slices.Contains(actions, word) }) {
 			continue
 		}

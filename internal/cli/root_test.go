@@ -55,7 +55,9 @@ func TestInvalidCommandLinesAreUsageErrors(t *testing.T) {
 		if strings.Contains(cmd.Use, "ID [NAME]") {
 			words = append(words, "1")
 		}
-		if strings.Contains(cmd.Use, "PRIORITY") {
+		if strings.Contains(cmd.Use, "PROGRAM") {
+			want = "missing --kind"
+		} else if strings.Contains(cmd.Use, "PRIORITY") {
 			want = `invalid number "surplus"`
 		} else if strings.Contains(cmd.Use, "IMPACT") {
 			want = `invalid impact "surplus"`

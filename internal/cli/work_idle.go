@@ -118,8 +118,8 @@ func (r *workRun) waitUntilIdle(ctx context.Context, db *pgdb.DB, horizon time.D
 }
 
 func (r *workRun) explainWait(job *backlog.Awaited) {
-	state := string(job.State)
-	switch job.State {
+	state := job.State
+	switch tree.State(state) {
 	case backlog.Open:
 		state = "open to more children until it is sealed"
 	case tree.Running:

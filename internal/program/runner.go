@@ -22,7 +22,7 @@ type Config struct {
 	Env       []string      // the variables that all programs get; see [Inherited]
 	KillAfter time.Duration // the time between SIGTERM and SIGKILL
 	Stderr    io.Writer     // gets the programs' standard error, in whole lines and concurrently; may be nil
-	Logger    *slog.Logger
+	Logger    *slog.Logger  // gets warnings about what programs do
 }
 
 // Runner runs programs. The main function of its process must call [Supervise].

@@ -100,7 +100,8 @@ func readOrder(conn *net.UnixConn) (*order, error) {
 	if o.streams, err = syscall.ParseUnixRights(&messages[0]); err != nil {
 		return nil, err
 	}
-	return o, gob.NewDecoder(io.LimitReader(conn, int64(size))).Decode(&o.request)
+	err = gob.NewDecoder(io.LimitReader(conn, int64(size))).Decode(&o.request)
+	return o, err
 }
 
 func (s *supervisor) run(o *order) {

@@ -26,12 +26,12 @@ const (
 // Config is the settings of a worker. A zero field was not given.
 type Config struct {
 	Queues      map[string]int // the concurrency of each queue to serve; 0: Concurrency
-	Concurrency int
-	Timeout     time.Duration
-	Lease       time.Duration
+	Concurrency int            // of each queue
+	Timeout     time.Duration  // of an attempt, unless its kind or job has one
+	Lease       time.Duration  // as in engine.WorkerConfig
 	Grace       *time.Duration // how long jobs may continue after a shutdown has begun
 	KillAfter   *time.Duration // the time between SIGTERM and SIGKILL
-	Kinds       []*Kind
+	Kinds       []*Kind        // in the order of the file
 
 	// Secrets are values that the worker has read, such as the secrets of webhooks. No program inherits a variable that
 	// contains one.

@@ -71,13 +71,13 @@ UNION ALL
 LIMIT 1`
 
 // Open is the state of an [Awaited] job that accepts more children.
-const Open tree.State = "open"
+const Open = "open"
 
 // Awaited is a job because of which a worker is not idle.
 type Awaited struct {
 	ID    tree.ID
 	Kind  string
-	State tree.State // or Open
+	State string // a tree.State, or Open
 }
 
 // FindAwaited returns a job that the worker will run, or whose progress may give it one. It returns nil if there is none.
