@@ -1,6 +1,7 @@
 import os
 import queue
 import signal
+import socket
 import subprocess
 import sys
 import threading
@@ -38,6 +39,12 @@ class FaultsTest(Case):
         finish.set()
         control("start")
         self.assertEqual([self.wait(id), self.wait(self.insert())], [1, 1])
+
+    def test_a_broken_idle_connection_is_not_a_try(self):
+        impatient = coppice.Client(retry_for=0)
+        impatient.insert(self.job())
+        impatient._transport._idle[0].sock.shutdown(socket.SHUT_RDWR)
+        self.assertEqual(impatient.insert(self.job()).inserted, 1)
 
     def test_a_worker_that_lost_its_lease_registers_again(self):
         events = queue.SimpleQueue()

@@ -12,7 +12,7 @@ export interface ClientOptions {
   url?: string | URL;
   /** By default, COPPICE_API_TOKEN. */
   token?: string;
-  /** For how many seconds an insert is repeated while the server is unavailable. By default, 30. */
+  /** For how many seconds an insert is repeated while the server is unavailable. By default, 60. */
   retryFor?: number;
   /** Gets warnings about outages and failed jobs. By default, the console. */
   logger?: Logger;
@@ -61,7 +61,7 @@ export class Client {
 
   constructor(options: ClientOptions = {}) {
     if (typeof options !== "object") throw new TypeError("pass the options as an object: new Client({ url, token })");
-    const { url = process.env.COPPICE_API_URL, token = process.env.COPPICE_API_TOKEN, retryFor = 30, logger = console } = options;
+    const { url = process.env.COPPICE_API_URL, token = process.env.COPPICE_API_TOKEN, retryFor = 60, logger = console } = options;
     if (!url) throw new TypeError("no URL: pass the address of coppice serve, or set COPPICE_API_URL");
     if (!token) throw new TypeError("no token: pass one from coppice token create, or set COPPICE_API_TOKEN");
     this.transport = new Transport(String(url), token, logger);

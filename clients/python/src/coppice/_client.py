@@ -41,7 +41,7 @@ class Client:
     while the server is unavailable.
     """
 
-    def __init__(self, url: str | None = None, token: str | None = None, *, retry_for: float = 30) -> None:
+    def __init__(self, url: str | None = None, token: str | None = None, *, retry_for: float = 60) -> None:
         url = os.environ.get("COPPICE_API_URL") if url is None else url
         token = os.environ.get("COPPICE_API_TOKEN") if token is None else token
         if not url:

@@ -96,10 +96,11 @@ class Transport:
         headers = {"Authorization": "Bearer " + self._token, "User-Agent": "coppice-python", "Content-Type": "application/json"}
         if key is not None:
             headers["Idempotency-Key"] = key
-        abort = abort or Abort()
+        abort, first = abort or Abort(), True
         deadline, backoff, warned = time.monotonic() + retry_for, 0.05, -math.inf
         while True:
-            pause = backoff * random.uniform(0.5, 1)
+            pause, reused = backoff * random.uniform(0.5, 1), first and bool(self._idle)
+            first = False
             try:
                 response, data = self._exchange(method, self._base + (path() if callable(path) else path), body, headers, timeout, abort)
             except ssl.SSLCertVerificationError as error:
@@ -107,6 +108,8 @@ class Transport:
             except (OSError, http.client.HTTPException) as error:
                 failure = self._redact(f"{type(error).__name__}: {error}")
                 self.close()  # the idle connections are probably broken too
+                if reused and isinstance(error, (ConnectionError, ssl.SSLError)):
+                    continue  # the server had closed it, so this was no real try
             else:
                 answer, refusal = self._read(response, data)
                 if refusal is None:
