@@ -109,6 +109,7 @@ export class Attempt {
 
   #children(): Children {
     return {
+      total: 0,
       completed: 0,
       dead: 0,
       cancelled: 0,
@@ -138,12 +139,10 @@ export class Attempt {
         return this.transport.request<T>(method, path, { body, timeout: 5, retryFor: 0 });
       });
     } catch (error) {
-      if (isProblem(error, "encrypted-job")) {
-        this.transport.logger.warn(`coppice: ${this.label} is snoozed: ${describe(error).text}`);
-        throw new Snooze(60);
-      }
-      if (isProblem(error, "stale-claim", "worker-gone")) this.interrupt("lost", true);
-      else if (!(error instanceof UnavailableError)) throw error;
+      if (isProblem(error, "stale-claim", "worker-gone", "encrypted-job")) {
+        this.transport.logger.warn(`coppice: ${this.label} is no longer held by this worker: ${describe(error).text}`);
+        this.interrupt("lost", true);
+      } else if (!(error instanceof UnavailableError)) throw error;
       throw this.#abort.signal.reason;
     }
   }

@@ -49,6 +49,7 @@ export interface DeadChild {
 
 /** How a finalizer's children ended. The counts cover all rounds. */
 export interface Children {
+  readonly total: number;
   readonly completed: number;
   readonly dead: number;
   readonly cancelled: number;

@@ -59,11 +59,9 @@ class Attempt:
         except UnavailableError:
             pass
         except APIError as error:
-            if error.type == "encrypted-job":
-                log.warning("coppice: %s is snoozed: %s", self, error.detail)
-                raise Snooze(60) from error
-            if error.type not in ("stale-claim", "worker-gone"):
+            if error.type not in ("stale-claim", "worker-gone", "encrypted-job"):
                 raise
+            log.warning("coppice: %s is no longer held by this worker: %s", self, error.detail)
             self.interrupt("lost", stale=True)
         raise Interrupted(self.reason or "lost")
 

@@ -96,6 +96,7 @@ class Children:
     def __init__(self, attempt: Attempt) -> None:
         counts = attempt.facts.get("children", {})
         self._attempt = attempt
+        self.total: int = counts.get("total", 0)
         self.completed: int = counts.get("completed", 0)
         self.dead: int = counts.get("dead", 0)
         self.cancelled: int = counts.get("cancelled", 0)
