@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -212,6 +213,7 @@ func (c *Client) stream(
 	var chunk tree.FanOutBuilder
 	var since time.Time // when the chunk's first child came
 	limit, size := firstStreamChunk, &pgdb.BatchSize{}
+	maxBytes := cmp.Or(int(enqueue.StreamBytes(c.db).Load()), streamBytes)
 	extendedAt := time.Now()
 	add := func() error {
 		limit = min(4*limit, maxStreamChunk)
@@ -252,7 +254,7 @@ func (c *Client) stream(
 				out.Skipped++
 			}
 		}
-		if err == nil && (chunk.Children() >= size.Limit(limit) || chunk.Nodes() >= streamNodes || chunk.ArgsBytes() >= streamBytes ||
+		if err == nil && (chunk.Children() >= size.Limit(limit) || chunk.Nodes() >= streamNodes || chunk.ArgsBytes() >= maxBytes ||
 			time.Since(since) >= streamWait) {
 			err = add()
 		}

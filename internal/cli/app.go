@@ -15,6 +15,7 @@ type App struct {
 	// After is time.After, for commands that poll.
 	After func(time.Duration) <-chan time.Time
 
+	ownsProcess bool          // it may change the settings of the runtime
 	oldSnapshot time.Duration // overrides the constant in tests
 
 	// The state of one command. Run works on a copy of the App.
@@ -26,7 +27,7 @@ type App struct {
 
 // System returns the App of this process.
 func System() *App {
-	return &App{Streams: term.System(), After: time.After}
+	return &App{Streams: term.System(), After: time.After, ownsProcess: true}
 }
 
 // Run runs the command that args name, prints its error if it fails, and returns the exit code.

@@ -68,7 +68,8 @@ func writeUsage(cmd *cobra.Command) error {
 	add("Examples", cmd.Example)
 	add("Available Commands", commands.String())
 	for _, heading := range []string{
-		filterGroup, jobFilterGroup, editGroup, retryGroup, bulkGroup, optionGroup, importGroup, formatGroup, childGroup, parentGroup, otherGroup,
+		filterGroup, jobFilterGroup, editGroup, retryGroup, bulkGroup, optionGroup,
+		importGroup, formatGroup, childGroup, parentGroup, otherGroup,
 	} {
 		flags := pflag.NewFlagSet(heading, pflag.ContinueOnError)
 		cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"strings"
 	"time"
 
@@ -23,6 +23,9 @@ import (
 
 // wakeTimeout bounds the wait for an import's last notifications. Workers also poll.
 const wakeTimeout = 2 * time.Second
+
+// importHeap is the size of the heap from which an import collects garbage more often. It is not a hard limit.
+const importHeap = 40 << 20
 
 // rowFile is the open input of --each.
 type rowFile struct {
@@ -82,6 +85,9 @@ func (a *App) insertEach(cmd *cobra.Command, f *eachFlags, insert *insertFlags) 
 	options, err := f.tableOptions(cmd)
 	if err != nil {
 		return err
+	}
+	if a.ownsProcess && a.Env("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(importHeap)
 	}
 	invalid := func(err error) error {
 		if ctx.Err() != nil {
@@ -148,7 +154,7 @@ func (a *App) importRows(ctx context.Context, r importer.Request, wait *waitFlag
 		return err
 	}
 	a.warnOfPlaintext(ctx, st)
-	client, err := engine.NewClient(a.db.pool, engine.ClientConfig{Schema: a.db.schema, Codec: a.db.codec, Logger: slog.New(slog.DiscardHandler)})
+	client, err := engine.NewClient(a.db.pool, engine.ClientConfig{Schema: a.db.schema, Codec: a.db.codec})
 	if err != nil {
 		return err
 	}
@@ -195,7 +201,8 @@ func (a *App) describeImport(im *importer.Import) {
 		if im.Found != nil {
 			state = string(im.Found.State)
 		}
-		a.hint("nothing to insert: tree %d (%s) was inserted from the same %s; to run them again in a new tree, add --new", im.ID, state, rows)
+		a.hint("nothing to insert: tree %d (%s) was inserted from the same %s; to run them again in a new tree, add --new",
+			im.ID, state, rows)
 	case im.Replaces != 0:
 		a.hint("note: tree %d had these rows, but was cancelled or deleted, so all of them go into a new tree", im.Replaces)
 	}

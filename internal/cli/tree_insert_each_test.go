@@ -38,7 +38,8 @@ func (c *importCase) write(text string) {
 }
 
 func (c *importCase) args(more ...string) []string {
-	return append([]string{"tree", "insert", "--each", c.path, "--kind", c.name, "--parent-kind", c.name + ".all", "--queue", c.name}, more...)
+	names := []string{"--kind", c.name, "--parent-kind", c.name + ".all", "--queue", c.name}
+	return slices.Concat([]string{"tree", "insert", "--each", c.path}, names, more)
 }
 
 func (c *importCase) insertRows(more ...string) view.Import {
@@ -94,7 +95,8 @@ func TestImportDryRunAndInvalidFlagsNeedNoDatabase(t *testing.T) {
 	got := c.run(append(each, "--dry-run", "--key", "id")...)
 	assert.Regexp(t, `(?s)separated by semicolons, header on line 2.*id, total.*rows +1.*key 007 +\{"id":"007","total":"1,50"\}`, got.ok())
 	assert.Contains(t, got.err, `skipped line 1, above the header: "Orders"`)
-	assert.Equal(t, []string{"id", "total"}, readJSON[view.ImportDryRun](c.run(slices.Concat(each, []string{"--dry-run", "--json"})...)).Columns)
+	preview := readJSON[view.ImportDryRun](c.run(slices.Concat(each, []string{"--dry-run", "--json"})...))
+	assert.Equal(t, []string{"id", "total"}, preview.Columns)
 	for flags, words := range map[string]string{
 		"--expect-rows 2":         "it has 1 row, but --expect-rows is 2",
 		"--delimiter ab":          "invalid --delimiter",
@@ -113,7 +115,7 @@ func TestImportDryRunAndInvalidFlagsNeedNoDatabase(t *testing.T) {
 	c.run("tree", "insert", "--each", "-", "--kind", "a").fails(exitUsage, "--parent-kind is required")
 }
 
-func TestImport(t *testing.T) {
+func TestImport(t *testing.T) { //nolint:tparallel // the subtests alter the table that they share
 	t.Parallel()
 	shared := newFixture(t)
 
@@ -125,6 +127,20 @@ func TestImport(t *testing.T) {
 			c.query(`SELECT concat_ws(' ', child_key, args, max_attempts) FROM {s}.jobs WHERE kind = '{name}'`))
 		assert.Equal(t, `options {"p":1} 5 proceed 2 4 t`, c.query(`SELECT concat_ws(' ', queue, args, max_attempts, on_dead,
 			tolerate_count, tree_limit, sealed) FROM {s}.jobs WHERE kind = '{name}.all'`))
+	})
+
+	t.Run("runs the manual's example", func(t *testing.T) {
+		page, err := os.ReadFile("../../docs/imports.md")
+		require.NoError(t, err)
+		blocks := strings.Split(string(page), "```")
+		c := newImportCase(t, shared, "order", strings.TrimPrefix(blocks[1], "csv\n"))
+		for _, line := range lines(blocks[3])[1:] {
+			command, _, _ := strings.Cut(line, "#")
+			args := strings.Fields(command)[1:]
+			args[slices.Index(args, "orders.csv")] = c.path
+			c.run(args...).ok()
+		}
+		assert.Contains(t, blocks[4], "args `"+c.query(`SELECT args FROM {s}.jobs WHERE kind = '{name}' AND child_key = '007'`)+"`")
 	})
 
 	t.Run("inserts nothing from an invalid file or pipe", func(t *testing.T) {
@@ -174,6 +190,7 @@ func TestImport(t *testing.T) {
 		c.exec(`UPDATE {s}.jobs SET seal_by = now() - interval '1s' WHERE id = ` + id)
 		c.run("reaper", "run").ok()
 		c.run(c.args()...).fails(exitFailed, "run coppice dlq retry "+id)
+		c.run(c.args("--priority", "1")...).fails(exitFailed, "run coppice dlq delete --tree "+id)
 		c.run("dlq", "retry", id, "--yes").ok()
 		assert.Equal(t, "resumed", c.insertRows().Status)
 		c.requireRows(120)
@@ -183,6 +200,12 @@ func TestImport(t *testing.T) {
 		c := newImportCase(t, shared, "sealed", numberedRows(120))
 		c.run("job", "seal", c.interrupt(), "--yes").ok()
 		c.run(c.args()...).fails(exitFailed, "was sealed with only")
+	})
+
+	t.Run("bounds chunks by bytes", func(t *testing.T) {
+		c := newImportCase(t, shared, "wide", "a\n"+strings.Repeat(strings.Repeat("x", 300_000)+"\n", 3))
+		c.insertRows()
+		assert.NotEqual(t, "1", c.query(`SELECT count(DISTINCT xmin::text) FROM {s}.jobs WHERE kind = '{name}'`))
 	})
 
 	t.Run("encrypts", func(t *testing.T) {

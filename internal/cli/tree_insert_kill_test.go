@@ -42,7 +42,7 @@ func (c *importCase) awaitBlocked(n int) {
 	require.Eventually(c.t, testdb.Paced(blocked), 2*time.Minute, time.Millisecond)
 }
 
-func TestImportSurvivesKilledProcesses(t *testing.T) {
+func TestImportSurvivesKilledProcesses(t *testing.T) { //nolint:tparallel // the subtests alter the table that they share
 	testspeed.Slow(t)
 	t.Parallel()
 	const rows = 700
@@ -51,7 +51,8 @@ func TestImportSurvivesKilledProcesses(t *testing.T) {
 	shared.exec(`CREATE FUNCTION {s}.hold() RETURNS trigger LANGUAGE plpgsql AS
 		'BEGIN PERFORM set_config(''lock_timeout'', ''0'', true); PERFORM pg_advisory_xact_lock_shared(4711); RETURN NULL; END'`)
 	start := func(c *importCase) (*exec.Cmd, *strings.Builder) {
-		cmd, out, spool := exec.CommandContext(c.t.Context(), filepath.Join(bin, "coppice"), c.args()...), new(strings.Builder), c.t.TempDir()
+		cmd := exec.CommandContext(c.t.Context(), filepath.Join(bin, "coppice"), c.args()...)
+		out, spool := new(strings.Builder), c.t.TempDir()
 		cmd.Env, cmd.Stdin, cmd.Stdout = []string{databaseEnv + "=" + c.URL, "TMPDIR=" + spool}, strings.NewReader(c.stdin), out
 		require.NoError(c.t, cmd.Start())
 		c.t.Cleanup(func() {

@@ -26,6 +26,9 @@ import (
 // Memory is how long an import is remembered, beyond its parent's open period, after it began or was last continued.
 const Memory = 30 * 24 * time.Hour
 
+// chunkBytes is the size of args at which a chunk ends. The driver holds several copies of a chunk.
+const chunkBytes = 512 << 10
+
 // Request defines an import. Its jobs must be valid.
 type Request struct {
 	Table  *tabular.Table // the rows
@@ -96,7 +99,7 @@ type found struct {
 // errRaced rolls back a parent because another import has changed one of the records.
 var errRaced = errors.New("another import has begun")
 
-// Begin finds the tree of an earlier run of the import, or inserts its parent.
+// Begin finds the tree of an earlier run of the import, or inserts its parent. The client must be the import's own.
 func Begin(ctx context.Context, client *engine.Client, r Request) (*Import, error) {
 	im := &Import{Request: r, client: client, db: pgdb.Of(client.Store())}
 	im.Open = cmp.Or(im.Open, tree.DefaultSealBy)
@@ -234,6 +237,7 @@ func (im *Import) Run(ctx context.Context, progress func(rows int)) (inserted in
 	if im.Status == Done {
 		return 0, nil
 	}
+	enqueue.StreamBytes(im.db).Store(chunkBytes)
 	streamed, err := im.client.AddStream(ctx, im.ID, func(yield func(*tree.Node, error) bool) {
 		child, n := *im.Child, 0
 		for row, err := range im.Table.Rows(ctx) {

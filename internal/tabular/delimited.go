@@ -60,7 +60,8 @@ func (t *Table) reconsiderQuotes(ctx context.Context, quoted *Table, p pass, fai
 	case err != nil:
 		return quoted, p, failure
 	case failure == nil && p.multiline > 0:
-		return nil, p, errorAt(p.multiline, "a quote could begin a cell of several lines, or be plain text; use --quotes double or --quotes none")
+		return nil, p, errorAt(p.multiline,
+			"a quote could begin a cell of several lines, or be plain text; use --quotes double or --quotes none")
 	case t.quotesHeader(ctx):
 		return quoted, p, failure
 	}

@@ -15,10 +15,12 @@ const maxTitleLines = 30
 
 var (
 	// value matches what is data rather than a name: a number, amount, date, time, address or identifier.
-	value = regexp.MustCompile(`^[-+(]?[$€£]? ?\.?\d[\d.,:/ '+TZ-]*(?: ?[%€$£)])?$|^\S+@\S+\.\S+$|^\w+://|^[[:xdigit:]]{8}-[[:xdigit:]]{4}-`)
+	value = regexp.MustCompile(`^[-+(]?[$€£]? ?\.?\d[\d.,:/ '+TZ-]*(?: ?[%€$£)])?$|` +
+		`^\S+@\S+\.\S+$|^\w+://|^[[:xdigit:]]{8}-[[:xdigit:]]{4}-`)
 	// commonName matches usual names of columns.
-	commonName = regexp.MustCompile(`(?i)^(?:\w+_)?(?:id|name|e-?mail|url|date|time|year|code|key|sku|type|status|amount|price|total|count|` +
-		`quantity|qty|value|path|file|title|description|address|city|country|region|phone|user|customer|product|item|category|note|text)s?$`)
+	commonName = regexp.MustCompile(`(?i)^(?:\w+_)?(?:id|name|e-?mail|url|date|time|year|code|key|sku|type|status|amount|price|` +
+		`total|count|quantity|qty|value|path|file|title|description|address|city|country|region|phone|user|` +
+		`customer|product|item|category|note|text)s?$`)
 	// decimal matches one number that has commas.
 	decimal = regexp.MustCompile(`^\W*\d[\d. ]*(?:,\d+)+(?:\.\d+)?\W*$`)
 )
@@ -36,9 +38,14 @@ func (r *record) first() string {
 	return strings.TrimSpace(r.cells[slices.IndexFunc(r.cells, func(cell string) bool { return !isBlank(cell) })])
 }
 
-// isPhrase reports whether the record begins with several words or a comment, or is a label.
+// isLabel reports whether the record begins with a label, such as "Date:", or is a comment.
+func (r *record) isLabel() bool {
+	return strings.HasSuffix(r.first(), ":") || strings.HasPrefix(r.first(), "# ")
+}
+
+// isPhrase reports whether the record begins with several words or a label.
 func (r *record) isPhrase() bool {
-	return strings.ContainsFunc(r.first(), unicode.IsSpace) || strings.HasPrefix(r.first(), "#") || strings.HasSuffix(r.first(), ":")
+	return strings.ContainsFunc(r.first(), unicode.IsSpace) || r.isLabel()
 }
 
 // standsOut reports whether record i has a word above a column of values.
@@ -84,13 +91,13 @@ func (r *reading) looksLikeTitle(i int) bool {
 		other := r.records[later]
 		gap = gap || other.afterBlank
 		narrower := line.extent() < other.extent() && line.filled() < other.filled()
-		label := strings.HasSuffix(line.first(), ":") || strings.HasPrefix(line.first(), "# ")
+		label, prose := line.isLabel(), line.isSpaced() && !other.isSpaced()
 		switch {
 		case other.filled() < line.filled() && !line.isSpaced() || other.filled() < 2 || other.hasValue():
-		case narrower && (other.afterBlank || label || line.isSpaced() && !other.isSpaced()):
+		case narrower && (other.afterBlank || label || prose):
 			return true
 		case !r.looksLikeHeader(later):
-		case narrower && (gap || line.hasValue()), !r.looksLikeHeader(i) && (label || line.hasValue() || line.isSpaced() && !other.isSpaced()):
+		case narrower && (gap || line.hasValue()), !r.looksLikeHeader(i) && (label || line.hasValue() || prose):
 			return true
 		}
 	}
@@ -122,15 +129,17 @@ func (r *reading) findHeader() {
 		r.header, r.single = 0, true
 		return
 	}
-	wider := true // than every line above it
+	wider := true  // than every line above it
+	table := false // some of those could be rows
 	for _, title := range r.records[:at] {
+		table = table || title.filled() > 1 && !title.isSpaced() && !title.isLabel()
 		wider = wider && (title.filled() < header.filled() || title.isSpaced() && named)
 	}
 	switch {
 	case header.hasValue() && !evidence && len(top.cells) > 1 && at == 1:
 		r.header = 0 // a header with empty names
 		r.doubtIfData()
-	case header.hasValue() && !evidence, header.filled() < 2:
+	case header.hasValue() && !evidence, header.filled() < 2, table && (!evidence || top.filled() > 1 && top.hasCommonName() && at > 1):
 		r.doubtTitle()
 	case named && (wider || header.afterBlank), header.afterBlank && (wider || evidence):
 	case wider && !slices.ContainsFunc(r.records[:at], func(s sampled) bool { return !strings.HasPrefix(s.first(), "# ") }):
@@ -143,7 +152,9 @@ func (r *reading) findHeader() {
 
 // isOneColumn reports whether the delimiters below a first line that has none are part of the cells.
 func (r *reading) isOneColumn(evidence bool) bool {
-	if r.fit() <= 0.5 && !(evidence && r.records[r.header].afterBlank) || r.header == len(r.records)-1 && r.header > 1 {
+	next := r.records[r.header]
+	if r.fit() <= 0.5 && (!evidence || !next.afterBlank) || r.header == len(r.records)-1 && r.header > 1 ||
+		strings.Contains(next.first(), "://") {
 		return true
 	}
 	if r.isProse() {
@@ -152,7 +163,7 @@ func (r *reading) isOneColumn(evidence bool) bool {
 	numbers := r.delimiter == ',' && !slices.ContainsFunc(r.records[r.header:], func(s sampled) bool {
 		return len(s.cells) > 1 && !decimal.MatchString(strings.Join(s.cells, ","))
 	})
-	return numbers || r.header > 1 && !evidence && !r.records[r.header].afterBlank && !r.records[0].isPhrase()
+	return numbers || r.header > 1 && !evidence && !next.afterBlank && !r.records[0].isPhrase()
 }
 
 // findHeaderOfOneColumn finds a title by a blank line or a usual name below it.
@@ -164,7 +175,7 @@ func (r *reading) findHeaderOfOneColumn() {
 		gap := line.afterBlank && !doubleSpaced
 		switch {
 		case line.hasValue():
-		case line.hasCommonName() && (gap || top.isPhrase()), gap && top.isPhrase() && r.standsOut(i):
+		case line.hasCommonName() && (gap || top.isPhrase() && (i == 1 || r.standsOut(i))), gap && top.isPhrase() && r.standsOut(i):
 			r.header = i
 			return
 		case gap && (i == 1 || top.isPhrase() && r.records[i-1].isPhrase() && !line.isPhrase()), top.isPhrase() && i == 1 && r.standsOut(i):
@@ -176,13 +187,21 @@ func (r *reading) findHeaderOfOneColumn() {
 	r.doubtIfData()
 }
 
-// doubtIfData doubts a header that has a value above a column of values, unless something else speaks for it.
+// doubtIfData doubts a header that has a value above a column of values, unless something else speaks for it, and one
+// whose next line is a better header.
 func (r *reading) doubtIfData() {
-	header := r.records[r.header]
-	if header.hasCommonName() || r.standsOut(r.header) || r.header == len(r.records)-1 {
+	if r.header == len(r.records)-1 {
 		return
 	}
-	below := r.records[r.header+1]
+	header, below := r.records[r.header], r.records[r.header+1]
+	if below.hasCommonName() && !below.hasValue() && r.standsOut(r.header+1) {
+		r.header++
+		r.doubtTitle()
+		return
+	}
+	if header.hasCommonName() || r.standsOut(r.header) {
+		return
+	}
 	for column, name := range header.cells {
 		if isValue(name) && column < len(below.cells) && (isValue(below.cells[column]) || isBlank(below.cells[column])) {
 			r.doubt = errorAt(header.line, "%s looks like data, not a header; if it is the header, use --header-row %d, "+

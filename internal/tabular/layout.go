@@ -117,12 +117,14 @@ func (t *Table) readPreamble(ctx context.Context) (start int, delimiter byte, er
 	}
 	for s := (scanner{text: text}); ; {
 		line, _, err := s.nextLine()
-		if err != nil && !errors.Is(err, io.EOF) {
+		if errors.Is(err, io.EOF) {
+			return s.line, delimiter, nil
+		} else if err != nil {
 			return 0, 0, err
 		}
 		if match := sepLine.FindSubmatch(line); match != nil && match[1][0] != '"' {
 			delimiter = match[1][0]
-		} else if err != nil || !typeLine.Match(line) && len(bytes.Trim(line, " "+delimiters)) > 0 {
+		} else if !typeLine.Match(line) && len(bytes.Trim(line, " "+delimiters)) > 0 {
 			return s.line, delimiter, nil
 		}
 	}

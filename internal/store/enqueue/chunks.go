@@ -2,7 +2,9 @@ package enqueue
 
 import (
 	"iter"
+	"sync/atomic"
 
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -12,6 +14,11 @@ const chunkRows = 5_000
 // chunkBytes bounds the text in one INSERT. A statement's parameters travel in one message, which the driver and the
 // server copy several times, and which cannot exceed 1 GiB.
 const chunkBytes = 4 << 20
+
+type streamBytes struct{ atomic.Int64 }
+
+// StreamBytes is the size of args at which a stream on db ends a chunk. Zero leaves that to the stream.
+func StreamBytes(db *pgdb.DB) *atomic.Int64 { return &pgdb.StateOf[streamBytes](db).Int64 }
 
 // specBytes returns the size of a spec's text, before any escaping.
 func specBytes(s *tree.Spec) int {
