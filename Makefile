@@ -54,6 +54,11 @@ test: ## run the tests against a real PostgreSQL, except the slow ones: under fi
 test-full: ## run every test under the race detector, with fault injection, all interleavings and the upgrade from the release
 	COPPICE_SEED=$(SEED) $(RACE_TEST) -timeout 40m -p $(PARALLEL) -parallel $(TESTS) $(PACKAGES)
 
+# Its scenarios mostly wait for other processes, so eight run in parallel on two cores.
+test-conformance: build $(TYPESCRIPT)/node_modules/.package-lock.json ## run the same scenarios in every language, and kill each kind of worker; needs npm and python3
+	cd $(TYPESCRIPT) && npm run --silent build && npx tsc -p test
+	COPPICE_CONFORMANCE=$(CURDIR)/bin/coppice go test -count 1 -vet=off -timeout 15m -parallel 8 -run '$(RUN)' ./internal/conformance
+
 cover: ## run the tests and print the coverage of each package
 	go test -timeout 20m -p $(PARALLEL) -coverpkg=./... -coverprofile=coverage.out ./...
 	go tool cover -func=coverage.out | tail -1
@@ -117,7 +122,8 @@ console-test: $(WEB_PACKAGES) ## check that the bundle matches its source, and t
 clients-lint: $(CLIENT_TOOLS) ## run ruff on all Python, and mypy, tsc, ESLint and Prettier on the clients; needs npm
 	$(PYTHON_TOOLS)/bin/ruff check --no-cache .
 	$(PYTHON_TOOLS)/bin/ruff format --no-cache --check .
-	$(PYTHON_TOOLS)/bin/mypy --strict --cache-dir $(PYTHON_TOOLS)/cache clients/python/src clients/python/examples
+	$(PYTHON_TOOLS)/bin/mypy --strict --cache-dir $(PYTHON_TOOLS)/cache clients/python/src clients/python/examples \
+		clients/python/tests/conformance.py
 	cd $(TYPESCRIPT) && npm run --silent lint
 
 clients-test: $(CLIENT_TOOLS) ## test the Python and TypeScript clients against coppice serve; needs npm
@@ -157,4 +163,4 @@ $(GOLANGCI):
 	mv $(TOOLS)/install/golangci-lint $@
 	rmdir $(TOOLS)/install
 
-.PHONY: help test test-full test-versions test-pgbouncer cover chaos soak fuzz model bench bench-short bench-page bench-console bench-go readme-check console console-lint console-test clients-lint clients-test build fmt vet lint clean
+.PHONY: help test test-full test-conformance test-versions test-pgbouncer cover chaos soak fuzz model bench bench-short bench-page bench-console bench-go readme-check console console-lint console-test clients-lint clients-test build fmt vet lint clean

@@ -129,7 +129,7 @@ func isLoopback(host string) bool {
 }
 
 // NewSecretCommand is a shell command that prints a new signing secret.
-const NewSecretCommand = `echo "whsec_$(openssl rand -base64 32)"`
+const NewSecretCommand = `echo "whsec_$(openssl rand -base64 32)"` //nolint:gosec // G101: a command, not a secret
 
 func parseSecrets(secrets []string) ([]*standardwebhooks.Webhook, error) {
 	switch {

@@ -69,8 +69,9 @@ func TestTheIDChangesOnlyWithWhatTheAnswerDependsOn(t *testing.T) {
 func TestTheBodyIsTheResult(t *testing.T) {
 	t.Parallel()
 	for body, want := range map[string]string{
-		"": "", " \n": "", "null": "", "OK\n": `"OK"`, "007": `"007"`, "{\n  \"n\": 9007199254740993.10\n}": `{"n":9007199254740993.10}`,
-		`[{"kind":"hook"}]`: `[{"kind":"hook"}]`, `{"outcome":"fan_out","children":[]}`: `{"outcome":"fan_out","children":[]}`,
+		"": "", " \n": "", "null": "", "OK\n": `"OK"`, "007": `"007"`,
+		"{\n  \"n\": 9007199254740993.10\n}": `{"n":9007199254740993.10}`,
+		`[{"kind":"hook"}]`:                  `[{"kind":"hook"}]`, `{"outcome":"fan_out","children":[]}`: `{"outcome":"fan_out","children":[]}`,
 	} {
 		assert.Equal(t, want, string(replying(t, 200, body).call(t, enginetest.Input{}).Require(t, engine.StatusCompleted).Result))
 	}

@@ -1,0 +1,99 @@
+"""The Python worker and producer of the conformance suite. internal/conformance/README.md describes the scripts."""
+
+from __future__ import annotations
+
+import dataclasses
+import json
+import os
+import sys
+from pathlib import Path
+from typing import Any
+
+from coppice import APIError, Cancel, Children, Client, FanOut, Fatal, Interrupted, Job, Snooze, Worker
+
+FACTS = "id root_id parent_id kind queue key priority attempt max_attempts round finalizer tags meta checkpoint"
+COUNTS = "completed dead cancelled removed"
+
+
+def is_open(job: Job, gate: str) -> bool:
+    return Path(job.args["dir"], gate).exists()
+
+
+def record(job: Job, event: str) -> None:
+    with Path(job.args["dir"], "journal").open("a") as journal:
+        journal.write(json.dumps({"event": event, "id": job.id, "pid": os.getpid()}) + "\n")
+
+
+def applies(job: Job, step: dict[str, Any]) -> bool:
+    now = step.get("attempt", job.attempt) == job.attempt and step.get("round", job.round) == job.round
+    return now and not ("until" in step and is_open(job, step["until"]))
+
+
+def end(job: Job, children: Children | None, do: str, value: Any) -> object:
+    if do == "retry":
+        raise RuntimeError(value)
+    if do in ("fatal", "snooze", "cancel"):
+        raise {"fatal": Fatal, "snooze": Snooze, "cancel": Cancel}[do](value)
+    if do == "fan_out":
+        return FanOut(value)
+    if do == "fill":
+        return "x" * value
+    if do == "facts":
+        counts = children and {name: getattr(children, name) for name in COUNTS.split()}
+        return {name: getattr(job, name) for name in FACTS.split()} | {"children": counts}
+    if children and do == "sum":
+        return sum(child.result for child in children.results())
+    if children and do == "list":
+        results = [dataclasses.asdict(child) for child in children.results()]
+        return {"results": results, "dead_children": [dataclasses.asdict(child) for child in children.dead_children()]}
+    return value
+
+
+def run(job: Job, children: Children | None = None) -> object:
+    steps = [step for step in job.args.get("finalize" if children else "work", []) if applies(job, step)]
+    record(job, "start")
+    try:
+        for step in steps:
+            do, value = step["do"], step.get("value")
+            if do == "wait":
+                record(job, f"waiting {value}")
+                while not is_open(job, value):
+                    job.sleep(0.02)
+            elif do == "progress":
+                job.report_progress(0.5)
+                job.save_checkpoint(value)
+            else:
+                return end(job, children, do, value)
+        return None
+    except Interrupted:
+        record(job, "interrupted")
+        raise
+    finally:
+        record(job, "end")
+
+
+def work(queue: str, concurrency: str, grace: str, lease: str) -> None:
+    worker = Worker(Client(), queues=queue, concurrency=int(concurrency), grace=float(grace), lease=float(lease))
+    worker.handler("python")(run)
+    worker.finalizer("python")(run)
+    worker.run()
+
+
+def insert() -> None:
+    """Inserts the document in each line, which is a JSON string, and answers on descriptor 3."""
+    client = Client()
+    for line in sys.stdin.buffer:
+        document = json.loads(json.loads(line))
+        answer: dict[str, object]
+        try:
+            answer = {"id": client.insert(document).id}
+        except (APIError, ValueError) as error:
+            answer = {"refusal": str(error)}
+        os.write(3, json.dumps(answer).encode())
+
+
+if __name__ == "__main__":
+    if sys.argv[1] == "work":
+        work(*sys.argv[2:])
+    else:
+        insert()

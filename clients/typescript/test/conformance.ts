@@ -1,0 +1,112 @@
+// The TypeScript worker and producer of the conformance suite. internal/conformance/README.md describes the scripts.
+import { appendFileSync, existsSync, writeSync } from "node:fs";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { setTimeout } from "node:timers/promises";
+
+import { APIError, Cancel, type Children, Client, FanOut, Fatal, type Job, type JobDocument, Snooze, Worker } from "@coppicehq/client";
+import { decode } from "../src/json.js";
+
+interface Step {
+  do: string;
+  value?: unknown;
+  attempt?: number;
+  round?: number;
+  until?: string;
+}
+
+type ScriptJob = Job<{ dir: string; work?: Step[]; finalize?: Step[] }>;
+
+const isOpen = (job: ScriptJob, gate: string) => existsSync(join(job.args.dir, gate));
+
+function record(job: ScriptJob, event: string): void {
+  appendFileSync(join(job.args.dir, "journal"), `${JSON.stringify({ event, id: job.id, pid: process.pid })}\n`);
+}
+
+function applies(job: ScriptJob, { attempt = job.attempt, round = job.round, until }: Step): boolean {
+  return attempt === job.attempt && round === job.round && !(until && isOpen(job, until));
+}
+
+async function wait(job: ScriptJob, gate: string): Promise<void> {
+  record(job, `waiting ${gate}`);
+  while (!isOpen(job, gate)) {
+    if (job.signal.aborted) record(job, "interrupted");
+    job.signal.throwIfAborted();
+    await setTimeout(20);
+  }
+}
+
+async function collect<T>(values: AsyncIterable<T> | undefined): Promise<T[]> {
+  const list = [];
+  for await (const value of values ?? []) list.push(value);
+  return list;
+}
+
+async function end(job: ScriptJob, children: Children | undefined, step: Step): Promise<unknown> {
+  switch (step.do) {
+    case "retry":
+      throw new Error(step.value as string);
+    case "fatal":
+      throw new Fatal(step.value as string);
+    case "snooze":
+      throw new Snooze(step.value as number);
+    case "cancel":
+      throw new Cancel(step.value as string);
+    case "fan_out":
+      return new FanOut(step.value as JobDocument[]);
+    case "fill":
+      return "x".repeat(step.value as number);
+    case "facts": {
+      const { id, root_id, parent_id, kind, queue, key, priority, attempt, max_attempts, round, finalizer, tags, meta } = job;
+      const { completed, dead, cancelled, removed } = children ?? {};
+      const facts = { id, root_id, parent_id, kind, queue, key, priority, attempt, max_attempts, round, finalizer, tags, meta };
+      return { ...facts, checkpoint: job.checkpoint ?? null, children: { completed, dead, cancelled, removed } };
+    }
+    case "sum":
+      return (await collect(children?.results<number>())).reduce((sum, child) => sum + child.result, 0);
+    case "list":
+      return { results: await collect(children?.results()), dead_children: await collect(children?.deadChildren()) };
+    default:
+      return step.value;
+  }
+}
+
+async function run(job: ScriptJob, children?: Children): Promise<unknown> {
+  const steps = (job.args[job.finalizer ? "finalize" : "work"] ?? []).filter((step) => applies(job, step));
+  record(job, "start");
+  try {
+    for (const step of steps) {
+      if (step.do === "wait") {
+        await wait(job, step.value as string);
+      } else if (step.do === "progress") {
+        job.reportProgress(0.5);
+        await job.saveCheckpoint(step.value);
+      } else {
+        return await end(job, children, step);
+      }
+    }
+  } finally {
+    record(job, "end");
+  }
+}
+
+/** Inserts the document in each line, which is a JSON string, and answers on descriptor 3. */
+async function insert(client: Client): Promise<void> {
+  for await (const line of createInterface({ input: process.stdin })) {
+    const document = decode(JSON.parse(line) as string) as JobDocument;
+    try {
+      writeSync(3, JSON.stringify({ id: (await client.insert(document)).id }));
+    } catch (error) {
+      if (!(error instanceof APIError || error instanceof TypeError)) throw error;
+      writeSync(3, JSON.stringify({ refusal: error.message }));
+    }
+  }
+}
+
+const [role, queues, concurrency, grace, lease] = process.argv.slice(2);
+if (role === "work") {
+  const worker = new Worker(new Client(), { queues, concurrency: Number(concurrency), grace: Number(grace), lease: Number(lease) });
+  await worker.handler("typescript", run).finalizer("typescript", run).run();
+} else {
+  await insert(new Client());
+}
