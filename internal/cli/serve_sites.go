@@ -80,12 +80,16 @@ func (s *webServer) addSite(added *site) error {
 
 // connectSites connects to every site and checks its schema. The schemas of the first database share its pool.
 func (s *webServer) connectSites(ctx context.Context) error {
+	codec, err := s.app.codec()
+	if err != nil {
+		return err
+	}
 	first, err := s.app.connect(ctx, true)
 	if err != nil {
 		return err
 	}
 	for _, site := range s.sites {
-		site.db = &database{pool: first.pool, server: first.server, schema: site.schema}
+		site.db = &database{pool: first.pool, server: first.server, schema: site.schema, codec: codec}
 		if site.url != "" {
 			site.db.server = nil
 			site.db.pool, err = connectPool(ctx, site.url, true)
