@@ -28,13 +28,21 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// The settings of every worker. No test waits for a lease: see [cluster.rescue].
 const (
-	grace = 100 * time.Millisecond
-	lease = 20 * time.Second
-
+	grace         = 100 * time.Millisecond
 	webhookSecret = "whsec_Y29uZm9ybWFuY2Utc3VpdGUtb25seS1zZWNyZXQ="
+
+	frozenQueue = "frozen-"
 )
+
+// leaseOf returns the lease of a queue's workers. No test waits for one to expire: see [cluster.rescue]. A worker that
+// was frozen resumes after its next heartbeat, so its lease is shorter.
+func leaseOf(queue string) time.Duration {
+	if strings.HasPrefix(queue, frozenQueue) {
+		return 30 * time.Second
+	}
+	return 5 * time.Minute
+}
 
 // cluster is a database, and the servers that workers need.
 type cluster struct {
@@ -151,7 +159,7 @@ func (c *cluster) remote(t *testing.T, p path, args ...string) *exec.Cmd {
 // startWorker starts a worker for the kind of a path.
 func (c *cluster) startWorker(t *testing.T, p path, queue string, concurrency int) *process {
 	t.Helper()
-	application := rand.Text()
+	application, lease := rand.Text(), leaseOf(queue)
 	work := func(kind map[string]any) *exec.Cmd {
 		file := writeFile(t, "coppice.json", toJSON(map[string]any{
 			"queues": map[string]int{queue: concurrency}, "grace": grace.Seconds(), "lease": lease.Seconds(), "kinds": map[path]any{p: kind},

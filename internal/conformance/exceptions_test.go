@@ -44,7 +44,7 @@ func skipException(t *testing.T, scenario string, p path) {
 
 func TestEveryExceptionNamesAScenarioAndItsPaths(t *testing.T) {
 	begin(t)
-	paths := map[string][]path{}
+	paths := map[string][]path{encryptedArgs: insertPaths()}
 	for _, s := range runScenarios() {
 		paths[s.name] = runPaths()
 	}
@@ -53,8 +53,9 @@ func TestEveryExceptionNamesAScenarioAndItsPaths(t *testing.T) {
 		paths[s.name] = insertPaths()
 	}
 	for _, e := range exceptions(t) {
+		name, _, _ := strings.Cut(e.scenario, "/")
 		for _, p := range e.paths {
-			assert.Contains(t, paths[e.scenario], path(p), e.scenario)
+			assert.Contains(t, paths[name], path(p), e.scenario)
 		}
 	}
 }

@@ -48,6 +48,23 @@ func TestInsert(t *testing.T) { //nolint:tparallel // the scenarios of a path sh
 	}
 }
 
+const encryptedArgs = "encrypted args"
+
+func TestInsertEncrypted(t *testing.T) { //nolint:tparallel // the paths share a server
+	begin(t)
+	c := newCluster(t, true)
+	c.serve(t, 1)
+	for _, p := range insertPaths() {
+		t.Run(string(p), func(t *testing.T) {
+			skipException(t, encryptedArgs, p)
+			id, err := c.inserter(t, p)(t, withArgs(`"top secret"`))
+			require.NoError(t, err)
+			assert.Regexp(t, ciphertext, query[string](t, c, `SELECT args::text FROM coppice.jobs WHERE id = $1`, id))
+			assert.Contains(t, c.coppice(t, "encryption", "decrypt", fmt.Sprint(id)), "top secret")
+		})
+	}
+}
+
 // play makes a scenario's inserts, and checks which are refused.
 func (c *cluster) play(t *testing.T, insert inserter, s insertScenario) (e effect) {
 	t.Helper()

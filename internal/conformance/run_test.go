@@ -47,6 +47,7 @@ func runScenarios() []runScenario {
 		{"dead children", deadChildren},
 		{"invalid fan-out", invalidFanOut},
 		{"oversized result", oversizedResult},
+		{"huge result", hugeResult},
 		{"progress", progress},
 		{"group in order", groupInOrder},
 	}
@@ -236,9 +237,18 @@ func invalidFanOut(r *trial) {
 func oversizedResult(r *trial) {
 	const longest = tree.MaxResultBytes - len(`""`)
 	assert.Len(r.t, r.result(r.begin(r.job(do("fill", longest)))), tree.MaxResultBytes)
-	for _, size := range []int{longest + 1, 20 << 20} { // the second is also more than the API takes in one request
-		assert.Equal(r.t, 1, r.dies(r.begin(r.job(do("fill", size))), tree.ReasonBadResult).Attempt)
-	}
+	assert.Equal(r.t, 1, r.dies(r.begin(r.job(do("fill", longest+1))), tree.ReasonBadResult).Attempt)
+}
+
+// The result is more than the API takes in one request.
+func hugeResult(r *trial) {
+	got := r.reaches(r.begin(r.job(do("fill", 17<<20))), tree.Dead)
+	assert.Equal(r.t, 1, got.Attempt)
+	assert.Regexp(r.t, "(more|larger) than", got.Error)
+	r.t.Run("reason", func(t *testing.T) {
+		skipException(t, "huge result/reason", r.path)
+		assert.Equal(t, tree.ReasonBadResult, got.Reason)
+	})
 }
 
 func timeout(r *trial) {
@@ -288,6 +298,9 @@ func groupInOrder(r *trial) {
 	assert.Equal(r.t, []string{"start0", "end0", "start1", "end1", "start1", "end1", "start2", "end2", "start3", "end3"}, got)
 }
 
+// ciphertext matches a payload as it is stored in an encrypted cluster.
+const ciphertext = `^\["coppice.encrypted",1,"test","[^" ]+"\]$`
+
 func encryptedPayloads(r *trial) {
 	const secret = "top secret"
 	id := r.begin(r.job(do("fan_out", []document{r.job(do("complete", secret))})).finalizing(do("list")))
@@ -300,7 +313,7 @@ func encryptedPayloads(r *trial) {
 		`SELECT array_agg(p::text) FROM coppice.history, unnest(ARRAY[args, result]) p WHERE root_id = $1`, id)
 	assert.Len(r.t, stored, 4)
 	for _, payload := range stored {
-		assert.Regexp(r.t, `^\["coppice.encrypted",1,"test","[^" ]+"\]$`, payload)
+		assert.Regexp(r.t, ciphertext, payload)
 	}
 }
 
@@ -324,7 +337,7 @@ func shutdown(r *trial) {
 // The first worker finishes the job while a second one is running it. It has one slot, so its late outcome has been
 // dealt with by the time that it has run another job.
 func frozenWorker(r *trial) {
-	queue := "frozen-" + string(r.path)
+	queue := frozenQueue + string(r.path)
 	frozen := r.startWorker(r.t, r.path, queue, 1)
 	job := r.job(do("wait", "first").until("rescued"), do("complete", 1).until("rescued"), do("wait", "second"), do("complete", 2))
 	ids := r.insert(r.jobOn(inGo).finalizing(do("sum")).node().Add(job.inQueue(queue).node()))
