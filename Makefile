@@ -26,7 +26,7 @@ PACKAGES := ./internal/store/integration ./internal/store/deadletter ./engine ./
 VERSIONS ?= 14 15 16 17 18
 SUITE ?= test
 
-# What make bench-page reads, relative to bench/: one results file, or several from --long runs, oldest first.
+# What make bench-page reads, relative to bench/: one or more results files, oldest first.
 RESULTS ?= out/results.json
 
 # The console's source, tools and browser tests: a module of its own, so that users do not depend on them.

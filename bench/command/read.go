@@ -34,22 +34,21 @@ func page() *cobra.Command {
 bench/plots, the summary into docs/performance.md and the ratios into README.md. Only the text between each page's
 "measured" markers is replaced.
 
-Results of --long runs go to bench/RESULTS-long.md and bench/plots-long instead. Several such files can be combined:
-a later file replaces an earlier one's results for the same case and peer.`,
+A run may cover only some cases or peers. What it did not measure stays on the pages, with its own date, and no ratio
+spans two runs. Several files are applied in order. Results of --long runs go to bench/RESULTS-long.md and
+bench/plots-long instead.`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			var parts []*record.Results
 			for _, name := range args {
-				part, err := record.Read(name)
+				s, err := record.Read(name)
 				if err != nil {
 					return err
 				}
-				if len(args) > 1 && part.Size != "long" {
-					return fmt.Errorf("%s: only results of --long runs can be combined", name)
+				if err := report.Write(s, suite.Cases(), root); err != nil {
+					return err
 				}
-				parts = append(parts, part)
 			}
-			return report.Write(record.Combine(suite.Cases(), parts...), root)
+			return nil
 		},
 	}
 	cmd.Flags().StringVar(&root, "root", "..", "root of the repository")

@@ -13,6 +13,8 @@ import (
 	"github.com/coppicehq/coppice/bench/suite"
 )
 
+const folderUsage = "parent folder for the servers' temporary data, on the disk to measure"
+
 func run() *cobra.Command {
 	var o suite.Options
 	var jsonFile, svgFolder string
@@ -34,7 +36,8 @@ The exit code is 1 if Coppice or the baseline (bare) fails. Other peers that fai
 	flags.IntVar(&o.Rounds, "rounds", 0, "how many times each case is measured (default 3, with --short 1)")
 	flags.StringSliceVar(&o.Workloads, "workload", nil, `only these workloads or cases, as in "flat,trees/100"; see "bench list"`)
 	flags.StringSliceVar(&o.Peers, "peer", nil, `only these peers, as in "coppice,river" or "river-bench"`)
-	flags.StringVar(&o.Folder, "folder", suite.DefaultFolder, "parent folder for the servers' temporary data, on the disk to measure")
+	flags.StringVar(&o.Folder, "folder", suite.DefaultFolder, folderUsage)
+	flags.BoolVar(&o.Statements, "statements", false, "print the costliest statements of each run, from pg_stat_statements")
 	flags.StringVar(&jsonFile, "json", "", "write all results to this file")
 	flags.StringVar(&svgFolder, "svg", "", "write plots to this folder")
 	cmd.MarkFlagsMutuallyExclusive("short", "long")
@@ -69,11 +72,11 @@ func writeFile(name string, write func(io.Writer) error) error {
 	return errors.Join(write(file), file.Close())
 }
 
-// requiredFailures returns the failures of Coppice and of the baseline.
+// requiredFailures returns the failures of Coppice, at any setting, and of the baseline.
 func requiredFailures(s *record.Results) error {
 	var all []error
 	for _, r := range s.Runs {
-		if r.Error != "" && (r.Peer == report.Coppice || r.Peer == report.Baseline) {
+		if r.Error != "" && (report.System(r.Peer) == report.Coppice || r.Peer == report.Baseline) {
 			all = append(all, fmt.Errorf("%s failed at %s: %s", r.Peer, r.Case, r.Error))
 		}
 	}

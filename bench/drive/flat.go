@@ -10,7 +10,7 @@ import (
 
 // flat measures how fast no-op jobs are drained.
 func flat(ctx context.Context, r *run) (*wire.Figures, error) {
-	if f, ok := r.system.(Filler); ok {
+	if f, ok := r.system.(Filler); ok && r.task.History+r.task.Dead+r.task.Parked > 0 {
 		if err := f.Fill(ctx); err != nil {
 			return nil, err
 		}
@@ -23,7 +23,7 @@ func flat(ctx context.Context, r *run) (*wire.Figures, error) {
 	if err != nil {
 		return nil, err
 	}
-	if r.task.Processes > 0 {
+	if _, external := r.system.(ExternalWorker); external || r.task.Processes > 0 {
 		return r.drainInProcesses(ctx, r.task.Jobs)
 	}
 	figures, err := r.drain(ctx, r.task.Jobs, inserted)
@@ -36,15 +36,17 @@ func flat(ctx context.Context, r *run) (*wire.Figures, error) {
 	return figures, nil
 }
 
-// drain times a worker from its start until the given number of jobs have finished.
+// drain times a worker from the end of its start-up until the given number of jobs have finished.
 func (r *run) drain(ctx context.Context, jobs int, inserted float64) (*wire.Figures, error) {
+	if err := r.updateStatistics(ctx); err != nil {
+		return nil, err
+	}
 	if err := r.mark(ctx, wire.Begin); err != nil {
 		return nil, err
 	}
 	var took float64
-	began := time.Now()
 	err := r.withWorker(ctx, r.handler(), func() (err error) {
-		if took, err = r.timeDrained(ctx, jobs, began); err != nil {
+		if took, err = r.timeDrained(ctx, jobs, r.ledger.startClock()); err != nil {
 			return err
 		}
 		return r.mark(ctx, wire.End)
@@ -52,7 +54,14 @@ func (r *run) drain(ctx context.Context, jobs int, inserted float64) (*wire.Figu
 	if err != nil {
 		return nil, err
 	}
-	return &wire.Figures{Jobs: jobs, Seconds: took, Values: map[string]float64{
+	values := map[string]float64{
 		wire.Rate: float64(jobs) / took, wire.InsertRate: inserted, wire.Repeats: float64(r.ledger.repeats.Load()),
-	}}, nil
+	}
+	if r.task.Sleep > 0 { // by the handlers' real duration, since a sleep takes longer than it was asked to
+		values[wire.Share] = time.Duration(r.ledger.slept.Load()).Seconds() / took / float64(r.task.Slots)
+	}
+	if r.task.Groups > 0 {
+		values[wire.Gap] = 1_000 * took * float64(r.task.Groups) / float64(jobs)
+	}
+	return &wire.Figures{Jobs: jobs, Seconds: took, Values: values}, nil
 }

@@ -13,9 +13,11 @@ const chunkBits = 1 << 20
 
 // ledger records which jobs have run, in a bitmap that grows as needed.
 type ledger struct {
-	ran     atomic.Int64 // jobs
-	repeats atomic.Int64 // repeated runs of jobs
-	wrong   atomic.Int64 // parents that have not read exactly their children's results
+	ran     atomic.Int64              // jobs
+	repeats atomic.Int64              // repeated runs of jobs
+	wrong   atomic.Int64              // parents that have not read exactly their children's results
+	slept   atomic.Int64              // nanoseconds, in all handlers
+	first   atomic.Pointer[time.Time] // when the first job ran
 	target  atomic.Int64
 	reached chan struct{} // has a value when target was reached
 
@@ -32,9 +34,21 @@ func (l *ledger) mark(n int) {
 		l.repeats.Add(1)
 		return
 	}
-	if l.ran.Add(1) == l.target.Load() {
+	ran := l.ran.Add(1)
+	if ran == 1 {
+		l.first.Store(new(time.Now()))
+	}
+	if ran == l.target.Load() {
 		l.signal()
 	}
+}
+
+// startClock is called when a worker has started. It returns the time, or that of the first job if one has already run.
+func (l *ledger) startClock() time.Time {
+	if first := l.first.Load(); first != nil {
+		return *first
+	}
+	return time.Now()
 }
 
 func (l *ledger) chunk(i int) *[chunkBits / 32]atomic.Uint32 {

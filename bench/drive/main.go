@@ -7,6 +7,7 @@ package drive
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -38,7 +39,7 @@ func (p Program) main(args []string) error {
 }
 
 func (p Program) describe() wire.Description {
-	d := wire.Description{Version: "this repository"}
+	d := wire.Description{Protocol: wire.Protocol, Version: cmp.Or(p.Version, "this repository")}
 	if info, ok := debug.ReadBuildInfo(); ok && p.Module != "" {
 		for _, m := range info.Deps {
 			if m.Path == p.Module {
@@ -88,7 +89,7 @@ func (p Program) do(ctx context.Context, task wire.Task, s *session) (*wire.Figu
 		if v.Name != task.Variant {
 			continue
 		}
-		r, err := open(ctx, v, task, s)
+		r, err := open(ctx, v, task, s, nil)
 		if err != nil {
 			return nil, err
 		}
@@ -107,7 +108,7 @@ func workloads() map[string]func(context.Context, *run) (*wire.Figures, error) {
 	return map[string]func(context.Context, *run) (*wire.Figures, error){
 		wire.Flat: flat, wire.Trees: trees, wire.Steady: steady, wire.Burst: burst, wire.Latency: latency,
 		wire.Restore: restore, wire.Outage: outage, wire.Last: last,
-		wire.Serve: serve, wire.Own: own,
+		wire.Inserts: inserts, wire.Idle: idle, wire.Serve: serve, wire.Own: own,
 	}
 }
 

@@ -3,7 +3,6 @@ package drive
 import (
 	"context"
 	"slices"
-	"time"
 )
 
 // paired returns the drain rate in the run's database as a share of that in an empty one. A machine's speed drifts too
@@ -11,7 +10,7 @@ import (
 func (r *run) paired(ctx context.Context) (float64, error) {
 	task := r.task
 	task.Database = task.Control
-	control, err := open(ctx, r.variant, task, r.session)
+	control, err := open(ctx, r.variant, task, r.session, nil)
 	if err != nil {
 		return 0, err
 	}
@@ -54,9 +53,11 @@ func (r *run) timeDrain(ctx context.Context, jobs int) (seconds float64, err err
 	if _, err := lap.insert(ctx, 0); err != nil {
 		return 0, err
 	}
-	began := time.Now()
+	if err := lap.updateStatistics(ctx); err != nil {
+		return 0, err
+	}
 	err = lap.withWorker(ctx, lap.handler(), func() (err error) {
-		seconds, err = lap.timeDrained(ctx, jobs, began)
+		seconds, err = lap.timeDrained(ctx, jobs, lap.ledger.startClock())
 		return err
 	})
 	return seconds, err

@@ -29,9 +29,12 @@ func serve(ctx context.Context, r *run) (*wire.Figures, error) {
 
 // drainInProcesses is drain with several workers, each in a process that is ready when the clock starts.
 func (r *run) drainInProcesses(ctx context.Context, jobs int) (_ *wire.Figures, err error) {
-	workers := make([]*workerProcess, r.task.Processes)
+	if err := r.updateStatistics(ctx); err != nil {
+		return nil, err
+	}
+	workers := make([]*workerProcess, max(r.task.Processes, 1))
 	for i := range workers {
-		if workers[i], err = startProcess(ctx, r.task); err != nil {
+		if workers[i], err = r.startProcess(ctx); err != nil {
 			return nil, err
 		}
 		defer workers[i].kill()
@@ -83,7 +86,7 @@ type workerProcess struct {
 }
 
 // startProcess starts a process, and returns when it is ready to work.
-func startProcess(ctx context.Context, task wire.Task) (*workerProcess, error) {
+func (r *run) startProcess(ctx context.Context) (*workerProcess, error) {
 	program, err := os.Executable()
 	if err != nil {
 		return nil, err
@@ -93,6 +96,9 @@ func startProcess(ctx context.Context, task wire.Task) (*workerProcess, error) {
 		return nil, err
 	}
 	cmd := exec.CommandContext(ctx, program, "run")
+	if external, ok := r.system.(ExternalWorker); ok {
+		cmd = external.WorkerCommand(ctx)
+	}
 	cmd.Stderr, cmd.ExtraFiles = os.Stderr, []*os.File{writer}
 	in, err := cmd.StdinPipe()
 	if err != nil {
@@ -104,6 +110,7 @@ func startProcess(ctx context.Context, task wire.Task) (*workerProcess, error) {
 		return nil, err
 	}
 	s := &workerProcess{cmd, in, reader, bufio.NewReader(reader)}
+	task := r.task
 	task.Workload = wire.Serve
 	if err = json.NewEncoder(in).Encode(task); err == nil {
 		_, err = s.next()

@@ -68,6 +68,9 @@ func (r *run) makeDead(ctx context.Context) (jobs int, err error) {
 	if jobs, err = r.insertAll(ctx, 0); err != nil {
 		return 0, err
 	}
+	if err := r.updateStatistics(ctx); err != nil {
+		return 0, err
+	}
 	h := Handler{Run: func(n int) error {
 		r.ledger.mark(n)
 		return errForced
@@ -78,5 +81,5 @@ func (r *run) makeDead(ctx context.Context) (jobs int, err error) {
 	if err := r.withWorker(ctx, h, func() error { return r.awaitDrained(ctx, jobs) }); err != nil {
 		return 0, fmt.Errorf("make the jobs fail: %w", err)
 	}
-	return jobs, nil
+	return jobs, r.updateStatistics(ctx)
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/coppicehq/coppice/bench/wire"
@@ -16,6 +17,8 @@ import (
 const (
 	// insertBatch is the number of jobs per insert before the clock starts.
 	insertBatch = 5_000
+	// insertBytes bounds the args of such an insert.
+	insertBytes = 8 << 20
 	// stuckAfter is how long a run may go without progress.
 	stuckAfter = time.Minute
 )
@@ -30,8 +33,8 @@ type run struct {
 	ledger *ledger
 }
 
-// open prepares a peer on the task's store. The caller closes the run.
-func open(ctx context.Context, v Variant, task wire.Task, s *session) (*run, error) {
+// open prepares a peer on the task's store. The caller closes the run. With a tracer, the tables must exist.
+func open(ctx context.Context, v Variant, task wire.Task, s *session, tracer pgx.QueryTracer) (*run, error) {
 	r := &run{task: task, variant: v, session: s, ledger: newLedger()}
 	if !v.Redis {
 		config, err := pgxpool.ParseConfig(task.Database)
@@ -39,11 +42,12 @@ func open(ctx context.Context, v Variant, task wire.Task, s *session) (*run, err
 			return nil, err
 		}
 		config.MaxConns = int32(cmp.Or(v.Connections, task.Connections))
+		config.ConnConfig.Tracer = tracer
 		if r.pool, err = pgxpool.NewWithConfig(ctx, config); err != nil {
 			return nil, err
 		}
 	}
-	system, err := v.Open(ctx, Env{Task: task, Pool: r.pool})
+	system, err := v.Open(ctx, Env{Task: task, Pool: r.pool, Prepared: tracer != nil})
 	if err != nil {
 		r.close()
 		return nil, fmt.Errorf("prepare: %w", err)
@@ -63,7 +67,13 @@ func (r *run) close() {
 
 // handler returns a handler that records every run in the ledger.
 func (r *run) handler() Handler {
+	sleep := time.Duration(r.task.Sleep * float64(time.Second))
 	return Handler{Run: func(n int) error {
+		if sleep > 0 {
+			began := time.Now()
+			time.Sleep(sleep)
+			r.ledger.slept.Add(int64(time.Since(began)))
+		}
 		r.ledger.mark(n)
 		return nil
 	}, Gather: r.gather}
@@ -72,12 +82,24 @@ func (r *run) handler() Handler {
 // insert inserts the task's independent jobs, numbered from first, and returns the insert rate.
 func (r *run) insert(ctx context.Context, first int) (perSecond float64, err error) {
 	began, end := time.Now(), first+r.task.Jobs
-	for n := first; n < end; n += insertBatch {
-		if err := r.system.Insert(ctx, n, min(n+insertBatch, end)); err != nil {
+	batch := min(insertBatch, insertBytes/max(r.task.ArgsBytes, 1))
+	for n := first; n < end; n += batch {
+		if err := r.system.Insert(ctx, n, min(n+batch, end)); err != nil {
 			return 0, fmt.Errorf("insert: %w", err)
 		}
 	}
 	return float64(r.task.Jobs) / time.Since(began).Seconds(), nil
+}
+
+// updateStatistics analyzes the preloaded tables, as autovacuum would have in a database that filled over time.
+func (r *run) updateStatistics(ctx context.Context) error {
+	if r.pool == nil {
+		return nil
+	}
+	if _, err := r.pool.Exec(ctx, "ANALYZE"); err != nil {
+		return fmt.Errorf("analyze: %w", err)
+	}
+	return nil
 }
 
 // awaitDrained returns when the given number of jobs have run and the store has none left.

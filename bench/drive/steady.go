@@ -32,10 +32,10 @@ func steady(ctx context.Context, r *run) (*wire.Figures, error) {
 	var took float64
 	var inserted int
 	var perSecond []int
-	began := time.Now()
 	err := r.withWorker(ctx, r.handler(), func() (err error) {
+		began := time.Now()
 		watch := r.ledger.watch(ctx)
-		inserted, err = r.produce(ctx, single, began.Add(time.Duration(r.task.Seconds*float64(time.Second))))
+		inserted, err = r.produce(ctx, single, 0, began.Add(time.Duration(r.task.Seconds*float64(time.Second))))
 		perSecond = watch()
 		if err == nil {
 			took, err = r.timeDrained(ctx, inserted, began)
@@ -53,9 +53,10 @@ func steady(ctx context.Context, r *run) (*wire.Figures, error) {
 	}}, nil
 }
 
-// produce inserts jobs until the given time, and returns their number.
-func (r *run) produce(ctx context.Context, single SingleInserter, until time.Time) (int, error) {
+// produce inserts jobs, numbered from first, until the given time, and returns the next number.
+func (r *run) produce(ctx context.Context, single SingleInserter, first int, until time.Time) (int, error) {
 	var next atomic.Int64
+	next.Store(int64(first))
 	insert, step := r.system.Insert, steadyBatch
 	if r.task.Producers > 0 {
 		insert = func(ctx context.Context, n, _ int) error { return single.InsertOne(ctx, n) }
@@ -65,7 +66,7 @@ func (r *run) produce(ctx context.Context, single SingleInserter, until time.Tim
 	for range max(r.task.Producers, 1) {
 		group.Go(func() error {
 			for time.Now().Before(until) {
-				if next.Load()-r.ledger.ran.Load() > backlog {
+				if r.task.Workload == wire.Steady && next.Load()-r.ledger.ran.Load() > backlog {
 					if err := wait(ctx, time.Millisecond); err != nil {
 						return err
 					}

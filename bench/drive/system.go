@@ -2,6 +2,7 @@ package drive
 
 import (
 	"context"
+	"os/exec"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -12,6 +13,7 @@ import (
 // Program describes a peer's program.
 type Program struct {
 	Module   string // whose version is the peer's; "": the repository's
+	Version  string // of a peer that is no Go module
 	Variants []Variant
 }
 
@@ -26,6 +28,8 @@ type Variant struct {
 type Env struct {
 	Task wire.Task
 	Pool *pgxpool.Pool // to the task's database; nil for a peer on Redis
+	// Prepared is true if another system has created the tables.
+	Prepared bool
 }
 
 // System is a job system under measurement, used only through its public API. Jobs are numbered from 0, and their
@@ -95,6 +99,24 @@ type CommitTimer interface {
 type Measurer interface {
 	// Measure runs the case that the task names.
 	Measure(ctx context.Context) (*wire.Figures, error)
+}
+
+// Counter counts jobs.
+type Counter interface {
+	// Count returns the number of unfinished jobs.
+	Count(ctx context.Context) (int, error)
+}
+
+// ClaimRecognizer tells claims from a worker's other statements.
+type ClaimRecognizer interface {
+	// IsClaim reports whether the statement claims jobs.
+	IsClaim(sql string) bool
+}
+
+// ExternalWorker is a system whose worker is another program.
+type ExternalWorker interface {
+	// WorkerCommand returns a program that talks like a peer's program that runs [wire.Serve].
+	WorkerCommand(ctx context.Context) *exec.Cmd
 }
 
 // Filler adds the task's background rows to the tables.

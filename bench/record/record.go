@@ -24,8 +24,6 @@ type Results struct {
 	Peers    []Peer            `json:"peers"`
 	Cases    []Case            `json:"cases"`
 	Runs     []Run             `json:"runs"`
-	// Parts are the results that [Combine] merged; nil for a single benchmark run.
-	Parts []*Results `json:"-"`
 }
 
 // Machine describes the machine of a benchmark run.
@@ -67,7 +65,6 @@ type Run struct {
 	Figures     *wire.Figures `json:"figures,omitempty"`
 	Cost        Cost          `json:"cost"`
 	Error       string        `json:"error,omitempty"` // why there are no figures
-	Part        int           `json:"-"`               // index into Results.Parts, if there are any
 }
 
 // Calibration is the machine's speed at fixed work, just before a run.
@@ -86,6 +83,18 @@ type Cost struct {
 	Memory       []uint64 `json:"memory"`       // the same, once a second
 	TableBytes   int64    `json:"table_bytes"`  // of the whole database at the end, indexes included
 	IndexBytes   int64    `json:"index_bytes"`  // of its indexes
+
+	RoundTrip  float64     `json:"round_trip_ms,omitempty"` // median of an empty statement through the proxy, before the run
+	Delay      float64     `json:"delay_ms,omitempty"`      // mean time that the proxy added to a round trip, during the run
+	Statements []Statement `json:"statements,omitempty"`    // the costliest, if they were asked for
+}
+
+// Statement is a row of pg_stat_statements.
+type Statement struct {
+	Calls        int64   `json:"calls"`
+	Rows         int64   `json:"rows"`
+	Milliseconds float64 `json:"ms"` // of execution, in all calls
+	Query        string  `json:"query"`
 }
 
 // Read reads results from a JSON file.

@@ -22,7 +22,7 @@ func charts(s *record.Results, workload string) []Chart {
 	var out []Chart
 	keep := func(name string, c plot.Chart) {
 		c.Lines = slices.DeleteFunc(c.Lines, func(l plot.Line) bool { return len(l.Points) == 0 })
-		if len(c.Lines) > 0 {
+		if slices.ContainsFunc(c.Lines, func(l plot.Line) bool { return len(l.Points) > 1 }) {
 			c.Lines = c.Lines[:min(len(c.Lines), maxLines)]
 			out = append(out, Chart{name, c})
 		}

@@ -1,11 +1,11 @@
 package report
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
 	"os"
-	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -22,73 +22,54 @@ const (
 // ErrNoMarkers reports that a page has no place for generated text.
 var ErrNoMarkers = errors.New("the page has no lines " + beginMarker + " and " + endMarker)
 
-// Write updates the generated pages and plots of the repository at root. Results of long runs have a page of their own,
-// which is written whole.
-func Write(s *record.Results, root string) error {
+// Write adds a benchmark run to the generated pages and plots of the repository at root. Results of long runs have a page
+// of their own. order lists all cases.
+func Write(s *record.Results, order []record.Case, root string) error {
 	bench := filepath.Join(root, "bench")
-	if s.Size == "long" {
-		page := "# Results of long benchmark runs\n" + Page(s, "plots-long")
+	results := func(page, plots string) error {
 		return errors.Join(
-			Charts(s, filepath.Join(bench, "plots-long")),
-			os.WriteFile(filepath.Join(bench, "RESULTS-long.md"), []byte(page), 0o644), //nolint:gosec // a public page
+			Charts(s, filepath.Join(bench, plots)),
+			Fill(filepath.Join(bench, page), func(old string) string { return Page(old, s, order, plots) }),
 		)
 	}
+	if s.Size == "long" {
+		page := filepath.Join(bench, "RESULTS-long.md")
+		if _, err := os.Stat(page); errors.Is(err, os.ErrNotExist) {
+			if err := writePage(page, "# Results of long benchmark runs\n\n"+beginMarker+"\n"+endMarker+"\n"); err != nil {
+				return err
+			}
+		}
+		return results(filepath.Base(page), "plots-long")
+	}
 	return errors.Join(
-		Charts(s, filepath.Join(bench, "plots")),
-		Fill(filepath.Join(bench, "RESULTS.md"), Page(s, "plots")),
-		Fill(filepath.Join(root, "docs", "performance.md"), Summary(s)),
-		Fill(filepath.Join(root, "README.md"), Headline(s)),
+		results("RESULTS.md", "plots"),
+		Fill(filepath.Join(root, "docs", "performance.md"), func(old string) string { return Summary(old, s, order) }),
+		Fill(filepath.Join(root, "README.md"), func(old string) string { return cmp.Or(Headline(s), old) }),
 	)
 }
 
-// Fill replaces the text between the markers of a page.
-func Fill(page, text string) error {
-	old, err := os.ReadFile(page)
+// Fill replaces the text between the markers of a page with what update makes of it.
+func Fill(page string, update func(old string) string) error {
+	text, err := os.ReadFile(page)
 	if err != nil {
 		return err
 	}
-	before, rest, found := strings.Cut(string(old), beginMarker)
-	_, after, ended := strings.Cut(rest, endMarker)
+	before, rest, found := strings.Cut(string(text), beginMarker+"\n")
+	old, after, ended := strings.Cut(rest, endMarker)
 	if !found || !ended {
 		return fmt.Errorf("%s: %w", page, ErrNoMarkers)
 	}
-	return os.WriteFile(page, []byte(before+beginMarker+"\n"+text+endMarker+after), 0o644) //nolint:gosec // a public page
+	return writePage(page, before+beginMarker+"\n"+update(old)+endMarker+after)
 }
 
-// Page is the generated part of RESULTS.md: every table, with links to the charts in folder.
-func Page(s *record.Results, folder string) string {
-	var b strings.Builder
-	printf := func(format string, args ...any) { fmt.Fprintf(&b, format, args...) }
-	printf("\n%s", describeOrigin(s))
-	for _, section := range Sections(s) {
-		printf("## %s\n\n", section.Title)
-		for _, c := range section.Charts {
-			printf("![%s](%s)\n\n", c.Title, path.Join(folder, c.File()))
-		}
-		for _, t := range section.Tables {
-			if t.Title != section.Title {
-				printf("**%s**\n\n", t.Title)
-			}
-			printf("%s\n", t.Markdown())
-		}
-	}
-	printf("## Peers\n\n%s\n## Settings of the servers\n\n%s\n", peersTable(s).Markdown(), settingsTable(s).Markdown())
-	return b.String()
+func writePage(name, text string) error {
+	return os.WriteFile(name, []byte(text), 0o644) //nolint:gosec // a public page
 }
 
-// Charts writes the plots of a benchmark run into a folder, and removes those that were there.
+// Charts writes the plots of a benchmark run into a folder.
 func Charts(s *record.Results, folder string) error {
 	if err := os.MkdirAll(folder, 0o755); err != nil { //nolint:gosec // public plots
 		return err
-	}
-	old, err := filepath.Glob(filepath.Join(folder, "*.svg"))
-	if err != nil {
-		return err
-	}
-	for _, name := range old {
-		if err := os.Remove(name); err != nil {
-			return err
-		}
 	}
 	for _, section := range Sections(s) {
 		for _, c := range section.Charts {
@@ -102,42 +83,6 @@ func Charts(s *record.Results, folder string) error {
 		}
 	}
 	return nil
-}
-
-// describeOrigin describes when and where the figures were measured.
-func describeOrigin(s *record.Results) string {
-	describe := func(s *record.Results, layout string) string {
-		return fmt.Sprintf("Measured on %s%s: %s. %s\n\n%s",
-			s.Began.UTC().Format(layout), describeCommit(s), describeSize(s), describeMachine(s.Machine), describeCalibration(s))
-	}
-	if s.Parts == nil {
-		return describe(s, "2006-01-02")
-	}
-	text := "The figures are from separate benchmark runs. A machine's speed varies between runs, so no ratio spans two of them. " +
-		"The versions and settings at the end are those last used.\n\n"
-	for i, part := range s.Parts {
-		if cases := describeCases(s, i); cases != "" {
-			text += "**" + cases + ".** " + describe(part, "2006-01-02 from 15:04 UTC")
-		}
-	}
-	return text
-}
-
-// describeCases names the cases and peers whose runs are from one part of combined results.
-func describeCases(s *record.Results, part int) string {
-	var cases []string
-	for _, c := range s.Cases {
-		var peers []string
-		for _, r := range s.Runs {
-			if r.Part == part && r.Case == c.Name && !slices.Contains(peers, r.Peer) {
-				peers = append(peers, r.Peer)
-			}
-		}
-		if len(peers) > 0 {
-			cases = append(cases, c.Name+" ("+strings.Join(peers, ", ")+")")
-		}
-	}
-	return strings.Join(cases, ", ")
 }
 
 func describeCommit(s *record.Results) string {
@@ -186,9 +131,9 @@ func peersTable(s *record.Results) Table {
 	for _, p := range s.Peers {
 		if p.Missing != "" {
 			t.Notes = append(t.Notes, fmt.Sprintf("Missing: %s. %s", p.Name, brief(p.Missing)))
-			continue
+		} else if slices.ContainsFunc(s.Runs, func(r record.Run) bool { return r.Peer == p.Name }) {
+			t.Rows = append(t.Rows, []string{p.Name, p.Version, p.Settings})
 		}
-		t.Rows = append(t.Rows, []string{p.Name, p.Version, p.Settings})
 	}
 	return t
 }

@@ -103,7 +103,7 @@ func TestFillReplacesTheTextBetweenTheMarkers(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "page.md")
 	require.NoError(t, os.WriteFile(name, []byte("before\n"+beginMarker+"\nold\n"+endMarker+"\nafter\n"), 0o600))
 	for range 2 {
-		require.NoError(t, Fill(name, Page(sample(), "plots")))
+		require.NoError(t, Fill(name, func(old string) string { return Page(old, sample(), nil, "plots") }))
 		text, err := os.ReadFile(name)
 		require.NoError(t, err)
 		require.True(t, strings.HasPrefix(string(text), "before\n"+beginMarker+"\n"))
@@ -113,7 +113,7 @@ func TestFillReplacesTheTextBetweenTheMarkers(t *testing.T) {
 		require.Equal(t, 1, strings.Count(string(text), "## Flat drain"))
 	}
 	require.NoError(t, os.WriteFile(name, []byte("no marks"), 0o600))
-	require.ErrorIs(t, Fill(name, "text"), ErrNoMarkers)
+	require.ErrorIs(t, Fill(name, strings.ToUpper), ErrNoMarkers)
 }
 
 // TestWriteUpdatesThePagesOfTheRepository works on copies of the real pages, so it fails if one loses its markers.
@@ -126,7 +126,7 @@ func TestWriteUpdatesThePagesOfTheRepository(t *testing.T) {
 		return string(text)
 	}
 	pages := map[string]string{
-		"README.md":           "3.2 times River's rate",
+		"README.md":           "3.20 for independent jobs",
 		"docs/performance.md": "| `flat` | 32,000 | 10,000 |",
 		"bench/RESULTS.md":    "![Jobs drained, by what the tables hold](plots/growth.svg)",
 	}
@@ -137,14 +137,14 @@ func TestWriteUpdatesThePagesOfTheRepository(t *testing.T) {
 
 	long := sample()
 	long.Size = "long"
-	require.NoError(t, Write(long, root))
+	require.NoError(t, Write(long, nil, root))
 	require.Contains(t, read(root, "bench/RESULTS-long.md"), "(plots-long/growth.svg)")
 	require.FileExists(t, filepath.Join(root, "bench/plots-long/growth.svg"))
 	for name := range pages {
 		require.Equal(t, read("../..", name), read(root, name), "long runs leave %s alone", name)
 	}
 
-	require.NoError(t, Write(sample(), root))
+	require.NoError(t, Write(sample(), nil, root))
 	require.FileExists(t, filepath.Join(root, "bench/plots/growth.svg"))
 	for name, want := range pages {
 		require.Contains(t, read(root, name), want)

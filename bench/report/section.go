@@ -10,9 +10,10 @@ import (
 
 // Section holds the tables and charts of one workload.
 type Section struct {
-	Title  string
-	Tables []Table
-	Charts []Chart
+	Workload string
+	Title    string
+	Tables   []Table
+	Charts   []Chart
 }
 
 // title returns the heading of a workload.
@@ -22,6 +23,9 @@ func title(workload string) string {
 		"trees": "Trees", "latency": "Latency", "last": "From the last child to its parent", "restore": "Restore",
 		"outage": "Latency during a restore", "growth": "Large tables",
 		"workers": "Many workers", "endurance": "Sustained load", "commands": "Commands",
+		"fanout": "Fan-out at run time", "handlers": "Handlers that take time", "args": "Large args", "dedup": "Dedup keys",
+		"groups": "Busy groups", "idle": "Idle workers", "remote": "Remote workers", "sql": "Inserts from SQL", "import": "Imports",
+		runsSection: "Machines, peers and settings",
 	}[workload]
 }
 
@@ -34,7 +38,7 @@ func Sections(s *record.Results) []Section {
 			continue // the run was interrupted, or no selected peer supports the case
 		}
 		if c.Workload != last {
-			out = append(out, Section{Title: title(c.Workload), Charts: charts(s, c.Workload)})
+			out = append(out, Section{Workload: c.Workload, Title: title(c.Workload), Charts: charts(s, c.Workload)})
 			last = c.Workload
 		}
 		here := &out[len(out)-1]
@@ -49,7 +53,7 @@ func Sections(s *record.Results) []Section {
 
 // tableOf has a row for each peer.
 func tableOf(s *record.Results, c record.Case) Table {
-	t := Table{Title: c.Title, Texts: 1, Header: []string{"peer"}}
+	t := Table{Title: c.Title, Texts: 1, Header: []string{"peer"}, name: c.Name}
 	t.fill(s, c, append(append(results(c), peerRatioColumn(s, c)), costs(s, c)...), nil)
 	t.dropEmpty()
 	return t
@@ -57,7 +61,7 @@ func tableOf(s *record.Results, c record.Case) Table {
 
 // joint has the rows of all cases of a workload.
 func joint(s *record.Results, workload string) Table {
-	t := Table{Title: title(workload), Texts: 2, Header: []string{"", "peer"}}
+	t := Table{Title: title(workload), Texts: 2, Header: []string{"", "peer"}, name: workload}
 	for _, c := range s.Cases {
 		if c.Workload == workload {
 			ratios := []column{baseRatioColumn(s, c), factorColumn("÷ empty, paired", wire.Paired)}
@@ -90,7 +94,11 @@ func (t *Table) fill(s *record.Results, c record.Case, columns []column, first [
 		for _, col := range columns {
 			row = append(row, col.show(p.Name, runs))
 		}
-		t.Rows = append(t.Rows, row)
+		key := p.Name
+		if c.Joint {
+			key = c.Name + ":" + key
+		}
+		t.Rows, t.keys = append(t.Rows, row), append(t.keys, key)
 	}
 }
 
@@ -108,11 +116,34 @@ func factorColumn(name, ofValue string) column {
 	return column{name, func(_ string, runs []record.Run) string { return factor(summarize(runs, valueOf(ofValue))) }}
 }
 
+// Names of columns that Pairs has too.
+const (
+	shareName      = "share of slots ÷ duration"
+	wokenName      = "claims after an insert"
+	serverLoadName = "server CPU ms/s"
+	delayName      = "delay under load, ms"
+)
+
+// serverLoad is the server's CPU time in milliseconds a second.
+func serverLoad(r record.Run) float64 { return 1_000 * r.Cost.ServerCPU / r.Figures.Seconds }
+
 // results returns the columns of a case's main figures.
 func results(c record.Case) []column {
-	if c.Value == wire.Rate {
+	switch c.Value {
+	case wire.Gap:
+		return []column{spreadColumn(wire.Unit(wire.Gap), wire.Gap), spreadColumn("jobs/s", wire.Rate)}
+	case wire.Transactions:
+		return []column{
+			spreadColumn(wire.Unit(wire.Transactions), wire.Transactions),
+			spreadColumn("claims/s", wire.IdleClaims),
+			{serverLoadName, func(_ string, runs []record.Run) string { return withSpread(summarize(runs, serverLoad)) }},
+			spreadColumn(wokenName, wire.WokenClaims),
+		}
+	case wire.Rate:
 		return []column{
 			spreadColumn("jobs/s", wire.Rate),
+			factorColumn(shareName, wire.Share),
+			spreadColumn("peak RSS MB", wire.PeakMB),
 			{"jobs", func(_ string, runs []record.Run) string {
 				return number(summarize(runs, func(r record.Run) float64 { return float64(r.Figures.Jobs) }).Median)
 			}},
@@ -182,7 +213,7 @@ func costs(s *record.Results, on record.Case) []column {
 				if r.Figures.Seconds == 0 {
 					return 0
 				}
-				return (r.Cost.ClientCPU + r.Cost.ServerCPU) / r.Figures.Seconds / float64(max(s.MachineOf(r).Cores, 1))
+				return (r.Cost.ClientCPU + r.Cost.ServerCPU) / r.Figures.Seconds / float64(max(s.Machine.Cores, 1))
 			})
 			if busy.Median == 0 {
 				return ""
@@ -198,6 +229,12 @@ func costs(s *record.Results, on record.Case) []column {
 		}},
 		{"indexes MB", func(_ string, runs []record.Run) string {
 			return number(summarize(runs, func(r record.Run) float64 { return float64(r.Cost.IndexBytes) / 1e6 }).Median)
+		}},
+		{"idle round trip ms", func(_ string, runs []record.Run) string {
+			return number(summarize(runs, func(r record.Run) float64 { return r.Cost.RoundTrip }).Median)
+		}},
+		{delayName, func(_ string, runs []record.Run) string {
+			return number(summarize(runs, func(r record.Run) float64 { return r.Cost.Delay }).Median)
 		}},
 	}
 }

@@ -70,10 +70,10 @@ func sustainedRate(perSecond []int) float64 {
 }
 
 // ratio divides ours by theirs. Median is the ratio of the medians. Low and High are ratios of single rounds, in which
-// both were measured within minutes. Results from different files have no ratio.
+// both were measured within minutes.
 func ratio(ours, theirs []record.Run, number func(record.Run) float64) Spread {
 	a, b := summarize(ours, number), summarize(theirs, number)
-	if a.N == 0 || b.N == 0 || b.Median == 0 || ours[0].Part != theirs[0].Part {
+	if a.N == 0 || b.N == 0 || b.Median == 0 {
 		return Spread{}
 	}
 	var rounds []float64

@@ -2,6 +2,7 @@ package report
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -24,6 +25,16 @@ func summaryRows() []summaryRow {
 		{"steady/batches", wire.Rate, "Insert in batches and run, jobs/s"},
 		{"steady/single", wire.Rate, "Insert singly from 100 producers and run, jobs/s"},
 		{"trees/100", wire.Rate, "Drain trees of 100, jobs/s"},
+		{"fanout/3", wire.Rate, "Fan out 3 children at run time, jobs/s"},
+		{"fanout/10", wire.Rate, "Fan out 10 children, network, jobs/s"},
+		{"handlers/10ms", wire.Rate, "10 ms handlers in 200 slots, network, jobs/s"},
+		{"handlers/100ms", wire.Rate, "100 ms handlers in 100 slots, network, jobs/s"},
+		{"args/8k", wire.Rate, "Drain with 8 KB of args, jobs/s"},
+		{"args/64k", wire.Rate, "Drain with 64 KB of args, jobs/s"},
+		{"dedup", wire.Rate, "Insert singly with dedup keys, network, jobs/s"},
+		{"groups", wire.Gap, "One job of a group to the next, network, ms"},
+		{"sql/single", wire.Rate, "Insert from SQL, one call per transaction, jobs/s"},
+		{"sql/many", wire.Rate, "Insert from SQL, 1,000 calls per statement, jobs/s"},
 		{"restore/1", wire.Rate, "Retry dead jobs, jobs/s"},
 		{"latency/idle", wire.P50, "Insert to start at 20 jobs/s, p50 ms"},
 		{"latency/300", wire.P99, "Insert to start at 300 jobs/s, p99 ms"},
@@ -35,66 +46,173 @@ func summaryRows() []summaryRow {
 	}
 }
 
-// Summary is the generated part of docs/performance.md: Coppice beside River and the best other system, each at its best
-// configuration. Cases that Coppice did not run are omitted.
-func Summary(s *record.Results) string {
-	t := Table{Header: []string{"Workload", "Case", "Coppice", "River", "Best other system"}, Texts: 2}
+// behindHeading separates the two tables of [Summary].
+const behindHeading = "**Where another system is ahead of Coppice**"
+
+// Summary adds a benchmark run to old, the generated part of docs/performance.md. One table has Coppice beside River and
+// the best other system, each at its best configuration. Another has every case in which a system beats Coppice. Each
+// row is from one run.
+func Summary(old string, s *record.Results, order []record.Case) string {
+	oldResults, oldBehind, _ := strings.Cut(old, behindHeading)
+	measured := date(s)
+	if s.Commit != "" {
+		measured += fmt.Sprintf(", %.7s", s.Commit)
+	}
+	if s.Size == "short" {
+		measured += ", at small sizes"
+	}
+	results := Table{Header: []string{"Workload", "Case", "Coppice", "River", "Best other system", "Measured"}, Texts: 2}
 	for _, row := range summaryRows() {
-		ours, _ := row.best(s, func(peer string) bool { return peer == Coppice })
-		if ours == "" {
+		if ours, peer := row.best(s, isCoppice); peer != "" {
+			river := row.describeBest(s, func(peer string) bool { return System(peer) == "river" })
+			river, _, _ = strings.Cut(river, " ")
+			other := row.describeBest(s, func(peer string) bool { return isOther(peer) && System(peer) != "river" })
+			results.Rows = append(results.Rows, []string{row.label, "`" + row.name + "`", row.format(ours), river, other, measured})
+		}
+		results.Rows = append(results.Rows, keptRows(oldResults, s, row.name, results.Header)...)
+	}
+	behind := Table{Header: []string{"Unit", "Case", "Coppice", "Best system", "Its lead", "Measured"}, Texts: 2}
+	seen := map[string]bool{}
+	for _, c := range slices.Concat(order, s.Cases) {
+		if seen[c.Name] {
 			continue
 		}
-		river, _ := row.best(s, func(peer string) bool { return system(peer) == "river" })
-		other, name := row.best(s, func(peer string) bool {
-			return !slices.Contains([]string{Coppice, Baseline, "river"}, system(peer))
-		})
-		if other != "" {
-			other += " (" + name + ")"
+		seen[c.Name] = true
+		row := summaryRow{name: c.Name, value: c.Value}
+		if lead, peer := row.lead(s); peer != "" && lead < 1 {
+			ours, _ := row.best(s, isCoppice)
+			behind.Rows = append(behind.Rows, []string{
+				wire.Unit(c.Value), "`" + c.Name + "`", number(ours), row.describeBest(s, isOther), fmt.Sprintf("%.2f", 1/lead), measured,
+			})
 		}
-		t.Rows = append(t.Rows, []string{row.label, "`" + row.name + "`", ours, river, other})
+		behind.Rows = append(behind.Rows, keptRows(oldBehind, s, c.Name, behind.Header)...)
 	}
-	return fmt.Sprintf("\nMeasured on %s: %s. %s\n\n%s\n", date(s), describeSize(s), describeMachine(s.Machine), t.Markdown())
+	text := "\n" + results.Markdown() + "\n"
+	if len(behind.Rows) > 0 {
+		text += behindHeading + "\n\n" + behind.Markdown() + "\n"
+	}
+	return text
 }
 
-// system strips the configuration from a peer's name: "river-bench" is "river".
-func system(peer string) string {
+// keptRows returns the rows of a case in an old table that s does not replace, because it lacks a system that they show.
+func keptRows(table string, s *record.Results, name string, header []string) (rows [][]string) {
+	peerInParentheses := regexp.MustCompile(`\((\S+)\)$`)
+	for line := range strings.Lines(table) {
+		cells := strings.Split(strings.Trim(line, "|\n"), "|")
+		for i := range cells {
+			cells[i] = strings.TrimSpace(cells[i])
+		}
+		if len(cells) != len(header) || cells[1] != "`"+name+"`" {
+			continue
+		}
+		complete := len(s.Of(name, Coppice)) > 0
+		for i := 2; i < len(cells); i++ {
+			var system string
+			if m := peerInParentheses.FindStringSubmatch(cells[i]); m != nil {
+				system = System(m[1])
+			} else if header[i] == "River" && cells[i] != "" {
+				system = "river"
+			}
+			complete = complete && (system == "" || slices.Contains(otherSystems(s, name), system))
+		}
+		if !complete {
+			rows = append(rows, cells)
+		}
+	}
+	return rows
+}
+
+// System strips the configuration from a peer's name: "river-bench" is "river".
+func System(peer string) string {
 	name, _, _ := strings.Cut(peer, "-")
 	return name
 }
 
-// best returns the best median among the peers that include accepts, and that peer's name. Both are empty if none of
+func isCoppice(peer string) bool { return peer == Coppice }
+
+func isOther(peer string) bool { return System(peer) != Coppice && System(peer) != Baseline }
+
+// otherSystems lists the systems other than Coppice and the baseline that have figures for a case.
+func otherSystems(s *record.Results, name string) (systems []string) {
+	for _, p := range s.Peers {
+		if isOther(p.Name) && len(s.Of(name, p.Name)) > 0 && !slices.Contains(systems, System(p.Name)) {
+			systems = append(systems, System(p.Name))
+		}
+	}
+	return systems
+}
+
+func (row summaryRow) higherIsBetter() bool { return row.value == wire.Rate || row.value == sustained }
+
+// best returns the best median among the peers that include accepts, and that peer's name, which is empty if none of
 // them has the value.
-func (row summaryRow) best(s *record.Results, include func(peer string) bool) (figure, peer string) {
-	lowerIsBetter := row.value == wire.P50 || row.value == wire.P99
-	var best float64
+func (row summaryRow) best(s *record.Results, include func(peer string) bool) (best float64, peer string) {
 	for _, p := range s.Peers {
 		got := summarize(s.Of(row.name, p.Name), valueOf(row.value))
-		if include(p.Name) && got.N > 0 && (peer == "" || (got.Median < best) == lowerIsBetter) {
+		if include(p.Name) && got.N > 0 && (peer == "" || (got.Median > best) == row.higherIsBetter()) {
 			best, peer = got.Median, p.Name
 		}
 	}
-	if peer != "" && row.value == sustained {
-		return fmt.Sprintf("%.2f", best), peer
-	}
-	return number(best), peer
+	return best, peer
 }
 
-// Headline is the generated part of the README: three ratios and their date.
+func (row summaryRow) format(figure float64) string {
+	if row.value == sustained {
+		return fmt.Sprintf("%.2f", figure)
+	}
+	return number(figure)
+}
+
+// describeBest formats the result of best, as in "4,000 (pgboss)".
+func (row summaryRow) describeBest(s *record.Results, include func(peer string) bool) string {
+	best, peer := row.best(s, include)
+	if peer == "" {
+		return ""
+	}
+	return row.format(best) + " (" + peer + ")"
+}
+
+// lead returns how many times better Coppice is than the best other system, and that peer, which is empty unless both
+// were measured.
+func (row summaryRow) lead(s *record.Results) (lead float64, peer string) {
+	ours, _ := row.best(s, isCoppice)
+	theirs, peer := row.best(s, isOther)
+	switch {
+	case ours == 0 || theirs == 0:
+		return 0, ""
+	case row.higherIsBetter():
+		return ours / theirs, peer
+	}
+	return theirs / ours, peer
+}
+
+// Headline is the generated part of the README: Coppice's rates divided by those of the fastest other system, all from
+// one run. It is empty if the run has none of them.
 func Headline(s *record.Results) string {
+	names := map[string]string{
+		"river": "River", "graphile": "graphile-worker", "pgboss": "pg-boss", "bullmq": "BullMQ", "dbos": "DBOS", "asynq": "asynq", "gue": "gue",
+	}
 	var parts []string
-	for _, h := range []struct{ name, peer, text string }{
-		{"flat", "river-bench", "%.1f times River's rate for independent jobs"},
-		{"trees/100", "bullmq", "%.1f times BullMQ's for trees"},
-		{"restore/1", "river-bench", "%.1f times River's for retrying dead jobs"},
+	for _, row := range []summaryRow{
+		{"flat", wire.Rate, "independent jobs"},
+		{"trees/100", wire.Rate, "trees"},
+		{"fanout/3", wire.Rate, "fan-outs at run time"},
+		{"restore/1", wire.Rate, "retrying dead jobs"},
 	} {
-		if got := ratio(s.Of(h.name, Coppice), s.Of(h.name, h.peer), valueOf(wire.Rate)); got.N > 0 {
-			parts = append(parts, fmt.Sprintf(h.text, got.Median))
+		lead, peer := row.lead(s)
+		if peer == "" {
+			continue
 		}
+		among := "the only one measured"
+		if n := len(otherSystems(s, row.name)); n > 1 {
+			among = fmt.Sprintf("the fastest of %d", n)
+		}
+		parts = append(parts, fmt.Sprintf("%.2f for %s (%s, %s)", lead, row.label, names[System(peer)], among))
 	}
 	if len(parts) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("With no-op jobs on %d cores (%s): %s. "+
+	return fmt.Sprintf("Coppice's rate divided by that of the fastest other system, with no-op jobs on %d cores (%s): %s. "+
 		"[Performance](docs/performance.md) has the figures, and the cases where Coppice is behind.\n",
 		s.Machine.Cores, date(s), strings.Join(parts, ", "))
 }

@@ -34,16 +34,19 @@ func TestSummaryComparesWithTheBestConfigurationOfOtherSystems(t *testing.T) {
 		measured("workers/8", Coppice, map[string]float64{wire.Rate: 2_500}),
 		measured("trees/100", "bullmq", map[string]float64{wire.Rate: 500}))
 
-	summary := Summary(s)
+	summary := Summary("", s, []record.Case{{Name: "flat", Value: wire.Rate}, {Name: "latency/idle", Value: wire.P50}})
 	require.Contains(t, summary, "| `flat` | 3,000 | 2,000 | 4,000 (pgboss) |")
 	require.Contains(t, summary, "| `latency/idle` | 4.0 | 5.0 | 3.0 (bullmq) |")
 	require.Contains(t, summary, "| `workers/8` | 2,500 |  |  |")
 	require.NotContains(t, summary, "trees/100", "Coppice did not run it")
+	require.Contains(t, summary, "| jobs/s | `flat` | 3,000 | 4,000 (pgboss) | 1.33 |")
+	require.Contains(t, summary, "| ms, p50 | `latency/idle` | 4.0 | 3.0 (bullmq) | 1.33 |")
+	require.Contains(t, Headline(s), "0.75 for independent jobs (pg-boss, the fastest of 3)")
 }
 
 func TestHeadlineHasOnlyWhatWasMeasured(t *testing.T) {
 	t.Parallel()
-	require.Contains(t, Headline(sample()), "3.2 times River's rate for independent jobs")
+	require.Contains(t, Headline(sample()), "3.20 for independent jobs (River, the only one measured)")
 	require.NotContains(t, Headline(sample()), "BullMQ")
 	require.Empty(t, Headline(&record.Results{}))
 }

@@ -16,6 +16,11 @@ func Text(s *record.Results, out io.Writer) error {
 			}
 		}
 	}
+	for _, r := range s.Runs {
+		if err := writeStatements(out, fmt.Sprintf("%s at %s in round %d", r.Peer, r.Case, r.Round), r); err != nil {
+			return err
+		}
+	}
 	for _, p := range s.Peers {
 		if p.Missing != "" {
 			if _, err := fmt.Fprintf(out, "missing: %s: %s\n", p.Name, brief(p.Missing)); err != nil {

@@ -1,6 +1,7 @@
 package suite
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -15,6 +16,10 @@ type testCase struct {
 	only     []string // variants; nil: all that support it
 	snapshot bool     // another connection holds a snapshot throughout
 	once     bool     // it is slow, and runs only in the first round
+	network  bool     // each round trip to PostgreSQL is delayed
+	needs    []string // tools
+	// paces lists the only variants that run the case, with their approximate rates. It overrides what they say they can.
+	paces map[string]int
 }
 
 // size is the scale of a benchmark run.
@@ -42,7 +47,7 @@ func (s size) pick(ofShort, ofFull int, ofLong ...int) int {
 // drainSeconds is the target duration of a drain. Slow peers get fewer jobs.
 func (s size) drainSeconds() float64 {
 	if s == short {
-		return 1.5
+		return 1
 	}
 	return 4
 }
@@ -50,12 +55,22 @@ func (s size) drainSeconds() float64 {
 // connections is every peer's maximum number of connections, as on graphile-worker's performance page.
 const connections = 25
 
+// paceOf returns a peer's approximate rate at the case, and whether it supports the workload.
+func (c testCase) paceOf(v wire.Variant) (pace int, can bool) {
+	switch {
+	case c.paces != nil:
+		pace, can = c.paces[v.Name]
+	case c.task.Workload == wire.Burst:
+		pace, can = v.Can[wire.Flat], v.Can[wire.Steady] > 0 // it is a drain, for peers' main settings
+	default:
+		pace, can = v.Can[c.task.Workload]
+	}
+	return pace, can
+}
+
 // taskFor scales a case to a peer's speed. It returns false if the peer cannot run the case.
 func (c testCase) taskFor(v wire.Variant, s size) (wire.Task, bool) {
-	pace, can := v.Can[c.task.Workload]
-	if c.task.Workload == wire.Burst {
-		pace, can = v.Can[wire.Flat], v.Can[wire.Steady] > 0 // it is a drain, for peers' main settings
-	}
+	pace, can := c.paceOf(v)
 	if !can || c.only != nil && !slices.Contains(c.only, v.Name) {
 		return wire.Task{}, false
 	}
@@ -63,7 +78,10 @@ func (c testCase) taskFor(v wire.Variant, s size) (wire.Task, bool) {
 		return wire.Task{}, false // all it would show is how its inserts queue up
 	}
 	task := c.task
-	task.Case, task.Variant, task.Connections = c.Name, v.Name, connections
+	task.Case, task.Variant, task.Connections = c.Name, v.Name, cmp.Or(task.Connections, connections)
+	if task.Workload == wire.Own {
+		return task, true
+	}
 	if _, trees := v.Can[wire.RestoreTrees]; task.Workload == wire.Restore && !trees {
 		task.Levels, task.Children = 0, 0
 	}

@@ -14,9 +14,17 @@ import (
 // coppiceAnd returns the default Coppice peer and the given others.
 func coppiceAnd(more ...string) []string { return append([]string{"coppice"}, more...) }
 
-// cases lists everything that is measured, at a size.
+// allCases lists every case, at a size.
+func allCases(s size) []testCase {
+	return slices.Concat(
+		drains(s), production(s), bursts(s), latencies(s), restores(s), growth(s), workerCases(s), idleWorkers(s),
+		endurance(s), commands(),
+	)
+}
+
+// cases lists what is measured unless workloads are named.
 func cases(s size) []testCase {
-	list := slices.Concat(drains(s), bursts(s), latencies(s), restores(s), growth(s), workerCases(s), endurance(s), commands())
+	list := allCases(s)
 	if s == short {
 		list = slices.DeleteFunc(list, func(c testCase) bool { return !slices.Contains(shortCases(), c.Name) })
 	}
@@ -29,6 +37,7 @@ func shortCases() []string {
 		"flat", "burst/flat", "burst/trees", "burst/groups", "burst/due", "steady/single", "trees/100", "latency/300", "last/30",
 		"restore/1", "restore/100", "outage/restored", "outage/control",
 		"growth/none", "growth/history", "workers/1", "workers/2", "endurance/snapshot", "commands/help", "commands/start",
+		"fanout/10", "handlers/10ms", "dedup", "groups", "idle/20",
 	}
 }
 
@@ -52,16 +61,16 @@ func add(name, workload, title, value string, task wire.Task) testCase {
 
 // drains are the throughput cases.
 func drains(s size) []testCase {
-	period := float64(s.pick(2, 5))
+	period := float64(s.pick(1, 4))
 	list := []testCase{
 		add("flat", "flat", "No-op jobs, all inserted before the workers start", wire.Rate,
-			wire.Task{Workload: wire.Flat, Jobs: s.pick(10_000, 100_000)}),
+			wire.Task{Workload: wire.Flat, Jobs: s.pick(10_000, 500_000)}),
 		add("steady/batches", "steady", "A producer that inserts batches of 1,000, and workers", wire.Rate,
 			wire.Task{Workload: wire.Steady, Seconds: period}),
 		add("steady/single", "steady", "100 producers that insert one job at a time, and workers", wire.Rate,
 			wire.Task{Workload: wire.Steady, Seconds: period, Producers: 100}),
 		add("trees/100", "trees", "Trees of 100 jobs, whose roots read all results", wire.Rate,
-			wire.Task{Workload: wire.Trees, Jobs: s.pick(5_000, 100_000), Levels: 1, Children: 99}),
+			wire.Task{Workload: wire.Trees, Jobs: s.pick(5_000, 250_000), Levels: 1, Children: 99}),
 	}
 	for _, size := range []int{s.pick(1_000, 10_000), s.pick(0, 100_000)} {
 		if size > 0 {
@@ -223,7 +232,7 @@ func commands() []testCase {
 		add("commands/start", "commands", "coppice db start, with an existing database", wire.P50, wire.Task{Workload: wire.Own}),
 	}
 	for i := range list {
-		list[i].Joint = true
+		list[i].Joint, list[i].needs = true, []string{wire.Command}
 	}
 	return list
 }

@@ -13,14 +13,14 @@ func (s step) estimate() time.Duration {
 	if s.task.Levels > 0 {
 		jobs = max(jobs, s.task.TreeSize())
 	}
-	pace := s.variant.Can[s.task.Workload]
+	pace, _ := s.paceOf(s.variant)
 	times := 1.5 // they are inserted, and run
 	switch s.task.Workload {
 	case wire.Burst:
-		times, pace = 3, s.variant.Can[wire.Flat] // everything twice
+		times = 3 // everything twice
 	case wire.Restore, wire.Outage:
 		times, pace = 4, max(pace, 10_000) // they die, are restored, and run
-	case wire.Steady, wire.Latency, wire.Last, wire.Own:
+	case wire.Steady, wire.Latency, wire.Last, wire.Inserts, wire.Idle, wire.Own:
 		jobs = 0
 	}
 	const rowsPerSecond = 50_000 // made beforehand

@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/bench/record"
 	"github.com/coppicehq/coppice/bench/wire"
 	"github.com/coppicehq/coppice/internal/pglocal"
 )
@@ -20,7 +21,7 @@ func serverSettings() [][2]string {
 		{"shared_buffers", "1GB"},
 		{"max_wal_size", "8GB"},
 		{"checkpoint_timeout", "1h"},
-		{"max_connections", "300"},
+		{"max_connections", "700"},       // 200 workers have three each
 		{"track_commit_timestamp", "on"}, // for the time from a commit to what it starts
 	}
 }
@@ -35,9 +36,10 @@ func shownSettings() []string {
 
 // postgres is the private server that all peers use, one after the other.
 type postgres struct {
-	options pglocal.Options
-	server  *pglocal.Server
-	admin   *pgx.Conn
+	options    pglocal.Options
+	server     *pglocal.Server
+	admin      *pgx.Conn
+	statements bool // pg_stat_statements is loaded
 }
 
 // errBusy reports that another benchmark run is using the servers.
@@ -45,8 +47,8 @@ var errBusy = errors.New("another benchmark run is in progress")
 
 // startPostgres creates a private server in folder. It deletes the data of a killed benchmark run, and fails with
 // errBusy if one is in progress.
-func startPostgres(ctx context.Context, folder string, progress func(string)) (_ *postgres, err error) {
-	p := &postgres{options: pglocal.Options{Folder: folder, Progress: progress}}
+func startPostgres(ctx context.Context, folder string, o Options) (_ *postgres, err error) {
+	p := &postgres{options: pglocal.Options{Folder: folder, Progress: o.Progress}, statements: o.Statements}
 	if err := pglocal.Reset(ctx, p.options); err != nil {
 		var used *pglocal.InUseError
 		if errors.As(err, &used) {
@@ -62,7 +64,14 @@ func startPostgres(ctx context.Context, folder string, progress func(string)) (_
 	if err := p.connect(ctx); err != nil {
 		return nil, err
 	}
-	for _, s := range serverSettings() {
+	settings := serverSettings()
+	if p.statements {
+		if _, err := p.admin.Exec(ctx, "CREATE EXTENSION pg_stat_statements"); err != nil {
+			return nil, fmt.Errorf("install pg_stat_statements: %w", err)
+		}
+		settings = append(settings, [2]string{"shared_preload_libraries", "pg_stat_statements"})
+	}
+	for _, s := range settings {
 		if _, err := p.admin.Exec(ctx, fmt.Sprintf("ALTER SYSTEM SET %s = '%s'", s[0], s[1])); err != nil {
 			return nil, fmt.Errorf("set %s: %w", s[0], err)
 		}
@@ -149,6 +158,27 @@ func (p *postgres) written(ctx context.Context) (w wal, err error) {
 	err = p.admin.QueryRow(ctx, `SELECT (pg_current_wal_insert_lsn() - '0/0')::bigint,
 		pg_snapshot_xmax(pg_current_snapshot())::text::bigint`).Scan(&w.bytes, &w.transactions)
 	return w, err
+}
+
+// resetStatements forgets the statements so far.
+func (p *postgres) resetStatements(ctx context.Context) (err error) {
+	if p.statements {
+		_, err = p.admin.Exec(ctx, "SELECT pg_stat_statements_reset()")
+	}
+	return err
+}
+
+// topStatements returns the statements of the run's database that took the most time since the reset.
+func (p *postgres) topStatements(ctx context.Context) ([]record.Statement, error) {
+	if !p.statements {
+		return nil, nil
+	}
+	rows, err := p.admin.Query(ctx, `SELECT calls, rows, total_exec_time, query FROM pg_stat_statements
+		WHERE dbid = (SELECT oid FROM pg_database WHERE datname = 'run') ORDER BY 3 DESC LIMIT 10`)
+	if err != nil {
+		return nil, err
+	}
+	return pgx.CollectRows(rows, pgx.RowToStructByPos[record.Statement])
 }
 
 // sizes reads how large the run's database is, and its indexes.

@@ -69,6 +69,18 @@ func processorTime(pid int) (total float64) {
 	return total
 }
 
+// preciseProcessorTime is processorTime for processes that have one thread each. It reads nanoseconds where the kernel has
+// them, because hundreds of idle backends each use less than a tick.
+func preciseProcessorTime(pid int) (total float64) {
+	for id, s := range processTree(pid) {
+		text, _ := os.ReadFile(filepath.Join("/proc", strconv.Itoa(id), "schedstat"))
+		first, _, _ := strings.Cut(string(text), " ")
+		nanoseconds, _ := strconv.ParseFloat(first, 64)
+		total += max(s.own, nanoseconds/1e9) + s.waited
+	}
+	return total
+}
+
 // peakMemory is the largest peak among a process and its children, in bytes.
 func peakMemory(pid int) (peak uint64) {
 	for id := range processTree(pid) {

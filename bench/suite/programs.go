@@ -11,7 +11,6 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/coppicehq/coppice/bench/record"
 	"github.com/coppicehq/coppice/bench/wire"
@@ -25,6 +24,7 @@ type program struct {
 	name     string
 	node     bool // it is a script for Node
 	command  []string
+	protocol int
 	version  string
 	variants []wire.Variant
 }
@@ -51,14 +51,13 @@ type missing struct {
 }
 
 // prepare builds the selected programs into folder or installs them, and reads their descriptions.
-func prepare(ctx context.Context, folder string, o Options) (ready []program, unavailable []missing) {
-	node := sync.OnceValues(func() (string, error) { return installNode(ctx) })
+func prepare(ctx context.Context, folder string, tools tools, o Options) (ready []program, unavailable []missing) {
 	for _, p := range programs() {
 		if !wanted(o.Peers, p.name) {
 			continue
 		}
 		o.Progress("preparing " + p.name)
-		if err := p.prepare(ctx, folder, node); err != nil {
+		if err := p.prepare(ctx, folder, tools[wire.Node]); err != nil {
 			unavailable = append(unavailable, missing{p.name, err})
 			continue
 		}
@@ -109,34 +108,40 @@ func (p *program) describe(ctx context.Context) error {
 	if err := json.Unmarshal(out, &d); err != nil {
 		return fmt.Errorf("read the peer's description: %w", err)
 	}
-	p.version, p.variants = d.Version, d.Variants
+	p.protocol, p.version, p.variants = d.Protocol, d.Version, d.Variants
 	return nil
 }
 
 // installNode installs the packages of the peers for Node, at the versions of the lock file, and returns the node to
 // run them with: that of the lock file, which some of them need, or else the system's.
 func installNode(ctx context.Context) (string, error) {
-	if _, err := exec.LookPath("npm"); err != nil {
-		return "", errors.New("npm is not installed")
-	}
-	lock, err := os.Stat(filepath.Join(nodeFolder, "package-lock.json"))
-	if err != nil {
+	if err := installPackages(ctx, nodeFolder); err != nil {
 		return "", err
-	}
-	// npm writes this one last.
-	done, err := os.Stat(filepath.Join(nodeFolder, "node_modules", ".package-lock.json"))
-	if err != nil || done.ModTime().Before(lock.ModTime()) {
-		cmd := exec.CommandContext(ctx, "npm", "ci", "--loglevel=error", "--no-audit", "--no-fund", "--ignore-scripts")
-		cmd.Dir = nodeFolder
-		if err := runCommand(cmd); err != nil {
-			return "", err
-		}
 	}
 	own, _ := filepath.Glob(filepath.Join(nodeFolder, "node_modules", "node-*"+runtime.GOOS+"*", "bin", "node"))
 	if len(own) > 0 {
 		return filepath.Abs(own[0])
 	}
 	return exec.LookPath("node")
+}
+
+// installPackages installs the npm packages of a folder, unless they are newer than its lock file.
+func installPackages(ctx context.Context, folder string) error {
+	if _, err := exec.LookPath("npm"); err != nil {
+		return errors.New("npm is not installed")
+	}
+	lock, err := os.Stat(filepath.Join(folder, "package-lock.json"))
+	if err != nil {
+		return err
+	}
+	// npm writes this one last.
+	done, err := os.Stat(filepath.Join(folder, "node_modules", ".package-lock.json"))
+	if err == nil && !done.ModTime().Before(lock.ModTime()) {
+		return nil
+	}
+	cmd := exec.CommandContext(ctx, "npm", "ci", "--loglevel=error", "--no-audit", "--no-fund", "--ignore-scripts")
+	cmd.Dir = folder
+	return runCommand(cmd)
 }
 
 // runCommand runs a command, and includes its output in the error.

@@ -1,6 +1,7 @@
 package suite
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,15 +23,15 @@ type servers struct {
 	redis    *redis // while a run needs it
 }
 
-// startServers starts the shared servers in a subfolder of parent. The subfolder's name is fixed, so that the next
+// startServers starts the shared servers in a subfolder of the options' folder. The subfolder's name is fixed, so that the next
 // benchmark run can clean up after a killed one.
-func startServers(ctx context.Context, parent string, progress func(string)) (*servers, error) {
-	folder := filepath.Join(parent, "coppice-bench-"+strconv.Itoa(os.Getuid()))
+func startServers(ctx context.Context, o Options) (*servers, error) {
+	folder := filepath.Join(cmp.Or(o.Folder, DefaultFolder), "coppice-bench-"+strconv.Itoa(os.Getuid()))
 	// The account that runs PostgreSQL needs access.
 	if err := os.MkdirAll(folder, 0o755); err != nil { //nolint:gosec // see above
 		return nil, fmt.Errorf("make the folder for the servers: %w", err)
 	}
-	p, err := startPostgres(ctx, folder, progress)
+	p, err := startPostgres(ctx, folder, o)
 	if err != nil {
 		if !errors.Is(err, errBusy) {
 			err = errors.Join(err, os.RemoveAll(folder))
@@ -75,7 +76,7 @@ func (s *servers) resetStore(ctx context.Context, v wire.Variant, task *wire.Tas
 
 // processorTime is what the servers have used, in seconds.
 func (s *servers) processorTime() float64 {
-	total := processorTime(s.postgres.server.Info().PID)
+	total := preciseProcessorTime(s.postgres.server.Info().PID)
 	if s.redis != nil {
 		total += processorTime(s.redis.cmd.Process.Pid)
 	}

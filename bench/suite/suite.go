@@ -20,13 +20,14 @@ import (
 
 // Options select what to measure.
 type Options struct {
-	Short     bool         // small sizes, to check that everything works
-	Long      bool         // add the cases that take hours
-	Rounds    int          // 0: 1 if Short, else 3
-	Workloads []string     // names of cases, or their beginnings up to a slash; none: all
-	Peers     []string     // names of peers, or their beginnings up to a dash; none: all
-	Folder    string       // parent of the servers' data folder; "": DefaultFolder
-	Progress  func(string) // receives progress lines; must not be nil
+	Short      bool         // small sizes, to check that everything works
+	Long       bool         // add the cases that take hours
+	Rounds     int          // 0: 1 if Short, else 3
+	Workloads  []string     // names of cases, or their beginnings up to a slash; none: all
+	Peers      []string     // names of peers, or their beginnings up to a dash; none: all
+	Folder     string       // parent of the servers' data folder; "": DefaultFolder
+	Statements bool         // record the costliest statements, which slows the server a little
+	Progress   func(string) // receives progress lines; must not be nil
 }
 
 // Run runs the selected benchmarks. With an error it returns the results so far, or nil.
@@ -37,20 +38,21 @@ func Run(ctx context.Context, o Options) (out *record.Results, err error) {
 			o.Rounds = 1
 		}
 	}
-	if o.Folder == "" {
-		o.Folder = DefaultFolder
-	}
 	size := o.size()
-	list := slices.DeleteFunc(cases(size), func(c testCase) bool { return !selected(o.Workloads, c.Name) })
+	list := cases(size)
+	if len(o.Workloads) > 0 {
+		list = slices.DeleteFunc(allCases(size), func(c testCase) bool { return !selected(o.Workloads, c.Name) })
+	}
 	if len(list) == 0 {
 		return nil, fmt.Errorf(`no workload %s at this size: see "bench list"`, strings.Join(o.Workloads, ", "))
 	}
-	s, err := startServers(ctx, o.Folder, o.Progress)
+	s, err := startServers(ctx, o)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, s.stop(context.WithoutCancel(ctx))) }()
-	ready, unavailable := prepare(ctx, s.folder, o)
+	tools := newTools(ctx, s.folder, o.Progress)
+	ready, unavailable := prepare(ctx, s.folder, tools, o)
 	if len(ready) == 0 {
 		return nil, errors.Join(errors.New("none of the peers can be measured"), reasons(unavailable))
 	}
@@ -67,7 +69,10 @@ func Run(ctx context.Context, o Options) (out *record.Results, err error) {
 	for _, m := range unavailable {
 		out.Peers = append(out.Peers, record.Peer{Name: m.peer, Missing: m.why.Error()})
 	}
-	steps := plan(list, ready, size, o.Rounds)
+	steps, err := tools.supply(plan(list, ready, size, o.Rounds), out.Peers)
+	if err != nil {
+		return nil, err
+	}
 	var total time.Duration
 	for _, step := range steps {
 		total += step.estimate()
@@ -134,8 +139,12 @@ func (s *servers) run(ctx context.Context, step step) record.Run {
 		out.Calibration, err = calibrate(s.folder)
 	}
 	if err == nil {
-		m := &meter{servers: s, snapshot: step.snapshot}
-		out.Figures, err = runTask(ctx, step.program, task, m)
+		m := &meter{servers: s, snapshot: step.snapshot, database: task.Database}
+		if step.network {
+			out.Figures, err = runTaskOverNetwork(ctx, step.program, task, m)
+		} else {
+			out.Figures, err = runTask(ctx, step.program, task, m)
+		}
 		out.Cost = m.cost
 	}
 	if err != nil {
@@ -149,11 +158,7 @@ func outcome(r record.Run, c testCase) string {
 	if r.Error != "" {
 		return "failed: " + r.Error
 	}
-	unit := "a second"
-	if c.Value != wire.Rate {
-		unit = "ms, " + c.Value
-	}
-	return fmt.Sprintf("%10.1f %s", r.Figures.Values[c.Value], unit)
+	return fmt.Sprintf("%10.1f %s", r.Figures.Values[c.Value], wire.Unit(c.Value))
 }
 
 func reasons(unavailable []missing) error {

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/coppicehq/coppice/bench/delay"
 	"github.com/coppicehq/coppice/bench/record"
 	"github.com/coppicehq/coppice/bench/wire"
 )
@@ -28,7 +29,9 @@ const (
 // meter samples resource use around the measured part of a run.
 type meter struct {
 	servers  *servers
-	snapshot bool // another connection holds a snapshot meanwhile
+	snapshot bool         // another connection holds a snapshot meanwhile
+	database string       // URL that bypasses the proxy; "": the peer uses Redis
+	proxy    *delay.Proxy // nil: there is none
 	cost     record.Cost
 
 	pid      int
@@ -49,19 +52,25 @@ func (m *meter) usage(ctx context.Context) (u usage, err error) {
 	return u, err
 }
 
-func (m *meter) begin(ctx context.Context, database string) (err error) {
+func (m *meter) begin(ctx context.Context) (err error) {
 	resetPeakMemory(m.pid)
 	m.stopRead = watchMemory(ctx, m.pid)
 	if m.snapshot {
-		if m.release, err = holdSnapshot(ctx, database); err != nil {
+		if m.release, err = holdSnapshot(ctx, m.database); err != nil {
 			return err
 		}
+	}
+	if err := m.servers.postgres.resetStatements(ctx); err != nil {
+		return err
+	}
+	if m.proxy != nil {
+		m.proxy.TakeMean()
 	}
 	m.before, err = m.usage(ctx)
 	return err
 }
 
-func (m *meter) end(ctx context.Context, database string) error {
+func (m *meter) end(ctx context.Context) error {
 	now, err := m.usage(ctx)
 	if err != nil {
 		return err
@@ -70,9 +79,15 @@ func (m *meter) end(ctx context.Context, database string) error {
 		ClientCPU: now.client - m.before.client, ServerCPU: now.server - m.before.server, PeakMemory: peakMemory(m.pid),
 	}
 	m.close()
-	if database != "" {
+	if m.proxy != nil {
+		m.cost.Delay = milliseconds(m.proxy.TakeMean())
+	}
+	if m.database != "" {
+		if m.cost.Statements, err = m.servers.postgres.topStatements(ctx); err != nil {
+			return err
+		}
 		m.cost.WALBytes, m.cost.Transactions = now.wal.bytes-m.before.wal.bytes, now.wal.transactions-m.before.wal.transactions
-		m.cost.TableBytes, m.cost.IndexBytes, err = sizes(ctx, database)
+		m.cost.TableBytes, m.cost.IndexBytes, err = sizes(ctx, m.database)
 	}
 	return err
 }
@@ -175,9 +190,9 @@ func converse(ctx context.Context, task wire.Task, m *meter, messages *os.File, 
 		case got.Figures != nil:
 			return got.Figures, nil
 		case got.Mark == wire.Begin:
-			err = m.begin(ctx, task.Database)
+			err = m.begin(ctx)
 		default:
-			err = m.end(ctx, task.Database)
+			err = m.end(ctx)
 		}
 		if err == nil {
 			err = answers.Encode("on")

@@ -9,6 +9,10 @@
 // the harness samples the servers' resource use. The program exits when standard input is closed.
 package wire
 
+// Protocol is the version of this protocol and of the workloads. Raise it when a task gains a field or is timed
+// differently, so that a program built before is refused rather than compared at other work.
+const Protocol = 2
+
 // Workloads, as programs know them.
 const (
 	Flat    = "flat"    // jobs that are there before the workers start
@@ -19,6 +23,8 @@ const (
 	Restore = "restore" // dead jobs made runnable
 	Outage  = "outage"  // the same while others are inserted and run
 	Last    = "last"    // from the end of the last child to the start of its parent
+	Inserts = "inserts" // producers without workers
+	Idle    = "idle"    // many workers with nothing to do
 	Serve   = "serve"   // one of the worker processes of a task with Processes
 	Own     = "own"     // a measurement that one peer implements itself
 
@@ -26,8 +32,17 @@ const (
 	RestoreTrees = "restore-trees"
 )
 
+// Tools that the harness prepares for the tasks that need them.
+const (
+	Command    = "command"    // the coppice command
+	Node       = "node"       // Node, with the packages of peers/node installed
+	Python     = "python"     // Python 3
+	TypeScript = "typescript" // Node, with the TypeScript client built
+)
+
 // Description describes a program's variants.
 type Description struct {
+	Protocol int       `json:"protocol"`
 	Version  string    `json:"version"` // of the peer
 	Variants []Variant `json:"variants"`
 }
@@ -41,6 +56,8 @@ type Variant struct {
 	Connections int `json:"connections,omitempty"`
 	// Minor variants are only for comparison with the peer's main one, and have no line in plots.
 	Minor bool `json:"minor,omitempty"`
+	// Needs lists the tools that all of its tasks need.
+	Needs []string `json:"needs,omitempty"`
 	// Can maps each workload that the peer supports to its approximate rate in jobs a second. Slow peers get fewer
 	// jobs.
 	Can map[string]int `json:"can"`
@@ -73,6 +90,15 @@ type Task struct {
 	Pairs       int     `json:"pairs"`       // of short drains after a flat one: one in Database, one in Control
 	PairJobs    int     `json:"pair_jobs"`   // in each of those drains
 	Control     string  `json:"control"`     // URL of a second empty database, if there are Pairs
+	FanOut      bool    `json:"fan_out"`     // only roots are inserted, and their handlers add the children
+	ArgsBytes   int     `json:"args_bytes"`  // of incompressible text in each job's args
+	Sleep       float64 `json:"sleep"`       // seconds that each handler takes
+	Slots       int     `json:"slots"`       // handlers at once; 0: the variant's setting
+	Dedup       bool    `json:"dedup"`       // each job has a dedup key of its own
+	SQL         bool    `json:"sql"`         // insert by calling an SQL function
+	Workers     int     `json:"workers"`     // idle ones, each with a client and a pool of its own
+
+	Tools map[string]string `json:"tools"` // the paths of the programs that the variant and the case need
 }
 
 // TreeSize is how many jobs a tree has.
@@ -110,15 +136,34 @@ type Figures struct {
 
 // Names of values.
 const (
-	Rate       = "rate"        // jobs, or entries, a second
-	InsertRate = "insert_rate" // jobs inserted a second, before the clock started
-	P50        = "p50"
-	P99        = "p99"
-	BeforeP99  = "before_p99" // of an outage's foreground, before the restore began
-	CommitP50  = "commit_p50" // from the commit that ended the last child
-	CommitP99  = "commit_p99"
-	Rise       = "rise"    // of an outage's foreground: the p99 during the restore, as a multiple of that before
-	Paired     = "paired"  // rate in the filled database as a share of that in the control: the median of the pairs
-	Kept       = "kept"    // time that the inserts were scheduled to take, as a share of what they took
-	Repeats    = "repeats" // repeated runs of jobs
+	Rate         = "rate"        // jobs, or entries, a second
+	InsertRate   = "insert_rate" // jobs inserted a second, before the clock started
+	P50          = "p50"
+	P99          = "p99"
+	BeforeP99    = "before_p99" // of an outage's foreground, before the restore began
+	CommitP50    = "commit_p50" // from the commit that ended the last child
+	CommitP99    = "commit_p99"
+	Rise         = "rise"         // of an outage's foreground: the p99 during the restore, as a multiple of that before
+	Paired       = "paired"       // rate in the filled database as a share of that in the control: the median of the pairs
+	Kept         = "kept"         // time that the inserts were scheduled to take, as a share of what they took
+	Repeats      = "repeats"      // repeated runs of jobs
+	Share        = "share"        // the rate as a share of slots ÷ duration
+	Gap          = "gap"          // mean milliseconds from one job of a group to the next
+	PeakMB       = "peak_mb"      // resident memory of a command
+	Transactions = "transactions" // a second, of idle workers
+	IdleClaims   = "idle_claims"  // a second
+	WokenClaims  = "woken_claims" // that follow one insert
 )
+
+// Unit returns the unit of a value that is the result of a case.
+func Unit(value string) string {
+	switch value {
+	case Rate:
+		return "jobs/s"
+	case Transactions:
+		return "transactions/s"
+	case Gap:
+		return "ms between jobs"
+	}
+	return "ms, " + value
+}

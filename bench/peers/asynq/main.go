@@ -19,7 +19,7 @@ const (
 	job   = "noop"
 	// producers is how many goroutines insert a batch: there is no call for one.
 	producers = 50
-	// archived is the maximum number of dead tasks that asynq keeps. A drain may take ten seconds.
+	// archived is the maximum number of dead tasks that asynq keeps.
 	archived = 10_000
 )
 
@@ -27,7 +27,7 @@ func main() {
 	drive.Main(drive.Program{Module: "github.com/hibiken/asynq", Variants: []drive.Variant{{
 		Variant: wire.Variant{
 			Name: "asynq", Settings: "100 concurrent tasks, polling every 5 ms", Redis: true,
-			Can: map[string]int{wire.Flat: 6_700, wire.Steady: 5_000, wire.Latency: 5_000, wire.Restore: archived / 10},
+			Can: map[string]int{wire.Flat: 5_000, wire.Steady: 5_000, wire.Latency: 5_000, wire.Restore: archived / 5},
 		},
 		Open: open,
 	}}})

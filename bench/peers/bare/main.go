@@ -22,7 +22,7 @@ func main() {
 	drive.Main(drive.Program{Variants: []drive.Variant{{
 		Variant: wire.Variant{
 			Name: "bare", Settings: "a loop over a minimal table: 1,000 rows a transaction",
-			Can: map[string]int{wire.Flat: 90_000, wire.Trees: 60_000, wire.Steady: 5_000, wire.Restore: 60_000},
+			Can: map[string]int{wire.Flat: 120_000, wire.Trees: 60_000, wire.Steady: 5_000, wire.Restore: 60_000},
 		},
 		Open: open,
 	}, {

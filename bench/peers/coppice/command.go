@@ -27,7 +27,7 @@ func (s *system) Measure(ctx context.Context) (*wire.Figures, error) {
 	if err := os.Chmod(folder, 0o755); err != nil { //nolint:gosec // the account that runs PostgreSQL needs access
 		return nil, err
 	}
-	binary := filepath.Join(folder, "coppice")
+	binary := s.env.Task.Tools[wire.Command]
 	command := func(name string, args ...string) error {
 		cmd := exec.CommandContext(ctx, name, args...)
 		cmd.Env = append(os.Environ(), "COPPICE_CACHE_DIR="+folder)
@@ -36,9 +36,6 @@ func (s *system) Measure(ctx context.Context) (*wire.Figures, error) {
 			return fmt.Errorf("%s %v: %w\n%s", filepath.Base(name), args, err, out)
 		}
 		return nil
-	}
-	if err := command("go", "build", "-C", "..", "-o", binary, "./cmd/coppice"); err != nil {
-		return nil, err
 	}
 	if s.env.Task.Case == "commands/help" {
 		return timeCalls(helpCalls, func() error { return command(binary, "--help") }, nil)

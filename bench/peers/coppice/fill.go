@@ -32,9 +32,6 @@ const (
 // Fill adds the task's background rows.
 func (s *system) Fill(ctx context.Context) error {
 	task := s.env.Task
-	if task.History+task.Dead+task.Parked == 0 {
-		return nil
-	}
 	for sql, rows := range map[string]int{historySQL: task.History, deadSQL: task.Dead} {
 		for ; rows > 0; rows -= chunk {
 			if _, err := s.env.Pool.Exec(ctx, fmt.Sprintf(sql, migrations.DefaultSchema), min(rows, chunk)); err != nil {
@@ -49,7 +46,7 @@ func (s *system) Fill(ctx context.Context) error {
 	for made := 0; made < task.Parked; made += batch {
 		jobs := make([]*tree.Node, min(batch, task.Parked-made))
 		for i := range jobs {
-			jobs[i] = tree.New(leaf{made + i}, tree.Delay(parkedFor))
+			jobs[i] = tree.New(leaf{N: made + i}, tree.Delay(parkedFor))
 		}
 		receipts, err := s.client.InsertMany(ctx, jobs...)
 		if err != nil {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -16,13 +17,16 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
+// whole is the variant that does not fan out.
+const whole = "coppice-whole"
+
 func main() {
 	drive.Main(drive.Program{Variants: []drive.Variant{
 		{
 			Variant: wire.Variant{
 				Name: "coppice", Settings: "defaults: 100 handlers at once, finished jobs kept for a week, a reaper beside each worker",
 				Can: map[string]int{
-					wire.Flat: 50_000, wire.Trees: 40_000, wire.Steady: 20_000, wire.Latency: 5_000,
+					wire.Flat: 40_000, wire.Trees: 30_000, wire.Steady: 20_000, wire.Latency: 5_000,
 					wire.Restore: 50_000, wire.RestoreTrees: 50_000, wire.Outage: 50_000, wire.Last: 5_000, wire.Own: 1,
 				},
 			},
@@ -31,7 +35,13 @@ func main() {
 		{
 			Variant: wire.Variant{
 				Name: "coppice-no-history", Settings: "defaults, without a history of finished jobs", Minor: true,
-				Can: map[string]int{wire.Flat: 60_000},
+				Can: map[string]int{wire.Flat: 45_000},
+			},
+			Open: open,
+		},
+		{
+			Variant: wire.Variant{
+				Name: whole, Settings: "defaults, with the trees of a fan-out case inserted whole before the clock starts", Minor: true,
 			},
 			Open: open,
 		},
@@ -42,17 +52,23 @@ type system struct {
 	env     drive.Env
 	client  *engine.Client
 	options []tree.Option
+	padding drive.Padding
 	parked  tree.ID      // the last job that is not part of the workload
 	last    atomic.Int64 // id of the last job of the latest batch
 }
 
 func open(ctx context.Context, env drive.Env) (drive.System, error) {
-	tables, err := migrations.ForPool(env.Pool, migrations.DefaultSchema)
-	if err != nil {
-		return nil, err
+	if !env.Prepared {
+		tables, err := migrations.ForPool(env.Pool, migrations.DefaultSchema)
+		if err != nil {
+			return nil, err
+		}
+		if _, err := tables.Up(ctx); err != nil {
+			return nil, err
+		}
 	}
-	if _, err := tables.Up(ctx); err != nil {
-		return nil, err
+	if env.Task.SQL {
+		return drive.SQLSystem{Pool: env.Pool, Function: migrations.DefaultSchema + ".insert_job", Table: migrations.DefaultSchema + ".jobs"}, nil
 	}
 	client, err := engine.NewClient(env.Pool, engine.ClientConfig{})
 	if err != nil {
@@ -62,7 +78,7 @@ func open(ctx context.Context, env drive.Env) (drive.System, error) {
 	if _, err := client.Store().EnsureHistory(ctx); err != nil {
 		return nil, err
 	}
-	s := &system{env: env, client: client}
+	s := &system{env: env, client: client, padding: drive.NewPadding(env.Task.ArgsBytes)}
 	if env.Task.Variant == "coppice-no-history" {
 		s.options = append(s.options, tree.KeepFor(0))
 	}
@@ -71,7 +87,8 @@ func open(ctx context.Context, env drive.Env) (drive.System, error) {
 
 // leaf is a job without children.
 type leaf struct {
-	N int `json:"n"`
+	N    int    `json:"n"`
+	Text string `json:"text,omitempty"`
 }
 
 // Kind returns the job's kind.
@@ -86,7 +103,10 @@ type branch struct {
 func (branch) Kind() string { return "branch" }
 
 func (s *system) job(n int) *tree.Node {
-	node := tree.New(leaf{n}, s.options...)
+	node := tree.New(leaf{n, s.padding.Text(n)}, s.options...)
+	if s.env.Task.Dedup {
+		node = node.With(tree.Dedup(strconv.Itoa(n)))
+	}
 	if s.env.Task.Due > 0 {
 		node = node.With(tree.Delay(time.Duration(s.env.Task.Due * float64(time.Second))))
 	}
@@ -124,9 +144,12 @@ func (s *system) InsertTrees(ctx context.Context, roots []drive.Node) error {
 
 func (s *system) newTree(n drive.Node) *tree.Node {
 	if len(n.Children) == 0 {
-		return tree.New(leaf{n.N}, s.options...)
+		return tree.New(leaf{N: n.N}, s.options...)
 	}
 	node := tree.New(branch{n.N}, s.options...)
+	if s.fansOut() {
+		return node
+	}
 	if s.env.Task.Workload == wire.Restore {
 		node = node.With(tree.OnDead(tree.Proceed)) // so that it runs, and fails, after its children have died
 	}
@@ -135,6 +158,18 @@ func (s *system) newTree(n drive.Node) *tree.Node {
 	}
 	return node
 }
+
+// fansOut reports whether handlers add the children.
+func (s *system) fansOut() bool { return s.env.Task.FanOut && s.env.Task.Variant != whole }
+
+// Count returns the number of live jobs.
+func (s *system) Count(ctx context.Context) (n int, err error) {
+	err = s.env.Pool.QueryRow(ctx, "SELECT count(*) FROM "+migrations.DefaultSchema+".jobs").Scan(&n)
+	return n, err
+}
+
+// IsClaim recognizes the statements that give jobs a new claim.
+func (*system) IsClaim(sql string) bool { return strings.Contains(sql, "claim_seq = j.claim_seq + 1") }
 
 // Neither takes locks.
 const (

@@ -39,6 +39,15 @@ func (s *system) Work(ctx context.Context, h drive.Handler) (func(context.Contex
 		one := 1
 		return &one, nil
 	})
+	if s.fansOut() {
+		engine.MustWork(handlers, func(_ context.Context, job *engine.Job[branch]) (int, error) {
+			children := make([]*tree.Node, s.env.Task.Children)
+			for i := range children {
+				children[i] = s.job(job.Args.N + 1 + i)
+			}
+			return 0, engine.FanOut(children...)
+		})
+	}
 	engine.MustFinalize(handlers, func(ctx context.Context, job *engine.Job[branch], kids *engine.Children) (int, error) {
 		results, sum := 0, 0
 		for kid, err := range engine.Results[int](ctx, kids) {
@@ -62,7 +71,7 @@ func (s *system) Work(ctx context.Context, h drive.Handler) (func(context.Contex
 		})
 	}
 	if !h.FrontOnly {
-		queues[tree.DefaultQueue] = engine.QueueConfig{}
+		queues[tree.DefaultQueue] = engine.QueueConfig{MaxRunning: s.env.Task.Slots}
 	}
 	worker, err := engine.NewWorker(s.client, handlers, engine.WorkerConfig{Queues: queues})
 	if err != nil {

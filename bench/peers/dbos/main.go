@@ -27,7 +27,7 @@ func main() {
 		Variant: wire.Variant{
 			Name:     "dbos",
 			Settings: fmt.Sprintf("a queue without limits that is polled every %v; parents start their children when they run", poll),
-			Can:      map[string]int{wire.Flat: 1_700, wire.Trees: 500, wire.Steady: 1_000, wire.Latency: 1_000},
+			Can:      map[string]int{wire.Flat: 2_400, wire.Trees: 500, wire.Steady: 1_000, wire.Latency: 1_000},
 		},
 		Open: open,
 	}}})

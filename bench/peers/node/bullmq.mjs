@@ -44,7 +44,7 @@ await main("bullmq", [
     name: "bullmq",
     settings: "100 jobs at once",
     redis: true,
-    can: { flat: 15_000, trees: 4_000, steady: 8_000, latency: 5_000, restore: 50_000 },
+    can: { flat: 11_000, trees: 6_000, steady: 8_000, latency: 5_000, restore: 50_000 },
     open,
   },
 ]);

@@ -45,6 +45,9 @@ class Ledger {
   ran = 0;
   repeats = 0;
   wrong = 0; // parents that have not read exactly their children's results
+  first; // when the first job ran
+  target;
+  wake;
 
   fresh() {
     return new Ledger();
@@ -61,12 +64,15 @@ class Ledger {
       return;
     }
     this.seen[n] = 1;
-    this.ran++;
+    if (++this.ran === 1) this.first = performance.now();
+    if (this.ran === this.target) this.wake();
   }
 
   // reached returns when the given number of jobs have run. It fails after a minute without progress.
   async reached(jobs) {
-    for (let last = this.ran, moved = Date.now(); this.ran < jobs; await pause(1)) {
+    const { promise, resolve } = Promise.withResolvers();
+    [this.target, this.wake] = [jobs, resolve];
+    for (let last = this.ran, moved = Date.now(); this.ran < jobs; await Promise.race([promise, pause(1_000)])) {
       if (this.ran !== last) [last, moved] = [this.ran, Date.now()];
       if (Date.now() - moved > 60_000) throw new Error(`${this.ran} of ${jobs} jobs have run, and none for a minute`);
     }

@@ -7,11 +7,17 @@ import { main } from "./drive.mjs";
 const documented = { concurrentJobs: 24, maxPoolSize: 25 };
 const batching = { localQueue: { size: 500 }, completeJobBatchDelay: 0, failJobBatchDelay: 0 };
 
+// Like Coppice's check, it looks up the last job first, so that a scan does not delay the next check.
+const busySQL = `SELECT EXISTS (SELECT FROM graphile_worker._private_jobs
+    WHERE id = (SELECT pg_sequence_last_value(pg_get_serial_sequence('graphile_worker._private_jobs', 'id'))))
+  OR EXISTS (SELECT FROM graphile_worker._private_jobs) AS busy`;
+
 const open = (worker) => async (task) => {
-  const pool = new pg.Pool({ connectionString: task.database, max: 1 }); // for the check for remaining jobs
+  const pool = new pg.Pool({ connectionString: task.database, max: 1, idleTimeoutMillis: 0 }); // for the check for remaining jobs
   const preset = { extends: [WorkerPreset], worker: { ...worker, connectionString: task.database, logger: new Logger(() => () => {}) } };
   const utils = await makeWorkerUtils({ preset });
   await utils.migrate();
+  await pool.query(busySQL); // connects
   return {
     insert: (from, to) =>
       utils.addJobs(Array.from({ length: to - from }, (_, i) => ({ identifier: "noop", payload: { n: from + i } }))),
@@ -20,7 +26,7 @@ const open = (worker) => async (task) => {
       const runner = await run({ preset, taskList: { noop: async ({ n }) => handle(n) }, noHandleSignals: true });
       return () => runner.stop();
     },
-    busy: async () => (await pool.query("SELECT EXISTS (SELECT FROM graphile_worker.jobs) AS busy")).rows[0].busy,
+    busy: async () => (await pool.query(busySQL)).rows[0].busy,
   };
 };
 
@@ -28,13 +34,13 @@ await main("graphile-worker", [
   {
     name: "graphile-local",
     settings: "as on its performance page: 24 jobs at once, a local queue of 500, completions in batches",
-    can: { flat: 40_000, steady: 10_000 },
+    can: { flat: 35_000, steady: 10_000 },
     open: open({ ...documented, ...batching }),
   },
   {
     name: "graphile",
     settings: "24 jobs at once, without a local queue",
-    can: { flat: 4_000, latency: 1_500 },
+    can: { flat: 3_000, latency: 1_500 },
     open: open(documented),
   },
 ]);

@@ -5,9 +5,10 @@ import { main } from "./drive.mjs";
 const queue = "bench";
 // It fetches without a pause while batches are full. Otherwise it polls at its minimum interval as well as listening,
 // because finishing a job that others wait for sends no notification.
-const batches = { batchSize: 1_000, burstWhenBatchFull: true, pollingIntervalSeconds: 0.5, notifyPollingIntervalSeconds: 0.5 };
+const fetching = { batchSize: 1_000, burstWhenBatchFull: true, pollingIntervalSeconds: 0.5, notifyPollingIntervalSeconds: 0.5 };
 
-const open = async (task) => {
+const open = (localConcurrency) => async (task) => {
+  const batches = { ...fetching, localConcurrency };
   const boss = new PgBoss({ connectionString: task.database, max: task.connections, useListenNotify: true, flowIntervalSeconds: 1 });
   boss.on("error", (error) => process.stderr.write(`${error.stack}\n`));
   await boss.start();
@@ -78,7 +79,14 @@ await main("pg-boss", [
     settings: "batches of 1,000 without a pause while they are full, LISTEN, a partition of its own; " +
       "flows are resolved by a timer at its minimum of one second, so each level of parents waits for a tick, " +
       "which bounds its rates of trees",
-    can: { flat: 25_000, trees: 1_700, steady: 5_000, latency: 1_500, restore: 30_000 },
-    open,
+    can: { flat: 20_000, trees: 7_000, steady: 5_000, latency: 1_500, restore: 30_000 },
+    open: open(1),
+  },
+  {
+    name: "pgboss-parallel",
+    settings: "the same with localConcurrency 3, so that one batch is fetched while another is completed",
+    minor: true,
+    can: { flat: 25_000, steady: 5_000 },
+    open: open(3),
   },
 ]);

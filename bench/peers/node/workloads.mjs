@@ -43,15 +43,24 @@ async function insert({ system, task }, first = 0) {
   return task.jobs / seconds(began);
 }
 
+// maintain runs a statement such as ANALYZE, if the peer uses PostgreSQL.
+async function maintain({ task }, sql) {
+  if (!task.database) return;
+  const client = new pg.Client({ connectionString: task.database });
+  await client.connect();
+  await client.query(sql);
+  await client.end();
+}
+
 async function flat(r) {
   return drain(r, r.task.jobs, await insert(r));
 }
 
 async function drain(r, jobs, insertRate) {
+  await maintain(r, "ANALYZE");
   await r.mark("begin");
-  const began = performance.now();
   await r.system.work(handler(r));
-  const took = await settled(r, jobs, began);
+  const took = await settled(r, jobs, r.ledger.first ?? performance.now());
   await r.mark("end");
   return { jobs, seconds: took, values: { rate: jobs / took, insert_rate: insertRate, repeats: r.ledger.repeats } };
 }
@@ -92,8 +101,8 @@ async function trees(r) {
 
 async function steady(r) {
   await r.mark("begin");
-  const began = performance.now();
   await r.system.work(handler(r));
+  const began = performance.now();
   const perSecond = [];
   let last = 0;
   const watch = setInterval(() => {
@@ -138,12 +147,7 @@ async function burst(r) {
   } });
   await system.insertOne(0);
   await started.promise;
-  if (task.database) {
-    const client = new pg.Client({ connectionString: task.database });
-    await client.connect();
-    await client.query("VACUUM ANALYZE");
-    await client.end();
-  }
+  await maintain(r, "VACUUM ANALYZE");
   resume.resolve();
   for (let n = 1; n < warmUp; n++) await system.insertOne(n);
   await r.ledger.reached(warmUp);
@@ -178,12 +182,14 @@ async function latency(r) {
 async function restore(r) {
   const { system, task } = r;
   await insert(r);
+  await maintain(r, "ANALYZE");
   const stop = await system.work({ run: (n) => {
     r.ledger.mark(n);
     throw new Error("the benchmark has it die");
   } });
   await settled(r, task.jobs);
   await stop();
+  await maintain(r, "ANALYZE");
   await r.mark("begin");
   const began = performance.now();
   const restored = await system.restore();

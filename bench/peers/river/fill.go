@@ -12,9 +12,6 @@ const fillSQL = `INSERT INTO river_job (state, kind, queue, args, priority, max_
 // Fill adds the task's background rows.
 func (s *system) Fill(ctx context.Context) error {
 	task := s.env.Task
-	if task.History+task.Dead == 0 {
-		return nil
-	}
 	for state, rows := range map[string]int{"completed": task.History, "discarded": task.Dead} {
 		if _, err := s.env.Pool.Exec(ctx, fillSQL, state, rows); err != nil {
 			return fmt.Errorf("fill the table: %w", err)

@@ -1,4 +1,4 @@
-// Program river is River under measurement, at three settings and with hand-written trees.
+// Program river is River under measurement, at four settings and with hand-written trees.
 package main
 
 import (
@@ -21,6 +21,8 @@ func main() {
 		FetchCooldown: 2 * time.Millisecond, FetchPollInterval: 20 * time.Millisecond,
 		Queues: map[string]river.QueueConfig{river.QueueDefault: {MaxWorkers: 2_000}},
 	}
+	matched := documented
+	matched.FetchPollInterval = benchmark.FetchPollInterval
 	drive.Main(drive.Program{Module: "github.com/riverqueue/river", Variants: []drive.Variant{
 		{
 			Variant: wire.Variant{
@@ -35,9 +37,17 @@ func main() {
 			Variant: wire.Variant{
 				Name:     "river-documented",
 				Settings: "as its documentation advises for throughput: the minimum FetchCooldown of 1 ms; MaxWorkers 100",
-				Minor:    true, Can: map[string]int{wire.Flat: 10_000, wire.Latency: 1_500},
+				Minor:    true, Can: map[string]int{wire.Flat: 13_000, wire.Latency: 1_500},
 			},
 			Open: opener(documented),
+		},
+		{
+			Variant: wire.Variant{
+				Name: "river-matched", Minor: true,
+				Settings: "as many slots as Coppice, FetchCooldown 1 ms, FetchPollInterval 20 ms; " +
+					"a fan-out only inserts the children, and nothing waits for them or reads their results",
+			},
+			Open: opener(matched),
 		},
 		{
 			Variant: wire.Variant{
@@ -51,7 +61,7 @@ func main() {
 				Name: "river-hand", Connections: treeConnections,
 				Settings: "hand-written trees: children decrement their parent's counter in a table, without a transaction; " +
 					"a crash in between leaves the tree stuck",
-				Can: map[string]int{wire.Trees: 1_200, wire.Last: 1_000},
+				Can: map[string]int{wire.Trees: 2_000, wire.Last: 1_000},
 			},
 			Open: manualTreeOpener(benchmark, false),
 		},
@@ -59,7 +69,7 @@ func main() {
 			Variant: wire.Variant{
 				Name: "river-hand-tx", Connections: treeConnections,
 				Settings: "hand-written trees: the same in one transaction with the child's completion",
-				Can:      map[string]int{wire.Trees: 500, wire.Last: 500},
+				Can:      map[string]int{wire.Trees: 700, wire.Last: 500},
 			},
 			Open: manualTreeOpener(benchmark, true),
 		},

@@ -14,14 +14,18 @@ import (
 )
 
 type system struct {
-	env    drive.Env
-	config river.Config
-	client *river.Client[pgx.Tx] // for inserts; workers have their own
+	env     drive.Env
+	config  river.Config
+	client  *river.Client[pgx.Tx] // for inserts; workers have their own
+	padding drive.Padding
 }
 
 func opener(config river.Config) func(context.Context, drive.Env) (drive.System, error) {
 	return func(ctx context.Context, env drive.Env) (drive.System, error) {
 		config.Logger = slog.New(slog.DiscardHandler)
+		if env.Task.Slots > 0 {
+			config.Queues = map[string]river.QueueConfig{river.QueueDefault: {MaxWorkers: env.Task.Slots}}
+		}
 		migrator, err := rivermigrate.New(riverpgxv5.New(env.Pool), &rivermigrate.Config{Logger: config.Logger})
 		if err != nil {
 			return nil, err
@@ -35,13 +39,14 @@ func opener(config river.Config) func(context.Context, drive.Env) (drive.System,
 		if err != nil {
 			return nil, err
 		}
-		return &system{env: env, config: config, client: client}, nil
+		return &system{env: env, config: config, client: client, padding: drive.NewPadding(env.Task.ArgsBytes)}, nil
 	}
 }
 
 // noop is a job that does nothing.
 type noop struct {
-	N int `json:"n"`
+	N    int    `json:"n"`
+	Text string `json:"text,omitempty"`
 }
 
 // Kind returns the job's kind.
@@ -58,14 +63,18 @@ func (s *system) options() *river.InsertOpts {
 func (s *system) Insert(ctx context.Context, from, to int) error {
 	jobs := make([]river.InsertManyParams, 0, to-from)
 	for n := from; n < to; n++ {
-		jobs = append(jobs, river.InsertManyParams{Args: noop{n}, InsertOpts: s.options()})
+		jobs = append(jobs, river.InsertManyParams{Args: noop{n, s.padding.Text(n)}, InsertOpts: s.options()})
 	}
 	_, err := s.client.InsertManyFast(ctx, jobs)
 	return err
 }
 
 func (s *system) InsertOne(ctx context.Context, n int) error {
-	_, err := s.client.Insert(ctx, noop{n}, nil)
+	var options *river.InsertOpts
+	if s.env.Task.Dedup {
+		options = &river.InsertOpts{UniqueOpts: river.UniqueOpts{ByArgs: true}}
+	}
+	_, err := s.client.Insert(ctx, noop{N: n}, options)
 	return err
 }
 
@@ -73,6 +82,9 @@ func (s *system) Work(ctx context.Context, h drive.Handler) (func(context.Contex
 	config := s.config
 	config.Workers = river.NewWorkers()
 	river.AddWorker(config.Workers, river.WorkFunc(func(_ context.Context, job *river.Job[noop]) error { return h.Run(job.Args.N) }))
+	if s.env.Task.FanOut {
+		river.AddWorker(config.Workers, s.fanOut(h))
+	}
 	if h.Front != nil {
 		river.AddWorker(config.Workers, river.WorkFunc(func(_ context.Context, job *river.Job[frontJob]) error {
 			h.Front(job.Args.N)
@@ -94,9 +106,16 @@ func (s *system) Work(ctx context.Context, h drive.Handler) (func(context.Contex
 	return client.Stop, nil
 }
 
+// Count returns the number of unfinished jobs.
+func (s *system) Count(ctx context.Context) (n int, err error) {
+	err = s.env.Pool.QueryRow(ctx, "SELECT count(*) FROM river_job WHERE finalized_at IS NULL").Scan(&n)
+	return n, err
+}
+
+// Busy looks at the last job first, like Coppice's check, so that a scan does not delay the next check.
 func (s *system) Busy(ctx context.Context) (busy bool, err error) {
-	err = s.env.Pool.QueryRow(ctx, `SELECT EXISTS (SELECT FROM river_job
-		WHERE state IN ('available', 'running', 'retryable', 'scheduled', 'pending'))`).Scan(&busy)
+	err = s.env.Pool.QueryRow(ctx, `SELECT coalesce((SELECT finalized_at IS NULL FROM river_job ORDER BY id DESC LIMIT 1), false)
+		OR EXISTS (SELECT FROM river_job WHERE state IN ('available', 'running', 'retryable', 'scheduled', 'pending'))`).Scan(&busy)
 	return busy, err
 }
 

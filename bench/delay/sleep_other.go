@@ -1,0 +1,8 @@
+//go:build !linux
+
+package delay
+
+import "time"
+
+// newSleeper returns a function that sleeps.
+func newSleeper() (sleep func(time.Duration), release func()) { return time.Sleep, func() {} }
