@@ -18,7 +18,7 @@ func coppiceAnd(more ...string) []string { return append([]string{"coppice"}, mo
 func allCases(s size) []testCase {
 	return slices.Concat(
 		drains(s), production(s), bursts(s), latencies(s), restores(s), growth(s), workerCases(s), idleWorkers(s),
-		endurance(s), commands(),
+		endurance(s), withoutGo(s), commands(),
 	)
 }
 
@@ -37,7 +37,7 @@ func shortCases() []string {
 		"flat", "burst/flat", "burst/trees", "burst/groups", "burst/due", "steady/single", "trees/100", "latency/300", "last/30",
 		"restore/1", "restore/100", "outage/restored", "outage/control",
 		"growth/none", "growth/history", "workers/1", "workers/2", "endurance/snapshot", "commands/help", "commands/start",
-		"fanout/10", "handlers/10ms", "dedup", "groups", "idle/20",
+		"fanout/10", "handlers/10ms", "dedup", "groups", "idle/20", "remote", "sql/single", "import/keyed",
 	}
 }
 

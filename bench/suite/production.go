@@ -41,8 +41,8 @@ func production(s size) []testCase {
 		return add(fmt.Sprintf("args/%dk", kilobytes), "args", fmt.Sprintf("No-op jobs with %d KB of incompressible args", kilobytes),
 			wire.Rate, wire.Task{Workload: wire.Flat, Jobs: jobs, ArgsBytes: kilobytes << 10, Slots: 100})
 	}
-	compare(args(8), false, 4_000, 5_000)
-	compare(args(64), false, 700, 1_400)
+	compare(args(8), false, 5_500, 5_500)
+	compare(args(64), false, 1_000, 1_400)
 	compare(add("dedup", "dedup", "64 callers with a connection each insert single jobs with dedup keys", wire.Rate,
 		wire.Task{Workload: wire.Inserts, Seconds: float64(s.pick(1, 3)), Producers: 64, Connections: 64, Dedup: true}), true, 1, 1)
 	compare(add("groups", "groups", "No-op jobs in 8 busy groups", wire.Gap,
@@ -55,8 +55,8 @@ func idleWorkers(s size) []testCase {
 	var list []testCase
 	for _, n := range []int{1, 20, 200} {
 		c := add(fmt.Sprintf("idle/%d", n), "idle", fmt.Sprintf("workers: %d", n), wire.Transactions,
-			wire.Task{Workload: wire.Idle, Workers: n, Connections: 2, Seconds: float64(s.pick(1, 3))})
-		c.paces, c.Joint = map[string]int{"coppice": 1}, true
+			wire.Task{Workload: wire.Idle, Workers: n, Connections: 2, Seconds: float64(s.pick(1, 10))}) // a lease renewal each
+		c.paces, c.Joint, c.once = map[string]int{"coppice": 1}, true, true
 		if s != short { // which has only one of them
 			c.Base = "idle/1"
 		}

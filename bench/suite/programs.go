@@ -36,6 +36,7 @@ func programs() []program {
 		{name: "bare"},
 		{name: "river"},
 		{name: "graphile", node: true},
+		{name: "graphile-sql"},
 		{name: "pgboss", node: true},
 		{name: "bullmq", node: true},
 		{name: "asynq"},

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/coppicehq/coppice/bench/drive"
@@ -26,6 +27,9 @@ func (s *system) Measure(ctx context.Context) (*wire.Figures, error) {
 	defer os.RemoveAll(folder)                      //nolint:errcheck // the parent folder is removed too
 	if err := os.Chmod(folder, 0o755); err != nil { //nolint:gosec // the account that runs PostgreSQL needs access
 		return nil, err
+	}
+	if strings.HasPrefix(s.env.Task.Case, "import/") {
+		return s.importRows(ctx, folder)
 	}
 	binary := s.env.Task.Tools[wire.Command]
 	command := func(name string, args ...string) error {

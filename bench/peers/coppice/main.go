@@ -21,7 +21,7 @@ import (
 const whole = "coppice-whole"
 
 func main() {
-	drive.Main(drive.Program{Variants: []drive.Variant{
+	drive.Main(drive.Program{Variants: append([]drive.Variant{
 		{
 			Variant: wire.Variant{
 				Name: "coppice", Settings: "defaults: 100 handlers at once, finished jobs kept for a week, a reaper beside each worker",
@@ -45,7 +45,7 @@ func main() {
 			},
 			Open: open,
 		},
-	}})
+	}, remoteVariants()...)})
 }
 
 type system struct {
