@@ -14,6 +14,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/control"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/storetest"
 	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/internal/view"
@@ -51,12 +53,14 @@ func TestInvalidDocumentsNameTheFileAndTheLine(t *testing.T) {
 		{"a.json", "{\"kind\": \"a\",\n}", "a.json: invalid JSON at line 2, column 1: trailing comma"},
 		{"a", `{kind: a}`, "keys need double quotes"},
 		{"a.json", "[{\"kind\": \"a\"},\n{}]", "a.json:2: jobs[1].kind: is empty"},
+		{"a.yaml", "jobs: [{kind: a}]\nqueue: q", `a.yaml:2: queue: expected an object whose only field is "jobs"`},
+		{"a.yaml", "kind:a", "with a space after the colon"},
 		{"a.csv", "id,name\n1,a", "use --each"},
 		{"a.yaml", "", "the document is empty"},
 	} {
 		file := saveDocument(t, c.name, c.text)
 		newConsole(t).run("tree", "insert", file).fails(exitUsage, c.want)
-		if !strings.Contains(c.want, "jobs[") && c.name != "a.csv" {
+		if !strings.Contains(c.want, "jobs") && c.name != "a.csv" {
 			newConsole(t).run("schedule", "create", "s", "--cron", "@daily", "--job", "@"+file).fails(exitUsage, c.want)
 		}
 	}
@@ -194,6 +198,16 @@ func TestWaitExitsByTheOutcome(t *testing.T) {
 	require.Zero(t, f.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE queue = 'b'`))
 	f.cli("").run("dlq", "retry", "--tree", root, "-y").ok()
 	require.Equal(t, "4\n", f.cli("", f.complete("a", "2"), f.complete("root", "3"), f.complete("root", "4")).run("tree", "wait", root).ok())
+
+	// The suggested retry of a root that failed with its child restores both.
+	got = f.cli("kind: task\nqueue: root\non_dead: fail\nchildren: [{kind: task, queue: a}]", f.kill("a"), func() {
+		_, err := control.Cascade(t.Context(), pgdb.Of(f.Store), tree.ID(f.QueryInt(`SELECT max(root_id) FROM coppice.jobs`)))
+		require.NoError(t, err)
+	}).run("tree", "insert", "-", "--wait", "--timeout", "1m")
+	got.fails(exitFailed, "the disk is full")
+	_, retry, _ := strings.Cut(got.err, "to retry it, run coppice ")
+	f.cli("").run(append(strings.Fields(retry), "-y")...).ok()
+	require.Equal(t, "2\n", f.cli("", f.complete("a", "1"), f.complete("root", "2")).run("tree", "wait", f.last(), "--timeout", "1m").ok())
 
 	got = f.cli("- {kind: task, queue: a}\n- {kind: task, queue: b}", f.complete("b", "5"), f.kill("a")).run("tree", "insert", "-", "--wait")
 	got.fails(exitFailed, "is dead")

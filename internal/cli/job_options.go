@@ -181,7 +181,7 @@ func (f *jobFlags) usage(cmd *cobra.Command, err error) error {
 			name = o.name
 		}
 		if strings.Contains(o.field, "_") {
-			words = append(words, " "+o.field, " --"+f.prefix+o.name)
+			words = append(words, " "+o.field, " --"+f.prefix+o.name, "("+o.field, "(--"+f.prefix+o.name)
 		}
 	}
 	return usage(cmd, "--%s%s: %s", f.prefix, name, strings.NewReplacer(words...).Replace(invalid.Problem))

@@ -42,8 +42,10 @@ func listNodes(data []byte) (nodes []*tree.Node, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(jobs) == 0 {
-		return nil, malformedList()
+	if len(jobs) == 0 && isArray(data) {
+		return nil, &Error{Problem: "expected at least one job"}
+	} else if len(jobs) == 0 {
+		return nil, malformedList("")
 	}
 	for i, job := range jobs {
 		node, err := job.node(position{i})
@@ -55,26 +57,27 @@ func listNodes(data []byte) (nodes []*tree.Node, err error) {
 	return nodes, nil
 }
 
-func malformedList() error {
-	return &Error{Problem: `expected an object whose only field is "jobs", with at least one job`}
+func malformedList(field string) error {
+	return &Error{Path: tree.Clip(field, 60), Problem: `expected an object whose only field is "jobs", with at least one job`}
 }
 
 // list reads the object form of a list.
 func (p *parser) list() (jobs []*Job, err error) {
 	if token, _ := p.decoder.Token(); token != json.Delim('{') {
-		return nil, malformedList()
+		return nil, malformedList("")
 	}
-	for seen := map[json.Token]bool{}; p.decoder.More() && err == nil; {
-		name, _ := p.decoder.Token()
+	for seen := map[string]bool{}; p.decoder.More() && err == nil; {
+		token, _ := p.decoder.Token()
+		name, _ := token.(string)
 		switch {
 		case seen[name]:
-			err = malformedList()
+			err = malformedList(name)
 		case name == "jobs":
 			jobs, err = p.children()
 		case name == "$schema":
 			err = p.value("$schema", reflect.ValueOf(new(string)).Elem())
 		default:
-			err = malformedList()
+			err = malformedList(name)
 		}
 		seen[name] = true
 	}

@@ -29,6 +29,8 @@ func (c *converter) scalar(n *yaml.Node, isText bool) error {
 	switch word := wordOf(text); {
 	case tag == "!!str", tag == "" && n.Style&quotedStyles != 0:
 		c.text(text)
+	case strings.Contains(text, ":\u00a0"):
+		return c.errorf(n.Line, nonBreakingSpace)
 	case word == "null" && (tag == "" || tag == "!!null"):
 		c.out.WriteString(word)
 	case isText && tag == "":

@@ -27,6 +27,8 @@ func parse(text string) (documents []*yaml.Node, _ error) {
 	}
 }
 
+const nonBreakingSpace = "a non-breaking space is in the indentation or after a colon; replace it with a plain one, or add quotes"
+
 var errorPrefix = regexp.MustCompile(`^yaml: (line \d+: )?`)
 
 // syntaxError explains why a text does not parse. The parser names the line on which the enclosing block begins, or none,
@@ -43,11 +45,11 @@ func syntaxError(text string) *Error {
 	want := failure(lines)
 	i := sort.Search(len(lines)-1, func(i int) bool { return failure(lines[:i+1]) == want })
 	problem := errorPrefix.ReplaceAllString(want, "")
-	return &Error{Line: i + 1, Problem: "invalid YAML: " + syntaxCause(problem, lines[i])}
+	return &Error{Line: i + 1, Problem: "invalid YAML: " + syntaxCause(problem, lines[max(i-1, 0)], lines[i])}
 }
 
 // syntaxCause names the usual mistakes. For any other it returns the parser's message.
-func syntaxCause(problem, line string) string {
+func syntaxCause(problem, previous, line string) string {
 	content := strings.TrimLeft(line, " \t-")
 	has := func(words string) bool { return strings.Contains(problem, words) }
 	switch {
@@ -55,8 +57,8 @@ func syntaxCause(problem, line string) string {
 		return "indent with spaces, not tabs"
 	case strings.HasPrefix(content, "```"):
 		return "remove the Markdown code fence"
-	case strings.HasPrefix(content, "\u00a0"):
-		return "the line is indented with non-breaking spaces; replace them with plain ones"
+	case strings.HasPrefix(content, "\u00a0"), strings.Contains(previous+line, ":\u00a0"):
+		return nonBreakingSpace
 	case has("escape"), has("hexdecimal"):
 		return problem + `; for a text with backslashes, use single quotes`
 	case has("unexpected end of stream"), has("unexpected document indicator"):

@@ -66,7 +66,9 @@ func ToJSON(text string, limit int) ([]byte, error) {
 	c := &converter{limit: limit, line: 1, open: map[*yaml.Node]bool{}, fields: map[reflect.Type]map[string]reflect.Type{}}
 	c.encoder = json.NewEncoder(&c.out)
 	c.encoder.SetEscapeHTML(false)
-	if root.Kind == yaml.SequenceNode {
+	if root.Kind == yaml.ScalarNode {
+		return nil, c.errorf(root.Line, `expected a job such as "kind: report", with a space after the colon, or a list of jobs`)
+	} else if root.Kind == yaml.SequenceNode {
 		c.path = []string{".jobs"}
 	}
 	if err := c.value(root, reflect.TypeFor[anyDocument]()); err != nil {
@@ -233,6 +235,8 @@ func (c *converter) takeKeys(n *yaml.Node, taken map[string]bool) (map[string]bo
 			return nil, c.errorf(key.Line, "a key must be text, not a list or a mapping; if this is text such as {{ name }}, put it in quotes")
 		case key.Style&yaml.TaggedStyle != 0 && key.Tag != "!!str" && !isMerge(key):
 			return nil, c.errorf(key.Line, "a key must be text, not %s", tree.Clip(key.Tag, 60))
+		case key.Style&quotedStyles == 0 && strings.HasPrefix(name, "\u00a0"):
+			return nil, c.errorf(key.Line, nonBreakingSpace)
 		case lines[name] != 0 && isMerge(key):
 			return nil, c.errorf(key.Line, "<< is given more than once; to merge several mappings, write <<: [*a, *b]")
 		case lines[name] != 0:

@@ -77,6 +77,8 @@ func TestErrorsNameTheLineThePathAndTheCause(t *testing.T) {
 		"1: a\n    \"1\": b":       `line 7: children[1].args.1: given more than once, first on line 6`,
 		"x: &x [*x]":               `the alias *x is inside its own anchor`,
 		"x: &x {<<: *x}":           `the alias *x is inside its own anchor`,
+		"x:\u00a01":                "line 6: children[1].args: a non-breaking space",
+		"\u00a0x: 1":               "line 6: children[1].args: a non-breaking space",
 		"<<: 7":                    `line 6: children[1].args: << merges a mapping`,
 		"x: 1\n\ty: 2":             `line 7: invalid YAML: indent with spaces, not tabs`,
 		"x: 1\n    y: 2\n   z: 3":  `line 8: invalid YAML: did not find expected key; check the indentation`,
