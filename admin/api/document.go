@@ -30,7 +30,8 @@ func (bufferedBody) Close() error { return nil }
 // withLine adds the line of the body to a problem with a job's document.
 func (c *call) withLine(p *problem) *problem {
 	body, buffered := c.request.Body.(bufferedBody)
-	if !buffered || len(p.Errors) != 1 || p.Type != problemPrefix+string(problemInvalidJob) && p.Type != problemPrefix+string(problemDuplicate) {
+	t := problemType(strings.TrimPrefix(p.Type, problemPrefix))
+	if !buffered || len(p.Errors) != 1 || t != problemInvalidJob && t != problemDuplicate {
 		return p
 	}
 	if path, ok := strings.CutPrefix(p.Errors[0].Location, "body"); ok {

@@ -190,7 +190,8 @@ func TestWaitExitsByTheOutcome(t *testing.T) {
 	require.Equal(t, "unknown", readJSON[view.JobOutcome](forgetful.run(job("a", "--json")...)).Outcome)
 
 	// The wait lasts until the other branch has run, and continues after a retry.
-	const branches = "kind: task\nqueue: root\nchildren: [{kind: task, queue: root, children: [{kind: task, queue: a}]}, {kind: task, queue: b}]"
+	const branches = "kind: task\nqueue: root\n" +
+		"children: [{kind: task, queue: root, children: [{kind: task, queue: a}]}, {kind: task, queue: b}]"
 	got := f.cli(branches, f.kill("a"), f.complete("b", "1")).run("tree", "insert", "-", "--wait")
 	root := f.last()
 	got.fails(exitFailed, "the disk is full; to continue, run coppice dlq retry --tree "+root)

@@ -47,7 +47,10 @@ var leafOptions = []jobOption{
 	{"priority", "priority", "int", "lower values run first", wholeNumber(func(j *treedoc.Job) *int { return &j.Priority })},
 	{"delay", "delay", "duration", "time until it is due, e.g. 90m", plainText(func(j *treedoc.Job) *treedoc.Duration { return &j.Delay })},
 	{"run-at", "run_at", "time", "when it is due, e.g. 2026-01-31T15:04:05Z", plainText(func(j *treedoc.Job) *string { return &j.RunAt })},
-	{"group", "group", "string", "jobs of a group run one at a time, in order", optionalText(func(j *treedoc.Job) **string { return &j.Group })},
+	{
+		"group", "group", "string", "jobs of a group run one at a time, in order",
+		optionalText(func(j *treedoc.Job) **string { return &j.Group }),
+	},
 	{"limit-key", "limit", "string", "key whose limits apply", optionalText(func(j *treedoc.Job) **string { return &j.Limit })},
 	{"max-attempts", "max_attempts", "int", "attempts before it is dead (default 10)", wholeNumber(func(j *treedoc.Job) *int {
 		j.MaxAttempts = new(int)
@@ -57,7 +60,10 @@ var leafOptions = []jobOption{
 		"attempt-timeout", "timeout", "duration", `time limit of one attempt, or "none"`,
 		plainText(func(j *treedoc.Job) *treedoc.Duration { return &j.Timeout }),
 	},
-	{"max-age", "max_age", "duration", "how long it may be retried", plainText(func(j *treedoc.Job) *treedoc.Duration { return &j.MaxAge })},
+	{
+		"max-age", "max_age", "duration", "how long it may be retried",
+		plainText(func(j *treedoc.Job) *treedoc.Duration { return &j.MaxAge }),
+	},
 	{
 		"deadline", "deadline", "duration", "cancel it if it has not ended after this long",
 		plainText(func(j *treedoc.Job) *treedoc.Duration { return &j.Deadline }),
@@ -66,14 +72,20 @@ var leafOptions = []jobOption{
 		"on-lost", "on_lost", "string", "if its worker dies: retry or dead_letter",
 		plainText(func(j *treedoc.Job) *tree.LostPolicy { return &j.OnLost }),
 	},
-	{"dedup-key", "dedup_key", "string", "key that only one live job can hold", optionalText(func(j *treedoc.Job) **string { return &j.DedupKey })},
+	{
+		"dedup-key", "dedup_key", "string", "key that only one live job can hold",
+		optionalText(func(j *treedoc.Job) **string { return &j.DedupKey }),
+	},
 	{
 		"on-duplicate", "on_duplicate", "string", "if the key is held: ignore or replace",
 		plainText(func(j *treedoc.Job) *tree.DuplicatePolicy { return &j.OnDuplicate }),
 	},
 	{"subject", "subject", "string", "who waits for it, e.g. user:42", optionalText(func(j *treedoc.Job) **string { return &j.Subject })},
 	{"origin", "origin", "string", "where it comes from", optionalText(func(j *treedoc.Job) **string { return &j.Origin })},
-	{"keep-for", "keep_for", "duration", "how long it stays in the history", plainText(func(j *treedoc.Job) *treedoc.Duration { return &j.KeepFor })},
+	{
+		"keep-for", "keep_for", "duration", "how long it stays in the history",
+		plainText(func(j *treedoc.Job) *treedoc.Duration { return &j.KeepFor }),
+	},
 	{"tag", "tags", "string", "tag (repeatable)", func(j *treedoc.Job, text string) error {
 		j.Tags = append(j.Tags, text)
 		return nil
@@ -93,14 +105,20 @@ var leafOptions = []jobOption{
 
 // parentOptions apply to a root that has children, or fans out.
 var parentOptions = []jobOption{
-	{"max-running", "max_running", "int", "how many jobs of its tree may run at once", wholeNumber(func(j *treedoc.Job) *int { return &j.MaxRunning })},
+	{
+		"max-running", "max_running", "int", "how many jobs of its tree may run at once",
+		wholeNumber(func(j *treedoc.Job) *int { return &j.MaxRunning }),
+	},
 	{
 		"on-dead", "on_dead", "string", "if a child dies: wait, proceed or fail",
 		plainText(func(j *treedoc.Job) *tree.DeadPolicy { return &j.OnDead }),
 	},
-	{"tolerate", "tolerate", "int", "how many dead children count as settled", wholeNumber(func(j *treedoc.Job) *int { return &j.Tolerate })},
-	{"tolerate-ratio", "tolerate_ratio", "share", "share of children that may be dead, e.g. 5%", func(j *treedoc.Job, text string) (err error) {
-		j.TolerateRatio, err = input.Share(text)
+	{
+		"tolerate", "tolerate", "int", "how many dead children count as settled",
+		wholeNumber(func(j *treedoc.Job) *int { return &j.Tolerate }),
+	},
+	{"tolerate-ratio", "tolerate_ratio", "share", "share of children that may be dead, e.g. 5%", func(j *treedoc.Job, s string) (err error) {
+		j.TolerateRatio, err = input.Share(s)
 		return err
 	}},
 }

@@ -35,7 +35,8 @@ func TestSchemaIsCurrent(t *testing.T) {
 // schema's description leaves to the insert.
 func samples() map[string][]string {
 	name := func(limit int) []string {
-		return []string{`"a"`, `"007"`, `"木 b"`, `""`, `" "`, `"a\u0000"`, `"` + strings.Repeat("x", limit) + `"`, `"` + strings.Repeat("x", limit+1) + `"`}
+		longest := `"` + strings.Repeat("x", limit)
+		return []string{`"a"`, `"007"`, `"木 b"`, `""`, `" "`, `"a\u0000"`, longest + `"`, longest + `x"`}
 	}
 	between := func(low, high int) []string { return strings.Fields(fmt.Sprint(low, high, low-1, high+1, 1.5)) }
 	each := func(format string, values ...string) (out []string) {
