@@ -229,7 +229,7 @@ func (a *App) runImport(ctx context.Context, client *engine.Client, im *importer
 		err = fmt.Errorf("%w; tree %d has only unchanged rows, and stays open; restore the file and run the same command again, "+
 			"or run coppice tree cancel %d", err, im.ID, im.ID)
 	default:
-		a.hint("the import into tree %d has stopped; to continue it, run the same command again within %s", im.ID, human.Duration(im.Open))
+		a.hint("the import into tree %d has stopped; to continue it, run the same command again", im.ID)
 	}
 	return inserted, err
 }
