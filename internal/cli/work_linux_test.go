@@ -72,7 +72,7 @@ func (w *workerProcess) requireNoFiles() {
 	}, time.Minute, 10*time.Millisecond)
 }
 
-func TestNoProcessOutlivesItsJobOrItsWorker(t *testing.T) {
+func TestNoProcessOutlivesItsJobOrItsWorker(t *testing.T) { //nolint:tparallel // the subtests share a fixture
 	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
@@ -129,7 +129,8 @@ func TestNoProcessOutlivesItsJobOrItsWorker(t *testing.T) {
 		w.requireNoFiles()
 	})
 	t.Run("no secrets", func(t *testing.T) {
-		w, _ := start(t, `ready; env >&9; cat /proc/$PPID/cmdline /proc/$PPID/environ >&9; ls -ld "${COPPICE_OUTCOME_FILE%/*}" >&9`, "--until-idle")
+		w, _ := start(t, `ready; env >&9; cat /proc/$PPID/cmdline /proc/$PPID/environ >&9
+			ls -ld "${COPPICE_OUTCOME_FILE%/*}" >&9`, "--until-idle")
 		seen := w.rest()
 		assert.Contains(t, seen, "PLAIN=inherited")
 		assert.Contains(t, seen, "drwx------")

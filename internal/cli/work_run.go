@@ -43,7 +43,7 @@ type workRun struct {
 func (a *App) work(ctx context.Context, config *workconfig.Config, f *workFlags) error {
 	a.Err = &lockedWriter{w: a.Err}
 	r := &workRun{
-		App: a, config: config, logger: slog.New(slog.NewTextHandler(a.Err, nil)), handlers: engine.NewRegistry(),
+		App: a, config: config, logger: workLogger(a.Err), handlers: engine.NewRegistry(),
 		scope: backlog.Scope{Kinds: kindNames(config), Queues: slices.Sorted(maps.Keys(config.Queues))},
 	}
 	if err := r.connectForJobs(ctx); err != nil {
@@ -73,6 +73,16 @@ func (a *App) work(ctx context.Context, config *workconfig.Config, f *workFlags)
 		return r.runUntilIdle(ctx, f.dueWithin)
 	}
 	return r.run(ctx, "; press Ctrl-C to stop", func(ctx context.Context) error { <-ctx.Done(); return nil })
+}
+
+// workLogger shortens errors, which may hold kilobytes of a program's standard error. The job has the whole text.
+func workLogger(w io.Writer) *slog.Logger {
+	return slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{ReplaceAttr: func(_ []string, attr slog.Attr) slog.Attr {
+		if attr.Key == "error" {
+			attr.Value = slog.StringValue(tree.CleanText(attr.Value.String(), 600))
+		}
+		return attr
+	}}))
 }
 
 // connectForJobs connects with the keys of the environment, and with a pool that is large enough for a service.

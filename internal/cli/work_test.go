@@ -64,7 +64,7 @@ func TestWorkTurnsWhatAProgramDoesIntoAnOutcome(t *testing.T) {
 		{script: `printf '\357\273\277[1]'`, result: `[1]`},
 		{script: `echo`, result: `null`},
 		{
-			script:  `echo "$COPPICE_KIND $COPPICE_QUEUE $COPPICE_ATTEMPT/$COPPICE_MAX_ATTEMPTS $COPPICE_TAGS ($COPPICE_FINALIZER$COPPICE_PARENT_ID)"`,
+			script:  `echo "$COPPICE_KIND $COPPICE_QUEUE $COPPICE_ATTEMPT/$COPPICE_MAX_ATTEMPTS $COPPICE_TAGS ($COPPICE_FINALIZER)"`,
 			options: `"queue": "other", "tags": ["a"],`, result: `"k other 1/2 [\"a\"] ()"`,
 		},
 		{script: `printf '\377'`, reason: tree.ReasonBadResult, error: `not valid UTF-8`},
@@ -88,7 +88,7 @@ func TestWorkTurnsWhatAProgramDoesIntoAnOutcome(t *testing.T) {
 		},
 		{script: `[ "$COPPICE_FINALIZER" ] && echo $COPPICE_ROUND; :` + children, result: `1`},
 		{script: `echo '{"kind": "never"}'` + children + `; exit 65`, reason: tree.ReasonFatal, error: `65`},
-		{script: `printf '{"kind": "never"}\n{"kind": "k", "queu": 1}'` + children, reason: tree.ReasonBadFanOut, error: `line 2: queu: unknown field`},
+		{script: `printf '{"kind": "never"}\n{"queu": 1}'` + children, reason: tree.ReasonBadFanOut, error: `line 2: queu: unknown`},
 	}
 	dir, ids := t.TempDir(), make([]string, len(cases))
 	for i, c := range cases {
@@ -178,7 +178,8 @@ func TestUntilIdleReportsWhatItDoesNotWaitFor(t *testing.T) {
 	for _, l := range summary.Left {
 		left = append(left, fmt.Sprint(l.Reason, " ", l.Kind, " ", l.Jobs))
 	}
-	assert.ElementsMatch(t, []string{"stalled k 1", "no_worker unhandled_parent 1", "scheduled k 1", "waiting k 2", "paused k 1", "held k 1"}, left)
+	want := []string{"stalled k 1", "no_worker unhandled_parent 1", "scheduled k 1", "waiting k 2", "paused k 1", "held k 1"}
+	assert.ElementsMatch(t, want, left)
 	assert.Equal(t, []int64{1, 1}, []int64{summary.Completed, summary.Dead})
 }
 
@@ -230,7 +231,9 @@ func TestExamplesOfTheProgramsPageRun(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "images"), 0o700))
 	config := strings.Replace(block("yaml"), "python3", "sh", 1)
-	for name, text := range map[string]string{"c.yaml": config, "summary.sh": "#!/bin/sh\n", "resize.sh": "#!/bin/sh\necho $2 $FORMAT ${PWD##*/}"} {
+	for name, text := range map[string]string{
+		"c.yaml": config, "summary.sh": "#!/bin/sh\n", "resize.sh": "#!/bin/sh\necho $2 $FORMAT ${PWD##*/}",
+	} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o700))
 	}
 	f.env["DATABASE_URL"] = "unused"

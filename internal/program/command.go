@@ -89,7 +89,7 @@ func checkInterpreter(path string) error {
 	}
 	file, err := os.Open(path) //nolint:gosec // G304: the user names the program
 	if err != nil {
-		return nil //nolint:nilerr // a binary need not be readable
+		return nil // a binary need not be readable
 	}
 	defer func() { _ = file.Close() }()
 	start := make([]byte, 256)

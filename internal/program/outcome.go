@@ -112,7 +112,8 @@ func (a *attempt) chosenOutcome(status string) error {
 			return engine.Snooze(delay)
 		}
 	}
-	return engine.Fatal(fmt.Errorf(`COPPICE_OUTCOME_FILE: %w; write "retry [DELAY]", "snooze DELAY", "fatal [REASON]" or "cancel [REASON]"`, err))
+	const forms = `"retry [DELAY]", "snooze DELAY", "fatal [REASON]" or "cancel [REASON]"`
+	return engine.Fatal(fmt.Errorf("COPPICE_OUTCOME_FILE: %w; write %s", err, forms))
 }
 
 // readFile reads a text file that the program may have written.

@@ -148,8 +148,8 @@ func parseProgress(line string, isObject bool) (p progress, err error) {
 		*p.Fraction, err = input.Share(line)
 	}
 	if err != nil || p.Fraction != nil && !(*p.Fraction >= 0 && *p.Fraction <= 1) { // written so that NaN fails
-		return p, fmt.Errorf(`expected a line such as 0.25, 25%%, 1/4 or {"progress": 0.25, "checkpoint": ...}, with a checkpoint of at most %d bytes`,
-			tree.MaxCheckpointBytes)
+		const forms = `0.25, 25%, 1/4 or {"progress": 0.25, "checkpoint": ...}`
+		return p, fmt.Errorf("expected a line such as %s, with a checkpoint of at most %d bytes", forms, tree.MaxCheckpointBytes)
 	}
 	return p, nil
 }

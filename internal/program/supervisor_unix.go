@@ -55,7 +55,7 @@ func Supervise() {
 			s.run(o)
 		}
 	}
-	_ = os.RemoveAll(os.Args[1])
+	_ = os.RemoveAll(os.Args[1]) //nolint:gosec // G703: the worker created it for this supervisor
 	os.Exit(0)
 }
 
@@ -110,7 +110,7 @@ func (s *supervisor) run(o *order) {
 		_ = syscall.SetNonblock(fd, false)
 		attr.Files = append(attr.Files, uintptr(fd))
 	}
-	pid, err := syscall.ForkExec(o.Path, o.Args, attr)
+	pid, err := syscall.ForkExec(o.Path, o.Args, attr) //nolint:gosec // G204: the user names the program
 	for _, fd := range o.streams {
 		_ = syscall.Close(fd)
 	}

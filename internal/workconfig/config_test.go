@@ -64,6 +64,7 @@ func TestConfigErrorsNameTheLineAndTheField(t *testing.T) {
 	const k = "kinds:\n  k:\n    command: [sh]\n    "
 	for text, want := range map[string]string{
 		"":                                    "the file is empty",
+		"```yaml\nkinds: {}":                  "code fence",
 		"kinds: {}":                           `line 1: "kinds" must have at least one kind`,
 		"kinds:\n\tk: {}":                     "not tabs",
 		"kinds:\n  k:\n    timeout: 1s":       `line 2: kinds.k: needs "command" or "webhook"`,

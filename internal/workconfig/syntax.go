@@ -30,10 +30,8 @@ func parseSyntax(text string, mustBeJSON bool) (*yaml.Node, error) {
 			return nil, errors.New("the file is empty; expected an object with kinds")
 		case errors.Is(err, io.EOF):
 			return root, nil
-		case err != nil && strings.Contains("\n"+text, "\n\t"):
-			return nil, fmt.Errorf("%s; indent YAML with spaces, not tabs", strings.TrimPrefix(err.Error(), "yaml: "))
 		case err != nil:
-			return nil, errors.New(strings.TrimPrefix(err.Error(), "yaml: "))
+			return nil, yamlError(text, err)
 		case len(document.Content) == 0 || value{node: document.Content[0]}.isNull():
 		case root != nil:
 			return nil, fmt.Errorf("line %d: a second document; the file must have one", document.Content[0].Line)
@@ -41,6 +39,20 @@ func parseSyntax(text string, mustBeJSON bool) (*yaml.Node, error) {
 			root = document.Content[0]
 		}
 	}
+}
+
+// yamlError adds the usual causes, which are hard to see, to an error of the parser.
+func yamlError(text string, err error) error {
+	message := strings.TrimPrefix(err.Error(), "yaml: ")
+	switch {
+	case strings.Contains("\n"+text, "\n```"):
+		message += "; remove the Markdown code fence"
+	case strings.Contains("\n"+text, "\n\t"):
+		message += "; indent YAML with spaces, not tabs"
+	case strings.Contains(text, "\u00a0"):
+		message += "; replace the non-breaking spaces (U+00A0) with plain ones"
+	}
+	return errors.New(message)
 }
 
 // jsonReader converts valid JSON to YAML nodes.

@@ -142,7 +142,7 @@ func parsed[T any](into *T, parse func(string) (T, error)) func(value) error {
 }
 
 // integer returns a function for [fields] that stores a whole number from low to high.
-func integer(into *int, low, high int64) func(value) error {
+func integer(into *int, low, high int64) func(value) error { //nolint:unparam // callers state both bounds
 	return parsed(into, func(text string) (int, error) {
 		n, err := input.Int(text)
 		if err == nil && (n < low || n > high) {

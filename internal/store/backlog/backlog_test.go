@@ -26,7 +26,8 @@ func TestWorkerWaitsOnlyForJobsThatCanGiveItWork(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(func() { testcheck.AssertInvariants(t, st) })
 	db := pgdb.Of(st)
-	_, _, err = lease.Register(t.Context(), db, lease.WorkerInfo{Name: "w", Queues: []string{"q"}, Kinds: []string{"served"}, Lease: time.Hour})
+	other := lease.WorkerInfo{Name: "w", Queues: []string{"q"}, Kinds: []string{"served"}, Lease: time.Hour}
+	_, _, err = lease.Register(t.Context(), db, other)
 	require.NoError(t, err)
 	exec := func(sql string) {
 		_, err := tdb.Pool.Exec(t.Context(), strings.ReplaceAll(sql, "jobs", tdb.Schema+".jobs"))
