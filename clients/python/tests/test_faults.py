@@ -65,7 +65,7 @@ class FaultsTest(Case):
     def test_handlers_are_interrupted_when_heartbeats_fail_for_a_lease(self):
         events = queue.SimpleQueue()
         id = self.insert()
-        self.start(self.worker(lambda job: (events.put("started"), events.put(job.interrupted.wait(PATIENCE)), "late")[2], lease=2))
+        self.start(self.worker(lambda job: (events.put("started"), events.put(job.interrupted.wait(PATIENCE)), "late")[2], lease=4))
         events.get(timeout=PATIENCE)
         control("kill")
         try:

@@ -67,7 +67,7 @@ test("handlers are interrupted when heartbeats fail for a lease", async (t) => {
   const { insert, start, wait, worker } = setUp(t);
   const id = await insert();
   const events: string[] = [];
-  start(worker(interruptible(events), { lease: 2 }));
+  start(worker(interruptible(events), { lease: 4 }));
   await eventually(() => events.includes("started"));
   await control("kill");
   await eventually(() => events.includes("interrupted")).finally(() => control("start"));
