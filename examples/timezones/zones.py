@@ -1,5 +1,9 @@
 """Counts the time zones of each hemisphere, with a job for each row of zones.csv."""
-import collections, json, os, sys
+
+import collections
+import json
+import os
+import sys
 
 if os.environ["COPPICE_FINALIZER"]:  # the parent, after all rows
     with open(os.environ["COPPICE_RESULTS_FILE"]) as results:
