@@ -110,6 +110,7 @@ const (
 	HistoryDefault = integrity.HistoryDefault // the history has a default partition
 	HistoryDay     = integrity.HistoryDay     // only a purge drops a history partition
 	ScheduleRuns   = integrity.ScheduleRuns   // a schedule handles each tick once
+	RemoteQueue    = integrity.RemoteQueue    // a remote worker runs only jobs of its queues
 )
 
 // Repaired is the result of repairing one invariant. Fields:

@@ -19,3 +19,6 @@ func Listeners(handler http.Handler) int {
 func SetPollInterval(handler http.Handler, d time.Duration) {
 	handler.(*server).work.PollInterval = d
 }
+
+// SleepingClaims returns how many claims wait for a job.
+func SleepingClaims(handler http.Handler) int { return handler.(*server).work.Sleeping() }

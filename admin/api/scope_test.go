@@ -88,7 +88,7 @@ func TestNoRouteLetsACallerOutOfItsQueues(t *testing.T) { //nolint:tparallel // 
 		if got.status < 300 {
 			assert.NotContains(got.t, got.body, "payroll", request)
 		}
-		if strings.Contains(request, "/payroll") {
+		if strings.Contains(request, "/payroll") && !strings.Contains(request, "/workers/") {
 			assert.Equal(got.t, http.StatusForbidden, got.status, request)
 		}
 	}
@@ -105,6 +105,9 @@ func TestNoRouteLetsACallerOutOfItsQueues(t *testing.T) { //nolint:tparallel // 
 	})
 
 	for _, route := range documentedRoutes(t) {
+		if slices.Contains(route.Roles, api.RoleWorker) && strings.HasPrefix(route.path, "/workers") {
+			continue // they need a worker and a claim: see TestRemoteWorkers
+		}
 		t.Run(route.ID, func(t *testing.T) {
 			f := admin.in(t).as(api.RoleAdmin, "mail")
 			understood := false

@@ -169,7 +169,7 @@ func claimJobs(ctx context.Context, c *call, in *claimInput) (view.Claimed, erro
 		return view.Claimed{}, err
 	}
 	limit := min(*cmp.Or(in.Body.Limit, new(1)), work.MaxBatch)
-	return c.server.work.Claim(ctx, w, in.Body.Cursor, limit, c.allowWait(min(wait, work.MaxWait)))
+	return c.server.work.Claim(ctx, w, in.Body.Cursor, limit, c.allowWait(min(max(wait, 0), work.MaxWait)))
 }
 
 // allowWait postpones the answer's deadline by wait. If a middleware prevents that, it returns a wait within the server's.

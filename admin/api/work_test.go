@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/engine/encryption"
 	"github.com/coppicehq/coppice/internal/storetest"
 	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -220,6 +221,12 @@ func TestRemoteWorkers(t *testing.T) {
 		bob.identity.Actor = "bob"
 		bob.do(http.MethodDelete, "/workers/"+w.Worker, nil).requireProblem(403, "forbidden")
 		f.RequireState(tree.Running, id)
+
+		f.Exec(`UPDATE coppice.workers SET queues = '{other}' WHERE id = $1`, w.ID)
+		defer f.Exec(`UPDATE coppice.workers SET queues = ARRAY[$2] WHERE id = $1`, w.ID, queue)
+		found, err := f.Check(t.Context(), store.CheckOptions{})
+		require.NoError(t, err)
+		require.Contains(t, fmt.Sprint(found), "did not register for queue")
 	})
 
 	run("are not failed by one item", func(t *testing.T, f *fixture, w *remoteWorker, queue string) {

@@ -123,6 +123,7 @@ func rules(history bool) []rule {
 		},
 		{TallyCount, "The tallies of a group of dead letters add up to their number.", tallyRule},
 		{ScheduleRuns, "A schedule handles each tick once, and has at most one queued run.", scheduleRunsRule},
+		{RemoteQueue, "A remote worker runs only jobs of its queues.", remoteQueueRule},
 		{
 			HistoryDefault, "The history has a default partition for rows that fit no daily partition.",
 			`SELECT 0::bigint AS job, 0::bigint AS root, 'jobs cannot end on a day without a partition of its own' AS detail

@@ -43,6 +43,9 @@ func (s *Service) SaveProgress(ctx context.Context, w *remote.Worker, f jobsql.F
 	return nil
 }
 
+// firstResults is how many results of the largest size fit into an answer.
+const firstResults = MaxAnswerBytes / tree.MaxResultBytes
+
 // Page selects children of a job.
 type Page struct {
 	Parent jobsql.Fence
@@ -58,26 +61,32 @@ func (s *Service) Results(ctx context.Context, w *remote.Worker, p Page) (out vi
 	if err != nil {
 		return out, err
 	}
-	pages, err := attempt.ResultsForClaims(ctx, s.db, attempt.ResultsQuery{
-		Worker: w.ID, Parent: p.Parent, Round: p.Round, After: p.After, Limit: p.Limit, MaxBytes: MaxAnswerBytes,
-	})
-	if err != nil || !pages[0].Held {
-		return out, cmp.Or(err, ErrStale)
-	}
-	rows := pages[0].Rows
-	out.Results = make([]view.ChildResult, len(rows))
-	for i, row := range rows {
-		value, err := s.db.Cipher().Decrypt(payload.Result(row.Kind), row.Value)
-		if err != nil {
-			err = fmt.Errorf("the result of child %d (kind %q): %w", row.ChildID, row.Kind, err)
-			return out, cmp.Or(s.writeAll(ctx, w, []settle.Outcome{undecodable(job, err)}), err)
+	out.Results = []view.ChildResult{}
+	// The database sends a whole page even if it is too large, so the results read so far determine the size of the next.
+	for size, n := 0, min(firstResults, p.Limit); ; n = min((MaxAnswerBytes-size)/(size/len(out.Results)+1)+1, p.Limit-len(out.Results)) {
+		pages, err := attempt.ResultsForClaims(ctx, s.db, attempt.ResultsQuery{
+			Worker: w.ID, Parent: p.Parent, Round: p.Round, After: p.After, Limit: n, MaxBytes: MaxAnswerBytes - size,
+		})
+		if err != nil || !pages[0].Held {
+			return out, cmp.Or(err, ErrStale)
 		}
-		out.Results[i] = view.ChildResult{ID: row.ChildID, Key: row.Key, Kind: row.Kind, Result: value}
+		for _, row := range pages[0].Rows {
+			value, err := s.db.Cipher().Decrypt(payload.Result(row.Kind), row.Value)
+			if err != nil {
+				err = fmt.Errorf("the result of child %d (kind %q): %w", row.ChildID, row.Kind, err)
+				return out, cmp.Or(s.writeAll(ctx, w, []settle.Outcome{undecodable(job, err)}), err)
+			}
+			out.Results = append(out.Results, view.ChildResult{ID: row.ChildID, Key: row.Key, Kind: row.Kind, Result: value})
+			size, p.After = size+len(row.Value), row.ChildID
+		}
+		switch {
+		case len(pages[0].Rows) < n && !pages[0].Cut:
+			return out, nil
+		case size >= MaxAnswerBytes || len(out.Results) == p.Limit:
+			out.Next = p.After
+			return out, nil
+		}
 	}
-	if len(rows) == p.Limit || pages[0].Cut {
-		out.Next = rows[len(rows)-1].ChildID
-	}
-	return out, nil
 }
 
 // DeadChildren returns a page of a job's dead children. Errors: [ErrStale].

@@ -99,25 +99,32 @@ func (s *Service) Claim(ctx context.Context, w *remote.Worker, cursor string, li
 		if at := time.Now().Add(p.due); p.due >= 0 && at.Before(pollAt) {
 			pollAt = at
 		}
-		over := time.After(time.Until(end))
-		if p.again && hurried < maxPasses { // even without a wait, report an empty queue only if it is
-			over = nil
+		// Even without a wait, report an empty queue only if it is.
+		if !p.sleep(ctx, waiter, pollAt, end, p.again && hurried < maxPasses) {
+			return view.Claimed{Cursor: p.cursor, Jobs: []view.ClaimedJob{}}, nil
 		}
-		select {
-		case <-waiter.signal:
-			if time.Now().Before(end) {
-				continue
-			}
-		case <-time.After(time.Until(pollAt)):
-			if over == nil || time.Now().Before(end) {
-				continue
-			}
-		case <-over:
-		case <-ctx.Done():
-		case <-s.life.Done():
-		}
-		return view.Claimed{Cursor: p.cursor, Jobs: []view.ClaimedJob{}}, nil
 	}
+}
+
+// sleep waits for a wake-up or until pollAt, and reports whether to search again. Unless insist is set, it gives up at end.
+func (p *poll) sleep(ctx context.Context, waiter *waiter, pollAt, end time.Time, insist bool) bool {
+	p.sleeping.Add(1)
+	defer p.sleeping.Add(-1)
+	signal := waiter.signal
+	if insist {
+		signal = nil
+	} else if end.Before(pollAt) {
+		pollAt = end
+	}
+	select {
+	case <-signal:
+	case <-time.After(time.Until(pollAt)):
+	case <-ctx.Done():
+		return false
+	case <-p.life.Done():
+		return false
+	}
+	return insist || time.Now().Before(end)
 }
 
 func (p *poll) dueIn(d time.Duration) {

@@ -59,6 +59,8 @@ type Service struct {
 
 	lockedAt atomic.Pointer[time.Time] // when a settle last found a locked job
 
+	sleeping atomic.Int64
+
 	stats        stats.Counter
 	statsPending atomic.Bool
 	flushing     sync.Mutex
@@ -78,6 +80,9 @@ func New(life context.Context, db *pgdb.DB, logger *slog.Logger, timeout time.Du
 
 // Wake wakes the claims that wait on this server for the queues.
 func (s *Service) Wake(queues []string) { s.wakeups.wake(queues...) }
+
+// Sleeping returns how many claims are waiting between two searches.
+func (s *Service) Sleeping() int { return int(s.sleeping.Load()) }
 
 // followUp continues the cancellations that a commit has started, and wakes workers and waiters everywhere.
 func (s *Service) followUp(ctx context.Context, woken []string, ended, closing []tree.ID) {

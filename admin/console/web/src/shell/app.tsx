@@ -75,7 +75,7 @@ export function App() {
   if (!reader) {
     return (
       <Gate title="Not allowed">
-        <p>{`The role ${caller.role} can insert jobs, but cannot read them.`}</p>
+        <p>{`The role ${caller.role} can ${caller.role === "worker" ? "run" : "insert"} jobs, but cannot read them.`}</p>
         {caller.can_sign_out && <SignOut text />}
       </Gate>
     );
