@@ -37,7 +37,8 @@ func (s *server) workRoutes() {
 		Description: "The worker belongs to the caller's credentials. It must send heartbeats, or its jobs are rescued.",
 	}, registerWorker)
 	register(s, operation{
-		ID: "claimJobs", Method: http.MethodPost, Path: "/workers/{worker}/claim", Roles: workers, Scoped: true, Waits: true, Payloads: true,
+		ID: "claimJobs", Method: http.MethodPost, Path: "/workers/{worker}/claim", Roles: workers, Scoped: true,
+		Waits: true, Payloads: true,
 		Summary:     "Claim jobs",
 		Description: "Until the answer's cursor is sent back, claims return the same jobs again. Send one claim at a time.",
 	}, claimJobs)

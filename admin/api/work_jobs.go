@@ -41,8 +41,8 @@ func (s *server) workJobRoutes() {
 		Payloads: true, Summary: "List the results of a running finalizer's children",
 	}, listClaimResults)
 	register(s, operation{
-		ID: "listClaimDeadChildren", Method: http.MethodGet, Path: "/workers/{worker}/jobs/{id}/dead-children", Roles: workers, Scoped: true,
-		Summary: "List the dead children of a running finalizer",
+		ID: "listClaimDeadChildren", Method: http.MethodGet, Path: "/workers/{worker}/jobs/{id}/dead-children", Roles: workers,
+		Scoped: true, Summary: "List the dead children of a running finalizer",
 	}, listClaimDeadChildren)
 }
 

@@ -55,7 +55,7 @@ func TestRemoteOutcomesAreRecordedOnce(t *testing.T) {
 		{"release", "release", nil, nil, tree.Ready, 0, ""},
 		{"empty fan-out", "fan_out", nil, []any{"children", []any{}}, tree.Ready, 0, ""},
 		{"invalid child", "fan_out", nil, []any{"children", []any{object{"kynd": "x"}}}, tree.Dead, 1, "bad_fan_out bad_fan_out"},
-		{"child outside the queues", "fan_out", nil, []any{"children", []any{object{"kind": "x"}}}, tree.Dead, 1, "bad_fan_out bad_fan_out"},
+		{"child outside", "fan_out", nil, []any{"children", []any{object{"kind": "x"}}}, tree.Dead, 1, "bad_fan_out bad_fan_out"},
 	} {
 		run(c.name, func(t *testing.T, f *fixture, w *remoteWorker, queue string) {
 			id := f.insertTask(queue, c.job...)
@@ -107,7 +107,8 @@ func TestRemoteWorkers(t *testing.T) {
 		page := decode[view.ChildResults](w.children(root, "results", "&limit=1"))
 		require.Equal(t, []view.ChildResult{{ID: kids[0].ID, Key: "a", Kind: "task", Result: json.RawMessage(odd)}}, page.Results)
 		page = decode[view.ChildResults](w.children(root, "results", fmt.Sprint("&after=", page.Next)))
-		require.Equal(t, view.ChildResults{Results: []view.ChildResult{{ID: kids[1].ID, Key: "b", Kind: "task", Result: []byte("2")}}}, page)
+		require.Equal(t, []view.ChildResult{{ID: kids[1].ID, Key: "b", Kind: "task", Result: []byte("2")}}, page.Results)
+		require.Zero(t, page.Next)
 		require.Equal(t, []view.DeadChild{{ID: kids[2].ID, Key: "c", Kind: "task", Reason: tree.ReasonFatal, Error: "broken"}},
 			decode[view.DeadChildren](w.children(root, "dead-children", "")).DeadChildren)
 		w.settle(ending(root, "complete"))
@@ -267,8 +268,8 @@ func TestRemoteWorkers(t *testing.T) {
 		decode[object](w.post(fmt.Sprintf("/jobs/%d/progress", id), object{"claim": job.Claim, "checkpoint": secret}))
 		w.settle(ending(job, "fan_out", "children", []any{object{"kind": "task", "queue": queue, "args": secret}}))
 		w.settle(ending(w.claimOne(), "complete", "result", secret))
-		require.NotContains(t, f.QueryText(`SELECT concat((SELECT json_agg(t) FROM coppice.jobs t), (SELECT json_agg(t) FROM coppice.results t),
-			(SELECT json_agg(t) FROM coppice.history t))`), secret)
+		require.NotContains(t, f.QueryText(`SELECT concat((SELECT json_agg(t) FROM coppice.jobs t),
+			(SELECT json_agg(t) FROM coppice.results t), (SELECT json_agg(t) FROM coppice.history t))`), secret)
 		job = w.claimOne()
 		require.Contains(t, string(job.Checkpoint), secret)
 		require.Contains(t, w.children(job, "results", "").body, secret)

@@ -142,7 +142,8 @@ func ChildKeys(ctx context.Context, db *pgdb.DB, jobs []claim.Claim) (map[tree.I
 		})
 		return err
 	}
-	if err := db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan}, pgdb.Step{SQL: db.SQL(childKeysSQL), Args: []any{ids}, Rows: read}); err != nil {
+	err := db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan}, pgdb.Step{SQL: db.SQL(childKeysSQL), Args: []any{ids}, Rows: read})
+	if err != nil {
 		return nil, fmt.Errorf("read the keys of %d jobs: %w", len(ids), err)
 	}
 	return keys, nil

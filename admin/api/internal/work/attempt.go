@@ -102,7 +102,8 @@ func (s *Service) DeadChildren(ctx context.Context, w *remote.Worker, p Page) (o
 	out.DeadChildren = make([]view.DeadChild, 0, len(rows))
 	size := 0
 	for _, row := range rows {
-		out.DeadChildren = append(out.DeadChildren, view.DeadChild{ID: row.ID, Key: row.Key, Kind: row.Kind, Reason: row.Reason, Error: row.Error})
+		child := view.DeadChild{ID: row.ID, Key: row.Key, Kind: row.Kind, Reason: row.Reason, Error: row.Error}
+		out.DeadChildren = append(out.DeadChildren, child)
 		if size += len(row.Error); size >= MaxAnswerBytes || len(out.DeadChildren) == p.Limit {
 			out.Next = row.ID
 			break

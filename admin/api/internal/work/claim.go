@@ -205,7 +205,9 @@ func (p *poll) resend(ctx context.Context) ([]view.ClaimedJob, error) {
 func (p *poll) claimFrom(ctx context.Context, queue string) (*claim.Result, string, error) {
 	w, hints := p.worker, p.hints(queue)
 	for try := 1; ; try++ {
-		r := claim.Request{WorkerID: w.ID, Queue: queue, WorkKinds: w.Kinds, FinalizeKinds: w.Finalizes, Limit: p.limit, Exclude: hints.exclude}
+		r := claim.Request{
+			WorkerID: w.ID, Queue: queue, WorkKinds: w.Kinds, FinalizeKinds: w.Finalizes, Limit: p.limit, Exclude: hints.exclude,
+		}
 		if hints.limit > 0 {
 			r.Limit, r.MaxRows = min(r.Limit, hints.limit), hints.limit
 		}
