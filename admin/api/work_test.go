@@ -18,17 +18,17 @@ import (
 )
 
 // workCase runs a subtest with a worker of its own queue, which alternates between two servers.
-type workCase func(name string, test func(t *testing.T, f *fixture, w *remoteWorker, queue string))
+type workCase func(name string, test func(f *fixture, w *remoteWorker, queue string))
 
 func newWorkCases(t *testing.T) workCase {
 	t.Helper()
 	first := newFixture(t)
 	second, n := serveFixture(t, first.Fixture), 0
-	return func(name string, test func(*testing.T, *fixture, *remoteWorker, string)) {
+	return func(name string, test func(*fixture, *remoteWorker, string)) {
 		n++
 		t.Run(name, func(t *testing.T) {
 			queue := fmt.Sprint("q", n)
-			test(t, first.in(t), newRemoteWorker(t, queue, first, second), queue)
+			test(first.in(t), newRemoteWorker(t, queue, first, second), queue)
 		})
 	}
 }
@@ -57,7 +57,8 @@ func TestRemoteOutcomesAreRecordedOnce(t *testing.T) {
 		{"invalid child", "fan_out", nil, []any{"children", []any{object{"kynd": "x"}}}, tree.Dead, 1, "bad_fan_out bad_fan_out"},
 		{"child outside", "fan_out", nil, []any{"children", []any{object{"kind": "x"}}}, tree.Dead, 1, "bad_fan_out bad_fan_out"},
 	} {
-		run(c.name, func(t *testing.T, f *fixture, w *remoteWorker, queue string) {
+		run(c.name, func(f *fixture, w *remoteWorker, queue string) {
+			t := f.t
 			id := f.insertTask(queue, c.job...)
 			job := w.claimOne()
 			item := ending(job, c.outcome, c.fields...)
@@ -77,12 +78,13 @@ func TestRemoteWorkers(t *testing.T) {
 	t.Parallel()
 	run := newWorkCases(t)
 
-	run("run a tree", func(t *testing.T, f *fixture, w *remoteWorker, queue string) {
+	run("run a tree", func(f *fixture, w *remoteWorker, queue string) {
+		t := f.t
 		const odd = `{ "n": 1e400,  "s": "<é\u00e9>" }`
 		id := f.insertTask(queue, "on_dead", "proceed", "timeout", "none", "tags", []string{"t"}, "meta", object{"m": "1"})
 		f.Exec(`UPDATE coppice.jobs SET args = $2::text::json WHERE id = $1`, id, odd)
 		root := w.claimOne()
-		require.Equal(t, odd, string(root.Args))
+		require.Equal(t, odd, string(root.Args)) //nolint:testifylint // byte for byte
 		require.Equal(t, []any{0.0, []string{"t"}, map[string]string{"m": "1"}}, []any{*root.Timeout, root.Tags, root.Meta})
 		progress := fmt.Sprintf("/jobs/%d/progress", id)
 		decode[object](w.post(progress, object{"claim": root.Claim, "progress": 0.5}))
@@ -121,7 +123,8 @@ func TestRemoteWorkers(t *testing.T) {
 			WHERE minutes = 1 AND queue = $1`, queue))
 	})
 
-	run("get the same jobs after a lost answer", func(t *testing.T, f *fixture, w *remoteWorker, queue string) {
+	run("get the same jobs after a lost answer", func(f *fixture, w *remoteWorker, queue string) {
+		t := f.t
 		ids := []tree.ID{f.insertTask(queue, "group", "g"), f.insertTask(queue, "on_lost", "dead_letter"), f.insertTask(queue)}
 		lost := w.claimAndLose(2)
 		require.Equal(t, lost, w.claimAndLose(2))
@@ -134,7 +137,8 @@ func TestRemoteWorkers(t *testing.T) {
 		require.Empty(t, delayed.Jobs, "the heartbeat has acknowledged them")
 	})
 
-	run("hear of every job when repeats overlap", func(t *testing.T, f *fixture, w *remoteWorker, queue string) {
+	run("hear of every job when repeats overlap", func(f *fixture, w *remoteWorker, queue string) {
+		t := f.t
 		f.MustInsert(storetest.Tasks(20, tree.Queue(queue))...)
 		for received := 0; received < 20; received += 5 {
 			answers := make([]view.Claimed, 4)
@@ -150,7 +154,8 @@ func TestRemoteWorkers(t *testing.T) {
 		}
 	})
 
-	run("lose an answer for good at no cost", func(t *testing.T, f *fixture, w *remoteWorker, queue string) {
+	run("lose an answer for good at no cost", func(f *fixture, w *remoteWorker, queue string) {
+		t := f.t
 		id := f.insertTask(queue, "max_attempts", 1)
 		w.claimAndLose(1)
 		w.heartbeat()
@@ -166,7 +171,8 @@ func TestRemoteWorkers(t *testing.T) {
 		w.post("/heartbeat", nil).requireProblem(410, "worker-gone")
 	})
 
-	run("stop cancelled jobs", func(t *testing.T, f *fixture, w *remoteWorker, queue string) {
+	run("stop cancelled jobs", func(f *fixture, w *remoteWorker, queue string) {
+		t := f.t
 		root := f.insertTask(queue, "children", []any{object{"kind": "task", "queue": queue}})
 		job := w.claimOne()
 		require.Zero(t, w.heartbeat(job))
@@ -180,7 +186,8 @@ func TestRemoteWorkers(t *testing.T) {
 		require.Equal(t, []view.ClaimRef{{ID: job.ID, Claim: job.Claim}}, w.heartbeat(job).Lost)
 	})
 
-	run("are rescued", func(t *testing.T, f *fixture, w *remoteWorker, queue string) {
+	run("are rescued", func(f *fixture, w *remoteWorker, queue string) {
+		t := f.t
 		id := f.insertTask(queue)
 		job := w.claimOne()
 		f.ExpireLease(w.ID)
@@ -193,7 +200,8 @@ func TestRemoteWorkers(t *testing.T) {
 		require.Equal(t, []any{id, 2}, []any{job.ID, w.claimOne().Attempt})
 	})
 
-	run("take turns between queues and respect their settings", func(t *testing.T, f *fixture, w *remoteWorker, queue string) {
+	run("take turns between queues and respect their settings", func(f *fixture, w *remoteWorker, queue string) {
+		t := f.t
 		w.servers = []*fixture{f.as(api.RoleWorker + "," + api.RoleProducer)}
 		w.register(queue, queue+"b")
 		for range 3 {
@@ -209,7 +217,8 @@ func TestRemoteWorkers(t *testing.T) {
 		require.Empty(t, w.claim(5))
 	})
 
-	run("keep to their own jobs", func(t *testing.T, f *fixture, w *remoteWorker, queue string) {
+	run("keep to their own jobs", func(f *fixture, w *remoteWorker, queue string) {
+		t := f.t
 		id := f.insertTask(queue)
 		job := w.claimOne()
 		other := newRemoteWorker(t, "elsewhere", f)
@@ -230,7 +239,8 @@ func TestRemoteWorkers(t *testing.T) {
 		require.Contains(t, fmt.Sprint(found), "did not register for queue")
 	})
 
-	run("are not failed by one item", func(t *testing.T, f *fixture, w *remoteWorker, queue string) {
+	run("are not failed by one item", func(f *fixture, w *remoteWorker, queue string) {
+		t := f.t
 		f.MustInsert(storetest.Tasks(4, tree.Queue(queue))...)
 		jobs := w.claim(4)
 		f.Exec(fmt.Sprintf(`ALTER TABLE coppice.dead_jobs ADD CONSTRAINT refuse CHECK (id <> %d) NOT VALID`, jobs[0].ID))
@@ -244,14 +254,16 @@ func TestRemoteWorkers(t *testing.T) {
 		w.post("/settle", `{"outcomes": []}`).requireProblem(422, "invalid-request")
 	})
 
-	run("skip a job that cannot be claimed", func(t *testing.T, f *fixture, w *remoteWorker, queue string) {
+	run("skip a job that cannot be claimed", func(f *fixture, w *remoteWorker, queue string) {
+		t := f.t
 		bad, good := f.insertTask(queue), f.insertTask(queue)
 		f.Exec(fmt.Sprintf(`ALTER TABLE coppice.jobs ADD CONSTRAINT refuse CHECK (id <> %d OR state <> 'running') NOT VALID`, bad))
 		defer f.Exec(`ALTER TABLE coppice.jobs DROP CONSTRAINT refuse`)
 		require.Equal(t, good, w.claimOne().ID)
 	})
 
-	run("decrypt and encrypt", func(t *testing.T, f *fixture, keyless *remoteWorker, queue string) {
+	run("decrypt and encrypt", func(f *fixture, keyless *remoteWorker, queue string) {
+		t := f.t
 		keyring, err := encryption.NewKeyring(encryption.Key{ID: "k", Secret: make([]byte, encryption.KeySize)})
 		require.NoError(t, err)
 		with := serveFixture(t, f.Fixture, func(c *api.Config) { c.Store = f.WithCodec(keyring) })
@@ -278,7 +290,8 @@ func TestRemoteWorkers(t *testing.T) {
 		f.RequireState(tree.Dead, id)
 	})
 
-	run("get the args of a hidden queue, unlike admins", func(t *testing.T, f *fixture, w *remoteWorker, queue string) {
+	run("get the args of a hidden queue, unlike admins", func(f *fixture, w *remoteWorker, queue string) {
+		t := f.t
 		f.insertTask(queue, "args", secret)
 		decode[object](f.post("/queues/"+queue+"/hide", nil))
 		f.post("/workers/"+w.Worker+"/claim", nil).requireProblem(403, "hidden-queue")
