@@ -82,7 +82,7 @@ fuzz: ## run each fuzz target for SECONDS_EACH (20) seconds: five minutes
 model: ## check the formal model of the protocol and its mutants: four minutes; needs spin
 	docs/model/check
 
-bench: ## compare Coppice with other job systems: almost an hour; BENCH="--peer coppice,river" selects peers
+bench: ## compare Coppice with other job systems: over an hour; BENCH="--peer coppice,river" selects peers
 	cd bench && go build -o out/ . && out/bench run --json out/results.json --svg out $(BENCH)
 
 bench-short: ## check the benchmarks at small sizes: a few minutes

@@ -116,3 +116,6 @@ func (p *Proxy) forward(chunks <-chan chunk, to io.Writer) {
 		}
 	}
 }
+
+// coarseSleep sleeps on one of Go's timers, which may be a millisecond late.
+func coarseSleep(d time.Duration) { <-time.After(d) }

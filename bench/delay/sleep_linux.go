@@ -12,7 +12,7 @@ import (
 func newSleeper() (sleep func(time.Duration), release func()) {
 	fd, err := unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)
 	if err != nil {
-		return time.Sleep, func() {}
+		return coarseSleep, func() {}
 	}
 	timer := os.NewFile(uintptr(fd), "timerfd")
 	var expirations [8]byte
@@ -22,7 +22,7 @@ func newSleeper() (sleep func(time.Duration), release func()) {
 			_, err = timer.Read(expirations[:])
 		}
 		if err != nil {
-			time.Sleep(d)
+			coarseSleep(d)
 		}
 	}, func() { _ = timer.Close() }
 }

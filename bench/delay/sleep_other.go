@@ -5,4 +5,4 @@ package delay
 import "time"
 
 // newSleeper returns a function that sleeps.
-func newSleeper() (sleep func(time.Duration), release func()) { return time.Sleep, func() {} }
+func newSleeper() (sleep func(time.Duration), release func()) { return coarseSleep, func() {} }

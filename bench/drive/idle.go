@@ -45,7 +45,8 @@ func idle(ctx context.Context, r *run) (*wire.Figures, error) {
 	}
 	took := time.Since(began).Seconds()
 	values := map[string]float64{
-		wire.Transactions: float64(seen.transactions.Load()-transactions) / took, wire.IdleClaims: float64(seen.claims.Load()-claims) / took,
+		wire.Transactions: float64(seen.transactions.Load()-transactions) / took,
+		wire.IdleClaims:   float64(seen.claims.Load()-claims) / took,
 	}
 	if err := r.mark(ctx, wire.End); err != nil {
 		return nil, err
@@ -112,16 +113,23 @@ func (t *traffic) countStart(conn *pgx.Conn, claim bool) {
 	}
 }
 
+// TraceQueryStart counts a statement.
 func (t *traffic) TraceQueryStart(ctx context.Context, conn *pgx.Conn, data pgx.TraceQueryStartData) context.Context {
 	t.countStart(conn, t.recognizer.IsClaim(data.SQL))
 	return ctx
 }
 
+// TraceBatchStart counts a batch as one statement.
 func (t *traffic) TraceBatchStart(ctx context.Context, conn *pgx.Conn, data pgx.TraceBatchStartData) context.Context {
 	t.countStart(conn, slices.ContainsFunc(data.Batch.QueuedQueries, func(q *pgx.QueuedQuery) bool { return t.recognizer.IsClaim(q.SQL) }))
 	return ctx
 }
 
-func (*traffic) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData)     {}
+// TraceQueryEnd does nothing.
+func (*traffic) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
+
+// TraceBatchQuery does nothing.
 func (*traffic) TraceBatchQuery(context.Context, *pgx.Conn, pgx.TraceBatchQueryData) {}
-func (*traffic) TraceBatchEnd(context.Context, *pgx.Conn, pgx.TraceBatchEndData)     {}
+
+// TraceBatchEnd does nothing.
+func (*traffic) TraceBatchEnd(context.Context, *pgx.Conn, pgx.TraceBatchEndData) {}

@@ -94,7 +94,8 @@ func Page(old string, s *record.Results, order []record.Case, folder string) str
 			fmt.Fprintf(&page, "\n## %s\n", title(b.section))
 			last = b.section
 		}
-		fmt.Fprintf(&page, "\n<!-- run=%s section=%s name=%s rows=%s -->\n\n%s\n", b.run, b.section, b.name, strings.Join(b.rows, ","), b.text)
+		fmt.Fprintf(&page, "\n<!-- run=%s section=%s name=%s rows=%s -->\n\n%s\n",
+			b.run, b.section, b.name, strings.Join(b.rows, ","), b.text)
 	}
 	return page.String() + "\n"
 }

@@ -58,6 +58,9 @@ func Summary(old string, s *record.Results, order []record.Case) string {
 	if s.Commit != "" {
 		measured += fmt.Sprintf(", %.7s", s.Commit)
 	}
+	if strings.HasSuffix(s.Commit, "+") { // with uncommitted changes
+		measured += "+"
+	}
 	if s.Size == "short" {
 		measured += ", at small sizes"
 	}
@@ -190,7 +193,8 @@ func (row summaryRow) lead(s *record.Results) (lead float64, peer string) {
 // one run. It is empty if the run has none of them.
 func Headline(s *record.Results) string {
 	names := map[string]string{
-		"river": "River", "graphile": "graphile-worker", "pgboss": "pg-boss", "bullmq": "BullMQ", "dbos": "DBOS", "asynq": "asynq", "gue": "gue",
+		"river": "River", "graphile": "graphile-worker", "pgboss": "pg-boss", "bullmq": "BullMQ",
+		"dbos": "DBOS", "asynq": "asynq", "gue": "gue",
 	}
 	var parts []string
 	for _, row := range []summaryRow{

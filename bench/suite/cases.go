@@ -27,7 +27,7 @@ type size int
 
 const (
 	short size = iota // checks that everything works
-	full              // meaningful figures, within an hour
+	full              // meaningful figures, in over an hour
 	long              // adds the cases that take longer
 )
 

@@ -102,7 +102,7 @@ func bursts(s size) []testCase {
 
 // latencies are the latency cases.
 func latencies(s size) []testCase {
-	period := float64(s.pick(2, 5))
+	period := float64(s.pick(1, 5))
 	return []testCase{
 		add("latency/idle", "latency", "From an insert to the handler's start, 20 jobs a second", wire.P50,
 			wire.Task{Workload: wire.Latency, Seconds: 1.5 * period, Rate: 20}),

@@ -42,7 +42,8 @@ func (s *system) importRows(ctx context.Context, folder string) (*wire.Figures, 
 	if runtime.GOOS != "darwin" { // which counts bytes
 		peak *= 1 << 10
 	}
-	return &wire.Figures{Jobs: rows, Seconds: took, Values: map[string]float64{wire.Rate: float64(rows) / took, wire.PeakMB: peak / 1e6}}, nil
+	values := map[string]float64{wire.Rate: float64(rows) / took, wire.PeakMB: peak / 1e6}
+	return &wire.Figures{Jobs: rows, Seconds: took, Values: values}, nil
 }
 
 func writeOrders(name string, rows int) error {

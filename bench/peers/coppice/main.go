@@ -68,7 +68,8 @@ func open(ctx context.Context, env drive.Env) (drive.System, error) {
 		}
 	}
 	if env.Task.SQL {
-		return drive.SQLSystem{Pool: env.Pool, Function: migrations.DefaultSchema + ".insert_job", Table: migrations.DefaultSchema + ".jobs"}, nil
+		const schema = migrations.DefaultSchema
+		return drive.SQLSystem{Pool: env.Pool, Function: schema + ".insert_job", Table: schema + ".jobs"}, nil
 	}
 	client, err := engine.NewClient(env.Pool, engine.ClientConfig{})
 	if err != nil {
