@@ -20,7 +20,8 @@ type PairOptions struct {
 	Seconds    float64 // of each run, approximate for a drain; 0: the case's
 	Folder     string  // as in Options
 	Statements bool    // as in Options
-	Progress   func(string)
+	// Progress receives progress lines, and must not be nil.
+	Progress func(string)
 	// Pair receives each pair of runs when it is complete.
 	Pair func(c record.Case, ours, theirs record.Run)
 }
@@ -86,7 +87,8 @@ func (o PairOptions) theirStep(ctx context.Context) (step, error) {
 	s.variant = s.program.variants[0]
 	s.task, _ = s.taskFor(s.variant, full)
 	s.task.Pairs, s.task.PairJobs = 0, 0
-	return s, o.resize(&s)
+	err = o.resize(&s)
+	return s, err
 }
 
 // resize applies --jobs or --seconds.
