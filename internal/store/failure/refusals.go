@@ -15,6 +15,9 @@ import (
 // failure to encrypt.
 func StoredResult(cipher payload.Cipher, kind string, raw []byte, limit int) ([]byte, error) {
 	if err := tree.CheckJSON(raw, limit); err != nil {
+		if len(raw) <= limit { // the other errors lack a subject
+			err = fmt.Errorf("its values %w", err)
+		}
 		return nil, &joberr.BadResult{Err: err}
 	}
 	return cipher.Encrypt(payload.Result(kind), raw)
