@@ -116,6 +116,15 @@ func TestNoProcessOutlivesItsJobOrItsWorker(t *testing.T) { //nolint:tparallel /
 		assert.Equal(t, tree.Cancelled, job.State)
 		assert.Empty(t, job.Failures)
 	})
+	t.Run("lost lease", func(t *testing.T) {
+		w, id := start(t, `trap 'echo TERM >&9; echo stale; exit 0' TERM; ready; sleep 600 & wait`, "--lease", "2s", "--until-idle")
+		require.NoError(t, w.Process.Signal(syscall.SIGSTOP))
+		f.workUntilIdle(`echo fresh`, "--kind", t.Name(), "--lease", "3s")
+		require.NoError(t, w.Process.Signal(syscall.SIGCONT))
+		assert.Equal(t, "TERM\n", w.rest())
+		require.NoError(t, w.Wait())
+		assert.Equal(t, `"fresh"`, string(f.shownJob(id).Result))
+	})
 	t.Run("Ctrl-C", func(t *testing.T) {
 		// The inner shell keeps its time to clean up, although the outer one ends at once.
 		w, id := start(t, `export S=$PPID; sh -c 'trap "echo INT >&9" INT

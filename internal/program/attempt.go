@@ -27,6 +27,8 @@ type exit struct {
 	Code    int    // -1 after a signal
 	Signal  string // such as "SIGKILL"
 	Stopped bool   // it was still running when it was asked to stop
+
+	OutputCut bool // it had ended, but a descendant that still had its standard output open was stopped
 }
 
 // attempt is one run of a program.
@@ -84,12 +86,16 @@ func (a *attempt) run(ctx context.Context, req *request) (exit, error) {
 		_, _ = io.WriteString(ours[0], compact(a.job.Args.RawMessage)+"\n") // the program need not read it
 		_ = ours[0].Close()
 	})
-	tasks.Go(func() { readErr = copyPipe(&a.stdout, ours[1]) })
+	outputClosed := make(chan struct{})
+	tasks.Go(func() {
+		defer close(outputClosed)
+		readErr = copyPipe(&a.stdout, ours[1])
+	})
 	tasks.Go(func() { _ = copyPipe(stderr, ours[2]) })
 	done := make(chan struct{})
 	tasks.Go(func() { a.reportProgress(ctx, done) })
 
-	ended, err := a.slot.launcher.wait(running)
+	ended, err := a.slot.launcher.wait(running, outputClosed)
 	close(done)
 	for _, f := range ours { // a process that is not a descendant may hold the other end
 		_ = f.SetDeadline(time.Now())

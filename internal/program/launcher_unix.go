@@ -14,16 +14,19 @@ import (
 	"os"
 	"os/exec"
 	"syscall"
+	"time"
 )
 
 // The worker sends the supervisor messages of a four-byte length and a [request], with the program's three streams
-// attached. A length of zero asks the program to stop. The supervisor answers a request with two of these.
+// attached. A length of zero asks the program to stop. The supervisor answers a request with two or three of these.
 type reply struct {
 	PID   int    // in the first: the program has started
-	Error string // in the first: it has not, and there is no second
+	Error string // in the first: it has not, and there is no other
 
-	Exit      exit // in the second: the program and its descendants have ended
-	Survivors bool // in the second: except for some that cannot be killed
+	Lingering bool // in between: the program has ended, and its descendants run until the worker asks them to stop
+
+	Exit      exit // in the last: the program and its descendants have ended
+	Survivors bool // in the last: except for some that cannot be killed
 }
 
 var errSupervisorEnded = errors.New("the program's supervisor process has ended")
@@ -35,6 +38,8 @@ type launcher struct {
 	ended   chan struct{} // closed when it has exited
 	pid     int           // of the current program
 	retired bool
+
+	killAfter time.Duration // of the current program
 }
 
 func newLauncher(dir string) (*launcher, error) {
@@ -66,7 +71,7 @@ func newLauncher(dir string) (*launcher, error) {
 		_ = conn.Close()
 		return nil, fmt.Errorf("start a supervisor process: %w", err)
 	}
-	l := &launcher{conn: conn, replies: make(chan reply, 2), ended: make(chan struct{})}
+	l := &launcher{conn: conn, replies: make(chan reply, 3), ended: make(chan struct{})}
 	go func() {
 		for decoder := gob.NewDecoder(conn); ; {
 			var r reply
@@ -128,26 +133,48 @@ func (l *launcher) start(req *request, streams [3]*os.File) error {
 	case r.Error != "":
 		return errors.New(r.Error)
 	default:
-		l.pid = r.PID
+		l.pid, l.killAfter = r.PID, req.KillAfter
 		return nil
 	}
 }
 
-// wait waits for the program and its descendants, and stops them when ctx ends.
-func (l *launcher) wait(ctx context.Context) (exit, error) {
+// wait waits for the program and its descendants, and stops them when ctx ends. Descendants that outlast the program may
+// still be writing its result, so they are stopped only once its standard output is closed, or after killAfter.
+func (l *launcher) wait(ctx context.Context, outputClosed <-chan struct{}) (exit, error) {
+	var written <-chan struct{} // these two are set while descendants linger
+	var overdue <-chan time.Time
+	var interrupted, cut bool
 	for stop := ctx.Done(); ; {
 		select {
 		case <-stop:
-			stop = nil
-			_, _ = l.conn.Write(make([]byte, 4)) // if it fails, replies is closed
+			interrupted = !isClosed(outputClosed)
+		case <-written:
+		case <-overdue:
+			cut = !isClosed(outputClosed)
 		case r, ok := <-l.replies:
+			if r.Lingering {
+				written, overdue = outputClosed, time.After(l.killAfter)
+				continue
+			}
 			l.retired = !ok || r.Survivors
 			if !ok {
 				_ = syscall.Kill(-l.pid, syscall.SIGKILL)
 				return exit{}, errSupervisorEnded
 			}
+			r.Exit.Stopped, r.Exit.OutputCut = r.Exit.Stopped || interrupted, cut
 			return r.Exit, nil
 		}
+		stop, written, overdue = nil, nil, nil
+		_, _ = l.conn.Write(make([]byte, 4)) // if it fails, replies is closed
+	}
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
 	}
 }
 

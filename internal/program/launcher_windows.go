@@ -75,7 +75,7 @@ func (l *launcher) assignAndResume() error {
 }
 
 // wait waits for the program, and then kills its descendants. It stops the program when ctx ends.
-func (l *launcher) wait(ctx context.Context) (ended exit, err error) {
+func (l *launcher) wait(ctx context.Context, _ <-chan struct{}) (ended exit, err error) {
 	defer func() { _ = windows.CloseHandle(l.job) }()
 	exited := make(chan error, 1)
 	go func() { exited <- l.cmd.Wait() }()

@@ -38,7 +38,10 @@ func (a *attempt) outcome(ctx context.Context, ended exit) (json.RawMessage, err
 		return nil, a.failure("killed by " + ended.Signal)
 	}
 	status := fmt.Sprintf("exit status %d", ended.Code)
-	if err := a.chosenOutcome(status); err != nil {
+	switch err := a.chosenOutcome(status); {
+	case errors.Is(err, errComplete):
+		ended.Code = 0
+	case err != nil:
 		return nil, err
 	}
 	fatalCodes := a.command.FatalCodes
@@ -83,6 +86,9 @@ func (a *attempt) failure(summary string) error {
 	}
 }
 
+// errComplete means that the program's exit code does not count.
+var errComplete = errors.New("the program chose to complete")
+
 // chosenOutcome returns the control error that the program wrote to its outcome file, or nil if it wrote none.
 func (a *attempt) chosenOutcome(status string) error {
 	text, _, err := a.readFile(outcomeFile, maxStderrBytes)
@@ -94,6 +100,10 @@ func (a *attempt) chosenOutcome(status string) error {
 		name, rest := strings.ToLower(words[0]), strings.Join(words[1:], " ")
 		delay, delayErr := input.DurationOrSeconds(rest)
 		switch {
+		case name == "complete" && rest == "":
+			return errComplete
+		case name == "complete":
+			err = errors.New("text follows complete, but the result is standard output")
 		case name == "fatal":
 			return engine.Fatal(a.failure(cmp.Or(rest, status)))
 		case name == "cancel":
@@ -112,7 +122,7 @@ func (a *attempt) chosenOutcome(status string) error {
 			return engine.Snooze(delay)
 		}
 	}
-	const forms = `"retry [DELAY]", "snooze DELAY", "fatal [REASON]" or "cancel [REASON]"`
+	const forms = `"complete", "retry [DELAY]", "snooze DELAY", "fatal [REASON]" or "cancel [REASON]"`
 	return engine.Fatal(fmt.Errorf("COPPICE_OUTCOME_FILE: %w; write %s", err, forms))
 }
 

@@ -52,7 +52,7 @@ func (r *Runner) Handler(c *Command) external.Handler {
 	if c.Dir != "" {
 		env = merge(env, []string{"PWD=" + c.Dir})
 	}
-	var warned sync.Once
+	var warned, warnedOfCut sync.Once
 	return func(ctx context.Context, job *external.Job, kids *engine.Children) (json.RawMessage, error) {
 		facts, err := external.Facts(ctx, job, kids)
 		if err != nil {
@@ -84,6 +84,12 @@ func (r *Runner) Handler(c *Command) external.Handler {
 		})
 		if err != nil {
 			return nil, err
+		}
+		if ended.OutputCut {
+			warnedOfCut.Do(func() {
+				a.warn(ctx, "coppice: stopped a background process that still had a program's standard output open; "+
+					"make the program wait for it, or redirect its output")
+			})
 		}
 		result, err := a.outcome(ctx, ended)
 		if a.fannedOut && job.Round >= suspiciousRound && c.Finalize == nil {

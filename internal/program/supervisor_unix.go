@@ -23,7 +23,7 @@ import (
 const supervisorName = "job-supervisor"
 
 const (
-	// lingerTime is how long descendants may outlast the program, as a tee does that still has output to copy.
+	// lingerTime is how long descendants may outlast the program before the worker is told, and decides when they stop.
 	lingerTime = 250 * time.Millisecond
 	// lingerKillAfter limits their time between SIGTERM and SIGKILL.
 	lingerKillAfter = time.Second
@@ -128,8 +128,12 @@ func (s *supervisor) run(o *order) {
 
 // watch returns when all processes have ended, or reports that some cannot be killed.
 func (s *supervisor) watch(g *group, killAfter time.Duration) (survivors bool) {
-	var terminateAt, killAt time.Time // zero: not planned
+	var reportAt, killAt time.Time // zero: not planned
+	var reported bool
 	terminate := func(grace time.Duration) {
+		if reported {
+			grace = min(grace, lingerKillAfter)
+		}
 		if killAt.IsZero() {
 			g.exit.Stopped, killAt = !g.exited, time.Now().Add(grace)
 			g.signal(syscall.SIGTERM)
@@ -143,10 +147,11 @@ func (s *supervisor) watch(g *group, killAfter time.Duration) (survivors bool) {
 			return true
 		case !killAt.IsZero() && !now.Before(killAt):
 			g.signal(syscall.SIGKILL)
-		case g.exited && terminateAt.IsZero():
-			terminateAt = now.Add(lingerTime)
-		case g.exited && now.After(terminateAt):
-			terminate(min(killAfter, lingerKillAfter))
+		case g.exited && reportAt.IsZero():
+			reportAt = now.Add(lingerTime)
+		case g.exited && now.After(reportAt) && !reported && killAt.IsZero():
+			reported = true
+			_ = s.replies.Encode(reply{Lingering: true})
 		}
 		if g.exited || !killAt.IsZero() {
 			check = time.After(checkInterval)
