@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -116,6 +117,12 @@ func (a *App) connect(ctx context.Context, runsJobs bool) (*database, error) {
 	}
 	url := a.databaseURL()
 	if url == "" {
+		if a.Env("COPPICE_JOB_ID") != "" && !runsJobs { // nobody reads a program's warnings, and its jobs would be lost
+			return nil, &databaseError{
+				errors.New(`no database configured: a program of "coppice work" does not inherit the worker's`),
+				"export " + databaseEnv + " for the worker, and start it with --env " + databaseEnv,
+			}
+		}
 		if db.ignored = a.ignoredVariables(ctx); db.ignored != nil {
 			fmt.Fprintf(a.Err, "warning: %s; %s\n", db.ignored.what, db.ignored.remedy)
 			// The URL overrides the other variables, but the driver would still read this service, and fail if it is unknown.

@@ -123,6 +123,7 @@ func (r *workRun) newPrograms(showStderr bool) (*program.Runner, error) {
 	if len(withheld) > 0 {
 		fmt.Fprintf(r.Err, "programs do not inherit %s; to pass a variable, use --env NAME\n", strings.Join(withheld, ", "))
 	}
+	env = append(env, schemaEnv+"="+r.db.schema) // which may have come from a flag
 	config := program.Config{Env: env, KillAfter: *r.config.KillAfter, Logger: r.logger}
 	if showStderr {
 		config.Stderr = r.Err

@@ -79,6 +79,8 @@ func TestWorkTurnsWhatAProgramDoesIntoAnOutcome(t *testing.T) {
 		{script: `trap '' TERM; sleep 600`, options: `"timeout": "100ms",`, reason: spent, error: `^the program timed out`},
 		{script: `trap '' TERM; sleep 600 & echo left`, result: `"left"`},
 		{script: `echo fatal no such user` + outcome, reason: tree.ReasonFatal, error: `^no such user$`},
+		{script: `echo 1; echo complete` + outcome + `; exit 65`, result: `1`},
+		{script: `printf %s '"\u0000"'`, reason: tree.ReasonBadResult, error: `stored: its values hold a NUL`},
 		{script: `echo retry 0` + outcome, reason: spent, error: `^exit status 0$`},
 		{script: `echo snooze soon` + outcome, reason: tree.ReasonFatal, error: `COPPICE_OUTCOME_FILE: invalid duration`},
 		{
@@ -114,6 +116,31 @@ func TestWorkTurnsWhatAProgramDoesIntoAnOutcome(t *testing.T) {
 		}
 	}
 	assert.Equal(t, []int64{int64(len(cases)) - dead, dead, 1}, []int64{summary.Completed, summary.Dead, summary.Cancelled})
+}
+
+func TestResultIncludesWhatDescendantsWriteAfterTheProgramHasEnded(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	// The filter is slower than the supervisor's first report. The other process does not hold up the job.
+	id := f.insertDocument(`{"kind": "filter"}`)
+	f.workUntilIdle(`sleep 600 > /dev/null & (sleep 0.6; echo "$COPPICE_SCHEMA") &`, "--kind", "filter", "--kill-after", "10m")
+	assert.Equal(t, `"coppice"`, string(f.shownJob(id).Result))
+
+	id = f.insertDocument(`{"kind": "slow", "timeout": "500ms", "max_attempts": 1}`)
+	f.workUntilIdle(`echo part; (sleep 600; echo rest) &`, "--kind", "slow", "--kill-after", "10m")
+	assert.Contains(t, f.shownJob(id).Error, "timed out")
+
+	f.insertDocument(`{"kind": "left"}`)
+	got := f.run("work", "--kind", "left", "--until-idle", "--kill-after", "0s", "--", "sh", "-c", "sleep 600 &")
+	got.ok()
+	assert.Contains(t, got.err, "stopped a background process")
+}
+
+func TestCommandInAProgramDoesNotFallBackToThePrivateServer(t *testing.T) {
+	t.Parallel()
+	s := newConsole(t)
+	s.env = map[string]string{"COPPICE_JOB_ID": "1", cacheEnv: os.DevNull}
+	s.run("job", "insert", "--kind", "k").fails(exitDatabase, "--env "+databaseEnv)
 }
 
 func TestWorkRunsAnEncryptedTreeFromAConfigFile(t *testing.T) {
