@@ -39,6 +39,22 @@ func TestARoleNeedsOnlyTheDocumentedGrants(t *testing.T) {
 	exec(t, conn, `COMMIT`)
 	assert.Equal(t, 4, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE id < 777`))
 	refused(t, conn, "42501", `SELECT FROM coppice.jobs`)
+
+	// The constraints of the caller's types never run as the functions' owner.
+	exec(t, conn, `RESET search_path;
+		CREATE FUNCTION pg_temp.as_caller() RETURNS boolean LANGUAGE plpgsql AS $$ BEGIN
+			IF has_table_privilege('coppice.jobs', 'INSERT') THEN RAISE 'the check ran as %', current_user; END IF;
+			RETURN true;
+		END $$;
+		CREATE DOMAIN pg_temp.checked_json AS jsonb CHECK (pg_temp.as_caller());
+		CREATE DOMAIN pg_temp.checked_row AS pg_temp.jobs CHECK (pg_temp.as_caller());
+		CREATE DOMAIN pg_temp.nested_row AS pg_temp.checked_row`)
+	for _, call := range []string{`insert_job('a', ?)`, `insert_job('a', meta => ?)`, `insert_tree(?)`} {
+		for _, row := range []string{`NULL::pg_temp.checked_row`, `ROW(1)::pg_temp.checked_row`, `ROW(1)::pg_temp.nested_row`} {
+			assert.Contains(t, refused(t, conn, "42601", `SELECT coppice.`+strings.Replace(call, "?", row, 1)), "is not a scalar")
+		}
+		exec(t, conn, `SELECT coppice.`+strings.Replace(call, "?", `'{"kind": "a"}'::pg_temp.checked_json`, 1))
+	}
 }
 
 func TestWorkersAreWokenAtCommitUnderAnySchemaName(t *testing.T) {
