@@ -81,7 +81,10 @@ func (t *Table) describe(ctx context.Context, p pass) error {
 	}
 	s, skipped := &scanner{text: text}, 0
 	err = s.skipTo(t.layout.start, func(line int, text []byte) {
-		if text = bytes.Trim(text, ` "`+delimiters); len(text) > 0 {
+		if bare := bytes.Trim(text, ` "`+delimiters); len(bare) > 0 {
+			if text = bytes.Trim(text, " "+delimiters); !bytes.Contains(bare, []byte(`"`)) {
+				text = bare
+			}
 			if skipped++; skipped <= maxNotedLines {
 				t.Notes = append(t.Notes, fmt.Sprintf("skipped line %d, above the header: %s", line, quote(string(text))))
 			}
@@ -100,6 +103,10 @@ func (t *Table) describe(ctx context.Context, p pass) error {
 	t.HeaderLine, t.Columns = c.header.line, c.named()
 	if t.layout.spaced && len(t.First) > 0 && bytes.Contains(t.First[0].Args, []byte(`":" `)) {
 		t.Notes = append(t.Notes, fmt.Sprintf("the spaces after %s are part of the cells", DelimiterName(t.Delimiter)))
+	}
+	if t.layout.rowLabels {
+		t.Notes = append(t.Notes, fmt.Sprintf(`the first column has no name, so its field is ""; `+
+			"to name it, use --header-row %d --columns NAME,...", c.header.line))
 	}
 	if p.blank > 0 {
 		t.Notes = append(t.Notes, "skipped "+human.Plural(p.blank, "blank row"))
@@ -137,7 +144,7 @@ func (t *Table) readHeader(s *scanner) (c columns, err error) {
 	if t.options.Columns != nil {
 		names = t.options.Columns
 	}
-	seen := map[string]bool{"": true}
+	seen := map[string]bool{"": !t.layout.rowLabels}
 	for i, name := range names {
 		name = trimName(name)
 		var field []byte

@@ -3,6 +3,7 @@ package tabular
 import (
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode"
 )
@@ -21,13 +22,52 @@ var (
 	commonName = regexp.MustCompile(`(?i)^(?:\w+_)?(?:id|name|e-?mail|url|date|time|year|code|key|sku|type|status|amount|price|` +
 		`total|count|quantity|qty|value|path|file|title|description|address|city|country|region|phone|user|` +
 		`customer|product|item|category|note|text)s?$`)
+	year     = regexp.MustCompile(`^(?:19|20)\d\d$`)
+	digits   = regexp.MustCompile(`\d+`)
+	filePath = regexp.MustCompile(`^(?:[.~]?/|\.\./|[A-Za-z]:\\|\\\\)\S`)
+	fileType = regexp.MustCompile(`\w(\.[A-Za-z]\w{1,3})$`)
 	// decimal matches one number that has commas.
 	decimal = regexp.MustCompile(`^\W*\d[\d. ]*(?:,\d+)+(?:\.\d+)?\W*$`)
 )
 
 func isValue(cell string) bool { return value.MatchString(strings.TrimSpace(cell)) }
 
-func (r *record) hasValue() bool { return slices.ContainsFunc(r.cells, isValue) }
+func isYear(cell string) bool { return year.MatchString(strings.TrimSpace(cell)) }
+
+// areAlike reports whether two cells are paths, names of files of one type, or identifiers that differ only in digits.
+func areAlike(a, b string) bool {
+	typeA, typeB := fileType.FindStringSubmatch(a), fileType.FindStringSubmatch(b)
+	return filePath.MatchString(a) && filePath.MatchString(b) || typeA != nil && typeB != nil && typeA[1] == typeB[1] ||
+		digits.MatchString(a) && digits.ReplaceAllString(a, "0") == digits.ReplaceAllString(b, "0")
+}
+
+func (s *sampled) hasValue() bool { return !s.years && slices.ContainsFunc(s.cells, isValue) }
+
+// namesYears reports whether the only values of record i are years that name its columns: several in sequence, or one
+// beside a usual name, above a row that has other things there.
+func (r *reading) namesYears(i int) bool {
+	line, below := r.records[i], r.records[i+1]
+	count, previous, differs := 0, 0, false
+	for column, cell := range line.cells {
+		if !isValue(cell) {
+			continue
+		}
+		n, _ := strconv.Atoi(strings.TrimSpace(cell)) // a year parses
+		if !isYear(cell) || count > 0 && n != previous+1 && n != previous-1 {
+			return false
+		}
+		count, previous = count+1, n
+		differs = differs || column < len(below.cells) && !isBlank(below.cells[column]) && !isYear(below.cells[column])
+	}
+	return differs && (count > 1 || line.hasCommonName() && !line.isPhrase())
+}
+
+// hasRowLabels reports whether record i names every column but the first, which all rows fill, as pandas and R write.
+func (r *reading) hasRowLabels(i int) bool {
+	line := r.records[i]
+	return i < len(r.records)-1 && isBlank(line.cells[0]) && line.filled() == len(line.cells)-1 &&
+		!slices.ContainsFunc(r.records[i+1:], func(s sampled) bool { return isBlank(s.cells[0]) })
+}
 
 func (r *record) hasCommonName() bool {
 	return slices.ContainsFunc(r.cells, func(cell string) bool { return commonName.MatchString(strings.TrimSpace(cell)) })
@@ -77,7 +117,7 @@ func (r *reading) looksLikeHeader(i int) bool {
 	if r.records[i].hasValue() {
 		return r.records[i].hasCommonName() && !r.records[i].isPhrase() && r.records[i].filled() > 2
 	}
-	return r.records[i].hasCommonName() || r.standsOut(i)
+	return r.records[i].years || r.records[i].hasCommonName() || r.standsOut(i)
 }
 
 // looksLikeTitle reports whether record i, in a file of several columns, could be part of a title.
@@ -112,6 +152,11 @@ func (r *reading) findHeader() {
 		r.single = len(r.records[r.header].cells) == 1
 		return
 	}
+	for i := range min(len(r.records)-1, maxTitleLines) {
+		if r.records[i].years = r.namesYears(i); r.records[i].years {
+			break
+		}
+	}
 	at := 0
 	for at < min(len(r.records)-1, maxTitleLines) && r.looksLikeTitle(at) {
 		at++
@@ -140,6 +185,8 @@ func (r *reading) findHeader() {
 		r.header = 0 // a header with empty names
 		r.doubtIfData()
 	case header.hasValue() && !evidence, header.filled() < 2, table && (!evidence || top.filled() > 1 && top.hasCommonName() && at > 1):
+		r.doubtTitle()
+	case at == 1 && !named && !header.afterBlank && r.hasRowLabels(0):
 		r.doubtTitle()
 	case named && (wider || header.afterBlank), header.afterBlank && (wider || evidence):
 	case wider && !slices.ContainsFunc(r.records[:at], func(s sampled) bool { return !strings.HasPrefix(s.first(), "# ") }):
@@ -194,16 +241,19 @@ func (r *reading) doubtIfData() {
 		return
 	}
 	header, below := r.records[r.header], r.records[r.header+1]
-	if below.hasCommonName() && !below.hasValue() && r.standsOut(r.header+1) {
+	if below.hasCommonName() && !below.hasValue() && r.standsOut(r.header+1) && !header.years {
 		r.header++
 		r.doubtTitle()
 		return
 	}
-	if header.hasCommonName() || r.standsOut(r.header) {
+	if header.years || header.hasCommonName() && !isValue(header.first()) || r.standsOut(r.header) {
 		return
 	}
 	for column, name := range header.cells {
-		if isValue(name) && column < len(below.cells) && (isValue(below.cells[column]) || isBlank(below.cells[column])) {
+		if column >= len(below.cells) {
+			break
+		}
+		if cell := below.cells[column]; isValue(name) && (isValue(cell) || isBlank(cell)) || areAlike(name, cell) {
 			r.doubt = errorAt(header.line, "%s looks like data, not a header; if it is the header, use --header-row %d, "+
 				"and if there is none, --header-row 0 --columns NAME,...", header.show(r.delimiter), header.line)
 			return

@@ -27,6 +27,8 @@ type layout struct {
 	dialect
 	start int    // the line of the header, or of the first row if there is none
 	note  string // for the user
+
+	rowLabels bool // the first column has data, and the empty name
 }
 
 // reading is the beginning of a file as one delimiter splits it.
@@ -42,6 +44,7 @@ type reading struct {
 type sampled struct {
 	record
 	afterBlank bool
+	years      bool // its values are years, which name columns
 }
 
 var (
@@ -103,6 +106,7 @@ func (t *Table) findLayout(ctx context.Context) (layout, error) {
 		return l, best.doubt
 	}
 	l.dialect, l.start = best.dialect, best.records[best.header].line
+	l.rowLabels = o.Columns == nil && best.hasRowLabels(best.header)
 	if o.HeaderLine > 0 && l.start != o.HeaderLine {
 		return l, errorAt(o.HeaderLine, "--header-row names a blank line; the next text is on line %d", l.start)
 	}
@@ -158,7 +162,7 @@ func (t *Table) sampleAs(ctx context.Context, d dialect, start int) (*reading, e
 			break
 		}
 		if next.extent() > 0 {
-			r.records = append(r.records, sampled{next, blank})
+			r.records = append(r.records, sampled{record: next, afterBlank: blank})
 			for _, cell := range next.cells {
 				size += max(16, len(cell))
 			}

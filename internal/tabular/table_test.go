@@ -98,6 +98,14 @@ func accepted() map[string]sample {
 		"title above words":   {text: "My list\nfoo,bar,baz\nx,y,z\n", want: `{"foo":"x","bar":"y","baz":"z"}`},
 		"sparse rows":         {text: "a,b\nx,\n,n/a\n,1\n", want: `{"a":"x","b":""} {"a":"","b":"n/a"} {"a":"","b":"1"}`},
 		"years":               {text: "country,2020,2021\nX,1,2\n", want: `{"country":"X","2020":"1","2021":"2"}`},
+		"years, rare name":    {text: "Land;2020;2021\nX;1,5;2\n", want: `{"Land":"X","2020":"1,5","2021":"2"}`},
+		"years, no data":      {text: "a,2020,2021\nX,NA,-\nY,1,2\n", want: `{"a":"X","2020":"NA","2021":"-"} {"a":"Y","2020":"1","2021":"2"}`},
+		"title above years":   {text: "GDP,,\nLand,2021,2020\nX,1,2\n", want: `{"Land":"X","2021":"1","2020":"2"}`},
+		"title above a year":  {text: "GDP,\n,\nCountry,2020\nX,1\n", want: `{"Country":"X","2020":"1"}`},
+		"years in a row":      {text: "a,b,c\nX,2020,2021\nY,1,2\n", want: `{"a":"X","b":"2020","c":"2021"} {"a":"Y","b":"1","c":"2"}`},
+		"pandas":              {text: ",b\n0,x\n1,y\n", want: `{"":"0","b":"x"} {"":"1","b":"y"}`},
+		"R":                   {text: "\"\",\"a\",\"b\"\n\"1\",2,3\n", want: `{"":"1","a":"2","b":"3"}`},
+		"pivot table":         {text: ",2020,2021\nX,1,2\n", want: `{"":"X","2020":"1","2021":"2"}`},
 		"brackets":            {text: "[a],[b]\n1,2\n", want: `{"[a]":"1","[b]":"2"}`},
 		"count that is a row": {text: "a\nx\n(1 row)\ny\n", want: `{"a":"x"} {"a":"(1 row)"} {"a":"y"}`},
 		"padded":              {"a,b\n1,2\n3\n", `{"a":"1","b":"2"} {"a":"3","b":""}`, Options{PadRows: true}},
@@ -132,7 +140,13 @@ func TestRefusalsNameTheCause(t *testing.T) {
 		{text: "a,b\n1,2\nx,caf\xe9\n", want: "line 3: the byte 0xe9 is not UTF-8.*--encoding windows-1252"},
 		{text: "a,b;c\nx,y;z\n", want: "line 1: both commas .* and semicolons .*--delimiter"},
 		{text: "a,b,a\n1,2,3\n", want: `line 1: column 3 has the same name as column 1, "a".*--columns`},
-		{text: ",b\n0,x\n1,y\n", want: "line 1: column 1 has no name, and has data on line 2"},
+		{text: ",b,c\n,x,z\n1,y,z\n", want: "line 1: column 1 has no name, and has data on line 3"},
+		{text: ",score\nJo,n/a\nAl,3\n", want: "could be the header, or a title"},
+		{text: "./a\n./b/c\n", want: "line 1: .* looks like data"},
+		{text: "cat.jpg\ndog.jpg\n", want: "line 1: .* looks like data"},
+		{text: "ORD-99,Jo\nORD-100,Al\n", want: "line 1: .* looks like data"},
+		{text: "1,user,2.5\n2,admin,3.5\n", want: "line 1: .* looks like data"},
+		{text: "Jo,2020,2021\nAl,2019,2024\n", want: "line 1: .* looks like data"},
 		{text: "a,,c\nx,y,z\n", want: "line 1: column 2 has no name"},
 		{text: "a,b\nx,y,z\np,q,r\n", want: "line 2: the row has 3 cells, but the header on line 1 has 2"},
 		{text: "a,b\n1,2\n3\n", want: "line 3: the row has 1 cell.*--pad-rows"},
@@ -185,6 +199,10 @@ func TestNotesSayWhatWasSkipped(t *testing.T) {
 	assert.Equal(t, []string{`skipped line 1, above the header: "People"`, "skipped 1 blank row"}, table.Notes)
 	assert.Equal(t, []string{"id", "name"}, table.Columns)
 	assert.Equal(t, 3, table.HeaderLine)
+
+	table, _, err = check(t, "\"From:\";\"May\";\n\n;id;name;city\n0;1;A;B\n", Options{})
+	require.NoError(t, err)
+	assert.Regexp(t, `"\\"From:\\";\\"May\\"".*first column has no name`, strings.Join(table.Notes, " "))
 
 	table, _, err = check(t, "item, price\nA, 1\nTotal, 1\n", Options{})
 	require.NoError(t, err)
