@@ -169,6 +169,7 @@ func TestInsertStoresJobsAndReportsDuplicates(t *testing.T) {
 	}
 
 	f.cli("kind: a\nargs: {n: 1.10}").run("schedule", "create", "s", "--cron", "@daily", "--job", "@-").ok()
+	//nolint:testifylint // JSONEq would ignore the digits
 	require.Equal(t, `{"kind":"a","args":{"n":1.10}}`, f.QueryText(`SELECT job::text FROM coppice.schedules`))
 }
 

@@ -42,6 +42,8 @@ func wholeNumber(field func(*treedoc.Job) *int) func(*treedoc.Job, string) error
 }
 
 // leafOptions apply to every job.
+//
+//nolint:gochecknoglobals // a table that is never changed
 var leafOptions = []jobOption{
 	{"queue", "queue", "string", `queue (default "default")`, optionalText(func(j *treedoc.Job) **string { return &j.Queue })},
 	{"priority", "priority", "int", "lower values run first", wholeNumber(func(j *treedoc.Job) *int { return &j.Priority })},
@@ -104,6 +106,8 @@ var leafOptions = []jobOption{
 }
 
 // parentOptions apply to a root that has children, or fans out.
+//
+//nolint:gochecknoglobals // a table that is never changed
 var parentOptions = []jobOption{
 	{
 		"max-running", "max_running", "int", "how many jobs of its tree may run at once",

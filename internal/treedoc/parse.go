@@ -146,6 +146,8 @@ func fieldNames(t reflect.Type) (names []string) {
 }
 
 // synonyms are what other job queues call the fields.
+//
+//nolint:gochecknoglobals // a table that is never changed
 var synonyms = map[string]string{
 	"type": "kind", "task": "kind", "name": "kind", "payload": "args", "data": "args", "params": "args", "arguments": "args",
 	"input": "args", "jobs": "children", "childs": "children", "steps": "children", "retries": "max_attempts", "max_retries": "max_attempts",

@@ -108,8 +108,10 @@ func TestSchemaAndParserAgree(t *testing.T) {
 		}
 		return valid
 	}
-	for _, text := range []string{`[]`, `{}`, `7`, `null`, `{"jobs": []}`, `{"jobs": null}`, `{"kind": "a", "x": 1}`, `[[{"kind": "a"}]]`,
-		`{"jobs": [{"kind": "a"}], "kind": "a"}`, `{"jobs": [{"kind": "a"}], "x": 1}`, `{"jobs": [{"kind": "a"}], "$schema": 1}`} {
+	for _, text := range []string{
+		`[]`, `{}`, `7`, `null`, `{"jobs": []}`, `{"jobs": null}`, `{"kind": "a", "x": 1}`, `[[{"kind": "a"}]]`,
+		`{"jobs": [{"kind": "a"}], "kind": "a"}`, `{"jobs": [{"kind": "a"}], "x": 1}`, `{"jobs": [{"kind": "a"}], "$schema": 1}`,
+	} {
 		check(text)
 	}
 

@@ -68,7 +68,8 @@ func ToJSON(text string, limit int) ([]byte, error) {
 	c.encoder.SetEscapeHTML(false)
 	if root.Kind == yaml.ScalarNode {
 		return nil, c.errorf(root.Line, `expected a job such as "kind: report", with a space after the colon, or a list of jobs`)
-	} else if root.Kind == yaml.SequenceNode {
+	}
+	if root.Kind == yaml.SequenceNode {
 		c.path = []string{".jobs"}
 	}
 	if err := c.value(root, reflect.TypeFor[anyDocument]()); err != nil {
@@ -153,6 +154,8 @@ func (c *converter) value(n *yaml.Node, t reflect.Type) error {
 }
 
 // jsonTags are the tags of the types that JSON has.
+//
+//nolint:gochecknoglobals // a table that is never changed
 var jsonTags = map[yaml.Kind][]string{
 	yaml.MappingNode: {"!!map"}, yaml.SequenceNode: {"!!seq"}, yaml.ScalarNode: {"!!str", "!!int", "!!float", "!!bool", "!!null"},
 }

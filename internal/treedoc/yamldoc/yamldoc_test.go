@@ -42,6 +42,7 @@ func TestValuesKeepTheirCharacters(t *testing.T) {
 
 func TestFieldsForTextTakeItAsWritten(t *testing.T) {
 	t.Parallel()
+	//nolint:testifylint // the exact text
 	require.Equal(t, `{"queue":"no","group":null,"delay":90,"children":[{"key":"007","tags":["2026","1e3"],"meta":{"a":"true"}}]}`,
 		compact(t, "queue: no\ngroup:\ndelay: 90\nchildren:\n- key: 007\n  tags: [2026, 1e3]\n  meta: {a: true}"))
 }
