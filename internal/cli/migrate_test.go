@@ -55,6 +55,7 @@ func TestMigrateDownAsksFirst(t *testing.T) {
 	require.True(t, readJSON[view.MigrationStatus](f.run("migrate", "status", "--json")).Current)
 	f.stdin = "y\n"
 	f.run("migrate", "down").ok()
+	f.run("migrate", "up").ok() // the invariant check needs the current schema
 }
 
 func TestMigratePrintNeedsNoDatabase(t *testing.T) {
