@@ -22,7 +22,7 @@ type Diagnosis = integrity.Diagnosis
 // Problem is a fault in how the database is set up. Fields:
 //
 //   - Check (string): the stable name of what was checked: "write", "privilege", "setting", "table", "index", "trigger",
-//     "replica_identity", "row_security", "unlogged", "autovacuum", "owner" or "sequence".
+//     "replica_identity", "row_security", "unlogged", "autovacuum", "owner", "sequence" or "distributed".
 //   - Detail, Remedy (string): what is wrong, and what to do about it.
 //   - SQL ([]string): statements that apply the remedy, if any. Run them one by one, outside a transaction.
 type Problem = integrity.Problem

@@ -14,6 +14,7 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/human"
+	"github.com/coppicehq/coppice/internal/store/integrity"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 )
@@ -34,7 +35,7 @@ func (a *App) doctorCommand() *cobra.Command {
 Without --repair, doctor commits nothing and is safe to run alongside workers. It checks:
   write paths  inserts, runs, dead-letters, restores and purges a small tree, then rolls back
   setup        settings, privileges, triggers, indexes, replica identities, row-level security,
-               owners and sequences
+               owners, sequences, and tables that Citus distributes (not supported)
   reapers      passes that keep failing
   invariants   all jobs, dead letters and results in one snapshot (a few scans of the live tables)
 
@@ -83,6 +84,7 @@ func (a *App) runDoctor(cmd *cobra.Command, db *database, o doctorOptions) error
 	}
 	st, err := db.store(ctx)
 	if err != nil {
+		a.reportDistributed(ctx, db)
 		return err
 	}
 	locks, blocked, err := lockNotes(ctx, db)
@@ -212,10 +214,12 @@ func (a *App) addObservations(ctx context.Context, db *database, st *store.Store
 	return c.unlessExplained(err)
 }
 
-// unlessExplained drops the error of reading a table if a missing table or privilege is already among the problems.
+// unlessExplained drops the error of reading a table if a problem explains it: a missing table or privilege, or Citus.
 func (c *findings) unlessExplained(err error) error {
-	if store.IsForbidden(err) &&
-		slices.ContainsFunc(c.Problems, func(p store.Problem) bool { return p.Check == "table" || p.Check == "privilege" }) {
+	found := func(check string) bool {
+		return slices.ContainsFunc(c.Problems, func(p store.Problem) bool { return p.Check == check })
+	}
+	if store.IsForbidden(err) && (found("table") || found("privilege")) || found(integrity.CheckDistributed) {
 		return nil
 	}
 	return err

@@ -36,6 +36,14 @@ type console struct {
 	beforeRead func() // called before stdin is read; may be nil
 	columns    int    // of the terminal
 	after      func(time.Duration) <-chan time.Time
+	onEnv      func(name string) // called when a variable is read; may be nil
+}
+
+func (s *console) getenv(name string) string {
+	if s.onEnv != nil {
+		s.onEnv(name)
+	}
+	return s.env[name]
 }
 
 // newConsole returns a console without a database.
@@ -74,7 +82,7 @@ func (s *console) app(out, err io.Writer) *App {
 	return &App{
 		Streams: term.Streams{
 			In: io.MultiReader(readHook(s.beforeRead), strings.NewReader(s.stdin)), Out: out, Err: err,
-			Env:        func(name string) string { return s.env[name] },
+			Env:        s.getenv,
 			InTerminal: s.terminal, OutTerminal: s.terminal, ErrTerminal: s.terminal,
 			Size: func() (int, int) { return s.columns, 24 },
 		},

@@ -21,7 +21,7 @@ type Diagnosis struct {
 // Problem is a fault in how the database is set up.
 type Problem struct {
 	// Check is the stable name of what was checked: "write", "privilege", "setting", "table", "index", "trigger",
-	// "replica_identity", "row_security", "unlogged", "autovacuum", "owner" or "sequence".
+	// "replica_identity", "row_security", "unlogged", "autovacuum", "owner", "sequence" or "distributed".
 	Check  string
 	Detail string   // what is wrong; it may quote names and the server's messages
 	Remedy string   // what to do about it
@@ -38,7 +38,7 @@ type Problem struct {
 func Diagnose(ctx context.Context, db *pgdb.DB) (Diagnosis, error) {
 	d := &diagnoser{db: db, want: schemaObjects(db.QuotedSchema())}
 	for _, check := range []func(context.Context) error{
-		d.readSession, d.readTables, d.checkTables, d.checkIndexes, d.checkTriggers, d.checkPublications,
+		d.readSession, d.checkCitus, d.readTables, d.checkTables, d.checkIndexes, d.checkTriggers, d.checkPublications,
 		d.checkSequences, d.checkPrivileges, d.checkSession, d.checkWrites,
 	} {
 		if err := check(ctx); err != nil {

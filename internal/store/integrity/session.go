@@ -18,6 +18,7 @@ type session struct {
 	ReplicaSource                  string
 	Autovacuum                     bool
 	ServerEncoding, ClientEncoding string
+	Citus                          []string // the readable tables of its catalog
 }
 
 // subscribedSQL is true if an enabled subscription replicates into the jobs of schema $1. It reads only the catalog.
@@ -32,7 +33,7 @@ const sessionSQL = `SELECT quote_ident(current_database()), quote_ident(current_
 	(SELECT source FROM pg_settings WHERE name = 'default_transaction_read_only'),
 	current_setting('session_replication_role') = 'replica', (SELECT source FROM pg_settings WHERE name = 'session_replication_role'),
 	current_setting('autovacuum')::boolean AND current_setting('track_counts')::boolean,
-	current_setting('server_encoding'), current_setting('client_encoding')`
+	current_setting('server_encoding'), current_setting('client_encoding'), ` + readableCitusSQL
 
 func (d *diagnoser) readSession(ctx context.Context) error {
 	rows, err := queryStructs[session](ctx, d.db, sessionSQL, d.db.Schema())
