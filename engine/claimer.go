@@ -15,7 +15,7 @@ const (
 	maxClaim = 1_000
 	// The delay after a failed claim doubles from minClaimBackoff to maxClaimBackoff.
 	minClaimBackoff = 100 * time.Millisecond
-	maxClaimBackoff = 5 * time.Second
+	maxClaimBackoff = 3 * time.Second
 	// minStreamBatch is the smallest claim after which the next one waits for more jobs to arrive.
 	minStreamBatch = 16
 )

@@ -49,8 +49,8 @@ const (
 	// rejectedRetry is how long a job is left alone after the database rejected claiming or starting it.
 	rejectedRetry = 30 * time.Second
 	// maxReconnectDelay caps the backoff of a connection that listens for notifications.
-	maxReconnectDelay = 30 * time.Second
+	maxReconnectDelay = 3 * time.Second
 )
 
 // retryDelay returns the delay after a failed try of a database call, numbered from 0.
-func retryDelay(try int) time.Duration { return backoff.Delay(50*time.Millisecond, 5*time.Second, try) }
+func retryDelay(try int) time.Duration { return backoff.Delay(50*time.Millisecond, 3*time.Second, try) }

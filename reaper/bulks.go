@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/backoff"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 )
 
 // Bounds of a pass over bulk operations.
@@ -28,12 +29,18 @@ func (r *Reaper) executeBulks(ctx context.Context) error {
 	defer wg.Wait()
 	waitCtx, stopWaiting := context.WithCancel(ctx)
 	defer stopWaiting() // otherwise a cancelled operation would sleep until its next step and delay new ones
-	for {
+	for open := false; ; {
 		listCtx, cancel := context.WithTimeout(ctx, passTimeout)
 		ids, err := deadletter.OpenBulks(listCtx, r.db, maxBulks)
 		cancel()
-		if err != nil || len(ids) == 0 {
+		switch {
+		case open && isOutage(err) && ctx.Err() == nil: // the operations must not wait for the next pass
+			r.listFailures.Failed(err)
+		case err != nil || len(ids) == 0:
 			return err
+		default:
+			open = true
+			r.listFailures.Recovered()
 		}
 		for _, id := range ids {
 			if _, found := active.LoadOrStore(id, true); !found {
@@ -64,6 +71,9 @@ func (r *Reaper) executeBulk(ctx, waitCtx context.Context, sem chan struct{}, id
 		switch {
 		case err != nil && ctx.Err() == nil:
 			r.stepFailures.Failed(err, "bulk", id)
+			if isOutage(err) {
+				wait = bulkPollInterval
+			}
 		case err != nil:
 			return
 		default:
@@ -80,6 +90,9 @@ func (r *Reaper) executeBulk(ctx, waitCtx context.Context, sem chan struct{}, id
 		}
 	}
 }
+
+// isOutage reports whether err is due to a restart or failover, and so says nothing about an operation.
+func isOutage(err error) bool { return pgdb.IsConnectionError(err) || pgdb.IsReadOnly(err) }
 
 // runBulks is the scheduled job that calls executeBulks.
 func (r *Reaper) runBulks() {

@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/faultlog"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/reaper"
 )
 
@@ -70,6 +71,7 @@ func (c *Config) openPool() (*pgxpool.Pool, error) {
 	if raw, err := pgconn.ParseConfig(c.URL); err == nil && raw.RuntimeParams["pool_max_conns"] == "" {
 		config.MaxConns = max(int32(sharedConns+max(len(c.Worker.Queues), 1)), config.MinConns, config.MinIdleConns)
 	}
+	pgdb.ConfigurePool(config)
 	return pgxpool.NewWithConfig(context.Background(), config)
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/internal/pglocal"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/migrations"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -167,6 +168,7 @@ func connectPool(ctx context.Context, url string, prepare bool) (*pgxpool.Pool, 
 	conn := config.ConnConfig
 	conn.RuntimeParams["application_name"] = cmp.Or(conn.RuntimeParams["application_name"], "coppice")
 	conn.ConnectTimeout = cmp.Or(conn.ConnectTimeout, connectTimeout)
+	pgdb.ConfigurePool(config)
 	if strings.Contains(url, "default_query_exec_mode") {
 		return openPool(ctx, config)
 	}

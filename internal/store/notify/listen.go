@@ -16,8 +16,14 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// pingInterval is how long a listener stays idle before it checks its connection.
-const pingInterval = 15 * time.Second
+// pingInterval returns how long a listener stays idle before it checks its connection. It is shorter if another host may
+// take over, which the old one does not announce if it was cut off.
+func pingInterval(db *pgdb.DB) time.Duration {
+	if db.HasSeveralHosts() {
+		return 4 * time.Second
+	}
+	return 15 * time.Second
+}
 
 // Handlers are the functions that [Listen] calls, one for each kind of notification. They run on the
 // listening goroutine, so a slow one delays the next. All functions must be set.
@@ -32,7 +38,7 @@ type Handlers struct {
 // Listen calls the functions of on for each notification until ctx ends or the connection breaks. It uses a
 // connection of its own, made with the pool's settings.
 func Listen(ctx context.Context, db *pgdb.DB, on Handlers) error {
-	return listenForWork(ctx, db, pingInterval, on)
+	return listenForWork(ctx, db, pingInterval(db), on)
 }
 
 func listenForWork(ctx context.Context, db *pgdb.DB, interval time.Duration, on Handlers) error {
@@ -49,7 +55,7 @@ func listenForWork(ctx context.Context, db *pgdb.DB, interval time.Duration, on 
 
 // ListenEnded is like [Listen], but calls ended for each awaited job that ends. It calls ready once it is listening.
 func ListenEnded(ctx context.Context, db *pgdb.DB, ready func(), ended func(tree.ID)) error {
-	return listen(ctx, db, pingInterval, ready, map[string]func(string){endedChannel(db): idHandler(ended)})
+	return listen(ctx, db, pingInterval(db), ready, map[string]func(string){endedChannel(db): idHandler(ended)})
 }
 
 // idHandler adapts f to a channel whose payload is an id. It ignores any other payload.

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -90,8 +92,11 @@ const sendTimeout = 10 * time.Second
 func Send(ctx context.Context, db *pgdb.DB, channel string, messages []string) error {
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
-	_, err := db.Pool().Exec(ctx,
-		`SELECT pg_notify($1::text, m), set_config('synchronous_commit', 'off', true) FROM unnest($2::text[]) AS m`, channel, messages)
+	err := db.WithConn(ctx, pgdb.TxOptions{Retry: pgdb.NoRetry}, func(conn *pgx.Conn) error {
+		_, err := conn.Exec(ctx,
+			`SELECT pg_notify($1::text, m), set_config('synchronous_commit', 'off', true) FROM unnest($2::text[]) AS m`, channel, messages)
+		return err
+	})
 	if err != nil {
 		return fmt.Errorf("notify: %w", err)
 	}

@@ -39,84 +39,136 @@ func SendsText(c *pgx.ConnConfig) bool {
 // PoolSendsText is SendsText for the pool's connections.
 func (db *DB) PoolSendsText() bool { return db.textParams }
 
-// pingTimeout is how long an idle connection has to answer a ping, or a new one to be made, before the pool is reset.
-const pingTimeout = 5 * time.Second
+// stallTimeout is how long an idle connection has to answer a ping, or a new one to be made, before a spare is used.
+const stallTimeout = 2 * time.Second
 
-// acquire gets a connection from the pool. The pool pings idle connections before handing them out, which can take 15
-// minutes for each one that a router has dropped, so acquire resets the pool after pingTimeout. The error distinguishes
-// an exhausted pool from an unreachable server.
-func (db *DB) acquire(ctx context.Context) (*pgxpool.Conn, error) {
-	restartTimeout(ctx)
-	limited, cancel := ctx, context.CancelFunc(func() {})
-	if !db.PoolExhausted() { // a timeout would lose the place among the pool's waiters
-		limited, cancel = context.WithTimeout(ctx, pingTimeout)
+// minStall is the shortest wait for a pool with room that counts as a stall, if the caller's deadline ends it.
+const minStall = 500 * time.Millisecond
+
+// errPoolBlocked means that the pool cannot be expected to provide a connection soon, for another reason than its users.
+var errPoolBlocked = errors.New("the pool is blocked")
+
+// fromPool gets a connection from the pool, or returns errPoolBlocked. The pool pings idle connections before handing them
+// out, which can take 15 minutes for each one that a router has dropped, and waits two minutes for a silent host.
+func (db *DB) fromPool(ctx context.Context) (*pgxpool.Conn, error) {
+	stat := db.pool.Stat()
+	blocked, resets := db.spares.needed(stat)
+	if blocked {
+		return nil, errPoolBlocked
 	}
+	if stat.AcquiredConns() >= stat.MaxConns() { // a timeout would lose the place among the pool's waiters
+		limited, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(resets, cancel)()
+		conn, err := db.pool.Acquire(limited)
+		if err != nil && ctx.Err() == nil && limited.Err() != nil {
+			err = errPoolBlocked
+		}
+		return conn, err
+	}
+	began := time.Now()
+	limited, cancel := context.WithTimeout(ctx, stallTimeout)
+	defer cancel()
 	conn, err := db.pool.Acquire(limited)
-	expired := limited.Err()
-	cancel()
-	if err != nil && expired != nil && ctx.Err() == nil {
-		db.ResetAfterTimeout(expired)
-		conn, err = db.pool.Acquire(ctx)
+	if err == nil || !errors.Is(limited.Err(), context.DeadlineExceeded) || time.Since(began) < minStall {
+		return conn, err
 	}
-	switch {
-	case err == nil:
-		return conn, nil
-	case errors.Is(err, context.DeadlineExceeded) && db.PoolExhausted():
-		return nil, fmt.Errorf("get a connection: all %d of the pool are taken: %w", db.pool.Stat().MaxConns(), err)
+	switch after := db.pool.Stat(); {
+	case after.ConstructingConns() > 0:
+		db.spares.poolIsSlowToOpen()
+	case after.CanceledAcquireCount() > stat.CanceledAcquireCount() && after.AcquiredConns() >= after.MaxConns() && ctx.Err() == nil:
+		return db.fromPool(ctx) // others took the last connections first; a failed ping does not count as cancelled
+	case after.CanceledAcquireCount() == stat.CanceledAcquireCount() || after.AcquiredConns() < after.MaxConns():
+		db.resetUnresponsive()
 	}
-	return nil, fmt.Errorf("get a connection: %w", err)
+	if ctx.Err() == nil {
+		err = errPoolBlocked
+	}
+	return nil, err
 }
 
-// acquireWithin gets a connection from the pool or, if none is free within wait, opens one outside it. If the server
-// allows no more connections, it waits for the pool after all. Without an error, exactly one of the two is not nil.
-func (db *DB) acquireWithin(ctx context.Context, wait time.Duration) (pooled *pgxpool.Conn, direct *pgx.Conn, err error) {
-	limited, cancel := context.WithTimeout(ctx, wait)
-	pooled, err = db.pool.Acquire(limited)
-	cancel()
-	if ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) {
-		return pooled, nil, err
+// heldConn is a connection in use.
+type heldConn struct {
+	*pgx.Conn
+	pooled *pgxpool.Conn // nil: it is outside the pool
+	spares *spares       // nil: it is not a spare
+}
+
+func (c heldConn) release(ok bool) {
+	switch {
+	case c.pooled != nil:
+		c.pooled.Release()
+	case c.spares != nil:
+		c.spares.put(c.Conn, ok)
+	default:
+		closeConn(c.Conn)
 	}
-	if direct, err = db.Connect(ctx); serverError(err) == nil {
-		return nil, direct, err
+}
+
+// acquire gets a connection from the pool, or a spare if the pool is blocked. If wait is not zero and there is none by then,
+// it opens one outside the pool. If the server allows no more connections, it waits for the pool after all.
+func (db *DB) acquire(ctx context.Context, wait time.Duration) (c heldConn, err error) {
+	limited := ctx
+	if wait == 0 {
+		restartTimeout(ctx)
+	} else {
+		var cancel context.CancelFunc
+		limited, cancel = context.WithTimeout(ctx, wait)
+		defer cancel()
 	}
-	pooled, err = db.pool.Acquire(ctx)
-	return pooled, nil, err
+	c.pooled, err = db.fromPool(limited)
+	outside := errors.Is(err, errPoolBlocked)
+	if outside {
+		c.spares = db.spares
+		c.Conn, err = db.spares.get(limited, db)
+	}
+	if wait != 0 && ctx.Err() == nil && errors.Is(err, context.DeadlineExceeded) {
+		outside, c.spares = true, nil
+		c.Conn, err = db.Connect(ctx)
+	}
+	if outside && serverError(err) != nil && !HasCode(err, "57P03") { // a server that is starting or stopping refuses the pool too
+		c.pooled, err = db.pool.Acquire(ctx)
+	}
+	switch {
+	case err == nil && c.pooled != nil:
+		c.Conn = c.pooled.Conn()
+	case errors.Is(err, context.DeadlineExceeded) && !outside && db.PoolExhausted():
+		err = fmt.Errorf("get a connection: all %d of the pool are taken: %w", db.pool.Stat().MaxConns(), err)
+	case err != nil:
+		err = fmt.Errorf("get a connection: %w", err)
+	}
+	return c, err
 }
 
 // WithConn calls f with the connection that o selects, and retries as o says. It begins no transaction and applies no
 // settings. The transaction helpers are built on it; other callers run single statements that need neither.
 func (db *DB) WithConn(ctx context.Context, o TxOptions, f func(*pgx.Conn) error) error {
-	return db.Retry(ctx, o.Retry, func() (err error) {
-		var pooled *pgxpool.Conn
-		var direct *pgx.Conn
-		switch {
-		case o.Conn != nil:
-			return f(o.Conn)
-		case o.PoolWait != 0:
-			pooled, direct, err = db.acquireWithin(ctx, o.PoolWait)
-		default:
-			pooled, err = db.acquire(ctx)
+	return db.Retry(ctx, o.Retry, func() error {
+		if o.Conn != nil {
+			return db.call(o.Conn, f)
 		}
+		conn, err := db.acquire(ctx, o.PoolWait)
 		if err != nil {
 			return err
 		}
-		if direct != nil {
-			defer func() { _ = direct.Close(ctx) }()
-			return f(direct)
-		}
-		defer pooled.Release()
-		return f(pooled.Conn())
+		defer func() { conn.release(err == nil) }()
+		err = db.call(conn.Conn, f)
+		return err
 	})
 }
 
 // Connect opens a connection outside the pool, running the pool's hooks: BeforeConnect may supply a short-lived
 // password, and PrepareConn may set the role that can write.
-func (db *DB) Connect(ctx context.Context) (*pgx.Conn, error) {
-	config := db.pool.Config()
+func (db *DB) Connect(ctx context.Context) (*pgx.Conn, error) { return connect(ctx, db.pool.Config()) }
+
+func connect(ctx context.Context, config *pgxpool.Config) (*pgx.Conn, error) {
 	if config.BeforeConnect != nil {
 		if err := config.BeforeConnect(ctx, config.ConnConfig); err != nil {
 			return nil, fmt.Errorf("the pool's BeforeConnect: %w", err)
 		}
+	}
+	if err := choosePrimary(ctx, &config.ConnConfig.Config); err != nil {
+		return nil, err
 	}
 	config.ConnConfig.OnNotification = nil // if set, pgx buffers nothing for WaitForNotification
 	conn, err := pgx.ConnectConfig(ctx, config.ConnConfig)

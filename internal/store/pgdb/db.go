@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"sync"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -30,7 +32,9 @@ type DB struct {
 	// Redacted copies share the following fields.
 
 	resets *resetLimiter
-	states *sync.Map // see StateOf
+	spares *spares
+	calls  *callWatch // nil unless the pool looks for the primary among several hosts
+	states *sync.Map  // see StateOf
 }
 
 // New returns a DB that uses pool. An empty schema means [DefaultSchema]; an invalid schema name is an error.
@@ -45,10 +49,15 @@ func New(pool *pgxpool.Pool, schema string) (*DB, error) {
 		return nil, err
 	}
 	quoted := pgx.Identifier{schema}.Sanitize()
-	return &DB{
-		pool: pool, schema: schema, quoted: quoted, textParams: SendsText(pool.Config().ConnConfig),
-		statements: newStatementCache(quoted, false), resets: new(resetLimiter), states: new(sync.Map),
-	}, nil
+	config := pool.Config()
+	db := &DB{
+		pool: pool, schema: schema, quoted: quoted, textParams: SendsText(config.ConnConfig),
+		statements: newStatementCache(quoted, false), resets: new(resetLimiter), spares: newSpares(config), states: new(sync.Map),
+	}
+	if candidateHosts(&config.ConnConfig.Config) != nil {
+		db.calls = &callWatch{began: map[net.Conn]time.Time{}}
+	}
+	return db, nil
 }
 
 // Redacted returns a copy of db for displaying jobs. In its statements {redact} is true, so that they withhold the data
@@ -92,7 +101,7 @@ func StateOf[T any](db *DB) *T {
 // CheckSchema reports whether the schema's tables are those that this program was built for. Errors:
 // *migrations.MissingError, *migrations.OutdatedError, *migrations.NewerError, each saying what to run.
 func (db *DB) CheckSchema(ctx context.Context) error {
-	return migrations.Check(ctx, db.Pool(), db.schema)
+	return db.WithConn(ctx, AdHoc(), func(conn *pgx.Conn) error { return migrations.Check(ctx, conn, db.schema) })
 }
 
 // ExplainMissing adds what to run to an error caused by missing tables. Workers check the schema at startup, but a

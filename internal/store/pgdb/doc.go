@@ -4,7 +4,8 @@
 //   - db.go, statements.go: the [DB], and the placeholders of its statements.
 //   - tx.go, settings.go: the transaction helpers ([DB.Batch], [DB.Transact], [DB.Read]) and their options.
 //   - caller_tx.go: [Tx], for statements that may run in a caller's pgx or database/sql transaction.
-//   - conn.go, reset.go, timeout.go: acquiring connections, and replacing those that no longer work.
+//   - conn.go, reset.go, spare.go, timeout.go: acquiring connections, and replacing those that no longer work.
+//   - hosts.go, failover.go: finding the primary among several hosts, and leaving a former one.
 //   - errors.go, retry.go, batch_size.go: error classes, retries, and batches that shrink after a timeout.
 //   - params.go, rows.go, encoding.go: writing parameters and reading rows.
 //   - durations.go: SQL for durations, and steps that limit and measure a statement's time.

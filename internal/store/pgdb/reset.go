@@ -59,6 +59,14 @@ func (db *DB) ResetAfterTimeout(err error) {
 	// An unanswered ping of an idle connection gives the same error as a long wait for a free one. The latter is
 	// possible only if the pool is exhausted.
 	if pgconn.Timeout(err) || errors.Is(err, context.DeadlineExceeded) && !db.PoolExhausted() {
-		db.resets.do(db.pool.Reset, false)
+		db.resetUnresponsive()
 	}
+}
+
+// resetUnresponsive discards connections that are presumed dead, unless that was done recently.
+func (db *DB) resetUnresponsive() {
+	db.resets.do(func() {
+		db.pool.Reset()
+		db.spares.poolWasReset()
+	}, false)
 }

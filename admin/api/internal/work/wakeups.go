@@ -18,7 +18,7 @@ import (
 
 const (
 	listenerIdle      = time.Minute // after which a listener without waiting claims closes its connection
-	maxReconnectDelay = 30 * time.Second
+	maxReconnectDelay = 3 * time.Second
 )
 
 // wakeups passes the notifications of one connection to all waiting claims.

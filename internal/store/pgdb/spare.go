@@ -1,0 +1,127 @@
+package pgdb
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+)
+
+const (
+	// closingPeriod is how long dead connections may fill the pool after a timeout. pgx waits 15 seconds for the server to
+	// acknowledge the close of each, and only then frees its place.
+	closingPeriod = 20 * time.Second
+	// spareIdleTime is how long an unused spare connection stays open. The pool would not ping one this fresh either.
+	spareIdleTime = time.Second
+)
+
+// spares stands in for a pool that is blocked by connections that pgx is slow to close or to open. The pool is the
+// caller's, so those timeouts cannot be changed.
+type spares struct {
+	inUse chan struct{} // as many places as the pool has
+	reuse bool          // the pool has no hooks that must run between two uses of a connection
+
+	mu      sync.Mutex // protects following fields
+	idle    []*spare
+	closing time.Time       // until when dead connections may fill the pool
+	opening bool            // the pool was slow to open a connection, and has been opening some ever since
+	resets  context.Context //nolint:containedctx // a signal: it ends at the next reset
+	signal  context.CancelFunc
+}
+
+// spare is an idle connection outside the pool.
+type spare struct {
+	conn   *pgx.Conn
+	expiry *time.Timer
+}
+
+func newSpares(config *pgxpool.Config) *spares {
+	s := &spares{inUse: make(chan struct{}, config.MaxConns), reuse: prepareHook(config) == nil && config.AfterRelease == nil}
+	s.resets, s.signal = context.WithCancel(context.Background())
+	return s
+}
+
+// needed reports whether a call should bypass the pool. The context ends when that may have changed.
+func (s *spares) needed(stat *pgxpool.Stat) (bool, context.Context) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.opening = s.opening && stat.ConstructingConns() > 0
+	return stat.IdleConns() == 0 && (s.opening || stat.TotalConns() >= stat.MaxConns() && time.Now().Before(s.closing)), s.resets
+}
+
+// poolIsSlowToOpen records that the pool has not opened a connection in time.
+func (s *spares) poolIsSlowToOpen() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.opening = true
+}
+
+// poolWasReset records that connections have stopped responding. It discards the idle spares, and wakes the pool's waiters.
+func (s *spares) poolWasReset() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.closing = time.Now().Add(closingPeriod)
+	for _, idle := range s.idle {
+		idle.expiry.Reset(0)
+	}
+	s.idle = nil
+	s.signal()
+	s.resets, s.signal = context.WithCancel(context.Background())
+}
+
+// get returns an idle or new connection, which must be passed to put.
+func (s *spares) get(ctx context.Context, db *DB) (*pgx.Conn, error) {
+	select {
+	case s.inUse <- struct{}{}:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	if conn := s.takeIdle(); conn != nil {
+		return conn, nil
+	}
+	conn, err := db.Connect(ctx)
+	if err != nil {
+		<-s.inUse
+	}
+	return conn, err
+}
+
+func (s *spares) takeIdle() *pgx.Conn {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for len(s.idle) > 0 {
+		last := s.idle[len(s.idle)-1]
+		if s.idle = s.idle[:len(s.idle)-1]; last.expiry.Stop() {
+			return last.conn
+		}
+	}
+	return nil
+}
+
+// put keeps a connection for the next call if that call ended well, and otherwise closes it.
+func (s *spares) put(conn *pgx.Conn, ok bool) {
+	defer func() { <-s.inUse }()
+	if !ok || !s.reuse || conn.IsClosed() || conn.PgConn().IsBusy() || conn.PgConn().TxStatus() != 'I' {
+		closeConn(conn)
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	idle := &spare{conn: conn}
+	idle.expiry = time.AfterFunc(spareIdleTime, func() {
+		s.mu.Lock()
+		s.idle = slices.DeleteFunc(s.idle, func(other *spare) bool { return other == idle })
+		s.mu.Unlock()
+		closeConn(conn)
+	})
+	s.idle = append(s.idle, idle)
+}
+
+func closeConn(conn *pgx.Conn) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second) // the server may be gone
+	defer cancel()
+	_ = conn.Close(ctx)
+}
