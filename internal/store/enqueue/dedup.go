@@ -238,7 +238,8 @@ func keyOrder(plan *tree.Plan) []int {
 
 // holdersSQL uses jobs_dedup, and jobs_stalled for waiting holders. It takes no locks.
 const holdersSQL = `SELECT dedup_key, id, closing IS NOT NULL, CASE WHEN state = 'waiting' AND closing IS NULL
-		THEN (SELECT true FROM {s}.jobs s WHERE s.root_id = j.root_id AND ` + jobsql.Stalled + ` LIMIT 1) END IS TRUE, ` + replaceable + `
+		THEN (SELECT true FROM {s}.jobs s WHERE s.root_id = j.root_id AND ` + jobsql.Stalled + ` LIMIT 1) END IS TRUE, ` + replaceable + `,
+		current_setting('synchronous_standby_names') <> ''
 	FROM {s}.jobs j WHERE dedup_key = ANY ($1::text[])`
 
 // holder is a live job that holds a dedup key.
@@ -261,7 +262,9 @@ func findHolders(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, keys []string) (m
 	read := pgdb.EachRow(func(row pgdb.RowScanner) error {
 		var key string
 		var h holder
-		err := row.Scan(&key, (*int64)(&h.id), &h.closing, &h.stalled, &h.replaceable)
+		var synchronous bool
+		err := row.Scan(&key, (*int64)(&h.id), &h.closing, &h.stalled, &h.replaceable, &synchronous)
+		pgdb.StateOf[replication](db).synchronous.Store(synchronous)
 		found[key] = h
 		return err
 	})

@@ -55,7 +55,7 @@ func Insert(ctx context.Context, db *pgdb.DB, plan *tree.Plan) (out []Inserted, 
 			return err
 		})
 	}
-	if err != nil {
+	if err = confirmHolders(ctx, db, out, err); err != nil {
 		return nil, wrapInsert(db, err)
 	}
 	return out, nil

@@ -32,8 +32,9 @@ type Request struct {
 }
 
 const (
-	// readSQL uses idempotency_keys_pkey, and takes no locks.
-	readSQL = `SELECT request, answer::text FROM {s}.idempotency_keys WHERE key = $1::bytea AND expires_at > now()`
+	// readSQL uses idempotency_keys_pkey. It locks the key's row, and nothing is locked after that. The lock is a write, so a
+	// replay's commit waits for the synchronous standby, which the first commit may have given up on.
+	readSQL = `SELECT request, answer::text FROM {s}.idempotency_keys WHERE key = $1::bytea AND expires_at > now() FOR KEY SHARE`
 	// writeSQL uses idempotency_keys_pkey. It locks the key's expired row, if there is one, after the rows of the write.
 	writeSQL = `INSERT INTO {s}.idempotency_keys (key, request, answer, expires_at)
 		VALUES ($1::bytea, $2::bytea, $3::text::json, now() + $4::bigint * interval '1 microsecond')

@@ -1,3 +1,4 @@
 SELECT dedup_key, id, closing IS NOT NULL, CASE WHEN state = 'waiting' AND closing IS NULL
-		THEN (SELECT true FROM "coppice".jobs s WHERE s.root_id = j.root_id AND state = 'waiting' AND stalled_at IS NOT NULL AND closing IS NULL LIMIT 1) END IS TRUE, state IN ('ready', 'scheduled') AND round = 0 AND closing IS NULL
+		THEN (SELECT true FROM "coppice".jobs s WHERE s.root_id = j.root_id AND state = 'waiting' AND stalled_at IS NOT NULL AND closing IS NULL LIMIT 1) END IS TRUE, state IN ('ready', 'scheduled') AND round = 0 AND closing IS NULL,
+		current_setting('synchronous_standby_names') <> ''
 	FROM "coppice".jobs j WHERE dedup_key = ANY ($1::text[])
