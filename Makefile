@@ -67,6 +67,9 @@ cover: ## run the tests and print the coverage of each package
 chaos: ## inject faults into workers, the network and the server: under five minutes; RUN selects one test
 	COPPICE_CHAOS=1 COPPICE_PGBOUNCER=$$(command -v $(PGBOUNCER)) go test -count 1 -v -timeout 15m -parallel 4 -run '$(RUN)' ./internal/chaos
 
+test-cluster: ## fail over a Patroni cluster under load, in network namespaces: four minutes; needs root, patroni and etcd
+	COPPICE_CLUSTER=1 go test -count 1 -v -vet=off -timeout 15m -run TestWorkContinuesOnAPatroniCluster ./internal/chaos
+
 soak: $(WEB_PACKAGES) ## run the largest tests (a million jobs, ten million dead letters, a 30-minute outage) and repeat the races: hours
 	COPPICE_MODEL_STEPS=1000000 go test -count 1 -timeout 90m -run 'TestStoreMatchesModel' ./internal/store/integration
 	COPPICE_MILLION=1 go test -count 1 -v -timeout 60m -p 1 -run 'TestAMillion' ./internal/store/... ./store ./engine
@@ -166,4 +169,4 @@ $(GOLANGCI):
 	mv $(TOOLS)/install/golangci-lint $@
 	rmdir $(TOOLS)/install
 
-.PHONY: help test test-full test-conformance test-versions test-pgbouncer cover chaos soak fuzz model bench bench-short bench-page bench-console bench-go readme-check deploy-check console console-lint console-test clients-lint clients-test build fmt vet lint clean
+.PHONY: help test test-full test-conformance test-versions test-pgbouncer test-cluster cover chaos soak fuzz model bench bench-short bench-page bench-console bench-go readme-check deploy-check console console-lint console-test clients-lint clients-test build fmt vet lint clean

@@ -22,6 +22,10 @@ const (
 	ledgerEnv  = "COPPICE_CHAOS_LEDGER"  // the file that once-only steps write to
 
 	schedulerEnv = "COPPICE_CHAOS_SCHEDULER" // set: the process runs a scheduler instead of a worker
+
+	clusterEnv = "COPPICE_CLUSTER"        // set: only the test on a cluster is to run
+	hostEnv    = "COPPICE_CHAOS_HOST"     // the name of the cluster's worker host that this process is
+	ownPoolEnv = "COPPICE_CHAOS_OWN_POOL" // set: that host opens its pool itself
 )
 
 func TestMain(m *testing.M) {
@@ -30,6 +34,9 @@ func TestMain(m *testing.M) {
 		if flag.Parse(); testing.Short() {
 			return // fault injection is slow: make test-full runs it
 		}
+		if os.Getenv(clusterEnv) != "" {
+			os.Exit(m.Run()) // it has servers of its own
+		}
 		testdb.Main(m)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
@@ -37,6 +44,9 @@ func TestMain(m *testing.M) {
 	run := workerProcess
 	if os.Getenv(schedulerEnv) != "" {
 		run = schedulerProcess
+	}
+	if os.Getenv(hostEnv) != "" {
+		run = hostProcess
 	}
 	if err := run(ctx, url); err != nil {
 		fmt.Fprintln(os.Stderr, err)
