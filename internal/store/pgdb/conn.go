@@ -42,46 +42,52 @@ func (db *DB) PoolSendsText() bool { return db.textParams }
 // stallTimeout is how long an idle connection has to answer a ping, or a new one to be made, before a spare is used.
 const stallTimeout = 2 * time.Second
 
-// minStall is the shortest wait for a pool with room that counts as a stall, if the caller's deadline ends it.
-const minStall = 500 * time.Millisecond
-
 // errPoolBlocked means that the pool cannot be expected to provide a connection soon, for another reason than its users.
 var errPoolBlocked = errors.New("the pool is blocked")
 
 // fromPool gets a connection from the pool, or returns errPoolBlocked. The pool pings idle connections before handing them
 // out, which can take 15 minutes for each one that a router has dropped, and waits two minutes for a silent host.
 func (db *DB) fromPool(ctx context.Context) (*pgxpool.Conn, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
 	stat := db.pool.Stat()
-	blocked, resets := db.spares.needed(stat)
+	blocked, changed := db.spares.needed(stat)
 	if blocked {
 		return nil, errPoolBlocked
 	}
 	if stat.AcquiredConns() >= stat.MaxConns() { // a timeout would lose the place among the pool's waiters
 		limited, cancel := context.WithCancel(ctx)
 		defer cancel()
-		defer context.AfterFunc(resets, cancel)()
+		defer context.AfterFunc(changed, cancel)()
 		conn, err := db.pool.Acquire(limited)
 		if err != nil && ctx.Err() == nil && limited.Err() != nil {
 			err = errPoolBlocked
 		}
 		return conn, err
 	}
-	began := time.Now()
 	limited, cancel := context.WithTimeout(ctx, stallTimeout)
 	defer cancel()
 	conn, err := db.pool.Acquire(limited)
-	if err == nil || !errors.Is(limited.Err(), context.DeadlineExceeded) || time.Since(began) < minStall {
+	if err == nil || !errors.Is(limited.Err(), context.DeadlineExceeded) {
 		return conn, err
 	}
-	switch after := db.pool.Stat(); {
-	case after.ConstructingConns() > 0:
-		db.spares.poolIsSlowToOpen()
-	case after.CanceledAcquireCount() > stat.CanceledAcquireCount() && after.AcquiredConns() >= after.MaxConns() && ctx.Err() == nil:
-		return db.fromPool(ctx) // others took the last connections first; a failed ping does not count as cancelled
-	case after.CanceledAcquireCount() == stat.CanceledAcquireCount() || after.AcquiredConns() < after.MaxConns():
+	stalled := ctx.Err() == nil // the caller's own deadline may have been too short for any server
+	switch {
+	case db.pool.Stat().ConstructingConns() > 0:
+		if stalled {
+			db.spares.poolIsSlowToOpen()
+		}
+	case stat.IdleConns() == 0: // others took the last connections first
+		if stalled {
+			return db.fromPool(ctx)
+		}
+	case stalled:
 		db.resetUnresponsive()
+	default:
+		db.spares.poolIsClosing() // the ping timed out
 	}
-	if ctx.Err() == nil {
+	if stalled {
 		err = errPoolBlocked
 	}
 	return nil, err

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"sync"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -55,7 +54,7 @@ func New(pool *pgxpool.Pool, schema string) (*DB, error) {
 		statements: newStatementCache(quoted, false), resets: new(resetLimiter), spares: newSpares(config), states: new(sync.Map),
 	}
 	if candidateHosts(&config.ConnConfig.Config) != nil {
-		db.calls = &callWatch{began: map[net.Conn]time.Time{}}
+		db.calls = &callWatch{slow: map[net.Conn]bool{}}
 	}
 	return db, nil
 }

@@ -58,15 +58,15 @@ func (db *DB) call(conn *pgx.Conn, f func(*pgx.Conn) error) error {
 // callWatch ends the calls that wait for a former primary. One that was cut off from the network closes no connections,
 // and many calls have long timeouts or none, since they may be slow for good reasons.
 type callWatch struct {
-	mu      sync.Mutex // protects following fields
-	began   map[net.Conn]time.Time
+	mu      sync.Mutex        // protects following fields
+	slow    map[net.Conn]bool // the calls under way; true: it was under way at the last check too
 	running bool
 }
 
 func (w *callWatch) add(socket net.Conn, db *DB) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.began[socket] = time.Now()
+	w.slow[socket] = false
 	if !w.running {
 		w.running = true
 		go w.run(db)
@@ -76,7 +76,7 @@ func (w *callWatch) add(socket net.Conn, db *DB) {
 func (w *callWatch) remove(socket net.Conn) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	delete(w.began, socket)
+	delete(w.slow, socket)
 }
 
 // run checks the servers of slow calls, until no call is under way.
@@ -100,19 +100,20 @@ func (w *callWatch) slowServers() (addresses map[string]bool, running bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	addresses = map[string]bool{}
-	for socket, began := range w.began {
-		if time.Since(began) >= stallTimeout {
+	for socket, slow := range w.slow {
+		if slow {
 			addresses[addressOf(socket)] = true
 		}
+		w.slow[socket] = true
 	}
-	w.running = len(w.began) > 0
+	w.running = len(w.slow) > 0
 	return addresses, w.running
 }
 
 func (w *callWatch) disconnect(address string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for socket := range w.began {
+	for socket := range w.slow {
 		if addressOf(socket) == address {
 			_ = socket.Close()
 		}

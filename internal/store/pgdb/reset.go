@@ -67,6 +67,7 @@ func (db *DB) ResetAfterTimeout(err error) {
 func (db *DB) resetUnresponsive() {
 	db.resets.do(func() {
 		db.pool.Reset()
-		db.spares.poolWasReset()
+		db.spares.reset()
+		db.spares.poolIsClosing()
 	}, false)
 }

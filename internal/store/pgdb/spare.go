@@ -26,9 +26,9 @@ type spares struct {
 
 	mu      sync.Mutex // protects following fields
 	idle    []*spare
-	closing time.Time       // until when dead connections may fill the pool
+	closing int             // timeouts within the closingPeriod
 	opening bool            // the pool was slow to open a connection, and has been opening some ever since
-	resets  context.Context //nolint:containedctx // a signal: it ends at the next reset
+	changed context.Context //nolint:containedctx // a signal: it ends when the pool may have become blocked
 	signal  context.CancelFunc
 }
 
@@ -40,7 +40,7 @@ type spare struct {
 
 func newSpares(config *pgxpool.Config) *spares {
 	s := &spares{inUse: make(chan struct{}, config.MaxConns), reuse: prepareHook(config) == nil && config.AfterRelease == nil}
-	s.resets, s.signal = context.WithCancel(context.Background())
+	s.changed, s.signal = context.WithCancel(context.Background())
 	return s
 }
 
@@ -49,7 +49,7 @@ func (s *spares) needed(stat *pgxpool.Stat) (bool, context.Context) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.opening = s.opening && stat.ConstructingConns() > 0
-	return stat.IdleConns() == 0 && (s.opening || stat.TotalConns() >= stat.MaxConns() && time.Now().Before(s.closing)), s.resets
+	return stat.IdleConns() == 0 && (s.opening || stat.TotalConns() >= stat.MaxConns() && s.closing > 0), s.changed
 }
 
 // poolIsSlowToOpen records that the pool has not opened a connection in time.
@@ -57,19 +57,35 @@ func (s *spares) poolIsSlowToOpen() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.opening = true
+	s.wakeWaitersLocked()
 }
 
-// poolWasReset records that connections have stopped responding. It discards the idle spares, and wakes the pool's waiters.
-func (s *spares) poolWasReset() {
+// poolIsClosing records that a connection of the pool has timed out.
+func (s *spares) poolIsClosing() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.closing = time.Now().Add(closingPeriod)
+	s.closing++
+	time.AfterFunc(closingPeriod, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.closing--
+	})
+	s.wakeWaitersLocked()
+}
+
+func (s *spares) wakeWaitersLocked() {
+	s.signal()
+	s.changed, s.signal = context.WithCancel(context.Background())
+}
+
+// reset closes the idle connections.
+func (s *spares) reset() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	for _, idle := range s.idle {
 		idle.expiry.Reset(0)
 	}
 	s.idle = nil
-	s.signal()
-	s.resets, s.signal = context.WithCancel(context.Background())
 }
 
 // get returns an idle or new connection, which must be passed to put.
