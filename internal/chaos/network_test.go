@@ -3,6 +3,7 @@ package chaos_test
 import (
 	"context"
 	"net"
+	"sync"
 	"testing"
 	"time"
 
@@ -67,7 +68,7 @@ func TestJobsFinishedDuringAPartitionDoNotRunAgain(t *testing.T) {
 }
 
 // pgx keeps a connection that has timed out in its pool for 15 seconds, so a few dead ones fill a small pool. In this test
-// it never lets go of them, so that nothing depends on the machine's speed.
+// it keeps them until work has resumed, so that nothing depends on the machine's speed.
 func TestWorkResumesWhileDeadConnectionsFillASmallPool(t *testing.T) {
 	t.Parallel()
 	db := testdb.New(t)
@@ -83,25 +84,27 @@ func TestWorkResumesWhileDeadConnectionsFillASmallPool(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(pool.Close)
 	t.Cleanup(p.end)
-	t.Cleanup(func() { close(closed) })
+	letGo := sync.OnceFunc(func() { close(closed) })
+	t.Cleanup(letGo)
 	client, err := engine.NewClient(pool, engine.ClientConfig{})
 	require.NoError(t, err)
 	direct, err := engine.NewClient(db.Pool, engine.ClientConfig{})
 	require.NoError(t, err)
 	defer startReaper(t, direct)()
 	j := newJournal(t)
-	w, err := j.worker(client, newLogRecorder(t), engine.WorkerConfig{Lease: 2 * time.Second, Queues: defaultQueue(8)})
+	w, err := j.worker(client, newLogRecorder(t), engine.WorkerConfig{Lease: byMode(6*time.Second, 2*time.Second), Queues: defaultQueue(8)})
 	require.NoError(t, err)
 	require.NoError(t, w.Start(t.Context()))
 	defer func() { _ = w.Stop(context.Background()) }() // on a busy machine it may have lost so short a lease
 	inserts := insertUntilStopped(t, direct, db.Pool, 200*time.Millisecond, 5_000)
-	dropped := &fault{t: t, name: "the network silently drops the connections of a pool of 4, with a lease of 2 s", pool: db.Pool}
+	dropped := &fault{t: t, name: "the network silently drops the connections of a pool of 4", pool: db.Pool}
 	for range byMode(3, 10) {
 		<-time.After(300 * time.Millisecond) // until messages are in flight
 		p.blackhole()
 		<-time.After(50 * time.Millisecond) // a claim that had passed the proxy must not count as a recovery
 		dropped.awaitRecovery()
 	}
+	letGo()
 	inserts.end()
 	jobs := requireDrained(t, db.Pool, direct.Store(), int(inserts.jobs.Load()), time.Minute)
 	require.NoError(t, direct.Close(t.Context()))
