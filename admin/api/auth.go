@@ -196,18 +196,21 @@ const recheckInterval = 5 * time.Second
 // recheckKey marks the context of a request that has been accepted before.
 type recheckKey struct{}
 
+// stillAuthenticated reports whether a request that has been accepted still yields the same identity.
+func (s *server) stillAuthenticated(ctx context.Context, r *http.Request, identity Identity) bool {
+	ctx, cancel := context.WithTimeout(context.WithValue(ctx, recheckKey{}, true), s.config.Timeout)
+	defer cancel()
+	defer func() { _ = recover() }() // outside a handler, a panicking authenticator would end the process
+	r = r.Clone(ctx)
+	r.Body = http.NoBody
+	current, err := s.identify(r)
+	return err == nil && reflect.DeepEqual(current, identity)
+}
+
 // whileAuthenticated returns a context that ends with ctx, or when the request no longer yields the same identity.
 func (s *server) whileAuthenticated(ctx context.Context, r *http.Request, identity Identity) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	r = r.Clone(ctx)
-	r.Body = http.NoBody
-	valid := func() bool {
-		checkCtx, stop := context.WithTimeout(context.WithValue(ctx, recheckKey{}, true), s.config.Timeout)
-		defer stop()
-		defer func() { _ = recover() }() // outside a handler, a panicking authenticator would end the process
-		current, err := s.identify(r.WithContext(checkCtx))
-		return err == nil && reflect.DeepEqual(current, identity)
-	}
 	go func() {
 		defer cancel()
 		for {
@@ -215,7 +218,7 @@ func (s *server) whileAuthenticated(ctx context.Context, r *http.Request, identi
 			case <-ctx.Done():
 				return
 			case <-time.After(s.recheck):
-				if !valid() {
+				if !s.stillAuthenticated(ctx, r, identity) {
 					return
 				}
 			}

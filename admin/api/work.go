@@ -169,8 +169,13 @@ func claimJobs(ctx context.Context, c *call, in *claimInput) (view.Claimed, erro
 	if err != nil {
 		return view.Claimed{}, err
 	}
-	limit := min(*cmp.Or(in.Body.Limit, new(1)), work.MaxBatch)
-	return c.server.work.Claim(ctx, w, in.Body.Cursor, limit, c.allowWait(min(max(wait, 0), work.MaxWait)))
+	return c.server.work.Claim(ctx, w, work.ClaimRequest{
+		Cursor: in.Body.Cursor, Limit: min(*cmp.Or(in.Body.Limit, new(1)), work.MaxBatch),
+		Wait: c.allowWait(min(max(wait, 0), work.MaxWait)),
+		StillAllowed: func(ctx context.Context) bool {
+			return c.server.stillAuthenticated(ctx, c.request, c.Identity) && c.checkMayWork(ctx, w.Queues) == nil
+		},
+	})
 }
 
 // allowWait postpones the answer's deadline by wait. If a middleware prevents that, it returns a wait within the server's.

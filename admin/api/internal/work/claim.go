@@ -69,17 +69,27 @@ type poll struct {
 	due   time.Duration // until a job may be due; negative: unknown
 }
 
-// Claim returns the jobs of the worker's last claim unless cursor acknowledges it, and otherwise up to limit new ones. It
-// waits for them without a connection, until wait is over, ctx ends or the server shuts down. Errors: [remote.ErrGone],
+// ClaimRequest is the content of a claim.
+type ClaimRequest struct {
+	Cursor string
+	Limit  int
+	Wait   time.Duration
+
+	// StillAllowed reports whether the caller may have jobs that were found after a wait.
+	StillAllowed func(context.Context) bool
+}
+
+// Claim returns the jobs of the worker's last claim unless the cursor acknowledges it, and otherwise new ones. It waits for
+// them without a connection, until the wait is over, ctx ends or the server shuts down. Errors: [remote.ErrGone],
 // [ErrLeaseExpired].
-func (s *Service) Claim(ctx context.Context, w *remote.Worker, cursor string, limit int, wait time.Duration) (view.Claimed, error) {
-	p := &poll{Service: s, worker: w, cursor: cursor, limit: limit}
+func (s *Service) Claim(ctx context.Context, w *remote.Worker, r ClaimRequest) (view.Claimed, error) {
+	p := &poll{Service: s, worker: w, cursor: r.Cursor, limit: r.Limit}
 	waiter := new(waiter)
-	if wait > 0 {
+	if r.Wait > 0 {
 		waiter = s.wakeups.add(w.Queues) // before the first pass, so that no insert is missed
 		defer s.wakeups.remove(waiter)
 	}
-	end, interval := time.Now().Add(wait), max(s.PollInterval, time.Duration(len(w.Queues))*pollPerQueue)
+	end, interval := time.Now().Add(r.Wait), max(s.PollInterval, time.Duration(len(w.Queues))*pollPerQueue)
 	var pollAt time.Time
 	for passes, hurried := 0, 0; ; passes++ {
 		queues := s.wakeups.take(waiter)
@@ -87,6 +97,9 @@ func (s *Service) Claim(ctx context.Context, w *remote.Worker, cursor string, li
 			queues, pollAt = w.Queues, time.Now().Add(interval)
 		}
 		jobs, err := p.pass(ctx, queues, passes > 0)
+		if err == nil && len(jobs) > 0 && passes > 0 {
+			return p.answerIfAllowed(ctx, jobs, r)
+		}
 		if err != nil || len(jobs) > 0 {
 			return view.Claimed{Cursor: p.cursor, Jobs: jobs}, err
 		}
@@ -104,6 +117,20 @@ func (s *Service) Claim(ctx context.Context, w *remote.Worker, cursor string, li
 			return view.Claimed{Cursor: p.cursor, Jobs: []view.ClaimedJob{}}, nil
 		}
 	}
+}
+
+// answerIfAllowed returns the jobs, unless the caller has lost its rights during the wait. Its next request learns why.
+func (p *poll) answerIfAllowed(request context.Context, jobs []view.ClaimedJob, r ClaimRequest) (view.Claimed, error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(request), p.timeout)
+	defer cancel()
+	if r.StillAllowed(ctx) {
+		return view.Claimed{Cursor: p.cursor, Jobs: jobs}, nil
+	}
+	var err error
+	if p.cursor != p.worker.Cursor { // else they are being sent again, and may be running
+		err = p.release(ctx, p.worker, pgdb.Column(jobs, func(j view.ClaimedJob) jobsql.Fence { return jobsql.Fence{ID: j.ID, Seq: j.Claim} }))
+	}
+	return view.Claimed{Cursor: r.Cursor, Jobs: []view.ClaimedJob{}}, err
 }
 
 // sleep waits for a wake-up or until pollAt, and reports whether to search again. Unless insist is set, it gives up at end.
