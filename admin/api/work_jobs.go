@@ -97,7 +97,7 @@ type attemptOutcome struct {
 	Children rawBody[[]*treedoc.Job] `json:"children,omitzero" doc:"For fan_out: the jobs to wait for."`
 	Error    string                  `json:"error,omitempty" doc:"For retry, fatal and cancel."`
 	Stack    string                  `json:"stack,omitempty" doc:"For retry and fatal."`
-	Failure  tree.Outcome            `json:"failure,omitempty" enum:"error,timeout,panic" doc:"For retry: how the attempt failed."`
+	Failure  tree.Outcome            `json:"failure,omitempty" enum:"error,timeout,panic,bad_result,bad_fan_out" doc:"How the attempt failed."`
 	Delay    treedoc.Duration        `json:"delay,omitempty" doc:"For snooze, and for retry instead of the backoff."`
 }
 
@@ -123,8 +123,8 @@ func (o *attemptOutcome) report(decodeErr error) work.Report {
 		r.Invalid = errors.New("children: required with the outcome fan_out, and allowed with no other")
 	case o.Error != "" && (o.Outcome == work.Complete || o.Outcome == work.FanOut):
 		r.Invalid = errors.New("error: a failure needs the outcome retry or fatal")
-	case o.Failure != "" && !slices.Contains([]tree.Outcome{tree.OutcomeError, tree.OutcomeTimeout, tree.OutcomePanic}, o.Failure):
-		r.Invalid = errors.New("failure: expected error, timeout or panic")
+	case !allowsFailure(o.Outcome, o.Failure):
+		r.Invalid = errors.New("failure: expected error, timeout or panic, or with the outcome fatal, bad_result or bad_fan_out")
 	case o.Delay == "" && o.Outcome == work.Snooze:
 		r.Invalid = errors.New("delay: required with the outcome snooze")
 	case o.Delay == "":
@@ -137,6 +137,13 @@ func (o *attemptOutcome) report(decodeErr error) work.Report {
 		}
 	}
 	return r
+}
+
+func allowsFailure(outcome string, failure tree.Outcome) bool {
+	if failure == tree.OutcomeBadResult || failure == tree.OutcomeBadFanOut {
+		return outcome == work.Fatal
+	}
+	return slices.Contains([]tree.Outcome{"", tree.OutcomeError, tree.OutcomeTimeout, tree.OutcomePanic}, failure)
 }
 
 // parseReports reads a settleRequest. It decodes the items one by one only if one of them is malformed.

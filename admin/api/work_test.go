@@ -50,6 +50,8 @@ func TestRemoteOutcomesAreRecordedOnce(t *testing.T) {
 		{"last attempt", "retry", []any{"max_attempts", 1}, []any{"failure", "panic"}, tree.Dead, 1, "attempts_spent panic"},
 		{"too old", "retry", []any{"max_age", "10m"}, []any{"delay", 3000}, tree.Dead, 1, "age_spent error"},
 		{"fatal", "fatal", nil, []any{"error", "no"}, tree.Dead, 1, "fatal error"},
+		{"unsent result", "fatal", nil, []any{"failure", "bad_result"}, tree.Dead, 1, "bad_result bad_result"},
+		{"unsent children", "fatal", nil, []any{"failure", "bad_fan_out"}, tree.Dead, 1, "bad_fan_out bad_fan_out"},
 		{"snooze", "snooze", nil, []any{"delay", "1h"}, tree.Scheduled, 0, ""},
 		{"cancel", "cancel", nil, nil, tree.Cancelled, 1, ""},
 		{"release", "release", nil, nil, tree.Ready, 0, ""},
@@ -69,6 +71,9 @@ func TestRemoteOutcomesAreRecordedOnce(t *testing.T) {
 			require.Equal(t, c.recorded, f.QueryText(`SELECT concat_ws(' ', (SELECT reason FROM coppice.dead_jobs WHERE id = $1),
 				(SELECT string_agg(outcome, ',') FROM coppice.job_errors WHERE job_id = $1))`, id))
 			other := map[bool]string{true: "fatal", false: "complete"}[c.outcome == "complete"]
+			if c.name == "unsent result" { // a refused result leaves the same trace
+				other = "fatal"
+			}
 			w.post("/settle", object{"outcomes": []any{ending(job, other)}}).requireProblem(409, "stale-claim")
 		})
 	}

@@ -242,13 +242,9 @@ func oversizedResult(r *trial) {
 
 // The result is more than the API takes in one request.
 func hugeResult(r *trial) {
-	got := r.reaches(r.begin(r.job(do("fill", 17<<20))), tree.Dead)
+	got := r.dies(r.begin(r.job(do("fill", 17<<20))), tree.ReasonBadResult)
 	assert.Equal(r.t, 1, got.Attempt)
 	assert.Regexp(r.t, "(more|larger) than", got.Error)
-	r.t.Run("reason", func(t *testing.T) {
-		skipException(t, "huge result/reason", r.path)
-		assert.Equal(t, tree.ReasonBadResult, got.Reason)
-	})
 }
 
 func timeout(r *trial) {

@@ -78,6 +78,8 @@ class WorkerTest(Case):
         for job, (_, text) in zip(bad, cases):
             with self.subTest(text):
                 self.assertIn(text, self.raised(coppice.JobDeadError, self.wait, job).error)
+        reasons = [self.raised(coppice.JobDeadError, self.wait, job).reason for job in bad[:10]]
+        self.assertEqual(reasons, ["bad_result"] * 7 + ["bad_fan_out"] * 2 + ["fatal"])
 
     def test_a_timeout_interrupts_and_a_checkpoint_survives(self):
         def handler(job):

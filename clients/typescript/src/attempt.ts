@@ -24,11 +24,13 @@ type Fields = { outcome: string } & Record<string, unknown>;
 /** The server keeps no more of an error or a stack. */
 const maxText = 16_384;
 
+/** The failure of an outcome that cannot be sent. */
+const unsent: Record<string, string> = { complete: "bad_result", fan_out: "bad_fan_out" };
+
 /** A claimed job, from its claim until its outcome is recorded. */
 export class Attempt {
   readonly fence: Fence;
-  readonly label: string;
-  deadline: number;
+  deadline = Infinity;
   reason: Interrupted["reason"] | undefined;
   /** The job is no longer this worker's, so there is nothing to settle. */
   stale = false;
@@ -39,7 +41,8 @@ export class Attempt {
   /** The server has refused an outcome. */
   refused = false;
   readonly #timeout: number;
-  readonly #abort = new AbortController();
+  #ifUnsent: string | undefined;
+  #abort: AbortController | undefined;
 
   constructor(
     readonly transport: Transport,
@@ -48,27 +51,37 @@ export class Attempt {
     defaultTimeout: number,
   ) {
     this.fence = { id: facts.id, claim: facts.claim };
-    this.label = `job ${facts.id} (${facts.kind})`;
     this.#timeout = (facts.timeout ?? defaultTimeout) || Infinity;
-    this.deadline = now() + this.#timeout;
-    setMaxListeners(0, this.#abort.signal);
+  }
+
+  get label(): string {
+    return `job ${this.facts.id} (${this.facts.kind})`;
+  }
+
+  /** A signal costs more than the rest of a short job, so it is created on demand. */
+  #controller(): AbortController {
+    if (!this.#abort) setMaxListeners(0, (this.#abort = new AbortController()).signal);
+    return this.#abort;
   }
 
   interrupt(reason: Interrupted["reason"], stale = false): void {
     this.stale ||= stale;
     this.reason ??= reason;
-    this.#abort.abort(new Interrupted(this.reason));
+    this.#controller().abort(new Interrupted(this.reason));
   }
 
   /** Calls the handler and returns the item to settle, whatever the handler does. */
   async run(handler: Finalizer): Promise<string> {
+    this.deadline = now() + this.#timeout;
     let fields: Fields;
     try {
       const result = await handler(this.#job(), this.#children());
+      if (result === undefined) return `{"id":${this.fence.id},"claim":${this.fence.claim},"outcome":"complete"}`;
       fields = result instanceof Error ? this.#failure(result) : { outcome: "complete", result };
     } catch (error) {
       fields = this.#failure(error);
     }
+    this.#ifUnsent = unsent[fields.outcome];
     try {
       return this.item(fields);
     } catch (error) {
@@ -78,23 +91,39 @@ export class Attempt {
   }
 
   item(fields: Fields): string {
-    return encode({ ...this.fence, ...fields });
+    return `{"id":${this.fence.id},"claim":${this.fence.claim},${encode(fields).slice(1)}`;
   }
 
+  /** Returns the item to settle instead of an outcome that cannot be sent. */
   fatal(error: string): string {
     this.transport.logger.warn(`coppice: ${this.label} failed: ${error}`);
-    return this.item({ outcome: "fatal", error: clean(error) });
+    return this.item({ outcome: "fatal", error: clean(error), failure: this.#ifUnsent });
   }
 
   #job(): Job {
+    const { facts } = this;
+    const controller = () => this.#controller();
     const job = {
-      priority: 0,
-      tags: [],
-      meta: {},
-      finalizer: false,
-      round: 0,
-      ...this.facts,
-      signal: this.#abort.signal,
+      id: facts.id,
+      claim: facts.claim,
+      kind: facts.kind,
+      queue: facts.queue,
+      args: facts.args,
+      attempt: facts.attempt,
+      max_attempts: facts.max_attempts,
+      root_id: facts.root_id,
+      parent_id: facts.parent_id,
+      key: facts.key,
+      priority: facts.priority ?? 0,
+      tags: facts.tags ?? [],
+      meta: facts.meta ?? {},
+      created_at: facts.created_at,
+      finalizer: facts.finalizer ?? false,
+      round: facts.round ?? 0,
+      checkpoint: facts.checkpoint,
+      get signal() {
+        return controller().signal;
+      },
       reportProgress: (fraction: number) => {
         if (!(fraction >= 0 && fraction <= 1)) throw new RangeError(`progress is from 0 to 1, not ${fraction}`);
         this.progress = Number(fraction);
@@ -133,8 +162,9 @@ export class Attempt {
   /** Sends a request of the handler. After an interruption it is tried once, so that a last checkpoint can be saved. */
   async #request<T>(method: string, route: string, body?: string): Promise<T> {
     const path = `${this.worker}/jobs/${this.fence.id}/${route}`;
+    const { signal } = this.#controller();
     try {
-      return await this.transport.request<T>(method, path, { body, signal: this.#abort.signal }).catch((error: unknown) => {
+      return await this.transport.request<T>(method, path, { body, signal }).catch((error: unknown) => {
         if (!(error instanceof Interrupted) || method !== "POST" || this.stale) throw error;
         return this.transport.request<T>(method, path, { body, timeout: 5, retryFor: 0 });
       });
@@ -143,7 +173,7 @@ export class Attempt {
         this.transport.logger.warn(`coppice: ${this.label} is no longer held by this worker: ${describe(error).text}`);
         this.interrupt("lost", true);
       } else if (!(error instanceof UnavailableError)) throw error;
-      throw this.#abort.signal.reason;
+      throw signal.reason;
     }
   }
 

@@ -1,4 +1,5 @@
 import { hostname } from "node:os";
+import { setImmediate } from "node:timers/promises";
 
 import { Attempt, type Facts, type Fence } from "./attempt.js";
 import { CoppiceError, UnavailableError } from "./errors.js";
@@ -36,6 +37,8 @@ const claimWait = 20;
 const idleWait = 0.25;
 /** After the grace period, for interrupted handlers and unsent outcomes. */
 const lastWait = 5;
+/** How long handlers are started without a turn of the event loop. */
+const startSlice = 0.005;
 
 const expired = (registration: Registration) => now() > registration.renewed + registration.lease;
 
@@ -156,7 +159,7 @@ export class Runner {
           signal,
         });
         registration.cursor = answer.cursor;
-        for (const facts of answer.jobs) this.#accept(registration, facts);
+        await this.#accept(registration, answer.jobs);
         idleClaims = held > 0 || answer.jobs.length > 0 ? 0 : idleClaims + 1;
       } catch (error) {
         if (isProblem(error, "worker-gone")) this.#lose(registration);
@@ -173,17 +176,24 @@ export class Runner {
     }
   }
 
-  #accept(registration: Registration, facts: Facts): void {
-    const attempt = new Attempt(this.transport, registration.path, facts, this.settings.timeout);
-    this.#held.add(attempt);
-    if (this.stops > 0 || registration.gone || expired(registration)) {
-      this.#beatNow.fire();
-      this.#settler.add(attempt, attempt.item({ outcome: "release" }));
-      return;
+  async #accept(registration: Registration, jobs: Facts[]): Promise<void> {
+    const attempts = jobs.map((facts) => new Attempt(this.transport, registration.path, facts, this.settings.timeout));
+    for (const attempt of attempts) this.#held.add(attempt);
+    const fail = (error: Error) => void (this.#error ??= error);
+    let sliceEnd = now() + startSlice;
+    for (const attempt of attempts) {
+      if (now() > sliceEnd) {
+        await setImmediate(); // so that heartbeats and outcomes pass between handlers that block
+        sliceEnd = now() + startSlice;
+      }
+      if (this.stops > 0 || attempt.reason || registration.gone || expired(registration)) {
+        this.#beatNow.fire();
+        this.#settler.add(attempt, attempt.item({ outcome: "release" }));
+        continue;
+      }
+      const handler = (attempt.facts.finalizer ? this.settings.finalizers : this.settings.handlers).get(attempt.facts.kind)!;
+      attempt.run(handler).then((outcome) => this.#settler.add(attempt, outcome), fail);
     }
-    const handler = (facts.finalizer ? this.settings.finalizers : this.settings.handlers).get(facts.kind)!;
-    // In a turn of its own, so that heartbeats can pass between handlers that block.
-    setImmediate(() => void this.#guard(attempt.run(handler).then((outcome) => this.#settler.add(attempt, outcome))));
   }
 
   async #heartbeatLoop(): Promise<void> {

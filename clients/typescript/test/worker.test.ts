@@ -77,6 +77,21 @@ test("a bad outcome fails only its job", async (t) => {
   await worker(({ args }) => (args === -1 ? "fine" : cases[args as number]![0]()), { concurrency: 20 }).run({ untilIdle: true });
   equal(await wait(good!.id), "fine");
   for (const [i, [, error]] of cases.entries()) await rejects(wait(bad[i]!.id), { name: "JobDeadError", error });
+  const reasons = [...Array<string>(8).fill("bad_result"), "bad_fan_out", "bad_fan_out", "fatal"];
+  for (const [i, reason] of reasons.entries()) await rejects(wait(bad[i]!.id), { reason });
+});
+
+test("timers run between handlers that block", async (t) => {
+  const { client, job, worker } = setUp(t);
+  await client.insertMany([job(), job(), job()]);
+  const events: string[] = [];
+  await worker(() => {
+    events.push("handler");
+    if (events.length === 1) setTimeout(() => events.push("timer"), 1);
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
+  }).run({ untilIdle: true });
+  equal(events.length, 4);
+  equal(events.at(-1), "handler");
 });
 
 test("a timeout interrupts and a checkpoint survives", async (t) => {

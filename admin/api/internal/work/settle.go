@@ -57,6 +57,18 @@ type Report struct {
 	Delay        *time.Duration
 }
 
+// fatalCause returns the cause of a fatal report, and the reason of its dead letter.
+func (r *Report) fatalCause() (failure.Cause, tree.Reason) {
+	switch r.Failure {
+	case tree.OutcomeBadResult:
+		return failure.BadResult, tree.ReasonBadResult
+	case tree.OutcomeBadFanOut:
+		return failure.BadFanOut, tree.ReasonBadFanOut
+	default:
+		return failure.Fatal, tree.ReasonFatal
+	}
+}
+
 // settlement is a settle request in progress.
 type settlement struct {
 	*writer
@@ -148,7 +160,8 @@ func (t *settlement) outcome(i int) settle.Outcome {
 	case Retry:
 		a.Error = cmp.Or(a.Error, "the worker reported a failure without an error")
 	case Fatal:
-		a.Cause, a.Error = failure.Fatal, cmp.Or(a.Error, "the worker reported a fatal failure without an error")
+		a.Cause, _ = r.fatalCause()
+		a.Error = cmp.Or(a.Error, "the worker reported a fatal failure without an error")
 	case Snooze:
 		a.Cause = failure.Snooze
 	case Cancel:
@@ -251,16 +264,16 @@ func (t *settlement) explainUnwritten(ctx context.Context) error {
 		switch i := unknown[n]; {
 		case trace.State == tree.Running:
 			t.answers[i].Status = TryAgain
-		case leadsTo(t.reports[i].Outcome, trace):
+		case leadsTo(&t.reports[i], trace):
 			t.answers[i].Status = AlreadyRecorded
 		}
 	}
 	return err
 }
 
-// leadsTo reports whether a trace is one that the outcome leaves.
-func leadsTo(outcome string, t remote.Trace) bool {
-	requeued := t.State == tree.Ready || t.State == tree.Scheduled
+// leadsTo reports whether a trace is one that the report leaves.
+func leadsTo(r *Report, t remote.Trace) bool {
+	outcome, requeued := r.Outcome, t.State == tree.Ready || t.State == tree.Scheduled
 	failed := requeued && t.Failed || t.Reason == tree.ReasonAttemptsSpent || t.Reason == tree.ReasonAgeSpent
 	switch {
 	case outcome == Complete:
@@ -270,7 +283,8 @@ func leadsTo(outcome string, t remote.Trace) bool {
 	case outcome == Retry:
 		return failed
 	case outcome == Fatal:
-		return t.Reason == tree.ReasonFatal
+		_, reason := r.fatalCause()
+		return t.Reason == reason
 	case outcome == Cancel:
 		return t.State == tree.Cancelled
 	case outcome == FanOut:

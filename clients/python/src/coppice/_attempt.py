@@ -19,6 +19,8 @@ from ._outcomes import Cancel, FanOut, Fatal, Interrupted, Reason, RetryAfter, S
 
 _CONTROLS = (Cancel, FanOut, Fatal, RetryAfter, Snooze)
 _MAX_TEXT = 16_384  # the server keeps no more of an error or a stack
+_UNSENT = {"complete": "bad_result", "fan_out": "bad_fan_out"}  # the failure of an outcome that cannot be sent
+_creating = threading.Lock()
 
 
 class Attempt:
@@ -29,14 +31,21 @@ class Attempt:
         self.fence = {"id": facts["id"], "claim": facts["claim"]}
         self.timeout: float = facts.get("timeout", default_timeout) or math.inf
         self.deadline = time.monotonic() + self.timeout
-        self.interrupted = threading.Event()
         self.reason: Reason | None = None
         self.stale = False  # the job is no longer this worker's, so there is nothing to settle
         self.progress: float | None = None
         self.sent_progress: float | None = None
         self.outcome: bytes | None = None  # the item to settle, once the handler has ended
         self.refused = False  # the server has refused an outcome
-        self._abort = Abort()
+        self._if_unsent: str | None = None
+        self._abort: Abort | None = None
+
+    @property
+    def abort(self) -> Abort:
+        """Is set by an interruption. Most attempts never need it, so it is created on demand."""
+        with _creating:
+            self._abort = self._abort or Abort()
+            return self._abort
 
     def __str__(self) -> str:
         return f"job {self.facts['id']} ({self.facts['kind']})"
@@ -44,15 +53,14 @@ class Attempt:
     def interrupt(self, reason: Reason, *, stale: bool = False) -> None:
         self.stale = self.stale or stale
         self.reason = self.reason or reason
-        self.interrupted.set()
-        self._abort.set()
+        self.abort.set()
 
     def request(self, method: str, route: str, body: bytes | None = None) -> Any:
         """Sends a request of the handler. After an interruption it is tried once, so that a last checkpoint can be saved."""
         path = f"{self.worker}/jobs/{self.facts['id']}/{route}"
         try:
             try:
-                return self.transport.request(method, path, body, abort=self._abort)
+                return self.transport.request(method, path, body, abort=self.abort)
             except Aborted:
                 if method == "POST" and not self.stale:
                     return self.transport.request(method, path, body, timeout=5, retry_for=0)
@@ -71,11 +79,14 @@ class Attempt:
             value = handler(Job(self), Children(self)) if self.facts.get("finalizer") else handler(Job(self))
             if inspect.iscoroutine(value):
                 value = asyncio.run(value)
+            if value is None:
+                return b'{"id":%d,"claim":%d,"outcome":"complete"}' % (self.facts["id"], self.facts["claim"])
             if isinstance(value, BaseException):
                 raise value
             fields = {"outcome": "complete", "result": value}
         except BaseException as error:
             fields = self._failure(error)
+        self._if_unsent = _UNSENT.get(str(fields["outcome"]))
         try:
             return self.item(**fields)
         except BaseException as error:
@@ -86,8 +97,9 @@ class Attempt:
         return _json.encode({**self.fence, **fields})
 
     def fatal(self, error: str) -> bytes:
+        """Returns the item to settle instead of an outcome that cannot be sent."""
         log.warning("coppice: %s failed: %s", self, error)
-        return self.item(outcome="fatal", error=_clean(error))
+        return self.item(outcome="fatal", error=_clean(error), failure=self._if_unsent or "error")
 
     def _failure(self, error: BaseException) -> dict[str, object]:
         if self.reason == "cancelled":

@@ -41,8 +41,11 @@ class Job:
         """Counts a finalizer's rounds from 1. It is 0 in a handler."""
         self.checkpoint: Any = facts.get("checkpoint")
         """What was last saved with save_checkpoint, or None."""
-        self.interrupted: threading.Event = attempt.interrupted
+
+    @property
+    def interrupted(self) -> threading.Event:
         """Set on cancellation, timeout, shutdown or the loss of the job. Then raise: returning would complete the job."""
+        return self._attempt.abort.event
 
     def __repr__(self) -> str:
         return f"Job(id={self.id}, kind={self.kind!r}, attempt={self.attempt})"

@@ -6,10 +6,12 @@ import json
 from decimal import Decimal
 from typing import Any
 
+_encoder = json.JSONEncoder(allow_nan=False, ensure_ascii=False, separators=(",", ":"))
+
 
 def encode(value: object) -> bytes:
     """Raises TypeError or ValueError for what JSON cannot hold, such as NaN, sets, cycles and lone surrogates."""
-    return json.dumps(value, allow_nan=False, ensure_ascii=False, separators=(",", ":")).encode()
+    return _encoder.encode(value).encode()
 
 
 def decode(data: bytes) -> Any:

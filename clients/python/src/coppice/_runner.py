@@ -97,9 +97,9 @@ class Runner:
         with self._changed:
             return list(self._held)
 
-    def _forget(self, attempt: Attempt) -> None:
+    def _forget(self, attempts: list[Attempt]) -> None:
         with self._changed:
-            self._held.discard(attempt)
+            self._held.difference_update(attempts)
             self._changed.notify_all()
 
     def _check_times(self) -> None:
@@ -199,10 +199,11 @@ class Runner:
     def _accept(self, registration: _Registration, answer: dict[str, Any]) -> None:
         with self._changed:
             registration.cursor = answer["cursor"]
+            unwanted = self._stopping.event.is_set() or registration.gone or registration.expired()
             for facts in answer["jobs"]:
                 attempt = Attempt(self._transport, registration.path, facts, self._settings.timeout)
                 self._held.add(attempt)
-                if self._stopping.event.is_set() or registration.gone or registration.expired():
+                if unwanted:
                     self._beat_now.set()
                     self._settler.add(attempt, attempt.item(outcome="release"))
                     continue

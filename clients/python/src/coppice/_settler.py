@@ -14,9 +14,9 @@ _MAX_BYTES = 1 << 20  # a batch ends with the item that exceeds it
 
 
 class Settler:
-    """Keeps one request in flight, with the outcomes that have gathered meanwhile. It calls `done` once for each attempt."""
+    """Keeps one request in flight, with the outcomes that have gathered meanwhile. It passes each attempt to `done` once."""
 
-    def __init__(self, transport: Transport, abort: Abort, done: Callable[[Attempt], None]) -> None:
+    def __init__(self, transport: Transport, abort: Abort, done: Callable[[list[Attempt]], None]) -> None:
         self._transport, self._abort, self._done = transport, abort, done
         self._pending: queue.SimpleQueue[Attempt | None] = queue.SimpleQueue()
 
@@ -36,7 +36,7 @@ class Settler:
                 if attempt is None:
                     return
                 if attempt.stale:
-                    self._done(attempt)
+                    self._done([attempt])
                     continue
                 batches.setdefault(attempt.worker, []).append(attempt)
                 count, size = count + 1, size + len(attempt.outcome or b"")
@@ -58,6 +58,7 @@ class Settler:
                 self._send(batch[: len(batch) // 2])
                 self._send(batch[len(batch) // 2 :])
                 return
+        done = []
         for attempt, answer in zip(batch, answers):
             if answer["status"] == "try_again":
                 self._pending.put(attempt)
@@ -69,6 +70,7 @@ class Settler:
                     log.warning("coppice: %s is no longer held by this worker", attempt)
                 elif answer.get("error"):
                     log.warning("coppice: %s failed: %s", attempt, answer["error"])
-                self._done(attempt)
+                done.append(attempt)
+        self._done(done)  # together, so that one claim fills their slots
         if all(answer["status"] == "try_again" for answer in answers):
             self._abort.event.wait(0.1)
