@@ -8,7 +8,7 @@ func withoutGo(s size) []testCase {
 		"The flat drain by a Go worker and by remote workers, whose client costs include coppice serve", wire.Rate,
 		wire.Task{Workload: wire.Flat, Jobs: s.pick(2_000, 500_000)})
 	remote.needs = []string{wire.Command}
-	remote.paces = map[string]int{"coppice": 40_000, "coppice-http-loop": 30_000, "coppice-python": 5_000, "coppice-typescript": 15_000}
+	remote.paces = map[string]int{"coppice": 40_000, "coppice-http-loop": 30_000, "coppice-python": 15_000, "coppice-typescript": 15_000}
 	list := []testCase{remote}
 
 	insert := wire.Task{Workload: wire.Inserts, SQL: true, Seconds: float64(s.pick(1, 3))}
