@@ -59,6 +59,7 @@ func (d driver) Run(claimed *claim.Claim) (ran bridge.Ran) {
 		r.run(d.w.fetchers.byQueue[claimed.Queue], claimed)
 	}()
 	<-done
+	r.fanOuts.wait()
 	r.handle = handle
 	if a != nil {
 		ran.Result, ran.Err, ran.Stack = a.result, a.err, a.stack

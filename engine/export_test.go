@@ -53,3 +53,9 @@ func (w *Worker) LingerPaused() bool { return w.settler.LingerPaused() }
 
 // LimitHookQueue sets the size of the queue of the ith set of hooks, which must not have been used.
 func (c *Client) LimitHookQueue(i, bytes int) { c.hooks.load().sets[i].queue.limit = bytes }
+
+// SetFanOutMaxWait sets how long fan-outs wait for a batch.
+func (w *Worker) SetFanOutMaxWait(d time.Duration) { w.runner.fanOuts.batches.MaxWait = d }
+
+// QueuedFanOuts returns the number of fan-outs that wait for a batch.
+func (w *Worker) QueuedFanOuts() int { return w.runner.fanOuts.batches.Queued() }

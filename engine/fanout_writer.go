@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/internal/batcher"
 	"github.com/coppicehq/coppice/engine/internal/settler"
 	"github.com/coppicehq/coppice/internal/joberr"
 	"github.com/coppicehq/coppice/internal/store/enqueue"
@@ -21,20 +23,40 @@ type fanOutWriter struct {
 	*workerEnv
 	handlers handlerSet
 	settler  *settler.Settler
+	rejected func(*jobAttempt) // settles an attempt whose fan-out has failed
+	batches  batcher.Batcher[enqueue.FanOutRequest, *enqueue.FanOutResult]
+
+	background      sync.WaitGroup // fan-outs that have left their slots
+	backgroundBytes atomic.Int64   // an estimate of their memory
 
 	ctx       context.Context //nolint:containedctx // of every write; ends when a stopping worker has had no response for a lease
 	abandon   context.CancelFunc
 	abandoned atomic.Int64 // fan-outs that were given up
 }
 
-func newFanOutWriter(env *workerEnv, handlers handlerSet, outcomes *settler.Settler) *fanOutWriter {
-	w := &fanOutWriter{workerEnv: env, handlers: handlers, settler: outcomes}
+func newFanOutWriter(env *workerEnv, handlers handlerSet, outcomes *settler.Settler, rejected func(*jobAttempt)) *fanOutWriter {
+	w := &fanOutWriter{workerEnv: env, handlers: handlers, settler: outcomes, rejected: rejected}
+	w.batches = batcher.Batcher[enqueue.FanOutRequest, *enqueue.FanOutResult]{
+		Name: "fan out", MaxRows: enqueue.MaxBatchJobs, MaxBytes: enqueue.MaxBatchBytes, MaxWait: batcher.DefaultMaxWait,
+		Size: enqueue.FanOutRequest.Size,
+		Exec: func(ctx context.Context, requests []enqueue.FanOutRequest) ([]*enqueue.FanOutResult, error) {
+			return env.store.FanOutBatch(ctx, env.ID(), requests)
+		},
+	}
 	w.ctx, w.abandon = context.WithCancel(context.Background())
 	return w
 }
 
-// settle writes the attempt's fan-out, if any, and reports whether that settled the attempt. It runs in the
-// handler's slot, so the number of slots limits concurrent fan-outs. A rejection becomes the attempt's error.
+// The fan-outs that have left their slots may take maxBackgroundBytes. Each counts as its children's text, plus these amounts.
+const (
+	maxBackgroundBytes = 16 << 20
+	bytesPerFanOut     = 8 << 10 // its goroutine and attempt
+	bytesPerChild      = 1 << 10
+)
+
+// settle takes over an attempt that has returned a fan-out. If it returns false, the caller must settle the attempt, and
+// a.err says why any fan-out was refused. Small fan-outs are written in the background while there is room. Others keep
+// their slots, so the number of slots limits them.
 func (w *fanOutWriter) settle(a *jobAttempt) bool {
 	c := find[controlError](a.err)
 	if a.panicked || c == nil || c.action != actFanOut {
@@ -53,13 +75,37 @@ func (w *fanOutWriter) settle(a *jobAttempt) bool {
 		a.err = err
 		return false
 	}
-	if err := w.write(a, plan, call); err != nil {
-		call.end(nil, Streamed{ID: a.claim.ID}, err)
-		a.err = err
+	batched := enqueue.CanBatch(plan, a.claim.Round > 0)
+	finish := func() {
+		if err := w.write(a, plan, call, batched); err != nil {
+			call.end(nil, Streamed{ID: a.claim.ID}, err)
+			a.err = err
+			w.rejected(a)
+		}
+	}
+	size := int64(bytesPerFanOut + len(a.claim.Args) + len(plan.Specs)*bytesPerChild + bytesOf(plan))
+	if !batched || !w.reserve(size) {
+		finish()
+		return true
+	}
+	w.background.Go(func() {
+		defer w.backgroundBytes.Add(-size)
+		finish()
+	})
+	return true
+}
+
+// reserve counts a fan-out as being in the background, if there is room for it.
+func (w *fanOutWriter) reserve(size int64) bool {
+	if w.backgroundBytes.Add(size) > maxBackgroundBytes {
+		w.backgroundBytes.Add(-size)
 		return false
 	}
 	return true
 }
+
+// wait returns when no fan-out is in the background. No handler may be running.
+func (w *fanOutWriter) wait() { w.background.Wait() }
 
 type badFanOutError = joberr.BadFanOut
 
@@ -73,14 +119,15 @@ const (
 // write writes a fan-out. Like a settle, it retries until the database is available or, if the worker is
 // stopping, for the length of a lease. The fence makes this safe: repeating a committed fan-out reports a lost claim.
 // If tries keep failing for a lease although the database is available, it returns the error.
-func (w *fanOutWriter) write(a *jobAttempt, plan *tree.Plan, call *insertCall) error {
+func (w *fanOutWriter) write(a *jobAttempt, plan *tree.Plan, call *insertCall, batched bool) error {
 	claimed := a.claim
 	deadline := w.sinceStart() + w.config.Lease
 	failAt := deadline // a lease after the database was last unavailable
 	forSize := time.Duration(len(plan.Specs))*fanOutPerJob + time.Duration(bytesOf(plan))*fanOutPerByte
 	for try := 0; ; try++ {
 		ctx, cancel := context.WithTimeout(w.ctx, w.config.callTimeout(try)+forSize)
-		got, err := w.store.FanOut(ctx, w.ID(), claimed.Fence, plan)
+		// Later tries are alone, because any fan-out of the batch may have caused the failure.
+		got, err := w.send(ctx, enqueue.FanOutRequest{Fence: claimed.Fence, Plan: plan}, batched && try == 0)
 		if err != nil && (ctx.Err() != nil || unavailable(err)) {
 			failAt = w.sinceStart() + w.config.Lease
 		}
@@ -112,6 +159,16 @@ func (w *fanOutWriter) write(a *jobAttempt, plan *tree.Plan, call *insertCall) e
 		w.logs.fanOutFailures.Failed(err, "job_id", int64(claimed.ID), "kind", claimed.Kind)
 		<-time.After(retryDelay(try))
 	}
+}
+
+// send tries once to write a fan-out.
+func (w *fanOutWriter) send(ctx context.Context, r enqueue.FanOutRequest, batched bool) (*enqueue.FanOutResult, error) {
+	if batched {
+		if got, err := w.batches.Do(ctx, r); got != nil || err != nil {
+			return got, err
+		}
+	}
+	return w.store.FanOut(ctx, w.ID(), r.Fence, r.Plan)
 }
 
 // report tells hooks the result of a fan-out.

@@ -33,8 +33,9 @@ type runner struct {
 func newRunner(env *workerEnv, handlers handlerSet, handle Next, circuits *circuitSet, outcomes *settler.Settler) *runner {
 	r := &runner{
 		workerEnv: env, handlers: handlers, handle: handle, circuits: circuits, settler: outcomes,
-		starts: newStartRecorder(env), fanOuts: newFanOutWriter(env, handlers, outcomes), results: newResultsBatcher(env),
+		starts: newStartRecorder(env), results: newResultsBatcher(env),
 	}
+	r.fanOuts = newFanOutWriter(env, handlers, outcomes, r.queueOutcome)
 	r.ctx, r.cancel = context.WithCancelCause(context.Background())
 	return r
 }
@@ -133,9 +134,13 @@ func (r *runner) conclude(a *jobAttempt) {
 		r.logs.job(slog.LevelDebug, "coppice: claim lost while the handler ran", a.claim)
 		return
 	}
-	if a.inFlight == "" && r.fanOuts.settle(a) {
-		return
+	if a.inFlight != "" || !r.fanOuts.settle(a) {
+		r.queueOutcome(a)
 	}
+}
+
+// queueOutcome hands the settler the outcome of an attempt that has not fanned out, or whose fan-out was rejected.
+func (r *runner) queueOutcome(a *jobAttempt) {
 	var stop *StopError
 	if a.err != nil && a.inFlight == "" && errors.As(a.cause, &stop) {
 		r.settler.Add(r.reports.observed(a, classifyStopped(a, stop)))

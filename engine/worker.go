@@ -179,6 +179,7 @@ func (w *Worker) shutdown() error {
 	grace := time.AfterFunc(max(env.config.Grace, 0), w.runner.cancelHandlers)
 	w.fetchers.wait()
 	grace.Stop()
+	w.runner.fanOuts.wait() // they may still add outcomes
 	env.logs.flush()
 
 	w.settler.Close()

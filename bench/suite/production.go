@@ -31,8 +31,8 @@ func production(s size) []testCase {
 		return add(fmt.Sprintf("fanout/%d", children), "fanout", fmt.Sprintf("Jobs that each add %d children when they run", children),
 			wire.Rate, wire.Task{Workload: wire.Trees, Jobs: jobs, Levels: 1, Children: children, FanOut: true, Slots: 100})
 	}
-	compare(fanOut(3), false, 4_000, 5_000)
-	compare(fanOut(10), true, 5_000, 6_000)
+	compare(fanOut(3), false, 20_000, 5_000)
+	compare(fanOut(10), true, 20_000, 6_000)
 	compare(add("handlers/10ms", "handlers", "Handlers of 10 ms with 1.5 KB of args, in 200 slots", wire.Rate,
 		wire.Task{Workload: wire.Flat, Jobs: jobs, ArgsBytes: 1_500, Sleep: 0.01, Slots: 200}), true, 9_000, 6_000)
 	compare(add("handlers/100ms", "handlers", "Handlers of 100 ms, in 100 slots", wire.Rate,

@@ -108,6 +108,11 @@ func (m *memoryStore) DeadChildren(
 	return page, true, ctx.Err()
 }
 
+// FanOutBatch implements bridge.Store. It leaves everything to FanOut.
+func (m *memoryStore) FanOutBatch(_ context.Context, _ tree.WorkerID, requests []enqueue.FanOutRequest) ([]*enqueue.FanOutResult, error) {
+	return make([]*enqueue.FanOutResult, len(requests)), nil
+}
+
 // FanOut implements bridge.Store, with the database's rules for keys.
 func (m *memoryStore) FanOut(_ context.Context, _ tree.WorkerID, _ jobsql.Fence, plan *tree.Plan) (*enqueue.FanOutResult, error) {
 	byKey := map[string]*madeChild{}

@@ -48,6 +48,7 @@ func operations() []operation {
 			return func(st *store.Store) error { return errorOf(st.Settle(s.t.Context(), w, ends)) }
 		}},
 		{name: "fan-out", prepare: fanOutTo(flatTree(1), tree.New(leaf{}, tree.Key("k")))},
+		{name: "batched fan-out", prepare: fanOutTo(flatTree(1), tree.New(leaf{}))},
 		{name: "fan-out with dedup keys", long: true, prepare: fanOutTo(flatTree(1), tree.New(leaf{}, tree.Dedup("d")))},
 		{name: "fan-out by COPY", long: true, prepare: fanOutTo(leaves(450)...)},
 		{name: "restore", prepare: restore(store.RestoreOptions{}, (*fixture).stalled)},

@@ -26,6 +26,8 @@ type Store interface {
 	) ([]attempt.DeadChild, bool, error)
 	// FanOut inserts children and makes the job wait.
 	FanOut(ctx context.Context, w tree.WorkerID, f jobsql.Fence, plan *tree.Plan) (*enqueue.FanOutResult, error)
+	// FanOutBatch writes small fan-outs together. A nil result leaves that one to FanOut.
+	FanOutBatch(ctx context.Context, w tree.WorkerID, requests []enqueue.FanOutRequest) ([]*enqueue.FanOutResult, error)
 }
 
 // Database is the [Store] of every worker outside tests.
@@ -63,4 +65,9 @@ func (d Database) DeadChildren(
 // FanOut calls [enqueue.FanOut].
 func (d Database) FanOut(ctx context.Context, w tree.WorkerID, f jobsql.Fence, plan *tree.Plan) (*enqueue.FanOutResult, error) {
 	return enqueue.FanOut(ctx, d.DB, w, f, plan)
+}
+
+// FanOutBatch calls [enqueue.FanOutBatch].
+func (d Database) FanOutBatch(ctx context.Context, w tree.WorkerID, requests []enqueue.FanOutRequest) ([]*enqueue.FanOutResult, error) {
+	return enqueue.FanOutBatch(ctx, d.DB, w, requests)
 }

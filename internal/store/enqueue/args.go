@@ -2,6 +2,7 @@ package enqueue
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 	"time"
 
@@ -74,11 +75,44 @@ func (l *parentLink) roundOf(s *tree.Spec) *int32 {
 	return &l.round
 }
 
-// specArgs returns the parameters of specRows for the specs at the given indexes. $33 is whether they are held.
-// ids has one element per spec of the plan.
-func specArgs(plan *tree.Plan, at []int, ids []int64, link *parentLink) []any {
-	specs := pgdb.Column(at, func(i int) *tree.Spec { return &plan.Specs[i] })
+// placement holds the columns of a new job that depend on its place in a tree.
+type placement struct {
+	id, root                int64
+	parent                  *int64
+	round, treeLimit, level *int32
+	limitKey                *string
+}
+
+// newRows are the jobs of one INSERT, which may come from several plans.
+type newRows struct {
+	specs  []*tree.Spec
+	places []placement
+}
+
+// add adds the specs at the given indexes. ids has one element per spec of the plan.
+func (r *newRows) add(plan *tree.Plan, at []int, ids []int64, link *parentLink) {
+	r.specs, r.places = slices.Grow(r.specs, len(at)), slices.Grow(r.places, len(at))
 	limited := treeLimits{plan, link}
+	for _, i := range at {
+		s := &plan.Specs[i]
+		r.specs = append(r.specs, s)
+		r.places = append(r.places, placement{
+			id: ids[i], root: link.rootOf(s, ids), parent: link.parentOf(s, ids), round: link.roundOf(s),
+			treeLimit: limited.limit(s), level: limited.level(s), limitKey: limited.key(s),
+		})
+	}
+}
+
+// specArgs returns the parameters of specRows for the specs at the given indexes. ids has one element per spec of the plan.
+func specArgs(plan *tree.Plan, at []int, ids []int64, link *parentLink) []any {
+	var rows newRows
+	rows.add(plan, at, ids, link)
+	return rows.args(link != nil && link.held)
+}
+
+// args returns the parameters of specRows. $33 is whether the jobs are held.
+func (r *newRows) args(held bool) []any {
+	specs, places := r.specs, r.places
 	return []any{
 		pgdb.Column(specs, func(s *tree.Spec) int32 { return int32(s.Children) }),
 		pgdb.Column(specs, func(s *tree.Spec) bool { return s.Finalizes }),
@@ -100,18 +134,19 @@ func specArgs(plan *tree.Plan, at []int, ids []int64, link *parentLink) []any {
 		pgdb.SparseColumn(specs, keepFor),
 		pgdb.Column(specs, func(s *tree.Spec) string { return string(s.OnDead) }),
 		pgdb.Column(specs, func(s *tree.Spec) string { return string(s.OnLost) }),
-		pgdb.Column(at, func(i int) int64 { return ids[i] }),
-		pgdb.SparseColumn(specs, func(s *tree.Spec) *int64 { return link.parentOf(s, ids) }),
-		pgdb.Column(specs, func(s *tree.Spec) int64 { return link.rootOf(s, ids) }),
-		pgdb.SparseColumn(specs, link.roundOf),
+		pgdb.Column(places, func(p placement) int64 { return p.id }),
+		pgdb.SparseColumn(places, func(p placement) *int64 { return p.parent }),
+		pgdb.Column(places, func(p placement) int64 { return p.root }),
+		pgdb.SparseColumn(places, func(p placement) *int32 { return p.round }),
 		pgdb.Column(specs, func(s *tree.Spec) int32 { return int32(s.Tolerate) }),
 		pgdb.Column(specs, func(s *tree.Spec) float32 { return float32(s.TolerateRatio) }),
 		pgdb.SparseColumn(specs, func(s *tree.Spec) *string { return pgdb.OrNull(s.GroupKey) }),
-		pgdb.SparseColumn(specs, limited.key),
+		pgdb.SparseColumn(places, func(p placement) *string { return p.limitKey }),
 		pgdb.SparseColumn(specs, func(s *tree.Spec) *int64 { return orNullMillis(s.Deadline) }),
 		pgdb.SparseColumn(specs, func(s *tree.Spec) *int64 { return orNullMillis(s.SealBy) }),
-		link != nil && link.held,
-		pgdb.SparseColumn(specs, limited.limit), pgdb.SparseColumn(specs, limited.level),
+		held,
+		pgdb.SparseColumn(places, func(p placement) *int32 { return p.treeLimit }),
+		pgdb.SparseColumn(places, func(p placement) *int32 { return p.level }),
 	}
 }
 

@@ -5,6 +5,7 @@
 //   - copy.go: COPY, for large plans.
 //   - dedup.go, replace.go, standby.go: plans with dedup keys.
 //   - fanout.go, open.go, seal.go: children of a running job and of an open job, and sealing the latter.
+//   - fanout_batch.go: small fan-outs in one transaction. fanout_parent.go: what every fan-out does to its parent.
 //   - children.go: what inserts of children have in common.
 //   - waits.go: whether one job waits for another.
 //   - session.go: inserts in a caller's session whose settings differ from the pool's.

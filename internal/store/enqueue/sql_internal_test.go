@@ -18,5 +18,7 @@ func TestGoldenSQLIsCurrent(t *testing.T) {
 		"allocate_ids":        allocateIDsSQL,
 		"key_holders":         holdersSQL,
 		"existing_children":   existingChildrenSQL,
+		"fan_out_lock":        lockFreeParentsSQL,
+		"fan_out_suspend":     suspendParentsSQL,
 	})
 }

@@ -3,6 +3,7 @@ package integration_test
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -161,6 +162,11 @@ func TestPlansCachedOnSmallTablesDoNotScanLargeOnes(t *testing.T) {
 			_, err := s.FanOut(ctx, w, k.MustClaim(w, "fans", 1)[0].Fence, k.MustFanOut(tree.New(storetest.Task{}, tree.Key("a"), tree.Queue("held"), tree.Dedup(fmt.Sprint(len(r.Sent))))))
 			return err
 		},
+		"batched fan-out": func() error {
+			k.MustInsert(tree.New(storetest.Task{}, tree.Queue("fans")))
+			_, err := s.FanOut(ctx, w, k.MustClaim(w, "fans", 1)[0].Fence, k.MustFanOut(tree.New(storetest.Task{}, tree.Queue("held"))))
+			return err
+		},
 		"cancel": func() error {
 			_, err := s.Cancel(ctx, k.MustInsert(tree.New(storetest.Task{}, tree.Queue("held")))[0], store.ScopeJob, storetest.Actor())
 			return err
@@ -193,6 +199,9 @@ func TestPlansCachedOnSmallTablesDoNotScanLargeOnes(t *testing.T) {
 	require.NoError(t, err)
 	require.Greater(t, len(cached), len(lookups)+len(inserts))
 	for _, one := range cached {
+		if strings.HasPrefix(strings.TrimSpace(one.SQL), "INSERT INTO") && strings.HasSuffix(one.SQL, "AS tree_level) AS n") {
+			continue // an insert of jobs from arrays reads no table, and its ids are taken
+		}
 		if p := cachedPlanOf(t, s, one.Name+storetest.Literals(t, args[one.SQL])); p.Buffers() >= 300 {
 			t.Errorf("%d pages of %.200s", p.Buffers(), one.SQL)
 			p.Walk(func(n *storetest.Node) {

@@ -1,6 +1,7 @@
 package pgdb
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -32,6 +33,9 @@ type TxOptions struct {
 	// BeforeCommit, if not nil, is called in the transaction once the steps have been read, which costs a round trip. An
 	// error rolls the transaction back.
 	BeforeCommit func(*pgx.Conn) error
+	// Then, if not nil, returns further steps once the others have been read. They are sent with the commit, in a second
+	// round trip. It cannot be combined with BeforeCommit.
+	Then func() []Step
 }
 
 // ShortPoolWait is the PoolWait of transactions that must make progress while handlers occupy the pool.
@@ -78,7 +82,7 @@ func (db *DB) Batch(ctx context.Context, o TxOptions, steps ...Step) error {
 		if o.Commit == DurableCommit {
 			b.Queue(durableSQL)
 		}
-		err := sendAndCommit(ctx, conn, &b, steps, o.BeforeCommit)
+		err := sendAndCommit(ctx, conn, &b, steps, o)
 		if err != nil {
 			rollback(conn)
 		}
@@ -86,14 +90,17 @@ func (db *DB) Batch(ctx context.Context, o TxOptions, steps ...Step) error {
 	})
 }
 
-func sendAndCommit(ctx context.Context, conn *pgx.Conn, b *pgx.Batch, steps []Step, beforeCommit func(*pgx.Conn) error) error {
-	if beforeCommit == nil {
+func sendAndCommit(ctx context.Context, conn *pgx.Conn, b *pgx.Batch, steps []Step, o TxOptions) error {
+	if o.BeforeCommit == nil && o.Then == nil {
 		return send(ctx, conn, b, steps, "COMMIT")
 	}
 	if err := send(ctx, conn, b, steps, "SELECT"); err != nil {
 		return err
 	}
-	if err := beforeCommit(conn); err != nil {
+	if o.Then != nil {
+		return send(ctx, conn, &pgx.Batch{}, o.Then(), "COMMIT")
+	}
+	if err := o.BeforeCommit(conn); err != nil {
 		return err
 	}
 	_, err := conn.Exec(ctx, "COMMIT")
@@ -125,6 +132,24 @@ func BatchInSavepoint(ctx context.Context, tx pgx.Tx, name string, steps ...Step
 	return send(ctx, tx.Conn(), &b, steps, "RELEASE "+name)
 }
 
+// RunSteps runs the steps in tx, one by one.
+func RunSteps(ctx context.Context, tx pgx.Tx, steps []Step) error {
+	for _, step := range steps {
+		rows, err := tx.Query(ctx, step.SQL, step.Args...)
+		if err != nil {
+			return err
+		}
+		if step.Rows != nil {
+			err = step.Rows(rows)
+		}
+		rows.Close()
+		if err = cmp.Or(err, rows.Err()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // send runs the statements already in b, the steps and end, in one round trip.
 func send(ctx context.Context, conn *pgx.Conn, b *pgx.Batch, steps []Step, end string) error {
 	opening := b.Len()
@@ -141,11 +166,10 @@ func send(ctx context.Context, conn *pgx.Conn, b *pgx.Batch, steps []Step, end s
 }
 
 func readSteps(conn *pgx.Conn, results pgx.BatchResults, opening int, steps []Step) error {
-	if _, err := results.Exec(); err != nil {
-		return fmt.Errorf("begin: %w", err)
-	}
-	for range opening - 1 {
-		if _, err := results.Exec(); err != nil {
+	for i := range opening {
+		if _, err := results.Exec(); err != nil && i == 0 {
+			return fmt.Errorf("begin: %w", err)
+		} else if err != nil {
 			return err
 		}
 	}

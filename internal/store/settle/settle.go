@@ -77,34 +77,16 @@ func stopUnwritten(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, unwri
 
 // LockTx locks the rows of [LockOrder] in the caller's transaction.
 func LockTx(ctx context.Context, db *pgdb.DB, tx pgx.Tx, outcomes []*Outcome) error {
-	return runSteps(ctx, tx, lockStepsFor(db, outcomes))
+	return pgdb.RunSteps(ctx, tx, lockStepsFor(db, outcomes))
 }
 
 // WriteTx writes outcomes in the caller's transaction, after [LockTx]. They must be sorted by id. Unlike [Settle], it
 // reports an outcome as lost if the job was asked to stop and the outcome does not say so.
 func WriteTx(ctx context.Context, db *pgdb.DB, tx pgx.Tx, worker tree.WorkerID, outcomes []*Outcome) (*Result, error) {
 	c := newCollector(len(outcomes))
-	if err := runSteps(ctx, tx, writeSteps(db, worker, outcomes, c)); err != nil {
+	if err := pgdb.RunSteps(ctx, tx, writeSteps(db, worker, outcomes, c)); err != nil {
 		return nil, err
 	}
 	c.keep(outcomes)
 	return c.result(c.unwritten(outcomes)), nil
-}
-
-// runSteps sends the steps one by one.
-func runSteps(ctx context.Context, tx pgx.Tx, steps []pgdb.Step) error {
-	for _, step := range steps {
-		rows, err := tx.Query(ctx, step.SQL, step.Args...)
-		if err != nil {
-			return err
-		}
-		if step.Rows != nil {
-			err = step.Rows(rows)
-		}
-		rows.Close()
-		if err = cmp.Or(err, rows.Err()); err != nil {
-			return err
-		}
-	}
-	return nil
 }

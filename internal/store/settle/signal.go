@@ -46,7 +46,7 @@ func RejectSignal(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, step tree.ID, ac
 	sql, args, read := db.SQL(rejectSignalSQL), []any{int64(step), actor, text}, pgdb.EachRow(c.readJSON)
 	if t, ok := pgdb.UnwrapPgx(tx); ok {
 		reject := pgdb.Step{SQL: sql, Args: args, Rows: func(rows pgx.Rows) error { return read(rows) }}
-		err = runSteps(ctx, t, c.deaths.Watch(db, []int64{int64(step)}, reject))
+		err = pgdb.RunSteps(ctx, t, c.deaths.Watch(db, []int64{int64(step)}, reject))
 	} else {
 		err = pgdb.QueryTx(ctx, tx, sql, args, read)
 	}

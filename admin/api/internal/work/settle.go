@@ -199,18 +199,18 @@ func (t *settlement) keepsHistory(c *claim.Claim) bool {
 	return !slices.Contains(t.worker.NoHistory, c.Queue)
 }
 
-// fanOuts writes the fan-outs of the given reports, each in its own transaction. It returns the outcomes of those that
-// failed. It starts none after the deadline of ctx.
+// fanOut is the fan-out of a report.
+type fanOut struct {
+	enqueue.FanOutRequest
+	report int
+	result *enqueue.FanOutResult // nil: not written yet
+}
+
+// fanOuts writes the fan-outs of the given reports: the small ones together, then each of the others in its own transaction.
+// It returns the outcomes of those that failed. It starts none after the deadline of ctx.
 func (t *settlement) fanOuts(ctx context.Context, reports []int) (failed []settle.Outcome, err error) {
-	t.deferLocked(ctx, pgdb.Column(reports, func(i int) settle.Outcome { return failure.OutcomeOf(&t.jobs[i].Claim, settle.Released) }))
+	var all []*fanOut
 	for _, i := range reports {
-		c := &t.jobs[i].Claim
-		if ctx.Err() != nil {
-			t.deferred[c.Fence] = errors.New("the request ran out of time")
-		}
-		if t.deferred[c.Fence] != nil {
-			continue
-		}
 		plan, err := treedoc.PlanFanOut(t.reports[i].Children)
 		if err == nil {
 			err = t.checkFanOut(plan)
@@ -219,29 +219,80 @@ func (t *settlement) fanOuts(ctx context.Context, reports []int) (failed []settl
 			failed = append(failed, t.refuse(i, &joberr.BadFanOut{Err: err}))
 			continue
 		}
-		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), t.timeout+time.Duration(len(plan.Specs))*fanOutPerJob)
-		got, err := enqueue.FanOut(limited, t.db, t.worker.ID, c.Fence, plan)
+		all = append(all, &fanOut{FanOutRequest: enqueue.FanOutRequest{Fence: t.jobs[i].Fence, Plan: plan}, report: i})
+	}
+	t.batchFanOuts(ctx, all)
+	left := slices.DeleteFunc(slices.Clone(all), func(f *fanOut) bool { return f.result != nil })
+	t.deferLocked(ctx, pgdb.Column(left, func(f *fanOut) settle.Outcome {
+		return failure.OutcomeOf(&t.jobs[f.report].Claim, settle.Released)
+	}))
+	for _, f := range left {
+		if ctx.Err() != nil {
+			t.deferred[f.Fence] = errors.New("the request ran out of time")
+		}
+		if t.deferred[f.Fence] != nil {
+			continue
+		}
+		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), t.timeout+time.Duration(len(f.Plan.Specs))*fanOutPerJob)
+		got, err := enqueue.FanOut(limited, t.db, t.worker.ID, f.Fence, f.Plan)
 		cancel()
-		switch refusal := failure.OfFanOut(c.ID, err); {
+		switch refusal := failure.OfFanOut(f.Fence.ID, err); {
 		case refusal != nil:
-			failed = append(failed, t.refuse(i, refusal))
+			failed = append(failed, t.refuse(f.report, refusal))
 		case pgdb.IsStatementCancelled(err): // it exceeds statement_timeout, which the user needs to know
-			failed = append(failed, t.refuse(i, err))
+			failed = append(failed, t.refuse(f.report, err))
 		case pgdb.IsLockTimeout(err), errors.Is(err, context.DeadlineExceeded):
-			t.deferred[c.Fence] = pgdb.ErrLocked
+			t.deferred[f.Fence] = pgdb.ErrLocked
 		case err != nil:
 			return nil, err
-		case got.Lost:
-			t.lost[c.Fence] = true
-		case got.Stopped:
-			failed = append(failed, failure.OutcomeOf(c, settle.Stopped))
-		case slices.Contains(t.worker.Limited, c.Queue):
-			t.wake(append(got.Woken, c.Queue)...)
 		default:
-			t.wake(got.Woken...)
+			t.fannedOut(f, got)
+		}
+	}
+	for _, f := range all {
+		if f.result != nil && f.result.Stopped {
+			failed = append(failed, failure.OutcomeOf(&t.jobs[f.report].Claim, settle.Stopped))
 		}
 	}
 	return failed, nil
+}
+
+// batchFanOuts writes those fan-outs that can share transactions. After an error it leaves the rest to be written alone,
+// which shows whose error it is. The fence makes that safe even if the batch has committed.
+func (t *settlement) batchFanOuts(ctx context.Context, all []*fanOut) {
+	small := slices.DeleteFunc(slices.Clone(all), func(f *fanOut) bool { return !enqueue.CanBatch(f.Plan, t.jobs[f.report].Round > 0) })
+	for len(small) > 0 {
+		var batch []enqueue.FanOutRequest
+		for jobs, bytes := 0, 0; len(batch) < len(small) && jobs < enqueue.MaxBatchJobs && bytes < enqueue.MaxBatchBytes; {
+			next := small[len(batch)].FanOutRequest
+			moreJobs, moreBytes := next.Size()
+			batch, jobs, bytes = append(batch, next), jobs+moreJobs, bytes+moreBytes
+		}
+		results, err := enqueue.FanOutBatch(ctx, t.db, t.worker.ID, batch)
+		if err != nil {
+			return
+		}
+		for i, got := range results {
+			if got != nil {
+				t.fannedOut(small[i], got)
+			}
+		}
+		small = small[len(batch):]
+	}
+}
+
+// fannedOut notes the result of a fan-out.
+func (t *settlement) fannedOut(f *fanOut, got *enqueue.FanOutResult) {
+	f.result = got
+	switch queue := t.jobs[f.report].Queue; {
+	case got.Lost:
+		t.lost[f.Fence] = true
+	case got.Stopped:
+	case slices.Contains(t.worker.Limited, queue):
+		t.wake(append(got.Woken, queue)...)
+	default:
+		t.wake(got.Woken...)
+	}
 }
 
 // explainUnwritten sets the status of the reports that this request has not recorded.

@@ -1,0 +1,32 @@
+package api_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/storetest"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+func TestRemoteFanOutsShareATransaction(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	w := newRemoteWorker(t, "q", f)
+	f.MustInsert(storetest.Tasks(5, tree.Queue("q"))...)
+	jobs := w.claim(5)
+	f.MustCancel(jobs[3].ID, store.ScopeJob)
+	var items []any
+	for i, job := range jobs {
+		child := object{"kind": "task", "queue": "q"}
+		if i == 1 {
+			child["dedup_key"] = "alone"
+		}
+		items = append(items, ending(job, "fan_out", "children", []any{child}))
+	}
+	require.Equal(t, []string{"recorded", "recorded", "recorded", "recorded", "recorded"}, w.settle(items...))
+	f.RequireState(tree.Waiting, jobs[0].ID, jobs[1].ID, jobs[2].ID, jobs[4].ID)
+	f.RequireState(tree.Cancelled, jobs[3].ID)
+	require.Equal(t, 2, f.QueryInt(`SELECT count(DISTINCT xmin::text) FROM coppice.jobs WHERE parent_id IS NOT NULL`))
+}

@@ -1,0 +1,9 @@
+UPDATE "coppice".jobs j SET worker_id = NULL, round = j.round + 1,
+	attempt = CASE WHEN b.no_progress THEN j.attempt ELSE 0 END, restores = CASE WHEN b.no_progress THEN j.restores ELSE 0 END,
+	steps = NULL, round_checkpoint = j.checkpoint, pending = j.pending + b.children,
+	sealed = b.seal_ms IS NULL, seal_by = statement_timestamp() + b.seal_ms * interval '1 millisecond',
+	state = CASE WHEN j.pending + b.children > 0 OR b.seal_ms IS NOT NULL THEN 'waiting'
+		WHEN j.run_at > now() THEN 'scheduled' ELSE 'ready' END
+FROM unnest($1::bigint[], $2::integer[], $3::bigint[], $4::boolean[]) WITH ORDINALITY AS b(id, children, seal_ms, no_progress, n)
+WHERE j.id = ANY (ARRAY[b.id])
+RETURNING b.n, j.state = 'waiting'
