@@ -39,13 +39,14 @@ type ClientConfig struct {
 // embeds: [Inserter.Insert], [Inserter.InsertMany], [Inserter.AddChildren], [Inserter.Seal] and [Inserter.SendSignal].
 type Client struct {
 	Inserter
-	store    *store.Store
-	db       *pgdb.DB // of store
-	logger   *slog.Logger
-	notifier *notifier.Notifier
-	waiters  *waiters
-	inserts  *insertBatcher
-	hooks    clientHooks
+	store        *store.Store
+	db           *pgdb.DB // of store
+	logger       *slog.Logger
+	notifier     *notifier.Notifier
+	waiters      *waiters
+	inserts      *insertBatcher
+	keyedInserts *keyedInserter
+	hooks        clientHooks
 
 	fakeInsert func(*tree.Plan) []enqueue.Inserted // replaces the database in enginetest.Call; otherwise nil
 
@@ -69,7 +70,7 @@ func NewClient(pool *pgxpool.Pool, config ClientConfig) (*Client, error) {
 	c.notifier = notifier.New(c.db, config.Logger)
 	c.hooks.attempts = attemptFeed{state: probe.Of(c.db), queue: newHookQueue(c.logger, probe.Of(c.db))}
 	c.waiters = newWaiters(c)
-	c.inserts = newInsertBatcher(c.db)
+	c.inserts, c.keyedInserts = newInsertBatcher(c.db), newKeyedInserter(c.db)
 	c.Inserter = Inserter{client: c}
 	return c, nil
 }

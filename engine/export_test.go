@@ -34,10 +34,12 @@ func (w *Worker) ForcePrefetch(queue string) {
 }
 
 // SetInsertMaxWait sets how long a queued insert waits for those in flight.
-func (c *Client) SetInsertMaxWait(d time.Duration) { c.inserts.MaxWait = d }
+func (c *Client) SetInsertMaxWait(d time.Duration) {
+	c.inserts.MaxWait, c.keyedInserts.batcher.MaxWait = d, d
+}
 
 // QueuedInserts returns the number of inserts that wait for a batch.
-func (c *Client) QueuedInserts() int { return c.inserts.Queued() }
+func (c *Client) QueuedInserts() int { return c.inserts.Queued() + c.keyedInserts.batcher.Queued() }
 
 // SetResultsMaxWait sets how long a queued read of results waits for those in flight. No finalizer may be reading.
 func (w *Worker) SetResultsMaxWait(d time.Duration) { w.runner.results.MaxWait = d }

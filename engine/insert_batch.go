@@ -21,8 +21,7 @@ type insertBatcher = batcher.Batcher[*tree.Plan, []enqueue.Inserted]
 func newInsertBatcher(db *pgdb.DB) *insertBatcher {
 	return &insertBatcher{
 		Name: "insert jobs", MaxRows: maxBatchedJobs, MaxBytes: maxBatchedBytes,
-		MaxWait: batcher.DefaultMaxWait, Disabled: db.PoolHasPrepareHook(),
-		Size: func(plan *tree.Plan) (rows, bytes int) { return len(plan.Specs), bytesOf(plan) },
+		MaxWait: batcher.DefaultMaxWait, Disabled: db.PoolHasPrepareHook(), Size: sizeOf,
 		Exec: func(ctx context.Context, plans []*tree.Plan) ([][]enqueue.Inserted, error) {
 			rows, err := enqueue.Insert(ctx, db, tree.Join(plans...))
 			if err != nil {
@@ -43,6 +42,9 @@ func (c *Client) insert(ctx context.Context, plan *tree.Plan) ([]enqueue.Inserte
 	if c.fakeInsert != nil {
 		return c.fakeInsert(plan), nil
 	}
+	if enqueue.IsOneKeyed(plan) && bytesOf(plan) <= maxBatchedBytes {
+		return c.keyedInserts.insert(ctx, plan)
+	}
 	if !canBatch(plan) {
 		return enqueue.Insert(ctx, c.db, plan)
 	}
@@ -61,6 +63,8 @@ func canBatch(plan *tree.Plan) bool {
 	}
 	return bytesOf(plan) <= maxBatchedBytes
 }
+
+func sizeOf(plan *tree.Plan) (rows, bytes int) { return len(plan.Specs), bytesOf(plan) }
 
 func bytesOf(plan *tree.Plan) (n int) {
 	for i := range plan.Specs {

@@ -3,7 +3,7 @@
 //   - insert.go: [Insert] and [InsertTx], which choose a method by the plan's size and keys.
 //   - arrays.go, args.go, chunks.go: INSERT from array parameters. plain.go is its fast path.
 //   - copy.go: COPY, for large plans.
-//   - dedup.go, replace.go, standby.go: plans with dedup keys.
+//   - dedup.go, replace.go, standby.go: plans with dedup keys. dedup_batch.go inserts the single jobs of many callers.
 //   - fanout.go, open.go, seal.go: children of a running job and of an open job, and sealing the latter.
 //   - fanout_batch.go: small fan-outs in one transaction. fanout_parent.go: what every fan-out does to its parent.
 //   - children.go: what inserts of children have in common.

@@ -32,7 +32,7 @@ func Insert(ctx context.Context, db *pgdb.DB, plan *tree.Plan) (out []Inserted, 
 	switch n := len(plan.Specs); {
 	case n == 0:
 	case hasDedupKeys(plan):
-		if n == 1 && plan.Specs[0].OnDuplicate != tree.Replace {
+		if IsOneKeyed(plan) {
 			if out, err = insertOneKeyed(ctx, db, plan); !errors.Is(err, errKeyFreed) {
 				break
 			}

@@ -15,6 +15,7 @@ func TestGoldenSQLIsCurrent(t *testing.T) {
 		"insert_one_keyed":    insertOneKeyedSQL,
 		"insert_preallocated": insertPreallocatedSQL,
 		"insert_keyed":        insertKeyedSQL,
+		"insert_keyed_batch":  insertKeyedBatchSQL,
 		"allocate_ids":        allocateIDsSQL,
 		"key_holders":         holdersSQL,
 		"existing_children":   existingChildrenSQL,
