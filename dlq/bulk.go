@@ -44,7 +44,8 @@ func (l *Letters) Cancel(ctx context.Context, by By, id BulkID) (bool, error) {
 }
 
 // Run executes a bulk operation until it ends. If progress is not nil, it is called after each
-// step. While the operation is paused or another process is executing it, Run polls it.
+// step, or after two that ran at once: a retry of single jobs uses a second connection if the pool has two to spare
+// and no jobs are being inserted. While the operation is paused or another process is executing it, Run polls it.
 //
 // If ctx ends, Run returns its error and leaves the operation for a reaper or another Run to continue. It is
 // safe to call Run again after any error. Errors: [ErrNoBulk].

@@ -13,9 +13,7 @@ import (
 // records their number, trees and refusals in t; after an error, these reflect the initial lookup. An entry restored
 // meanwhile along with another is not a refusal.
 func restoreEntries(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, b *bulkRow, batch *stepBatch, after *Restored) error {
-	o := b.Options
-	filter := b.entryFilter()
-	o.bulk, o.filter, o.monitored = int64(b.ID), &filter, b.Stop != nil || b.State == BulkCanary
+	o := b.restoreOptions()
 	batch.reset()
 	batch.entries, batch.options = entrySet{}, o
 	e, refused, err := loadEntries(ctx, db, tx, batch.ids, batch.infos, o, b.By)
@@ -50,10 +48,7 @@ func restoreEntries(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, b *bulkRow, ba
 	if err != nil {
 		return err
 	}
-	b.Entries += int64(result.Entries)
-	b.Trees += int64(newTrees)
-	b.Jobs += int64(result.Jobs)
-	b.Sums.add(result)
+	b.addRestored(result, newTrees)
 	for _, root := range result.Roots {
 		b.Sums.Along += later[int64(root)]
 	}
@@ -71,6 +66,21 @@ func restoreEntries(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, b *bulkRow, ba
 	after.Woken, after.Workers = result.Woken, result.Workers
 	batch.refused = append(batch.refused, PermanentRefusals(result.Refused)...)
 	return nil
+}
+
+// restoreOptions returns the options for the restore of a step.
+func (b *bulkRow) restoreOptions() RestoreOptions {
+	o := b.Options
+	o.bulk, o.filter, o.monitored = int64(b.ID), new(b.entryFilter()), b.Stop != nil || b.State == BulkCanary
+	return o
+}
+
+// addRestored adds a step's restore to the totals.
+func (b *bulkRow) addRestored(result *Restored, newTrees int) {
+	b.Entries += int64(result.Entries)
+	b.Trees += int64(newTrees)
+	b.Jobs += int64(result.Jobs)
+	b.Sums.add(result)
 }
 
 // countLaterEntries counts, for each tree in a step, the entries after the step's last one. They are restored with the

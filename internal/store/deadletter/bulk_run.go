@@ -11,16 +11,33 @@ import (
 // pollInterval is how often RunBulk polls an operation that is waiting for its rate limit, in case it was ended elsewhere.
 const pollInterval = time.Second
 
-// RunBulk steps a bulk operation until it or ctx ends. It calls progress, if not nil, after each step.
+// stepsAlone is how many steps RunBulk runs one at a time after an aheadStep was of no use.
+const stepsAlone = 8
+
+// RunBulk steps a bulk operation until it or ctx ends, two steps at a time where it can. It calls progress, if not nil,
+// after each step or pair of steps, with no transaction open.
 func RunBulk(ctx context.Context, db *pgdb.DB, id BulkID, progress func(Bulk)) (*Bulk, error) {
 	var wait time.Duration
-	for {
+	var lastID int64
+	for alone := 0; ; alone-- {
 		if err := backoff.Sleep(ctx, wait); err != nil {
 			return nil, err
 		}
-		step, err := StepBulk(ctx, db, id)
-		if err != nil {
+		var ahead *aheadStep
+		if alone <= 0 {
+			ahead = &aheadStep{lastID: &lastID}
+		}
+		step, err := runStep(ctx, db, id, ahead)
+		if ahead.started() && (err != nil || ahead.result == nil || ahead.late) {
+			alone = stepsAlone + 1
+		}
+		switch {
+		case err != nil && ahead.started() && ctx.Err() == nil: // waiting for it may have exceeded a timeout of the session
+			continue
+		case err != nil:
 			return nil, err
+		case ahead.started() && ahead.result != nil && !step.State.Ended():
+			step = ahead.result
 		}
 		if progress != nil {
 			progress(step.Bulk)

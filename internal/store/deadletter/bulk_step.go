@@ -60,14 +60,28 @@ type BulkStep struct {
 //
 // Locks: the operation's row, SKIP LOCKED; then as [Restore], [DeleteDead] or [control.ApplyBatch].
 func StepBulk(ctx context.Context, db *pgdb.DB, id BulkID) (*BulkStep, error) {
-	// The lock timeout is short, because the caller may have other operations to advance.
-	options := pgdb.TxOptions{Plan: pgdb.CachedPlan, Set: `set_config('lock_timeout', '100', true)`}
+	return runStep(ctx, db, id, nil)
+}
+
+// stepOptions has a short lock timeout, because the caller may have other operations to advance.
+func stepOptions() pgdb.TxOptions {
+	return pgdb.TxOptions{Plan: pgdb.CachedPlan, Set: `set_config('lock_timeout', '100', true)`}
+}
+
+// runStep is StepBulk. It may start ahead, which has ended when it returns.
+func runStep(ctx context.Context, db *pgdb.DB, id BulkID, ahead *aheadStep) (*BulkStep, error) {
 	var out *BulkStep
 	var after afterStep
-	err := db.Transact(ctx, options, func(tx pgx.Tx) error {
-		out, after = &BulkStep{}, afterStep{}
-		return stepBulk(ctx, db, tx, id, out, &after)
+	err := db.Transact(ctx, stepOptions(), func(tx pgx.Tx) error {
+		out, after = &BulkStep{}, afterStep{ahead: ahead}
+		ahead.finish() // that of an earlier try, whose locks would be in the way
+		if err := stepBulk(ctx, db, tx, id, out, &after); err != nil {
+			return err
+		}
+		ahead.awaitRestored()
+		return nil
 	})
+	ahead.finish()
 	if pgdb.IsLockTimeout(err) {
 		var b *Bulk
 		if b, err = GetBulk(ctx, db, id); err == nil {
@@ -87,6 +101,7 @@ func StepBulk(ctx context.Context, db *pgdb.DB, id BulkID) (*BulkStep, error) {
 type afterStep struct {
 	restored Restored
 	batch    control.BatchResult
+	ahead    *aheadStep
 }
 
 // stepBulk runs a step in tx.
@@ -156,6 +171,11 @@ func stepLocked(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, out *Bu
 	}
 	last, all, jobs := len(list) <= want, true, b.Jobs
 	if list = list[:min(len(list), want)]; len(list) > 0 {
+		if !last {
+			if err := after.ahead.start(ctx, db, tx, b, list); err != nil {
+				return changed, err
+			}
+		}
 		if out.Taken, all, err = processEntries(ctx, db, tx, b, list, &after.restored); err != nil {
 			return changed, err
 		}

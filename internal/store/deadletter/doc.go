@@ -29,7 +29,8 @@
 //   - bulk_deferred.go defers locked entries, and bulk_refusals.go counts those that were refused or rejected.
 //   - bulk_jobs_step.go does the work of an operation on live jobs, which bulk_jobs.go starts, with package control.
 //
-// bulk_outcomes.go counts what became of restored jobs, and bulk_run.go has the loops for callers that wait.
+// bulk_outcomes.go counts what became of restored jobs, and bulk_run.go has the loops for callers that wait. With
+// bulk_ahead.go, they restore single jobs on two connections.
 //
 // # Other files
 //

@@ -305,7 +305,7 @@ func restoreJoined(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 		}
 		roots = e.roots
 	}
-	if e.allSingle(roots) && !o.Only && !o.SkipSuperseded && o.Spread == 0 && o.edit == nil {
+	if e.allSingle(roots) && o.allowsSingles() {
 		return restoreSingles(ctx, db, tx, e, roots, o, by, &Restored{Refused: overLimit})
 	}
 	if err := decideEntries(ctx, db, tx, rs, e, roots, o); err != nil {

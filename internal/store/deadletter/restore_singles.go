@@ -46,6 +46,11 @@ var restoreSinglesSQL = `WITH deleted AS (
 )
 SELECT queue, count(*), (SELECT count(dropped_key) FROM deleted) FROM restored GROUP BY queue`
 
+// allowsSingles reports whether restoreSingles supports the options.
+func (o *RestoreOptions) allowsSingles() bool {
+	return !o.Only && !o.SkipSuperseded && o.Spread == 0 && o.edit == nil
+}
+
 // restoreSingles restores trees that are one job each, and adds them to out.
 func restoreSingles(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 	e entrySet, roots []int64, o RestoreOptions, by jobsql.By, out *Restored,

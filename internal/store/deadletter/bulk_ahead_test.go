@@ -1,0 +1,185 @@
+package deadletter_test
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/storetest"
+	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// aheadEntries is enough for a first step of 1,000, a second of 2,000, and one that runs ahead of it.
+const aheadEntries = 3100
+
+// aheadFixture is a retry of single jobs.
+type aheadFixture struct {
+	*storetest.Fixture
+	bulk     store.BulkID
+	ids      []tree.ID // in the order of the retry
+	progress []int64   // Done at each report
+}
+
+func newAheadFixture(t *testing.T) *aheadFixture {
+	t.Helper()
+	k := &aheadFixture{Fixture: storetest.New(t)}
+	k.InsertDead(k.Worker(), aheadEntries)
+	countRestores(k.Fixture)
+	var err error
+	k.ids, err = k.QueryIDs(`SELECT id FROM coppice.dead_jobs ORDER BY failed_at, id`)
+	require.NoError(t, err)
+	k.bulk = k.MustStartBulk(storetest.RetryAll()).ID
+	return k
+}
+
+// gate holds the step that restores the given entry, after it has moved its rows.
+func (k *aheadFixture) gate(entry int) (open func()) {
+	k.Exec(fmt.Sprintf(`CREATE TABLE gate (open boolean); INSERT INTO gate VALUES (true);
+		CREATE FUNCTION wait_at_gate() RETURNS trigger LANGUAGE plpgsql SET lock_timeout = 0
+			AS $$ BEGIN PERFORM FROM gate FOR UPDATE; RETURN NULL; END $$;
+		CREATE TRIGGER wait_at_gate AFTER INSERT ON coppice.jobs FOR EACH ROW WHEN (new.id = %d) EXECUTE FUNCTION wait_at_gate()`,
+		k.ids[entry]))
+	return k.Lock(`UPDATE gate SET open = false`)
+}
+
+// run runs the retry in the background.
+func (k *aheadFixture) run(s *store.Store) (wait func() *store.Bulk) {
+	var ended *store.Bulk
+	done := make(chan error, 1)
+	go func() {
+		ctx, cancel := context.WithTimeout(k.T.Context(), storetest.Timeout)
+		defer cancel()
+		var err error
+		ended, err = s.RunBulk(ctx, k.bulk, func(b store.Bulk) { k.progress = append(k.progress, b.Done) })
+		done <- err
+	}()
+	return func() *store.Bulk {
+		k.T.Helper()
+		require.NoError(k.T, <-done)
+		return ended
+	}
+}
+
+func (k *aheadFixture) await(query string, want int) {
+	k.T.Helper()
+	require.Eventually(k.T, func() bool { return k.QueryInt(query) == want }, storetest.Timeout, 2*time.Millisecond, query)
+}
+
+func (k *aheadFixture) killBlocked() {
+	k.Exec(`SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`)
+}
+
+func (k *aheadFixture) requireRestored(b *store.Bulk, n int64) {
+	k.T.Helper()
+	require.Equal(k.T, []int64{n, n, n, n}, []int64{b.Done - b.Failed, b.Entries, b.Trees, b.Jobs})
+	requireRestoredOnce(k.Fixture, int(n))
+	require.EqualValues(k.T, n, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE bulk_id = $1`, int64(k.bulk)))
+	require.EqualValues(k.T, n, k.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action = 'restore'`))
+}
+
+const (
+	liveJobs       = `SELECT count(*) FROM coppice.jobs`
+	waitingForTurn = `SELECT count(*) FROM pg_stat_activity
+		WHERE datname = current_database() AND state = 'idle in transaction' AND query LIKE 'WITH deleted%' AND backend_xid IS NOT NULL`
+)
+
+func TestStepAheadCommitsAfterTheCurrentStep(t *testing.T) {
+	t.Parallel()
+	k := newAheadFixture(t)
+	open := k.gate(1000)
+	wait := k.run(k.WithPoolSize(3))
+	k.WaitBlocked(1)
+	k.await(waitingForTurn, 1)
+	require.Equal(t, 1000, k.QueryInt(liveJobs), "later jobs of a group would run first")
+	open()
+	k.requireRestored(wait(), aheadEntries)
+	require.Equal(t, []int64{1000, aheadEntries, aheadEntries}, k.progress)
+}
+
+func TestStepAheadRollsBackIfTheCurrentStepFails(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := newAheadFixture(t)
+	open := k.gate(1000)
+	wait := k.run(k.WithPoolSize(3))
+	k.WaitBlocked(1)
+	k.await(waitingForTurn, 1)
+	k.killBlocked()
+	k.WaitBlocked(1)
+	require.Equal(t, 1000, k.QueryInt(liveJobs))
+	open()
+	k.requireRestored(wait(), aheadEntries)
+}
+
+func TestStepAheadIsOvertaken(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	for name, c := range map[string]struct {
+		meanwhile func(*aheadFixture)
+		restored  int64
+	}{
+		"connection lost": {(*aheadFixture).killBlocked, aheadEntries},
+		"other process":   {func(k *aheadFixture) { require.Zero(k.T, k.MustStepBulk(k.bulk).Taken) }, aheadEntries},
+		"cancelled": {func(k *aheadFixture) {
+			require.NoError(k.T, storetest.ErrorOf(k.CancelBulk(k.T.Context(), k.bulk, storetest.Actor())))
+		}, 3000},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			k := newAheadFixture(t)
+			open := k.gate(3050)
+			wait := k.run(k.WithPoolSize(3))
+			k.WaitBlocked(1)
+			k.await(liveJobs, 3000)
+			c.meanwhile(k)
+			open()
+			k.requireRestored(wait(), c.restored)
+		})
+	}
+}
+
+func TestRejectedEntryIsCountedOnceInEitherStep(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	for _, entry := range []int{1500, 3050} {
+		t.Run(fmt.Sprint(entry), func(t *testing.T) {
+			t.Parallel()
+			k := newAheadFixture(t)
+			k.Exec(fmt.Sprintf(`ALTER TABLE coppice.jobs ADD CONSTRAINT not_this_one CHECK (id <> %d)`, k.ids[entry]))
+			b := k.run(k.WithPoolSize(3))()
+			require.EqualValues(t, 1, b.Failed)
+			k.requireRestored(b, aheadEntries-1)
+		})
+	}
+}
+
+func TestNoStepRunsAheadWhileJobsAreInserted(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := newAheadFixture(t)
+	b, err := k.WithPoolSize(3).RunBulk(t.Context(), k.bulk, func(b store.Bulk) {
+		k.progress = append(k.progress, b.Done)
+		k.MustInsert(storetest.Tasks(1)...)
+	})
+	require.NoError(t, err)
+	k.requireRestored(b, aheadEntries)
+	require.Equal(t, []int64{1000, 3000, aheadEntries}, k.progress)
+}
+
+func TestNoStepRunsAheadInASmallPool(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	for _, size := range []int{1, 2} {
+		t.Run(fmt.Sprint(size), func(t *testing.T) {
+			t.Parallel()
+			k := newAheadFixture(t)
+			k.requireRestored(k.run(k.WithPoolSize(size))(), aheadEntries)
+			require.Equal(t, []int64{1000, 3000, aheadEntries}, k.progress)
+		})
+	}
+}
