@@ -60,7 +60,7 @@ func shiftSQL(schema string, d time.Duration) string {
 	for _, table := range slices.Sorted(maps.Keys(moved)) {
 		var set []string
 		for _, column := range moved[table] {
-			set = append(set, fmt.Sprintf("%[1]s = %[1]s - interval '%[2]d microseconds'", column, pgdb.MicrosUp(d)))
+			set = append(set, fmt.Sprintf("%[1]s = %[1]s - %[2]d * interval '1 microsecond'", column, pgdb.MicrosUp(d)))
 		}
 		script = append(script, fmt.Sprintf("UPDATE %s.%s SET %s", schema, table, strings.Join(set, ", ")))
 	}
