@@ -71,9 +71,9 @@ type poll struct {
 
 // ClaimRequest is the content of a claim.
 type ClaimRequest struct {
-	Cursor string
-	Limit  int
-	Wait   time.Duration
+	Cursor string        // of the last answer that the worker received
+	Limit  int           // how many jobs it can start
+	Wait   time.Duration // how long to wait for one
 
 	// StillAllowed reports whether the caller may have jobs that were found after a wait.
 	StillAllowed func(context.Context) bool
