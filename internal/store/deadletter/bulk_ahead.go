@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/faultlog"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 )
 
@@ -18,13 +19,13 @@ import (
 //
 // A nil *aheadStep never starts. Only the current step's goroutine calls its methods.
 type aheadStep struct {
-	lastID   *int64        // the latest job id at the previous step; 0: unknown
-	began    time.Time     // zero: not started
-	restored chan struct{} // closed when it has restored its entries or failed
-	turn     chan struct{} // closed when the current step's transaction has ended
-	done     chan struct{} // closed when it has ended; result is then set
-	result   *BulkStep     // nil: it did not commit
-	late     bool          // the current step gave up waiting for it
+	lastID   *int64               // the latest job id at the previous step; 0: unknown
+	elapsed  func() time.Duration // nil: not started
+	restored chan struct{}        // closed when it has restored its entries or failed
+	turn     chan struct{}        // closed when the current step's transaction has ended
+	done     chan struct{}        // closed when it has ended; result is then set
+	result   *BulkStep            // nil: it did not commit
+	late     bool                 // the current step gave up waiting for it
 }
 
 // allowsAhead reports whether the next step's work is independent of the current one's outcome and of the time.
@@ -58,12 +59,12 @@ func (a *aheadStep) start(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRo
 	next := &bulkRow{Bulk: Bulk{ID: b.ID, By: b.By, Filter: new(*b.Filter), Options: b.Options, StartedAt: b.StartedAt}}
 	next.cursor, next.stepSize = new(list[len(list)-1].DeadKey), len(list)
 	next.carried.Deferred, next.carried.DetachedTrees = slices.Clone(b.carried.Deferred), slices.Clone(b.carried.DetachedTrees)
-	a.began, a.restored, a.turn, a.done = time.Now(), make(chan struct{}), make(chan struct{}), make(chan struct{})
+	a.elapsed, a.restored, a.turn, a.done = faultlog.Stopwatch(), make(chan struct{}), make(chan struct{}), make(chan struct{})
 	go a.run(ctx, db, next)
 	return nil
 }
 
-func (a *aheadStep) started() bool { return a != nil && !a.began.IsZero() }
+func (a *aheadStep) started() bool { return a != nil && a.elapsed != nil }
 
 func (a *aheadStep) run(ctx context.Context, db *pgdb.DB, next *bulkRow) {
 	defer close(a.done)
@@ -135,7 +136,7 @@ func (a *aheadStep) awaitRestored() {
 	}
 	select {
 	case <-a.restored:
-	case <-time.After(max(time.Since(a.began), minAheadWait)):
+	case <-time.After(max(a.elapsed(), minAheadWait)):
 		a.late = true
 	}
 }
