@@ -205,6 +205,12 @@ func isValid(depth int, members []string, more ...string) bool {
 // isOneFault reports whether a member has an invalid value or conflicts with the others, but not both.
 func (g *generator) isOneFault(depth int, members []string, member string) bool {
 	name, _, _ := strings.Cut(member, ":")
+	if isValid(depth, withMember(member)) {
+		return true
+	}
+	if name == `"children"` {
+		return isValid(depth, members, `"children": [{"kind": "a"}]`)
+	}
 	field, known := g.fields[strings.Trim(name, `"`)]
-	return !known || isValid(depth, withMember(member)) || isValid(depth, members, name+": "+field.usual[0])
+	return !known || isValid(depth, members, name+": "+field.usual[0])
 }
