@@ -69,6 +69,7 @@ func (c *claimer) claim(ctx context.Context, want int) {
 		c.failed(claimCtx, &request, err)
 	} else {
 		c.succeeded(&request, got)
+		c.timeClaim(c.claimedAt - began)
 		c.notBefore = c.claimedAt + c.linger(got, c.claimedAt-began)
 		clear(got.Jobs) // the state reuses their memory, and must not keep their args alive
 	}

@@ -31,7 +31,8 @@ type fetcher struct {
 
 	held       atomic.Int64 // jobs claimed and not yet ended
 	started    atomic.Int64 // jobs that slots took
-	meanRun    atomic.Int64 // ns, moving average; 0: nothing ran yet
+	meanRun    atomic.Int64 // ns, moving average; 0: unknown
+	claimTime  atomic.Int64 // ns that a claim takes; 0: the queue has no backlog
 	argSize    atomic.Int64 // mean bytes of args in the latest claim
 	resultSize atomic.Int64 // bytes of a result, moving average
 

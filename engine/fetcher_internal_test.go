@@ -33,6 +33,52 @@ func TestPrefetchingIsLimitedByMemory(t *testing.T) {
 	require.Equal(t, 63, c.prefetchLimit(), "results count like args")
 }
 
+func TestLongerJobsArePrefetchedOnlyToCoverAClaim(t *testing.T) {
+	t.Parallel()
+	const ms = time.Millisecond
+	for name, tc := range map[string]struct {
+		slots, want        int
+		run                time.Duration
+		claims             []time.Duration
+		drained, contended bool
+	}{
+		"many slots":         {slots: 100, run: 100 * ms, claims: []time.Duration{3 * ms}, want: 12},
+		"few slots":          {slots: 4, run: 100 * ms, claims: []time.Duration{3 * ms}},
+		"slow jobs":          {slots: 100, run: 2 * time.Second, claims: []time.Duration{3 * ms}},
+		"no backlog":         {slots: 100, run: 100 * ms, claims: []time.Duration{3 * ms}, drained: true},
+		"a limit":            {slots: 100, run: 100 * ms, claims: []time.Duration{3 * ms}, contended: true},
+		"a slow first claim": {slots: 100, run: 100 * ms, claims: []time.Duration{time.Second, 3 * ms}, want: 12},
+		"one slow claim":     {slots: 100, run: 100 * ms, claims: []time.Duration{3 * ms, 19 * ms}, want: 16},
+		"a slow server":      {slots: 100, run: 100 * ms, claims: []time.Duration{time.Second}, want: 50},
+		"short jobs":         {slots: 100, run: 5 * ms, claims: []time.Duration{ms}, drained: true, want: 1000},
+	} {
+		c := claimer{fetcher: newFetcher(newTestFetcherSet(WorkerConfig{}), "default", tc.slots), drained: tc.drained}
+		c.contended.Store(tc.contended)
+		updateMean(&c.meanRun, int64(tc.run))
+		for _, took := range tc.claims {
+			c.timeClaim(took)
+		}
+		limit := c.prefetchLimit()
+		require.Equal(t, tc.want, limit, name)
+		require.Less(t, c.lowWater(limit), tc.slots+limit, "%s: a claim asks for at least one job", name)
+		require.GreaterOrEqual(t, c.lowWater(limit), tc.slots-1, "%s: a free slot starts a claim", name)
+	}
+}
+
+// The jobs that make the slots stuck must not cause a claim and a release every second.
+func TestNothingIsPrefetchedAfterARelease(t *testing.T) {
+	t.Parallel()
+	c := claimer{fetcher: newFetcher(newTestFetcherSet(WorkerConfig{}), "default", 1000)}
+	updateMean(&c.meanRun, int64(time.Millisecond))
+	c.timeClaim(10 * time.Millisecond)
+	c.pool.busy, c.pool.queue = 1000, []*claim.Claim{{}}
+	c.set.prefetchTimeout = 0
+	require.Positive(t, c.prefetchLimit())
+	c.expirePrefetched()
+	require.Zero(t, c.pool.prefetched())
+	require.Zero(t, c.prefetchLimit())
+}
+
 func TestLongJobDoesNotRetainTheRestOfItsBatch(t *testing.T) {
 	t.Parallel()
 	c := claimer{fetcher: newFetcher(newTestFetcherSet(WorkerConfig{}), "default", 1)}

@@ -12,11 +12,13 @@ const (
 	maxPrefetch = 2_000
 	// maxPrefetchBytes limits the size of their args, which can be 1 MiB each, plus their expected results.
 	maxPrefetchBytes = 64 << 20
-	// prefetchWork is how much work a fetcher prefetches when jobs are short.
+	// prefetchWork is the most work that a fetcher prefetches for each slot.
 	prefetchWork = 50 * time.Millisecond
-	// shortJob is the longest mean run time at which a fetcher prefetches. Longer jobs are left for workers with free
-	// slots.
+	// shortJob is the longest mean run time at which a fetcher prefetches that much, which makes its claims large.
 	shortJob = 10 * time.Millisecond
+	// prefetchClaims is how much work a fetcher prefetches of longer jobs, as a multiple of the duration of a claim. Half of
+	// it is left when the next claim starts, and keeps the slots busy until that claim returns.
+	prefetchClaims = 4
 	// defaultPrefetchTimeout is how long prefetched jobs may wait while no slot starts a job.
 	defaultPrefetchTimeout = time.Second
 )
@@ -34,19 +36,31 @@ func updateMean(mean *atomic.Int64, n int64) {
 // prefetchLimit returns how many jobs the fetcher may hold beyond its slots.
 func (f *fetcher) prefetchLimit() int {
 	mean := time.Duration(f.meanRun.Load())
-	if mean == 0 || mean > shortJob || f.contended.Load() {
+	if mean == 0 || f.contended.Load() {
 		return 0
 	}
+	work := prefetchWork
+	if mean > shortJob {
+		work = min(work, prefetchClaims*time.Duration(f.claimTime.Load()))
+	}
 	jobBytes := max(f.argSize.Load()+f.resultSize.Load(), 1)
-	return int(min(int64(prefetchWork/mean)*int64(f.slots), maxPrefetch, maxPrefetchBytes/jobBytes))
+	return int(min(int64(work)*int64(f.slots)/int64(mean), maxPrefetch, maxPrefetchBytes/jobBytes))
 }
 
-// lowWater returns the number of held jobs at or below which the fetcher claims. It is never so low that slots stay idle.
-func (f *fetcher) lowWater(prefetchLimit int) int {
-	if prefetchLimit > 0 {
-		return max((f.slots+prefetchLimit)/2, f.slots-1)
+// lowWater returns the number of held jobs at or below which the fetcher claims: when half of the prefetched jobs have
+// started, or without any, when a slot is free.
+func (f *fetcher) lowWater(prefetchLimit int) int { return f.slots + (prefetchLimit+1)/2 - 1 }
+
+// timeClaim records how long a successful claim took. A quicker claim counts at once and a slower one gradually, so that a
+// stall does not make the fetcher prefetch more. Without a backlog, other workers may be idle, and the time counts as 0.
+func (c *claimer) timeClaim(took time.Duration) {
+	switch old := time.Duration(c.claimTime.Load()); {
+	case c.drained:
+		took = 0
+	case old != 0 && took > old:
+		took = old + (took-old)/16
 	}
-	return f.slots - 1
+	c.claimTime.Store(int64(took))
 }
 
 // releasePrefetched releases the jobs for which no slot is free.
@@ -58,7 +72,7 @@ func (f *fetcher) releasePrefetched() {
 }
 
 // expirePrefetched releases prefetched jobs if no slot has started a job for a while: the current jobs take longer than
-// earlier ones, and other workers may have free slots. Prefetching stays off until short jobs have run again.
+// earlier ones, and other workers may have free slots. Prefetching stays off until one of them ends.
 func (c *claimer) expirePrefetched() {
 	now := c.set.sinceStart()
 	if n := c.started.Load(); n != c.seenStarted || c.pool.prefetched() == 0 {
@@ -68,7 +82,7 @@ func (c *claimer) expirePrefetched() {
 	if now-c.seenStartedAt < c.set.prefetchTimeout {
 		return
 	}
-	c.meanRun.Store(max(c.meanRun.Load(), int64(defaultPrefetchTimeout)))
+	c.meanRun.Store(0)
 	c.releasePrefetched()
 }
 
