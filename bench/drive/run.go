@@ -91,7 +91,7 @@ func (r *run) insert(ctx context.Context, first int) (perSecond float64, err err
 	return float64(r.task.Jobs) / time.Since(began).Seconds(), nil
 }
 
-// updateStatistics analyzes the preloaded tables, as autovacuum would have in a database that filled over time.
+// updateStatistics analyzes the tables, as autovacuum would have in a database that filled over time.
 func (r *run) updateStatistics(ctx context.Context) error {
 	if r.pool == nil {
 		return nil

@@ -18,6 +18,8 @@ const (
 	steadyBatch = 1_000
 	// backlog is the number of waiting jobs at which producers pause.
 	backlog = 10_000
+	// analyzeAfter is how long the load runs before the tables are analyzed. Autovacuum would take up to a minute.
+	analyzeAfter = 250 * time.Millisecond
 )
 
 // steady measures the end-to-end rate with producers and workers running together.
@@ -35,9 +37,16 @@ func steady(ctx context.Context, r *run) (*wire.Figures, error) {
 	err := r.withWorker(ctx, r.handler(), func() (err error) {
 		began := time.Now()
 		watch := r.ledger.watch(ctx)
+		var analysis errgroup.Group
+		analysis.Go(func() error {
+			if err := wait(ctx, analyzeAfter); err != nil {
+				return err
+			}
+			return r.updateStatistics(ctx)
+		})
 		inserted, err = r.produce(ctx, single, 0, began.Add(time.Duration(r.task.Seconds*float64(time.Second))))
 		perSecond = watch()
-		if err == nil {
+		if err = errors.Join(err, analysis.Wait()); err == nil {
 			took, err = r.timeDrained(ctx, inserted, began)
 		}
 		if err != nil {

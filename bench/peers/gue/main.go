@@ -30,8 +30,9 @@ const (
 func main() {
 	drive.Main(drive.Program{Module: module, Variants: []drive.Variant{{
 		Variant: wire.Variant{
-			Name: "gue", Settings: fmt.Sprintf("%d workers, each with a transaction of its own; a poll interval of %v", workers, poll),
-			Can: map[string]int{wire.Flat: 2_900, wire.Steady: 1_200, wire.Latency: 1_000},
+			Name:     "gue",
+			Settings: fmt.Sprintf("%d workers, each with a transaction of its own; polling every %v, in order of run_at", workers, poll),
+			Can:      map[string]int{wire.Flat: 5_000, wire.Steady: 2_500, wire.Latency: 1_000},
 		},
 		Open: open,
 	}}})
@@ -81,7 +82,9 @@ func (s *system) Work(ctx context.Context, h drive.Handler) (func(context.Contex
 		}
 		return h.Run(args.N)
 	}}
-	pool, err := gue.NewWorkerPool(s.client, handlers, workers, gue.WithPoolQueue(queue), gue.WithPoolPollInterval(poll))
+	// The default strategy orders by priority, which gue's index does not, so each fetch would sort the backlog.
+	pool, err := gue.NewWorkerPool(s.client, handlers, workers, gue.WithPoolQueue(queue), gue.WithPoolPollInterval(poll),
+		gue.WithPoolPollStrategy(gue.RunAtPollStrategy))
 	if err != nil {
 		return nil, err
 	}
