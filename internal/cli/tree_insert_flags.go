@@ -25,7 +25,7 @@ type eachFlags struct {
 
 	args, parentArgs string
 	open             time.Duration
-	anew             bool
+	newTree          bool
 
 	format, delimiter, encoding, quotes, columns, key string
 	headerRow, expectRows                             int
@@ -38,7 +38,7 @@ func (f *eachFlags) declare(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	repeatable(cmd, &f.files, "each", "file", `insert a child for each row of this file, or of "-"`)
 	flags.StringVar(&f.key, "key", "", "column with each child's key (default: the row's number)")
-	flags.BoolVar(&f.anew, "new", false, "insert a new tree even if these rows were inserted before")
+	flags.BoolVar(&f.newTree, "new", false, "insert a new tree even if these rows were inserted before")
 	flags.IntVar(&f.expectRows, "expect-rows", 0, "insert nothing unless there are this many rows")
 	flags.DurationVar(&f.open, "open", 0, "how long an interrupted import can be continued (default 24h)")
 

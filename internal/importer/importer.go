@@ -298,13 +298,13 @@ func (im *Import) explain(f found) error {
 	if f.stage == absent {
 		return stopped("tree %d was cancelled or deleted during the import; the same command now inserts all rows into a new tree", f.Tree)
 	}
-	const anew = "to insert all rows into a new tree, add --new"
+	const hint = "to insert all rows into a new tree, add --new"
 	part := human.Count(Children(f.job)) + " of " + human.Plural(im.Table.Count, "row")
 	if f.stage == sealedEarly {
-		return stopped("tree %d was sealed with only %s, and takes no more; %s", f.Tree, part, anew)
+		return stopped("tree %d was sealed with only %s, and takes no more; %s", f.Tree, part, hint)
 	}
 	return stopped("tree %d died (%s) with %s; to continue it, run coppice dlq retry %d, and then this command again; %s",
-		f.Tree, cmp.Or(string(f.job.Reason), f.job.Closing), part, f.Tree, anew)
+		f.Tree, cmp.Or(string(f.job.Reason), f.job.Closing), part, f.Tree, hint)
 }
 
 // conflict explains an unfinished import of the same file or rows.
