@@ -264,7 +264,7 @@ func FuzzCells(f *testing.F) {
 	f.Add("\"Big\" Joe", ";\t")
 	f.Fuzz(func(t *testing.T, a, b string) {
 		if strings.ToValidUTF8(a, "")+strings.ToValidUTF8(b, "") != a+b || strings.ContainsAny(a+b, "\x00") || isBlank(a+b) {
-			t.Skip()
+			t.Skip("invalid UTF-8 and NUL are refused, and a blank row is skipped")
 		}
 		var text bytes.Buffer
 		require.NoError(t, csv.NewWriter(&text).WriteAll([][]string{{"a", "b"}, {a, b}}))
