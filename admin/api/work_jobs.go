@@ -16,6 +16,7 @@ import (
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
 	"github.com/coppicehq/coppice/admin/api/internal/work"
+	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/payload"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/remote"
@@ -61,7 +62,7 @@ func (*rawBody[T]) Schema(r huma.Registry) *huma.Schema {
 	return r.Schema(reflect.TypeFor[T](), true, "")
 }
 
-// decodeStrictly decodes valid JSON, and rejects unknown fields. It sets the fields that it can even after an error.
+// decodeStrictly decodes valid JSON, and rejects unknown and repeated fields. It sets the fields that it can even after an error.
 func decodeStrictly(data []byte, into any) error {
 	decoder := json.NewDecoder(bytes.NewReader(data))
 	decoder.DisallowUnknownFields()
@@ -73,6 +74,9 @@ func decodeStrictly(data []byte, into any) error {
 		return fmt.Errorf("%s: unexpected %s", wrong.Field, tree.Clip(wrong.Value, 60))
 	} else if err != nil {
 		return errors.New(tree.Clip(strings.TrimPrefix(err.Error(), "json: "), 200))
+	}
+	if name := input.RepeatedKey(data); name != "" {
+		return fmt.Errorf("%s: given more than once", name)
 	}
 	return nil
 }
@@ -146,27 +150,20 @@ func allowsFailure(outcome string, failure tree.Outcome) bool {
 	return slices.Contains([]tree.Outcome{"", tree.OutcomeError, tree.OutcomeTimeout, tree.OutcomePanic}, failure)
 }
 
-// parseReports reads a settleRequest. It decodes the items one by one only if one of them is malformed.
+// parseReports reads a settleRequest. It decodes the items one by one, so that a malformed one does not fail the others.
 func parseReports(data []byte) ([]work.Report, error) {
-	var all settleRequest
 	var items struct {
 		Outcomes []json.RawMessage `json:"outcomes"`
 	}
-	if decodeStrictly(data, &all) != nil {
-		if err := decodeStrictly(data, &items); err != nil {
-			return nil, invalidAt("body", fmt.Errorf(`%w; send {"outcomes": [...]}`, err))
-		}
+	if err := decodeStrictly(data, &items); err != nil {
+		return nil, invalidAt("body", fmt.Errorf(`%w; send {"outcomes": [...]}`, err))
 	}
-	n := cmp.Or(len(items.Outcomes), len(all.Outcomes))
+	n := len(items.Outcomes)
 	if n == 0 || n > work.MaxBatch {
 		return nil, invalidAt("body.outcomes", fmt.Errorf("expected 1 to %d items, got %d", work.MaxBatch, n))
 	}
 	reports := make([]work.Report, n)
 	for i := range reports {
-		if items.Outcomes == nil {
-			reports[i] = all.Outcomes[i].report(nil)
-			continue
-		}
 		var item attemptOutcome
 		err := decodeStrictly(items.Outcomes[i], &item)
 		reports[i] = item.report(err)

@@ -259,6 +259,25 @@ func TestRemoteWorkers(t *testing.T) {
 		w.post("/settle", `{"outcomes": []}`).requireProblem(422, "invalid-request")
 	})
 
+	run("refuse repeated fields and invalid UTF-8", func(f *fixture, w *remoteWorker, queue string) {
+		t := f.t
+		f.MustInsert(storetest.Tasks(2, tree.Queue(queue))...)
+		jobs := w.claim(2)
+		item := func(i int, rest string) string {
+			return fmt.Sprintf(`{"id": %d, "claim": %d, "outcome": "complete", %s}`, jobs[i].ID, jobs[i].Claim, rest)
+		}
+		list := `"outcomes": [` + item(0, `"outcome": "fatal"`) + "," + item(1, `"result": {"a": 1, "a": 2}`) + "]"
+		require.Contains(t, w.post("/settle", "{"+list+","+list+"}").requireProblem(422, "invalid-request"), "outcomes: given more than once")
+		got := decode[view.Settled](w.post("/settle", "{"+list+"}")).Outcomes
+		require.EqualValues(t, "invalid", got[0].Status)
+		require.Equal(t, "outcome: given more than once", got[0].Error)
+		require.EqualValues(t, "recorded", got[1].Status, "a result is the user's data")
+
+		detail := w.post("/settle", `{"outcomes": [`+item(0, "\"result\": \"\xff\"")+"]}").requireProblem(400, "malformed-request")
+		require.Regexp(t, `^body: line 1, column \d+: .*UTF-8`, detail)
+		f.RequireState(tree.Running, jobs[0].ID)
+	})
+
 	run("skip a job that cannot be claimed", func(f *fixture, w *remoteWorker, queue string) {
 		t := f.t
 		bad, good := f.insertTask(queue), f.insertTask(queue)

@@ -65,8 +65,10 @@ func syntaxCause(text string, at int, message string) string {
 // it. It reads at most four times the limit, which allows for both.
 func ReadJSON(r io.Reader, limit int) (json.RawMessage, error) {
 	text, err := readText(r, 4*limit)
-	if err != nil {
+	if errors.Is(err, errTooLarge) {
 		return nil, fmt.Errorf("read JSON of at most %d bytes: %w", limit, err)
+	} else if err != nil {
+		return nil, err
 	}
 	value := strings.TrimSpace(text)
 	switch {

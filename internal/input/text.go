@@ -2,11 +2,14 @@ package input
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
 	"unicode/utf8"
 )
+
+var errTooLarge = errors.New("the input is larger")
 
 // readText reads a file in UTF-8 or UTF-16, with or without a byte order mark. It fails as soon as it has read more than limit bytes.
 func readText(r io.Reader, limit int) (string, error) {
@@ -15,7 +18,7 @@ func readText(r io.Reader, limit int) (string, error) {
 		return "", err
 	}
 	if len(raw) > limit {
-		return "", fmt.Errorf("the input is larger than %d bytes", limit)
+		return "", fmt.Errorf("%w than %d bytes", errTooLarge, limit)
 	}
 	decoded, _, err := Decode(bytes.NewReader(raw), "")
 	if err != nil {
