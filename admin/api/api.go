@@ -15,6 +15,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/coppicehq/coppice/admin/api/internal/work"
+	"github.com/coppicehq/coppice/internal/faultlog"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
 )
@@ -63,6 +64,10 @@ type server struct {
 
 	plaintextCheckedAt atomic.Pointer[time.Time] // nil: never
 
+	// During an outage every request fails, so these logs are rate-limited. They report no recovery, because a request that
+	// succeeds may not have used the database.
+	credentialFaults, databaseFaults *faultlog.Log
+
 	failures failureLimiter
 	recheck  time.Duration // recheckInterval, except in tests
 }
@@ -91,6 +96,8 @@ func newServer(config Config) *server {
 	if config.Store != nil {
 		s.work = work.New(config.Context, pgdb.Of(config.Store), config.Logger, config.Timeout)
 	}
+	s.credentialFaults = faultlog.New(config.Logger, slog.LevelWarn, "cannot check credentials", "")
+	s.databaseFaults = faultlog.New(config.Logger, slog.LevelWarn, "database unavailable", "")
 	s.huma = newHuma(s.mux)
 	s.mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { writeProbe(w, true) })
 	s.mux.HandleFunc("GET /readyz", s.serveReady)

@@ -174,7 +174,7 @@ func (s *server) authenticate(r *http.Request) (Identity, error) {
 	case errors.Is(err, ErrUnauthenticated):
 		return Identity{}, problemUnauthenticated.errorf("%v", err)
 	case store.IsBroken(err), store.IsPoolClosed(err), store.IsForbidden(err), store.IsServerAnswer(err), r.Context().Err() != nil:
-		s.config.Logger.WarnContext(r.Context(), "cannot check credentials", "error", err)
+		s.credentialFaults.Failed(err)
 		return Identity{}, problemUnavailable.errorf("the credentials cannot be checked now")
 	default:
 		return Identity{}, problemUnauthenticated.errorf("%v", ErrUnauthenticated)

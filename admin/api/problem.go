@@ -210,10 +210,10 @@ func (s *server) problemFor(ctx context.Context, op operation, err error) *probl
 	case ctx.Err() != nil, errors.Is(err, context.DeadlineExceeded), store.IsStatementCancelled(err):
 		return problemTimeout.errorf("the request did not finish in time; an action may have been applied in part")
 	case store.IsBroken(err), store.IsPoolClosed(err), errors.Is(err, pgdb.ErrNoResponse):
-		s.config.Logger.WarnContext(ctx, "database unavailable", "operation", op.ID, "error", err)
+		s.databaseFaults.Failed(err, "operation", op.ID)
 		return problemUnavailable.errorf("the database is unreachable; an action may or may not have been applied")
 	case store.IsForbidden(err):
-		s.config.Logger.WarnContext(ctx, "database unavailable", "operation", op.ID, "error", err)
+		s.databaseFaults.Failed(err, "operation", op.ID)
 		return problemUnavailable.errorf("the database is read-only, is not migrated, or denies a privilege; see the server's log")
 	}
 	s.config.Logger.ErrorContext(ctx, "request failed", "operation", op.ID, "error", err)
