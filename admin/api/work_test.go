@@ -269,9 +269,9 @@ func TestRemoteWorkers(t *testing.T) {
 		list := `"outcomes": [` + item(0, `"outcome": "fatal"`) + "," + item(1, `"result": {"a": 1, "a": 2}`) + "]"
 		require.Contains(t, w.post("/settle", "{"+list+","+list+"}").requireProblem(422, "invalid-request"), "outcomes: given more than once")
 		got := decode[view.Settled](w.post("/settle", "{"+list+"}")).Outcomes
-		require.EqualValues(t, "invalid", got[0].Status)
+		require.Equal(t, "invalid", got[0].Status)
 		require.Equal(t, "outcome: given more than once", got[0].Error)
-		require.EqualValues(t, "recorded", got[1].Status, "a result is the user's data")
+		require.Equal(t, "recorded", got[1].Status, "a result is the user's data")
 
 		detail := w.post("/settle", `{"outcomes": [`+item(0, "\"result\": \"\xff\"")+"]}").requireProblem(400, "malformed-request")
 		require.Regexp(t, `^body: line 1, column \d+: .*UTF-8`, detail)
