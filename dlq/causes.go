@@ -38,7 +38,7 @@ type Causes = deadletter.DeadCauseList
 // causes; zero or less means [MaxCauses]. Adding a cause's ID to f selects the dead letters that were counted for it.
 //
 // Errors have the same cause if they differ only in parts that vary, such as ids, addresses, paths and names, but not
-// in a status code. All jobs that died with [tree.ReasonFailFast] form one cause. In hidden queues, each fingerprint is
+// in a status code. All jobs that died with [tree.ReasonFailFast] form one cause. In a hidden queue, each kind and reason is
 // a cause of its own.
 //
 // Counts are exact for up to 25,000 matches, if the dead-letter queue has at most 4,000 groups ([Group]). Beyond

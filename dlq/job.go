@@ -88,6 +88,12 @@ const PlaceDead Place = jobsql.PlaceDead
 //   - WorkerID (tree.WorkerID): the worker that ran it, or zero if unknown.
 //   - Error (string): the error, in at most [tree.MaxErrorBytes].
 //   - Stack (string): the stack trace of a panic, in at most [tree.MaxStackBytes].
-//   - Restore (int): the restore after which it ran, from 1, or zero before the first. It is derived from the audit log;
-//     docs/dead-letters.md says when it can be wrong.
+//   - Restore (int): the restore after which it ran, from 1, or zero before the first. Reopening counts as a restore.
+//     Unlike [JobRow]'s Restores, it is not reset by edits, snoozes and fan-outs.
+//
+// Restore is derived from the audit log, the time of the latest restore and the attempt numbers, so it can be wrong.
+// An earlier restore is missed if the audit log does not name the job, because it was restored with its tree or the log was
+// purged, and the job did not fail in the same round both before and after it. If the log was purged, a replacement by a
+// duplicate between two errors counts as a restore. A restore in a transaction that began before the job died also counts
+// for the errors since that beginning.
 type AttemptError = jobsql.AttemptError

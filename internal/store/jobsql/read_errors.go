@@ -22,8 +22,7 @@ type AttemptError struct {
 	Error    string        `db:"error"`     // at most tree.MaxErrorBytes
 	Stack    string        `db:"stack"`     // of a panic; at most tree.MaxStackBytes
 	// Restore is the restore of the job after which the attempt ran, from 1; zero: before the first. Reopening counts as
-	// a restore. It is derived from the audit log and the attempts; docs/dead-letters.md, Errors and restores, says when it can
-	// be off.
+	// a restore. It is derived from the audit log and the attempts; dlq.AttemptError says when it can be wrong.
 	Restore int `db:"-"`
 }
 
