@@ -128,6 +128,7 @@ linters:
           allow:
             - github.com/coppicehq/coppice/internal/store/pgdb
             - github.com/coppicehq/coppice/internal/store/jobsql
+            - github.com/coppicehq/coppice/internal/store/claim
           deny: *layers
         store-control:
           files: ["**/internal/store/control/*.go", "!$test"]

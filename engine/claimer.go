@@ -57,6 +57,7 @@ func (c *claimer) claim(ctx context.Context, want int) {
 	request := c.request(want, began)
 	c.claiming <- struct{}{}
 	defer func() { <-c.claiming }()
+	c.beginClaim(&request)
 	// Stop does not interrupt a claim, because it might still commit without the worker knowing. A claim that times out
 	// may also have committed; the reconciler finds its jobs.
 	claimCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), set.config.callTimeout(c.failures))
@@ -73,6 +74,7 @@ func (c *claimer) claim(ctx context.Context, want int) {
 		c.notBefore = c.claimedAt + c.linger(got, c.claimedAt-began)
 		clear(got.Jobs) // the state reuses their memory, and must not keep their args alive
 	}
+	c.endClaim(err == nil && c.drained && !got.QueueLimited)
 	c.startHeadScan(ctx)
 }
 
@@ -94,14 +96,14 @@ func (c *claimer) request(want int, now time.Duration) claim.Request {
 	}
 	return claim.Request{
 		WorkerID: c.set.ID(), Queue: c.queue, WorkKinds: c.set.workKinds, FinalizeKinds: c.set.finalizeKinds,
-		Limit: limit, MaxRows: maxRows, FreeSlots: c.freeSlots(), Promote: c.promote, Ranges: c.cursor.Ranges(), Exclude: c.excluded.ids,
+		Limit: limit, MaxRows: maxRows, Promote: c.promote, Ranges: c.cursor.Ranges(), Exclude: c.excluded.ids,
 		MaxBytes: maxPrefetchBytes + c.slots*tree.MaxArgsBytes, // the number to prefetch assumes jobs as small as the last ones
 	}
 }
 
 // freeSlots returns -1 if no slot is free, because 0 means unlimited in a [claim.Request].
-func (c *claimer) freeSlots() int {
-	if free := c.slots - int(c.held.Load()); free > 0 {
+func (f *fetcher) freeSlots() int {
+	if free := f.slots - int(f.held.Load()); free > 0 {
 		return free
 	}
 	return -1

@@ -27,6 +27,7 @@ type fetcher struct {
 
 	cursor    cursor.Cursor // other goroutines call only Remember
 	claiming  chan struct{} // cap 1: full from the start of a claim until its jobs are recorded
+	intake    intake        // for jobs that the claimer did not claim
 	busySince atomic.Int64  // ns since the worker's start when the claimer's current step began; 0: asleep
 
 	held       atomic.Int64 // jobs claimed and not yet ended
@@ -46,6 +47,7 @@ type fetcher struct {
 func newFetcher(set *fetcherSet, queue string, slots int) *fetcher {
 	f := &fetcher{set: set, queue: queue, slots: slots, signal: make(chan struct{}, 1), claiming: make(chan struct{}, 1)}
 	f.pool = newSlotPool(slots, f.runOne, &set.slots)
+	f.intake.inFlight = make(chan struct{}, 1)
 	f.keepsHistory.Store(true)
 	return f
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine/internal/settler"
 	"github.com/coppicehq/coppice/internal/store/claim"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/lease"
 	"github.com/coppicehq/coppice/internal/store/queues"
 	"github.com/coppicehq/coppice/internal/store/settle"
@@ -124,7 +125,7 @@ func (s *fetcherSet) settled(batch []settle.Outcome, result *settle.Result) {
 		if e.End == settle.Retry || e.End == settle.Snoozed || e.Delay > 0 {
 			f.dueIn(e.Delay)
 		}
-		if f.freesCapacity() {
+		if f.freesCapacity() && !jobsql.HasKeys(e.Keys) { // the result lists the queues to wake for the others
 			freed[e.Queue] = struct{}{}
 		}
 	}
@@ -146,25 +147,27 @@ func (s *fetcherSet) stuck() (queues []string) {
 	return queues
 }
 
-// blockClaims waits for the claims in flight on the queues of these jobs, and prevents further ones until unblock is
-// called, which is required even after an error.
+// blockClaims waits for the claims and handovers in flight on the queues of these jobs, and prevents further ones
+// until unblock is called, which is required even after an error.
 func (s *fetcherSet) blockClaims(ctx context.Context, jobs []lease.Claim) (unblock func(), err error) {
-	blocked := map[*fetcher]bool{}
+	blocked := map[chan struct{}]bool{}
 	unblock = func() {
-		for f := range blocked {
-			<-f.claiming
+		for inFlight := range blocked {
+			<-inFlight
 		}
 	}
 	for _, job := range jobs {
 		f := s.byQueue[job.Queue]
-		if f == nil || blocked[f] {
+		if f == nil || blocked[f.claiming] {
 			continue
 		}
-		select {
-		case f.claiming <- struct{}{}:
-			blocked[f] = true
-		case <-ctx.Done():
-			return unblock, context.Cause(ctx)
+		for _, inFlight := range []chan struct{}{f.claiming, f.intake.inFlight} {
+			select {
+			case inFlight <- struct{}{}:
+				blocked[inFlight] = true
+			case <-ctx.Done():
+				return unblock, context.Cause(ctx)
+			}
 		}
 	}
 	return unblock, nil

@@ -72,6 +72,7 @@ func NewWorker(client *Client, reg *Registry, config WorkerConfig) (*Worker, err
 	circuits := newCircuitSet(handlers, config.Logger, env.renewSoon)
 	w.runner = newRunner(env, handlers, handle, circuits, w.settler)
 	w.fetchers = newFetcherSet(env, handlers, w.settler, w.runner.run)
+	w.settler.Receiver = w.fetchers
 	w.reconciler = &reconciler{workerEnv: env, fetchers: w.fetchers}
 	w.listener = &listener{workerEnv: env, fetchers: w.fetchers}
 	w.lease = &leaseKeeper{

@@ -26,7 +26,7 @@ const (
 	lingerPause = 10 * time.Second
 )
 
-// Config connects a settler to its worker. All fields except Linger are required. The functions are called by
+// Config connects a settler to its worker. All fields except Linger and Receiver are required. The functions are called by
 // [Settler.Run].
 type Config struct {
 	DB         *pgdb.DB                    // where outcomes are written
@@ -35,6 +35,7 @@ type Config struct {
 	Timeout    func(try int) time.Duration // of one try to write a batch, numbered from 0
 	RetryDelay func(try int) time.Duration // after a try that failed
 	Linger     time.Duration               // see [Settler.AddLingering]; zero or less disables it
+	Receiver   Receiver                    // of the jobs that settles hand over
 
 	OnWritten func(batch []settle.Outcome, result *settle.Result) // after each commit
 	OnDequeue func()                                              // after outcomes leave the queue, written or not

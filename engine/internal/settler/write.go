@@ -26,18 +26,8 @@ func (s *Settler) write(ctx context.Context, batch []settle.Outcome, repeated bo
 	}
 	cancellations := 0
 	for try := 0; ; try++ {
-		limited, cancel := context.WithTimeout(ctx, s.Timeout(try))
-		result, err := settle.Settle(limited, s.DB, s.WorkerID(), batch)
-		cancel()
+		result, err := s.send(ctx, batch, try, repeated || try > 0)
 		if err == nil {
-			s.writeLog.Recovered()
-			s.size.Grow(len(batch))
-			result.Resent = repeated || try > 0 // then "lost" may mean "written the first time"
-			s.OnWritten(batch, result)
-			if len(result.Lost) > 0 && !result.Resent {
-				s.Logger.Warn("coppice: claims were lost; their outcomes are not recorded",
-					"jobs", len(result.Lost), "first", int64(result.Lost[0].ID))
-			}
 			return true
 		}
 		if result != nil {
@@ -81,6 +71,18 @@ func (s *Settler) write(ctx context.Context, batch []settle.Outcome, repeated bo
 		if backoff.Sleep(ctx, s.RetryDelay(try)) != nil {
 			return false
 		}
+	}
+}
+
+// report handles a batch that was written. If it was resent, "lost" may mean "written the first time".
+func (s *Settler) report(batch []settle.Outcome, result *settle.Result, resent bool) {
+	s.writeLog.Recovered()
+	s.size.Grow(len(batch))
+	result.Resent = resent
+	s.OnWritten(batch, result)
+	if len(result.Lost) > 0 && !resent {
+		s.Logger.Warn("coppice: claims were lost; their outcomes are not recorded",
+			"jobs", len(result.Lost), "first", int64(result.Lost[0].ID))
 	}
 }
 

@@ -12,6 +12,7 @@ func TestGoldenSQLIsCurrent(t *testing.T) {
 	golden.SQL(t, pgdb.ExpandDefault, map[string]string{
 		"unpark":           unparkSQL,
 		"unparked":         unparkedSQL,
+		"hand_over":        handOverSQL,
 		"promote":          promoteSQL,
 		"next_due":         nextDueSQL,
 		"head_keyed":       headKeyedSQL,

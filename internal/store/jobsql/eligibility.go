@@ -12,14 +12,22 @@ package jobsql
 // These are conditions for a claim to consider ready job j. $1 is the queue, and $2 and $3 are the worker's Work and
 // Finalize kinds.
 const (
-	handled = `j.queue = $1::text AND NOT j.held
+	// Handled is for jobs that may be parked.
+	Handled = `j.queue = $1::text AND NOT j.held
 			AND ((j.round = 0 AND j.kind = ANY ($2::text[])) OR (j.round > 0 AND j.kind = ANY ($3::text[])))`
 	// Eligible is for jobs with or without keys.
-	Eligible = handled + ` AND NOT j.parked`
+	Eligible = Handled + ` AND NOT j.parked`
 	// EligibleUnkeyed is for jobs without keys, and matches jobs_ready.
-	EligibleUnkeyed = handled + ` AND j.group_key IS NULL AND j.limit_key IS NULL`
+	EligibleUnkeyed = Handled + ` AND j.group_key IS NULL AND j.limit_key IS NULL`
 	// EligibleKeyed is for jobs with a group or a limit that are not parked, and matches jobs_keyed.
 	EligibleKeyed = Eligible + ` AND (j.group_key IS NOT NULL OR j.limit_key IS NOT NULL)`
+)
+
+// VacatedSetting lists, for the rest of a settle's transaction, the groups whose running jobs it ended and that it has
+// yet to hand over or write an unpark request for. VacatedGroups reads it.
+const (
+	VacatedSetting = `coppice.vacated`
+	VacatedGroups  = `nullif(current_setting('` + VacatedSetting + `', true), '')::text[]`
 )
 
 // CapacityFreed is true if capacity was freed for parked jobs: queue $1 has an unpark request, or a rate has

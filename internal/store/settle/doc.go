@@ -9,6 +9,7 @@
 //   - settle.go: the transactions of a settle
 //   - caller_tx.go: a completion in a handler's transaction
 //   - signal.go: ending a step that waits for a signal
+//   - handover.go: claiming the next job of a group in the same transaction
 //   - located.go: the faster way to write many completions
 //   - steps.go: the statements that a batch needs, with their parameters
 //   - sql.go and sql_terminate.go: the statements, which the folder sql holds in full

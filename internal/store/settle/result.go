@@ -6,6 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -52,6 +53,7 @@ type collector struct {
 	deaths      Deaths                    // also uncommitted
 	written     map[jobsql.Fence]struct{} // by fence, since a batch may hold an old and a new claim of one job
 	total       Result
+	handovers   []*claim.Handover // of the transaction in progress
 }
 
 func newCollector(size int) *collector {
@@ -95,7 +97,7 @@ func (c *collector) keep(batch []*Outcome) {
 		t.Closing = pgdb.Union(t.Closing, pgdb.Column(r.terminating, toID))
 		t.Ended = pgdb.Union(t.Ended, pgdb.Column(r.awaited, toID))
 	}
-	t.Woken = pgdb.Union(t.Woken, keyedQueues(batch))
+	t.Woken = pgdb.Union(t.Woken, keyedQueues(c.notHandedOver(batch)))
 	t.Deaths.Jobs = append(t.Deaths.Jobs, c.deaths.Jobs...)
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -23,9 +24,16 @@ import (
 // ([pgdb.IsLockTimeout]). If it returns both a result and an error, everything was written except the outcomes reported as
 // lost, which must be sent again. Settle may change these to [Stopped] in outcomes, unless they are completions.
 func Settle(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, outcomes []Outcome) (*Result, error) {
+	return AndHandOver(ctx, db, worker, outcomes, nil)
+}
+
+// AndHandOver is [Settle] that also claims the next jobs of the given groups, in the same transaction
+// (docs/internals/claim.md, Handovers). The handovers have jobs only if that is known to have committed. Completions that
+// are written by location hand nothing over.
+func AndHandOver(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, outcomes []Outcome, handovers []*claim.Handover) (*Result, error) {
 	batch := pgdb.Pointers(outcomes)
 	slices.SortFunc(batch, func(a, b *Outcome) int { return cmp.Compare(a.ID, b.ID) })
-	result, err := settleSorted(ctx, db, worker, batch)
+	result, err := settleSorted(ctx, db, worker, batch, handovers)
 	if err != nil {
 		err = fmt.Errorf("settle %d jobs: %w", len(outcomes), err)
 	}
@@ -33,7 +41,7 @@ func Settle(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, outcomes []O
 }
 
 // settleSorted runs up to three transactions, each for the outcomes that the earlier ones did not write.
-func settleSorted(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, batch []*Outcome) (*Result, error) {
+func settleSorted(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, batch []*Outcome, handovers []*claim.Handover) (*Result, error) {
 	c := newCollector(len(batch))
 	located := locatedCompletions(db, batch)
 	if len(located) > 0 {
@@ -44,7 +52,7 @@ func settleSorted(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, batch 
 			return c.result(nil), nil
 		}
 	}
-	if err := c.commit(ctx, db, stepsByID(db, worker, batch, c), batch); err != nil {
+	if err := c.commitByID(ctx, db, worker, batch, handovers); err != nil {
 		if len(located) == 0 {
 			return nil, err
 		}

@@ -17,7 +17,7 @@ var completeSignalSQL = forCallerTx(newCompleteVariants(`removed AS (
 	RETURNING CASE WHEN j.keep_ms IS NOT NULL THEN j.keep_ms > 0
 		ELSE NOT EXISTS (SELECT FROM {s}.queues q WHERE q.name = j.queue AND q.history_retention <= interval '0') END AS keep,
 		'completed'::text AS final_state, $2::text::json AS new_result, NULL::text AS note, `+removedColumns+`
-)`).trees, selectSettledAndParents)
+)`, unparkSQL).trees, selectSettledAndParents)
 
 // rejectSignalSQL dead-letters step $1 for the actor $2 with the error $3, using jobs_pkey.
 var rejectSignalSQL = `WITH removed AS (

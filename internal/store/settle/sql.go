@@ -141,17 +141,18 @@ type completeVariants struct {
 
 // The statements that complete jobs, found by id or by location.
 var (
-	completeByIDSQL    = newCompleteVariants(removeByIDSQL)
-	completeLocatedSQL = newCompleteVariants(removeLocatedSQL)
+	completeByIDSQL    = newCompleteVariants(removeByIDSQL, unparkSQL)
+	completeLocatedSQL = newCompleteVariants(removeLocatedSQL, unparkSQL)
 )
 
-// newCompleteVariants returns the statements for a CTE named removed, which deletes the jobs.
-func newCompleteVariants(removed string) completeVariants {
+// newCompleteVariants returns the statements for a CTE named removed, which deletes the jobs, and one that writes their
+// unpark requests.
+func newCompleteVariants(removed, unpark string) completeVariants {
 	with := `WITH ` + removed + `, ` + historySQL
 	return completeVariants{
 		standalone: with + selectSettled,
-		keyed:      with + `, ` + unparkSQL + selectSettled,
-		trees:      with + `, ` + resultsSQL + `, ` + unparkSQL + `, ` + updateParentsSQL + selectSettledAndParents,
+		keyed:      with + `, ` + unpark + selectSettled,
+		trees:      with + `, ` + resultsSQL + `, ` + unpark + `, ` + updateParentsSQL + selectSettledAndParents,
 	}
 }
 

@@ -44,7 +44,9 @@ func writeSteps(db *pgdb.DB, worker tree.WorkerID, batch []*Outcome, c *collecto
 			steps = append(steps, pgdb.Step{SQL: db.SQL(sql), Args: args(worker, outcomes), Rows: c.read})
 		}
 	}
-	add(finished, completeByIDSQL.choose(finished), completeArgs) // which writes its own unpark requests
+	if len(finished) > 0 {
+		steps = append(steps, completeStep(db, worker, finished, c))
+	}
 	add(dead, deadLetterSQL, deadLetterArgs)
 	add(rescheduled, rescheduleSQL, rescheduleArgs)
 	add(stopped, stopSQL, stopArgs)

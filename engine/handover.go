@@ -1,0 +1,126 @@
+package engine
+
+import (
+	"sync"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/store/claim"
+	"github.com/coppicehq/coppice/internal/store/settle"
+)
+
+// intake lets a fetcher take jobs that were claimed outside its claimer (docs/internals/claim.md, Handovers).
+type intake struct {
+	inFlight chan struct{} // cap 1: full from a reservation until its jobs are recorded
+
+	mu      sync.Mutex // protects following fields
+	drained bool       // the last claim took all the jobs that it could, so none is waiting for a slot
+	asked   int        // free slots that the claim in flight may fill
+	closed  bool       // the slots take no more jobs
+}
+
+// beginClaim fits a request to the slots that are not reserved, and keeps reservations from those that it may fill.
+func (f *fetcher) beginClaim(r *claim.Request) {
+	f.intake.mu.Lock()
+	defer f.intake.mu.Unlock()
+	r.FreeSlots = f.freeSlots()
+	r.Limit = min(r.Limit, max(f.slots+f.prefetchLimit()-int(f.held.Load()), 1))
+	f.intake.asked = min(r.Limit, r.FreeSlots)
+}
+
+// endClaim follows beginClaim, once the claim's jobs are held.
+func (f *fetcher) endClaim(drained bool) {
+	f.intake.mu.Lock()
+	defer f.intake.mu.Unlock()
+	f.intake.drained, f.intake.asked = drained, 0
+}
+
+// closeIntake must be called before the slots are closed.
+func (f *fetcher) closeIntake() {
+	f.intake.mu.Lock()
+	defer f.intake.mu.Unlock()
+	f.intake.closed = true
+}
+
+// reserve sets aside up to n free slots, and returns their number. Unless that is 0, receive must be called. One slot is
+// always left to the claimer, whose next claim thus shows whether other jobs are waiting.
+func (f *fetcher) reserve(n int) int {
+	in := &f.intake
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	n = min(n, f.slots-int(f.held.Load())-max(in.asked, 1))
+	if n <= 0 || !in.drained || in.closed || f.paused.Load() || f.set.stopping.Load() {
+		return 0
+	}
+	select {
+	case in.inFlight <- struct{}{}:
+		f.held.Add(int64(n))
+		return n
+	default: // the reconciler is looking for unknown claims
+		return 0
+	}
+}
+
+// receive starts jobs in reserved slots and frees the others. err is that of their transaction, which may have committed.
+func (f *fetcher) receive(reserved int, jobs []claim.Claim, err error) {
+	in, set := &f.intake, f.set
+	defer func() { <-in.inFlight }()
+	set.stats.Claimed(f.queue, jobs)
+	var started []*claim.Claim
+	now := time.Now()
+	for _, job := range set.held.take(jobs) {
+		job.TakenAt = now
+		started = append(started, &job)
+	}
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if err != nil {
+		in.drained = false // until a claim succeeds
+		set.doubtClaims()
+	}
+	if in.closed {
+		for _, job := range started {
+			f.release(job)
+		}
+		started = nil
+	} else {
+		f.pool.add(started)
+	}
+	if unused := reserved - len(started); unused > 0 {
+		f.held.Add(int64(-unused))
+		f.nudge()
+	}
+}
+
+// Reserve implements [settler.Receiver]. A batch large enough to be settled by location is not limited by round trips.
+func (s *fetcherSet) Reserve(batch []settle.Outcome) (handovers []*claim.Handover) {
+	if len(batch) >= settle.MinLocated {
+		return nil
+	}
+	groups := map[string][]string{}
+	for i := range batch {
+		if o := &batch[i]; settle.MayHandOver(o) {
+			groups[o.Queue] = append(groups[o.Queue], o.Keys.Group)
+		}
+	}
+	if len(groups) == 0 || s.settler.Full(len(s.byQueue)*maxBacklog) {
+		return nil
+	}
+	for queue, keys := range groups {
+		if n := s.byQueue[queue].reserve(len(keys)); n > 0 {
+			handovers = append(handovers, &claim.Handover{Queue: queue, WorkKinds: s.workKinds, FinalizeKinds: s.finalizeKinds, Groups: keys[:n]})
+		}
+	}
+	return handovers
+}
+
+// Receive implements [settler.Receiver].
+func (s *fetcherSet) Receive(handovers []*claim.Handover, err error, within time.Duration) (quick int) {
+	for _, h := range handovers {
+		f := s.byQueue[h.Queue]
+		if time.Duration(f.meanRun.Load()) < within {
+			quick += len(h.Jobs)
+		}
+		f.receive(len(h.Groups), h.Jobs, err)
+	}
+	return quick
+}

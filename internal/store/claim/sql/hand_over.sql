@@ -1,0 +1,31 @@
+WITH vacated AS MATERIALIZED (
+	SELECT group_key FROM unnest(nullif(current_setting('coppice.vacated', true), '')::text[]) AS group_key WHERE group_key = ANY ($5::text[])
+), next AS MATERIALIZED (
+	SELECT j.id, j.group_key
+	FROM (SELECT f.id, j.group_key FROM vacated j CROSS JOIN LATERAL (SELECT f.id FROM "coppice".jobs f WHERE f.group_key = j.group_key AND f.state <> 'waiting'
+			ORDER BY CASE WHEN f.state = 'running' THEN 0 ELSE f.id END LIMIT 1) f) head
+	CROSS JOIN LATERAL (
+		SELECT j.id, j.group_key FROM "coppice".jobs j
+		WHERE j.id = ANY (ARRAY[head.id]) AND (j.state = 'ready' AND j.limit_key IS NULL AND j.queue = $1::text AND NOT j.held
+			AND ((j.round = 0 AND j.kind = ANY ($2::text[])) OR (j.round > 0 AND j.kind = ANY ($3::text[])))
+			AND j.group_key = head.group_key) IS TRUE
+		FOR UPDATE SKIP LOCKED) j
+	WHERE EXISTS (SELECT FROM "coppice".workers w WHERE w.id = $4::bigint AND w.expires_at > now())
+		AND NOT EXISTS (SELECT FROM "coppice".queues q WHERE q.name = $1::text AND (q.paused_at IS NOT NULL OR q.max_running IS NOT NULL))
+), unpark_requests AS (
+	INSERT INTO "coppice".marks (queue, group_keys, limit_keys)
+	SELECT $1::text, array_agg(group_key), '{}' FROM vacated WHERE group_key NOT IN (SELECT group_key FROM next) HAVING count(*) > 0
+)
+UPDATE "coppice".jobs j
+SET worker_id = $4::bigint, parked = false, followed = true, state = 'running', claim_seq = j.claim_seq + 1, attempt = j.attempt + 1, ahead = false::boolean,
+	started_at = CASE WHEN j.attempt + 1 < j.max_attempts AND j.on_lost <> 'dead_letter'
+		AND (j.lost = 0 OR NOT false::boolean) THEN now() END
+FROM next
+WHERE j.id = ANY (ARRAY[next.id])
+RETURNING j.id, j.claim_seq, j.root_id, coalesce(j.parent_id, 0), j.kind, j.args, j.tags, j.meta, j.attempt, j.max_attempts,
+	j.round, j.timeout_ms,
+	CASE WHEN j.max_age_ms IS NOT NULL
+		THEN (extract(epoch FROM coalesce(j.age_from, j.created_at) - now()) * 1000)::bigint + j.max_age_ms END,
+	j.backoff_base_ms, j.backoff_cap_ms, j.backoff_factor, j.backoff_jitter, j.keep_ms,
+	j.completed, j.dead, j.cancelled, j.removed, j.created_at, j.priority, j.run_at, j.checkpoint,
+	j.started_at IS NULL, j.ctid, j.group_key, ''
