@@ -23,7 +23,8 @@ const (
 // Config configures a reaper. The zero value is ready to use.
 //
 // Schedules are five-field cron specs or descriptors such as "@every 10s". A schedule that never fires, or
-// fires more than once a second, is rejected.
+// fires more than once a second, is rejected. If Rescue and a pass's own schedule are left empty, the reaper
+// skips that pass when four others have just run it and found nothing to do.
 type Config struct {
 	// Rescue is the schedule for rescuing the jobs of dead workers, enforcing deadlines, and resuming bulk
 	// operations that no other process is executing. A dead worker's jobs are rescued within one lease plus one

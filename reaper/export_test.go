@@ -13,3 +13,16 @@ func (r *Reaper) Ended() <-chan struct{} { return r.cron.Stop().Done() }
 
 // TerminatingTreesPerPass is how many terminating trees one pass examines.
 const TerminatingTreesPerPass = cascadePages * cascadePageSize
+
+// Tick returns a function that acts as if the rescue pass of the default schedule were due, and then the purge pass.
+func (r *Reaper) Tick() func() {
+	tasks := r.tasks()
+	rescue, purge := r.newAdaptiveRescue(tasks[0]), r.sharedPass(tasks[2], 1)
+	survey := rescue.survey
+	rescue.survey = func(time.Duration) (time.Duration, int, error) { return survey(time.Hour) }
+	return func() {
+		rescue.interval = minRescueInterval
+		rescue.Run()
+		purge.Run()
+	}
+}

@@ -42,6 +42,8 @@ type Reaper struct {
 	rescueMu sync.Mutex      // protects following field; held while a pass rescues
 	outage   faultlog.Outage // server outage, as seen by rescues
 
+	standby atomic.Bool // the last rescue pass was left to other reapers
+
 	rescueTimeouts int // consecutive scheduled rescue passes that timed out; they never overlap
 
 	cascadeMu     sync.Mutex // protects following field; held while a pass terminates trees
@@ -63,7 +65,10 @@ func New(st *store.Store, config Config) (*Reaper, error) {
 	if st == nil {
 		return nil, errors.New("coppice: a reaper needs a store")
 	}
-	adaptive := config.Rescue == ""
+	isDefault := map[string]bool{
+		PassRescue: config.Rescue == "", PassUpkeep: config.Upkeep == "",
+		PassPurge: config.Upkeep+config.Purge == "", PassHistory: config.Upkeep+config.History == "",
+	}
 	config, errs := config.withDefaults()
 	logger := config.Logger
 	r := &Reaper{
@@ -92,20 +97,24 @@ func New(st *store.Store, config Config) (*Reaper, error) {
 			}
 			continue
 		}
-		var job cron.Job = cron.FuncJob(func() { r.runScheduled(t) })
 		if t.name == PassRescue {
-			if rescue = schedule; adaptive {
-				schedule, job = cron.Every(minRescueInterval), r.newAdaptiveRescue(t)
-			}
+			rescue = schedule
 		}
-		r.cron.Schedule(schedule, job)
+		switch {
+		case !isDefault[t.name]:
+			r.cron.Schedule(schedule, cron.FuncJob(func() { r.runScheduled(t) }))
+		case t.name == PassRescue:
+			r.cron.Schedule(shifted{cron.Every(minRescueInterval), randomDelay(minRescueInterval)}, r.newAdaptiveRescue(t))
+		default:
+			r.cron.Schedule(schedule, r.sharedPass(t, standbyDelay))
+		}
 	}
 	if len(errs) > 0 {
 		return nil, fmt.Errorf("coppice: reaper configuration: %w", errors.Join(errs...))
 	}
 	// Bulk operations run for as long as there is work, so they are not an ordinary pass.
-	r.cron.Schedule(rescue, cron.FuncJob(r.runBulks))
-	r.cron.Schedule(rescue, cron.FuncJob(r.runOutcomes))
+	r.cron.Schedule(rescue, r.unlessStandby(r.runBulks))
+	r.cron.Schedule(rescue, r.unlessStandby(r.runOutcomes))
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	return r, nil
 }

@@ -16,8 +16,8 @@ func Stopwatch() (elapsed func() time.Duration) {
 	return func() time.Duration { return time.Since(began) }
 }
 
-// longWait is the wait for a trivial statement that counts as an outage.
-const longWait = 500 * time.Millisecond
+// LongWait is the wait for a trivial statement that counts as an outage.
+const LongWait = 500 * time.Millisecond
 
 // Waited records how long a trivial statement has just taken. A network that drops packets causes a late response
 // rather than an error, so a long wait counts as an outage until the next [Outage.Record]. The outage may have begun
@@ -25,7 +25,7 @@ const longWait = 500 * time.Millisecond
 // always slow is not always down.
 func (o *Outage) Waited(d time.Duration) {
 	wasSlow := o.slow
-	if o.slow = d >= longWait; !o.slow || o.ongoing {
+	if o.slow = d >= LongWait; !o.slow || o.ongoing {
 		return
 	}
 	o.ongoing = true

@@ -80,12 +80,12 @@ func CountUnrescued(ctx context.Context, db *pgdb.DB) (int, error) {
 }
 
 // ShortestLease returns the length of the shortest lease that any worker has; 0 if there is none. It scans workers,
-// without locks.
-func ShortestLease(ctx context.Context, db *pgdb.DB) (time.Duration, error) {
-	lease, err := pgdb.QueryOne(ctx, db, pgdb.AdHoc(), pgx.RowTo[time.Duration], `
-		SELECT coalesce(`+pgdb.Nanos("min(expires_at - beat_at)")+`, 0)
-		FROM {s}.workers WHERE isfinite(expires_at) AND expires_at > beat_at`)
-	if err != nil {
+// without locks. The other steps share its transaction.
+func ShortestLease(ctx context.Context, db *pgdb.DB, others ...pgdb.Step) (lease time.Duration, err error) {
+	read := pgdb.Step{Rows: pgdb.ScanValue(&lease), SQL: db.SQL(`
+		SELECT coalesce(` + pgdb.Nanos("min(expires_at - beat_at)") + `, 0)
+		FROM {s}.workers WHERE isfinite(expires_at) AND expires_at > beat_at`)}
+	if err := db.Batch(ctx, pgdb.TxOptions{}, append([]pgdb.Step{read}, others...)...); err != nil {
 		return 0, fmt.Errorf("read the shortest lease: %w", err)
 	}
 	return lease, nil

@@ -80,6 +80,16 @@ func EndPass(ctx context.Context, db *pgdb.DB, id, rows int64, queues []string, 
 	return p, nil
 }
 
+// idlePassesSQL examines the newest passes with the name $1, using passes_name. It takes no locks.
+const idlePassesSQL = `SELECT count(*) FROM (SELECT * FROM {s}.passes WHERE name = $1::text ORDER BY id DESC LIMIT 20) p
+WHERE started_at > now() - $2::bigint * interval '1 millisecond' AND ended_at <= now() AND rows = 0 AND error IS NULL`
+
+// CountIdlePasses returns a step that stores in n how many of the 20 newest passes with a name began within the given
+// time, and succeeded without finding anything to do.
+func CountIdlePasses(db *pgdb.DB, name string, within time.Duration, n *int) pgdb.Step {
+	return pgdb.Step{SQL: db.SQL(idlePassesSQL), Args: []any{name, pgdb.Millis(within)}, Rows: pgdb.ScanValue(n)}
+}
+
 // ListPasses lists the latest passes with a name, or with any name if it is "", newest first. limit is 1 to
 // jobsql.MaxPage. It uses passes_pkey or passes_name, and takes no locks. Errors: [jobsql.ErrBadFilter].
 func ListPasses(ctx context.Context, db *pgdb.DB, name string, limit int) ([]Pass, error) {

@@ -1,0 +1,45 @@
+package reaper_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/reaper"
+	"github.com/coppicehq/coppice/tree"
+)
+
+func TestReaperSkipsOnlyPassesThatOthersHaveJustFoundNeedless(t *testing.T) {
+	t.Parallel()
+	s, db := newStore(t)
+	worker := claimAll(t, s, db, tree.New(job{}))
+	tick := newReaper(t, s, reaper.Config{}).Tick()
+	// passesAfter returns the number of passes that a tick runs after n of each kind with the given values.
+	passesAfter := func(n int, values string) int {
+		exec(t, db, `DELETE FROM coppice.passes`)
+		_, err := db.Pool.Exec(t.Context(), `INSERT INTO coppice.passes (name, host, pid, started_at, ended_at, rows, error)
+			SELECT name, 'other', 0, `+values+` FROM unnest('{rescue,purge}'::text[]) name, generate_series(1, $1::integer)`, n)
+		require.NoError(t, err)
+		tick()
+		return queryInt(t, db, `SELECT count(*) FROM coppice.passes WHERE pid <> 0`)
+	}
+	const idle = `now(), now(), 0, NULL`
+	require.Eventually(t, func() bool { return passesAfter(4, idle) == 0 }, time.Minute, time.Millisecond) // a slow survey is an outage
+	require.Equal(t, 2, passesAfter(3, idle), "too few")
+	for name, values := range map[string]string{
+		"old":        `now() - interval '2 hours', now(), 0, NULL`,
+		"future":     `now() + interval '2 hours', now() + interval '2 hours', 0, NULL`,
+		"unfinished": `now(), NULL, 0, NULL`,
+		"busy":       `now(), now(), 1, NULL`,
+		"failed":     `now(), now(), 0, 'no'`,
+	} {
+		require.Equal(t, 2, passesAfter(10, values), name)
+	}
+
+	exec(t, db, `ALTER SCHEMA coppice RENAME TO renamed`)
+	tick()
+	exec(t, db, `ALTER SCHEMA renamed RENAME TO coppice`)
+	expire(t, db, worker)
+	require.Equal(t, 2, passesAfter(10, idle), "the reaper has seen an outage, for which it must extend the leases")
+}
