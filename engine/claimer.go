@@ -68,8 +68,10 @@ func (c *claimer) claim(ctx context.Context, want int) {
 	c.claimedAt = set.sinceStart()
 	if err != nil {
 		c.failed(claimCtx, &request, err)
+		c.endTurn(&request, nil)
 	} else {
 		c.succeeded(&request, got)
+		c.endTurn(&request, got)
 		c.timeClaim(c.claimedAt - began)
 		c.notBefore = c.claimedAt + c.linger(got, c.claimedAt-began)
 		clear(got.Jobs) // the state reuses their memory, and must not keep their args alive
@@ -84,6 +86,7 @@ func (c *claimer) request(want int, now time.Duration) claim.Request {
 	if c.scheduled.Swap(false) || c.promoteIn(now) <= 0 {
 		c.promote = true
 	}
+	c.promote = c.turn.Begin(now, c.promotedAt, c.set.config.PollInterval, c.promote)
 	c.finishHeadScan() // after the wake-up is consumed, because a scan sends its result first
 	c.excluded.expire(now)
 	maxRows := c.size.Limit(maxClaim)
@@ -124,9 +127,6 @@ func (c *claimer) succeeded(request *claim.Request, got *claim.Result) {
 			set.renewSoon()
 		}
 		c.promote = got.Promoted >= request.Limit // a full batch was due, so there may be more
-	}
-	if got.NextDue >= 0 { // a rate limit's next token is reported even without a check for due jobs
-		c.dueIn(got.NextDue)
 	}
 	c.contended.Store(got.Contended)
 	if len(got.Woken) > 0 {

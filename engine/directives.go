@@ -42,7 +42,11 @@ func stopError(d control.Directive) *StopError {
 // applyDirectives reads and applies the stop requests and holds on this worker's jobs. It gives up claims that no
 // longer exist in the database.
 func (w *workerEnv) applyDirectives(ctx context.Context) {
-	directives, gone, err := control.Directives(ctx, w.client.db, w.ID(), w.held.open())
+	claims := w.held.open()
+	if len(claims) == 0 {
+		return
+	}
+	directives, gone, err := control.Directives(ctx, w.client.db, w.ID(), claims)
 	if err != nil {
 		if ctx.Err() == nil {
 			w.config.Logger.Debug("coppice: could not read stop requests and holds; trying again at the next heartbeat", "error", err)

@@ -61,3 +61,18 @@ func (w *Worker) SetFanOutMaxWait(d time.Duration) { w.runner.fanOuts.batches.Ma
 
 // QueuedFanOuts returns the number of fan-outs that wait for a batch.
 func (w *Worker) QueuedFanOuts() int { return w.runner.fanOuts.batches.Queued() }
+
+// CountedWorkers returns the number of live workers that the worker last counted.
+func (w *Worker) CountedWorkers() int { return int(w.fetchers.workers.Load()) }
+
+// Watches reports whether the worker's peers rely on it to watch a queue.
+func (w *Worker) Watches(queue string) bool { return w.fetchers.byQueue[queue].turn.Watching() }
+
+// StretchTurns lengthens the time for which the worker leaves a queue to its peers.
+func (w *Worker) StretchTurns(queue string, by time.Duration) {
+	w.fetchers.byQueue[queue].turn.Stretch(by)
+	w.fetchers.nudge()
+}
+
+// HandlersKey returns the key with which the worker announces empty queues.
+func (w *Worker) HandlersKey() string { return w.fetchers.handlersKey }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/engine/internal/cursor"
+	"github.com/coppicehq/coppice/engine/internal/turns"
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/failure"
 	"github.com/coppicehq/coppice/internal/store/settle"
@@ -26,6 +27,7 @@ type fetcher struct {
 	contended atomic.Bool
 
 	cursor    cursor.Cursor // other goroutines call only Remember
+	turn      turns.Turn    // delays claims while other workers watch the queue
 	claiming  chan struct{} // cap 1: full from the start of a claim until its jobs are recorded
 	intake    intake        // for jobs that the claimer did not claim
 	busySince atomic.Int64  // ns since the worker's start when the claimer's current step began; 0: asleep

@@ -3,12 +3,14 @@ package engine
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/coppicehq/coppice/engine/internal/settler"
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/lease"
+	"github.com/coppicehq/coppice/internal/store/notify"
 	"github.com/coppicehq/coppice/internal/store/queues"
 	"github.com/coppicehq/coppice/internal/store/settle"
 )
@@ -28,6 +30,12 @@ type fetcherSet struct {
 	scanning   sync.Mutex    // held by the one head scan that may have a connection
 	refreshing chan struct{} // cap 1: holds a value while refreshSettings reads
 
+	handlersKey    string       // the same for workers with the same kinds
+	listening      atomic.Bool  // the worker receives notifications
+	workers        atomic.Int64 // live workers in the schema, at the last count
+	workersChanged atomic.Bool  // that count differed from the one before
+	startedBefore  int64        // owned by idleAmongMany
+
 	cancel context.CancelFunc // ends the claiming goroutines
 	claims sync.WaitGroup     // claiming goroutines
 	slots  sync.WaitGroup     // slot goroutines
@@ -39,6 +47,7 @@ func newFetcherSet(env *workerEnv, handlers handlerSet, outcomes *settler.Settle
 		settler: outcomes, run: run, prefetchTimeout: defaultPrefetchTimeout,
 		claimLimit: make(chan struct{}, env.client.db.Pool().Config().MaxConns), refreshing: make(chan struct{}, 1),
 	}
+	s.handlersKey = notify.HandlersKey(s.workKinds, s.finalizeKinds)
 	for name, q := range env.config.Queues {
 		s.byQueue[name] = newFetcher(s, name, q.MaxRunning)
 	}
@@ -67,20 +76,13 @@ func (s *fetcherSet) wait() {
 	s.slots.Wait()
 }
 
-// wake is a hint that a queue may have jobs.
-func (s *fetcherSet) wake(queue string) {
-	if f := s.byQueue[queue]; f != nil {
-		f.wake()
-	}
-}
-
 func (s *fetcherSet) wakeAll() {
 	for _, f := range s.byQueue {
 		f.wake()
 	}
 }
 
-// nudge resumes fetchers that stopped claiming because too many outcomes were unwritten.
+// nudge makes all fetchers check whether they should claim, for example because unwritten outcomes had stopped them.
 func (s *fetcherSet) nudge() {
 	for _, f := range s.byQueue {
 		f.nudge()

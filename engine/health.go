@@ -47,7 +47,7 @@ func (h Health) Err() error {
 func (w *Worker) Health() Health {
 	held := w.env.held
 	h := Health{
-		Listening: w.listener.listening.Load(), Stuck: w.fetchers.stuck(),
+		Listening: w.fetchers.listening.Load(), Stuck: w.fetchers.stuck(),
 		Running: len(held.running()), Unwritten: held.unwritten(), ClaimErr: held.health.err(),
 	}
 	if expiry := time.Duration(w.lease.expiresAt.Load()); expiry != 0 {

@@ -12,6 +12,9 @@ import (
 // minHeartbeatTimeout is the timeout of a heartbeat when the lease has almost expired.
 const minHeartbeatTimeout = 100 * time.Millisecond
 
+// idleCheckEvery is the number of heartbeats between the checks of a worker that is idle among many.
+const idleCheckEvery = 6
+
 // leaseKeeper renews the worker's lease, and runs the tasks that accompany heartbeats (docs/internals/leases.md,
 // Heartbeats).
 type leaseKeeper struct {
@@ -23,6 +26,7 @@ type leaseKeeper struct {
 
 	expiresAt atomic.Int64 // ns since the worker's start; 0: it has not started
 	renewed   trigger      // a heartbeat has succeeded; heartbeat sends, inspect receives
+	beats     int64        // successful heartbeats
 }
 
 // acquire takes the first lease.
@@ -124,7 +128,7 @@ func (k *leaseKeeper) renewLease(ctx context.Context, expired bool) error {
 	return nil
 }
 
-// heartbeat updates the worker's row within the timeout, and then runs the tasks that accompany every heartbeat.
+// heartbeat updates the worker's row within the timeout, and then runs the checks that accompany heartbeats.
 func (k *leaseKeeper) heartbeat(ctx context.Context, timeout time.Duration) (held bool, err error) {
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	held, err = lease.Heartbeat(limited, k.client.db, k.ID(), k.rowCreated, k.config.Lease, k.stopping.Load(), k.circuits.open()...)
@@ -136,10 +140,25 @@ func (k *leaseKeeper) heartbeat(ctx context.Context, timeout time.Duration) (hel
 	defer cancel()
 	k.applyDirectives(ctx) // first, because the calls below may wait for a connection
 	k.monitor.checkCancelledHandlers()
-	k.fetchers.tryRefreshSettings(ctx)
-	k.monitor.checkReaper(ctx)
-	k.renewed.fire()
+	check := k.checksDue()
+	if check {
+		k.fetchers.tryRefreshSettings(ctx)
+		k.monitor.checkReaper(ctx)
+		k.renewed.fire()
+	}
+	if check || k.fetchers.workersChanged.Load() {
+		k.fetchers.countPeers(ctx)
+	}
 	return true, nil
+}
+
+// checksDue counts a heartbeat, and reports whether the checks must follow it. A worker that is idle among many mostly
+// skips them: notifications bring it the settings, it has no claims to compare, and the others see the same problems.
+func (k *leaseKeeper) checksDue() bool {
+	k.beats++
+	doubted := time.Duration(k.doubtedAt.Load())
+	inDoubt := doubted != 0 && k.sinceStart() < doubted+2*k.config.Lease // the reconciler needs that long
+	return !k.fetchers.idleAmongMany() || inDoubt || (k.beats+int64(k.ID()))%idleCheckEvery == 0
 }
 
 // inspect runs the scans of jobs that follow heartbeats, until ctx ends. Under an old snapshot they can take longer

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"context"
-	"sync/atomic"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/backoff"
@@ -13,8 +12,7 @@ import (
 // listener receives a worker's notifications. While it cannot, the worker continues by polling.
 type listener struct {
 	*workerEnv
-	fetchers  *fetcherSet
-	listening atomic.Bool
+	fetchers *fetcherSet
 }
 
 // run listens until ctx ends, and reconnects if the connection breaks.
@@ -26,15 +24,16 @@ func (l *listener) run(ctx context.Context) {
 		f(ctx)
 	}
 	for failures := 0; ; failures++ {
-		err := notify.Listen(ctx, l.client.db, notify.Handlers{
+		err := notify.ListenWithPeers(ctx, l.client.db, notify.Handlers{
 			Sender: l.client.notifier.Sender(),
 			Ready: func() {
 				failures = 0
-				l.listening.Store(true)
+				l.fetchers.setListening(true)
 				l.logs.notListening.Recovered()
 				l.fetchers.wakeAll() // catch up on what was missed while not listening
 				withTimeout(l.fetchers.tryRefreshSettings)
 				withTimeout(l.applyDirectives)
+				withTimeout(l.fetchers.countPeers)
 			},
 			Wake:    l.fetchers.wake,
 			Changed: func(string) { withTimeout(l.fetchers.tryRefreshSettings) },
@@ -43,8 +42,8 @@ func (l *listener) run(ctx context.Context) {
 					withTimeout(l.applyDirectives)
 				}
 			},
-		})
-		l.listening.Store(false)
+		}, l.fetchers.heardEmpty)
+		l.fetchers.setListening(false)
 		if ctx.Err() != nil {
 			return
 		}

@@ -19,6 +19,7 @@ const (
 func (f *fetcher) loop(ctx context.Context) {
 	defer f.pool.close()
 	defer f.closeIntake()
+	defer f.leavePeers()
 	defer f.releasePrefetched() // all slots may stay busy for hours
 	defer f.busySince.Store(0)  // the loop may end during a claim, and handlers may run for hours after that
 	c := claimer{fetcher: f, promote: true}
@@ -47,10 +48,10 @@ func (f *fetcher) loop(ctx context.Context) {
 	}
 }
 
-// promoteIn returns the time until a scheduled job is known to be due or the poll interval has elapsed. Thus even a
-// fetcher that never drains its queue checks for due jobs once per interval.
+// promoteIn returns the time until a scheduled job is known to be due, a delayed wake-up takes effect or the poll interval
+// has elapsed. Thus even a fetcher that never drains its queue checks for due jobs once per interval.
 func (c *claimer) promoteIn(now time.Duration) time.Duration {
-	at := c.promotedAt + c.set.config.PollInterval
+	at := c.turn.NextCheck(c.promotedAt, c.set.config.PollInterval)
 	if due := time.Duration(c.dueAt.Load()); due != 0 {
 		at = min(at, due)
 	}
@@ -82,7 +83,7 @@ func (c *claimer) unparkIn(now time.Duration) time.Duration {
 		// Rate-limited, because every insert sends a wake-up, even while all slots are busy.
 		interval = min(interval, max(minUnparkInterval, time.Duration(len(c.set.byQueue))*pollIntervalPerQueue))
 	}
-	return max(c.claimedAt, c.unparkedAt) + interval - now
+	return max(max(c.claimedAt, c.unparkedAt)+interval-now, c.turn.Delayed(now))
 }
 
 // unpark lets jobs of other queues use the group and limit capacity that this queue's jobs have freed. Claims normally

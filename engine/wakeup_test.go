@@ -2,9 +2,7 @@ package engine_test
 
 import (
 	"context"
-	"math"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -12,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
-	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -132,38 +129,6 @@ func TestLostWakeUpCostsAPollInterval(t *testing.T) {
 	_, err = st.Insert(t.Context(), plan) // the store sends no wake-up
 	require.NoError(t, err)
 	require.Equal(t, 1, receive(t, started))
-}
-
-func TestOneJobCausesAtMostTwoClaimsPerIdleWorker(t *testing.T) {
-	testspeed.Slow(t)
-	t.Parallel()
-	const workers = 20
-	var claims atomic.Int64
-	k := newTracedFixture(t, func(data pgx.TraceBatchQueryData) {
-		if strings.Contains(data.SQL, "picked AS MATERIALIZED") {
-			claims.Add(1)
-		}
-	})
-	started := k.starts()
-	for range workers {
-		k.work(engine.WorkerConfig{PollInterval: time.Hour})
-	}
-	k.listens(workers)
-	other := k.otherClient()
-	fewest := int64(math.MaxInt64) // over several rounds, since a late claim counts toward the next
-	for i := 0; i < 5 && fewest > 2*workers; i++ {
-		asked := claims.Load()
-		for quiet := int64(-1); quiet != asked; <-time.After(200 * time.Millisecond) {
-			quiet, asked = asked, claims.Load()
-		}
-		_, err := other.Insert(t.Context(), tree.New(task{i}))
-		require.NoError(t, err)
-		require.Equal(t, i, receive(t, started))
-		k.eventually(func() bool { return claims.Load() >= asked+workers }, "not every worker is woken")
-		<-time.After(200 * time.Millisecond)
-		fewest = min(fewest, claims.Load()-asked)
-	}
-	require.LessOrEqual(t, fewest, int64(2*workers))
 }
 
 func TestMeaninglessWakeUpsAreHarmless(t *testing.T) {

@@ -1,5 +1,5 @@
-// Package notifier sends a client's notifications in batches: wake-ups for queues that have new jobs, and the ids of
-// awaited jobs that have ended (docs/internals/claim.md, Wake-ups).
+// Package notifier sends a client's notifications in batches: wake-ups for queues that have new jobs, announcements
+// of empty queues, and the ids of awaited jobs that have ended (docs/internals/claim.md, Wake-ups).
 //
 // NOTIFY takes a lock on the whole database at commit, so it is neither sent from the transactions that insert and
 // settle nor once for each of them. Notifications are hints: polling finds whatever a lost one would have announced.
@@ -38,7 +38,8 @@ type Notifier struct {
 	mu      sync.Mutex // protects following fields
 	queues  map[string]struct{}
 	ended   map[tree.ID]struct{}
-	pending chan struct{} // closed when queues and ended have been sent; nil: they are empty
+	empty   []notify.Empty
+	pending chan struct{} // closed when queues, ended and empty have been sent; nil: there is nothing to send
 	latest  chan struct{} // pending, or that of the latest batch; nil: no goroutine is running
 	lastErr error         // from sending the latest wake-ups
 }
@@ -76,6 +77,14 @@ func (n *Notifier) Ended(ids []tree.ID) {
 	for _, id := range ids {
 		n.ended[id] = struct{}{}
 	}
+	n.scheduleLocked()
+}
+
+// Empty schedules an announcement without blocking. It precedes the wake-ups that are scheduled later.
+func (n *Notifier) Empty(e notify.Empty) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.empty = append(n.empty, e)
 	n.scheduleLocked()
 }
 
@@ -124,17 +133,24 @@ func (n *Notifier) run() {
 		queues, ended := slices.Sorted(maps.Keys(n.queues)), slices.Sorted(maps.Keys(n.ended))
 		clear(n.queues)
 		clear(n.ended)
-		n.pending = nil
+		empty := n.empty
+		n.pending, n.empty = nil, nil
 		n.mu.Unlock()
-		n.send(queues, ended)
+		n.send(empty, queues, ended)
 		close(sent)
 		<-time.After(interval)
 	}
 }
 
-func (n *Notifier) send(queues []string, ended []tree.ID) {
+func (n *Notifier) send(empty []notify.Empty, queues []string, ended []tree.ID) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
+	if len(empty) > 0 {
+		if err := notify.AnnounceEmpty(ctx, n.db, empty); err != nil {
+			n.db.ResetAfterTimeout(err)
+			n.logger.Debug("coppice: could not announce an empty queue; other workers will poll it too", "error", err)
+		}
+	}
 	if len(queues) > 0 {
 		err := notify.WakeOthers(ctx, n.db, n.sender, queues)
 		if err != nil {

@@ -2,6 +2,7 @@
 // in docs/internals/leases.md.
 //
 //   - workers.go: registering, heartbeats and unregistering
+//   - peers.go: counting the workers that have the same handlers
 //   - circuits.go: the circuits that heartbeats report
 //   - unhandled.go: ready jobs that no live worker can run
 //   - claims.go: the claims that the database records for a worker

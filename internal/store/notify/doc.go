@@ -3,5 +3,6 @@
 //
 //   - send.go: the channels, their payloads and the senders.
 //   - listen.go: the listeners and their connection.
+//   - empty.go: the announcements with which idle workers take turns.
 //   - await.go: subscribing to the end of jobs, and reading their final states.
 package notify

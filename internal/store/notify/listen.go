@@ -42,7 +42,11 @@ func Listen(ctx context.Context, db *pgdb.DB, on Handlers) error {
 }
 
 func listenForWork(ctx context.Context, db *pgdb.DB, interval time.Duration, on Handlers) error {
-	return listen(ctx, db, interval, on.Ready, map[string]func(string){
+	return listen(ctx, db, interval, on.Ready, on.byChannel(db))
+}
+
+func (on Handlers) byChannel(db *pgdb.DB) map[string]func(string) {
+	return map[string]func(string){
 		WakeChannel(db): func(payload string) {
 			if queue, sender := parseWake(payload); sender == "" || sender != on.Sender {
 				on.Wake(queue)
@@ -50,7 +54,7 @@ func listenForWork(ctx context.Context, db *pgdb.DB, interval time.Duration, on 
 		},
 		SettingsChannel(db):  on.Changed,
 		directiveChannel(db): idHandler(on.Directives),
-	})
+	}
 }
 
 // ListenEnded is like [Listen], but calls ended for each awaited job that ends. It calls ready once it is listening.

@@ -1,0 +1,95 @@
+package engine
+
+import (
+	"context"
+
+	"github.com/coppicehq/coppice/engine/internal/turns"
+	"github.com/coppicehq/coppice/internal/store/claim"
+	"github.com/coppicehq/coppice/internal/store/lease"
+	"github.com/coppicehq/coppice/internal/store/notify"
+)
+
+// This file connects fetchers to their peers, with which they take turns (docs/internals/claim.md, Many workers).
+
+// countPeers tells the fetchers how many peers they have. It only logs a failure, because a later heartbeat tries again.
+func (s *fetcherSet) countPeers(ctx context.Context) {
+	if s.config.PollOnly {
+		return
+	}
+	peers, err := lease.CountPeers(ctx, s.client.db, s.workKinds, s.finalizeKinds)
+	if err != nil {
+		s.config.Logger.Debug("coppice: could not count the workers", "error", err)
+		return
+	}
+	s.workersChanged.Store(s.workers.Swap(int64(peers.Workers)) != int64(peers.Workers))
+	for name, f := range s.byQueue {
+		f.turn.SetPeers(peers.ByQueue[name], peers.Workers)
+	}
+	s.nudge()
+}
+
+// setListening records whether the worker receives notifications.
+func (s *fetcherSet) setListening(listening bool) {
+	s.listening.Store(listening)
+	for _, f := range s.byQueue {
+		f.turn.SetListening(listening)
+	}
+	s.nudge()
+}
+
+// wake handles a wake-up from another process.
+func (s *fetcherSet) wake(queue string) {
+	switch f := s.byQueue[queue]; {
+	case f == nil:
+	case f.turn.Wake(s.sinceStart()):
+		f.wake()
+	default:
+		f.mayUnpark.Store(true)
+		f.nudge()
+	}
+}
+
+// heardEmpty handles an announcement that a queue is empty.
+func (s *fetcherSet) heardEmpty(e notify.Empty) {
+	if f := s.byQueue[e.Queue]; f != nil && e.Handlers == s.handlersKey && f.turn.Hear(s.sinceStart(), e.ID, e.NextDue) {
+		f.mayUnpark.Store(false) // the peer's claim has consumed the requests
+		f.nudge()
+	}
+}
+
+// endTurn tells the peers what they need to know about a claim. got is nil if it failed.
+func (c *claimer) endTurn(request *claim.Request, got *claim.Result) {
+	result := turns.Claim{NextDue: -1}
+	if got != nil {
+		result = turns.Claim{
+			Jobs: len(got.Jobs), Drained: c.drained, NextDue: got.NextDue,
+			Typical: request.Ranges == nil && len(request.Exclude) == 0 && !got.NoLease,
+		}
+	}
+	switch next := c.turn.End(c.claimedAt, result); {
+	case next.Wake:
+		c.set.client.Wake(c.queue)
+	case next.Announce != 0:
+		c.set.client.notifier.Empty(notify.Empty{ID: next.Announce, Queue: c.queue, Handlers: c.set.handlersKey, NextDue: result.NextDue})
+	}
+}
+
+// leavePeers makes another worker watch the queue, if this one did.
+func (f *fetcher) leavePeers() {
+	if f.turn.Watching() {
+		f.set.client.Wake(f.queue)
+	}
+}
+
+// idleAmongMany reports whether the worker listens, is one of many, and has neither held nor started a job since the
+// last call. Only one goroutine may call it.
+func (s *fetcherSet) idleAmongMany() bool {
+	var held, started int64
+	for _, f := range s.byQueue {
+		held += f.held.Load()
+		started += f.started.Load()
+	}
+	idle := held == 0 && started == s.startedBefore
+	s.startedBefore = started
+	return idle && s.listening.Load() && s.workers.Load() > turns.MaxAlone
+}
