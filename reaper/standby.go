@@ -45,7 +45,7 @@ type shifted struct {
 // Next implements [cron.Schedule].
 func (s shifted) Next(t time.Time) time.Time { return s.Schedule.Next(t.Add(-s.by)).Add(s.by) }
 
-func randomDelay(limit time.Duration) time.Duration { return rand.N(limit) } //nolint:gosec // it only spreads load
+func randomDelay(limit time.Duration) time.Duration { return rand.N(limit) }
 
 // unlessStandby returns a job that calls run unless the reaper skipped its last rescue pass.
 func (r *Reaper) unlessStandby(run func()) cron.FuncJob {

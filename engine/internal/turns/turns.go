@@ -80,7 +80,7 @@ func (t *Turn) Stretch(by time.Duration) {
 
 func (t *Turn) active() bool { return t.listening && t.peers > 0 }
 
-func (t *Turn) redraw() { t.draw = rand.Float64() } //nolint:gosec // it only spreads load
+func (t *Turn) redraw() { t.draw = rand.Float64() }
 
 // delayFor returns the delay of a draw. About 2^(d/doubling) - 1 peers have one below d.
 func (t *Turn) delayFor(draw float64) time.Duration {
@@ -206,7 +206,7 @@ func (t *Turn) End(now time.Duration, c Claim) (next Next) {
 	case !c.Drained || !c.Typical || !t.active():
 		next.Wake, t.watching = t.watching, false
 	case c.Jobs == 0 && t.responding && !t.woken && !t.preceded && (t.watching || !t.eager):
-		t.watching, t.unheard = true, rand.Uint64()|1 //nolint:gosec // it only has to differ from those of peers
+		t.watching, t.unheard = true, rand.Uint64()|1
 		next.Announce = t.unheard
 	}
 	t.eager = c.Jobs > 0 || t.eager && !t.responding
