@@ -55,7 +55,7 @@ func idleWorkers(s size) []testCase {
 	var list []testCase
 	for _, n := range []int{1, 20, 200} {
 		c := add(fmt.Sprintf("idle/%d", n), "idle", fmt.Sprintf("workers: %d", n), wire.Transactions,
-			wire.Task{Workload: wire.Idle, Workers: n, Connections: 2, Seconds: float64(s.pick(1, 10))}) // a lease renewal each
+			wire.Task{Workload: wire.Idle, Workers: n, Connections: 2, Seconds: float64(s.pick(1, 60))}) // every periodic task runs
 		c.paces, c.Joint, c.once = map[string]int{"coppice": 1}, true, true
 		if s != short { // which has only one of them
 			c.Base = "idle/1"
