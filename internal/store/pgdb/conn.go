@@ -122,11 +122,13 @@ func (db *DB) acquire(ctx context.Context, wait time.Duration) (c heldConn, err 
 		limited, cancel = context.WithTimeout(ctx, wait)
 		defer cancel()
 	}
-	c.pooled, err = db.fromPool(limited)
-	outside := errors.Is(err, errPoolBlocked)
-	if outside {
-		c.spares = db.spares
-		c.Conn, err = db.spares.get(limited, db)
+	var outside bool
+	for err = errPoolBlocked; errors.Is(err, errPoolBlocked); {
+		c.pooled, err = db.fromPool(limited)
+		if outside = errors.Is(err, errPoolBlocked); outside {
+			c.spares = db.spares
+			c.Conn, err = db.spares.get(limited, db)
+		}
 	}
 	if wait != 0 && ctx.Err() == nil && errors.Is(err, context.DeadlineExceeded) {
 		outside, c.spares = true, nil

@@ -54,7 +54,7 @@ func New(pool *pgxpool.Pool, schema string) (*DB, error) {
 		statements: newStatementCache(quoted, false), resets: new(resetLimiter), spares: newSpares(config), states: new(sync.Map),
 	}
 	if candidateHosts(&config.ConnConfig.Config) != nil {
-		db.calls = &callWatch{slow: map[net.Conn]bool{}}
+		db.calls = &callWatch{slow: map[*net.Conn]bool{}}
 	}
 	return db, nil
 }

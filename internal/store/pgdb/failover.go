@@ -42,7 +42,7 @@ func (db *DB) HasSeveralHosts() bool { return db.calls != nil }
 // call runs f on a connection that the caller has acquired.
 func (db *DB) call(conn *pgx.Conn, f func(*pgx.Conn) error) error {
 	if db.calls != nil {
-		socket := conn.PgConn().Conn()
+		socket := new(conn.PgConn().Conn())
 		db.calls.add(socket, db)
 		defer db.calls.remove(socket)
 	}
@@ -58,12 +58,13 @@ func (db *DB) call(conn *pgx.Conn, f func(*pgx.Conn) error) error {
 // callWatch ends the calls that wait for a former primary. One that was cut off from the network closes no connections,
 // and many calls have long timeouts or none, since they may be slow for good reasons.
 type callWatch struct {
-	mu      sync.Mutex        // protects following fields
-	slow    map[net.Conn]bool // the calls under way; true: it was under way at the last check too
+	mu sync.Mutex // protects following fields
+	// slow has the calls under way; true: it was under way at the last check too. A dialer's net.Conn need not be comparable.
+	slow    map[*net.Conn]bool
 	running bool
 }
 
-func (w *callWatch) add(socket net.Conn, db *DB) {
+func (w *callWatch) add(socket *net.Conn, db *DB) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.slow[socket] = false
@@ -73,7 +74,7 @@ func (w *callWatch) add(socket net.Conn, db *DB) {
 	}
 }
 
-func (w *callWatch) remove(socket net.Conn) {
+func (w *callWatch) remove(socket *net.Conn) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	delete(w.slow, socket)
@@ -102,7 +103,7 @@ func (w *callWatch) slowServers() (addresses map[string]bool, running bool) {
 	addresses = map[string]bool{}
 	for socket, slow := range w.slow {
 		if slow {
-			addresses[addressOf(socket)] = true
+			addresses[addressOf(*socket)] = true
 		}
 		w.slow[socket] = true
 	}
@@ -114,8 +115,8 @@ func (w *callWatch) disconnect(address string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for socket := range w.slow {
-		if addressOf(socket) == address {
-			_ = socket.Close()
+		if addressOf(*socket) == address {
+			_ = (*socket).Close()
 		}
 	}
 }

@@ -63,6 +63,7 @@ func (db *DB) retryOnConflict(ctx context.Context, f func() error) error {
 			// After a failover, connections would stay with the new standby for their whole lifetime. The URL leads to
 			// the writable server, if there is one.
 			db.resets.do(db.pool.Reset, true)
+			db.spares.reset()
 			if err = f(); err == nil {
 				db.resets.resetBackoff()
 			}

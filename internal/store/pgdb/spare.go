@@ -88,10 +88,13 @@ func (s *spares) reset() {
 	s.idle = nil
 }
 
-// get returns an idle or new connection, which must be passed to put.
+// get returns an idle or new connection, which must be passed to put. It returns errPoolBlocked if all stay in use, so that
+// the caller looks at the pool again.
 func (s *spares) get(ctx context.Context, db *DB) (*pgx.Conn, error) {
 	select {
 	case s.inUse <- struct{}{}:
+	case <-time.After(stallTimeout):
+		return nil, errPoolBlocked
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
