@@ -162,7 +162,16 @@ func TestRejectedKeyedInsertLeavesItsKeyToTheNextCaller(t *testing.T) {
 
 func TestConcurrentInsertsOfFewKeysInsertEachOnce(t *testing.T) {
 	t.Parallel()
-	k := newFixture(t)
+	for _, size := range []int32{1, 8} {
+		t.Run(fmt.Sprint("connections=", size), func(t *testing.T) {
+			t.Parallel()
+			insertFewKeys(t, newFixtureIn(t, environment{pool: func(c *pgxpool.Config) { c.MaxConns = size }}))
+		})
+	}
+}
+
+func insertFewKeys(t *testing.T, k *fixture) {
+	t.Helper()
 	const callers, keys = 16, 20
 	var receipts [keys][callers]engine.Receipt
 	var done sync.WaitGroup

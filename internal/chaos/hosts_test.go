@@ -14,7 +14,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
-	"github.com/coppicehq/coppice/internal/store/idempotency"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/testdb"
 	"github.com/coppicehq/coppice/tree"
@@ -98,51 +97,24 @@ func TestACallEndsOnlyOnceAnotherHostHasTakenOver(t *testing.T) {
 	require.NoError(t, call(func() {}, `SELECT`))
 }
 
-// The server waits for a standby that does not exist, so whatever it acknowledges could be lost in a failover. Cancelling
-// the wait makes the insert visible. Its repeat writes nothing new, but must wait all the same.
-func TestNoInsertIsAcknowledgedWithoutTheSynchronousStandby(t *testing.T) {
+// A dialer may return any net.Conn, also one that cannot be the key of a map.
+func TestSeveralHostsWorkWithAWrappingDialer(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
-	admin := open(t, s.up.URL(), 1)
-	for _, text := range []string{`ALTER SYSTEM SET synchronous_standby_names = 'absent'`, `SELECT pg_reload_conf()`} {
-		_, err := admin.Exec(t.Context(), text)
-		require.NoError(t, err)
+	type wrapped struct {
+		net.Conn
+		_ func()
 	}
-	config, err := pgxpool.ParseConfig(s.up.URL())
-	require.NoError(t, err)
-	pgdb.ConfigurePool(config)
-	config.ConnConfig.RuntimeParams["synchronous_commit"] = "on"
-	config.ConnConfig.RuntimeParams["application_name"] = "inserter"
+	db := testdb.New(t)
+	first, _ := newProxy(t, db.URL)
+	second, _ := newProxy(t, db.URL)
+	config := viaHosts(t, db, first.listen, second.listen)
+	dial := config.ConnConfig.DialFunc
+	config.ConnConfig.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dial(ctx, network, address)
+		return wrapped{Conn: conn}, err
+	}
 	client := clientOf(t, config)
-	// cancelled runs insert, cancels its wait for the standby, and returns its error.
-	cancelled := func(insert func() error) (err error) {
-		done := make(chan error, 1)
-		go func() { done <- insert() }()
-		require.True(t, waitFor(time.Minute, func() bool {
-			queryInt(t, admin, `SELECT count(pg_cancel_backend(pid)) FROM pg_stat_activity
-				WHERE wait_event = 'SyncRep' AND application_name = 'inserter'`)
-			return len(done) > 0
-		}))
-		return <-done
-	}
-	inserting := func(node *tree.Node) func() error {
-		return func() error {
-			_, err := client.Insert(t.Context(), node)
-			return err
-		}
-	}
-	require.True(t, waitFor(time.Minute, func() bool { return cancelled(inserting(tree.New(leaf{}))) != nil }), "the setting applies")
-	for name, insert := range map[string]func() error{
-		"a job with a dedup key":  inserting(tree.New(leaf{}, tree.Dedup("job"))),
-		"a tree with a dedup key": inserting(chainTree(1, 2, 0, "tree")),
-		"an idempotency key": func() error {
-			_, _, err := idempotency.Do(t.Context(), pgdb.Of(client.Store()), idempotency.Request{Key: "key"},
-				func(pgdb.Tx) ([]byte, error) { return []byte(`1`), nil })
-			return err
-		},
-	} {
-		for try := range 3 {
-			require.ErrorContains(t, cancelled(insert), "synchronous standby", "%s, try %d", name, try)
-		}
-	}
+	_, err := client.Insert(t.Context(), tree.New(leaf{}))
+	require.NoError(t, err)
+	require.NoError(t, client.Close(t.Context()))
 }

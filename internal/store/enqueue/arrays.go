@@ -33,20 +33,16 @@ func insertText(with, id, parent, root, from, order string) string {
 }
 
 // allocatingInsertText is insertText for ids allocated in the statement: id, parent and root are 1-based indexes into the plan.
-// The ids are subscripted as an array rather than joined, so that no query plan can be quadratic.
-func allocatingInsertText(suffix string) string {
+// The ids are subscripted as an array rather than joined, so that no query plan can be quadratic. first is evaluated with
+// them, before any row is inserted.
+func allocatingInsertText(first, suffix string) string {
 	return insertText(`WITH allocated AS MATERIALIZED (
-		SELECT array(SELECT nextval({seq}) FROM generate_series(1, $36::integer)) AS ids
+		SELECT array(SELECT nextval({seq}) FROM generate_series(1, $36::integer)) AS ids`+first+`
 	), inserted AS (`, `d.ids[n.id]`, `d.ids[n.parent]`, `d.ids[n.root]`, `allocated d CROSS JOIN `, suffix)
 }
 
 // insertAllocatingSQL allocates ids, inserts the jobs and returns the ids.
-var insertAllocatingSQL = allocatingInsertText(` RETURNING 1) SELECT d.ids FROM allocated d`)
-
-// insertOneKeyedSQL returns no id if the job's dedup key is held (jobs_dedup). It sets the keepalives itself, because the
-// key stays locked until the client's last message, which a broken network may never deliver.
-var insertOneKeyedSQL = allocatingInsertText(` ON CONFLICT (dedup_key) WHERE dedup_key IS NOT NULL DO NOTHING RETURNING id)
-	SELECT array(SELECT id FROM inserted) FROM (SELECT ` + pgdb.Keepalives + `) AS settings`)
+var insertAllocatingSQL = allocatingInsertText(``, ` RETURNING 1) SELECT d.ids FROM allocated d`)
 
 // insertPreallocatedSQL inserts jobs with preallocated ids. It has no RETURNING, which would need the SELECT privilege.
 var insertPreallocatedSQL = insertText(``, `n.id`, `n.parent`, `n.root`, ``, ``)
@@ -60,7 +56,7 @@ func insertOneStatement(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree
 		ids, err := queryIDArray(ctx, db, tx, insertPlainSQL, plainArgs(plan)...)
 		return newResults(ids), err
 	}
-	ids, err := queryIDArray(ctx, db, tx, insertAllocatingSQL, allocatingArgs(plan)...)
+	ids, err := queryIDArray(ctx, db, tx, insertAllocatingSQL, allocatingArgs(plan, indexes(plan))...)
 	return newResults(ids), err
 }
 
@@ -78,11 +74,10 @@ func insertChunks(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan,
 	return newResults(ids), nil
 }
 
-// allocatingArgs returns the parameters of a statement built by allocatingInsertText.
-func allocatingArgs(plan *tree.Plan) []any {
-	all := indexes(plan)
-	ordinals := pgdb.Column(all, func(i int) int64 { return int64(i + 1) })
-	return append(specArgs(plan, all, ordinals, nil), int32(len(all)))
+// allocatingArgs returns the parameters of a statement built by allocatingInsertText, which inserts the specs in the given order.
+func allocatingArgs(plan *tree.Plan, order []int) []any {
+	ordinals := pgdb.Column(indexes(plan), func(i int) int64 { return int64(i + 1) })
+	return append(specArgs(plan, order, ordinals, nil), int32(len(order)))
 }
 
 // queryIDArray runs a statement that returns one bigint[].

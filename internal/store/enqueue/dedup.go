@@ -53,30 +53,6 @@ func hasDedupKeys(plan *tree.Plan) bool {
 	return slices.ContainsFunc(plan.Specs, func(s tree.Spec) bool { return s.DedupKey != "" })
 }
 
-// insertOneKeyed inserts one job with a dedup key in a single-statement transaction; one key cannot be taken out of order.
-// If the key is held, a second statement finds the holder. It returns errKeyFreed if there is none by then.
-func insertOneKeyed(ctx context.Context, db *pgdb.DB, plan *tree.Plan) (out []Inserted, err error) {
-	args, key := allocatingArgs(plan), plan.Specs[0].DedupKey
-	err = db.Retry(ctx, pgdb.RetryLockTimeouts, func() error {
-		ids, err := queryIDArray(ctx, db, db.Bare(), insertOneKeyedSQL, args...)
-		if err != nil || len(ids) > 0 {
-			out = newResults(ids)
-			return err
-		}
-		holders, err := findHolders(ctx, db, db.Autocommit(), []string{key})
-		if err != nil {
-			return err
-		}
-		holder, ok := holders[key]
-		if !ok {
-			return errKeyFreed
-		}
-		out = []Inserted{holder.duplicate()}
-		return nil
-	})
-	return out, err
-}
-
 // insertKeyed inserts a plan with dedup keys. It returns the plan without the nodes that were skipped because their
 // keys are held, and a result for each spec of the original plan.
 //
@@ -169,6 +145,9 @@ func insertKeyedOnce(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Pl
 		}
 	}
 	holders, err := findHolders(ctx, db, tx, keys)
+	if err == nil && link == nil { // the lock on a parent is a write already
+		err = awaitStandby(ctx, db, tx)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -259,21 +238,27 @@ func (h holder) duplicate() Inserted {
 // waited for it.
 func findHolders(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, keys []string) (map[string]holder, error) {
 	found := make(map[string]holder, len(keys))
-	read := pgdb.EachRow(func(row pgdb.RowScanner) error {
-		var key string
-		var h holder
-		var synchronous bool
-		err := row.Scan(&key, (*int64)(&h.id), &h.closing, &h.stalled, &h.replaceable, &synchronous)
-		pgdb.StateOf[replication](db).synchronous.Store(synchronous)
-		found[key] = h
-		return err
-	})
+	read := readHolders(db, found)
 	for part := range slices.Chunk(keys, chunkRows) {
 		if err := pgdb.QueryTx(ctx, tx, db.SQL(holdersSQL), []any{part}, read); err != nil {
 			return nil, err
 		}
 	}
 	return found, nil
+}
+
+// readHolders returns a reader that adds the rows of holdersSQL to found.
+func readHolders(db *pgdb.DB, found map[string]holder) func(pgdb.RowScanner) error {
+	return pgdb.EachRow(func(row pgdb.RowScanner) error {
+		var key string
+		var h holder
+		var synchronous bool
+		err := row.Scan(&key, (*int64)(&h.id), &h.closing, &h.stalled, &h.replaceable, &synchronous)
+		if found[key] = h; synchronous {
+			pgdb.StateOf[replication](db).synchronous.Store(true)
+		}
+		return err
+	})
 }
 
 // snapshotTooOld explains the serialization failure that PostgreSQL returns, in a single-snapshot transaction, when a

@@ -10,14 +10,17 @@ import (
 )
 
 // insertKeyedBatchSQL inserts jobs in the order of its arrays, skipping those whose dedup key is held (jobs_dedup). It
-// returns the allocated ids and those that it inserted. It waits at most 50 ms for a key that another transaction is
-// taking or freeing. The timeout is set once the table is locked, so a table lock does not break up every batch. For the
-// keepalives, see insertOneKeyedSQL.
-var insertKeyedBatchSQL = insertText(`WITH allocated AS MATERIALIZED (
-		SELECT array(SELECT nextval({seq}) FROM generate_series(1, $36::integer)) AS ids, set_config('lock_timeout', '50', true)
-	), inserted AS (`, `d.ids[n.id]`, `d.ids[n.parent]`, `d.ids[n.root]`, `allocated d CROSS JOIN `,
+// returns the allocated ids and those that it inserted. Unless $37 is empty, it waits only that long for a key that another
+// transaction is taking or freeing. The timeout is set once the table is locked, so a table lock does not break up every
+// batch. It sets the keepalives itself, because the keys stay locked until the client's last message, which a broken network
+// may never deliver.
+var insertKeyedBatchSQL = allocatingInsertText(`,
+			CASE WHEN $37::text <> '' THEN set_config('lock_timeout', $37::text, true) END`,
 	` ON CONFLICT (dedup_key) WHERE dedup_key IS NOT NULL DO NOTHING RETURNING id)
 	SELECT d.ids, array(SELECT id FROM inserted) FROM allocated d, (SELECT `+pgdb.Keepalives+`) AS settings`)
+
+// batchKeyWait is how long a batch waits for a key.
+const batchKeyWait = "50ms"
 
 // IsOneKeyed reports whether a plan is one job with a dedup key that leaves the key's holder unchanged.
 func IsOneKeyed(plan *tree.Plan) bool {
@@ -34,25 +37,42 @@ func InsertKeyedBatch(ctx context.Context, db *pgdb.DB, plans []*tree.Plan) ([][
 	if err != nil {
 		return nil, err
 	}
+	out, err := insertKeyedSingles(ctx, db, plan, batchKeyWait)
+	if pgdb.IsLockTimeout(err) || pgdb.IsRetryable(err) || pgdb.IsReadOnly(err) { // Insert waits or retries
+		return make([][]Inserted, len(plans)), nil
+	}
+	return out, wrapInsert(db, err)
+}
+
+// insertOneKeyed is a batch of one that waits for its key. It returns nil if the key's holder has ended before it was found.
+func insertOneKeyed(ctx context.Context, db *pgdb.DB, plan *tree.Plan) (out []Inserted, err error) {
+	err = db.Retry(ctx, pgdb.RetryLockTimeouts, func() error {
+		results, err := insertKeyedSingles(ctx, db, plan, "")
+		if err == nil {
+			out = results[0]
+		}
+		return err
+	})
+	return out, err
+}
+
+// insertKeyedSingles inserts single jobs with dedup keys in a transaction of one statement. If keys are held, a second one
+// finds their holders. Each spec gets a result, which is nil if its holder was not found.
+func insertKeyedSingles(ctx context.Context, db *pgdb.DB, plan *tree.Plan, keyWait string) ([][]Inserted, error) {
 	tx := db.Bare()
-	if db.PoolSendsText() && len(plans) > 1 { // arrays may have NULL elements, which depend on array_nulls
+	if db.PoolSendsText() && len(plan.Specs) > 1 { // arrays may have NULL elements, which depend on array_nulls
 		tx = db.Autocommit()
 	}
-	ordinals := pgdb.Column(indexes(plan), func(i int) int64 { return int64(i + 1) })
-	args := append(specArgs(plan, keyOrder(plan), ordinals, nil), int32(len(plans)))
 	var ids, insertedIDs pgtype.FlatArray[int64]
-	err = pgdb.QueryTx(ctx, tx, db.SQL(insertKeyedBatchSQL), args, pgdb.ScanTxRow(&ids, &insertedIDs))
-	out := make([][]Inserted, len(plans))
-	switch {
-	case pgdb.IsLockTimeout(err) || pgdb.IsRetryable(err) || pgdb.IsReadOnly(err): // Insert waits or retries
-		return out, nil
-	case err != nil:
-		return nil, wrapInsert(db, err)
+	args := append(allocatingArgs(plan, keyOrder(plan)), keyWait)
+	if err := pgdb.QueryTx(ctx, tx, db.SQL(insertKeyedBatchSQL), args, pgdb.ScanTxRow(&ids, &insertedIDs)); err != nil {
+		return nil, err
 	}
 	inserted := make(map[int64]bool, len(insertedIDs))
 	for _, id := range insertedIDs {
 		inserted[id] = true
 	}
+	out := make([][]Inserted, len(ids))
 	var held []string
 	for i, id := range ids {
 		if inserted[id] {
@@ -61,15 +81,15 @@ func InsertKeyedBatch(ctx context.Context, db *pgdb.DB, plans []*tree.Plan) ([][
 			held = append(held, plan.Specs[i].DedupKey)
 		}
 	}
-	// The other plans have committed, so an error must not fail the batch. Insert reports it if it persists.
-	holders, _ := findHolders(ctx, db, db.Autocommit(), held)
-	var duplicates []Inserted
-	for _, holder := range holders {
-		duplicates = append(duplicates, holder.duplicate())
+	if held == nil {
+		return out, nil
 	}
-	confirmed := confirmHolders(ctx, db, duplicates, nil) == nil
+	holders, err := findConfirmedHolders(ctx, db, held)
+	if err != nil && len(inserted) == 0 { // otherwise the error would hide the jobs that have committed
+		return nil, err
+	}
 	for i := range out {
-		if holder, ok := holders[plan.Specs[i].DedupKey]; ok && confirmed && out[i] == nil {
+		if holder, ok := holders[plan.Specs[i].DedupKey]; ok && out[i] == nil {
 			out[i] = []Inserted{holder.duplicate()}
 		}
 	}

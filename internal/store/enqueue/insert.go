@@ -33,11 +33,11 @@ func Insert(ctx context.Context, db *pgdb.DB, plan *tree.Plan) (out []Inserted, 
 	case n == 0:
 	case hasDedupKeys(plan):
 		if IsOneKeyed(plan) {
-			if out, err = insertOneKeyed(ctx, db, plan); !errors.Is(err, errKeyFreed) {
+			if out, err = insertOneKeyed(ctx, db, plan); out != nil || err != nil {
 				break
 			}
 		}
-		_, out, err = insertKeyed(ctx, db, plan, nil, func(f func(pgdb.Tx) error) error { return transact(ctx, db, f) })
+		_, out, err = insertKeyed(ctx, db, plan, nil, func(f func(pgdb.Tx) error) error { return transactKeyed(ctx, db, f) })
 	case n >= minCopyRows || !fitsOneChunk(plan):
 		err = transact(ctx, db, func(tx pgdb.Tx) (err error) {
 			out, err = insertMany(ctx, db, tx, plan, nil)
@@ -55,7 +55,7 @@ func Insert(ctx context.Context, db *pgdb.DB, plan *tree.Plan) (out []Inserted, 
 			return err
 		})
 	}
-	if err = confirmHolders(ctx, db, out, err); err != nil {
+	if err != nil {
 		return nil, wrapInsert(db, err)
 	}
 	return out, nil

@@ -12,7 +12,6 @@ func TestGoldenSQLIsCurrent(t *testing.T) {
 	golden.SQL(t, pgdb.ExpandDefault, map[string]string{
 		"insert_allocating":   insertAllocatingSQL,
 		"insert_plain":        insertPlainSQL,
-		"insert_one_keyed":    insertOneKeyedSQL,
 		"insert_preallocated": insertPreallocatedSQL,
 		"insert_keyed":        insertKeyedSQL,
 		"insert_keyed_batch":  insertKeyedBatchSQL,

@@ -1,33 +1,73 @@
 package enqueue
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"sync/atomic"
+
+	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 )
 
-// replication is what the latest search for the holders of dedup keys found out about the server.
+// An insert that gave up waiting for the synchronous standby is visible, though a failover may lose it, and the caller who
+// repeats it takes the duplicate for an acknowledgment. So a transaction that finds a key's holder writes to the WAL, which
+// makes its commit wait. A later transaction would not do: it may run on a new primary that lacks the holder.
+
+// replication is what searches for the holders of dedup keys have found out about the servers.
 type replication struct{ synchronous atomic.Bool }
 
-// awaitStandbySQL writes to the WAL and to no table, so that its commit waits for the standby. It takes no locks.
-const awaitStandbySQL = `DO $$BEGIN PERFORM pg_logical_emit_message(true, 'coppice', ''::text);
-	EXCEPTION WHEN insufficient_privilege THEN NULL; END$$`
+// hasStandby reports whether some search for holders has found synchronous replication.
+func hasStandby(db *pgdb.DB) bool { return pgdb.StateOf[replication](db).synchronous.Load() }
 
-// confirmHolders returns an insert's error. If the insert found a key held, it first waits until the synchronous standby,
-// if any, has the holder. An insert that gave up waiting for the standby is visible without that, and the caller who repeats
-// it takes the duplicate for an acknowledgment.
-func confirmHolders(ctx context.Context, db *pgdb.DB, out []Inserted, err error) error {
-	held := slices.ContainsFunc(out, func(r Inserted) bool { return r.Duplicate })
-	if err != nil {
-		_, held = errors.AsType[*DuplicateError](err)
+// awaitStandbySQL writes to the WAL and to no table, if the role may. The commit then waits for the standby, even after a
+// rollback to a savepoint. It takes no locks. The function has a fourth parameter since PostgreSQL 17.
+const awaitStandbySQL = `DO $$BEGIN
+	IF has_function_privilege(coalesce(to_regprocedure('pg_logical_emit_message(boolean, text, text, boolean)'),
+		to_regprocedure('pg_logical_emit_message(boolean, text, text)')), 'EXECUTE')
+	THEN PERFORM pg_logical_emit_message(true, 'coppice', ''::text); END IF; END$$`
+
+// awaitStandby makes the commit of tx wait until the standby has the holders that tx has found.
+func awaitStandby(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) error {
+	if !hasStandby(db) {
+		return nil
 	}
-	if held && pgdb.StateOf[replication](db).synchronous.Load() {
-		if err := db.Batch(ctx, pgdb.TxOptions{}, pgdb.Step{SQL: awaitStandbySQL}); err != nil {
+	return db.ExecTx(ctx, tx, awaitStandbySQL)
+}
+
+// findConfirmedHolders is findHolders in a transaction of its own, which returns once the standby has the holders.
+func findConfirmedHolders(ctx context.Context, db *pgdb.DB, keys []string) (map[string]holder, error) {
+	found, confirms := make(map[string]holder, len(keys)), hasStandby(db)
+	read := readHolders(db, found)
+	steps := []pgdb.Step{{SQL: db.SQL(holdersSQL), Args: []any{keys}, Rows: func(rows pgx.Rows) error { return read(rows) }}}
+	if confirms {
+		steps = append(steps, pgdb.Step{SQL: awaitStandbySQL})
+	}
+	if err := db.Batch(ctx, pgdb.TxOptions{Retry: pgdb.NoRetry}, steps...); err != nil {
+		return nil, err
+	}
+	if !confirms && hasStandby(db) {
+		return findConfirmedHolders(ctx, db, keys)
+	}
+	return found, nil
+}
+
+// transactKeyed is transact for an insert with dedup keys. If held keys make f fail, it waits until the standby has their
+// holders, which a rollback alone would not.
+func transactKeyed(ctx context.Context, db *pgdb.DB, f func(pgdb.Tx) error) error {
+	var refusal error
+	err := transact(ctx, db, func(tx pgdb.Tx) error {
+		refusal = nil
+		err := f(tx)
+		if !hasStandby(db) || !errors.As(err, new(*DuplicateError)) && !errors.As(err, new(*skipError)) {
 			return err
 		}
-	}
-	return err
+		refusal = err
+		if err := db.ExecTx(ctx, tx, `ROLLBACK AND CHAIN`); err != nil { // a pooler keeps the same server
+			return err
+		}
+		return awaitStandby(ctx, db, tx)
+	})
+	return cmp.Or(err, refusal)
 }

@@ -1,5 +1,6 @@
 WITH allocated AS MATERIALIZED (
-		SELECT array(SELECT nextval('"coppice".job_ids'::regclass) FROM generate_series(1, $36::integer)) AS ids, set_config('lock_timeout', '50', true)
+		SELECT array(SELECT nextval('"coppice".job_ids'::regclass) FROM generate_series(1, $36::integer)) AS ids,
+			CASE WHEN $37::text <> '' THEN set_config('lock_timeout', $37::text, true) END
 	), inserted AS (
 	INSERT INTO "coppice".jobs (id, parent_id, root_id, state, run_at, pending, round, kind, args, queue, priority,
 		max_attempts, timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, backoff_factor, backoff_jitter,
