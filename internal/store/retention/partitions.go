@@ -145,11 +145,15 @@ func EnsureDefaultPartition(ctx context.Context, db *pgdb.DB, tx pgx.Tx) (missin
 // whole history cannot be built concurrently.
 const completedKeysIndex = `(dedup_key, finished_at) WHERE dedup_key IS NOT NULL AND state = 'completed'`
 
+// argsStorageSQL keeps the server from trying to compress args again. Large args that can be compressed already are, and are
+// copied that way. For the others, the try would fail again, and can take as long as the rest of the settle.
+const argsStorageSQL = `ALTER TABLE {part} ALTER COLUMN args SET STORAGE EXTERNAL`
+
 // attachPartition creates a table and attaches it to the history with the given bounds. It waits at most two seconds
 // for a table lock, since a queued request for a strong lock blocks all later ones.
 func attachPartition(ctx context.Context, db *pgdb.DB, tx pgx.Tx, name, table, bounds string) error {
 	return execAll(ctx, db, tx, name, `SET LOCAL lock_timeout = '2s'`, setOwnerRoleSQL,
-		`CREATE TABLE `+table+` (LIKE {s}.history INCLUDING DEFAULTS INCLUDING CONSTRAINTS)`,
+		`CREATE TABLE `+table+` (LIKE {s}.history INCLUDING DEFAULTS INCLUDING CONSTRAINTS)`, argsStorageSQL,
 		`CREATE INDEX IF NOT EXISTS `+pgx.Identifier{name + "_dedup"}.Sanitize()+` ON {part} `+completedKeysIndex,
 		replicaIdentitySQL, `ALTER TABLE {s}.history ATTACH PARTITION {part} `+bounds)
 }

@@ -86,3 +86,23 @@ func TestSettleSucceedsWhilePartitionIsAttached(t *testing.T) {
 	require.NoError(t, <-done)
 	require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.today`))
 }
+
+func TestPartitionsKeepCompressedArgsAndCompressNoOthers(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	db := k.DB
+	db.PastMidnight(t)
+	_, err := k.EnsureHistory(t.Context())
+	require.NoError(t, err)
+	// Both values could be compressed, but only the first has been.
+	_, err = db.Pool.Exec(t.Context(), `
+		INSERT INTO coppice.jobs (id, root_id, state, queue, kind, args) VALUES (1, 1, 'ready', 'q', 'k', to_json(repeat('x', 1000000)));
+		WITH removed AS (DELETE FROM coppice.jobs RETURNING args)
+		INSERT INTO coppice.history (id, root_id, state, queue, kind, args)
+		SELECT 1, 1, 'completed', 'q', 'k', args FROM removed UNION ALL SELECT 2, 2, 'completed', 'q', 'k', to_json(repeat('x', 1000000))`)
+	require.NoError(t, err)
+	var compressed []bool
+	require.NoError(t, db.Pool.QueryRow(t.Context(), `SELECT array_agg(pg_column_compression(args) IS NOT NULL ORDER BY id)
+		FROM coppice.history WHERE args::text = to_json(repeat('x', 1000000))::text`).Scan(&compressed))
+	require.Equal(t, []bool{true, false}, compressed)
+}
