@@ -1,11 +1,13 @@
 package claim
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
+	"github.com/jackc/pgx/v5/pgtype/zeronull"
 
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/tree"
@@ -46,11 +48,12 @@ type Claim struct {
 // InTree reports whether settling the job touches another job's row.
 func (c *Claim) InTree() bool { return c.ParentID != 0 || c.Round > 0 }
 
-// claimedColumns are the columns that a claim returns for each claimed row j.
-const claimedColumns = `j.id, j.claim_seq, j.root_id, coalesce(j.parent_id, 0), j.kind, j.args, j.tags, j.meta, j.attempt, j.max_attempts,
-	j.round, ` + policyColumns + `,
-	j.completed, j.dead, j.cancelled, j.removed, j.created_at, j.priority, j.run_at, j.checkpoint,
-	j.started_at IS NULL, j.ctid`
+// claimedColumns are the columns that a claim returns for each claimed row j. NULL costs far less to send and read than a
+// value, so it stands for the usual ones: those of a root, and of a job without children. A job whose start must be recorded
+// has no location, because that will move its row.
+const claimedColumns = `j.id, j.claim_seq, nullif(j.root_id, j.id), j.parent_id, j.kind, j.args, j.tags, j.meta, j.attempt, j.max_attempts,
+	CASE WHEN j.round > 0 THEN ARRAY[j.round, j.completed, j.dead, j.cancelled, j.removed] END, ` + policyColumns + `,
+	j.created_at, j.priority, j.run_at, j.checkpoint, CASE WHEN j.started_at IS NOT NULL THEN j.ctid END`
 
 // policyColumns are the limits and retention of row j, which a [policy] receives.
 const policyColumns = `j.timeout_ms,
@@ -80,15 +83,15 @@ func (p *policy) apply(c *Claim) {
 // scanClaims reads the rows returned by a claim. Those of a keyed claim also include the jobs' keys.
 func scanClaims(rows pgx.Rows, r *Request, keyed bool, into *[]Claim) error {
 	var ( // reused for all rows: these escape to the heap, and a claim often has a thousand rows
-		c Claim
-		p policy
+		c         Claim
+		p         policy
+		finalizer pgtype.FlatArray[int] // its round and counts
 	)
 	fields := []any{ // types that pgx scans without reflection
-		(*int64)(&c.ID), &c.Seq, (*int64)(&c.RootID), (*int64)(&c.ParentID), &c.Kind, &c.Args,
+		(*int64)(&c.ID), &c.Seq, (*zeronull.Int8)(&c.RootID), (*zeronull.Int8)(&c.ParentID), &c.Kind, &c.Args,
 		(*pgtype.FlatArray[string])(&c.Tags), &c.Meta, &c.Attempt,
-		&c.MaxAttempts, &c.Round, &p.timeout, &p.age, &p.base, &p.limit, &p.factor, &p.jitter, &p.keep,
-		&c.Completed, &c.Dead, &c.Cancelled, &c.Removed, &c.CreatedAt,
-		&c.Position.Priority, (*jobsql.DueTime)(&c.Position.RunAt), &c.Checkpoint, &c.MustBegin,
+		&c.MaxAttempts, &finalizer, &p.timeout, &p.age, &p.base, &p.limit, &p.factor, &p.jitter, &p.keep,
+		&c.CreatedAt, &c.Position.Priority, (*jobsql.DueTime)(&c.Position.RunAt), &c.Checkpoint,
 		&c.Location, &c.Keys.Group, &c.Keys.Limit,
 	}
 	if !keyed {
@@ -108,10 +111,9 @@ func scanClaims(rows pgx.Rows, r *Request, keyed bool, into *[]Claim) error {
 			c.Args, c.Meta, c.Checkpoint, c.Dropped = nil, nil, nil, true
 		}
 		size += len(c.Args)
-		c.Queue = r.Queue
-		c.Position.ID = c.ID
-		if c.MustBegin { // recording the start will move the row
-			c.Location = jobsql.Location{}
+		c.Queue, c.RootID, c.Position.ID, c.MustBegin = r.Queue, cmp.Or(c.RootID, c.ID), c.ID, c.Location == jobsql.Location{}
+		if f := finalizer; f != nil {
+			c.Round, c.Completed, c.Dead, c.Cancelled, c.Removed = f[0], f[1], f[2], f[3], f[4]
 		}
 		if len(*into) == cap(*into) { // grow faster than append: there are often a thousand large claims
 			*into = slices.Grow(*into, 3*len(*into)+4)

@@ -22,10 +22,9 @@ SET worker_id = $4::bigint, parked = false, followed = true, state = 'running', 
 		AND (j.lost = 0 OR NOT false::boolean) THEN now() END
 FROM next
 WHERE j.id = ANY (ARRAY[next.id])
-RETURNING j.id, j.claim_seq, j.root_id, coalesce(j.parent_id, 0), j.kind, j.args, j.tags, j.meta, j.attempt, j.max_attempts,
-	j.round, j.timeout_ms,
+RETURNING j.id, j.claim_seq, nullif(j.root_id, j.id), j.parent_id, j.kind, j.args, j.tags, j.meta, j.attempt, j.max_attempts,
+	CASE WHEN j.round > 0 THEN ARRAY[j.round, j.completed, j.dead, j.cancelled, j.removed] END, j.timeout_ms,
 	CASE WHEN j.max_age_ms IS NOT NULL
 		THEN (extract(epoch FROM coalesce(j.age_from, j.created_at) - now()) * 1000)::bigint + j.max_age_ms END,
 	j.backoff_base_ms, j.backoff_cap_ms, j.backoff_factor, j.backoff_jitter, j.keep_ms,
-	j.completed, j.dead, j.cancelled, j.removed, j.created_at, j.priority, j.run_at, j.checkpoint,
-	j.started_at IS NULL, j.ctid, j.group_key, ''
+	j.created_at, j.priority, j.run_at, j.checkpoint, CASE WHEN j.started_at IS NOT NULL THEN j.ctid END, j.group_key, ''
