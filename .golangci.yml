@@ -162,6 +162,7 @@ linters:
           allow:
             - github.com/coppicehq/coppice/internal/store/pgdb
             - github.com/coppicehq/coppice/internal/store/jobsql
+            - github.com/coppicehq/coppice/internal/store/claim
             - github.com/coppicehq/coppice/internal/store/settle
             - github.com/coppicehq/coppice/internal/store/control
             - github.com/coppicehq/coppice/internal/store/signals

@@ -76,6 +76,7 @@ func (c *claimer) claim(ctx context.Context, want int) {
 		c.notBefore = c.claimedAt + c.linger(got, c.claimedAt-began)
 		clear(got.Jobs) // the state reuses their memory, and must not keep their args alive
 	}
+	c.usesCursor.Store(c.cursor.Active())
 	c.endClaim(err == nil && c.drained && !got.QueueLimited)
 	c.startHeadScan(ctx)
 }

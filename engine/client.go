@@ -50,8 +50,9 @@ type Client struct {
 
 	fakeInsert func(*tree.Plan) []enqueue.Inserted // replaces the database in enginetest.Call; otherwise nil
 
-	created time.Time
-	silence silence // how long inserts have had no response
+	created  time.Time
+	silence  silence // how long inserts have had no response
+	activity insertActivity
 
 	mu    sync.Mutex
 	local map[*fetcherSet]struct{} // of this client's workers, woken without a round trip; guarded by mu

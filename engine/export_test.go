@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/engine/internal/settler"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // newTestFetcherSet returns a set without fetchers, a client or handlers.
@@ -76,3 +77,15 @@ func (w *Worker) StretchTurns(queue string, by time.Duration) {
 
 // HandlersKey returns the key with which the worker announces empty queues.
 func (w *Worker) HandlersKey() string { return w.fetchers.handlersKey }
+
+// AwaitsInsert reports whether the client's next insert into the default queue would reserve a slot of the worker.
+func (w *Worker) AwaitsInsert() bool {
+	f, c := w.fetchers.byQueue[tree.DefaultQueue], w.env.client
+	f.intake.mu.Lock()
+	defer f.intake.mu.Unlock()
+	idle := time.Since(c.created)-time.Duration(c.activity.endedAt.Load()) >= minInsertGap
+	return idle && f.awaitsInserts() && f.intake.drained && f.intake.asked <= 0 && len(f.intake.inFlight) == 0
+}
+
+// ClaimsBlocked reports whether a claim from the default queue is in flight, or the reconciler prevents one.
+func (w *Worker) ClaimsBlocked() bool { return len(w.fetchers.byQueue[tree.DefaultQueue].claiming) > 0 }

@@ -104,11 +104,12 @@ func (i Inserter) InsertMany(ctx context.Context, nodes ...*tree.Node) ([]Receip
 		return nil, err
 	}
 	var rows []enqueue.Inserted
+	var handover *insertHandover
 	if i.tx != nil {
 		rows, err = enqueue.InsertTx(ctx, i.client.db, i.tx, plan)
 	} else {
 		began := time.Now()
-		rows, err = i.client.insert(ctx, plan)
+		rows, handover, err = i.client.insertOrHandOver(ctx, plan)
 		i.client.inserted(began, err)
 	}
 	if err != nil {
@@ -116,7 +117,10 @@ func (i Inserter) InsertMany(ctx context.Context, nodes ...*tree.Node) ([]Receip
 		return nil, err
 	}
 	signal := Signal{Cause: ErrInTransaction}
-	if i.tx == nil {
+	if handover != nil {
+		signal = Signal{Sent: true}
+		defer handover.start(ctx) // after AfterInsert is queued, which thus precedes the hooks of the job's attempt
+	} else if i.tx == nil {
 		signal = i.client.signal(plan.Queues(), wakeFor(plan))
 	}
 	out := receipts(plan, rows)

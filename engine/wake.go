@@ -9,8 +9,8 @@ import (
 // Signal says whether workers were notified of new jobs. If not, nothing is lost: workers find the jobs
 // within their poll interval.
 type Signal struct {
-	// Sent is true if a worker in this process was woken, or a NOTIFY will be sent within milliseconds. It does not
-	// confirm delivery.
+	// Sent is true if a worker in this process was woken or has taken the job, or a NOTIFY will be sent within
+	// milliseconds. It does not confirm delivery.
 	Sent bool
 	// Cause is why Sent is false: [ErrInTransaction], or the error of the previous NOTIFY (a new one is still
 	// attempted). It is nil if Sent is true or nothing was inserted.

@@ -38,15 +38,19 @@ func claimAssignments(prefetched string) string {
 		AND (j.lost = 0 OR NOT ` + prefetched + `::boolean) THEN now() END`
 }
 
-// probeSQL returns whether the queue needs a keyed claim, and stores the result for the rest of the transaction. It
-// needs one if it is limited (queues_pkey), keyed jobs may be able to start (jobs_keyed), capacity was freed
-// (marks_pkey), or a rate token is due (limits_retry).
+// probeSQL returns whether the queue needs a keyed claim, and stores the result for the rest of the transaction.
 func probeSQL(ranges int) string {
 	return `SELECT set_config('coppice.keyed', CASE WHEN
-		EXISTS (SELECT FROM {s}.queues q WHERE q.name = $1::text AND q.max_running IS NOT NULL)
-		OR ` + search{keyed: true}.exists(ranges) + `
-		OR ` + jobsql.CapacityFreed + `
+		` + needsKeyedClaim(ranges) + `
 	THEN 't' ELSE 'f' END, true) = 't'`
+}
+
+// needsKeyedClaim returns the condition that the queue is limited (queues_pkey), keyed jobs may be able to start
+// (jobs_keyed), capacity was freed (marks_pkey), or a rate token is due (limits_retry).
+func needsKeyedClaim(ranges int) string {
+	return `EXISTS (SELECT FROM {s}.queues q WHERE q.name = $1::text AND q.max_running IS NOT NULL)
+		OR ` + search{keyed: true}.exists(ranges) + `
+		OR ` + jobsql.CapacityFreed
 }
 
 // plainSteps returns the steps that claim jobs without keys, unless they find that the queue needs a keyed claim.

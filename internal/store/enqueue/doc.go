@@ -2,6 +2,7 @@
 //
 //   - insert.go: [Insert] and [InsertTx], which choose a method by the plan's size and keys.
 //   - arrays.go, args.go, chunks.go: INSERT from array parameters. plain.go is its fast path.
+//   - handover.go: a single job that is claimed as it is inserted.
 //   - copy.go: COPY, for large plans.
 //   - dedup.go, replace.go, standby.go: plans with dedup keys. dedup_batch.go inserts the single jobs of many callers.
 //   - fanout.go, open.go, seal.go: children of a running job and of an open job, and sealing the latter.

@@ -12,6 +12,7 @@ func TestGoldenSQLIsCurrent(t *testing.T) {
 	golden.SQL(t, pgdb.ExpandDefault, map[string]string{
 		"insert_allocating":   insertAllocatingSQL,
 		"insert_plain":        insertPlainSQL,
+		"insert_claimed":      insertClaimedSQL,
 		"insert_preallocated": insertPreallocatedSQL,
 		"insert_keyed":        insertKeyedSQL,
 		"insert_keyed_batch":  insertKeyedBatchSQL,
