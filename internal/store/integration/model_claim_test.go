@@ -140,7 +140,8 @@ func (m *machine) claimSome(t *rapid.T) {
 	if consumed {
 		m.consumeUnparkRequests(t)
 	}
-	order, parked := m.queueOrder(t, queue)
+	all, parked := m.queueOrder(t, queue)
+	order := all
 	r := storetest.ClaimRequest(w, queue, rapid.IntRange(1, 12).Draw(t, "limit"))
 	r.Promote, r.Keyed = rapid.Bool().Draw(t, "promote"), rapid.Bool().Draw(t, "keyed before")
 	r.Flowing = r.Keyed && rapid.Bool().Draw(t, "saturated before")
@@ -173,6 +174,10 @@ func (m *machine) claimSome(t *rapid.T) {
 	remaining := m.predictClaim(order, 1, 1)
 	switch {
 	case len(got.Jobs) >= limit || got.More || len(remaining) == 0:
+	case parked[remaining[0]] && slices.ContainsFunc(all, func(id tree.ID) bool {
+		j := m.jobs[id]
+		return !slices.Contains(order, id) && j.Limit != "" && j.Limit == m.jobs[remaining[0]].Limit && m.mayStart(j)
+	}): // the capacity is for a job before the cursor, which a head scan will find
 	case consumed:
 		require.Empty(t, remaining, "a job with capacity was left")
 	default:
