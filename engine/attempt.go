@@ -61,7 +61,7 @@ func (a *jobAttempt) outcome() tree.Outcome {
 }
 
 // catch records in a how user code ended. Functions that call user code defer it.
-func (a *jobAttempt) catch(ctx *attemptContext, returned *bool) {
+func (a *jobAttempt) catch(ctx context.Context, returned *bool) {
 	// A handler can also end by runtime.Goexit (from t.FailNow, for example), in which case recover returns nil.
 	if p := recover(); p != nil || !*returned {
 		a.panicked, a.stack, a.err, a.result = true, string(debug.Stack()), panicError(p), nil
@@ -69,7 +69,7 @@ func (a *jobAttempt) catch(ctx *attemptContext, returned *bool) {
 	if step := a.info.steps.inFlight.Load(); step != nil {
 		a.inFlight = *step
 	}
-	a.cause, a.elapsed = ctx.cause(), time.Since(a.claim.TakenAt)
+	a.cause, a.elapsed = context.Cause(ctx), time.Since(a.claim.TakenAt)
 }
 
 func panicError(p any) error {

@@ -114,7 +114,7 @@ func TestFullFetchersRateLimitTheirUnparkChecks(t *testing.T) {
 func TestUnstartedJobsDoNotCountAsShortJobs(t *testing.T) {
 	t.Parallel()
 	w := newTestFetcherSet(WorkerConfig{})
-	w.run = (&runner{workerEnv: w.workerEnv, shutdown: newShutdown(), handlers: handlerSet{work: map[string]*handler{"": {}}}}).run
+	w.run = (&runner{workerEnv: w.workerEnv, ctx: t.Context(), handlers: handlerSet{work: map[string]*handler{"": {}}}}).run
 	f := newFetcher(w, "default", 1)
 	for _, paused := range []bool{true, false} { // released, then lost
 		f.paused.Store(paused)

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"context"
 	"slices"
 	"sync"
 
@@ -24,9 +25,10 @@ type heldClaims struct {
 
 type heldClaim struct {
 	seq     int64
-	ctx     *attemptContext // the handler's; nil: none runs
-	overdue uint8           // how many times it was seen running after ctx ended
-	ended   bool            // the handler has ended; the outcome is not yet written
+	cancel  context.CancelCauseFunc // nil: no handler runs
+	ctx     context.Context         //nolint:containedctx // the handler's, to detect one that ignores cancellation
+	overdue uint8                   // how many times it was seen running after ctx ended
+	ended   bool                    // the handler has ended; the outcome is not yet written
 	// What to do with the job if it has not started yet.
 	stop    bool // settle it as stopped
 	release bool // release it
@@ -55,8 +57,8 @@ func (c *heldClaims) take(jobs []claim.Claim) []claim.Claim {
 		if ok && old.seq == j.Seq {
 			continue
 		}
-		if ok && old.ctx != nil {
-			old.ctx.cancel(ErrClaimLost)
+		if ok && old.cancel != nil {
+			old.cancel(ErrClaimLost)
 			c.superseded[jobsql.Fence{ID: j.ID, Seq: old.seq}] = old
 		}
 		c.jobs[j.ID] = heldClaim{seq: j.Seq}
@@ -78,11 +80,11 @@ const (
 
 // start records that a slot has taken a claim and returns what the slot must do. The claim may already have been lost,
 // or may already have run: it is handed out twice if it was presumed lost and then made again under the same number.
-func (c *heldClaims) start(ctx *attemptContext, f jobsql.Fence) disposition {
+func (c *heldClaims) start(ctx context.Context, f jobsql.Fence, cancel context.CancelCauseFunc) disposition {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	h, ok := c.findLocked(f)
-	if !ok || h.ctx != nil || h.ended {
+	if !ok || h.cancel != nil || h.ended {
 		return claimIgnore
 	}
 	next := claimRun
@@ -92,18 +94,24 @@ func (c *heldClaims) start(ctx *attemptContext, f jobsql.Fence) disposition {
 	case h.release:
 		next, h.ended = claimRelease, true
 	default:
-		h.ctx = ctx
+		h.cancel, h.ctx = cancel, ctx
 	}
 	c.jobs[f.ID] = h
 	return next
 }
 
-// mayRun returns false if the job was put on hold or the claim was lost since start; the job must then be released.
-func (c *heldClaims) mayRun(f jobsql.Fence) bool {
+// begin records the context of the handler that is about to run. It returns false if the job was put on hold or the
+// claim was lost since start; the job must then be released.
+func (c *heldClaims) begin(ctx context.Context, f jobsql.Fence) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	h, ok := c.findLocked(f)
-	return ok && !h.release
+	if !ok || h.release {
+		return false
+	}
+	h.ctx = ctx
+	c.jobs[f.ID] = h
+	return true
 }
 
 // apply applies directives atomically. It cancels running handlers that were asked to stop, and prevents stopped or
@@ -119,8 +127,8 @@ func (c *heldClaims) apply(directives []control.Directive) {
 		switch {
 		case d.Closing == "":
 			h.release = d.Held
-		case h.ctx != nil:
-			h.ctx.cancel(stopError(d))
+		case h.cancel != nil:
+			h.cancel(stopError(d))
 		default:
 			h.stop = true
 		}
@@ -137,7 +145,7 @@ func (c *heldClaims) finish(f jobsql.Fence) {
 		delete(c.superseded, f)
 		return
 	}
-	h.ctx, h.ended = nil, true
+	h.cancel, h.ctx, h.ended = nil, nil, true
 	c.jobs[f.ID] = h
 }
 
@@ -170,8 +178,8 @@ func (c *heldClaims) loseAll(cause error) {
 	defer c.mu.Unlock()
 	for id, h := range c.jobs {
 		switch {
-		case h.ctx != nil:
-			h.ctx.cancel(cause)
+		case h.cancel != nil:
+			h.cancel(cause)
 		case !h.ended:
 			delete(c.jobs, id)
 		}
@@ -201,8 +209,8 @@ func (c *heldClaims) lose(gone ...jobsql.Fence) {
 		if !ok || h.ended {
 			continue
 		}
-		if h.ctx != nil {
-			h.ctx.cancel(ErrClaimLost)
+		if h.cancel != nil {
+			h.cancel(ErrClaimLost)
 		} else {
 			delete(c.jobs, f.ID)
 		}
@@ -231,11 +239,11 @@ func (c *heldClaims) holds(f jobsql.Fence) bool {
 
 // ignoringCancellation returns the contexts that had already ended at the previous call and whose handlers are still running. Each
 // is returned only once.
-func (c *heldClaims) ignoringCancellation() (out []*attemptContext) {
+func (c *heldClaims) ignoringCancellation() (out []context.Context) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	check := func(h heldClaim) heldClaim {
-		if h.ctx == nil || h.overdue > 1 || h.ctx.cause() == nil {
+		if h.cancel == nil || h.overdue > 1 || h.ctx.Err() == nil {
 			return h
 		}
 		if h.overdue++; h.overdue > 1 {
@@ -258,7 +266,7 @@ func (c *heldClaims) running() []tree.ID {
 	defer c.mu.Unlock()
 	var ids []tree.ID
 	for id, h := range c.jobs {
-		if h.ctx != nil {
+		if h.cancel != nil {
 			ids = append(ids, id)
 		}
 	}

@@ -19,10 +19,11 @@ func claimOf(id tree.ID, seq int64) claim.Claim {
 }
 
 // startOn starts a claim and returns its handler's context.
-func startOn(t *testing.T, c *heldClaims, f jobsql.Fence) *attemptContext {
+func startOn(t *testing.T, c *heldClaims, f jobsql.Fence) context.Context {
 	t.Helper()
-	ctx := newTestContext()
-	require.Equal(t, claimRun, c.start(ctx, f))
+	ctx, cancel := context.WithCancelCause(t.Context())
+	t.Cleanup(func() { cancel(nil) })
+	require.Equal(t, claimRun, c.start(ctx, f, cancel))
 	return ctx
 }
 
@@ -50,7 +51,7 @@ func TestClaimWithAHigherNumberCancelsTheOldHandler(t *testing.T) {
 	require.False(t, c.holds(old.Fence))
 	require.Equal(t, []tree.ID{1}, c.running(), "the old handler is still running")
 	require.Empty(t, c.ignoringCancellation())
-	require.Equal(t, []*attemptContext{ctx}, c.ignoringCancellation())
+	require.Equal(t, []context.Context{ctx}, c.ignoringCancellation())
 	c.finish(old.Fence) // the old handler returns after the new claim
 	require.Empty(t, c.running())
 	newCtx := startOn(t, c, now[0].Fence)
@@ -66,9 +67,9 @@ func TestClaimThatWasLostBeforeItsHandlerRanNeverStarts(t *testing.T) {
 	c := newHeldClaims()
 	old := c.take([]claim.Claim{claimOf(1, 1)})[0]
 	c.take([]claim.Claim{claimOf(1, 2)})
-	require.Equal(t, claimIgnore, c.start(newTestContext(), old.Fence))
+	require.Equal(t, claimIgnore, c.start(t.Context(), old.Fence, func(error) {}))
 	c.loseAll(ErrClaimLost)
-	require.Equal(t, claimIgnore, c.start(newTestContext(), jobsql.Fence{ID: 1, Seq: 2}))
+	require.Equal(t, claimIgnore, c.start(t.Context(), jobsql.Fence{ID: 1, Seq: 2}, func(error) {}))
 	require.Empty(t, c.jobs)
 }
 
@@ -114,10 +115,11 @@ func TestClaimThatWasHandedOutTwiceStartsOnce(t *testing.T) {
 	require.Len(t, c.take(claim), 1)
 	c.loseAll(ErrClaimLost) // before it started; the server crashed and lost the claim
 	require.Len(t, c.take(claim), 1, "claimed again under the same number")
-	require.Equal(t, claimRun, c.start(newTestContext(), claim[0].Fence), "the first of the two copies")
-	require.Equal(t, claimIgnore, c.start(newTestContext(), claim[0].Fence), "the second, while the first runs")
+	cancel := func(error) {}
+	require.Equal(t, claimRun, c.start(t.Context(), claim[0].Fence, cancel), "the first of the two copies")
+	require.Equal(t, claimIgnore, c.start(t.Context(), claim[0].Fence, cancel), "the second, while the first runs")
 	c.finish(claim[0].Fence)
-	require.Equal(t, claimIgnore, c.start(newTestContext(), claim[0].Fence), "the second, after it")
+	require.Equal(t, claimIgnore, c.start(t.Context(), claim[0].Fence, cancel), "the second, after it")
 }
 
 func TestJobHeldWhileItsStartIsRecordedIsReleased(t *testing.T) {
@@ -131,7 +133,7 @@ func TestJobHeldWhileItsStartIsRecordedIsReleased(t *testing.T) {
 	c.take([]claim.Claim{claimOf(2, 2)})
 	var begun []bool
 	for _, claim := range jobs {
-		begun = append(begun, c.mayRun(claim.Fence))
+		begun = append(begun, c.begin(t.Context(), claim.Fence))
 	}
 	require.Equal(t, []bool{false, false, true}, begun)
 }

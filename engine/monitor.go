@@ -26,7 +26,7 @@ type missingHandler struct{ handler, kind string }
 // a queue with no slots left makes no progress.
 func (m *monitor) checkCancelledHandlers() {
 	for _, ctx := range m.held.ignoringCancellation() {
-		cause := ctx.cause()
+		cause := context.Cause(ctx)
 		text := "coppice: a handler is still running after its context ended; it keeps its slot until it returns"
 		if !errors.Is(cause, ErrClaimLost) { // otherwise a rescue would take the job from its new owner
 			text += "; \"coppice job rescue\" takes the job from it"

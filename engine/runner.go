@@ -25,20 +25,23 @@ type runner struct {
 	starts   *startRecorder
 	fanOuts  *fanOutWriter
 	results  *resultsBatcher
-	shutdown *shutdown
+
+	ctx    context.Context //nolint:containedctx // the parent of all handlers' contexts; no call bounds a worker's life
+	cancel context.CancelCauseFunc
 }
 
 func newRunner(env *workerEnv, handlers handlerSet, handle Next, circuits *circuitSet, outcomes *settler.Settler) *runner {
 	r := &runner{
 		workerEnv: env, handlers: handlers, handle: handle, circuits: circuits, settler: outcomes,
-		starts: newStartRecorder(env), results: newResultsBatcher(env), shutdown: newShutdown(),
+		starts: newStartRecorder(env), results: newResultsBatcher(env),
 	}
 	r.fanOuts = newFanOutWriter(env, handlers, outcomes, r.queueOutcome)
+	r.ctx, r.cancel = context.WithCancelCause(context.Background())
 	return r
 }
 
 // cancelHandlers ends the grace period of a shutdown.
-func (r *runner) cancelHandlers() { r.shutdown.begin() }
+func (r *runner) cancelHandlers() { r.cancel(ErrShutdown) }
 
 // run runs one claimed job of the fetcher's queue. It returns false if the handler was not called.
 func (r *runner) run(f *fetcher, claimed *claim.Claim) (ran bool) {
@@ -51,24 +54,32 @@ func (r *runner) run(f *fetcher, claimed *claim.Claim) (ran bool) {
 	policy := cmp.Or(claimed.Backoff, h.options.backoff, r.config.Backoff).WithDefaults()
 	a := jobAttempt{claim: claimed, handler: h, fetcher: f, info: newJobInfo(claimed, r.client), backoff: policy}
 	a.info.runner, a.info.attempt = r, &a
-	ctx := &attemptContext{shutdown: r.shutdown, job: a.info}
-	if how := r.held.start(ctx, claimed.Fence); how != claimRun {
+	ctx, cancel := context.WithCancelCause(r.ctx)
+	defer cancel(nil)
+	ctx = context.WithValue(ctx, jobKey{}, a.info)
+	if how := r.held.start(ctx, claimed.Fence, cancel); how != claimRun {
 		r.decline(claimed, how)
 		return false
 	}
 	defer func() { // also when the handler calls runtime.Goexit
-		ctx.cancel(nil)
+		cancel(nil)
 		r.held.finish(claimed.Fence)
 		r.concludeSafely(&a)
 	}()
 	if a.ctx = ctx; r.client.hooks.observesOutcomes() {
 		a.started = time.Now()
 	}
-	if (h.options.circuit != nil || claimed.MustBegin) && !r.admit(ctx, &a) {
+	if !r.admit(ctx, &a) {
 		return false
 	}
 	if timeout > 0 { // start the timeout now, since recording the start may have been slow
-		ctx.startTimeout(timeout)
+		var stop context.CancelFunc
+		ctx, stop = context.WithTimeoutCause(ctx, timeout, ErrTimeout)
+		defer stop()
+	}
+	if !r.held.begin(ctx, claimed.Fence) {
+		a.declined = claimRelease
+		return false
 	}
 	r.try(ctx, &a)
 	return true
@@ -162,25 +173,22 @@ func (r *runner) queueOutcome(a *jobAttempt) {
 
 // admit checks the job's circuit and then, if required, records the job's start. The circuit comes first, because once
 // the start is recorded, losing the worker could kill a job that never ran. If admit returns false, a holds the reason.
-func (r *runner) admit(ctx *attemptContext, a *jobAttempt) bool {
+func (r *runner) admit(ctx context.Context, a *jobAttempt) bool {
 	returned := false
 	defer a.catch(ctx, &returned)
 	a.err = r.circuits.enter(a)
 	if a.err == nil && a.claim.MustBegin {
-		how := r.starts.record(ctx.standard(), a.claim.Fence)
-		if a.err = ctx.cause(); a.err == nil && how != claimRun {
+		how := r.starts.record(ctx, a.claim.Fence)
+		if a.err = context.Cause(ctx); a.err == nil && how != claimRun {
 			a.declined = how
 		}
-	}
-	if a.err == nil && a.declined == claimIgnore && !r.held.mayRun(a.claim.Fence) {
-		a.declined = claimRelease
 	}
 	returned = true
 	return a.err == nil && a.declined == claimIgnore
 }
 
 // try calls the handler and records in a how the attempt ended.
-func (r *runner) try(ctx *attemptContext, a *jobAttempt) {
+func (r *runner) try(ctx context.Context, a *jobAttempt) {
 	returned := false
 	defer a.catch(ctx, &returned)
 	a.err = r.client.hooks.first.run(ctx, a.info)
