@@ -34,7 +34,7 @@ func (f *fetcher) endClaim(drained bool) {
 	f.intake.drained, f.intake.asked = drained, 0
 }
 
-// closeIntake must be called before the slots are closed.
+// closeIntake must be called before the last prefetched jobs are released and the slots are closed.
 func (f *fetcher) closeIntake() {
 	f.intake.mu.Lock()
 	defer f.intake.mu.Unlock()
@@ -64,6 +64,9 @@ func (f *fetcher) reserve(n int) int {
 func (f *fetcher) receive(reserved int, jobs []claim.Claim, err error) {
 	in, set := &f.intake, f.set
 	defer func() { <-in.inFlight }()
+	if len(jobs) > 0 {
+		set.held.health.succeeded(f.queue, len(jobs))
+	}
 	set.stats.Claimed(f.queue, jobs)
 	var started []*claim.Claim
 	now := time.Now()
@@ -85,7 +88,8 @@ func (f *fetcher) receive(reserved int, jobs []claim.Claim, err error) {
 	} else {
 		f.pool.add(started)
 	}
-	if unused := reserved - len(started); unused > 0 {
+	// If a claim has prefetched into the reserved slots, the claimer must see to it that the jobs do not wait for long.
+	if unused := reserved - len(started); unused > 0 || f.pool.prefetched() > 0 {
 		f.held.Add(int64(-unused))
 		f.nudge()
 	}

@@ -97,3 +97,40 @@ func TestJobHandedOverAfterTheSlotsClosedIsReleased(t *testing.T) {
 	require.Equal(t, settle.Released, outcomes[0].End)
 	require.Zero(t, f.held.Load())
 }
+
+// withBusySlots makes the fetcher's jobs run until the test ends.
+func withBusySlots(t *testing.T, f *fetcher) *fetcher {
+	t.Helper()
+	f.pool = newSlotPool(f.slots, func(*claim.Claim) { <-t.Context().Done() }, &f.set.slots)
+	t.Cleanup(func() {
+		f.pool.close()
+		f.set.slots.Wait()
+	})
+	return f
+}
+
+// A claim that prefetches may fill a reserved slot. Only the claimer releases jobs that wait for too long.
+func TestClaimerLearnsOfAHandedOverJobWithoutASlot(t *testing.T) {
+	t.Parallel()
+	f := withBusySlots(t, newDrainedFetcher())
+	reserved := f.reserve(1)
+	for range f.slots {
+		f.pool.add([]*claim.Claim{{}})
+	}
+	require.Empty(t, f.signal)
+	f.receive(reserved, []claim.Claim{{Fence: jobsql.Fence{ID: 1, Seq: 1}}}, nil)
+	require.Equal(t, 1, f.pool.prefetched())
+	require.Len(t, f.signal, 1)
+}
+
+// All later jobs may be handed over, so that no claim returns any.
+func TestHandedOverJobMakesTheWorkerHealthyAgain(t *testing.T) {
+	t.Parallel()
+	f := withBusySlots(t, newDrainedFetcher())
+	health := &f.set.held.health
+	health.failed("q", &claim.UnreadableError{ID: 1, Err: errors.New("corrected since")})
+	f.receive(f.reserve(1), nil, nil)
+	require.Error(t, health.err())
+	f.receive(f.reserve(1), []claim.Claim{{Fence: jobsql.Fence{ID: 2, Seq: 1}}}, nil)
+	require.NoError(t, health.err())
+}

@@ -18,10 +18,10 @@ const (
 // loop claims until ctx ends, and then closes the slots.
 func (f *fetcher) loop(ctx context.Context) {
 	defer f.pool.close()
-	defer f.closeIntake()
 	defer f.leavePeers()
 	defer f.releasePrefetched() // all slots may stay busy for hours
-	defer f.busySince.Store(0)  // the loop may end during a claim, and handlers may run for hours after that
+	defer f.closeIntake()
+	defer f.busySince.Store(0) // the loop may end during a claim, and handlers may run for hours after that
 	c := claimer{fetcher: f, promote: true}
 	for ctx.Err() == nil {
 		f.busySince.Store(int64(f.set.sinceStart()))
