@@ -134,8 +134,11 @@ func (m *machine) narrow(t *rapid.T, r *store.ClaimRequest) (order []tree.ID) {
 // claimSome claims jobs, and requires that they are those that the model predicts. There are two exceptions. A parked job with
 // capacity may be skipped until a claim processes its unpark request, though not by a claim that has nothing else to take. And a
 // claim need not see the unpark requests of another queue.
-func (m *machine) claimSome(t *rapid.T) {
-	queue, w := queueOf(t), rapid.SampledFrom(m.workers).Draw(t, "worker")
+func (m *machine) claimSome(t *rapid.T) { m.claimFrom(t, queueOf(t)) }
+
+// claimFrom is claimSome for a given queue.
+func (m *machine) claimFrom(t *rapid.T, queue string) {
+	w := rapid.SampledFrom(m.workers).Draw(t, "worker")
 	consumed := rapid.Bool().Draw(t, "after unparking")
 	if consumed {
 		m.consumeUnparkRequests(t)

@@ -11,6 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/internal/storetest"
 	"github.com/coppicehq/coppice/internal/testdb"
 	"github.com/coppicehq/coppice/internal/testspeed"
@@ -101,6 +103,8 @@ func walk(k *storetest.Fixture, t *rapid.T, steps *int) {
 		"insert":       m.insertTrees, // repeated so that the other steps have work
 		"insert 2":     m.insertTrees,
 		"insert 3":     m.insertTrees,
+		"busy group":   m.runGroup,
+		"insert own":   m.insertClaimed,
 		"duplicate":    m.insertDuplicate,
 		"claim":        m.claimSome,
 		"claim 2":      m.claimSome,
@@ -171,12 +175,24 @@ func drawOutcome(t *rapid.T, c *store.Claim) store.Ending {
 
 // settleBoth settles a batch on both sides.
 func (m *machine) settleBoth(t *rapid.T, w tree.WorkerID, batch []store.Ending) {
-	got, err := m.Settle(m.T.Context(), w, batch)
+	handovers := drawHandovers(t, batch)
+	vacated := m.vacatedGroups(t, w, batch, handovers)
+	got, err := settle.AndHandOver(m.T.Context(), pgdb.Of(m.Store), w, batch, handovers)
 	require.NoError(t, err)
 	var lost []store.Fence
+	var overruled []*store.Ending // these are written in a later transaction
 	for i := range batch {
-		if !m.settle(w, &batch[i]) {
-			lost = append(lost, batch[i].Fence)
+		e := &batch[i]
+		if j := m.jobs[e.ID]; j.Closing != "" && e.End != store.EndCompleted && e.End != store.EndStopped {
+			overruled = append(overruled, e)
+		} else if !m.settle(w, e) {
+			lost = append(lost, e.Fence)
+		}
+	}
+	m.handedOver(t, w, handovers, vacated)
+	for _, e := range overruled {
+		if !m.settle(w, e) {
+			lost = append(lost, e.Fence)
 		}
 	}
 	require.ElementsMatch(t, lost, got.Lost)
