@@ -26,3 +26,9 @@ func (r *Reaper) Tick() func() {
 		purge.Run()
 	}
 }
+
+// StandbyHistoryTick makes the reaper a standby, and returns a function that acts as if its history pass were due.
+func (r *Reaper) StandbyHistoryTick() func() {
+	r.standby.Store(true)
+	return r.sharedPass(r.tasks()[3], 1)
+}

@@ -59,9 +59,16 @@ func (r *Reaper) unlessStandby(run func()) cron.FuncJob {
 // sharedPass returns the job for a pass on the default schedule of once a minute. It must be run one call at a time.
 func (r *Reaper) sharedPass(t task, maxDelay time.Duration) cron.FuncJob {
 	var skipped skips
+	// Others may retain what this reaper purges, so their idle passes count only if its own last one was idle too.
+	do, hadWork := t.do, false
+	t.do = func(ctx context.Context, drain *DrainOptions) (result, error) {
+		res, err := do(ctx, drain)
+		hadWork = res.rows > 0 || err != nil
+		return res, err
+	}
 	return func() {
 		idle := 0
-		if r.standby.Load() {
+		if r.standby.Load() && !hadWork {
 			if backoff.Sleep(r.ctx, randomDelay(maxDelay)) != nil {
 				return
 			}

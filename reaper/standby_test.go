@@ -43,3 +43,23 @@ func TestReaperSkipsOnlyPassesThatOthersHaveJustFoundNeedless(t *testing.T) {
 	expire(t, db, worker)
 	require.Equal(t, 2, passesAfter(10, idle), "the reaper has seen an outage, for which it must extend the leases")
 }
+
+func TestStandbyKeepsPurgingWhatOthersRetain(t *testing.T) {
+	t.Parallel()
+	s, db := newStore(t)
+	tick := newReaper(t, s, reaper.Config{}).StandbyHistoryTick()
+	exec(t, db, `INSERT INTO coppice.passes (name, host, pid, ended_at) SELECT 'history', 'other', 0, now() FROM generate_series(1, 10)`)
+	addExpired := func() {
+		exec(t, db, `UPDATE coppice.passes SET started_at = now();
+			INSERT INTO coppice.audit (at, actor, action) VALUES (now() - interval '500 days', 'x', 'x')`)
+	}
+	left := func() int { return queryInt(t, db, `SELECT count(*) FROM coppice.audit WHERE actor = 'x'`) }
+	addExpired()
+	for i := 0; left() > 0; i++ {
+		require.LessOrEqual(t, i, 30)
+		tick()
+	}
+	addExpired()
+	tick()
+	require.Zero(t, left(), "its own last pass found work")
+}
