@@ -89,3 +89,9 @@ func (w *Worker) AwaitsInsert() bool {
 
 // ClaimsBlocked reports whether a claim from the default queue is in flight, or the reconciler prevents one.
 func (w *Worker) ClaimsBlocked() bool { return len(w.fetchers.byQueue[tree.DefaultQueue].claiming) > 0 }
+
+// ClaimSoon wakes this worker's fetcher of a queue, and no other.
+func (w *Worker) ClaimSoon(queue string) { w.fetchers.byQueue[queue].wake() }
+
+// Paused reports whether the worker takes a queue for paused.
+func (w *Worker) Paused(queue string) bool { return w.fetchers.byQueue[queue].paused.Load() }

@@ -34,7 +34,7 @@ type fetcherSet struct {
 	listening      atomic.Bool  // the worker receives notifications
 	workers        atomic.Int64 // live workers in the schema, at the last count
 	workersChanged atomic.Bool  // that count differed from the one before
-	startedBefore  int64        // owned by idleAmongMany
+	startedBefore  int64        // owned by idleAmongPeers
 
 	cancel context.CancelFunc // ends the claiming goroutines
 	claims sync.WaitGroup     // claiming goroutines
@@ -111,9 +111,10 @@ func (s *fetcherSet) refreshSettings(ctx context.Context) error {
 	return nil
 }
 
-// tryRefreshSettings only logs a failure, because every heartbeat tries again.
+// tryRefreshSettings only logs a failure, because the next heartbeat tries again.
 func (s *fetcherSet) tryRefreshSettings(ctx context.Context) {
 	if err := s.refreshSettings(ctx); err != nil {
+		s.doubtClaims() // so that an idle worker does not skip that
 		s.config.Logger.Debug("coppice: could not read the queues", "error", err)
 	}
 }

@@ -12,7 +12,7 @@ import (
 // minHeartbeatTimeout is the timeout of a heartbeat when the lease has almost expired.
 const minHeartbeatTimeout = 100 * time.Millisecond
 
-// idleCheckEvery is the number of heartbeats between the checks of a worker that is idle among many.
+// idleCheckEvery is the number of heartbeats between the checks of a worker that is idle among its peers.
 const idleCheckEvery = 6
 
 // leaseKeeper renews the worker's lease, and runs the tasks that accompany heartbeats (docs/internals/leases.md,
@@ -152,13 +152,13 @@ func (k *leaseKeeper) heartbeat(ctx context.Context, timeout time.Duration) (hel
 	return true, nil
 }
 
-// checksDue counts a heartbeat, and reports whether the checks must follow it. A worker that is idle among many mostly
-// skips them: notifications bring it the settings, it has no claims to compare, and the others see the same problems.
+// checksDue counts a heartbeat, and reports whether the checks must follow it. A worker that is idle among its peers
+// mostly skips them: notifications bring it the settings, it has no claims to compare, and the peers see the same problems.
 func (k *leaseKeeper) checksDue() bool {
 	k.beats++
 	doubted := time.Duration(k.doubtedAt.Load())
 	inDoubt := doubted != 0 && k.sinceStart() < doubted+2*k.config.Lease // the reconciler needs that long
-	return !k.fetchers.idleAmongMany() || inDoubt || (k.beats+int64(k.ID()))%idleCheckEvery == 0
+	return !k.fetchers.idleAmongPeers() || inDoubt || (k.beats+int64(k.ID()))%idleCheckEvery == 0
 }
 
 // inspect runs the scans of jobs that follow heartbeats, until ctx ends. Under an old snapshot they can take longer

@@ -43,6 +43,9 @@ func (l *listener) run(ctx context.Context) {
 				}
 			},
 		}, l.fetchers.heardEmpty)
+		if l.fetchers.listening.Load() {
+			l.doubtClaims() // an idle worker may see no other sign of a failover
+		}
 		l.fetchers.setListening(false)
 		if ctx.Err() != nil {
 			return

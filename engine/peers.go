@@ -41,7 +41,7 @@ func (s *fetcherSet) setListening(listening bool) {
 func (s *fetcherSet) wake(queue string) {
 	switch f := s.byQueue[queue]; {
 	case f == nil:
-	case f.turn.Wake(s.sinceStart()):
+	case f.turn.Wake(s.sinceStart(), f.freeSlots() < 0):
 		f.wake()
 	default:
 		f.mayUnpark.Store(true)
@@ -62,7 +62,7 @@ func (c *claimer) endTurn(request *claim.Request, got *claim.Result) {
 	result := turns.Claim{NextDue: -1}
 	if got != nil {
 		result = turns.Claim{
-			Jobs: len(got.Jobs), Drained: c.drained, NextDue: got.NextDue,
+			Jobs: len(got.Jobs), Drained: c.drained, Busy: c.freeSlots() < 0, NextDue: got.NextDue,
 			Typical: request.Ranges == nil && len(request.Exclude) == 0 && !got.NoLease,
 		}
 	}
@@ -74,6 +74,14 @@ func (c *claimer) endTurn(request *claim.Request, got *claim.Result) {
 	}
 }
 
+// shareDueJobs wakes the queue if an idle fetcher has made more jobs ready than it took. A claim that ran at the same time
+// skipped their locked rows, and may have announced that the queue is empty. Call it before drained is updated.
+func (c *claimer) shareDueJobs(got *claim.Result) {
+	if c.drained && got.Promoted > len(got.Jobs) && c.set.workers.Load() > turns.MaxAlone {
+		c.set.client.Wake(c.queue)
+	}
+}
+
 // leavePeers makes another worker watch the queue, if this one did.
 func (f *fetcher) leavePeers() {
 	if f.turn.Watching() {
@@ -81,15 +89,15 @@ func (f *fetcher) leavePeers() {
 	}
 }
 
-// idleAmongMany reports whether the worker listens, is one of many, and has neither held nor started a job since the
+// idleAmongPeers reports whether all fetchers take turns, none is paused, and none has held or started a job since the
 // last call. Only one goroutine may call it.
-func (s *fetcherSet) idleAmongMany() bool {
-	var held, started int64
+func (s *fetcherSet) idleAmongPeers() bool {
+	idle, started := true, int64(0)
 	for _, f := range s.byQueue {
-		held += f.held.Load()
+		idle = idle && f.held.Load() == 0 && !f.paused.Load() && f.turn.Active()
 		started += f.started.Load()
 	}
-	idle := held == 0 && started == s.startedBefore
+	idle = idle && started == s.startedBefore
 	s.startedBefore = started
-	return idle && s.listening.Load() && s.workers.Load() > turns.MaxAlone
+	return idle
 }

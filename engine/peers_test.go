@@ -176,6 +176,22 @@ func TestManyWorkersLeaveNoJobWaiting(t *testing.T) {
 			f.await(f.insert(tree.New(album{})).ID, tree.Completed)
 		}
 	})
+	t.Run("one with other handlers promotes the job", func(t *testing.T) {
+		t.Parallel()
+		f := newFleet(t, 10)
+		reg := engine.NewRegistry()
+		engine.MustWork(reg, worksAlbums)
+		w := f.join(reg, 1)
+		f.eventually(func() bool { return w.CountedWorkers() > fleetSize }, "it has not counted the workers")
+		for i := range 3 {
+			id := f.insert(tree.New(task{i}, tree.Delay(time.Hour))).ID
+			f.await(f.insert(tree.New(album{})).ID, tree.Completed)
+			f.watcher()
+			f.exec(`UPDATE coppice.jobs SET run_at = now() WHERE id = $1`, int64(id))
+			w.ClaimSoon(tree.DefaultQueue)
+			require.Equal(t, i, receive(t, f.started))
+		}
+	})
 	t.Run("a rate limit", func(t *testing.T) {
 		t.Parallel()
 		f := newFleet(t, 1)
@@ -194,16 +210,41 @@ func TestIdleWorkerAmongManySkipsMostChecks(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 1)
 	const beats = 60
-	beatAt := func() time.Time {
-		return one[time.Time](f.fixture, `SELECT beat_at FROM coppice.workers WHERE id = $1`, int64(f.workers[0].ID()))
+	// readsOf returns how often the settings are read during that many heartbeats of w.
+	readsOf := func(w *engine.Worker) int64 {
+		beatAt := func() time.Time {
+			return one[time.Time](f.fixture, `SELECT beat_at FROM coppice.workers WHERE id = $1`, int64(w.ID()))
+		}
+		settings := f.settings.Load()
+		for range beats {
+			before := beatAt()
+			w.HeartbeatSoon()
+			f.eventually(func() bool { return beatAt().After(before) }, "no heartbeat")
+		}
+		return f.settings.Load() - settings
 	}
-	settings := f.settings.Load()
-	for range beats {
-		before := beatAt()
-		f.workers[0].HeartbeatSoon()
-		f.eventually(func() bool { return beatAt().After(before) }, "no heartbeat")
-	}
-	read := f.settings.Load() - settings
+	read := readsOf(f.workers[0])
 	require.GreaterOrEqual(t, read, int64(beats/6-2))
 	require.LessOrEqual(t, read, int64(beats/6+2*fleetSize), "the others may still have been starting")
+
+	t.Run("not without peers", func(t *testing.T) {
+		reg := engine.NewRegistry()
+		engine.MustWork(reg, worksAlbums)
+		w := f.join(reg, 1)
+		f.eventually(func() bool { return w.CountedWorkers() > fleetSize }, "it has not counted the workers")
+		require.GreaterOrEqual(t, readsOf(w), int64(beats-1))
+	})
+	t.Run("not while paused", func(t *testing.T) {
+		w := f.workers[1]
+		f.exec(`UPDATE coppice.queues SET paused_at = now(), paused_by = 'me'`)
+		f.eventually(func() bool { w.HeartbeatSoon(); return w.Paused(tree.DefaultQueue) }, "it does not see the pause")
+		require.GreaterOrEqual(t, readsOf(w), int64(beats-1))
+		f.exec(`UPDATE coppice.queues SET paused_at = NULL, paused_by = NULL`)
+	})
+	t.Run("not after a broken connection", func(t *testing.T) {
+		settings := f.settings.Load()
+		f.exec(`SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = current_database() AND query LIKE 'LISTEN%'`)
+		f.eventually(func() bool { return f.settings.Load() > settings+fleetSize }, "the workers do not listen again")
+		require.GreaterOrEqual(t, readsOf(f.workers[2]), int64(beats-1))
+	})
 }

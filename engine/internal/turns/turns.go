@@ -95,11 +95,11 @@ func (t *Turn) delay() time.Duration {
 }
 
 // Wake records a wake-up from another process, and reports whether the fetcher must claim at once. Otherwise
-// [Turn.NextCheck] includes it.
-func (t *Turn) Wake(now time.Duration) (atOnce bool) {
+// [Turn.NextCheck] includes it. busy says that no slot is free, so that the fetcher could only prefetch.
+func (t *Turn) Wake(now time.Duration, busy bool) (atOnce bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.woken = true
+	t.woken, t.eager = true, t.eager && !busy
 	if t.delay() == 0 {
 		return true
 	}
@@ -183,6 +183,7 @@ func (t *Turn) Begin(now, checkedAt, pollInterval time.Duration, promote bool) b
 type Claim struct {
 	Jobs    int
 	Drained bool          // it took all the jobs that it could; false after a failure
+	Busy    bool          // no slot is free after it
 	Typical bool          // a peer's claim would have found the same jobs
 	NextDue time.Duration // negative if unknown
 }
@@ -203,7 +204,7 @@ func (t *Turn) End(now time.Duration, c Claim) (next Next) {
 	}
 	t.redraw()
 	switch {
-	case !c.Drained || !c.Typical || !t.active():
+	case !c.Drained || c.Busy || !c.Typical || !t.active():
 		next.Wake, t.watching = t.watching, false
 	case c.Jobs == 0 && t.responding && !t.woken && !t.preceded && (t.watching || !t.eager):
 		t.watching, t.unheard = true, rand.Uint64()|1
@@ -211,6 +212,13 @@ func (t *Turn) End(now time.Duration, c Claim) (next Next) {
 	}
 	t.eager = c.Jobs > 0 || t.eager && !t.responding
 	return next
+}
+
+// Active reports whether the fetcher takes turns.
+func (t *Turn) Active() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.active()
 }
 
 // Watching reports whether peers rely on this fetcher, so that it must wake them when it stops.

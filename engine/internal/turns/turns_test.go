@@ -73,7 +73,7 @@ func (c *cluster) deliver(m message) {
 	for _, p := range c.peers {
 		if m.id != 0 {
 			p.Hear(c.now, m.id, m.nextDue)
-		} else if p.Wake(c.now) {
+		} else if p.Wake(c.now, p.free == 0) {
 			p.woken = true
 		}
 	}
@@ -130,7 +130,7 @@ func TestFewPeersDoNotTakeTurns(t *testing.T) {
 	deaf.SetPeers(200, 200)
 	for _, turn := range []*turns.Turn{&minority, &deaf} {
 		require.False(t, turn.Hear(ms, 1, -1))
-		require.True(t, turn.Wake(ms))
+		require.True(t, turn.Wake(ms, false))
 		require.Equal(t, ms+time.Second, turn.NextCheck(ms, time.Second))
 	}
 }
@@ -202,4 +202,24 @@ func TestNoJobWaitsForAPollWhileAPeerIsFree(t *testing.T) {
 		}
 		require.Zero(t, min(free, c.ready), "seed %d", seed)
 	}
+}
+
+// A fetcher that prefetches may drain the queue and have no free slot. Further jobs would wait behind those that it runs.
+func TestBusyFetcherLeavesNewJobsToItsPeers(t *testing.T) {
+	t.Parallel()
+	var turn turns.Turn
+	turn.SetListening(true)
+	turn.SetPeers(10, 10)
+	claim := func(c turns.Claim) turns.Next {
+		turn.Wake(ms, false)
+		turn.Begin(ms, ms, time.Hour, true)
+		c.Drained, c.Typical, c.NextDue = true, true, -1
+		return turn.End(ms, c)
+	}
+	require.NotZero(t, claim(turns.Claim{}).Announce)
+	require.Equal(t, turns.Next{Wake: true}, claim(turns.Claim{Jobs: 1, Busy: true}))
+	require.False(t, turn.Watching())
+	require.True(t, turn.Wake(ms, false), "its job has ended")
+	require.False(t, turn.Wake(ms, true))
+	require.Zero(t, claim(turns.Claim{Busy: true}))
 }
