@@ -35,6 +35,7 @@ type claimer struct {
 	notBefore time.Duration  // the next claim waits until then, after a failure or for a larger batch
 
 	claimedAt  time.Duration // the end of the last claim
+	backlogAt  time.Duration // the end of the first claim since the queue was last drained; 0: none
 	promotedAt time.Duration // the last check for due jobs
 	unparkedAt time.Duration // the last check for unpark requests outside a claim
 

@@ -65,6 +65,25 @@ func TestLongerJobsArePrefetchedOnlyToCoverAClaim(t *testing.T) {
 	}
 }
 
+func TestLongerJobsAreNotPrefetchedBeforeThePeersHaveResponded(t *testing.T) {
+	t.Parallel()
+	c := claimer{fetcher: newFetcher(newTestFetcherSet(WorkerConfig{}), "default", 100)}
+	c.turn.SetListening(true)
+	c.turn.SetPeers(200, 200)
+	updateMean(&c.meanRun, int64(100*time.Millisecond))
+	limitAfter := func(d time.Duration, drained bool) int {
+		c.claimedAt, c.drained = c.claimedAt+d, drained
+		c.timeClaim(3 * time.Millisecond)
+		return c.prefetchLimit()
+	}
+	for range 2 {
+		require.Zero(t, limitAfter(time.Hour, false))
+		require.Zero(t, limitAfter(100*time.Millisecond, false))
+		require.Equal(t, 12, limitAfter(100*time.Millisecond, false))
+		require.Zero(t, limitAfter(time.Millisecond, true))
+	}
+}
+
 // The jobs that make the slots stuck must not cause a claim and a release every second.
 func TestNothingIsPrefetchedAfterARelease(t *testing.T) {
 	t.Parallel()

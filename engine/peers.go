@@ -94,7 +94,7 @@ func (f *fetcher) leavePeers() {
 func (s *fetcherSet) idleAmongPeers() bool {
 	idle, started := true, int64(0)
 	for _, f := range s.byQueue {
-		idle = idle && f.held.Load() == 0 && !f.paused.Load() && f.turn.Active()
+		idle = idle && f.held.Load() == 0 && !f.paused.Load() && f.turn.LongestDelay() > 0
 		started += f.started.Load()
 	}
 	idle = idle && started == s.startedBefore

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"sync/atomic"
 	"time"
 
@@ -53,9 +54,13 @@ func (f *fetcher) lowWater(prefetchLimit int) int { return f.slots + (prefetchLi
 
 // timeClaim records how long a successful claim took. A quicker claim counts at once and a slower one gradually, so that a
 // stall does not make the fetcher prefetch more. Without a backlog, other workers may be idle, and the time counts as 0.
+// Jobs are no backlog until all peers have had their turn.
 func (c *claimer) timeClaim(took time.Duration) {
+	c.backlogAt = cmp.Or(c.backlogAt, c.claimedAt)
 	switch old := time.Duration(c.claimTime.Load()); {
 	case c.drained:
+		took, c.backlogAt = 0, 0
+	case c.claimedAt-c.backlogAt < c.turn.LongestDelay():
 		took = 0
 	case old != 0 && took > old:
 		took = old + (took-old)/16

@@ -214,11 +214,14 @@ func (t *Turn) End(now time.Duration, c Claim) (next Next) {
 	return next
 }
 
-// Active reports whether the fetcher takes turns.
-func (t *Turn) Active() bool {
+// LongestDelay returns the time within which all peers respond, or 0 if the fetcher does not take turns.
+func (t *Turn) LongestDelay() time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.active()
+	if !t.active() {
+		return 0
+	}
+	return t.delayFor(1)
 }
 
 // Watching reports whether peers rely on this fetcher, so that it must wake them when it stops.
