@@ -58,7 +58,7 @@ func (r *Reaper) unlessStandby(run func()) cron.FuncJob {
 
 // sharedPass returns the job for a pass on the default schedule of once a minute. It must be run one call at a time.
 func (r *Reaper) sharedPass(t task, maxDelay time.Duration) cron.FuncJob {
-	var skipped skips
+	skipped := skips(rand.N(maxSkips + 1)) // so that a process that often restarts also gets its turn
 	// Others may retain what this reaper purges, so their idle passes count only if its own last one was idle too.
 	do, hadWork := t.do, false
 	t.do = func(ctx context.Context, drain *DrainOptions) (result, error) {
