@@ -66,7 +66,7 @@ func (c *claimer) pollIn(now time.Duration) time.Duration {
 // wait sleeps for d or until the next nudge.
 func (c *claimer) wait(ctx context.Context, d time.Duration) {
 	if c.pool.prefetched() > 0 {
-		d = min(d, defaultPrefetchTimeout)
+		d = min(d, defaultPrefetchTimeout/10) // expirePrefetched learns of starts only when it looks
 	}
 	c.busySince.Store(0)
 	select {
