@@ -100,8 +100,11 @@ const (
 	// The triggers are off during the load.
 	talliesSQL = `INSERT INTO coppice.dead_tallies (n, queue, kind, reason, fingerprint)
 		SELECT count(*), queue, kind, reason, fingerprint FROM coppice.dead_jobs GROUP BY queue, kind, reason, fingerprint`
-	indexesSQL = `SELECT 'DROP INDEX ' || indexrelid::regclass, replace(pg_get_indexdef(indexrelid), ' ON ONLY ', ' ON ') FROM pg_index
-		WHERE indrelid = ANY ('{coppice.dead_jobs, coppice.history}'::regclass[]) AND NOT indisprimary ORDER BY indexrelid`
+	// The history's indexes are built in sequence, because concurrent builds can choose the same name for a partition's index.
+	indexesSQL = `SELECT string_agg('DROP INDEX ' || indexrelid::regclass, ';'),
+			string_agg(replace(pg_get_indexdef(indexrelid), ' ON ONLY ', ' ON '), ';' ORDER BY indexrelid)
+		FROM pg_index WHERE indrelid = ANY ('{coppice.dead_jobs, coppice.history}'::regclass[]) AND NOT indisprimary
+		GROUP BY CASE WHEN indrelid = 'coppice.history'::regclass THEN indrelid ELSE indexrelid END ORDER BY min(indexrelid)`
 )
 
 // LargeTree returns the root of the tree that has a tenth as many children as the database has rows.
