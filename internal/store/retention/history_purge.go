@@ -129,7 +129,7 @@ func PurgeHistory(ctx context.Context, db *pgdb.DB, pages int) (*PurgeResult, er
 		return out, fmt.Errorf("purge the history: %w", err)
 	}
 	var failed []error
-	if err := db.Batch(ctx, pgdb.AdHoc(), pgdb.Step{SQL: db.SQL(deleteDetachedSQL)}); err != nil {
+	if err := db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.FreePlan}, pgdb.Step{SQL: db.SQL(deleteDetachedSQL)}); err != nil {
 		failed = append(failed, fmt.Errorf("forget detached history partitions: %w", err))
 	}
 	for _, p := range parts {
@@ -152,14 +152,14 @@ func duePartitions(ctx context.Context, db *pgdb.DB) ([]partition, error) {
 		err = row.Scan(&p.name, &p.detached, &p.open, &p.old, &p.unknown)
 		return p, err
 	}
-	return pgdb.QueryAll(ctx, db, pgdb.AdHoc(), scan, duePartitionsSQL, db.QuotedSchema()+".history")
+	return pgdb.QueryAll(ctx, db, pgdb.TxOptions{Plan: pgdb.FreePlan}, scan, duePartitionsSQL, db.QuotedSchema()+".history")
 }
 
 func purgePartition(ctx context.Context, db *pgdb.DB, p partition, pages int, out *PurgeResult) error {
 	if p.unknown {
 		// Naming the partition locks it against a drop: a row for one that another purge has dropped would look like
 		// damage.
-		err := db.Batch(ctx, pgdb.AdHoc(), pgdb.Step{SQL: PartitionSQL(db, `INSERT INTO {s}.history_parts (name)
+		err := db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.FreePlan}, pgdb.Step{SQL: PartitionSQL(db, `INSERT INTO {s}.history_parts (name)
 			SELECT {name} WHERE NOT EXISTS (SELECT FROM {part} WHERE false) ON CONFLICT DO NOTHING`, p.name)})
 		if pgdb.IsUndefinedTable(err) {
 			return nil
