@@ -115,6 +115,7 @@ func TestEffectsCommitOnceWhereverAWorkerIsKilledOrFrozen(t *testing.T) {
 				require.NoError(t, err)
 				victims = append(victims, victim)
 			}
+			endLeases(t, db) // or a claim that the victim had already sent could take the next one's job
 			parents = append(parents, r.ID)
 		}
 	}
