@@ -39,9 +39,9 @@ func parseBlocks(page string) []block {
 // blocksOf returns the blocks of a benchmark run, with links to its plots in folder.
 func blocksOf(s *record.Results, folder string) []block {
 	run := s.Began.UTC().Format("2006-01-02T15:04:05Z")
-	measured := fmt.Sprintf("Measured on %s%s: %s.", date(s), describeCommit(s), describeSize(s))
 	var out []block
 	for _, section := range Sections(s) {
+		measured := fmt.Sprintf("Measured on %s%s: %s.", date(s), describeCommit(s), describeSize(s, section.Workload))
 		for _, c := range section.Charts {
 			text := fmt.Sprintf("![%s](%s)\n\n%s", c.Title, path.Join(folder, c.File()), measured)
 			out = append(out, block{run, section.Workload, c.File(), nil, text})

@@ -42,6 +42,16 @@ func TestAnOldTableStaysUntilANewOneHasAllItsRows(t *testing.T) {
 	require.Contains(t, third, "### 0001-01-01")
 }
 
+func TestEachTableStatesItsOwnRounds(t *testing.T) {
+	t.Parallel()
+	texts := map[string]string{}
+	for _, b := range blocksOf(sample(), "plots") {
+		texts[b.name] = b.text
+	}
+	require.Contains(t, texts["flat"], "medians of 2 rounds.")
+	require.Contains(t, texts["growth"], "one round.")
+}
+
 func TestASummaryRowStaysUntilItsSystemsAreMeasuredAgain(t *testing.T) {
 	t.Parallel()
 	first := Summary("", later(3, map[string]float64{Coppice: 100, "pgboss": 200}), nil)

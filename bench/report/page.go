@@ -92,9 +92,16 @@ func describeCommit(s *record.Results) string {
 	return " at commit " + s.Commit
 }
 
-func describeSize(s *record.Results) string {
-	word := "medians of " + fmt.Sprint(s.Rounds) + " rounds"
-	if s.Rounds == 1 {
+// describeSize counts the workload's own rounds, because slow workloads run only in the first.
+func describeSize(s *record.Results, workload string) string {
+	rounds := 1
+	for _, r := range s.Runs {
+		if slices.ContainsFunc(s.Cases, func(c record.Case) bool { return c.Name == r.Case && c.Workload == workload }) {
+			rounds = max(rounds, r.Round)
+		}
+	}
+	word := "medians of " + fmt.Sprint(rounds) + " rounds"
+	if rounds == 1 {
 		word = "one round"
 	}
 	if s.Size == "short" {
