@@ -54,8 +54,8 @@ func blocksOf(s *record.Results, folder string) []block {
 			out = append(out, block{run, section.Workload, t.name, t.keys, text})
 		}
 	}
-	text := fmt.Sprintf("### %s%s\n\n%s\n\n%s%s\n%s", date(s), describeCommit(s),
-		describeMachine(s.Machine), describeCalibration(s), peersTable(s).Markdown(), settingsTable(s).Markdown())
+	text := fmt.Sprintf("### %s%s\n\n- %s\n- %s\n- %s\n\n%s", date(s), describeCommit(s),
+		describeMachine(s.Machine), describeCalibration(s), describeSettings(s), peersTable(s).Markdown())
 	return append(out, block{run, runsSection, run, nil, strings.TrimSpace(text)})
 }
 

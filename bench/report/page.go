@@ -129,7 +129,7 @@ func describeMachine(m record.Machine) string {
 func describeCalibration(s *record.Results) string {
 	processor := summarize(s.Runs, func(r record.Run) float64 { return r.Calibration.CPU })
 	disk := summarize(s.Runs, func(r record.Run) float64 { return r.Calibration.Fsync })
-	return fmt.Sprintf("Right before each run a fixed computation took %s ms, and a write to the disk %s ms.\n\n",
+	return fmt.Sprintf("Right before each run a fixed computation took %s ms, and a write to the disk %s ms.",
 		withSpread(processor), withSpread(disk))
 }
 
@@ -145,10 +145,10 @@ func peersTable(s *record.Results) Table {
 	return t
 }
 
-func settingsTable(s *record.Results) Table {
-	t := Table{Title: "Settings", Header: []string{"setting", "value"}, Texts: 2}
+func describeSettings(s *record.Results) string {
+	var list []string
 	for _, name := range slices.Sorted(maps.Keys(s.Settings)) {
-		t.Rows = append(t.Rows, []string{name, s.Settings[name]})
+		list = append(list, name+" = "+cmp.Or(s.Settings[name], `""`))
 	}
-	return t
+	return "Settings: " + strings.Join(list, "; ") + "."
 }
