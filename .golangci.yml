@@ -196,6 +196,7 @@ linters:
             - github.com/coppicehq/coppice/internal/store/queues
             - github.com/coppicehq/coppice/internal/store/settle
             - github.com/coppicehq/coppice/internal/store/control
+            - github.com/coppicehq/coppice/internal/store/signals
           deny: *layers
         store-browse:
           files: ["**/internal/store/browse/*.go", "!$test"]

@@ -54,7 +54,8 @@ func (l *Letters) Run(ctx context.Context, id BulkID, progress func(Bulk)) (*Bul
 }
 
 // Wait is like [Letters.Run], but for a retry it then waits until the [BulkOutcomes] are final. It returns earlier if every
-// restored job that is still live is held or stalled, because those need an operator. progress is also called after each count.
+// restored job that is still live is held, stalled or awaiting a signal, because those need a person.
+// progress is also called after each count.
 func (l *Letters) Wait(ctx context.Context, id BulkID, progress func(Bulk)) (*Bulk, error) {
 	return deadletter.WaitOutcomes(ctx, l.db, id, progress)
 }

@@ -72,6 +72,7 @@ type FieldChange = deadletter.FieldChange
 
 // ErrBadPatch is wrapped by the error returned for an [Edit] whose Patch or Fields do not fit a job's args. A redacted
 // store also returns it for any patch to the args of a hidden queue.
+// It is also returned for any change to the args of a pipeline's run that has started a stage.
 var ErrBadPatch = deadletter.ErrBadPatch
 
 // ErrEncrypted is wrapped by the error returned for an [Edit] of the args or a step result of an encrypted job, unless the

@@ -35,6 +35,9 @@ const (
 	RefusedResultsGone RefusedBecause = deadletter.RefusedResultsGone
 	// RefusedHalfDone means that the parent cannot be reopened because it completed with a once-only step in flight.
 	RefusedHalfDone RefusedBecause = deadletter.RefusedHalfDone
+	// RefusedResultUsed means that reopening would change a result that an ancestor has passed on to a later round, or after
+	// which it has received a signal, such as an approval. The entry can be detached.
+	RefusedResultUsed RefusedBecause = deadletter.RefusedResultUsed
 	// RefusedClosing means that an ancestor is terminating: it is being cancelled or stopped. Try again afterwards.
 	RefusedClosing RefusedBecause = deadletter.RefusedClosing
 	// RefusedBusy means that the parent is running a once-only step. Try again afterwards.

@@ -27,6 +27,8 @@ type Delivery = store.Delivery
 //	Actor  string             // the sender; of a repeated signal, the first one
 //	SentAt time.Time          // likewise, by the database's clock
 //	Woken  []string           // queues in which jobs became ready
+//
+// Its field Corrected (bool) is set if a delivered signal replaced a payload that the step's parent had failed on.
 type SignalReceipt = store.SignalReceipt
 
 // SendSignal sends a signal to a step that waits for it ([tree.WaitFor]), given the id of the step, of an ancestor or of

@@ -36,6 +36,8 @@ const (
 //	Actor  string    // the sender; of a repeated signal, the first one
 //	SentAt time.Time // likewise, by the database's clock
 //	Woken  []string  // queues in which jobs became ready
+//
+// Its field Corrected (bool) is set if a delivered signal replaced a payload that the step's parent had failed on.
 type SignalReceipt = signals.Receipt
 
 // The error of a signal that changed nothing wraps one of these, or [ErrNotFound].

@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/engine/internal/bridge"
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/settle"
@@ -61,9 +62,6 @@ const (
 	calledJob    tree.ID       = 1
 	calledWorker tree.WorkerID = 1
 )
-
-// errNoDatabase is the error of anything that a handler cannot do under [Call].
-var errNoDatabase = errors.New("enginetest.Call has no database; test this with enginetest.New")
 
 // Call runs one attempt of a job without a database, and returns what a worker would make of it. The job's args go
 // through JSON, and its options and those of its handler apply.
@@ -118,7 +116,7 @@ func unconnectedPool() (*pgxpool.Pool, error) {
 	if err != nil {
 		return nil, err
 	}
-	config.BeforeConnect = func(context.Context, *pgx.ConnConfig) error { return errNoDatabase }
+	config.BeforeConnect = func(context.Context, *pgx.ConnConfig) error { return bridge.ErrNoDatabase }
 	return pgxpool.NewWithConfig(context.Background(), config)
 }
 

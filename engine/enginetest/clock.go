@@ -27,7 +27,7 @@ func movedColumns() map[string][]string {
 		"limits":           {"refilled_at", "retry_at"},
 		"bulks":            bulk,
 		"job_bulks":        bulk,
-		"bulk_outcomes":    {"created_before", "due_at", "changed_at", "counted_at"},
+		"bulk_outcomes":    {"created_before", "due_at", "changed_at", "counted_at", "awaiting_at"},
 		"audit":            {"at"},
 		"passes":           {"started_at", "ended_at"},
 		"api_tokens":       {"created_at", "expires_at", "revoked_at"},

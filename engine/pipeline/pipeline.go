@@ -80,11 +80,11 @@ type Signal[In, Payload any] struct {
 
 // Await adds a stage that waits for the signal with the stage's name, such as an approval. It is a [tree.WaitFor] step,
 // and takes its options, including [tree.Prompt]. A rejection or the timeout, which is none if zero, makes it a dead
-// letter, and a retry waits again.
+// letter, and a retry waits again. If the payload does not decode, the run dies: send the signal again, and retry the run.
 func Await[Payload any, A tree.Args, In any](
 	p *Pipeline[A, In], name string, timeout time.Duration, options ...tree.Option,
 ) *Pipeline[A, Signal[In, Payload]] {
-	return &Pipeline[A, Signal[In, Payload]]{with(p.stages, stage{name: name, form: await, timeout: timeout}, options)}
+	return &Pipeline[A, Signal[In, Payload]]{with(p.stages, stage{name: name, form: await, timeout: timeout, check: decodes[Payload]}, options)}
 }
 
 // Node describes a run of the pipeline, which can be inserted, scheduled or made the child of another job. The options

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/engine/internal/bridge"
 	"github.com/coppicehq/coppice/internal/payload"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -21,6 +22,7 @@ type run struct {
 	defaults
 	args   json.RawMessage
 	cipher payload.Cipher
+	job    *engine.JobInfo // the pipeline's
 }
 
 // checkpoint is the checkpoint of a pipeline's job.
@@ -34,7 +36,7 @@ func newRun[A tree.Args](v *version, job *engine.Job[A]) (run, error) {
 	if err != nil {
 		return run{}, engine.Fatal(fmt.Errorf("the pipeline's args do not encode: %w", cipher.Redact(err)))
 	}
-	return run{version: v, args: args, cipher: cipher, defaults: defaults{job.Queue, job.Priority}}, nil
+	return run{version: v, args: args, cipher: cipher, job: job.JobInfo, defaults: defaults{job.Queue, job.Priority}}, nil
 }
 
 // begin is the Work handler of a pipeline's job.
@@ -46,7 +48,7 @@ func begin[A tree.Args](ctx context.Context, v *version, job *engine.Job[A]) err
 	if err := job.SetProgress(ctx, 0, checkpoint{v.layout}); err != nil {
 		return err
 	}
-	return r.start(0, nil)
+	return r.start(ctx, 0, nil)
 }
 
 // advance is the Finalize handler of a pipeline's job. It starts the next stage, or returns the output of the last.
@@ -82,7 +84,7 @@ func advance[A tree.Args](ctx context.Context, known versions, job *engine.Job[A
 	if err := job.SetProgress(ctx, float64(done)/float64(len(v.rounds)), nil); err != nil {
 		return nil, err
 	}
-	return nil, r.start(done, out)
+	return nil, r.start(ctx, done, out)
 }
 
 // output returns the output of a round, numbered from 1, or nil if it has none.
@@ -93,8 +95,12 @@ func (v *version) output(ctx context.Context, kids *engine.Children, round int) 
 		}
 		out = result.Value
 	}
-	if v.stages[v.rounds[round-1]].form != await {
+	s := v.stages[v.rounds[round-1]]
+	if s.form != await {
 		return out, nil
+	}
+	if err := s.check(ctx, kids.InRound(round), s.name); err != nil {
+		return nil, err
 	}
 	signal := Signal[json.RawMessage, json.RawMessage]{Payload: out}
 	if round > 1 {
@@ -106,13 +112,21 @@ func (v *version) output(ctx context.Context, kids *engine.Children, round int) 
 }
 
 // start returns the fan-out of the round that follows done others.
-func (r run) start(done int, input json.RawMessage) error {
+func (r run) start(ctx context.Context, done int, input json.RawMessage) error {
 	i := r.rounds[done]
 	key := tree.Key(r.stages[i].name)
 	if r.stages[i].form != merge {
 		return engine.FanOut(r.node(i, stageArgs{Input: input}).With(key))
 	}
-	parent := r.node(i, stageArgs{}, deadPolicy(r.stages[i-1].options)).With(key).Add()
+	own, err := r.job.Client().Store().Job(ctx, r.job.ID)
+	if err != nil && !errors.Is(err, bridge.ErrNoDatabase) {
+		return err
+	}
+	policy := tree.Wait
+	if err == nil && own.OnDead == tree.Fail { // the run learns of a dead item only from its merge
+		policy = tree.Fail
+	}
+	parent := r.node(i, stageArgs{}, tree.OnDead(policy), deadPolicy(r.stages[i-1].options)).With(key).Add()
 	if r.streamed(i) {
 		return engine.FanOut(parent.With(tree.Open(0)).Add(r.node(i-2, stageArgs{Input: input, Items: &r.defaults})))
 	}

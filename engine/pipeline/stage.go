@@ -30,9 +30,10 @@ type stage struct {
 	name    string
 	form    form
 	options []tree.Option
-	timeout time.Duration                                    // of an Await
-	run     runFunc                                          // nil for an Await
-	split   func(json.RawMessage) ([]json.RawMessage, error) // of an Each: turns its input into items
+	timeout time.Duration                                         // of an Await
+	run     runFunc                                               // nil for an Await
+	split   func(json.RawMessage) ([]json.RawMessage, error)      // of an Each: turns its input into items
+	check   func(context.Context, *engine.Children, string) error // of an Await: checks the payload of the named signal
 }
 
 // runFunc runs a stage's handler and returns its output.
@@ -202,6 +203,19 @@ func abandon(ctx context.Context, job *engine.JobInfo, failed error) error {
 		return fmt.Errorf("cancel the items and their merge: %w", err)
 	}
 	return failed
+}
+
+// decodes checks the payload of a signal while a new one can still replace it: before the next stage gets a copy.
+func decodes[Payload any](ctx context.Context, step *engine.Children, name string) error {
+	for result, err := range engine.Results[Payload](ctx, step) {
+		switch {
+		case err != nil && result.ID != 0 && !errors.Is(err, engine.ErrDecrypt):
+			return engine.Fatal(fmt.Errorf("%w; send the signal %q again with another payload, then retry this job", err, name))
+		case err != nil:
+			return err
+		}
+	}
+	return nil
 }
 
 // split returns the items of a list. It decodes them as their type first, since not every slice encodes as an array.

@@ -29,7 +29,7 @@ On a terminal, the command draws a progress bar. Otherwise it prints a line peri
 and reports the tree, the transaction and how to end it.
 
 For a retry, the last line counts the restored jobs by outcome. It is provisional while any is live.
---wait waits until all have ended, or the rest are held or stalled.
+--wait waits until all have ended, or the rest are held, stalled or awaiting a signal.
 
 Ctrl-C stops watching; any reaper continues the operation. The exit code is 0 if the operation is
 done, and 1 if it stopped, was cancelled, or had all its entries refused. With --wait, it is also 1
@@ -121,7 +121,10 @@ func (a *App) writeEndedBulk(ctx context.Context, st *store.Store, b *store.Bulk
 	if o != nil && o.Stalled > 0 {
 		a.hint(`stalled finalizers wait for their dead children; see "coppice tree list --stalled"`)
 	}
-	if !wait && (o == nil || o.Live > o.Held+o.Stalled) {
+	if o != nil && o.Awaiting > 0 {
+		a.hint(`to answer the signals, see "coppice signal list"`)
+	}
+	if !wait && (o == nil || o.Live > o.Held+o.Stalled+o.Awaiting) {
 		a.hint("for the final outcomes, run: coppice bulk watch %d --wait", b.ID)
 	}
 	return bulkExitError(b, wait)

@@ -70,7 +70,8 @@ func (a *App) refusalLines(s view.RefusalSummary) []string {
 	switch {
 	case counts[store.RefusedOrphan] > 0:
 		lines = append(lines, "hint: use --reopen to restore completed ancestors too, or --detach to make each orphan a root")
-	case counts[store.RefusedCancelled]+counts[store.RefusedGone]+counts[store.RefusedResultsGone]+counts[store.RefusedHalfDone] > 0:
+	case counts[store.RefusedCancelled]+counts[store.RefusedGone]+counts[store.RefusedResultsGone]+counts[store.RefusedHalfDone]+
+		counts[store.RefusedResultUsed] > 0:
 		lines = append(lines, "hint: use --detach to make each orphan a root")
 	}
 	return lines

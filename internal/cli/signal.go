@@ -166,6 +166,10 @@ func describeSignal(r store.SignalReceipt, reject, planned bool) string {
 	switch {
 	case r.Status == store.SignalRepeated:
 		return fmt.Sprintf("%s was already sent by %s at %s; nothing changed", what, human.OneLine(r.Actor, 200), human.Time(&r.SentAt))
+	case r.Corrected && planned:
+		return fmt.Sprintf("%s would replace the payload of job %d, whose parent has failed", what, r.JobID)
+	case r.Corrected:
+		return fmt.Sprintf("%s replaced the payload of job %d; if its parent is a dead letter, retry it", what, r.JobID)
 	case r.Status == store.SignalKept && planned:
 		return fmt.Sprintf("%s would be kept by job %d until its step exists", what, r.JobID)
 	case r.Status == store.SignalKept:

@@ -36,11 +36,13 @@ type SentSignal struct {
 	Actor    string             `json:"actor"`            // of a repeated signal, its first sender
 	SentAt   time.Time          `json:"sent_at,omitzero"` // likewise; absent if a dry run would send it
 	DryRun   bool               `json:"dry_run"`
+
+	Corrected bool `json:"corrected,omitempty"` // it replaced a payload that the step's parent had failed on
 }
 
 // NewSentSignal returns the view of a signal's receipt.
 func NewSentSignal(r store.SignalReceipt, rejected, dryRun bool) SentSignal {
-	return SentSignal{r.Status, r.Name, rejected, r.JobID, r.RootID, r.Actor, r.SentAt, dryRun}
+	return SentSignal{r.Status, r.Name, rejected, r.JobID, r.RootID, r.Actor, r.SentAt, dryRun, r.Corrected}
 }
 
 // SignalOf returns the name and prompt of a job that is a step for a signal. They are empty if its queue is hidden.

@@ -2,6 +2,7 @@ package bridge
 
 import (
 	"context"
+	"errors"
 
 	"github.com/coppicehq/coppice/internal/store/attempt"
 	"github.com/coppicehq/coppice/internal/store/enqueue"
@@ -9,6 +10,9 @@ import (
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
+
+// ErrNoDatabase is the error of anything that a handler cannot do under enginetest.Call.
+var ErrNoDatabase = errors.New("enginetest.Call has no database; test this with enginetest.New")
 
 // Store is what an attempt reads and writes under its claim.
 type Store interface {

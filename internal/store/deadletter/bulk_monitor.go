@@ -159,7 +159,7 @@ func evaluateCanary(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow) (ti
 	if err != nil {
 		return 0, err
 	}
-	hold, err := describeCanaryHold(ctx, db, pgdb.PgxTx(tx), b)
+	waitsFor, err := describeCanaryWait(ctx, db, pgdb.PgxTx(tx), b)
 	if err != nil {
 		return 0, err
 	}
@@ -176,11 +176,11 @@ func evaluateCanary(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow) (ti
 	case remaining <= 0:
 		b.Why = fmt.Sprintf("canary timed out after %v: %d of %d trees succeeded (%d required); %d unfinished, including %d",
 			b.Canary.Within, len(succeeded), len(trees), need, len(trees)-len(succeeded)-len(failed), oneLive)
-		if hold != "" {
-			b.Why += "; " + hold
+		if waitsFor != "" {
+			b.Why += "; " + waitsFor
 		}
 	default:
-		b.Why = hold
+		b.Why = waitsFor
 		return min(remaining, bulkCanaryWait), nil
 	}
 	b.State = BulkStopped

@@ -49,8 +49,8 @@ func RunBulk(ctx context.Context, db *pgdb.DB, id BulkID, progress func(Bulk)) (
 	}
 }
 
-// WaitOutcomes runs a bulk operation, and then counts its outcomes until they are final or all live jobs are held or
-// stalled. It calls progress, if not nil, after each step and count.
+// WaitOutcomes runs a bulk operation, and then counts its outcomes until they are final or all live jobs are held,
+// stalled or awaiting a signal. It calls progress, if not nil, after each step and count.
 func WaitOutcomes(ctx context.Context, db *pgdb.DB, id BulkID, progress func(Bulk)) (*Bulk, error) {
 	if _, err := RunBulk(ctx, db, id, progress); err != nil {
 		return nil, err
@@ -63,7 +63,7 @@ func WaitOutcomes(ctx context.Context, db *pgdb.DB, id BulkID, progress func(Bul
 		if progress != nil {
 			progress(*b)
 		}
-		if o := b.Outcomes; o == nil || o.Live == o.Held+o.Stalled {
+		if o := b.Outcomes; o == nil || o.Live == o.Held+o.Stalled+o.Awaiting {
 			return b, nil
 		}
 		now, err := Now(ctx, db)

@@ -12,7 +12,7 @@
 //   - restore_entries.go looks up the entries and applies the restore limit.
 //   - restore_join.go adds entries of later batches that must be restored with these.
 //   - restore_readset.go finds the parents to lock, locks them and reads them again.
-//   - restore_decide.go and restore_interrupted.go accept or refuse each entry.
+//   - restore_decide.go, restore_interrupted.go and restore_used.go accept or refuse each entry.
 //   - restore_superseded.go cancels superseded dead letters, and restore_release.go lifts holds.
 //   - restore_orphans.go detaches orphans or reopens their ancestors.
 //   - restore_move.go moves the rows to jobs. restore_singles.go is its fast path for trees of one job.
@@ -30,7 +30,7 @@
 //   - bulk_jobs_step.go does the work of an operation on live jobs, which bulk_jobs.go starts, with package control.
 //
 // bulk_outcomes.go counts what became of restored jobs, and bulk_run.go has the loops for callers that wait. With
-// bulk_ahead.go, they restore single jobs on two connections.
+// bulk_ahead.go, they restore single jobs on two connections. bulk_signals.go names the signals that restored jobs wait for.
 //
 // # Other files
 //

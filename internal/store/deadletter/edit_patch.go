@@ -96,17 +96,18 @@ type editable struct {
 	priority, maxAttempts int
 	steps                 string // in flight
 	hidden                bool   // its args must not reach the caller
+	begunRun              bool   // it is a pipeline's run, and stages have copies of its args
 }
 
 // readEditable reads jobs in array order, using the table's primary key.
 func readEditable(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, table, lock string, ids []int64) (jobs []editable, err error) {
-	text := `SELECT j.id, j.kind, j.args::text, coalesce(array_to_json(j.tags), '[]')::text, j.priority, j.max_attempts,
-			coalesce(j.effect, ''), (` + jobsql.RedactJSON(`'0'::json`, "j.queue") + `)::text <> '0'
-		FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (SELECT * FROM {s}.` + table + ` j WHERE j.id = u.id OFFSET 0` + lock + `) j`
+	text := `SELECT p.id, p.kind, p.args::text, coalesce(array_to_json(p.tags), '[]')::text, p.priority, p.max_attempts,
+			coalesce(p.effect, ''), (` + jobsql.RedactJSON(`'0'::json`, "p.queue") + `)::text <> '0', ` + jobsql.IsBegunRun + `
+		FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (SELECT * FROM {s}.` + table + ` p WHERE p.id = u.id OFFSET 0` + lock + `) p`
 	err = pgdb.QueryTx(ctx, tx, db.SQL(text), []any{ids}, pgdb.EachRow(func(row pgdb.RowScanner) error {
 		var j editable
 		var tags []byte
-		if err := row.Scan(&j.id, &j.kind, &j.args, &tags, &j.priority, &j.maxAttempts, &j.steps, &j.hidden); err != nil {
+		if err := row.Scan(&j.id, &j.kind, &j.args, &tags, &j.priority, &j.maxAttempts, &j.steps, &j.hidden, &j.begunRun); err != nil {
 			return err
 		}
 		err := json.Unmarshal(tags, &j.tags)
@@ -116,8 +117,17 @@ func readEditable(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, table, lock stri
 	return jobs, err
 }
 
-// resolve returns the edit with its patch and fields applied to the job's args, or to its own new args.
+// resolve returns the edit with the args that the job is to have, if it may have them.
 func (e DeadEdit) resolve(c payload.Cipher, job editable) (DeadEdit, error) {
+	e, err := e.patched(c, job)
+	if err == nil && job.begunRun && len((&DeadEdit{Args: e.Args}).diff(job).Changes) > 0 {
+		err = fmt.Errorf("%w: stages of this pipeline run already have the old ones; insert a new run instead", ErrBadPatch)
+	}
+	return e, err
+}
+
+// patched returns the edit with its patch and fields applied to the job's args, or to its own new args.
+func (e DeadEdit) patched(c payload.Cipher, job editable) (DeadEdit, error) {
 	ops, err := e.patchOps()
 	if err == nil {
 		err = e.checkEncrypted(c, job, len(ops) > 0)

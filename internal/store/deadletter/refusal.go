@@ -28,6 +28,9 @@ const (
 	// RefusedHalfDone means that the parent cannot be reopened because it completed with a once-only step in flight.
 	// The entry can be detached.
 	RefusedHalfDone RefusedBecause = "half_done"
+	// RefusedResultUsed means that reopening would change a result that an ancestor has passed on to a later round, or after
+	// which it has received a signal, such as an approval. The entry can be detached.
+	RefusedResultUsed RefusedBecause = "result_used"
 	// RefusedClosing means that an ancestor is being cancelled or stopped. Try again after it has ended.
 	RefusedClosing RefusedBecause = "closing"
 	// RefusedBusy means that the parent is running a once-only step. Try again after the step.
@@ -53,7 +56,7 @@ const (
 
 // orphaned reports whether the reason is that an ancestor has ended.
 func (b RefusedBecause) orphaned() bool {
-	return slices.Contains([]RefusedBecause{RefusedOrphan, RefusedCancelled, RefusedGone, RefusedResultsGone, RefusedHalfDone}, b)
+	return slices.Contains([]RefusedBecause{RefusedOrphan, RefusedCancelled, RefusedGone, RefusedResultsGone, RefusedHalfDone, RefusedResultUsed}, b)
 }
 
 // Refusal describes an entry that was refused.
@@ -95,6 +98,9 @@ func (r Refusal) String() string {
 	case RefusedHalfDone:
 		why = fmt.Sprintf("is an orphan, and its ancestor %d cannot be reopened: "+
 			"it completed in the middle of a step that must not be repeated"+detachOnly, r.Ancestor)
+	case RefusedResultUsed:
+		why = fmt.Sprintf("is an orphan, and cannot be reopened: a later round or a signal of its ancestor %d "+
+			"relies on the result without it"+detachOnly, r.Ancestor)
 	case RefusedLiveChildren:
 		why = "has live children; cancel them first, or wait for them"
 	case RefusedSuperseded:

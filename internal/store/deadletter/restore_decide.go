@@ -99,7 +99,7 @@ func (rs *readSet) decide(e entrySet, roots []int64, o RestoreOptions) error {
 type pathEnd struct {
 	reason   RefusedBecause // why ancestor cannot regain children
 	ancestor int64
-	ended    bool // ancestor is neither live nor dead
+	ended    bool // an ended job on the way cannot be reopened
 	changed  bool // an ancestor on the way is not locked
 }
 
@@ -120,6 +120,8 @@ func (rs *readSet) pathEnds(o RestoreOptions) func(int64) pathEnd {
 		switch {
 		case parent == 0:
 			return 0, pathEnd{}
+		case rs.used[id] && (ended == nil || ended.refusal(o) == ""):
+			return 0, pathEnd{reason: RefusedResultUsed, ancestor: parent, ended: true}
 		case dead && rs.lockedDead[parent]:
 			return parent, pathEnd{}
 		case dead, live == nil && ended == nil: // it died, or was live or dead a moment ago

@@ -197,6 +197,24 @@ func reopen(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, o Restore
 	return updateReopenedParents(ctx, db, tx, rs, ids, out)
 }
 
+// limitReopenedSQL makes reopened jobs part of a limit that their tree got after they completed, at its top level. It uses
+// jobs_pkey and dead_jobs_pkey; the jobs were inserted by this transaction.
+const limitReopenedSQL = `UPDATE {s}.jobs j
+	SET tree_limit = r.tree_limit, tree_level = 0, limit_key = coalesce(j.limit_key, '` + jobsql.TreeOnlyKey + `')
+	FROM unnest($1::bigint[], $2::bigint[]) AS u(id, root) CROSS JOIN LATERAL (
+		SELECT tree_limit FROM {s}.jobs WHERE id = u.root UNION ALL SELECT tree_limit FROM {s}.dead_jobs WHERE id = u.root LIMIT 1) r
+	WHERE j.id = ANY (ARRAY[u.id]) AND j.tree_limit IS NULL AND r.tree_limit IS NOT NULL`
+
+// limitReopened must follow the move of the dead letters. Whoever sets a limit later then waits for those, and so finds the
+// reopened jobs too.
+func limitReopened(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet) error {
+	ids := pgdb.SortedKeys(rs.reopened)
+	if len(ids) == 0 {
+		return nil
+	}
+	return db.ExecTx(ctx, tx, limitReopenedSQL, ids, pgdb.Column(ids, func(id int64) int64 { return rs.live[id].root }))
+}
+
 // reopenResults gives reopened finalizers the results of their children that remain completed.
 func reopenResults(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, ids []int64) error {
 	roots := make([]int64, len(ids))

@@ -24,6 +24,8 @@ type readSet struct {
 	lockedDead map[int64]bool      // dead parents that are locked
 	ended      map[int64]*endedJob // ended ancestors, from the history
 
+	used map[int64]bool // with Reopen, the ended ancestors and orphans whose outcome must stay
+
 	// The results of decide.
 
 	chosen     []int64         // trees to restore, in entry order; a detached orphan is its own tree
@@ -158,7 +160,10 @@ func loadReadSet(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, e entrySet, roots
 		}
 		rs.liveToLock = pgdb.Union(rs.liveToLock, held)
 	}
-	return rs, lockAndReread(ctx, db, tx, rs, e, roots, lock)
+	if err := lockAndReread(ctx, db, tx, rs, e, roots, lock); err != nil || !o.Reopen {
+		return rs, err
+	}
+	return rs, readUsed(ctx, db, tx, rs)
 }
 
 // findReadSet reads trees without locks to find the entries' ancestors, the state of those that are neither live nor

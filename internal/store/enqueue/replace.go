@@ -66,7 +66,8 @@ func lockReplaced(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan,
 // replaceSQL overwrites the already locked holders of dedup keys with new specs, using jobs_pkey, and resets their
 // attempts and progress. It writes unpark requests for their former groups and limits in their new queue, which is the
 // one that gets woken. The parameters are those of insertText, with the holders' ids.
-const replaceSQL = `WITH held AS MATERIALIZED (
+// A child keeps its tree's limit, and its subject and origin unless the spec has its own.
+var replaceSQL = `WITH held AS MATERIALIZED (
 	SELECT j.id, u.queue, j.group_key, j.limit_key, j.root_id, j.tree_limit
 	FROM unnest($23::bigint[], $5::text[]) AS u(id, queue) CROSS JOIN LATERAL (SELECT * FROM {s}.jobs j WHERE j.id = u.id LIMIT 1) j
 ), replaced AS (
@@ -75,10 +76,17 @@ const replaceSQL = `WITH held AS MATERIALIZED (
 		run_at = greatest(n.due_at, statement_timestamp() + n.delay_ms * interval '1 millisecond', now()),
 		kind = n.kind, args = n.args::json, queue = n.queue, priority = n.priority, max_attempts = n.max_attempts,
 		timeout_ms = n.timeout_ms, max_age_ms = n.max_age_ms, backoff_base_ms = n.backoff_base_ms, backoff_cap_ms = n.backoff_cap_ms,
-		backoff_factor = n.backoff_factor, backoff_jitter = n.backoff_jitter, tags = n.tags::text[], meta = n.meta::json,
+		backoff_factor = n.backoff_factor, backoff_jitter = n.backoff_jitter, tags = n.tags::text[],
+		meta = CASE WHEN j.parent_id IS NULL OR ` + jobsql.Subject("j.meta") + ` || ` + jobsql.Origin("j.meta") + ` = '' THEN n.meta::json
+			ELSE (jsonb_strip_nulls(jsonb_build_object('` + tree.MetaSubject + `', j.meta -> '` + tree.MetaSubject + `',
+				'` + tree.MetaOrigin + `', j.meta -> '` + tree.MetaOrigin + `')) || coalesce(n.meta::jsonb, '{}'))::json END,
 		keep_ms = n.keep_ms, on_dead = n.on_dead, on_lost = n.on_lost, tolerate_count = n.tolerate_count,
-		tolerate_ratio = n.tolerate_ratio, group_key = n.group_key, limit_key = n.limit_key,
-		tree_limit = n.tree_limit, tree_level = n.tree_level,
+		tolerate_ratio = n.tolerate_ratio, group_key = n.group_key,
+		limit_key = CASE WHEN j.parent_id IS NULL THEN n.limit_key
+			WHEN j.tree_limit IS NULL THEN nullif(n.limit_key, '` + jobsql.TreeOnlyKey + `')
+			ELSE coalesce(n.limit_key, '` + jobsql.TreeOnlyKey + `') END,
+		tree_limit = CASE WHEN j.parent_id IS NULL THEN n.tree_limit ELSE j.tree_limit END,
+		tree_level = CASE WHEN j.parent_id IS NULL THEN n.tree_level ELSE j.tree_level END,
 		deadline_at = statement_timestamp() + n.deadline_ms * interval '1 millisecond',
 		claim_seq = j.claim_seq + 1, attempt = 0, lost = 0, snoozes = 0, restores = 0, age_from = statement_timestamp(), parked = false,
 		progress = NULL, checkpoint = NULL, steps = NULL, circuit = NULL

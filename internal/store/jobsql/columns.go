@@ -16,6 +16,9 @@ const JobColumns = `id, root_id, parent_id, claim_seq, run_at, created_at, start
 	hold_below, queue, kind, on_dead, on_lost, closing, closing_by, closing_why, child_key, group_key, limit_key, effect, tags, meta,
 	tree_limit, tree_level, checkpoint, round_checkpoint, steps, args`
 
+// EndedColumns are the values of JobColumns that a job takes to the history.
+var EndedColumns = strings.Replace(JobColumns, " meta,", "\n\t"+EndedMeta+",", 1)
+
 func jobColumnNames() []string {
 	return strings.FieldsFunc(JobColumns, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
@@ -20,7 +21,7 @@ const (
 	metaPrompt = "coppice.prompt"
 	metaExpect = "coppice.expect"
 	// EarlyPrefix, followed by a name, is the key of a signal that the job keeps for a later step.
-	EarlyPrefix = "coppice.early."
+	EarlyPrefix = jobsql.EarlyPrefix
 )
 
 const (
@@ -132,8 +133,10 @@ func (s session) resolve(ctx context.Context, to tree.ID, m message) (r Receipt,
 	var ancestors string
 	earlier := pgdb.ScanTxRow(&r.JobID, &r.Actor, &r.SentAt, &rejected, &early, &ancestors)
 	err = s.query(ctx, earlierSQL, earlier, int64(to), int64(addressed.root), m.Name)
+	var above []tree.ID
+	_ = json.Unmarshal([]byte(ancestors), &above) // the parent first; empty if there is no recipient
 	expecting := only(found, func(j *job) bool { return slices.Contains(j.expected(), m.Name) })
-	switch others := besides(expecting, to, r.JobID, ancestors); {
+	switch others := besides(expecting, to, r.JobID, above); {
 	case err != nil:
 		return r, target, err
 	case early && slices.ContainsFunc(found, func(j job) bool { return j.id == r.JobID && j.meta[EarlyPrefix+m.Name] == "" }):
@@ -147,7 +150,14 @@ func (s session) resolve(ctx context.Context, to tree.ID, m message) (r Receipt,
 		return r, target, fmt.Errorf("%w: %s has already sent %q", ErrRefused, r.Actor, m.Name)
 	case r.JobID != 0:
 		r.Status = Repeated
-		return r, target, nil
+		if early || len(above) == 0 {
+			return r, target, nil
+		}
+		target = job{id: r.JobID, root: r.RootID, parent: above[0]}
+		if r.Corrected, err = s.corrects(ctx, target, m); r.Corrected {
+			r.Status, r.Actor, r.SentAt = Delivered, m.Actor, time.Time{}
+		}
+		return r, target, err
 	}
 	if len(expecting) == 0 {
 		return r, target, s.unknown(ctx, addressed, m.Name)
@@ -162,12 +172,10 @@ func (s session) resolve(ctx context.Context, to tree.ID, m message) (r Receipt,
 
 // besides returns the jobs that expect a signal, other than its recipient and the recipient's ancestors. There are none if
 // the addressed job expects it, since that keeps it for all its descendants.
-func besides(expecting []job, addressed, recipient tree.ID, ancestors string) []job {
+func besides(expecting []job, addressed, recipient tree.ID, above []tree.ID) []job {
 	if len(expecting) == 0 || expecting[0].id == addressed {
 		return nil
 	}
-	var above []tree.ID
-	_ = json.Unmarshal([]byte(ancestors), &above) // empty if there is no recipient
 	return only(expecting, func(j *job) bool { return j.id != recipient && !slices.Contains(above, j.id) })
 }
 

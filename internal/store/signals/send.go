@@ -52,6 +52,8 @@ type Receipt struct {
 	Actor  string
 	SentAt time.Time
 	Woken  []string
+
+	Corrected bool
 }
 
 // Effects is what remains to be done once signals have been delivered and committed.
@@ -183,6 +185,8 @@ func (s session) send(ctx context.Context, to tree.ID, m message, dryRun bool) (
 			}
 			locked = target.id
 			continue
+		case r.Corrected:
+			r.SentAt, err = s.correct(ctx, target, m)
 		case r.Status == Kept:
 			r.SentAt, err = s.keep(ctx, target, m)
 		default:

@@ -1,0 +1,48 @@
+package deadletter
+
+import (
+	"context"
+
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// A reopened job's parent repeats only its last round, and keeps its signals. Children that it added after reading the job's
+// result would keep the old value, and an approval of the old value would pass for one of the new.
+
+// usedRoundsExpr is the number of rounds whose results the live or dead job p may have passed on. A pipeline passes nothing to
+// an Await stage, and reads the previous output again after the signal. It uses jobs_tree and dead_jobs_tree.
+const usedRoundsExpr = `p.round - CASE WHEN ` + jobsql.IsBegunRun + ` AND '` + tree.SignalKind + `' IN (
+		SELECT kind FROM {s}.jobs WHERE root_id = p.root_id AND parent_id = p.id
+		UNION ALL SELECT kind FROM {s}.dead_jobs WHERE root_id = p.root_id AND parent_id = p.id) THEN 2 ELSE 1 END`
+
+// usedSQL lists those of the ended jobs and orphans $1 whose parent has received a signal since they ended, or has passed on
+// their results. It reads each parent's children once (history_tree), and otherwise uses the primary keys and history_id. The
+// parents are already locked.
+const usedSQL = `WITH siblings AS MATERIALIZED (
+		SELECT c.root_id, c.parent_id, array_agg(u.id) AS ids, array_agg(c.round) AS rounds, array_agg(c.at) AS times
+		FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (
+			SELECT root_id, parent_id, NULL::integer AS round, failed_at AS at FROM {s}.dead_jobs WHERE id = u.id
+			UNION ALL SELECT root_id, parent_id, coalesce(parent_round, 1), finished_at FROM {s}.history WHERE id = u.id LIMIT 1) c
+		WHERE c.parent_id IS NOT NULL GROUP BY 1, 2
+	), parents AS MATERIALIZED (
+		SELECT s.*, coalesce((SELECT ` + usedRoundsExpr + ` FROM {s}.jobs p WHERE p.id = s.parent_id),
+				(SELECT ` + usedRoundsExpr + ` FROM {s}.dead_jobs p WHERE p.id = s.parent_id),
+				(SELECT round - 1 FROM {s}.history WHERE id = s.parent_id LIMIT 1)) AS used_rounds,
+			(SELECT max(finished_at) FILTER (WHERE kind = '` + tree.SignalKind + `' AND state = 'completed')
+				FROM {s}.history WHERE root_id = s.root_id AND parent_id = s.parent_id) AS signalled_at
+		FROM siblings s
+	)
+	SELECT c.id FROM parents p CROSS JOIN LATERAL unnest(p.ids, p.rounds, p.times) AS c(id, round, at)
+	WHERE c.round <= p.used_rounds OR c.at < p.signalled_at`
+
+// readUsed finds the jobs that a reopening must not run again.
+func readUsed(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet) error {
+	if len(rs.ended) == 0 {
+		return nil
+	}
+	ids, err := db.QueryIDsTx(ctx, tx, usedSQL, append(pgdb.SortedKeys(rs.ended), rs.orphans()...))
+	rs.used = setOf(ids)
+	return err
+}
