@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/pglocal"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/migrations"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -68,7 +69,7 @@ func (a *App) report(err error) int {
 	if code == exitOK || code == exitInterrupted || errors.Is(err, errReported) {
 		return code
 	}
-	text := strings.TrimPrefix(err.Error(), "coppice: ") // library errors have the prefix too
+	text := strings.TrimPrefix(pgdb.ExplainEncoding(err).Error(), "coppice: ") // library errors have the prefix too
 	if next := nextStep(err); next != "" && code == exitFailed {
 		text += "; " + next
 	}

@@ -36,7 +36,7 @@ func OfFanOut(parent tree.ID, err error) error {
 	case errors.As(err, &duplicate):
 		return duplicate
 	case pgdb.IsRejected(err), errors.Is(err, enqueue.ErrNoNewChild), errors.Is(err, payload.ErrEncrypt):
-		return err
+		return pgdb.ExplainEncoding(err)
 	}
 	return nil
 }

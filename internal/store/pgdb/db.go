@@ -104,13 +104,14 @@ func (db *DB) CheckSchema(ctx context.Context) error {
 }
 
 // ExplainMissing adds what to run to an error caused by missing tables. Workers check the schema at startup, but a
-// program that only inserts finds out here. An error from a user's trigger is returned unchanged.
+// program that only inserts finds out here. An error from a user's trigger is returned unchanged. It also applies
+// [ExplainEncoding].
 func (db *DB) ExplainMissing(err error) error {
 	var pg *pgconn.PgError
 	if errors.As(err, &pg) && (pg.Code == "3F000" || pg.Code == "42P01") && !RaisedInFunction(pg) {
 		return fmt.Errorf("%w: %w", &migrations.MissingError{Schema: db.schema, Want: migrations.Latest()}, err)
 	}
-	return err
+	return ExplainEncoding(err)
 }
 
 // Handle lets the public store.Store, which embeds it, give its DB to other packages without exporting a name.

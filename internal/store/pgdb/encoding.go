@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf16"
@@ -184,3 +186,19 @@ const MaxLastErrorLength = 500
 
 // EncodingHint is the remedy for text that a connection cannot carry.
 const EncodingHint = "add client_encoding=UTF8 to the database URL (see docs/database-settings.md, Encodings)"
+
+// encodingName finds an encoding in a message of the server, whatever its language.
+var encodingName = regexp.MustCompile(`[A-Z][A-Z0-9_]{2,}`)
+
+// ExplainEncoding adds [EncodingHint], once, to an error that arose because the server took UTF-8 for another encoding. The
+// server names that encoding first.
+func ExplainEncoding(err error) error {
+	pg, ok := errors.AsType[*pgconn.PgError](err)
+	if !ok || !IsUnencodable(err) || strings.Contains(err.Error(), EncodingHint) {
+		return err
+	}
+	if assumed := encodingName.FindString(pg.Message); assumed == "" || assumed == "UTF8" {
+		return err
+	}
+	return fmt.Errorf("%w; %s", err, EncodingHint)
+}
