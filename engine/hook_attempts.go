@@ -39,3 +39,10 @@ func (f *attemptFeed) send(batch *[]probe.Attempt) {
 		f.batches.Put(batch)
 	})
 }
+
+// watcherBytes estimates the span that one of [probe.Watchers] holds.
+const watcherBytes = 2 << 10
+
+func (f *attemptFeed) notify(watcher func(probe.Attempt, string), attempt probe.Attempt, errorText string) {
+	f.queue.add("telemetry", watcherBytes+len(errorText), func() { watcher(attempt, errorText) })
+}

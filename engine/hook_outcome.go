@@ -58,6 +58,7 @@ type attemptFacts struct {
 	run, wait   time.Duration
 	firstTry    bool     // it is a finalizer's first attempt in its round
 	job         *JobInfo // nil: there is no OnOutcome hook
+	watchers    []func(probe.Attempt, string)
 }
 
 func (r *outcomeReporter) describe(a *jobAttempt) attemptFacts {
@@ -68,7 +69,7 @@ func (r *outcomeReporter) describe(a *jobAttempt) attemptFacts {
 	}
 	facts := attemptFacts{
 		queue: c.Queue, kind: c.Kind, started: a.started, firstTry: c.Round > 0 && c.Attempt <= 1,
-		wait: max(a.started.Sub(due), 0), run: max(a.elapsed-a.started.Sub(c.TakenAt), 0),
+		wait: max(a.started.Sub(due), 0), run: max(a.elapsed-a.started.Sub(c.TakenAt), 0), watchers: *probe.WatchersOf(a.info),
 	}
 	if r.client.hooks.load().outcomes {
 		facts.job = newJobInfo(c, r.client)
@@ -161,6 +162,9 @@ func (r *outcomeReporter) send(facts *attemptFacts, o Outcome, batch *[]probe.At
 		attempt.Wait = -1
 	}
 	*batch = append(*batch, attempt)
+	for _, watcher := range facts.watchers {
+		r.client.hooks.attempts.notify(watcher, attempt, o.Error)
+	}
 	if facts.job != nil {
 		o.Job, o.Started, o.Run, o.Wait = facts.job, facts.started, facts.run, facts.wait
 		r.callHooks(o)

@@ -39,6 +39,7 @@ type JobInfo struct {
 	usedTx     atomic.Bool // the handler called CompleteTx
 
 	undecrypted decryptFailure
+	watchers
 }
 
 // Job is a job with its args, as a handler gets it.

@@ -1,6 +1,14 @@
 package engine
 
-import "github.com/coppicehq/coppice/internal/probe"
+import (
+	"maps"
+	"slices"
+
+	"github.com/coppicehq/coppice/internal/probe"
+)
+
+// watchers lets [JobInfo] embed the type without exporting a name.
+type watchers = probe.Watchers
 
 // publish lists the worker for package telemetry until it has stopped.
 func (w *Worker) publish() {
@@ -14,5 +22,7 @@ func (w *Worker) publish() {
 	for _, q := range w.env.config.Queues {
 		listed.Slots += q.MaxRunning
 	}
+	listed.Queues = slices.Collect(maps.Keys(w.env.config.Queues))
+	listed.Kinds = slices.AppendSeq(slices.Collect(maps.Keys(w.runner.handlers.work)), maps.Keys(w.runner.handlers.finalize))
 	w.unpublish = probe.Of(w.env.client.db).Add(listed)
 }

@@ -29,14 +29,16 @@ func jobBuckets() []float64 {
 // A job can take under 20 µs, so attempts arrive in batches, and each costs only two histogram records with attributes that are
 // built once. Counters are plain integers until they are collected.
 type events struct {
+	state                                           *probe.State
 	meter                                           *meter
 	sent, consumed, attempts, deaths, passes, moved *observed
 	sendTime, runTime, waitTime, passTime           metric.Float64Histogram
 
-	mu       sync.Mutex // protects following fields
-	labels   *labeler
-	outcomes map[outcomeKey]*outcomeSeries // by label values
-	counts   points                        // of all other counters
+	mu        sync.Mutex // protects following fields
+	labels    *labeler
+	outcomes  map[outcomeKey]*outcomeSeries // by label values
+	counts    points                        // of all other counters
+	elsewhere []queueKind                   // that the workers of any process serve
 }
 
 type outcomeKey struct {
@@ -51,9 +53,9 @@ type outcomeSeries struct {
 	run, wait []metric.RecordOption
 }
 
-func newEvents(m *meter, config Config) *events {
+func newEvents(m *meter, state *probe.State, config Config) *events {
 	e := &events{
-		meter: m, labels: newLabeler(config), outcomes: map[outcomeKey]*outcomeSeries{}, counts: points{},
+		state: state, meter: m, labels: newLabeler(config), outcomes: map[outcomeKey]*outcomeSeries{}, counts: points{},
 
 		sent: m.counter("messaging.client.sent.messages", "{message}",
 			"Number of messages producer attempted to send to the broker.", keyDestination, keyErrorType),
@@ -81,6 +83,7 @@ func (e *events) collect(_ context.Context, ps points) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	maps.Copy(ps, e.counts)
+	e.addZerosLocked(ps)
 	for key, s := range e.outcomes {
 		reason := string(key.failure)
 		if key.status == engine.StatusDead {

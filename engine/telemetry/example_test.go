@@ -38,7 +38,7 @@ func Example() {
 	page := httptest.NewRecorder()
 	mux.ServeHTTP(page, httptest.NewRequest(http.MethodGet, "/metrics", nil))
 	for line := range strings.Lines(page.Body.String()) {
-		if strings.HasPrefix(line, "coppice_attempts_total") {
+		if strings.HasPrefix(line, "coppice_attempts_total") && strings.Contains(line, "completed") {
 			fmt.Print(line)
 		}
 	}

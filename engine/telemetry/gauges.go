@@ -104,6 +104,7 @@ func (g *databaseGauges) collect(ctx context.Context, ps points) {
 	upkeep, upkeepErr := read(ctx, g, ps, from.upkeep)
 	if upkeepErr == nil {
 		g.addUpkeep(ps, upkeep)
+		g.t.events.expect(upkeep.Served)
 	}
 	if bulks, err := read(ctx, g, ps, from.bulks); err == nil {
 		for _, b := range bulks {

@@ -1,6 +1,9 @@
 package telemetry
 
-import "strings"
+import (
+	"maps"
+	"strings"
+)
 
 // queueKind is a kind in one of its queues.
 type queueKind struct{ queue, kind string }
@@ -22,6 +25,19 @@ func (l *labeler) queue(name string) string { return admit(l.queues, l.maxQueues
 func (l *labeler) kind(queue, kind string) queueKind {
 	queue = l.queue(queue)
 	return queueKind{queue, admit(l.kinds, l.maxKinds, queueKind{queue, kind}, kind)}
+}
+
+// kindSet returns the distinct labels of kinds.
+func (l *labeler) kindSet(kinds []queueKind) map[queueKind]bool {
+	set := map[queueKind]bool{}
+	for _, k := range kinds {
+		set[l.kind(k.queue, k.kind)] = true
+	}
+	return set
+}
+
+func (l *labeler) clone() *labeler {
+	return &labeler{l.maxQueues, l.maxKinds, maps.Clone(l.queues), maps.Clone(l.kinds)}
 }
 
 // admit returns the label of a key, and adds it if there is room. A name that was written with SQL may not be UTF-8, which

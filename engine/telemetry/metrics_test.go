@@ -119,12 +119,12 @@ func TestLabelsAreBounded(t *testing.T) {
 	f.start(engine.WorkerConfig{Queues: queues})
 	f.await(30)
 
-	s := f.scrape()
+	s, reasons := f.scrape(), len(tree.Reasons())
 	s.has(t, "coppice_queue_jobs queue=q29 state=scheduled 1") // it keeps its label without the lag
 	for name, want := range map[string]struct{ series, sum int }{
-		"coppice_attempts_total": {6, 30}, "coppice_deaths_total": {6, 30}, "coppice_dead_letters": {6, 30},
+		"coppice_attempts_total": {6 * (11 + reasons), 30}, "coppice_deaths_total": {6 * reasons, 30}, "coppice_dead_letters": {6, 30},
 		"messaging_process_duration_seconds_count": {6, 30}, "coppice_job_wait_duration_seconds_count": {4, 30},
-		"messaging_client_sent_messages_total": {4, 60}, "coppice_queue_jobs": {4 * 5, 30}, "coppice_dead_letters_recent": {4, 30},
+		"messaging_client_sent_messages_total": {4 * 6, 60}, "coppice_queue_jobs": {4 * 5, 30}, "coppice_dead_letters_recent": {4, 30},
 	} {
 		assert.LessOrEqual(t, len(s.named(name)), want.series, name)
 		assert.Equal(t, want.sum, int(s.named(name).sum()), name)

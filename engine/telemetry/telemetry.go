@@ -27,6 +27,7 @@ type Telemetry struct {
 	readings *readings
 	registry *prometheus.Registry // empty if there is a Config.MeterProvider
 	meter    *meter
+	events   *events
 	created  time.Time
 }
 
@@ -50,7 +51,7 @@ func New(client *engine.Client, config Config) (*Telemetry, error) {
 		}
 	}
 	t.meter = newMeter(provider, db.Schema())
-	events := newEvents(t.meter, config)
+	t.events = newEvents(t.meter, t.state, config)
 	observeProcess(t.meter, t.state)
 	if !config.SkipGauges {
 		observeDatabase(t)
@@ -59,9 +60,9 @@ func New(client *engine.Client, config Config) (*Telemetry, error) {
 		return nil, errors.Join(fmt.Errorf("coppice: create metrics: %w", t.meter.err), t.Close())
 	}
 	tracer := newTracer(db, config)
-	t.state.ObserveAttempts(events.ended)
+	t.state.ObserveAttempts(t.events.ended)
 	client.AddHooks(
-		engine.Hooks{AfterInsert: events.inserted, OnDeadLetter: events.died, OnPass: events.passed},
+		engine.Hooks{AfterInsert: t.events.inserted, OnDeadLetter: t.events.died, OnPass: t.events.passed},
 		engine.Hooks{BeforeInsert: tracer.beforeInsert, AfterInsert: tracer.afterInsert, Middleware: tracer.middleware},
 	)
 	return t, nil

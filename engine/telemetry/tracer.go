@@ -3,7 +3,6 @@ package telemetry
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -18,6 +17,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/probe"
 	"github.com/coppicehq/coppice/internal/store/attempt"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -140,7 +140,7 @@ func (t *tracer) afterInsert(ctx context.Context, _ *engine.Insertion, result en
 		return
 	}
 	if result.Err != nil {
-		t.fail(span, insertErrorType(result.Err), result.Err)
+		t.fail(span, insertErrorType(result.Err), fmt.Sprint(result.Err)) // fmt recovers if the Error method panics
 	}
 	if len(result.Receipts) == 1 {
 		id := formatID(result.Receipts[0].ID)
@@ -150,7 +150,7 @@ func (t *tracer) afterInsert(ctx context.Context, _ *engine.Insertion, result en
 }
 
 func (t *tracer) middleware(next engine.Next) engine.Next {
-	return func(ctx context.Context, job *engine.JobInfo) (err error) {
+	return func(ctx context.Context, job *engine.JobInfo) error {
 		meta := job.Meta()
 		if meta == nil && t.unset() { // even a span that is discarded would slow down short jobs
 			return next(ctx, job)
@@ -169,23 +169,26 @@ func (t *tracer) middleware(next engine.Next) engine.Next {
 			return next(ctx, job)
 		}
 		t.describe(ctx, span, job, inserted)
-		returned := false
-		defer func() {
-			switch {
-			case !returned:
-				t.fail(span, string(tree.OutcomePanic), nil)
-			case !engine.Failed(err):
-			case errors.Is(context.Cause(ctx), engine.ErrTimeout):
-				t.fail(span, string(tree.OutcomeTimeout), err)
-			default:
-				t.fail(span, string(tree.OutcomeError), err)
-			}
-			span.End()
-		}()
-		err = next(ctx, job)
-		returned = true
-		return err
+		defer t.endWithOutcome(span, job)
+		return next(ctx, job)
 	}
+}
+
+// endWithOutcome ends a span as of now, once its status is known. What the handler returned does not decide that: it may
+// have completed its job in a transaction, and its result or children may be refused.
+func (t *tracer) endWithOutcome(span trace.Span, job *engine.JobInfo) {
+	returned, watchers := time.Now(), probe.WatchersOf(job)
+	*watchers = append(*watchers, func(a probe.Attempt, errorText string) {
+		switch {
+		case a.Status == string(engine.StatusLost):
+			t.fail(span, a.Status, errorText)
+		case a.Failure != "":
+			t.fail(span, string(a.Failure), errorText)
+		case a.Status == string(engine.StatusDead):
+			t.fail(span, string(a.Reason), errorText)
+		}
+		span.End(trace.WithTimestamp(returned))
+	})
 }
 
 func (t *tracer) startOf(queue string) *spanStart {
@@ -227,14 +230,13 @@ func (t *tracer) describe(ctx context.Context, span trace.Span, job *engine.JobI
 	}
 }
 
-// fail marks a span as failed. err is nil after a panic.
-func (t *tracer) fail(span trace.Span, errorType string, err error) {
-	text := ""
-	if err != nil && !t.config.OmitErrorText {
-		text = tree.CleanText(fmt.Sprint(err), maxStatusBytes) // fmt recovers if the Error method panics
+// fail marks a span as failed.
+func (t *tracer) fail(span trace.Span, errorType, text string) {
+	if t.config.OmitErrorText {
+		text = ""
 	}
 	span.SetAttributes(keyErrorType.String(errorType))
-	span.SetStatus(codes.Error, text)
+	span.SetStatus(codes.Error, tree.CleanText(text, maxStatusBytes))
 }
 
 func link(to trace.SpanContext, cause string) trace.Link {

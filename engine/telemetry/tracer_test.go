@@ -3,6 +3,7 @@ package telemetry_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -68,6 +69,7 @@ func TestTraces(t *testing.T) { //nolint:tparallel // the subtests share a worke
 			}
 		}
 		require.Len(t, attempts, n)
+		slices.SortFunc(attempts, func(a, b span) int { return a.StartTime().Compare(b.StartTime()) })
 		return sends, attempts
 	}
 

@@ -17,6 +17,19 @@ type Attempt struct {
 	Run, Wait   time.Duration // Wait is negative for a finalizer's first attempt, whose wait includes the work of its children
 }
 
+// Watchers, which engine.JobInfo embeds, holds the functions that wait for the outcome of its attempt. They are called as the
+// observers of engine.Hooks are, with the attempt's stored error.
+type Watchers struct {
+	list []func(a Attempt, errorText string)
+}
+
+func (w *Watchers) watching() *Watchers { return w }
+
+// WatchersOf returns the list of an *engine.JobInfo, to which middleware may append.
+func WatchersOf(job interface{ watching() *Watchers }) *[]func(a Attempt, errorText string) {
+	return &job.watching().list
+}
+
 // ObserveAttempts has f called as the observers of engine.Hooks are, with the attempts whose outcomes the database has answered.
 // f must not keep its argument.
 func (s *State) ObserveAttempts(f func([]Attempt)) {

@@ -27,7 +27,8 @@ type State struct {
 
 // Worker describes a worker that has started and not yet stopped.
 type Worker struct {
-	Slots int // of all its queues
+	Slots         int // of all its queues
+	Queues, Kinds []string
 	// Health returns the number of running handlers, whether the worker should receive wake-ups but does not, and why
 	// it cannot work.
 	Health func() (running int, disconnected bool, err error)

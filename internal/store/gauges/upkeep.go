@@ -21,7 +21,11 @@ type Pass struct {
 type Upkeep struct {
 	Passes                  []Pass // a name that never ran is missing
 	Live, Stopping, Expired int64  // workers, by the state of their leases
+	Served                  []Served
 }
+
+// Served is a kind that a registered worker takes from a queue.
+type Served struct{ Queue, Kind string }
 
 // passesSQL reads the newest entries of passes_name for each name. A reaper keeps a thousand.
 var passesSQL = `SELECT n.name, ` + age("coalesce(ok.ended_at, p.first)") + `, p.failures
@@ -37,10 +41,14 @@ CROSS JOIN LATERAL (
 const workersSQL = `SELECT count(*) FILTER (WHERE expires_at > now() AND NOT stopping),
 	count(*) FILTER (WHERE expires_at > now() AND stopping), count(*) FILTER (WHERE expires_at <= now()) FROM {s}.workers`
 
+// servedSQL scans workers too. Its limit is the most kinds that metrics can name.
+const servedSQL = `SELECT DISTINCT queue, kind FROM (SELECT DISTINCT queues, kinds || finalizes AS kinds FROM {s}.workers) w,
+	unnest(queues) queue, unnest(kinds) kind ORDER BY queue, kind LIMIT 10000`
+
 // Upkeep returns the gauges of reapers and workers.
 func (r Reader) Upkeep(ctx context.Context) (Upkeep, error) {
 	var u Upkeep
-	err := r.read(ctx, pgdb.TxOptions{},
+	err := r.read(ctx, pgdb.TxOptions{}, list(r, &u.Served, servedSQL),
 		list(r, &u.Passes, passesSQL), pgdb.Step{SQL: r.DB.SQL(workersSQL), Rows: pgdb.ScanRow(&u.Live, &u.Stopping, &u.Expired)})
 	return u, err
 }
