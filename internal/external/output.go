@@ -4,27 +4,19 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"unicode/utf8"
 
-	"github.com/coppicehq/coppice/engine"
-	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/joberr"
-	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// MaxOutputBytes is how much output [Result] accepts. It exceeds the limit of a result to allow for indented JSON.
+// MaxOutputBytes is how much output is read for [Result]. It exceeds the limit of a result to allow for indented JSON.
 const MaxOutputBytes = 4 * tree.MaxResultBytes
 
 // Result converts output to a result. One JSON value is that value, with its digits. White space alone is no result.
-// Other text is a string, without its last line ending. A byte order mark is dropped. The caller need not read more than
-// one byte over [MaxOutputBytes]. An error dead-letters the job with tree.ReasonBadResult.
+// Other text is a string, without its last line ending. A byte order mark is dropped.
+// An error dead-letters the job with tree.ReasonBadResult.
 func Result(output []byte) (json.RawMessage, error) {
-	if len(output) > MaxOutputBytes {
-		return nil, BadResult(fmt.Errorf("the output is larger than %s, and a result is limited to %s; store it elsewhere and return its name",
-			human.Bytes(MaxOutputBytes), human.Bytes(tree.MaxResultBytes)))
-	}
 	output = bytes.TrimPrefix(output, []byte("\ufeff"))
 	switch {
 	case !utf8.Valid(output):
@@ -47,15 +39,3 @@ func BadResult(err error) error { return &joberr.BadResult{Err: err} }
 
 // BadFanOut returns the error that dead-letters a job with tree.ReasonBadFanOut.
 func BadFanOut(err error) error { return &joberr.BadFanOut{Err: err} }
-
-// FanOut returns the error with which a handler gives its job the children that the documents define.
-func FanOut(documents []json.RawMessage) error {
-	nodes := make([]*tree.Node, len(documents))
-	for i, document := range documents {
-		var err error
-		if nodes[i], err = treedoc.Child(document); err != nil {
-			return BadFanOut(fmt.Errorf("children[%d]: %w", i, err))
-		}
-	}
-	return engine.FanOut(nodes...)
-}

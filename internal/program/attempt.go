@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/bounded"
 	"github.com/coppicehq/coppice/internal/external"
 )
 
@@ -40,7 +41,8 @@ type attempt struct {
 	dir       string
 	finalizer bool
 
-	stdout    limitedBuffer
+	stdout    head
+	endless   bool // it printed more than maxPrintedBytes
 	stderr    tail
 	fannedOut bool
 }
@@ -49,7 +51,7 @@ func (a *attempt) warn(ctx context.Context, message string, attrs ...slog.Attr) 
 	a.config.Logger.LogAttrs(ctx, slog.LevelWarn, message, append(a.job.LogAttrs(), attrs...)...)
 }
 
-// run runs the program until it and its descendants have ended. It stops them if ctx ends or the output is too large.
+// run runs the program until it and its descendants have ended. It stops them if ctx ends or the output does not.
 func (a *attempt) run(ctx context.Context, req *request) (exit, error) {
 	var ours, theirs [3]*os.File
 	closeAll := func(files *[3]*os.File) {
@@ -73,7 +75,6 @@ func (a *attempt) run(ctx context.Context, req *request) (exit, error) {
 
 	running, stop := context.WithCancel(ctx)
 	defer stop()
-	a.stdout = limitedBuffer{limit: external.MaxOutputBytes + 1, full: stop}
 	var stderr io.Writer = &a.stderr
 	if a.config.Stderr != nil {
 		lines := &lineWriter{out: a.config.Stderr, prefix: fmt.Sprintf("%s %d: ", a.job.Kind, a.job.ID)}
@@ -89,9 +90,13 @@ func (a *attempt) run(ctx context.Context, req *request) (exit, error) {
 	outputClosed := make(chan struct{})
 	tasks.Go(func() {
 		defer close(outputClosed)
-		readErr = copyPipe(&a.stdout, ours[1])
+		readErr = copyPipe(&a.stdout, ours[1], bounded.Limits{Bytes: maxPrintedBytes})
+		if errors.As(readErr, new(*bounded.Error)) {
+			a.endless, readErr = true, nil
+			stop()
+		}
 	})
-	tasks.Go(func() { _ = copyPipe(stderr, ours[2]) })
+	tasks.Go(func() { _ = copyPipe(stderr, ours[2], bounded.Limits{}) })
 	done := make(chan struct{})
 	tasks.Go(func() { a.reportProgress(ctx, done) })
 
@@ -105,26 +110,27 @@ func (a *attempt) run(ctx context.Context, req *request) (exit, error) {
 }
 
 // copyPipe copies until the end of the pipe or its deadline, and then what the pipe still holds.
-func copyPipe(w io.Writer, pipe *os.File) error {
-	_, err := io.Copy(w, pipe)
+func copyPipe(w io.Writer, pipe *os.File, limits bounded.Limits) error {
+	_, err := io.Copy(w, bounded.NewReader(pipe, limits))
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return drainPipe(w, pipe)
 	}
 	return err
 }
 
-// limitedBuffer keeps the first bytes that are written to it.
-type limitedBuffer struct {
-	data  []byte
-	limit int
-	full  func() // called once there are limit bytes
+// maxPrintedBytes is the standard output from which a program is taken to be in an endless loop. With less it may finish
+// its work, even if the output is too large for a result.
+const maxPrintedBytes = 256 << 20
+
+// head keeps the first bytes that are written to it.
+type head struct {
+	data []byte
+	cut  bool
 }
 
-func (b *limitedBuffer) Write(p []byte) (int, error) {
-	b.data = append(b.data, p[:min(len(p), b.limit-len(b.data))]...)
-	if len(b.data) == b.limit {
-		b.full()
-	}
+func (h *head) Write(p []byte) (int, error) {
+	room := external.MaxOutputBytes - len(h.data)
+	h.data, h.cut = append(h.data, p[:min(len(p), room)]...), h.cut || len(p) > room
 	return len(p), nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/external"
+	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -24,10 +26,11 @@ const DefaultFatalCode = 65
 
 // outcome converts how a program ended, and the files that it wrote, to what a handler returns.
 func (a *attempt) outcome(ctx context.Context, ended exit) (json.RawMessage, error) {
-	result, badResult := external.Result(a.stdout.data)
+	const remedy = "send logs to standard error, and store a large result elsewhere"
 	switch {
-	case len(a.stdout.data) > external.MaxOutputBytes:
-		return nil, badResult
+	case a.endless:
+		return nil, external.BadResult(fmt.Errorf("the program was stopped because its output is larger than %s; %s",
+			human.Bytes(maxPrintedBytes), remedy))
 	case ended.Stopped: // whatever its exit code, since a handler for SIGTERM often exits with 0
 		why := "the program was stopped"
 		if errors.Is(context.Cause(ctx), engine.ErrTimeout) {
@@ -57,7 +60,11 @@ func (a *attempt) outcome(ctx context.Context, ended exit) (json.RawMessage, err
 	if err := a.fanOut(); err != nil {
 		return nil, err
 	}
-	return result, badResult
+	if a.stdout.cut {
+		return nil, external.BadResult(fmt.Errorf("the program finished, but its output is larger than %s, the limit of a result; %s",
+			human.Bytes(tree.MaxResultBytes), remedy))
+	}
+	return external.Result(a.stdout.data)
 }
 
 // stoppedError wraps the context's error, by which the engine knows that the program did not fail by itself.
@@ -91,8 +98,12 @@ var errComplete = errors.New("the program chose to complete")
 
 // chosenOutcome returns the control error that the program wrote to its outcome file, or nil if it wrote none.
 func (a *attempt) chosenOutcome(status string) error {
-	text, _, err := a.readFile(outcomeFile, maxStderrBytes)
-	words := strings.Fields(text)
+	var words []string
+	_, err := a.readFile(outcomeFile, maxStderrBytes, func(r io.ReadSeeker) error {
+		text, err := input.Text(r, maxStderrBytes)
+		words = strings.Fields(text)
+		return err
+	})
 	if err == nil && len(words) == 0 {
 		return nil
 	}
@@ -126,19 +137,24 @@ func (a *attempt) chosenOutcome(status string) error {
 	return engine.Fatal(fmt.Errorf("COPPICE_OUTCOME_FILE: %w; write %s", err, forms))
 }
 
-// readFile reads a text file that the program may have written.
-func (a *attempt) readFile(name string, limit int) (text string, exists bool, err error) {
+// readFile passes read a file that the program may have written.
+func (a *attempt) readFile(name string, limit int64, read func(io.ReadSeeker) error) (exists bool, err error) {
 	path := filepath.Join(a.dir, name)
-	switch info, err := os.Stat(path); {
+	info, err := os.Stat(path)
+	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return "", false, nil
+		return false, nil
 	case err != nil:
-		return "", true, err
+		return true, err
 	case !info.Mode().IsRegular():
-		return "", true, errors.New("not a regular file")
-	case info.Size() > int64(limit):
-		return "", true, fmt.Errorf("the file is larger than %d bytes", limit)
+		return true, errors.New("not a regular file")
+	case info.Size() > limit:
+		return true, fmt.Errorf("the file is larger than %d bytes", limit)
 	}
-	text, err = input.TextFile(path, limit)
-	return text, true, cmp.Or(errors.Unwrap(err), err) // without the temporary path
+	file, err := os.Open(path) //nolint:gosec // G304: in the job's directory
+	if err != nil {
+		return true, errors.Unwrap(err) // without the temporary path
+	}
+	defer func() { _ = file.Close() }()
+	return true, read(io.NewSectionReader(file, 0, info.Size()))
 }

@@ -47,6 +47,8 @@ type Config struct {
 
 	MaxResultsBytes int  // of the children's results and dead children in one request; 0: DefaultResultsBytes
 	Paged           bool // send a finalizer's results in as many requests as they need
+
+	RetryStatuses []string // from [ParseStatus]; nil: 408, 429 and 5xx
 }
 
 // Endpoint calls one webhook. It is safe for concurrent use.
@@ -60,6 +62,7 @@ type Endpoint struct {
 
 	maxResultsBytes int
 	paged           bool
+	retryStatuses   []string
 }
 
 // New checks c and returns its endpoint. It makes no request. Errors quote no secret.
@@ -81,10 +84,24 @@ func New(c Config) (*Endpoint, error) {
 	if e.maxResultsBytes < 0 || e.maxResultsBytes > MaxResultsBytes {
 		return nil, fmt.Errorf("max_results_bytes: %d is outside 1 to %d", e.maxResultsBytes, MaxResultsBytes)
 	}
+	e.retryStatuses = c.RetryStatuses
+	if e.retryStatuses == nil {
+		e.retryStatuses = []string{"408", "429", "5xx"}
+	}
 	e.private = newRedactor(c, u, e.header.Get("Authorization"))
 	u.User = nil
 	e.url = u.String()
 	return e, nil
+}
+
+var failureStatus = regexp.MustCompile(`(?i)^[345](\d\d|xx)$`)
+
+// ParseStatus reads a status other than a success, such as 404, or a class of them, such as 5xx.
+func ParseStatus(text string) (string, error) {
+	if !failureStatus.MatchString(text) {
+		return "", fmt.Errorf("%q is not a status from 300 to 599 or a class of them; write a list such as [404, 408, 429, 5xx]", text)
+	}
+	return strings.ToLower(text), nil
 }
 
 // newTransport returns a transport that sends a request at most once. It speaks only HTTP/1.1, where net/http repeats
@@ -192,6 +209,7 @@ func parseHeaders(extra map[string]string, user *url.Userinfo) (http.Header, err
 		header.Set("User-Agent", "coppice")
 	}
 	header.Set("Content-Type", "application/json")
+	header.Set("Accept-Encoding", "gzip") // net/http then leaves decoding to readBody
 	return header, nil
 }
 

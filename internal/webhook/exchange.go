@@ -6,13 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"mime"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/bounded"
+	"github.com/coppicehq/coppice/internal/external"
 	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -33,6 +35,7 @@ type reply struct {
 	status   int
 	outcome  string
 	delay    time.Duration // Retry-After; 0: none
+	media    string        // Content-Type, without parameters
 	body     []byte
 	tooLarge bool // body is only the start
 }
@@ -60,14 +63,16 @@ func (e *Endpoint) post(ctx context.Context, id string, body []byte) (*reply, er
 		defer time.AfterFunc(excerptTime, abort).Stop()
 		return nil, e.refusal(response)
 	}
-	if coding := response.Header.Get("Content-Encoding"); coding != "" && !strings.EqualFold(coding, "identity") {
-		return nil, engine.Fatal(e.errorf("the response has Content-Encoding %q; only gzip is supported", e.quotable(coding, false)))
-	}
 	r := &reply{status: response.StatusCode, outcome: outcomeOf(response.Header), delay: retryAfter(response.Header, time.Now())}
-	limit := bodyLimit(r.outcome)
-	r.body, err = io.ReadAll(io.LimitReader(response.Body, int64(limit)+1)) // after decompression
-	r.tooLarge = len(r.body) > limit
-	if err == nil && !r.tooLarge && looksCut(response, r) {
+	r.media, _ = contentType(response)
+	r.body, err = readBody(response, bodyLimit(r.outcome))
+	switch {
+	case errors.Is(err, errCoding):
+		codings := e.quotable(strings.Join(codingsOf(response), ", "), false)
+		return nil, engine.Fatal(e.errorf("the response has Content-Encoding %q, which was not requested; %w", codings, err))
+	case errors.As(err, new(*bounded.Error)):
+		r.tooLarge, err = true, nil
+	case err == nil && looksCut(response, r):
 		err = errors.New("it has no Content-Length, and is not complete JSON")
 	}
 	if err != nil {
@@ -80,14 +85,13 @@ func outcomeOf(header http.Header) string {
 	return strings.NewReplacer("-", "_", " ", "").Replace(strings.ToLower(strings.Join(header.Values(outcomeHeader), ",")))
 }
 
-// looksCut reports whether a body that ends only by the connection closing should be JSON and is not. HTTP cannot tell
-// the end of such a body from a crash of the server.
-func looksCut(response *http.Response, r *reply) bool {
-	if response.ContentLength >= 0 || len(response.TransferEncoding) > 0 || response.Uncompressed && len(r.body) > 0 {
-		return false
+// result returns the body as a job's result.
+func (r *reply) result() (json.RawMessage, error) {
+	if r.tooLarge {
+		return nil, external.BadResult(fmt.Errorf("the response is larger than %s, and a result is limited to %s; "+
+			"store it elsewhere and return its name", human.Bytes(external.MaxOutputBytes), human.Bytes(tree.MaxResultBytes)))
 	}
-	media, _, _ := mime.ParseMediaType(response.Header.Get("Content-Type"))
-	return (media == "application/json" || strings.HasSuffix(media, "+json") || r.outcome == outcomeFanOut) && !json.Valid(r.body)
+	return external.Result(r.output())
 }
 
 // interrupted returns the error of an exchange that did not finish. It wraps the context's error if that is the reason,
@@ -117,13 +121,13 @@ func (e *Endpoint) refusal(response *http.Response) error {
 		text += " (redirects are not followed)"
 	}
 	if status != http.StatusSwitchingProtocols { // whose body is the bare connection, which no context interrupts
-		start, err := io.ReadAll(io.LimitReader(response.Body, excerptBytes+1))
+		start, err := readBody(response, excerptBytes)
 		if excerpt := e.quotable(string(start), err != nil); excerpt != "" {
 			text += ": " + excerpt
 		}
 	}
 	err := e.errorf("%s", text)
-	if status != http.StatusRequestTimeout && status != http.StatusTooManyRequests && status/100 != 5 {
+	if !slices.Contains(e.retryStatuses, strconv.Itoa(status)) && !slices.Contains(e.retryStatuses, strconv.Itoa(status/100)+"xx") {
 		return engine.Fatal(err)
 	}
 	if delay := retryAfter(response.Header, time.Now()); delay > 0 {

@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // The values of [outcomeHeader]. The others have a status code.
@@ -27,7 +28,7 @@ const (
 // maxFanOutBytes limits the body of a fan-out.
 const maxFanOutBytes = 64 << 20
 
-func bodyLimit(outcome string) int {
+func bodyLimit(outcome string) int64 {
 	if outcome == outcomeFanOut {
 		return maxFanOutBytes
 	}
@@ -108,7 +109,7 @@ func (e *Endpoint) sendPage(ctx context.Context, m *message) error {
 		return engine.Fatal(e.errorf("%s for page %d, which is not the last; answer it with 202 and no %s header",
 			statusText(r.status), m.Page.Number, outcomeHeader))
 	}
-	state, err := external.Result(r.body)
+	state, err := r.result()
 	if err != nil {
 		return e.errorf("the response to page %d: %w", m.Page.Number, err)
 	}
@@ -142,13 +143,13 @@ func (e *Endpoint) finish(ctx context.Context, m *message) (json.RawMessage, err
 func (e *Endpoint) conclude(r *reply) (json.RawMessage, error) {
 	switch r.outcome {
 	case "", outcomeComplete:
-		return external.Result(r.body)
+		return r.result()
 	case outcomeFanOut:
-		documents, err := fanOutDocuments(r)
+		children, err := childrenOf(r)
 		if err != nil {
 			return nil, external.BadFanOut(err)
 		}
-		return nil, external.FanOut(documents)
+		return nil, engine.FanOut(children...)
 	case outcomeSnooze:
 		if r.delay == 0 {
 			return nil, e.errorf("%s: snooze needs a Retry-After header with a time in the future", outcomeHeader)
@@ -164,7 +165,7 @@ func (e *Endpoint) conclude(r *reply) (json.RawMessage, error) {
 		outcomeHeader, e.quotable(r.outcome, false)))
 }
 
-func fanOutDocuments(r *reply) (documents []json.RawMessage, err error) {
+func childrenOf(r *reply) ([]*tree.Node, error) {
 	if r.tooLarge {
 		return nil, fmt.Errorf("the response is larger than %s; fan out in several rounds or levels", human.Bytes(maxFanOutBytes))
 	}
@@ -172,9 +173,13 @@ func fanOutDocuments(r *reply) (documents []json.RawMessage, err error) {
 	if !bytes.HasPrefix(body, []byte("[")) {
 		return nil, errors.New(`the response must be a JSON list of jobs, such as [{"kind": "resize"}]`)
 	}
-	if json.Unmarshal(body, &documents) != nil {
-		_, err = input.JSON(string(body)) // for the position of the mistake
+	if !json.Valid(body) {
+		_, err := input.JSON(string(body)) // for the position of the mistake
 		return nil, fmt.Errorf("the response: %w", err)
 	}
-	return documents, nil
+	children, err := external.Children(bytes.NewReader(body))
+	if invalid, ok := errors.AsType[*external.ChildError](err); ok {
+		err = fmt.Errorf("children[%d]: %w", invalid.Index, invalid.Err) // a response is usually one line
+	}
+	return children, err
 }

@@ -80,7 +80,7 @@ func TestTheBodyIsTheResult(t *testing.T) {
 	longest := strings.Repeat("x", tree.MaxResultBytes-len(`""`))
 	replying(t, 200, longest).call(t, enginetest.Input{}).Require(t, engine.StatusCompleted)
 	for _, body := range []string{longest + "x", "\xff", "a\x00"} {
-		assert.Equal(t, tree.ReasonBadResult, replying(t, 200, body).call(t, enginetest.Input{}).Reason)
+		assert.Equal(t, tree.ReasonBadResult, replying(t, 200, body, "Content-Type", "application/json").call(t, enginetest.Input{}).Reason)
 	}
 }
 

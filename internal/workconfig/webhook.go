@@ -41,6 +41,13 @@ func (l *loader) webhook(k *Kind, v value) error {
 				return err
 			})
 		},
+		"retry_statuses": func(v value) error {
+			c.RetryStatuses = []string{}
+			return v.oneOrMore(func(v value) error {
+				c.RetryStatuses = append(c.RetryStatuses, "")
+				return parsed(&c.RetryStatuses[len(c.RetryStatuses)-1], webhook.ParseStatus)(v)
+			})
+		},
 		"allow_http":        parsed(&c.AllowHTTP, boolean),
 		"paged":             parsed(&c.Paged, boolean),
 		"max_results_bytes": integer(&c.MaxResultsBytes, 1, webhook.MaxResultsBytes),
