@@ -86,3 +86,15 @@ class FaultsTest(Case):
             self.assertEqual(process.wait(PATIENCE), 0)
         self.worker(lambda job: job.attempt).run(until_idle=True)
         self.assertEqual(self.wait(id), 1)
+
+    def test_signals_that_arrive_together_count_once(self):
+        def handler(job):
+            for number in (signal.SIGTERM, signal.SIGINT):  # two of a kind may merge before Python sees them
+                os.kill(os.getpid(), number)
+            job.sleep(1)  # raises if the grace period is cut short
+            return "first"
+
+        id = self.insert()
+        self.worker(handler, grace=PATIENCE).run()
+        self.worker(lambda job: "second").run(until_idle=True)
+        self.assertEqual(self.wait(id), "first")

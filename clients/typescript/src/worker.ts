@@ -2,6 +2,9 @@ import type { Client } from "./client.js";
 import type { Finalizer, Handler } from "./job.js";
 import { Runner, type Settings } from "./runner.js";
 
+/** Requests to stop within these milliseconds count as one: timeout(1) signals a process and then its group. */
+const together = 500;
+
 /** Times are in seconds. */
 export interface WorkerOptions {
   /** By default, "default". */
@@ -32,6 +35,7 @@ export class Worker {
   readonly #client: Client;
   readonly #settings: Settings;
   #runner: Runner | undefined;
+  #stoppedAt = 0;
 
   constructor(client: Client, options: WorkerOptions = {}) {
     const { queues = "default", concurrency = 10, lease = 30, timeout = 600, grace = 10, name } = options;
@@ -68,7 +72,7 @@ export class Worker {
     if (signal?.aborted) return;
     const runner = (this.#runner = new Runner(this.#client.transport, this.#settings, untilIdle));
     const signals = handleSignals ? ["SIGINT", "SIGTERM"] : [];
-    const onSignal = () => runner.stops++;
+    const onSignal = () => this.#countStop(runner);
     const onAbort = () => this.stop();
     for (const name of signals) process.on(name, onSignal);
     signal?.addEventListener("abort", onAbort);
@@ -83,7 +87,13 @@ export class Worker {
 
   /** Begins the shutdown, after which run resolves. Unfinished jobs are released without using an attempt. */
   stop(): void {
-    if (this.#runner) this.#runner.stops ||= 1;
+    if (this.#runner?.stops === 0) this.#countStop(this.#runner);
+  }
+
+  #countStop(runner: Runner): void {
+    if (runner.stops > 0 && performance.now() - this.#stoppedAt < together) return;
+    runner.stops++;
+    this.#stoppedAt = performance.now();
   }
 
   #add(what: string, registered: Map<string, Finalizer>, kind: string, run: Finalizer): this {

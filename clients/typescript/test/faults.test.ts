@@ -95,3 +95,19 @@ test("a signal releases jobs without using an attempt", async (t) => {
   await worker((job) => job.attempt).run({ untilIdle: true });
   equal(await wait(id), 1);
 });
+
+test("signals that arrive together count once", async (t) => {
+  const { insert, queue, wait, worker } = setUp(t);
+  const id = await insert({});
+  const program = `
+    import { setTimeout } from "node:timers/promises";
+    import { Client, Worker } from "@coppicehq/client";
+    await new Worker(new Client(), { queues: "${queue}", grace: 600 }).handler("task", ({ signal }) => {
+      process.kill(process.pid, "SIGTERM");
+      process.kill(process.pid, "SIGTERM");
+      return setTimeout(1000, "first", { signal });
+    }).run();`;
+  deepEqual(await once(spawn(process.execPath, ["--input-type=module", "-e", program], { stdio: "inherit" }), "exit"), [0, null]);
+  await worker(() => "second").run({ untilIdle: true });
+  equal(await wait(id), "first");
+});

@@ -6,6 +6,7 @@ import contextlib
 import os
 import signal
 import threading
+import time
 from collections.abc import Callable, Iterable, Iterator
 from typing import TypeVar
 
@@ -15,6 +16,9 @@ from ._runner import Runner, Settings
 
 _Handler = TypeVar("_Handler", bound=Callable[[Job], object])
 _Finalizer = TypeVar("_Finalizer", bound=Callable[[Job, Children], object])
+
+# Requests to stop within these seconds count as one: timeout(1) signals a process and then its group.
+_TOGETHER = 0.5
 
 
 class Worker:
@@ -48,6 +52,7 @@ class Worker:
         self._settings = Settings(listed, concurrency, lease, timeout, grace, name, {}, {})
         self._running = threading.Lock()
         self._stops = 0  # signal handlers change it, so it must need no lock
+        self._stopped_at = 0.0  # when it last rose
 
     def handler(self, kind: str) -> Callable[[_Handler], _Handler]:
         """Returns a decorator that makes `function(job)` the handler of a kind. What it returns is the job's result."""
@@ -88,7 +93,13 @@ class Worker:
 
     def stop(self) -> None:
         """Begins the shutdown, from any thread. Unfinished jobs are released without using an attempt."""
-        self._stops = self._stops or 1
+        if not self._stops:
+            self._count_stop()
+
+    def _count_stop(self) -> None:
+        stops, now = self._stops, time.monotonic()  # another signal's handler may run between any two lines
+        if not stops or now - self._stopped_at >= _TOGETHER:
+            self._stopped_at, self._stops = now, stops + 1
 
     def _check_new(self, what: str, kind: str, registered: dict[str, Callable[..., object]]) -> None:
         if not isinstance(kind, str) or not kind:
@@ -103,7 +114,7 @@ class Worker:
         pid = os.getpid()
 
         def on_signal(number: int, _: object) -> None:
-            self._stops += 1
+            self._count_stop()
             if os.getpid() != pid:  # a process that a handler forked
                 signal.signal(number, signal.SIG_DFL)
                 signal.raise_signal(number)
