@@ -8,7 +8,8 @@
 // Intervals count from the Unix epoch, so that all processes agree on their ticks. They ignore the zone.
 //
 // When the clock skips forward, all ticks in the gap become one tick at its end. When the clock goes back, a fixed time of day fires
-// only in the first pass, and an expression with *, a range or a step in its second, minute or hour fires in both.
+// only in the first pass, as do hours in steps of two or more. A range of consecutive hours fires in both, as does an
+// expression with *, a range or a step in its second or minute.
 //
 // Package robfig/cron turns fields into sets. Its own search for the next tick is not used, because it misses and repeats ticks
 // around clock changes.

@@ -3,6 +3,7 @@ package cron
 import (
 	"errors"
 	"fmt"
+	"math/bits"
 	"regexp"
 	"strconv"
 	"strings"
@@ -116,7 +117,8 @@ func (s *Schedule) parseFields(texts []string) error {
 		return err
 	}
 	s.noteBursts(texts[0], texts[1], texts[2])
-	s.sets, s.bothPasses = *parsed.(*robfig.SpecSchedule), recurs(texts[:3])
+	s.sets = *parsed.(*robfig.SpecSchedule)
+	s.bothPasses = repeatedHours(s.sets, texts[0], texts[1], texts[2])
 	if !s.fires() {
 		return errors.New("it never fires, because none of its months has such a day; choose an earlier day or another month")
 	}
@@ -134,8 +136,22 @@ func (s *Schedule) noteBursts(second, minute, hour string) {
 	}
 }
 
-// recurs reports whether the fields for the time of day describe a recurrence, rather than fixed times.
-func recurs(texts []string) bool { return strings.ContainsAny(strings.Join(texts, ""), "*?-/") }
+// repeatedHours returns the set of hours that fire again when the clock repeats them, given the fields as they were written.
+// These are the hours of a recurrence that is at least hourly. Hours that are further apart are fixed times of day.
+func repeatedHours(sets robfig.SpecSchedule, second, minute, hour string) uint64 {
+	const everyHour = 1<<24 - 1
+	recurs := func(text string, set uint64) bool {
+		return strings.ContainsAny(text, "*?-/") && bits.OnesCount64(set&^starBit) > 1
+	}
+	hours := sets.Hour & everyHour
+	switch {
+	case hours == everyHour, recurs(second, sets.Second), recurs(minute, sets.Minute):
+		return hours
+	case recurs(hour, hours):
+		return hours & (hours<<1 | hours>>1 | hours<<23 | hours>>23)
+	}
+	return 0
+}
 
 // checkLayout refuses a wrong number of fields, and other dialects' six fields where they would be misread.
 func checkLayout(texts []string) error {

@@ -89,7 +89,8 @@ func TestNextAgreesWithAWatchedClock(t *testing.T) {
 			return slices.Contains(minute.values, w.Minute()) && slices.Contains(hour.values, w.Hour()) &&
 				(onDate && onWeekday || date.text != "*" && weekday.text != "*" && (onDate || onWeekday))
 		}
-		fixed := !strings.ContainsAny(minute.text+hour.text, "*-")
+		recurs := func(f drawnField) bool { return strings.ContainsAny(f.text, "*-") && len(f.values) > 1 }
+		fixed := !recurs(minute) && (!recurs(hour) || strings.Contains(hour.text, "/"))
 
 		from, to := change.Add(-30*time.Hour), change.Add(30*time.Hour)
 		var want, got []int64

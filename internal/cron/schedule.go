@@ -25,7 +25,7 @@ type Schedule struct {
 	zone       *time.Location // nil: that of the time passed to Next
 	every      int64          // the interval in seconds; zero: sets applies
 	sets       robfig.SpecSchedule
-	bothPasses bool // fires in both passes of a repeated hour
+	bothPasses uint64 // the hours that fire in both passes when they are repeated
 	notes      []string
 }
 
@@ -77,13 +77,14 @@ func (s *Schedule) firstTick(from int64, zone *time.Location) (tick int64, found
 		offset, end := period(start, zone)
 		if end > from {
 			wall := max(start, from) + offset
-			switch {
-			case start >= from && wall > shown: // the period begins with a gap
+			if start >= from && wall > shown { // the period begins with a gap
 				wall = shown
-			case !s.bothPasses:
-				wall = max(wall, shown)
 			}
-			if wall, found = s.firstMatch(wall); !found {
+			wall, found = s.firstMatch(wall)
+			for found && wall < shown && !has(s.bothPasses, time.Unix(wall, 0).UTC().Hour()) {
+				wall, found = s.firstMatch(wall + 1)
+			}
+			if !found {
 				return 0, false
 			}
 			if tick = max(wall-offset, start); tick < end {

@@ -34,9 +34,11 @@ func ParseStandard(expr string) (schedule robfig.Schedule, err error) {
 	if sets.Location != time.Local {
 		s.zone = sets.Location
 	}
-	const everyHour = 1<<24 - 1
-	texts := strings.Fields(expr)
-	s.bothPasses = sets.Hour&everyHour == everyHour || len(texts) >= 5 && recurs(texts[len(texts)-5:][:2])
+	var minute, hour string // a macro has neither
+	if texts := strings.Fields(expr); len(texts) >= 5 {
+		minute, hour = texts[len(texts)-5], texts[len(texts)-4]
+	}
+	s.bothPasses = repeatedHours(*sets, "", minute, hour)
 	if !s.fires() {
 		return nil, fmt.Errorf("%s never fires", quote(expr))
 	}
