@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/faultlog"
+	"github.com/coppicehq/coppice/internal/store/retention"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -15,9 +16,9 @@ const (
 	DefaultRescue = "@every 10s"
 	DefaultUpkeep = "* * * * *" // once a minute
 
-	DefaultKeepErrors = 30 * 24 * time.Hour
-	DefaultKeepAudit  = 400 * 24 * time.Hour
-	DefaultKeepIdle   = 30 * 24 * time.Hour
+	DefaultKeepErrors = retention.DefaultErrors // 30 days
+	DefaultKeepAudit  = retention.DefaultAudit  // 400 days
+	DefaultKeepIdle   = retention.DefaultIdle   // 30 days
 )
 
 // Config configures a reaper. The zero value is ready to use.
@@ -25,6 +26,9 @@ const (
 // Schedules are five-field cron specs or descriptors such as "@every 10s". A schedule that never fires, or
 // fires more than once a second, is rejected. If Rescue and a pass's own schedule are left empty, the reaper
 // skips that pass when four others have just run it and found nothing to do.
+//
+// KeepErrors, KeepAudit and KeepIdle are stored in the database when the reaper starts, and all reapers apply the stored
+// values. Nil leaves a value as it is. What "coppice reaper retention" sets later stays until the field changes.
 type Config struct {
 	// Rescue is the schedule for rescuing the jobs of dead workers, enforcing deadlines, and resuming bulk
 	// operations that no other process is executing. A dead worker's jobs are rescued within one lease plus one
@@ -51,18 +55,20 @@ type Config struct {
 	History string
 	// Location is the time zone of the schedules. Nil means UTC. Across a daylight saving change, a pass set for a
 	// fixed time of day runs once: after the gap if that time is skipped, or at its first occurrence if it is repeated.
-	// One with *, a range or a step in its minute or hour runs in both passes of a repeated hour.
+	// One with *, a range or a step in its minute, or a range of hours, runs in both passes of a repeated hour.
 	Location *time.Location
 
 	// KeepErrors is how long an attempt's error is kept, counted from the attempt. Errors are never removed while
-	// their job is live, dead or in the history. Nil means DefaultKeepErrors; zero means forever.
+	// their job is live, dead or in the history. The default is DefaultKeepErrors; zero means forever.
 	KeepErrors *time.Duration
-	// KeepAudit is how long audit rows and finished bulk operations are kept. Nil means DefaultKeepAudit; zero
+	// KeepAudit is how long audit rows and finished bulk operations are kept. The default is DefaultKeepAudit; zero
 	// means forever.
 	KeepAudit *time.Duration
 	// KeepIdle is how long to keep the row of a queue that has no workers, live jobs, dead letters or settings.
-	// The queue's next worker recreates the row. Nil means DefaultKeepIdle; zero means forever.
+	// The queue's next worker recreates the row. The default is DefaultKeepIdle; zero means forever.
 	KeepIdle *time.Duration
+	// NoDefaultRetention makes this reaper purge errors, audit rows and queues only if their retention has been set.
+	NoDefaultRetention bool
 
 	// OnPass, if not nil, is called with the result of every pass that could be recorded in the database. Calls
 	// never overlap. A pass waits up to ten seconds for the call; after that a warning is logged, and later passes
@@ -72,26 +78,31 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-// withDefaults returns c with its unset fields filled in, and an error for each duration that is out of range.
-func (c Config) withDefaults() (Config, []error) {
-	var errs []error
-	retention := func(field string, set *time.Duration, d time.Duration) *time.Duration {
-		if set != nil {
-			d = *set // a copy, because the caller may change its variable
+// periods returns the retentions that are set, and an error for each that is out of range.
+func (c Config) periods() (periods retention.Periods, errs []error) {
+	periods = retention.Periods{}
+	add := func(field string, of retention.Records, keep *time.Duration) {
+		switch {
+		case keep == nil:
+		case *keep < 0 || *keep > tree.MaxDuration:
+			errs = append(errs, fmt.Errorf("%s: %v is outside 0 to %v", field, *keep, tree.MaxDuration))
+		default:
+			periods[of] = *keep
 		}
-		if d < 0 || d > tree.MaxDuration {
-			errs = append(errs, fmt.Errorf("%s: %v is outside 0 to %v", field, d, tree.MaxDuration))
-		}
-		return &d
 	}
+	add("KeepErrors", retention.Errors, c.KeepErrors)
+	add("KeepAudit", retention.Audit, c.KeepAudit)
+	add("KeepIdle", retention.Idle, c.KeepIdle)
+	return periods, errs
+}
+
+// withDefaults returns c with its schedules and its logger filled in.
+func (c Config) withDefaults() Config {
 	c.Rescue = cmp.Or(c.Rescue, DefaultRescue)
 	c.Upkeep = cmp.Or(c.Upkeep, DefaultUpkeep)
 	c.Purge = cmp.Or(c.Purge, c.Upkeep)
 	c.History = cmp.Or(c.History, c.Upkeep)
 	c.Location = cmp.Or(c.Location, time.UTC)
-	c.KeepErrors = retention("KeepErrors", c.KeepErrors, DefaultKeepErrors)
-	c.KeepAudit = retention("KeepAudit", c.KeepAudit, DefaultKeepAudit)
-	c.KeepIdle = retention("KeepIdle", c.KeepIdle, DefaultKeepIdle)
 	c.Logger = faultlog.Guard(c.Logger)
-	return c, errs
+	return c
 }

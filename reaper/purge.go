@@ -100,6 +100,10 @@ func (r *Reaper) purgeFinished(ctx context.Context) (int64, bool, error) {
 }
 
 func (r *Reaper) purgeErrors(ctx context.Context) (removed int64, more bool, err error) {
+	keep, err := r.keep(ctx, retention.Errors)
+	if err != nil {
+		return 0, false, err
+	}
 	r.errorsMu.Lock()
 	defer r.errorsMu.Unlock()
 	if !r.errorsCursorSet {
@@ -109,7 +113,7 @@ func (r *Reaper) purgeErrors(ctx context.Context) (removed int64, more bool, err
 		r.errorsCursorSet = true
 	}
 	for sparse, full := 0, 0; sparse < errorChunks && full < fullErrorChunks; {
-		n, next, err := retention.PurgeErrors(ctx, r.db, *r.config.KeepErrors, r.errorsCursor)
+		n, next, err := retention.PurgeErrors(ctx, r.db, keep, r.errorsCursor)
 		removed, r.errorsCursor = removed+int64(n), next
 		if err != nil || next == 0 {
 			return removed, false, err
@@ -131,12 +135,16 @@ func (r *Reaper) resetErrorsCursor() {
 }
 
 func (r *Reaper) purgeAudit(ctx context.Context) (removed int64, more bool, err error) {
-	bulks, err := deadletter.PurgeBulks(ctx, r.db, *r.config.KeepAudit)
+	keep, err := r.keep(ctx, retention.Audit)
+	if err != nil {
+		return 0, false, err
+	}
+	bulks, err := deadletter.PurgeBulks(ctx, r.db, keep)
 	if removed = int64(bulks); err != nil {
 		return removed, false, err
 	}
 	for range auditChunks {
-		n, err := retention.PurgeAudit(ctx, r.db, *r.config.KeepAudit)
+		n, err := retention.PurgeAudit(ctx, r.db, keep)
 		removed += int64(n)
 		if err != nil || n == 0 {
 			return removed, false, err

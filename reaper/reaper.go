@@ -15,6 +15,7 @@ import (
 	"github.com/coppicehq/coppice/internal/faultlog"
 	"github.com/coppicehq/coppice/internal/store/lease"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/retention"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -41,6 +42,9 @@ type Reaper struct {
 
 	rescueMu sync.Mutex      // protects following field; held while a pass rescues
 	outage   faultlog.Outage // server outage, as seen by rescues
+
+	periods  retention.Periods // those that config sets
+	declared atomic.Bool       // they have been stored
 
 	standby atomic.Bool // the last rescue pass was left to other reapers
 
@@ -69,10 +73,11 @@ func New(st *store.Store, config Config) (*Reaper, error) {
 		PassRescue: config.Rescue == "", PassUpkeep: config.Upkeep == "",
 		PassPurge: config.Upkeep+config.Purge == "", PassHistory: config.Upkeep+config.History == "",
 	}
-	config, errs := config.withDefaults()
+	config = config.withDefaults()
+	periods, errs := config.periods()
 	logger := config.Logger
 	r := &Reaper{
-		db: pgdb.Of(st), config: config, hook: newHook(config.OnPass, logger),
+		db: pgdb.Of(st), config: config, periods: periods, hook: newHook(config.OnPass, logger),
 		graceOver: make(chan struct{}), grace: stopGrace, recordTimeout: defaultRecordTimeout,
 		listFailures: faultlog.New(logger, slog.LevelWarn,
 			"coppice: could not list bulk operations; the next pass will try again", "coppice: bulk operations can be listed again"),
@@ -115,6 +120,8 @@ func New(st *store.Store, config Config) (*Reaper, error) {
 	// Bulk operations run for as long as there is work, so they are not an ordinary pass.
 	r.cron.Schedule(rescue, r.unlessStandby(r.runBulks))
 	r.cron.Schedule(rescue, r.unlessStandby(r.runOutcomes))
+	// Other reapers need this one's retention before its first pass is due. The passes try again, and report a failure.
+	r.cron.Schedule(new(atStart), cron.FuncJob(func() { _ = r.declareRetention(r.ctx) }))
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	return r, nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/lease"
 	"github.com/coppicehq/coppice/internal/store/notify"
+	"github.com/coppicehq/coppice/internal/store/overlap"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/queues"
 	"github.com/coppicehq/coppice/internal/store/retention"
@@ -40,6 +41,7 @@ func (r *Reaper) rescue(ctx context.Context, _ *DrainOptions) (result, error) {
 			"jobs", n, "sample", rescued.Suspects[:min(n, 10)])
 	}
 	done, terminateErr := r.terminateTrees(ctx)
+	_, resumeErr := overlap.ResumeAll(ctx, r.db) // their schedule may have no scheduler, or an older one
 	unparked, unparkErr := claim.PassOnUnservedCapacity(ctx, r.db)
 	woken := slices.Concat(done.Woken, rescued.Woken, unparked)
 	if ended := append(done.Ended, rescued.Ended...); len(ended) > 0 {
@@ -50,7 +52,7 @@ func (r *Reaper) rescue(ctx context.Context, _ *DrainOptions) (result, error) {
 		err = errors.Join(err, notify.Wake(ctx, r.db, woken))
 	}
 	rows := rescued.Retried + rescued.DeadLettered + rescued.Stopped + done.Cancelled + done.DeadLettered
-	return result{int64(rows), woken}, errors.Join(err, terminateErr, unparkErr)
+	return result{int64(rows), woken}, errors.Join(err, terminateErr, resumeErr, unparkErr, r.declareRetention(ctx))
 }
 
 // observeLatency records how long the first statement of a rescue pass took, since that is the one that blocks during
@@ -122,9 +124,10 @@ func (r *Reaper) upkeep(ctx context.Context, _ *DrainOptions) (result, error) {
 			"queues", woken)
 		unparkErr = errors.Join(unparkErr, notify.Wake(ctx, r.db, woken))
 	}
-	removed, removeErr := queues.RemoveIdle(ctx, r.db, *r.config.KeepIdle)
+	keep, keepErr := r.keep(ctx, retention.Idle)
+	removed, removeErr := queues.RemoveIdle(ctx, r.db, keep)
 	_, foldErr := deadletter.FoldTallies(ctx, r.db)
-	err = errors.Join(err, unparkErr, removeErr, foldErr)
+	err = errors.Join(err, unparkErr, keepErr, removeErr, foldErr)
 	r.updateStats(ctx, err)
 	return result{int64(created + removed), woken}, err
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 	"sync"
-	"time"
 
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/reaper"
@@ -15,7 +14,7 @@ func (s *server) reaperRoutes() {
 		ID: "runReaper", Method: http.MethodPost, Path: "/reaper/run", Roles: admins,
 		Summary: "Run all reaper passes once",
 		Description: "Rescues jobs, enforces deadlines, advances bulk operations, and permanently deletes expired dead letters and " +
-			"finished jobs. It never deletes audit rows or idle queues, whose retention is configured in programs.",
+			"finished jobs. It deletes errors, audit rows and idle queues only if their retention has been set.",
 	}, runReaper)
 }
 
@@ -31,9 +30,8 @@ func runReaper(ctx context.Context, c *call, in *struct{ Body runReaperRequest }
 		return out, err
 	}
 	var mu sync.Mutex // OnPass may outlive a request that times out
-	forever := new(time.Duration)
 	r, err := reaper.New(c.store, reaper.Config{
-		KeepErrors: forever, KeepAudit: forever, KeepIdle: forever, Logger: c.server.config.Logger.With("actor", c.Actor),
+		NoDefaultRetention: true, Logger: c.server.config.Logger.With("actor", c.Actor),
 		OnPass: func(p reaper.Pass) {
 			mu.Lock()
 			defer mu.Unlock()

@@ -93,11 +93,9 @@ func (d *demo) prepare(ctx context.Context) error {
 	return d.regenerate(ctx, job)
 }
 
-// demoReaper configures the demo's reaper to purge no errors, audit rows or idle queues. The schema may belong to a
-// service whose own reapers set that retention.
+// demoReaper configures the demo's reaper. It applies no default retention, because the schema may belong to a service.
 func demoReaper() reaper.Config {
-	forever := new(time.Duration)
-	return reaper.Config{Rescue: "@every 2s", KeepErrors: forever, KeepAudit: forever, KeepIdle: forever}
+	return reaper.Config{Rescue: "@every 2s", NoDefaultRetention: true}
 }
 
 // work runs the tree, with a reaper beside the worker.

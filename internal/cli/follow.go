@@ -30,6 +30,8 @@ type follower struct {
 	store *store.Store
 	id    tree.ID
 
+	root, parent tree.ID // as last seen
+
 	status  string    // the last progress line
 	shownAt time.Time // when that was printed, or the wait began
 	drawn   int       // lines on the terminal that the next one replaces
@@ -39,7 +41,7 @@ type follower struct {
 // follow waits for a job, with progress on stderr. Unless the job completed, the error explains the outcome. The outcome is
 // empty if the command was interrupted or could not read the job.
 func (a *App) follow(ctx context.Context, st *store.Store, id tree.ID) (view.JobOutcome, error) {
-	f := &follower{app: a, store: st, id: id, shownAt: time.Now()}
+	f := &follower{app: a, store: st, id: id, root: id, shownAt: time.Now()}
 	for interval := firstPoll; ctx.Err() == nil; interval = min(longestPoll, interval*3/2) {
 		switch outcome, err := f.poll(ctx, pollTimeout); {
 		case outcome.Outcome != "":
@@ -79,13 +81,17 @@ func (f *follower) poll(ctx context.Context, timeout time.Duration) (none view.J
 	job, err := f.store.Job(ctx, f.id)
 	switch {
 	case errors.Is(err, store.ErrNotFound):
-		f.log(fmt.Sprintf("job %d has finished; its history is not kept, so its outcome and result are unknown", f.id))
-		return view.JobOutcome{ID: f.id, Outcome: "unknown"}, nil
+		outcome, err := goneOutcome(ctx, f.store, f.id, f.root, f.parent)
+		if err == nil {
+			f.log(fmt.Sprintf("job %d has finished; its history is not kept, so its outcome and result are unknown", f.id))
+		}
+		return outcome, err
 	case err != nil:
 		return none, err
 	case job.Place != store.PlaceLive:
 		return f.ended(ctx, job)
 	}
+	f.root, f.parent = job.RootID, job.ParentID
 	counts, err := f.store.TreeCounts(ctx, job.RootID)
 	if errors.Is(err, store.ErrNotFound) { // the next poll finds that out
 		return none, nil

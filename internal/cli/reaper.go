@@ -10,10 +10,11 @@ import (
 
 	"github.com/coppicehq/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/human"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	stored "github.com/coppicehq/coppice/internal/store/retention"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
-	"github.com/coppicehq/coppice/tree"
 )
 
 func (a *App) reaperCommand() *cobra.Command {
@@ -25,6 +26,7 @@ Reapers run inside your programs (package reaper), any number at once. They resc
 workers, enforce deadlines and apply retention.`,
 		`  coppice reaper status
   coppice reaper run --drain`,
+		a.reaperRetention(),
 		a.reaperRun(),
 		a.reaperStatus(),
 	)
@@ -32,7 +34,7 @@ workers, enforce deadlines and apply retention.`,
 
 func (a *App) reaperRun() *cobra.Command {
 	var drain, dryRun, noSchedules bool
-	var keepErrors, keepAudit, keepIdle retentionValue // zero: forever
+	var keep keepFlags
 	cmd := &cobra.Command{
 		Use:   "run",
 		Short: "Run all reaper passes once",
@@ -40,27 +42,22 @@ func (a *App) reaperRun() *cobra.Command {
 
 Passes:
   rescue   rescues the jobs of dead workers; closes jobs past their deadline or never sealed
-  upkeep   creates history partitions; with --keep-idle, removes unused queues
+  upkeep   creates history partitions; removes unused queues
   purge    deletes expired dead letters, at most ` + human.Count(store.PurgeLimit) + ` per queue
-  history  deletes expired finished jobs; with --keep-errors and --keep-audit, those records too
+  history  deletes expired finished jobs, errors and audit rows
 
 The command also advances each active bulk operation by one batch (see "coppice bulk list"), and
 handles the due ticks of schedules as "coppice schedule run --once" does.
 
-The retention of errors, the audit log and idle queues is configured in your programs, not in the
-database, so this command deletes them only if you pass the matching --keep flag.`,
+Errors, audit rows and unused queues are deleted only if their retention has been set. The --keep
+flags set it for all reapers, as "coppice reaper retention" does.`,
 		Example: `  coppice reaper run
   coppice reaper run --drain --json | jq 'map(.rows) | add'`,
 		Args: operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			retentions := map[string]*retentionValue{"keep-errors": &keepErrors, "keep-audit": &keepAudit, "keep-idle": &keepIdle}
-			for name, keep := range retentions {
-				if keep.forever {
-					keep.Duration = 0
-				} else if cmd.Flags().Changed(name) && (keep.Duration <= 0 || keep.Duration > tree.MaxDuration) {
-					return usage(cmd, "--%s must be more than 0 and at most %s; omit it to delete nothing",
-						name, human.Duration(tree.MaxDuration))
-				}
+			periods, err := keep.periods(cmd)
+			if err != nil {
+				return err
 			}
 			st, err := a.open(cmd.Context())
 			if err != nil {
@@ -73,10 +70,13 @@ database, so this command deletes them only if you pass the matching --keep flag
 				}
 				return a.writeResult(view.NewReaperRun(due, true), "%s past retention; no changes made", human.Plural(due, "dead letter"))
 			}
+			if err := stored.Set(cmd.Context(), pgdb.Of(st), periods, store.By{Actor: defaultActor()}); err != nil {
+				return err
+			}
 			var passes []store.Pass
 			r, err := reaper.New(st, reaper.Config{
-				KeepErrors: &keepErrors.Duration, KeepAudit: &keepAudit.Duration, KeepIdle: &keepIdle.Duration,
-				OnPass: func(p store.Pass) { passes = append(passes, p) },
+				NoDefaultRetention: true,
+				OnPass:             func(p store.Pass) { passes = append(passes, p) },
 			})
 			if err != nil {
 				return err
@@ -98,9 +98,7 @@ database, so this command deletes them only if you pass the matching --keep flag
 	cmd.Flags().BoolVar(&drain, "drain", false, "repeat until no work is due (reads the whole history)")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "count the expired dead letters, without changing anything")
 	cmd.Flags().BoolVar(&noSchedules, "no-schedules", false, "do not handle the ticks of schedules")
-	cmd.Flags().Var(&keepErrors, "keep-errors", "delete errors of removed jobs older than this, e.g. 30d")
-	cmd.Flags().Var(&keepAudit, "keep-audit", "delete audit rows and ended bulk operations after this, e.g. 400d")
-	cmd.Flags().Var(&keepIdle, "keep-idle", "remove queues unused for this long, e.g. 30d")
+	keep.declare(cmd)
 	a.addJSONFlag(cmd)
 	return cmd
 }

@@ -45,7 +45,7 @@ func TestOldErrorsAndAuditRowsArePurgedOnlyWithKeepFlags(t *testing.T) {
 		VALUES (now() - interval '500 days', 1, 1, 1, 0, 'error', 'old')`)
 	left := func() (n [2]int) {
 		require.NoError(t, f.Pool.QueryRow(t.Context(),
-			`SELECT (SELECT count(*) FROM coppice.job_errors), (SELECT count(*) FROM coppice.audit)`).Scan(&n[0], &n[1]))
+			`SELECT (SELECT count(*) FROM coppice.job_errors), (SELECT count(*) FROM coppice.audit WHERE actor = 'ann')`).Scan(&n[0], &n[1]))
 		return n
 	}
 	demos, err := reaper.New(f.store, demoReaper())

@@ -60,7 +60,7 @@ the token in ` + metricsTokenEnv + `, which is valid for nothing else. On loopba
 open if no credentials and no --allow-host are configured.
 
 The server runs bulk operations, including unfinished ones that it finds at startup. Once a remote
-worker has registered, it also runs a reaper, which deletes no errors or audit rows.`,
+worker has registered, it also runs a reaper.`,
 		Example: `  coppice serve
   coppice serve --listen :8443 --tls-cert cert.pem --tls-key key.pem
   coppice serve --prefix /jobs --proxy 127.0.0.1 --proxy-role operator --allow-host ops.example.com

@@ -16,7 +16,7 @@ import (
 const remoteCheckInterval = time.Second
 
 // reapForRemoteWorkers runs a reaper from when the site has a remote worker until ctx ends, since there may be no Go program
-// to run one. It deletes no errors, audit rows or idle queues, whose retention such a program would configure.
+// to run one.
 func reapForRemoteWorkers(ctx context.Context, site *site, logger *slog.Logger) {
 	db := pgdb.Of(site.store)
 	for {
@@ -31,9 +31,8 @@ func reapForRemoteWorkers(ctx context.Context, site *site, logger *slog.Logger) 
 			return
 		}
 	}
-	forever := new(time.Duration)
 	logger = logger.With("database", site.name)
-	r, err := reaper.New(site.store, reaper.Config{KeepErrors: forever, KeepAudit: forever, KeepIdle: forever, Logger: logger})
+	r, err := reaper.New(site.store, reaper.Config{NoDefaultRetention: true, Logger: logger})
 	if err == nil {
 		err = r.Start()
 	}

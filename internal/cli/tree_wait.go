@@ -67,7 +67,7 @@ func (a *App) treeWait() *cobra.Command {
 Progress goes to standard error. The command keeps waiting while the database restarts. Ctrl-C and
 --timeout do not affect the tree. The result is decrypted with ` + keysEnv + `.
 
-The exit code is 0 if the job completed, or finished without leaving history. It is 1 if the job is
+The exit code is 0 if the job completed, even if its history is not kept. It is 1 if the job is
 dead or cancelled, or if its tree is stalled: a dead letter blocks it, and nothing else is left to
 run. It is 124 after --timeout.`,
 		Example: `  coppice tree wait 4711 > result.json

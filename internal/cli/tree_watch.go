@@ -71,15 +71,20 @@ type treeWatcher struct {
 }
 
 func (w *treeWatcher) run(ctx context.Context, every time.Duration) error {
+	var root tree.ID
 	for {
 		detail, err := view.ReadTree(ctx, w.store, w.id, w.flags.depth, w.flags.children)
 		if errors.Is(err, store.ErrNotFound) && w.seen {
+			if _, err := goneOutcome(ctx, w.store, w.id, root); err != nil {
+				return err
+			}
 			fmt.Fprintf(w.app.Err, "tree %d has finished; its history is not kept\n", w.id)
 			return nil
 		}
 		if err != nil {
 			return notFound(err, "job", w.id)
 		}
+		root = detail.Tree
 		if err := w.write(detail); err != nil {
 			return err
 		}

@@ -14,8 +14,10 @@ import (
 	"github.com/coppicehq/coppice/internal/faultlog"
 	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/store/backlog"
+	"github.com/coppicehq/coppice/internal/store/overlap"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -61,6 +63,9 @@ func (r *workRun) runUntilIdle(ctx context.Context, horizon time.Duration) error
 	client, began := r.service.Client(), time.Now()
 	client.AddHooks(counts.hooks(r.scope.Kinds))
 	db := pgdb.Of(client.Store())
+	if err := r.reap(ctx); err != nil && ctx.Err() == nil {
+		r.logger.Warn("coppice: could not finish the reaper's passes", "error", err)
+	}
 	if _, err := r.service.Scheduler().RunDue(ctx); err != nil && ctx.Err() == nil { // or the worker could be idle before their runs exist
 		r.logger.Warn("coppice: could not start every scheduled run that is due", "error", err)
 	}
@@ -85,27 +90,48 @@ func (r *workRun) runUntilIdle(ctx context.Context, horizon time.Duration) error
 	return err
 }
 
+// reap runs the reaper's passes, since the process may end before the first is due, and no job should start past its deadline.
+func (r *workRun) reap(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	var done atomic.Bool
+	passes, err := reaper.New(r.service.Client().Store(), reaper.Config{Logger: r.logger, OnPass: func(p reaper.Pass) {
+		if p.Name == reaper.PassRescue { // one pass ends a bounded number of overdue jobs
+			done.Store(p.Rows == 0)
+		}
+	}})
+	for err == nil && !done.Swap(true) {
+		err = passes.Pass(ctx)
+	}
+	return err
+}
+
 // waitUntilIdle returns when the database has nothing for the worker to run or wait for. It asks only while no handler runs.
 func (r *workRun) waitUntilIdle(ctx context.Context, db *pgdb.DB, horizon time.Duration, running *atomic.Int64) error {
 	failures := faultlog.New(r.logger, slog.LevelWarn, "coppice: could not check for remaining jobs; trying again", "")
 	var awaited, explained backlog.Awaited
 	var since time.Time
+	var stuckRuns int // retried runs that waited for their turn when the last check found no job
 	for {
 		began := time.Now()
 		if running.Load() > 0 {
 			since = began
 		} else {
 			limited, cancel := context.WithTimeout(ctx, time.Minute)
+			waitingRuns, resumeErr := overlap.ResumeAll(limited, db)
 			job, err := backlog.FindAwaited(limited, db, r.scope, horizon)
+			err = errors.Join(err, resumeErr)
 			cancel()
 			switch {
 			case ctx.Err() != nil:
 			case err != nil:
 				failures.Failed(err)
-			case job == nil:
+			case job == nil && (waitingRuns == 0 || waitingRuns == stuckRuns):
 				return nil
+			case job == nil: // the run before them may have just ended
+				stuckRuns = waitingRuns
 			case *job != awaited:
-				awaited, since = *job, began
+				awaited, since, stuckRuns = *job, began, 0
 			case awaited != explained && time.Since(since) > explainWaitAfter:
 				explained = awaited
 				r.explainWait(job)

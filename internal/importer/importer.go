@@ -17,6 +17,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/enqueue"
 	"github.com/coppicehq/coppice/internal/store/idempotency"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/retention"
 	"github.com/coppicehq/coppice/internal/tabular"
 	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/store"
@@ -38,6 +39,8 @@ type Request struct {
 	Open   time.Duration  // how long the parent waits for more rows; zero is tree.DefaultSealBy
 	// New inserts another tree although the import is done or cannot continue, or another one of its file or rows is unfinished.
 	New bool
+	// Wait says that the caller needs the outcome, so that a tree which is no longer stored will not do.
+	Wait bool
 }
 
 // Status is what an import found when it began.
@@ -63,6 +66,7 @@ type Import struct {
 	client *engine.Client
 	db     *pgdb.DB
 	name   string   // of its record
+	twin   string   // of the record that it has if encryption is switched on or off
 	others []string // of the records by which imports that differ find it
 }
 
@@ -85,6 +89,7 @@ const (
 	open                     // it takes rows
 	dead                     // it takes rows again after a retry
 	sealedEarly              // someone sealed it before it had all rows
+	lost                     // it had all rows, is no longer stored, and may not have completed
 	sealed
 )
 
@@ -107,6 +112,8 @@ func Begin(ctx context.Context, client *engine.Client, r Request) (*Import, erro
 	if err != nil {
 		return nil, err
 	}
+	switched, _ := json.Marshal([]any{r.Parent, r.Child, !im.db.Cipher().Encrypts()}) // the same has just been encoded
+	im.twin = fmt.Sprintf("import %x %s", r.Table.Digest, switched)
 	kinds := fmt.Sprintf("%q %q", r.Parent.Kind, r.Child.Kind)
 	im.name = fmt.Sprintf("import %x %s", r.Table.Digest, options)
 	im.others = []string{ // a pipe has no name, so its options stand in
@@ -132,6 +139,14 @@ func (im *Import) begin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	twin, err := im.find(ctx, im.twin)
+	if err != nil {
+		return err
+	}
+	// Only an unfinished tree depends on the setting, since it must not mix encrypted rows with others.
+	if twin.Tree > own.Tree && own.stage != open && twin.stage != open && twin.stage != dead {
+		own.record, own.job, own.stage = twin.record, twin.job, twin.stage
+	}
 	im.ID, im.Found, im.Replaces, im.Unfinished = own.Tree, own.job, 0, 0
 	switch {
 	case own.stage == open:
@@ -141,7 +156,7 @@ func (im *Import) begin(ctx context.Context) error {
 	case own.stage == absent:
 		im.Replaces = own.Tree
 	case im.New:
-	case own.stage == sealed:
+	case own.stage == sealed && (own.job != nil || !im.Wait):
 		im.Status = Done
 		return nil
 	default:
@@ -176,7 +191,8 @@ func (im *Import) inspect(ctx context.Context, f *found) error {
 	job, err := im.client.Store().Job(ctx, f.Tree)
 	switch f.job = job; {
 	case errors.Is(err, store.ErrNotFound) && f.Inserted:
-		f.stage = sealed
+		f.stage, err = im.stageOfPurged(ctx, f.Tree)
+		return err
 	case errors.Is(err, store.ErrNotFound):
 		f.stage = absent
 	case err != nil:
@@ -193,6 +209,20 @@ func (im *Import) inspect(ctx context.Context, f *found) error {
 		f.stage = open
 	}
 	return nil
+}
+
+// stageOfPurged returns the stage of a tree that had all rows and is no longer stored. That the audit log does not mention
+// its end counts only if the log is kept for as long as the import is remembered.
+func (im *Import) stageOfPurged(ctx context.Context, id tree.ID) (stage, error) {
+	state, err := retention.Trace(ctx, im.db, id, id)
+	if err != nil || state == tree.Cancelled {
+		return absent, err
+	}
+	audit, err := retention.ReadPeriod(ctx, im.db, retention.Audit)
+	if state == tree.Dead || audit.Keep > 0 && audit.Keep < im.Open+Memory {
+		return lost, err
+	}
+	return sealed, err
 }
 
 // Children returns how many children a job has had.
@@ -299,6 +329,9 @@ func (im *Import) explain(f found) error {
 		return stopped("tree %d was cancelled or deleted during the import; the same command now inserts all rows into a new tree", f.Tree)
 	}
 	const hint = "to insert all rows into a new tree, add --new"
+	if f.job == nil {
+		return stopped("tree %d had these rows, but was deleted or purged, so it is not known which of them ran; %s", f.Tree, hint)
+	}
 	part := human.Count(Children(f.job)) + " of " + human.Plural(im.Table.Count, "row")
 	if f.stage == sealedEarly {
 		return stopped("tree %d was sealed with only %s, and takes no more; %s", f.Tree, part, hint)

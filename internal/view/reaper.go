@@ -32,3 +32,10 @@ type ReaperRun struct {
 
 // NewReaperRun returns the plan of a run.
 func NewReaperRun(expired int64, dryRun bool) ReaperRun { return ReaperRun{dryRun, expired, []Pass{}} }
+
+// ReaperRetention is how long reapers keep the audit log, errors or unused queues.
+type ReaperRetention struct {
+	Name    string   `json:"name"`              // audit, errors or idle
+	Seconds *float64 `json:"retention_seconds"` // null: forever
+	Default bool     `json:"default"`           // nobody has set it
+}

@@ -74,12 +74,18 @@ func RandomErrorPosition(ctx context.Context, db *pgdb.DB) (id tree.ID, err erro
 	return id, nil
 }
 
+// auditNeeded is true for an expired audit row a on which an answer still depends. Signals, holds and detachments are looked
+// up while their tree's root is live or dead (jobs_pkey, dead_jobs_pkey), and a canary reads what has happened since its start.
+const auditNeeded = `(a.at < now() - $1::bigint * interval '1 microsecond' AND (a.action IN ('signal', 'signal_early', 'hold', 'detach')
+		AND coalesce((SELECT true FROM {s}.jobs WHERE id = a.root_id), (SELECT true FROM {s}.dead_jobs WHERE id = a.root_id))
+	OR a.at >= (SELECT min(started_at) FROM {s}.bulks WHERE state = 'canary')))`
+
 // purgeAuditSQL examines the oldest audit rows using audit_pkey, which is in time order except for overlapping
 // transactions. It locks them (SKIP LOCKED) only if one has expired, because every process runs it every minute and
 // locking is a write.
 const purgeAuditSQL = `WITH old AS MATERIALIZED (
-		SELECT id, at FROM {s}.audit
-		WHERE (SELECT min(at) FROM (SELECT at FROM {s}.audit ORDER BY id LIMIT $2::integer) o)
+		SELECT id, at FROM {s}.audit a WHERE ` + auditNeeded + ` IS NOT TRUE
+		AND (SELECT min(at) FROM (SELECT at FROM {s}.audit a WHERE ` + auditNeeded + ` IS NOT TRUE ORDER BY id LIMIT $2::integer) o)
 			< now() - $1::bigint * interval '1 microsecond'
 		ORDER BY id LIMIT $2::integer FOR UPDATE SKIP LOCKED
 	)

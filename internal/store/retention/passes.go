@@ -42,7 +42,7 @@ const (
 				ORDER BY o.id LIMIT 100 FOR UPDATE SKIP LOCKED) o
 			WHERE p.id = o.id
 		)
-		INSERT INTO {s}.passes (name, host, pid) VALUES ($1::text, $2::text, $3::integer) RETURNING id`
+		INSERT INTO {s}.passes (name, host, pid, stores_retention) VALUES ($1::text, $2::text, $3::integer, true) RETURNING id`
 	// EndPassSQL is one UPDATE by passes_pkey.
 	EndPassSQL = `UPDATE {s}.passes SET ended_at = clock_timestamp(), rows = $2::bigint, queues = $3::text[], error = $4::text
 		WHERE id = $1::bigint RETURNING ` + passColumns

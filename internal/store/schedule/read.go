@@ -176,11 +176,10 @@ func Summarize(ctx context.Context, db *pgdb.DB) (Summary, error) {
 	return summary, nil
 }
 
-// rootMetaSQL uses jobs_pkey and dead_jobs_pkey, without locks. The root of a live job is in one of these tables.
-const rootMetaSQL = `SELECT coalesce((SELECT meta FROM {s}.jobs WHERE id = $1::bigint),
-	(SELECT meta FROM {s}.dead_jobs WHERE id = $1::bigint), '{}')::text`
+// rootMetaSQL takes no locks.
+var rootMetaSQL = `SELECT ` + jobsql.TickOf("$1::bigint") + `::text`
 
-// RootMeta returns the metadata of a root that is live or dead.
+// RootMeta returns the part of a root's metadata that holds its tick.
 func RootMeta(ctx context.Context, db *pgdb.DB, root tree.ID) (meta map[string]string, err error) {
 	text, err := pgdb.QueryOne(ctx, db, pgdb.TxOptions{PoolWait: pgdb.ShortPoolWait}, pgx.RowTo[string], rootMetaSQL, int64(root))
 	if err == nil {

@@ -148,8 +148,9 @@ func wrap(db *pgdb.DB, verb, name string, err error) error {
 
 // A scheduler checks a run that something waits for at intervals that grow with the run's age.
 const (
-	minWatch = 100 * time.Millisecond
-	maxWatch = 5 * time.Second
+	minWatch   = 100 * time.Millisecond
+	maxWatch   = 5 * time.Second
+	retryWatch = time.Second // a retried run is old, but need not be slow
 )
 
 // plan sets when a scheduler next has work.
@@ -187,6 +188,10 @@ func (s *locked) plan() {
 			age = s.now.Sub(busy[len(busy)-1].StartedAt)
 		}
 		consider(s.now.Add(min(max(age/4, minWatch), maxWatch)))
+	}
+	if s.retriesWait() {
+		s.watching = true
+		consider(s.now.Add(retryWatch))
 	}
 	if s.dueAt = (time.Time{}); !due.IsZero() && !s.removed() {
 		s.dueAt = due.Add(-s.offset)

@@ -24,6 +24,7 @@ type run struct {
 	overlap OverlapPolicy // while it waits
 	current RunState      // of its tree when it was read; State is what a scheduler last saw
 	closing bool          // its root is already terminating
+	retried bool          // it was restored, and waits for its turn
 	changed bool
 }
 
@@ -40,14 +41,15 @@ const runColumns = `r.id, r.scheduled_at, r.through_at, r.ticks, r.cause, r.stat
 		CASE WHEN r.state IN ('completed', 'cancelled', 'ended') THEN r.state END,
 		(SELECT h.state FROM {s}.history h WHERE h.id = r.job_id LIMIT 1),
 		'ended') END,
-	coalesce((SELECT j.closing IS NOT NULL FROM {s}.jobs j WHERE j.id = r.job_id), false)`
+	coalesce((SELECT j.closing IS NOT NULL FROM {s}.jobs j WHERE j.id = r.job_id), false),
+	coalesce((SELECT true FROM {s}.schedule_waits w WHERE w.schedule = r.schedule AND w.root_id = r.job_id), false)`
 
 // scanRun reads runColumns, followed by more.
 func scanRun(from pgx.Row, more ...any) (*run, error) {
 	r := new(run)
 	targets := []any{
 		&r.ID, utc(&r.ScheduledAt), utc(&r.Through), &r.Ticks, &r.Cause, &r.State, &r.Reason, &r.JobID, utc(&r.StartedAt), &r.overlap,
-		&r.current, &r.closing,
+		&r.current, &r.closing, &r.retried,
 	}
 	err := from.Scan(append(targets, more...)...)
 	return r, err
@@ -137,6 +139,11 @@ func (s *locked) inProgress() (busy []*run) {
 	return busy
 }
 
+// retriesWait reports whether a restored run waits for its turn.
+func (s *locked) retriesWait() bool {
+	return slices.ContainsFunc(s.runs, func(r *run) bool { return r.retried })
+}
+
 // These statements use schedule_runs_pkey. The lock on the schedule's row protects its runs.
 const (
 	insertRunSQL = `INSERT INTO {s}.schedule_runs
@@ -173,7 +180,7 @@ func (s *locked) queueRunChanges(b *pgx.Batch) {
 	for _, r := range slices.Backward(s.runs) {
 		room := &finished
 		switch {
-		case r.State.waiting():
+		case r.State.waiting(), r.current.inProgress() && s.Overlap != OverlapAllow:
 			continue
 		case r.State == RunSkipped:
 			room = &skipped

@@ -11,6 +11,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/control"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/overlap"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -174,14 +175,17 @@ func (s *step) observe(ctx context.Context) error {
 	return s.pause(ctx, jobsql.By{Actor: systemActor, Reason: s.note})
 }
 
-// afterCommit wakes workers, and cancels the runs that a queued one replaces. If the process dies first, the next step
-// cancels them.
+// afterCommit wakes workers, and cancels the runs that a queued one replaces or else releases the next retried run. If the
+// process dies first, the next step does that.
 func (s *step) afterCommit(ctx context.Context) error {
 	if len(s.started) > 0 {
 		s.client.Wake(s.Queues...)
 	}
 	queued := s.find(RunQueued)
 	if queued == nil || queued.overlap != OverlapCancel {
+		if s.retriesWait() {
+			return overlap.Resume(ctx, s.db, s.Name)
+		}
 		return nil
 	}
 	by := jobsql.By{

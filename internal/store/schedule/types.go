@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -185,9 +186,9 @@ type Summary struct {
 
 // The keys of the metadata that every job of a run's document gets.
 const (
-	MetaName  = "coppice.schedule"
-	MetaTime  = "coppice.scheduled_at"
-	MetaCause = "coppice.schedule_cause"
+	MetaName  = jobsql.MetaSchedule
+	MetaTime  = jobsql.MetaTick
+	MetaCause = jobsql.MetaCause
 )
 
 // Errors that callers act on.

@@ -1,0 +1,38 @@
+package cli
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/reaper"
+)
+
+func TestOperatorsRetentionLastsUntilTheProgramsSettingChanges(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	audit := func() view.ReaperRetention {
+		return readJSON[[]view.ReaperRetention](f.run("reaper", "retention", "--json"))[0]
+	}
+	program := func(keep time.Duration) *reaper.Reaper {
+		r, err := reaper.New(f.store, reaper.Config{KeepAudit: &keep, Rescue: "@yearly", Upkeep: "@yearly"})
+		require.NoError(t, err)
+		return r
+	}
+	require.Equal(t, view.ReaperRetention{Name: "audit", Seconds: new(reaper.DefaultKeepAudit.Seconds()), Default: true}, audit())
+	r := program(time.Hour)
+	require.NoError(t, r.Start())
+	require.Eventually(t, testdb.Paced(func() bool { return !audit().Default }), time.Minute, time.Millisecond, "before any pass")
+	require.NoError(t, r.Stop(t.Context()))
+
+	f.run("reaper", "retention", "--keep-audit", "30s").fails(exitUsage, "--yes")
+	require.Regexp(t, `audit +forever\n`, f.run("reaper", "retention", "--keep-audit", "forever").ok())
+	require.NoError(t, program(time.Hour).Pass(t.Context()))
+	require.Nil(t, audit().Seconds)
+	require.NoError(t, program(time.Minute).Pass(t.Context()))
+	require.Equal(t, new(60.0), audit().Seconds)
+	require.Equal(t, "3", f.text(`SELECT count(*)::text FROM coppice.audit WHERE action = 'audit_retention'`))
+}

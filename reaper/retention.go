@@ -1,0 +1,44 @@
+package reaper
+
+import (
+	"context"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/store/retention"
+)
+
+// declareRetention stores the configured retentions, unless this reaper has done so.
+func (r *Reaper) declareRetention(ctx context.Context) error {
+	if r.declared.Load() {
+		return nil
+	}
+	if err := retention.Declare(ctx, r.db, r.periods); err != nil {
+		return err
+	}
+	r.declared.Store(true)
+	return nil
+}
+
+// keep returns how long to keep some records. It is zero, or forever, after an error.
+func (r *Reaper) keep(ctx context.Context, of retention.Records) (time.Duration, error) {
+	if err := r.declareRetention(ctx); err != nil {
+		return 0, err
+	}
+	p, err := retention.ReadPeriod(ctx, r.db, of)
+	if err != nil || r.config.NoDefaultRetention && !p.Stored {
+		return 0, err
+	}
+	return p.Keep, nil
+}
+
+// atStart is a schedule that fires once, immediately.
+type atStart struct{ fired bool }
+
+// Next implements cron.Schedule.
+func (s *atStart) Next(now time.Time) time.Time {
+	if s.fired {
+		return time.Time{}
+	}
+	s.fired = true
+	return now
+}
