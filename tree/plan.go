@@ -101,12 +101,20 @@ func (p *Plan) walk(maxNodes, first int, nodes []*Node) error {
 	}
 	before := len(p.Specs)
 	seen := make(map[*Node]struct{}, len(nodes))
+	var inherited map[string]string
 	for len(stack) > 0 {
 		f := stack[len(stack)-1]
 		stack = stack[:len(stack)-1]
 		i := len(p.Specs)
 		if i == cap(p.Specs) { // specs are large, so grow faster than append: double, or fit all pending nodes
-			p.Specs = slices.Grow(p.Specs, max(1+len(stack), i))
+			more := max(1+len(stack), i)
+			if i-before+len(stack) > 1_000 { // grow once, so that a large plan is never in memory twice
+				more = f.node.size(maxNodes)
+				for _, pending := range stack {
+					more += pending.node.size(maxNodes - more)
+				}
+			}
+			p.Specs = slices.Grow(p.Specs, more)
 		}
 		p.Specs = append(p.Specs, Spec{Parent: f.parent, Root: i, Depth: f.depth, ordinal: f.ordinal, child: f.parent >= 0 || p.FanOut})
 		s := &p.Specs[i]
@@ -135,13 +143,34 @@ func (p *Plan) walk(maxNodes, first int, nodes []*Node) error {
 		}
 		if f.parent >= 0 {
 			meta := p.Specs[f.parent].Meta
+			bare := s.Meta == nil // such jobs share one map
+			if bare && inherited[MetaSubject] == meta[MetaSubject] && inherited[MetaOrigin] == meta[MetaOrigin] {
+				s.Meta = inherited
+			}
 			s.inherit(meta[MetaSubject], meta[MetaOrigin])
+			if bare {
+				inherited = s.Meta
+			}
 		}
 		for c := len(f.node.children) - 1; c >= 0; c-- {
 			stack = append(stack, frame{node: f.node.children[c], parent: i, ordinal: c, depth: f.depth + 1})
 		}
 	}
 	return nil
+}
+
+// size counts the node and its descendants. It stops at about limit, since they may form a cycle.
+func (n *Node) size(limit int) int {
+	count := 1
+	for parents := []*Node{n}; n != nil && len(parents) > 0 && count < limit; parents = parents[1:] {
+		count += len(parents[0].children)
+		for _, child := range parents[0].children {
+			if child != nil && len(child.children) > 0 {
+				parents = append(parents, child)
+			}
+		}
+	}
+	return count
 }
 
 // check detects key conflicts between nodes.

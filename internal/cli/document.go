@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 
@@ -20,6 +21,16 @@ import (
 
 // maxDocumentBytes limits a file that defines jobs, since it is read into memory.
 const maxDocumentBytes = 64 << 20
+
+// largeHeap is where the collector keeps a process that handles the largest documents, so that it fits into 1 GiB.
+const largeHeap = 700 << 20
+
+// limitHeap sets the process's soft memory limit, unless the user has.
+func (a *App) limitHeap(limit int64) {
+	if a.ownsProcess && a.Env("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(limit)
+	}
+}
 
 // document is a valid job, tree or list.
 type document struct {
@@ -60,7 +71,11 @@ func loadDocument(cmd *cobra.Command, name string) (d *document, err error) {
 		}
 		return nil, err
 	}
-	if d.json, err = input.JSON(text); err != nil && isYAML(name, text) {
+	d.json = json.RawMessage(text)
+	if err = treedoc.CheckSize(d.json, 0, tree.MaxNodes); err == nil && !json.Valid(d.json) {
+		_, err = input.JSON(text)
+	}
+	if err != nil && isYAML(name, text) {
 		d.json, err = yamldoc.ToJSON(text, maxDocumentBytes)
 	}
 	if invalid, ok := errors.AsType[*yamldoc.Error](err); ok {
@@ -88,10 +103,7 @@ func (d *document) check() (err error) {
 	if d.isList {
 		d.plan, err = treedoc.PlanList(d.json)
 	} else {
-		var job *treedoc.Job
-		if job, err = treedoc.Parse(d.json); err == nil {
-			d.plan, err = job.Plan()
-		}
+		_, d.plan, err = treedoc.PlanJob(d.json)
 	}
 	if invalid, ok := errors.AsType[*treedoc.Error](err); ok {
 		return d.locate(invalid)

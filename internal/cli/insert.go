@@ -35,6 +35,7 @@ func (a *App) insertFile(cmd *cobra.Command, name string, f *insertFlags) error 
 	if err := f.wait.check(cmd); err != nil {
 		return err
 	}
+	a.limitHeap(largeHeap)
 	doc, err := readDocument(cmd, name)
 	if err != nil {
 		return usage(cmd, "%v", err)

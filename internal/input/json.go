@@ -9,6 +9,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/coppicehq/coppice/internal/bounded"
 )
 
 // JSON checks that text is one JSON value and returns it unchanged. An error gives the line, the column and the cause.
@@ -65,7 +67,7 @@ func syntaxCause(text string, at int, message string) string {
 // it. It reads at most four times the limit, which allows for both.
 func ReadJSON(r io.Reader, limit int) (json.RawMessage, error) {
 	text, err := readText(r, 4*limit)
-	if errors.Is(err, errTooLarge) {
+	if errors.As(err, new(*bounded.Error)) {
 		return nil, fmt.Errorf("read JSON of at most %d bytes: %w", limit, err)
 	} else if err != nil {
 		return nil, err

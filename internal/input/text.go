@@ -2,23 +2,19 @@ package input
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
 	"unicode/utf8"
-)
 
-var errTooLarge = errors.New("the input is larger")
+	"github.com/coppicehq/coppice/internal/bounded"
+)
 
 // readText reads a file in UTF-8 or UTF-16, with or without a byte order mark. It fails as soon as it has read more than limit bytes.
 func readText(r io.Reader, limit int) (string, error) {
-	raw, err := io.ReadAll(io.LimitReader(r, int64(limit)+1))
+	raw, err := bounded.ReadAll(r, bounded.Limits{Bytes: int64(limit)})
 	if err != nil {
 		return "", err
-	}
-	if len(raw) > limit {
-		return "", fmt.Errorf("%w than %d bytes", errTooLarge, limit)
 	}
 	decoded, _, err := Decode(bytes.NewReader(raw), "")
 	if err != nil {

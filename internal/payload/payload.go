@@ -101,22 +101,31 @@ func (c Cipher) Encrypt(f Field, raw []byte) ([]byte, error) {
 
 // EncryptPlan returns the plan with its args encrypted, apart from those that already are. It does not change p.
 func (c Cipher) EncryptPlan(p *tree.Plan) (*tree.Plan, error) {
-	if !c.Encrypts() {
+	if !c.Encrypts() || !slices.ContainsFunc(p.Specs, func(s tree.Spec) bool { return KeyID(s.Args) == "" }) {
 		return p, nil
 	}
 	out := *p
 	out.Specs = slices.Clone(p.Specs)
-	for i := range out.Specs {
-		s := &out.Specs[i]
+	if err := c.EncryptArgs(&out); err != nil {
+		return nil, err
+	}
+	return &out, nil
+}
+
+// EncryptArgs is [Cipher.EncryptPlan] without the copy, for the owner of a plan that may be large.
+func (c Cipher) EncryptArgs(p *tree.Plan) error {
+	for i := 0; i < len(p.Specs) && c.Encrypts(); i++ {
+		s := &p.Specs[i]
 		if KeyID(s.Args) != "" {
 			continue
 		}
-		var err error
-		if s.Args, err = c.Encrypt(Args(s.Kind), s.Args); err != nil {
-			return nil, fmt.Errorf("coppice: job at %s (kind %q): %w", p.Path(i), s.Kind, err)
+		args, err := c.Encrypt(Args(s.Kind), s.Args)
+		if err != nil {
+			return fmt.Errorf("coppice: job at %s (kind %q): %w", p.Path(i), s.Kind, err)
 		}
+		s.Args = args
 	}
-	return &out, nil
+	return nil
 }
 
 // Decrypt returns the JSON that a stored value stands for, which is the value itself if it is not encrypted. Errors:

@@ -10,35 +10,28 @@ import (
 // Child parses and validates the document of one child of a fan-out. What concerns several children, such as a repeated
 // key, is checked by [tree.NewFanOut]. Errors: [*Error].
 func Child(data []byte) (*tree.Node, error) {
-	job, err := Parse(data)
+	p, err := newParser(data, true)
 	if err != nil {
 		return nil, err
 	}
-	node, err := job.node(nil)
-	if err != nil {
+	if _, err := p.job(); err != nil {
 		return nil, err
 	}
+	node := p.nodes[0]
 	_, err = tree.NewFanOut(node)
 	return node, planError(Path, err)
 }
 
 // PlanFanOut parses and validates the children of a fan-out, which are a list of documents. Errors: [*Error].
 func PlanFanOut(data []byte) (*tree.Plan, error) {
-	p, err := newParser(data)
+	p, err := newParser(data, true)
 	if err != nil {
 		return nil, err
 	}
-	jobs, err := p.children()
-	if err != nil {
+	if _, err := p.children(); err != nil {
 		return nil, err
 	}
-	nodes := make([]*tree.Node, len(jobs))
-	for i, job := range jobs {
-		if nodes[i], err = job.node(position{i}); err != nil {
-			return nil, err
-		}
-	}
-	plan, err := tree.NewFanOut(nodes...)
+	plan, err := tree.NewFanOut(p.nodes...)
 	return plan, planError(fanOutPath, err)
 }
 

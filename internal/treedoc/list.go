@@ -29,32 +29,23 @@ func PlanList(data []byte) (*tree.Plan, error) {
 }
 
 // listNodes reads the jobs of a list as if they were the children of a job.
-func listNodes(data []byte) (nodes []*tree.Node, err error) {
-	p, err := newParser(data)
+func listNodes(data []byte) ([]*tree.Node, error) {
+	p, err := newParser(data, true)
 	if err != nil {
 		return nil, err
 	}
-	read := p.list
 	if isArray(data) {
-		read = p.children
+		_, err = p.children()
+	} else {
+		err = p.list()
 	}
-	jobs, err := read()
-	if err != nil {
-		return nil, err
-	}
-	if len(jobs) == 0 && isArray(data) {
+	switch {
+	case err != nil || len(p.nodes) > 0:
+		return p.nodes, err
+	case isArray(data):
 		return nil, &Error{Problem: "expected at least one job"}
-	} else if len(jobs) == 0 {
-		return nil, malformedList("")
 	}
-	for i, job := range jobs {
-		node, err := job.node(position{i})
-		if err != nil {
-			return nil, err
-		}
-		nodes = append(nodes, node)
-	}
-	return nodes, nil
+	return nil, malformedList("")
 }
 
 func malformedList(field string) error {
@@ -62,9 +53,9 @@ func malformedList(field string) error {
 }
 
 // list reads the object form of a list.
-func (p *parser) list() (jobs []*Job, err error) {
+func (p *parser) list() (err error) {
 	if token, _ := p.decoder.Token(); token != json.Delim('{') {
-		return nil, malformedList("")
+		return malformedList("")
 	}
 	for seen := map[string]bool{}; p.decoder.More() && err == nil; {
 		token, _ := p.decoder.Token()
@@ -73,7 +64,7 @@ func (p *parser) list() (jobs []*Job, err error) {
 		case seen[name]:
 			err = malformedList(name)
 		case name == "jobs":
-			jobs, err = p.children()
+			_, err = p.children()
 		case name == "$schema":
 			err = p.value("$schema", reflect.ValueOf(new(string)).Elem())
 		default:
@@ -81,7 +72,7 @@ func (p *parser) list() (jobs []*Job, err error) {
 		}
 		seen[name] = true
 	}
-	return jobs, err
+	return err
 }
 
 // ListPath is [Path] for a list.

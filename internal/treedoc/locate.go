@@ -10,6 +10,9 @@ import (
 
 // IsList reports whether JSON is meant as a [List] rather than a [Job].
 func IsList(data []byte) bool {
+	if isArray(data) {
+		return true
+	}
 	hasJobs := false
 	for m := range members(data) {
 		if m.name == "kind" {
@@ -17,7 +20,7 @@ func IsList(data []byte) bool {
 		}
 		hasJobs = hasJobs || m.name == "jobs"
 	}
-	return hasJobs || isArray(data)
+	return hasJobs
 }
 
 func isArray(data []byte) bool { return bytes.HasPrefix(bytes.TrimSpace(data), []byte("[")) }

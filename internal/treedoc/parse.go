@@ -17,21 +17,41 @@ import (
 // Parse reads a document. It rejects unknown and repeated fields, and treats null as absent, except in args. [Job.Plan]
 // checks the values. Errors: [*Error].
 func Parse(data []byte) (*Job, error) {
-	p, err := newParser(data)
+	p, err := newParser(data, false)
 	if err != nil {
 		return nil, err
 	}
 	return p.job()
 }
 
-func newParser(data []byte) (*parser, error) {
+// PlanJob is [Parse] and [Job.Plan] in a fraction of the memory. It also returns the root, unless the error came before the
+// root's end, with an empty list in place of its children. Errors: [*Error].
+func PlanJob(data []byte) (*Job, *tree.Plan, error) {
+	p, err := newParser(data, true)
+	if err != nil {
+		return nil, nil, err
+	}
+	root, err := p.job()
+	if err != nil {
+		return root, nil, err
+	}
+	plan, err := newPlan(Path, p.nodes[0])
+	return root, plan, err
+}
+
+func newParser(data []byte, toNodes bool) (*parser, error) {
+	if err := CheckSize(data, 0, tree.MaxNodes); err != nil {
+		return nil, &Error{Problem: err.Error()}
+	}
 	if !utf8.Valid(data) {
 		return nil, &Error{Problem: "the document is not valid UTF-8"}
 	}
-	if _, err := input.JSON(string(data)); err != nil {
+	if !json.Valid(data) {
+		_, err := input.JSON(string(data))
 		return nil, &Error{Problem: err.Error()}
 	}
 	p := &parser{decoder: json.NewDecoder(bytes.NewReader(data)), fields: map[string]int{}, names: fieldNames(reflect.TypeFor[Job]())}
+	p.toNodes = toNodes
 	p.decoder.DisallowUnknownFields()
 	for i, name := range p.names {
 		p.fields[name] = i
@@ -45,7 +65,9 @@ type parser struct {
 	fields  map[string]int // the index of each field of Job
 	names   []string
 	path    position
-	jobs    int
+
+	toNodes bool         // convert each job as soon as it is read, and keep only its node
+	nodes   []*tree.Node // those whose parent has not ended yet
 }
 
 // position is the index among its siblings of each job on the way from the root.
@@ -69,10 +91,7 @@ func (p *parser) job() (*Job, error) {
 	if token, _ := p.decoder.Token(); token != json.Delim('{') {
 		return nil, p.path.errorf("", "expected an object with a kind")
 	}
-	if p.jobs++; p.jobs > tree.MaxNodes {
-		return nil, p.path.errorf("", "the document has more than %d jobs", tree.MaxNodes)
-	}
-	job := new(Job)
+	job, firstChild := new(Job), len(p.nodes)
 	var seen uint64
 	for p.decoder.More() {
 		token, _ := p.decoder.Token()
@@ -94,7 +113,14 @@ func (p *parser) job() (*Job, error) {
 		}
 		seen |= 1 << i
 	}
-	_, err := p.decoder.Token()
+	if _, err := p.decoder.Token(); err != nil || !p.toNodes {
+		return job, err
+	}
+	node, err := job.node(p.path)
+	if err == nil && job.Children != nil {
+		node.Add(p.nodes[firstChild:]...)
+	}
+	p.nodes = append(p.nodes[:firstChild], node)
 	return job, err
 }
 
@@ -106,20 +132,28 @@ func (p *parser) children() ([]*Job, error) {
 		return nil, p.path.errorf("children", "expected a list of jobs")
 	}
 	children := []*Job{}
-	for p.decoder.More() {
-		p.path = append(p.path, len(children))
+	for i := 0; p.decoder.More(); i++ {
+		p.path = append(p.path, i)
 		child, err := p.job()
 		if err != nil {
 			return nil, err
 		}
-		children, p.path = append(children, child), p.path[:len(p.path)-1]
+		p.path = p.path[:len(p.path)-1]
+		if !p.toNodes {
+			children = append(children, child)
+		}
 	}
 	_, err := p.decoder.Token()
 	return children, err
 }
 
 func (p *parser) value(name string, field reflect.Value) error {
-	err := p.decoder.Decode(field.Addr().Interface())
+	into := field.Addr().Interface()
+	switch into.(type) {
+	case *[]string, *map[string]string:
+		into = &collection{into}
+	}
+	err := p.decoder.Decode(into)
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		expected := map[reflect.Kind]string{
 			reflect.String: "a string", reflect.Int: "a whole number", reflect.Float64: "a number", reflect.Slice: "a list",

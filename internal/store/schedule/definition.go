@@ -19,9 +19,11 @@ import (
 // MaxDocumentBytes is the size of the largest job, as JSON.
 const MaxDocumentBytes = 4 << 20
 
+// MaxJobs is the most jobs that a run starts with.
+const MaxJobs = 10_000
+
 // Limits and defaults of a definition.
 const (
-	maxNodes      = 10_000
 	minPace       = 0.001
 	maxPace       = 1_000
 	defaultPace   = 10
@@ -135,8 +137,8 @@ func encodeJob(def Definition) (json.RawMessage, *tree.Plan, error) {
 			return nil, nil, err
 		}
 	}
-	if len(document) > MaxDocumentBytes {
-		return nil, nil, fmt.Errorf("it has %d bytes of JSON, and the limit is %d", len(document), MaxDocumentBytes)
+	if err := treedoc.CheckSize(document, MaxDocumentBytes, MaxJobs); err != nil {
+		return nil, nil, fmt.Errorf("%w; let a handler fan out instead", err)
 	}
 	// The longest metadata that a run adds must fit too.
 	job, err := decodeJob(document, def.Name, time.UnixMicro(1), CauseBackfill)
@@ -144,11 +146,8 @@ func encodeJob(def Definition) (json.RawMessage, *tree.Plan, error) {
 		return nil, nil, err
 	}
 	plan, err := job.Plan()
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, nil, err
-	case len(plan.Specs) > maxNodes:
-		return nil, nil, fmt.Errorf("it has %d jobs, and the limit is %d; let a handler fan out instead", len(plan.Specs), maxNodes)
 	}
 	for i := range plan.Specs {
 		if !plan.Specs[i].DueAt.IsZero() {

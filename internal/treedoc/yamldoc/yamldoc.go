@@ -25,8 +25,8 @@ const (
 	MaxBytes = 8 << 20
 	// maxSteps limits the values and merged keys that aliases expand to. YAML of MaxBytes without aliases has fewer.
 	maxSteps = MaxBytes
-	// maxDepth is the nesting that package json allows.
-	maxDepth = 10_000
+	// maxNodes limits the keys and values, of which the parser keeps each in about 180 bytes. A job has at least three.
+	maxNodes = 3 * tree.MaxNodes
 )
 
 // Error says where YAML is invalid or ambiguous.
@@ -52,8 +52,13 @@ func ToJSON(text string, limit int) ([]byte, error) {
 		return nil, &Error{Line: 1, Problem: fmt.Sprintf("the YAML is larger than %d MiB; use JSON for a tree of this size", MaxBytes>>20)}
 	}
 	text = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text)
+	if estimateNodes(text) > maxNodes {
+		return nil, &Error{Line: 1, Problem: fmt.Sprintf("the YAML has more than %d keys and values; use JSON for a tree of this size", maxNodes)}
+	}
 	documents, err := parse(text)
 	switch {
+	case err != nil && strings.Contains(err.Error(), "exceeded max depth"):
+		return nil, tooDeep(1)
 	case err != nil:
 		return nil, syntaxError(text)
 	case len(documents) == 0:
@@ -76,6 +81,30 @@ func ToJSON(text string, limit int) ([]byte, error) {
 		return nil, err
 	}
 	return c.out.Bytes(), nil
+}
+
+func tooDeep(line int) error {
+	return &Error{Line: line, Problem: treedoc.TooDeep(fmt.Errorf("nested more than %d levels deep", treedoc.MaxNesting)).Error()}
+}
+
+// estimateNodes counts the indicators that begin keys and values, since the parser cannot be stopped part of the way. Those
+// within text count too.
+func estimateNodes(text string) (nodes int) {
+	counted := false // the entry that the next comma ends has a colon
+	for i := range len(text) {
+		spaced := i+1 == len(text) || text[i+1] <= ' '
+		switch c := text[i]; {
+		case c == ',' && counted:
+			counted = false
+		case c == ',': // in a mapping, a key without a colon has a null value
+			nodes += 2
+		case c == '[', c == '{' && (i < 2 || text[i-2] != '-' && text[i-2] != ':'), c == '-' && spaced:
+			nodes++
+		case c == ':', c == '?':
+			nodes, counted = nodes+2, true
+		}
+	}
+	return nodes
 }
 
 type converter struct {
@@ -111,8 +140,8 @@ func (c *converter) step() error {
 	switch c.steps++; {
 	case c.steps > maxSteps, c.out.Len() > c.limit:
 		return &Error{Line: c.line, Problem: fmt.Sprintf("aliases expand the document to more than %d values or %d MiB", maxSteps, c.limit>>20)}
-	case len(c.path)+len(c.open) > maxDepth:
-		return c.errorf(c.line, "nested more than %d levels deep", maxDepth)
+	case len(c.path)+len(c.open) > treedoc.MaxNesting:
+		return tooDeep(c.line)
 	}
 	return nil
 }
