@@ -117,6 +117,23 @@ func updateClaim(ctx context.Context, db *pgdb.DB, w *Worker, sql string) (out U
 	return out, nil
 }
 
+// withheldSQL uses jobs_pkey and queues_pkey, and takes no locks.
+const withheldSQL = `SELECT u.id, u.seq FROM unnest($1::bigint[], $2::bigint[]) AS u(id, seq) CROSS JOIN LATERAL (
+	SELECT j.closing IS NOT NULL OR j.on_lost <> 'dead_letter'
+		AND (j.held OR EXISTS (SELECT FROM {s}.queues q WHERE q.name = j.queue AND q.paused_at IS NOT NULL)) AS withheld
+	FROM {s}.jobs j WHERE j.id = u.id OFFSET 0) j WHERE j.withheld`
+
+// Withheld returns the jobs of a claim that must not be sent again, because they have been asked to stop, held or paused
+// since. The first response may have arrived after all, so a hold or pause leaves alone a job that must not run twice.
+func Withheld(ctx context.Context, db *pgdb.DB, jobs []jobsql.Fence) ([]jobsql.Fence, error) {
+	ids, seqs := jobsql.FenceArrays(jobs)
+	found, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowToStructByPos[jobsql.Fence], withheldSQL, ids, seqs)
+	if err != nil {
+		return nil, fmt.Errorf("read the stop requests and holds of %d jobs: %w", len(jobs), err)
+	}
+	return found, nil
+}
+
 // childKeysSQL uses jobs_pkey and takes no locks.
 const childKeysSQL = `SELECT u.id, j.child_key FROM unnest($1::bigint[]) AS u(id)
 CROSS JOIN LATERAL (SELECT j.child_key FROM {s}.jobs j WHERE j.id = u.id AND j.child_key IS NOT NULL OFFSET 0) j`

@@ -176,7 +176,7 @@ func (p *poll) pass(request context.Context, queues []string, reread bool) (_ []
 	switch {
 	case w.Expired:
 		return nil, ErrLeaseExpired
-	case w.Stopping:
+	case w.Stopping, request.Err() != nil:
 		return nil, nil
 	case w.Cursor != p.cursor && w.Unacked:
 		if jobs, err := p.resend(ctx); err != nil || len(jobs) > 0 {
@@ -210,7 +210,8 @@ func (p *poll) pass(request context.Context, queues []string, reread bool) (_ []
 	return nil, nil
 }
 
-// resend returns the jobs of the last claim that the worker still holds, or releases them if the claim was abandoned.
+// resend returns the jobs of the last claim that the worker still holds and may still start. It releases the others, or all
+// if the claim was abandoned.
 func (p *poll) resend(ctx context.Context) ([]view.ClaimedJob, error) {
 	w := p.worker
 	last, err := remote.Resend(ctx, p.db, w)
@@ -219,6 +220,13 @@ func (p *poll) resend(ctx context.Context) ([]view.ClaimedJob, error) {
 		return nil, err
 	case last.Abandoned:
 		return nil, p.release(ctx, w, last.Jobs)
+	}
+	withheld, err := remote.Withheld(ctx, p.db, last.Jobs)
+	if err == nil {
+		err = p.release(ctx, w, withheld)
+	}
+	if err != nil {
+		return nil, err
 	}
 	jobs, err := claim.Reread(ctx, p.db, w.ID, w.LastQueue, last.Jobs)
 	if err != nil {
