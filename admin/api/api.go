@@ -48,6 +48,8 @@ type Config struct {
 	Databases []Database
 	// Metrics, if not nil, is served at /metrics to the viewers, operators and admins of all queues. See package telemetry.
 	Metrics http.Handler
+	// ShareMemoryWith, if not nil, is an earlier result of [New]. The requests of both handlers then share one memory budget.
+	ShareMemoryWith http.Handler
 }
 
 // server is the state that all requests share.
@@ -58,6 +60,7 @@ type server struct {
 	bulks  bulkRunner
 	events eventSource
 	shared sharedReads
+	memory *memory
 	work   *work.Service // nil when only the document is built
 
 	outcomes outcomeCounter
@@ -75,6 +78,7 @@ type server struct {
 // New returns the API's handler. It performs no I/O. To serve it under a prefix, wrap it in [http.StripPrefix].
 func New(config Config) (http.Handler, error) {
 	f, isFunc := config.Authenticator.(AuthenticatorFunc)
+	_, shares := config.ShareMemoryWith.(*server)
 	switch {
 	case config.Store == nil:
 		return nil, errors.New("coppice: the API needs a Store")
@@ -82,6 +86,8 @@ func New(config Config) (http.Handler, error) {
 		return nil, errors.New("coppice: the API needs an Authenticator")
 	case config.Timeout < 0 || config.MaxBodyBytes < 0:
 		return nil, errors.New("coppice: the API's Timeout and MaxBodyBytes must not be negative")
+	case config.ShareMemoryWith != nil && !shares:
+		return nil, errors.New("coppice: the API's ShareMemoryWith must be a handler as api.New returned it")
 	}
 	config.Store = config.Store.Redacted()
 	config.Context = cmp.Or(config.Context, context.Background())
@@ -92,7 +98,10 @@ func New(config Config) (http.Handler, error) {
 }
 
 func newServer(config Config) *server {
-	s := &server{config: config, mux: http.NewServeMux(), recheck: recheckInterval}
+	s := &server{config: config, mux: http.NewServeMux(), recheck: recheckInterval, memory: newMemory()}
+	if other, ok := config.ShareMemoryWith.(*server); ok {
+		s.memory = other.memory
+	}
 	if config.Store != nil {
 		s.work = work.New(config.Context, pgdb.Of(config.Store), config.Logger, config.Timeout)
 	}
@@ -147,7 +156,7 @@ const readyTimeout = 3 * time.Second
 
 // serveReady reports whether the database is reachable and has the schema that this program needs.
 func (s *server) serveReady(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), readyTimeout)
+	ctx, cancel := context.WithTimeout(pgdb.Urgent(r.Context()), readyTimeout)
 	defer cancel()
 	writeProbe(w, s.config.Context.Err() == nil && pgdb.Of(s.config.Store).CheckSchema(ctx) == nil)
 }

@@ -207,6 +207,17 @@ func (s *server) stillAuthenticated(ctx context.Context, r *http.Request, identi
 	return err == nil && reflect.DeepEqual(current, identity)
 }
 
+// checkNotRevoked refuses a request whose stored token has ended while the request waited. Other authenticators are not
+// asked again, because they may accept a request only once.
+func (s *server) checkNotRevoked(ctx context.Context, r *http.Request, identity Identity) (err error) {
+	if strings.HasPrefix(identity.Owner, tokenOwner+":") {
+		r = r.Clone(context.WithValue(ctx, recheckKey{}, true))
+		r.Body = http.NoBody
+		_, err = s.authenticate(r)
+	}
+	return err
+}
+
 // whileAuthenticated returns a context that ends with ctx, or when the request no longer yields the same identity.
 func (s *server) whileAuthenticated(ctx context.Context, r *http.Request, identity Identity) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)

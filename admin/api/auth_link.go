@@ -126,8 +126,8 @@ func (l *LoginLink) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (l *LoginLink) redeem(w http.ResponseWriter, r *http.Request) *problem {
-	if err := new(http.CrossOriginProtection).Check(r); err != nil {
-		return problemCrossOrigin.errorf("%v", err)
+	if p := checkOrigin(r); p != nil {
+		return p
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

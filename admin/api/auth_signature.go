@@ -65,6 +65,10 @@ func componentValue(r *http.Request, name string) (string, bool) {
 		target = absolute.RequestURI()
 	}
 	path, query, _ := strings.Cut(target, "?")
+	host, scheme := cmp.Or(r.Host, r.URL.Host), "http"
+	if r.TLS != nil || r.Header.Get("X-Forwarded-Proto") == "https" {
+		scheme = "https"
+	}
 	switch name {
 	case "@method":
 		return cmp.Or(r.Method, http.MethodGet), true
@@ -73,7 +77,15 @@ func componentValue(r *http.Request, name string) (string, bool) {
 	case "@query":
 		return "?" + query, true
 	case "@authority":
-		return strings.ToLower(cmp.Or(r.Host, r.URL.Host)), true
+		return strings.ToLower(host), true
+	case "@scheme":
+		return scheme, true
+	case "@request-target":
+		return target, true
+	case "@target-uri":
+		return scheme + "://" + host + target, true
+	case "host": // package http removes it from the headers
+		return host, true
 	}
 	values := slices.Clone(r.Header.Values(name))
 	for i, value := range values {

@@ -46,7 +46,8 @@ type verifier struct {
 // rotate a key, pass the old and the new one until no client uses the old.
 //
 // The algorithm is hmac-sha256. A signature covers @method, @path, @query, and the headers Content-Digest (sha-256 or
-// sha-512; required with a body) and Idempotency-Key if they are present. It may also cover @authority and other headers.
+// sha-512; required with a body) and Idempotency-Key if they are present. It may also cover @authority, @scheme,
+// @target-uri, @request-target and other headers.
 // The path is the one that the client requested, with any prefix, so a proxy must not rewrite it. The parameters keyid,
 // created and nonce are required, and expires is optional.
 //

@@ -18,6 +18,9 @@ import (
 // tokenPrefix begins every token, so that secret scanners can find one. The id and the secret follow.
 const tokenPrefix = "coppice_"
 
+// tokenOwner is the kind of credential in the [Identity.Owner] of a stored token.
+const tokenOwner = "token"
+
 // ErrNoToken is wrapped by the error for a token that does not exist.
 var ErrNoToken = credentials.ErrNoToken
 
@@ -92,6 +95,6 @@ func (t *Tokens) Authenticate(r *http.Request) (Identity, error) {
 	case !token.Active:
 		return Identity{}, unauthenticated("the token has expired")
 	default:
-		return Identity{Actor: token.Name, Role: Role(token.Role), Queues: token.Queues}.ownedBy("token", strconv.FormatInt(id, 10)), nil
+		return Identity{Actor: token.Name, Role: Role(token.Role), Queues: token.Queues}.ownedBy(tokenOwner, strconv.FormatInt(id, 10)), nil
 	}
 }

@@ -25,15 +25,15 @@ func (s *server) bulkRoutes() {
 	register(s, operation{
 		ID: "pauseBulk", Method: http.MethodPost, Path: "/bulks/{id}/pause", Roles: operators, Scoped: true,
 		Summary: "Pause a bulk operation",
-	}, changeBulk((*dlq.Letters).Pause))
+	}, changeBulk((*dlq.Letters).Pause, false))
 	register(s, operation{
 		ID: "resumeBulk", Method: http.MethodPost, Path: "/bulks/{id}/resume", Roles: operators, Scoped: true,
 		Summary: "Resume a bulk operation", Description: "This server then runs it, even if it was not paused.",
-	}, changeBulk((*dlq.Letters).Resume))
+	}, changeBulk((*dlq.Letters).Resume, true))
 	register(s, operation{
 		ID: "cancelBulk", Method: http.MethodPost, Path: "/bulks/{id}/cancel", Roles: operators, Scoped: true,
 		Summary: "Cancel a bulk operation", Description: "The work that it has done is not undone.",
-	}, changeBulk((*dlq.Letters).Cancel))
+	}, changeBulk((*dlq.Letters).Cancel, false))
 }
 
 type bulkList struct {
@@ -135,14 +135,17 @@ type changeBulkInput struct {
 }
 
 func changeBulk(
-	change func(*dlq.Letters, context.Context, dlq.By, dlq.BulkID) (bool, error),
+	change func(*dlq.Letters, context.Context, dlq.By, dlq.BulkID) (bool, error), continues bool,
 ) func(context.Context, *call, *changeBulkInput) (view.BulkChange, error) {
 	return func(ctx context.Context, c *call, in *changeBulkInput) (out view.BulkChange, err error) {
 		by, err := c.by(in.Body.Reason)
 		if err != nil {
 			return out, err
 		}
-		if _, err := getBulk(ctx, c, &getBulkInput{in.ID}); err != nil {
+		if _, err = getBulk(ctx, c, &getBulkInput{in.ID}); err == nil && continues {
+			err = c.checkBulkTrees(ctx, in.ID)
+		}
+		if err != nil {
 			return out, err
 		}
 		if out.Changed, err = change(c.letters, ctx, by, in.ID); err != nil {

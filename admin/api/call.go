@@ -22,6 +22,7 @@ type call struct {
 
 	server  *server
 	request *http.Request
+	body    *body
 	writer  http.ResponseWriter // for headers and streams
 }
 

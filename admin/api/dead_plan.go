@@ -21,7 +21,7 @@ func (s *server) deadPlanRoutes() {
 			"set quick and follow next. Each of the warnings names the options that change it.",
 	}, planDeadLetters)
 	register(s, operation{
-		ID: "editDeadLetters", Method: http.MethodPost, Path: "/dead-letters/edit", Roles: operators, Scoped: true,
+		ID: "editDeadLetters", Method: http.MethodPost, Path: "/dead-letters/edit", Roles: operators, Scoped: true, HasArgs: true,
 		Summary: "Edit dead letters, and optionally retry them",
 		Description: "Answers with a diff. If the edit does not fit one of the dead letters, none is changed. With retry, a single " +
 			"dead letter is not edited if its retry is refused; several stay edited.",

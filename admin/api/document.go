@@ -1,7 +1,6 @@
 package api
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -18,24 +17,14 @@ func (s *server) documentRoutes() {
 	}, func(context.Context, *call, *struct{}) (json.RawMessage, error) { return treedoc.JSONSchema(), nil })
 }
 
-// bufferedBody is the body of an admitted request.
-type bufferedBody struct {
-	*bytes.Reader
-	data []byte
-}
-
-// Close implements [io.Closer].
-func (bufferedBody) Close() error { return nil }
-
 // withLine adds the line of the body to a problem with a job's document.
 func (c *call) withLine(p *problem) *problem {
-	body, buffered := c.request.Body.(bufferedBody)
 	t := problemType(strings.TrimPrefix(p.Type, problemPrefix))
-	if !buffered || len(p.Errors) != 1 || t != problemInvalidJob && t != problemDuplicate {
+	if len(p.Errors) != 1 || t != problemInvalidJob && t != problemDuplicate {
 		return p
 	}
 	if path, ok := strings.CutPrefix(p.Errors[0].Location, "body"); ok {
-		p.Errors[0].Line = treedoc.Line(body.data, strings.TrimPrefix(path, "."))
+		p.Errors[0].Line = treedoc.Line(c.body.data, strings.TrimPrefix(path, "."))
 		p.Detail += fmt.Sprintf(" (line %d)", p.Errors[0].Line)
 	}
 	return p

@@ -22,3 +22,22 @@ func SetPollInterval(handler http.Handler, d time.Duration) {
 
 // SleepingClaims returns how many claims wait for a job.
 func SleepingClaims(handler http.Handler) int { return handler.(*server).work.Sleeping() }
+
+// UploadsFillMemory reports whether large uploads have reserved all that they may.
+func UploadsFillMemory(handler http.Handler) bool {
+	large := handler.(*server).memory.received.large.bytes
+	if !large.TryAcquire(1) {
+		return true
+	}
+	large.Release(1)
+	return false
+}
+
+// TakeLargeMemory leaves no memory for handling large requests.
+func TakeLargeMemory(handler http.Handler) (release func()) {
+	large, taken := handler.(*server).memory.decoded.large.bytes, int64(0)
+	for large.TryAcquire(1 << 20) {
+		taken += 1 << 20
+	}
+	return func() { large.Release(taken) }
+}

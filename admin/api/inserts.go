@@ -72,29 +72,35 @@ func (*listDocument) Schema(r huma.Registry) *huma.Schema {
 
 func insertOne(isTree bool) func(context.Context, *call, *insertInput[jobDocument]) (view.Insert, error) {
 	return func(ctx context.Context, c *call, in *insertInput[jobDocument]) (view.Insert, error) {
-		plan, err := planDocument(in.Body.data, isTree)
-		if err != nil {
-			return view.Insert{}, documentProblem(err)
-		}
-		return insert(ctx, c, insertion{plan, in.Key, in.Body.data, treedoc.Path}, view.NewInsert)
+		parse := func(data []byte) (*tree.Plan, error) { return planDocument(data, isTree) }
+		answer := func(_ *tree.Plan, jobs []store.Inserted) view.Insert { return view.NewInsert(jobs) }
+		return insert(ctx, c, &insertion{key: in.Key, body: in.Body.data, parse: parse, path: treedoc.Path}, answer)
 	}
 }
 
 func insertBatch(ctx context.Context, c *call, in *insertInput[listDocument]) (view.Inserts, error) {
-	plan, err := treedoc.PlanList(in.Body.data)
-	if err != nil {
-		return view.Inserts{}, documentProblem(err)
-	}
-	answer := func(jobs []store.Inserted) view.Inserts { return view.NewInserts(plan, jobs) }
-	return insert(ctx, c, insertion{plan, in.Key, in.Body.data, treedoc.ListPath}, answer)
+	return insert(ctx, c, &insertion{key: in.Key, body: in.Body.data, parse: treedoc.PlanList, path: treedoc.ListPath}, view.NewInserts)
 }
 
-// insertion is a valid request to insert jobs.
+// insertion is a request to insert jobs.
 type insertion struct {
-	plan *tree.Plan
-	key  string // the Idempotency-Key, or empty
-	body []byte
-	path func(inPlan string) string // locates a job in the body
+	key   string // the Idempotency-Key, or empty
+	body  []byte
+	parse func([]byte) (*tree.Plan, error)
+	path  func(inPlan string) string // locates a job in the body
+	plan  *tree.Plan
+}
+
+// takePlan returns the plan, ready to be written, and forgets it, because the largest plan and its encoded response do not
+// fit into memory together. A transaction that is retried parses the body again.
+func (in *insertion) takePlan(c *call) (plan *tree.Plan, err error) {
+	plan, in.plan = in.plan, nil
+	if plan == nil {
+		if plan, err = in.parse(in.body); err != nil {
+			return nil, err
+		}
+	}
+	return plan, c.db.Cipher().EncryptArgs(plan)
 }
 
 // checkInsert refuses jobs that would reach beyond the caller's queues.
@@ -109,31 +115,33 @@ func (c *call) checkInsert(plan *tree.Plan) error {
 }
 
 // insert checks the caller's queues, inserts the jobs and wakes workers.
-func insert[Out any](ctx context.Context, c *call, in insertion, answer func([]store.Inserted) Out) (out Out, err error) {
+func insert[Out any](ctx context.Context, c *call, in *insertion, answer func(*tree.Plan, []store.Inserted) Out) (out Out, err error) {
+	if in.plan, err = in.parse(in.body); err != nil {
+		return out, documentProblem(err)
+	}
 	if err := c.checkInsert(in.plan); err != nil {
 		return out, err
 	}
 	c.warnOfPlaintext(ctx)
+	queues := in.plan.Queues()
 	out, err = insertOnce(ctx, c, in, answer)
 	if held, ok := errors.AsType[*store.DuplicateError](err); ok {
 		return out, problemDuplicate.at(bodyPath(in.path(held.Path))+".dedup_key", "live job "+held.ID.String()+" holds the key")
 	}
 	if err == nil {
-		c.wake(ctx, in.plan.Queues(), nil)
+		c.wake(ctx, queues, nil)
 	}
 	return out, err
 }
 
-func planDocument(data []byte, isTree bool) (plan *tree.Plan, err error) {
-	job, err := treedoc.Parse(data)
+func planDocument(data []byte, isTree bool) (*tree.Plan, error) {
+	job, plan, err := treedoc.PlanJob(data)
 	switch {
-	case err != nil:
+	case job == nil:
 	case isTree && job.Children == nil && job.Open == "":
 		err = &treedoc.Error{Path: "children", Problem: "required; to insert a single job, use POST /jobs"}
 	case !isTree && job.Children != nil:
 		err = &treedoc.Error{Path: "children", Problem: "to insert a tree, use POST /trees"}
-	default:
-		plan, err = job.Plan()
 	}
 	return plan, err
 }
@@ -148,13 +156,20 @@ func documentProblem(err error) error {
 func bodyPath(path string) string { return strings.TrimSuffix("body."+path, ".") }
 
 // insertOnce inserts the jobs, unless the caller has done so with the same key.
-func insertOnce[Out any](ctx context.Context, c *call, in insertion, answer func([]store.Inserted) Out) (out Out, err error) {
-	if in.key == "" {
-		jobs, err := c.store.Insert(ctx, in.plan)
+func insertOnce[Out any](ctx context.Context, c *call, in *insertion, answer func(*tree.Plan, []store.Inserted) Out) (out Out, err error) {
+	write := func(insert func(*tree.Plan) ([]store.Inserted, error)) (out Out, err error) {
+		plan, err := in.takePlan(c)
 		if err != nil {
 			return out, err
 		}
-		return answer(jobs), nil
+		jobs, err := insert(plan)
+		if err != nil {
+			return out, err
+		}
+		return answer(plan, jobs), nil
+	}
+	if in.key == "" {
+		return write(func(plan *tree.Plan) ([]store.Inserted, error) { return c.store.Insert(ctx, plan) })
 	}
 	var content bytes.Buffer
 	if err := json.Compact(&content, in.body); err != nil {
@@ -163,12 +178,15 @@ func insertOnce[Out any](ctx context.Context, c *call, in insertion, answer func
 	key := strings.TrimSuffix(strings.TrimPrefix(in.key, `"`), `"`) // the standard's form is a quoted string
 	request := idempotency.Request{Owner: c.owner(), Key: key, Content: content.Bytes()}
 	stored, replayed, err := idempotency.Do(ctx, c.db, request, func(tx store.Tx) ([]byte, error) {
-		jobs, err := c.store.InsertTx(ctx, tx, in.plan)
+		out, err = write(func(plan *tree.Plan) ([]store.Inserted, error) { return c.store.InsertTx(ctx, tx, plan) })
 		if err != nil {
 			return nil, err
 		}
-		return json.Marshal(answer(jobs))
+		var encoded bytes.Buffer
+		err := marshalAnswer(&encoded, out)
+		return encoded.Bytes(), err
 	})
+	in.plan = nil
 	switch {
 	case errors.Is(err, idempotency.ErrInUse):
 		c.writer.Header().Set("Retry-After", "1")
@@ -179,7 +197,7 @@ func insertOnce[Out any](ctx context.Context, c *call, in insertion, answer func
 		return out, err
 	case replayed:
 		c.writer.Header().Set("Idempotent-Replayed", "true")
+		err = json.Unmarshal(stored, &out)
 	}
-	err = json.Unmarshal(stored, &out)
 	return out, err
 }

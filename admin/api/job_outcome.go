@@ -45,6 +45,9 @@ func getJobOutcome(ctx context.Context, c *call, in *jobOutcomeInput) (view.JobO
 	for polls := 0; ; polls++ {
 		out, err := c.jobOutcome(ctx, in.ID)
 		if err != nil || out.Outcome != view.OutcomePending || waiting.Err() != nil {
+			if err == nil && wait > 0 {
+				err = c.server.checkNotRevoked(ctx, c.request, c.Identity)
+			}
 			return out, err
 		}
 		_ = backoff.Sleep(waiting, backoff.Delay(firstOutcomePoll, maxOutcomePoll, polls)) // one more read follows the end of the wait

@@ -26,7 +26,7 @@ Each operation lists the roles that may call it as x-roles. Credentials that are
 x-queue-scoped is true. Lists return the cursor of their next page as "next". Errors are RFC 9457 problems. Later
 releases add operations, parameters, fields and enum values, and remove none.`
 
-// marshalAnswer encodes an answer as JSON. One with payloads for a remote worker encodes itself.
+// marshalAnswer encodes an answer as JSON. One with payloads for a remote worker, or a very long one, encodes itself.
 func marshalAnswer(w io.Writer, answer any) error {
 	if v, ok := answer.(interface{ WriteVerbatim(io.Writer) error }); ok {
 		return v.WriteVerbatim(w)
@@ -35,7 +35,7 @@ func marshalAnswer(w io.Writer, answer any) error {
 }
 
 func newHuma(mux *http.ServeMux) huma.API {
-	format := huma.Format{Marshal: marshalAnswer, Unmarshal: huma.DefaultJSONFormat.Unmarshal}
+	format := huma.Format{Marshal: marshalAnswer, Unmarshal: unmarshalBody}
 	return humago.New(mux, huma.Config{
 		OpenAPI: &huma.OpenAPI{
 			Info:     &huma.Info{Title: "Coppice API", Version: "1", Description: apiDescription},

@@ -1,18 +1,12 @@
 package api
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"maps"
-	"mime"
 	"net/http"
 	"net/url"
-	"os"
 	"reflect"
 	"runtime/debug"
 	"slices"
@@ -23,7 +17,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
-	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -41,6 +35,7 @@ type operation struct {
 	Stream bool    // the answer is sent for as long as the client listens, so the handler sets its own deadlines
 
 	OwnValidation bool // the handler checks the body, not huma
+	HasArgs       bool // the body may have the args of jobs, and so many more values
 	Waits         bool // the handler sets its own deadlines, and its context ends if the credentials become invalid
 	Payloads      bool // the answer is for a remote worker, and nothing in it is concealed
 }
@@ -65,7 +60,7 @@ func register[I, O any](s *server, op operation, handle func(context.Context, *c
 		Tags: []string{tag}, DefaultStatus: cmp.Or(op.Status, http.StatusOK),
 		Extensions: map[string]any{"x-roles": op.Roles.list(), "x-queue-scoped": op.Scoped},
 		Responses:  responses, SkipValidateBody: op.OwnValidation,
-		MaxBodyBytes: -1, BodyReadTimeout: -1, // admit has read the body
+		MaxBodyBytes: -1, BodyReadTimeout: -1, // serve has read the body
 		Middlewares: huma.Middlewares{func(ctx huma.Context, next func(huma.Context)) { s.serve(ctx, op, next) }},
 	}, func(ctx context.Context, in *I) (*output, error) {
 		c := ctx.Value(callKey{}).(*call)
@@ -83,6 +78,7 @@ func register[I, O any](s *server, op operation, handle func(context.Context, *c
 		} else {
 			out, err = answer()
 		}
+		defer c.body.handled()
 		if err != nil {
 			return nil, c.withLine(s.problemFor(ctx, op, err))
 		}
@@ -111,6 +107,9 @@ func checkEmbedded(t reflect.Type) {
 // serve admits a request, and passes it on with its call and its deadline.
 func (s *server) serve(hctx huma.Context, op operation, next func(huma.Context)) {
 	r, w := humago.Unwrap(hctx)
+	if op.Roles == workers {
+		r = r.WithContext(pgdb.Urgent(r.Context()))
+	}
 	ctx, cancel := context.WithTimeout(r.Context(), s.config.Timeout)
 	defer cancel()
 	defer func() {
@@ -118,10 +117,14 @@ func (s *server) serve(hctx huma.Context, op operation, next func(huma.Context))
 			s.problemFor(r.Context(), op, fmt.Errorf("panic: %v\n%s", v, debug.Stack())).write(w)
 		}
 	}()
-	control := http.NewResponseController(w)
-	_ = control.SetWriteDeadline(time.Now().Add(3 * s.config.Timeout)) // not every ResponseWriter has deadlines
-	admitted := r.WithContext(ctx)
-	identity, err := s.admit(w, admitted, op, hctx.Operation().Parameters)
+	admitted, arrived := r.WithContext(ctx), time.Now()
+	body := s.newBody(w, r, op)
+	defer body.release()
+	admitted.Body = body
+	identity, err := s.authorize(admitted, op, hctx.Operation().Parameters)
+	if err == nil {
+		err = body.buffer(admitted)
+	}
 	if err != nil {
 		s.problemFor(ctx, op, err).write(w)
 		return
@@ -132,22 +135,21 @@ func (s *server) serve(hctx huma.Context, op operation, next func(huma.Context))
 		ctx, cancel = context.WithTimeout(r.Context(), s.config.Timeout)
 	}
 	defer cancel()
+	if time.Since(arrived) > time.Second {
+		if err := s.checkNotRevoked(ctx, admitted, identity); err != nil {
+			s.problemFor(ctx, op, err).write(w)
+			return
+		}
+	}
 	c := s.newCall(identity, w, admitted)
+	c.body = body
 	next(humago.NewContext(hctx.Operation(), admitted.WithContext(context.WithValue(ctx, callKey{}, c)), w))
 }
 
-// admit authenticates and authorizes a request, and only then checks its form and reads its body.
-func (s *server) admit(w http.ResponseWriter, r *http.Request, op operation, params []*huma.Param) (Identity, error) {
-	control := http.NewResponseController(w)
-	if r.Body == nil {
-		r.Body = http.NoBody
-	}
-	if r.Body != http.NoBody {
-		r.Body = http.MaxBytesReader(w, r.Body, s.config.MaxBodyBytes)
-		_ = control.SetReadDeadline(time.Now().Add(s.config.Timeout))
-	}
-	if err := new(http.CrossOriginProtection).Check(r); err != nil {
-		return Identity{}, problemCrossOrigin.errorf("%v", err)
+// authorize checks a request's origin and credentials, and only then its parameters.
+func (s *server) authorize(r *http.Request, op operation, params []*huma.Param) (Identity, error) {
+	if p := checkOrigin(r); p != nil {
+		return Identity{}, p
 	}
 	identity, err := s.authenticate(r)
 	switch {
@@ -158,11 +160,7 @@ func (s *server) admit(w http.ResponseWriter, r *http.Request, op operation, par
 	case identity.Queues != nil && !op.Scoped:
 		return Identity{}, problemScope.errorf("%s covers all queues, and these credentials are limited to some", op.ID)
 	}
-	if err := cmp.Or(checkParams(r, params), bufferBody(r, op)); err != nil {
-		return Identity{}, err
-	}
-	_ = control.SetReadDeadline(time.Time{}) // an expired deadline would cancel the request
-	return identity, nil
+	return identity, checkParams(r, params)
 }
 
 func (s *server) authenticate(r *http.Request) (Identity, error) {
@@ -214,64 +212,6 @@ func checkParams(r *http.Request, params []*huma.Param) error {
 	}
 	for name := range query {
 		return invalidAt("query."+name, fmt.Errorf("unknown parameter; expected %s", cmp.Or(strings.Join(known, ", "), "none")))
-	}
-	return nil
-}
-
-// bufferBody replaces the request's body with a copy in memory.
-func bufferBody(r *http.Request, op operation) error {
-	body, err := io.ReadAll(r.Body)
-	mediaType, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
-	switch {
-	case isType[*http.MaxBytesError](err):
-		return err
-	case errors.Is(err, os.ErrDeadlineExceeded):
-		return problemSlowRequest.errorf("the body did not arrive in time")
-	case err != nil:
-		return problemMalformed.errorf("cannot read the body: %v", err)
-	case len(body) > 0 && mediaType != "application/json":
-		return problemMediaType.errorf("send the body with Content-Type: application/json")
-	case len(body) > 0 && (!utf8.Valid(body) || !json.Valid(body)): // it may be a file with a BOM, or in UTF-16
-		if body, err = input.ReadJSON(bytes.NewReader(body), 2*len(body)); err != nil {
-			return problemMalformed.errorf("body: %v", err)
-		}
-	}
-	if !op.OwnValidation {
-		if err := checkFields(body, "body"); err != nil {
-			return err
-		}
-	}
-	if len(body) == 0 { // for actions whose fields are all optional
-		body = []byte("{}")
-	}
-	r.Header = r.Header.Clone()
-	r.Header.Set("Content-Type", "application/json")
-	r.Body = bufferedBody{bytes.NewReader(body), body}
-	return nil
-}
-
-// checkFields rejects a repeated field in a body or its filter, and a null in an action's selection, dry_run or args. huma
-// keeps the last of repeated fields and takes a null for an absent one, so either could change the selection or turn a
-// dry run into a real one.
-func checkFields(object []byte, at string) error {
-	if name := input.RepeatedKey(object); name != "" {
-		return invalidAt(at+"."+name, errors.New("given more than once"))
-	}
-	var fields map[string]json.RawMessage
-	_ = json.Unmarshal(object, &fields) // huma rejects other types
-	for _, name := range slices.Sorted(maps.Keys(fields)) {
-		known := strings.ToLower(name) // as huma matches names
-		if at == "body" && !slices.Contains([]string{"ids", "filter", "as_of", "max_matched", "dry_run", "args", "reject"}, known) {
-			continue
-		}
-		if string(fields[name]) == "null" {
-			return invalidAt(at+"."+name, errors.New("must not be null; omit the field instead"))
-		}
-		if at == "body" && known == "filter" {
-			if err := checkFields(fields[name], "body.filter"); err != nil {
-				return err
-			}
-		}
 	}
 	return nil
 }

@@ -51,7 +51,7 @@ func (c *call) read(ctx context.Context, answer func() (any, error)) (body any, 
 		}
 		key = fmt.Sprintf("%q %q %q", c.request.URL.RequestURI(), c.Role, hidden)
 		if c.limited() { // such a caller sees only its own bulk operations
-			key += fmt.Sprintf(" %q %q", c.Queues, c.Actor)
+			key += fmt.Sprintf(" %q %q", c.Queues, c.owner())
 		}
 	}
 	r, shared, err := c.server.shared.do(ctx, key, maxAge, answer)

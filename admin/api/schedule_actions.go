@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"time"
@@ -48,6 +49,9 @@ func pauseSchedule(ctx context.Context, c *call, in *scheduleInput[param.Action]
 func resumeSchedule(ctx context.Context, c *call, in *scheduleInput[param.Action]) (view.ScheduleChange, error) {
 	s, by, err := c.scheduleToChange(ctx, in.Name, in.Body.Reason)
 	changed := !s.PausedAt.IsZero()
+	if err == nil && changed {
+		err = c.checkRuns(ctx, in.Name, s.Overlap)
+	}
 	if err == nil && !in.Body.DryRun {
 		s, err = c.scheduler().Resume(ctx, in.Name, by)
 	}
@@ -71,6 +75,9 @@ func triggerSchedule(ctx context.Context, c *call, in *scheduleInput[triggerRequ
 	if s.State == schedule.Removed {
 		return out, problemScheduleState.errorf("the schedule was removed from the program that declared it")
 	}
+	if err := c.checkRuns(ctx, in.Name, cmp.Or(overlap, s.Overlap)); err != nil {
+		return out, err
+	}
 	runs, err := c.scheduler().Runs(ctx, in.Name, 0)
 	if out = view.NewScheduleTrigger(s, runs, overlap); err != nil || in.Body.DryRun {
 		return out, err
@@ -90,6 +97,9 @@ type backfillRequest struct {
 
 func backfillSchedule(ctx context.Context, c *call, in *scheduleInput[backfillRequest]) (out view.ScheduleBackfill, err error) {
 	s, by, err := c.scheduleToChange(ctx, in.Name, in.Body.Reason)
+	if err == nil {
+		err = c.checkRuns(ctx, in.Name, schedule.OverlapQueue) // a backfill cancels nothing
+	}
 	var now time.Time
 	if err == nil {
 		now, err = c.now(ctx)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 
@@ -31,12 +32,12 @@ func (s *server) scheduleRoutes() {
 		Summary: "Check a cron expression, and list its next ticks",
 	}, previewTicks)
 	register(s, operation{
-		ID: "createSchedule", Method: http.MethodPost, Path: "/schedules", Roles: admins, Scoped: true,
+		ID: "createSchedule", Method: http.MethodPost, Path: "/schedules", Roles: admins, Scoped: true, HasArgs: true,
 		Summary:     "Create a schedule",
 		Description: "The server does not run ticks; a scheduler does. Times without an offset are in the schedule's zone.",
 	}, createSchedule)
 	register(s, operation{
-		ID: "updateSchedule", Method: http.MethodPost, Path: "/schedules/{name}", Roles: admins, Scoped: true,
+		ID: "updateSchedule", Method: http.MethodPost, Path: "/schedules/{name}", Roles: admins, Scoped: true, HasArgs: true,
 		Summary: "Change a schedule", Description: "Omitted settings are kept. A schedule that is declared in code cannot be changed.",
 	}, updateSchedule)
 	register(s, operation{
@@ -155,6 +156,9 @@ func createSchedule(ctx context.Context, c *call, in *struct{ Body createSchedul
 
 // checkScheduledJob validates a document, and refuses one that the caller could not insert.
 func (c *call) checkScheduledJob(document []byte) error {
+	if err := treedoc.CheckSize(document, schedules.MaxDocumentBytes, schedules.MaxJobs); err != nil {
+		return invalidAt("body.job", fmt.Errorf("%w; let a handler fan out instead", err))
+	}
 	plan, err := planScheduledJob(document)
 	if err != nil {
 		return err
@@ -162,11 +166,8 @@ func (c *call) checkScheduledJob(document []byte) error {
 	return c.checkInsert(plan)
 }
 
-func planScheduledJob(document []byte) (plan *tree.Plan, err error) {
-	job, err := treedoc.Parse(document)
-	if err == nil {
-		plan, err = job.Plan()
-	}
+func planScheduledJob(document []byte) (*tree.Plan, error) {
+	_, plan, err := treedoc.PlanJob(document)
 	if invalid, ok := errors.AsType[*treedoc.Error](err); ok {
 		return nil, problemInvalidJob.at(strings.TrimSuffix("body.job."+invalid.Path, "."), invalid.Problem)
 	}
@@ -208,9 +209,12 @@ func updateSchedule(ctx context.Context, c *call, in *scheduleInput[updateSchedu
 		return in.Body.Form(in.Body.Cron, in.Body.Job.data).Apply(def, now)
 	}
 	var s schedule.Schedule
-	if in.Body.DryRun {
-		s, err = schedules.PreviewUpdate(ctx, c.db, in.Name, edit, by)
-	} else {
+	if in.Body.DryRun || c.limited() {
+		if s, err = schedules.PreviewUpdate(ctx, c.db, in.Name, edit, by); err == nil {
+			err = c.checkRuns(ctx, in.Name, s.Overlap)
+		}
+	}
+	if err == nil && !in.Body.DryRun {
 		s, err = c.scheduler().Update(ctx, in.Name, edit, by)
 	}
 	out = view.ScheduleChange{DryRun: in.Body.DryRun, Changed: !s.UpdatedAt.Equal(before.UpdatedAt), Schedule: view.NewSchedule(s)}

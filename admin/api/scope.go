@@ -4,7 +4,9 @@ import (
 	"context"
 	"slices"
 
+	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/store/lookup"
+	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -73,4 +75,48 @@ func (c *call) searchableQueues(ctx context.Context, requested []string) ([]stri
 		}
 	}
 	return slices.DeleteFunc(append([]string{}, queues...), isHidden), nil
+}
+
+// checkRuns refuses to have a schedule start runs that would cancel or replace a job outside the caller's queues. An earlier
+// run may have fanned out to any queue, or stem from another definition.
+func (c *call) checkRuns(ctx context.Context, name string, overlap schedule.OverlapPolicy) error {
+	if !c.limited() {
+		return nil
+	}
+	reached, err := lookup.ReplacedBySchedule(ctx, c.db, name)
+	var runs []schedule.Run
+	if err == nil && overlap == schedule.OverlapCancel {
+		runs, err = c.scheduler().Runs(ctx, name, 0)
+	}
+	if err != nil {
+		return err
+	}
+	for _, run := range runs {
+		if run.State == schedule.RunRunning || run.State == schedule.RunStalled {
+			reached = append(reached, run.JobID)
+		}
+	}
+	if err = c.checkTrees(ctx, reached...); isType[*problem](err) {
+		return problemScope.errorf("a new run would cancel or replace other jobs: %v", err)
+	}
+	return err
+}
+
+// checkBulkTrees is checkTrees for one of the caller's bulk operations, whose trees may have grown since it started.
+func (c *call) checkBulkTrees(ctx context.Context, id store.BulkID) error {
+	if !c.limited() {
+		return nil
+	}
+	b, err := c.store.Bulk(ctx, id)
+	switch {
+	case err != nil || b.State.Ended():
+		return err
+	case b.Live == nil:
+		return c.checkTrees(ctx, b.Filter.IDs...)
+	}
+	ids, err := lookup.BulkEntries(ctx, c.db, id)
+	if err != nil {
+		return err
+	}
+	return c.checkTrees(ctx, ids...)
 }

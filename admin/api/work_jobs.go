@@ -153,14 +153,14 @@ func allowsFailure(outcome string, failure tree.Outcome) bool {
 // parseReports reads a settleRequest. It decodes the items one by one, so that a malformed one does not fail the others.
 func parseReports(data []byte) ([]work.Report, error) {
 	var items struct {
-		Outcomes []json.RawMessage `json:"outcomes"`
+		Outcomes [work.MaxBatch + 1]json.RawMessage `json:"outcomes"` // the decoder skips any more
 	}
 	if err := decodeStrictly(data, &items); err != nil {
 		return nil, invalidAt("body", fmt.Errorf(`%w; send {"outcomes": [...]}`, err))
 	}
-	n := len(items.Outcomes)
-	if n == 0 || n > work.MaxBatch {
-		return nil, invalidAt("body.outcomes", fmt.Errorf("expected 1 to %d items, got %d", work.MaxBatch, n))
+	n := slices.IndexFunc(items.Outcomes[:], func(item json.RawMessage) bool { return item == nil })
+	if n <= 0 {
+		return nil, invalidAt("body.outcomes", fmt.Errorf("expected 1 to %d items", work.MaxBatch))
 	}
 	reports := make([]work.Report, n)
 	for i := range reports {

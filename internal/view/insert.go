@@ -1,7 +1,11 @@
 package view
 
 import (
+	"bufio"
 	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
 
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -44,6 +48,7 @@ type Inserts struct {
 
 // NewInserts returns the result of inserting a plan.
 func NewInserts(plan *tree.Plan, jobs []store.Inserted) (out Inserts) {
+	out.Jobs = make([]Insert, 0, plan.Roots)
 	start := 0
 	for end := 1; end <= len(jobs); end++ {
 		if end == len(jobs) || plan.Specs[end].Parent < 0 {
@@ -52,6 +57,23 @@ func NewInserts(plan *tree.Plan, jobs []store.Inserted) (out Inserts) {
 		}
 	}
 	return out
+}
+
+// WriteVerbatim writes what encoding/json would, but in parts, because a million results take 100 MB.
+func (v Inserts) WriteVerbatim(w io.Writer) error {
+	b := bufio.NewWriter(w)
+	fmt.Fprintf(b, `{"inserted":%d,"jobs":[`, v.Inserted)
+	separator := ""
+	for part := range slices.Chunk(v.Jobs, 1_000) {
+		list, err := json.Marshal(part)
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(b, "%s%s", separator, list[1:len(list)-1])
+		separator = ","
+	}
+	fmt.Fprintln(b, "]}")
+	return b.Flush()
 }
 
 // InsertDryRun is a valid document that was not inserted.

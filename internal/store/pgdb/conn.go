@@ -124,7 +124,7 @@ func (db *DB) acquire(ctx context.Context, wait time.Duration) (c heldConn, err 
 	}
 	var outside bool
 	for err = errPoolBlocked; errors.Is(err, errPoolBlocked); {
-		c.pooled, err = db.fromPool(limited)
+		c.pooled, err = db.fromPoolUnlessFull(limited)
 		if outside = errors.Is(err, errPoolBlocked); outside {
 			c.spares = db.spares
 			c.Conn, err = db.spares.get(limited, db)

@@ -219,6 +219,7 @@ func (t *settlement) fanOuts(ctx context.Context, reports []int) (failed []settl
 			failed = append(failed, t.refuse(i, &joberr.BadFanOut{Err: err}))
 			continue
 		}
+		_ = t.db.Cipher().EncryptArgs(plan) // saves a copy of the plan; the write reports an error
 		all = append(all, &fanOut{FanOutRequest: enqueue.FanOutRequest{Fence: t.jobs[i].Fence, Plan: plan}, report: i})
 	}
 	t.batchFanOuts(ctx, all)
