@@ -113,7 +113,10 @@ test-pgbouncer: ## run the core tests behind PgBouncer in transaction mode; PGBO
 readme-check: ## run the commands that the README shows
 	COPPICE_README_CHECK=1 go test -run TestReadmeCommandsRun -count 1 -v -timeout 30m ./internal/repocheck
 
-deploy-check: ## check examples/deploy: its commands, the Kubernetes manifests and, with systemd-analyze, the units
+test-memory: ## check the peak memory of coppice serve at and past its limits; Linux only, without the race detector
+	go test -run '^TestServeMemory' -count 1 -v -vet=off -timeout 30m ./internal/cli
+
+deploy-check: ## check examples/deploy: its commands, the Kubernetes manifests and, if their programs are installed, the units and nginx.conf
 	COPPICE_DEPLOY_CHECK=1 go test -run '^TestDeploy' -count 1 -vet=off -timeout 10m ./internal/repocheck ./internal/cli
 
 console: $(WEB_PACKAGES) ## rebuild the console's committed bundle from its source; needs npm
@@ -169,4 +172,4 @@ $(GOLANGCI):
 	mv $(TOOLS)/install/golangci-lint $@
 	rmdir $(TOOLS)/install
 
-.PHONY: help test test-full test-conformance test-versions test-pgbouncer test-cluster cover chaos soak fuzz model bench bench-short bench-page bench-console bench-go readme-check deploy-check console console-lint console-test clients-lint clients-test build fmt vet lint clean
+.PHONY: help test test-full test-conformance test-versions test-pgbouncer test-cluster cover chaos soak fuzz model bench bench-short bench-page bench-console bench-go readme-check test-memory deploy-check console console-lint console-test clients-lint clients-test build fmt vet lint clean

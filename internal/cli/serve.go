@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/admin/api"
+	"github.com/coppicehq/coppice/internal/input"
 )
 
 const (
@@ -57,7 +59,7 @@ of them; ` + adminTokenEnv + `, the proxy and the login link are valid in all.
 
 Prometheus metrics are at /metrics. They require the credentials of a viewer, operator or admin, or
 the token in ` + metricsTokenEnv + `, which is valid for nothing else. On loopback, they are
-open if no credentials and no --allow-host are configured.
+open while no credentials and no --allow-host are configured.
 
 The server runs bulk operations, including unfinished ones that it finds at startup. Once a remote
 worker has registered, it also runs a reaper.`,
@@ -119,7 +121,7 @@ func (a *App) newWebServer(cmd *cobra.Command, f serveFlags) (*webServer, error)
 		}
 	}
 	if f.certFile != "" {
-		cert, err := tls.LoadX509KeyPair(f.certFile, f.keyFile)
+		cert, err := loadCertificate(f.certFile, f.keyFile)
 		if err != nil {
 			return nil, usage(cmd, "cannot load --tls-cert and --tls-key: %v", err)
 		}
@@ -133,6 +135,15 @@ func (a *App) newWebServer(cmd *cobra.Command, f serveFlags) (*webServer, error)
 		return nil, usage(cmd, "%s", unprefixed(err))
 	}
 	return s, nil
+}
+
+func loadCertificate(certFile, keyFile string) (tls.Certificate, error) {
+	chain, chainErr := input.TextFile(certFile, maxKeysFileBytes)
+	key, keyErr := input.TextFile(keyFile, maxKeysFileBytes)
+	if err := cmp.Or(chainErr, keyErr); err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair([]byte(chain), []byte(key))
 }
 
 var (

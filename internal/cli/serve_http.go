@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/coppicehq/coppice/admin/api"
@@ -27,6 +28,7 @@ const (
 	idleTimeout     = 2 * time.Minute
 	shutdownTimeout = 20 * time.Second // below the 30 seconds after which Kubernetes kills a process
 	maxHeaderBytes  = 64 << 10
+	bodyCopies      = 16 // the memory for each byte by which --max-body exceeds its default
 )
 
 // webServer serves the API and the console of one or more sites.
@@ -46,12 +48,14 @@ type webServer struct {
 	adminToken, proxy api.Authenticator // nil: not configured
 	loginLink         bool
 	metricsToken      api.Authenticator // nil: not configured
-	openMetrics       bool              // without a metricsToken, /metrics needs no credentials
+	openMetrics       bool              // without a metricsToken, /metrics needs no credentials until there are tokens
+	hadTokens         atomic.Bool
 }
 
 // run serves until ctx ends, and then waits for the requests in progress.
 func (s *webServer) run(ctx context.Context) error {
 	logger := slog.New(slog.NewTextHandler(s.app.Err, nil))
+	s.app.limitHeap(largeHeap + bodyCopies*max(s.maxBodyBytes-api.DefaultMaxBodyBytes, 0))
 	var background sync.WaitGroup
 	defer background.Wait()
 	ctx, stop := context.WithCancel(ctx)
@@ -127,6 +131,7 @@ func (s *webServer) announce(addr *net.TCPAddr, link *api.LoginLink) {
 // handler routes requests to the sites. link may be nil.
 func (s *webServer) handler(ctx context.Context, link *api.LoginLink, logger *slog.Logger) (http.Handler, error) {
 	mux, pages := http.NewServeMux(), webconsole.Handler()
+	var previous http.Handler
 	for _, site := range s.sites {
 		authenticator, err := s.authenticator(site, link)
 		if err != nil {
@@ -138,11 +143,12 @@ func (s *webServer) handler(ctx context.Context, link *api.LoginLink, logger *sl
 		}
 		handler, err := api.New(api.Config{
 			Store: site.store, Authenticator: authenticator, Context: ctx, Logger: logger.With("database", site.name),
-			Timeout: s.timeout, MaxBodyBytes: s.maxBodyBytes, Databases: s.databasesFrom(site), Metrics: metrics,
+			Timeout: s.timeout, MaxBodyBytes: s.maxBodyBytes, Databases: s.databasesFrom(site), Metrics: metrics, ShareMemoryWith: previous,
 		})
 		if err != nil {
 			return nil, err
 		}
+		previous = handler
 		base := s.prefix + "/" + site.path
 		for _, path := range []string{"api/", "healthz", "readyz"} {
 			mux.Handle(base+path, http.StripPrefix(strings.TrimSuffix(base, "/"), handler))

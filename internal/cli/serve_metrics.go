@@ -1,14 +1,18 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"net/http"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/coppicehq/coppice/admin/api"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/telemetry"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 )
 
 // metricsTokenEnv holds a token that is valid only for /metrics. Unlike a stored token, it works while the database is down.
@@ -42,7 +46,7 @@ func metricsOf(site *site, logger *slog.Logger) (http.Handler, error) {
 // accepts the credentials of readers and limits failed tries.
 func (s *webServer) routeMetrics(metrics, guarded http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		allowed := s.openMetrics
+		allowed := s.metricsToken == nil && s.openMetrics && !s.foundTokens(r.Context())
 		if s.metricsToken != nil {
 			_, err := s.metricsToken.Authenticate(r)
 			allowed = err == nil
@@ -53,4 +57,27 @@ func (s *webServer) routeMetrics(metrics, guarded http.Handler) http.Handler {
 			guarded.ServeHTTP(w, r)
 		}
 	})
+}
+
+// tokenCheckTimeout is how long a scrape waits to learn whether a database has tokens.
+const tokenCheckTimeout = 3 * time.Second
+
+// foundTokens reports whether a site has been seen with a token. One that is unreachable counts as unchanged, since the
+// metrics must be able to report the outage.
+func (s *webServer) foundTokens(ctx context.Context) bool {
+	if s.hadTokens.Load() {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(pgdb.Urgent(context.WithoutCancel(ctx)), tokenCheckTimeout)
+	defer cancel()
+	var checks sync.WaitGroup
+	for _, site := range s.sites {
+		checks.Go(func() {
+			if tokens, _ := api.NewTokens(site.store).List(ctx, false); len(tokens) > 0 {
+				s.hadTokens.Store(true)
+			}
+		})
+	}
+	checks.Wait()
+	return s.hadTokens.Load()
 }

@@ -45,3 +45,14 @@ func TestServeGuardsItsMetricsOnceThereAreCredentials(t *testing.T) {
 		s.expect(status, "GET", "metrics", "Authorization", token)
 	}
 }
+
+func TestServeClosesItsMetricsWhenTheFirstTokenIsCreated(t *testing.T) {
+	t.Parallel()
+	testspeed.Slow(t)
+	f := newFixture(t)
+	s := f.serve()
+	s.expect(200, "GET", "metrics")
+	token := strings.TrimSpace(f.run("token", "create", "a", "--role", "viewer").ok())
+	s.expect(401, "GET", "metrics")
+	s.expect(200, "GET", "metrics", "Authorization", "Bearer "+token)
+}
