@@ -13,10 +13,12 @@ import (
 //   - Resumed (int): the finalizers that have nothing left to wait for.
 //   - Refused ([]Refusal): the entries that were not deleted, in request order.
 //   - Woken ([]string): the queues in which a job became ready or scheduled, in ascending order.
+//   - Cancelled (int): the parents that were cancelled, because they require one of the dead letters ([tree.OnMissing]).
 type Deleted = deadletter.Deleted
 
 // Delete permanently removes up to [MaxEntries] dead letters, with their errors and their children's results.
-// Finalizers with nothing left to wait for proceed, and their workers are woken. Dead children of a deleted job become
+// Finalizers with nothing left to wait for proceed, and their workers are woken. Those that require a deleted job are
+// cancelled. Dead children of a deleted job become
 // orphans. Jobs that are not dead letters or have live children are listed in the result's Refused field.
 //
 // An entry is skipped if the database rejects it, or if another transaction keeps it or its parent locked for two
@@ -33,6 +35,7 @@ func (l *Letters) Delete(ctx context.Context, by By, ids ...tree.ID) (*Deleted, 
 //   - Matched (int64): the dead letters that match.
 //   - LiveChildren (int64): matches that would be refused because they have live children.
 //   - Finalizers (int64): live finalizers stalled by matches. They proceed once nothing else blocks them.
+//   - Cancelled (int64): live finalizers that would be cancelled, because they require a match or one another.
 //   - Kept (int64): matches that would be deleted although they are exempt from retention.
 //   - Orphans (int64): remaining dead letters whose parents would be deleted.
 //   - AtLeast (bool): only [DeletePlanEntries] matches were examined, so the counts may be higher, and Orphans also lower.

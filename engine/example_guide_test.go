@@ -131,9 +131,10 @@ func Example_pipeline() {
 	})
 
 	urls := []string{"/a", "/b"}
-	digest := tree.New(Digest{}).Add() // a finalizer even if there are no URLs
+	required := tree.OnMissing(tree.MissingCancel)
+	digest := tree.New(Digest{}, required).Add() // a finalizer even if there are no URLs
 	for _, url := range urls {
-		digest.Add(tree.New(Convert{url}).Add(tree.New(Download{url})))
+		digest.Add(tree.New(Convert{url}, required).Add(tree.New(Download{url})))
 	}
 
 	fmt.Println(resultOfExample[string](handlers, digest))

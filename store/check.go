@@ -89,6 +89,7 @@ type Invariant = integrity.Invariant
 const (
 	PendingCount   = integrity.PendingCount   // pending is the number of live children
 	DeadCount      = integrity.DeadCount      // dead is the number of dead children
+	MissingChild   = integrity.MissingChild   // no finalizer runs without a child that it requires
 	ClosedGate     = integrity.ClosedGate     // no finalizer runs before its children are settled
 	StuckFinalizer = integrity.StuckFinalizer // no finalizer waits for nothing
 	MissingParent  = integrity.MissingParent  // no live job without its parent

@@ -70,7 +70,22 @@ type JobBulk = deadletter.JobBulk
 //   - Ready, Scheduled, Running, Waiting (int64): these jobs by state.
 //   - Held (int64): those on hold, in any state.
 //   - NotLive ([]NotLiveError): named jobs or trees that are not live.
+//   - Above ([FinalizersAbove]): only for a cancellation of jobs or branches.
 type JobBulkCounts = control.SelectionCounts
+
+// FinalizersAbove describes the finalizers that would lose a child to a cancellation, and are not selected themselves. Fields:
+//
+//   - Run (int64): would run without the child, once nothing else blocks them.
+//   - Cancelled (int64): require the child ([tree.OnMissing]), and would be cancelled with their other descendants.
+//   - First ([]FinalizerAbove): up to ten of each sort.
+type FinalizersAbove = control.FinalizersAbove
+
+// FinalizerAbove is one of [FinalizersAbove]. Fields:
+//
+//   - ID (tree.ID): the job.
+//   - Kind (string): its kind.
+//   - Cancelled (bool): false if it would run.
+type FinalizerAbove = control.FinalizerAbove
 
 // CountJobBulk counts what [Store.StartJobBulk] would select now, and changes nothing. A filter may read all live jobs.
 // Errors: [ErrAllJobs], [ErrBadFilter].

@@ -227,7 +227,7 @@ func stalledTrees(f TreeFilter) sq.SelectBuilder {
 func filterTrees(f TreeFilter) sq.And {
 	where := control.JobConditions(f.root())
 	if f.Incomplete {
-		where = append(where, sq.Expr("r.state = 'completed' AND r.dead + r.removed > 0"))
+		where = append(where, sq.Expr("r.state = 'completed' AND r.dead + r.removed + r.cancelled > 0"))
 	}
 	if f.After != 0 {
 		where = append(where, sq.Lt{"r.id": int64(f.After)})

@@ -32,7 +32,7 @@ const (
 	// single jobs only.
 	Replace DuplicatePolicy = "replace"
 	// Skip leaves the node and everything below it out of its tree, so its parent has one child fewer. If the
-	// root is skipped, so is the whole tree.
+	// root is skipped, so is the whole tree. A child that its parent requires ([OnMissing]) is treated as under [Ignore].
 	Skip DuplicatePolicy = "skip"
 )
 

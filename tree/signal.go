@@ -30,7 +30,7 @@ const (
 //
 // If the signal is a rejection, or none arrives within timeout of the step's insert, the step becomes a dead letter
 // ([ReasonRejected], [ReasonSignalTimeout]) and its parent's [OnDead] applies. A retry waits again. A timeout of zero
-// means [MaxDuration].
+// means [MaxDuration]. If the step is cancelled or its dead letter removed, the parent is cancelled: see [OnMissing].
 func WaitFor(name string, timeout time.Duration, options ...Option) *Node {
 	if timeout == 0 {
 		timeout = MaxDuration

@@ -32,6 +32,9 @@ func (s *Spec) check() error {
 		return fieldErrorf("on dead", "%q is no dead-child policy; there are %q, %q and %q",
 			Clip(string(s.OnDead), 40), Wait, Proceed, Fail)
 	}
+	if err := s.checkOnMissing(); err != nil {
+		return err
+	}
 	if s.Tolerate < 0 || s.Tolerate > MaxNodes {
 		return fieldErrorf("tolerate", "%d is outside 0 to %d", s.Tolerate, MaxNodes)
 	}

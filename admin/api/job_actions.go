@@ -175,7 +175,15 @@ func (a singleAction) run(ctx context.Context, c *call, id tree.ID, scope store.
 			return out, problemHasChildren.errorf(`job %d has live children; set "below": true to include its descendants`, id)
 		}
 	}
-	if out = view.NewJobAction(a.name, id, scope, reach, in.DryRun); !in.DryRun {
+	out = view.NewJobAction(a.name, id, scope, reach, in.DryRun)
+	if a.name == string(store.BulkCancel) && scope != store.ScopeTree {
+		counts, err := c.store.CountJobBulk(ctx, store.JobBulkSpec{Kind: store.BulkCancel, Scope: scope, IDs: []tree.ID{id}})
+		if err != nil {
+			return out, err
+		}
+		out.Above = counts.Above
+	}
+	if !in.DryRun {
 		err = a.apply(ctx, c, by, &out)
 	}
 	return out, partly(err, out.Changed, "job", "changed")

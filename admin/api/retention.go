@@ -47,9 +47,10 @@ type retentionRequest struct {
 
 type retentionChange struct {
 	view.Retention
-	DryRun  bool  `json:"dry_run"`
-	Expired int64 `json:"expired" doc:"The dead letters that these settings let reapers purge now."`
-	Stalled int64 `json:"stalled" doc:"The finalizers that wait for them, and would run without them."`
+	DryRun    bool  `json:"dry_run"`
+	Expired   int64 `json:"expired" doc:"The dead letters that these settings let reapers purge now."`
+	Stalled   int64 `json:"stalled" doc:"The finalizers that wait for them, and would run without them."`
+	Requiring int64 `json:"requiring" doc:"The finalizers that cannot run without them, and would be cancelled."`
 }
 
 // applyTo returns the settings that result from the request.
@@ -107,7 +108,7 @@ func setRetention(ctx context.Context, c *call, in *queueInput[retentionRequest]
 		if err != nil {
 			return out, err
 		}
-		out.Expired, out.Stalled = plan.Matched, plan.Finalizers
+		out.Expired, out.Stalled, out.Requiring = plan.Matched, plan.Finalizers, plan.Cancelled
 	}
 	if in.Body.DryRun {
 		return out, nil

@@ -34,7 +34,7 @@ type listTreesInput struct {
 	param.TreeFilter
 	Finished   bool `query:"finished" doc:"Include finished trees."`
 	Quick      bool `query:"quick" doc:"Examine a bounded number of trees, so a page may be short or empty although another follows."`
-	Incomplete bool `query:"incomplete" doc:"Only trees whose root completed although some of its children died."`
+	Incomplete bool `query:"incomplete" doc:"Only trees whose root completed although some of its children died or were cancelled."`
 }
 
 func listTrees(ctx context.Context, c *call, in *listTreesInput) (out view.Trees, err error) {

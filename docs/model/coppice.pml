@@ -40,6 +40,12 @@ init {
 #ifdef DEATHS
 		policies();
 #endif
+#ifdef REQUIRES
+		if
+		:: required = ALL		/* on_missing: cancel, on every level */
+		:: required = SET(3)		/* one signal step */
+		fi;
+#endif
 #ifdef SLOTS
 		run Worker(1);
 		run Worker(1);

@@ -133,7 +133,12 @@ inline restoreSQL() {
 	if
 	:: !changed ->
 		dead_jobs = dead_jobs & ~restored;
-		jobs = jobs | restored
+		jobs = jobs | restored;
+#ifndef MUTANT_RESTORE_FORGETS
+		for (k : 1 .. JOBS) {
+			cancelWithoutChild(k)
+		}
+#endif
 	:: else
 	fi
 }
@@ -154,7 +159,7 @@ inline restartRound(id) {
 	fi
 }
 
-/* removeSQL deletes dead letters. Parents with nothing left to wait for become ready. */
+/* removeSQL deletes dead letters. Parents with nothing left to wait for become ready, unless they require one. */
 inline removeSQL(ids) {
 	for (k : 1 .. JOBS) {
 		p = PARENT(k);
@@ -171,7 +176,11 @@ inline removeSQL(ids) {
 				if
 				:: (jobs & SET(p)) && job[p].state == Waiting && CAN_FINALIZE(p) -> job[p].state = Ready
 				:: else
-				fi
+				fi;
+#ifndef MUTANT_DELETE_RESUMES
+				missing = missing | (required & SET(k) -> SET(p) : 0);
+#endif
+				cancelWithoutChild(p)
 			:: else
 			fi
 		:: else

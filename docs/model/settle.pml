@@ -116,6 +116,16 @@ byte early_pending[SESSIONS];
 #define PENDING(id) job[id].pending
 #endif
 
+/* The trigger cancel_without_child, for a finalizer that has lost a required child. */
+inline cancelWithoutChild(parent) {
+	if
+	:: missing & jobs & SET(parent) ->
+		job[parent].closing = (job[parent].closing -> job[parent].closing : Cancelled);
+		job[parent].state = (job[parent].state == Running -> Running : Waiting)
+	:: else
+	fi
+}
+
 /* updateParentsSQL updates the parent's counters for a job that ended. The parent may become ready, or fail. */
 inline updateParentsSQL(id, final_state) {
 	p = PARENT(id);
@@ -132,7 +142,10 @@ inline updateParentsSQL(id, final_state) {
 			:: else
 			fi
 		:: else
-		fi
+		fi;
+		completed = completed | (final_state == Completed -> required & SET(id) : 0);
+		missing = missing | (final_state == Cancelled && (required & SET(id)) -> SET(p) : 0);
+		cancelWithoutChild(p)
 	:: else
 	fi
 }

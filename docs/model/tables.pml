@@ -25,6 +25,9 @@ typedef Job {
 Job job[MAX_JOBS + 1];		/* the columns of a job's row, in whatever table it is */
 byte jobs, dead_jobs, history;	/* which jobs have a row there */
 byte finalizers;		/* jobs.round > 0 */
+byte required;			/* jobs that their parents require: under on_missing: cancel, or as signal steps */
+byte missing;			/* finalizers with coppice.missing in their metadata */
+byte completed;			/* not a column: the required jobs that have completed */
 byte unflushed;			/* running jobs whose claim is not on disk yet */
 
 hidden byte i, k, n, m, p, found_parents;	/* for loops, within one step */
@@ -112,7 +115,9 @@ inline invariants() {
 		m = 0;
 		for (k : i + 1 .. JOBS) {
 			n = n + (PARENT(k) == i && (jobs & SET(k)) -> 1 : 0);
-			m = m + (PARENT(k) == i && (dead_jobs & SET(k)) -> 1 : 0)
+			m = m + (PARENT(k) == i && (dead_jobs & SET(k)) -> 1 : 0);
+			assert(PARENT(k) != i || !(required & SET(k) & ~(jobs | dead_jobs | completed))
+				|| !(jobs & SET(i)) || job[i].closing && job[i].state != Ready)	/* 2a */
 		}
 		if
 		:: (jobs | dead_jobs) & SET(i) ->

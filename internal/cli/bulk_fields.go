@@ -177,6 +177,7 @@ func bulkSummary(b *store.Bulk) string {
 			sum += ", " + human.Plural(b.Resumed, "finalizer") + " resumed"
 		}
 	}
+	sum += describeCancelled(b.Sums.Cancelled)
 	if b.Refused > 0 {
 		var why []string
 		for _, because := range slices.Sorted(maps.Keys(b.RefusedBy)) {

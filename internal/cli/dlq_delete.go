@@ -99,7 +99,7 @@ func (a *App) writeDeletePlan(ctx context.Context, letters *dlq.Letters, t targe
 
 func (a *App) writeDeleted(r view.Delete) error {
 	text := fmt.Sprintf("%s deleted, %s resumed", human.Plural(r.Deleted, "dead letter"), human.Plural(r.Resumed, "finalizer"))
-	return a.writeWithRefusals(r, r.RefusalSummary, text)
+	return a.writeWithRefusals(r, r.RefusalSummary, text+describeCancelled(int64(r.Cancelled)))
 }
 
 // describeDelete describes what a delete removes, and its consequences.
@@ -115,7 +115,7 @@ func describeDelete(r view.Delete, verb string) string {
 	case r.Orphans > 0:
 		text += "; " + human.Inflect(r.Orphans, "dead letter below them becomes an orphan", "dead letters below them become orphans")
 	}
-	text += describeUnblocked(r.Stalled, r.AtLeast)
+	text += describeUnblocked(r.Stalled, r.AtLeast) + describeRequiring(r.Requiring)
 	if r.Children > 0 {
 		text += fmt.Sprintf("; %s%s refused because of live children", atLeast, human.Count(r.Children))
 	}

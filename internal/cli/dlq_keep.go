@@ -48,7 +48,7 @@ dead letters below it; use --tree to select a whole tree.` + prompts,
 				what := human.Inflect(expired.Matched, "dead letter is past its queue's retention",
 					"dead letters are past their queues' retention") +
 					", and would be permanently deleted, starting with the next reaper pass" +
-					describeUnblocked(expired.Finalizers, expired.AtLeast) + "."
+					describeUnblocked(expired.Finalizers, expired.AtLeast) + describeRequiring(expired.Cancelled) + "."
 				if err := a.confirm(cmd, what); err != nil {
 					return err
 				}

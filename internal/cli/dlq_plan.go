@@ -32,6 +32,9 @@ func (a *App) planLines(r view.Retry) (lines []string) {
 		add(human.Plural(r.Skipped, "superseded job")+textIf(r.DryRun, " would be")+" cancelled",
 			keyExamples(r.Superseded, "was taken by job %d"), r.Skipped, false)
 	}
+	if r.Cancelled > 0 {
+		add(human.Plural(r.Cancelled, "finalizer")+textIf(r.DryRun, " would be")+" cancelled because a required child is missing", nil, 0, false)
+	}
 	for _, w := range r.Warnings {
 		examples, total := a.warningExamples(r, w)
 		// These examples say what to do about each job, and the user may have named the refused ones.

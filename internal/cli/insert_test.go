@@ -90,7 +90,7 @@ func TestEveryJobFlagSetsItsField(t *testing.T) {
 	t.Parallel()
 	values := map[string]string{
 		"run-at": "2030-01-01", "on-lost": "retry", "on-dead": "fail", "on-duplicate": "ignore", "meta": "a=b", "tolerate-ratio": "5%",
-		"duration": "1h", "int": "2", "string": "x",
+		"on-missing": "cancel", "duration": "1h", "int": "2", "string": "x",
 	}
 	for _, o := range slices.Concat(leafOptions, parentOptions) {
 		out := newConsole(t).run("job", "insert", "--kind", "k", "--dry-run", "--"+o.name, cmp.Or(values[o.name], values[o.typeName])).ok()

@@ -260,6 +260,13 @@ func (a *App) runAction(cmd *cobra.Command, action jobAction, r *actionRequest) 
 		}
 	}
 	r.result = view.NewJobAction(action.name, r.id, r.scope, reach, r.dryRun)
+	if action.name == string(store.BulkCancel) && r.scope != store.ScopeTree {
+		counts, err := st.CountJobBulk(ctx, store.JobBulkSpec{Kind: store.BulkCancel, Scope: r.scope, IDs: []tree.ID{r.id}})
+		if err != nil {
+			return err
+		}
+		r.result.Above = counts.Above
+	}
 	switch {
 	case r.dryRun:
 		return nil
@@ -320,7 +327,8 @@ func describeSelection(action jobAction, request *actionRequest) string {
 	case store.ScopeBranch:
 		selection = "job " + r.Job.String() + " and its descendants"
 	}
-	return fmt.Sprintf("%s: %s: %s", action.describe(selection, request.priority), human.Plural(r.Reached.Jobs, "live job"), describeStates(r.Reached))
+	return fmt.Sprintf("%s: %s: %s", action.describe(selection, request.priority), human.Plural(r.Reached.Jobs, "live job"),
+		describeStates(r.Reached)+describeAbove(r.Above))
 }
 
 // describe says what the action would do to a selection.

@@ -170,7 +170,7 @@ func describeJobBulk(action jobAction, r view.JobBulk, priority int) string {
 	case store.ScopeBranch:
 		selection += " and " + human.Plural(int64(r.Reached.Jobs)-r.Matched, "descendant")
 	}
-	text := action.describe(selection, priority) + ": " + describeStates(r.Reached)
+	text := action.describe(selection, priority) + ": " + describeStates(r.Reached) + describeAbove(r.Above)
 	return text + textIf(len(r.NotLive) > 0, "; "+human.Inflect(len(r.NotLive), "ID is", "IDs are")+" not live")
 }
 

@@ -118,6 +118,10 @@ var parentOptions = []jobOption{
 		plainText(func(j *treedoc.Job) *tree.DeadPolicy { return &j.OnDead }),
 	},
 	{
+		"on-missing", "on_missing", "string", "if a child is cancelled or deleted: proceed or cancel",
+		plainText(func(j *treedoc.Job) *tree.MissingPolicy { return &j.OnMissing }),
+	},
+	{
 		"tolerate", "tolerate", "int", "how many dead children count as settled",
 		wholeNumber(func(j *treedoc.Job) *int { return &j.Tolerate }),
 	},

@@ -114,7 +114,8 @@ func (a *App) confirmPurge(cmd *cobra.Command, st *store.Store, queue string, f 
 		return nil
 	}
 	return a.confirm(cmd, strings.Join(purged, ", and ")+
-		" would be permanently deleted, starting with the next reaper pass"+describeUnblocked(dead.Finalizers, dead.AtLeast)+".")
+		" would be permanently deleted, starting with the next reaper pass"+describeUnblocked(dead.Finalizers, dead.AtLeast)+
+		describeRequiring(dead.Cancelled)+".")
 }
 
 // planPurge returns the dead letters that the new settings would expire. r is the current retention.

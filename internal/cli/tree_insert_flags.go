@@ -50,7 +50,7 @@ func (f *eachFlags) declare(cmd *cobra.Command) {
 	flags.StringVar(&f.args, "args", "", "fields to add to every row, as JSON, @FILE or @-")
 	f.parent.declare(cmd, "parent-", "queue", "priority", "max-attempts", "attempt-timeout", "on-lost", "keep-for", "tag", "meta")
 	flags.StringVar(&f.parentArgs, "parent-args", "", "args as JSON, @FILE or @- (default {})")
-	f.whole.declareOptions(cmd, "deadline", "subject", "origin", "max-running", "on-dead", "tolerate", "tolerate-ratio")
+	f.whole.declareOptions(cmd, "deadline", "subject", "origin", "max-running", "on-dead", "on-missing", "tolerate", "tolerate-ratio")
 	flags.Lookup("kind").Usage = "kind of the children"
 	flags.Lookup("parent-queue").Usage = "queue (default: that of the children)"
 

@@ -39,6 +39,8 @@ type Job struct {
 	Deadline      Duration        `json:"deadline,omitempty" doc:"How long after the insert it and its descendants are cancelled."`
 	Open          Duration        `json:"open,omitempty" doc:"Leaves it open to more children; it must be sealed within this time."`
 
+	OnMissing tree.MissingPolicy `json:"on_missing,omitempty" enum:"proceed,cancel" doc:"What a finalizer does if a child is cancelled or deleted."`
+
 	Subject *string `json:"subject,omitempty" doc:"Who or what waits for it, such as user:42. Children inherit it."`
 	Origin  *string `json:"origin,omitempty" doc:"Where it comes from, which determines its impact. Children inherit it."`
 

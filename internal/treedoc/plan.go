@@ -145,6 +145,9 @@ func (j *Job) plainOptions() []tree.Option {
 			options = append(options, name.option(*name.value))
 		}
 	}
+	if j.OnMissing != "" {
+		options = append(options, tree.OnMissing(j.OnMissing))
+	}
 	if j.MaxAttempts != nil {
 		options = append(options, tree.MaxAttempts(*j.MaxAttempts))
 	}

@@ -61,6 +61,7 @@ func samples() map[string][]string {
 		"timeout": slices.Concat(long, []string{"-1", "-0.5", "0.001", "0.0001"}),
 		"run_at":  {`"2020-01-31T15:04:05Z"`, `"soon"`},
 		"on_lost": {`"retry"`, `"dead_letter"`, `"x"`}, "on_dead": {`"wait"`, `"proceed"`, `"fail"`, `"Fail"`},
+		"on_missing":   {`"proceed"`, `"cancel"`, `"x"`},
 		"on_duplicate": {`"ignore"`, `"replace"`, `"skip"`, `"x"`},
 		"backoff": slices.Concat(each(`{"base": %s}`, short...), each(`{"cap": %s}`, long...), []string{`{"x": 1}`},
 			each(`{"factor": %s}`, "0", "0.5", "1", "100", "101", "null"), each(`{"jitter": %s}`, "0", "1", "1.1", "-1", `"1"`)),

@@ -37,7 +37,7 @@ type Bulk struct {
 	Refused   int64                          `json:"refused"`
 	Failed    int64                          `json:"failed"`
 	Died      int64                          `json:"died"`
-	Sums      store.BulkSums                 `json:"sums"` // retries only
+	Sums      store.BulkSums                 `json:"sums"` // mostly of retries
 	RefusedBy map[store.RefusedBecause]int64 `json:"refused_by"`
 	Refusals  []store.Refusal                `json:"refusals"` // the first few
 	Failures  []store.BulkFailure            `json:"failures"` // the first few
@@ -65,13 +65,15 @@ type JobBulk struct {
 	Reached Reach          `json:"reached"`  // the matching jobs, or the live jobs of the matching branches or trees
 	NotLive []tree.ID      `json:"not_live"` // named jobs or trees that have ended or do not exist
 	Bulk    *Bulk          `json:"bulk"`     // null: a dry run, or nothing matched
+
+	Above store.FinalizersAbove `json:"finalizers,omitzero"` // for a cancellation of jobs or branches: those that lose a child
 }
 
 // NewJobBulk returns the plan of an action on many jobs or trees.
 func NewJobBulk(spec store.JobBulkSpec, n store.JobBulkCounts, dryRun bool) JobBulk {
 	out := JobBulk{
 		Action: spec.Kind, Scope: spec.Scope, DryRun: dryRun, Matched: n.Matched, Parents: n.Parents, NotLive: []tree.ID{},
-		Reached: Reach{int(n.Jobs), int(n.Ready), int(n.Scheduled), int(n.Running), int(n.Waiting), int(n.Held)},
+		Reached: Reach{int(n.Jobs), int(n.Ready), int(n.Scheduled), int(n.Running), int(n.Waiting), int(n.Held)}, Above: n.Above,
 	}
 	for _, e := range n.NotLive {
 		out.NotLive = append(out.NotLive, e.ID)

@@ -38,6 +38,7 @@ type Retry struct {
 	OrphanGroups  []dlq.OrphanGroup `json:"orphan_groups"` // the largest few
 
 	Skipped       int           `json:"skipped"`        // superseded dead letters and their descendants, cancelled instead of restored
+	Cancelled     int           `json:"cancelled"`      // finalizers cancelled because a child that they require is missing or skipped
 	Superseded    []dlq.HeldKey `json:"superseded"`     // the first few
 	KeysCompleted int           `json:"keys_completed"` // dropped dedup keys with which a newer job has completed
 	CompletedKeys []dlq.HeldKey `json:"completed_keys"` // the first few
@@ -85,7 +86,7 @@ func NewRetry(plan *dlq.Plan, matched *int64, dryRun bool) Retry {
 func (r *Retry) SetResult(got *dlq.Retried) {
 	r.Entries, r.Trees, r.Jobs, r.Waiting, r.Again, r.Stopped = got.Entries, got.Trees, got.Jobs, got.Waiting, got.Again, got.Stopped
 	r.Reopened, r.Detached, r.Keys, r.Left = got.Reopened, got.Detached, got.Keys, got.Left
-	r.Held, r.Released, r.Skipped = got.Held, got.Released, got.Skipped
+	r.Held, r.Released, r.Skipped, r.Cancelled = got.Held, got.Released, got.Skipped, got.Cancelled
 	r.RefusalSummary = summarizeRefusals(got.Refused)
 	r.summarize()
 }
@@ -100,7 +101,7 @@ func (r *Retry) summarize() {
 // SetBulk replaces the planned counts and refusals with those of the bulk operation.
 func (r *Retry) SetBulk(b dlq.Bulk) {
 	r.Entries, r.Trees, r.Jobs = int(b.Entries), int(b.Trees), int(b.Jobs)
-	r.Waiting, r.Again, r.Stopped = int(b.Sums.Waiting), int(b.Sums.Again), int(b.Sums.Stopped)
+	r.Waiting, r.Again, r.Stopped, r.Cancelled = int(b.Sums.Waiting), int(b.Sums.Again), int(b.Sums.Stopped), int(b.Sums.Cancelled)
 	r.Reopened, r.Detached, r.Keys, r.Left = int(b.Sums.Reopened), int(b.Sums.Detached), int(b.Sums.Keys), 0
 	r.Held, r.Released, r.Skipped, r.Matched = int(b.Sums.Held), int(b.Sums.Released), int(b.Sums.Skipped), &b.Matched
 	r.RefusalSummary, r.Bulk = summarizeBulkRefusals(b), new(NewBulk(b))
@@ -121,6 +122,9 @@ type Delete struct {
 	Deleted  int   `json:"deleted"`
 	Resumed  int   `json:"resumed"` // finalizers that became ready
 
+	Requiring int64 `json:"requiring"` // finalizers that require the matches, directly or not, and would be cancelled
+	Cancelled int   `json:"cancelled"` // parents that were cancelled
+
 	RefusalSummary
 
 	Bulk *Bulk `json:"bulk,omitempty"` // the bulk operation, if one was started
@@ -131,18 +135,18 @@ type Delete struct {
 func NewDelete(plan store.DeletePlan, refused []store.Refusal, dryRun bool) Delete {
 	return Delete{
 		DryRun: dryRun, Matched: plan.Matched, Children: plan.LiveChildren, Stalled: plan.Finalizers, Kept: plan.Kept,
-		Orphans: plan.Orphans, AtLeast: plan.AtLeast, RefusalSummary: summarizeRefusals(refused),
+		Requiring: plan.Cancelled, Orphans: plan.Orphans, AtLeast: plan.AtLeast, RefusalSummary: summarizeRefusals(refused),
 	}
 }
 
 // SetResult records the result of a delete by ID.
 func (d *Delete) SetResult(got *dlq.Deleted) {
-	d.Deleted, d.Resumed, d.RefusalSummary = got.Entries, got.Resumed, summarizeRefusals(got.Refused)
+	d.Deleted, d.Resumed, d.Cancelled, d.RefusalSummary = got.Entries, got.Resumed, got.Cancelled, summarizeRefusals(got.Refused)
 }
 
 // SetBulk records the result of a bulk delete.
 func (d *Delete) SetBulk(b dlq.Bulk) {
-	d.Deleted, d.Resumed = int(b.Entries), int(b.Resumed)
+	d.Deleted, d.Resumed, d.Cancelled = int(b.Entries), int(b.Resumed), int(b.Sums.Cancelled)
 	d.RefusalSummary, d.Bulk = summarizeBulkRefusals(b), new(NewBulk(b))
 }
 

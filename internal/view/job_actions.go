@@ -17,6 +17,8 @@ type JobAction struct {
 	Stopping int         `json:"stopping"` // running jobs that were asked to stop
 	Already  bool        `json:"already"`  // the jobs were already terminating, and the earlier cause decides their outcome
 	GivesUp  bool        `json:"gives_up"` // the sealed job fails, because too many of its children are dead
+
+	Above store.FinalizersAbove `json:"finalizers,omitzero"` // for a cancellation of a job or branch: those that lose a child
 }
 
 // Reach counts the live jobs that an action selects, by state.

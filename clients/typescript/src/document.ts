@@ -41,6 +41,7 @@ export interface JobDocument {
   on_duplicate?: "ignore" | "replace" | "skip";
 
   on_dead?: "wait" | "proceed" | "fail";
+  on_missing?: "proceed" | "cancel";
   tolerate?: number;
   tolerate_ratio?: number;
   deadline?: Duration;

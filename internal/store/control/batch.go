@@ -133,6 +133,11 @@ func (t *batchTry) run(ctx context.Context, steps ...pgdb.Step) error {
 	return pgdb.BatchInSavepoint(ctx, t.tx, "batch", steps...)
 }
 
+// FinishCancellations is [FinishBatch] for trees in which a committed transaction has marked jobs as terminating.
+func FinishCancellations(ctx context.Context, db *pgdb.DB, roots []tree.ID) {
+	FinishBatch(ctx, db, BatchResult{terminating: pgdb.Union(nil, roots)})
+}
+
 // FinishBatch notifies workers and waiting clients of a committed batch, and cascades its cancellations. Reapers finish
 // whatever it leaves, so it reports no error.
 func FinishBatch(ctx context.Context, db *pgdb.DB, r BatchResult) {

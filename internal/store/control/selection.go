@@ -108,8 +108,9 @@ type SelectionCounts struct {
 	Parents int64 // matches that have live children
 	// Jobs counts the matching jobs, or all live jobs of the matching branches or trees. It is the total of the next four.
 	Jobs, Ready, Scheduled, Running, Waiting int64
-	Held                                     int64          // jobs on hold, in any state
-	NotLive                                  []NotLiveError // named jobs or trees that are not live
+	Held                                     int64           // jobs on hold, in any state
+	NotLive                                  []NotLiveError  // named jobs or trees that are not live
+	Above                                    FinalizersAbove // only for a cancellation of jobs or branches
 }
 
 // Count counts the selection. For branches and trees it reads each of their live jobs.

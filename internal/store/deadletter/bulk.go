@@ -251,6 +251,8 @@ type BulkSums struct {
 	Released int64 `json:"released"`
 	Skipped  int64 `json:"skipped"`
 	Along    int64 `json:"along"` // entries restored or changed along with another entry of their tree
+
+	Cancelled int64 `json:"cancelled"` // finalizers that a retry or a delete cancelled, for want of a child
 }
 
 func (b *BulkSums) add(r *Restored) {
@@ -263,6 +265,7 @@ func (b *BulkSums) add(r *Restored) {
 	b.Held += int64(r.Held)
 	b.Released += int64(r.Released)
 	b.Skipped += int64(r.Skipped)
+	b.Cancelled += int64(r.Cancelled)
 }
 
 // BulkFailure is an entry whose tree the database rejected.

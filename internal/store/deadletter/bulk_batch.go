@@ -245,6 +245,7 @@ func deleteEntries(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, b *bulkRow, ids
 	b.Jobs += int64(result.Entries)
 	b.Resumed += int64(result.Resumed)
 	b.refuse(PermanentRefusals(result.Refused))
-	after.Woken = result.Woken
+	b.Sums.Cancelled += int64(result.Cancelled)
+	after.Woken, after.cancelling = result.Woken, result.cancelling
 	return nil
 }

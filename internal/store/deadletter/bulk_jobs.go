@@ -78,6 +78,9 @@ func CountJobBulk(ctx context.Context, db *pgdb.DB, p JobBulkSpec) (n control.Se
 		if err == nil {
 			n, err = selection.Count(ctx, db, tx)
 		}
+		if err == nil && p.Kind == BulkCancel && p.Scope != control.ScopeTree {
+			n.Above, err = selection.FinalizersAbove(ctx, db, tx)
+		}
 		return err
 	})
 	if err != nil {

@@ -63,7 +63,7 @@ func restoreEntries(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, b *bulkRow, ba
 		b.carried.DetachedTrees = append(b.carried.DetachedTrees, result.detachedTrees...)
 	}
 	b.rememberPartialTrees(&e, result)
-	after.Woken, after.Workers = result.Woken, result.Workers
+	after.Woken, after.Workers, after.cancelling = result.Woken, result.Workers, result.cancelling
 	batch.refused = append(batch.refused, PermanentRefusals(result.Refused)...)
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	sq "github.com/Masterminds/squirrel"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/control"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/settle"
@@ -27,12 +28,17 @@ type Deleted struct {
 	Resumed int       `json:"resumed"` // finalizers that have nothing left to wait for
 	Refused []Refusal `json:"refused"` // in request order
 	Woken   []string  `json:"-"`       // queues in which a job became ready or scheduled, ascending
+
+	Cancelled int `json:"cancelled"` // parents that were cancelled, because they require one of the dead letters
+
+	cancelling []tree.ID // of one transaction: the trees that need a cascade
 }
 
 // Add merges another result into d.
 func (d *Deleted) Add(more *Deleted) {
 	d.Entries += more.Entries
 	d.Resumed += more.Resumed
+	d.Cancelled += more.Cancelled
 	d.Refused = append(d.Refused, more.Refused...)
 	d.Woken = pgdb.Union(d.Woken, more.Woken)
 }
@@ -42,6 +48,7 @@ type DeletePlan struct {
 	Matched      int64 // dead letters
 	LiveChildren int64 // matches that would be refused because they have live children
 	Finalizers   int64 // live finalizers stalled by matches; they proceed once nothing else blocks them
+	Cancelled    int64 // live finalizers that would be cancelled, because they require a match or one another
 	Kept         int64 // matches that would be deleted although exempt from retention
 	Orphans      int64 // remaining dead letters whose parents would be deleted
 	AtLeast      bool  // only DeletePlanEntries matches were examined: counts may be higher, and Orphans also lower
@@ -55,11 +62,8 @@ const DeletePlanEntries = 100_000
 const orphansLeftExpr = `(SELECT coalesce(sum(o.n), 0)::bigint FROM (SELECT sum(u.n) AS n FROM d
 	CROSS JOIN LATERAL (VALUES (d.id, d.dead), (d.parent_id, -1)) AS u(id, n) WHERE d.pending = 0 GROUP BY u.id HAVING sum(u.n) > 0) o)`
 
-// unblockedExpr counts the stalled parents of the deletable dead letters in d, looking each up in jobs_pkey. OFFSET 0
-// keeps the planner from scanning all stalled jobs instead.
-const unblockedExpr = `(SELECT count(*) FROM (SELECT DISTINCT parent_id FROM d WHERE d.pending = 0) u
-	CROSS JOIN LATERAL (SELECT state, stalled_at FROM {s}.jobs p WHERE p.id = u.parent_id OFFSET 0) p
-	WHERE p.state = 'waiting' AND p.stalled_at IS NOT NULL)`
+// finalizersAboveCTE defines f as the finalizers above the deletable dead letters in d.
+var finalizersAboveCTE = `f AS MATERIALIZED (` + jobsql.FinalizersAbove(`SELECT parent_id, kind, state FROM d WHERE d.pending = 0`) + `)`
 
 // PlanDelete reports what deleting the dead letters that match f would do. It counts them like [CountDead],
 // samples the newest like [DeadLetters], and looks up their parents in jobs_pkey regardless of statistics. It
@@ -71,11 +75,12 @@ func PlanDelete(ctx context.Context, db *pgdb.DB, f DeadFilter) (plan DeletePlan
 	var examined int64
 	err = readDead(ctx, db, &f, true, func() sq.Sqlizer {
 		// Ask for no more than match, or the scan would read all other rows in search of one more.
-		sample := f.selectSample(int(min(plan.Matched, DeletePlanEntries)), "d.id, d.parent_id, d.pending, d.dead, d.kept")
-		return sq.Select("count(*)", "count(*) FILTER (WHERE d.pending > 0)", unblockedExpr,
+		sample := f.selectSample(int(min(plan.Matched, DeletePlanEntries)), "d.id, d.parent_id, d.pending, d.dead, d.kept, d.kind, d.state")
+		return sq.Select("count(*)", "count(*) FILTER (WHERE d.pending > 0)",
+			"(SELECT count(*) FROM f WHERE blocked AND NOT cancelled)", "(SELECT count(*) FROM f WHERE cancelled)",
 			"count(*) FILTER (WHERE d.kept AND d.pending = 0)", orphansLeftExpr).From("d").PlaceholderFormat(sq.Dollar).
-			PrefixExpr(sq.ConcatExpr("WITH d AS MATERIALIZED (", sample.PlaceholderFormat(sq.Question), ")"))
-	}, pgdb.ScanRow(&examined, &plan.LiveChildren, &plan.Finalizers, &plan.Kept, &plan.Orphans))
+			PrefixExpr(sq.ConcatExpr("WITH d AS MATERIALIZED (", sample.PlaceholderFormat(sq.Question), "), "+finalizersAboveCTE))
+	}, pgdb.ScanRow(&examined, &plan.LiveChildren, &plan.Finalizers, &plan.Cancelled, &plan.Kept, &plan.Orphans))
 	if err != nil {
 		return plan, fmt.Errorf("plan a delete of dead letters: %w", err)
 	}
@@ -86,7 +91,8 @@ func PlanDelete(ctx context.Context, db *pgdb.DB, f DeadFilter) (plan DeletePlan
 }
 
 // DeleteDead permanently removes dead letters, with their errors and their children's results. A finalizer with nothing
-// left to wait for then proceeds without them. Dead children of a deleted job become orphans.
+// left to wait for then proceeds without them, and one that requires them is cancelled.
+// Dead children of a deleted job become orphans.
 //
 // Jobs that are not dead letters or have live children are refused and do not affect the others. An entry is skipped if
 // the database rejects it ([Skipped]), or if another transaction keeps it or its parent locked for two seconds or the
@@ -142,6 +148,7 @@ func removeAll(ctx context.Context, db *pgdb.DB, ids []int64, removal *Removal, 
 		})
 		if err == nil {
 			out.Add(batch)
+			control.FinishCancellations(ctx, db, batch.cancelling)
 		}
 		return err
 	}

@@ -51,7 +51,6 @@ const (
 					WHEN p.run_at > now() THEN 'scheduled' ELSE 'ready' END
 			FROM (SELECT id, 0 AS n, -removed AS dead FROM unnest($3::bigint[], $4::integer[]) AS u(id, removed)) m
 			WHERE p.id = ANY (ARRAY[m.id])
-			RETURNING p.id, p.state, p.queue
 		), dead_parents AS (
 			UPDATE {s}.dead_jobs p SET dead = p.dead - m.n, removed = p.removed + m.n
 			FROM unnest($3::bigint[], $4::integer[]) AS m(id, n) WHERE p.id = ANY (ARRAY[m.id])
@@ -60,8 +59,7 @@ const (
 			SELECT root_id, $5::text, queue, $6::text, $7::text, json_build_object('jobs', json_agg(id ORDER BY id))
 			FROM deleted GROUP BY root_id, queue
 		)
-		SELECT (SELECT count(*) FROM deleted), id, state, queue FROM live_parents
-		UNION ALL SELECT count(*), NULL, NULL, NULL FROM deleted`
+		SELECT count(*) FROM deleted`
 )
 
 // lockParentsSQL locks live jobs in array order, using jobs_pkey, and returns whether each is waiting.
@@ -249,14 +247,19 @@ func removeEligible(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, r *removalSet,
 	parents := pgdb.SortedKeys(removedChildren)
 	counts := pgdb.Column(parents, func(id int64) int32 { return removedChildren[id] })
 	args := []any{removed, withParent, parents, counts, removal.Action, removal.By.Actor, pgdb.OrNull(removal.By.Reason)}
-	var parent *int64
-	var state, queue *string
-	err = pgdb.QueryTx(ctx, tx, db.SQL(removeSQL), args, scanEach([]any{&out.Entries, &parent, &state, &queue}, func() {
-		if parent != nil && r.live[*parent] && tree.State(*state) != tree.Waiting {
-			out.Woken = append(out.Woken, *queue)
+	if err := pgdb.QueryTx(ctx, tx, db.SQL(removeSQL), args, pgdb.ScanTxRow(&out.Entries)); err != nil {
+		return nil, err
+	}
+	err = eachLeftParent(ctx, db, tx, parents, func(p leftParent) {
+		switch {
+		case p.cancelled:
+			out.cancelling = append(out.cancelling, p.root)
+			out.Cancelled++
+		case p.runnable && r.live[p.id]:
+			out.Woken = append(out.Woken, p.queue)
 			out.Resumed++
 		}
-	}))
+	})
 	out.Woken = sortedUnique(out.Woken)
 	return out, err
 }

@@ -16,7 +16,7 @@ import (
 // jobs_group. $9 lists the parents that would wait for a reopened child, $10 is whether jobs are postponed, and $12 maps
 // parents to their number of skipped children. It takes no locks.
 var planSQL = `WITH RECURSIVE ` + pickedSQL + `, planned AS MATERIALIZED (
-	SELECT p.id, p.root_id, p.dropped_key, p.effect, b.inherited_hold AS held,
+	SELECT p.id, p.root_id, p.dropped_key, p.effect, b.inherited_hold AS held, ` + jobsql.MissingChild("p") + ` AS missing,
 		p.round = 0 OR (p.sealed AND ` + jobsql.PendingAfter + ` = coalesce(((SELECT $12::text::jsonb) ->> p.id::text)::integer, 0)
 			AND ` + jobsql.Tolerated + ` AND p.id NOT IN (SELECT unnest($9::bigint[]))) AS open,
 		CASE WHEN $10::boolean AND (SELECT true FROM {s}.jobs g
@@ -27,7 +27,7 @@ var planSQL = `WITH RECURSIVE ` + pickedSQL + `, planned AS MATERIALIZED (
 	CROSS JOIN LATERAL (SELECT -b.regained AS n, -b.regained AS dead) m
 	WHERE b.id NOT IN (SELECT unnest($11::bigint[]))
 )
-SELECT 1, 0, count(*), count(*) FILTER (WHERE NOT open), count(dropped_key), count(effect), '' FROM planned
+SELECT 1, count(missing), count(*), count(*) FILTER (WHERE NOT open), count(dropped_key), count(effect), '' FROM planned
 UNION ALL (SELECT 2, id, 0, 0, 0, 0, '' FROM planned ORDER BY id LIMIT ` + fmt.Sprint(planSample) + `)
 UNION ALL (SELECT 3, id, 0, 0, 0, 0, effect FROM planned WHERE effect IS NOT NULL ORDER BY id LIMIT ` + fmt.Sprint(planSample) + `)
 UNION ALL SELECT 4, root_id, count(*), 0, 0, 0, '' FROM planned WHERE held GROUP BY root_id
@@ -79,6 +79,9 @@ func (p *planner) add(ctx context.Context, batch planBatch) error {
 	for _, key := range rs.skip.superseded {
 		p.plan.Superseded = append(p.plan.Superseded, key)
 	}
+	if out.Cancelled, err = countCancelledBySkip(ctx, p.db, p.tx, &rs.skip); err != nil {
+		return err
+	}
 	if len(rs.chosen) > 0 {
 		if err := p.addRestored(ctx, rs, batch.alike, out); err != nil {
 			return err
@@ -125,6 +128,7 @@ func (p *planner) addRestored(ctx context.Context, rs *readSet, alike map[int64]
 	err = pgdb.QueryTx(ctx, p.tx, p.db.SQL(planSQL), args, scanEach([]any{&kind, &id, &n, &waiting, &keys, &interrupted, &text}, func() {
 		switch kind {
 		case 1:
+			out.Cancelled += int(id)
 			out.Jobs, out.Waiting, out.Keys = out.Jobs+n, waiting, keys
 			p.plan.InFlight += interrupted
 		case 2:

@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/control"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/notify"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
@@ -86,6 +87,8 @@ type Restored struct {
 	Held     int `json:"held"`     // of Jobs, those that are held, because they were restored into a held branch
 	Released int `json:"released"` // live jobs whose holds Release lifted
 	Skipped  int `json:"skipped"`  // dead letters that SkipSuperseded cancelled; not included in Jobs
+	// Cancelled counts the finalizers that were cancelled, because a child that they require is missing or was skipped.
+	Cancelled int `json:"cancelled"`
 	// Left counts the dead letters that remain in these trees: orphans, descendants of terminating jobs, and those
 	// excluded by Only.
 	Left int `json:"left"`
@@ -99,6 +102,7 @@ type Restored struct {
 	// Workers lists the workers whose claims were voided. They are notified on a best-effort basis.
 	Workers []tree.WorkerID `json:"-"`
 
+	cancelling    []tree.ID     // trees that need a cascade
 	editApplied   bool          // the entry was restored with RestoreOptions.edit
 	detachedTrees []int64       // trees of detached orphans that still have dead letters
 	leftByTree    map[int64]int // dead letters left per tree; set with Only, which may restore a tree in parts
@@ -118,6 +122,8 @@ func (r *Restored) Add(more *Restored) {
 	r.Held += more.Held
 	r.Released += more.Released
 	r.Skipped += more.Skipped
+	r.Cancelled += more.Cancelled
+	r.cancelling = append(r.cancelling, more.cancelling...)
 	r.Left += more.Left
 	r.editApplied = r.editApplied || more.editApplied
 	r.Refused = append(r.Refused, more.Refused...)
@@ -184,6 +190,7 @@ func restore(ctx context.Context, db *pgdb.DB, ids []tree.ID, o RestoreOptions, 
 	}
 	sortRefusals(out.Refused, entries.order)
 	notify.Directives(ctx, db, out.Workers)
+	control.FinishCancellations(ctx, db, out.cancelling)
 	if err != nil {
 		return out, fmt.Errorf("restore dead letters: %w", err)
 	}
@@ -223,6 +230,7 @@ func loadAndRestore(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []tree.ID,
 // AfterRestore notifies workers of a restore made in the caller's transaction. Call it after the commit.
 func AfterRestore(ctx context.Context, db *pgdb.DB, r *Restored) error {
 	notify.Directives(ctx, db, r.Workers)
+	control.FinishCancellations(ctx, db, r.cancelling)
 	if len(r.Woken) == 0 {
 		return nil
 	}

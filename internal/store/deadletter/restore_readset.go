@@ -88,16 +88,6 @@ const (
 				LIMIT 1) p
 			WHERE p.parent_id IS NOT NULL
 		) SELECT id FROM ancestors`
-	// nonDeadSQL finds the state of jobs that are not dead letters, using jobs_pkey, history_id, history_tree and
-	// dead_jobs_tree.
-	nonDeadSQL = `SELECT u.id, EXISTS (SELECT FROM {s}.jobs j WHERE j.id = u.id OFFSET 0), coalesce(h.state, ''), coalesce(h.parent_id, 0),
-			coalesce(h.root_id, 0), CASE WHEN $2::boolean AND h.state = 'completed' THEN (
-				SELECT count(*) FROM {s}.dead_jobs c WHERE c.root_id = h.root_id AND c.parent_id = h.id)
-			ELSE 0 END, coalesce(h.completed, 0), CASE WHEN $2::boolean AND h.state = 'completed' THEN (
-				SELECT count(*) FROM {s}.history c WHERE c.root_id = h.root_id AND c.parent_id = h.id AND c.state = 'completed')
-			ELSE 0 END, h.effect IS NOT NULL
-		FROM unnest($1::bigint[]) AS u(id)
-		LEFT JOIN LATERAL (SELECT * FROM {s}.history h WHERE h.id = u.id LIMIT 1) h ON true`
 	// deadParentsSQL lists the parents of the trees' dead letters, using only dead_jobs_tree, and whether each is dead
 	// (dead_jobs_pkey) or live (jobs_pkey). It avoids EXISTS, for which the planner may first read all ids of a table.
 	deadParentsSQL = `SELECT p.parent_id, coalesce((SELECT 'dead' FROM {s}.dead_jobs d WHERE d.id = p.parent_id),
@@ -125,6 +115,18 @@ const (
 				CROSS JOIN LATERAL (SELECT * FROM {s}.jobs p WHERE p.id = ancestors.parent_id OFFSET 0) p WHERE ancestors.closing IS NULL
 		) SELECT id, coalesce(parent_id, 0), closing IS NOT NULL FROM ancestors`
 )
+
+// nonDeadSQL finds the state of jobs that are not dead letters, using jobs_pkey, history_id, history_tree and
+// dead_jobs_tree. A required child that left while the job ran counts as a result that is gone.
+var nonDeadSQL = `SELECT u.id, EXISTS (SELECT FROM {s}.jobs j WHERE j.id = u.id OFFSET 0), coalesce(h.state, ''), coalesce(h.parent_id, 0),
+		coalesce(h.root_id, 0), CASE WHEN $2::boolean AND h.state = 'completed' THEN (
+			SELECT count(*) FROM {s}.dead_jobs c WHERE c.root_id = h.root_id AND c.parent_id = h.id)
+		ELSE 0 END, coalesce(h.completed, 0) + (` + jobsql.MissingChild("h") + ` IS NOT NULL)::integer,
+		CASE WHEN $2::boolean AND h.state = 'completed' THEN (
+			SELECT count(*) FROM {s}.history c WHERE c.root_id = h.root_id AND c.parent_id = h.id AND c.state = 'completed')
+		ELSE 0 END, h.effect IS NOT NULL
+	FROM unnest($1::bigint[]) AS u(id)
+	LEFT JOIN LATERAL (SELECT * FROM {s}.history h WHERE h.id = u.id LIMIT 1) h ON true`
 
 // lockLiveSQL locks and reads live jobs in array order, using jobs_pkey.
 func lockLiveSQL(lock string) string {

@@ -304,7 +304,7 @@ var cancelSkippedSQL = `WITH removed AS (
 			state = CASE WHEN p.state <> 'waiting' OR NOT ` + jobsql.CanFinalize + ` THEN p.state
 				WHEN p.run_at > now() THEN 'scheduled' ELSE 'ready' END
 		FROM (SELECT id, 0 AS n, -skipped AS dead FROM unnest($5::bigint[], $6::integer[]) AS u(id, skipped)) m
-		WHERE p.id = ANY (ARRAY[m.id]) RETURNING p.state, p.queue
+		WHERE p.id = ANY (ARRAY[m.id])
 	), dead_parents AS (
 		UPDATE {s}.dead_jobs p SET dead = p.dead - m.n, cancelled = p.cancelled + m.n
 		FROM unnest($5::bigint[], $6::integer[]) AS m(id, n) WHERE p.id = ANY (ARRAY[m.id])
@@ -313,7 +313,7 @@ var cancelSkippedSQL = `WITH removed AS (
 		SELECT root_id, id, 'skip_superseded', queue, $7::text, $8::text,
 			json_strip_nulls(json_build_object('key', dropped_key, 'by', successor, 'bulk', $10::bigint)) FROM removed
 	)
-	SELECT count(*), NULL FROM removed UNION ALL SELECT DISTINCT 0, queue FROM live_parents WHERE state <> 'waiting'`
+	SELECT count(*) FROM removed`
 
 // cancelSkipped cancels the dead letters in rs.skip.
 func cancelSkipped(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, o RestoreOptions, by jobsql.By, out *Restored) error {
@@ -338,16 +338,20 @@ func cancelSkipped(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, o 
 		parents, pgdb.Column(parents, func(id int64) int32 { return int32(rs.skip.perParent[id]) }), by.Actor, pgdb.OrNull(by.Reason),
 		pgdb.Column(ids, func(id int64) int64 { return int64(successor(id).By) }), pgdb.OrNull(o.bulk),
 	}
-	var n int
-	var queue *string
-	err = pgdb.QueryTx(ctx, tx, db.SQL(cancelSkippedSQL), args, scanEach([]any{&n, &queue}, func() {
-		if out.Skipped += n; queue != nil {
-			out.Woken = pgdb.Union(out.Woken, []string{*queue})
-		}
-	}))
-	if err == nil && out.Skipped != len(ids) {
+	if err := pgdb.QueryTx(ctx, tx, db.SQL(cancelSkippedSQL), args, pgdb.ScanTxRow(&out.Skipped)); err != nil {
+		return err
+	}
+	if out.Skipped != len(ids) {
 		return pgdb.ErrTreeChanged
 	}
+	err = eachLeftParent(ctx, db, tx, parents, func(p leftParent) {
+		switch {
+		case p.cancelled:
+			out.Cancelled, out.cancelling = out.Cancelled+1, append(out.cancelling, p.root)
+		case p.runnable:
+			out.Woken = pgdb.Union(out.Woken, []string{p.queue})
+		}
+	})
 	for _, id := range parents {
 		if rs.only != nil && rs.live[id] == nil && rs.only.regained[id] > 0 {
 			rs.only.regained[id] -= rs.skip.perParent[id]

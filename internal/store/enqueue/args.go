@@ -32,6 +32,7 @@ type parentLink struct {
 	subject, origin string // the parent's, which the new jobs inherit
 	level           int32  // the tree_level of its children; 0: the tree has no limit
 	treeLimit       int32  // the parent's tree_limit
+	requires        required
 }
 
 // specRows turns the arrays of specArgs into rows n, one per spec. In a select list, unnest streams its elements; in

@@ -165,7 +165,7 @@ func insertKeyedOnce(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Pl
 			}
 		}
 		switch {
-		case plan.InTree(i) && plan.Specs[i].OnDuplicate == tree.Skip:
+		case plan.InTree(i) && plan.Specs[i].OnDuplicate == tree.Skip && !isRequired(plan, i, link):
 			skip.indexes, skip.holders = append(skip.indexes, i), append(skip.holders, holder)
 			continue
 		case plan.InTree(i) && hasSkippedAncestor(plan, i, skip.indexes):
@@ -182,6 +182,21 @@ func insertKeyedOnce(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Pl
 		return nil, skip
 	}
 	return out, replaceJobs(ctx, db, tx, plan, replace, ids, out)
+}
+
+// required says which children a parent cannot run without: all, or those that wait for signals.
+type required struct{ all, steps bool }
+
+// isRequired reports whether the parent of spec i requires it, so that it must not be skipped.
+func isRequired(plan *tree.Plan, i int, link *parentLink) bool {
+	var r required
+	if parent := plan.Specs[i].Parent; parent >= 0 {
+		p := &plan.Specs[parent]
+		r = required{all: p.OnMissing() == tree.MissingCancel, steps: p.OnDead != tree.Proceed && p.Tolerate == 0 && p.TolerateRatio == 0}
+	} else if link != nil {
+		r = link.requires
+	}
+	return r.all || r.steps && plan.Specs[i].Kind == tree.SignalKind
 }
 
 // dedupKeys lists the dedup keys of a plan.

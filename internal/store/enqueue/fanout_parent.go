@@ -76,6 +76,7 @@ func lockParents(db *pgdb.DB, text string, worker tree.WorkerID, parents []*pare
 		_, err := pgx.ForEachRow(rows, []any{
 			&n, &r.link.root, &r.link.round, &r.link.held, &r.link.bulk, &r.queue, &r.keys.Group, &r.keys.Limit,
 			&r.stopped, &r.lastAttempt, &r.link.subject, &r.link.origin, &r.link.treeLimit, &r.link.level,
+			&r.link.requires.all, &r.link.requires.steps,
 		}, func() error {
 			p := parents[n-1]
 			r.fence, r.sealBy, r.plan, r.link.parent, r.locked = p.fence, p.sealBy, p.plan, p.link.parent, true

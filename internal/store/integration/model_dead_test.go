@@ -39,6 +39,9 @@ type deadModelJob struct {
 	tolerate int
 	ratio    float64
 	aged     bool
+	requires bool  // tree.MissingCancel
+	step     bool  // it waits for a signal
+	missing  bool  // it has lost a child that it requires
 	seq      int64 // of the claim that holds
 }
 
@@ -76,8 +79,20 @@ func (s *deadModelJob) tolerated() bool {
 
 // wake makes a waiting finalizer ready if nothing blocks it.
 func (s *deadModelJob) wake() {
-	if s.State == tree.Waiting && s.Pending == 0 && !s.Closing && s.tolerated() {
+	if s.State == tree.Waiting && s.Pending == 0 && !s.Closing && !s.step && s.tolerated() {
 		s.State = tree.Ready
+	}
+}
+
+// lose records that a child, which the finalizer counts as dead, is about to leave.
+func (s *deadModelJob) lose(child *deadModelJob) {
+	s.missing = s.missing || s.requires || child.step && !s.tolerated()
+	s.cancelIfMissing()
+}
+
+func (s *deadModelJob) cancelIfMissing() {
+	if s.missing && s.State.Live() && !s.Closing {
+		s.Closing, s.as = true, tree.Cancelled
 	}
 }
 
@@ -96,6 +111,9 @@ func (c *deadModel) end(s *deadModelJob, as tree.State, trace bool) {
 	case tree.Completed:
 		p.Completed++
 	case tree.Cancelled:
+		p.Dead++
+		p.lose(s)
+		p.Dead--
 		p.Cancelled++
 	default:
 		p.Dead++
@@ -138,9 +156,17 @@ func (c *deadModel) drawTree(t *rapid.T, depth int, jobs *[]*deadModelJob, paren
 		tolerate: max(0, rapid.IntRange(-3, 1).Draw(t, "tolerate")),
 		ratio:    rapid.SampledFrom([]float64{0, 0, 0.25, 0.5}).Draw(t, "share"),
 	}
-	n := tree.New(storetest.Task{}, tree.OnDead(s.policy), tree.Tolerate(s.tolerate), tree.TolerateRatio(s.ratio))
+	onMissing := tree.MissingProceed
+	if s.requires = rapid.IntRange(0, 3).Draw(t, "requires") == 3; s.requires {
+		onMissing = tree.MissingCancel
+	}
+	n := tree.New(storetest.Task{}, tree.OnDead(s.policy), tree.Tolerate(s.tolerate), tree.TolerateRatio(s.ratio), tree.OnMissing(onMissing))
 	place := len(*jobs)
 	*jobs, *parents = append(*jobs, s), append(*parents, parent)
+	if s.step = parent >= 0 && rapid.IntRange(0, 7).Draw(t, "signal step") == 7; s.step {
+		s.Finalizer, s.State = true, tree.Waiting
+		return tree.WaitFor("approve", time.Hour)
+	}
 	if depth > 0 && rapid.IntRange(0, 3).Draw(t, "finalizes") > 0 {
 		s.Finalizer, s.State, s.Pending = true, tree.Waiting, rapid.IntRange(1, 3).Draw(t, "kids")
 		for range s.Pending {
@@ -313,6 +339,11 @@ func (c *deadModel) remove(t *rapid.T) {
 
 func (c *deadModel) forget(gone map[tree.ID]bool) {
 	for id := range gone {
+		if p := c.jobs[c.jobs[id].Parent]; p != nil && (p.State.Live() || p.State == tree.Dead) {
+			p.lose(c.jobs[id])
+		}
+	}
+	for id := range gone {
 		s := c.jobs[id]
 		s.State, s.Kept, s.aged = "", false, false
 		if p := c.jobs[s.Parent]; p != nil && !gone[p.ID] && (p.State.Live() || p.State == tree.Dead) {
@@ -388,6 +419,7 @@ func (c *deadModel) compare(t *rapid.T) {
 	for _, row := range got {
 		want := *c.jobs[row.ID]
 		want.as, want.policy, want.tolerate, want.ratio, want.aged, want.seq = "", "", 0, 0, false, 0
+		want.requires, want.step, want.missing = false, false, false
 		if want != row {
 			require.Equal(t, want, row)
 		}

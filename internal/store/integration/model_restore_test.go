@@ -59,7 +59,7 @@ func (c *deadModel) predictPath(id tree.ID, o store.RestoreOptions) (out restore
 			because = store.RefusedGone
 		case !o.Reopen:
 			because = store.RefusedOrphan
-		case len(c.filter(func(x *deadModelJob) bool { return x.Parent == p.ID && x.State == tree.Completed })) < p.Completed:
+		case len(c.filter(func(x *deadModelJob) bool { return x.Parent == p.ID && x.State == tree.Completed })) < p.Completed, p.missing:
 			because = store.RefusedResultsGone
 		default:
 			out.reopened = append(out.reopened, p)
@@ -105,6 +105,7 @@ func (c *deadModel) restoreSome(t *rapid.T) {
 	got, err := c.Restore(c.T.Context(), ids, o, storetest.Actor())
 	require.NoError(t, err)
 	want := c.restore(ids, o)
+	c.cascade()
 	got.Roots, got.Woken, got.Workers = nil, nil, nil
 	storetest.ClearUnexported(got)
 	require.Equal(t, want, got)
@@ -201,9 +202,12 @@ func (c *deadModel) restore(ids []tree.ID, o store.RestoreOptions) *store.Restor
 	for id := range back {
 		if s := c.jobs[id]; back[id] {
 			s.State, s.Kept, s.aged = tree.Ready, false, false
-			if s.Finalizer && (s.Pending > 0 || !s.tolerated()) {
+			if s.Finalizer && (s.Pending > 0 || s.step || !s.tolerated()) {
 				s.State = tree.Waiting
 				want.Waiting++
+			}
+			if s.cancelIfMissing(); s.missing {
+				want.Cancelled++
 			}
 		}
 	}

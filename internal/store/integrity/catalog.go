@@ -146,7 +146,7 @@ func (d *diagnoser) checkIndexes(ctx context.Context) error {
 const triggersSQL = `SELECT tgname::text, tgenabled::text FROM pg_trigger WHERE tgrelid = ANY ($1::bigint[]::oid[])`
 
 // triggerEffect is the effect of a trigger of Coppice that does not fire.
-const triggerEffect = "so the counts of dead letters go wrong"
+const triggerEffect = "so the counts of dead letters go wrong, or finalizers run without children that they require"
 
 func (d *diagnoser) checkTriggers(ctx context.Context) error {
 	type trigger struct{ Name, Enabled string }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -37,6 +38,8 @@ func fixes() []fix {
 		WHERE state = 'waiting' AND round <= 0`},
 		{ClosingState, `UPDATE {s}.jobs SET closing = NULL, closing_by = NULL, closing_why = NULL
 		WHERE closing NOT IN ('cancelled', 'fail_fast', 'never_sealed', 'by_hand', 'effect_in_flight')`},
+		{MissingChild, `UPDATE {s}.jobs p SET closing = 'cancelled', closing_why = ` + jobsql.MissingChild("p") + `,
+		` + deadletter.SuspendFinalizer + ` WHERE closing IS NULL AND ` + jobsql.MissingChild("p") + ` IS NOT NULL`},
 		{ClosedGate, `UPDATE {s}.jobs p SET round = greatest(p.round, 1),
 		stalled_at = CASE WHEN p.dead > 0 THEN coalesce(p.stalled_at, now()) END, ` +
 			deadletter.SuspendFinalizer + ` WHERE state IN ('ready', 'running', 'scheduled') AND NOT ` + canFinalize},

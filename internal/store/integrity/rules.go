@@ -5,6 +5,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -16,6 +17,7 @@ const (
 	PendingCount   Invariant = "pending_count"   // pending is the number of live children
 	DeadCount      Invariant = "dead_count"      // dead is the number of dead children
 	ClosedGate     Invariant = "closed_gate"     // no finalizer runs before its children are settled
+	MissingChild   Invariant = "missing_child"   // no finalizer runs without a child that it requires
 	StuckFinalizer Invariant = "stuck_finalizer" // no finalizer waits for nothing
 	MissingParent  Invariant = "missing_parent"  // no live job without its parent
 	StrayResult    Invariant = "stray_result"    // no result without its parent
@@ -68,6 +70,11 @@ func rules(history bool) []rule {
 			StuckFinalizer, "No finalizer with nothing to wait for stays waiting.",
 			`SELECT id AS job, root_id AS root, ` + canFinalizeDetail + ` AS detail FROM {s}.jobs
 			 WHERE state = 'waiting' AND round > 0 AND closing IS NULL AND ` + canFinalize,
+		},
+		{
+			MissingChild, "A finalizer that has lost a child that it requires is closing.",
+			`SELECT * FROM (SELECT id AS job, root_id AS root, ` + jobsql.MissingChild("j") + ` AS detail
+			 FROM {s}.jobs j WHERE closing IS NULL) m WHERE detail IS NOT NULL`,
 		},
 		{MissingParent, "A live child's parent is live, or in the dead-letter queue.", missingParentRule},
 		{StrayResult, "A result is kept only while its parent is live or in the dead-letter queue.", strayResultRule},

@@ -24,6 +24,9 @@ CROSS JOIN LATERAL (SELECT FROM {s}.dead_jobs j WHERE j.id = u.id FOR UPDATE) AS
 // ready that have nothing left to wait for. The rows are already locked, in order.
 var updateParentsSQL = updateParentsWhere(`true`)
 
+// missesChild is true if a trigger will cancel parent p when the statement ends. closing_why tells it which child to name.
+var missesChild = `m.cancelled > 0 AND ` + jobsql.RequiresChildren("p.meta")
+
 // updateParentsWhere is updateParentsSQL for the rows in removed that meet a condition. A parent that fails takes over the cause of
 // a child that failed in the same way, so that every level names the job where the failure began.
 func updateParentsWhere(condition string) string {
@@ -34,6 +37,7 @@ changes AS (
 		(count(*) FILTER (WHERE final_state = 'cancelled'))::integer AS cancelled,
 		(count(*) FILTER (WHERE final_state = 'dead'))::integer AS dead,
 		min(id) FILTER (WHERE final_state = 'dead') AS first_dead,
+		min('job ' || id || ' (' || kind || ')') FILTER (WHERE final_state = 'cancelled') AS missing,
 		min(closing_why) FILTER (WHERE final_state = 'dead' AND closing = 'fail_fast') AS cause
 	FROM removed WHERE parent_id IS NOT NULL AND ` + condition + ` GROUP BY parent_id
 ), live_parents AS (
@@ -43,7 +47,8 @@ changes AS (
 		stalled_at = ` + jobsql.StalledAfter + `,
 		closing = CASE WHEN ` + jobsql.FailsFast + ` THEN 'fail_fast' ELSE p.closing END,
 		closing_why = CASE WHEN ` + jobsql.FailsFast + `
-			THEN coalesce(m.cause, 'job ' || m.first_dead || ' died') ELSE p.closing_why END,
+			THEN coalesce(m.cause, 'job ' || m.first_dead || ' died')
+			WHEN p.closing IS NULL AND ` + missesChild + ` THEN m.missing ELSE p.closing_why END,
 		state = CASE
 			WHEN p.state <> 'waiting' OR NOT ` + jobsql.CanFinalize + ` THEN p.state
 			WHEN p.run_at > now() THEN 'scheduled'
@@ -51,7 +56,8 @@ changes AS (
 	FROM changes m
 	WHERE p.id = ANY (ARRAY[m.parent_id])
 	RETURNING CASE WHEN p.state IN ('ready', 'scheduled') THEN p.queue END AS queue,
-		CASE WHEN p.closing IS NOT NULL AND (p.pending = 0 OR m.dead > 0) THEN p.root_id END AS closing,
+		CASE WHEN p.closing IS NOT NULL AND (p.pending = 0 OR m.dead > 0) OR p.closing IS NULL AND p.closing_why IS NOT NULL
+			THEN p.root_id END AS closing,
 		p.priority, p.run_at, CASE WHEN p.state = 'ready' THEN p.id END AS ready
 ), dead_parents AS (
 	UPDATE {s}.dead_jobs p
@@ -63,7 +69,7 @@ changes AS (
 }
 
 // selectSettled returns one row with the settled ids, their claim_seqs and the awaited ids. selectSettledAndParents
-// also returns the queues to wake, the trees that need a cascade, and the positions of finalizers that final_state ready.
+// also returns the queues to wake, the trees that need a cascade, and the positions of finalizers that became ready.
 const selectSettled = `
 SELECT array_agg(id), array_agg(claim_seq), array_agg(id) FILTER (WHERE awaited),
 	NULL::text[], NULL::bigint[], NULL::text[], NULL::smallint[], NULL::timestamptz[], NULL::bigint[] FROM removed`

@@ -95,7 +95,8 @@ const (
 	incompleteSQL = `SELECT count(*) FILTER (WHERE wanted), coalesce(bool_or(recent AND n > $2::integer), false),
 		coalesce((array_agg(id ORDER BY id DESC) FILTER (WHERE wanted))[1:10], '{}')
 	FROM (SELECT *, recent AND incomplete AND n <= $2::integer AND ` + inQueues + ` AS wanted FROM (
-		SELECT id, queue, finished_at >= now() - interval '24 hours' AS recent, state = 'completed' AND dead + removed > 0 AS incomplete,
+		SELECT id, queue, finished_at >= now() - interval '24 hours' AS recent,
+			state = 'completed' AND dead + removed + cancelled > 0 AS incomplete,
 			row_number() OVER (ORDER BY id DESC) AS n
 		FROM {s}.history WHERE parent_id IS NULL AND round > 0 ORDER BY id DESC LIMIT $2::integer + 1) h) r`
 

@@ -58,6 +58,7 @@ class JobDocument(_Kind, total=False):
     on_duplicate: Literal["ignore", "replace", "skip"]
 
     on_dead: Literal["wait", "proceed", "fail"]
+    on_missing: Literal["proceed", "cancel"]
     tolerate: int
     tolerate_ratio: float
     deadline: Duration

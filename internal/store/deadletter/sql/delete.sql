@@ -17,7 +17,6 @@ WITH deleted AS (
 					WHEN p.run_at > now() THEN 'scheduled' ELSE 'ready' END
 			FROM (SELECT id, 0 AS n, -removed AS dead FROM unnest($3::bigint[], $4::integer[]) AS u(id, removed)) m
 			WHERE p.id = ANY (ARRAY[m.id])
-			RETURNING p.id, p.state, p.queue
 		), dead_parents AS (
 			UPDATE "coppice".dead_jobs p SET dead = p.dead - m.n, removed = p.removed + m.n
 			FROM unnest($3::bigint[], $4::integer[]) AS m(id, n) WHERE p.id = ANY (ARRAY[m.id])
@@ -26,5 +25,4 @@ WITH deleted AS (
 			SELECT root_id, $5::text, queue, $6::text, $7::text, json_build_object('jobs', json_agg(id ORDER BY id))
 			FROM deleted GROUP BY root_id, queue
 		)
-		SELECT (SELECT count(*) FROM deleted), id, state, queue FROM live_parents
-		UNION ALL SELECT count(*), NULL, NULL, NULL FROM deleted
+		SELECT count(*) FROM deleted

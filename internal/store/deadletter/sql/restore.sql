@@ -38,7 +38,8 @@ WITH RECURSIVE picked AS (
 	CROSS JOIN LATERAL (SELECT -g.regained AS n, -g.regained AS dead) m
 	CROSS JOIN LATERAL (SELECT p.round = 0 OR (p.sealed AND (p.pending - m.n) = 0 AND ((p.dead + m.dead) = 0 OR p.on_dead = 'proceed' OR (p.dead + m.dead) <= p.tolerate_count
 			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio)) AS open) o
-	RETURNING state, queue, held
+	RETURNING state, queue, held, CASE WHEN CASE WHEN jobs.cancelled + jobs.removed > 0 THEN coalesce(nullif(coalesce(CASE WHEN strpos(jobs.meta::text, 'coppice.missing') > 0 THEN jobs.meta ->> 'coppice.missing' END, '') COLLATE "C", ''),
+		CASE WHEN jobs.cancelled > 0 AND (jobs.meta::text ~ '[{,] *"coppice[.]on_missing": *"cancel"') IS TRUE THEN 'a child that it requires was cancelled' END) END IS NOT NULL THEN root_id END AS cancelling
 ), updated_parents AS (
 	UPDATE "coppice".jobs p
 	SET pending = p.pending - m.n, dead = p.dead + m.dead, stalled_at = CASE WHEN ((p.dead + m.dead) = 0 OR p.on_dead = 'proceed' OR (p.dead + m.dead) <= p.tolerate_count
@@ -65,6 +66,7 @@ UNION ALL SELECT 2, 0, coalesce(sum(n), 0)::bigint,
 	(SELECT count(*) FROM (SELECT parent_id FROM parents EXCEPT SELECT unnest($20::bigint[])) p), 0, 0, NULL FROM parents
 UNION ALL SELECT 3, 0, count(*) FILTER (WHERE state = 'waiting'), count(*) FILTER (WHERE held), 0, 0, NULL FROM restored
 UNION ALL SELECT DISTINCT 4, 0, 0, 0, 0, 0, queue FROM restored WHERE state <> 'waiting' AND NOT held
+UNION ALL SELECT 6, cancelling, count(*), 0, 0, 0, NULL FROM restored WHERE cancelling IS NOT NULL GROUP BY cancelling
 UNION ALL SELECT 5, 0, (SELECT count(*) FROM ordered) - (SELECT count(*) FROM restored)
 	+ (SELECT count(*) FROM (
 			SELECT unnest($18::bigint[]), unnest($19::bigint[]), unnest($21::bigint[]) EXCEPT SELECT id, root_id, claim_seq FROM deleted

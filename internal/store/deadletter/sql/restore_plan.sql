@@ -20,7 +20,8 @@ WITH RECURSIVE picked AS (
 	CROSS JOIN LATERAL (SELECT ctid AS tid, id, root_id, parent_id, round, dead FROM "coppice".dead_jobs c WHERE c.root_id = b.root_id AND c.parent_id = b.id OFFSET 0) c
 	WHERE b.whole AND b.round > 0
 ), planned AS MATERIALIZED (
-	SELECT p.id, p.root_id, p.dropped_key, p.effect, b.inherited_hold AS held,
+	SELECT p.id, p.root_id, p.dropped_key, p.effect, b.inherited_hold AS held, CASE WHEN p.cancelled + p.removed > 0 THEN coalesce(nullif(coalesce(CASE WHEN strpos(p.meta::text, 'coppice.missing') > 0 THEN p.meta ->> 'coppice.missing' END, '') COLLATE "C", ''),
+		CASE WHEN p.cancelled > 0 AND (p.meta::text ~ '[{,] *"coppice[.]on_missing": *"cancel"') IS TRUE THEN 'a child that it requires was cancelled' END) END AS missing,
 		p.round = 0 OR (p.sealed AND (p.pending - m.n) = coalesce(((SELECT $12::text::jsonb) ->> p.id::text)::integer, 0)
 			AND ((p.dead + m.dead) = 0 OR p.on_dead = 'proceed' OR (p.dead + m.dead) <= p.tolerate_count
 			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio) AND p.id NOT IN (SELECT unnest($9::bigint[]))) AS open,
@@ -32,7 +33,7 @@ WITH RECURSIVE picked AS (
 	CROSS JOIN LATERAL (SELECT -b.regained AS n, -b.regained AS dead) m
 	WHERE b.id NOT IN (SELECT unnest($11::bigint[]))
 )
-SELECT 1, 0, count(*), count(*) FILTER (WHERE NOT open), count(dropped_key), count(effect), '' FROM planned
+SELECT 1, count(missing), count(*), count(*) FILTER (WHERE NOT open), count(dropped_key), count(effect), '' FROM planned
 UNION ALL (SELECT 2, id, 0, 0, 0, 0, '' FROM planned ORDER BY id LIMIT 10)
 UNION ALL (SELECT 3, id, 0, 0, 0, 0, effect FROM planned WHERE effect IS NOT NULL ORDER BY id LIMIT 10)
 UNION ALL SELECT 4, root_id, count(*), 0, 0, 0, '' FROM planned WHERE held GROUP BY root_id

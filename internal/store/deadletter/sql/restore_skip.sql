@@ -28,7 +28,7 @@ WITH removed AS (
 			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio))) THEN p.state
 				WHEN p.run_at > now() THEN 'scheduled' ELSE 'ready' END
 		FROM (SELECT id, 0 AS n, -skipped AS dead FROM unnest($5::bigint[], $6::integer[]) AS u(id, skipped)) m
-		WHERE p.id = ANY (ARRAY[m.id]) RETURNING p.state, p.queue
+		WHERE p.id = ANY (ARRAY[m.id])
 	), dead_parents AS (
 		UPDATE "coppice".dead_jobs p SET dead = p.dead - m.n, cancelled = p.cancelled + m.n
 		FROM unnest($5::bigint[], $6::integer[]) AS m(id, n) WHERE p.id = ANY (ARRAY[m.id])
@@ -37,4 +37,4 @@ WITH removed AS (
 		SELECT root_id, id, 'skip_superseded', queue, $7::text, $8::text,
 			json_strip_nulls(json_build_object('key', dropped_key, 'by', successor, 'bulk', $10::bigint)) FROM removed
 	)
-	SELECT count(*), NULL FROM removed UNION ALL SELECT DISTINCT 0, queue FROM live_parents WHERE state <> 'waiting'
+	SELECT count(*) FROM removed

@@ -37,6 +37,7 @@ changes AS (
 		(count(*) FILTER (WHERE final_state = 'cancelled'))::integer AS cancelled,
 		(count(*) FILTER (WHERE final_state = 'dead'))::integer AS dead,
 		min(id) FILTER (WHERE final_state = 'dead') AS first_dead,
+		min('job ' || id || ' (' || kind || ')') FILTER (WHERE final_state = 'cancelled') AS missing,
 		min(closing_why) FILTER (WHERE final_state = 'dead' AND closing = 'fail_fast') AS cause
 	FROM removed WHERE parent_id IS NOT NULL AND true GROUP BY parent_id
 ), live_parents AS (
@@ -52,7 +53,8 @@ changes AS (
 		closing_why = CASE WHEN (p.on_dead = 'fail' AND m.dead > 0 AND p.state = 'waiting' AND p.closing IS NULL AND (p.sealed OR p.tolerate_ratio = 0)
 			AND NOT ((p.dead + m.dead) = 0 OR p.on_dead = 'proceed' OR (p.dead + m.dead) <= p.tolerate_count
 			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio))
-			THEN coalesce(m.cause, 'job ' || m.first_dead || ' died') ELSE p.closing_why END,
+			THEN coalesce(m.cause, 'job ' || m.first_dead || ' died')
+			WHEN p.closing IS NULL AND m.cancelled > 0 AND (p.meta::text ~ '[{,] *"coppice[.]on_missing": *"cancel"') IS TRUE THEN m.missing ELSE p.closing_why END,
 		state = CASE
 			WHEN p.state <> 'waiting' OR NOT (p.sealed AND ((p.pending - m.n) = 0 AND p.closing IS NULL AND ((p.dead + m.dead) = 0 OR p.on_dead = 'proceed' OR (p.dead + m.dead) <= p.tolerate_count
 			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio))) THEN p.state
@@ -61,7 +63,8 @@ changes AS (
 	FROM changes m
 	WHERE p.id = ANY (ARRAY[m.parent_id])
 	RETURNING CASE WHEN p.state IN ('ready', 'scheduled') THEN p.queue END AS queue,
-		CASE WHEN p.closing IS NOT NULL AND (p.pending = 0 OR m.dead > 0) THEN p.root_id END AS closing,
+		CASE WHEN p.closing IS NOT NULL AND (p.pending = 0 OR m.dead > 0) OR p.closing IS NULL AND p.closing_why IS NOT NULL
+			THEN p.root_id END AS closing,
 		p.priority, p.run_at, CASE WHEN p.state = 'ready' THEN p.id END AS ready
 ), dead_parents AS (
 	UPDATE "coppice".dead_jobs p

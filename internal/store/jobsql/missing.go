@@ -1,0 +1,31 @@
+package jobsql
+
+// Triggers cancel a finalizer when a child that it requires is missing (docs/internals/settle.md, Missing children). The
+// expressions here predict and check what they do.
+
+// RequiresChildren is true if a job's metadata has the policy tree.MissingCancel. It avoids parsing, which may fail.
+func RequiresChildren(meta string) string {
+	return `(` + meta + `::text ~ '[{,] *"coppice[.]on_missing": *"cancel"') IS TRUE`
+}
+
+// MissingChild returns why the job with this alias must not run, or NULL if it has all children that it requires.
+func MissingChild(row string) string {
+	return `CASE WHEN ` + row + `.cancelled + ` + row + `.removed > 0 THEN coalesce(nullif(` + metaValue(row+".meta", "coppice.missing") + `, ''),
+		CASE WHEN ` + row + `.cancelled > 0 AND ` + RequiresChildren(row+".meta") + ` THEN 'a child that it requires was cancelled' END) END`
+}
+
+// FinalizersAbove returns a query for the live finalizers that lose a child if some jobs leave: their parents and, where these are
+// cancelled, the next ancestors. leaving is a query with the columns parent_id, kind and state. The result has id, kind,
+// cancelled, and blocked, which is false if the finalizer does not wait for these jobs. It uses jobs_pkey and takes no locks.
+func FinalizersAbove(leaving string) string {
+	return `WITH RECURSIVE above AS (
+		SELECT p.id, p.parent_id, p.kind, ` + RequiresChildren("p.meta") + ` OR m.step AND NOT ` + Tolerated + ` AS cancelled,
+			m.dead > 0 OR p.state = 'waiting' AND p.stalled_at IS NOT NULL AS blocked
+		FROM (SELECT parent_id, bool_or(` + isSignalStep + `) AS step, bool_or(state <> 'dead')::integer AS dead
+			FROM (` + leaving + `) l GROUP BY parent_id) m
+		CROSS JOIN LATERAL (SELECT * FROM {s}.jobs p WHERE p.id = m.parent_id OFFSET 0) p WHERE p.closing IS NULL
+		UNION
+		SELECT p.id, p.parent_id, p.kind, ` + RequiresChildren("p.meta") + `, true FROM above a
+		CROSS JOIN LATERAL (SELECT * FROM {s}.jobs p WHERE p.id = a.parent_id OFFSET 0) p WHERE a.cancelled AND p.closing IS NULL
+	) SELECT id, kind, bool_or(cancelled) AS cancelled, bool_or(blocked) AS blocked FROM above GROUP BY id, kind`
+}

@@ -1,0 +1,47 @@
+package tree
+
+import (
+	"cmp"
+	"maps"
+)
+
+// MissingPolicy decides what a finalizer does when a child leaves without completing: the child is cancelled, or its dead
+// letter is deleted, purged or skipped as superseded.
+type MissingPolicy string
+
+// The policies for missing children.
+const (
+	// MissingProceed counts a missing child as settled, so the finalizer runs without it. It is the default.
+	MissingProceed MissingPolicy = "proceed"
+	// MissingCancel cancels the finalizer and its other descendants, with a reason that names the child. A finalizer that is
+	// a dead letter by then is cancelled when it is retried. [Skip] does not apply to its children.
+	MissingCancel MissingPolicy = "cancel"
+)
+
+const metaOnMissing = "coppice.on_missing"
+
+// OnMissing decides what the finalizer does about a missing child. Default: [MissingProceed]. Under either policy, a missing
+// [WaitFor] step cancels a finalizer that would not tolerate it as a dead child.
+func OnMissing(p MissingPolicy) Option { return Meta(metaOnMissing, string(p)) }
+
+// OnMissing returns the job's policy for missing children, which is stored in its metadata.
+func (s *Spec) OnMissing() MissingPolicy {
+	return cmp.Or(MissingPolicy(s.Meta[metaOnMissing]), MissingProceed)
+}
+
+// checkOnMissing validates the policy, and removes the default from the metadata.
+func (s *Spec) checkOnMissing() error {
+	if _, set := s.Meta[metaOnMissing]; !set || s.OnMissing() == MissingCancel {
+		return nil
+	}
+	if p := s.OnMissing(); p != MissingProceed {
+		return fieldErrorf("on missing", "%q is no policy for missing children; there are %q and %q",
+			Clip(string(p), 40), MissingProceed, MissingCancel)
+	}
+	s.Meta = maps.Clone(s.Meta)
+	delete(s.Meta, metaOnMissing)
+	if len(s.Meta) == 0 {
+		s.Meta = nil
+	}
+	return nil
+}
