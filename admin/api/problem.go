@@ -202,7 +202,7 @@ func (s *server) problemFor(ctx context.Context, op operation, err error) *probl
 		return problemTooLarge.errorf("the body is larger than %d bytes", tooLarge.Limit)
 	}
 	if t := libraryProblem(err); t != "" {
-		return t.errorf("%v", err)
+		return t.errorf("%v", pgdb.ExplainEncoding(err))
 	}
 	switch {
 	case errors.Is(err, dlq.ErrAll):
