@@ -27,7 +27,8 @@ func (s *server) deadActionRoutes() {
 	register(s, operation{
 		ID: "deleteDeadLetters", Method: http.MethodPost, Path: "/dead-letters/delete", Roles: operators, Scoped: true,
 		Summary:     "Delete dead letters permanently",
-		Description: "Finalizers that wait for them run without them. A filter or rate starts a bulk operation, which the answer contains.",
+		Description: "Finalizers that wait for them run without them, or are cancelled if they require them. " +
+			"A filter or rate starts a bulk operation, which the answer contains.",
 	}, deleteDeadLetters)
 	register(s, operation{
 		ID: "keepDeadLetters", Method: http.MethodPost, Path: "/dead-letters/keep", Roles: operators, Scoped: true,
