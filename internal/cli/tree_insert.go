@@ -15,9 +15,10 @@ func (a *App) treeInsert() *cobra.Command {
 FILE is "-" for standard input. All jobs are inserted in one transaction, or none. "coppice tree
 schema" prints the format.
 
---each FILE instead inserts a parent with a child for each row of a CSV, TSV or JSON Lines file. A
-child's args are its row, keyed by the header, and cells stay text. The whole input is checked
-first, so a pipe is copied to a temporary file. The parent runs after the last child.
+--each FILE instead inserts a parent with a child for each row of a CSV, TSV, JSON or .xlsx file,
+which may be gzipped. A child's args are its row, keyed by the header, and cells stay text. For a
+list without a header, add --lines. The whole input is checked first, so a pipe is copied to a
+temporary file. The parent runs after the last child.
 
 After an interruption, the same command continues the same tree, without duplicates. Once all rows
 are in, it only prints that tree's ID or waits for it. To run the same rows again, add --new.
@@ -28,7 +29,7 @@ are in, it only prints that tree's ID or waits for it. To run the same rows agai
   echo '{"kind": "sum", "children": [{"kind": "count"}]}' | coppice tree insert -
   coppice tree insert --each orders.csv --kind order --parent-kind total --dry-run
   coppice tree insert --each orders.csv --kind order --parent-kind total --key id --wait
-  gzip -dc events.jsonl.gz | coppice tree insert --each - --kind event --parent-kind report`,
+  find docs -type f | coppice tree insert --each - --lines --kind scan --parent-kind report`,
 		Args: each.operands,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {

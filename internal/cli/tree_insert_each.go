@@ -41,7 +41,7 @@ func (r rowFile) close() {
 	}
 }
 
-// openRows opens a file, or standard input for "-". It waits for the end of a pipe.
+// openRows opens a file, or standard input for "-".
 func (a *App) openRows(cmd *cobra.Command, name string) (rowFile, error) {
 	if name == "-" {
 		if a.InTerminal {
@@ -110,7 +110,7 @@ func (a *App) insertEach(cmd *cobra.Command, f *eachFlags, insert *insertFlags) 
 	for _, note := range table.Notes {
 		fmt.Fprintln(a.Err, "note:", note)
 	}
-	if rows.MayBeCut() && table.Format != tabular.JSONL {
+	if table.MayBeCut() {
 		warn(cmd, "the last line of the pipe has no line break; if its writer was interrupted, rows are missing")
 	}
 	if insert.dryRun {
@@ -127,7 +127,7 @@ func (a *App) previewTable(t *tabular.Table) error {
 		FirstRows: view.List(t.First, func(r tabular.Row) view.ImportRow { return view.ImportRow(r) }),
 	}
 	format := t.Format + ", " + t.Encoding
-	if t.Delimiter != 0 && t.Delimiter != tabular.NoDelimiter {
+	if t.Delimiter != 0 && t.Delimiter != tabular.NoDelimiter && t.Format != tabular.XLSX {
 		preview.Delimiter = string(t.Delimiter)
 		format += ", separated by " + tabular.DelimiterName(t.Delimiter)
 	}

@@ -27,9 +27,9 @@ type eachFlags struct {
 	open             time.Duration
 	newTree          bool
 
-	format, delimiter, encoding, quotes, columns, key string
-	headerRow, expectRows                             int
-	padRows                                           bool
+	format, delimiter, encoding, quotes, columns, key, sheet string
+	headerRow, expectRows                                    int
+	padRows, lines, null, allowEmpty                         bool
 
 	names []string // of all these flags
 }
@@ -40,6 +40,7 @@ func (f *eachFlags) declare(cmd *cobra.Command) {
 	flags.StringVar(&f.key, "key", "", "column with each child's key (default: the row's number)")
 	flags.BoolVar(&f.newTree, "new", false, "insert a new tree even if these rows were inserted before")
 	flags.IntVar(&f.expectRows, "expect-rows", 0, "insert nothing unless there are this many rows")
+	flags.BoolVar(&f.allowEmpty, "allow-empty", false, "insert a parent without children if there are no rows")
 	flags.DurationVar(&f.open, "open", 0, "how long an interrupted import can be continued (default 24h)")
 
 	options := []string{
@@ -54,21 +55,24 @@ func (f *eachFlags) declare(cmd *cobra.Command) {
 	flags.Lookup("kind").Usage = "kind of the children"
 	flags.Lookup("parent-queue").Usage = "queue (default: that of the children)"
 
-	flags.StringVar(&f.format, "format", "", "csv, tsv or jsonl")
+	flags.StringVar(&f.format, "format", "", "csv, tsv, json, jsonl or xlsx")
+	flags.BoolVar(&f.lines, "lines", false, `every line is a row, with the args {"line": TEXT}`)
+	flags.BoolVar(&f.null, "null", false, "like --lines, but NUL ends a line, as from find -print0")
+	flags.StringVar(&f.sheet, "sheet", "", "name of the sheet, if a workbook has several")
 	flags.StringVar(&f.delimiter, "delimiter", "", `one character, "tab", or "none" for one column`)
 	flags.StringVar(&f.encoding, "encoding", "", "needed unless it is UTF-8 or UTF-16, e.g. windows-1252")
 	flags.StringVar(&f.quotes, "quotes", "", `"double" if quotes enclose cells, "none" if they are text`)
 	flags.IntVar(&f.headerRow, "header-row", 0, "line of the header, from 1; 0 if there is none")
-	flags.StringVar(&f.columns, "columns", "", "names of the columns, with commas; needs --header-row")
+	flags.StringVar(&f.columns, "columns", "", "column names, with commas; needs --header-row or --lines")
 	flags.BoolVar(&f.padRows, "pad-rows", false, "take cells that are missing at a row's end as empty")
 
 	flags.VisitAll(func(flag *pflag.Flag) {
 		f.names = append(f.names, flag.Name)
 		groupFlags(flags, parentGroup, flag.Name)
 	})
-	groupFlags(flags, importGroup, "each", "kind", "parent-kind", "key", "new", "open", "expect-rows")
+	groupFlags(flags, importGroup, "each", "kind", "parent-kind", "key", "new", "open", "expect-rows", "allow-empty")
 	groupFlags(flags, childGroup, append(options, "args")...)
-	groupFlags(flags, formatGroup, "format", "delimiter", "encoding", "quotes", "header-row", "columns", "pad-rows")
+	groupFlags(flags, formatGroup, "format", "lines", "null", "sheet", "delimiter", "encoding", "quotes", "header-row", "columns", "pad-rows")
 }
 
 // operands requires either a FILE or --each, and refuses the flags of --each without it.
@@ -122,18 +126,19 @@ func (f *eachFlags) jobs(cmd *cobra.Command) (parent, child *treedoc.Job, err er
 // tableOptions returns how the file is to be read.
 func (f *eachFlags) tableOptions(cmd *cobra.Command) (o tabular.Options, err error) {
 	given := cmd.Flags().Changed
-	for _, name := range []string{"each", "key", "format", "delimiter", "encoding", "quotes", "columns"} {
+	for _, name := range []string{"each", "key", "format", "delimiter", "encoding", "quotes", "columns", "sheet"} {
 		if given(name) && cmd.Flags().Lookup(name).Value.String() == "" {
 			return o, usage(cmd, "--%s is empty (is a shell variable unset?)", name)
 		}
 	}
-	o = tabular.Options{Name: f.files[0], Key: f.key, PadRows: f.padRows, HeaderLine: f.headerRow, Encoding: f.encoding}
+	o = tabular.Options{Name: f.files[0], Key: f.key, PadRows: f.padRows, HeaderLine: f.headerRow, Encoding: f.encoding, Sheet: f.sheet}
+	o.AllowEmpty = f.allowEmpty || given("expect-rows") // which is then checked
 	switch o.Format = strings.ToLower(f.format); o.Format {
-	case "", tabular.CSV, tabular.TSV, tabular.JSONL:
+	case "", tabular.CSV, tabular.TSV, tabular.JSONL, tabular.XLSX:
 	case "ndjson", "jsonlines", "json":
 		o.Format = tabular.JSONL
 	default:
-		return o, usage(cmd, "invalid --format %q: expected csv, tsv or jsonl", f.format)
+		return o, usage(cmd, "invalid --format %q: expected csv, tsv, json, jsonl or xlsx", f.format)
 	}
 	switch strings.ToLower(f.quotes) {
 	case "":
@@ -158,6 +163,10 @@ func (f *eachFlags) tableOptions(cmd *cobra.Command) (o tabular.Options, err err
 		}
 	}
 	switch {
+	case f.lines || f.null:
+		if o.Format, err = f.listFormat(cmd, o.Columns); err != nil {
+			return o, err
+		}
 	case f.headerRow < 0:
 		return o, usage(cmd, "invalid --header-row %d: expected a line number, or 0 for no header", f.headerRow)
 	case given("columns") && !given("header-row"):
@@ -171,6 +180,23 @@ func (f *eachFlags) tableOptions(cmd *cobra.Command) (o tabular.Options, err err
 		o.Extra, err = readJSONFlag(cmd, "args", f.args, tree.MaxArgsBytes)
 	}
 	return o, err
+}
+
+// listFormat returns the format of --lines or --null, and refuses the flags of tables.
+func (f *eachFlags) listFormat(cmd *cobra.Command, columns []string) (string, error) {
+	format := tabular.Lines
+	if f.null {
+		format = tabular.Null
+	}
+	for _, name := range []string{"format", "sheet", "delimiter", "quotes", "header-row", "pad-rows"} {
+		if cmd.Flags().Changed(name) {
+			return "", usage(cmd, "--%s takes every line as it is, so --%s does not apply", format, name)
+		}
+	}
+	if len(columns) > 1 {
+		return "", usage(cmd, "with --%s a row has one field, so --columns takes one name", format)
+	}
+	return format, nil
 }
 
 // parseDelimiter returns 0 for the empty text.

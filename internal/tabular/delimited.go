@@ -2,7 +2,9 @@ package tabular
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -27,12 +29,20 @@ var (
 
 // checkDelimited finds the layout of a CSV or TSV file, and reads all of it.
 func (t *Table) checkDelimited(ctx context.Context) (_ *Table, err error) {
-	if t.layout, err = t.findLayout(ctx); err != nil {
+	t.Format = cmp.Or(t.Format, CSV)
+	if t.layout, err = t.findLayout(ctx); errors.Is(err, errEmpty) {
+		t.Digest = sha256.Sum256(nil)
+		return t, nil
+	} else if err != nil {
 		return nil, err
 	}
-	t.Format, t.Delimiter = CSV, t.layout.delimiter
-	if t.Delimiter == '\t' {
+	t.Delimiter = t.layout.delimiter
+	switch {
+	case t.Format == XLSX:
+	case t.Delimiter == '\t':
 		t.Format = TSV
+	default:
+		t.Format = CSV
 	}
 	checked, p, err := t.count(ctx)
 	if t.Format == TSV && t.options.Quoting == nil && t.layout.quoting {
@@ -41,8 +51,14 @@ func (t *Table) checkDelimited(ctx context.Context) (_ *Table, err error) {
 	if err == nil {
 		err = checked.describe(ctx, p)
 	}
-	if err == nil && checked.Count == 0 {
-		err = errorAt(t.layout.start, "the header has no rows below it; if this line is a row, use --header-row 0 --columns NAME,...")
+	switch {
+	case err != nil || checked.Count > 0:
+	case !t.options.AllowEmpty:
+		err = errorAt(t.layout.start, "the header has no rows below it; if this line is a row, use %s; %s",
+			t.layout.noHeaderFlags(), allowEmptyHint)
+	case t.layout.assumed && slices.ContainsFunc(checked.Columns, func(name string) bool { return isValue(name) && !isYear(name) }):
+		err = errorAt(t.layout.start, "the only line looks like data; if it is the header, use --header-row %d, and otherwise %s",
+			t.layout.start, t.layout.noHeaderFlags())
 	}
 	return checked, err
 }
@@ -86,7 +102,7 @@ func (t *Table) describe(ctx context.Context, p pass) error {
 				text = bare
 			}
 			if skipped++; skipped <= maxNotedLines {
-				t.Notes = append(t.Notes, fmt.Sprintf("skipped line %d, above the header: %s", line, quote(string(text))))
+				t.Notes = append(t.Notes, fmt.Sprintf("skipped line %d, above the header: %s", line, quote(withLineBreaks(string(text)))))
 			}
 		}
 	})
@@ -101,6 +117,10 @@ func (t *Table) describe(ctx context.Context, p pass) error {
 		return err
 	}
 	t.HeaderLine, t.Columns = c.header.line, c.named()
+	if t.layout.assumed {
+		t.Notes = append(t.Notes, fmt.Sprintf("line %d is taken as the header: %s; if it is a row, use %s",
+			c.header.line, c.header.show(t.Delimiter), t.layout.noHeaderFlags()))
+	}
 	if t.layout.spaced && len(t.First) > 0 && bytes.Contains(t.First[0].Args, []byte(`":" `)) {
 		t.Notes = append(t.Notes, fmt.Sprintf("the spaces after %s are part of the cells", DelimiterName(t.Delimiter)))
 	}

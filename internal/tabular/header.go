@@ -38,28 +38,41 @@ func isYear(cell string) bool { return year.MatchString(strings.TrimSpace(cell))
 func areAlike(a, b string) bool {
 	typeA, typeB := fileType.FindStringSubmatch(a), fileType.FindStringSubmatch(b)
 	return filePath.MatchString(a) && filePath.MatchString(b) || typeA != nil && typeB != nil && typeA[1] == typeB[1] ||
+		nestedFile.MatchString(a) && nestedFile.MatchString(b) ||
 		digits.MatchString(a) && digits.ReplaceAllString(a, "0") == digits.ReplaceAllString(b, "0")
 }
 
 func (s *sampled) hasValue() bool { return !s.years && slices.ContainsFunc(s.cells, isValue) }
 
-// namesYears reports whether the only values of record i are years that name its columns: several in sequence, or one
-// beside a usual name, above a row that has other things there.
+// namesYears reports whether the only values of record i are years that name its columns: a series, or any
+// beside a usual name, above columns that begin with other things. Below a title, they may also be empty.
 func (r *reading) namesYears(i int) bool {
-	line, below := r.records[i], r.records[i+1]
-	count, previous, differs := 0, 0, false
+	line := r.records[i]
+	var years []int
+	differs := false
 	for column, cell := range line.cells {
 		if !isValue(cell) {
 			continue
 		}
-		n, _ := strconv.Atoi(strings.TrimSpace(cell)) // a year parses
-		if !isYear(cell) || count > 0 && n != previous+1 && n != previous-1 {
+		if !isYear(cell) {
 			return false
 		}
-		count, previous = count+1, n
-		differs = differs || column < len(below.cells) && !isBlank(below.cells[column]) && !isYear(below.cells[column])
+		n, _ := strconv.Atoi(strings.TrimSpace(cell)) // a year parses
+		years = append(years, n)
+		below := slices.IndexFunc(r.records[i+1:], func(s sampled) bool { return column < len(s.cells) && !isBlank(s.cells[column]) })
+		differs = differs || below < 0 && i > 0 || below >= 0 && !isYear(r.records[i+1+below].cells[column])
 	}
-	return differs && (count > 1 || line.hasCommonName() && !line.isPhrase())
+	return differs && (isSeries(years) || line.hasCommonName() && !line.isPhrase())
+}
+
+// isSeries reports whether there are two consecutive years, or more that rise or fall.
+func isSeries(years []int) bool {
+	for i := 2; i < len(years); i++ {
+		if (years[i]-years[i-1])*(years[1]-years[0]) <= 0 {
+			return false
+		}
+	}
+	return len(years) > 2 || len(years) == 2 && slices.Max(years)-slices.Min(years) == 1
 }
 
 // hasRowLabels reports whether record i names every column but the first, which all rows fill, as pandas and R write.
@@ -237,7 +250,10 @@ func (r *reading) findHeaderOfOneColumn() {
 // doubtIfData doubts a header that has a value above a column of values, unless something else speaks for it, and one
 // whose next line is a better header.
 func (r *reading) doubtIfData() {
-	if r.header == len(r.records)-1 {
+	if r.listsPaths() {
+		r.doubtData()
+	}
+	if r.doubt != nil || r.header == len(r.records)-1 {
 		return
 	}
 	header, below := r.records[r.header], r.records[r.header+1]
@@ -254,11 +270,24 @@ func (r *reading) doubtIfData() {
 			break
 		}
 		if cell := below.cells[column]; isValue(name) && (isValue(cell) || isBlank(cell)) || areAlike(name, cell) {
-			r.doubt = errorAt(header.line, "%s looks like data, not a header; if it is the header, use --header-row %d, "+
-				"and if there is none, --header-row 0 --columns NAME,...", header.show(r.delimiter), header.line)
+			r.doubtData()
 			return
 		}
 	}
+}
+
+func (r *reading) doubtData() {
+	header := r.records[r.header]
+	r.doubt = errorAt(header.line, "%s looks like data, not a header; if it is the header, use --header-row %d, and if there is none, %s",
+		header.show(r.delimiter), header.line, r.noHeaderFlags())
+}
+
+// noHeaderFlags returns the flags that make the first line a row.
+func (d dialect) noHeaderFlags() string {
+	if d.delimiter == NoDelimiter {
+		return "--lines"
+	}
+	return "--header-row 0 --columns NAME,..."
 }
 
 func (r *reading) doubtTitle() {

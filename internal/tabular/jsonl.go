@@ -12,20 +12,16 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// checkJSONL reads all of a JSON Lines file.
-func (t *Table) checkJSONL(ctx context.Context) (*Table, error) {
+// checkJSON reads all of a JSON Lines file or a JSON array.
+func (t *Table) checkJSON(ctx context.Context) (*Table, error) {
 	if o := t.options; o.Delimiter != 0 || o.HeaderLine != 0 || o.Quoting != nil || o.PadRows {
-		return nil, errors.New("the input is JSON Lines, which has no delimiter, quotes or header; if it is not, use --format")
+		return nil, errors.New("the input is JSON, which has no delimiter, quotes or header; if it is not, use --format")
 	}
 	checked, _, err := t.count(ctx)
-	switch {
-	case err != nil:
-		return nil, err
-	case checked.Count == 0:
-		return nil, errEmpty
+	if checked.Count > 0 {
+		checked.Columns = fieldNames(checked.First[0].Args)
 	}
-	checked.Columns = fieldNames(checked.First[0].Args)
-	return checked, nil
+	return checked, err
 }
 
 // readJSONL reads an object from each line that is not blank.

@@ -25,8 +25,9 @@ const (
 // layout is how a file is read.
 type layout struct {
 	dialect
-	start int    // the line of the header, or of the first row if there is none
-	note  string // for the user
+	start   int    // the line of the header, or of the first row if there is none
+	note    string // for the user
+	assumed bool   // nothing but its position says that the header is one
 
 	rowLabels bool // the first column has data, and the empty name
 }
@@ -39,6 +40,7 @@ type reading struct {
 	header  int       // an index in records
 	single  bool      // the delimiter does not divide the file into columns
 	doubt   error     // why the header is not certain
+	unused  byte      // a delimiter in the cells of a single column
 }
 
 type sampled struct {
@@ -70,47 +72,62 @@ func (t *Table) findLayout(ctx context.Context) (layout, error) {
 	if d := cmp.Or(o.Delimiter, declared); d != 0 {
 		candidates = []byte{d}
 	}
-	var readings []*reading
-	for _, d := range candidates {
-		r, err := t.sample(ctx, d, start)
-		if err != nil {
-			return layout{}, err
-		}
-		readings = append(readings, r)
-	}
-	best, err := t.choose(readings)
+	best, err := t.readBelowComments(ctx, candidates, start)
 	if err != nil {
 		return layout{}, err
 	}
 	l := layout{}
-	if best == nil {
-		if best, err = t.sample(ctx, NoDelimiter, start); err != nil {
-			return l, err
-		}
-		for _, r := range readings {
-			if slices.ContainsFunc(r.records, func(s sampled) bool { return len(s.cells) > 1 }) {
-				l.note = fmt.Sprintf("read as one column, with %s in its cells; if it has several, use --delimiter and --header-row",
-					DelimiterName(r.delimiter))
-				break
-			}
-		}
+	if best.unused != 0 {
+		l.note = fmt.Sprintf("read as one column, with %s in its cells; if it has several, use --delimiter and --header-row",
+			DelimiterName(best.unused))
 	}
 	switch {
 	case len(best.records) == 0 && best.failure != nil:
 		return l, best.failure
-	case len(best.records) == 0 && o.HeaderLine > 0:
+	case len(best.records) == 0 && o.HeaderLine > 1:
 		return l, fmt.Errorf("--header-row is %d, but the input ends before that line", o.HeaderLine)
 	case len(best.records) == 0:
 		return l, errEmpty
-	case best.doubt != nil:
-		return l, best.doubt
+	}
+	assumed := o.HeaderLine == 0 && !best.looksLikeHeader(best.header)
+	if assumed && o.Delimiter == 0 && (best.single || best.header == maxTitleLines) {
+		err = t.refuseLateTable(ctx, best.records[0].line)
+	}
+	if err = cmp.Or(err, best.doubt); err != nil {
+		return l, err
 	}
 	l.dialect, l.start = best.dialect, best.records[best.header].line
 	l.rowLabels = o.Columns == nil && best.hasRowLabels(best.header)
 	if o.HeaderLine > 0 && l.start != o.HeaderLine {
 		return l, errorAt(o.HeaderLine, "--header-row names a blank line; the next text is on line %d", l.start)
 	}
+	l.assumed = assumed
 	return l, nil
+}
+
+// bestReading samples the file from line start with each delimiter, and returns the one that fits.
+func (t *Table) bestReading(ctx context.Context, candidates []byte, start int) (*reading, error) {
+	var readings []*reading
+	for _, d := range candidates {
+		r, err := t.sample(ctx, d, start)
+		if err != nil {
+			return nil, err
+		}
+		readings = append(readings, r)
+	}
+	best, err := t.choose(readings)
+	if best != nil || err != nil {
+		return best, err
+	}
+	if best, err = t.sample(ctx, NoDelimiter, start); err != nil {
+		return nil, err
+	}
+	for _, r := range readings {
+		if slices.ContainsFunc(r.records, func(s sampled) bool { return len(s.cells) > 1 }) {
+			best.unused = cmp.Or(best.unused, r.delimiter)
+		}
+	}
+	return best, nil
 }
 
 // readPreamble returns the first line after those that describe the file, and the delimiter that they declare, if any.
@@ -136,7 +153,7 @@ func (t *Table) readPreamble(ctx context.Context) (start int, delimiter byte, er
 
 // sample reads the records from line start with one delimiter, and looks for the header.
 func (t *Table) sample(ctx context.Context, delimiter byte, start int) (*reading, error) {
-	d := dialect{delimiter: delimiter, quoting: t.options.Quoting == nil || *t.options.Quoting}
+	d := dialect{delimiter: delimiter, quoting: t.options.Quoting == nil || *t.options.Quoting, sheetWidth: t.sheetWidth}
 	r, err := t.sampleAs(ctx, d, start)
 	if err == nil && r.failure != nil && delimiter == '\t' && t.options.Quoting == nil {
 		d.quoting = false // checkDelimited decides
@@ -189,7 +206,7 @@ func (t *Table) sampleAs(ctx context.Context, d dialect, start int) (*reading, e
 func (t *Table) choose(readings []*reading) (*reading, error) {
 	if len(readings) == 1 {
 		r := readings[0]
-		if r.single && r.delimiter != '\t' && t.options.Delimiter != NoDelimiter && r.doubt == nil && len(r.records) > 0 {
+		if r.single && t.Format != XLSX && r.delimiter != '\t' && t.options.Delimiter != NoDelimiter && r.doubt == nil && len(r.records) > 0 {
 			r.doubt = r.wrongDelimiter()
 		}
 		return r, nil

@@ -23,9 +23,10 @@ const (
 
 // dialect is how text is split into cells.
 type dialect struct {
-	delimiter byte
-	quoting   bool
-	spaced    bool // spaces may come between a delimiter and an opening quote
+	delimiter  byte
+	quoting    bool
+	spaced     bool // spaces may come between a delimiter and an opening quote
+	sheetWidth int  // if the text was a sheet, its columns
 }
 
 // record is a row of delimited text.
@@ -43,6 +44,7 @@ type scanner struct {
 	line int    // of the text that was read last, from 1
 	buf  []byte // that line, with its line break
 	cell []byte
+	null bool // only a NUL byte ends a line
 }
 
 // nextLine returns the next line and its line break, which are valid until the next call, or io.EOF.
@@ -60,6 +62,9 @@ func (s *scanner) nextLine() (line, end []byte, err error) {
 		}
 		chunk, _ := s.text.Peek(s.text.Buffered())
 		at := bytes.IndexAny(chunk, "\n\r\x00")
+		if s.null {
+			at = bytes.IndexByte(chunk, 0)
+		}
 		if at >= 0 {
 			chunk = chunk[:at+1]
 		}
@@ -68,10 +73,10 @@ func (s *scanner) nextLine() (line, end []byte, err error) {
 		n := len(s.buf) - 1
 		switch {
 		case n > maxRecordBytes:
-			return nil, nil, errorAt(s.line, "the row is longer than %s bytes, the limit for a job's args", human.Count(tree.MaxArgsBytes))
+			return nil, nil, errTooLong(s.line)
 		case at < 0:
 			continue
-		case s.buf[n] == 0:
+		case s.buf[n] == 0 && !s.null:
 			return nil, nil, errorAt(s.line, nulCause)
 		case s.buf[n] == '\r':
 			s.takeLineFeed()
@@ -81,6 +86,10 @@ func (s *scanner) nextLine() (line, end []byte, err error) {
 		}
 		return s.buf[:n], s.buf[n:], nil
 	}
+}
+
+func errTooLong(line int) error {
+	return errorAt(line, "the row is longer than %s bytes, the limit for a job's args", human.Count(tree.MaxArgsBytes))
 }
 
 // takeLineFeed completes a line break that began with CR. CR CR LF is what CRLF becomes when Windows translates it again.
@@ -156,6 +165,7 @@ func (s *scanner) next(d dialect) (record, error) {
 			}
 		}
 		if len(rest) == 0 {
+			r.restoreSheetRow(d.sheetWidth)
 			return r, nil
 		}
 		rest = rest[1:]

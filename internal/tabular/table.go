@@ -1,26 +1,23 @@
-// Package tabular reads the rows of CSV, TSV and JSON Lines files as the args of jobs.
+// Package tabular reads the rows of CSV, TSV, JSON, workbooks and plain lists as the args of jobs.
 //
 // [Check] finds a file's format and validates all of it, and [Table.Rows] then reads it again. Both use constant memory.
 // What is ambiguous is refused, with the line and the flag of "coppice tree insert" that decides it.
 //
-// source.go makes input repeatable. scan.go splits delimited text into records, layout.go and header.go find its delimiter
-// and header, and delimited.go turns records into rows. jsonl.go reads JSON Lines, keys.go finds repeated keys, and
-// extra.go adds the fields that all rows share.
+// source.go makes input repeatable, format.go recognizes it, and sheet.go turns a workbook into delimited text. scan.go splits
+// such text into records; layout.go, comments.go, header.go and list.go find its delimiter and header; and delimited.go turns
+// records into rows. jsonl.go, array.go and lines.go read the other formats, keys.go finds repeated keys, and extra.go adds
+// the fields that all rows share.
 package tabular
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
-	"path/filepath"
-	"regexp"
 	"strconv"
-	"strings"
 
 	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/input"
@@ -32,6 +29,10 @@ const (
 	CSV   = "csv"
 	TSV   = "tsv"
 	JSONL = "jsonl"
+	JSON  = "json" // an array of objects
+	XLSX  = "xlsx"
+	Lines = "lines" // each line is a row of one cell
+	Null  = "null"  // the same, but NUL bytes end the lines
 )
 
 // Special values of [Options].
@@ -46,12 +47,14 @@ const PreviewRows = 5
 // Options override what is found from a file's name and content. A zero field overrides nothing.
 type Options struct {
 	Name       string   // of the file; only its extension is used
-	Format     string   // CSV, TSV or JSONL
+	Format     string   // one of the formats; JSONL also stands for JSON
+	Sheet      string   // of a workbook
+	AllowEmpty bool     // there may be no rows
 	Encoding   string   // a name that [input.Encoding] accepts
 	Delimiter  byte     // an ASCII character, or NoDelimiter
 	Quoting    *bool    // whether double quotes enclose cells
 	HeaderLine int      // counted from 1, or NoHeader
-	Columns    []string // replaces the header's names; requires HeaderLine
+	Columns    []string // replaces the header's names; requires HeaderLine, Lines or Null
 	PadRows    bool     // cells that are missing at the end of a row are empty
 	Key        string   // the column whose values are the rows' keys, instead of their numbers
 
@@ -65,23 +68,24 @@ type Row struct {
 	Args json.RawMessage // an object, within the limits of a job's args
 }
 
-// Table describes a valid file with at least one row.
+// Table describes a valid file.
 type Table struct {
 	Format     string
 	Encoding   string
-	Delimiter  byte     // zero for JSON Lines
+	Delimiter  byte     // zero for JSON and lists
 	HeaderLine int      // zero if there is no header
-	Columns    []string // for JSON Lines, the fields of the first row
+	Columns    []string // for JSON, the fields of the first row
 	Count      int      // of rows
 	First      []Row    // up to PreviewRows
 	Notes      []string // what was skipped or assumed, for the user
 	// Digest identifies the rows and their keys, in order. It is the same in any format and encoding.
 	Digest [sha256.Size]byte
 
-	source  *Source
-	options Options
-	layout  layout
-	extra   extra
+	source     *Source
+	options    Options
+	layout     layout
+	extra      extra
+	sheetWidth int // the columns of a workbook's sheet
 }
 
 // lineError is a problem in a file.
@@ -99,11 +103,13 @@ func errorAt(line int, format string, args ...any) error {
 // quote shows a part of a file in a message.
 func quote(text string) string { return strconv.Quote(tree.Clip(text, 60)) }
 
-var errEmpty = errors.New("the input is empty")
+const allowEmptyHint = "for a parent without children, use --allow-empty"
+
+var errEmpty = errors.New("the input is empty; " + allowEmptyHint)
 
 // Check reads the whole source, and returns an error unless every row can be the args of a job.
 func Check(ctx context.Context, source *Source, o Options) (*Table, error) {
-	t := &Table{source: source, options: o}
+	t := &Table{Columns: []string{}, source: source, options: o}
 	if err := t.findFormat(ctx); err != nil {
 		return nil, err
 	}
@@ -111,10 +117,16 @@ func Check(ctx context.Context, source *Source, o Options) (*Table, error) {
 	if t.extra, err = newExtra(o.Extra); err != nil {
 		return nil, err
 	}
-	if t.Format == JSONL {
-		t, err = t.checkJSONL(ctx)
-	} else {
+	switch t.Format {
+	case JSONL, JSON:
+		t, err = t.checkJSON(ctx)
+	case Lines, Null:
+		t, err = t.checkLines(ctx)
+	default:
 		t, err = t.checkDelimited(ctx)
+	}
+	if err == nil && t.Count == 0 && !o.AllowEmpty {
+		err = errEmpty
 	}
 	if err == nil && o.Key != "" {
 		err = t.checkKeys(ctx, maxKeyHashes)
@@ -128,6 +140,9 @@ func Check(ctx context.Context, source *Source, o Options) (*Table, error) {
 // Rows reads the rows again. If the file has changed since [Check], it yields [ErrChanged] before any row that differs.
 func (t *Table) Rows(ctx context.Context) iter.Seq2[Row, error] {
 	return func(yield func(Row, error) bool) {
+		if t.Count == 0 {
+			return
+		}
 		if _, err := t.read(ctx, func(row Row) bool { return yield(row, nil) }); err != nil {
 			yield(Row{}, err)
 		}
@@ -165,9 +180,14 @@ func (t *Table) read(ctx context.Context, visit func(Row) bool) (p pass, err err
 		}
 		return visit(row), nil
 	}
-	if t.Format == JSONL {
+	switch t.Format {
+	case JSONL:
 		err = t.readJSONL(&scanner{text: text}, emit)
-	} else {
+	case JSON:
+		err = t.readArray(text, emit)
+	case Lines, Null:
+		err = t.readLines(&scanner{text: text, null: t.Format == Null}, &p, emit)
+	default:
 		err = t.readDelimited(&scanner{text: text}, &p, emit)
 	}
 	return p, err
@@ -195,68 +215,4 @@ func (t *Table) open(ctx context.Context) (*bufio.Reader, error) {
 		return nil, err
 	}
 	return bufio.NewReaderSize(text, 64<<10), nil
-}
-
-// Beginnings of JSON. A header may also begin with a bracket or a brace, as in "[id],[name]".
-var (
-	objectStart = regexp.MustCompile(`^\{\s*["'}]`)
-	arrayStart  = regexp.MustCompile(`^\[\s*([\[\]{"]|-?[\d.]+\s*(,|\]\s*$))`)
-)
-
-// findFormat sets Format and Encoding. The content of a file counts for more than its name.
-func (t *Table) findFormat(ctx context.Context) error {
-	raw := bufio.NewReader(t.source.reader(ctx))
-	head, _ := raw.Peek(16) // the source repeats an error
-	if what := binaryFormat(head); what != "" {
-		return fmt.Errorf("the input is %s", what)
-	}
-	text, encoding, err := input.Decode(raw, t.options.Encoding)
-	if err != nil {
-		return err
-	}
-	head, _ = bufio.NewReader(text).Peek(4 << 10)
-	if at := bytes.IndexByte(head, 0); at >= 0 {
-		return errorAt(1+bytes.Count(head[:at], []byte("\n")), nulCause)
-	}
-	head = bytes.TrimSpace(head)
-	t.Encoding, t.Format = encoding, t.options.Format
-	extension := strings.ToLower(filepath.Ext(t.options.Name))
-	switch {
-	case bytes.HasPrefix(head, []byte("```")):
-		return errors.New("the input begins with a Markdown code fence; remove it, and the one at the end")
-	case t.Format == CSV, t.Format == TSV, t.Format == "" && (t.options.Delimiter != 0 || t.options.HeaderLine != 0):
-	case arrayStart.Match(head):
-		return errors.New("the input is a JSON array, and JSON Lines has one object on each line; convert it with jq -c '.[]'")
-	case objectStart.Match(head), extension == ".jsonl", extension == ".ndjson", extension == ".json":
-		t.Format = JSONL
-	}
-	return nil
-}
-
-const nulCause = "a NUL byte, so the input is not text; if it is UTF-16, use --encoding utf-16le or utf-16be"
-
-// binaryFormat describes a file that is not text, and what to do with it. It returns "" for any other.
-func binaryFormat(head []byte) string {
-	const export = "; save or export it as CSV"
-	for magic, what := range map[string]string{
-		"PK\x03\x04":        "a spreadsheet (.xlsx, .ods, .numbers) or a ZIP archive" + export,
-		"\xd0\xcf\x11\xe0":  "an Excel workbook (.xls)" + export,
-		"\x1f\x8b":          "compressed with gzip; pipe it through gzip -dc, and use --each -",
-		"\x28\xb5\x2f\xfd":  "compressed with zstd; pipe it through zstd -dc, and use --each -",
-		"\xfd7zXZ":          "compressed with xz; pipe it through xz -dc, and use --each -",
-		"BZh91AY&SY":        "compressed with bzip2; pipe it through bzip2 -dc, and use --each -",
-		"PAR1\x15":          "a Parquet file" + export,
-		"SQLite format 3":   "an SQLite database" + export,
-		"%PDF-":             "a PDF document" + export,
-		"<?xml":             "XML" + export,
-		"<!DOCTYPE html":    "a web page, not CSV",
-		"<!doctype html":    "a web page, not CSV",
-		"<html":             "a web page, not CSV",
-		"\x89PNG\r\n\x1a\n": "an image, not CSV",
-	} {
-		if bytes.HasPrefix(head, []byte(magic)) {
-			return what
-		}
-	}
-	return ""
 }

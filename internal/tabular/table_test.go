@@ -20,7 +20,9 @@ import (
 
 func check(t testing.TB, text string, o Options) (*Table, []Row, error) {
 	t.Helper()
-	table, err := Check(t.Context(), &Source{data: strings.NewReader(text), seed: maphash.MakeSeed()}, o)
+	source := &Source{data: strings.NewReader(text), seed: maphash.MakeSeed()}
+	defer source.Close()
+	table, err := Check(t.Context(), source, o)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -172,7 +174,6 @@ func TestRefusalsNameTheCause(t *testing.T) {
 		{text: "PK\x03\x04\x14\x00", want: `\.xlsx`},
 		{text: "\x1f\x8b\x08\x00", want: "gzip"},
 		{text: "\x7fELF\x02\x01\x01\x00\x00", want: "not text"},
-		{text: "[\n  {\"a\": 1}\n]\n", want: "JSON array"},
 		{text: "{\n  \"a\": 1\n}\n", want: "line 1: invalid JSON at column 2.*jq -c"},
 		{text: "{\"a\":1}\n7\n", want: "line 2: expected a JSON object"},
 		{text: `{"a":"\u0000"}`, want: "line 1: .*NUL"},
@@ -249,6 +250,8 @@ func FuzzCheck(f *testing.F) {
 	for _, c := range accepted() {
 		f.Add(c.text)
 	}
+	f.Add(`[{"a": 1}, {}]`)
+	f.Add(gzipped(peopleCSV))
 	f.Fuzz(func(t *testing.T, text string) {
 		_, rows, _ := check(t, text, Options{})
 		for _, row := range rows {
