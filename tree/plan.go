@@ -222,7 +222,7 @@ func (p *Plan) Without(omit []int) (out *Plan, kept []int) {
 		}
 		return p, kept
 	}
-	out = &Plan{Roots: p.Roots, FanOut: p.FanOut, SealBy: p.SealBy}
+	out = &Plan{Specs: make([]Spec, 0, max(len(p.Specs)-len(omit), 0)), Roots: p.Roots, FanOut: p.FanOut, SealBy: p.SealBy}
 	newIndex := make([]int, len(p.Specs)) // the index in out; -1: left out
 	for i := range p.Specs {
 		s := p.Specs[i]

@@ -51,14 +51,13 @@ type largeRequest struct {
 	want             string
 }
 
-// post returns the beginning of the response.
-func (s *serverProcess) post(l largeRequest) string {
+func (s *serverProcess) post(l largeRequest) {
 	r, _ := http.NewRequest(http.MethodPost, s.url+"api/v1"+l.path, strings.NewReader(l.body))
 	r.Header = http.Header{"Authorization": {"Bearer " + s.token}, "Content-Type": {"application/json"}, "Idempotency-Key": {l.name}}
 	began := time.Now()
 	response, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Do(r)
 	if !assert.NoError(s.t, err, l.name) {
-		return ""
+		return
 	}
 	start, _ := io.ReadAll(io.LimitReader(response.Body, 1_000))
 	_, err = io.Copy(io.Discard, response.Body)
@@ -67,7 +66,6 @@ func (s *serverProcess) post(l largeRequest) string {
 	assert.Equal(s.t, l.status, response.StatusCode, l.name)
 	assert.Contains(s.t, string(start), l.want, l.name)
 	s.t.Logf("%-12s %d after %5.2f s, peak %d MiB", l.name, response.StatusCode, time.Since(began).Seconds(), s.peakMiB())
-	return string(start)
 }
 
 // postTogether sends the requests at once, and requires that the server has stayed within 1 GiB.
@@ -118,10 +116,7 @@ func TestServeMemoryWithEightRequestsAtTheLimits(t *testing.T) {
 	testspeed.Slow(t)
 	f := newFixture(t)
 	s := startServerProcess(t, f)
-	// The rows are discarded, which saves the database's time and none of the server's memory.
-	f.exec(`CREATE FUNCTION coppice.discard() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END'`)
-	f.exec(`CREATE TRIGGER a_discard BEFORE INSERT ON coppice.jobs FOR EACH ROW EXECUTE FUNCTION coppice.discard()`)
-	defer f.exec(`DROP FUNCTION coppice.discard CASCADE`)
+	defer f.discardInserts()()
 	branch := `{"kind":"a","children":` + jsonList(smallestJob, 1_000) + "}"
 	var requests []largeRequest
 	for _, n := range []string{"1", "2"} {
@@ -143,4 +138,23 @@ func TestServeMemoryWithTheLargestBatch(t *testing.T) {
 	require.NoError(t, f.Pool.QueryRow(t.Context(), `SELECT count(*) FROM coppice.jobs`).Scan(&jobs))
 	require.Equal(t, 999_999, jobs)
 	f.exec(`TRUNCATE coppice.jobs`) // saves the invariant check's time
+}
+
+func TestServeMemoryWithTheLargestFanOut(t *testing.T) {
+	testspeed.Slow(t)
+	f := newFixture(t)
+	s := startServerProcess(t, f)
+	s.post(largeRequest{"insert", "/jobs", `{"kind":"a","subject":"s"}`, 200, `"id":1,`})
+	s.post(largeRequest{"register", "/workers", `{"kinds":["a"],"lease":"1h"}`, 200, `"id":1,`})
+	s.post(largeRequest{"claim", "/workers/1/claim", "{}", 200, `"claim":1,`})
+	defer f.discardInserts()()
+	outcome := `{"id":1,"claim":1,"outcome":"fan_out","children":` + jsonList(smallestJob, 1_000_000) + "}"
+	s.postTogether(largeRequest{"fan-out", "/workers/1/settle", `{"outcomes":[` + outcome + "]}", 200, `"status":"recorded"}`})
+}
+
+// discardInserts drops new jobs, which saves the database's time and none of the server's memory.
+func (f *fixture) discardInserts() (undo func()) {
+	f.exec(`CREATE FUNCTION coppice.discard() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END'`)
+	f.exec(`CREATE TRIGGER a_discard BEFORE INSERT ON coppice.jobs FOR EACH ROW EXECUTE FUNCTION coppice.discard()`)
+	return func() { f.exec(`DROP FUNCTION coppice.discard CASCADE; DELETE FROM coppice.jobs`) }
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -76,7 +77,7 @@ func (j *Job) node(path position) (*tree.Node, error) {
 	if args.json == nil {
 		args.json = json.RawMessage("{}")
 	}
-	options = append(append(options, j.plainOptions()...), tree.Expect(j.Expect...))
+	options = append(options, j.plainOptions()...)
 	node := tree.New(args, options...)
 	if j.WaitFor != nil {
 		if node, err = j.waitingStep(path, options); err != nil {
@@ -119,16 +120,30 @@ func (j *Job) waitingStep(path position, options []tree.Option) (_ *tree.Node, e
 	return tree.WaitFor(j.WaitFor.Name, timeout, options...), nil
 }
 
-// plainOptions returns the options that need no parsing.
+// ifSet returns the option for a value, or nil for the zero value.
+func ifSet[T comparable](value T, option func(T) tree.Option) tree.Option {
+	if value == *new(T) {
+		return nil
+	}
+	return option(value)
+}
+
+// plainOptions returns the options that need no parsing. None refers to j, which is several times as large as its node.
 func (j *Job) plainOptions() []tree.Option {
-	options := []tree.Option{func(s *tree.Spec) {
-		s.Priority, s.Tolerate, s.TolerateRatio, s.Tags = j.Priority, j.Tolerate, j.TolerateRatio, j.Tags
-		s.OnDead, s.OnDuplicate, s.OnLost = cmp.Or(j.OnDead, s.OnDead), cmp.Or(j.OnDuplicate, s.OnDuplicate), cmp.Or(j.OnLost, s.OnLost)
-		s.MaxRunning = cmp.Or(j.MaxRunning, s.MaxRunning)
-		if len(j.Meta) > 0 {
-			s.Meta = j.Meta
-		}
-	}}
+	options := slices.DeleteFunc([]tree.Option{
+		ifSet(j.Priority, tree.Priority), ifSet(j.MaxRunning, tree.MaxRunning),
+		ifSet(j.Tolerate, tree.Tolerate), ifSet(j.TolerateRatio, tree.TolerateRatio),
+		ifSet(j.OnDead, tree.OnDead), ifSet(j.OnDuplicate, tree.OnDuplicate), ifSet(j.OnLost, tree.OnLost),
+	}, func(o tree.Option) bool { return o == nil })
+	if tags := j.Tags; tags != nil {
+		options = append(options, func(s *tree.Spec) { s.Tags = tags })
+	}
+	if meta := j.Meta; len(meta) > 0 {
+		options = append(options, func(s *tree.Spec) { s.Meta = meta })
+	}
+	if j.Expect != nil {
+		options = append(options, tree.Expect(j.Expect...))
+	}
 	for _, name := range []struct {
 		value  *string
 		option func(string) tree.Option

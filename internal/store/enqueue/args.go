@@ -81,7 +81,7 @@ type placement struct {
 	id, root                int64
 	parent                  *int64
 	round, treeLimit, level *int32
-	limitKey                *string
+	limitKey, meta          *string
 }
 
 // newRows are the jobs of one INSERT, which may come from several plans.
@@ -99,7 +99,7 @@ func (r *newRows) add(plan *tree.Plan, at []int, ids []int64, link *parentLink) 
 		r.specs = append(r.specs, s)
 		r.places = append(r.places, placement{
 			id: ids[i], root: link.rootOf(s, ids), parent: link.parentOf(s, ids), round: link.roundOf(s),
-			treeLimit: limited.limit(s), level: limited.level(s), limitKey: limited.key(s),
+			treeLimit: limited.limit(s), level: limited.level(s), limitKey: limited.key(s), meta: link.metaOf(s),
 		})
 	}
 }
@@ -131,7 +131,7 @@ func (r *newRows) args(held bool) []any {
 		pgdb.SparseColumn(specs, func(s *tree.Spec) *string { return pgdb.OrNull(s.DedupKey) }),
 		pgdb.SparseColumn(specs, func(s *tree.Spec) *string { return pgdb.OrNull(s.ChildKey) }),
 		pgdb.SparseColumn(specs, func(s *tree.Spec) *string { return arrayLiteral(s.Tags) }),
-		pgdb.SparseColumn(specs, func(s *tree.Spec) *string { return metaJSON(s.Meta) }),
+		pgdb.SparseColumn(places, func(p placement) *string { return p.meta }),
 		pgdb.SparseColumn(specs, keepFor),
 		pgdb.Column(specs, func(s *tree.Spec) string { return string(s.OnDead) }),
 		pgdb.Column(specs, func(s *tree.Spec) string { return string(s.OnLost) }),

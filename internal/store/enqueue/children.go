@@ -44,7 +44,6 @@ func retryRaces(ctx context.Context, insert func() error) error {
 // insertChildren inserts children by the method that suits their number, keys and transaction. It returns the plan without
 // skipped nodes, and a result for each spec of the original plan.
 func insertChildren(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan, link *parentLink) (*tree.Plan, []Inserted, error) {
-	plan = inheriting(plan, link)
 	var rows []Inserted
 	var err error
 	switch {

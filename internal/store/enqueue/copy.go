@@ -97,7 +97,7 @@ func (r copyRows) columns() []copyColumn {
 		optional(p, "tree_limit", nil, limited.limit),
 		optional(p, "tree_level", nil, limited.level),
 		optional(p, "tags", nil, tagsOf),
-		optional(p, "meta", nil, func(s *tree.Spec) *string { return metaJSON(s.Meta) }),
+		optional(p, "meta", nil, r.link.metaOf),
 		optional(p, "keep_ms", nil, keepFor),
 		optional(p, "on_dead", string(tree.Wait), func(s *tree.Spec) string { return string(s.OnDead) }),
 		optional(p, "on_lost", string(tree.LostRetry), func(s *tree.Spec) string { return string(s.OnLost) }),

@@ -117,7 +117,7 @@ func insertSteps(db *pgdb.DB, parents []*parentJob, ids []int64) (steps []pgdb.S
 	var free, held newRows
 	var assignments []pgdb.Step
 	for _, p := range parents {
-		plan, rows := inheriting(p.plan, &p.link), &free
+		plan, rows := p.plan, &free
 		if p.link.held {
 			rows = &held
 		}

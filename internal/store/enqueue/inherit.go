@@ -2,27 +2,18 @@ package enqueue
 
 import (
 	"maps"
-	"slices"
 
 	"github.com/coppicehq/coppice/tree"
 )
 
-// inheriting returns the plan with the parent's subject and origin in each job that lacks its own. It changes neither the
-// plan nor its metadata, which may be shared.
-func inheriting(plan *tree.Plan, link *parentLink) *tree.Plan {
-	if link.subject == "" && link.origin == "" {
-		return plan
+// metaOf returns a spec's metadata as it is stored, with the parent's subject and origin unless it has its own. It changes
+// neither the spec nor its metadata, which may be shared.
+func (l *parentLink) metaOf(s *tree.Spec) *string {
+	if l == nil || l.subject == "" && l.origin == "" {
+		return metaJSON(s.Meta)
 	}
-	out := *plan
-	out.Specs = slices.Clone(plan.Specs)
-	for _, field := range [...]struct{ key, value string }{{tree.MetaSubject, link.subject}, {tree.MetaOrigin, link.origin}} {
-		for i := range out.Specs {
-			if s := &out.Specs[i]; field.value != "" && s.Meta[field.key] == "" {
-				meta := map[string]string{field.key: field.value}
-				maps.Copy(meta, s.Meta)
-				s.Meta = meta
-			}
-		}
-	}
-	return &out
+	meta := map[string]string{tree.MetaSubject: l.subject, tree.MetaOrigin: l.origin}
+	maps.DeleteFunc(meta, func(_, value string) bool { return value == "" })
+	maps.Copy(meta, s.Meta)
+	return metaJSON(meta)
 }
