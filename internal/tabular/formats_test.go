@@ -114,7 +114,9 @@ func TestCommentsAndNotesAboveATable(t *testing.T) {
 }
 
 func TestInputWithoutRowsNeedsAllowEmpty(t *testing.T) {
-	for _, text := range []string{"", "\n", "id,name\n", "Report\nMay\nid,name\n", "# note\nid,name\n", "id|name\n(0 rows)\n", "[ ]", gzipped("")} {
+	for _, text := range []string{
+		"", "\n", "id,name\n", "Report\nMay\nid,name\n", "# note\nid,name\n", "id|name\n(0 rows)\n", "[ ]", gzipped(""),
+	} {
 		assertRefused(t, sample{text: text, want: "--allow-empty"})
 		assertRows(t, sample{text, "", Options{AllowEmpty: true, Key: "id"}})
 	}
