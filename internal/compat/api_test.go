@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/compat"
 )
 
 // apiBreaks lists the differences that break a program written against released.
@@ -19,7 +21,7 @@ func apiBreaks(released facts, packages []*types.Package) []string {
 
 func TestReleasedAPIIsKept(t *testing.T) {
 	t.Parallel()
-	packages := loadCheckout(t, moduleRoot).publicPackages(t)
+	packages := loadCheckout(t, compat.Root(t)).publicPackages(t)
 	eachRelease(t, func(t *testing.T, r release) {
 		t.Helper()
 		report(t, "the API of "+r.version()+" is broken", apiBreaks(parseFacts(r.read(t, "api.txt")), packages))

@@ -3,6 +3,7 @@ package compat_test
 import (
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -21,6 +22,13 @@ func uncovered(t testing.TB, r release) (problems []string) {
 			if s.verb == "$" {
 				markCommand(used, commands, s)
 				markFields(used, answers, s.recorded)
+			}
+		}
+	}
+	for _, name := range filesIn(t, r.path("scripts")) {
+		if strings.HasSuffix(name, ".sh") { // programs for coppice work
+			for _, variable := range regexp.MustCompile(`COPPICE_[A-Z_]+`).FindAllString(r.read(t, "scripts", name), -1) {
+				used[variable] = true
 			}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/admin/api"
+	"github.com/coppicehq/coppice/internal/compat"
 )
 
 // httpSchema is the part of a JSON schema that is a promise.
@@ -53,6 +54,7 @@ func describeHTTP(t testing.TB, text string) *httpAPI {
 		Components struct{ Schemas map[string]*httpSchema }
 	}
 	require.NoError(t, json.Unmarshal([]byte(text), &document))
+	require.NotEmpty(t, document.Paths, "the OpenAPI document has no routes")
 	h := &httpAPI{document.Components.Schemas, facts{}, facts{}}
 	for path, methods := range document.Paths {
 		for method, op := range methods {
@@ -73,6 +75,7 @@ func describeHTTP(t testing.TB, text string) *httpAPI {
 				h.add(route+" body", content.Schema, true, nil)
 			}
 			for status, response := range op.Responses {
+				h.promises[route+" status "+status] = "defined"
 				for _, content := range response.Content {
 					h.add(route+" "+status, content.Schema, false, nil)
 				}
@@ -148,15 +151,12 @@ func currentOpenAPI(t testing.TB) string {
 	return string(document)
 }
 
-// Every release after 0.1.0, which had no HTTP API, records docs/openapi.json.
 func TestReleasedHTTPAPIIsKept(t *testing.T) {
 	t.Parallel()
-	eachRelease(t, func(t *testing.T, r release) {
+	eachReleaseSince(t, "0.2.0", func(t *testing.T, r release) {
 		t.Helper()
-		if r.version() != "0.1.0" {
-			problems := httpBreaks(describeHTTP(t, r.read(t, "openapi.json")), describeHTTP(t, currentOpenAPI(t)))
-			report(t, "the HTTP API of "+r.version()+" is broken", problems)
-		}
+		problems := httpBreaks(describeHTTP(t, r.read(t, "openapi.json")), describeHTTP(t, currentOpenAPI(t)))
+		report(t, "the HTTP API of "+r.version()+" is broken", problems)
 	})
 }
 
@@ -189,8 +189,8 @@ func TestHTTPComparerTellsBreaksFromAdditions(t *testing.T) {
 
 func TestOnlyPackageTelemetryLinksItsLibraries(t *testing.T) {
 	t.Parallel()
-	with := string(goCommand(t, moduleRoot, "list", "-deps", "./engine/telemetry"))
-	without := string(goCommand(t, moduleRoot, "list", "-deps", "./engine", "./dlq", "./reaper", "./store", "./admin/api"))
+	with := string(goCommand(t, compat.Root(t), "list", "-deps", "./engine/telemetry"))
+	without := string(goCommand(t, compat.Root(t), "list", "-deps", "./engine", "./dlq", "./reaper", "./store", "./admin/api"))
 	for _, library := range []string{"go.opentelemetry.io/otel/sdk", "github.com/prometheus/"} {
 		require.Contains(t, with, library)
 		require.NotContains(t, without, library)
@@ -200,6 +200,6 @@ func TestOnlyPackageTelemetryLinksItsLibraries(t *testing.T) {
 func TestOnlyAdminPackagesLinkHuma(t *testing.T) {
 	t.Parallel()
 	const huma = "github.com/danielgtaylor/huma"
-	require.Contains(t, string(goCommand(t, moduleRoot, "list", "-deps", "./admin/api")), huma)
-	require.NotContains(t, string(goCommand(t, moduleRoot, "list", "-deps", "./engine", "./dlq", "./reaper", "./store", "./migrations")), huma)
+	require.Contains(t, string(goCommand(t, compat.Root(t), "list", "-deps", "./admin/api")), huma)
+	require.NotContains(t, string(goCommand(t, compat.Root(t), "list", "-deps", "./engine", "./dlq", "./reaper", "./store", "./migrations")), huma)
 }

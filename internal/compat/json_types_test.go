@@ -8,11 +8,14 @@ import (
 	"go/types"
 	"maps"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/compat"
 )
 
 // jsonTypes holds the JSON fields of structs. Scripts see only the fields that their data produces; this sees all.
@@ -30,17 +33,34 @@ func newJSONTypes() *jsonTypes {
 	return &jsonTypes{map[string]facts{}, map[string]bool{}, map[*types.Struct]string{}}
 }
 
-// printedTypes describes the arguments of the functions that write answers, such as writeJSON.
+// printedTypes describes the arguments of the functions that write answers, such as writeJSON. For an argument that
+// converts rows, it describes the result.
 func printedTypes(info *types.Info) *jsonTypes {
-	j := newJSONTypes()
+	j, writer := newJSONTypes(), regexp.MustCompile(`(?i)write(json|result|list|withrefusals)`)
 	for _, expr := range expressions(info) {
-		if call, ok := expr.(*ast.CallExpr); ok && len(call.Args) > 0 && strings.Contains(strings.ToLower(types.ExprString(call.Fun)), "writejson") {
-			if name := elementOf(j.describe(info.TypeOf(call.Args[len(call.Args)-1]))); j.structs[name] != nil {
-				j.printed[name] = true
+		call, ok := expr.(*ast.CallExpr)
+		if !ok || !writer.MatchString(types.ExprString(call.Fun)) {
+			continue
+		}
+		for _, arg := range call.Args {
+			typ := info.TypeOf(arg)
+			if convert, ok := typ.(*types.Signature); ok && convert.Results().Len() == 1 {
+				typ = convert.Results().At(0).Type()
+			}
+			if hasJSONNames(typ) {
+				j.printed[elementOf(j.describe(typ))] = true
+				break
 			}
 		}
 	}
 	return j
+}
+
+// hasJSONNames reports whether a type, or its element, is a struct whose fields are all named by JSON tags.
+func hasJSONNames(typ types.Type) bool {
+	j := newJSONTypes()
+	names := j.structs[elementOf(j.describe(typ))].names()
+	return len(names) > 0 && !slices.ContainsFunc(names, token.IsExported)
 }
 
 // usedTypes describes every struct that the source mentions.
@@ -203,7 +223,7 @@ func jsonBreaks(released, current *jsonTypes) (problems []string) {
 
 func TestReleasedJSONFieldsAreKept(t *testing.T) {
 	t.Parallel()
-	current := usedTypes(loadCheckout(t, moduleRoot).commandSources(t))
+	current := usedTypes(loadCheckout(t, compat.Root(t)).commandSources(t))
 	eachRelease(t, func(t *testing.T, r release) {
 		t.Helper()
 		report(t, "the JSON of "+r.version()+" is broken", jsonBreaks(parseJSONTypes(r.read(t, "json.txt")), current))

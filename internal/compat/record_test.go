@@ -2,14 +2,18 @@ package compat_test
 
 import (
 	"fmt"
+	"go/format"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/compat"
 )
 
 // newRelease returns the folder in dir for a version that is not recorded yet.
@@ -26,14 +30,14 @@ func newRelease(dir, version string) (release, error) {
 
 // TestRecordRelease adds the folder of a release: see the package comment. After a failure, what it has recorded is in
 // testdata/incomplete.
-func TestRecordRelease(t *testing.T) {
+func TestRecordRelease(t *testing.T) { //nolint:tparallel // it waits for its subtests
 	t.Parallel()
 	version, source := os.Getenv("COPPICE_RECORD"), os.Getenv("COPPICE_RECORD_SOURCE")
 	if version == "" {
 		t.Skip("set COPPICE_RECORD to the version to record")
 	}
 	if !filepath.IsAbs(source) {
-		source = filepath.Join(moduleRoot, source)
+		source = filepath.Join(compat.Root(t), source)
 	}
 	final, err := newRelease("testdata", version)
 	require.NoError(t, err)
@@ -47,7 +51,7 @@ func TestRecordRelease(t *testing.T) {
 		copyFiles(t, newest.path("scripts"), r.path("scripts"))
 	}
 	copyFiles(t, filepath.Join("testdata", "next", "scripts"), r.path("scripts"))
-	copyFiles(t, filepath.Join(source, "examples"), r.path("programs"))
+	copyPrograms(t, source, "examples", r)
 	program := regexp.MustCompile("(?ms)^```go\n(package main\n.*?)^```$").FindStringSubmatch(readFile(t, filepath.Join(source, "README.md")))
 	require.NotNil(t, program, "README.md has no program")
 	writeFile(t, r.path("programs", "readme", "main.go"), program[1])
@@ -55,12 +59,24 @@ func TestRecordRelease(t *testing.T) {
 	c := loadCheckout(t, source)
 	writeFile(t, r.path("api.txt"), describeAPI(c.publicPackages(t), previousAPI).String())
 	writeFile(t, r.path("json.txt"), printedTypes(c.commandSources(t)).String())
-	writeFile(t, r.path("openapi.json"), readFile(t, filepath.Join(source, "docs", "openapi.json")))
+	for _, name := range []string{"openapi.json", "tree.schema.json"} {
+		writeFile(t, r.path(name), readFile(t, filepath.Join(source, "docs", name)))
+	}
+	for _, language := range clientLanguages() {
+		writeFile(t, r.path(language+".txt"), describeClient(t, source, language).String())
+	}
 	run := build(t, source, r)
 	writeFile(t, r.path("commands.txt"), describeCommands(t, run).String())
+	var scripts sync.WaitGroup
+	slots := make(chan struct{}, 4)
 	for _, name := range r.scripts(t) {
-		runScript(t, name, run, true)
+		slots <- struct{}{}
+		scripts.Go(func() {
+			defer func() { <-slots }()
+			t.Run(filepath.Base(name), func(t *testing.T) { runScript(t, name, run, true) })
+		})
 	}
+	scripts.Wait()
 	report(t, "add scripts to testdata/next/scripts that cover", uncovered(t, r))
 	if !t.Failed() {
 		writeFile(t, r.path(sumsFile), checksums(t, r))
@@ -68,13 +84,33 @@ func TestRecordRelease(t *testing.T) {
 	}
 }
 
-// copyFiles copies the files below a folder, except for tests.
+// copyFiles copies the files below a folder.
 func copyFiles(t testing.TB, from, to string) {
 	t.Helper()
 	for _, name := range filesIn(t, from) {
-		if !strings.HasSuffix(name, "_test.go") {
-			writeFile(t, filepath.Join(to, name), readFile(t, filepath.Join(from, name)))
+		writeFile(t, filepath.Join(to, name), readFile(t, filepath.Join(from, name)))
+	}
+}
+
+// copyPrograms records the Go code below a folder of source. Internal packages may move or change, so those that it
+// imports are recorded with it. Only pglocal keeps its path.
+func copyPrograms(t testing.TB, source, dir string, r release) {
+	t.Helper()
+	internal := regexp.MustCompile(regexp.QuoteMeta(module) + `/internal/[\w/]+`)
+	for _, name := range filesIn(t, filepath.Join(source, dir)) {
+		if !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {
+			continue
 		}
+		text, err := format.Source([]byte(internal.ReplaceAllStringFunc(readFile(t, filepath.Join(source, dir, name)), func(path string) string {
+			folder := strings.TrimPrefix(path, module+"/")
+			if folder == "internal/pglocal" {
+				return path
+			}
+			copyPrograms(t, source, folder, r)
+			return module + "/examples/" + folder
+		})))
+		require.NoError(t, err)
+		writeFile(t, r.path("programs", strings.TrimPrefix(dir, "examples"), name), string(text))
 	}
 }
 

@@ -19,9 +19,8 @@ import (
 )
 
 const (
-	module     = "github.com/coppicehq/coppice"
-	moduleRoot = "../.."
-	sumsFile   = "SHA256SUMS"
+	module   = "github.com/coppicehq/coppice"
+	sumsFile = "SHA256SUMS"
 )
 
 func TestMain(m *testing.M) { testdb.Main(m) }
@@ -68,9 +67,16 @@ func releasesIn(t testing.TB, dir string) []release {
 // eachRelease runs check as a parallel subtest for every release.
 func eachRelease(t *testing.T, check func(*testing.T, release)) {
 	t.Helper()
+	eachReleaseSince(t, "0.1.0", check)
+}
+
+// eachReleaseSince leaves out the releases before first. It fails if first is not recorded.
+func eachReleaseSince(t *testing.T, first string, check func(*testing.T, release)) {
+	t.Helper()
 	all := releasesIn(t, "testdata")
-	require.Contains(t, all, release(filepath.Join("testdata", "0.1.0")))
-	for _, r := range all {
+	i := slices.Index(all, release(filepath.Join("testdata", first)))
+	require.GreaterOrEqual(t, i, 0, "%s is not recorded, so there is nothing to compare", first)
+	for _, r := range all[i:] {
 		t.Run(r.version(), func(t *testing.T) {
 			t.Parallel()
 			check(t, r)

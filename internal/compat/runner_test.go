@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/cli"
+	"github.com/coppicehq/coppice/internal/compat"
 )
 
 // commandTimeout ends a command that hangs.
@@ -25,12 +26,15 @@ type invocation struct {
 	env       map[string]string
 	stdin     string
 	interrupt bool // press Ctrl-C after the first line of output
+	server    bool // return when it has printed its URL, and leave it running
 }
 
 // result is what a program did.
 type result struct {
 	code           int
 	stdout, stderr string
+	url            string        // of a server
+	stop           func() result // presses Ctrl-C in a server
 }
 
 // runner runs programs.
@@ -55,6 +59,7 @@ func (w *lineWatcher) Write(p []byte) (int, error) {
 func inProcess(t testing.TB, in invocation) result {
 	t.Helper()
 	require.Equal(t, "coppice", in.args[0], "only slow scripts can run other programs")
+	require.False(t, in.server, "only slow scripts can start servers")
 	ctx, cancel := context.WithTimeout(t.Context(), commandTimeout)
 	defer cancel()
 	var stdout, stderr lineWatcher
@@ -66,7 +71,7 @@ func inProcess(t testing.TB, in invocation) result {
 	app.InTerminal, app.OutTerminal, app.ErrTerminal = false, false, false
 	app.Env = func(name string) string { return in.env[name] }
 	code := app.Run(ctx, in.args[1:])
-	return result{code, stdout.text.String(), stderr.text.String()}
+	return result{code: code, stdout: stdout.text.String(), stderr: stderr.text.String()}
 }
 
 // binaries runs the programs in dir.
@@ -74,7 +79,7 @@ func binaries(dir string) runner {
 	return func(t testing.TB, in invocation) result {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(t.Context(), commandTimeout)
-		defer cancel()
+		t.Cleanup(cancel)
 		var stdout, stderr lineWatcher
 		cmd := exec.CommandContext(ctx, filepath.Join(dir, in.args[0]), in.args[1:]...)
 		cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(in.stdin), &stdout, &stderr
@@ -89,12 +94,26 @@ func binaries(dir string) runner {
 		if in.interrupt {
 			stdout.onLine = func() { _ = cmd.Process.Signal(os.Interrupt) }
 		}
+		if in.server {
+			return startServer(t, cmd)
+		}
 		var exit *exec.ExitError
 		if err := cmd.Run(); !errors.As(err, &exit) {
 			require.NoError(t, err)
 		}
-		return result{cmd.ProcessState.ExitCode(), stdout.text.String(), stderr.text.String()}
+		return result{code: cmd.ProcessState.ExitCode(), stdout: stdout.text.String(), stderr: stderr.text.String()}
 	}
+}
+
+// startServer returns when the program has printed a URL on loopback.
+func startServer(t testing.TB, cmd *exec.Cmd) result {
+	t.Helper()
+	url, wait := compat.StartServer(t, cmd)
+	return result{url: url, stop: func() result {
+		_ = cmd.Process.Signal(os.Interrupt) // if it has ended, its exit code tells
+		output := wait()
+		return result{code: cmd.ProcessState.ExitCode(), stderr: output}
+	}}
 }
 
 // build compiles the coppice command of the checkout in source, and the programs of r against that checkout's library.

@@ -10,12 +10,13 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/compat"
 	"github.com/coppicehq/coppice/internal/pglocal"
 	"github.com/coppicehq/coppice/internal/testcheck"
-	"github.com/coppicehq/coppice/internal/testdb"
 	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/migrations"
 	"github.com/coppicehq/coppice/store"
@@ -28,12 +29,20 @@ import (
 //	sql STATEMENT                     run SQL
 //	load FILE                         run the SQL in a file beside the script
 //	write FILE TEXT                   write a line to a file in $DIR
+//	query SELECT ...                  record the one JSON value that it returns, or the error's SQLSTATE and column
+//	http METHOD PATH [HEADER:VALUE]   record the server's response as {"status", "body"}; stdin is the request's body
+//	metrics PATH [HEADER:VALUE]       record the names, types and labels of the server's metrics
+//	certificate                       write cert.pem and key.pem, which requests trust, to $DIR
+//	stop                              press Ctrl-C in the server
 //
-// $URL is the database, which COPPICE_DATABASE_URL also names, and $DIR is an empty folder. These lines follow a "$" line:
+// $URL is the database, which COPPICE_DATABASE_URL also names, $DIR is an empty folder, and $SCRIPTS is the script's own.
+// $WEBHOOK and $SECRET belong to [echoWebhook]. These lines follow a step that has a result:
 //
 //	exit CODE        the exit code, if it is not 0
 //	stdin TEXT       standard input
 //	interrupt        press Ctrl-C after the first line of output
+//	server           leave the program running once it has printed its URL
+//	eventually       repeat the step until it passes
 //	match REGEXP     standard output must match
 //	stdout           record all of standard output
 //	pin PATH ...     record the values of these JSON fields; a final * matches any rest, and an array's value is its length
@@ -59,10 +68,10 @@ func parseScript(t testing.TB, name string) []*step {
 		switch verb {
 		case "", "#":
 			comments += line + "\n"
-		case "$", "sql", "load", "write":
+		case "$", "sql", "load", "write", "query", "http", "metrics", "certificate", "stop":
 			steps = append(steps, &step{i + 1, comments + line + "\n", verb, rest, map[string]string{}, facts{}})
 			comments = ""
-		case "exit", "stdin", "interrupt", "match", "stdout", "pin", "set":
+		case "exit", "stdin", "interrupt", "server", "eventually", "match", "stdout", "pin", "set":
 			steps[len(steps)-1].text += line + "\n"
 			steps[len(steps)-1].options[verb] = rest
 		case ">":
@@ -118,11 +127,19 @@ func (s *step) check(got result) (answer facts, problems []string) {
 		problems = append(problems, fmt.Sprintf("standard output does not match %s: %q", pattern, got.stdout))
 	}
 	answer = facts{}
-	if s.has("stdout") {
+	switch {
+	case s.has("stdout"):
 		for i, line := range strings.Split(got.stdout, "\n") {
 			answer[fmt.Sprintf("line %02d", i+1)] = strconv.Quote(line)
 		}
-	} else if strings.Contains(s.rest, " --json") {
+	case s.verb == "metrics":
+		answer = describeMetrics(got.stdout)
+	case s.verb == "query":
+		answer = describeAnswer(got.stdout, []string{".*"})
+		maps.DeleteFunc(answer, func(name, _ string) bool { return !strings.HasPrefix(name, "value ") })
+	case s.verb == "http":
+		answer = describeAnswer(got.stdout, append(strings.Fields(s.options["pin"]), ".status"))
+	case strings.Contains(s.rest, " --json"):
 		answer = describeAnswer(got.stdout, strings.Fields(s.options["pin"]))
 	}
 	return answer, append(problems, breaks(s.recorded, answer, func(was, is string) bool {
@@ -148,44 +165,30 @@ func scriptFolder(t testing.TB) string {
 // runScript runs a script and reports the steps that differ from it. When recording, it writes the results into it instead.
 func runScript(t testing.TB, name string, run runner, recording bool) {
 	t.Helper()
-	db, dir := testdb.NewWith(t, testdb.Empty{}), scriptFolder(t)
-	vars := map[string]string{"URL": db.URL, "DIR": dir}
+	session := newSession(t, name, run)
 	var recorded strings.Builder
 	for _, s := range parseScript(t, name) {
-		recorded.WriteString(s.text)
-		switch s.verb {
-		case "sql", "load":
-			sql := s.rest
-			if s.verb == "load" {
-				sql = readFile(t, filepath.Join(filepath.Dir(name), s.rest))
-			}
-			_, err := db.Pool.Exec(t.Context(), sql)
-			require.NoError(t, err, "%s:%d", name, s.line)
-		case "write":
-			file, text, _ := strings.Cut(s.rest, " ")
-			writeFile(t, filepath.Join(dir, file), text+"\n")
-		case "$":
-			env := map[string]string{"COPPICE_DATABASE_URL": db.URL, pglocal.CacheDirEnv: filepath.Join(dir, "cache")}
-			own, args := s.command(vars)
-			maps.Copy(env, own)
-			got := run(t, invocation{args, env, s.options["stdin"], s.has("interrupt")})
-			got.stdout = strings.ReplaceAll(got.stdout, dir, "$DIR")
-			if recording {
-				s.recorded = nil
-			}
-			answer, problems := s.check(got)
-			report(t, fmt.Sprintf("%s:%d: %s", name, s.line, s.rest), problems)
-			recorded.WriteString(packAnswer(answer))
-			if variable, path, ok := strings.Cut(s.options["set"], " "); ok {
-				vars[variable] = strings.Trim(describeAnswer(got.stdout, []string{path})["value "+path], `"`)
-			}
+		if recording {
+			s.recorded = nil
+		}
+		got := session.do(t, s)
+		answer, problems := s.check(got)
+		end := time.Now().Add(commandTimeout / 2)
+		for tick := time.Tick(200 * time.Millisecond); s.has("eventually") && len(problems) > 0 && (<-tick).Before(end); {
+			got = session.do(t, s)
+			answer, problems = s.check(got)
+		}
+		report(t, fmt.Sprintf("%s:%d: %s", name, s.line, s.rest), problems)
+		recorded.WriteString(s.text + packAnswer(answer))
+		if variable, path, ok := strings.Cut(s.options["set"], " "); ok {
+			session.vars[variable] = strings.Trim(describeAnswer(got.stdout, []string{path})["value "+path], `"`)
 		}
 	}
 	if recording {
 		writeFile(t, name, recorded.String())
 		return
 	}
-	if migrations.Check(t.Context(), db.Pool, db.Schema) == nil { // some scripts leave no tables
+	if db := session.db; migrations.Check(t.Context(), db.Pool, db.Schema) == nil { // some scripts leave no tables
 		st, err := store.New(db.Pool, db.Schema)
 		require.NoError(t, err)
 		testcheck.AssertInvariants(t, st)
@@ -226,6 +229,6 @@ func TestReleasedProgramsAndSlowScriptsRun(t *testing.T) {
 	testspeed.Slow(t)
 	eachRelease(t, func(t *testing.T, r release) {
 		t.Helper()
-		replay(t, r, build(t, moduleRoot, r), true)
+		replay(t, r, build(t, compat.Root(t), r), true)
 	})
 }
