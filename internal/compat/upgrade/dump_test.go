@@ -29,31 +29,14 @@ func TestWhatAReleaseStoredSurvivesMigrationAndRunsToTheEnd(t *testing.T) {
 	t.Parallel()
 	dumps, err := filepath.Glob("testdata/*.sql")
 	require.NoError(t, err)
-	require.Contains(t, dumps, filepath.Join("testdata", "0.1.0.sql"))
+	require.Subset(t, dumps, []string{filepath.Join("testdata", "0.1.0.sql"), filepath.Join("testdata", "0.2.0.sql")})
 	for _, dump := range dumps {
 		t.Run(filepath.Base(dump), func(t *testing.T) {
 			t.Parallel()
-			ctx, db := t.Context(), restore(t, dump)
+			db := testdb.NewWith(t, testdb.Empty{})
+			restore(t, db, dump)
 			requireEveryState(t, db.Pool)
-			columns := columnsOf(t, db.Pool)
-			stored := rowsOf(t, db.Pool, columns)
-			m, err := migrations.ForPool(db.Pool, db.Schema)
-			require.NoError(t, err)
-			released, err := m.Version(ctx)
-			require.NoError(t, err)
-
-			down := func(ctx context.Context) ([]migrations.Applied, error) { return m.DownTo(ctx, released) }
-			for step, migrate := range []func(context.Context) ([]migrations.Applied, error){m.Up, down, m.Up} {
-				applied, err := migrate(ctx)
-				require.NoError(t, err)
-				require.Len(t, applied, int(migrations.Latest()-released))
-				require.Equal(t, stored, rowsOf(t, db.Pool, columns), "after step %d of up, down, up", step+1)
-			}
-
-			client, err := engine.NewClient(db.Pool, engine.ClientConfig{})
-			require.NoError(t, err)
-			testcheck.AssertInvariants(t, client.Store())
-			requireReadable(t, client.Store())
+			client := migrateWithoutLoss(t, db)
 			unfinished := list[int64](t, db.Pool, `SELECT id FROM coppice.jobs UNION ALL SELECT id FROM coppice.dead_jobs ORDER BY 1`)
 			finish(t, client)
 
@@ -66,18 +49,42 @@ func TestWhatAReleaseStoredSurvivesMigrationAndRunsToTheEnd(t *testing.T) {
 	}
 }
 
+// migrateWithoutLoss migrates up, down and up, and requires that every row stays the same and every job can be read.
+func migrateWithoutLoss(t *testing.T, db *testdb.DB) *engine.Client {
+	t.Helper()
+	ctx := t.Context()
+	columns := columnsOf(t, db.Pool)
+	stored := rowsOf(t, db.Pool, columns)
+	m, err := migrations.ForPool(db.Pool, db.Schema)
+	require.NoError(t, err)
+	released, err := m.Version(ctx)
+	require.NoError(t, err)
+
+	down := func(ctx context.Context) ([]migrations.Applied, error) { return m.DownTo(ctx, released) }
+	for step, migrate := range []func(context.Context) ([]migrations.Applied, error){m.Up, down, m.Up} {
+		applied, err := migrate(ctx)
+		require.NoError(t, err)
+		require.Len(t, applied, int(migrations.Latest()-released))
+		require.Equal(t, stored, rowsOf(t, db.Pool, columns), "after step %d of up, down, up", step+1)
+	}
+
+	client, err := engine.NewClient(db.Pool, engine.ClientConfig{})
+	require.NoError(t, err)
+	testcheck.AssertInvariants(t, client.Store())
+	requireReadable(t, client.Store())
+	return client
+}
+
 // restore loads a dump into an empty database.
-func restore(t *testing.T, dump string) *testdb.DB {
+func restore(t *testing.T, db *testdb.DB, dump string) {
 	t.Helper()
 	sql, err := os.ReadFile(dump)
 	require.NoError(t, err)
-	db := testdb.NewWith(t, testdb.Empty{})
 	conn, err := pgx.Connect(t.Context(), db.URL) // the dump changes its session's settings
 	require.NoError(t, err)
 	_, err = conn.Exec(t.Context(), string(sql))
 	require.NoError(t, conn.Close(t.Context()))
 	require.NoError(t, err)
-	return db
 }
 
 func list[T any](t *testing.T, pool *pgxpool.Pool, sql string, args ...any) []T {

@@ -9,36 +9,52 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/compat"
 )
 
+// The commits of the releases.
 const (
-	releaseCommit = "d7cabd3" // 0.1.0
-	repository    = "../../.."
-	pipelinePath  = "internal/compat/upgrade/pipeline"
+	firstRelease  = "d7cabd3" // 0.1.0
+	secondRelease = "74cbaa4" // 0.2.0
 )
 
-// programs are the coppice command and the pipeline, built from one version of the code.
-type programs struct{ coppice, pipeline string }
+// programs are the coppice command and the tests' applications, built from the version of the code in source.
+type programs struct{ source, coppice, pipeline, reports string }
 
-// build builds the programs from the module in source.
-func build(t *testing.T, source string) programs {
+// packagePath returns the folder of this package, relative to the repository.
+func packagePath(t *testing.T) string {
 	t.Helper()
-	bin := t.TempDir()
-	cmd := exec.Command("go", "build", "-buildvcs=false", "-o", bin, "./cmd/coppice", "./"+pipelinePath+"/cmd")
-	cmd.Dir = source
-	succeed(t, cmd)
-	return programs{coppice: filepath.Join(bin, "coppice"), pipeline: filepath.Join(bin, "cmd")}
+	dir, err := os.Getwd()
+	require.NoError(t, err)
+	path, err := filepath.Rel(compat.Root(t), dir)
+	require.NoError(t, err)
+	return path
 }
 
-// buildRelease builds the programs from the release, which it takes from the repository's history.
-func buildRelease(t *testing.T) programs {
+// build builds the command, the pipeline and the applications in the folders more, from the module in source.
+func build(t *testing.T, source string, more ...string) programs {
+	t.Helper()
+	bin := t.TempDir()
+	cmd := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", bin, "./cmd/coppice")
+	for _, dir := range append(more, "pipeline/cmd") {
+		cmd.Args = append(cmd.Args, "./"+filepath.Join(packagePath(t), dir))
+	}
+	cmd.Dir = source
+	succeed(t, cmd)
+	return programs{source, filepath.Join(bin, "coppice"), filepath.Join(bin, "cmd"), filepath.Join(bin, "reports")}
+}
+
+// buildRelease is like build for a commit, which it takes from the repository's history.
+func buildRelease(t *testing.T, commit string, more ...string) programs {
 	t.Helper()
 	source := t.TempDir()
-	archive := filepath.Join(source, "release.tar")
-	succeed(t, exec.Command("git", "-C", repository, "archive", "--output", archive, releaseCommit))
+	archive, here := filepath.Join(source, "release.tar"), filepath.Join(source, packagePath(t))
+	succeed(t, exec.Command("git", "-C", compat.Root(t), "archive", "--output", archive, commit))
 	succeed(t, exec.Command("tar", "-x", "-f", archive, "-C", source))
-	require.NoError(t, os.CopyFS(filepath.Join(source, pipelinePath), os.DirFS("pipeline")))
-	return build(t, source)
+	require.NoError(t, os.RemoveAll(here))
+	require.NoError(t, os.CopyFS(here, os.DirFS(".")))
+	return build(t, source, more...)
 }
 
 // succeed runs a command that must exit with 0, and returns its output.
@@ -69,7 +85,12 @@ func start(t *testing.T, cmd *exec.Cmd) *process {
 	p := &process{Cmd: cmd}
 	cmd.Stdout, cmd.Stderr = &p.out, &p.out
 	require.NoError(t, cmd.Start())
-	t.Cleanup(func() { _ = cmd.Wait() }) // the test's context has ended, which kills it
+	t.Cleanup(func() {
+		_ = cmd.Wait() // the test's context has ended, which kills it
+		if t.Failed() {
+			t.Logf("%s:\n%.4000s", cmd, &p.out)
+		}
+	})
 	return p
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/compat"
 	"github.com/coppicehq/coppice/internal/testcheck"
 	"github.com/coppicehq/coppice/internal/testdb"
 	"github.com/coppicehq/coppice/internal/testspeed"
@@ -21,7 +22,7 @@ import (
 func TestUpgradeFromTheRelease(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	old, current := buildRelease(t), build(t, repository)
+	old, current := buildRelease(t, firstRelease), build(t, compat.Root(t))
 	for name, run := range map[string]func(*testing.T, *testdb.DB, programs, programs){
 		"its workers keep running through up, down and up": rollingUpgrade,
 		"a demo that it started is finished":               resumedDemo,
