@@ -138,6 +138,7 @@ clients-lint: $(CLIENT_TOOLS) ## run ruff on all Python, and mypy, tsc, ESLint a
 clients-test: $(CLIENT_TOOLS) ## test the Python and TypeScript clients against coppice serve; needs npm
 	cd $(TYPESCRIPT) && npm run --silent build
 	COPPICE_CLIENTS_PYTHON=$(PYTHON) go test -count 1 -vet=off -timeout 10m ./internal/clienttest
+	COPPICE_CLIENTS_PYTHON=$(PYTHON) go test -count 1 -vet=off -run TestReleasedClientsAreKept ./internal/compat
 
 build: ## build the coppice command into bin/
 	go build -o bin/ ./cmd/...

@@ -3,6 +3,7 @@ package compat_test
 import (
 	"go/token"
 	"go/types"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,8 +16,52 @@ import (
 // apiBreaks lists the differences that break a program written against released.
 func apiBreaks(released facts, packages []*types.Package) []string {
 	return breaks(released, describeAPI(packages, released), func(was, is string) bool {
-		return was == "pointer "+is || was == "promoted "+is // the new form allows all that the old one did
+		return was == "pointer "+is || was == "promoted "+is || hasGrown(was, is) // the new form allows all that the old one did
 	})
+}
+
+// hasGrown reports whether two descriptions differ only in fields and methods that types without a public name have gained.
+func hasGrown(was, is string) bool {
+	oldHead, oldRest, inOld := strings.Cut(was, "unexported(")
+	head, rest, inNew := strings.Cut(is, "unexported(")
+	if !inOld || !inNew || oldHead != head {
+		return was == is
+	}
+	oldMembers, oldRest := cutMembers(oldRest)
+	members, rest := cutMembers(rest)
+	for _, old := range oldMembers {
+		if !slices.ContainsFunc(members, func(member string) bool { return hasGrown(old, member) }) {
+			return false
+		}
+	}
+	return hasGrown(oldRest, rest)
+}
+
+// cutMembers splits a list at its semicolons, up to the bracket that closes it. A struct stands for its fields.
+func cutMembers(text string) (members []string, rest string) {
+	depth, start := 0, 0
+	for i, r := range text {
+		switch r {
+		case '(', '{':
+			depth++
+		case ')', '}':
+			depth--
+		}
+		if depth < 0 || depth == 0 && r == ';' {
+			member := strings.TrimSpace(text[start:i])
+			if body, ok := strings.CutPrefix(member, "struct{"); ok {
+				fields, _ := cutMembers(body)
+				members = append(members, fields...)
+			} else if member != "" {
+				members = append(members, member)
+			}
+			start = i + 1
+		}
+		if depth < 0 {
+			break
+		}
+	}
+	return members, text[start:]
 }
 
 func TestReleasedAPIIsKept(t *testing.T) {
@@ -65,6 +110,9 @@ type Filter struct {
 }
 func (f Filter) Check() error { return nil }
 func (f *Filter) Reset() {}
+type death struct{ ID int; Why string }
+type deaths struct{ Jobs []death }
+func Deaths() (d deaths, more bool) { return }
 type Args interface{ Kind() string }
 type Tx interface{ Commit() error; sealed() }
 type Job[A Args] struct{ Args A }
@@ -100,7 +148,10 @@ func TestAPIComparerTellsBreaksFromAdditions(t *testing.T) {
 		{"narrower constraint", "~int | ~int64", "~int", "store.Sum: changed"},
 		{"changed type parameter", "Job[A Args]", "Job[A Tx]", "store.Job: changed"},
 		{"alias to distinct type", "Filter = store.Filter", "Filter store.Filter", "dlq.Filter: changed from alias of store.Filter"},
+		{"field of an unexported type", "Why string", "Why int", "store.Deaths: changed"},
+		{"result beside an unexported type", "more bool", "more int", "store.Deaths: changed"},
 
+		{"added field of an unexported type", "ID int;", "ID int; Kind string;", ""},
 		{"added function", "var Err", "func New() {}\nvar Err", ""},
 		{"added field", "limit int", "limit int; Kind string", ""},
 		{"added alias", "type State string", "type State string; type AState = State", ""},
@@ -134,6 +185,9 @@ func TestAPIComparerFollowsAMoveBehindAliases(t *testing.T) {
 const MaxPage = impl.MaxPage
 const Dead = impl.Dead
 var ErrNotFound = impl.ErrNotFound
+type death struct{ ID int; Why string }
+type deaths struct{ Jobs []death }
+func Deaths() (d deaths, more bool) { return }
 type (
 	State = impl.State
 	Counters = impl.Counters

@@ -153,6 +153,7 @@ func TestReleasedCommandsAndFlagsAreKept(t *testing.T) {
 	t.Parallel()
 	eachRelease(t, func(t *testing.T, r release) {
 		t.Helper()
+		r.slowUnlessNewest(t)
 		released := parseFacts(r.read(t, "commands.txt"))
 		report(t, "the command line of "+r.version()+" is broken", breaks(released, probeCommands(t, inProcess, released), nil))
 	})

@@ -220,6 +220,7 @@ func TestReleasedScriptsGetTheSameAnswers(t *testing.T) {
 	t.Parallel()
 	eachRelease(t, func(t *testing.T, r release) {
 		t.Helper()
+		r.slowUnlessNewest(t)
 		replay(t, r, inProcess, false)
 	})
 }

@@ -40,7 +40,8 @@ def describe_class(name, cls):
         print(f"{name}.{field}: attribute\n{name}.{field} type: {annotation}")
     for node in ast.walk(ast.parse(inspect.getsource(cls))):
         target = node.target if isinstance(node, ast.AnnAssign) else node
-        if isinstance(target, ast.Attribute) and isinstance(target.ctx, ast.Store) and re.fullmatch(r"self\.[a-z]\w*", ast.unparse(target)):
+        assigned = isinstance(target, ast.Attribute) and isinstance(target.ctx, ast.Store)
+        if assigned and re.fullmatch(r"self\.[a-z]\w*", ast.unparse(target)):
             print(f"{name}.{target.attr}: attribute" if target is node else f"{name}.{target.attr} type: {ast.unparse(node.annotation)}")
     for member, value in inspect.getmembers(cls):
         if member in ("__enter__", "__exit__"):
