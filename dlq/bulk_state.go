@@ -41,6 +41,8 @@ type Bulk = deadletter.Bulk
 //     retried or deleted since. A cancelled job whose history is not kept counts as completed.
 //   - Held (int64): live jobs on hold.
 //   - Stalled (int64): live finalizers, not on hold, that wait in a stalled tree.
+//   - Awaiting (int64): other live jobs that cannot end before a signal, such as an approval.
+//   - Signals (string): names the first few of these signals and their steps, for people.
 //   - Final (bool): the operation and all these jobs have ended. Otherwise the counts are provisional.
 //   - CountedAt (time.Time): when they were counted.
 type BulkOutcomes = deadletter.BulkOutcomes

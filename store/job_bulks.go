@@ -71,6 +71,7 @@ type JobBulk = deadletter.JobBulk
 //   - Held (int64): those on hold, in any state.
 //   - NotLive ([]NotLiveError): named jobs or trees that are not live.
 //   - Above ([FinalizersAbove]): only for a cancellation of jobs or branches.
+//   - Childless (int64): roots that a filter for trees leaves out, because it names no kind and they have had no children.
 type JobBulkCounts = control.SelectionCounts
 
 // FinalizersAbove describes the finalizers that would lose a child to a cancellation, and are not selected themselves. Fields:

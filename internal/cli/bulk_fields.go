@@ -56,8 +56,9 @@ func describeOutcomes(o *store.BulkOutcomes) string {
 	if o.Final {
 		return text + " (final)"
 	}
-	return fmt.Sprintf("%s, %s still live%s%s (provisional)", text, human.Count(o.Live),
-		textIf(o.Held > 0, ", "+human.Count(o.Held)+" of them held"), textIf(o.Stalled > 0, ", "+human.Count(o.Stalled)+" of them stalled"))
+	return fmt.Sprintf("%s, %s still live%s%s%s (provisional)", text, human.Count(o.Live),
+		textIf(o.Held > 0, ", "+human.Count(o.Held)+" of them held"), textIf(o.Stalled > 0, ", "+human.Count(o.Stalled)+" of them stalled"),
+		textIf(o.Awaiting > 0, ", "+human.Count(o.Awaiting)+" of them awaiting "+human.Sanitize(o.Signals)))
 }
 
 // bulkFields describes a bulk operation.

@@ -114,6 +114,9 @@ func (a *App) runJobBulk(cmd *cobra.Command, action jobAction, r *actionRequest,
 	for _, e := range counts.NotLive[:min(len(counts.NotLive), maxNotLiveWarnings)] {
 		warn(cmd, "%s", strings.TrimPrefix(e.Error(), "coppice: "))
 	}
+	if counts.Childless > 0 {
+		warn(cmd, "left out: %s without children, which may still fan out; --kind selects such jobs too", human.Plural(counts.Childless, "job"))
+	}
 	switch {
 	case counts.Matched == 0:
 		err := a.writeResult(result, "no live %ss match; no changes made", entryNoun(spec.Scope))

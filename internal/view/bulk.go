@@ -66,6 +66,8 @@ type JobBulk struct {
 	NotLive []tree.ID      `json:"not_live"` // named jobs or trees that have ended or do not exist
 	Bulk    *Bulk          `json:"bulk"`     // null: a dry run, or nothing matched
 
+	Childless int64 `json:"childless,omitempty"` // matching roots that are left out because they have no children yet; a kind selects them
+
 	Above store.FinalizersAbove `json:"finalizers,omitzero"` // for a cancellation of jobs or branches: those that lose a child
 }
 
@@ -74,6 +76,7 @@ func NewJobBulk(spec store.JobBulkSpec, n store.JobBulkCounts, dryRun bool) JobB
 	out := JobBulk{
 		Action: spec.Kind, Scope: spec.Scope, DryRun: dryRun, Matched: n.Matched, Parents: n.Parents, NotLive: []tree.ID{},
 		Reached: Reach{int(n.Jobs), int(n.Ready), int(n.Scheduled), int(n.Running), int(n.Waiting), int(n.Held)}, Above: n.Above,
+		Childless: n.Childless,
 	}
 	for _, e := range n.NotLive {
 		out.NotLive = append(out.NotLive, e.ID)

@@ -94,7 +94,8 @@ func (r *Retry) SetResult(got *dlq.Retried) {
 // summarize sets the fields that follow from the counts.
 func (r *Retry) summarize() {
 	by := r.Refused
-	r.Orphans = by[dlq.RefusedOrphan] + by[dlq.RefusedCancelled] + by[dlq.RefusedGone] + by[dlq.RefusedResultsGone] + by[dlq.RefusedHalfDone]
+	r.Orphans = by[dlq.RefusedOrphan] + by[dlq.RefusedCancelled] + by[dlq.RefusedGone] + by[dlq.RefusedResultsGone] + by[dlq.RefusedHalfDone] +
+		by[dlq.RefusedResultUsed]
 	r.Warnings = r.warnings()
 }
 

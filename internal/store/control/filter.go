@@ -90,9 +90,9 @@ func JobConditions(f JobFilter) sq.And {
 	return where
 }
 
-// treeConditions returns the conditions for r to be the root of a tree that matches the filter.
+// treeConditions returns the conditions for r to be the root of a tree that matches the filter, even a tree of one job.
 func treeConditions(f JobFilter) sq.And {
-	where := sq.And{sq.Expr(`r.parent_id IS NULL AND r.round > 0`)}
+	where := sq.And{sq.Expr(`r.parent_id IS NULL`)}
 	if f.Stalled {
 		where = append(where, sq.Expr(`r.id IN (SELECT root_id FROM {s}.jobs WHERE `+jobsql.Stalled+`)`))
 	}

@@ -21,7 +21,8 @@ type Selection struct {
 	// NotLive lists the named jobs, or trees, that are left out.
 	NotLive []NotLiveError
 
-	scope Scope
+	scope     Scope
+	childless sq.Sqlizer // matches the roots that are left out only because they have had no children; nil: none
 }
 
 // namedSQL looks up named jobs in any state, and whether their trees have live jobs. It uses jobs_pkey, dead_jobs_pkey,
@@ -52,6 +53,10 @@ func Select(ctx context.Context, db *pgdb.DB, tx pgx.Tx, scope Scope, f JobFilte
 			Suffix(`FROM unnest(?::bigint[]) AS u(id) LEFT JOIN {s}.jobs r ON r.id = u.id`, live)
 	case scope == ScopeTree:
 		query = query.Where(treeConditions(f))
+		// A root that has yet to fan out looks like any single job. Only a kind or an id shows that it is meant.
+		if f.Kinds == nil && f.RootID == 0 {
+			query, s.childless = query.Where(`r.round > 0`), append(treeConditions(f), sq.Expr(`r.round = 0`))
+		}
 	default:
 		query = query.Where(JobConditions(f))
 	}
@@ -111,6 +116,8 @@ type SelectionCounts struct {
 	Held                                     int64           // jobs on hold, in any state
 	NotLive                                  []NotLiveError  // named jobs or trees that are not live
 	Above                                    FinalizersAbove // only for a cancellation of jobs or branches
+	// Childless counts the roots that a filter for trees leaves out, because it names no kind and they have had no children.
+	Childless int64
 }
 
 // Count counts the selection. For branches and trees it reads each of their live jobs.
@@ -128,5 +135,12 @@ func (s Selection) Count(ctx context.Context, db *pgdb.DB, tx pgx.Tx) (Selection
 			count(*) FILTER (WHERE state = 'ready'), count(*) FILTER (WHERE state = 'scheduled'), count(*) FILTER (WHERE state = 'running'),
 			count(*) FILTER (WHERE state = 'waiting'), count(*) FILTER (WHERE held)
 		FROM (`+jobs+`) j`, nil, &n.Matched, &n.Parents, &n.Jobs, &n.Ready, &n.Scheduled, &n.Running, &n.Waiting, &n.Held)
+	if err != nil || s.childless == nil {
+		return n, err
+	}
+	text, args, err := sq.Select(`count(*)`).From(`{s}.jobs r`).Where(s.childless).PlaceholderFormat(sq.Dollar).ToSql()
+	if err == nil {
+		err = tx.QueryRow(ctx, db.SQL(text), args...).Scan(&n.Childless)
+	}
 	return n, err
 }

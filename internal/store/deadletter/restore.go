@@ -343,6 +343,9 @@ func restoreJoined(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 	if err := moveToJobs(ctx, db, tx, rs, e, o, by, out); err != nil {
 		return nil, err
 	}
+	if err := limitReopened(ctx, db, tx, rs); err != nil {
+		return nil, err
+	}
 	if o.edit != nil && len(e.roots) > 0 { // unless the entry was skipped
 		entries, _ := e.entriesOf(roots)
 		if err := applyEdit(ctx, db, tx, liveTable, tree.ID(entries[0]), *o.edit, by); err != nil {

@@ -29,6 +29,7 @@ var missesChild = `m.cancelled > 0 AND ` + jobsql.RequiresChildren("p.meta")
 
 // updateParentsWhere is updateParentsSQL for the rows in removed that meet a condition. A parent that fails takes over the cause of
 // a child that failed in the same way, so that every level names the job where the failure began.
+// An open parent may be failed by a trigger afterward, if the dead child is its producer.
 func updateParentsWhere(condition string) string {
 	return `
 changes AS (
@@ -57,7 +58,7 @@ changes AS (
 	WHERE p.id = ANY (ARRAY[m.parent_id])
 	RETURNING CASE WHEN p.state IN ('ready', 'scheduled') THEN p.queue END AS queue,
 		CASE WHEN p.closing IS NOT NULL AND (p.pending = 0 OR m.dead > 0) OR p.closing IS NULL AND p.closing_why IS NOT NULL
-			THEN p.root_id END AS closing,
+			OR m.dead > 0 AND p.on_dead = 'fail' AND NOT p.sealed THEN p.root_id END AS closing,
 		p.priority, p.run_at, CASE WHEN p.state = 'ready' THEN p.id END AS ready
 ), dead_parents AS (
 	UPDATE {s}.dead_jobs p
@@ -105,9 +106,9 @@ var removeByIDSQL = `b AS (
 )`
 
 // historySQL writes the history of the rows in removed.
-const historySQL = `archived AS (
+var historySQL = `archived AS (
 	INSERT INTO {s}.history (` + jobsql.JobColumns + `, worker_id, state, dedup_key, error, result, skipped)
-	SELECT ` + jobsql.JobColumns + `, worker_id, final_state, dedup_key, note, new_result,
+	SELECT ` + jobsql.EndedColumns + `, worker_id, final_state, dedup_key, note, new_result,
 		final_state = 'completed' AND note IS NOT NULL
 	FROM removed WHERE keep
 )`

@@ -79,7 +79,7 @@ const (
 // parents that remain are updated as in a settle, and live_parents.queue names the queues to wake.
 var TerminateSQL = `archived AS (
 	INSERT INTO {s}.history (` + jobsql.JobColumns + `, worker_id, state, dedup_key, error, actor)
-	SELECT ` + jobsql.JobColumns + `, worker_id, final_state, dedup_key, term_reason, term_actor
+	SELECT ` + jobsql.EndedColumns + `, worker_id, final_state, dedup_key, term_reason, term_actor
 	FROM removed g
 	WHERE final_state = 'cancelled' AND CASE WHEN keep_ms IS NULL
 		THEN NOT EXISTS (SELECT FROM {s}.queues q WHERE q.name = g.queue AND q.history_retention <= interval '0') ELSE keep_ms > 0 END
