@@ -3,6 +3,7 @@ package migrations_test
 import (
 	"bytes"
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -89,7 +90,7 @@ func TestTablesWithALostVersionTableAreNotRecreated(t *testing.T) {
 	}
 	var sql strings.Builder
 	require.NoError(t, migrations.Print(&sql, migrations.DefaultSchema))
-	for statement := range strings.SplitSeq(sql.String(), ";\n") {
+	for _, statement := range regexp.MustCompile(`;( +--.*)?\n`).Split(sql.String(), -1) {
 		if strings.Contains(statement, "goose_db_version") {
 			exec(t, pool, statement[max(0, strings.LastIndex(statement, "CREATE TABLE")):])
 		}

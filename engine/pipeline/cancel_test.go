@@ -32,7 +32,7 @@ func TestStreamThatCancelsItselfCancelsTheRun(t *testing.T) {
 	k.work(registered(p))
 	id := k.insert(p.Node(Report{}, tree.MaxRunning(1)))
 	_, err := p.Wait(k.ctx, k.Client, id)
-	require.ErrorContains(t, err, `stage "sum" was cancelled`)
+	require.ErrorContains(t, err, "(report.sum), which was cancelled")
 	require.Empty(t, k.takeCalls())
 	var why string
 	require.NoError(t, k.db.Pool.QueryRow(k.ctx, `SELECT closing_why FROM coppice.history WHERE kind = 'report.sum'`).Scan(&why))

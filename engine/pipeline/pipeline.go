@@ -90,7 +90,7 @@ func Await[Payload any, A tree.Args, In any](
 // Node describes a run of the pipeline, which can be inserted, scheduled or made the child of another job. The options
 // apply to the pipeline's own job. It expects the signals of its [Await] stages, so they may be sent early.
 func (p *Pipeline[A, Out]) Node(args A, options ...tree.Option) *tree.Node {
-	node := tree.New(args, options...)
+	node := tree.New(args, options...).With(tree.OnMissing(tree.MissingCancel))
 	for _, s := range p.stages {
 		if s.form == await {
 			node = node.With(tree.Expect(s.name))

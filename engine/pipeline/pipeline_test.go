@@ -77,7 +77,7 @@ func TestRetryContinuesAtTheFailedStage(t *testing.T) {
 			k.setBroken(broken)
 			id := k.insert(p.Node(Report{"a\nb"}, tree.OnDead(policy)))
 			letter, _ := k.dead(id, "report."+kind)
-			if policy != tree.Wait && kind != "count" { // the root dies too, rather than go on without the stage
+			if policy == tree.Fail || policy == tree.Proceed && kind != "count" { // the root dies too, rather than go on without the stage
 				k.dead(id, "report")
 			}
 			k.setBroken()
@@ -90,13 +90,17 @@ func TestRetryContinuesAtTheFailedStage(t *testing.T) {
 	}
 
 	k.setBroken("sum")
-	id := k.insert(p.Node(Report{"a"}))
-	letter, _ := k.dead(id, "report.sum")
-	_, err := dlq.New(k.Store()).Delete(k.ctx, dlq.By{Actor: "test"}, letter)
-	require.NoError(t, err)
-	_, err = p.Wait(k.ctx, k.Client, id)
-	require.ErrorAs(t, err, new(*engine.CancelledError))
-	require.ErrorContains(t, err, `stage "sum" was deleted`)
+	for want, run := range map[string]*tree.Node{
+		"(report.sum), which died": p.Node(Report{"a"}), `stage "sum" was deleted`: tree.New(Report{"a"}),
+	} {
+		id := k.insert(run)
+		letter, _ := k.dead(id, "report.sum")
+		_, err := dlq.New(k.Store()).Delete(k.ctx, dlq.By{Actor: "test"}, letter)
+		require.NoError(t, err)
+		_, err = p.Wait(k.ctx, k.Client, id)
+		require.ErrorAs(t, err, new(*engine.CancelledError))
+		require.ErrorContains(t, err, want)
+	}
 	require.Zero(t, k.takeCalls()["publish"])
 }
 

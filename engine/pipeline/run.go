@@ -25,6 +25,9 @@ type run struct {
 	job    *engine.JobInfo // the pipeline's
 }
 
+// metaProducer marks the job of a Stream, so that the database does not treat it as one of the items beside it.
+const metaProducer = "coppice.producer"
+
 // checkpoint is the checkpoint of a pipeline's job.
 type checkpoint struct {
 	Stages []string `json:"stages"`
@@ -68,7 +71,7 @@ func advance[A tree.Args](ctx context.Context, known versions, job *engine.Job[A
 	switch last := v.stages[v.rounds[done-1]].name; {
 	case kids.Dead > 0: // the policy of the pipeline's job let it run
 		return nil, engine.Fatal(fmt.Errorf("stage %q is a dead letter, so the next has no input", last))
-	case kids.Cancelled > 0:
+	case kids.Cancelled > 0: // only a run without tree.MissingCancel gets here, such as one inserted as JSON
 		return nil, engine.Cancel(fmt.Errorf("stage %q was cancelled", last))
 	case kids.Removed > 0:
 		return nil, engine.Cancel(fmt.Errorf("stage %q was deleted or detached", last))
@@ -128,7 +131,7 @@ func (r run) start(ctx context.Context, done int, input json.RawMessage) error {
 	}
 	parent := r.node(i, stageArgs{}, tree.OnDead(policy), deadPolicy(r.stages[i-1].options)).With(key).Add()
 	if r.streamed(i) {
-		return engine.FanOut(parent.With(tree.Open(0)).Add(r.node(i-2, stageArgs{Input: input, Items: &r.defaults})))
+		return engine.FanOut(parent.With(tree.Open(0)).Add(r.node(i-2, stageArgs{Input: input, Items: &r.defaults}, tree.Meta(metaProducer, "true"))))
 	}
 	items, err := r.stages[i-1].split(input)
 	if err != nil {

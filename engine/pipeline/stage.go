@@ -121,11 +121,28 @@ func gather[A tree.Args, In, Out any](f func(context.Context, *engine.Job[A], *R
 		}
 		items := *c.kids
 		if c.version.streamed(c.index) { // the job that listed the items is their sibling
+			if err := checkListed(ctx, c); err != nil {
+				return nil, err
+			}
 			items.Completed = max(items.Completed-1, 0)
 		}
 		out, err := f(ctx, job, &Results[In]{&items})
 		return out, err
 	}
+}
+
+// checkListed fails a merge that was sealed although its Stream is dead. That job is its first child.
+func checkListed(ctx context.Context, c call) error {
+	if c.kids.Dead == 0 {
+		return nil
+	}
+	for first, err := range c.kids.DeadJobs(ctx) {
+		if err == nil && first.Kind == c.version.kindOf(c.index-2) {
+			return engine.Fatal(fmt.Errorf("job %d, which lists the items, is a dead letter, so they may be incomplete; retry it", first.ID))
+		}
+		return err
+	}
+	return nil
 }
 
 // errStreamEnded is returned by emit after the stream has failed. The attempt records the stream's own error.

@@ -56,7 +56,7 @@ func TestReopenedFinalizersObeyALimitSetAfterTheyCompleted(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, 2, k.MustRestore(store.RestoreOptions{Reopen: true}, ids[2], ids[4]).Reopened)
 	requireOneAtATime(t, k, w, tree.DefaultQueue, 2)
-	require.Empty(t, k.MustClaim(w, tree.DefaultQueue, 1)) // serves the last unpark request
+	k.Exec(`UPDATE coppice.workers SET queues = '{default,parents}'`) // only now, so that both are ready together
 	requireOneAtATime(t, k, w, "parents", 2)
 }
 
