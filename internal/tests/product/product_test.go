@@ -1,0 +1,79 @@
+package product
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strconv"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/testdb"
+)
+
+const (
+	// scenariosEnv names the variable with the number of scenarios, which have consecutive seeds.
+	scenariosEnv     = "COPPICE_SCENARIOS"
+	defaultScenarios = 16
+	// maxExtraScenarios bounds the search for events that have not yet occurred.
+	maxExtraScenarios = 2_000
+	// scenariosPerSystem share their schemas, because a new one costs more than a scenario.
+	scenariosPerSystem = 100
+	maxFailures        = 50
+)
+
+func TestMain(m *testing.M) { testdb.Main(m) }
+
+func TestFeaturesWorkTogether(t *testing.T) {
+	first, count := fromEnv(t, testdb.SeedEnv, uint64(rand.Uint32())), fromEnv(t, scenariosEnv, defaultScenarios)
+	db, events := testdb.New(t), coverage{}
+	seed, failures := first, 0
+	// Running on until every event has occurred keeps the check of coverage independent of the first seed.
+	more := func() bool {
+		searching := count >= defaultScenarios && failures == 0 && len(events.missing()) > 0
+		return failures < maxFailures && (seed < first+count || searching && seed < first+count+maxExtraScenarios)
+	}
+	for more() {
+		from := seed
+		passed := t.Run(fmt.Sprint("from seed ", from), func(t *testing.T) {
+			systems := map[bool]*system{}
+			for more() && seed < from+scenariosPerSystem {
+				encrypted := seed%2 == 0
+				if systems[encrypted] == nil {
+					systems[encrypted] = newSystem(t, db.URL, encrypted)
+				}
+				seed++ // first, because a failure does not return
+				newScenario(t, systems[encrypted], seed-1, events).run()
+			}
+		})
+		require.NotEqual(t, from, seed, "no scenario ran")
+		if !passed {
+			failures++
+		}
+	}
+	t.Logf("seeds %d to %d: %v", first, seed-1, events)
+	if count >= defaultScenarios && failures == 0 {
+		require.Empty(t, events.missing(), "these never occurred")
+	}
+	db.AssertNoDeadlocks(t)
+}
+
+func fromEnv(t *testing.T, name string, fallback uint64) uint64 {
+	t.Helper()
+	n, err := strconv.ParseUint(cmp.Or(os.Getenv(name), fmt.Sprint(fallback)), 10, 63)
+	require.NoError(t, err, name)
+	return n
+}
+
+// coverage counts how often each action took effect, and each of the features' events occurred.
+type coverage map[string]int
+
+func (c coverage) expect(event string) { c[event] += 0 }
+
+func (c coverage) missing() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(c)), func(event string) bool { return c[event] > 0 })
+}

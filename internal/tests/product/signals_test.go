@@ -1,0 +1,100 @@
+package product
+
+import (
+	"cmp"
+	"errors"
+
+	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+func (j *job) awaitsSignal() bool { return j.kind == tree.SignalKind && j.live() }
+
+func (j *job) signalName() string { return cmp.Or(j.plan.name, approvalStage) }
+
+// Signals approves and rejects signal steps, including those of pipelines. Unless its parent tolerates failure, only an
+// approval lets the parent start.
+func (s features) Signals() feature {
+	share := oneOf(s.scenario, 0, 0.3)
+	early := map[*job]engine.Delivery{} // by the job that keeps it
+	send := func(to *job, name string, reject bool) (engine.Delivery, store.SignalStatus) {
+		d := engine.Delivery{Name: name, Reject: reject, Actor: "operator"}
+		if !reject {
+			d.Payload = s.newValue()
+		}
+		receipt, err := s.client.SendSignal(s.ctx(), to.id, d)
+		s.logf("signal %s to %v with %v: %s", name, to, cmp.Or(d.Payload, "a rejection"), cmp.Or[any](err, receipt.Status))
+		if !errors.Is(err, store.ErrSignalRefused) {
+			s.check(nil, err)
+		}
+		return d, receipt.Status
+	}
+	approve := func(j *job) bool {
+		d, status := send(j, j.signalName(), false)
+		if status == store.SignalDelivered {
+			j.value = d.Payload.(string)
+		}
+		return status == store.SignalDelivered
+	}
+	expects := func(j *job) bool {
+		return j.live() && j.plan.fields["expect"] != nil && len(j.children) == 0 && !j.restored && early[j].Name == ""
+	}
+	return feature{
+		always: true,
+		events: []string{"approved parent", "explained: signal"},
+		shape: func(p *plan) {
+			if p.parent == nil || !s.chance(share) {
+				return
+			}
+			p.kind, p.fields["wait_for"] = tree.SignalKind, object{"name": p.name, "timeout": timeout.String()}
+			p.build = func(options ...tree.Option) *tree.Node { return tree.WaitFor(p.name, timeout, options...) }
+			if p.parent.fansOut && p.parent.fields["expect"] == nil {
+				p.parent.set("expect", []string{p.name}, tree.Expect(p.name))
+			}
+		},
+		actions: []action{
+			{"approve", 6, s.onAny((*job).awaitsSignal, approve)},
+			{"reject", 3, s.onAny((*job).awaitsSignal, func(j *job) bool {
+				_, status := send(j, j.signalName(), true)
+				return status == store.SignalDelivered
+			})},
+			{"approve early", 6, s.onAny(expects, func(j *job) bool {
+				d, status := send(j, j.plan.fields["expect"].([]string)[0], false)
+				if status == store.SignalKept {
+					early[j] = d
+				}
+				return status == store.SignalKept
+			})},
+		},
+		afterAction: func() {
+			for _, j := range s.where(func(j *job) bool { return j.kind == tree.SignalKind && j.completed() && j.value == "" }) {
+				if d := early[j.parent]; d.Name == j.signalName() {
+					j.value = d.Payload.(string)
+				} else {
+					s.violatef("%v completes without a signal", j)
+				}
+			}
+		},
+		onStart: s.checkApprovals,
+		reasons: map[store.Because]func(*job, store.Obstacle) bool{
+			store.BecauseSignal: func(j *job, o store.Obstacle) bool { return j.awaitsSignal() && o.Key == j.signalName() },
+		},
+		unblock: func() { s.onAll((*job).awaitsSignal, approve) },
+	}
+}
+
+func (s *scenario) checkApprovals(a *attempt) {
+	if !a.finalizes || a.job.plan.policy.tolerates(1) {
+		return
+	}
+	for _, p := range a.job.plan.children {
+		if p.kind != tree.SignalKind {
+			continue
+		}
+		if step := a.job.child(p); step == nil || !step.completed() {
+			s.violatef("%v starts without the signal %s", a.job, p.name)
+		}
+		s.count("approved parent")
+	}
+}
