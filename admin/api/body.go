@@ -39,7 +39,7 @@ const (
 	progressInterval = time.Second
 	// drainTime is how long the rest of a refused body is discarded. Many clients see no response unless they could send it all.
 	drainTime = time.Second
-	// collectAbove is the reservation from which a request's garbage is collected before the next may add its own.
+	// collectAbove is the reservation from which a request's garbage is collected at once.
 	collectAbove = 256 << 20
 )
 
@@ -243,11 +243,16 @@ func (b *body) release() {
 
 func (b *body) keep(n int64) {
 	b.data = nil
+	b.collect()
+	b.received.keep(0)
+	b.decoded.keep(n)
+}
+
+// collect frees the garbage of a large request, which the collector would notice only after the next large allocation.
+func (b *body) collect() {
 	if b.decoded.bytes > collectAbove {
 		debug.FreeOSMemory()
 	}
-	b.received.keep(0)
-	b.decoded.keep(n)
 }
 
 // validatedDepth is how many levels of a body huma validates. Only args and the jobs of a schedule go deeper, and their

@@ -182,6 +182,7 @@ func insertOnce[Out any](ctx context.Context, c *call, in *insertion, answer fun
 		if err != nil {
 			return nil, err
 		}
+		c.body.collect()
 		var encoded bytes.Buffer
 		err := marshalAnswer(&encoded, out)
 		return encoded.Bytes(), err

@@ -28,11 +28,11 @@ type serverProcess struct {
 	pid        int
 }
 
-func startServerProcess(t *testing.T, f *fixture) *serverProcess {
+func startServerProcess(t *testing.T, f *fixture, env ...string) *serverProcess {
 	t.Helper()
 	s := &serverProcess{t: t, token: strings.Repeat("a", 32)}
 	cmd := exec.CommandContext(t.Context(), "/proc/self/exe", "serve", "--listen", "0", "--timeout", "30m")
-	cmd.Args[0], cmd.Env = workerProcessName, []string{databaseEnv + "=" + f.URL, adminTokenEnv + "=" + s.token}
+	cmd.Args[0], cmd.Env = workerProcessName, append(env, databaseEnv+"="+f.URL, adminTokenEnv+"="+s.token)
 	log, err := cmd.StderrPipe()
 	require.NoError(t, err)
 	require.NoError(t, cmd.Start())
@@ -133,7 +133,8 @@ func TestServeMemoryWithEightRequestsAtTheLimits(t *testing.T) {
 func TestServeMemoryWithTheLargestBatch(t *testing.T) {
 	testspeed.Slow(t)
 	f := newFixture(t)
-	startServerProcess(t, f).postTogether(largeRequest{"batch", "/jobs/batch", jsonList(smallestJob, 999_999), 200, `"inserted":999999`})
+	s := startServerProcess(t, f, "COPPICE_ENCRYPTION_KEYS="+strings.TrimSpace(f.run("encryption", "keygen", "k").ok()))
+	s.postTogether(largeRequest{"batch", "/jobs/batch", jsonList(smallestJob, 999_999), 200, `"inserted":999999`})
 	var jobs int
 	require.NoError(t, f.Pool.QueryRow(t.Context(), `SELECT count(*) FROM coppice.jobs`).Scan(&jobs))
 	require.Equal(t, 999_999, jobs)
