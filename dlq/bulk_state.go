@@ -38,7 +38,7 @@ type Bulk = deadletter.Bulk
 // Fields:
 //
 //   - Completed, Died, Cancelled, Live (int64): these add up to the jobs restored so far. Died includes those that have been
-//     retried or deleted since. A cancelled job whose history is not kept counts as completed.
+//     retried or deleted since.
 //   - Held (int64): live jobs on hold.
 //   - Stalled (int64): live finalizers, not on hold, that wait in a stalled tree.
 //   - Awaiting (int64): other live jobs that cannot end before a signal, such as an approval.

@@ -71,6 +71,8 @@ type Retried = deadletter.Restored
 //   - Groups (int): the groups whose live jobs would wait for jobs postponed by the options Delay or Spread.
 //   - HeldTrees ([]HeldTree): the 100 trees with the most restored jobs that would stay held.
 //   - TreesHeld (int): the total number of such trees.
+//   - WaitingRuns ([]tree.ID): the first 100 scheduled runs that would wait for another run of their schedule to end.
+//   - RunsWaiting (int): the total number of such runs.
 //   - OrphanGroups ([]OrphanGroup): the 100 parents with the most entries that would be refused as orphans.
 //   - OrphanParents (int): the total number of such parents.
 //   - Finalizers ([]RepeatedFinalizer): up to 10 of those counted in Stopped and Reopened, which would run a second time.

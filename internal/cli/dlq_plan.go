@@ -69,6 +69,10 @@ func (a *App) warningExamples(r view.Retry, w view.Warning) (examples []string, 
 			add("parent %d %s: %s", g.ParentID, describeEndedParent(g.Because), human.Plural(g.Entries, "orphan"))
 		}
 		return examples, r.OrphanParents
+	case view.WarnOverlap:
+		for _, root := range r.WaitingRuns {
+			add("tree %d", root)
+		}
 	case view.WarnKeysHeld:
 		examples = keyExamples(r.HeldKeys, "is held by live job %d")
 	case view.WarnKeysCompleted:

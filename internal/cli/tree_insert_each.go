@@ -116,7 +116,9 @@ func (a *App) insertEach(cmd *cobra.Command, f *eachFlags, insert *insertFlags) 
 	if insert.dryRun {
 		return a.previewTable(table)
 	}
-	request := importer.Request{Table: table, Path: rows.path, Parent: parent, Child: child, Open: f.open, New: f.newTree}
+	request := importer.Request{
+		Table: table, Path: rows.path, Parent: parent, Child: child, Open: f.open, New: f.newTree, Wait: insert.wait.enabled,
+	}
 	return a.importRows(ctx, request, &insert.wait)
 }
 

@@ -33,6 +33,9 @@ type Retry struct {
 	TreesHeld int            `json:"trees_held"`
 	HeldTrees []dlq.HeldTree `json:"held_trees"` // the largest few
 
+	RunsWaiting int       `json:"runs_waiting"` // scheduled runs that wait for another run of their schedule
+	WaitingRuns []tree.ID `json:"waiting_runs"` // the first few
+
 	Orphans       int               `json:"orphans"` // entries refused because an ancestor has ended
 	OrphanParents int               `json:"orphan_parents"`
 	OrphanGroups  []dlq.OrphanGroup `json:"orphan_groups"` // the largest few
@@ -74,6 +77,7 @@ func NewRetry(plan *dlq.Plan, matched *int64, dryRun bool) Retry {
 		OrphanParents: plan.OrphanParents, OrphanGroups: orEmpty(plan.OrphanGroups), Superseded: orEmpty(plan.Superseded),
 		KeysCompleted: plan.KeysCompleted, CompletedKeys: orEmpty(plan.CompletedKeys), KeysUnknown: plan.KeysUnknown,
 		KeysHeld: plan.KeysHeld, HeldKeys: orEmpty(plan.HeldKeys), KeysShared: plan.KeysShared, Sample: orEmpty(plan.Sample),
+		RunsWaiting: plan.RunsWaiting, WaitingRuns: orEmpty(plan.WaitingRuns),
 		Groups: plan.Groups, InFlight: plan.InFlight, HalfDone: orEmpty(plan.HalfDone),
 	}
 	r.SetResult(&plan.Restored)

@@ -19,6 +19,7 @@ const (
 	WarnFinalizers    = "finalizers" // examples: finalizers
 	WarnInFlight      = "in_flight"  // examples: half_done
 	WarnGroups        = "groups"
+	WarnOverlap       = "overlap" // examples: waiting_runs
 	WarnCanary        = "canary"  // examples: canary
 	WarnRefused       = "refused" // one for each reason other than being an orphan; examples: refusals
 )
@@ -89,6 +90,8 @@ func (r *Retry) warnings() []Warning {
 		"finalizers have already started or completed and will run again")
 	add(WarnInFlight, r.InFlight, "job would repeat an interrupted step that must not run twice",
 		"jobs would repeat an interrupted step that must not run twice")
+	add(WarnOverlap, r.RunsWaiting, "scheduled run waits for its turn, because its schedule allows no overlap",
+		"scheduled runs wait for their turn, because their schedules allow no overlap")
 	add(WarnGroups, r.Groups, "group has live jobs that will wait for the delayed jobs",
 		"groups have live jobs that will wait for the delayed jobs")
 	for _, reason := range []struct {

@@ -99,7 +99,7 @@ func extendCanary(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, b *bulkRow, resu
 // failed earlier ($5) stays failed. Otherwise it passes when:
 //   - none of its restored jobs is live or dead;
 //   - nothing but this operation has restored, deleted or cancelled any of its jobs since the start; and
-//   - no restored job has cancelled itself, as far as the history shows. The history is read once per tree, and not for
+//   - no restored job has cancelled itself, as the history or the audit log shows. The history is read once per tree, and not for
 //     trees that passed earlier ($4).
 //
 // A purge counts only if it could have removed a job that died since the start. With Only ($6), a waiting finalizer
@@ -123,7 +123,7 @@ const canarySQL = `WITH died_again AS MATERIALIZED (SELECT DISTINCT root_id FROM
 			OR u.root IN (SELECT root_id FROM watched WHERE runnable) AS is_live) j
 	CROSS JOIN LATERAL (SELECT u.root = ANY (coalesce($5::bigint[], '{}')) OR u.root IN (SELECT root_id FROM died_again)
 		OR u.root IN (SELECT root_id FROM watched WHERE failed) OR EXISTS (
-			SELECT FROM {s}.audit a WHERE a.root_id = u.root AND a.at >= $3::timestamptz AND (a.action IN ('delete', 'cancel', 'deadline')
+			SELECT FROM {s}.audit a WHERE a.root_id = u.root AND a.at >= $3::timestamptz AND (a.action IN ('delete', 'cancel', 'discard', 'deadline')
 				OR a.action = 'purge' AND (SELECT ` + deadRetention + ` FROM {s}.queues q WHERE q.name = a.queue) < a.at - $3::timestamptz
 				OR a.action = 'restore' AND (a.detail ->> 'bulk') IS DISTINCT FROM $1::bigint::text))
 		OR NOT is_live AND u.root <> ALL (coalesce($4::bigint[], '{}')) AND (

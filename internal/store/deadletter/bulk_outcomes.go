@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/overlap"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 )
 
@@ -13,8 +14,8 @@ import (
 // their number at CountedAt.
 type BulkOutcomes struct {
 	Completed int64  `json:"completed"`
-	Died      int64  `json:"died"`      // died again, even if they have been retried or deleted since
-	Cancelled int64  `json:"cancelled"` // a cancelled job whose history is not kept counts as completed
+	Died      int64  `json:"died"` // died again, even if they have been retried or deleted since
+	Cancelled int64  `json:"cancelled"`
 	Live      int64  `json:"live"`
 	Held      int64  `json:"held"`     // live jobs on hold
 	Stalled   int64  `json:"stalled"`  // live finalizers, not on hold, that wait in a stalled tree
@@ -40,6 +41,7 @@ const (
 	// bulk_deaths_bulk and jobs_stalled. It scans jobs and, if more jobs have finished, the history since the start: indexes on
 	// their bulk_id would slow claims and settles. Completed jobs are the remainder, since their history may not be kept.
 	// A dead letter that was skipped as superseded (audit_tree) is cancelled in the history, but already counts as died.
+	// Cancelled jobs without history are in the audit log.
 	countOutcomesSQL = `WITH tracked AS MATERIALIZED (
 			SELECT o.*, b.started_at, b.finished_at, b.jobs + coalesce((b.sums ->> 'reopened')::bigint, 0) AS restored
 			FROM {s}.bulk_outcomes o JOIN {s}.bulks b ON b.id = o.bulk_id WHERE o.bulk_id = $1::bigint AND NOT o.final
@@ -47,7 +49,8 @@ const (
 			SELECT t.*, j.*, (SELECT count(*) FROM {s}.dead_jobs d WHERE d.bulk_id = $1::bigint AND d.created_at < t.created_before)
 				+ (SELECT coalesce(sum(jobs), 0)::bigint FROM {s}.bulk_deaths WHERE bulk_id = $1::bigint) AS now_died
 			FROM tracked t CROSS JOIN LATERAL (
-				SELECT count(*) AS now_live, count(*) FILTER (WHERE j.held) AS now_held, count(*) FILTER (WHERE NOT j.held
+				SELECT count(*) AS now_live, count(*) FILTER (WHERE j.held AND j.root_id NOT IN (` + overlap.AdvancingSQL + `))
+					AS now_held, count(*) FILTER (WHERE NOT j.held
 					AND j.state = 'waiting' AND j.root_id IN (SELECT root_id FROM {s}.jobs WHERE ` + jobsql.Stalled + `)) AS now_stalled,
 					count(*) FILTER (WHERE NOT j.held AND j.id IN (SELECT id FROM awaiting)
 						AND j.root_id NOT IN (SELECT root_id FROM {s}.jobs WHERE ` + jobsql.Stalled + `)) AS now_awaiting
@@ -57,7 +60,9 @@ const (
 			CASE WHEN restored - now_live - now_died = completed + cancelled THEN cancelled ELSE greatest(cancelled, (
 				SELECT count(*) FROM {s}.history h WHERE h.finished_at >= c.started_at AND h.bulk_id = $1::bigint AND h.state = 'cancelled'
 					AND h.created_at < c.created_before AND NOT EXISTS (SELECT FROM {s}.audit a
-						WHERE a.root_id = h.root_id AND a.action = 'skip_superseded' AND a.at = h.finished_at))) END,
+						WHERE a.root_id = h.root_id AND a.action = 'skip_superseded' AND a.at = h.finished_at)) + (
+				SELECT count(*) FROM {s}.audit a WHERE a.at >= c.started_at AND CASE WHEN a.action = 'discard' THEN
+					(a.detail ->> 'bulk')::bigint = $1::bigint AND (a.detail ->> 'created_at')::timestamptz < c.created_before END)) END,
 			now_live, now_held, now_stalled, finished_at IS NOT NULL AND now_live = 0, statement_timestamp(), now_awaiting, steps.*
 		FROM counted c, (SELECT ` + awaitedColumns + ` FROM (SELECT DISTINCT step, name FROM awaiting) a) steps`
 

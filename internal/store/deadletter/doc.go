@@ -15,6 +15,7 @@
 //   - restore_decide.go, restore_interrupted.go and restore_used.go accept or refuse each entry.
 //   - restore_superseded.go cancels superseded dead letters, and restore_release.go lifts holds.
 //   - restore_orphans.go detaches orphans or reopens their ancestors.
+//   - restore_schedules.go makes scheduled runs take turns, and keeps the ticks of orphans.
 //   - restore_move.go moves the rows to jobs. restore_singles.go is its fast path for trees of one job.
 //
 // plan_select.go reads a selection in batches, and plan_batch.go makes the same decisions without locks or writes.

@@ -46,6 +46,10 @@ type RestorePlan struct {
 	// HeldTrees lists the 100 trees with the most restored jobs that would stay held. TreesHeld is their total number.
 	HeldTrees []HeldTree `json:"held_trees"`
 	TreesHeld int        `json:"trees_held"`
+	// WaitingRuns lists the first 100 scheduled runs that would wait for another run of their schedule to end. RunsWaiting
+	// is their total number.
+	WaitingRuns []tree.ID `json:"waiting_runs"`
+	RunsWaiting int       `json:"runs_waiting"`
 	// OrphanGroups lists the 100 parents with the most entries that would be refused as orphans. OrphanParents is their
 	// total number.
 	OrphanGroups  []OrphanGroup `json:"orphan_groups"`
@@ -94,6 +98,7 @@ type RepeatedFinalizer struct {
 func (p *RestorePlan) trim() {
 	byID := func(a, b HeldKey) int { return cmp.Compare(a.ID, b.ID) }
 	p.Sample = firstN(p.Sample, planSample, cmp.Compare)
+	p.WaitingRuns = firstN(p.WaitingRuns, planExamples, cmp.Compare)
 	p.HeldKeys = firstN(p.HeldKeys, planExamples, byID)
 	p.CompletedKeys = firstN(p.CompletedKeys, planExamples, byID)
 	p.Superseded = firstN(p.Superseded, planExamples, byID)

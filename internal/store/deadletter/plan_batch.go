@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/overlap"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -40,15 +41,19 @@ type planner struct {
 	o    RestoreOptions
 	plan *RestorePlan
 
-	// Groups and dedup keys span trees, so they are remembered between batches.
+	// Groups, schedules and dedup keys span trees, so they are remembered between batches.
 	groups map[string]bool
+	turns  overlap.Turns
 	shared map[uint64]int // restored jobs by the hash of their key, only for keys that several dead letters had
 	seed   maphash.Seed
 }
 
 func newPlanner(db *pgdb.DB, tx pgdb.Tx, o RestoreOptions) *planner {
 	plan := &RestorePlan{RefusedBy: map[RefusedBecause]int{}}
-	return &planner{db: db, tx: tx, o: o, plan: plan, groups: map[string]bool{}, shared: map[uint64]int{}, seed: maphash.MakeSeed()}
+	return &planner{
+		db: db, tx: tx, o: o, plan: plan,
+		groups: map[string]bool{}, turns: overlap.Turns{}, shared: map[uint64]int{}, seed: maphash.MakeSeed(),
+	}
 }
 
 // planBatch holds all entries of some trees.
@@ -148,6 +153,9 @@ func (p *planner) addRestored(ctx context.Context, rs *readSet, alike map[int64]
 		p.plan.HeldTrees, out.Held = append(p.plan.HeldTrees, HeldTree{RootID: tree.ID(root), Jobs: n}), out.Held+n
 	}
 	p.plan.TreesHeld, p.plan.Groups = p.plan.TreesHeld+len(held), len(p.groups)
+	if err := p.addWaitingRuns(ctx, rs, out); err != nil {
+		return err
+	}
 	if err := p.addKeys(ctx, rs, out); err != nil {
 		return err
 	}

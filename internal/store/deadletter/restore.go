@@ -157,8 +157,8 @@ func (r *Restored) Add(more *Restored) {
 // lock_timeout ([*jobsql.LockedError]). After any other error, the result reports the trees restored so far. The call
 // is safe to repeat.
 //
-// Locks, each set by ascending id: live jobs that may regain children, dead parents, ended ancestors in the history,
-// and finally the dead letters to restore.
+// Locks: the schedules of scheduled runs; then, each set by ascending id, live jobs that may regain children, dead parents,
+// ended ancestors in the history, and finally the dead letters to restore.
 func Restore(ctx context.Context, db *pgdb.DB, ids []tree.ID, o RestoreOptions, by jobsql.By) (*Restored, error) {
 	var skipped Skipped
 	out, err := restore(ctx, db, ids, o, by, &skipped)
@@ -290,7 +290,7 @@ func restoreTrees(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 	if err != nil {
 		return nil, joinedError{err} // even listing the added entries may time out
 	}
-	out, err := restoreJoined(ctx, db, tx, e, added, roots, o, by)
+	out, err := restoreInTurn(ctx, db, tx, e, added, roots, o, by)
 	if err != nil && len(added) > 0 {
 		return nil, joinedError{err}
 	}

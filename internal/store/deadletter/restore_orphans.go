@@ -101,6 +101,9 @@ func detach(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, by jobsql
 	if len(ended) != len(parents) {
 		return pgdb.ErrTreeChanged // a parent was reopened meanwhile
 	}
+	if err := db.ExecTx(ctx, tx, keepTicksSQL, orphans); err != nil {
+		return err
+	}
 	err = pgdb.QueryTx(ctx, tx, db.SQL(detachSQL), []any{orphans, by.Actor, pgdb.OrNull(by.Reason)}, pgdb.ScanTxRow(&out.Detached))
 	if err == nil && out.Detached != len(orphans) {
 		err = pgdb.ErrTreeChanged

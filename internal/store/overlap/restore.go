@@ -44,7 +44,8 @@ const (
 		CROSS JOIN LATERAL (SELECT meta FROM {s}.dead_jobs WHERE id = u.id
 			UNION ALL SELECT meta FROM {s}.jobs WHERE id = u.id
 			UNION ALL SELECT meta FROM {s}.history WHERE id = u.id LIMIT 1) r
-		CROSS JOIN LATERAL (SELECT name FROM {s}.schedules WHERE name = r.meta ->> '` + jobsql.MetaSchedule + `' AND on_overlap <> 'allow' OFFSET 0) s
+		CROSS JOIN LATERAL (SELECT name FROM {s}.schedules
+			WHERE name = r.meta ->> '` + jobsql.MetaSchedule + `' AND on_overlap <> 'allow' OFFSET 0) s
 		WHERE EXISTS (SELECT FROM {s}.schedules WHERE name > '' AND on_overlap <> 'allow')
 			AND (SELECT s.name FROM {s}.audit a WHERE a.root_id = u.id AND a.job_id = u.id AND a.action = 'detach' LIMIT 1) IS NULL
 		ORDER BY u.id`

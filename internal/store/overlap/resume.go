@@ -12,6 +12,13 @@ import (
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 )
 
+// AdvancingSQL lists the waiting runs whose turn will come without an operator, because no run in progress of their schedule is
+// stalled, held or open, as a signal step is. It uses the primary keys, jobs_stalled and jobs_unsealed, without locks.
+const AdvancingSQL = `SELECT w.root_id FROM {s}.schedule_waits w WHERE w.schedule NOT IN (
+	SELECT r.schedule FROM {s}.schedule_runs r WHERE r.schedule IN (SELECT schedule FROM {s}.schedule_waits) AND r.started_at IS NOT NULL
+		AND r.job_id NOT IN (SELECT root_id FROM {s}.schedule_waits) AND ((SELECT held FROM {s}.jobs WHERE id = r.job_id)
+			OR r.job_id IN (SELECT root_id FROM {s}.jobs WHERE ` + jobsql.Stalled + ` OR NOT sealed AND closing IS NULL)))`
+
 var (
 	// forgetSQL deletes the waits of runs that have ended, or that an operator has released or held. It uses schedule_waits_pkey.
 	forgetSQL = `DELETE FROM {s}.schedule_waits w WHERE w.schedule = $1::text AND NOT ` + hasJob("w.root_id", heldForTurn)

@@ -33,6 +33,7 @@ SELECT pg_current_xact_id()::text, getdatabaseencoding() = 'UTF8' AND pg_client_
 var completeInTxSQL = completeVariants{
 	standalone: forCallerTx(completeByIDSQL.standalone, selectSettled),
 	keyed:      forCallerTx(completeByIDSQL.keyed, selectSettled),
+	discards:   forCallerTx(completeByIDSQL.discards, selectSettledAndParents),
 	trees:      forCallerTx(completeByIDSQL.trees, selectSettledAndParents),
 }
 

@@ -113,6 +113,13 @@ var historySQL = `archived AS (
 	FROM removed WHERE keep
 )`
 
+// discardSQL begins a CTE that audits cancelled rows in removed whose history is not kept, since they could otherwise not be
+// told from completed ones. The rest of the condition and a parenthesis follow it.
+const discardSQL = `discarded AS (
+	INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, detail)
+	SELECT root_id, id, 'discard', queue, 'coppice', json_strip_nulls(json_build_object('bulk', bulk_id, 'created_at', created_at))
+	FROM removed g WHERE final_state = 'cancelled' AND `
+
 // unparkSQL writes unpark requests for the groups and limits of ended jobs. A group needs one only if it may have parked jobs.
 const unparkSQL = `unpark_requests AS (
 	INSERT INTO {s}.marks (queue, group_keys, limit_keys, tree_ids)
@@ -144,6 +151,7 @@ type completeVariants struct {
 	standalone string // for standalone jobs; it touches no other job
 	keyed      string // the same if some have a group or a limit
 	trees      string // if some are in trees; it also updates their parents
+	discards   string // the same if some are cancelled and keep no history
 }
 
 // The statements that complete jobs, found by id or by location.
@@ -156,16 +164,20 @@ var (
 // unpark requests.
 func newCompleteVariants(removed, unpark string) completeVariants {
 	with := `WITH ` + removed + `, ` + historySQL
+	inTrees := `, ` + resultsSQL + `, ` + unpark + `, ` + updateParentsSQL + selectSettledAndParents
 	return completeVariants{
 		standalone: with + selectSettled,
 		keyed:      with + `, ` + unpark + selectSettled,
-		trees:      with + `, ` + resultsSQL + `, ` + unpark + `, ` + updateParentsSQL + selectSettledAndParents,
+		trees:      with + inTrees,
+		discards:   with + `, ` + discardSQL + `NOT keep)` + inTrees,
 	}
 }
 
 // choose returns the statement for a batch.
 func (c completeVariants) choose(batch []*Outcome) string {
 	switch {
+	case slices.ContainsFunc(batch, func(o *Outcome) bool { return o.End == Cancelled && !o.Keep }):
+		return c.discards
 	case slices.ContainsFunc(batch, (*Outcome).inTree):
 		return c.trees
 	case slices.ContainsFunc(batch, func(o *Outcome) bool { return jobsql.HasKeys(o.Keys) }):

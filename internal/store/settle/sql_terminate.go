@@ -73,6 +73,10 @@ const (
 	fingerprintInFlight    = "21f6feab2727f469" // of StepInFlightErrorSQL
 )
 
+// keepsHistory is true for a job g that goes to the history when it ends.
+const keepsHistory = `CASE WHEN keep_ms IS NULL
+		THEN NOT EXISTS (SELECT FROM {s}.queues q WHERE q.name = g.queue AND q.history_retention <= interval '0') ELSE keep_ms > 0 END`
+
 // TerminateSQL is the CTEs that move the rows of a CTE named removed to their destination: cancelled jobs to the history,
 // if it is kept for them, and others to the dead-letter queue. Besides a job's columns, removed has final_state, failed_at,
 // and the term_outcome, term_actor and term_reason of the termination that ended it, either its own or its parent's. The
@@ -81,8 +85,8 @@ var TerminateSQL = `archived AS (
 	INSERT INTO {s}.history (` + jobsql.JobColumns + `, worker_id, state, dedup_key, error, actor)
 	SELECT ` + jobsql.EndedColumns + `, worker_id, final_state, dedup_key, term_reason, term_actor
 	FROM removed g
-	WHERE final_state = 'cancelled' AND CASE WHEN keep_ms IS NULL
-		THEN NOT EXISTS (SELECT FROM {s}.queues q WHERE q.name = g.queue AND q.history_retention <= interval '0') ELSE keep_ms > 0 END
+	WHERE final_state = 'cancelled' AND ` + keepsHistory + `
+), ` + discardSQL + `(bulk_id IS NOT NULL OR round > 0) AND NOT ` + keepsHistory + `
 ), dead_lettered AS (
 	INSERT INTO {s}.dead_jobs (` + jobsql.JobColumns + `, worker_id, state, dedup_key, dropped_key, reason, error, fingerprint, failed_at)
 	SELECT ` + strings.Replace(jobsql.JobColumns, "closing_by", "term_actor", 1) + `,

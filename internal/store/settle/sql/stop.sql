@@ -31,6 +31,11 @@ WITH b AS (
 	FROM removed g
 	WHERE final_state = 'cancelled' AND CASE WHEN keep_ms IS NULL
 		THEN NOT EXISTS (SELECT FROM "coppice".queues q WHERE q.name = g.queue AND q.history_retention <= interval '0') ELSE keep_ms > 0 END
+), discarded AS (
+	INSERT INTO "coppice".audit (root_id, job_id, action, queue, actor, detail)
+	SELECT root_id, id, 'discard', queue, 'coppice', json_strip_nulls(json_build_object('bulk', bulk_id, 'created_at', created_at))
+	FROM removed g WHERE final_state = 'cancelled' AND (bulk_id IS NOT NULL OR round > 0) AND NOT CASE WHEN keep_ms IS NULL
+		THEN NOT EXISTS (SELECT FROM "coppice".queues q WHERE q.name = g.queue AND q.history_retention <= interval '0') ELSE keep_ms > 0 END
 ), dead_lettered AS (
 	INSERT INTO "coppice".dead_jobs (id, root_id, parent_id, claim_seq, run_at, created_at, started_at, age_from, stalled_at,
 	deadline_at, seal_by, timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, keep_ms, bulk_id,
