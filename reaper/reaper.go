@@ -120,8 +120,6 @@ func New(st *store.Store, config Config) (*Reaper, error) {
 	// Bulk operations run for as long as there is work, so they are not an ordinary pass.
 	r.cron.Schedule(rescue, r.unlessStandby(r.runBulks))
 	r.cron.Schedule(rescue, r.unlessStandby(r.runOutcomes))
-	// Other reapers need this one's retention before its first pass is due. The passes try again, and report a failure.
-	r.cron.Schedule(new(atStart), cron.FuncJob(func() { _ = r.declareRetention(r.ctx) }))
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	return r, nil
 }
@@ -134,6 +132,8 @@ func (r *Reaper) Start() error {
 		return ErrStarted
 	}
 	r.started = true
+	// Other reapers need this one's retention before its first pass is due. The passes try again, and report a failure.
+	r.cron.Schedule(new(atStart), cron.FuncJob(func() { _ = r.declareRetention(r.ctx) }))
 	r.cron.Start()
 	return nil
 }
