@@ -145,7 +145,7 @@ func TestAuditActionsAreListedAndDocumented(t *testing.T) {
 	t.Parallel()
 	literal := regexp.MustCompile(`\b(?:[aA]ction(?::| :?=)|Action[A-Z]\w+ +=|by,) "([a-z_]*[a-z])"` +
 		`|INSERT INTO \{s\}\.audit \([a-z_, ]+\)\s+(?:SELECT|VALUES \()\s*(?:[\w.$:]+, )*'([a-z_]+)'`)
-	written := map[string]bool{"bulk_done": true} // built from a state's name
+	written := map[string]bool{"bulk_done": true, "audit_retention": true, "errors_retention": true, "idle_retention": true} // built from names
 	for _, f := range goFiles(t) {
 		if !f.under("store", "internal/store", "engine/internal") || f.isTest() {
 			continue
