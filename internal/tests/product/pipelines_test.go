@@ -70,8 +70,12 @@ func (h stages[A]) stream(ctx context.Context, job *engine.Job[A], _ engine.None
 
 func (h stages[A]) merged(items *pipeline.Pipeline[A, []string]) *pipeline.Pipeline[A, string] {
 	policy := func(spec *tree.Spec) {
-		if h.current != nil {
-			spec.OnDead, spec.Tolerate = h.current.usualPolicy.onDead, h.current.usualPolicy.tolerate
+		if h.current == nil {
+			return
+		}
+		spec.Tolerate = h.current.usualPolicy.tolerate
+		if onDead := h.current.usualPolicy.onDead; onDead != tree.Wait { // an explicit Wait would override the run's Fail
+			spec.OnDead = onDead
 		}
 	}
 	return pipeline.Merge(pipeline.Each(items, "item", h.work, policy), "merge",
