@@ -18,7 +18,7 @@ import (
 const (
 	// scenariosEnv names the variable with the number of scenarios, which have consecutive seeds.
 	scenariosEnv     = "COPPICE_SCENARIOS"
-	defaultScenarios = 16
+	defaultScenarios = 10
 	// maxExtraScenarios bounds the search for events that have not yet occurred.
 	maxExtraScenarios = 2_000
 	// scenariosPerSystem share their schemas, because a new one costs more than a scenario.

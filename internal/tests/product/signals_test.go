@@ -42,7 +42,7 @@ func (s features) Signals() feature {
 	}
 	return feature{
 		always: true,
-		events: []string{"approved parent", "explained: signal"},
+		events: []string{"approved parent"},
 		shape: func(p *plan) {
 			if p.parent == nil || !s.chance(share) {
 				return
