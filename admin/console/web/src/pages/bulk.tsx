@@ -59,6 +59,7 @@ function Progress({ bulk }: { bulk: Bulk }) {
     sums.detached > 0 && `${count(sums.detached)} detached`,
     sums.reopened > 0 && `${count(sums.reopened)} reopened`,
     bulk.resumed > 0 && `${plural(bulk.resumed, "finalizer")} resumed`,
+    bulk.sums.cancelled > 0 && `${plural(bulk.sums.cancelled, "finalizer")} cancelled because a required child is missing`,
     !outcomes && bulk.died > 0 && `${count(bulk.died)} died again so far`,
     refused > 0 && `${count(refused)} refused`,
     failed > 0 && `${count(failed)} failed`,

@@ -36,6 +36,7 @@ interface Result {
   matched: number;
   /** The selected jobs whose descendants are affected too. */
   parents: number;
+  finalizers?: Schema["FinalizersAbove"];
   as_of?: string;
   outcome: Outcome;
 }
@@ -52,19 +53,31 @@ async function apply(action: LiveAction, target: Target, request: Request, signa
   const { of, id } = target;
   if (id !== undefined || action === "dead-letter") {
     const body = { ...request, below: of === "jobs" || undefined };
-    const { reached, changed, stopping } = await send("post", `/${of}/{id}/${action}`, body, { params: { id }, signal });
+    const { reached, changed, stopping, finalizers } = await send("post", `/${of}/{id}/${action}`, body, { params: { id }, signal });
     const message = `Changed ${plural(changed, "job")}${stopping > 0 ? `; ${count(stopping)} running asked to stop` : ""}.`;
-    return { reached, matched: 1, parents: 0, outcome: { message } };
+    return { reached, matched: 1, parents: 0, finalizers, outcome: { message } };
   }
   const body = { ...request, ids: target.ids, filter: target.filter, below: (of === "jobs" && action === "cancel") || undefined };
-  const { reached, matched, parents, as_of, bulk } = await send("post", `/${of}/${action}`, body, { signal });
+  const { reached, matched, parents, finalizers, as_of, bulk } = await send("post", `/${of}/${action}`, body, { signal });
   return {
     reached,
     matched,
+    finalizers,
     as_of,
     parents: body.below ? parents : 0,
     outcome: bulk ? { next: href(`/bulks/${bulk.id}`) } : { message: "Nothing matches any more.", tone: "warn" },
   };
+}
+
+/** Names the finalizers above a cancellation that will run, or those that will be cancelled. */
+function FinalizersNotice({ above, cancelled }: { above: Schema["FinalizersAbove"] | undefined; cancelled: boolean }) {
+  const total = (cancelled ? above?.cancelled : above?.run) ?? 0;
+  if (!above || total === 0) return null;
+  const names = above.first.filter((f) => f.cancelled === cancelled).map((f) => `${f.kind} #${f.id}`);
+  const effect = cancelled ? "cannot run without them, and will be cancelled" : "will run without them";
+  return (
+    <Notice tone="warn">{`${plural(total, "finalizer")} ${effect}: ${names.join(", ")}${total > names.length ? ", …" : "."}`}</Notice>
+  );
 }
 
 export function LiveDialog({ action, target }: { action: LiveAction; target: Target }) {
@@ -72,7 +85,7 @@ export function LiveDialog({ action, target }: { action: LiveAction; target: Tar
   const [form, bind] = useForm({ priority: "0" });
   const options = () => (action === "priority" ? { priority: parseNumber("Priority", form.priority) } : {});
   const preview = usePreview(form, (signal) => apply(action, target, { ...options(), dry_run: true }, signal));
-  const { matched = 0, parents = 0, reached } = preview.data ?? {};
+  const { matched = 0, parents = 0, reached, finalizers } = preview.data ?? {};
   const what = target.of === "trees" ? plural(matched, "tree") : plural(reached?.jobs ?? 0, "job");
   const confirm = action === "run-now" ? `Run ${what} now` : action === "priority" ? `Set the priority of ${what}` : `${verb} ${what}`;
   const run = async (reason?: string) => (await apply(action, target, { ...options(), ...confirmed(preview.data), reason })).outcome;
@@ -98,6 +111,8 @@ export function LiveDialog({ action, target }: { action: LiveAction; target: Tar
         )}
       </Previewed>
       {parents > 0 && <Notice tone="warn">{`${count(parents)} of the selected jobs have live descendants, which are included.`}</Notice>}
+      <FinalizersNotice above={finalizers} cancelled={false} />
+      <FinalizersNotice above={finalizers} cancelled />
       <Notice tone={danger ? "warn" : "info"}>{effect}</Notice>
       {action === "priority" && <Field label="Priority" required autofocus {...bind("priority")} />}
     </ActionDialog>

@@ -101,7 +101,7 @@ function RetentionDialog({ queue: { name } }: { queue: Queue }) {
         {(plan) =>
           plan &&
           plan.expired > 0 && (
-            <Notice tone="bad">{`${plural(plan.expired, "dead letter")} will be purged permanently, and ${plural(plan.stalled, "waiting finalizer")} will run without them.`}</Notice>
+            <Notice tone="bad">{`${plural(plan.expired, "dead letter")} will be purged permanently, and ${plural(plan.stalled, "waiting finalizer")} will run without them.${plan.requiring > 0 ? ` ${plural(plan.requiring, "finalizer")} will be cancelled.` : ""}`}</Notice>
           )
         }
       </Previewed>

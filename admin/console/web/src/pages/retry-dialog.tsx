@@ -123,6 +123,7 @@ function outcome(result: Schema["RetryResult"]): Outcome {
   const parts = [
     `Restored ${plural(result.jobs, "job")}`,
     result.skipped > 0 && `skipped ${count(result.skipped)}`,
+    result.cancelled > 0 && `cancelled ${plural(result.cancelled, "finalizer")}`,
     refused > 0 && `refused ${count(refused)}`,
   ];
   return { message: `${parts.filter(Boolean).join(", ")}.`, tone: refused > 0 ? "warn" : "good" };
@@ -203,6 +204,7 @@ export function RetryDialog({ selection }: { selection: DeadSelection }) {
               note={plan.released > 0 ? `${count(plan.released)} released` : "restored, but not run"}
             />
             <Figure name="Skipped" value={count(plan.skipped, plan.more)} note="superseded" />
+            {plan.cancelled > 0 && <Figure name="Cancelled" value={count(plan.cancelled, plan.more)} note="a required child is missing" />}
             <Figure name="Refused" value={count(sum(Object.values(plan.refused)), plan.more)} note="stay dead" />
           </Figures>
         )}
