@@ -105,8 +105,8 @@ linters:
           allow:
             - github.com/coppicehq/coppice/internal/store/pgdb
           deny: *layers
-        store-queues:
-          files: ["**/internal/store/queues/*.go", "!$test"]
+        store-queues-overlap:
+          files: ["**/internal/store/overlap/*.go", "**/internal/store/queues/*.go", "!$test"]
           list-mode: lax
           allow:
             - github.com/coppicehq/coppice/internal/store/pgdb
@@ -197,6 +197,7 @@ linters:
             - github.com/coppicehq/coppice/internal/store/settle
             - github.com/coppicehq/coppice/internal/store/control
             - github.com/coppicehq/coppice/internal/store/signals
+            - github.com/coppicehq/coppice/internal/store/overlap
           deny: *layers
         store-browse:
           files: ["**/internal/store/browse/*.go", "!$test"]
@@ -256,6 +257,7 @@ linters:
             - github.com/coppicehq/coppice/internal/store/pgdb
             - github.com/coppicehq/coppice/internal/store/jobsql
             - github.com/coppicehq/coppice/internal/store/control
+            - github.com/coppicehq/coppice/internal/store/overlap
           deny: *layers
         store-rekey-impact:
           files: ["**/internal/store/rekey/*.go", "**/internal/store/impact/*.go", "**/internal/store/backlog/*.go", "!$test"]

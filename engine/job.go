@@ -39,7 +39,7 @@ type JobInfo struct {
 	usedTx     atomic.Bool // the handler called CompleteTx
 
 	undecrypted decryptFailure
-	watchers
+	watchers    //nolint:unused // probe.WatchersOf reads it
 }
 
 // Job is a job with its args, as a handler gets it.

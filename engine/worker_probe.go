@@ -8,7 +8,7 @@ import (
 )
 
 // watchers lets [JobInfo] embed the type without exporting a name.
-type watchers = probe.Watchers
+type watchers = probe.Watchers //nolint:unused // see JobInfo
 
 // publish lists the worker for package telemetry until it has stopped.
 func (w *Worker) publish() {

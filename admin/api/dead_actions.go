@@ -26,7 +26,7 @@ func (s *server) deadActionRoutes() {
 	}, retryDeadLetters)
 	register(s, operation{
 		ID: "deleteDeadLetters", Method: http.MethodPost, Path: "/dead-letters/delete", Roles: operators, Scoped: true,
-		Summary:     "Delete dead letters permanently",
+		Summary: "Delete dead letters permanently",
 		Description: "Finalizers that wait for them run without them, or are cancelled if they require them. " +
 			"A filter or rate starts a bulk operation, which the answer contains.",
 	}, deleteDeadLetters)

@@ -96,7 +96,7 @@ func TestAProgramThatPrintsManyLinesFinishes(t *testing.T) {
 		[ $code = 1 ] || exit $code; : > "$COPPICE_FAN_OUT_FILE"`, dir).CombinedOutput()
 	assert.FileExists(t, filepath.Join(dir, "0"), "%s", out)
 	assert.Equal(t, "bad_result fatal", f.QueryText(`SELECT string_agg(reason::text, ' ' ORDER BY id) FROM coppice.dead_jobs`))
-	assert.EqualValues(t, 1, f.QueryInt(`SELECT count(*) FROM coppice.history`), "a fan-out needs no result")
+	assert.Equal(t, 1, f.QueryInt(`SELECT count(*) FROM coppice.history`), "a fan-out needs no result")
 }
 
 func TestAnEncodingErrorNamesTheRemedy(t *testing.T) {

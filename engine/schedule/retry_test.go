@@ -43,7 +43,7 @@ func (f *fixture) reap() {
 	require.NoError(f.t, r.Pass(f.t.Context()))
 }
 
-func TestRetriedRunsDoNotOverlap(t *testing.T) {
+func TestRetriedRunsDoNotOverlap(t *testing.T) { //nolint:tparallel // the scenarios share one database
 	testspeed.Slow(t)
 	t.Parallel()
 	scenarios(t, map[string]func(*fixture){

@@ -44,7 +44,7 @@ func TestAuditListsAndFollowsRowsAfterACursor(t *testing.T) {
 
 func TestAuditRejectsAnUnknownAction(t *testing.T) {
 	t.Parallel()
-	newConsole(t).run("audit", "--action", "restored").fails(exitUsage, `invalid action "restored": expected one of cancel, deadline,`)
+	newConsole(t).run("audit", "--action", "restored").fails(exitUsage, `invalid action "restored": expected one of cancel, discard, deadline,`)
 }
 
 func TestAuditFiltersByTime(t *testing.T) {

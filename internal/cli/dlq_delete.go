@@ -22,8 +22,8 @@ func (a *App) dlqDelete() *cobra.Command {
 		Long: `Permanently delete dead letters and their errors, selected by ID or by filter.
 
 A finalizer with nothing else to wait for runs without them. One that requires them, because they
-waited for a signal or it has on_missing: cancel, is cancelled. Dead letters below a deleted job become
-orphans. Dead letters with live children are refused; those exempt from retention are deleted.
+waited for a signal or it has on_missing: cancel, is cancelled. Dead letters below a deleted job
+become orphans. Those with live children are refused; those exempt from retention are deleted.
 
 The command counts the dead letters and asks for confirmation. With a filter, it then starts and
 watches a bulk operation. After Ctrl-C, any reaper continues it: see "coppice bulk".`,

@@ -70,6 +70,7 @@ func TestCancelShowsACountAndAsksFirst(t *testing.T) {
 	require.Equal(t, view.JobAction{
 		Action: "cancel", Job: ids[1], Tree: ids[0], Scope: store.ScopeBranch,
 		Reached: view.Reach{Jobs: 3, Ready: 1, Scheduled: 1, Waiting: 1}, Changed: 3,
+		Above: store.FinalizersAbove{Run: 1, First: []store.FinalizerAbove{{ID: ids[0], Kind: "chore"}}},
 	}, got)
 	shown := f.run("job", "show", ids[1].String()).ok()
 	require.Regexp(t, `(?m)^actor +ann$`, shown)

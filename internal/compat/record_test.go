@@ -30,7 +30,7 @@ func newRelease(dir, version string) (release, error) {
 
 // TestRecordRelease adds the folder of a release: see the package comment. After a failure, what it has recorded is in
 // testdata/incomplete.
-func TestRecordRelease(t *testing.T) { //nolint:tparallel // it waits for its subtests
+func TestRecordRelease(t *testing.T) {
 	t.Parallel()
 	version, source := os.Getenv("COPPICE_RECORD"), os.Getenv("COPPICE_RECORD_SOURCE")
 	if version == "" {

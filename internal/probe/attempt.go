@@ -17,7 +17,7 @@ type Attempt struct {
 	Run, Wait   time.Duration // Wait is negative for a finalizer's first attempt, whose wait includes the work of its children
 }
 
-// Watchers, which engine.JobInfo embeds, holds the functions that wait for the outcome of its attempt. They are called as the
+// Watchers is part of engine.JobInfo, and holds the functions that wait for the outcome of its attempt. They are called as the
 // observers of engine.Hooks are, with the attempt's stored error.
 type Watchers struct {
 	list []func(a Attempt, errorText string)

@@ -62,8 +62,8 @@ const DeletePlanEntries = 100_000
 const orphansLeftExpr = `(SELECT coalesce(sum(o.n), 0)::bigint FROM (SELECT sum(u.n) AS n FROM d
 	CROSS JOIN LATERAL (VALUES (d.id, d.dead), (d.parent_id, -1)) AS u(id, n) WHERE d.pending = 0 GROUP BY u.id HAVING sum(u.n) > 0) o)`
 
-// finalizersAboveCTE defines f as the finalizers above the deletable dead letters in d.
-var finalizersAboveCTE = `f AS MATERIALIZED (` + jobsql.FinalizersAbove(`SELECT parent_id, kind, state FROM d WHERE d.pending = 0`) + `)`
+// finalizersAboveSQL defines f as the finalizers above the deletable dead letters in d.
+var finalizersAboveSQL = `f AS MATERIALIZED (` + jobsql.FinalizersAbove(`SELECT parent_id, kind, state FROM d WHERE d.pending = 0`) + `)`
 
 // PlanDelete reports what deleting the dead letters that match f would do. It counts them like [CountDead],
 // samples the newest like [DeadLetters], and looks up their parents in jobs_pkey regardless of statistics. It
@@ -79,7 +79,7 @@ func PlanDelete(ctx context.Context, db *pgdb.DB, f DeadFilter) (plan DeletePlan
 		return sq.Select("count(*)", "count(*) FILTER (WHERE d.pending > 0)",
 			"(SELECT count(*) FROM f WHERE blocked AND NOT cancelled)", "(SELECT count(*) FROM f WHERE cancelled)",
 			"count(*) FILTER (WHERE d.kept AND d.pending = 0)", orphansLeftExpr).From("d").PlaceholderFormat(sq.Dollar).
-			PrefixExpr(sq.ConcatExpr("WITH d AS MATERIALIZED (", sample.PlaceholderFormat(sq.Question), "), "+finalizersAboveCTE))
+			PrefixExpr(sq.ConcatExpr("WITH d AS MATERIALIZED (", sample.PlaceholderFormat(sq.Question), "), "+finalizersAboveSQL))
 	}, pgdb.ScanRow(&examined, &plan.LiveChildren, &plan.Finalizers, &plan.Cancelled, &plan.Kept, &plan.Orphans))
 	if err != nil {
 		return plan, fmt.Errorf("plan a delete of dead letters: %w", err)

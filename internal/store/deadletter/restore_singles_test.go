@@ -84,7 +84,8 @@ func TestRestoreIgnoresOtherRowAtEntrysLocation(t *testing.T) {
 	ids := k.InsertDead(k.Worker(), 2)
 	const sameVersions = `UPDATE coppice.dead_jobs SET claim_seq = 1`
 	k.Exec(sameVersions)
-	s := k.WithHooks(storetest.Hook{Before: "::tid[]", Do: func() { // rewrite the table with the two rows swapped
+	// Rewrite the table with the two rows swapped, after they were read and before the transaction's first statement locks it.
+	s := k.WithHooks(storetest.Hook{Before: "on_overlap", Do: func() {
 		k.Exec(`CREATE TEMP TABLE old ON COMMIT DROP AS SELECT * FROM coppice.dead_jobs ORDER BY ctid DESC;
 			TRUNCATE coppice.dead_jobs; INSERT INTO coppice.dead_jobs SELECT * FROM old; ` + sameVersions)
 	}})

@@ -32,31 +32,37 @@ func departures() map[string]func(*testing.T, *storetest.Fixture, tree.ID) {
 	return map[string]func(*testing.T, *storetest.Fixture, tree.ID){
 		"cancelled": func(_ *testing.T, k *storetest.Fixture, id tree.ID) { k.MustCancel(id, store.ScopeJob) },
 		"cancelled in bulk": func(t *testing.T, k *storetest.Fixture, id tree.ID) {
+			t.Helper()
 			b, err := k.StartJobBulk(t.Context(), store.JobBulkSpec{Kind: store.BulkCancel, Scope: store.ScopeJob, IDs: []tree.ID{id}}, storetest.Actor())
 			require.NoError(t, err)
 			k.RunBulk(b.ID)
 		},
 		"past its deadline": func(t *testing.T, k *storetest.Fixture, id tree.ID) {
+			t.Helper()
 			root := k.MustJob(id).RootID
 			k.Exec(`UPDATE coppice.jobs SET deadline_at = now() WHERE id = $1`, id)
 			require.NoError(t, storetest.ErrorOf(control.TerminateOverdue(t.Context(), pgdb.Of(k.Store), 10)))
 			require.NoError(t, storetest.ErrorOf(control.Cascade(t.Context(), pgdb.Of(k.Store), root)))
 		},
 		"deleted": func(t *testing.T, k *storetest.Fixture, id tree.ID) {
+			t.Helper()
 			deadLetterJob(t, k, id)
 			k.MustDeleteDead(id)
 		},
 		"deleted in bulk": func(t *testing.T, k *storetest.Fixture, id tree.ID) {
+			t.Helper()
 			deadLetterJob(t, k, id)
 			k.RunBulk(k.MustStartBulk(store.BulkSpec{Kind: store.BulkDelete, IDs: []tree.ID{id}}).ID)
 		},
 		"purged": func(t *testing.T, k *storetest.Fixture, id tree.ID) {
+			t.Helper()
 			deadLetterJob(t, k, id)
 			k.MustSetDeadRetention("child", time.Hour)
 			k.AgeDead("2 hours")
 			require.Equal(t, 1, k.MustPurgeDead("child"))
 		},
 		"superseded": func(t *testing.T, k *storetest.Fixture, id tree.ID) {
+			t.Helper()
 			deadLetterJob(t, k, id)
 			successor := k.MustInsert(storetest.Deduped("key"))[0]
 			require.Equal(t, 1, k.MustRestore(store.RestoreOptions{SkipSuperseded: true}, id).Skipped)

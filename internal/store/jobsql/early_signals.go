@@ -1,6 +1,6 @@
 package jobsql
 
-// EarlyPrefix, followed by a name, is the key in a job's metadata of a signal that the job keeps for a later step.
+// EarlyPrefix and a name form the key in a job's metadata of a signal that the job keeps for a later step.
 const EarlyPrefix = "coppice.early."
 
 // earlyEntry matches such an entry, with its key as the first group. Metadata that has one is compact and sorted, so the entry

@@ -24,8 +24,8 @@ CROSS JOIN LATERAL (SELECT FROM {s}.dead_jobs j WHERE j.id = u.id FOR UPDATE) AS
 // ready that have nothing left to wait for. The rows are already locked, in order.
 var updateParentsSQL = updateParentsWhere(`true`)
 
-// missesChild is true if a trigger will cancel parent p when the statement ends. closing_why tells it which child to name.
-var missesChild = `m.cancelled > 0 AND ` + jobsql.RequiresChildren("p.meta")
+// missesChildExpr is true if a trigger will cancel parent p when the statement ends. closing_why tells it which child to name.
+var missesChildExpr = `m.cancelled > 0 AND ` + jobsql.RequiresChildren("p.meta")
 
 // updateParentsWhere is updateParentsSQL for the rows in removed that meet a condition. A parent that fails takes over the cause of
 // a child that failed in the same way, so that every level names the job where the failure began.
@@ -49,7 +49,7 @@ changes AS (
 		closing = CASE WHEN ` + jobsql.FailsFast + ` THEN 'fail_fast' ELSE p.closing END,
 		closing_why = CASE WHEN ` + jobsql.FailsFast + `
 			THEN coalesce(m.cause, 'job ' || m.first_dead || ' died')
-			WHEN p.closing IS NULL AND ` + missesChild + ` THEN m.missing ELSE p.closing_why END,
+			WHEN p.closing IS NULL AND ` + missesChildExpr + ` THEN m.missing ELSE p.closing_why END,
 		state = CASE
 			WHEN p.state <> 'waiting' OR NOT ` + jobsql.CanFinalize + ` THEN p.state
 			WHEN p.run_at > now() THEN 'scheduled'
