@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
@@ -66,7 +67,7 @@ func lockReplaced(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan,
 // replaceSQL overwrites the already locked holders of dedup keys with new specs, using jobs_pkey, and resets their
 // attempts and progress. It writes unpark requests for their former groups and limits in their new queue, which is the
 // one that gets woken. The parameters are those of insertText, with the holders' ids.
-// A child keeps its tree's limit, and its subject and origin unless the spec has its own.
+// A child keeps its tree's limit, and its subject and origin unless the spec has its own. A scheduled run keeps its tick.
 var replaceSQL = `WITH held AS MATERIALIZED (
 	SELECT j.id, u.queue, j.group_key, j.limit_key, j.root_id, j.tree_limit
 	FROM unnest($23::bigint[], $5::text[]) AS u(id, queue) CROSS JOIN LATERAL (SELECT * FROM {s}.jobs j WHERE j.id = u.id LIMIT 1) j
@@ -77,9 +78,8 @@ var replaceSQL = `WITH held AS MATERIALIZED (
 		kind = n.kind, args = n.args::json, queue = n.queue, priority = n.priority, max_attempts = n.max_attempts,
 		timeout_ms = n.timeout_ms, max_age_ms = n.max_age_ms, backoff_base_ms = n.backoff_base_ms, backoff_cap_ms = n.backoff_cap_ms,
 		backoff_factor = n.backoff_factor, backoff_jitter = n.backoff_jitter, tags = n.tags::text[],
-		meta = CASE WHEN j.parent_id IS NULL OR ` + jobsql.Subject("j.meta") + ` || ` + jobsql.Origin("j.meta") + ` = '' THEN n.meta::json
-			ELSE (jsonb_strip_nulls(jsonb_build_object('` + tree.MetaSubject + `', j.meta -> '` + tree.MetaSubject + `',
-				'` + tree.MetaOrigin + `', j.meta -> '` + tree.MetaOrigin + `')) || coalesce(n.meta::jsonb, '{}'))::json END,
+		meta = CASE WHEN j.parent_id IS NULL THEN ` + metaKeeping(jobsql.MetaSchedule, jobsql.MetaTick, jobsql.MetaCause) + `
+			ELSE ` + metaKeeping(tree.MetaSubject, tree.MetaOrigin) + ` END,
 		keep_ms = n.keep_ms, on_dead = n.on_dead, on_lost = n.on_lost, tolerate_count = n.tolerate_count,
 		tolerate_ratio = n.tolerate_ratio, group_key = n.group_key,
 		limit_key = CASE WHEN j.parent_id IS NULL THEN n.limit_key
@@ -98,6 +98,12 @@ var replaceSQL = `WITH held AS MATERIALIZED (
 	SELECT queue, ` + jobsql.UnparkKeys + ` FROM held WHERE group_key IS NOT NULL OR limit_key IS NOT NULL GROUP BY queue
 )
 SELECT id FROM replaced`
+
+// metaKeeping returns the metadata of the spec n, with the holder j's values for those of the keys that it lacks.
+func metaKeeping(keys ...string) string {
+	return `CASE WHEN j.meta::text ~ '` + strings.Join(keys, "|") + `' THEN ((SELECT jsonb_strip_nulls(jsonb_object_agg(k, j.meta -> k))
+		FROM unnest('{` + strings.Join(keys, ",") + `}'::text[]) k) || coalesce(n.meta::jsonb, '{}'))::json ELSE n.meta::json END`
+}
 
 // replaceJobs overwrites key holders, whose ids are in ids, with the specs at the given indexes. The holders must be
 // replaceable, and either locked or created by this insert.

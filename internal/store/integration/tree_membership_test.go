@@ -10,7 +10,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestAReplacedChildKeepsWhatItInherited(t *testing.T) {
+func TestAReplacedJobKeepsWhatItInherited(t *testing.T) {
 	t.Parallel()
 	for name, replace := range map[string]func(*storetest.Fixture){
 		"Go": func(k *storetest.Fixture) {
@@ -28,6 +28,10 @@ func TestAReplacedChildKeepsWhatItInherited(t *testing.T) {
 			replace(k)
 			require.JSONEq(t, `{"coppice.subject": "ada", "coppice.origin": "shop", "new": "yes"}`, string(k.MustJob(ids[2]).Meta))
 			requireOneAtATime(t, k, k.Worker(), tree.DefaultQueue, 3)
+
+			run := k.MustInsert(tree.New(storetest.Task{}, tree.Dedup("key"), tree.Subject("ada"), tree.Meta("coppice.schedule", "nightly")))[0]
+			replace(k)
+			require.JSONEq(t, `{"coppice.schedule": "nightly", "new": "yes"}`, string(k.MustJob(run).Meta))
 		})
 	}
 }

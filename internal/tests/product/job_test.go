@@ -25,7 +25,6 @@ type job struct {
 	origin   *job // the root of the tree that it was inserted in
 	state    tree.State
 	detached bool
-	replaced bool // by a duplicate
 	released bool // of a root: an operator has released its tree
 	restored bool // it has been retried or reopened
 

@@ -140,7 +140,7 @@ func (s features) DedupKeys() feature {
 				s.violatef("%v has lost its dedup key to job %d", j, receipt.ID)
 			}
 			if receipt.Replaced {
-				j.revision, j.replaced = revision, true
+				j.revision = revision
 			}
 			return receipt.Replaced
 		}))}},

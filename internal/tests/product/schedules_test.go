@@ -27,10 +27,10 @@ func (s features) Schedules() feature {
 		}
 	}
 	retried := func(j *job) bool { return first(j.root().branch(), func(j *job) bool { return j.restored }) != nil }
-	// A retried run starts early if it is released or was replaced, or if another waits behind it in a group.
+	// A retried run starts early if it is released, or if another waits behind it in a group.
 	mayStartEarly := func(j *job) bool {
 		grouped := slices.ContainsFunc(root.branch(), func(p *plan) bool { return p.fields["group"] != nil })
-		return retried(j) && (j.root().released || j.root().replaced || grouped)
+		return retried(j) && (j.root().released || grouped)
 	}
 	return feature{
 		events: []string{"scheduled by " + string(schedule.CauseTick)},
@@ -49,7 +49,7 @@ func (s features) Schedules() feature {
 		},
 		onStart: func(a *attempt) {
 			j := a.job
-			if j.origin.plan != root || j.origin.replaced { // a duplicate replaces the metadata, which has the tick
+			if j.origin.plan != root {
 				return
 			}
 			others := slices.DeleteFunc(s.runningBeside(inOtherRun(j)), mayStartEarly)
