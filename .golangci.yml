@@ -70,8 +70,8 @@ linters:
           files: ["**/migrations/*.go", "!$test"]
           list-mode: lax
           allow: # these import no other package of this module
-            - github.com/coppicehq/coppice/internal/backoff
-            - github.com/coppicehq/coppice/internal/shell
+            - github.com/coppicehq/coppice/internal/util/backoff
+            - github.com/coppicehq/coppice/internal/util/shell
           deny:
             - pkg: github.com/coppicehq/coppice
               desc: migrations is usable alone
@@ -439,11 +439,11 @@ linters:
         linters: [gochecknoglobals]
         text: (SQL|Columns|Expr) is a global variable
       # Tests drive the protocols through their released forwarders, and so test those too.
-      - path: _test\.go|^internal/storetest/
+      - path: _test\.go|^internal/testutil/storetest/
         linters: [staticcheck]
         text: SA1019.*coppicehq/coppice/
       # Kinds of args are one-line methods of unexported types.
-      - path: ^internal/incident/
+      - path: ^internal/demo/incident/
         linters: [revive]
         text: exported method \w+\.Kind should
       # Deprecated aliases share one comment.

@@ -20,7 +20,7 @@ RACE_TEST := GORACE="atexit_sleep_ms=0 $$GORACE" go test -race -vet=off -gcflags
 
 # The slowest packages come first, so that none is left running alone at the end. Those that mostly wait come next, to
 # run beside the first two, which keep the cores busy.
-PACKAGES := ./internal/store/integration ./internal/store/deadletter ./engine ./internal/chaos ./internal/testdb ./reaper ./internal/cli ./...
+PACKAGES := ./internal/tests/integration ./internal/store/deadletter ./engine ./internal/tests/chaos ./internal/testutil/testdb ./reaper ./internal/cli ./...
 
 # The PostgreSQL versions and the test target of make test-versions.
 VERSIONS ?= 14 15 16 17 18
@@ -57,7 +57,7 @@ test-full: ## run every test under the race detector, with fault injection, all 
 # Its scenarios mostly wait for other processes, so eight run in parallel on two cores.
 test-conformance: build $(TYPESCRIPT)/node_modules/.package-lock.json ## run the same scenarios in every language, and kill each kind of worker; needs npm and python3
 	cd $(TYPESCRIPT) && npm run --silent build && npx tsc -p test
-	COPPICE_CONFORMANCE=$(CURDIR)/bin/coppice go test -count 1 -vet=off -timeout 15m -parallel 8 -run '$(RUN)' ./internal/conformance
+	COPPICE_CONFORMANCE=$(CURDIR)/bin/coppice go test -count 1 -vet=off -timeout 15m -parallel 8 -run '$(RUN)' ./internal/tests/conformance
 
 cover: ## run the tests and print the coverage of each package
 	go test -timeout 20m -p $(PARALLEL) -coverpkg=./... -coverprofile=coverage.out ./...
@@ -65,18 +65,18 @@ cover: ## run the tests and print the coverage of each package
 
 # Chaos tests mostly wait, so four run in parallel on two cores.
 chaos: ## inject faults into workers, the network and the server: under five minutes; RUN selects one test
-	COPPICE_CHAOS=1 COPPICE_PGBOUNCER=$$(command -v $(PGBOUNCER)) go test -count 1 -v -timeout 15m -parallel 4 -run '$(RUN)' ./internal/chaos
+	COPPICE_CHAOS=1 COPPICE_PGBOUNCER=$$(command -v $(PGBOUNCER)) go test -count 1 -v -timeout 15m -parallel 4 -run '$(RUN)' ./internal/tests/chaos
 
 test-cluster: ## fail over a Patroni cluster under load, in network namespaces: four minutes; needs root, patroni and etcd
-	COPPICE_CLUSTER=1 go test -count 1 -v -vet=off -timeout 15m -run TestWorkContinuesOnAPatroniCluster ./internal/chaos
+	COPPICE_CLUSTER=1 go test -count 1 -v -vet=off -timeout 15m -run TestWorkContinuesOnAPatroniCluster ./internal/tests/chaos
 
 soak: $(WEB_PACKAGES) ## run the largest tests (a million jobs, ten million dead letters, a 30-minute outage) and repeat the races: hours
-	COPPICE_MODEL_STEPS=1000000 go test -count 1 -timeout 90m -run 'TestStoreMatchesModel' ./internal/store/integration
+	COPPICE_MODEL_STEPS=1000000 go test -count 1 -timeout 90m -run 'TestStoreMatchesModel' ./internal/tests/integration
 	COPPICE_SCENARIOS=5000 go test -count 1 -timeout 90m ./internal/tests/product
 	COPPICE_MILLION=1 go test -count 1 -v -timeout 60m -p 1 -run 'TestAMillion' ./internal/store/... ./store ./engine
 	COPPICE_DEAD_ROWS=10000000 go test -count 1 -v -timeout 90m -run 'TestTenMillionDeadLetters' ./internal/store/deadletter
 	cd $(WEB) && COPPICE_CONSOLE_CHILDREN=1000000 go test -count 1 -v -timeout 30m -run 'TestConsole/a_large_tree' ./browser
-	COPPICE_OUTAGE=30m go test -count 1 -v -timeout 60m -run 'TestALongOutage' ./internal/chaos
+	COPPICE_OUTAGE=30m go test -count 1 -v -timeout 60m -run 'TestALongOutage' ./internal/tests/chaos
 	COPPICE_INTERLEAVE=all go test -count 1 -timeout 90m -run 'TestARestoreStoppedBefore|TestARestoreRunsInto' ./internal/store/deadletter
 	COPPICE_INTERLEAVE=all go test -race -count 10 -timeout 90m -p 1 -run 'Race|Racing|Pair|Groups|Limits|Many|Model' ./internal/store/... ./store ./engine
 
@@ -96,7 +96,7 @@ bench-page: ## write the results of make bench into bench/RESULTS.md, docs/perfo
 	cd bench && go run . page $(RESULTS)
 
 bench-console: ## time the console's pages at ROWS (ten million), and drains beside 50 consoles: 20 minutes and 15 GB of disk
-	COPPICE_CONSOLE_ROWS=$(or $(ROWS),10000000) go test -count 1 -v -timeout 90m ./internal/consolebench
+	COPPICE_CONSOLE_ROWS=$(or $(ROWS),10000000) go test -count 1 -v -timeout 90m ./internal/tests/consolebench
 
 bench-go: ## run the Go benchmarks of single functions, with allocations
 	go test -run '^$$' -bench . -benchmem -timeout 30m -p 1 ./...
@@ -112,13 +112,13 @@ test-pgbouncer: ## run the core tests behind PgBouncer in transaction mode; PGBO
 	COPPICE_PGBOUNCER=$(PGBOUNCER) $(RACE_TEST) -run BehindPgBouncer -count 1 -timeout 5m ./engine ./internal/cli
 
 readme-check: ## run the commands that the README shows
-	COPPICE_README_CHECK=1 go test -run TestReadmeCommandsRun -count 1 -v -timeout 30m ./internal/repocheck
+	COPPICE_README_CHECK=1 go test -run TestReadmeCommandsRun -count 1 -v -timeout 30m ./internal/tests/repocheck
 
 test-memory: ## check the peak memory of coppice serve at and past its limits; Linux only, without the race detector
 	go test -run '^TestServeMemory' -count 1 -v -vet=off -timeout 30m ./internal/cli
 
 deploy-check: ## check examples/deploy: its commands, the Kubernetes manifests and, if their programs are installed, the units and nginx.conf
-	COPPICE_DEPLOY_CHECK=1 go test -run '^TestDeploy' -count 1 -vet=off -timeout 10m ./internal/repocheck ./internal/cli
+	COPPICE_DEPLOY_CHECK=1 go test -run '^TestDeploy' -count 1 -vet=off -timeout 10m ./internal/tests/repocheck ./internal/cli
 
 console: $(WEB_PACKAGES) ## rebuild the console's committed bundle from its source; needs npm
 	cd $(WEB) && go run ./bundle
@@ -138,8 +138,8 @@ clients-lint: $(CLIENT_TOOLS) ## run ruff on all Python, and mypy, tsc, ESLint a
 
 clients-test: $(CLIENT_TOOLS) ## test the Python and TypeScript clients against coppice serve; needs npm
 	cd $(TYPESCRIPT) && npm run --silent build
-	COPPICE_CLIENTS_PYTHON=$(PYTHON) go test -count 1 -vet=off -timeout 10m ./internal/clienttest
-	COPPICE_CLIENTS_PYTHON=$(PYTHON) go test -count 1 -vet=off -run TestReleasedClientsAreKept ./internal/compat
+	COPPICE_CLIENTS_PYTHON=$(PYTHON) go test -count 1 -vet=off -timeout 10m ./internal/tests/clienttest
+	COPPICE_CLIENTS_PYTHON=$(PYTHON) go test -count 1 -vet=off -run TestReleasedClientsAreKept ./internal/tests/compat
 
 build: ## build the coppice command into bin/
 	go build -o bin/ ./cmd/...

@@ -8,7 +8,7 @@ import (
 	"os"
 
 	"github.com/coppicehq/coppice/bench/command"
-	"github.com/coppicehq/coppice/internal/interrupt"
+	"github.com/coppicehq/coppice/internal/util/interrupt"
 )
 
 func main() {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
-	"github.com/coppicehq/coppice/internal/testcheck"
+	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 )
 
 // Of three dead letters, one is retried, one is edited and retried, and the last is retried by a bulk operation.

@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/backoff"
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/util/backoff"
 	"github.com/coppicehq/coppice/tree"
 )
 

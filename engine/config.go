@@ -7,8 +7,8 @@ import (
 	"os"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/backoff"
-	"github.com/coppicehq/coppice/internal/faultlog"
+	"github.com/coppicehq/coppice/internal/util/backoff"
+	"github.com/coppicehq/coppice/internal/util/faultlog"
 	"github.com/coppicehq/coppice/tree"
 )
 

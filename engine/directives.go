@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 
-	"github.com/coppicehq/coppice/internal/backoff"
 	"github.com/coppicehq/coppice/internal/store/control"
+	"github.com/coppicehq/coppice/internal/util/backoff"
 )
 
 // ErrStopRequested is wrapped by the cause of a handler's context when the job is asked to stop, because it was

@@ -11,11 +11,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/backoff"
-	"github.com/coppicehq/coppice/internal/payload"
 	"github.com/coppicehq/coppice/internal/store/attempt"
 	"github.com/coppicehq/coppice/internal/store/control"
+	"github.com/coppicehq/coppice/internal/store/payload"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/util/backoff"
 	"github.com/coppicehq/coppice/tree"
 )
 

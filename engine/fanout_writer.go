@@ -10,9 +10,9 @@ import (
 
 	"github.com/coppicehq/coppice/engine/internal/batcher"
 	"github.com/coppicehq/coppice/engine/internal/settler"
-	"github.com/coppicehq/coppice/internal/joberr"
 	"github.com/coppicehq/coppice/internal/store/enqueue"
 	"github.com/coppicehq/coppice/internal/store/failure"
+	"github.com/coppicehq/coppice/internal/store/joberr"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/tree"

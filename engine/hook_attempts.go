@@ -3,7 +3,7 @@ package engine
 import (
 	"sync"
 
-	"github.com/coppicehq/coppice/internal/probe"
+	"github.com/coppicehq/coppice/internal/store/probe"
 )
 
 // attemptBytes is the size of a [probe.Attempt].

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/engine/internal/ctxerr"
-	"github.com/coppicehq/coppice/internal/faultlog"
-	"github.com/coppicehq/coppice/internal/probe"
+	"github.com/coppicehq/coppice/internal/store/probe"
+	"github.com/coppicehq/coppice/internal/util/faultlog"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/probe"
+	"github.com/coppicehq/coppice/internal/store/probe"
 	"github.com/coppicehq/coppice/internal/store/retention"
 	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/tree"

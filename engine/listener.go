@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/backoff"
 	"github.com/coppicehq/coppice/internal/store/notify"
+	"github.com/coppicehq/coppice/internal/util/backoff"
 	"github.com/coppicehq/coppice/tree"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/coppicehq/coppice/internal/payload"
+	"github.com/coppicehq/coppice/internal/store/payload"
 	"github.com/coppicehq/coppice/tree"
 )
 

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/engine/internal/ctxerr"
-	"github.com/coppicehq/coppice/internal/backoff"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/util/backoff"
 )
 
 // retryFenced makes a database call for the handler that holds a claim. f must be safe to repeat, and is retried on

@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/engine/internal/batcher"
-	"github.com/coppicehq/coppice/internal/backoff"
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/util/backoff"
 )
 
 const (

@@ -5,9 +5,9 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/faultlog"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/stats"
+	"github.com/coppicehq/coppice/internal/util/faultlog"
 )
 
 const (

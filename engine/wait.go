@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/coppicehq/coppice/internal/payload"
 	"github.com/coppicehq/coppice/internal/store/enqueue"
+	"github.com/coppicehq/coppice/internal/store/payload"
 	"github.com/coppicehq/coppice/tree"
 )
 

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/coppicehq/coppice/internal/probe"
+	"github.com/coppicehq/coppice/internal/store/probe"
 )
 
 // watchers lets [JobInfo] embed the type without exporting a name.

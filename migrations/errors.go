@@ -3,7 +3,7 @@ package migrations
 import (
 	"fmt"
 
-	"github.com/coppicehq/coppice/internal/shell"
+	"github.com/coppicehq/coppice/internal/util/shell"
 )
 
 // MissingError reports that a schema has no Coppice tables: it was never migrated

@@ -9,7 +9,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/pressly/goose/v3"
 
-	"github.com/coppicehq/coppice/internal/backoff"
+	"github.com/coppicehq/coppice/internal/util/backoff"
 )
 
 // lockTimeout begins the transaction of every migration: while one waits for a

@@ -5,9 +5,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/faultlog"
 	"github.com/coppicehq/coppice/internal/store/lease"
 	"github.com/coppicehq/coppice/internal/store/retention"
+	"github.com/coppicehq/coppice/internal/util/faultlog"
 )
 
 // Bounds of the time between two rescue passes of the default schedule.

@@ -6,8 +6,8 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/faultlog"
 	"github.com/coppicehq/coppice/internal/store/retention"
+	"github.com/coppicehq/coppice/internal/util/faultlog"
 	"github.com/coppicehq/coppice/tree"
 )
 

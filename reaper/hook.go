@@ -9,7 +9,7 @@ import (
 
 	"github.com/robfig/cron/v3"
 
-	"github.com/coppicehq/coppice/internal/faultlog"
+	"github.com/coppicehq/coppice/internal/util/faultlog"
 )
 
 // hookTimeout is how long a pass waits for OnPass, so that a hung call does not stop the schedule forever.

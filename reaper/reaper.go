@@ -11,11 +11,11 @@ import (
 
 	"github.com/robfig/cron/v3"
 
-	cronexpr "github.com/coppicehq/coppice/internal/cron"
-	"github.com/coppicehq/coppice/internal/faultlog"
 	"github.com/coppicehq/coppice/internal/store/lease"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/retention"
+	cronexpr "github.com/coppicehq/coppice/internal/util/cron"
+	"github.com/coppicehq/coppice/internal/util/faultlog"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/probe"
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/control"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
@@ -14,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/notify"
 	"github.com/coppicehq/coppice/internal/store/overlap"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/probe"
 	"github.com/coppicehq/coppice/internal/store/queues"
 	"github.com/coppicehq/coppice/internal/store/retention"
 )

@@ -7,9 +7,9 @@ import (
 
 	"github.com/robfig/cron/v3"
 
-	"github.com/coppicehq/coppice/internal/backoff"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/retention"
+	"github.com/coppicehq/coppice/internal/util/backoff"
 )
 
 // On the default schedules, a reaper skips a pass that enough others have just run without finding work

@@ -20,9 +20,9 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/coppicehq/coppice/internal/bounded"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/treedoc"
+	"github.com/coppicehq/coppice/internal/util/bounded"
 )
 
 // The limits of a body, besides [Config.MaxBodyBytes].

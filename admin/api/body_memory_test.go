@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/admin/api"
-	"github.com/coppicehq/coppice/internal/storetest"
-	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
 func paddedJob(mib int) string { return `{"kind":"a"}` + strings.Repeat(" ", mib<<20) }

@@ -14,7 +14,7 @@ import (
 
 	"github.com/coppicehq/coppice/admin/api"
 	"github.com/coppicehq/coppice/internal/store/changes"
-	"github.com/coppicehq/coppice/internal/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
 )
 
 // eventStream is an open response of /events.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/admin/api"
-	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/store"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
 	"github.com/coppicehq/coppice/engine/schedule"
-	"github.com/coppicehq/coppice/internal/scheduleform"
+	"github.com/coppicehq/coppice/internal/ops/scheduleform"
 	"github.com/coppicehq/coppice/internal/view"
 )
 

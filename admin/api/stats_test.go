@@ -12,7 +12,7 @@ import (
 	"github.com/coppicehq/coppice/admin/api"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
-	"github.com/coppicehq/coppice/internal/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"

@@ -8,8 +8,8 @@ import (
 	"syscall"
 
 	"github.com/coppicehq/coppice/internal/cli"
-	"github.com/coppicehq/coppice/internal/interrupt"
-	"github.com/coppicehq/coppice/internal/program"
+	"github.com/coppicehq/coppice/internal/external/program"
+	"github.com/coppicehq/coppice/internal/util/interrupt"
 )
 
 func main() {

@@ -15,10 +15,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/internal/program"
-	"github.com/coppicehq/coppice/internal/storetest"
-	"github.com/coppicehq/coppice/internal/testdb"
-	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/internal/external/program"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testdb"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
 // processName makes the test binary act as the command.

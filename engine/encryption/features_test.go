@@ -16,7 +16,7 @@ import (
 	"github.com/coppicehq/coppice/engine/encryption"
 	"github.com/coppicehq/coppice/engine/pipeline"
 	"github.com/coppicehq/coppice/engine/schedule"
-	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/tree"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/encryption"
-	"github.com/coppicehq/coppice/internal/payload"
+	"github.com/coppicehq/coppice/internal/store/payload"
 )
 
 func TestCiphertextIsBoundToItsKindAndField(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 	"github.com/coppicehq/coppice/engine/encryption"
 	"github.com/coppicehq/coppice/engine/enginetest"
 	"github.com/coppicehq/coppice/internal/pglocal"
-	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 

@@ -12,8 +12,8 @@ import (
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	rows "github.com/coppicehq/coppice/internal/store/schedule"
-	"github.com/coppicehq/coppice/internal/testcheck"
-	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testutil/testcheck"
+	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )

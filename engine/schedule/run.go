@@ -7,10 +7,10 @@ import (
 	"maps"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/backoff"
-	"github.com/coppicehq/coppice/internal/faultlog"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	rows "github.com/coppicehq/coppice/internal/store/schedule"
+	"github.com/coppicehq/coppice/internal/util/backoff"
+	"github.com/coppicehq/coppice/internal/util/faultlog"
 	"github.com/coppicehq/coppice/migrations"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/coppicehq/coppice/internal/backoff"
-	"github.com/coppicehq/coppice/internal/faultlog"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/util/backoff"
+	"github.com/coppicehq/coppice/internal/util/faultlog"
 )
 
 // pingTimeout limits one try to reach the database, in case the network drops packets.

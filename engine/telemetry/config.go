@@ -11,7 +11,7 @@ import (
 	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/coppicehq/coppice/internal/faultlog"
+	"github.com/coppicehq/coppice/internal/util/faultlog"
 )
 
 // Default values for [Config].

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/store/gauges"
+	"github.com/coppicehq/coppice/internal/util/human"
 )
 
 // Status is the verdict of a health check.

@@ -24,8 +24,8 @@ import (
 	"github.com/coppicehq/coppice/engine/telemetry"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	schedulerows "github.com/coppicehq/coppice/internal/store/schedule"
-	"github.com/coppicehq/coppice/internal/storetest"
-	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 

@@ -6,10 +6,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/faultlog"
 	"github.com/coppicehq/coppice/internal/store/gauges"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/summary"
+	"github.com/coppicehq/coppice/internal/util/faultlog"
 	"github.com/coppicehq/coppice/tree"
 )
 

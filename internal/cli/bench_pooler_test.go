@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/internal/bench"
+	"github.com/coppicehq/coppice/internal/demo/bench"
 )
 
 func TestOneBenchAtATimeBehindPgBouncer(t *testing.T) {

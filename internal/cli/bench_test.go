@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/internal/bench"
-	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/internal/demo/bench"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/view/local"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/internal/cli/term"
-	"github.com/coppicehq/coppice/internal/human"
+	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/internal/testpooler"
+	"github.com/coppicehq/coppice/internal/testutil/testpooler"
 	"github.com/coppicehq/coppice/internal/view/local"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/examples/sourcestats"
-	"github.com/coppicehq/coppice/internal/sample"
+	"github.com/coppicehq/coppice/internal/demo/sample"
 	"github.com/coppicehq/coppice/store"
 )
 

@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/admin/api"
-	"github.com/coppicehq/coppice/internal/human"
-	"github.com/coppicehq/coppice/internal/incident"
+	"github.com/coppicehq/coppice/internal/demo/incident"
+	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/reaper"
 )
 

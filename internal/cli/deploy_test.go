@@ -15,8 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/coppicehq/coppice/internal/testspeed"
-	"github.com/coppicehq/coppice/internal/workconfig"
+	"github.com/coppicehq/coppice/internal/external/workconfig"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
 const deployDir = "../../examples/deploy/"

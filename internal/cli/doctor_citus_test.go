@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
 // Citus is not installed for the tests. Two tables stand in for its catalog, with the columns that doctor reads, so the

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/human"
-	"github.com/coppicehq/coppice/internal/shell"
+	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/internal/util/shell"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
 )

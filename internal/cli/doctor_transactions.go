@@ -7,7 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/coppicehq/coppice/internal/human"
+	"github.com/coppicehq/coppice/internal/util/human"
 )
 
 // lockNotes reports other transactions that hold locks on Coppice's tables, such as a forgotten session. blocked is set

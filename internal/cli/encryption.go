@@ -11,10 +11,10 @@ import (
 
 	"github.com/coppicehq/coppice/engine/encryption"
 	"github.com/coppicehq/coppice/internal/cli/term"
-	"github.com/coppicehq/coppice/internal/human"
-	"github.com/coppicehq/coppice/internal/payload"
+	"github.com/coppicehq/coppice/internal/store/payload"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/rekey"
+	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 )

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/coppicehq/coppice/internal/shell"
+	"github.com/coppicehq/coppice/internal/util/shell"
 	"github.com/coppicehq/coppice/migrations"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/internal/shell"
+	"github.com/coppicehq/coppice/internal/util/shell"
 )
 
 func TestTheProgramIsSpelledAsItWasStarted(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/cli/term"
-	"github.com/coppicehq/coppice/internal/human"
-	"github.com/coppicehq/coppice/internal/payload"
+	"github.com/coppicehq/coppice/internal/store/payload"
+	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"

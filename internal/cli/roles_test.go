@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/internal/testroles"
-	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/internal/testutil/testroles"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
 // newRoleFixture returns a fixture with jobs in every state, whose commands have only the given grants. Jobs 1 to 8 are

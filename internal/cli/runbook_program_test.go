@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/internal/incident"
-	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/internal/demo/incident"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
 func TestRunbookCleansUpTheFullIncidentWithTheBuiltProgram(t *testing.T) {

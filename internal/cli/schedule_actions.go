@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/engine/schedule"
-	"github.com/coppicehq/coppice/internal/human"
-	"github.com/coppicehq/coppice/internal/scheduleform"
+	"github.com/coppicehq/coppice/internal/ops/scheduleform"
+	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 )
 

@@ -16,9 +16,9 @@ import (
 	"github.com/coppicehq/coppice/admin/api"
 	webconsole "github.com/coppicehq/coppice/admin/console"
 	"github.com/coppicehq/coppice/dlq"
-	"github.com/coppicehq/coppice/internal/backoff"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/util/backoff"
 	"github.com/coppicehq/coppice/store"
 )
 

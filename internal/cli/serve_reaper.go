@@ -5,10 +5,10 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/backoff"
 	"github.com/coppicehq/coppice/internal/store/lease"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/remote"
+	"github.com/coppicehq/coppice/internal/util/backoff"
 	"github.com/coppicehq/coppice/reaper"
 )
 

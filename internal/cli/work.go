@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/external/program"
+	"github.com/coppicehq/coppice/internal/external/workconfig"
 	"github.com/coppicehq/coppice/internal/input"
-	"github.com/coppicehq/coppice/internal/program"
-	"github.com/coppicehq/coppice/internal/workconfig"
 	"github.com/coppicehq/coppice/tree"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
 // TestReadmePipelineIsRightAfterARetry runs the example of README.md's "Without Go" on the first rows of its file.

@@ -18,14 +18,14 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/service"
-	"github.com/coppicehq/coppice/internal/backoff"
 	"github.com/coppicehq/coppice/internal/external"
-	"github.com/coppicehq/coppice/internal/faultlog"
-	"github.com/coppicehq/coppice/internal/human"
-	"github.com/coppicehq/coppice/internal/program"
+	"github.com/coppicehq/coppice/internal/external/program"
+	"github.com/coppicehq/coppice/internal/external/workconfig"
 	"github.com/coppicehq/coppice/internal/store/backlog"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
-	"github.com/coppicehq/coppice/internal/workconfig"
+	"github.com/coppicehq/coppice/internal/util/backoff"
+	"github.com/coppicehq/coppice/internal/util/faultlog"
+	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
 )
 

@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/coppicehq/coppice/internal/bounded"
-	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/treedoc"
+	"github.com/coppicehq/coppice/internal/util/bounded"
+	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/cause"
+	"github.com/coppicehq/coppice/internal/util/cause"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )

@@ -10,7 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/coppicehq/coppice/internal/bounded"
+	"github.com/coppicehq/coppice/internal/util/bounded"
 )
 
 // JSON checks that text is one JSON value and returns it unchanged. An error gives the line, the column and the cause.

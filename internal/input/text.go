@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/coppicehq/coppice/internal/bounded"
+	"github.com/coppicehq/coppice/internal/util/bounded"
 )
 
 // readText reads a file in UTF-8 or UTF-16, with or without a byte order mark. It fails as soon as it has read more than limit bytes.

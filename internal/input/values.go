@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/coppicehq/coppice/internal/bounded"
+	"github.com/coppicehq/coppice/internal/util/bounded"
 )
 
 // Values reads a sequence of JSON values, in which an array stands for its elements. It holds one value in memory.

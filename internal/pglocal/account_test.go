@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/pglocal"
-	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
 // startProcessAsOwner starts a process of the account that owns a folder.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/coppicehq/coppice/internal/backoff"
+	"github.com/coppicehq/coppice/internal/util/backoff"
 )
 
 // ensureRunning returns the cluster's server once it accepts connections, starting it if necessary. The caller holds

@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/backoff"
+	"github.com/coppicehq/coppice/internal/util/backoff"
 )
 
 // binaries is a folder with the programs of one PostgreSQL version.

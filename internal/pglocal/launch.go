@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/backoff"
+	"github.com/coppicehq/coppice/internal/util/backoff"
 )
 
 // Log messages of startup failures that are worth retrying.

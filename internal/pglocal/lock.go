@@ -7,7 +7,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/backoff"
+	"github.com/coppicehq/coppice/internal/util/backoff"
 )
 
 // errLocked reports that another program holds a lock.

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/backoff"
+	"github.com/coppicehq/coppice/internal/util/backoff"
 )
 
 // launchIsServer is true because the launched process is the server.

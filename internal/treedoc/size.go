@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"github.com/coppicehq/coppice/internal/bounded"
+	"github.com/coppicehq/coppice/internal/util/bounded"
 	"github.com/coppicehq/coppice/tree"
 )
 

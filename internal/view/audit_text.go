@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/human"
+	"github.com/coppicehq/coppice/internal/util/human"
 )
 
 // Limits of an audit summary.

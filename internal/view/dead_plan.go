@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/dlq"
-	"github.com/coppicehq/coppice/internal/human"
+	"github.com/coppicehq/coppice/internal/util/human"
 )
 
 // Types of a [Warning].

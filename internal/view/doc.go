@@ -1,7 +1,7 @@
 // Package view defines the JSON shapes of Coppice's front ends, and builds them from library values. "coppice --json"
 // prints them, and any other front end should return the same ones.
 //
-// Field names and types are released behavior, which internal/compat checks: add fields, but do not rename or remove
+// Field names and types are released behavior, which internal/tests/compat checks: add fields, but do not rename or remove
 // them. Durations are in seconds, and an empty list is [] unless it is omitted.
 //
 // The package knows nothing of flags or terminals, and its sentences suggest no commands: a front end appends its own

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/human"
+	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/cron"
-	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/store/schedule"
+	"github.com/coppicehq/coppice/internal/util/cron"
+	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
 )
 

@@ -3,7 +3,7 @@ package view
 import (
 	"time"
 
-	"github.com/coppicehq/coppice/internal/cron"
+	"github.com/coppicehq/coppice/internal/util/cron"
 )
 
 // Ticks is the next ticks of a cron expression.

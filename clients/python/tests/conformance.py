@@ -1,4 +1,4 @@
-"""The Python worker and producer of the conformance suite. internal/conformance/README.md describes the scripts."""
+"""The Python worker and producer of the conformance suite. internal/tests/conformance/README.md describes the scripts."""
 
 from __future__ import annotations
 

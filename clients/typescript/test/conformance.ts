@@ -1,4 +1,4 @@
-// The TypeScript worker and producer of the conformance suite. internal/conformance/README.md describes the scripts.
+// The TypeScript worker and producer of the conformance suite. internal/tests/conformance/README.md describes the scripts.
 import { appendFileSync, existsSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";

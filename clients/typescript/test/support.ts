@@ -1,4 +1,4 @@
-// What the tests share. internal/clienttest starts the server and the proxy: run make clients-test.
+// What the tests share. internal/tests/clienttest starts the server and the proxy: run make clients-test.
 import { ok } from "node:assert/strict";
 import { once } from "node:events";
 import type { TestContext } from "node:test";

@@ -4,9 +4,9 @@ import (
 	"math"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/backoff"
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/util/backoff"
 )
 
 // ScanLimit is how many ready jobs, and how many due jobs, a head scan should list.

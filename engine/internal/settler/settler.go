@@ -11,9 +11,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/faultlog"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/settle"
+	"github.com/coppicehq/coppice/internal/util/faultlog"
 	"github.com/coppicehq/coppice/tree"
 )
 

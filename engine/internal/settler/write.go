@@ -5,10 +5,10 @@ import (
 	"maps"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/backoff"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/settle"
+	"github.com/coppicehq/coppice/internal/util/backoff"
 )
 
 // write writes one batch and retries until the database responds; the fence makes a repeated settle harmless. A batch

@@ -19,7 +19,7 @@ import (
 	"github.com/coppicehq/coppice/engine/service"
 	"github.com/coppicehq/coppice/examples/cleanupjournal"
 	"github.com/coppicehq/coppice/examples/internal/exampledb"
-	"github.com/coppicehq/coppice/internal/sample"
+	"github.com/coppicehq/coppice/internal/demo/sample"
 	"github.com/coppicehq/coppice/tree"
 )
 

@@ -20,7 +20,7 @@ import (
 	"github.com/coppicehq/coppice/engine/service"
 	"github.com/coppicehq/coppice/examples/internal/exampledb"
 	"github.com/coppicehq/coppice/examples/sourcestats"
-	"github.com/coppicehq/coppice/internal/sample"
+	"github.com/coppicehq/coppice/internal/demo/sample"
 	"github.com/coppicehq/coppice/tree"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/jedib0t/go-pretty/v6/progress"
 	"github.com/jedib0t/go-pretty/v6/text"
 
-	"github.com/coppicehq/coppice/internal/human"
+	"github.com/coppicehq/coppice/internal/util/human"
 )
 
 const (

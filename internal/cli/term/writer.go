@@ -5,7 +5,7 @@ import (
 	"io"
 	"syscall"
 
-	"github.com/coppicehq/coppice/internal/human"
+	"github.com/coppicehq/coppice/internal/util/human"
 )
 
 // Escape returns a writer that escapes invisible characters, in text and JSON alike. A write must not end inside a

@@ -11,8 +11,8 @@ import (
 	"github.com/coppicehq/coppice/internal/store/backlog"
 	"github.com/coppicehq/coppice/internal/store/lease"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
-	"github.com/coppicehq/coppice/internal/testcheck"
-	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testutil/testcheck"
+	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )

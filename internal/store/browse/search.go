@@ -13,10 +13,10 @@ import (
 
 	sq "github.com/Masterminds/squirrel"
 
-	"github.com/coppicehq/coppice/internal/faultlog"
 	"github.com/coppicehq/coppice/internal/store/control"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/util/faultlog"
 	"github.com/coppicehq/coppice/tree"
 )
 

@@ -3,7 +3,7 @@ package claim_test
 import (
 	"testing"
 
-	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testutil/testdb"
 )
 
 func TestMain(m *testing.M) { testdb.Main(m) }

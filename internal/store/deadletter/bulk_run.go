@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/backoff"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/util/backoff"
 )
 
 // pollInterval is how often RunBulk polls an operation that is waiting for its rate limit, in case it was ended elsewhere.

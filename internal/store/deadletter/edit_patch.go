@@ -10,10 +10,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/coppicehq/coppice/internal/jsonedit"
-	"github.com/coppicehq/coppice/internal/payload"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/payload"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/util/jsonedit"
 	"github.com/coppicehq/coppice/tree"
 )
 

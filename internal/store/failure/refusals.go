@@ -4,9 +4,9 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/coppicehq/coppice/internal/joberr"
-	"github.com/coppicehq/coppice/internal/payload"
 	"github.com/coppicehq/coppice/internal/store/enqueue"
+	"github.com/coppicehq/coppice/internal/store/joberr"
+	"github.com/coppicehq/coppice/internal/store/payload"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )

@@ -3,8 +3,8 @@ package lease
 import (
 	"testing"
 
-	"github.com/coppicehq/coppice/internal/golden"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/testutil/golden"
 )
 
 func TestGoldenSQLIsCurrent(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/backoff"
+	"github.com/coppicehq/coppice/internal/util/backoff"
 )
 
 // retryPolicy selects the errors after which a transaction is run again.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/internal/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
 )
 
 // A trigger pauses the queue during the first statement, which does not see the pause.

@@ -10,8 +10,8 @@ package rekey
 import (
 	"strings"
 
-	"github.com/coppicehq/coppice/internal/payload"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/payload"
 )
 
 // place is a table with payloads, whose rows are r in statements.

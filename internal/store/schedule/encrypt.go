@@ -3,7 +3,7 @@ package schedule
 import (
 	"encoding/json"
 
-	"github.com/coppicehq/coppice/internal/payload"
+	"github.com/coppicehq/coppice/internal/store/payload"
 	"github.com/coppicehq/coppice/internal/treedoc"
 )
 

@@ -7,7 +7,7 @@ import (
 	"sort"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/cron"
+	"github.com/coppicehq/coppice/internal/util/cron"
 )
 
 const (

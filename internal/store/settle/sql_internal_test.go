@@ -3,9 +3,9 @@ package settle
 import (
 	"testing"
 
-	"github.com/coppicehq/coppice/internal/golden"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/testutil/golden"
 )
 
 func TestGoldenSQLIsCurrent(t *testing.T) {

@@ -3,7 +3,7 @@
 package local
 
 import (
-	"github.com/coppicehq/coppice/internal/bench"
+	"github.com/coppicehq/coppice/internal/demo/bench"
 	"github.com/coppicehq/coppice/internal/pglocal"
 )
 

@@ -2,7 +2,7 @@ package param
 
 import (
 	"github.com/coppicehq/coppice/internal/input"
-	"github.com/coppicehq/coppice/internal/scheduleform"
+	"github.com/coppicehq/coppice/internal/ops/scheduleform"
 )
 
 // SchedulePath is the name of a schedule in a path.

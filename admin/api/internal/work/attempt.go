@@ -5,10 +5,10 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/coppicehq/coppice/internal/payload"
 	"github.com/coppicehq/coppice/internal/store/attempt"
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/payload"
 	"github.com/coppicehq/coppice/internal/store/remote"
 	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/internal/view"

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/joberr"
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/enqueue"
 	"github.com/coppicehq/coppice/internal/store/failure"
+	"github.com/coppicehq/coppice/internal/store/joberr"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/remote"

@@ -14,7 +14,7 @@ import (
 	"github.com/coppicehq/coppice/admin/api"
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
-	"github.com/coppicehq/coppice/internal/incident"
+	"github.com/coppicehq/coppice/internal/demo/incident"
 	"github.com/coppicehq/coppice/tree"
 )
 

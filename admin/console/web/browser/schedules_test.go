@@ -11,7 +11,7 @@ import (
 
 	"github.com/coppicehq/coppice/admin/api"
 	"github.com/coppicehq/coppice/engine/schedule"
-	"github.com/coppicehq/coppice/internal/incident"
+	"github.com/coppicehq/coppice/internal/demo/incident"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	schedules "github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/tree"

@@ -1,0 +1,148 @@
+// Package scheduleform parses the settings of a schedule as the command line and the HTTP API take them. Its errors about one setting
+// are [*input.FieldError].
+package scheduleform
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/store/schedule"
+	"github.com/coppicehq/coppice/internal/util/cron"
+)
+
+// Form holds settings as they were typed. An empty one is left unchanged, and "none" restores the default of a time, a duration or the
+// pace.
+type Form struct {
+	Cron, Zone           string
+	Job                  json.RawMessage // a tree document
+	Jitter, Window, Pace string
+	Start, End           string // without an offset, in the schedule's zone
+	Missed, Overlap      string
+	PauseOnFailure       *bool
+
+	Duration func(string) (time.Duration, error) // the front end's parser
+}
+
+// Apply changes a definition. Relative times count from now.
+func (f Form) Apply(def *schedule.Definition, now time.Time) error {
+	expr, err := f.expression(def)
+	if err != nil {
+		return err
+	}
+	// Another spelling of the same expression would count as a change.
+	if old, err := cron.Parse(def.Cron, def.Zone); err != nil || old.String() != expr.String() ||
+		old.Location().String() != expr.Location().String() {
+		def.Cron, def.Zone = expr.String(), expr.Location().String()
+	}
+	if f.Job != nil {
+		def.Document = f.Job
+	}
+	if f.PauseOnFailure != nil {
+		def.PauseOnFailure = *f.PauseOnFailure
+	}
+	bound := func(endOfDay bool) func(string) (time.Time, error) {
+		return func(text string) (time.Time, error) {
+			if _, err := input.Duration(text); err == nil {
+				return time.Time{}, errors.New(`a duration may be in the past or the future; write it like "in 30d" or "2h ago"`)
+			}
+			return input.TimeIn(text, expr.Location(), now, endOfDay)
+		}
+	}
+	return cmp.Or(
+		set(&def.Jitter, "jitter", f.Jitter, orNone(f.Duration)),
+		set(&def.Window, "window", f.Window, orNone(f.Duration)),
+		set(&def.Pace, "pace", f.Pace, orNone(parsePace)),
+		set(&def.Start, "start", f.Start, orNone(bound(false))),
+		set(&def.End, "end", f.End, orNone(bound(true))),
+		set(&def.Missed, "missed", f.Missed, missed),
+		set(&def.Overlap, "overlap", f.Overlap, Overlap),
+	)
+}
+
+// expression parses the expression that the definition will have. The zone prefix of a new expression replaces the stored zone.
+func (f Form) expression(def *schedule.Definition) (*cron.Schedule, error) {
+	if _, err := cron.LoadZone(f.Zone); err != nil {
+		return nil, &input.FieldError{Field: "zone", Err: err}
+	}
+	text, zone := def.Cron, def.Zone
+	if old, err := cron.Parse(text, zone); err == nil { // it may have a prefix
+		text, zone = old.String(), old.Location().String()
+	}
+	expr, err := cron.Parse(cmp.Or(f.Cron, text), cmp.Or(f.Zone, zone))
+	if err != nil && f.Cron != "" {
+		expr, err = cron.Parse(f.Cron, f.Zone)
+	}
+	if err != nil {
+		return nil, &input.FieldError{Field: "cron", Err: err}
+	}
+	return expr, nil
+}
+
+func set[T any](setting *T, field, text string, parse func(string) (T, error)) (err error) {
+	if text == "" {
+		return nil
+	}
+	if *setting, err = parse(text); err != nil {
+		return &input.FieldError{Field: field, Err: err}
+	}
+	return nil
+}
+
+func orNone[T any](parse func(string) (T, error)) func(string) (T, error) {
+	return func(text string) (zero T, err error) {
+		if strings.EqualFold(strings.TrimSpace(text), "none") {
+			return zero, nil
+		}
+		return parse(text)
+	}
+}
+
+// parsePace refuses zero, which a definition takes for the default.
+func parsePace(text string) (float64, error) {
+	rate, err := input.Rate(text)
+	if err == nil && rate == 0 {
+		err = errors.New("it must be more than 0")
+	}
+	return rate, err
+}
+
+func missed(text string) (schedule.MissedPolicy, error) {
+	return input.Name("policy", text, []schedule.MissedPolicy{schedule.MissedLatest, schedule.MissedSkip, schedule.MissedAll})
+}
+
+// Overlap parses an overlap policy. Empty text gives the empty policy.
+func Overlap(text string) (schedule.OverlapPolicy, error) {
+	if text == "" {
+		return "", nil
+	}
+	return input.Name("policy", text,
+		[]schedule.OverlapPolicy{schedule.OverlapSkip, schedule.OverlapQueue, schedule.OverlapCancel, schedule.OverlapAllow})
+}
+
+// Backfill parses the range and the pace of a backfill. Times without an offset are in the schedule's zone, and both dates are included.
+// The range ends now at the latest, so that a count of its ticks stays true.
+func Backfill(from, to, pace string, def schedule.Definition, now time.Time) (options schedule.BackfillOptions, err error) {
+	expr, err := cron.Parse(def.Cron, def.Zone)
+	if err != nil {
+		return options, err
+	}
+	bound := func(endOfDay bool) func(string) (time.Time, error) {
+		return func(text string) (time.Time, error) { return input.TimeIn(text, expr.Location(), now, endOfDay) }
+	}
+	err = cmp.Or(
+		set(&options.From, "from", from, bound(false)),
+		set(&options.To, "to", to, bound(true)),
+		set(&options.Pace, "pace", pace, parsePace),
+	)
+	if to == "" || options.To.After(now) {
+		options.To = now
+	}
+	if err == nil && options.From.After(now) {
+		err = &input.FieldError{Field: "from", Err: errors.New("it is in the future; a backfill runs past ticks")}
+	}
+	return options, err
+}

@@ -1,0 +1,132 @@
+package clienttest_test
+
+import (
+	"encoding/json"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/testutil/testdb"
+)
+
+func TestMain(m *testing.M) { testdb.Main(m) }
+
+// inRepository returns the absolute path of a file.
+func inRepository(t *testing.T, name string) string {
+	t.Helper()
+	path, err := filepath.Abs(filepath.Join("../../..", name))
+	require.NoError(t, err)
+	return path
+}
+
+func read(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(inRepository(t, name))
+	require.NoError(t, err)
+	return string(text)
+}
+
+// run runs a program in a folder, and returns what it printed.
+func run(t *testing.T, env []string, dir, program string, args ...string) string {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), program, args...)
+	cmd.Dir, cmd.Env = dir, env
+	out, err := cmd.CombinedOutput()
+	require.NoError(t, err, "%s %v:\n%s", program, args, out)
+	return string(out)
+}
+
+// exampleOutput is what both examples print.
+const exampleOutput = "9 words\n"
+
+func TestClients(t *testing.T) {
+	t.Parallel()
+	python := os.Getenv("COPPICE_CLIENTS_PYTHON")
+	if python == "" {
+		t.Skip("needs Python and Node.js: run make clients-test")
+	}
+	binary := filepath.Join(t.TempDir(), "coppice")
+	run(t, nil, inRepository(t, "."), "go", "build", "-buildvcs=false", "-o", binary, "./cmd/coppice")
+
+	t.Run("Python", func(t *testing.T) {
+		t.Parallel()
+		// The tests import the installed package. pip builds in the source's folder, so it gets a copy.
+		source, installed := t.TempDir(), t.TempDir()
+		require.NoError(t, os.CopyFS(source, os.DirFS(inRepository(t, "clients/python"))))
+		run(t, nil, source, python, "-m", "pip", "install", "--no-index", "--no-build-isolation", "--target", installed, ".")
+		require.FileExists(t, filepath.Join(installed, "coppice/py.typed"))
+		env := append(startServer(t, binary), "PYTHONPATH="+installed)
+		assert.Equal(t, exampleOutput, run(t, env, source, python, "examples/count_words.py"))
+		out := run(t, env, source, python, "-m", "unittest", "discover", "-v", "-s", "tests")
+		assert.Regexp(t, `Ran [1-9]\d+ tests`, out)
+		t.Log(out)
+	})
+
+	t.Run("TypeScript", func(t *testing.T) {
+		t.Parallel()
+		source, project, env := inRepository(t, "clients/typescript"), t.TempDir(), startServer(t, binary)
+		run(t, nil, source, "npm", "pack", "--pack-destination", project)
+		packed, err := filepath.Glob(filepath.Join(project, "*.tgz"))
+		require.NoError(t, err)
+		require.Len(t, packed, 1)
+		for name, text := range map[string]string{"package.json": `{"type": "module"}`, "main.ts": read(t, typeScriptExample)} {
+			require.NoError(t, os.WriteFile(filepath.Join(project, name), []byte(text), 0o600))
+		}
+		run(t, nil, project, "npm", "install", "--offline", "--no-audit", packed[0])
+		run(t, nil, project, filepath.Join(source, "node_modules/.bin/tsc"), "--strict", "--module", "nodenext", "main.ts")
+		assert.Equal(t, exampleOutput, run(t, env, project, "node", "main.js"))
+		out := run(t, env, source, "node", "--test", "--test-concurrency=1", "--test-reporter=tap",
+			"test/build/test/client.test.js", "test/build/test/worker.test.js", "test/build/test/faults.test.js")
+		assert.Regexp(t, `# pass [1-9]\d+`, out)
+		t.Log(out)
+	})
+}
+
+const typeScriptExample = "clients/typescript/examples/count-words.ts"
+
+func TestTheManualShowsTheExamples(t *testing.T) {
+	t.Parallel()
+	for _, example := range []string{"clients/python/examples/count_words.py", typeScriptExample} {
+		assert.Contains(t, read(t, "docs/clients.md"), "\n"+read(t, example)+"```\n", example)
+	}
+}
+
+func TestDocumentTypesHaveTheFieldsOfTheAPI(t *testing.T) {
+	t.Parallel()
+	var api struct {
+		Components struct {
+			Schemas map[string]struct {
+				Properties map[string]struct{ Enum []string }
+			}
+		}
+	}
+	require.NoError(t, json.Unmarshal([]byte(read(t, "docs/openapi.json")), &api))
+	// In Python, the required fields are in a base class.
+	python := strings.NewReplacer("(_Kind, total=False):", "():\n    kind: str", "(_Signal, total=False):", "():\n    name: str").
+		Replace(read(t, "clients/python/src/coppice/_document.py"))
+	for language, source := range map[string]string{"Python": python, "TypeScript": read(t, "clients/typescript/src/document.ts")} {
+		for name, schema := range map[string]string{"JobDocument": "JobDefinition", "Backoff": "Backoff", "WaitFor": "WaitFor"} {
+			want := api.Components.Schemas[schema].Properties
+			delete(want, "$schema") // for editors
+			require.NotEmpty(t, want, schema)
+			got := map[string]string{}
+			body := regexp.MustCompile(`(?:class|interface) ` + name + `\b.*\n((?: .*\n|\n)+)`).FindStringSubmatch(source)
+			require.NotNil(t, body, "%s: %s", language, name)
+			for _, field := range regexp.MustCompile(`(?m)^ +(\w+)\??: (.+)$`).FindAllStringSubmatch(body[1], -1) {
+				got[field[1]] = field[2]
+				for _, value := range want[field[1]].Enum {
+					assert.Contains(t, field[2], `"`+value+`"`, "%s: %s.%s", language, name, field[1])
+				}
+			}
+			assert.Equal(t, slices.Sorted(maps.Keys(want)), slices.Sorted(maps.Keys(got)), "%s: %s", language, name)
+		}
+	}
+}

@@ -1,0 +1,56 @@
+package upgrade_test
+
+import (
+	"cmp"
+	"encoding/json"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/testutil/testdb"
+)
+
+// TestRecordDumps adds the dumps of a release: see the package comment.
+func TestRecordDumps(t *testing.T) {
+	t.Parallel()
+	version := os.Getenv("COPPICE_RECORD")
+	if version == "" {
+		t.Skip("set COPPICE_RECORD to the version to record")
+	}
+	require.NoFileExists(t, filepath.Join("testdata", version+".sql"), "a release is recorded once")
+	bin := buildRelease(t, cmp.Or(os.Getenv("COPPICE_RECORD_COMMIT"), "HEAD"), "reports")
+	newSite := func() site {
+		s := site{t, testdb.NewWith(t, testdb.Empty{}), bin, plain}
+		s.coppice("migrate up")
+		s.coppice("reaper run")
+		return s
+	}
+	jobs, features := newSite(), newSite()
+	jobs.output("", bin.pipeline, "seed")
+	requireEveryState(t, jobs.db.Pool)
+	known, err := json.MarshalIndent(seedFeatures(features), "", "  ")
+	require.NoError(t, err)
+	requireEveryFeature(t, features.db.Pool)
+	require.False(t, t.Failed())
+	for name, text := range map[string]string{
+		version + ".sql": jobs.dump(), "features/" + version + ".sql": features.dump(), "features/" + version + ".json": string(known) + "\n",
+	} {
+		require.NoError(t, os.WriteFile(filepath.Join("testdata", name), []byte(text), 0o644))
+	}
+}
+
+// dump returns the schema as SQL, without the names and paths of this machine.
+func (s site) dump() string {
+	s.t.Helper()
+	host, err := os.Hostname()
+	require.NoError(s.t, err)
+	sql := succeed(s.t, exec.Command("pg_dump", "--schema", "coppice", "--inserts", "--no-owner", "--no-privileges", s.db.URL))
+	sql = regexp.MustCompile(`(?m)^(\\(un)?restrict|SET transaction_timeout).*\n`).ReplaceAllString(sql, "") // only for psql, or for new servers
+	sql = regexp.MustCompile(`(['@])`+regexp.QuoteMeta(host)+`\b`).ReplaceAllString(sql, "${1}app-1")
+	return strings.ReplaceAll(sql, s.bin.source+"/", "")
+}
