@@ -141,14 +141,27 @@ clients-test: $(CLIENT_TOOLS) ## test the Python and TypeScript clients against 
 	COPPICE_CLIENTS_PYTHON=$(PYTHON) go test -count 1 -vet=off -timeout 10m ./internal/tests/clienttest
 	COPPICE_CLIENTS_PYTHON=$(PYTHON) go test -count 1 -vet=off -run TestReleasedClientsAreKept ./internal/tests/compat
 
+# Each generated file has a test that it is current, which rewrites it if UPDATE_DOCS is set.
+generate: console ## rewrite all generated files: the command reference, OpenAPI document, schemas, SQL files and console; needs npm
+	UPDATE_DOCS=1 go test -count 1 -vet=off -p 1 -run '(Is|Are)Current$$|^TestGoldenSQL|^TestNoMigrationIsEverEdited' \
+		$$(git grep --untracked -lE '"UPDATE_DOCS"|^func TestGoldenSQL' -- '*_test.go' | sed 's|^|./|; s|/[^/]*$$||' | sort -u)
+
+release: $(PYTHON_TOOLS)/installed ## build the last commit's binaries, client packages and checksums into dist/; see docs/releasing.md
+	PYTHON=$(PYTHON) .ci/release $(VERSION)
+
+vulncheck: ## check the dependencies against the Go vulnerability database; needs the network
+	go run golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./...
+
 build: ## build the coppice command into bin/
 	go build -o bin/ ./cmd/...
 
 fmt: $(GOLANGCI) ## format the code
 	$(GOLANGCI) fmt
 
-vet: ## run go vet
+vet: ## run go vet, also for Windows and macOS
 	go vet ./...
+	GOOS=windows go vet ./...
+	GOOS=darwin go vet ./...
 	cd bench && go vet ./...
 	cd $(WEB) && go vet ./...
 
@@ -158,7 +171,7 @@ lint: $(GOLANGCI) ## run the linters of .golangci.yml
 	cd $(WEB) && $(GOLANGCI) run ./...
 
 clean: ## remove what the other targets built
-	rm -rf bin coverage.out bench/out bench/peers/node/node_modules $(WEB)/node_modules $(addprefix $(TYPESCRIPT)/,node_modules dist test/build)
+	rm -rf bin dist coverage.out bench/out bench/peers/node/node_modules $(WEB)/node_modules $(addprefix $(TYPESCRIPT)/,node_modules dist test/build)
 
 $(WEB_PACKAGES): $(WEB)/package-lock.json
 	cd $(WEB) && npm ci --ignore-scripts
@@ -174,4 +187,4 @@ $(GOLANGCI):
 	mv $(TOOLS)/install/golangci-lint $@
 	rmdir $(TOOLS)/install
 
-.PHONY: help test test-full test-conformance test-versions test-pgbouncer test-cluster cover chaos soak fuzz model bench bench-short bench-page bench-console bench-go readme-check test-memory deploy-check console console-lint console-test clients-lint clients-test build fmt vet lint clean
+.PHONY: help test test-full test-conformance test-versions test-pgbouncer test-cluster cover chaos soak fuzz model bench bench-short bench-page bench-console bench-go readme-check test-memory deploy-check console console-lint console-test clients-lint clients-test generate release vulncheck build fmt vet lint clean

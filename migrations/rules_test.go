@@ -20,8 +20,12 @@ func TestNoMigrationIsEverEdited(t *testing.T) {
 	for _, s := range sources(embedded) {
 		fmt.Fprintf(&now, "%x  %s\n", sha256.Sum256([]byte(strings.ReplaceAll(s.text, "\r\n", "\n"))), s.name)
 	}
+	if os.Getenv("UPDATE_DOCS") != "" && strings.HasPrefix(now.String(), string(recorded)) { // only ever appends
+		recorded = []byte(now.String())
+		require.NoError(t, os.WriteFile("testdata/checksums", recorded, 0o644))
+	}
 	assert.Equal(t, strings.ReplaceAll(string(recorded), "\r\n", "\n"), now.String(),
-		"a migration on main is never edited: add another, and append its line from sha256sum to testdata/checksums")
+		"a migration on main is never edited: add another, and run make generate")
 }
 
 func TestEveryMigrationFollowsTheRules(t *testing.T) {

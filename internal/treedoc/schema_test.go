@@ -28,7 +28,7 @@ func TestSchemaIsCurrent(t *testing.T) {
 	}
 	published, err := os.ReadFile(file)
 	require.NoError(t, err)
-	require.Equal(t, string(treedoc.JSONSchema()), string(published), "run UPDATE_DOCS=1 go test ./internal/treedoc")
+	require.Equal(t, string(treedoc.JSONSchema()), string(published), "run make generate")
 }
 
 // samples returns values of each field of a job, on both sides of its limits. It has none that break only a rule which the

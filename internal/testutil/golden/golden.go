@@ -13,11 +13,11 @@ import (
 )
 
 // SQL checks that the folder sql of the tested package holds exactly these statements, each written out whole in a file
-// of its name. expand fills in their placeholders. With COPPICE_UPDATE_GOLDEN=1 it writes the files instead.
+// of its name. expand fills in their placeholders. Under "make generate" it writes the files instead.
 func SQL(t *testing.T, expand func(string) string, statements map[string]string) {
 	t.Helper()
 	const folder = "sql"
-	if os.Getenv("COPPICE_UPDATE_GOLDEN") != "" {
+	if os.Getenv("UPDATE_DOCS") != "" {
 		require.NoError(t, os.RemoveAll(folder))
 		require.NoError(t, os.Mkdir(folder, 0o750))
 		for name, text := range statements {
@@ -29,7 +29,7 @@ func SQL(t *testing.T, expand func(string) string, statements map[string]string)
 	require.NoError(t, err)
 	assert.Len(t, written, len(statements), "a file has no statement, or a statement no file")
 	for name, text := range statements {
-		assert.Equal(t, Text(expand(text)), written[name], "%s.sql is out of date; run this test with COPPICE_UPDATE_GOLDEN=1", name)
+		assert.Equal(t, Text(expand(text)), written[name], "%s.sql is out of date; run make generate", name)
 	}
 }
 
