@@ -99,7 +99,7 @@ func TestHandlerThatCompletesDespiteAStopRequestKeepsItsResult(t *testing.T) {
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 		if job.Args.N == 1 {
 			for !fail.Load() {
-				<-time.After(time.Millisecond)
+				time.Sleep(time.Millisecond) // the handler must ignore its context
 			}
 			return nil, engine.Fatal(errors.New("no such file"))
 		}

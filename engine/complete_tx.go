@@ -226,6 +226,6 @@ func (r *runner) awaitCommit(a *jobAttempt, c *txCompletions) (*settle.Completio
 		if r.stopping.Load() && (waited > r.config.Lease || r.fanOuts.ctx.Err() != nil || pgdb.IsPoolClosed(err)) {
 			return nil, err
 		}
-		<-time.After(backoff.Delay(5*time.Millisecond, time.Second, try))
+		time.Sleep(backoff.Delay(5*time.Millisecond, time.Second, try)) // back off
 	}
 }

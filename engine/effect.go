@@ -230,7 +230,7 @@ func (j *JobInfo) recordStepEnd(name string, inFlight []string, done bool, resul
 			return err
 		}
 		w.client.db.ResetAfterTimeout(err)
-		<-time.After(retryDelay(try))
+		time.Sleep(retryDelay(try)) // back off
 	}
 }
 

@@ -157,7 +157,7 @@ func (w *fanOutWriter) write(a *jobAttempt, plan *tree.Plan, call *insertCall, b
 		}
 		w.client.db.ResetAfterTimeout(err)
 		w.logs.fanOutFailures.Failed(err, "job_id", int64(claimed.ID), "kind", claimed.Kind)
-		<-time.After(retryDelay(try))
+		time.Sleep(retryDelay(try)) // back off
 	}
 }
 

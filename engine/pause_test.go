@@ -80,7 +80,7 @@ func TestResumeWakesWorkersThatMissedThePause(t *testing.T) {
 	k.listens(1)
 	k.exec(`UPDATE coppice.queues SET paused_at = now()`) // without a notification
 	id := k.insert(tree.New(task{})).ID
-	<-time.After(100 * time.Millisecond) // the worker's empty claim gives no signal
+	time.Sleep(100 * time.Millisecond) // the worker's empty claim gives no signal
 	_, err := k.Store().ResumeQueue(t.Context(), tree.DefaultQueue, me())
 	require.NoError(t, err)
 	k.await(id, tree.Completed)

@@ -128,7 +128,7 @@ func TestGracePeriodEndsHandlersThatExhaustThePool(t *testing.T) {
 	_, err = k.InsertMany(t.Context(), tree.New(task{1}), tree.New(task{2}))
 	require.NoError(t, err)
 	k.sleeping(2)
-	<-time.After(100 * time.Millisecond) // several poll intervals
+	time.Sleep(100 * time.Millisecond) // several poll intervals
 	stopped := make(chan error, 1)
 	go func() { stopped <- w.Stop(context.Background()) }()
 	select {

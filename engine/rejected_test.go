@@ -186,7 +186,7 @@ func TestLostClaimIsReleasedWhileOtherQueuesAreBusy(t *testing.T) {
 	k.exec(`CREATE TRIGGER slow_rows BEFORE UPDATE ON coppice.jobs FOR EACH ROW
 		WHEN (new.queue ^@ 'busy' AND new.state = 'running') EXECUTE FUNCTION slow_rows()`)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
-		<-time.After(60 * time.Millisecond) // too long for the worker to prefetch
+		time.Sleep(60 * time.Millisecond) // too long for the worker to prefetch
 		return nil, nil
 	})
 	queues := map[string]engine.QueueConfig{tree.DefaultQueue: {}}

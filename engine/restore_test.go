@@ -159,7 +159,7 @@ func TestFinalizerStoppedByARestoreFreesCapacityInItsQueue(t *testing.T) {
 	r := k.insert(tree.New(roll{}, tree.OnDead(tree.Proceed)).Add(tree.New(task{1})))
 	receive(t, started)
 	next := k.insert(tree.New(task{2}))
-	<-time.After(100 * time.Millisecond) // the worker's empty claim gives no signal
+	time.Sleep(100 * time.Millisecond) // the worker's empty claim gives no signal
 	_, err = dlq.New(k.remote().Store()).Retry(t.Context(), me(), dlq.Options{Delay: time.Hour}, r.IDs[1])
 	require.NoError(t, err)
 	k.await(next.ID, tree.Completed)

@@ -49,7 +49,7 @@ func (p gatedPool) finish(n int) {
 
 // after lets time pass, and returns the numbers of goroutines and of busy ones.
 func (p gatedPool) after(d time.Duration) [2]int {
-	<-time.After(d)
+	time.Sleep(d)
 	synctest.Wait()
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -43,12 +43,12 @@ func TestStopWaitsForNoClaimThatHasNotBegun(t *testing.T) {
 		taken = append(taken, conn)
 	}
 	client.Wake(names...)
-	<-time.After(100 * time.Millisecond) // the fetchers' waiting gives no signal
+	time.Sleep(100 * time.Millisecond) // the fetchers' waiting gives no signal
 	before := pool.Stat().AcquireCount()
 	stopped := make(chan error, 1)
 	go func() { stopped <- w.Stop(context.Background()) }()
 	require.Eventually(t, func() bool { return !w.Health().Working }, testTimeout, time.Millisecond)
-	<-time.After(100 * time.Millisecond) // nor does their cancellation
+	time.Sleep(100 * time.Millisecond) // nor does their cancellation
 	for _, conn := range taken {
 		conn.Release()
 	}

@@ -112,7 +112,7 @@ func TestStreamExtendsItsParentsSealDeadline(t *testing.T) {
 		if !yield(tree.New(task{}, tree.Queue("unserved")), nil) {
 			return
 		}
-		<-time.After(600 * time.Millisecond) // more than a tenth of its time, and less than a chunk waits for
+		time.Sleep(600 * time.Millisecond) // more than a tenth of its time, and less than a chunk waits for
 		k.exec(`UPDATE coppice.jobs SET seal_by = now()`)
 		if yield(tree.New(task{}, tree.Queue("unserved")), nil) {
 			require.Positive(t, left(), "each child extends the deadline, even if its chunk is not written yet")

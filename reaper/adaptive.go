@@ -20,9 +20,9 @@ const (
 // a dead worker's jobs are rescued within two leases, and a pass notices any outage long enough for a lease to expire.
 type adaptiveRescue struct {
 	rescue func()
-	// survey returns the shortest lease, which is 0 if there is no worker, and the idle passes within the given time.
-	survey  func(within time.Duration) (shortest time.Duration, idlePasses int, err error)
-	standby *atomic.Bool // set while passes are skipped
+	// readLeases returns the shortest lease, which is 0 if there is no worker, and the idle passes within the given time.
+	readLeases func(within time.Duration) (shortest time.Duration, idlePasses int, err error)
+	standby    *atomic.Bool // set while passes are skipped
 
 	interval time.Duration // 0: not known yet
 	elapsed  time.Duration // time since the last pass was due, counted in ticks
@@ -31,17 +31,17 @@ type adaptiveRescue struct {
 
 // newAdaptiveRescue returns a job that must be run every minRescueInterval, one call at a time.
 func (r *Reaper) newAdaptiveRescue(t task) *adaptiveRescue {
-	return &adaptiveRescue{rescue: func() { r.runScheduled(t) }, survey: r.survey, standby: &r.standby}
+	return &adaptiveRescue{rescue: func() { r.runScheduled(t) }, readLeases: r.readLeases, standby: &r.standby}
 }
 
-// survey implements [adaptiveRescue.survey]. It precedes each pass, or replaces it, so it also watches for outages, and
+// readLeases implements [adaptiveRescue.readLeases]. It precedes each pass, or replaces it, so it also watches for outages, and
 // returns no idle passes until a pass has extended the leases.
-func (r *Reaper) survey(within time.Duration) (shortest time.Duration, idlePasses int, err error) {
+func (r *Reaper) readLeases(within time.Duration) (shortest time.Duration, idlePasses int, err error) {
 	ctx, cancel := context.WithTimeout(r.ctx, minRescueInterval)
 	defer cancel()
-	elapsed := faultlog.Stopwatch()
+	began := time.Now()
 	shortest, err = lease.ShortestLease(ctx, r.db, retention.CountIdlePasses(r.db, PassRescue, within, &idlePasses))
-	took := elapsed()
+	took := time.Since(began)
 	r.rescueMu.Lock()
 	defer r.rescueMu.Unlock()
 	if within > 0 && took >= faultlog.LongWait { // a quick read does not show that writes are quick
@@ -67,7 +67,7 @@ func (a *adaptiveRescue) Run() {
 	}
 	a.elapsed = 0
 	first := a.interval == 0
-	lease, idlePasses, err := a.survey(period * 9 / 10) // without this reaper's own last pass
+	lease, idlePasses, err := a.readLeases(period * 9 / 10) // without this reaper's own last pass
 	switch {
 	case err == nil && lease > 0:
 		a.interval = min(lease/3, maxRescueInterval)

@@ -17,12 +17,12 @@ func TestTheDefaultScheduleFollowsTheShortestLease(t *testing.T) {
 			passes := 0
 			p := adaptiveRescue{
 				rescue: func() { passes++ }, standby: new(atomic.Bool),
-				survey: func(time.Duration) (time.Duration, int, error) { return lease, enoughPasses - 1, nil },
+				readLeases: func(time.Duration) (time.Duration, int, error) { return lease, enoughPasses - 1, nil },
 			}
 			p.Run()
 			require.Zero(t, passes)
 			for range 60 {
-				<-time.After(minRescueInterval)
+				time.Sleep(minRescueInterval)
 				p.Run()
 			}
 			require.Equal(t, want, passes, "passes a minute under a lease of %v", lease)
@@ -35,7 +35,7 @@ func TestStandbyStillRunsAPassNowAndThen(t *testing.T) {
 	passes := 0
 	p := adaptiveRescue{
 		rescue: func() { passes++ }, standby: new(atomic.Bool), interval: minRescueInterval,
-		survey: func(time.Duration) (time.Duration, int, error) { return time.Second, enoughPasses, nil },
+		readLeases: func(time.Duration) (time.Duration, int, error) { return time.Second, enoughPasses, nil },
 	}
 	for range 2 {
 		before := passes

@@ -18,8 +18,8 @@ const TerminatingTreesPerPass = cascadePages * cascadePageSize
 func (r *Reaper) Tick() func() {
 	tasks := r.tasks()
 	rescue, purge := r.newAdaptiveRescue(tasks[0]), r.sharedPass(tasks[2], 1)
-	survey := rescue.survey
-	rescue.survey = func(time.Duration) (time.Duration, int, error) { return survey(time.Hour) }
+	readLeases := rescue.readLeases
+	rescue.readLeases = func(time.Duration) (time.Duration, int, error) { return readLeases(time.Hour) }
 	return func() {
 		rescue.interval = minRescueInterval
 		rescue.Run()

@@ -142,10 +142,10 @@ func (r *Reaper) recordWithTxTimeout(ctx context.Context, t task) error {
 // after its last statement, before it waits for OnPass.
 func (r *Reaper) record(ctx context.Context, t task, drain *DrainOptions, recorded func()) error {
 	host, _ := os.Hostname()
-	elapsed := faultlog.Stopwatch()
+	began := time.Now()
 	id, recordErr := retention.BeginPass(ctx, r.db, t.name, host, os.Getpid())
 	if t.name == PassRescue {
-		r.observeLatency(elapsed())
+		r.observeLatency(time.Since(began))
 	}
 	res, err := t.do(ctx, drain)
 	if cause := context.Cause(ctx); err != nil && errors.Is(cause, pgdb.ErrNoResponse) {

@@ -25,7 +25,7 @@ func TestReaperSkipsOnlyPassesThatOthersHaveJustFoundNeedless(t *testing.T) {
 		return queryInt(t, db, `SELECT count(*) FROM coppice.passes WHERE pid <> 0`)
 	}
 	const idle = `now(), now(), 0, NULL`
-	require.Eventually(t, func() bool { return passesAfter(4, idle) == 0 }, time.Minute, time.Millisecond) // a slow survey is an outage
+	require.Eventually(t, func() bool { return passesAfter(4, idle) == 0 }, time.Minute, time.Millisecond) // a slow read is an outage
 	require.Equal(t, 2, passesAfter(3, idle), "too few")
 	for name, values := range map[string]string{
 		"old":        `now() - interval '2 hours', now(), 0, NULL`,

@@ -59,7 +59,7 @@ func startRedis(ctx context.Context, folder string) (*redis, error) {
 		if ctx.Err() != nil || time.Now().After(limit) {
 			return nil, errors.Join(fmt.Errorf("redis-server does not answer: %w", err), r.stop())
 		}
-		<-time.After(10 * time.Millisecond)
+		time.Sleep(10 * time.Millisecond) // poll the starting server
 	}
 }
 

@@ -89,7 +89,7 @@ type run struct {
 	roots    []int64 // empty: all trees
 	attempts []*Attempt
 	skips    int
-	last     survey
+	last     snapshot
 }
 
 func (e *Env) newRun(t testing.TB, trees []tree.ID) *run {
@@ -214,10 +214,10 @@ func (r *run) claim() (job *claim.Claim, err error) {
 func (r *run) look() (err error) {
 	ctx, cancel := operation()
 	defer cancel()
-	if r.last, err = r.survey(ctx, r.roots); err != nil {
+	if r.last, err = r.snapshot(ctx, r.roots); err != nil {
 		return err
 	}
-	// Whatever comes due after the first survey has yet to be applied.
+	// Whatever comes due after the first snapshot has yet to be applied.
 	timer, changed := r.last.timer, r.last.overdue
 	if r.last.overdue {
 		if err := terminate(ctx, r.db); err != nil {
@@ -235,7 +235,7 @@ func (r *run) look() (err error) {
 		if err := r.client.Close(ctx); err != nil { // waits for hooks
 			return err
 		}
-		r.last, err = r.survey(ctx, r.roots)
+		r.last, err = r.snapshot(ctx, r.roots)
 	}
 	r.last.timer = earliest(r.last.timer, timer)
 	return err

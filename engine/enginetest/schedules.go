@@ -70,9 +70,9 @@ func (e *Env) pendingSchedules(ctx context.Context) ([]pendingSchedule, error) {
 	return pending, nil
 }
 
-// runSchedules handles the schedules that are due at the time of the survey. It reports whether there were any, and when
+// runSchedules handles the schedules that are due at the time of the snapshot. It reports whether there were any, and when
 // the next has work. Schedules that wait for a run are handled once no job is due.
-func (e *Env) runSchedules(ctx context.Context, s *survey) (ran bool, next time.Time, err error) {
+func (e *Env) runSchedules(ctx context.Context, s *snapshot) (ran bool, next time.Time, err error) {
 	pending, err := e.pendingSchedules(ctx)
 	for _, p := range pending {
 		ran = ran || !p.DueAt.After(s.now) || p.Watching && len(s.due) == 0

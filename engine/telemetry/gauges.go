@@ -121,7 +121,7 @@ func (g *databaseGauges) collect(ctx context.Context, ps points) {
 	if queuesErr == nil {
 		g.addQueues(ps, labels, queues)
 	}
-	ps.add(g.health, float64(g.t.judge(queues, schedules, upkeep, cmp.Or(queuesErr, schedulesErr, upkeepErr)).Status.rank()))
+	ps.add(g.health, float64(g.t.assess(queues, schedules, upkeep, cmp.Or(queuesErr, schedulesErr, upkeepErr)).Status.rank()))
 	if dead, err := read(ctx, g, ps, from.dead); err == nil {
 		g.addDead(ps, labels, dead)
 	}

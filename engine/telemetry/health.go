@@ -54,7 +54,7 @@ func (t *Telemetry) Health(ctx context.Context) Health {
 	upkeep, upkeepErr := t.readings.upkeep.get(ctx)
 	schedules, schedulesErr := t.readings.schedules.get(ctx)
 	queues, queuesErr := t.readings.queues.get(ctx)
-	return t.judge(queues, schedules, upkeep, cmp.Or(queuesErr, schedulesErr, upkeepErr))
+	return t.assess(queues, schedules, upkeep, cmp.Or(queuesErr, schedulesErr, upkeepErr))
 }
 
 // lagOf returns the lag of a queue.
@@ -65,8 +65,8 @@ func lagOf(q *gauges.Queue) time.Duration {
 	return q.States[gauges.Ready].Oldest
 }
 
-// judge returns the health, given readings of the database or the error that prevented them.
-func (t *Telemetry) judge(queues map[string]*gauges.Queue, schedules []gauges.Schedule, upkeep gauges.Upkeep, err error) Health {
+// assess returns the health, given readings of the database or the error that prevented them.
+func (t *Telemetry) assess(queues map[string]*gauges.Queue, schedules []gauges.Schedule, upkeep gauges.Upkeep, err error) Health {
 	h, problems := Health{Status: Healthy}, map[Status][]string{}
 	report := func(status Status, format string, a ...any) {
 		problems[status] = append(problems[status], fmt.Sprintf(format, a...))

@@ -12,7 +12,7 @@ import coppice
 
 PROXY = os.environ["TEST_PROXY"]
 TOKEN = os.environ["COPPICE_API_TOKEN"]
-PATIENCE = 60  # only a failing test waits this long
+TIMEOUT = 60  # only a failing test waits this long
 
 logging.getLogger("coppice").addHandler(logging.NullHandler())
 _opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
@@ -30,7 +30,7 @@ def control(action):
 
 
 def eventually(condition):
-    deadline = time.monotonic() + PATIENCE
+    deadline = time.monotonic() + TIMEOUT
     while not condition():
         assert time.monotonic() < deadline, "the condition never held"
         time.sleep(0.02)
@@ -59,11 +59,11 @@ class Case(unittest.TestCase):
         """Runs the worker until the test ends, and returns a future."""
         executor = concurrent.futures.ThreadPoolExecutor(1)
         future = executor.submit(worker.run)
-        self.addCleanup(lambda: (worker.stop(), future.result(PATIENCE), executor.shutdown()))
+        self.addCleanup(lambda: (worker.stop(), future.result(TIMEOUT), executor.shutdown()))
         return future
 
     def wait(self, id):
-        return self.client.wait(id, timeout=PATIENCE)
+        return self.client.wait(id, timeout=TIMEOUT)
 
     def raised(self, error_type, function, *args, **options):
         with self.assertRaises(error_type) as caught:

@@ -6,7 +6,7 @@ import subprocess
 import sys
 import threading
 
-from support import PATIENCE, PROXY, Case, admin, control
+from support import TIMEOUT, PROXY, Case, admin, control
 
 import coppice
 
@@ -27,14 +27,14 @@ class FaultsTest(Case):
         job = lossy.insert(self.job("sum"))
         self.assertEqual(len(admin("/jobs?queue=" + self.queue)["jobs"]), 1)
         self.start(worker)
-        self.assertEqual(lossy.wait(job, timeout=PATIENCE), 190)
+        self.assertEqual(lossy.wait(job, timeout=TIMEOUT), 190)
         self.assertEqual(sorted(ran), list(range(20)))
 
     def test_the_server_is_killed_in_mid_job(self):
         started, finish = threading.Event(), threading.Event()
         id = self.insert()
-        self.start(self.worker(lambda job: (started.set(), finish.wait(PATIENCE), job.attempt)[2]))
-        self.assertTrue(started.wait(PATIENCE))
+        self.start(self.worker(lambda job: (started.set(), finish.wait(TIMEOUT), job.attempt)[2]))
+        self.assertTrue(started.wait(TIMEOUT))
         control("kill")
         finish.set()
         control("start")
@@ -52,24 +52,24 @@ class FaultsTest(Case):
         def handler(job):
             if job.attempt == 1:
                 events.put("started")
-                events.put(job.interrupted.wait(PATIENCE))
+                events.put(job.interrupted.wait(TIMEOUT))
             return job.attempt
 
         id = self.insert(backoff={"base": "1ms"})
         self.start(self.worker(handler, lease=6))
-        events.get(timeout=PATIENCE)
+        events.get(timeout=TIMEOUT)
         control("expire")
-        self.assertIs(events.get(timeout=PATIENCE), True)
+        self.assertIs(events.get(timeout=TIMEOUT), True)
         self.assertEqual(self.wait(id), 2)
 
     def test_handlers_are_interrupted_when_heartbeats_fail_for_a_lease(self):
         events = queue.SimpleQueue()
         id = self.insert()
-        self.start(self.worker(lambda job: (events.put("started"), events.put(job.interrupted.wait(PATIENCE)), "late")[2], lease=4))
-        events.get(timeout=PATIENCE)
+        self.start(self.worker(lambda job: (events.put("started"), events.put(job.interrupted.wait(TIMEOUT)), "late")[2], lease=4))
+        events.get(timeout=TIMEOUT)
         control("kill")
         try:
-            self.assertIs(events.get(timeout=PATIENCE), True)
+            self.assertIs(events.get(timeout=TIMEOUT), True)
         finally:
             control("start")
         self.assertEqual(self.wait(id), "late")
@@ -83,7 +83,7 @@ class FaultsTest(Case):
         with subprocess.Popen([sys.executable, "-c", SLEEPER, self.queue], stdout=subprocess.PIPE) as process:
             self.assertEqual(process.stdout.readline(), b"started\n")
             process.send_signal(signal.SIGTERM)
-            self.assertEqual(process.wait(PATIENCE), 0)
+            self.assertEqual(process.wait(TIMEOUT), 0)
         self.worker(lambda job: job.attempt).run(until_idle=True)
         self.assertEqual(self.wait(id), 1)
 
@@ -95,6 +95,6 @@ class FaultsTest(Case):
             return "first"
 
         id = self.insert()
-        self.worker(handler, grace=PATIENCE).run()
+        self.worker(handler, grace=TIMEOUT).run()
         self.worker(lambda job: "second").run(until_idle=True)
         self.assertEqual(self.wait(id), "first")

@@ -1,7 +1,7 @@
 import sys
 import threading
 
-from support import PATIENCE, Case, admin, eventually
+from support import TIMEOUT, Case, admin, eventually
 
 import coppice
 
@@ -85,7 +85,7 @@ class WorkerTest(Case):
         def handler(job):
             if job.checkpoint:
                 return job.checkpoint
-            job.interrupted.wait(PATIENCE)
+            job.interrupted.wait(TIMEOUT)
             job.save_checkpoint({"row": 7})
             job.raise_if_interrupted()
 
@@ -96,7 +96,7 @@ class WorkerTest(Case):
 
     def test_progress_and_cancellation(self):
         id = self.insert()
-        self.start(self.worker(lambda job: (job.report_progress(0.1), job.report_progress(0.5), job.sleep(2 * PATIENCE)), lease=6))
+        self.start(self.worker(lambda job: (job.report_progress(0.1), job.report_progress(0.5), job.sleep(2 * TIMEOUT)), lease=6))
         eventually(lambda: admin(f"/jobs/{id}").get("progress") == 0.5)
         admin("/jobs/cancel", {"ids": [id]})
         self.raised(coppice.JobCancelledError, self.wait, id)
@@ -104,8 +104,8 @@ class WorkerTest(Case):
     def test_only_free_slots_are_filled(self):
         started, finish = threading.Semaphore(0), threading.Event()
         jobs = self.client.insert_many(self.job() for _ in range(5))
-        self.start(self.worker(lambda job: (started.release(), finish.wait(PATIENCE)), concurrency=2))
-        self.assertTrue(started.acquire(timeout=PATIENCE) and started.acquire(timeout=PATIENCE))
+        self.start(self.worker(lambda job: (started.release(), finish.wait(TIMEOUT)), concurrency=2))
+        self.assertTrue(started.acquire(timeout=TIMEOUT) and started.acquire(timeout=TIMEOUT))
         self.assertEqual([admin(f"/jobs/{job.id}")["state"] for job in jobs].count("running"), 2)
         finish.set()
         for job in jobs:

@@ -15,7 +15,7 @@ export interface Fence {
   claim: number;
 }
 
-/** A job as a claim's answer has it. */
+/** A job as a claim's response has it. */
 export type Facts = Pick<Job, "id" | "claim" | "kind" | "queue" | "args" | "attempt" | "max_attempts" | "root_id" | "created_at"> &
   Partial<Job> & { timeout?: number; children?: Partial<Children> };
 

@@ -94,12 +94,12 @@ export class Client {
     const left = () => Math.max(deadline - now(), 0);
     const path = () => `/jobs/${id}/outcome?wait=${Math.min(left(), 20).toFixed(3)}`;
     do {
-      const answer = await this.transport
+      const response = await this.transport
         .request<Outcome>("GET", path, { timeout: Math.min(left(), 20) + 5, retryFor: left(), signal })
         .catch((cause: unknown) => {
           throw cause instanceof UnavailableError ? new WaitTimeoutError(id, { cause }) : cause;
         });
-      const { outcome, result, reason = "", error = "", stalled_by = 0 } = answer;
+      const { outcome, result, reason = "", error = "", stalled_by = 0 } = response;
       if (outcome === "completed") return result as Result;
       if (outcome === "dead") throw new JobDeadError(id, reason, error);
       if (outcome === "cancelled") throw new JobCancelledError(id, error);

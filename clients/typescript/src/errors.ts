@@ -3,7 +3,7 @@ export class CoppiceError extends Error {
   override name = "CoppiceError";
 }
 
-/** The server refused a request. `type` names the problem, such as "invalid-job"; it is empty if a proxy answered. */
+/** The server refused a request. `type` names the problem, such as "invalid-job"; it is empty if a proxy responded. */
 export class APIError extends CoppiceError {
   override name = "APIError";
   constructor(

@@ -17,7 +17,7 @@ export interface RequestOptions {
   signal?: AbortSignal;
 }
 
-interface Answer {
+interface RawResponse {
   status: number;
   statusText: string;
   retryAfter: number;
@@ -49,7 +49,7 @@ export class Transport {
     this.#agent = new this.#module.Agent({ keepAlive: true, maxFreeSockets: 16 });
   }
 
-  /** Returns the decoded answer. If the signal is aborted, it throws the signal's reason. */
+  /** Returns the decoded response. If the signal is aborted, it throws the signal's reason. */
   async request<T>(method: string, path: string | (() => string), options: RequestOptions = {}): Promise<T> {
     const { signal, retryFor = Infinity } = options;
     const deadline = now() + retryFor;
@@ -58,9 +58,9 @@ export class Transport {
       let pause = backoff * (0.5 + Math.random() / 2);
       let failure: string;
       try {
-        const answer = await this.#exchange(method, typeof path === "string" ? path : path(), options);
-        pause = Math.max(pause, Math.min(answer.retryAfter, 60));
-        return this.#read(answer) as T;
+        const response = await this.#exchange(method, typeof path === "string" ? path : path(), options);
+        pause = Math.max(pause, Math.min(response.retryAfter, 60));
+        return this.#read(response) as T;
       } catch (error) {
         signal?.throwIfAborted();
         if (error instanceof APIError && !isTransient(error)) throw error;
@@ -79,7 +79,7 @@ export class Transport {
     }
   }
 
-  #exchange(method: string, path: string, { body, key, timeout = 45, signal }: RequestOptions): Promise<Answer> {
+  #exchange(method: string, path: string, { body, key, timeout = 45, signal }: RequestOptions): Promise<RawResponse> {
     const headers = {
       Authorization: `Bearer ${this.#token}`,
       "User-Agent": "coppice-typescript",
@@ -111,22 +111,22 @@ export class Transport {
     });
   }
 
-  #read({ status, statusText, text }: Answer): unknown {
+  #read({ status, statusText, text }: RawResponse): unknown {
     if (status >= 300 && status < 400) {
       throw new APIError(status, "", `${this.url} redirects, and redirects are not followed; use the final URL`);
     }
-    let answer: unknown;
+    let decoded: unknown;
     try {
-      answer = decode(text);
+      decoded = decode(text);
     } catch {
-      answer = null;
+      decoded = null;
     }
-    if (typeof answer !== "object" || answer === null) {
-      const hint = `${this.url} did not answer as the API does; check the URL and its prefix`;
+    if (typeof decoded !== "object" || decoded === null) {
+      const hint = `${this.url} did not respond as the API does; check the URL and its prefix`;
       throw new APIError(status, "", status < 300 || status === 404 || status === 405 ? hint : this.#redact(statusText));
     }
-    if (status < 300) return answer;
-    const { type = "", detail = statusText } = answer as { type?: string; detail?: string };
+    if (status < 300) return decoded;
+    const { type = "", detail = statusText } = decoded as { type?: string; detail?: string };
     throw new APIError(status, this.#redact(String(type).replace("urn:coppice:problem:", "")), this.#redact(String(detail)));
   }
 

@@ -127,10 +127,10 @@ export class Runner {
       host: hostname(),
       pid: process.pid,
     });
-    type Answer = { worker: string; lease: number; heartbeat_interval: number };
-    const answer = await this.transport.request<Answer>("POST", "/workers", { body, signal: this.#stopping.signal });
-    const path = `/workers/${answer.worker}`;
-    this.#registration = { path, lease: answer.lease, interval: answer.heartbeat_interval, renewed: now(), cursor: "", gone: false };
+    type Registered = { worker: string; lease: number; heartbeat_interval: number };
+    const response = await this.transport.request<Registered>("POST", "/workers", { body, signal: this.#stopping.signal });
+    const path = `/workers/${response.worker}`;
+    this.#registration = { path, lease: response.lease, interval: response.heartbeat_interval, renewed: now(), cursor: "", gone: false };
     this.#beatNow.fire();
     return this.#registration;
   }
@@ -154,13 +154,13 @@ export class Runner {
       const wait = this.untilIdle ? idleWait : claimWait;
       const body = encode({ limit: this.settings.concurrency - held, wait, cursor: registration.cursor || undefined });
       try {
-        const answer = await this.transport.request<{ cursor: string; jobs: Facts[] }>("POST", `${registration.path}/claim`, {
+        const response = await this.transport.request<{ cursor: string; jobs: Facts[] }>("POST", `${registration.path}/claim`, {
           body,
           signal,
         });
-        registration.cursor = answer.cursor;
-        await this.#accept(registration, answer.jobs);
-        idleClaims = held > 0 || answer.jobs.length > 0 ? 0 : idleClaims + 1;
+        registration.cursor = response.cursor;
+        await this.#accept(registration, response.jobs);
+        idleClaims = held > 0 || response.jobs.length > 0 ? 0 : idleClaims + 1;
       } catch (error) {
         if (isProblem(error, "worker-gone")) this.#lose(registration);
         else if (isProblem(error, "lease-expired")) {
@@ -168,7 +168,7 @@ export class Runner {
           await sleep(0.2, signal);
         } else throw error;
       }
-      // One answer may be empty although jobs are ready.
+      // One response may be empty although jobs are ready.
       if (this.untilIdle && idleClaims === 2) {
         this.stops ||= 1;
         return;
@@ -225,11 +225,11 @@ export class Runner {
     });
     const sent = now();
     const options = { body, timeout: Math.min(Math.max(registration.lease / 3, 1), 10), retryFor: 0, signal: this.#ended.signal };
-    const answer = await this.transport.request<{ cancel?: Fence[]; lost?: Fence[] }>("POST", `${registration.path}/heartbeat`, options);
+    const response = await this.transport.request<{ cancel?: Fence[]; lost?: Fence[] }>("POST", `${registration.path}/heartbeat`, options);
     registration.renewed = sent;
     const held = new Map(own.map((attempt) => [key(attempt.fence), attempt]));
-    for (const job of answer.cancel ?? []) held.get(key(job))?.interrupt("cancelled");
-    for (const job of answer.lost ?? []) held.get(key(job))?.interrupt("lost", true);
+    for (const job of response.cancel ?? []) held.get(key(job))?.interrupt("cancelled");
+    for (const job of response.lost ?? []) held.get(key(job))?.interrupt("lost", true);
   }
 
   async #progressLoop(): Promise<void> {

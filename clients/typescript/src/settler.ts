@@ -51,13 +51,14 @@ export class Settler {
 
   async #send(worker: string, batch: Attempt[]): Promise<void> {
     const body = `{"outcomes":[${batch.map((attempt) => attempt.outcome).join(",")}]}`;
-    let answers: Status[];
+    let responses: Status[];
     try {
-      answers = (await this.transport.request<{ outcomes: Status[] }>("POST", `${worker}/settle`, { body, signal: this.signal })).outcomes;
+      responses = (await this.transport.request<{ outcomes: Status[] }>("POST", `${worker}/settle`, { body, signal: this.signal }))
+        .outcomes;
     } catch (error) {
-      if (isProblem(error, "stale-claim", "worker-gone")) answers = batch.map(() => ({ status: "stale" }));
+      if (isProblem(error, "stale-claim", "worker-gone")) responses = batch.map(() => ({ status: "stale" }));
       else if (!(error instanceof APIError) || ![400, 413, 422].includes(error.status)) throw error;
-      else if (batch.length === 1) answers = [{ status: "invalid", error: error.detail }];
+      else if (batch.length === 1) responses = [{ status: "invalid", error: error.detail }];
       else {
         // Find the item that is to blame.
         await this.#send(worker, batch.slice(0, batch.length >> 1));
@@ -65,7 +66,7 @@ export class Settler {
       }
     }
     for (const [i, attempt] of batch.entries()) {
-      const { status, error } = answers[i]!;
+      const { status, error } = responses[i]!;
       if (status === "try_again") {
         this.#pending.push(attempt);
       } else if (status === "invalid" && !attempt.refused) {
@@ -77,6 +78,6 @@ export class Settler {
         this.done(attempt);
       }
     }
-    if (answers.every(({ status }) => status === "try_again")) await sleep(0.1, this.signal);
+    if (responses.every(({ status }) => status === "try_again")) await sleep(0.1, this.signal);
   }
 }

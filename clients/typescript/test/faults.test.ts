@@ -5,7 +5,7 @@ import { test } from "node:test";
 
 import { FanOut, type Handler } from "@coppicehq/client";
 
-import { aborted, admin, connect, control, eventually, patience, proxy, setUp } from "./support.js";
+import { aborted, admin, connect, control, eventually, maxWait, proxy, setUp } from "./support.js";
 
 test("lost answers repeat nothing", async (t) => {
   const { job, queue, start, worker } = setUp(t);
@@ -23,7 +23,7 @@ test("lost answers repeat nothing", async (t) => {
         return sum;
       }),
   );
-  equal(await lossy.wait(root, { timeout: patience }), 190);
+  equal(await lossy.wait(root, { timeout: maxWait }), 190);
   ran.sort((a, b) => a - b);
   deepEqual(ran, numbers);
 });

@@ -9,7 +9,7 @@ import { Client, type ClientOptions, type Handler, type JobDocument, Worker, typ
 export const proxy = process.env.TEST_PROXY!;
 export const token = process.env.COPPICE_API_TOKEN!;
 /** Only a failing test waits this many seconds. */
-export const patience = 60;
+export const maxWait = 60;
 
 export const connect = (options?: ClientOptions) => new Client({ logger: { warn() {} }, ...options });
 
@@ -27,7 +27,7 @@ export const control = async (action: string) => (await fetch(`${proxy}/control/
 export const aborted = (signal: AbortSignal) => signal.aborted || once(signal, "abort");
 
 export async function eventually(condition: () => boolean | Promise<boolean>): Promise<void> {
-  for (const deadline = performance.now() + patience * 1000; !(await condition()); await setTimeout(20)) {
+  for (const deadline = performance.now() + maxWait * 1000; !(await condition()); await setTimeout(20)) {
     ok(performance.now() < deadline, "the condition never held");
   }
 }
@@ -42,7 +42,7 @@ export function setUp(t: TestContext) {
     client,
     job,
     insert: async (fields?: Partial<JobDocument>) => (await client.insert(job(fields))).id,
-    wait: (id: number) => client.wait(id, { timeout: patience }),
+    wait: (id: number) => client.wait(id, { timeout: maxWait }),
     worker: (handler: Handler, options?: WorkerOptions, via = client) =>
       new Worker(via, { queues: queue, ...options }).handler("task", handler),
     /** Runs the worker until the test ends. */

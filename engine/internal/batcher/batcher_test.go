@@ -89,7 +89,7 @@ func TestLargeBatchIsNotSplitOverTwoTransactions(t *testing.T) {
 			defer s.expect(largeBatch, 0)()
 			s.arrive(3)
 			s.expect(3, maxExclusive)()
-			<-time.After(2 * linger)
+			time.Sleep(2 * linger)
 			s.arrive(1)
 			s.expect(1, 0)()
 		}},
@@ -107,7 +107,7 @@ func TestLargeBatchIsNotSplitOverTwoTransactions(t *testing.T) {
 				first()
 				second()
 				c.then(s)
-				<-time.After(time.Minute)
+				time.Sleep(time.Minute)
 				s.mu.Lock()
 				defer s.mu.Unlock()
 				require.Zero(t, s.active, "no transaction is still counted as active")

@@ -138,7 +138,7 @@ func (n *Notifier) run() {
 		n.mu.Unlock()
 		n.send(empty, queues, ended)
 		close(sent)
-		<-time.After(interval)
+		time.Sleep(interval) // limit the rate of notifications
 	}
 }
 

@@ -33,7 +33,7 @@ func (s *Settler) send(ctx context.Context, batch []settle.Outcome, try int, res
 		limited, cancel := context.WithTimeout(ctx, s.Timeout(try))
 		result, err := settle.AndHandOver(limited, s.DB, s.WorkerID(), batch, handovers)
 		cancel()
-		patience := min(time.Since(began)/4, maxGather)
+		timeout := min(time.Since(began)/4, maxGather)
 		if err == nil {
 			s.report(batch, result, resent) // a job's end is reported before the next one starts
 		}
@@ -41,8 +41,8 @@ func (s *Settler) send(ctx context.Context, batch []settle.Outcome, try int, res
 			return result, err
 		}
 		queued, _ := s.backlog.size()
-		if quick := s.Receiver.Receive(handovers, err, patience); quick > 0 {
-			s.gather(queued+quick, patience)
+		if quick := s.Receiver.Receive(handovers, err, timeout); quick > 0 {
+			s.gather(queued+quick, timeout)
 		}
 		if result != nil || !pgdb.IsRejected(err) && !pgdb.IsStatementCancelled(err) {
 			return result, err

@@ -56,7 +56,7 @@ func TestLingerPausesAndResumes(t *testing.T) {
 		s := New(Config{Linger: time.Second})
 		s.PauseLinger()
 		require.Zero(t, waited(t.Context(), s))
-		<-time.After(lingerPause)
+		time.Sleep(lingerPause)
 		require.Equal(t, time.Second, waited(t.Context(), s))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()

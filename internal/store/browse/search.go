@@ -16,7 +16,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/control"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
-	"github.com/coppicehq/coppice/internal/util/faultlog"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -82,7 +81,8 @@ func find(ctx context.Context, db *pgdb.DB, s Search, where sq.And) (out Found, 
 	if s.Before > 0 {
 		newest = min(newest, int64(s.Before)-1)
 	}
-	limit, elapsed := jobsql.PageSize(s.Limit), faultlog.Stopwatch()
+	limit := jobsql.PageSize(s.Limit)
+	began := time.Now()
 	for n := firstSearchScan; ; n = min(2*n, maxSearchScan, maxSearchRows-out.Examined) {
 		got, err := scan(ctx, db, tables, query, "id DESC", fmt.Sprintf("$%d::integer", len(args)+3),
 			slices.Concat(args, []any{int64(s.ID), newest, int32(n)})...)
@@ -94,7 +94,7 @@ func find(ctx context.Context, db *pgdb.DB, s Search, where sq.And) (out Found, 
 		if out.Next != 0 || got.Examined < n {
 			return out, nil
 		}
-		if out.Examined >= maxSearchRows || elapsed() > searchTime {
+		if out.Examined >= maxSearchRows || time.Since(began) > searchTime {
 			out.Next = tree.ID(got.Last)
 			return out, nil
 		}

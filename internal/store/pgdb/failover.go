@@ -83,7 +83,7 @@ func (w *callWatch) remove(socket *net.Conn) {
 // run checks the servers of slow calls, until no call is under way.
 func (w *callWatch) run(db *DB) {
 	for {
-		<-time.After(stallTimeout)
+		time.Sleep(stallTimeout) // the interval between checks
 		addresses, running := w.slowServers()
 		if !running {
 			return

@@ -17,15 +17,15 @@ func TestPoolResetsBackOffWhileTheServerStaysReadOnly(t *testing.T) {
 		limiter := new(resetLimiter)
 		for range 36_000 {
 			limiter.do(reset, true)
-			<-time.After(100 * time.Millisecond)
+			time.Sleep(100 * time.Millisecond)
 		}
 		require.InDelta(t, time.Hour/maxResetInterval, resets, 10)
 		limiter.resetBackoff()
-		<-time.After(maxResetInterval)
+		time.Sleep(maxResetInterval)
 		resets = 0
 		for range 20 {
 			limiter.do(reset, true)
-			<-time.After(100 * time.Millisecond)
+			time.Sleep(100 * time.Millisecond)
 		}
 		require.Equal(t, 2, resets, "the backoff restarts after a reset that helped")
 	})
@@ -38,7 +38,7 @@ func TestPoolResetsAfterTimeoutsAreLimitedToOnePerSecond(t *testing.T) {
 		limiter := new(resetLimiter)
 		for range 200 {
 			limiter.do(func() { resets++ }, false)
-			<-time.After(300 * time.Millisecond)
+			time.Sleep(300 * time.Millisecond)
 		}
 		require.Equal(t, 50, resets)
 	})

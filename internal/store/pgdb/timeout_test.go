@@ -23,7 +23,7 @@ func TestWithPatienceLimitsEachTransactionSeparately(t *testing.T) {
 		ctx, stop := st.WithPatience(t.Context(), 2*time.Second)
 		defer stop()
 		for range 5 {
-			<-time.After(time.Second)
+			time.Sleep(time.Second)
 			_, err := st.BeginPass(ctx, "rescue", "host", 1)
 			require.True(t, store.IsPoolClosed(err), err)
 		}

@@ -12,7 +12,7 @@ import (
 
 // terminationErrorSQL is the error recorded when a row in removed becomes a dead letter.
 const terminationErrorSQL = `coalesce(` + failFastErrorSQL + `, term_reason,
-	CASE WHEN term_outcome = 'by_hand' THEN '` + byHandError + `' ELSE 'it was asked to stop' END)`
+	CASE WHEN term_outcome = 'by_hand' THEN '` + manualError + `' ELSE 'it was asked to stop' END)`
 
 // failFastErrorSQL adds the queue and error of job 17 to the cause "job 17 died" of a row in removed, using dead_jobs_pkey and
 // queues_pkey. It is NULL for other causes, and if that job is no longer a dead letter. The error is kept out of
@@ -35,7 +35,7 @@ const quotedErrorSQL = `chr(96) || translate(CASE
 			ELSE o.error END, chr(96) || chr(10), chr(39) || ' ') || chr(96)`
 
 // terminationFingerprintSQL is the tree.Fingerprint of term_error. The only possible texts are "job 17 died", failFastErrorSQL, the
-// error of a failed seal, NeverSealedError, SignalTimeoutError, byHandError and rejectedError (used whatever reason was
+// error of a failed seal, NeverSealedError, SignalTimeoutError, manualError and rejectedError (used whatever reason was
 // given), StepInFlightErrorSQL, and the default for no reason. Fingerprints never change, so they are hard-coded.
 const terminationFingerprintSQL = `CASE WHEN term_reason IS NULL AND term_outcome <> 'by_hand' THEN '` + fingerprintStopped + `'
 		WHEN term_outcome = 'fail_fast' AND right(term_error, 1) = chr(96) THEN '` + fingerprintFailCause + `'
@@ -59,14 +59,14 @@ const NeverSealedError = "it was not sealed in time: whoever added its children 
 const SignalTimeoutError = "no signal arrived in time"
 
 const (
-	byHandError   = "it was sent to the dead-letter queue by hand"
+	manualError   = "it was sent to the dead-letter queue by hand"
 	rejectedError = "it was rejected"
 
 	fingerprintFailFast    = "f3bfc9cdff87ef8b"
 	fingerprintFailCause   = "b30cbf4f308e9b7b" // of failFastErrorSQL
 	fingerprintFailSealed  = "c8bea053a265e770"
 	fingerprintNeverSealed = "21b1c86d9219eab9"
-	fingerprintByHand      = "a57bd676711172f3" // of byHandError
+	fingerprintByHand      = "a57bd676711172f3" // of manualError
 	fingerprintStopped     = "c24c99292fa2e651" // of "it was asked to stop"
 	fingerprintRejected    = "17e02fe5e39b37a6" // of rejectedError
 	fingerprintNoSignal    = "e7258da84fefaf00" // of SignalTimeoutError

@@ -148,7 +148,7 @@ func (s *site) isolateFromCluster(old, _ *host) {
 	cancel := `SELECT count(pg_cancel_backend(pid)) >= 0 FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND application_name = 'coppice'`
 	go func() {
 		for holdsOn(s.t.Context(), old, cancel) {
-			<-time.After(300 * time.Millisecond)
+			time.Sleep(300 * time.Millisecond) // poll another process
 		}
 	}()
 }
@@ -156,7 +156,7 @@ func (s *site) isolateFromCluster(old, _ *host) {
 func (s *site) switchOver(old, next *host) {
 	body := fmt.Sprintf(`{"leader": %q, "candidate": %q}`, old.name, next.name)
 	for s.t.Context().Err() == nil && !s.ask(old, http.MethodPost, "/switchover", body) && s.ask(old, http.MethodGet, "/primary", "") {
-		<-time.After(time.Second)
+		time.Sleep(time.Second) // Patroni is not ready for a switchover
 	}
 }
 
@@ -184,7 +184,7 @@ func (s *site) awaitWork(since time.Time) map[string]time.Duration {
 		var ready atomic.Bool
 		go func() {
 			for s.t.Context().Err() == nil && !answersOK(s.t.Context(), http.MethodGet, "http://"+h.ip+":8080/readyz", "") {
-				<-time.After(200 * time.Millisecond)
+				time.Sleep(200 * time.Millisecond) // poll another process
 			}
 			ready.Store(true)
 		}()

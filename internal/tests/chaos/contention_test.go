@@ -141,7 +141,7 @@ func TestOldSnapshotDoesNotSlowTheDrain(t *testing.T) {
 		}
 		for ctx.Err() == nil {
 			if inserted.Load()-ran.Load() > 5_000 {
-				<-time.After(time.Millisecond)
+				time.Sleep(time.Millisecond) // let the backlog shrink
 				continue
 			}
 			if _, err := client.InsertMany(context.Background(), batch...); err != nil {
@@ -173,7 +173,7 @@ func TestOldSnapshotDoesNotSlowTheDrain(t *testing.T) {
 			t.Fatal("an urgent job was not found")
 		}
 		waits = append(waits, time.Since(asked)-wait)
-		<-time.After(100 * time.Millisecond)
+		time.Sleep(100 * time.Millisecond) // space the samples
 	}
 	producers.Wait()
 	require.True(t, waitFor(time.Minute, func() bool { return liveJobs(t, db.Pool) == 0 }), "jobs are left")

@@ -69,7 +69,7 @@ func TestNothingIsLostWhenTheServersDiskIsFull(t *testing.T) {
 			lines["coppice: outcomes not written yet; trying again"]
 	}
 	for range byMode(1, 5) {
-		<-time.After(500 * time.Millisecond)
+		time.Sleep(500 * time.Millisecond) // let work build up
 		r.journal.recordCrashes(t, watch, func() int {
 			session, err := pgx.Connect(t.Context(), s.up.URL())
 			require.NoError(t, err)
@@ -85,7 +85,7 @@ func TestNothingIsLostWhenTheServersDiskIsFull(t *testing.T) {
 				const why = "No space left on device"
 				return r.log.has(why) || strings.Contains(fmt.Sprint(inserts.lastError.Load()), why) || crashed()
 			}), "the error says what is wrong")
-			<-time.After(byMode(500*time.Millisecond, 5*time.Second))
+			time.Sleep(byMode(500*time.Millisecond, 5*time.Second)) // the length of the fault
 			require.NoError(t, errors.Join(ballast.Close(), os.Remove(ballast.Name())))
 			s.restartUntilWritable()
 			full.awaitRecovery()

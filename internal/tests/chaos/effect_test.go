@@ -25,9 +25,9 @@ func recordStep(id tree.ID) (err error) {
 		return engine.NotDone(err)
 	}
 	defer func() { err = errors.Join(err, ledger.Close()) }()
-	<-time.After(time.Duration(rand.IntN(10)) * time.Millisecond)
-	_, err = ledger.WriteString(id.String() + "\n") // a single write is atomic
-	<-time.After(time.Duration(rand.IntN(10)) * time.Millisecond)
+	time.Sleep(time.Duration(rand.IntN(10)) * time.Millisecond) // a kill may come before the write
+	_, err = ledger.WriteString(id.String() + "\n")             // a single write is atomic
+	time.Sleep(time.Duration(rand.IntN(10)) * time.Millisecond) // or after it
 	return err
 }
 

@@ -32,7 +32,7 @@ func TestInsertsWithoutADeadlineSurviveBlackholedIdleConnections(t *testing.T) {
 	_, p, client, pool := newProxiedClient(t)
 	t.Cleanup(p.end)
 	fill(t, pool)
-	<-time.After(1100 * time.Millisecond)
+	time.Sleep(1100 * time.Millisecond) // the pool pings connections that were idle for a second
 	p.blackhole()
 	done := make(chan error)
 	for _, options := range [][]tree.Option{nil, {tree.Dedup("k")}} {
@@ -58,7 +58,7 @@ func TestReaperSurvivesBlackholedIdleConnections(t *testing.T) {
 	reap, err := reaper.New(client.Store(), reaper.Config{})
 	require.NoError(t, err)
 	fill(t, pool)
-	<-time.After(1100 * time.Millisecond)
+	time.Sleep(1100 * time.Millisecond) // the pool pings connections that were idle for a second
 	p.blackhole()
 	ctx, cancel := context.WithTimeout(t.Context(), 45*time.Second)
 	defer cancel()
@@ -74,7 +74,7 @@ func TestOnlyOneInsertFailsOnBlackholedConnections(t *testing.T) {
 			_, p, client, pool := newProxiedClient(t)
 			t.Cleanup(p.end)
 			fill(t, pool)
-			<-time.After(idle)
+			time.Sleep(idle) // let the connections go idle
 			p.blackhole()
 			insert := func(limit time.Duration) error {
 				ctx, cancel := context.WithTimeout(t.Context(), limit)

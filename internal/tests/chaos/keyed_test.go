@@ -57,7 +57,7 @@ func TestGroupsAndLimitsHoldWhenWorkersAreKilled(t *testing.T) {
 	for range byMode(4, 25) {
 		workers.fill(2)
 		workers.awaitBusy(db.Pool, `true`, more)
-		<-time.After(time.Duration(rand.IntN(300)) * time.Millisecond)
+		time.Sleep(time.Duration(rand.IntN(300)) * time.Millisecond) // kill at a random moment
 		workers.kill(killed)
 	}
 	workers.fill(2)

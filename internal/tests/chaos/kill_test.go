@@ -160,7 +160,7 @@ func (h *workerGroup) freeze(f *fault) {
 	victim := h.workers[rand.IntN(len(h.workers))].cmd.Process
 	require.NoError(h.t, victim.Signal(syscall.SIGSTOP))
 	f.watchRescue(victim.Pid)
-	<-time.After(shortLease() + 1500*time.Millisecond)
+	time.Sleep(shortLease() + 1500*time.Millisecond) // until the lease has expired
 	require.NoError(h.t, victim.Signal(syscall.SIGCONT))
 }
 
@@ -198,7 +198,7 @@ func TestEveryTreeCompletesOnceWhenWorkersAreKilledAndFrozen(t *testing.T) {
 	workers := &workerGroup{t: t, url: db.URL, env: []string{j.env()}}
 	for n := 1; ctx.Err() == nil; n++ {
 		workers.fill(3 + rand.IntN(3))
-		<-time.After(time.Duration(500+rand.IntN(1000)) * time.Millisecond)
+		time.Sleep(time.Duration(500+rand.IntN(1000)) * time.Millisecond) // kill at a random moment
 		if n%10 == 2 {
 			workers.freeze(lost)
 		} else {

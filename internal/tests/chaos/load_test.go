@@ -215,7 +215,7 @@ func watchPingTime(t testing.TB, pool *pgxpool.Pool) (slowest func() time.Durati
 		for ctx.Err() == nil {
 			start := time.Now()
 			_ = pool.Ping(ctx)
-			<-time.After(5 * time.Millisecond)
+			time.Sleep(5 * time.Millisecond) // stands for work
 			maxTime.Store(max(maxTime.Load(), int64(time.Since(start))))
 		}
 	})

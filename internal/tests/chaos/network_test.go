@@ -30,7 +30,7 @@ func TestNothingIsLostOnASlowNetworkThatDropsConnections(t *testing.T) {
 	inserts := insertUntilStopped(t, direct, db.Pool, 200*time.Millisecond, 5_000)
 	dropped := &fault{t: t, name: "the network is slow, and silently drops all connections", pool: db.Pool}
 	for range byMode(2, 10) {
-		<-time.After(300 * time.Millisecond) // until messages are in flight
+		time.Sleep(300 * time.Millisecond) // until messages are in flight
 		p.blackhole()
 		dropped.awaitRecovery()
 	}
@@ -99,9 +99,9 @@ func TestWorkResumesWhileDeadConnectionsFillASmallPool(t *testing.T) {
 	inserts := insertUntilStopped(t, direct, db.Pool, 200*time.Millisecond, 5_000)
 	dropped := &fault{t: t, name: "the network silently drops the connections of a pool of 4", pool: db.Pool}
 	for range byMode(3, 10) {
-		<-time.After(300 * time.Millisecond) // until messages are in flight
+		time.Sleep(300 * time.Millisecond) // until messages are in flight
 		p.blackhole()
-		<-time.After(50 * time.Millisecond) // a claim that had passed the proxy must not count as a recovery
+		time.Sleep(50 * time.Millisecond) // a claim that had passed the proxy must not count as a recovery
 		dropped.awaitRecovery()
 	}
 	letGo()

@@ -98,7 +98,7 @@ func insertUntilStopped(t *testing.T, client *engine.Client, pool *pgxpool.Pool,
 			for n := 0; ctx.Err() == nil; n++ {
 				var waiting int
 				if pool.QueryRow(ctx, `SELECT count(*) FROM coppice.jobs`).Scan(&waiting) == nil && waiting > maxBacklog {
-					<-time.After(20 * time.Millisecond)
+					time.Sleep(20 * time.Millisecond) // let the backlog shrink
 					continue
 				}
 				key, depth, width := fmt.Sprintf("%d/%d/%d", prefix, p, n), 1+rand.IntN(4), 1+rand.IntN(20)
@@ -113,14 +113,14 @@ func insertUntilStopped(t *testing.T, client *engine.Client, pool *pgxpool.Pool,
 					}
 					l.lastError.Store(err.Error())
 					l.retries.Add(1)
-					<-time.After(20 * time.Millisecond)
+					time.Sleep(20 * time.Millisecond) // the server is down
 					// A dedup key protects only a live tree, and this one may have been inserted and finished by now.
 					if wasInserted(t, pool, key) {
 						l.jobs.Add(int64(depth * (width + 1)))
 						break
 					}
 				}
-				<-time.After(every)
+				time.Sleep(every) // pace the inserts
 			}
 		})
 	}
@@ -206,12 +206,12 @@ func TestNothingIsLostWhenTheServerStopsAndCrashes(t *testing.T) {
 	signals := []syscall.Signal{syscall.SIGINT, syscall.SIGQUIT, syscall.SIGKILL}
 	restarts := byMode(2, 20)
 	for n := range restarts {
-		<-time.After(time.Duration(500+rand.IntN(1000)) * time.Millisecond)
+		time.Sleep(time.Duration(500+rand.IntN(1000)) * time.Millisecond) // stop at a random moment
 		r.journal.recordCrashes(t, watch, func() int {
 			how := signals[(n+1)%3]
 			s.end(how)
 			if n%5 == 4 {
-				<-time.After(4 * time.Second) // longer than the lease
+				time.Sleep(4 * time.Second) // longer than the lease
 			}
 			s.start()
 			if how == syscall.SIGINT {
@@ -250,7 +250,7 @@ func TestJobsFinishedDuringAnOutageLongerThanALeaseDoNotRunAgain(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, waitFor(2*time.Minute, func() bool { return r.journal.count(t, started) >= jobs }))
 	s.end(syscall.SIGINT)
-	<-time.After(lease + time.Second)
+	time.Sleep(lease + time.Second) // until the leases have expired
 	s.start()
 	got, err := r.client.Store().Rescue(t.Context(), 1_000) // before any worker could renew its lease
 	require.NoError(t, err)
@@ -285,7 +285,7 @@ func TestALongOutageLogsLittleAndLeaksNothing(t *testing.T) {
 	before.end()
 
 	s.end(syscall.SIGINT)
-	<-time.After(min(outage/4, time.Minute)) // until everything has failed once
+	time.Sleep(min(outage/4, time.Minute)) // until everything has failed once
 	size := func() (goroutines int, heap uint64) {
 		runtime.GC()
 		var m runtime.MemStats
@@ -293,7 +293,7 @@ func TestALongOutageLogsLittleAndLeaksNothing(t *testing.T) {
 		return runtime.NumGoroutine(), m.HeapAlloc
 	}
 	goroutines, heap := size()
-	<-time.After(outage - min(outage/4, time.Minute))
+	time.Sleep(outage - min(outage/4, time.Minute)) // the rest of the outage
 	after, heapAfter := size()
 	t.Logf("%d goroutines and %d KB of heap in the beginning, %d and %d in the end", goroutines, heap>>10, after, heapAfter>>10)
 	if alone { // others run beside it otherwise
@@ -361,9 +361,9 @@ func TestWorkerResumesOnceItCanConnect(t *testing.T) {
 	inserts := insertUntilStopped(t, r.client, db.Pool, 20*time.Millisecond, 500)
 	alone := &fault{t: t, name: "the server refuses connections for five seconds", pool: db.Pool}
 	for range byMode(1, 4) {
-		<-time.After(500 * time.Millisecond)
+		time.Sleep(500 * time.Millisecond) // let work build up
 		limit(0)
-		<-time.After(byMode(time.Second, 5*time.Second))
+		time.Sleep(byMode(time.Second, 5*time.Second)) // the length of the fault
 		limit(-1)
 		alone.awaitRecovery()
 	}

@@ -60,7 +60,7 @@ func (p *proxy) disconnect(d time.Duration) {
 		_ = c.Close()
 	}
 	p.mu.Unlock()
-	<-time.After(d)
+	time.Sleep(d) // the length of the fault
 	p.refusing.Store(false)
 }
 

@@ -87,7 +87,7 @@ func TestEveryTickHappensOnceWhenSchedulersAndTheServerAreKilled(t *testing.T) {
 		for range byMode(3, 6) {
 			victim := rand.IntN(len(processes))
 			if kills++; kills%3 == 0 {
-				<-time.After(rand.N(time.Second))
+				time.Sleep(rand.N(time.Second)) // kill at a random moment
 			} else {
 				victim = inTick(kills%3 == 2)
 			}
@@ -96,7 +96,7 @@ func TestEveryTickHappensOnceWhenSchedulersAndTheServerAreKilled(t *testing.T) {
 		}
 		inTick(n%2 == 1)
 		s.end(signals[n%3])
-		<-time.After(rand.N(2 * time.Second))
+		time.Sleep(rand.N(2 * time.Second)) // the length of the outage
 		s.start()
 	}
 

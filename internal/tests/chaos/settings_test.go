@@ -34,7 +34,7 @@ func underLoad(t *testing.T, name string, reach func(*testdb.DB) string, during 
 
 // throughout is the during function for a permanent fault.
 func throughout(_ *testdb.DB, f *fault) {
-	<-time.After(2 * time.Second)
+	time.Sleep(2 * time.Second) // work under the fault
 	f.times = 1
 }
 

@@ -78,7 +78,7 @@ func TestNothingIsLostWhenAStandbyTakesOver(t *testing.T) {
 	r := newDeployment(t, url, engine.WorkerConfig{Lease: 3 * time.Second, Queues: defaultQueue(20)})
 	r.addProcess(t)
 	inserts := insertUntilStopped(t, r.client, watch, 5*time.Millisecond, 1_000)
-	<-time.After(time.Second)
+	time.Sleep(time.Second) // let work build up
 	taken := &fault{t: t, name: "the primary is killed, and a synchronous standby takes over", pool: watch}
 	promoted := open(t, "postgres://coppice@/coppice?host="+second+"&port=5432", 1)
 	r.journal.recordCrashes(t, watch, func() int {
@@ -88,7 +88,7 @@ func TestNothingIsLostWhenAStandbyTakesOver(t *testing.T) {
 		return 1
 	})
 	taken.awaitRecovery()
-	<-time.After(byMode(500*time.Millisecond, 10*time.Second))
+	time.Sleep(byMode(500*time.Millisecond, 10*time.Second)) // work on the new primary
 	inserts.end()
 	jobs := requireDrained(t, watch, r.client.Store(), int(inserts.jobs.Load()), 30*time.Second)
 	t.Logf("%d inserts repeated", inserts.retries.Load())

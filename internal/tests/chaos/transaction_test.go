@@ -49,9 +49,9 @@ func post(ctx context.Context, job *engine.Job[posting], result int) (int, error
 	reach := func(point string) {
 		if job.Args.At == point && job.Attempt == 1 {
 			_ = syscall.Kill(os.Getpid(), job.Args.Signal)
-			<-time.After(100 * time.Millisecond) // another thread may take the signal
+			time.Sleep(100 * time.Millisecond) // another thread may take the signal
 		}
-		<-time.After(time.Duration(rand.IntN(3)) * time.Millisecond)
+		time.Sleep(time.Duration(rand.IntN(3)) * time.Millisecond) // a kill may come in between
 	}
 	err := pgx.BeginFunc(ctx, job.Client().Store().Pool(), func(tx pgx.Tx) error {
 		if _, err := tx.Exec(ctx, `INSERT INTO postings VALUES ($1, $2)`, job.ID, job.FencingToken()); err != nil {

@@ -24,7 +24,7 @@ func eventually(t *testing.T, what string, done func() bool) {
 	deadline := time.Now().Add(patience)
 	for pause := 5 * time.Millisecond; !done(); pause = min(2*pause, 100*time.Millisecond) {
 		require.True(t, time.Now().Before(deadline), "gave up waiting: %s", what)
-		<-time.After(pause)
+		time.Sleep(pause) // poll another process
 	}
 }
 

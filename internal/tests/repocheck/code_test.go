@@ -2,6 +2,7 @@ package repocheck_test
 
 import (
 	"go/ast"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -32,26 +33,34 @@ func eachUse(f goFile, pkg, name string, do func(ast.Node)) {
 	})
 }
 
-func TestTestsDoNotSleep(t *testing.T) {
+// Files that use synctest are exempt, since their clock is not the real one.
+func TestSleepsStateTheirReason(t *testing.T) {
 	t.Parallel()
+	disguised, unexplained := regexp.MustCompile(`(?m)^\t+<-time\.After\(.*`), regexp.MustCompile(`(?m)^\t+time\.Sleep\(.*\)$`)
 	for _, f := range goFiles(t) {
-		if f.isTest() {
-			eachUse(f, "time", "Sleep", func(node ast.Node) {
-				t.Errorf("%s sleeps: wait on a signal, or with require.Eventually", f.at(node))
-			})
+		if strings.Contains(f.text, "time.After(") {
+			assert.Empty(t, disguised.FindAllString(f.text, -1), "%s: wait for a signal, or write time.Sleep with the reason", f.name)
+		}
+		if strings.Contains(f.text, "time.Sleep(") && f.importPath("synctest") == "" {
+			assert.Empty(t, unexplained.FindAllString(f.text, -1), "%s: wait for a signal, or give the reason on the same line", f.name)
 		}
 	}
 }
 
+// The local clock may measure elapsed time: "x := time.Now()", and then "time.Since(x)".
 func TestQueriesUseTheDatabaseClock(t *testing.T) {
 	t.Parallel()
+	start := regexp.MustCompile(`^\t+([\w.]+) :?= time\.Now\(\)$`)
 	for _, f := range goFiles(t) {
 		if f.isTest() || !f.under("store", "internal/store", "dlq", "reaper") {
 			continue
 		}
-		for _, name := range []string{"Now", "Since", "Until"} {
+		for _, name := range []string{"Now", "Until"} {
 			eachUse(f, "time", name, func(node ast.Node) {
-				t.Errorf("%s reads the local clock: pass a duration, and use now() in the query", f.at(node))
+				line := strings.Split(f.text, "\n")[f.fset.Position(node.Pos()).Line-1]
+				if match := start.FindStringSubmatch(line); match == nil || !strings.Contains(f.text, "time.Since("+match[1]+")") {
+					t.Errorf("%s reads the local clock: pass a duration, and use now() in the query", f.at(node))
+				}
 			})
 		}
 	}

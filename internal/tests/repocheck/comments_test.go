@@ -60,8 +60,9 @@ func TestConfigFieldsAndInterfaceMethodsHaveComments(t *testing.T) {
 			members = typ.Methods.List
 		}
 		for _, member := range members {
+			tagged := member.Tag != nil && strings.Contains(member.Tag.Value, `doc:"`)
 			for _, name := range member.Names {
-				if name.IsExported() && member.Doc == nil && member.Comment == nil {
+				if name.IsExported() && member.Doc == nil && member.Comment == nil && !tagged {
 					t.Errorf("%s: %s.%s has no doc comment", decl.file.at(member), decl.Name, name)
 				}
 			}

@@ -96,20 +96,20 @@ class Client:
 
         while True:
             try:
-                answer = self._transport.request("GET", path, timeout=min(left(), 20) + 5, retry_for=left())
+                response = self._transport.request("GET", path, timeout=min(left(), 20) + 5, retry_for=left())
             except UnavailableError as error:
                 raise WaitTimeoutError(id) from error
-            outcome, text = answer["outcome"], answer.get("error", "")
+            outcome, text = response["outcome"], response.get("error", "")
             if outcome == "completed":
-                return answer.get("result")
+                return response.get("result")
             if outcome == "dead":
-                raise JobDeadError(id, answer.get("reason", ""), text)
+                raise JobDeadError(id, response.get("reason", ""), text)
             if outcome == "cancelled":
                 raise JobCancelledError(id, text)
             if outcome == "skipped":
                 raise JobSkippedError(id, text)
             if outcome == "stalled":
-                raise JobStalledError(id, answer["stalled_by"])
+                raise JobStalledError(id, response["stalled_by"])
             if left() == 0:
                 raise WaitTimeoutError(id)
 
@@ -119,5 +119,5 @@ class Client:
         return self._transport.request("POST", path, _json.encode(body), key=key or str(uuid.uuid4()), retry_for=self._retry_for)
 
 
-def _inserted(answer: dict[str, Any]) -> Inserted:
-    return Inserted(**{field.name: answer[field.name] for field in fields(Inserted)})
+def _inserted(response: dict[str, Any]) -> Inserted:
+    return Inserted(**{field.name: response[field.name] for field in fields(Inserted)})

@@ -8,7 +8,7 @@ class CoppiceError(Exception):
 
 
 class APIError(CoppiceError):
-    """The server refused a request. `type` names the problem, such as "invalid-job"; it is empty if a proxy answered."""
+    """The server refused a request. `type` names the problem, such as "invalid-job"; it is empty if a proxy responded."""
 
     def __init__(self, status: int, type: str, detail: str) -> None:
         super().__init__(status, type, detail)

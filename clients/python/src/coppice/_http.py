@@ -92,7 +92,7 @@ class Transport:
         retry_for: float = math.inf,
         abort: Abort | None = None,
     ) -> Any:
-        """Returns the decoded answer. `timeout` limits the silence in one try, and no try starts after `retry_for`."""
+        """Returns the decoded response. `timeout` limits the silence in one try, and no try starts after `retry_for`."""
         headers = {"Authorization": "Bearer " + self._token, "User-Agent": "coppice-python", "Content-Type": "application/json"}
         if key is not None:
             headers["Idempotency-Key"] = key
@@ -111,9 +111,9 @@ class Transport:
                 if reused and isinstance(error, (ConnectionError, ssl.SSLError)):
                     continue  # the server had closed it, so this was no real try
             else:
-                answer, refusal = self._read(response, data)
+                decoded, refusal = self._read(response, data)
                 if refusal is None:
-                    return answer
+                    return decoded
                 if refusal.status < 500 and refusal.status not in (408, 429) and refusal.type not in _TRANSIENT_PROBLEMS:
                     raise refusal
                 failure = str(refusal)
@@ -138,7 +138,7 @@ class Transport:
         try:
             connection.sock.settimeout(timeout)
             with abort.watching(connection.sock):
-                # A server that refuses a large body answers before it has read it.
+                # A server that refuses a large body responds before it has read it.
                 with contextlib.suppress(BrokenPipeError, ConnectionResetError, ssl.SSLEOFError):
                     connection.request(method, path, body, headers)
                 response = connection.getresponse()
@@ -172,19 +172,19 @@ class Transport:
 
     def _read(self, response: http.client.HTTPResponse, data: bytes) -> tuple[Any, APIError | None]:
         try:
-            answer = _json.decode(data)
+            decoded = _json.decode(data)
         except ValueError:
-            answer = None
+            decoded = None
         status = response.status
         if 300 <= status < 400:
             return None, APIError(status, "", f"{self.url} redirects, and redirects are not followed; use the final URL")
-        if not isinstance(answer, dict):
-            hint = f"{self.url} did not answer as the API does; check the URL and its prefix"
+        if not isinstance(decoded, dict):
+            hint = f"{self.url} did not respond as the API does; check the URL and its prefix"
             return None, APIError(status, "", hint if status < 300 or status in (404, 405) else self._redact(response.reason))
         if status < 300:
-            return answer, None
-        problem = self._redact(str(answer.get("type", "")).removeprefix("urn:coppice:problem:"))
-        return None, APIError(status, problem, self._redact(str(answer.get("detail", response.reason))))
+            return decoded, None
+        problem = self._redact(str(decoded.get("type", "")).removeprefix("urn:coppice:problem:"))
+        return None, APIError(status, problem, self._redact(str(decoded.get("detail", response.reason))))
 
     def _redact(self, text: str) -> str:
         return text.replace(self._token, "[token]") if len(self._token) >= 8 else text  # a shorter one would match words

@@ -149,10 +149,10 @@ class Runner:
         s = self._settings
         fields = {"queues": s.queues, "kinds": list(s.handlers), "finalizer_kinds": list(s.finalizers), "lease": s.lease, "name": s.name}
         body = _json.encode({name: value for name, value in fields.items() if value} | {"host": socket.gethostname(), "pid": os.getpid()})
-        answer = self._transport.request("POST", "/workers", body, abort=self._stopping)
-        self._registration = _Registration("/workers/" + answer["worker"], answer["lease"], answer["heartbeat_interval"], time.monotonic())
+        response = self._transport.request("POST", "/workers", body, abort=self._stopping)
+        self._registration = _Registration("/workers/" + response["worker"], response["lease"], response["heartbeat_interval"], time.monotonic())
         self._beat_now.set()
-        log.info("coppice: worker %d is registered for %s", answer["id"], ", ".join(s.queues))
+        log.info("coppice: worker %d is registered for %s", response["id"], ", ".join(s.queues))
         return self._registration
 
     def _lose(self, registration: _Registration) -> None:
@@ -180,7 +180,7 @@ class Runner:
             }
             body = _json.encode(fields | ({"cursor": registration.cursor} if registration.cursor else {}))
             try:
-                answer = self._transport.request("POST", registration.path + "/claim", body, abort=self._stopping)
+                response = self._transport.request("POST", registration.path + "/claim", body, abort=self._stopping)
             except APIError as error:
                 if error.type == "worker-gone":
                     self._lose(registration)
@@ -190,17 +190,17 @@ class Runner:
                 else:
                     raise
                 continue
-            self._accept(registration, answer)
-            idle_claims = 0 if held or answer["jobs"] else idle_claims + 1
-            if self._until_idle and idle_claims == 2:  # one answer may be empty although jobs are ready
+            self._accept(registration, response)
+            idle_claims = 0 if held or response["jobs"] else idle_claims + 1
+            if self._until_idle and idle_claims == 2:  # one response may be empty although jobs are ready
                 self._finished.set()
                 return
 
-    def _accept(self, registration: _Registration, answer: dict[str, Any]) -> None:
+    def _accept(self, registration: _Registration, response: dict[str, Any]) -> None:
         with self._changed:
-            registration.cursor = answer["cursor"]
+            registration.cursor = response["cursor"]
             unwanted = self._stopping.event.is_set() or registration.gone or registration.expired()
-            for facts in answer["jobs"]:
+            for facts in response["jobs"]:
                 attempt = Attempt(self._transport, registration.path, facts, self._settings.timeout)
                 self._held.add(attempt)
                 if unwanted:
@@ -245,12 +245,12 @@ class Runner:
             fields = {"jobs": [a.fence for a in held.values()], "cursor": registration.cursor, "stopping": self._stopping.event.is_set()}
         sent, timeout = time.monotonic(), min(max(registration.lease / 3, 1), 10)
         path = registration.path + "/heartbeat"
-        answer = self._transport.request("POST", path, _json.encode(fields), timeout=timeout, retry_for=0, abort=self._ended)
+        response = self._transport.request("POST", path, _json.encode(fields), timeout=timeout, retry_for=0, abort=self._ended)
         registration.renewed = sent
-        for job in answer.get("cancel") or []:
+        for job in response.get("cancel") or []:
             if attempt := held.get((job["id"], job["claim"])):
                 attempt.interrupt("cancelled")
-        for job in answer.get("lost") or []:
+        for job in response.get("lost") or []:
             if attempt := held.get((job["id"], job["claim"])):
                 attempt.interrupt("lost", stale=True)
 

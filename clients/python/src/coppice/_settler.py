@@ -46,31 +46,31 @@ class Settler:
     def _send(self, batch: list[Attempt]) -> None:
         body = b'{"outcomes":[' + b",".join(attempt.outcome or b"" for attempt in batch) + b"]}"
         try:
-            answers = self._transport.request("POST", batch[0].worker + "/settle", body, abort=self._abort)["outcomes"]
+            responses = self._transport.request("POST", batch[0].worker + "/settle", body, abort=self._abort)["outcomes"]
         except APIError as error:
             if error.type in ("stale-claim", "worker-gone"):
-                answers = [{"status": "stale"}] * len(batch)
+                responses = [{"status": "stale"}] * len(batch)
             elif error.status not in (400, 413, 422):
                 raise
             elif len(batch) == 1:
-                answers = [{"status": "invalid", "error": error.detail}]
+                responses = [{"status": "invalid", "error": error.detail}]
             else:  # find the item that is to blame
                 self._send(batch[: len(batch) // 2])
                 self._send(batch[len(batch) // 2 :])
                 return
         done = []
-        for attempt, answer in zip(batch, answers):
-            if answer["status"] == "try_again":
+        for attempt, response in zip(batch, responses):
+            if response["status"] == "try_again":
                 self._pending.put(attempt)
-            elif answer["status"] == "invalid" and not attempt.refused:
+            elif response["status"] == "invalid" and not attempt.refused:
                 attempt.refused = True
-                self.add(attempt, attempt.fatal(f"the server refused the outcome: {answer.get('error')}"))
+                self.add(attempt, attempt.fatal(f"the server refused the outcome: {response.get('error')}"))
             else:
-                if answer["status"] == "stale":
+                if response["status"] == "stale":
                     log.warning("coppice: %s is no longer held by this worker", attempt)
-                elif answer.get("error"):
-                    log.warning("coppice: %s failed: %s", attempt, answer["error"])
+                elif response.get("error"):
+                    log.warning("coppice: %s failed: %s", attempt, response["error"])
                 done.append(attempt)
         self._done(done)  # together, so that one claim fills their slots
-        if all(answer["status"] == "try_again" for answer in answers):
+        if all(response["status"] == "try_again" for response in responses):
             self._abort.event.wait(0.1)

@@ -9,8 +9,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// survey describes the live jobs of the trees that a run covers, at one moment.
-type survey struct {
+// snapshot describes the live jobs of the trees that a run covers, at one moment.
+type snapshot struct {
 	now     time.Time
 	live    int
 	roots   []tree.ID // of the live jobs
@@ -24,8 +24,8 @@ type survey struct {
 	overdue   bool      // some job is past a deadline, or its tree is terminating
 }
 
-// surveySQL scans jobs and limits, which are small in a test, without locks. $1 lists the trees, or is empty for all.
-const surveySQL = `WITH live AS (
+// snapshotSQL scans jobs and limits, which are small in a test, without locks. $1 lists the trees, or is empty for all.
+const snapshotSQL = `WITH live AS (
 	SELECT *, cardinality($1::bigint[]) = 0 OR root_id = ANY ($1::bigint[]) AS covered,
 		queue IN (SELECT name FROM {s}.queues WHERE paused_at IS NOT NULL) AS paused
 	FROM {s}.jobs
@@ -47,9 +47,9 @@ SELECT now(), (SELECT count(*) FROM live WHERE covered),
 	EXISTS (SELECT FROM deadlines WHERE at <= now()) OR EXISTS (SELECT FROM live WHERE closing IS NOT NULL),
 	EXISTS (SELECT FROM {s}.schedules)`
 
-func (e *Env) survey(ctx context.Context, roots []int64) (s survey, err error) {
+func (e *Env) snapshot(ctx context.Context, roots []int64) (s snapshot, err error) {
 	var job, timer *time.Time
-	err = e.database.pool.QueryRow(ctx, e.db.SQL(surveySQL), roots).
+	err = e.database.pool.QueryRow(ctx, e.db.SQL(snapshotSQL), roots).
 		Scan(&s.now, &s.live, &s.roots, &s.queues, &s.due, &s.exclude, &job, &timer, &s.overdue, &s.schedules)
 	if err != nil {
 		return s, fmt.Errorf("read the live jobs: %w", err)
@@ -58,8 +58,8 @@ func (e *Env) survey(ctx context.Context, roots []int64) (s survey, err error) {
 	return s, nil
 }
 
-// untilNext returns the time from the survey to the next job or timer.
-func (s *survey) untilNext() time.Duration {
+// untilNext returns the time from the snapshot to the next job or timer.
+func (s *snapshot) untilNext() time.Duration {
 	if next := earliest(s.job, s.timer); !next.IsZero() {
 		return max(next.Sub(s.now), 0)
 	}
