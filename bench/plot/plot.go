@@ -14,7 +14,7 @@ import (
 
 // Chart is a chart of lines.
 type Chart struct {
-	Title   string
+	Title   string // a remark in parentheses at its end goes on the next line
 	X, Y    Axis
 	Lines   []Line // the first one stands out
 	Percent bool   // x is a percentile, with more space for the tail
@@ -83,8 +83,9 @@ func (c Chart) SVG(w io.Writer) error {
 	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" role="img" aria-label="%s">`,
 		width, height, html.EscapeString(c.Title))
 	b.WriteString(style)
-	fmt.Fprintf(&b, `<text class="title" x="%d" y="20">%s</text>`, 8, html.EscapeString(c.Title))
-	fmt.Fprintf(&b, `<text x="%d" y="38">%s</text>`, 8, html.EscapeString(c.Y.Name))
+	title, _, _ := strings.Cut(c.Title, " (")
+	fmt.Fprintf(&b, `<text class="title" x="%d" y="20">%s</text>`, 8, html.EscapeString(title))
+	fmt.Fprintf(&b, `<text x="%d" y="38">%s</text>`, 8, html.EscapeString(c.Y.Name+c.Title[len(title):]))
 	fmt.Fprintf(&b, `<text x="%d" y="%d" text-anchor="end">%s</text>`, width-right, height-8, html.EscapeString(c.X.Name))
 	for _, t := range y.ticks {
 		fmt.Fprintf(&b, `<line class="grid" x1="%d" x2="%d" y1="%.1f" y2="%.1f"/>`, left, width-right, y.at(t.value), y.at(t.value))

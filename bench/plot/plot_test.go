@@ -30,6 +30,14 @@ func TestAChartIsWellFormedAndNamesItsLines(t *testing.T) {
 	require.NotContains(t, b.String(), "NaN")
 }
 
+func TestARemarkGoesBelowTheTitle(t *testing.T) {
+	t.Parallel()
+	var b strings.Builder
+	require.NoError(t, Chart{Title: "Latency (some peers)", Y: Axis{Name: "ms"}, Lines: []Line{{"ours", []Point{{1, 1}}}}}.SVG(&b))
+	require.Contains(t, b.String(), ">Latency</text>")
+	require.Contains(t, b.String(), ">ms (some peers)</text>")
+}
+
 func TestChartWithoutPointsWritesNothing(t *testing.T) {
 	t.Parallel()
 	var b strings.Builder

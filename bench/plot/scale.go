@@ -25,9 +25,8 @@ func scaleOf(a Axis, points []Point, value func(Point) float64, from, to float64
 	}
 	switch {
 	case a.Names != nil:
-		s := linear(0, float64(max(len(a.Names)-1, 1)), from, to)
-		s.ticks = nil
-		for i, name := range a.Names {
+		s := scale{at: linear(0, high, from, to).at}
+		for i, name := range a.Names[:int(high)+1] { // up to the last that was measured
 			s.ticks = append(s.ticks, tick{float64(i), name})
 		}
 		return s

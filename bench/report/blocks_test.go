@@ -55,10 +55,10 @@ func TestEachTableStatesItsOwnRounds(t *testing.T) {
 func TestASummaryRowStaysUntilItsSystemsAreMeasuredAgain(t *testing.T) {
 	t.Parallel()
 	first := Summary("", later(3, map[string]float64{Coppice: 100, "pgboss": 200}), nil)
-	require.Contains(t, first, "| `flat` | 100 | 200 (pgboss) | 2.00 | 2026-03-03, abc |")
+	require.Contains(t, first, "| `flat` | 100 | 200 (pgboss) | 2.00 | 2026-03-03 |")
 
 	second := Summary(first, later(4, map[string]float64{Coppice: 300, "river-bench": 150}), nil)
-	require.Contains(t, second, "| `flat` | 300 | 150 |  | 2026-03-04, abc |")
+	require.Contains(t, second, "| `flat` | 300 | 150 |  | 2026-03-04 |")
 	require.Equal(t, 2, strings.Count(second, "200 (pgboss)"))
 
 	third := Summary(second, later(5, map[string]float64{Coppice: 400, "river-bench": 150, "pgboss": 200}), nil)

@@ -29,16 +29,16 @@ func charts(s *record.Results, workload string) []Chart {
 	}
 	switch workload {
 	case "trees":
-		keep("trees", overCases(s, []string{"trees/100", "trees/10000", "trees/100000"}, plot.Chart{
+		keep("trees", overCases(s, []string{"trees/100", "trees/10000", "trees/100000"}, wire.Rate, plot.Chart{
 			Title: "Trees drained, by the size of a tree",
 			X:     plot.Axis{Name: "jobs of a tree", Names: []string{"100", "10,000", "100,000"}},
 			Y:     plot.Axis{Name: "jobs a second", Log: true},
 		}))
-	case "growth":
-		keep("growth", overCases(s, []string{"growth/none", "growth/history", "growth/history10"}, plot.Chart{
-			Title: "Jobs drained, by what the tables hold",
+	case "growth": // unpaired rates would mostly show how the machine's speed varies
+		keep("growth", overCases(s, []string{"growth/none", "growth/history", "growth/history10"}, wire.Paired, plot.Chart{
+			Title: "Drain rate as the history grows",
 			X:     plot.Axis{Name: "finished jobs", Names: []string{"none", "1 million", "10 million"}},
-			Y:     plot.Axis{Name: "jobs a second"},
+			Y:     plot.Axis{Name: "rate ÷ rate in an empty database, in alternating drains"},
 		}))
 	case "latency":
 		for _, c := range s.Cases {
@@ -64,11 +64,11 @@ func major(s *record.Results) []record.Peer {
 }
 
 // overCases has a point for each case.
-func overCases(s *record.Results, cases []string, c plot.Chart) plot.Chart {
+func overCases(s *record.Results, cases []string, value string, c plot.Chart) plot.Chart {
 	for _, p := range major(s) {
 		line := plot.Line{Name: p.Name}
 		for i, name := range cases {
-			if got := summarize(s.Of(name, p.Name), valueOf(wire.Rate)); got.N > 0 {
+			if got := summarize(s.Of(name, p.Name), valueOf(value)); got.N > 0 {
 				line.Points = append(line.Points, plot.Point{X: float64(i), Y: got.Median})
 			}
 		}

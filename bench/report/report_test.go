@@ -45,6 +45,7 @@ func sample() *record.Results {
 	add(1, "growth/none", Coppice, 20_000)
 	add(1, "growth/history", Coppice, 10_000)
 	s.Of("growth/history", Coppice)[0].Figures.Values[wire.Paired] = 0.6
+	s.Of("growth/none", Coppice)[0].Figures.Values[wire.Paired] = 1.02
 	return s
 }
 
@@ -78,13 +79,22 @@ func TestMisleadingCostsPerJobAreHidden(t *testing.T) {
 func TestGrowthHasPairedAndUnpairedRatios(t *testing.T) {
 	t.Parallel()
 	s := sample()
-	s.Of("growth/none", Coppice)[0].Figures.Values[wire.Paired] = 1.02
 	s.Runs = append(s.Runs, measured("growth/history", "river-bench", map[string]float64{wire.Rate: 1}))
 	table := Sections(s)[1].Tables[0]
 	require.Equal(t, []string{"÷ first", "÷ empty, paired"}, table.Header[4:6])
 	for i, want := range [][]string{{"", "1.02"}, {"0.50", "0.60"}, {"", ""}} {
 		require.Equal(t, want, table.Rows[i][4:6])
 	}
+}
+
+func TestGrowthPlotHasPairedRatiosOfMeasuredSizes(t *testing.T) {
+	t.Parallel()
+	chart := charts(sample(), "growth")[0]
+	require.InDelta(t, 0.6, chart.Lines[0].Points[1].Y, 1e-9)
+	var svg strings.Builder
+	require.NoError(t, chart.SVG(&svg))
+	require.Contains(t, svg.String(), "1 million")
+	require.NotContains(t, svg.String(), "10 million")
 }
 
 func TestOutageControlHasNoCostPerJob(t *testing.T) {
@@ -126,9 +136,9 @@ func TestWriteUpdatesThePagesOfTheRepository(t *testing.T) {
 		return string(text)
 	}
 	pages := map[string]string{
-		"README.md":           "3.20 for independent jobs",
+		"README.md":           "| Independent jobs | River | 1 | 3.20 |",
 		"docs/performance.md": "| `flat` | 32,000 | 10,000 |",
-		"bench/RESULTS.md":    "![Jobs drained, by what the tables hold](plots/growth.svg)",
+		"bench/RESULTS.md":    "![Drain rate as the history grows](plots/growth.svg)",
 	}
 	for name := range pages {
 		require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(root, name)), 0o700))

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/coppicehq/coppice/bench/record"
@@ -55,12 +56,6 @@ const behindHeading = "**Where another system is ahead of Coppice**"
 func Summary(old string, s *record.Results, order []record.Case) string {
 	oldResults, oldBehind, _ := strings.Cut(old, behindHeading)
 	measured := date(s)
-	if s.Commit != "" {
-		measured += fmt.Sprintf(", %.7s", s.Commit)
-	}
-	if strings.HasSuffix(s.Commit, "+") { // with uncommitted changes
-		measured += "+"
-	}
 	if s.Size == "short" {
 		measured += ", at small sizes"
 	}
@@ -196,29 +191,24 @@ func Headline(s *record.Results) string {
 		"river": "River", "graphile": "graphile-worker", "pgboss": "pg-boss", "bullmq": "BullMQ",
 		"dbos": "DBOS", "asynq": "asynq", "gue": "gue",
 	}
-	var parts []string
+	table := Table{Header: []string{"Workload", "Fastest other system", "Others measured", "Coppice's rate ÷ its rate"}, Texts: 2}
 	for _, row := range []summaryRow{
-		{"flat", wire.Rate, "independent jobs"},
-		{"trees/100", wire.Rate, "trees"},
-		{"fanout/3", wire.Rate, "fan-outs at run time"},
-		{"restore/1", wire.Rate, "retrying dead jobs"},
+		{"flat", wire.Rate, "Independent jobs"},
+		{"trees/100", wire.Rate, "Trees"},
+		{"fanout/3", wire.Rate, "Fan-outs at run time"},
+		{"restore/1", wire.Rate, "Retrying dead jobs"},
 	} {
 		lead, peer := row.lead(s)
 		if peer == "" {
 			continue
 		}
-		among := "the only one measured"
-		if n := len(otherSystems(s, row.name)); n > 1 {
-			among = fmt.Sprintf("the fastest of %d", n)
-		}
-		parts = append(parts, fmt.Sprintf("%.2f for %s (%s, %s)", lead, row.label, names[System(peer)], among))
+		others := strconv.Itoa(len(otherSystems(s, row.name)))
+		table.Rows = append(table.Rows, []string{row.label, names[System(peer)], others, fmt.Sprintf("%.2f", lead)})
 	}
-	if len(parts) == 0 {
+	if len(table.Rows) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("Coppice's rate divided by that of the fastest other system, with no-op jobs on %d cores (%s): %s. "+
-		"[Performance](docs/performance.md) has the figures, and the cases where Coppice is behind.\n",
-		s.Machine.Cores, date(s), strings.Join(parts, ", "))
+	return fmt.Sprintf("\n%s\nMeasured with no-op jobs on %d cores (%s).\n", table.Markdown(), s.Machine.Cores, date(s))
 }
 
 func date(s *record.Results) string { return s.Began.UTC().Format("2006-01-02") }

@@ -41,12 +41,12 @@ func TestSummaryComparesWithTheBestConfigurationOfOtherSystems(t *testing.T) {
 	require.NotContains(t, summary, "trees/100", "Coppice did not run it")
 	require.Contains(t, summary, "| jobs/s | `flat` | 3,000 | 4,000 (pgboss) | 1.33 |")
 	require.Contains(t, summary, "| ms, p50 | `latency/idle` | 4.0 | 3.0 (bullmq) | 1.33 |")
-	require.Contains(t, Headline(s), "0.75 for independent jobs (pg-boss, the fastest of 3)")
+	require.Contains(t, Headline(s), "| Independent jobs | pg-boss | 3 | 0.75 |")
 }
 
 func TestHeadlineHasOnlyWhatWasMeasured(t *testing.T) {
 	t.Parallel()
-	require.Contains(t, Headline(sample()), "3.20 for independent jobs (River, the only one measured)")
+	require.Contains(t, Headline(sample()), "| Independent jobs | River | 1 | 3.20 |")
 	require.NotContains(t, Headline(sample()), "BullMQ")
 	require.Empty(t, Headline(&record.Results{}))
 }
