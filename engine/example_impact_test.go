@@ -26,11 +26,12 @@ func Example_impact() {
 	client, err := engine.NewClient(pool, engine.ClientConfig{})
 	orExit(err)
 
-	orExit(client.Store().SetImpacts(ctx, map[string]tree.Impact{
+	err = client.Store().SetImpacts(ctx, map[string]tree.Impact{
 		"checkout":     tree.ImpactBlocking,
 		"search-index": tree.ImpactDegraded,
 		"analytics":    tree.ImpactNone,
-	}, store.By{Actor: "shop"}))
+	}, store.By{Actor: "shop"})
+	orExit(err)
 
 	receipt, err := client.Insert(ctx, tree.New(Capture{Order: 1017}, tree.Subject("user:42"), tree.Origin("checkout")))
 	orExit(err)

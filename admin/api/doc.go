@@ -4,7 +4,7 @@
 //	handler, err := api.New(api.Config{Store: client.Store(), Authenticator: authenticator})
 //	mux.Handle("/ops/jobs/", http.StripPrefix("/ops/jobs", handler))
 //
-// Every request except the probes goes through the [Authenticator]. Answers never contain the data of hidden queues.
+// Every request except the probes goes through the [Authenticator]. Only remote workers receive the data of hidden queues.
 //
 // # Adding a route
 //

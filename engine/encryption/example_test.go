@@ -3,6 +3,7 @@ package encryption_test
 import (
 	"context"
 	"fmt"
+	"log"
 	"os"
 
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -27,7 +28,9 @@ func Example() {
 	defer pool.Close()
 
 	keyring, err := encryption.ParseKeyring(os.Getenv("COPPICE_ENCRYPTION_KEYS"))
-	orExit(err)
+	if err != nil {
+		log.Fatal(err)
+	}
 	client, err := engine.NewClient(pool, engine.ClientConfig{Codec: keyring})
 	orExit(err)
 

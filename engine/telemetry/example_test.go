@@ -31,7 +31,9 @@ func Example() {
 	mux := http.NewServeMux()
 
 	tel, err := telemetry.New(client, telemetry.Config{})
-	orExit(err)
+	if err != nil {
+		log.Fatal(err)
+	}
 	mux.Handle("/metrics", tel.MetricsHandler())
 
 	sendWelcome(client)

@@ -2,6 +2,8 @@ package repocheck_test
 
 import (
 	"go/ast"
+	"io/fs"
+	"os"
 	"path"
 	"regexp"
 	"strconv"
@@ -29,7 +31,7 @@ func TestReadmeProgramMatchesItsExample(t *testing.T) {
 }
 
 // TestManualShowsOnlyCodeFromExamples requires each block of Go in the manual to be an excerpt of an example test,
-// apart from its indentation. The README's program and the recipes' test are compared whole by their own tests.
+// apart from its indentation. The README's program is compared whole by its own test.
 func TestManualShowsOnlyCodeFromExamples(t *testing.T) {
 	t.Parallel()
 	indent := regexp.MustCompile(`(?m)^\t+`)
@@ -39,15 +41,14 @@ func TestManualShowsOnlyCodeFromExamples(t *testing.T) {
 			examples.WriteString(indent.ReplaceAllString(f.text, ""))
 		}
 	}
-	comparedWhole := map[string]string{"README.md": "package main\n", "docs/recipes.md": "func TestWordsAreCounted("}
+	comparedWhole := map[string]string{"README.md": "package main\n"}
 	goBlock := regexp.MustCompile("(?ms)^```go\n(.*?)^```$")
-	for _, page := range []string{
-		"README.md", "docs/getting-started.md", "docs/trees.md", "docs/dead-letters.md", "docs/recipes.md",
-		"docs/schedules.md", "docs/telemetry.md", "docs/testing.md", "docs/service.md", "docs/hooks.md",
-	} {
-		blocks := goBlock.FindAllStringSubmatch(read(t, page), -1)
-		require.NotEmpty(t, blocks, page)
-		for _, block := range blocks {
+	pages, err := fs.Glob(os.DirFS(root(t)), "docs/*.md")
+	require.NoError(t, err)
+	require.NotEmpty(t, pages)
+	for _, page := range append(pages, "README.md") {
+		for _, block := range goBlock.FindAllStringSubmatch(read(t, page), -1) {
+			assert.NotContains(t, block[1], "orExit", "%s calls a helper that readers do not have", page)
 			if prefix, ok := comparedWhole[page]; ok && strings.HasPrefix(block[1], prefix) {
 				continue
 			}
