@@ -3,6 +3,9 @@ package enqueue
 import (
 	"context"
 	"database/sql"
+	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/jackc/pgx/v5/pgtype"
 
@@ -10,42 +13,94 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// insertText builds an INSERT from arrays with one element per spec. The expressions for id, parent and root depend on
-// whether ids are allocated in the statement or known beforehand. Durations count from the start of the statement,
-// because the caller's transaction may be much older.
-func insertText(with, id, parent, root, from, order string) string {
-	return with + `
-	INSERT INTO {s}.jobs (id, parent_id, root_id, state, run_at, pending, round, kind, args, queue, priority,
-		max_attempts, timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, backoff_factor, backoff_jitter,
-		dedup_key, child_key, tags, meta, keep_ms, on_dead, on_lost, parent_round,
-		tolerate_count, tolerate_ratio, group_key, limit_key, deadline_at, seal_by, sealed, held, hold_below, tree_limit, tree_level)
-	SELECT ` + id + `, ` + parent + `, ` + root + `,
-		CASE WHEN n.children > 0 OR n.seal_ms IS NOT NULL THEN 'waiting'
-			WHEN coalesce(n.delay_ms, 0) > 0 OR n.due_at > now() THEN 'scheduled' ELSE 'ready' END,
-		greatest(n.due_at, statement_timestamp() + n.delay_ms * interval '1 millisecond', now()),
-		n.children, CASE WHEN n.finalizes THEN 1 ELSE 0 END, n.kind, n.args::json, n.queue, n.priority,
-		n.max_attempts, n.timeout_ms, n.max_age_ms, n.backoff_base_ms, n.backoff_cap_ms, n.backoff_factor,
-		n.backoff_jitter, n.dedup_key, n.child_key, n.tags::text[], n.meta::json, n.keep_ms, n.on_dead, n.on_lost,
-		n.parent_round, n.tolerate_count, n.tolerate_ratio, n.group_key, n.limit_key,
-		statement_timestamp() + n.deadline_ms * interval '1 millisecond', statement_timestamp() + n.seal_ms * interval '1 millisecond',
-		n.seal_ms IS NULL, $33::boolean, $33::boolean, n.tree_limit, n.tree_level
-	FROM ` + from + specRows + order
+// array is a parameter with one element for each job.
+type array struct {
+	name, sqlType string
+	of            func([]*newJob) any
 }
 
-// allocatingInsertText is insertText for ids allocated in the statement: id, parent and root are 1-based indexes into the plan.
+func dense[T any](name, sqlType string, value func(*newJob) T) array {
+	return array{name, sqlType, func(jobs []*newJob) any { return pgdb.Column(jobs, value) }}
+}
+
+// sparse returns an array that is NULL if every job has the zero value.
+func sparse[T comparable](name, sqlType string, value func(*newJob) T) array {
+	return array{name, sqlType, func(jobs []*newJob) any { return pgdb.SparseColumn(jobs, value) }}
+}
+
+// jobArrays lists the parameters of a statement that writes jobColumns.
+func jobArrays() []array {
+	return slices.Concat(pgdb.Column(jobColumns, func(c column) []array { return c.arrays })...)
+}
+
+// arrayArgs returns the values of these parameters, with room for a statement's own.
+func arrayArgs(jobs []newJob) []any {
+	args, rows := make([]any, 0, len(jobColumns)+2), pgdb.Pointers(jobs)
+	for i := range jobColumns {
+		for _, a := range jobColumns[i].arrays {
+			args = append(args, a.of(rows))
+		}
+	}
+	return args
+}
+
+// specArgs is arrayArgs for the specs at the given indexes. ids has one element per spec of the plan.
+func specArgs(plan *tree.Plan, at []int, ids []int64, link *parentLink) []any {
+	return arrayArgs(appendJobs(nil, plan, at, ids, link))
+}
+
+// arrayParam returns the placeholder of one of the arrays of specArgs.
+func arrayParam(name string) string {
+	arrays := jobArrays()
+	i := slices.IndexFunc(arrays, func(a array) bool { return a.name == name })
+	return fmt.Sprintf("$%d::%s[]", i+1, arrays[i].sqlType)
+}
+
+// extraParam returns the placeholder of the nth parameter after those of specArgs.
+func extraParam(n int) string { return fmt.Sprint("$", len(jobArrays())+n) }
+
+// unnested turns the arrays into rows n, one per job. In a select list, unnest streams its elements; in FROM, it
+// would first materialize each array.
+func unnested() string {
+	var items []string
+	for i, a := range jobArrays() {
+		items = append(items, fmt.Sprintf("unnest($%d::%s[]) AS %s", i+1, a.sqlType, a.name))
+	}
+	return `(SELECT ` + strings.Join(items, ",\n\t\t") + `) AS n`
+}
+
+// sqlList lists an item for each column, except for those that are empty.
+func sqlList(item func(column) string) string {
+	return strings.Join(slices.DeleteFunc(pgdb.Column(jobColumns, item), func(s string) bool { return s == "" }), ",\n\t\t")
+}
+
+// insertText builds an INSERT of all columns from arrays. idFormat turns an element into a job's id.
+func insertText(idFormat, from string) string {
+	values := sqlList(func(c column) string {
+		if c.isID {
+			return fmt.Sprintf(idFormat, c.insert)
+		}
+		return c.insert
+	})
+	return `INSERT INTO {s}.jobs (` + sqlList(func(c column) string { return c.name }) + `)
+	SELECT ` + values + `
+	FROM ` + from + unnested()
+}
+
+// allocatingInsertText is insertText for ids allocated in the statement: the arrays have 1-based indexes into the plan instead.
 // The ids are subscripted as an array rather than joined, so that no query plan can be quadratic. first is evaluated with
 // them, before any row is inserted.
 func allocatingInsertText(first, suffix string) string {
-	return insertText(`WITH allocated AS MATERIALIZED (
-		SELECT array(SELECT nextval({seq}) FROM generate_series(1, $36::integer)) AS ids`+first+`
-	), inserted AS (`, `d.ids[n.id]`, `d.ids[n.parent]`, `d.ids[n.root]`, `allocated d CROSS JOIN `, suffix)
+	return `WITH allocated AS MATERIALIZED (
+		SELECT array(SELECT nextval({seq}) FROM generate_series(1, ` + extraParam(1) + `::integer)) AS ids` + first + `
+	), inserted AS (` + insertText(`d.ids[%s]`, `allocated d CROSS JOIN `) + suffix
 }
 
 // insertAllocatingSQL allocates ids, inserts the jobs and returns the ids.
 var insertAllocatingSQL = allocatingInsertText(``, ` RETURNING 1) SELECT d.ids FROM allocated d`)
 
 // insertPreallocatedSQL inserts jobs with preallocated ids. It has no RETURNING, which would need the SELECT privilege.
-var insertPreallocatedSQL = insertText(``, `n.id`, `n.parent`, `n.root`, ``, ``)
+var insertPreallocatedSQL = insertText(`%s`, ``)
 
 // allocateIDsSQL allocates $1 ids.
 const allocateIDsSQL = `SELECT array(SELECT nextval({seq}) FROM generate_series(1, $1::integer))`

@@ -40,8 +40,8 @@ func (e *DuplicateError) Error() string {
 
 // insertKeyedSQL inserts jobs with preallocated ids, skipping those whose dedup key is held (jobs_dedup). Keys are
 // taken in ascending order, so that two batches with the same keys cannot deadlock.
-var insertKeyedSQL = insertText(``, `n.id`, `n.parent`, `n.root`, ``, ` ORDER BY n.dedup_key COLLATE "C" NULLS FIRST, n.id
-	ON CONFLICT (dedup_key) WHERE dedup_key IS NOT NULL DO NOTHING RETURNING id`)
+var insertKeyedSQL = insertPreallocatedSQL + ` ORDER BY n.dedup_key COLLATE "C" NULLS FIRST, n.id
+	ON CONFLICT (dedup_key) WHERE dedup_key IS NOT NULL DO NOTHING RETURNING id`
 
 // maxKeyTries bounds the tries of an insert whose keys keep changing holders.
 const maxKeyTries = 12
@@ -239,14 +239,14 @@ const holdersSQL = `SELECT dedup_key, id, closing IS NOT NULL, CASE WHEN state =
 // holder is a live job that holds a dedup key.
 type holder struct {
 	id          tree.ID
-	closing     bool
+	terminating bool
 	stalled     bool
 	replaceable bool
 }
 
 // duplicate is the result for a spec whose key it holds.
 func (h holder) duplicate() Inserted {
-	return Inserted{ID: h.id, Duplicate: true, Closing: h.closing, Stalled: h.stalled}
+	return Inserted{ID: h.id, Duplicate: true, Closing: h.terminating, Stalled: h.stalled}
 }
 
 // findHolders finds the live jobs that hold the keys. A new statement sees what has committed since the insert
@@ -268,7 +268,7 @@ func readHolders(db *pgdb.DB, found map[string]holder) func(pgdb.RowScanner) err
 		var key string
 		var h holder
 		var synchronous bool
-		err := row.Scan(&key, (*int64)(&h.id), &h.closing, &h.stalled, &h.replaceable, &synchronous)
+		err := row.Scan(&key, (*int64)(&h.id), &h.terminating, &h.stalled, &h.replaceable, &synchronous)
 		if found[key] = h; synchronous {
 			pgdb.StateOf[replication](db).synchronous.Store(true)
 		}

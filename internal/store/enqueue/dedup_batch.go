@@ -10,12 +10,12 @@ import (
 )
 
 // insertKeyedBatchSQL inserts jobs in the order of its arrays, skipping those whose dedup key is held (jobs_dedup). It
-// returns the allocated ids and those that it inserted. Unless $37 is empty, it waits only that long for a key that another
+// returns the allocated ids and those that it inserted. Its last parameter, unless empty, limits the wait for a key that another
 // transaction is taking or freeing. The timeout is set once the table is locked, so a table lock does not break up every
 // batch. It sets the keepalives itself, because the keys stay locked until the client's last message, which a broken network
 // may never deliver.
 var insertKeyedBatchSQL = allocatingInsertText(`,
-			CASE WHEN $37::text <> '' THEN set_config('lock_timeout', $37::text, true) END`,
+			CASE WHEN `+extraParam(2)+`::text <> '' THEN set_config('lock_timeout', `+extraParam(2)+`::text, true) END`,
 	` ON CONFLICT (dedup_key) WHERE dedup_key IS NOT NULL DO NOTHING RETURNING id)
 	SELECT d.ids, array(SELECT id FROM inserted) FROM allocated d, (SELECT `+pgdb.Keepalives+`) AS settings`)
 

@@ -1,7 +1,8 @@
 // Package enqueue inserts jobs, trees and the children of running or open jobs (docs/internals/settle.md, Inserts).
 //
 //   - insert.go: [Insert] and [InsertTx], which choose a method by the plan's size and keys.
-//   - arrays.go, args.go, chunks.go: INSERT from array parameters. plain.go is its fast path.
+//   - columns.go: the table of columns, from which the statements are built. values.go and tree_limit.go compute their values.
+//   - arrays.go, chunks.go: INSERT from array parameters. plain.go is its fast path.
 //   - handover.go: a single job that is claimed as it is inserted.
 //   - copy.go: COPY, for large plans.
 //   - dedup.go, replace.go, standby.go: plans with dedup keys. dedup_batch.go inserts the single jobs of many callers.

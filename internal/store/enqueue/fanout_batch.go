@@ -111,27 +111,18 @@ func fanOutBatch(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, request
 	}), nil
 }
 
-// insertSteps returns the steps that insert the children of locked jobs: one statement for all that are held, one for the
-// others, and one for each parent that a bulk operation has restored.
-func insertSteps(db *pgdb.DB, parents []*parentJob, ids []int64) (steps []pgdb.Step) {
-	var free, held newRows
+// insertSteps returns the steps that insert the children of locked jobs: one statement for all, and one for each parent
+// that a bulk operation has restored.
+func insertSteps(db *pgdb.DB, parents []*parentJob, ids []int64) []pgdb.Step {
+	var jobs []newJob
 	var assignments []pgdb.Step
 	for _, p := range parents {
-		plan, rows := p.plan, &free
-		if p.link.held {
-			rows = &held
-		}
-		own := ids[:len(plan.Specs)]
+		own := ids[:len(p.plan.Specs)]
 		ids = ids[len(own):]
-		rows.add(plan, indexes(plan), own, &p.link)
+		jobs = appendJobs(jobs, p.plan, indexes(p.plan), own, &p.link)
 		if p.link.bulk != 0 {
 			assignments = append(assignments, pgdb.Step{SQL: db.SQL(assignToBulkSQL), Args: []any{p.link.bulk, own}})
 		}
 	}
-	for _, rows := range []*newRows{&free, &held} {
-		if len(rows.specs) > 0 {
-			steps = append(steps, pgdb.Step{SQL: db.SQL(insertPreallocatedSQL), Args: rows.args(rows == &held)})
-		}
-	}
-	return append(steps, assignments...)
+	return append([]pgdb.Step{{SQL: db.SQL(insertPreallocatedSQL), Args: arrayArgs(jobs)}}, assignments...)
 }

@@ -67,37 +67,34 @@ func lockReplaced(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan,
 // replaceSQL overwrites the already locked holders of dedup keys with new specs, using jobs_pkey, and resets their
 // attempts and progress. It writes unpark requests for their former groups and limits in their new queue, which is the
 // one that gets woken. The parameters are those of insertText, with the holders' ids.
-// A child keeps its tree's limit, and its subject and origin unless the spec has its own. A scheduled run keeps its tick.
 var replaceSQL = `WITH held AS MATERIALIZED (
 	SELECT j.id, u.queue, j.group_key, j.limit_key, j.root_id, j.tree_limit
-	FROM unnest($23::bigint[], $5::text[]) AS u(id, queue) CROSS JOIN LATERAL (SELECT * FROM {s}.jobs j WHERE j.id = u.id LIMIT 1) j
+	FROM unnest(` + arrayParam("id") + `, ` + arrayParam("queue") + `) AS u(id, queue)
+	CROSS JOIN LATERAL (SELECT * FROM {s}.jobs j WHERE j.id = u.id LIMIT 1) j
 ), replaced AS (
 	UPDATE {s}.jobs j SET
-		state = CASE WHEN coalesce(n.delay_ms, 0) > 0 OR n.due_at > now() THEN 'scheduled' ELSE 'ready' END,
-		run_at = greatest(n.due_at, statement_timestamp() + n.delay_ms * interval '1 millisecond', now()),
-		kind = n.kind, args = n.args::json, queue = n.queue, priority = n.priority, max_attempts = n.max_attempts,
-		timeout_ms = n.timeout_ms, max_age_ms = n.max_age_ms, backoff_base_ms = n.backoff_base_ms, backoff_cap_ms = n.backoff_cap_ms,
-		backoff_factor = n.backoff_factor, backoff_jitter = n.backoff_jitter, tags = n.tags::text[],
-		meta = CASE WHEN j.parent_id IS NULL THEN ` + metaKeeping(jobsql.MetaSchedule, jobsql.MetaTick, jobsql.MetaCause) + `
-			ELSE ` + metaKeeping(tree.MetaSubject, tree.MetaOrigin) + ` END,
-		keep_ms = n.keep_ms, on_dead = n.on_dead, on_lost = n.on_lost, tolerate_count = n.tolerate_count,
-		tolerate_ratio = n.tolerate_ratio, group_key = n.group_key,
-		limit_key = CASE WHEN j.parent_id IS NULL THEN n.limit_key
-			WHEN j.tree_limit IS NULL THEN nullif(n.limit_key, '` + jobsql.TreeOnlyKey + `')
-			ELSE coalesce(n.limit_key, '` + jobsql.TreeOnlyKey + `') END,
-		tree_limit = CASE WHEN j.parent_id IS NULL THEN n.tree_limit ELSE j.tree_limit END,
-		tree_level = CASE WHEN j.parent_id IS NULL THEN n.tree_level ELSE j.tree_level END,
-		deadline_at = statement_timestamp() + n.deadline_ms * interval '1 millisecond',
+		` + sqlList(assignment) + `,
 		claim_seq = j.claim_seq + 1, attempt = 0, lost = 0, snoozes = 0, restores = 0, age_from = statement_timestamp(), parked = false,
 		progress = NULL, checkpoint = NULL, steps = NULL, circuit = NULL
-	FROM ` + specRows + `
-	WHERE j.id = ANY (ARRAY[n.id]) AND $33::boolean IS NOT NULL
+	FROM ` + unnested() + `
+	WHERE j.id = ANY (ARRAY[n.id])
 	RETURNING j.id
 ), unpark AS (
 	INSERT INTO {s}.marks (queue, group_keys, limit_keys, tree_ids)
 	SELECT queue, ` + jobsql.UnparkKeys + ` FROM held WHERE group_key IS NOT NULL OR limit_key IS NOT NULL GROUP BY queue
 )
 SELECT id FROM replaced`
+
+func assignment(c column) string {
+	if c.replace == "" {
+		return ""
+	}
+	return c.name + " = " + c.replace
+}
+
+// childLimitKey is the limit key of a replaced child j, whose tree may or may not have a limit.
+const childLimitKey = `CASE WHEN j.tree_limit IS NULL THEN nullif(n.limit_key, '` + jobsql.TreeOnlyKey + `')
+			ELSE coalesce(n.limit_key, '` + jobsql.TreeOnlyKey + `') END`
 
 // metaKeeping returns the metadata of the spec n, with the holder j's values for those of the keys that it lacks.
 func metaKeeping(keys ...string) string {

@@ -16,6 +16,7 @@ func TestGoldenSQLIsCurrent(t *testing.T) {
 		"insert_preallocated": insertPreallocatedSQL,
 		"insert_keyed":        insertKeyedSQL,
 		"insert_keyed_batch":  insertKeyedBatchSQL,
+		"replace":             replaceSQL,
 		"allocate_ids":        allocateIDsSQL,
 		"key_holders":         holdersSQL,
 		"existing_children":   existingChildrenSQL,
