@@ -8,13 +8,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/demo/bench"
 )
 
 func TestOneBenchAtATimeBehindPgBouncer(t *testing.T) {
 	t.Parallel()
 	f := behindPgBouncer(t)
-	pool, err := connectPool(t.Context(), f.env[databaseEnv], false)
+	pool, err := app.ConnectPool(t.Context(), f.env[app.DatabaseEnv], false)
 	require.NoError(t, err)
 	defer pool.Close()
 	require.NoError(t, bench.WithSchema(t.Context(), pool, func(ctx context.Context) error {

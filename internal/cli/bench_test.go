@@ -91,9 +91,9 @@ func TestBenchInterruptedDropsItsSchema(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	stderr := &interrupter{words: "work", interrupt: cancel}
-	app := f.app(io.Discard, stderr)
-	app.ErrTerminal = true
-	require.Equal(t, exitInterrupted, app.Run(ctx, []string{"bench", "flat", "--jobs", "20000"}))
+	a := f.app(io.Discard, stderr)
+	a.ErrTerminal = true
+	require.Equal(t, exitInterrupted, a.Run(ctx, []string{"bench", "flat", "--jobs", "20000"}))
 	require.Contains(t, stderr.String(), "interrupted: no result; nothing was left in the database")
 	require.Equal(t, before, f.schemas())
 }
@@ -141,7 +141,7 @@ func TestBenchMeasuresARestoreAndLeavesNothing(t *testing.T) {
 	got := readJSON[local.RestoreBench](f.run("bench", "restore", "--trees", "3", "--children", "4", "--json"))
 	require.Equal(t, [3]int{3, 4, 15}, [3]int{got.Trees, got.Children, got.Entries})
 	require.Positive(t, got.EntriesPerSecond)
-	require.Contains(t, fmt.Sprint(restoreFields(got)), "15 dead letters in 3 trees, 4 children each")
+	require.Contains(t, f.run("bench", "restore", "--trees", "3", "--children", "4").ok(), "15 dead letters in 3 trees, 4 children each")
 	require.Equal(t, before, f.schemas())
 	f.run("bench", "restore", "--levels", "3", "--children", "4").fails(exitUsage, "levels")
 }

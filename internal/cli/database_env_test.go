@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
@@ -20,7 +21,7 @@ func TestCommandsNameTheVariablesThatTheyIgnore(t *testing.T) {
 		"DATABASE_URL": `--database-url "$DATABASE_URL"`, "PGHOST": "--database-url postgres://", "PGSERVICE": "--database-url postgres://",
 	} {
 		s := newConsole(t)
-		s.env = map[string]string{cacheEnv: file, name: "secret"}
+		s.env = map[string]string{app.CacheEnv: file, name: "secret"}
 		for _, words := range [][]string{{"tree", "list"}, {"migrate", "up"}, {"bench", "flat"}} {
 			got := s.run(words...)
 			got.fails(exitDatabase, "warning: "+name+" is set but ignored")

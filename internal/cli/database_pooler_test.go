@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/cli/democmd"
 	"github.com/coppicehq/coppice/internal/testutil/testpooler"
 	"github.com/coppicehq/coppice/internal/view/local"
 )
@@ -18,14 +20,14 @@ func behindPgBouncer(t *testing.T) *fixture {
 	t.Helper()
 	f := newFixture(t)
 	port := testpooler.Start(t, f.URL, "server_reset_query = DISCARD ALL\nserver_reset_query_always = 1")
-	f.env[databaseEnv] = fmt.Sprintf("postgres://anyone@127.0.0.1:%d/%s?sslmode=disable", port, f.Name)
+	f.env[app.DatabaseEnv] = fmt.Sprintf("postgres://anyone@127.0.0.1:%d/%s?sslmode=disable", port, f.Name)
 	return f
 }
 
 func TestDemoWorksBehindPgBouncer(t *testing.T) {
 	t.Parallel()
 	f := behindPgBouncer(t)
-	require.True(t, readJSON[demoResult](f.run("demo", "--path", sourceFolder(t, 40), "--json")).Verified)
+	require.True(t, readJSON[democmd.Result](f.run("demo", "--path", sourceFolder(t, 40), "--json")).Verified)
 }
 
 func TestBenchWorksBehindPgBouncer(t *testing.T) {
@@ -39,7 +41,7 @@ func TestBenchReleasesItsLockBehindPgBouncer(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	port := testpooler.Start(t, f.URL, "server_round_robin = 1\nserver_idle_timeout = 600") // the next statement gets another session
-	f.env[databaseEnv] = fmt.Sprintf("postgres://anyone@127.0.0.1:%d/%s?sslmode=disable", port, f.Name)
+	f.env[app.DatabaseEnv] = fmt.Sprintf("postgres://anyone@127.0.0.1:%d/%s?sslmode=disable", port, f.Name)
 	for range 3 {
 		f.run("bench", "flat", "--jobs", "50").ok()
 		require.Equal(t, "0", f.text(`SELECT count(*)::text FROM pg_locks l JOIN pg_database d ON d.oid = l.database

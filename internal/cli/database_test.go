@@ -8,15 +8,17 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 )
 
 func TestUnreachableDatabaseHasItsOwnExitCode(t *testing.T) {
 	t.Parallel()
 	s := newConsole(t)
-	s.env[databaseEnv] = "postgres://ann:secret@/none?host=/nonexistent"
+	s.env[app.DatabaseEnv] = "postgres://ann:secret@/none?host=/nonexistent"
 	got := s.run("tree", "list")
 	got.fails(exitDatabase, "coppice: failed to connect")
 	require.Contains(t, got.err, "check --database-url or COPPICE_DATABASE_URL")
@@ -27,7 +29,7 @@ func TestUnreachableDatabaseHasItsOwnExitCode(t *testing.T) {
 		"postgres://ann:secret@127.0.0.1:no/none",
 		"mysql://ann:secret@127.0.0.1/none", "mysql://ann:secret@127.0.0.1/none?tls=true",
 	} {
-		s.env[databaseEnv] = url
+		s.env[app.DatabaseEnv] = url
 		got = s.run("tree", "list")
 		got.fails(exitDatabase, "expected a URL such as postgres://")
 		require.NotContains(t, got.err, "secret")
@@ -38,7 +40,7 @@ func TestOnlyDemoAndBenchUsePreparedStatements(t *testing.T) {
 	t.Parallel()
 	db := testdb.New(t)
 	mode := func(url string, prepare bool) pgx.QueryExecMode {
-		pool, err := connectPool(t.Context(), url, prepare)
+		pool, err := app.ConnectPool(t.Context(), url, prepare)
 		require.NoError(t, err)
 		defer pool.Close()
 		return pool.Config().ConnConfig.DefaultQueryExecMode
@@ -55,7 +57,7 @@ func TestTheFlagWinsOverTheEnvironment(t *testing.T) {
 	s := newConsole(t)
 	s.run("tree", "list", "--database-url", db.URL).ok()
 	s.on(db).run("tree", "list", "--database-url", "postgres:///none?host=/nonexistent").fails(exitDatabase, "failed to connect")
-	s.env[schemaEnv] = "elsewhere"
+	s.env[app.SchemaEnv] = "elsewhere"
 	s.run("tree", "list").fails(exitDatabase, "elsewhere")
 	s.run("tree", "list", "--schema", db.Schema).ok()
 }
@@ -63,7 +65,7 @@ func TestTheFlagWinsOverTheEnvironment(t *testing.T) {
 func TestDatabaseURLIsTrimmed(t *testing.T) {
 	t.Parallel()
 	s := newConsole(t).on(testdb.New(t))
-	s.env[databaseEnv] = " " + s.env[databaseEnv] + "\n"
+	s.env[app.DatabaseEnv] = " " + s.env[app.DatabaseEnv] + "\n"
 	s.run("tree", "list").ok()
 }
 
@@ -78,20 +80,25 @@ func TestServerErrorsGetAHint(t *testing.T) {
 	t.Parallel()
 	var output strings.Builder
 	a := newConsole(t).app(io.Discard, &output)
+	report := func(err error) int {
+		return a.Execute(t.Context(), func(*app.App) *cobra.Command {
+			return &cobra.Command{SilenceErrors: true, SilenceUsage: true, RunE: func(*cobra.Command, []string) error { return err }}
+		}, []string{})
+	}
 	refused := &pgconn.PgError{Severity: "ERROR", Code: "42501", Message: "permission denied for table jobs"}
-	require.Equal(t, exitFailed, a.report(fmt.Errorf("hold: %w", refused)))
+	require.Equal(t, exitFailed, report(fmt.Errorf("hold: %w", refused)))
 	require.Contains(t, output.String(),
 		"permission denied for table jobs (SQLSTATE 42501); ask the owner of the tables: reading requires USAGE")
 	output.Reset()
-	a.report(fmt.Errorf("create schema: %w; ask an administrator", refused))
+	report(fmt.Errorf("create schema: %w; ask an administrator", refused))
 	require.NotContains(t, output.String(), "USAGE")
-	a.report(&pgconn.PgError{Code: "42501", Message: "must be owner of table jobs"})
+	report(&pgconn.PgError{Code: "42501", Message: "must be owner of table jobs"})
 	require.NotContains(t, output.String(), "USAGE")
-	a.report(&pgconn.PgError{Code: "25006", Message: "cannot execute INSERT in a read-only transaction"})
+	report(&pgconn.PgError{Code: "25006", Message: "cannot execute INSERT in a read-only transaction"})
 	require.Contains(t, output.String(), "the server is a standby, or the server or role is read-only")
-	a.report(&pgconn.PgError{Code: "53100", Message: "could not extend file"})
+	report(&pgconn.PgError{Code: "53100", Message: "could not extend file"})
 	require.Contains(t, output.String(), "the disk of the database server is full")
-	a.report(&pgconn.PgError{Code: "55P03", Message: "canceling statement due to lock timeout"})
+	report(&pgconn.PgError{Code: "55P03", Message: "canceling statement due to lock timeout"})
 	require.Contains(t, output.String(),
 		"canceling statement due to lock timeout (SQLSTATE 55P03); another transaction holds the lock; to identify it, run coppice doctor")
 }

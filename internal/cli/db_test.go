@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/pglocal"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/view/local"
@@ -16,7 +17,7 @@ func TestThePrivateServerIsStartedUsedAndDeleted(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	s := newPrivateConsole(t)
-	folder := s.env[cacheEnv]
+	folder := s.env[app.CacheEnv]
 	t.Cleanup(func() {
 		require.NoError(t, pglocal.Stop(context.Background(), pglocal.Options{Folder: folder, Force: true}))
 	})

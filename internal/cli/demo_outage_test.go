@@ -12,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/cli/democmd"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -72,7 +74,7 @@ func TestDemoWithAnOutagePrintsOneJSONObject(t *testing.T) {
 	path := outageFolder(t)
 	done := f.run("demo", "--path", path, "--json")
 	require.NotContains(t, done.err, "dlq")
-	got := readJSON[demoResult](done)
+	got := readJSON[democmd.Result](done)
 	require.True(t, got.Verified)
 	require.EqualValues(t, 271, got.Completed)
 	require.EqualValues(t, 24, got.Dead)
@@ -81,7 +83,7 @@ func TestDemoWithAnOutagePrintsOneJSONObject(t *testing.T) {
 	require.Equal(t, 1, got.Reopened)
 	require.Positive(t, got.OutageSeconds)
 
-	got = readJSON[demoResult](f.run("demo", "--path", path, "--no-outage", "--json"))
+	got = readJSON[democmd.Result](f.run("demo", "--path", path, "--no-outage", "--json"))
 	require.True(t, got.Verified)
 	require.EqualValues(t, 271, got.Completed)
 	require.Zero(t, got.Dead)
@@ -105,8 +107,8 @@ func interruptDemo(t *testing.T, f *fixture, path, words string) {
 	defer cancel()
 	out := &interrupter{words: words, interrupt: cancel}
 	var stderr strings.Builder
-	app := f.app(out, &stderr)
-	require.Equal(t, exitInterrupted, app.Run(ctx, []string{"demo", "--path", path}), "%s", stderr.String())
+	a := f.app(out, &stderr)
+	require.Equal(t, exitInterrupted, a.Run(ctx, []string{"demo", "--path", path}), "%s", stderr.String())
 	require.Contains(t, stderr.String(), "coppice demo --resume 1 ")
 }
 
@@ -124,7 +126,7 @@ func TestADemoThatIsInterruptedInItsOutageIsResumed(t *testing.T) {
 			if other := f.run("demo", "--path", path, "--no-outage"); words != last {
 				require.Contains(t, other.err, hint)
 			}
-			got := readJSON[demoResult](f.run("demo", "--resume", "1", "--json"))
+			got := readJSON[democmd.Result](f.run("demo", "--resume", "1", "--json"))
 			require.True(t, got.Verified)
 			require.EqualValues(t, 271, got.Completed)
 			require.EqualValues(t, 31, got.Finalizers)
@@ -139,7 +141,7 @@ func TestAResumedDemoReopensTheRootThatCompletedWithoutAnOrphan(t *testing.T) {
 	f := newFixture(t)
 	interruptDemo(t, f, outageFolder(t), "disk failure")
 	f.run("dlq", "retry", "--tree", "1", "--only", "--yes").ok()
-	got := readJSON[demoResult](f.run("demo", "--resume", "1", "--json"))
+	got := readJSON[democmd.Result](f.run("demo", "--resume", "1", "--json"))
 	require.True(t, got.Verified)
 	require.EqualValues(t, 1, got.Dead)
 	require.EqualValues(t, 1, got.Restored)
@@ -151,8 +153,8 @@ func TestAResumedDemoFinishesTheBulkRetryOfAnEarlierVersion(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	interruptDemo(t, f, outageFolder(t), "disk failure")
-	f.run("dlq", "retry", "--tree", "1", "--only", "--rate", "500", "--canary", "1", "--leave", "--yes", "--actor", demoActor().Actor).ok()
-	got := readJSON[demoResult](f.run("demo", "--resume", "1", "--json"))
+	f.run("dlq", "retry", "--tree", "1", "--only", "--rate", "500", "--canary", "1", "--leave", "--yes", "--actor", "coppice demo").ok()
+	got := readJSON[democmd.Result](f.run("demo", "--resume", "1", "--json"))
 	require.True(t, got.Verified)
 	require.EqualValues(t, 271, got.Completed)
 }
@@ -162,7 +164,7 @@ func TestADemoThatIsKilledInItsOutageIsResumed(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	killed := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestDemoProcess$")
-	killed.Env = append(os.Environ(), demoProcess+"="+outageFolder(t), databaseEnv+"="+f.URL, schemaEnv+"="+f.Schema)
+	killed.Env = append(os.Environ(), demoProcess+"="+outageFolder(t), app.DatabaseEnv+"="+f.URL, app.SchemaEnv+"="+f.Schema)
 	unblock := f.block(`DELETE ON {s}.dead_jobs FOR EACH ROW`) // blocks the retry
 	require.NoError(t, killed.Start())
 	require.Eventually(t, func() bool {
@@ -176,7 +178,7 @@ func TestADemoThatIsKilledInItsOutageIsResumed(t *testing.T) {
 	var root tree.ID
 	require.NoError(t, f.Pool.QueryRow(t.Context(), "SELECT min(root_id) FROM "+f.Schema+".dead_jobs").Scan(&root))
 	f.exec(`UPDATE {s}.workers SET expires_at = '-infinity'`)
-	got := readJSON[demoResult](f.run("demo", "--resume", root.String(), "--json"))
+	got := readJSON[democmd.Result](f.run("demo", "--resume", root.String(), "--json"))
 	require.True(t, got.Verified)
 	require.EqualValues(t, 271, got.Completed)
 }
@@ -191,7 +193,7 @@ func TestDemoReportsAMissingFileDuringAnOutage(t *testing.T) {
 	f.exec(`CREATE TRIGGER vanish BEFORE INSERT ON {s}.jobs FOR EACH ROW EXECUTE FUNCTION {s}.vanish()`)
 	got := f.run("demo", "--path", path, "--json")
 	got.fails(exitFailed, "died: open "+filepath.Join(path, "pkg001", "f07.gone")+": no such file")
-	output := parseJSON[demoResult](t, got.out)
+	output := parseJSON[democmd.Result](t, got.out)
 	require.False(t, output.Verified)
 	require.EqualValues(t, 25, output.Restored, "the retry restores the whole tree, and the missing file fails again")
 }

@@ -14,6 +14,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/cli/democmd"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/migrations"
 )
@@ -51,7 +53,7 @@ func TestDemoWorksAsABuiltProgram(t *testing.T) {
 	program := filepath.Join(bin, "coppice")
 	sh(t, module, append(os.Environ(), "OUT="+program), `go build -ldflags=-w -o "$OUT" ./cmd/coppice`)
 	// The cache folder cannot be created, so a suggestion that lacks the database fails and starts no private server.
-	noPrivateServer := cacheEnv + "=" + filepath.Join(program, "cache")
+	noPrivateServer := app.CacheEnv + "=" + filepath.Join(program, "cache")
 
 	t.Run("suggestions work when pasted", func(t *testing.T) {
 		t.Parallel()
@@ -75,7 +77,7 @@ func TestDemoWorksAsABuiltProgram(t *testing.T) {
 		}{
 			{module, "", "go run ./cmd/coppice", flags, os.Environ()},
 			{dir, "", "'./my bin/coppice'", flags, nil},
-			{dir, variables, "coppice", "", []string{"PATH=" + bin, databaseEnv + "=" + u.String()}},
+			{dir, variables, "coppice", "", []string{"PATH=" + bin, app.DatabaseEnv + "=" + u.String()}},
 		} {
 			all := slices.Concat(c.env, env)
 			out := sh(t, c.dir, all, c.before+c.program+` demo --path "$FILES"`+c.after)
@@ -90,16 +92,16 @@ func TestDemoWorksAsABuiltProgram(t *testing.T) {
 	// withoutGo returns the demo as it runs on a machine that has neither Go nor a home folder.
 	withoutGo := func(f *fixture, temp string, args ...string) *exec.Cmd {
 		cmd := exec.CommandContext(f.t.Context(), program, append([]string{"demo"}, args...)...)
-		cmd.Env = []string{"GOROOT=" + filepath.Join(dir, "missing"), "TMPDIR=" + temp, databaseEnv + "=" + f.URL}
+		cmd.Env = []string{"GOROOT=" + filepath.Join(dir, "missing"), "TMPDIR=" + temp, app.DatabaseEnv + "=" + f.URL}
 		return cmd
 	}
-	decode := func(t *testing.T, cmd *exec.Cmd) demoResult {
+	decode := func(t *testing.T, cmd *exec.Cmd) democmd.Result {
 		t.Helper()
 		var stderr strings.Builder
 		cmd.Stderr = &stderr
 		out, err := cmd.Output()
 		require.NoError(t, err, stderr.String())
-		return parseJSON[demoResult](t, string(out))
+		return parseJSON[democmd.Result](t, string(out))
 	}
 	requireEmpty := func(t *testing.T, folder string) {
 		t.Helper()

@@ -14,6 +14,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/cli/democmd"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -50,7 +52,7 @@ func TestDemoPrintsOneJSONObject(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
-	got := readJSON[demoResult](f.run("demo", "--path", sourceFolder(t, 200), "--files", "50", "--json"))
+	got := readJSON[democmd.Result](f.run("demo", "--path", sourceFolder(t, 200), "--files", "50", "--json"))
 	require.True(t, got.Verified)
 	require.EqualValues(t, 54, got.Jobs)
 	require.EqualValues(t, 54, got.Completed)
@@ -75,7 +77,7 @@ func TestDemoDrawsABarOnATerminal(t *testing.T) {
 	f := newFixture(t)
 	f.terminal, f.columns = true, 100
 	got := f.run("demo", "--path", sourceFolder(t, 200), "--json")
-	readJSON[demoResult](got)
+	readJSON[democmd.Result](got)
 	require.Contains(t, got.err, "jobs done [211 of 211 in ")
 }
 
@@ -108,7 +110,7 @@ func TestDemoNamesTheFileThatNoJobCanRead(t *testing.T) {
 	got := f.run("demo", "--path", path, "--json")
 	got.fails(exitFailed, "died: open "+filepath.Join(path, "pkg001", "f07.gone")+": no such file")
 	require.NotContains(t, got.err, "goroutine")
-	output := parseJSON[demoResult](t, got.out)
+	output := parseJSON[democmd.Result](t, got.out)
 	require.False(t, output.Verified)
 	require.Contains(t, output.Problem, "f07.gone: no such file")
 	require.EqualValues(t, 43, output.Jobs)
@@ -121,7 +123,7 @@ func TestDemoNamesTheFileThatChangedAfterItsJob(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	path := sourceFolder(t, 60)
-	done := readJSON[demoResult](f.run("demo", "--path", path, "--json"))
+	done := readJSON[democmd.Result](f.run("demo", "--path", path, "--json"))
 	again := func() result { return f.run("demo", "--resume", done.Tree.String()) }
 	again().ok() // a finished tree is verified again
 
@@ -176,8 +178,8 @@ func TestInterruptedDemoReportsUnfinishedJobs(t *testing.T) {
 	defer cancel()
 	var out strings.Builder
 	stderr := &interrupter{words: "jobs for", interrupt: cancel}
-	app := f.app(&out, stderr)
-	code := app.Run(ctx, []string{"demo", "--path", sourceFolder(t, 2_000), "--json"})
+	a := f.app(&out, stderr)
+	code := a.Run(ctx, []string{"demo", "--path", sourceFolder(t, 2_000), "--json"})
 	require.Equal(t, exitInterrupted, code)
 	require.Empty(t, out.String())
 	require.Contains(t, stderr.String(), "interrupted: ")
@@ -185,7 +187,7 @@ func TestInterruptedDemoReportsUnfinishedJobs(t *testing.T) {
 	require.Contains(t, stderr.String(), "coppice tree show 1 ")
 	require.Contains(t, f.run("tree", "show", "1").ok(), "2,101 jobs")
 
-	got := readJSON[demoResult](f.run("demo", "--resume", "1", "--json"))
+	got := readJSON[democmd.Result](f.run("demo", "--resume", "1", "--json"))
 	require.True(t, got.Verified)
 	require.EqualValues(t, 2_101, got.Completed)
 }
@@ -236,7 +238,7 @@ func TestAKilledDemoDoesNotDisturbTheNextAndCanBeResumed(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	killed := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestDemoProcess$")
-	killed.Env = append(os.Environ(), demoProcess+"="+sourceFolder(t, 2_000), databaseEnv+"="+f.URL, schemaEnv+"="+f.Schema)
+	killed.Env = append(os.Environ(), demoProcess+"="+sourceFolder(t, 2_000), app.DatabaseEnv+"="+f.URL, app.SchemaEnv+"="+f.Schema)
 	stderr, err := killed.StderrPipe()
 	require.NoError(t, err)
 	unblock := f.block(`INSERT ON {s}.history FOR EACH ROW WHEN (NEW.parent_id IS NULL)`) // blocks the root's completion
@@ -256,7 +258,7 @@ func TestAKilledDemoDoesNotDisturbTheNextAndCanBeResumed(t *testing.T) {
 	require.Contains(t, next.err, "1 earlier demo is unfinished. To continue it:\n  coppice demo --resume "+first.String())
 	require.Contains(t, f.run("tree", "list").ok(), "waiting")
 
-	got := readJSON[demoResult](f.run("demo", "--resume", first.String(), "--json"))
+	got := readJSON[democmd.Result](f.run("demo", "--resume", first.String(), "--json"))
 	require.True(t, got.Verified)
 	require.EqualValues(t, 2_101, got.Completed)
 	require.EqualValues(t, 101, got.Finalizers)
@@ -270,7 +272,7 @@ func TestConcurrentDemosAreIndependent(t *testing.T) {
 	other := make(chan result)
 	go func() { other <- f.run("demo", "--path", path, "--json") }()
 	for _, s := range []result{f.run("demo", "--path", path, "--json"), <-other} {
-		got := readJSON[demoResult](s)
+		got := readJSON[democmd.Result](s)
 		require.True(t, got.Verified)
 		require.EqualValues(t, 211, got.Completed)
 	}

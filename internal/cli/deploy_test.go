@@ -15,6 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/coppicehq/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/cli/servecmd"
 	"github.com/coppicehq/coppice/internal/external/workconfig"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
@@ -61,7 +63,7 @@ func TestDeployFilesRunTheirCommandsAndSetKnownVariables(t *testing.T) {
 	require.NoError(t, err)
 	require.NotEmpty(t, files)
 	f, media := newFixture(t), newFixture(t)
-	f.env[databaseEnv+"_MEDIA"], f.env[adminTokenEnv] = media.URL, strings.Repeat("a", 32)
+	f.env[app.DatabaseEnv+"_MEDIA"], f.env[adminTokenEnv] = media.URL, strings.Repeat("a", 32)
 	admin := []string{"Authorization", "Bearer " + f.env[adminTokenEnv]}
 	for _, name := range append(files, deployDir+"Dockerfile", "../../docs/deployment.md") {
 		text := readDeployFile(t, name)
@@ -80,7 +82,7 @@ func TestDeployFilesRunTheirCommandsAndSetKnownVariables(t *testing.T) {
 				assert.JSONEq(t, `{"n": 1}`, f.run("tree", "wait", id, "--timeout", "1m").ok())
 			case "serve":
 				if i := slices.Index(args, "--listen"); i >= 0 { // the test listens on a free port of loopback
-					require.NoError(t, new(webServer).setAddress(args[i+1]))
+					require.NoError(t, new(servecmd.Server).SetAddress(args[i+1]))
 					args = slices.Delete(args, i, i+2)
 				}
 				s := f.serve(args[1:]...)
@@ -95,9 +97,9 @@ func TestDeployFilesRunTheirCommandsAndSetKnownVariables(t *testing.T) {
 				f.run(args...).ok()
 			}
 		}
-		for _, dir := range captures(cacheEnv+`=(\S+)`, text) { // a missing URL must not start a private server
-			unconfigured := &console{t: t, env: map[string]string{cacheEnv: dir}, onEnv: f.onEnv}
-			unconfigured.run("migrate", "up").fails(exitDatabase, "neither --database-url nor "+databaseEnv+" is set")
+		for _, dir := range captures(app.CacheEnv+`=(\S+)`, text) { // a missing URL must not start a private server
+			unconfigured := &console{t: t, env: map[string]string{app.CacheEnv: dir}, onEnv: f.onEnv}
+			unconfigured.run("migrate", "up").fails(exitDatabase, "neither --database-url nor "+app.DatabaseEnv+" is set")
 		}
 		for _, variable := range captures(`(COPPICE_\w+)`, text) {
 			_, ok := read.Load(variable)
@@ -116,7 +118,7 @@ func TestDeployFilesAllowTimeForAShutdown(t *testing.T) {
 	work := 2**config.Grace + *config.KillAfter + config.Lease
 	for name, needed := range map[string]time.Duration{
 		"systemd/coppice-work.service": work, "kubernetes/work.yaml": work,
-		"systemd/coppice-serve.service": shutdownTimeout, "kubernetes/serve.yaml": shutdownTimeout,
+		"systemd/coppice-serve.service": servecmd.ShutdownTimeout, "kubernetes/serve.yaml": servecmd.ShutdownTimeout,
 	} {
 		text := readDeployFile(t, deployDir+name)
 		seconds := func(pattern string) time.Duration {

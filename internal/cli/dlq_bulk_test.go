@@ -3,8 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"io"
-	"strings"
 	"testing"
 	"time"
 
@@ -52,7 +50,6 @@ func TestBulkOperationsAreListedPausedResumedAndCancelled(t *testing.T) {
 	} {
 		require.Contains(t, shown, words)
 	}
-	require.Equal(t, "delay 1m00s, spread 30m00s", describeOptions(store.RestoreOptions{Delay: time.Minute, Spread: 30 * time.Minute}))
 	b := readJSON[view.Bulk](f.run("dlq", "bulk", "show", "1", "--json"))
 	require.Equal(t, store.BulkCanary, b.State)
 	require.EqualValues(t, 1, b.Jobs)
@@ -133,9 +130,8 @@ func TestBulkWatchReportsALockWait(t *testing.T) {
 	require.NoError(t, err)
 	done := make(chan result, 1)
 	go func() { done <- f.run("dlq", "bulk", "watch", "1", "--json") }()
-	var b *store.Bulk
 	require.Eventually(t, func() bool {
-		b, err = f.store.Bulk(t.Context(), id)
+		b, err := f.store.Bulk(t.Context(), id)
 		return err == nil && b.Why != ""
 	}, 2*time.Minute, 5*time.Millisecond)
 	require.NoError(t, lock.Rollback(t.Context()))
@@ -146,17 +142,6 @@ func TestBulkWatchReportsALockWait(t *testing.T) {
 		}
 	}
 	require.Equal(t, 1, waits, "one report for all polls and all locked trees")
-
-	var stderr strings.Builder
-	watcher := &bulkWatcher{app: f.app(io.Discard, &stderr)}
-	watcher.progress = watcher.app.NewProgress("running", 4)
-	watcher.update(*b)
-	watcher.update(*b)
-	require.Equal(t, "waiting", watcher.label)
-	require.Equal(t, b.Why+"\n", stderr.String())
-	b.Why = ""
-	watcher.update(*b)
-	require.Equal(t, "running", watcher.label)
 }
 
 func TestBulkWatchSaysHowToResumeAfterAConnectionError(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
@@ -59,7 +60,7 @@ func TestInterruptedStepIsConfirmedOrMarkedDoneBeforeARetry(t *testing.T) {
 func TestEditRejectsARepeatedStepDone(t *testing.T) {
 	t.Parallel()
 	s := newConsole(t)
-	s.env = map[string]string{schemaEnv: "pg_unusable"} // so that no database is opened
+	s.env = map[string]string{app.SchemaEnv: "pg_unusable"} // so that no database is opened
 	s.run("dlq", "edit", "1", "--step-done", "charge", "--step-done", "mail", "--retry",
 		"--yes").fails(exitUsage, "--step-done: given more than once")
 }

@@ -1,21 +1,22 @@
-// Package cli implements the coppice command. Each command is in a file that is named as it is typed: tree_show.go is
-// "coppice tree show". The commands that trees and jobs share, such as cancel and hold, are in job_actions.go.
+// Package cli is the root of the coppice command. Each family of commands has a package below it, such as jobcmd, and
+// package app holds what they share. A file holds one command, as jobcmd/tree_show.go does, or several related ones, as
+// servecmd/token.go does. Tests that run whole commands are in this package.
 //
 // A command parses its input with package input, calls the library, and prints the result: as text with package term,
 // or with --json as a shape from package view. Logic that a program could use without a shell belongs in the library.
 //
 // # Adding a command
 //
-// workerList in worker.go is a short example.
+// workerList in queuecmd/worker.go is a short example.
 //
-//  1. Write a method of [App] that returns the *cobra.Command, and add it to its group, or to the root in root.go.
+//  1. Write a function that takes an [app.App] and returns the *cobra.Command. Add it to its parent, or in root.go.
 //     Give it a Short, a Long that opens with one sentence and fits one screen, an Example and Args.
-//  2. Declare its flags with pflag; flags.go gives them their parsers. Add the common ones with addJSONFlag, or with
-//     addChangeFlags if the command changes anything.
-//  3. In RunE, reject invalid input with usage, then call App.open. Call App.confirm before a destructive change.
+//  2. Declare its flags with pflag; app/flags.go gives them their parsers. Add the common ones with App.AddJSONFlag,
+//     or with App.AddChangeFlags if the command changes anything.
+//  3. In RunE, reject invalid input with app.Usage, then call App.Open. Call App.Confirm before a destructive change.
 //  4. Define the JSON shape and its constructor in package view.
 //  5. Write results to App.Out, and everything else to App.Err. Pass untrusted text through human.OneLine, and hints
-//     that name a command through invocation.rewrite. Return errors, which exit.go prints and maps to exit codes.
+//     that name a command through App.Hint. Return errors, which app/exit.go prints and maps to exit codes.
 //  6. Test it with newFixture, which runs commands in process, and regenerate docs/commands.md:
 //     UPDATE_DOCS=1 go test ./internal/cli -run TestCommandReferenceIsCurrent
 package cli

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/migrations"
@@ -165,7 +166,7 @@ func TestDoctorGivesUpOnALockThatBlocksWrites(t *testing.T) {
 	defer func() { require.NoError(t, tx.Rollback(t.Context())) }()
 	_, err = tx.Exec(t.Context(), `LOCK TABLE `+f.Schema+`.jobs IN SHARE MODE`)
 	require.NoError(t, err)
-	f.env[databaseEnv] += "&lock_timeout=20"
+	f.env[app.DatabaseEnv] += "&lock_timeout=20"
 	v := f.doctor()
 	require.Regexp(t, "cannot insert a tree: .*55P03", v.problems())
 	require.Contains(t, strings.Join(v.Notes, "\n"), "blocks writes to a table; to end it, run SELECT pg_terminate_backend(")
@@ -238,7 +239,7 @@ func TestDoctorNotesRisksThatDoNotStopJobs(t *testing.T) {
 	f.exec(`ALTER TABLE {s}.jobs SET (autovacuum_enabled = off), ENABLE ROW LEVEL SECURITY;
 		ALTER SEQUENCE {s}.worker_ids MAXVALUE 1000; SELECT setval('{s}.worker_ids', 950);
 		CREATE UNLOGGED TABLE {s}.not_ours (id serial); INSERT INTO {s}.not_ours VALUES (7)`)
-	f.env[databaseEnv] += "&client_encoding=LATIN1"
+	f.env[app.DatabaseEnv] += "&client_encoding=LATIN1"
 	out := f.run("doctor").ok()
 	for _, note := range []string{
 		"autovacuum is off for .*jobs", "row-level security is enabled on .*jobs",
@@ -252,13 +253,13 @@ func TestDoctorNotesRisksThatDoNotStopJobs(t *testing.T) {
 func TestDoctorChecksTheRolesPrivileges(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	_, f.env[databaseEnv] = f.role(readerGrants + `ALTER ROLE {role} SET default_transaction_read_only = on`)
+	_, f.env[app.DatabaseEnv] = f.role(readerGrants + `ALTER ROLE {role} SET default_transaction_read_only = on`)
 	out := f.run("doctor").ok()
 	require.Regexp(t, `not tested: the write paths, because role .* may only read`, out)
 	require.NotContains(t, out, "healthy")
 	require.Equal(t, "not_tested", f.doctor().Writes)
 
-	_, f.env[databaseEnv] = f.role(workerGrants + `REVOKE DELETE ON {s}.marks FROM {role}; REVOKE USAGE ON {s}.job_ids FROM {role}`)
+	_, f.env[app.DatabaseEnv] = f.role(workerGrants + `REVOKE DELETE ON {s}.marks FROM {role}; REVOKE USAGE ON {s}.job_ids FROM {role}`)
 	v := f.doctor()
 	require.Regexp(t, `privilege: .*DELETE on "coppice".marks.*USAGE on "coppice".job_ids`, v.problems())
 	f.applyRemedies(v)
@@ -272,7 +273,7 @@ func TestDoctorFindsEverySequenceThatACopyLeftBehind(t *testing.T) {
 	require.NoError(t, err)
 	_, err = m.Up(t.Context())
 	require.NoError(t, err)
-	f.env[schemaEnv], f.Schema = schema, pgx.Identifier{schema}.Sanitize()
+	f.env[app.SchemaEnv], f.Schema = schema, pgx.Identifier{schema}.Sanitize()
 	f.addAlbumTree()
 	f.run("schedule", "create", "s", "--cron", "@daily", "--kind", "k").ok()
 	f.run("schedule", "pause", "s").ok()

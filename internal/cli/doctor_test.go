@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
@@ -113,7 +114,7 @@ func TestDoctorNotesAMissingReaperAndAReadOnlyDatabase(t *testing.T) {
 	require.NotContains(t, f.run("doctor").ok(), "but no reaper is")
 
 	require.NotContains(t, f.run("doctor").ok(), "the database is read-only")
-	f.env[databaseEnv] += "&default_transaction_read_only=on"
+	f.env[app.DatabaseEnv] += "&default_transaction_read_only=on"
 	require.Contains(t, f.run("doctor").ok(), "note: the database is read-only: the server is a standby")
 }
 
@@ -127,8 +128,8 @@ func TestDoctorNamesATransactionThatBlocksReads(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	output := &interrupter{interrupt: cancel}
-	app := f.app(io.Discard, output)
-	require.Equal(t, exitInterrupted, app.Run(ctx, []string{"doctor"}), "the check itself has to wait")
+	a := f.app(io.Discard, output)
+	require.Equal(t, exitInterrupted, a.Run(ctx, []string{"doctor"}), "the check itself has to wait")
 	require.Regexp(t, `^the transaction of \S+ \(.*idle in transaction\) has been open for \S+, and blocks reads of a table; `+
 		`to end it, run SELECT pg_terminate_backend\(\d+\)\n$`,
 		output.String())
@@ -141,9 +142,9 @@ func TestDoctorNamesATransactionThatOnlyHoldsAnOldSnapshot(t *testing.T) {
 	f := newFixture(t)
 	doctor := func(age time.Duration) string {
 		var out strings.Builder
-		app := f.app(&out, io.Discard)
-		app.oldSnapshot = age
-		require.Zero(t, app.Run(t.Context(), []string{"doctor"}))
+		a := f.app(&out, io.Discard)
+		a.OldSnapshot = age
+		require.Zero(t, a.Run(t.Context(), []string{"doctor"}))
 		return out.String()
 	}
 	tx, err := f.Pool.Begin(t.Context())

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/view"
 )
 
@@ -19,11 +20,11 @@ func TestEncryptionCommands(t *testing.T) {
 	assert.Contains(t, f.run("encryption", "status").ok(), "(plaintext)")
 	const create, warning = "create s --kind k --cron @daily --dry-run", "stored as plaintext"
 	assert.NotContains(t, f.schedule(create).err, warning, "nothing is encrypted")
-	f.run("encryption", "reencrypt", "--yes").fails(exitUsage, keysEnv+" is not set")
+	f.run("encryption", "reencrypt", "--yes").fails(exitUsage, app.KeysEnv+" is not set")
 
-	f.env[keysEnv] = strings.TrimPrefix(first, "k1:")
-	f.run("encryption", "status").fails(exitFailed, keysEnv+": encryption key 1: expected ID:SECRET")
-	f.env[keysEnv] = first
+	f.env[app.KeysEnv] = strings.TrimPrefix(first, "k1:")
+	f.run("encryption", "status").fails(exitFailed, app.KeysEnv+": encryption key 1: expected ID:SECRET")
+	f.env[app.KeysEnv] = first
 	f.run("encryption", "reencrypt").fails(exitUsage, "This encrypts 1 payload with key k1")
 	assert.Equal(t, view.Reencrypted{Key: "k1", Rewritten: 1},
 		readJSON[view.Reencrypted](f.run("encryption", "reencrypt", "--yes", "--json")))
@@ -32,13 +33,13 @@ func TestEncryptionCommands(t *testing.T) {
 	assert.JSONEq(t, `{"card": "4242", "name": "ann"}`, string(readJSON[view.Payloads](f.run("encryption", "decrypt", "1", "--json")).Args))
 	assert.NotContains(t, f.run("audit", "--json").ok(), `"card"`)
 
-	f.env[keysEnv] = second
+	f.env[app.KeysEnv] = second
 	f.run("encryption", "reencrypt", "--yes").fails(exitFailed, "1 payload not under key k2, of which 1 could not be decrypted")
-	f.env[keysEnv] = second + first
+	f.env[app.KeysEnv] = second + first
 	f.run("encryption", "reencrypt", "--yes").ok()
 
 	assert.NotContains(t, f.schedule(create).err, warning, "it has keys")
-	delete(f.env, keysEnv)
+	delete(f.env, app.KeysEnv)
 	assert.Contains(t, f.schedule(create).err, warning)
 	require.Equal(t, []view.KeyUse{{Key: "k2", Table: "dead_jobs", Payloads: 1}},
 		readJSON[[]view.KeyUse](f.run("encryption", "status", "--json")))

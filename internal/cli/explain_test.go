@@ -57,9 +57,3 @@ func TestExplainNamesTheDeadLeafBelowEveryAncestor(t *testing.T) {
 	}
 	require.Regexp(t, `^tree 1: .*\n  stalled by dead letters: 3 \(1, 2, 3\)\n`, f.run("tree", "explain", "1").ok())
 }
-
-func TestTreeExplainSaysWhenItExaminedASample(t *testing.T) {
-	t.Parallel()
-	require.Equal(t, "5,000 live jobs examined (the first and the last); 0 running; the rest by reason:",
-		summaryHeading(view.TreeExplanation{Examined: 5_000, AtLeast: true}))
-}

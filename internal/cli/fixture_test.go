@@ -14,11 +14,26 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/external/program"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/store"
+)
+
+// Exit codes and names that users rely on.
+const (
+	exitOK          = 0
+	exitFailed      = 1
+	exitUsage       = 2
+	exitDatabase    = 3
+	exitTimeout     = 124
+	exitInterrupted = 130
+
+	adminTokenEnv   = "COPPICE_ADMIN_TOKEN"
+	metricsTokenEnv = "COPPICE_METRICS_TOKEN"
+	demoQueue       = "demo-"
 )
 
 func TestMain(m *testing.M) {
@@ -50,12 +65,12 @@ func (s *console) getenv(name string) string {
 func newConsole(t testing.TB) *console {
 	t.Helper()
 	// An unreachable URL, so that no test starts a private server by mistake.
-	return &console{t: t, env: map[string]string{databaseEnv: "postgres:///none?host=/nonexistent"}}
+	return &console{t: t, env: map[string]string{app.DatabaseEnv: "postgres:///none?host=/nonexistent"}}
 }
 
 // on points the console at a test's database.
 func (s *console) on(db *testdb.DB) *console {
-	s.env[databaseEnv] = db.URL
+	s.env[app.DatabaseEnv] = db.URL
 	return s
 }
 
@@ -79,16 +94,15 @@ func (p readHook) Read([]byte) (int, error) {
 
 // app returns an App with the console's settings and the given outputs.
 func (s *console) app(out, err io.Writer) *App {
-	return &App{
+	return &App{app.App{
 		Streams: term.Streams{
 			In: io.MultiReader(readHook(s.beforeRead), strings.NewReader(s.stdin)), Out: out, Err: err,
 			Env:        s.getenv,
 			InTerminal: s.terminal, OutTerminal: s.terminal, ErrTerminal: s.terminal,
 			Size: func() (int, int) { return s.columns, 24 },
 		},
-		After:      s.after,
-		invocation: invocation{program: "coppice"},
-	}
+		After: s.after,
+	}}
 }
 
 // newPrivateConsole returns a console whose commands use a private server in a temporary folder.
@@ -98,7 +112,7 @@ func newPrivateConsole(t testing.TB) *console {
 	for _, path := range []string{folder + "/..", folder} { // root's server runs as another account
 		require.NoError(t, os.Chmod(path, 0o755))
 	}
-	return &console{t: t, env: map[string]string{cacheEnv: folder}}
+	return &console{t: t, env: map[string]string{app.CacheEnv: folder}}
 }
 
 func (s *console) run(args ...string) result {
@@ -109,8 +123,8 @@ func (s *console) run(args ...string) result {
 func (s *console) runUntil(ctx context.Context, args ...string) result {
 	s.t.Helper()
 	var out, err strings.Builder
-	app := s.app(&out, &err)
-	code := app.Run(ctx, args)
+	a := s.app(&out, &err)
+	code := a.Run(ctx, args)
 	return result{s.t, code, out.String(), err.String()}
 }
 

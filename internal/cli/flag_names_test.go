@@ -5,13 +5,15 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/cli/app"
 )
 
 func TestTheHelpShowsEachFlagNameWithOneMeaning(t *testing.T) {
 	t.Parallel()
-	for _, cmd := range commands((&App{}).rootCommand()) {
+	for _, cmd := range commands(newRoot()) {
 		for _, flag := range visibleFlags(cmd.Flags()) {
-			filter := strings.HasPrefix(cmd.CommandPath(), "coppice dlq") && groupOf(flag) == filterGroup
+			filter := strings.HasPrefix(cmd.CommandPath(), "coppice dlq") && app.GroupOf(flag) == app.FilterGroup
 			switch flag.Name {
 			case "after", "before", "held":
 				require.False(t, filter, "%s --%s", cmd.CommandPath(), flag.Name)

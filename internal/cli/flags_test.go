@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
@@ -18,12 +19,12 @@ import (
 
 func TestEveryFlagUsesTheInputParsers(t *testing.T) {
 	t.Parallel()
-	for _, cmd := range commands((&App{}).rootCommand()) {
+	for _, cmd := range commands(newRoot()) {
 		cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
 			name := cmd.CommandPath() + " --" + flag.Name
-			switch flag.Value.(type) {
-			case *repeated, *retentionValue, *retentionOrNone:
-			case *parsedFlag:
+			switch fmt.Sprintf("%T", flag.Value) {
+			case "*app.repeated", "*queuecmd.retentionValue", "*queuecmd.retentionOrNone":
+			case "*app.parsedFlag":
 				if kind := flag.Value.Type(); kind != "bool" && kind != "string" {
 					text, want := "010", "10"
 					if kind == "duration" {
@@ -34,7 +35,7 @@ func TestEveryFlagUsesTheInputParsers(t *testing.T) {
 				}
 			default:
 				assert.Contains(t, []string{"bool", "string", "stringArray"}, flag.Value.Type(), "%s has pflag's own parser", name)
-				assert.False(t, groupOf(flag) == filterGroup || strings.HasPrefix(flag.Usage, "only "),
+				assert.False(t, app.GroupOf(flag) == app.FilterGroup || strings.HasPrefix(flag.Usage, "only "),
 					"%s selects rows, and a repetition would replace it", name)
 			}
 		})
@@ -51,7 +52,7 @@ func TestTighterOfRepeatedCursorsWins(t *testing.T) {
 		"queue list --after b --after a":       "b",
 		"dlq bulk list --before 5 --before #9": "5",
 	} {
-		cmd, flags, err := (&App{}).rootCommand().Find(strings.Fields(line))
+		cmd, flags, err := newRoot().Find(strings.Fields(line))
 		require.NoError(t, err)
 		require.NoError(t, cmd.ParseFlags(flags))
 		assert.Equal(t, want, cmd.Flag(flags[0][2:]).Value.String(), line)
@@ -60,7 +61,7 @@ func TestTighterOfRepeatedCursorsWins(t *testing.T) {
 
 func TestTheNameOfEveryAuditedCommandIsAnAction(t *testing.T) {
 	t.Parallel()
-	for _, cmd := range commands((&App{}).rootCommand()) {
+	for _, cmd := range commands(newRoot()) {
 		if cmd.Flags().Lookup("why") != nil {
 			_, err := input.Actions([]string{cmd.Name(), strings.TrimPrefix(cmd.CommandPath(), "coppice ")})
 			assert.NoError(t, err, cmd.CommandPath())
@@ -104,7 +105,7 @@ func TestPrintedValuesCanBeParsedBack(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, fmt.Sprint(rate), fmt.Sprint(parsed))
 	})
-	var keep retentionValue
+	keep := findCommand("reaper run").Flag("keep-audit").Value
 	require.NoError(t, keep.Set("forever"))
-	require.True(t, keep.forever)
+	require.Equal(t, "forever", keep.String())
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/cli/app"
 )
 
 // commandTemplates returns command lines with one blank each: a flag value or an argument. It covers all commands that
@@ -17,7 +19,7 @@ import (
 func commandTemplates() (lines [][]string) {
 	long := regexp.MustCompile(`^coppice (bench|demo|serve|work|schedule run|db|migrate (up|down)|completion|help|tree wait|.* watch)\b`)
 	operand := regexp.MustCompile(`\b[A-Z]+\b`)
-	for _, cmd := range commands((&App{}).rootCommand()) {
+	for _, cmd := range commands(newRoot()) {
 		if long.MatchString(cmd.CommandPath()) {
 			continue
 		}
@@ -54,7 +56,7 @@ func FuzzCommandLine(f *testing.F) {
 	}
 	db := newFixture(f)
 	db.addAlbumTree()
-	url := db.env[databaseEnv]
+	url := db.env[app.DatabaseEnv]
 	internalError := regexp.MustCompile(`SQLSTATE (22|42|XX)|panic|goroutine|%!`)
 	f.Fuzz(func(t *testing.T, which uint16, text string) {
 		line := slices.Clone(lines[int(which)%len(lines)])
@@ -64,7 +66,7 @@ func FuzzCommandLine(f *testing.F) {
 			line[len(line)-1] += text
 		}
 		s := newConsole(t)
-		s.env[databaseEnv] = url
+		s.env[app.DatabaseEnv] = url
 		got := s.run(line...)
 		require.Contains(t, []int{exitOK, exitFailed, exitUsage, exitDatabase}, got.code)
 		if !internalError.MatchString(text) { // errors quote their input
@@ -76,7 +78,7 @@ func FuzzCommandLine(f *testing.F) {
 				"%q: %q", line, shown)
 		}
 		if got.code != exitOK {
-			require.Less(t, len(got.err), maxErrorBytes+100)
+			require.Less(t, len(got.err), app.MaxErrorBytes+100)
 		}
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/tree"
@@ -20,7 +21,7 @@ import (
 func (f *fixture) addLargeTree() (root, last tree.ID) {
 	f.t.Helper()
 	node := tree.New(testJob{})
-	for range minProgressJobs {
+	for range app.MinProgressJobs {
 		node.Add(tree.New(testJob{}))
 	}
 	plan, err := tree.NewPlan(node)
@@ -102,7 +103,7 @@ func TestInterruptedActionsPrintPartialResults(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	root, _ := f.addLargeTree()
-	got := f.runInterrupted("jobs", root+minProgressJobs, "tree", "hold", root.String())
+	got := f.runInterrupted("jobs", root+app.MinProgressJobs, "tree", "hold", root.String())
 	got.fails(exitInterrupted, "interrupted: run the command again to continue\n")
 	require.Equal(t, "10,000 of 10,001 jobs held\n", got.out)
 	require.Contains(t, f.run("tree", "hold", root.String()).ok(), "1 of 10,001 jobs held")

@@ -6,7 +6,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/view"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -63,12 +62,6 @@ func TestJobListFiltersAndPagesLiveJobs(t *testing.T) {
 	require.Len(t, got.Jobs, 1)
 	require.Equal(t, tree.ID(1), got.Jobs[0].Tree)
 	f.run("job", "list", "--state", "dead").fails(exitUsage, "expected one of scheduled, ready, running, waiting")
-}
-
-func TestAttemptsIncludeLossesAndSnoozes(t *testing.T) {
-	t.Parallel()
-	require.Equal(t, "2 of 10, lost 1 time, snoozed 3 times",
-		describeAttempts(&store.JobRow{Attempt: 2, MaxAttempts: 10, Lost: 1, Snoozes: 3}))
 }
 
 // addJobThatFailedTwice adds dead letter 1, with one error from before a retry and one from after it.

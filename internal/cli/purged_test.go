@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
@@ -48,7 +49,7 @@ func TestFinishedImportIsUnchangedWhateverTheEncryptionKeys(t *testing.T) {
 	require.Equal(t, "7e42c74c", c.query(`SELECT string_agg(left(encode(key, 'hex'), 8), ' ' ORDER BY key) FROM {s}.idempotency_keys
 		WHERE answer ->> 'inserted' = 'true'`), "0.2.0 stores the record under this key")
 	for _, keys := range []string{first, second + "," + first, ""} {
-		c.env[keysEnv] = keys
+		c.env[app.KeysEnv] = keys
 		require.Equal(t, view.Import{ID: id, Status: "unchanged", Rows: 2}, c.insertRows())
 		id = c.insertRows("--new").ID
 	}

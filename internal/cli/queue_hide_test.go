@@ -68,7 +68,7 @@ func TestHiddenQueueIsRedactedByEveryCommandUnlessRevealed(t *testing.T) {
 		{"tree", "wait", "6"},
 		{"tree", "show", "1", "--all"},
 	}
-	for _, cmd := range commands((&App{}).rootCommand()) {
+	for _, cmd := range commands(newRoot()) {
 		words := strings.Fields(cmd.CommandPath())[1:]
 		if cmd.Flags().Lookup("json") == nil || cmd.Name() == "work" ||
 			slices.ContainsFunc(words, func(word string) bool { return slices.Contains(actions, word) }) {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/cli/democmd"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/reaper"
 )
@@ -48,7 +49,7 @@ func TestOldErrorsAndAuditRowsArePurgedOnlyWithKeepFlags(t *testing.T) {
 			`SELECT (SELECT count(*) FROM coppice.job_errors), (SELECT count(*) FROM coppice.audit WHERE actor = 'ann')`).Scan(&n[0], &n[1]))
 		return n
 	}
-	demos, err := reaper.New(f.store, demoReaper())
+	demos, err := reaper.New(f.store, democmd.ReaperConfig())
 	require.NoError(t, err)
 	require.NoError(t, demos.Drain(t.Context(), reaper.DrainOptions{}))
 	f.run("reaper", "run", "--drain").ok()

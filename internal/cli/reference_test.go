@@ -10,6 +10,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/cli/app"
 )
 
 const (
@@ -19,7 +21,7 @@ const (
 
 func TestCommandReferenceIsCurrent(t *testing.T) {
 	t.Parallel()
-	want := commandReference((&App{}).rootCommand())
+	want := commandReference(newRoot())
 	if os.Getenv("UPDATE_DOCS") != "" {
 		require.NoError(t, os.WriteFile(referencePath, []byte(want), 0o644))
 	}
@@ -35,19 +37,16 @@ func commandReference(root *cobra.Command) string {
 		"Run `coppice COMMAND --help` for details and examples. To regenerate this page, run\n`%s`.\n\n%s\n", referenceCommand, root.Long)
 
 	shared := &cobra.Command{}
-	(&App{}).addChangeFlags(shared)
-	new(bulkFlags).addRate(shared.Flags(), "jobs")
-	for _, name := range []string{"dry-run", "all"} {
-		shared.Flags().AddFlag((&App{}).actionCommands(true)[0].Flags().Lookup(name))
+	(&app.App{}).AddChangeFlags(shared)
+	for _, name := range []string{"rate", "no-wait", "dry-run", "all"} {
+		shared.Flags().AddFlag(findCommand("tree cancel").Flag(name))
 	}
-	filters, selection := &cobra.Command{}, &cobra.Command{}
-	newJobFilterFlags(selection, false)
-	newFilterFlags(filters)
+	filters, selection := flagsInGroup(findCommand("dlq list"), app.FilterGroup), flagsInGroup(findCommand("job list"), app.JobFilterGroup)
 	fmt.Fprintf(&b, "\n## Global flags\n%s", flagTable(visibleFlags(root.PersistentFlags())))
 	fmt.Fprintf(&b, "\n## Common flags\n\nEach command lists the ones that it accepts.\n%s", flagTable(visibleFlags(shared.Flags())))
-	fmt.Fprintf(&b, "\n## Filter flags\n\n%s\n%s", filterHelp, flagTable(visibleFlags(filters.Flags())))
+	fmt.Fprintf(&b, "\n## Filter flags\n\n%s\n%s", app.FilterHelp, flagTable(filters))
 
-	fmt.Fprintf(&b, "\n## Selection flags\n\n%s `--tree` is for jobs only.\n%s", jobFilterHelp, flagTable(visibleFlags(selection.Flags())))
+	fmt.Fprintf(&b, "\n## Selection flags\n\n%s `--tree` is for jobs only.\n%s", app.JobFilterHelp, flagTable(selection))
 
 	for _, cmd := range commands(root)[1:] {
 		if cmd.Parent().CommandPath() == "coppice dlq bulk" { // the same as the subcommands of "coppice bulk"
@@ -69,12 +68,12 @@ func commandReference(root *cobra.Command) string {
 				common = append(common, "`--"+f.Name+"`")
 				return true
 			}
-			return groupOf(f) == filterGroup || groupOf(f) == jobFilterGroup
+			return app.GroupOf(f) == app.FilterGroup || app.GroupOf(f) == app.JobFilterGroup
 		})
-		if slices.ContainsFunc(visibleFlags(cmd.Flags()), func(f *pflag.Flag) bool { return groupOf(f) == filterGroup }) {
+		if slices.ContainsFunc(visibleFlags(cmd.Flags()), func(f *pflag.Flag) bool { return app.GroupOf(f) == app.FilterGroup }) {
 			common = append(common, "the [filter flags](#filter-flags)")
 		}
-		if f := cmd.Flags().Lookup("older-than"); f != nil && groupOf(f) == jobFilterGroup {
+		if f := cmd.Flags().Lookup("older-than"); f != nil && app.GroupOf(f) == app.JobFilterGroup {
 			common = append(common, "the [selection flags](#selection-flags)")
 		}
 		if len(common) > 0 {
@@ -92,7 +91,7 @@ func visibleFlags(flags *pflag.FlagSet) (visible []*pflag.Flag) {
 			visible = append(visible, f)
 		}
 	})
-	slices.SortStableFunc(visible, func(a, b *pflag.Flag) int { return strings.Compare(groupOf(b), groupOf(a)) })
+	slices.SortStableFunc(visible, func(a, b *pflag.Flag) int { return strings.Compare(app.GroupOf(b), app.GroupOf(a)) })
 	return visible
 }
 
@@ -118,3 +117,19 @@ func flagTable(flags []*pflag.Flag) string {
 	}
 	return b.String()
 }
+
+// findCommand returns the command with a path such as "job insert".
+func findCommand(path string) *cobra.Command {
+	cmd, rest, err := newRoot().Find(strings.Fields(path))
+	if err != nil || len(rest) > 0 {
+		panic("no command " + path)
+	}
+	return cmd
+}
+
+func flagsInGroup(cmd *cobra.Command, heading string) []*pflag.Flag {
+	return slices.DeleteFunc(visibleFlags(cmd.Flags()), func(f *pflag.Flag) bool { return app.GroupOf(f) != heading })
+}
+
+// newRoot returns the command tree, for tests that inspect it.
+func newRoot() *cobra.Command { return rootCommand(&app.App{}) }

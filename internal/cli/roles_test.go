@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/testutil/testroles"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
@@ -27,7 +28,7 @@ func newRoleFixture(t *testing.T, grants string) *fixture {
 	f.insert("dead_jobs", row{"id": 21, "root_id": 19, "parent_id": 19})
 	f.run("dlq", "retry", "--id", "20", "--rate", "0.001", "--leave", "--yes").ok()
 	f.run("dlq", "bulk", "cancel", "1", "--yes").ok()
-	f.env[databaseEnv] = url
+	f.env[app.DatabaseEnv] = url
 	return f
 }
 

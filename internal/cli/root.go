@@ -1,20 +1,37 @@
 package cli
 
 import (
+	"context"
+	"time"
+
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/cli/dbcmd"
+	"github.com/coppicehq/coppice/internal/cli/democmd"
+	"github.com/coppicehq/coppice/internal/cli/dlqcmd"
+	"github.com/coppicehq/coppice/internal/cli/doctorcmd"
+	"github.com/coppicehq/coppice/internal/cli/jobcmd"
+	"github.com/coppicehq/coppice/internal/cli/queuecmd"
+	"github.com/coppicehq/coppice/internal/cli/schedulecmd"
+	"github.com/coppicehq/coppice/internal/cli/servecmd"
+	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/cli/workcmd"
 	"github.com/coppicehq/coppice/internal/view"
-	"github.com/coppicehq/coppice/migrations"
 )
 
-// Environment variables.
-const (
-	databaseEnv = "COPPICE_DATABASE_URL"
-	schemaEnv   = "COPPICE_SCHEMA"
-	cacheEnv    = "COPPICE_CACHE_DIR" // directory of the private server
-)
+// App runs the commands of coppice.
+type App struct{ app.App }
 
-func (a *App) rootCommand() *cobra.Command {
+// System returns the App of this process.
+func System() *App {
+	return &App{app.App{Streams: term.System(), After: time.After, OwnsProcess: true}}
+}
+
+// Run runs the command that args name, prints its error if it fails, and returns the exit code.
+func (a *App) Run(ctx context.Context, args []string) int { return a.Execute(ctx, rootCommand, args) }
+
+func rootCommand(a *app.App) *cobra.Command {
 	root := &cobra.Command{
 		Use:     "coppice",
 		Version: view.NewBuild().Version, // enables --version
@@ -23,67 +40,25 @@ func (a *App) rootCommand() *cobra.Command {
 
 Without --database-url or COPPICE_DATABASE_URL, commands use a private server: see "coppice db".
 Exit codes: 0 success, 1 failure or negative result (damage found, no such job, not confirmed), 2
-usage error, 3 database unreachable or schema incompatible, 130 interrupted or output closed.`,
+usage error, 3 database unreachable or schema incompatible, 124 wait timed out, 130 interrupted or
+output closed.`,
 		Example: `  coppice status   # see what needs attention
   coppice doctor   # find out why jobs are not running`,
-		Args: noSubcommand,
-		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
-			a.setInvocation(a.flags.databaseURL, a.flags.schema)
-			return a.checkCommonFlags(cmd)
-		},
-		RunE:          showHelp,
-		SilenceErrors: true, // exit.go prints them
-		SilenceUsage:  true,
 	}
-	flags := root.PersistentFlags()
-	flags.StringVar(&a.flags.databaseURL, "database-url", "",
-		"PostgreSQL URL or key=value string (env "+databaseEnv+")")
-	flags.StringVar(&a.flags.schema, "schema", "",
-		"schema of Coppice's tables (env "+schemaEnv+`; default "`+migrations.DefaultSchema+`")`)
-	flags.BoolVar(&a.flags.reveal, "reveal", false, `show data redacted by "coppice queue hide"`)
-	root.SetFlagErrorFunc(flagError)
-	root.SetUsageFunc(writeUsage)
-	root.AddCommand(
-		a.statusCommand(),
-		a.demoCommand(),
-		a.benchCommand(),
-		a.serveCommand(),
-		a.workCommand(),
-		a.tokenCommand(),
-		a.treeCommand(),
-		a.jobCommand(),
-		a.signalCommand(),
-		a.dlqCommand(),
-		a.bulkCommand(),
-		a.scheduleCommand(),
-		a.queueCommand(),
-		a.limitCommand(),
-		a.impactCommand(),
-		a.encryptionCommand(),
-		a.auditCommand(),
-		a.workerCommand(),
-		a.reaperCommand(),
-		a.doctorCommand(),
-		a.migrateCommand(),
-		a.dbCommand(),
-		a.versionCommand(),
-	)
-	installParsers(root)
+	add := func(heading string, commands ...*cobra.Command) {
+		root.AddGroup(&cobra.Group{ID: heading, Title: heading})
+		for _, cmd := range commands {
+			cmd.GroupID = heading
+		}
+		root.AddCommand(commands...)
+	}
+	add("Job Commands", jobcmd.Command(a), jobcmd.TreeCommand(a), jobcmd.SignalCommand(a), jobcmd.BulkCommand(a),
+		dlqcmd.Command(a), schedulecmd.Command(a), queuecmd.Command(a), queuecmd.LimitCommand(a))
+	add("Monitoring Commands", doctorcmd.StatusCommand(a), doctorcmd.Command(a),
+		queuecmd.WorkerCommand(a), queuecmd.ImpactCommand(a), queuecmd.AuditCommand(a))
+	add("Service and Database Commands", workcmd.Command(a), servecmd.Command(a), servecmd.TokenCommand(a),
+		queuecmd.ReaperCommand(a), dbcmd.MigrateCommand(a), dbcmd.EncryptionCommand(a), dbcmd.Command(a))
+	root.AddCommand(democmd.Command(a), democmd.BenchCommand(a), dbcmd.VersionCommand(a))
+	a.ConfigureRoot(root)
 	return root
 }
-
-// group returns a command that only has subcommands.
-func group(use, short, long, example string, commands ...*cobra.Command) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:     use,
-		Short:   short,
-		Long:    long,
-		Example: example,
-		Args:    noSubcommand,
-		RunE:    showHelp,
-	}
-	cmd.AddCommand(commands...)
-	return cmd
-}
-
-func showHelp(cmd *cobra.Command, _ []string) error { return cmd.Help() }

@@ -22,7 +22,7 @@ func commands(cmd *cobra.Command) []*cobra.Command {
 
 func TestEveryCommandHasHelpAndExamples(t *testing.T) {
 	t.Parallel()
-	for _, cmd := range commands((&App{}).rootCommand()) {
+	for _, cmd := range commands(newRoot()) {
 		path := cmd.CommandPath()
 		require.NotEmpty(t, cmd.Short, path)
 		require.Greater(t, len(cmd.Long), len(cmd.Short), path)
@@ -41,7 +41,7 @@ func TestEveryCommandHasHelpAndExamples(t *testing.T) {
 
 func TestInvalidCommandLinesAreUsageErrors(t *testing.T) {
 	t.Parallel()
-	for _, cmd := range commands((&App{}).rootCommand()) {
+	for _, cmd := range commands(newRoot()) {
 		words := strings.Fields(cmd.CommandPath())[1:]
 		newConsole(t).run(append(words, "--no-such-flag")...).fails(exitUsage,
 			"unknown flag: --no-such-flag (see "+cmd.CommandPath()+" --help)")
@@ -121,7 +121,7 @@ func TestShellCompletionIsGenerated(t *testing.T) {
 func TestExpectedCommandsHaveAJSONFlag(t *testing.T) {
 	t.Parallel()
 	var with []string
-	for _, cmd := range commands((&App{}).rootCommand()) {
+	for _, cmd := range commands(newRoot()) {
 		if cmd.Flags().Lookup("json") != nil {
 			with = append(with, cmd.CommandPath())
 		}

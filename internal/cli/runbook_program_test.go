@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/demo/incident"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
@@ -24,7 +25,7 @@ func TestRunbookCleansUpTheFullIncidentWithTheBuiltProgram(t *testing.T) {
 	followRunbook(t, f, incident.Full(), func(line string) result {
 		var out, stderr strings.Builder
 		cmd := exec.CommandContext(t.Context(), "/bin/sh", "-c", line)
-		cmd.Env, cmd.Stdout, cmd.Stderr = []string{"PATH=" + bin, databaseEnv + "=" + f.URL}, &out, &stderr
+		cmd.Env, cmd.Stdout, cmd.Stderr = []string{"PATH=" + bin, app.DatabaseEnv + "=" + f.URL}, &out, &stderr
 		if err := cmd.Run(); !errors.As(err, new(*exec.ExitError)) {
 			require.NoError(t, err)
 		}

@@ -63,8 +63,8 @@ func testScheduleEdits(t *testing.T, f *fixture) {
 		"CRON_TZ=Asia/Tokyo 0 22 * * *"))
 	require.True(t, changed.Changed)
 	require.Zero(t, changed.Schedule.JitterSeconds)
-	require.Equal(t, []string{"Sun 2090-01-01 22:00:00 +09:00", "Mon 2090-01-02 22:00:00 +09:00"},
-		view.List(changed.Schedule.Next, formatTick))
+	require.Len(t, changed.Schedule.Next, 2)
+	require.Regexp(t, `(?s)Sun 2090-01-01 22:00:00 \+09:00.*Mon 2090-01-02 22:00:00 \+09:00`, f.schedule("show digest").ok())
 	require.Contains(t, f.schedule("show digest").ok(), `{"kind":"letter","args":{"id":12345678901234567890,"to":"<a>"},"queue":"out"}`)
 
 	f.schedule("update digest --end 2089-01-01").fails(exitUsage, "before the start")
@@ -145,9 +145,7 @@ func testScheduleBacklog(t *testing.T, f *fixture) {
 	require.NoError(t, schedules.SkipTime(t.Context(), pgdb.Of(f.store), 5*time.Hour))
 	f.schedule("run --once").ok()
 	require.Regexp(t, `(?s)active \(behind\).*lag +[34]h`, f.schedule("show hourly").ok())
-	notes, err := scheduleNotes(t.Context(), f.store, time.Time{})
-	require.NoError(t, err)
-	require.Regexp(t, `schedule hourly is [34]h.* behind`, strings.Join(notes, "\n"))
+	require.Regexp(t, `schedule hourly is [34]h.* behind`, f.run("doctor").out)
 }
 
 func testScheduleRun(t *testing.T, f *fixture) {

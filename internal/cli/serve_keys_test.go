@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/admin/api"
+	"github.com/coppicehq/coppice/internal/cli/servecmd"
 )
 
 func TestSigningKeysAreReadAsPeopleSaveThem(t *testing.T) {
@@ -18,9 +19,9 @@ func TestSigningKeysAreReadAsPeopleSaveThem(t *testing.T) {
 	encoded := base64.StdEncoding.EncodeToString(secret)
 	plain := `[{"id": "a", "secret": "` + encoded + `", "role": "producer", "expires": "2027-01-31T00:00:00Z"}]`
 	load := func(content string) ([]api.SigningKey, error) {
-		s := &webServer{sites: []*site{{name: "coppice"}}}
-		err := s.loadSigningKeys(writeTemp(t, content))
-		return s.sites[0].keys, err
+		s := &servecmd.Server{Sites: []*servecmd.Site{{Name: "coppice"}}}
+		err := s.LoadSigningKeys(writeTemp(t, content))
+		return s.Sites[0].Keys, err
 	}
 	change := func(from, to string) string { return strings.Replace(plain, from, to, 1) }
 

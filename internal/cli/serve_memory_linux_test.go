@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
@@ -32,7 +33,7 @@ func startServerProcess(t *testing.T, f *fixture, env ...string) *serverProcess 
 	t.Helper()
 	s := &serverProcess{t: t, token: strings.Repeat("a", 32)}
 	cmd := exec.CommandContext(t.Context(), "/proc/self/exe", "serve", "--listen", "0", "--timeout", "30m")
-	cmd.Args[0], cmd.Env = workerProcessName, append(env, databaseEnv+"="+f.URL, adminTokenEnv+"="+s.token)
+	cmd.Args[0], cmd.Env = workerProcessName, append(env, app.DatabaseEnv+"="+f.URL, adminTokenEnv+"="+s.token)
 	log, err := cmd.StderrPipe()
 	require.NoError(t, err)
 	require.NoError(t, cmd.Start())

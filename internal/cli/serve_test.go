@@ -25,6 +25,7 @@ import (
 
 	"github.com/coppicehq/coppice/admin/api"
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
@@ -228,7 +229,7 @@ func TestServeKeepsTheCredentialsOfDatabasesApart(t *testing.T) {
 	}
 	tokens := map[string]string{"": create(f), "db/billing/": create(f, "--schema", "billing"), "db/eu/": create(eu)}
 	admin, secret := strings.Repeat("a", 32), []byte(strings.Repeat("k", 32))
-	f.env[adminTokenEnv], f.env[databaseEnv+"_EU"] = admin+"\n", eu.URL
+	f.env[adminTokenEnv], f.env[app.DatabaseEnv+"_EU"] = admin+"\n", eu.URL
 	keys := writeTemp(t, fmt.Sprintf(`[{"id": "shop", "secret": %q, "role": "viewer", "database": "eu"}]`,
 		base64.StdEncoding.EncodeToString(secret)))
 	s := f.serve("--add-schema", "billing", "--add-database", "eu", "--signing-keys", keys, "--login-link",

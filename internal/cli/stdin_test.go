@@ -54,9 +54,9 @@ func TestStandardInputIsReadUpToALimit(t *testing.T) {
 	} {
 		var in digits
 		var out strings.Builder
-		app := f.app(&out, &out)
-		app.In, app.InTerminal = &in, true
-		assert.NotEqual(t, exitOK, app.Run(t.Context(), strings.Fields(line)), line)
+		a := f.app(&out, &out)
+		a.In, a.InTerminal = &in, true
+		assert.NotEqual(t, exitOK, a.Run(t.Context(), strings.Fields(line)), line)
 		assert.Contains(t, out.String(), want, line)
 		assert.Less(t, in.read, 5<<20, line)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/view"
@@ -211,11 +212,11 @@ func TestImport(t *testing.T) { //nolint:tparallel // the subtests alter the tab
 	t.Run("encrypts", func(t *testing.T) {
 		c := newImportCase(t, shared, "secret", numberedRows(120))
 		key := "k1:" + base64.StdEncoding.EncodeToString([]byte(strings.Repeat("k", 32)))
-		c.env[keysEnv] = key
+		c.env[app.KeysEnv] = key
 		c.interrupt("--parent-args", `{"name":1}`)
-		c.env[keysEnv] = ""
+		c.env[app.KeysEnv] = ""
 		c.run(c.args("--parent-args", `{"name":1}`)...).fails(exitFailed, "encryption settings")
-		c.env[keysEnv] = key
+		c.env[app.KeysEnv] = key
 		c.insertRows("--parent-args", `{"name":1}`)
 		assert.Equal(t, "121 0", c.query(`SELECT count(*) || ' ' || count(args->'name') FROM {s}.jobs WHERE queue = '{name}'`))
 	})

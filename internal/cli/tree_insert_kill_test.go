@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
@@ -53,7 +54,7 @@ func TestImportSurvivesKilledProcesses(t *testing.T) { //nolint:tparallel // the
 	start := func(c *importCase) (*exec.Cmd, *strings.Builder) {
 		cmd := exec.CommandContext(c.t.Context(), filepath.Join(bin, "coppice"), c.args()...)
 		out, spool := new(strings.Builder), c.t.TempDir()
-		cmd.Env, cmd.Stdin, cmd.Stdout = []string{databaseEnv + "=" + c.URL, "TMPDIR=" + spool}, strings.NewReader(c.stdin), out
+		cmd.Env, cmd.Stdin, cmd.Stdout = []string{app.DatabaseEnv + "=" + c.URL, "TMPDIR=" + spool}, strings.NewReader(c.stdin), out
 		require.NoError(c.t, cmd.Start())
 		c.t.Cleanup(func() {
 			left, err := os.ReadDir(spool)

@@ -103,15 +103,15 @@ func TestBrokenPipeInterruptsTheCommand(t *testing.T) {
 	f := newFixture(t)
 	f.addAlbumTree()
 	var output strings.Builder
-	app := f.app(&brokenPipe{}, &output)
-	require.Equal(t, exitInterrupted, app.Run(t.Context(), []string{"tree", "show", "1", "--all"}))
+	a := f.app(&brokenPipe{}, &output)
+	require.Equal(t, exitInterrupted, a.Run(t.Context(), []string{"tree", "show", "1", "--all"}))
 	require.Empty(t, output.String())
 
 	// A failed write must also end a command that would otherwise keep running.
 	_, err := f.store.StartBulk(t.Context(),
 		store.BulkSpec{Kind: store.BulkDelete, Filter: store.DeadFilter{All: true}, Pace: 1.0 / 3600}, store.By{Actor: "ann"})
 	require.NoError(t, err)
-	require.Equal(t, exitInterrupted, app.Run(t.Context(), []string{"dlq", "bulk", "watch", "1", "--json"}))
+	require.Equal(t, exitInterrupted, a.Run(t.Context(), []string{"dlq", "bulk", "watch", "1", "--json"}))
 	require.Contains(t, output.String(), "bulk 1 continues in the background if a reaper is running")
 }
 

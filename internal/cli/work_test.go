@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -139,14 +140,14 @@ func TestResultIncludesWhatDescendantsWriteAfterTheProgramHasEnded(t *testing.T)
 func TestCommandInAProgramDoesNotFallBackToThePrivateServer(t *testing.T) {
 	t.Parallel()
 	s := newConsole(t)
-	s.env = map[string]string{"COPPICE_JOB_ID": "1", cacheEnv: os.DevNull}
-	s.run("job", "insert", "--kind", "k").fails(exitDatabase, "--env "+databaseEnv)
+	s.env = map[string]string{"COPPICE_JOB_ID": "1", app.CacheEnv: os.DevNull}
+	s.run("job", "insert", "--kind", "k").fails(exitDatabase, "--env "+app.DatabaseEnv)
 }
 
 func TestWorkRunsAnEncryptedTreeFromAConfigFile(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.env[keysEnv] = strings.TrimSpace(f.run("encryption", "keygen", "one").ok())
+	f.env[app.KeysEnv] = strings.TrimSpace(f.run("encryption", "keygen", "one").ok())
 	dir := t.TempDir()
 	for name, text := range map[string]string{
 		"coppice.yaml": "kinds:\n  split:\n    command: [./split.sh]\n    finalizer: [sh, sum.sh]\n" +
@@ -174,12 +175,12 @@ func TestWorkRunsAnEncryptedTreeFromAConfigFile(t *testing.T) {
 func TestFinalizerDoesNotStartOnPartOfTheResults(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.env[keysEnv] = strings.TrimSpace(f.run("encryption", "keygen", "lost").ok())
+	f.env[app.KeysEnv] = strings.TrimSpace(f.run("encryption", "keygen", "lost").ok())
 	f.insertDocument(`{"kind": "sum", "children": [{"kind": "plain"}, {"kind": "secret"}]}`)
 	left := f.workUntilIdle(`echo 1`, "--kind", "secret").Left
 	assert.Equal(t, []view.WorkLeft{{Reason: "no_worker", Kind: "plain", Queue: "default", Jobs: 1, First: 2}}, left)
 	f.exec(`UPDATE {s}.jobs SET args = '{}'`)
-	delete(f.env, keysEnv)
+	delete(f.env, app.KeysEnv)
 	started := filepath.Join(t.TempDir(), "started")
 	f.workUntilIdle(`[ -z "$COPPICE_FINALIZER" ] || touch "$F"; echo 1`, "--kind", "plain", "--kind", "sum", "--env", "F="+started)
 	assert.Equal(t, tree.ReasonUndecodable, f.shownJob("1").Reason)

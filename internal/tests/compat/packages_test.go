@@ -88,8 +88,8 @@ func (c *checkout) publicPackages(t testing.TB) (all []*types.Package) {
 	return all
 }
 
-// commandSources type-checks the internal packages of the coppice command that have JSON tags. Export data would
-// leave out their unexported types.
+// commandSources type-checks the packages of the coppice command, and its internal imports that have JSON tags.
+// Export data would leave out their unexported types.
 func (c *checkout) commandSources(t testing.TB) *types.Info {
 	t.Helper()
 	i := slices.IndexFunc(c.packages, func(p listedPackage) bool { return p.ImportPath == module+"/cmd/coppice" })
@@ -103,7 +103,8 @@ func (c *checkout) commandSources(t testing.TB) *types.Info {
 		for _, name := range p.GoFiles {
 			texts = append(texts, readFile(t, filepath.Join(p.Dir, name)))
 		}
-		if slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(text, "`json:") }) {
+		if strings.HasPrefix(p.ImportPath, module+"/internal/cli") ||
+			slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(text, "`json:") }) {
 			typeCheck(t, c.fset, c.importer, info, p.ImportPath, texts...)
 		}
 	}

@@ -1,0 +1,48 @@
+package app
+
+import (
+	"context"
+
+	"github.com/coppicehq/coppice/internal/store/lookup"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/store"
+)
+
+// hiddenQueues lists the queues whose data must not be printed: none with --reveal.
+func (a *App) hiddenQueues(ctx context.Context, st *store.Store) ([]string, error) {
+	if a.Flags.Reveal {
+		return nil, nil
+	}
+	return lookup.HiddenQueues(ctx, pgdb.Of(st))
+}
+
+// ReadBulk reads a bulk operation for printing, without search terms that may quote a hidden queue's data.
+func (a *App) ReadBulk(ctx context.Context, st *store.Store, id store.BulkID) (*store.Bulk, error) {
+	b, err := st.Bulk(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	return b, a.ConcealBulks(ctx, st, *b)
+}
+
+// ConcealBulks changes the filters that the operations point to.
+func (a *App) ConcealBulks(ctx context.Context, st *store.Store, bulks ...store.Bulk) error {
+	hidden, err := a.hiddenQueues(ctx, st)
+	for _, b := range bulks {
+		view.ConcealFilter(b.Filter, hidden)
+	}
+	return err
+}
+
+// ConcealAudit redacts the data of hidden queues in audit rows, unless --reveal is set.
+func (a *App) ConcealAudit(ctx context.Context, st *store.Store, rows []store.AuditRow) error {
+	if len(rows) == 0 { // saves a query in each poll
+		return nil
+	}
+	hidden, err := a.hiddenQueues(ctx, st)
+	for i := range rows {
+		view.ConcealAuditRow(&rows[i], hidden)
+	}
+	return err
+}

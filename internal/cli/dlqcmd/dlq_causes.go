@@ -1,0 +1,123 @@
+package dlqcmd
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/store"
+)
+
+func dlqCauses(a *app.App) *cobra.Command {
+	var (
+		limit int
+		flags *filterFlags
+	)
+	cmd := &cobra.Command{
+		Use:   "causes",
+		Short: "Count dead letters by cause",
+		Long: `Count dead letters by the cause of their error, largest first.
+
+Errors have the same cause if they differ only in IDs, addresses, paths, names and other parts that
+vary. Different status codes, such as HTTP 503 and 429, are different causes. Jobs that died because
+another job in their tree did (fail_fast) form one cause.
+
+Columns:
+  CAUSE  value for --cause
+  COUNT  dead letters; ~ marks an estimate
+  TREES  trees that they are in; + marks a lower bound
+  LAST   time since the latest failure
+  KINDS  their kinds, most frequent first
+  ERROR  a recent error; below the row if the terminal is narrow
+
+--json adds the queues, the reasons, the sample's ID and a template of the error.`,
+		Example: `  coppice dlq causes
+  coppice dlq causes --queue mail --since 24h
+  coppice dlq retry --cause 3fa9c2d1-503 --cause 71c0a9f4 --dry-run`,
+		Args: app.Operands(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := flags.check(cmd); err != nil {
+				return err
+			}
+			st, filter, err := flags.resolve(a, cmd)
+			if err != nil {
+				return err
+			}
+			return listCauses(a, cmd, st, flags, filter, limit)
+		},
+	}
+	flags = newFilterFlags(cmd)
+	app.BoundedInt(cmd, &limit, "limit", 50, 1, dlq.MaxCauses, "maximum number of causes")
+	a.AddJSONFlag(cmd)
+	return cmd
+}
+
+func listCauses(a *app.App, cmd *cobra.Command, st *store.Store, flags *filterFlags, filter dlq.Filter, limit int) error {
+	list, err := dlq.New(st).Causes(cmd.Context(), filter, limit)
+	if err != nil {
+		return err
+	}
+	flags.warnUnknown(cmd, st, list.Total > 0)
+	switch {
+	case a.Flags.JSON:
+		return a.WriteJSON(view.NewDeadCauses(list))
+	case list.Total == 0:
+		a.Hint(noDeadLetters)
+		return nil
+	}
+	if err := writeCauses(a, list.Causes); err != nil {
+		return err
+	}
+	switch other := human.Plural(list.Other, "dead letter"); {
+	case list.More:
+		fmt.Fprintf(a.Err, "more causes exist, with %s: raise --limit (up to %s) or add a filter\n", other, human.Count(dlq.MaxCauses))
+	case list.Other > 0:
+		a.Hint(`not shown: about %s with rare errors; see "coppice dlq list"`, other)
+	}
+	return nil
+}
+
+// minWidthForErrorColumn is the narrowest terminal on which a cause takes one line.
+const minWidthForErrorColumn = 150
+
+// writeCauses prints a table of causes. It never hides or shortens an id.
+func writeCauses(a *app.App, causes []dlq.Cause) error {
+	const columnsBeforeKinds, kindsWidth, errorWidth = 42, 40, 200
+	width := a.Width()
+	if width == 0 || width >= minWidthForErrorColumn {
+		t := term.NewTable("cause", "count>", "trees>", "last>", "kinds", "error")
+		for _, c := range causes {
+			t.AddRow(append(causeCells(c, kindsWidth), human.OneLine(c.Error, errorWidth))...)
+		}
+		return a.WriteTable(t)
+	}
+	t := term.NewTable("cause", "count>", "trees>", "last>", "kinds")
+	for _, c := range causes {
+		t.AddRow(causeCells(c, width-columnsBeforeKinds)...)
+		t.AddNote(human.OneLine(c.Error, errorWidth))
+	}
+	return a.WriteTable(t)
+}
+
+func causeCells(c dlq.Cause, kindsWidth int) []any {
+	return []any{
+		c.ID, app.TextIf(c.Estimated, "~") + human.Count(c.Count), human.Count(c.Trees) + app.TextIf(c.MoreTrees, "+"),
+		human.Duration(c.LastAge), joinWithin(c.Kinds, kindsWidth),
+	}
+}
+
+// joinWithin lists as many whole names as fit the width, but at least one, and counts the others.
+func joinWithin(names []string, width int) string {
+	const roomForCount = len(",+10")
+	n, used := 1, len(names[0])
+	for ; n < len(names) && used+1+len(names[n])+min(len(names)-n-1, 1)*roomForCount <= width; n++ {
+		used += 1 + len(names[n])
+	}
+	return human.OneLine(strings.Join(names[:n], ","), max(width, 40)) + app.TextIf(n < len(names), fmt.Sprintf(",+%d", len(names)-n))
+}

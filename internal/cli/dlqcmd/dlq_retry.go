@@ -1,0 +1,276 @@
+package dlqcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/cli/jobcmd"
+	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/store"
+)
+
+func dlqRetry(a *app.App) *cobra.Command {
+	var dryRun, strict bool
+	var o dlq.Options
+	var priority int
+	var bulk jobcmd.BulkFlags
+	cmd := &cobra.Command{
+		Use:   "retry [ID ...]",
+		Short: "Retry dead letters with their trees",
+		Long: `Retry dead letters, selected by ID or by filter, together with the rest of their trees.
+
+A retry restores the dead root, dead siblings and their descendants; the finalizers above them wait
+again. It resets attempts, errors and age, and drops dedup keys. Completed jobs do not run again.
+Delayed jobs keep their place in their groups, so later jobs of those groups wait for them.
+
+--dry-run shows the plan for the whole selection, with the option that changes each line:
+  - Jobs restored into a held tree or branch are held too, and do not run. --release lifts the hold.
+  - An orphan (a dead letter whose parent has finished) is refused without --reopen or --detach.
+  - If a newer job has taken a dead letter's dedup key, both run. --skip-superseded cancels the dead
+    letter and its descendants instead, and its finalizer runs without it.
+
+With a filter, the command shows the plan, asks for confirmation, then starts and watches a bulk
+operation. This retries the dead letters that existed when it started, oldest first and once each.
+After Ctrl-C, any reaper continues it: see "coppice bulk". --rate never splits a tree.
+
+--canary retries a few trees first (dead letters, with --only) and continues if enough succeed in
+time. It takes the oldest, and the plan names the causes that it misses. Jobs that can never succeed
+fail the canary, so use --only with --cause or --exclude-cause. Dead letters that a finalizer would
+otherwise run without are always restored together.
+
+The command also asks before it repeats an interrupted step that must not run twice. If the step did
+complete, record that first with "coppice dlq edit ID --step-done NAME".`,
+		Example: `  coppice dlq retry 4711
+  coppice dlq retry --cause 37f06acd --only --rate 500 --canary 20
+  coppice dlq retry --text "connection refused" --dry-run
+  coppice dlq retry --all --reopen --skip-superseded --release
+  coppice dlq retry 4711 --reopen --yes --json`,
+	}
+	flags := cmd.Flags()
+	selection := newTargetFlags(cmd)
+	addRestoreFlags(flags, &o)
+	flags.BoolVar(&o.Again, "again", false, "include jobs that failed again after five retries")
+	flags.DurationVar(&o.Spread, "spread", 0, "spread start times evenly over this duration (not with --rate)")
+	flags.IntVar(&priority, "priority", 0, "set the priority of the restored jobs (default: unchanged)")
+	app.GroupFlags(flags, app.RetryGroup, "again", "spread", "priority")
+	bulk.AddRetry(flags)
+	flags.BoolVar(&dryRun, "dry-run", false, "show what would be restored, without changing anything")
+	flags.BoolVar(&a.Flags.Verbose, "verbose", false, "list up to 100 examples for each line of the plan")
+	flags.BoolVar(&strict, "fail-on-refused", false, "exit with status 1 if any dead letter is refused")
+	a.AddChangeFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		ctx := cmd.Context()
+		if flags.Changed("priority") {
+			o.Priority = &priority
+		}
+		if err := bulk.Check(cmd, o); err != nil {
+			return err
+		}
+		if strict && bulk.NoWait {
+			return app.Usage(cmd, "--fail-on-refused and --no-wait cannot be used together: refusals are known only at the end")
+		}
+		t, st, err := selection.open(a, cmd, args)
+		if err != nil {
+			return err
+		}
+		letters := dlq.New(st)
+		began, err := st.Now(ctx)
+		if err != nil {
+			return err
+		}
+		result, err := planRetry(ctx, letters, t, bulk.Spec(o), dryRun)
+		if err != nil {
+			return err
+		}
+		noMatch := result.Matched != nil && *result.Matched == 0
+		selection.filter.warnUnknown(cmd, st, !noMatch)
+		if noMatch {
+			return a.WriteResult(result, "no dead letters match; no changes made")
+		}
+		defer suggestTrees(ctx, a, st, result.Refusals)
+		if dryRun || allRefused(result) {
+			return errors.Join(WriteRetry(a, result), retryExitError(t, result, strict))
+		}
+		// A list of IDs needs no confirmation, unless a step would be repeated.
+		if len(t.ids) == 0 && result.Jobs+result.Skipped > 0 || result.InFlight > 0 {
+			if err := a.Confirm(cmd, describePlan(a, t, result)); err != nil {
+				return err
+			}
+		}
+		if !a.Flags.Yes {
+			t.excludeAfter(began)
+		}
+		if result.Matched != nil {
+			t.maxMatched = a.ConfirmedCount(*result.Matched)
+		}
+		if len(t.ids) == 0 || jobcmd.AnyBulkFlagSet(flags) {
+			return retryInBulk(ctx, a, st, t, bulk, o, strict, result)
+		}
+		got, err := letters.Retry(ctx, a.Flags.By, o, t.ids...)
+		a.HintRerun(ctx, err)
+		result.SetResult(got)
+		return errors.Join(WriteRetry(a, result), cmp.Or(err, retryExitError(t, result, strict)))
+	}
+	return cmd
+}
+
+// addRestoreFlags adds the options of a retry that "dlq edit" has too, and returns their names.
+func addRestoreFlags(flags *pflag.FlagSet, o *dlq.Options) []string {
+	flags.BoolVar(&o.Only, "only", false, "restore only the job and its dead ancestors and descendants")
+	flags.BoolVar(&o.Detach, "detach", false, "restore each orphan as the root of a new tree")
+	flags.BoolVar(&o.Reopen, "reopen", false, "restore the completed ancestors of orphans and run them again")
+	flags.BoolVar(&o.SkipSuperseded, "skip-superseded", false, "cancel dead letters whose dedup key a newer job has taken")
+	flags.BoolVar(&o.Release, "release", false, "lift the holds of the trees and branches that jobs are restored into")
+	flags.DurationVar(&o.Delay, "delay", 0, "delay jobs that could run immediately, e.g. 30m or 1d")
+	names := []string{"only", "detach", "reopen", "skip-superseded", "release", "delay"}
+	app.GroupFlags(flags, app.RetryGroup, names...)
+	return names
+}
+
+// retryInBulk runs a planned retry as a bulk operation. If strict is set, refusals fail the command.
+func retryInBulk(
+	ctx context.Context, a *app.App, st *store.Store, t target, bulk jobcmd.BulkFlags, o dlq.Options, strict bool, result view.Retry,
+) error {
+	id, err := runBulk(ctx, a, st, t, bulk.Spec(o), bulk, func(b dlq.Bulk) error {
+		result.SetBulk(b)
+		return WriteRetry(a, result)
+	})
+	if err != nil || bulk.NoWait {
+		return err
+	}
+	b, err := st.Bulk(ctx, id)
+	if err != nil {
+		return err
+	}
+	if b.Sums.Skipped > 0 && !a.Flags.JSON {
+		fmt.Fprintln(a.Out, human.Plural(b.Sums.Skipped, "superseded job")+" cancelled")
+	}
+	if b.Sums.Held > 0 && !a.Flags.JSON {
+		a.Hint(`warning: %s held and will not run; see "coppice tree release"`,
+			human.Inflect(b.Sums.Held, "restored job is", "restored jobs are"))
+	}
+	if strict && b.Refused+b.Failed > 0 {
+		return app.ErrReported
+	}
+	return nil
+}
+
+func planRetry(ctx context.Context, letters *dlq.Letters, t target, spec dlq.BulkSpec, dryRun bool) (view.Retry, error) {
+	var (
+		plan    *dlq.Plan
+		matched *int64
+		err     error
+	)
+	if len(t.ids) > 0 {
+		plan, err = letters.Plan(ctx, spec.Options, t.ids...)
+	} else {
+		matched = new(int64)
+		plan, *matched, err = letters.PlanMatching(ctx, spec.Options, t.filter)
+	}
+	if err != nil {
+		return view.Retry{}, err
+	}
+	result := view.NewRetry(plan, matched, dryRun)
+	if spec.Canary == nil || plan.Jobs == 0 {
+		return result, nil
+	}
+	if spec.IDs = t.ids; len(t.ids) == 0 {
+		spec.Filter = t.filter
+	}
+	canary, err := letters.PlanCanary(ctx, spec)
+	if err == nil {
+		result.SetCanary(canary)
+	}
+	return result, err
+}
+
+// retryExitError fails a retry that restored nothing, unless its filter matched nothing. If strict is set, any refusal
+// fails it.
+func retryExitError(t target, r view.Retry, strict bool) error {
+	if strict && r.Total() > 0 || r.Jobs+r.Skipped == 0 && (len(t.ids) > 0 || len(r.Refused) > 0 && !r.DryRun) {
+		return app.ErrReported
+	}
+	return nil
+}
+
+// allRefused reports whether the whole selection would be refused, in which case no bulk operation is started.
+func allRefused(r view.Retry) bool {
+	return r.Jobs+r.Skipped == 0 && r.Reopened == 0 && len(r.Refused) > 0
+}
+
+// describePlan describes a retry for the confirmation prompt.
+func describePlan(a *app.App, t target, r view.Retry) string {
+	selection := human.Plural(len(t.ids), "dead letter")
+	switch {
+	case r.Matched != nil:
+		selection = human.Plural(*r.Matched, "matching dead letter")
+	case len(t.ids) == 1:
+		selection = "dead letter " + t.ids[0].String()
+	}
+	r.DryRun = true
+	summary := "retry " + selection + ": " + describeRestored(r, "would be restored") + "."
+	return strings.Join(append([]string{summary}, planLines(a, r)...), "\n")
+}
+
+// describeRestored summarizes the counts of a retry.
+func describeRestored(r view.Retry, verb string) string {
+	text := fmt.Sprintf("%s in %s %s", human.Plural(r.Jobs, "job"), human.Plural(r.Trees, "tree"), verb)
+	for _, part := range []struct {
+		n         int
+		one, many string
+	}{
+		{r.Waiting, "waits for children", "wait for children"},
+		{r.Again, "live finalizer waits again", "live finalizers wait again"},
+		{r.Stopped, "of them stopped while running", "of them stopped while running"},
+		{r.Reopened, "reopened from the history", "reopened from the history"},
+		{r.Detached, "detached as a root", "detached as roots"},
+		{r.Released, "live job released", "live jobs released"},
+		{r.Keys, "dedup key dropped", "dedup keys dropped"},
+		{r.Left, "dead letter remains in these trees", "dead letters remain in these trees"},
+	} {
+		if part.n > 0 {
+			text += ", " + human.Inflect(part.n, part.one, part.many)
+		}
+	}
+	return text
+}
+
+// WriteRetry prints the result of a retry.
+func WriteRetry(a *app.App, r view.Retry) error {
+	verb := "restored"
+	if r.DryRun {
+		verb = "would be restored"
+	}
+	lines := []string{describeRestored(r, verb)}
+	if r.DryRun && len(r.Sample) > 0 {
+		lines = append(lines, "  for example: "+strings.Trim(fmt.Sprint(r.Sample), "[]"))
+	}
+	addRefusalHints(r.Refusals)
+	return a.WriteResult(r, "%s", strings.Join(append(lines, planLines(a, r)...), "\n"))
+}
+
+// suggestTrees points out the trees whose dead letters the user may have meant by naming a job that is not dead.
+func suggestTrees(ctx context.Context, a *app.App, st *store.Store, refusals []view.Refusal) {
+	const maxHints = 3
+	for _, r := range refusals[:min(len(refusals), maxHints)] {
+		if r.State == "" {
+			continue
+		}
+		job, err := st.Job(ctx, r.ID)
+		if err != nil {
+			continue // the hint is optional
+		}
+		if dead, _, err := dlq.New(st).List(ctx, dlq.Filter{RootID: job.RootID}, dlq.Page{Limit: 1}); err == nil && len(dead) > 0 {
+			a.Hint("hint: to retry the dead letters of its tree, run: coppice dlq retry --tree %d", job.RootID)
+		}
+	}
+}

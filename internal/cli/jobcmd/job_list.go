@@ -1,0 +1,97 @@
+package jobcmd
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coppicehq/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+func jobList(a *app.App) *cobra.Command {
+	var (
+		selection *jobFilterFlags
+		limit     int
+		after     int64
+	)
+	cmd := &cobra.Command{
+		Use:   "list",
+		Short: "List live jobs",
+		Long: `List live jobs, oldest first.
+
+Use "coppice job explain" to see why one is not running, and "coppice dlq list" for dead letters.
+
+Columns:
+  AGE      time since the job was inserted
+  RUNTIME  time since a worker claimed it
+  ERROR    error of the last failed attempt`,
+		Example: `  coppice job list --queue mail --state ready --limit 3
+  coppice job list --tag album:7
+  coppice job list --state running --json | jq '.jobs[] | select(.running_seconds > 600) | .id'`,
+		Args: app.Operands(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			ctx := cmd.Context()
+			if after < 0 {
+				return app.Usage(cmd, "invalid --after %d: expected a job ID", after)
+			}
+			tags := selection.values.Tags // an empty tag matches nothing
+			selection.ignoreEmpty()
+			st, selected, err := selection.resolve(a, cmd)
+			if err != nil {
+				return err
+			}
+			filter := input.JobList(selected)
+			filter.Tags, filter.After, filter.Limit = tags, tree.ID(after), limit
+			found, next, err := st.LiveJobs(ctx, filter)
+			if err != nil {
+				return err
+			}
+			selection.warnUnknown(cmd, st, len(found) > 0)
+			if a.Flags.JSON {
+				return a.WriteJSON(view.NewJobs(found, next))
+			}
+			if len(found) == 0 {
+				fmt.Fprintln(a.Err, "no live jobs found")
+				return nil
+			}
+			return writeJobs(a, found, next)
+		},
+	}
+	flags := cmd.Flags()
+	selection = newJobFilterFlags(cmd, false)
+	app.AddLimitFlag(cmd, &limit, 50)
+	flags.Int64Var(&after, "after", 0, "list jobs after this ID (for paging)")
+	a.AddJSONFlag(cmd)
+	return cmd
+}
+
+func writeJobs(a *app.App, found []store.LiveRow, next tree.ID) error {
+	t := term.NewTable("job>", "state", "queue~", "kind~", "tree>", "attempts>", "age>", "runtime>", "error")
+	for _, j := range found {
+		runs := "-"
+		if j.State == tree.Running {
+			runs = human.Duration(j.Runs)
+		}
+		state := a.PaintState(j.State)
+		if j.Held {
+			state += ", held"
+		}
+		t.AddRow(
+			j.ID, state, human.OneLine(j.Queue, 60), human.OneLine(j.Kind, 40), j.RootID,
+			fmt.Sprintf("%d/%d", j.Attempt, j.MaxAttempts), human.Duration(j.Age), runs, human.OneLine(j.LastError, 100),
+		)
+	}
+	if err := a.WriteTable(t); err != nil {
+		return err
+	}
+	if next != 0 {
+		fmt.Fprintf(a.Err, "next page: --after %d\n", next)
+	}
+	return nil
+}

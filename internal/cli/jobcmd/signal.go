@@ -1,0 +1,196 @@
+package jobcmd
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coppicehq/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/store/lookup"
+	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// SignalCommand returns "coppice signal".
+func SignalCommand(a *app.App) *cobra.Command {
+	return app.Group("signal",
+		"Approve, reject or signal steps that wait",
+		`List the steps that wait for a signal or an approval (tree.WaitFor), and answer them.`,
+		`  coppice signal list
+  coppice signal send 4711 approve --why "the totals match"
+  coppice signal reject 4711 approve --why "wrong month"`,
+		signalList(a),
+		signalSend(a),
+		signalReject(a),
+	)
+}
+
+func signalList(a *app.App) *cobra.Command {
+	var filter store.SignalFilter
+	cmd := &cobra.Command{
+		Use:     "list",
+		Short:   "List the steps that wait for a signal",
+		Long:    "List the steps that wait for a signal, oldest first.\n\nA held step does not time out.",
+		Example: "  coppice signal list\n  coppice signal list --tree 4711 --json",
+		Args:    app.Operands(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			st, err := a.Open(cmd.Context())
+			if err != nil {
+				return err
+			}
+			filter.Queues = app.Without(filter.Queues, "")
+			steps, next, err := st.WaitingSignals(cmd.Context(), filter)
+			if err != nil {
+				return err
+			}
+			app.Names{lookup.Queue: filter.Queues}.WarnUnknown(cmd, st, len(steps) > 0)
+			if next != 0 {
+				defer a.Hint("there are more rows; next page: --after %d", next)
+			}
+			return app.WriteList(a, steps, "waiting steps", view.NewWaitingSignal, writeSignals)
+		},
+	}
+	cmd.Flags().Int64Var((*int64)(&filter.RootID), "tree", 0, "only in this tree")
+	cmd.Flags().StringVar(&filter.Name, "signal", "", "only for this signal")
+	app.Repeatable(cmd, &filter.Queues, "queue", "string", "only in this queue")
+	cmd.Flags().Int64Var((*int64)(&filter.After), "after", 0, "list steps after this ID (for paging)")
+	app.AddLimitFlag(cmd, &filter.Limit, 100)
+	a.AddJSONFlag(cmd)
+	return cmd
+}
+
+func writeSignals(a *app.App, steps []store.WaitingSignal) error {
+	t := term.NewTable("id>", "signal", "tree>", "kind~", "since", "timeout", "prompt~")
+	for _, s := range steps {
+		timeout := "-"
+		if s.Held {
+			timeout = "held"
+		} else if s.TimeoutAt != nil {
+			timeout = human.Time(s.TimeoutAt)
+		}
+		t.AddRow(s.ID.String(), human.OneLine(s.Name, tree.MaxSignalNameBytes), s.RootID.String(), human.OneLine(s.RootKind, 40),
+			human.Time(&s.Since), timeout, human.OneLine(s.Prompt, 200))
+	}
+	return a.WriteTable(t)
+}
+
+const signalOperands = `ID is the step, an ancestor or the tree. NAME may be omitted if ID is the step. If the step does not
+exist yet and the tree expects the signal, it is kept until then. A repeat changes nothing.`
+
+func signalSend(a *app.App) *cobra.Command {
+	var payload string
+	var dryRun bool
+	cmd := &cobra.Command{
+		Use:     "send ID [NAME]",
+		Aliases: []string{"approve"},
+		Short:   "Send a signal or an approval",
+		Long:    "Complete a step that waits for a signal or an approval, with the payload as its result.\n\n" + signalOperands,
+		Example: `  coppice signal send 4711 approve --why "the totals match"
+  coppice signal send 4711 paid --payload '{"cents": 995}'`,
+		Args: idAndOptionalName,
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			var d store.Delivery
+			if cmd.Flags().Changed("payload") {
+				if d.Payload, err = app.ReadJSONFlag(cmd, "payload", payload, tree.MaxSignalPayloadBytes); err != nil {
+					return err
+				}
+			}
+			return sendSignal(a, cmd, args, d, dryRun)
+		},
+	}
+	cmd.Flags().StringVar(&payload, "payload", "", "the step's result: JSON, @FILE, or @- for standard input")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would happen, without sending it")
+	a.AddChangeFlags(cmd)
+	return cmd
+}
+
+func signalReject(a *app.App) *cobra.Command {
+	var dryRun bool
+	cmd := &cobra.Command{
+		Use:   "reject ID [NAME]",
+		Short: "Reject a step that waits for a signal",
+		Long: "Reject a step that waits for a signal.\n\n" +
+			"It becomes a dead letter, with --why in its error. After \"coppice dlq retry\", it waits again.\n\n" + signalOperands,
+		Example: `  coppice signal reject 4711 approve --why "wrong month"`,
+		Args:    idAndOptionalName,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return sendSignal(a, cmd, args, store.Delivery{Reject: true}, dryRun)
+		},
+	}
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would happen, without rejecting it")
+	a.AddChangeFlags(cmd)
+	return cmd
+}
+
+func idAndOptionalName(cmd *cobra.Command, args []string) error {
+	if len(args) > 1 {
+		return app.Operands("ID", "NAME")(cmd, args)
+	}
+	return app.Operands("ID")(cmd, args)
+}
+
+func sendSignal(a *app.App, cmd *cobra.Command, args []string, d store.Delivery, dryRun bool) error {
+	st, id, err := a.OpenWithID(cmd, args[0])
+	if err != nil {
+		return err
+	}
+	d.Name, d.Actor, d.Note = strings.Join(args[1:], ""), a.Flags.By.Actor, a.Flags.By.Reason
+	receipt, err := st.PlanSignal(cmd.Context(), id, d)
+	if errors.Is(err, store.ErrInvalidSignal) {
+		return app.Usage(cmd, "%v", err)
+	}
+	if err == nil && !dryRun && receipt.Status != store.SignalRepeated {
+		if d.Payload != nil {
+			a.WarnOfPlaintext(cmd.Context(), st)
+		}
+		if err = a.ConfirmReversible(cmd, describeSignal(receipt, d.Reject, true)); err == nil {
+			receipt, err = st.SendSignal(cmd.Context(), id, d)
+		}
+	}
+	if err != nil {
+		return app.NotFound(err, "job", id)
+	}
+	return a.WriteResult(view.NewSentSignal(receipt, d.Reject, dryRun), "%s", describeSignal(receipt, d.Reject, dryRun))
+}
+
+// describeSignal says what a signal did, or what it would do if it is only planned.
+func describeSignal(r store.SignalReceipt, reject, planned bool) string {
+	what, effect := "signal ", "complete"
+	if reject {
+		what, effect = "rejection of ", "dead-letter"
+	}
+	what += fmt.Sprintf("%q", r.Name)
+	switch {
+	case r.Status == store.SignalRepeated:
+		return fmt.Sprintf("%s was already sent by %s at %s; nothing changed", what, human.OneLine(r.Actor, 200), human.Time(&r.SentAt))
+	case r.Corrected && planned:
+		return fmt.Sprintf("%s would replace the payload of job %d, whose parent has failed", what, r.JobID)
+	case r.Corrected:
+		return fmt.Sprintf("%s replaced the payload of job %d; if its parent is a dead letter, retry it", what, r.JobID)
+	case r.Status == store.SignalKept && planned:
+		return fmt.Sprintf("%s would be kept by job %d until its step exists", what, r.JobID)
+	case r.Status == store.SignalKept:
+		return fmt.Sprintf("%s is kept by job %d until its step exists", what, r.JobID)
+	case planned:
+		return fmt.Sprintf("%s would %s job %d of tree %d", what, effect, r.JobID, r.RootID)
+	}
+	return fmt.Sprintf("%s %sed job %d of tree %d", what, strings.TrimSuffix(effect, "e"), r.JobID, r.RootID)
+}
+
+// signalFields describes a step that waits, or waited, for a signal.
+func signalFields(a *app.App, j *store.JobRow) []term.Field {
+	name, prompt := view.SignalOf(j)
+	waits := j.State == tree.Waiting
+	return []term.Field{
+		{"signal", human.OneLine(name, tree.MaxSignalNameBytes)},
+		{"prompt", app.Indent(prompt)},
+		{"times out", app.TextIf(waits && !j.Held && j.SealBy != nil && j.SealBy.Sub(j.CreatedAt) < tree.MaxDuration/2, human.Time(j.SealBy))},
+		{"to answer", app.TextIf(waits, a.Invocation.Command("signal", "send", j.ID.String())+"\n"+
+			a.Invocation.Command("signal", "reject", j.ID.String()))},
+	}
+}
