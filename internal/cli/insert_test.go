@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -93,10 +92,12 @@ func TestEveryJobFlagSetsItsField(t *testing.T) {
 		"run-at": "2030-01-01", "on-lost": "retry", "on-dead": "fail", "on-duplicate": "ignore", "meta": "a=b", "tolerate-ratio": "5%",
 		"on-missing": "cancel", "duration": "1h", "int": "2", "string": "x",
 	}
-	insert := findCommand("job insert")
-	for _, o := range slices.Concat(flagsInGroup(insert, app.OptionGroup), flagsInGroup(insert, app.ParentGroup)) {
+	renamed := map[string]string{"limit-key": "limit", "attempt-timeout": "timeout", "tag": "tags"}
+	for _, o := range flagsInGroup(findCommand("job insert"), app.OptionGroup) {
 		out := newConsole(t).run("job", "insert", "--kind", "k", "--dry-run", "--"+o.Name, cmp.Or(values[o.Name], values[o.Value.Type()])).ok()
-		assert.Len(t, parseJSON[map[string]any](t, out), 2, o.Name)
+		job := parseJSON[map[string]any](t, out)
+		assert.Len(t, job, 2, o.Name)
+		assert.Contains(t, job, cmp.Or(renamed[o.Name], strings.ReplaceAll(o.Name, "-", "_")))
 	}
 }
 

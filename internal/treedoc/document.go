@@ -9,6 +9,7 @@ import (
 )
 
 // Job defines a job and its descendants. Its fields are the options of package tree, with the same defaults.
+// The JSON Schema, the insert flags and the document types of the clients are derived from them.
 type Job struct {
 	Kind     string          `json:"kind" doc:"Selects the handler. It is coppice.signal for a job with wait_for."`
 	Args     json.RawMessage `json:"args,omitempty" doc:"Any JSON of at most 1 MiB; by default, {}. Numbers keep their digits."`

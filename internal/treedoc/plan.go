@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
-	"slices"
 	"strings"
 	"time"
 
@@ -128,13 +127,17 @@ func ifSet[T comparable](value T, option func(T) tree.Option) tree.Option {
 	return option(value)
 }
 
+// ifGiven returns the option for an optional value, or nil if there is none.
+func ifGiven[T any](value *T, option func(T) tree.Option) tree.Option {
+	if value == nil {
+		return nil
+	}
+	return option(*value)
+}
+
 // plainOptions returns the options that need no parsing. None refers to j, which is several times as large as its node.
 func (j *Job) plainOptions() []tree.Option {
-	options := slices.DeleteFunc([]tree.Option{
-		ifSet(j.Priority, tree.Priority), ifSet(j.MaxRunning, tree.MaxRunning),
-		ifSet(j.Tolerate, tree.Tolerate), ifSet(j.TolerateRatio, tree.TolerateRatio),
-		ifSet(j.OnDead, tree.OnDead), ifSet(j.OnDuplicate, tree.OnDuplicate), ifSet(j.OnLost, tree.OnLost),
-	}, func(o tree.Option) bool { return o == nil })
+	var options []tree.Option
 	if tags := j.Tags; tags != nil {
 		options = append(options, func(s *tree.Spec) { s.Tags = tags })
 	}
@@ -144,27 +147,16 @@ func (j *Job) plainOptions() []tree.Option {
 	if j.Expect != nil {
 		options = append(options, tree.Expect(j.Expect...))
 	}
-	for _, name := range []struct {
-		value  *string
-		option func(string) tree.Option
-	}{
-		{j.Queue, tree.Queue},
-		{j.Key, tree.Key},
-		{j.Group, tree.Group},
-		{j.Limit, tree.Limit},
-		{j.DedupKey, tree.Dedup},
-		{j.Subject, tree.Subject},
-		{j.Origin, tree.Origin},
+	for _, option := range []tree.Option{ // after Meta, to which some of them add
+		ifGiven(j.Queue, tree.Queue), ifGiven(j.Key, tree.Key), ifGiven(j.Group, tree.Group), ifGiven(j.Limit, tree.Limit),
+		ifGiven(j.DedupKey, tree.Dedup), ifGiven(j.Subject, tree.Subject), ifGiven(j.Origin, tree.Origin),
+		ifGiven(j.MaxAttempts, tree.MaxAttempts), ifSet(j.Priority, tree.Priority), ifSet(j.MaxRunning, tree.MaxRunning),
+		ifSet(j.Tolerate, tree.Tolerate), ifSet(j.TolerateRatio, tree.TolerateRatio), ifSet(j.OnMissing, tree.OnMissing),
+		ifSet(j.OnDead, tree.OnDead), ifSet(j.OnDuplicate, tree.OnDuplicate), ifSet(j.OnLost, tree.OnLost),
 	} {
-		if name.value != nil {
-			options = append(options, name.option(*name.value))
+		if option != nil {
+			options = append(options, option)
 		}
-	}
-	if j.OnMissing != "" {
-		options = append(options, tree.OnMissing(j.OnMissing))
-	}
-	if j.MaxAttempts != nil {
-		options = append(options, tree.MaxAttempts(*j.MaxAttempts))
 	}
 	return options
 }

@@ -1,59 +1,54 @@
+// "make generate" writes the fields of these interfaces from docs/tree.schema.json.
+
 /** Seconds, or a string with a unit, such as "90m". */
 export type Duration = number | string;
 
 /** The delays between attempts. */
 export interface Backoff {
   base?: Duration;
-  factor?: number;
   cap?: Duration;
+  factor?: number;
   jitter?: number;
 }
 
 /** Makes a job a step that waits for the signal `name`. */
 export interface WaitFor {
   name: string;
-  timeout?: Duration;
   prompt?: string;
+  timeout?: Duration;
 }
 
 /** A job and its descendants. Children do not inherit the queue. */
 export interface JobDocument {
   kind: string;
   args?: unknown;
-  children?: readonly JobDocument[];
-  key?: string;
-
-  queue?: string;
-  priority?: number;
-  delay?: Duration;
-  run_at?: string | Date;
-  group?: string;
-  limit?: string;
-  max_running?: number;
-
-  max_attempts?: number;
-  timeout?: Duration;
-  max_age?: Duration;
   backoff?: Backoff;
-  on_lost?: "retry" | "dead_letter";
-
+  children?: readonly JobDocument[];
+  deadline?: Duration;
   dedup_key?: string;
-  on_duplicate?: "ignore" | "replace" | "skip";
-
+  delay?: Duration;
+  expect?: readonly string[];
+  group?: string;
+  keep_for?: Duration;
+  key?: string;
+  limit?: string;
+  max_age?: Duration;
+  max_attempts?: number;
+  max_running?: number;
+  meta?: Readonly<Record<string, string>>;
   on_dead?: "wait" | "proceed" | "fail";
+  on_duplicate?: "ignore" | "replace" | "skip";
+  on_lost?: "retry" | "dead_letter";
   on_missing?: "proceed" | "cancel";
+  open?: Duration;
+  origin?: string;
+  priority?: number;
+  queue?: string;
+  run_at?: string | Date;
+  subject?: string;
+  tags?: readonly string[];
+  timeout?: Duration;
   tolerate?: number;
   tolerate_ratio?: number;
-  deadline?: Duration;
-  open?: Duration;
-
-  subject?: string;
-  origin?: string;
-
   wait_for?: WaitFor;
-  expect?: readonly string[];
-
-  tags?: readonly string[];
-  meta?: Readonly<Record<string, string>>;
-  keep_for?: Duration;
 }

@@ -60,7 +60,7 @@ a job with children, or for several jobs, see "coppice tree insert".
 			return insertDocument(a, cmd, doc, &insert)
 		},
 	}
-	options.declare(cmd, "")
+	options.declare(cmd, "", anyScope)
 	cmd.Flags().StringVar(&args, "args", "", "args of the job as JSON, @FILE or @- (default {})")
 	addInsertFlags(a, cmd, &insert)
 	return cmd

@@ -3,6 +3,7 @@ package jobcmd
 import (
 	"cmp"
 	"errors"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -11,125 +12,102 @@ import (
 	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/treedoc"
-	"github.com/coppicehq/coppice/tree"
+)
+
+// optionScope says which jobs of "tree insert --each" have the flag of an option.
+type optionScope int
+
+const (
+	ofJob    optionScope = 1 << iota // none: only "job insert" has it
+	ofChild                          // the children
+	ofParent                         // the parent, with the prefix "parent-"
+	ofTree                           // the parent, without a prefix
+	anyScope = ofJob | ofChild | ofParent | ofTree
 )
 
 // jobOption is a flag that sets a field of a job's document.
 type jobOption struct {
-	name, field, typeName, help string
-	set                         func(job *treedoc.Job, text string) error // the job's plan checks the value further
+	name, typeName, help string
+	scope                optionScope
+	field                string // its name in a document
+	index                []int  // in treedoc.Job
 }
 
-func optionalText(field func(*treedoc.Job) **string) func(*treedoc.Job, string) error {
-	return func(job *treedoc.Job, text string) error {
-		*field(job) = &text
-		return nil
+// jobOptions returns a flag for each field of a document. The field determines the flag's name, type and help, and it
+// applies to children and to parents. The table lists only what differs from that.
+func jobOptions() (options []jobOption) {
+	withoutFlag := []string{"kind", "args", "children", "key", "backoff", "open", "wait_for", "expect", "$schema"}
+	overrides := map[string]jobOption{
+		"queue":          {help: `queue (default "default")`},
+		"priority":       {help: "lower values run first"},
+		"delay":          {scope: ofChild, help: "time until it is due, e.g. 90m"},
+		"run_at":         {scope: ofChild, typeName: "time", help: "when it is due, e.g. 2026-01-31T15:04:05Z"},
+		"group":          {scope: ofChild},
+		"limit":          {scope: ofChild, name: "limit-key", help: "key whose limits apply"},
+		"max_running":    {scope: ofTree, help: "how many jobs of its tree may run at once"},
+		"max_attempts":   {help: "attempts before it is dead (default 10)"},
+		"timeout":        {name: "attempt-timeout", help: `time limit of one attempt, or "none"`},
+		"max_age":        {scope: ofChild, help: "how long it may be retried"},
+		"on_lost":        {help: "if its worker dies: retry or dead_letter"},
+		"dedup_key":      {scope: ofJob, help: "key that only one live job can hold"},
+		"on_duplicate":   {scope: ofJob, help: "if the key is held: ignore or replace"},
+		"on_dead":        {scope: ofTree, help: "if a child dies: wait, proceed or fail"},
+		"tolerate":       {scope: ofTree},
+		"tolerate_ratio": {scope: ofTree, help: "share of children that may be dead, e.g. 5%"},
+		"deadline":       {scope: ofTree, help: "cancel it if it has not ended after this long"},
+		"on_missing":     {scope: ofTree, help: "if a child is cancelled or deleted: proceed or cancel"},
+		"subject":        {scope: ofTree, help: "who waits for it, e.g. user:42"},
+		"origin":         {scope: ofTree, help: "where it comes from"},
+		"tags":           {name: "tag", help: "tag (repeatable)"},
+		"meta":           {help: "metadata (repeatable)"},
+		"keep_for":       {help: "how long it stays in the history"},
 	}
-}
-
-func plainText[T ~string](field func(*treedoc.Job) *T) func(*treedoc.Job, string) error {
-	return func(job *treedoc.Job, text string) error {
-		*field(job) = T(text)
-		return nil
+	typeNames := map[string]string{"int": "int", "float64": "share", "treedoc.Duration": "duration", "map[string]string": "key=value"}
+	for f := range reflect.TypeFor[treedoc.Job]().Fields() {
+		field, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		if slices.Contains(withoutFlag, field) {
+			continue
+		}
+		sentence, _, _ := strings.Cut(f.Tag.Get("doc")+" ", ". ")
+		o := overrides[field]
+		options = append(options, jobOption{
+			name:     cmp.Or(o.name, strings.ReplaceAll(field, "_", "-")),
+			typeName: cmp.Or(o.typeName, typeNames[strings.TrimPrefix(f.Type.String(), "*")], "string"),
+			help:     cmp.Or(o.help, strings.ToLower(sentence[:1])+sentence[1:]),
+			scope:    cmp.Or(o.scope, ofChild|ofParent), field: field, index: f.Index,
+		})
 	}
+	return options
 }
 
-func wholeNumber(field func(*treedoc.Job) *int) func(*treedoc.Job, string) error {
-	return func(job *treedoc.Job, text string) error {
+// setField parses a flag's text into a field of a document. The job's plan checks the value further.
+func setField(field reflect.Value, text string) (err error) {
+	if field.Kind() == reflect.Pointer {
+		field.Set(reflect.New(field.Type().Elem()))
+		field = field.Elem()
+	}
+	switch p := field.Addr().Interface().(type) {
+	case *int:
 		n, err := input.Int(text)
-		*field(job) = int(n)
+		*p = int(n)
 		return err
-	}
-}
-
-// leafOptions apply to every job.
-//
-//nolint:gochecknoglobals // a table that is never changed
-var leafOptions = []jobOption{
-	{"queue", "queue", "string", `queue (default "default")`, optionalText(func(j *treedoc.Job) **string { return &j.Queue })},
-	{"priority", "priority", "int", "lower values run first", wholeNumber(func(j *treedoc.Job) *int { return &j.Priority })},
-	{"delay", "delay", "duration", "time until it is due, e.g. 90m", plainText(func(j *treedoc.Job) *treedoc.Duration { return &j.Delay })},
-	{"run-at", "run_at", "time", "when it is due, e.g. 2026-01-31T15:04:05Z", plainText(func(j *treedoc.Job) *string { return &j.RunAt })},
-	{
-		"group", "group", "string", "jobs of a group run one at a time, in order",
-		optionalText(func(j *treedoc.Job) **string { return &j.Group }),
-	},
-	{"limit-key", "limit", "string", "key whose limits apply", optionalText(func(j *treedoc.Job) **string { return &j.Limit })},
-	{"max-attempts", "max_attempts", "int", "attempts before it is dead (default 10)", wholeNumber(func(j *treedoc.Job) *int {
-		j.MaxAttempts = new(int)
-		return j.MaxAttempts
-	})},
-	{
-		"attempt-timeout", "timeout", "duration", `time limit of one attempt, or "none"`,
-		plainText(func(j *treedoc.Job) *treedoc.Duration { return &j.Timeout }),
-	},
-	{
-		"max-age", "max_age", "duration", "how long it may be retried",
-		plainText(func(j *treedoc.Job) *treedoc.Duration { return &j.MaxAge }),
-	},
-	{
-		"deadline", "deadline", "duration", "cancel it if it has not ended after this long",
-		plainText(func(j *treedoc.Job) *treedoc.Duration { return &j.Deadline }),
-	},
-	{
-		"on-lost", "on_lost", "string", "if its worker dies: retry or dead_letter",
-		plainText(func(j *treedoc.Job) *tree.LostPolicy { return &j.OnLost }),
-	},
-	{
-		"dedup-key", "dedup_key", "string", "key that only one live job can hold",
-		optionalText(func(j *treedoc.Job) **string { return &j.DedupKey }),
-	},
-	{
-		"on-duplicate", "on_duplicate", "string", "if the key is held: ignore or replace",
-		plainText(func(j *treedoc.Job) *tree.DuplicatePolicy { return &j.OnDuplicate }),
-	},
-	{"subject", "subject", "string", "who waits for it, e.g. user:42", optionalText(func(j *treedoc.Job) **string { return &j.Subject })},
-	{"origin", "origin", "string", "where it comes from", optionalText(func(j *treedoc.Job) **string { return &j.Origin })},
-	{
-		"keep-for", "keep_for", "duration", "how long it stays in the history",
-		plainText(func(j *treedoc.Job) *treedoc.Duration { return &j.KeepFor }),
-	},
-	{"tag", "tags", "string", "tag (repeatable)", func(j *treedoc.Job, text string) error {
-		j.Tags = append(j.Tags, text)
-		return nil
-	}},
-	{"meta", "meta", "key=value", "metadata (repeatable)", func(j *treedoc.Job, text string) error {
+	case *float64:
+		*p, err = input.Share(text)
+	case *[]string:
+		*p = append(*p, text)
+	case *map[string]string:
 		key, value, ok := strings.Cut(text, "=")
-		if _, twice := j.Meta[key]; twice || !ok || key == "" {
+		if _, twice := (*p)[key]; twice || !ok || key == "" {
 			return errors.New("expected KEY=VALUE, with each key once")
 		}
-		if j.Meta == nil {
-			j.Meta = map[string]string{}
+		if *p == nil {
+			*p = map[string]string{}
 		}
-		j.Meta[key] = value
-		return nil
-	}},
-}
-
-// parentOptions apply to a root that has children, or fans out.
-//
-//nolint:gochecknoglobals // a table that is never changed
-var parentOptions = []jobOption{
-	{
-		"max-running", "max_running", "int", "how many jobs of its tree may run at once",
-		wholeNumber(func(j *treedoc.Job) *int { return &j.MaxRunning }),
-	},
-	{
-		"on-dead", "on_dead", "string", "if a child dies: wait, proceed or fail",
-		plainText(func(j *treedoc.Job) *tree.DeadPolicy { return &j.OnDead }),
-	},
-	{
-		"on-missing", "on_missing", "string", "if a child is cancelled or deleted: proceed or cancel",
-		plainText(func(j *treedoc.Job) *tree.MissingPolicy { return &j.OnMissing }),
-	},
-	{
-		"tolerate", "tolerate", "int", "how many dead children count as settled",
-		wholeNumber(func(j *treedoc.Job) *int { return &j.Tolerate }),
-	},
-	{"tolerate-ratio", "tolerate_ratio", "share", "share of children that may be dead, e.g. 5%", func(j *treedoc.Job, s string) (err error) {
-		j.TolerateRatio, err = input.Share(s)
-		return err
-	}},
+		(*p)[key] = value
+	default:
+		field.SetString(text)
+	}
+	return err
 }
 
 // jobFlags are the flags that define one job: --kind, and its options.
@@ -140,17 +118,17 @@ type jobFlags struct {
 	values  [][]string // of each option
 }
 
-// declare adds --kind and the options, each with the prefix. With names, it adds only those options.
-func (f *jobFlags) declare(cmd *cobra.Command, prefix string, names ...string) {
+// declare adds --kind and the options of a scope, each with the prefix.
+func (f *jobFlags) declare(cmd *cobra.Command, prefix string, scope optionScope) {
 	f.prefix = prefix
 	app.Repeatable(cmd, &f.kind, prefix+"kind", "string", "kind of the "+cmp.Or(strings.TrimSuffix(prefix, "-"), "job"))
-	f.declareOptions(cmd, names...)
+	f.declareOptions(cmd, scope)
 }
 
 // declareOptions is [jobFlags.declare] without --kind.
-func (f *jobFlags) declareOptions(cmd *cobra.Command, names ...string) {
-	for _, o := range slices.Concat(leafOptions, parentOptions) {
-		if len(names) == 0 || slices.Contains(names, o.name) {
+func (f *jobFlags) declareOptions(cmd *cobra.Command, scope optionScope) {
+	for _, o := range jobOptions() {
+		if o.scope&scope != 0 {
 			f.options = append(f.options, o)
 		}
 	}
@@ -167,29 +145,29 @@ func (f *jobFlags) job(cmd *cobra.Command) (*treedoc.Job, error) {
 		return nil, app.Usage(cmd, "--%skind is required", f.prefix)
 	}
 	job := new(treedoc.Job)
-	kind := jobOption{name: "kind", set: plainText(func(j *treedoc.Job) *string { return &j.Kind })}
-	return job, cmp.Or(f.apply(cmd, job, kind, f.kind), f.applyOptions(cmd, job))
+	kind := reflect.ValueOf(&job.Kind).Elem()
+	return job, cmp.Or(f.apply(cmd, kind, jobOption{name: "kind"}, f.kind), f.applyOptions(cmd, job))
 }
 
 func (f *jobFlags) applyOptions(cmd *cobra.Command, job *treedoc.Job) (err error) {
 	for i, o := range f.options {
-		err = cmp.Or(err, f.apply(cmd, job, o, f.values[i]))
+		err = cmp.Or(err, f.apply(cmd, reflect.ValueOf(job).Elem().FieldByIndex(o.index), o, f.values[i]))
 	}
 	return err
 }
 
-func (f *jobFlags) apply(cmd *cobra.Command, job *treedoc.Job, o jobOption, values []string) error {
+func (f *jobFlags) apply(cmd *cobra.Command, field reflect.Value, o jobOption, values []string) error {
 	for _, text := range values {
 		var err error
 		switch {
 		case strings.TrimSpace(text) == "":
 			return app.Usage(cmd, "--%s%s is empty (is a shell variable unset?)", f.prefix, o.name)
-		case text != values[0] && o.name != "tag" && o.name != "meta":
+		case text != values[0] && field.Kind() != reflect.Slice && field.Kind() != reflect.Map:
 			return app.Usage(cmd, "--%s%s: given more than once, as %q and as %q; it takes one value", f.prefix, o.name, values[0], text)
 		case o.typeName == "duration" && text != "none": // unlike in a document, a number needs a unit
 			_, err = input.Duration(text)
 		}
-		if err = cmp.Or(err, o.set(job, text)); err != nil {
+		if err = cmp.Or(err, setField(field, text)); err != nil {
 			return app.Usage(cmd, "--%s%s: %v", f.prefix, o.name, err)
 		}
 	}

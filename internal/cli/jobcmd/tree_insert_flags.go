@@ -44,15 +44,11 @@ func (f *eachFlags) declare(cmd *cobra.Command) {
 	flags.BoolVar(&f.allowEmpty, "allow-empty", false, "insert a parent without children if there are no rows")
 	flags.DurationVar(&f.open, "open", 0, "how long an interrupted import can be continued (default 24h)")
 
-	options := []string{
-		"queue", "priority", "delay", "run-at", "group", "limit-key", "max-attempts", "attempt-timeout", "max-age", "on-lost",
-		"keep-for", "tag", "meta",
-	}
-	f.child.declare(cmd, "", options...)
+	f.child.declare(cmd, "", ofChild)
 	flags.StringVar(&f.args, "args", "", "fields to add to every row, as JSON, @FILE or @-")
-	f.parent.declare(cmd, "parent-", "queue", "priority", "max-attempts", "attempt-timeout", "on-lost", "keep-for", "tag", "meta")
+	f.parent.declare(cmd, "parent-", ofParent)
 	flags.StringVar(&f.parentArgs, "parent-args", "", "args as JSON, @FILE or @- (default {})")
-	f.whole.declareOptions(cmd, "deadline", "subject", "origin", "max-running", "on-dead", "on-missing", "tolerate", "tolerate-ratio")
+	f.whole.declareOptions(cmd, ofTree)
 	flags.Lookup("kind").Usage = "kind of the children"
 	flags.Lookup("parent-queue").Usage = "queue (default: that of the children)"
 
@@ -72,7 +68,10 @@ func (f *eachFlags) declare(cmd *cobra.Command) {
 		app.GroupFlags(flags, app.ParentGroup, flag.Name)
 	})
 	app.GroupFlags(flags, app.ImportGroup, "each", "kind", "parent-kind", "key", "new", "open", "expect-rows", "allow-empty")
-	app.GroupFlags(flags, app.ChildGroup, append(options, "args")...)
+	app.GroupFlags(flags, app.ChildGroup, "args")
+	for _, o := range f.child.options {
+		app.GroupFlags(flags, app.ChildGroup, o.name)
+	}
 	app.GroupFlags(flags, app.FormatGroup, "format", "lines", "null", "sheet", "delimiter", "encoding", "quotes", "header-row", "columns", "pad-rows")
 }
 

@@ -1,5 +1,7 @@
 """The document that defines a job or a tree."""
 
+# "make generate" writes the fields of these classes from docs/tree.schema.json.
+
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
@@ -13,8 +15,8 @@ class Backoff(TypedDict, total=False):
     """The delays between attempts."""
 
     base: Duration
-    factor: float
     cap: Duration
+    factor: float
     jitter: float
 
 
@@ -25,8 +27,8 @@ class _Signal(TypedDict):
 class WaitFor(_Signal, total=False):
     """Makes a job a step that waits for the signal `name`."""
 
-    timeout: Duration
     prompt: str
+    timeout: Duration
 
 
 class _Kind(TypedDict):
@@ -37,39 +39,32 @@ class JobDocument(_Kind, total=False):
     """A job and its descendants. Only `kind` is required. Children do not inherit the queue."""
 
     args: Any
-    children: Sequence[JobDocument]
-    key: str
-
-    queue: str
-    priority: int
-    delay: Duration
-    run_at: str
-    group: str
-    limit: str
-    max_running: int
-
-    max_attempts: int
-    timeout: Duration
-    max_age: Duration
     backoff: Backoff
-    on_lost: Literal["retry", "dead_letter"]
-
+    children: Sequence[JobDocument]
+    deadline: Duration
     dedup_key: str
-    on_duplicate: Literal["ignore", "replace", "skip"]
-
+    delay: Duration
+    expect: Sequence[str]
+    group: str
+    keep_for: Duration
+    key: str
+    limit: str
+    max_age: Duration
+    max_attempts: int
+    max_running: int
+    meta: Mapping[str, str]
     on_dead: Literal["wait", "proceed", "fail"]
+    on_duplicate: Literal["ignore", "replace", "skip"]
+    on_lost: Literal["retry", "dead_letter"]
     on_missing: Literal["proceed", "cancel"]
+    open: Duration
+    origin: str
+    priority: int
+    queue: str
+    run_at: str
+    subject: str
+    tags: Sequence[str]
+    timeout: Duration
     tolerate: int
     tolerate_ratio: float
-    deadline: Duration
-    open: Duration
-
-    subject: str
-    origin: str
-
     wait_for: WaitFor
-    expect: Sequence[str]
-
-    tags: Sequence[str]
-    meta: Mapping[str, str]
-    keep_for: Duration
