@@ -13,7 +13,8 @@
 //     Give it a Short, a Long that opens with one sentence and fits one screen, an Example and Args.
 //  2. Declare its flags with pflag; app/flags.go gives them their parsers. Add the common ones with App.AddJSONFlag,
 //     or with App.AddChangeFlags if the command changes anything.
-//  3. In RunE, reject invalid input with app.Usage, then call App.Open. Call App.Confirm before a destructive change.
+//  3. In RunE, reject invalid input with app.Usage, then call App.Open; with nothing to reject, use App.WithStore.
+//     Call App.Confirm before a destructive change.
 //  4. Define the JSON shape and its constructor in package view.
 //  5. Write results to App.Out, and everything else to App.Err. Pass untrusted text through human.OneLine, and hints
 //     that name a command through App.Hint. Return errors, which app/exit.go prints and maps to exit codes.

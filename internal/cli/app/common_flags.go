@@ -46,8 +46,9 @@ func (a *App) AddYesFlag(cmd *cobra.Command) {
 	cmd.Flags().BoolVarP(&a.Flags.Yes, "yes", "y", false, "do not ask for confirmation")
 }
 
-// AddAuditFlags adds --actor and --why. --reason is the former name of --why, unless the command has it as a filter.
+// AddAuditFlags adds --json, --actor and --why. --reason is the former name of --why, unless the command has it as a filter.
 func (a *App) AddAuditFlags(cmd *cobra.Command) {
+	a.AddJSONFlag(cmd)
 	cmd.Flags().StringVar(&a.Flags.By.Actor, "actor", DefaultActor(), "name to record in the audit log")
 	cmd.Flags().StringVar(&a.Flags.By.Reason, "why", "", "reason to record in the audit log")
 	if cmd.Flags().Lookup("reason") == nil {
@@ -59,7 +60,6 @@ func (a *App) AddAuditFlags(cmd *cobra.Command) {
 func (a *App) AddChangeFlags(cmd *cobra.Command) {
 	a.AddYesFlag(cmd)
 	a.AddAuditFlags(cmd)
-	a.AddJSONFlag(cmd)
 }
 
 // DefaultActor returns user@host.

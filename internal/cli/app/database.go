@@ -56,6 +56,28 @@ func (a *App) OpenWithID(cmd *cobra.Command, arg string) (*store.Store, tree.ID,
 	return st, id, err
 }
 
+// WithStore returns the RunE of a command that starts by opening the store.
+func (a *App) WithStore(run func(cmd *cobra.Command, st *store.Store, args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		st, err := a.Open(cmd.Context())
+		if err != nil {
+			return err
+		}
+		return run(cmd, st, args)
+	}
+}
+
+// WithID is [App.WithStore] for a command whose argument is an ID.
+func (a *App) WithID(run func(cmd *cobra.Command, st *store.Store, id tree.ID) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		st, id, err := a.OpenWithID(cmd, args[0])
+		if err != nil {
+			return err
+		}
+		return run(cmd, st, id)
+	}
+}
+
 // Store returns the store if the schema is compatible with this program. It first migrates a schema on the private
 // server, which has no administrator to do that.
 func (d *Database) Store(ctx context.Context) (*store.Store, error) {

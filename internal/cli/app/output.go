@@ -45,6 +45,14 @@ func (a *App) WriteResult(v any, format string, args ...any) error {
 	return err
 }
 
+// WriteResultFields prints v with --json, and otherwise the fields.
+func (a *App) WriteResultFields(v any, fields ...term.Field) error {
+	if a.Flags.JSON {
+		return a.WriteJSON(v)
+	}
+	return a.WriteFields(fields...)
+}
+
 // WriteList prints a list: as JSON, as a table, or as a message on stderr if it is empty.
 func WriteList[Row, View any](a *App, rows []Row, noun string, toView func(Row) View, writeTable func(*App, []Row) error) error {
 	switch {

@@ -18,6 +18,7 @@ import (
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
 )
 
 func requireKeys(a *app.App, cmd *cobra.Command) error {
@@ -78,11 +79,7 @@ A key that is not listed can be dropped, once no program encrypts with it. The c
 keys. It reads every job, including the history.`,
 		Example: "  coppice encryption status\n  coppice encryption status --json",
 		Args:    app.Operands(),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			st, err := a.Open(cmd.Context())
-			if err != nil {
-				return err
-			}
+		RunE: a.WithStore(func(cmd *cobra.Command, st *store.Store, _ []string) error {
 			uses, err := encryption.KeysInUse(cmd.Context(), st)
 			if err != nil {
 				return err
@@ -94,7 +91,7 @@ keys. It reads every job, including the history.`,
 				}
 				return a.WriteTable(t)
 			})
-		},
+		}),
 	}
 	a.AddJSONFlag(cmd)
 	return cmd
@@ -161,11 +158,7 @@ func encryptionDecrypt(a *app.App) *cobra.Command {
 		Long:    `Show the args, result, checkpoint and step results of a job, decrypted with ` + app.KeysEnv + `.`,
 		Example: "  coppice encryption decrypt 4711\n  coppice encryption decrypt 4711 --json",
 		Args:    app.Operands("ID"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			st, id, err := a.OpenWithID(cmd, args[0])
-			if err != nil {
-				return err
-			}
+		RunE: a.WithID(func(cmd *cobra.Command, st *store.Store, id tree.ID) error {
 			job, err := st.Job(cmd.Context(), id)
 			if err != nil {
 				return app.NotFound(err, "job", id)
@@ -173,16 +166,13 @@ func encryptionDecrypt(a *app.App) *cobra.Command {
 			if err := encryption.DecryptJob(st, job); err != nil {
 				return fmt.Errorf("%w; check %s", err, app.KeysEnv)
 			}
-			if a.Flags.JSON {
-				return a.WriteJSON(view.Payloads{ID: id, Args: job.Args, Result: job.Result, Checkpoint: job.Checkpoint, Steps: job.Steps})
-			}
-			return a.WriteFields(
+			return a.WriteResultFields(view.Payloads{ID: id, Args: job.Args, Result: job.Result, Checkpoint: job.Checkpoint, Steps: job.Steps},
 				term.Field{"args", app.FormatJSON(job.Args)},
 				term.Field{"result", app.FormatJSON(job.Result)},
 				term.Field{"checkpoint", app.FormatJSON(job.Checkpoint)},
 				term.Field{"steps done", app.FormatJSON(job.Steps)},
 			)
-		},
+		}),
 	}
 	a.AddJSONFlag(cmd)
 	return cmd

@@ -112,10 +112,7 @@ func throughputCommand(a *app.App, cmd *cobra.Command, children int, stream bool
 		if err != nil {
 			return err
 		}
-		if a.Flags.JSON {
-			return a.WriteJSON(out)
-		}
-		return a.WriteFields(benchFields(out)...)
+		return a.WriteResultFields(out, benchFields(out)...)
 	}
 	return cmd
 }

@@ -52,10 +52,7 @@ One small tree is restored first, so that statement planning is not measured. Se
 		if err != nil {
 			return err
 		}
-		if a.Flags.JSON {
-			return a.WriteJSON(out)
-		}
-		return a.WriteFields(restoreFields(out)...)
+		return a.WriteResultFields(out, restoreFields(out)...)
 	}
 	return cmd
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/lookup"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/store"
 )
 
 // StatusCommand returns "coppice status".
@@ -43,11 +44,7 @@ estimate. --exit-code ignores signals, incomplete trees, stopped bulks and pause
   coppice status --queue mail
   coppice status --json | jq .orphans.count`,
 		Args: app.Operands(),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			st, err := a.Open(cmd.Context())
-			if err != nil {
-				return err
-			}
+		RunE: a.WithStore(func(cmd *cobra.Command, st *store.Store, _ []string) error {
 			queues = app.Without(queues, "")
 			status, err := dlq.New(st).Status(cmd.Context(), dlq.StatusFilter{Queues: queues})
 			if err != nil {
@@ -63,7 +60,7 @@ estimate. --exit-code ignores signals, incomplete trees, stopped bulks and pause
 				return app.ErrReported
 			}
 			return err
-		},
+		}),
 	}
 	app.Repeatable(cmd, &queues, "queue", "string", "only this queue, without bulk operations")
 	cmd.Flags().BoolVar(&exitCode, "exit-code", false, "exit with 1 if anything needs attention")

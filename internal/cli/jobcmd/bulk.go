@@ -99,11 +99,7 @@ Columns:
   DIED     restored jobs that failed again; "+" while the count is provisional`,
 		Example: "  coppice bulk list\n  coppice bulk list --json",
 		Args:    app.Operands(),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			st, err := a.Open(cmd.Context())
-			if err != nil {
-				return err
-			}
+		RunE: a.WithStore(func(cmd *cobra.Command, st *store.Store, _ []string) error {
 			rows, err := st.Bulks(cmd.Context(), store.BulkID(before), limit)
 			if err == nil {
 				err = a.ConcealBulks(cmd.Context(), st, rows...)
@@ -113,7 +109,7 @@ Columns:
 			}
 			defer app.HintNextPage(a, rows, limit, func(last store.Bulk) string { return fmt.Sprintf("--before %d", last.ID) })
 			return app.WriteList(a, rows, "bulk operations", view.NewBulk, writeBulks)
-		},
+		}),
 	}
 	app.AddLimitFlag(cmd, &limit, 20)
 	cmd.Flags().Int64Var(&before, "before", 0, "list operations before this ID (for paging)")
@@ -148,10 +144,7 @@ cancelled or are still live. They are provisional until all these jobs have ende
 				return err
 			}
 			b = withCurrentOutcomes(cmd.Context(), st, b)
-			if a.Flags.JSON {
-				return a.WriteJSON(view.NewBulk(*b))
-			}
-			return a.WriteFields(bulkFields(a, b)...)
+			return a.WriteResultFields(view.NewBulk(*b), bulkFields(a, b)...)
 		},
 	}
 	a.AddJSONFlag(cmd)
@@ -204,6 +197,5 @@ func bulkActionCommand(a *app.App, action bulkAction) *cobra.Command {
 		a.AddYesFlag(cmd)
 	}
 	a.AddAuditFlags(cmd)
-	a.AddJSONFlag(cmd)
 	return cmd
 }

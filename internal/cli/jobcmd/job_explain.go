@@ -26,11 +26,7 @@ For a running, finished or dead job, the command reports that state.`,
   coppice job explain 4711 --json | jq '.[0].reasons[0].because'`,
 		Args: app.Operands("ID"),
 	}
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		st, id, err := a.OpenWithID(cmd, args[0])
-		if err != nil {
-			return err
-		}
+	cmd.RunE = a.WithID(func(cmd *cobra.Command, st *store.Store, id tree.ID) error {
 		e, err := st.Explain(cmd.Context(), id)
 		if err != nil {
 			return app.NotFound(err, "job", id)
@@ -42,7 +38,7 @@ For a running, finished or dead job, the command reports that state.`,
 		}
 		_, err = fmt.Fprint(a.Out, formatExplanation(a, explanation))
 		return err
-	}
+	})
 	a.AddJSONFlag(cmd)
 	return cmd
 }

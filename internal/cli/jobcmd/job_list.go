@@ -87,6 +87,11 @@ func writeJobs(a *app.App, found []store.LiveRow, next tree.ID) error {
 			fmt.Sprintf("%d/%d", j.Attempt, j.MaxAttempts), human.Duration(j.Age), runs, human.OneLine(j.LastError, 100),
 		)
 	}
+	return writePage(a, t, next)
+}
+
+// writePage prints a table, and the flag for the next page if there is one.
+func writePage(a *app.App, t *term.Table, next tree.ID) error {
 	if err := a.WriteTable(t); err != nil {
 		return err
 	}

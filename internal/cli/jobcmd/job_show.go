@@ -36,12 +36,8 @@ The exit code is 1 if the job does not exist or is no longer in the history.`,
   coppice job show 4711 --failures 50 --stacks
   coppice job show 4711 --json | jq .args`,
 		Args: app.Operands("ID"),
-		RunE: func(cmd *cobra.Command, args []string) error {
+		RunE: a.WithID(func(cmd *cobra.Command, st *store.Store, id tree.ID) error {
 			ctx := cmd.Context()
-			st, id, err := a.OpenWithID(cmd, args[0])
-			if err != nil {
-				return err
-			}
 			job, failed, err := st.JobAndErrors(ctx, id, failures)
 			if err != nil {
 				return app.NotFound(err, "job", id)
@@ -57,7 +53,7 @@ The exit code is 1 if the job does not exist or is no longer in the history.`,
 				return a.WriteJSON(view.NewJob(job, stalledBy[id], failed))
 			}
 			return WriteJob(a, JobFields(a, job, stalledBy[id]), failed, stacks)
-		},
+		}),
 	}
 	app.BoundedInt(cmd, &failures, "failures", 5, 0, store.MaxPage, "maximum number of failed attempts to show")
 	cmd.Flags().BoolVar(&stacks, "stacks", false, "show the stack traces of panics")

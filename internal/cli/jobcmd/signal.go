@@ -38,11 +38,7 @@ func signalList(a *app.App) *cobra.Command {
 		Long:    "List the steps that wait for a signal, oldest first.\n\nA held step does not time out.",
 		Example: "  coppice signal list\n  coppice signal list --tree 4711 --json",
 		Args:    app.Operands(),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			st, err := a.Open(cmd.Context())
-			if err != nil {
-				return err
-			}
+		RunE: a.WithStore(func(cmd *cobra.Command, st *store.Store, _ []string) error {
 			filter.Queues = app.Without(filter.Queues, "")
 			steps, next, err := st.WaitingSignals(cmd.Context(), filter)
 			if err != nil {
@@ -53,7 +49,7 @@ func signalList(a *app.App) *cobra.Command {
 				defer a.Hint("there are more rows; next page: --after %d", next)
 			}
 			return app.WriteList(a, steps, "waiting steps", view.NewWaitingSignal, writeSignals)
-		},
+		}),
 	}
 	cmd.Flags().Int64Var((*int64)(&filter.RootID), "tree", 0, "only in this tree")
 	cmd.Flags().StringVar(&filter.Name, "signal", "", "only for this signal")

@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
 )
 
 func treeExplain(a *app.App) *cobra.Command {
@@ -29,17 +30,13 @@ Then the jobs are explained one by one, with the first ten children of each pare
   coppice tree explain 4711 --json | jq '.reasons[] | {because, count, jobs}'`,
 		Args: app.Operands("ID"),
 	}
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		st, id, err := a.OpenWithID(cmd, args[0])
-		if err != nil {
-			return err
-		}
+	cmd.RunE = a.WithID(func(cmd *cobra.Command, st *store.Store, id tree.ID) error {
 		e, err := st.ExplainTree(cmd.Context(), id, maxJobs)
 		if err != nil {
 			return app.NotFound(err, "job", id)
 		}
 		return writeTreeExplanation(a, view.NewTreeExplanation(e))
-	}
+	})
 	app.BoundedInt(cmd, &maxJobs, "jobs", 20, 1, store.MaxPage, "maximum number of jobs to explain")
 	a.AddJSONFlag(cmd)
 	return cmd

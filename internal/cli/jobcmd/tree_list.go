@@ -102,13 +102,7 @@ func writeTrees(a *app.App, trees []store.TreeRow, next tree.ID) error {
 			human.Count(settled)+"/"+human.Count(settled+c.Live)+more, human.Count(c.Dead)+more, human.Duration(r.Age), treeNote(r),
 		)
 	}
-	if err := a.WriteTable(t); err != nil {
-		return err
-	}
-	if next != 0 {
-		fmt.Fprintf(a.Err, "next page: --after %d\n", next)
-	}
-	return nil
+	return writePage(a, t, next)
 }
 
 func treeNote(r store.TreeRow) string {

@@ -31,16 +31,10 @@ the whole tree, and says "at least" if there are too many to count.`,
   coppice tree show 4711 --depth 1 --children 50
   coppice tree show 4712 --all --after 9000
   coppice tree show 4711 --json | jq '.job.children[] | select(.state == "dead")'`,
-		Args: app.Operands("ID"),
-		RunE: func(cmd *cobra.Command, args []string) error {
+		Args:    app.Operands("ID"),
+		PreRunE: func(cmd *cobra.Command, _ []string) error { return show.check(cmd) },
+		RunE: a.WithID(func(cmd *cobra.Command, st *store.Store, id tree.ID) error {
 			ctx := cmd.Context()
-			if err := show.check(cmd); err != nil {
-				return err
-			}
-			st, id, err := a.OpenWithID(cmd, args[0])
-			if err != nil {
-				return err
-			}
 			if show.all {
 				return listChildren(ctx, a, st, id, tree.ID(show.after))
 			}
@@ -52,7 +46,7 @@ the whole tree, and says "at least" if there are too many to count.`,
 				return a.WriteJSON(detail)
 			}
 			return a.WriteLines(TreeDrawer{a, true}.Draw(detail))
-		},
+		}),
 	}
 	flags := cmd.Flags()
 	flags.IntVar(&show.depth, "depth", 3, "number of levels to show below the job")

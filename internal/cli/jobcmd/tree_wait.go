@@ -70,20 +70,14 @@ dead or cancelled, or if its tree is stalled: a dead letter blocks it, and nothi
 run. It is 124 after --timeout.`,
 		Example: `  coppice tree wait 4711 > result.json
   coppice tree wait 4711 --timeout 10m --json`,
-		Args: app.Operands("ID"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := f.check(cmd); err != nil {
-				return err
-			}
-			st, id, err := a.OpenWithID(cmd, args[0])
-			if err != nil {
-				return err
-			}
+		Args:    app.Operands("ID"),
+		PreRunE: func(cmd *cobra.Command, _ []string) error { return f.check(cmd) },
+		RunE: a.WithID(func(cmd *cobra.Command, st *store.Store, id tree.ID) error {
 			if _, err := st.Job(cmd.Context(), id); err != nil {
 				return app.NotFound(err, "job", id)
 			}
 			return waitForTree(cmd.Context(), a, st, &f, id)
-		},
+		}),
 	}
 	f.declareTimeout(cmd)
 	a.AddJSONFlag(cmd)

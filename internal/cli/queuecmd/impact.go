@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/impact"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -82,11 +83,7 @@ func impactList(a *app.App) *cobra.Command {
 Jobs of any other origin are degraded.`,
 		Example: "  coppice impact list\n  coppice impact list --json",
 		Args:    app.Operands(),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			st, err := a.Open(cmd.Context())
-			if err != nil {
-				return err
-			}
+		RunE: a.WithStore(func(cmd *cobra.Command, st *store.Store, _ []string) error {
 			impacts, err := st.Impacts(cmd.Context())
 			if err != nil {
 				return err
@@ -104,7 +101,7 @@ Jobs of any other origin are degraded.`,
 				t.AddRow(human.OneLine(o.Origin, 60), string(o.Impact))
 			}
 			return a.WriteTable(t)
-		},
+		}),
 	}
 	a.AddJSONFlag(cmd)
 	return cmd
@@ -141,7 +138,6 @@ A program that maps the origin at startup (Store.SetImpacts) sets it back when i
 		},
 	}
 	a.AddAuditFlags(cmd)
-	a.AddJSONFlag(cmd)
 	return cmd
 }
 
@@ -173,6 +169,5 @@ func impactDelete(a *app.App) *cobra.Command {
 		},
 	}
 	a.AddAuditFlags(cmd)
-	a.AddJSONFlag(cmd)
 	return cmd
 }

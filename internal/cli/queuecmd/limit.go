@@ -46,18 +46,14 @@ Columns:
   PARKED   ready jobs waiting for capacity, counted up to 1,000`,
 		Example: "  coppice limit list\n  coppice limit list --json",
 		Args:    app.Operands(),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			st, err := a.Open(cmd.Context())
-			if err != nil {
-				return err
-			}
+		RunE: a.WithStore(func(cmd *cobra.Command, st *store.Store, _ []string) error {
 			rows, err := st.Limits(cmd.Context(), after, limit)
 			if err != nil {
 				return err
 			}
 			defer app.HintNextPage(a, rows, limit, func(last store.LimitRow) string { return "--after " + shell.Quote(last.Key) })
 			return app.WriteList(a, rows, "limits", view.NewLimit, writeLimits)
-		},
+		}),
 	}
 	app.AddLimitFlag(cmd, &limit, 100)
 	cmd.Flags().StringVar(&after, "after", "", "list keys after this one (for paging)")
@@ -147,11 +143,7 @@ func limitDelete(a *app.App) *cobra.Command {
 		Long:    `Remove the limit for a key, so that the jobs waiting for it can start immediately.`,
 		Example: "  coppice limit delete api.example.com\n  coppice limit delete api.example.com --yes",
 		Args:    app.Operands("KEY"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			st, err := a.Open(cmd.Context())
-			if err != nil {
-				return err
-			}
+		RunE: a.WithStore(func(cmd *cobra.Command, st *store.Store, args []string) error {
 			app.Names{lookup.Limit: args}.WarnUnknown(cmd, st, false)
 			change := fmt.Sprintf("This removes the limit for key %s in all queues.", human.OneLine(args[0], 60))
 			if err := a.Confirm(cmd, change); err != nil {
@@ -167,7 +159,7 @@ func limitDelete(a *app.App) *cobra.Command {
 			}
 			result := view.LimitRemoval{Key: args[0], Changed: changed}
 			return a.WriteResult(result, "key %s %s", human.OneLine(args[0], 60), done)
-		},
+		}),
 	}
 	a.AddChangeFlags(cmd)
 	return cmd

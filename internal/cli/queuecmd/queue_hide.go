@@ -33,12 +33,7 @@ The action is recorded in the audit log.`,
 		done, already = "is no longer hidden", "was not hidden"
 	}
 	a.AddAuditFlags(cmd)
-	a.AddJSONFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		st, err := a.Open(cmd.Context())
-		if err != nil {
-			return err
-		}
+	cmd.RunE = a.WithStore(func(cmd *cobra.Command, st *store.Store, args []string) error {
 		if _, err := lookUpQueue(a, cmd, st, args[0]); err != nil {
 			return err
 		}
@@ -51,6 +46,6 @@ The action is recorded in the audit log.`,
 		}
 		result := view.QueueHide{Queue: args[0], Hidden: hide, Changed: changed}
 		return a.WriteResult(result, "job data of queue %s %s", human.OneLine(args[0], 60), done)
-	}
+	})
 	return cmd
 }

@@ -40,18 +40,14 @@ The command scans all live jobs, so poll it at most every few seconds.`,
 		Example: `  coppice queue list
   coppice queue list --json | jq -r '.[] | select(.oldest_ready_seconds > 60) | .name'`,
 		Args: app.Operands(),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			st, err := a.Open(cmd.Context())
-			if err != nil {
-				return err
-			}
+		RunE: a.WithStore(func(cmd *cobra.Command, st *store.Store, _ []string) error {
 			queues, err := st.Queues(cmd.Context(), filter)
 			if err != nil {
 				return err
 			}
 			defer app.HintNextPage(a, queues, filter.Limit, func(last store.QueueRow) string { return "--after " + shell.Quote(last.Name) })
 			return app.WriteList(a, queues, "queues", view.NewQueue, writeQueues)
-		},
+		}),
 	}
 	app.AddLimitFlag(cmd, &filter.Limit, store.MaxPage)
 	cmd.Flags().StringVar(&filter.After, "after", "", "list queues after this name (for paging)")

@@ -37,11 +37,7 @@ func queuePauseCommand(a *app.App, pause bool, cmd *cobra.Command,
 	change func(*store.Store, context.Context, string, store.By) (bool, error),
 ) *cobra.Command {
 	cmd.Args = app.Operands("QUEUE")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		st, err := a.Open(cmd.Context())
-		if err != nil {
-			return err
-		}
+	cmd.RunE = a.WithStore(func(cmd *cobra.Command, st *store.Store, args []string) (err error) {
 		result := view.QueuePause{Queue: args[0], Paused: pause}
 		if result.Ready, result.Running, err = confirmQueue(a, cmd, st, args[0]); err != nil {
 			return err
@@ -58,7 +54,7 @@ func queuePauseCommand(a *app.App, pause bool, cmd *cobra.Command,
 		}
 		return a.WriteResult(result, "queue %s %s; %s ready, %s running",
 			human.OneLine(args[0], 60), done, human.Count(result.Ready), human.Count(result.Running))
-	}
+	})
 	a.AddChangeFlags(cmd)
 	return cmd
 }

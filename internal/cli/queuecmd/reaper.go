@@ -139,11 +139,7 @@ Columns:
 		Example: `  coppice reaper status --pass purge
   coppice reaper status --json | jq '.[] | select(.error)'`,
 		Args: app.Operands(),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			st, err := a.Open(cmd.Context())
-			if err != nil {
-				return err
-			}
+		RunE: a.WithStore(func(cmd *cobra.Command, st *store.Store, _ []string) error {
 			passes, err := st.Passes(cmd.Context(), name, limit)
 			if err != nil {
 				return err
@@ -158,7 +154,7 @@ Columns:
 				return nil
 			}
 			return writePasses(a, passes)
-		},
+		}),
 	}
 	app.AddLimitFlag(cmd, &limit, 20)
 	cmd.Flags().StringVar(&name, "pass", "", "only passes of this type")

@@ -123,8 +123,5 @@ func writeRetentions(ctx context.Context, a *app.App, db *pgdb.DB, flags keepFla
 		}
 		list, fields = append(list, row), append(fields, term.Field{row.Name, text})
 	}
-	if a.Flags.JSON {
-		return a.WriteJSON(list)
-	}
-	return a.WriteFields(fields...)
+	return a.WriteResultFields(list, fields...)
 }

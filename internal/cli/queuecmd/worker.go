@@ -43,18 +43,14 @@ Columns:
 		Example: `  coppice worker list
   coppice worker list --json | jq '.[] | select(.lease == "over")'`,
 		Args: app.Operands(),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			st, err := a.Open(cmd.Context())
-			if err != nil {
-				return err
-			}
+		RunE: a.WithStore(func(cmd *cobra.Command, st *store.Store, _ []string) error {
 			workers, err := st.Workers(cmd.Context(), tree.WorkerID(after), limit)
 			if err != nil {
 				return err
 			}
 			defer app.HintNextPage(a, workers, limit, func(last store.WorkerRow) string { return fmt.Sprintf("--after %d", last.ID) })
 			return app.WriteList(a, workers, "workers", view.NewWorker, writeWorkers)
-		},
+		}),
 	}
 	app.AddLimitFlag(cmd, &limit, store.MaxPage)
 	cmd.Flags().Int64Var(&after, "after", 0, "list workers after this ID (for paging)")

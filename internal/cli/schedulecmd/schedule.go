@@ -55,11 +55,7 @@ type scheduleTarget struct {
 
 // withSchedule returns the RunE of a command whose argument names a schedule.
 func withSchedule(a *app.App, run func(cmd *cobra.Command, target scheduleTarget) error) func(*cobra.Command, []string) error {
-	return func(cmd *cobra.Command, args []string) error {
-		st, err := a.Open(cmd.Context())
-		if err != nil {
-			return err
-		}
+	return a.WithStore(func(cmd *cobra.Command, st *store.Store, args []string) (err error) {
 		target := scheduleTarget{store: st, scheduler: schedule.ForStore(st, nil)}
 		target.Schedule, err = target.scheduler.Get(cmd.Context(), args[0])
 		if errors.Is(err, schedule.ErrNotFound) {
@@ -73,7 +69,7 @@ func withSchedule(a *app.App, run func(cmd *cobra.Command, target scheduleTarget
 			err = run(cmd, target)
 		}
 		return scheduleUsage(cmd, err)
-	}
+	})
 }
 
 // scheduleUsage turns an error about a schedule's settings into a usage error.
@@ -101,11 +97,7 @@ States:
   removed  its program no longer declares it`,
 		Example: "  coppice schedule list\n  coppice schedule list --json | jq '.[] | select(.overdue)'",
 		Args:    app.Operands(),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			st, err := a.Open(cmd.Context())
-			if err != nil {
-				return err
-			}
+		RunE: a.WithStore(func(cmd *cobra.Command, st *store.Store, _ []string) error {
 			rows, next, err := schedule.ForStore(st, nil).List(cmd.Context(), options)
 			if err != nil {
 				return scheduleUsage(cmd, err)
@@ -114,7 +106,7 @@ States:
 				defer fmt.Fprintln(a.Err, "there are more rows; next page: --after "+shell.Quote(next))
 			}
 			return app.WriteList(a, rows, "schedules", view.NewSchedule, writeSchedules)
-		},
+		}),
 	}
 	app.AddLimitFlag(cmd, &options.Limit, 100)
 	cmd.Flags().StringVar(&options.After, "after", "", "list names after this one (for paging)")

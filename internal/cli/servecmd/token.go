@@ -17,6 +17,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/lookup"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/store"
 )
 
 // TokenCommand returns "coppice token".
@@ -88,7 +89,6 @@ Roles, which can be joined with commas:
 	app.Repeatable(cmd, &queues, "queue", "string", "limit the token to this queue; may be repeated")
 	cmd.Flags().StringVar(&expires, "expires", "never", "time until the token expires, e.g. 12h or 90d")
 	a.AddAuditFlags(cmd)
-	a.AddJSONFlag(cmd)
 	return cmd
 }
 
@@ -115,17 +115,13 @@ func tokenList(a *app.App) *cobra.Command {
 		Long:    `List the active tokens, without their secrets.`,
 		Example: "  coppice token list\n  coppice token list --all --json",
 		Args:    app.Operands(),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			st, err := a.Open(cmd.Context())
-			if err != nil {
-				return err
-			}
+		RunE: a.WithStore(func(cmd *cobra.Command, st *store.Store, _ []string) error {
 			tokens, err := api.NewTokens(st).List(cmd.Context(), all)
 			if err != nil {
 				return err
 			}
 			return app.WriteList(a, tokens, "tokens", view.NewToken, writeTokens)
-		},
+		}),
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "include expired and revoked tokens")
 	a.AddJSONFlag(cmd)
@@ -156,11 +152,7 @@ Its next request is refused on every server, also from a browser that signed in 
 streams end within about five seconds. A revocation cannot be undone.`,
 		Example: "  coppice token revoke 3\n  coppice token revoke alice --why \"left the team\"",
 		Args:    app.Operands("ID|NAME"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			st, err := a.Open(cmd.Context())
-			if err != nil {
-				return err
-			}
+		RunE: a.WithStore(func(cmd *cobra.Command, st *store.Store, args []string) error {
 			tokens := api.NewTokens(st)
 			all, err := tokens.List(cmd.Context(), true)
 			if err != nil {
@@ -180,10 +172,9 @@ streams end within about five seconds. A revocation cannot be undone.`,
 			}
 			result := view.TokenRevocation{ID: token.ID, Changed: changed}
 			return a.WriteResult(result, "token %d (%s) %s", token.ID, human.OneLine(token.Name, 40), done)
-		},
+		}),
 	}
 	a.AddAuditFlags(cmd)
-	a.AddJSONFlag(cmd)
 	return cmd
 }
 
