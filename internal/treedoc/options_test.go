@@ -39,7 +39,7 @@ func TestEveryOptionIsInDocumentsAndInTheManual(t *testing.T) {
 	require.NotEmpty(t, options)
 	mention := regexp.MustCompile(`tree\.\w+`)
 	code, manual := mention.FindAllString(readFiles(t, "internal/treedoc/plan.go"), -1), readFiles(t, "docs/*.md")
-	documented := mention.FindAllString(strings.ReplaceAll(manual, "`", " tree."), -1) // code may omit the package
+	documented := mention.FindAllString(strings.NewReplacer("`tree.", " tree.", "`", " tree.").Replace(manual), -1) // code may omit the package
 	for _, option := range options {
 		name := option[1]
 		assigned := name == "Tags" || name == "Meta" // a document sets all of them at once
