@@ -6,7 +6,7 @@ import (
 	"net/http"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
-	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 )
@@ -32,35 +32,18 @@ type listAuditInput struct {
 }
 
 func listAudit(ctx context.Context, c *call, in *listAuditInput) (out view.Audit, err error) {
-	lists := store.AuditLists{Actors: in.Actor, Queues: in.Queue}
-	f := store.AuditFilter{Limit: in.Size(), OneOf: &lists}
-	if f.Before, err = cursorID[int64](in.Page); err != nil {
-		return out, err
+	f, err := c.ops.AuditFilter(ctx, ops.Values{
+		"tree": in.Tree, "job": in.Job, "action": in.Action, "actor": in.Actor, "queue": in.Queue, "since": in.Since, "until": in.Until,
+	})
+	if err != nil {
+		return out, c.filterProblem(err)
 	}
-	if lists.Actions, err = input.Actions(in.Action); err != nil {
-		return out, problemBadFilter.at("query.action", err.Error())
-	}
-	if lists.JobIDs, err = input.JobIDs(in.Job, input.IDs); err != nil {
-		return out, problemBadFilter.at("query.job", err.Error())
-	}
-	if lists.RootIDs, err = input.JobIDs(in.Tree, input.IDs); err != nil {
-		return out, problemBadFilter.at("query.tree", err.Error())
-	}
-	if len(lists.JobIDs) > store.DefaultPage {
+	if len(f.OneOf.JobIDs) > store.DefaultPage {
 		return out, problemBadFilter.at("query.job", "expected at most 100 jobs")
 	}
-	if lists.RootIDs, err = c.rootsOf(ctx, lists.RootIDs); err != nil {
+	f.Limit = in.Size()
+	if f.Before, err = cursorID[int64](in.Page); err != nil {
 		return out, err
-	}
-	if in.Since != nil || in.Until != nil {
-		now, err := c.store.Now(ctx)
-		if err != nil {
-			return out, err
-		}
-		f.Since, f.Until, err = input.TimeRange(in.Since, in.Until, now)
-		if field, ok := errors.AsType[*input.FieldError](err); ok {
-			return out, problemBadFilter.at("query."+field.Field, field.Err.Error())
-		}
 	}
 	var rows []store.AuditRow
 	var next int64

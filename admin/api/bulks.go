@@ -8,6 +8,7 @@ import (
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/util/backoff"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
@@ -162,24 +163,22 @@ func changeBulk(
 	}
 }
 
-// How long, and how often, startBulk checks whether a small operation has ended.
+// How long, and how often, followBulk checks whether a small operation has ended.
 const (
 	bulkWait = time.Second
 	bulkPoll = 25 * time.Millisecond
 )
 
-// startBulk starts a bulk operation and runs it in the background. It waits briefly, so that the answer for a small
-// operation is final.
-func (c *call) startBulk(ctx context.Context, by store.By, spec dlq.BulkSpec) (*dlq.Bulk, error) {
-	spec.Owner = c.owner()
-	b, err := c.letters.Start(ctx, by, spec)
-	if err != nil {
-		return nil, err
+// apply applies a plan that may start a bulk operation, and passes the latest state of that to setBulk.
+func apply[R any](ctx context.Context, c *call, p *ops.Plan[R], setBulk func(store.Bulk)) error {
+	err := p.Apply(ctx)
+	if err == nil && p.Started != nil {
+		setBulk(*c.followBulk(ctx, p.Started))
 	}
-	return c.followBulk(ctx, b), nil
+	return err
 }
 
-// followBulk is startBulk for an operation that has been created. It returns its latest state.
+// followBulk runs a new bulk operation in the background. It waits briefly, so that the state of a small one is final.
 func (c *call) followBulk(ctx context.Context, b *dlq.Bulk) *dlq.Bulk {
 	c.runBulk(b.ID)
 	if b.Pace != 0 || b.Canary != nil {

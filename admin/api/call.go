@@ -1,15 +1,14 @@
 package api
 
 import (
-	"context"
 	"net/http"
-	"time"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
-	"github.com/coppicehq/coppice/tree"
 )
 
 // call is an authorized request.
@@ -18,7 +17,9 @@ type call struct {
 	store   *store.Store // redacted, as are letters and db
 	letters *dlq.Letters
 	db      *pgdb.DB
-	asOf    time.Time // see now; zero: not needed so far
+	ops     *ops.Session
+
+	evaluation view.Evaluation // of an action's filter
 
 	server  *server
 	request *http.Request
@@ -28,7 +29,10 @@ type call struct {
 
 func (s *server) newCall(identity Identity, w http.ResponseWriter, r *http.Request) *call {
 	st := s.config.Store
-	return &call{Identity: identity, store: st, letters: dlq.New(st), db: pgdb.Of(st), server: s, request: r, writer: w}
+	c := &call{Identity: identity, store: st, letters: dlq.New(st), db: pgdb.Of(st), server: s, request: r, writer: w}
+	// Completing a prefix would reveal the fingerprints of other queues. Remote workers are woken also without notifications.
+	c.ops = &ops.Session{Store: st, ExactFingerprints: c.limited(), OnWake: s.work.Wake}
+	return c
 }
 
 // by returns the caller and the reason, for the audit log.
@@ -37,15 +41,11 @@ func (c *call) by(reason string) (store.By, error) {
 	return by, invalidAt("body.reason", by.Check())
 }
 
-// wake notifies the workers of queues, and the clients that wait for ended jobs. It ignores errors, because both also poll.
-func (c *call) wake(ctx context.Context, queues []string, ended []tree.ID) {
-	if len(queues) > 0 {
-		c.server.work.Wake(queues) // also without notifications
-		_ = c.store.Notify(ctx, queues)
-	}
-	if len(ended) > 0 {
-		_ = c.store.NotifyEnded(ctx, ended)
-	}
+// begin prepares c.ops for an action.
+func (c *call) begin(in param.Action) (err error) {
+	c.ops.Owner, c.ops.DryRun, c.ops.SkipPreview = c.owner(), in.DryRun, !in.DryRun
+	c.ops.By, err = c.by(in.Reason)
+	return err
 }
 
 // cursorID returns the cursor of a list that is ordered by ID, or zero for its first page.

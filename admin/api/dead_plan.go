@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -47,30 +48,23 @@ func planDeadLetters(ctx context.Context, c *call, in *struct{ Body planRequest 
 	if err != nil {
 		return out, err
 	}
-	f, byID, err := c.deadSelection(ctx, in.Body.DeadSelection)
+	sel, err := c.selectDead(ctx, in.Body.DeadSelection, param.Action{DryRun: true})
 	if err != nil {
 		return out, err
 	}
 	if in.Body.Quick || in.Body.Cursor != "" {
 		// Only a plan by ID reports the jobs that are not dead letters.
-		if out, err = c.planInParts(ctx, f, o, in.Body.Cursor); err != nil || !byID || out.More || *out.Matched == int64(len(f.IDs)) {
+		out, err = c.planInParts(ctx, sel.Filter, o, in.Body.Cursor)
+		if err != nil || !sel.ByID || out.More || *out.Matched == int64(len(in.Body.IDs)) {
 			return out, err
 		}
 	}
-	var plan *dlq.Plan
-	var matched *int64
-	if byID {
-		plan, err = c.letters.Plan(ctx, o, f.IDs...)
-	} else {
-		matched = new(int64)
-		plan, *matched, err = c.letters.PlanMatching(ctx, o, f)
-	}
+	p, err := c.ops.PlanRetry(ctx, sel, dlq.BulkSpec{Kind: dlq.BulkRetry, Options: o})
 	if err != nil {
 		return out, err
 	}
-	out.Retry = view.NewRetry(plan, matched, true)
-	out.AsOf = c.asOf
-	return out, nil
+	p.Result.Evaluation = c.evaluation
+	return planResult{Retry: p.Result}, nil
 }
 
 type editRequest struct {
@@ -98,63 +92,47 @@ type entryPatch struct {
 	Patch json.RawMessage `json:"patch" doc:"A JSON merge patch for the args of this dead letter."`
 }
 
-// spec returns the request as an edit of the given selection.
-func (in *editRequest) spec(f dlq.Filter, byID bool) (spec dlq.EditSpec, err error) {
-	edit := dlq.Edit{
+// edit returns the request's changes, and adds the dead letters in Each to its IDs.
+func (in *editRequest) edit() (e ops.Edit, err error) {
+	if in.Each != nil && (in.IDs != nil || in.Filter != nil || in.Patch != nil) {
+		return e, invalidAt("body.each", errors.New("cannot be used with ids, filter or patch"))
+	}
+	e.Own, e.Common = map[tree.ID]dlq.Edit{}, dlq.Edit{
 		Args: in.Args, Patch: in.Patch, Tags: in.Tags, Priority: in.Priority, MaxAttempts: in.MaxAttempts,
 		StepDone: in.StepDone, StepResult: in.StepResult,
 	}
 	for _, field := range in.Fields {
-		edit.Fields = append(edit.Fields, dlq.FieldEdit{Path: field.Path, Value: field.Value})
+		e.Common.Fields = append(e.Common.Fields, dlq.FieldEdit{Path: field.Path, Value: field.Value})
 	}
-	if spec.DryRun = in.DryRun; in.Retry != nil {
-		o, err := retryOptions(*in.Retry)
-		if err != nil {
-			return spec, err
+	for _, entry := range in.Each {
+		if _, repeated := e.Own[entry.ID]; repeated {
+			return e, invalidAt("body.each", fmt.Errorf("job %d is listed more than once", entry.ID))
 		}
-		spec.Retry = &o
+		own := e.Common
+		own.Patch = entry.Patch
+		e.Own[entry.ID], in.IDs = own, append(in.IDs, entry.ID)
 	}
-	if !byID {
-		spec.Filter, spec.Edit, spec.MaxMatched = f, edit, in.MaxMatched
-		return spec, invalid(spec.Check())
+	if in.Retry != nil {
+		e.Retry = &dlq.Options{}
+		*e.Retry, err = retryOptions(*in.Retry)
 	}
-	spec.Edits = make(map[tree.ID]dlq.Edit, len(f.IDs))
-	for i, id := range f.IDs {
-		if in.Each != nil {
-			if _, repeated := spec.Edits[id]; repeated {
-				return spec, invalidAt("body.each", fmt.Errorf("job %d is listed more than once", id))
-			}
-			edit.Patch = in.Each[i].Patch
-		}
-		spec.Edits[id] = edit
-	}
-	return spec, invalid(spec.Check())
+	return e, err
 }
 
 func editDeadLetters(ctx context.Context, c *call, in *struct{ Body editRequest }) (out view.Edit, err error) {
-	body := &in.Body
-	if body.Each != nil && (body.IDs != nil || body.Filter != nil || body.Patch != nil) {
-		return out, invalidAt("body.each", errors.New("cannot be used with ids, filter or patch"))
-	}
-	for _, entry := range body.Each {
-		body.IDs = append(body.IDs, entry.ID)
-	}
-	by, f, byID, err := c.deadAction(ctx, body.DeadSelection, body.Action)
+	edit, err := in.Body.edit()
 	if err != nil {
 		return out, err
 	}
-	spec, err := body.spec(f, byID)
+	sel, err := c.selectDead(ctx, in.Body.DeadSelection, in.Body.Action)
 	if err != nil {
 		return out, err
 	}
-	got, err := c.letters.EditMany(ctx, by, spec)
-	if errors.Is(err, dlq.ErrBadPatch) || errors.Is(err, dlq.ErrTooManyToRetry) {
-		err = invalid(err)
-	}
+	p, err := c.ops.PlanEdit(ctx, sel, edit)
 	if err != nil {
-		return out, partly(err, got.Written, "dead letter", "edited")
+		return out, err
 	}
-	out = view.NewEdit(spec, got, nil)
-	out.AsOf = c.asOf
-	return out, nil
+	err = p.Apply(ctx)
+	p.Result.Evaluation = c.evaluation
+	return p.Result, err
 }

@@ -21,6 +21,8 @@
 // internal/param: Page, DeadFilter, Action and DeadSelection. The output is the body, a type of internal/view. Errors
 // of the library become problems (problem.go); wrap any other error about the input with invalid.
 //
+// A change that the command line makes too belongs in internal/ops, and its handler only plans and applies it.
+//
 // The call has the redacted store and the actor (call.go). A caller that is limited to queues is refused unless the
 // operation is Scoped, in which case its handler must apply the checks in scope.go. Tests use fixture_test.go.
 // Afterwards, update docs/openapi.json:

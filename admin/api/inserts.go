@@ -129,7 +129,7 @@ func insert[Out any](ctx context.Context, c *call, in *insertion, answer func(*t
 		return out, problemDuplicate.at(bodyPath(in.path(held.Path))+".dedup_key", "live job "+held.ID.String()+" holds the key")
 	}
 	if err == nil {
-		c.wake(ctx, queues, nil)
+		c.ops.Wake(ctx, queues, nil)
 	}
 	return out, err
 }

@@ -1,61 +1,17 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
-
-// singleAction is a change to one live job, branch or tree.
-type singleAction struct {
-	name        string // in the path and the answer
-	id, summary string // with %s for the target
-	description string
-	terminates  bool // it is refused for a job alone that has live children
-	apply       applyFunc
-}
-
-// applyFunc applies an action to the job and scope in out, and records the result there.
-type applyFunc func(ctx context.Context, c *call, by store.By, out *view.JobAction) error
-
-func updateWith(update func(*store.Store, context.Context, tree.ID, store.Scope, store.By) (store.Steered, error)) applyFunc {
-	return func(ctx context.Context, c *call, by store.By, out *view.JobAction) error {
-		got, err := update(c.store, ctx, out.Job, out.Scope, by)
-		out.SetUpdated(got)
-		c.wake(ctx, got.Woken, nil)
-		return err
-	}
-}
-
-func terminateWith(
-	terminate func(*store.Store, context.Context, tree.ID, store.Scope, store.By, func(store.Swept)) (store.Cancelled, error),
-) applyFunc {
-	return func(ctx context.Context, c *call, by store.By, out *view.JobAction) error {
-		got, err := terminate(c.store, ctx, out.Job, out.Scope, by, nil)
-		out.SetCancelled(got)
-		c.wake(ctx, got.Woken, got.Ended)
-		return err
-	}
-}
-
-func rescueJob(ctx context.Context, c *call, by store.By, out *view.JobAction) error {
-	got, err := c.store.RescueJob(ctx, out.Job, by)
-	out.SetRescued(got)
-	c.wake(ctx, got.Woken, got.Ended)
-	return err
-}
-
-func sealJob(ctx context.Context, c *call, by store.By, out *view.JobAction) error {
-	got, err := c.store.SealJob(ctx, out.Job, by)
-	out.SetSealed(got)
-	c.wake(ctx, got.Woken, got.Ended)
-	return err
-}
 
 type jobActionRequest struct {
 	param.Action
@@ -73,66 +29,91 @@ type jobPriorityRequest struct {
 	Priority int  `json:"priority" minimum:"-32768" maximum:"32767" doc:"Lower values run first."`
 }
 
+type jobsPriorityRequest struct {
+	param.JobsAction
+	Priority int `json:"priority" minimum:"-32768" maximum:"32767" doc:"Lower values run first."`
+}
+
+type treesPriorityRequest struct {
+	param.TreesAction
+	Priority int `json:"priority" minimum:"-32768" maximum:"32767" doc:"Lower values run first."`
+}
+
 type jobActionInput[Body any] struct {
 	param.JobPath
 	Body Body
 }
 
+// jobAction makes the routes of an action. Their bodies differ, so that each accepts only the fields that apply.
+type jobAction struct{ ops.JobAction }
+
 func (s *server) jobActionRoutes() {
-	for _, a := range []singleAction{
-		{
-			name: "cancel", id: "cancel%s", summary: "Cancel a %s", terminates: true,
-			apply:       terminateWith((*store.Store).CancelWithProgress),
-			description: "Running jobs are asked to stop. This cannot be undone. Reapers finish a cancellation that times out.",
-		},
-		{
-			name: "dead-letter", id: "deadLetter%s", summary: "Move a %s to the dead-letter queue", terminates: true,
-			apply: terminateWith((*store.Store).DeadLetter), description: "The request's reason becomes the error of the jobs.",
-		},
-		{
-			name: "hold", id: "hold%s", summary: "Hold a %s", apply: updateWith((*store.Store).Hold),
-			description: "Held jobs do not start until they are released. Running jobs continue.",
-		},
-		{name: "release", id: "release%s", summary: "Release a held %s", apply: updateWith((*store.Store).Release)},
-		{
-			name: "run-now", id: "run%sNow", summary: "Run a scheduled %s now", apply: updateWith((*store.Store).RunNow),
-			description: "Holds, pauses and limits still apply.",
-		},
-	} {
-		register(s, a.onJob(), func(ctx context.Context, c *call, in *jobActionInput[jobActionRequest]) (view.JobAction, error) {
-			return a.run(ctx, c, in.ID, jobScope(in.Body.Below), in.Body.Action)
+	for _, action := range ops.JobActions() {
+		a := jobAction{action}
+		a.routesForOne(s)
+		if a.Bulk != "" {
+			a.routesForMany(s)
+		}
+	}
+}
+
+func (a jobAction) routesForOne(s *server) {
+	on := func(title, noun string) operation {
+		return a.operation(title, "a "+noun, "/"+noun+"s/{id}/", a.Description)
+	}
+	onJob, onTree := on("Job", "job"), on("Tree", "tree")
+	switch {
+	case a.JobOnly:
+		register(s, onJob, func(ctx context.Context, c *call, in *jobActionInput[param.Action]) (view.JobAction, error) {
+			return c.changeJob(ctx, a.change(store.ScopeJob, 0), in.ID, in.Body)
 		})
-		register(s, a.onTree(), func(ctx context.Context, c *call, in *jobActionInput[param.Action]) (view.JobAction, error) {
-			return a.run(ctx, c, in.ID, store.ScopeTree, in.Body)
+	case a.TakesPriority:
+		register(s, onJob, func(ctx context.Context, c *call, in *jobActionInput[jobPriorityRequest]) (view.JobAction, error) {
+			return c.changeJob(ctx, a.change(jobScope(in.Body.Below), in.Body.Priority), in.ID, in.Body.Action)
+		})
+		register(s, onTree, func(ctx context.Context, c *call, in *jobActionInput[treePriorityRequest]) (view.JobAction, error) {
+			return c.changeJob(ctx, a.change(store.ScopeTree, in.Body.Priority), in.ID, in.Body.Action)
+		})
+	default:
+		register(s, onJob, func(ctx context.Context, c *call, in *jobActionInput[jobActionRequest]) (view.JobAction, error) {
+			return c.changeJob(ctx, a.change(jobScope(in.Body.Below), 0), in.ID, in.Body.Action)
+		})
+		register(s, onTree, func(ctx context.Context, c *call, in *jobActionInput[param.Action]) (view.JobAction, error) {
+			return c.changeJob(ctx, a.change(store.ScopeTree, 0), in.ID, in.Body)
 		})
 	}
-	for _, a := range []singleAction{
-		{
-			name: "rescue", id: "rescue%s", summary: "Rescue a %s from a stuck worker", apply: rescueJob,
-			description: "The job is treated as if its worker had died.",
-		},
-		{name: "seal", id: "seal%s", summary: "Seal an open %s", apply: sealJob, description: "No more children can be added to it."},
-	} {
-		register(s, a.onJob(), func(ctx context.Context, c *call, in *jobActionInput[param.Action]) (view.JobAction, error) {
-			return a.run(ctx, c, in.ID, store.ScopeJob, in.Body)
+}
+
+func (a jobAction) routesForMany(s *server) {
+	const description = "Counts the selection and starts a bulk operation on it, which the answer contains. Whatever matches later is " +
+		"not included. IDs that are not live are listed, and are not an error."
+	onJobs, onTrees := a.operation("Jobs", "many jobs", "/jobs/", description), a.operation("Trees", "many trees", "/trees/", description)
+	if a.TakesPriority {
+		register(s, onTrees, func(ctx context.Context, c *call, in *struct{ Body treesPriorityRequest }) (view.JobBulk, error) {
+			return c.changeJobs(ctx, a.change(store.ScopeTree, in.Body.Priority), in.Body.Jobs())
 		})
+		register(s, onJobs, func(ctx context.Context, c *call, in *struct{ Body jobsPriorityRequest }) (view.JobBulk, error) {
+			return c.changeJobs(ctx, a.change(jobScope(in.Body.Below), in.Body.Priority), in.Body.JobsAction)
+		})
+		return
 	}
-	priority := setPriority(0)
-	register(s, priority.onJob(), func(ctx context.Context, c *call, in *jobActionInput[jobPriorityRequest]) (view.JobAction, error) {
-		return setPriority(in.Body.Priority).run(ctx, c, in.ID, jobScope(in.Body.Below), in.Body.Action)
+	register(s, onTrees, func(ctx context.Context, c *call, in *struct{ Body param.TreesAction }) (view.JobBulk, error) {
+		return c.changeJobs(ctx, a.change(store.ScopeTree, 0), in.Body.Jobs())
 	})
-	register(s, priority.onTree(), func(ctx context.Context, c *call, in *jobActionInput[treePriorityRequest]) (view.JobAction, error) {
-		return setPriority(in.Body.Priority).run(ctx, c, in.ID, store.ScopeTree, in.Body.Action)
+	register(s, onJobs, func(ctx context.Context, c *call, in *struct{ Body param.JobsAction }) (view.JobBulk, error) {
+		return c.changeJobs(ctx, a.change(jobScope(in.Body.Below), 0), in.Body)
 	})
 }
 
-func setPriority(priority int) singleAction {
-	return singleAction{
-		name: "priority", id: "set%sPriority", summary: "Set the priority of a %s",
-		apply: updateWith(func(st *store.Store, ctx context.Context, id tree.ID, scope store.Scope, by store.By) (store.Steered, error) {
-			return st.SetPriority(ctx, id, scope, priority, by)
-		}),
+func (a jobAction) operation(title, target, prefix, description string) operation {
+	return operation{
+		ID: fmt.Sprintf(a.OperationID, title), Method: http.MethodPost, Path: prefix + a.Name, Roles: operators, Scoped: true,
+		Summary: fmt.Sprintf(a.Summary, target), Description: description,
 	}
+}
+
+func (a jobAction) change(scope store.Scope, priority int) ops.JobChange {
+	return ops.JobChange{JobAction: a.JobAction, Scope: scope, Priority: priority}
 }
 
 func jobScope(below bool) store.Scope {
@@ -142,49 +123,32 @@ func jobScope(below bool) store.Scope {
 	return store.ScopeJob
 }
 
-func (a singleAction) onJob() operation { return a.operation("Job", "job") }
-
-func (a singleAction) onTree() operation { return a.operation("Tree", "tree") }
-
-func (a singleAction) operation(title, noun string) operation {
-	return operation{
-		ID: fmt.Sprintf(a.id, title), Method: http.MethodPost, Path: "/" + noun + "s/{id}/" + a.name, Roles: operators, Scoped: true,
-		Summary: fmt.Sprintf(a.summary, noun), Description: a.description,
+func (c *call) changeJob(ctx context.Context, r ops.JobChange, id tree.ID, in param.Action) (out view.JobAction, err error) {
+	if err := cmp.Or(c.begin(in), c.checkTrees(ctx, id)); err != nil {
+		return out, err
 	}
+	p, err := c.ops.PlanJob(ctx, r, id)
+	if err != nil {
+		return out, err
+	}
+	err = p.Apply(ctx)
+	return p.Result, err
 }
 
-// run counts the selected jobs, and applies the action unless this is a dry run.
-func (a singleAction) run(ctx context.Context, c *call, id tree.ID, scope store.Scope, in param.Action) (out view.JobAction, err error) {
-	by, err := c.by(in.Reason)
+func (c *call) changeJobs(ctx context.Context, r ops.JobChange, in param.JobsAction) (out view.JobBulk, err error) {
+	r.Pace, err = parseRate(in.Rate)
+	if err := cmp.Or(c.begin(in.Action), err); err != nil {
+		return out, err
+	}
+	ids, f, err := c.selectJobs(ctx, r.Scope, in)
 	if err != nil {
 		return out, err
 	}
-	if err := c.checkTrees(ctx, id); err != nil {
-		return out, err
-	}
-	reach, err := c.store.Reach(ctx, id, scope)
+	p, err := c.ops.PlanJobs(ctx, r, ids, f)
 	if err != nil {
 		return out, err
 	}
-	if a.terminates && scope == store.ScopeJob && reach.Waiting > 0 { // so that a dry run fails too
-		job, err := c.store.Job(ctx, id)
-		if err != nil {
-			return out, err
-		}
-		if job.Pending > 0 {
-			return out, problemHasChildren.errorf(`job %d has live children; set "below": true to include its descendants`, id)
-		}
-	}
-	out = view.NewJobAction(a.name, id, scope, reach, in.DryRun)
-	if a.name == string(store.BulkCancel) && scope != store.ScopeTree {
-		counts, err := c.store.CountJobBulk(ctx, store.JobBulkSpec{Kind: store.BulkCancel, Scope: scope, IDs: []tree.ID{id}})
-		if err != nil {
-			return out, err
-		}
-		out.Above = counts.Above
-	}
-	if !in.DryRun {
-		err = a.apply(ctx, c, by, &out)
-	}
-	return out, partly(err, out.Changed, "job", "changed")
+	err = apply(ctx, c, p, p.Result.SetBulk)
+	p.Result.Evaluation = c.evaluation
+	return p.Result, err
 }

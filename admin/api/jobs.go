@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
-	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -35,7 +35,7 @@ func listJobs(ctx context.Context, c *call, in *listJobsInput) (out view.Jobs, e
 	if err != nil {
 		return out, err
 	}
-	f := input.JobList(selected)
+	f := ops.JobList(selected)
 	f.Limit = in.Size()
 	if f.After, err = cursorID[tree.ID](in.Page); err != nil {
 		return out, err

@@ -68,6 +68,8 @@ func schemaNamer() func(reflect.Type, string) string {
 			return "JobDefinition"
 		case t == reflect.TypeFor[store.DeadFilter]():
 			return "StoredDeadFilter"
+		case t == reflect.TypeFor[view.Delete](), t == reflect.TypeFor[view.Keep]():
+			return name + "Result"
 		case t.Kind() != reflect.Struct || t.Name() == "":
 		case owners[name] == nil:
 			owners[name] = t

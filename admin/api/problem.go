@@ -15,9 +15,10 @@ import (
 	"github.com/coppicehq/coppice/admin/api/internal/work"
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/remote"
-	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -169,30 +170,19 @@ func invalidAt(location string, err error) error {
 	return problemInvalid.at(location, err.Error())
 }
 
-// partialError is the failure of an action that has already changed some jobs.
-type partialError struct {
-	cause      error
-	applied    int
-	noun, verb string
-}
-
-func (e *partialError) Error() string {
-	return human.Plural(e.applied, e.noun) + " " + e.verb + " before this error"
-}
-
-// partly adds to an error how much was done before it, as in "3 jobs restored". It returns nil for nil.
-func partly(err error, applied int, noun, verb string) error {
-	if err == nil || applied == 0 {
-		return err
+// bodyProblem locates an error about one field of the body.
+func bodyProblem(err error) error {
+	if field, ok := errors.AsType[*input.FieldError](err); ok {
+		return invalidAt("body."+strings.ReplaceAll(field.Field, "-", "_"), field.Err)
 	}
-	return &partialError{err, applied, noun, verb}
+	return err
 }
 
 // problemFor converts a handler's error. An unexpected error is logged, and its text is withheld from the client.
 func (s *server) problemFor(ctx context.Context, op operation, err error) *problem {
-	if partial, ok := errors.AsType[*partialError](err); ok {
-		p := s.problemFor(ctx, op, partial.cause)
-		p.Applied, p.Detail = partial.applied, partial.Error()+": "+p.Detail
+	if partial, ok := errors.AsType[*ops.PartialError](err); ok {
+		p := s.problemFor(ctx, op, partial.Unwrap())
+		p.Applied, p.Detail = partial.Applied, partial.Done+" before this error: "+p.Detail
 		return p
 	}
 	if p, ok := errors.AsType[*problem](err); ok {
@@ -201,11 +191,16 @@ func (s *server) problemFor(ctx context.Context, op operation, err error) *probl
 	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return problemTooLarge.errorf("the body is larger than %d bytes", tooLarge.Limit)
 	}
+	if parent, ok := errors.AsType[*store.HasChildrenError](err); ok {
+		return problemHasChildren.errorf(`job %d has live children; set "below": true to include its descendants`, parent.ID)
+	}
 	if t := libraryProblem(err); t != "" {
 		return t.errorf("%v", pgdb.ExplainEncoding(err))
 	}
 	switch {
-	case errors.Is(err, dlq.ErrAll):
+	case isType[*ops.ParentsError](err):
+		return problemHasChildren.errorf(`%v; set "below": true to include descendants`, err)
+	case errors.Is(err, dlq.ErrAll), errors.Is(err, store.ErrAllJobs):
 		return problemEmptyFilter.errorf(`the filter is empty; set "all": true to select everything`)
 	case ctx.Err() != nil, errors.Is(err, context.DeadlineExceeded), store.IsStatementCancelled(err):
 		return problemTimeout.errorf("the request did not finish in time; an action may have been applied in part")
@@ -224,6 +219,8 @@ func (s *server) problemFor(ctx context.Context, op operation, err error) *probl
 func libraryProblem(err error) problemType {
 	notLive, isNotLive := errors.AsType[*store.NotLiveError](err)
 	switch {
+	case isType[*ops.InvalidError](err), errors.Is(err, dlq.ErrBadPatch), errors.Is(err, dlq.ErrTooManyToRetry):
+		return problemInvalid
 	case isNotLive && notLive.State != "":
 		return problemNotLive
 	case isNotLive, errors.Is(err, store.ErrNotFound), errors.Is(err, dlq.ErrNoBulk), errors.Is(err, schedule.ErrNotFound):
@@ -256,8 +253,6 @@ func libraryProblem(err error) problemType {
 		return problemNotRunning
 	case isType[*store.NotOpenError](err):
 		return problemNotOpen
-	case isType[*store.HasChildrenError](err):
-		return problemHasChildren
 	case isType[*store.DuplicateError](err):
 		return problemDuplicate
 	case isType[*dlq.FloorError](err):

@@ -4,18 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
-	"reflect"
-	"strings"
-	"time"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
-	"github.com/coppicehq/coppice/store"
-	"github.com/coppicehq/coppice/tree"
 )
 
 func (s *server) retentionRoutes() {
@@ -42,89 +37,30 @@ type retentionRequest struct {
 	param.Action
 	Dead      param.Quantity `json:"dead,omitempty" doc:"How long to keep dead letters: seconds, a duration such as 30d, or forever."`
 	DeadFloor param.Quantity `json:"dead_floor,omitempty" doc:"The minimum of dead, or none."`
-	History   param.Quantity `json:"history,omitempty" doc:"How long to keep finished jobs, or none, or default."`
+	History   param.Quantity `json:"history,omitempty" doc:"How long to keep finished jobs: also none, default, or forever (ten years)."`
 }
 
-type retentionChange struct {
-	view.Retention
-	DryRun    bool  `json:"dry_run"`
-	Expired   int64 `json:"expired" doc:"The dead letters that these settings let reapers purge now."`
-	Stalled   int64 `json:"stalled" doc:"The finalizers that wait for them, and would run without them."`
-	Requiring int64 `json:"requiring" doc:"The finalizers that cannot run without them, and would be cancelled."`
-}
-
-// applyTo returns the settings that result from the request.
-func (in retentionRequest) applyTo(r store.Retention) (store.Retention, error) {
-	set := func(field string, q param.Quantity, to **time.Duration, words map[string]*time.Duration) error {
-		if value, ok := words[strings.ToLower(string(q))]; ok {
-			*to = value
-			return nil
-		}
-		if q == "" {
-			return nil
-		}
-		d, err := q.Duration()
-		if err == nil && (d < store.MinDeadRetention || d > tree.MaxDuration) {
-			err = fmt.Errorf("expected 1s to %s", human.Duration(tree.MaxDuration))
-		}
-		*to = &d
-		return invalidAt("body."+field, err)
-	}
-	err := cmp.Or(
-		set("dead", in.Dead, &r.Dead, map[string]*time.Duration{"forever": nil}),
-		set("dead_floor", in.DeadFloor, &r.DeadFloor, map[string]*time.Duration{"none": nil}),
-		set("history", in.History, &r.History, map[string]*time.Duration{"default": nil, "none": new(time.Duration)}))
-	switch {
-	case err != nil:
-	case in.Dead+in.DeadFloor+in.History == "":
-		err = invalidAt("body", errors.New("expected at least one of dead, dead_floor and history"))
-	case in.Dead != "" && r.Dead != nil && r.DeadFloor != nil && *r.Dead < *r.DeadFloor:
-		err = problemFloor.errorf("the queue must keep dead letters for at least %s", human.Duration(*r.DeadFloor))
-	}
-	return r, err
-}
-
-func setRetention(ctx context.Context, c *call, in *queueInput[retentionRequest]) (out retentionChange, err error) {
-	by, err := c.by(in.Body.Reason)
-	if err := cmp.Or(err, c.checkQueuePath(in.Name)); err != nil {
+func setRetention(ctx context.Context, c *call, in *queueInput[retentionRequest]) (out view.RetentionChange, err error) {
+	if err := cmp.Or(c.begin(in.Body.Action), c.checkQueuePath(in.Name)); err != nil {
 		return out, err
 	}
-	before, err := c.store.Retention(ctx, in.Name)
-	if err != nil {
-		return out, err
-	}
-	r, err := in.Body.applyTo(before)
-	if err != nil {
-		return out, err
-	}
-	out = retentionChange{Retention: view.NewRetention(in.Name, r, !reflect.DeepEqual(before, r)), DryRun: in.Body.DryRun}
-	floor := *cmp.Or(r.DeadFloor, new(time.Duration))
-	if r.Dead != nil {
-		now, err := c.store.Now(ctx)
-		if err != nil {
-			return out, err
+	values := ops.Values{}
+	for name, q := range map[string]param.Quantity{"dead": in.Body.Dead, "dead-floor": in.Body.DeadFloor, "history": in.Body.History} {
+		if d, err := q.Duration(); err != nil { // a word, or an error for the plan to report
+			values[name] = []string{string(q)}
+		} else if q != "" {
+			values[name] = []string{d.String()}
 		}
-		plan, err := c.letters.PlanDelete(ctx, dlq.Filter{Queue: in.Name, FailedBefore: now.Add(-max(*r.Dead, floor)), Kept: new(false)})
-		if err != nil {
-			return out, err
-		}
-		out.Expired, out.Stalled, out.Requiring = plan.Matched, plan.Finalizers, plan.Cancelled
 	}
-	if in.Body.DryRun {
-		return out, nil
+	if len(values) == 0 {
+		return out, invalidAt("body", errors.New("expected at least one of dead, dead_floor and history"))
 	}
-	if in.Body.DeadFloor != "" { // first, because it may be what permits the retention
-		_, err = c.letters.SetFloor(ctx, by, in.Name, floor)
+	p, err := c.ops.PlanRetention(ctx, in.Name, values)
+	if floor, ok := errors.AsType[*dlq.FloorError](err); ok {
+		return out, problemFloor.errorf("the queue must keep dead letters for at least %s", human.Duration(floor.Floor))
+	} else if err != nil {
+		return out, bodyProblem(err)
 	}
-	switch {
-	case err != nil, in.Body.Dead == "":
-	case r.Dead == nil:
-		_, err = c.letters.KeepForEver(ctx, by, in.Name)
-	default:
-		_, err = c.letters.SetRetention(ctx, by, in.Name, *r.Dead)
-	}
-	if err == nil && in.Body.History != "" {
-		_, err = c.store.SetHistoryRetention(ctx, in.Name, r.History, by)
-	}
-	return out, err
+	err = p.Apply(ctx)
+	return p.Result, err
 }

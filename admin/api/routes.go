@@ -6,7 +6,6 @@ func (s *server) routes() {
 	s.jobRoutes()
 	s.jobOutcomeRoutes()
 	s.jobActionRoutes()
-	s.jobBulkRoutes()
 	s.signalRoutes()
 	s.treeRoutes()
 	s.treeLimitRoutes()

@@ -102,14 +102,14 @@ func backfillSchedule(ctx context.Context, c *call, in *scheduleInput[backfillRe
 	}
 	var now time.Time
 	if err == nil {
-		now, err = c.now(ctx)
+		now, err = c.ops.Now(ctx)
 	}
 	if err != nil {
 		return out, err
 	}
 	options, err := scheduleform.Backfill(in.Body.From, in.Body.To, string(in.Body.Pace), s.Definition, now)
 	if err != nil {
-		return out, scheduleProblem(err)
+		return out, bodyProblem(err)
 	}
 	options.Rerun, options.DryRun = in.Body.Rerun, in.Body.DryRun
 	backfill, err := c.scheduler().Backfill(ctx, in.Name, options, by)

@@ -65,14 +65,6 @@ func (c *call) checkSchedule(queues []string) error {
 	return nil
 }
 
-// scheduleProblem locates an error about one field of the body.
-func scheduleProblem(err error) error {
-	if field, ok := errors.AsType[*input.FieldError](err); ok {
-		return invalidAt("body."+field.Field, field.Err)
-	}
-	return err
-}
-
 type scheduleList struct {
 	Schedules []view.Schedule `json:"schedules"`
 	Next      string          `json:"next" doc:"The cursor of the next page, or empty."`
@@ -112,7 +104,7 @@ func previewTicks(ctx context.Context, c *call, in *previewTicksInput) (out view
 	if err != nil {
 		return out, invalidAt("query.cron", err)
 	}
-	now, err := c.now(ctx)
+	now, err := c.ops.Now(ctx)
 	if err != nil {
 		return out, err
 	}
@@ -137,7 +129,7 @@ func createSchedule(ctx context.Context, c *call, in *struct{ Body createSchedul
 	if err := cmp.Or(err, c.checkScheduledJob(in.Body.Job.data)); err != nil {
 		return out, err
 	}
-	now, err := c.now(ctx)
+	now, err := c.ops.Now(ctx)
 	if err != nil {
 		return out, err
 	}
@@ -151,7 +143,7 @@ func createSchedule(ctx context.Context, c *call, in *struct{ Body createSchedul
 	default:
 		s, err = c.scheduler().Create(ctx, def, by)
 	}
-	return view.ScheduleChange{DryRun: in.Body.DryRun, Changed: true, Schedule: view.NewSchedule(s)}, scheduleProblem(err)
+	return view.ScheduleChange{DryRun: in.Body.DryRun, Changed: true, Schedule: view.NewSchedule(s)}, bodyProblem(err)
 }
 
 // checkScheduledJob validates a document, and refuses one that the caller could not insert.
@@ -195,7 +187,7 @@ func updateSchedule(ctx context.Context, c *call, in *scheduleInput[updateSchedu
 	if err != nil {
 		return out, err
 	}
-	now, err := c.now(ctx)
+	now, err := c.ops.Now(ctx)
 	if err != nil {
 		return out, err
 	}
@@ -218,7 +210,7 @@ func updateSchedule(ctx context.Context, c *call, in *scheduleInput[updateSchedu
 		s, err = c.scheduler().Update(ctx, in.Name, edit, by)
 	}
 	out = view.ScheduleChange{DryRun: in.Body.DryRun, Changed: !s.UpdatedAt.Equal(before.UpdatedAt), Schedule: view.NewSchedule(s)}
-	return out, scheduleProblem(err)
+	return out, bodyProblem(err)
 }
 
 func deleteSchedule(ctx context.Context, c *call, in *scheduleInput[param.Action]) (out view.ScheduleChange, err error) {

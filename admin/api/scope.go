@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/store/lookup"
 	"github.com/coppicehq/coppice/store"
@@ -75,6 +76,32 @@ func (c *call) searchableQueues(ctx context.Context, requested []string) ([]stri
 		}
 	}
 	return slices.DeleteFunc(append([]string{}, queues...), isHidden), nil
+}
+
+// searchableReasons narrows the reasons of a search in errors. The error of a fail_fast job quotes another job's, which
+// may be in a queue that is hidden or not the caller's.
+func (c *call) searchableReasons(ctx context.Context, requested []tree.Reason) ([]tree.Reason, error) {
+	hidden, err := lookup.HiddenQueues(ctx, c.db)
+	if err != nil || len(hidden) == 0 && !c.limited() {
+		return requested, err
+	}
+	if requested == nil {
+		requested = tree.Reasons()
+	}
+	return slices.DeleteFunc(requested, func(r tree.Reason) bool { return r == tree.ReasonFailFast }), nil
+}
+
+// restrictDead keeps a filter to the caller's queues, and from searching hidden data.
+func (c *call) restrictDead(ctx context.Context, f *dlq.Filter) (err error) {
+	if len(f.AllTexts)+len(f.AllArgs) > 0 {
+		f.Queues, err = c.searchableQueues(ctx, f.Queues)
+	} else {
+		f.Queues, err = c.queueFilter(f.Queues)
+	}
+	if err == nil && f.AllTexts != nil {
+		f.Reasons, err = c.searchableReasons(ctx, f.Reasons)
+	}
+	return err
 }
 
 // checkRuns refuses to have a schedule start runs that would cancel or replace a job outside the caller's queues. An earlier

@@ -6,7 +6,7 @@ import (
 	"net/http"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
-	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -38,17 +38,17 @@ type listTreesInput struct {
 }
 
 func listTrees(ctx context.Context, c *call, in *listTreesInput) (out view.Trees, err error) {
-	if in.Stalled && in.Finished {
+	if in.Stalled.Value() && in.Finished {
 		return out, invalidAt("query.finished", errors.New("cannot be used with stalled: a finished tree is never stalled"))
 	}
-	if in.Incomplete && (in.Stalled || in.Held) {
+	if in.Incomplete && (in.Stalled.Value() || in.Held.Value()) {
 		return out, invalidAt("query.incomplete", errors.New("cannot be used with stalled or held: an incomplete tree has finished"))
 	}
 	selected, err := c.jobFilter(ctx, param.JobFilter{TreeFilter: in.TreeFilter})
 	if err != nil {
 		return out, err
 	}
-	f := input.TreeList(selected)
+	f := ops.TreeList(selected)
 	f.Finished, f.Incomplete, f.Quick, f.Limit, f.Totals = in.Finished, in.Incomplete, in.Quick, in.Size(), true
 	if f.After, err = cursorID[tree.ID](in.Page); err != nil {
 		return out, err

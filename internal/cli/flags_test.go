@@ -13,6 +13,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -23,7 +24,7 @@ func TestEveryFlagUsesTheInputParsers(t *testing.T) {
 		cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
 			name := cmd.CommandPath() + " --" + flag.Name
 			switch fmt.Sprintf("%T", flag.Value) {
-			case "*app.repeated", "*queuecmd.retentionValue", "*queuecmd.retentionOrNone":
+			case "*app.repeated":
 			case "*app.parsedFlag":
 				if kind := flag.Value.Type(); kind != "bool" && kind != "string" {
 					text, want := "010", "10"
@@ -63,7 +64,7 @@ func TestTheNameOfEveryAuditedCommandIsAnAction(t *testing.T) {
 	t.Parallel()
 	for _, cmd := range commands(newRoot()) {
 		if cmd.Flags().Lookup("why") != nil {
-			_, err := input.Actions([]string{cmd.Name(), strings.TrimPrefix(cmd.CommandPath(), "coppice ")})
+			_, err := ops.Actions([]string{cmd.Name(), strings.TrimPrefix(cmd.CommandPath(), "coppice ")})
 			assert.NoError(t, err, cmd.CommandPath())
 		}
 	}

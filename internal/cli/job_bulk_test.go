@@ -43,7 +43,7 @@ func TestActionsOnManyJobsAndTrees(t *testing.T) {
 		"job cancel --all=false":            "nothing selected",
 		"job cancel --all --queue=":         "--queue",
 		"job cancel --all --held=false":     "--held=false",
-		"job cancel --all --tree 0":         "invalid --tree",
+		"job cancel --all --tree 0":         "--tree: invalid ID",
 		"job cancel --older-than soon":      "--older-than",
 		"job cancel 1 --queue top":          "cannot be used together",
 		"job cancel --all -y":               "13 selected jobs have live children",

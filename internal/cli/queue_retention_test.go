@@ -13,7 +13,7 @@ func TestQueueRetentionIsShownAndSet(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	set := func(args ...string) view.Retention {
-		return readJSON[view.Retention](f.run(append([]string{"queue", "retention", "mail", "--json", "--yes"}, args...)...))
+		return readJSON[view.RetentionChange](f.run(append([]string{"queue", "retention", "mail", "--json", "--yes"}, args...)...)).Retention
 	}
 	require.Equal(t, []string{"queue         mail", "dead letters  forever", "floor         none", "history       7d00h (default)"},
 		lines(f.run("queue", "retention", "mail").ok()))

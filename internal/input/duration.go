@@ -107,7 +107,7 @@ func unitOf(name string) time.Duration {
 
 // Retention parses how long something is kept: a [Duration], or "forever".
 func Retention(text string) (d time.Duration, forever bool, err error) {
-	switch canonical(text) {
+	switch Canonical(text) {
 	case "forever", "for_ever", "infinite", "infinity", "unlimited":
 		return 0, true, nil
 	case "never", "none", "off":

@@ -38,7 +38,7 @@ func ambiguous(what, text, format string, args ...any) error {
 	return &parseError{true, what, text, fmt.Sprintf(format, args...)}
 }
 
-// FieldError says which field of a [Filter] is wrong.
+// FieldError says which field of a filter or form is wrong.
 type FieldError struct {
 	Field string // named like its flag, as in "min-attempts"
 	Err   error

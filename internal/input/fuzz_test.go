@@ -55,27 +55,7 @@ func FuzzValues(f *testing.F) {
 		if err != nil {
 			require.True(t, utf8.ValidString(err.Error()))
 		}
-		_, _ = input.Actions([]string{text})
 		input.Nearest(text, []string{"mail", strings.ToUpper(text)})
-	})
-}
-
-// FuzzFilter checks that no value is dropped: a filter with one is rejected, or narrower than none.
-func FuzzFilter(f *testing.F) {
-	for i, seed := range []string{"mail", "", "Fatal", "abc", "1,2", "#1", " ", "\x00", "{}", "a", "now", "0001-01-01", "0"} {
-		f.Add(uint8(i), seed)
-	}
-	f.Fuzz(func(t *testing.T, which uint8, text string) {
-		var in input.Filter
-		fields := []*[]string{
-			&in.Queues, &in.Kinds, &in.Reasons, &in.Fingerprints, &in.IDs, &in.Trees, &in.Parents,
-			&in.Texts, &in.Args, &in.Tags, &in.After, &in.Before, &in.MaxAttempts,
-		}
-		*fields[int(which)%len(fields)] = []string{text}
-		now := time.Unix(1e9, 0)
-		if s, err := in.Parse(now); err == nil {
-			require.False(t, s.At(now).IsZero())
-		}
 	})
 }
 

@@ -2,11 +2,16 @@ package input
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
+
+	"github.com/coppicehq/coppice/internal/util/cause"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // maxIDBytes is how much [ReadIDs] reads at most: enough for 10,000 IDs of any length in UTF-16.
@@ -85,4 +90,31 @@ func ReadIDs(r io.Reader) ([]int64, error) {
 		return nil, err
 	}
 	return IDs(text)
+}
+
+// JobIDs parses lists of IDs, with [IDs] or [IDList], and joins them. No texts give nil.
+func JobIDs(texts []string, parse func(string) ([]int64, error)) (ids []tree.ID, err error) {
+	lists, err := Each(texts, parse)
+	for _, id := range slices.Concat(lists...) {
+		ids = append(ids, tree.ID(id))
+	}
+	return ids, err
+}
+
+// CauseIDs parses lists of ids of causes, separated by commas or white space, and joins them. No texts give nil.
+func CauseIDs(texts []string) (ids []string, err error) {
+	for _, text := range texts {
+		words := strings.Fields(strings.ReplaceAll(text, ",", " "))
+		if len(words) == 0 {
+			words = []string{text} // invalid, and must not match everything
+		}
+		for _, word := range words {
+			cluster, status, ok := cause.SplitID(word)
+			if !ok {
+				return nil, fmt.Errorf("invalid cause %s: expected an ID from the list of causes, such as 3fa9c2d1 or 3fa9c2d1-503", quote(word))
+			}
+			ids = append(ids, cause.JoinID(cluster, status))
+		}
+	}
+	return ids, nil
 }

@@ -1,7 +1,6 @@
 package input_test
 
 import (
-	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -134,14 +133,8 @@ func TestTimesAndDurationsSurviveEveryFormatThatGoAndPostgreSQLPrint(t *testing.
 	})
 }
 
-func TestActionNamesAreResolvedAndTyposMatched(t *testing.T) {
+func TestTyposAreMatched(t *testing.T) {
 	t.Parallel()
-	parses(t, func(text string) ([]string, error) { return input.Actions([]string{text}) }, map[string][]string{
-		"[run_now]": {"run_now", "RUN-NOW", "job run-now"}, "[restore]": {"retry", "dlq retry"},
-		"[keep]": {"dlq hold"}, "[hold edit]": {"hold,edit"},
-		"[queue_pause]": {"queue pause"}, "[queue_pause bulk_pause schedule_pause]": {"pause"},
-		"[bulk_cancel]": {"dlq bulk cancel"}, "!expected one of": {"", "restored"},
-	})
 	known := []string{"mail", "media", "media.resize"}
 	for name, want := range map[string]string{
 		"mial": "mail", "MAIL": "mail", "mail ": "mail",
@@ -179,17 +172,4 @@ func TestJSONFilesAreDecodedOrTheErrorIsLocated(t *testing.T) {
 		"!larger than 20 bytes":              {strings.Repeat("1", 21)},
 		"!the input is larger than 80 bytes": {strings.Repeat(" ", 81)},
 	})
-}
-
-func TestFilterBoundsAllHold(t *testing.T) {
-	t.Parallel()
-	now := time.Date(2026, 12, 26, 9, 0, 0, 0, time.UTC)
-	s, err := input.Filter{After: []string{"2026-12-26", "10h"}, Before: []string{"now", "2027-01-01"}, Args: []string{"1"}}.Parse(now)
-	require.NoError(t, err)
-	require.True(t, s.Relative())
-	f := s.At(now)
-	require.Equal(t, now.Add(-9*time.Hour), f.FailedAfter)
-	require.Equal(t, now, f.FailedBefore)
-	require.Equal(t, []json.RawMessage{[]byte("1")}, f.AllArgs)
-	require.Equal(t, now.Add(-8*time.Hour), s.At(now.Add(2*time.Hour)).FailedAfter, "which bound is tighter depends on the clock")
 }

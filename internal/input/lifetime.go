@@ -4,7 +4,7 @@ import "time"
 
 // Lifetime parses the time until something expires: a positive [Duration], or "never", for which it returns zero.
 func Lifetime(text string) (time.Duration, error) {
-	if canonical(text) == "never" {
+	if Canonical(text) == "never" {
 		return 0, nil
 	}
 	d, err := Duration(text)

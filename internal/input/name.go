@@ -5,12 +5,11 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// canonical returns a fixed name in lower case, with "_" between its words.
-func canonical(text string) string {
+// Canonical returns a fixed name in lower case, with "_" between its words.
+func Canonical(text string) string {
 	return strings.Join(strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return r == '-' || r == '_' || unicode.IsSpace(r) }),
 		"_")
 }
@@ -18,7 +17,7 @@ func canonical(text string) string {
 // Name returns the one of the known names that text spells, in any letter case and with "-" or a space for "_". what is for errors, as in
 // "state".
 func Name[S ~string](what, text string, known []S) (S, error) {
-	if name := S(canonical(text)); slices.Contains(known, name) {
+	if name := S(Canonical(text)); slices.Contains(known, name) {
 		return name, nil
 	}
 	names := make([]string, len(known))
@@ -30,44 +29,12 @@ func Name[S ~string](what, text string, known []S) (S, error) {
 
 // Names parses a list of [Name] values. Fixed names contain no commas, so a text may hold several. No texts give nil.
 func Names[S ~string](what string, texts []string, known []S) ([]S, error) {
-	return parseEach(splitCommas(texts), func(text string) (S, error) { return Name(what, text, known) })
+	return Each(splitCommas(texts), func(text string) (S, error) { return Name(what, text, known) })
 }
 
 // LiveStates parses the states of live jobs.
 func LiveStates(texts []string) ([]tree.State, error) {
 	return Names("state", texts, slices.DeleteFunc(tree.States(), func(s tree.State) bool { return !s.Live() }))
-}
-
-// Actions parses audit actions. The name of a command, such as "retry" or "dlq retry", stands for the actions that it records.
-func Actions(texts []string) (actions []string, err error) {
-	ofCommand := map[string][]string{
-		"encryption_reencrypt": {"reencrypt"},
-		"reaper_retention":     {"audit_retention", "errors_retention", "idle_retention"},
-		"retry":                {"restore"}, "dlq_hold": {"keep"}, "dlq_release": {"unkeep"}, "hide": {"queue_hide"}, "unhide": {"queue_unhide"},
-		"pause": {"queue_pause", "bulk_pause", "schedule_pause"}, "resume": {"queue_resume", "bulk_resume", "schedule_resume"},
-		"trigger": {"schedule_trigger"}, "backfill": {"schedule_backfill", "schedule_backfill_cancel"}, "set": {"limit_set"},
-		"update":    {"schedule_update"},
-		"limit":     {"queue_limit", "limit_set", "limit_delete", "tree_limit"},
-		"retention": {"dead_retention", "dead_floor", "history_retention"},
-		"send":      {"signal", "signal_early"}, "reject": {"signal", "signal_early"},
-		"doctor": {"repair"}, "create": {"token_create", "schedule_create"}, "revoke": {"token_revoke"},
-	}
-	for _, text := range splitCommas(texts) {
-		name := canonical(text)
-		if group, rest, ok := strings.Cut(name, "_"); ok && ofCommand[name] == nil && !slices.Contains(store.AuditActions(), name) &&
-			slices.Contains([]string{"dlq", "tree", "job", "queue", "signal"}, group) {
-			name = rest
-		}
-		switch {
-		case slices.Contains(store.AuditActions(), name):
-			actions = append(actions, name)
-		case ofCommand[name] != nil:
-			actions = append(actions, ofCommand[name]...)
-		default:
-			return nil, invalid("action", text, "expected one of %s", strings.Join(store.AuditActions(), ", "))
-		}
-	}
-	return actions, nil
 }
 
 // Fingerprint chooses among the fingerprints that begin with text in any letter case. Without any it returns text, which matches
@@ -89,8 +56,8 @@ func splitCommas(texts []string) (parts []string) {
 	return parts
 }
 
-// parseEach parses every text. No texts give nil.
-func parseEach[T any](texts []string, parse func(string) (T, error)) (values []T, err error) {
+// Each parses every text. No texts give nil.
+func Each[T any](texts []string, parse func(string) (T, error)) (values []T, err error) {
 	for _, text := range texts {
 		v, err := parse(text)
 		if err != nil {

@@ -55,7 +55,7 @@ type LiveBulk struct {
 
 // JobBulk is the result of an action on many live jobs or trees, or its plan in a dry run.
 type JobBulk struct {
-	AsOf time.Time `json:"as_of,omitzero"` // in the API, when the filter was evaluated
+	Evaluation
 
 	Action  store.BulkKind `json:"action"`
 	Scope   store.Scope    `json:"scope"`
@@ -69,7 +69,12 @@ type JobBulk struct {
 	Childless int64 `json:"childless,omitempty"` // matching roots that are left out because they have no children yet; a kind selects them
 
 	Above store.FinalizersAbove `json:"finalizers,omitzero"` // for a cancellation of jobs or branches: those that lose a child
+
+	NotLiveErrors []string `json:"-"` // what became of each in NotLive
 }
+
+// SetBulk records the operation that was started.
+func (j *JobBulk) SetBulk(b store.Bulk) { j.Bulk = new(NewBulk(b)) }
 
 // NewJobBulk returns the plan of an action on many jobs or trees.
 func NewJobBulk(spec store.JobBulkSpec, n store.JobBulkCounts, dryRun bool) JobBulk {
@@ -79,7 +84,7 @@ func NewJobBulk(spec store.JobBulkSpec, n store.JobBulkCounts, dryRun bool) JobB
 		Childless: n.Childless,
 	}
 	for _, e := range n.NotLive {
-		out.NotLive = append(out.NotLive, e.ID)
+		out.NotLive, out.NotLiveErrors = append(out.NotLive, e.ID), append(out.NotLiveErrors, e.Error())
 	}
 	return out
 }

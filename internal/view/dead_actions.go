@@ -9,9 +9,15 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
+// Evaluation says how the API evaluated the filter of an action.
+type Evaluation struct {
+	AsOf           time.Time `json:"as_of,omitzero"`            // in the API, when the filter was evaluated
+	FilterWarnings []string  `json:"filter_warnings,omitempty"` // fields of the filter that had no effect, such as "held": false
+}
+
 // Retry is the result of retrying dead letters, or its plan in a dry run.
 type Retry struct {
-	AsOf time.Time `json:"as_of,omitzero"` // in the API, when the filter was evaluated
+	Evaluation
 
 	DryRun  bool   `json:"dry_run"`
 	Matched *int64 `json:"matched,omitempty"` // by the filter; nil: selected by ID
@@ -115,7 +121,7 @@ func (r *Retry) SetBulk(b dlq.Bulk) {
 
 // Delete is the result of deleting dead letters, or its plan in a dry run.
 type Delete struct {
-	AsOf time.Time `json:"as_of,omitzero"` // in the API, when the filter was evaluated
+	Evaluation
 
 	DryRun   bool  `json:"dry_run"`
 	Matched  int64 `json:"matched"`       // before the delete
@@ -129,6 +135,8 @@ type Delete struct {
 
 	Requiring int64 `json:"requiring"` // finalizers that require the matches, directly or not, and would be cancelled
 	Cancelled int   `json:"cancelled"` // parents that were cancelled
+
+	Partial bool `json:"partial,omitempty"` // in a quick plan: matched is a lower bound
 
 	RefusalSummary
 
@@ -155,15 +163,33 @@ func (d *Delete) SetBulk(b dlq.Bulk) {
 	d.RefusalSummary, d.Bulk = summarizeBulkRefusals(b), new(NewBulk(b))
 }
 
-// Keep is the result of exempting dead letters from retention, or of ending the exemption.
+// Keep is the result of exempting dead letters from retention or of ending the exemption, or its plan in a dry run.
 type Keep struct {
-	Changed int `json:"changed"`
+	Evaluation
+
+	DryRun  bool   `json:"dry_run"`
+	Matched *int64 `json:"matched,omitempty"` // the API counts them only for a dry run or max_matched
+	Changed int    `json:"changed"`
+	Expiry
 	RefusalSummary
 }
 
-// NewKeep returns the result of a keep or unkeep.
-func NewKeep(changed int, refused []store.Refusal) Keep {
-	return Keep{changed, summarizeRefusals(refused)}
+// NewKeep returns the plan of a keep or unkeep.
+func NewKeep(expired store.DeletePlan, refused []store.Refusal, dryRun bool) Keep {
+	return Keep{DryRun: dryRun, Expiry: NewExpiry(expired), RefusalSummary: summarizeRefusals(refused)}
+}
+
+// Expiry is what reapers may purge at once after a change.
+type Expiry struct {
+	Expired   int64 `json:"expired"`            // dead letters that are then past their retention and not exempt
+	Stalled   int64 `json:"stalled"`            // finalizers that wait for them, and would run without them
+	Requiring int64 `json:"requiring"`          // finalizers that cannot run without them, and would be cancelled
+	AtLeast   bool  `json:"at_least,omitempty"` // the counts of finalizers are lower bounds
+}
+
+// NewExpiry returns the view of a planned purge.
+func NewExpiry(p store.DeletePlan) Expiry {
+	return Expiry{p.Matched, p.Finalizers, p.Cancelled, p.AtLeast}
 }
 
 // RefusalSummary describes the dead letters that an action was not applied to.

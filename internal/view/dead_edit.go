@@ -1,15 +1,13 @@
 package view
 
 import (
-	"time"
-
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // Edit is the result of editing dead letters, or its preview in a dry run.
 type Edit struct {
-	AsOf time.Time `json:"as_of,omitzero"` // in the API, when the filter was evaluated
+	Evaluation
 
 	DryRun  bool           `json:"dry_run"`
 	ID      tree.ID        `json:"id"`     // zero unless exactly one dead letter was named

@@ -31,29 +31,10 @@ type Reach struct {
 	Held      int `json:"held"`
 }
 
-// NewJobAction returns the plan of an action. One of the Set methods adds its result.
+// NewJobAction returns the plan of an action.
 func NewJobAction(action string, id tree.ID, scope store.Scope, r store.Reach, dryRun bool) JobAction {
 	return JobAction{
 		Action: action, Job: id, Tree: r.RootID, Scope: scope, DryRun: dryRun,
 		Reached: Reach{r.Jobs, r.Ready, r.Scheduled, r.Running, r.Waiting, r.Held},
-	}
-}
-
-// SetUpdated records the result of a hold, release, run-now or priority change.
-func (a *JobAction) SetUpdated(r store.Steered) { a.Changed = r.Changed }
-
-// SetCancelled records the result of a cancellation, or of a move to the dead-letter queue.
-func (a *JobAction) SetCancelled(r store.Cancelled) {
-	a.Changed, a.Stopping, a.Already = r.Cancelled+r.DeadLettered, r.Stopping, r.Already
-}
-
-// SetRescued records the result of a rescue.
-func (a *JobAction) SetRescued(r store.Rescued) { a.Changed = r.Retried + r.DeadLettered + r.Stopped }
-
-// SetSealed records the result of a seal.
-func (a *JobAction) SetSealed(r store.Sealed) {
-	a.Stopping, a.GivesUp = r.Stopping, r.GivesUp
-	if r.Changed {
-		a.Changed = 1
 	}
 }

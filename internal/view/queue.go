@@ -63,6 +63,13 @@ type Retention struct {
 	Changed        bool     `json:"changed"`
 }
 
+// RetentionChange is the result of changing a queue's retention, or its plan in a dry run.
+type RetentionChange struct {
+	Retention
+	Expiry
+	DryRun bool `json:"dry_run"`
+}
+
 // NewQueue returns the view of a queue.
 func NewQueue(q store.QueueRow) Queue {
 	out := Queue{

@@ -56,7 +56,7 @@ func TestReasonsAreDescribedAsSentences(t *testing.T) {
 
 func TestSentencesSuggestNoCommands(t *testing.T) {
 	t.Parallel()
-	keep := NewKeep(0, []store.Refusal{{ID: 7, Because: store.RefusedNotDead, State: tree.Ready}})
+	keep := NewKeep(store.DeletePlan{}, []store.Refusal{{ID: 7, Because: store.RefusedNotDead, State: tree.Ready}}, false)
 	require.NotContains(t, keep.Refusals[0].Sentence, "coppice")
 	for _, because := range []store.Because{store.BecauseUnsealed, store.BecauseLocked, store.BecauseDead} {
 		require.NotContains(t, describeObstacle(store.Obstacle{Because: because}), "coppice")
@@ -66,7 +66,8 @@ func TestSentencesSuggestNoCommands(t *testing.T) {
 func TestEmptyResultsEncodeNoNulls(t *testing.T) {
 	t.Parallel()
 	for _, v := range []any{
-		NewRetry(&dlq.Plan{}, nil, true), NewDelete(store.DeletePlan{}, nil, true), NewKeep(0, nil), NewEdit(dlq.EditSpec{}, &dlq.Edited{}, nil),
+		NewRetry(&dlq.Plan{}, nil, true), NewDelete(store.DeletePlan{}, nil, true), NewKeep(store.DeletePlan{}, nil, false),
+		NewEdit(dlq.EditSpec{}, &dlq.Edited{}, nil),
 		NewDiagnosis(Database{}, store.Diagnosis{}, store.Report{}, nil, nil), NewMigrationStatus("s", 0, nil, nil),
 		NewTreeExplanation(&store.TreeExplanation{}), List(nil, NewWorker),
 	} {

@@ -5,6 +5,9 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
+
+	"github.com/coppicehq/coppice/internal/ops"
+	"github.com/coppicehq/coppice/internal/view"
 )
 
 // Confirm prints a description of a change, and returns nil if the user agrees, with --yes or at a prompt. Without
@@ -28,17 +31,27 @@ func (a *App) Confirm(cmd *cobra.Command, change string) error {
 	return nil
 }
 
-// ConfirmedCount returns the limit for a change that the user confirmed after seeing this count, or nil if there was no prompt.
-func (a *App) ConfirmedCount(n int64) *int64 {
-	if a.Flags.Yes || !a.InTerminal {
-		return nil
+// Bind limits a change to the time and count of its plan, if the user confirmed it at a prompt.
+func (a *App) Bind(plan interface{ Confirm() }) {
+	if !a.Flags.Yes && a.InTerminal {
+		plan.Confirm()
 	}
-	return &n
 }
 
 // ConfirmReversible is confirm for a change that can be undone, which needs no --yes in a script.
 func (a *App) ConfirmReversible(cmd *cobra.Command, change string) error {
 	if !a.InTerminal {
+		fmt.Fprintln(a.Err, change)
+		return nil
+	}
+	return a.Confirm(cmd, change)
+}
+
+// ConfirmPurge is Confirm for a change that lets reapers delete something. A dry run only prints the description.
+func (a *App) ConfirmPurge(cmd *cobra.Command, s *ops.Session, what string, e view.Expiry) error {
+	change := what + " would be permanently deleted, starting with the next reaper pass" +
+		DescribeUnblocked(e.Stalled, e.AtLeast) + DescribeRequiring(e.Requiring) + "."
+	if s.DryRun {
 		fmt.Fprintln(a.Err, change)
 		return nil
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -288,22 +287,6 @@ func (d *Database) Describe() string {
 	}
 	c := d.Pool.Config().ConnConfig
 	return fmt.Sprintf("database %q on %s:%d", c.Database, c.Host, c.Port)
-}
-
-// RootsOf returns the roots of the trees that contain the given jobs. The ID of a job that no longer exists is kept: if
-// it was a root, dead letters of its tree may remain.
-func RootsOf(cmd *cobra.Command, st *store.Store, ids []tree.ID) (roots []tree.ID, err error) {
-	for _, id := range ids {
-		job, err := st.Job(cmd.Context(), id)
-		switch {
-		case err == nil:
-			id = job.RootID
-		case !errors.Is(err, store.ErrNotFound):
-			return nil, err
-		}
-		roots = append(roots, id)
-	}
-	return slices.Compact(slices.Sorted(slices.Values(roots))), nil
 }
 
 // KeysEnv has the encryption keys. They have no flag, since other users can see a command's arguments.

@@ -42,17 +42,15 @@ Columns:
   coppice dlq retry --cause 3fa9c2d1-503 --cause 71c0a9f4 --dry-run`,
 		Args: app.Operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := flags.check(cmd); err != nil {
-				return err
-			}
-			st, filter, err := flags.resolve(a, cmd)
+			s, sel, err := flags.open(a, cmd, nil)
 			if err != nil {
 				return err
 			}
+			st, filter := s.Store, sel.Filter
 			return listCauses(a, cmd, st, flags, filter, limit)
 		},
 	}
-	flags = newFilterFlags(cmd)
+	flags = newFilterFlags(cmd, "all")
 	app.BoundedInt(cmd, &limit, "limit", 50, 1, dlq.MaxCauses, "maximum number of causes")
 	a.AddJSONFlag(cmd)
 	return cmd
@@ -63,7 +61,7 @@ func listCauses(a *app.App, cmd *cobra.Command, st *store.Store, flags *filterFl
 	if err != nil {
 		return err
 	}
-	flags.warnUnknown(cmd, st, list.Total > 0)
+	flags.WarnUnknown(cmd, st, list.Total > 0)
 	switch {
 	case a.Flags.JSON:
 		return a.WriteJSON(view.NewDeadCauses(list))

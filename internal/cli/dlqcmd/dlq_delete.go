@@ -1,7 +1,6 @@
 package dlqcmd
 
 import (
-	"context"
 	"errors"
 	"fmt"
 
@@ -12,11 +11,9 @@ import (
 	"github.com/coppicehq/coppice/internal/cli/jobcmd"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
-	"github.com/coppicehq/coppice/store"
 )
 
 func dlqDelete(a *app.App) *cobra.Command {
-	var dryRun bool
 	var bulk jobcmd.BulkFlags
 	cmd := &cobra.Command{
 		Use:   "delete [ID ...]",
@@ -34,7 +31,7 @@ watches a bulk operation. After Ctrl-C, any reaper continues it: see "coppice bu
   coppice dlq delete --fingerprint 5b9c0d3e1f2a4b68 --yes --json`,
 	}
 	selection := newTargetFlags(cmd)
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be deleted, without changing anything")
+	cmd.Flags().Bool("dry-run", false, "show what would be deleted, without changing anything")
 	bulk.AddCommon(cmd.Flags())
 	a.AddChangeFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -42,62 +39,45 @@ watches a bulk operation. After Ctrl-C, any reaper continues it: see "coppice bu
 		if err := bulk.Check(cmd, dlq.Options{}); err != nil {
 			return err
 		}
-		t, st, err := selection.open(a, cmd, args)
+		s, sel, err := selection.open(a, cmd, args)
 		if err != nil {
 			return err
 		}
-		letters := dlq.New(st)
-		began, err := st.Now(ctx)
+		p, err := s.PlanDelete(ctx, sel, bulk.Rate, false)
 		if err != nil {
 			return err
 		}
-		plan, err := letters.PlanDelete(ctx, t.asFilter())
-		if err != nil {
-			return err
+		r := &p.Result
+		selection.WarnUnknown(cmd, s.Store, !p.Empty)
+		deletable := !p.Empty && (r.Matched > r.Children || r.AtLeast)
+		if s.DryRun || !deletable && !sel.ByID { // do not prompt if everything would be refused
+			if sel.ByID && p.Empty || !s.DryRun && r.Children > 0 {
+				err = app.ErrReported
+			}
+			return errors.Join(writeWithRefusals(a, r, r.RefusalSummary, describeDelete(*r, " would be deleted")+"; no changes made"), err)
 		}
-		selection.filter.warnUnknown(cmd, st, plan.Matched > 0)
-		deletable := plan.Matched > plan.LiveChildren || plan.AtLeast
-		if dryRun || !deletable && len(t.ids) == 0 { // do not prompt if everything would be refused
-			return writeDeletePlan(ctx, a, letters, t, plan, dryRun)
-		}
-		result := view.NewDelete(plan, nil, false)
 		if deletable {
-			if err := a.Confirm(cmd, "permanently delete "+describeDelete(result, "")+"."); err != nil {
+			if err := a.Confirm(cmd, "permanently delete "+describeDelete(*r, "")+"."); err != nil {
 				return err
 			}
 		}
-		t.excludeAfter(began)
-		t.maxMatched = a.ConfirmedCount(plan.Matched)
-		if deletable && (len(t.ids) == 0 || jobcmd.AnyBulkFlagSet(cmd.Flags())) {
-			_, err := runBulk(ctx, a, st, t, dlq.BulkSpec{Kind: dlq.BulkDelete, Pace: bulk.Rate}, bulk, func(b dlq.Bulk) error {
-				result.SetBulk(b)
-				return writeDeleted(a, result)
+		p.ExcludeLater() // also with --yes
+		a.Bind(p)
+		p.InBulk = deletable && (p.InBulk || jobcmd.AnyBulkFlagSet(cmd.Flags()))
+		if p.InBulk {
+			return jobcmd.RunBulk(ctx, a, s.Store, p, bulk, func(b dlq.Bulk) error {
+				r.SetBulk(b)
+				return writeDeleted(a, *r)
 			})
-			return err
 		}
-		got, err := letters.Delete(ctx, a.Flags.By, t.ids...)
+		err = p.Apply(ctx)
 		a.HintRerun(ctx, err)
-		if result.SetResult(got); err == nil && result.Deleted == 0 {
+		if err == nil && r.Deleted == 0 {
 			err = app.ErrReported
 		}
-		return errors.Join(writeDeleted(a, result), err)
+		return errors.Join(writeDeleted(a, *r), err)
 	}
 	return cmd
-}
-
-// writeDeletePlan prints a delete that is not carried out. It fails the command if none of the IDs is a dead letter,
-// or if this is not a dry run and every match has live children.
-func writeDeletePlan(ctx context.Context, a *app.App, letters *dlq.Letters, t target, plan store.DeletePlan, dryRun bool) error {
-	refused, all, err := refuseNotDead(ctx, letters, t.ids)
-	if err != nil {
-		return err
-	}
-	if all || !dryRun && plan.LiveChildren > 0 {
-		err = app.ErrReported
-	}
-	result := view.NewDelete(plan, refused, dryRun)
-	text := describeDelete(result, " would be deleted") + "; no changes made"
-	return errors.Join(writeWithRefusals(a, result, result.RefusalSummary, text), err)
 }
 
 func writeDeleted(a *app.App, r view.Delete) error {

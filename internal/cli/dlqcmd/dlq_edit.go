@@ -1,7 +1,6 @@
 package dlqcmd
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -12,13 +11,14 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
 )
 
 func dlqEdit(a *app.App) *cobra.Command {
-	var retry, dryRun bool
+	var retry bool
 	var o dlq.Options
 	var f editFlags
 	cmd := &cobra.Command{
@@ -52,7 +52,7 @@ first, and stay edited.`,
 	flags.BoolVar(&retry, "retry", false, "retry the dead letters after editing them")
 	retryFlags := addRestoreFlags(flags, &o)
 	app.GroupFlags(flags, app.RetryGroup, "retry")
-	flags.BoolVar(&dryRun, "dry-run", false, "show the diff without changing anything")
+	flags.Bool("dry-run", false, "show the diff without changing anything")
 	a.AddChangeFlags(cmd)
 	selection := addEditTargetFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -61,98 +61,62 @@ first, and stay edited.`,
 				return app.Usage(cmd, "--%s requires --retry", name)
 			}
 		}
-		spec, st, err := editSpec(a, cmd, &f, selection, args)
+		common, own, err := f.read(cmd)
 		if err != nil {
 			return err
 		}
-		if spec.DryRun = dryRun; retry {
-			spec.Retry = &o
+		edit := ops.Edit{Common: common, Own: own}
+		if retry {
+			edit.Retry = &o
 		}
-		if err := checkEdit(cmd, spec); err != nil {
-			return err
+		if len(args) == 0 { // select the dead letters that the flags name, if any
+			args = view.List(slices.Sorted(maps.Keys(own)), tree.ID.String)
 		}
-		return runEdit(a, cmd, st, spec, selection)
+		return runEdit(a, cmd, args, selection, edit)
 	}
 	return cmd
 }
 
-// editSpec reads the edit and its selection. Without IDs or a filter, it selects the dead letters that the flags name.
-func editSpec(a *app.App, cmd *cobra.Command, f *editFlags, selection *targetFlags, args []string) (dlq.EditSpec, *store.Store, error) {
-	common, own, err := f.read(cmd)
+// runEdit plans an edit, asks for confirmation if it needs any, and makes it.
+func runEdit(a *app.App, cmd *cobra.Command, args []string, selection *filterFlags, edit ops.Edit) error {
+	s, sel, err := selection.open(a, cmd, args)
 	if err != nil {
-		return dlq.EditSpec{}, nil, err
-	}
-	named := slices.Sorted(maps.Keys(own))
-	if len(args) == 0 {
-		for _, id := range named {
-			args = append(args, id.String())
-		}
-	}
-	t, st, err := selection.open(a, cmd, args)
-	if err != nil {
-		return dlq.EditSpec{}, nil, err
-	}
-	if len(t.ids) == 0 {
-		began, err := st.Now(cmd.Context())
-		t.excludeAfter(began)
-		return dlq.EditSpec{Filter: t.filter, Edit: common}, st, err
-	}
-	for _, id := range named {
-		if !slices.Contains(t.ids, id) {
-			return dlq.EditSpec{}, nil, app.Usage(cmd, "job %d has values of its own but is not among the IDs", id)
-		}
-	}
-	for _, id := range t.ids {
-		if _, ok := own[id]; ok {
-			continue
-		}
-		if own[id] = common; common.Empty() {
-			return dlq.EditSpec{}, nil, app.Usage(cmd, "nothing to edit in job %d", id)
-		}
-	}
-	return dlq.EditSpec{Edits: own}, st, nil
-}
-
-// runEdit previews an edit if it may need confirmation, and then makes it.
-func runEdit(a *app.App, cmd *cobra.Command, st *store.Store, spec dlq.EditSpec, selection *targetFlags) error {
-	ctx, letters, byFilter := cmd.Context(), dlq.New(st), len(spec.Edits) == 0
-	preview, previewSpec := &dlq.Edited{}, spec
-	if previewSpec.DryRun = true; spec.DryRun || byFilter || spec.Retry != nil {
-		var err error
-		if preview, err = letters.EditMany(ctx, a.Flags.By, previewSpec); err != nil {
-			return err
-		}
-		selection.filter.warnUnknown(cmd, st, preview.Matched > 0)
-		result := view.NewEdit(previewSpec, preview, nil)
-		if result.DryRun = spec.DryRun; spec.DryRun || preview.Matched == 0 {
-			return writeEdited(a, result, true)
-		}
-		var question []string
-		if result.DryRun = true; byFilter {
-			question = append(diffLines(result), editSummary(a, result)...)
-			spec.MaxMatched = a.ConfirmedCount(int64(preview.Matched))
-		}
-		if question = append(question, repeatedSteps(spec, preview.Plan)...); len(question) > 0 {
-			if err := a.Confirm(cmd, strings.Join(question, "\n")); err != nil {
-				return err
-			}
-		}
-	}
-	got, err := letters.EditMany(ctx, a.Flags.By, spec)
-	if err != nil && got.Written == 0 {
 		return err
 	}
-	return errors.Join(err, writeEdited(a, view.NewEdit(spec, got, preview.Plan), !byFilter))
+	p, err := s.PlanEdit(cmd.Context(), sel, edit)
+	if err != nil {
+		return app.AsUsage(cmd, err)
+	}
+	selection.WarnUnknown(cmd, s.Store, !p.Empty)
+	if s.DryRun || p.Empty {
+		p.Result.DryRun = s.DryRun
+		return writeEdited(a, p.Result, true)
+	}
+	question := repeatedSteps(edit, p.Result.Retry)
+	if !sel.ByID {
+		question = slices.Concat(diffLines(p.Result), editSummary(a, p.Result), question)
+	}
+	if len(question) > 0 {
+		if err := a.Confirm(cmd, strings.Join(question, "\n")); err != nil {
+			return err
+		}
+	}
+	p.ExcludeLater() // also with --yes
+	a.Bind(p)
+	if err = p.Apply(cmd.Context()); err != nil && p.Result.Written == 0 {
+		return err
+	}
+	return errors.Join(err, writeEdited(a, p.Result, sel.ByID))
 }
 
 // repeatedSteps describes the once-only steps that a retry would repeat although the edit does not mark them as done.
-func repeatedSteps(spec dlq.EditSpec, plan *dlq.Plan) (lines []string) {
+func repeatedSteps(edit ops.Edit, plan *view.Retry) (lines []string) {
 	if plan == nil {
 		return nil
 	}
 	const format = "dead letter %d was interrupted in %q, which must not run twice; a retry repeats any step not marked with --step-done."
 	for _, h := range plan.HalfDone {
-		if h.Step != cmp.Or(spec.Edits[h.ID].StepDone, spec.Edit.StepDone) {
+		if h.Step != edit.Of(h.ID).StepDone {
 			lines = append(lines, fmt.Sprintf(format, h.ID, human.OneLine(h.Step, 200)))
 		}
 	}

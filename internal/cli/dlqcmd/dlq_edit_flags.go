@@ -44,7 +44,7 @@ func (f *editFlags) add(flags *pflag.FlagSet) {
 }
 
 // addEditTargetFlags adds the flags that select dead letters. Those whose names cmd already uses get the prefix "if-".
-func addEditTargetFlags(cmd *cobra.Command) *targetFlags {
+func addEditTargetFlags(cmd *cobra.Command) *filterFlags {
 	other := &cobra.Command{}
 	selection := newTargetFlags(other)
 	other.Flags().VisitAll(func(flag *pflag.Flag) {
@@ -92,14 +92,10 @@ func (f *editFlags) read(cmd *cobra.Command) (common dlq.Edit, own map[tree.ID]d
 	if len(own) == 0 {
 		spec = dlq.EditSpec{Filter: dlq.Filter{All: true}, Edit: common}
 	}
-	return common, own, checkEdit(cmd, spec)
-}
-
-func checkEdit(cmd *cobra.Command, spec dlq.EditSpec) error {
 	if err := spec.Check(); err != nil {
-		return app.Usage(cmd, "%s", strings.TrimPrefix(err.Error(), "coppice: "))
+		return common, nil, app.Usage(cmd, "%s", app.Unprefixed(err))
 	}
-	return nil
+	return common, own, nil
 }
 
 // readCommon reads the flags that cannot name a dead letter.

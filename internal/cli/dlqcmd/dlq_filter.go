@@ -3,7 +3,6 @@ package dlqcmd
 import (
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -11,167 +10,102 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/input"
-	"github.com/coppicehq/coppice/internal/store/deadletter"
-	"github.com/coppicehq/coppice/internal/store/lookup"
-	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
-	"github.com/coppicehq/coppice/tree"
 )
 
 // filterFlags are the flags that select dead letters.
-type filterFlags struct {
-	values     input.Filter
-	kept, held bool // --held is the former name of --kept
-	selection  input.Selection
-}
+type filterFlags struct{ app.Fields }
 
-// newFilterFlags adds the filter flags to cmd. The command calls check, and then resolve.
-func newFilterFlags(cmd *cobra.Command) *filterFlags {
-	f := &filterFlags{}
-	app.Repeatable(cmd, &f.values.Causes, "cause", "string", `with this cause (see "coppice dlq causes")`)
-	app.Repeatable(cmd, &f.values.ExcludeCauses, "exclude-cause", "string", "without this cause")
-	app.Repeatable(cmd, &f.values.Queues, "queue", "string", "in this queue")
-	app.Repeatable(cmd, &f.values.Kinds, "kind", "string", "of this kind")
-	app.Repeatable(cmd, &f.values.Reasons, "reason", "string", "failed for this reason, e.g. attempts_spent")
-	app.Repeatable(cmd, &f.values.Subjects, "subject", "string", "with this subject")
-	app.Repeatable(cmd, &f.values.Origins, "origin", "string", "with this origin")
-	app.Repeatable(cmd, &f.values.Impacts, "impact", "string", "with this impact: none, degraded or blocking")
-	app.Repeatable(cmd, &f.values.Trees, "tree", "int", "in the tree that contains this job")
-	app.Repeatable(cmd, &f.values.Parents, "parent", "int", "children of this job")
-	app.Repeatable(cmd, &f.values.Fingerprints, "fingerprint", "string", `with this fingerprint or unique prefix (see "coppice dlq show")`)
-	app.Repeatable(cmd, &f.values.IDs, "id", "ints", "with these job IDs")
-	app.Repeatable(cmd, &f.values.Texts, "text", "string", "with this case-insensitive substring in the error")
-	app.Repeatable(cmd, &f.values.Args, "args", "string", `with args that contain this JSON or @FILE, e.g. '{"user": {"id": 7}}'`)
-	app.Repeatable(cmd, &f.values.Tags, "tag", "stringArray", "with this tag")
-	app.Repeatable(cmd, &f.values.After, "since", "string", "failed at or after this time")
-	app.Repeatable(cmd, &f.values.Before, "until", "string", "failed before this time")
-	app.Repeatable(cmd, &f.values.MinAttempts, "min-attempts", "int", "with at least this many attempts")
-	app.Repeatable(cmd, &f.values.MaxAttempts, "max-attempts", "int", "with at most this many attempts")
-	cmd.Flags().BoolVar(&f.values.RootsOnly, "roots", false, "without a parent")
-	cmd.Flags().BoolVar(&f.values.Orphans, "orphans", false, "with an ancestor that completed, was cancelled or no longer exists")
-	cmd.Flags().BoolVar(&f.kept, "kept", false, "exempt from retention; --kept=false selects the others")
-	cmd.Flags().BoolVar(&f.held, "held", false, "")
+// newFilterFlags adds the filter flags to cmd.
+func newFilterFlags(cmd *cobra.Command, except ...string) *filterFlags {
+	f := &filterFlags{app.AddFields(cmd, app.FilterGroup, ops.DeadFields(), except...)}
+	cmd.Flags().Bool("held", false, "") // the former name of --kept
 	cmd.Flags().Lookup("held").Hidden = true
-	app.GroupFlags(cmd.Flags(), app.FilterGroup, "cause", "exclude-cause", "queue", "kind", "reason", "subject", "origin", "impact",
-		"tree", "parent", "fingerprint", "id", "text", "args", "tag", "since", "until", "min-attempts", "max-attempts",
-		"roots", "orphans", "kept", "held")
+	app.GroupFlags(cmd.Flags(), app.FilterGroup, "held")
 	app.AddFormerName(cmd, "since", "after")
 	app.AddFormerName(cmd, "until", "before")
 	return f
 }
 
-// check parses and validates the flags.
-func (f *filterFlags) check(cmd *cobra.Command) (err error) {
-	switch kept, held := cmd.Flags().Changed("kept"), cmd.Flags().Changed("held"); {
-	case kept && held && f.kept != f.held:
-		return app.Usage(cmd, "--kept and its former name --held have different values")
-	case kept:
-		f.values.Kept = &f.kept
-	case held:
-		f.values.Kept = &f.held
-	}
-	if cmd.Flags().Changed("orphans") && !f.values.Orphans { // ignoring it would widen the selection
-		return app.Usage(cmd, "--orphans=false is not supported; omit it to select both")
-	}
-	app.WarnIfGrouped(cmd, f.values.IDs...)
-	if err := f.readSources(cmd); err != nil {
-		return err
-	}
-	f.selection, err = f.values.Parse(time.Now())
-	var field *input.FieldError
-	switch {
-	case errors.As(err, &field) && field.Field == "reason" && cmd.Flags().Lookup("why") != nil && !slices.Contains(f.values.Reasons, ""):
-		return app.Usage(cmd, "--%v; to give a reason for the audit log, use --why", err)
-	case field != nil:
-		if name := app.TimeFlagFor(field.Field); name != "" && !cmd.Flags().Changed(field.Field) {
-			field.Field = name
-		}
-		return app.Usage(cmd, "--%v", err)
-	case err != nil:
-		return app.Usage(cmd, "%v", err)
-	case f.values.RootsOnly && f.values.Parents != nil:
-		app.Warn(cmd, "nothing can match both --roots and --parent: a root has no parent")
-	}
-	return nil
+// newTargetFlags adds the filter flags to an action, which takes them or IDs.
+func newTargetFlags(cmd *cobra.Command) *filterFlags {
+	f := newFilterFlags(cmd)
+	f.Fields["all"].Annotations = nil // the help lists it with the action's own flags
+	cmd.Flags().Bool("matching", false, "select by filter (the default without IDs)")
+	cmd.Args = cobra.ArbitraryArgs
+	return f
 }
 
-// readSources replaces values that name a file or standard input with their contents.
-func (f *filterFlags) readSources(cmd *cobra.Command) error {
-	for flag, lists := range map[string][]string{"id": f.values.IDs, "tree": f.values.Trees, "parent": f.values.Parents} {
-		for i, list := range lists {
-			if list != "-" {
-				continue
-			}
-			ids, err := app.ParseIDs(cmd, list)
-			if err != nil {
-				return app.Usage(cmd, "--%s: %v", flag, err)
-			}
-			words := make([]string, len(ids))
-			for j, id := range ids {
-				words[j] = tree.ID(id).String()
-			}
-			lists[i] = strings.Join(words, " ")
-		}
+// parse reads the files that the flags name, and checks the filter without a database.
+func (f *filterFlags) parse(cmd *cobra.Command) (filter dlq.Filter, err error) {
+	if held := cmd.Flag("held"); held.Changed && cmd.Flags().Set("kept", held.Value.String()) != nil {
+		return filter, app.Usage(cmd, "--kept and its former name --held have different values")
 	}
-	for i, value := range f.values.Args {
+	values := f.Values()
+	for _, name := range values.Ignored(ops.DeadFields()) {
+		if name != "roots" { // which releases have accepted
+			return filter, app.Usage(cmd, "--%s=false is not supported; omit it to select both", name)
+		}
+		app.Warn(cmd, "--roots=false is no condition, so the selection includes roots")
+	}
+	app.WarnIfGrouped(cmd, values["id"]...)
+	if err := f.ReadIDs(cmd, "id", "tree", "parent"); err != nil {
+		return filter, err
+	}
+	for i, value := range values["args"] {
 		raw, err := app.ReadJSONFlag(cmd, "args", value, store.MaxFilterArgs)
 		if err != nil {
-			return err
+			return filter, err
 		}
-		f.values.Args[i] = string(raw)
+		values["args"][i] = string(raw)
 	}
-	return nil
+	filter, err = ops.ParseDeadFilter(values, time.Now())
+	switch field, ok := errors.AsType[*input.FieldError](err); {
+	case ok && field.Field == "reason" && cmd.Flag("why") != nil && !slices.Contains(values["reason"], ""):
+		return filter, app.Usage(cmd, "--%v; to give a reason for the audit log, use --why", err)
+	case ok:
+		if former := map[string]string{"since": "after", "until": "before"}[field.Field]; cmd.Flags().Changed(former) {
+			field.Field = former
+		}
+		return filter, app.AsUsage(cmd, err)
+	case err != nil:
+		return filter, app.Usage(cmd, "%v", err)
+	case filter.RootsOnly && filter.ParentIDs != nil:
+		app.Warn(cmd, "nothing can match both --roots and --parent: a root has no parent")
+	}
+	return filter, nil
 }
 
-// isZero reports whether no flag narrows the selection, and --all was not given either.
-func (f *filterFlags) isZero() bool { return f.selection.At(time.Now()).IsZero() }
-
-// resolve opens the store and returns the filter. Ages are measured by the database clock, which set the failure times.
-func (f *filterFlags) resolve(a *app.App, cmd *cobra.Command) (st *store.Store, filter dlq.Filter, err error) {
-	if st, err = a.Open(cmd.Context()); err != nil {
-		return nil, filter, err
+// open checks the arguments and flags, opens a session, and resolves the selection in it. Only a list may have none.
+func (f *filterFlags) open(a *app.App, cmd *cobra.Command, args []string) (s *ops.Session, sel ops.DeadSelection, err error) {
+	filter, err := f.parse(cmd)
+	if err != nil {
+		return nil, sel, err
 	}
-	var now time.Time
-	if f.selection.Relative() {
-		if now, err = st.Now(cmd.Context()); err != nil {
-			return nil, filter, err
+	sel.Filter.IDs, err = app.ParseIDArgs(cmd, args, dlq.MaxEntries)
+	sel.ByID = len(sel.Filter.IDs) > 0
+	switch matching, _ := cmd.Flags().GetBool("matching"); {
+	case err != nil:
+		return nil, sel, err
+	case sel.ByID && (len(f.Values()) > 0 || matching):
+		return nil, sel, app.Usage(cmd, "IDs and filter flags cannot be used together")
+	case !sel.ByID && filter.IsZero() && f.Fields["all"] != nil:
+		return nil, sel, app.Usage(cmd, "no dead letters selected: pass IDs, a filter such as --queue or --tree, or --all")
+	}
+	if s, err = a.Session(cmd); err != nil || sel.ByID {
+		return s, sel, err
+	}
+	s.OnUnknown = func(field, value string) {
+		if field == "cause" {
+			a.Hint(`warning: no dead letter has the cause %s; see "coppice dlq causes"`, value)
+		} else {
+			a.Hint(`warning: no dead letter has the fingerprint %q; see "coppice dlq groups --by-fingerprint"`, human.OneLine(value, 60))
 		}
 	}
-	filter = f.selection.At(now)
-	if filter.RootIDs, err = app.RootsOf(cmd, st, filter.RootIDs); err != nil {
-		return nil, filter, err
+	if sel.Filter, err = s.DeadFilter(cmd.Context(), f.Values(), nil); err == nil {
+		err = s.PinCauses(cmd.Context(), &sel.Filter)
 	}
-	filter.Fingerprints = slices.Clone(filter.Fingerprints)
-	for i, prefix := range filter.Fingerprints {
-		matches, err := lookup.Fingerprints(cmd.Context(), pgdb.Of(st), prefix, 2)
-		if err != nil {
-			return nil, filter, err
-		}
-		if len(matches) == 0 {
-			a.Hint(`warning: no dead letter has the fingerprint %q; see "coppice dlq groups --by-fingerprint"`, human.OneLine(prefix, 60))
-		}
-		if filter.Fingerprints[i], err = input.Fingerprint(prefix, matches); err != nil {
-			return nil, filter, app.Usage(cmd, "--fingerprint: %v", err)
-		}
-	}
-	if err := deadletter.CheckSearchable(cmd.Context(), pgdb.Of(st), filter); err != nil {
-		return nil, filter, err
-	}
-	if filter.Causes == nil && filter.ExcludeCauses == nil {
-		return st, filter, nil
-	}
-	// Resolved once, so that a confirmed action selects what its prompt counted.
-	if err := deadletter.Prepare(cmd.Context(), pgdb.Of(st), &filter); err != nil {
-		return nil, filter, err
-	}
-	for _, id := range deadletter.UnknownCauses(filter) {
-		a.Hint(`warning: no dead letter has the cause %s; see "coppice dlq causes"`, id)
-	}
-	return st, filter, nil
-}
-
-// warnUnknown warns about names in the filter that do not exist. matched says whether the filter matched anything.
-func (f *filterFlags) warnUnknown(cmd *cobra.Command, st *store.Store, matched bool) {
-	app.Names{lookup.Queue: f.values.Queues, lookup.Kind: f.values.Kinds, lookup.Tag: f.values.Tags}.WarnUnknown(cmd, st, matched)
+	return s, sel, app.AsUsage(cmd, err)
 }

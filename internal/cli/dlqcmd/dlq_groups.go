@@ -44,13 +44,11 @@ Columns with --by-fingerprint:
 		Args: app.Operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
-			if err := flags.check(cmd); err != nil {
-				return err
-			}
-			st, filter, err := flags.resolve(a, cmd)
+			s, sel, err := flags.open(a, cmd, nil)
 			if err != nil {
 				return err
 			}
+			st, filter := s.Store, sel.Filter
 			if !byFingerprint && !a.Flags.JSON {
 				return listCauses(a, cmd, st, flags, filter, limit)
 			}
@@ -58,7 +56,7 @@ Columns with --by-fingerprint:
 			if err != nil {
 				return err
 			}
-			flags.warnUnknown(cmd, st, len(groups) > 0)
+			flags.WarnUnknown(cmd, st, len(groups) > 0)
 			if len(groups) > limit {
 				groups, more = groups[:limit], true
 			}
@@ -68,7 +66,7 @@ Columns with --by-fingerprint:
 			return WriteGroups(a, groups, more)
 		},
 	}
-	flags = newFilterFlags(cmd)
+	flags = newFilterFlags(cmd, "all")
 	cmd.Flags().BoolVar(&byFingerprint, "by-fingerprint", false, "group by queue, kind, reason and fingerprint")
 	app.BoundedInt(cmd, &limit, "limit", 50, 1, dlq.MaxGroups, "maximum number of groups")
 	a.AddJSONFlag(cmd)

@@ -1,7 +1,6 @@
 package dlqcmd
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 
@@ -9,9 +8,7 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/cli/app"
-	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/util/human"
-	"github.com/coppicehq/coppice/internal/view"
 )
 
 func dlqKeep(a *app.App, keep bool) *cobra.Command {
@@ -32,62 +29,43 @@ dead letters below it; use --tree to select a whole tree.` + prompts,
 		Example: fmt.Sprintf("  coppice dlq %s 4711 --why \"evidence\"\n  coppice dlq %s --tree 4700 --json", name, name),
 	}
 	selection := newTargetFlags(cmd)
+	cmd.Flags().Bool("dry-run", false, "count the dead letters that would change, without changing anything")
 	a.AddChangeFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx := cmd.Context()
-		t, st, err := selection.open(a, cmd, args)
+		s, sel, err := selection.open(a, cmd, args)
 		if err != nil {
 			return err
 		}
-		letters := dlq.New(st)
-		if !keep {
-			expired, err := letters.PlanUnkeep(ctx, t.asFilter())
-			if err != nil {
-				return err
-			}
-			if expired.Matched > 0 {
-				what := human.Inflect(expired.Matched, "dead letter is past its queue's retention",
-					"dead letters are past their queues' retention") +
-					", and would be permanently deleted, starting with the next reaper pass" +
-					app.DescribeUnblocked(expired.Finalizers, expired.AtLeast) + app.DescribeRequiring(expired.Cancelled) + "."
-				if err := a.Confirm(cmd, what); err != nil {
-					return err
-				}
-				if limit := a.ConfirmedCount(expired.Matched); limit != nil {
-					expired, err = letters.PlanUnkeep(ctx, t.asFilter())
-					if err := cmp.Or(err, deadletter.CheckMatched(expired.Matched, limit)); err != nil {
-						return err
-					}
-				}
-			}
-		}
-		refused, allRefused, err := refuseNotDead(ctx, letters, t.ids)
+		p, err := s.PlanKeep(ctx, sel, keep)
 		if err != nil {
 			return err
 		}
-		var changed int
-		switch {
-		case len(t.ids) == 0:
-			var n int64
-			if n, err = letters.Count(ctx, t.filter); err != nil {
+		r := &p.Result
+		selection.WarnUnknown(cmd, s.Store, !p.Empty)
+		if r.Expired > 0 {
+			what := human.Inflect(r.Expired, "dead letter is past its queue's retention", "dead letters are past their queues' retention")
+			if err := a.ConfirmPurge(cmd, s, what+", and", r.Expiry); err != nil {
 				return err
 			}
-			selection.filter.warnUnknown(cmd, st, n > 0)
-			err = a.WithProgress(name, n, func(done func(int)) (err error) {
-				changed, err = letters.KeepMatching(ctx, a.Flags.By, keep, t.filter, done)
-				return err
+			a.Bind(p)
+		}
+		text := " would be " + done + "; no changes made"
+		if !s.DryRun {
+			text = " " + done
+			err = a.WithProgress(name, *r.Matched, func(progress func(int)) error {
+				p.Progress = progress
+				return p.Apply(ctx)
 			})
 			a.HintRerun(ctx, err)
-		case keep:
-			changed, err = letters.Keep(ctx, a.Flags.By, t.ids...)
-		default:
-			changed, err = letters.Unkeep(ctx, a.Flags.By, t.ids...)
 		}
-		if allRefused && err == nil {
+		switch {
+		case errors.Is(err, dlq.ErrTooManyMatches):
+			return err
+		case err == nil && sel.ByID && p.Empty:
 			err = app.ErrReported
 		}
-		result := view.NewKeep(changed, refused)
-		return errors.Join(writeWithRefusals(a, result, result.RefusalSummary, human.Plural(changed, "dead letter")+" "+done), err)
+		return errors.Join(writeWithRefusals(a, r, r.RefusalSummary, human.Plural(r.Changed, "dead letter")+text), err)
 	}
 	return cmd
 }

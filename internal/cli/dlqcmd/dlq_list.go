@@ -40,25 +40,23 @@ Columns:
 			if err := page.Check(); err != nil {
 				return app.Usage(cmd, "--cursor: %s", strings.TrimPrefix(err.Error(), "list dead letters: "))
 			}
-			if err := flags.check(cmd); err != nil {
-				return err
-			}
-			st, filter, err := flags.resolve(a, cmd)
+			s, sel, err := flags.open(a, cmd, nil)
 			if err != nil {
 				return err
 			}
+			st, filter := s.Store, sel.Filter
 			entries, next, err := dlq.New(st).List(ctx, filter, page)
 			if err != nil {
 				return err
 			}
-			flags.warnUnknown(cmd, st, len(entries) > 0)
+			flags.WarnUnknown(cmd, st, len(entries) > 0)
 			if a.Flags.JSON {
 				return a.WriteJSON(view.NewDeadLetters(entries, next))
 			}
 			return writeLetters(a, entries, next)
 		},
 	}
-	flags = newFilterFlags(cmd)
+	flags = newFilterFlags(cmd, "all")
 	cmd.Flags().BoolVar(&page.OldestFirst, "oldest", false, "list the oldest first")
 	app.AddLimitFlag(cmd, &page.Limit, dlq.DefaultPage)
 	cmd.Flags().StringVar(&page.Cursor, "cursor", "", "continue from the cursor printed with the previous page")

@@ -1,41 +1,14 @@
 package dlqcmd
 
 import (
-	"context"
 	"fmt"
-	"slices"
 	"strings"
 
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
-	"github.com/coppicehq/coppice/tree"
 )
-
-// refuseNotDead returns a refusal for each ID that is not a dead letter, and reports whether that is all of them.
-func refuseNotDead(ctx context.Context, letters *dlq.Letters, ids []tree.ID) (refused []store.Refusal, all bool, err error) {
-	dead := make(map[tree.ID]bool, len(ids))
-	for chunk := range slices.Chunk(ids, dlq.MaxPage) {
-		entries, _, err := letters.List(ctx, dlq.Filter{IDs: chunk}, dlq.Page{Limit: dlq.MaxPage})
-		if err != nil {
-			return nil, false, err
-		}
-		for _, e := range entries {
-			dead[e.ID] = true
-		}
-	}
-	ids = slices.DeleteFunc(slices.Clone(ids), func(id tree.ID) bool { return dead[id] })
-	if len(ids) == 0 {
-		return nil, false, nil
-	}
-	plan, err := letters.Plan(ctx, dlq.Options{}, ids...) // the refusals include each job's state
-	if err != nil {
-		return nil, false, err
-	}
-	return plan.Refused, len(dead) == 0, nil
-}
 
 // addRefusalHints appends to each refusal of an existing job the command that shows it.
 func addRefusalHints(refusals []view.Refusal) {

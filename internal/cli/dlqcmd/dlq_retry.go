@@ -13,13 +13,15 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/cli/jobcmd"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
 )
 
 func dlqRetry(a *app.App) *cobra.Command {
-	var dryRun, strict bool
+	var strict bool
 	var o dlq.Options
 	var priority int
 	var bulk jobcmd.BulkFlags
@@ -63,7 +65,7 @@ complete, record that first with "coppice dlq edit ID --step-done NAME".`,
 	flags.IntVar(&priority, "priority", 0, "set the priority of the restored jobs (default: unchanged)")
 	app.GroupFlags(flags, app.RetryGroup, "again", "spread", "priority")
 	bulk.AddRetry(flags)
-	flags.BoolVar(&dryRun, "dry-run", false, "show what would be restored, without changing anything")
+	flags.Bool("dry-run", false, "show what would be restored, without changing anything")
 	flags.BoolVar(&a.Flags.Verbose, "verbose", false, "list up to 100 examples for each line of the plan")
 	flags.BoolVar(&strict, "fail-on-refused", false, "exit with status 1 if any dead letter is refused")
 	a.AddChangeFlags(cmd)
@@ -78,47 +80,38 @@ complete, record that first with "coppice dlq edit ID --step-done NAME".`,
 		if strict && bulk.NoWait {
 			return app.Usage(cmd, "--fail-on-refused and --no-wait cannot be used together: refusals are known only at the end")
 		}
-		t, st, err := selection.open(a, cmd, args)
+		s, sel, err := selection.open(a, cmd, args)
 		if err != nil {
 			return err
 		}
-		letters := dlq.New(st)
-		began, err := st.Now(ctx)
+		p, err := s.PlanRetry(ctx, sel, bulk.Spec(o))
 		if err != nil {
 			return err
 		}
-		result, err := planRetry(ctx, letters, t, bulk.Spec(o), dryRun)
-		if err != nil {
-			return err
-		}
-		noMatch := result.Matched != nil && *result.Matched == 0
-		selection.filter.warnUnknown(cmd, st, !noMatch)
+		noMatch := !sel.ByID && *p.Result.Matched == 0
+		selection.WarnUnknown(cmd, s.Store, !noMatch)
 		if noMatch {
-			return a.WriteResult(result, "no dead letters match; no changes made")
+			return a.WriteResult(p.Result, "no dead letters match; no changes made")
 		}
-		defer suggestTrees(ctx, a, st, result.Refusals)
-		if dryRun || allRefused(result) {
-			return errors.Join(WriteRetry(a, result), retryExitError(t, result, strict))
+		defer suggestTrees(ctx, a, s.Store, p.Result.Refusals)
+		if s.DryRun || p.Empty {
+			return errors.Join(WriteRetry(a, p.Result), retryExitError(sel, p.Result, strict))
 		}
 		// A list of IDs needs no confirmation, unless a step would be repeated.
-		if len(t.ids) == 0 && result.Jobs+result.Skipped > 0 || result.InFlight > 0 {
-			if err := a.Confirm(cmd, describePlan(a, t, result)); err != nil {
+		if !sel.ByID && p.Result.Jobs+p.Result.Skipped > 0 || p.Result.InFlight > 0 {
+			if err := a.Confirm(cmd, describePlan(a, sel.Filter.IDs, p.Result)); err != nil {
 				return err
 			}
+		} else if !a.Flags.Yes {
+			p.ExcludeLater()
 		}
-		if !a.Flags.Yes {
-			t.excludeAfter(began)
+		a.Bind(p)
+		if p.InBulk || jobcmd.AnyBulkFlagSet(flags) {
+			return retryInBulk(ctx, a, s.Store, p, bulk, strict)
 		}
-		if result.Matched != nil {
-			t.maxMatched = a.ConfirmedCount(*result.Matched)
-		}
-		if len(t.ids) == 0 || jobcmd.AnyBulkFlagSet(flags) {
-			return retryInBulk(ctx, a, st, t, bulk, o, strict, result)
-		}
-		got, err := letters.Retry(ctx, a.Flags.By, o, t.ids...)
+		err = p.Apply(ctx)
 		a.HintRerun(ctx, err)
-		result.SetResult(got)
-		return errors.Join(WriteRetry(a, result), cmp.Or(err, retryExitError(t, result, strict)))
+		return errors.Join(WriteRetry(a, p.Result), cmp.Or(err, retryExitError(sel, p.Result, strict)))
 	}
 	return cmd
 }
@@ -137,17 +130,15 @@ func addRestoreFlags(flags *pflag.FlagSet, o *dlq.Options) []string {
 }
 
 // retryInBulk runs a planned retry as a bulk operation. If strict is set, refusals fail the command.
-func retryInBulk(
-	ctx context.Context, a *app.App, st *store.Store, t target, bulk jobcmd.BulkFlags, o dlq.Options, strict bool, result view.Retry,
-) error {
-	id, err := runBulk(ctx, a, st, t, bulk.Spec(o), bulk, func(b dlq.Bulk) error {
-		result.SetBulk(b)
-		return WriteRetry(a, result)
+func retryInBulk(ctx context.Context, a *app.App, st *store.Store, p *ops.Plan[view.Retry], bulk jobcmd.BulkFlags, strict bool) error {
+	err := jobcmd.RunBulk(ctx, a, st, p, bulk, func(b dlq.Bulk) error {
+		p.Result.SetBulk(b)
+		return WriteRetry(a, p.Result)
 	})
 	if err != nil || bulk.NoWait {
 		return err
 	}
-	b, err := st.Bulk(ctx, id)
+	b, err := st.Bulk(ctx, p.Started.ID)
 	if err != nil {
 		return err
 	}
@@ -164,57 +155,23 @@ func retryInBulk(
 	return nil
 }
 
-func planRetry(ctx context.Context, letters *dlq.Letters, t target, spec dlq.BulkSpec, dryRun bool) (view.Retry, error) {
-	var (
-		plan    *dlq.Plan
-		matched *int64
-		err     error
-	)
-	if len(t.ids) > 0 {
-		plan, err = letters.Plan(ctx, spec.Options, t.ids...)
-	} else {
-		matched = new(int64)
-		plan, *matched, err = letters.PlanMatching(ctx, spec.Options, t.filter)
-	}
-	if err != nil {
-		return view.Retry{}, err
-	}
-	result := view.NewRetry(plan, matched, dryRun)
-	if spec.Canary == nil || plan.Jobs == 0 {
-		return result, nil
-	}
-	if spec.IDs = t.ids; len(t.ids) == 0 {
-		spec.Filter = t.filter
-	}
-	canary, err := letters.PlanCanary(ctx, spec)
-	if err == nil {
-		result.SetCanary(canary)
-	}
-	return result, err
-}
-
 // retryExitError fails a retry that restored nothing, unless its filter matched nothing. If strict is set, any refusal
 // fails it.
-func retryExitError(t target, r view.Retry, strict bool) error {
-	if strict && r.Total() > 0 || r.Jobs+r.Skipped == 0 && (len(t.ids) > 0 || len(r.Refused) > 0 && !r.DryRun) {
+func retryExitError(sel ops.DeadSelection, r view.Retry, strict bool) error {
+	if strict && r.Total() > 0 || r.Jobs+r.Skipped == 0 && (sel.ByID || len(r.Refused) > 0 && !r.DryRun) {
 		return app.ErrReported
 	}
 	return nil
 }
 
-// allRefused reports whether the whole selection would be refused, in which case no bulk operation is started.
-func allRefused(r view.Retry) bool {
-	return r.Jobs+r.Skipped == 0 && r.Reopened == 0 && len(r.Refused) > 0
-}
-
 // describePlan describes a retry for the confirmation prompt.
-func describePlan(a *app.App, t target, r view.Retry) string {
-	selection := human.Plural(len(t.ids), "dead letter")
+func describePlan(a *app.App, ids []tree.ID, r view.Retry) string {
+	selection := human.Plural(len(ids), "dead letter")
 	switch {
 	case r.Matched != nil:
 		selection = human.Plural(*r.Matched, "matching dead letter")
-	case len(t.ids) == 1:
-		selection = "dead letter " + t.ids[0].String()
+	case len(ids) == 1:
+		selection = "dead letter " + ids[0].String()
 	}
 	r.DryRun = true
 	summary := "retry " + selection + ": " + describeRestored(r, "would be restored") + "."

@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
 )
@@ -92,17 +92,20 @@ func (b *BulkFlags) Check(cmd *cobra.Command, o dlq.Options) error {
 	if cmd.Flags().Changed("stop-after") && !b.stopSet {
 		return app.Usage(cmd, "--stop-after requires --stop, the share of jobs that may fail again")
 	}
-	spec := b.Spec(o)
-	spec.Filter.All = true
-	if err := spec.Check(); err != nil {
-		return app.Usage(cmd, "%s", strings.TrimPrefix(err.Error(), "coppice: "))
-	}
-	return nil
+	return app.AsUsage(cmd, ops.CheckBulk(b.Spec(o)))
 }
 
-// FollowBulk watches a new bulk operation, unless --no-wait is set. With --json it prints no progress, and calls writeJSON
-// with the operation's last state.
-func FollowBulk(ctx context.Context, a *app.App, st *store.Store, b *dlq.Bulk, flags BulkFlags, writeJSON func(dlq.Bulk) error) (err error) {
+// RunBulk applies a plan that is not empty as a bulk operation, and watches it unless --no-wait is set. With --json it prints
+// no progress, and calls writeJSON with the operation's last state.
+func RunBulk[R any](
+	ctx context.Context, a *app.App, st *store.Store, p *ops.Plan[R], flags BulkFlags, writeJSON func(dlq.Bulk) error,
+) error {
+	p.InBulk = true
+	err := p.Apply(ctx)
+	if err != nil {
+		return err
+	}
+	b := p.Started
 	switch id := b.ID; {
 	case !a.Flags.JSON && flags.NoWait:
 		_, err := fmt.Fprintf(a.Out, "bulk %d of %s started\n", id, human.Plural(b.Matched, bulkNoun(b)))

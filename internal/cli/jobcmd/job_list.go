@@ -7,7 +7,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/cli/term"
-	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
@@ -16,7 +16,7 @@ import (
 
 func jobList(a *app.App) *cobra.Command {
 	var (
-		selection *jobFilterFlags
+		selection app.Fields
 		limit     int
 		after     int64
 	)
@@ -40,19 +40,19 @@ Columns:
 			if after < 0 {
 				return app.Usage(cmd, "invalid --after %d: expected a job ID", after)
 			}
-			tags := selection.values.Tags // an empty tag matches nothing
-			selection.ignoreEmpty()
-			st, selected, err := selection.resolve(a, cmd)
+			tags := selection.Values()["tag"] // an empty tag matches nothing
+			selection.Drop("", "queue", "kind", "state", "tag")
+			s, selected, err := openJobFilter(a, cmd, selection)
 			if err != nil {
 				return err
 			}
-			filter := input.JobList(selected)
+			filter := ops.JobList(selected)
 			filter.Tags, filter.After, filter.Limit = tags, tree.ID(after), limit
-			found, next, err := st.LiveJobs(ctx, filter)
+			found, next, err := s.Store.LiveJobs(ctx, filter)
 			if err != nil {
 				return err
 			}
-			selection.warnUnknown(cmd, st, len(found) > 0)
+			selection.WarnUnknown(cmd, s.Store, len(found) > 0)
 			if a.Flags.JSON {
 				return a.WriteJSON(view.NewJobs(found, next))
 			}
@@ -64,7 +64,7 @@ Columns:
 		},
 	}
 	flags := cmd.Flags()
-	selection = newJobFilterFlags(cmd, false)
+	selection = addJobFilter(cmd, false, "all")
 	app.AddLimitFlag(cmd, &limit, 50)
 	flags.Int64Var(&after, "after", 0, "list jobs after this ID (for paging)")
 	a.AddJSONFlag(cmd)

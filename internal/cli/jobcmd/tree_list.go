@@ -7,7 +7,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/cli/term"
-	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
@@ -16,7 +16,7 @@ import (
 
 func treeList(a *app.App) *cobra.Command {
 	var (
-		selection  *jobFilterFlags
+		selection  app.Fields
 		finished   bool
 		incomplete bool
 		limit      int
@@ -49,24 +49,24 @@ jobs are counted only while they are in the history.`,
 			switch {
 			case after < 0:
 				return app.Usage(cmd, "invalid --after %d: expected a tree ID", after)
-			case selection.values.Stalled && finished:
+			case selection.On("stalled") && finished:
 				return app.Usage(cmd, "--stalled and --finished cannot be used together: a finished tree is never stalled")
-			case incomplete && (selection.values.Stalled || selection.values.Held):
+			case incomplete && (selection.On("stalled") || selection.On("held")):
 				return app.Usage(cmd, "--incomplete and --stalled or --held cannot be used together: an incomplete tree has finished")
 			}
-			selection.ignoreEmpty()
-			st, selected, err := selection.resolve(a, cmd)
+			selection.Drop("", "queue", "kind", "state", "tag")
+			s, selected, err := openJobFilter(a, cmd, selection)
 			if err != nil {
 				return err
 			}
-			filter := input.TreeList(selected)
+			filter := ops.TreeList(selected)
 			filter.After, filter.Limit, filter.Totals = tree.ID(after), limit, true
 			filter.Incomplete, filter.Finished = incomplete, finished || incomplete
-			trees, next, err := st.Trees(ctx, filter)
+			trees, next, err := s.Store.Trees(ctx, filter)
 			if err != nil {
 				return err
 			}
-			selection.warnUnknown(cmd, st, len(trees) > 0)
+			selection.WarnUnknown(cmd, s.Store, len(trees) > 0)
 			if a.Flags.JSON {
 				return a.WriteJSON(view.NewTrees(trees, next))
 			}
@@ -79,7 +79,7 @@ jobs are counted only while they are in the history.`,
 		},
 	}
 	flags := cmd.Flags()
-	selection = newJobFilterFlags(cmd, true)
+	selection = addJobFilter(cmd, true, "all")
 	flags.BoolVar(&finished, "finished", false, "include finished trees")
 	flags.BoolVar(&incomplete, "incomplete", false, "list the trees whose root completed without some of its children")
 	app.AddLimitFlag(cmd, &limit, 50)

@@ -9,8 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/cli/term"
-	"github.com/coppicehq/coppice/internal/input"
-	"github.com/coppicehq/coppice/internal/store/lookup"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
@@ -19,9 +18,9 @@ import (
 // AuditCommand returns "coppice audit".
 func AuditCommand(a *app.App) *cobra.Command {
 	var follow bool
-	var filter store.AuditFilter
-	var after int64
-	var selectors auditFlags
+	var limit int
+	var before, after int64
+	var selectors app.Fields
 	cmd := &cobra.Command{
 		Use:   "audit",
 		Short: "List the audit log",
@@ -50,40 +49,35 @@ still commit the next row. With --follow and --json, each page is printed on one
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			forward := cmd.Flags().Changed("after")
 			switch {
-			case filter.Before < 0:
-				return app.Usage(cmd, "invalid --before %d: expected 0 or more", filter.Before)
+			case before < 0:
+				return app.Usage(cmd, "invalid --before %d: expected 0 or more", before)
 			case after < 0:
 				return app.Usage(cmd, "invalid --after %d: expected 0 or more", after)
-			case forward && filter.Before != 0:
+			case forward && before != 0:
 				return app.Usage(cmd, "--after and --before cannot be used together")
 			case follow && !forward:
 				return app.Usage(cmd, "--follow requires --after; --after 0 starts at the oldest row")
 			}
-			lists, err := selectors.parse(cmd)
+			selectors.Drop("0", "tree", "job")
+			selectors.Drop("", "action", "actor", "queue")
+			if err := selectors.ReadIDs(cmd, "tree", "job"); err != nil {
+				return err
+			}
+			if _, err := ops.ParseAuditFilter(selectors.Values(), time.Now()); err != nil {
+				return app.AsUsage(cmd, err)
+			}
+			s, err := a.Session(cmd)
 			if err != nil {
 				return err
 			}
-			filter.OneOf = &lists
-			if _, _, err := input.TimeRange(selectors.since, selectors.until, time.Now()); err != nil {
-				return app.Usage(cmd, "--%v", err)
-			}
-			st, err := a.Open(cmd.Context())
+			filter, err := s.AuditFilter(cmd.Context(), selectors.Values())
 			if err != nil {
-				return err
+				return app.AsUsage(cmd, err)
 			}
-			now, err := st.Now(cmd.Context()) // ages count from the clock that dated the rows
-			if err != nil {
-				return err
-			}
-			if filter.Since, filter.Until, err = input.TimeRange(selectors.since, selectors.until, now); err != nil {
-				return app.Usage(cmd, "--%v", err)
-			}
-			if lists.RootIDs, err = app.RootsOf(cmd, st, lists.RootIDs); err != nil {
-				return err
-			}
-			named := app.Names{lookup.Queue: lists.Queues, lookup.Actor: lists.Actors}
+			st := s.Store
+			filter.Before, filter.Limit = before, limit
 			if forward {
-				named.WarnUnknown(cmd, st, !follow) // an empty page is usual in a poll
+				selectors.WarnUnknown(cmd, st, !follow) // an empty page is usual in a poll
 				return auditAfter(cmd.Context(), a, st, after, filter, follow)
 			}
 			rows, next, err := st.Audit(cmd.Context(), filter)
@@ -93,7 +87,7 @@ still commit the next row. With --follow and --json, each page is printed on one
 			if err != nil {
 				return err
 			}
-			named.WarnUnknown(cmd, st, len(rows) > 0)
+			selectors.WarnUnknown(cmd, st, len(rows) > 0)
 			if a.Flags.JSON {
 				return a.WriteJSON(view.NewAudit(rows, next))
 			}
@@ -101,37 +95,13 @@ still commit the next row. With --follow and --json, each page is printed on one
 		},
 	}
 	flags := cmd.Flags()
-	app.Repeatable(cmd, &selectors.trees, "tree", "int", "only actions on the tree that contains this job")
-	app.Repeatable(cmd, &selectors.jobs, "job", "int", "only actions on this job (even if gone) or its ancestors, and tree retries")
-	app.Repeatable(cmd, &selectors.actions, "action", "string", "only this action, or the actions of this command")
-	app.Repeatable(cmd, &selectors.actors, "actor", "string", "only actions by this actor")
-	app.Repeatable(cmd, &selectors.queues, "queue", "string", "only actions on this queue or its jobs")
-	app.Repeatable(cmd, &selectors.since, "since", "string", "only actions at or after this time")
-	app.Repeatable(cmd, &selectors.until, "until", "string", "only actions before this time")
-	flags.Int64Var(&filter.Before, "before", 0, "list rows before this row ID (for paging)")
+	selectors = app.AddFields(cmd, "", ops.AuditFields())
+	flags.Int64Var(&before, "before", 0, "list rows before this row ID (for paging)")
 	flags.Int64Var(&after, "after", 0, "list rows after this row ID, oldest first")
 	flags.BoolVar(&follow, "follow", false, "keep polling for new rows (requires --after)")
-	app.AddLimitFlag(cmd, &filter.Limit, 50)
+	app.AddLimitFlag(cmd, &limit, 50)
 	a.AddJSONFlag(cmd)
 	return cmd
-}
-
-// auditFlags are the values of the flags that select audit rows.
-type auditFlags struct{ trees, jobs, actions, actors, queues, since, until []string }
-
-func (f auditFlags) parse(cmd *cobra.Command) (lists store.AuditLists, err error) {
-	ids := func(text string) ([]int64, error) { return app.ParseIDs(cmd, text) }
-	if lists.RootIDs, err = input.JobIDs(app.Without(f.trees, "0"), ids); err != nil {
-		return lists, app.Usage(cmd, "--tree: %v", err)
-	}
-	if lists.JobIDs, err = input.JobIDs(app.Without(f.jobs, "0"), ids); err != nil {
-		return lists, app.Usage(cmd, "--job: %v", err)
-	}
-	if lists.Actions, err = input.Actions(app.Without(f.actions, "")); err != nil {
-		return lists, app.Usage(cmd, "--action: %v", err)
-	}
-	lists.Actors, lists.Queues = app.Without(f.actors, ""), app.Without(f.queues, "")
-	return lists, nil
 }
 
 // auditAfter prints the next page of the audit, or with follow all pages until ctx ends.

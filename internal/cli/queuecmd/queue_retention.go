@@ -1,34 +1,24 @@
 package queuecmd
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// retentionFlags are the settings that "queue retention" changes.
-type retentionFlags struct {
-	dead, floor, history                 retentionValue
-	floorText                            string
-	forever, historyNone, historyDefault bool
-	setsDead, setsFloor, setsHistory     bool
-	noFloor, noHistory                   bool // the value of the flag is "none"
-}
-
 func queueRetention(a *app.App) *cobra.Command {
-	var f retentionFlags
+	var settings app.Fields
 	cmd := &cobra.Command{
 		Use:   "retention QUEUE",
 		Short: "Show or set a queue's retention",
@@ -48,213 +38,119 @@ only for purged dead letters runs without them, and sees how many were removed.`
   coppice queue retention mail --history-none`,
 		Args: app.Operands("QUEUE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := f.check(cmd); err != nil {
-				return err
-			}
-			st, err := a.Open(cmd.Context())
+			values, err := retentionValues(cmd, settings)
 			if err != nil {
 				return err
 			}
-			queue, err := lookUpQueue(a, cmd, st, args[0])
-			if err != nil {
-				return err
+			err = runRetention(a, cmd, args[0], values)
+			if floor, ok := errors.AsType[*store.FloorError](err); ok {
+				return fmt.Errorf("queue %q must keep dead letters for at least %s; %s is below that floor (see --dead-floor)",
+					args[0], human.Duration(floor.Floor), human.Duration(floor.Keep))
 			}
-			if queue.Name != "" {
-				if err := confirmPurge(a, cmd, st, args[0], &f); err != nil {
-					return err
-				}
-			}
-			changed, err := f.apply(cmd.Context(), st, args[0], a.Flags.By)
-			if err != nil {
-				return err
-			}
-			r, err := st.Retention(cmd.Context(), args[0])
-			if err != nil {
-				return err
-			}
-			if a.Flags.JSON {
-				return a.WriteJSON(view.NewRetention(args[0], r, changed))
-			}
-			return a.WriteFields(retentionFields(args[0], r)...)
+			return err
 		},
 	}
+	settings = app.AddFields(cmd, "", ops.RetentionFields())
 	flags := cmd.Flags()
-	flags.Var(&f.dead, "dead", `how long to keep dead letters, or "forever"`)
-	flags.BoolVar(&f.forever, "dead-forever", false, "keep dead letters until they are retried or deleted")
-	flags.StringVar(&f.floorText, "dead-floor", "", `minimum allowed value of --dead, or "none"`)
-	flags.Var(&retentionOrNone{&f.history, &f.noHistory}, "history", `how long to keep finished jobs, or "none"`)
-	flags.BoolVar(&f.historyNone, "history-none", false, "keep no finished jobs, and purge the existing ones")
-	flags.BoolVar(&f.historyDefault, "history-default", false, "keep finished jobs for "+human.Duration(tree.DefaultHistoryRetention))
+	flags.Bool("dead-forever", false, "keep dead letters until they are retried or deleted")
+	flags.Bool("history-none", false, "keep no finished jobs, and purge the existing ones")
+	flags.Bool("history-default", false, "keep finished jobs for "+human.Duration(tree.DefaultHistoryRetention))
+	flags.Bool("dry-run", false, "show the new settings and what they purge, without changing anything")
 	a.AddChangeFlags(cmd)
 	return cmd
 }
 
-// confirmPurge prompts if the next reaper pass would delete existing rows, which cannot be undone. Finished jobs are
-// not counted, because they have no index by queue.
-func confirmPurge(a *app.App, cmd *cobra.Command, st *store.Store, queue string, f *retentionFlags) error {
-	r, err := st.Retention(cmd.Context(), queue)
+// retentionValues returns the settings that the flags give, checked without a database.
+func retentionValues(cmd *cobra.Command, settings app.Fields) (ops.Values, error) {
+	values := settings.Values()
+	forever := func(name string) bool {
+		_, is, _ := input.Retention(values[name][len(values[name])-1])
+		return is
+	}
+	for _, flag := range []string{"dead-forever", "history-none", "history-default"} {
+		name, word, _ := strings.Cut(flag, "-")
+		switch on, _ := cmd.Flags().GetBool(flag); {
+		case !on:
+		case values[name] == nil:
+			values[name] = []string{word}
+		case name == "history":
+			return nil, app.Usage(cmd, "--history, --history-none and --history-default cannot be used together")
+		case !forever(name):
+			return nil, app.Usage(cmd, "--dead and --dead-forever cannot be used together")
+		}
+	}
+	for _, name := range []string{"dead-floor", "history"} {
+		if values[name] != nil && forever(name) {
+			app.Warn(cmd, "--%s forever means the maximum, %s", name, human.Duration(tree.MaxDuration))
+		}
+	}
+	_, err := ops.ParseRetention("", values, store.Retention{})
+	if floor, ok := errors.AsType[*store.FloorError](err); ok {
+		return nil, app.Usage(cmd, "--dead: %s is less than the floor, %s", human.Duration(floor.Keep), human.Duration(floor.Floor))
+	}
+	if field, ok := errors.AsType[*input.FieldError](err); ok && errors.Is(err, ops.ErrTooShort) {
+		return nil, app.Usage(cmd, "--%v; %s", err, map[string]string{
+			"dead":       "to keep dead letters forever, use --dead-forever",
+			"dead-floor": "to remove the floor, use --dead-floor none",
+			"history":    "to keep no history, use --history-none",
+		}[field.Field])
+	}
+	return values, app.AsUsage(cmd, err)
+}
+
+// runRetention stores the settings, if there are any, and prints all. It prompts if reapers would then delete existing rows.
+func runRetention(a *app.App, cmd *cobra.Command, name string, values ops.Values) error {
+	s, err := a.Session(cmd)
+	if err != nil {
+		return err
+	}
+	queue, err := lookUpQueue(a, cmd, s.Store, name)
+	if err != nil {
+		return err
+	}
+	p, err := s.PlanRetention(cmd.Context(), name, values)
 	if err != nil {
 		return err
 	}
 	var purged []string
-	dead, err := f.planPurge(cmd.Context(), st, queue, r)
-	if err != nil {
+	var expiry view.Expiry
+	if p.PurgesDead {
+		expiry = p.Result.Expiry
+		purged = append(purged, fmt.Sprintf("%s of queue %s", human.Plural(p.Result.Expired, "dead letter"), human.OneLine(name, 60)))
+	}
+	if p.ShortensHistory && queue.Name != "" {
+		purged = append(purged, fmt.Sprintf("finished jobs of queue %s, with their results, that ended more than %s ago",
+			human.OneLine(name, 60), human.Duration(view.HistoryRetention(p.Settings.History))))
+	}
+	if len(purged) > 0 {
+		if err := a.ConfirmPurge(cmd, s, strings.Join(purged, ", and "), expiry); err != nil {
+			return err
+		}
+		a.Bind(p)
+	}
+	switch err := p.Apply(cmd.Context()); {
+	case err != nil:
 		return err
+	case a.Flags.JSON && len(values) == 0 && !s.DryRun:
+		return a.WriteJSON(p.Result.Retention)
+	case a.Flags.JSON:
+		return a.WriteJSON(p.Result)
+	case s.DryRun:
+		defer a.Hint("no changes made")
 	}
-	if dead.Matched > 0 {
-		purged = append(purged, fmt.Sprintf("%s of queue %s", human.Plural(dead.Matched, "dead letter"), human.OneLine(queue, 60)))
-	}
-	if f.setsHistory {
-		previous, keep := view.HistoryRetention(r.History), view.HistoryRetention(orNone(&f.history, f.historyDefault))
-		if keep < previous {
-			purged = append(purged, fmt.Sprintf("finished jobs of queue %s, with their results, that ended more than %s ago",
-				human.OneLine(queue, 60), human.Duration(keep)))
-		}
-	}
-	if len(purged) == 0 {
-		return nil
-	}
-	return a.Confirm(cmd, strings.Join(purged, ", and ")+
-		" would be permanently deleted, starting with the next reaper pass"+app.DescribeUnblocked(dead.Finalizers, dead.AtLeast)+
-		app.DescribeRequiring(dead.Cancelled)+".")
-}
-
-// planPurge returns the dead letters that the new settings would expire. r is the current retention.
-func (f *retentionFlags) planPurge(
-	ctx context.Context, st *store.Store, queue string, r store.Retention,
-) (plan store.DeletePlan, err error) {
-	if !f.setsDead && !f.setsFloor {
-		return plan, nil
-	}
-	previous := effectiveRetention(r)
-	if f.setsDead {
-		r.Dead = orNone(&f.dead, f.forever)
-	}
-	if f.setsFloor {
-		r.DeadFloor = orNone(&f.floor, f.noFloor)
-	}
-	keep := effectiveRetention(r)
-	switch {
-	case keep == nil,
-		f.setsDead && *keep > *r.Dead,     // below the floor, so it will be rejected
-		!f.setsDead && *keep >= *previous: // a floor alone only matters where there is a retention
-		return plan, nil
-	}
-	now, err := st.Now(ctx)
-	if err != nil {
-		return plan, err
-	}
-	return dlq.New(st).PlanDelete(ctx, dlq.Filter{Queue: queue, FailedBefore: now.Add(-*keep), Kept: new(false)})
-}
-
-// effectiveRetention returns how long dead letters are kept, given the floor; nil means forever.
-func effectiveRetention(r store.Retention) *time.Duration {
-	if r.Dead != nil && r.DeadFloor != nil && *r.DeadFloor > *r.Dead {
-		return r.DeadFloor
-	}
-	return r.Dead
-}
-
-func orNone(d *retentionValue, none bool) *time.Duration {
-	if none {
-		return nil
-	}
-	return &d.Duration
-}
-
-// check parses and validates the flags. Zero is rejected, because for dead letters it could mean keeping all or none.
-func (f *retentionFlags) check(cmd *cobra.Command) error {
-	flags := cmd.Flags()
-	f.setsDead = flags.Changed("dead") || f.forever
-	f.setsFloor = flags.Changed("dead-floor")
-	f.setsHistory = flags.Changed("history") || f.historyNone || f.historyDefault
-	if f.setsFloor {
-		if err := (&retentionOrNone{&f.floor, &f.noFloor}).Set(f.floorText); err != nil {
-			return app.Usage(cmd, "--dead-floor: %v", err)
-		}
-	}
-	historyFlags := 0
-	for _, set := range []bool{flags.Changed("history"), f.historyNone, f.historyDefault} {
-		if set {
-			historyFlags++
-		}
-	}
-	f.forever, f.historyNone = f.forever || f.dead.forever, f.historyNone || f.noHistory
-	for name, d := range map[string]*retentionValue{"dead": &f.dead, "dead-floor": &f.floor, "history": &f.history} {
-		if d.forever && name != "dead" {
-			app.Warn(cmd, "--%s forever means the maximum, %s", name, human.Duration(d.Duration))
-		}
-		if d.Duration > tree.MaxDuration {
-			return app.Usage(cmd, "--%s must be at most %s", name, human.Duration(tree.MaxDuration))
-		}
-	}
-	switch {
-	case flags.Changed("dead") && f.forever && !f.dead.forever:
-		return app.Usage(cmd, "--dead and --dead-forever cannot be used together")
-	case historyFlags > 1:
-		return app.Usage(cmd, "--history, --history-none and --history-default cannot be used together")
-	case flags.Changed("dead") && f.dead.Duration < store.MinDeadRetention:
-		return app.Usage(cmd, "--dead: %v is less than %v; to keep dead letters forever, use --dead-forever",
-			f.dead.Duration, store.MinDeadRetention)
-	case f.setsFloor && !f.noFloor && f.floor.Duration < store.MinDeadRetention:
-		return app.Usage(cmd, "--dead-floor: %v is less than %v; to remove the floor, use --dead-floor none",
-			f.floor.Duration, store.MinDeadRetention)
-	case flags.Changed("history") && !f.noHistory && f.history.Duration < store.MinHistoryRetention:
-		return app.Usage(cmd, "--history: %v is less than %v; to keep no history, use --history-none",
-			f.history.Duration, store.MinHistoryRetention)
-	case flags.Changed("dead") && f.setsFloor && f.dead.Duration < f.floor.Duration:
-		return app.Usage(cmd, "--dead: %s is less than the floor, %s", human.Duration(f.dead.Duration), human.Duration(f.floor.Duration))
-	}
-	return nil
-}
-
-// apply stores the requested settings. The floor comes first, because it may be what permits the retention.
-func (f *retentionFlags) apply(ctx context.Context, st *store.Store, queue string, by store.By) (changed bool, err error) {
-	if f.historyNone {
-		f.history.Duration = 0
-	}
-	if f.noFloor {
-		f.floor.Duration = 0
-	}
-	letters := dlq.New(st)
-	for _, setting := range []struct {
-		wanted bool
-		set    func() (bool, error)
-	}{
-		{f.setsFloor, func() (bool, error) { return letters.SetFloor(ctx, by, queue, f.floor.Duration) }},
-		{f.setsDead && f.forever, func() (bool, error) { return letters.KeepForEver(ctx, by, queue) }},
-		{f.setsDead && !f.forever, func() (bool, error) { return letters.SetRetention(ctx, by, queue, f.dead.Duration) }},
-		{f.setsHistory, func() (bool, error) {
-			return st.SetHistoryRetention(ctx, queue, orNone(&f.history, f.historyDefault), by)
-		}},
-	} {
-		if !setting.wanted {
-			continue
-		}
-		updated, err := setting.set()
-		var floor *store.FloorError
-		if errors.As(err, &floor) {
-			return changed, fmt.Errorf("queue %q must keep dead letters for at least %s; %s is below that floor (see --dead-floor)",
-				queue, human.Duration(floor.Floor), human.Duration(floor.Keep))
-		}
-		if err != nil {
-			return changed, err
-		}
-		changed = changed || updated
-	}
-	return changed, nil
+	return a.WriteFields(retentionFields(name, p.Settings)...)
 }
 
 func retentionFields(queue string, r store.Retention) []term.Field {
 	dead, floor, history := "forever", "none", human.Duration(tree.DefaultHistoryRetention)+" (default)"
-	if keep := effectiveRetention(r); keep != nil {
-		dead = human.Duration(*keep)
-		if *keep > *r.Dead {
-			dead += " (raised to the floor)"
-		}
+	if r.Dead != nil {
+		dead = human.Duration(*r.Dead)
 	}
 	if r.DeadFloor != nil {
 		floor = human.Duration(*r.DeadFloor)
+		if r.Dead != nil && *r.Dead < *r.DeadFloor {
+			dead = floor + " (raised to the floor)"
+		}
 	}
 	if r.History != nil {
 		history = retention(*r.History)

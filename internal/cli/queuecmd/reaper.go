@@ -11,8 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/cli/schedulecmd"
 	"github.com/coppicehq/coppice/internal/cli/term"
-	"github.com/coppicehq/coppice/internal/store/pgdb"
-	stored "github.com/coppicehq/coppice/internal/store/retention"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/reaper"
@@ -37,7 +36,7 @@ workers, enforce deadlines and apply retention.`,
 
 func reaperRun(a *app.App) *cobra.Command {
 	var drain, dryRun, noSchedules bool
-	var keep keepFlags
+	var keep app.Fields
 	cmd := &cobra.Command{
 		Use:   "run",
 		Short: "Run all reaper passes once",
@@ -58,14 +57,15 @@ flags set it for all reapers, as "coppice reaper retention" does.`,
   coppice reaper run --drain --json | jq 'map(.rows) | add'`,
 		Args: app.Operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			periods, err := keep.periods(cmd)
+			periods, err := ops.ParseReaperRetention(keep.Values())
+			if err != nil {
+				return app.AsUsage(cmd, err)
+			}
+			s, err := a.Session(cmd)
 			if err != nil {
 				return err
 			}
-			st, err := a.Open(cmd.Context())
-			if err != nil {
-				return err
-			}
+			st := s.Store
 			if dryRun {
 				due, err := st.DueDead(cmd.Context())
 				if err != nil {
@@ -73,7 +73,12 @@ flags set it for all reapers, as "coppice reaper retention" does.`,
 				}
 				return a.WriteResult(view.NewReaperRun(due, true), "%s past retention; no changes made", human.Plural(due, "dead letter"))
 			}
-			if err := stored.Set(cmd.Context(), pgdb.Of(st), periods, store.By{Actor: app.DefaultActor()}); err != nil {
+			s.By.Actor = app.DefaultActor()
+			plan, _, err := s.PlanReaperRetention(cmd.Context(), periods)
+			if err == nil {
+				err = plan.Apply(cmd.Context())
+			}
+			if err != nil {
 				return err
 			}
 			var passes []store.Pass
@@ -101,7 +106,7 @@ flags set it for all reapers, as "coppice reaper retention" does.`,
 	cmd.Flags().BoolVar(&drain, "drain", false, "repeat until no work is due (reads the whole history)")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "count the expired dead letters, without changing anything")
 	cmd.Flags().BoolVar(&noSchedules, "no-schedules", false, "do not handle the ticks of schedules")
-	keep.declare(cmd)
+	keep = app.AddFields(cmd, "", ops.ReaperRetentionFields())
 	a.AddJSONFlag(cmd)
 	return cmd
 }

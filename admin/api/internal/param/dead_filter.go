@@ -1,9 +1,6 @@
 package param
 
-import (
-	"github.com/coppicehq/coppice/internal/input"
-	"github.com/coppicehq/coppice/tree"
-)
+import "github.com/coppicehq/coppice/tree"
 
 // DeadFilter selects dead letters, as query parameters or as an object in a body. Its fields are named like the flags.
 type DeadFilter struct {
@@ -31,20 +28,10 @@ type DeadFilter struct {
 	MinAttempts Numbers `query:"min_attempts,explode" json:"min_attempts,omitempty" doc:"With at least this many attempts."`
 	MaxAttempts Numbers `query:"max_attempts,explode" json:"max_attempts,omitempty" doc:"With at most this many attempts."`
 
-	Roots   bool           `query:"roots" json:"roots,omitempty" doc:"Without a parent. False is no condition."`
-	Orphans bool           `query:"orphans" json:"orphans,omitempty" doc:"With an ancestor that has ended. False is no condition."`
+	Roots   Optional[bool] `query:"roots" json:"roots,omitzero" doc:"Without a parent. False is no condition."`
+	Orphans Optional[bool] `query:"orphans" json:"orphans,omitzero" doc:"With an ancestor that has ended. False is no condition."`
 	Kept    Optional[bool] `query:"kept" json:"kept,omitzero" doc:"Exempt from retention, or not."`
 	All     bool           `query:"all" json:"all,omitempty" doc:"Confirms that an action with no other condition applies to everything."`
-}
-
-// Input returns the filter in the form that the command line parses too.
-func (f DeadFilter) Input() input.Filter {
-	return input.Filter{
-		Queues: f.Queue, Kinds: f.Kind, Reasons: f.Reason, Fingerprints: f.Fingerprint, IDs: f.ID, Trees: f.Tree, Parents: f.Parent,
-		Texts: f.Text, Args: f.Args.List(), Tags: f.Tag, After: f.Since, Before: f.Until,
-		MinAttempts: f.MinAttempts, MaxAttempts: f.MaxAttempts, Subjects: f.Subject, Origins: f.Origin, Impacts: f.Impact,
-		Causes: f.Cause, ExcludeCauses: f.ExcludeCause, Orphans: f.Orphans, RootsOnly: f.Roots, Kept: f.Kept.Get(), All: f.All,
-	}
 }
 
 // DeadSelection is embedded in the body of an action on dead letters. Exactly one of IDs and Filter must be set.

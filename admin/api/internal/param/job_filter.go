@@ -1,29 +1,18 @@
 package param
 
-import (
-	"github.com/coppicehq/coppice/internal/input"
-	"github.com/coppicehq/coppice/tree"
-)
+import "github.com/coppicehq/coppice/tree"
 
 // TreeFilter selects trees by their roots, as query parameters or as an object in a body. Its fields are named like the flags.
 type TreeFilter struct {
-	Queue     Strings `query:"queue,explode" json:"queue,omitempty" doc:"In one of these queues."`
-	Kind      Strings `query:"kind,explode" json:"kind,omitempty" doc:"Of one of these kinds."`
-	State     Strings `query:"state,explode" json:"state,omitempty" doc:"In one of these states: ready, scheduled, running or waiting."`
-	Tag       Strings `query:"tag,explode" json:"tag,omitempty" doc:"With all these tags."`
-	OlderThan Strings `query:"older_than,explode" json:"older_than,omitempty" doc:"Inserted before this time, or an age such as 90m."`
-	NewerThan Strings `query:"newer_than,explode" json:"newer_than,omitempty" doc:"Inserted at or after this time or age."`
-	Held      bool    `query:"held" json:"held,omitempty" doc:"On hold. False is no condition."`
-	Stalled   bool    `query:"stalled" json:"stalled,omitempty" doc:"Blocked by a dead child. False is no condition."`
-	All       bool    `json:"all,omitempty" doc:"Confirms that an action with no other condition applies to everything."`
-}
-
-// Input returns the filter in the form that the command line parses too.
-func (f TreeFilter) Input() input.JobFilter {
-	return input.JobFilter{
-		Queues: f.Queue, Kinds: f.Kind, States: f.State, Tags: f.Tag, OlderThan: f.OlderThan, NewerThan: f.NewerThan,
-		Held: f.Held, Stalled: f.Stalled, All: f.All,
-	}
+	Queue     Strings        `query:"queue,explode" json:"queue,omitempty" doc:"In one of these queues."`
+	Kind      Strings        `query:"kind,explode" json:"kind,omitempty" doc:"Of one of these kinds."`
+	State     Strings        `query:"state,explode" json:"state,omitempty" doc:"In one of these states: ready, scheduled, running or waiting."`
+	Tag       Strings        `query:"tag,explode" json:"tag,omitempty" doc:"With all these tags."`
+	OlderThan Strings        `query:"older_than,explode" json:"older_than,omitempty" doc:"Inserted before this time, or an age such as 90m."`
+	NewerThan Strings        `query:"newer_than,explode" json:"newer_than,omitempty" doc:"Inserted at or after this time or age."`
+	Held      Optional[bool] `query:"held" json:"held,omitzero" doc:"On hold. False is no condition."`
+	Stalled   Optional[bool] `query:"stalled" json:"stalled,omitzero" doc:"Blocked by a dead child. False is no condition."`
+	All       bool           `json:"all,omitempty" doc:"Confirms that an action with no other condition applies to everything."`
 }
 
 // JobFilter selects live jobs.

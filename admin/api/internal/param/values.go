@@ -3,13 +3,32 @@ package param
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"reflect"
+	"strings"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/ops"
 )
+
+// Values returns the fields of a filter's struct that were given, under the names of their flags.
+func Values(filter any) ops.Values {
+	values, v := ops.Values{}, reflect.ValueOf(filter)
+	for _, f := range reflect.VisibleFields(v.Type()) {
+		name, _, _ := strings.Cut(strings.ReplaceAll(f.Tag.Get("json"), "_", "-"), ",")
+		switch field := v.FieldByIndex(f.Index); {
+		case f.Anonymous, field.IsZero():
+		case field.Kind() == reflect.Slice:
+			values[name] = field.Convert(reflect.TypeFor[[]string]()).Interface().([]string)
+		default:
+			values[name] = []string{fmt.Sprint(field.Interface())}
+		}
+	}
+	return values
+}
 
 // Strings is a repeatable query parameter (tag it "explode"). In a body it is a string or a list of strings. An empty
 // list is invalid, so that it cannot be mistaken for no condition.
@@ -69,14 +88,6 @@ func (j *JSON) UnmarshalJSON(data []byte) error {
 // Schema implements [huma.SchemaProvider].
 func (JSON) Schema(huma.Registry) *huma.Schema { return &huma.Schema{} }
 
-// List returns the value as a list of one, or nil if it was not given.
-func (j JSON) List() []string {
-	if j == "" {
-		return nil
-	}
-	return []string{string(j)}
-}
-
 // Optional is a query parameter or field whose absence differs from its zero value.
 type Optional[T any] struct {
 	value T
@@ -90,6 +101,11 @@ func (o Optional[T]) Get() *T {
 	}
 	return &o.value
 }
+
+// Value returns the value, or zero if it was not given.
+func (o Optional[T]) Value() T { return o.value }
+
+func (o Optional[T]) String() string { return fmt.Sprint(o.value) }
 
 // UnmarshalJSON treats null as absent.
 func (o *Optional[T]) UnmarshalJSON(data []byte) error {

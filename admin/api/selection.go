@@ -1,0 +1,146 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/coppicehq/coppice/admin/api/internal/param"
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/ops"
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// deadFilter resolves a filter for reading.
+func (c *call) deadFilter(ctx context.Context, in param.DeadFilter) (dlq.Filter, error) {
+	f, err := c.ops.DeadFilter(ctx, param.Values(in), c.restrictDead)
+	return f, c.filterProblem(err)
+}
+
+// jobFilter resolves a filter of live jobs or trees, and keeps it to the caller's queues.
+func (c *call) jobFilter(ctx context.Context, in param.JobFilter) (store.JobFilter, error) {
+	f, err := c.ops.JobFilter(ctx, param.Values(in))
+	if err == nil {
+		f.Queues, err = c.queueFilter(f.Queues)
+	}
+	return f, c.filterProblem(err)
+}
+
+// filterProblem locates an error about one field of the request's filter.
+func (c *call) filterProblem(err error) error {
+	field, ok := errors.AsType[*input.FieldError](err)
+	if !ok {
+		return err
+	}
+	name, in := strings.ReplaceAll(field.Field, "-", "_"), "body.filter."
+	if c.request.URL.Query().Has(name) {
+		in = "query."
+	}
+	return problemBadFilter.at(in+name, field.Err.Error())
+}
+
+// checkSelection validates the selection of an action. For a filter, it sets c.evaluation and the bounds of c.ops, so it must
+// be called before the filter is resolved.
+func checkSelection[In any, F interface{ IsZero() bool }](
+	ctx context.Context, c *call, ids []tree.ID, filter *In, bounds param.Confirmed,
+	fields []ops.Field, parse func(ops.Values, time.Time) (F, error),
+) error {
+	switch {
+	case (ids == nil) == (filter == nil):
+		return invalidAt("body", errors.New(`expected either "ids" or "filter"`))
+	case ids != nil && bounds != param.Confirmed{}:
+		return invalidAt("body", errors.New("as_of and max_matched apply to a filter, not to ids"))
+	case ids != nil:
+		return c.checkTrees(ctx, ids...)
+	}
+	now, err := c.ops.Now(ctx)
+	if err != nil {
+		return err
+	}
+	if bounds.AsOf != nil {
+		if bounds.AsOf.After(now) || bounds.AsOf.Unix() <= 0 {
+			return invalidAt("body.as_of", errors.New("is in the future or before 1970; pass the as_of of a dry run"))
+		}
+		c.ops.AsOf, now = *bounds.AsOf, *bounds.AsOf
+	}
+	values := param.Values(*filter)
+	if f, err := parse(values, now); err == nil && f.IsZero() { // before the caller's queues are added
+		return dlq.ErrAll
+	}
+	c.ops.MaxMatched, c.evaluation.AsOf = bounds.MaxMatched, now
+	c.evaluation.FilterWarnings = view.List(values.Ignored(fields), func(name string) string {
+		return fmt.Sprintf("%q: false is no condition, so the selection includes what %[1]q: true matches", name)
+	})
+	return nil
+}
+
+// selectDead begins an action on dead letters, and resolves its selection. For a caller that is limited to queues, a filter
+// is pinned to its current matches, whose trees must be within those queues.
+func (c *call) selectDead(ctx context.Context, in param.DeadSelection, action param.Action) (sel ops.DeadSelection, err error) {
+	if err := c.begin(action); err != nil {
+		return sel, err
+	}
+	err = checkSelection(ctx, c, in.IDs, in.Filter, in.Confirmed, ops.DeadFields(), ops.ParseDeadFilter)
+	if err != nil || in.IDs != nil { // allowsBulk needs the queues
+		return ops.DeadSelection{Filter: dlq.Filter{IDs: in.IDs, Queues: slices.Clone(c.Queues)}, ByID: true}, err
+	}
+	if sel.Filter, err = c.deadFilter(ctx, *in.Filter); err != nil || !c.limited() {
+		return sel, err
+	}
+	ids, more, err := deadletter.DeadIDs(ctx, c.db, sel.Filter, nil, dlq.MaxFilterIDs)
+	switch {
+	case err != nil:
+		return sel, err
+	case more != nil:
+		return sel, problemScope.errorf("credentials that are limited to queues can act on fewer than %d dead letters at a time",
+			dlq.MaxFilterIDs)
+	}
+	sel.Filter.IDs = append([]tree.ID{}, ids...)
+	return sel, c.checkTrees(ctx, ids...)
+}
+
+// selectJobs returns the IDs or the filter of an action on live jobs. For a caller that is limited to queues, a filter is
+// replaced by its current matches, whose trees must be within those queues.
+func (c *call) selectJobs(ctx context.Context, scope store.Scope, in param.JobsAction) (ids []tree.ID, f store.JobFilter, err error) {
+	err = checkSelection(ctx, c, in.IDs, in.Filter, in.Confirmed, ops.JobFields(), ops.ParseJobFilter)
+	if err != nil || in.IDs != nil {
+		return in.IDs, f, err
+	}
+	if f, err = c.jobFilter(ctx, *in.Filter); err != nil || !c.limited() {
+		return nil, f, err
+	}
+	ids, next, err := c.firstMatches(ctx, f, scope)
+	switch {
+	case err != nil:
+		return nil, f, err
+	case next != 0:
+		return nil, f, problemScope.errorf("credentials that are limited to queues can select at most %d matches of a filter", store.MaxPage)
+	case len(ids) == 0:
+		return nil, store.JobFilter{Queues: []string{}}, nil // matches nothing
+	}
+	return ids, store.JobFilter{}, c.checkTrees(ctx, ids...)
+}
+
+// firstMatches lists a page of the live jobs or trees that match f. next is zero if there are no more.
+func (c *call) firstMatches(ctx context.Context, f store.JobFilter, scope store.Scope) (ids []tree.ID, next tree.ID, err error) {
+	if scope != store.ScopeTree {
+		list := ops.JobList(f)
+		list.Limit = store.MaxPage
+		jobs, next, err := c.store.LiveJobs(ctx, list)
+		return view.List(jobs, func(j store.LiveRow) tree.ID { return j.ID }), next, err
+	}
+	if f.States == nil {
+		f.States = []tree.State{tree.Ready, tree.Scheduled, tree.Running, tree.Waiting}
+	}
+	list := ops.TreeList(f)
+	list.Limit = store.MaxPage
+	trees, next, err := c.store.Trees(ctx, list)
+	return view.List(trees, func(t store.TreeRow) tree.ID { return t.RootID }), next, err
+}

@@ -1,0 +1,207 @@
+package cli
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/admin/api"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
+	"github.com/coppicehq/coppice/store"
+)
+
+// frontEndCase is one request in the words of both front ends, on the jobs of newFrontEndFixture.
+type frontEndCase struct {
+	command    string
+	path, body string
+	want       string // fields of the result, as JSON; or the exit code and the type of problem
+	audit      string // an action that it records; "": it records none
+}
+
+func frontEndCases() []frontEndCase {
+	const retention = "/queues/mail/retention"
+	return []frontEndCase{
+		{"dlq retry 4 --only", "/dead-letters/retry", `{"ids": [4], "only": true}`, `{"jobs": 1}`, "restore"},
+		{"dlq retry --tree 5", "/dead-letters/retry", `{"filter": {"tree": 5}}`, `{"matched": 2}`, "restore"},
+		{"dlq retry --all --canary 1 --dry-run", "/dead-letters/retry", `{"filter": {"all": true}, "canary": {"trees": 1}, "dry_run": true}`, `{"jobs": 4}`, ""},
+		{"dlq retry --until 2d --dry-run", "/dead-letters/plan", `{"filter": {"until": "2d"}}`, `{"matched": 2}`, ""},
+		{"dlq retry 4 --rate 5 --spread 1m", "/dead-letters/retry", `{"ids": [4], "rate": 5, "spread": 60}`, "2 invalid-request", ""},
+		{"dlq delete 20 5", "/dead-letters/delete", `{"ids": [20, 5]}`, `{"deleted": 1}`, "delete"},
+		{"dlq delete --queue mail --kept=false", "/dead-letters/delete", `{"filter": {"queue": "mail", "kept": false}}`, `{"matched": 1}`, "delete"},
+		{"dlq delete --parent 7 --dry-run", "/dead-letters/delete", `{"filter": {"parent": 7}, "dry_run": true}`, `{"stalled": 1}`, ""},
+		{"dlq delete --roots=false", "/dead-letters/delete", `{"filter": {"roots": false}, "as_of": "2001-01-01T00:00:00Z"}`, "2 empty-filter", ""},
+		{"dlq delete --queue=", "/dead-letters/delete", `{"filter": {"queue": ""}}`, "2 invalid-filter", ""},
+		{"dlq delete --since 1h --until 2h", "/dead-letters/delete", `{"filter": {"since": "1h", "until": "2h"}}`, "2 invalid-filter", ""},
+		{"dlq keep --queue mail", "/dead-letters/keep", `{"filter": {"queue": "mail"}, "max_matched": 2}`, `{"changed": 1}`, "keep"},
+		{"dlq keep 20 21 5 --dry-run", "/dead-letters/keep", `{"ids": [20, 21, 5], "dry_run": true}`, `{"matched": 2, "changed": 1}`, ""},
+		{"dlq unkeep --all", "/dead-letters/unkeep", `{"filter": {"all": true}, "max_matched": 4}`, `{"changed": 1, "expired": 1}`, "unkeep"},
+		{"dlq unkeep 21 --dry-run", "/dead-letters/unkeep", `{"ids": [21], "dry_run": true}`, `{"changed": 1, "expired": 1}`, ""},
+		{"dlq edit --queue mail --priority 3", "/dead-letters/edit", `{"filter": {"queue": "mail"}, "priority": 3}`, `{"written": 2}`, "edit"},
+		{`dlq edit --each {"20":{"a":1}} --retry --dry-run`, "/dead-letters/edit", `{"each": [{"id": 20, "patch": {"a": 1}}], "retry": {}, "dry_run": true}`, `{"changed": 1}`, ""},
+		{"dlq edit 20", "/dead-letters/edit", `{"ids": [20]}`, "2 invalid-request", ""},
+
+		{"job cancel 5", "/jobs/5/cancel", `{}`, `{"changed": 1}`, "cancel"},
+		{"job cancel 1 --dry-run", "/jobs/1/cancel", `{"dry_run": true}`, "2 job-has-children", ""},
+		{"job cancel --queue media", "/jobs/cancel", `{"filter": {"queue": "media"}}`, "2 job-has-children", ""},
+		{"job cancel 4", "/jobs/4/cancel", `{}`, "1 job-not-live", ""},
+		{"job dead-letter 1 --below", "/jobs/1/dead-letter", `{"below": true}`, `{"stopping": 1}`, "dead_letter"},
+		{"tree hold 5", "/trees/5/hold", `{}`, `{"tree": 1}`, "hold"},
+		{"job hold 5 4 --dry-run", "/jobs/hold", `{"ids": [5, 4], "dry_run": true}`, `{"not_live": [4]}`, ""},
+		{"job release 30", "/jobs/30/release", `{}`, `{"changed": 1}`, "release"},
+		{"job run-now 30", "/jobs/30/run-now", `{}`, `{"changed": 1}`, "run_now"},
+		{"job rescue 6", "/jobs/6/rescue", `{}`, `{"changed": 1}`, "rescue"},
+		{"job seal 31", "/jobs/31/seal", `{}`, `{"changed": 1}`, "seal"},
+		{"job priority 5 7", "/jobs/5/priority", `{"priority": 7}`, `{"changed": 1}`, "priority"},
+		{"job priority --tree 5 7", "/jobs/priority", `{"filter": {"tree": 5}, "priority": 7}`, `{"matched": 4}`, "bulk_start"},
+
+		{"queue retention mail --history forever", retention, `{"history": "forever"}`, `{"history_retention_seconds": 315360000}`, "history_retention"},
+		{"queue retention mail --history default", retention, `{"history": "default"}`, `{"history_default": true}`, "history_retention"},
+		{"queue retention mail --dead 1m --dead-floor none", retention, `{"dead": 60, "dead_floor": "none"}`, `{"expired": 1}`, "dead_floor"},
+		{"queue retention mail --dead 0 --dead 2h --dry-run", retention, `{"dead": "2h", "dry_run": true}`, `{"expired": 1, "changed": true}`, ""},
+		{"queue retention mail --dead 1m --history none", retention, `{"dead": "1m", "history": "none"}`, "1 below-retention-floor", ""},
+		{"queue retention mail --dead none", retention, `{"dead": "none"}`, "2 invalid-request", ""},
+	}
+}
+
+// newFrontEndFixture has the album tree, the old dead letters 20 and 21 (kept), the held job 30 and the open job 31.
+func newFrontEndFixture(t *testing.T) *fixture {
+	t.Helper()
+	f := newFixture(t)
+	f.addAlbumTree()
+	f.exec(`UPDATE {s}.dead_jobs SET failed_at = date_trunc('day', now())`)
+	f.insert("dead_jobs", row{"id": 20, "queue": "mail", "failed_at": "2026-01-01"})
+	f.insert("dead_jobs", row{"id": 21, "queue": "mail", "failed_at": "2026-01-01", "kept": true})
+	f.insert("jobs", row{"id": 30, "state": "scheduled", "run_at": "2999-01-01", "held": true})
+	f.insert("jobs", row{"id": 31, "state": "waiting", "round": 1, "sealed": false})
+	f.run("queue", "retention", "mail", "--dead", "1d", "--dead-floor", "1h", "--history", "9d", "--yes", "--actor", "setup").ok()
+	return f
+}
+
+// callAPI posts to the API as the admin "ann".
+func (f *fixture) callAPI(path, body string) map[string]any {
+	f.t.Helper()
+	handler, err := api.New(api.Config{
+		Store: f.store, Context: f.t.Context(),
+		Authenticator: api.AuthenticatorFunc(func(*http.Request) (api.Identity, error) {
+			return api.Identity{Actor: "ann", Role: api.RoleAdmin}, nil
+		}),
+	})
+	require.NoError(f.t, err)
+	w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/api/v1"+path, strings.NewReader(body))
+	r.Header.Set("Content-Type", "application/json")
+	handler.ServeHTTP(w, r)
+	return parseJSON[map[string]any](f.t, w.Body.String())
+}
+
+// effects returns what an operation may have changed, and the actions that "ann" has recorded.
+func (f *fixture) effects() (state, audit []string) {
+	f.t.Helper()
+	require.NoError(f.t, f.Pool.QueryRow(f.t.Context(), strings.ReplaceAll(`SELECT ARRAY(
+			SELECT (id, state, held, priority, args)::text FROM {s}.jobs
+			UNION SELECT (id, state, kept, priority, args)::text FROM {s}.dead_jobs
+			UNION SELECT (dead_retention, dead_floor, history_retention)::text FROM {s}.queues WHERE name = 'mail' ORDER BY 1),
+		ARRAY(SELECT DISTINCT action FROM {s}.audit WHERE actor = 'ann' ORDER BY 1)`, "{s}", f.Schema)).Scan(&state, &audit))
+	return state, audit
+}
+
+func TestFrontEndsAgreeWithoutChanges(t *testing.T) {
+	t.Parallel()
+	f := newFrontEndFixture(t)
+	before, _ := f.effects()
+	for _, c := range frontEndCases() {
+		if c.audit == "" {
+			c.run(t, f, f)
+			after, audit := f.effects()
+			require.Equal(t, before, after, c.command)
+			require.Empty(t, audit, c.command)
+		}
+	}
+}
+
+func TestFrontEndsMakeTheSameChanges(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	for _, c := range slices.DeleteFunc(frontEndCases(), func(c frontEndCase) bool { return c.audit == "" }) {
+		t.Run(c.command, func(t *testing.T) {
+			t.Parallel()
+			command, server := newFrontEndFixture(t), newFrontEndFixture(t)
+			c.command += " --yes"
+			c.run(t, command, server)
+			state, audit := command.effects()
+			serverState, serverAudit := server.effects()
+			require.Equal(t, state, serverState)
+			require.Equal(t, audit, serverAudit)
+			require.Contains(t, audit, c.audit)
+		})
+	}
+}
+
+// run sends the case to both front ends, and compares their results.
+func (c frontEndCase) run(t *testing.T, command, server *fixture) {
+	t.Helper()
+	ran, response := command.run(strings.Fields(c.command+" --json --actor ann")...), server.callAPI(c.path, c.body)
+	if problem, failed := response["type"].(string); failed || ran.code != 0 {
+		got := fmt.Sprintf("%d %s", ran.code, strings.TrimPrefix(problem, "urn:coppice:problem:"))
+		assert.Equal(t, c.want, got, "%s\n%s%v", c.command, ran.err, response)
+		return
+	}
+	ran.out = regexp.MustCompile(` \(see coppice .*?\)`).ReplaceAllString(ran.out, "") // only the command line suggests commands
+	printed, want := readJSON[map[string]any](ran), parseJSON[map[string]any](t, c.want)
+	assert.Subset(t, printed, want, c.command)
+	assert.Subset(t, response, want, c.command)
+	if bulk, started := response["bulk"].(map[string]any); started { // the API does not wait for its end
+		_, err := server.store.RunBulk(t.Context(), store.BulkID(bulk["id"].(float64)), nil)
+		require.NoError(t, err)
+		return
+	}
+	delete(response, "as_of")
+	delete(response, "requeued")
+	assert.Equal(t, printed, response, c.command)
+}
+
+func TestAFalseSwitchIsNeverIgnoredSilently(t *testing.T) {
+	t.Parallel()
+	f := newFrontEndFixture(t)
+	for _, c := range []struct{ command, path, field, more string }{
+		{"job cancel", "/jobs/cancel", "held", `, "dry_run": true, "below": true`},
+		{"tree hold", "/trees/hold", "stalled", `, "dry_run": true`},
+		{"dlq retry", "/dead-letters/retry", "orphans", `, "dry_run": true`},
+		{"dlq retry", "/dead-letters/plan", "orphans", ""},
+		{"dlq retry", "/dead-letters/plan", "roots", `, "quick": true`},
+		{"dlq delete", "/dead-letters/delete", "roots", `, "dry_run": true`},
+		{"dlq keep", "/dead-letters/keep", "orphans", ""},
+		{"dlq edit --priority 1", "/dead-letters/edit", "orphans", `, "priority": 1`},
+	} {
+		flag := "--" + c.field + "=false"
+		assert.Contains(t, f.run(strings.Fields(c.command+" --all --dry-run "+flag)...).err, flag+" is no")
+		all := f.callAPI(c.path, `{"filter": {"all": true}`+c.more+"}")
+		got := f.callAPI(c.path, fmt.Sprintf(`{"filter": {"all": true, %q: false}%s}`, c.field, c.more))
+		assert.Equal(t, all["matched"], got["matched"], c.path)
+		assert.NotContains(t, all, "filter_warnings")
+		assert.Contains(t, fmt.Sprint(got["filter_warnings"]), `"`+c.field+`": false is no condition`, c.path)
+	}
+}
+
+func TestAConfirmedRetentionPurgesNoMoreThanItCounted(t *testing.T) {
+	t.Parallel()
+	f := newFrontEndFixture(t)
+	f.terminal, f.stdin, f.beforeRead = true, "y\n", func() { f.exec(`UPDATE {s}.dead_jobs SET kept = false`) }
+	f.run("queue", "retention", "mail", "--dead", "2h").fails(1, "2 match now, more than the 1 confirmed")
+	require.Contains(t, f.run("queue", "retention", "mail").ok(), "1d00h")
+}
+
+func TestReaperRetentionHasADryRun(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	dry := f.run("reaper", "retention", "--keep-audit", "2d", "--dry-run")
+	require.Contains(t, dry.ok(), "2d00h")
+	require.Contains(t, dry.err, "would permanently delete audit rows")
+	require.NotContains(t, f.run("reaper", "retention").ok(), "2d00h")
+}

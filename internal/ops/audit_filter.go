@@ -1,0 +1,79 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// AuditFields lists the fields of a filter of the audit log.
+func AuditFields() []Field {
+	return auditFields(&store.AuditFilter{OneOf: &store.AuditLists{}}, time.Time{})
+}
+
+func auditFields(f *store.AuditFilter, now time.Time) []Field {
+	return []Field{
+		{"tree", "int", "only actions on the tree that contains this job", jobIDs(&f.OneOf.RootIDs, input.IDs)},
+		{"job", "int", "only actions on this job (even if gone) or its ancestors, and tree retries", jobIDs(&f.OneOf.JobIDs, input.IDs)},
+		{"action", "string", "only this action, or the actions of this command", into(&f.OneOf.Actions, Actions)},
+		{"actor", "string", "only actions by this actor", verbatim(&f.OneOf.Actors)},
+		{"queue", "string", "only actions on this queue or its jobs", verbatim(&f.OneOf.Queues)},
+		{"since", "string", "only actions at or after this time", timeBound(&f.Since, now, time.Time.After)},
+		{"until", "string", "only actions before this time", timeBound(&f.Until, now, time.Time.Before)},
+	}
+}
+
+// ParseAuditFilter is the part of [Session.AuditFilter] that needs no database. Errors: [*input.FieldError].
+func ParseAuditFilter(v Values, now time.Time) (store.AuditFilter, error) {
+	f := store.AuditFilter{OneOf: &store.AuditLists{}}
+	err := v.parse(auditFields(&f, now))
+	return f, cmp.Or(err, checkTimeRange(f.Since, f.Until))
+}
+
+// AuditFilter parses a filter of the audit log, and resolves its ages and trees.
+func (s *Session) AuditFilter(ctx context.Context, v Values) (store.AuditFilter, error) {
+	f, err := parseNow(ctx, s, v, ParseAuditFilter)
+	if err == nil {
+		f.OneOf.RootIDs, err = s.rootsOf(ctx, f.OneOf.RootIDs)
+	}
+	return f, err
+}
+
+// Actions parses one or more audit actions. The name of a command, such as "retry" or "dlq retry", stands for the actions that it records.
+func Actions(texts []string) (actions []string, err error) {
+	ofCommand := map[string][]string{
+		"encryption_reencrypt": {"reencrypt"},
+		"reaper_retention":     {"audit_retention", "errors_retention", "idle_retention"},
+		"retry":                {"restore"}, "dlq_hold": {"keep"}, "dlq_release": {"unkeep"}, "hide": {"queue_hide"}, "unhide": {"queue_unhide"},
+		"pause": {"queue_pause", "bulk_pause", "schedule_pause"}, "resume": {"queue_resume", "bulk_resume", "schedule_resume"},
+		"trigger": {"schedule_trigger"}, "backfill": {"schedule_backfill", "schedule_backfill_cancel"}, "set": {"limit_set"},
+		"update":    {"schedule_update"},
+		"limit":     {"queue_limit", "limit_set", "limit_delete", "tree_limit"},
+		"retention": {"dead_retention", "dead_floor", "history_retention"},
+		"send":      {"signal", "signal_early"}, "reject": {"signal", "signal_early"},
+		"doctor": {"repair"}, "create": {"token_create", "schedule_create"}, "revoke": {"token_revoke"},
+	}
+	for text := range strings.SplitSeq(strings.Join(texts, ","), ",") {
+		name := input.Canonical(text)
+		if group, rest, ok := strings.Cut(name, "_"); ok && ofCommand[name] == nil && !slices.Contains(store.AuditActions(), name) &&
+			slices.Contains([]string{"dlq", "tree", "job", "queue", "signal"}, group) {
+			name = rest
+		}
+		switch {
+		case slices.Contains(store.AuditActions(), name):
+			actions = append(actions, name)
+		case ofCommand[name] != nil:
+			actions = append(actions, ofCommand[name]...)
+		default:
+			return nil, fmt.Errorf("invalid action %q: expected one of %s", tree.Clip(text, 60), strings.Join(store.AuditActions(), ", "))
+		}
+	}
+	return actions, nil
+}

@@ -1,0 +1,206 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// DeadSelection is the dead letters that an action applies to.
+type DeadSelection struct {
+	Filter dlq.Filter // from [Session.DeadFilter], unless ByID is set
+	ByID   bool       // the user listed Filter.IDs, so each that is not a dead letter is reported. Only Queues may be set besides
+}
+
+// bounded returns the selection's filter and its maximum count, as the session bounds them now. A list of IDs cannot grow.
+func (s *Session) bounded(sel DeadSelection) (dlq.Filter, *int64) {
+	if sel.ByID || sel.Filter.IsZero() {
+		return sel.Filter, nil
+	}
+	sel.Filter.FailedBefore = s.before(sel.Filter.FailedBefore)
+	return sel.Filter, s.MaxMatched
+}
+
+// selecting adds a selection to a bulk operation.
+func (s *Session) selecting(spec dlq.BulkSpec, sel DeadSelection) dlq.BulkSpec {
+	spec.Owner = s.Owner
+	if sel.ByID && sel.Filter.Queues == nil {
+		spec.IDs = sel.Filter.IDs
+	} else {
+		spec.Filter, spec.MaxMatched = s.bounded(sel)
+	}
+	return spec
+}
+
+// CheckBulk validates the options of a retry or delete, without its selection. Errors: [*InvalidError].
+func CheckBulk(spec dlq.BulkSpec) error {
+	spec.Filter.All = true
+	return invalid(spec.Check())
+}
+
+// PlanRetry plans a retry with the options in spec. A filter, pace, canary or stop condition makes it a bulk operation.
+func (s *Session) PlanRetry(ctx context.Context, sel DeadSelection, spec dlq.BulkSpec) (_ *Plan[view.Retry], err error) {
+	plan, matched := &dlq.Plan{}, new(int64)
+	var count int64
+	switch {
+	case sel.ByID:
+		matched, count = nil, int64(len(sel.Filter.IDs))
+		plan, err = s.letters().Plan(ctx, spec.Options, sel.Filter.IDs...)
+	case s.SkipPreview:
+		var first []dlq.Entry
+		first, _, err = s.letters().List(ctx, sel.Filter, dlq.Page{Limit: 1})
+		count = int64(len(first))
+	default:
+		plan, count, err = s.letters().PlanMatching(ctx, spec.Options, sel.Filter)
+		matched = &count
+	}
+	if err != nil {
+		return nil, err
+	}
+	p := newPlan(s, view.NewRetry(plan, matched, s.DryRun), count)
+	if spec.Canary != nil && plan.Jobs > 0 && !s.SkipPreview {
+		canary, err := s.letters().PlanCanary(ctx, s.selecting(spec, sel))
+		if err != nil {
+			return nil, err
+		}
+		p.Result.SetCanary(canary)
+	}
+	p.Empty = count == 0 || plan.Jobs+plan.Skipped+plan.Reopened == 0 && len(p.Result.Refused) > 0
+	p.InBulk = !sel.ByID || spec.Pace != 0 || spec.Canary != nil || spec.Stop != nil
+	p.start = func(ctx context.Context) (*dlq.Bulk, error) {
+		return s.letters().Start(ctx, s.By, s.selecting(spec, sel))
+	}
+	p.change = func(ctx context.Context) error {
+		got, err := s.letters().Retry(ctx, s.By, spec.Options, sel.Filter.IDs...)
+		p.Result.SetResult(got)
+		return partly(err, got.Jobs, "job", "restored")
+	}
+	return p, nil
+}
+
+// PlanDelete plans a delete, from a sample if quick is set. A filter or a pace makes it a bulk operation.
+func (s *Session) PlanDelete(ctx context.Context, sel DeadSelection, pace float64, quick bool) (*Plan[view.Delete], error) {
+	var plan dlq.DeletePlan
+	var partial bool
+	refused, err := s.refuseNotDead(ctx, sel)
+	if err == nil && quick {
+		plan, partial, err = s.quickDeletePlan(ctx, sel.Filter)
+	} else if err == nil {
+		plan, err = s.letters().PlanDelete(ctx, sel.Filter)
+	}
+	if err != nil {
+		return nil, err
+	}
+	p := newPlan(s, view.NewDelete(plan, refused, s.DryRun), plan.Matched)
+	p.Result.Partial, p.Empty, p.InBulk = partial, plan.Matched == 0, !sel.ByID || pace != 0
+	p.start = func(ctx context.Context) (*dlq.Bulk, error) {
+		return s.letters().Start(ctx, s.By, s.selecting(dlq.BulkSpec{Kind: dlq.BulkDelete, Pace: pace}, sel))
+	}
+	p.change = func(ctx context.Context) error {
+		got, err := s.letters().Delete(ctx, s.By, sel.Filter.IDs...)
+		p.Result.SetResult(got)
+		return partly(err, got.Entries, "dead letter", "deleted")
+	}
+	return p, nil
+}
+
+// QuickMatches is how many matches a quick response covers if it has to read them.
+const QuickMatches = 2_000
+
+// quickDeletePlan plans the delete of a sample. partial reports whether even Matched is a lower bound.
+func (s *Session) quickDeletePlan(ctx context.Context, f dlq.Filter) (plan dlq.DeletePlan, partial bool, err error) {
+	if err := deadletter.Prepare(ctx, s.db(), &f); err != nil {
+		return plan, false, err
+	}
+	sample, more, err := deadletter.Sample(ctx, s.db(), f, QuickMatches)
+	if err != nil {
+		return plan, false, err
+	}
+	if plan, err = s.letters().PlanDelete(ctx, sample); err != nil || !more {
+		return plan, false, err
+	}
+	plan.AtLeast, plan.Orphans = true, 0 // the sample's children may be among the other matches
+	if !deadletter.IsTallied(f) {
+		return plan, true, nil
+	}
+	plan.Matched, err = s.letters().Count(ctx, f)
+	return plan, false, err
+}
+
+// PlanKeep plans exempting dead letters from retention, or ending that. The count to confirm is of those that would expire.
+func (s *Session) PlanKeep(ctx context.Context, sel DeadSelection, keep bool) (*Plan[view.Keep], error) {
+	var expired dlq.DeletePlan
+	refused, err := s.refuseNotDead(ctx, sel)
+	if err == nil && !keep {
+		expired, err = s.letters().PlanUnkeep(ctx, sel.Filter)
+	}
+	if err != nil {
+		return nil, err
+	}
+	p := newPlan(s, view.NewKeep(expired, refused, s.DryRun), expired.Matched)
+	if !s.SkipPreview || s.MaxMatched != nil {
+		n, err := s.letters().Count(ctx, sel.Filter)
+		if err := cmp.Or(err, deadletter.CheckMatched(n, s.MaxMatched)); err != nil {
+			return nil, err
+		}
+		p.Result.Matched, p.Empty = &n, n == 0
+	}
+	already := sel.Filter.Kept != nil && *sel.Filter.Kept == keep
+	if s.DryRun && !already {
+		sel.Filter.Kept = new(!keep)
+		n, err := s.letters().Count(ctx, sel.Filter)
+		p.Result.Changed = int(n)
+		return p, err
+	}
+	if !keep {
+		p.recount = func(ctx context.Context) (int64, error) {
+			expired, err := s.letters().PlanUnkeep(ctx, sel.Filter)
+			return expired.Matched, err
+		}
+	}
+	p.change = func(ctx context.Context) (err error) {
+		f, _ := s.bounded(sel)
+		switch {
+		case already:
+		case !sel.ByID:
+			p.Result.Changed, err = s.letters().KeepMatching(ctx, s.By, keep, f, p.Progress)
+		case keep:
+			p.Result.Changed, err = s.letters().Keep(ctx, s.By, f.IDs...)
+		default:
+			p.Result.Changed, err = s.letters().Unkeep(ctx, s.By, f.IDs...)
+		}
+		return partly(err, p.Result.Changed, "dead letter", "changed")
+	}
+	return p, nil
+}
+
+// refuseNotDead returns a refusal for each listed job that is not a dead letter.
+func (s *Session) refuseNotDead(ctx context.Context, sel DeadSelection) ([]store.Refusal, error) {
+	if !sel.ByID {
+		return nil, nil
+	}
+	ids, dead := sel.Filter.IDs, map[tree.ID]bool{}
+	for chunk := range slices.Chunk(ids, dlq.MaxPage) {
+		entries, _, err := s.letters().List(ctx, dlq.Filter{IDs: chunk}, dlq.Page{Limit: dlq.MaxPage})
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range entries {
+			dead[e.ID] = true
+		}
+	}
+	if ids = slices.DeleteFunc(slices.Clone(ids), func(id tree.ID) bool { return dead[id] }); len(ids) == 0 {
+		return nil, nil
+	}
+	plan, err := s.letters().Plan(ctx, dlq.Options{}, ids...) // its refusals include each job's state
+	if err != nil {
+		return nil, err
+	}
+	return plan.Refused, nil
+}

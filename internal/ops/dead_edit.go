@@ -1,0 +1,76 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Edit is a request to edit dead letters.
+type Edit struct {
+	Common dlq.Edit
+	Own    map[tree.ID]dlq.Edit // replaces Common for these dead letters, which must be selected by ID
+	Retry  *dlq.Options         // nil: they stay dead
+}
+
+// Of returns the edit of one dead letter.
+func (e Edit) Of(id tree.ID) dlq.Edit {
+	if own, ok := e.Own[id]; ok {
+		return own
+	}
+	return e.Common
+}
+
+func (e Edit) spec(sel DeadSelection) (dlq.EditSpec, error) {
+	spec := dlq.EditSpec{Filter: sel.Filter, Edit: e.Common, Retry: e.Retry}
+	if sel.ByID {
+		spec = dlq.EditSpec{Edits: map[tree.ID]dlq.Edit{}, Retry: e.Retry}
+		for _, id := range sel.Filter.IDs {
+			spec.Edits[id] = e.Of(id)
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(e.Own)) {
+		if _, ok := spec.Edits[id]; !ok {
+			return spec, fmt.Errorf("job %d has values of its own but is not among the IDs", id)
+		}
+	}
+	for _, id := range sel.Filter.IDs {
+		if edit := e.Of(id); len(e.Own) > 0 && edit.Empty() {
+			return spec, fmt.Errorf("nothing to edit in job %d", id)
+		}
+	}
+	return spec, spec.Check()
+}
+
+// PlanEdit plans an edit. It has a preview only in a dry run, or if a filter or a retry may need confirmation.
+func (s *Session) PlanEdit(ctx context.Context, sel DeadSelection, e Edit) (*Plan[view.Edit], error) {
+	spec, err := e.spec(sel)
+	if err != nil {
+		return nil, invalid(err)
+	}
+	run := func(ctx context.Context, dryRun bool) (*dlq.Edited, error) {
+		spec.DryRun = dryRun
+		if !sel.ByID {
+			spec.Filter, spec.MaxMatched = s.bounded(sel)
+		}
+		return s.letters().EditMany(ctx, s.By, spec)
+	}
+	p, preview := newPlan(s, view.Edit{}, 0), &dlq.Edited{}
+	if s.DryRun || !s.SkipPreview && (!sel.ByID || e.Retry != nil) {
+		if preview, err = run(ctx, true); err != nil {
+			return nil, err
+		}
+		p.Result, p.count, p.Empty = view.NewEdit(spec, preview, nil), int64(preview.Matched), preview.Matched == 0
+	}
+	p.change = func(ctx context.Context) error {
+		got, err := run(ctx, false)
+		p.Result = view.NewEdit(spec, got, preview.Plan)
+		return partly(err, got.Written, "dead letter", "edited")
+	}
+	return p, nil
+}

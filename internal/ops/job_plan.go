@@ -1,0 +1,90 @@
+package ops
+
+import (
+	"context"
+	"errors"
+
+	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// JobChange is a request for an action on live jobs, without its selection.
+type JobChange struct {
+	JobAction
+
+	Scope    store.Scope
+	Priority int     // if the action takes one
+	Pace     float64 // of a bulk operation, in jobs per second; zero: no limit
+}
+
+// refusesParents reports whether the change would end jobs without their descendants.
+func (r JobChange) refusesParents() bool {
+	return r.Destructive && !r.JobOnly && r.Scope == store.ScopeJob
+}
+
+// PlanJob plans an action on one job, branch or tree. Errors: [*store.NotLiveError], [*store.HasChildrenError].
+func (s *Session) PlanJob(ctx context.Context, r JobChange, id tree.ID) (*Plan[view.JobAction], error) {
+	reach, err := s.Store.Reach(ctx, id, r.Scope)
+	if err != nil {
+		return nil, err
+	}
+	if r.refusesParents() && reach.Waiting > 0 {
+		job, err := s.Store.Job(ctx, id)
+		if err != nil {
+			return nil, err
+		}
+		if job.Pending > 0 {
+			return nil, &store.HasChildrenError{ID: id, Children: job.Pending}
+		}
+	}
+	p := newPlan(s, view.NewJobAction(r.Name, id, r.Scope, reach, s.DryRun), 1)
+	if r.Bulk == store.BulkCancel && r.Scope != store.ScopeTree {
+		counts, err := s.Store.CountJobBulk(ctx, store.JobBulkSpec{Kind: r.Bulk, Scope: r.Scope, IDs: []tree.ID{id}})
+		if err != nil {
+			return nil, err
+		}
+		p.Result.Above = counts.Above
+	}
+	p.change = func(ctx context.Context) error {
+		err := r.apply(ctx, s, r, p)
+		return partly(err, p.Result.Changed, "job", "changed")
+	}
+	return p, nil
+}
+
+// ParentsError refuses to end a selection of jobs without their live children.
+type ParentsError struct{ Parents int64 }
+
+func (e *ParentsError) Error() string {
+	return human.Inflect(e.Parents, "selected job has", "selected jobs have") + " live children"
+}
+
+// PlanJobs plans a bulk operation on ids, or on a filter from [Session.JobFilter]. Errors: [store.ErrAllJobs], [*InvalidError],
+// [*ParentsError].
+func (s *Session) PlanJobs(ctx context.Context, r JobChange, ids []tree.ID, f store.JobFilter) (*Plan[view.JobBulk], error) {
+	spec := store.JobBulkSpec{Kind: r.Bulk, Scope: r.Scope, Priority: r.Priority, Pace: r.Pace, IDs: ids, Filter: f, Owner: s.Owner}
+	if err := spec.Check(); errors.Is(err, store.ErrAllJobs) {
+		return nil, err
+	} else if err != nil {
+		return nil, invalid(err)
+	}
+	counts, err := s.Store.CountJobBulk(ctx, spec)
+	if err != nil {
+		return nil, err
+	}
+	if r.refusesParents() && counts.Parents > 0 {
+		return nil, &ParentsError{counts.Parents}
+	}
+	p := newPlan(s, view.NewJobBulk(spec, counts, s.DryRun), counts.Matched)
+	p.Empty, p.InBulk = counts.Matched == 0, true
+	p.start = func(ctx context.Context) (*store.Bulk, error) {
+		spec.MaxMatched = s.MaxMatched
+		if len(ids) == 0 {
+			spec.Filter.CreatedBefore = s.before(f.CreatedBefore)
+		}
+		return s.Store.StartJobBulk(ctx, spec, s.By)
+	}
+	return p, nil
+}

@@ -1,0 +1,84 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/store"
+)
+
+// Plan is a change that has been checked and counted.
+type Plan[R any] struct {
+	Result  R           // what would happen; after Apply, what did, even if it failed partway
+	Empty   bool        // nothing matches, or all would be refused, so no bulk operation starts
+	InBulk  bool        // Apply starts a bulk operation. A front end may choose this for a retry or delete by ID
+	Started *store.Bulk // that operation, which the front end runs or leaves to the reapers
+
+	Progress func(done int) // called by changes that take several transactions
+
+	session   *Session
+	count     int64 // what the user confirms
+	confirmed bool
+	recount   func(context.Context) (int64, error) // for a change that cannot check the count itself
+	change    func(context.Context) error
+	start     func(context.Context) (*store.Bulk, error)
+}
+
+func newPlan[R any](s *Session, result R, count int64) *Plan[R] {
+	return &Plan[R]{Result: result, Progress: func(int) {}, session: s, count: count}
+}
+
+// ExcludeLater binds the change to the time at which its filter was resolved.
+func (p *Plan[R]) ExcludeLater() { p.session.AsOf = p.session.before(p.session.now) }
+
+// Confirm binds the change to the plan's time and count, because a user has agreed to them.
+func (p *Plan[R]) Confirm() {
+	p.ExcludeLater()
+	p.session.MaxMatched, p.confirmed = &p.count, true
+}
+
+// Apply makes the change, unless this is a dry run. Errors: dlq.ErrTooManyMatches, [*PartialError] and those of the library.
+func (p *Plan[R]) Apply(ctx context.Context) (err error) {
+	switch {
+	case p.session.DryRun, p.InBulk && p.Empty:
+		return nil
+	case p.InBulk:
+		p.Started, err = p.start(ctx)
+		return err
+	case p.confirmed && p.recount != nil:
+		n, err := p.recount(ctx)
+		if err := cmp.Or(err, deadletter.CheckMatched(n, &p.count)); err != nil {
+			return err
+		}
+	}
+	return p.change(ctx)
+}
+
+// InvalidError is a request that is wrong whatever the database holds. That of a single field is an *input.FieldError instead.
+type InvalidError struct{ error }
+
+func invalid(err error) error {
+	if err == nil {
+		return nil
+	}
+	return &InvalidError{err}
+}
+
+// PartialError is the failure of a change that stays applied to some jobs. Its text is that of the cause.
+type PartialError struct {
+	error
+
+	Applied int
+	Done    string // as in "3 jobs restored"
+}
+
+func (e *PartialError) Unwrap() error { return e.error }
+
+func partly(err error, applied int, noun, verb string) error {
+	if err == nil || applied == 0 {
+		return err
+	}
+	return &PartialError{err, applied, human.Plural(applied, noun) + " " + verb}
+}

@@ -1,0 +1,129 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"time"
+
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// ErrTooShort is wrapped by the error for a retention such as zero, which could mean keeping all or none.
+var ErrTooShort = errors.New("less than " + store.MinDeadRetention.String())
+
+// RetentionFields lists the retention settings of a queue.
+func RetentionFields() []Field { return retentionFields(&store.Retention{}) }
+
+func retentionFields(r *store.Retention) []Field {
+	type words = map[string]*time.Duration
+	longest := new(tree.MaxDuration)
+	return []Field{
+		{"dead", "retention", `how long to keep dead letters, or "forever"`, period(&r.Dead, nil, nil)},
+		{"dead-floor", "retention", `minimum allowed value of --dead, or "none"`, period(&r.DeadFloor, longest, words{"none": nil})},
+		{
+			"history", "retention", `how long to keep finished jobs, "none" or "default"`,
+			period(&r.History, longest, words{"none": new(time.Duration), "default": nil}),
+		},
+	}
+}
+
+// period stores a duration, or the given meaning of "forever" or of another word.
+func period(to **time.Duration, forever *time.Duration, words map[string]*time.Duration) parser {
+	return last(func(text string) error {
+		meaning, isWord := words[input.Canonical(text)]
+		d, isForever, err := input.Retention(text)
+		switch {
+		case isWord:
+			*to = meaning
+		case isForever:
+			*to = forever
+		case err != nil:
+			return err
+		case d < store.MinDeadRetention:
+			return fmt.Errorf("%v is %w", d, ErrTooShort)
+		case d > tree.MaxDuration:
+			return fmt.Errorf("must be at most %s", human.Duration(tree.MaxDuration))
+		default:
+			*to = &d
+		}
+		return nil
+	})
+}
+
+// ParseRetention returns r with the given settings. Errors: [*input.FieldError], [*dlq.FloorError].
+func ParseRetention(queue string, v Values, r store.Retention) (store.Retention, error) {
+	err := v.parse(retentionFields(&r))
+	if err == nil && v["dead"] != nil && r.Dead != nil && *r.Dead < floorOf(r) {
+		err = &dlq.FloorError{Queue: queue, Keep: *r.Dead, Floor: floorOf(r)}
+	}
+	return r, err
+}
+
+func floorOf(r store.Retention) time.Duration { return *cmp.Or(r.DeadFloor, new(time.Duration)) }
+
+// RetentionPlan is the plan of a change to a queue's retention. The count to confirm is of the expired dead letters.
+type RetentionPlan struct {
+	*Plan[view.RetentionChange]
+
+	Settings        store.Retention // after the change
+	PurgesDead      bool            // dead letters are expired under a setting that this change makes
+	ShortensHistory bool            // finished jobs are not counted, because they have no index by queue
+}
+
+// PlanRetention plans a change to the given settings of a queue. Errors: as [ParseRetention].
+func (s *Session) PlanRetention(ctx context.Context, queue string, v Values) (*RetentionPlan, error) {
+	before, err := s.Store.Retention(ctx, queue)
+	if err != nil {
+		return nil, err
+	}
+	r, err := ParseRetention(queue, v, before)
+	if err != nil {
+		return nil, err
+	}
+	result := view.RetentionChange{Retention: view.NewRetention(queue, r, !reflect.DeepEqual(before, r)), DryRun: s.DryRun}
+	p := &RetentionPlan{Plan: newPlan(s, result, 0), Settings: r}
+	p.ShortensHistory = view.HistoryRetention(r.History) < view.HistoryRetention(before.History)
+	p.change = func(ctx context.Context) error { return s.setRetention(ctx, queue, v, r) }
+	if r.Dead == nil || len(v) == 0 && !s.DryRun {
+		return p, nil
+	}
+	keep := max(*r.Dead, floorOf(r))
+	p.recount = func(ctx context.Context) (int64, error) {
+		now, err := s.Now(ctx)
+		if err != nil {
+			return 0, err
+		}
+		expired, err := s.letters().PlanDelete(ctx, dlq.Filter{Queue: queue, FailedBefore: now.Add(-keep), Kept: new(false)})
+		p.Result.Expiry = view.NewExpiry(expired)
+		return expired.Matched, err
+	}
+	p.count, err = p.recount(ctx)
+	p.PurgesDead = p.count > 0 && (v["dead"] != nil || keep < floorOf(before))
+	return p, err
+}
+
+// setRetention stores the settings of r that v names.
+func (s *Session) setRetention(ctx context.Context, queue string, v Values, r store.Retention) (err error) {
+	if v["dead-floor"] != nil { // first, because it may be what permits the retention
+		_, err = s.letters().SetFloor(ctx, s.By, queue, floorOf(r))
+	}
+	switch {
+	case err != nil, v["dead"] == nil:
+	case r.Dead == nil:
+		_, err = s.letters().KeepForEver(ctx, s.By, queue)
+	default:
+		_, err = s.letters().SetRetention(ctx, s.By, queue, *r.Dead)
+	}
+	if err == nil && v["history"] != nil {
+		_, err = s.Store.SetHistoryRetention(ctx, queue, r.History, s.By)
+	}
+	return err
+}

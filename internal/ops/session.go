@@ -1,0 +1,82 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Session is one request on one database. Only Store is required, and By for a change.
+type Session struct {
+	Store *store.Store
+	By    store.By
+	Owner string // stored with bulk operations
+
+	DryRun            bool // [Plan.Apply] changes nothing
+	SkipPreview       bool // plans omit what Apply does not need, so that a large operation starts at once
+	ExactFingerprints bool // prefixes are not completed
+
+	// The bounds of a change by filter, from an earlier dry run or from [Plan.Confirm].
+	AsOf       time.Time // excludes later failures and inserts, and ages count from it; zero: no bound
+	MaxMatched *int64    // more matches fail the change with dlq.ErrTooManyMatches; nil: no bound
+
+	OnWake    func(queues []string)     // called with queues that have new work
+	OnUnknown func(field, value string) // called with each fingerprint or cause of a filter that no dead letter has
+
+	now time.Time
+}
+
+// Now returns the time from which ages count: AsOf, or else the database's time at the first call.
+func (s *Session) Now(ctx context.Context) (_ time.Time, err error) {
+	if s.now.IsZero() {
+		s.now, err = s.Store.Now(ctx)
+	}
+	return cmp.Or(s.AsOf, s.now), err
+}
+
+// Wake notifies the workers of queues, and the clients that wait for ended jobs. It ignores errors, because both also poll.
+func (s *Session) Wake(ctx context.Context, queues []string, ended []tree.ID) {
+	if len(queues) > 0 {
+		if s.OnWake != nil {
+			s.OnWake(queues)
+		}
+		_ = s.Store.Notify(ctx, queues)
+	}
+	if len(ended) > 0 {
+		_ = s.Store.NotifyEnded(ctx, ended)
+	}
+}
+
+func (s *Session) letters() *dlq.Letters { return dlq.New(s.Store) }
+
+func (s *Session) db() *pgdb.DB { return pgdb.Of(s.Store) }
+
+// before narrows a filter's upper bound in time to AsOf.
+func (s *Session) before(bound time.Time) time.Time {
+	if bound.IsZero() || !s.AsOf.IsZero() && s.AsOf.Before(bound) {
+		return s.AsOf
+	}
+	return bound
+}
+
+// rootsOf returns the roots of the given jobs. An unknown ID is kept: if it was a root, dead letters of its tree may remain.
+func (s *Session) rootsOf(ctx context.Context, ids []tree.ID) (roots []tree.ID, err error) {
+	for _, id := range ids {
+		job, err := s.Store.Job(ctx, id)
+		switch {
+		case err == nil:
+			id = job.RootID
+		case !errors.Is(err, store.ErrNotFound):
+			return nil, err
+		}
+		roots = append(roots, id)
+	}
+	return slices.Compact(slices.Sorted(slices.Values(roots))), nil
+}
