@@ -40,7 +40,7 @@ type Config struct {
 	Context context.Context //nolint:containedctx // bounds the handler's lifetime
 	// Logger receives failures of the server, never request bodies. Nil means [slog.Default].
 	Logger *slog.Logger
-	// Timeout limits each of receiving a request's body, handling it and sending the answer. Zero means [DefaultTimeout].
+	// Timeout limits each of receiving a request's body, handling it and sending the response. Zero means [DefaultTimeout].
 	Timeout time.Duration
 	// MaxBodyBytes limits the size of a request's body. Zero means [DefaultMaxBodyBytes].
 	MaxBodyBytes int64

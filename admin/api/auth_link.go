@@ -101,7 +101,7 @@ const loginPage = `<!doctype html>
 </html>
 `
 
-// ServeHTTP answers GET with the link's page, and POST, with the secret as a bearer token, with the cookie.
+// ServeHTTP responds to GET with the link's page, and POST, with the secret as a bearer token, with the cookie.
 func (l *LoginLink) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Content-Type-Options", "nosniff")

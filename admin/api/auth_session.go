@@ -31,7 +31,7 @@ type Database struct {
 	Current bool   `json:"current" doc:"Whether it is the one that answered."`
 }
 
-// signedOut is the answer to signing out.
+// signedOut is the response to signing out.
 type signedOut struct {
 	SignedOut bool `json:"signed_out" doc:"False if the request had no session."`
 }

@@ -15,9 +15,9 @@ import (
 // quotedFailure matches the error of a job that was stopped because another died, up to the other's error.
 var quotedFailure = regexp.MustCompile(`job \d+ died in queue ("(?:[^"\\]|\\.)*"): `)
 
-// conceal removes from an answer what the redacted store leaves in: errors quoted from queues that the caller may not
-// use, and the search terms of stored filters that cover a hidden queue. answer is a pointer.
-func (c *call) conceal(ctx context.Context, answer any) error {
+// conceal removes from a response what the redacted store leaves in: errors quoted from queues that the caller may not
+// use, and the search terms of stored filters that cover a hidden queue. response is a pointer.
+func (c *call) conceal(ctx context.Context, response any) error {
 	var searches []func(hidden []string) // nearly always empty, which saves a query
 	var walk func(v reflect.Value)
 	walk = func(v reflect.Value) {
@@ -50,7 +50,7 @@ func (c *call) conceal(ctx context.Context, answer any) error {
 			}
 		}
 	}
-	if walk(reflect.ValueOf(answer)); searches == nil {
+	if walk(reflect.ValueOf(response)); searches == nil {
 		return nil
 	}
 	hidden, err := lookup.HiddenQueues(ctx, c.db)

@@ -24,7 +24,7 @@ func (s *server) deadPlanRoutes() {
 	register(s, operation{
 		ID: "editDeadLetters", Method: http.MethodPost, Path: "/dead-letters/edit", Roles: operators, Scoped: true, HasArgs: true,
 		Summary: "Edit dead letters, and optionally retry them",
-		Description: "Answers with a diff. If the edit does not fit one of the dead letters, none is changed. With retry, a single " +
+		Description: "Responds with a diff. If the edit does not fit one of the dead letters, none is changed. With retry, a single " +
 			"dead letter is not edited if its retry is refused; several stay edited.",
 	}, editDeadLetters)
 }
@@ -33,13 +33,13 @@ type planRequest struct {
 	param.DeadSelection
 	param.RetryOptions
 	Quick  bool   `json:"quick,omitempty" doc:"Plan at most 1,000 dead letters. If there may be more, next is set."`
-	Cursor string `json:"cursor,omitempty" doc:"The next of the previous answer to the same request. Plans a further part."`
+	Cursor string `json:"cursor,omitempty" doc:"The next of the previous response to the same request. Plans a further part."`
 }
 
 type planResult struct {
 	view.Retry
 	Planned *int64 `json:"planned,omitempty" doc:"With more: the matches that the counts cover. matched is then omitted unless it is known."`
-	Next    string `json:"next,omitempty" doc:"With more: the cursor that continues the plan. Each answer replaces the previous one."`
+	Next    string `json:"next,omitempty" doc:"With more: the cursor that continues the plan. Each response replaces the previous one."`
 	AtLeast bool   `json:"at_least,omitempty" doc:"The plan was added up from parts, so groups and keys_shared are lower bounds."`
 }
 

@@ -18,7 +18,7 @@ func (c *call) quickFilter(ctx context.Context, f dlq.Filter) (_ dlq.Filter, par
 	return deadletter.Sample(ctx, c.db, f, ops.QuickMatches)
 }
 
-// planInParts answers a quick request for a plan, or continues one.
+// planInParts responds to a quick request for a plan, or continues one.
 func (c *call) planInParts(ctx context.Context, f dlq.Filter, o dlq.Options, cursor string) (planResult, error) {
 	part, err := deadletter.PlanInParts(ctx, c.db, f, o, cursor)
 	if errors.Is(err, deadletter.ErrBadPlanCursor) {

@@ -64,7 +64,7 @@ func TestOpenAPIDocumentIsCurrent(t *testing.T) {
 		committed, err := os.ReadFile(file)
 		require.NoError(t, err)
 		if string(committed) != string(want) {
-			t.Errorf("%s is outdated; run UPDATE_DOCS=1 go test ./admin/api -run TestOpenAPIDocumentIsCurrent", file)
+			t.Errorf("%s is outdated; run make generate", file)
 		}
 	}
 }

@@ -27,5 +27,5 @@
 // operation is Scoped, in which case its handler must apply the checks in scope.go. Tests use fixture_test.go.
 // Afterwards, update docs/openapi.json:
 //
-//	UPDATE_DOCS=1 go test ./admin/api -run TestOpenAPIDocumentIsCurrent
+//	make generate
 package api

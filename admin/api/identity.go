@@ -51,9 +51,9 @@ func (id Identity) owner() string {
 // Authenticator identifies the caller of a request. It must be safe for concurrent use.
 type Authenticator interface {
 	// Authenticate is called before the request is parsed. It may read the body if it replaces it with a copy. An error
-	// is answered with status 401, unless it is a failure of the database. Its text is sent to the client only if it
+	// gets status 401, unless it is a failure of the database. Its text is sent to the client only if it
 	// wraps [ErrUnauthenticated]. For an event stream it is called again every five seconds, and the stream ends if the
-	// answer changes. It is also called again, without the body, before a claim that has waited gets jobs.
+	// decision changes. It is also called again, without the body, before a claim that has waited gets jobs.
 	// For a browser's session, the request has the bearer token that signed in.
 	Authenticate(r *http.Request) (Identity, error)
 }

@@ -24,7 +24,7 @@ func (s *server) insertRoutes() {
 	register(s, operation{
 		ID: "insertJob", Method: http.MethodPost, Path: "/jobs", Roles: producers, Scoped: true, OwnValidation: true,
 		Summary:     "Insert a job",
-		Description: "The job has no children. If a live job holds its dedup key, the answer has that job's ID.",
+		Description: "The job has no children. If a live job holds its dedup key, the response has that job's ID.",
 	}, insertOne(false))
 	register(s, operation{
 		ID: "insertTree", Method: http.MethodPost, Path: "/trees", Roles: producers, Scoped: true, OwnValidation: true,
@@ -54,7 +54,7 @@ func (*jobDocument) Schema(r huma.Registry) *huma.Schema {
 }
 
 type insertInput[Document any] struct {
-	Key  string `header:"Idempotency-Key" maxLength:"255" doc:"For 24 hours, a repeat with this key and body gets the first answer."`
+	Key  string `header:"Idempotency-Key" maxLength:"255" doc:"For 24 hours, a repeat with this key and body gets the first response."`
 	Body Document
 }
 
@@ -73,8 +73,8 @@ func (*listDocument) Schema(r huma.Registry) *huma.Schema {
 func insertOne(isTree bool) func(context.Context, *call, *insertInput[jobDocument]) (view.Insert, error) {
 	return func(ctx context.Context, c *call, in *insertInput[jobDocument]) (view.Insert, error) {
 		parse := func(data []byte) (*tree.Plan, error) { return planDocument(data, isTree) }
-		answer := func(_ *tree.Plan, jobs []store.Inserted) view.Insert { return view.NewInsert(jobs) }
-		return insert(ctx, c, &insertion{key: in.Key, body: in.Body.data, parse: parse, path: treedoc.Path}, answer)
+		respond := func(_ *tree.Plan, jobs []store.Inserted) view.Insert { return view.NewInsert(jobs) }
+		return insert(ctx, c, &insertion{key: in.Key, body: in.Body.data, parse: parse, path: treedoc.Path}, respond)
 	}
 }
 
@@ -115,7 +115,7 @@ func (c *call) checkInsert(plan *tree.Plan) error {
 }
 
 // insert checks the caller's queues, inserts the jobs and wakes workers.
-func insert[Out any](ctx context.Context, c *call, in *insertion, answer func(*tree.Plan, []store.Inserted) Out) (out Out, err error) {
+func insert[Out any](ctx context.Context, c *call, in *insertion, respond func(*tree.Plan, []store.Inserted) Out) (out Out, err error) {
 	if in.plan, err = in.parse(in.body); err != nil {
 		return out, documentProblem(err)
 	}
@@ -124,7 +124,7 @@ func insert[Out any](ctx context.Context, c *call, in *insertion, answer func(*t
 	}
 	c.warnOfPlaintext(ctx)
 	queues := in.plan.Queues()
-	out, err = insertOnce(ctx, c, in, answer)
+	out, err = insertOnce(ctx, c, in, respond)
 	if held, ok := errors.AsType[*store.DuplicateError](err); ok {
 		return out, problemDuplicate.at(bodyPath(in.path(held.Path))+".dedup_key", "live job "+held.ID.String()+" holds the key")
 	}
@@ -156,7 +156,7 @@ func documentProblem(err error) error {
 func bodyPath(path string) string { return strings.TrimSuffix("body."+path, ".") }
 
 // insertOnce inserts the jobs, unless the caller has done so with the same key.
-func insertOnce[Out any](ctx context.Context, c *call, in *insertion, answer func(*tree.Plan, []store.Inserted) Out) (out Out, err error) {
+func insertOnce[Out any](ctx context.Context, c *call, in *insertion, respond func(*tree.Plan, []store.Inserted) Out) (out Out, err error) {
 	write := func(insert func(*tree.Plan) ([]store.Inserted, error)) (out Out, err error) {
 		plan, err := in.takePlan(c)
 		if err != nil {
@@ -166,7 +166,7 @@ func insertOnce[Out any](ctx context.Context, c *call, in *insertion, answer fun
 		if err != nil {
 			return out, err
 		}
-		return answer(plan, jobs), nil
+		return respond(plan, jobs), nil
 	}
 	if in.key == "" {
 		return write(func(plan *tree.Plan) ([]store.Inserted, error) { return c.store.Insert(ctx, plan) })
@@ -184,7 +184,7 @@ func insertOnce[Out any](ctx context.Context, c *call, in *insertion, answer fun
 		}
 		c.body.collect()
 		var encoded bytes.Buffer
-		err := marshalAnswer(&encoded, out)
+		err := marshalResponse(&encoded, out)
 		return encoded.Bytes(), err
 	})
 	in.plan = nil

@@ -25,7 +25,7 @@ func (s *server) jobOutcomeRoutes() {
 	register(s, operation{
 		ID: "getJobOutcome", Method: http.MethodGet, Path: "/jobs/{id}/outcome", Roles: readers | producers, Scoped: true,
 		Summary:     "Wait for a job's outcome",
-		Description: "Answers when the job has ended or is stalled, or else with pending after the wait. A job without history is not found.",
+		Description: "Responds when the job has ended or is stalled, or else with pending after the wait. A job without history is not found.",
 	}, getJobOutcome)
 }
 

@@ -26,16 +26,16 @@ Each operation lists the roles that may call it as x-roles. Credentials that are
 x-queue-scoped is true. Lists return the cursor of their next page as "next". Errors are RFC 9457 problems. Later
 releases add operations, parameters, fields and enum values, and remove none.`
 
-// marshalAnswer encodes an answer as JSON. One with payloads for a remote worker, or a very long one, encodes itself.
-func marshalAnswer(w io.Writer, answer any) error {
-	if v, ok := answer.(interface{ WriteVerbatim(io.Writer) error }); ok {
+// marshalResponse encodes a response as JSON. One with payloads for a remote worker, or a very long one, encodes itself.
+func marshalResponse(w io.Writer, response any) error {
+	if v, ok := response.(interface{ WriteVerbatim(io.Writer) error }); ok {
 		return v.WriteVerbatim(w)
 	}
-	return huma.DefaultJSONFormat.Marshal(w, answer)
+	return huma.DefaultJSONFormat.Marshal(w, response)
 }
 
 func newHuma(mux *http.ServeMux) huma.API {
-	format := huma.Format{Marshal: marshalAnswer, Unmarshal: unmarshalBody}
+	format := huma.Format{Marshal: marshalResponse, Unmarshal: unmarshalBody}
 	return humago.New(mux, huma.Config{
 		OpenAPI: &huma.OpenAPI{
 			Info:     &huma.Info{Title: "Coppice API", Version: "1", Description: apiDescription},

@@ -32,18 +32,18 @@ type operation struct {
 	Roles  roleSet // required: readers, operators, producers, workers, admins or everyone
 	Scoped bool    // the handler keeps to the caller's queues; otherwise callers that are limited to queues are refused
 	Status int     // of a success; zero: 200
-	Stream bool    // the answer is sent for as long as the client listens, so the handler sets its own deadlines
+	Stream bool    // the response is sent for as long as the client listens, so the handler sets its own deadlines
 
 	OwnValidation bool // the handler checks the body, not huma
 	HasArgs       bool // the body may have the args of jobs, and so many more values
 	Waits         bool // the handler sets its own deadlines, and its context ends if the credentials become invalid
-	Payloads      bool // the answer is for a remote worker, and nothing in it is concealed
+	Payloads      bool // the response is for a remote worker, and nothing in it is concealed
 }
 
 // callKey is the context key of a request's call.
 type callKey struct{}
 
-// register adds an operation. handle gets the parsed input of an authorized request, and returns the answer's body.
+// register adds an operation. handle gets the parsed input of an authorized request, and returns the response's body.
 func register[I, O any](s *server, op operation, handle func(context.Context, *call, *I) (O, error)) {
 	if op.Roles == 0 || op.ID == "" || op.Summary == "" {
 		panic(fmt.Sprintf("api: %s %s needs Roles, an ID and a Summary", op.Method, op.Path))
@@ -64,7 +64,7 @@ func register[I, O any](s *server, op operation, handle func(context.Context, *c
 		Middlewares: huma.Middlewares{func(ctx huma.Context, next func(huma.Context)) { s.serve(ctx, op, next) }},
 	}, func(ctx context.Context, in *I) (*output, error) {
 		c := ctx.Value(callKey{}).(*call)
-		answer := func() (any, error) {
+		respond := func() (any, error) {
 			body, err := handle(ctx, c, in)
 			if err == nil && !op.Payloads {
 				err = c.conceal(ctx, &body)
@@ -74,9 +74,9 @@ func register[I, O any](s *server, op operation, handle func(context.Context, *c
 		var out any
 		var err error
 		if op.Method == http.MethodGet && op.Roles == readers && !op.Stream {
-			out, err = c.read(ctx, answer)
+			out, err = c.read(ctx, respond)
 		} else {
-			out, err = answer()
+			out, err = respond()
 		}
 		defer c.body.handled()
 		if err != nil {

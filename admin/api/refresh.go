@@ -13,18 +13,18 @@ import (
 	"github.com/coppicehq/coppice/internal/store/lookup"
 )
 
-// Two things bound the load of clients that keep their reads current. Every answer suggests a pause that grows with its cost and
-// with the number of event streams, and clients that accept an answer of that age share one.
+// Two things bound the load of clients that keep their reads current. Every response suggests a pause that grows with its cost and
+// with the number of event streams, and clients that accept a response of that age share one.
 const (
 	refreshAfterHeader = "Coppice-Refresh-After"
 
 	pausePerStream = 100 * time.Millisecond
 	pausePerCost   = 20              // times the duration of the read, for each stream
-	maxRefreshAge  = 5 * time.Minute // the longest pause, and the oldest shared answer
+	maxRefreshAge  = 5 * time.Minute // the longest pause, and the oldest shared response
 	maxSharedReads = 500
 )
 
-// sharedReads holds the answers to recent refreshes.
+// sharedReads holds the responses to recent refreshes.
 type sharedReads struct {
 	mu    sync.Mutex
 	reads map[string]*sharedRead
@@ -39,9 +39,9 @@ type sharedRead struct {
 	took  time.Duration
 }
 
-// read returns the body of the answer to a reader's GET. If the request accepts an earlier answer, that may be one given to a
+// read returns the body of the response to a reader's GET. If the request accepts an earlier response, that may be one given to a
 // caller with the same rights. Nothing may modify it.
-func (c *call) read(ctx context.Context, answer func() (any, error)) (body any, err error) {
+func (c *call) read(ctx context.Context, respond func() (any, error)) (body any, err error) {
 	var key string
 	maxAge := acceptedAge(c.request)
 	if maxAge > 0 {
@@ -54,7 +54,7 @@ func (c *call) read(ctx context.Context, answer func() (any, error)) (body any, 
 			key += fmt.Sprintf(" %q %q", c.Queues, c.owner())
 		}
 	}
-	r, shared, err := c.server.shared.do(ctx, key, maxAge, answer)
+	r, shared, err := c.server.shared.do(ctx, key, maxAge, respond)
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +78,7 @@ func acceptedAge(r *http.Request) time.Duration {
 
 // do returns a read of key that began within maxAge, or else a new one. A failure is never shared, because it may be
 // that of the other caller alone, who may have left.
-func (s *sharedReads) do(ctx context.Context, key string, maxAge time.Duration, answer func() (any, error)) (*sharedRead, bool, error) {
+func (s *sharedReads) do(ctx context.Context, key string, maxAge time.Duration, respond func() (any, error)) (*sharedRead, bool, error) {
 	r, shared := s.join(key, maxAge)
 	for ; shared; r, shared = s.join(key, maxAge) {
 		select {
@@ -96,7 +96,7 @@ func (s *sharedReads) do(ctx context.Context, key string, maxAge time.Duration, 
 		}
 		close(r.done)
 	}()
-	body, err := answer()
+	body, err := respond()
 	r.body, r.ok, r.took = body, err == nil, time.Since(r.began)
 	return r, false, err
 }
@@ -115,7 +115,7 @@ func (s *sharedReads) join(key string, maxAge time.Duration) (r *sharedRead, sha
 			s.reads = map[string]*sharedRead{}
 		}
 		s.reads[key] = r
-		began := r.began // the timer must not keep a replaced answer in memory
+		began := r.began // the timer must not keep a replaced response in memory
 		time.AfterFunc(maxRefreshAge, func() { s.expire(key, began) })
 	}
 	return r, false

@@ -40,11 +40,11 @@ func (s *server) workRoutes() {
 		ID: "claimJobs", Method: http.MethodPost, Path: "/workers/{worker}/claim", Roles: workers, Scoped: true,
 		Waits: true, Payloads: true,
 		Summary:     "Claim jobs",
-		Description: "Until the answer's cursor is sent back, claims return the same jobs again. Send one claim at a time.",
+		Description: "Until the response's cursor is sent back, claims return the same jobs again. Send one claim at a time.",
 	}, claimJobs)
 	register(s, operation{
 		ID: "sendHeartbeat", Method: http.MethodPost, Path: "/workers/{worker}/heartbeat", Roles: workers, Scoped: true,
-		Summary: "Renew a worker's lease", Description: "The answer lists the jobs to interrupt.",
+		Summary: "Renew a worker's lease", Description: "The response lists the jobs to interrupt.",
 	}, sendHeartbeat)
 	register(s, operation{
 		ID: "unregisterWorker", Method: http.MethodDelete, Path: "/workers/{worker}", Roles: workers, Scoped: true,
@@ -75,7 +75,7 @@ func (c *call) worker(ctx context.Context, path param.WorkerPath) (*remote.Worke
 		createdAt, err = strconv.ParseInt(suffix, 36, 64)
 	}
 	if err != nil {
-		return nil, invalidAt("path.worker", errors.New(`expected the field "worker" of the answer to POST /workers`))
+		return nil, invalidAt("path.worker", errors.New(`expected the field "worker" of the response to POST /workers`))
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.server.config.Timeout)
 	defer cancel()
@@ -147,7 +147,7 @@ func registerWorker(ctx context.Context, c *call, in *struct{ Body registerWorke
 }
 
 type claimRequest struct {
-	Cursor string         `json:"cursor,omitempty" doc:"The cursor of the last answer that the worker received."`
+	Cursor string         `json:"cursor,omitempty" doc:"The cursor of the last response that the worker received."`
 	Limit  *int           `json:"limit,omitempty" minimum:"1" doc:"How many jobs it can start now: 1 by default, and reduced to 1,000."`
 	Wait   param.Quantity `json:"wait,omitempty" doc:"How long to wait for a job: 0 by default, and reduced to 60s."`
 }
@@ -178,7 +178,7 @@ func claimJobs(ctx context.Context, c *call, in *claimInput) (view.Claimed, erro
 	})
 }
 
-// allowWait postpones the answer's deadline by wait. If a middleware prevents that, it returns a wait within the server's.
+// allowWait postpones the response's deadline by wait. If a middleware prevents that, it returns a wait within the server's.
 func (c *call) allowWait(wait time.Duration) time.Duration {
 	if http.NewResponseController(c.writer).SetWriteDeadline(time.Now().Add(wait+3*c.server.config.Timeout)) == nil {
 		return wait
@@ -195,7 +195,7 @@ func (c *call) allowWait(wait time.Duration) time.Duration {
 
 type heartbeatRequest struct {
 	Jobs     []view.ClaimRef `json:"jobs,omitempty" maxItems:"10000" doc:"The jobs that the worker has received and not yet settled."`
-	Cursor   *string         `json:"cursor,omitempty" doc:"As for a claim. Jobs of an answer that never arrived are then released."`
+	Cursor   *string         `json:"cursor,omitempty" doc:"As for a claim. Jobs of a response that never arrived are then released."`
 	Stopping bool            `json:"stopping,omitempty" doc:"The worker is shutting down, and gets no more jobs."`
 }
 
@@ -219,7 +219,7 @@ func sendHeartbeat(ctx context.Context, c *call, in *heartbeatInput) (view.Heart
 	return c.server.work.Heartbeat(ctx, w, beat)
 }
 
-// done is the answer of a request that has nothing to report.
+// done is the response of a request that has nothing to report.
 type done struct{}
 
 func unregisterWorker(ctx context.Context, c *call, in *param.WorkerPath) (done, error) {

@@ -19,5 +19,5 @@
 //  5. Write results to App.Out, and everything else to App.Err. Pass untrusted text through human.OneLine, and hints
 //     that name a command through App.Hint. Return errors, which app/exit.go prints and maps to exit codes.
 //  6. Test it with newFixture, which runs commands in process, and regenerate docs/commands.md:
-//     UPDATE_DOCS=1 go test ./internal/cli -run TestCommandReferenceIsCurrent
+//     make generate
 package cli

@@ -16,7 +16,7 @@ import (
 
 const (
 	referencePath    = "../../docs/commands.md"
-	referenceCommand = "UPDATE_DOCS=1 go test ./internal/cli -run TestCommandReferenceIsCurrent"
+	referenceCommand = "make generate"
 )
 
 func TestCommandReferenceIsCurrent(t *testing.T) {

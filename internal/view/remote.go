@@ -24,9 +24,9 @@ type ClaimRef struct {
 	Claim int64   `json:"claim"` // rises with every claim of the job
 }
 
-// Claimed is the answer to a claim.
+// Claimed is the response to a claim.
 type Claimed struct {
-	Cursor string       `json:"cursor"` // acknowledges this answer in the next claim and in heartbeats
+	Cursor string       `json:"cursor"` // acknowledges this response in the next claim and in heartbeats
 	Jobs   []ClaimedJob `json:"jobs"`
 }
 
@@ -66,7 +66,7 @@ type StoppingJob struct {
 	Reason string  `json:"reason"`
 }
 
-// Settled is the answer to a settle.
+// Settled is the response to a settle.
 type Settled struct {
 	Outcomes []SettledJob `json:"outcomes"` // in the order of the request
 }
@@ -91,7 +91,7 @@ type DeadChildren struct {
 	Next         tree.ID     `json:"next,omitempty"` // the value of after for the next page, if there may be one
 }
 
-// WriteVerbatim encodes the answer with its payloads as they are stored, which encoding/json would compact.
+// WriteVerbatim encodes the response with its payloads as they are stored, which encoding/json would compact.
 func (c Claimed) WriteVerbatim(w io.Writer) error {
 	b := newVerbatim(len(c.Jobs))
 	b.open(struct {

@@ -89,7 +89,7 @@ func fill[T any](ctx context.Context, e *Endpoint, m *message, list *[]json.RawM
 	return nil
 }
 
-// sendPage sends a page other than the last, and turns m into the next. The receiver must answer 202, so that one that
+// sendPage sends a page other than the last, and turns m into the next. The receiver must respond with 202, so that one that
 // takes a page for the whole does not go unnoticed.
 func (e *Endpoint) sendPage(ctx context.Context, m *message) error {
 	if !e.paged {

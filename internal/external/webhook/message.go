@@ -30,8 +30,8 @@ func (m *message) clearLists() {
 	m.Results, m.DeadChildren, m.listBytes = []json.RawMessage{}, []json.RawMessage{}, 0
 }
 
-// id returns the webhook-id. It ignores what changes between attempts, and covers all that the answer may depend on. A
-// receiver that replays its answer to a known id is then right even after args were edited, or a finalizer's round was
+// id returns the webhook-id. It ignores what changes between attempts, and covers all that the response may depend on. A
+// receiver that replays its response to a known id is then right even after args were edited, or a finalizer's round was
 // repeated with more results. The creation time tells apart the jobs of different databases.
 func (m *message) id() (string, error) {
 	stable := *m

@@ -1,4 +1,4 @@
-// Package idempotency makes a write safe to repeat, by committing its answer with it under a key that the caller chose.
+// Package idempotency makes a write safe to repeat, by committing its response with it under a key that the caller chose.
 package idempotency
 
 import (
@@ -44,12 +44,12 @@ const (
 		SELECT ctid FROM {s}.idempotency_keys WHERE expires_at <= now() ORDER BY expires_at LIMIT $1::integer FOR UPDATE SKIP LOCKED))`
 )
 
-// Do calls write and stores its answer, which is JSON, in one transaction. If the request was done before, it returns the
-// stored answer instead. A write that fails leaves the key unused. write may be called again after a conflict.
+// Do calls write and stores its response, which is JSON, in one transaction. If the request was done before, it returns the
+// stored response instead. A write that fails leaves the key unused. write may be called again after a conflict.
 //
 // It tries an advisory lock for the key without waiting, and only then reads the key, so that it sees the commit of the
 // lock's last holder. Errors: [ErrInUse], [ErrReused].
-func Do(ctx context.Context, db *pgdb.DB, r Request, write func(pgdb.Tx) ([]byte, error)) (answer []byte, replayed bool, err error) {
+func Do(ctx context.Context, db *pgdb.DB, r Request, write func(pgdb.Tx) ([]byte, error)) (response []byte, replayed bool, err error) {
 	key, content := sha256.Sum256([]byte(r.Owner+"\x00"+r.Key)), sha256.Sum256(r.Content)
 	lock := sha256.Sum256(append([]byte(db.Schema()), key[:]...))
 	err = db.Transact(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, func(tx pgx.Tx) error {
@@ -59,7 +59,7 @@ func Do(ctx context.Context, db *pgdb.DB, r Request, write func(pgdb.Tx) ([]byte
 			return err
 		}
 		var stored []byte
-		err := tx.QueryRow(ctx, db.SQL(readSQL), key[:]).Scan(&stored, &answer)
+		err := tx.QueryRow(ctx, db.SQL(readSQL), key[:]).Scan(&stored, &response)
 		switch replayed = err == nil; {
 		case replayed && !bytes.Equal(stored, content[:]):
 			return ErrReused
@@ -68,13 +68,13 @@ func Do(ctx context.Context, db *pgdb.DB, r Request, write func(pgdb.Tx) ([]byte
 		case !locked:
 			return ErrInUse
 		}
-		if answer, err = write(pgdb.PgxTx(tx)); err != nil {
+		if response, err = write(pgdb.PgxTx(tx)); err != nil {
 			return err
 		}
-		_, err = tx.Exec(ctx, db.SQL(writeSQL), key[:], content[:], string(answer), Retention.Microseconds())
+		_, err = tx.Exec(ctx, db.SQL(writeSQL), key[:], content[:], string(response), Retention.Microseconds())
 		return err
 	})
-	return answer, replayed, err
+	return response, replayed, err
 }
 
 // purgeChunks bounds the transactions of one [Purge].

@@ -39,7 +39,7 @@ type Change struct {
 // Action is a [Change] that can be previewed.
 type Action struct {
 	Change
-	DryRun bool `json:"dry_run,omitempty" doc:"Answer with counts, and change nothing."`
+	DryRun bool `json:"dry_run,omitempty" doc:"Respond with counts, and change nothing."`
 }
 
 // WorkerPath names a remote worker in a path.

@@ -43,8 +43,8 @@ func (s *Service) SaveProgress(ctx context.Context, w *remote.Worker, f jobsql.F
 	return nil
 }
 
-// firstResults is how many results of the largest size fit into an answer.
-const firstResults = MaxAnswerBytes / tree.MaxResultBytes
+// firstResults is how many results of the largest size fit into a response.
+const firstResults = MaxResponseBytes / tree.MaxResultBytes
 
 // Page selects children of a job.
 type Page struct {
@@ -63,9 +63,9 @@ func (s *Service) Results(ctx context.Context, w *remote.Worker, p Page) (out vi
 	}
 	out.Results = []view.ChildResult{}
 	// The database sends a whole page even if it is too large, so the results read so far determine the size of the next.
-	for size, n := 0, min(firstResults, p.Limit); ; n = min((MaxAnswerBytes-size)/(size/len(out.Results)+1)+1, p.Limit-len(out.Results)) {
+	for size, n := 0, min(firstResults, p.Limit); ; n = min((MaxResponseBytes-size)/(size/len(out.Results)+1)+1, p.Limit-len(out.Results)) {
 		pages, err := attempt.ResultsForClaims(ctx, s.db, attempt.ResultsQuery{
-			Worker: w.ID, Parent: p.Parent, Round: p.Round, After: p.After, Limit: n, MaxBytes: MaxAnswerBytes - size,
+			Worker: w.ID, Parent: p.Parent, Round: p.Round, After: p.After, Limit: n, MaxBytes: MaxResponseBytes - size,
 		})
 		if err != nil || !pages[0].Held {
 			return out, cmp.Or(err, ErrStale)
@@ -82,7 +82,7 @@ func (s *Service) Results(ctx context.Context, w *remote.Worker, p Page) (out vi
 		switch {
 		case len(pages[0].Rows) < n && !pages[0].Cut:
 			return out, nil
-		case size >= MaxAnswerBytes || len(out.Results) == p.Limit:
+		case size >= MaxResponseBytes || len(out.Results) == p.Limit:
 			out.Next = p.After
 			return out, nil
 		}
@@ -104,7 +104,7 @@ func (s *Service) DeadChildren(ctx context.Context, w *remote.Worker, p Page) (o
 	for _, row := range rows {
 		child := view.DeadChild{ID: row.ID, Key: row.Key, Kind: row.Kind, Reason: row.Reason, Error: row.Error}
 		out.DeadChildren = append(out.DeadChildren, child)
-		if size += len(row.Error); size >= MaxAnswerBytes || len(out.DeadChildren) == p.Limit {
+		if size += len(row.Error); size >= MaxResponseBytes || len(out.DeadChildren) == p.Limit {
 			out.Next = row.ID
 			break
 		}

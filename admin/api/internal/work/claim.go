@@ -35,7 +35,7 @@ const (
 
 // queueHints is what recent claims have learned about a queue.
 type queueHints struct {
-	limit   int       // how many of its jobs fit into an answer or a statement_timeout; 0: unknown
+	limit   int       // how many of its jobs fit into a response or a statement_timeout; 0: unknown
 	exclude []tree.ID // jobs that cannot be claimed or read
 	until   time.Time
 }
@@ -71,7 +71,7 @@ type poll struct {
 
 // ClaimRequest is the content of a claim.
 type ClaimRequest struct {
-	Cursor string        // of the last answer that the worker received
+	Cursor string        // of the last response that the worker received
 	Limit  int           // how many jobs it can start
 	Wait   time.Duration // how long to wait for one
 
@@ -98,7 +98,7 @@ func (s *Service) Claim(ctx context.Context, w *remote.Worker, r ClaimRequest) (
 		}
 		jobs, err := p.pass(ctx, queues, passes > 0)
 		if err == nil && len(jobs) > 0 && passes > 0 {
-			return p.answerIfAllowed(ctx, jobs, r)
+			return p.respondIfAllowed(ctx, jobs, r)
 		}
 		if err != nil || len(jobs) > 0 {
 			return view.Claimed{Cursor: p.cursor, Jobs: jobs}, err
@@ -119,8 +119,8 @@ func (s *Service) Claim(ctx context.Context, w *remote.Worker, r ClaimRequest) (
 	}
 }
 
-// answerIfAllowed returns the jobs, unless the caller has lost its rights during the wait. Its next request learns why.
-func (p *poll) answerIfAllowed(request context.Context, jobs []view.ClaimedJob, r ClaimRequest) (view.Claimed, error) {
+// respondIfAllowed returns the jobs, unless the caller has lost its rights during the wait. Its next request learns why.
+func (p *poll) respondIfAllowed(request context.Context, jobs []view.ClaimedJob, r ClaimRequest) (view.Claimed, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(request), p.timeout)
 	defer cancel()
 	if r.StillAllowed(ctx) {
@@ -246,7 +246,7 @@ func (p *poll) claimFrom(ctx context.Context, queue string) (*claim.Result, stri
 		if hints.limit > 0 {
 			r.Limit, r.MaxRows = min(r.Limit, hints.limit), hints.limit
 		}
-		got, cursor, err := remote.Claim(ctx, p.db, w, r, MaxAnswerBytes)
+		got, cursor, err := remote.Claim(ctx, p.db, w, r, MaxResponseBytes)
 		tooLarge, isTooLarge := errors.AsType[*remote.TooLargeError](err)
 		switch {
 		case err == nil || try == maxClaimTries:

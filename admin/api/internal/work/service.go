@@ -26,9 +26,9 @@ import (
 
 // The limits of the protocol.
 const (
-	MaxBatch       = 1_000   // jobs in a claim, outcomes in a settle, children in a page
-	MaxAnswerBytes = 8 << 20 // of the payloads in an answer, which the last result or a single job may exceed
-	MaxWait        = time.Minute
+	MaxBatch         = 1_000   // jobs in a claim, outcomes in a settle, children in a page
+	MaxResponseBytes = 8 << 20 // of the payloads in a response, which the last result or a single job may exceed
+	MaxWait          = time.Minute
 )
 
 const (

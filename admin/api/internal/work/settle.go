@@ -74,7 +74,7 @@ type settlement struct {
 	*writer
 	reports     []Report
 	jobs        []claim.Running // of each report
-	answers     []view.SettledJob
+	responses   []view.SettledJob
 	checkFanOut func(*tree.Plan) error
 }
 
@@ -90,7 +90,7 @@ func (s *Service) Settle(
 	if err != nil {
 		return nil, err
 	}
-	t := &settlement{writer: s.newWriter(w), reports: reports, jobs: jobs, answers: Refuse(reports), checkFanOut: checkFanOut}
+	t := &settlement{writer: s.newWriter(w), reports: reports, jobs: jobs, responses: Refuse(reports), checkFanOut: checkFanOut}
 	defer t.finish(request)
 	outcomes, fanOuts := make([]settle.Outcome, 0, len(reports)), []int{}
 	seen := make(map[tree.ID]bool, len(reports))
@@ -98,7 +98,7 @@ func (s *Service) Settle(
 		if reports[i].Invalid != nil || jobs[i].ID == 0 || seen[jobs[i].ID] {
 			continue
 		}
-		seen[jobs[i].ID], t.answers[i].Status = true, Recorded
+		seen[jobs[i].ID], t.responses[i].Status = true, Recorded
 		if jobs[i].TreeLimited {
 			t.wake(jobs[i].Queue)
 		}
@@ -121,22 +121,22 @@ func (s *Service) Settle(
 			return nil, err
 		}
 	}
-	return t.answers, t.explainUnwritten(ctx)
+	return t.responses, t.explainUnwritten(ctx)
 }
 
-// Refuse returns the answers for a worker that holds none of the claims.
+// Refuse returns the responses for a worker that holds none of the claims.
 func Refuse(reports []Report) []view.SettledJob {
-	answers := make([]view.SettledJob, len(reports))
+	responses := make([]view.SettledJob, len(reports))
 	for i := range reports {
 		r := &reports[i]
-		if answers[i] = (view.SettledJob{ID: r.ID, Claim: r.Seq, Status: Stale}); r.Invalid != nil {
-			answers[i].Status, answers[i].Error = Invalid, errorText(r.Invalid)
+		if responses[i] = (view.SettledJob{ID: r.ID, Claim: r.Seq, Status: Stale}); r.Invalid != nil {
+			responses[i].Status, responses[i].Error = Invalid, errorText(r.Invalid)
 		}
 	}
-	return answers
+	return responses
 }
 
-// errorText bounds an error in an answer.
+// errorText bounds an error in a response.
 func errorText(err error) string { return tree.CleanText(err.Error(), 1_000) }
 
 // outcome returns what to record for report i, which is not a fan-out.
@@ -181,7 +181,7 @@ func (t *settlement) refuse(i int, err error) settle.Outcome {
 	case errors.As(err, new(*joberr.BadFanOut)):
 		a.Cause = failure.BadFanOut
 	}
-	t.answers[i].Error = errorText(err)
+	t.responses[i].Error = errorText(err)
 	return t.classify(&t.jobs[i].Claim, &a)
 }
 
@@ -299,8 +299,8 @@ func (t *settlement) fannedOut(f *fanOut, got *enqueue.FanOutResult) {
 // explainUnwritten sets the status of the reports that this request has not recorded.
 func (t *settlement) explainUnwritten(ctx context.Context) error {
 	var unknown []int
-	for i := range t.answers {
-		switch a, fence := &t.answers[i], t.reports[i].Fence; {
+	for i := range t.responses {
+		switch a, fence := &t.responses[i], t.reports[i].Fence; {
 		case a.Status == Invalid:
 		case t.deferred[fence] != nil:
 			a.Status, a.Error = TryAgain, t.deferred[fence].Error()
@@ -315,9 +315,9 @@ func (t *settlement) explainUnwritten(ctx context.Context) error {
 	for n, trace := range traces {
 		switch i := unknown[n]; {
 		case trace.State == tree.Running:
-			t.answers[i].Status = TryAgain
+			t.responses[i].Status = TryAgain
 		case leadsTo(&t.reports[i], trace):
-			t.answers[i].Status = AlreadyRecorded
+			t.responses[i].Status = AlreadyRecorded
 		}
 	}
 	return err
