@@ -3,44 +3,44 @@ package dlq
 import (
 	"context"
 
-	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/bulk"
 )
 
 // ErrNoBulk is wrapped by the error returned for a bulk operation that does not exist.
-var ErrNoBulk = deadletter.ErrNoBulk
+var ErrNoBulk = bulk.ErrNoBulk
 
 // Start creates a bulk operation. It is stored in the database and executed by reapers or by [Letters.Run] in
 // any process, so it outlives the caller. Errors: [ErrAll], [ErrBadFilter].
 func (l *Letters) Start(ctx context.Context, by By, spec BulkSpec) (*Bulk, error) {
-	return deadletter.StartBulk(ctx, l.db, spec, by)
+	return bulk.Start(ctx, l.db, spec, by)
 }
 
 // Bulk returns a bulk operation. Errors: [ErrNoBulk].
 func (l *Letters) Bulk(ctx context.Context, id BulkID) (*Bulk, error) {
-	return deadletter.GetBulk(ctx, l.db, id)
+	return bulk.Get(ctx, l.db, id)
 }
 
 // Bulks lists the bulk operations with ids less than before, newest first. If before is zero, it starts with
 // the newest. limit ranges from 1 to [MaxPage]; zero or less means 100.
 func (l *Letters) Bulks(ctx context.Context, before BulkID, limit int) ([]Bulk, error) {
-	return deadletter.Bulks(ctx, l.db, before, limit)
+	return bulk.List(ctx, l.db, before, limit)
 }
 
 // Pause suspends a bulk operation until it is resumed or cancelled. It returns false if the operation was
 // already paused or has ended. Errors: [ErrNoBulk].
 func (l *Letters) Pause(ctx context.Context, by By, id BulkID) (bool, error) {
-	return deadletter.PauseBulk(ctx, l.db, id, by)
+	return bulk.Pause(ctx, l.db, id, by)
 }
 
 // Resume continues a paused bulk operation. It returns false if it was not paused. Errors: [ErrNoBulk].
 func (l *Letters) Resume(ctx context.Context, by By, id BulkID) (bool, error) {
-	return deadletter.ResumeBulk(ctx, l.db, id, by)
+	return bulk.Resume(ctx, l.db, id, by)
 }
 
 // Cancel ends a bulk operation without undoing its completed steps. It returns false if the operation had
 // already ended. Errors: [ErrNoBulk].
 func (l *Letters) Cancel(ctx context.Context, by By, id BulkID) (bool, error) {
-	return deadletter.CancelBulk(ctx, l.db, id, by)
+	return bulk.Cancel(ctx, l.db, id, by)
 }
 
 // Run executes a bulk operation until it ends. If progress is not nil, it is called after each
@@ -50,18 +50,18 @@ func (l *Letters) Cancel(ctx context.Context, by By, id BulkID) (bool, error) {
 // If ctx ends, Run returns its error and leaves the operation for a reaper or another Run to continue. It is
 // safe to call Run again after any error. Errors: [ErrNoBulk].
 func (l *Letters) Run(ctx context.Context, id BulkID, progress func(Bulk)) (*Bulk, error) {
-	return deadletter.RunBulk(ctx, l.db, id, progress)
+	return bulk.Run(ctx, l.db, id, progress)
 }
 
 // Wait is like [Letters.Run], but for a retry it then waits until the [BulkOutcomes] are final. It returns earlier if every
 // restored job that is still live is held, stalled or awaiting a signal, because those need a person.
 // progress is also called after each count.
 func (l *Letters) Wait(ctx context.Context, id BulkID, progress func(Bulk)) (*Bulk, error) {
-	return deadletter.WaitOutcomes(ctx, l.db, id, progress)
+	return bulk.WaitOutcomes(ctx, l.db, id, progress)
 }
 
 // CountOutcomes is like [Letters.Bulk], but counts the outcomes of a retry now instead of returning a reaper's last count.
 // Unless they are final, it reads all live jobs and the history since the retry began. Errors: [ErrNoBulk].
 func (l *Letters) CountOutcomes(ctx context.Context, id BulkID) (*Bulk, error) {
-	return deadletter.CountOutcomes(ctx, l.db, id)
+	return bulk.CountOutcomes(ctx, l.db, id)
 }

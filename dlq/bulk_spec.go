@@ -1,6 +1,9 @@
 package dlq
 
-import "github.com/coppicehq/coppice/internal/store/deadletter"
+import (
+	"github.com/coppicehq/coppice/internal/store/bulk"
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+)
 
 // BulkSpec defines a bulk operation. Its Check method validates it without using the database. Fields:
 //
@@ -14,18 +17,18 @@ import "github.com/coppicehq/coppice/internal/store/deadletter"
 //   - Stop ([*BulkStop]): if not nil, a retry stops when too many restored jobs die again.
 //   - MaxMatched (*int64): if not nil and more entries match, nothing is changed and the error wraps [ErrTooManyMatches].
 //   - Owner (string): stored with the operation, for a front end that decides who may control it.
-type BulkSpec = deadletter.BulkSpec
+type BulkSpec = bulk.Spec
 
 // ErrTooManyMatches is wrapped by the error returned when more dead letters match than MaxMatched allows.
 var ErrTooManyMatches = deadletter.ErrTooManyMatches
 
 // BulkKind is what a bulk operation does with dead letters, as a string.
-type BulkKind = deadletter.BulkKind
+type BulkKind = bulk.Kind
 
 // Kinds of bulk operation.
 const (
-	BulkRetry  BulkKind = deadletter.BulkRetry  // as [Letters.Retry]
-	BulkDelete BulkKind = deadletter.BulkDelete // as [Letters.Delete]
+	BulkRetry  BulkKind = bulk.KindRetry  // as [Letters.Retry]
+	BulkDelete BulkKind = bulk.KindDelete // as [Letters.Delete]
 )
 
 // Canary makes a bulk retry restore its oldest trees first and continue only if enough of them succeed. Fields:
@@ -35,21 +38,21 @@ const (
 //     restored job completes, along with its new children and the finalizers that it unblocks.
 //   - Within (time.Duration): the time allowed after the last of them is restored, from [MinCanaryWithin] to
 //     [MaxCanaryWithin]. Zero means [DefaultCanaryWithin].
-type Canary = deadletter.Canary
+type Canary = bulk.Canary
 
 // BulkStop stops a bulk retry when too many of the restored jobs, or of their new descendants, die. Fields:
 //
 //   - Share (float64): the fraction of the ended jobs that may have died, at least 0 and less than 1.
 //   - After (int): how many jobs must end before Share applies. Zero means [DefaultStopAfter].
-type BulkStop = deadletter.BulkStop
+type BulkStop = bulk.Stop
 
 // Limits and defaults of a [BulkSpec].
 const (
-	MaxBulkIDs          = deadletter.MaxBulkIDs
-	MaxBulkPace         = deadletter.MaxBulkPace // dead letters per second
-	MaxCanaryTrees      = deadletter.MaxCanaryTrees
-	MinCanaryWithin     = deadletter.MinCanaryWithin
-	MaxCanaryWithin     = deadletter.MaxCanaryWithin
-	DefaultCanaryWithin = deadletter.DefaultCanaryWithin
-	DefaultStopAfter    = deadletter.DefaultStopAfter
+	MaxBulkIDs          = bulk.MaxIDs
+	MaxBulkPace         = bulk.MaxPace // dead letters per second
+	MaxCanaryTrees      = bulk.MaxCanaryTrees
+	MinCanaryWithin     = bulk.MinCanaryWithin
+	MaxCanaryWithin     = bulk.MaxCanaryWithin
+	DefaultCanaryWithin = bulk.DefaultCanaryWithin
+	DefaultStopAfter    = bulk.DefaultStopAfter
 )

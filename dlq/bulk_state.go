@@ -1,6 +1,6 @@
 package dlq
 
-import "github.com/coppicehq/coppice/internal/store/deadletter"
+import "github.com/coppicehq/coppice/internal/store/bulk"
 
 // Bulk holds the parameters and progress of a bulk operation. Its Left method estimates the entries that remain, and
 // its Tried method counts the canary's restored trees. Fields:
@@ -32,7 +32,7 @@ import "github.com/coppicehq/coppice/internal/store/deadletter"
 //   - CanaryPassed (bool): whether the canary succeeded.
 //   - Outcomes ([*BulkOutcomes]): the latest count for a retry. It is nil before the first, and if 0.1.0 started the retry.
 //   - Live (*store.JobBulk): set for an operation on live jobs or trees; see store.Store.StartJobBulk.
-type Bulk = deadletter.Bulk
+type Bulk = bulk.Bulk
 
 // BulkOutcomes counts what became of the jobs that a bulk retry restored or reopened. Reapers recount it until it is final.
 // Fields:
@@ -45,22 +45,22 @@ type Bulk = deadletter.Bulk
 //   - Signals (string): names the first few of these signals and their steps, for people.
 //   - Final (bool): the operation and all these jobs have ended. Otherwise the counts are provisional.
 //   - CountedAt (time.Time): when they were counted.
-type BulkOutcomes = deadletter.BulkOutcomes
+type BulkOutcomes = bulk.Outcomes
 
 // BulkID identifies a bulk operation. It is an int64; ids start at 1 and ascend.
-type BulkID = deadletter.BulkID
+type BulkID = bulk.ID
 
 // BulkState is the state of a bulk operation, as a string. Its Ended method reports whether the state is final.
-type BulkState = deadletter.BulkState
+type BulkState = bulk.State
 
 // States of a bulk operation. The last three are final.
 const (
-	BulkRunning   BulkState = deadletter.BulkRunning
-	BulkCanary    BulkState = deadletter.BulkCanary    // restoring the canary's trees or waiting for their outcome
-	BulkPaused    BulkState = deadletter.BulkPaused    // by [Letters.Pause]
-	BulkStopped   BulkState = deadletter.BulkStopped   // by its [Canary] or [BulkStop]
-	BulkCancelled BulkState = deadletter.BulkCancelled // by [Letters.Cancel]
-	BulkDone      BulkState = deadletter.BulkDone
+	BulkRunning   BulkState = bulk.StateRunning
+	BulkCanary    BulkState = bulk.StateCanary    // restoring the canary's trees or waiting for their outcome
+	BulkPaused    BulkState = bulk.StatePaused    // by [Letters.Pause]
+	BulkStopped   BulkState = bulk.StateStopped   // by its [Canary] or [BulkStop]
+	BulkCancelled BulkState = bulk.StateCancelled // by [Letters.Cancel]
+	BulkDone      BulkState = bulk.StateDone
 )
 
 // BulkSums holds further totals of a bulk retry. Fields, all of type int64:
@@ -68,10 +68,10 @@ const (
 //   - Waiting, Again, Stopped, Reopened, Detached, Keys, Held, Released, Skipped: as in [Retried].
 //   - Along: entries restored early or cancelled, together with another entry of their tree.
 //   - Cancelled (int64): finalizers that a retry or a delete cancelled, for want of a child.
-type BulkSums = deadletter.BulkSums
+type BulkSums = bulk.Sums
 
 // BulkFailure is an entry whose tree the database rejected. Fields:
 //
 //   - ID (tree.ID): the entry.
 //   - Error (string): the database's error.
-type BulkFailure = deadletter.BulkFailure
+type BulkFailure = bulk.Failure

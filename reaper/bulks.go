@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/bulk"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/util/backoff"
 )
@@ -31,7 +31,7 @@ func (r *Reaper) executeBulks(ctx context.Context) error {
 	defer stopWaiting() // otherwise a cancelled operation would sleep until its next step and delay new ones
 	for open := false; ; {
 		listCtx, cancel := context.WithTimeout(ctx, passTimeout)
-		ids, err := deadletter.OpenBulks(listCtx, r.db, maxBulks)
+		ids, err := bulk.ListOpen(listCtx, r.db, maxBulks)
 		cancel()
 		switch {
 		case open && isOutage(err) && ctx.Err() == nil: // the operations must not wait for the next pass
@@ -58,7 +58,7 @@ func (r *Reaper) executeBulks(ctx context.Context) error {
 
 // executeBulk executes one operation until it ends or is paused, or until waitCtx ends between two steps. It waits for
 // bulkRetryDelay if a step fails or another process is executing the operation.
-func (r *Reaper) executeBulk(ctx, waitCtx context.Context, sem chan struct{}, id deadletter.BulkID) {
+func (r *Reaper) executeBulk(ctx, waitCtx context.Context, sem chan struct{}, id bulk.ID) {
 	for {
 		select {
 		case sem <- struct{}{}:
@@ -78,7 +78,7 @@ func (r *Reaper) executeBulk(ctx, waitCtx context.Context, sem chan struct{}, id
 			return
 		default:
 			r.stepFailures.Recovered()
-			if step.State.Ended() || step.State == deadletter.BulkPaused {
+			if step.State.Ended() || step.State == bulk.StatePaused {
 				return
 			}
 			if !step.Busy {
@@ -106,7 +106,7 @@ func (r *Reaper) runBulks() {
 
 // stepBulks advances each open bulk operation by one step, and counts the outcomes that are due.
 func (r *Reaper) stepBulks(ctx context.Context) error {
-	ids, err := deadletter.OpenBulks(ctx, r.db, maxBulks)
+	ids, err := bulk.ListOpen(ctx, r.db, maxBulks)
 	for _, id := range ids {
 		_, stepErr := r.stepBulk(ctx, id)
 		err = errors.Join(err, stepErr)
@@ -128,16 +128,16 @@ func (r *Reaper) runOutcomes() {
 func (r *Reaper) countOutcomes(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	return deadletter.CountDueOutcomes(ctx, r.db)
+	return bulk.CountDueOutcomes(ctx, r.db)
 }
 
-func (r *Reaper) stepBulk(ctx context.Context, id deadletter.BulkID) (*deadletter.BulkStep, error) {
+func (r *Reaper) stepBulk(ctx context.Context, id bulk.ID) (*bulk.StepResult, error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	step, err := deadletter.StepBulk(ctx, r.db, id)
+	step, err := bulk.Step(ctx, r.db, id)
 	if err == nil && step.Over {
 		level := slog.LevelInfo
-		if step.State == deadletter.BulkStopped {
+		if step.State == bulk.StateStopped {
 			level = slog.LevelWarn
 		}
 		r.config.Logger.Log(ctx, level, "coppice: bulk operation ended", "bulk", id, "state", step.State, "why", step.Why,

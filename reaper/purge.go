@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/coppicehq/coppice/internal/store/bulk"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/idempotency"
 	"github.com/coppicehq/coppice/internal/store/notify"
@@ -139,7 +140,7 @@ func (r *Reaper) purgeAudit(ctx context.Context) (removed int64, more bool, err 
 	if err != nil {
 		return 0, false, err
 	}
-	bulks, err := deadletter.PurgeBulks(ctx, r.db, keep)
+	bulks, err := bulk.Purge(ctx, r.db, keep)
 	if removed = int64(bulks); err != nil {
 		return removed, false, err
 	}

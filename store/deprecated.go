@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/attempt"
+	"github.com/coppicehq/coppice/internal/store/bulk"
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/control"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
@@ -51,7 +52,7 @@ type (
 	WorkerInfo    = lease.WorkerInfo
 	Holding       = lease.Claim
 	HistoryPurged = retention.PurgeResult
-	BulkStep      = deadletter.BulkStep
+	BulkStep      = bulk.StepResult
 	DeadKey       = deadletter.DeadKey
 	DeadPage      = deadletter.DeadPage
 	PassedBy      = deadletter.Skipped
@@ -454,28 +455,28 @@ func (s *Store) EndPass(ctx context.Context, id, rows int64, queues []string, fa
 //
 // Deprecated: Reapers do this themselves; see package reaper.
 func (s *Store) PurgeBulks(ctx context.Context, keep time.Duration) (removed int, err error) {
-	return deadletter.PurgeBulks(ctx, s.db, keep)
+	return bulk.Purge(ctx, s.db, keep)
 }
 
 // OpenBulks lists up to limit (1 to MaxPage) bulk operations that need further steps, oldest first.
 //
 // Deprecated: Use [Store.Bulks].
 func (s *Store) OpenBulks(ctx context.Context, limit int) ([]BulkID, error) {
-	return deadletter.OpenBulks(ctx, s.db, limit)
+	return bulk.ListOpen(ctx, s.db, limit)
 }
 
 // StartBulk starts a bulk operation.
 //
 // Deprecated: Use dlq.Letters.Start.
 func (s *Store) StartBulk(ctx context.Context, p BulkSpec, by By) (*Bulk, error) {
-	return deadletter.StartBulk(ctx, s.db, p, by)
+	return bulk.Start(ctx, s.db, p, by)
 }
 
 // StepBulk advances a bulk operation by one step of at most 4,000 entries.
 //
 // Deprecated: Use dlq.Letters.Run.
 func (s *Store) StepBulk(ctx context.Context, id BulkID) (*BulkStep, error) {
-	return deadletter.StepBulk(ctx, s.db, id)
+	return bulk.Step(ctx, s.db, id)
 }
 
 // PlanDelete reports what deleting the dead letters that match f would do.

@@ -3,17 +3,18 @@ package store
 import (
 	"context"
 
+	"github.com/coppicehq/coppice/internal/store/bulk"
 	"github.com/coppicehq/coppice/internal/store/control"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 )
 
 // Kinds of bulk operation on live jobs and trees.
 const (
-	BulkCancel   = deadletter.BulkCancel   // as [Store.Cancel]
-	BulkHold     = deadletter.BulkHold     // as [Store.Hold]
-	BulkRelease  = deadletter.BulkRelease  // as [Store.Release]
-	BulkPriority = deadletter.BulkPriority // as [Store.SetPriority]
-	BulkRunNow   = deadletter.BulkRunNow   // as [Store.RunNow]
+	BulkCancel   = bulk.KindCancel   // as [Store.Cancel]
+	BulkHold     = bulk.KindHold     // as [Store.Hold]
+	BulkRelease  = bulk.KindRelease  // as [Store.Release]
+	BulkPriority = bulk.KindPriority // as [Store.SetPriority]
+	BulkRunNow   = bulk.KindRunNow   // as [Store.RunNow]
 )
 
 // Reasons for which such an operation refuses a job.
@@ -23,7 +24,7 @@ const (
 )
 
 // ErrAllJobs is returned for a bulk operation on live jobs whose filter is empty, unless All is set.
-var ErrAllJobs = deadletter.ErrAllJobs
+var ErrAllJobs = bulk.ErrAllJobs
 
 // ErrTooManyMatches is wrapped by the error returned when more entries match than MaxMatched allows.
 var ErrTooManyMatches = deadletter.ErrTooManyMatches
@@ -52,7 +53,7 @@ type JobFilter = control.JobFilter
 //     counts as one.
 //   - MaxMatched (*int64): if not nil and more entries match, nothing is changed and the error wraps [ErrTooManyMatches].
 //   - Owner (string): stored with the operation, for a front end that decides who may control it.
-type JobBulkSpec = deadletter.JobBulkSpec
+type JobBulkSpec = bulk.JobBulkSpec
 
 // JobBulk is the Live field of a [Bulk] on live jobs or trees. The entries of such an operation are the selected jobs or
 // trees. Its Entries field counts those that it changed, and Jobs the jobs that it updated or, without their descendants,
@@ -60,7 +61,7 @@ type JobBulkSpec = deadletter.JobBulkSpec
 //
 //   - Scope ([Scope]), Priority (int): as in [JobBulkSpec].
 //   - Filter ([*JobFilter]): nil if the entries were given by id.
-type JobBulk = deadletter.JobBulk
+type JobBulk = bulk.JobBulk
 
 // JobBulkCounts counts what a [JobBulkSpec] selects. Fields:
 //
@@ -91,12 +92,12 @@ type FinalizerAbove = control.FinalizerAbove
 // CountJobBulk counts what [Store.StartJobBulk] would select now, and changes nothing. A filter may read all live jobs.
 // Errors: [ErrAllJobs], [ErrBadFilter].
 func (s *Store) CountJobBulk(ctx context.Context, spec JobBulkSpec) (JobBulkCounts, error) {
-	return deadletter.CountJobBulk(ctx, s.db, spec)
+	return bulk.CountJobBulk(ctx, s.db, spec)
 }
 
 // StartJobBulk starts a bulk operation on live jobs or trees. It stores the ids that match now: jobs that match later are
 // not included, and those that stop matching still are. Reapers or [Store.RunBulk] do the work, so it outlives the caller.
 // Errors: [ErrAllJobs], [ErrBadFilter]; [*HasChildrenError] if [ScopeJob] is to cancel a job with live children.
 func (s *Store) StartJobBulk(ctx context.Context, spec JobBulkSpec, by By) (*Bulk, error) {
-	return deadletter.StartJobBulk(ctx, s.db, spec, by)
+	return bulk.StartJobBulk(ctx, s.db, spec, by)
 }

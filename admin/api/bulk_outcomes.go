@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/bulk"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
 )
@@ -51,7 +51,7 @@ func (s *server) startCount() <-chan struct{} {
 	go func() {
 		ctx, cancel := context.WithTimeout(s.config.Context, outcomesTimeout)
 		defer cancel()
-		err := deadletter.CountDueOutcomes(ctx, pgdb.Of(s.config.Store))
+		err := bulk.CountDueOutcomes(ctx, pgdb.Of(s.config.Store))
 		if err != nil && s.config.Context.Err() == nil && !store.IsPoolClosed(err) && !pgdb.IsReadOnly(err) && !pgdb.IsPermissionDenied(err) {
 			s.config.Logger.WarnContext(ctx, "cannot count the outcomes of bulk retries", "error", err)
 		}

@@ -17,7 +17,7 @@ import (
 	webconsole "github.com/coppicehq/coppice/admin/console"
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/cli/app"
-	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/bulk"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/util/backoff"
 	"github.com/coppicehq/coppice/store"
@@ -217,7 +217,7 @@ func continueBulks(ctx context.Context, site *Site, logger *slog.Logger) {
 	retry := func(f func() error) { _ = backoff.Retry(ctx, time.Second, time.Minute, retryable, f) } // retryable logs the errors
 	var ids []dlq.BulkID
 	retry(func() (err error) {
-		ids, err = deadletter.OpenBulks(ctx, pgdb.Of(site.Store), dlq.DefaultPage)
+		ids, err = bulk.ListOpen(ctx, pgdb.Of(site.Store), dlq.DefaultPage)
 		return err
 	})
 	var running sync.WaitGroup

@@ -103,7 +103,7 @@ func PlanDelete(ctx context.Context, db *pgdb.DB, f DeadFilter) (plan DeletePlan
 // then the other dead letters.
 func DeleteDead(ctx context.Context, db *pgdb.DB, ids []tree.ID, by jobsql.By) (*Deleted, error) {
 	var skipped Skipped
-	out, err := deleteDead(ctx, db, ids, &Removal{By: by, Action: "delete"}, &skipped)
+	out, err := deleteDead(ctx, db, ids, &Removal{Actor: by, Action: "delete"}, &skipped)
 	return out, errors.Join(err, skipped.Err("delete dead letters"))
 }
 
@@ -114,12 +114,12 @@ func DeleteStillMatching(ctx context.Context, db *pgdb.DB, f DeadFilter, ids []t
 	if err := Prepare(ctx, db, &f); err != nil {
 		return &Deleted{}, fmt.Errorf("delete dead letters: %w", err)
 	}
-	return deleteDead(ctx, db, ids, &Removal{By: by, Action: "delete", filter: &f}, skipped)
+	return deleteDead(ctx, db, ids, &Removal{Actor: by, Action: "delete", filter: &f}, skipped)
 }
 
 func deleteDead(ctx context.Context, db *pgdb.DB, ids []tree.ID, removal *Removal, skipped *Skipped) (*Deleted, error) {
 	out := &Deleted{}
-	if err := checkRequest(ids, removal.By); err != nil {
+	if err := checkRequest(ids, removal.Actor); err != nil {
 		return out, err
 	}
 	for chunk := range slices.Chunk(distinct(ids), deleteBatchSize) {
@@ -135,7 +135,7 @@ func deleteDead(ctx context.Context, db *pgdb.DB, ids []tree.ID, removal *Remova
 func removeAll(ctx context.Context, db *pgdb.DB, ids []int64, removal *Removal, skipped *Skipped, out *Deleted) error {
 	o := pgdb.TxOptions{Plan: pgdb.CachedPlan, LockWait: pgdb.InteractiveWait}
 	findLocked := func(tx pgx.Tx, ids []int64) (map[int64]int64, error) {
-		return lockedEntries(ctx, db, tx, ids, settle.FindHeldLocks)
+		return LockedEntries(ctx, db, tx, ids, settle.FindHeldLocks)
 	}
 	if removal.Queue != "" { // a purge leaves locked rows for its next pass
 		o, findLocked = pgdb.TxOptions{LockWait: pgdb.BriefWait}, nil

@@ -11,7 +11,7 @@ import (
 
 // Removal describes why dead letters are removed.
 type Removal struct {
-	By     jobsql.By
+	Actor  jobsql.By
 	Action string      // the audit action
 	Queue  string      // for a purge, remove only this queue's expired rows that are not kept; "": no restriction
 	filter *DeadFilter // remove only rows that still match once locked; nil: no restriction
@@ -73,7 +73,7 @@ func lockParentsSQL(lock string) string {
 func lockRemovedSQL(lock string) string {
 	return `SELECT d.id, coalesce(d.parent_id, 0), d.pending, d.dead,
 		$2::text IS NULL OR (d.queue = $2::text AND NOT d.kept AND d.failed_at < now() - (
-			SELECT ` + deadRetention + ` FROM {s}.queues q WHERE q.name = $2::text))
+			SELECT ` + DeadRetention + ` FROM {s}.queues q WHERE q.name = $2::text))
 	FROM unnest($1::bigint[]) AS u(id)
 	CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id` + lock + `) AS d`
 }
@@ -110,7 +110,7 @@ func (r *removalSet) lock(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, removal 
 	var inner, leaves []int64
 	var id, parent int64
 	var hasChildren bool
-	err := pgdb.QueryTx(ctx, tx, db.SQL(deadParentSQL), []any{r.ids}, scanEach([]any{&id, &parent, &hasChildren}, func() {
+	err := pgdb.QueryTx(ctx, tx, db.SQL(deadParentSQL), []any{r.ids}, pgdb.ScanEach([]any{&id, &parent, &hasChildren}, func() {
 		if parent != 0 {
 			r.parents = append(r.parents, parent)
 		}
@@ -123,7 +123,7 @@ func (r *removalSet) lock(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, removal 
 	if err != nil {
 		return err
 	}
-	r.parents = sortedUnique(r.parents)
+	r.parents = pgdb.SortedUnique(r.parents)
 	skip := ""
 	if removal.Queue != "" {
 		skip = skipLocked
@@ -134,7 +134,7 @@ func (r *removalSet) lock(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, removal 
 		}
 		var d lockedDead
 		var expired *bool
-		read := scanEach([]any{&d.id, &d.parent, &d.pending, &d.dead, &expired}, func() {
+		read := pgdb.ScanEach([]any{&d.id, &d.parent, &d.pending, &d.dead, &expired}, func() {
 			d.eligible = expired != nil && *expired
 			r.locked[d.id] = d
 		})
@@ -146,7 +146,7 @@ func (r *removalSet) lock(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, removal 
 	if err := lockDead(pgdb.Union(inner, r.parents)); err != nil {
 		return err
 	}
-	inHistory, err := db.QueryIDsTx(ctx, tx, lockHistorySQL(forShare+skip), without(r.parents, r.isLocked))
+	inHistory, err := db.QueryIDsTx(ctx, tx, lockHistorySQL(forShare+skip), pgdb.Without(r.parents, r.isLocked))
 	if err != nil {
 		return err
 	}
@@ -163,7 +163,7 @@ func (r *removalSet) lock(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, removal 
 			r.locked[id] = d
 		}
 	}
-	r.ended, err = endedParents(ctx, db, tx, without(r.parents, r.isLocked), inHistory)
+	r.ended, err = endedParents(ctx, db, tx, pgdb.Without(r.parents, r.isLocked), inHistory)
 	return err
 }
 
@@ -188,7 +188,7 @@ func endedParents(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parents, inHisto
 	}
 	var ids []int64
 	err := pgdb.QueryTx(ctx, tx, db.SQL(endedParentsSQL), []any{parents, inHistory}, scanIDs(&ids))
-	return setOf(ids), err
+	return pgdb.SetOf(ids), err
 }
 
 // childrenFirst reduces the ascending list removed to the dead letters whose dead children are all removed too.
@@ -246,7 +246,7 @@ func removeEligible(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, r *removalSet,
 	}
 	parents := pgdb.SortedKeys(removedChildren)
 	counts := pgdb.Column(parents, func(id int64) int32 { return removedChildren[id] })
-	args := []any{removed, withParent, parents, counts, removal.Action, removal.By.Actor, pgdb.OrNull(removal.By.Reason)}
+	args := []any{removed, withParent, parents, counts, removal.Action, removal.Actor.Actor, pgdb.OrNull(removal.Actor.Reason)}
 	if err := pgdb.QueryTx(ctx, tx, db.SQL(removeSQL), args, pgdb.ScanTxRow(&out.Entries)); err != nil {
 		return nil, err
 	}
@@ -260,6 +260,6 @@ func removeEligible(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, r *removalSet,
 			out.Resumed++
 		}
 	})
-	out.Woken = sortedUnique(out.Woken)
+	out.Woken = pgdb.SortedUnique(out.Woken)
 	return out, err
 }

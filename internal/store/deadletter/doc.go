@@ -1,4 +1,4 @@
-// Package deadletter reads, edits, restores, deletes and purges dead letters, directly or in durable bulk operations.
+// Package deadletter reads, edits, restores, deletes and purges dead letters.
 // docs/internals-dlq.md has the invariants and their reasons. The statements that are assembled from fragments are
 // written out in the sql folder.
 //
@@ -20,22 +20,10 @@
 //
 // plan_select.go reads a selection in batches, and plan_batch.go makes the same decisions without locks or writes.
 //
-// # Bulk operations
-//
-// bulk.go has the types, bulk_row.go their storage, and bulk_control.go starts, pauses, cancels and purges operations.
-// A step (bulk_step.go) locks the operation's row, and saves it after these:
-//
-//   - bulk_monitor.go evaluates the stop condition and the canary.
-//   - bulk_batch.go reads the next entries and deletes or, with bulk_restore.go, restores them.
-//   - bulk_deferred.go defers locked entries, and bulk_refusals.go counts those that were refused or rejected.
-//   - bulk_jobs_step.go does the work of an operation on live jobs, which bulk_jobs.go starts, with package control.
-//
-// bulk_outcomes.go counts what became of restored jobs, and bulk_run.go has the loops for callers that wait. With
-// bulk_ahead.go, they restore single jobs on two connections. bulk_signals.go names the signals that restored jobs wait for.
-//
 // # Other files
 //
 //   - filter*.go: [DeadFilter], its validation and its SQL.
+//   - request*.go and stored.go: what package bulk reads, restores and deletes with, and how it stores filters and options.
 //   - list*.go, entry.go, groups.go and tallies.go: pages and counts.
 //   - cause_catalog.go and causes.go: the causes of errors, and their counts.
 //   - edit*.go, delete*.go and retention.go: edits, deletes, and retention with its purge.

@@ -38,7 +38,7 @@ type EditSpec struct {
 // Check validates the spec without using the database. [EditMany] makes the same check.
 func (s *EditSpec) Check() error {
 	if s.Retry != nil {
-		if err := s.Retry.check(); err != nil {
+		if err := CheckOptions(*s.Retry); err != nil {
 			return err
 		}
 	}
@@ -205,11 +205,11 @@ func (e *editor) read(ctx context.Context, tx pgdb.Tx, ids []int64, write bool) 
 		byClass := map[bool][]int64{}
 		var id int64
 		var hasChildren bool
-		read := scanEach([]any{&id, nil, &hasChildren}, func() { byClass[hasChildren] = append(byClass[hasChildren], id) })
+		read := pgdb.ScanEach([]any{&id, nil, &hasChildren}, func() { byClass[hasChildren] = append(byClass[hasChildren], id) })
 		if err := pgdb.QueryTx(ctx, tx, e.db.SQL(deadParentSQL), []any{ids}, read); err != nil {
 			return nil, err
 		}
-		lock, order = forUpdate, slices.Concat(sortedUnique(byClass[true]), sortedUnique(byClass[false]))
+		lock, order = forUpdate, slices.Concat(pgdb.SortedUnique(byClass[true]), pgdb.SortedUnique(byClass[false]))
 	}
 	rows, err := readEditable(ctx, e.db, tx, deadTable, lock, order)
 	jobs := make(map[int64]editable, len(rows))

@@ -68,7 +68,7 @@ func (e *DeadEdit) encrypt(c payload.Cipher, job editable) (before []byte, err e
 const encryptedSample = 100
 
 // CheckSearchable refuses a filter by args if the newest dead letters that match its other conditions are all encrypted.
-// An empty answer would suggest that no job has those args. It reads like [Sample]. Errors: [jobsql.ErrBadFilter].
+// An empty result would suggest that no job has those args. It reads like [Sample]. Errors: [jobsql.ErrBadFilter].
 func CheckSearchable(ctx context.Context, db *pgdb.DB, f DeadFilter) error {
 	if len(f.args()) == 0 {
 		return nil

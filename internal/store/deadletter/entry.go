@@ -30,7 +30,7 @@ type Standing struct {
 
 // standingsSQL reads dead letters using dead_jobs_pkey, and their retention using queues_pkey. It takes no locks.
 const standingsSQL = `SELECT d.id, ` + IsOrphan + `,
-	CASE WHEN NOT d.kept THEN d.failed_at + (SELECT ` + deadRetention + ` FROM {s}.queues q WHERE q.name = d.queue) END
+	CASE WHEN NOT d.kept THEN d.failed_at + (SELECT ` + DeadRetention + ` FROM {s}.queues q WHERE q.name = d.queue) END
 	FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d`
 
 // ReadStandings returns the standing of each of the jobs that is a dead letter.
@@ -38,7 +38,7 @@ func ReadStandings(ctx context.Context, db *pgdb.DB, ids ...tree.ID) (map[tree.I
 	found := map[tree.ID]Standing{}
 	var id tree.ID
 	var s Standing
-	read := scanEach([]any{&id, &s.Orphan, &s.PurgeAt}, func() { found[id] = s })
+	read := pgdb.ScanEach([]any{&id, &s.Orphan, &s.PurgeAt}, func() { found[id] = s })
 	err := db.Batch(ctx, pgdb.TxOptions{}, pgdb.Step{
 		SQL: db.SQL(standingsSQL), Args: []any{pgdb.Bigints(ids)}, Rows: func(rows pgx.Rows) error { return read(rows) },
 	})

@@ -168,12 +168,6 @@ func (f *DeadFilter) limitToBefore(at time.Time) {
 	}
 }
 
-// hasNewFields reports whether the filter uses a field that release 0.1.0 does not know.
-func (f *DeadFilter) hasNewFields() bool {
-	return len(f.groupLists("")) > 0 || f.RootIDs != nil || f.ParentIDs != nil || len(f.AllTexts) > 0 || len(f.AllArgs) > 0 ||
-		f.Orphans || len(f.ExcludeCauses) > 0 || f.Subjects != nil || f.Origins != nil || f.Impacts != nil
-}
-
 // listedTrees returns RootIDs and the trees that were detached from them.
 func (f *DeadFilter) listedTrees() []int64 { return append(pgdb.Bigints(f.RootIDs), f.extraTrees...) }
 

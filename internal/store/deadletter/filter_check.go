@@ -75,7 +75,7 @@ func (f *DeadFilter) normalize() error {
 
 // normalizeIDs also sorts the ids and removes duplicates.
 func (f *DeadFilter) normalizeIDs() error {
-	f.IDs = sortedUnique(slices.Clone(f.IDs)) // nil stays nil, and empty stays empty
+	f.IDs = pgdb.SortedUnique(slices.Clone(f.IDs)) // nil stays nil, and empty stays empty
 	if len(f.IDs) > MaxFilterIDs {
 		return fmt.Errorf("%w: it names %d jobs; at most %d at a time", jobsql.ErrBadFilter, len(f.IDs), MaxFilterIDs)
 	}

@@ -32,10 +32,7 @@ func TestGoldenSQLIsCurrent(t *testing.T) {
 		"delete_lock_dead":       lockRemovedSQL(forUpdate),
 		"delete":                 removeSQL,
 		"purge_candidates":       purgeableSQL,
-		"bulk_lock":              lockBulkSQL,
-		"bulk_canary":            canarySQL,
 		"bulk_next_named":        namedNextSQL,
 		"bulk_reload_entries":    reloadEntriesSQL,
-		"bulk_save":              saveBulkSQL,
 	})
 }

@@ -106,7 +106,7 @@ func DeadIDs(ctx context.Context, db *pgdb.DB, f DeadFilter, after *DeadKey, lim
 		return f.selectPage(DeadPage{After: after, OldestFirst: true}, limit, "d.id, d.failed_at")
 	}, func(rows pgx.Rows) error {
 		ids = nil
-		return scanEach([]any{&last.ID, &last.FailedAt}, func() { ids = append(ids, last.ID) })(rows)
+		return pgdb.ScanEach([]any{&last.ID, &last.FailedAt}, func() { ids = append(ids, last.ID) })(rows)
 	})
 	if err != nil {
 		return nil, nil, fmt.Errorf("list dead letters: %w", err)

@@ -30,7 +30,7 @@ func eachLeftParent(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parents []int6
 	}
 	var p leftParent
 	columns := []any{&p.id, (*int64)(&p.root), &p.queue, &p.runnable, &p.cancelled}
-	return pgdb.QueryTx(ctx, tx, db.SQL(leftParentsSQL), []any{parents}, scanEach(columns, func() { visit(p) }))
+	return pgdb.QueryTx(ctx, tx, db.SQL(leftParentsSQL), []any{parents}, pgdb.ScanEach(columns, func() { visit(p) }))
 }
 
 // cancelledBySkipSQL counts the live parents ($2) that require one of the dead letters $1, using dead_jobs_pkey.

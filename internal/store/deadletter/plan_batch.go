@@ -130,7 +130,7 @@ func (p *planner) addRestored(ctx context.Context, rs *readSet, alike map[int64]
 	var kind, n, waiting, keys, interrupted int
 	var id int64
 	var text string
-	err = pgdb.QueryTx(ctx, p.tx, p.db.SQL(planSQL), args, scanEach([]any{&kind, &id, &n, &waiting, &keys, &interrupted, &text}, func() {
+	err = pgdb.QueryTx(ctx, p.tx, p.db.SQL(planSQL), args, pgdb.ScanEach([]any{&kind, &id, &n, &waiting, &keys, &interrupted, &text}, func() {
 		switch kind {
 		case 1:
 			out.Cancelled += int(id)
@@ -222,7 +222,7 @@ func (p *planner) addKeys(ctx context.Context, rs *readSet, out *Restored) error
 		CROSS JOIN LATERAL (SELECT id, dedup_key FROM {s}.history h WHERE h.id = u.id AND h.dedup_key IS NOT NULL LIMIT 1) h
 		LEFT JOIN LATERAL (SELECT j.id FROM {s}.jobs j WHERE j.dedup_key = h.dedup_key) j ON true`
 	var s successors
-	return pgdb.QueryTx(ctx, p.tx, p.db.SQL(keysSQL), []any{pgdb.SortedKeys(rs.reopened)}, scanEach([]any{&s.id, &s.key, &s.live}, func() {
+	return pgdb.QueryTx(ctx, p.tx, p.db.SQL(keysSQL), []any{pgdb.SortedKeys(rs.reopened)}, pgdb.ScanEach([]any{&s.id, &s.key, &s.live}, func() {
 		out.Keys++
 		p.addKey(s)
 	}))
@@ -255,11 +255,11 @@ func (p *planner) addKey(s successors) {
 
 // countLeft counts the dead letters that would remain in the restored trees.
 func (p *planner) countLeft(ctx context.Context, rs *readSet, alike map[int64]int, out *Restored) error {
-	chosen := setOf(rs.chosen)
-	if err := countLeft(ctx, p.db, p.tx, rs, without(rs.chosen, func(root int64) bool { return rs.detached[root] }), out); err != nil {
+	chosen := pgdb.SetOf(rs.chosen)
+	if err := countLeft(ctx, p.db, p.tx, rs, pgdb.Without(rs.chosen, func(root int64) bool { return rs.detached[root] }), out); err != nil {
 		return err
 	}
-	orphans := without(pgdb.SortedKeys(rs.detached), func(id int64) bool { return chosen[rs.dead[id].root] }) // not yet counted
+	orphans := pgdb.Without(pgdb.SortedKeys(rs.detached), func(id int64) bool { return chosen[rs.dead[id].root] }) // not yet counted
 	var detached []int64
 	if len(orphans) > 0 {
 		var err error

@@ -35,7 +35,7 @@ type planCursor struct {
 
 // partSizes bounds the work of one call of PlanInParts.
 type partSizes struct {
-	sample int // matches in the first answer
+	sample int // matches in the first response
 	trees  int // dead letters in their trees
 	part   int // dead letters in a later part, which is extended to the end of a tree
 }

@@ -13,7 +13,7 @@ import (
 // PlanRestore reports what [Restore] would do with these dead letters now. It reads every row that would be
 // restored, but writes nothing and takes no locks.
 func PlanRestore(ctx context.Context, db *pgdb.DB, ids []tree.ID, o RestoreOptions) (plan *RestorePlan, err error) {
-	if err = o.check(); err == nil {
+	if err = CheckOptions(o); err == nil {
 		err = checkEntryCount(len(ids))
 	}
 	if err == nil {
@@ -46,7 +46,7 @@ func planMatching(ctx context.Context, db *pgdb.DB,
 	if f.IsZero() {
 		return nil, 0, ErrAll
 	}
-	if err = o.check(); err == nil {
+	if err = CheckOptions(o); err == nil {
 		err = Prepare(ctx, db, &f)
 	}
 	if err == nil {
@@ -143,7 +143,7 @@ func (p *planner) addFromCursor(ctx context.Context, size int) (read int, err er
 	batch, first := planBatch{alike: map[int64]int{}}, map[siblings]int64{}
 	var row cursorEntry
 	var rows []cursorEntry
-	scan := scanEach(append(append([]any{&row.id}, row.targets()...), &row.parent), func() { rows = append(rows, row) })
+	scan := pgdb.ScanEach(append(append([]any{&row.id}, row.targets()...), &row.parent), func() { rows = append(rows, row) })
 	for more := true; more; more = len(rows) == size {
 		rows = rows[:0]
 		if err := pgdb.QueryTx(ctx, p.tx, fmt.Sprintf("FETCH %d FROM plan_entries", size), nil, scan); err != nil {

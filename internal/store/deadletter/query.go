@@ -30,36 +30,25 @@ func queryBuilt(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, q sq.Sqlizer, read
 	return pgdb.QueryTx(ctx, tx, db.SQL(text), args, read)
 }
 
-// scanEach scans every row into the same targets, and calls each after it.
-func scanEach(targets []any, each func()) rowReader {
-	return pgdb.EachRow(func(row pgdb.RowScanner) error {
-		if err := row.Scan(targets...); err != nil {
-			return err
-		}
-		each()
-		return nil
-	})
-}
-
 // scanIDs appends a column of ids to a list.
 func scanIDs(into *[]int64) rowReader {
 	var id int64
-	return scanEach([]any{&id}, func() { *into = append(*into, id) })
+	return pgdb.ScanEach([]any{&id}, func() { *into = append(*into, id) })
 }
 
 // scanMap stores rows of an id and a value in a map.
 func scanMap[V any](into map[int64]V) rowReader {
 	var id int64
 	var value V
-	return scanEach([]any{&id, &value}, func() { into[id] = value })
+	return pgdb.ScanEach([]any{&id, &value}, func() { into[id] = value })
 }
 
 // maxTries bounds the tries of an operation whose trees change between its first read and its locks.
 const maxTries = 10
 
-// shouldRetry reports whether an operation should start over after the given try. Counters may mismatch because a job
+// ShouldRetry reports whether an operation should start over after the given try. Counters may mismatch because a job
 // died between the first read and the locks; if the mismatch persists, they are wrong.
-func shouldRetry(err error, try int) bool {
+func ShouldRetry(err error, try int) bool {
 	return errors.Is(err, pgdb.ErrTreeChanged) && try < maxTries || errors.Is(err, pgdb.ErrCounterMismatch) && try < 3
 }
 
@@ -67,7 +56,7 @@ func shouldRetry(err error, try int) bool {
 func retryInTx(ctx context.Context, db *pgdb.DB, o pgdb.TxOptions, f func(tx pgdb.Tx, try int) error) error {
 	for try := 1; ; try++ {
 		err := db.Transact(ctx, o, func(tx pgx.Tx) error { return f(pgdb.PgxTx(tx), try) })
-		if !shouldRetry(err, try) {
+		if !ShouldRetry(err, try) {
 			return err
 		}
 		if err := pgdb.WaitToRetry(ctx, try); err != nil {
@@ -82,7 +71,7 @@ func retryInSavepoint(ctx context.Context, tx pgdb.Tx, f func(pgdb.Tx) error) er
 		err := pgdb.WithSavepoint(ctx, tx, func(tx pgdb.Tx) error {
 			return pgdb.WithFixedPlan(ctx, tx, func() error { return f(tx) })
 		})
-		if !shouldRetry(err, try) {
+		if !ShouldRetry(err, try) {
 			return err
 		}
 	}
@@ -92,6 +81,5 @@ func retryInSavepoint(ctx context.Context, tx pgdb.Tx, f func(pgdb.Tx) error) er
 type batchSizes struct {
 	restore pgdb.BatchSize // trees
 	remove  pgdb.BatchSize // dead letters
-	bulk    pgdb.BatchSize // entries per bulk step, for transaction_timeout, which closes the connection despite savepoints
 	folds   pgdb.BatchSize // changes of tallies
 }

@@ -136,7 +136,7 @@ func refuseMissing(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []int64) ([
 		ORDER BY u.n`
 	var out []Refusal
 	r := Refusal{Because: RefusedNotDead}
-	err := pgdb.QueryTx(ctx, tx, db.SQL(statesSQL), []any{ids}, scanEach([]any{&r.ID, &r.State}, func() { out = append(out, r) }))
+	err := pgdb.QueryTx(ctx, tx, db.SQL(statesSQL), []any{ids}, pgdb.ScanEach([]any{&r.ID, &r.State}, func() { out = append(out, r) }))
 	return out, err
 }
 

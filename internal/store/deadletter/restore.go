@@ -62,7 +62,8 @@ type RestoreOptions struct {
 	filter    *DeadFilter // the request that the entries are part of; nil: they are the whole request
 }
 
-func (o *RestoreOptions) check() error {
+// CheckOptions reports what is wrong with the options, or nil.
+func CheckOptions(o RestoreOptions) error {
 	return cmp.Or(checkDelay("delay", o.Delay), checkDelay("spread", o.Spread), checkPriority(o.Priority))
 }
 

@@ -235,7 +235,7 @@ func TestManyConcurrentRetriesRestoreEachJobOnce(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	countRestores(k)
+	k.CountRestores()
 	one := k.InsertDead(w, 1)
 	dead := k.InsertDeadTree(w, 4)
 	live := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("top")).Add(
@@ -257,7 +257,7 @@ func TestManyConcurrentRetriesRestoreEachJobOnce(t *testing.T) {
 	}
 	require.NoError(t, g.Wait())
 	require.EqualValues(t, len(entries), back.Load())
-	requireRestoredOnce(k, len(entries))
+	k.RequireRestoredOnce(len(entries))
 	require.Equal(t, [4]int{3, 0, 0, 0}, storetest.Counters(k.MustJob(live[0])))
 }
 

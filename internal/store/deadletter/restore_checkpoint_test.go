@@ -36,12 +36,12 @@ func TestFinalizerWithRestoredChildResumesFromFanOutCheckpoint(t *testing.T) {
 			require.NoError(t, err)
 			lost := k.MustClaim(w, "leaves", 1)[0]
 			k.MustSettle(w, storetest.Dead(&lost))
-			finishAll(k, w, "mid")
+			k.FinishAll(w, "mid")
 			if c := run(`"summed"`); end != nil {
 				k.MustSettle(w, end(&c))
 			}
 			k.MustRestore(store.RestoreOptions{Reopen: true}, lost.ID)
-			finishAll(k, w, "leaves", "mid")
+			k.FinishAll(w, "leaves", "mid")
 			c := k.MustClaim(w, "top", 1)[0]
 			require.Equal(t, 1, c.Round)
 			name := state + ", child " + how

@@ -235,7 +235,7 @@ func (rs *readSet) regainingParents() []*liveParent {
 		return nil
 	}
 	var out []*liveParent
-	chosen := setOf(rs.chosen)
+	chosen := pgdb.SetOf(rs.chosen)
 	parents := slices.Collect(maps.Values(rs.live))
 	isHeld := rs.inheritedHolds()
 	for id := range rs.reopened {

@@ -69,13 +69,13 @@ func (info *entryInfo) targets() []any {
 func scanEntries(each func(id int64, info entryInfo)) rowReader {
 	var id int64
 	var info entryInfo
-	return scanEach(append([]any{&id}, info.targets()...), func() { each(id, info) })
+	return pgdb.ScanEach(append([]any{&id}, info.targets()...), func() { each(id, info) })
 }
 
 // branched omits single-job trees, which need no further lookups. restoreSQL checks their versions, so it detects one
 // that has been restored and gained children meanwhile.
 func (e *entrySet) branched(roots []int64) []int64 {
-	return without(roots, func(root int64) bool { return e.info[root].single })
+	return pgdb.Without(roots, func(root int64) bool { return e.info[root].single })
 }
 
 // allSingle reports whether each of the trees is a single job.
@@ -96,7 +96,7 @@ const (
 func loadEntries(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 	ids []tree.ID, infos []entryInfo, o RestoreOptions, by jobsql.By,
 ) (e entrySet, refused []Refusal, err error) {
-	if err := cmp.Or(o.check(), checkRequest(ids, by)); err != nil {
+	if err := cmp.Or(CheckOptions(o), checkRequest(ids, by)); err != nil {
 		return e, nil, err
 	}
 	return groupEntries(ctx, db, tx, ids, infos, o)
@@ -148,15 +148,15 @@ func groupEntries(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 		}
 		refused = append(refused, e.refuseOverLimit(o.Only)...)
 	}
-	e.size, err = treeSizes(ctx, db, tx, e.branched(e.roots), restoreBatchSize+1)
+	e.size, err = TreeSizes(ctx, db, tx, e.branched(e.roots), restoreBatchSize+1)
 	return e, refused, err
 }
 
 // weight is how much of a transaction's restoreBatchSize a tree takes.
 func (e *entrySet) weight(root int64) int { return max(e.size[root], 1) }
 
-// treeSizes counts each tree's dead letters, up to limit.
-func treeSizes(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int64, limit int32) (map[int64]int, error) {
+// TreeSizes counts each tree's dead letters, up to limit.
+func TreeSizes(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int64, limit int32) (map[int64]int, error) {
 	size := make(map[int64]int, len(roots))
 	if len(roots) == 0 {
 		return size, nil
@@ -167,7 +167,7 @@ func treeSizes(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int64, limi
 // findOverLimit finds a job that has reached the restore limit in each tree that has stopped entries. Such a job would
 // be restored with those entries and stop them again.
 func findOverLimit(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, e *entrySet) (map[int64]int64, error) {
-	roots := without(e.roots, func(root int64) bool {
+	roots := pgdb.Without(e.roots, func(root int64) bool {
 		return !slices.ContainsFunc(e.byTree[root], func(id int64) bool { return e.info[id].restores < 0 })
 	})
 	if len(roots) == 0 {
@@ -199,7 +199,7 @@ func (e *entrySet) refuseOverLimit(only bool) (refused []Refusal) {
 		if !slices.ContainsFunc(e.byTree[root], e.overLimit) {
 			return false
 		}
-		others := without(e.byTree[root], e.overLimit)
+		others := pgdb.Without(e.byTree[root], e.overLimit)
 		if len(others) > 0 && !only {
 			return false
 		}

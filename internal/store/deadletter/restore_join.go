@@ -18,19 +18,20 @@ const (
 	// through dead ancestors, and completed ones if these are reopened ($2). From the first live ancestor it follows only
 	// live ones, and it stops at a terminating one. It uses dead_jobs_pkey, jobs_pkey and history_id, and takes no locks.
 	affectedAncestorsSQL = `WITH RECURSIVE ancestors AS (
-			SELECT d.id, d.parent_id, d.dead, 'dead' AS place FROM unnest($1::bigint[]) AS u(id)
+			SELECT d.id, d.parent_id, d.dead, 'dead' AS in_table FROM unnest($1::bigint[]) AS u(id)
 			CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d WHERE d.parent_id IS NOT NULL
 			UNION
 			SELECT p.* FROM ancestors CROSS JOIN LATERAL (
-				SELECT id, parent_id, dead, CASE WHEN closing IS NULL THEN 'live' ELSE 'closing' END FROM {s}.jobs WHERE id = ancestors.parent_id
+				SELECT id, parent_id, dead, CASE WHEN closing IS NULL THEN 'live' ELSE 'terminating' END
+				FROM {s}.jobs WHERE id = ancestors.parent_id
 				UNION ALL
-				SELECT id, parent_id, dead, 'dead' FROM {s}.dead_jobs WHERE id = ancestors.parent_id AND ancestors.place <> 'live'
+				SELECT id, parent_id, dead, 'dead' FROM {s}.dead_jobs WHERE id = ancestors.parent_id AND ancestors.in_table <> 'live'
 				UNION ALL
 				SELECT id, parent_id, dead, 'ended' FROM {s}.history WHERE id = ancestors.parent_id
-					AND ancestors.place <> 'live' AND $2::boolean AND state = 'completed'
+					AND ancestors.in_table <> 'live' AND $2::boolean AND state = 'completed'
 				LIMIT 1) p
-			WHERE ancestors.place <> 'closing'
-		) SELECT id, coalesce(parent_id, 0), dead, place = 'dead', place = 'live', place = 'closing' FROM ancestors`
+			WHERE ancestors.in_table <> 'terminating'
+		) SELECT id, coalesce(parent_id, 0), dead, in_table = 'dead', in_table = 'live', in_table = 'terminating' FROM ancestors`
 	policyColumns = `id, root_id, pending, completed, cancelled, removed, dead, on_dead, tolerate_count, tolerate_ratio`
 	// strandedSQL lists the dead letters that finalizers ($1) would run without after regaining $2 children each, and
 	// their dead descendants. $3 lists the jobs being restored. It uses jobs_pkey, dead_jobs_pkey, history_id and
@@ -104,7 +105,7 @@ func findStranded(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 	var id int64
 	var p pathNode
 	targets := []any{&id, &p.parent, &p.deadChildren, &p.dead, &p.live, &p.terminating}
-	err = pgdb.QueryTx(ctx, tx, db.SQL(affectedAncestorsSQL), []any{entries, o.Reopen}, scanEach(targets, func() {
+	err = pgdb.QueryTx(ctx, tx, db.SQL(affectedAncestorsSQL), []any{entries, o.Reopen}, pgdb.ScanEach(targets, func() {
 		if p.terminating {
 			terminating = append(terminating, id)
 		}

@@ -11,20 +11,11 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// exhaustRestores restores and kills dead letters until they reach the restore limit.
-func exhaustRestores(k *storetest.Fixture, ids ...tree.ID) {
-	k.T.Helper()
-	for range store.MaxRestores {
-		k.MustRestore(store.RestoreOptions{}, ids...)
-		k.Kill(k.Worker(), tree.DefaultQueue, len(ids))
-	}
-}
-
 func TestRestoreLimitRefusesUnlessAgainIsSet(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	ids := k.InsertDead(k.Worker(), 2)
-	exhaustRestores(k, ids...)
+	k.ExhaustRestores(ids...)
 	refused := []store.Refusal{{ID: ids[0], Because: store.RefusedOften}}
 	plan, err := k.PlanRestore(t.Context(), ids[:1], store.RestoreOptions{})
 	require.NoError(t, err)
@@ -63,7 +54,7 @@ func TestManualDeadLetterDoesNotCountTowardRestoreLimit(t *testing.T) {
 	}
 	require.Zero(t, k.MustJob(id).Restores)
 	k.Kill(k.Worker(), tree.DefaultQueue, 1)
-	exhaustRestores(k, id)
+	k.ExhaustRestores(id)
 	k.MustRestore(store.RestoreOptions{Again: true}, id)
 	deadLetterAndRestore()
 	require.Equal(t, store.MaxRestores+1, k.MustJob(id).Restores)
@@ -131,7 +122,7 @@ func TestProgressResetsRestoreCount(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.InsertDead(w, 2)
-	exhaustRestores(k, ids...)
+	k.ExhaustRestores(ids...)
 	k.MustRestore(store.RestoreOptions{Again: true}, ids...)
 	claims := k.MustClaim(w, tree.DefaultQueue, 2)
 	k.MustSettle(w, storetest.Outcome(&claims[0], store.EndSnoozed))
@@ -172,7 +163,7 @@ func TestEditAndRestoreOverridesRestoreLimit(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	ids := k.InsertDead(k.Worker(), 1)
-	exhaustRestores(k, ids...)
+	k.ExhaustRestores(ids...)
 	got, err := k.EditAndRestore(t.Context(), ids[0], store.DeadEdit{Args: []byte(`{"n": 8}`)}, store.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, 1, got.Jobs)
@@ -187,7 +178,7 @@ func TestJobAtRestoreLimitIsRestoredWithItsTree(t *testing.T) {
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(
 		tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("slow"))))
 	k.Kill(w, tree.DefaultQueue, 1)
-	exhaustRestores(k, ids[1])
+	k.ExhaustRestores(ids[1])
 	k.Kill(w, "slow", 1)
 	got, err := k.Restore(t.Context(), ids[1:], store.RestoreOptions{Only: true}, storetest.Actor())
 	require.NoError(t, err)
@@ -207,7 +198,7 @@ func TestRefusedEntryDoesNotRestoreJobAtRestoreLimit(t *testing.T) {
 			tree.New(storetest.Task{}, tree.Queue("slow"))), tree.New(storetest.Task{})))
 	orphan, exhausted := ids[2], ids[3]
 	k.Kill(w, tree.DefaultQueue, 1)
-	exhaustRestores(k, exhausted)
+	k.ExhaustRestores(exhausted)
 	k.Kill(w, "slow", 1)
 	k.CompleteNext(w, "middle", 1)
 	want := []store.Refusal{{ID: orphan, Because: store.RefusedOrphan, Ancestor: ids[1]}, {ID: exhausted, Because: store.RefusedOften}}
@@ -249,64 +240,6 @@ func TestBulkRetrySkipsJobsAtRestoreLimit(t *testing.T) {
 	require.EqualValues(t, 2, k.RunBulk(k.MustStartBulk(spec).ID).Jobs)
 }
 
-// Both entries match, and the one at the limit is older.
-func TestJobAtRestoreLimitIsNotRefusedWhenLaterEntryRestoresIt(t *testing.T) {
-	t.Parallel()
-	k := storetest.New(t)
-	w := k.Worker()
-	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(
-		tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("slow"))))
-	k.Kill(w, tree.DefaultQueue, 1)
-	exhaustRestores(k, ids[1])
-	k.Kill(w, "slow", 1)
-	spec := storetest.RetryAll()
-	spec.Pace = 5 // one entry per step
-	got := runToEnd(k, k.MustStartBulk(spec).ID)
-	require.EqualValues(t, 2, got.Jobs)
-	require.Zero(t, got.Refused)
-}
-
-// The tree's other dead letter, which the bulk reaches later, is an orphan.
-func TestBulkRefusesJobAtRestoreLimitWhenNoEntryRestoresIt(t *testing.T) {
-	t.Parallel()
-	k := storetest.New(t)
-	w := k.Worker()
-	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("root")).Add(
-		tree.New(storetest.Task{}, tree.Queue("middle"), tree.OnDead(tree.Proceed)).Add(
-			tree.New(storetest.Task{}, tree.Queue("slow"))), tree.New(storetest.Task{})))
-	k.Kill(w, tree.DefaultQueue, 1)
-	exhaustRestores(k, ids[3])
-	k.Kill(w, "slow", 1)
-	k.CompleteNext(w, "middle", 1)
-	spec := storetest.RetryAll()
-	spec.Pace = 5 // one entry per step
-	got := runToEnd(k, k.MustStartBulk(spec).ID)
-	require.Zero(t, got.Jobs)
-	require.Equal(t, map[store.RefusedBecause]int64{store.RefusedOften: 1, store.RefusedOrphan: 1}, got.RefusedBy)
-}
-
-// The same step has an entry at the restore limit, whose tree is restored later.
-func TestBulkCountsOnlyRejectedTreeAsFailed(t *testing.T) {
-	t.Parallel()
-	k := storetest.New(t)
-	w := k.Worker()
-	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(
-		tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("slow"))))
-	k.Kill(w, tree.DefaultQueue, 1)
-	exhaustRestores(k, ids[1])
-	bad := k.InsertDead(w, 1)[0]
-	k.Kill(w, "slow", 1)
-	k.Exec(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'not this one'; END $$`)
-	k.Exec(`CREATE TRIGGER refuse BEFORE DELETE ON coppice.dead_jobs FOR EACH ROW WHEN (old.id = ` + bad.String() + `)
-		EXECUTE FUNCTION refuse()`)
-	spec := storetest.RetryAll()
-	spec.Pace = 20 // two entries per step
-	got := runToEnd(k, k.MustStartBulk(spec).ID)
-	require.Equal(t, []int64{2, 0, 1}, []int64{got.Jobs, got.Refused, got.Failed})
-	require.Len(t, got.Failures, 1)
-	require.Equal(t, bad, got.Failures[0].ID)
-}
-
 // The sibling is marked as kept while the retry waits.
 func TestJobAtRestoreLimitStaysDeadWhenSiblingStopsMatching(t *testing.T) {
 	t.Parallel()
@@ -315,7 +248,7 @@ func TestJobAtRestoreLimitStaysDeadWhenSiblingStopsMatching(t *testing.T) {
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(
 		tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("slow"))))
 	k.Kill(w, tree.DefaultQueue, 1)
-	exhaustRestores(k, ids[1])
+	k.ExhaustRestores(ids[1])
 	k.Kill(w, "slow", 1)
 	s := k.WithHooks(storetest.Hook{
 		Before: "l.hold_below", Do: func() { k.Exec(`UPDATE coppice.dead_jobs SET kept = true WHERE id = $1`, int64(ids[2])) },

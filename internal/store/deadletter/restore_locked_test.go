@@ -2,7 +2,6 @@ package deadletter_test
 
 import (
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -107,35 +106,6 @@ func TestRestoreIgnoresRolledBackEditOrPurge(t *testing.T) {
 		require.JSONEq(t, string(before), string(k.MustJob(id).Args))
 		k.CompleteNext(w, tree.DefaultQueue, 1)
 	}
-}
-
-func TestEqualFailureTimesAreOrderedByID(t *testing.T) {
-	t.Parallel()
-	k := storetest.New(t)
-	w := k.Worker()
-	ids := k.InsertDead(w, 30)
-	k.Exec(`UPDATE coppice.dead_jobs SET failed_at = timestamptz '2026-01-01'`)
-	spec := storetest.RetryAll()
-	spec.Pace = 40
-	b := k.MustStartBulk(spec)
-	for taken := 0; taken < len(ids); {
-		advanceClock(k, b.ID, 100*time.Millisecond)
-		got := k.RunBulk(b.ID)
-		require.GreaterOrEqual(t, int(got.Done), taken)
-		taken = int(got.Done)
-		k.RequireState(tree.Ready, ids[:taken]...)
-		k.RequireState(tree.Dead, ids[taken:]...)
-	}
-	k.Kill(w, tree.DefaultQueue, len(ids))
-	k.Exec(`UPDATE coppice.dead_jobs SET failed_at = timestamptz '2026-01-01'`)
-	k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
-	got, err := k.PurgeDead(t.Context(), tree.DefaultQueue, 10)
-	require.NoError(t, err)
-	require.Equal(t, 10, got.Entries)
-	k.RequireState(tree.Dead, ids[10:]...)
-	left, err := k.QueryIDs(`SELECT id FROM coppice.dead_jobs ORDER BY id`)
-	require.NoError(t, err)
-	require.Equal(t, ids[10:], left)
 }
 
 // A restore does not read below a single job. One that has become a tree since it was listed must not restore a child that died

@@ -174,7 +174,7 @@ func moveToJobs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 		entries, rootOf = e.entriesOf(e.roots)
 		clear(rootOf) // a detached entry has its own tree by now
 	default: // single jobs were not checked for children
-		entries = without(rs.chosen, func(root int64) bool { return !e.info[root].single })
+		entries = pgdb.Without(rs.chosen, func(root int64) bool { return !e.info[root].single })
 		rootOf = entries
 	}
 	versions := pgdb.Column(entries, func(id int64) int64 { return e.info[id].seq })
@@ -189,7 +189,7 @@ func moveToJobs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 	var kind, n, finalizers, keys, taken, changed int
 	var root int64
 	var queue *string
-	err := pgdb.QueryTx(ctx, tx, db.SQL(move), args, scanEach([]any{&kind, &root, &n, &finalizers, &keys, &taken, &queue}, func() {
+	err := pgdb.QueryTx(ctx, tx, db.SQL(move), args, pgdb.ScanEach([]any{&kind, &root, &n, &finalizers, &keys, &taken, &queue}, func() {
 		switch kind {
 		case 1: // the jobs of one tree and queue
 			trees[root] = append(trees[root], o.auditDetail(*queue, n, finalizers, keys))
@@ -226,7 +226,7 @@ func moveToJobs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 		rs.suspend(p, out)
 	}
 	rs.reportTrees(pgdb.SortedKeys(trees), out)
-	out.Woken = sortedUnique(out.Woken)
+	out.Woken = pgdb.SortedUnique(out.Woken)
 	if err := auditRestore(ctx, db, tx, rs, trees, by); err != nil {
 		return err
 	}
@@ -235,7 +235,7 @@ func moveToJobs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 	}
 	left := rs.chosen
 	if o.bulk != 0 { // a bulk restores a large tree in many steps, so count only new trees
-		left = without(left, func(root int64) bool { return !rs.detached[root] })
+		left = pgdb.Without(left, func(root int64) bool { return !rs.detached[root] })
 	}
 	return countLeft(ctx, db, tx, rs, left, out)
 }
@@ -382,7 +382,7 @@ func countLeft(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, roots 
 		CROSS JOIN LATERAL (SELECT count(*) AS n FROM {s}.dead_jobs d WHERE d.root_id = u.root) d WHERE d.n > 0`
 	var root int64
 	var n int
-	return pgdb.QueryTx(ctx, tx, db.SQL(countSQL), []any{roots}, scanEach([]any{&root, &n}, func() {
+	return pgdb.QueryTx(ctx, tx, db.SQL(countSQL), []any{roots}, pgdb.ScanEach([]any{&root, &n}, func() {
 		out.Left += n
 		if rs.detached[root] {
 			out.detachedTrees = append(out.detachedTrees, root)

@@ -23,11 +23,11 @@ const (
 	// orphanSubtreesSQL defines subtree as orphans ($1) and their descendants in any table, stopping at other orphans in
 	// $1. It uses dead_jobs_pkey, dead_jobs_tree, jobs_tree and history_tree.
 	orphanSubtreesSQL = `subtree AS (
-			SELECT d.id, d.root_id, d.id AS top, 'd' AS place FROM unnest($1::bigint[]) AS u(id)
+			SELECT d.id, d.root_id, d.id AS top, 'd' AS in_table FROM unnest($1::bigint[]) AS u(id)
 			CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d
 			UNION
-			SELECT c.id, c.root_id, b.top, c.place FROM subtree b CROSS JOIN LATERAL (
-				SELECT d.id, d.root_id, 'd' AS place FROM {s}.dead_jobs d
+			SELECT c.id, c.root_id, b.top, c.in_table FROM subtree b CROSS JOIN LATERAL (
+				SELECT d.id, d.root_id, 'd' AS in_table FROM {s}.dead_jobs d
 				WHERE d.root_id = b.root_id AND d.parent_id = b.id AND d.id NOT IN (SELECT unnest($1::bigint[]))
 				UNION ALL
 				SELECT j.id, j.root_id, 'j' FROM {s}.jobs j WHERE j.root_id = b.root_id AND j.parent_id = b.id
@@ -35,7 +35,7 @@ const (
 				SELECT h.id, h.root_id, 'h' FROM {s}.history h WHERE h.root_id = b.root_id AND h.parent_id = b.id) c
 		)`
 	// detachedIDsSQL lists the dead letters that the orphans' new trees would contain.
-	detachedIDsSQL = `WITH RECURSIVE ` + orphanSubtreesSQL + ` SELECT id FROM subtree WHERE place = 'd'`
+	detachedIDsSQL = `WITH RECURSIVE ` + orphanSubtreesSQL + ` SELECT id FROM subtree WHERE in_table = 'd'`
 	// detachSQL makes each orphan the root of a new tree containing its descendants in any table. It locks dead letters
 	// by ascending id; live jobs are already locked. It uses the primary keys, dead_jobs_tree, jobs_tree, history_tree,
 	// history_id and job_errors_job. A new root takes the limit of the old one, since its own copy may be out of date.
@@ -48,12 +48,12 @@ const (
 					(SELECT r.tree_limit FROM {s}.jobs r WHERE r.id = o.root_id),
 					(SELECT r.tree_limit FROM {s}.dead_jobs r WHERE r.id = o.root_id),
 					(SELECT r.tree_limit FROM {s}.history r WHERE r.id = o.root_id LIMIT 1), p.tree_limit) ELSE p.tree_limit END
-			FROM ordered o WHERE p.id = ANY (ARRAY[o.id]) AND o.place = 'd'
+			FROM ordered o WHERE p.id = ANY (ARRAY[o.id]) AND o.in_table = 'd'
 			RETURNING p.id, o.root_id AS old_root, o.top, p.queue
 		), moved_live AS (
-			UPDATE {s}.jobs p SET root_id = o.top FROM ordered o WHERE p.id = ANY (ARRAY[o.id]) AND o.place = 'j'
+			UPDATE {s}.jobs p SET root_id = o.top FROM ordered o WHERE p.id = ANY (ARRAY[o.id]) AND o.in_table = 'j'
 		), moved_history AS (
-			UPDATE {s}.history p SET root_id = o.top FROM ordered o WHERE p.id = ANY (ARRAY[o.id]) AND o.place = 'h'
+			UPDATE {s}.history p SET root_id = o.top FROM ordered o WHERE p.id = ANY (ARRAY[o.id]) AND o.in_table = 'h'
 		), moved_errors AS (
 			UPDATE {s}.job_errors p SET root_id = o.top FROM ordered o WHERE p.job_id = o.id
 		), audited AS (
@@ -76,7 +76,7 @@ func movedRows(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet) (moved
 	}
 	picked, _ := rs.pickedArgs()
 	err = pgdb.QueryTx(ctx, tx, db.SQL(`WITH RECURSIVE `+pickedSQL+` SELECT id FROM subtree`), picked, scanIDs(&moved))
-	return sortedUnique(moved), err
+	return pgdb.SortedUnique(moved), err
 }
 
 // detach turns orphans into roots.
@@ -93,7 +93,7 @@ func detach(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, by jobsql
 	if _, err := db.QueryIDsTx(ctx, tx, lockDeadSQL(forUpdate), moved); err != nil {
 		return err
 	}
-	parents := sortedUnique(pgdb.Column(orphans, func(id int64) int64 { return rs.dead[id].parent }))
+	parents := pgdb.SortedUnique(pgdb.Column(orphans, func(id int64) int64 { return rs.dead[id].parent }))
 	ended, err := endedParents(ctx, db, tx, parents, pgdb.SortedKeys(rs.ended))
 	if err != nil {
 		return err
@@ -180,7 +180,7 @@ func reopen(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, o Restore
 	args := []any{ids, by.Actor, pgdb.OrNull(by.Reason), pgdb.OrNull(o.bulk), held, o.monitored}
 	var row liveParent
 	var hadKey bool
-	err := pgdb.QueryTx(ctx, tx, db.SQL(reopenSQL), args, scanEach([]any{&row.id, &row.root, &row.dead, &hadKey, &row.queue}, func() {
+	err := pgdb.QueryTx(ctx, tx, db.SQL(reopenSQL), args, pgdb.ScanEach([]any{&row.id, &row.root, &row.dead, &hadKey, &row.queue}, func() {
 		p := rs.live[row.id]
 		p.root, p.dead, p.queue = row.root, row.dead, row.queue
 		out.Reopened++
@@ -228,7 +228,7 @@ func reopenResults(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, id
 	}
 	var id int64
 	var kept int
-	err := pgdb.QueryTx(ctx, tx, db.SQL(reopenResultsSQL), []any{ids, roots}, scanEach([]any{&id, &kept}, func() { found[id] += kept }))
+	err := pgdb.QueryTx(ctx, tx, db.SQL(reopenResultsSQL), []any{ids, roots}, pgdb.ScanEach([]any{&id, &kept}, func() { found[id] += kept }))
 	if err == nil && slices.ContainsFunc(ids, func(id int64) bool { return found[id] < rs.ended[id].completed }) {
 		return pgdb.ErrTreeChanged // the history was purged meanwhile
 	}
@@ -253,7 +253,7 @@ func updateReopenedParents(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *rea
 	}
 	updated := 0
 	err := pgdb.QueryTx(ctx, tx, db.SQL(reopenParentsSQL), []any{parents, children}, pgdb.ScanTxRow(&updated))
-	if err == nil && updated != len(setOf(parents)) {
+	if err == nil && updated != len(pgdb.SetOf(parents)) {
 		return pgdb.ErrTreeChanged
 	}
 	return err

@@ -198,7 +198,7 @@ func findReadSet(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, e entrySet, roots
 		if liveDescendants, err = db.QueryIDsTx(ctx, tx, liveDescendantsSQL, orphans); err != nil {
 			return nil, err
 		}
-		entries = sortedUnique(append(entries, orphans...))
+		entries = pgdb.SortedUnique(append(entries, orphans...))
 	}
 	if o.Only && o.SkipSuperseded { // a superseded ancestor is cancelled with all its descendants
 		superseded, err := findSuperseded(ctx, db, tx, &readSet{}, pgdb.SortedKeys(rs.dead))
@@ -212,7 +212,7 @@ func findReadSet(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, e entrySet, roots
 			return nil, err
 		}
 	}
-	rs.deadToLock = slices.DeleteFunc(sortedUnique(lock), func(id int64) bool { return id == 0 })
+	rs.deadToLock = slices.DeleteFunc(pgdb.SortedUnique(lock), func(id int64) bool { return id == 0 })
 	rs.liveToLock = pgdb.Union(rs.deadToLock, liveDescendants)
 	return rs, nil
 }
@@ -229,7 +229,7 @@ func readAncestors(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, en
 		if err := readChain(ctx, db, tx, climb, rs.dead); err != nil {
 			return nil, err
 		}
-		unknown := without(climb, known) // the parents of ended jobs
+		unknown := pgdb.Without(climb, known) // the parents of ended jobs
 		for _, d := range rs.dead {
 			if !known(d.parent) {
 				unknown = append(unknown, d.parent)
@@ -239,7 +239,7 @@ func readAncestors(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, en
 		var p endedJob
 		var live bool
 		targets := []any{&p.id, &live, &p.state, &p.parent, &p.root, &p.dead, &p.completed, &p.inHistory, &p.interrupted}
-		err := pgdb.QueryTx(ctx, tx, db.SQL(nonDeadSQL), []any{sortedUnique(unknown), reopen}, scanEach(targets, func() {
+		err := pgdb.QueryTx(ctx, tx, db.SQL(nonDeadSQL), []any{pgdb.SortedUnique(unknown), reopen}, pgdb.ScanEach(targets, func() {
 			notDead[p.id] = true
 			if live {
 				return
@@ -267,9 +267,9 @@ func readParents(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, root
 		return nil, nil
 	}
 	var id int64
-	var place string
-	err = pgdb.QueryTx(ctx, tx, db.SQL(deadParentsSQL), []any{roots}, scanEach([]any{&id, &place}, func() {
-		switch place {
+	var table string
+	err = pgdb.QueryTx(ctx, tx, db.SQL(deadParentsSQL), []any{roots}, pgdb.ScanEach([]any{&id, &table}, func() {
+		switch table {
 		case "live":
 			rs.liveToLock = append(rs.liveToLock, id)
 		case "dead":
@@ -300,7 +300,7 @@ func (rs *readSet) orphans() []int64 {
 func readChain(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, from []int64, into map[int64]deadNode) error {
 	var id int64
 	var d deadNode
-	return pgdb.QueryTx(ctx, tx, db.SQL(chainSQL), []any{from}, scanEach([]any{&id, &d.parent, &d.root}, func() { into[id] = d }))
+	return pgdb.QueryTx(ctx, tx, db.SQL(chainSQL), []any{from}, pgdb.ScanEach([]any{&id, &d.parent, &d.root}, func() { into[id] = d }))
 }
 
 // lockHistory locks the ended ancestors that are in the history.
@@ -326,7 +326,7 @@ func lockAndReread(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, e 
 		if err != nil {
 			return err
 		}
-		rs.lockedDead = setOf(locked)
+		rs.lockedDead = pgdb.SetOf(locked)
 	}
 	if err := lockHistory(ctx, db, tx, rs, lock); err != nil {
 		return err
@@ -353,7 +353,7 @@ func readLive(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, lock st
 		&p.id, &p.root, &p.dead, &p.running, &p.worker, &p.terminating, &p.inStep, &p.held,
 		&p.queue, &p.keys.Group, &p.keys.Limit, &p.waiting,
 	}
-	return pgdb.QueryTx(ctx, tx, db.SQL(lockLiveSQL(lock)), []any{rs.liveToLock}, scanEach(targets, func() { rs.live[p.id] = new(p) }))
+	return pgdb.QueryTx(ctx, tx, db.SQL(lockLiveSQL(lock)), []any{rs.liveToLock}, pgdb.ScanEach(targets, func() { rs.live[p.id] = new(p) }))
 }
 
 // readTerminating notes which of the live jobs have an ancestor that is terminating.
@@ -366,7 +366,7 @@ func readTerminating(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet) 
 	parentOf, terminating := map[int64]int64{}, map[int64]bool{}
 	var id, parent int64
 	var terminates bool
-	err := pgdb.QueryTx(ctx, tx, db.SQL(terminatingAncestorsSQL), []any{ids, roots}, scanEach([]any{&id, &parent, &terminates}, func() {
+	err := pgdb.QueryTx(ctx, tx, db.SQL(terminatingAncestorsSQL), []any{ids, roots}, pgdb.ScanEach([]any{&id, &parent, &terminates}, func() {
 		parentOf[id], terminating[id] = parent, terminates
 	}))
 	if err != nil || len(parentOf) == 0 {

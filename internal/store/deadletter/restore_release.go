@@ -2,7 +2,6 @@ package deadletter
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
@@ -54,13 +53,13 @@ func heldBranches(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, from []int64) (j
 	parentOf := map[int64]int64{}
 	var id, parent int64
 	var live bool
-	err = pgdb.QueryTx(ctx, tx, db.SQL(heldBranchesSQL), []any{from}, scanEach([]any{&id, &parent, &live}, func() {
+	err = pgdb.QueryTx(ctx, tx, db.SQL(heldBranchesSQL), []any{from}, pgdb.ScanEach([]any{&id, &parent, &live}, func() {
 		if parentOf[id] = parent; live {
 			jobs = append(jobs, id)
 		}
 	}))
-	jobs = sortedUnique(jobs)
-	tops = without(jobs, func(id int64) bool {
+	jobs = pgdb.SortedUnique(jobs)
+	tops = pgdb.Without(jobs, func(id int64) bool {
 		_, inside := parentOf[parentOf[id]]
 		return inside
 	})
@@ -77,7 +76,7 @@ func decideRelease(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet) (e
 	for id := range rs.reopened {
 		parents = append(parents, rs.ended[id].parent)
 	}
-	held := without(sortedUnique(parents), func(id int64) bool { return rs.live[id] == nil || !rs.live[id].held })
+	held := pgdb.Without(pgdb.SortedUnique(parents), func(id int64) bool { return rs.live[id] == nil || !rs.live[id].held })
 	if rs.released, rs.releasedTops, err = heldBranches(ctx, db, tx, held); err != nil {
 		return err
 	}
@@ -97,25 +96,7 @@ func release(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, by jobsq
 	}
 	var queue string
 	args := []any{rs.released, rs.releasedTops, by.Actor, pgdb.OrNull(by.Reason)}
-	return pgdb.QueryTx(ctx, tx, db.SQL(releaseSQL), args, scanEach([]any{&queue}, func() {
+	return pgdb.QueryTx(ctx, tx, db.SQL(releaseSQL), args, pgdb.ScanEach([]any{&queue}, func() {
 		out.Woken = pgdb.Union(out.Woken, []string{queue})
 	}))
-}
-
-// canaryHoldSQL finds a tree among $2 in which a job restored by bulk operation $1 is held, and counts such trees. It
-// uses jobs_bulk and takes no locks.
-const canaryHoldSQL = `SELECT count(*), coalesce(min(u.root), 0) FROM unnest($2::bigint[]) AS u(root)
-	WHERE (SELECT true FROM {s}.jobs j WHERE j.judged AND j.bulk_id = $1::bigint AND j.root_id = u.root AND j.held LIMIT 1)`
-
-// describeCanaryHold names the holds that keep a canary's trees from finishing, or returns "" if there are none.
-func describeCanaryHold(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, b *bulkRow) (string, error) {
-	var trees, first int64
-	args := []any{int64(b.ID), pgdb.Bigints(b.CanaryTrees)}
-	if err := pgdb.QueryTx(ctx, tx, db.SQL(canaryHoldSQL), args, pgdb.ScanTxRow(&trees, &first)); err != nil || trees == 0 {
-		return "", err
-	}
-	if trees == 1 {
-		return fmt.Sprintf("tree %d is held, so its restored jobs cannot run until it is released", first), nil
-	}
-	return fmt.Sprintf("%d trees are held, including %d, so their restored jobs cannot run until they are released", trees, first), nil
 }

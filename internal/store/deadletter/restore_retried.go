@@ -32,7 +32,7 @@ func addRetried(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, list []successors)
 	var key string
 	var id tree.ID
 	var state tree.State
-	read := scanEach([]any{&key, &id, &state}, func() {
+	read := pgdb.ScanEach([]any{&key, &id, &state}, func() {
 		r := byKey[key]
 		switch {
 		case state == "":
@@ -46,7 +46,7 @@ func addRetried(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, list []successors)
 		}
 		byKey[key] = r
 	})
-	keys := sortedUnique(pgdb.Column(list, func(s successors) string { return s.key }))
+	keys := pgdb.SortedUnique(pgdb.Column(list, func(s successors) string { return s.key }))
 	err := pgdb.ReadWithFixedPlan(ctx, tx, func(tx pgdb.Tx) error {
 		if err := pgdb.QueryTx(ctx, tx, `SELECT set_config('enable_bitmapscan', 'on', true)`, nil, pgdb.DiscardRows); err != nil {
 			return err

@@ -25,7 +25,7 @@ func restoreInTurn(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 
 // addWaitingRuns notes the scheduled runs among the restored trees that would wait for their turn.
 func (p *planner) addWaitingRuns(ctx context.Context, rs *readSet, out *Restored) error {
-	runs, err := overlap.Find(ctx, p.db, p.tx, without(rs.chosen, func(root int64) bool { return rs.detached[root] }), false)
+	runs, err := overlap.Find(ctx, p.db, p.tx, pgdb.Without(rs.chosen, func(root int64) bool { return rs.detached[root] }), false)
 	for _, run := range p.turns.Assign(runs, out.Roots) {
 		if run.Waits {
 			p.plan.RunsWaiting, p.plan.WaitingRuns = p.plan.RunsWaiting+1, append(p.plan.WaitingRuns, run.RootID)

@@ -71,7 +71,7 @@ func restoreSingles(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 	args = append(args, pgdb.Column(infos, func(at entryInfo) pgtype.TID { return jobsql.TID(at.tid) }))
 	var queue string
 	var jobs int
-	err := pgdb.QueryTx(ctx, tx, db.SQL(restoreSinglesSQL), args, scanEach([]any{&queue, &jobs, &out.Keys}, func() {
+	err := pgdb.QueryTx(ctx, tx, db.SQL(restoreSinglesSQL), args, pgdb.ScanEach([]any{&queue, &jobs, &out.Keys}, func() {
 		out.Woken, out.Jobs = append(out.Woken, queue), out.Jobs+jobs
 	}))
 	if err != nil {

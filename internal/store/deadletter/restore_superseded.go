@@ -75,7 +75,7 @@ func eachSuccessor(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, mo
 	var s successors
 	targets := []any{&s.id, &s.key, &s.live, &s.terminating, &s.completed, &s.later, &s.hasEarlier, &s.unknown}
 	var list []successors
-	err := pgdb.QueryTx(ctx, tx, db.SQL(successorsSQL), append(args, more), scanEach(targets, func() { list = append(list, s) }))
+	err := pgdb.QueryTx(ctx, tx, db.SQL(successorsSQL), append(args, more), pgdb.ScanEach(targets, func() { list = append(list, s) }))
 	for chunk := range slices.Chunk(list, MaxRestoreEntries) {
 		if err == nil {
 			err = addRetried(ctx, db, tx, chunk)
@@ -155,7 +155,7 @@ func decideSkipping(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, e
 				refused = append(refused, Refusal{ID: tree.ID(id), Because: RefusedSuperseded, Ancestor: tree.ID(blocked[root])})
 			}
 		}
-		roots = without(roots, func(root int64) bool { return blocked[root] != 0 })
+		roots = pgdb.Without(roots, func(root int64) bool { return blocked[root] != 0 })
 		rs.chosen, rs.refused, rs.vanished = nil, nil, nil
 	}
 }
@@ -189,7 +189,7 @@ func findSkipped(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, e en
 	}
 	var id int64
 	var job skippedJob
-	read := scanEach([]any{&id, &job.parent, &job.root, &job.seq, &job.pending, &job.dead}, func() { rs.skip.jobs[id] = job })
+	read := pgdb.ScanEach([]any{&id, &job.parent, &job.root, &job.seq, &job.pending, &job.dead}, func() { rs.skip.jobs[id] = job })
 	if err := pgdb.QueryTx(ctx, tx, db.SQL(skippedJobsSQL), []any{pgdb.SortedKeys(superseded)}, read); err != nil {
 		return err
 	}
@@ -251,13 +251,13 @@ func (rs *readSet) excludeSkipped(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) 
 	if err := pgdb.QueryTx(ctx, tx, db.SQL(remainingTreesSQL), append(args, excluded), scanIDs(&remaining)); err != nil {
 		return err
 	}
-	remains := setOf(remaining)
+	remains := pgdb.SetOf(remaining)
 	for orphan := range rs.detached {
 		if rs.skip.has(orphan) { // superseded since findSkipped looked at the orphans
 			return pgdb.ErrTreeChanged
 		}
 	}
-	rs.chosen = without(rs.chosen, func(root int64) bool { return !remains[root] && !rs.detached[root] })
+	rs.chosen = pgdb.Without(rs.chosen, func(root int64) bool { return !remains[root] && !rs.detached[root] })
 	if rs.only != nil {
 		maps.DeleteFunc(rs.only.whole, func(id int64, _ bool) bool { return rs.skip.has(id) })
 		maps.DeleteFunc(rs.only.regained, func(id int64, _ int) bool { return rs.skip.has(id) })

@@ -166,7 +166,7 @@ func TestRestoreLeavesCompletedJobsUntouched(t *testing.T) {
 	for _, o := range []store.RestoreOptions{{}, {Only: true, Priority: new(7)}, {Reopen: true}} {
 		ids := k.MustInsert(storetest.ParentOf(1, "top", tree.OnDead(tree.Proceed)).Add(
 			storetest.ParentOf(0, "good").Add(tree.New(storetest.Task{}, tree.Queue("good")))))
-		finishAll(k, w, "good")
+		k.FinishAll(w, "good")
 		k.Kill(w, tree.DefaultQueue, 1)
 		if o.Reopen {
 			k.CompleteNext(w, "top", 1)
@@ -177,7 +177,7 @@ func TestRestoreLeavesCompletedJobsUntouched(t *testing.T) {
 		before := k.QueryText(rows)
 		k.MustRestore(o, ids[1])
 		require.Empty(t, k.MustClaim(w, "good", 1))
-		finishAll(k, w, tree.DefaultQueue, "top")
+		k.FinishAll(w, tree.DefaultQueue, "top")
 		k.RequireState(tree.Completed, ids...)
 		require.Equal(t, before, k.QueryText(rows), "every column, and the version of each row")
 	}

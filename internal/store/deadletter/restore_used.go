@@ -43,6 +43,6 @@ func readUsed(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet) error {
 		return nil
 	}
 	ids, err := db.QueryIDsTx(ctx, tx, usedSQL, append(pgdb.SortedKeys(rs.ended), rs.orphans()...))
-	rs.used = setOf(ids)
+	rs.used = pgdb.SetOf(ids)
 	return err
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// deadRetention is how long queue q keeps its dead letters; NULL means forever.
-const deadRetention = `CASE WHEN q.dead_retention IS NOT NULL THEN greatest(q.dead_retention, q.dead_floor) END`
+// DeadRetention is how long queue q keeps its dead letters; NULL means forever.
+const DeadRetention = `CASE WHEN q.dead_retention IS NOT NULL THEN greatest(q.dead_retention, q.dead_floor) END`
 
 // Bounds of the retention of dead letters.
 const (
@@ -153,7 +153,7 @@ const purgePages = 50
 // starts only if the first row has expired, and ends because rows past the expired range bypass the filter and fill the
 // limit (see indexRange).
 const purgeableSQL = `SELECT d.failed_at, d.id
-	FROM (SELECT now() - (` + deadRetention + `) AS before FROM {s}.queues q WHERE q.name = $1::text AND q.dead_retention IS NOT NULL) r
+	FROM (SELECT now() - (` + DeadRetention + `) AS before FROM {s}.queues q WHERE q.name = $1::text AND q.dead_retention IS NOT NULL) r
 	CROSS JOIN LATERAL (
 		SELECT d.queue, d.failed_at FROM {s}.dead_jobs d
 		WHERE NOT d.kept AND (d.queue, d.failed_at, d.id) > ($1::text, $2::timestamptz, $3::bigint)
@@ -179,7 +179,7 @@ const purgeableSQL = `SELECT d.failed_at, d.id
 func PurgeDead(ctx context.Context, db *pgdb.DB, queue string, limit int) (*Deleted, error) {
 	out := &Deleted{}
 	limit = min(max(limit, 1), PurgeLimit)
-	removal := &Removal{By: jobsql.By{Actor: "coppice", Reason: "its retention is over"}, Action: "purge", Queue: queue}
+	removal := &Removal{Actor: jobsql.By{Actor: "coppice", Reason: "its retention is over"}, Action: "purge", Queue: queue}
 	var skipped Skipped
 	var after time.Time
 	var afterID int64
@@ -193,7 +193,7 @@ func PurgeDead(ctx context.Context, db *pgdb.DB, queue string, limit int) (*Dele
 			SQL: db.SQL(purgeableSQL), Args: []any{queue, after, afterID, int32(limit - out.Entries), n >= purgePages},
 			Rows: func(rows pgx.Rows) error {
 				ids = nil
-				return scanEach([]any{&after, &afterID}, func() { ids = append(ids, afterID) })(rows)
+				return pgdb.ScanEach([]any{&after, &afterID}, func() { ids = append(ids, afterID) })(rows)
 			},
 		})
 		if err == nil && len(ids) > 0 {
@@ -225,7 +225,7 @@ func PurgeableQueues(ctx context.Context, db *pgdb.DB) ([]string, error) {
 // queues, uses dead_jobs_due and takes no locks.
 func CountExpired(ctx context.Context, db *pgdb.DB) (int64, error) {
 	n, err := db.QueryIDs(ctx, `SELECT coalesce(sum(n), 0)::bigint FROM {s}.queues q CROSS JOIN LATERAL (
-		SELECT count(*) AS n FROM {s}.dead_jobs d WHERE d.queue = q.name AND d.failed_at < now() - (`+deadRetention+`) AND NOT d.kept) d
+		SELECT count(*) AS n FROM {s}.dead_jobs d WHERE d.queue = q.name AND d.failed_at < now() - (`+DeadRetention+`) AND NOT d.kept) d
 		WHERE q.dead_retention IS NOT NULL`)
 	if err != nil {
 		return 0, fmt.Errorf("count dead letters past their retention: %w", err)

@@ -131,7 +131,7 @@ func (s *search) inAnyOrder(ctx context.Context) error {
 	return s.examine(ctx, members)
 }
 
-// examineNext examines dead letters in list order: a few first, and more until the page is full or the budget is spent.
+// examineNext examines dead letters in list order: a few first, and more until the page is full or the budget is exhausted.
 func (s *search) examineNext(ctx context.Context) error {
 	first := min(s.page.Limit+searchSlack, s.budget)
 	s.next = s.page.After

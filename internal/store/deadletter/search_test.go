@@ -81,7 +81,7 @@ func TestSearchExaminesBoundedNumberOfDeadLetters(t *testing.T) {
 
 	plan, err = deadletter.PlanInSmallParts(ctx, db, store.DeadFilter{IDs: []tree.ID{3001}}, store.RestoreOptions{}, "", 10)
 	require.NoError(t, err)
-	require.Zero(t, plan.Planned, "its tree is too large for the first answer")
+	require.Zero(t, plan.Planned, "its tree is too large for the first response")
 	require.NotEmpty(t, plan.Next)
 	testcheck.AssertInvariants(t, f.Store)
 }

@@ -75,7 +75,7 @@ func (s *Skipped) rejectTree(root int64, err error) error {
 
 // remaining returns the ids that are not excluded.
 func (s *Skipped) remaining(ids []int64) []int64 {
-	return without(ids, func(id int64) bool { return s.excluded[id] })
+	return pgdb.Without(ids, func(id int64) bool { return s.excluded[id] })
 }
 
 // runUnlocked calls do with the ids that are not excluded; what names such an item in errors. After a lock timeout it
@@ -158,21 +158,21 @@ func lockedTrees(ctx context.Context, db *pgdb.DB, tx pgx.Tx,
 	if err != nil || len(locks) == 0 {
 		return nil, err
 	}
-	found, requested := map[int64]int64{}, setOf(roots)
+	found, requested := map[int64]int64{}, pgdb.SetOf(roots)
 	var id, root int64
-	return found, pgdb.QueryTx(ctx, pgdb.PgxTx(tx), db.SQL(rootsSQL), []any{settle.LockedIDs(locks)}, scanEach([]any{&id, &root}, func() {
+	return found, pgdb.QueryTx(ctx, pgdb.PgxTx(tx), db.SQL(rootsSQL), []any{settle.LockedIDs(locks)}, pgdb.ScanEach([]any{&id, &root}, func() {
 		if lowest, ok := found[root]; requested[root] && (!ok || id < lowest) {
 			found[root] = id
 		}
 	}))
 }
 
-// lockedEntries maps each dead letter whose delete would block to the locked job: the dead letter or its parent.
-func lockedEntries(ctx context.Context, db *pgdb.DB, tx pgx.Tx, ids []int64, find lockFinder) (map[int64]int64, error) {
+// LockedEntries maps each dead letter whose delete would block to the locked job: the dead letter or its parent.
+func LockedEntries(ctx context.Context, db *pgdb.DB, tx pgx.Tx, ids []int64, find lockFinder) (map[int64]int64, error) {
 	parentOf := make(map[int64]int64, len(ids))
 	rows := slices.Clone(ids)
 	var id, parent int64
-	err := pgdb.QueryTx(ctx, pgdb.PgxTx(tx), db.SQL(deadParentSQL), []any{ids}, scanEach([]any{&id, &parent, nil}, func() {
+	err := pgdb.QueryTx(ctx, pgdb.PgxTx(tx), db.SQL(deadParentSQL), []any{ids}, pgdb.ScanEach([]any{&id, &parent, nil}, func() {
 		if parentOf[id] = parent; parent != 0 {
 			rows = append(rows, parent)
 		}
@@ -180,7 +180,7 @@ func lockedEntries(ctx context.Context, db *pgdb.DB, tx pgx.Tx, ids []int64, fin
 	if err != nil {
 		return nil, err
 	}
-	locks, err := find(ctx, db, tx, sortedUnique(rows))
+	locks, err := find(ctx, db, tx, pgdb.SortedUnique(rows))
 	if err != nil {
 		return nil, err
 	}

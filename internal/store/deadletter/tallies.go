@@ -87,7 +87,7 @@ func foldOnce(ctx context.Context, db *pgdb.DB, limit int) (changes int, err err
 		var n int
 		var group [4]*string
 		targets := []any{&n, &group[0], &group[1], &group[2], &group[3]}
-		err := pgdb.QueryTx(ctx, pgdb.PgxTx(tx), db.SQL(foldSQL), []any{int32(limit)}, scanEach(targets, func() {
+		err := pgdb.QueryTx(ctx, pgdb.PgxTx(tx), db.SQL(foldSQL), []any{int32(limit)}, pgdb.ScanEach(targets, func() {
 			changes += n
 			for i, word := range group {
 				if word != nil {

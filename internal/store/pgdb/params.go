@@ -120,3 +120,23 @@ func Strings[S ~string](names []S) []string {
 	}
 	return Column(names, func(name S) string { return string(name) })
 }
+
+// SetOf returns the values as a set.
+func SetOf[T comparable](values []T) map[T]bool {
+	set := make(map[T]bool, len(values))
+	for _, v := range values {
+		set[v] = true
+	}
+	return set
+}
+
+// SortedUnique sorts values in place and removes duplicates.
+func SortedUnique[T cmp.Ordered](values []T) []T {
+	slices.Sort(values)
+	return slices.Compact(values)
+}
+
+// Without returns a copy of values without those for which drop is true.
+func Without[T any](values []T, drop func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(values), drop)
+}

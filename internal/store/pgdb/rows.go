@@ -93,3 +93,14 @@ func ScanTxRow(into ...any) func(RowScanner) error {
 func DiscardRows(rows RowScanner) error {
 	return ForEachRow(rows, func() error { return nil })
 }
+
+// ScanEach scans every row into the same targets, and calls each after it.
+func ScanEach(targets []any, each func()) func(RowScanner) error {
+	return EachRow(func(row RowScanner) error {
+		if err := row.Scan(targets...); err != nil {
+			return err
+		}
+		each()
+		return nil
+	})
+}

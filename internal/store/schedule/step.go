@@ -253,13 +253,3 @@ func SkipTime(ctx context.Context, db *pgdb.DB, d time.Duration) error {
 		SET clock_offset_us = clock_offset_us + $1::bigint, due_at = due_at - $1::bigint * interval '1 microsecond'
 		WHERE name IN (SELECT name FROM {s}.schedules ORDER BY name FOR UPDATE)`)})
 }
-
-// UntilDue returns the time until a schedule next has work, and false if none ever will. It takes no locks.
-func UntilDue(ctx context.Context, db *pgdb.DB) (time.Duration, bool, error) {
-	nanos, err := db.QueryIDs(ctx, `SELECT `+pgdb.Nanos("due_at - now()")+` FROM {s}.schedules
-		WHERE due_at IS NOT NULL ORDER BY due_at LIMIT 1`)
-	if len(nanos) == 0 {
-		return 0, false, err
-	}
-	return time.Duration(nanos[0]), true, err
-}

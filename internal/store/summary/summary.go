@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/bulk"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
@@ -51,7 +52,7 @@ type Status struct {
 
 	PausedQueues []string
 	Workers      Workers
-	Bulks        []deadletter.Bulk
+	Bulks        []bulk.Bulk
 
 	OverdueSchedules []string
 	FailingSchedules []string
@@ -180,12 +181,12 @@ func (s *Status) readBulks(ctx context.Context, db *pgdb.DB, queues []string, _ 
 	if queues != nil {
 		return nil
 	}
-	ids, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowTo[deadletter.BulkID], bulksSQL, int32(jobsql.MaxPage), int32(MaxBulks))
+	ids, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowTo[bulk.ID], bulksSQL, int32(jobsql.MaxPage), int32(MaxBulks))
 	if err != nil {
 		return err
 	}
 	for _, id := range ids {
-		found, err := deadletter.Bulks(ctx, db, id+1, 1)
+		found, err := bulk.List(ctx, db, id+1, 1)
 		if err != nil {
 			return err
 		}

@@ -1,0 +1,108 @@
+package bulk_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// fanOutNext claims the next job of a queue and fans it out into n children in another queue.
+func fanOutNext(k *storetest.Fixture, w tree.WorkerID, queue string, n int, into string) {
+	k.T.Helper()
+	claims := k.MustClaim(w, queue, 1)
+	require.Len(k.T, claims, 1)
+	children := make([]*tree.Node, n)
+	for i := range children {
+		children[i] = tree.New(storetest.Task{}, tree.Queue(into))
+	}
+	plan, err := tree.NewFanOut(children...)
+	require.NoError(k.T, err)
+	_, err = k.FanOut(k.T.Context(), w, claims[0].Fence, plan)
+	require.NoError(k.T, err)
+}
+
+func TestStopConditionCountsChildrenOfRestoredJobs(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	k.InsertDead(w, 2)
+	spec := storetest.RetryAll()
+	spec.Pace, spec.Stop = 0.0001, &store.BulkStop{Share: 0.5, After: 2}
+	b := k.MustStartBulk(spec)
+	evaluate := func() *store.BulkStep {
+		advanceClock(k, b.ID, time.Second)
+		return k.MustStepBulk(b.ID)
+	}
+	require.EqualValues(t, 1, evaluate().Jobs)
+	fanOutNext(k, w, tree.DefaultQueue, 5, "children")
+	k.CompleteNext(w, "children", 2)
+	k.Kill(w, "children", 2)
+	require.Equal(t, store.BulkRunning, evaluate().State, "two of four are not above a half")
+	fanOutNext(k, w, "children", 3, "grandchildren")
+	k.Kill(w, "grandchildren", 1)
+	got := evaluate()
+	require.Equal(t, store.BulkStopped, got.State)
+	require.Contains(t, got.Why, "3 of 5 finished jobs")
+
+	fanOutNext(k, w, "grandchildren", 1, "late")
+	require.Zero(t, k.QueryInt(`SELECT count(bulk_id) FROM coppice.jobs WHERE queue = 'late'`), "nothing is monitored after the stop")
+}
+
+func TestCanaryFailsWhenChildAddedToRestoredJobDies(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.MustInsert(storetest.ParentOf(0, "top", tree.Open(time.Hour), tree.OnDead(tree.Proceed)))
+	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Actor(), nil)
+	require.NoError(t, err)
+	k.InsertDead(w, 1)
+	spec := storetest.RetryAll()
+	spec.Canary = &store.Canary{Trees: 1}
+	b := k.MustStartBulk(spec)
+	k.RunBulk(b.ID)
+	_, err = k.AddChildren(t.Context(), ids[0], storetest.FanOutOf(t, tree.New(storetest.Task{})))
+	require.NoError(t, err)
+	_, err = k.Seal(t.Context(), ids[0])
+	require.NoError(t, err)
+	k.Kill(w, tree.DefaultQueue, 1)
+	k.CompleteNext(w, "top", 1)
+	require.Equal(t, store.BulkStopped, k.MustStepBulk(b.ID).State)
+}
+
+func TestCanaryWaitsForLiveFinalizersItUnblocks(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	for end, want := range map[store.End]store.BulkState{
+		store.EndCompleted: store.BulkDone, store.EndDead: store.BulkStopped, store.EndCancelled: store.BulkStopped,
+	} {
+		ids := k.MustInsert(storetest.ParentOf(0, "top").Add(storetest.ParentOf(1, "mid")))
+		k.Kill(w, tree.DefaultQueue, 1)
+		b := k.MustStartBulk(store.BulkSpec{
+			Kind: store.BulkRetry, IDs: append(ids[2:], k.InsertDead(w, 1)...), Canary: &store.Canary{Trees: 1},
+		})
+		k.RunBulk(b.ID)
+		for _, queue := range []string{tree.DefaultQueue, "mid"} {
+			k.CompleteNext(w, queue, 1)
+			require.Equal(t, store.BulkCanary, k.MustStepBulk(b.ID).State, "a finalizer is ready")
+		}
+		retry := storetest.Failed(&k.MustClaim(w, "top", 1)[0])
+		retry.Delay = time.Hour
+		k.MustSettle(w, retry)
+		require.Equal(t, store.BulkCanary, k.MustStepBulk(b.ID).State, "the root will be tried again")
+		k.Exec(`UPDATE coppice.jobs SET run_at = now()`)
+		root := &k.MustClaim(w, "top", 1)[0]
+		last := storetest.Outcome(root, end)
+		if end == store.EndDead {
+			last = storetest.Dead(root)
+		}
+		k.MustSettle(w, last)
+		require.Equal(t, want, k.RunBulk(b.ID).State)
+		k.FinishAll(w, tree.DefaultQueue)
+	}
+}

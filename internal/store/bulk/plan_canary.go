@@ -1,0 +1,113 @@
+package bulk
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// CanaryPlan is the result of [PlanCanary]. dlq.CanaryPlan documents the fields.
+type CanaryPlan struct {
+	Causes      int
+	Missed      []deadletter.DeadCause
+	MissedKinds []string
+}
+
+// PlanCanary reports which causes and kinds of a bulk retry's selection its canary would not try. It looks for the canary
+// among the oldest deadletter.MaxRestoreEntries entries, and reads the causes like [deadletter.DeadCauses]. It takes no locks.
+func PlanCanary(ctx context.Context, db *pgdb.DB, spec Spec) (*CanaryPlan, error) {
+	spec, err := spec.checked()
+	if err != nil {
+		return nil, err
+	}
+	if spec.Canary == nil {
+		return nil, errors.New("coppice: the bulk operation has no canary")
+	}
+	if len(spec.IDs) > 0 {
+		spec.Filter.IDs = spec.IDs
+	}
+	plan, err := planCanary(ctx, db, spec)
+	if err != nil {
+		return nil, fmt.Errorf("plan a canary: %w", err)
+	}
+	return plan, nil
+}
+
+func planCanary(ctx context.Context, db *pgdb.DB, spec Spec) (*CanaryPlan, error) {
+	if err := deadletter.Prepare(ctx, db, &spec.Filter); err != nil {
+		return nil, err
+	}
+	all, err := deadletter.DeadCauses(ctx, db, spec.Filter, 0)
+	if err != nil {
+		return nil, err
+	}
+	entries, roots, err := canaryMembers(ctx, db, spec)
+	if err != nil {
+		return nil, err
+	}
+	alone, withTrees := spec.Filter, spec.Filter
+	alone.IDs, withTrees.RootID, withTrees.RootIDs = entries, 0, roots
+	causes, kinds := map[string]bool{}, map[string]bool{}
+	for i, f := range []deadletter.DeadFilter{alone, withTrees} {
+		if len([][]tree.ID{entries, roots}[i]) == 0 {
+			continue
+		}
+		tried, err := deadletter.DeadCauses(ctx, db, f, 0)
+		if err != nil {
+			return nil, err
+		}
+		for _, c := range tried.Causes {
+			causes[c.ID] = true
+			for _, kind := range c.Kinds {
+				kinds[kind] = true
+			}
+		}
+	}
+	plan := &CanaryPlan{Causes: len(all.Causes)}
+	for _, c := range all.Causes {
+		if !causes[c.ID] {
+			plan.Missed = append(plan.Missed, c)
+		}
+		plan.MissedKinds = append(plan.MissedKinds, pgdb.Without(c.Kinds, func(kind string) bool { return kinds[kind] })...)
+	}
+	plan.MissedKinds = pgdb.SortedUnique(plan.MissedKinds)
+	return plan, nil
+}
+
+// canaryMembers returns what the canary would restore: entries without the rest of their trees, and whole trees. As in a
+// step, entries that are refused or skipped do not count.
+func canaryMembers(ctx context.Context, db *pgdb.DB, spec Spec) (entries, roots []tree.ID, err error) {
+	page := deadletter.DeadPage{OldestFirst: true, Limit: MaxCanaryTrees}
+	for range deadletter.MaxRestoreEntries / MaxCanaryTrees {
+		list, next, err := deadletter.DeadLetters(ctx, db, spec.Filter, page)
+		if err != nil || len(list) == 0 {
+			return entries, roots, err
+		}
+		plan, err := deadletter.PlanRestore(ctx, db, pgdb.Column(list, func(d deadletter.DeadRow) tree.ID { return d.ID }), spec.Options)
+		if err != nil {
+			return nil, nil, err
+		}
+		restored, refused := pgdb.SetOf(plan.Roots), pgdb.SetOf(pgdb.Column(plan.Refused, func(r deadletter.Refusal) tree.ID { return r.ID }))
+		for _, d := range list {
+			switch {
+			case refused[d.ID] || !restored[d.ID] && !restored[d.RootID]:
+			case spec.Options.Only || restored[d.ID] && d.ID != d.RootID: // the latter is detached
+				entries = append(entries, d.ID)
+			case !slices.Contains(roots, d.RootID):
+				roots = append(roots, d.RootID)
+			}
+			if len(entries)+len(roots) == spec.Canary.Trees {
+				return entries, roots, nil
+			}
+		}
+		if page.After = next; next == nil {
+			break
+		}
+	}
+	return entries, roots, nil
+}

@@ -1,0 +1,41 @@
+package bulk_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+func TestFinishedBulksArePurgedAfterRetention(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	k.MustInsert(tree.New(storetest.Task{}))
+	k.Kill(w, tree.DefaultQueue, 1)
+	spec := store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: "none"}}
+	ended, err := k.StartBulk(t.Context(), spec, storetest.Actor())
+	require.NoError(t, err)
+	_, err = k.CancelBulk(t.Context(), ended.ID, storetest.Actor())
+	require.NoError(t, err)
+	spec.Filter.Queue = tree.DefaultQueue
+	open, err := k.StartBulk(t.Context(), spec, storetest.Actor())
+	require.NoError(t, err)
+	for keep, want := range map[time.Duration]int{0: 0, time.Hour: 0} {
+		n, err := k.PurgeBulks(t.Context(), keep)
+		require.NoError(t, err)
+		require.Equal(t, want, n)
+	}
+	k.Exec(`UPDATE coppice.bulks SET finished_at = finished_at - interval '2 hours', started_at = started_at - interval '2 hours'`)
+	n, err := k.PurgeBulks(t.Context(), time.Hour)
+	require.NoError(t, err)
+	require.Equal(t, 1, n)
+	_, err = k.Bulk(t.Context(), ended.ID)
+	require.ErrorIs(t, err, store.ErrNoBulk)
+	_, err = k.Bulk(t.Context(), open.ID)
+	require.NoError(t, err, "it has not ended")
+}
