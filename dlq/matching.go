@@ -22,15 +22,8 @@ func (l *Letters) eachBatch(ctx context.Context, f Filter, do func(bounded *Filt
 	if f.IsZero() {
 		return ErrAll
 	}
-	if err := deadletter.Prepare(ctx, l.db, &f); err != nil {
+	if err := deadletter.PrepareUntilNow(ctx, l.db, &f); err != nil {
 		return err
-	}
-	now, err := deadletter.Now(ctx, l.db)
-	if err != nil {
-		return err
-	}
-	if f.FailedBefore.IsZero() || now.Before(f.FailedBefore) {
-		f.FailedBefore = now
 	}
 	for after := (*deadletter.DeadKey)(nil); ; {
 		ids, next, err := deadletter.DeadIDs(ctx, l.db, f, after, matchingBatch)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -36,10 +37,7 @@ func (l *Letters) KeepForEver(ctx context.Context, by By, queue string) (bool, e
 // SetFloor sets the queue's minimum retention, which also overrides a shorter existing retention. Zero removes
 // the floor. It returns false if nothing changed.
 func (l *Letters) SetFloor(ctx context.Context, by By, queue string, floor time.Duration) (bool, error) {
-	if floor == 0 {
-		return deadletter.SetDeadFloor(ctx, l.db, queue, nil, by)
-	}
-	return deadletter.SetDeadFloor(ctx, l.db, queue, &floor, by)
+	return deadletter.SetDeadFloor(ctx, l.db, queue, pgdb.OrNull(floor), by)
 }
 
 // Keep exempts dead letters from retention until [Letters.Unkeep] is called. It ignores ids that are not dead letters,

@@ -108,8 +108,7 @@ const auditPeriodSQL = `SELECT unnest(ARRAY[coalesce(min(id), 0), coalesce(max(i
 func (s *Store) auditRows(ctx context.Context, f AuditFilter, after int64, order string, limit int) ([]AuditRow, error) {
 	q := sq.Select(`a.id, a.at, ` + pgdb.Nanos("now() - a.at") + ` AS age, coalesce(a.root_id, 0) AS root_id,
 		coalesce(a.job_id, 0) AS job_id, a.action, coalesce(a.queue, '') AS queue, a.actor, coalesce(a.reason, '') AS reason,
-		CASE WHEN a.action IN ('edit', 'reopen') THEN ` + jobsql.RedactJSON("a.detail", "a.queue") + ` ELSE a.detail END AS detail`).
-		PlaceholderFormat(sq.Dollar)
+		CASE WHEN a.action IN ('edit', 'reopen') THEN ` + jobsql.RedactJSON("a.detail", "a.queue") + ` ELSE a.detail END AS detail`)
 	from := sq.Select("*").From("{s}.audit")
 	for _, l := range f.lists() {
 		var trees []int64
@@ -131,14 +130,9 @@ func (s *Store) auditRows(ctx context.Context, f AuditFilter, after int64, order
 				JoinClause("CROSS JOIN LATERAL (SELECT * FROM {s}.audit WHERE root_id = t.root OFFSET 0) a")
 		}
 		for column, values := range map[string][]string{"a.action": l.Actions, "a.actor": l.Actors, "a.queue": l.Queues} {
-			if values == nil {
-				continue
+			if values != nil {
+				q = q.Where(sq.Eq{column: pgdb.Column(values, func(v string) string { return tree.CleanText(v, jobsql.MaxReasonBytes) })})
 			}
-			values = slices.Clone(values)
-			for i, value := range values {
-				values[i] = tree.CleanText(value, jobsql.MaxReasonBytes)
-			}
-			q = q.Where(sq.Eq{column: values})
 		}
 	}
 	if after != 0 {
@@ -162,11 +156,7 @@ func (s *Store) auditRows(ctx context.Context, f AuditFilter, after int64, order
 			q = q.Where("a.id BETWEEN ?::bigint AND ?::bigint", slices.Min(ids), slices.Max(ids))
 		}
 	}
-	text, args, err := q.FromSelect(from, "a").OrderBy(order).Suffix("LIMIT ?", limit).ToSql()
-	if err != nil {
-		return nil, err
-	}
-	return pgdb.QueryStructs[AuditRow](ctx, s.db, text, args...)
+	return queryBuilt[AuditRow](ctx, s.db, q.FromSelect(from, "a").OrderBy(order).Suffix("LIMIT ?", limit))
 }
 
 // auditOfJobs returns the condition that audit row a concerns one of the jobs, and the trees that hold all such rows.
@@ -193,7 +183,7 @@ func (s *Store) auditOfJobs(ctx context.Context, jobs []tree.ID) (condition sq.O
 	if !known {
 		return condition, nil, nil
 	}
-	return condition, slices.Compact(slices.Sorted(slices.Values(trees))), nil
+	return condition, pgdb.SortedUnique(trees), nil
 }
 
 // listedInAudit returns the condition that audit row a lists the job in its detail. Actions on named dead letters list

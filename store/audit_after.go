@@ -10,6 +10,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/util/backoff"
 )
 
 // auditPollInterval is how often [Store.AuditAfter] checks whether the writers that it waits for have ended.
@@ -70,12 +71,10 @@ func (s *Store) auditAfter(ctx context.Context, after int64, f AuditFilter) ([]A
 			final = min(end, horizon.Gapless)
 		}
 		if final == after {
-			select {
-			case <-ctx.Done():
+			if backoff.Sleep(ctx, auditPollInterval) != nil {
 				return nil, 0, fmt.Errorf("wait for %v: %w", Locker{}, ctx.Err())
-			case <-time.After(auditPollInterval):
-				continue
 			}
+			continue
 		}
 		f.Before = final + 1
 		rows, err := s.auditRows(ctx, f, after, "a.id", limit)

@@ -122,11 +122,7 @@ type LiveRow struct {
 
 // liveSQL scans jobs_pkey until the page is full, which reads all of it if few jobs match. Running jobs come from
 // jobs_running instead. The last error is looked up only for the returned rows. It takes no locks.
-func liveSQL(f LiveFilter, limit int) (string, []any, error) {
-	where, err := liveConditions(f)
-	if err != nil {
-		return "", nil, err
-	}
+func liveSQL(f LiveFilter, where sq.And, limit int) sq.Sqlizer {
 	from := `{s}.jobs r`
 	if f.State == tree.Running || slices.Equal(f.States, []tree.State{tree.Running}) {
 		from = `(SELECT * FROM {s}.jobs WHERE state = 'running' ORDER BY worker_id, id OFFSET 0) r`
@@ -136,21 +132,33 @@ func liveSQL(f LiveFilter, limit int) (string, []any, error) {
 	return sq.Select(`'live' AS place, `+childColumns+`, '' AS reason, root_id, coalesce(worker_id, 0) AS worker_id, created_at`,
 		pgdb.Nanos("now() - created_at")+` AS age`,
 		`CASE WHEN state = 'running' THEN coalesce(`+pgdb.Nanos("now() - started_at")+`, 0) ELSE 0 END AS runs`, lastErrorSQL).
-		FromSelect(page, "p").JoinClause(lastErrorJoin).OrderBy("id").PlaceholderFormat(sq.Dollar).ToSql()
+		FromSelect(page, "p").JoinClause(lastErrorJoin).OrderBy("id")
 }
 
 // LiveJobs lists the live jobs that match f, oldest first, and returns the After of the next page, or zero if there is
 // none. A filter that matches few jobs scans all of them. Errors: [ErrBadFilter].
 func (s *Store) LiveJobs(ctx context.Context, f LiveFilter) ([]LiveRow, tree.ID, error) {
 	limit := jobsql.PageSize(f.Limit)
-	text, args, err := liveSQL(f, limit+1)
+	where, err := liveConditions(f)
 	if err != nil {
 		return nil, 0, fmt.Errorf("list jobs: %w", err)
 	}
-	out, err := pgdb.QueryStructs[LiveRow](ctx, s.db, text, args...)
+	out, err := queryBuilt[LiveRow](ctx, s.db, liveSQL(f, where, limit+1))
 	if err != nil {
 		return nil, 0, fmt.Errorf("list jobs: %w", err)
 	}
 	out, next := jobsql.Page(out, limit, func(r LiveRow) tree.ID { return r.ID })
 	return out, next, nil
+}
+
+// queryBuilt is [pgdb.QueryStructs] for a statement from a builder, with ? for its parameters.
+func queryBuilt[T any](ctx context.Context, db *pgdb.DB, q sq.Sqlizer) ([]T, error) {
+	text, args, err := q.ToSql()
+	if err == nil {
+		text, err = sq.Dollar.ReplacePlaceholders(text)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return pgdb.QueryStructs[T](ctx, db, text, args...)
 }

@@ -133,10 +133,7 @@ func (s *Store) countTotals(ctx context.Context, trees []TreeRow) error {
 	if len(trees) == 0 {
 		return nil
 	}
-	roots := make([]int64, len(trees))
-	for i := range trees {
-		roots[i] = int64(trees[i].RootID)
-	}
+	roots := pgdb.Column(trees, func(t TreeRow) int64 { return int64(t.RootID) })
 	totals, err := pgdb.QueryAll(ctx, s.db, pgdb.TxOptions{}, pgx.RowToStructByPos[TreeTotals],
 		totalsSQL, roots, int64(min(TreeCountCap, pageCountCap/len(trees))+1))
 	for i := range totals {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	sq "github.com/Masterminds/squirrel"
@@ -117,11 +116,7 @@ func (s *Store) Trees(ctx context.Context, f TreeFilter) ([]TreeRow, tree.ID, er
 	if err != nil {
 		return nil, 0, fmt.Errorf("list trees: %w", err)
 	}
-	text, args, err := treesSQL(f, lowest, limit+1)
-	if err != nil {
-		return nil, 0, fmt.Errorf("list trees: %w", err)
-	}
-	out, err := pgdb.QueryStructs[TreeRow](ctx, s.db, text, args...)
+	out, err := queryBuilt[TreeRow](ctx, s.db, treesSQL(f, lowest, limit+1))
 	if err != nil {
 		return nil, 0, fmt.Errorf("list trees: %w", err)
 	}
@@ -161,7 +156,7 @@ func (s *Store) lowestQuickRoot(ctx context.Context, f TreeFilter) (tree.ID, err
 // treesSQL reads at most one page of results per table, in index order: jobs_roots, dead_jobs_roots, and every
 // partition's history_roots. It finds a stalled tree using jobs_stalled, its root using jobs_pkey, and the cause using
 // dead_jobs_tree. It takes no locks.
-func treesSQL(f TreeFilter, lowest tree.ID, limit int) (string, []any, error) {
+func treesSQL(f TreeFilter, lowest tree.ID, limit int) sq.Sqlizer {
 	var parts []sq.SelectBuilder
 	switch {
 	case f.StalledOnly:
@@ -177,30 +172,23 @@ func treesSQL(f TreeFilter, lowest tree.ID, limit int) (string, []any, error) {
 			parts = append(parts, treesIn(PlaceHistory, "{s}.history r", "r.finished_at", "''"))
 		}
 	}
-	var union []string
-	var args []any
+	var union []any
 	for _, p := range parts {
 		if lowest != 0 {
 			p = p.Where(sq.GtOrEq{"r.id": int64(lowest)})
 		}
-		text, a, err := p.Where(filterTrees(f)).Limit(uint64(limit)).ToSql()
-		if err != nil {
-			return "", nil, err
-		}
-		union = append(union, "("+text+")")
-		args = append(args, a...)
+		union = append(union, " UNION ALL ", "(", p.Where(filterTrees(f)).Limit(uint64(limit)), ")")
 	}
 	// Only the rows of the page look up whether they are stalled, and by what.
-	text, err := sq.Dollar.ReplacePlaceholders(`SELECT p.*, ` + pgdb.Nanos("now() - p.created_at") + ` AS age,
-		m.stalled_at, coalesce(` + pgdb.Nanos("now() - m.stalled_at") + `, 0) AS stalled_for,
+	return sq.Expr(`SELECT p.*, `+pgdb.Nanos("now() - p.created_at")+` AS age,
+		m.stalled_at, coalesce(`+pgdb.Nanos("now() - m.stalled_at")+`, 0) AS stalled_for,
 		coalesce(m.cause, 0) AS stalled_by, coalesce(m.reason, '') AS stalled_reason
-	FROM (SELECT * FROM (` + strings.Join(union, " UNION ALL ") + `) u ORDER BY id DESC LIMIT ?) p
+	FROM (SELECT * FROM (?) u ORDER BY id DESC LIMIT ?) p
 	LEFT JOIN LATERAL (SELECT f.stalled_at, d.id AS cause, d.reason
-		FROM (SELECT id, root_id, stalled_at FROM {s}.jobs WHERE root_id = p.id AND ` + jobsql.Stalled + ` ORDER BY root_id, stalled_at LIMIT 1) f
+		FROM (SELECT id, root_id, stalled_at FROM {s}.jobs WHERE root_id = p.id AND `+jobsql.Stalled+` ORDER BY root_id, stalled_at LIMIT 1) f
 		LEFT JOIN LATERAL (SELECT id, reason FROM {s}.dead_jobs WHERE root_id = f.root_id AND parent_id = f.id
 			ORDER BY root_id, parent_id, id LIMIT 1) d ON true) m ON true
-	ORDER BY p.id DESC`)
-	return text, append(args, limit), err
+	ORDER BY p.id DESC`, sq.ConcatExpr(union[1:]...), limit)
 }
 
 // treesIn selects the roots of trees in one table.

@@ -292,7 +292,7 @@ func TestBulkTakesEachEntryOnceAsLocksChange(t *testing.T) {
 					k.Kill(w, tree.DefaultQueue, 2)
 				}
 				k.InsertDead(w, 40)
-				k.CountRestores()
+				countRestores(k)
 				spec := spec
 				spec.Filter = store.DeadFilter{All: true}
 				if named {
@@ -332,7 +332,7 @@ func TestBulkTakesEachEntryOnceAsLocksChange(t *testing.T) {
 				}
 				require.Equal(t, store.BulkDone, got.State)
 				require.Equal(t, [3]int64{100, 0, 0}, [3]int64{got.Jobs, got.Refused, got.Failed})
-				k.RequireRestoredOnce(100)
+				requireRestoredOnce(k, 100)
 			})
 		}
 	}

@@ -29,7 +29,7 @@ func newPrefetchFixture(t *testing.T) *prefetchFixture {
 	t.Helper()
 	k := &prefetchFixture{Fixture: storetest.New(t)}
 	k.InsertDead(k.Worker(), prefetchEntries)
-	k.Fixture.CountRestores()
+	countRestores(k.Fixture)
 	var err error
 	k.ids, err = k.QueryIDs(`SELECT id FROM coppice.dead_jobs ORDER BY failed_at, id`)
 	require.NoError(t, err)
@@ -77,7 +77,7 @@ func (k *prefetchFixture) killBlocked() {
 func (k *prefetchFixture) requireRestored(b *store.Bulk, n int64) {
 	k.T.Helper()
 	require.Equal(k.T, []int64{n, n, n, n}, []int64{b.Done - b.Failed, b.Entries, b.Trees, b.Jobs})
-	k.Fixture.RequireRestoredOnce(int(n))
+	requireRestoredOnce(k.Fixture, int(n))
 	require.EqualValues(k.T, n, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE bulk_id = $1`, int64(k.bulk)))
 	require.EqualValues(k.T, n, k.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action = 'restore'`))
 }

@@ -3,6 +3,7 @@ package bulk_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -10,12 +11,29 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
+
+// countRestores records every departure from the dead-letter queue.
+func countRestores(k *storetest.Fixture) {
+	k.T.Helper()
+	k.Exec(`CREATE TABLE restored (id bigint NOT NULL);
+		CREATE FUNCTION note_restored() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO restored
+		VALUES (old.id); RETURN NULL; END $$;
+		CREATE TRIGGER note_restored AFTER DELETE ON coppice.dead_jobs FOR EACH ROW EXECUTE FUNCTION note_restored()`)
+}
+
+// requireRestoredOnce expects that n dead letters left the queue, each once.
+func requireRestoredOnce(k *storetest.Fixture, n int) {
+	k.T.Helper()
+	require.Equal(k.T, n, k.QueryInt(`SELECT count(*) FROM restored`))
+	require.Equal(k.T, n, k.QueryInt(`SELECT count(DISTINCT id) FROM restored`))
+}
 
 func TestConcurrentStepsRestoreEachEntryOnce(t *testing.T) {
 	testspeed.Slow(t)
@@ -26,7 +44,7 @@ func TestConcurrentStepsRestoreEachEntryOnce(t *testing.T) {
 		k.InsertDeadTree(w, 3)
 	}
 	k.InsertDead(w, 400)
-	k.CountRestores()
+	countRestores(k)
 	spec := storetest.RetryAll()
 	spec.Pace = 300 // steps of 30
 	b := k.MustStartBulk(spec)
@@ -54,7 +72,7 @@ func TestConcurrentStepsRestoreEachEntryOnce(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, store.BulkDone, got.State)
 	require.Equal(t, []int64{480, 420, 480}, []int64{got.Matched, got.Entries, got.Jobs})
-	k.RequireRestoredOnce(480)
+	requireRestoredOnce(k, 480)
 }
 
 func TestBulkContinuesAfterProcessDiesMidStep(t *testing.T) {
@@ -63,7 +81,7 @@ func TestBulkContinuesAfterProcessDiesMidStep(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	k.InsertDead(w, 2500)
-	k.CountRestores()
+	countRestores(k)
 	b := k.MustStartBulk(storetest.RetryAll())
 	require.Equal(t, 1000, k.MustStepBulk(b.ID).Taken)
 	// The second step restores its entries and then waits for the table that its last statement writes to.
@@ -91,7 +109,7 @@ func TestBulkContinuesAfterProcessDiesMidStep(t *testing.T) {
 	got := k.RunBulk(b.ID)
 	require.Equal(t, store.BulkDone, got.State)
 	require.Equal(t, []int64{2500, 2500, 2500}, []int64{got.Done, got.Entries, got.Jobs})
-	k.RequireRestoredOnce(2500)
+	requireRestoredOnce(k, 2500)
 	require.Equal(t, 2500, k.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action = 'restore'`))
 }
 
@@ -216,7 +234,7 @@ func TestBulkKeepsTotalsUnderManyConcurrentControls(t *testing.T) {
 			k.InsertDeadTree(w, 2)
 		}
 		k.InsertDead(w, 170)
-		k.CountRestores()
+		countRestores(k)
 		spec := storetest.RetryAll()
 		spec.Pace, spec.Canary, spec.Stop = 20, &store.Canary{Trees: 5, Share: 0.8}, &store.BulkStop{Share: 0.9}
 		b := k.MustStartBulk(spec)
@@ -284,7 +302,7 @@ func TestBulkKeepsTotalsUnderManyConcurrentControls(t *testing.T) {
 		if !cancelled {
 			require.EqualValues(t, 200, got.Jobs)
 		}
-		k.RequireRestoredOnce(int(got.Jobs))
+		requireRestoredOnce(k, int(got.Jobs))
 		require.Zero(t, got.Refused+got.Failed+got.Died)
 		require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action IN ('bulk_done', 'bulk_stop', 'bulk_cancel')`))
 		paused := k.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action = 'bulk_pause'`)
@@ -400,4 +418,35 @@ func TestRetryMatchingRechecksFilterAfterLock(t *testing.T) {
 			})
 		}
 	}
+}
+
+// The retries name one dead letter, members of one tree, and branches of one live parent.
+func TestManyConcurrentRetriesRestoreEachJobOnce(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	countRestores(k)
+	one := k.InsertDead(w, 1)
+	dead := k.InsertDeadTree(w, 4)
+	live := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("top")).Add(
+		storetest.Tree(storetest.Tree(), storetest.Tree()), storetest.Tree(storetest.Tree()), storetest.Tree()))
+	_, err := k.DeadLetter(t.Context(), live[1], store.ScopeBranch, storetest.Actor(), nil)
+	require.NoError(t, err)
+	_, err = k.DeadLetter(t.Context(), live[4], store.ScopeBranch, storetest.Actor(), nil)
+	require.NoError(t, err)
+	entries := slices.Concat(one, dead, live[1:6])
+	s := k.WithPoolSize(10)
+	var back atomic.Int64
+	g, ctx := errgroup.WithContext(t.Context())
+	for i := range 10 * len(entries) {
+		g.Go(func() error {
+			got, err := s.Restore(ctx, []tree.ID{entries[i%len(entries)]}, store.RestoreOptions{Only: i%3 == 0}, storetest.Actor())
+			back.Add(int64(got.Jobs))
+			return err
+		})
+	}
+	require.NoError(t, g.Wait())
+	require.EqualValues(t, len(entries), back.Load())
+	requireRestoredOnce(k, len(entries))
+	require.Equal(t, [4]int{3, 0, 0, 0}, storetest.Counters(k.MustJob(live[0])))
 }

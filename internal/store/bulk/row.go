@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype/zeronull"
 
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
@@ -94,10 +95,11 @@ func scanBulk(row pgx.CollectableRow) (*bulkRow, error) {
 	var canaryTrees, stopAfter *int
 	var canaryMS, afterID *int64
 	var canaryShare, stopShare *float64
-	var finished, stepped, afterAt *time.Time
+	var afterAt *time.Time
 	err := row.Scan(&b.ID, &b.Kind, &b.State, &b.By.Actor, &b.By.Reason, &b.Why, &filter, &options, &b.Pace,
 		&canaryTrees, &canaryShare, &canaryMS, &stopShare, &stopAfter,
-		&b.StartedAt, &finished, &stepped, &b.now, &b.Matched, &b.Done, &b.Entries, &b.Trees, &b.Jobs, &b.Resumed, &b.Refused, &b.Failed,
+		&b.StartedAt, (*zeronull.Timestamptz)(&b.FinishedAt), (*zeronull.Timestamptz)(&b.SteppedAt), &b.now,
+		&b.Matched, &b.Done, &b.Entries, &b.Trees, &b.Jobs, &b.Resumed, &b.Refused, &b.Failed,
 		&sums, &refusedBy, &refusals, &failures, &b.CanaryTrees, &b.CanaryPassed,
 		&afterAt, &afterID, &b.pacedAt, &b.tokens, &b.canaryAt, &b.checkedAt, &b.stepSize, &b.Owner, &outcomes, &b.Died)
 	if err != nil {
@@ -124,14 +126,7 @@ func scanBulk(row pgx.CollectableRow) (*bulkRow, error) {
 	if stopShare != nil {
 		b.Stop = &Stop{Share: *stopShare, After: *stopAfter}
 	}
-	if stepped != nil {
-		b.SteppedAt = *stepped
-	}
-	until := b.now
-	if finished != nil {
-		b.FinishedAt, until = *finished, *finished
-	}
-	b.Took = max(until.Sub(b.StartedAt), 0)
+	b.Took = max(cmp.Or(b.FinishedAt, b.now).Sub(b.StartedAt), 0)
 	return b, nil
 }
 

@@ -79,7 +79,8 @@ func readCauses(ctx context.Context, db *pgdb.DB, tx pgx.Tx, f *DeadFilter, limi
 	}
 	groups := c.groups
 	if f.All = false; !f.IsZero() {
-		if groups, err = matchingGroups(ctx, db, tx, f, c); err != nil {
+		f.resolveCauses(c)
+		if err := readDeadTx(ctx, db, tx, f, false, f.sampleGroups, pgdb.ScanRows(&groups, pgx.RowToStructByPos[sampledGroup])); err != nil {
 			return nil, err
 		}
 	}
@@ -101,19 +102,6 @@ func readCauses(ctx context.Context, db *pgdb.DB, tx pgx.Tx, f *DeadFilter, limi
 		list.Other = max(list.Other-listed.Count, 0) // estimates are rounded
 	}
 	return list, readSamples(ctx, db, tx, list.Causes)
-}
-
-func matchingGroups(ctx context.Context, db *pgdb.DB, tx pgx.Tx, f *DeadFilter, c *catalog) ([]sampledGroup, error) {
-	f.resolveCauses(c)
-	if err := resolveParentTree(ctx, db, tx, f); err != nil {
-		return nil, err
-	}
-	if f.narrow() {
-		if _, err := tx.Exec(ctx, pgdb.TxOptions{Plan: pgdb.FixedPlan}.Settings()); err != nil {
-			return nil, err
-		}
-	}
-	return queryRows[sampledGroup](ctx, db, tx, f.sampleGroups())
 }
 
 // groupPart is the examined dead letters of a group that have one status code.

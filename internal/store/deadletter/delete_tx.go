@@ -24,7 +24,7 @@ type lockedDead struct {
 	eligible      bool // it still qualifies for removal
 }
 
-const (
+var (
 	// deadParentSQL returns each dead letter's parent and whether it has dead or live children. It uses dead_jobs_pkey
 	// and takes no locks.
 	deadParentSQL = `SELECT d.id, coalesce(d.parent_id, 0), d.dead + d.pending > 0 FROM unnest($1::bigint[]) AS u(id)
@@ -44,17 +44,7 @@ const (
 			INSERT INTO {s}.results (parent_id, child_id, round, kind, child_key)
 			SELECT parent_id, id, coalesce(parent_round, 1), kind, child_key FROM deleted WHERE child_key IS NOT NULL
 				AND (id IN (SELECT unnest($2::bigint[]))) IS TRUE
-		), live_parents AS (
-			UPDATE {s}.jobs p SET dead = p.dead + m.dead, removed = p.removed - m.dead,
-				stalled_at = CASE WHEN ` + jobsql.Tolerated + ` THEN NULL ELSE p.stalled_at END,
-				state = CASE WHEN p.state <> 'waiting' OR NOT ` + jobsql.CanFinalize + ` THEN p.state
-					WHEN p.run_at > now() THEN 'scheduled' ELSE 'ready' END
-			FROM (SELECT id, 0 AS n, -removed AS dead FROM unnest($3::bigint[], $4::integer[]) AS u(id, removed)) m
-			WHERE p.id = ANY (ARRAY[m.id])
-		), dead_parents AS (
-			UPDATE {s}.dead_jobs p SET dead = p.dead - m.n, removed = p.removed + m.n
-			FROM unnest($3::bigint[], $4::integer[]) AS m(id, n) WHERE p.id = ANY (ARRAY[m.id])
-		), audited AS (
+		), ` + leaveParentsSQL("removed", `$3::bigint[], $4::integer[]`) + `, audited AS (
 			INSERT INTO {s}.audit (root_id, action, queue, actor, reason, detail)
 			SELECT root_id, $5::text, queue, $6::text, $7::text, json_build_object('jobs', json_agg(id ORDER BY id))
 			FROM deleted GROUP BY root_id, queue
@@ -146,7 +136,7 @@ func (r *removalSet) lock(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, removal 
 	if err := lockDead(pgdb.Union(inner, r.parents)); err != nil {
 		return err
 	}
-	inHistory, err := db.QueryIDsTx(ctx, tx, lockHistorySQL(forShare+skip), pgdb.Without(r.parents, r.isLocked))
+	inHistory, err := db.QueryIDsTx(ctx, tx, lockIDsSQL("history", forShare+skip), pgdb.Without(r.parents, r.isLocked))
 	if err != nil {
 		return err
 	}
@@ -186,8 +176,7 @@ func endedParents(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parents, inHisto
 	if len(parents) == 0 {
 		return nil, nil
 	}
-	var ids []int64
-	err := pgdb.QueryTx(ctx, tx, db.SQL(endedParentsSQL), []any{parents, inHistory}, scanIDs(&ids))
+	ids, err := db.QueryIDsTx(ctx, tx, endedParentsSQL, parents, inHistory)
 	return pgdb.SetOf(ids), err
 }
 

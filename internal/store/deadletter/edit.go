@@ -212,10 +212,7 @@ func applyEdit(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, table string, id tr
 	if table == liveTable {
 		change = editRestoredSQL
 	}
-	var args *string
-	if edit.Args != nil {
-		args = new(string(edit.Args))
-	}
+	args := pgdb.OrNull(string(edit.Args))
 	var tags []string
 	if edit.Tags != nil && len(*edit.Tags) > 0 {
 		tags = *edit.Tags

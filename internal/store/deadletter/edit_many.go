@@ -84,14 +84,9 @@ func EditMany(ctx context.Context, db *pgdb.DB, spec EditSpec, by jobsql.By) (*E
 		return &Edited{}, err
 	}
 	if len(e.Edits) == 0 {
-		now, err := Now(ctx, db)
-		if err == nil {
-			err = Prepare(ctx, db, &e.Filter)
-		}
-		if err != nil {
+		if err := PrepareUntilNow(ctx, db, &e.Filter); err != nil {
 			return &Edited{}, err
 		}
-		e.Filter.limitToBefore(now)
 	}
 	out, ids, err := e.pass(ctx, false)
 	if err == nil {

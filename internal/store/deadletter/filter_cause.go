@@ -83,6 +83,16 @@ func Prepare(ctx context.Context, db *pgdb.DB, f *DeadFilter) error {
 	})
 }
 
+// PrepareUntilNow is [Prepare], and also narrows f to the jobs that have died so far.
+func PrepareUntilNow(ctx context.Context, db *pgdb.DB, f *DeadFilter) error {
+	if err := Prepare(ctx, db, f); err != nil {
+		return err
+	}
+	now, err := Now(ctx, db)
+	f.limitToBefore(now)
+	return err
+}
+
 // resolveCauses resolves the lists of causes that are not yet resolved.
 func (f *DeadFilter) resolveCauses(c *catalog) {
 	if f.Causes != nil && f.causes == nil {

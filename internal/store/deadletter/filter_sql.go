@@ -42,37 +42,36 @@ func readDead(ctx context.Context, db *pgdb.DB, f *DeadFilter, fixed bool, query
 	if err := Prepare(ctx, db, f); err != nil {
 		return err
 	}
-	options := func() pgdb.TxOptions {
-		if fixed || f.narrow() {
-			return pgdb.TxOptions{Plan: pgdb.FixedPlan}
-		}
-		return pgdb.TxOptions{Plan: pgdb.FreePlan}
+	if f.needsParentTree() {
+		return db.Read(ctx, func(tx pgx.Tx) error { return readDeadTx(ctx, db, tx, f, fixed, query, read) })
 	}
-	if !f.needsParentTree() {
-		text, args, err := query().ToSql()
-		if err != nil {
-			return err
-		}
-		return db.Batch(ctx, options(), pgdb.Step{SQL: db.SQL(text), Args: args, Rows: read})
+	text, args, err := query().ToSql()
+	if err != nil {
+		return err
 	}
-	return db.Read(ctx, func(tx pgx.Tx) error {
-		if err := resolveParentTree(ctx, db, tx, f); err != nil {
-			return err
-		}
-		text, args, err := query().ToSql()
-		if err != nil {
-			return err
-		}
-		if _, err := tx.Exec(ctx, options().Settings()); err != nil {
-			return err
-		}
-		rows, err := tx.Query(ctx, db.SQL(text), args...)
-		if err != nil {
-			return err
-		}
-		defer rows.Close()
-		return read(rows)
-	})
+	o := pgdb.TxOptions{Plan: pgdb.FreePlan}
+	if fixed || f.narrow() {
+		o.Plan = pgdb.FixedPlan
+	}
+	return db.Batch(ctx, o, pgdb.Step{SQL: db.SQL(text), Args: args, Rows: read})
+}
+
+// readDeadTx is readDead for a prepared filter, in a transaction whose planner is unrestricted. If it restricts the planner,
+// that lasts for the rest of the transaction.
+func readDeadTx(ctx context.Context, db *pgdb.DB, tx pgx.Tx,
+	f *DeadFilter, fixed bool, query func() sq.Sqlizer, read func(pgx.Rows) error,
+) error {
+	if err := resolveParentTree(ctx, db, tx, f); err != nil {
+		return err
+	}
+	text, args, err := query().ToSql()
+	if err == nil && (fixed || f.narrow()) {
+		_, err = tx.Exec(ctx, pgdb.TxOptions{Plan: pgdb.FixedPlan}.Settings())
+	}
+	if err != nil {
+		return err
+	}
+	return pgdb.RunSteps(ctx, tx, []pgdb.Step{{SQL: db.SQL(text), Args: args, Rows: read}})
 }
 
 // selectFrom selects columns of the dead letters d that match the filter, ignoring its queue and times. The caller adds

@@ -10,12 +10,12 @@ import (
 func TestGoldenSQLIsCurrent(t *testing.T) {
 	t.Parallel()
 	golden.SQL(t, pgdb.ExpandDefault, map[string]string{
-		"lock_history":           lockHistorySQL(forUpdate),
+		"lock_history":           lockIDsSQL("history", forUpdate),
 		"restore_entries":        entriesSQL,
 		"restore_over_limit":     overLimitSQL,
 		"restore_stranded":       strandedSQL,
 		"restore_lock_live":      lockLiveSQL(forUpdate),
-		"restore_lock_dead":      lockDeadSQL(forUpdate),
+		"restore_lock_dead":      lockIDsSQL(deadTable, forUpdate),
 		"restore_interrupted":    interruptedSQL,
 		"restore_detach":         detachSQL,
 		"restore_reopen":         reopenSQL,

@@ -164,14 +164,3 @@ func (f *DeadFilter) sumOfTallies() sq.Sqlizer {
 	folded, changes := f.tallies()
 	return sq.ConcatExpr("(SELECT coalesce(sum(n), 0)::bigint FROM (", folded, " UNION ALL ", changes, ") u)")
 }
-
-// queryCount runs q, which counts matches of f. If f is narrow, it fixes the plan for the rest of the transaction.
-func queryCount(ctx context.Context, db *pgdb.DB, tx pgx.Tx, f *DeadFilter, q sq.Sqlizer) (n int64, err error) {
-	if f.narrow() {
-		if _, err := tx.Exec(ctx, pgdb.TxOptions{Plan: pgdb.FixedPlan}.Settings()); err != nil {
-			return 0, err
-		}
-	}
-	err = queryBuilt(ctx, db, pgdb.PgxTx(tx), q, pgdb.ScanTxRow(&n))
-	return n, err
-}

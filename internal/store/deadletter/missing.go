@@ -46,3 +46,18 @@ func countCancelledBySkip(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, skip *sk
 	}
 	return n, err
 }
+
+// leaveParentsSQL counts dead children in another counter of their locked parents. arrays has the parents and the numbers.
+func leaveParentsSQL(counter, arrays string) string {
+	return `live_parents AS (
+			UPDATE {s}.jobs p SET dead = p.dead + m.dead, ` + counter + ` = p.` + counter + ` - m.dead,
+				stalled_at = CASE WHEN ` + jobsql.Tolerated + ` THEN NULL ELSE p.stalled_at END,
+				state = CASE WHEN p.state <> 'waiting' OR NOT ` + jobsql.CanFinalize + ` THEN p.state
+					WHEN p.run_at > now() THEN 'scheduled' ELSE 'ready' END
+			FROM (SELECT id, 0 AS n, -removed AS dead FROM unnest(` + arrays + `) AS u(id, removed)) m
+			WHERE p.id = ANY (ARRAY[m.id])
+		), dead_parents AS (
+			UPDATE {s}.dead_jobs p SET dead = p.dead - m.n, ` + counter + ` = p.` + counter + ` + m.n
+			FROM unnest(` + arrays + `) AS m(id, n) WHERE p.id = ANY (ARRAY[m.id])
+		)`
+}

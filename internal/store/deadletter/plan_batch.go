@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"hash/maphash"
+	"maps"
 	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/jobsql"
@@ -81,9 +82,7 @@ func (p *planner) add(ctx context.Context, batch planBatch) error {
 	out.Refused, out.Skipped, out.Released = append(refused, rs.refused...), len(rs.skip.jobs), len(rs.released)
 	sortRefusals(out.Refused, e.order)
 	p.addRefusals(out.Refused, &e, batch.alike)
-	for _, key := range rs.skip.superseded {
-		p.plan.Superseded = append(p.plan.Superseded, key)
-	}
+	p.plan.Superseded = slices.AppendSeq(p.plan.Superseded, maps.Values(rs.skip.superseded))
 	if out.Cancelled, err = countCancelledBySkip(ctx, p.db, p.tx, &rs.skip); err != nil {
 		return err
 	}

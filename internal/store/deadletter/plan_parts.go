@@ -87,11 +87,7 @@ func planSampled(ctx context.Context, db *pgdb.DB, f DeadFilter, o RestoreOption
 	if err != nil {
 		return nil, err
 	}
-	var ids []int64
-	err = db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.FixedPlan}, pgdb.Step{
-		SQL: db.SQL(smallTreesSQL), Args: []any{pgdb.Bigints(sample.IDs), int32(sizes.trees)},
-		Rows: func(rows pgx.Rows) (err error) { ids, err = pgx.CollectRows(rows, pgx.RowTo[int64]); return err },
-	})
+	ids, err := db.QueryIDs(ctx, smallTreesSQL, pgdb.Bigints(sample.IDs), int32(sizes.trees))
 	if err != nil {
 		return nil, fmt.Errorf("plan a restore: %w", err)
 	}
@@ -147,9 +143,7 @@ func endOfPart(ctx context.Context, db *pgdb.DB, f *DeadFilter, after int64, siz
 			return math.MaxInt64, err
 		}
 	}
-	err = db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.FixedPlan},
-		pgdb.Step{SQL: db.SQL(endOfPartSQL), Args: []any{after, int32(size), int64(math.MaxInt64)}, Rows: pgdb.ScanValue(&last)})
-	return last, err
+	return pgdb.QueryOne(ctx, db, pgdb.TxOptions{}, pgx.RowTo[int64], endOfPartSQL, after, int32(size), int64(math.MaxInt64))
 }
 
 // encode returns the cursor, with few of the examples that can be long.

@@ -1,6 +1,7 @@
 package deadletter
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -13,10 +14,7 @@ import (
 // PlanRestore reports what [Restore] would do with these dead letters now. It reads every row that would be
 // restored, but writes nothing and takes no locks.
 func PlanRestore(ctx context.Context, db *pgdb.DB, ids []tree.ID, o RestoreOptions) (plan *RestorePlan, err error) {
-	if err = CheckOptions(o); err == nil {
-		err = checkEntryCount(len(ids))
-	}
-	if err == nil {
+	if err = cmp.Or(CheckOptions(o), checkEntryCount(len(ids))); err == nil {
 		err = db.Read(ctx, func(tx pgx.Tx) error {
 			if _, err := tx.Exec(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan}.Settings()); err != nil {
 				return err
@@ -51,10 +49,7 @@ func planMatching(ctx context.Context, db *pgdb.DB,
 	}
 	if err == nil {
 		err = db.Read(ctx, func(tx pgx.Tx) (err error) {
-			if err := resolveParentTree(ctx, db, tx, &f); err != nil {
-				return err
-			}
-			if matched, err = queryCount(ctx, db, tx, &f, f.count()); err != nil {
+			if err := readDeadTx(ctx, db, tx, &f, false, f.count, pgdb.ScanValue(&matched)); err != nil {
 				return err
 			}
 			o.filter = &f

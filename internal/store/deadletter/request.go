@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	sq "github.com/Masterminds/squirrel"
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/jobsql"
@@ -134,9 +135,8 @@ func FindNamed(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []tree.ID) ([]i
 }
 
 // CountAtStart counts the matches that died before the transaction began. It fills in the tree of the filter's parent.
-func CountAtStart(ctx context.Context, db *pgdb.DB, tx pgx.Tx, f *DeadFilter) (int64, error) {
-	if err := resolveParentTree(ctx, db, tx, f); err != nil {
-		return 0, err
-	}
-	return queryCount(ctx, db, tx, f, f.withQueueAndTimes(f.selectFrom("count(*)")).Where("d.failed_at < now()"))
+func CountAtStart(ctx context.Context, db *pgdb.DB, tx pgx.Tx, f *DeadFilter) (n int64, err error) {
+	count := func() sq.Sqlizer { return f.withQueueAndTimes(f.selectFrom("count(*)")).Where("d.failed_at < now()") }
+	err = readDeadTx(ctx, db, tx, f, false, count, pgdb.ScanValue(&n))
+	return n, err
 }

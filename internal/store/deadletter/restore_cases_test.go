@@ -1,13 +1,10 @@
 package deadletter_test
 
 import (
-	"slices"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/store"
@@ -228,37 +225,6 @@ func TestRestoredTreeRunsFromLeavesUp(t *testing.T) {
 		k.CompleteNext(w, levels[level], 1)
 	}
 	k.RequireState(tree.Completed, ids...)
-}
-
-// The retries name one dead letter, members of one tree, and branches of one live parent.
-func TestManyConcurrentRetriesRestoreEachJobOnce(t *testing.T) {
-	t.Parallel()
-	k := storetest.New(t)
-	w := k.Worker()
-	k.CountRestores()
-	one := k.InsertDead(w, 1)
-	dead := k.InsertDeadTree(w, 4)
-	live := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("top")).Add(
-		storetest.Tree(storetest.Tree(), storetest.Tree()), storetest.Tree(storetest.Tree()), storetest.Tree()))
-	_, err := k.DeadLetter(t.Context(), live[1], store.ScopeBranch, storetest.Actor(), nil)
-	require.NoError(t, err)
-	_, err = k.DeadLetter(t.Context(), live[4], store.ScopeBranch, storetest.Actor(), nil)
-	require.NoError(t, err)
-	entries := slices.Concat(one, dead, live[1:6])
-	s := k.WithPoolSize(10)
-	var back atomic.Int64
-	g, ctx := errgroup.WithContext(t.Context())
-	for i := range 10 * len(entries) {
-		g.Go(func() error {
-			got, err := s.Restore(ctx, []tree.ID{entries[i%len(entries)]}, store.RestoreOptions{Only: i%3 == 0}, storetest.Actor())
-			back.Add(int64(got.Jobs))
-			return err
-		})
-	}
-	require.NoError(t, g.Wait())
-	require.EqualValues(t, len(entries), back.Load())
-	k.RequireRestoredOnce(len(entries))
-	require.Equal(t, [4]int{3, 0, 0, 0}, storetest.Counters(k.MustJob(live[0])))
 }
 
 // Adding it again finds it as a finished child.

@@ -31,8 +31,7 @@ func decideRestorable(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet,
 	}
 	entries, rootOf := e.entriesOf(roots)
 	picked, _ := rs.pickedArgs()
-	var interrupted []int64
-	err := pgdb.QueryTx(ctx, tx, db.SQL(interruptedSQL), append(picked, entries, branched), scanIDs(&interrupted))
+	interrupted, err := db.QueryIDsTx(ctx, tx, interruptedSQL, append(picked, entries, branched)...)
 	if err != nil || len(interrupted) == 0 {
 		return err
 	}

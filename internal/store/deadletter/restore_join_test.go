@@ -62,7 +62,7 @@ func TestEntriesJoinPageWhenTerminatingParentEndsMeanwhile(t *testing.T) {
 	last := k.MustClaim(w, tree.DefaultQueue, 1)[0]
 	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Actor(), nil)
 	require.NoError(t, err)
-	s := k.WithHooks(storetest.Hook{Before: "place = 'closing'", Do: func() {}}, storetest.Hook{Before: "", Do: func() {
+	s := k.WithHooks(storetest.Hook{Before: "in_table = 'terminating'", Do: func() {}}, storetest.Hook{Before: "", Do: func() {
 		k.MustSettle(w, storetest.Completed(&last))
 		_, err := k.Sweep(t.Context(), ids[0])
 		require.NoError(t, err)

@@ -358,13 +358,8 @@ func unparkAfterSuspend(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSe
 			woken = append(woken, p.queue)
 		}
 	}
-	for _, step := range append(settle.UnparkSteps(db, left), settle.UnparkTreeSteps(db, left)...) {
-		if err := db.ExecTx(ctx, tx, step.SQL, step.Args...); err != nil {
-			return err
-		}
-	}
 	out.Woken = pgdb.Union(out.Woken, woken)
-	return nil
+	return pgdb.ExecSteps(ctx, tx, append(settle.UnparkSteps(db, left), settle.UnparkTreeSteps(db, left)...))
 }
 
 // countLeft counts the dead letters that remain in the trees, using dead_jobs_tree.

@@ -90,7 +90,7 @@ func detach(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, by jobsql
 		return err
 	}
 	// Lock all rows now, since detachSQL would lock the orphans' descendants first, out of id order.
-	if _, err := db.QueryIDsTx(ctx, tx, lockDeadSQL(forUpdate), moved); err != nil {
+	if _, err := db.QueryIDsTx(ctx, tx, lockIDsSQL(deadTable, forUpdate), moved); err != nil {
 		return err
 	}
 	parents := pgdb.SortedUnique(pgdb.Column(orphans, func(id int64) int64 { return rs.dead[id].parent }))

@@ -136,16 +136,10 @@ func lockLiveSQL(lock string) string {
 	CROSS JOIN LATERAL (SELECT * FROM {s}.jobs j WHERE j.id = u.id OFFSET 0` + lock + `) AS l`
 }
 
-// lockDeadSQL locks dead letters in array order, using dead_jobs_pkey.
-func lockDeadSQL(lock string) string {
+// lockIDsSQL locks jobs in array order, using dead_jobs_pkey or history_id. A locked ended job cannot be reopened concurrently.
+func lockIDsSQL(table, lock string) string {
 	return `SELECT l.id FROM unnest($1::bigint[]) AS u(id)
-	CROSS JOIN LATERAL (SELECT id FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0` + lock + `) AS l`
-}
-
-// lockHistorySQL locks ended jobs in array order, using history_id, so that they cannot be reopened concurrently.
-func lockHistorySQL(lock string) string {
-	return `SELECT l.id FROM unnest($1::bigint[]) AS u(id)
-	CROSS JOIN LATERAL (SELECT id FROM {s}.history h WHERE h.id = u.id OFFSET 0` + lock + `) AS l`
+	CROSS JOIN LATERAL (SELECT id FROM {s}.` + table + ` d WHERE d.id = u.id OFFSET 0` + lock + `) AS l`
 }
 
 // loadReadSet finds the rows that a restore of the trees depends on, and reads them again with the given lock clause:
@@ -309,7 +303,7 @@ func lockHistory(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, lock
 	if len(ids) == 0 || lock == noLock {
 		return nil
 	}
-	found, err := db.QueryIDsTx(ctx, tx, lockHistorySQL(lock), ids)
+	found, err := db.QueryIDsTx(ctx, tx, lockIDsSQL("history", lock), ids)
 	if err == nil && len(found) != len(ids) {
 		err = pgdb.ErrTreeChanged // one was reopened, or its history was purged
 	}
@@ -322,7 +316,7 @@ func lockAndReread(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, e 
 		return err
 	}
 	if len(rs.deadToLock) > 0 {
-		locked, err := db.QueryIDsTx(ctx, tx, lockDeadSQL(lock), rs.deadToLock)
+		locked, err := db.QueryIDsTx(ctx, tx, lockIDsSQL(deadTable, lock), rs.deadToLock)
 		if err != nil {
 			return err
 		}

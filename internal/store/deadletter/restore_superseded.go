@@ -298,17 +298,7 @@ var cancelSkippedSQL = `WITH removed AS (
 		INSERT INTO {s}.results (parent_id, child_id, round, kind, child_key)
 		SELECT parent_id, id, coalesce(parent_round, 1), kind, child_key FROM removed
 		WHERE child_key IS NOT NULL AND (parent_id IN (SELECT unnest($5::bigint[]))) IS TRUE
-	), live_parents AS (
-		UPDATE {s}.jobs p SET dead = p.dead + m.dead, cancelled = p.cancelled - m.dead,
-			stalled_at = CASE WHEN ` + jobsql.Tolerated + ` THEN NULL ELSE p.stalled_at END,
-			state = CASE WHEN p.state <> 'waiting' OR NOT ` + jobsql.CanFinalize + ` THEN p.state
-				WHEN p.run_at > now() THEN 'scheduled' ELSE 'ready' END
-		FROM (SELECT id, 0 AS n, -skipped AS dead FROM unnest($5::bigint[], $6::integer[]) AS u(id, skipped)) m
-		WHERE p.id = ANY (ARRAY[m.id])
-	), dead_parents AS (
-		UPDATE {s}.dead_jobs p SET dead = p.dead - m.n, cancelled = p.cancelled + m.n
-		FROM unnest($5::bigint[], $6::integer[]) AS m(id, n) WHERE p.id = ANY (ARRAY[m.id])
-	), audited AS (
+	), ` + leaveParentsSQL("cancelled", `$5::bigint[], $6::integer[]`) + `, audited AS (
 		INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason, detail)
 		SELECT root_id, id, 'skip_superseded', queue, $7::text, $8::text,
 			json_strip_nulls(json_build_object('key', dropped_key, 'by', successor, 'bulk', $10::bigint)) FROM removed
@@ -370,7 +360,7 @@ func lockSkipped(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, ids 
 	if err != nil {
 		return nil, err
 	}
-	if _, err := db.QueryIDsTx(ctx, tx, lockDeadSQL(forUpdate), pgdb.Union(moved, ids)); err != nil {
+	if _, err := db.QueryIDsTx(ctx, tx, lockIDsSQL(deadTable, forUpdate), pgdb.Union(moved, ids)); err != nil {
 		return nil, err
 	}
 	var others []int64

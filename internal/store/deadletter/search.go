@@ -89,11 +89,7 @@ func (s *search) read(ctx context.Context, find func(context.Context) error) err
 
 // matches returns a filter that names what was found.
 func (s *search) matches() DeadFilter {
-	ids := make([]tree.ID, len(s.found))
-	for i, key := range s.found {
-		ids[i] = key.ID
-	}
-	return DeadFilter{IDs: ids}
+	return DeadFilter{IDs: pgdb.Column(s.found, func(key DeadKey) tree.ID { return key.ID })}
 }
 
 const keyColumns = "d.failed_at, d.id"

@@ -76,18 +76,14 @@ func existingChildren(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parent int64
 	var dead []int // plan indexes
 	for part := range slices.Chunk(keyedChildren(plan), chunkRows) {
 		keys := pgdb.Column(part, func(i int) string { return plan.Specs[i].ChildKey })
-		err := pgdb.QueryTx(ctx, tx, db.SQL(existingChildrenSQL), []any{parent, keys}, pgdb.EachRow(func(row pgdb.RowScanner) error {
-			var n int
-			var id int64
-			var isDead bool
-			if err := row.Scan(&n, &id, &isDead); err != nil {
-				return err
-			}
+		var n int
+		var id int64
+		var isDead bool
+		err := pgdb.QueryTx(ctx, tx, db.SQL(existingChildrenSQL), []any{parent, keys}, pgdb.ScanEach([]any{&n, &id, &isDead}, func() {
 			existing[part[n-1]] = tree.ID(id)
 			if isDead {
 				dead = append(dead, part[n-1])
 			}
-			return nil
 		}))
 		if err != nil {
 			return nil, err

@@ -264,15 +264,13 @@ func findHolders(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, keys []string) (m
 
 // readHolders returns a reader that adds the rows of holdersSQL to found.
 func readHolders(db *pgdb.DB, found map[string]holder) func(pgdb.RowScanner) error {
-	return pgdb.EachRow(func(row pgdb.RowScanner) error {
-		var key string
-		var h holder
-		var synchronous bool
-		err := row.Scan(&key, (*int64)(&h.id), &h.terminating, &h.stalled, &h.replaceable, &synchronous)
+	var key string
+	var h holder
+	var synchronous bool
+	return pgdb.ScanEach([]any{&key, (*int64)(&h.id), &h.terminating, &h.stalled, &h.replaceable, &synchronous}, func() {
 		if found[key] = h; synchronous {
 			pgdb.StateOf[replication](db).synchronous.Store(true)
 		}
-		return err
 	})
 }
 
@@ -289,9 +287,5 @@ func snapshotTooOld(err error) error {
 // readSet returns a reader that adds a column of ids to set.
 func readSet(set map[int64]bool) func(pgdb.RowScanner) error {
 	var id int64
-	return pgdb.EachRow(func(row pgdb.RowScanner) error {
-		err := row.Scan(&id)
-		set[id] = true
-		return err
-	})
+	return pgdb.ScanEach([]any{&id}, func() { set[id] = true })
 }

@@ -68,10 +68,7 @@ func insertKeyedSingles(ctx context.Context, db *pgdb.DB, plan *tree.Plan, keyWa
 	if err := pgdb.QueryTx(ctx, tx, db.SQL(insertKeyedBatchSQL), args, pgdb.ScanTxRow(&ids, &insertedIDs)); err != nil {
 		return nil, err
 	}
-	inserted := make(map[int64]bool, len(insertedIDs))
-	for _, id := range insertedIDs {
-		inserted[id] = true
-	}
+	inserted := pgdb.SetOf(insertedIDs)
 	out := make([][]Inserted, len(ids))
 	var held []string
 	for i, id := range ids {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/coppicehq/coppice/internal/store/jobsql"
@@ -78,10 +77,7 @@ func fanOutBatch(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, request
 		children += len(r.Plan.Specs)
 	}
 	var ids []int64
-	allocate := pgdb.Step{SQL: db.SQL(allocateIDsSQL), Args: []any{int32(children)}, Rows: func(rows pgx.Rows) error {
-		_, err := pgx.ForEachRow(rows, []any{(*pgtype.FlatArray[int64])(&ids)}, func() error { return nil })
-		return err
-	}}
+	allocate := pgdb.Step{SQL: db.SQL(allocateIDsSQL), Args: []any{int32(children)}, Rows: pgdb.ScanRow((*pgtype.FlatArray[int64])(&ids))}
 	var written map[tree.ID]*parentJob
 	o := pgdb.TxOptions{Plan: pgdb.CachedPlan, Retry: pgdb.RetryLockTimeouts, Then: func() []pgdb.Step {
 		written = make(map[tree.ID]*parentJob, len(parents))

@@ -73,17 +73,15 @@ func lockParents(db *pgdb.DB, text string, worker tree.WorkerID, parents []*pare
 		}
 		var n int
 		var r parentJob
-		_, err := pgx.ForEachRow(rows, []any{
+		return pgdb.ScanEach([]any{
 			&n, &r.link.root, &r.link.round, &r.link.held, &r.link.bulk, &r.queue, &r.keys.Group, &r.keys.Limit,
 			&r.stopped, &r.lastAttempt, &r.link.subject, &r.link.origin, &r.link.treeLimit, &r.link.level,
 			&r.link.requires.all, &r.link.requires.steps,
-		}, func() error {
+		}, func() {
 			p := parents[n-1]
 			r.fence, r.sealBy, r.plan, r.link.parent, r.locked = p.fence, p.sealBy, p.plan, p.link.parent, true
 			*p = r
-			return nil
-		})
-		return err
+		})(rows)
 	}}
 }
 
@@ -109,11 +107,7 @@ func suspendParents(db *pgdb.DB, parents []*parentJob) []pgdb.Step {
 	}, Rows: func(rows pgx.Rows) error {
 		var n int
 		var waits bool
-		_, err := pgx.ForEachRow(rows, []any{&n, &waits}, func() error {
-			parents[n-1].waits = waits
-			return nil
-		})
-		return err
+		return pgdb.ScanEach([]any{&n, &waits}, func() { parents[n-1].waits = waits })(rows)
 	}}
 	var keyed, limited []*settle.Outcome
 	for _, p := range parents {

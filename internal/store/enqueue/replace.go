@@ -50,13 +50,10 @@ func lockReplaced(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan,
 		}
 	}
 	args := []any{keys, slices.Collect(maps.Keys(found))}
-	changed := false
-	err := pgdb.QueryTx(ctx, tx, db.SQL(lockReplacedSQL), args, pgdb.EachRow(func(row pgdb.RowScanner) error {
-		var id int64
-		var ok bool
-		err := row.Scan(&id, &ok)
+	var id int64
+	var ok, changed bool
+	err := pgdb.QueryTx(ctx, tx, db.SQL(lockReplacedSQL), args, pgdb.ScanEach([]any{&id, &ok}, func() {
 		locked[id], changed = ok || locked[id], changed || !ok
-		return err
 	}))
 	if err == nil && changed && !isRetry {
 		err = errKeyFreed

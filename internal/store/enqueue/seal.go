@@ -98,11 +98,9 @@ func cascadeSealFailure(ctx context.Context, db *pgdb.DB, out *SealResult, faile
 
 // seal seals a job. If that makes the job fail, it also returns the root of its tree.
 func seal(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parent tree.ID) (out SealResult, failedTree tree.ID, err error) {
-	err = pgdb.QueryTx(ctx, tx, db.SQL(sealSQL), []any{int64(parent)}, pgdb.EachRow(func(row pgdb.RowScanner) error {
-		var queue string
-		err := row.Scan(&queue, (*int64)(&failedTree))
+	var queue string
+	err = pgdb.QueryTx(ctx, tx, db.SQL(sealSQL), []any{int64(parent)}, pgdb.ScanEach([]any{&queue, (*int64)(&failedTree)}, func() {
 		out.Changed, out.GivesUp, out.Woken = true, failedTree != 0, pgdb.SliceOf(queue)
-		return err
 	}))
 	if err == nil && !out.Changed {
 		err = explainNotOpen(ctx, db, tx, parent)

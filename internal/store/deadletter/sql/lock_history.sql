@@ -1,2 +1,2 @@
 SELECT l.id FROM unnest($1::bigint[]) AS u(id)
-	CROSS JOIN LATERAL (SELECT id FROM "coppice".history h WHERE h.id = u.id OFFSET 0 FOR UPDATE) AS l
+	CROSS JOIN LATERAL (SELECT id FROM "coppice".history d WHERE d.id = u.id OFFSET 0 FOR UPDATE) AS l

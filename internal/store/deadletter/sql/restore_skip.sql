@@ -21,18 +21,18 @@ WITH removed AS (
 		SELECT parent_id, id, coalesce(parent_round, 1), kind, child_key FROM removed
 		WHERE child_key IS NOT NULL AND (parent_id IN (SELECT unnest($5::bigint[]))) IS TRUE
 	), live_parents AS (
-		UPDATE "coppice".jobs p SET dead = p.dead + m.dead, cancelled = p.cancelled - m.dead,
-			stalled_at = CASE WHEN ((p.dead + m.dead) = 0 OR p.on_dead = 'proceed' OR (p.dead + m.dead) <= p.tolerate_count
+			UPDATE "coppice".jobs p SET dead = p.dead + m.dead, cancelled = p.cancelled - m.dead,
+				stalled_at = CASE WHEN ((p.dead + m.dead) = 0 OR p.on_dead = 'proceed' OR (p.dead + m.dead) <= p.tolerate_count
 			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio) THEN NULL ELSE p.stalled_at END,
-			state = CASE WHEN p.state <> 'waiting' OR NOT (p.sealed AND ((p.pending - m.n) = 0 AND p.closing IS NULL AND ((p.dead + m.dead) = 0 OR p.on_dead = 'proceed' OR (p.dead + m.dead) <= p.tolerate_count
+				state = CASE WHEN p.state <> 'waiting' OR NOT (p.sealed AND ((p.pending - m.n) = 0 AND p.closing IS NULL AND ((p.dead + m.dead) = 0 OR p.on_dead = 'proceed' OR (p.dead + m.dead) <= p.tolerate_count
 			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio))) THEN p.state
-				WHEN p.run_at > now() THEN 'scheduled' ELSE 'ready' END
-		FROM (SELECT id, 0 AS n, -skipped AS dead FROM unnest($5::bigint[], $6::integer[]) AS u(id, skipped)) m
-		WHERE p.id = ANY (ARRAY[m.id])
-	), dead_parents AS (
-		UPDATE "coppice".dead_jobs p SET dead = p.dead - m.n, cancelled = p.cancelled + m.n
-		FROM unnest($5::bigint[], $6::integer[]) AS m(id, n) WHERE p.id = ANY (ARRAY[m.id])
-	), audited AS (
+					WHEN p.run_at > now() THEN 'scheduled' ELSE 'ready' END
+			FROM (SELECT id, 0 AS n, -removed AS dead FROM unnest($5::bigint[], $6::integer[]) AS u(id, removed)) m
+			WHERE p.id = ANY (ARRAY[m.id])
+		), dead_parents AS (
+			UPDATE "coppice".dead_jobs p SET dead = p.dead - m.n, cancelled = p.cancelled + m.n
+			FROM unnest($5::bigint[], $6::integer[]) AS m(id, n) WHERE p.id = ANY (ARRAY[m.id])
+		), audited AS (
 		INSERT INTO "coppice".audit (root_id, job_id, action, queue, actor, reason, detail)
 		SELECT root_id, id, 'skip_superseded', queue, $7::text, $8::text,
 			json_strip_nulls(json_build_object('key', dropped_key, 'by', successor, 'bulk', $10::bigint)) FROM removed
