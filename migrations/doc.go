@@ -72,4 +72,14 @@
 //     identity.
 //
 //   - Down restores the schema of the version before it.
+//
+// # Changing a function
+//
+// The folder functions has the current definition of every function and trigger. Edit or add a function there, and run this
+// to write the next migration, with its Down section and checksum:
+//
+//	NEW_MIGRATION=some_words go test ./migrations -run TestFunctionReferenceIsCurrent
+//
+// A function keeps its signature, and a change to a trigger needs a manually written migration. After such a migration,
+// make generate rewrites the folder's statements, discarding edits to them. It keeps their comments and order.
 package migrations
