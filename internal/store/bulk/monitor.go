@@ -77,11 +77,12 @@ const liveAncestorsSQL = `WITH RECURSIVE ancestors AS (
 		SELECT p.id, p.parent_id FROM ancestors CROSS JOIN LATERAL (SELECT id, parent_id, bulk_id
 			FROM {s}.jobs p WHERE p.id = ancestors.parent_id OFFSET 0) p
 		WHERE p.bulk_id IS DISTINCT FROM $1::bigint
-	) SELECT id FROM ancestors WHERE id IS NOT NULL`
+	) SELECT array_agg(id) FROM ancestors WHERE id IS NOT NULL`
 
 // extendCanary adds the trees that a step restored to the canary, with the live finalizers that they may unblock.
 func extendCanary(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, b *bulkRow, result *deadletter.Restored) error {
-	ancestors, err := db.QueryIDsTx(ctx, tx, liveAncestorsSQL, int64(b.ID), pgdb.Bigints(result.Roots))
+	var ancestors []int64
+	err := pgdb.QueryTx(ctx, tx, db.SQL(liveAncestorsSQL), []any{int64(b.ID), pgdb.Bigints(result.Roots)}, pgdb.ScanTxRow(&ancestors))
 	if err != nil {
 		return err
 	}

@@ -176,7 +176,8 @@ func endedParents(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parents, inHisto
 	if len(parents) == 0 {
 		return nil, nil
 	}
-	ids, err := db.QueryIDsTx(ctx, tx, endedParentsSQL, parents, inHistory)
+	var ids []int64
+	err := pgdb.QueryTx(ctx, tx, db.SQL(endedParentsSQL), []any{parents, inHistory}, scanIDs(&ids))
 	return pgdb.SetOf(ids), err
 }
 

@@ -31,7 +31,8 @@ func decideRestorable(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet,
 	}
 	entries, rootOf := e.entriesOf(roots)
 	picked, _ := rs.pickedArgs()
-	interrupted, err := db.QueryIDsTx(ctx, tx, interruptedSQL, append(picked, entries, branched)...)
+	var interrupted []int64
+	err := pgdb.QueryTx(ctx, tx, db.SQL(interruptedSQL), append(picked, entries, branched), scanIDs(&interrupted))
 	if err != nil || len(interrupted) == 0 {
 		return err
 	}

@@ -37,10 +37,10 @@ func (db *DB) ExecTx(ctx context.Context, tx Tx, text string, args ...any) error
 	return tx.query(ctx, db.SQL(text), args, DiscardRows)
 }
 
-// QueryIDsTx expands the placeholders of a query that returns ids, and runs it in tx.
-func (db *DB) QueryIDsTx(ctx context.Context, tx Tx, text string, args ...any) (out []int64, err error) {
+// QueryIDsTx expands the placeholders of a query that takes an array of ids and returns ids, and runs it in tx.
+func (db *DB) QueryIDsTx(ctx context.Context, tx Tx, text string, ids []int64) (out []int64, err error) {
 	var id int64
-	err = tx.query(ctx, db.SQL(text), args, ScanEach([]any{&id}, func() { out = append(out, id) }))
+	err = tx.query(ctx, db.SQL(text), []any{ids}, ScanEach([]any{&id}, func() { out = append(out, id) }))
 	return out, err
 }
 
