@@ -6,7 +6,7 @@ import subprocess
 import sys
 import threading
 
-from support import TIMEOUT, PROXY, Case, admin, control
+from support import PROXY, TIMEOUT, Case, admin, control
 
 import coppice
 

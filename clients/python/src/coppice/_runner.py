@@ -150,7 +150,9 @@ class Runner:
         fields = {"queues": s.queues, "kinds": list(s.handlers), "finalizer_kinds": list(s.finalizers), "lease": s.lease, "name": s.name}
         body = _json.encode({name: value for name, value in fields.items() if value} | {"host": socket.gethostname(), "pid": os.getpid()})
         response = self._transport.request("POST", "/workers", body, abort=self._stopping)
-        self._registration = _Registration("/workers/" + response["worker"], response["lease"], response["heartbeat_interval"], time.monotonic())
+        self._registration = _Registration(
+            "/workers/" + response["worker"], response["lease"], response["heartbeat_interval"], time.monotonic()
+        )
         self._beat_now.set()
         log.info("coppice: worker %d is registered for %s", response["id"], ", ".join(s.queues))
         return self._registration
