@@ -10,7 +10,6 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
-	"github.com/coppicehq/coppice/internal/util/faultlog"
 )
 
 // prefetchedStep runs the next step of a retry of single jobs on a second connection, while the current step is still under way
@@ -20,13 +19,13 @@ import (
 //
 // A nil *prefetchedStep never starts. Only the current step's goroutine calls its methods.
 type prefetchedStep struct {
-	lastID   *int64               // the latest job id at the previous step; 0: unknown
-	elapsed  func() time.Duration // nil: not started
-	restored chan struct{}        // closed when it has restored its entries or failed
-	turn     chan struct{}        // closed when the current step's transaction has ended
-	done     chan struct{}        // closed when it has ended; result is then set
-	result   *StepResult          // nil: it did not commit
-	late     bool                 // the current step gave up waiting for it
+	lastID   *int64        // the latest job id at the previous step; 0: unknown
+	began    time.Time     // zero: not started
+	restored chan struct{} // closed when it has restored its entries or failed
+	turn     chan struct{} // closed when the current step's transaction has ended
+	done     chan struct{} // closed when it has ended; result is then set
+	result   *StepResult   // nil: it did not commit
+	late     bool          // the current step gave up waiting for it
 }
 
 // allowsPrefetch reports whether the next step's work is independent of the current one's outcome and of the time.
@@ -55,12 +54,13 @@ func (p *prefetchedStep) start(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *b
 	next := &bulkRow{Bulk: Bulk{ID: b.ID, By: b.By, Filter: new(*b.Filter), Options: b.Options, StartedAt: b.StartedAt}}
 	next.cursor, next.stepSize = new(list[len(list)-1].DeadKey), len(list)
 	next.carried.Deferred, next.carried.DetachedTrees = slices.Clone(b.carried.Deferred), slices.Clone(b.carried.DetachedTrees)
-	p.elapsed, p.restored, p.turn, p.done = faultlog.Stopwatch(), make(chan struct{}), make(chan struct{}), make(chan struct{})
+	p.began = time.Now()
+	p.restored, p.turn, p.done = make(chan struct{}), make(chan struct{}), make(chan struct{})
 	go p.run(ctx, db, next)
 	return nil
 }
 
-func (p *prefetchedStep) started() bool { return p != nil && p.elapsed != nil }
+func (p *prefetchedStep) started() bool { return p != nil && !p.began.IsZero() }
 
 func (p *prefetchedStep) run(ctx context.Context, db *pgdb.DB, next *bulkRow) {
 	defer close(p.done)
@@ -131,7 +131,7 @@ func (p *prefetchedStep) awaitRestored() {
 	}
 	select {
 	case <-p.restored:
-	case <-time.After(max(p.elapsed(), minPrefetchWait)):
+	case <-time.After(max(time.Since(p.began), minPrefetchWait)):
 		p.late = true
 	}
 }

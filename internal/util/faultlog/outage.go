@@ -10,12 +10,6 @@ type Outage struct {
 	slow    bool // the last wait was long
 }
 
-// Stopwatch returns a function that reports the time since this call, by the monotonic clock.
-func Stopwatch() (elapsed func() time.Duration) {
-	began := time.Now()
-	return func() time.Duration { return time.Since(began) }
-}
-
 // LongWait is the wait for a trivial statement that counts as an outage.
 const LongWait = 500 * time.Millisecond
 

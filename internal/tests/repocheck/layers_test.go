@@ -1,0 +1,120 @@
+package repocheck_test
+
+import (
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// layers lists the packages from the bottom up. Outside tests, a package may depend only on those of earlier lines, directly or
+// not, and on none that follows a "!" on its own line. "x/..." is one unit, without the packages that have an entry of their own.
+// Libraries that are not listed may be used anywhere.
+const layers = `
+tree
+internal/util/...
+internal/input  internal/store/payload  internal/store/joberr  admin/console
+internal/treedoc/...
+
+database/sql/...
+github.com/jackc/...
+migrations  internal/pglocal  ! tree
+internal/store/pgdb
+internal/store/jobsql  internal/store/notify  internal/store/changes  internal/store/idempotency  internal/store/probe
+internal/store/queues  internal/store/overlap  internal/store/backlog  internal/store/credentials  internal/store/impact
+internal/store/claim  internal/store/retention
+internal/store/settle
+internal/store/control  internal/store/stats
+internal/store/attempt  internal/store/browse  internal/store/lease  internal/store/signals  internal/store/schedule
+internal/store/enqueue  internal/store/deadletter  internal/store/rekey  internal/store/remote
+internal/store/bulk  internal/store/failure  internal/store/lookup
+internal/store/summary  internal/store/integrity
+internal/store/gauges
+store  engine/internal/...
+
+engine  dlq  reaper  ! internal/pglocal
+internal/view  ! engine
+internal/ops/...  ! engine
+engine/schedule  engine/pipeline  engine/encryption
+engine/service  engine/enginetest
+
+github.com/danielgtaylor/huma/...  github.com/prometheus/...  github.com/xuri/...
+admin/api/...  ! github.com/prometheus/...  github.com/xuri/...
+engine/telemetry  internal/external/...  internal/importer/...  internal/demo/...  ! github.com/danielgtaylor/huma/...
+examples/...  internal/view/local
+
+github.com/spf13/...  internal/cli/term
+internal/cli/app
+internal/cli/jobcmd  internal/cli/dbcmd  internal/cli/doctorcmd  internal/cli/servecmd  internal/cli/workcmd
+internal/cli/dlqcmd  internal/cli/schedulecmd
+internal/cli/queuecmd  internal/cli/democmd
+internal/cli
+cmd/...
+
+internal/testutil/...
+internal/tests/...
+`
+
+// unit is an entry of layers.
+type unit struct {
+	name   string
+	layer  int
+	denied []string
+}
+
+// unitFinder returns a function that finds the entry of a package, which has no name if there is none.
+func unitFinder() func(importPath string) unit {
+	units := map[string]unit{}
+	for layer, line := range strings.Split(layers, "\n") {
+		names, denied, _ := strings.Cut(line, "!")
+		for name := range strings.FieldsSeq(names) {
+			units[name] = unit{name, layer, strings.Fields(denied)}
+		}
+	}
+	return func(importPath string) unit {
+		name := strings.TrimPrefix(importPath, module+"/")
+		found := units[name]
+		for ; found.name == "" && name != ""; name = name[:max(0, strings.LastIndex(name, "/"))] {
+			found = units[name+"/..."]
+		}
+		return found
+	}
+}
+
+func TestImportsPointOneWay(t *testing.T) {
+	t.Parallel()
+	list := exec.CommandContext(t.Context(), "go", "list", "-buildvcs=false", "-f", `{{.ImportPath}} {{join .Deps " "}}`, "./...")
+	list.Dir = root(t)
+	out, err := list.Output()
+	require.NoError(t, err)
+	require.Contains(t, string(out), module+"/engine ")
+	unitOf := unitFinder()
+	for line := range strings.Lines(string(out)) {
+		paths := strings.Fields(line)
+		from := unitOf(paths[0])
+		if strings.Contains(paths[0], "/node_modules/") || !assert.NotEmpty(t, from.name, "add %s to the layers", paths[0]) {
+			continue
+		}
+		for _, dependency := range paths[1:] {
+			if to := unitOf(dependency); to.name != from.name && (to.layer >= from.layer || slices.Contains(from.denied, to.name)) {
+				t.Errorf("%s must not depend on %s", paths[0], dependency)
+			}
+		}
+	}
+}
+
+func TestNoPackageIsTooLarge(t *testing.T) {
+	t.Parallel()
+	lines := map[string]int{}
+	for _, f := range goFiles(t) {
+		if !f.isTest() {
+			lines[f.dir()] += strings.Count(f.text, "\n")
+		}
+	}
+	for dir, n := range lines {
+		assert.LessOrEqual(t, n, 8_500, "split %s by subject", dir)
+	}
+}
