@@ -21,7 +21,8 @@ const (
 const metaOnMissing = "coppice.on_missing"
 
 // OnMissing decides what the finalizer does about a missing child. Default: [MissingProceed]. Under either policy, a missing
-// [WaitFor] step cancels a finalizer that would not tolerate it as a dead child.
+// [WaitFor] step cancels a finalizer that would not tolerate it as a dead child, and otherwise uses up its tolerance. A
+// finalizer cancelled for a step counts as one itself if it is an only child.
 func OnMissing(p MissingPolicy) Option { return Meta(metaOnMissing, string(p)) }
 
 // OnMissing returns the job's policy for missing children, which is stored in its metadata.

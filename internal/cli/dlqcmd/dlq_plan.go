@@ -122,7 +122,9 @@ func describeEndedParent(because dlq.RefusedBecause) string {
 	case dlq.RefusedGone:
 		return "no longer exists (--detach only)"
 	case dlq.RefusedResultsGone:
-		return "has completed, and the history of its children is gone (--detach only)"
+		return "has completed, and a required child or the history of its children is gone (--detach only)"
+	case dlq.RefusedResultUsed:
+		return "has a later round or a signal that relies on the old result (--detach only)"
 	}
 	return "completed in a step that must not run twice (--detach only)"
 }

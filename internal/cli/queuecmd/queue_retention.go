@@ -32,7 +32,8 @@ The command asks for confirmation if a change would purge existing dead letters 
 --history.
 
 The history of a tree is kept while the tree is live or has a dead letter. A finalizer that waited
-only for purged dead letters runs without them, and sees how many were removed.`,
+only for purged dead letters runs without them, and sees how many were removed. It is cancelled
+instead if it has on_missing: cancel, or loses a signal step that it does not tolerate.`,
 		Example: `  coppice queue retention mail
   coppice queue retention mail --dead 90d --dead-floor 30d --why "the auditors want a month"
   coppice queue retention mail --history-none`,

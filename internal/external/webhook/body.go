@@ -109,7 +109,7 @@ func toUTF8(data []byte, charset string) []byte {
 
 // output returns the body as text. One that is not text, and does not claim to be JSON, becomes a data URL.
 func (r *reply) output() []byte {
-	if isText(r.body) || isJSON(r.media) {
+	if len(r.body) == 0 || isText(r.body) && !r.opaque || isJSON(r.media) {
 		return r.body
 	}
 	return base64.StdEncoding.AppendEncode([]byte("data:"+cmp.Or(r.media, "application/octet-stream")+";base64,"), r.body)

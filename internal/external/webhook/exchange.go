@@ -38,6 +38,7 @@ type reply struct {
 	media    string        // Content-Type, without parameters
 	body     []byte
 	tooLarge bool // body is only the start
+	opaque   bool // body is still compressed
 }
 
 // post sends one request and reads the response. The error tells the engine whether to retry.
@@ -65,6 +66,10 @@ func (e *Endpoint) post(ctx context.Context, id string, body []byte) (*reply, er
 	}
 	r := &reply{status: response.StatusCode, outcome: outcomeOf(response.Header), delay: retryAfter(response.Header, time.Now())}
 	r.media, _ = contentType(response)
+	unsupported := func(coding string) bool { return coding != "gzip" && coding != "deflate" }
+	if r.outcome != outcomeFanOut && slices.ContainsFunc(codingsOf(response), unsupported) { // the work is done, so keep the bytes
+		r.opaque, r.media, response.Header = true, "", nil
+	}
 	r.body, err = readBody(response, bodyLimit(r.outcome))
 	switch {
 	case errors.Is(err, errCoding):

@@ -110,6 +110,9 @@ func (e *Endpoint) sendPage(ctx context.Context, m *message) error {
 			statusText(r.status), m.Page.Number, outcomeHeader))
 	}
 	state, err := r.result()
+	if r.opaque && len(r.body) > 0 {
+		err = engine.Fatal(errCoding)
+	}
 	if err != nil {
 		return e.errorf("the response to page %d: %w", m.Page.Number, err)
 	}

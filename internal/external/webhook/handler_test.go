@@ -76,7 +76,10 @@ func TestTheBodyIsTheResult(t *testing.T) {
 		assert.Equal(t, want, string(replying(t, 200, body).call(t, enginetest.Input{}).Require(t, engine.StatusCompleted).Result))
 	}
 	assert.Equal(t, "[1]", string(replying(t, 200, gzipped("[1]"), "Content-Encoding", "gzip").call(t, enginetest.Input{}).Result))
-	assert.Contains(t, replying(t, 200, "x", "Content-Encoding", "br").call(t, enginetest.Input{}).Require(t, engine.StatusDead).Message, "br")
+	brotli := replying(t, 200, "x", "Content-Encoding", "br", "Content-Type", "application/json")
+	assert.JSONEq(t, `"data:application/octet-stream;base64,eA=="`, string(brotli.call(t, enginetest.Input{}).Result))
+	brotli = replying(t, 200, "x", "Content-Encoding", "br", "Coppice-Outcome", "fan_out")
+	assert.Contains(t, brotli.call(t, enginetest.Input{}).Require(t, engine.StatusDead).Message, "br")
 	longest := strings.Repeat("x", tree.MaxResultBytes-len(`""`))
 	replying(t, 200, longest).call(t, enginetest.Input{}).Require(t, engine.StatusCompleted)
 	for _, body := range []string{longest + "x", "\xff", "a\x00"} {

@@ -37,7 +37,7 @@ func (t *Table) findFormat(ctx context.Context) error {
 		return fmt.Errorf("the input is %s", what)
 	case t.options.Sheet != "" || t.options.Format == XLSX:
 		return errors.New("the input is not an .xlsx workbook; omit --sheet and --format")
-	case t.options.Format == Null:
+	case t.options.Format == Null, t.options.Format == Lines && (len(head) == 0 || head[0] < 0xfe): // no byte order mark of UTF-16
 		t.options.Encoding = cmp.Or(t.options.Encoding, "utf-8") // its NUL bytes are no sign of UTF-16
 	}
 	text, encoding, err := input.Decode(t.source.reader(ctx), t.options.Encoding)

@@ -75,6 +75,8 @@ func TestLinesAreTakenAsTheyAre(t *testing.T) {
 	assertRefused(t,
 		sample{"a\nb\n", "no NUL byte; use --lines", Options{Format: Null}},
 		sample{"./a\x00./b\x00", "--null", Options{Format: Lines}},
+		sample{"a\x00c\x00", "--null", Options{Format: Lines}},
+		sample{"\xff\xfea\x00c\x00", `{"line":"ac"}`, Options{Format: Lines}},
 		sample{"a\nb\na\n", `line 3: the key "a" is also that of line 1`, Options{Format: Lines, Key: "line"}},
 		sample{"a\n", `no column "path"`, Options{Format: Lines, Key: "path"}},
 	)

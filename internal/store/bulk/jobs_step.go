@@ -107,7 +107,7 @@ func stepJobs(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, want int,
 func (b *bulkRow) nextBatch(list entryList, want int) control.Batch {
 	batch := control.Batch{
 		Action: string(b.Kind), Scope: b.Live.Scope, Priority: b.Live.Priority, By: b.By, Bulk: int64(b.ID),
-		Progress: list.progress, MaxJobs: want,
+		Progress: list.progress, MaxJobs: want, ByFilter: b.Live.Filter != nil,
 	}
 	if want == entriesPerList && b.Pace == 0 {
 		batch.MaxJobs = jobsql.UpdateChunk

@@ -31,6 +31,7 @@ type Batch struct {
 	Priority int
 	By       jobsql.By
 	Bulk     int64 // for the audit log
+	ByFilter bool  // the entries were not named
 
 	Entries  []int64      // jobs or, with ScopeTree, roots
 	Progress TreeProgress // of the first entry
@@ -119,7 +120,7 @@ func (t *batchTry) apply(ctx context.Context) error {
 	case ActionHold:
 		return t.update(ctx, holdUpdate(t.Scope))
 	case ActionRelease:
-		return t.update(ctx, releaseUpdate(t.Scope))
+		return t.update(ctx, releaseUpdate(t.Scope, t.ByFilter))
 	case ActionRunNow:
 		return t.update(ctx, runNowUpdate())
 	case ActionPriority:

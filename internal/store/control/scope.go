@@ -160,16 +160,16 @@ func readLiveJob(ctx context.Context, db *pgdb.DB, id tree.ID) (job liveJob, err
 
 // scopeSQL lists the live jobs of a scope: $1 is the job, $2 its tree. It uses jobs_pkey and jobs_tree.
 var scopeSQL = map[Scope]string{
-	ScopeJob: `SELECT id, state, held, hold_below, priority, run_at FROM {s}.jobs WHERE id = $1::bigint AND $2::bigint IS NOT NULL`,
+	ScopeJob: `SELECT id, root_id, state, held, hold_below, priority, run_at FROM {s}.jobs WHERE id = $1::bigint AND $2::bigint IS NOT NULL`,
 	ScopeBranch: `WITH RECURSIVE branch AS (
-		SELECT id, state, held, hold_below, priority, run_at, pending FROM {s}.jobs WHERE id = $1::bigint
+		SELECT id, root_id, state, held, hold_below, priority, run_at, pending FROM {s}.jobs WHERE id = $1::bigint
 		UNION ALL
 		SELECT c.* FROM branch b CROSS JOIN LATERAL (
-			SELECT id, state, held, hold_below, priority, run_at, pending FROM {s}.jobs c
+			SELECT id, root_id, state, held, hold_below, priority, run_at, pending FROM {s}.jobs c
 			WHERE c.root_id = $2::bigint AND c.parent_id = b.id OFFSET 0) c
 		WHERE b.pending > 0
-	) SELECT id, state, held, hold_below, priority, run_at FROM branch`,
-	ScopeTree: `SELECT id, state, held, hold_below, priority, run_at FROM {s}.jobs WHERE id = $2::bigint AND $1::bigint IS NOT NULL
+	) SELECT id, root_id, state, held, hold_below, priority, run_at FROM branch`,
+	ScopeTree: `SELECT id, root_id, state, held, hold_below, priority, run_at FROM {s}.jobs WHERE id = $2::bigint AND $1::bigint IS NOT NULL
 		UNION ALL
-		SELECT id, state, held, hold_below, priority, run_at FROM {s}.jobs WHERE root_id = $2::bigint AND parent_id IS NOT NULL`,
+		SELECT id, root_id, state, held, hold_below, priority, run_at FROM {s}.jobs WHERE root_id = $2::bigint AND parent_id IS NOT NULL`,
 }

@@ -44,22 +44,33 @@ func Hold(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsql.B
 	return apply(ctx, db, id, scope, by, holdUpdate(scope))
 }
 
+// awaitsTurn is true for the jobs of a retried run that its schedule holds. Only hold_below tells an operator's hold from that one.
+const awaitsTurn = `(root_id IN (SELECT w.root_id FROM {s}.schedule_waits w WHERE w.schedule > ''))`
+
 func holdUpdate(scope Scope) update {
 	if scope == ScopeJob {
-		return update{action: ActionHold, where: `NOT held`, set: `held = true`}
+		return update{
+			action: ActionHold, where: `(NOT held OR NOT hold_below AND ` + awaitsTurn + `)`,
+			set: `held = true, hold_below = hold_below OR ` + awaitsTurn,
+		}
 	}
 	return update{action: ActionHold, where: `NOT (held AND hold_below)`, set: `held = true, hold_below = true`, repeat: true}
 }
 
 // Release lifts holds. An open job's time to be sealed restarts, for at most a day. Locks and errors: as Hold.
 func Release(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsql.By) (UpdateResult, error) {
-	return apply(ctx, db, id, scope, by, releaseUpdate(scope))
+	return apply(ctx, db, id, scope, by, releaseUpdate(scope, false))
 }
 
-func releaseUpdate(scope Scope) update {
+// releaseUpdate lifts holds. A run that waits its turn starts early only if it is named, and not matched by a filter.
+func releaseUpdate(scope Scope, byFilter bool) update {
+	stays := `false`
+	if byFilter {
+		stays = awaitsTurn
+	}
 	return update{
-		action: ActionRelease, where: `(held OR hold_below)`, wakes: true, repeat: scope != ScopeJob,
-		set: jobsql.Released,
+		action: ActionRelease, where: `(hold_below OR held AND NOT ` + stays + `)`, wakes: true, repeat: scope != ScopeJob,
+		set: `held = ` + stays + `, ` + jobsql.AfterHold,
 	}
 }
 

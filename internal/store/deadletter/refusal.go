@@ -94,7 +94,8 @@ func (r Refusal) String() string {
 	case RefusedGone:
 		why = fmt.Sprintf("is an orphan: there is no record of its ancestor %d"+detachOnly, r.Ancestor)
 	case RefusedResultsGone:
-		why = fmt.Sprintf("is an orphan, and its ancestor %d cannot be reopened: the history of its children is gone"+detachOnly, r.Ancestor)
+		why = fmt.Sprintf("is an orphan, and its ancestor %d cannot be reopened: "+
+			"a required child or the history of its children is gone"+detachOnly, r.Ancestor)
 	case RefusedHalfDone:
 		why = fmt.Sprintf("is an orphan, and its ancestor %d cannot be reopened: "+
 			"it completed in the middle of a step that must not be repeated"+detachOnly, r.Ancestor)

@@ -117,16 +117,17 @@ const (
 )
 
 // nonDeadSQL finds the state of jobs that are not dead letters, using jobs_pkey, history_id, history_tree and
-// dead_jobs_tree. A required child that left while the job ran counts as a result that is gone.
+// dead_jobs_tree. A required child that left since the job started counts as a result that is gone.
 var nonDeadSQL = `SELECT u.id, EXISTS (SELECT FROM {s}.jobs j WHERE j.id = u.id OFFSET 0), coalesce(h.state, ''), coalesce(h.parent_id, 0),
-		coalesce(h.root_id, 0), CASE WHEN $2::boolean AND h.state = 'completed' THEN (
-			SELECT count(*) FROM {s}.dead_jobs c WHERE c.root_id = h.root_id AND c.parent_id = h.id)
-		ELSE 0 END, coalesce(h.completed, 0) + (` + jobsql.MissingChild("h") + ` IS NOT NULL)::integer,
+		coalesce(h.root_id, 0), d.n, coalesce(h.completed, 0) + (` + jobsql.MissingChild("h") + ` IS NOT NULL
+			OR ` + jobsql.RequiresChildren("h.meta") + ` AND d.n < h.dead)::integer,
 		CASE WHEN $2::boolean AND h.state = 'completed' THEN (
 			SELECT count(*) FROM {s}.history c WHERE c.root_id = h.root_id AND c.parent_id = h.id AND c.state = 'completed')
 		ELSE 0 END, h.effect IS NOT NULL
 	FROM unnest($1::bigint[]) AS u(id)
-	LEFT JOIN LATERAL (SELECT * FROM {s}.history h WHERE h.id = u.id LIMIT 1) h ON true`
+	LEFT JOIN LATERAL (SELECT * FROM {s}.history h WHERE h.id = u.id LIMIT 1) h ON true
+	CROSS JOIN LATERAL (SELECT count(*) AS n FROM {s}.dead_jobs c
+		WHERE $2::boolean AND h.state = 'completed' AND c.root_id = h.root_id AND c.parent_id = h.id) d`
 
 // lockLiveSQL locks and reads live jobs in array order, using jobs_pkey.
 func lockLiveSQL(lock string) string {

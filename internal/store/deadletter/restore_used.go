@@ -19,19 +19,24 @@ const usedRoundsExpr = `p.round - CASE WHEN ` + jobsql.IsBegunRun + ` AND '` + t
 
 // usedSQL lists those of the ended jobs and orphans $1 whose parent has received a signal since they ended, or has passed on
 // their results. It reads each parent's children once (history_tree), and otherwise uses the primary keys and history_id. The
-// parents are already locked.
+// parents are already locked. A step may have left no history, so it also reads each tree's signals (audit_tree).
 const usedSQL = `WITH siblings AS MATERIALIZED (
 		SELECT c.root_id, c.parent_id, array_agg(u.id) AS ids, array_agg(c.round) AS rounds, array_agg(c.at) AS times
 		FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (
 			SELECT root_id, parent_id, NULL::integer AS round, failed_at AS at FROM {s}.dead_jobs WHERE id = u.id
 			UNION ALL SELECT root_id, parent_id, coalesce(parent_round, 1), finished_at FROM {s}.history WHERE id = u.id LIMIT 1) c
 		WHERE c.parent_id IS NOT NULL GROUP BY 1, 2
+	), signals AS MATERIALIZED (
+		SELECT jsonb_object_agg(a.parent, a.at) AS by_parent FROM (SELECT DISTINCT root_id FROM siblings) s CROSS JOIN LATERAL (
+			SELECT detail -> 'ancestors' ->> 0 AS parent, max(at) AS at FROM {s}.audit WHERE root_id = s.root_id
+				AND CASE WHEN action = 'signal' THEN detail ->> 'rejected' = 'false' AND detail -> 'ancestors' ->> 0 IS NOT NULL END GROUP BY 1) a
 	), parents AS MATERIALIZED (
 		SELECT s.*, coalesce((SELECT ` + usedRoundsExpr + ` FROM {s}.jobs p WHERE p.id = s.parent_id),
 				(SELECT ` + usedRoundsExpr + ` FROM {s}.dead_jobs p WHERE p.id = s.parent_id),
 				(SELECT round - 1 FROM {s}.history WHERE id = s.parent_id LIMIT 1)) AS used_rounds,
-			(SELECT max(finished_at) FILTER (WHERE kind = '` + tree.SignalKind + `' AND state = 'completed')
-				FROM {s}.history WHERE root_id = s.root_id AND parent_id = s.parent_id) AS signalled_at
+			greatest(((SELECT by_parent FROM signals) ->> s.parent_id::text)::timestamptz,
+				(SELECT max(finished_at) FILTER (WHERE kind = '` + tree.SignalKind + `' AND state = 'completed')
+				FROM {s}.history WHERE root_id = s.root_id AND parent_id = s.parent_id)) AS signalled_at
 		FROM siblings s
 	)
 	SELECT c.id FROM parents p CROSS JOIN LATERAL unnest(p.ids, p.rounds, p.times) AS c(id, round, at)

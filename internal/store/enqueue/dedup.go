@@ -155,7 +155,7 @@ func insertKeyedOnce(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Pl
 	var replace []int
 	for n, i := range missed {
 		holder, ok := holders[keys[n]]
-		replaces := plan.Specs[i].OnDuplicate == tree.Replace
+		replaces := plan.Specs[i].OnDuplicate == tree.Replace && (holder.onlyBy == "" || holder.onlyBy == plan.Specs[i].Kind)
 		if replaces && holder.replaceable { // only if this insert locked or created it
 			ok = inserted[int64(holder.id)] || locked[int64(holder.id)]
 		}
@@ -230,9 +230,11 @@ func keyOrder(plan *tree.Plan) []int {
 	return order
 }
 
-// holdersSQL uses jobs_dedup, and jobs_stalled for waiting holders. It takes no locks.
-const holdersSQL = `SELECT dedup_key, id, closing IS NOT NULL, CASE WHEN state = 'waiting' AND closing IS NULL
+// holdersSQL uses jobs_dedup, jobs_stalled for waiting holders, and the primary keys for parents. It takes no locks.
+var holdersSQL = `SELECT dedup_key, id, closing IS NOT NULL, CASE WHEN state = 'waiting' AND closing IS NULL
 		THEN (SELECT true FROM {s}.jobs s WHERE s.root_id = j.root_id AND ` + jobsql.Stalled + ` LIMIT 1) END IS TRUE, ` + replaceable + `,
+		CASE WHEN parent_id IS NOT NULL AND ` + jobsql.RequiresChildren(`(SELECT meta FROM {s}.jobs WHERE id = j.parent_id
+			UNION ALL SELECT meta FROM {s}.dead_jobs WHERE id = j.parent_id LIMIT 1)`) + ` THEN kind ELSE '' END,
 		current_setting('synchronous_standby_names') <> ''
 	FROM {s}.jobs j WHERE dedup_key = ANY ($1::text[])`
 
@@ -242,6 +244,7 @@ type holder struct {
 	terminating bool
 	stalled     bool
 	replaceable bool
+	onlyBy      string // its kind, if its parent requires it: no other kind replaces it
 }
 
 // duplicate is the result for a spec whose key it holds.
@@ -267,7 +270,7 @@ func readHolders(db *pgdb.DB, found map[string]holder) func(pgdb.RowScanner) err
 	var key string
 	var h holder
 	var synchronous bool
-	return pgdb.ScanEach([]any{&key, (*int64)(&h.id), &h.terminating, &h.stalled, &h.replaceable, &synchronous}, func() {
+	return pgdb.ScanEach([]any{&key, (*int64)(&h.id), &h.terminating, &h.stalled, &h.replaceable, &h.onlyBy, &synchronous}, func() {
 		if found[key] = h; synchronous {
 			pgdb.StateOf[replication](db).synchronous.Store(true)
 		}

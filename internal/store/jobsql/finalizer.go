@@ -34,9 +34,11 @@ const (
 	// ExtendedSealBy is the seal deadline of an open job that is released now. It is capped because TimeToSeal includes
 	// earlier extensions.
 	ExtendedSealBy = `greatest(seal_by, now() + least(` + TimeToSeal + `, interval '1 day'))`
-	// Released is the SET list that lifts a job's holds. A step that waits for a signal gets its whole timeout again. Its
+	// Released is the SET list that lifts a job's holds.
+	Released = `held = false, ` + AfterHold
+	// AfterHold is the rest of that list. A step that waits for a signal gets its whole timeout again. Its
 	// age_from moves too, so that TimeToSeal remains that timeout.
-	Released = `held = false, hold_below = false, parked = false,
+	AfterHold = `hold_below = false, parked = false,
 		age_from = CASE WHEN ` + isSignalStep + ` THEN statement_timestamp() ELSE age_from END,
 		seal_by = CASE WHEN sealed THEN seal_by WHEN ` + isSignalStep + ` THEN statement_timestamp() + ` + TimeToSeal + `
 			ELSE ` + ExtendedSealBy + ` END`

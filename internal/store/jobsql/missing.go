@@ -18,14 +18,16 @@ func MissingChild(row string) string {
 // cancelled, the next ancestors. leaving is a query with the columns parent_id, kind and state. The result has id, kind,
 // cancelled, and blocked, which is false if the finalizer does not wait for these jobs. It uses jobs_pkey and takes no locks.
 func FinalizersAbove(leaving string) string {
+	columns := `p.id, p.parent_id, p.kind, m.step, ` + RequiresChildren("p.meta") + ` OR m.step AND NOT ` + Tolerated + ` AS cancelled`
 	return `WITH RECURSIVE above AS (
-		SELECT p.id, p.parent_id, p.kind, ` + RequiresChildren("p.meta") + ` OR m.step AND NOT ` + Tolerated + ` AS cancelled,
-			m.dead > 0 OR p.state = 'waiting' AND p.stalled_at IS NOT NULL AS blocked
-		FROM (SELECT parent_id, bool_or(` + isSignalStep + `) AS step, bool_or(state <> 'dead')::integer AS dead
+		SELECT ` + columns + `, m.live OR p.state = 'waiting' AND p.stalled_at IS NOT NULL AS blocked
+		FROM (SELECT parent_id, bool_or(` + isSignalStep + `) AS step, bool_or(state <> 'dead') AS live,
+				count(*) FILTER (WHERE state <> 'dead' AND ` + isSignalStep + `) AS dead
 			FROM (` + leaving + `) l GROUP BY parent_id) m
 		CROSS JOIN LATERAL (SELECT * FROM {s}.jobs p WHERE p.id = m.parent_id OFFSET 0) p WHERE p.closing IS NULL
 		UNION
-		SELECT p.id, p.parent_id, p.kind, ` + RequiresChildren("p.meta") + `, true FROM above a
-		CROSS JOIN LATERAL (SELECT * FROM {s}.jobs p WHERE p.id = a.parent_id OFFSET 0) p WHERE a.cancelled AND p.closing IS NULL
+		SELECT ` + columns + `, true FROM above a
+		CROSS JOIN LATERAL (SELECT * FROM {s}.jobs p WHERE p.id = a.parent_id OFFSET 0) p
+		CROSS JOIN LATERAL (SELECT a.step AND p.sealed AND ` + ChildCount + ` = 1 AS step, 1 AS dead) m WHERE a.cancelled AND p.closing IS NULL
 	) SELECT id, kind, bool_or(cancelled) AS cancelled, bool_or(blocked) AS blocked FROM above GROUP BY id, kind`
 }

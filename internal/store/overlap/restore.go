@@ -33,19 +33,19 @@ func hasJob(root, condition string) string {
 	return `((SELECT true FROM ` + members(root) + ` WHERE ` + condition + ` LIMIT 1) IS TRUE)`
 }
 
-// heldForTurn is true for a job j of a waiting run. An operator's hold on a tree or branch also sets hold_below, and so stays.
-const heldForTurn = `j.held AND NOT j.hold_below`
-
 const (
 	// runsSQL finds the runs among the trees $1 by their roots' metadata, since a schedule forgets old runs. A detached orphan
-	// has a tick too, but is no run. It uses the primary keys, history_id and audit_tree, without locks.
+	// has a tick too, but is no run, nor is an unknown root outside the schedule's queues. Other metadata is not parsed, which
+	// may fail. It uses the primary keys, history_id and audit_tree, without locks.
 	runsSQL = `SELECT u.id, s.name, coalesce(r.meta ->> '` + jobsql.MetaTick + `', ''), coalesce(r.meta ->> '` + jobsql.MetaCause + `', '')
 		FROM unnest($1::bigint[]) AS u(id)
-		CROSS JOIN LATERAL (SELECT meta FROM {s}.dead_jobs WHERE id = u.id
-			UNION ALL SELECT meta FROM {s}.jobs WHERE id = u.id
-			UNION ALL SELECT meta FROM {s}.history WHERE id = u.id LIMIT 1) r
-		CROSS JOIN LATERAL (SELECT name FROM {s}.schedules
-			WHERE name = r.meta ->> '` + jobsql.MetaSchedule + `' AND on_overlap <> 'allow' OFFSET 0) s
+		CROSS JOIN LATERAL (SELECT meta, queue FROM {s}.dead_jobs WHERE id = u.id
+			UNION ALL SELECT meta, queue FROM {s}.jobs WHERE id = u.id
+			UNION ALL SELECT meta, queue FROM {s}.history WHERE id = u.id LIMIT 1) r
+		CROSS JOIN LATERAL (SELECT name FROM {s}.schedules s
+			WHERE name = CASE WHEN strpos(r.meta::text, '` + jobsql.MetaSchedule + `') > 0 THEN r.meta ->> '` + jobsql.MetaSchedule + `' END
+				AND on_overlap <> 'allow' AND (r.queue = ANY (queues)
+					OR (SELECT true FROM {s}.schedule_runs WHERE schedule = s.name AND job_id = u.id LIMIT 1)) OFFSET 0) s
 		WHERE EXISTS (SELECT FROM {s}.schedules WHERE name > '' AND on_overlap <> 'allow')
 			AND (SELECT s.name FROM {s}.audit a WHERE a.root_id = u.id AND a.job_id = u.id AND a.action = 'detach' LIMIT 1) IS NULL
 		ORDER BY u.id`
@@ -58,7 +58,7 @@ var statesSQL = `WITH busy AS MATERIALIZED (
 		SELECT DISTINCT r.schedule FROM {s}.schedule_runs r
 		WHERE r.schedule = ANY ($2::text[]) AND r.started_at IS NOT NULL AND ` + hasJob("r.job_id", "true") + `)
 	SELECT ` + hasJob("u.root", "true") + ` AND NOT EXISTS (
-			SELECT FROM {s}.schedule_waits w WHERE w.schedule = u.name AND w.root_id = u.root AND ` + hasJob("u.root", heldForTurn) + `),
+			SELECT FROM {s}.schedule_waits w WHERE w.schedule = u.name AND w.root_id = u.root AND ` + hasJob("u.root", "j.held") + `),
 		u.name IN (SELECT schedule FROM busy)
 	FROM unnest($1::bigint[], $2::text[]) WITH ORDINALITY AS u(root, name, n) ORDER BY u.n`
 

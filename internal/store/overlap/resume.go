@@ -20,8 +20,8 @@ const AdvancingSQL = `SELECT w.root_id FROM {s}.schedule_waits w WHERE w.schedul
 			OR r.job_id IN (SELECT root_id FROM {s}.jobs WHERE ` + jobsql.Stalled + ` OR NOT sealed AND closing IS NULL)))`
 
 var (
-	// forgetSQL deletes the waits of runs that have ended, or that an operator has released or held. It uses schedule_waits_pkey.
-	forgetSQL = `DELETE FROM {s}.schedule_waits w WHERE w.schedule = $1::text AND NOT ` + hasJob("w.root_id", heldForTurn)
+	// forgetSQL deletes the waits of runs that have ended, or that an operator has released. It uses schedule_waits_pkey.
+	forgetSQL = `DELETE FROM {s}.schedule_waits w WHERE w.schedule = $1::text AND NOT ` + hasJob("w.root_id", "j.held")
 
 	// nextSQL ends the wait of the oldest run if none is in progress, and of all if the schedule allows overlap or is gone. A held
 	// job keeps its place in its group, so a run must also start if the one in progress waits behind it there. It uses the
@@ -41,11 +41,12 @@ var (
 		RETURNING w.root_id`
 
 	// releaseSQL releases the runs $1 as control.Release does, and returns the queues to wake. It locks their jobs by ascending id.
+	// An operator's hold on a waiting run sets hold_below, and so stays.
 	releaseSQL = `WITH locked AS MATERIALIZED (
-			SELECT id FROM {s}.jobs WHERE id = ANY (ARRAY(
+			SELECT id, held AND NOT hold_below AS due FROM {s}.jobs WHERE id = ANY (ARRAY(
 				SELECT j.id FROM unnest($1::bigint[]) AS u(root) CROSS JOIN LATERAL ` + members("u.root") + `)) ORDER BY id FOR UPDATE
 		), released AS (
-			UPDATE {s}.jobs j SET ` + jobsql.Released + ` WHERE j.id = ANY (ARRAY(SELECT id FROM locked)) AND ` + heldForTurn + `
+			UPDATE {s}.jobs j SET ` + jobsql.Released + ` WHERE j.id = ANY (ARRAY(SELECT id FROM locked WHERE due))
 			RETURNING j.id, j.root_id, j.state, j.queue, j.group_key, j.limit_key, j.tree_limit
 		), unpark_requests AS (
 			INSERT INTO {s}.marks (queue, group_keys, limit_keys, tree_ids)

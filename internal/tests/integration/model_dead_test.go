@@ -42,6 +42,8 @@ type deadModelJob struct {
 	requires bool  // tree.MissingCancel
 	step     bool  // it waits for a signal
 	missing  bool  // it has lost a child that it requires
+	noSignal bool  // that child was a step
+	excused  int   // missing steps that it has tolerated
 	seq      int64 // of the claim that holds
 }
 
@@ -73,9 +75,11 @@ func (c *deadModel) children(s *deadModelJob) []*deadModelJob {
 }
 
 func (s *deadModelJob) tolerated() bool {
-	all := s.Pending + s.Completed + s.Dead + s.Cancelled + s.Removed
-	return s.policy == tree.Proceed || s.Dead <= s.tolerate || float64(s.Dead) <= s.ratio*float64(all)
+	n := s.Dead + s.excused
+	return s.policy == tree.Proceed || n <= s.tolerate || float64(n) <= s.ratio*float64(s.total())
 }
+
+func (s *deadModelJob) total() int { return s.Pending + s.Completed + s.Dead + s.Cancelled + s.Removed }
 
 // wake makes a waiting finalizer ready if nothing blocks it.
 func (s *deadModelJob) wake() {
@@ -84,9 +88,15 @@ func (s *deadModelJob) wake() {
 	}
 }
 
-// lose records that a child, which the finalizer counts as dead, is about to leave.
-func (s *deadModelJob) lose(child *deadModelJob) {
-	s.missing = s.missing || s.requires || child.step && !s.tolerated()
+// lose records that children, which the finalizer counts as dead, are about to leave. Some of them may be steps.
+func (s *deadModelJob) lose(steps int) {
+	switch {
+	case s.missing, s.Closing && s.as == tree.Cancelled && !s.requires:
+	case s.requires || steps > 0 && !s.tolerated():
+		s.missing, s.noSignal = true, steps > 0 && (!s.Closing || s.as != tree.Cancelled)
+	default:
+		s.excused += steps
+	}
 	s.cancelIfMissing()
 }
 
@@ -112,7 +122,11 @@ func (c *deadModel) end(s *deadModelJob, as tree.State, trace bool) {
 		p.Completed++
 	case tree.Cancelled:
 		p.Dead++
-		p.lose(s)
+		if s.step || s.noSignal && p.total() == 1 {
+			p.lose(1)
+		} else {
+			p.lose(0)
+		}
 		p.Dead--
 		p.Cancelled++
 	default:
@@ -338,9 +352,9 @@ func (c *deadModel) remove(t *rapid.T) {
 }
 
 func (c *deadModel) forget(gone map[tree.ID]bool) {
-	for id := range gone {
-		if p := c.jobs[c.jobs[id].Parent]; p != nil && (p.State.Live() || p.State == tree.Dead) {
-			p.lose(c.jobs[id])
+	for _, p := range c.filter(func(p *deadModelJob) bool { return p.State.Live() || p.State == tree.Dead }) {
+		if slices.ContainsFunc(c.children(p), func(s *deadModelJob) bool { return gone[s.ID] }) {
+			p.lose(len(c.filter(func(s *deadModelJob) bool { return s.Parent == p.ID && gone[s.ID] && s.step })))
 		}
 	}
 	for id := range gone {
@@ -419,7 +433,7 @@ func (c *deadModel) compare(t *rapid.T) {
 	for _, row := range got {
 		want := *c.jobs[row.ID]
 		want.as, want.policy, want.tolerate, want.ratio, want.aged, want.seq = "", "", 0, 0, false, 0
-		want.requires, want.step, want.missing = false, false, false
+		want.requires, want.step, want.missing, want.noSignal, want.excused = false, false, false, false, 0
 		if want != row {
 			require.Equal(t, want, row)
 		}

@@ -59,7 +59,8 @@ func (c *deadModel) predictPath(id tree.ID, o store.RestoreOptions) (out restore
 			because = store.RefusedGone
 		case !o.Reopen:
 			because = store.RefusedOrphan
-		case len(c.filter(func(x *deadModelJob) bool { return x.Parent == p.ID && x.State == tree.Completed })) < p.Completed, p.missing:
+		case len(c.filter(func(x *deadModelJob) bool { return x.Parent == p.ID && x.State == tree.Completed })) < p.Completed, p.missing,
+			p.requires && len(c.filter(func(x *deadModelJob) bool { return x.Parent == p.ID && x.State == tree.Dead })) < p.Dead:
 			because = store.RefusedResultsGone
 		default:
 			out.reopened = append(out.reopened, p)

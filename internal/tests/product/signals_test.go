@@ -3,6 +3,7 @@ package product
 import (
 	"cmp"
 	"errors"
+	"strings"
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/store"
@@ -85,16 +86,35 @@ func (s features) Signals() feature {
 }
 
 func (s *scenario) checkApprovals(a *attempt) {
-	if !a.finalizes || a.job.plan.policy.tolerates(1) {
+	if !a.finalizes {
 		return
 	}
+	s.checkChain(a.job)
+	unapproved := 0
 	for _, p := range a.job.plan.children {
 		if p.kind != tree.SignalKind {
 			continue
 		}
-		if step := a.job.child(p); step == nil || !step.completed() {
-			s.violatef("%v starts without the signal %s", a.job, p.name)
+		step := a.job.child(p)
+		switch {
+		case step != nil && step.completed():
+			s.count("approved parent")
+		case step == nil && a.job.plan.policy.tolerates(1): // skipped as a duplicate
+		default:
+			if unapproved++; !a.job.plan.policy.tolerates(unapproved) {
+				s.violatef("%v starts without the signal %s", a.job, p.name)
+			}
 		}
-		s.count("approved parent")
+	}
+}
+
+// checkChain requires that a job does not start if its only child was cancelled for a missing signal.
+func (s *scenario) checkChain(j *job) {
+	if len(j.plan.children) != 1 || len(j.children) != 1 || j.children[0].state != tree.Cancelled || j.plan.policy.tolerates(1) {
+		return
+	}
+	row, err := s.store.Job(s.ctx(), j.children[0].id)
+	if err == nil && (strings.Contains(row.Error, "("+tree.SignalKind+")") || strings.Contains(row.Error, "missing signal")) {
+		s.violatef("%v starts although %s", j, row.Error)
 	}
 }
