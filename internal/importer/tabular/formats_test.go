@@ -69,6 +69,7 @@ func TestAListLosesNoLineToAHeader(t *testing.T) {
 
 func TestLinesAreTakenAsTheyAre(t *testing.T) {
 	assertRows(t,
+		sample{"\xff\xfea\x00c\x00", `{"line":"ac"}`, Options{Format: Lines}},
 		sample{"# a\r\n\"b,\n \n {} \n(3 rows)", `{"line":"# a"} {"line":"\"b,"} {"line":" {} "} {"line":"(3 rows)"}`, Options{Format: Lines}},
 		sample{"a\x00b\r\nc\x00", `{"path":"a"} {"path":"b\r\nc"}`, Options{Format: Null, Columns: []string{"path"}}},
 	)
@@ -76,7 +77,6 @@ func TestLinesAreTakenAsTheyAre(t *testing.T) {
 		sample{"a\nb\n", "no NUL byte; use --lines", Options{Format: Null}},
 		sample{"./a\x00./b\x00", "--null", Options{Format: Lines}},
 		sample{"a\x00c\x00", "--null", Options{Format: Lines}},
-		sample{"\xff\xfea\x00c\x00", `{"line":"ac"}`, Options{Format: Lines}},
 		sample{"a\nb\na\n", `line 3: the key "a" is also that of line 1`, Options{Format: Lines, Key: "line"}},
 		sample{"a\n", `no column "path"`, Options{Format: Lines, Key: "path"}},
 	)
