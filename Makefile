@@ -48,6 +48,10 @@ PGBOUNCER ?= $(shell command -v pgbouncer || echo /usr/sbin/pgbouncer)
 help: ## list these targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "%-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
+# With an empty build cache, half of the time is compilation, which is faster without debugging symbols and with fewer garbage
+# collections. Tests that run the go command inherit both.
+test: export GOFLAGS += -gcflags=all=-dwarf=false
+test: export GOGC ?= 400
 test: ## run the tests against a real PostgreSQL, except the slow ones: under five minutes on two cores
 	COPPICE_SEED=$(SEED) go test -short -vet=off -timeout 15m -p $(PARALLEL) -parallel $(TESTS) $(PACKAGES)
 
@@ -73,12 +77,12 @@ test-cluster: ## fail over a Patroni cluster under load, in network namespaces: 
 soak: $(WEB_PACKAGES) ## run the largest tests (a million jobs, ten million dead letters, a 30-minute outage) and repeat the races: hours
 	COPPICE_MODEL_STEPS=1000000 go test -count 1 -timeout 90m -run 'TestStoreMatchesModel' ./internal/tests/integration
 	COPPICE_SCENARIOS=5000 go test -count 1 -timeout 90m ./internal/tests/product
-	COPPICE_MILLION=1 go test -count 1 -v -timeout 60m -p 1 -run 'TestAMillion' ./internal/store/... ./store ./engine
+	COPPICE_MILLION=1 go test -count 1 -v -timeout 60m -p 1 -run 'TestAMillion' ./internal/store/... ./internal/tests/integration ./store ./engine
 	COPPICE_DEAD_ROWS=10000000 go test -count 1 -v -timeout 90m -run 'TestTenMillionDeadLetters' ./internal/store/deadletter
 	cd $(WEB) && COPPICE_CONSOLE_CHILDREN=1000000 go test -count 1 -v -timeout 30m -run 'TestConsole/a_large_tree' ./browser
 	COPPICE_OUTAGE=30m go test -count 1 -v -timeout 60m -run 'TestALongOutage' ./internal/tests/chaos
 	COPPICE_INTERLEAVE=all go test -count 1 -timeout 90m -run 'TestARestoreStoppedBefore|TestARestoreRunsInto' ./internal/store/deadletter
-	COPPICE_INTERLEAVE=all go test -race -count 10 -timeout 90m -p 1 -run 'Race|Racing|Pair|Groups|Limits|Many|Model' ./internal/store/... ./store ./engine
+	COPPICE_INTERLEAVE=all go test -race -count 10 -timeout 90m -p 1 -run 'Race|Racing|Pair|Groups|Limits|Many|Model' ./internal/store/... ./internal/tests/integration ./store ./engine
 
 fuzz: ## run each fuzz target for SECONDS_EACH (20) seconds: five minutes
 	.ci/fuzz
