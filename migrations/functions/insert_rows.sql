@@ -99,7 +99,7 @@ BEGIN
     END IF;
     holder := _holder(job.dedup_key);
     id := holder.id;
-    IF on_duplicate = 'replace' AND holder.replaceable THEN
+    IF on_duplicate = 'replace' AND holder.replaceable AND coalesce(_required_kind(holder.id) = job.kind, true) THEN
       outcome := CASE WHEN _replace(holder.id, job) THEN 'replaced' END;
     ELSIF holder.id IS NOT NULL THEN
       outcome := 'duplicate';

@@ -17,8 +17,17 @@ BEGIN
   CASE TG_ARGV[0]
   WHEN 'step' THEN
     parent := NEW.parent_id;
-    step := true;
+    step := NEW.kind = 'coppice.signal';
     child := format('job %s (%s), which was cancelled', NEW.id, NEW.kind);
+  WHEN 'chain' THEN
+    EXECUTE format($q$SELECT sealed AND cancelled = 1 AND pending + completed + removed + dead = 0 FROM %1$I.jobs WHERE id = $1
+      UNION ALL SELECT sealed AND cancelled = 1 AND pending + completed + removed + dead = 0 FROM %1$I.dead_jobs WHERE id = $1$q$,
+      TG_TABLE_SCHEMA) INTO step USING OLD.parent_id;
+    IF step IS NOT TRUE THEN
+      RETURN NULL;
+    END IF;
+    parent := OLD.parent_id;
+    child := format('job %s (%s), which was cancelled for a missing signal', OLD.id, OLD.kind);
   WHEN 'counted' THEN
     IF strpos(coalesce(NEW.meta::text, ''), 'coppice.on_missing') = 0 OR NEW.closing = 'cancelled' THEN
       RETURN NULL;
@@ -49,11 +58,15 @@ BEGIN
   END CASE;
 
   EXECUTE format($q$WITH gone (parent, step, child) AS (%2$s), decided AS MATERIALIZED (
-      SELECT p.id, r.why,
+      SELECT p.id, r.why, greatest(p.tolerate_count - g.steps, 0) AS count_left,
+        CASE WHEN p.tolerate_ratio = 1 THEN 1
+          ELSE greatest(t.nearest - ((t.nearest / t.total)::real > p.tolerate_ratio)::integer - g.steps, 0) / t.total END AS ratio_left,
         CASE WHEN k.known IS NOT NULL THEN p.meta ELSE ('{' || to_json('coppice.missing'::text)::text || ':' || to_json(r.why)::text
+          || CASE WHEN g.steps > 0 THEN ',' || to_json('coppice.missing_step'::text)::text || ':"true"' ELSE '' END
           || CASE WHEN strpos(p.meta::text, ':') > 0 THEN ',' || substr(p.meta::text, strpos(p.meta::text, '{') + 1) ELSE '}' END)::json
         END AS meta
-      FROM (SELECT parent, count(*) AS n, min(child) AS child, min(child) FILTER (WHERE step) AS step FROM gone GROUP BY parent) g
+      FROM (SELECT parent, count(*) AS n, min(child) AS child, min(child) FILTER (WHERE step) AS step,
+        count(*) FILTER (WHERE step) AS steps FROM gone GROUP BY parent) g
       CROSS JOIN LATERAL (
         SELECT id, meta, closing, on_dead, dead, tolerate_count, tolerate_ratio, pending + completed + cancelled + removed + dead AS children
         FROM %1$I.jobs WHERE id = g.parent
@@ -65,14 +78,21 @@ BEGIN
         WHEN p.meta::text ~ '[{,] *"coppice[.]on_missing": *"cancel"' THEN g.child
         WHEN p.on_dead <> 'proceed' AND p.dead + g.n > p.tolerate_count
           AND ((p.dead + g.n)::float8 / greatest(p.children, 1))::real > p.tolerate_ratio THEN g.step END) AS why OFFSET 0) r
-      WHERE r.why IS NOT NULL AND p.closing IS DISTINCT FROM 'cancelled'
+      CROSS JOIN LATERAL (SELECT greatest(p.children, 1) AS total, round(p.tolerate_ratio::float8 * p.children) AS nearest) t
+      WHERE (r.why IS NOT NULL OR g.steps > 0 AND p.on_dead <> 'proceed') AND p.closing IS DISTINCT FROM 'cancelled'
+    ), tolerant_dead AS (
+      UPDATE %1$I.dead_jobs p SET tolerate_count = d.count_left, tolerate_ratio = d.ratio_left
+      FROM decided d WHERE d.why IS NULL AND p.id = ANY (ARRAY[d.id])
+    ), tolerant_live AS (
+      UPDATE %1$I.jobs p SET tolerate_count = d.count_left, tolerate_ratio = d.ratio_left
+      FROM decided d WHERE d.why IS NULL AND p.id = ANY (ARRAY[d.id])
     ), dead AS (
-      UPDATE %1$I.dead_jobs p SET meta = d.meta FROM decided d WHERE p.id = ANY (ARRAY[d.id])
+      UPDATE %1$I.dead_jobs p SET meta = d.meta FROM decided d WHERE d.why IS NOT NULL AND p.id = ANY (ARRAY[d.id])
     ), live AS (
       UPDATE %1$I.jobs p SET meta = d.meta, closing = coalesce(p.closing, 'cancelled'),
         closing_why = CASE WHEN p.closing IS NULL THEN d.why ELSE p.closing_why END,
         state = CASE WHEN p.state = 'running' THEN p.state ELSE 'waiting' END, parked = false
-      FROM decided d WHERE p.id = ANY (ARRAY[d.id]) RETURNING p.root_id, p.id, p.queue, p.closing, d.why
+      FROM decided d WHERE d.why IS NOT NULL AND p.id = ANY (ARRAY[d.id]) RETURNING p.root_id, p.id, p.queue, p.closing, d.why
     )
     INSERT INTO %1$I.audit (root_id, job_id, action, queue, actor, reason)
     SELECT root_id, id, 'cancel', queue, 'coppice', why FROM live WHERE closing = 'cancelled'$q$, TG_TABLE_SCHEMA, gone)

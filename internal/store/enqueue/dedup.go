@@ -230,11 +230,11 @@ func keyOrder(plan *tree.Plan) []int {
 	return order
 }
 
-// holdersSQL uses jobs_dedup, jobs_stalled for waiting holders, and the primary keys for parents. It takes no locks.
+// holdersSQL uses jobs_dedup, jobs_stalled for waiting holders, and jobs_pkey for live parents: an inserting role may not read dead
+// ones. It takes no locks.
 var holdersSQL = `SELECT dedup_key, id, closing IS NOT NULL, CASE WHEN state = 'waiting' AND closing IS NULL
 		THEN (SELECT true FROM {s}.jobs s WHERE s.root_id = j.root_id AND ` + jobsql.Stalled + ` LIMIT 1) END IS TRUE, ` + replaceable + `,
-		CASE WHEN parent_id IS NOT NULL AND ` + jobsql.RequiresChildren(`(SELECT meta FROM {s}.jobs WHERE id = j.parent_id
-			UNION ALL SELECT meta FROM {s}.dead_jobs WHERE id = j.parent_id LIMIT 1)`) + ` THEN kind ELSE '' END,
+		CASE WHEN parent_id IS NOT NULL AND ` + jobsql.RequiresChildren(`(SELECT meta FROM {s}.jobs WHERE id = j.parent_id)`) + ` THEN kind ELSE '' END,
 		current_setting('synchronous_standby_names') <> ''
 	FROM {s}.jobs j WHERE dedup_key = ANY ($1::text[])`
 
