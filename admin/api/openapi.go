@@ -62,8 +62,9 @@ func schemaNamer() func(reflect.Type, string) string {
 		}
 		name := huma.DefaultSchemaNamer(t, hint)
 		switch {
-		case t == reflect.TypeFor[store.Refusal]():
-			return "BulkRefusal"
+		case t == reflect.TypeFor[store.Refusal](), t == reflect.TypeFor[store.BulkFailure](),
+			t == reflect.TypeFor[store.BulkOutcomes](), t == reflect.TypeFor[store.BulkSums]():
+			return "Bulk" + name
 		case t == reflect.TypeFor[treedoc.Job]():
 			return "JobDefinition"
 		case t == reflect.TypeFor[store.DeadFilter]():
