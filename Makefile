@@ -50,7 +50,7 @@ help: ## list these targets
 
 # With an empty build cache, half of the time is compilation, which is faster without debugging symbols and with fewer garbage
 # collections. Tests that run the go command inherit both.
-test: export GOFLAGS += -gcflags=all=-dwarf=false
+test: export GOFLAGS := $(shell go env GOFLAGS) -gcflags=all=-dwarf=false
 test: export GOGC ?= 400
 test: ## run the tests against a real PostgreSQL, except the slow ones: under five minutes on two cores
 	COPPICE_SEED=$(SEED) go test -short -vet=off -timeout 15m -p $(PARALLEL) -parallel $(TESTS) $(PACKAGES)

@@ -1,5 +1,3 @@
-//go:build unix
-
 // Package testpooler puts a PgBouncer in front of the server for tests.
 //
 // The server itself comes from package testdb.
@@ -12,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"syscall"
 	"testing"
 	"time"
 
@@ -56,14 +53,13 @@ server_idle_timeout = 1
 	if os.Geteuid() == 0 {
 		info, err := os.Stat(server.Host)
 		require.NoError(t, err)
-		owner := info.Sys().(*syscall.Stat_t)
 		require.NoError(t, os.Chmod(filepath.Dir(dir), 0o755)) //nolint:gosec // for that account
-		command.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: owner.Uid, Gid: owner.Gid}}
+		runAsOwner(command, info)
 	}
 	command.Stderr = t.Output()
 	require.NoError(t, command.Start())
 	t.Cleanup(func() {
-		_ = command.Process.Signal(syscall.SIGINT)
+		_ = command.Process.Signal(os.Interrupt)
 		_ = command.Wait()
 	})
 	require.Eventually(t, func() bool {
