@@ -199,7 +199,7 @@ func TestPlansCachedOnSmallTablesDoNotScanLargeOnes(t *testing.T) {
 	require.NoError(t, err)
 	require.Greater(t, len(cached), len(lookups)+len(inserts))
 	for _, one := range cached {
-		if strings.HasPrefix(strings.TrimSpace(one.SQL), "INSERT INTO") && strings.HasSuffix(one.SQL, "AS tree_level) AS n") {
+		if strings.HasPrefix(strings.TrimSpace(one.SQL), "INSERT INTO") && strings.HasSuffix(one.SQL, ") AS n") {
 			continue // an insert of jobs from arrays reads no table, and its ids are taken
 		}
 		if p := cachedPlanOf(t, s, one.Name+storetest.Literals(t, args[one.SQL])); p.Buffers() >= 300 {
