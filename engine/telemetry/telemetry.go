@@ -79,7 +79,7 @@ func prometheusProvider(registry *prometheus.Registry) (metric.MeterProvider, er
 }
 
 // MetricsHandler serves the metrics in Prometheus's format. It checks no credentials, and shows the names of queues and kinds
-// but nothing that jobs carry. If there is a [Config.MeterProvider], it answers 404.
+// but nothing that jobs carry. If there is a [Config.MeterProvider], it returns 404.
 func (t *Telemetry) MetricsHandler() http.Handler {
 	if t.config.MeterProvider != nil {
 		return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

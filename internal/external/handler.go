@@ -1,5 +1,5 @@
 // Package external is what the handlers of "coppice work" share. They pass a job to something outside the process, a
-// program or a webhook, and turn its answer into an outcome.
+// program or a webhook, and turn its response into an outcome.
 package external
 
 import (

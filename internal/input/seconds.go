@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// DurationOrSeconds parses a length of time in a JSON document: a number of seconds, as answers have it, or a [Duration].
+// DurationOrSeconds parses a length of time in a JSON document: a number of seconds, as responses have it, or a [Duration].
 func DurationOrSeconds(text string) (time.Duration, error) {
 	var seconds *float64
 	if json.Unmarshal([]byte(text), &seconds) != nil || seconds == nil {

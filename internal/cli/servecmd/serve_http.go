@@ -184,7 +184,7 @@ func (s *Server) authenticator(site *Site, link *api.LoginLink) (api.Authenticat
 	return api.Chain(chain...), nil
 }
 
-// secureHeaders sets the headers of every answer. The console and the login page replace the policy with their own.
+// secureHeaders sets the headers of every response. The console and the login page replace the policy with their own.
 func (s *Server) secureHeaders(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		header := w.Header()

@@ -20,7 +20,7 @@ var ErrChanged = errors.New("the worker has changed")
 // TooLargeError means that a claim was rolled back because only its first Fit jobs are within the size limit.
 type TooLargeError struct{ Fit int }
 
-func (e *TooLargeError) Error() string { return fmt.Sprintf("only %d jobs fit into an answer", e.Fit) }
+func (e *TooLargeError) Error() string { return fmt.Sprintf("only %d jobs fit into a response", e.Fit) }
 
 // recordSQL replaces the record of the last claim, if that is still $2, using workers_pkey. It skips a locked row, because
 // its transaction has locked jobs.
