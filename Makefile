@@ -48,9 +48,9 @@ PGBOUNCER ?= $(shell command -v pgbouncer || echo /usr/sbin/pgbouncer)
 help: ## list these targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "%-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-# With an empty build cache, half of the time is compilation, which is faster without debugging symbols and with fewer garbage
-# collections. Tests that run the go command inherit both.
-test: export GOFLAGS := $(shell go env GOFLAGS) -gcflags=all=-dwarf=false
+# With an empty build cache, half of the time is compilation, which is faster without debugging symbols and inlining, and with fewer
+# garbage collections. Tests that run the go command inherit these settings.
+test: export GOFLAGS := $(shell go env GOFLAGS) '-gcflags=all=-dwarf=false -l'
 test: export GOGC ?= 400
 test: ## run the tests against a real PostgreSQL, except the slow ones: under five minutes on two cores
 	COPPICE_SEED=$(SEED) go test -short -vet=off -timeout 15m -p $(PARALLEL) -parallel $(TESTS) $(PACKAGES)
