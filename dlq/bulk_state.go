@@ -67,7 +67,7 @@ const (
 //
 //   - Waiting, Again, Stopped, Reopened, Detached, Keys, Held, Released, Skipped: as in [Retried].
 //   - Along: entries restored early or cancelled, together with another entry of their tree.
-//   - Cancelled (int64): finalizers that a retry or a delete cancelled, for want of a child.
+//   - Cancelled (int64): jobs that a retry or a delete cancelled, for want of a child or dependency.
 type BulkSums = bulk.Sums
 
 // BulkFailure is an entry whose tree the database rejected. Fields:

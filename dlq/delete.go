@@ -13,7 +13,7 @@ import (
 //   - Resumed (int): the finalizers that have nothing left to wait for.
 //   - Refused ([]Refusal): the entries that were not deleted, in request order.
 //   - Woken ([]string): the queues in which a job became ready or scheduled, in ascending order.
-//   - Cancelled (int): the parents that were cancelled, because they require one of the dead letters ([tree.OnMissing]).
+//   - Cancelled (int): the ancestors and dependents that were cancelled, because they require one of the dead letters ([tree.OnMissing]).
 type Deleted = deadletter.Deleted
 
 // Delete permanently removes up to [MaxEntries] dead letters, with their errors and their children's results.
@@ -35,7 +35,7 @@ func (l *Letters) Delete(ctx context.Context, by By, ids ...tree.ID) (*Deleted, 
 //   - Matched (int64): the dead letters that match.
 //   - LiveChildren (int64): matches that would be refused because they have live children.
 //   - Finalizers (int64): live finalizers stalled by matches. They proceed once nothing else blocks them.
-//   - Cancelled (int64): live finalizers that would be cancelled, because they require a match or one another.
+//   - Cancelled (int64): live jobs that would be cancelled, because they require a match or one another.
 //   - Kept (int64): matches that would be deleted although they are exempt from retention.
 //   - Orphans (int64): remaining dead letters whose parents would be deleted.
 //   - AtLeast (bool): only [DeletePlanEntries] matches were examined, so the counts may be higher, and Orphans also lower.

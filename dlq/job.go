@@ -55,6 +55,8 @@ import "github.com/coppicehq/coppice/internal/store/jobsql"
 //   - Counters (embedded [Counters]): its children by state.
 //   - Round, ParentRound (int): its finalizer round (zero for Work), and the parent's round that it belongs to.
 //   - Sealed (bool): whether it accepts no more children.
+//   - After ([]string): the keys of its dependencies.
+//   - Blocked (bool): whether it waits for its or an ancestor's dependencies, or did when it ended.
 //   - SealBy, DeadlineAt (*time.Time): when it dies unless sealed, and when the rest of its tree is cancelled.
 //   - OnDead (tree.DeadPolicy): what happens when a child dies.
 //   - TolerateCount (int): the number of dead children that count as settled.

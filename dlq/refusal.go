@@ -38,6 +38,8 @@ const (
 	// RefusedResultUsed means that reopening would change a result that an ancestor has passed on to a later round, or after
 	// which it has received a signal, such as an approval. The entry can be detached.
 	RefusedResultUsed RefusedBecause = deadletter.RefusedResultUsed
+	// RefusedInputsGone means that the orphan cannot be detached, because it would run without its dependencies' results.
+	RefusedInputsGone RefusedBecause = deadletter.RefusedInputsGone
 	// RefusedClosing means that an ancestor is terminating: it is being cancelled or stopped. Try again afterwards.
 	RefusedClosing RefusedBecause = deadletter.RefusedClosing
 	// RefusedBusy means that the parent is running a once-only step. Try again afterwards.

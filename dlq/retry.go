@@ -41,7 +41,7 @@ type Options = deadletter.RestoreOptions
 //   - Held (int): those of Jobs that are held, because they were restored into a held branch.
 //   - Released (int): live jobs whose holds the option Release lifted.
 //   - Skipped (int): dead letters that the option SkipSuperseded cancelled. They are not included in Jobs.
-//   - Cancelled (int): finalizers that were cancelled, because a child that they require is missing or was skipped.
+//   - Cancelled (int): jobs that were cancelled, because a child or dependency that they require is missing or was skipped.
 //   - Left (int): dead letters that remain in these trees: orphans, descendants of terminating jobs, and those excluded
 //     by the option Only.
 //   - Refused ([]Refusal): the entries that were not restored, in request order.

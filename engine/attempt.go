@@ -19,7 +19,7 @@ type jobAttempt struct {
 	fetcher  *fetcher // of the job's queue
 	info     *JobInfo
 	result   []byte      // JSON; nil: none
-	skipped  string      // the guard's reason for skipping the job; "": not skipped
+	skipped  string      // why its guard or handler skipped the job; "": not skipped
 	declined disposition // claimRelease or claimDefer if the handler was not allowed to start
 	err      error       // what the handler returned
 	panicked bool

@@ -100,7 +100,7 @@ func (c *claimer) request(want int, now time.Duration) claim.Request {
 		c.dueAt.Store(0) // the claim returns the next due time
 	}
 	return claim.Request{
-		WorkerID: c.set.ID(), Queue: c.queue, WorkKinds: c.set.workKinds, FinalizeKinds: c.set.finalizeKinds,
+		WorkerID: c.set.ID(), Queue: c.queue, WorkKinds: c.set.claimWork, FinalizeKinds: c.set.claimFinalize,
 		Limit: limit, MaxRows: maxRows, Promote: c.promote, Ranges: c.cursor.Ranges(), Exclude: c.excluded.ids,
 		MaxBytes: maxPrefetchBytes + c.slots*tree.MaxArgsBytes, // the number to prefetch assumes jobs as small as the last ones
 	}

@@ -172,7 +172,7 @@ func (r *runner) concludeTx(a *jobAttempt) bool {
 	defer r.completions.Delete(a.claim.Fence)
 	done, err := r.awaitCommit(a, c)
 	if err == nil && done == nil {
-		if a.err == nil {
+		if a.err == nil && a.skipped == "" {
 			a.err, a.result = c.failure(), nil
 		}
 		return false

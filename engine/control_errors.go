@@ -1,10 +1,12 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/store/failure"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -32,6 +34,7 @@ const (
 	actRetryAfter
 	actSnooze
 	actCancel
+	actSkip
 	actFanOut
 	actPostpone // postponed by the job's circuit, without running
 )
@@ -69,6 +72,9 @@ func (c *controlError) Unwrap() error { return c.err }
 // Cancels lets package pipeline recognize [Cancel].
 func (c *controlError) Cancels() bool { return c.action == actCancel }
 
+// Skips lets package pipeline recognize [Skip].
+func (c *controlError) Skips() bool { return c.action == actSkip }
+
 // Fatal marks err, which may be nil, as an error that no retry can fix: the job goes to the dead-letter queue
 // immediately. Like the other control errors, it works anywhere in the chain of the handler's error. If there are
 // several, the outermost applies.
@@ -89,6 +95,12 @@ func Snooze(d time.Duration) error { return &controlError{action: actSnooze, del
 // Cancel ends the job as cancelled, with err, which may be nil, as the reason. Its parent counts a cancelled
 // child.
 func Cancel(err error) error { return &controlError{action: actCancel, err: err} }
+
+// Skip completes the job without a result, and records it as skipped for that reason, as a [Guard] does. Its parent counts
+// a completed child. Jobs that depend on it run, and [Input] gives them [ErrNoInput].
+func Skip(reason string) error {
+	return &controlError{action: actSkip, err: errors.New(cmp.Or(reason, failure.DefaultSkipReason))}
+}
 
 // FanOut ends the attempt by giving the job children. The job waits for them, and then its [Finalize] handler runs with
 // their results, so its kind needs both a [Work] and a Finalize handler. Returned from Finalize, FanOut starts another
@@ -124,7 +136,7 @@ func FanOutOpen(d time.Duration, children ...*tree.Node) error {
 	return &controlError{action: actFanOut, nodes: children, open: true, delay: d}
 }
 
-// Failed reports whether a handler that returns err has failed. It returns false for nil, [Snooze], [Cancel] and
+// Failed reports whether a handler that returns err has failed. It returns false for nil, [Snooze], [Cancel], [Skip] and
 // [FanOut]. It is intended for [Middleware] that counts or reports failures.
 func Failed(err error) bool {
 	if err == nil {

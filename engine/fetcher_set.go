@@ -19,7 +19,8 @@ import (
 type fetcherSet struct {
 	*workerEnv
 	byQueue                  map[string]*fetcher // by queue
-	workKinds, finalizeKinds []string
+	workKinds, finalizeKinds []string            // of its handlers
+	claimWork, claimFinalize []string            // those, and the built-in kind
 	settler                  *settler.Settler
 	run                      func(*fetcher, *claim.Claim) (ran bool)
 	prefetchTimeout          time.Duration // defaultPrefetchTimeout, except in tests
@@ -47,6 +48,7 @@ func newFetcherSet(env *workerEnv, handlers handlerSet, outcomes *settler.Settle
 		settler: outcomes, run: run, prefetchTimeout: defaultPrefetchTimeout,
 		claimLimit: make(chan struct{}, env.client.db.Pool().Config().MaxConns), refreshing: make(chan struct{}, 1),
 	}
+	s.claimWork, s.claimFinalize = claim.WithGroup(s.workKinds), claim.WithGroup(s.finalizeKinds)
 	s.handlersKey = notify.HandlersKey(s.workKinds, s.finalizeKinds)
 	for name, q := range env.config.Queues {
 		s.byQueue[name] = newFetcher(s, name, q.MaxRunning)

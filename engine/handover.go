@@ -111,7 +111,7 @@ func (s *fetcherSet) Reserve(batch []settle.Outcome) (handovers []*claim.Handove
 	}
 	for queue, keys := range groups {
 		if n := s.byQueue[queue].reserve(len(keys)); n > 0 {
-			handovers = append(handovers, &claim.Handover{Queue: queue, WorkKinds: s.workKinds, FinalizeKinds: s.finalizeKinds, Groups: keys[:n]})
+			handovers = append(handovers, &claim.Handover{Queue: queue, WorkKinds: s.claimWork, FinalizeKinds: s.claimFinalize, Groups: keys[:n]})
 		}
 	}
 	return handovers

@@ -16,7 +16,7 @@ type Status string
 // The statuses of an [Outcome].
 const (
 	StatusCompleted Status = "completed"  // the job is finished
-	StatusSkipped   Status = "skipped"    // the job is finished, because its guard said that it need not run
+	StatusSkipped   Status = "skipped"    // the job is finished, because its guard or handler skipped it
 	StatusFannedOut Status = "fanned_out" // the job waits for the children that it returned
 	StatusRetrying  Status = "retrying"   // the attempt failed, and the job runs again after Delay
 	StatusSnoozed   Status = "snoozed"    // the handler or an open circuit postponed the job by Delay

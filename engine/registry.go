@@ -112,7 +112,7 @@ func add[A tree.Args, R any](reg *Registry, into *map[string]*handler, options [
 	defer reg.mu.Unlock()
 	names := append([]string{kind}, h.options.aliases...)
 	for i, name := range names {
-		if _, taken := (*into)[name]; taken || slices.Contains(names[:i], name) {
+		if _, taken := (*into)[name]; taken || name == tree.GroupKind || slices.Contains(names[:i], name) {
 			errs = append(errs, fmt.Errorf("%w: %q", ErrRegistered, name))
 		}
 	}

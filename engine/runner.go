@@ -25,6 +25,7 @@ type runner struct {
 	starts   *startRecorder
 	fanOuts  *fanOutWriter
 	results  *resultsBatcher
+	inputs   *inputsBatcher
 
 	ctx    context.Context //nolint:containedctx // the parent of all handlers' contexts; no call bounds a worker's life
 	cancel context.CancelCauseFunc
@@ -33,7 +34,7 @@ type runner struct {
 func newRunner(env *workerEnv, handlers handlerSet, handle Next, circuits *circuitSet, outcomes *settler.Settler) *runner {
 	r := &runner{
 		workerEnv: env, handlers: handlers, handle: handle, circuits: circuits, settler: outcomes,
-		starts: newStartRecorder(env), results: newResultsBatcher(env),
+		starts: newStartRecorder(env), results: newResultsBatcher(env), inputs: newInputsBatcher(env),
 	}
 	r.fanOuts = newFanOutWriter(env, handlers, outcomes, r.queueOutcome)
 	r.ctx, r.cancel = context.WithCancelCause(context.Background())
@@ -46,7 +47,9 @@ func (r *runner) cancelHandlers() { r.cancel(ErrShutdown) }
 // run runs one claimed job of the fetcher's queue. It returns false if the handler was not called.
 func (r *runner) run(f *fetcher, claimed *claim.Claim) (ran bool) {
 	h := r.handlers.work[claimed.Kind]
-	if claimed.Round > 0 {
+	if claimed.Kind == tree.GroupKind {
+		h = new(handler)
+	} else if claimed.Round > 0 {
 		h = r.handlers.finalize[claimed.Kind]
 	}
 	// The settings of the job take precedence over those of the registration, and those over the worker's.
@@ -191,7 +194,14 @@ func (r *runner) admit(ctx context.Context, a *jobAttempt) bool {
 func (r *runner) try(ctx context.Context, a *jobAttempt) {
 	returned := false
 	defer a.catch(ctx, &returned)
-	a.err = r.client.hooks.first.run(ctx, a.info)
+	if a.claim.Kind != tree.GroupKind { // no middleware sees a group, since reapers complete groups too
+		a.err = r.client.hooks.first.run(ctx, a.info)
+	}
+	if a.err != nil {
+		if c := find[controlError](a.err); c != nil && c.action == actSkip {
+			a.skipped, a.result, a.err = c.Error(), nil, nil
+		}
+	}
 	if a.err == nil {
 		a.result, a.err = a.info.storedResult(a.result, r.config.MaxResultBytes)
 	} else if err := a.info.undecrypted.err(); err != nil {

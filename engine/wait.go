@@ -44,7 +44,7 @@ func (e *CancelledError) Error() string {
 	return text
 }
 
-// SkippedError is returned by [Wait] for a job that completed without running, because its [Guard] said so.
+// SkippedError is returned by [Wait] for a job that was skipped, by its [Guard] or with [Skip].
 type SkippedError struct {
 	ID  tree.ID
 	Why string

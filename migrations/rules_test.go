@@ -39,7 +39,8 @@ func TestEveryMigrationFollowsTheRules(t *testing.T) {
 		assert.NotEmpty(t, parsed.down, s.name)
 		assert.NotRegexp(t, `(?i)\bREFERENCES\b`, parsed.up, "%s: a foreign key locks parents in an order of its own", s.name)
 		assert.NotRegexp(t, ownSchema, s.text, "%s: the version table is in the schema", s.name)
-		assert.NotRegexp(t, `(^|[^'{,])\bcoppice"?\.`, parsed.up+parsed.down, "%s: the schema has another name here", s.name)
+		// Keys of metadata begin like that too, in strings and in literals of JSON and arrays.
+		assert.NotRegexp(t, `(^|[^'"{,])\bcoppice\.|coppice"\.`, parsed.up+parsed.down, "%s: the schema has another name here", s.name)
 		if s.version > 1 {
 			assert.Empty(t, unsafeUpgrade(s.version, parsed), s.name)
 		}

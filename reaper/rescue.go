@@ -9,6 +9,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/control"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/groups"
 	"github.com/coppicehq/coppice/internal/store/lease"
 	"github.com/coppicehq/coppice/internal/store/notify"
 	"github.com/coppicehq/coppice/internal/store/overlap"
@@ -28,6 +29,12 @@ const (
 	cascadePages    = 10
 )
 
+// How many jobs of each queue without a worker the passes examine to find groups.
+const (
+	rescueGroupDepth = 1_000
+	upkeepGroupDepth = 100_000
+)
+
 func (r *Reaper) rescue(ctx context.Context, _ *DrainOptions) (result, error) {
 	rescued, err := r.rescueJobs(ctx)
 	probe.Of(r.db).RescuedWorkers.Add(int64(rescued.Workers))
@@ -43,6 +50,7 @@ func (r *Reaper) rescue(ctx context.Context, _ *DrainOptions) (result, error) {
 	done, terminateErr := r.terminateTrees(ctx)
 	_, resumeErr := overlap.ResumeAll(ctx, r.db) // their schedule may have no scheduler, or an older one
 	unparked, unparkErr := claim.PassOnUnservedCapacity(ctx, r.db)
+	completed, groupsErr := groups.Complete(ctx, r.db, groups.Search{Depth: rescueGroupDepth}, time.Now)
 	woken := slices.Concat(done.Woken, rescued.Woken, unparked)
 	if ended := append(done.Ended, rescued.Ended...); len(ended) > 0 {
 		err = errors.Join(err, notify.JobsEnded(ctx, r.db, ended))
@@ -51,8 +59,8 @@ func (r *Reaper) rescue(ctx context.Context, _ *DrainOptions) (result, error) {
 		woken = slices.Compact(slices.Sorted(slices.Values(woken)))
 		err = errors.Join(err, notify.Wake(ctx, r.db, woken))
 	}
-	rows := rescued.Retried + rescued.DeadLettered + rescued.Stopped + done.Cancelled + done.DeadLettered
-	return result{int64(rows), woken}, errors.Join(err, terminateErr, resumeErr, unparkErr, r.declareRetention(ctx))
+	rows := rescued.Retried + rescued.DeadLettered + rescued.Stopped + done.Cancelled + done.DeadLettered + completed
+	return result{int64(rows), woken}, errors.Join(err, terminateErr, resumeErr, unparkErr, groupsErr, r.declareRetention(ctx))
 }
 
 // observeLatency records how long the first statement of a rescue pass took, since that is the one that blocks during
@@ -90,6 +98,7 @@ func (r *Reaper) terminateTrees(ctx context.Context) (done control.Swept, err er
 	r.cascadeMu.Lock()
 	defer r.cascadeMu.Unlock()
 	done, err = control.TerminateOverdue(ctx, r.db, cascadePageSize)
+	err = errors.Join(err, control.UnblockUpgraded(ctx, r.db))
 	for range cascadePages {
 		roots, next, listErr := control.TerminatingTrees(ctx, r.db, r.cascadeCursor, cascadePageSize)
 		cascaded, unfinished, cascadeErr := control.CascadeMany(ctx, r.db, roots)
@@ -124,10 +133,11 @@ func (r *Reaper) upkeep(ctx context.Context, _ *DrainOptions) (result, error) {
 			"queues", woken)
 		unparkErr = errors.Join(unparkErr, notify.Wake(ctx, r.db, woken))
 	}
+	completed, groupsErr := groups.Complete(ctx, r.db, groups.Search{Depth: upkeepGroupDepth}, time.Now)
 	keep, keepErr := r.keep(ctx, retention.Idle)
 	removed, removeErr := queues.RemoveIdle(ctx, r.db, keep)
 	_, foldErr := deadletter.FoldTallies(ctx, r.db)
-	err = errors.Join(err, unparkErr, keepErr, removeErr, foldErr)
+	err = errors.Join(err, unparkErr, groupsErr, keepErr, removeErr, foldErr)
 	r.updateStats(ctx, err)
-	return result{int64(created + removed), woken}, err
+	return result{int64(created + removed + completed), woken}, err
 }

@@ -105,6 +105,8 @@ const (
 	WaitingLeaf    = integrity.WaitingLeaf    // only finalizers wait
 	ClosingState   = integrity.ClosingState   // only waiting and running jobs are terminating
 	StrandedJob    = integrity.StrandedJob    // no job is parked without a reason
+	StuckDependent = integrity.StuckDependent // a blocked job waits for a live or dead job
+	EarlyDependent = integrity.EarlyDependent // a job is blocked while a dependency is live or dead
 	SignalStep     = integrity.SignalStep     // a step that waits for a signal is open
 	StrayEffect    = integrity.StrayEffect    // only a running job is in a once-only step
 	TallyCount     = integrity.TallyCount     // the stored counts match the dead letters of each group

@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"strconv"
 
@@ -23,16 +24,33 @@ type ChildRow struct {
 	Round       int         `db:"round"`     // above zero: it has, or had, children of its own
 	Attempt     int         `db:"attempt"`
 	MaxAttempts int         `db:"max_attempts"`
-	Reason      tree.Reason `db:"reason"` // of a dead letter
+	Reason      tree.Reason `db:"reason"`  // of a dead letter
+	After       KeyList     `db:"after"`   // its dependencies
+	Blocked     bool        `db:"blocked"` // as in [JobRow]
 	Counters
 	// LastError is the first 500 characters of the reason why the job died or was cancelled or, for a live job, of its
 	// latest error since it was inserted or restored. It is empty if there is none.
 	LastError string `db:"last_error"`
 }
 
-// childColumns are the columns that the three job tables share.
-const childColumns = `id, kind, state, queue, coalesce(child_key, '') AS child_key, held, coalesce(closing, '') AS closing,
-	round, attempt, max_attempts, pending, completed, dead, cancelled, removed`
+// KeyList is a JSON list of children's keys, or empty. Unlike a slice, it leaves a [ChildRow] comparable.
+type KeyList string
+
+// Keys returns the keys.
+func (l KeyList) Keys() (keys []string) {
+	_ = json.Unmarshal([]byte(l), &keys) // anything else has no keys
+	return keys
+}
+
+const (
+	// childColumns are the columns of a ChildRow that the three job tables share. They also apply to rows of storedChildColumns.
+	childColumns = plainChildColumns + `, ` + jobsql.ShownRound + ` AS round, ` + jobsql.Blocked + ` IS TRUE AS blocked,
+	CASE WHEN ` + jobsql.HasInputs + ` THEN meta ->> '` + jobsql.MetaAfter + `' ELSE '' END AS after`
+	storedChildColumns = plainChildColumns + `, round, sealed, seal_by, meta`
+)
+
+const plainChildColumns = `id, kind, state, queue, coalesce(child_key, '') AS child_key, held, coalesce(closing, '') AS closing,
+	attempt, max_attempts, pending, completed, dead, cancelled, removed`
 
 // childRange is the part of an index on (root_id, parent_id, id) that has the children of $2 in tree $1 above $3.
 const childRange = `WHERE root_id = $1::bigint AND parent_id IS NOT NULL AND (parent_id, id) > ($2::bigint, $3::bigint)
@@ -60,14 +78,14 @@ var lastErrorSQL = `coalesce(left(` + jobsql.RedactText("coalesce(p.error, e.err
 // for the returned rows. It takes no locks.
 var childrenSQL = `SELECT place, ` + childColumns + `, reason, ` + lastErrorSQL + `
 FROM (
-	(SELECT 'live' AS place, ` + childColumns + `, '' AS reason, NULL AS error,
+	(SELECT 'live' AS place, ` + storedChildColumns + `, '' AS reason, NULL AS error,
 		` + errorsFrom + ` AS errors_from
 	FROM {s}.jobs ` + childRange + `)
 	UNION ALL
-	(SELECT 'dead', ` + childColumns + `, reason, error, NULL
+	(SELECT 'dead', ` + storedChildColumns + `, reason, error, NULL
 	FROM {s}.dead_jobs ` + childRange + `)
 	UNION ALL
-	(SELECT 'history', ` + childColumns + `, '', error, NULL
+	(SELECT 'history', ` + storedChildColumns + `, '', error, NULL
 	FROM {s}.history ` + childRange + `)
 	ORDER BY id LIMIT $4
 ) p ` + lastErrorJoin + `
@@ -113,17 +131,17 @@ var notableSQL = `WITH live AS MATERIALIZED (
 )
 SELECT place, ` + childColumns + `, reason, stalled, ` + lastErrorSQL + `
 FROM (
-	(SELECT 'dead' AS place, ` + childColumns + `, reason, false AS stalled, error,
+	(SELECT 'dead' AS place, ` + storedChildColumns + `, reason, false AS stalled, error,
 		NULL::timestamptz AS errors_from, 0 AS rank
 	FROM {s}.dead_jobs ` + childrenInOrder + ` LIMIT $3)
 	UNION ALL
-	(SELECT 'live', ` + childColumns + `, '', ` + jobsql.Stalled + `, NULL,
+	(SELECT 'live', ` + storedChildColumns + `, '', ` + jobsql.Stalled + `, NULL,
 		` + errorsFrom + `,
 		CASE WHEN ` + jobsql.Stalled + ` THEN 1 WHEN state = 'running' THEN 2 WHEN state = 'waiting' THEN 3
 			WHEN attempt + lost > 0 THEN 4 WHEN state = 'ready' THEN 5 ELSE 6 END AS rank
 	FROM live l(child) CROSS JOIN LATERAL (SELECT * FROM {s}.jobs WHERE id = l.child OFFSET 0) j ORDER BY rank, id LIMIT $3)
 	UNION ALL
-	(SELECT 'history', ` + childColumns + `, '', false, error, NULL, 7
+	(SELECT 'history', ` + storedChildColumns + `, '', false, error, NULL, 7
 	FROM {s}.history ` + childrenInOrder + ` LIMIT $3)
 	ORDER BY rank, id LIMIT $3
 ) p ` + lastErrorJoin + `

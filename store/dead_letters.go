@@ -40,6 +40,7 @@ const (
 	RefusedCancelled    = deadletter.RefusedCancelled    // the parent was cancelled
 	RefusedGone         = deadletter.RefusedGone         // the parent was deleted, or its history was not kept
 	RefusedResultsGone  = deadletter.RefusedResultsGone  // the history needed to reopen the parent is gone
+	RefusedInputsGone   = deadletter.RefusedInputsGone   // a job with dependencies cannot be detached
 	RefusedResultUsed   = deadletter.RefusedResultUsed   // a later round or a signal relies on the result
 	RefusedHalfDone     = deadletter.RefusedHalfDone     // the parent completed with a once-only step in flight
 	RefusedClosing      = deadletter.RefusedClosing      // an ancestor is terminating

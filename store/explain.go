@@ -37,6 +37,11 @@ const (
 	BecauseLocked    Because = "locked"     // locked by a transaction (role Actor, pid Key, Since; unset if ambiguous)
 	BecauseTurn      Because = "turn"       // waiting only for a free slot, behind Count jobs (counted up to 1,000)
 
+	// BecauseDependencies: waiting for Count of its Most dependencies; Jobs lists some, and Key names the first. With Indirect, it
+	// waits for those of an ancestor, and Jobs has its parent.
+	BecauseDependencies Because = "dependencies"
+	BecauseOldWorker    Because = "old_worker" // its dependencies have completed, but Worker is of a release that gives no inputs
+
 	BecauseRunning Because = "running" // running on Worker (Since)
 	BecauseEnded   Because = "ended"   // completed, skipped, or cancelled by Actor; Why says which, and the reason
 	BecauseDead    Because = "dead"    // in the dead-letter queue (Why)
@@ -52,6 +57,8 @@ type Explanation struct {
 	State  tree.State
 	// Reasons is never empty. The decisive reason comes first.
 	Reasons []Obstacle
+	After   []string // as in [JobRow]
+	Blocked bool     // as in [JobRow]
 }
 
 // Obstacle is one reason why a job does not run. Which of the other fields are set depends on Because, whose
@@ -100,7 +107,7 @@ func (s *Store) explain(ctx context.Context, id tree.ID, known stalls) (*Explana
 	if err != nil {
 		return nil, err
 	}
-	e := &Explanation{ID: job.ID, RootID: job.RootID, Kind: job.Kind, Queue: job.Queue, State: job.State}
+	e := &Explanation{ID: job.ID, RootID: job.RootID, Kind: job.Kind, Queue: job.Queue, State: job.State, After: job.After, Blocked: job.Blocked}
 	x := explainer{db: s.db, ctx: ctx, job: job, e: e, stalls: known}
 	switch {
 	case job.Place == PlaceDead:

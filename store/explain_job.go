@@ -95,6 +95,9 @@ func (x *explainer) waiting() {
 		x.children()
 		return
 	}
+	if j.Blocked {
+		x.dependencies()
+	}
 	x.stalled()
 	x.children()
 	if !j.Sealed && j.Kind == tree.SignalKind {
@@ -164,8 +167,8 @@ func (x *explainer) queue() {
 	if j.State == tree.Ready && q.full() {
 		x.add(Obstacle{Because: BecauseQueueFull, Count: q.Running, Most: q.MaxRunning, Key: j.Queue})
 	}
-	if j.State == tree.Waiting {
-		return // it needs no worker yet
+	if j.State == tree.Waiting || j.Kind == tree.GroupKind {
+		return // it needs no worker, or none yet
 	}
 	var serving, handling int
 	x.queryRow([]any{&serving, &handling}, `

@@ -50,6 +50,7 @@ type sampledJob struct {
 	Worker             tree.WorkerID
 	Circuit            string // the circuit that postponed it, if it is scheduled
 	Signal             string // the signal that it waits for
+	Blocked, Upgrade   bool   // by dependencies; only by older workers
 }
 
 // sample reads the tree's root (jobs_pkey) and its live jobs from both ends (jobs_tree). more is set if some may have
@@ -59,7 +60,8 @@ func (x *explainer) sample(root tree.ID) (jobs []sampledJob, more bool) {
 		return collect[sampledJob](x, `
 			SELECT id, coalesce(parent_id, 0), state, queue, kind, coalesce(group_key, ''), `+jobsql.OwnLimitKey+`, held,
 				closing IS NOT NULL, round > 0, dead > 0 AND (stalled_at IS NOT NULL OR pending = 0 AND sealed), pending > 0,
-				`+pgdb.NanosBetween("now()", "run_at")+`, coalesce(worker_id, 0), coalesce(circuit, ''), `+signals.NameSQL+`
+				`+pgdb.NanosBetween("now()", "run_at")+`, coalesce(worker_id, 0), coalesce(circuit, ''), `+signals.NameSQL+`,
+				`+jobsql.Blocked+` IS TRUE, `+jobsql.AwaitsUpgrade+` IS TRUE
 			FROM {s}.jobs WHERE `+where, args...)
 	}
 	jobs = read(`id = $1::bigint AND parent_id IS NULL`, int64(root))
@@ -132,6 +134,10 @@ func (f *classifier) classify(j *sampledJob) Crowd {
 		c.Because = BecauseClosing
 	case j.Held:
 		c.Because = BecauseHeld
+	case j.Upgrade:
+		c.Because = BecauseOldWorker
+	case j.Blocked:
+		c.Because = BecauseDependencies
 	case j.State == tree.Waiting && j.Stalled:
 		c.Because = BecauseStalled
 	case j.State == tree.Waiting && j.Unsettled:
@@ -148,9 +154,9 @@ func (f *classifier) classify(j *sampledJob) Crowd {
 		c.Because, c.Key = BecausePaused, j.Queue
 	case f.queues[j.Queue].full() && j.State == tree.Ready:
 		c.Because, c.Key = BecauseQueueFull, j.Queue
-	case !f.workers.serves[j.Queue]:
+	case j.Kind != tree.GroupKind && !f.workers.serves[j.Queue]:
 		c.Because, c.Key = BecauseNoWorker, j.Queue
-	case !f.workers.handles[handlerKey{j.Queue, j.Kind, j.Finalizes}]:
+	case j.Kind != tree.GroupKind && !f.workers.handles[handlerKey{j.Queue, j.Kind, j.Finalizes}]:
 		c.Because, c.Key = BecauseNoHandler, j.Kind
 	case j.State == tree.Scheduled:
 		c.Because = BecauseComeDue

@@ -74,7 +74,7 @@ type Unserved struct {
 // unservedSQL scans jobs once, and workers (one row per process) for each kind that is due. It takes no locks.
 var unservedSQL = `SELECT d.*, w.served FROM (
 	SELECT queue, kind, round > 0 AS finalizes, count(*) AS jobs FROM {s}.jobs
-	WHERE (state = 'ready' OR state = 'scheduled' AND run_at <= now()) AND NOT held GROUP BY 1, 2, 3
+	WHERE (state = 'ready' OR state = 'scheduled' AND run_at <= now()) AND NOT held AND NOT ` + jobsql.IsGroup + ` GROUP BY 1, 2, 3
 ) d CROSS JOIN LATERAL (
 	SELECT count(*) > 0 AS served, count(*) FILTER (WHERE ` + lease.HasHandlerSQL + `) > 0 AS handled
 	FROM {s}.workers WHERE expires_at > now() AND NOT stopping AND d.queue = ANY (queues)

@@ -36,6 +36,9 @@ func (b *FanOutBuilder) Add(child *Node) (Fit, error) {
 		return FitAdded, err
 	}
 	specs := b.plan.Specs[before:]
+	if specs[0].blocked {
+		return FitAdded, b.plan.invalid(before, "after", "streamed children cannot depend on each other; give them a parent, and stream that")
+	}
 	fit := b.fit(specs)
 	if fit != FitLater {
 		b.count++

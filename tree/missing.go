@@ -22,7 +22,8 @@ const metaOnMissing = "coppice.on_missing"
 
 // OnMissing decides what the finalizer does about a missing child. Default: [MissingProceed]. Under either policy, a missing
 // [WaitFor] step cancels a finalizer that would not tolerate it as a dead child, and otherwise uses up its tolerance. A
-// finalizer cancelled for a step counts as one itself if it is an only child.
+// finalizer cancelled for a step counts as one itself if it is an only child. The policy also applies to the job's
+// dependencies ([After]), for which the default is [MissingCancel].
 func OnMissing(p MissingPolicy) Option { return Meta(metaOnMissing, string(p)) }
 
 // OnMissing returns the job's policy for missing children, which is stored in its metadata.
@@ -38,6 +39,9 @@ func (s *Spec) checkOnMissing() error {
 	if p := s.OnMissing(); p != MissingProceed {
 		return fieldErrorf("on missing", "%q is no policy for missing children; there are %q and %q",
 			Clip(string(p), 40), MissingProceed, MissingCancel)
+	}
+	if len(s.after) > 0 && s.Meta[metaOnMissing] != "" { // for dependencies it is not the default
+		return nil
 	}
 	s.Meta = maps.Clone(s.Meta)
 	delete(s.Meta, metaOnMissing)

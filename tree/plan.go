@@ -119,7 +119,7 @@ func (p *Plan) walk(maxNodes, first int, nodes []*Node) error {
 		p.Specs = append(p.Specs, Spec{Parent: f.parent, Root: i, Depth: f.depth, ordinal: f.ordinal, child: f.parent >= 0 || p.FanOut})
 		s := &p.Specs[i]
 		if f.parent >= 0 {
-			s.Root = p.Specs[f.parent].Root
+			s.Root, s.blocked = p.Specs[f.parent].Root, p.Specs[f.parent].blocked
 		}
 		if f.node == nil {
 			return p.invalid(i, "node", "is nil; make nodes with tree.New")
@@ -181,12 +181,8 @@ func (p *Plan) check() error {
 	return p.checkDedupKeys()
 }
 
-// checkKeys rejects siblings with the same key.
+// checkKeys rejects siblings with the same key, and dependencies that cannot be met.
 func (p *Plan) checkKeys() error {
-	type sibling struct {
-		parent int
-		key    string
-	}
 	var taken map[sibling]int
 	for i := range p.Specs {
 		s := &p.Specs[i]
@@ -203,7 +199,7 @@ func (p *Plan) checkKeys() error {
 		}
 		taken[k] = i
 	}
-	return nil
+	return p.checkDependencies(taken)
 }
 
 // InTree reports whether spec i has a parent or children in the plan: such a node is inserted with its tree or not

@@ -40,9 +40,11 @@ type Spec struct {
 	Depth         int               // number of its ancestors in the plan
 
 	expect           []string // until checkSignals moves them to Meta
+	after            []string // see After
 	ordinal          int      // among its siblings, or among the plan's roots
 	hasDedup, hasKey bool
 	hasGroup         bool
+	blocked          bool
 	hasLimit         bool
 	child            bool // has a parent, in the plan or in the database
 }

@@ -32,6 +32,9 @@ func (s *Spec) check() error {
 		return fieldErrorf("on dead", "%q is no dead-child policy; there are %q, %q and %q",
 			Clip(string(s.OnDead), 40), Wait, Proceed, Fail)
 	}
+	if err := s.checkAfter(); err != nil {
+		return err
+	}
 	if err := s.checkOnMissing(); err != nil {
 		return err
 	}

@@ -45,6 +45,10 @@ func (s *server) workJobRoutes() {
 		ID: "listClaimDeadChildren", Method: http.MethodGet, Path: "/workers/{worker}/jobs/{id}/dead-children", Roles: workers,
 		Scoped: true, Summary: "List the dead children of a running finalizer",
 	}, listClaimDeadChildren)
+	register(s, operation{
+		ID: "listClaimInputs", Method: http.MethodGet, Path: "/workers/{worker}/jobs/{id}/inputs", Roles: workers, Scoped: true,
+		Payloads: true, Summary: "List the results of a running job's dependencies",
+	}, listClaimInputs)
 }
 
 // rawBody is the JSON of a T, which huma neither checks nor alters.
@@ -96,10 +100,10 @@ type settleRequest struct {
 type attemptOutcome struct {
 	ID       tree.ID                 `json:"id"`
 	Claim    *int64                  `json:"claim" nullable:"false"`
-	Outcome  string                  `json:"outcome" enum:"complete,retry,fatal,snooze,cancel,release,fan_out"`
+	Outcome  string                  `json:"outcome" enum:"complete,retry,fatal,snooze,cancel,release,fan_out,skip"`
 	Result   json.RawMessage         `json:"result,omitempty" doc:"For complete: any JSON of at most 256 KiB."`
 	Children rawBody[[]*treedoc.Job] `json:"children,omitzero" doc:"For fan_out: the jobs to wait for."`
-	Error    string                  `json:"error,omitempty" doc:"For retry, fatal and cancel."`
+	Error    string                  `json:"error,omitempty" doc:"For retry, fatal, cancel and skip."`
 	Stack    string                  `json:"stack,omitempty" doc:"For retry and fatal."`
 	Failure  tree.Outcome            `json:"failure,omitempty" enum:"error,timeout,panic,bad_result,bad_fan_out" doc:"How the attempt failed."`
 	Delay    treedoc.Duration        `json:"delay,omitempty" doc:"For snooze, and for retry instead of the backoff."`
@@ -114,7 +118,7 @@ func (o *attemptOutcome) report(decodeErr error) work.Report {
 	if o.Claim != nil {
 		r.Seq = *o.Claim
 	}
-	known := []string{work.Complete, work.Retry, work.Fatal, work.Snooze, work.Cancel, work.Release, work.FanOut}
+	known := []string{work.Complete, work.Retry, work.Fatal, work.Snooze, work.Cancel, work.Release, work.FanOut, work.Skip}
 	switch {
 	case decodeErr != nil:
 	case o.ID <= 0 || o.Claim == nil:
@@ -266,10 +270,14 @@ func listClaimResults(ctx context.Context, c *call, in *claimChildrenInput) (vie
 		return view.ChildResults{}, err
 	}
 	page, err := c.server.work.Results(ctx, w, in.page())
+	return page, explainUndecrypted(in.ID, err)
+}
+
+func explainUndecrypted(id tree.ID, err error) error {
 	if errors.Is(err, payload.ErrDecrypt) {
-		err = problemEncrypted.errorf("job %d is now a dead letter, to be retried once the server has the key: %v", in.ID, err)
+		return problemEncrypted.errorf("job %d is now a dead letter, to be retried once the server has the key: %v", id, err)
 	}
-	return page, err
+	return err
 }
 
 func listClaimDeadChildren(ctx context.Context, c *call, in *claimChildrenInput) (view.DeadChildren, error) {
@@ -278,4 +286,20 @@ func listClaimDeadChildren(ctx context.Context, c *call, in *claimChildrenInput)
 		return view.DeadChildren{}, err
 	}
 	return c.server.work.DeadChildren(ctx, w, in.page())
+}
+
+type claimInputsInput struct {
+	param.WorkerPath
+	param.JobPath
+	Claim int64   `query:"claim" required:"true" doc:"The job's claim."`
+	After tree.ID `query:"after" minimum:"0" doc:"The previous page's next."`
+}
+
+func listClaimInputs(ctx context.Context, c *call, in *claimInputsInput) (view.ChildResults, error) {
+	w, err := c.holder(ctx, in.WorkerPath)
+	if err != nil {
+		return view.ChildResults{}, err
+	}
+	page, err := c.server.work.Inputs(ctx, w, jobsql.Fence{ID: in.ID, Seq: in.Claim}, in.After)
+	return page, explainUndecrypted(in.ID, err)
 }

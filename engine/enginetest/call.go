@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -25,6 +26,8 @@ import (
 type Input struct {
 	// Children are the children of a finalizer, in order. With any, the Finalize handler is called.
 	Children []Child
+	// Inputs are the results of the job's dependencies, by key. The value engine.ErrNoInput stands for one that was skipped.
+	Inputs map[string]any
 	// Round is the finalizer's round. Zero means the highest round of Children, or Work if there are none.
 	Round int
 	// Attempt is the number of the attempt. Zero means 1.
@@ -141,6 +144,10 @@ func (in *Input) claim(s *tree.Spec) (c *claim.Claim, err error) {
 		Tags: s.Tags, Attempt: cmp.Or(in.Attempt, 1), MaxAttempts: s.MaxAttempts, Round: in.Round, Timeout: s.Timeout,
 		HasAge: s.MaxAge > 0, AgeLeft: s.MaxAge - in.Age, Backoff: s.Backoff, KeepFor: s.KeepFor, CreatedAt: created,
 		Position: jobsql.Position{Priority: int16(s.Priority), RunAt: created, ID: calledJob},
+	}
+	if len(in.Inputs) > 0 {
+		keys, _ := json.Marshal(slices.Sorted(maps.Keys(in.Inputs))) // strings always encode
+		tree.Meta("coppice.after", string(keys))(s)
 	}
 	if len(s.Meta) > 0 {
 		c.Meta, _ = json.Marshal(s.Meta) // strings always encode

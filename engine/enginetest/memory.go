@@ -3,9 +3,12 @@ package enginetest
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
+	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/store/attempt"
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/enqueue"
@@ -17,6 +20,7 @@ import (
 type memoryStore struct {
 	mustGrow bool // a fan-out must create a child, because this is a finalizer's last attempt
 	children []madeChild
+	inputs   []attempt.Input
 
 	mu     sync.Mutex // protects following fields
 	steps  map[string][]byte
@@ -31,6 +35,16 @@ type madeChild struct {
 
 func newMemoryStore(in *Input, c *claim.Claim) (*memoryStore, error) {
 	m := &memoryStore{mustGrow: c.Round > 0 && c.Attempt >= c.MaxAttempts, steps: map[string][]byte{}, lastID: calledJob}
+	for key, value := range in.Inputs {
+		input := attempt.Input{Key: key, Outcome: "skipped"}
+		if err, _ := value.(error); !errors.Is(err, engine.ErrNoInput) {
+			if input.Value, err = encode(value); err != nil {
+				return nil, fmt.Errorf("encode Inputs[%q]: %w", key, err)
+			}
+			input.Outcome = string(tree.Completed)
+		}
+		m.inputs = append(m.inputs, input)
+	}
 	for i, child := range in.Children {
 		result, err := encode(child.Result)
 		if err != nil {
@@ -92,6 +106,14 @@ func (m *memoryStore) Results(ctx context.Context, queries []attempt.ResultsQuer
 		}
 	}
 	return pages, ctx.Err()
+}
+
+// Inputs implements bridge.Store.
+func (m *memoryStore) Inputs(ctx context.Context, queries []attempt.InputsQuery) (found [][]attempt.Input, err error) {
+	for _, q := range queries {
+		found = append(found, slices.DeleteFunc(slices.Clone(m.inputs), func(in attempt.Input) bool { return q.Key != "" && in.Key != q.Key }))
+	}
+	return found, ctx.Err()
 }
 
 // DeadChildren implements bridge.Store.

@@ -25,7 +25,7 @@ type Pattern struct {
 }
 
 // Like matches the jobs that have these args and options. Options that are not given may have any value, and a job may
-// have more tags and metadata. Due times and deadlines may be off by a second.
+// have more tags, dependencies and metadata. Due times and deadlines may be off by a second.
 func Like(args tree.Args, options ...tree.Option) Pattern {
 	kind, err := tree.KindOf(args)
 	if err != nil {
@@ -56,6 +56,9 @@ func OfKind(kind string, options ...tree.Option) Pattern {
 		if f.IsExported() && set && (f.Name != "Delay" || p.options.DueAt.IsZero()) {
 			p.named = append(p.named, f.Name)
 		}
+	}
+	if len(p.options.After()) > 0 {
+		p.named = append(p.named, "After")
 	}
 	if len(options) > 0 && len(p.named) == 0 {
 		p.err = errors.New("its options set nothing that can be compared")
@@ -131,6 +134,9 @@ func (p Pattern) compare(j *Job) (differences []string, err error) {
 
 // option returns a field of a spec, or what it points to. It returns nil for a nil pointer.
 func option(s *tree.Spec, name string) any {
+	if name == "After" {
+		return s.After()
+	}
 	v := reflect.Indirect(reflect.ValueOf(s).Elem().FieldByName(name))
 	if !v.IsValid() {
 		return nil

@@ -6,12 +6,14 @@ import (
 	"database/sql"
 	"encoding/json"
 	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/payload"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -146,13 +148,20 @@ type row struct {
 func storedOptions() []string {
 	return []string{
 		"Queue", "Priority", "Delay", "DueAt", "MaxAttempts", "Timeout", "MaxAge", "Backoff", "DedupKey", "ChildKey", "Tags", "Meta",
-		"KeepFor", "OnDead", "Tolerate", "TolerateRatio", "OnLost", "GroupKey", "LimitKey", "Deadline", "SealBy", "MaxRunning",
+		"KeepFor", "OnDead", "Tolerate", "TolerateRatio", "OnLost", "GroupKey", "LimitKey", "Deadline", "SealBy", "MaxRunning", "After",
 	}
 }
 
 func (r *row) job(cipher payload.Cipher) *Job {
 	millis := func(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
 	afterInsert := func(at time.Time) time.Duration { return max(at.Sub(r.CreatedAt), 0).Round(time.Millisecond) }
+	if afterInsert(r.SealBy) > jobsql.BlockedFor/2 { // a blocked job is stored as an open finalizer
+		open, finalizes := r.Meta["coppice.open_ms"]
+		ms, _ := strconv.ParseInt(open, 10, 64)
+		if r.SealBy = r.CreatedAt.Add(millis(ms)); !finalizes {
+			r.Round = 0
+		}
+	}
 	j := &Job{
 		ID: r.ID, ParentID: r.ParentID, Kind: r.Kind, Key: r.ChildKey, State: r.State, Attempt: r.Attempt, Round: r.Round,
 		Reason: r.Reason, Error: r.Error, Args: plaintext(cipher, payload.Args(r.Kind), r.Args),
@@ -164,6 +173,10 @@ func (r *row) job(cipher payload.Cipher) *Job {
 		DedupKey: cmp.Or(r.DedupKey, r.DroppedKey), ChildKey: r.ChildKey, Tags: r.Tags, Meta: r.Meta, OnDead: r.OnDead,
 		Tolerate: r.Tolerate, TolerateRatio: r.TolerateRatio, OnLost: r.OnLost, GroupKey: r.GroupKey, LimitKey: r.LimitKey,
 		Deadline: afterInsert(r.DeadlineAt), SealBy: afterInsert(r.SealBy),
+	}
+	var after []string
+	if json.Unmarshal([]byte(r.Meta[jobsql.MetaAfter]), &after) == nil {
+		tree.After(after...)(&j.Options)
 	}
 	if r.BackoffBase > 0 {
 		j.Options.Backoff = &tree.Backoff{

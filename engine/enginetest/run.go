@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/claim"
+	"github.com/coppicehq/coppice/internal/store/groups"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -203,14 +204,19 @@ func (r *run) claim() (job *claim.Claim, err error) {
 			return nil, err
 		}
 		job, again, err := r.worker.claim(ctx, r.last.due, r.last.exclude)
-		if job != nil || !again || err != nil {
+		if job != nil || err != nil {
 			return job, err
+		}
+		if !again { // but the claims may have unparked a group
+			if n, err := groups.Complete(ctx, r.db, groups.Search{Served: true}, time.Now); n == 0 || err != nil {
+				return nil, err
+			}
 		}
 	}
 	return nil, errors.New("claims keep finding work but no job")
 }
 
-// look applies the deadlines and schedules that are due, and updates r.last.
+// look applies the deadlines and schedules that are due, completes groups, and updates r.last.
 func (r *run) look() (err error) {
 	ctx, cancel := operation()
 	defer cancel()
@@ -230,6 +236,15 @@ func (r *run) look() (err error) {
 			return err
 		}
 		timer, changed = earliest(timer, tick), changed || ran
+	}
+	for more := changed || len(r.last.due) > 0; more; {
+		n, err := groups.Complete(ctx, r.db, groups.Search{Served: true}, time.Now)
+		if more = n > 0; more && err == nil {
+			changed, err = true, terminate(ctx, r.db)
+		}
+		if err != nil {
+			return err
+		}
 	}
 	if changed {
 		if err := r.client.Close(ctx); err != nil { // waits for hooks

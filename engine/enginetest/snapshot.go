@@ -6,6 +6,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -30,7 +31,7 @@ const snapshotSQL = `WITH live AS (
 		queue IN (SELECT name FROM {s}.queues WHERE paused_at IS NOT NULL) AS paused
 	FROM {s}.jobs
 ), deadlines AS (
-	SELECT unnest(ARRAY[deadline_at, CASE WHEN NOT sealed THEN seal_by END]) AS at FROM live WHERE closing IS NULL
+	SELECT unnest(ARRAY[deadline_at, CASE WHEN ` + jobsql.Open + ` THEN seal_by END]) AS at FROM live WHERE closing IS NULL
 )
 SELECT now(), (SELECT count(*) FROM live WHERE covered),
 	ARRAY(SELECT DISTINCT root_id FROM live WHERE covered ORDER BY 1),

@@ -38,3 +38,12 @@ func TestStreamThatCancelsItselfCancelsTheRun(t *testing.T) {
 	require.NoError(t, k.db.Pool.QueryRow(k.ctx, `SELECT closing_why FROM coppice.history WHERE kind = 'report.sum'`).Scan(&why))
 	require.Equal(t, "list: the source was withdrawn", why)
 }
+
+func TestStreamThatSkipsItselfEndsItsList(t *testing.T) {
+	t.Parallel()
+	k := newFixture(t)
+	list := func(context.Context, *job, engine.None, func(string, string) error) error { return engine.Skip("no source") }
+	p := pipeline.Merge(pipeline.Each(pipeline.Stream(pipeline.New[Report](), "list", list), "count", countWords), "sum", tallyOf)
+	k.work(registered(p))
+	requireOutput(k, p, k.insert(p.Node(Report{})), tally{})
+}

@@ -167,7 +167,7 @@ func list[A tree.Args, In, Item any](f func(context.Context, *engine.Job[A], In,
 			return nil, engine.Fatal(errors.New("the stage's job is not part of a run of its pipeline"))
 		}
 		r := run{version: c.version, cipher: cipherOf(job.JobInfo), args: c.job.Args.Args, defaults: *c.job.Args.Items}
-		var failed error // the handler's
+		var failed, skipped error // the handler's
 		_, err = job.Client().ContinueStream(ctx, job.ParentID, func(yield func(*tree.Node, error) bool) {
 			open := true
 			err := f(bridge.RefuseCompletion(ctx, engine.Fatal(errStreamCompletes)), job, in, func(key string, item Item) error {
@@ -179,7 +179,9 @@ func list[A tree.Args, In, Item any](f func(context.Context, *engine.Job[A], In,
 				}
 				return nil
 			})
-			if err != nil && open {
+			if control, ok := errors.AsType[controlError](err); ok && control.Skips() {
+				skipped = err // the list ends here, so that the merge is sealed
+			} else if err != nil && open {
 				failed = err
 				yield(nil, err)
 			}
@@ -196,7 +198,7 @@ func list[A tree.Args, In, Item any](f func(context.Context, *engine.Job[A], In,
 		case err != nil:
 			return nil, fmt.Errorf("add items: %w", errors.Unwrap(err)) // without the advice to call ContinueStream
 		}
-		return nil, nil
+		return nil, skipped
 	}
 }
 
@@ -204,6 +206,7 @@ func list[A tree.Args, In, Item any](f func(context.Context, *engine.Job[A], In,
 type controlError interface {
 	error
 	Cancels() bool
+	Skips() bool
 }
 
 // abandon returns the error of a Stream whose handler returned failed. If that cancels the job, nothing would seal the

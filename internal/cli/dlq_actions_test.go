@@ -44,7 +44,7 @@ func TestRetryShowsItsPlanAndThenRestores(t *testing.T) {
 	require.Equal(t, [...]int{2, 2, 6, 2, 4, 1}, [...]int{dry.Entries, dry.Trees, dry.Jobs, dry.Waiting, dry.Keys, dry.KeysHeld})
 	require.Equal(t, []store.HeldKey{{ID: 12, Key: "key-12", By: 99}}, dry.HeldKeys)
 	text := f.run("dlq", "retry", "--queue", "mail", "--dry-run").ok()
-	require.Contains(t, text, "6 jobs in 2 trees would be restored, 2 wait for children, 4 dedup keys dropped")
+	require.Contains(t, text, "6 jobs in 2 trees would be restored, 2 wait for other jobs, 4 dedup keys dropped")
 	require.Contains(t, text, "dedup key key-12 of job 12 is held by live job 99")
 
 	f.insert("dead_jobs", row{"id": 13, "queue": "later", "group_key": "g"})
@@ -106,7 +106,7 @@ func TestRetryOfRepeatedFailuresRequiresAgain(t *testing.T) {
 	require.Contains(t, f.run("dlq", "show", "11").ok(), "7 times, and failed again")
 	f.terminal, f.stdin = true, "n\n"
 	require.Contains(t, f.run("dlq", "retry", "--queue", "mail").err,
-		"retry 6 matching dead letters: 3 jobs in 1 tree would be restored, 1 waits for children, "+
+		"retry 6 matching dead letters: 3 jobs in 1 tree would be restored, 1 waits for other jobs, "+
 			"2 dedup keys dropped.\n3 refused: died again after 5 retries (use --again)")
 	f.terminal = false
 	refused = f.run("dlq", "retry", "--tree", "10")

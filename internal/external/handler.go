@@ -84,3 +84,11 @@ func DeadChildren(ctx context.Context, kids *engine.Children) iter.Seq2[view.Dea
 		}
 	}
 }
+
+// Inputs returns the results of a job's dependencies by key, as [engine.JobInfo.Inputs] does, but nil if it has no dependencies.
+func Inputs(ctx context.Context, job *Job) (inputs map[string]json.RawMessage, err error) {
+	if job.Meta()["coppice.after"] != "" {
+		inputs, err = job.Inputs(ctx)
+	}
+	return inputs, err
+}

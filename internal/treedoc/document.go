@@ -15,6 +15,7 @@ type Job struct {
 	Args     json.RawMessage `json:"args,omitempty" doc:"Any JSON of at most 1 MiB; by default, {}. Numbers keep their digits."`
 	Children []*Job          `json:"children,omitzero" doc:"The jobs to wait for. Even an empty list makes this job a finalizer."`
 	Key      *string         `json:"key,omitempty" doc:"Names a child among its siblings."`
+	After    []string        `json:"after,omitempty" doc:"The keys of the siblings that must complete before it and its descendants start."`
 
 	Queue    *string  `json:"queue,omitempty" doc:"By default, default. Children do not inherit it."`
 	Priority int      `json:"priority,omitempty" doc:"Lower values run first, from -32768 to 32767."`

@@ -58,7 +58,7 @@ func sameOption(a, b reflect.Value) bool {
 // fromSpec returns a job without its children. It omits defaults.
 func fromSpec(s *tree.Spec) *Job {
 	j := &Job{
-		Kind: s.Kind, Args: s.Args, Key: unless(s.ChildKey, ""),
+		Kind: s.Kind, Args: s.Args, Key: unless(s.ChildKey, ""), After: s.After(),
 		Queue: unless(s.Queue, tree.DefaultQueue), Priority: s.Priority, Delay: durationOf(s.Delay),
 		Group: unless(s.GroupKey, ""), Limit: unless(s.LimitKey, ""), MaxRunning: s.MaxRunning,
 		MaxAttempts: unless(s.MaxAttempts, tree.DefaultMaxAttempts), Timeout: durationOf(s.Timeout), MaxAge: durationOf(s.MaxAge),

@@ -51,7 +51,7 @@ func TestEveryOptionIsInDocumentsAndInTheManual(t *testing.T) {
 func TestEveryFieldChangesThePlan(t *testing.T) {
 	t.Parallel()
 	documents := []string{
-		`{"kind": "k" %s}`, `{"kind": "k", "dedup_key": "d" %s}`, `{"kind": "k", "children": [{"kind": "k" %s}]}`,
+		`{"kind": "k" %s}`, `{"kind": "k", "dedup_key": "d" %s}`, `{"kind": "k", "children": [{"kind": "k", "key": "first"}, {"kind": "k" %s}]}`,
 	}
 	for f := range reflect.TypeFor[treedoc.Job]().Fields() {
 		field, _, _ := strings.Cut(f.Tag.Get("json"), ",")

@@ -144,6 +144,9 @@ func (j *Job) plainOptions() []tree.Option {
 	if meta := j.Meta; len(meta) > 0 {
 		options = append(options, func(s *tree.Spec) { s.Meta = meta })
 	}
+	if j.After != nil {
+		options = append(options, tree.After(j.After...))
+	}
 	if j.Expect != nil {
 		options = append(options, tree.Expect(j.Expect...))
 	}

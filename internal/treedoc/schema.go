@@ -27,7 +27,7 @@ func JSONSchema() []byte {
 		"else": schema{"if": schema{"required": []string{"jobs"}}, "then": ref("list"), "else": ref("root")},
 		"$defs": schema{
 			"job": job, "list": list,
-			"root": schema{"$ref": "#/$defs/job", "properties": absent("key")},
+			"root": schema{"$ref": "#/$defs/job", "properties": schema{"key": schema{"type": "null"}, "after": schema{"maxItems": 0}}},
 			"child": schema{"$ref": "#/$defs/job", "properties": schema{
 				"max_running": schema{"enum": []any{0, nil}}, "on_duplicate": schema{"not": schema{"const": tree.Replace}},
 			}},
@@ -104,6 +104,7 @@ func fieldLimits() map[string]schema {
 		"wait_for.name":    name(tree.MaxSignalNameBytes),
 		"wait_for.timeout": {"pattern": "[0-9]|^none$"},
 		"wait_for.prompt":  {"maxLength": tree.MaxPromptBytes},
+		"after":            {"maxItems": tree.MaxDependencies, "items": names(tree.MaxKeyBytes)},
 		"expect":           {"items": names(tree.MaxSignalNameBytes)},
 		"tags":             {"maxItems": tree.MaxTags, "items": names(tree.MaxTagBytes)},
 		"meta": {

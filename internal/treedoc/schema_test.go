@@ -67,6 +67,7 @@ func samples() map[string][]string {
 			each(`{"factor": %s}`, "0", "0.5", "1", "100", "101", "null"), each(`{"jitter": %s}`, "0", "1", "1.1", "-1", `"1"`)),
 		"wait_for": slices.Concat(each(`{"name": %s}`, name(tree.MaxSignalNameBytes)...), each(`{"name": "a", "timeout": %s}`, long...),
 			each(`{"name": "a", "prompt": "%s"}`, "", strings.Repeat("x", tree.MaxPromptBytes), strings.Repeat("x", tree.MaxPromptBytes+1))),
+		"after":   {`["first"]`, `[""]`, `[1]`, `"first"`},
 		"expect":  each(`[%s]`, name(tree.MaxSignalNameBytes)...),
 		"tags":    append(each(`[%s]`, name(tree.MaxTagBytes)...), tags(tree.MaxTags), tags(tree.MaxTags+1), `[null]`, `[1]`),
 		"meta":    {`{"a": "b"}`, `{"a": null}`, `{"a": 1}`, `{"": "b"}`},
@@ -100,7 +101,7 @@ func TestSchemaAndParserAgree(t *testing.T) {
 		verdicts[err == nil]++
 		return err == nil
 	}
-	places := []string{`%s`, `{"kind": "r", "children": [%s]}`, `[%s]`, `{"$schema": "s", "jobs": [%s]}`}
+	places := []string{`%s`, `{"kind": "r", "children": [{"kind": "k", "key": "first"}, %s]}`, `[%s]`, `{"$schema": "s", "jobs": [%s]}`}
 	anywhere := func(job map[string]json.RawMessage, places ...string) (valid bool) {
 		text, err := json.Marshal(job)
 		require.NoError(t, err)

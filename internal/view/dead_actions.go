@@ -47,7 +47,7 @@ type Retry struct {
 	OrphanGroups  []dlq.OrphanGroup `json:"orphan_groups"` // the largest few
 
 	Skipped       int           `json:"skipped"`        // superseded dead letters and their descendants, cancelled instead of restored
-	Cancelled     int           `json:"cancelled"`      // finalizers cancelled because a child that they require is missing or skipped
+	Cancelled     int           `json:"cancelled"`      // jobs cancelled because a child or dependency that they require is missing or skipped
 	Superseded    []dlq.HeldKey `json:"superseded"`     // the first few
 	KeysCompleted int           `json:"keys_completed"` // dropped dedup keys with which a newer job has completed
 	CompletedKeys []dlq.HeldKey `json:"completed_keys"` // the first few
@@ -133,7 +133,7 @@ type Delete struct {
 	Deleted  int   `json:"deleted"`
 	Resumed  int   `json:"resumed"` // finalizers that became ready
 
-	Requiring int64 `json:"requiring"` // finalizers that require the matches, directly or not, and would be cancelled
+	Requiring int64 `json:"requiring"` // jobs that require the matches, directly or not, and would be cancelled
 	Cancelled int   `json:"cancelled"` // parents that were cancelled
 
 	Partial bool `json:"partial,omitempty"` // in a quick plan: matched is a lower bound
@@ -183,7 +183,7 @@ func NewKeep(expired store.DeletePlan, refused []store.Refusal, dryRun bool) Kee
 type Expiry struct {
 	Expired   int64 `json:"expired"`            // dead letters that are then past their retention and not exempt
 	Stalled   int64 `json:"stalled"`            // finalizers that wait for them, and would run without them
-	Requiring int64 `json:"requiring"`          // finalizers that cannot run without them, and would be cancelled
+	Requiring int64 `json:"requiring"`          // jobs that cannot run without them, and would be cancelled
 	AtLeast   bool  `json:"at_least,omitempty"` // the counts of finalizers are lower bounds
 }
 

@@ -15,6 +15,9 @@ type Explanation struct {
 	Queue   string     `json:"queue"`
 	State   tree.State `json:"state"`
 	Reasons []Obstacle `json:"reasons"` // the deciding reason first
+
+	After   []string `json:"after,omitempty"`   // the keys of its dependencies
+	Blocked bool     `json:"blocked,omitempty"` // it waits for its or an ancestor's dependencies, or did when it ended
 }
 
 // Obstacle is one reason of an [Explanation], with the data that goes with it.
@@ -66,7 +69,7 @@ type ReasonGroup struct {
 
 // NewExplanation returns the view of a job's explanation, with a sentence for each reason.
 func NewExplanation(e *store.Explanation) Explanation {
-	out := Explanation{Job: e.ID, Tree: e.RootID, Kind: e.Kind, Queue: e.Queue, State: e.State}
+	out := Explanation{Job: e.ID, Tree: e.RootID, Kind: e.Kind, Queue: e.Queue, State: e.State, After: e.After, Blocked: e.Blocked}
 	for _, o := range e.Reasons {
 		r := Obstacle{
 			Because: o.Because, Text: describeObstacle(o), Since: o.Since, InSeconds: o.In.Seconds(), Count: o.Count, Max: o.Most,

@@ -31,6 +31,17 @@ func describeObstacle(o store.Obstacle) string {
 	case store.BecauseChildren:
 		return fmt.Sprintf("it is waiting for %s of its %s%s", human.Count(o.Count),
 			human.Inflect(o.Most, "child", "children"), listRelated(o))
+	case store.BecauseDependencies:
+		if o.Indirect {
+			return "its parent is waiting for dependencies" + listRelated(o)
+		}
+		return fmt.Sprintf("it is waiting for %d of its %s, first for %s%s",
+			o.Count, human.Inflect(o.Most, "dependency", "dependencies"), key, listRelated(o))
+	case store.BecauseOldWorker:
+		if o.Worker == 0 {
+			return "it waited for older workers to stop, and starts at a reaper's next pass"
+		}
+		return fmt.Sprintf("worker %d is of an older release, which would run it without its inputs; upgrade or stop that worker", o.Worker)
 	case store.BecauseStalled:
 		return describeStall(o)
 	case store.BecauseUnsealed:
@@ -185,6 +196,9 @@ func describeReasonGroup(c store.Crowd) string {
 		store.BecauseTurn:      "ready, waiting their turn",
 		store.BecauseLost:      "on workers that lost their lease, waiting to be rescued",
 		store.BecauseDead:      "dead letters blocking their parents",
+
+		store.BecauseDependencies: "waiting for dependencies",
+		store.BecauseOldWorker:    "waiting until the workers of older releases have stopped",
 	}[c.Because]
 	switch {
 	case text == "":

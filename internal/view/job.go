@@ -35,6 +35,8 @@ type Job struct {
 	TimeoutSeconds float64         `json:"timeout_seconds"` // 0: the worker's default; -1: none
 	Round          int             `json:"round"`
 	Sealed         bool            `json:"sealed"`
+	After          []string        `json:"after,omitempty"`   // the keys of its dependencies
+	Blocked        bool            `json:"blocked,omitempty"` // it waits for its or an ancestor's dependencies, or did when it ended
 	Closing        string          `json:"closing,omitempty"`
 	ClosingBy      string          `json:"closing_by,omitempty"`
 	ClosingWhy     string          `json:"closing_why,omitempty"`
@@ -114,7 +116,7 @@ func NewJob(j *store.JobRow, stalledBy tree.ID, failed []store.AttemptError) Job
 		Held: j.Held, Priority: j.Priority, CreatedAt: j.CreatedAt, RunAt: *encodable(&j.RunAt), StartedAt: j.StartedAt,
 		StalledAt: j.StalledAt, StalledBy: stalledBy, FailedAt: j.FailedAt, FinishedAt: j.FinishedAt, Attempt: j.Attempt,
 		MaxAttempts: j.MaxAttempts, Lost: j.Lost, Snoozes: j.Snoozes, Restores: j.Restores, Worker: j.WorkerID,
-		TimeoutSeconds: j.Timeout.Seconds(), Round: j.Round, Sealed: j.Sealed,
+		TimeoutSeconds: j.Timeout.Seconds(), Round: j.Round, Sealed: j.Sealed, After: j.After, Blocked: j.Blocked,
 		Closing: j.Closing, ClosingBy: j.ClosingBy, ClosingWhy: j.ClosingWhy,
 		SealBy: encodable(j.SealBy), DeadlineAt: encodable(j.DeadlineAt), Progress: j.Progress, Checkpoint: j.Checkpoint,
 		StepInFlight: j.Effect, Steps: j.Steps, Circuit: j.Circuit, Skipped: j.Skipped,

@@ -62,6 +62,9 @@ type Child struct {
 	Reason      tree.Reason `json:"reason,omitempty"`
 	LastError   string      `json:"last_error,omitempty"`
 	Counters    *Counters   `json:"counters,omitempty"` // of its children, if it has or had any
+
+	After   []string `json:"after,omitempty"`   // the keys of its dependencies
+	Blocked bool     `json:"blocked,omitempty"` // it waits for its or an ancestor's dependencies, or did when it ended
 }
 
 // NewTrees returns a page of trees. next is the cursor of the following page, or 0.
@@ -83,6 +86,7 @@ func NewChild(c store.ChildRow) Child {
 	out := Child{
 		ID: c.ID, Place: c.Place, Kind: c.Kind, Key: c.ChildKey, State: c.State, Held: c.Held, Queue: c.Queue,
 		Round: c.Round, Attempt: c.Attempt, MaxAttempts: c.MaxAttempts, Reason: c.Reason, LastError: c.LastError,
+		After: c.After.Keys(), Blocked: c.Blocked,
 	}
 	if c.State.Live() {
 		out.Closing = c.Closing

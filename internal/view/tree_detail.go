@@ -3,6 +3,7 @@ package view
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"maps"
 	"slices"
 
@@ -93,10 +94,12 @@ func ReadTree(ctx context.Context, st *store.Store, id tree.ID, depth, children 
 }
 
 func asChild(j *store.JobRow) store.NotableChild {
+	after, _ := json.Marshal(j.After) // strings always encode
 	return store.NotableChild{
 		ChildRow: store.ChildRow{
 			Place: j.Place, ID: j.ID, Kind: j.Kind, State: j.State, Queue: j.Queue, ChildKey: j.ChildKey, Held: j.Held, Closing: j.Closing,
 			Round: j.Round, Attempt: j.Attempt, MaxAttempts: j.MaxAttempts, Reason: j.Reason, Counters: j.Counters, LastError: j.Error,
+			After: store.KeyList(after), Blocked: j.Blocked,
 		},
 		Stalled: j.State == tree.Waiting && j.StalledAt != nil && j.Closing == "",
 	}

@@ -145,12 +145,16 @@ BEGIN
     PERFORM _refuse('meta', format('the key %s is reserved for a signal that the job has received', _quote(name)))
     FROM jsonb_object_keys(meta) AS name WHERE starts_with(name, 'coppice.early.');
   END IF;
+  meta := meta - 'coppice.after' - 'coppice.open_ms'; -- copied from another job
+  IF fields ? 'after' THEN
+    meta := meta || jsonb_strip_nulls(jsonb_build_object('coppice.after', _after(_strings('after', fields ->> 'after'))));
+  END IF;
   meta := meta || coalesce(step, '{}') || jsonb_strip_nulls(jsonb_build_object(
     'coppice.subject', _string('subject', coalesce(fields ->> 'subject', 'null')),
     'coppice.origin', _string('origin', coalesce(fields ->> 'origin', 'null'))));
   meta := meta || jsonb_strip_nulls(jsonb_build_object(
     'coppice.on_missing', nullif(_string('on_missing', coalesce(fields ->> 'on_missing', 'null')), '')));
-  IF _choice('on_missing', meta ->> 'coppice.on_missing', '{proceed,cancel}') = 'proceed' THEN
+  IF _choice('on_missing', meta ->> 'coppice.on_missing', '{proceed,cancel}') = 'proceed' AND NOT meta ? 'coppice.after' THEN
     meta := meta - 'coppice.on_missing';
   END IF;
   IF fields ->> 'expect' <> '[]' THEN
@@ -198,7 +202,7 @@ LANGUAGE plpgsql AS
 $$ DECLARE
   known CONSTANT text[] := '{kind,args,children,key,queue,priority,delay,run_at,group,limit,max_running,max_attempts,timeout,max_age,
     backoff,on_lost,dedup_key,on_duplicate,on_dead,tolerate,tolerate_ratio,deadline,open,subject,origin,wait_for,expect,tags,meta,
-    on_missing,keep_for,$schema}';
+    on_missing,after,keep_for,$schema}';
   name text;
   value text;
   names text[];
@@ -255,7 +259,7 @@ BEGIN
   job.max_attempts := CASE WHEN fields ? 'max_attempts'
     THEN _between('max_attempts', _integer('max_attempts', fields ->> 'max_attempts'), 1, 10000) ELSE 10 END;
 
-  IF fields ?| '{meta,subject,origin,expect,on_missing}' OR job.kind = 'coppice.signal' THEN
+  IF fields ?| '{meta,subject,origin,expect,on_missing,after}' OR job.kind = 'coppice.signal' THEN
     meta := _meta(fields, meta);
     PERFORM _check_signal(job.kind, meta, open_for, children);
     job.meta := _encode_meta(inherited || meta);
@@ -275,6 +279,18 @@ BEGIN
   job.seal_by := statement_timestamp() + _millis('open', open_for) * interval '1 millisecond';
   job.pending := children;
   job.round := (fields ? 'children' OR open_for IS NOT NULL)::integer;
+  IF meta ? 'coppice.after' OR inherited ? 'coppice.after' THEN
+    IF NOT is_child THEN
+      PERFORM _refuse('after', 'applies only to children, and this job is a root; give it and its dependencies one parent');
+    END IF;
+    inherited := inherited || '{"coppice.after": "[]"}';
+    IF job.round > 0 THEN
+      job.meta := _encode_meta(inherited || coalesce(meta, '{}')
+        || jsonb_build_object('coppice.open_ms', coalesce(_millis('open', open_for), 0)::text));
+    END IF;
+    job.seal_by := statement_timestamp() + 250 * 365 * interval '24 hours'; -- jobsql.BlockedFor
+    job.round := 1;
+  END IF;
 
   IF fields ? 'max_running' THEN
     job.tree_limit := nullif(_between('max_running', _integer('max_running', fields ->> 'max_running'), 0, 1000000), 0);
@@ -316,7 +332,7 @@ BEGIN
     job.tags := _tags(_strings('tags', fields ->> 'tags'));
   END IF;
   IF children > 0 THEN
-    inherited := inherited || jsonb_build_object('', CASE WHEN meta ? 'coppice.on_missing' THEN 'all'
+    inherited := inherited || jsonb_build_object('', CASE WHEN meta ->> 'coppice.on_missing' = 'cancel' THEN 'all'
       WHEN job.on_dead <> 'proceed' AND job.tolerate_count = 0 AND job.tolerate_ratio = 0 THEN 'steps' END);
   END IF;
 END $$;

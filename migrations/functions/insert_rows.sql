@@ -62,7 +62,7 @@ BEGIN
     job.tree_limit := held.tree_limit;
     job.tree_level := held.tree_level;
     job.limit_key := CASE WHEN held.tree_limit IS NULL THEN nullif(job.limit_key, ' ') ELSE coalesce(job.limit_key, ' ') END;
-    kept := '{coppice.subject,coppice.origin}';
+    kept := '{coppice.subject,coppice.origin,coppice.after}';
   END IF;
   IF held.meta::text ~ array_to_string(kept, '|') THEN
     job.meta := (SELECT jsonb_strip_nulls(jsonb_object_agg(k, held.meta -> k)) FROM unnest(kept) k) || coalesce(job.meta::jsonb, '{}');
@@ -212,4 +212,13 @@ BEGIN
   PERFORM pg_notify(
     CASE WHEN length(name) <= 55 THEN 'coppice:' || schema_name ELSE 'coppice#' || left(encode(sha256(name), 'hex'), 48) END,
     CASE WHEN strpos(queue, E'\t') > 0 THEN queue || E'\t' ELSE queue END);
+END $$;
+
+-- Returns the kind of a live job whose parent requires it, and otherwise NULL. It uses the primary keys, without locks.
+CREATE FUNCTION coppice._required_kind(child bigint) RETURNS text
+LANGUAGE plpgsql SET enable_seqscan = off SET enable_indexscan = on AS
+$$ BEGIN
+  RETURN (SELECT j.kind FROM jobs j WHERE j.id = child AND (
+    SELECT meta FROM jobs WHERE id = j.parent_id UNION ALL SELECT meta FROM dead_jobs WHERE id = j.parent_id LIMIT 1
+  )::text ~ '[{,] *"coppice[.]on_missing": *"cancel"');
 END $$;

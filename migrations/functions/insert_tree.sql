@@ -101,6 +101,8 @@ $$ DECLARE
   clash record;
   field text;
   written record;
+  blocked boolean := false;
+  checked record;
 BEGIN
   PERFORM document::json;
   SELECT * INTO parents, ordinals, counts, levels, lines, objects FROM _split_document(document);
@@ -109,6 +111,7 @@ BEGIN
       current := i;
       parsed := _read_job(objects[i], i > 1, counts[i], coalesce(inherited[parents[i]], '{}'));
       inherited[i] := parsed.inherited;
+      blocked := blocked OR parsed.inherited ? 'coppice.after';
       policies[i] := parsed.on_duplicate;
       job := parsed.job;
       job.id := nextval('job_ids');
@@ -139,6 +142,14 @@ BEGIN
         PERFORM _refuse(clash.field, format('%s is the key of %s too; %s', _quote(clash.key),
           coalesce(nullif(_path(parents, ordinals, clash.first, ''), ''), 'the root'),
           CASE clash.field WHEN 'key' THEN 'keys are unique under a parent' ELSE 'only one live job holds a key' END));
+      END IF;
+    END IF;
+    IF blocked THEN
+      checked := _check_dependencies(batch, parents, policies);
+      batch := checked.batch;
+      current := checked.current;
+      IF checked.problem IS NOT NULL THEN
+        PERFORM _refuse('after', checked.problem);
       END IF;
     END IF;
   EXCEPTION WHEN invalid_parameter_value OR untranslatable_character OR character_not_in_repertoire THEN

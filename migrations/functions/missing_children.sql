@@ -160,3 +160,7 @@ CREATE TRIGGER producer_missing AFTER UPDATE OF closing_by ON coppice.jobs FOR E
 CREATE TRIGGER producer_removed AFTER DELETE ON coppice.dead_jobs FOR EACH ROW
   WHEN (strpos(OLD.meta::text, 'coppice.producer":') > 0)
   EXECUTE FUNCTION coppice.require_producer();
+
+CREATE TRIGGER missing_chain AFTER DELETE ON coppice.jobs FOR EACH ROW
+  WHEN (OLD.closing = 'cancelled' AND strpos(OLD.meta::text, 'coppice.missing_step":') > 0)
+  EXECUTE FUNCTION coppice.cancel_without_child('chain');

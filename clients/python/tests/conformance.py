@@ -9,7 +9,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from coppice import APIError, Cancel, Children, Client, FanOut, Fatal, Interrupted, Job, Snooze, Worker
+from coppice import APIError, Cancel, Children, Client, FanOut, Fatal, Interrupted, Job, Skip, Snooze, Worker
 
 FACTS = "id root_id parent_id kind queue key priority attempt max_attempts round finalizer tags meta checkpoint"
 COUNTS = "completed dead cancelled removed"
@@ -32,10 +32,12 @@ def applies(job: Job, step: dict[str, Any]) -> bool:
 def end(job: Job, children: Children | None, do: str, value: Any) -> object:
     if do == "retry":
         raise RuntimeError(value)
-    if do in ("fatal", "snooze", "cancel"):
-        raise {"fatal": Fatal, "snooze": Snooze, "cancel": Cancel}[do](value)
+    if do in ("fatal", "snooze", "cancel", "skip"):
+        raise {"fatal": Fatal, "snooze": Snooze, "cancel": Cancel, "skip": Skip}[do](value)
     if do == "fan_out":
         return FanOut(value)
+    if do == "inputs":
+        return job.inputs
     if do == "fill":
         return "x" * value
     if do == "facts":

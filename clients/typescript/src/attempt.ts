@@ -6,7 +6,7 @@ import { UnavailableError } from "./errors.js";
 import { isProblem, type Transport } from "./http.js";
 import type { Children, DeadChild, Finalizer, Job, Result } from "./job.js";
 import { encode } from "./json.js";
-import { Cancel, FanOut, Fatal, Interrupted, RetryAfter, Snooze } from "./outcomes.js";
+import { Cancel, FanOut, Fatal, Interrupted, RetryAfter, Skip, Snooze } from "./outcomes.js";
 import { now } from "./time.js";
 
 /** Names an attempt in requests. */
@@ -75,7 +75,8 @@ export class Attempt {
     this.deadline = now() + this.#timeout;
     let fields: Fields;
     try {
-      const result = await handler(this.#job(), this.#children());
+      const inputs = this.facts.meta?.["coppice.after"] ? await this.#inputs() : {};
+      const result = await handler(this.#job(inputs), this.#children());
       if (result === undefined) return `{"id":${this.fence.id},"claim":${this.fence.claim},"outcome":"complete"}`;
       fields = result instanceof Error ? this.#failure(result) : { outcome: "complete", result };
     } catch (error) {
@@ -100,7 +101,13 @@ export class Attempt {
     return this.item({ outcome: "fatal", error: clean(error), failure: this.#ifUnsent });
   }
 
-  #job(): Job {
+  async #inputs(): Promise<Job["inputs"]> {
+    const entries: [string, unknown][] = [];
+    for await (const { key, result } of this.#rows<Required<Result>>("inputs", "results")) entries.push([key, result]);
+    return Object.fromEntries(entries);
+  }
+
+  #job(inputs: Job["inputs"]): Job {
     const { facts } = this;
     const controller = () => this.#controller();
     const job = {
@@ -121,6 +128,7 @@ export class Attempt {
       finalizer: facts.finalizer ?? false,
       round: facts.round ?? 0,
       checkpoint: facts.checkpoint,
+      inputs,
       get signal() {
         return controller().signal;
       },
@@ -178,6 +186,7 @@ export class Attempt {
   }
 
   #failure(error: unknown): Fields {
+    if (error instanceof Skip) return { outcome: "skip", error: clean(error.message) };
     if (this.reason === "cancelled") return { outcome: "release" };
     if (error instanceof FanOut) return { outcome: "fan_out", children: error.children };
     if (error instanceof Snooze) return { outcome: "snooze", delay: duration(error.delay) };

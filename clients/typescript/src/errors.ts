@@ -43,7 +43,7 @@ export class JobCancelledError extends CoppiceError {
   }
 }
 
-/** The job completed without running, because the guard of a Go worker said so. */
+/** The job was skipped by its handler, or by the guard of a Go worker. */
 export class JobSkippedError extends CoppiceError {
   override name = "JobSkippedError";
   constructor(

@@ -22,6 +22,8 @@ export interface Job<Args = unknown> {
   readonly round: number;
   /** What was last saved with saveCheckpoint. */
   readonly checkpoint?: unknown;
+  /** The results of its dependencies, by key. Skipped and missing ones are omitted; one without a result has null. */
+  readonly inputs: Readonly<Record<string, unknown>>;
   /** Aborted on cancellation, timeout, shutdown or the loss of the job. Then throw: returning would complete the job. */
   readonly signal: AbortSignal;
   /** Reports progress from 0 to 1. The latest value is sent in the background. */

@@ -11,6 +11,11 @@ export class Cancel extends Error {
   override name = "Cancel";
 }
 
+/** Completes the job as skipped, without a result. Jobs that depend on it run. The message is the reason. */
+export class Skip extends Error {
+  override name = "Skip";
+}
+
 /** Fails the attempt, and retries after `delay` (seconds, or "5m") instead of the backoff, up to the backoff's cap. */
 export class RetryAfter extends Error {
   override name = "RetryAfter";

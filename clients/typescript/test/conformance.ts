@@ -4,7 +4,19 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout } from "node:timers/promises";
 
-import { APIError, Cancel, type Children, Client, FanOut, Fatal, type Job, type JobDocument, Snooze, Worker } from "@coppicehq/client";
+import {
+  APIError,
+  Cancel,
+  type Children,
+  Client,
+  FanOut,
+  Fatal,
+  type Job,
+  type JobDocument,
+  Skip,
+  Snooze,
+  Worker,
+} from "@coppicehq/client";
 import { decode } from "../src/json.js";
 
 interface Step {
@@ -52,6 +64,10 @@ async function end(job: ScriptJob, children: Children | undefined, step: Step): 
       throw new Snooze(step.value as number);
     case "cancel":
       throw new Cancel(step.value as string);
+    case "skip":
+      throw new Skip(step.value as string);
+    case "inputs":
+      return job.inputs;
     case "fan_out":
       return new FanOut(step.value as JobDocument[]);
     case "fill":

@@ -24,6 +24,8 @@ type Store interface {
 	EndStep(ctx context.Context, w tree.WorkerID, f jobsql.Fence, name, inFlight string, done bool, result []byte) (bool, error)
 	// Results reads pages of children's results.
 	Results(ctx context.Context, queries []attempt.ResultsQuery) ([]attempt.ResultsPage, error)
+	// Inputs reads the results of dependencies.
+	Inputs(ctx context.Context, queries []attempt.InputsQuery) ([][]attempt.Input, error)
 	// DeadChildren reads a page of dead children.
 	DeadChildren(
 		ctx context.Context, w tree.WorkerID, f jobsql.Fence, root tree.ID, round int, after tree.ID, limit int,
@@ -57,6 +59,11 @@ func (d Database) EndStep(
 // Results calls [attempt.ResultsForClaims].
 func (d Database) Results(ctx context.Context, queries []attempt.ResultsQuery) ([]attempt.ResultsPage, error) {
 	return attempt.ResultsForClaims(ctx, d.DB, queries...)
+}
+
+// Inputs calls [attempt.Inputs].
+func (d Database) Inputs(ctx context.Context, queries []attempt.InputsQuery) ([][]attempt.Input, error) {
+	return attempt.Inputs(ctx, d.DB, queries...)
 }
 
 // DeadChildren calls [attempt.DeadChildrenForClaim].

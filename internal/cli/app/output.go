@@ -120,9 +120,9 @@ func DescribeUnblocked(finalizers int64, atLeast bool) string {
 // ScheduleBehind is the lag above which a schedule is reported as behind.
 const ScheduleBehind = time.Minute
 
-// DescribeRequiring returns a clause about the finalizers that would be cancelled without some jobs.
-func DescribeRequiring(finalizers int64) string {
-	return TextIf(finalizers > 0, "; "+human.Plural(finalizers, "finalizer")+" cannot run without them and would be cancelled")
+// DescribeRequiring returns a clause about the finalizers and dependents that would be cancelled without some jobs.
+func DescribeRequiring(jobs int64) string {
+	return TextIf(jobs > 0, "; "+human.Plural(jobs, "other job")+" cannot run without them and would be cancelled")
 }
 
 // maxJSONBytes truncates args and results in text output. --json prints them in full.

@@ -35,7 +35,7 @@ func planLines(a *app.App, r view.Retry) (lines []string) {
 			keyExamples(r.Superseded, "was taken by job %d"), r.Skipped, false)
 	}
 	if r.Cancelled > 0 {
-		add(human.Plural(r.Cancelled, "finalizer")+app.TextIf(r.DryRun, " would be")+" cancelled because a required child is missing", nil, 0, false)
+		add(human.Plural(r.Cancelled, "job")+app.TextIf(r.DryRun, " would be")+" cancelled because a child or dependency is missing", nil, 0, false)
 	}
 	for _, w := range r.Warnings {
 		examples, total := warningExamples(a, r, w)

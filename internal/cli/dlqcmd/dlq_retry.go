@@ -185,7 +185,7 @@ func describeRestored(r view.Retry, verb string) string {
 		n         int
 		one, many string
 	}{
-		{r.Waiting, "waits for children", "wait for children"},
+		{r.Waiting, "waits for other jobs", "wait for other jobs"},
 		{r.Again, "live finalizer waits again", "live finalizers wait again"},
 		{r.Stopped, "of them stopped while running", "of them stopped while running"},
 		{r.Reopened, "reopened from the history", "reopened from the history"},

@@ -9,9 +9,9 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-// DescribeCancelled returns a clause about the finalizers that a retry or delete has cancelled.
-func DescribeCancelled(finalizers int64) string {
-	return app.TextIf(finalizers > 0, "; "+human.Plural(finalizers, "finalizer")+" cancelled because a required child is missing")
+// DescribeCancelled returns a clause about the finalizers and dependents that a retry or delete has cancelled.
+func DescribeCancelled(jobs int64) string {
+	return app.TextIf(jobs > 0, "; "+human.Plural(jobs, "job")+" cancelled because a child or dependency is missing")
 }
 
 // describeAbove returns clauses that name the finalizers that would lose a child to a cancellation.

@@ -160,7 +160,7 @@ func noteUnserved(ctx context.Context, a *app.App, st *store.Store, specs []tree
 	for i := 0; i < len(specs) && len(notes) < maxInsertNotes; i++ {
 		s := &specs[i]
 		n := need{s.Queue, s.Kind, s.Finalizes}
-		if seen[n] || s.Kind == tree.SignalKind {
+		if seen[n] || s.Kind == tree.SignalKind || s.Kind == tree.GroupKind {
 			continue
 		}
 		seen[n] = true

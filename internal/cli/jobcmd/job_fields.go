@@ -31,6 +31,7 @@ func JobFields(a *app.App, j *store.JobRow, stalledBy tree.ID) []term.Field {
 		{"tree", j.RootID.String()},
 		{"parent", app.TextIf(j.ParentID != 0, j.ParentID.String())},
 		{"key", human.OneLine(j.ChildKey, tree.MaxKeyBytes)},
+		{"after", human.OneLine(strings.Join(j.After, ", "), 2000)},
 		{"attempts", describeAttempts(j)},
 		{"retried", describeRestores(j)},
 	}
@@ -87,6 +88,7 @@ func jobState(a *app.App, j *store.JobRow) string {
 	case j.State == tree.Waiting && j.StalledAt != nil && j.Closing == "":
 		text += ", " + a.PaintState(app.Stalled) + " for " + human.Duration(j.StalledFor)
 	}
+	text += app.TextIf(j.Blocked && j.State.Live(), ", blocked by dependencies")
 	if j.Held && j.State.Live() {
 		text += ", held by an operator"
 	}

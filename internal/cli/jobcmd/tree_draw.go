@@ -98,6 +98,8 @@ func (d TreeDrawer) describe(b view.Branch) string {
 		words = append(words, fmt.Sprintf("%q", human.OneLine(b.Key, 80)))
 	}
 	line := strings.Join(words, " ")
+	line += app.TextIf(len(b.After) > 0, " (after "+human.OneLine(strings.Join(b.After, ", "), 80)+")")
+	line += app.TextIf(b.Blocked && b.State.Live(), ", blocked")
 	if b.Counters != nil {
 		line += ", " + describeChildren(*b.Counters)
 	}

@@ -46,7 +46,8 @@ Variables of the program (docs/programs.md lists all):
   COPPICE_FINALIZER       1 when the job runs again because its children have finished, else empty
   COPPICE_RESULTS_FILE    in a finalizer, the children's results, one per line
   COPPICE_PROGRESS_FILE   write lines such as 0.25 here
-  COPPICE_OUTCOME_FILE    write "retry 5m", "snooze 30s", "fatal" or "cancel" here
+  COPPICE_INPUTS_FILE     the results of the job's dependencies, by key
+  COPPICE_OUTCOME_FILE    write "retry 5m", "snooze 30s", skip, fatal or cancel
 
 Programs inherit the environment, except for database settings, tokens and keys; see --env.
 The worker also runs schedules and the reaper. Flags override the settings at the top of --config.

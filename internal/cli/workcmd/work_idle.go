@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/store/backlog"
+	"github.com/coppicehq/coppice/internal/store/groups"
 	"github.com/coppicehq/coppice/internal/store/overlap"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/util/backoff"
@@ -41,8 +42,11 @@ func (c *workCounts) hooks(kinds []string) engine.Hooks {
 			}
 		},
 		OnOutcome: func(o engine.Outcome) {
+			if o.Job.Kind == tree.GroupKind { // not all of them pass through the worker
+				return
+			}
 			switch o.Status {
-			case engine.StatusCompleted:
+			case engine.StatusCompleted, engine.StatusSkipped:
 				c.completed.Add(1)
 			case engine.StatusCancelled:
 				c.cancelled.Add(1)
@@ -119,6 +123,9 @@ func (r *workRun) waitUntilIdle(ctx context.Context, db *pgdb.DB, horizon time.D
 			since = began
 		} else {
 			limited, cancel := context.WithTimeout(ctx, time.Minute)
+			if _, err := groups.Complete(limited, db, groups.Search{Served: true}, time.Now); err != nil && ctx.Err() == nil {
+				failures.Failed(err)
+			}
 			waitingRuns, resumeErr := overlap.ResumeAll(limited, db)
 			job, err := backlog.FindAwaited(limited, db, r.scope, horizon)
 			err = errors.Join(err, resumeErr)

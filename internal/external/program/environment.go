@@ -77,11 +77,12 @@ const (
 	progressFile = "progress"
 	outcomeFile  = "outcome"
 	resultsFile  = "results.jsonl"
+	inputsFile   = "inputs.json"
 	deadFile     = "dead.jsonl"
 )
 
 // jobVariables returns a job's facts, and the paths of its files in dir. All are always set, so that "set -u" works.
-func jobVariables(f *view.JobFacts, dir string) (env []string) {
+func jobVariables(f *view.JobFacts, dir, inputsPath string) (env []string) {
 	set := func(name string, value any) { env = append(env, fmt.Sprintf("COPPICE_%s=%v", name, value)) }
 	setIf := func(known bool, name string, value any) {
 		if !known {
@@ -106,6 +107,7 @@ func jobVariables(f *view.JobFacts, dir string) (env []string) {
 	setIf(f.Checkpoint != nil, "CHECKPOINT", compact(f.Checkpoint))
 	set("FENCING_TOKEN", f.FencingToken)
 	set("CREATED_AT", f.CreatedAt.Format(time.RFC3339Nano))
+	set("INPUTS_FILE", inputsPath)
 	set("FAN_OUT_FILE", filepath.Join(dir, fanOutFile))
 	set("PROGRESS_FILE", filepath.Join(dir, progressFile))
 	set("OUTCOME_FILE", filepath.Join(dir, outcomeFile))

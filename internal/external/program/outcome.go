@@ -119,6 +119,8 @@ func (a *attempt) chosenOutcome(status string) error {
 			return engine.Fatal(a.failure(cmp.Or(rest, status)))
 		case name == "cancel":
 			return engine.Cancel(a.failure(cmp.Or(rest, "cancelled by its program")))
+		case name == "skip":
+			return engine.Skip(cmp.Or(rest, "skipped by its program"))
 		case name == "retry" && rest == "":
 			return a.failure(status)
 		case name != "retry" && name != "snooze":
@@ -133,7 +135,7 @@ func (a *attempt) chosenOutcome(status string) error {
 			return engine.Snooze(delay)
 		}
 	}
-	const forms = `"complete", "retry [DELAY]", "snooze DELAY", "fatal [REASON]" or "cancel [REASON]"`
+	const forms = `"complete", "retry [DELAY]", "snooze DELAY", "skip [REASON]", "fatal [REASON]" or "cancel [REASON]"`
 	return engine.Fatal(fmt.Errorf("COPPICE_OUTCOME_FILE: %w; write %s", err, forms))
 }
 

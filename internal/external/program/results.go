@@ -25,6 +25,19 @@ func writeChildren(ctx context.Context, kids *engine.Children, dir string) error
 	return nil
 }
 
+// writeInputs copies the results of a job's dependencies to a file, and returns its path, or "" if it has no dependencies.
+func writeInputs(ctx context.Context, job *external.Job, dir string) (path string, err error) {
+	inputs, err := external.Inputs(ctx, job)
+	if err == nil && inputs != nil {
+		path = filepath.Join(dir, inputsFile)
+		err = os.WriteFile(path, []byte(compact(inputs)+"\n"), 0o600)
+	}
+	if err != nil {
+		return "", fmt.Errorf("copy the job's inputs: %w", err)
+	}
+	return path, nil
+}
+
 func writeLines[T any](path string, values iter.Seq2[T, error]) (err error) {
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600) //nolint:gosec // G304: in the job's directory
 	if err != nil {

@@ -70,6 +70,10 @@ func (r *Runner) Handler(c *Command) external.Handler {
 		}
 		defer func() { s.broken = os.RemoveAll(dir) != nil || s.broken }()
 		a := &attempt{config: &r.config, command: c, job: job, slot: s, dir: dir, finalizer: kids != nil}
+		inputs, err := writeInputs(ctx, job, dir)
+		if err != nil {
+			return nil, err
+		}
 		program := c.Work
 		if kids != nil {
 			if err := writeChildren(ctx, kids, dir); err != nil {
@@ -80,7 +84,7 @@ func (r *Runner) Handler(c *Command) external.Handler {
 			}
 		}
 		ended, err := a.run(ctx, &request{
-			Path: program.Path, Args: program.Args, Dir: c.Dir, Env: merge(env, jobVariables(&facts, dir)), KillAfter: r.config.KillAfter,
+			Path: program.Path, Args: program.Args, Dir: c.Dir, Env: merge(env, jobVariables(&facts, dir, inputs)), KillAfter: r.config.KillAfter,
 		})
 		if err != nil {
 			return nil, err

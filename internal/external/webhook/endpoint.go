@@ -45,7 +45,7 @@ type Config struct {
 	AllowHTTP bool              // accept an http URL whose host is not loopback
 	Private   []string          // texts to keep out of errors, besides the secrets and the URL's credentials and query
 
-	MaxResultsBytes int  // of the children's results and dead children in one request; 0: DefaultResultsBytes
+	MaxResultsBytes int  // of the children's results and dead children in one request, and of its inputs; 0: DefaultResultsBytes
 	Paged           bool // send a finalizer's results in as many requests as they need
 
 	RetryStatuses []string // from [ParseStatus]; nil: 408, 429 and 5xx

@@ -23,6 +23,7 @@ const (
 	outcomeFanOut   = "fan_out"
 	outcomeSnooze   = "snooze"
 	outcomeCancel   = "cancel"
+	outcomeSkip     = "skip"
 )
 
 // maxFanOutBytes limits the body of a fan-out.
@@ -41,17 +42,33 @@ func (e *Endpoint) Run(ctx context.Context, job *external.Job, kids *engine.Chil
 	if err != nil {
 		return nil, err
 	}
-	if kids == nil {
-		return e.finish(ctx, &message{JobFacts: facts})
+	m := &message{JobFacts: facts}
+	if m.Inputs, err = e.inputs(ctx, job); err != nil {
+		return nil, err
 	}
-	return e.finalize(ctx, facts, external.Results(ctx, kids), external.DeadChildren(ctx, kids))
+	if kids == nil {
+		return e.finish(ctx, m)
+	}
+	return e.finalize(ctx, m, external.Results(ctx, kids), external.DeadChildren(ctx, kids))
+}
+
+// inputs returns the results of a job's dependencies as an object, or nil if it has no dependencies.
+func (e *Endpoint) inputs(ctx context.Context, job *external.Job) (text json.RawMessage, err error) {
+	inputs, err := external.Inputs(ctx, job)
+	if err == nil && inputs != nil {
+		text, err = encode(inputs)
+	}
+	if len(text) > e.maxResultsBytes {
+		return nil, engine.Fatal(e.errorf("the job's inputs (%s) exceed max_results_bytes (%s), so nothing was sent; "+
+			"raise it, then retry the job", human.Bytes(int64(len(text))), human.Bytes(int64(e.maxResultsBytes))))
+	}
+	return text, err
 }
 
 // finalize sends a finalizer with its children. It holds one request's worth of them in memory.
 func (e *Endpoint) finalize(
-	ctx context.Context, facts view.JobFacts, results iter.Seq2[view.ChildResult, error], dead iter.Seq2[view.DeadChild, error],
+	ctx context.Context, m *message, results iter.Seq2[view.ChildResult, error], dead iter.Seq2[view.DeadChild, error],
 ) (json.RawMessage, error) {
-	m := &message{JobFacts: facts}
 	m.clearLists()
 	if e.paged {
 		m.Page = &page{Number: 1}
@@ -101,7 +118,7 @@ func (e *Endpoint) sendPage(ctx context.Context, m *message) error {
 	if err != nil {
 		return err
 	}
-	if r.outcome == outcomeSnooze || r.outcome == outcomeCancel {
+	if r.outcome == outcomeSnooze || r.outcome == outcomeCancel || r.outcome == outcomeSkip {
 		_, err = e.conclude(r)
 		return err
 	}
@@ -158,13 +175,15 @@ func (e *Endpoint) conclude(r *reply) (json.RawMessage, error) {
 			return nil, e.errorf("%s: snooze needs a Retry-After header with a time in the future", outcomeHeader)
 		}
 		return nil, engine.Snooze(r.delay)
+	case outcomeSkip:
+		return nil, engine.Skip(e.quotable(string(r.body), false))
 	case outcomeCancel:
 		if reason := e.quotable(string(r.body), false); reason != "" {
 			return nil, engine.Cancel(errors.New(reason))
 		}
 		return nil, engine.Cancel(nil)
 	}
-	return nil, engine.Fatal(e.errorf("unknown %s %q; expected complete, fan_out, snooze or cancel, and a status for a failure",
+	return nil, engine.Fatal(e.errorf("unknown %s %q; expected complete, fan_out, skip, snooze or cancel, and a status for a failure",
 		outcomeHeader, e.quotable(r.outcome, false)))
 }
 

@@ -220,7 +220,7 @@ func noDeadChildren(func(view.DeadChild, error) bool) {}
 func TestNoLastPageIsSentIfResultsCannotBeRead(t *testing.T) {
 	t.Parallel()
 	r := newReceiver(t, Config{Paged: true, MaxResultsBytes: 100}, addUp(t))
-	_, err := r.endpoint.finalize(t.Context(), view.JobFacts{}, numbered(5, engine.ErrClaimLost), noDeadChildren)
+	_, err := r.endpoint.finalize(t.Context(), &message{}, numbered(5, engine.ErrClaimLost), noDeadChildren)
 	assert.ErrorIs(t, err, engine.ErrClaimLost)
 	require.NotEmpty(t, r.got())
 	for _, got := range r.got() {
@@ -233,7 +233,7 @@ func TestManyResultsArriveInBoundedPages(t *testing.T) {
 	t.Parallel()
 	const n = 200_000
 	r := newReceiver(t, Config{Paged: true}, addUp(t))
-	result, err := r.endpoint.finalize(t.Context(), view.JobFacts{}, numbered(n, nil), noDeadChildren)
+	result, err := r.endpoint.finalize(t.Context(), &message{}, numbered(n, nil), noDeadChildren)
 	require.NoError(t, err)
 	assert.Equal(t, strconv.Itoa(n*(n+1)/2), string(result))
 	assert.Len(t, r.got(), 3)

@@ -12,6 +12,7 @@ import (
 // message is the body of a request. The lists are nil unless the job runs as a finalizer.
 type message struct {
 	view.JobFacts
+	Inputs       json.RawMessage   `json:"inputs,omitempty"` // nil unless the job has dependencies
 	Page         *page             `json:"page,omitempty"`
 	Results      []json.RawMessage `json:"results,omitzero"`
 	DeadChildren []json.RawMessage `json:"dead_children,omitzero"`

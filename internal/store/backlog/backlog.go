@@ -35,10 +35,10 @@ func Queues(ctx context.Context, db *pgdb.DB, kinds, known []string) ([]string, 
 const (
 	inScope = `(kind = ANY ($1::text[]) AND ($2::text[] IS NULL OR queue = ANY ($2::text[])))`
 	paused  = `queue IN (SELECT name FROM {s}.queues WHERE paused_at IS NOT NULL)`
-	served  = `(queue, kind, round > 0) IN (
+	served  = `(` + jobsql.IsGroup + ` OR (queue, kind, round > 0) IN (
 		SELECT q, k.name, k.finalizes FROM {s}.workers w, unnest(w.queues) q,
 			LATERAL (SELECT unnest(w.kinds), false UNION ALL SELECT unnest(w.finalizes), true) k (name, finalizes)
-		WHERE w.expires_at > now() AND NOT w.stopping)`
+		WHERE w.expires_at > now() AND NOT w.stopping))`
 	// due includes retries, however far away. A job that has both failed and snoozed may be in either state, so it counts
 	// if its delay could be the default backoff.
 	due = `(state = 'ready' OR state = 'scheduled' AND (run_at <= now() + $3::bigint * interval '1 millisecond' OR circuit IS NOT NULL
@@ -52,17 +52,18 @@ const (
 	awaitedColumns = `j.id, j.kind, CASE WHEN j.sealed OR j.closing IS NOT NULL THEN j.state ELSE 'open' END`
 )
 
-// awaitedSQL finds an active job in the scope; or else one in the tree of a finalizer in the scope that is not stalled; or
+// awaitedSQL finds an active group or job in the scope; or else one in the tree of a finalizer in the scope that is not stalled; or
 // else an open job (jobs_unsealed) whose tree has or had jobs in the scope (jobs_pkey, jobs_tree, history_tree). It is one
 // statement and so one snapshot, in which a child has either not settled, or has made its finalizer ready.
-const awaitedSQL = `(SELECT ` + awaitedColumns + ` FROM {s}.jobs j WHERE ` + inScope + ` AND ` + active + ` LIMIT 1)
+const awaitedSQL = `(SELECT ` + awaitedColumns + ` FROM {s}.jobs j
+	WHERE (` + inScope + ` OR ` + jobsql.IsGroup + `) AND ` + active + ` LIMIT 1)
 UNION ALL
 (SELECT ` + awaitedColumns + ` FROM {s}.jobs j WHERE j.root_id IN (
 	SELECT root_id FROM {s}.jobs WHERE state = 'waiting' AND ` + inScope + ` AND NOT held AND NOT ` + paused + `
 		AND NOT (` + jobsql.Stalled + `)
 ) AND ` + active + ` LIMIT 1)
 UNION ALL
-(SELECT ` + awaitedColumns + ` FROM {s}.jobs j WHERE NOT sealed AND closing IS NULL AND NOT held AND kind <> '` + tree.SignalKind + `'
+(SELECT ` + awaitedColumns + ` FROM {s}.jobs j WHERE ` + jobsql.Open + ` AND NOT held AND kind <> '` + tree.SignalKind + `'
 	AND EXISTS (SELECT FROM (
 		SELECT kind, queue FROM {s}.jobs WHERE id = j.root_id
 		UNION ALL SELECT kind, queue FROM {s}.jobs WHERE root_id = j.root_id AND parent_id IS NOT NULL

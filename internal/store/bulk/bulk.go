@@ -245,7 +245,7 @@ type Sums struct {
 	Skipped  int64 `json:"skipped"`
 	Along    int64 `json:"along"` // entries restored or changed along with another entry of their tree
 
-	Cancelled int64 `json:"cancelled"` // finalizers that a retry or a delete cancelled, for want of a child
+	Cancelled int64 `json:"cancelled"` // jobs that a retry or a delete cancelled, for want of a child or dependency
 }
 
 func (b *Sums) add(r *deadletter.Restored) {

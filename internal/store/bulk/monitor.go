@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -69,7 +70,7 @@ func checkStopCondition(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow)
 const maxCanaryAncestors = 10_000
 
 // liveAncestorsSQL lists the live ancestors of the jobs that a bulk operation restored in the given trees, excluding
-// ancestors that it restored itself. It uses jobs_bulk and jobs_pkey, and takes no locks.
+// ancestors that it restored itself, and the blocked jobs below them. It uses jobs_bulk, jobs_pkey and jobs_blocked, without locks.
 const liveAncestorsSQL = `WITH RECURSIVE ancestors AS (
 		SELECT NULL::bigint AS id, j.parent_id FROM unnest($2::bigint[]) AS u(root)
 		CROSS JOIN LATERAL (SELECT parent_id FROM {s}.jobs j WHERE j.judged AND j.bulk_id = $1::bigint AND j.root_id = u.root OFFSET 0) j
@@ -77,9 +78,14 @@ const liveAncestorsSQL = `WITH RECURSIVE ancestors AS (
 		SELECT p.id, p.parent_id FROM ancestors CROSS JOIN LATERAL (SELECT id, parent_id, bulk_id
 			FROM {s}.jobs p WHERE p.id = ancestors.parent_id OFFSET 0) p
 		WHERE p.bulk_id IS DISTINCT FROM $1::bigint
-	) SELECT array_agg(id) FROM ancestors WHERE id IS NOT NULL`
+	), watched AS (
+		SELECT id FROM ancestors WHERE id IS NOT NULL
+		UNION
+		SELECT c.id FROM watched w CROSS JOIN LATERAL (
+			SELECT id FROM {s}.jobs WHERE parent_id = w.id AND ` + jobsql.Blocked + ` AND closing IS NULL OFFSET 0) c
+	) SELECT array_agg(id) FROM watched`
 
-// extendCanary adds the trees that a step restored to the canary, with the live finalizers that they may unblock.
+// extendCanary adds the trees that a step restored to the canary, with the live finalizers and dependents that they may unblock.
 func extendCanary(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, b *bulkRow, result *deadletter.Restored) error {
 	var ancestors []int64
 	err := pgdb.QueryTx(ctx, tx, db.SQL(liveAncestorsSQL), []any{int64(b.ID), pgdb.Bigints(result.Roots)}, pgdb.ScanTxRow(&ancestors))

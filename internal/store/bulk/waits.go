@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/signals"
 )
@@ -14,11 +15,14 @@ const waitingSteps = `SELECT id, root_id, parent_id, bulk_id, ` + signals.NameSQ
 	WHERE ` + signals.Waits + ` AND seal_by IS NOT NULL OFFSET 0`
 
 // awaitingSQL defines awaiting: the jobs of bulk operation $1 that cannot end before a signal, each with the steps at or below
-// it. It climbs from the steps by jobs_pkey.
+// it. A blocked job counts if its tree has such a step. It climbs by jobs_pkey, and reads all of jobs_blocked.
 const awaitingSQL = `awaiting AS MATERIALIZED (
-		WITH RECURSIVE path AS (
-			SELECT id AS step, name, id, parent_id, bulk_id FROM (` + waitingSteps + `) s
+		WITH RECURSIVE steps AS (` + waitingSteps + `), path AS (
+			SELECT id AS step, name, id, parent_id, bulk_id FROM steps
 			UNION ALL
+			SELECT s.id, s.name, j.id, j.parent_id, j.bulk_id FROM (SELECT DISTINCT ON (root_id) * FROM steps ORDER BY root_id, id) s
+			JOIN {s}.jobs j USING (root_id) WHERE ` + jobsql.Blocked + ` AND j.closing IS NULL AND j.bulk_id = $1::bigint
+			UNION
 			SELECT c.step, c.name, p.* FROM path c
 			CROSS JOIN LATERAL (SELECT id, parent_id, bulk_id FROM {s}.jobs p WHERE p.id = c.parent_id OFFSET 0) p
 		) SELECT step, name, id FROM path WHERE bulk_id = $1::bigint

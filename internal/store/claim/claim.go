@@ -35,6 +35,9 @@ type Request struct {
 	Promote bool
 }
 
+// WithGroup returns the kinds that a worker with these handlers claims. Its row lists only the handlers.
+func WithGroup(kinds []string) []string { return append(slices.Clip(kinds), tree.GroupKind) }
+
 // capRows caps n at MaxRows, if that is set.
 func (r *Request) capRows(n int) int32 {
 	if r.MaxRows > 0 {

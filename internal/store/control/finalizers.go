@@ -27,7 +27,7 @@ type FinalizerAbove struct {
 // finalizersAboveSQL continues a [Selection]. It removes the selected jobs by grouping, because a join of two CTEs could
 // be quadratic.
 var finalizersAboveSQL = `, links AS MATERIALIZED (
-		SELECT j.* FROM matched m CROSS JOIN LATERAL (SELECT parent_id, kind, state FROM {s}.jobs j WHERE j.id = m.id OFFSET 0) j
+		SELECT j.* FROM matched m CROSS JOIN LATERAL (SELECT parent_id, kind, child_key, state FROM {s}.jobs j WHERE j.id = m.id OFFSET 0) j
 		WHERE m.root_id <> m.id
 	), outside AS (
 		SELECT id, min(kind) AS kind, bool_or(cancelled) AS cancelled, row_number() OVER (PARTITION BY bool_or(cancelled) ORDER BY id) AS n

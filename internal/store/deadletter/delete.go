@@ -29,7 +29,7 @@ type Deleted struct {
 	Refused []Refusal `json:"refused"` // in request order
 	Woken   []string  `json:"-"`       // queues in which a job became ready or scheduled, ascending
 
-	Cancelled int `json:"cancelled"` // parents that were cancelled, because they require one of the dead letters
+	Cancelled int `json:"cancelled"` // ancestors and dependents that were cancelled, because they require one of the dead letters
 
 	cancelling []tree.ID // of one transaction: the trees that need a cascade
 }
@@ -48,7 +48,7 @@ type DeletePlan struct {
 	Matched      int64 // dead letters
 	LiveChildren int64 // matches that would be refused because they have live children
 	Finalizers   int64 // live finalizers stalled by matches; they proceed once nothing else blocks them
-	Cancelled    int64 // live finalizers that would be cancelled, because they require a match or one another
+	Cancelled    int64 // live jobs that would be cancelled, because they require a match or one another
 	Kept         int64 // matches that would be deleted although exempt from retention
 	Orphans      int64 // remaining dead letters whose parents would be deleted
 	AtLeast      bool  // only DeletePlanEntries matches were examined: counts may be higher, and Orphans also lower
@@ -63,7 +63,7 @@ const orphansLeftExpr = `(SELECT coalesce(sum(o.n), 0)::bigint FROM (SELECT sum(
 	CROSS JOIN LATERAL (VALUES (d.id, d.dead), (d.parent_id, -1)) AS u(id, n) WHERE d.pending = 0 GROUP BY u.id HAVING sum(u.n) > 0) o)`
 
 // finalizersAboveSQL defines f as the finalizers above the deletable dead letters in d.
-var finalizersAboveSQL = `f AS MATERIALIZED (` + jobsql.FinalizersAbove(`SELECT parent_id, kind, state FROM d WHERE d.pending = 0`) + `)`
+var finalizersAboveSQL = `f AS MATERIALIZED (` + jobsql.FinalizersAbove(`SELECT parent_id, kind, child_key, state FROM d WHERE d.pending = 0`) + `)`
 
 // PlanDelete reports what deleting the dead letters that match f would do. It counts them like [CountDead],
 // samples the newest like [DeadLetters], and looks up their parents in jobs_pkey regardless of statistics. It
@@ -75,7 +75,7 @@ func PlanDelete(ctx context.Context, db *pgdb.DB, f DeadFilter) (plan DeletePlan
 	var examined int64
 	err = readDead(ctx, db, &f, true, func() sq.Sqlizer {
 		// Ask for no more than match, or the scan would read all other rows in search of one more.
-		sample := f.selectSample(int(min(plan.Matched, DeletePlanEntries)), "d.id, d.parent_id, d.pending, d.dead, d.kept, d.kind, d.state")
+		sample := f.selectSample(int(min(plan.Matched, DeletePlanEntries)), "d.id, d.parent_id, d.pending, d.dead, d.kept, d.kind, d.child_key, d.state")
 		return sq.Select("count(*)", "count(*) FILTER (WHERE d.pending > 0)",
 			"(SELECT count(*) FROM f WHERE blocked AND NOT cancelled)", "(SELECT count(*) FROM f WHERE cancelled)",
 			"count(*) FILTER (WHERE d.kept AND d.pending = 0)", orphansLeftExpr).From("d").PlaceholderFormat(sq.Dollar).

@@ -236,15 +236,17 @@ func removeEligible(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, r *removalSet,
 	}
 	parents := pgdb.SortedKeys(removedChildren)
 	counts := pgdb.Column(parents, func(id int64) int32 { return removedChildren[id] })
+	if out.Cancelled, err = countCancelledWithout(ctx, db, tx, withParent); err != nil {
+		return nil, err
+	}
 	args := []any{removed, withParent, parents, counts, removal.Action, removal.Actor.Actor, pgdb.OrNull(removal.Actor.Reason)}
 	if err := pgdb.QueryTx(ctx, tx, db.SQL(removeSQL), args, pgdb.ScanTxRow(&out.Entries)); err != nil {
 		return nil, err
 	}
 	err = eachLeftParent(ctx, db, tx, parents, func(p leftParent) {
 		switch {
-		case p.cancelled:
+		case p.cascades:
 			out.cancelling = append(out.cancelling, p.root)
-			out.Cancelled++
 		case p.runnable && r.live[p.id]:
 			out.Woken = append(out.Woken, p.queue)
 			out.Resumed++

@@ -19,6 +19,7 @@ import (
 // parents to their number of skipped children. It takes no locks.
 var planSQL = `WITH RECURSIVE ` + pickedSQL + `, planned AS MATERIALIZED (
 	SELECT p.id, p.root_id, p.dropped_key, p.effect, b.inherited_hold AS held, ` + jobsql.MissingChild("p") + ` AS missing,
+		p.parent_id, ` + jobsql.Blocked + ` AS blocked,
 		p.round = 0 OR (p.sealed AND ` + jobsql.PendingAfter + ` = coalesce(((SELECT $12::text::jsonb) ->> p.id::text)::integer, 0)
 			AND ` + jobsql.Tolerated + ` AND p.id NOT IN (SELECT unnest($9::bigint[]))) AS open,
 		CASE WHEN $10::boolean AND (SELECT true FROM {s}.jobs g
@@ -29,7 +30,8 @@ var planSQL = `WITH RECURSIVE ` + pickedSQL + `, planned AS MATERIALIZED (
 	CROSS JOIN LATERAL (SELECT -b.regained AS n, -b.regained AS dead) m
 	WHERE b.id NOT IN (SELECT unnest($11::bigint[]))
 )
-SELECT 1, count(missing), count(*), count(*) FILTER (WHERE NOT open), count(dropped_key), count(effect), '' FROM planned
+SELECT 1, (SELECT count(*) FROM (` + cancelledOnRestore("planned", "$11") + `) c),
+	count(*), count(*) FILTER (WHERE NOT open), count(dropped_key), count(effect), '' FROM planned
 UNION ALL (SELECT 2, id, 0, 0, 0, 0, '' FROM planned ORDER BY id LIMIT ` + fmt.Sprint(planSample) + `)
 UNION ALL (SELECT 3, id, 0, 0, 0, 0, effect FROM planned WHERE effect IS NOT NULL ORDER BY id LIMIT ` + fmt.Sprint(planSample) + `)
 UNION ALL SELECT 4, root_id, count(*), 0, 0, 0, '' FROM planned WHERE held GROUP BY root_id
@@ -83,7 +85,7 @@ func (p *planner) add(ctx context.Context, batch planBatch) error {
 	sortRefusals(out.Refused, e.order)
 	p.addRefusals(out.Refused, &e, batch.alike)
 	p.plan.Superseded = slices.AppendSeq(p.plan.Superseded, maps.Values(rs.skip.superseded))
-	if out.Cancelled, err = countCancelledBySkip(ctx, p.db, p.tx, &rs.skip); err != nil {
+	if out.Cancelled, err = countCancelledWithout(ctx, p.db, p.tx, pgdb.SortedKeys(rs.skip.jobs)); err != nil {
 		return err
 	}
 	if len(rs.chosen) > 0 {

@@ -31,6 +31,8 @@ const (
 	// RefusedResultUsed means that reopening would change a result that an ancestor has passed on to a later round, or after
 	// which it has received a signal, such as an approval. The entry can be detached.
 	RefusedResultUsed RefusedBecause = "result_used"
+	// RefusedInputsGone means that the orphan cannot be detached, because it would run without its dependencies' results.
+	RefusedInputsGone RefusedBecause = "inputs_gone"
 	// RefusedClosing means that an ancestor is being cancelled or stopped. Try again after it has ended.
 	RefusedClosing RefusedBecause = "closing"
 	// RefusedBusy means that the parent is running a once-only step. Try again after the step.
@@ -99,8 +101,10 @@ func (r Refusal) String() string {
 	case RefusedHalfDone:
 		why = fmt.Sprintf("is an orphan, and its ancestor %d cannot be reopened: "+
 			"it completed in the middle of a step that must not be repeated"+detachOnly, r.Ancestor)
+	case RefusedInputsGone:
+		why = "is an orphan, and cannot be detached: it would run without the results of its dependencies"
 	case RefusedResultUsed:
-		why = fmt.Sprintf("is an orphan, and cannot be reopened: a later round or a signal of its ancestor %d "+
+		why = fmt.Sprintf("is an orphan, and cannot be reopened: a later step or a signal of its ancestor %d "+
 			"relies on the result without it"+detachOnly, r.Ancestor)
 	case RefusedLiveChildren:
 		why = "has live children; cancel them first, or wait for them"

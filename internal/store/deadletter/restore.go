@@ -88,7 +88,7 @@ type Restored struct {
 	Held     int `json:"held"`     // of Jobs, those that are held, because they were restored into a held branch
 	Released int `json:"released"` // live jobs whose holds Release lifted
 	Skipped  int `json:"skipped"`  // dead letters that SkipSuperseded cancelled; not included in Jobs
-	// Cancelled counts the finalizers that were cancelled, because a child that they require is missing or was skipped.
+	// Cancelled counts the jobs that were cancelled, because a child or dependency that they require is missing or was skipped.
 	Cancelled int `json:"cancelled"`
 	// Left counts the dead letters that remain in these trees: orphans, descendants of terminating jobs, and those
 	// excluded by Only.

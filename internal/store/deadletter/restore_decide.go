@@ -66,6 +66,9 @@ func (rs *readSet) decide(e entrySet, roots []int64, o RestoreOptions) error {
 			switch end := endOfPath(id); {
 			case end.changed:
 				return pgdb.ErrTreeChanged
+			case end.ended && o.Detach && rs.withInputs[orphanAbove(id)]:
+				rs.refused = append(rs.refused, Refusal{ID: tree.ID(id), Because: RefusedInputsGone, Ancestor: tree.ID(end.ancestor)})
+				continue
 			case end.ended && o.Detach: // nothing above the first orphan is reopened then
 				a.top = orphanAbove(id)
 				a.root = a.top

@@ -96,7 +96,7 @@ var restoreSQL = `WITH RECURSIVE ` + pickedSQL + `, ordered AS MATERIALIZED (
 	FROM deleted g JOIN {s}.dead_jobs p ON p.ctid = g.tid
 	CROSS JOIN LATERAL (SELECT -g.regained AS n, -g.regained AS dead) m
 	CROSS JOIN LATERAL (SELECT p.round = 0 OR (p.sealed AND ` + jobsql.PendingAfter + ` = 0 AND ` + jobsql.Tolerated + `) AS open) o
-	RETURNING state, queue, held, CASE WHEN ` + jobsql.MissingChild("jobs") + ` IS NOT NULL THEN root_id END AS cancelling
+	RETURNING state, queue, held, id, root_id, parent_id, ` + jobsql.Blocked + ` AS blocked, ` + jobsql.MissingChild("jobs") + ` AS missing
 ), updated_parents AS (
 	UPDATE {s}.jobs p
 	SET pending = p.pending - m.n, dead = p.dead + m.dead, stalled_at = CASE WHEN ` + jobsql.Tolerated + ` THEN NULL ELSE p.stalled_at END,
@@ -121,7 +121,7 @@ UNION ALL SELECT 2, 0, coalesce(sum(n), 0)::bigint,
 	(SELECT count(*) FROM (SELECT parent_id FROM parents EXCEPT SELECT unnest($20::bigint[])) p), 0, 0, NULL FROM parents
 UNION ALL SELECT 3, 0, count(*) FILTER (WHERE state = 'waiting'), count(*) FILTER (WHERE held), 0, 0, NULL FROM restored
 UNION ALL SELECT DISTINCT 4, 0, 0, 0, 0, 0, queue FROM restored WHERE state <> 'waiting' AND NOT held
-UNION ALL SELECT 6, cancelling, count(*), 0, 0, 0, NULL FROM restored WHERE cancelling IS NOT NULL GROUP BY cancelling
+UNION ALL SELECT 6, root_id, count(*), 0, 0, 0, NULL FROM (` + cancelledOnRestore("restored", "NULL") + `) c GROUP BY root_id
 UNION ALL SELECT 5, 0, (SELECT count(*) FROM ordered) - (SELECT count(*) FROM restored)
 	+ (SELECT count(*) FROM (
 			SELECT unnest($18::bigint[]), unnest($19::bigint[]), unnest($21::bigint[]) EXCEPT SELECT id, root_id, claim_seq FROM deleted
@@ -205,7 +205,7 @@ func moveToJobs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 			out.Woken = append(out.Woken, *queue)
 		case 5: // rows that changed after they were seen
 			changed += n
-		case 6: // the finalizers of one tree that a trigger cancels
+		case 6: // the jobs of one tree that a trigger cancels
 			out.Cancelled, out.cancelling = out.Cancelled+n, append(out.cancelling, tree.ID(root))
 		}
 	}))

@@ -24,7 +24,8 @@ type readSet struct {
 	lockedDead map[int64]bool      // dead parents that are locked
 	ended      map[int64]*endedJob // ended ancestors, from the history
 
-	used map[int64]bool // with Reopen, the ended ancestors and orphans whose outcome must stay
+	used       map[int64]bool // with Reopen, the ended ancestors and orphans whose outcome must stay
+	withInputs map[int64]bool // orphans with dependencies, if they would be detached
 
 	// The results of decide.
 
@@ -157,10 +158,18 @@ func loadReadSet(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, e entrySet, roots
 		}
 		rs.liveToLock = pgdb.Union(rs.liveToLock, held)
 	}
-	if err := lockAndReread(ctx, db, tx, rs, e, roots, lock); err != nil || !o.Reopen {
+	if err := lockAndReread(ctx, db, tx, rs, e, roots, lock); err != nil {
 		return rs, err
 	}
-	return rs, readUsed(ctx, db, tx, rs)
+	if o.Detach {
+		if err := readWithInputs(ctx, db, tx, rs); err != nil {
+			return nil, err
+		}
+	}
+	if o.Reopen {
+		err = readUsed(ctx, db, tx, rs)
+	}
+	return rs, err
 }
 
 // findReadSet reads trees without locks to find the entries' ancestors, the state of those that are neither live nor

@@ -315,6 +315,9 @@ func cancelSkipped(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, o 
 	if err != nil {
 		return err
 	}
+	if out.Cancelled, err = countCancelledWithout(ctx, db, tx, ids); err != nil {
+		return err
+	}
 	successor := rs.skip.successorOf()
 	args := []any{
 		ids, pgdb.Column(ids, func(id int64) int64 { return rs.skip.jobs[id].seq }),
@@ -336,8 +339,8 @@ func cancelSkipped(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, o 
 	}
 	err = eachLeftParent(ctx, db, tx, parents, func(p leftParent) {
 		switch {
-		case p.cancelled:
-			out.Cancelled, out.cancelling = out.Cancelled+1, append(out.cancelling, p.root)
+		case p.cascades:
+			out.cancelling = append(out.cancelling, p.root)
 		case p.runnable:
 			out.Woken = pgdb.Union(out.Woken, []string{p.queue})
 		}

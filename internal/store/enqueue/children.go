@@ -45,9 +45,9 @@ func retryRaces(ctx context.Context, insert func() error) error {
 // skipped nodes, and a result for each spec of the original plan.
 func insertChildren(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan, link *parentLink) (*tree.Plan, []Inserted, error) {
 	var rows []Inserted
-	var err error
+	err := checkDependents(plan, link)
 	switch {
-	case len(plan.Specs) == 0:
+	case err != nil, len(plan.Specs) == 0:
 	case hasDedupKeys(plan):
 		plan, rows, err = insertKeyed(ctx, db, plan, link, inSavepoint(ctx, tx))
 	default:

@@ -112,6 +112,9 @@ func fanOut(
 	if err := pgdb.RunSteps(ctx, tx, suspendParents(db, parents)); err != nil {
 		return nil, err
 	}
+	if err := unblockAfterExisting(ctx, db, pgdb.PgxTx(tx), missing, p.link.parent, len(existing)); err != nil {
+		return nil, err
+	}
 	out := p.result()
 	out.Found = len(existing)
 	*early, err = expecting.Deliver(ctx, db, pgdb.PgxTx(tx), missing, newID(rows))

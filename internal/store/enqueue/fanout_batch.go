@@ -83,7 +83,7 @@ func fanOutBatch(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, request
 		written = make(map[tree.ID]*parentJob, len(parents))
 		accepted := make([]*parentJob, 0, len(parents))
 		for _, p := range parents {
-			refused := p.noProgress() && p.lastAttempt
+			refused := p.noProgress() && p.lastAttempt || checkDependents(p.plan, &p.link) != nil
 			if p.locked && !p.stopped && !refused && CanBatch(p.plan, p.isFinalizer()) && written[p.fence.ID] == nil {
 				written[p.fence.ID], accepted = p, append(accepted, p)
 			}

@@ -48,7 +48,7 @@ func (e *NotOpenError) Error() string {
 		return fmt.Sprintf("coppice: job %d takes no more children: it is sealed; "+
 			"only jobs that are open do (tree.Open, engine.FanOutOpen)", e.ID)
 	case e.State == tree.Waiting:
-		return fmt.Sprintf("coppice: job %d cannot get children or be sealed: it waits for a signal", e.ID)
+		return fmt.Sprintf("coppice: job %d cannot get children or be sealed: it waits for a signal or for its dependencies", e.ID)
 	}
 	return fmt.Sprintf("coppice: job %d takes no children: it is %s", e.ID, e.State)
 }
@@ -170,6 +170,9 @@ func addChildren(
 	if err == nil && link != before {
 		err = errParentChanged
 	}
+	if err == nil {
+		err = unblockAfterExisting(ctx, db, tx, missing, link.parent, len(existing))
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -207,7 +210,7 @@ func rootIDs(plan *tree.Plan, all []tree.ID) (ids []tree.ID) {
 
 // parentColumns are the columns that readOpenParent reads.
 var parentColumns = `root_id, round, hold_below, coalesce(bulk_id, 0), state, sealed, coalesce(closing, ''),
-	kind = '` + tree.SignalKind + `', ` + inheritedColumns
+	kind = '` + tree.SignalKind + `' OR ` + jobsql.Blocked + ` IS TRUE, ` + inheritedColumns
 
 // inheritedColumns are a parent's subject, origin and tree limit, and the children that it requires.
 var inheritedColumns = jobsql.Subject("meta") + `, ` + jobsql.Origin("meta") + `, ` + treeLimitColumns + `,

@@ -25,6 +25,7 @@ UPDATE {s}.jobs p SET sealed = true, seal_by = NULL,
 	state = CASE WHEN NOT ` + jobsql.CanFinalizeIfSealed + ` THEN p.state WHEN p.run_at > now() THEN 'scheduled' ELSE 'ready' END
 FROM (SELECT 0 AS n, 0 AS dead) m
 WHERE p.id = $1::bigint AND p.state = 'waiting' AND p.sealed IS NOT TRUE AND p.closing IS NULL AND p.kind <> '` + tree.SignalKind + `'
+		AND ` + jobsql.Blocked + ` IS NOT TRUE
 RETURNING CASE WHEN p.state = 'waiting' THEN '' ELSE p.queue END, CASE WHEN p.closing IS NOT NULL THEN p.root_id ELSE 0 END`
 
 // SealResult is the result of a seal.

@@ -83,7 +83,7 @@ func (j *newJob) parentRound() *int32 {
 }
 
 func (j *newJob) round() int32 {
-	if j.Finalizes {
+	if j.Finalizes || j.Blocked() {
 		return 1
 	}
 	return 0

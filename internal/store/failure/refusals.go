@@ -35,7 +35,7 @@ func OfFanOut(parent tree.ID, err error) error {
 		return deadlockedKeyError(parent, duplicate)
 	case errors.As(err, &duplicate):
 		return duplicate
-	case pgdb.IsRejected(err), errors.Is(err, enqueue.ErrNoNewChild), errors.Is(err, payload.ErrEncrypt):
+	case pgdb.IsRejected(err), errors.Is(err, enqueue.ErrNoNewChild), errors.Is(err, tree.ErrInvalid), errors.Is(err, payload.ErrEncrypt):
 		return pgdb.ExplainEncoding(err)
 	}
 	return nil
@@ -54,3 +54,6 @@ func deadlockedKeyError(parent tree.ID, duplicate *enqueue.DuplicateError) error
 		"dedup key %q of %s is %s, which holds it for as long as it waits; name children with tree.Key, or use another key",
 		duplicate.Key, duplicate.Path, holder)}
 }
+
+// DefaultSkipReason is recorded for a skip without a reason, which would otherwise be stored as a plain completion.
+const DefaultSkipReason = "skipped by its handler"

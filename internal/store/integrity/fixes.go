@@ -47,6 +47,8 @@ func fixes() []fix {
 		{NegativeCount, fixNegativeSQL("dead_jobs")},
 		{StuckFinalizer, `UPDATE {s}.jobs SET state = CASE WHEN run_at > now() THEN 'scheduled' ELSE 'ready' END
 		WHERE state = 'waiting' AND round > 0 AND closing IS NULL AND ` + canFinalize},
+		{StuckDependent, cancelStuckSQL},
+		{StuckDependent, unblockStuckSQL},
 		// Its timeout was lost with the seal.
 		{SignalStep, `UPDATE {s}.jobs SET sealed = false, seal_by = now() + interval '1 day', state = 'waiting', parked = false,
 			round = greatest(round, 1) WHERE kind = '` + tree.SignalKind + `' AND sealed AND state <> 'running'`},

@@ -32,6 +32,8 @@ const (
 	WaitingLeaf    Invariant = "waiting_leaf"    // only finalizers wait
 	ClosingState   Invariant = "closing_state"   // only waiting and running jobs close
 	StrandedJob    Invariant = "stranded_job"    // no job is parked without a reason
+	StuckDependent Invariant = "stuck_dependent" // a blocked job waits for a live or dead job
+	EarlyDependent Invariant = "early_dependent" // a job is blocked while a dependency is live or dead
 	SignalStep     Invariant = "signal_step"     // a step that waits for a signal is open
 	StrayEffect    Invariant = "stray_effect"    // only a running job is in the middle of a step
 	TallyCount     Invariant = "tally_count"     // the tallies count the dead letters of each group
@@ -128,6 +130,8 @@ func rules(history bool) []rule {
 		   format('it is %s and parked, of group %L and limit %L, which have capacity', j.state, j.group_key, j.limit_key) AS detail
 		 FROM {s}.jobs j WHERE (j.parked AND j.state <> 'ready') OR ` + claim.StrandedJob,
 		},
+		{StuckDependent, "A blocked job waits for a live or dead job.", stuckDependentRule},
+		{EarlyDependent, "A job is blocked while a dependency is live or dead.", earlyDependentRule},
 		{TallyCount, "The tallies of a group of dead letters add up to their number.", tallyRule},
 		{ScheduleRuns, "A schedule handles each tick once, and has at most one queued run.", scheduleRunsRule},
 		{RemoteQueue, "A remote worker runs only jobs of its queues.", remoteQueueRule},

@@ -15,19 +15,33 @@ func MissingChild(row string) string {
 }
 
 // FinalizersAbove returns a query for the live finalizers that lose a child if some jobs leave: their parents and, where these are
-// cancelled, the next ancestors. leaving is a query with the columns parent_id, kind and state. The result has id, kind,
+// cancelled, the next ancestors. It also has the dependents that would be cancelled.
+// leaving is a query with the columns parent_id, kind, child_key and state. The result has id, kind,
 // cancelled, and blocked, which is false if the finalizer does not wait for these jobs. It uses jobs_pkey and takes no locks.
 func FinalizersAbove(leaving string) string {
-	columns := `p.id, p.parent_id, p.kind, m.step, ` + RequiresChildren("p.meta") + ` OR m.step AND NOT ` + Tolerated + ` AS cancelled`
+	columns := `p.id, p.parent_id, p.kind, p.child_key, m.step, ` + RequiresChildren("p.meta") + ` OR m.step AND NOT ` + Tolerated + ` AS cancelled`
 	return `WITH RECURSIVE above AS (
-		SELECT ` + columns + `, m.live OR p.state = 'waiting' AND p.stalled_at IS NOT NULL AS blocked
-		FROM (SELECT parent_id, bool_or(` + isSignalStep + `) AS step, bool_or(state <> 'dead') AS live,
-				count(*) FILTER (WHERE state <> 'dead' AND ` + isSignalStep + `) AS dead
-			FROM (` + leaving + `) l GROUP BY parent_id) m
-		CROSS JOIN LATERAL (SELECT * FROM {s}.jobs p WHERE p.id = m.parent_id OFFSET 0) p WHERE p.closing IS NULL
+		SELECT f.* FROM (
+			SELECT parent_id, bool_or(` + isSignalStep + `) AS step, bool_or(state <> 'dead') AS live,
+				count(*) FILTER (WHERE state <> 'dead' AND ` + isSignalStep + `) AS dead,
+				array_agg(child_key) FILTER (WHERE child_key IS NOT NULL) AS keys, array_agg(kind) FILTER (WHERE child_key IS NOT NULL) AS kinds
+			FROM (` + leaving + `) l GROUP BY parent_id) m CROSS JOIN LATERAL (
+			SELECT ` + columns + `, m.live OR p.state = 'waiting' AND p.stalled_at IS NOT NULL AS blocked
+			FROM (SELECT * FROM {s}.jobs p WHERE p.id = m.parent_id OFFSET 0) p WHERE p.closing IS NULL
+			UNION ALL ` + dependentsOf("m.parent_id", "m.keys", "m.kinds") + `) f
 		UNION
-		SELECT ` + columns + `, true FROM above a
-		CROSS JOIN LATERAL (SELECT * FROM {s}.jobs p WHERE p.id = a.parent_id OFFSET 0) p
-		CROSS JOIN LATERAL (SELECT a.step AND p.sealed AND ` + ChildCount + ` = 1 AS step, 1 AS dead) m WHERE a.cancelled AND p.closing IS NULL
+		SELECT f.* FROM (SELECT * FROM above WHERE cancelled) a CROSS JOIN LATERAL (
+			SELECT ` + columns + `, true FROM (SELECT * FROM {s}.jobs p WHERE p.id = a.parent_id OFFSET 0) p
+			CROSS JOIN LATERAL (SELECT a.` + isSignalStep + ` OR a.step AND p.sealed AND ` + ChildCount + ` = 1 AS step, 1 AS dead) m
+			WHERE p.closing IS NULL
+			UNION ALL ` + dependentsOf("a.parent_id", "ARRAY[a.child_key]", "ARRAY[a.kind]") + `) f
 	) SELECT id, kind, bool_or(cancelled) AS cancelled, bool_or(blocked) AS blocked FROM above GROUP BY id, kind`
+}
+
+// dependentsOf returns the rows of [FinalizersAbove] for the blocked children of a parent that need the given siblings.
+func dependentsOf(parent, keys, kinds string) string {
+	return `SELECT job, ` + parent + `, job_kind, NULL, false, true, true
+				FROM {s}.unmet_dependents({name}, ` + parent + `, ` + keys + `, ` + kinds + `, NULL)
+				WHERE (` + keys + `)[1] IS NOT NULL
+					AND (SELECT true FROM {s}.jobs WHERE parent_id = ` + parent + ` AND ` + Blocked + ` AND closing IS NULL LIMIT 1)`
 }

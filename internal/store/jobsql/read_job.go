@@ -67,6 +67,9 @@ type JobRow struct {
 	TolerateRatio float32         `db:"tolerate_ratio"` // share of the children that may be dead
 	MaxRunning    int             `db:"max_running"`    // of a root: how many jobs of its tree may run at once; zero: no limit
 
+	After   []string `db:"after"`   // the keys of its dependencies
+	Blocked bool     `db:"blocked"` // it waits for its or an ancestor's dependencies, or did when it ended
+
 	DedupKey string          `db:"dedup_key"`
 	ChildKey string          `db:"child_key"`
 	GroupKey string          `db:"group_key"`
@@ -107,13 +110,16 @@ type JobRow struct {
 // sharedSQL reads what jobs, dead_jobs and history have in common, under the names of JobRow's tags.
 var sharedSQL = `id, root_id, coalesce(parent_id, 0) AS parent_id, kind, queue, state, held, priority,
 	created_at, started_at, age_from, stalled_at,
-	` + pgdb.Finite("run_at") + ` AS run_at, ` + pgdb.Finite("deadline_at") + ` AS deadline_at, ` + pgdb.Finite("seal_by") + ` AS seal_by,
+	` + pgdb.Finite("run_at") + ` AS run_at, ` + pgdb.Finite("deadline_at") + ` AS deadline_at,
+	CASE WHEN NOT ` + Blocked + ` THEN ` + pgdb.Finite("seal_by") + ` END AS seal_by,
+	nullif(` + After + `, '{}') AS after, ` + Blocked + ` IS TRUE AS blocked,
 	attempt, max_attempts, lost, snoozes, restores, claim_seq, coalesce(worker_id, 0) AS worker_id,
 	CASE WHEN timeout_ms < 0 THEN -1 ELSE coalesce(timeout_ms, 0) * 1000000 END AS timeout,
 	coalesce(max_age_ms, 0) * 1000000 AS max_age, coalesce(backoff_base_ms, 0) * 1000000 AS backoff_base,
 	coalesce(backoff_cap_ms, 0) * 1000000 AS backoff_cap, coalesce(backoff_factor, 0) AS backoff_factor,
 	coalesce(backoff_jitter, 0) AS backoff_jitter, on_lost, progress,
-	pending, completed, dead, cancelled, removed, round, coalesce(parent_round, 1) AS parent_round, sealed,
+	pending, completed, dead, cancelled, removed, ` + ShownRound + ` AS round, coalesce(parent_round, 1) AS parent_round,
+	sealed OR ` + Blocked + ` IS TRUE AS sealed,
 	coalesce(closing, '') AS closing, coalesce(closing_by, '') AS closing_by, coalesce(closing_why, '') AS closing_why,
 	on_dead, tolerate_count, tolerate_ratio,
 	coalesce(dedup_key, '') AS dedup_key, coalesce(child_key, '') AS child_key,

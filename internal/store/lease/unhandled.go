@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -32,7 +33,8 @@ var unhandledSQL = `SELECT d.queue, d.kind, d.finalizes, min(d.id) AS first FROM
 	(SELECT j.queue, j.kind, j.round > 0, j.id FROM {s}.jobs j
 	WHERE j.queue = q.name AND j.state = 'ready' AND NOT j.held AND NOT j.parked AND (j.group_key IS NOT NULL OR j.limit_key IS NOT NULL)
 	ORDER BY j.priority, j.run_at, j.id LIMIT $2::integer)
-) d WHERE NOT EXISTS (SELECT FROM {s}.queues p WHERE p.name = q.name AND p.paused_at IS NOT NULL) GROUP BY 1, 2, 3
+) d WHERE NOT ` + jobsql.IsGroup + `
+	AND NOT EXISTS (SELECT FROM {s}.queues p WHERE p.name = q.name AND p.paused_at IS NOT NULL) GROUP BY 1, 2, 3
 HAVING NOT EXISTS (SELECT FROM {s}.workers WHERE expires_at > now() AND NOT stopping AND d.queue = ANY (queues) AND ` + HasHandlerSQL + `)
 ORDER BY 1, 2, 3`
 

@@ -17,7 +17,7 @@ import (
 const AdvancingSQL = `SELECT w.root_id FROM {s}.schedule_waits w WHERE w.schedule NOT IN (
 	SELECT r.schedule FROM {s}.schedule_runs r WHERE r.schedule IN (SELECT schedule FROM {s}.schedule_waits) AND r.started_at IS NOT NULL
 		AND r.job_id NOT IN (SELECT root_id FROM {s}.schedule_waits) AND ((SELECT held FROM {s}.jobs WHERE id = r.job_id)
-			OR r.job_id IN (SELECT root_id FROM {s}.jobs WHERE ` + jobsql.Stalled + ` OR NOT sealed AND closing IS NULL)))`
+			OR r.job_id IN (SELECT root_id FROM {s}.jobs WHERE ` + jobsql.Stalled + ` OR ` + jobsql.Open + `)))`
 
 var (
 	// forgetSQL deletes the waits of runs that have ended, or that an operator has released. It uses schedule_waits_pkey.

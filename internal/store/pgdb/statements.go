@@ -23,6 +23,7 @@ func newStatementCache(quotedSchema string, redact bool) *statementCache {
 	regclass := func(name string) string { return QuoteLiteral(quotedSchema+"."+name) + "::regclass" }
 	pairs := []string{
 		"{s}", quotedSchema,
+		"{name}", QuoteLiteral(strings.ReplaceAll(quotedSchema[1:len(quotedSchema)-1], `""`, `"`)),
 		"{seq}", regclass("job_ids"),
 		"{workers}", regclass("worker_ids"),
 		"{history}", regclass("history"),
@@ -31,7 +32,8 @@ func newStatementCache(quotedSchema string, redact bool) *statementCache {
 	return &statementCache{placeholders: pairs, replacer: strings.NewReplacer(pairs...), expanded: map[string]string{}}
 }
 
-// SQL expands a statement's placeholders. {s} is the schema. {seq} and {workers} are the job and worker id sequences and
+// SQL expands a statement's placeholders. {s} is the schema, and {name} its name as a string.
+// {seq} and {workers} are the job and worker id sequences and
 // {history} is the history table, each as a regclass. {redact} is whether the DB redacts the data that queues hide.
 // The result is cached, so that a repeated call does not allocate.
 func (db *DB) SQL(text string) string {

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 
@@ -33,7 +34,8 @@ WHERE id = (SELECT id FROM {s}.workers
 // in the same transaction, and returns the new cursor if there are any. Their payloads take at most maxBytes, unless there
 // is only one. After [ErrChanged] and [*TooLargeError], nothing was claimed.
 func Claim(ctx context.Context, db *pgdb.DB, w *Worker, r claim.Request, maxBytes int) (got *claim.Result, cursor string, err error) {
-	r.WorkerID, r.WorkKinds, r.FinalizeKinds, r.MaxBytes, r.Promote = w.ID, w.Kinds, w.Finalizes, maxBytes, true
+	r.WorkerID, r.MaxBytes, r.Promote = w.ID, maxBytes, true
+	r.WorkKinds, r.FinalizeKinds = claim.WithGroup(w.Kinds), claim.WithGroup(w.Finalizes)
 	record := func(conn *pgx.Conn, jobs []claim.Claim) error {
 		size := 0
 		for i := range jobs {
@@ -51,6 +53,14 @@ func Claim(ctx context.Context, db *pgdb.DB, w *Worker, r claim.Request, maxByte
 	}
 	got, _, err = claim.Jobs(ctx, db, r, claim.Hints{Untimed: true, SkipBlocked: true, Record: record})
 	return got, cursor, err
+}
+
+// KeepsHistory reports whether the row of one of the worker's jobs goes to the history.
+func (w *Worker) KeepsHistory(c *claim.Claim) bool {
+	if c.KeepFor != nil {
+		return *c.KeepFor > 0
+	}
+	return !slices.Contains(w.NoHistory, c.Queue)
 }
 
 // Size returns the bytes of a job's payloads and tags.

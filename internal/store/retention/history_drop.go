@@ -28,7 +28,7 @@ const (
 
 	detachSQL      = `ALTER TABLE {s}.history DETACH PARTITION {part}`
 	dropSQL        = `DROP TABLE {part}`
-	deleteStateSQL = `DELETE FROM {s}.history_parts WHERE name = {name}`
+	deleteStateSQL = `DELETE FROM {s}.history_parts WHERE name = {part_name}`
 )
 
 // inspectPartition reports whether all of a partition's rows may be removed (expired) or, for an old one, all but a few (sparse).
@@ -116,7 +116,7 @@ func mergePartition(ctx context.Context, db *pgdb.DB, p partition, out *PurgeRes
 func detachPartition(ctx context.Context, db *pgdb.DB, p partition) (bool, error) {
 	return withPartitionLock(ctx, db, p, func(tx pgx.Tx) (bool, error) {
 		return true, execAll(ctx, db, tx, p.name, briefLockTimeoutSQL, detachSQL,
-			`UPDATE {s}.history_parts SET dropping = true WHERE name = {name}`)
+			`UPDATE {s}.history_parts SET dropping = true WHERE name = {part_name}`)
 	})
 }
 

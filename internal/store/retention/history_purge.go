@@ -162,7 +162,7 @@ func purgePartition(ctx context.Context, db *pgdb.DB, p partition, pages int, ou
 		// Naming the partition locks it against a drop: a row for one that another purge has dropped would look like
 		// damage.
 		err := db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.FreePlan}, pgdb.Step{SQL: PartitionSQL(db, `INSERT INTO {s}.history_parts (name)
-			SELECT {name} WHERE NOT EXISTS (SELECT FROM {part} WHERE false) ON CONFLICT DO NOTHING`, p.name)})
+			SELECT {part_name} WHERE NOT EXISTS (SELECT FROM {part} WHERE false) ON CONFLICT DO NOTHING`, p.name)})
 		if pgdb.IsUndefinedTable(err) {
 			return nil
 		}

@@ -167,10 +167,10 @@ func PartitionIdentifier(db *pgdb.DB, name string) string {
 	return db.QuotedSchema() + "." + pgx.Identifier{name}.Sanitize()
 }
 
-// PartitionSQL is like [pgdb.DB.SQL], but also fills in the partition's name as an identifier ({part}) and a literal ({name}), and the
+// PartitionSQL is like [pgdb.DB.SQL], but also fills in the partition's name as an identifier ({part}) and a literal ({part_name}), and the
 // default retention ({keep}).
 func PartitionSQL(db *pgdb.DB, text, name string) string {
-	return db.SQLWith(text, "{part}", PartitionIdentifier(db, name), "{name}", pgdb.QuoteLiteral(name),
+	return db.SQLWith(text, "{part}", PartitionIdentifier(db, name), "{part_name}", pgdb.QuoteLiteral(name),
 		"{keep}", "interval '"+strconv.Itoa(int(tree.DefaultHistoryRetention.Seconds()))+" seconds'")
 }
 

@@ -4,6 +4,6 @@
 //   - send.go: sending a signal
 //   - resolve.go: finding what a signal is for
 //   - early.go: keeping a signal until its step is inserted
-//   - correct.go: replacing a payload that the step's parent failed on
+//   - correct.go: replacing a payload that the step's parent or a dependent failed on
 //   - list.go: the steps that are waiting
 package signals

@@ -32,7 +32,7 @@ type Step struct {
 }
 
 // Waits is true of a live job that waits for a signal.
-const Waits = isStep + ` AND NOT sealed AND closing IS NULL`
+const Waits = isStep + ` AND NOT sealed AND closing IS NULL AND NOT ` + jobsql.Blocked
 
 // NameSQL is the name of the signal that a job waits for, or the empty string.
 const NameSQL = `CASE WHEN ` + isStep + ` THEN coalesce(` + nameOf + `, '') ELSE '' END`
@@ -58,7 +58,7 @@ FROM (SELECT * FROM (` + source + `) j
 
 var (
 	// listOpenSQL reads all of jobs_unsealed.
-	listOpenSQL = listSQL(`SELECT * FROM {s}.jobs WHERE NOT sealed AND closing IS NULL AND seal_by IS NOT NULL OFFSET 0`)
+	listOpenSQL = listSQL(`SELECT * FROM {s}.jobs WHERE ` + jobsql.Open + ` OFFSET 0`)
 	// listTreeSQL reads the tree, by jobs_pkey and jobs_tree.
 	listTreeSQL = listSQL(`SELECT * FROM {s}.jobs WHERE id = $1::bigint AND parent_id IS NULL
 		UNION ALL SELECT * FROM {s}.jobs WHERE root_id = $1::bigint AND parent_id IS NOT NULL OFFSET 0`)

@@ -66,6 +66,10 @@ func handle(ctx context.Context, job *engine.Job[script], kids *engine.Children)
 	if _, err := job.Checkpoint(&a.Checkpoint); err != nil {
 		return nil, err
 	}
+	var err error
+	if a.Inputs, err = job.Inputs(ctx); err != nil {
+		return nil, err
+	}
 	outcome, err := a.run(ctx)
 	switch outcome.Do {
 	case "retry":
@@ -74,6 +78,8 @@ func handle(ctx context.Context, job *engine.Job[script], kids *engine.Children)
 		err = engine.Fatal(errors.New(fromJSON[string](outcome.Value)))
 	case "cancel":
 		err = engine.Cancel(errors.New(fromJSON[string](outcome.Value)))
+	case "skip":
+		err = engine.Skip(fromJSON[string](outcome.Value))
 	case "snooze":
 		err = engine.Snooze(time.Duration(fromJSON[int](outcome.Value)) * time.Second)
 	case "fan_out":

@@ -49,6 +49,13 @@ func runProgram([]string) error {
 			return family{results, dead}, errors.Join(err, deadErr)
 		},
 	}
+	if file := os.Getenv("COPPICE_INPUTS_FILE"); file != "" {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			return err
+		}
+		a.Inputs = fromJSON[map[string]json.RawMessage](text)
+	}
 	outcome, err := a.run(ctx)
 	if err != nil {
 		return err
@@ -61,8 +68,8 @@ func runProgram([]string) error {
 		os.Exit(65)
 	case "snooze":
 		return write("OUTCOME_FILE", []byte("snooze "+string(outcome.Value)))
-	case "cancel":
-		return write("OUTCOME_FILE", []byte("cancel "+fromJSON[string](outcome.Value)))
+	case "cancel", "skip":
+		return write("OUTCOME_FILE", []byte(outcome.Do+" "+fromJSON[string](outcome.Value)))
 	case "fan_out":
 		var lines []byte
 		for _, child := range fromJSON[[]json.RawMessage](outcome.Value) {

@@ -63,6 +63,9 @@ func receive(w http.ResponseWriter, r *http.Request, body []byte) {
 	case "snooze":
 		w.Header().Set("Coppice-Outcome", outcome.Do)
 		w.Header().Set("Retry-After", string(outcome.Value))
+	case "skip":
+		w.Header().Set("Coppice-Outcome", outcome.Do)
+		_, _ = io.WriteString(w, fromJSON[string](outcome.Value))
 	default:
 		w.Header().Set("Coppice-Outcome", outcome.Do)
 		_, _ = w.Write(outcome.Value)

@@ -50,6 +50,7 @@ func runScenarios() []runScenario {
 		{"huge result", hugeResult},
 		{"progress", progress},
 		{"group in order", groupInOrder},
+		{"diamond", diamond},
 	}
 }
 
@@ -60,7 +61,7 @@ func TestRun(t *testing.T) {
 
 func TestRunEncrypted(t *testing.T) {
 	begin(t)
-	runAll(t, newCluster(t, true), []runScenario{{"encrypted payloads", encryptedPayloads}})
+	runAll(t, newCluster(t, true), []runScenario{{"encrypted payloads", encryptedPayloads}, {"diamond", diamond}})
 }
 
 func runAll(t *testing.T, c *cluster, scenarios []runScenario) {
@@ -186,6 +187,24 @@ func fanOutInRounds(r *trial) {
 		do("fan_out", []document{leaf(1), leaf(1000)}).inRound(1), do("sum")))
 	got := r.reaches(id, tree.Completed)
 	assert.Equal(r.t, []any{"1111", 2, 3}, []any{string(got.Result), got.Round, r.countChildren(id)})
+}
+
+func diamond(r *trial) {
+	const value = `{"n":9007199254740993}`
+	ids := r.insert(tree.NewGroup().Add(
+		r.job(do("complete", json.RawMessage(value))).withKey("top").node(),
+		r.job(do("inputs")).withKey("left").node(tree.After("top")),
+		r.job(do("skip", "not needed")).withKey("right").node(tree.After("top")),
+		tree.NewGroup(tree.Key("join"), tree.After("left", "right")),
+		r.job(do("inputs")).node(tree.After("left", "right", "join")),
+	))
+	r.reaches(ids[5], tree.Completed)
+	inputs, err := engine.Wait[map[string]json.RawMessage](r.t.Context(), r.client, ids[5])
+	require.NoError(r.t, err)
+	assert.Equal(r.t, tokens(r.t, []byte(`{"join":null,"left":{"top":`+value+`}}`)), tokens(r.t, toJSON(inputs)))
+	assert.Equal(r.t, "not needed", query[string](r.t, r.cluster,
+		`SELECT error FROM coppice.history WHERE id = $1 AND skipped AND result IS NULL`, ids[3]))
+	assert.JSONEq(r.t, "null", string(r.result(ids[0])))
 }
 
 func emptyFanOut(r *trial) {

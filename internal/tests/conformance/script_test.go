@@ -119,13 +119,14 @@ type event struct {
 // attempt is a job as the Go worker, the program and the receiver have it.
 type attempt struct {
 	facts
-	Args script `json:"args"`
+	Args   script                     `json:"args"`
+	Inputs map[string]json.RawMessage `json:"inputs"`
 
 	progress func(fraction float64, checkpoint json.RawMessage) error
 	family   func() (family, error)
 }
 
-// run interprets the script. It returns the outcome as a step: complete, retry, fatal, snooze, cancel or fan_out.
+// run interprets the script. It returns the outcome as a step: complete, retry, fatal, snooze, cancel, skip or fan_out.
 func (a *attempt) run(ctx context.Context) (step, error) {
 	steps := a.Args.Work
 	if a.Finalizer {
@@ -145,6 +146,8 @@ func (a *attempt) run(ctx context.Context) (step, error) {
 			err = a.progress(0.5, s.Value)
 		case "facts":
 			return do("complete", a.facts), nil
+		case "inputs":
+			return do("complete", a.Inputs), nil
 		case "fill":
 			return do("complete", strings.Repeat("x", fromJSON[int](s.Value))), nil
 		case "list":

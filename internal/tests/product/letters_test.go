@@ -48,8 +48,8 @@ func (s *scenario) retry(j *job, options dlq.Options) *dlq.Retried {
 	s.check(nil, err)
 	text, _ := json.Marshal(options)
 	s.logf("retry %v %s: %d restored, %d reopened, refused %v", j, text, retried.Jobs, retried.Reopened, retried.Refused)
-	if planned.Jobs != retried.Jobs || planned.Reopened != retried.Reopened {
-		s.violatef("the plan was to restore %d and reopen %d", planned.Jobs, planned.Reopened)
+	if planned.Jobs != retried.Jobs || planned.Reopened != retried.Reopened || planned.Cancelled != retried.Cancelled {
+		s.violatef("the plan was to restore %d, reopen %d and cancel %d", planned.Jobs, planned.Reopened, planned.Cancelled)
 	}
 	switch {
 	case len(retried.Refused) > 0:

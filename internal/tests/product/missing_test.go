@@ -12,7 +12,7 @@ import (
 
 // MissingChildren makes some parents require their children. One that loses a child is cancelled, and names it.
 func (s features) MissingChildren() feature {
-	requires := func(j *job) bool { return j.plan.fields["on_missing"] != nil }
+	requires := func(j *job) bool { return j.plan.fields["on_missing"] == tree.MissingCancel }
 	missing := func(j *job) bool { return j.state == tree.Cancelled || j.state == gone }
 	return feature{
 		events: []string{"missing child named"},

@@ -29,10 +29,12 @@ type plan struct {
 	children []*plan
 	fansOut  bool // its handler adds the children
 	policy   policy
+	after    []*plan // its dependencies
 
 	build   func(...tree.Option) *tree.Node
 	options []tree.Option
 	fields  map[string]any // the same options, as in a document
+	links   []tree.Option  // the options that need its siblings
 }
 
 // policy says what a parent does about dead children.
@@ -80,6 +82,13 @@ func (s *scenario) newTree() *plan {
 			}
 		}
 	}
+	for _, f := range s.features {
+		for _, p := range root.branch() {
+			if f.link != nil {
+				f.link(p)
+			}
+		}
+	}
 	return root
 }
 
@@ -102,7 +111,7 @@ func (s *scenario) newNode(parent *plan, depth int) *plan {
 }
 
 func (p *plan) node() *tree.Node {
-	node := p.build(p.options...).With(tree.Tags(p.name))
+	node := p.build(p.options...).With(p.links...).With(tree.Tags(p.name))
 	if len(p.children) > 0 && !p.fansOut {
 		node = node.Add(mapped(p.children, (*plan).node)...)
 	}

@@ -26,6 +26,7 @@ type feature struct {
 	setUp    func()
 	shape    func(*plan) // may turn a node into something other than a task
 	decorate func(*plan) // adds options to a node, after all nodes have their shapes
+	link     func(*plan) // relates a node's children, after all nodes have their options
 	actions  []action
 
 	onStart     func(*attempt) // checks the start of a handler

@@ -76,7 +76,8 @@ func TestManualNamesTheLimits(t *testing.T) {
 		"MaxCheckpointBytes": tree.MaxCheckpointBytes, "MaxStepsBytes": tree.MaxStepsBytes,
 		"MaxJSONDepth": tree.MaxJSONDepth, "MaxKindBytes": tree.MaxKindBytes, "MaxQueueBytes": tree.MaxQueueBytes,
 		"MaxKeyBytes": tree.MaxKeyBytes, "MaxTagBytes": tree.MaxTagBytes, "MaxTags": tree.MaxTags,
-		"MaxNodes": tree.MaxNodes, "MaxDepth": tree.MaxDepth, "MaxAttemptLimit": tree.MaxAttemptLimit,
+		"MaxDependencies": tree.MaxDependencies,
+		"MaxNodes":        tree.MaxNodes, "MaxDepth": tree.MaxDepth, "MaxAttemptLimit": tree.MaxAttemptLimit,
 		"MinPriority": tree.MinPriority, "MaxPriority": tree.MaxPriority, "MaxRunningLimit": tree.MaxRunningLimit,
 		"MaxErrorBytes": tree.MaxErrorBytes, "MaxStackBytes": tree.MaxStackBytes,
 		"MaxDuration": int(tree.MaxDuration.Hours() / 24), // in days

@@ -88,6 +88,7 @@ func fields() map[string]values {
 		"on_duplicate": {quoted("ignore", "replace", "skip", "skip"), quoted("", "x", "replace", "skip")},
 		"on_dead":      {quoted("wait", "proceed", "fail"), quoted("", "x")},
 		"on_missing":   {quoted("proceed", "cancel"), quoted("", "x")},
+		"after":        {list(`[]`), list(`["a"] | [""] | [1] | [null] | "a"`)},
 		"wait_for": {
 			list(`{"name": "ok"} | {"name": "é", "timeout": "1h", "prompt": "Ship <it>?"}`),
 			append(list(`{} | {"name": " "} | {"name": 1} | {"NAME": "a", "timeout": "none", "prompt": ""} | {"name": "a", "timeout": 0} | `+

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/attempt"
 	"github.com/coppicehq/coppice/internal/store/claim"
+	"github.com/coppicehq/coppice/internal/store/failure"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/payload"
 	"github.com/coppicehq/coppice/internal/store/remote"
@@ -106,6 +108,44 @@ func (s *Service) DeadChildren(ctx context.Context, w *remote.Worker, p Page) (o
 		out.DeadChildren = append(out.DeadChildren, child)
 		if size += len(row.Error); size >= MaxResponseBytes || len(out.DeadChildren) == p.Limit {
 			out.Next = row.ID
+			break
+		}
+	}
+	return out, nil
+}
+
+// Inputs is [Service.Results] for a job's dependencies. It omits those that were skipped or left without completing, and has
+// null for those without a result.
+func (s *Service) Inputs(ctx context.Context, w *remote.Worker, f jobsql.Fence, after tree.ID) (out view.ChildResults, err error) {
+	job, err := s.running(ctx, w, f)
+	if err != nil {
+		return out, err
+	}
+	found, err := attempt.Inputs(ctx, s.db, attempt.InputsQuery{Job: f.ID})
+	if err != nil {
+		return out, err
+	}
+	if len(found[0]) == 0 && jobsql.MetaHasInputs(job.Meta) {
+		gone := failure.Classify(job, &failure.Attempt{
+			Cause: failure.Fatal, Outcome: tree.OutcomeError, Error: "the job's inputs are gone: it was detached",
+		})
+		return out, cmp.Or(s.writeAll(ctx, w, []settle.Outcome{gone}), ErrStale)
+	}
+	inputs := slices.DeleteFunc(found[0], func(in attempt.Input) bool { return in.ID <= after || in.Outcome != string(tree.Completed) })
+	slices.SortFunc(inputs, func(a, b attempt.Input) int { return cmp.Compare(a.ID, b.ID) })
+	out.Results = []view.ChildResult{}
+	size := 0
+	for _, in := range inputs {
+		value := []byte("null")
+		if in.Value != nil {
+			if value, err = s.db.Cipher().Decrypt(payload.Result(in.Kind), in.Value); err != nil {
+				err = fmt.Errorf("the result of dependency %d (%q): %w", in.ID, in.Key, err)
+				return out, cmp.Or(s.writeAll(ctx, w, []settle.Outcome{undecodable(job, err)}), err)
+			}
+		}
+		out.Results = append(out.Results, view.ChildResult{ID: in.ID, Key: in.Key, Kind: in.Kind, Result: value})
+		if size += len(value); size >= MaxResponseBytes {
+			out.Next = in.ID
 			break
 		}
 	}

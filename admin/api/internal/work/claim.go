@@ -11,6 +11,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/failure"
+	"github.com/coppicehq/coppice/internal/store/groups"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/payload"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
@@ -65,8 +66,9 @@ type poll struct {
 	cursor string // of the last claim that the worker has received or no longer holds
 	limit  int
 
-	again bool          // look at all queues again without waiting for a wake-up
-	due   time.Duration // until a job may be due; negative: unknown
+	again    bool          // look at all queues again without waiting for a wake-up
+	advanced bool          // the last pass completed groups, so the next need not back off
+	due      time.Duration // until a job may be due; negative: unknown
 }
 
 // ClaimRequest is the content of a claim.
@@ -102,6 +104,9 @@ func (s *Service) Claim(ctx context.Context, w *remote.Worker, r ClaimRequest) (
 		}
 		if err != nil || len(jobs) > 0 {
 			return view.Claimed{Cursor: p.cursor, Jobs: jobs}, err
+		}
+		if p.advanced && time.Since(end) < s.PollInterval {
+			hurried = 0
 		}
 		if p.again {
 			p.dueIn(backoff.Delay(minRetryDelay, maxRetryDelay, hurried))
@@ -166,7 +171,7 @@ func (p *poll) pass(request context.Context, queues []string, reread bool) (_ []
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(request), p.timeout)
 	defer cancel()
 	defer func() { p.db.ResetAfterTimeout(err) }()
-	p.again, p.due = false, -1
+	p.again, p.advanced, p.due = false, false, -1
 	if reread {
 		if p.worker, err = remote.Get(ctx, p.db, p.worker.ID, p.worker.CreatedAt); err != nil {
 			return nil, err
@@ -241,7 +246,8 @@ func (p *poll) claimFrom(ctx context.Context, queue string) (*claim.Result, stri
 	w, hints := p.worker, p.hints(queue)
 	for try := 1; ; try++ {
 		r := claim.Request{
-			WorkerID: w.ID, Queue: queue, WorkKinds: w.Kinds, FinalizeKinds: w.Finalizes, Limit: p.limit, Exclude: hints.exclude,
+			WorkerID: w.ID, Queue: queue, Limit: p.limit, Exclude: hints.exclude,
+			WorkKinds: claim.WithGroup(w.Kinds), FinalizeKinds: claim.WithGroup(w.Finalizes),
 		}
 		if hints.limit > 0 {
 			r.Limit, r.MaxRows = min(r.Limit, hints.limit), hints.limit
@@ -282,20 +288,25 @@ func (p *poll) culprits(ctx context.Context, r claim.Request, cause error) (ids 
 	return ids
 }
 
-// prepare returns claimed jobs as they are sent. It leaves out those that cannot be decrypted, which become dead letters.
+// prepare returns claimed jobs as they are sent. It leaves out those that cannot be decrypted, which become dead letters,
+// and groups, which it completes.
 func (p *poll) prepare(ctx context.Context, jobs []claim.Claim) ([]view.ClaimedJob, error) {
 	keys, err := remote.ChildKeys(ctx, p.db, jobs)
 	if err != nil {
 		return nil, err
 	}
 	out := make([]view.ClaimedJob, 0, len(jobs))
-	var unreadable []settle.Outcome
+	var unsent []settle.Outcome
 	var mustBegin []jobsql.Fence
 	for i := range jobs {
 		c := &jobs[i]
+		if c.Kind == tree.GroupKind {
+			unsent, p.advanced = append(unsent, groups.Outcome(c, p.worker.KeepsHistory(c))), true
+			continue
+		}
 		job, err := newJob(p.db.Cipher(), c)
 		if err != nil {
-			unreadable = append(unreadable, undecodable(c, err))
+			unsent = append(unsent, undecodable(c, err))
 			continue
 		}
 		if c.MustBegin {
@@ -304,7 +315,7 @@ func (p *poll) prepare(ctx context.Context, jobs []claim.Claim) ([]view.ClaimedJ
 		job.Key = keys[c.ID]
 		out = append(out, job)
 	}
-	if err := p.writeAll(ctx, p.worker, unreadable); err != nil {
+	if err := p.writeAll(ctx, p.worker, unsent); err != nil {
 		return nil, err
 	}
 	// A job that its worker's death would dead-letter counts as started before it is sent.

@@ -5,7 +5,7 @@
 //   - wakeups.go: waking the claims that wait
 //   - heartbeat.go: leases, requests to stop, and unregistering
 //   - settle.go and write.go: turning a worker's reports into outcomes, and recording them
-//   - attempt.go: progress, and reading children
+//   - attempt.go: progress, and reading children and inputs
 package work
 
 import (

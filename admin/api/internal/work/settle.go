@@ -24,6 +24,7 @@ import (
 // The outcomes that a worker reports.
 const (
 	Complete = "complete"
+	Skip     = "skip"
 	Retry    = "retry"
 	Fatal    = "fatal"
 	Snooze   = "snooze"
@@ -147,9 +148,12 @@ func (t *settlement) outcome(i int) settle.Outcome {
 		a.Cause, a.Delay = failure.RetryAfter, *r.Delay
 	}
 	switch r.Outcome {
-	case Complete:
+	case Complete, Skip:
 		o := failure.OutcomeOf(c, settle.Completed)
-		o.Location, o.Keep = c.Location, t.keepsHistory(c)
+		o.Location, o.Keep = c.Location, t.worker.KeepsHistory(c)
+		if r.Outcome == Skip {
+			o.Error = tree.CleanText(cmp.Or(r.Error, failure.DefaultSkipReason), tree.MaxErrorBytes)
+		}
 		if r.Result != nil {
 			var err error
 			if o.Result, err = failure.StoredResult(t.db.Cipher(), c.Kind, r.Result, tree.MaxResultBytes); err != nil {
@@ -188,15 +192,8 @@ func (t *settlement) refuse(i int, err error) settle.Outcome {
 func (t *settlement) classify(c *claim.Claim, a *failure.Attempt) settle.Outcome {
 	a.Outcome, a.Backoff = cmp.Or(a.Outcome, tree.OutcomeError), cmp.Or(c.Backoff, new(tree.DefaultBackoff())).WithDefaults()
 	o := failure.Classify(c, a)
-	o.Keep = t.keepsHistory(c)
+	o.Keep = t.worker.KeepsHistory(c)
 	return o
-}
-
-func (t *settlement) keepsHistory(c *claim.Claim) bool {
-	if c.KeepFor != nil {
-		return *c.KeepFor > 0
-	}
-	return !slices.Contains(t.worker.NoHistory, c.Queue)
 }
 
 // fanOut is the fan-out of a report.
@@ -328,7 +325,7 @@ func leadsTo(r *Report, t remote.Trace) bool {
 	outcome, requeued := r.Outcome, t.State == tree.Ready || t.State == tree.Scheduled
 	failed := requeued && t.Failed || t.Reason == tree.ReasonAttemptsSpent || t.Reason == tree.ReasonAgeSpent
 	switch {
-	case outcome == Complete:
+	case outcome == Complete, outcome == Skip:
 		return t.State == tree.Completed || t.Reason == tree.ReasonBadResult
 	case t.Stopped:
 		return t.State != tree.Completed

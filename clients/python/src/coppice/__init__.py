@@ -13,7 +13,7 @@ from ._errors import (
     WaitTimeoutError,
 )
 from ._job import Children, DeadChild, Job, Result
-from ._outcomes import Cancel, FanOut, Fatal, Interrupted, RetryAfter, Snooze
+from ._outcomes import Cancel, FanOut, Fatal, Interrupted, RetryAfter, Skip, Snooze
 from ._worker import Worker
 
 __all__ = [
@@ -37,6 +37,7 @@ __all__ = [
     "JobStalledError",
     "Result",
     "RetryAfter",
+    "Skip",
     "Snooze",
     "UnavailableError",
     "WaitFor",

@@ -8,16 +8,16 @@ import math
 import threading
 import time
 import traceback
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from . import _json
 from ._errors import APIError, UnavailableError
 from ._http import Abort, Aborted, Transport, log
 from ._job import Children, Job
-from ._outcomes import Cancel, FanOut, Fatal, Interrupted, Reason, RetryAfter, Snooze
+from ._outcomes import Cancel, FanOut, Fatal, Interrupted, Reason, RetryAfter, Skip, Snooze
 
-_CONTROLS = (Cancel, FanOut, Fatal, RetryAfter, Snooze)
+_CONTROLS = (Cancel, FanOut, Fatal, RetryAfter, Skip, Snooze)
 _MAX_TEXT = 16_384  # the server keeps no more of an error or a stack
 _UNSENT = {"complete": "bad_result", "fan_out": "bad_fan_out"}  # the failure of an outcome that cannot be sent
 _creating = threading.Lock()
@@ -73,6 +73,16 @@ class Attempt:
             self.interrupt("lost", stale=True)
         raise Interrupted(self.reason or "lost")
 
+    def rows(self, route: str, field: str, round: int | None = None) -> Iterator[dict[str, Any]]:
+        """Yields the items of a list, a page at a time."""
+        first = path = f"{route}?claim={self.facts['claim']}" + (f"&round={round:d}" if round else "")
+        while True:
+            page = self.request("GET", path)
+            yield from page[field]
+            if not page.get("next"):
+                return
+            path = f"{first}&after={page['next']}"
+
     def run(self, handler: Callable[..., object]) -> bytes:
         """Calls the handler and returns the item to settle, whatever the handler does."""
         try:
@@ -102,6 +112,8 @@ class Attempt:
         return self.item(outcome="fatal", error=_clean(error), failure=self._if_unsent or "error")
 
     def _failure(self, error: BaseException) -> dict[str, object]:
+        if isinstance(error, Skip):
+            return {"outcome": "skip", "error": _describe(error) if error.args and error.args[0] else ""}
         if self.reason == "cancelled":
             return {"outcome": "release"}
         if isinstance(error, FanOut):

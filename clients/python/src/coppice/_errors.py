@@ -45,7 +45,7 @@ class JobCancelledError(CoppiceError):
 
 
 class JobSkippedError(CoppiceError):
-    """The job completed without running, because the guard of a Go worker said so."""
+    """The job was skipped by its handler, or by the guard of a Go worker."""
 
     def __init__(self, id: int, reason: str) -> None:
         super().__init__(id, reason)

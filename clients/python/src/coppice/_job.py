@@ -41,6 +41,10 @@ class Job:
         """Counts a finalizer's rounds from 1. It is 0 in a handler."""
         self.checkpoint: Any = facts.get("checkpoint")
         """What was last saved with save_checkpoint, or None."""
+        self.inputs: dict[str, Any] = {}
+        """The results of its dependencies, by key. Skipped and missing ones are omitted; one without a result has None."""
+        if "coppice.after" in self.meta:
+            self.inputs = {row["key"]: row["result"] for row in attempt.rows("inputs", "results")}
 
     @property
     def interrupted(self) -> threading.Event:
@@ -110,19 +114,10 @@ class Children:
 
     def results(self, *, round: int | None = None) -> Iterator[Result]:
         """Yields the results of one round or all, in the children's order, a page at a time. Children without one are omitted."""
-        for row in self._rows("results", "results", round):
+        for row in self._attempt.rows("results", "results", round):
             yield Result(row["id"], row.get("key"), row["kind"], row.get("result"))
 
     def dead_children(self, *, round: int | None = None) -> Iterator[DeadChild]:
         """Yields the dead children of one round or all, a page at a time."""
-        for row in self._rows("dead-children", "dead_children", round):
+        for row in self._attempt.rows("dead-children", "dead_children", round):
             yield DeadChild(row["id"], row.get("key"), row["kind"], row.get("reason", ""), row.get("error", ""))
-
-    def _rows(self, route: str, field: str, round: int | None) -> Iterator[dict[str, Any]]:
-        first = path = f"{route}?claim={self._attempt.facts['claim']}" + (f"&round={round:d}" if round else "")
-        while True:
-            page = self._attempt.request("GET", path)
-            yield from page[field]
-            if not page.get("next"):
-                return
-            path = f"{first}&after={page['next']}"

@@ -19,6 +19,10 @@ class Cancel(Exception):
     """Cancels the job. The message is the reason."""
 
 
+class Skip(Exception):
+    """Completes the job as skipped, without a result. Jobs that depend on it run. The message is the reason."""
+
+
 class RetryAfter(Exception):
     """Fails the attempt, and retries after `delay` instead of the backoff, up to the backoff's cap."""
 

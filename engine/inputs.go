@@ -1,0 +1,91 @@
+package engine
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/coppicehq/coppice/engine/internal/batcher"
+	"github.com/coppicehq/coppice/internal/store/attempt"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/payload"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// ErrNoInput is wrapped by the error of [Input] for a dependency that was skipped, or left without completing.
+var ErrNoInput = errors.New("coppice: no input")
+
+// Input returns the result of the dependency with this key, which [tree.After] named for the handler's job, or for an ancestor
+// that was inserted with it. A dependency that completed without a result gives the zero value.
+//
+// [ErrNoInput] and the error for an unknown key are [Fatal]. An unreachable database is retried until ctx ends.
+func Input[T any](ctx context.Context, key string) (value T, err error) {
+	job := JobFrom(ctx)
+	found, err := job.readInputs(ctx, key)
+	switch {
+	case err != nil:
+	case len(found) == 0 || key == "":
+		err = Fatal(fmt.Errorf("coppice: the job has no dependency %q; name it in tree.After", key))
+	case found[0].Outcome == "skipped":
+		err = Fatal(fmt.Errorf("%w: %q was skipped", ErrNoInput, key))
+	case found[0].Outcome != string(tree.Completed):
+		err = Fatal(fmt.Errorf("%w: %q left without completing", ErrNoInput, key))
+	default:
+		err = job.decodeInput(found[0], &value)
+	}
+	return value, err
+}
+
+// Inputs returns all that [Input] can read, by key. It omits the dependencies with [ErrNoInput], and has null for those without a
+// result. For a job without dependencies it is empty, and costs no query.
+func (j *JobInfo) Inputs(ctx context.Context) (map[string]json.RawMessage, error) {
+	values := map[string]json.RawMessage{}
+	if !jobsql.MetaHasInputs(j.meta) {
+		return values, nil
+	}
+	found, err := j.readInputs(ctx, "")
+	if err == nil && len(found) == 0 {
+		err = errors.New("coppice: the job's inputs are gone: it has ended or was detached")
+	}
+	for _, in := range found {
+		if value := json.RawMessage("null"); err == nil && in.Outcome == string(tree.Completed) {
+			err = j.decodeInput(in, &value)
+			values[in.Key] = value
+		}
+	}
+	return values, err
+}
+
+func (j *JobInfo) readInputs(ctx context.Context, key string) (found []attempt.Input, err error) {
+	if j == nil || j.runner == nil {
+		return nil, errors.New("coppice: inputs can be read only with the context of a handler")
+	}
+	err = j.runner.retryFenced(ctx, j.fence, func(ctx context.Context) (_ bool, err error) {
+		found, err = j.runner.inputs.Do(ctx, attempt.InputsQuery{Job: j.ID, Key: key})
+		return true, err
+	})
+	return found, err
+}
+
+func (j *JobInfo) decodeInput(in attempt.Input, into any) error {
+	if in.Value == nil {
+		return nil
+	}
+	if err := j.decodePayload(payload.Result(in.Kind), in.Value, into); err != nil {
+		return fmt.Errorf("decode the result of dependency %d (%q): %w", in.ID, in.Key, err)
+	}
+	return nil
+}
+
+type inputsBatcher = batcher.Batcher[attempt.InputsQuery, []attempt.Input]
+
+func newInputsBatcher(env *workerEnv) *inputsBatcher {
+	return &inputsBatcher{
+		Name: "read inputs", MaxRows: resultsPage, MaxWait: batcher.DefaultMaxWait, Disabled: env.client.db.PoolHasPrepareHook(),
+		Size: func(attempt.InputsQuery) (rows, bytes int) { return 1, 0 },
+		Exec: func(ctx context.Context, queries []attempt.InputsQuery) ([][]attempt.Input, error) {
+			return env.store.Inputs(ctx, queries)
+		},
+	}
+}

@@ -1,0 +1,25 @@
+package store
+
+import "github.com/coppicehq/coppice/internal/store/jobsql"
+
+// dependencies explains a blocked job by its unfinished dependencies (jobs_child, dead_jobs_child), dead ones first, or else by its
+// blocked parent or the older workers.
+func (x *explainer) dependencies() {
+	j := x.job
+	jobs := collect[ObstacleJob](x, `SELECT d.* FROM unnest($2::text[]) AS k(key) CROSS JOIN LATERAL (
+			SELECT id, kind, state FROM {s}.jobs WHERE parent_id = $1::bigint AND child_key = k.key
+			UNION ALL SELECT id, kind, state FROM {s}.dead_jobs WHERE parent_id = $1::bigint AND child_key = k.key LIMIT 1) d
+		ORDER BY state <> 'dead', id`, int64(j.ParentID), j.After)
+	o := Obstacle{Because: BecauseDependencies, Count: len(jobs), Most: len(j.After), Jobs: jobs[:min(len(jobs), maxObstacleJobs)]}
+	switch {
+	case len(jobs) > 0:
+		x.queryRow([]any{&o.Key}, `SELECT child_key FROM {s}.jobs WHERE id = $1::bigint
+			UNION ALL SELECT child_key FROM {s}.dead_jobs WHERE id = $1::bigint`, int64(jobs[0].ID))
+	case x.queryRow([]any{&o.Worker}, `SELECT coalesce((SELECT min(w.id) `+jobsql.OlderWorkers+`), 0)
+		FROM (SELECT * FROM {s}.jobs WHERE id = $1::bigint OFFSET 0) j WHERE `+jobsql.AwaitsUpgrade, int64(j.ID)):
+		o = Obstacle{Because: BecauseOldWorker, Worker: o.Worker}
+	default:
+		o.Indirect, o.Jobs = true, collect[ObstacleJob](x, `SELECT id, kind, state FROM {s}.jobs WHERE id = $1::bigint`, int64(j.ParentID))
+	}
+	x.add(o)
+}
