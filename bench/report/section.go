@@ -25,7 +25,7 @@ func title(workload string) string {
 		"workers": "Many workers", "endurance": "Sustained load", "commands": "Commands",
 		"fanout": "Fan-out at run time", "handlers": "Handlers that take time", "args": "Large args", "dedup": "Dedup keys",
 		"groups": "Busy groups", "idle": "Idle workers", "remote": "Remote workers", "sql": "Inserts from SQL", "import": "Imports",
-		runsSection: "Machines, peers and settings",
+		"chains": "Chains of steps", runsSection: "Machines, peers and settings",
 	}[workload]
 }
 

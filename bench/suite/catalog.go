@@ -37,7 +37,7 @@ func shortCases() []string {
 		"flat", "burst/flat", "burst/trees", "burst/groups", "burst/due", "steady/single", "trees/100", "latency/300", "last/30",
 		"restore/1", "restore/100", "outage/restored", "outage/control",
 		"growth/none", "growth/history", "workers/1", "workers/2", "endurance/snapshot", "commands/help", "commands/start",
-		"fanout/10", "handlers/10ms", "dedup", "groups", "idle/20", "remote", "sql/single", "import/keyed",
+		"fanout/10", "chains", "handlers/10ms", "dedup", "groups", "idle/20", "remote", "sql/single", "import/keyed",
 	}
 }
 

@@ -25,6 +25,9 @@ func production(s size) []testCase {
 		if c.task.FanOut {
 			c.paces["coppice-whole"] = 20_000
 		}
+		if c.task.Children == 1 {
+			c.paces["coppice-after"], c.paces["coppice-pipeline"] = coppice/2, coppice/3
+		}
 		list = append(list, c)
 	}
 	fanOut := func(children int) testCase {
@@ -33,6 +36,8 @@ func production(s size) []testCase {
 	}
 	compare(fanOut(3), false, 20_000, 5_000)
 	compare(fanOut(10), true, 20_000, 6_000)
+	compare(add("chains", "chains", "Chains of three no-op steps", wire.Rate,
+		wire.Task{Workload: wire.Trees, Jobs: jobs, Levels: 2, Children: 1, Slots: 100}), true, 14_000, 0)
 	compare(add("handlers/10ms", "handlers", "Handlers of 10 ms with 1.5 KB of args, in 200 slots", wire.Rate,
 		wire.Task{Workload: wire.Flat, Jobs: jobs, ArgsBytes: 1_500, Sleep: 0.01, Slots: 200}), true, 9_000, 6_000)
 	compare(add("handlers/100ms", "handlers", "Handlers of 100 ms, in 100 slots", wire.Rate,

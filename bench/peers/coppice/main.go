@@ -5,6 +5,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -21,7 +22,7 @@ import (
 const whole = "coppice-whole"
 
 func main() {
-	drive.Main(drive.Program{Variants: append([]drive.Variant{
+	drive.Main(drive.Program{Variants: slices.Concat([]drive.Variant{
 		{
 			Variant: wire.Variant{
 				Name: "coppice", Settings: "defaults: 100 handlers at once, finished jobs kept for a week, a reaper beside each worker",
@@ -45,7 +46,7 @@ func main() {
 			},
 			Open: open,
 		},
-	}, remoteVariants()...)})
+	}, stepVariants(), remoteVariants())})
 }
 
 type system struct {
@@ -144,7 +145,12 @@ func (s *system) InsertTrees(ctx context.Context, roots []drive.Node) error {
 }
 
 func (s *system) newTree(n drive.Node) *tree.Node {
-	if len(n.Children) == 0 {
+	switch {
+	case s.env.Task.Variant == asSteps:
+		return s.newSteps(n.N)
+	case s.env.Task.Variant == asStages:
+		return tree.New(step{N: n.N})
+	case len(n.Children) == 0:
 		return tree.New(leaf{N: n.N}, s.options...)
 	}
 	node := tree.New(branch{n.N}, s.options...)

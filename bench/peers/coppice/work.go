@@ -28,6 +28,7 @@ func (s *system) InsertFront(ctx context.Context, n int) error {
 
 func (s *system) Work(ctx context.Context, h drive.Handler) (func(context.Context) error, error) {
 	handlers := engine.NewRegistry()
+	s.registerSteps(handlers, h)
 	inTrees := s.env.Task.Levels > 0
 	engine.MustWork(handlers, func(_ context.Context, job *engine.Job[leaf]) (*int, error) {
 		if err := h.Run(job.Args.N); err != nil {
