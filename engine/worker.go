@@ -61,7 +61,7 @@ func NewWorker(client *Client, reg *Registry, config WorkerConfig) (*Worker, err
 		return nil, err
 	}
 	env := newWorkerEnv(client, config)
-	env.store = bridge.Database{DB: client.db}
+	env.store = bridge.NewDatabase(client.db)
 	env.stats = newStatsWriter(client.db, config.Logger)
 	w := &Worker{env: env, lifecycle: newLifecycle(), cascader: newCascader(client, config.Logger)}
 	w.settler = settler.New(settler.Config{

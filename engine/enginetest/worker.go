@@ -42,7 +42,7 @@ func newWorker(e *Env) (*worker, error) {
 	if e.registry == nil {
 		return nil, errors.New("there are no handlers; pass a registry to New")
 	}
-	r, err := newRunner(e.client, e.registry, e.config.Worker, bridge.Database{DB: e.db})
+	r, err := newRunner(e.client, e.registry, e.config.Worker, bridge.NewDatabase(e.db))
 	if err != nil {
 		return nil, err
 	}

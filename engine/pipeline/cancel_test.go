@@ -42,7 +42,9 @@ func TestStreamThatCancelsItselfCancelsTheRun(t *testing.T) {
 func TestStreamThatSkipsItselfEndsItsList(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
-	list := func(context.Context, *job, engine.None, func(string, string) error) error { return engine.Skip("no source") }
+	list := func(context.Context, *job, engine.None, func(string, string) error) error {
+		return engine.Skip("no source")
+	}
 	p := pipeline.Merge(pipeline.Each(pipeline.Stream(pipeline.New[Report](), "list", list), "count", countWords), "sum", tallyOf)
 	k.work(registered(p))
 	requireOutput(k, p, k.insert(p.Node(Report{})), tally{})

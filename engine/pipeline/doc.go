@@ -8,8 +8,8 @@
 //	nightly := pipeline.Then(merged, "publish", publish)
 //	nightly.MustRegister(handlers)
 //
-// A run is an ordinary tree. Its root has the kind of the pipeline's args, and gets one child for each stage as the
-// previous one completes. The jobs of a stage have the kind "<kind of the root>.<name of the stage>". A retry from the
+// A run is an ordinary tree. Its root has the kind of the pipeline's args, and fans out its stages, each depending on
+// the one before. The jobs of a stage have the kind "<kind of the root>.<name of the stage>". A retry from the
 // dead-letter queue therefore continues at the stage that failed.
 //
 // docs/pipelines.md describes options, limits and changing a pipeline while runs are under way.

@@ -47,7 +47,7 @@ func TestRunIsAnOrdinaryTree(t *testing.T) {
 		FROM coppice.history WHERE root_id = $1`, id).Scan(&jobs))
 	require.Equal(t, []string{
 		"report imports 5 10", "report.list list imports 5 10", "report.sum sum imports 5 10",
-		"report.count 0 cpu 5 2", "report.count 1 cpu 5 2", "report.publish publish imports 1 10",
+		"report.publish publish imports 1 10", "report.count 0 cpu 5 2", "report.count 1 cpu 5 2",
 	}, jobs)
 
 	texts, err := engine.Wait[[]string](k.ctx, k.Client, k.insert(tree.New(parent{}).Add(p.Node(Report{"a"}), p.Node(Report{"a b"}))))
@@ -201,13 +201,12 @@ func TestChangedStagesAreDetected(t *testing.T) {
 		require.Empty(t, k.takeCalls())
 		stop()
 
-		// So is the pipeline's job, after an old worker has run the stage.
+		// So is the pipeline's job, after an old worker has run the stages.
 		_, err := k.Store().Hold(k.ctx, id, "job", dlq.By{Actor: "test"})
 		require.NoError(t, err)
 		stop = k.work(registered(old))
 		k.retry(letter)
-		_, err = engine.Wait[string](k.ctx, k.Client, letter)
-		require.NoError(t, err)
+		k.live(id, `id = root_id AND pending + dead = 0`)
 		stop()
 		_, err = k.Store().Release(k.ctx, id, "job", dlq.By{Actor: "test"})
 		require.NoError(t, err)

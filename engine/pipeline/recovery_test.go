@@ -57,9 +57,9 @@ func TestAMergeIsNotReopenedOnceTheNextStageHasItsOutput(t *testing.T) {
 	item, _ := k.dead(id, "report.count")
 	stage, _ := k.dead(id, "report.publish")
 	k.setBroken()
-	require.ErrorContains(t, k.reopen(item, stage), "a later round or a signal")
+	require.ErrorContains(t, k.reopen(item, stage), "a later step or a signal")
 	requireOutput(k, p, id, "2 words")
-	require.ErrorContains(t, k.reopen(item), "a later round or a signal")
+	require.ErrorContains(t, k.reopen(item), "a later step or a signal")
 	require.Equal(t, 1, k.takeCalls()["sum"])
 }
 
@@ -85,7 +85,7 @@ func TestAMergeIsReopenedOnlyBeforeItsApproval(t *testing.T) {
 	_, err := k.Hold(k.ctx, id, engine.ScopeJob, dlq.By{Actor: "test"})
 	require.NoError(t, err)
 	k.approve(id, "ok")
-	require.ErrorContains(t, k.reopen(item), "a later round or a signal")
+	require.ErrorContains(t, k.reopen(item), "a later step or a signal")
 	_, err = k.Release(k.ctx, id, engine.ScopeJob, dlq.By{Actor: "test"})
 	require.NoError(t, err)
 	requireOutput(k, p, id, "2 words ok")

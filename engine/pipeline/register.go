@@ -15,7 +15,7 @@ type Version[A tree.Args] interface {
 	version() (*version, error)
 }
 
-// Register validates the pipeline and registers its handlers: Work and Finalize for the kind of A, and one for the kind
+// Register validates the pipeline and registers its handlers: Work and Finalize for the kind of A, and those for the kind
 // of each stage. Errors: as for [engine.Work], or an invalid stage.
 //
 // A run keeps the stages that it began with. If stages were added, removed, renamed or reordered since, its jobs fail
@@ -35,12 +35,13 @@ func (p *Pipeline[A, Out]) Register(reg *engine.Registry, former ...Version[A]) 
 		}
 		known = append(known, v)
 	}
+	policies := new(policyReader)
 	return errors.Join(
 		engine.Work(reg, func(ctx context.Context, job *engine.Job[A]) (engine.None, error) {
-			return engine.None{}, begin(ctx, known[0], job)
+			return engine.None{}, begin(ctx, policies, known[0], job)
 		}),
 		engine.Finalize(reg, func(ctx context.Context, job *engine.Job[A], kids *engine.Children) (json.RawMessage, error) {
-			return advance(ctx, known, job, kids)
+			return advance(ctx, policies, known, job, kids)
 		}),
 		known.registerStages(reg))
 }
@@ -52,30 +53,25 @@ func (p *Pipeline[A, Out]) MustRegister(reg *engine.Registry, former ...Version[
 	}
 }
 
-// registerStages registers one handler for each kind of stage, which serves all versions.
+// registerStages registers the handlers for each kind of stage, which serve all versions.
 func (known versions) registerStages(reg *engine.Registry) error {
-	type handler struct {
-		kind      string
-		finalizes bool
-	}
 	var errs []error
-	registered := map[handler]bool{}
+	works, finalizes := map[string]bool{}, map[string]bool{}
 	work := func(ctx context.Context, job *engine.Job[stageArgs]) (any, error) {
+		if err := job.Args.readInput(ctx); err != nil {
+			return nil, err
+		}
 		return known.runStage(ctx, job, nil)
 	}
 	for _, v := range known {
 		for i, s := range v.stages {
-			h := handler{v.kindOf(i), s.form == merge}
-			switch {
-			case s.form == await:
-				continue
-			case registered[h]:
-			case h.finalizes:
-				errs = append(errs, engine.Finalize(reg, known.runStage, engine.HandlerKind(h.kind)))
-			default:
-				errs = append(errs, engine.Work(reg, work, engine.HandlerKind(h.kind)))
+			kind := v.kindOf(i)
+			if s.form != await && !works[kind] {
+				works[kind], errs = true, append(errs, engine.Work(reg, work, engine.HandlerKind(kind)))
 			}
-			registered[h] = true
+			if s.form == merge && !finalizes[kind] {
+				finalizes[kind], errs = true, append(errs, engine.Finalize(reg, known.runStage, engine.HandlerKind(kind)))
+			}
 		}
 	}
 	return errors.Join(errs...)
@@ -85,7 +81,7 @@ func (known versions) registerStages(reg *engine.Registry) error {
 func (known versions) runStage(ctx context.Context, job *engine.Job[stageArgs], kids *engine.Children) (any, error) {
 	if v := known.find(job.Args.Version); v != nil {
 		for i, s := range v.stages {
-			if v.kindOf(i) == job.Kind && (s.form == merge) == (kids != nil) && s.run != nil {
+			if v.kindOf(i) == job.Kind && (s.form == merge || kids == nil) && s.run != nil {
 				return s.run(ctx, call{job: job, kids: kids, version: v, index: i})
 			}
 		}

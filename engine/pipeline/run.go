@@ -9,20 +9,20 @@ import (
 	"strconv"
 
 	"github.com/coppicehq/coppice/engine"
-	"github.com/coppicehq/coppice/engine/internal/bridge"
+	"github.com/coppicehq/coppice/internal/store/attempt"
 	"github.com/coppicehq/coppice/internal/store/payload"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// run is one run of a pipeline. Its job has one child in each round: the job of a Then or an Await, or that of a
-// Merge with the jobs of its Stream and Each below it.
+// run is one run of a pipeline. Its job's children are its steps: the job of a Then or an Await, or that of a Merge with
+// the jobs of its Stream and Each below it. A round inserts the next step, and as its dependents all that can follow it.
 // The checkpoint lists the stages that the run began with.
 type run struct {
 	*version
 	defaults
 	args   json.RawMessage
 	cipher payload.Cipher
-	job    *engine.JobInfo // the pipeline's
+	policy attempt.Policy // of the pipeline's job
 }
 
 // metaProducer marks the job of a Stream, so that the database does not treat it as one of the items beside it.
@@ -33,72 +33,81 @@ type checkpoint struct {
 	Stages []string `json:"stages"`
 }
 
-func newRun[A tree.Args](v *version, job *engine.Job[A]) (run, error) {
+func newRun[A tree.Args](ctx context.Context, policies *policyReader, v *version, job *engine.Job[A]) (run, error) {
 	cipher := cipherOf(job.JobInfo)
 	args, err := tree.Encode(job.Args)
 	if err != nil {
 		return run{}, engine.Fatal(fmt.Errorf("the pipeline's args do not encode: %w", cipher.Redact(err)))
 	}
-	return run{version: v, args: args, cipher: cipher, job: job.JobInfo, defaults: defaults{job.Queue, job.Priority}}, nil
+	policy, err := policies.read(ctx, job.JobInfo)
+	return run{version: v, args: args, cipher: cipher, policy: policy, defaults: defaults{job.Queue, job.Priority}}, err
 }
 
 // begin is the Work handler of a pipeline's job.
-func begin[A tree.Args](ctx context.Context, v *version, job *engine.Job[A]) error {
-	r, err := newRun(v, job)
+func begin[A tree.Args](ctx context.Context, policies *policyReader, v *version, job *engine.Job[A]) error {
+	r, err := newRun(ctx, policies, v, job)
 	if err != nil {
 		return err
 	}
-	if err := job.SetProgress(ctx, 0, checkpoint{v.layout}); err != nil {
+	if r.policy.AllowsAfter {
+		r.version = v.linked
+	}
+	if err := job.SetProgress(ctx, 0, checkpoint{r.layout}); err != nil {
 		return err
 	}
-	return r.start(ctx, 0, nil)
+	return r.start(0, nil)
 }
 
-// advance is the Finalize handler of a pipeline's job. It starts the next stage, or returns the output of the last.
-func advance[A tree.Args](ctx context.Context, known versions, job *engine.Job[A], kids *engine.Children) (json.RawMessage, error) {
+// advance is the Finalize handler of a pipeline's job. It starts the next round, or returns the output of the last.
+func advance[A tree.Args](
+	ctx context.Context, policies *policyReader, known versions, job *engine.Job[A], kids *engine.Children,
+) (json.RawMessage, error) {
 	var began checkpoint
 	if _, err := job.Checkpoint(&began); err != nil || len(began.Stages) == 0 {
 		return nil, engine.Fatal(errors.New("the job has children, but did not start as a pipeline; insert it without children"))
 	}
 	v := known.find(versionID(began.Stages))
 	if v == nil {
-		return nil, known.changed(fmt.Sprintf("the stages %q", began.Stages))
+		stages := slices.DeleteFunc(began.Stages, func(s string) bool { return s == linkedMark })
+		return nil, known.changed(fmt.Sprintf("the stages %q", stages))
 	}
-	done := kids.Total() // rounds
-	if done == 0 || done > len(v.rounds) || done != job.Round {
+	done := kids.Total() // steps
+	if done == 0 || done > len(v.steps) || done < job.Round || done > job.Round && v.linked != nil {
 		return nil, engine.Fatal(fmt.Errorf("the pipeline's job has %d children in round %d, which its stages did not add", done, job.Round))
 	}
-	switch last := v.stages[v.rounds[done-1]].name; {
+	switch last := v.stages[v.steps[min(kids.Completed, done-1)]].name; {
 	case kids.Dead > 0: // the policy of the pipeline's job let it run
 		return nil, engine.Fatal(fmt.Errorf("stage %q is a dead letter, so the next has no input", last))
-	case kids.Cancelled > 0: // only a run without tree.MissingCancel gets here, such as one inserted as JSON
-		return nil, engine.Cancel(fmt.Errorf("stage %q was cancelled", last))
-	case kids.Removed > 0:
+	case kids.Removed > 0: // only a run without tree.MissingCancel gets here, such as one inserted as JSON
 		return nil, engine.Cancel(fmt.Errorf("stage %q was deleted or detached", last))
+	case kids.Cancelled > 0:
+		return nil, engine.Cancel(fmt.Errorf("stage %q was cancelled", last))
 	}
-	out, err := v.output(ctx, kids, done)
-	if err != nil || done == len(v.rounds) {
+	out, err := v.output(ctx, kids, done-1, job.Round)
+	if err != nil || done == len(v.steps) {
 		return out, err
 	}
-	r, err := newRun(v, job)
+	r, err := newRun(ctx, policies, v, job)
 	if err != nil {
 		return nil, err
 	}
-	if err := job.SetProgress(ctx, float64(done)/float64(len(v.rounds)), nil); err != nil {
+	if err := job.SetProgress(ctx, float64(done)/float64(len(v.steps)), nil); err != nil {
 		return nil, err
 	}
-	return nil, r.start(ctx, done, out)
+	return nil, r.start(done, out)
 }
 
-// output returns the output of a round, numbered from 1, or nil if it has none.
-func (v *version) output(ctx context.Context, kids *engine.Children, round int) (out json.RawMessage, err error) {
+// output returns the output of step n, which was inserted in the given round, or nil if it has none.
+func (v *version) output(ctx context.Context, kids *engine.Children, n, round int) (out json.RawMessage, err error) {
+	s := v.stages[v.steps[n]]
 	for result, err := range engine.Results[json.RawMessage](ctx, kids.InRound(round)) {
 		if err != nil {
 			return nil, err
 		}
-		out = result.Value
+		if result.Key == s.name {
+			out = result.Value
+		}
 	}
-	s := v.stages[v.rounds[round-1]]
 	if s.form != await {
 		return out, nil
 	}
@@ -107,40 +116,62 @@ func (v *version) output(ctx context.Context, kids *engine.Children, round int) 
 	}
 	signal := Signal[json.RawMessage, json.RawMessage]{Payload: out}
 	if round > 1 {
-		if signal.Input, err = v.output(ctx, kids, round-1); err != nil {
+		if signal.Input, err = v.output(ctx, kids, n-1, round-1); err != nil {
 			return nil, err
 		}
 	}
 	return tree.Encode(signal)
 }
 
-// start returns the fan-out of the round that follows done others.
-func (r run) start(ctx context.Context, done int, input json.RawMessage) error {
-	i := r.rounds[done]
-	key := tree.Key(r.stages[i].name)
+// start returns the fan-out of the round that follows done steps.
+func (r run) start(done int, input json.RawMessage) error {
+	var nodes []*tree.Node
+	from := stageArgs{Input: input}
+	for n := done; n == done || n < len(r.steps) && r.follows(n); n++ {
+		node, err := r.step(r.steps[n], from)
+		if err != nil {
+			return err
+		}
+		if from.After != "" {
+			node = node.With(tree.After(from.After))
+		}
+		from = stageArgs{After: r.stages[r.steps[n]].name}
+		nodes = append(nodes, node.With(tree.Key(from.After)))
+	}
+	return engine.FanOut(nodes...)
+}
+
+// step describes the job of stage i, with those below it. from has the input, or says where it will be.
+func (r run) step(i int, from stageArgs) (*tree.Node, error) {
 	if r.stages[i].form != merge {
-		return engine.FanOut(r.node(i, stageArgs{Input: input}).With(key))
+		return r.node(i, from), nil
 	}
-	own, err := r.job.Client().Store().Job(ctx, r.job.ID)
-	if err != nil && !errors.Is(err, bridge.ErrNoDatabase) {
-		return err
+	policy := []tree.Option{deadPolicy(r.stages[i-1].options)}
+	if r.policy.FailsFast { // the run learns of a dead item only from its merge
+		policy = slices.Insert(policy, 0, tree.OnDead(tree.Fail))
 	}
-	policy := tree.Wait
-	if err == nil && own.OnDead == tree.Fail { // the run learns of a dead item only from its merge
-		policy = tree.Fail
+	from.Items = &r.defaults
+	switch {
+	case r.streamed(i):
+		return r.node(i, stageArgs{}, policy...).With(tree.Open(0)).Add(r.node(i-2, from, tree.Meta(metaProducer, "true"))), nil
+	case from.After != "":
+		return r.node(i, from, policy...), nil
 	}
-	parent := r.node(i, stageArgs{}, tree.OnDead(policy), deadPolicy(r.stages[i-1].options)).With(key).Add()
-	if r.streamed(i) {
-		return engine.FanOut(parent.With(tree.Open(0)).Add(r.node(i-2, stageArgs{Input: input, Items: &r.defaults}, tree.Meta(metaProducer, "true"))))
-	}
-	items, err := r.stages[i-1].split(input)
+	items, err := r.items(i-1, from.Input)
+	return r.node(i, stageArgs{}, policy...).Add(items...), err
+}
+
+// items describes the jobs of the Each at index i, for a list.
+func (r run) items(i int, list json.RawMessage) ([]*tree.Node, error) {
+	items, err := r.stages[i].split(list)
 	if err != nil {
-		return engine.Fatal(fmt.Errorf("the input of stage %q does not decode: %w", r.stages[i-1].name, r.cipher.Redact(err)))
+		return nil, engine.Fatal(fmt.Errorf("the input of stage %q does not decode: %w", r.stages[i].name, r.cipher.Redact(err)))
 	}
+	nodes := make([]*tree.Node, len(items))
 	for n, item := range items {
-		parent.Add(r.node(i-1, stageArgs{Input: item}).With(tree.Key(strconv.Itoa(n))))
+		nodes[n] = r.node(i, stageArgs{Input: item}).With(tree.Key(strconv.Itoa(n)))
 	}
-	return engine.FanOut(parent)
+	return nodes, nil
 }
 
 // node describes a job of stage i. The stage's own options override the given ones.

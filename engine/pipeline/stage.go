@@ -36,6 +36,23 @@ type stage struct {
 	check   func(context.Context, *engine.Children, string) error // of an Await: checks the payload of the named signal
 }
 
+// spec returns what the stage's options set.
+func (s stage) spec() (spec tree.Spec) {
+	for _, option := range s.options {
+		if option != nil {
+			option(&spec)
+		}
+	}
+	return spec
+}
+
+// canWait reports whether the stage's options mean the same if its job is inserted early. Delays and deadlines count from the
+// insert, and a merge's policy for missing items would also apply to its dependency.
+func (s stage) canWait() bool {
+	spec := s.spec()
+	return spec.Delay == 0 && spec.Deadline == 0 && spec.Meta["coppice.on_missing"] != string(tree.MissingProceed)
+}
+
 // runFunc runs a stage's handler and returns its output.
 type runFunc func(ctx context.Context, c call) (any, error)
 
@@ -54,7 +71,9 @@ type stageArgs struct {
 	Input   json.RawMessage `json:"input,omitempty"`
 	Args    json.RawMessage `json:"args"`    // the pipeline's
 	Version string          `json:"version"` // identifies the list of stages
-	// Items is set for a Stream. It has the defaults for the jobs that it inserts, which its own options may differ from.
+	// After names the dependency whose result is the input, unless an edit has set Input.
+	After string `json:"after,omitempty"`
+	// Items has the defaults for the jobs that a Stream or Merge inserts, which its own options may differ from.
 	Items *defaults `json:"items,omitempty"`
 }
 
@@ -70,6 +89,37 @@ func (a stageArgs) Kind() string {
 type defaults struct {
 	Queue    string `json:"queue"`
 	Priority int    `json:"priority"`
+}
+
+// readInput sets the input of a stage that was inserted without it. That of a stage after a skipped one stays missing.
+func (a *stageArgs) readInput(ctx context.Context) (err error) {
+	if a.After != "" && a.Input == nil {
+		if a.Input, err = engine.Input[json.RawMessage](ctx, a.After); errors.Is(err, engine.ErrNoInput) {
+			return nil
+		}
+	}
+	return err
+}
+
+// itemsRun returns the run of a stage that inserts items.
+func (c call) itemsRun() (run, error) {
+	if c.job.Args.Items == nil || c.job.ParentID == 0 {
+		return run{}, engine.Fatal(errors.New("the stage's job is not part of a run of its pipeline"))
+	}
+	return run{version: c.version, cipher: cipherOf(c.job.JobInfo), args: c.job.Args.Args, defaults: *c.job.Args.Items}, nil
+}
+
+// scatter is the Work handler of a merge that was inserted before its items were known.
+func scatter(c call) error {
+	r, err := c.itemsRun()
+	if err != nil {
+		return err
+	}
+	items, err := r.items(c.index-1, c.job.Args.Input)
+	if err != nil {
+		return err
+	}
+	return engine.FanOut(items...)
 }
 
 // decode returns the job and the input that a handler takes. A missing input is the zero value.
@@ -115,7 +165,10 @@ func gather[A tree.Args, In, Out any](f func(context.Context, *engine.Job[A], *R
 		return nil
 	}
 	return func(ctx context.Context, c call) (any, error) {
-		job, _, err := decode[A, engine.None](c)
+		if c.kids == nil {
+			return nil, scatter(c)
+		}
+		job, _, err := decode[A, json.RawMessage](c)
 		if err != nil {
 			return nil, err
 		}
@@ -163,10 +216,10 @@ func list[A tree.Args, In, Item any](f func(context.Context, *engine.Job[A], In,
 		if err != nil {
 			return nil, err
 		}
-		if c.job.Args.Items == nil || job.ParentID == 0 {
-			return nil, engine.Fatal(errors.New("the stage's job is not part of a run of its pipeline"))
+		r, err := c.itemsRun()
+		if err != nil {
+			return nil, err
 		}
-		r := run{version: c.version, cipher: cipherOf(job.JobInfo), args: c.job.Args.Args, defaults: *c.job.Args.Items}
 		var failed, skipped error // the handler's
 		_, err = job.Client().ContinueStream(ctx, job.ParentID, func(yield func(*tree.Node, error) bool) {
 			open := true

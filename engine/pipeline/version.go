@@ -22,15 +22,26 @@ type version struct {
 	stages []stage
 	layout []string // the form and name of each stage
 	id     string   // a hash of the layout
-	rounds []int    // for each child of the pipeline's job, the index of its stage
+	steps  []int    // for each child of the pipeline's job, the index of its stage
+	// linked is the same version for runs whose stages depend on each other. It is nil in that version itself.
+	linked *version
 }
+
+// linkedMark ends the layout of a run whose stages depend on each other. Older releases, which would give such a stage no
+// input, thus take the run for one with other stages. It is stored in jobs, and must not change.
+const linkedMark = "(as dependencies)"
 
 // versions are the registered versions of a pipeline, the current one first.
 type versions []*version
 
 func (known versions) find(id string) *version {
-	if i := slices.IndexFunc(known, func(v *version) bool { return v.id == id }); i >= 0 {
-		return known[i]
+	for _, v := range known {
+		switch id {
+		case v.id:
+			return v
+		case v.linked.id:
+			return v.linked
+		}
 	}
 	return nil
 }
@@ -52,6 +63,22 @@ func (v *version) kindOf(i int) string { return v.kind + "." + v.stages[i].name 
 // streamed reports whether the items of the merge at index i come from a Stream.
 func (v *version) streamed(i int) bool { return i >= 2 && v.stages[i-2].form == stream }
 
+// follows reports whether step n can be inserted with the one before, as its dependent.
+func (v *version) follows(n int) bool {
+	i := v.steps[n]
+	s := v.stages[i]
+	switch {
+	case v.linked != nil, s.form == await, v.stages[v.steps[n-1]].form == await: // the pipeline's job checks a signal's payload
+		return false
+	case s.form == merge && v.streamed(i):
+		return s.canWait() && v.stages[i-2].canWait()
+	case s.form == merge: // its job would insert the items, which must not wait for its queue or limits
+		own := s.spec()
+		return s.canWait() && own.Queue == "" && own.GroupKey == "" && own.LimitKey == ""
+	}
+	return s.canWait()
+}
+
 func (p *Pipeline[A, Out]) version() (*version, error) {
 	if p == nil || len(p.stages) == 0 {
 		return nil, errors.New("it has no stages")
@@ -71,10 +98,12 @@ func (p *Pipeline[A, Out]) version() (*version, error) {
 		}
 		v.layout = append(v.layout, string(s.form)+" "+s.name)
 		if s.form != stream && s.form != each {
-			v.rounds = append(v.rounds, i)
+			v.steps = append(v.steps, i)
 		}
 	}
-	v.id = versionID(v.layout)
+	linked := *v
+	linked.layout = append(slices.Clip(v.layout), linkedMark)
+	v.id, linked.id, v.linked = versionID(v.layout), versionID(linked.layout), &linked
 	return v, nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/coppicehq/coppice/engine/internal/batcher"
 	"github.com/coppicehq/coppice/internal/store/attempt"
 	"github.com/coppicehq/coppice/internal/store/enqueue"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
@@ -37,10 +38,29 @@ type Store interface {
 }
 
 // Database is the [Store] of every worker outside tests.
-type Database struct{ DB *pgdb.DB }
+type Database struct {
+	DB       *pgdb.DB
+	progress *batcher.Batcher[attempt.Progress, bool]
+}
 
-// SaveProgress calls [attempt.SaveProgress].
+// NewDatabase returns the store of a worker.
+func NewDatabase(db *pgdb.DB) Database {
+	return Database{DB: db, progress: &batcher.Batcher[attempt.Progress, bool]{
+		Name: "save progress", MaxRows: enqueue.MaxBatchJobs, MaxBytes: enqueue.MaxBatchBytes, MaxWait: batcher.DefaultMaxWait,
+		Disabled: db.PoolHasPrepareHook(),
+		Size:     func(p attempt.Progress) (rows, bytes int) { return 1, len(p.Checkpoint) },
+		Exec: func(ctx context.Context, requests []attempt.Progress) ([]bool, error) {
+			return attempt.SaveProgressBatch(ctx, db, requests)
+		},
+	}}
+}
+
+// SaveProgress shares a transaction with other calls, unless the job's row is locked.
 func (d Database) SaveProgress(ctx context.Context, w tree.WorkerID, f jobsql.Fence, fraction float64, checkpoint []byte) (bool, error) {
+	saved, err := d.progress.Do(ctx, attempt.Progress{Fence: f, Worker: w, Fraction: fraction, Checkpoint: checkpoint})
+	if saved || err != nil {
+		return saved, err
+	}
 	return attempt.SaveProgress(ctx, d.DB, w, f, fraction, checkpoint)
 }
 

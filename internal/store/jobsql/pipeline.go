@@ -3,8 +3,8 @@ package jobsql
 // A pipeline's run is recognized by its shape, which is the same whether it was inserted from Go or as JSON, by any release,
 // and with or without encryption.
 
-// mayBeRun is true if job p had a checkpoint when it last fanned out, and has one child for each round.
-const mayBeRun = `p.round_checkpoint IS NOT NULL AND p.round = ` + ChildCount
+// mayBeRun is true if job p had a checkpoint when it last fanned out, and has no more children than a pipeline has stages.
+const mayBeRun = `p.round_checkpoint IS NOT NULL AND ` + ChildCount + ` BETWEEN p.round AND p.round + 1000`
 
 // isStage is true if child c has the kind that a pipeline gives the stage of run p that its key names.
 const isStage = `c.kind = p.kind || '.' || c.child_key`
