@@ -16,8 +16,8 @@ import "github.com/coppicehq/coppice/internal/store/payload"
 // and their errors, which are stored and logged, must not quote the plaintext.
 type Codec = payload.Codec
 
-// WithCodec returns a store that encrypts what it inserts and edits. Its reads still return payloads as they are stored.
-// A nil codec disables encryption. The store of an engine.Client has the client's codec.
+// WithCodec returns a store that encrypts what it inserts and edits. Its reads return payloads as they are stored, except
+// [Store.ChildResults]. A nil codec disables encryption. The store of an engine.Client has the client's codec.
 func (s *Store) WithCodec(codec Codec) *Store {
 	return wrap(s.db.WithCodec(codec))
 }

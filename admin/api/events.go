@@ -26,7 +26,7 @@ const (
 
 func (s *server) eventRoutes() {
 	register(s, operation{ // not scoped: a topic covers all queues
-		ID: "streamEvents", Method: http.MethodGet, Path: "/events", Roles: readers, Stream: true,
+		ID: "streamEvents", Method: http.MethodGet, Path: "/events", Roles: readers, Stream: []string{"text/event-stream"},
 		Summary: "Stream changes as server-sent events",
 		Description: `Each event is named change, and its data, such as {"changed": ["jobs", "queues"]}, lists the resources to read ` +
 			`again: jobs, trees, dead-letters, queues, limits, workers, bulks, audit, reaper and schedules. The first event lists ` +

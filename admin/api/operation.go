@@ -29,10 +29,10 @@ type operation struct {
 	Summary     string
 	Description string
 
-	Roles  roleSet // required: readers, operators, producers, workers, admins or everyone
-	Scoped bool    // the handler keeps to the caller's queues; otherwise callers that are limited to queues are refused
-	Status int     // of a success; zero: 200
-	Stream bool    // the response is sent for as long as the client listens, so the handler sets its own deadlines
+	Roles  roleSet  // required: readers, operators, producers, workers, admins or everyone
+	Scoped bool     // the handler keeps to the caller's queues; otherwise callers that are limited to queues are refused
+	Status int      // of a success; zero: 200
+	Stream []string // the media types of a response that may take any time, so that the handler sets its own deadlines
 
 	OwnValidation bool // the handler checks the body, not huma
 	HasArgs       bool // the body may have the args of jobs, and so many more values
@@ -51,8 +51,11 @@ func register[I, O any](s *server, op operation, handle func(context.Context, *c
 	checkEmbedded(reflect.TypeFor[I]())
 	tag, _, _ := strings.Cut(op.Path[1:], "/")
 	responses := map[string]*huma.Response{"default": problemResponse(s.huma)}
-	if op.Stream {
-		responses["200"] = &huma.Response{Content: map[string]*huma.MediaType{"text/event-stream": {Schema: &huma.Schema{Type: "string"}}}}
+	if op.Stream != nil {
+		responses["200"] = &huma.Response{Content: map[string]*huma.MediaType{}}
+		for _, mediaType := range op.Stream {
+			responses["200"].Content[mediaType] = &huma.MediaType{Schema: &huma.Schema{Type: "string"}}
+		}
 	}
 	type output struct{ Body O }
 	huma.Register(s.huma, huma.Operation{
@@ -73,7 +76,7 @@ func register[I, O any](s *server, op operation, handle func(context.Context, *c
 		}
 		var out any
 		var err error
-		if op.Method == http.MethodGet && op.Roles == readers && !op.Stream {
+		if op.Method == http.MethodGet && op.Roles == readers && op.Stream == nil {
 			out, err = c.read(ctx, respond)
 		} else {
 			out, err = respond()
@@ -113,7 +116,11 @@ func (s *server) serve(hctx huma.Context, op operation, next func(huma.Context))
 	ctx, cancel := context.WithTimeout(r.Context(), s.config.Timeout)
 	defer cancel()
 	defer func() {
-		if v := recover(); v != nil && r.Context().Err() == nil { // huma also panics if the client has gone
+		v := recover()
+		if err, ok := v.(error); ok && errors.Is(err, http.ErrAbortHandler) {
+			panic(v)
+		}
+		if v != nil && r.Context().Err() == nil { // huma also panics if the client has gone
 			s.problemFor(r.Context(), op, fmt.Errorf("panic: %v\n%s", v, debug.Stack())).write(w)
 		}
 	}()
@@ -129,7 +136,7 @@ func (s *server) serve(hctx huma.Context, op operation, next func(huma.Context))
 		s.problemFor(ctx, op, err).write(w)
 		return
 	}
-	if op.Stream || op.Waits {
+	if op.Stream != nil || op.Waits {
 		ctx, cancel = s.whileAuthenticated(r.Context(), admitted, identity)
 	} else {
 		ctx, cancel = context.WithTimeout(r.Context(), s.config.Timeout)

@@ -45,6 +45,8 @@ const (
 	problemHasChildren     problemType = "job-has-children"
 	problemUnknownSignal   problemType = "unknown-signal"
 	problemSignalRefused   problemType = "signal-refused"
+	problemRerunRefused    problemType = "rerun-refused"
+	problemIncomplete      problemType = "incomplete-results"
 	problemDuplicate       problemType = "duplicate-job"
 	problemFloor           problemType = "below-retention-floor"
 	problemLocked          problemType = "locked"
@@ -84,7 +86,7 @@ func problemStatuses() map[problemType]int {
 		problemEncrypted: 409, problemTooLarge: 413, problemMediaType: 415,
 		problemScheduleExists: 409, problemScheduleState: 409,
 		problemStaleClaim: 409, problemLeaseExpired: 409, problemWorkerGone: 410, problemShuttingDown: 503,
-		problemUnknownSignal: 404, problemSignalRefused: 409,
+		problemUnknownSignal: 404, problemSignalRefused: 409, problemRerunRefused: 409, problemIncomplete: 409,
 		problemInvalid: 422, problemBadFilter: 422, problemEmptyFilter: 422, problemBadCursor: 422, problemInvalidJob: 422,
 		problemKeyReused: 422, problemRejected: 422, problemTooMany: 429,
 		problemInternal: 500, problemUnavailable: 503, problemTimeout: 503,
@@ -227,6 +229,10 @@ func libraryProblem(err error) problemType {
 		return problemNotFound
 	case errors.Is(err, dlq.ErrNotFound):
 		return problemNotDead
+	case errors.Is(err, store.ErrRerunRefused):
+		return problemRerunRefused
+	case errors.Is(err, store.ErrIncomplete):
+		return problemIncomplete
 	case errors.Is(err, work.ErrStale):
 		return problemStaleClaim
 	case errors.Is(err, work.ErrLeaseExpired):

@@ -27,6 +27,8 @@ func (s *server) treeRoutes() {
 		ID: "explainTree", Method: http.MethodGet, Path: "/trees/{id}/explain", Roles: readers,
 		Summary: "Explain what a tree is waiting for",
 	}, explainTree)
+	s.treeResultRoutes()
+	s.treeRerunRoutes()
 }
 
 type listTreesInput struct {

@@ -22,6 +22,7 @@ A tree is identified by the ID of its root.`,
   coppice tree release --held`,
 		append([]*cobra.Command{
 			treeInsert(a), treeList(a), treeShow(a), treeWatch(a), treeWait(a), treeExplain(a), treeLimit(a), treeSchema(a),
+			treeResults(a), treeRerun(a),
 		}, actionCommands(a, true)...)...,
 	)
 }

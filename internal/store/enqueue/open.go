@@ -210,7 +210,7 @@ func rootIDs(plan *tree.Plan, all []tree.ID) (ids []tree.ID) {
 
 // parentColumns are the columns that readOpenParent reads.
 var parentColumns = `root_id, round, hold_below, coalesce(bulk_id, 0), state, sealed, coalesce(closing, ''),
-	kind = '` + tree.SignalKind + `' OR ` + jobsql.Blocked + ` IS TRUE, ` + inheritedColumns
+	kind = '` + tree.SignalKind + `' OR ` + jobsql.Blocked + ` IS TRUE, round = 1 AND ` + jobsql.NeverRan + `, ` + inheritedColumns
 
 // inheritedColumns are a parent's subject, origin and tree limit, and the children that it requires.
 var inheritedColumns = jobsql.Subject("meta") + `, ` + jobsql.Origin("meta") + `, ` + treeLimitColumns + `,
@@ -222,7 +222,7 @@ func readOpenParent(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, text string, l
 	p := NotOpenError{ID: tree.ID(link.parent)}
 	var signal bool
 	err := pgdb.QueryTx(ctx, tx, db.SQL(text), append([]any{link.parent}, more...),
-		pgdb.ScanTxRow(&link.root, &link.round, &link.held, &link.bulk, &p.State, &p.Sealed, &p.Closing, &signal,
+		pgdb.ScanTxRow(&link.root, &link.round, &link.held, &link.bulk, &p.State, &p.Sealed, &p.Closing, &signal, &link.unrun,
 			&link.subject, &link.origin, &link.treeLimit, &link.level, &link.requires.all, &link.requires.steps))
 	switch {
 	case err != nil:

@@ -28,6 +28,7 @@ type parentLink struct {
 	root   int64 // the root of the parent's tree
 	round  int32 // the parent's round that the children belong to
 	held   bool  // the new jobs inherit the parent's hold
+	unrun  bool  // the parent was inserted open, and has not run
 	bulk   int64 // the parent's bulk operation; 0: none
 
 	subject, origin string // the parent's, which the new jobs inherit
@@ -74,9 +75,9 @@ func (j *newJob) rootID() int64 {
 	return j.ids[j.Root]
 }
 
-// parentRound returns the parent's round that the job belongs to, or nil for the first round.
+// parentRound returns the parent's round that the job belongs to, or nil if that is the round in which the parent was inserted.
 func (j *newJob) parentRound() *int32 {
-	if j.link == nil || j.Parent >= 0 {
+	if j.link == nil || j.Parent >= 0 || j.link.unrun {
 		return nil
 	}
 	return &j.link.round

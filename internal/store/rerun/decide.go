@@ -1,0 +1,218 @@
+package rerun
+
+import (
+	"slices"
+
+	"github.com/coppicehq/coppice/tree"
+)
+
+// action is what a rerun does with a job. Each does more than the one before.
+type action uint8
+
+const (
+	omit   action = iota // a job that runs again will create it anew
+	reuse                // it is copied to the history
+	resume               // it waits for those of its children that run again, and then finalizes
+	repeat               // it starts as it was inserted
+)
+
+// successor is a job's counterpart in the new tree.
+type successor struct {
+	id         tree.ID
+	openMillis int64 // 0: it is sealed
+	round      int32 // in which it will run
+	removed    int32
+	action     action
+
+	blocked, keepsCheckpoint bool
+	startsAsFinalizer        bool
+	unrequested              bool // it runs only because it did not complete
+}
+
+func (j *job) runs() bool { return j.next.action >= resume }
+
+// decide sets the successor of each job, from the root down.
+func decide(jobs []*job, from *job, fansOut map[string]bool) error {
+	towards := map[*job]*job{} // for each ancestor of from, its child on the way there
+	for j := from; j.parent != nil; j = j.parent {
+		towards[j.parent] = j
+	}
+	jobs[0].next.action = continuing(jobs[0], from)
+	for _, j := range jobs {
+		var err error
+		switch j.next.action {
+		case omit:
+		case reuse:
+			for _, c := range j.children {
+				c.next.action = reuse
+			}
+		case resume:
+			err = j.resume(towards[j], from)
+		case repeat:
+			err = j.repeat(fansOut)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// continuing returns the action for a job that must run, although its inputs are unchanged.
+func continuing(j, from *job) action {
+	if j == from || j.round == 0 || !j.sealed { // it was blocked, or had not got all its children
+		return repeat
+	}
+	return resume
+}
+
+// startedAsFinalizer reports whether the job was inserted as a finalizer, and whether that is known.
+func (j *job) startedAsFinalizer() (finalizer, known bool) {
+	switch {
+	case j.round == 0, j.fannedOut:
+		return false, true
+	case j.hasInputs:
+		return j.openMillis >= 0, true
+	case j.neverRan, j.Kind == tree.GroupKind, j.Kind == tree.SignalKind, j.isStage(),
+		slices.ContainsFunc(j.children, func(c *job) bool { return c.parentRound == 0 }):
+		return true, true
+	}
+	return false, j.hasCheckpoint && j.round == 1 || j.isPipeline()
+}
+
+// isPipeline reports whether the job is a pipeline's run, as jobsql.IsBegunRun does. Its checkpoint never changes.
+func (j *job) isPipeline() bool {
+	return slices.ContainsFunc(j.children, (*job).isStage)
+}
+
+func (j *job) isStage() bool {
+	return j.parent != nil && j.parent.mayListStages && j.Kind == j.parent.Kind+"."+j.Key
+}
+
+// repeat decides about a job that starts over, and its children.
+func (j *job) repeat(fansOut map[string]bool) error {
+	finalizer, known := j.startedAsFinalizer()
+	if !known {
+		fans, given := fansOut[j.Kind]
+		if !given {
+			return refuse("it is not recorded whether %v fanned out or was inserted as a parent, as by an import; "+
+				"say which with the option fans-out: %s=true or %[2]s=false", j, j.Kind)
+		}
+		finalizer = !fans
+	}
+	j.next.blocked = j.parent != nil && (j.hasInputs || j.parent.next.blocked)
+	if !finalizer {
+		return nil
+	}
+	j.next.round, j.next.startsAsFinalizer = 1, true
+	switch {
+	case j.Kind == tree.SignalKind:
+		j.open(tree.MaxDuration.Milliseconds())
+		return nil
+	case j.hasProducer():
+		j.repeatProducer()
+		return nil
+	case !j.sealed && j.round == 1 && j.openMillis != 0:
+		return refuse("%v was never sealed, so it may lack children; insert the tree again", j)
+	case j.missing() > 0:
+		return j.incomplete()
+	}
+	for _, c := range j.children {
+		if c.parentRound <= 1 {
+			c.next.action = repeat
+		}
+	}
+	return nil
+}
+
+// open leaves the successor open for as long as the job was, or else for the given time.
+func (j *job) open(millis int64) {
+	j.next.openMillis = millis
+	if j.openMillis > 0 {
+		j.next.openMillis = j.openMillis
+	}
+}
+
+// hasProducer reports whether the job's first child adds the others, and seals it.
+func (j *job) hasProducer() bool { return len(j.children) > 0 && j.children[0].producer }
+
+func (j *job) repeatProducer() {
+	j.open(tree.DefaultSealBy.Milliseconds())
+	j.children[0].next.action = repeat
+}
+
+func (j *job) missing() int32 { return max(j.counted-int32(len(j.children)), 0) }
+
+func (j *job) incomplete() error {
+	return refuse("%v lacks %d of its %d children (purged, deleted, detached, or no history was kept); insert the tree again",
+		j, j.missing(), j.counted)
+}
+
+// resume decides about a job that finalizes again, and its children. via is its child on the way to from, or nil.
+func (j *job) resume(via, from *job) error {
+	j.next.round, j.next.keepsCheckpoint = j.round, true
+	if via != nil {
+		j.next.round = max(via.parentRound, 1)
+	}
+	rewinds := j.next.round < j.round
+	if rewinds && j.hasCheckpoint && !j.isPipeline() {
+		if finalizer, _ := j.startedAsFinalizer(); !finalizer || j.next.round > 1 {
+			return refuse("%v belongs to round %d of %v, which stores only the checkpoint of round %d; rerun from job %d instead",
+				via, j.next.round, j, j.round, j.ID)
+		}
+		j.next.keepsCheckpoint = false
+	}
+	switch {
+	case j.olderWorker:
+		return refuse("a worker of an older release could run %v without its inputs; upgrade it first", j)
+	case j.hasProducer() && (j.children[0] == via || j.children[0].state != tree.Completed):
+		j.repeatProducer()
+		return nil
+	case j.missing() > j.removed, j.missing() > 0 && (rewinds || j.state != tree.Completed):
+		return j.incomplete()
+	}
+	j.next.removed = j.missing() // it has already run without these
+	return j.selectChildren(via, from)
+}
+
+// selectChildren runs via and the children without an outcome to reuse, repeats what depends on them, and reuses the others.
+func (j *job) selectChildren(via, from *job) error {
+	byKey, dependents := map[string]*job{}, map[string][]*job{}
+	var changed []*job
+	raise := func(c *job, a action) {
+		if c.next.action == reuse {
+			changed = append(changed, c)
+			c.next.unrequested = c != via && c.state != tree.Completed
+		}
+		c.next.action = max(c.next.action, a)
+	}
+	for _, c := range j.children {
+		if c.parentRound > j.next.round {
+			continue
+		}
+		c.next.action, byKey[c.Key] = reuse, c
+		for _, key := range c.after {
+			dependents[key] = append(dependents[key], c)
+		}
+		// A cancellation stands if the parent went on without the child.
+		wentOn := !j.requiresChildren && (j.state == tree.Completed || max(c.parentRound, 1) < j.round)
+		if c == via || c.state == tree.Dead || c.state == tree.Cancelled && !wentOn {
+			raise(c, continuing(c, from))
+		}
+	}
+	for i := 0; i < len(changed); i++ {
+		c := changed[i]
+		for _, d := range dependents[c.Key] {
+			raise(d, repeat)
+		}
+		for _, key := range c.after {
+			switch needed := byKey[key]; {
+			case needed == nil:
+				return refuse("%v depends on %q, which is no longer stored; insert the tree again", c, key)
+			case needed.state != tree.Completed && c.wasBlocked:
+				raise(needed, continuing(needed, from))
+			}
+		}
+	}
+	return nil
+}

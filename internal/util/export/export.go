@@ -1,0 +1,127 @@
+// Package export writes rows as JSON Lines or CSV, in constant memory.
+package export
+
+import (
+	"bytes"
+	"encoding/csv"
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// Format is a file format, named by its extension.
+type Format string
+
+// The formats.
+const (
+	JSONLines Format = "jsonl"
+	CSV       Format = "csv"
+)
+
+// ContentType returns the format's media type.
+func (f Format) ContentType() string {
+	if f == CSV {
+		return "text/csv; charset=utf-8"
+	}
+	return "application/x-ndjson"
+}
+
+const (
+	flushBytes = 64 << 10
+	// brokenOff ends an export that failed. Its quote is never closed, so it is valid in neither format.
+	brokenOff = "\"ERROR: this export is incomplete\n"
+)
+
+// Writer writes rows. Each write to its destination ends with a whole row.
+type Writer struct {
+	out     io.Writer
+	columns []string
+	buffer  bytes.Buffer
+	csv     *csv.Writer // nil for JSON Lines
+	started bool        // something was written to out
+
+	scratch bytes.Buffer
+	encoder *json.Encoder // to scratch
+}
+
+// NewWriter returns a writer of rows with the given columns, whose names must need no escaping. Call [Writer.Finish] at the end.
+func NewWriter(out io.Writer, format Format, columns ...string) *Writer {
+	w := &Writer{out: out, columns: columns}
+	w.encoder = json.NewEncoder(&w.scratch)
+	w.encoder.SetEscapeHTML(false)
+	if format == CSV {
+		w.csv = csv.NewWriter(&w.buffer)
+		w.writeCSV(columns)
+	}
+	return w
+}
+
+// Write writes a row with one value for each column. Values are encoded as JSON. In CSV, null is empty and a string is its text.
+func (w *Writer) Write(values ...any) error {
+	cells := make([]string, len(values))
+	for i, value := range values {
+		w.scratch.Reset()
+		if err := w.encoder.Encode(value); err != nil {
+			return fmt.Errorf("encode the column %s: %w", w.columns[i], err)
+		}
+		encoded := bytes.TrimSpace(w.scratch.Bytes())
+		if w.csv != nil {
+			cells[i] = cell(encoded)
+		} else {
+			cells[i] = `"` + w.columns[i] + `":` + string(encoded)
+		}
+	}
+	if w.csv != nil {
+		w.writeCSV(cells)
+	} else {
+		w.buffer.WriteString("{" + strings.Join(cells, ",") + "}\n")
+	}
+	if w.buffer.Len() < flushBytes {
+		return nil
+	}
+	return w.flush()
+}
+
+// Finish writes the remaining rows if failure is nil. Otherwise it returns failure, and ends any output with a line that says
+// that it is incomplete, and does not parse.
+func (w *Writer) Finish(failure error) error {
+	if failure == nil {
+		return w.flush()
+	}
+	if w.started {
+		w.buffer.WriteString(brokenOff)
+		_ = w.flush() // the first error matters
+	}
+	return failure
+}
+
+func (w *Writer) writeCSV(cells []string) {
+	_ = w.csv.Write(cells) // a buffer does not fail
+	w.csv.Flush()
+}
+
+func (w *Writer) flush() error {
+	w.started = true
+	_, err := w.buffer.WriteTo(w.out)
+	return err
+}
+
+// cell converts JSON for CSV. Text that a spreadsheet would evaluate gets an apostrophe in front. So does text that begins with
+// one, so that a reader can always remove it.
+func cell(encoded []byte) string {
+	if string(encoded) == "null" {
+		return ""
+	}
+	var text string
+	if encoded[0] != '"' || json.Unmarshal(encoded, &text) != nil {
+		return string(encoded)
+	}
+	first, _ := utf8.DecodeRuneInString(strings.TrimLeftFunc(text, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }))
+	if strings.ContainsRune("'=+-@＝＋－＠", first) || strings.IndexAny(text, "\t\r") == 0 {
+		return "'" + text
+	}
+	return text
+}

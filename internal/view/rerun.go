@@ -1,0 +1,34 @@
+package view
+
+import (
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Rerun is the result of running a tree again.
+type Rerun struct {
+	Tree     tree.ID    `json:"tree,omitempty" doc:"The new tree; absent in a dry run."`
+	Source   tree.ID    `json:"source" doc:"The old tree."`
+	From     tree.ID    `json:"from,omitempty" doc:"The job of the old tree that the rerun starts from; absent for the whole tree."`
+	DryRun   bool       `json:"dry_run" doc:"Nothing was changed."`
+	Repeated int        `json:"repeated" doc:"The jobs that run again, not counting the children that they will add."`
+	Reused   int        `json:"reused" doc:"The jobs whose outcomes are copied."`
+	OnceOnly int        `json:"once_only" doc:"The jobs whose recorded once-only steps run again."`
+	Jobs     []RerunJob `json:"jobs" doc:"The first 100 of the repeated jobs."`
+	Warnings []string   `json:"warnings" doc:"For people. Their wording may change."`
+}
+
+// RerunJob is a job that runs again.
+type RerunJob struct {
+	ID   tree.ID `json:"id" doc:"Its id in the old tree."`
+	Kind string  `json:"kind"`
+	Key  string  `json:"key,omitempty"`
+}
+
+// NewRerun converts the result of a rerun.
+func NewRerun(r store.Rerun) Rerun {
+	return Rerun{
+		Tree: r.Tree, Source: r.Source, From: r.From, DryRun: r.Tree == 0, Repeated: r.Repeated, Reused: r.Reused, OnceOnly: r.OnceOnly,
+		Jobs: List(r.Jobs, func(j store.RerunJob) RerunJob { return RerunJob(j) }), Warnings: append([]string{}, r.Warnings...),
+	}
+}

@@ -1,0 +1,61 @@
+package store
+
+import (
+	"context"
+
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/rerun"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// ErrRerunRefused means that a tree cannot be repeated correctly. The error that wraps it says why.
+var ErrRerunRefused = rerun.ErrRefused
+
+// RerunOptions select what [Store.RerunTree] repeats. The zero value repeats the whole tree.
+type RerunOptions struct {
+	// From is the job to repeat, with its descendants, its dependents and its ancestors' finalizers.
+	From tree.ID
+	// FromKey names that job by its key. The one nearest to the root counts. If From is set too, they must not match different jobs.
+	FromKey string
+	// FansOut says by kind whether jobs fanned out (true) or were inserted as parents (false). It applies only where that is not
+	// recorded, which a refusal reports: for parents without children, and some that releases up to 0.2.0 handled.
+	FansOut map[string]bool
+	// DryRun checks and counts, but changes nothing.
+	DryRun bool
+}
+
+// Rerun is the result of [Store.RerunTree].
+type Rerun struct {
+	Tree     tree.ID    // the new tree; zero in a dry run
+	Source   tree.ID    // the old tree
+	From     tree.ID    // the job of the old tree that the options named; zero: the root
+	Repeated int        // jobs that run again, not counting the children that they will add
+	Reused   int        // jobs whose outcomes are copied
+	OnceOnly int        // jobs whose recorded once-only steps run again
+	Jobs     []RerunJob // the first 100 of the repeated jobs
+	Queues   []string   // the queues of all of them
+	Warnings []string   // for people; the wording may change
+}
+
+// RerunJob is a job that runs again.
+type RerunJob struct {
+	ID   tree.ID // in the old tree
+	Kind string
+	Key  string // "": none
+}
+
+// RerunTree inserts a new tree that repeats all or part of one without live jobs, and reuses the other results. The old tree is
+// unchanged. Each call makes another tree, and calls no insert hooks. See docs/results.md. Errors: [ErrNotFound], [ErrRerunRefused].
+func (s *Store) RerunTree(ctx context.Context, id tree.ID, o RerunOptions, by By) (Rerun, error) {
+	r, err := rerun.Run(ctx, s.db, id, rerun.Options(o), by)
+	if err != nil {
+		return Rerun{}, err
+	}
+	if !o.DryRun {
+		_ = s.Notify(ctx, r.Queues) // workers also poll
+	}
+	return Rerun{
+		Tree: r.Tree, Source: r.Source, From: r.From, Repeated: r.Repeated, Reused: r.Reused, OnceOnly: r.OnceOnly,
+		Jobs: pgdb.Column(r.Jobs, func(j rerun.Job) RerunJob { return RerunJob(j) }), Queues: r.Queues, Warnings: r.Warnings,
+	}, nil
+}
