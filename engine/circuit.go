@@ -1,19 +1,19 @@
 package engine
 
 import (
-	"fmt"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/internal/circuit"
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // Default values for [CircuitConfig].
 const (
-	DefaultCircuitFailures = 5
-	DefaultCircuitWithin   = time.Minute
-	DefaultCircuitShare    = 0.5
-	DefaultCircuitCooldown = 30 * time.Second
+	DefaultCircuitFailures = circuit.DefaultFailures // 5
+	DefaultCircuitWithin   = circuit.DefaultWithin   // a minute
+	DefaultCircuitShare    = circuit.DefaultShare    // 0.5
+	DefaultCircuitCooldown = circuit.DefaultCooldown // 30 seconds
 )
 
 // CircuitConfig determines when a circuit opens and closes. The zero value uses the defaults.
@@ -56,32 +56,8 @@ func CircuitKey[A tree.Args](f func(job *Job[A]) string) HandlerOption {
 
 // withDefaults replaces zero fields with their defaults and returns all validation errors.
 func (c CircuitConfig) withDefaults() (CircuitConfig, []error) {
-	setDefault(&c.Failures, DefaultCircuitFailures)
-	setDefault(&c.Within, DefaultCircuitWithin)
-	setDefault(&c.Share, DefaultCircuitShare)
-	setDefault(&c.Cooldown, DefaultCircuitCooldown)
-	setDefault(&c.Probes, 1)
-	var errs []error
-	for _, n := range []struct {
-		name string
-		n    int
-	}{{"Failures", c.Failures}, {"Probes", c.Probes}} {
-		if n.n < 1 || n.n > 10_000 {
-			errs = append(errs, fmt.Errorf("circuit: %s: %d is outside 1 to 10000", n.name, n.n))
-		}
-	}
-	for _, d := range []struct {
-		name string
-		d    time.Duration
-	}{{"Within", c.Within}, {"Cooldown", c.Cooldown}} {
-		if d.d < 10*time.Millisecond || d.d > 24*time.Hour {
-			errs = append(errs, fmt.Errorf("circuit: %s: %v is outside 10ms to 24h", d.name, d.d))
-		}
-	}
-	if !(c.Share <= 1) { // written so that NaN fails
-		errs = append(errs, fmt.Errorf("circuit: Share: %v is more than 1", c.Share))
-	}
-	return c, errs
+	checked, errs := circuit.Config(c).WithDefaults()
+	return CircuitConfig(checked), errs
 }
 
 // circuitKeyOf returns the CircuitKey function of a handler of A, adapted to take a claim, or nil if there is none.

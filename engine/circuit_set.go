@@ -3,31 +3,23 @@ package engine
 import (
 	"errors"
 	"log/slog"
-	"slices"
-	"strings"
-	"sync/atomic"
-	"time"
 
-	"github.com/coppicehq/coppice/internal/store/lease"
+	"github.com/coppicehq/coppice/engine/internal/circuit"
 )
-
-// maxOpenCircuits limits the number of circuits that a worker publishes with a heartbeat.
-const maxOpenCircuits = 100
 
 // circuitSet holds the circuits of all of a worker's handlers.
 type circuitSet struct {
-	byHandler map[*handler]*circuits
-	publish   func()      // requests an early heartbeat
-	scheduled atomic.Bool // publish will be called
+	*circuit.Set
+	byHandler map[*handler]*circuit.Circuits
 }
 
 // newCircuitSet creates the circuits of the handlers. An alias shares the circuits of its kind.
 func newCircuitSet(handlers handlerSet, logger *slog.Logger, publish func()) *circuitSet {
-	s := &circuitSet{byHandler: map[*handler]*circuits{}, publish: publish}
+	s := &circuitSet{Set: circuit.NewSet(logger, publish), byHandler: map[*handler]*circuit.Circuits{}}
 	add := func(byKind map[string]*handler, suffix string) {
 		for _, h := range byKind {
 			if h.options.circuit != nil && s.byHandler[h] == nil {
-				s.byHandler[h] = newCircuits(h.name+suffix, *h.options.circuit, logger, s.changed)
+				s.byHandler[h] = s.Add(h.name+suffix, circuit.Config(*h.options.circuit))
 			}
 		}
 	}
@@ -46,57 +38,37 @@ func (s *circuitSet) enter(a *jobAttempt) error {
 	if h.circuitKey != nil {
 		key = h.circuitKey(a.info, a.claim)
 	}
-	leave, err := s.byHandler[h].enter(key, a.claim.Queue)
-	if err == nil {
-		a.leave = func() { leave(a.verdict(h.options.circuit.Counts)) }
+	leave, p := s.byHandler[h].Enter(key, a.claim.Queue)
+	if p != nil {
+		return &controlError{action: actPostpone, circuit: p.Circuit, minDelay: p.MinDelay, delay: p.Delay, err: p.Err}
 	}
-	return err
+	a.leave = func() { leave(a.verdict(h.options.circuit.Counts)) }
+	return nil
 }
 
-// changed schedules an early heartbeat to publish the circuits' states. Changes within a second share one.
-func (s *circuitSet) changed() {
-	if s.scheduled.Swap(true) {
-		return
-	}
-	time.AfterFunc(time.Second, func() {
-		s.scheduled.Store(false)
-		s.publish()
-	})
-}
-
-// open returns the circuits that are not closed. They are published with every heartbeat.
-func (s *circuitSet) open() []lease.CircuitReport {
-	var out []lease.CircuitReport
-	for _, c := range s.byHandler {
-		out = append(out, c.open()...)
-	}
-	slices.SortFunc(out, func(a, b lease.CircuitReport) int { return strings.Compare(a.Name, b.Name) })
-	return out[:min(len(out), maxOpenCircuits)]
-}
-
-// verdict returns what a finished attempt shows about the circuit's dependency: nil for a success, errNoVerdict if it
+// verdict returns what a finished attempt shows about the circuit's dependency: nil for a success, circuit.ErrNoVerdict if it
 // is inconclusive, and another error for a failure.
 func (a *jobAttempt) verdict(counts func(error) bool) (failed error) {
 	c := find[controlError](a.err)
 	switch {
 	case a.declined != claimIgnore, a.skipped != "":
-		return errNoVerdict
+		return circuit.ErrNoVerdict
 	case a.err == nil:
 		return nil
 	case a.cause != nil && !errors.Is(a.cause, ErrTimeout): // a shutdown, a lost claim or a stop request
-		return errNoVerdict
+		return circuit.ErrNoVerdict
 	case a.panicked:
 	case c != nil && c.action == actCancel: // as with Fatal, the fault lies with the job
-		return errNoVerdict
+		return circuit.ErrNoVerdict
 	case !Failed(a.err):
 		return nil // the handler got far enough to decide, and recurring jobs always end in a Snooze
 	case find[undecodableError](a.err) != nil, find[badResultError](a.err) != nil, find[badFanOutError](a.err) != nil:
-		return errNoVerdict
+		return circuit.ErrNoVerdict
 	case counts == nil && c != nil && c.action == actFatal:
-		return errNoVerdict
+		return circuit.ErrNoVerdict
 	}
 	if counts != nil && !countsAsFailure(counts, a.err) {
-		return errNoVerdict
+		return circuit.ErrNoVerdict
 	}
 	return errors.New(errorText(a.err)) // the receiver walks the chain, and a user's chain may be endless
 }
@@ -111,6 +83,3 @@ func countsAsFailure(counts func(error) bool, err error) (yes bool) {
 	}()
 	return counts(err)
 }
-
-// errNoVerdict is reported for an attempt that counts neither as a success nor as a failure.
-var errNoVerdict = errors.New("coppice: no verdict")

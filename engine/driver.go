@@ -80,25 +80,8 @@ func (d driver) ApplyDirectives(ctx context.Context) { d.w.env.applyDirectives(c
 // FlushHooks implements [bridge.Worker].
 func (d driver) FlushHooks(ctx context.Context) error { return d.w.env.client.hooks.flush(ctx) }
 
-// SkipTime implements [bridge.Worker]. A breaker reads the real clock, so a circuit is discarded, and thus closed, once
-// its cooldown has been skipped, or the whole period in which it counts failures.
-func (d driver) SkipTime(by time.Duration) {
-	for _, s := range d.w.runner.circuits.byHandler {
-		s.mu.Lock()
-		for key, c := range s.byKey {
-			c.mu.Lock()
-			opened := !c.until.IsZero()
-			if opened {
-				c.until, c.next = c.until.Add(-by), c.next.Add(-by)
-			}
-			if opened && time.Until(c.until) <= 0 || !opened && by >= s.config.Within {
-				delete(s.byKey, key)
-			}
-			c.mu.Unlock()
-		}
-		s.mu.Unlock()
-	}
-}
+// SkipTime implements [bridge.Worker].
+func (d driver) SkipTime(by time.Duration) { d.w.runner.circuits.SkipTime(by) }
 
 // Close implements [bridge.Worker].
 func (d driver) Close() {

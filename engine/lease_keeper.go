@@ -131,7 +131,7 @@ func (k *leaseKeeper) renewLease(ctx context.Context, expired bool) error {
 // heartbeat updates the worker's row within the timeout, and then runs the checks that accompany heartbeats.
 func (k *leaseKeeper) heartbeat(ctx context.Context, timeout time.Duration) (held bool, err error) {
 	limited, cancel := context.WithTimeout(ctx, timeout)
-	held, err = lease.Heartbeat(limited, k.client.db, k.ID(), k.rowCreated, k.config.Lease, k.stopping.Load(), k.circuits.open()...)
+	held, err = lease.Heartbeat(limited, k.client.db, k.ID(), k.rowCreated, k.config.Lease, k.stopping.Load(), k.circuits.Open()...)
 	cancel()
 	if err != nil || !held {
 		return held, err

@@ -1,9 +1,7 @@
-package engine
+package circuit
 
 import (
-	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"testing"
 	"testing/synctest"
@@ -12,25 +10,24 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/store/lease"
-	"github.com/coppicehq/coppice/tree"
 )
 
 var errDown = errors.New("connection refused")
 
 // circuitFixture is the circuits of a handler, on synctest's clock.
 type circuitFixture struct {
-	*circuits
+	*Circuits
 	t       *testing.T
 	changes int
 }
 
-func withCircuits(t *testing.T, config CircuitConfig, f func(b *circuitFixture)) {
+func withCircuits(t *testing.T, config Config, f func(b *circuitFixture)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		config, errs := config.withDefaults()
+		config, errs := config.WithDefaults()
 		require.Empty(t, errs)
 		b := &circuitFixture{t: t}
-		b.circuits = newCircuits("mail", config, slog.New(slog.DiscardHandler), func() { b.changes++ })
+		b.Circuits = newCircuits("mail", config, slog.New(slog.DiscardHandler), func() { b.changes++ })
 		f(b)
 	})
 }
@@ -41,17 +38,17 @@ func (b *circuitFixture) advance(d time.Duration) { <-time.After(d) }
 // admit expects that a job may run, and returns the function that reports its result.
 func (b *circuitFixture) admit() func(error) {
 	b.t.Helper()
-	leave, delayed := b.enter("", "default")
-	require.NoError(b.t, delayed)
+	leave, delayed := b.Enter("", "default")
+	require.Nil(b.t, delayed)
 	return leave
 }
 
-// postponed expects that a job is postponed, and returns the control error.
-func (b *circuitFixture) postponed() controlError {
+// postponed expects that a job is postponed.
+func (b *circuitFixture) postponed() *Postponed {
 	b.t.Helper()
-	_, delayed := b.enter("", "default")
-	require.Error(b.t, delayed)
-	return *find[controlError](delayed)
+	_, delayed := b.Enter("", "default")
+	require.NotNil(b.t, delayed)
+	return delayed
 }
 
 // trip opens the circuit.
@@ -65,7 +62,7 @@ func (b *circuitFixture) trip() {
 
 func TestCircuitOpensAfterEnoughFailuresInTheWindow(t *testing.T) {
 	t.Parallel()
-	withCircuits(t, CircuitConfig{Failures: 3, Within: 10 * time.Second}, func(b *circuitFixture) {
+	withCircuits(t, Config{Failures: 3, Within: 10 * time.Second}, func(b *circuitFixture) {
 		for range 10 { // two in ten seconds, at most
 			b.admit()(errDown)
 			b.advance(5500 * time.Millisecond)
@@ -75,11 +72,11 @@ func TestCircuitOpensAfterEnoughFailuresInTheWindow(t *testing.T) {
 		require.Empty(t, b.open())
 		require.Empty(t, b.byKey, "a circuit without recent failures is discarded")
 		b.admit()(errDown)
-		b.admit()(errNoVerdict)
+		b.admit()(ErrNoVerdict)
 		b.admit()(errDown)
 		b.admit()(errDown)
 		require.Equal(t, []lease.CircuitReport{{
-			Name: "mail", State: lease.CircuitOpen, For: DefaultCircuitCooldown, Queues: []string{"default"}, Error: "connection refused",
+			Name: "mail", State: lease.CircuitOpen, For: DefaultCooldown, Queues: []string{"default"}, Error: "connection refused",
 		}}, b.open())
 		require.Equal(t, 1, b.changes)
 	})
@@ -87,7 +84,7 @@ func TestCircuitOpensAfterEnoughFailuresInTheWindow(t *testing.T) {
 
 func TestFewFailuresAmongManySuccessesDoNotOpenACircuit(t *testing.T) {
 	t.Parallel()
-	withCircuits(t, CircuitConfig{Failures: 3, Share: 0.2}, func(b *circuitFixture) {
+	withCircuits(t, Config{Failures: 3, Share: 0.2}, func(b *circuitFixture) {
 		for range 20 {
 			b.admit()(errDown)
 			for range 10 {
@@ -95,7 +92,7 @@ func TestFewFailuresAmongManySuccessesDoNotOpenACircuit(t *testing.T) {
 			}
 		}
 		require.Empty(t, b.open())
-		b.advance(DefaultCircuitWithin + 1)
+		b.advance(DefaultWithin + 1)
 		b.trip()
 	})
 }
@@ -103,7 +100,7 @@ func TestFewFailuresAmongManySuccessesDoNotOpenACircuit(t *testing.T) {
 // TestAttemptsLongerThanTheWindowOpenACircuit covers jobs whose timeout is longer than Within.
 func TestAttemptsLongerThanTheWindowOpenACircuit(t *testing.T) {
 	t.Parallel()
-	withCircuits(t, CircuitConfig{Failures: 3, Within: time.Second}, func(b *circuitFixture) {
+	withCircuits(t, Config{Failures: 3, Within: time.Second}, func(b *circuitFixture) {
 		hang := []func(error){b.admit(), b.admit(), b.admit()}
 		b.advance(time.Minute)
 		for _, leave := range hang {
@@ -115,12 +112,12 @@ func TestAttemptsLongerThanTheWindowOpenACircuit(t *testing.T) {
 
 func TestHalfOpenCircuitAdmitsOnlyItsProbes(t *testing.T) {
 	t.Parallel()
-	withCircuits(t, CircuitConfig{Probes: 2}, func(b *circuitFixture) {
+	withCircuits(t, Config{Probes: 2}, func(b *circuitFixture) {
 		b.trip()
-		b.advance(DefaultCircuitCooldown + 1)
+		b.advance(DefaultCooldown + 1)
 		first, second := b.admit(), b.admit()
 		soon := b.postponed()
-		require.LessOrEqual(t, soon.minDelay, DefaultCircuitCooldown/10, "the third job is postponed briefly")
+		require.LessOrEqual(t, soon.MinDelay, DefaultCooldown/10, "the third job is postponed briefly")
 		require.Equal(t, lease.CircuitHalfOpen, b.open()[0].State)
 		first(nil)
 		_ = b.postponed()
@@ -128,11 +125,11 @@ func TestHalfOpenCircuitAdmitsOnlyItsProbes(t *testing.T) {
 		require.Empty(t, b.open(), "both probes succeeded")
 
 		b.trip()
-		b.advance(DefaultCircuitCooldown + 1)
+		b.advance(DefaultCooldown + 1)
 		first, second = b.admit(), b.admit()
 		first(errDown)
 		require.Equal(t, lease.CircuitOpen, b.open()[0].State, "one failure is enough")
-		b.advance(DefaultCircuitCooldown + 1)
+		b.advance(DefaultCooldown + 1)
 		b.admit()(nil)
 		second(nil)
 		require.Equal(t, lease.CircuitHalfOpen, b.open()[0].State, "a probe from an earlier cooldown does not count")
@@ -143,12 +140,12 @@ func TestHalfOpenCircuitAdmitsOnlyItsProbes(t *testing.T) {
 
 func TestIdleHalfOpenCircuitIsDiscarded(t *testing.T) {
 	t.Parallel()
-	withCircuits(t, CircuitConfig{Cooldown: time.Minute}, func(b *circuitFixture) {
+	withCircuits(t, Config{Cooldown: time.Minute}, func(b *circuitFixture) {
 		b.trip()
 		for range 3 {
 			b.advance(9 * time.Minute)
 			require.Len(t, b.open(), 1)
-			b.admit()(errNoVerdict)
+			b.admit()(ErrNoVerdict)
 		}
 		b.advance(11 * time.Minute)
 		require.Empty(t, b.open())
@@ -158,25 +155,25 @@ func TestIdleHalfOpenCircuitIsDiscarded(t *testing.T) {
 
 func TestInconclusiveProbeReturnsItsPermit(t *testing.T) {
 	t.Parallel()
-	withCircuits(t, CircuitConfig{}, func(b *circuitFixture) {
+	withCircuits(t, Config{}, func(b *circuitFixture) {
 		b.trip()
-		b.advance(DefaultCircuitCooldown + 1)
+		b.advance(DefaultCooldown + 1)
 		for range 3 {
 			leave := b.admit()
 			_ = b.postponed()
-			leave(errNoVerdict)
+			leave(ErrNoVerdict)
 		}
 		hangs := b.admit()
 		_ = b.postponed()
-		b.advance(DefaultCircuitCooldown + 1)
+		b.advance(DefaultCooldown + 1)
 		another := b.admit()
 		_ = b.postponed()
-		another(errNoVerdict)
-		hangs(errNoVerdict)
+		another(ErrNoVerdict)
+		hangs(ErrNoVerdict)
 		another = b.admit()
 		_ = b.postponed() // the permit was returned only once
 		hangs = another
-		b.advance(DefaultCircuitCooldown + 1)
+		b.advance(DefaultCooldown + 1)
 		b.admit()
 		hangs(nil)
 		require.Empty(t, b.open(), "a late success still counts")
@@ -185,7 +182,7 @@ func TestInconclusiveProbeReturnsItsPermit(t *testing.T) {
 
 func TestAttemptsFromBeforeAStateChangeAreIgnored(t *testing.T) {
 	t.Parallel()
-	withCircuits(t, CircuitConfig{Failures: 1}, func(b *circuitFixture) {
+	withCircuits(t, Config{Failures: 1}, func(b *circuitFixture) {
 		old := make([]func(error), 5) // started before any failure
 		for i := range old {
 			old[i] = b.admit()
@@ -193,7 +190,7 @@ func TestAttemptsFromBeforeAStateChangeAreIgnored(t *testing.T) {
 		b.trip()
 		old[0](nil)
 		old[1](errDown)
-		b.advance(DefaultCircuitCooldown + 1)
+		b.advance(DefaultCooldown + 1)
 		leave := b.admit()
 		old[2](errDown)
 		old[3](nil)
@@ -210,17 +207,17 @@ func TestAttemptsFromBeforeAStateChangeAreIgnored(t *testing.T) {
 // TestPostponedJobsBecomeDueInOrderAtALimitedRate postpones 2,000 jobs each of the two times that a circuit opens.
 func TestPostponedJobsBecomeDueInOrderAtALimitedRate(t *testing.T) {
 	t.Parallel()
-	withCircuits(t, CircuitConfig{Cooldown: time.Second}, func(b *circuitFixture) {
+	withCircuits(t, Config{Cooldown: time.Second}, func(b *circuitFixture) {
 		b.trip()
 		for round := range 2 {
 			last := time.Duration(0)
 			for i := range 2_000 {
 				delayed := b.postponed()
-				require.Equal(t, "mail", delayed.circuit)
-				require.LessOrEqual(t, delayed.minDelay, time.Second)
-				require.GreaterOrEqual(t, delayed.delay, delayed.minDelay)
-				require.GreaterOrEqual(t, delayed.delay, last+min(postponedSpacing, time.Duration(i)), "at most a thousand a second")
-				last = delayed.delay
+				require.Equal(t, "mail", delayed.Circuit)
+				require.LessOrEqual(t, delayed.MinDelay, time.Second)
+				require.GreaterOrEqual(t, delayed.Delay, delayed.MinDelay)
+				require.GreaterOrEqual(t, delayed.Delay, last+min(postponedSpacing, time.Duration(i)), "at most a thousand a second")
+				last = delayed.Delay
 			}
 			require.Less(t, last, time.Duration(round+1)*2*time.Second+2200*time.Millisecond)
 			b.advance(time.Second + 1)
@@ -231,57 +228,13 @@ func TestPostponedJobsBecomeDueInOrderAtALimitedRate(t *testing.T) {
 
 func TestEachKeyHasItsOwnCircuit(t *testing.T) {
 	t.Parallel()
-	withCircuits(t, CircuitConfig{Failures: 1}, func(b *circuitFixture) {
-		leave, _ := b.enter("eu\x00", "a")
+	withCircuits(t, Config{Failures: 1}, func(b *circuitFixture) {
+		leave, _ := b.Enter("eu\x00", "a")
 		leave(errDown)
-		_, delayed := b.enter("eu\x00", "b")
-		require.Error(t, delayed)
+		_, delayed := b.Enter("eu\x00", "b")
+		require.NotNil(t, delayed)
 		b.admit()(nil)
 		require.Equal(t, "mail/eu␀", b.open()[0].Name)
 		require.Equal(t, []string{"a", "b"}, b.open()[0].Queues)
 	})
-}
-
-func TestAttemptVerdictForItsCircuit(t *testing.T) {
-	t.Parallel()
-	const success, inconclusive, failure = "well", "nothing", "against"
-	exceptDown := func(err error) bool { return !errors.Is(err, errDown) }
-	panics := func(error) bool { panic("no") }
-	for i, c := range []struct {
-		a      jobAttempt
-		counts func(error) bool
-		want   string
-	}{
-		{jobAttempt{}, nil, success},
-		{jobAttempt{cause: ErrShutdown}, nil, success},
-		{jobAttempt{skipped: "overtaken"}, nil, inconclusive},
-		{jobAttempt{declined: claimRelease}, nil, inconclusive},
-		{jobAttempt{err: errDown}, nil, failure},
-		{jobAttempt{err: RetryAfter(time.Second, errDown)}, nil, failure},
-		{jobAttempt{err: errDown, panicked: true}, nil, failure},
-		{jobAttempt{err: context.DeadlineExceeded, cause: ErrTimeout}, nil, failure},
-		{jobAttempt{err: context.Canceled, cause: ErrShutdown}, nil, inconclusive},
-		{jobAttempt{err: context.Canceled, cause: ErrClaimLost}, nil, inconclusive},
-		{jobAttempt{err: context.Canceled, cause: &StopError{}}, nil, inconclusive},
-		{jobAttempt{err: fmt.Errorf("charge: %w", Fatal(errDown))}, nil, inconclusive},
-		{jobAttempt{err: Snooze(time.Second)}, nil, success},
-		{jobAttempt{err: Cancel(errDown)}, nil, inconclusive},
-		{jobAttempt{err: Cancel(errDown)}, func(error) bool { return true }, inconclusive},
-		{jobAttempt{err: FanOut(tree.New(nil))}, nil, success},
-		{jobAttempt{err: &undecodableError{errDown}}, nil, inconclusive},
-		{jobAttempt{err: &badResultError{Err: errDown}}, nil, inconclusive},
-		{jobAttempt{err: errDown}, exceptDown, inconclusive},
-		{jobAttempt{err: Fatal(errors.New("poison"))}, exceptDown, failure},
-		{jobAttempt{err: &undecodableError{errors.New("poison")}}, exceptDown, inconclusive},
-		{jobAttempt{err: errDown}, panics, failure},
-	} {
-		got := failure
-		switch err := c.a.verdict(c.counts); {
-		case err == nil:
-			got = success
-		case errors.Is(err, errNoVerdict):
-			got = inconclusive
-		}
-		require.Equal(t, c.want, got, "case %d: %v", i, c.a.err)
-	}
 }

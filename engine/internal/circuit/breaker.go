@@ -1,4 +1,4 @@
-package engine
+package circuit
 
 import (
 	"errors"
@@ -23,11 +23,22 @@ const (
 	idleCooldowns = 10
 )
 
-// circuits holds the circuits of one handler in one worker, by key. Only keys that have failed recently have a circuit,
+// ErrNoVerdict is reported for an attempt that counts neither as a success nor as a failure.
+var ErrNoVerdict = errors.New("coppice: no verdict")
+
+// Postponed says why a job may not run, and for how long.
+type Postponed struct {
+	Circuit  string
+	MinDelay time.Duration // until the circuit may admit a job
+	Delay    time.Duration // until this job's turn
+	Err      error
+}
+
+// Circuits holds the circuits of one handler in one worker, by key. Only keys that have failed recently have a circuit,
 // so healthy jobs cost only a lookup in an empty map.
-type circuits struct {
+type Circuits struct {
 	name     string // the kind
-	config   CircuitConfig
+	config   Config
 	logger   *slog.Logger
 	onChange func() // called when a circuit changes state; must not block
 
@@ -50,17 +61,17 @@ type circuit struct {
 	err     string     // text of the latest failure
 }
 
-func newCircuits(name string, config CircuitConfig, logger *slog.Logger, onChange func()) *circuits {
-	return &circuits{name: name, config: config, logger: logger, onChange: onChange, byKey: map[string]*circuit{}}
+func newCircuits(name string, config Config, logger *slog.Logger, onChange func()) *Circuits {
+	return &Circuits{name: name, config: config, logger: logger, onChange: onChange, byKey: map[string]*circuit{}}
 }
 
-func (s *circuits) find(key string) (c *circuit, discarded int) {
+func (s *Circuits) find(key string) (c *circuit, discarded int) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.byKey[key], s.discarded
 }
 
-func (s *circuits) findOrCreate(key string) *circuit {
+func (s *Circuits) findOrCreate(key string) *circuit {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := s.byKey[key]
@@ -71,7 +82,7 @@ func (s *circuits) findOrCreate(key string) *circuit {
 		}
 		c.breaker = gobreaker.NewTwoStepCircuitBreaker[struct{}](gobreaker.Settings{
 			MaxRequests: uint32(s.config.Probes), Timeout: s.config.Cooldown, Interval: s.config.Within, BucketPeriod: s.config.Within / 10,
-			IsExcluded:    func(err error) bool { return errors.Is(err, errNoVerdict) },
+			IsExcluded:    func(err error) bool { return errors.Is(err, ErrNoVerdict) },
 			ReadyToTrip:   s.shouldTrip,
 			OnStateChange: func(_ string, from, to gobreaker.State) { s.recordChange(c, from, to) },
 		})
@@ -80,13 +91,13 @@ func (s *circuits) findOrCreate(key string) *circuit {
 	return c
 }
 
-func (s *circuits) shouldTrip(n gobreaker.Counts) bool {
+func (s *Circuits) shouldTrip(n gobreaker.Counts) bool {
 	ended := float64(n.TotalFailures + n.TotalSuccesses)
 	return int(n.TotalFailures) >= s.config.Failures && float64(n.TotalFailures) >= s.config.Share*ended
 }
 
 // recordChange records a state change. The breaker calls it while holding its own lock.
-func (s *circuits) recordChange(c *circuit, from, to gobreaker.State) {
+func (s *Circuits) recordChange(c *circuit, from, to gobreaker.State) {
 	c.mu.Lock()
 	c.changes++
 	err := c.err
@@ -107,9 +118,9 @@ func (s *circuits) recordChange(c *circuit, from, to gobreaker.State) {
 	s.onChange()
 }
 
-// enter decides whether a job may run. If so it returns a function that must be called once with the
-// attempt's result: nil, its error, or errNoVerdict. Otherwise it returns the error that postpones the job.
-func (s *circuits) enter(key, queue string) (leave func(error), postponed error) {
+// Enter decides whether a job may run. If so it returns a function that must be called once with the
+// attempt's result: nil, its error, or ErrNoVerdict. Otherwise the job must be postponed.
+func (s *Circuits) Enter(key, queue string) (leave func(error), postponed *Postponed) {
 	c, discarded := s.find(key)
 	if c == nil || c.breaker.State() == gobreaker.StateClosed {
 		began := circuitSnapshot{circuit: c, discarded: discarded}
@@ -127,9 +138,9 @@ func (s *circuits) enter(key, queue string) (leave func(error), postponed error)
 	c.mu.Unlock()
 	// A slow or hung probe gives up its permit so that another can run. If it finishes later, its result still counts,
 	// unless the circuit has changed state.
-	expiry := time.AfterFunc(s.config.Cooldown, func() { done(errNoVerdict) })
+	expiry := time.AfterFunc(s.config.Cooldown, func() { done(ErrNoVerdict) })
 	return func(verdict error) {
-		if !expiry.Stop() && errors.Is(verdict, errNoVerdict) {
+		if !expiry.Stop() && errors.Is(verdict, ErrNoVerdict) {
 			return // the timer has already released the permit
 		}
 		c.recordFailure(queue, verdict)
@@ -147,9 +158,9 @@ type circuitSnapshot struct {
 // report counts an attempt that began while the circuit was closed or did not exist. The breaker learns of it only when
 // it ends: the breaker's window is based on start times, so attempts that outlast the window would otherwise never open
 // it. The result is ignored if the circuit has changed state since the attempt began.
-func (s *circuits) report(key string, began circuitSnapshot, queue string, verdict error) {
+func (s *Circuits) report(key string, began circuitSnapshot, queue string, verdict error) {
 	c, discarded := s.find(key)
-	if errors.Is(verdict, errNoVerdict) || c == nil && verdict == nil {
+	if errors.Is(verdict, ErrNoVerdict) || c == nil && verdict == nil {
 		return
 	}
 	if c == nil {
@@ -176,10 +187,10 @@ func (c *circuit) changeCount() int {
 
 // recordFailure records a failure's error and queue, to be reported if the circuit opens.
 func (c *circuit) recordFailure(queue string, verdict error) {
-	if verdict == nil || errors.Is(verdict, errNoVerdict) {
+	if verdict == nil || errors.Is(verdict, ErrNoVerdict) {
 		return
 	}
-	text := tree.CleanText(errorText(verdict), 500)
+	text := tree.CleanText(verdict.Error(), 500)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.err = text
@@ -193,9 +204,9 @@ func (c *circuit) addQueueLocked(queue string) {
 	}
 }
 
-// postpone returns the control error that postpones a job until the cooldown ends or, if probes are running, for a short
+// postpone postpones a job until the cooldown ends or, if probes are running, for a short
 // time. The job becomes due after those postponed before it.
-func (s *circuits) postpone(c *circuit, queue string, open bool) error {
+func (s *Circuits) postpone(c *circuit, queue string, open bool) *Postponed {
 	now := time.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -207,9 +218,8 @@ func (s *circuits) postpone(c *circuit, queue string, open bool) error {
 	if c.next.Before(from) { // add jitter: other workers' circuits opened at the same time
 		c.next = from.Add(rand.N(s.config.Cooldown / 10))
 	}
-	postponed := &controlError{
-		action: actPostpone, circuit: c.name, minDelay: from.Sub(now), delay: c.next.Sub(now),
-		err: errors.New("circuit " + c.name + " is open: " + c.err),
+	postponed := &Postponed{
+		Circuit: c.name, MinDelay: from.Sub(now), Delay: c.next.Sub(now), Err: errors.New("circuit " + c.name + " is open: " + c.err),
 	}
 	c.next = c.next.Add(postponedSpacing)
 	return postponed
@@ -224,7 +234,7 @@ func (c *circuit) idle() time.Duration {
 }
 
 // open lists the circuits that are not closed. It discards circuits that are idle or have had no recent failure.
-func (s *circuits) open() []lease.CircuitReport {
+func (s *Circuits) open() []lease.CircuitReport {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var out []lease.CircuitReport

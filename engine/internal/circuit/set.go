@@ -1,0 +1,74 @@
+// Package circuit has a worker's circuit breakers (docs/workers.md, Circuits).
+package circuit
+
+import (
+	"log/slog"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/store/lease"
+)
+
+// maxOpenCircuits limits the number of circuits that a worker publishes with a heartbeat.
+const maxOpenCircuits = 100
+
+// Set holds the circuits of all of a worker's handlers.
+type Set struct {
+	all       []*Circuits
+	logger    *slog.Logger
+	publish   func()
+	scheduled atomic.Bool // publish will be called
+}
+
+// NewSet returns an empty set. publish requests an early heartbeat.
+func NewSet(logger *slog.Logger, publish func()) *Set { return &Set{logger: logger, publish: publish} }
+
+// Add creates the circuits of a handler. It must be called before the set is used.
+func (s *Set) Add(name string, config Config) *Circuits {
+	c := newCircuits(name, config, s.logger, s.changed)
+	s.all = append(s.all, c)
+	return c
+}
+
+// changed schedules an early heartbeat to publish the circuits' states. Changes within a second share one.
+func (s *Set) changed() {
+	if s.scheduled.Swap(true) {
+		return
+	}
+	time.AfterFunc(time.Second, func() {
+		s.scheduled.Store(false)
+		s.publish()
+	})
+}
+
+// Open returns the circuits that are not closed. They are published with every heartbeat.
+func (s *Set) Open() []lease.CircuitReport {
+	var out []lease.CircuitReport
+	for _, c := range s.all {
+		out = append(out, c.open()...)
+	}
+	slices.SortFunc(out, func(a, b lease.CircuitReport) int { return strings.Compare(a.Name, b.Name) })
+	return out[:min(len(out), maxOpenCircuits)]
+}
+
+// SkipTime makes the circuits older. A breaker reads the real clock, so a circuit is discarded, and thus closed, once
+// its cooldown has been skipped, or the whole period in which it counts failures.
+func (s *Set) SkipTime(by time.Duration) {
+	for _, h := range s.all {
+		h.mu.Lock()
+		for key, c := range h.byKey {
+			c.mu.Lock()
+			opened := !c.until.IsZero()
+			if opened {
+				c.until, c.next = c.until.Add(-by), c.next.Add(-by)
+			}
+			if opened && time.Until(c.until) <= 0 || !opened && by >= h.config.Within {
+				delete(h.byKey, key)
+			}
+			c.mu.Unlock()
+		}
+		h.mu.Unlock()
+	}
+}
