@@ -29,6 +29,7 @@ type jobAttempt struct {
 	leave    func()        // reports to the job's circuit; nil: no circuit, or it postponed the job
 	elapsed  time.Duration // since the claim, which is when AgeLeft was measured
 	backoff  tree.Backoff
+	log      attemptLog
 	started  time.Time       // zero if no hook observes the outcome
 	ctx      context.Context //nolint:containedctx // the handler's, whose values the hooks of a fan-out get
 }

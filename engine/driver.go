@@ -63,6 +63,9 @@ func (d driver) Run(claimed *claim.Claim) (ran bridge.Ran) {
 	r.handle = handle
 	if a != nil {
 		ran.Result, ran.Err, ran.Stack = a.result, a.err, a.stack
+		if l := a.log.opened.Load(); l != nil {
+			ran.Log = l.String()
+		}
 	}
 	ran.Outcomes = r.settler.Take()
 	return ran
@@ -79,6 +82,9 @@ func (d driver) ApplyDirectives(ctx context.Context) { d.w.env.applyDirectives(c
 
 // FlushHooks implements [bridge.Worker].
 func (d driver) FlushHooks(ctx context.Context) error { return d.w.env.client.hooks.flush(ctx) }
+
+// FlushLogs implements [bridge.Worker].
+func (d driver) FlushLogs(ctx context.Context) error { return d.w.env.jobLogs.Flush(ctx) }
 
 // SkipTime implements [bridge.Worker].
 func (d driver) SkipTime(by time.Duration) { d.w.runner.circuits.SkipTime(by) }

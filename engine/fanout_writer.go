@@ -82,6 +82,7 @@ func (w *fanOutWriter) settle(a *jobAttempt) bool {
 			a.err = err
 			w.rejected(a)
 		}
+		a.endLog()
 	}
 	size := int64(bytesPerFanOut + len(a.claim.Args) + len(plan.Specs)*bytesPerChild + bytesOf(plan))
 	if !batched || !w.reserve(size) {

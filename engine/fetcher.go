@@ -20,8 +20,9 @@ type fetcher struct {
 	slots int
 	pool  *slotPool // the claimer adds to it and closes it
 
-	keepsHistory atomic.Bool // history is kept for jobs that do not set KeepFor
-	paused       atomic.Bool // unstarted jobs are released; claims detect the pause on their own
+	keepsHistory atomic.Bool  // history is kept for jobs that do not set KeepFor
+	keepLogs     atomic.Value // queues.Settings.KeepLogs
+	paused       atomic.Bool  // unstarted jobs are released; claims detect the pause on their own
 	// contended is set if the last claim encountered limits or took all runnable keyed jobs. Other workers may then be
 	// waiting for what this one holds, so it does not prefetch.
 	contended atomic.Bool

@@ -106,6 +106,7 @@ func (s *fetcherSet) refreshSettings(ctx context.Context) error {
 	for name, q := range settings {
 		f := s.byQueue[name]
 		f.keepsHistory.Store(q.KeepHistory > 0)
+		f.keepLogs.Store(q.KeepLogs)
 		if f.paused.Swap(q.Paused) != q.Paused {
 			f.wake() // to release jobs or resume claiming
 		}

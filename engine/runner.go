@@ -120,17 +120,20 @@ func (r *runner) concludeSafely(a *jobAttempt) {
 // conclude hands the outcome of a finished attempt to the settler. It calls no user code after doing so.
 func (r *runner) conclude(a *jobAttempt) {
 	if a.info.usedTx.Load() && r.concludeTx(a) {
+		a.endLog()
 		return
 	}
 	if a.leave != nil {
 		a.leave()
 	}
 	if a.declined != claimIgnore {
+		a.endLog()
 		r.decline(a.claim, a.declined)
 		return
 	}
 	updateMean(&a.fetcher.resultSize, int64(len(a.result)))
 	if errors.Is(a.cause, ErrClaimLost) && (!errors.Is(a.cause, errLeaseExpired) || !a.finished()) {
+		a.endLog()
 		r.held.forget(a.claim.Fence)
 		r.doubtClaims()
 		r.reports.report(a, StatusLost)
@@ -144,6 +147,7 @@ func (r *runner) conclude(a *jobAttempt) {
 
 // queueOutcome hands the settler the outcome of an attempt that has not fanned out, or whose fan-out was rejected.
 func (r *runner) queueOutcome(a *jobAttempt) {
+	a.endLog()
 	var stop *StopError
 	if a.err != nil && a.inFlight == "" && errors.As(a.cause, &stop) {
 		r.settler.Add(r.reports.observed(a, classifyStopped(a, stop)))

@@ -8,7 +8,9 @@ import (
 
 	"github.com/coppicehq/coppice/engine/internal/bridge"
 	"github.com/coppicehq/coppice/engine/internal/ctxerr"
+	"github.com/coppicehq/coppice/engine/internal/logwriter"
 	"github.com/coppicehq/coppice/engine/internal/settler"
+	"github.com/coppicehq/coppice/internal/store/joblog"
 	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -63,6 +65,7 @@ func NewWorker(client *Client, reg *Registry, config WorkerConfig) (*Worker, err
 	env := newWorkerEnv(client, config)
 	env.store = bridge.NewDatabase(client.db)
 	env.stats = newStatsWriter(client.db, config.Logger)
+	env.jobLogs = logwriter.New(config.Logger, func(ctx context.Context, logs []joblog.Entry) error { return env.store.SaveLogs(ctx, logs) })
 	w := &Worker{env: env, lifecycle: newLifecycle(), cascader: newCascader(client, config.Logger)}
 	w.settler = settler.New(settler.Config{
 		DB: client.db, Logger: config.Logger, WorkerID: env.ID,
@@ -106,6 +109,7 @@ func (w *Worker) Start(ctx context.Context) error {
 		life.spawn(w.lease.inspect)
 		life.spawn(w.cascader.run)
 		life.spawn(w.env.stats.run)
+		life.spawn(w.env.jobLogs.Run)
 		if !w.env.config.PollOnly {
 			life.spawn(w.listener.run)
 		}
@@ -203,6 +207,9 @@ func (w *Worker) shutdown() error {
 	}
 	if ctx.Err() == nil { // otherwise the database does not respond
 		env.stats.flush(life.background)
+	}
+	if err := env.jobLogs.Flush(ctx); err != nil {
+		env.config.Logger.Warn("coppice: the worker stops before all job logs are saved", "error", err)
 	}
 	if err := env.client.hooks.flush(context.Background()); err != nil {
 		env.config.Logger.Warn("coppice: the worker stops before hooks have been given every event", "error", err)

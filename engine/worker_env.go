@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/engine/internal/bridge"
+	"github.com/coppicehq/coppice/engine/internal/logwriter"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -17,6 +18,7 @@ type workerEnv struct {
 	store   bridge.Store
 	config  WorkerConfig
 	logs    *workerLogs
+	jobLogs *logwriter.Writer
 	held    *heldClaims
 	stats   *statsWriter
 	reports *outcomeReporter

@@ -8,6 +8,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/bulk"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/idempotency"
+	"github.com/coppicehq/coppice/internal/store/joblog"
 	"github.com/coppicehq/coppice/internal/store/notify"
 	"github.com/coppicehq/coppice/internal/store/retention"
 )
@@ -69,7 +70,7 @@ func (r *Reaper) purgeQueue(ctx context.Context, queue string, drain *DrainOptio
 	return lastErr
 }
 
-// history removes expired history rows, audit rows and idempotency keys, and errors of jobs that no longer exist.
+// history removes expired history rows, audit rows and idempotency keys, and errors and logs of jobs that no longer exist.
 func (r *Reaper) history(ctx context.Context, drain *DrainOptions) (result, error) {
 	var rows int64
 	var errs []error
@@ -89,7 +90,8 @@ func (r *Reaper) history(ctx context.Context, drain *DrainOptions) (result, erro
 			more = drain != nil && remaining && err == nil && ctx.Err() == nil
 		}
 	}
-	return result{rows: rows}, errors.Join(errs...)
+	logs, err := joblog.Purge(ctx, r.db, drain != nil)
+	return result{rows: rows + logs}, errors.Join(append(errs, err)...)
 }
 
 func (r *Reaper) purgeFinished(ctx context.Context) (int64, bool, error) {

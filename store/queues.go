@@ -37,6 +37,7 @@ type QueueRow struct {
 	DeadRetention    *time.Duration `db:"dead_retention"`    // nil: forever
 	DeadFloor        *time.Duration `db:"dead_floor"`        // nil: none
 	Hidden           bool           `db:"hidden"`            // see [Store.SetHidden]
+	KeepLogs         LogPolicy      `db:"keep_logs"`         // "": [LogsFailed]
 
 	// Circuits lists the open and half-open circuits that affect the queue, ordered by name.
 	Circuits []CircuitRow `db:"-"`
@@ -62,7 +63,7 @@ SELECT name, coalesce(ready, 0) AS ready, coalesce(scheduled, 0) AS scheduled, c
 	coalesce(dead, 0) AS dead, coalesce(` + pgdb.NanosBetween("oldest", "now()") + `, 0) AS oldest_ready,
 	paused_at, coalesce(paused_by, '') AS paused_by, coalesce(max_running, 0) AS max_running,
 	` + pgdb.Nanos("history_retention") + ` AS history_retention, ` + pgdb.Nanos("dead_retention") + ` AS dead_retention,
-	` + pgdb.Nanos("dead_floor") + ` AS dead_floor, coalesce(hidden, false) AS hidden
+	` + pgdb.Nanos("dead_floor") + ` AS dead_floor, coalesce(hidden, false) AS hidden, coalesce(keep_logs, '') AS keep_logs
 FROM (SELECT name FROM {s}.queues UNION SELECT queue FROM live UNION SELECT queue FROM dead) n
 LEFT JOIN {s}.queues q USING (name)
 LEFT JOIN live ON live.queue = n.name

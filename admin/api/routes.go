@@ -6,6 +6,7 @@ func (s *server) routes() {
 	s.jobRoutes()
 	s.jobOutcomeRoutes()
 	s.jobActionRoutes()
+	s.logRoutes()
 	s.signalRoutes()
 	s.treeRoutes()
 	s.treeLimitRoutes()

@@ -27,6 +27,7 @@ type Attempt struct {
 	Reason  tree.Reason     // why the job is dead
 	Delay   time.Duration   // until the next attempt, after a failure or a snooze
 	Stack   string          // of a panic
+	Log     string          // what it wrote to JobInfo.Logger and LogWriter, whether or not its queue keeps that
 
 	Children   Jobs            // of a fan-out, as the handler returned them; they have no id or state
 	Inserted   Jobs            // other jobs that it inserted, likewise; a transaction may have rolled them back

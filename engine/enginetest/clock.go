@@ -23,6 +23,7 @@ func movedColumns() map[string][]string {
 		"history":          slices.Concat(job, []string{"finished_at"}),
 		"history_parts":    {"due_at", "next_due"},
 		"job_errors":       {"at"},
+		"job_logs":         {"updated_at"},
 		"queues":           {"created_at", "paused_at", "idle_since"},
 		"limits":           {"refilled_at", "retry_at"},
 		"bulks":            bulk,

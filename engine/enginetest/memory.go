@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/attempt"
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/enqueue"
+	"github.com/coppicehq/coppice/internal/store/joblog"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -68,6 +69,9 @@ func newMemoryStore(in *Input, c *claim.Claim) (*memoryStore, error) {
 func (m *memoryStore) SaveProgress(ctx context.Context, _ tree.WorkerID, _ jobsql.Fence, _ float64, _ []byte) (bool, error) {
 	return true, ctx.Err()
 }
+
+// SaveLogs implements bridge.Store.
+func (*memoryStore) SaveLogs(context.Context, []joblog.Entry) error { return nil }
 
 // BeginStep implements bridge.Store.
 func (m *memoryStore) BeginStep(_ context.Context, _ tree.WorkerID, _ jobsql.Fence, name, _ string) (attempt.StepStatus, error) {

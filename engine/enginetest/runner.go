@@ -121,11 +121,15 @@ func (r *runner) run(c *claim.Claim, s *script) (*Attempt, error) {
 		}
 		r.worker.Settled(ran.Outcomes, result)
 	}
+	if err := r.worker.FlushLogs(ctx); err != nil {
+		return nil, err
+	}
 	if err := r.worker.FlushHooks(ctx); err != nil {
 		return nil, err
 	}
 	r.record(c.Fence, func(a *Attempt) {
-		if a.Stack = ran.Stack; a.Status != engine.StatusFannedOut {
+		a.Stack, a.Log = ran.Stack, ran.Log
+		if a.Status != engine.StatusFannedOut {
 			a.Err = ran.Err
 		}
 		switch {

@@ -1,6 +1,7 @@
 package view
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/coppicehq/coppice/store"
@@ -24,6 +25,8 @@ type Queue struct {
 	HistorySeconds     float64    `json:"history_retention_seconds"` // 0: nothing is kept
 	DeadSeconds        *float64   `json:"dead_retention_seconds"`    // null: forever
 	Hidden             bool       `json:"hidden"`                    // args, results and errors are not shown
+
+	KeepLogs store.LogPolicy `json:"keep_logs" enum:"failed,all,none"` // the attempts whose logs it keeps
 
 	Circuits []Circuit `json:"circuits"` // open and half-open circuits
 }
@@ -76,7 +79,7 @@ func NewQueue(q store.QueueRow) Queue {
 		Name: q.Name, Ready: q.Ready, Due: q.Due, Scheduled: q.Scheduled, Running: q.Running, Waiting: q.Waiting,
 		Held: q.Held, Dead: q.Dead, OldestReadySeconds: q.OldestReady.Seconds(), PausedAt: q.PausedAt,
 		PausedBy: q.PausedBy, MaxRunning: q.MaxRunning, HistorySeconds: HistoryRetention(q.HistoryRetention).Seconds(), Hidden: q.Hidden,
-		DeadSeconds: orNullSeconds(q.DeadRetention),
+		DeadSeconds: orNullSeconds(q.DeadRetention), KeepLogs: cmp.Or(q.KeepLogs, store.LogsFailed),
 	}
 	out.Circuits = make([]Circuit, len(q.Circuits))
 	for i, c := range q.Circuits {

@@ -35,6 +35,8 @@ type Worker interface {
 	ApplyDirectives(ctx context.Context)
 	// FlushHooks waits for the client's queued hooks.
 	FlushHooks(ctx context.Context) error
+	// FlushLogs saves the logs of the attempts that have ended.
+	FlushLogs(ctx context.Context) error
 	// SkipTime makes the worker's circuits d older.
 	SkipTime(d time.Duration)
 	// Close releases the worker's resources.
@@ -47,6 +49,7 @@ type Ran struct {
 	Result   []byte           // as it is stored
 	Err      error
 	Stack    string // of a panic
+	Log      string
 }
 
 // Handle is embedded in engine.Worker. Its only method is unexported, so it adds nothing to that type's API.

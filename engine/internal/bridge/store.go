@@ -7,6 +7,7 @@ import (
 	"github.com/coppicehq/coppice/engine/internal/batcher"
 	"github.com/coppicehq/coppice/internal/store/attempt"
 	"github.com/coppicehq/coppice/internal/store/enqueue"
+	"github.com/coppicehq/coppice/internal/store/joblog"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -19,6 +20,8 @@ var ErrNoDatabase = errors.New("enginetest.Call has no database; test this with 
 type Store interface {
 	// SaveProgress records progress and a checkpoint.
 	SaveProgress(ctx context.Context, w tree.WorkerID, f jobsql.Fence, fraction float64, checkpoint []byte) (bool, error)
+	// SaveLogs stores the logs of attempts.
+	SaveLogs(ctx context.Context, logs []joblog.Entry) error
 	// BeginStep marks a once-only step as begun.
 	BeginStep(ctx context.Context, w tree.WorkerID, f jobsql.Fence, name, inFlight string) (attempt.StepStatus, error)
 	// EndStep removes the mark, and records the result if the step is done.
@@ -62,6 +65,11 @@ func (d Database) SaveProgress(ctx context.Context, w tree.WorkerID, f jobsql.Fe
 		return saved, err
 	}
 	return attempt.SaveProgress(ctx, d.DB, w, f, fraction, checkpoint)
+}
+
+// SaveLogs calls [joblog.Save].
+func (d Database) SaveLogs(ctx context.Context, logs []joblog.Entry) error {
+	return joblog.Save(ctx, d.DB, logs)
 }
 
 // BeginStep calls [attempt.BeginStep].

@@ -28,6 +28,7 @@ A queue exists as soon as a job or a worker names it. A tree can span several qu
 		queueResume(a),
 		queueLimit(a),
 		queueRetention(a),
+		queueLogs(a),
 		queueHide(a, true),
 		queueHide(a, false),
 	)

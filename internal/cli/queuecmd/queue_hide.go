@@ -13,7 +13,7 @@ func queueHide(a *app.App, hide bool) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "hide QUEUE",
 		Short: "Redact the args, results and errors of a queue's jobs",
-		Long: `Redact the args, results, checkpoints, errors and stack traces of a queue's jobs.
+		Long: `Redact the args, results, checkpoints, logs, errors and stack traces of a queue's jobs.
 
 Every command then prints ` + store.Hidden + ` in their place, for all users. Use this for queues with
 personal data or secrets. Kinds, keys, tags, metadata and fingerprints stay visible, and filters

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/external"
+	"github.com/coppicehq/coppice/internal/store/joblog"
 	"github.com/coppicehq/coppice/internal/util/bounded"
 )
 
@@ -42,7 +43,8 @@ type attempt struct {
 	finalizer bool
 
 	stdout    head
-	endless   bool // it printed more than maxPrintedBytes
+	printed   joblog.Buffer // both ends of standard output
+	endless   bool          // it printed more than maxPrintedBytes
 	stderr    tail
 	fannedOut bool
 }
@@ -75,7 +77,7 @@ func (a *attempt) run(ctx context.Context, req *request) (exit, error) {
 
 	running, stop := context.WithCancel(ctx)
 	defer stop()
-	var stderr io.Writer = &a.stderr
+	stderr := io.MultiWriter(&a.stderr, a.job.LogWriter())
 	if a.config.Stderr != nil {
 		lines := &lineWriter{out: a.config.Stderr, prefix: fmt.Sprintf("%s %d: ", a.job.Kind, a.job.ID)}
 		defer lines.flush()
@@ -90,7 +92,7 @@ func (a *attempt) run(ctx context.Context, req *request) (exit, error) {
 	outputClosed := make(chan struct{})
 	tasks.Go(func() {
 		defer close(outputClosed)
-		readErr = copyPipe(&a.stdout, ours[1], bounded.Limits{Bytes: maxPrintedBytes})
+		readErr = copyPipe(io.MultiWriter(&a.stdout, &a.printed), ours[1], bounded.Limits{Bytes: maxPrintedBytes})
 		if errors.As(readErr, new(*bounded.Error)) {
 			a.endless, readErr = true, nil
 			stop()
@@ -107,6 +109,19 @@ func (a *attempt) run(ctx context.Context, req *request) (exit, error) {
 	}
 	tasks.Wait()
 	return ended, errors.Join(err, readErr)
+}
+
+// logOutput adds the standard output of a program that failed to its log. It leaves room for the end of standard error, which
+// usually has the cause.
+func (a *attempt) logOutput() {
+	text, log := a.printed.Text(), a.job.LogWriter()
+	if text.Size() == 0 {
+		return
+	}
+	if n := len(a.stderr.data); n > 0 && a.stderr.data[n-1] != '\n' {
+		fmt.Fprintln(log)
+	}
+	fmt.Fprint(log, "--- standard output\n", text.Within(joblog.HeadBytes/2, joblog.TailBytes/2).Marked())
 }
 
 // copyPipe copies until the end of the pipe or its deadline, and then what the pipe still holds.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/external"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // DefaultKillAfter is the usual time between SIGTERM and SIGKILL.
@@ -96,6 +97,9 @@ func (r *Runner) Handler(c *Command) external.Handler {
 			})
 		}
 		result, err := a.outcome(ctx, ended)
+		if engine.Failed(err) || len(result) > tree.MaxResultBytes {
+			a.logOutput()
+		}
 		if a.fannedOut && job.Round >= suspiciousRound && c.Finalize == nil {
 			warned.Do(func() {
 				a.warn(ctx, "coppice: a program fans out in round after round; if that is not intended, make it check COPPICE_FINALIZER")

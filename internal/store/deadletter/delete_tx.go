@@ -30,7 +30,7 @@ var (
 	deadParentSQL = `SELECT d.id, coalesce(d.parent_id, 0), d.dead + d.pending > 0 FROM unnest($1::bigint[]) AS u(id)
 		CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d`
 
-	// removeSQL removes dead letters ($1) with their errors and their children's results. For those whose parent
+	// removeSQL removes dead letters ($1) with their errors, logs and their children's results. For those whose parent
 	// remains ($2), it keeps the child key so that a fan-out does not recreate them. It lowers the parents' dead counts
 	// ($3 ids, $4 amounts) and unblocks parents with nothing left to wait for. It uses the primary keys and
 	// job_errors_job; all jobs are already locked.
@@ -38,6 +38,8 @@ var (
 			DELETE FROM {s}.dead_jobs d USING (SELECT unnest($1::bigint[]) AS id) u WHERE d.id = ANY (ARRAY[u.id]) RETURNING d.*
 		), deleted_errors AS (
 			DELETE FROM {s}.job_errors e USING (SELECT unnest($1::bigint[]) AS id) u WHERE e.job_id = u.id
+		), deleted_logs AS (
+			DELETE FROM {s}.job_logs l USING (SELECT unnest($1::bigint[]) AS id) u WHERE l.job_id = ANY (ARRAY[u.id])
 		), deleted_results AS (
 			DELETE FROM {s}.results r USING (SELECT unnest($1::bigint[]) AS id) u WHERE r.parent_id = u.id
 		), kept_keys AS (

@@ -45,11 +45,11 @@ const sequencesSQL = `SELECT q.relname::text, $3::text || '.' || quote_ident(q.r
 	ORDER BY q.relname`
 
 const (
-	// highestJobSQL reads the ends of jobs_pkey, dead_jobs_pkey, every partition's history_id, job_errors_job,
-	// audit_tree and results_pkey. Errors, the audit and results can outlive a job, and a new one would inherit them. Of
+	// highestJobSQL reads the ends of jobs_pkey, dead_jobs_pkey, every partition's history_id, job_errors_job, job_logs_pkey,
+	// audit_tree and results_pkey. Errors, logs, the audit and results can outlive a job, and a new one would inherit them. Of
 	// results it sees only the newest parent's, since no index begins with the child.
 	highestJobSQL = `greatest((SELECT max(id) FROM {s}.jobs), (SELECT max(id) FROM {s}.dead_jobs), (SELECT max(id) FROM {s}.history),
-		(SELECT max(job_id) FROM {s}.job_errors), (SELECT max(root_id) FROM {s}.audit),
+		(SELECT max(job_id) FROM {s}.job_errors), (SELECT max(job_id) FROM {s}.job_logs), (SELECT max(root_id) FROM {s}.audit),
 		(SELECT child_id FROM {s}.results ORDER BY parent_id DESC, child_id DESC LIMIT 1))`
 	// highestWorkerSQL reads the ends of workers_pkey and jobs_running.
 	highestWorkerSQL = `greatest((SELECT max(id) FROM {s}.workers), (SELECT max(worker_id) FROM {s}.jobs WHERE state = 'running'))`

@@ -25,6 +25,7 @@ func Ensure(ctx context.Context, db *pgdb.DB, tx pgx.Tx, names []string) error {
 type Settings struct {
 	KeepHistory time.Duration // how long finished jobs are kept; zero: not at all
 	Paused      bool          // nothing is claimed from it
+	KeepLogs    string        // "all" or "none"; "": those of failed attempts
 }
 
 // ReadSettings reads the settings of queues. A queue without a row has the defaults.
@@ -37,12 +38,12 @@ func ReadSettings(ctx context.Context, db *pgdb.DB, names []string) (map[string]
 		out[n] = Settings{KeepHistory: tree.DefaultHistoryRetention}
 	}
 	read := func(rows pgx.Rows) error {
-		var name string
+		var name, logs string
 		var keep *int64
 		var paused bool
-		_, err := pgx.ForEachRow(rows, []any{&name, &keep, &paused}, func() error {
+		_, err := pgx.ForEachRow(rows, []any{&name, &keep, &paused, &logs}, func() error {
 			q := out[name]
-			q.Paused = paused
+			q.Paused, q.KeepLogs = paused, logs
 			if keep != nil {
 				q.KeepHistory = time.Duration(*keep)
 			}
@@ -53,7 +54,7 @@ func ReadSettings(ctx context.Context, db *pgdb.DB, names []string) (map[string]
 	}
 	// It uses queues_pkey and takes no locks.
 	err := db.Batch(ctx, pgdb.AdHoc(), pgdb.Step{SQL: db.SQL(`
-		SELECT name, ` + pgdb.Nanos("history_retention") + `, paused_at IS NOT NULL FROM {s}.queues
+		SELECT name, ` + pgdb.Nanos("history_retention") + `, paused_at IS NOT NULL, coalesce(keep_logs, '') FROM {s}.queues
 		WHERE name = ANY ($1::text[])`), Args: []any{names}, Rows: read})
 	if err != nil {
 		return nil, fmt.Errorf("read queues: %w", err)

@@ -52,9 +52,11 @@ func SetHidden(ctx context.Context, db *pgdb.DB, queue string, hidden bool, by j
 func auditedSetting(action string) string {
 	switch action {
 	case "dead_retention", "dead_floor", "history_retention":
-		return "extract(epoch FROM " + action + ")"
+		return "extract(epoch FROM " + action + ")::double precision"
 	case "queue_limit":
 		return "max_running"
+	case "queue_logs":
+		return "keep_logs"
 	}
 	return ""
 }
@@ -70,9 +72,9 @@ func Update(ctx context.Context, db *pgdb.DB, name string, by jobsql.By, action,
 	}
 	changed := false
 	setting := auditedSetting(action)
-	read := func(tx pgx.Tx) (value *float64, err error) {
+	read := func(tx pgx.Tx) (value *string, err error) {
 		if setting != "" {
-			query := `SELECT (` + setting + `)::double precision FROM {s}.queues WHERE name = $1::text FOR UPDATE`
+			query := `SELECT to_json(` + setting + `)::text FROM {s}.queues WHERE name = $1::text FOR UPDATE`
 			err = tx.QueryRow(ctx, db.SQL(query), name).Scan(&value)
 		}
 		if errors.Is(err, pgx.ErrNoRows) {
@@ -103,7 +105,7 @@ func Update(ctx context.Context, db *pgdb.DB, name string, by jobsql.By, action,
 		}
 		_, err = tx.Exec(ctx, db.SQL(`
 			INSERT INTO {s}.audit (action, queue, actor, reason, detail) VALUES ($1::text, $2::text, $3::text, $4::text,
-				CASE WHEN $5::boolean THEN json_build_object('before', $6::double precision, 'after', $7::double precision) END)`),
+				CASE WHEN $5::boolean THEN json_build_object('before', $6::text::json, 'after', $7::text::json) END)`),
 			action, name, by.Actor, pgdb.OrNull(by.Reason), setting != "", before, after)
 		return err
 	})

@@ -10,6 +10,7 @@ package rekey
 import (
 	"strings"
 
+	"github.com/coppicehq/coppice/internal/store/joblog"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/payload"
 )
@@ -53,6 +54,7 @@ func places() []place {
 		{"results", []string{"parent_id", "child_id"}, []column{single("value", payload.Result)}},
 		{"dead_jobs", id, job()},
 		{"history", id, job(single("result", payload.Result))},
+		{"job_logs", []string{"job_id", "claim_seq"}, []column{single("log", joblog.Field)}},
 	}
 }
 

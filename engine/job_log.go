@@ -1,0 +1,76 @@
+package engine
+
+import (
+	"errors"
+	"io"
+	"log/slog"
+	"sync/atomic"
+
+	"github.com/coppicehq/coppice/engine/internal/logwriter"
+	"github.com/coppicehq/coppice/internal/store/joblog"
+	"github.com/coppicehq/coppice/internal/store/queues"
+)
+
+// Logger returns a logger for the attempt's log, which "coppice job logs" and [store.Store.JobLogs] read. The log gets records
+// of all levels, and keeps its first 16 KiB and its last 48 KiB. By default it is stored while the attempt runs, and kept if that
+// fails: see [store.Store.KeepLogs]. Records also go to the worker's logger, with [JobInfo.LogAttrs].
+//
+// Outside handlers, where [JobFrom] returns nil, it returns the default logger.
+func (j *JobInfo) Logger() *slog.Logger {
+	if j == nil || j.runner == nil {
+		return slog.Default()
+	}
+	stored := slog.NewTextHandler(j.LogWriter(), &slog.HandlerOptions{Level: slog.LevelDebug})
+	return slog.New(slog.NewMultiHandler(stored, j.runner.config.Logger.Handler().WithAttrs(j.LogAttrs())))
+}
+
+// LogWriter returns a writer to the log of [JobInfo.Logger], for a command's output or another logging library. It is safe for
+// concurrent use, takes any bytes, and never fails or waits for the database. After the attempt, it discards them.
+func (j *JobInfo) LogWriter() io.Writer {
+	if j == nil || j.runner == nil {
+		return io.Discard
+	}
+	return logWriter{j.attempt}
+}
+
+// attemptLog is the log of an attempt, which its first write opens.
+type attemptLog struct {
+	opened atomic.Pointer[logwriter.Log]
+	ended  atomic.Bool
+}
+
+type logWriter struct{ a *jobAttempt }
+
+func (w logWriter) Write(p []byte) (int, error) {
+	a := w.a
+	if a.log.opened.Load() == nil {
+		r, c := a.info.runner, a.claim
+		l := r.jobLogs.Open(joblog.Entry{Fence: c.Fence, Worker: r.ID(), Kind: c.Kind, Attempt: c.Attempt, Round: c.Round}, a.keepsLog)
+		if !a.log.opened.CompareAndSwap(nil, l) || a.log.ended.Load() {
+			l.End(joblog.OK)
+		}
+	}
+	return a.log.opened.Load().Write(p)
+}
+
+// keepsLog reports whether the job's queue keeps a log with a status.
+func (a *jobAttempt) keepsLog(status string) bool {
+	keep := a.fetcher.keepLogs.Load()
+	return keep == queues.LogsAll || keep != queues.LogsNone && status != joblog.OK
+}
+
+// endLog ends the attempt's log, once its outcome is decided.
+func (a *jobAttempt) endLog() {
+	a.log.ended.Store(true)
+	switch l := a.log.opened.Load(); {
+	case l == nil:
+	case a.panicked:
+		l.End(joblog.Failed)
+	case a.cause != nil && !errors.Is(a.cause, ErrTimeout) && !a.finished():
+		l.End(joblog.Interrupted)
+	case Failed(a.err), a.err != nil && a.inFlight != "":
+		l.End(joblog.Failed)
+	default:
+		l.End(joblog.OK)
+	}
+}
