@@ -88,7 +88,7 @@ func (s *scenario) linkChildren(parent *plan) {
 }
 
 func (s *scenario) checkInputs(a *attempt, want map[string]string) {
-	if a.info == nil {
+	if a.info == nil || a.job.run() != nil { // checkStage checks the input of a stage
 		return
 	}
 	inputs, err := a.info.Inputs(s.ctx())

@@ -141,6 +141,9 @@ func (s features) Pipelines() feature {
 		atRest: s.checkRunAtRest,
 		reasons: map[store.Because]func(*job, store.Obstacle) bool{
 			store.BecauseUnsealed: func(j *job, _ store.Obstacle) bool { return unlisted(j) },
+			store.BecauseDependencies: func(j *job, _ store.Obstacle) bool {
+				return j.run() != nil && first(j.run().children, func(d *job) bool { return d.id < j.id && d.unfinished() }) != nil
+			},
 		},
 		unblock: func() { // without its Stream, a merge waits for its seal deadline
 			s.onAll(func(j *job) bool { return unlisted(j) && first(j.children, (*job).dead) == nil },
