@@ -63,7 +63,7 @@ type printedLog struct {
 
 func (p *logPrinter) run(ctx context.Context, db *pgdb.DB, id tree.ID) error {
 	a := p.app
-	var query joblog.Query
+	query := joblog.Query{Discarded: p.follow}
 	for first := true; ; first = false {
 		logs, err := joblog.Read(ctx, db, id, query)
 		switch {
@@ -87,7 +87,6 @@ func (p *logPrinter) run(ctx context.Context, db *pgdb.DB, id tree.ID) error {
 			if n := len(logs.Attempts); n > 1 { // the end of one log may arrive after the beginning of the next
 				query.From = logs.Attempts[n-2].Claim
 			}
-			query.Discarded = true
 		}
 		select {
 		case <-ctx.Done():
