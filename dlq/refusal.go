@@ -40,6 +40,10 @@ const (
 	RefusedResultUsed RefusedBecause = deadletter.RefusedResultUsed
 	// RefusedInputsGone means that the orphan cannot be detached, because it would run without its dependencies' results.
 	RefusedInputsGone RefusedBecause = deadletter.RefusedInputsGone
+	// RefusedUndone means that the failure job in Ancestor undoes the tree's work. The option AllowUndone accepts that.
+	RefusedUndone RefusedBecause = deadletter.RefusedUndone
+	// RefusedUndoing means that, despite AllowUndone, this job is still live or dead. Try again after it has ended.
+	RefusedUndoing RefusedBecause = deadletter.RefusedUndoing
 	// RefusedClosing means that an ancestor is terminating: it is being cancelled or stopped. Try again afterwards.
 	RefusedClosing RefusedBecause = deadletter.RefusedClosing
 	// RefusedBusy means that the parent is running a once-only step. Try again afterwards.

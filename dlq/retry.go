@@ -16,6 +16,7 @@ import (
 //     recompute their results. It needs their history and their children's. If Detach is also set, orphans whose
 //     ancestors cannot be reopened are detached.
 //   - Again (bool): lifts the restore limit; see [RefusedOften].
+//   - AllowUndone (bool): accepts trees whose work a failure job has undone; see [RefusedUndone].
 //   - SkipSuperseded (bool): cancels, instead of restoring, each dead letter whose dedup key a newer job has taken,
 //     along with its dead descendants. The newer job is live, completed after the dead letter died, or is a later dead
 //     letter. The rest of the tree is restored, and finalizers count the skipped jobs as cancelled.

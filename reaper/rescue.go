@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/groups"
 	"github.com/coppicehq/coppice/internal/store/lease"
 	"github.com/coppicehq/coppice/internal/store/notify"
+	"github.com/coppicehq/coppice/internal/store/onfailure"
 	"github.com/coppicehq/coppice/internal/store/overlap"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/probe"
@@ -137,7 +138,7 @@ func (r *Reaper) upkeep(ctx context.Context, _ *DrainOptions) (result, error) {
 	keep, keepErr := r.keep(ctx, retention.Idle)
 	removed, removeErr := queues.RemoveIdle(ctx, r.db, keep)
 	_, foldErr := deadletter.FoldTallies(ctx, r.db)
-	err = errors.Join(err, unparkErr, groupsErr, keepErr, removeErr, foldErr)
+	err = errors.Join(err, unparkErr, groupsErr, keepErr, removeErr, foldErr, onfailure.Purge(ctx, r.db))
 	r.updateStats(ctx, err)
 	return result{int64(created + removed + completed), woken}, err
 }

@@ -44,6 +44,8 @@ const (
 	RefusedResultUsed   = deadletter.RefusedResultUsed   // a later round or a signal relies on the result
 	RefusedHalfDone     = deadletter.RefusedHalfDone     // the parent completed with a once-only step in flight
 	RefusedClosing      = deadletter.RefusedClosing      // an ancestor is terminating
+	RefusedUndone       = deadletter.RefusedUndone       // a failure job undoes the tree's work
+	RefusedUndoing      = deadletter.RefusedUndoing      // that job has not ended
 	RefusedBusy         = deadletter.RefusedBusy         // the parent is running a once-only step
 	RefusedInFlight     = deadletter.RefusedInFlight     // another dead letter of the tree died during a once-only step
 	RefusedOften        = deadletter.RefusedOften        // the entry has reached the restore limit, MaxRestores

@@ -298,15 +298,22 @@ func (p *Plan) invalid(i int, field, problem string) error {
 	return &InvalidError{Path: p.Path(i), Kind: Clip(p.Specs[i].Kind, MaxKindBytes), Field: field, Problem: problem}
 }
 
-// Queues returns the distinct queues of the plan's jobs, in order of first appearance.
+// Queues returns the distinct queues of the plan's jobs and failure jobs, in order of first appearance.
 func (p *Plan) Queues() []string {
 	seen := make(map[string]struct{}, 1)
 	var queues []string
-	for i := range p.Specs {
-		q := p.Specs[i].Queue
+	add := func(q string) {
 		if _, ok := seen[q]; !ok {
 			seen[q] = struct{}{}
 			queues = append(queues, q)
+		}
+	}
+	for i := range p.Specs {
+		add(p.Specs[i].Queue)
+		if f := p.Specs[i].failure; f != nil {
+			for _, q := range f.Plan.Queues() {
+				add(q)
+			}
 		}
 	}
 	return queues

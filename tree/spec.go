@@ -41,10 +41,12 @@ type Spec struct {
 
 	expect           []string // until checkSignals moves them to Meta
 	after            []string // see After
-	ordinal          int      // among its siblings, or among the plan's roots
+	failure          *FailureJob
+	ordinal          int // among its siblings, or among the plan's roots
 	hasDedup, hasKey bool
 	hasGroup         bool
 	blocked          bool
+	isFailureJob     bool
 	hasLimit         bool
 	child            bool // has a parent, in the plan or in the database
 }

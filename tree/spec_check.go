@@ -38,6 +38,9 @@ func (s *Spec) check() error {
 	if err := s.checkOnMissing(); err != nil {
 		return err
 	}
+	if err := s.checkOnFailure(); err != nil {
+		return err
+	}
 	if s.Tolerate < 0 || s.Tolerate > MaxNodes {
 		return fieldErrorf("tolerate", "%d is outside 0 to %d", s.Tolerate, MaxNodes)
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
 )
 
 const apiDescription = `Inspect and control the jobs, trees, queues and dead letters of one Coppice schema.
@@ -65,6 +66,8 @@ func schemaNamer() func(reflect.Type, string) string {
 		case t == reflect.TypeFor[store.Refusal](), t == reflect.TypeFor[store.BulkFailure](),
 			t == reflect.TypeFor[store.BulkOutcomes](), t == reflect.TypeFor[store.BulkSums]():
 			return "Bulk" + name
+		case t == reflect.TypeFor[tree.Failure]():
+			return "TreeFailure"
 		case t == reflect.TypeFor[treedoc.Job]():
 			return "JobDefinition"
 		case t == reflect.TypeFor[store.DeadFilter]():

@@ -22,6 +22,7 @@ func movedColumns() map[string][]string {
 		"dead_jobs":        slices.Concat(job, []string{"failed_at"}),
 		"history":          slices.Concat(job, []string{"finished_at"}),
 		"history_parts":    {"due_at", "next_due"},
+		"failures":         {"due_at"},
 		"job_errors":       {"at"},
 		"job_logs":         {"updated_at"},
 		"queues":           {"created_at", "paused_at", "idle_since"},

@@ -2,6 +2,7 @@ package enginetest_test
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -16,7 +17,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Step returns its name with its inputs. The one named "map" fans out over the letters of its input.
+// Step returns its name with its inputs. The one named "map" fans out over the letters of its input, and one named
+// "if x" skips itself unless its input is x.
 type Step struct{ Name string }
 
 func (Step) Kind() string { return "step" }
@@ -28,6 +30,9 @@ func step(key string, after ...string) *tree.Node {
 func run(steps ...*tree.Node) *tree.Node { return tree.New(Step{"run"}).Add(steps...) }
 
 func workStep(ctx context.Context, job *engine.Job[Step]) (string, error) {
+	if failure := tree.FailureOf(job.Meta()); failure != nil {
+		return job.Args.Name + ": " + string(failure.Reason), nil
+	}
 	inputs, err := job.Inputs(ctx)
 	if err != nil || len(inputs) == 0 {
 		return job.Args.Name, err
@@ -35,10 +40,16 @@ func workStep(ctx context.Context, job *engine.Job[Step]) (string, error) {
 	var values []string
 	for _, key := range slices.Sorted(maps.Keys(inputs)) {
 		value, err := engine.Input[string](ctx, key)
+		if errors.Is(err, engine.ErrNoInput) {
+			continue
+		}
 		if err != nil {
 			return "", err
 		}
 		values = append(values, value)
+	}
+	if condition, ok := strings.CutPrefix(job.Args.Name, "if "); ok && condition != values[0] {
+		return "", engine.Skip("the other branch applies")
 	}
 	if job.Args.Name != "map" {
 		return job.Args.Name + "(" + strings.Join(values, " ") + ")", nil
@@ -61,12 +72,17 @@ func joinSteps(ctx context.Context, _ *engine.Job[Step], kids *engine.Children) 
 	return strings.Join(values, "+"), nil
 }
 
-func TestOneRetryFinishesEachShapeOfSteps(t *testing.T) {
-	t.Parallel()
+func newStepsEnv(t *testing.T) *enginetest.Env {
+	t.Helper()
 	reg := engine.NewRegistry()
 	engine.MustWork(reg, workStep)
 	engine.MustFinalize(reg, joinSteps)
-	env := enginetest.New(t, reg, enginetest.Config{})
+	return enginetest.New(t, reg, enginetest.Config{})
+}
+
+func TestOneRetryFinishesEachShapeOfSteps(t *testing.T) {
+	t.Parallel()
+	env := newStepsEnv(t)
 
 	chain := run(step("a"), step("b", "a"), step("c", "b"))
 	diamond := run(step("a"), step("b", "a"), step("c", "a"), step("d", "b", "c"))
@@ -76,6 +92,12 @@ func TestOneRetryFinishesEachShapeOfSteps(t *testing.T) {
 	approval := run(step("build"),
 		tree.WaitFor("ok", 48*time.Hour, tree.Key("ok"), tree.After("build")),
 		step("ship", "ok"))
+	branches := run(step("big"), step("if big", "big"), step("if small", "big"), step("join", "if big", "if small"))
+	files := step("files").Add()
+	for _, name := range []string{"a.log", "b.log", "c.log"} {
+		files.Add(step(name))
+	}
+	eachFile := run(files, step("report", "files"))
 
 	for _, c := range []struct {
 		run         *tree.Node
@@ -88,6 +110,8 @@ func TestOneRetryFinishesEachShapeOfSteps(t *testing.T) {
 		{readsEarlier, "c", "a+b(a)+c(b(a))+d(a c(b(a)))", 2},
 		{mapReduce, "s", "list+l+i+s+t+load(l+i+s+t)", 4},
 		{approval, "build", "build+yes+ship(build yes)", 0},
+		{branches, "if big", "big+if big(big)+join(if big(big))", 2},
+		{eachFile, "b.log", "a.log+b.log+c.log+report(a.log+b.log+c.log)", 2},
 	} {
 		in := func(state tree.State) enginetest.Pattern {
 			return enginetest.OfKind("step").Where(func(j *enginetest.Job) bool { return j.State == state })
@@ -108,6 +132,55 @@ func TestOneRetryFinishesEachShapeOfSteps(t *testing.T) {
 		env.Drain(t, id)
 		require.Equal(t, c.want, enginetest.Result[string](t, env.Tree(t, id)))
 	}
+}
+
+// failStep runs a tree while one step fails. It returns the tree, the step's id, and the results of the failure job's attempts.
+func failStep(t *testing.T, env *enginetest.Env, node *tree.Node, name string) (root *enginetest.Job, dead tree.ID, results []string) {
+	t.Helper()
+	defer env.Inject(t, enginetest.Like(Step{name}), enginetest.Fail(engine.Fatal(errCorrupt)))()
+	id := env.Insert(t, node)
+	for _, a := range env.RunUntilBlocked(t, id) {
+		if job := env.Tree(t, a.JobID); tree.FailureOf(job.Options.Meta) != nil {
+			results = append(results, enginetest.Result[string](t, job))
+		}
+	}
+	root = env.Tree(t, id)
+	return root, root.Children.RequireOne(t, enginetest.Like(Step{name})).ID, results
+}
+
+func TestAnExitHandlerRunsAndItsRunStillFails(t *testing.T) {
+	t.Parallel()
+	env := newStepsEnv(t)
+
+	withExit := run(step("build"), step("test", "build"), step("clean", "test")).
+		With(tree.OnDead(tree.Fail), tree.OnFailure(tree.New(Step{"clean"})))
+
+	root, dead, results := failStep(t, env, withExit, "test")
+	require.Equal(t, tree.Dead, root.State)
+	require.Equal(t, []string{"clean: dead"}, results)
+	_, err := dlq.New(env.Client().Store()).Retry(t.Context(), engine.By{Actor: "ada"}, dlq.Options{}, dead)
+	require.NoError(t, err)
+	env.Drain(t, root.ID)
+	require.Equal(t, "build+test(build)+clean(test(build))", enginetest.Result[string](t, env.Tree(t, root.ID)))
+}
+
+func TestASagaIsUndoneInReverseAndRetriedOnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	env := newStepsEnv(t)
+
+	undo := run(step("release", "refund"), step("refund"))
+	saga := run(step("reserve"), step("charge", "reserve"), step("ship", "charge")).With(tree.UndoOnFailure(undo))
+
+	root, dead, results := failStep(t, env, saga, "ship")
+	require.Equal(t, []string{"refund: dead", "release: dead", "release: dead+refund: dead"}, results)
+	letters := dlq.New(env.Client().Store())
+	retried, err := letters.Retry(t.Context(), engine.By{Actor: "ada"}, dlq.Options{}, dead)
+	require.NoError(t, err)
+	require.Equal(t, dlq.RefusedUndone, retried.Refused[0].Because)
+	_, err = letters.Retry(t.Context(), engine.By{Actor: "ada"}, dlq.Options{AllowUndone: true}, dead)
+	require.NoError(t, err)
+	env.Drain(t, root.ID)
+	require.Equal(t, "reserve+charge(reserve)+ship(charge(reserve))", enginetest.Result[string](t, env.Tree(t, root.ID)))
 }
 
 func TestPatternsMatchDependencies(t *testing.T) {

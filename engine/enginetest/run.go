@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/groups"
+	"github.com/coppicehq/coppice/internal/store/onfailure"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -26,7 +28,7 @@ func (e *Env) Run(t testing.TB, job *tree.Node) *Job {
 
 // Drain runs the trees of the given jobs, or all jobs, until none is live, and returns the attempts. Whenever no job is
 // due, it skips time to the next one that is, so delays, retries, snoozes and rate limits take no time. Deadlines and
-// schedules apply on the way. Nothing is purged.
+// schedules apply on the way. Nothing is purged. A tree's failure job runs with it.
 //
 // Drain stops the test, and says why, if jobs are left that cannot run: a tree is stalled, waits for a signal, or has a
 // job that is held or has no handler. It does not skip ahead just to reach a timeout; [Env.Advance] does.
@@ -220,7 +222,7 @@ func (r *run) claim() (job *claim.Claim, err error) {
 func (r *run) look() (err error) {
 	ctx, cancel := operation()
 	defer cancel()
-	if r.last, err = r.snapshot(ctx, r.roots); err != nil {
+	if r.last, err = r.snapshotTrees(ctx); err != nil {
 		return err
 	}
 	// Whatever comes due after the first snapshot has yet to be applied.
@@ -250,10 +252,26 @@ func (r *run) look() (err error) {
 		if err := r.client.Close(ctx); err != nil { // waits for hooks
 			return err
 		}
-		r.last, err = r.snapshot(ctx, r.roots)
+		r.last, err = r.snapshotTrees(ctx)
 	}
 	r.last.timer = earliest(r.last.timer, timer)
 	return err
+}
+
+// snapshotTrees adds the failure jobs of the run's trees to the run, and takes a snapshot.
+func (r *run) snapshotTrees(ctx context.Context) (snapshot, error) {
+	if len(r.roots) > 0 {
+		failed, err := onfailure.Read(ctx, r.db, r.db.Autocommit(), r.roots)
+		if err != nil {
+			return snapshot{}, err
+		}
+		for _, f := range failed {
+			if f.Unfinished && !slices.Contains(r.roots, int64(f.Job)) {
+				r.roots = append(r.roots, int64(f.Job))
+			}
+		}
+	}
+	return r.snapshot(ctx, r.roots)
 }
 
 func (r *run) skip(d time.Duration) error {

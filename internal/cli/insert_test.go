@@ -91,9 +91,15 @@ func TestEveryJobFlagSetsItsField(t *testing.T) {
 	values := map[string]string{
 		"run-at": "2030-01-01", "on-lost": "retry", "on-dead": "fail", "on-duplicate": "ignore", "meta": "a=b", "tolerate-ratio": "5%",
 		"on-missing": "cancel", "duration": "1h", "int": "2", "string": "x",
+		"job": "f",
 	}
 	renamed := map[string]string{"limit-key": "limit", "attempt-timeout": "timeout", "tag": "tags"}
 	for _, o := range flagsInGroup(findCommand("job insert"), app.OptionGroup) {
+		if value, ok := map[string]string{"on-failure-when": "=dead", "on-failure-undoes": ""}[o.Name]; ok {
+			out := newConsole(t).run("job", "insert", "--kind", "k", "--dry-run", "--on-failure", "f", "--"+o.Name+value).ok()
+			assert.Contains(t, out, strings.ReplaceAll(o.Name, "-", "_"))
+			continue
+		}
 		out := newConsole(t).run("job", "insert", "--kind", "k", "--dry-run", "--"+o.Name, cmp.Or(values[o.Name], values[o.Value.Type()])).ok()
 		job := parseJSON[map[string]any](t, out)
 		assert.Len(t, job, 2, o.Name)

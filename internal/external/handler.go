@@ -8,9 +8,11 @@ import (
 	"iter"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/lookup"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // Args is the args of a job of any kind.
@@ -46,6 +48,8 @@ func Facts(ctx context.Context, job *Job, kids *engine.Children) (facts view.Job
 	if facts.Meta == nil {
 		facts.Meta = map[string]string{}
 	}
+	delete(facts.Meta, jobsql.MetaOnFailure) // it has the args of another job
+	facts.Failure = tree.FailureOf(facts.Meta)
 	if kids != nil {
 		facts.Children = &view.ChildCounts{
 			Total: kids.Total(), Completed: kids.Completed, Dead: kids.Dead, Cancelled: kids.Cancelled, Removed: kids.Removed,

@@ -40,11 +40,14 @@ func (p property) clientTypes(t *testing.T, field string) (python, typeScript st
 		return typeName(field), typeName(field)
 	case field == "children":
 		return "Sequence[JobDocument]", "readonly JobDocument[]"
+	case field == "on_failure":
+		return "JobDocument", "JobDocument"
 	case field == "run_at":
 		return "str", "string | Date"
 	}
 	types, ok := map[string][2]string{
 		"": {"Any", "unknown"}, "string": {"str", "string"}, "integer": {"int", "number"}, "number": {"float", "number"},
+		"boolean":       {"bool", "boolean"},
 		"number string": {"Duration", "Duration"},
 		"array":         {"Sequence[str]", "readonly string[]"},
 		"object":        {"Mapping[str, str]", "Readonly<Record<string, string>>"},

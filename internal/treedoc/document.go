@@ -43,6 +43,10 @@ type Job struct {
 
 	OnMissing tree.MissingPolicy `json:"on_missing,omitempty" enum:"proceed,cancel" doc:"What a finalizer does if a child is cancelled or deleted."`
 
+	OnFailure       *Job     `json:"on_failure,omitempty" doc:"Of a root: the job to insert, as a separate tree, when this tree fails."`
+	OnFailureWhen   []string `json:"on_failure_when,omitempty" doc:"Which failures count: dead, stalled or cancelled. By default, all."`
+	OnFailureUndoes bool     `json:"on_failure_undoes,omitempty" doc:"That job undoes the work: a stall stops the tree, and a retry needs allow_undone."`
+
 	Subject *string `json:"subject,omitempty" doc:"Who or what waits for it, such as user:42. Children inherit it."`
 	Origin  *string `json:"origin,omitempty" doc:"Where it comes from, which determines its impact. Children inherit it."`
 

@@ -10,11 +10,14 @@ import (
 // Node returns the job and its descendants as a node, which is validated when it is planned. Errors: [*Error].
 func (j *Job) Node() (*tree.Node, error) { return j.node(nil) }
 
-// All returns the job and its descendants, level by level.
+// All returns the job, its failure job and their descendants, level by level.
 func (j *Job) All() []*Job {
 	jobs := []*Job{j}
 	for i := 0; i < len(jobs); i++ {
 		jobs = append(jobs, jobs[i].Children...)
+		if f := jobs[i].OnFailure; f != nil {
+			jobs = append(jobs, f)
+		}
 	}
 	return jobs
 }
@@ -41,7 +44,7 @@ func FromPlan(plan *tree.Plan) (*Job, error) {
 			}
 		}
 	}
-	return jobs[0], nil
+	return jobs[0], jobs[0].SetFailureJob(plan.Specs[0].FailureJob())
 }
 
 // sameOption compares two values of a field of [tree.Spec].

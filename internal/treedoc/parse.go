@@ -66,6 +66,8 @@ type parser struct {
 	names   []string
 	path    position
 
+	inFailureJob bool
+
 	toNodes bool         // convert each job as soon as it is read, and keep only its node
 	nodes   []*tree.Node // those whose parent has not ended yet
 }
@@ -105,6 +107,8 @@ func (p *parser) job() (*Job, error) {
 			err = p.path.errorf(name, "given more than once")
 		case name == "children":
 			job.Children, err = p.children()
+		case name == "on_failure":
+			job.OnFailure, err = p.failureJob()
 		default:
 			err = p.value(name, reflect.ValueOf(job).Elem().Field(i))
 		}
@@ -157,7 +161,7 @@ func (p *parser) value(name string, field reflect.Value) error {
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		expected := map[reflect.Kind]string{
 			reflect.String: "a string", reflect.Int: "a whole number", reflect.Float64: "a number", reflect.Slice: "a list",
-			reflect.Map: "an object", reflect.Struct: "an object",
+			reflect.Map: "an object", reflect.Struct: "an object", reflect.Bool: "true or false",
 		}[wrong.Type.Kind()]
 		return p.path.errorf(strings.TrimSuffix(name+"."+wrong.Field, "."), "expected %s, got %s", expected, tree.Clip(wrong.Value, 60))
 	} else if err == nil {

@@ -27,9 +27,11 @@ func JSONSchema() []byte {
 		"else": schema{"if": schema{"required": []string{"jobs"}}, "then": ref("list"), "else": ref("root")},
 		"$defs": schema{
 			"job": job, "list": list,
-			"root": schema{"$ref": "#/$defs/job", "properties": schema{"key": schema{"type": "null"}, "after": schema{"maxItems": 0}}},
+			"root":        schema{"$ref": "#/$defs/job", "properties": schema{"key": schema{"type": "null"}, "after": schema{"maxItems": 0}}},
+			"failure_job": schema{"$ref": "#/$defs/root", "properties": absent("on_failure", "dedup_key")},
 			"child": schema{"$ref": "#/$defs/job", "properties": schema{
 				"max_running": schema{"enum": []any{0, nil}}, "on_duplicate": schema{"not": schema{"const": tree.Replace}},
+				"on_failure": schema{"type": "null"},
 			}},
 		},
 	}, "", "  ")
@@ -71,6 +73,8 @@ func typeSchema(t reflect.Type, path string) schema {
 		return schema{}
 	case reflect.TypeFor[Duration]():
 		return schema{"type": []string{"number", "string"}, "minimum": 0, "maximum": tree.MaxDuration.Seconds(), "pattern": "[0-9]"}
+	case reflect.TypeFor[*Job]():
+		return schema{"if": schema{"type": "null"}, "else": ref("failure_job")}
 	case reflect.TypeFor[[]*Job]():
 		return schema{"type": []string{"array"}, "maxItems": tree.MaxNodes - 1, "items": ref("child")}
 	}
@@ -82,6 +86,7 @@ func typeSchema(t reflect.Type, path string) schema {
 	}
 	names := map[reflect.Kind]string{
 		reflect.String: "string", reflect.Int: "integer", reflect.Float64: "number", reflect.Slice: "array", reflect.Map: "object",
+		reflect.Bool: "boolean",
 	}
 	return schema{"type": []string{names[t.Kind()]}}
 }
@@ -105,6 +110,7 @@ func fieldLimits() map[string]schema {
 		"wait_for.timeout": {"pattern": "[0-9]|^none$"},
 		"wait_for.prompt":  {"maxLength": tree.MaxPromptBytes},
 		"after":            {"maxItems": tree.MaxDependencies, "items": names(tree.MaxKeyBytes)},
+		"on_failure_when":  {"items": schema{"enum": []any{tree.FailureDead, tree.FailureStalled, tree.FailureCancelled}}},
 		"expect":           {"items": names(tree.MaxSignalNameBytes)},
 		"tags":             {"maxItems": tree.MaxTags, "items": names(tree.MaxTagBytes)},
 		"meta": {
@@ -126,6 +132,8 @@ func jobRules() []schema {
 	standsAlone := absent("children", "wait_for")
 	standsAlone["open"] = schema{"maximum": 0}
 	return []schema{
+		{"if": is("on_failure_when", schema{"type": "array", "minItems": 1}), "then": given("on_failure")},
+		{"if": is("on_failure_undoes", schema{"const": true}), "then": given("on_failure")},
 		{"if": given("run_at"), "then": schema{"properties": absent("delay")}},
 		{"if": is("on_duplicate", schema{"enum": []any{tree.Replace, tree.Skip}}), "then": given("dedup_key")},
 		{"if": is("on_duplicate", schema{"const": tree.Replace}), "then": schema{"properties": standsAlone}},

@@ -72,6 +72,10 @@ func samples() map[string][]string {
 		"tags":    append(each(`[%s]`, name(tree.MaxTagBytes)...), tags(tree.MaxTags), tags(tree.MaxTags+1), `[null]`, `[1]`),
 		"meta":    {`{"a": "b"}`, `{"a": null}`, `{"a": 1}`, `{"": "b"}`},
 		"$schema": {`"tree.schema.json"`},
+		"on_failure": each(`{"kind": "f"%s}`, ``, `, "x": 1`, `, "key": "k"`, `, "dedup_key": "d"`, `, "on_failure": {"kind": "g"}`,
+			`, "children": [{"kind": "c"}]`),
+		"on_failure_when":   {`["dead"]`, `["stalled", "cancelled"]`, `["x"]`, `[null]`, `"dead"`},
+		"on_failure_undoes": {`true`, `false`, `"true"`},
 	}
 }
 
@@ -120,6 +124,7 @@ func TestSchemaAndParserAgree(t *testing.T) {
 	// Each value alone, then the valid ones in random combinations.
 	bases := []map[string]json.RawMessage{
 		{"kind": []byte(`"a"`)},
+		{"kind": []byte(`"a"`), "on_failure": []byte(`{"kind": "f"}`)},
 		{"kind": []byte(`"a"`), "dedup_key": []byte(`"d"`), "children": []byte(`[]`)},
 		{"kind": []byte(`"a"`), "dedup_key": []byte(`"d"`)},
 		{"kind": []byte(`"coppice.signal"`), "wait_for": []byte(`{"name": "go"}`)},

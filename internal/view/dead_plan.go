@@ -30,7 +30,7 @@ type Warning struct {
 	Because dlq.RefusedBecause `json:"because,omitempty"` // for the type refused
 	Count   int                `json:"count"`
 	Text    string             `json:"text"`
-	// Options are alternatives among reopen, detach, skip_superseded, release and again. It is empty if none applies.
+	// Options are alternatives among reopen, detach, skip_superseded, release, again and allow_undone. It is empty if none applies.
 	Options []string `json:"options"`
 }
 
@@ -100,6 +100,8 @@ func (r *Retry) warnings() []Warning {
 		options []string
 	}{
 		{dlq.RefusedOften, fmt.Sprintf("died again after %d retries", dlq.MaxRestores), []string{"again"}},
+		{dlq.RefusedUndone, "a failure job undoes the tree's work, which a retry would not repeat", []string{"allow_undone"}},
+		{dlq.RefusedUndoing, "the failure job has not finished undoing the tree's work", nil},
 		{dlq.RefusedInFlight, "another job of the tree died in a step that must not run twice", nil},
 		{dlq.RefusedSuperseded, "a superseded job of the tree has live or reopened descendants", nil},
 		{dlq.RefusedClosing, "an ancestor is being cancelled or stopped", nil},

@@ -24,6 +24,7 @@ type JobFacts struct {
 	Children     *ChildCounts      `json:"children,omitempty"`
 	Tags         []string          `json:"tags"`
 	Meta         map[string]string `json:"meta"`
+	Failure      *tree.Failure     `json:"failure,omitempty"`    // what it was inserted for, if it is a failure job
 	Checkpoint   json.RawMessage   `json:"checkpoint,omitempty"` // from an earlier attempt or round
 	FencingToken int64             `json:"fencing_token"`        // rises with every claim of the job
 	CreatedAt    time.Time         `json:"created_at"`

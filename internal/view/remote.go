@@ -45,6 +45,7 @@ type ClaimedJob struct {
 	Priority    int               `json:"priority,omitempty"`
 	Tags        []string          `json:"tags,omitempty"`
 	Meta        map[string]string `json:"meta,omitempty"`
+	Failure     *tree.Failure     `json:"failure,omitempty"`   // what it was inserted for, if it is a failure job
 	Finalizer   bool              `json:"finalizer,omitempty"` // its children have ended, so its kind's finalizer must run
 	Round       int               `json:"round,omitempty"`     // of a finalizer, from 1
 	Children    *ChildCounts      `json:"children,omitempty"`  // of a finalizer

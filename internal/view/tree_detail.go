@@ -22,6 +22,10 @@ type TreeDetail struct {
 	MaxRunning int `json:"max_running,omitempty"`
 	// BlockingPath leads from Job to a dead letter that blocks it. Only [TreeDetail.Summarize] sets it.
 	BlockingPath []tree.ID `json:"blocking_path,omitempty"`
+	// FailureJob was inserted when the tree last failed.
+	FailureJob *FailureJob `json:"failure_job,omitempty"`
+	// Failure is what Job was inserted for, if it is a failure job.
+	Failure *tree.Failure `json:"failure,omitempty"`
 }
 
 // Branch is one job of a [TreeDetail], with the children that are listed below it.
@@ -57,6 +61,9 @@ func ReadTree(ctx context.Context, st *store.Store, id tree.ID, depth, children 
 	}
 	t := &TreeDetail{Tree: job.RootID, States: counts.States, AtLeast: counts.More}
 	if t.MaxRunning, err = maxRunningOf(ctx, st, job); err != nil {
+		return nil, err
+	}
+	if err := t.linkFailure(ctx, st, job); err != nil {
 		return nil, err
 	}
 	if job.ID == job.RootID && counts.States[tree.Dead] > 0 {

@@ -146,6 +146,7 @@ BEGIN
     FROM jsonb_object_keys(meta) AS name WHERE starts_with(name, 'coppice.early.');
   END IF;
   meta := meta - 'coppice.after' - 'coppice.open_ms'; -- copied from another job
+  meta := meta - 'coppice.on_failure' - 'coppice.on_failure_when' - 'coppice.on_failure_undoes';
   IF fields ? 'after' THEN
     meta := meta || jsonb_strip_nulls(jsonb_build_object('coppice.after', _after(_strings('after', fields ->> 'after'))));
   END IF;
@@ -202,7 +203,7 @@ LANGUAGE plpgsql AS
 $$ DECLARE
   known CONSTANT text[] := '{kind,args,children,key,queue,priority,delay,run_at,group,limit,max_running,max_attempts,timeout,max_age,
     backoff,on_lost,dedup_key,on_duplicate,on_dead,tolerate,tolerate_ratio,deadline,open,subject,origin,wait_for,expect,tags,meta,
-    on_missing,after,keep_for,$schema}';
+    on_missing,on_failure,on_failure_when,on_failure_undoes,after,keep_for,$schema}';
   name text;
   value text;
   names text[];
@@ -267,6 +268,9 @@ BEGIN
       jsonb_build_object('coppice.subject', meta -> 'coppice.subject', 'coppice.origin', meta -> 'coppice.origin'));
   ELSIF inherited <> '{}' THEN
     job.meta := _encode_meta(inherited);
+  END IF;
+  IF fields ?| '{on_failure,on_failure_when,on_failure_undoes}' THEN
+    job.meta := _encode_meta(coalesce(job.meta::jsonb, '{}') || _on_failure(fields, is_child));
   END IF;
 
   job.run_at := now();

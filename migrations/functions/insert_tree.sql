@@ -80,6 +80,7 @@ BEGIN
 END $$;
 
 -- Checks and inserts a document. It returns the root's id, or that of its key's holder, and the outcome of _insert_one.
+-- Without a schema's name, it only checks the document as a failure job.
 CREATE FUNCTION coppice._insert_document(
   document text, schema_name text, notify boolean, OUT id bigint, OUT outcome text
 ) LANGUAGE plpgsql SET jit = off SET plan_cache_mode = force_generic_plan AS
@@ -159,7 +160,10 @@ BEGIN
         || CASE WHEN lines[current] > 1 THEN format(' (in the job that begins on line %s)', lines[current]) ELSE '' END;
   END;
 
-  IF cardinality(batch) = 1 THEN
+  IF schema_name IS NULL THEN
+    PERFORM _check_failure_job(batch);
+    RETURN;
+  ELSIF cardinality(batch) = 1 THEN
     written := _insert_one(batch[1], policies[1]);
   ELSE
     written := _insert_many(batch, array_replace(policies, NULL, 'ignore'), parents, ordinals);

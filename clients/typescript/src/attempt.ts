@@ -124,6 +124,7 @@ export class Attempt {
       priority: facts.priority ?? 0,
       tags: facts.tags ?? [],
       meta: facts.meta ?? {},
+      failure: facts.failure,
       created_at: facts.created_at,
       finalizer: facts.finalizer ?? false,
       round: facts.round ?? 0,

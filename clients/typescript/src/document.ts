@@ -21,6 +21,7 @@ export interface WaitFor {
 /** A job and its descendants. Children do not inherit the queue. */
 export interface JobDocument {
   kind: string;
+  after?: readonly string[];
   args?: unknown;
   backoff?: Backoff;
   children?: readonly JobDocument[];
@@ -38,6 +39,9 @@ export interface JobDocument {
   meta?: Readonly<Record<string, string>>;
   on_dead?: "wait" | "proceed" | "fail";
   on_duplicate?: "ignore" | "replace" | "skip";
+  on_failure?: JobDocument;
+  on_failure_undoes?: boolean;
+  on_failure_when?: readonly string[];
   on_lost?: "retry" | "dead_letter";
   on_missing?: "proceed" | "cancel";
   open?: Duration;

@@ -16,6 +16,8 @@ export interface Job<Args = unknown> {
   readonly priority: number;
   readonly tags: readonly string[];
   readonly meta: Readonly<Record<string, string>>;
+  /** In a failure job: the failed tree, the reason, and the job with which the failure began. */
+  readonly failure?: { readonly tree: number; readonly reason: "dead" | "stalled" | "cancelled"; readonly job: number };
   readonly created_at: string;
   readonly finalizer: boolean;
   /** Counts a finalizer's rounds from 1. It is 0 in a handler. */

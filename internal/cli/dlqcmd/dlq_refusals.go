@@ -41,6 +41,9 @@ func refusalLines(a *app.App, s view.RefusalSummary) []string {
 	if counts[store.RefusedOften] > 0 {
 		lines = append(lines, "hint: these jobs failed repeatedly; check the error and edit them, or force with --again")
 	}
+	if counts[store.RefusedUndone] > 0 {
+		lines = append(lines, "hint: start over with coppice tree rerun, or continue despite the undone work with --allow-undone")
+	}
 	switch {
 	case counts[store.RefusedOrphan] > 0:
 		lines = append(lines, "hint: use --reopen to restore completed ancestors too, or --detach to make each orphan a root")

@@ -37,6 +37,7 @@ Delayed jobs keep their place in their groups, so later jobs of those groups wai
 --dry-run shows the plan for the whole selection, with the option that changes each line:
   - Jobs restored into a held tree or branch are held too, and do not run. --release lifts the hold.
   - An orphan (a dead letter whose parent has finished) is refused without --reopen or --detach.
+  - A tree whose failure job undoes its work is refused without --allow-undone.
   - If a newer job has taken a dead letter's dedup key, both run. --skip-superseded cancels the dead
     letter and its descendants instead, and its finalizer runs without it.
 
@@ -123,8 +124,9 @@ func addRestoreFlags(flags *pflag.FlagSet, o *dlq.Options) []string {
 	flags.BoolVar(&o.Reopen, "reopen", false, "restore the completed ancestors of orphans and run them again")
 	flags.BoolVar(&o.SkipSuperseded, "skip-superseded", false, "cancel dead letters whose dedup key a newer job has taken")
 	flags.BoolVar(&o.Release, "release", false, "lift the holds of the trees and branches that jobs are restored into")
+	flags.BoolVar(&o.AllowUndone, "allow-undone", false, "include trees whose work a failure job has undone")
 	flags.DurationVar(&o.Delay, "delay", 0, "delay jobs that could run immediately, e.g. 30m or 1d")
-	names := []string{"only", "detach", "reopen", "skip-superseded", "release", "delay"}
+	names := []string{"only", "detach", "reopen", "skip-superseded", "release", "allow-undone", "delay"}
 	app.GroupFlags(flags, app.RetryGroup, names...)
 	return names
 }

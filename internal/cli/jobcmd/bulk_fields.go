@@ -150,6 +150,7 @@ func describeOptions(o store.RestoreOptions) string {
 		{"reopen", o.Reopen},
 		{"again", o.Again},
 		{"skip superseded", o.SkipSuperseded},
+		{"allow undone", o.AllowUndone},
 		{"release", o.Release},
 	} {
 		if option.set {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -61,6 +62,10 @@ func jobOptions() (options []jobOption) {
 		"tags":           {name: "tag", help: "tag (repeatable)"},
 		"meta":           {help: "metadata (repeatable)"},
 		"keep_for":       {help: "how long it stays in the history"},
+
+		"on_failure":        {scope: ofTree, typeName: "job", help: "job to insert if it fails: a kind, or a JSON document"},
+		"on_failure_when":   {scope: ofTree, help: "only if it is dead, stalled or cancelled (repeatable)"},
+		"on_failure_undoes": {scope: ofTree, typeName: "bool", help: "that job undoes the work, so a retry needs --allow-undone"},
 	}
 	typeNames := map[string]string{"int": "int", "float64": "share", "treedoc.Duration": "duration", "map[string]string": "key=value"}
 	for f := range reflect.TypeFor[treedoc.Job]().Fields() {
@@ -91,6 +96,18 @@ func setField(field reflect.Value, text string) (err error) {
 		n, err := input.Int(text)
 		*p = int(n)
 		return err
+	case *bool:
+		if *p, err = strconv.ParseBool(text); err != nil {
+			return errors.New("expected true or false")
+		}
+	case *treedoc.Job:
+		job := &treedoc.Job{Kind: text}
+		if strings.ContainsAny(strings.TrimSpace(text)[:1], `{["@`) {
+			if job, err = treedoc.Parse([]byte(text)); err != nil {
+				return err
+			}
+		}
+		*p = *job
 	case *float64:
 		*p, err = input.Share(text)
 	case *[]string:
@@ -135,6 +152,10 @@ func (f *jobFlags) declareOptions(cmd *cobra.Command, scope optionScope) {
 	f.values = make([][]string, len(f.options))
 	for i, o := range f.options {
 		app.Repeatable(cmd, &f.values[i], f.prefix+o.name, o.typeName, o.help)
+		if o.typeName == "bool" {
+			flag := cmd.Flags().Lookup(f.prefix + o.name)
+			flag.NoOptDefVal, flag.DefValue = "true", "false"
+		}
 		app.GroupFlags(cmd.Flags(), app.OptionGroup, f.prefix+o.name)
 	}
 }
@@ -184,6 +205,8 @@ func (f *jobFlags) usage(cmd *cobra.Command, err error) error {
 	for _, o := range f.options {
 		if o.field == invalid.Path {
 			name = o.name
+		} else if inner, ok := strings.CutPrefix(invalid.Path, o.field+"."); ok {
+			name = o.name + ": " + inner
 		}
 		if strings.Contains(o.field, "_") {
 			words = append(words, " "+o.field, " --"+f.prefix+o.name, "("+o.field, "(--"+f.prefix+o.name)

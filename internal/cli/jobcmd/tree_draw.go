@@ -32,6 +32,23 @@ func (d TreeDrawer) Draw(t *view.TreeDetail) []string {
 		line := fmt.Sprintf("… %s below removed job %d", human.Plural(o.Dead, "dead letter"), o.ParentID)
 		lines = append(lines, d.Paint(term.Faint, line+d.suggest(": coppice dlq list --parent %d", o.ParentID)))
 	}
+	return append(lines, d.failureLinks(t)...)
+}
+
+// failureLinks names the tree's failure job, or the tree whose failure job it is.
+func (d TreeDrawer) failureLinks(t *view.TreeDetail) (lines []string) {
+	const show = ": coppice tree show %d"
+	if f := t.Failure; f != nil {
+		lines = append(lines, fmt.Sprintf("failure job of tree %d, which was %s", f.Tree, human.OneLine(string(f.Reason), 20))+d.suggest(show, f.Tree))
+	}
+	switch f := t.FailureJob; {
+	case f == nil:
+	case f.ID == 0:
+		lines = append(lines, "its failure job could not be inserted: "+human.OneLine(f.Error, 200))
+	default:
+		lines = append(lines, fmt.Sprintf("failure job %d was inserted%s when the tree was %s%s", f.ID, app.TextIf(f.Undoes, " to undo the work"),
+			f.Reason, app.TextIf(f.Retried, ", before its retry"))+d.suggest(show, f.ID))
+	}
 	return lines
 }
 

@@ -1,6 +1,7 @@
 package program
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/tree"
 )
 
 var (
@@ -105,6 +107,10 @@ func jobVariables(f *view.JobFacts, dir, inputsPath string) (env []string) {
 	set("TAGS", compact(f.Tags))
 	set("META", compact(f.Meta))
 	setIf(f.Checkpoint != nil, "CHECKPOINT", compact(f.Checkpoint))
+	failure := cmp.Or(f.Failure, &tree.Failure{})
+	setIf(f.Failure != nil, "FAILED_TREE", int64(failure.Tree))
+	setIf(f.Failure != nil, "FAILED_JOB", int64(failure.Job))
+	set("FAILURE_REASON", failure.Reason)
 	set("FENCING_TOKEN", f.FencingToken)
 	set("CREATED_AT", f.CreatedAt.Format(time.RFC3339Nano))
 	set("INPUTS_FILE", inputsPath)

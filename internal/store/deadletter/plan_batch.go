@@ -72,6 +72,10 @@ func (p *planner) add(ctx context.Context, batch planBatch) error {
 	if err != nil {
 		return err
 	}
+	var undone []Refusal
+	if e.roots, undone, err = refuseUndone(ctx, p.db, p.tx, e, e.roots, p.o); err != nil {
+		return err
+	}
 	rs, out := &readSet{}, &Restored{}
 	if len(e.roots) > 0 {
 		if rs, err = loadReadSet(ctx, p.db, p.tx, e, e.roots, p.o, noLock); err != nil {
@@ -81,7 +85,7 @@ func (p *planner) add(ctx context.Context, batch planBatch) error {
 			return err
 		}
 	}
-	out.Refused, out.Skipped, out.Released = append(refused, rs.refused...), len(rs.skip.jobs), len(rs.released)
+	out.Refused, out.Skipped, out.Released = slices.Concat(refused, undone, rs.refused), len(rs.skip.jobs), len(rs.released)
 	sortRefusals(out.Refused, e.order)
 	p.addRefusals(out.Refused, &e, batch.alike)
 	p.plan.Superseded = slices.AppendSeq(p.plan.Superseded, maps.Values(rs.skip.superseded))

@@ -33,6 +33,10 @@ const (
 	RefusedResultUsed RefusedBecause = "result_used"
 	// RefusedInputsGone means that the orphan cannot be detached, because it would run without its dependencies' results.
 	RefusedInputsGone RefusedBecause = "inputs_gone"
+	// RefusedUndone means that the failure job in Ancestor undoes the tree's work. The option AllowUndone accepts that.
+	RefusedUndone RefusedBecause = "undone"
+	// RefusedUndoing means that, despite AllowUndone, this job is still live or dead. Try again after it has ended.
+	RefusedUndoing RefusedBecause = "undoing"
 	// RefusedClosing means that an ancestor is being cancelled or stopped. Try again after it has ended.
 	RefusedClosing RefusedBecause = "closing"
 	// RefusedBusy means that the parent is running a once-only step. Try again after the step.
@@ -106,6 +110,12 @@ func (r Refusal) String() string {
 	case RefusedResultUsed:
 		why = fmt.Sprintf("is an orphan, and cannot be reopened: a later step or a signal of its ancestor %d "+
 			"relies on the result without it"+detachOnly, r.Ancestor)
+	case RefusedUndone:
+		why = fmt.Sprintf("is in a tree whose work failure job %d undoes, and a retry would not repeat the completed jobs; "+
+			"rerun the tree, or retry with the option allow_undone", r.Ancestor)
+	case RefusedUndoing:
+		why = fmt.Sprintf("has to wait: failure job %d has not finished undoing its tree's work; "+
+			"try again when that job has completed, or was cancelled or deleted", r.Ancestor)
 	case RefusedLiveChildren:
 		why = "has live children; cancel them first, or wait for them"
 	case RefusedSuperseded:

@@ -48,6 +48,8 @@ type RestoreOptions struct {
 	SkipSuperseded bool `json:"skip_superseded,omitempty"`
 	// Release lifts the hold of each branch or tree into which jobs are restored. Otherwise these jobs are held too.
 	Release bool `json:"release,omitempty"`
+	// AllowUndone also accepts trees whose work a failure job has undone (tree.UndoOnFailure), once that job has ended.
+	AllowUndone bool `json:"allow_undone,omitempty"`
 	// Delay postpones jobs that could run immediately. It ranges from zero (no delay) to tree.MaxDuration. A delayed
 	// job keeps its position in its group, which is ordered by id, and blocks the group's later jobs.
 	Delay time.Duration `json:"delay_ns,omitempty"`
@@ -314,8 +316,13 @@ func restoreJoined(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 		}
 		roots = e.roots
 	}
+	roots, undone, err := refuseUndone(ctx, db, tx, e, roots, o)
+	refused := append(slices.DeleteFunc(undone, func(r Refusal) bool { return added[int64(r.ID)] }), overLimit...)
+	if err != nil || len(roots) == 0 {
+		return &Restored{Refused: refused}, err
+	}
 	if e.allSingle(roots) && o.allowsSingles() {
-		return restoreSingles(ctx, db, tx, e, roots, o, by, &Restored{Refused: overLimit})
+		return restoreSingles(ctx, db, tx, e, roots, o, by, &Restored{Refused: refused})
 	}
 	if err := decideEntries(ctx, db, tx, rs, e, roots, o); err != nil {
 		return nil, err
@@ -324,7 +331,7 @@ func restoreJoined(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 	if err != nil {
 		return nil, err
 	}
-	out := &Restored{Refused: slices.Concat(overLimit, rs.refused, vanished)}
+	out := &Restored{Refused: slices.Concat(refused, rs.refused, vanished)}
 	out.Refused = slices.DeleteFunc(out.Refused, func(r Refusal) bool { return added[int64(r.ID)] })
 	if err := release(ctx, db, tx, rs, by, out); err != nil {
 		return nil, err

@@ -144,11 +144,13 @@ type restoreDetail struct {
 	SpreadMS   int64 `json:"spread_ms,omitempty"`
 	Priority   *int  `json:"priority,omitempty"`
 	Bulk       int64 `json:"bulk,omitempty"`
+
+	AllowUndone bool `json:"allow_undone,omitempty"`
 }
 
 func (o *RestoreOptions) auditDetail(queue string, jobs, finalizers, keys int) restoreDetail {
 	return restoreDetail{
-		queue: queue, Jobs: jobs, Finalizers: finalizers, Keys: keys, Only: o.Only,
+		queue: queue, Jobs: jobs, Finalizers: finalizers, Keys: keys, Only: o.Only, AllowUndone: o.AllowUndone,
 		DelayMS: pgdb.Millis(o.Delay), SpreadMS: pgdb.Millis(o.Spread), Priority: o.Priority, Bulk: o.bulk,
 	}
 }

@@ -77,7 +77,7 @@ const UnguardedOptions = `coalesce(options -> 'guarded', options)`
 // EncodeOptions returns options as they are stored in bulks.options.
 func EncodeOptions(o RestoreOptions) ([]byte, error) {
 	plain, err := json.Marshal(o)
-	if err != nil || !o.SkipSuperseded && !o.Release {
+	if err != nil || !o.SkipSuperseded && !o.Release && !o.AllowUndone {
 		return plain, err
 	}
 	return json.Marshal(guardedOptions{Guard: "these options need a Coppice newer than 0.1.0", Options: plain})

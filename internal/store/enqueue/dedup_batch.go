@@ -33,7 +33,7 @@ func IsOneKeyed(plan *tree.Plan) bool {
 //
 // Locks: only the new rows and their keys, in ascending order of key.
 func InsertKeyedBatch(ctx context.Context, db *pgdb.DB, plans []*tree.Plan) ([][]Inserted, error) {
-	plan, err := db.Cipher().EncryptPlan(tree.Join(plans...))
+	plan, err := storedForm(db, tree.Join(plans...))
 	if err != nil {
 		return nil, err
 	}

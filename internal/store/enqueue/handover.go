@@ -43,7 +43,7 @@ type HandedOver struct {
 // (docs/internals/claim.md, Handover in an insert). Of r, it uses the worker and the kinds, which must include the job's.
 // The commit is as durable as that of [Insert], and has happened when it returns. Locks: only the new row.
 func AndHandOver(ctx context.Context, db *pgdb.DB, plan *tree.Plan, r claim.Request) (out HandedOver, err error) {
-	if plan, err = db.Cipher().EncryptPlan(plan); err != nil {
+	if plan, err = storedForm(db, plan); err != nil {
 		return out, err
 	}
 	s := &plan.Specs[0]

@@ -26,7 +26,7 @@ type Inserted struct {
 // with [*DuplicateError]. For both the spec's [tree.DuplicatePolicy] may say otherwise. Locks: only the new
 // rows and their unique keys, in ascending order of key.
 func Insert(ctx context.Context, db *pgdb.DB, plan *tree.Plan) (out []Inserted, err error) {
-	if plan, err = db.Cipher().EncryptPlan(plan); err != nil {
+	if plan, err = storedForm(db, plan); err != nil {
 		return nil, err
 	}
 	switch n := len(plan.Specs); {
@@ -64,7 +64,7 @@ func Insert(ctx context.Context, db *pgdb.DB, plan *tree.Plan) (out []Inserted, 
 // InsertTx is [Insert] in the caller's transaction. Workers see the jobs after its commit. After a
 // [*DuplicateError] the transaction can still be used.
 func InsertTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan) (out []Inserted, err error) {
-	if plan, err = db.Cipher().EncryptPlan(plan); err != nil {
+	if plan, err = storedForm(db, plan); err != nil {
 		return nil, err
 	}
 	if len(plan.Specs) == 0 {

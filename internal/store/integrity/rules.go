@@ -34,6 +34,7 @@ const (
 	StrandedJob    Invariant = "stranded_job"    // no job is parked without a reason
 	StuckDependent Invariant = "stuck_dependent" // a blocked job waits for a live or dead job
 	EarlyDependent Invariant = "early_dependent" // a job is blocked while a dependency is live or dead
+	UndoneTree     Invariant = "undone_tree"     // a tree whose work is undone is not live
 	SignalStep     Invariant = "signal_step"     // a step that waits for a signal is open
 	StrayEffect    Invariant = "stray_effect"    // only a running job is in the middle of a step
 	TallyCount     Invariant = "tally_count"     // the tallies count the dead letters of each group
@@ -132,6 +133,11 @@ func rules(history bool) []rule {
 		},
 		{StuckDependent, "A blocked job waits for a live or dead job.", stuckDependentRule},
 		{EarlyDependent, "A job is blocked while a dependency is live or dead.", earlyDependentRule},
+		{
+			UndoneTree, "A tree whose work a failure job undoes is not live until it is retried.",
+			`SELECT j.id AS job, j.root_id AS root, format('it is live, and job %s undoes its work', f.job_id) AS detail
+		 FROM {s}.failures f JOIN {s}.jobs j ON j.id = f.root_id WHERE f.undoes AND NOT f.retried`,
+		},
 		{TallyCount, "The tallies of a group of dead letters add up to their number.", tallyRule},
 		{ScheduleRuns, "A schedule handles each tick once, and has at most one queued run.", scheduleRunsRule},
 		{RemoteQueue, "A remote worker runs only jobs of its queues.", remoteQueueRule},

@@ -35,8 +35,8 @@ func hasJob(root, condition string) string {
 
 const (
 	// runsSQL finds the runs among the trees $1 by their roots' metadata, since a schedule forgets old runs. A detached orphan
-	// has a tick too, but is no run, nor is an unknown root outside the schedule's queues. Other metadata is not parsed, which
-	// may fail. It uses the primary keys, history_id and audit_tree, without locks.
+	// or failure job has a tick too, but is no run, nor is an unknown root outside the schedule's queues. Other metadata is not parsed,
+	// which may fail. It uses the primary keys, history_id and audit_tree, without locks.
 	runsSQL = `SELECT u.id, s.name, coalesce(r.meta ->> '` + jobsql.MetaTick + `', ''), coalesce(r.meta ->> '` + jobsql.MetaCause + `', '')
 		FROM unnest($1::bigint[]) AS u(id)
 		CROSS JOIN LATERAL (SELECT meta, queue FROM {s}.dead_jobs WHERE id = u.id
@@ -47,6 +47,7 @@ const (
 				AND on_overlap <> 'allow' AND (r.queue = ANY (queues)
 					OR (SELECT true FROM {s}.schedule_runs WHERE schedule = s.name AND job_id = u.id LIMIT 1)) OFFSET 0) s
 		WHERE EXISTS (SELECT FROM {s}.schedules WHERE name > '' AND on_overlap <> 'allow')
+			AND strpos(r.meta::text, '"coppice.failed_tree":') = 0
 			AND (SELECT s.name FROM {s}.audit a WHERE a.root_id = u.id AND a.job_id = u.id AND a.action = 'detach' LIMIT 1) IS NULL
 		ORDER BY u.id`
 	// lockSQL locks schedules by ascending name, using schedules_pkey.

@@ -3,6 +3,7 @@
 //   - places.go: the columns that hold payloads. A migration that adds such a column must be matched here.
 //   - schedules.go: the args in the documents of schedules
 //   - signals.go: the payloads of early signals, in metadata
+//   - failure_jobs.go: the args of failure jobs, in metadata
 //   - usage.go: the counts
 //   - rekey.go: the rewrite
 package rekey
@@ -45,7 +46,7 @@ func places() []place {
 		return append([]column{
 			single("args", payload.Args), single("checkpoint", payload.Checkpoint), single("round_checkpoint", payload.Checkpoint),
 			{"steps", `(SELECT value FROM json_each(r.steps) WHERE value::text <> 'null') v(value)`, payload.MapSteps},
-			{"meta", earlyPayloads, rewriteEarlySignals},
+			{"meta", metaPayloads, rewriteMeta},
 		}, more...)
 	}
 	id := []string{"id"}

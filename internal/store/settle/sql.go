@@ -22,15 +22,20 @@ CROSS JOIN LATERAL (SELECT FROM {s}.dead_jobs j WHERE j.id = u.id FOR UPDATE) AS
 
 // updateParentsSQL updates the counters of the live and dead parents of the rows in removed, once per parent, and makes parents
 // ready that have nothing left to wait for. The rows are already locked, in order.
-var updateParentsSQL = updateParentsWhere(`true`)
+var updateParentsSQL = updateParentsWhere(`true`, ``)
+
+// orStopsForUndo adds the parents that a trigger may stop instead of stalling them, because their tree has an undo job. It uses jobs_pkey.
+const orStopsForUndo = `
+			OR m.dead > 0 AND p.stalled_at IS NOT NULL AND (SELECT ` + jobsql.HasUndoJob + ` FROM {s}.jobs WHERE id = p.root_id)`
 
 // missesChildExpr is true if a trigger will cancel parent p when the statement ends. closing_why tells it which child to name.
 var missesChildExpr = `m.cancelled > 0 AND ` + jobsql.RequiresChildren("p.meta")
 
 // updateParentsWhere is updateParentsSQL for the rows in removed that meet a condition. A parent that fails takes over the cause of
 // a child that failed in the same way, so that every level names the job where the failure began.
-// An open parent may be failed by a trigger afterward, if the dead child is its producer.
-func updateParentsWhere(condition string) string {
+// An open parent may be failed by a trigger afterward, if the dead child is its producer. orCascade extends the condition for
+// the parents whose trees need a cascade.
+func updateParentsWhere(condition, orCascade string) string {
 	return `
 changes AS (
 	SELECT parent_id, count(*)::integer AS n,
@@ -59,7 +64,8 @@ changes AS (
 	WHERE p.id = ANY (ARRAY[m.parent_id])
 	RETURNING CASE WHEN p.state IN ('ready', 'scheduled') THEN p.queue END AS queue,
 		CASE WHEN p.closing IS NOT NULL AND (p.pending = 0 OR m.dead > 0) OR p.closing IS NULL AND p.closing_why IS NOT NULL
-			OR m.dead > 0 AND p.on_dead = 'fail' AND NOT p.sealed OR m.may_cancel_dependents AND p.pending > 0 THEN p.root_id END AS closing,
+			OR m.dead > 0 AND p.on_dead = 'fail' AND NOT p.sealed
+			OR m.may_cancel_dependents AND p.pending > 0` + orCascade + ` THEN p.root_id END AS closing,
 		p.priority, p.run_at, CASE WHEN p.state = 'ready' THEN p.id END AS ready
 ), dead_parents AS (
 	UPDATE {s}.dead_jobs p
@@ -211,7 +217,7 @@ var deadLetterSQL = `WITH b AS (
 ), recorded_errors AS (
 	INSERT INTO {s}.job_errors (job_id, root_id, worker_id, attempt, round, outcome, error, stack)
 	SELECT id, root_id, worker_id, attempt, round, new_outcome, new_error, new_stack FROM removed
-), ` + unparkTreesOf("removed") + `, ` + updateParentsSQL + selectSettledAndParents
+), ` + unparkTreesOf("removed") + `, ` + updateParentsWhere(`true`, orStopsForUndo) + selectSettledAndParents
 
 // rescheduleSQL returns jobs to their queue, to run now or later, and records the error if there is one. It leaves to
 // stopSQL jobs that were asked to stop and jobs with a once-only step in flight, which must not rerun automatically. A

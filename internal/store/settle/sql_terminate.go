@@ -86,7 +86,7 @@ var TerminateSQL = `archived AS (
 	SELECT ` + jobsql.EndedColumns + `, worker_id, final_state, dedup_key, term_reason, term_actor
 	FROM removed g
 	WHERE final_state = 'cancelled' AND ` + keepsHistory + `
-), ` + discardSQL + `(bulk_id IS NOT NULL OR round > 0) AND NOT ` + keepsHistory + `
+), ` + discardSQL + `(bulk_id IS NOT NULL OR round > 0 OR ` + jobsql.HasFailureJob + `) AND NOT ` + keepsHistory + `
 ), dead_lettered AS (
 	INSERT INTO {s}.dead_jobs (` + jobsql.JobColumns + `, worker_id, state, dedup_key, dropped_key, reason, error, fingerprint, failed_at)
 	SELECT ` + strings.Replace(jobsql.JobColumns, "closing_by", "term_actor", 1) + `,
@@ -102,7 +102,7 @@ var TerminateSQL = `archived AS (
 ), unpark_requests AS (
 	INSERT INTO {s}.marks (queue, group_keys, limit_keys, tree_ids)
 	SELECT queue, ` + jobsql.UnparkKeys + ` FROM removed WHERE group_key IS NOT NULL OR limit_key IS NOT NULL GROUP BY queue
-), ` + updateParentsWhere(`parent_id NOT IN (SELECT id FROM removed)`)
+), ` + updateParentsWhere(`parent_id NOT IN (SELECT id FROM removed)`, orStopsForUndo)
 
 // stopSQL ends the attempts of jobs that were asked to stop, under their fence, as jobs.closing specifies. A job with
 // a once-only step in flight is always dead-lettered, whether or not it was asked to stop, because an operator must

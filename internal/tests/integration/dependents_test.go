@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
-	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/bulk"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/view"
@@ -83,7 +83,7 @@ func TestRestoredDependentsOfASignalStepAwaitIt(t *testing.T) {
 	deadLetterJob(t, k, ids[2])
 	b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{All: true}})
 	k.RunBulk(b.ID)
-	b, err := deadletter.CountOutcomes(t.Context(), pgdb.Of(k.Store), b.ID)
+	b, err := bulk.CountOutcomes(t.Context(), pgdb.Of(k.Store), b.ID)
 	require.NoError(t, err)
 	require.EqualValues(t, 1, b.Outcomes.Awaiting)
 }

@@ -28,6 +28,8 @@ type job struct {
 	released bool // of a root: an operator has released its tree
 	restored bool // it has been retried or reopened
 
+	failureJob *job // of a root: the one since its last retry
+
 	revision string // of its args
 	value    string // its latest result
 }
@@ -131,6 +133,9 @@ func (s *scenario) add(row *enginetest.Job) {
 	j := &job{id: row.ID, kind: row.Kind, plan: &plan{}, parent: s.job(row.ParentID), revision: firstRevision}
 	if len(row.Options.Tags) > 0 {
 		j.plan = s.plans[row.Options.Tags[0]]
+	}
+	if f := tree.FailureOf(row.Options.Meta); f != nil {
+		s.addFailureJob(j, f)
 	}
 	j.origin = j
 	if j.parent != nil {

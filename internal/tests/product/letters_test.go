@@ -42,6 +42,7 @@ func (s *scenario) retryOrDelete(match func(*job) bool) func() {
 
 // retry restores a dead letter, and compares the result with the plan and with what came back.
 func (s *scenario) retry(j *job, options dlq.Options) *dlq.Retried {
+	options.AllowUndone = j.root().failureJob != nil && s.chance(0.7)
 	planned, err := s.letters.Plan(s.ctx(), options, j.id)
 	s.check(nil, err)
 	retried, err := s.letters.Retry(s.ctx(), operator(), options, j.id)
@@ -51,6 +52,7 @@ func (s *scenario) retry(j *job, options dlq.Options) *dlq.Retried {
 	if planned.Jobs != retried.Jobs || planned.Reopened != retried.Reopened || planned.Cancelled != retried.Cancelled {
 		s.violatef("the plan was to restore %d, reopen %d and cancel %d", planned.Jobs, planned.Reopened, planned.Cancelled)
 	}
+	s.checkRetryAfterFailure(j.root(), options, retried)
 	switch {
 	case len(retried.Refused) > 0:
 		s.observe()

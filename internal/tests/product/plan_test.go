@@ -31,6 +31,8 @@ type plan struct {
 	policy   policy
 	after    []*plan // its dependencies
 
+	onFailure *failurePlan
+
 	build   func(...tree.Option) *tree.Node
 	options []tree.Option
 	fields  map[string]any // the same options, as in a document

@@ -84,11 +84,14 @@ func fields() map[string]values {
 				`{"cap": "9999999h"} | {"cap": true} | {"factor": 0.5} | {"factor": 100} | {"factor": 101} | {"factor": "2"} | {"factor": 0} | ` +
 				`{"jitter": 1.5} | {"jitter": []} | {"other": 1} | {"base": "1ns", "cap": "1ns"} | {"base": ""}`),
 		},
-		"on_lost":      {quoted("retry", "dead_letter"), quoted("", "RETRY", "x")},
-		"on_duplicate": {quoted("ignore", "replace", "skip", "skip"), quoted("", "x", "replace", "skip")},
-		"on_dead":      {quoted("wait", "proceed", "fail"), quoted("", "x")},
-		"on_missing":   {quoted("proceed", "cancel"), quoted("", "x")},
-		"after":        {list(`[]`), list(`["a"] | [""] | [1] | [null] | "a"`)},
+		"on_lost":           {quoted("retry", "dead_letter"), quoted("", "RETRY", "x")},
+		"on_duplicate":      {quoted("ignore", "replace", "skip", "skip"), quoted("", "x", "replace", "skip")},
+		"on_dead":           {quoted("wait", "proceed", "fail"), quoted("", "x")},
+		"on_missing":        {quoted("proceed", "cancel"), quoted("", "x")},
+		"after":             {list(`[]`), list(`["a"] | [""] | [1] | [null] | "a"`)},
+		"on_failure":        {list(`null`), list(`{"kind":"f","args":{}} | {"kind": ""} | {"kind": "f", "x": 1} | "f"`)},
+		"on_failure_when":   {list(`[]`), list(`["dead"] | ["x"] | "dead"`)},
+		"on_failure_undoes": {list(`false`), list(`true | 1`)},
 		"wait_for": {
 			list(`{"name": "ok"} | {"name": "é", "timeout": "1h", "prompt": "Ship <it>?"}`),
 			append(list(`{} | {"name": " "} | {"name": 1} | {"NAME": "a", "timeout": "none", "prompt": ""} | {"name": "a", "timeout": 0} | `+

@@ -368,7 +368,8 @@ func newJob(cipher payload.Cipher, c *claim.Claim) (job view.ClaimedJob, err err
 		var meta map[string]string
 		_ = json.Unmarshal(c.Meta, &meta) // written from such a map
 		maps.DeleteFunc(meta, func(key, _ string) bool { return strings.HasPrefix(key, signals.EarlyPrefix) })
-		job.Meta = meta
+		delete(meta, jobsql.MetaOnFailure) // it has the args of another job
+		job.Meta, job.Failure = meta, tree.FailureOf(meta)
 	}
 	if job.Args, err = cipher.Decrypt(payload.Args(c.Kind), c.Args); err == nil {
 		job.Checkpoint, err = cipher.Decrypt(payload.Checkpoint(c.Kind), c.Checkpoint)

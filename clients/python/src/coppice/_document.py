@@ -38,6 +38,7 @@ class _Kind(TypedDict):
 class JobDocument(_Kind, total=False):
     """A job and its descendants. Only `kind` is required. Children do not inherit the queue."""
 
+    after: Sequence[str]
     args: Any
     backoff: Backoff
     children: Sequence[JobDocument]
@@ -55,6 +56,9 @@ class JobDocument(_Kind, total=False):
     meta: Mapping[str, str]
     on_dead: Literal["wait", "proceed", "fail"]
     on_duplicate: Literal["ignore", "replace", "skip"]
+    on_failure: JobDocument
+    on_failure_undoes: bool
+    on_failure_when: Sequence[str]
     on_lost: Literal["retry", "dead_letter"]
     on_missing: Literal["proceed", "cancel"]
     open: Duration

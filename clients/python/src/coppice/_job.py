@@ -35,6 +35,8 @@ class Job:
         self.priority: int = facts.get("priority", 0)
         self.tags: list[str] = facts.get("tags") or []
         self.meta: dict[str, str] = facts.get("meta") or {}
+        self.failure: dict[str, Any] | None = facts.get("failure")
+        """In a failure job: the failed "tree", the "reason", and the "job" with which the failure began."""
         self.created_at: str = facts["created_at"]
         self.finalizer: bool = facts.get("finalizer", False)
         self.round: int = facts.get("round", 0)

@@ -1,0 +1,33 @@
+//go:build unix
+
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
+)
+
+func TestUntilIdleRunsTheUndoJobOfAnImport(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	f := newFixture(t)
+	rows := filepath.Join(t.TempDir(), "rows.csv")
+	require.NoError(t, os.WriteFile(rows, []byte("name,size\na,1\n"), 0o600))
+	f.run("tree", "insert", "--each", rows, "--kind", "k", "--max-attempts", "1", "--parent-kind", "coppice.group",
+		"--on-failure", `{"kind": "k", "queue": "other"}`, "--on-failure-undoes").ok()
+	f.run("work", "--kind", "k", "--until-idle", "--", "sh", "-c",
+		`test "$COPPICE_FAILED_TREE $COPPICE_FAILURE_REASON $COPPICE_FAILED_JOB" = "1 dead 2"`)
+	assert.EqualValues(t, "completed", f.shownJob("3").State)
+	assert.Contains(t, f.run("tree", "show", "1").ok(), "failure job 3 was inserted to undo the work when the tree was dead")
+	assert.Contains(t, f.run("tree", "show", "3").ok(), "failure job of tree 1, which was dead")
+	assert.Contains(t, f.run("dlq", "retry", "--all", "--dry-run").stdout, "(use --allow-undone)")
+	assert.Contains(t, f.run("dlq", "retry", "2").stdout, "--allow-undone")
+	f.run("dlq", "retry", "2", "--allow-undone").ok()
+	assert.EqualValues(t, "ready", f.shownJob("2").State)
+}
