@@ -61,6 +61,13 @@ func frontEndCases() []frontEndCase {
 		{"job priority 5 7", "/jobs/5/priority", `{"priority": 7}`, `{"changed": 1}`, "priority"},
 		{"job priority --tree 5 7", "/jobs/priority", `{"filter": {"tree": 5}, "priority": 7}`, `{"matched": 4}`, "bulk_start"},
 
+		{"tree rerun 40", "/trees/40/rerun", `{}`, `{"tree": 100, "repeated": 3}`, "rerun"},
+		{"tree rerun 40 --from key:42", "/trees/40/rerun", `{"from": "key:42"}`, `{"from": 41, "reused": 1}`, "rerun"},
+		{"tree rerun 40 --from id:42 --dry-run", "/trees/40/rerun", `{"from": "id:42", "dry_run": true}`, `{"from": 42}`, ""},
+		{"tree rerun 40 --from 42", "/trees/40/rerun", `{"from": "42"}`, "1 rerun-refused", ""},
+		{"tree rerun 40 --from=", "/trees/40/rerun", `{"from": ""}`, "2 invalid-request", ""},
+		{"tree rerun 1", "/trees/1/rerun", `{}`, "1 rerun-refused", ""},
+
 		{"queue retention mail --history forever", retention, `{"history": "forever"}`, `{"history_retention_seconds": 315360000}`, "history_retention"},
 		{"queue retention mail --history default", retention, `{"history": "default"}`, `{"history_default": true}`, "history_retention"},
 		{"queue retention mail --dead 1m --dead-floor none", retention, `{"dead": 60, "dead_floor": "none"}`, `{"expired": 1}`, "dead_floor"},
@@ -70,11 +77,13 @@ func frontEndCases() []frontEndCase {
 	}
 }
 
-// newFrontEndFixture has the album tree, the old dead letters 20 and 21 (kept), the held job 30 and the open job 31.
+// newFrontEndFixture has the album tree, the old dead letters 20 and 21 (kept), the held job 30, the open job 31
+// and the finished tree 40.
 func newFrontEndFixture(t *testing.T) *fixture {
 	t.Helper()
 	f := newFixture(t)
 	f.addAlbumTree()
+	f.addFinishedTree(row{"child_key": "42"}, row{})
 	f.exec(`UPDATE {s}.dead_jobs SET failed_at = date_trunc('day', now())`)
 	f.insert("dead_jobs", row{"id": 20, "queue": "mail", "failed_at": "2026-01-01"})
 	f.insert("dead_jobs", row{"id": 21, "queue": "mail", "failed_at": "2026-01-01", "kept": true})

@@ -151,6 +151,7 @@ func TestExpectedCommandsHaveAJSONFlag(t *testing.T) {
 		"coppice token create", "coppice token list", "coppice token revoke",
 		"coppice tree cancel", "coppice tree dead-letter", "coppice tree explain", "coppice tree hold",
 		"coppice tree insert", "coppice tree limit", "coppice tree list", "coppice tree priority", "coppice tree release",
+		"coppice tree rerun", "coppice tree results",
 		"coppice tree run-now", "coppice tree show", "coppice tree wait", "coppice tree watch", "coppice version", "coppice work", "coppice worker list",
 	}, with)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/store/lookup"
 	"github.com/coppicehq/coppice/internal/store/payload"
@@ -74,8 +75,12 @@ func WriteResults(ctx context.Context, a *app.App, st *store.Store, id tree.ID, 
 	if !a.Flags.Reveal && slices.ContainsFunc(results.Queues, func(queue string) bool { return slices.Contains(hidden, queue) }) {
 		a.Hint("warning: the data of hidden queues is exported as %q; pass --reveal to include it", store.Hidden)
 	}
+	out := a.DataOut()
+	if a.OutTerminal {
+		out = term.Sanitize(out)
+	}
 	results.Decrypt = true
-	err = results.Write(ctx, a.Data(), format)
+	err = results.Write(ctx, out, format)
 	if errors.Is(err, payload.ErrDecrypt) {
 		return fmt.Errorf("%w; check %s", err, app.KeysEnv)
 	}

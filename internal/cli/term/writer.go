@@ -10,12 +10,18 @@ import (
 
 // Escape returns a writer that escapes invisible characters, in text and JSON alike. A write must not end inside a
 // character.
-func Escape(w io.Writer) io.Writer { return escaper{w} }
+func Escape(w io.Writer) io.Writer { return escaper{w, human.EscapeInvisible} }
 
-type escaper struct{ w io.Writer }
+// Sanitize is [Escape] for untrusted text, in which it also replaces control characters.
+func Sanitize(w io.Writer) io.Writer { return escaper{w, human.Sanitize} }
+
+type escaper struct {
+	w      io.Writer
+	escape func(string) string
+}
 
 func (e escaper) Write(text []byte) (int, error) {
-	if _, err := io.WriteString(e.w, human.EscapeInvisible(string(text))); err != nil {
+	if _, err := io.WriteString(e.w, e.escape(string(text))); err != nil {
 		return 0, err
 	}
 	return len(text), nil
