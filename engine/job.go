@@ -2,16 +2,12 @@ package engine
 
 import (
 	"context"
-	"encoding/json"
 	"log/slog"
-	"maps"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
-	"github.com/coppicehq/coppice/internal/store/signals"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -50,12 +46,7 @@ type Job[A tree.Args] struct {
 
 // Meta returns the metadata that the job was inserted with, or nil if there is none.
 func (j *JobInfo) Meta() map[string]string {
-	var m map[string]string
-	if len(j.meta) > 0 {
-		_ = json.Unmarshal(j.meta, &m) // written by package store from such a map
-		maps.DeleteFunc(m, func(key, _ string) bool { return strings.HasPrefix(key, signals.EarlyPrefix) })
-	}
-	return m
+	return jobsql.HandlerMeta(j.meta)
 }
 
 // Client returns the client of the worker that runs the job, to insert other jobs with.

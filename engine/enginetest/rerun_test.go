@@ -84,6 +84,9 @@ func (r *reruns) work(ctx context.Context, job *engine.Job[stamped]) (string, er
 }
 
 func (r *reruns) finalize(ctx context.Context, job *engine.Job[stamped], kids *engine.Children) (string, error) {
+	if job.Meta()["coppice.fanned_out"] != "" {
+		r.t.Error("a fan-out changed the metadata that the handler sees")
+	}
 	if name := job.Args.Name; job.Round == 1 && (name == "pages" || name == "cursor") {
 		return "", engine.FanOut(stamp("later"))
 	}
@@ -390,4 +393,24 @@ func TestRerunOfAPipelineFromEachStage(t *testing.T) {
 			r.finish(id, c[1])
 		}
 	}
+}
+
+func TestRerunReusesNothingThatWasUndone(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	r := newReruns(t)
+	steps, failureJob := stamps(stamp("a"), stamp("b", "a")), tree.New(stamped{"undo"})
+	first := r.start(steps.With(tree.UndoOnFailure(failureJob)))
+	r.fails = "b"
+	second := r.rerun(first, "b").Tree
+	r.Step(t, second)
+	r.refused(second, "", "has not finished undoing")
+	r.RunUntilBlocked(t)
+	r.refused(second, "b", "has undone")
+	r.refused(first, "b", "has undone")
+
+	notified := r.start(stamps(stamp("a"), stamp("b", "a")).With(tree.OnDead(tree.Fail), tree.OnFailure(failureJob)))
+	r.fails = ""
+	r.again(notified, "b", "[a1 b2(a1)]")
+	r.again(r.again(second, "", "[a3 b3(a3)]"), "b", "[a3 b4(a3)]")
 }

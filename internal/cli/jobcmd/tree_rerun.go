@@ -19,13 +19,13 @@ func treeRerun(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rerun ID",
 		Short: "Run a tree again, whole or from one job",
-		Long: `Insert a new tree that repeats one that has ended, and print its ID. The old tree is unchanged.
+		Long: `Insert a new tree that repeats one that has ended, and print its ID.
 
 With --from, it repeats that job, its descendants, its dependents and its ancestors' finalizers,
 and any work that the old tree left unfinished. The other results are reused. If a number is both
 an ID and a key, write id:7 or key:7.
 
-Repeating once-only steps needs confirmation.`,
+The old tree is unchanged. Repeating once-only steps needs confirmation.`,
 		Example: `  coppice tree rerun 4711
   coppice tree rerun 4711 --from transform --dry-run`,
 		Args: app.Operands("ID"),
@@ -69,7 +69,7 @@ Repeating once-only steps needs confirmation.`,
 		},
 	}
 	cmd.Flags().StringArrayVar(&from, "from", nil, "start from this `job`, by ID or key")
-	cmd.Flags().StringArrayVar(&fansOut, "fans-out", nil, "`KIND=true` or KIND=false, if a refusal asks whether it fanned out")
+	cmd.Flags().StringArrayVar(&fansOut, "fans-out", nil, "KIND=true or KIND=false, if a refusal asks whether a `kind` fanned out")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "list the jobs that would run again")
 	a.AddChangeFlags(cmd)
 	return cmd

@@ -2,6 +2,7 @@
 //
 //   - read.go: the shape of the old tree
 //   - decide.go: which of its jobs run again, are reused or are left out
+//   - undone.go: work that a failure job has undone
 //   - describe.go: the counts and warnings
 //   - copy.go: the new rows
 package rerun
@@ -82,6 +83,9 @@ func run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Options, 
 		return out, err
 	}
 	if err := decide(jobs, from, o.FansOut); err != nil {
+		return out, err
+	}
+	if err := checkNotUndone(ctx, db, tx, jobs[0]); err != nil {
 		return out, err
 	}
 	runs, err := overlap.Find(ctx, db, tx, []int64{int64(root)}, !o.DryRun)

@@ -2,11 +2,8 @@ package work
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/claim"
@@ -17,7 +14,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/remote"
 	"github.com/coppicehq/coppice/internal/store/settle"
-	"github.com/coppicehq/coppice/internal/store/signals"
 	"github.com/coppicehq/coppice/internal/util/backoff"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/tree"
@@ -365,9 +361,7 @@ func newJob(cipher payload.Cipher, c *claim.Claim) (job view.ClaimedJob, err err
 		job.Timeout = new(max(c.Timeout, 0).Seconds())
 	}
 	if len(c.Meta) > 0 {
-		var meta map[string]string
-		_ = json.Unmarshal(c.Meta, &meta) // written from such a map
-		maps.DeleteFunc(meta, func(key, _ string) bool { return strings.HasPrefix(key, signals.EarlyPrefix) })
+		meta := jobsql.HandlerMeta(c.Meta)
 		delete(meta, jobsql.MetaOnFailure) // it has the args of another job
 		job.Meta, job.Failure = meta, tree.FailureOf(meta)
 	}
