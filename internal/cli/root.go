@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/cli/doctorcmd"
 	"github.com/coppicehq/coppice/internal/cli/jobcmd"
 	"github.com/coppicehq/coppice/internal/cli/queuecmd"
+	"github.com/coppicehq/coppice/internal/cli/runcmd"
 	"github.com/coppicehq/coppice/internal/cli/schedulecmd"
 	"github.com/coppicehq/coppice/internal/cli/servecmd"
 	"github.com/coppicehq/coppice/internal/cli/term"
@@ -39,9 +40,8 @@ func rootCommand(a *app.App) *cobra.Command {
 		Long: `Operate Coppice, a job engine for Go and PostgreSQL in which jobs form trees.
 
 Without --database-url or COPPICE_DATABASE_URL, commands use a private server: see "coppice db".
-Exit codes: 0 success, 1 failure or negative result (damage found, no such job, not confirmed), 2
-usage error, 3 database unreachable or schema incompatible, 124 wait timed out, 130 interrupted or
-output closed.`,
+Exit codes: 0 success, 1 failure or negative result (such as a missing job), 2 usage error, 3
+database unreachable or schema incompatible, 124 wait timed out, 130 interrupted or output closed.`,
 		Example: `  coppice status   # see what needs attention
   coppice doctor   # find out why jobs are not running`,
 	}
@@ -52,7 +52,7 @@ output closed.`,
 		}
 		root.AddCommand(commands...)
 	}
-	add("Job Commands", jobcmd.Command(a), jobcmd.TreeCommand(a), jobcmd.SignalCommand(a), jobcmd.BulkCommand(a),
+	add("Job Commands", runcmd.Command(a), jobcmd.Command(a), jobcmd.TreeCommand(a), jobcmd.SignalCommand(a), jobcmd.BulkCommand(a),
 		dlqcmd.Command(a), schedulecmd.Command(a), queuecmd.Command(a), queuecmd.LimitCommand(a))
 	add("Monitoring Commands", doctorcmd.StatusCommand(a), doctorcmd.Command(a),
 		queuecmd.WorkerCommand(a), queuecmd.ImpactCommand(a), queuecmd.AuditCommand(a))

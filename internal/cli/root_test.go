@@ -143,7 +143,7 @@ func TestExpectedCommandsHaveAJSONFlag(t *testing.T) {
 		"coppice limit delete", "coppice limit list", "coppice limit set",
 		"coppice migrate status", "coppice queue hide", "coppice queue limit", "coppice queue list",
 		"coppice queue pause", "coppice queue resume", "coppice queue retention",
-		"coppice queue unhide", "coppice reaper retention", "coppice reaper run", "coppice reaper status",
+		"coppice queue unhide", "coppice reaper retention", "coppice reaper run", "coppice reaper status", "coppice run",
 		"coppice schedule backfill", "coppice schedule create", "coppice schedule delete", "coppice schedule list",
 		"coppice schedule pause", "coppice schedule preview", "coppice schedule resume", "coppice schedule run", "coppice schedule show",
 		"coppice schedule trigger", "coppice schedule update",

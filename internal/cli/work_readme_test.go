@@ -21,24 +21,21 @@ func TestReadmePipelineIsRightAfterARetry(t *testing.T) {
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skip("python3 is not installed")
 	}
-	f := newFixture(t)
-	const rows, script = "../../examples/timezones/zones.csv", "../../examples/timezones/zones.py"
-	csv, err := os.ReadFile(rows)
-	require.NoError(t, err)
-	totalOf := func(csv string) string {
-		return fmt.Sprintf(`{"zones":%d,"north":%d,"south":%d}`, strings.Count(csv, "\n")-1, strings.Count(csv, ",+"), strings.Count(csv, ",-"))
+	f, dir := newFixture(t), t.TempDir()
+	require.NoError(t, os.CopyFS(dir, os.DirFS("../../examples/timezones")))
+	read := func(path string) string {
+		text, err := os.ReadFile(path)
+		require.NoError(t, err)
+		return string(text)
 	}
-	f.stdin = strings.Join(strings.SplitAfter(string(csv), "\n")[:16], "")
-	id := strings.TrimSpace(f.run("tree", "insert", "--each", "-", "--kind", "zone", "--parent-kind", "total").ok())
-	work := []string{"--kind", "zone", "--kind", "total", "--until-idle", "--", "python3", "-S", script}
-	got := f.run(append([]string{"work", "--env", "FAIL=Antarctica"}, work...)...)
-	got.fails(exitFailed, "no data for Antarctica/")
-	assert.Contains(t, got.out, "stalled by a dead child")
-	f.run("dlq", "retry", "--kind", "zone", "--yes").ok()
-	f.run(append([]string{"work"}, work...)...).ok()
-
-	assert.JSONEq(t, totalOf(f.stdin), f.run("tree", "wait", id).ok())
-	readme, err := os.ReadFile("../../README.md")
-	require.NoError(t, err)
-	assert.Contains(t, string(readme), totalOf(string(csv)))
+	totalOf := func(csv string) string {
+		return fmt.Sprintf("%d of %d zones are in the north\n", strings.Count(csv, ",+"), strings.Count(csv, "\n")-1)
+	}
+	pipeline, csv := dir+"/pipeline.yaml", read(dir+"/zones.csv")
+	first := strings.Join(strings.SplitAfter(csv, "\n")[:16], "")
+	require.NoError(t, os.WriteFile(dir+"/zones.csv", []byte(first), 0o600))
+	f.run("run", pipeline, "--env", "FAIL=Antarctica").fails(exitFailed, "no data for Antarctica/")
+	assert.Equal(t, totalOf(first), f.run("run", pipeline).ok())
+	assert.Contains(t, read("../../README.md"), strings.TrimSpace(totalOf(csv)))
+	assert.Contains(t, read("../../README.md"), read(pipeline))
 }

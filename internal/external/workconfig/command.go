@@ -70,12 +70,7 @@ func (l *loader) program(c *program.Command, v value) (*program.Program, error) 
 	if v.node.Kind != yaml.SequenceNode || len(v.node.Content) == 0 {
 		return nil, v.errorf(`expected a list of the program and its arguments, such as [python3, job.py]; for a shell, use [sh, -c, "..."]`)
 	}
-	var args []string
-	err := v.oneOrMore(func(v value) error {
-		text, err := v.text()
-		args = append(args, text)
-		return err
-	})
+	args, err := v.texts()
 	if err != nil {
 		return nil, err
 	}

@@ -1,4 +1,4 @@
-// Package workconfig reads the configuration file of "coppice work", which docs/programs.md describes.
+// Package workconfig reads the files of "coppice work" and "coppice run", which docs/programs.md and docs/run.md describe.
 package workconfig
 
 import (
@@ -70,34 +70,49 @@ type loader struct {
 
 // Load reads and checks a file in YAML or JSON. Its errors name the file, the line and the field.
 func Load(path string, getenv func(name string) string) (*Config, error) {
-	text, err := input.TextFile(path, MaxFileBytes)
-	if err != nil {
+	l := &loader{config: &Config{}, getenv: getenv}
+	if err := l.load(path, l.parse); err != nil {
 		return nil, err
-	}
-	dir, err := filepath.Abs(filepath.Dir(path))
-	if err != nil {
-		return nil, err
-	}
-	l := &loader{config: &Config{}, dir: dir, getenv: getenv}
-	if err := l.parse(text, strings.EqualFold(filepath.Ext(path), ".json")); err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return l.config, nil
 }
 
-func (l *loader) parse(text string, mustBeJSON bool) error {
-	node, err := parseSyntax(text, mustBeJSON)
+func (l *loader) load(path string, parse func(text string, mustBeJSON bool) error) error {
+	text, err := input.TextFile(path, MaxFileBytes)
 	if err != nil {
 		return err
 	}
-	c, root := l.config, value{node: node}
+	if l.dir, err = filepath.Abs(filepath.Dir(path)); err != nil {
+		return err
+	}
+	if err := parse(text, strings.EqualFold(filepath.Ext(path), ".json")); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	return nil
+}
+
+func (l *loader) parse(text string, mustBeJSON bool) error {
+	node, err := parseSyntax(text, mustBeJSON, "kinds")
+	if err != nil {
+		return err
+	}
+	root := value{node: node}
+	if err = root.object(l.settings()); err == nil && len(l.config.Kinds) == 0 {
+		return root.errorf(`"kinds" must have at least one kind`)
+	}
+	return err
+}
+
+// settings returns the fields at the top of the file.
+func (l *loader) settings() fields {
+	c := l.config
 	optional := func(into **time.Duration) func(value) error {
 		return func(v value) error {
 			*into = new(time.Duration)
 			return duration(*into, 0, MaxGrace)(v)
 		}
 	}
-	err = root.object(fields{
+	return fields{
 		"queues":      l.queues,
 		"concurrency": integer(&c.Concurrency, 1, MaxConcurrency),
 		"timeout":     parsed(&c.Timeout, Timeout),
@@ -105,11 +120,7 @@ func (l *loader) parse(text string, mustBeJSON bool) error {
 		"grace":       optional(&c.Grace),
 		"kill_after":  optional(&c.KillAfter),
 		"kinds":       func(v value) error { return v.entries(l.kind) },
-	})
-	if err == nil && len(c.Kinds) == 0 {
-		return root.errorf(`"kinds" must have at least one kind`)
 	}
-	return err
 }
 
 // queues reads a name, a list of names, or an object with the concurrency of each.
@@ -193,12 +204,10 @@ func (k *Kind) readCircuit(v value) error {
 	c := &engine.CircuitConfig{}
 	k.Circuit = c
 	if v.node.Kind == yaml.ScalarNode {
-		switch strings.ToLower(v.node.Value) {
-		case "true", "yes", "on":
-		case "false", "no", "off":
-			k.Circuit = nil
-		default:
+		if on, err := boolean(v.node.Value); err != nil {
 			return v.errorf("expected true, false, or an object with the circuit's settings")
+		} else if !on {
+			k.Circuit = nil
 		}
 		return nil
 	}

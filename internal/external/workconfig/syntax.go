@@ -13,7 +13,7 @@ import (
 )
 
 // parseSyntax reads JSON or YAML. JSON gets its own parser, because the YAML parser rejects some of its escapes.
-func parseSyntax(text string, mustBeJSON bool) (*yaml.Node, error) {
+func parseSyntax(text string, mustBeJSON bool, requiredField string) (*yaml.Node, error) {
 	text = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text)
 	if _, err := input.JSON(text); err == nil {
 		r := &jsonReader{decoder: json.NewDecoder(strings.NewReader(text)), text: text, line: 1}
@@ -27,7 +27,7 @@ func parseSyntax(text string, mustBeJSON bool) (*yaml.Node, error) {
 		var document yaml.Node
 		switch err := decoder.Decode(&document); {
 		case errors.Is(err, io.EOF) && root == nil:
-			return nil, errors.New("the file is empty; expected an object with kinds")
+			return nil, errors.New("the file is empty; expected an object with " + requiredField)
 		case errors.Is(err, io.EOF):
 			return root, nil
 		case err != nil:

@@ -126,6 +126,16 @@ func (v value) text() (string, error) {
 	return v.node.Value, nil
 }
 
+// texts returns the scalars of a list, or a single one.
+func (v value) texts() (texts []string, err error) {
+	err = v.oneOrMore(func(v value) error {
+		text, err := v.text()
+		texts = append(texts, text)
+		return err
+	})
+	return texts, err
+}
+
 // parsed returns a function for [fields] that stores a parsed scalar.
 func parsed[T any](into *T, parse func(string) (T, error)) func(value) error {
 	return func(v value) error {

@@ -44,12 +44,12 @@ engine/service  engine/enginetest
 github.com/danielgtaylor/huma/...  github.com/prometheus/...  github.com/xuri/...
 admin/api/...  ! github.com/prometheus/...  github.com/xuri/...
 engine/telemetry  internal/external/...  internal/importer/...  internal/demo/...  ! github.com/danielgtaylor/huma/...
-examples/...  internal/view/local
+examples/...  internal/external/localrun  internal/view/local
 
 github.com/spf13/...  internal/cli/term
 internal/cli/app
 internal/cli/jobcmd  internal/cli/dbcmd  internal/cli/doctorcmd  internal/cli/servecmd  internal/cli/workcmd
-internal/cli/dlqcmd  internal/cli/schedulecmd
+internal/cli/runcmd  internal/cli/dlqcmd  internal/cli/schedulecmd
 internal/cli/queuecmd  internal/cli/democmd
 internal/cli
 cmd/...

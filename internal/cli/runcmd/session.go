@@ -1,0 +1,188 @@
+package runcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/engine/service"
+	"github.com/coppicehq/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/cli/workcmd"
+	"github.com/coppicehq/coppice/internal/external/localrun"
+	"github.com/coppicehq/coppice/internal/external/program"
+	"github.com/coppicehq/coppice/internal/external/workconfig"
+	"github.com/coppicehq/coppice/internal/store/lookup"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/util/backoff"
+	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+const (
+	firstPoll, longestPoll = 20 * time.Millisecond, 250 * time.Millisecond
+	pollTimeout            = 30 * time.Second // gives up on a connection that broke silently
+	cleanupTimeout         = 2 * time.Second
+)
+
+// session works on one run until it ends.
+type session struct {
+	*app.App
+	run      *localrun.Run
+	screen   *screen
+	store    *store.Store
+	progress *progress
+
+	root    *store.JobRow // once the tree has ended or stalled
+	failed  []string      // the steps that have failed by then
+	failure *store.JobRow // the job of on_failure, once it has ended
+}
+
+func (s *session) execute(ctx context.Context, showStderr bool) error {
+	config := s.run.Config
+	config.Kinds = append(slices.Clone(config.Kinds), &workconfig.Kind{Command: &program.Command{Env: s.run.Env}})
+	for _, step := range s.run.Steps { // so that no variable that a step is passed is reported as withheld
+		config.Kinds = append(config.Kinds, &step.Kind)
+	}
+	programs, err := workcmd.Connect(ctx, s.App, &config, s.logger(slog.LevelWarn), showStderr)
+	if err != nil {
+		return err
+	}
+	defer programs.Close()
+	if s.store, err = s.DB.Store(ctx); err != nil {
+		return err
+	}
+	s.WarnOfPlaintext(ctx, s.store)
+	defer s.run.Close()
+	if err := s.begin(ctx); err != nil {
+		return err
+	}
+	if err := s.work(ctx, programs); err != nil || ctx.Err() != nil {
+		s.HintRerun(ctx, ctx.Err())
+		return cmp.Or(err, ctx.Err())
+	}
+	if s.root.State != tree.Completed {
+		return s.reportFailure(ctx)
+	}
+	return s.reportSuccess(ctx)
+}
+
+// begin gives the run a store that hides nothing, since it compares and copies payloads.
+func (s *session) begin(ctx context.Context) error {
+	st, err := store.New(s.DB.Pool, s.DB.Schema)
+	if err != nil {
+		return err
+	}
+	if err := s.run.Begin(ctx, st.WithCodec(s.DB.Codec)); err != nil || s.Flags.Reveal {
+		return err
+	}
+	hidden, err := lookup.HiddenQueues(ctx, pgdb.Of(st))
+	if slices.Contains(hidden, s.run.Queue) {
+		return fmt.Errorf("the run's queue %s is hidden, and this command prints its results and logs; add --reveal", s.run.Queue)
+	}
+	return err
+}
+
+func (s *session) logger(level slog.Level) *slog.Logger {
+	return slog.New(slog.NewTextHandler(s.Err, &slog.HandlerOptions{Level: level}))
+}
+
+// work runs a worker until the tree, and after a failure the job of on_failure, can go no further.
+func (s *session) work(ctx context.Context, programs *program.Runner) error {
+	r := s.run
+	handlers, err := r.Handlers(programs)
+	if err != nil {
+		return err
+	}
+	svc, err := service.New(service.Config{
+		Pool: s.DB.Pool, Handlers: handlers,
+		Client: engine.ClientConfig{Schema: s.DB.Schema, Codec: s.DB.Codec, Logger: s.logger(slog.LevelError)},
+		Worker: engine.WorkerConfig{
+			Name: r.Queue, Queues: map[string]engine.QueueConfig{r.Queue: {MaxRunning: r.Concurrency}}, Timeout: r.Timeout, Lease: r.Lease,
+			Grace: cmp.Or(*r.Grace, -1), PollOnly: !app.IsDirect(ctx, s.DB.Pool), MaxResultBytes: localrun.MaxResultBytes,
+		},
+	})
+	if err != nil {
+		return err
+	}
+	by := store.By{Actor: localrun.Actor}
+	if _, err := s.store.KeepLogs(ctx, r.Queue, store.LogsAll, by); err != nil {
+		return err
+	}
+	defer func() { // reapers do not remove an idle queue that has a setting
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
+		defer cancel()
+		_, _ = s.store.KeepLogs(ctx, r.Queue, store.LogsFailed, by)
+	}()
+	s.progress = newProgress(s)
+	svc.Client().AddHooks(engine.Hooks{BeforeInsert: r.BeforeInsert, OnOutcome: s.progress.count})
+	return svc.Run(ctx, func(serving context.Context) error {
+		err := s.waitForRun(serving, svc.Client())
+		if ctx.Err() != nil {
+			s.Hint("stopping; running programs have %s to finish", human.Duration(*r.Grace))
+		}
+		return err
+	})
+}
+
+func (s *session) waitForRun(ctx context.Context, client *engine.Client) (err error) {
+	defer s.screen.draw(nil)
+	if s.root, err = s.wait(ctx, s.run.ID); err != nil || s.root.State == tree.Completed {
+		return err
+	}
+	if s.failed, err = s.failedSteps(ctx); err != nil || s.run.OnFailure == nil {
+		return err
+	}
+	id, err := s.run.InsertFailure(ctx, s.failed)
+	if err != nil {
+		return err
+	}
+	client.Wake(s.run.Queue)
+	s.Hint("running %s", s.run.OnFailure.Name)
+	s.failure, err = s.wait(ctx, id)
+	return err
+}
+
+// wait shows progress until a tree has ended or stalled, and returns its root.
+func (s *session) wait(ctx context.Context, id tree.ID) (*store.JobRow, error) {
+	offline := false
+	for interval := firstPoll; ; interval = min(longestPoll, interval*3/2) {
+		began := time.Now()
+		limited, cancel := context.WithTimeout(ctx, pollTimeout)
+		root, over, err := s.poll(limited, id)
+		if err == nil {
+			err = s.progress.show(limited)
+		}
+		cancel()
+		switch {
+		case ctx.Err() != nil:
+		case err == nil && over:
+			return root, nil
+		case err != nil && !store.IsBroken(err) && !errors.Is(err, context.DeadlineExceeded) && !pgdb.IsStatementCancelled(err):
+			return nil, app.NotFound(err, "tree", id)
+		case err != nil && !offline:
+			s.Hint("the database does not answer; still waiting")
+		}
+		offline = err != nil
+		if err := backoff.Sleep(ctx, max(interval, min(5*time.Since(began), time.Second))); err != nil {
+			return nil, err
+		}
+	}
+}
+
+func (s *session) poll(ctx context.Context, id tree.ID) (root *store.JobRow, over bool, err error) {
+	if root, err = s.store.Job(ctx, id); err != nil || root.Place != store.PlaceLive {
+		return root, true, err
+	}
+	active, _, err := s.store.LiveJobs(ctx, store.LiveFilter{RootID: id, States: []tree.State{tree.Ready, tree.Running, tree.Scheduled}, Limit: 1})
+	if err != nil || len(active) > 0 {
+		return root, false, err
+	}
+	blockers, err := s.store.StalledJobs(ctx, id)
+	return root, blockers[id] != 0, err
+}

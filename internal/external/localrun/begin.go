@@ -1,0 +1,185 @@
+package localrun
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/external/workconfig"
+	"github.com/coppicehq/coppice/internal/store/enqueue"
+	"github.com/coppicehq/coppice/internal/store/lease"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/treedoc"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Actor names the command in the audit log.
+const Actor = "coppice run"
+
+func by(reason string) store.By { return store.By{Actor: Actor, Reason: reason} }
+
+// Begin locks the run, and makes its tree ready for a worker whose name and queue are [Run.Queue]. That is the tree of an
+// unfinished run if it still fits the pipeline, and otherwise a new one. Call [Run.Close] even after an error.
+func (r *Run) Begin(ctx context.Context, st *store.Store) (err error) {
+	r.store, r.db = st, pgdb.Of(st)
+	if r.record, err = r.find(ctx); err != nil {
+		return err
+	}
+	rec := r.record
+	r.Queue = "run-" + digest(rec.name)[:12]
+	if err := r.rescue(ctx); err != nil {
+		return err
+	}
+	if err := r.abandonOthers(ctx); err != nil {
+		return err
+	}
+	earlier := rec.Tree
+	if r.New || rec.Finished && len(r.From) == 0 {
+		earlier, rec.Steps = 0, nil
+	}
+	fits, err := r.compare(ctx, earlier)
+	if err == nil && fits {
+		fits, err = r.retry(ctx, earlier)
+	}
+	if err != nil {
+		return err
+	}
+	rec.Finished, rec.Failure = false, 0
+	if fits {
+		err = r.save(ctx, r.db.Autocommit())
+	} else if err = r.abandon(ctx, rec.Tree); err == nil {
+		err = r.insert(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	r.ID, rec.stored = rec.Tree, string(encode(rec))
+	switch earlier {
+	case 0:
+		r.Note("started tree %d", r.ID)
+	case r.ID:
+		r.Note("continuing tree %d; to start over, add --new", r.ID)
+	default:
+		r.Note("continuing as tree %d, with the results of tree %d that still apply; to start over, add --new", r.ID, earlier)
+	}
+	return nil
+}
+
+// rescue takes back the jobs of a killed process. The lock shows that it is gone, so its lease need not expire.
+func (r *Run) rescue(ctx context.Context) error {
+	id, _, err := lease.Register(ctx, r.db, lease.WorkerInfo{Name: r.Queue, Queues: []string{r.Queue}, Lease: time.Minute})
+	if err != nil {
+		return err
+	}
+	_, err = lease.TakeOver(ctx, r.db, id)
+	return errors.Join(err, lease.Unregister(ctx, r.db, id))
+}
+
+// retry restores the dead letters of a tree and ends its backoffs. It reports whether the tree can continue.
+func (r *Run) retry(ctx context.Context, id tree.ID) (bool, error) {
+	root, err := r.store.Job(ctx, id)
+	if errors.Is(err, store.ErrNotFound) {
+		return false, nil
+	} else if err != nil || root.State == tree.Cancelled || root.Closing != "" || root.Cancelled+root.Removed > 0 {
+		return false, err
+	}
+	again := by("the run was started again")
+	if _, err := dlq.New(r.store).RetryMatching(ctx, again, dlq.Options{Again: true}, dlq.Filter{RootID: id}, nil); err != nil {
+		return false, err
+	}
+	for filter := (store.LiveFilter{RootID: id, State: tree.Scheduled}); ; {
+		jobs, next, err := r.store.LiveJobs(ctx, filter)
+		for _, job := range jobs {
+			if err == nil && job.Attempt > 0 {
+				_, err = r.store.RunNow(ctx, job.ID, store.ScopeJob, again)
+			}
+		}
+		if filter.After = next; err != nil || next == 0 {
+			return true, err
+		}
+	}
+}
+
+// abandonOthers ends what would run beside the steps: an interrupted on_failure, and copies that "coppice tree rerun" has made.
+func (r *Run) abandonOthers(ctx context.Context) error {
+	groups, _, err := r.store.LiveJobs(ctx, store.LiveFilter{Queue: r.Queue, Kind: tree.GroupKind, Limit: store.MaxPage})
+	for _, job := range groups {
+		if err == nil && job.ID == job.RootID && job.ID != r.record.Tree {
+			r.Note("cancelling tree %d, which this command did not start; to repeat a step, use --from", job.ID)
+			err = r.abandon(ctx, job.ID)
+		}
+	}
+	return errors.Join(err, r.abandon(ctx, r.record.Failure))
+}
+
+// abandon ends a tree that will not continue. Its completed jobs stay in the history.
+func (r *Run) abandon(ctx context.Context, id tree.ID) error {
+	if id == 0 {
+		return nil
+	}
+	replaced := by("a later run replaces it")
+	_, err := r.store.Cancel(ctx, id, store.ScopeTree, replaced)
+	if err == nil || errors.As(err, new(*store.NotLiveError)) || errors.Is(err, store.ErrNotFound) {
+		_, err = dlq.New(r.store).DeleteMatching(ctx, replaced, dlq.Filter{RootID: id}, nil)
+	}
+	return err
+}
+
+func (r *Run) insert(ctx context.Context) error {
+	root := treedoc.Job{Kind: tree.GroupKind, Queue: &r.Queue, OnMissing: tree.MissingCancel}
+	for _, s := range r.Steps {
+		job := s.Job
+		job.Queue, job.After = &r.Queue, r.inputsOf(s)
+		if s.Each != nil {
+			job.OnMissing = tree.MissingCancel
+		}
+		if done := r.record.Steps[s.Name].Done; done != 0 {
+			job.Kind, job.WaitFor, job.Meta = s.Kind.Name, nil, map[string]string{reusesKey: fmt.Sprintf("%d", done)}
+		}
+		root.Children = append(root.Children, &job)
+	}
+	return r.insertRecorded(ctx, &root, &r.record.Tree)
+}
+
+// InsertFailure inserts the job of on_failure. The tree's own option would insert it as soon as one step dies, while others
+// still run, and also when [Run.Begin] rescues a step or replaces the tree.
+func (r *Run) InsertFailure(ctx context.Context, failed []string) (tree.ID, error) {
+	job := r.OnFailure.Job
+	job.Key, job.Queue, job.Args = nil, &r.Queue, encode(map[string]any{"tree": r.ID, "failed": failed})
+	err := r.insertRecorded(ctx, &job, &r.record.Failure)
+	return r.record.Failure, err
+}
+
+// insertRecorded commits a tree together with the record, which has its ID in a field.
+func (r *Run) insertRecorded(ctx context.Context, root *treedoc.Job, field *tree.ID) error {
+	plan, err := root.Plan()
+	if err != nil {
+		return err
+	}
+	return r.db.Transact(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, func(tx pgx.Tx) error {
+		rows, err := enqueue.InsertTx(ctx, r.db, pgdb.PgxTx(tx), plan)
+		if err != nil {
+			return err
+		}
+		*field = rows[0].ID
+		return r.save(ctx, pgdb.PgxTx(tx))
+	})
+}
+
+// inputsOf returns a step's dependencies, with those that its signal steps pass on. A reused signal step would not.
+func (r *Run) inputsOf(s *workconfig.Step) []string {
+	names := slices.Clone(s.Job.After)
+	for _, name := range s.Job.After {
+		if before := r.Step(name); before.Job.WaitFor != nil {
+			names = append(names, r.inputsOf(before)...)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
