@@ -34,7 +34,7 @@ func seedResults(k *storetest.Fixture, children, size int) tree.ID {
 func TestChildResultsHasEachChildOnceWhileTheyMove(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	ids, w := k.MustInsert(storetest.ParentOf(60, "q")), k.Worker()
+	ids, w := k.MustInsert(storetest.Tree(storetest.Tasks(60, tree.Queue("q"))...)), k.Worker()
 	var got []tree.ID
 	states := map[tree.State]bool{}
 	for child, err := range k.ChildResults(t.Context(), ids[0]) {
