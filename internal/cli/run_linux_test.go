@@ -72,3 +72,16 @@ func TestRunWaitsForASignalOnce(t *testing.T) {
 	assert.JSONEq(t, `{"build": "build", "ok": 7}`, d.start().ok())
 	d.ran("build")
 }
+
+func TestRunReleasesItsLockBehindPgBouncer(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	d := &pipelineDir{behindPgBouncer(t), t.TempDir()}
+	d.write("p.yaml", "steps: {a: {command: [cat, input]}}")
+	d.start().fails(exitFailed, "a failed")
+	d.write("input", "text")
+	d.terminal = true
+	got := d.start()
+	assert.Equal(t, "text\n", got.ok())
+	assert.Regexp(t, `100% after .*\n\x1b\[1A\x1b\[Jtree 1 completed`, got.err, "a terminal's progress is erased")
+}
