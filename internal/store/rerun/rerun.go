@@ -29,10 +29,10 @@ func refuse(format string, args ...any) error {
 
 // Options select what is repeated. Package store documents the fields.
 type Options struct {
-	From    tree.ID
-	FromKey string
-	FansOut map[string]bool
-	DryRun  bool
+	From    tree.ID         // zero: none
+	FromKey string          // "": none
+	FansOut map[string]bool // by kind
+	DryRun  bool            // nothing is written
 }
 
 // Job is a job of the old tree.
