@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
@@ -79,7 +80,7 @@ func TestRunContinuesAfterFailuresAndStartsOverAfterSuccess(t *testing.T) {
 	assert.Empty(t, got.out)
 	d.ran("a b x y")
 	assert.Regexp(t, `^{"failed":\["b","c"\],"tree":1}\s+4\n$`, d.read("failures"), "once, after all that can run")
-	for range 4 { // more often than a dead letter is restored by default
+	for range dlq.MaxRestores + 1 { // more often than a dead letter is restored by default
 		d.start().fails(exitFailed, "continuing tree 1")
 		d.ran("b y")
 	}
