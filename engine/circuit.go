@@ -56,7 +56,7 @@ func CircuitKey[A tree.Args](f func(job *Job[A]) string) HandlerOption {
 
 // withDefaults replaces zero fields with their defaults and returns all validation errors.
 func (c CircuitConfig) withDefaults() (CircuitConfig, []error) {
-	checked, errs := circuit.Config(c).WithDefaults()
+	checked, errs := circuit.Settings(c).WithDefaults()
 	return CircuitConfig(checked), errs
 }
 

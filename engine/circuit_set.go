@@ -19,7 +19,7 @@ func newCircuitSet(handlers handlerSet, logger *slog.Logger, publish func()) *ci
 	add := func(byKind map[string]*handler, suffix string) {
 		for _, h := range byKind {
 			if h.options.circuit != nil && s.byHandler[h] == nil {
-				s.byHandler[h] = s.Add(h.name+suffix, circuit.Config(*h.options.circuit))
+				s.byHandler[h] = s.Add(h.name+suffix, circuit.Settings(*h.options.circuit))
 			}
 		}
 	}

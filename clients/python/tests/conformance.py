@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 import json
+import logging
 import os
 import sys
 from pathlib import Path
@@ -61,6 +62,8 @@ def run(job: Job, children: Children | None = None) -> object:
                 record(job, f"waiting {value}")
                 while not is_open(job, value):
                     job.sleep(0.02)
+            elif do == "log":
+                logging.getLogger("script").warning(value)
             elif do == "progress":
                 job.report_progress(0.5)
                 job.save_checkpoint(value)

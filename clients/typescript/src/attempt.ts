@@ -6,6 +6,7 @@ import { UnavailableError } from "./errors.js";
 import { isProblem, type Transport } from "./http.js";
 import type { Children, DeadChild, Finalizer, Job, Result } from "./job.js";
 import { encode } from "./json.js";
+import { Log, type LogStatus } from "./logs.js";
 import { Cancel, FanOut, Fatal, Interrupted, RetryAfter, Skip, Snooze } from "./outcomes.js";
 import { now } from "./time.js";
 
@@ -27,6 +28,9 @@ const maxText = 16_384;
 /** The failure of an outcome that cannot be sent. */
 const unsent: Record<string, string> = { complete: "bad_result", fan_out: "bad_fan_out" };
 
+/** By outcome; otherwise ok. */
+const logStatuses: Record<string, LogStatus> = { retry: "failed", fatal: "failed", release: "interrupted" };
+
 /** A claimed job, from its claim until its outcome is recorded. */
 export class Attempt {
   readonly fence: Fence;
@@ -40,6 +44,8 @@ export class Attempt {
   outcome: string | undefined;
   /** The server has refused an outcome. */
   refused = false;
+  log: Log | undefined;
+  logStatus: LogStatus = "ok";
   readonly #timeout: number;
   #ifUnsent: string | undefined;
   #abort: AbortController | undefined;
@@ -82,6 +88,7 @@ export class Attempt {
     } catch (error) {
       fields = this.#failure(error);
     }
+    this.logStatus = logStatuses[fields.outcome] ?? "ok";
     this.#ifUnsent = unsent[fields.outcome];
     try {
       return this.item(fields);
@@ -98,6 +105,7 @@ export class Attempt {
   /** Returns the item to settle instead of an outcome that cannot be sent. */
   fatal(error: string): string {
     this.transport.logger.warn(`coppice: ${this.label} failed: ${error}`);
+    this.logStatus = "failed";
     return this.item({ outcome: "fatal", error: clean(error), failure: this.#ifUnsent });
   }
 
@@ -110,6 +118,7 @@ export class Attempt {
   #job(inputs: Job["inputs"]): Job {
     const { facts } = this;
     const controller = () => this.#controller();
+    const log = () => (this.log ??= new Log());
     const job = {
       id: facts.id,
       claim: facts.claim,
@@ -132,6 +141,9 @@ export class Attempt {
       inputs,
       get signal() {
         return controller().signal;
+      },
+      get logger() {
+        return log().logger;
       },
       reportProgress: (fraction: number) => {
         if (!(fraction >= 0 && fraction <= 1)) throw new RangeError(`progress is from 0 to 1, not ${fraction}`);

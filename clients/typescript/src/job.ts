@@ -28,11 +28,16 @@ export interface Job<Args = unknown> {
   readonly inputs: Readonly<Record<string, unknown>>;
   /** Aborted on cancellation, timeout, shutdown or the loss of the job. Then throw: returning would complete the job. */
   readonly signal: AbortSignal;
+  /** Writes to the attempt's log, which `coppice job logs` shows. */
+  readonly logger: JobLogger;
   /** Reports progress from 0 to 1. The latest value is sent in the background. */
   readonly reportProgress: (fraction: number) => void;
   /** Stores JSON of at most 64 KiB, which later attempts get as `checkpoint`. */
   readonly saveCheckpoint: (value: unknown) => Promise<void>;
 }
+
+/** Its methods format their arguments as those of the console do. */
+export type JobLogger = Record<"debug" | "info" | "log" | "warn" | "error", (...args: unknown[]) => void>;
 
 /** The result of a completed child. */
 export interface Result<Value = unknown> {

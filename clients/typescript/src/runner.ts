@@ -6,6 +6,7 @@ import { CoppiceError, UnavailableError } from "./errors.js";
 import { isProblem, type Transport } from "./http.js";
 import type { Finalizer } from "./job.js";
 import { encode } from "./json.js";
+import { LogSender } from "./logs.js";
 import { Settler } from "./settler.js";
 import { now, sleep, Trigger } from "./time.js";
 
@@ -51,6 +52,7 @@ export class Runner {
   readonly #slotFreed = new Trigger();
   readonly #beatNow = new Trigger();
   readonly #settler: Settler;
+  readonly #logs: LogSender;
   /** Each takes a slot. */
   readonly #held = new Set<Attempt>();
   #registration: Registration | undefined;
@@ -61,7 +63,9 @@ export class Runner {
     readonly settings: Settings,
     readonly untilIdle: boolean,
   ) {
+    this.#logs = new LogSender(transport);
     this.#settler = new Settler(transport, this.#ended.signal, (attempt) => {
+      this.#logs.add(attempt, attempt.logStatus);
       this.#held.delete(attempt);
       this.#slotFreed.fire();
     });
@@ -69,6 +73,7 @@ export class Runner {
 
   async run(): Promise<void> {
     const loops = [this.#claimLoop(), this.#heartbeatLoop(), this.#settler.run(), this.#progressLoop()].map((loop) => this.#guard(loop));
+    const runningLogs = setInterval(() => this.#logs.addRunning(this.#held), 1000).unref();
     await this.#supervise(Infinity, () => this.stops > 0);
     this.#stopping.abort();
     this.#slotFreed.fire();
@@ -80,6 +85,9 @@ export class Runner {
     this.#beatNow.fire();
     await Promise.all(loops);
     for (const attempt of this.#held) this.#warn(`stopping without the outcome of ${attempt.label}, which will run again`);
+    clearInterval(runningLogs);
+    for (const attempt of this.#held) this.#logs.add(attempt, "interrupted");
+    await this.#logs.close(this.stops > 2 ? 0 : lastWait);
     if (this.#registration) {
       await this.transport.request("DELETE", this.#registration.path, { timeout: 5, retryFor: 2 }).catch((error: Error) => {
         this.#warn(`cannot unregister, so the worker's jobs wait until its lease expires: ${error.message}`);

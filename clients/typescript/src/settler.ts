@@ -75,6 +75,7 @@ export class Settler {
       } else {
         if (status === "stale") this.transport.logger.warn(`coppice: ${attempt.label} is no longer held by this worker`);
         else if (error) this.transport.logger.warn(`coppice: ${attempt.label} failed: ${error}`);
+        if (error) attempt.logStatus = "failed";
         this.done(attempt);
       }
     }

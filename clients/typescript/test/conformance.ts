@@ -94,6 +94,8 @@ async function run(job: ScriptJob, children?: Children): Promise<unknown> {
     for (const step of steps) {
       if (step.do === "wait") {
         await wait(job, step.value as string);
+      } else if (step.do === "log") {
+        job.logger.info(step.value);
       } else if (step.do === "progress") {
         job.reportProgress(0.5);
         await job.saveCheckpoint(step.value);

@@ -38,7 +38,7 @@ type Postponed struct {
 // so healthy jobs cost only a lookup in an empty map.
 type Circuits struct {
 	name     string // the kind
-	config   Config
+	config   Settings
 	logger   *slog.Logger
 	onChange func() // called when a circuit changes state; must not block
 
@@ -61,7 +61,7 @@ type circuit struct {
 	err     string     // text of the latest failure
 }
 
-func newCircuits(name string, config Config, logger *slog.Logger, onChange func()) *Circuits {
+func newCircuits(name string, config Settings, logger *slog.Logger, onChange func()) *Circuits {
 	return &Circuits{name: name, config: config, logger: logger, onChange: onChange, byKey: map[string]*circuit{}}
 }
 

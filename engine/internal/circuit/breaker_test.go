@@ -21,7 +21,7 @@ type circuitFixture struct {
 	changes int
 }
 
-func withCircuits(t *testing.T, config Config, f func(b *circuitFixture)) {
+func withCircuits(t *testing.T, config Settings, f func(b *circuitFixture)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		config, errs := config.WithDefaults()
@@ -62,7 +62,7 @@ func (b *circuitFixture) trip() {
 
 func TestCircuitOpensAfterEnoughFailuresInTheWindow(t *testing.T) {
 	t.Parallel()
-	withCircuits(t, Config{Failures: 3, Within: 10 * time.Second}, func(b *circuitFixture) {
+	withCircuits(t, Settings{Failures: 3, Within: 10 * time.Second}, func(b *circuitFixture) {
 		for range 10 { // two in ten seconds, at most
 			b.admit()(errDown)
 			b.advance(5500 * time.Millisecond)
@@ -84,7 +84,7 @@ func TestCircuitOpensAfterEnoughFailuresInTheWindow(t *testing.T) {
 
 func TestFewFailuresAmongManySuccessesDoNotOpenACircuit(t *testing.T) {
 	t.Parallel()
-	withCircuits(t, Config{Failures: 3, Share: 0.2}, func(b *circuitFixture) {
+	withCircuits(t, Settings{Failures: 3, Share: 0.2}, func(b *circuitFixture) {
 		for range 20 {
 			b.admit()(errDown)
 			for range 10 {
@@ -100,7 +100,7 @@ func TestFewFailuresAmongManySuccessesDoNotOpenACircuit(t *testing.T) {
 // TestAttemptsLongerThanTheWindowOpenACircuit covers jobs whose timeout is longer than Within.
 func TestAttemptsLongerThanTheWindowOpenACircuit(t *testing.T) {
 	t.Parallel()
-	withCircuits(t, Config{Failures: 3, Within: time.Second}, func(b *circuitFixture) {
+	withCircuits(t, Settings{Failures: 3, Within: time.Second}, func(b *circuitFixture) {
 		hang := []func(error){b.admit(), b.admit(), b.admit()}
 		b.advance(time.Minute)
 		for _, leave := range hang {
@@ -112,7 +112,7 @@ func TestAttemptsLongerThanTheWindowOpenACircuit(t *testing.T) {
 
 func TestHalfOpenCircuitAdmitsOnlyItsProbes(t *testing.T) {
 	t.Parallel()
-	withCircuits(t, Config{Probes: 2}, func(b *circuitFixture) {
+	withCircuits(t, Settings{Probes: 2}, func(b *circuitFixture) {
 		b.trip()
 		b.advance(DefaultCooldown + 1)
 		first, second := b.admit(), b.admit()
@@ -140,7 +140,7 @@ func TestHalfOpenCircuitAdmitsOnlyItsProbes(t *testing.T) {
 
 func TestIdleHalfOpenCircuitIsDiscarded(t *testing.T) {
 	t.Parallel()
-	withCircuits(t, Config{Cooldown: time.Minute}, func(b *circuitFixture) {
+	withCircuits(t, Settings{Cooldown: time.Minute}, func(b *circuitFixture) {
 		b.trip()
 		for range 3 {
 			b.advance(9 * time.Minute)
@@ -155,7 +155,7 @@ func TestIdleHalfOpenCircuitIsDiscarded(t *testing.T) {
 
 func TestInconclusiveProbeReturnsItsPermit(t *testing.T) {
 	t.Parallel()
-	withCircuits(t, Config{}, func(b *circuitFixture) {
+	withCircuits(t, Settings{}, func(b *circuitFixture) {
 		b.trip()
 		b.advance(DefaultCooldown + 1)
 		for range 3 {
@@ -182,7 +182,7 @@ func TestInconclusiveProbeReturnsItsPermit(t *testing.T) {
 
 func TestAttemptsFromBeforeAStateChangeAreIgnored(t *testing.T) {
 	t.Parallel()
-	withCircuits(t, Config{Failures: 1}, func(b *circuitFixture) {
+	withCircuits(t, Settings{Failures: 1}, func(b *circuitFixture) {
 		old := make([]func(error), 5) // started before any failure
 		for i := range old {
 			old[i] = b.admit()
@@ -207,7 +207,7 @@ func TestAttemptsFromBeforeAStateChangeAreIgnored(t *testing.T) {
 // TestPostponedJobsBecomeDueInOrderAtALimitedRate postpones 2,000 jobs each of the two times that a circuit opens.
 func TestPostponedJobsBecomeDueInOrderAtALimitedRate(t *testing.T) {
 	t.Parallel()
-	withCircuits(t, Config{Cooldown: time.Second}, func(b *circuitFixture) {
+	withCircuits(t, Settings{Cooldown: time.Second}, func(b *circuitFixture) {
 		b.trip()
 		for round := range 2 {
 			last := time.Duration(0)
@@ -228,7 +228,7 @@ func TestPostponedJobsBecomeDueInOrderAtALimitedRate(t *testing.T) {
 
 func TestEachKeyHasItsOwnCircuit(t *testing.T) {
 	t.Parallel()
-	withCircuits(t, Config{Failures: 1}, func(b *circuitFixture) {
+	withCircuits(t, Settings{Failures: 1}, func(b *circuitFixture) {
 		leave, _ := b.Enter("eu\x00", "a")
 		leave(errDown)
 		_, delayed := b.Enter("eu\x00", "b")

@@ -26,7 +26,7 @@ type Set struct {
 func NewSet(logger *slog.Logger, publish func()) *Set { return &Set{logger: logger, publish: publish} }
 
 // Add creates the circuits of a handler. It must be called before the set is used.
-func (s *Set) Add(name string, config Config) *Circuits {
+func (s *Set) Add(name string, config Settings) *Circuits {
 	c := newCircuits(name, config, s.logger, s.changed)
 	s.all = append(s.all, c)
 	return c

@@ -35,6 +35,9 @@ A change does not affect the logs that are already stored, and is recorded in th
 		RunE: a.WithStore(func(cmd *cobra.Command, st *store.Store, args []string) error {
 			q, err := lookUpQueue(a, cmd, st, args[0])
 			out := view.QueueLogs{Queue: args[0], Keep: view.NewQueue(q).KeepLogs}
+			if err == nil && keep == store.LogsNone {
+				err = a.ConfirmReversible(cmd, "stop storing the logs of queue "+human.OneLine(args[0], 60)+", also those of failures.")
+			}
 			if err == nil && keep != "" {
 				out.Keep = keep
 				out.Changed, err = st.KeepLogs(cmd.Context(), args[0], keep, a.Flags.By)
@@ -49,6 +52,6 @@ A change does not affect the logs that are already stored, and is recorded in th
 			return a.WriteResult(out, "queue %s %skeeps %s", human.OneLine(args[0], 60), app.TextIf(out.Changed, "now "), kept)
 		}),
 	}
-	a.AddAuditFlags(cmd)
+	a.AddChangeFlags(cmd)
 	return cmd
 }

@@ -54,7 +54,7 @@ func handle(ctx context.Context, job *engine.Job[script], kids *engine.Children)
 			ID: job.ID, RootID: job.RootID, ParentID: job.ParentID, Kind: path(job.Kind), Queue: job.Queue, Priority: job.Priority,
 			Attempt: job.Attempt, MaxAttempts: job.MaxAttempts, Round: job.Round, Finalizer: kids != nil, Tags: job.Tags, Meta: job.Meta(),
 		},
-		Args: job.Args,
+		Args: job.Args, log: job.LogWriter(),
 		progress: func(fraction float64, checkpoint json.RawMessage) error {
 			return job.SetProgress(ctx, fraction, checkpoint)
 		},

@@ -39,7 +39,7 @@ func runProgram([]string) error {
 			Round: variable[int]("ROUND"), Finalizer: os.Getenv("COPPICE_FINALIZER") != "", Children: variable[counts]("CHILDREN"),
 			Tags: variable[[]string]("TAGS"), Meta: variable[map[string]string]("META"), Checkpoint: variable[json.RawMessage]("CHECKPOINT"),
 		},
-		Args: fromJSON[script](args),
+		Args: fromJSON[script](args), log: os.Stderr,
 		progress: func(fraction float64, checkpoint json.RawMessage) error {
 			return write("PROGRESS_FILE", toJSON(map[string]any{"progress": fraction, "checkpoint": checkpoint}))
 		},

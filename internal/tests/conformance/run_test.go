@@ -49,6 +49,7 @@ func runScenarios() []runScenario {
 		{"oversized result", oversizedResult},
 		{"huge result", hugeResult},
 		{"progress", progress},
+		{"logs", jobLogs},
 		{"group in order", groupInOrder},
 		{"diamond", diamond},
 	}

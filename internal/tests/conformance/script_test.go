@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -122,6 +123,7 @@ type attempt struct {
 	Args   script                     `json:"args"`
 	Inputs map[string]json.RawMessage `json:"inputs"`
 
+	log      io.Writer
 	progress func(fraction float64, checkpoint json.RawMessage) error
 	family   func() (family, error)
 }
@@ -144,6 +146,8 @@ func (a *attempt) run(ctx context.Context) (step, error) {
 			err = a.wait(ctx, fromJSON[string](s.Value))
 		case "progress":
 			err = a.progress(0.5, s.Value)
+		case "log":
+			fmt.Fprintln(a.log, fromJSON[string](s.Value))
 		case "facts":
 			return do("complete", a.facts), nil
 		case "inputs":

@@ -15,11 +15,13 @@ from . import _json
 from ._errors import APIError, UnavailableError
 from ._http import Abort, Aborted, Transport, log
 from ._job import Children, Job
+from ._logs import Log, current
 from ._outcomes import Cancel, FanOut, Fatal, Interrupted, Reason, RetryAfter, Skip, Snooze
 
 _CONTROLS = (Cancel, FanOut, Fatal, RetryAfter, Skip, Snooze)
 _MAX_TEXT = 16_384  # the server keeps no more of an error or a stack
 _UNSENT = {"complete": "bad_result", "fan_out": "bad_fan_out"}  # the failure of an outcome that cannot be sent
+_LOG_STATUS = {"retry": "failed", "fatal": "failed", "release": "interrupted"}  # by outcome; otherwise ok
 _creating = threading.Lock()
 
 
@@ -37,6 +39,8 @@ class Attempt:
         self.sent_progress: float | None = None
         self.outcome: bytes | None = None  # the item to settle, once the handler has ended
         self.refused = False  # the server has refused an outcome
+        self.log: Log | None = None
+        self.log_status = "interrupted"  # until the handler has ended
         self._if_unsent: str | None = None
         self._abort: Abort | None = None
 
@@ -85,17 +89,22 @@ class Attempt:
 
     def run(self, handler: Callable[..., object]) -> bytes:
         """Calls the handler and returns the item to settle, whatever the handler does."""
+        token = current.set(self)
         try:
             value = handler(Job(self), Children(self)) if self.facts.get("finalizer") else handler(Job(self))
             if inspect.iscoroutine(value):
                 value = asyncio.run(value)
             if value is None:
+                self.log_status = "ok"
                 return b'{"id":%d,"claim":%d,"outcome":"complete"}' % (self.facts["id"], self.facts["claim"])
             if isinstance(value, BaseException):
                 raise value
             fields = {"outcome": "complete", "result": value}
         except BaseException as error:
             fields = self._failure(error)
+        finally:
+            current.reset(token)
+        self.log_status = _LOG_STATUS.get(str(fields["outcome"]), "ok")
         self._if_unsent = _UNSENT.get(str(fields["outcome"]))
         try:
             return self.item(**fields)
@@ -109,6 +118,7 @@ class Attempt:
     def fatal(self, error: str) -> bytes:
         """Returns the item to settle instead of an outcome that cannot be sent."""
         log.warning("coppice: %s failed: %s", self, error)
+        self.log_status = "failed"
         return self.item(outcome="fatal", error=_clean(error), failure=self._if_unsent or "error")
 
     def _failure(self, error: BaseException) -> dict[str, object]:

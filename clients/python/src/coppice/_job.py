@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import functools
+import logging
 import threading
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from . import _json
+from ._logs import JobLogger
 from ._outcomes import Interrupted
 
 if TYPE_CHECKING:
@@ -47,6 +50,11 @@ class Job:
         """The results of its dependencies, by key. Skipped and missing ones are omitted; one without a result has None."""
         if "coppice.after" in self.meta:
             self.inputs = {row["key"]: row["result"] for row in attempt.rows("inputs", "results")}
+
+    @functools.cached_property
+    def logger(self) -> logging.Logger:
+        """Writes to the attempt's log, at every level and from any thread. Other loggers do so in the handler's thread and tasks."""
+        return JobLogger(self._attempt)
 
     @property
     def interrupted(self) -> threading.Event:

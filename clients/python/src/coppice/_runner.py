@@ -17,6 +17,7 @@ from . import _json
 from ._attempt import Attempt
 from ._errors import APIError, CoppiceError, UnavailableError
 from ._http import Abort, Aborted, Transport, log
+from ._logs import LogSender
 from ._settler import Settler
 
 _TICK = 0.05  # between checks of timeouts, the lease and requests to stop
@@ -51,7 +52,7 @@ class _Registration:
 
 
 class Runner:
-    """The caller's thread supervises. Claims, heartbeats, outcomes and progress each have a thread, as has each running handler."""
+    """The caller's thread supervises. Claims, heartbeats, outcomes, logs and progress have threads, as has each running handler."""
 
     def __init__(self, transport: Transport, settings: Settings, until_idle: bool, stops: Callable[[], int]) -> None:
         self._transport, self._settings, self._until_idle = transport, settings, until_idle
@@ -59,6 +60,7 @@ class Runner:
         self._stopping, self._ended = Abort(), Abort()
         self._beat_now, self._finished = threading.Event(), threading.Event()
         self._settler = Settler(transport, self._ended, self._forget)
+        self._logs = LogSender(transport)
         self._runnable: queue.SimpleQueue[Attempt | None] = queue.SimpleQueue()
         self._threads = 0  # for handlers
         self._error: BaseException | None = None
@@ -71,6 +73,8 @@ class Runner:
         self._start("heartbeat", self._heartbeat_loop)
         self._start("settle", self._settler.run)
         self._start("progress", self._progress_loop)
+        self._start("logs", self._logs.run)
+        self._start("running-logs", self._running_logs_loop)
         try:
             while not self._stops() and not self._finished.wait(_TICK):
                 self._check_times()
@@ -98,6 +102,8 @@ class Runner:
             return list(self._held)
 
     def _forget(self, attempts: list[Attempt]) -> None:
+        for attempt in attempts:
+            self._logs.add(attempt, attempt.log_status)
         with self._changed:
             self._held.difference_update(attempts)
             self._changed.notify_all()
@@ -139,6 +145,8 @@ class Runner:
             self._runnable.put(None)
         for attempt in self._attempts():
             log.warning("coppice: stopping without the outcome of %s, which will run again", attempt)
+            self._logs.add(attempt, "interrupted")
+        self._logs.close(0 if self._stops() > 2 else _LAST_WAIT)
         if self._registration is not None:
             try:
                 self._transport.request("DELETE", self._registration.path, timeout=5, retry_for=2)
@@ -255,6 +263,10 @@ class Runner:
         for job in response.get("lost") or []:
             if attempt := held.get((job["id"], job["claim"])):
                 attempt.interrupt("lost", stale=True)
+
+    def _running_logs_loop(self) -> None:
+        while not self._ended.event.wait(1):
+            self._logs.add_running(self._attempts())
 
     def _progress_loop(self) -> None:
         while not self._ended.event.wait(0.5):

@@ -70,6 +70,7 @@ class Settler:
                     log.warning("coppice: %s is no longer held by this worker", attempt)
                 elif response.get("error"):
                     log.warning("coppice: %s failed: %s", attempt, response["error"])
+                    attempt.log_status = "failed"
                 done.append(attempt)
         self._done(done)  # together, so that one claim fills their slots
         if all(response["status"] == "try_again" for response in responses):

@@ -2,6 +2,8 @@ WITH deleted AS (
 			DELETE FROM "coppice".dead_jobs d USING (SELECT unnest($1::bigint[]) AS id) u WHERE d.id = ANY (ARRAY[u.id]) RETURNING d.*
 		), deleted_errors AS (
 			DELETE FROM "coppice".job_errors e USING (SELECT unnest($1::bigint[]) AS id) u WHERE e.job_id = u.id
+		), deleted_logs AS (
+			DELETE FROM "coppice".job_logs l USING (SELECT unnest($1::bigint[]) AS id) u WHERE l.job_id = ANY (ARRAY[u.id])
 		), deleted_results AS (
 			DELETE FROM "coppice".results r USING (SELECT unnest($1::bigint[]) AS id) u WHERE r.parent_id = u.id
 		), kept_keys AS (

@@ -22,6 +22,7 @@ WITH RECURSIVE picked AS (
 ), planned AS MATERIALIZED (
 	SELECT p.id, p.root_id, p.dropped_key, p.effect, b.inherited_hold AS held, CASE WHEN p.cancelled + p.removed > 0 THEN coalesce(nullif(coalesce(CASE WHEN strpos(p.meta::text, 'coppice.missing') > 0 THEN p.meta ->> 'coppice.missing' END, '') COLLATE "C", ''),
 		CASE WHEN p.cancelled > 0 AND (p.meta::text ~ '[{,] *"coppice[.]on_missing": *"cancel"') IS TRUE THEN 'a child that it requires was cancelled' END) END AS missing,
+		p.parent_id, (NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z') AS blocked,
 		p.round = 0 OR (p.sealed AND (p.pending - m.n) = coalesce(((SELECT $12::text::jsonb) ->> p.id::text)::integer, 0)
 			AND ((p.dead + m.dead) = 0 OR p.on_dead = 'proceed' OR (p.dead + m.dead) <= p.tolerate_count
 			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio) AND p.id NOT IN (SELECT unnest($9::bigint[]))) AS open,
@@ -33,7 +34,17 @@ WITH RECURSIVE picked AS (
 	CROSS JOIN LATERAL (SELECT -b.regained AS n, -b.regained AS dead) m
 	WHERE b.id NOT IN (SELECT unnest($11::bigint[]))
 )
-SELECT 1, count(missing), count(*), count(*) FILTER (WHERE NOT open), count(dropped_key), count(effect), '' FROM planned
+SELECT 1, (SELECT count(*) FROM (SELECT root_id, id FROM planned WHERE missing IS NOT NULL
+		UNION SELECT g.root_id, d.job FROM (
+			SELECT root_id, parent_id, array_agg(id) FILTER (WHERE key IS NULL) AS ids,
+				array_agg(key) FILTER (WHERE key IS NOT NULL) AS keys, array_agg(kind) FILTER (WHERE key IS NOT NULL) AS kinds
+			FROM (SELECT root_id, parent_id, id, NULL::text AS key, NULL::text AS kind FROM planned WHERE blocked
+				UNION ALL SELECT s.* FROM unnest($11::bigint[]) AS u(id) CROSS JOIN LATERAL (
+					SELECT root_id, parent_id, id, child_key, kind FROM "coppice".dead_jobs WHERE id = u.id OFFSET 0) s WHERE child_key IS NOT NULL
+			) c GROUP BY 1, 2 HAVING bool_or(key IS NULL)
+		) g CROSS JOIN LATERAL (SELECT job FROM "coppice".unmet_dependents('coppice', g.parent_id, g.keys, g.kinds, g.ids)
+			EXCEPT SELECT job FROM "coppice".unmet_dependents('coppice', g.parent_id, g.keys, g.kinds, NULL) WHERE g.keys IS NOT NULL) d) c),
+	count(*), count(*) FILTER (WHERE NOT open), count(dropped_key), count(effect), '' FROM planned
 UNION ALL (SELECT 2, id, 0, 0, 0, 0, '' FROM planned ORDER BY id LIMIT 10)
 UNION ALL (SELECT 3, id, 0, 0, 0, 0, effect FROM planned WHERE effect IS NOT NULL ORDER BY id LIMIT 10)
 UNION ALL SELECT 4, root_id, count(*), 0, 0, 0, '' FROM planned WHERE held GROUP BY root_id

@@ -38,8 +38,8 @@ WITH RECURSIVE picked AS (
 	CROSS JOIN LATERAL (SELECT -g.regained AS n, -g.regained AS dead) m
 	CROSS JOIN LATERAL (SELECT p.round = 0 OR (p.sealed AND (p.pending - m.n) = 0 AND ((p.dead + m.dead) = 0 OR p.on_dead = 'proceed' OR (p.dead + m.dead) <= p.tolerate_count
 			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio)) AS open) o
-	RETURNING state, queue, held, CASE WHEN CASE WHEN jobs.cancelled + jobs.removed > 0 THEN coalesce(nullif(coalesce(CASE WHEN strpos(jobs.meta::text, 'coppice.missing') > 0 THEN jobs.meta ->> 'coppice.missing' END, '') COLLATE "C", ''),
-		CASE WHEN jobs.cancelled > 0 AND (jobs.meta::text ~ '[{,] *"coppice[.]on_missing": *"cancel"') IS TRUE THEN 'a child that it requires was cancelled' END) END IS NOT NULL THEN root_id END AS cancelling
+	RETURNING state, queue, held, id, root_id, parent_id, (NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z') AS blocked, CASE WHEN jobs.cancelled + jobs.removed > 0 THEN coalesce(nullif(coalesce(CASE WHEN strpos(jobs.meta::text, 'coppice.missing') > 0 THEN jobs.meta ->> 'coppice.missing' END, '') COLLATE "C", ''),
+		CASE WHEN jobs.cancelled > 0 AND (jobs.meta::text ~ '[{,] *"coppice[.]on_missing": *"cancel"') IS TRUE THEN 'a child that it requires was cancelled' END) END AS missing
 ), updated_parents AS (
 	UPDATE "coppice".jobs p
 	SET pending = p.pending - m.n, dead = p.dead + m.dead, stalled_at = CASE WHEN ((p.dead + m.dead) = 0 OR p.on_dead = 'proceed' OR (p.dead + m.dead) <= p.tolerate_count
@@ -66,7 +66,16 @@ UNION ALL SELECT 2, 0, coalesce(sum(n), 0)::bigint,
 	(SELECT count(*) FROM (SELECT parent_id FROM parents EXCEPT SELECT unnest($20::bigint[])) p), 0, 0, NULL FROM parents
 UNION ALL SELECT 3, 0, count(*) FILTER (WHERE state = 'waiting'), count(*) FILTER (WHERE held), 0, 0, NULL FROM restored
 UNION ALL SELECT DISTINCT 4, 0, 0, 0, 0, 0, queue FROM restored WHERE state <> 'waiting' AND NOT held
-UNION ALL SELECT 6, cancelling, count(*), 0, 0, 0, NULL FROM restored WHERE cancelling IS NOT NULL GROUP BY cancelling
+UNION ALL SELECT 6, root_id, count(*), 0, 0, 0, NULL FROM (SELECT root_id, id FROM restored WHERE missing IS NOT NULL
+		UNION SELECT g.root_id, d.job FROM (
+			SELECT root_id, parent_id, array_agg(id) FILTER (WHERE key IS NULL) AS ids,
+				array_agg(key) FILTER (WHERE key IS NOT NULL) AS keys, array_agg(kind) FILTER (WHERE key IS NOT NULL) AS kinds
+			FROM (SELECT root_id, parent_id, id, NULL::text AS key, NULL::text AS kind FROM restored WHERE blocked
+				UNION ALL SELECT s.* FROM unnest(NULL::bigint[]) AS u(id) CROSS JOIN LATERAL (
+					SELECT root_id, parent_id, id, child_key, kind FROM "coppice".dead_jobs WHERE id = u.id OFFSET 0) s WHERE child_key IS NOT NULL
+			) c GROUP BY 1, 2 HAVING bool_or(key IS NULL)
+		) g CROSS JOIN LATERAL (SELECT job FROM "coppice".unmet_dependents('coppice', g.parent_id, g.keys, g.kinds, g.ids)
+			EXCEPT SELECT job FROM "coppice".unmet_dependents('coppice', g.parent_id, g.keys, g.kinds, NULL) WHERE g.keys IS NOT NULL) d) c GROUP BY root_id
 UNION ALL SELECT 5, 0, (SELECT count(*) FROM ordered) - (SELECT count(*) FROM restored)
 	+ (SELECT count(*) FROM (
 			SELECT unnest($18::bigint[]), unnest($19::bigint[]), unnest($21::bigint[]) EXCEPT SELECT id, root_id, claim_seq FROM deleted

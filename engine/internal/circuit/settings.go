@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Default values for [Config].
+// Default values for [Settings].
 const (
 	DefaultFailures = 5
 	DefaultWithin   = time.Minute
@@ -14,8 +14,8 @@ const (
 	DefaultCooldown = 30 * time.Second
 )
 
-// Config has the fields of engine.CircuitConfig, which documents them.
-type Config struct {
+// Settings has the fields of engine.CircuitConfig, which documents them.
+type Settings struct {
 	Failures int
 	Within   time.Duration
 	Share    float64
@@ -25,7 +25,7 @@ type Config struct {
 }
 
 // WithDefaults replaces zero fields with their defaults and returns all validation errors.
-func (c Config) WithDefaults() (Config, []error) {
+func (c Settings) WithDefaults() (Settings, []error) {
 	c.Failures = cmp.Or(c.Failures, DefaultFailures)
 	c.Within = cmp.Or(c.Within, DefaultWithin)
 	c.Share = cmp.Or(c.Share, DefaultShare)

@@ -1,0 +1,165 @@
+"""Collecting what attempts log, and sending it apart from their outcomes."""
+
+from __future__ import annotations
+
+import contextlib
+import contextvars
+import functools
+import logging
+import os
+import threading
+import time
+from collections import deque
+from typing import TYPE_CHECKING
+
+from ._errors import APIError, CoppiceError
+from ._http import Abort, Transport, log
+
+if TYPE_CHECKING:
+    from ._attempt import Attempt
+
+_HEAD, _TAIL = 16 << 10, 48 << 10  # the bytes that the server keeps
+_RUNNING_BYTES = 128 << 10  # of running logs in a second
+_BATCH_ITEMS, _BATCH_BYTES = 1_000, 512 << 10
+_QUEUED_BYTES = 64 << 20  # beyond which logs are dropped
+
+current: contextvars.ContextVar[Attempt | None] = contextvars.ContextVar("coppice_attempt", default=None)
+_formatter = logging.Formatter("%(asctime)s %(levelname)s %(name)s: %(message)s")
+_forwarded = logging.getLogger("coppice.job")
+_lock = threading.RLock()  # guards all logs; a finalizer or a signal handler may log while it is held
+if hasattr(os, "register_at_fork"):  # a child must not inherit the lock from another thread
+    os.register_at_fork(before=_lock.acquire, after_in_parent=_lock.release, after_in_child=_lock.release)
+
+
+class Log:
+    """The beginning and the end of what an attempt has logged."""
+
+    def __init__(self) -> None:
+        self._head, self._tail = bytearray(), bytearray()
+        self._size = self._sent = 0
+        self.sent_at = time.monotonic()
+
+    def write(self, data: bytes) -> None:
+        room = _HEAD - len(self._head)
+        self._head += data[:room]
+        self._tail += data[max(room, len(data) - _TAIL) :]
+        del self._tail[:-_TAIL]
+        self._size += len(data)
+
+    def due(self) -> bool:
+        """Each save rewrites the log, so a long one that has hardly grown waits longer."""
+        grown, stored = self._size - self._sent, min(self._sent, _HEAD + _TAIL)
+        return grown > 0 and time.monotonic() - self.sent_at > (4.5 if stored > _HEAD and grown < stored / 16 else 0.5)
+
+    def take(self) -> dict[str, object]:
+        with _lock:
+            self._sent, self.sent_at = self._size, time.monotonic()
+            if self._size <= _HEAD + _TAIL:
+                return {"text": (self._head + self._tail).decode(errors="replace")}
+            head, tail = self._head.decode(errors="ignore"), self._tail.decode(errors="ignore")  # a cut may split a character
+            return {"text": head, "omitted": self._size - len((head + tail).encode()), "tail": tail}
+
+
+def _write(attempt: Attempt, record: logging.LogRecord) -> None:
+    with contextlib.suppress(Exception):  # the application's handlers report a bad record
+        cached = record.exc_text
+        data = (_formatter.format(record) + "\n").encode(errors="backslashreplace")
+        record.exc_text = cached  # or other formatters would use this one's traceback
+        with _lock:
+            attempt.log = attempt.log or Log()
+            attempt.log.write(data)
+
+
+class JobLogger(logging.Logger):
+    """Logs to one attempt from any thread, and passes the records on to the logger coppice.job."""
+
+    def __init__(self, attempt: Attempt) -> None:
+        super().__init__(_forwarded.name, logging.DEBUG)
+        self._attempt = attempt
+
+    def callHandlers(self, record: logging.LogRecord) -> None:
+        _write(self._attempt, record)
+        if self.handlers:
+            super().callHandlers(record)
+        if _forwarded.isEnabledFor(record.levelno):
+            _forwarded.handle(record)
+
+
+@functools.cache
+def _capture() -> None:
+    """Copies records to the current attempt. A root handler would disable basicConfig and the default output to standard error."""
+    call_handlers = logging.Logger.callHandlers
+
+    def capturing(self: logging.Logger, record: logging.LogRecord) -> None:
+        if (attempt := current.get()) and self.name not in (log.name, _forwarded.name):
+            _write(attempt, record)
+        call_handlers(self, record)
+
+    logging.Logger.callHandlers = capturing  # type: ignore[method-assign]
+
+
+class LogSender:
+    """Keeps one request in flight, with the logs that have gathered meanwhile. Nothing but a shutdown waits for it."""
+
+    def __init__(self, transport: Transport) -> None:
+        self._transport, self._abort = transport, Abort()
+        self._warned = False
+        self._changed = threading.Condition()  # guards the following
+        self._queue: deque[tuple[str, bytes]] = deque()  # with the path of the registration
+        self._bytes = 0  # queued or in flight
+        with _lock:
+            _capture()
+
+    def add(self, attempt: Attempt, status: str) -> int:
+        """Queues an attempt's log, if it has one, and returns its size."""
+        if attempt.log is None:
+            return 0
+        if self._bytes > _QUEUED_BYTES:
+            self._warn("too many are waiting")
+            return 0
+        item = attempt.item(attempt=attempt.facts["attempt"], round=attempt.facts.get("round", 0), status=status, **attempt.log.take())
+        with self._changed:
+            self._queue.append((attempt.worker, item))
+            self._bytes += len(item)
+            self._changed.notify_all()
+        return len(item)
+
+    def add_running(self, attempts: list[Attempt]) -> None:
+        """Queues the logs that have waited longest. It is called once a second."""
+        due = [(a.log.sent_at, a) for a in attempts if a.log and a.log.due()]
+        room = _RUNNING_BYTES if self._bytes < _BATCH_BYTES else 0
+        for _, attempt in sorted(due, key=lambda pair: pair[0]):
+            if room > 0:
+                room -= self.add(attempt, "running")
+
+    def close(self, seconds: float) -> None:
+        with self._changed:
+            if not self._changed.wait_for(lambda: self._bytes == 0, seconds):
+                self._warn("the worker is stopping")
+            self._abort.set()
+            self._changed.notify_all()
+
+    def run(self) -> None:
+        while True:
+            with self._changed:
+                self._changed.wait_for(lambda: self._queue or self._abort.event.is_set())
+                if self._abort.event.is_set():
+                    return
+                worker, size = self._queue[0][0], 0
+                items: list[bytes] = []
+                while self._queue and self._queue[0][0] == worker and len(items) < _BATCH_ITEMS and size < _BATCH_BYTES:
+                    items.append(self._queue.popleft()[1])
+                    size += len(items[-1])
+            try:
+                self._transport.request("POST", worker + "/logs", b'{"logs":[%b]}' % b",".join(items), retry_for=60, abort=self._abort)
+            except CoppiceError as error:
+                if not (isinstance(error, APIError) and error.status == 404):  # an older server stores no logs
+                    self._warn(error)
+            with self._changed:
+                self._bytes -= size
+                self._changed.notify_all()
+
+    def _warn(self, why: object) -> None:
+        if not self._warned:
+            log.warning("coppice: job logs are dropped; jobs are not affected: %s", why)
+        self._warned = True

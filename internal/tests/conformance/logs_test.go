@@ -1,0 +1,49 @@
+//go:build unix
+
+package conformance
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/tree"
+)
+
+// logs returns a job's logs, each after its attempt and status.
+func (r *trial) logs(id tree.ID) string {
+	logs, err := r.client.Store().JobLogs(r.t.Context(), id)
+	require.NoError(r.t, err)
+	var text strings.Builder
+	for _, l := range logs {
+		fmt.Fprintf(&text, "%d %s: %s", l.Attempt, l.Status, l.Text)
+	}
+	return text.String()
+}
+
+func jobLogs(r *trial) {
+	slow := r.begin(r.job(do("log", "slow"), do("wait", "gate"), do("log", "later"), do("fatal", "no")))
+	r.await(slow, "waiting gate")
+
+	id := r.begin(r.job(do("log", "odd\x1b[31m\x01 é"), do("retry", "no").inAttempt(1)))
+	r.result(id)
+	require.Eventually(r.t, func() bool { return strings.Contains(r.logs(id), "failed") }, time.Minute, 20*time.Millisecond)
+	assert.Regexp(r.t, `^1 failed: .*odd\x{fffd} é\n(no\n)?$`, r.logs(id))
+
+	id = r.begin(r.job(do("log", "first"+strings.Repeat("€", 30_000)), do("log", "last"), do("fill", tree.MaxResultBytes)))
+	r.dies(id, tree.ReasonBadResult)
+	assert.Regexp(r.t, `^1 failed: .*first€+\x{fffd}*\n\[\.\.\. [\d,]+ bytes omitted \.\.\.\]\n\x{fffd}*€+\n.*last\n`, r.logs(id))
+
+	id = r.begin(r.job(do("log", "stuck"), do("wait", "never")).withAttempts(1), tree.Timeout(2*time.Second))
+	r.dies(id, tree.ReasonAttemptsSpent)
+	assert.Regexp(r.t, `^1 failed: .*stuck\n`, r.logs(id))
+
+	require.Eventually(r.t, func() bool { return r.logs(slow) != "" }, time.Minute, 20*time.Millisecond)
+	assert.Regexp(r.t, `^1 running: .*slow\n$`, r.logs(slow))
+	r.open("gate")
+	r.dies(slow, tree.ReasonFatal)
+	assert.Regexp(r.t, `^1 failed: .*slow\n.*later\n(no\n)?$`, r.logs(slow))
+}
