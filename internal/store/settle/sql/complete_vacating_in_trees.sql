@@ -23,8 +23,9 @@ WITH b AS (
 		final_state = 'completed' AND note IS NOT NULL
 	FROM removed WHERE keep
 ), stored_results AS (
-	INSERT INTO "coppice".results (parent_id, child_id, round, kind, child_key, value)
-	SELECT parent_id, id, coalesce(parent_round, 1), kind, child_key, new_result
+	INSERT INTO "coppice".results (parent_id, child_id, round, kind, child_key, value, outcome)
+	SELECT parent_id, id, coalesce(parent_round, 1), kind, child_key, new_result,
+		CASE WHEN child_key IS NULL THEN NULL WHEN note IS NOT NULL AND final_state = 'completed' THEN 'skipped' ELSE final_state END
 	FROM removed WHERE parent_id IS NOT NULL AND (new_result IS NOT NULL OR child_key IS NOT NULL)
 ), deleted_results AS (
 	DELETE FROM "coppice".results r USING removed g WHERE g.round > 0 AND r.parent_id = ANY (ARRAY[g.id])
@@ -43,6 +44,7 @@ changes AS (
 		(count(*) FILTER (WHERE final_state = 'dead'))::integer AS dead,
 		min(id) FILTER (WHERE final_state = 'dead') AS first_dead,
 		min('job ' || id || ' (' || kind || ')') FILTER (WHERE final_state = 'cancelled') AS missing,
+		bool_or(final_state = 'cancelled' AND child_key IS NOT NULL) AS may_cancel_dependents,
 		min(closing_why) FILTER (WHERE final_state = 'dead' AND closing = 'fail_fast') AS cause
 	FROM removed WHERE parent_id IS NOT NULL AND true GROUP BY parent_id
 ), live_parents AS (
@@ -69,7 +71,8 @@ changes AS (
 	WHERE p.id = ANY (ARRAY[m.parent_id])
 	RETURNING CASE WHEN p.state IN ('ready', 'scheduled') THEN p.queue END AS queue,
 		CASE WHEN p.closing IS NOT NULL AND (p.pending = 0 OR m.dead > 0) OR p.closing IS NULL AND p.closing_why IS NOT NULL
-			OR m.dead > 0 AND p.on_dead = 'fail' AND NOT p.sealed THEN p.root_id END AS closing,
+			OR m.dead > 0 AND p.on_dead = 'fail' AND NOT p.sealed
+			OR m.may_cancel_dependents AND p.pending > 0 THEN p.root_id END AS closing,
 		p.priority, p.run_at, CASE WHEN p.state = 'ready' THEN p.id END AS ready
 ), dead_parents AS (
 	UPDATE "coppice".dead_jobs p
@@ -79,7 +82,10 @@ changes AS (
 	WHERE p.id = ANY (ARRAY[m.parent_id])
 )
 SELECT * FROM (SELECT array_agg(id), array_agg(claim_seq), array_agg(id) FILTER (WHERE awaited) FROM removed) AS ended, (
-	SELECT array_agg(DISTINCT queue) FILTER (WHERE queue IS NOT NULL), array_agg(DISTINCT closing) FILTER (WHERE closing IS NOT NULL),
+	SELECT array_agg(DISTINCT queue) FILTER (WHERE queue IS NOT NULL) || (SELECT array_agg(DISTINCT d.queue) FROM removed g CROSS JOIN LATERAL (
+			SELECT queue FROM "coppice".jobs WHERE parent_id = g.parent_id AND coalesce(waits_for, (meta ->> 'coppice.after')::json ->> -1) COLLATE "C" = g.child_key
+				AND (NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z') AND closing IS NULL OFFSET 0) d WHERE g.child_key IS NOT NULL),
+		array_agg(DISTINCT closing) FILTER (WHERE closing IS NOT NULL),
 		array_agg(queue) FILTER (WHERE ready IS NOT NULL), array_agg(priority) FILTER (WHERE ready IS NOT NULL),
 		array_agg(run_at) FILTER (WHERE ready IS NOT NULL), array_agg(ready) FILTER (WHERE ready IS NOT NULL)
 	FROM live_parents) AS parents

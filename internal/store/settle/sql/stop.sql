@@ -34,7 +34,7 @@ WITH b AS (
 ), discarded AS (
 	INSERT INTO "coppice".audit (root_id, job_id, action, queue, actor, detail)
 	SELECT root_id, id, 'discard', queue, 'coppice', json_strip_nulls(json_build_object('bulk', bulk_id, 'created_at', created_at))
-	FROM removed g WHERE final_state = 'cancelled' AND (bulk_id IS NOT NULL OR round > 0) AND NOT CASE WHEN keep_ms IS NULL
+	FROM removed g WHERE final_state = 'cancelled' AND (bulk_id IS NOT NULL OR round > 0 OR strpos(meta::text, '"coppice.on_failure":') > 0) AND NOT CASE WHEN keep_ms IS NULL
 		THEN NOT EXISTS (SELECT FROM "coppice".queues q WHERE q.name = g.queue AND q.history_retention <= interval '0') ELSE keep_ms > 0 END
 ), dead_lettered AS (
 	INSERT INTO "coppice".dead_jobs (id, root_id, parent_id, claim_seq, run_at, created_at, started_at, age_from, stalled_at,
@@ -87,6 +87,7 @@ changes AS (
 		(count(*) FILTER (WHERE final_state = 'dead'))::integer AS dead,
 		min(id) FILTER (WHERE final_state = 'dead') AS first_dead,
 		min('job ' || id || ' (' || kind || ')') FILTER (WHERE final_state = 'cancelled') AS missing,
+		bool_or(final_state = 'cancelled' AND child_key IS NOT NULL) AS may_cancel_dependents,
 		min(closing_why) FILTER (WHERE final_state = 'dead' AND closing = 'fail_fast') AS cause
 	FROM removed WHERE parent_id IS NOT NULL AND parent_id NOT IN (SELECT id FROM removed) GROUP BY parent_id
 ), live_parents AS (
@@ -113,7 +114,9 @@ changes AS (
 	WHERE p.id = ANY (ARRAY[m.parent_id])
 	RETURNING CASE WHEN p.state IN ('ready', 'scheduled') THEN p.queue END AS queue,
 		CASE WHEN p.closing IS NOT NULL AND (p.pending = 0 OR m.dead > 0) OR p.closing IS NULL AND p.closing_why IS NOT NULL
-			OR m.dead > 0 AND p.on_dead = 'fail' AND NOT p.sealed THEN p.root_id END AS closing,
+			OR m.dead > 0 AND p.on_dead = 'fail' AND NOT p.sealed
+			OR m.may_cancel_dependents AND p.pending > 0
+			OR m.dead > 0 AND p.stalled_at IS NOT NULL AND (SELECT strpos(meta::text, '"coppice.on_failure_undoes":') > 0 FROM "coppice".jobs WHERE id = p.root_id) THEN p.root_id END AS closing,
 		p.priority, p.run_at, CASE WHEN p.state = 'ready' THEN p.id END AS ready
 ), dead_parents AS (
 	UPDATE "coppice".dead_jobs p
@@ -123,7 +126,10 @@ changes AS (
 	WHERE p.id = ANY (ARRAY[m.parent_id])
 )
 SELECT * FROM (SELECT array_agg(id), array_agg(claim_seq), array_agg(id) FILTER (WHERE awaited) FROM removed) AS ended, (
-	SELECT array_agg(DISTINCT queue) FILTER (WHERE queue IS NOT NULL), array_agg(DISTINCT closing) FILTER (WHERE closing IS NOT NULL),
+	SELECT array_agg(DISTINCT queue) FILTER (WHERE queue IS NOT NULL) || (SELECT array_agg(DISTINCT d.queue) FROM removed g CROSS JOIN LATERAL (
+			SELECT queue FROM "coppice".jobs WHERE parent_id = g.parent_id AND coalesce(waits_for, (meta ->> 'coppice.after')::json ->> -1) COLLATE "C" = g.child_key
+				AND (NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z') AND closing IS NULL OFFSET 0) d WHERE g.child_key IS NOT NULL),
+		array_agg(DISTINCT closing) FILTER (WHERE closing IS NOT NULL),
 		array_agg(queue) FILTER (WHERE ready IS NOT NULL), array_agg(priority) FILTER (WHERE ready IS NOT NULL),
 		array_agg(run_at) FILTER (WHERE ready IS NOT NULL), array_agg(ready) FILTER (WHERE ready IS NOT NULL)
 	FROM live_parents) AS parents
