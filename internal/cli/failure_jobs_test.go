@@ -28,6 +28,7 @@ func TestUntilIdleRunsTheUndoJobOfAnImport(t *testing.T) {
 	assert.Contains(t, f.run("tree", "show", "3").ok(), "failure job of tree 1, which was dead")
 	assert.Contains(t, f.run("dlq", "retry", "--all", "--dry-run").stdout, "(use --allow-undone)")
 	assert.Contains(t, f.run("dlq", "retry", "2").stdout, "--allow-undone")
+	assert.EqualValues(t, 2, f.callAPI("/dead-letters/plan", `{"ids": [2], "allow_undone": true}`)["jobs"])
 	f.run("dlq", "retry", "2", "--allow-undone").ok()
 	assert.EqualValues(t, "ready", f.shownJob("2").State)
 }
