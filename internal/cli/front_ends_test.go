@@ -68,6 +68,9 @@ func frontEndCases() []frontEndCase {
 		{"tree rerun 40 --from=", "/trees/40/rerun", `{"from": ""}`, "2 invalid-request", ""},
 		{"tree rerun 1", "/trees/1/rerun", `{}`, "1 rerun-refused", ""},
 
+		{"queue logs mail all", "/queues/mail/logs", `{"keep": "all"}`, `{"changed": true}`, "queue_logs"},
+		{"queue logs mail failed", "/queues/mail/logs", `{"keep": "failed"}`, `{"changed": false}`, ""},
+		{"queue logs mail some", "/queues/mail/logs", `{"keep": "some"}`, "2 invalid-request", ""},
 		{"queue retention mail --history forever", retention, `{"history": "forever"}`, `{"history_retention_seconds": 315360000}`, "history_retention"},
 		{"queue retention mail --history default", retention, `{"history": "default"}`, `{"history_default": true}`, "history_retention"},
 		{"queue retention mail --dead 1m --dead-floor none", retention, `{"dead": 60, "dead_floor": "none"}`, `{"expired": 1}`, "dead_floor"},
