@@ -77,6 +77,9 @@ func TestHiddenQueueIsRedactedByEveryCommandUnlessRevealed(t *testing.T) {
 		if strings.Contains(cmd.Use, "SUBJECT") {
 			words = append(words, "user:1")
 		}
+		if strings.Contains(cmd.Use, " QUEUE") {
+			words = append(words, "vault")
+		}
 		if strings.Contains(cmd.Use, "NAME") {
 			words = append(words, "billing")
 		}
