@@ -76,6 +76,7 @@ func TestManualNamesTheLimits(t *testing.T) {
 		"MaxCheckpointBytes": tree.MaxCheckpointBytes, "MaxStepsBytes": tree.MaxStepsBytes,
 		"MaxJSONDepth": tree.MaxJSONDepth, "MaxKindBytes": tree.MaxKindBytes, "MaxQueueBytes": tree.MaxQueueBytes,
 		"MaxKeyBytes": tree.MaxKeyBytes, "MaxTagBytes": tree.MaxTagBytes, "MaxTags": tree.MaxTags,
+		"MaxFailureJobs": tree.MaxFailureJobs, "MaxFailureBytes": tree.MaxFailureBytes,
 		"MaxDependencies": tree.MaxDependencies,
 		"MaxNodes":        tree.MaxNodes, "MaxDepth": tree.MaxDepth, "MaxAttemptLimit": tree.MaxAttemptLimit,
 		"MinPriority": tree.MinPriority, "MaxPriority": tree.MaxPriority, "MaxRunningLimit": tree.MaxRunningLimit,
