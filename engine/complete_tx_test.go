@@ -279,7 +279,7 @@ func TestCompleteTxCommitsTheHandlersWritesOnce(t *testing.T) { //nolint:tparall
 			db, err := sql.Open(driver, k.db.URL)
 			require.NoError(t, err)
 			defer func() { require.NoError(t, db.Close()) }()
-			const settings = `SELECT string_agg(name || setting, ',' ORDER BY name) FROM pg_settings WHERE name NOT LIKE 'idle_in%'`
+			const settings = `SELECT string_agg(name || setting, ',' ORDER BY name) FROM pg_settings WHERE name !~ '^(idle_in|plpgsql)'`
 			child := k.node(func(ctx context.Context, job *engine.JobInfo) (any, error) {
 				ctx = context.WithoutCancel(ctx)
 				tx, err := db.BeginTx(ctx, nil)
