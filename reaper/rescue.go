@@ -51,7 +51,7 @@ func (r *Reaper) rescue(ctx context.Context, _ *DrainOptions) (result, error) {
 	done, terminateErr := r.terminateTrees(ctx)
 	_, resumeErr := overlap.ResumeAll(ctx, r.db) // their schedule may have no scheduler, or an older one
 	unparked, unparkErr := claim.PassOnUnservedCapacity(ctx, r.db)
-	completed, groupsErr := groups.Complete(ctx, r.db, groups.Search{Depth: rescueGroupDepth}, time.Now)
+	completed, groupsErr := groups.Complete(ctx, r.db, groups.Search{Depth: rescueGroupDepth})
 	woken := slices.Concat(done.Woken, rescued.Woken, unparked)
 	if ended := append(done.Ended, rescued.Ended...); len(ended) > 0 {
 		err = errors.Join(err, notify.JobsEnded(ctx, r.db, ended))
@@ -134,7 +134,7 @@ func (r *Reaper) upkeep(ctx context.Context, _ *DrainOptions) (result, error) {
 			"queues", woken)
 		unparkErr = errors.Join(unparkErr, notify.Wake(ctx, r.db, woken))
 	}
-	completed, groupsErr := groups.Complete(ctx, r.db, groups.Search{Depth: upkeepGroupDepth}, time.Now)
+	completed, groupsErr := groups.Complete(ctx, r.db, groups.Search{Depth: upkeepGroupDepth})
 	keep, keepErr := r.keep(ctx, retention.Idle)
 	removed, removeErr := queues.RemoveIdle(ctx, r.db, keep)
 	_, foldErr := deadletter.FoldTallies(ctx, r.db)

@@ -210,7 +210,7 @@ func (r *run) claim() (job *claim.Claim, err error) {
 			return job, err
 		}
 		if !again { // but the claims may have unparked a group
-			if n, err := groups.Complete(ctx, r.db, groups.Search{Served: true}, time.Now); n == 0 || err != nil {
+			if n, err := groups.Complete(ctx, r.db, groups.Search{Served: true}); n == 0 || err != nil {
 				return nil, err
 			}
 		}
@@ -240,7 +240,7 @@ func (r *run) look() (err error) {
 		timer, changed = earliest(timer, tick), changed || ran
 	}
 	for more := changed || len(r.last.due) > 0; more; {
-		n, err := groups.Complete(ctx, r.db, groups.Search{Served: true}, time.Now)
+		n, err := groups.Complete(ctx, r.db, groups.Search{Served: true})
 		if more = n > 0; more && err == nil {
 			changed, err = true, terminate(ctx, r.db)
 		}

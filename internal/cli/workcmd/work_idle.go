@@ -123,7 +123,7 @@ func (r *workRun) waitUntilIdle(ctx context.Context, db *pgdb.DB, horizon time.D
 			since = began
 		} else {
 			limited, cancel := context.WithTimeout(ctx, time.Minute)
-			if _, err := groups.Complete(limited, db, groups.Search{Served: true}, time.Now); err != nil && ctx.Err() == nil {
+			if _, err := groups.Complete(limited, db, groups.Search{Served: true}); err != nil && ctx.Err() == nil {
 				failures.Failed(err)
 			}
 			waitingRuns, resumeErr := overlap.ResumeAll(limited, db)

@@ -72,9 +72,11 @@ var findSQL = queuesIn(ready+`group_key IS NULL AND limit_key IS NULL`, ``, queu
 
 // Complete completes the due groups that the search finds, and those that become ready as a result, for a few seconds at most.
 // It wakes workers and waiters, and leaves cascades to the reaper. It returns how many it completed, even with an error.
-func Complete(ctx context.Context, db *pgdb.DB, search Search, clock func() time.Time) (completed int, err error) {
+func Complete(ctx context.Context, db *pgdb.DB, search Search) (completed int, err error) {
+	began := time.Now()
+	clock := func() time.Time { return began.Add(time.Since(began)) } // the counter converts it to the database's
 	s := sweep{db: db, again: true, stats: stats.Counter{Clock: clock}}
-	for began := clock(); err == nil && s.again && clock().Sub(began) < maxTime; {
+	for err == nil && s.again && time.Since(began) < maxTime {
 		var names []string
 		names, err = pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowTo[string], findSQL, search.Depth, search.Served)
 		if s.again = false; len(names) > 0 {
