@@ -39,6 +39,8 @@ def end(job: Job, children: Children | None, do: str, value: Any) -> object:
         return FanOut(value)
     if do == "inputs":
         return job.inputs
+    if do == "failure":
+        return job.failure
     if do == "fill":
         return "x" * value
     if do == "facts":

@@ -68,6 +68,8 @@ async function end(job: ScriptJob, children: Children | undefined, step: Step): 
       throw new Skip(step.value as string);
     case "inputs":
       return job.inputs;
+    case "failure":
+      return job.failure;
     case "fan_out":
       return new FanOut(step.value as JobDocument[]);
     case "fill":

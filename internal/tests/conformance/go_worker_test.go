@@ -66,6 +66,7 @@ func handle(ctx context.Context, job *engine.Job[script], kids *engine.Children)
 	if _, err := job.Checkpoint(&a.Checkpoint); err != nil {
 		return nil, err
 	}
+	a.Failure = tree.FailureOf(job.Meta())
 	var err error
 	if a.Inputs, err = job.Inputs(ctx); err != nil {
 		return nil, err

@@ -49,6 +49,9 @@ func runProgram([]string) error {
 			return family{results, dead}, errors.Join(err, deadErr)
 		},
 	}
+	if reason := os.Getenv("COPPICE_FAILURE_REASON"); reason != "" {
+		a.Failure = &tree.Failure{Tree: variable[tree.ID]("FAILED_TREE"), Reason: tree.FailureReason(reason), Job: variable[tree.ID]("FAILED_JOB")}
+	}
 	if file := os.Getenv("COPPICE_INPUTS_FILE"); file != "" {
 		text, err := os.ReadFile(file)
 		if err != nil {

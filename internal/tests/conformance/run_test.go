@@ -52,6 +52,7 @@ func runScenarios() []runScenario {
 		{"logs", jobLogs},
 		{"group in order", groupInOrder},
 		{"diamond", diamond},
+		{"failure job", failureJob},
 	}
 }
 
@@ -62,7 +63,7 @@ func TestRun(t *testing.T) {
 
 func TestRunEncrypted(t *testing.T) {
 	begin(t)
-	runAll(t, newCluster(t, true), []runScenario{{"encrypted payloads", encryptedPayloads}, {"diamond", diamond}})
+	runAll(t, newCluster(t, true), []runScenario{{"encrypted payloads", encryptedPayloads}, {"diamond", diamond}, {"failure job", failureJob}})
 }
 
 func runAll(t *testing.T, c *cluster, scenarios []runScenario) {

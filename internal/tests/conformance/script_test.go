@@ -120,8 +120,9 @@ type event struct {
 // attempt is a job as the Go worker, the program and the receiver have it.
 type attempt struct {
 	facts
-	Args   script                     `json:"args"`
-	Inputs map[string]json.RawMessage `json:"inputs"`
+	Args    script                     `json:"args"`
+	Inputs  map[string]json.RawMessage `json:"inputs"`
+	Failure *tree.Failure              `json:"failure"`
 
 	log      io.Writer
 	progress func(fraction float64, checkpoint json.RawMessage) error
@@ -152,6 +153,8 @@ func (a *attempt) run(ctx context.Context) (step, error) {
 			return do("complete", a.facts), nil
 		case "inputs":
 			return do("complete", a.Inputs), nil
+		case "failure":
+			return do("complete", a.Failure), nil
 		case "fill":
 			return do("complete", strings.Repeat("x", fromJSON[int](s.Value))), nil
 		case "list":
