@@ -24,12 +24,14 @@ type JobSummary struct {
 const summaryColumns = `root_id, coalesce(parent_id, 0) AS parent_id, created_at, started_at, progress, `
 
 // summariesSQL looks up the jobs $1 (jobs_pkey, dead_jobs_pkey, history_id). It takes no locks.
-var summariesSQL = `SELECT place, ` + summaryColumns + childColumns + `, reason, ended_at, ` + lastErrorSQL + `
+var summariesSQL = `SELECT place, ` + summaryColumns + childColumns + `, reason, ended_at, skipped, ` + lastErrorSQL + `
 FROM unnest($1::bigint[]) WITH ORDINALITY w (job, n) CROSS JOIN LATERAL (
 	SELECT 'live' AS place, ` + summaryColumns + storedChildColumns + `, '' AS reason, NULL::timestamptz AS ended_at, NULL AS error,
-		` + errorsFrom + ` AS errors_from FROM {s}.jobs WHERE id = w.job
-	UNION ALL SELECT 'dead', ` + summaryColumns + storedChildColumns + `, reason, failed_at, error, NULL FROM {s}.dead_jobs WHERE id = w.job
-	UNION ALL SELECT 'history', ` + summaryColumns + storedChildColumns + `, '', finished_at, error, NULL FROM {s}.history WHERE id = w.job
+		` + errorsFrom + ` AS errors_from, false AS skipped FROM {s}.jobs WHERE id = w.job
+	UNION ALL SELECT 'dead', ` + summaryColumns + storedChildColumns + `, reason, failed_at, error, NULL, false
+		FROM {s}.dead_jobs WHERE id = w.job
+	UNION ALL SELECT 'history', ` + summaryColumns + storedChildColumns + `, '', finished_at, error, NULL, skipped
+		FROM {s}.history WHERE id = w.job
 	LIMIT 1
 ) p ` + lastErrorJoin + ` ORDER BY n`
 

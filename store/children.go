@@ -27,6 +27,7 @@ type ChildRow struct {
 	Reason      tree.Reason `db:"reason"`  // of a dead letter
 	After       KeyList     `db:"after"`   // its dependencies
 	Blocked     bool        `db:"blocked"` // as in [JobRow]
+	Skipped     bool        `db:"skipped"` // as in [JobRow]
 	Counters
 	// LastError is the first 500 characters of the reason why the job died or was cancelled or, for a live job, of its
 	// latest error since it was inserted or restored. It is empty if there is none.
@@ -76,16 +77,16 @@ var lastErrorSQL = `coalesce(left(` + jobsql.RedactText("coalesce(p.error, e.err
 // parent_id = $2 the primary key would also provide the order, and the planner might scan all jobs. The upper bound is
 // on the parent alone, because a row comparison ends a scan only by its first column. The last error is looked up only
 // for the returned rows. It takes no locks.
-var childrenSQL = `SELECT place, ` + childColumns + `, reason, ` + lastErrorSQL + `
+var childrenSQL = `SELECT place, ` + childColumns + `, reason, skipped, ` + lastErrorSQL + `
 FROM (
-	(SELECT 'live' AS place, ` + storedChildColumns + `, '' AS reason, NULL AS error,
+	(SELECT 'live' AS place, ` + storedChildColumns + `, '' AS reason, false AS skipped, NULL AS error,
 		` + errorsFrom + ` AS errors_from
 	FROM {s}.jobs ` + childRange + `)
 	UNION ALL
-	(SELECT 'dead', ` + storedChildColumns + `, reason, error, NULL
+	(SELECT 'dead', ` + storedChildColumns + `, reason, false, error, NULL
 	FROM {s}.dead_jobs ` + childRange + `)
 	UNION ALL
-	(SELECT 'history', ` + storedChildColumns + `, '', error, NULL
+	(SELECT 'history', ` + storedChildColumns + `, '', skipped, error, NULL
 	FROM {s}.history ` + childRange + `)
 	ORDER BY id LIMIT $4
 ) p ` + lastErrorJoin + `
@@ -129,19 +130,19 @@ var notableSQL = `WITH live AS MATERIALIZED (
 		SELECT id, root_id, parent_id FROM {s}.jobs WHERE state = 'running' ORDER BY worker_id, id LIMIT $5
 	) r WHERE root_id = $1 AND parent_id = $2 ORDER BY id LIMIT $3)
 )
-SELECT place, ` + childColumns + `, reason, stalled, ` + lastErrorSQL + `
+SELECT place, ` + childColumns + `, reason, skipped, stalled, ` + lastErrorSQL + `
 FROM (
-	(SELECT 'dead' AS place, ` + storedChildColumns + `, reason, false AS stalled, error,
+	(SELECT 'dead' AS place, ` + storedChildColumns + `, reason, false AS skipped, false AS stalled, error,
 		NULL::timestamptz AS errors_from, 0 AS rank
 	FROM {s}.dead_jobs ` + childrenInOrder + ` LIMIT $3)
 	UNION ALL
-	(SELECT 'live', ` + storedChildColumns + `, '', ` + jobsql.Stalled + `, NULL,
+	(SELECT 'live', ` + storedChildColumns + `, '', false, ` + jobsql.Stalled + `, NULL,
 		` + errorsFrom + `,
 		CASE WHEN ` + jobsql.Stalled + ` THEN 1 WHEN state = 'running' THEN 2 WHEN state = 'waiting' THEN 3
 			WHEN attempt + lost > 0 THEN 4 WHEN state = 'ready' THEN 5 ELSE 6 END AS rank
 	FROM live l(child) CROSS JOIN LATERAL (SELECT * FROM {s}.jobs WHERE id = l.child OFFSET 0) j ORDER BY rank, id LIMIT $3)
 	UNION ALL
-	(SELECT 'history', ` + storedChildColumns + `, '', false, error, NULL, 7
+	(SELECT 'history', ` + storedChildColumns + `, '', skipped, false, error, NULL, 7
 	FROM {s}.history ` + childrenInOrder + ` LIMIT $3)
 	ORDER BY rank, id LIMIT $3
 ) p ` + lastErrorJoin + `

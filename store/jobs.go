@@ -130,7 +130,7 @@ func liveSQL(f LiveFilter, where sq.And, limit int) sq.Sqlizer {
 	page := sq.Select(`*, NULL AS error, `+errorsFrom+` AS errors_from`).From(from).Where(where).
 		Suffix(`ORDER BY id LIMIT ?::integer`, int32(limit))
 	return sq.Select(`'live' AS place, `+childColumns+`, '' AS reason, root_id, coalesce(worker_id, 0) AS worker_id, created_at`,
-		pgdb.Nanos("now() - created_at")+` AS age`,
+		pgdb.Nanos("now() - created_at")+` AS age, false AS skipped`,
 		`CASE WHEN state = 'running' THEN coalesce(`+pgdb.Nanos("now() - started_at")+`, 0) ELSE 0 END AS runs`, lastErrorSQL).
 		FromSelect(page, "p").JoinClause(lastErrorJoin).OrderBy("id")
 }

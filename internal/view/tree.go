@@ -65,6 +65,7 @@ type Child struct {
 
 	After   []string `json:"after,omitempty"`   // the keys of its dependencies
 	Blocked bool     `json:"blocked,omitempty"` // it waits for its or an ancestor's dependencies, or did when it ended
+	Skipped bool     `json:"skipped,omitempty"` // it completed without doing its work
 }
 
 // NewTrees returns a page of trees. next is the cursor of the following page, or 0.
@@ -86,7 +87,7 @@ func NewChild(c store.ChildRow) Child {
 	out := Child{
 		ID: c.ID, Place: c.Place, Kind: c.Kind, Key: c.ChildKey, State: c.State, Held: c.Held, Queue: c.Queue,
 		Round: c.Round, Attempt: c.Attempt, MaxAttempts: c.MaxAttempts, Reason: c.Reason, LastError: c.LastError,
-		After: c.After.Keys(), Blocked: c.Blocked,
+		After: c.After.Keys(), Blocked: c.Blocked, Skipped: c.Skipped,
 	}
 	if c.State.Live() {
 		out.Closing = c.Closing
