@@ -22,17 +22,19 @@ const (
 // restoreEventsSQL reads the events of job $1, in no order. It returns none for a job that was never restored: one
 // without age_from, or with a dedup key, which a restore drops. It uses jobs_pkey, dead_jobs_pkey, history_id,
 // job_errors_job and, for the newest 10,000 audit rows of the job's tree, audit_tree. It takes no locks.
+// Unblocking sets age_from too, so that of a dependent counts only with another sign of a restore.
 const restoreEventsSQL = `WITH job AS MATERIALIZED (
-	SELECT age_from, dedup_key FROM {s}.jobs WHERE id = $1::bigint
-	UNION ALL SELECT age_from, dropped_key FROM {s}.dead_jobs WHERE id = $1::bigint
-	UNION ALL SELECT age_from, dedup_key FROM {s}.history WHERE id = $1::bigint
+	SELECT age_from, dedup_key, restores, meta FROM {s}.jobs WHERE id = $1::bigint
+	UNION ALL SELECT age_from, dropped_key, restores, meta FROM {s}.dead_jobs WHERE id = $1::bigint
+	UNION ALL SELECT age_from, dedup_key, restores, meta FROM {s}.history WHERE id = $1::bigint
 ), failed AS MATERIALIZED (
 	SELECT root_id, at, attempt, round, outcome FROM {s}.job_errors
 	WHERE job_id = $1::bigint AND NOT EXISTS (SELECT FROM job WHERE age_from IS NULL OR dedup_key IS NOT NULL)
 )
 SELECT '` + eventError + `', at, attempt, round, outcome FROM failed
 UNION ALL
-SELECT '` + eventLatest + `', age_from, 0, 0, '' FROM job WHERE EXISTS (SELECT FROM failed)
+SELECT '` + eventLatest + `', age_from, 0, 0, '' FROM job WHERE EXISTS (
+	SELECT FROM failed WHERE at < age_from OR restores > 0 OR NOT ` + HasInputs + `)
 UNION ALL
 SELECT CASE a.action WHEN 'drop_keys' THEN '` + eventKeyDropped + `' ELSE '` + eventAudited + `' END, a.at, 0, 0, ''
 FROM (SELECT root_id FROM failed LIMIT 1) t
