@@ -138,18 +138,18 @@ FROM (
 	UNION ALL
 	(SELECT 'live', ` + storedChildColumns + `, '', false, ` + jobsql.Stalled + `, NULL,
 		` + errorsFrom + `,
-		CASE WHEN ` + jobsql.Stalled + ` THEN 1 WHEN state = 'running' THEN 2 WHEN state = 'waiting' THEN 3
+		CASE WHEN ` + jobsql.Stalled + ` THEN 1 WHEN state = 'running' THEN 2 WHEN ` + jobsql.Blocked + ` THEN 7 WHEN state = 'waiting' THEN 3
 			WHEN attempt + lost > 0 THEN 4 WHEN state = 'ready' THEN 5 ELSE 6 END AS rank
 	FROM live l(child) CROSS JOIN LATERAL (SELECT * FROM {s}.jobs WHERE id = l.child OFFSET 0) j ORDER BY rank, id LIMIT $3)
 	UNION ALL
-	(SELECT 'history', ` + storedChildColumns + `, '', skipped, false, error, NULL, 7
+	(SELECT 'history', ` + storedChildColumns + `, '', skipped, false, error, NULL, 8
 	FROM {s}.history ` + childrenInOrder + ` LIMIT $3)
 	ORDER BY rank, id LIMIT $3
 ) p ` + lastErrorJoin + `
 ORDER BY rank, id`
 
 // NotableChildren lists the children of one parent in order of interest: dead, stalled, running, other waiting
-// finalizers, retrying after a failure, ready, scheduled and ended, each oldest first. limit is 1 to [MaxPage], or zero
+// finalizers, retrying after a failure, ready, scheduled, blocked and ended, each oldest first. limit is 1 to [MaxPage], or zero
 // for [DefaultPage]. A result shorter than limit is complete. Of the live children, it considers only the oldest 2,000
 // and those that are stalled or running.
 func (s *Store) NotableChildren(ctx context.Context, root, parent tree.ID, limit int) ([]NotableChild, error) {

@@ -106,7 +106,7 @@ func asChild(j *store.JobRow) store.NotableChild {
 		ChildRow: store.ChildRow{
 			Place: j.Place, ID: j.ID, Kind: j.Kind, State: j.State, Queue: j.Queue, ChildKey: j.ChildKey, Held: j.Held, Closing: j.Closing,
 			Round: j.Round, Attempt: j.Attempt, MaxAttempts: j.MaxAttempts, Reason: j.Reason, Counters: j.Counters, LastError: j.Error,
-			After: store.KeyList(after), Blocked: j.Blocked,
+			After: store.KeyList(after), Blocked: j.Blocked, Skipped: j.Skipped,
 		},
 		Stalled: j.State == tree.Waiting && j.StalledAt != nil && j.Closing == "",
 	}
