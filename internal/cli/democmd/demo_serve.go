@@ -109,17 +109,22 @@ func (d *consoleDemo) createShop(ctx context.Context, a *app.App, pool *pgxpool.
 	if err != nil {
 		return nil, err
 	}
+	payouts, err := shop.AddPayouts(ctx)
+	if err != nil {
+		return nil, err
+	}
 	fmt.Fprintf(a.Err, `
 The outage is over and new work is flowing, but it left %s in %s.
 Open the console and clean up. Most jobs only need a retry. Some trees are held, some finished without
 their mails, newer jobs have replaced some mails, five addresses are mistyped, and one kind never succeeds.
+Tree %d is a pipeline, with a graph of its steps and their logs.
 
 Commands work too, for example:
   %s
 
 Press Ctrl-C to stop. The demo then drops its schema.
 
-`, human.Plural(size.DeadLetters(), "dead letter"), human.Plural(size.Trees(), "tree"), a.Invocation.Command("status"))
+`, human.Plural(size.DeadLetters()+1, "dead letter"), human.Plural(size.Trees()+1, "tree"), payouts, a.Invocation.Command("status"))
 	return shop, nil
 }
 

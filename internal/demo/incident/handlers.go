@@ -43,6 +43,7 @@ func (in *Incident) registry() *engine.Registry {
 		return engine.None{}, fmt.Errorf("parse %s: unsupported format version 2", job.Args.File)
 	})
 	engine.MustWork(reg, in.sendMail)
+	engine.MustWork(reg, in.runPayoutStep)
 
 	countChildren[album](reg)
 	countChildren[invoices](reg)
@@ -50,6 +51,7 @@ func (in *Incident) registry() *engine.Registry {
 	countChildren[digest](reg)
 	countChildren[report](reg)
 	countChildren[catalog](reg)
+	countChildren[payouts](reg)
 	return reg
 }
 
