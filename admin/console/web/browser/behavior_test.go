@@ -76,6 +76,13 @@ func TestConsole(t *testing.T) {
 		{"a page survives an outage of the server", testServerOutage},
 		{"switching databases keeps the section", testSwitch},
 		{"the blocking child is one click away", testBlockingPath},
+		{"the graph follows its steps, and previews count dependents", testGraph},
+		{"keys in a graph stay text", testGraphKeys},
+		{"only dependencies have a graph", testGraphNeedsDependencies},
+		{"a large graph is drawn in parts", testLargeGraph},
+		{"logs follow a running job", testLogs},
+		{"results are downloaded", testResults},
+		{"an undone tree is retried only on request", testUndoneTree},
 		{"a large tree scrolls to its last child", testLargeTree},
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -51,7 +52,7 @@ func (s *site) screens(t *testing.T) []screen {
 	k.Exec(`UPDATE coppice.workers SET circuits = $2::text::json WHERE id = $1`, int64(k.Worker()),
 		`[{"name": "smtp", "state": "open", "for_ms": 600000, "queues": ["mail"], "error": "421 try again later"}]`)
 	entry, album := fmt.Sprint("/dead-letters/", panics[0].ID), fmt.Sprint("/trees/", panics[0].RootID)
-	return append([]screen{
+	return slices.Concat([]screen{
 		{name: "overview", view: "/", text: "stalled trees"},
 		{name: "charts", view: "/?range=15m", text: "Queue depth", scroll: true},
 		{name: "causes", view: "/dead-letters", text: "connection refused"},
@@ -86,7 +87,7 @@ func (s *site) screens(t *testing.T) []screen {
 		{name: "audit", view: "/audit", text: by.Reason},
 		{name: "empty", view: "/dead-letters?kind=none", text: "No dead letter matches"},
 		{name: "missing", view: "/jobs/999999999", text: "Not found"},
-	}, s.scheduleScreens(t)...)
+	}, s.pipelineScreens(t), s.scheduleScreens(t))
 }
 
 func (b *tab) show(s screen) {

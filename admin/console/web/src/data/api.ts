@@ -69,12 +69,13 @@ export interface Pace {
 /** The pace of the reads that are sent with a signal. */
 export const paces = new WeakMap<AbortSignal, Pace>();
 
-/** Sends a request to an address relative to the console, and throws a Problem unless it succeeds. */
-export async function request<T>(url: string, init: RequestInit = {}): Promise<T> {
+/** Sends a request to an address relative to the console, and throws a Problem unless it succeeds. discard skips the body. */
+export async function request<T>(url: string, init: RequestInit = {}, discard = false): Promise<T> {
   let response: Response, text: string;
   const pace = init.signal && !init.method ? paces.get(init.signal) : undefined;
   try {
     response = await fetch(url, pace?.maxAge ? { ...init, headers: { "Cache-Control": `max-age=${pace.maxAge}` } } : init);
+    if (discard && response.ok) return (await response.body?.cancel()) as T;
     text = await response.text();
   } catch {
     const unknown = init.method ? " If this was a change, check whether it was applied before you repeat it." : "";
@@ -93,6 +94,13 @@ export async function request<T>(url: string, init: RequestInit = {}): Promise<T
 
 export function get<P extends Path<"get">>(path: P, params?: Arguments<P>, signal?: AbortSignal): Promise<Answer<P>> {
   return request(address(path, params), { signal });
+}
+
+/** Has the browser save a route's response, of any size. It is tried first, because a browser does not say why a download is refused. */
+export async function download<P extends Path<"get">>(path: P, params: Arguments<P>) {
+  const href = address(path, params);
+  await request(href, {}, true);
+  Object.assign(document.createElement("a"), { href, download: "" }).click();
 }
 
 interface SendOptions<P extends keyof Paths, M extends Method> {

@@ -59,7 +59,7 @@ function Progress({ bulk }: { bulk: Bulk }) {
     sums.detached > 0 && `${count(sums.detached)} detached`,
     sums.reopened > 0 && `${count(sums.reopened)} reopened`,
     bulk.resumed > 0 && `${plural(bulk.resumed, "finalizer")} resumed`,
-    bulk.sums.cancelled > 0 && `${plural(bulk.sums.cancelled, "finalizer")} cancelled because a required child is missing`,
+    bulk.sums.cancelled > 0 && `${plural(bulk.sums.cancelled, "job")} cancelled because a child or dependency is missing`,
     !outcomes && bulk.died > 0 && `${count(bulk.died)} died again so far`,
     refused > 0 && `${count(refused)} refused`,
     failed > 0 && `${count(failed)} failed`,
@@ -194,7 +194,12 @@ export function BulkPage({ id }: { id: string }) {
       title={bulk ? bulkTitle(bulk) : `Bulk operation #${id}`}
       crumbs={[["Bulk operations", href("/bulks")]]}
       badges={bulk && <State state={bulk.state} />}
-      actions={operator && bulk && !bulk.finished_at && <Controls bulk={bulk} />}
+      actions={
+        <>
+          {bulk?.filter?.root_id && <Button href={href(`/trees/${bulk.filter.root_id}`)}>Show the tree</Button>}
+          {operator && bulk && !bulk.finished_at && <Controls bulk={bulk} />}
+        </>
+      }
     >
       <Loaded query={query}>
         {(bulk) => (

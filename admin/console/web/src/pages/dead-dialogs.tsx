@@ -48,7 +48,7 @@ export function DeleteDialog({ selection }: { selection: DeadSelection }) {
               <Figure name="Waiting finalizers" value={count(plan.stalled, plan.at_least)} note="may run without them" />
             </Figures>
             {plan.requiring > 0 && (
-              <Notice tone="warn">{`${plural(plan.requiring, "finalizer", undefined, plan.at_least)} cannot run without them, and will be cancelled.`}</Notice>
+              <Notice tone="warn">{`${plural(plan.requiring, "other job", undefined, plan.at_least)} cannot run without them, and will be cancelled.`}</Notice>
             )}
             {plan.kept > 0 && (
               <Notice tone="warn">{`${count(plan.kept, plan.at_least)} are exempt from retention, and will be deleted anyway.`}</Notice>

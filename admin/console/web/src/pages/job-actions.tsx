@@ -9,6 +9,7 @@ import { DeadActions } from "./dead-letters";
 import { byIDs } from "./dead-selection";
 import { InsertDialog } from "./insert-dialog";
 import { LiveActions } from "./live-dialog";
+import { RerunButton, useFinished } from "./rerun";
 import { signalKind } from "./signals";
 
 type Job = Schema["Job"];
@@ -40,6 +41,7 @@ export function JobActions({ job }: { job: Job }) {
   const operator = useCan("operate");
   const producer = useCan("insert");
   const { id, state, held, kept } = job;
+  const finished = useFinished(job.place === "history" ? job : undefined);
   const select = () => byIDs([String(id)]);
   const target = () => ({
     of: "jobs" as const,
@@ -53,6 +55,7 @@ export function JobActions({ job }: { job: Job }) {
           Duplicate
         </Button>
       )}
+      {finished && <RerunButton job={job} />}
       {operator && job.place === "dead" && (
         <>
           <Button icon={kept ? PinOff : Pin} onClick={() => openDialog(<KeepDialog keep={!kept} selection={select()} />)}>
@@ -68,7 +71,7 @@ export function JobActions({ job }: { job: Job }) {
               Rescue
             </Button>
           )}
-          {!job.sealed && job.seal_by && job.kind !== signalKind && (
+          {!job.sealed && !job.blocked && job.seal_by && job.kind !== signalKind && (
             <Button icon={Lock} onClick={() => openDialog(<RepairDialog id={id} action="seal" />)}>
               Seal
             </Button>

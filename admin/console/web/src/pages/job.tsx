@@ -12,6 +12,8 @@ import { Code, CopyButton, JobLink, Tags, Time, TreeLink } from "../ui/values";
 import { AuditList } from "./audit";
 import { DeadNeighbors } from "./dead-neighbors";
 import { JobActions } from "./job-actions";
+import { Logs } from "./logs";
+import { RelatedTrees } from "./related-trees";
 import { signalKind, WaitingSteps } from "./signals";
 
 type Job = Schema["Job"];
@@ -92,7 +94,7 @@ function Obstacle({ reason: { because, text, since, actor, why, key, worker, cou
 }
 
 /** Says why a live job is not running. */
-function Explanation({ id }: { id: string }) {
+export function Explanation({ id }: { id: string }) {
   const reasons = useQuery("/jobs/{id}/explain", { id }).data?.reasons.filter((reason) => reason.because !== "signal") ?? [];
   return (
     reasons.length > 0 && (
@@ -138,6 +140,9 @@ function Details({ job }: { job: Job }) {
             "Running jobs of the tree": job.max_running && `At most ${count(job.max_running)}`,
             Circuit: job.circuit,
             Key: job.key,
+            After: job.after && job.parent && (
+              <a href={href(`/trees/${job.parent}`, { tab: "graph", job: job.id })}>{job.after.join(", ")}</a>
+            ),
             "Dedup key": job.dedup_key ?? job.dropped_key,
             "Step in flight": job.step_in_flight,
             Tags: job.tags.length > 0 && <Tags tags={job.tags} />,
@@ -207,10 +212,16 @@ export function JobPage({ id }: { id: string }) {
                 <code class="clamp">{job.error}</code>
               </Notice>
             )}
+            <RelatedTrees job={job} />
             <div class="columns">
               <div class="stack">
                 <Data name="Args" value={job.args} />
                 <Data name="Result" value={job.result} />
+                {job.kind !== signalKind && (
+                  <Card title="Logs">
+                    <Logs job={job} />
+                  </Card>
+                )}
                 <Card flush title={job.failures.length > 0 ? plural(job.failures.length, "failed attempt") : "Attempts"}>
                   <Attempts job={job} />
                 </Card>

@@ -69,14 +69,14 @@ async function apply(action: LiveAction, target: Target, request: Request, signa
   };
 }
 
-/** Names the finalizers above a cancellation that will run, or those that will be cancelled. */
+/** Names the finalizers above a cancellation that will run, or the finalizers and dependents that will be cancelled. */
 function FinalizersNotice({ above, cancelled }: { above: Schema["FinalizersAbove"] | undefined; cancelled: boolean }) {
   const total = (cancelled ? above?.cancelled : above?.run) ?? 0;
   if (!above || total === 0) return null;
   const names = above.first.filter((f) => f.cancelled === cancelled).map((f) => `${f.kind} #${f.id}`);
   const effect = cancelled ? "cannot run without them, and will be cancelled" : "will run without them";
   return (
-    <Notice tone="warn">{`${plural(total, "finalizer")} ${effect}: ${names.join(", ")}${total > names.length ? ", …" : "."}`}</Notice>
+    <Notice tone="warn">{`${plural(total, cancelled ? "other job" : "finalizer")} ${effect}: ${names.join(", ")}${total > names.length ? ", …" : "."}`}</Notice>
   );
 }
 

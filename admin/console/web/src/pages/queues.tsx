@@ -1,5 +1,5 @@
 import { Layers, Pause, Play, Settings2 } from "lucide";
-import { get, send, type Schema } from "../data/api";
+import { get, send, type Body, type Schema } from "../data/api";
 import { count, duration, parseNumber, plural } from "../data/format";
 import { href } from "../data/route";
 import { useRows } from "../data/rows";
@@ -7,7 +7,7 @@ import { useCan } from "../data/session";
 import { ActionDialog, Previewed, usePreview } from "../ui/action";
 import { Button } from "../ui/button";
 import { Dialog, openDialog } from "../ui/dialog";
-import { Field, useForm } from "../ui/form";
+import { Choice, Field, useForm } from "../ui/form";
 import { Card, Empty, Notice, Page } from "../ui/layout";
 import { List } from "../ui/loaded";
 import { State } from "../ui/state";
@@ -101,7 +101,7 @@ function RetentionDialog({ queue: { name } }: { queue: Queue }) {
         {(plan) =>
           plan &&
           plan.expired > 0 && (
-            <Notice tone="bad">{`${plural(plan.expired, "dead letter")} will be purged permanently, and ${plural(plan.stalled, "waiting finalizer")} will run without them.${plan.requiring > 0 ? ` ${plural(plan.requiring, "finalizer")} will be cancelled.` : ""}`}</Notice>
+            <Notice tone="bad">{`${plural(plan.expired, "dead letter")} will be purged permanently, and ${plural(plan.stalled, "waiting finalizer")} will run without them.${plan.requiring > 0 ? ` ${plural(plan.requiring, "other job")} will be cancelled.` : ""}`}</Notice>
           )
         }
       </Previewed>
@@ -117,7 +117,28 @@ function HideDialog({ queue: { name, hidden } }: { queue: Queue }) {
   const verb = hidden ? "Show" : "Hide";
   return (
     <ActionDialog title={`${verb} the data of ${name}`} confirm={`${verb} data`} run={run}>
-      <p>{`Args, results, checkpoints and errors will ${hidden ? "be visible to every viewer" : "no longer be shown"}.`}</p>
+      <p>{`Args, results, checkpoints, errors and logs will ${hidden ? "be visible to every viewer" : "no longer be shown"}.`}</p>
+    </ActionDialog>
+  );
+}
+
+type KeepLogs = Body<"/queues/{name}/logs">["keep"];
+
+const logChoices: [KeepLogs, string, string][] = [
+  ["failed", "Failed attempts", "A running attempt can be followed. Its log is dropped if it succeeds."],
+  ["all", "All attempts", "Costs a write for each attempt that logs something."],
+  ["none", "None", "Logs are not stored."],
+];
+
+function LogsDialog({ queue: { name, keep_logs } }: { queue: Queue }) {
+  const [{ keep }, bind] = useForm({ keep: keep_logs });
+  const run = async (reason?: string) => {
+    await send("post", "/queues/{name}/logs", { keep, reason }, { params: { name } });
+    return { message: `Changed which logs ${name} keeps.` };
+  };
+  return (
+    <ActionDialog title={`Logs that ${name} keeps`} confirm="Save" run={run}>
+      <Choice label="Logs to keep" options={logChoices} {...bind("keep")} />
     </ActionDialog>
   );
 }
@@ -137,6 +158,7 @@ function SettingsDialog({ queue }: { queue: Queue }) {
       Editor: RetentionDialog,
       allowed: admin,
     },
+    { name: "Logs", value: logChoices.find(([keep]) => keep === queue.keep_logs)?.[1], Editor: LogsDialog, allowed: admin },
     { name: "Args, results and errors", value: queue.hidden ? "Hidden" : "Shown", Editor: HideDialog, allowed: admin },
   ];
   return (

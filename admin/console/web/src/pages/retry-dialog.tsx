@@ -17,6 +17,7 @@ const defaults = {
   release: false,
   skip_superseded: false,
   again: false,
+  allow_undone: false,
   orphans: "leave" as Orphans,
   only: false,
   delay: "",
@@ -37,6 +38,7 @@ function restoreOptions(form: Form) {
     release: form.release,
     skip_superseded: form.skip_superseded,
     again: form.again,
+    allow_undone: form.allow_undone,
     only: form.only,
     reopen: form.orphans === "reopen",
     detach: form.orphans === "detach",
@@ -123,7 +125,7 @@ function outcome(result: Schema["RetryResult"]): Outcome {
   const parts = [
     `Restored ${plural(result.jobs, "job")}`,
     result.skipped > 0 && `skipped ${count(result.skipped)}`,
-    result.cancelled > 0 && `cancelled ${plural(result.cancelled, "finalizer")}`,
+    result.cancelled > 0 && `cancelled ${plural(result.cancelled, "job")}`,
     refused > 0 && `refused ${count(refused)}`,
   ];
   return { message: `${parts.filter(Boolean).join(", ")}.`, tone: refused > 0 ? "warn" : "good" };
@@ -168,11 +170,21 @@ function Coverage({ plan, stopped }: { plan: Plan; stopped?: Error }) {
 /** The plan of a retry, with the options that change it. */
 export function RetryDialog({ selection }: { selection: DeadSelection }) {
   const [form, bind] = useForm(defaults);
-  const planned = [form.release, form.skip_superseded, form.again, form.orphans, form.only, form.delay, form.spread, form.priority];
+  const planned = [
+    form.release,
+    form.skip_superseded,
+    form.again,
+    form.allow_undone,
+    form.orphans,
+    form.only,
+    form.delay,
+    form.spread,
+    form.priority,
+  ];
   const preview = usePlan(planned, () => ({ ...selection.body(), ...restoreOptions(form) }));
   const plan = preview.data;
   const offered = new Set(plan?.warnings.flatMap((warning) => warning.options));
-  const offer = (option: "release" | "skip_superseded" | "again") => offered.has(option) || form[option];
+  const offer = (option: "release" | "skip_superseded" | "again" | "allow_undone") => offered.has(option) || form[option];
   const offerOrphans = offered.has("detach") || form.orphans !== "leave";
   const changes = plan ? plan.jobs + plan.skipped : 0;
   const body = () => ({ ...selection.body(), ...restoreOptions(form), ...rolloutOptions(form) });
@@ -204,7 +216,7 @@ export function RetryDialog({ selection }: { selection: DeadSelection }) {
               note={plan.released > 0 ? `${count(plan.released)} released` : "restored, but not run"}
             />
             <Figure name="Skipped" value={count(plan.skipped, plan.more)} note="superseded" />
-            {plan.cancelled > 0 && <Figure name="Cancelled" value={count(plan.cancelled, plan.more)} note="a required child is missing" />}
+            {plan.cancelled > 0 && <Figure name="Cancelled" value={count(plan.cancelled, plan.more)} note="lack a child or dependency" />}
             <Figure name="Refused" value={count(sum(Object.values(plan.refused)), plan.more)} note="stay dead" />
           </Figures>
         )}
@@ -221,6 +233,13 @@ export function RetryDialog({ selection }: { selection: DeadSelection }) {
           )}
           {offer("again") && (
             <Check label="Retry jobs that keep dying" hint="Overrides the limit on repeated retries." {...bind("again")} />
+          )}
+          {offer("allow_undone") && (
+            <Check
+              label="Retry undone trees"
+              hint="A failure job undoes their work, and their completed jobs do not run again."
+              {...bind("allow_undone")}
+            />
           )}
           {offerOrphans && (
             <Choice<Orphans>
@@ -243,7 +262,11 @@ export function RetryDialog({ selection }: { selection: DeadSelection }) {
           {plan?.at_least && (
             <Notice tone="info">This plan was made in parts, so more jobs may share a dedup key or delay a group.</Notice>
           )}
+          {form.allow_undone && (
+            <Notice tone="warn">The retried jobs may rely on work that has been undone. A rerun repeats all of it.</Notice>
+          )}
           {plan?.warnings.length === 0 &&
+            !form.allow_undone &&
             !plan.more &&
             (changes > 0 ? (
               <Notice tone="good">Nothing stays held or is refused, and no completed job runs again.</Notice>

@@ -34,7 +34,15 @@ function run(state: string, times: { started_at: string | null; ended_at: string
 
 function spansOf(job: Branch, depth: number, now: number): Span[] {
   const { id, kind, state, summary } = job;
-  const own = { key: String(id), depth, name: kind, id, state, created: time(summary?.created_at), ...run(state, summary, now) };
+  const own = {
+    key: String(id),
+    depth,
+    name: job.key ? `${job.key}: ${kind}` : kind,
+    id,
+    state,
+    created: time(summary?.created_at),
+    ...run(state, summary, now),
+  };
   if (job.children.length <= maxSeparate && Object.keys(job.hidden ?? {}).length === 0) {
     return [own, ...job.children.toSorted((a, b) => a.id - b.id).flatMap((child) => spansOf(child, depth + 1, now))];
   }

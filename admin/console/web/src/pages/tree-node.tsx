@@ -31,7 +31,7 @@ export function NodeProgress({ parts, atLeast }: { parts: Part[]; atLeast?: bool
 }
 
 interface Props {
-  job: Child;
+  job: Child & { children?: Child[] };
   /** What precedes the name. */
   lead: ComponentChildren;
   blocking?: boolean;
@@ -55,8 +55,9 @@ export function Node({ job, lead, blocking, current, descend }: Props) {
       </a>
       <JobState job={job} />
       {blocking && job.state === "dead" && <strong class="bad toned small">Blocks the tree</strong>}
+      {job.children?.some((child) => child.after) && <a href={href(`/trees/${job.id}`, { tab: "graph" })}>Show graph</a>}
       <code class="node-note" title={job.last_error}>
-        {job.state !== "completed" && job.last_error}
+        {(job.state !== "completed" && job.last_error) || (job.after && `after ${job.after.join(", ")}`)}
       </code>
       <NodeProgress parts={parts} atLeast={subtree?.at_least} />
     </div>

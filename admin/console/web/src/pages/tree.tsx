@@ -1,4 +1,5 @@
 import { CornerLeftUp, Crosshair, RotateCcw } from "lucide";
+import { useState } from "preact/hooks";
 import type { Schema } from "../data/api";
 import { capitalize, count, plural, sum } from "../data/format";
 import { useQuery } from "../data/query";
@@ -14,8 +15,12 @@ import { AuditList } from "./audit";
 import { byFilter } from "./dead-selection";
 import { noSuchJob } from "./job";
 import { LiveActions } from "./live-dialog";
+import { RelatedTrees } from "./related-trees";
+import { RerunButton, useFinished } from "./rerun";
+import { ResultsButton } from "./results";
 import { RetryDialog } from "./retry-dialog";
 import { WaitingSteps } from "./signals";
+import { maxSteps, Steps, useGraph } from "./steps";
 import { Timeline } from "./timeline";
 import { LimitTree } from "./tree-limit";
 import { TreePicture } from "./tree-picture";
@@ -55,6 +60,7 @@ function Obstacles({ job, blocker }: { job: Job; blocker?: number }) {
         <div class="grow blocker">
           <strong>
             Blocked by <span>{dead?.kind ?? "job"}</span> {`#${blocker}`}
+            {dead?.key && <span class="wrap">{` (${dead.key})`}</span>}
           </strong>
           <code class="clamp">{dead?.error ?? "…"}</code>
         </div>
@@ -79,6 +85,7 @@ function Summary({ job, detail }: { job: Job; detail: Detail }) {
       <Bar large parts={parts} />
       {job.place === "live" && <WaitingSteps tree={job.tree} />}
       <Obstacles job={job} blocker={detail.job.stalled_by} />
+      <RelatedTrees job={job} detail={detail} />
       {detail.orphans && (
         <Notice tone="warn">
           <p>
@@ -113,23 +120,55 @@ function Actions({ job, dead, maxRunning }: { job: Job; dead: number; maxRunning
   );
 }
 
+function Views({ top, finished, edition }: { top: Schema["Branch"]; finished: boolean; edition?: number }) {
+  const { query } = useRoute();
+  const current = query.get("job");
+  const graph = useGraph(top);
+  // The first view is chosen once, so that a fan-out does not replace it.
+  const [first] = useState(
+    graph === "whole" && (!current || top.children.some((child) => String(child.id) === current)) ? "graph" : "structure",
+  );
+  const tab = query.get("tab") ?? first;
+  const names = {
+    ...((graph || tab === "graph") && { graph: "Graph" }),
+    structure: "Structure",
+    timeline: "Timeline",
+    audit: "Audit log",
+  };
+  return (
+    <>
+      <Tabs
+        name="Views"
+        tabs={Object.entries(names).map(([name, text]) => ({ text, href: hrefWith({ tab: name }), current: tab === name }))}
+      />
+      {tab === "graph" ? (
+        <Steps parent={top} finished={finished} />
+      ) : (
+        <Card flush>
+          {tab === "timeline" ? (
+            <Timeline top={top} />
+          ) : tab === "audit" ? (
+            <AuditList params={{ tree: top.id }} />
+          ) : (
+            <TreePicture key={edition} top={top} current={current} />
+          )}
+        </Card>
+      )}
+    </>
+  );
+}
+
 /** A tree, or the branch below any of its jobs. */
 export function TreePage({ id }: { id: string }) {
-  const { query } = useRoute();
   const operator = useCan("operate");
-  const tab = query.get("tab");
   const job = useQuery("/jobs/{id}", { id, failures: 0 });
-  const detail = useQuery("/trees/{id}", { id, depth: 4, children: 100, summary: true }, { every: 3 });
+  const detail = useQuery("/trees/{id}", { id, depth: 4, children: maxSteps, summary: true }, { every: 3 });
   const both = { ...detail, error: job.error ?? detail.error, data: job.data && detail.data && { job: job.data, detail: detail.data } };
   const top = job.data;
+  const finished = useFinished(top);
   const maxRunning = detail.data?.max_running;
   const crumbs: [string, string][] = [["Trees", href("/trees")]];
   if (top?.parent) crumbs.push([`Tree #${top.tree}`, href(`/trees/${top.tree}`, { job: id })]);
-  const tabs = [
-    ["Structure", null],
-    ["Timeline", "timeline"],
-    ["Audit log", "audit"],
-  ] as const;
   return (
     <Page
       title={top ? `${top.kind} #${id}` : `Tree #${id}`}
@@ -151,6 +190,8 @@ export function TreePage({ id }: { id: string }) {
                 Up to the parent
               </Button>
             )}
+            {top.round > 0 && <ResultsButton id={top.id} pending={top.children.pending > 0} />}
+            {finished && <RerunButton job={top} />}
             {operator && <Actions job={top} dead={detail.data?.states.dead ?? 0} maxRunning={maxRunning} />}
           </>
         )
@@ -160,16 +201,7 @@ export function TreePage({ id }: { id: string }) {
         {({ job, detail }) => (
           <>
             <Summary job={job} detail={detail} />
-            <Tabs name="Views" tabs={tabs.map(([text, name]) => ({ text, href: hrefWith({ tab: name }), current: tab === name }))} />
-            <Card flush>
-              {tab === "timeline" ? (
-                <Timeline top={detail.job} />
-              ) : tab === "audit" ? (
-                <AuditList params={{ tree: id }} />
-              ) : (
-                <TreePicture key={both.edition} top={detail.job} current={query.get("job")} />
-              )}
-            </Card>
+            <Views top={detail.job} finished={finished} edition={both.edition} />
           </>
         )}
       </Loaded>

@@ -31,6 +31,7 @@ const looks: Record<string, [Tone, IconNode]> = {
   live: ["neutral", CircleDot],
   running: ["info", CirclePlay],
   waiting: ["neutral", Hourglass],
+  blocked: ["neutral", Hourglass],
   completed: ["good", CircleCheck],
   cancelled: ["neutral", Ban],
   dead: ["bad", CircleX],
@@ -82,15 +83,18 @@ export function State({ state, text }: { state: string; text?: string }) {
 interface Stateful {
   state: string;
   held?: boolean;
+  blocked?: boolean;
+  skipped?: boolean;
   closing?: string;
   stalled?: boolean;
   stalled_at?: string | null;
   stalled_by?: number;
 }
 
-/** Returns a job's state, or "stalled" if a dead letter blocks it. */
+/** Returns a job's state, or a more exact one: "skipped", "blocked" by dependencies, or "stalled" by a dead letter. */
 export function stateOf(job: Stateful): string {
-  return job.state === "waiting" && (job.stalled || job.stalled_at || job.stalled_by) ? "stalled" : job.state;
+  if (job.state !== "waiting") return job.skipped ? "skipped" : job.state;
+  return job.stalled || job.stalled_at || job.stalled_by ? "stalled" : job.blocked ? "blocked" : job.state;
 }
 
 /** A job's state, and whatever else keeps it from running. */
