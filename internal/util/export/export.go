@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -109,18 +110,36 @@ func (w *Writer) flush() error {
 	return err
 }
 
-// cell converts JSON for CSV. Text that a spreadsheet would evaluate gets an apostrophe in front. So does text that begins with
-// one, so that a reader can always remove it.
+const month = `(jan(uary)?|feb(ruary)?|mar(ch)?|apr(il)?|may|june?|july?|aug(ust)?|sep(t|tember)?|oct(ober)?|(nov|dec)(ember)?)`
+
+var (
+	// converted matches text that a spreadsheet may take for a number, an amount, a date, a time, a boolean or an error value.
+	converted = regexp.MustCompile(`(?i)^\s*(true|false|#(n/a|name\?|[a-z/0]+!)|([\s(.,\p{Sc}-]*|` + month + `[\s./-]*)` +
+		`\p{Nd}([\p{Nd}\p{Sc}\p{Zs}.,:/%)+-]|[et][+-]?\d|` + month + `)*(z|[ap]m| [ap])?)\s*$`)
+	// shortInteger matches the numbers that it shows as they are written, and longInteger those of which it loses digits.
+	shortInteger = regexp.MustCompile(`^(0|[1-9]\d{0,10})$`)
+	longInteger  = regexp.MustCompile(`^-?\d{16,}$`)
+)
+
+// maxConverted bounds the text that is matched against converted, which takes time.
+const maxConverted = 1024
+
+// cell converts JSON for CSV. What a spreadsheet would evaluate or alter gets an apostrophe in front. So does text that begins
+// with one, so that a reader can always remove it.
 func cell(encoded []byte) string {
 	if string(encoded) == "null" {
 		return ""
+	}
+	if longInteger.Match(encoded) {
+		return "'" + string(encoded)
 	}
 	var text string
 	if encoded[0] != '"' || json.Unmarshal(encoded, &text) != nil {
 		return string(encoded)
 	}
 	first, _ := utf8.DecodeRuneInString(strings.TrimLeftFunc(text, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }))
-	if strings.ContainsRune("'=+-@＝＋－＠", first) || strings.IndexAny(text, "\t\r") == 0 {
+	if strings.ContainsRune("'=+-@＝＋－＠", first) || strings.IndexAny(text, "\t\r") == 0 ||
+		len(text) <= maxConverted && !shortInteger.MatchString(text) && converted.MatchString(text) {
 		return "'" + text
 	}
 	return text
