@@ -92,7 +92,7 @@ func TestRunContinuesAfterFailuresAndStartsOverAfterSuccess(t *testing.T) {
 	assert.Contains(t, d.run("job", "logs", "3").ok(), "log of a")
 	assert.JSONEq(t, `{"b":"fixed","c":["x","y"]}`, d.start("--from", "b").ok())
 	d.ran("fixed")
-	d.run("tree", "rerun", "1").ok()
+	d.run("tree", "rerun", "1").fails(exitFailed, "coppice run FILE --from STEP")
 	d.start().ok()
 	d.ran("a fixed x y")
 	assert.Empty(t, d.read("failures"))

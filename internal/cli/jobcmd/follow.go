@@ -144,7 +144,7 @@ func (f *follower) ended(ctx context.Context, job *store.JobRow) (view.JobOutcom
 		return out, fmt.Errorf("job %d was cancelled%s%s", f.id, app.TextIf(job.Actor != "", " by "+job.Actor),
 			app.TextIf(failureOf(job) != "", ": "+failureOf(job)))
 	}
-	f.log(fmt.Sprintf("job %d completed", f.id) + app.TextIf(job.Skipped, " without running: "+failureOf(job)))
+	f.log(fmt.Sprintf("job %d completed", f.id) + app.TextIf(job.Skipped, " as skipped: "+failureOf(job)))
 	if len(job.Result) == 0 || job.Skipped {
 		return out, nil
 	}

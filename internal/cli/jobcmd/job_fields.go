@@ -49,7 +49,7 @@ func JobFields(a *app.App, j *store.JobRow, stalledBy tree.ID) []term.Field {
 	}
 	return append(fields,
 		term.Field{"closing", describeClosing(j)},
-		term.Field{"skipped", app.TextIf(j.Skipped, "completed without running")},
+		term.Field{"skipped", app.TextIf(j.Skipped, "completed without a result")},
 		term.Field{"progress", describeProgress(j)},
 		term.Field{"checkpoint", app.FormatJSON(j.Checkpoint)},
 		term.Field{"steps done", app.FormatJSON(j.Steps)},

@@ -108,7 +108,7 @@ func (p *progress) show(ctx context.Context) error {
 	}
 	elapsed := time.Since(p.began)
 	summary := fmt.Sprintf("%d%% after %s", 100*ended/total, human.Duration(elapsed.Round(time.Second))) +
-		estimate(total-ended, p.ran.Load(), time.Duration(p.lastEnd.Load()), elapsed)
+		Estimate(total-ended, p.ran.Load(), time.Duration(p.lastEnd.Load()), elapsed)
 	if status := strings.Join(lines, "; "); p.ErrTerminal {
 		p.screen.draw(append([]string{summary}, lines...))
 	} else if time.Since(p.logged) >= logInterval && status != "" && !p.printed[status] {
@@ -118,8 +118,8 @@ func (p *progress) show(ctx context.Context) error {
 	return p.printSignals(ctx, jobs)
 }
 
-// estimate assumes that the jobs that are left end at the rate of those that ran. It is empty once they are overdue.
-func estimate(left int, ran int64, lastEnd, now time.Duration) string {
+// Estimate assumes that the jobs that are left end at the rate of those that ran. It is empty once they are overdue.
+func Estimate(left int, ran int64, lastEnd, now time.Duration) string {
 	rest := (lastEnd/time.Duration(max(ran, 1))*time.Duration(left) - (now - lastEnd)).Round(time.Second)
 	return app.TextIf(rest > 0, ", about "+human.Duration(rest)+" left")
 }

@@ -59,7 +59,14 @@ func (s *session) execute(ctx context.Context, showStderr bool) error {
 	}
 	s.WarnOfPlaintext(ctx, s.store)
 	defer s.run.Close()
-	if err := s.begin(ctx); err != nil {
+	unhandled, err := s.open(ctx)
+	if err == nil && unhandled {
+		err = s.handleEarlierFailure(ctx, programs)
+	}
+	if err == nil {
+		err = s.run.Begin(ctx)
+	}
+	if err != nil {
 		return err
 	}
 	if err := s.work(ctx, programs); err != nil || ctx.Err() != nil {
@@ -72,20 +79,29 @@ func (s *session) execute(ctx context.Context, showStderr bool) error {
 	return s.reportSuccess(ctx)
 }
 
-// begin gives the run a store that hides nothing, since it compares and copies payloads.
-func (s *session) begin(ctx context.Context) error {
+// open calls [localrun.Run.Open] with a store that hides nothing, since the run compares and copies payloads.
+func (s *session) open(ctx context.Context) (unhandled bool, err error) {
 	st, err := store.New(s.DB.Pool, s.DB.Schema)
 	if err != nil {
-		return err
+		return false, err
 	}
-	if err := s.run.Begin(ctx, st.WithCodec(s.DB.Codec)); err != nil || s.Flags.Reveal {
-		return err
+	if unhandled, err = s.run.Open(ctx, st.WithCodec(s.DB.Codec)); err != nil || s.Flags.Reveal {
+		return unhandled, err
 	}
 	hidden, err := lookup.HiddenQueues(ctx, pgdb.Of(st))
 	if slices.Contains(hidden, s.run.Queue) {
-		return fmt.Errorf("the run's queue %s is hidden, and this command prints its results and logs; add --reveal", s.run.Queue)
+		return false, fmt.Errorf("the run's queue %s is hidden, and this command prints its results and logs; add --reveal", s.run.Queue)
 	}
-	return err
+	return unhandled, err
+}
+
+// handleEarlierFailure works on the failed tree as it is, so that only on_failure runs.
+func (s *session) handleEarlierFailure(ctx context.Context, programs *program.Runner) error {
+	s.Hint("tree %d failed, and on_failure did not finish, so that runs first", s.run.ID)
+	if err := s.work(ctx, programs); err != nil || ctx.Err() != nil || s.failure == nil {
+		return cmp.Or(err, ctx.Err())
+	}
+	return s.printDead(ctx, s.failure.ID)
 }
 
 func (s *session) logger(level slog.Level) *slog.Logger {
@@ -138,14 +154,16 @@ func (s *session) waitForRun(ctx context.Context, client *engine.Client) (err er
 	if s.failed, err = s.failedSteps(ctx); err != nil || s.run.OnFailure == nil {
 		return err
 	}
-	id, err := s.run.InsertFailure(ctx, s.failed)
+	id, err := s.run.InsertFailure(ctx, s.root.State, s.failed)
 	if err != nil {
 		return err
 	}
 	client.Wake(s.run.Queue)
 	s.Hint("running %s", s.run.OnFailure.Name)
-	s.failure, err = s.wait(ctx, id)
-	return err
+	if s.failure, err = s.wait(ctx, id); err != nil {
+		return err
+	}
+	return s.run.FinishFailure(ctx)
 }
 
 // wait shows progress until a tree has ended or stalled, and returns its root.
@@ -154,7 +172,7 @@ func (s *session) wait(ctx context.Context, id tree.ID) (*store.JobRow, error) {
 	for interval := firstPoll; ; interval = min(longestPoll, interval*3/2) {
 		began := time.Now()
 		limited, cancel := context.WithTimeout(ctx, pollTimeout)
-		root, over, err := s.poll(limited, id)
+		root, over, err := s.run.Poll(limited, id)
 		if err == nil {
 			err = s.progress.show(limited)
 		}
@@ -173,16 +191,4 @@ func (s *session) wait(ctx context.Context, id tree.ID) (*store.JobRow, error) {
 			return nil, err
 		}
 	}
-}
-
-func (s *session) poll(ctx context.Context, id tree.ID) (root *store.JobRow, over bool, err error) {
-	if root, err = s.store.Job(ctx, id); err != nil || root.Place != store.PlaceLive {
-		return root, true, err
-	}
-	active, _, err := s.store.LiveJobs(ctx, store.LiveFilter{RootID: id, States: []tree.State{tree.Ready, tree.Running, tree.Scheduled}, Limit: 1})
-	if err != nil || len(active) > 0 {
-		return root, false, err
-	}
-	blockers, err := s.store.StalledJobs(ctx, id)
-	return root, blockers[id] != 0, err
 }

@@ -11,9 +11,11 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/external/workconfig"
+	"github.com/coppicehq/coppice/internal/store/backlog"
 	"github.com/coppicehq/coppice/internal/store/enqueue"
 	"github.com/coppicehq/coppice/internal/store/lease"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/queues"
 	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -24,21 +26,45 @@ const Actor = "coppice run"
 
 func by(reason string) store.By { return store.By{Actor: Actor, Reason: reason} }
 
-// Begin locks the run, and makes its tree ready for a worker whose name and queue are [Run.Queue]. That is the tree of an
-// unfinished run if it still fits the pipeline, and otherwise a new one. Call [Run.Close] even after an error.
-func (r *Run) Begin(ctx context.Context, st *store.Store) (err error) {
+// Open locks the run, and takes over the tree of the last invocation. It reports whether that failed without finishing
+// on_failure, which must then run before [Run.Begin]. Call [Run.Close] even after an error.
+func (r *Run) Open(ctx context.Context, st *store.Store) (unhandled bool, err error) {
 	r.store, r.db = st, pgdb.Of(st)
 	if r.record, err = r.find(ctx); err != nil {
-		return err
+		return false, err
 	}
-	rec := r.record
-	r.Queue = "run-" + digest(rec.name)[:12]
+	r.ID, r.Queue = r.record.Tree, backlog.LocalRunPrefix+digest(r.record.name)[:12]
+	if settings, err := queues.ReadSettings(ctx, r.db, []string{r.Queue}); err != nil {
+		return false, err
+	} else if settings[r.Queue].KeepHistory == 0 {
+		return false, fmt.Errorf("the run needs its queue's history for its results; run coppice queue retention %s --history default", r.Queue)
+	}
+	if unhandled, err = r.failureUnhandled(ctx); err != nil { // first, since a rescue may stall the tree
+		return false, err
+	}
 	if err := r.rescue(ctx); err != nil {
-		return err
+		return false, err
 	}
-	if err := r.abandonOthers(ctx); err != nil {
-		return err
+	return unhandled, r.abandon(ctx, r.record.Failure)
+}
+
+// Poll returns the root of a tree, and whether the tree has ended or can go no further.
+func (r *Run) Poll(ctx context.Context, id tree.ID) (root *store.JobRow, over bool, err error) {
+	if root, err = r.store.Job(ctx, id); err != nil || root.Place != store.PlaceLive {
+		return root, true, err
 	}
+	active, _, err := r.store.LiveJobs(ctx, store.LiveFilter{RootID: id, States: []tree.State{tree.Ready, tree.Running, tree.Scheduled}, Limit: 1})
+	if err != nil || len(active) > 0 {
+		return root, false, err
+	}
+	blockers, err := r.store.StalledJobs(ctx, id)
+	return root, blockers[id] != 0, err
+}
+
+// Begin makes a tree ready for a worker whose name and queue are [Run.Queue]. That is the tree of an unfinished run if it
+// still fits the pipeline, and otherwise a new one.
+func (r *Run) Begin(ctx context.Context) error {
+	rec := r.record
 	earlier := rec.Tree
 	if r.New || rec.Finished && len(r.From) == 0 {
 		earlier, rec.Steps = 0, nil
@@ -50,16 +76,16 @@ func (r *Run) Begin(ctx context.Context, st *store.Store) (err error) {
 	if err != nil {
 		return err
 	}
-	rec.Finished, rec.Failure = false, 0
+	rec.Finished, rec.Failure, rec.FailurePending = false, 0, r.OnFailure != nil
 	if fits {
-		err = r.save(ctx, r.db.Autocommit())
+		err = r.commit(ctx)
 	} else if err = r.abandon(ctx, rec.Tree); err == nil {
 		err = r.insert(ctx)
 	}
 	if err != nil {
 		return err
 	}
-	r.ID, rec.stored = rec.Tree, string(encode(rec))
+	r.ID = rec.Tree
 	switch earlier {
 	case 0:
 		r.Note("started tree %d", r.ID)
@@ -106,18 +132,6 @@ func (r *Run) retry(ctx context.Context, id tree.ID) (bool, error) {
 	}
 }
 
-// abandonOthers ends what would run beside the steps: an interrupted on_failure, and copies that "coppice tree rerun" has made.
-func (r *Run) abandonOthers(ctx context.Context) error {
-	groups, _, err := r.store.LiveJobs(ctx, store.LiveFilter{Queue: r.Queue, Kind: tree.GroupKind, Limit: store.MaxPage})
-	for _, job := range groups {
-		if err == nil && job.ID == job.RootID && job.ID != r.record.Tree {
-			r.Note("cancelling tree %d, which this command did not start; to repeat a step, use --from", job.ID)
-			err = r.abandon(ctx, job.ID)
-		}
-	}
-	return errors.Join(err, r.abandon(ctx, r.record.Failure))
-}
-
 // abandon ends a tree that will not continue. Its completed jobs stay in the history.
 func (r *Run) abandon(ctx context.Context, id tree.ID) error {
 	if id == 0 {
@@ -147,22 +161,13 @@ func (r *Run) insert(ctx context.Context) error {
 	return r.insertRecorded(ctx, &root, &r.record.Tree)
 }
 
-// InsertFailure inserts the job of on_failure. The tree's own option would insert it as soon as one step dies, while others
-// still run, and also when [Run.Begin] rescues a step or replaces the tree.
-func (r *Run) InsertFailure(ctx context.Context, failed []string) (tree.ID, error) {
-	job := r.OnFailure.Job
-	job.Key, job.Queue, job.Args = nil, &r.Queue, encode(map[string]any{"tree": r.ID, "failed": failed})
-	err := r.insertRecorded(ctx, &job, &r.record.Failure)
-	return r.record.Failure, err
-}
-
 // insertRecorded commits a tree together with the record, which has its ID in a field.
 func (r *Run) insertRecorded(ctx context.Context, root *treedoc.Job, field *tree.ID) error {
 	plan, err := root.Plan()
 	if err != nil {
 		return err
 	}
-	return r.db.Transact(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, func(tx pgx.Tx) error {
+	err = r.db.Transact(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, func(tx pgx.Tx) error {
 		rows, err := enqueue.InsertTx(ctx, r.db, pgdb.PgxTx(tx), plan)
 		if err != nil {
 			return err
@@ -170,6 +175,10 @@ func (r *Run) insertRecorded(ctx context.Context, root *treedoc.Job, field *tree
 		*field = rows[0].ID
 		return r.save(ctx, pgdb.PgxTx(tx))
 	})
+	if err == nil {
+		r.record.stored = string(encode(r.record))
+	}
+	return err
 }
 
 // inputsOf returns a step's dependencies, with those that its signal steps pass on. A reused signal step would not.

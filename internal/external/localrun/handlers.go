@@ -107,14 +107,18 @@ func (r *Run) fanOut(ctx context.Context, s *workconfig.Step) error {
 	return engine.FanOut(children...)
 }
 
-// collect returns the results of a step's rows as an array.
+// collect returns the results of a step's rows as an array, with null for those without one. A row's key is its number.
 func (r *Run) collect(ctx context.Context, s *workconfig.Step, kids *engine.Children) (json.RawMessage, error) {
-	results, size := []json.RawMessage{}, 1
+	results, size := make([]json.RawMessage, kids.Total()), 1+kids.Total()*len("null,")
 	for child, err := range external.Results(ctx, kids) {
 		if err != nil {
 			return nil, err
 		}
-		results, size = append(results, child.Result), size+len(encode(child.Result))+1
+		n, _ := strconv.Atoi(child.Key)
+		if n < 1 || n > len(results) {
+			return nil, engine.Fatal(fmt.Errorf("job %d is not one of the step's rows", child.ID))
+		}
+		results[n-1], size = child.Result, size+len(encode(child.Result))-len("null")
 		if size > MaxResultBytes && r.IsLast(s) { // nothing reads the array
 			return nil, nil
 		} else if size > MaxResultBytes {

@@ -27,6 +27,8 @@ type record struct {
 	Steps    map[string]stepRecord `json:"steps"`
 	Failure  tree.ID               `json:"failure,omitempty"` // the job of on_failure, if the last invocation inserted one
 	Finished bool                  `json:"finished"`          // it completed, and the user has been told
+	// FailurePending is set while the last invocation has an on_failure that has not ended.
+	FailurePending bool `json:"failure_pending,omitempty"`
 
 	name, stored string
 }
@@ -56,10 +58,19 @@ func (r *Run) save(ctx context.Context, tx pgdb.Tx) error {
 	return err
 }
 
+// commit saves the record in a transaction of its own.
+func (r *Run) commit(ctx context.Context) error {
+	err := r.save(ctx, r.db.Autocommit())
+	if err == nil {
+		r.record.stored = string(encode(r.record))
+	}
+	return err
+}
+
 // Finish records that the run has completed, so that the next invocation starts from the beginning.
 func (r *Run) Finish(ctx context.Context) error {
 	r.record.Finished = true
-	return r.save(ctx, r.db.Autocommit())
+	return r.commit(ctx)
 }
 
 // Close lets another process continue the run.

@@ -17,7 +17,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Run is one invocation of a pipeline. Set the fields of the first group, and call [Run.Check] and [Run.Begin].
+// Run is one invocation of a pipeline. Set the fields of the first group, and call [Run.Check], [Run.Open] and [Run.Begin].
 type Run struct {
 	*workconfig.Pipeline
 	Name   string   // invocations with the same name continue each other
@@ -97,7 +97,7 @@ func (r *Run) readRows(ctx context.Context, s *workconfig.Step) (rows []tabular.
 	return rows, nil
 }
 
-// rowsOf returns a row for each element of an array, or for each line of a text.
+// rowsOf returns a row for each element of an array other than null, or for each line of a text.
 func rowsOf(result json.RawMessage) (rows []tabular.Row) {
 	var values []json.RawMessage
 	if json.Unmarshal(result, &values) != nil {
@@ -109,6 +109,7 @@ func rowsOf(result json.RawMessage) (rows []tabular.Row) {
 			}
 		}
 	}
+	values = slices.DeleteFunc(values, func(value json.RawMessage) bool { return string(value) == "null" })
 	for i, value := range values {
 		if value[0] != '{' {
 			value = encode(fields{"line": value})

@@ -15,16 +15,23 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
+// LocalRunPrefix begins the queues of "coppice run", whose programs only that command knows.
+const LocalRunPrefix = "coppice.run-"
+
+// shared is true of a job that is not part of such a run.
+const shared = `NOT starts_with(queue, '` + LocalRunPrefix + `')`
+
 // Scope is the jobs that a worker can run, both as leaves and as finalizers.
 type Scope struct {
 	Kinds  []string
-	Queues []string // nil: all
+	Queues []string // nil: all but those of local runs
 }
 
-// Queues lists the queues, other than the known ones, that have live jobs of the kinds.
+// Queues lists the queues, other than the known ones and those of local runs, that have live jobs of the kinds.
 func Queues(ctx context.Context, db *pgdb.DB, kinds, known []string) ([]string, error) {
 	names, err := pgdb.QueryAll(ctx, db, pgdb.AdHoc(), pgx.RowTo[string],
-		`SELECT DISTINCT queue FROM {s}.jobs WHERE kind = ANY ($1::text[]) AND queue NOT IN (SELECT unnest($2::text[])) ORDER BY 1`, kinds, known)
+		`SELECT DISTINCT queue FROM {s}.jobs WHERE kind = ANY ($1::text[]) AND `+shared+`
+		AND queue NOT IN (SELECT unnest($2::text[])) ORDER BY 1`, kinds, known)
 	if err != nil {
 		return nil, fmt.Errorf("find the queues of the worker's kinds: %w", err)
 	}
@@ -33,7 +40,7 @@ func Queues(ctx context.Context, db *pgdb.DB, kinds, known []string) ([]string, 
 
 // These are conditions on the innermost row of a job. $1 and $2 are the scope, and $3 is the horizon in milliseconds.
 const (
-	inScope = `(kind = ANY ($1::text[]) AND ($2::text[] IS NULL OR queue = ANY ($2::text[])))`
+	inScope = `(kind = ANY ($1::text[]) AND ($2::text[] IS NULL AND ` + shared + ` OR queue = ANY ($2::text[])))`
 	paused  = `queue IN (SELECT name FROM {s}.queues WHERE paused_at IS NOT NULL)`
 	served  = `(` + jobsql.IsGroup + ` OR (queue, kind, round > 0) IN (
 		SELECT q, k.name, k.finalizes FROM {s}.workers w, unnest(w.queues) q,

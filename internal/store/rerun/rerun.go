@@ -11,9 +11,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/backlog"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/overlap"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
@@ -59,9 +61,12 @@ func Run(ctx context.Context, db *pgdb.DB, id tree.ID, o Options, by jobsql.By) 
 	if err != nil {
 		return out, err
 	}
-	if named.RootID != id && o.From == 0 && o.FromKey == "" {
+	switch {
+	case strings.HasPrefix(named.Queue, backlog.LocalRunPrefix):
+		err = refuse("only its pipeline has the programs, so no worker would run a copy; use coppice run FILE --from STEP, or --new")
+	case named.RootID != id && o.From == 0 && o.FromKey == "":
 		err = refuse("job %d is not the root; rerun tree %d, either whole or from that job", id, named.RootID)
-	} else {
+	default:
 		err = db.Transact(ctx, pgdb.TxOptions{Snapshot: o.DryRun}, func(tx pgx.Tx) (err error) {
 			out, err = run(ctx, db, pgdb.PgxTx(tx), named.RootID, o, by)
 			return err
