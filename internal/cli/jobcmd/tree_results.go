@@ -30,7 +30,7 @@ func treeResults(a *app.App) *cobra.Command {
 ID is a tree, or any parent in it. The tree may still be running. The command fails if children
 were purged or deleted, or left no history. Encrypted values need the keys.
 
-In CSV, text that a spreadsheet would take for a formula, date or number gets an apostrophe in front.`,
+In CSV, text that a spreadsheet would evaluate or alter gets an apostrophe in front.`,
 		Example: `  coppice tree results 4711 > results.jsonl
   coppice tree results 4711 --format csv > results.csv`,
 		Args: app.Operands("ID"),
