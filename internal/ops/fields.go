@@ -66,16 +66,9 @@ func into[T any](to *T, parse func([]string) (T, error)) parser {
 	}
 }
 
-// last parses a setting, of which the last value wins. All must be valid.
+// last parses a setting, of which the last value wins.
 func last(parse func(text string) error) parser {
-	return func(texts []string) error {
-		for _, text := range texts {
-			if err := parse(text); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
+	return func(texts []string) error { return parse(texts[len(texts)-1]) }
 }
 
 func verbatim(to *[]string) parser {
