@@ -29,7 +29,7 @@ BEGIN
   SELECT jsonb_object_agg(e.key, e.list) INTO dependents FROM (
     SELECT k.key, jsonb_agg(jsonb_build_array(id, child_key, kind, meta ->> 'coppice.on_missing')) AS list
     FROM (SELECT id, child_key, kind, meta FROM jobs
-      WHERE parent_id = parent AND NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND closing IS NULL
+      WHERE coalesce(parent_id, 0) = parent AND NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND num_nulls(closing) = 1
       UNION ALL SELECT id, child_key, kind, meta FROM dead_jobs WHERE id = ANY (restored)
     ) j, json_array_elements_text((meta ->> 'coppice.after')::json) AS k(key) GROUP BY k.key) e;
   RETURN QUERY WITH RECURSIVE missing (id, key, kind, cause) AS (
@@ -104,7 +104,7 @@ BEGIN
       CASE WHEN strpos(queue, chr(9)) > 0 THEN queue || chr(9) ELSE queue END) FROM unnest(woken) AS queue; -- as _wake, which only its owner may call
     EXIT WHEN parents IS NULL;
     ids := ARRAY(SELECT c.id FROM unnest(parents) AS u(parent) CROSS JOIN LATERAL (
-      SELECT id FROM jobs WHERE parent_id = u.parent AND NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND closing IS NULL OFFSET 0) c);
+      SELECT id FROM jobs WHERE coalesce(parent_id, 0) = u.parent AND NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND num_nulls(closing) = 1 OFFSET 0) c);
   END LOOP;
 END $$;
 
@@ -117,10 +117,10 @@ $$ DECLARE
   ids bigint[];
 BEGIN
   ids := ARRAY(SELECT c.id FROM unnest(parents, keys) AS u(parent, key) CROSS JOIN LATERAL (
-    SELECT id FROM jobs WHERE parent_id = u.parent AND coalesce(waits_for, (meta ->> 'coppice.after')::json ->> -1) COLLATE "C" = u.key
-      AND NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND closing IS NULL OFFSET 0) c);
+    SELECT id FROM jobs WHERE coalesce(parent_id, 0) = u.parent AND coalesce(waits_for, (meta ->> 'coppice.after')::json ->> -1) COLLATE "C" = u.key
+      AND NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND num_nulls(closing) = 1 OFFSET 0) c);
   doubtful := ARRAY(SELECT u.parent FROM unnest(doubtful) AS u(parent) WHERE (
-    SELECT true FROM jobs WHERE parent_id = u.parent AND NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND closing IS NULL LIMIT 1));
+    SELECT true FROM jobs WHERE coalesce(parent_id, 0) = u.parent AND NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND num_nulls(closing) = 1 LIMIT 1));
   IF ids <> '{}' OR doubtful <> '{}' THEN
     PERFORM unblock(schema_name, ids, doubtful);
   END IF;

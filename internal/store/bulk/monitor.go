@@ -82,7 +82,7 @@ const liveAncestorsSQL = `WITH RECURSIVE ancestors AS (
 		SELECT id FROM ancestors WHERE id IS NOT NULL
 		UNION
 		SELECT c.id FROM watched w CROSS JOIN LATERAL (
-			SELECT id FROM {s}.jobs WHERE parent_id = w.id AND ` + jobsql.Blocked + ` AND closing IS NULL OFFSET 0) c
+			SELECT id FROM {s}.jobs WHERE ` + jobsql.BlockedBelow + `w.id OFFSET 0) c
 	) SELECT array_agg(id) FROM watched`
 
 // extendCanary adds the trees that a step restored to the canary, with the live finalizers and dependents that they may unblock.

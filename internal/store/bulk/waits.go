@@ -15,7 +15,7 @@ const waitingSteps = `SELECT id, root_id, parent_id, bulk_id, ` + signals.NameSQ
 	WHERE ` + signals.Waits + ` AND seal_by IS NOT NULL OFFSET 0`
 
 // awaitingSQL defines awaiting: the jobs of bulk operation $1 that cannot end before a signal, each with the steps at or below
-// it. A blocked job counts if its tree has such a step. It climbs by jobs_pkey, and reads all of jobs_blocked.
+// it. A blocked job counts if its tree has such a step. It climbs by jobs_pkey, and reads all blocked jobs (jobs_unsealed).
 const awaitingSQL = `awaiting AS MATERIALIZED (
 		WITH RECURSIVE steps AS (` + waitingSteps + `), path AS (
 			SELECT id AS step, name, id, parent_id, bulk_id FROM steps

@@ -17,8 +17,11 @@ const MetaAfter = "coppice.after"
 const BlockedFor = 250 * 365 * 24 * time.Hour
 
 const (
-	// Blocked is true of a job that is blocked, or was when it ended. With "closing IS NULL", it is the predicate of jobs_blocked.
+	// Blocked is true of a job that is blocked, or was when it ended.
 	Blocked = `(NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z')`
+	// BlockedBelow, followed by an id, selects that job's blocked children that are not ending. It matches jobs_blocked and no other
+	// index, which the planner might prefer after an analysis that found no blocked jobs.
+	BlockedBelow = Blocked + ` AND num_nulls(closing) = 1 AND coalesce(parent_id, 0) = `
 	// ShownRound is the round as users see it: 0 for a blocked job that will not start as a finalizer.
 	ShownRound = `CASE WHEN ` + Blocked + ` AND strpos(meta::text, '"coppice.open_ms"') = 0 THEN 0 ELSE round END`
 	// Open is true of a live job that takes more children, or a signal. It is a range of jobs_unsealed.
@@ -42,7 +45,7 @@ const (
 	ChildOutcome = `coalesce(r.outcome, {s}.child_outcome({name}, r.parent_id, r.child_id, r.value IS NOT NULL))`
 	// UnblockSQL unblocks or cancels the blocked children of the jobs $1, as far as is due. Those jobs must be locked.
 	UnblockSQL = `SELECT {s}.unblock({name}, ARRAY(SELECT c.id FROM unnest($1::bigint[]) AS u(parent) CROSS JOIN LATERAL (
-		SELECT id FROM {s}.jobs WHERE parent_id = u.parent AND ` + Blocked + ` AND closing IS NULL OFFSET 0) c), $1::bigint[])`
+		SELECT id FROM {s}.jobs WHERE ` + BlockedBelow + `u.parent OFFSET 0) c), $1::bigint[])`
 )
 
 // MetaHasInputs is [HasInputs] for a job's stored metadata.

@@ -43,5 +43,5 @@ func dependentsOf(parent, keys, kinds string) string {
 	return `SELECT job, ` + parent + `, job_kind, NULL, false, true, true
 				FROM {s}.unmet_dependents({name}, ` + parent + `, ` + keys + `, ` + kinds + `, NULL)
 				WHERE (` + keys + `)[1] IS NOT NULL
-					AND (SELECT true FROM {s}.jobs WHERE parent_id = ` + parent + ` AND ` + Blocked + ` AND closing IS NULL LIMIT 1)`
+					AND (SELECT true FROM {s}.jobs WHERE ` + BlockedBelow + parent + ` LIMIT 1)`
 }

@@ -93,8 +93,8 @@ SELECT * FROM (SELECT array_agg(id), array_agg(claim_seq), array_agg(id) FILTER 
 // dependentQueuesSQL lists the queues in which a trigger may unblock jobs, for workers that do not hear its notification. It uses
 // jobs_blocked.
 const dependentQueuesSQL = `SELECT array_agg(DISTINCT d.queue) FROM removed g CROSS JOIN LATERAL (
-			SELECT queue FROM {s}.jobs WHERE parent_id = g.parent_id AND ` + jobsql.Watched + ` = g.child_key
-				AND ` + jobsql.Blocked + ` AND closing IS NULL OFFSET 0) d WHERE g.child_key IS NOT NULL`
+			SELECT queue FROM {s}.jobs WHERE ` + jobsql.Watched + ` = g.child_key
+				AND ` + jobsql.BlockedBelow + `g.parent_id OFFSET 0) d WHERE g.child_key IS NOT NULL`
 
 // deleteFencedSQL deletes the rows whose fence is still valid, using jobs_pkey, in the batch's ascending id order. worker_id +
 // 0 keeps the planner from choosing jobs_running. ANY (ARRAY[...]) allows an index lookup from the batch but offers no
