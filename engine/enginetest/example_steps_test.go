@@ -27,7 +27,9 @@ func step(key string, after ...string) *tree.Node {
 	return tree.New(Step{key}, tree.Key(key), tree.After(after...))
 }
 
-func run(steps ...*tree.Node) *tree.Node { return tree.New(Step{"run"}).Add(steps...) }
+func run(steps ...*tree.Node) *tree.Node {
+	return tree.New(Step{"run"}, tree.OnMissing(tree.MissingCancel)).Add(steps...)
+}
 
 func workStep(ctx context.Context, job *engine.Job[Step]) (string, error) {
 	if failure := tree.FailureOf(job.Meta()); failure != nil {
