@@ -20,7 +20,7 @@ func TestAttemptVerdictForItsCircuit(t *testing.T) {
 	const success, inconclusive, failure = "well", "nothing", "against"
 	exceptDown := func(err error) bool { return !errors.Is(err, errDown) }
 	panics := func(error) bool { panic("no") }
-	for i, c := range []struct {
+	for i, c := range []*struct {
 		a      jobAttempt
 		counts func(error) bool
 		want   string

@@ -26,7 +26,7 @@ const (
 	MaxFailureBytes = 16 << 10 // of their args and metadata
 )
 
-// OnFailure, on a root, inserts job as a separate tree when this one fails for one of the given reasons; by default, for any.
+// OnFailure inserts job as a separate tree when that of this root fails for one of the given reasons; by default, for any.
 // That happens in the transaction of the failure, and once until the tree is retried. [FailureOf] tells the job what failed.
 // It cannot have dedup keys or a failure job of its own, and insert hooks do not see it.
 func OnFailure(job *Node, when ...FailureReason) Option { return onFailure(job, when, false) }

@@ -65,6 +65,7 @@ func TestRunKeepsThePlacesOfRowsWithoutAResult(t *testing.T) {
   rows: {each: [a, b, c, b], command: [sh, -c, 'test $1 = b || echo $1', sh, "{}"]}
   all: {after: rows, command: [sh, -c, 'cat "$COPPICE_INPUTS_FILE"']}
   next: {each: rows, command: [echo, "x{}"]}`)
+	//nolint:testifylint // several lines, not one JSON value
 	assert.Equal(t, `{"rows":["a",null,"c",null]}`+"\nxa\nxc\n", d.start().ok())
 }
 

@@ -118,6 +118,7 @@ func TestRunKeepsTheResultsThatAnEditLeavesValid(t *testing.T) {
 	d.start("--new").fails(exitFailed, "without --new")
 	d.ran("A B e w x x y")
 	d.edit("x, y]", "z]")
+	//nolint:testifylint // several lines, not one JSON value
 	assert.Equal(t, `{"b":"B","c":["w","x","z"]}`+"\ne\n", d.start().ok())
 	d.ran("z")
 	assert.Equal(t, "0", d.text(`SELECT ((SELECT count(*) FROM {s}.jobs) + (SELECT count(*) FROM {s}.dead_jobs))::text`))

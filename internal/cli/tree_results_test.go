@@ -29,6 +29,7 @@ func TestTreeResultsListsChildrenInEveryState(t *testing.T) {
 	f.exec(`UPDATE {s}.history SET skipped = id = 3, result = CASE id WHEN 2 THEN E'{"n":\n 12345678901234567890}'::json END`)
 	got := f.run("tree", "results", "1", "--partial")
 	require.Contains(t, got.err, "warning: the results are incomplete")
+	//nolint:testifylint // several lines, not one JSON value
 	require.Equal(t, `{"id":2,"key":"2.png","kind":"resize","state":"completed","args":{},"result":{"n":12345678901234567890},"error":null}
 {"id":3,"key":"3.png","kind":"resize","state":"skipped","args":{},"result":null,"error":null}
 {"id":4,"key":"4.png","kind":"resize","state":"dead","args":{},"result":null,"error":"no such file\n\u001b[2J"}

@@ -9,7 +9,7 @@ import (
 )
 
 // jobColumns are the columns of jobs that an insert writes. The INSERT statements, COPY and replaceSQL are built from them.
-var jobColumns = []column{ //nolint:gochecknoglobals // never assigned, and too costly to build for each insert
+var jobColumns = []column{ // never assigned, and too costly to build for each insert
 	// The job's place in its tree.
 	mandatory("id", "bigint", (*newJob).id).jobID().notReplaced(),
 	mandatory("root_id", "bigint", (*newJob).rootID).jobID().notReplaced(),

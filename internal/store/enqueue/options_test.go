@@ -60,7 +60,7 @@ func TestEveryFieldOfASpecIsStoredAndReplaced(t *testing.T) {
 			reflect.ValueOf(s).Elem().FieldByName(field.Name).Set(reflect.ValueOf(samples[field.Type]))
 		}
 		want := stored(set, tree.New(storetest.Item{}).Add())
-		assert.NotEqual(t, unchanged, want, "%s has no column in jobColumns", field.Name)
+		assert.NotEqual(t, want, unchanged, "%s has no column in jobColumns", field.Name)
 		assert.Equal(t, want, stored(set), "isPlain overlooks %s", field.Name)
 		assert.Equal(t, want, stored(set, many...), "COPY stores %s differently", field.Name)
 
