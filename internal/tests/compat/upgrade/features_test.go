@@ -75,7 +75,7 @@ func seedFeatures(s site) seeded {
 		"children": [{"kind": "item", "args": {"Value": 1, "Fault": "hangs"}}, {"kind": "item", "args": {"Value": 2}}]}')::text`)[0]] = "3"
 
 	// No worker runs the first job of the backfill, and its other two ticks wait for it.
-	s.coppice("schedule create daily --yes --cron @daily --zone Europe/Berlin --start 2200-01-01 --paused --kind item")
+	s.coppice("schedule create daily --yes --cron @daily --zone Europe/Berlin --start 2100-01-01 --paused --kind item")
 	s.coppice("schedule create leap --yes --missed skip --overlap queue --kind mail --queue leap --cron", "0 0 29 2 *")
 	s.coppice("schedule backfill leap --yes --from 2016-01-01 --to 2025-01-01")
 	s.await(1, `jobs WHERE queue = 'leap'`)
@@ -105,8 +105,8 @@ func seedFeatures(s site) seeded {
 	s.coppice("bulk pause", k.ReleaseBulk)
 
 	// A dump must stay valid for years.
-	s.exec(`UPDATE coppice.idempotency_keys SET expires_at = '2200-01-01'; UPDATE coppice.api_sessions SET expires_at = '2200-01-01';
-		UPDATE coppice.workers SET expires_at = '2200-01-01'; UPDATE coppice.jobs SET seal_by = '2200-01-01' WHERE seal_by IS NOT NULL`)
+	s.exec(`UPDATE coppice.idempotency_keys SET expires_at = '2100-01-01'; UPDATE coppice.api_sessions SET expires_at = '2100-01-01';
+		UPDATE coppice.workers SET expires_at = '2100-01-01'; UPDATE coppice.jobs SET seal_by = '2100-01-01' WHERE seal_by IS NOT NULL`)
 	return k
 }
 
