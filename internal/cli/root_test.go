@@ -61,6 +61,8 @@ func TestInvalidCommandLinesAreUsageErrors(t *testing.T) {
 			want = `invalid number "surplus"`
 		} else if strings.Contains(cmd.Use, "IMPACT") {
 			want = `invalid impact "surplus"`
+		} else if strings.Contains(cmd.Use, "[failed|") {
+			want = `invalid setting "surplus"`
 		} else if strings.Contains(cmd.Use, "...") {
 			want = `invalid ID "surplus"`
 		}

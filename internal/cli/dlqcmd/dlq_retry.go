@@ -46,9 +46,8 @@ operation. This retries the dead letters that existed when it started, oldest fi
 After Ctrl-C, any reaper continues it: see "coppice bulk". --rate never splits a tree.
 
 --canary retries a few trees first (dead letters, with --only) and continues if enough succeed in
-time. It takes the oldest, and the plan names the causes that it misses. Jobs that can never succeed
-fail the canary, so use --only with --cause or --exclude-cause. Dead letters that a finalizer would
-otherwise run without are always restored together.
+time. It takes the oldest; the plan names the causes that it misses. Leave out hopeless jobs with
+--only and --exclude-cause. Those that a finalizer would otherwise run without return together.
 
 The command also asks before it repeats an interrupted step that must not run twice. If the step did
 complete, record that first with "coppice dlq edit ID --step-done NAME".`,

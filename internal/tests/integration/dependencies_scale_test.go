@@ -1,37 +1,32 @@
 package integration_test
 
 import (
-	"context"
 	"fmt"
 	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
-	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestASettleReadsNoBlockedJobsOfOtherTrees(t *testing.T) {
+// Whatever the statistics, no other index can serve the lookup, as it would by reading the blocked jobs of all trees.
+func TestBlockedChildrenAreFoundOnlyByTheirIndex(t *testing.T) {
 	t.Parallel()
-	const trees = 100
 	k := storetest.New(t)
-	w := k.Worker()
-	for range trees {
-		k.MustInsert(tree.New(storetest.Task{}))
+	scans := func(condition string) any {
+		lookup := storetest.Statement{SQL: `SELECT queue FROM coppice.jobs WHERE ` + condition + `$1::bigint`, Args: []any{int64(1)}}
+		return k.MustExplain([]storetest.Statement{{SQL: storetest.FixedPlan()}, lookup}, "", "force_generic_plan").Scans()
 	}
-	k.Exec(`ANALYZE coppice.jobs`) // while none is blocked
-	for range trees {
-		k.MustInsert(storetest.Tree(keyed("a"), keyed("b a")))
-	}
-	outcomes := pgdb.Column(pgdb.Pointers(k.MustClaim(w, "a", trees)), storetest.Completed)
-	work := k.WorkOf(func(ctx context.Context, s *store.Store) error {
-		return storetest.ErrorOf(settle.Settle(ctx, pgdb.Of(s), w, outcomes))
-	})
-	require.Less(t, work.Rows, float64(trees*trees))
+	require.Contains(t, scans(jobsql.BlockedBelow), "jobs_blocked")
+	definition := k.QueryText(`SELECT pg_get_indexdef('coppice.jobs_blocked'::regclass)`)
+	k.Exec(`DROP INDEX coppice.jobs_blocked`)
+	require.Contains(t, scans(jobsql.BlockedBelow), "seq scan of jobs")
+	require.NotContains(t, scans(jobsql.Blocked+` AND closing IS NULL AND parent_id = `), "seq scan of jobs")
+	k.Exec(definition)
 }
 
 // BenchmarkDependencies inserts and runs a graph whose layers have ten jobs, each after all of the layer before.

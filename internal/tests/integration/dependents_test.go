@@ -112,7 +112,7 @@ func TestViewsShowDependencies(t *testing.T) {
 	require.NoError(t, err)
 	own, err := view.ReadTree(t.Context(), k.Store, ids[2], 1, 2)
 	require.NoError(t, err)
-	for _, b := range []view.Branch{whole.Job.Children[0], own.Job} {
+	for _, b := range []view.Branch{whole.Job.Children[1], own.Job} {
 		require.Equal(t, []any{[]string{"a"}, true, 0}, []any{b.After, b.Blocked, b.Round})
 	}
 }
