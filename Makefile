@@ -52,6 +52,7 @@ help: ## list these targets
 # garbage collections. Tests that run the go command inherit these settings.
 test: export GOFLAGS := $(shell go env GOFLAGS) '-gcflags=all=-dwarf=false -l'
 test: export GOGC ?= 400
+test: PARALLEL = 3
 test: ## run the tests against a real PostgreSQL, except the slow ones: under five minutes on two cores
 	COPPICE_SEED=$(SEED) go test -short -vet=off -timeout 15m -p $(PARALLEL) -parallel $(TESTS) $(PACKAGES)
 

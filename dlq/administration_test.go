@@ -89,6 +89,7 @@ func execAt(t *testing.T, url, sql string) {
 }
 
 func TestOperationsWorkInARenamedSchema(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	db := testdb.New(t)
 	const name = `"$user"'s %I jobs`

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
 func TestRunFinishesABulkOperationAndReportsProgress(t *testing.T) {
@@ -33,6 +34,7 @@ func TestRunFinishesABulkOperationAndReportsProgress(t *testing.T) {
 }
 
 func TestAnotherRunContinuesAnInterruptedBulkOperation(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args)
@@ -77,6 +79,7 @@ func TestAnotherRunContinuesAnInterruptedBulkOperation(t *testing.T) {
 }
 
 func TestRunNoticesCancellationWhileRateLimited(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.putRoots(2)

@@ -92,6 +92,7 @@ func oneOf(format string, values ...string) func(int) string {
 }
 
 func TestCausesSelectWhatTheyCount(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f, ctx, by := newFixture(t), t.Context(), dlq.By{Actor: "ann"}
 	require.Equal(t, &dlq.Causes{}, f.causes(dlq.Filter{}))

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -58,6 +59,7 @@ func (f *fixture) resetToThreeOrphans() {
 }
 
 func TestFilterListsApplyToEveryOperationAndOldReleasesRejectThem(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f, ctx, by := newFixture(t), t.Context(), dlq.By{Actor: "ann"}
 	for _, filter := range []dlq.Filter{

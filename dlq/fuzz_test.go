@@ -14,6 +14,7 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -41,6 +42,7 @@ func containsFold(text, part string) bool {
 // FuzzFilter inserts a dead letter and searches for it by arbitrary text, names and args. An invalid filter must be
 // rejected without a query, and a valid one must match exactly.
 func FuzzFilter(f *testing.F) {
+	testspeed.Slow(f)
 	for _, text := range []string{
 		"", "%", "_", `\`, `\d`, "a\x00b", "\xff", "\xed\xa0\x80", "K\u212Ak", "***:x", "(?i)", "[a-z]*", "$1 ? {s}", "'", "木", "\n",
 		strings.Repeat("\x00", 300), strings.Repeat("é", 256), strings.Repeat("x", 513),

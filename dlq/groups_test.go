@@ -10,6 +10,7 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -92,6 +93,7 @@ func (f *fixture) fold(want int) {
 
 // TestTalliesStayExactUnderConcurrentChanges compares the tallies with a count in the same snapshot.
 func TestTalliesStayExactUnderConcurrentChanges(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	ctx, stop := context.WithCancel(t.Context())

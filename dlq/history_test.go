@@ -10,6 +10,7 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -40,6 +41,7 @@ func (f *fixture) client() *engine.Client {
 
 // One queue keeps a history, and the other keeps none.
 func TestRetriedJobKeepsItsHistoryRetention(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	_, err := f.store.SetHistoryRetention(t.Context(), "bare", new(time.Duration), testActor())
@@ -83,6 +85,7 @@ func TestRetriedJobKeepsItsHistoryRetention(t *testing.T) {
 }
 
 func TestRetryResetsMaxAge(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	handlers, client := engine.NewRegistry(), f.client()

@@ -119,6 +119,7 @@ func TestRetryMatchingCountsATreeOnceAndNeverCountsOrphans(t *testing.T) {
 
 // The rejected entry is among the oldest, so it would block every repetition of the call.
 func TestEntryRejectedByTheDatabaseDoesNotBlockOtherMatches(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.exec(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'not this one'; END $$;
@@ -161,6 +162,7 @@ func TestKeepMatchingSkipsLockedRows(t *testing.T) {
 }
 
 func TestPlanMatchingAndDeleteMatchingHandleMoreThanPlanEntries(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.putRoots(dlq.PlanEntries + 1)
@@ -186,6 +188,7 @@ func TestPlanMatchingAndDeleteMatchingHandleMoreThanPlanEntries(t *testing.T) {
 }
 
 func TestTreeRestoredInSeveralBatchesCountsOnce(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, args, round, dead, stalled_at)
@@ -199,6 +202,7 @@ func TestTreeRestoredInSeveralBatchesCountsOnce(t *testing.T) {
 }
 
 func TestRetryMatchingByTreeFollowsDetachedOrphans(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	// Two orphans of tree 1, of which nothing else is left, each with half of the others below it.
@@ -232,6 +236,7 @@ func TestEntryRestoredByALaterBatchIsNotReportedAsRefused(t *testing.T) {
 
 // Each batch has an entry of the tree.
 func TestTreeRejectedByTheDatabaseIsReportedOnce(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.putRoots(5_000)

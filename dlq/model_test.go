@@ -15,6 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -379,6 +380,7 @@ func (m *model) act(t *rapid.T, f dlq.Filter) {
 
 // Lists, counts, groups, plans and changes must all interpret a filter in the same way.
 func TestFiltersAgreeWithAnInMemoryModel(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	m := &model{fixture: newFixture(t)}
 	rapid.Check(t, func(t *rapid.T) {

@@ -92,6 +92,7 @@ func TestHandlerMayCancelItsOwnTree(t *testing.T) {
 }
 
 func TestHandlerThatCompletesDespiteAStopRequestKeepsItsResult(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	started := make(chan struct{}, 2)
@@ -120,6 +121,7 @@ func TestHandlerThatCompletesDespiteAStopRequestKeepsItsResult(t *testing.T) {
 }
 
 func TestFailureAfterAStopRequestIsRecorded(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	started := make(chan struct{}, 1)
@@ -144,6 +146,7 @@ func TestFailureAfterAStopRequestIsRecorded(t *testing.T) {
 }
 
 func TestPrefetchedJobNeverRunsOnceCancelledOrHeld(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	const long = 300

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -48,6 +49,7 @@ func wide(n int, err error) error {
 }
 
 func TestOutermostControlErrorDecidesTheOutcome(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	cycle := &wrapper{}
 	cycle.inner = cycle

@@ -193,6 +193,7 @@ func TestClaimAbandonedDuringAStepIsNotReleased(t *testing.T) {
 }
 
 func TestConcurrentStepsAreAllRecorded(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	both, resume := make(chan struct{}, 2), make(chan struct{})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -72,6 +73,7 @@ func TestTextReachesHandlersFromAnyDriver(t *testing.T) {
 }
 
 func TestTransactionWithADifferentEncodingCorruptsNoText(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	db := testdb.NewEncoded(t, "LATIN1")
 	k := newFixtureOn(t, db, db.Pool)

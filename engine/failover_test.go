@@ -81,6 +81,7 @@ func (f *failover) environment() environment {
 }
 
 func TestWorkContinuesWhenTheOldPrimaryBecomesAStandby(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	var f failover
 	k := newFixtureIn(t, f.environment())

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -50,6 +51,7 @@ func TestSmallFanOutsLeaveTheirSlotAndShareATransaction(t *testing.T) {
 }
 
 func TestStopWritesQueuedFanOutsDespiteARejectedOne(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	w, ids, open := k.queuedFanOuts(16)

@@ -176,6 +176,7 @@ func (listing) Kind() string { return "listing" }
 
 // TestJobGetsChildrenFromSeveralStreams checks that recipe: the first stream to end must not shut the others out.
 func TestJobGetsChildrenFromSeveralStreams(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	engine.MustWork(k.reg, func(_ context.Context, job *engine.Job[site]) (any, error) {

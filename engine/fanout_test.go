@@ -187,6 +187,7 @@ func TestKeyIsRememberedForChildrenWithoutResultsAndForCancelledOnes(t *testing.
 }
 
 func TestFanOutWithADeadLettersKeyFailsTheAttempt(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, engine.Fatal(errBoom) })

@@ -12,6 +12,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -29,6 +30,7 @@ func newInterceptedFixture(t *testing.T, f testdb.Intercept) *fixture {
 }
 
 func TestWorkerThatCannotReadAJobIsUnhealthyAndStopsClaimingIt(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	var claims atomic.Int64
 	k := newInterceptedFixture(t, func(_ context.Context, sql string, _ []any) string {

@@ -105,6 +105,7 @@ func TestRetriesOfFanOutsAndStepsDoNotFloodTheLog(t *testing.T) {
 }
 
 func TestLeaseIsRenewedWithOneUpdateHoweverManyJobsRun(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	const jobs = 20

@@ -9,11 +9,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // The worker lingers for an hour here, so any outcome that is written did not linger.
 func TestOnlySuccessesOfIndependentJobsLinger(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	const fails, inserts = 1, 2
 	k := newFixture(t)

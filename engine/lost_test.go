@@ -196,6 +196,7 @@ func TestExpiredLeaseIsRenewedByASlowServer(t *testing.T) {
 
 // TestResultAfterLeaseExpiryIsRecordedUnlessTheJobWasRescued ensures that the job does not run twice.
 func TestResultAfterLeaseExpiryIsRecordedUnlessTheJobWasRescued(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	started, lapsed, resume := make(chan int, 10), make(chan error, 1), make(chan struct{})

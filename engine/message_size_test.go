@@ -89,6 +89,7 @@ func TestInsertsOfLargeJobsAreSentInBoundedMessages(t *testing.T) {
 }
 
 func TestFanOutOfLargeJobsIsSentInBoundedMessages(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k, meter := newMeteredFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {

@@ -103,6 +103,7 @@ func TestRetryAfterReplacesTheBackoffWithinItsBounds(t *testing.T) {
 }
 
 func TestNegativeRetryAfterRetriesAtOnce(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
@@ -155,6 +156,7 @@ func TestRetryWithinTheAgeBudgetIsMade(t *testing.T) {
 }
 
 func TestAttemptLimitTakesPrecedenceOverTheAgeLimit(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	row := newFixture(t).fails(engine.RetryAfter(time.Hour, errBoom), tree.Dead, tree.MaxAttempts(1), tree.MaxAge(time.Second),
 		tree.WithBackoff(tree.Backoff{Cap: time.Hour}))
@@ -162,6 +164,7 @@ func TestAttemptLimitTakesPrecedenceOverTheAgeLimit(t *testing.T) {
 }
 
 func TestSnoozeUsesNoAttempt(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	const snoozes = 10
@@ -220,6 +223,7 @@ func TestRowDoesNotGrowWithItsSnoozes(t *testing.T) {
 }
 
 func TestSnoozedFinalizerKeepsItsChildrensResults(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	sums := make(chan int, 2)
@@ -247,6 +251,7 @@ func TestSnoozedFinalizerKeepsItsChildrensResults(t *testing.T) {
 }
 
 func TestJobMayCancelItself(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	row := k.fails(engine.Cancel(errBoom), tree.Cancelled)

@@ -142,6 +142,7 @@ func TestGracePeriodEndsHandlersThatExhaustThePool(t *testing.T) {
 
 // TestStepIsRecordedWhileThePoolIsExhausted ends a once-only step while all connections are held.
 func TestStepIsRecordedWhileThePoolIsExhausted(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k, client := busy(t)
 	pool := client.Store().Pool()

@@ -195,6 +195,7 @@ func TestWorkerRoleRunsCancelsAndRetriesJobs(t *testing.T) {
 }
 
 func TestReaperRoleRunsEveryPass(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k, _ := newRoleFixture(t, testroles.Reaper)
 	ctx, by := t.Context(), engine.By{Actor: "test"}
@@ -217,6 +218,7 @@ func TestReaperRoleRunsEveryPass(t *testing.T) {
 }
 
 func TestMigratingRoleNeedsOnlyCreate(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	db := testroles.New(t)
 	newFixtureOn(t, db, db.Pool)

@@ -132,6 +132,7 @@ func TestInterruptedHandlersResultOrDecisionIsRecorded(t *testing.T) {
 }
 
 func TestStopReleasesUnstartedJobs(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	const jobs = 500
@@ -398,6 +399,7 @@ func TestStopAndWaitReportAClosedPoolAtOnce(t *testing.T) {
 }
 
 func TestStopGivesUpOnADatabaseThatIsDownForALease(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	started, resume := make(chan struct{}), make(chan struct{})

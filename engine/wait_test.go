@@ -13,11 +13,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
 func TestWaitReturnsAResultFromAnotherProcessBeforeAndAfterTheEnd(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	resume := make(chan struct{})
@@ -60,6 +62,7 @@ func TestWaitReturnsAResultFromAnotherProcessBeforeAndAfterTheEnd(t *testing.T) 
 }
 
 func TestWaitReportsJobsThatDidNotComplete(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) { return endAs(ctx, job.Args.N) },
@@ -133,6 +136,7 @@ func TestWaitReturnsPermanentDatabaseErrors(t *testing.T) {
 }
 
 func TestThousandWaitersShareOneConnectionAndLeakNothing(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	const n = 1_000
@@ -177,6 +181,7 @@ func TestThousandWaitersShareOneConnectionAndLeakNothing(t *testing.T) {
 // TestWaitWorksWithoutNotifications has other waiters of the same client start and give up continuously; they are
 // checked first.
 func TestWaitWorksWithoutNotifications(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	resume := make(chan struct{})

@@ -94,6 +94,7 @@ func catalog(t *testing.T, pool *pgxpool.Pool, schema string) []string {
 }
 
 func TestUpCreatesTheTablesAndDownRemovesThem(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	ctx, pool := t.Context(), database(t)
 	m := migrator(t, pool, migrations.DefaultSchema)
@@ -199,6 +200,7 @@ func TestAnySchemaNameIsTakenLiterally(t *testing.T) {
 }
 
 func TestTwoSchemasOfOneDatabaseAreIndependent(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	ctx, pool := t.Context(), database(t)
 	one, two := migrator(t, pool, "one"), migrator(t, pool, "Two")
@@ -248,6 +250,7 @@ func TestConcurrentUpsMigrateOnceAndAllSucceed(t *testing.T) {
 }
 
 func TestUpWorksUnderSerializableIsolation(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	pool := database(t)
 	name := pgx.Identifier{pool.Config().ConnConfig.Database}.Sanitize()
@@ -325,6 +328,7 @@ func TestUpStopsWaitingWhenItsContextEnds(t *testing.T) {
 }
 
 func TestUpNeedsNoCreatePrivilegeIfTheSchemaExists(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	ctx := t.Context()
 	admin, err := pgxpool.ParseConfig(testdb.NewWith(t, testdb.Empty{}).Admin)
@@ -353,6 +357,7 @@ func TestUpNeedsNoCreatePrivilegeIfTheSchemaExists(t *testing.T) {
 
 // An open transaction blocks the migration in each direction.
 func TestBlockedMigrationLetsTrafficPassAndRetries(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	pool := database(t)
 	m := migrator(t, pool, migrations.DefaultSchema)

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/migrations"
 )
 
@@ -105,6 +106,7 @@ func TestIndexIsBuiltConcurrentlyAndRebuiltAfterAFailure(t *testing.T) {
 }
 
 func TestEveryDownRestoresTheVersionBeforeIt(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	ctx, pool := t.Context(), database(t)
 	m := migrator(t, pool, migrations.DefaultSchema)
@@ -120,6 +122,7 @@ func TestEveryDownRestoresTheVersionBeforeIt(t *testing.T) {
 }
 
 func TestPrintUpgradeMakesTheSameTablesAsUp(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	const schema = `our "job's" -- $$`
 	ctx, pool := t.Context(), database(t)
@@ -140,6 +143,7 @@ func TestPrintUpgradeMakesTheSameTablesAsUp(t *testing.T) {
 }
 
 func TestNothingInTheSchemaDependsOnItsNameOrLacksAReplicaIdentity(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	ctx, pool := t.Context(), database(t)
 	m := migrator(t, pool, "spinney")

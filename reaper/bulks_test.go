@@ -26,6 +26,7 @@ func startBulk(t *testing.T, s *store.Store, db *testdb.DB, n int, pace float64)
 }
 
 func TestScheduleFinishesABulkOperation(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	id := startBulk(t, s, db, 2500, 0)
@@ -63,6 +64,7 @@ func TestScheduleRunsABulkOnLiveJobsAndCountsTheOutcomesOfARetry(t *testing.T) {
 }
 
 func TestScheduleKeepsSteppingARateLimitedBulkOperationUntilStop(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	id := startBulk(t, s, db, 10_000, 50)
@@ -80,6 +82,7 @@ func TestScheduleKeepsSteppingARateLimitedBulkOperationUntilStop(t *testing.T) {
 }
 
 func TestPassAdvancesEachBulkOperationByOneStep(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	id := startBulk(t, s, db, 1500, 0)

@@ -10,11 +10,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 )
 
 // An outage of an hour fails about a thousand passes.
 func TestRepeatedFailuresAndTheRecoveryAreLoggedOnce(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	db := testdb.New(t)
 	db.PastMidnight(t)
@@ -86,6 +88,7 @@ func TestBulkOperationStoppedByItsCanaryIsLogged(t *testing.T) {
 }
 
 func TestPanicInOnPassIsLoggedAndPassesContinue(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	db := testdb.New(t)
 	st, err := store.New(db.Pool, db.Schema)
@@ -109,6 +112,7 @@ func TestPanicInOnPassIsLoggedAndPassesContinue(t *testing.T) {
 }
 
 func TestPassesContinueWhileOnPassHangs(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	db := testdb.New(t)
 	st, err := store.New(db.Pool, db.Schema)

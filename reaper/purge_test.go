@@ -74,6 +74,7 @@ func retain(t *testing.T, s *store.Store, queue string, d time.Duration) {
 }
 
 func TestConcurrentReapersPurgeEachEntryAndResumeEachFinalizerOnce(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	var nodes []*tree.Node
@@ -136,6 +137,7 @@ func TestConcurrentReapersPurgeEachEntryAndResumeEachFinalizerOnce(t *testing.T)
 }
 
 func TestPassPurgesAThousandPerQueueAndDrainPurgesAll(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	exec(t, db, `INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args, failed_at)
@@ -155,6 +157,7 @@ func TestPassPurgesAThousandPerQueueAndDrainPurgesAll(t *testing.T) {
 
 // That includes parents in other queues, and history rows added to a day that was already scanned.
 func TestDrainLeavesNoExpiredRows(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	exec(t, db, `INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, args, round, dead, failed_at)
@@ -192,6 +195,7 @@ func TestDrainContinuesPastADeadLetterThatCannotBeRemoved(t *testing.T) {
 }
 
 func TestAResumedFinalizersQueueIsWoken(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	insertAndFail(t, s, "default", tree.New(job{}, tree.Queue("parents")).Add(tree.New(job{})))
@@ -214,6 +218,7 @@ func TestAResumedFinalizersQueueIsWoken(t *testing.T) {
 }
 
 func TestPurgeErrorInOneQueueDoesNotStopOthers(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	exec(t, db, `INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args, failed_at)
@@ -236,6 +241,7 @@ func TestPurgeErrorInOneQueueDoesNotStopOthers(t *testing.T) {
 
 // The purge of the first queue blocks on a lock until the pass is cancelled.
 func TestQueueThatUsesUpAPassDoesNotStarveOthers(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	exec(t, db, `INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args, failed_at)
@@ -309,6 +315,7 @@ func TestStopInterruptsBlockedPasses(t *testing.T) {
 }
 
 func TestStopDoesNotWaitForOnPassOrABlockedRecord(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	exec(t, db, `CREATE FUNCTION hang() RETURNS trigger LANGUAGE plpgsql SET lock_timeout = 0 AS $$ BEGIN

@@ -70,6 +70,7 @@ func expire(t *testing.T, db *testdb.DB, w tree.WorkerID) {
 }
 
 func TestDeadWorkersJobsAreRetriedOrDeadLetteredByTheirOwnOptions(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	w := claimAll(t, s, db,
@@ -124,6 +125,7 @@ func TestLockedJobIsNotTreatedAsAnOutage(t *testing.T) {
 
 // The reaper cannot know how long workers were unable to renew their leases before it started.
 func TestReaperStartedDuringAnOutageExtendsLeasesInFull(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	claimAll(t, s, db, tree.New(job{}))
@@ -139,6 +141,7 @@ func TestReaperStartedDuringAnOutageExtendsLeasesInFull(t *testing.T) {
 
 // The first statement of the pass is delayed without an error, as by a network that drops packets.
 func TestSlowFirstStatementExtendsLeasesByTheDelay(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	claimAll(t, s, db, tree.New(job{}))

@@ -14,6 +14,7 @@ import (
 )
 
 func TestErrorsOfPurgedJobsAreRemovedAfterKeepErrors(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	// Of every three jobs, one is live, one is in the history and one is purged.
@@ -63,6 +64,7 @@ func TestPurgeOfErrorsKeepsUpWithABacklog(t *testing.T) {
 }
 
 func TestDrainExaminesErrorsBeforeTheCursorToo(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	r := newReaper(t, s, reaper.Config{})
@@ -80,6 +82,7 @@ func TestDrainExaminesErrorsBeforeTheCursorToo(t *testing.T) {
 }
 
 func TestAuditLogIsKeptForFourHundredDays(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	exec(t, db, `INSERT INTO coppice.audit (at, action, actor)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/reaper"
 )
 
@@ -21,6 +22,7 @@ const (
 )
 
 func TestReaperWithoutASettingAppliesAnothersRetention(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	drain := func(keep *time.Duration) int {
@@ -37,6 +39,7 @@ func TestReaperWithoutASettingAppliesAnothersRetention(t *testing.T) {
 }
 
 func TestDefaultRetentionWaitsWhileReapersOfAnOlderReleaseRun(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	exec(t, db, addOldRecords+`; INSERT INTO coppice.passes (name, host, pid) VALUES ('history', 'older', 1)`)

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -70,6 +71,7 @@ func (s *scenario) act(what string) {
 }
 
 func TestErrorsAreNumberedByRestore(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	type shape func(k *storetest.Fixture) (job, sibling tree.ID)
 	alone := func(options ...tree.Option) shape {

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/admin/api"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/tree"
@@ -53,6 +54,7 @@ func TestInsertJobsAndTrees(t *testing.T) {
 }
 
 func TestIdempotencyKeyInsertsOnce(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	jobs := func() int { return f.QueryInt(`SELECT count(*) FROM coppice.jobs`) }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/coppicehq/coppice/admin/api"
 	"github.com/coppicehq/coppice/engine/encryption"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/view"
 )
 
@@ -19,6 +20,7 @@ func sendLog(w *remoteWorker, job view.ClaimedJob, status, text string) {
 }
 
 func TestRemoteWorkersSaveOnlyTheirOwnJobLogs(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	path := fmt.Sprintf("/jobs/%d/logs", f.insertTask("a"))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/coppicehq/coppice/admin/api"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
 func TestRefreshesShareAnswersBetweenEqualCallers(t *testing.T) {
@@ -89,6 +90,7 @@ func (l pipeListener) Close() error { l.close(); return nil }
 func (pipeListener) Addr() net.Addr { return &net.UnixAddr{} }
 
 func TestAnEventStreamThatIsNotReadHoldsNothingAndIsDropped(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
 	for name, vanishes := range map[string]bool{"stalled": false, "vanished": true} {

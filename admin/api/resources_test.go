@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/admin/api"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/tree"
@@ -29,6 +30,7 @@ func (f *fixture) pages(path, list, field string) (values []any) {
 }
 
 func TestJobAndTreeRoutes(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t).as(api.RoleOperator)
 	ids := f.MustInsert(storetest.Tree(tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Delay(time.Hour), tree.Tags("x"))))
@@ -86,6 +88,7 @@ func TestJobAndTreeRoutes(t *testing.T) {
 }
 
 func TestQueueLimitWorkerAndReaperRoutes(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.deadIn("a/b", `{}`, "failed")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/admin/api"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -34,6 +35,7 @@ func TestARepeatedClaimWithholdsJobsThatMustNoLongerStart(t *testing.T) {
 }
 
 func TestWorkersAndProbesDoNotWaitForAFullPool(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
 	st := k.WithPoolSize(4)

@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/admin/api"
 	"github.com/coppicehq/coppice/engine/encryption"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -34,6 +35,7 @@ func newWorkCases(t *testing.T) workCase {
 }
 
 func TestRemoteOutcomesAreRecordedOnce(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	run := newWorkCases(t)
 	for _, c := range []struct {

@@ -16,6 +16,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/encryption"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -91,6 +92,7 @@ func payments(charges *atomic.Int64) *engine.Registry {
 const paid = secret + "/" + secret
 
 func TestPlaintextReachesNoTableAndNoLog(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f, ctx := newFixture(t), t.Context()
 	c := f.client(ring(t, "a"))
@@ -154,6 +156,7 @@ func TestPlaintextReachesNoTableAndNoLog(t *testing.T) {
 }
 
 func TestAJobThatCannotBeDecryptedIsKeptUntilTheKeyIsBack(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f, ctx := newFixture(t), t.Context()
 	var charges atomic.Int64

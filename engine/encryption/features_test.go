@@ -17,6 +17,7 @@ import (
 	"github.com/coppicehq/coppice/engine/pipeline"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -64,6 +65,7 @@ func joinItems[A tree.Args](ctx context.Context, _ *engine.Job[A], items *pipeli
 }
 
 func TestPipelinesKeepPlaintextOutOfTablesAndErrors(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	c, handlers := f.client(ring(t, "a")), engine.NewRegistry()

@@ -14,10 +14,12 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/encryption"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
 func TestReencryptTurnsEncryptionOnRotatesAndTurnsItOff(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f, ctx := newFixture(t), t.Context()
 	handlers := payments(new(atomic.Int64))
@@ -85,6 +87,7 @@ func TestReencryptTurnsEncryptionOnRotatesAndTurnsItOff(t *testing.T) {
 }
 
 func TestARunningJobCompletesAfterItsRowIsReencrypted(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	c, rotated := f.client(ring(t, "a", "b")), f.client(ring(t, "b", "a"))
@@ -104,6 +107,7 @@ func TestARunningJobCompletesAfterItsRowIsReencrypted(t *testing.T) {
 }
 
 func TestEditsOfEncryptedJobs(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f, ctx := newFixture(t), t.Context()
 	c, plain := f.client(ring(t, "a")), f.client(nil)

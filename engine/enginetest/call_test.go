@@ -12,6 +12,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/enginetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -23,6 +24,7 @@ func returning(result any, err error) handler {
 
 // Each case runs without a database and with one, and both must give the same attempt.
 func TestCallEndsAsAWorkerWould(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	boom := errors.New("boom")
 	cases := []struct {

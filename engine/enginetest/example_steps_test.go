@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/enginetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -167,6 +168,7 @@ func TestAnExitHandlerRunsAndItsRunStillFails(t *testing.T) {
 }
 
 func TestASagaIsUndoneInReverseAndRetriedOnlyOnRequest(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	env := newStepsEnv(t)
 

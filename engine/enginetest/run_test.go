@@ -118,6 +118,7 @@ func TestDrain(t *testing.T) { //nolint:tparallel // the subtests share a schema
 }
 
 func TestDrainSaysWhyItCannotFinish(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	env := enginetest.New(t, handlers(), enginetest.Config{
 		MaxSteps: 5, Worker: engine.WorkerConfig{Queues: map[string]engine.QueueConfig{"default": {}, "paused": {}}},

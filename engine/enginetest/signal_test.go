@@ -9,10 +9,12 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/enginetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
 func TestHoldDoesNotChangeASignalsTimeout(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	const timeout = 72 * time.Hour
 	env := enginetest.New(t, nil, enginetest.Config{})

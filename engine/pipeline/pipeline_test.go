@@ -25,6 +25,7 @@ type parent struct{}
 func (parent) Kind() string { return "parent" }
 
 func TestRunIsAnOrdinaryTree(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	p := pipeline.Then(k.total(tree.Queue("cpu"), tree.MaxAttempts(2)), "publish", publish, tree.Priority(1))
@@ -68,6 +69,7 @@ func TestRunIsAnOrdinaryTree(t *testing.T) {
 }
 
 func TestRetryContinuesAtTheFailedStage(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	p := pipeline.Then(k.total(), "publish", counted(k, "publish", publish))
@@ -123,6 +125,7 @@ func tallyOf(ctx context.Context, j *job, results *pipeline.Results[int]) (out t
 }
 
 func TestMergeRunsWithNoItemsOrToleratedOnes(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	words := pipeline.Then(pipeline.New[Report](), "list", func(_ context.Context, j *job, _ engine.None) (words []string, _ error) {

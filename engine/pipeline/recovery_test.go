@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/pipeline"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -48,6 +49,7 @@ func (k *fixture) reopen(ids ...tree.ID) error {
 }
 
 func TestAMergeIsNotReopenedOnceTheNextStageHasItsOutput(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	p := pipeline.Then(k.total(tree.Tolerate(1)), "publish", counted(k, "publish", publish))
@@ -64,6 +66,7 @@ func TestAMergeIsNotReopenedOnceTheNextStageHasItsOutput(t *testing.T) {
 }
 
 func TestAMergeIsReopenedOnlyBeforeItsApproval(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	p := k.approved(tree.Tolerate(1))
@@ -92,6 +95,7 @@ func TestAMergeIsReopenedOnlyBeforeItsApproval(t *testing.T) {
 }
 
 func TestTheArgsOfARunCannotBeEditedOnceAStageHasThem(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	p := k.total()
@@ -117,6 +121,7 @@ func TestTheArgsOfARunCannotBeEditedOnceAStageHasThem(t *testing.T) {
 }
 
 func TestARunThatFailsFastDiesWithAnItemThatIsNotTolerated(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	p := k.total(tree.Tolerate(1))
@@ -131,6 +136,7 @@ func TestARunThatFailsFastDiesWithAnItemThatIsNotTolerated(t *testing.T) {
 }
 
 func TestAPayloadOfTheWrongTypeIsCorrectedByANewSignal(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	p := k.approved()
@@ -146,6 +152,7 @@ func TestAPayloadOfTheWrongTypeIsCorrectedByANewSignal(t *testing.T) {
 }
 
 func TestAPayloadIsCorrectedWhileItsParentBacksOff(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	reg := engine.NewRegistry()

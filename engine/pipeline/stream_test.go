@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/pipeline"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -33,6 +34,7 @@ func (k *fixture) brokenStream(options ...tree.Option) (p *pipeline.Pipeline[Rep
 }
 
 func TestADeadStreamStallsItsRunWhateverItsItemsTolerate(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	p, id, stream := k.brokenStream()
@@ -49,6 +51,7 @@ func TestADeadStreamStallsItsRunWhateverItsItemsTolerate(t *testing.T) {
 }
 
 func TestADeadStreamFailsARunThatFailsFast(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	p, id, _ := k.brokenStream(tree.OnDead(tree.Fail))
@@ -59,6 +62,7 @@ func TestADeadStreamFailsARunThatFailsFast(t *testing.T) {
 }
 
 func TestADeadStreamIsNoItemOfASealedMerge(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	p, id, stream := k.brokenStream()

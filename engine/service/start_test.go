@@ -23,6 +23,7 @@ import (
 )
 
 func TestRunMigratesOnlyIfAsked(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	db := checked(t, testdb.NewWith(t, testdb.Empty{}))
 	err := newService(t, service.Config{URL: db.URL}).Run(t.Context(), func(context.Context) error {

@@ -99,6 +99,7 @@ func TestBenchInterruptedDropsItsSchema(t *testing.T) {
 }
 
 func TestBenchLeavesAForeignSchemaAlone(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.exec("CREATE SCHEMA " + bench.Schema)

@@ -13,6 +13,7 @@ import (
 )
 
 func TestCommandsNameTheVariablesThatTheyIgnore(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	// The private server cannot start below a file. The warning has to come before that.
 	file := filepath.Join(t.TempDir(), "file")

@@ -8,9 +8,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
 func TestCommandsWorkWithAnotherDateStyle(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.exec(`ALTER SEQUENCE {s}.job_ids RESTART WITH 100; ALTER SEQUENCE {s}.worker_ids RESTART WITH 100;

@@ -37,6 +37,7 @@ func outageFolder(t testing.TB) string {
 }
 
 func TestDemoShowsTheTreeThenThePlainRetryThenTheSpecialCase(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	out := f.run("demo", "--path", outageFolder(t)).ok()
@@ -92,6 +93,7 @@ func TestDemoWithAnOutagePrintsOneJSONObject(t *testing.T) {
 }
 
 func TestDemoDrawsItsBarAgainAfterTheOutage(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.terminal, f.columns = true, 100
@@ -150,6 +152,7 @@ func TestAResumedDemoReopensTheRootThatCompletedWithoutAnOrphan(t *testing.T) {
 }
 
 func TestAResumedDemoFinishesTheBulkRetryOfAnEarlierVersion(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	interruptDemo(t, f, outageFolder(t), "disk failure")

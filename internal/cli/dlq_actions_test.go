@@ -117,6 +117,7 @@ func TestRetryOfRepeatedFailuresRequiresAgain(t *testing.T) {
 }
 
 func TestRetryByFilterStartsABulkOperation(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.addDeadTrees()
@@ -149,6 +150,7 @@ func TestRetryByFilterStartsABulkOperation(t *testing.T) {
 }
 
 func TestDeadLetterActionsRequireAValidSelection(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.addDeadTrees()
@@ -186,6 +188,7 @@ func TestDeleteFiltersByReason(t *testing.T) {
 }
 
 func TestDeleteCountsBeforeItDeletes(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.addDeadTrees()
@@ -301,6 +304,7 @@ func TestAgesCanBeInDays(t *testing.T) {
 }
 
 func TestDeadLetterActionsReportIDsThatAreNotDeadLetters(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.addDeadTrees()
@@ -386,6 +390,7 @@ func TestReadOnlyDatabaseAllowsQueriesAndRejectsChanges(t *testing.T) {
 
 // A trigger rejects the removal of one dead letter of each tree.
 func TestPartialResultsArePrintedWithADatabaseError(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.addDeadTrees()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 )
@@ -121,6 +122,7 @@ func TestBulkRetryFailsIfNothingIsRestored(t *testing.T) {
 
 // Another transaction locks two of the four trees.
 func TestBulkWatchReportsALockWait(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	id := f.startBulk(4, store.BulkSpec{Kind: store.BulkRetry})

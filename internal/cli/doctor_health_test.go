@@ -100,6 +100,7 @@ const (
 )
 
 func TestDoctorTriesTheWritePathsAndLeavesNothing(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.addDeadTrees()
@@ -251,6 +252,7 @@ func TestDoctorNotesRisksThatDoNotStopJobs(t *testing.T) {
 }
 
 func TestDoctorChecksTheRolesPrivileges(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	_, f.env[app.DatabaseEnv] = f.role(readerGrants + `ALTER ROLE {role} SET default_transaction_read_only = on`)
@@ -266,6 +268,7 @@ func TestDoctorChecksTheRolesPrivileges(t *testing.T) {
 }
 
 func TestDoctorFindsEverySequenceThatACopyLeftBehind(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	const schema = `It's a \ "copy"`
@@ -307,6 +310,7 @@ func TestDoctorFindsEverySequenceThatACopyLeftBehind(t *testing.T) {
 }
 
 func TestDoctorReportsReaperPassesThatKeepFailing(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.exec(`CREATE FUNCTION {s}.refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE ''not here''; END';
@@ -337,6 +341,7 @@ func TestDoctorReportsReaperPassesThatKeepFailing(t *testing.T) {
 }
 
 func TestDoctorRepairsAPublishedHistoryInARenamedSchema(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.admin(`CREATE PUBLICATION p FOR ALL TABLES; DROP TABLE {s}.history_default; ALTER SCHEMA {s} RENAME TO jobs`)

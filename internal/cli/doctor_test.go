@@ -47,6 +47,7 @@ func TestDoctorFindsDamage(t *testing.T) {
 }
 
 func TestDoctorSanitizesStoredText(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.insert("jobs", row{"id": 1, "effect": "\x1b[2J\n  job 2 of tree 2: x"})
@@ -60,6 +61,7 @@ func TestDoctorSanitizesStoredText(t *testing.T) {
 }
 
 func TestDoctorNotesWhyJobsAreNotRunning(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.addAlbumTree()
@@ -78,6 +80,7 @@ func TestDoctorNotesWhyJobsAreNotRunning(t *testing.T) {
 }
 
 func TestDoctorNotesMissingWorkersAndHandlers(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.exec(`INSERT INTO {s}.workers (id, expires_at, pid, name, host, queues, kinds, finalizes)
@@ -119,6 +122,7 @@ func TestDoctorNotesAMissingReaperAndAReadOnlyDatabase(t *testing.T) {
 }
 
 func TestDoctorNamesATransactionThatBlocksReads(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	tx, err := f.Pool.Begin(t.Context())
@@ -138,6 +142,7 @@ func TestDoctorNamesATransactionThatBlocksReads(t *testing.T) {
 }
 
 func TestDoctorNamesATransactionThatOnlyHoldsAnOldSnapshot(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	doctor := func(age time.Duration) string {

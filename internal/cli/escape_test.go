@@ -13,6 +13,7 @@ import (
 )
 
 func TestInvisibleCharactersAreEscaped(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFilterFixture(t)
 	const text = "a\u009b\u202e\u200b\u200f\u00ad\ufeff\U000e0041\x7fü"

@@ -6,11 +6,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 )
 
 func TestExplainReportsWhatATreeWaitsForInTextAndJSON(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	ids := f.addSmallTree()
@@ -45,6 +47,7 @@ func TestExplainReportsWhatATreeWaitsForInTextAndJSON(t *testing.T) {
 }
 
 func TestExplainNamesTheDeadLeafBelowEveryAncestor(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.addStalledChain()

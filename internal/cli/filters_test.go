@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -41,6 +42,7 @@ func (f *fixture) listed(flags ...string) []tree.ID {
 }
 
 func TestRepeatedFilterFlagsCombine(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFilterFixture(t)
 	for flags, want := range map[string][]tree.ID{
@@ -66,6 +68,7 @@ func TestRepeatedFilterFlagsCombine(t *testing.T) {
 }
 
 func TestRepeatedFlagsOfJobListAndAuditCombine(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFilterFixture(t)
 	for id, name := range map[int]string{21: "a", 22: "b", 23: "c"} {
@@ -144,6 +147,7 @@ func TestFingerprintsMatchByUniquePrefixInAnyCase(t *testing.T) {
 }
 
 func TestUnknownNamesGetAHint(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFilterFixture(t)
 	f.exec(`INSERT INTO {s}.limits (key, max_running) VALUES ('api.example.com', 1)`)
@@ -170,6 +174,7 @@ func TestUnknownNamesGetAHint(t *testing.T) {
 }
 
 func TestInputIsAcceptedAsPeopleTypeIt(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFilterFixture(t)
 	for _, at := range []string{
@@ -212,6 +217,7 @@ func TestRepeatedFlagsOfTreeListCombine(t *testing.T) {
 }
 
 func TestAReaperRunCanKeepForever(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFilterFixture(t)
 	f.exec(`INSERT INTO {s}.audit (at, action, actor) VALUES (now() - interval '11 years', 'hold', 'ann')`)

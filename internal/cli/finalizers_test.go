@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/view"
 )
 
@@ -20,6 +21,7 @@ func TestDeletingARejectedApprovalCancelsWhatItGuards(t *testing.T) {
 }
 
 func TestACancellationNamesTheFinalizersThatWouldRunAndLeavesAnIncompleteTree(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.stdin = `{"kind": "report", "children": [{"kind": "wipe", "on_missing": "cancel", "children": [{"kind": "backup"}]}]}`

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
 func TestTheHelpShowsEachFlagNameWithOneMeaning(t *testing.T) {
@@ -25,6 +26,7 @@ func TestTheHelpShowsEachFlagNameWithOneMeaning(t *testing.T) {
 }
 
 func TestRenamedFilterFlagsWorkUnderBothNames(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.insert("dead_jobs", row{"id": 1, "failed_at": "2026-01-01"})

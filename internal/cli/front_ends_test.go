@@ -179,6 +179,7 @@ func (c frontEndCase) run(t *testing.T, command, server *fixture) {
 }
 
 func TestAFalseSwitchIsNeverIgnoredSilently(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFrontEndFixture(t)
 	for _, c := range []struct{ command, path, field, more string }{

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
 // commandTemplates returns command lines with one blank each: a flag value or an argument. It covers all commands that
@@ -45,6 +46,7 @@ func commandTemplates() (lines [][]string) {
 // FuzzCommandLine fills the blank of a command line with arbitrary text. The command must succeed or print a short,
 // printable error, and must not send invalid data to the server.
 func FuzzCommandLine(f *testing.F) {
+	testspeed.Slow(f)
 	lines := commandTemplates()
 	texts := []string{
 		"1", "0", "-1", "9223372036854775808", "1e400", "NaN", "10s", "-1d", "106751d24h", "", " ", "x", "\x00", "a\x00b",

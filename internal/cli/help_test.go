@@ -9,9 +9,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
 func TestHelpOpensWithOneSentenceAndFits100Columns(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, cmd := range commands(newRoot()) {
 		path := cmd.CommandPath()

@@ -181,6 +181,7 @@ func TestInsertStoresJobsAndReportsDuplicates(t *testing.T) {
 }
 
 func TestWaitExitsByTheOutcome(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newInsertFixture(t)
 	job := func(queue string, flags ...string) []string {

@@ -6,11 +6,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 )
 
 func TestActionsOnManyJobsAndTrees(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.exec(`INSERT INTO coppice.jobs (id, root_id, state, queue, kind, args, round, pending)
@@ -62,6 +64,7 @@ func TestActionsOnManyJobsAndTrees(t *testing.T) {
 }
 
 func TestBulkRetrySaysWhetherItsOutcomesAreFinal(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	for id := range 3 {

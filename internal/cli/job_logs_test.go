@@ -101,6 +101,7 @@ func TestJobLogsAreHiddenEncryptedRestoredAndDeletedWithTheJob(t *testing.T) {
 }
 
 func TestJobLogsFollowPrintsEachLineOnce(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.addAlbumTree()
@@ -132,6 +133,7 @@ func TestJobLogsFollowPrintsEachLineOnce(t *testing.T) {
 }
 
 func TestJobLogsAreTrimmedAndPurged(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	for i, table := range []string{"jobs", "dead_jobs", "history"} {

@@ -8,11 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/migrations"
 )
 
 func TestMigrateGoesUpAndDown(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	s := newConsole(t).on(testdb.NewWith(t, testdb.Empty{}))
 	before := s.run("migrate", "status", "--json")

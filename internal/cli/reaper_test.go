@@ -6,11 +6,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/cli/democmd"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/reaper"
 )
 
 func TestReaperRunRecordsPassesThatStatusLists(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	require.Contains(t, f.run("reaper", "status").err, "no reaper has run")
@@ -39,6 +41,7 @@ func TestReaperRunRecordsPassesThatStatusLists(t *testing.T) {
 }
 
 func TestOldErrorsAndAuditRowsArePurgedOnlyWithKeepFlags(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.exec(`INSERT INTO {s}.audit (at, action, actor) VALUES (now() - interval '500 days', 'pause', 'ann');

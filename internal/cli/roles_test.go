@@ -43,6 +43,7 @@ func (f *fixture) permitted(commands ...string) {
 }
 
 func TestTheReadRoleRunsEveryReadingCommand(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newRoleFixture(t, testroles.Read)
 	f.permitted(

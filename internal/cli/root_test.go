@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/view"
 )
 
@@ -21,6 +22,7 @@ func commands(cmd *cobra.Command) []*cobra.Command {
 }
 
 func TestEveryCommandHasHelpAndExamples(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, cmd := range commands(newRoot()) {
 		path := cmd.CommandPath()
@@ -40,6 +42,7 @@ func TestEveryCommandHasHelpAndExamples(t *testing.T) {
 }
 
 func TestInvalidCommandLinesAreUsageErrors(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, cmd := range commands(newRoot()) {
 		words := strings.Fields(cmd.CommandPath())[1:]

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/demo/incident"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/util/human"
 )
 
@@ -95,6 +96,7 @@ func followRunbook(t *testing.T, f *fixture, size incident.Size, shell func(line
 }
 
 func TestRunbookCleansUpASmallIncident(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	followRunbook(t, f, incident.Small(), func(line string) result {

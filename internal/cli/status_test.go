@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/demo/incident"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/view"
 )
 
@@ -19,6 +20,7 @@ func (f *fixture) addIncident(size incident.Size) *incident.Incident {
 }
 
 func TestStatusAndDoctorSummarizeAnIncident(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	require.Equal(t, "nothing needs attention\ndead letters  none\nworkers       none; no job can run\n", f.run("status", "--exit-code").ok())

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -49,6 +50,7 @@ func oneLineJSON(t *testing.T, v any) string {
 }
 
 func TestWorkTurnsWhatAProgramDoesIntoAnOutcome(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	const spent, outcome, children = tree.ReasonAttemptsSpent, ` > "$COPPICE_OUTCOME_FILE"`, ` > "$COPPICE_FAN_OUT_FILE"`
@@ -120,6 +122,7 @@ func TestWorkTurnsWhatAProgramDoesIntoAnOutcome(t *testing.T) {
 }
 
 func TestResultIncludesWhatDescendantsWriteAfterTheProgramHasEnded(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	// The filter is slower than the supervisor's first report. The other process does not hold up the job.
@@ -145,6 +148,7 @@ func TestCommandInAProgramDoesNotFallBackToThePrivateServer(t *testing.T) {
 }
 
 func TestWorkRunsAnEncryptedTreeFromAConfigFile(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.env[app.KeysEnv] = strings.TrimSpace(f.run("encryption", "keygen", "one").ok())
@@ -173,6 +177,7 @@ func TestWorkRunsAnEncryptedTreeFromAConfigFile(t *testing.T) {
 }
 
 func TestFinalizerDoesNotStartOnPartOfTheResults(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.env[app.KeysEnv] = strings.TrimSpace(f.run("encryption", "keygen", "lost").ok())
@@ -188,6 +193,7 @@ func TestFinalizerDoesNotStartOnPartOfTheResults(t *testing.T) {
 }
 
 func TestUntilIdleReportsWhatItDoesNotWaitFor(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.run("queue", "pause", "paused", "--yes").ok()
@@ -243,6 +249,7 @@ func TestWorkRefusesInvalidCommandLinesBeforeConnecting(t *testing.T) {
 }
 
 func TestExamplesOfTheProgramsPageRun(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	page, err := os.ReadFile("../../docs/programs.md")
 	require.NoError(t, err)

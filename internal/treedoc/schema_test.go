@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -80,6 +81,7 @@ func samples() map[string][]string {
 }
 
 func TestSchemaAndParserAgree(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	source, err := jsonschema.UnmarshalJSON(bytes.NewReader(treedoc.JSONSchema()))
 	require.NoError(t, err)

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine/internal/turns"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
 const ms = time.Millisecond
@@ -136,6 +137,7 @@ func TestFewPeersDoNotTakeTurns(t *testing.T) {
 }
 
 func TestClaimsDoNotGrowWithThePeers(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, n := range []int{20, 200} {
 		c := newCluster(1, n, 100, time.Second)
@@ -186,6 +188,7 @@ func TestAnnouncementsDoNotStopPollsForever(t *testing.T) {
 
 // Inserts race with announcements here, which then cancel wake-ups for jobs that their claims did not see.
 func TestNoJobWaitsForAPollWhileAPeerIsFree(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for seed := range uint64(150) {
 		c := newCluster(seed, 8, 1+int(seed%3), time.Hour)

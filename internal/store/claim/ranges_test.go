@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -22,6 +23,7 @@ func claimWithin(k *storetest.Fixture, w tree.WorkerID, queue string, n int, ran
 }
 
 func TestKeyedClaimWithRangesReadsNoFinishedJobs(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	const finished, maxPages = 4_000, 400
 	k := storetest.NewSparse(t)

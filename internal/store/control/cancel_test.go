@@ -176,6 +176,7 @@ func TestJobAskedToStopCannotFanOut(t *testing.T) {
 }
 
 func TestFailPolicyDeadLettersBranchOnFirstDeadChild(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -288,6 +289,7 @@ func TestCancelOfLargeTreeTakesManySmallTransactions(t *testing.T) {
 // The last child of many trees dies, as after an outage. The finalizers two levels up fail in a few transactions overall, not a
 // few per tree.
 func TestManySmallTerminatingTreesEndTogether(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
 	const trees = 300

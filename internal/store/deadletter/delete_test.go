@@ -77,6 +77,7 @@ func TestHeldFinalizerStaysHeldWhenDeadChildIsDeleted(t *testing.T) {
 }
 
 func TestPurgeDeletesOldestFirstInBatchesAndWakesParents(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -38,6 +39,7 @@ func requireLocked(t *testing.T, err error, id tree.ID, pid int) {
 
 // This includes locks on jobs of the tree that the caller did not name.
 func TestOperationsReportLockHolderAndContinue(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -77,6 +78,7 @@ func TestFailFastDoesNotCountTowardRestoreLimit(t *testing.T) {
 
 // They stay until the cause is edited or deleted.
 func TestFailFastJobsStayDeadWhileCauseIsAtRestoreLimit(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()

@@ -87,6 +87,7 @@ func TestTreeWithWrongCountersDoesNotBlockOthers(t *testing.T) {
 
 // The restore uses the snapshot, and fails as a whole if part of the tree has moved since.
 func TestRestoreUnderSnapshotIsolationFailsIfTreeChanged(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, level := range []pgx.TxIsoLevel{pgx.RepeatableRead, pgx.Serializable} {
 		k := storetest.New(t)
@@ -143,6 +144,7 @@ func TestCanaryWaitsForReopenedAncestors(t *testing.T) {
 }
 
 func TestJobsReopenedBelowHeldBranchAreHeld(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, only := range []bool{false, true} {
 		k := storetest.New(t)
@@ -171,6 +173,7 @@ func TestJobsReopenedBelowHeldBranchAreHeld(t *testing.T) {
 
 // Although it was not running, other jobs of its group were parked behind it.
 func TestFinalizerThatWaitsAgainUnblocksItsGroup(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for state, options := range map[tree.State][]tree.Option{tree.Ready: nil, tree.Scheduled: {tree.Delay(time.Hour)}} {
 		k := storetest.New(t)

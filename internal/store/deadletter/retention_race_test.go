@@ -34,6 +34,7 @@ func racePurge(k *storetest.Fixture, id tree.ID) (*store.Deleted, *store.Restore
 }
 
 func TestRacingPurgeAndRestoreHaveOneWinner(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -61,6 +62,7 @@ func TestRacingPurgeAndRestoreHaveOneWinner(t *testing.T) {
 }
 
 func TestRacingPurgeAndRestoreBelowDeadParentHaveOneWinner(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -87,6 +89,7 @@ func TestRacingPurgeAndRestoreBelowDeadParentHaveOneWinner(t *testing.T) {
 }
 
 func TestHistoryPurgeTakesNothingFromRacingReopen(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -183,6 +186,7 @@ func TestWideTreeIsPurgedBottomUp(t *testing.T) {
 }
 
 func TestRejectedEntryDoesNotBlockDeleteOrPurge(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
 	ids := k.InsertDead(k.Worker(), 100)

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -176,6 +177,7 @@ func TestInsertTakesKeyFreedDuringLookup(t *testing.T) {
 }
 
 func TestInsertGivesUpWhenHolderKeepsChanging(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	holder := in.MustInsert(storetest.Deduped("a"))[0].ID

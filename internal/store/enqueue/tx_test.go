@@ -213,6 +213,7 @@ func TestDurationsCountFromInsertNotTransactionStart(t *testing.T) {
 }
 
 func TestDurationsCountFromRestoreNotTransactionStart(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	w := in.Worker()

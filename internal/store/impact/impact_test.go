@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -139,6 +140,7 @@ func TestDeadLettersShowAndFilterByImpact(t *testing.T) {
 }
 
 func TestTheQueryReadsFewRowsAndOtherJobsAreNotIndexed(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k, ctx := storetest.NewWithoutAutovacuum(t), t.Context()
 	many := func(options ...tree.Option) (nodes []*tree.Node) {

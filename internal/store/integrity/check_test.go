@@ -227,6 +227,7 @@ func TestCheckFindsWrongTallies(t *testing.T) {
 }
 
 func TestCheckFindsHistoryWithoutItsDefaultPartition(t *testing.T) {
+	testspeed.Slow(t)
 	requireFinding(t, `DROP TABLE {s}.history_default`,
 		store.HistoryDefault, store.Offender{Detail: "jobs cannot end on a day without a partition of its own"})
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
 // blockedPool returns a DB whose pooled connections are all taken after a timeout, so that calls use spares.
@@ -45,6 +46,7 @@ func (c waitingContext) Done() <-chan struct{} {
 
 // The call that has the only spare may wait for a lock, or for a dead connection, for as long as it likes.
 func TestCallThatWaitsForASpareReturnsToAFreePool(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	db, release := blockedPool(t, 1)
 	ctx, cancel := context.WithTimeout(t.Context(), storetest.Timeout)

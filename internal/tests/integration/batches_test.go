@@ -108,6 +108,7 @@ func TestBatchThatTimesOutIsSplit(t *testing.T) {
 
 // A trigger rejects the deletion of one child.
 func TestJobThatCannotBeCancelledBlocksNoSibling(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Deadline(time.Hour)).Add(storetest.Tree(), storetest.Tree(), storetest.Tree(), storetest.Tree(), storetest.Tree()), storetest.Tree(storetest.Tree()))

@@ -9,6 +9,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/bulk"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -41,6 +42,7 @@ func TestTheInputOfADependentWithoutHistoryIsNotReopened(t *testing.T) {
 }
 
 func TestARestoreCancelsAndCountsDependentsThatCannotRun(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
 	for _, skip := range []bool{false, true} {

@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -56,6 +57,7 @@ func TestManyDeathsInsertOneFailureJobUntilTheRetry(t *testing.T) {
 }
 
 func TestAFailureJobFollowsHowTheRootEnds(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()

@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/migrations"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -19,6 +20,7 @@ import (
 // FuzzSchema checks that a schema name is either rejected up front, or works in every statement that has it as an identifier, in a
 // literal or in a channel name.
 func FuzzSchema(f *testing.F) {
+	testspeed.Slow(f)
 	for _, name := range []string{
 		`x"; DROP SCHEMA public; --`, `$$ $1 ${HOME} ? {s} {part} %s' \`, strings.Repeat("木", 21), // valid names take most of a second each
 		"", "pg_jobs", "a\x00", "a\nb", "\xff", strings.Repeat("木", 21) + "x",

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -96,6 +97,7 @@ func FuzzSettings(f *testing.F) {
 // FuzzLookups passes any text and number to every lookup. Invalid input finds nothing or is rejected by the client, and never causes
 // a server error.
 func FuzzLookups(f *testing.F) {
+	testspeed.Slow(f)
 	for _, text := range edgeCaseTexts() {
 		f.Add(text, int64(len(text)))
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -55,6 +56,7 @@ func namesOf(row *store.JobRow) []string {
 // FuzzNames puts a text into each name or key that the bits of where select. Either the insert is rejected for the first invalid
 // field, or the text is unchanged in the row, the claim, the dead-letter queue and its filters, and after a restore.
 func FuzzNames(f *testing.F) {
+	testspeed.Slow(f)
 	for i, text := range edgeCaseTexts() {
 		f.Add(text, uint8(1)<<(i%7))
 		f.Add(text, uint8(0x7f))

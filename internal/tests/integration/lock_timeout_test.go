@@ -31,6 +31,7 @@ func withLockTimeoutHook(k *storetest.Fixture, timedOut func()) *store.Store {
 }
 
 func TestLockTimeoutsInOwnTransactionsAreRetried(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
 	ctx := t.Context()

@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/enqueue"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -186,6 +187,7 @@ func TestARequiredChildIsNotSkippedForItsDedupKey(t *testing.T) {
 }
 
 func TestRepairCancelsAFinalizerWhoseRequiredChildIsGone(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
 	ids := k.MustInsert(requiring().Add(storetest.Tasks(1)...), requiring().Add(storetest.Tasks(1)...))

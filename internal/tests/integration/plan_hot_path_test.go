@@ -165,6 +165,7 @@ func TestHotPathPlansIgnoreStatistics(t *testing.T) {
 
 // The known jobs are at the head of a long queue.
 func TestClaimOfKnownJobsReadsNoOthers(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	const known = 100
 	k := storetest.NewSparse(t)
@@ -252,6 +253,7 @@ func explainSettle(k *storetest.Fixture, s *store.Store, r *storetest.Recorder, 
 
 // This compares the pages touched under a parent of 20,000 children, under one of 100, and without a parent.
 func TestSettleCostIsSameWithManySiblings(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	const batch = 100
 	k := storetest.NewWithoutAutovacuum(t)

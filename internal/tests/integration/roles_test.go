@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -71,6 +72,7 @@ func TestReadOnlyRoleReadsEverythingAndChangesNothing(t *testing.T) {
 
 // One member of the owner's role creates the partitions. Another member purges them, and so does a role that owns nothing.
 func TestRolesShareHistoryPartitions(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
 	k.DB.PastMidnight(t)

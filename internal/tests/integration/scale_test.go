@@ -54,6 +54,7 @@ func TestServerWorkIsLinearInTreeSize(t *testing.T) {
 }
 
 func TestCascadeWithPlansCachedOnEmptyQueueReadsNoOtherJobs(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	const others = 3_000
 	k := storetest.New(t)
@@ -78,6 +79,7 @@ func TestCascadeWithPlansCachedOnEmptyQueueReadsNoOtherJobs(t *testing.T) {
 }
 
 func TestCancellingChainCostsLessThanTenRestores(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	const depth = 150
 	k := storetest.New(t)

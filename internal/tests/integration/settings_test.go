@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -25,6 +26,7 @@ func unusualPlannerSettings() []string {
 
 // TestPlansIgnoreDatabasePlannerSettings compares the plans of what a worker and an operator send.
 func TestPlansIgnoreDatabasePlannerSettings(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()

@@ -76,6 +76,7 @@ func limitedRoot(n int, children ...*tree.Node) *tree.Node {
 }
 
 func TestTreeLimitCoversAllChildrenAndLeavesNoRows(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newLimitedTrees(t)
 	root := k.MustInsert(limitedRoot(2, storetest.Tasks(1)...).With(tree.Open(time.Hour)))[0]

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -47,6 +48,7 @@ func requireOneAtATime(t *testing.T, k *storetest.Fixture, w tree.WorkerID, queu
 }
 
 func TestReopenedFinalizersObeyALimitSetAfterTheyCompleted(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -65,6 +67,7 @@ func TestReopenedFinalizersObeyALimitSetAfterTheyCompleted(t *testing.T) {
 }
 
 func TestTreesSelectedByKindIncludeRootsThatHaveNotFannedOut(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
 	ids := k.MustInsert(storetest.Tree(), storetest.Tree(storetest.Tree()), tree.New(storetest.Rare{}))

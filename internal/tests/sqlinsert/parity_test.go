@@ -172,6 +172,7 @@ func TestEveryValueOfEveryFieldIsTreatedAsInGo(t *testing.T) {
 }
 
 func TestRandomTreesAreTreatedAsInGo(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	c, g := withHolders(t), newGenerator(seeded(t))
 	for range storetest.Rounds(600) {
