@@ -17,16 +17,18 @@ import (
 func TestBlockedChildrenAreFoundOnlyByTheirIndex(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	scans := func(condition string) any {
-		lookup := storetest.Statement{SQL: `SELECT queue FROM coppice.jobs WHERE ` + condition + `$1::bigint`, Args: []any{int64(1)}}
-		return k.MustExplain([]storetest.Statement{{SQL: storetest.FixedPlan()}, lookup}, "", "force_generic_plan").Scans()
+	tx, err := k.Pool().Begin(t.Context())
+	require.NoError(t, err)
+	defer func() { require.NoError(t, tx.Rollback(t.Context())) }()
+	plan := func(condition string) (text string) {
+		require.NoError(t, tx.QueryRow(t.Context(), `EXPLAIN (FORMAT YAML) SELECT queue FROM coppice.jobs WHERE `+condition+`1`).Scan(&text))
+		return text
 	}
-	require.Contains(t, scans(jobsql.BlockedBelow), "jobs_blocked")
-	definition := k.QueryText(`SELECT pg_get_indexdef('coppice.jobs_blocked'::regclass)`)
-	k.Exec(`DROP INDEX coppice.jobs_blocked`)
-	require.Contains(t, scans(jobsql.BlockedBelow), "seq scan of jobs")
-	require.NotContains(t, scans(jobsql.Blocked+` AND closing IS NULL AND parent_id = `), "seq scan of jobs")
-	k.Exec(definition)
+	require.NoError(t, storetest.ErrorOf(tx.Exec(t.Context(), `SET LOCAL enable_seqscan = off`)))
+	require.Contains(t, plan(jobsql.BlockedBelow), "jobs_blocked")
+	require.NoError(t, storetest.ErrorOf(tx.Exec(t.Context(), `DROP INDEX coppice.jobs_blocked`)))
+	require.Contains(t, plan(jobsql.BlockedBelow), "Seq Scan")
+	require.NotContains(t, plan(jobsql.Blocked+` AND closing IS NULL AND parent_id = `), "Seq Scan")
 }
 
 // BenchmarkDependencies inserts and runs a graph whose layers have ten jobs, each after all of the layer before.
