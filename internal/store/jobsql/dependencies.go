@@ -19,7 +19,7 @@ const BlockedFor = 250 * 365 * 24 * time.Hour
 const (
 	// Blocked is true of a job that is blocked, or was when it ended.
 	Blocked = `(NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z')`
-	// BlockedBelow, followed by an id, selects that job's blocked children that are not ending. It matches jobs_blocked and no other
+	// BlockedBelow selects the blocked children, unless they are ending, of the id that follows it. It matches jobs_blocked and no other
 	// index, which the planner might prefer after an analysis that found no blocked jobs.
 	BlockedBelow = Blocked + ` AND num_nulls(closing) = 1 AND coalesce(parent_id, 0) = `
 	// ShownRound is the round as users see it: 0 for a blocked job that will not start as a finalizer.
