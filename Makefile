@@ -53,7 +53,7 @@ help: ## list these targets
 test: export GOFLAGS := $(shell go env GOFLAGS) '-gcflags=all=-dwarf=false -l'
 test: export GOGC ?= 400
 test: PARALLEL = 3
-test: ## run the tests against a real PostgreSQL, except the slow ones: under five minutes on two cores
+test: ## run the tests against a real PostgreSQL, except the slow ones
 	COPPICE_SEED=$(SEED) go test -short -vet=off -timeout 15m -p $(PARALLEL) -parallel $(TESTS) $(PACKAGES)
 
 test-full: ## run every test under the race detector, with fault injection, all interleavings and the upgrade from the release
