@@ -36,7 +36,7 @@ func newFleet(t *testing.T, maxRunning int) *fleet {
 		switch {
 		case strings.Contains(sql, "picked AS MATERIALIZED"):
 			f.claims.Add(1)
-		case strings.Contains(sql, "history_retention") && strings.Contains(sql, "paused_at IS NOT NULL FROM"):
+		case strings.Contains(sql, "history_retention") && strings.Contains(sql, "paused_at IS NOT NULL, coalesce(keep_logs"):
 			f.settings.Add(1)
 		}
 		return ""
