@@ -71,7 +71,7 @@ func (r *run) handler() Handler {
 	return Handler{Run: func(n int) error {
 		if sleep > 0 {
 			began := time.Now()
-			time.Sleep(sleep) //nolint:forbidigo // it stands for the handler's work
+			time.Sleep(sleep) // it stands for the handler's work
 			r.ledger.slept.Add(int64(time.Since(began)))
 		}
 		r.ledger.mark(n)

@@ -159,7 +159,7 @@ func TestDetachedChildOfAScheduledRunKeepsItsTick(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.orphanRuns(2)
-	const ticks = `SELECT coalesce(jsonb_agg(meta::jsonb ORDER BY id), '[]')::text FROM coppice.`
+	const ticks = `SELECT coalesce(jsonb_agg(meta::jsonb - 'coppice.fanned_out' ORDER BY id), '[]')::text FROM coppice.`
 	want := f.text(ticks + "history")
 	f.exec(`DELETE FROM {s}.history WHERE id = (SELECT min(id) FROM {s}.history)`)
 	f.do("dlq retry --kind b --detach --yes")

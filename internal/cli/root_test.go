@@ -58,7 +58,9 @@ func TestInvalidCommandLinesAreUsageErrors(t *testing.T) {
 		if strings.Contains(cmd.Use, "ID [NAME]") {
 			words = append(words, "1")
 		}
-		if strings.Contains(cmd.Use, "PROGRAM") {
+		if cmd.CommandPath() == "coppice run" {
+			want = "expected the name of one file"
+		} else if strings.Contains(cmd.Use, "PROGRAM") {
 			want = "missing --kind"
 		} else if strings.Contains(cmd.Use, "PRIORITY") {
 			want = `invalid number "surplus"`

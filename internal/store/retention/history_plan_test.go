@@ -40,8 +40,8 @@ func TestPurgeStepsUseIndexes(t *testing.T) {
 			[]string{"job_errors_job", "tid scan of job_errors", "jobs_pkey", "dead_jobs_pkey", "history_id"},
 		},
 		{
-			"audit", "{s}.audit ORDER BY id", func() error { _, err := f.PurgeAudit(t.Context(), time.Hour); return err },
-			[]string{"audit_pkey"},
+			"audit", "DELETE FROM {s}.audit a", func() error { _, err := f.PurgeAudit(t.Context(), time.Hour); return err },
+			[]string{"audit_pkey", "jobs_pkey", "dead_jobs_pkey", "bulks_active", "seq scan of bulks"},
 		},
 	}
 	check := func(statistics string) {
