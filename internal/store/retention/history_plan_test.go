@@ -41,7 +41,7 @@ func TestPurgeStepsUseIndexes(t *testing.T) {
 		},
 		{
 			"audit", "DELETE FROM {s}.audit a", func() error { _, err := f.PurgeAudit(t.Context(), time.Hour); return err },
-			[]string{"audit_pkey", "jobs_pkey", "dead_jobs_pkey", "bulks_active", "seq scan of bulks"},
+			[]string{"audit_pkey", "jobs_pkey", "dead_jobs_pkey", "bulks_open"},
 		},
 	}
 	check := func(statistics string) {
