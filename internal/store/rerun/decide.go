@@ -10,7 +10,7 @@ import (
 type action uint8
 
 const (
-	omit   action = iota // a job that runs again will create it anew
+	omit   action = iota // a job that runs again will recreate it
 	reuse                // it is copied to the history
 	resume               // it waits for those of its children that run again, and then finalizes
 	repeat               // it starts as it was inserted
