@@ -193,7 +193,10 @@ func TestBatchIsCancelledWhenAllItsCallersLeave(t *testing.T) {
 	})
 	k.awaitQueuedInserts(3)
 	open()
-	k.waiting(1)
+	// Not any lock: the gate's may still be listed, and the server ignores a cancellation that overtakes its statement.
+	k.eventually(func() bool {
+		return one[int](k, `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory'`) == 1
+	}, "the batch does not wait in the trigger")
 	leave()
 	done.Wait()
 	k.waiting(0)
