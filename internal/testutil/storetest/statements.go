@@ -4,7 +4,6 @@ import (
 	"context"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"sync"
 
@@ -31,10 +30,13 @@ func (st Statement) Settings() string {
 
 // statementNames maps the text of each golden statement to its name.
 var statementNames = sync.OnceValue(func() map[string]string { //nolint:gochecknoglobals // read once, never changed
-	_, here, _, _ := runtime.Caller(0)
-	texts, err := golden.Read(os.DirFS(filepath.Join(here, "../../..")), "store/*/sql/*.sql")
+	var texts map[string]string
+	dir, err := os.Getwd()
+	for ; err == nil && len(texts) == 0 && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		texts, err = golden.Read(os.DirFS(filepath.Join(dir, "internal")), "store/*/sql/*.sql")
+	}
 	if err != nil || len(texts) == 0 {
-		panic("cannot read the golden statements; the tests need the source tree and no -trimpath")
+		panic("cannot read the golden statements; the tests need the source tree")
 	}
 	names := make(map[string]string, len(texts))
 	for name, text := range texts {
