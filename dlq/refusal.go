@@ -9,7 +9,7 @@ import "github.com/coppicehq/coppice/internal/store/deadletter"
 //   - Because ([RefusedBecause]): the reason.
 //   - Ancestor (tree.ID): the ancestor that caused the refusal or, for [RefusedInFlight], [RefusedOften] and
 //     [RefusedSuperseded], the other dead letter. Zero means none.
-//   - State (tree.State): the entry's state if it is not a dead letter. It is empty if there is no record of the job.
+//   - State (tree.State): the entry's state if it is not a dead letter, or "dismissed". It is empty if there is no record of the job.
 type Refusal = deadletter.Refusal
 
 // RefusedError is what the Err method of a [Retried], [Plan] or [Deleted] returns if any entry was refused. The other
@@ -58,8 +58,26 @@ const (
 	// RefusedSuperseded means that SkipSuperseded cannot cancel a superseded dead letter of the tree, because it has
 	// live descendants, or Reopen would give it some. Cancel them or wait for them first, or use Detach.
 	RefusedSuperseded RefusedBecause = deadletter.RefusedSuperseded
-	// RefusedLiveChildren means that the entry cannot be deleted because it has live children.
+	// RefusedLiveChildren means that the entry cannot be deleted, dismissed or completed because it has live children.
 	RefusedLiveChildren RefusedBecause = deadletter.RefusedLiveChildren
+	// RefusedRejected means that the entry is a rejected signal step, which a retry of everything leaves dead.
+	RefusedRejected RefusedBecause = deadletter.RefusedRejected
+	// RefusedWithRejected means that such a retry would restore the rejected step in Ancestor with the entry.
+	RefusedWithRejected RefusedBecause = deadletter.RefusedWithRejected
+	// RefusedNotDismissed means that the job is not dismissed.
+	RefusedNotDismissed RefusedBecause = deadletter.RefusedNotDismissed
+	// RefusedActedOn means that a dismissal is final, because the parent or a dependent has acted on it.
+	RefusedActedOn RefusedBecause = deadletter.RefusedActedOn
+	// RefusedRelatives means that a dismissed entry cannot return without its parent or one of its dead children.
+	RefusedRelatives RefusedBecause = deadletter.RefusedRelatives
+	// RefusedDeadChildren means that the entry cannot be completed, because it has dead children.
+	RefusedDeadChildren RefusedBecause = deadletter.RefusedDeadChildren
+	// RefusedMustRun means that a signal step, a producer or a job with unmet dependencies cannot be completed.
+	RefusedMustRun RefusedBecause = deadletter.RefusedMustRun
+	// RefusedUnread means that the entry cannot be completed, because its parent is running or has ended.
+	RefusedUnread RefusedBecause = deadletter.RefusedUnread
+	// RefusedEncrypted means that the entry is encrypted, and the store has no key for its result.
+	RefusedEncrypted RefusedBecause = deadletter.RefusedEncrypted
 )
 
 // MaxRestores is the restore limit: a job that died again after this many restores is refused with [RefusedOften].

@@ -189,7 +189,8 @@ func (s *Store) auditOfJobs(ctx context.Context, jobs []tree.ID) (condition sq.O
 // listedInAudit returns the condition that audit row a lists the job in its detail. Actions on named dead letters list
 // them in one row per tree.
 func listedInAudit(id tree.ID) string {
-	return fmt.Sprintf(`CASE WHEN a.action IN ('keep', 'unkeep', 'delete', 'purge') THEN a.detail::jsonb -> 'jobs' @> '%[1]d'
+	return fmt.Sprintf(`CASE WHEN a.action IN ('keep', 'unkeep', 'delete', 'purge', 'dismiss', 'undismiss', 'complete')
+		THEN a.detail::jsonb -> 'jobs' @> '%[1]d'
 		WHEN a.action = 'drop_keys' THEN a.detail::jsonb -> 'keys' @> '[{"job": %[1]d}]' END`, id)
 }
 
@@ -225,6 +226,7 @@ func AuditActions() []string {
 		"cancel", "discard", "deadline", "never_sealed", "hold", "release", "run_now", "priority", "rescue", "seal", "rerun",
 		"signal", "signal_early", "signal_timeout",
 		"dead_letter", "restore", "drop_keys", "skip_superseded", "reopen", "detach", "edit", "keep", "unkeep", "delete", "purge",
+		"dismiss", "undismiss", "complete",
 		"bulk_start", "bulk_canary_passed", "bulk_pause", "bulk_resume", "bulk_cancel", "bulk_stop", "bulk_done",
 		"queue_pause", "queue_resume", "queue_limit", "queue_hide", "queue_unhide", "queue_logs",
 		"dead_retention", "dead_floor", "history_retention", "audit_retention", "errors_retention", "idle_retention",

@@ -107,6 +107,7 @@ const (
 	StrandedJob    = integrity.StrandedJob    // no job is parked without a reason
 	StuckDependent = integrity.StuckDependent // a blocked job waits for a live or dead job
 	EarlyDependent = integrity.EarlyDependent // a job is blocked while a dependency is live or dead
+	DismissedJob   = integrity.DismissedJob   // a dismissed job is neither live nor dead
 	UndoneTree     = integrity.UndoneTree     // a tree whose work is undone is not live
 	SignalStep     = integrity.SignalStep     // a step that waits for a signal is open
 	StrayEffect    = integrity.StrayEffect    // only a running job is in a once-only step

@@ -27,6 +27,7 @@ func (s *server) routes() {
 	s.auditRoutes()
 	s.deadActionRoutes()
 	s.deadPlanRoutes()
+	s.deadDecisionRoutes()
 	s.deadLetterRoutes()
 	s.causeRoutes()
 	s.deadGroupRoutes()

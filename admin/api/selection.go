@@ -102,6 +102,7 @@ func (c *call) selectDead(ctx context.Context, in param.DeadSelection, action pa
 		return sel, problemScope.errorf("credentials that are limited to queues can act on fewer than %d dead letters at a time",
 			dlq.MaxFilterIDs)
 	}
+	sel.Filter.All = sel.Filter.IDs == nil // the caller has not named the rejections among them
 	sel.Filter.IDs = append([]tree.ID{}, ids...)
 	return sel, c.checkTrees(ctx, ids...)
 }

@@ -20,6 +20,7 @@ func movedColumns() map[string][]string {
 	return map[string][]string{
 		"jobs":             job,
 		"dead_jobs":        slices.Concat(job, []string{"failed_at"}),
+		"dismissed_jobs":   slices.Concat(job, []string{"failed_at", "dismissed_at", "parent_started_at"}),
 		"history":          slices.Concat(job, []string{"finished_at"}),
 		"history_parts":    {"due_at", "next_due"},
 		"failures":         {"due_at"},

@@ -45,6 +45,15 @@ func frontEndCases() []frontEndCase {
 		{"dlq unkeep 21 --dry-run", "/dead-letters/unkeep", `{"ids": [21], "dry_run": true}`, `{"changed": 1, "expired": 1}`, ""},
 		{"dlq edit --queue mail --priority 3", "/dead-letters/edit", `{"filter": {"queue": "mail"}, "priority": 3}`, `{"written": 2}`, "edit"},
 		{`dlq edit --each {"20":{"a":1}} --retry --dry-run`, "/dead-letters/edit", `{"each": [{"id": 20, "patch": {"a": 1}}], "retry": {}, "dry_run": true}`, `{"changed": 1}`, ""},
+		{"dlq dismiss 4 5 --why gone", "/dead-letters/dismiss", `{"ids": [4, 5], "reason": "gone"}`, `{"changed": 1, "finalizers": 1}`, "dismiss"},
+		{"dlq dismiss --queue mail --dry-run", "/dead-letters/dismiss", `{"filter": {"queue": "mail"}, "dry_run": true}`, `{"changed": 2}`, ""},
+		{"dlq dismiss 4 --why=", "/dead-letters/dismiss", `{"ids": [4], "reason": ""}`, "2 invalid-request", ""},
+		{"dlq undismiss --queue old", "/dead-letters/undismiss", `{"filter": {"queue": "old"}}`, `{"changed": 1}`, "undismiss"},
+		{"dlq undismiss --cause 3fa9c2d1", "/dead-letters/undismiss", `{"filter": {"cause": "3fa9c2d1"}}`, "2 invalid-filter", ""},
+		{"dlq delete --dismissed --all", "/dead-letters/dismissed/delete", `{"filter": {"all": true}}`, `{"changed": 1}`, "delete"},
+		{"dlq complete 4 --result [1]", "/dead-letters/complete", `{"ids": [4], "result": [1]}`, `{"changed": 1}`, "complete"},
+		{"dlq complete --queue mail --result null", "/dead-letters/complete", `{"filter": {"queue": "mail"}, "result": null}`, `{"changed": 2}`, "complete"},
+		{"dlq complete 4", "/dead-letters/complete", `{"ids": [4]}`, "2 invalid-request", ""},
 		{"dlq edit 20", "/dead-letters/edit", `{"ids": [20]}`, "2 invalid-request", ""},
 
 		{"job cancel 5", "/jobs/5/cancel", `{}`, `{"changed": 1}`, "cancel"},
@@ -81,7 +90,7 @@ func frontEndCases() []frontEndCase {
 }
 
 // newFrontEndFixture has the album tree, the old dead letters 20 and 21 (kept), the held job 30, the open job 31
-// and the finished tree 40.
+// and the finished tree 40. Job 22 is dismissed.
 func newFrontEndFixture(t *testing.T) *fixture {
 	t.Helper()
 	f := newFixture(t)
@@ -90,6 +99,8 @@ func newFrontEndFixture(t *testing.T) *fixture {
 	f.exec(`UPDATE {s}.dead_jobs SET failed_at = date_trunc('day', now())`)
 	f.insert("dead_jobs", row{"id": 20, "queue": "mail", "failed_at": "2026-01-01"})
 	f.insert("dead_jobs", row{"id": 21, "queue": "mail", "failed_at": "2026-01-01", "kept": true})
+	f.insert("dead_jobs", row{"id": 22, "queue": "old", "failed_at": "2026-01-01"})
+	f.run("dlq", "dismiss", "22", "--why", "test", "--yes", "--actor", "setup").ok()
 	f.insert("jobs", row{"id": 30, "state": "scheduled", "run_at": "2999-01-01", "held": true})
 	f.insert("jobs", row{"id": 31, "state": "waiting", "round": 1, "sealed": false})
 	f.run("queue", "retention", "mail", "--dead", "1d", "--dead-floor", "1h", "--history", "9d", "--yes", "--actor", "setup").ok()

@@ -67,6 +67,7 @@ func TestTheWorkerRoleRunsEveryCommandThatChangesJobs(t *testing.T) {
 		"job hold 5 --yes", "job release 5 --yes", "job priority 5 3 --yes", "job run-now 5 --yes", "job rescue 6 --yes",
 		"queue pause media --yes", "queue resume media --yes", "queue limit media --max 3 --yes", "queue hide media", "queue unhide media",
 		"limit set l --max 1 --yes", "limit delete l --yes",
+		"dlq dismiss 20 --why test --yes", "dlq undismiss 20 --yes",
 		"dlq keep 20", "dlq unkeep 20 --yes", "dlq edit 20 --priority 1", `dlq retry --args {"a":1} --yes`, "dlq retry 21 --reopen --yes",
 		"dlq delete 8 --yes", "dlq retry --queue media --rate 1000 --yes",
 		"tree dead-letter 1 --yes", "dlq retry 1 --yes", "tree cancel 1 --yes",

@@ -94,7 +94,7 @@ func (s *Session) DeadFilter(ctx context.Context, v Values, restrict func(contex
 	if err != nil {
 		return f, err
 	}
-	for i := 0; i < len(f.Fingerprints) && !s.ExactFingerprints; i++ {
+	for i := 0; i < len(f.Fingerprints) && !s.ExactFingerprints && !s.Dismissed; i++ {
 		matches, err := lookup.Fingerprints(ctx, s.db(), f.Fingerprints[i], 2)
 		if err != nil {
 			return f, err
@@ -108,6 +108,10 @@ func (s *Session) DeadFilter(ctx context.Context, v Values, restrict func(contex
 	}
 	if !f.IsZero() { // an action must still refuse an empty filter
 		f.FailedBefore = s.before(f.FailedBefore)
+	}
+	if s.Dismissed {
+		f = deadletter.OfDismissed(f)
+		return f, f.Check()
 	}
 	return f, deadletter.CheckSearchable(ctx, s.db(), f)
 }

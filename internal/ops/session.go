@@ -22,6 +22,7 @@ type Session struct {
 	DryRun            bool // [Plan.Apply] changes nothing
 	SkipPreview       bool // plans omit what Apply does not need, so that a large operation starts at once
 	ExactFingerprints bool // prefixes are not completed
+	Dismissed         bool // filters select among dismissed entries
 
 	// The bounds of a change by filter, from an earlier dry run or from [Plan.Confirm].
 	AsOf       time.Time // excludes later failures and inserts, and ages count from it; zero: no bound

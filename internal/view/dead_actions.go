@@ -65,6 +65,8 @@ type Retry struct {
 	InFlight int              `json:"in_flight"` // jobs that repeat an interrupted once-only step
 	HalfDone []store.HalfDone `json:"half_done"` // the first few
 
+	Unselected *Unselected `json:"unselected,omitempty"` // in a plan that restores more than is selected
+
 	Canary *CanaryPlan `json:"canary,omitempty"` // in the plan of a retry with a canary
 
 	RefusalSummary

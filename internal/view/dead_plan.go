@@ -10,6 +10,9 @@ import (
 
 // Types of a [Warning].
 const (
+	WarnUnselected    = "unselected"     // examples: unselected.causes
+	WarnKept          = "kept"           // examples: unselected.kept_ids
+	WarnRejected      = "rejected"       // examples: unselected.rejected_ids
 	WarnHeld          = "held"           // examples: held_trees
 	WarnOrphans       = "orphans"        // examples: orphan_groups
 	WarnKeysHeld      = "keys_held"      // examples: held_keys
@@ -30,7 +33,7 @@ type Warning struct {
 	Because dlq.RefusedBecause `json:"because,omitempty"` // for the type refused
 	Count   int                `json:"count"`
 	Text    string             `json:"text"`
-	// Options are alternatives among reopen, detach, skip_superseded, release, again and allow_undone. It is empty if none applies.
+	// Options are alternatives among only, reopen, detach, skip_superseded, release, again and allow_undone. It is empty if none applies.
 	Options []string `json:"options"`
 }
 
@@ -74,6 +77,12 @@ func (r *Retry) warnings() []Warning {
 		}
 		return " " + word + " " + human.Plural(n, noun)
 	}
+	if u := r.Unselected; u != nil {
+		add(WarnUnselected, u.Count, "dead letter that is not selected returns with its tree",
+			"dead letters that are not selected return with their trees", u.options...)
+		add(WarnKept, u.Kept, "of them is kept as evidence", "of them are kept as evidence", u.options...)
+		add(WarnRejected, u.Rejected, "of them was rejected and will be asked again", "of them were rejected and will be asked again", u.options...)
+	}
 	in := counted("in", r.TreesHeld, "tree")
 	add(WarnHeld, r.Held, "job"+in+" stays held and will not run", "jobs"+in+" stay held and will not run", "release")
 	of, options := counted("of", r.OrphanParents, "finished parent"), []string{"detach"}
@@ -104,6 +113,8 @@ func (r *Retry) warnings() []Warning {
 		{dlq.RefusedUndoing, "the failure job has not finished undoing the tree's work", nil},
 		{dlq.RefusedInFlight, "another job of the tree died in a step that must not run twice", nil},
 		{dlq.RefusedSuperseded, "a superseded job of the tree has live or reopened descendants", nil},
+		{dlq.RefusedRejected, "rejected, and asked again only if selected by ID or by reason", nil},
+		{dlq.RefusedWithRejected, "a rejected step of the tree would be asked again", []string{"only"}},
 		{dlq.RefusedClosing, "an ancestor is being cancelled or stopped", nil},
 		{dlq.RefusedBusy, "the parent is running a step that must not run twice", nil},
 		{dlq.RefusedNotDead, "not in the dead-letter queue", nil},

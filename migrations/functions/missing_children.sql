@@ -114,7 +114,8 @@ CREATE TRIGGER missing_repaired AFTER UPDATE OF removed ON coppice.jobs FOR EACH
   WHEN (NEW.removed > OLD.removed AND NEW.pending < OLD.pending) EXECUTE FUNCTION coppice.cancel_without_child('counted');
 
 CREATE TRIGGER missing_dead_child AFTER DELETE ON coppice.dead_jobs REFERENCING OLD TABLE AS changed
-  FOR EACH STATEMENT EXECUTE FUNCTION coppice.cancel_without_child('dead');
+  FOR EACH STATEMENT WHEN (current_setting('coppice.completing', true) IS DISTINCT FROM 'true')
+  EXECUTE FUNCTION coppice.cancel_without_child('dead');
 
 -- Stalls or fails an open job if its producer is dead. It uses dead_jobs_tree and jobs_pkey; the job is already locked.
 CREATE FUNCTION coppice.stall_without_producer() RETURNS trigger LANGUAGE plpgsql SET enable_seqscan = off SET jit = off AS

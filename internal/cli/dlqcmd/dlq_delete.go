@@ -32,12 +32,19 @@ watches a bulk operation. After Ctrl-C, any reaper continues it: see "coppice bu
 	}
 	selection := newTargetFlags(cmd)
 	cmd.Flags().Bool("dry-run", false, "show what would be deleted, without changing anything")
+	cmd.Flags().BoolVar(&selection.dismissed, "dismissed", false, "delete dismissed entries instead")
 	bulk.AddCommon(cmd.Flags())
 	a.AddChangeFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx := cmd.Context()
 		if err := bulk.Check(cmd, dlq.Options{}); err != nil {
 			return err
+		}
+		if selection.dismissed {
+			if jobcmd.AnyBulkFlagSet(cmd.Flags()) {
+				return app.Usage(cmd, "--dismissed starts no bulk operation, and takes none of its flags")
+			}
+			return decision{decide: (*dlq.Letters).DeleteDismissed, verb: "permanently delete", done: "deleted"}.run(a, cmd, selection, args)
 		}
 		s, sel, err := selection.open(a, cmd, args)
 		if err != nil {

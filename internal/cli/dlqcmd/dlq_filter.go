@@ -16,11 +16,14 @@ import (
 )
 
 // filterFlags are the flags that select dead letters.
-type filterFlags struct{ app.Fields }
+type filterFlags struct {
+	app.Fields
+	dismissed bool // they select among dismissed entries
+}
 
 // newFilterFlags adds the filter flags to cmd.
 func newFilterFlags(cmd *cobra.Command, except ...string) *filterFlags {
-	f := &filterFlags{app.AddFields(cmd, app.FilterGroup, ops.DeadFields(), except...)}
+	f := &filterFlags{Fields: app.AddFields(cmd, app.FilterGroup, ops.DeadFields(), except...)}
 	cmd.Flags().Bool("held", false, "") // the former name of --kept
 	cmd.Flags().Lookup("held").Hidden = true
 	app.GroupFlags(cmd.Flags(), app.FilterGroup, "held")
@@ -97,6 +100,7 @@ func (f *filterFlags) open(a *app.App, cmd *cobra.Command, args []string) (s *op
 	if s, err = a.Session(cmd); err != nil || sel.ByID {
 		return s, sel, err
 	}
+	s.Dismissed = f.dismissed
 	s.OnUnknown = func(field, value string) {
 		if field == "cause" {
 			a.Hint(`warning: no dead letter has the cause %s; see "coppice dlq causes"`, value)

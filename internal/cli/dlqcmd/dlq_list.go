@@ -45,6 +45,9 @@ Columns:
 				return err
 			}
 			st, filter := s.Store, sel.Filter
+			if flags.dismissed {
+				return listDismissed(ctx, a, dlq.New(st), filter, page)
+			}
 			entries, next, err := dlq.New(st).List(ctx, filter, page)
 			if err != nil {
 				return err
@@ -58,6 +61,7 @@ Columns:
 	}
 	flags = newFilterFlags(cmd, "all")
 	cmd.Flags().BoolVar(&page.OldestFirst, "oldest", false, "list the oldest first")
+	cmd.Flags().BoolVar(&flags.dismissed, "dismissed", false, "list dismissed entries instead")
 	app.AddLimitFlag(cmd, &page.Limit, dlq.DefaultPage)
 	cmd.Flags().StringVar(&page.Cursor, "cursor", "", "continue from the cursor printed with the previous page")
 	a.AddJSONFlag(cmd)

@@ -87,7 +87,14 @@ func startBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p Spec, by jobsql.By
 		return 0, err
 	}
 	b.refuse(refused)
-	options, err := deadletter.EncodeOptions(p.Options)
+	var skipsRejections bool
+	if p.Kind == KindRetry && len(p.IDs) == 0 && deadletter.SkipsRejections(&p.Filter) {
+		const anySQL = `SELECT min(root_id) IS NOT NULL FROM {s}.dead_jobs WHERE reason = 'rejected'` // by dead_jobs_rejected
+		if err := tx.QueryRow(ctx, db.SQL(anySQL)).Scan(&skipsRejections); err != nil {
+			return 0, err
+		}
+	}
+	options, err := deadletter.EncodeOptions(p.Options, skipsRejections)
 	if err != nil {
 		return 0, err
 	}

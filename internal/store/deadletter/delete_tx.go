@@ -46,7 +46,7 @@ var (
 			INSERT INTO {s}.results (parent_id, child_id, round, kind, child_key)
 			SELECT parent_id, id, coalesce(parent_round, 1), kind, child_key FROM deleted WHERE child_key IS NOT NULL
 				AND (id IN (SELECT unnest($2::bigint[]))) IS TRUE
-		), ` + leaveParentsSQL("removed", `$3::bigint[], $4::integer[]`) + `, audited AS (
+		), ` + LeaveParentsSQL("removed", `$3::bigint[], $4::integer[]`) + `, audited AS (
 			INSERT INTO {s}.audit (root_id, action, queue, actor, reason, detail)
 			SELECT root_id, $5::text, queue, $6::text, $7::text, json_build_object('jobs', json_agg(id ORDER BY id))
 			FROM deleted GROUP BY root_id, queue

@@ -89,6 +89,7 @@ type DeadFilter struct {
 
 	causes, excludedCauses *resolvedCauses // set by Prepare
 
+	dismissed     bool    // selects from dismissed_jobs
 	overdue       bool    // only kept dead letters whose retention has expired
 	notRestoredBy BulkID  // excludes jobs last restored by this bulk operation; zero: none
 	namedByBulk   BulkID  // only jobs named by this bulk operation; zero: any

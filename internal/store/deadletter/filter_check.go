@@ -25,6 +25,9 @@ func (f *DeadFilter) normalize() error {
 	if err := errors.Join(f.normalizeLists(), f.normalizeCauses()); err != nil {
 		return err
 	}
+	if f.dismissed && len(f.Causes)+len(f.ExcludeCauses) > 0 {
+		return fmt.Errorf("%w: dismissed entries have no cause; select them by text or fingerprint", jobsql.ErrBadFilter)
+	}
 	for _, reason := range append([]tree.Reason{f.Reason}, f.Reasons...) {
 		if reason == "" || slices.Contains(tree.Reasons(), reason) {
 			continue

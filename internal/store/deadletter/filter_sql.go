@@ -82,9 +82,13 @@ func readDeadTx(ctx context.Context, db *pgdb.DB, tx pgx.Tx,
 // assumed for an array look more expensive than a full scan of another index.
 func (f *DeadFilter) selectFrom(columns ...string) sq.SelectBuilder {
 	from := sq.Select(columns...).PlaceholderFormat(sq.Dollar)
+	table := "{s}.dead_jobs"
+	if f.dismissed {
+		table = "{s}.dismissed_jobs"
+	}
 	switch {
 	case f.RootID != 0:
-		members := sq.Select("*, ctid").From("{s}.dead_jobs").Offset(0)
+		members := sq.Select("*, ctid").From(table).Offset(0)
 		if len(f.extraTrees) == 0 {
 			members = members.Where(sq.Eq{"root_id": int64(f.RootID)})
 		} else {
@@ -96,14 +100,14 @@ func (f *DeadFilter) selectFrom(columns ...string) sq.SelectBuilder {
 		from = from.FromSelect(members, "d")
 	case f.IDs != nil:
 		from = from.FromSelect(sq.Select().Column("unnest(?::bigint[]) AS id", pgdb.Bigints(f.IDs)), "u").
-			JoinClause("CROSS JOIN LATERAL (SELECT *, ctid FROM {s}.dead_jobs WHERE id = u.id OFFSET 0) d")
+			JoinClause("CROSS JOIN LATERAL (SELECT *, ctid FROM " + table + " WHERE id = u.id OFFSET 0) d")
 	case f.RootIDs != nil:
-		from = from.FromSelect(sq.Select("*, ctid").From("{s}.dead_jobs").Where("root_id = ANY (?::bigint[])", f.listedTrees()).Offset(0), "d")
+		from = from.FromSelect(sq.Select("*, ctid").From(table).Where("root_id = ANY (?::bigint[])", f.listedTrees()).Offset(0), "d")
 	case f.treeRange != nil:
 		members := sq.Select("*, ctid").From("{s}.dead_jobs").Where("root_id > ? AND root_id <= ?", f.treeRange[0], f.treeRange[1])
 		from = from.FromSelect(members.Offset(0), "d")
 	default:
-		from = from.From("{s}.dead_jobs d")
+		from = from.From(table + " d")
 	}
 	if all := f.conditions(); len(all) > 0 {
 		return from.Where(all)

@@ -29,9 +29,9 @@ func (f *DeadFilter) scan(p DeadPage, limit int, columns string) (q sq.SelectBui
 	first, last := f.pageBounds(p)
 	index := indexRange{}
 	switch {
-	case !f.narrow() && f.byFingerprint():
+	case !f.narrow() && !f.dismissed && f.byFingerprint():
 		q = f.scanGroups(columns, first, last, p.OldestFirst, limit)
-	case !f.narrow() && f.Queue != "":
+	case !f.narrow() && !f.dismissed && f.Queue != "":
 		index = indexRange{columns: []string{"d.queue"}, values: "?", args: []any{f.Queue}}
 		rows, inside := index.scan(f.conditions(), first, last, p.OldestFirst, limit)
 		q = sq.Select(columns).PlaceholderFormat(sq.Dollar).FromSelect(rows, "d").Where(inside)

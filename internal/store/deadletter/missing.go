@@ -48,8 +48,8 @@ func countCancelledWithout(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []i
 	return n, err
 }
 
-// leaveParentsSQL counts dead children in another counter of their locked parents. arrays has the parents and the numbers.
-func leaveParentsSQL(counter, arrays string) string {
+// LeaveParentsSQL counts dead children in another counter of their locked parents. arrays has the parents and the numbers.
+func LeaveParentsSQL(counter, arrays string) string {
 	return `live_parents AS (
 			UPDATE {s}.jobs p SET dead = p.dead + m.dead, ` + counter + ` = p.` + counter + ` - m.dead,
 				stalled_at = CASE WHEN ` + jobsql.Tolerated + ` THEN NULL ELSE p.stalled_at END,

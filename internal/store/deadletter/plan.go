@@ -58,6 +58,13 @@ type RestorePlan struct {
 	Finalizers []RepeatedFinalizer `json:"finalizers"`
 	// RefusedBy counts all refusals by reason. Refused lists at most MaxRestoreEntries of them.
 	RefusedBy map[RefusedBecause]int `json:"refused_by"`
+	// Unselected counts the dead letters that would be restored without being selected. dlq.Plan documents the other fields.
+	Unselected    int       `json:"unselected"`
+	UnselectedIDs []tree.ID `json:"unselected_ids"`
+	Kept          int       `json:"kept"`
+	KeptIDs       []tree.ID `json:"kept_ids"`
+	Rejected      int       `json:"rejected"`
+	RejectedIDs   []tree.ID `json:"rejected_ids"`
 }
 
 // InterruptedStep is a dead letter that died during one or more once-only steps.
@@ -98,6 +105,8 @@ type RepeatedFinalizer struct {
 func (p *RestorePlan) trim() {
 	byID := func(a, b HeldKey) int { return cmp.Compare(a.ID, b.ID) }
 	p.Sample = firstN(p.Sample, planSample, cmp.Compare)
+	p.UnselectedIDs = sampleOf(p.UnselectedIDs, MaxFilterIDs)
+	p.KeptIDs, p.RejectedIDs = firstN(p.KeptIDs, planSample, cmp.Compare), firstN(p.RejectedIDs, planSample, cmp.Compare)
 	p.WaitingRuns = firstN(p.WaitingRuns, planExamples, cmp.Compare)
 	p.HeldKeys = firstN(p.HeldKeys, planExamples, byID)
 	p.CompletedKeys = firstN(p.CompletedKeys, planExamples, byID)

@@ -97,6 +97,15 @@ func (p *planner) add(ctx context.Context, batch planBatch) error {
 			return err
 		}
 	}
+	selected := len(e.info)
+	for _, n := range batch.alike {
+		selected += n
+	}
+	if out.Jobs > selected || out.Jobs > 0 && len(out.Refused)+out.Skipped > 0 {
+		if err := p.addUnselected(ctx, rs, batch.ids); err != nil {
+			return err
+		}
+	}
 	out.leftByTree, out.detachedTrees = nil, nil // no tree spans batches
 	p.plan.Add(out)
 	p.plan.trim()

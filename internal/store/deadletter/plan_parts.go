@@ -91,6 +91,7 @@ func planSampled(ctx context.Context, db *pgdb.DB, f DeadFilter, o RestoreOption
 	if err != nil {
 		return nil, fmt.Errorf("plan a restore: %w", err)
 	}
+	o.filter = &f // the sample is part of this request
 	plan, planned, err := PlanMatching(ctx, db, DeadFilter{IDs: append([]tree.ID{}, treeIDs(ids)...)}, o)
 	if err != nil {
 		return nil, err
@@ -153,6 +154,7 @@ func (c planCursor) encode() (string, error) {
 		*keys = (*keys)[:min(len(*keys), planSample)]
 	}
 	p.Refused = p.Refused[:min(len(p.Refused), planExamples)]
+	p.UnselectedIDs = p.UnselectedIDs[:min(len(p.UnselectedIDs), MaxFilterIDs/10)]
 	raw, err := json.Marshal(c)
 	return base64.RawURLEncoding.EncodeToString(raw), err
 }
@@ -160,6 +162,13 @@ func (c planCursor) encode() (string, error) {
 // merge adds the plan of other trees. Groups and KeysShared become lower bounds.
 func (p *RestorePlan) merge(more *RestorePlan) {
 	p.Add(&more.Restored)
+	sample := MaxFilterIDs
+	if len(p.UnselectedIDs) < p.Unselected {
+		sample = len(p.UnselectedIDs)
+	}
+	p.UnselectedIDs, p.Unselected = sampleOf(slices.Concat(p.UnselectedIDs, more.UnselectedIDs), sample), p.Unselected+more.Unselected
+	p.KeptIDs, p.Kept = slices.Concat(p.KeptIDs, more.KeptIDs), p.Kept+more.Kept
+	p.RejectedIDs, p.Rejected = slices.Concat(p.RejectedIDs, more.RejectedIDs), p.Rejected+more.Rejected
 	p.Sample, p.Finalizers = slices.Concat(p.Sample, more.Sample), slices.Concat(p.Finalizers, more.Finalizers)
 	p.HeldKeys, p.KeysHeld = slices.Concat(p.HeldKeys, more.HeldKeys), p.KeysHeld+more.KeysHeld
 	p.CompletedKeys, p.KeysCompleted = slices.Concat(p.CompletedKeys, more.CompletedKeys), p.KeysCompleted+more.KeysCompleted

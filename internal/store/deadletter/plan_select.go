@@ -52,12 +52,12 @@ func planMatching(ctx context.Context, db *pgdb.DB,
 			if err := readDeadTx(ctx, db, tx, &f, false, f.count, pgdb.ScanValue(&matched)); err != nil {
 				return err
 			}
-			o.filter = &f
+			o.filter = cmp.Or(o.filter, &f)
 			p := newPlanner(db, pgdb.PgxTx(tx), o)
 			if plan = p.plan; matched > int64(size) {
 				return p.addByTree(ctx, int(matched), size)
 			}
-			return p.addOldestFirst(ctx, size)
+			return p.addOldestFirst(ctx, &f, size)
 		})
 	}
 	if err != nil {
@@ -72,12 +72,12 @@ func (p *planner) cachePlans(ctx context.Context) error {
 }
 
 // addOldestFirst plans matches that fit in one batch, using the same index as [DeadLetters].
-func (p *planner) addOldestFirst(ctx context.Context, size int) error {
+func (p *planner) addOldestFirst(ctx context.Context, f *DeadFilter, size int) error {
 	if err := p.cachePlans(ctx); err != nil {
 		return err
 	}
 	var batch planBatch
-	oldest := p.o.filter.selectPage(DeadPage{OldestFirst: true}, size, "d.id, "+entryColumns)
+	oldest := f.selectPage(DeadPage{OldestFirst: true}, size, "d.id, "+entryColumns)
 	err := queryBuilt(ctx, p.db, p.tx, oldest, scanEntries(func(id int64, info entryInfo) {
 		batch.ids, batch.infos = append(batch.ids, tree.ID(id)), append(batch.infos, info)
 	}))

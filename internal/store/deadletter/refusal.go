@@ -58,6 +58,18 @@ const (
 	RefusedNotLive RefusedBecause = "not_live"
 	// RefusedHasChildren means that a job got children after a bulk cancellation of single jobs had started.
 	RefusedHasChildren RefusedBecause = "has_children"
+
+	// Package dlq documents these.
+
+	RefusedRejected     RefusedBecause = "rejected"
+	RefusedWithRejected RefusedBecause = "with_rejected"
+	RefusedNotDismissed RefusedBecause = "not_dismissed"
+	RefusedActedOn      RefusedBecause = "acted_on"
+	RefusedRelatives    RefusedBecause = "relatives"
+	RefusedDeadChildren RefusedBecause = "dead_children"
+	RefusedMustRun      RefusedBecause = "must_run"
+	RefusedUnread       RefusedBecause = "result_unread"
+	RefusedEncrypted    RefusedBecause = "encrypted"
 )
 
 // orphaned reports whether the reason is that an ancestor has ended.
@@ -72,7 +84,7 @@ type Refusal struct {
 	// Ancestor is the ancestor that caused the refusal or, for RefusedInFlight, RefusedOften and RefusedSuperseded, the
 	// other dead letter. Zero means none.
 	Ancestor tree.ID `json:"ancestor,omitempty"`
-	// State is the entry's state if it is not a dead letter. It is empty if there is no record of the job.
+	// State is the entry's state if it is not a dead letter, or "dismissed". It is empty if there is no record of the job.
 	State tree.State `json:"state,omitempty"`
 }
 
@@ -116,6 +128,24 @@ func (r Refusal) String() string {
 	case RefusedUndoing:
 		why = fmt.Sprintf("has to wait: failure job %d has not finished undoing its tree's work; "+
 			"try again when that job has completed, or was cancelled or deleted", r.Ancestor)
+	case RefusedNotDismissed:
+		return fmt.Sprintf("job %d is not dismissed", r.ID)
+	case RefusedRejected:
+		why = "was rejected; to ask again, retry it by id or by its reason"
+	case RefusedWithRejected:
+		why = fmt.Sprintf("would also restore %d, which was rejected; dismiss that step, or retry by id", r.Ancestor)
+	case RefusedActedOn:
+		why = fmt.Sprintf("stays dismissed: its parent %d or a dependent has gone on without it or was cancelled", r.Ancestor)
+	case RefusedRelatives:
+		why = "can return only with its parent and the dead children that it had; if these are dismissed, select them too"
+	case RefusedDeadChildren:
+		why = "has dead children; complete, dismiss or delete them first"
+	case RefusedMustRun:
+		why = "waits for a signal or a dependency, or adds its parent's children, which no result replaces; retry or dismiss it"
+	case RefusedUnread:
+		why = fmt.Sprintf("has the parent %d, which is running or has ended and would not read a result; retry or dismiss it", r.Ancestor)
+	case RefusedEncrypted:
+		why = "is encrypted, so only a program that has the encryption keys can give it a result"
 	case RefusedLiveChildren:
 		why = "has live children; cancel them first, or wait for them"
 	case RefusedSuperseded:
@@ -140,12 +170,13 @@ func (r Refusal) String() string {
 	return fmt.Sprintf("dead letter %d %s", r.ID, why)
 }
 
-// refuseMissing returns refusals for jobs that are not dead letters, with their states (jobs_pkey, history_id).
+// refuseMissing returns refusals for jobs that are not dead letters, with their states (primary keys, history_id).
 func refuseMissing(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []int64) ([]Refusal, error) {
 	if len(ids) == 0 {
 		return nil, nil
 	}
-	const statesSQL = `SELECT u.id, coalesce(j.state, h.state, '') FROM unnest($1::bigint[]) WITH ORDINALITY AS u(id, n)
+	const statesSQL = `SELECT u.id, coalesce(j.state, (SELECT 'dismissed' FROM {s}.dismissed_jobs WHERE id = u.id), h.state, '')
+		FROM unnest($1::bigint[]) WITH ORDINALITY AS u(id, n)
 		LEFT JOIN LATERAL (SELECT state FROM {s}.jobs j WHERE j.id = u.id OFFSET 0) j ON true
 		LEFT JOIN LATERAL (SELECT state FROM {s}.history h WHERE h.id = u.id LIMIT 1) h ON true
 		ORDER BY u.n`

@@ -20,7 +20,7 @@ WHERE b.id NOT IN (SELECT unnest($9::bigint[]))
 		WHERE (SELECT true FROM {s}.dead_jobs d WHERE d.root_id = u.root AND d.effect IS NOT NULL LIMIT 1) LIMIT 1)`
 
 // decideRestorable determines whether and how each entry is restored. It refuses entries that would repeat a once-only
-// step of a dead letter that was not requested, since an operator must review that one first.
+// step of a dead letter that was not requested, since an operator must review that one first, or revive a rejection.
 func decideRestorable(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, e entrySet, roots []int64, o RestoreOptions) error {
 	if err := rs.decide(e, roots, o); err != nil || len(rs.chosen) == 0 {
 		return err
@@ -33,19 +33,22 @@ func decideRestorable(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet,
 	picked, _ := rs.pickedArgs()
 	var interrupted []int64
 	err := pgdb.QueryTx(ctx, tx, db.SQL(interruptedSQL), append(picked, entries, branched), scanIDs(&interrupted))
-	if err != nil || len(interrupted) == 0 {
+	if err != nil {
 		return err
 	}
-	slices.Sort(interrupted)
-	if o.filter != nil {
+	if o.filter != nil && len(interrupted) > 0 {
 		matched, err := matchingIDs(ctx, db, tx, o.filter, interrupted)
 		if err != nil {
 			return err
 		}
-		if interrupted = slices.DeleteFunc(interrupted, func(id int64) bool { return matched[id] }); len(interrupted) == 0 {
-			return nil
-		}
+		interrupted = slices.DeleteFunc(interrupted, func(id int64) bool { return matched[id] })
 	}
+	rejections, err := findRejections(ctx, db, tx, o.filter, append(picked, branched))
+	if err != nil || len(interrupted)+len(rejections) == 0 {
+		return err
+	}
+	interrupted = pgdb.SortedUnique(append(interrupted, rejections...))
+	rejected := pgdb.SetOf(rejections)
 	chains := map[int64]deadNode{}
 	if err := readChain(ctx, db, tx, append(entries, interrupted...), chains); err != nil {
 		return err
@@ -58,8 +61,13 @@ func decideRestorable(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet,
 	refused := map[int64]bool{}
 	for i, id := range entries {
 		if other := first(id, rootOf[i]); other != 0 {
-			refused[id] = true
-			rs.refused = append(rs.refused, Refusal{ID: tree.ID(id), Because: RefusedInFlight, Ancestor: tree.ID(other)})
+			r := Refusal{ID: tree.ID(id), Because: RefusedInFlight, Ancestor: tree.ID(other)}
+			if rejected[id] {
+				r.Because, r.Ancestor = RefusedRejected, 0
+			} else if rejected[other] {
+				r.Because = RefusedWithRejected
+			}
+			refused[id], rs.refused = true, append(rs.refused, r)
 		}
 	}
 	e.roots, e.byTree = e.filter(roots, func(id int64) bool { return !refused[id] })

@@ -298,7 +298,7 @@ var cancelSkippedSQL = `WITH removed AS (
 		INSERT INTO {s}.results (parent_id, child_id, round, kind, child_key)
 		SELECT parent_id, id, coalesce(parent_round, 1), kind, child_key FROM removed
 		WHERE child_key IS NOT NULL AND (parent_id IN (SELECT unnest($5::bigint[]))) IS TRUE
-	), ` + leaveParentsSQL("cancelled", `$5::bigint[], $6::integer[]`) + `, audited AS (
+	), ` + LeaveParentsSQL("cancelled", `$5::bigint[], $6::integer[]`) + `, audited AS (
 		INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason, detail)
 		SELECT root_id, id, 'skip_superseded', queue, $7::text, $8::text,
 			json_strip_nulls(json_build_object('key', dropped_key, 'by', successor, 'bulk', $10::bigint)) FROM removed

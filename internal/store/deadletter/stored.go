@@ -74,10 +74,16 @@ type guardedOptions struct {
 // UnguardedOptions is the options column without its guard. See UnguardedFilter.
 const UnguardedOptions = `coalesce(options -> 'guarded', options)`
 
+// storedOptions has a field that keeps release 0.2.0, which would revive rejections, from continuing a retry.
+type storedOptions struct {
+	*RestoreOptions
+	SkipsRejections bool `json:"skips_rejections,omitempty"`
+}
+
 // EncodeOptions returns options as they are stored in bulks.options.
-func EncodeOptions(o RestoreOptions) ([]byte, error) {
-	plain, err := json.Marshal(o)
-	if err != nil || !o.SkipSuperseded && !o.Release && !o.AllowUndone {
+func EncodeOptions(o RestoreOptions, skipsRejections bool) ([]byte, error) {
+	plain, err := json.Marshal(storedOptions{&o, skipsRejections})
+	if err != nil || !o.SkipSuperseded && !o.Release && !o.AllowUndone && !skipsRejections {
 		return plain, err
 	}
 	return json.Marshal(guardedOptions{Guard: "these options need a Coppice newer than 0.1.0", Options: plain})
@@ -91,7 +97,7 @@ func DecodeOptions(stored []byte, o *RestoreOptions) error {
 	if err := json.Unmarshal(stored, &guarded); err != nil || guarded.Options == nil {
 		return json.Unmarshal(stored, o)
 	}
-	return decodeGuarded(guarded.Options, o, "options need")
+	return decodeGuarded(guarded.Options, &storedOptions{RestoreOptions: o}, "options need")
 }
 
 // decodeGuarded rejects unknown fields, because ignoring one could widen the operation.

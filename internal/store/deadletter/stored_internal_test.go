@@ -46,7 +46,7 @@ func TestEveryFilterFieldThatTheFirstReleaseLacksIsGuarded(t *testing.T) {
 func TestEveryOptionThatTheFirstReleaseLacksIsGuarded(t *testing.T) {
 	t.Parallel()
 	eachNewField(t, func(name string, o RestoreOptions) {
-		stored, err := EncodeOptions(o)
+		stored, err := EncodeOptions(o, false)
 		require.NoError(t, err)
 		assert.Error(t, json.Unmarshal(stored, new(RestoreOptions)), "release 0.1.0 would ignore %s", name)
 	})

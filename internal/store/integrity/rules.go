@@ -34,6 +34,7 @@ const (
 	StrandedJob    Invariant = "stranded_job"    // no job is parked without a reason
 	StuckDependent Invariant = "stuck_dependent" // a blocked job waits for a live or dead job
 	EarlyDependent Invariant = "early_dependent" // a job is blocked while a dependency is live or dead
+	DismissedJob   Invariant = "dismissed_job"   // a dismissed job is neither live nor dead
 	UndoneTree     Invariant = "undone_tree"     // a tree whose work is undone is not live
 	SignalStep     Invariant = "signal_step"     // a step that waits for a signal is open
 	StrayEffect    Invariant = "stray_effect"    // only a running job is in the middle of a step
@@ -138,6 +139,7 @@ func rules(history bool) []rule {
 			`SELECT j.id AS job, j.root_id AS root, format('it is live, and job %s undoes its work', f.job_id) AS detail
 		 FROM {s}.failures f JOIN {s}.jobs j ON j.id = f.root_id WHERE f.undoes AND NOT f.retried`,
 		},
+		{DismissedJob, "A dismissed job is neither live nor dead, and only such a job has saved results.", dismissedRule},
 		{TallyCount, "The tallies of a group of dead letters add up to their number.", tallyRule},
 		{ScheduleRuns, "A schedule handles each tick once, and has at most one queued run.", scheduleRunsRule},
 		{RemoteQueue, "A remote worker runs only jobs of its queues.", remoteQueueRule},
@@ -198,6 +200,12 @@ const strayResultRule = `SELECT r.parent_id AS job, 0::bigint AS root,
  LEFT JOIN {s}.jobs p ON p.id = r.parent_id
  LEFT JOIN {s}.dead_jobs d ON d.id = r.parent_id
  WHERE p.id IS NULL AND d.id IS NULL`
+
+const dismissedRule = `SELECT d.id AS job, d.root_id AS root, format('it is dismissed and %s', j.state) AS detail
+ FROM {s}.dismissed_jobs d JOIN (SELECT id, state FROM {s}.jobs UNION ALL SELECT id, state FROM {s}.dead_jobs) j USING (id)
+UNION ALL
+ SELECT DISTINCT r.parent_id, 0, 'results are saved for it, but it is not dismissed' FROM {s}.dismissed_results r
+ WHERE NOT EXISTS (SELECT FROM {s}.dismissed_jobs d WHERE d.id = r.parent_id)`
 
 const earlyResultRule = `SELECT j.id AS job, j.root_id AS root,
    format('parent %s has its result, but it is %s', r.parent_id, j.state) AS detail

@@ -54,6 +54,8 @@ func places() []place {
 		{"jobs", id, job()},
 		{"results", []string{"parent_id", "child_id"}, []column{single("value", payload.Result)}},
 		{"dead_jobs", id, job()},
+		{"dismissed_jobs", id, job()},
+		{"dismissed_results", []string{"parent_id", "child_id"}, []column{single("value", payload.Result)}},
 		{"history", id, job(single("result", payload.Result))},
 		{"job_logs", []string{"job_id", "claim_seq"}, []column{single("log", joblog.Field)}},
 	}

@@ -31,7 +31,7 @@ internal/store/control  internal/store/stats
 internal/store/attempt  internal/store/browse  internal/store/lease  internal/store/signals  internal/store/schedule
 internal/store/enqueue  internal/store/deadletter  internal/store/rekey  internal/store/remote
 internal/store/bulk  internal/store/failure  internal/store/lookup
-internal/store/groups  internal/store/summary  internal/store/integrity
+internal/store/decision  internal/store/groups  internal/store/summary  internal/store/integrity
 internal/store/gauges
 store  engine/internal/...
 

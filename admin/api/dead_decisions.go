@@ -1,0 +1,91 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+
+	"github.com/coppicehq/coppice/admin/api/internal/param"
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/ops"
+	"github.com/coppicehq/coppice/internal/view"
+)
+
+func (s *server) deadDecisionRoutes() {
+	register(s, operation{
+		ID: "dismissDeadLetters", Method: http.MethodPost, Path: "/dead-letters/dismiss", Roles: operators, Scoped: true,
+		Summary: "Keep dead letters as evidence, and never run them",
+		Description: "Requires a reason. They leave the dead-letter queue and end as cancelled, so their parents and dependents " +
+			"treat them as missing.",
+	}, decideDeadLetters((*dlq.Letters).Dismiss, false))
+	register(s, operation{
+		ID: "undismissDeadLetters", Method: http.MethodPost, Path: "/dead-letters/undismiss", Roles: operators, Scoped: true,
+		Summary:     "Return dismissed entries to the dead-letter queue",
+		Description: "An entry is refused once its parent or a dependent has started without it or was cancelled.",
+	}, decideDeadLetters((*dlq.Letters).Undismiss, true))
+	register(s, operation{
+		ID: "listDismissed", Method: http.MethodGet, Path: "/dead-letters/dismissed", Roles: readers, Scoped: true,
+		Summary: "List dismissed dead letters", Description: "They cannot be selected by cause. /jobs/{id} has their args and attempts.",
+	}, listDismissed)
+	register(s, operation{
+		ID: "deleteDismissed", Method: http.MethodPost, Path: "/dead-letters/dismissed/delete", Roles: operators, Scoped: true,
+		Summary: "Delete dismissed dead letters permanently",
+	}, decideDeadLetters((*dlq.Letters).DeleteDismissed, true))
+	register(s, operation{
+		ID: "completeDeadLetters", Method: http.MethodPost, Path: "/dead-letters/complete", Roles: operators, Scoped: true, HasArgs: true,
+		Summary:     "Complete dead letters with a given result",
+		Description: "Their parents and dependents go on with the result. A parent that is a dead letter still needs a retry.",
+	}, completeDeadLetters)
+}
+
+type decisionRequest struct {
+	param.DeadSelection
+	param.Action
+}
+
+func decideDeadLetters(decide ops.Decider, dismissed bool) func(context.Context, *call, *struct{ Body decisionRequest }) (view.Decision, error) {
+	return func(ctx context.Context, c *call, in *struct{ Body decisionRequest }) (view.Decision, error) {
+		c.ops.Dismissed = dismissed
+		return c.decide(ctx, in.Body, decide)
+	}
+}
+
+type completeRequest struct {
+	param.DeadSelection
+	param.Action
+	Result json.RawMessage `json:"result" doc:"What the handler would have returned; null for nothing."`
+}
+
+func completeDeadLetters(ctx context.Context, c *call, in *struct{ Body completeRequest }) (view.Decision, error) {
+	return c.decide(ctx, decisionRequest{in.Body.DeadSelection, in.Body.Action}, ops.Completing(in.Body.Result))
+}
+
+func (c *call) decide(ctx context.Context, in decisionRequest, decide ops.Decider) (out view.Decision, err error) {
+	sel, err := c.selectDead(ctx, in.DeadSelection, in.Action)
+	if err != nil {
+		return out, err
+	}
+	p, err := c.ops.PlanDecision(ctx, sel, decide)
+	if err != nil {
+		return out, err
+	}
+	err = p.Apply(ctx)
+	p.Result.Evaluation = c.evaluation
+	return p.Result, err
+}
+
+type listDismissedInput struct {
+	param.DeadFilter
+	param.Page
+	Oldest bool `query:"oldest" doc:"List the oldest first."`
+}
+
+func listDismissed(ctx context.Context, c *call, in *listDismissedInput) (out view.DismissedLetters, err error) {
+	c.ops.Dismissed = true
+	filter, err := c.deadFilter(ctx, in.DeadFilter)
+	if err != nil {
+		return out, err
+	}
+	list, next, err := c.letters.Dismissed(ctx, filter, dlq.Page{Cursor: in.Cursor, Limit: in.Size(), OldestFirst: in.Oldest})
+	return view.NewDismissedLetters(list, next), err
+}

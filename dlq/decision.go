@@ -1,0 +1,96 @@
+package dlq
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/decision"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+var (
+	// ErrNoReason is returned by [Letters.Dismiss] if By.Reason is empty, except in a dry run.
+	ErrNoReason = decision.ErrNoReason
+	// ErrBadResult is wrapped by the error of [Letters.Complete] for a result that is not JSON or exceeds [tree.MaxResultBytes].
+	ErrBadResult = decision.ErrBadResult
+)
+
+// Decision selects the entries to dismiss, undismiss or complete. The entries of a tree change in one transaction. After an
+// error, the result reports what was changed, and the call is safe to repeat.
+type Decision struct {
+	// Filter must not be empty ([ErrAll]). Those of its IDs that are not entries are refused. Dismissed entries cannot be
+	// selected by cause ([ErrBadFilter]).
+	Filter Filter
+	// DryRun reports what would happen, and neither changes nor locks anything.
+	DryRun bool
+	// MaxMatched fails the call with [ErrTooManyMatches] if more entries match. Nil means no limit.
+	MaxMatched *int64
+}
+
+// Decided is the result of a [Decision].
+type Decided struct {
+	Matched     int       // entries that the filter selects
+	Changed     int       // those of them that were not refused
+	Finalizers  int       // live finalizers that go on without them or with their results; for Undismiss, that regain them
+	Cancelled   int       // live ancestors and dependents that are cancelled, because they require a dismissed entry
+	DeadParents int       // parents that are dead letters, and go on only after a retry
+	Orphans     int       // dead letters whose parents are dismissed without them
+	Refused     []Refusal // the entries that stay as they are
+}
+
+func decided(r decision.Result, err error) (*Decided, error) { return new(Decided(r)), err }
+
+// Dismiss records that dead letters must never run. They leave the dead-letter queue, so no retry restores them and nothing counts
+// them, and end as cancelled: their parents and dependents treat them as missing ([tree.OnMissing]). They stay as evidence, with
+// their errors and logs and regardless of retention; see [Letters.Dismissed]. Errors: [ErrNoReason].
+func (l *Letters) Dismiss(ctx context.Context, by By, d Decision) (*Decided, error) {
+	return decided(decision.Dismiss(ctx, l.db, decision.Request(d), by))
+}
+
+// Undismiss makes dismissed entries dead letters again. It refuses one whose parent or dependents have started without it or
+// were cancelled ([RefusedActedOn]). Retention applies again, counted from the job's death.
+func (l *Letters) Undismiss(ctx context.Context, by By, d Decision) (*Decided, error) {
+	return decided(decision.Undismiss(ctx, l.db, decision.Request(d), by))
+}
+
+// DeleteDismissed permanently removes dismissed entries, with their errors and logs.
+func (l *Letters) DeleteDismissed(ctx context.Context, by By, d Decision) (*Decided, error) {
+	return decided(decision.Delete(ctx, l.db, decision.Request(d), by))
+}
+
+// Complete ends dead letters as if their handlers had returned result, which is JSON; null means none. Their parents and
+// dependents go on with it. It is encrypted if the store has keys. This cannot be undone. Errors: [ErrBadResult].
+func (l *Letters) Complete(ctx context.Context, by By, d Decision, result json.RawMessage) (*Decided, error) {
+	return decided(decision.Complete(ctx, l.db, decision.Request(d), result, by))
+}
+
+// Dismissal is a dismissed dead letter.
+type Dismissal struct {
+	Entry Entry     // as it was, without Orphan and PurgeAt
+	At    time.Time // when it was dismissed
+	By    By        // by whom and why
+}
+
+// Dismissed is [Letters.List] for dismissed entries. It ignores Page.Quick, and cannot select by cause ([ErrBadFilter]).
+func (l *Letters) Dismissed(ctx context.Context, f Filter, p Page) (list []Dismissal, next string, err error) {
+	after, err := parseCursor(p.Cursor, p.OldestFirst)
+	if err != nil {
+		return nil, "", err
+	}
+	page := deadletter.DeadPage{After: after, OldestFirst: p.OldestFirst, Limit: cmp.Or(max(p.Limit, 0), DefaultPage)}
+	entries, last, err := deadletter.DeadLetters(ctx, l.db, deadletter.OfDismissed(f), page)
+	if err != nil {
+		return nil, "", err
+	}
+	ids := pgdb.Column(entries, func(e Entry) tree.ID { return e.ID })
+	dismissals, err := decision.Dismissals(ctx, l.db, ids)
+	for _, d := range dismissals {
+		list = append(list, Dismissal{Entry: entries[slices.Index(ids, d.ID)], At: d.At, By: By{Actor: d.Actor, Reason: d.Reason}})
+	}
+	return list, formatCursor(last, order(p.OldestFirst)), err
+}

@@ -1,0 +1,45 @@
+package ops
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/view"
+)
+
+// Decider is a method of [dlq.Letters] that takes a [dlq.Decision].
+type Decider func(*dlq.Letters, context.Context, dlq.By, dlq.Decision) (*dlq.Decided, error)
+
+// Completing returns the Decider that completes dead letters with a result.
+func Completing(result json.RawMessage) Decider {
+	return func(l *dlq.Letters, ctx context.Context, by dlq.By, d dlq.Decision) (*dlq.Decided, error) {
+		return l.Complete(ctx, by, d, result)
+	}
+}
+
+// PlanDecision plans a dismissal, its reversal or a manual completion. Errors: [*InvalidError].
+func (s *Session) PlanDecision(ctx context.Context, sel DeadSelection, decide Decider) (*Plan[view.Decision], error) {
+	p := newPlan(s, view.Decision{}, 0)
+	run := func(ctx context.Context, dryRun bool) error {
+		d := dlq.Decision{DryRun: dryRun}
+		d.Filter, d.MaxMatched = s.bounded(sel)
+		got, err := decide(s.letters(), ctx, s.By, d)
+		p.Result = view.NewDecision(got, s.DryRun)
+		if errors.Is(err, dlq.ErrNoReason) || errors.Is(err, dlq.ErrBadResult) {
+			return invalid(err)
+		}
+		return err
+	}
+	p.change = func(ctx context.Context) error {
+		err := run(ctx, false)
+		return partly(err, p.Result.Changed, "dead letter", "changed")
+	}
+	if s.SkipPreview {
+		return p, nil
+	}
+	err := run(ctx, true)
+	p.count, p.Empty = int64(p.Result.Matched), p.Result.Changed == 0
+	return p, err
+}

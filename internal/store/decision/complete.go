@@ -1,0 +1,106 @@
+package decision
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/onfailure"
+	"github.com/coppicehq/coppice/internal/store/payload"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// ErrBadResult is wrapped by the error returned for a result that cannot be stored.
+var ErrBadResult = errors.New("invalid result")
+
+// completingSQL disables the trigger missing_dead_child until the transaction ends.
+const completingSQL = `SELECT set_config('coppice.completing', 'true', true)`
+
+// rewindSQL resets the checkpoints of the locked parents $1, which could resume past a new result. It uses the primary keys.
+const rewindSQL = `WITH u AS (SELECT unnest($1::bigint[]) AS id),
+	live AS (UPDATE {s}.jobs p SET checkpoint = round_checkpoint FROM u WHERE p.id = ANY (ARRAY[u.id]))
+	UPDATE {s}.dead_jobs p SET checkpoint = round_checkpoint FROM u WHERE p.id = ANY (ARRAY[u.id])`
+
+// completeSQL moves the dead letters $1 to the history as completed by $4, with the results $6 for the kinds $5. The parents $2 count
+// $3 children each as completed, and a trigger unblocks the dependents. It uses the primary keys; all jobs are locked.
+var completeSQL = `WITH entries AS (
+		DELETE FROM {s}.dead_jobs d USING (SELECT unnest($1::bigint[]) AS id) u WHERE d.id = ANY (ARRAY[u.id])
+		RETURNING d.*, nullif(($6::text[])[array_position($5::text[], d.kind)], 'null')::json AS result
+	), ended AS (
+		INSERT INTO {s}.history (` + jobsql.JobColumns + `, worker_id, state, dedup_key, actor, result)
+		SELECT ` + jobsql.JobColumnsWith(map[string]string{
+	"meta": jobsql.EndedMeta, "bulk_id": `NULL`, "sealed": `true`, "closing": `NULL`, "closing_by": `NULL`, "closing_why": `NULL`,
+}) + `, worker_id, 'completed', dropped_key, $4::text, result
+		FROM entries p WHERE coalesce(keep_ms > 0, (SELECT history_retention > interval '0' FROM {s}.queues WHERE name = p.queue), true)
+	), deleted_results AS (
+		DELETE FROM {s}.results r USING entries g WHERE g.round > 0 AND r.parent_id = ANY (ARRAY[g.id])
+	), ` + deadletter.LeaveParentsSQL("completed", `$2::bigint[], $3::integer[]`) + `
+	INSERT INTO {s}.results (parent_id, child_id, round, kind, child_key, value, outcome)
+	SELECT parent_id, id, coalesce(parent_round, 1), kind, child_key, result, CASE WHEN child_key IS NOT NULL THEN 'completed' END
+	FROM entries WHERE parent_id IS NOT NULL AND (result IS NOT NULL OR child_key IS NOT NULL)`
+
+// Complete ends dead letters as if their handlers had returned result. Errors: [ErrBadResult].
+func Complete(ctx context.Context, db *pgdb.DB, r Request, result []byte, by jobsql.By) (Result, error) {
+	result = bytes.TrimSpace(result)
+	if !json.Valid(result) || payload.IsEncrypted(result) {
+		return Result{}, fmt.Errorf("%w: expected unencrypted JSON, or null for none", ErrBadResult)
+	}
+	if err := tree.CheckJSON(result, tree.MaxResultBytes); err != nil {
+		return Result{}, fmt.Errorf("%w: %w", ErrBadResult, err)
+	}
+	plaintext := !db.Cipher().Encrypts() && string(result) != "null"
+	decide := func(ctx context.Context, b *batch) error { return decideComplete(ctx, b, plaintext) }
+	apply := func(ctx context.Context, b *batch) error { return applyComplete(ctx, b, result) }
+	return action{"complete", deadTable, decide, apply}.run(ctx, db, r, by)
+}
+
+func decideComplete(ctx context.Context, b *batch, plaintext bool) error {
+	failures, err := onfailure.Read(ctx, b.db, b.tx, pgdb.SortedUnique(pgdb.Column(b.entries, func(e entry) int64 { return e.root })))
+	undoneBy := map[int64]int64{}
+	for _, f := range failures {
+		if f.Undoes && !f.Retried {
+			undoneBy[int64(f.Root)] = int64(f.Job)
+		}
+	}
+	b.refuse(func(e entry) (deadletter.RefusedBecause, int64) {
+		switch {
+		case e.pending > 0:
+			return deadletter.RefusedLiveChildren, 0
+		case e.dead > 0:
+			return deadletter.RefusedDeadChildren, 0
+		case e.kind == tree.SignalKind || e.producer || e.blocked:
+			return deadletter.RefusedMustRun, 0
+		case e.parent != 0 && (e.parentState == "" || e.parentState == tree.Running):
+			return deadletter.RefusedUnread, e.parent
+		case undoneBy[e.root] != 0:
+			return deadletter.RefusedUndone, undoneBy[e.root]
+		case e.encrypted && plaintext:
+			return deadletter.RefusedEncrypted, 0
+		}
+		return "", 0
+	})
+	b.countParents(func(e entry) bool { return e.parent != 0 })
+	return err
+}
+
+func applyComplete(ctx context.Context, b *batch, result []byte) error {
+	kinds := pgdb.SortedUnique(pgdb.Column(b.entries, func(e entry) string { return e.kind }))
+	results := make([]string, len(kinds))
+	for i, kind := range kinds {
+		stored, err := b.db.Cipher().Encrypt(payload.Result(kind), result)
+		if err != nil {
+			return err
+		}
+		results[i] = pgdb.EscapeNonASCII(string(stored))
+	}
+	return pgdb.ExecSteps(ctx, b.tx, []pgdb.Step{
+		{SQL: completingSQL},
+		{SQL: b.db.SQL(rewindSQL), Args: []any{b.parents}},
+		{SQL: b.db.SQL(completeSQL), Args: []any{b.ids(), b.parents, b.counts, b.by.Actor, kinds, results}},
+	})
+}
