@@ -24,6 +24,7 @@ const MaxCauses = deadletter.MaxDeadCauses
 //   - FirstAge, LastAge (time.Duration): the time since First and Last, by the database clock.
 //   - Sample (tree.ID): a recent one of them.
 //   - Error (string): the error of Sample, if any, in at most [tree.MaxErrorBytes].
+//   - Headline (string): the [Headline] of Error.
 type Cause = deadletter.DeadCause
 
 // Causes is the result of [Letters.Causes]. Fields:

@@ -1,13 +1,14 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
-	"strconv"
 
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/util/headline"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -32,7 +33,11 @@ type ChildRow struct {
 	// LastError is the first 500 characters of the reason why the job died or was cancelled or, for a live job, of its
 	// latest error since it was inserted or restored. It is empty if there is none.
 	LastError string `db:"last_error"`
+	FullError string `db:"error"` // the whole text if LastError is cut; otherwise empty
 }
+
+// Headline returns the part of the last error that says what went wrong, like dlq.Headline.
+func (c ChildRow) Headline() string { return headline.Of(cmp.Or(c.FullError, c.LastError)) }
 
 // KeyList is a JSON list of children's keys, or empty. Unlike a slice, it leaves a [ChildRow] comparable.
 type KeyList string
@@ -69,8 +74,9 @@ const lastErrorJoin = `LEFT JOIN LATERAL (
 ) e ON true`
 
 // lastErrorSQL selects the last error of job p: the one it ended with, or else the one in e.
-var lastErrorSQL = `coalesce(left(` + jobsql.RedactText("coalesce(p.error, e.error)", "p.queue") + `, ` +
-	strconv.Itoa(pgdb.MaxLastErrorLength) + `), '') AS last_error`
+var lastErrorSQL = fmt.Sprintf(`coalesce(left(%[1]s, %[2]d), '') AS last_error,
+	CASE WHEN length(%[1]s) > %[2]d THEN %[1]s ELSE '' END AS error`,
+	jobsql.RedactText("coalesce(p.error, e.error)", "p.queue"), pgdb.MaxLastErrorLength)
 
 // childrenSQL merges three ranges that are already in id order, each limited to the page size: jobs_tree,
 // dead_jobs_tree, and each partition's history_tree. They are ordered by parent too, because with root_id = $1 AND

@@ -13,7 +13,7 @@ func (s *server) causeRoutes() {
 	register(s, operation{
 		ID: "listCauses", Method: http.MethodGet, Path: "/dead-letters/causes", Roles: readers, Scoped: true,
 		Summary:     "Count dead letters by cause",
-		Description: "Returns the largest causes first. To select the dead letters of a cause, add its id to the same filter as cause.",
+		Description: "Returns the largest causes first. To select a cause or a variant, add its id to the same filter as cause.",
 	}, listCauses)
 }
 
@@ -36,10 +36,13 @@ func listCauses(ctx context.Context, c *call, in *listCausesInput) (out causesRe
 	if err != nil {
 		return out, err
 	}
-	list, err := c.letters.Causes(ctx, filter, jobsql.PageSize(in.Limit))
+	list, err := c.letters.Breakdown(ctx, filter, jobsql.PageSize(in.Limit))
 	if err != nil {
 		return out, err
 	}
 	out.DeadCauses = view.NewDeadCauses(list)
+	for i := range out.Causes {
+		out.Causes[i].Sampled = out.Causes[i].Sampled || out.Partial
+	}
 	return out, nil
 }

@@ -109,11 +109,11 @@ func CauseIDs(texts []string) (ids []string, err error) {
 			words = []string{text} // invalid, and must not match everything
 		}
 		for _, word := range words {
-			cluster, status, ok := cause.SplitID(word)
+			id, ok := cause.NormalizeID(word)
 			if !ok {
 				return nil, fmt.Errorf("invalid cause %s: expected an ID from the list of causes, such as 3fa9c2d1 or 3fa9c2d1-503", quote(word))
 			}
-			ids = append(ids, cause.JoinID(cluster, status))
+			ids = append(ids, id)
 		}
 	}
 	return ids, nil

@@ -13,6 +13,10 @@ type DeadCauses struct {
 	Total  int64       `json:"total"` // dead letters that match the filter
 	Other  int64       `json:"other"` // those in none of the listed causes
 	More   bool        `json:"more"`  // smaller causes were omitted
+
+	Related []RelatedCauses `json:"related"`        // largest first; each listed cause is in exactly one
+	From    *time.Time      `json:"from,omitempty"` // the start of the period that all deaths divide into 24 equal intervals
+	To      *time.Time      `json:"to,omitempty"`   // its end
 }
 
 // DeadCause summarizes the dead letters whose errors have the same cause.
@@ -30,12 +34,57 @@ type DeadCause struct {
 	First     time.Time     `json:"first"`
 	Last      time.Time     `json:"last"`
 	Sample    tree.ID       `json:"sample"`
-	Error     string        `json:"error"` // of the sample
+	Error     string        `json:"error"`              // of the sample
+	Headline  string        `json:"headline,omitempty"` // the part of the error that says what went wrong
+
+	Examined int           `json:"examined,omitempty"` // dead letters read for deaths and varies, which only the list of causes has
+	Sampled  bool          `json:"sampled,omitempty"`  // not all were read, so their counts are estimates
+	Deaths   []int64       `json:"deaths,omitempty"`   // in each interval
+	Varies   []VaryingPart `json:"varies,omitempty"`
+}
+
+// VaryingPart is a part of a cause's errors that has few distinct values.
+type VaryingPart struct {
+	Name     string    `json:"name"`     // a word before it, if any
+	Variants []Variant `json:"variants"` // largest first
+	Other    int64     `json:"other"`    // dead letters with rarer values
+}
+
+// Variant is the dead letters of a cause that have one value of a varying part.
+type Variant struct {
+	ID       string  `json:"id"`    // for the filters "cause" and "exclude_cause"
+	Value    string  `json:"value"` // "": their errors lack the part
+	Count    int64   `json:"count"`
+	Sample   tree.ID `json:"sample"`
+	Headline string  `json:"headline"` // of the sample
+}
+
+// RelatedCauses is a set of causes that the same jobs met, or a single cause.
+type RelatedCauses struct {
+	Causes    []string  `json:"causes"`   // their ids, largest first
+	Headline  string    `json:"headline"` // of the largest
+	Count     int64     `json:"count"`
+	Estimated bool      `json:"estimated"`
+	Kinds     []string  `json:"kinds"`
+	First     time.Time `json:"first"`
+	Last      time.Time `json:"last"`
+	Deaths    []int64   `json:"deaths"` // in each interval
 }
 
 // NewDeadCauses returns the view of a list of causes.
-func NewDeadCauses(list *dlq.Causes) DeadCauses {
-	return DeadCauses{Causes: List(list.Causes, NewDeadCause), Total: list.Total, Other: list.Other, More: list.More}
+func NewDeadCauses(b *dlq.Breakdown) DeadCauses {
+	detailed := func(c dlq.Cause) DeadCause {
+		out, d := NewDeadCause(c), b.Details[c.ID]
+		out.Examined, out.Sampled, out.Deaths = d.Examined, d.Sampled, d.Deaths
+		for _, p := range d.Varies {
+			out.Varies = append(out.Varies, VaryingPart{p.Name, List(p.Variants, func(v dlq.Variant) Variant { return Variant(v) }), p.Other})
+		}
+		return out
+	}
+	return DeadCauses{
+		Causes: List(b.List.Causes, detailed), Total: b.List.Total, Other: b.List.Other, More: b.List.More, From: orNil(b.From), To: orNil(b.To),
+		Related: List(b.Related, func(r dlq.RelatedCauses) RelatedCauses { return RelatedCauses(r) }),
+	}
 }
 
 // NewDeadCause returns the view of a cause.
@@ -43,5 +92,6 @@ func NewDeadCause(c dlq.Cause) DeadCause {
 	return DeadCause{
 		ID: c.ID, Template: c.Template, Status: c.Status, Count: c.Count, Estimated: c.Estimated, Trees: c.Trees, MoreTrees: c.MoreTrees,
 		Queues: c.Queues, Kinds: c.Kinds, Reasons: c.Reasons, First: c.First, Last: c.Last, Sample: c.Sample, Error: c.Error,
+		Headline: c.Headline,
 	}
 }

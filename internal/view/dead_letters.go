@@ -23,6 +23,7 @@ type DeadLetter struct {
 	Reason      tree.Reason   `json:"reason"`
 	Fingerprint string        `json:"fingerprint"`
 	Error       string        `json:"error"`
+	Headline    string        `json:"headline,omitempty"` // the part of the error that says what went wrong
 	FailedAt    time.Time     `json:"failed_at"`
 	CreatedAt   time.Time     `json:"created_at"`
 	Attempt     int           `json:"attempt"`
@@ -56,7 +57,8 @@ type DeadGroup struct {
 	First       time.Time   `json:"first"`
 	Last        time.Time   `json:"last"`
 	Sample      tree.ID     `json:"sample"`
-	Error       string      `json:"error"` // of the sample
+	Error       string      `json:"error"`              // of the sample
+	Headline    string      `json:"headline,omitempty"` // the part of the error that says what went wrong
 	Folded      string      `json:"folded"`
 }
 
@@ -69,7 +71,7 @@ func NewDeadLetters(entries []dlq.Entry, next string) DeadLetters {
 			Error: e.Error, FailedAt: e.FailedAt, CreatedAt: e.CreatedAt, Attempt: e.Attempt, MaxAttempts: e.MaxAttempts, Lost: e.Lost,
 			Worker: e.WorkerID, DroppedKey: e.DroppedKey, Children: NewCounters(e.Counters),
 			Tags: append([]string{}, e.Tags...), Kept: e.Kept, Orphan: e.Orphan, PurgeAt: encodable(e.PurgeAt),
-			Subject: e.Subject, Origin: e.Origin, Impact: e.Impact,
+			Subject: e.Subject, Origin: e.Origin, Impact: e.Impact, Headline: dlq.Headline(e.Error),
 		})
 	}
 	return out
@@ -88,7 +90,7 @@ func NewDeadGroups(groups []dlq.Group, more bool) DeadGroups {
 	for _, g := range groups {
 		out.Groups = append(out.Groups, DeadGroup{
 			Queue: g.Queue, Kind: g.Kind, Reason: g.Reason, Fingerprint: g.Fingerprint, Count: g.Count, First: g.First, Last: g.Last,
-			Sample: g.Sample, Error: g.Error, Folded: tree.FoldError(g.Error),
+			Sample: g.Sample, Error: g.Error, Folded: tree.FoldError(g.Error), Headline: dlq.Headline(g.Error),
 		})
 	}
 	return out

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/coppicehq/coppice/internal/util/headline"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
 )
@@ -81,9 +82,17 @@ func describeObstacle(o store.Obstacle) string {
 	case store.BecauseEnded:
 		return "it finished" + strings.Replace(since(o), "since", "at", 1) + byActor(o)
 	case store.BecauseDead:
-		return "it has been a dead letter" + since(o) + ", " + human.OneLine(o.Why, 500)
+		return "it has been a dead letter" + since(o) + ", " + describeDeath(o)
 	}
 	return string(o.Because)
+}
+
+// describeDeath shortens a Why that is a dead letter's reason and error.
+func describeDeath(o store.Obstacle) string {
+	if reason, text, ok := strings.Cut(o.Why, ": "); ok {
+		return human.OneLine(reason+": "+headline.Of(text), 500)
+	}
+	return headline.Line(o.Why, 500)
 }
 
 func describeQueuePosition(before int) string {
@@ -123,7 +132,7 @@ func describeStall(o store.Obstacle) string {
 	}
 	text := fmt.Sprintf("it has been stalled%s by %s in the dead-letter queue%s", since(o), dead, listRelated(o))
 	if o.Cause != 0 {
-		text += fmt.Sprintf("; job %d failed, %s", o.Cause, human.OneLine(o.Why, 500))
+		text += fmt.Sprintf("; job %d failed, %s", o.Cause, describeDeath(o))
 	}
 	return text
 }
@@ -132,7 +141,7 @@ func describeDue(o store.Obstacle) string {
 	switch {
 	case o.Why != "":
 		return fmt.Sprintf("it is backing off after attempt %d, for another %s: %s",
-			o.Count, human.Duration(o.In), human.OneLine(o.Why, 500))
+			o.Count, human.Duration(o.In), headline.Line(o.Why, 500))
 	case o.Count > 0:
 		return fmt.Sprintf("it is snoozed for another %s", human.Duration(o.In))
 	}
@@ -149,7 +158,7 @@ func describeCircuit(o store.Obstacle) string {
 	text := fmt.Sprintf("circuit %s is open on %s; the job is deferred for another %s",
 		name, human.Plural(o.Count, "worker"), human.Duration(o.In))
 	if o.Why != "" {
-		text += ": " + human.OneLine(o.Why, 500)
+		text += ": " + headline.Line(o.Why, 500)
 	}
 	return text
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/util/headline"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -66,6 +67,7 @@ type Job struct {
 	Result         json.RawMessage `json:"result,omitempty"`
 	Reason         tree.Reason     `json:"reason,omitempty"`
 	Error          string          `json:"error,omitempty"`
+	Headline       string          `json:"headline,omitempty"`    // the part of the error that says what went wrong
 	Fingerprint    string          `json:"fingerprint,omitempty"` // of a dead letter
 	Kept           bool            `json:"kept,omitempty"`        // a dead letter that is exempt from retention
 	Orphan         bool            `json:"orphan,omitempty"`      // set by NewDeadLetter, like PurgeAt
@@ -75,14 +77,15 @@ type Job struct {
 
 // Failure is one failed attempt of a job.
 type Failure struct {
-	At      time.Time     `json:"at"`
-	Attempt int           `json:"attempt"`
-	Round   int           `json:"round"`
-	Restore int           `json:"restore"` // after which restore of the job; 0: before the first
-	Outcome tree.Outcome  `json:"outcome"`
-	Worker  tree.WorkerID `json:"worker,omitempty"`
-	Error   string        `json:"error"`
-	Stack   string        `json:"stack,omitempty"`
+	At       time.Time     `json:"at"`
+	Attempt  int           `json:"attempt"`
+	Round    int           `json:"round"`
+	Restore  int           `json:"restore"` // after which restore of the job; 0: before the first
+	Outcome  tree.Outcome  `json:"outcome"`
+	Worker   tree.WorkerID `json:"worker,omitempty"`
+	Error    string        `json:"error"`
+	Stack    string        `json:"stack,omitempty"`
+	Headline string        `json:"headline,omitempty"` // the part of the error that says what went wrong
 }
 
 // Counters counts the children of a job by outcome.
@@ -123,14 +126,16 @@ func NewJob(j *store.JobRow, stalledBy tree.ID, failed []store.AttemptError) Job
 		Actor: j.Actor, Group: j.GroupKey, Limit: j.LimitKey, MaxRunning: j.MaxRunning, OnDead: j.OnDead,
 		Children: NewCounters(j.Counters), Key: j.ChildKey, DedupKey: j.DedupKey, DroppedKey: j.DroppedKey,
 		Tags: append([]string{}, j.Tags...), Args: j.Args, Meta: j.Meta, Result: j.Result, Reason: j.Reason,
-		Error: j.Error, Fingerprint: j.Fingerprint, Kept: j.Kept, Failures: []Failure{},
+		Error: j.Error, Headline: headline.Of(j.Error), Fingerprint: j.Fingerprint, Kept: j.Kept, Failures: []Failure{},
 		Subject: j.Subject, Origin: j.Origin, Impact: j.Impact,
 	}
 	if j.Timeout == tree.NoTimeout {
 		out.TimeoutSeconds = -1
 	}
 	for _, f := range failed {
-		out.Failures = append(out.Failures, Failure{f.At, f.Attempt, f.Round, f.Restore, f.Outcome, f.WorkerID, f.Error, f.Stack})
+		out.Failures = append(out.Failures, Failure{
+			f.At, f.Attempt, f.Round, f.Restore, f.Outcome, f.WorkerID, f.Error, f.Stack, headline.Of(f.Error),
+		})
 	}
 	return out
 }

@@ -61,6 +61,7 @@ type Child struct {
 	MaxAttempts int         `json:"max_attempts"`
 	Reason      tree.Reason `json:"reason,omitempty"`
 	LastError   string      `json:"last_error,omitempty"`
+	Headline    string      `json:"headline,omitempty"` // the part of the error that says what went wrong
 	Counters    *Counters   `json:"counters,omitempty"` // of its children, if it has or had any
 
 	After   []string `json:"after,omitempty"`   // the keys of its dependencies
@@ -86,7 +87,7 @@ func NewTrees(trees []store.TreeRow, next tree.ID) Trees {
 func NewChild(c store.ChildRow) Child {
 	out := Child{
 		ID: c.ID, Place: c.Place, Kind: c.Kind, Key: c.ChildKey, State: c.State, Held: c.Held, Queue: c.Queue,
-		Round: c.Round, Attempt: c.Attempt, MaxAttempts: c.MaxAttempts, Reason: c.Reason, LastError: c.LastError,
+		Round: c.Round, Attempt: c.Attempt, MaxAttempts: c.MaxAttempts, Reason: c.Reason, LastError: c.LastError, Headline: c.Headline(),
 		After: c.After.Keys(), Blocked: c.Blocked, Skipped: c.Skipped,
 	}
 	if c.State.Live() {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/cli/app"
-	"github.com/coppicehq/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
@@ -28,13 +27,18 @@ Errors have the same cause if they differ only in IDs, addresses, paths, names a
 vary. Different status codes, such as HTTP 503 and 429, are different causes. Jobs that died because
 another job in their tree did (fail_fast) form one cause.
 
+Causes that the same jobs met, such as the timeouts and resets of one outage, share a row. Where a
+part of a cause's errors has few values, they are listed below it, each with an ID for --cause and
+--exclude-cause.
+
 Columns:
-  CAUSE  value for --cause
-  COUNT  dead letters; ~ marks an estimate
-  TREES  trees that they are in; + marks a lower bound
-  LAST   time since the latest failure
-  KINDS  their kinds, most frequent first
-  ERROR  a recent error; below the row if the terminal is narrow
+  CAUSE   value for --cause
+  COUNT   dead letters; ~ marks an estimate
+  TREES   trees that they are in; + marks a lower bound
+  LAST    time since the latest failure
+  DEATHS  when they died, between the first and the last failure in the table
+  KINDS   their kinds, most frequent first
+  ERROR   the headline of a recent error; below the row if the terminal is narrow
 
 --json adds the queues, the reasons, the sample's ID and a template of the error.`,
 		Example: `  coppice dlq causes
@@ -52,24 +56,27 @@ Columns:
 	}
 	flags = newFilterFlags(cmd, "all")
 	app.BoundedInt(cmd, &limit, "limit", 50, 1, dlq.MaxCauses, "maximum number of causes")
+	cmd.Flags().Bool("expand", false, "list each of the related causes")
 	a.AddJSONFlag(cmd)
 	return cmd
 }
 
 func listCauses(a *app.App, cmd *cobra.Command, st *store.Store, flags *filterFlags, filter dlq.Filter, limit int) error {
-	list, err := dlq.New(st).Causes(cmd.Context(), filter, limit)
+	breakdown, err := dlq.New(st).Breakdown(cmd.Context(), filter, limit)
 	if err != nil {
 		return err
 	}
+	list := breakdown.List
 	flags.WarnUnknown(cmd, st, list.Total > 0)
 	switch {
 	case a.Flags.JSON:
-		return a.WriteJSON(view.NewDeadCauses(list))
+		return a.WriteJSON(view.NewDeadCauses(breakdown))
 	case list.Total == 0:
 		a.Hint(noDeadLetters)
 		return nil
 	}
-	if err := writeCauses(a, list.Causes); err != nil {
+	expand, err := cmd.Flags().GetBool("expand") // "dlq groups" lacks the flag, and lists every cause
+	if err := writeCauses(a, breakdown, expand || err != nil || filter.Causes != nil); err != nil {
 		return err
 	}
 	switch other := human.Plural(list.Other, "dead letter"); {
@@ -79,35 +86,6 @@ func listCauses(a *app.App, cmd *cobra.Command, st *store.Store, flags *filterFl
 		a.Hint(`not shown: about %s with rare errors; see "coppice dlq list"`, other)
 	}
 	return nil
-}
-
-// minWidthForErrorColumn is the narrowest terminal on which a cause takes one line.
-const minWidthForErrorColumn = 150
-
-// writeCauses prints a table of causes. It never hides or shortens an id.
-func writeCauses(a *app.App, causes []dlq.Cause) error {
-	const columnsBeforeKinds, kindsWidth, errorWidth = 42, 40, 200
-	width := a.Width()
-	if width == 0 || width >= minWidthForErrorColumn {
-		t := term.NewTable("cause", "count>", "trees>", "last>", "kinds", "error")
-		for _, c := range causes {
-			t.AddRow(append(causeCells(c, kindsWidth), human.OneLine(c.Error, errorWidth))...)
-		}
-		return a.WriteTable(t)
-	}
-	t := term.NewTable("cause", "count>", "trees>", "last>", "kinds")
-	for _, c := range causes {
-		t.AddRow(causeCells(c, width-columnsBeforeKinds)...)
-		t.AddNote(human.OneLine(c.Error, errorWidth))
-	}
-	return a.WriteTable(t)
-}
-
-func causeCells(c dlq.Cause, kindsWidth int) []any {
-	return []any{
-		c.ID, app.TextIf(c.Estimated, "~") + human.Count(c.Count), human.Count(c.Trees) + app.TextIf(c.MoreTrees, "+"),
-		human.Duration(c.LastAge), joinWithin(c.Kinds, kindsWidth),
-	}
 }
 
 // joinWithin lists as many whole names as fit the width, but at least one, and counts the others.

@@ -24,8 +24,8 @@ func dlqGroups(a *app.App) *cobra.Command {
 		Short: "Group dead letters by error",
 		Long: `Count dead letters by error, largest group first.
 
-The table lists causes, as "coppice dlq causes" does. With --by-fingerprint or --json, there is one
-group for each queue, kind, reason and fingerprint instead.
+The table lists causes, as "coppice dlq causes --expand" does. With --by-fingerprint or --json,
+there is one group for each queue, kind, reason and fingerprint instead.
 
 Errors that differ only in numbers, IDs, addresses and quoted names share a fingerprint. Grouping is
 fast at any size when unfiltered or filtered by queue, kind, reason and fingerprint; other filters
@@ -84,7 +84,7 @@ func WriteGroups(a *app.App, groups []dlq.Group, more bool) error {
 		t.AddRow(
 			human.Count(g.Count), human.OneLine(g.Queue, 30), human.OneLine(g.Kind, 40), a.Paint(term.Red, string(g.Reason)),
 			human.OneLine(g.Fingerprint, 40), human.Duration(g.LastAge), human.Duration(g.FirstAge),
-			g.Sample, human.OneLine(tree.FoldError(g.Error), 80),
+			g.Sample, human.OneLine(tree.FoldError(dlq.Headline(g.Error)), 80),
 		)
 	}
 	if err := a.WriteTable(t); err != nil {

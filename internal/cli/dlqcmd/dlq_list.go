@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/util/headline"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 )
@@ -97,7 +98,7 @@ func writeLetters(a *app.App, entries []dlq.Entry, next string) error {
 		if impacts {
 			cells = append(cells, string(e.Impact), human.OneLine(e.Subject, 40))
 		}
-		t.AddRow(append(cells, human.OneLine(e.Error, 80))...)
+		t.AddRow(append(cells, headline.Line(e.Error, 80))...)
 	}
 	if err := a.WriteTable(t); err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/lookup"
 	"github.com/coppicehq/coppice/internal/store/payload"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/util/headline"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
@@ -130,7 +131,7 @@ func (f *follower) stalled(ctx context.Context, root tree.ID, dead int64) (none 
 }
 
 func failureOf(job *store.JobRow) string {
-	return human.OneLine(cmp.Or(job.Error, string(job.Reason)), 400)
+	return headline.Line(cmp.Or(job.Error, string(job.Reason)), 400)
 }
 
 // ended returns the outcome of a job that is no longer live.

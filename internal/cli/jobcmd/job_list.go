@@ -84,7 +84,7 @@ func writeJobs(a *app.App, found []store.LiveRow, next tree.ID) error {
 		}
 		t.AddRow(
 			j.ID, state, human.OneLine(j.Queue, 60), human.OneLine(j.Kind, 40), j.RootID,
-			fmt.Sprintf("%d/%d", j.Attempt, j.MaxAttempts), human.Duration(j.Age), runs, human.OneLine(j.LastError, 100),
+			fmt.Sprintf("%d/%d", j.Attempt, j.MaxAttempts), human.Duration(j.Age), runs, human.OneLine(j.Headline(), 100),
 		)
 	}
 	return writePage(a, t, next)

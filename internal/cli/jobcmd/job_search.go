@@ -68,7 +68,7 @@ func writeFound(a *app.App, found store.SearchResult) error {
 	t := term.NewTable("job>", "state", "queue~", "kind~", "tree>", "error")
 	for _, j := range found.Jobs {
 		t.AddRow(j.ID, a.PaintState(j.State), human.OneLine(j.Queue, 60), human.OneLine(j.Kind, 40),
-			j.RootID, human.OneLine(j.LastError, 100))
+			j.RootID, human.OneLine(j.Headline(), 100))
 	}
 	if len(found.Jobs) == 0 {
 		fmt.Fprintf(a.Err, "no jobs found (%s examined)\n", human.Count(found.Examined))

@@ -59,7 +59,7 @@ func writeChildren(a *app.App, rows []store.ChildRow, headings bool) error {
 			if failure != "" {
 				failure += ": "
 			}
-			failure += human.OneLine(r.LastError, 100)
+			failure += human.OneLine(r.Headline(), 100)
 		}
 		t.AddRow(
 			r.ID, a.PaintState(r.State), human.OneLine(r.Kind, 40), human.OneLine(r.ChildKey, 60), children,

@@ -136,7 +136,7 @@ func (d TreeDrawer) describe(b view.Branch) string {
 		line += ", " + string(b.Reason)
 	}
 	if b.LastError != "" {
-		line += ": " + d.Paint(term.Red, human.OneLine(b.LastError, 160))
+		line += ": " + d.Paint(term.Red, human.OneLine(b.Headline, 160))
 	}
 	return line
 }

@@ -11,11 +11,11 @@ import (
 
 // Table is a table without borders, so that it can be pasted into reports and split by awk.
 type Table struct {
-	writer     table.Writer
-	columns    []table.ColumnConfig
-	shrinkable []int          // column indexes
-	optional   []int          // column indexes
-	notes      map[int]string // by the number of the row above, from 1
+	writer       table.Writer
+	columns      []table.ColumnConfig
+	shrinkable   []int          // column indexes
+	optional     []int          // column indexes
+	notes, lines map[int]string // by the number of the row above, from 1
 }
 
 // NewTable returns a table with the given headings. A suffix sets a column's behavior: ">" aligns it to the right, "~"
@@ -58,6 +58,14 @@ func (t *Table) AddNote(note string) {
 		t.notes = map[int]string{}
 	}
 	t.notes[t.writer.Length()] = note
+}
+
+// AddLine adds an indented line below the last row and its note. Unlike a note, it keeps its spaces and is not wrapped.
+func (t *Table) AddLine(line string) {
+	if t.lines == nil {
+		t.lines = map[int]string{}
+	}
+	t.lines[t.writer.Length()] += "\n  " + line
 }
 
 // OmitHeadings removes the headings, for a page that continues an earlier one.
@@ -114,7 +122,7 @@ func (s *Streams) WriteTable(t *Table) error {
 				line += "\n  " + strings.TrimRight(part, " ")
 			}
 		}
-		if _, err := fmt.Fprintln(s.Out, line); err != nil {
+		if _, err := fmt.Fprintln(s.Out, line+t.lines[row]); err != nil {
 			return err
 		}
 	}

@@ -13,9 +13,11 @@ import (
 	sq "github.com/Masterminds/squirrel"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/errorsql"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/util/cause"
+	"github.com/coppicehq/coppice/internal/util/headline"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -29,6 +31,7 @@ const (
 const (
 	manyMatches        = 10 * CauseEntries
 	manyMatchesEntries = 4_000
+	statusEntries      = 1_200 // of a cause with status codes, to find a code that 1% have
 )
 
 // DeadCause summarizes the dead letters whose errors have the same cause. dlq.Cause documents the fields.
@@ -43,7 +46,7 @@ type DeadCause struct {
 	First, Last          time.Time
 	FirstAge, LastAge    time.Duration
 	Sample               tree.ID
-	Error                string
+	Error, Headline      string
 }
 
 // DeadCauseList is the result of [DeadCauses]. dlq.Causes documents the fields.
@@ -57,43 +60,54 @@ type DeadCauseList struct {
 // Causes). limit is 1 to MaxDeadCauses; zero means that maximum. It counts groups like [DeadGroups], and then examines a
 // bounded number of dead letters. It takes no locks. Errors: [jobsql.ErrBadFilter].
 func DeadCauses(ctx context.Context, db *pgdb.DB, f DeadFilter, limit int) (list *DeadCauseList, err error) {
+	err = ScanCauses(ctx, db, f, limit, func(s *CauseScan) error {
+		list = new(s.DeadCauseList)
+		return nil
+	})
+	return list, err
+}
+
+// ScanCauses is [DeadCauses], and calls examine within its snapshot.
+func ScanCauses(ctx context.Context, db *pgdb.DB, f DeadFilter, limit int, examine func(*CauseScan) error) (err error) {
 	if limit <= 0 || limit > MaxDeadCauses {
 		limit = MaxDeadCauses
 	}
 	if err = f.normalize(); err == nil {
-		err = db.Read(ctx, func(tx pgx.Tx) (err error) {
-			list, err = readCauses(ctx, db, tx, &f, limit)
-			return err
+		err = db.Read(ctx, func(tx pgx.Tx) error {
+			s := &CauseScan{DB: db, Tx: tx, f: &f}
+			if err := s.read(ctx, limit); err != nil {
+				return err
+			}
+			return examine(s)
 		})
 	}
 	if err != nil {
-		return nil, fmt.Errorf("list causes of dead letters: %w", err)
+		return fmt.Errorf("list causes of dead letters: %w", err)
 	}
-	return list, nil
+	return nil
 }
 
-func readCauses(ctx context.Context, db *pgdb.DB, tx pgx.Tx, f *DeadFilter, limit int) (*DeadCauseList, error) {
+func (s *CauseScan) read(ctx context.Context, limit int) error {
+	db, tx, f, list := s.DB, s.Tx, s.f, &s.DeadCauseList
 	c, err := readCatalog(ctx, db, tx)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	groups := c.groups
 	if f.All = false; !f.IsZero() {
 		f.resolveCauses(c)
 		if err := readDeadTx(ctx, db, tx, f, false, f.sampleGroups, pgdb.ScanRows(&groups, pgx.RowToStructByPos[sampledGroup])); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	list := &DeadCauseList{}
+	s.c, s.groups = c, groups
 	if len(groups) == 0 {
-		return list, nil
+		return nil
 	}
-	if _, err := tx.Exec(ctx, pgdb.TxOptions{Plan: pgdb.FixedPlan}.Settings()); err != nil {
-		return nil, err
-	}
-	parts, err := queryRows[groupPart](ctx, db, tx, f.examineGroups(c, groups))
+	indexed := f.selectsWholeGroups() || f.narrow() || groups[0].Total <= CauseEntries
+	parts, err := queryPlanned[groupPart](ctx, s, indexed, f.examineGroups(c, groups))
 	if err != nil {
-		return nil, err
+		return err
 	}
 	all := c.count(groups, parts)
 	list.Causes, list.More = all[:min(limit, len(all))], len(all) > limit
@@ -101,7 +115,7 @@ func readCauses(ctx context.Context, db *pgdb.DB, tx pgx.Tx, f *DeadFilter, limi
 	for _, listed := range list.Causes {
 		list.Other = max(list.Other-listed.Count, 0) // estimates are rounded
 	}
-	return list, readSamples(ctx, db, tx, list.Causes)
+	return readSamples(ctx, db, tx, list.Causes)
 }
 
 // groupPart is the examined dead letters of a group that have one status code.
@@ -115,9 +129,9 @@ type groupPart struct {
 	Sample                   tree.ID
 }
 
-// examineGroups selects the parts of the groups from about CauseEntries matches. For whole groups, it reads the oldest
-// and the newest of each in dead_jobs_group; otherwise it samples like [PlanDelete]. It takes no locks.
-func (f *DeadFilter) examineGroups(c *catalog, groups []sampledGroup) sq.Sqlizer {
+// examineGroups selects the parts of the groups from about CauseEntries matches. For whole groups, see groupEnds. Otherwise
+// it reads the matches like [PlanDelete], or scans them for a random sample. It takes no locks.
+func (f *DeadFilter) examineGroups(c *catalog, groups []sampledGroup) sq.SelectBuilder {
 	const columns = groupOfD + ", d.id, d.root_id, d.failed_at, d.error"
 	withStatus := []string{}
 	for i := range groups {
@@ -129,16 +143,19 @@ func (f *DeadFilter) examineGroups(c *catalog, groups []sampledGroup) sq.Sqlizer
 	rows := f.selectSample(int(min(groups[0].Total, CauseEntries)), columns)
 	if f.selectsWholeGroups() {
 		rows = c.groupEnds(groups, columns)
+	} else if total := groups[0].Total; total > CauseEntries {
+		rows = f.withQueueAndTimes(f.selectFrom(columns)).Where(errorsql.InSample(CauseEntries / float64(total)))
 	}
-	status := sq.ConcatExpr(sq.Expr("CASE WHEN d.fingerprint = ANY (?::text[]) THEN ", withStatus), statusOfError(), " ELSE '' END")
+	status := sq.ConcatExpr(sq.Expr("CASE WHEN d.fingerprint = ANY (?::text[]) THEN ", withStatus), errorsql.Status(), " ELSE '' END")
 	return sq.Select(groupOfD).Column(status).
 		Column("count(*), array_agg(DISTINCT d.root_id), min(d.failed_at), max(d.failed_at), max(d.id)").
-		PlaceholderFormat(sq.Dollar).FromSelect(rows, "d").GroupBy("1, 2, 3, 4, 5")
+		FromSelect(rows, "d").GroupBy("1, 2, 3, 4, 5")
 }
 
 // groupEnds selects dead letters from both ends of each group. Small groups are read whole, and the large ones share
 // the rest of CauseEntries equally. A group of one is left out, because its sample is known. Among manyMatches, so are
-// the small groups of a cause that is extrapolated.
+// the small groups of a cause that is extrapolated. A large group with status codes is sampled at random, since a code may
+// have occurred only briefly.
 func (c *catalog) groupEnds(groups []sampledGroup, columns string) sq.SelectBuilder {
 	left, small := int64(CauseEntries), int64(0)
 	if total := groups[0].Total; total > manyMatches {
@@ -152,21 +169,37 @@ func (c *catalog) groupEnds(groups []sampledGroup, columns string) sq.SelectBuil
 	})
 	left = max(left, 2*int64(len(groups))) // the first and the last of each
 	slices.SortFunc(groups, func(a, b sampledGroup) int { return cmp.Compare(a.Count, b.Count) })
+	withStatus := map[*errorClass]float64{}
+	for _, g := range groups {
+		if class := c.classOf(&g); class != nil && class.hasStatus {
+			withStatus[class] += float64(g.Count)
+		}
+	}
+	var random errorsql.Sample
 	var names [4][]string
 	shares := make([]int64, len(groups))
 	for i, g := range groups {
 		shares[i] = min(g.Count, left/int64(len(groups)-i))
 		left -= shares[i]
+		if all := withStatus[c.classOf(&g)]; all > 0 && shares[i] < g.Count {
+			rate := max(float64(shares[i]-2)/float64(g.Count), float64(min(statusEntries, CauseEntries/2/len(withStatus)))/all)
+			random.Add(g.Fingerprint, g.Queue, g.Kind, string(g.Reason), g.Count, rate)
+			shares[i] = 2
+		}
 		for j, name := range []string{g.Fingerprint, g.Queue, g.Kind, string(g.Reason)} {
 			names[j] = append(names[j], name)
 		}
 	}
 	end := `(SELECT ` + columns + ` FROM {s}.dead_jobs d WHERE ` + oneGroup + ` ORDER BY `
-	return sq.Select("d.*").
+	ends := sq.Select("d.*").
 		FromSelect(sq.Select().Column(`unnest(?::text[]) AS fingerprint, unnest(?::text[]) AS queue, unnest(?::text[]) AS kind,
 			unnest(?::text[]) AS reason, unnest(?::bigint[]) AS n`, names[0], names[1], names[2], names[3], shares), "g").
 		JoinClause(`CROSS JOIN LATERAL (` + end + groupOfD + `, d.failed_at, d.id LIMIT g.n / 2)
 			UNION ALL ` + end + groupBackward + ` LIMIT g.n - g.n / 2)) d`)
+	if random.IsEmpty() {
+		return ends
+	}
+	return ends.SuffixExpr(sq.ConcatExpr("UNION ", random.Select(columns)))
 }
 
 // causeSum accumulates a cause.
@@ -186,13 +219,7 @@ func (c *catalog) count(groups []sampledGroup, parts []groupPart) []DeadCause {
 		key := [4]string{p.Fingerprint, p.Queue, p.Kind, string(p.Reason)}
 		partsOf[key] = append(partsOf[key], p)
 	}
-	var inRandom int64
-	for _, g := range groups {
-		if g.Random {
-			inRandom += g.Count
-		}
-	}
-	notRead := unread(groups)
+	notRead, ofRandom := unread(groups), randomWeight(groups)
 	sums := map[string]*causeSum{}
 	for i := range groups {
 		g := &groups[i]
@@ -210,13 +237,16 @@ func (c *catalog) count(groups []sampledGroup, parts []groupPart) []DeadCause {
 		}
 		weight := float64(g.Count) / float64(examined)
 		if g.Random && class.matches(g.Error) {
-			weight *= 1 + float64(notRead)/float64(inRandom)
+			weight *= ofRandom
 		}
 		for _, p := range own {
 			sum := sumOf(sums, class, p)
 			sum.add(g, p, float64(p.Count)*weight)
 			if !class.hasStatus && g.First.Before(sum.First) {
 				sum.First = g.First
+			}
+			if !class.hasStatus && g.Last.After(sum.Last) {
+				sum.Last = g.Last
 			}
 			extrapolated := notRead > 0 && class.patterns != nil
 			sum.Estimated = sum.Estimated || extrapolated || class.hasStatus && examined < g.Count
@@ -231,6 +261,17 @@ func (c *catalog) count(groups []sampledGroup, parts []groupPart) []DeadCause {
 	}
 	slices.SortFunc(out, func(a, b DeadCause) int { return cmp.Or(cmp.Compare(b.Count, a.Count), strings.Compare(a.ID, b.ID)) })
 	return out
+}
+
+// randomWeight returns how many dead letters each one in a random group stands for.
+func randomWeight(groups []sampledGroup) float64 {
+	var inRandom int64
+	for _, g := range groups {
+		if g.Random {
+			inRandom += g.Count
+		}
+	}
+	return 1 + float64(unread(groups))/float64(max(inRandom, 1))
 }
 
 // sumOf returns the sum that a part belongs to, and adds it to sums if it is new.
@@ -282,6 +323,7 @@ func readSamples(ctx context.Context, db *pgdb.DB, tx pgx.Tx, causes []DeadCause
 	ids := pgdb.Column(causes, func(c DeadCause) int64 { return int64(c.Sample) })
 	samples, err := queryRows[sample](ctx, db, tx, sq.Expr(samplesSQL, ids))
 	for i, s := range samples {
+		causes[i].Headline = headline.Of(s.Error)
 		causes[i].Error, causes[i].FirstAge, causes[i].LastAge = s.Error, max(s.Now.Sub(causes[i].First), 0), max(s.Now.Sub(causes[i].Last), 0)
 	}
 	return err

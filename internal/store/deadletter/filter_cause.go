@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 
 	sq "github.com/Masterminds/squirrel"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/errorsql"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/util/cause"
@@ -55,12 +57,12 @@ func normalizeCauseIDs(list *[]string, resolved **resolvedCauses) error {
 	}
 	ids := slices.Clone(*list)
 	for i, id := range ids {
-		cluster, status, ok := cause.SplitID(id)
+		normal, ok := cause.NormalizeID(id)
 		if !ok {
 			return fmt.Errorf("%w: invalid cause %q: expected an id from the list of causes, such as 3fa9c2d1 or 3fa9c2d1-503",
 				jobsql.ErrBadFilter, tree.Clip(id, 64))
 		}
-		ids[i] = cause.JoinID(cluster, status)
+		ids[i] = normal
 	}
 	if *list = ids; *resolved != nil && (ids == nil || !slices.Equal((*resolved).IDs, ids)) {
 		*resolved = nil
@@ -117,9 +119,10 @@ func (r *resolvedCauses) has(id string) bool {
 func (c *catalog) resolve(ids []string) *resolvedCauses {
 	out := &resolvedCauses{IDs: slices.Clone(ids), HiddenQueues: c.hiddenQueues}
 	for _, id := range ids {
-		cluster, status, _ := cause.SplitID(id)
+		causeID, variant := cause.CutVariant(id)
+		cluster, status, _ := cause.SplitID(causeID)
 		class := cmp.Or(c.byID[cluster], c.parts[cluster])
-		if class == nil || status != "" && !class.hasStatus {
+		if class == nil || status != "" && !class.hasStatus || variant != nil && class.scope != scopeText { // a variant would reveal hidden text
 			continue
 		}
 		rule := causeRule{ID: id, Scope: class.scope, Fingerprints: class.fingerprints, Hidden: class.hidden}
@@ -139,17 +142,15 @@ func (r *resolvedCauses) hasPatterns() bool {
 
 // readsErrors reports whether there are causes that do not consist of whole groups.
 func (r *resolvedCauses) readsErrors() bool {
-	return r != nil && (r.hasPatterns() || slices.ContainsFunc(r.Rules, func(rule causeRule) bool { return rule.Status != nil }))
+	return r != nil && (r.hasPatterns() || hasVariants(r.IDs) ||
+		slices.ContainsFunc(r.Rules, func(rule causeRule) bool { return rule.Status != nil }))
 }
+
+func hasVariants(ids []string) bool { return strings.Contains(strings.Join(ids, ""), ":") }
 
 // exclusion selects the dead letters that condition does not, including those without an error.
 func (r *resolvedCauses) exclusion(prefix string, readErrors bool) sq.Sqlizer {
 	return sq.ConcatExpr("(", r.condition(prefix, readErrors), ") IS NOT TRUE")
-}
-
-// statusOfError is [cause.Status] of d.error.
-func statusOfError() sq.Sqlizer {
-	return sq.Expr(`coalesce(substring(substring(d.error FROM ?::text) FROM ?::text), '')`, cause.StatusContext, cause.StatusCode)
 }
 
 // condition selects the dead letters of the causes. prefix qualifies the columns. Without readErrors it uses only the
@@ -174,7 +175,10 @@ func (r *resolvedCauses) condition(prefix string, readErrors bool) sq.Sqlizer {
 			all = append(all, sq.Or{listed, sq.Expr("d.error ~ ANY (?::text[])", rule.Patterns)})
 		}
 		if readErrors && rule.Status != nil {
-			all = append(all, sq.ConcatExpr(statusOfError(), sq.Expr(" = ?", *rule.Status)))
+			all = append(all, sq.ConcatExpr(errorsql.Status(), sq.Expr(" = ?", *rule.Status)))
+		}
+		if _, variant := cause.CutVariant(rule.ID); readErrors && variant != nil {
+			all = append(all, errorsql.HasVariant(variant))
 		}
 		anyRule = append(anyRule, all)
 	}

@@ -7,6 +7,7 @@ import (
 	sq "github.com/Masterminds/squirrel"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/errorsql"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -154,7 +155,7 @@ func (f *DeadFilter) conditions() (all sq.And) {
 	addIf(f.RootIDs != nil, "d.root_id = ANY (?::bigint[])", f.listedTrees())
 	addIf(f.ParentIDs != nil, "d.parent_id = ANY (?::bigint[])", pgdb.Bigints(f.ParentIDs))
 	for _, text := range f.texts() {
-		all = append(all, sq.Expr("d.error ~ ?", caseFoldedPattern(text)))
+		all = append(all, sq.Expr("d.error ~ ?", errorsql.CaseFoldedPattern(text)))
 	}
 	for _, args := range f.args() {
 		all = append(all, sq.Expr("{s}.args_contain(d.args, ?::jsonb)", string(args)))

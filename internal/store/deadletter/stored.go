@@ -21,6 +21,12 @@ type guardedFilter struct {
 	Excluded *resolvedCauses `json:"excluded_causes,omitempty"`
 }
 
+// markedFilter adds a field that release 0.2.0 rejects, because that release would take a variant for its whole cause.
+type markedFilter struct {
+	*DeadFilter
+	Variants bool `json:"variants,omitempty"`
+}
+
 // UnguardedFilter is the filter column without its guard. An operation stores it when it ends, so that release 0.1.0
 // can list operations again.
 const UnguardedFilter = `coalesce(filter -> 'guarded', filter)`
@@ -32,8 +38,12 @@ func EncodeFilter(conn *pgx.Conn, f DeadFilter) (plain, stored []byte, err error
 	if plain, err = json.Marshal(f); err != nil || !f.hasNewFields() && !misread {
 		return plain, plain, err
 	}
+	marked, err := json.Marshal(markedFilter{&f, hasVariants(f.Causes) || hasVariants(f.ExcludeCauses)})
+	if err != nil {
+		return nil, nil, err
+	}
 	stored, err = json.Marshal(guardedFilter{
-		Guard: "this filter needs a Coppice newer than 0.1.0", Queue: f.Queue, Filter: plain, Causes: f.causes, Excluded: f.excludedCauses,
+		Guard: "this filter needs a Coppice newer than 0.1.0", Queue: f.Queue, Filter: marked, Causes: f.causes, Excluded: f.excludedCauses,
 	})
 	return plain, stored, err
 }
@@ -51,11 +61,8 @@ func DecodeFilter(stored []byte) (f *DeadFilter, err error) {
 		err = json.Unmarshal(stored, &f)
 		return f, err
 	}
-	err = decodeGuarded(guarded.Filter, &f, "filter needs")
-	if f != nil {
-		f.causes, f.excludedCauses = guarded.Causes, guarded.Excluded
-	}
-	return f, err
+	f = &DeadFilter{causes: guarded.Causes, excludedCauses: guarded.Excluded}
+	return f, decodeGuarded(guarded.Filter, &markedFilter{DeadFilter: f}, "filter needs")
 }
 
 // hasNewFields reports whether the filter uses a field that release 0.1.0 does not know.

@@ -2,7 +2,8 @@
 //
 // It refines [tree.FoldError] in two steps. shape.go masks further words that look variable, judging each text alone.
 // cluster.go then masks a word where several texts differ in nothing else. status.go finds the status codes that tell
-// errors apart although folding hides them, and pattern.go describes a cluster to the database.
+// errors apart although folding hides them, and pattern.go describes a cluster to the database. vary.go finds the
+// masked parts that have few values, and variant.go gives each value an id.
 package cause
 
 import (

@@ -36,7 +36,18 @@ func longest(pattern string) *regexp.Regexp {
 }
 
 // Status returns the first status code in an error text, or "".
-func Status(text string) string { return statusCode.FindString(statusContext.FindString(text)) }
+func Status(text string) string {
+	// The pattern is slow, so it starts shortly before the first digits that could be a code.
+	const context = len("responded with: (") + 1
+	digit := func(i int) bool { return i >= 0 && i < len(text) && text[i] >= '0' && text[i] <= '9' }
+	for i := range len(text) {
+		if digit(i) && !digit(i-1) && ((text[i] == '4' || text[i] == '5') && digit(i+1) && digit(i+2) && !digit(i+3) ||
+			strings.HasSuffix(text[:i], "SQLSTATE ")) {
+			return statusCode.FindString(statusContext.FindString(text[max(i-context, 0):]))
+		}
+	}
+	return ""
+}
 
 // HasStatus reports whether errors like those of the cluster can have a status code. texts are those given to [Group].
 // It examines a few members only, because they all have the same words.

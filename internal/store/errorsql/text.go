@@ -1,4 +1,4 @@
-package deadletter
+package errorsql
 
 import (
 	"fmt"
@@ -12,14 +12,14 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// caseFoldedPattern returns an SQL expression for a pattern that d.error matches if it contains text, ignoring case.
+// CaseFoldedPattern returns an SQL expression for a pattern that d.error matches if it contains text, ignoring case.
 // The cases are spelled out because ILIKE, lower() and ~* depend on the database's locale, and fold only ASCII in the C
 // locale. The text is cleaned like stored errors, which may turn one byte into three.
 //
 // Unless both the database and the connection use UTF-8, what the server takes for a character may be one byte of it
 // (docs/database-settings.md, Encodings). Text outside ASCII is then compared with the error's UTF-8 bytes, and the
 // pattern is either empty, which matches, or NULL.
-func caseFoldedPattern(text string) sq.Sqlizer {
+func CaseFoldedPattern(text string) sq.Sqlizer {
 	text = tree.CleanText(text, 3*len(text))
 	characters := foldedPattern(text, "[", "", "]", func(r rune) string {
 		if r < utf8.RuneSelf && (unicode.IsLetter(r) || unicode.IsDigit(r)) {

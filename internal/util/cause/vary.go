@@ -1,0 +1,153 @@
+package cause
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// What counts as few values.
+const (
+	fewValues  = 12  // so many are all listed, however rare
+	fewSingles = 3   // unless more than so many occur once, which suggests that they contain ids
+	manyWords  = 40  // words are listed if so many cover most texts; for numbers it is fewValues
+	rareValues = 300 // beyond fewValues, a value is listed if one in so many texts has it
+	maxParts   = 8
+)
+
+// Part is a place at which the errors of a cause have few distinct values.
+type Part struct {
+	Place
+	Values []Value // most frequent first
+	Other  int     // texts with values that are too rare to list
+
+	valueOf []int // for each text, an index of Values, or -1
+	numeric bool
+}
+
+// Value is one value of a [Part].
+type Value struct {
+	Text    string // "": the place is absent
+	Members []int  // indexes of the texts, ascending
+}
+
+// Unquoted returns the value without its quotes, unless nothing would remain.
+func (v Value) Unquoted() string {
+	if len(v.Text) > 2 && (v.Text[0] == '"' || v.Text[0] == '\'') {
+		return strings.TrimSuffix(v.Text[1:len(v.Text)-1], `\`)
+	}
+	return v.Text
+}
+
+// Vary finds the parts that tell the errors of one cause apart, words before numbers. It leaves out ids, times, and parts that
+// only repeat what another says.
+func Vary(texts []string) (parts []Part) {
+	c := readCorpus(texts)
+	var found []Part
+	for _, place := range c.places() {
+		if part, ok := c.part(place); ok {
+			found = append(found, part)
+		}
+	}
+	slices.SortStableFunc(found, func(a, b Part) int { return a.rank() - b.rank() })
+	for _, part := range found {
+		if len(parts) < maxParts && !slices.ContainsFunc(parts, part.repeats) {
+			parts = append(parts, part)
+		}
+	}
+	return parts
+}
+
+func (p Part) rank() (rank int) {
+	for _, worse := range []bool{p.numeric, p.Other > 0, p.hasAbsent(), p.Offset > 0} {
+		rank *= 2
+		if worse {
+			rank++
+		}
+	}
+	return rank
+}
+
+func (p Part) hasAbsent() bool {
+	return slices.ContainsFunc(p.Values, func(v Value) bool { return v.Text == "" })
+}
+
+// repeats reports whether p adds nothing to q. A coarser part does, such as a verdict beside a customer's name, unless it may be a
+// piece of q's value or have been moved by it.
+func (p Part) repeats(q Part) bool {
+	return q.determines(p) && (p.Offset > 1 && p.Anchor == q.Anchor || q.Offset == 0 && p.Offset > 0 || p.hasAbsent() || p.determines(q))
+}
+
+func (p Part) determines(q Part) bool {
+	for _, v := range p.Values {
+		if slices.ContainsFunc(v.Members, func(i int) bool { return q.valueOf[i] != q.valueOf[v.Members[0]] }) {
+			return false
+		}
+	}
+	other := slices.Index(p.valueOf, -1)
+	for i, v := range p.valueOf {
+		if v < 0 && q.valueOf[i] != q.valueOf[other] {
+			return false
+		}
+	}
+	return true
+}
+
+var timeWord = regexp.MustCompile(`^(?:\d{4}-\d\d-\d\d.*|\d+\.\d+|(?:[\d.]+(?:[nµum]?s|m|h))+|\d{10,})\.?$`)
+
+// part reads the values at a place, and reports whether they are few.
+func (c *corpus) part(at place) (Part, bool) {
+	p := Part{Place: Place{at.anchor.word, at.anchor.occurrence, at.offset}}
+	values := make([]string, len(c.distinct))
+	for _, use := range at.anchor.uses {
+		values[use.text] = c.distinct[use.text].value(use.word, at.offset)
+	}
+	if !slices.ContainsFunc(values, func(v string) bool { return v != values[0] }) {
+		return p, false
+	}
+	index := map[string]int{}
+	for i, text := range c.textOf {
+		n, seen := index[values[text]]
+		if !seen {
+			n, index[values[text]] = len(p.Values), len(p.Values)
+			p.Values = append(p.Values, Value{Text: values[text]})
+		}
+		p.Values[n].Members = append(p.Values[n].Members, i)
+	}
+	ok := p.keepFrequent(len(c.textOf))
+	return p, ok
+}
+
+// keepFrequent orders the values of n texts, drops the rare ones, and reports whether the part is worth showing.
+func (p *Part) keepFrequent(n int) bool {
+	if 3*len(p.Values) > 2*n {
+		return false
+	}
+	slices.SortFunc(p.Values, func(a, b Value) int { return cmp.Or(len(b.Members)-len(a.Members), strings.Compare(a.Text, b.Text)) })
+	typical := cmp.Or(p.Values[0].Unquoted(), p.Values[1].Unquoted())
+	p.numeric = strings.ContainsAny(typical, "0123456789") && !strings.Contains(typical, " ")
+	top, covered := manyWords, 0
+	if p.numeric {
+		top = fewValues
+	}
+	for _, v := range p.Values[:min(top, len(p.Values))] {
+		if len(v.Members) > 1 {
+			covered += len(v.Members)
+		}
+	}
+	if 3*covered < 2*n || p.numeric && 4*len(p.Values) > n || timeWord.MatchString(typical) || inList(dateWords, typical) {
+		return false
+	}
+	if len(p.Values) > fewValues || len(p.Values) > fewSingles && len(p.Values[len(p.Values)-1-fewSingles].Members) == 1 {
+		p.Values = slices.DeleteFunc(p.Values, func(v Value) bool { return len(v.Members) < max(2, n/rareValues) })
+	}
+	p.valueOf, p.Other = slices.Repeat([]int{-1}, n), n
+	for i, v := range p.Values {
+		p.Other -= len(v.Members)
+		for _, member := range v.Members {
+			p.valueOf[member] = i
+		}
+	}
+	return true
+}

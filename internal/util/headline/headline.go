@@ -1,0 +1,58 @@
+// Package headline finds the part of an error text that says what went wrong. It does no I/O.
+package headline
+
+import (
+	"cmp"
+	"regexp"
+	"strings"
+
+	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// MaxBytes is the maximum length of a headline.
+const MaxBytes = 500
+
+var color = regexp.MustCompile("\x1b\\[[0-9;]*m")
+
+// Of returns the exception and message of a stack trace, the code and message of a JSON, XML or cloud SDK error, or the title of
+// an HTML page. Any other text is only put on one line. The result is not sanitized for terminals.
+func Of(text string) string {
+	text = tree.CleanText(text, tree.MaxErrorBytes)
+	short := color.ReplaceAllString(strings.ReplaceAll(text, "\r\n", "\n"), "")
+	short = cmp.Or(fromTrace(short), short)
+	for _, shorten := range []func(string) string{fromMarkup, fromSDK, fromJSON} {
+		short = cmp.Or(shorten(short), short)
+	}
+	if summary, output, ok := strings.Cut(short, "\n\n"); ok && strings.HasSuffix(summary, ": "+lastLine(output)) {
+		short = summary // of a program
+	}
+	short = cmp.Or(oneLine(short), oneLine(text))
+	if len(short) > MaxBytes {
+		return tree.Clip(short, MaxBytes-len("…")) + "…"
+	}
+	return short
+}
+
+// Line returns the headline for a terminal, in at most limit runes.
+func Line(text string, limit int) string { return human.OneLine(Of(text), limit) }
+
+func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
+
+func lastLine(text string) string {
+	return strings.TrimSpace(text[strings.LastIndexByte(text, '\n')+1:])
+}
+
+// join joins parts with colons, without those that are empty or repeat an earlier one.
+func join(parts ...string) (out string) {
+	for _, part := range parts {
+		part = strings.Trim(part, ": \t\n")
+		switch {
+		case out == "":
+			out = part
+		case part != "" && !strings.Contains(" "+out+":", " "+part+":"):
+			out += ": " + part
+		}
+	}
+	return out
+}
