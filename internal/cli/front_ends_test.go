@@ -49,7 +49,7 @@ func frontEndCases() []frontEndCase {
 		{"dlq dismiss --queue mail --dry-run", "/dead-letters/dismiss", `{"filter": {"queue": "mail"}, "dry_run": true}`, `{"changed": 2}`, ""},
 		{"dlq dismiss 4 --why=", "/dead-letters/dismiss", `{"ids": [4], "reason": ""}`, "2 invalid-request", ""},
 		{"dlq undismiss --queue old", "/dead-letters/undismiss", `{"filter": {"queue": "old"}}`, `{"changed": 1}`, "undismiss"},
-		{"dlq undismiss --cause 3fa9c2d1", "/dead-letters/undismiss", `{"filter": {"cause": "3fa9c2d1"}}`, "2 invalid-filter", ""},
+		{"dlq undismiss --cause 3fa9c2d1", "/dead-letters/undismiss", `{"filter": {"cause": "3fa9c2d1"}}`, "2 invalid-request", ""},
 		{"dlq delete --dismissed --all", "/dead-letters/dismissed/delete", `{"filter": {"all": true}}`, `{"changed": 1}`, "delete"},
 		{"dlq complete 4 --result [1]", "/dead-letters/complete", `{"ids": [4], "result": [1]}`, `{"changed": 1}`, "complete"},
 		{"dlq complete --queue mail --result null", "/dead-letters/complete", `{"filter": {"queue": "mail"}, "result": null}`, `{"changed": 2}`, "complete"},

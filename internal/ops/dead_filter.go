@@ -111,7 +111,7 @@ func (s *Session) DeadFilter(ctx context.Context, v Values, restrict func(contex
 	}
 	if s.Dismissed {
 		f = deadletter.OfDismissed(f)
-		return f, f.Check()
+		return f, invalid(f.Check())
 	}
 	return f, deadletter.CheckSearchable(ctx, s.db(), f)
 }

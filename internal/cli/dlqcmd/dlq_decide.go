@@ -1,6 +1,7 @@
 package dlqcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -160,4 +162,20 @@ func listDismissed(ctx context.Context, a *app.App, letters *dlq.Letters, f dlq.
 		fmt.Fprintf(a.Err, "next page: --cursor %s\n", next)
 	}
 	return err
+}
+
+// dismissedLetter returns a dismissed job with the facts of its death. If the job is not dismissed, it returns notDead.
+func dismissedLetter(ctx context.Context, st *store.Store, id tree.ID, notDead error) (*dlq.Letter, []term.Field, error) {
+	job, err := st.Job(ctx, id)
+	if err != nil {
+		return nil, nil, app.NotFound(err, "job", id)
+	}
+	list, _, err := dlq.New(st).Dismissed(ctx, dlq.Filter{IDs: []tree.ID{id}}, dlq.Page{})
+	if len(list) == 0 {
+		return nil, nil, cmp.Or(err, fmt.Errorf("%w (see coppice job show %d)", notDead, id))
+	}
+	d, letter := list[0], &dlq.Letter{JobRow: *job}
+	letter.Reason, letter.Error, letter.Fingerprint, letter.FailedAt = d.Entry.Reason, d.Entry.Error, d.Entry.Fingerprint, &d.Entry.FailedAt
+	letter.Errors, err = st.Errors(ctx, id, dlq.MaxErrors)
+	return letter, []term.Field{{"dismissed", human.OneLine(d.By.Reason, dlq.MaxReasonBytes)}}, err
 }

@@ -26,7 +26,7 @@ func dlqShow(a *app.App) *cobra.Command {
 		Short: "Show the details of a dead letter",
 		Long: `Show a dead letter with its args, the reason it failed, and its failed attempts, newest first.
 
-The exit code is 1 if the job is not in the dead-letter queue; "coppice job show" shows any job.
+The exit code is 1 if the job is neither dead nor dismissed; "coppice job show" shows any job.
 
 Fields:
   fingerprint  identifies similar errors; pass it to "coppice dlq list --fingerprint"
@@ -51,11 +51,9 @@ characters are escaped.`,
 				return err
 			}
 			letter, err := dlq.New(st).Get(ctx, id)
+			var dismissal []term.Field
 			if errors.Is(err, dlq.ErrNotFound) {
-				if _, unknown := st.Job(ctx, id); unknown != nil {
-					return app.NotFound(unknown, "job", id)
-				}
-				return fmt.Errorf("%w (see coppice job show %d)", err, id)
+				letter, dismissal, err = dismissedLetter(ctx, st, id, err)
 			}
 			if err != nil {
 				return err
@@ -70,7 +68,7 @@ characters are escaped.`,
 			if a.Flags.JSON {
 				return a.WriteJSON(view.NewDeadLetter(letter, failures))
 			}
-			return jobcmd.WriteJob(a, letterFields(a, letter), letter.Errors[:min(failures, len(letter.Errors))], stacks)
+			return jobcmd.WriteJob(a, append(letterFields(a, letter), dismissal...), letter.Errors[:min(failures, len(letter.Errors))], stacks)
 		},
 	}
 	app.BoundedInt(cmd, &failures, "failures", 5, 0, dlq.MaxErrors, "maximum number of failed attempts to show")

@@ -21,11 +21,11 @@ import (
 // batchSize is the number of entries after which a transaction takes no further tree.
 const batchSize = 1_000
 
-// Request selects the entries of a decision. dlq.Decision documents the fields.
+// Request selects the entries of a decision.
 type Request struct {
-	Filter     deadletter.DeadFilter
-	DryRun     bool
-	MaxMatched *int64
+	Filter     deadletter.DeadFilter // must not be empty
+	DryRun     bool                  // decide without locks or changes
+	MaxMatched *int64                // nil: no limit
 }
 
 // Result is the outcome of a decision. dlq.Decided documents the fields.

@@ -68,7 +68,8 @@ func newColumns(overrides map[string]string) string {
 		"deadline_at": `CASE WHEN isfinite(p.deadline_at) THEN statement_timestamp() + (p.deadline_at - p.created_at) END`,
 		"seal_by":     `statement_timestamp() + n.seal_ms * interval '1 millisecond'`,
 		"pending":     `n.pending`, "completed": `n.completed`, "cancelled": `n.cancelled`, "removed": `n.removed`, "dead": `0`,
-		"meta": newMeta, "stalled_at": `NULL`, "bulk_id": `NULL`, "restores": `0`, "held": `false`, "hold_below": `false`, "effect": `NULL`,
+		"keep_ms": `(SELECT CASE count(*) WHEN 0 THEN p.keep_ms ELSE min(d.keep_ms) END FROM {s}.dismissed_jobs d WHERE d.id = p.id)`,
+		"meta":    newMeta, "stalled_at": `NULL`, "bulk_id": `NULL`, "restores": `0`, "held": `false`, "hold_below": `false`, "effect": `NULL`,
 		// Jobs that ended before their tree got its limit lack these.
 		"tree_limit": `t.max_running`, "tree_level": `CASE WHEN t.max_running > 0 THEN n.depth END`,
 		"limit_key": `coalesce(nullif(p.limit_key, '` + jobsql.TreeOnlyKey + `'), CASE WHEN t.max_running > 0 THEN '` + jobsql.TreeOnlyKey + `' END)`,

@@ -31,6 +31,7 @@ type job struct {
 	sealed, wasBlocked, hasInputs, olderWorker      bool
 	fannedOut, neverRan, hasCheckpoint, hasDedupKey bool
 	requiresChildren, producer, mayListStages       bool
+	dismissed                                       bool
 
 	parent   *job // nil for the root
 	children []*job
@@ -51,7 +52,8 @@ var shapeColumns = `id, kind, coalesce(child_key, ''), coalesce(parent_id, 0), c
 	` + jobsql.FannedOut + `, ` + jobsql.NeverRan + ` AND attempt + 1 < max_attempts AND on_lost <> 'dead_letter',
 	round_checkpoint IS NOT NULL, dedup_key IS NOT NULL,
 	` + jobsql.RequiresChildren("meta") + `, (strpos(meta::text, '"coppice.producer":') > 0) IS TRUE,
-	(starts_with(round_checkpoint::text, '{"stages":[') OR ` + jobsql.KeyOf("round_checkpoint") + ` IS NOT NULL) IS TRUE`
+	(starts_with(round_checkpoint::text, '{"stages":[') OR ` + jobsql.KeyOf("round_checkpoint") + ` IS NOT NULL) IS TRUE,
+	state = 'cancelled' AND EXISTS (SELECT FROM {s}.dismissed_jobs d WHERE d.id = j.id OFFSET 0)`
 
 // shapeSQL reads a tree in one snapshot, live jobs first. It uses the primary keys, history_id and the three indexes of trees,
 // without locks.
@@ -71,7 +73,7 @@ func read(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID) ([]*job, e
 		jobs = append(jobs, j)
 		err := row.Scan(&j.ID, &j.Kind, &j.Key, &j.parentID, &j.claimSeq, &j.queue, &j.state, &j.after, &j.steps, &j.round,
 			&j.parentRound, &j.counted, &j.removed, &j.openMillis, &j.sealed, &j.wasBlocked, &j.hasInputs, &j.olderWorker,
-			&j.fannedOut, &j.neverRan, &j.hasCheckpoint, &j.hasDedupKey, &j.requiresChildren, &j.producer, &j.mayListStages)
+			&j.fannedOut, &j.neverRan, &j.hasCheckpoint, &j.hasDedupKey, &j.requiresChildren, &j.producer, &j.mayListStages, &j.dismissed)
 		if err == nil && j.state.Live() {
 			return refuse("the tree has not ended: %v is %s; wait for it, retry its dead letters, or cancel it first", j, j.state)
 		}

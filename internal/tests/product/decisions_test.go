@@ -1,0 +1,90 @@
+package product
+
+import (
+	"context"
+	"encoding/json"
+	"reflect"
+	"slices"
+	"strconv"
+
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Decisions dismisses dead letters, takes that back, and completes them manually. Nothing else changes a dismissed job.
+func (s features) Decisions() feature {
+	dismissed, final := map[*job]bool{}, map[*job]bool{}
+	isDismissed := func(j *job) bool { return dismissed[j] }
+	selection := func(j *job, match func(*job) bool) []*job {
+		return filter(j.root().branch(), func(other *job) bool { return other == j || match(other) && s.chance(0.4) })
+	}
+	undismiss := func(j *job) bool {
+		changed := s.decide("undismiss", selection(j, isDismissed), tree.Dead, s.letters.Undismiss)
+		for _, j := range changed {
+			if final[j] {
+				s.violatef("%v returns after a dependent has started without it", j)
+			}
+			delete(dismissed, j)
+		}
+		return len(changed) > 0
+	}
+	dismiss := func(j *job) bool {
+		changed := s.decide("dismiss", selection(j, (*job).dead), tree.Cancelled, s.letters.Dismiss)
+		for _, j := range changed {
+			dismissed[j] = true
+		}
+		return len(changed) > 0
+	}
+	complete := func(j *job) bool {
+		value := s.newValue()
+		changed := s.decide("complete", []*job{j}, tree.Completed, func(ctx context.Context, by dlq.By, d dlq.Decision) (*dlq.Decided, error) {
+			return s.letters.Complete(ctx, by, d, json.RawMessage(strconv.Quote(value)))
+		})
+		if len(changed) > 0 {
+			j.value = value
+		}
+		return len(changed) > 0
+	}
+	return feature{
+		actions: []action{
+			{"dismiss", 5, s.onAny((*job).dead, atMost(4, dismiss))},
+			{"undismiss", 15, s.onAny(isDismissed, atMost(3, undismiss))},
+			{"complete", 5, s.onAny(func(j *job) bool { return j.dead() && j.kind == taskKind }, atMost(3, complete))},
+		},
+		onStart: func(a *attempt) {
+			for _, d := range filter(a.job.dependencies(), isDismissed) {
+				final[d] = true
+			}
+		},
+		windDown: func() {
+			for _, j := range s.where(isDismissed) {
+				s.check(s.store.Job(s.ctx(), j.id)) // whatever the retention
+			}
+		},
+	}
+}
+
+// decide applies a decision, compares it with its dry run, and returns the jobs that it has moved to the given state.
+func (s *scenario) decide(name string, jobs []*job, to tree.State, do func(context.Context, dlq.By, dlq.Decision) (*dlq.Decided, error)) []*job {
+	var f dlq.Filter
+	for _, j := range jobs {
+		f.IDs = append(f.IDs, j.id)
+	}
+	by := dlq.By{Actor: operator().Actor, Reason: "decided"}
+	planned, err := do(s.ctx(), by, dlq.Decision{Filter: f, DryRun: true})
+	s.check(nil, err)
+	got, err := do(s.ctx(), by, dlq.Decision{Filter: f})
+	s.check(nil, err)
+	s.logf("%s %v: %+v", name, jobs, *got)
+	if !reflect.DeepEqual(planned, got) {
+		s.violatef("the plan was %+v", *planned)
+	}
+	changed := filter(jobs, func(j *job) bool {
+		return !slices.ContainsFunc(got.Refused, func(r dlq.Refusal) bool { return r.ID == j.id })
+	})
+	for _, j := range changed {
+		j.state = to
+	}
+	s.observe()
+	return changed
+}
