@@ -8,7 +8,6 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/control"
-	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/groups"
 	"github.com/coppicehq/coppice/internal/store/lease"
 	"github.com/coppicehq/coppice/internal/store/notify"
@@ -18,6 +17,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/probe"
 	"github.com/coppicehq/coppice/internal/store/queues"
 	"github.com/coppicehq/coppice/internal/store/retention"
+	"github.com/coppicehq/coppice/internal/store/tallies"
 )
 
 // rescueLimit is the maximum number of jobs that one transaction rescues from one dead worker.
@@ -137,7 +137,7 @@ func (r *Reaper) upkeep(ctx context.Context, _ *DrainOptions) (result, error) {
 	completed, groupsErr := groups.Complete(ctx, r.db, groups.Search{Depth: upkeepGroupDepth})
 	keep, keepErr := r.keep(ctx, retention.Idle)
 	removed, removeErr := queues.RemoveIdle(ctx, r.db, keep)
-	_, foldErr := deadletter.FoldTallies(ctx, r.db)
+	_, foldErr := tallies.Fold(ctx, r.db)
 	err = errors.Join(err, unparkErr, groupsErr, keepErr, removeErr, foldErr, onfailure.Purge(ctx, r.db))
 	r.updateStats(ctx, err)
 	return result{int64(created + removed + completed), woken}, err

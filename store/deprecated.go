@@ -17,6 +17,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/queues"
 	"github.com/coppicehq/coppice/internal/store/retention"
 	"github.com/coppicehq/coppice/internal/store/settle"
+	"github.com/coppicehq/coppice/internal/store/tallies"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -607,7 +608,7 @@ func (s *Store) DeadIDs(ctx context.Context, f DeadFilter, after *DeadKey, limit
 //
 // Deprecated: Reapers do this themselves; see package reaper.
 func (s *Store) FoldTallies(ctx context.Context) (int, error) {
-	return deadletter.FoldTallies(ctx, s.db)
+	return tallies.Fold(ctx, s.db)
 }
 
 // Restore makes dead letters live again, together with the other restorable dead letters of their trees.

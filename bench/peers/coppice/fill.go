@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/tallies"
 	"github.com/coppicehq/coppice/migrations"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -39,7 +39,7 @@ func (s *system) Fill(ctx context.Context) error {
 			}
 		}
 	}
-	if _, err := deadletter.FoldTallies(ctx, pgdb.Of(s.client.Store())); err != nil {
+	if _, err := tallies.Fold(ctx, pgdb.Of(s.client.Store())); err != nil {
 		return err
 	}
 	const batch = 10_000

@@ -24,7 +24,7 @@
 //
 //   - filter*.go: [DeadFilter], its validation and its SQL.
 //   - request*.go and stored.go: what package bulk reads, restores and deletes with, and how it stores filters and options.
-//   - list*.go, entry.go, groups.go and tallies.go: pages and counts.
+//   - list*.go, entry.go and groups.go: pages and counts.
 //   - cause_catalog.go and causes.go: the causes of errors, and their counts.
 //   - edit*.go, delete*.go and retention.go: edits, deletes, and retention with its purge.
 //   - refusal.go and skipped.go: the entries that an operation refuses, and those that it skips after an error.

@@ -81,5 +81,4 @@ func retryInSavepoint(ctx context.Context, tx pgdb.Tx, f func(pgdb.Tx) error) er
 type batchSizes struct {
 	restore pgdb.BatchSize // trees
 	remove  pgdb.BatchSize // dead letters
-	folds   pgdb.BatchSize // changes of tallies
 }

@@ -129,10 +129,10 @@ func (b *batch) countParents(counted func(entry) bool) {
 }
 
 // audit writes a row for each tree and queue.
-func (b *batch) audit(ctx context.Context, a action) error {
+func (b *batch) audit(ctx context.Context, o operation) error {
 	return b.db.ExecTx(ctx, b.tx, `INSERT INTO {s}.audit (root_id, action, queue, actor, reason, detail)
 		SELECT root_id, $2::text, queue, $3::text, $4::text, json_build_object('jobs', json_agg(d.id ORDER BY d.id))`+
-		each(a.table)+`GROUP BY root_id, queue`, b.ids(), a.name, b.by.Actor, pgdb.OrNull(b.by.Reason))
+		each(o.table)+`GROUP BY root_id, queue`, b.ids(), o.action, b.by.Actor, pgdb.OrNull(b.by.Reason))
 }
 
 // readFollowUps finds the queues of the live parents, and the trees in which triggers have cancelled jobs (jobs_closing).

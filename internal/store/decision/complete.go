@@ -56,7 +56,7 @@ func Complete(ctx context.Context, db *pgdb.DB, r Request, result []byte, by job
 	plaintext := !db.Cipher().Encrypts() && string(result) != "null"
 	decide := func(ctx context.Context, b *batch) error { return decideComplete(ctx, b, plaintext) }
 	apply := func(ctx context.Context, b *batch) error { return applyComplete(ctx, b, result) }
-	return action{"complete", deadTable, decide, apply}.run(ctx, db, r, by)
+	return operation{action: "complete", table: deadTable, decide: decide, apply: apply}.run(ctx, db, r, by)
 }
 
 func decideComplete(ctx context.Context, b *batch, plaintext bool) error {

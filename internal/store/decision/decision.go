@@ -43,9 +43,9 @@ func (r *Result) add(more Result) {
 	r.Refused = append(r.Refused, more.Refused...)
 }
 
-// action is one kind of decision.
-type action struct {
-	name   string // in the audit log
+// operation is one kind of decision.
+type operation struct {
+	action string // in the audit log
 	table  string // that holds the entries
 	decide func(context.Context, *batch) error
 	apply  func(context.Context, *batch) error
@@ -57,30 +57,30 @@ const (
 	dismissedTable = "dismissed_jobs"
 )
 
-// run applies the action to the current matches. All entries of a tree share a transaction.
-func (a action) run(ctx context.Context, db *pgdb.DB, r Request, by jobsql.By) (out Result, err error) {
+// run applies the operation to the current matches. All entries of a tree share a transaction.
+func (o operation) run(ctx context.Context, db *pgdb.DB, r Request, by jobsql.By) (out Result, err error) {
 	if r.Filter.IsZero() {
 		return out, deadletter.ErrAll
 	}
 	if err := by.Check(); err != nil {
 		return out, err
 	}
-	if a.table == dismissedTable {
+	if o.table == dismissedTable {
 		r.Filter = deadletter.OfDismissed(r.Filter)
 	}
-	batches, err := a.find(ctx, db, &r.Filter, &out)
+	batches, err := o.find(ctx, db, &r.Filter, &out)
 	err = cmp.Or(err, deadletter.CheckMatched(int64(out.Matched), r.MaxMatched))
 	for i := 0; err == nil && i < len(batches); i++ {
-		err = a.runBatch(ctx, db, r, by, batches[i], &out)
+		err = o.runBatch(ctx, db, r, by, batches[i], &out)
 	}
 	if err != nil {
-		return out, fmt.Errorf("%s dead letters: %w", a.name, err)
+		return out, fmt.Errorf("%s dead letters: %w", o.action, err)
 	}
 	return out, nil
 }
 
-// find divides the matches into batches of whole trees, and refuses the named jobs that are not in the action's table.
-func (a action) find(ctx context.Context, db *pgdb.DB, f *deadletter.DeadFilter, out *Result) (batches [][]int64, err error) {
+// find divides the matches into batches of whole trees, and refuses the named jobs that are not in the operation's table.
+func (o operation) find(ctx context.Context, db *pgdb.DB, f *deadletter.DeadFilter, out *Result) (batches [][]int64, err error) {
 	if err := deadletter.PrepareUntilNow(ctx, db, f); err != nil {
 		return nil, err
 	}
@@ -98,11 +98,11 @@ func (a action) find(ctx context.Context, db *pgdb.DB, f *deadletter.DeadFilter,
 	}
 	// It uses the primary key.
 	absent, err := db.QueryIDs(ctx, `SELECT u.id FROM unnest($1::bigint[]) AS u(id)
-		WHERE NOT EXISTS (SELECT FROM {s}.`+a.table+` WHERE id = u.id OFFSET 0)`, pgdb.Bigints(f.IDs))
+		WHERE NOT EXISTS (SELECT FROM {s}.`+o.table+` WHERE id = u.id OFFSET 0)`, pgdb.Bigints(f.IDs))
 	if err != nil {
 		return nil, err
 	}
-	if a.table == deadTable {
+	if o.table == deadTable {
 		_, out.Refused, err = deadletter.FindNamed(ctx, db, db.Autocommit(), pgdb.Column(absent, jobID))
 		return batches, err
 	}
@@ -115,25 +115,25 @@ func (a action) find(ctx context.Context, db *pgdb.DB, f *deadletter.DeadFilter,
 func jobID(id int64) tree.ID { return tree.ID(id) }
 
 // runBatch decides on some entries and, unless this is a dry run, changes them under the same locks.
-func (a action) runBatch(ctx context.Context, db *pgdb.DB, r Request, by jobsql.By, ids []int64, out *Result) error {
+func (o operation) runBatch(ctx context.Context, db *pgdb.DB, r Request, by jobsql.By, ids []int64, out *Result) error {
 	slices.Sort(ids)
 	var b *batch
 	attempt := func(tx pgx.Tx) error {
 		b = &batch{db: db, tx: pgdb.PgxTx(tx), by: by}
-		err := b.read(ctx, a.table, ids)
+		err := b.read(ctx, o.table, ids)
 		if err == nil && !r.DryRun {
-			err = b.lock(ctx, a.table, &r.Filter)
+			err = b.lock(ctx, o.table, &r.Filter)
 		}
 		if err == nil {
-			err = a.decide(ctx, b)
+			err = o.decide(ctx, b)
 		}
 		if b.Changed = len(b.entries); err != nil || r.DryRun || b.Changed == 0 {
 			return err
 		}
-		if err := b.audit(ctx, a); err != nil {
+		if err := b.audit(ctx, o); err != nil {
 			return err
 		}
-		if err := a.apply(ctx, b); err != nil {
+		if err := o.apply(ctx, b); err != nil {
 			return err
 		}
 		return b.readFollowUps(ctx)

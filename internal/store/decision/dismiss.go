@@ -73,7 +73,7 @@ func Dismiss(ctx context.Context, db *pgdb.DB, r Request, by jobsql.By) (Result,
 	apply := func(ctx context.Context, b *batch) error {
 		return db.ExecTx(ctx, b.tx, dismissSQL, b.ids(), b.parents, b.counts, by.Actor, by.Reason)
 	}
-	return action{"dismiss", deadTable, decideDismiss, apply}.run(ctx, db, r, by)
+	return operation{action: "dismiss", table: deadTable, decide: decideDismiss, apply: apply}.run(ctx, db, r, by)
 }
 
 func decideDismiss(ctx context.Context, b *batch) error {
@@ -106,7 +106,7 @@ const deleteSQL = `WITH u AS (SELECT unnest($1::bigint[]) AS id),
 func Delete(ctx context.Context, db *pgdb.DB, r Request, by jobsql.By) (Result, error) {
 	acceptAll := func(context.Context, *batch) error { return nil }
 	apply := func(ctx context.Context, b *batch) error { return db.ExecTx(ctx, b.tx, deleteSQL, b.ids()) }
-	return action{"delete", dismissedTable, acceptAll, apply}.run(ctx, db, r, by)
+	return operation{action: "delete", table: dismissedTable, decide: acceptAll, apply: apply}.run(ctx, db, r, by)
 }
 
 // Dismissal says when, by whom and why a job was dismissed.

@@ -66,7 +66,7 @@ const suspendSQL = `UPDATE {s}.jobs p SET ` + deadletter.SuspendFinalizer + ` FR
 
 // Undismiss returns dismissed jobs to the dead-letter queue, unless their trees have acted on the dismissal.
 func Undismiss(ctx context.Context, db *pgdb.DB, r Request, by jobsql.By) (Result, error) {
-	return action{"undismiss", dismissedTable, decideUndismiss, applyUndismiss}.run(ctx, db, r, by)
+	return operation{action: "undismiss", table: dismissedTable, decide: decideUndismiss, apply: applyUndismiss}.run(ctx, db, r, by)
 }
 
 // decideUndismiss accepts the entries with which every counter is right again.

@@ -60,6 +60,7 @@ func (s features) Decisions() feature {
 			for _, j := range s.where(isDismissed) {
 				s.check(s.store.Job(s.ctx(), j.id)) // whatever the retention
 			}
+			s.check(s.letters.DeleteDismissed(s.ctx(), operator(), dlq.Decision{Filter: dlq.Filter{All: true}}))
 		},
 	}
 }

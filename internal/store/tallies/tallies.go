@@ -1,4 +1,17 @@
-package deadletter
+// Package tallies maintains the counts of dead letters.
+//
+// Counting millions of dead letters takes seconds, so their number is maintained for each group: a queue, kind, reason
+// and fingerprint. A group's count is the sum of n over two tables:
+//
+//   - dead_changes is append-only. Triggers on dead_jobs add one row per statement and group, positive or negative, in
+//     the same transaction. No writer updates a shared row, so jobs that die together neither wait nor deadlock.
+//   - dead_tallies has one row per group. Reapers move the changes into it with [Fold].
+//
+// Triggers do the counting so that no statement can omit it, including one typed into psql. Those for INSERT and DELETE
+// run once per statement, on transition tables. Only a manual UPDATE moves a dead letter to another group, so that
+// trigger runs per row and only for the four columns: settles, which often update dead parents, do not fire it.
+// TRUNCATE empties both tables.
+package tallies
 
 import (
 	"context"
@@ -9,22 +22,8 @@ import (
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 )
 
-// Counting millions of dead letters takes seconds, so their number is maintained for each group: a queue, kind, reason
-// and fingerprint. A group's count is the sum of n over two tables:
-//
-//   - dead_changes is append-only. Triggers on dead_jobs add one row per statement and group, positive or negative, in
-//     the same transaction. No writer updates a shared row, so jobs that die together neither wait nor deadlock.
-//   - dead_tallies has one row per group. Reapers move the changes into it with [FoldTallies].
-//
-// Triggers do the counting so that no statement can omit it, including one typed into psql. Those for INSERT and DELETE
-// run once per statement, on transition tables. Only a manual UPDATE moves a dead letter to another group, so that
-// trigger runs per row and only for the four columns: settles, which often update dead parents, do not fire it.
-// TRUNCATE empties both tables.
-
-// DeadTallies selects partial counts of dead letters by group. The sum of n equals a count of dead_jobs in the same
-// snapshot.
-const DeadTallies = `(SELECT n, queue, kind, reason, fingerprint FROM {s}.dead_tallies
-	UNION ALL SELECT n, queue, kind, reason, fingerprint FROM {s}.dead_changes)`
+// batchSizes holds the number of changes per transaction.
+type batchSizes struct{ folds pgdb.BatchSize }
 
 // foldBatchSize is how many changes one transaction of a fold adds up.
 const foldBatchSize = 20_000
@@ -52,13 +51,13 @@ const deleteEmptyTalliesSQL = `DELETE FROM {s}.dead_tallies t
 	USING unnest($1::text[], $2::text[], $3::text[], $4::text[]) AS u(queue, kind, reason, fingerprint)
 	WHERE t.queue = u.queue AND t.kind = u.kind AND t.reason = u.reason AND t.fingerprint = u.fingerprint AND t.n = 0`
 
-// FoldTallies merges recent changes to the dead-letter queue into the tallies, so that [DeadGroups] and
+// Fold merges recent changes to the dead-letter queue into the tallies, so that [deadletter.DeadGroups] and
 // [store.Store.Queues] read one row per group. Without it they are still exact, but slow down with every statement that
 // changes the dead-letter queue. It runs transactions of at most 20,000 rows until none are left, and returns the
 // number of changes merged. It returns zero if another fold is running in any process.
 //
 // Locks: an advisory lock, without waiting, and rows that nothing else modifies.
-func FoldTallies(ctx context.Context, db *pgdb.DB) (int, error) {
+func Fold(ctx context.Context, db *pgdb.DB) (int, error) {
 	total := 0
 	for {
 		before := total
