@@ -96,20 +96,22 @@ func (o operation) find(ctx context.Context, db *pgdb.DB, f *deadletter.DeadFilt
 	if err != nil || out.Matched >= len(f.IDs) {
 		return batches, err
 	}
-	// It uses the primary key.
-	absent, err := db.QueryIDs(ctx, `SELECT u.id FROM unnest($1::bigint[]) AS u(id)
-		WHERE NOT EXISTS (SELECT FROM {s}.`+o.table+` WHERE id = u.id OFFSET 0)`, pgdb.Bigints(f.IDs))
-	if err != nil {
-		return nil, err
-	}
-	if o.table == deadTable {
-		_, out.Refused, err = deadletter.FindNamed(ctx, db, db.Autocommit(), pgdb.Column(absent, jobID))
-		return batches, err
+	out.Refused, err = o.refuseAbsent(ctx, db, db.Autocommit(), pgdb.Bigints(f.IDs))
+	return batches, err
+}
+
+// refuseAbsent refuses the jobs that are not in the operation's table. It uses the primary key and takes no locks.
+func (o operation) refuseAbsent(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []int64) (refused []deadletter.Refusal, err error) {
+	absent, err := db.QueryIDsTx(ctx, tx, `SELECT u.id FROM unnest($1::bigint[]) AS u(id)
+		WHERE NOT EXISTS (SELECT FROM {s}.`+o.table+` WHERE id = u.id OFFSET 0)`, ids)
+	if err == nil && o.table == deadTable {
+		_, refused, err = deadletter.FindNamed(ctx, db, tx, pgdb.Column(absent, jobID))
+		return refused, err
 	}
 	for _, id := range absent {
-		out.Refused = append(out.Refused, deadletter.Refusal{ID: tree.ID(id), Because: deadletter.RefusedNotDismissed})
+		refused = append(refused, deadletter.Refusal{ID: tree.ID(id), Because: deadletter.RefusedNotDismissed})
 	}
-	return batches, nil
+	return refused, err
 }
 
 func jobID(id int64) tree.ID { return tree.ID(id) }
@@ -123,6 +125,9 @@ func (o operation) runBatch(ctx context.Context, db *pgdb.DB, r Request, by jobs
 		err := b.read(ctx, o.table, ids)
 		if err == nil && !r.DryRun {
 			err = b.lock(ctx, o.table, &r.Filter)
+		}
+		if err == nil && len(b.entries) < len(ids) {
+			b.Refused, err = o.refuseAbsent(ctx, db, b.tx, ids)
 		}
 		if err == nil {
 			err = o.decide(ctx, b)
