@@ -78,7 +78,7 @@ type Retried = deadletter.Restored
 //   - OrphanParents (int): the total number of such parents.
 //   - Finalizers ([]RepeatedFinalizer): up to 10 of those counted in Stopped and Reopened, which would run a second time.
 //   - Unselected (int): dead letters that would be restored with their trees, although they are not selected.
-//   - UnselectedIDs ([]tree.ID): those, in no order, or a sample of [MaxFilterIDs].
+//   - UnselectedIDs ([]tree.ID): those, in no order, or a sample of [MaxFilterIDs]. [Letters.Unselected] finds their causes.
 //   - Kept, Rejected (int): how many of Unselected are exempt from retention, and how many are rejected signal steps.
 //   - KeptIDs, RejectedIDs ([]tree.ID): the first 10 of each.
 type Plan = deadletter.RestorePlan

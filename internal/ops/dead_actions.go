@@ -64,6 +64,11 @@ func (s *Session) PlanRetry(ctx context.Context, sel DeadSelection, spec dlq.Bul
 		return nil, err
 	}
 	p := newPlan(s, view.NewRetry(plan, matched, s.DryRun), count)
+	others, err := s.letters().Unselected(ctx, plan)
+	if err != nil {
+		return nil, err
+	}
+	p.Result.SetUnselected(plan, others, spec.Options)
 	if spec.Canary != nil && plan.Jobs > 0 && !s.SkipPreview {
 		canary, err := s.letters().PlanCanary(ctx, s.selecting(spec, sel))
 		if err != nil {

@@ -67,6 +67,13 @@ func (s *Session) PlanEdit(ctx context.Context, sel DeadSelection, e Edit) (*Pla
 		}
 		p.Result, p.count, p.Empty = view.NewEdit(spec, preview, nil), int64(preview.Matched), preview.Matched == 0
 	}
+	if preview.Plan != nil {
+		others, err := s.letters().Unselected(ctx, preview.Plan)
+		if err != nil {
+			return nil, err
+		}
+		p.Result.Retry.SetUnselected(preview.Plan, others, *e.Retry)
+	}
 	p.change = func(ctx context.Context) error {
 		got, err := run(ctx, false)
 		p.Result = view.NewEdit(spec, got, preview.Plan)

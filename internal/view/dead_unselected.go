@@ -27,9 +27,12 @@ type CauseShare struct {
 }
 
 // SetUnselected adds what else a retry with these options restores.
-func (r *Retry) SetUnselected(plan *dlq.Plan, causes []CauseShare, o dlq.Options) {
+func (r *Retry) SetUnselected(plan *dlq.Plan, causes []dlq.CauseShare, o dlq.Options) {
+	if plan.Unselected == 0 {
+		return
+	}
 	r.Unselected = &Unselected{
-		Count: plan.Unselected, Causes: orEmpty(causes),
+		Count: plan.Unselected, Causes: List(causes, func(c dlq.CauseShare) CauseShare { return CauseShare(c) }),
 		Kept: plan.Kept, KeptIDs: orEmpty(plan.KeptIDs), Rejected: plan.Rejected, RejectedIDs: orEmpty(plan.RejectedIDs),
 	}
 	if !o.Only {

@@ -156,7 +156,7 @@ func listDismissed(ctx context.Context, a *app.App, letters *dlq.Letters, f dlq.
 	for _, d := range list {
 		e := d.Entry
 		t.AddRow(e.ID, human.Duration(e.DeadFor), human.OneLine(e.Queue, 30), human.OneLine(e.Kind, 40),
-			human.OneLine(d.By.Actor, 30), human.OneLine(d.By.Reason, 60), human.OneLine(e.Error, 80))
+			human.OneLine(d.By.Actor, 30), human.OneLine(d.By.Reason, 60), human.OneLine(dlq.Headline(e.Error), 80))
 	}
 	if err = a.WriteTable(t); err == nil && next != "" {
 		fmt.Fprintf(a.Err, "next page: --cursor %s\n", next)

@@ -35,6 +35,8 @@ again. It resets attempts, errors and age, and drops dedup keys. Completed jobs 
 Delayed jobs keep their place in their groups, so later jobs of those groups wait for them.
 
 --dry-run shows the plan for the whole selection, with the option that changes each line:
+  - Dead letters that are not selected return with their trees, unless you pass --only.
+  - A rejected signal step is refused if only --all, a queue or a time selects it.
   - Jobs restored into a held tree or branch are held too, and do not run. --release lifts the hold.
   - An orphan (a dead letter whose parent has finished) is refused without --reopen or --detach.
   - A tree whose failure job undoes its work is refused without --allow-undone.
@@ -97,8 +99,9 @@ complete, record that first with "coppice dlq edit ID --step-done NAME".`,
 		if s.DryRun || p.Empty {
 			return errors.Join(WriteRetry(a, p.Result), retryExitError(sel, p.Result, strict))
 		}
-		// A list of IDs needs no confirmation, unless a step would be repeated.
-		if !sel.ByID && p.Result.Jobs+p.Result.Skipped > 0 || p.Result.InFlight > 0 {
+		// A list of IDs needs no confirmation, unless a step would be repeated, or a person can still spare a kept or rejected job.
+		others := p.Result.Unselected
+		if !sel.ByID && p.Result.Jobs+p.Result.Skipped > 0 || p.Result.InFlight > 0 || a.InTerminal && others != nil && others.Kept+others.Rejected > 0 {
 			if err := a.Confirm(cmd, describePlan(a, sel.Filter.IDs, p.Result)); err != nil {
 				return err
 			}

@@ -19,8 +19,7 @@ import (
 func stalledByJob2(t *testing.T) (*storetest.Fixture, decision.Request, jobsql.By) {
 	t.Helper()
 	k := storetest.New(t)
-	k.Exec(`SELECT setval('coppice.job_id', 9);
-		INSERT INTO coppice.jobs (id, root_id, state, queue, kind, args, round, dead, stalled_at) VALUES (1, 1, 'waiting', 'q', 'k', '{}', 1, 2, now());
+	k.Exec(`INSERT INTO coppice.jobs (id, root_id, state, queue, kind, args, round, dead, stalled_at) VALUES (1, 1, 'waiting', 'q', 'k', '{}', 1, 2, now());
 		INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, queue, kind, args, reason)
 		SELECT generate_series(2, 3), 1, 1, 'dead', 'q', 'k', '{}', 'fatal'`)
 	return k, decision.Request{Filter: deadletter.DeadFilter{IDs: []tree.ID{2}}}, jobsql.By{Actor: "ann", Reason: "decided"}
@@ -67,7 +66,7 @@ func TestTheCheckFindsADismissedJobThatIsLive(t *testing.T) {
 	k.Exec(`UPDATE coppice.dismissed_jobs SET id = 1`)
 	found, err := k.Check(t.Context(), store.CheckOptions{})
 	require.NoError(t, err)
-	require.Len(t, found.Violations, 1)
-	require.Equal(t, store.DismissedJob, found.Violations[0].Invariant)
+	require.Len(t, found.Findings, 1)
+	require.Equal(t, store.DismissedJob, found.Findings[0].Invariant)
 	k.Exec(`UPDATE coppice.dismissed_jobs SET id = 2`)
 }
