@@ -215,7 +215,7 @@ func TestCauseWithMoreFingerprintsThanAreRead(t *testing.T) {
 	require.Equal(t, rare, f.matching(dlq.Filter{}))
 }
 
-func TestCausesOfLargeGroupAreEstimatedFromBothEnds(t *testing.T) {
+func TestCausesOfLargeGroupAreEstimatedFromASample(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
@@ -227,7 +227,8 @@ func TestCausesOfLargeGroupAreEstimatedFromBothEnds(t *testing.T) {
 	require.Equal(t, []string{"503", "429", "404"}, []string{list[0].Status, list[1].Status, list[2].Status})
 	require.True(t, list[0].Estimated && list[0].MoreTrees && list[1].Estimated)
 	require.EqualValues(t, deadletter.CauseEntries+5000, list[0].Count+list[1].Count)
-	require.EqualValues(t, deadletter.CauseEntries, list[0].Trees+list[1].Trees+list[2].Trees, "dead letters examined")
+	require.InDelta(t, 5000, list[1].Count, 200)
+	require.InDelta(t, deadletter.CauseEntries, list[0].Trees+list[1].Trees+list[2].Trees, 300, "dead letters examined")
 	require.False(t, list[2].Estimated)
 }
 

@@ -15,7 +15,7 @@ func (c *call) quickFilter(ctx context.Context, f dlq.Filter) (_ dlq.Filter, par
 	if err := deadletter.Prepare(ctx, c.db, &f); err != nil || deadletter.IsTallied(f) {
 		return f, false, err
 	}
-	return deadletter.Sample(ctx, c.db, f, ops.QuickMatches)
+	return deadletter.RandomSample(ctx, c.db, f, ops.QuickMatches)
 }
 
 // planInParts responds to a quick request for a plan, or continues one.

@@ -27,8 +27,8 @@ func deadFields(f *dlq.Filter, now time.Time) []Field {
 		return boolean(f.Kept)(texts)
 	}
 	return []Field{
-		{"cause", "string", `with this cause (see "coppice dlq causes")`, into(&f.Causes, input.CauseIDs)},
-		{"exclude-cause", "string", "without this cause", into(&f.ExcludeCauses, input.CauseIDs)},
+		{"cause", "string", `with this cause or variant (see "coppice dlq causes")`, into(&f.Causes, input.CauseIDs)},
+		{"exclude-cause", "string", "without this cause or variant", into(&f.ExcludeCauses, input.CauseIDs)},
 		{"queue", "string", "in this queue", verbatim(&f.Queues)},
 		{"kind", "string", "of this kind", verbatim(&f.Kinds)},
 		{"reason", "string", "failed for this reason, e.g. attempts_spent", oneOf(&f.Reasons, "reason", tree.Reasons())},

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/util/headline"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
@@ -114,7 +115,7 @@ func queueNotes(ctx context.Context, st *store.Store, _ time.Time) (out []string
 		}
 		for _, c := range q.Circuits {
 			out = append(out, fmt.Sprintf("queue %q is deferring jobs because its circuit %s is not closed: %s",
-				q.Name, human.OneLine(c.Name, 60), human.OneLine(c.Error, 200)))
+				q.Name, human.OneLine(c.Name, 60), headline.Line(c.Error, 200)))
 		}
 	}
 	missingHandler := func(u store.Unserved) string {

@@ -200,7 +200,7 @@ func formatCauses(a *app.App, b *strings.Builder, s *dlq.Status, scope []string)
 			next = append([]string{"dlq", "list", "--cause", c.ID}, scope...)
 		}
 		fmt.Fprintf(b, " %*s  %-*s  %s\n", digits, app.TextIf(c.Estimated, "~")+human.Count(c.Count), widest, subjects[i], suggest(a, next...))
-		sample := human.OneLine(cmp.Or(c.Error, "(no error)"), max(width-digits-4, 40))
+		sample := human.OneLine(cmp.Or(c.Headline, "(no error)"), max(width-digits-4, 40))
 		fmt.Fprintf(b, " %*s  %s\n", digits, "", a.Paint(term.Faint, sample))
 	}
 	if len(s.DiedAgain) > 0 {

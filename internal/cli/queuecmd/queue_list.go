@@ -8,6 +8,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/util/headline"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/util/shell"
 	"github.com/coppicehq/coppice/internal/view"
@@ -103,7 +104,7 @@ func writeQueues(a *app.App, queues []store.QueueRow) error {
 				state += "now"
 			}
 			fmt.Fprintf(a.Out, "circuit %s of queue %s is %s (%s): %s\n",
-				human.OneLine(c.Name, 60), human.OneLine(q.Name, 60), state, human.Plural(c.Workers, "worker"), human.OneLine(c.Error, 200))
+				human.OneLine(c.Name, 60), human.OneLine(q.Name, 60), state, human.Plural(c.Workers, "worker"), headline.Line(c.Error, 200))
 		}
 	}
 	return nil

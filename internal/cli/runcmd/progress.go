@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/external/localrun"
 	"github.com/coppicehq/coppice/internal/external/workconfig"
+	"github.com/coppicehq/coppice/internal/util/headline"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -73,7 +74,7 @@ func (p *progress) count(o engine.Outcome) {
 		p.ran.Add(1)
 	}
 	if (o.Status == engine.StatusDead || o.Status == engine.StatusRetrying) && p.notices.Add(1) <= maxNotices {
-		fmt.Fprintf(p.Err, "%s: job %d %s: %s%s\n", nameOf(o.Job.Kind), o.Job.ID, p.PaintErr(term.Red, "failed"), firstLine(o.Error),
+		fmt.Fprintf(p.Err, "%s: job %d %s: %s%s\n", nameOf(o.Job.Kind), o.Job.ID, p.PaintErr(term.Red, "failed"), headline.Line(o.Error, 400),
 			app.TextIf(o.Status == engine.StatusRetrying, "; next attempt in "+human.Duration(o.Delay)))
 	}
 }

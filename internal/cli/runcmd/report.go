@@ -16,6 +16,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/joblog"
 	"github.com/coppicehq/coppice/internal/store/payload"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/util/headline"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -74,7 +75,7 @@ func (s *session) reportFailure(ctx context.Context) error {
 	}
 	what := human.OneLine(strings.Join(s.failed, ", "), 300) + " failed"
 	if s.root.State == tree.Cancelled || len(s.failed) == 0 {
-		what = fmt.Sprintf("tree %d did not complete: %s", s.run.ID, firstLine(cmp.Or(s.root.Error, string(s.root.State))))
+		what = fmt.Sprintf("tree %d did not complete: %s", s.run.ID, headline.Line(cmp.Or(s.root.Error, string(s.root.State)), 400))
 	}
 	return fmt.Errorf("%s; to continue, run the command again%s", what,
 		app.TextIf(s.run.New, " without --new")+app.TextIf(len(s.run.From) > 0, " without --from"))
@@ -122,7 +123,7 @@ func (s *session) printFailure(ctx context.Context, id tree.ID) error {
 	if n := len(logs.Attempts); n > 0 && logs.Attempts[n-1].Claim == job.ClaimSeq {
 		lines = strings.Split(strings.TrimSpace(logs.Attempts[n-1].Log.String()), "\n")
 	}
-	lines = append(lines[max(0, len(lines)-maxLogLines):], firstLine(cmp.Or(job.Error, string(job.Reason))))
+	lines = append(lines[max(0, len(lines)-maxLogLines):], headline.Line(cmp.Or(job.Error, string(job.Reason)), 400))
 	fmt.Fprintf(s.Err, "--- %s (%s)\n", name, s.Invocation.Rewrite(fmt.Sprintf("coppice job logs %d", id)))
 	for _, line := range lines {
 		fmt.Fprintln(s.Err, "  "+human.Sanitize(tree.Clip(line, 2000)))

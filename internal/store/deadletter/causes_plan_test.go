@@ -25,24 +25,26 @@ func TestCausesReadBoundedNumberOfDeadLetters(t *testing.T) {
 		require.NoError(t, err)
 		require.Greater(t, list.Total, int64(deadletter.CauseEntries*3/2))
 	}
+	group := []string{"dead_jobs_group"}
 	for _, statistics := range []string{"never analyzed", "analyzed"} {
 		for _, step := range []struct {
 			statement string
 			run       func()
 			rows      int
+			scans     []string
 		}{
-			{"DISTINCT ON", causes, 0},
-			{"array_agg", causes, deadletter.CauseEntries},
+			{"DISTINCT ON", causes, 0, group},
+			{"array_agg", causes, 3 * deadletter.CauseEntries, sampleScans()}, // the ids of the group, and the sampled rows
 			{"AS dead_for", func() {
 				require.Equal(t, 50, f.CountListed(store.DeadFilter{Causes: []string{list.Causes[1].ID}}, store.DeadPage{}))
-			}, 50},
+			}, 50, group},
 		} {
 			f.Watch = step.statement
 			step.run()
 			f.Watch = ""
 			custom, generic := f.AnalyzeLast()
 			for mode, p := range map[string]*storetest.Node{"custom": custom, "generic": generic} {
-				require.Equal(t, []string{"dead_jobs_group"}, p.DeadScans(), "%s, %s, %s", step.statement, statistics, mode)
+				require.Subset(t, step.scans, p.DeadScans(), "%s, %s, %s", step.statement, statistics, mode)
 				require.LessOrEqual(t, p.RowsRead(), step.rows+120, "%s, %s, %s", step.statement, statistics, mode)
 			}
 		}

@@ -1,6 +1,7 @@
 package deadletter
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -46,6 +47,13 @@ func Sample(ctx context.Context, db *pgdb.DB, f DeadFilter, limit int) (sample D
 	return s.matches(), s.next != nil, err
 }
 
+// RandomSample is like [Sample], but picks the matches at random, and repeatably, among the dead letters that it may examine.
+func RandomSample(ctx context.Context, db *pgdb.DB, f DeadFilter, limit int) (sample DeadFilter, more bool, err error) {
+	s := &search{db: db, f: &f, page: DeadPage{Limit: limit}, budget: SearchEntries, random: true}
+	err = s.read(ctx, s.inAnyOrder)
+	return s.matches(), s.next != nil, err
+}
+
 // IsTallied reports whether the matches of a prepared filter are counted without reading them.
 func IsTallied(f DeadFilter) bool { return f.selectsWholeGroups() }
 
@@ -56,6 +64,7 @@ type search struct {
 	f      *DeadFilter
 	page   DeadPage
 	budget int
+	random bool // examines them in random order
 
 	found []DeadKey
 	next  *DeadKey
@@ -130,13 +139,16 @@ func (s *search) inAnyOrder(ctx context.Context) error {
 // examineNext examines dead letters in list order: a few first, and more until the page is full or the budget is exhausted.
 func (s *search) examineNext(ctx context.Context) error {
 	first := min(s.page.Limit+searchSlack, s.budget)
+	if s.random {
+		first = s.budget
+	}
 	s.next = s.page.After
 	second := min(3*first, s.budget-first)
 	for i, n := range []int{first, second, s.budget - first - second} {
 		if n == 0 {
 			break
 		}
-		keys, err := s.advance(ctx, n, i > 0 && s.f.byGroup())
+		keys, err := s.advance(ctx, n, (i > 0 || s.random) && s.f.byGroup())
 		if err == nil {
 			err = s.examine(ctx, keys)
 		}
@@ -149,8 +161,13 @@ func (s *search) examineNext(ctx context.Context) error {
 
 // examine adds those of the dead letters that match. If the first ones overfill the page, it does not read the others.
 func (s *search) examine(ctx context.Context, keys []DeadKey) error {
+	if s.random {
+		const scatter = 0x9e3779b97f4a7c15
+		slices.SortFunc(keys, func(a, b DeadKey) int { return cmp.Compare(uint64(a.ID)*scatter, uint64(b.ID)*scatter) })
+	}
 	n := min(s.page.Limit+1-len(s.found), len(keys))
-	for _, part := range [][]DeadKey{keys[:n], keys[n:]} {
+	second := min(4*n, len(keys))
+	for _, part := range [][]DeadKey{keys[:n], keys[n:second], keys[second:]} {
 		if len(part) == 0 || len(s.found) > s.page.Limit {
 			break
 		}

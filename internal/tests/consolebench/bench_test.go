@@ -20,6 +20,7 @@ import (
 	"github.com/coppicehq/coppice/internal/tests/consolebench"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -128,17 +129,21 @@ func (b *bench) findNames(t *testing.T) {
 	}
 	_, body, err := b.send(b.request(t, "/dead-letters/causes"))
 	require.NoError(t, err)
-	var list struct{ Causes []struct{ ID, Error string } }
+	var list view.DeadCauses
 	require.NoError(t, json.Unmarshal(body, &list))
-	var varied string
+	var varied, variant string
 	for _, c := range list.Causes {
 		if varied == "" && strings.Contains(c.Error, "billing address") {
 			varied = c.ID
 		}
+		if strings.HasPrefix(c.Error, "payout") {
+			require.NotEmpty(t, c.Varies, "a minority of 1% is hidden")
+			variant = c.Varies[0].Variants[1].ID
+		}
 	}
 	require.NotEmpty(t, varied, string(body))
 	root := int(consolebench.LargeTree(b.rows))
-	b.names = strings.NewReplacer("{cause}", list.Causes[0].ID, "{varied}", varied, "{tree}", fmt.Sprint(root),
+	b.names = strings.NewReplacer("{cause}", list.Causes[0].ID, "{varied}", varied, "{variant}", variant, "{tree}", fmt.Sprint(root),
 		"{dead}", fmt.Sprint(root+b.rows/40), "{ready}", fmt.Sprint(root+b.rows/10-1), "{middle}", fmt.Sprint(b.rows/20),
 		"{end}", fmt.Sprint(b.rows/10-100), "{old}", "250", "{bulk}", fmt.Sprint(b.queryInt(t, `SELECT min(id) FROM coppice.bulks`)))
 }

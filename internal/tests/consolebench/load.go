@@ -37,6 +37,7 @@ const (
 			root::int, 49 * root::int, CASE WHEN root THEN 'fail' ELSE 'wait' END, id, at - interval '1 minute', at, at, at
 		FROM (SELECT *, member AND id % 50 = 0 AS root FROM (SELECT *, b % 20 BETWEEN 12 AND 18 OR b % 100 = 19 AS member FROM {blocks} s) s) s
 		JOIN coppice.bench_errors e ON e.n = CASE WHEN root THEN 0 WHEN k % 10 = 7 THEN 100 + k / 10 % {names}
+			WHEN k % 10 = 9 THEN CASE WHEN k * 100 / {n} = 40 THEN 9 ELSE 8 END
 			WHEN k % 1000 = 2 THEN 7 ELSE (ARRAY[1, 1, 1, 1, 1, 2, 2, 3, 4, 5, 6])[1 + b / 3 % 11] END
 		WHERE NOT root OR b % 20 BETWEEN 16 AND 18`
 	stalledSQL = `INSERT INTO coppice.jobs (id, root_id, state, queue, kind, args, attempt, round, dead, created_at, run_at, stalled_at)
@@ -194,6 +195,8 @@ func loadErrors(ctx context.Context, pool *pgxpool.Pool, names int) error {
 	add(5, "fatal", "upstream returned status 404 for document ", "")
 	add(6, "attempts_spent", "upstream returned status 502 for document ", "")
 	add(7, "fatal", "panic: runtime error: index out of range [", "] with length 3")
+	add(8, "fatal", "payout ", `: {"code":"declined","detail":"bank_offline"}`)
+	add(9, "fatal", "payout ", `: {"code":"declined","detail":"account_closed"}`) // 1% of its cause, within two hours
 	for i := range names {
 		var name []byte
 		for n := i; len(name) < 8; n /= 50 {

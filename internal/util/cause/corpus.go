@@ -1,6 +1,9 @@
 package cause
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // corpus is the errors of one cause, split into words as the patterns of a [Place] split them.
 type corpus struct {
@@ -69,8 +72,8 @@ func use(anchors map[string]*anchor, word string, at wordIndex) *anchor {
 	if len(word) > maxAnchorBytes {
 		return nil
 	}
-	for _, b := range []byte(word) {
-		if (b|0x20 < 'a' || b|0x20 > 'z') && b != '_' && b != '-' {
+	for i := range len(word) {
+		if b := word[i]; (b|0x20 < 'a' || b|0x20 > 'z') && b != '_' && b != '-' {
 			return nil
 		}
 	}
@@ -114,7 +117,7 @@ func (c *corpus) places() (out []place) {
 				add(t.words[from].anchor, 0)
 			}
 			switch {
-			case w.anchor != nil && len(w.anchor.uses) == len(c.distinct):
+			case c.isConstant(w):
 				from = i
 			case t.inClock(w):
 			default:
@@ -128,10 +131,19 @@ func (c *corpus) places() (out []place) {
 	return out
 }
 
+func (c *corpus) isConstant(w span) bool {
+	return w.anchor != nil && len(w.anchor.uses) == len(c.distinct)
+}
+
+func (t splitText) has(word string) bool {
+	return slices.ContainsFunc(t.words, func(w span) bool { return t.text[w.start:w.end] == word })
+}
+
 // isKey reports whether a word is followed by = or is a quoted key.
 func (t splitText) isKey(w span) bool {
 	rest := strings.TrimPrefix(t.text[w.end:], `\`)
-	return strings.HasPrefix(rest, "=") || strings.HasPrefix(rest, `":`) || strings.HasPrefix(rest, `':`)
+	assigns := len(rest) > 1 && rest[0] == '=' && !strings.HasSuffix(t.text[:w.start], "/") // unlike the end of base64
+	return assigns || strings.HasPrefix(rest, `":`) || strings.HasPrefix(rest, `':`)
 }
 
 // inClock reports whether a word is a piece of a time of day, such as 12:30:59.

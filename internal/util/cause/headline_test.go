@@ -64,6 +64,7 @@ func responses() [][2]string {
 		{"<html><body><h1>503 Service Unavailable</h1>", "503 Service Unavailable"},
 		{`<?xml version="1.0"?><Error><Code>SlowDown</Code><Message>Reduce your rate</Message>`, "SlowDown: Reduce your rate"},
 		{"Access Denied (Service: S3; Status Code: 403; Error Code: AccessDenied; Request ID: 4Q)", "AccessDenied: Access Denied"},
+		{"StatusCode: 503, RequestID: 4Q, api error SlowDown: Reduce your rate", "SlowDown: Reduce your rate"},
 		{"No such blob.\nRequestId:7a62\nTime:2026-01-01\nErrorCode:BlobNotFound", "BlobNotFound: No such blob."},
 		{"\x1b[31mError: red\x1b[0m\n    at f (a.js:1:2)", "Error: red"},
 	}

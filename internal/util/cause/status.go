@@ -37,13 +37,20 @@ func longest(pattern string) *regexp.Regexp {
 
 // Status returns the first status code in an error text, or "".
 func Status(text string) string {
-	// The pattern is slow, so it starts shortly before the first digits that could be a code.
-	const context = len("responded with: (") + 1
+	// The pattern is slow, so it is first tried around the digits that could be a code.
+	const before, after = len(" responded with: ("), len("503 Service Unavailable")
+	first := -1
 	digit := func(i int) bool { return i >= 0 && i < len(text) && text[i] >= '0' && text[i] <= '9' }
 	for i := range len(text) {
 		if digit(i) && !digit(i-1) && ((text[i] == '4' || text[i] == '5') && digit(i+1) && digit(i+2) && !digit(i+3) ||
 			strings.HasSuffix(text[:i], "SQLSTATE ")) {
-			return statusCode.FindString(statusContext.FindString(text[max(i-context, 0):]))
+			start, end := max(i-before, 0), min(i+after, len(text))
+			if first < 0 {
+				first = start
+			}
+			if end == len(text) || statusContext.MatchString(text[start:end]) {
+				return statusCode.FindString(statusContext.FindString(text[first:]))
+			}
 		}
 	}
 	return ""

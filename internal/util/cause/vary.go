@@ -113,17 +113,41 @@ func (c *corpus) part(at place) (Part, bool) {
 			n, index[values[text]] = len(p.Values), len(p.Values)
 			p.Values = append(p.Values, Value{Text: values[text]})
 		}
+		if 3*len(p.Values) > 2*len(c.textOf) {
+			return p, false
+		}
 		p.Values[n].Members = append(p.Values[n].Members, i)
 	}
-	ok := p.keepFrequent(len(c.textOf))
+	ok := p.keepFrequent(len(c.textOf)) && !c.isShifted(at, p)
 	return p, ok
+}
+
+// isShifted reports whether the frequent values of p are only the constant words after an id that splits into more or fewer words.
+func (c *corpus) isShifted(at place, p Part) bool {
+	constant := make([]bool, len(p.Values)) // also words that cannot be anchors, such as numbers
+	for i, v := range p.Values {
+		constant[i] = at.offset > 1 && !slices.ContainsFunc(c.distinct, func(t splitText) bool { return !t.has(v.Text) })
+	}
+	within := make([]bool, len(c.distinct))
+	for _, use := range at.anchor.uses {
+		after := c.distinct[use.text].words[use.word+1:]
+		within[use.text] = at.offset <= len(after) && !slices.ContainsFunc(after[:at.offset], c.isConstant)
+	}
+	listed, rare := 0, 0
+	for i, text := range c.textOf {
+		switch v := p.valueOf[i]; {
+		case !within[text], v >= 0 && constant[v]:
+		case v < 0 || len(p.Values[v].Members) == 1 && at.offset > 1:
+			rare++
+		default:
+			listed++
+		}
+	}
+	return rare > listed || listed == 0 && at.offset > 1
 }
 
 // keepFrequent orders the values of n texts, drops the rare ones, and reports whether the part is worth showing.
 func (p *Part) keepFrequent(n int) bool {
-	if 3*len(p.Values) > 2*n {
-		return false
-	}
 	slices.SortFunc(p.Values, func(a, b Value) int { return cmp.Or(len(b.Members)-len(a.Members), strings.Compare(a.Text, b.Text)) })
 	typical := cmp.Or(p.Values[0].Unquoted(), p.Values[1].Unquoted())
 	p.numeric = strings.ContainsAny(typical, "0123456789") && !strings.Contains(typical, " ")

@@ -1,7 +1,10 @@
 package cause_test
 
 import (
+	"crypto/sha256"
+	"encoding/base64"
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -24,6 +27,8 @@ func TestVaryFindsTheMinorityAndNothingElse(t *testing.T) {
 		{trace + "KeyError: 'iban'", trace + "KeyError: 'currency'", "iban 990, currency 10"},
 		{trace + "TimeoutError: ID", trace + "Fraud: ID", "TimeoutError 990, Fraud 10"},
 		{`拒否 ID "停止中"`, `拒否 ID "解約済"`, "停止中 990, 解約済 10"},
+		{`host BASE, api error "Slow"`, `host BASE, api error "Denied"`, "Slow 990, Denied 10"},
+		{`host BASE, 403 s3.example.com`, `host BASE, 403 s3.example.com`, ""},
 		{`order ID: timeout`, `order ID: timeout`, ""},
 	} {
 		texts := make([]string, 1000)
@@ -32,7 +37,8 @@ func TestVaryFindsTheMinorityAndNothingElse(t *testing.T) {
 			if i/10 == 50 {
 				text = c.rare
 			}
-			texts[i] = strings.ReplaceAll(text, "ID", fmt.Sprint(7000+i))
+			sum := sha256.Sum256(fmt.Append(nil, i))
+			texts[i] = strings.NewReplacer("ID", fmt.Sprint(7000+i), "BASE", base64.StdEncoding.EncodeToString(sum[:])).Replace(text)
 		}
 		var got []string
 		for _, p := range cause.Vary(texts) {
@@ -44,4 +50,17 @@ func TestVaryFindsTheMinorityAndNothingElse(t *testing.T) {
 		}
 		assert.Equal(t, c.want, strings.Join(got, ", "))
 	}
+}
+
+// PostgreSQL applies the patterns to the whole text.
+func FuzzStatusAgreesWithItsPatterns(f *testing.F) {
+	for _, text := range []string{"line 404, in a function that responded with: (503) at last", "x 503 Service Unavailable, and more", "(SQLSTATE 23P01)", "code 4040"} {
+		f.Add(text)
+	}
+	context, code := regexp.MustCompile(cause.StatusContext), regexp.MustCompile(cause.StatusCode)
+	context.Longest()
+	code.Longest()
+	f.Fuzz(func(t *testing.T, text string) {
+		assert.Equal(t, code.FindString(context.FindString(text)), cause.Status(text))
+	})
 }

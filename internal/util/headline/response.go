@@ -61,6 +61,9 @@ func fromSDK(text string) string {
 			return join(expand("$code"), expand("$message")) + " (" + expand("$op") + ")"
 		}
 	}
+	if ids, message, ok := strings.Cut(text, ", api error "); ok && strings.Contains(ids, "RequestID") {
+		return message
+	}
 	if m := awsJava.FindStringSubmatch(text); m != nil {
 		return join(m[1], strings.Replace(text, m[0], "", 1))
 	}

@@ -4,7 +4,7 @@ import "github.com/coppicehq/coppice/tree"
 
 // DeadFilter selects dead letters, as query parameters or as an object in a body. Its fields are named like the flags.
 type DeadFilter struct {
-	Cause       Strings `query:"cause,explode" json:"cause,omitempty" doc:"With one of these causes, by the ids in /dead-letters/causes."`
+	Cause       Strings `query:"cause,explode" json:"cause,omitempty" doc:"With one of these causes or variants, from /dead-letters/causes."`
 	Queue       Strings `query:"queue,explode" json:"queue,omitempty" doc:"In one of these queues."`
 	Kind        Strings `query:"kind,explode" json:"kind,omitempty" doc:"Of one of these kinds."`
 	Reason      Strings `query:"reason,explode" json:"reason,omitempty" doc:"Failed for one of these reasons, such as attempts_spent."`
