@@ -22,6 +22,7 @@ import (
 //   - StepDone (string): the once-only step during which the job died, to be marked as done so that a retry skips it.
 //   - StepResult (json.RawMessage): the result that the handler receives for that step, in at most
 //     [tree.MaxCheckpointBytes]. Nil means the zero value.
+//   - Move ([store.MoveTarget]): another queue or kind. It may fail with [store.ErrMoveRefused].
 type Edit = deadletter.DeadEdit
 
 // MaxEditFields is how many fields of the args one [Edit] may patch.
@@ -66,7 +67,7 @@ type EditDiff = deadletter.EditDiff
 
 // FieldChange is one changed field. Fields:
 //
-//   - Field (string): args, a path that begins with it, tags, priority, max_attempts or step_done.
+//   - Field (string): args, a path that begins with it, tags, priority, max_attempts, step_done, queue or kind.
 //   - Before, After (string): the values as JSON text, cut to 1,000 bytes. Empty means that the field is absent.
 type FieldChange = deadletter.FieldChange
 

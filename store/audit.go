@@ -223,7 +223,7 @@ func (s *Store) jobAncestry(ctx context.Context, id tree.ID) (root int64, ancest
 // detail of each.
 func AuditActions() []string {
 	return []string{
-		"cancel", "discard", "deadline", "never_sealed", "hold", "release", "run_now", "priority", "rescue", "seal", "rerun",
+		"cancel", "discard", "deadline", "never_sealed", "hold", "release", "run_now", "priority", "move", "rescue", "seal", "rerun",
 		"signal", "signal_early", "signal_timeout",
 		"dead_letter", "restore", "drop_keys", "skip_superseded", "reopen", "detach", "edit", "keep", "unkeep", "delete", "purge",
 		"dismiss", "undismiss", "complete",

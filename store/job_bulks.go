@@ -15,6 +15,7 @@ const (
 	BulkRelease  = bulk.KindRelease  // as [Store.Release]
 	BulkPriority = bulk.KindPriority // as [Store.SetPriority]
 	BulkRunNow   = bulk.KindRunNow   // as [Store.RunNow]
+	BulkMove     = bulk.KindMove     // as [Store.Move]
 )
 
 // Reasons for which such an operation refuses a job.
@@ -44,11 +45,12 @@ type JobFilter = control.JobFilter
 
 // JobBulkSpec defines a bulk operation on live jobs or trees. Its Check method validates it. Fields:
 //
-//   - Kind ([BulkKind]): [BulkCancel], [BulkHold], [BulkRelease], [BulkPriority] or [BulkRunNow].
+//   - Kind ([BulkKind]): [BulkCancel], [BulkHold], [BulkRelease], [BulkPriority], [BulkRunNow] or [BulkMove].
 //   - Scope ([Scope]): [ScopeJob] selects jobs, [ScopeBranch] jobs with their descendants, and [ScopeTree] trees.
 //   - Filter ([JobFilter]): the selection. Exactly one of Filter and IDs must be set.
 //   - IDs ([]tree.ID): at most [MaxBulkIDs] jobs. A tree may be named by any of its jobs.
 //   - Priority (int): for BulkPriority.
+//   - To ([MoveTarget]): for BulkMove, which may fail with [ErrMoveRefused].
 //   - Pace (float64): jobs per second, from one per day to [MaxBulkPace]; zero means no limit. A cancelled tree or branch
 //     counts as one.
 //   - MaxMatched (*int64): if not nil and more entries match, nothing is changed and the error wraps [ErrTooManyMatches].
@@ -59,7 +61,7 @@ type JobBulkSpec = bulk.JobBulkSpec
 // trees. Its Entries field counts those that it changed, and Jobs the jobs that it updated or, without their descendants,
 // cancelled. Fields:
 //
-//   - Scope ([Scope]), Priority (int): as in [JobBulkSpec].
+//   - Scope ([Scope]), Priority (int), To ([MoveTarget]): as in [JobBulkSpec].
 //   - Filter ([*JobFilter]): nil if the entries were given by id.
 type JobBulk = bulk.JobBulk
 

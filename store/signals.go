@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"errors"
 
 	"github.com/coppicehq/coppice/internal/store/notify"
 	"github.com/coppicehq/coppice/internal/store/signals"
@@ -62,6 +63,21 @@ func (s *Store) SendSignal(ctx context.Context, to tree.ID, d Delivery) (SignalR
 		_ = notify.JobsEnded(ctx, s.db, effects.Ended)
 	}
 	return receipt, err
+}
+
+// SendSignals is [Store.SendSignal] for each of the steps, such as those from [Store.WaitingSignals]. It skips those that no longer
+// wait, and returns how many got the signal, even after an error.
+func (s *Store) SendSignals(ctx context.Context, steps []tree.ID, d Delivery) (delivered int, err error) {
+	for _, step := range steps {
+		switch receipt, err := s.SendSignal(ctx, step, d); {
+		case errors.Is(err, ErrSignalRefused), errors.Is(err, ErrNotFound):
+		case err != nil:
+			return delivered, err
+		case receipt.Status == SignalDelivered:
+			delivered++
+		}
+	}
+	return delivered, nil
 }
 
 // PlanSignal is a dry run of [Store.SendSignal].

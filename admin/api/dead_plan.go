@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -70,6 +71,7 @@ func planDeadLetters(ctx context.Context, c *call, in *struct{ Body planRequest 
 type editRequest struct {
 	param.DeadSelection
 	param.Action
+	store.MoveTarget
 	Args        json.RawMessage     `json:"args,omitempty" doc:"Replaces all args."`
 	Patch       json.RawMessage     `json:"patch,omitempty" doc:"A JSON merge patch (RFC 7386) for the args. Other bytes stay as they are."`
 	Fields      []fieldRequest      `json:"fields,omitempty" maxItems:"1000" doc:"Changes to single fields, applied after patch."`
@@ -99,7 +101,7 @@ func (in *editRequest) edit() (e ops.Edit, err error) {
 	}
 	e.Own, e.Common = map[tree.ID]dlq.Edit{}, dlq.Edit{
 		Args: in.Args, Patch: in.Patch, Tags: in.Tags, Priority: in.Priority, MaxAttempts: in.MaxAttempts,
-		StepDone: in.StepDone, StepResult: in.StepResult,
+		StepDone: in.StepDone, StepResult: in.StepResult, Move: in.MoveTarget,
 	}
 	for _, field := range in.Fields {
 		e.Common.Fields = append(e.Common.Fields, dlq.FieldEdit{Path: field.Path, Value: field.Value})
@@ -121,6 +123,9 @@ func (in *editRequest) edit() (e ops.Edit, err error) {
 
 func editDeadLetters(ctx context.Context, c *call, in *struct{ Body editRequest }) (out view.Edit, err error) {
 	edit, err := in.Body.edit()
+	if err == nil {
+		err = c.checkTarget(edit.Common.Move)
+	}
 	if err != nil {
 		return out, err
 	}

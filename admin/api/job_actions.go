@@ -67,6 +67,8 @@ func (a jobAction) routesForOne(s *server) {
 		register(s, onJob, func(ctx context.Context, c *call, in *jobActionInput[param.Action]) (view.JobAction, error) {
 			return c.changeJob(ctx, a.change(store.ScopeJob, 0), in.ID, in.Body)
 		})
+	case a.Bulk == store.BulkMove:
+		a.moveRoutesForOne(s, onJob, onTree)
 	case a.TakesPriority:
 		register(s, onJob, func(ctx context.Context, c *call, in *jobActionInput[jobPriorityRequest]) (view.JobAction, error) {
 			return c.changeJob(ctx, a.change(jobScope(in.Body.Below), in.Body.Priority), in.ID, in.Body.Action)
@@ -88,6 +90,10 @@ func (a jobAction) routesForMany(s *server) {
 	const description = "Counts the selection and starts a bulk operation on it, which the response contains. Whatever matches later is " +
 		"not included. IDs that are not live are listed, and are not an error."
 	onJobs, onTrees := a.operation("Jobs", "many jobs", "/jobs/", description), a.operation("Trees", "many trees", "/trees/", description)
+	if a.Bulk == store.BulkMove {
+		a.moveRoutesForMany(s, onJobs, onTrees)
+		return
+	}
 	if a.TakesPriority {
 		register(s, onTrees, func(ctx context.Context, c *call, in *struct{ Body treesPriorityRequest }) (view.JobBulk, error) {
 			return c.changeJobs(ctx, a.change(store.ScopeTree, in.Body.Priority), in.Body.Jobs())
@@ -124,7 +130,7 @@ func jobScope(below bool) store.Scope {
 }
 
 func (c *call) changeJob(ctx context.Context, r ops.JobChange, id tree.ID, in param.Action) (out view.JobAction, err error) {
-	if err := cmp.Or(c.begin(in), c.checkTrees(ctx, id)); err != nil {
+	if err := cmp.Or(c.begin(in), c.checkTarget(r.To), c.checkTrees(ctx, id)); err != nil {
 		return out, err
 	}
 	p, err := c.ops.PlanJob(ctx, r, id)
@@ -137,7 +143,7 @@ func (c *call) changeJob(ctx context.Context, r ops.JobChange, id tree.ID, in pa
 
 func (c *call) changeJobs(ctx context.Context, r ops.JobChange, in param.JobsAction) (out view.JobBulk, err error) {
 	r.Pace, err = parseRate(in.Rate)
-	if err := cmp.Or(c.begin(in.Action), err); err != nil {
+	if err := cmp.Or(c.begin(in.Action), c.checkTarget(r.To), err); err != nil {
 		return out, err
 	}
 	ids, f, err := c.selectJobs(ctx, r.Scope, in)

@@ -46,6 +46,7 @@ const (
 	problemUnknownSignal   problemType = "unknown-signal"
 	problemSignalRefused   problemType = "signal-refused"
 	problemRerunRefused    problemType = "rerun-refused"
+	problemMoveRefused     problemType = "move-refused"
 	problemIncomplete      problemType = "incomplete-results"
 	problemDuplicate       problemType = "duplicate-job"
 	problemFloor           problemType = "below-retention-floor"
@@ -86,7 +87,7 @@ func problemStatuses() map[problemType]int {
 		problemEncrypted: 409, problemTooLarge: 413, problemMediaType: 415,
 		problemScheduleExists: 409, problemScheduleState: 409,
 		problemStaleClaim: 409, problemLeaseExpired: 409, problemWorkerGone: 410, problemShuttingDown: 503,
-		problemUnknownSignal: 404, problemSignalRefused: 409, problemRerunRefused: 409, problemIncomplete: 409,
+		problemUnknownSignal: 404, problemSignalRefused: 409, problemRerunRefused: 409, problemMoveRefused: 409, problemIncomplete: 409,
 		problemInvalid: 422, problemBadFilter: 422, problemEmptyFilter: 422, problemBadCursor: 422, problemInvalidJob: 422,
 		problemKeyReused: 422, problemRejected: 422, problemTooMany: 429,
 		problemInternal: 500, problemUnavailable: 503, problemTimeout: 503,
@@ -241,6 +242,8 @@ func libraryProblem(err error) problemType {
 		return problemWorkerGone
 	case errors.Is(err, dlq.ErrBadFilter):
 		return problemBadFilter
+	case errors.Is(err, store.ErrMoveRefused):
+		return problemMoveRefused
 	case errors.Is(err, dlq.ErrEncrypted):
 		return problemEncrypted
 	case errors.Is(err, dlq.ErrTooManyMatches):

@@ -30,6 +30,7 @@ func (s *server) routes() {
 	s.deadDecisionRoutes()
 	s.deadLetterRoutes()
 	s.causeRoutes()
+	s.compareRoutes()
 	s.deadGroupRoutes()
 
 	s.sessionRoutes()

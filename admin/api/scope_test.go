@@ -59,6 +59,11 @@ func (r documentedRoute) attempts(f *fixture, ids []tree.ID) (requests []*http.R
 				}
 			}
 			requests = append(requests, f.request(r.method, target, body))
+			if !unknown("to_queue") {
+				for _, body["to_queue"] = range []string{"mail", "payroll"} {
+					requests = append(requests, f.request(r.method, target, body))
+				}
+			}
 		}
 	}
 	return requests

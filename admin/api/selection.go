@@ -60,6 +60,21 @@ func checkSelection[In any, F interface{ IsZero() bool }](
 	case ids != nil:
 		return c.checkTrees(ctx, ids...)
 	}
+	if err := c.setBounds(ctx, bounds); err != nil {
+		return err
+	}
+	values := param.Values(*filter)
+	if f, err := parse(values, c.evaluation.AsOf); err == nil && f.IsZero() { // before the caller's queues are added
+		return dlq.ErrAll
+	}
+	c.evaluation.FilterWarnings = view.List(values.Ignored(fields), func(name string) string {
+		return fmt.Sprintf("%q: false is no condition, so the selection includes what %[1]q: true matches", name)
+	})
+	return nil
+}
+
+// setBounds keeps an action by filter to what its dry run counted.
+func (c *call) setBounds(ctx context.Context, bounds param.Confirmed) error {
 	now, err := c.ops.Now(ctx)
 	if err != nil {
 		return err
@@ -70,14 +85,7 @@ func checkSelection[In any, F interface{ IsZero() bool }](
 		}
 		c.ops.AsOf, now = *bounds.AsOf, *bounds.AsOf
 	}
-	values := param.Values(*filter)
-	if f, err := parse(values, now); err == nil && f.IsZero() { // before the caller's queues are added
-		return dlq.ErrAll
-	}
 	c.ops.MaxMatched, c.evaluation.AsOf = bounds.MaxMatched, now
-	c.evaluation.FilterWarnings = view.List(values.Ignored(fields), func(name string) string {
-		return fmt.Sprintf("%q: false is no condition, so the selection includes what %[1]q: true matches", name)
-	})
 	return nil
 }
 

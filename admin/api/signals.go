@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -24,6 +25,14 @@ func (s *server) signalRoutes() {
 			"The reason is the note of an approval or rejection. " +
 			"A signal that is expected may be sent before its step exists. The request is safe to repeat.",
 	}, sendSignal)
+	register(s, operation{
+		ID: "sendSignals", Method: http.MethodPost, Path: "/signals/send", Roles: operators, Scoped: true,
+		Summary: "Complete all steps that wait for a signal",
+	}, sendSignals(false))
+	register(s, operation{
+		ID: "rejectSignals", Method: http.MethodPost, Path: "/signals/reject", Roles: operators, Scoped: true,
+		Summary: "Reject all steps that wait for a signal",
+	}, sendSignals(true))
 }
 
 type listSignalsInput struct {
@@ -86,4 +95,36 @@ func sendSignal(ctx context.Context, c *call, in *jobActionInput[signalRequest])
 		return out, problemSignalRefused.errorf("%v", err)
 	}
 	return view.NewSentSignal(receipt, d.Reject, in.Body.DryRun), err
+}
+
+type signalsRequest struct {
+	param.Action
+	param.Confirmed
+	Name    string          `json:"name" doc:"The signal's name."`
+	Tree    tree.ID         `json:"tree,omitempty" minimum:"1" doc:"Only in this tree."`
+	Queues  param.Strings   `json:"queue,omitempty" doc:"Only in these queues."`
+	Payload json.RawMessage `json:"payload,omitempty" doc:"The result of each step: any JSON of at most 64 KiB."`
+}
+
+func sendSignals(reject bool) func(context.Context, *call, *struct{ Body signalsRequest }) (view.SentSignals, error) {
+	return func(ctx context.Context, c *call, in *struct{ Body signalsRequest }) (out view.SentSignals, err error) {
+		f := store.SignalFilter{Name: in.Body.Name, RootID: in.Body.Tree}
+		f.Queues, err = c.queueFilter(in.Body.Queues)
+		if err := cmp.Or(err, c.begin(in.Body.Action), c.setBounds(ctx, in.Body.Confirmed)); err != nil {
+			return out, err
+		}
+		p, steps, err := c.ops.PlanSignals(ctx, f, store.Delivery{Payload: in.Body.Payload, Reject: reject})
+		if err == nil {
+			err = c.checkTrees(ctx, steps...)
+		}
+		if err != nil {
+			return out, err
+		}
+		if len(in.Body.Payload) > 0 {
+			c.warnOfPlaintext(ctx)
+		}
+		err = p.Apply(ctx)
+		p.Result.Evaluation = c.evaluation
+		return p.Result, err
+	}
 }

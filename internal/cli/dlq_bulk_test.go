@@ -46,7 +46,7 @@ func TestBulkOperationsAreListedPausedResumedAndCancelled(t *testing.T) {
 	for _, words := range []string{
 		"bulk      1 (retry)", "state     canary", `filter    {"queue":"q"}`,
 		"options   only, again, priority 3", "actor     ann", "reason    storm",
-		"rate      0.01 dead letters per second", "50% must succeed within 10m00s", "when more than 20% fail again, after 100 jobs finished",
+		"rate      36 dead letters/h", "50% must succeed within 10m", "when more than 20% fail again, after 100 jobs finished",
 		"1,500 entries at the start, 1,499 left", "1 dead letter restored in 1 tree",
 	} {
 		require.Contains(t, shown, words)

@@ -42,7 +42,7 @@ func TestDeadLettersAreListed(t *testing.T) {
 	f.addDeadLetters()
 	list := f.run("dlq", "list").ok()
 	require.Regexp(t, `(?m)^JOB +DIED +QUEUE +KIND +REASON +ATTEMPTS +TREE +ERROR$`, list)
-	require.Regexp(t, `(?m)^ *2 +2h00m +mail +mail.send +attempts_spent +2/5 +dial tcp 10.0.0.2:25: connect`, list)
+	require.Regexp(t, `(?m)^ *2 +2h +mail +mail.send +attempts_spent +2/5 +dial tcp 10.0.0.2:25: connect`, list)
 	require.Regexp(t, `(?m)^ *11 .* 10 +x$`, list)
 	require.Contains(t, list, "fatal, kept")
 	require.NotContains(t, list, "\x1b", "an error cannot repaint the terminal")
@@ -115,7 +115,7 @@ func TestDeadLettersAreGroupedByError(t *testing.T) {
 	output := f.run("dlq", "groups", "--by-fingerprint").ok()
 	require.Regexp(t, `(?m)^COUNT +QUEUE +KIND +REASON +FINGERPRINT +LAST +FIRST +SAMPLE +ERROR$`, output)
 	require.Regexp(t,
-		`(?m)^ *5 +mail +mail.send +attempts_spent +[0-9a-f]{16} +1h00m +5h00m +1 +dial tcp #:#: connect: connection refused$`, output)
+		`(?m)^ *5 +mail +mail.send +attempts_spent +[0-9a-f]{16} +1h +5h +1 +dial tcp #:#: connect: connection refused$`, output)
 	few := f.run("dlq", "groups", "--by-fingerprint", "--limit", "1")
 	require.NotContains(t, few.ok(), "mailbox")
 	require.Contains(t, few.err, "more groups exist: raise --limit (up to 1,000)")

@@ -196,7 +196,7 @@ func TestInputIsAcceptedAsPeopleTypeIt(t *testing.T) {
 		"dlq delete - --dry-run": "2 dead letters would be deleted",
 		"dlq retry 1 --delay 1d --spread 1d --dry-run":           "1 job",
 		"limit set k --rate 500/s":                               "500/s",
-		"limit set l --rate 30/min":                              "0.5/s",
+		"limit set l --rate 30/min":                              "30/min",
 		"queue retention mail --dead forever --history 1w --yes": "forever",
 	} {
 		got := f.run(strings.Fields(line)...)

@@ -88,7 +88,11 @@ func TestEveryJobActionIsComplete(t *testing.T) {
 		}
 		audit := strings.ReplaceAll(a.Name, "-", "_")
 		assert.Contains(t, store.AuditActions(), audit)
-		err := store.JobBulkSpec{Kind: store.BulkKind(audit), Scope: store.ScopeJob, IDs: []tree.ID{1}}.Check()
+		spec := store.JobBulkSpec{Kind: store.BulkKind(audit), Scope: store.ScopeJob, IDs: []tree.ID{1}}
+		if a.Bulk == store.BulkMove {
+			spec.To.Queue = "mail"
+		}
+		err := spec.Check()
 		assert.Equal(t, err == nil, string(a.Bulk) == audit, "the store and the table disagree on a bulk %s", a.Name)
 		assert.True(t, consoleNames(t, "job-actions.tsx", a.Name), "the console's job-actions.tsx lacks %s", a.Name)
 		assert.True(t, slices.ContainsFunc(frontEndCases(), func(c frontEndCase) bool { return c.audit == audit }),

@@ -70,6 +70,16 @@ func frontEndCases() []frontEndCase {
 		{"job priority 5 7", "/jobs/5/priority", `{"priority": 7}`, `{"changed": 1}`, "priority"},
 		{"job priority --tree 5 7", "/jobs/priority", `{"filter": {"tree": 5}, "priority": 7}`, `{"matched": 4}`, "bulk_start"},
 
+		{"job move 5 --to-kind new", "/jobs/5/move", `{"to_kind": "new"}`, `{"changed": 1}`, "move"},
+		{"tree move 5 --to-queue new", "/trees/5/move", `{"to_queue": "new"}`, `{"changed": 3}`, "move"},
+		{"job move --tree 5 --to-queue new", "/jobs/move", `{"filter": {"tree": 5}, "to_queue": "new"}`, `{"matched": 4}`, "move"},
+		{"job move 1 --below --to-kind new", "/jobs/1/move", `{"below": true, "to_kind": "new"}`, "2 invalid-request", ""},
+		{"job move 5", "/jobs/5/move", `{}`, "2 invalid-request", ""},
+		{"dlq move --queue mail --to-kind new", "/dead-letters/edit", `{"filter": {"queue": "mail"}, "to_kind": "new"}`, `{"written": 2}`, "move"},
+		{"dlq move 4 --to-queue mail", "/dead-letters/edit", `{"ids": [4], "to_queue": "mail"}`, "1 move-refused", ""},
+		{"signal send --signal approve --dry-run", "/signals/send", `{"name": "approve", "dry_run": true}`, `{"matched": 0}`, ""},
+		{"signal reject --signal=", "/signals/reject", `{"name": ""}`, "2 invalid-request", ""},
+
 		{"tree rerun 40", "/trees/40/rerun", `{}`, `{"tree": 100, "repeated": 3}`, "rerun"},
 		{"tree rerun 40 --from key:42", "/trees/40/rerun", `{"from": "key:42"}`, `{"from": 41, "reused": 1}`, "rerun"},
 		{"tree rerun 40 --from id:42 --dry-run", "/trees/40/rerun", `{"from": "id:42", "dry_run": true}`, `{"from": 42}`, ""},
@@ -127,8 +137,8 @@ func (f *fixture) callAPI(path, body string) map[string]any {
 func (f *fixture) effects() (state, audit []string) {
 	f.t.Helper()
 	require.NoError(f.t, f.Pool.QueryRow(f.t.Context(), strings.ReplaceAll(`SELECT ARRAY(
-			SELECT (id, state, held, priority, args)::text FROM {s}.jobs
-			UNION SELECT (id, state, kept, priority, args)::text FROM {s}.dead_jobs
+			SELECT (id, state, held, priority, queue, kind, args)::text FROM {s}.jobs
+			UNION SELECT (id, state, kept, priority, queue, kind, args)::text FROM {s}.dead_jobs
 			UNION SELECT (dead_retention, dead_floor, history_retention)::text FROM {s}.queues WHERE name = 'mail' ORDER BY 1),
 		ARRAY(SELECT DISTINCT action FROM {s}.audit WHERE actor = 'ann' ORDER BY 1)`, "{s}", f.Schema)).Scan(&state, &audit))
 	return state, audit
@@ -218,14 +228,14 @@ func TestAConfirmedRetentionPurgesNoMoreThanItCounted(t *testing.T) {
 	f := newFrontEndFixture(t)
 	f.terminal, f.stdin, f.beforeRead = true, "y\n", func() { f.exec(`UPDATE {s}.dead_jobs SET kept = false`) }
 	f.run("queue", "retention", "mail", "--dead", "2h").fails(1, "2 match now, more than the 1 confirmed")
-	require.Contains(t, f.run("queue", "retention", "mail").ok(), "1d00h")
+	require.Contains(t, f.run("queue", "retention", "mail").ok(), "1d")
 }
 
 func TestReaperRetentionHasADryRun(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	dry := f.run("reaper", "retention", "--keep-audit", "2d", "--dry-run")
-	require.Contains(t, dry.ok(), "2d00h")
+	require.Contains(t, dry.ok(), "2d")
 	require.Contains(t, dry.err, "would permanently delete audit rows")
-	require.NotContains(t, f.run("reaper", "retention").ok(), "2d00h")
+	require.NotContains(t, f.run("reaper", "retention").ok(), "2d")
 }

@@ -61,7 +61,9 @@ func TestJobListFiltersAndPagesLiveJobs(t *testing.T) {
 	got := readJSON[view.Jobs](f.run("job", "list", "--after", "5", "--kind", "resize", "--json"))
 	require.Len(t, got.Jobs, 1)
 	require.Equal(t, tree.ID(1), got.Jobs[0].Tree)
-	f.run("job", "list", "--state", "dead").fails(exitUsage, "expected one of scheduled, ready, running, waiting")
+	f.run("job", "list", "--state", "dead").fails(exitUsage, "coppice dlq list")
+	f.run("job", "list", "--state", "completed").fails(exitUsage, "coppice job search --state completed")
+	f.run("tree", "list", "--state", "cancelled").fails(exitUsage, "coppice tree list --finished")
 }
 
 // addJobThatFailedTwice adds dead letter 1, with one error from before a retry and one from after it.

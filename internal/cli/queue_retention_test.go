@@ -16,7 +16,7 @@ func TestQueueRetentionIsShownAndSet(t *testing.T) {
 	set := func(args ...string) view.Retention {
 		return readJSON[view.RetentionChange](f.run(append([]string{"queue", "retention", "mail", "--json", "--yes"}, args...)...)).Retention
 	}
-	require.Equal(t, []string{"queue         mail", "dead letters  forever", "floor         none", "history       7d00h (default)"},
+	require.Equal(t, []string{"queue         mail", "dead letters  forever", "floor         none", "history       7d (default)"},
 		lines(f.run("queue", "retention", "mail").ok()))
 	day := (24 * time.Hour).Seconds()
 	require.Equal(t, view.Retention{Queue: "mail", HistorySeconds: 7 * day, HistoryDefault: true}, set())
@@ -25,9 +25,9 @@ func TestQueueRetentionIsShownAndSet(t *testing.T) {
 	}, set("--dead", "90d", "--dead-floor", "720h", "--history", "1d12h", "--why", "auditors", "--actor", "ann"))
 	require.False(t, set("--dead", "90d").Changed)
 	f.run("queue", "retention", "mail", "--dead", "29d").fails(1,
-		"must keep dead letters for at least 30d00h; 29d00h is below that floor (see --dead-floor)")
+		"must keep dead letters for at least 30d; 29d is below that floor (see --dead-floor)")
 	require.InDelta(t, 1, *set("--dead", "1s", "--dead-floor", "none").DeadSeconds, 0)
-	require.Contains(t, f.run("queue", "retention", "mail", "--dead-floor", "2h").ok(), "dead letters  2h00m (raised to the floor)")
+	require.Contains(t, f.run("queue", "retention", "mail", "--dead-floor", "2h").ok(), "dead letters  2h (raised to the floor)")
 	require.Zero(t, set("--history-none").HistorySeconds)
 	require.True(t, set("--history-default", "--dead-forever").HistoryDefault)
 	require.Nil(t, set().DeadSeconds)
@@ -69,8 +69,8 @@ func TestRetentionThatWouldPurgeRowsNeedsConfirmation(t *testing.T) {
 	f.run("queue", "retention", "mail", "--dead", "2h").fails(exitUsage, "pass --yes")
 	require.Nil(t, readJSON[view.Retention](f.run("queue", "retention", "mail", "--json")).DeadSeconds)
 	set := f.run("queue", "retention", "mail", "--dead", "2h", "--yes")
-	require.Contains(t, set.ok(), "dead letters  2h00m")
-	require.Contains(t, set.err, "1 dead letter of queue mail would be permanently deleted, starting with the next reaper pass.")
+	require.Contains(t, set.ok(), "dead letters  2h")
+	require.Contains(t, set.err, "1 dead letter of queue mail will be permanently deleted, starting with the next reaper pass.")
 	require.Contains(t, f.run("queue", "retention", "mail", "--dead-floor", "3650d").ok(),
 		"raised to the floor", "the floor overrides the retention")
 	for _, floor := range []string{"none", "3h"} {
@@ -80,7 +80,7 @@ func TestRetentionThatWouldPurgeRowsNeedsConfirmation(t *testing.T) {
 	f.run("queue", "retention", "mail", "--dead", "3650d").ok()
 	f.run("queue", "retention", "mail", "--dead-floor", "none").ok()
 	f.run("queue", "retention", "mail", "--dead-floor", "3h").ok()
-	f.run("queue", "retention", "mail", "--dead", "2h").fails(exitFailed, "must keep dead letters for at least 3h00m") // without a prompt
+	f.run("queue", "retention", "mail", "--dead", "2h").fails(exitFailed, "must keep dead letters for at least 3h") // without a prompt
 
 	for _, shorter := range []string{"--history=6d", "--history-none"} {
 		f.run("queue", "retention", "mail", shorter).fails(exitUsage, "finished jobs of queue mail, with their results,")

@@ -20,8 +20,8 @@ func TestQueueListShowsCountsAndSettings(t *testing.T) {
 	got := lines(f.run("queue", "list").ok())
 	require.Len(t, got, 3)
 	require.Regexp(t, `^QUEUE +READY +OLDEST +SCHEDULED +RUNNING +WAITING +HELD +DEAD +HISTORY +DLQ RETENTION +PAUSED$`, got[0])
-	require.Regexp(t, `^idle +0 +- +0 +0 / 10 +0 +0 +0 +none +30d00h +2026-01-02 03:04:05 UTC by ann$`, got[1])
-	require.Regexp(t, `^media +1 +\S+ +0 +1 +2 +0 +2 +7d00h +forever$`, got[2])
+	require.Regexp(t, `^idle +0 +- +0 +0 / 10 +0 +0 +0 +none +30d +2026-01-02 03:04:05 UTC by ann$`, got[1])
+	require.Regexp(t, `^media +1 +\S+ +0 +1 +2 +0 +2 +7d +forever$`, got[2])
 
 	queues := readJSON[[]view.Queue](f.run("queue", "list", "--json"))
 	require.Equal(t, "media", queues[1].Name)

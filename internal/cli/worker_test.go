@@ -19,7 +19,7 @@ func TestWorkerListShowsQueuesAndHandlers(t *testing.T) {
 		VALUES (10, now() - interval '2 hours', now() - interval '1 hour', 7, 'old', 'h2', '{media,mail}', '{resize}', '{album}')`)
 	out := f.run("worker", "list").ok()
 	require.Regexp(t, `(?m)^ +9 +w +h/1 +held +\S+ +1 .* media$`, out)
-	require.Regexp(t, `(?m)^ +10 +old +h2/7 +over +2h00m +0 .* media mail +resize \(album\)$`, out)
+	require.Regexp(t, `(?m)^ +10 +old +h2/7 +over +2h +0 .* media mail +resize \(album\)$`, out)
 	got := readJSON[[]view.Worker](f.run("worker", "list", "--json"))
 	require.Equal(t, store.LeaseOver, got[1].Lease)
 	require.Equal(t, []string{}, got[0].Kinds)

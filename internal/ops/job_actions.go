@@ -95,6 +95,13 @@ job that is never sealed becomes a dead letter at its seal deadline.`,
 			Help: fmt.Sprintf("Lower values run first. The range is %d to %d and the default is 0.\nPut \"--\" before a negative value.",
 				tree.MinPriority, tree.MaxPriority),
 		},
+		{
+			Name: "move", OperationID: "move%s", Summary: "Move %s to another queue", Done: "moved",
+			Bulk: store.BulkMove, apply: moveJobs,
+			Description: "A job without its descendants can also get another kind. Running jobs stay. Only an admin may set force.",
+			Help: `Running jobs stay where they are. The others keep their ID, tree, due time, hold, keys and limits.
+"coppice job move" can also change their kind. For dead letters, see "coppice dlq move".`,
+		},
 	}
 }
 
@@ -109,6 +116,13 @@ func update(call func(*store.Store, context.Context, tree.ID, store.Scope, store
 
 func setPriority(ctx context.Context, s *Session, r JobChange, p *Plan[view.JobAction]) error {
 	got, err := s.Store.SetPriority(ctx, p.Result.Job, r.Scope, r.Priority, s.By)
+	p.Result.Changed = got.Changed
+	s.Wake(ctx, got.Woken, nil)
+	return err
+}
+
+func moveJobs(ctx context.Context, s *Session, r JobChange, p *Plan[view.JobAction]) error {
+	got, err := s.Store.Move(ctx, p.Result.Job, r.Scope, r.To, s.By)
 	p.Result.Changed = got.Changed
 	s.Wake(ctx, got.Woken, nil)
 	return err

@@ -15,8 +15,9 @@ type JobChange struct {
 	JobAction
 
 	Scope    store.Scope
-	Priority int     // if the action takes one
-	Pace     float64 // of a bulk operation, in jobs per second; zero: no limit
+	Priority int              // if the action takes one
+	To       store.MoveTarget // of a move
+	Pace     float64          // of a bulk operation, in jobs per second; zero: no limit
 }
 
 // refusesParents reports whether the change would end jobs without their descendants.
@@ -40,8 +41,12 @@ func (s *Session) PlanJob(ctx context.Context, r JobChange, id tree.ID) (*Plan[v
 		}
 	}
 	p := newPlan(s, view.NewJobAction(r.Name, id, r.Scope, reach, s.DryRun), 1)
-	if r.Bulk == store.BulkCancel && r.Scope != store.ScopeTree {
-		counts, err := s.Store.CountJobBulk(ctx, store.JobBulkSpec{Kind: r.Bulk, Scope: r.Scope, IDs: []tree.ID{id}})
+	if r.Bulk == store.BulkCancel && r.Scope != store.ScopeTree || r.Bulk == store.BulkMove {
+		spec := store.JobBulkSpec{Kind: r.Bulk, Scope: r.Scope, IDs: []tree.ID{id}, To: r.To}
+		if err := spec.Check(); err != nil {
+			return nil, invalid(err)
+		}
+		counts, err := s.Store.CountJobBulk(ctx, spec)
 		if err != nil {
 			return nil, err
 		}
@@ -64,7 +69,7 @@ func (e *ParentsError) Error() string {
 // PlanJobs plans a bulk operation on ids, or on a filter from [Session.JobFilter]. Errors: [store.ErrAllJobs], [*InvalidError],
 // [*ParentsError].
 func (s *Session) PlanJobs(ctx context.Context, r JobChange, ids []tree.ID, f store.JobFilter) (*Plan[view.JobBulk], error) {
-	spec := store.JobBulkSpec{Kind: r.Bulk, Scope: r.Scope, Priority: r.Priority, Pace: r.Pace, IDs: ids, Filter: f, Owner: s.Owner}
+	spec := store.JobBulkSpec{Kind: r.Bulk, Scope: r.Scope, Priority: r.Priority, To: r.To, Pace: r.Pace, IDs: ids, Filter: f, Owner: s.Owner}
 	if err := spec.Check(); errors.Is(err, store.ErrAllJobs) {
 		return nil, err
 	} else if err != nil {

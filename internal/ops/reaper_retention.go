@@ -47,7 +47,7 @@ func ParseReaperRetention(v Values) (retention.Periods, error) {
 	return periods, v.parse(reaperRetentionFields(periods))
 }
 
-// PlanReaperRetention plans storing retentions. shortened describes those that get shorter, as in "unused queues after 1d00h".
+// PlanReaperRetention plans storing retentions. shortened describes those that get shorter, as in "unused queues after 1d".
 func (s *Session) PlanReaperRetention(
 	ctx context.Context, periods retention.Periods,
 ) (p *Plan[[]view.ReaperRetention], shortened []string, err error) {

@@ -85,6 +85,8 @@ func describeMember(m member, depth int) (parts []string) {
 		return nil
 	case text == "true":
 		return []string{name}
+	case isRate(m.key):
+		return []string{name + " " + describeRate(m.value)}
 	case err == nil && strings.HasSuffix(m.key, "_ms"):
 		return []string{strings.TrimSuffix(name, "ms") + human.Duration(time.Duration(n)*time.Millisecond)}
 	case err == nil && slices.Contains([]string{"jobs", "finalizers", "keys", "rows", "trees"}, m.key):
@@ -137,6 +139,8 @@ func describeChange(path string, before, after json.RawMessage, depth int) (part
 	switch {
 	case bytes.Equal(compact(before), compact(after)):
 		return nil
+	case isRate(path):
+		return []string{path + ": " + describeRate(before) + " -> " + describeRate(after)}
 	case depth > summaryDepth || !wasObject && !isObject || path != "" && wasObject != isObject:
 		return []string{strings.TrimPrefix(path+": ", ": ") + describeValue(before) + " -> " + describeValue(after)}
 	}
@@ -179,4 +183,13 @@ func describeSeconds(raw json.RawMessage) string {
 		return describeValue(raw)
 	}
 	return human.Duration(time.Duration(seconds * float64(time.Second)))
+}
+
+func isRate(key string) bool { return key == "rate" || key == "pace" }
+
+func describeRate(raw json.RawMessage) string {
+	if rate, err := strconv.ParseFloat(string(raw), 64); err == nil && rate > 0 {
+		return human.Rate(rate)
+	}
+	return describeValue(raw)
 }

@@ -21,9 +21,9 @@ func TestAuditDetailsAreSummarized(t *testing.T) {
 		{"drop_keys", `{"keys" : [{"job" : 4, "key" : "a b"}]}`, `keys "a b" (job 4)`},
 		{"detach", `{"from" : 9}`, `from tree 9`},
 		{"reopen", `{"key" : null, "result" : {"jobs": 0}}`, `result {"jobs":0}`},
-		{"dead_retention", `{"before" : null, "after" : 7200}`, `unset -> 2h00m`},
+		{"dead_retention", `{"before" : null, "after" : 7200}`, `unset -> 2h`},
 		{"queue_limit", `{"before" : 5, "after" : 10}`, `5 -> 10`},
-		{"limit_set", `{"key" : "smtp", "before" : null, "after" : {"rate": 5}}`, `key smtp, rate: unset -> 5`},
+		{"limit_set", `{"key" : "smtp", "before" : null, "after" : {"rate": 5}}`, `key smtp, rate: unset -> 5/s`},
 		{
 			"edit", `{"before":{"args":{"to":"a,b","n":12345678901234567890},"priority":0},"after":{"args":{"to":"a.b", "cc":[1]},"priority":0}}`,
 			`args.to: "a,b" -> "a.b", args.n: 12345678901234567890 -> unset, args.cc: unset -> [1]`,

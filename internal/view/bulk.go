@@ -49,8 +49,9 @@ type Bulk struct {
 // LiveBulk is the settings of a bulk operation on live jobs or trees.
 type LiveBulk struct {
 	Scope    store.Scope      `json:"scope"`
-	Priority *int             `json:"priority"` // null unless the kind is priority
-	Filter   *store.JobFilter `json:"filter"`   // null: selected by ID
+	Priority *int             `json:"priority"`      // null unless the kind is priority
+	Move     store.MoveTarget `json:"move,omitzero"` // the target of a move
+	Filter   *store.JobFilter `json:"filter"`        // null: selected by ID
 }
 
 // JobBulk is the result of an action on many live jobs or trees, or its plan in a dry run.
@@ -123,6 +124,7 @@ func NewBulk(b store.Bulk) Bulk {
 	}
 	if l := b.Live; l != nil {
 		out.Live = &LiveBulk{Scope: l.Scope, Filter: l.Filter}
+		out.Live.Move = l.To
 		if b.Kind == store.BulkPriority {
 			out.Live.Priority = &l.Priority
 		}

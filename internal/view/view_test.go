@@ -32,7 +32,7 @@ func TestReasonsAreDescribedAsSentences(t *testing.T) {
 		"limit l is reached: at least 2 (4, 5)": {
 			Because: store.BecauseLimit, AtLeast: true, Key: "l", Keys: 1, Count: 2, Jobs: []tree.ID{4, 5},
 		},
-		"limit l is reached, the next may start in 2m00s: at least 2": {
+		"limit l is reached, the next may start in 2m: at least 2": {
 			Because: store.BecauseLimit, AtLeast: true, Key: "l", Keys: 1, Count: 2, In: 2 * time.Minute,
 		},
 		"queue mail is paused: at least 90": {

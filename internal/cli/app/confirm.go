@@ -3,6 +3,8 @@ package app
 import (
 	"errors"
 	"fmt"
+	"regexp"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -13,10 +15,11 @@ import (
 // Confirm prints a description of a change, and returns nil if the user agrees, with --yes or at a prompt. Without
 // --yes or a terminal, it returns a usage error.
 func (a *App) Confirm(cmd *cobra.Command, change string) error {
-	fmt.Fprintln(a.Err, change)
 	if a.Flags.Yes {
+		fmt.Fprintln(a.Err, Decided(change))
 		return nil
 	}
+	fmt.Fprintln(a.Err, change)
 	if !a.InTerminal {
 		return Usage(cmd, "stdin is not a terminal; pass --yes to confirm")
 	}
@@ -31,9 +34,25 @@ func (a *App) Confirm(cmd *cobra.Command, change string) error {
 	return nil
 }
 
+// Asks reports whether changes are confirmed at a prompt.
+func (a *App) Asks() bool { return !a.Flags.Yes && a.InTerminal }
+
+// conditional matches quoted text, or "would" before a word that plans use. Errors have others, as in "operation would block".
+var conditional = regexp.MustCompile(`"(?:[^"\\\n]|\\.)*"|\bwould (?:also|be|become|go|not|repeat|restore|return|run|wait)\b`)
+
+// Decided rewords a plan that is being carried out, so that its counts and warnings do not read like a dry run.
+func Decided(plan string) string {
+	return conditional.ReplaceAllStringFunc(plan, func(match string) string {
+		if rest, ok := strings.CutPrefix(match, "would"); ok {
+			return "will" + rest
+		}
+		return match
+	})
+}
+
 // Bind limits a change to the time and count of its plan, if the user confirmed it at a prompt.
 func (a *App) Bind(plan interface{ Confirm() }) {
-	if !a.Flags.Yes && a.InTerminal {
+	if a.Asks() {
 		plan.Confirm()
 	}
 }
@@ -41,7 +60,7 @@ func (a *App) Bind(plan interface{ Confirm() }) {
 // ConfirmReversible is confirm for a change that can be undone, which needs no --yes in a script.
 func (a *App) ConfirmReversible(cmd *cobra.Command, change string) error {
 	if !a.InTerminal {
-		fmt.Fprintln(a.Err, change)
+		fmt.Fprintln(a.Err, Decided(change))
 		return nil
 	}
 	return a.Confirm(cmd, change)

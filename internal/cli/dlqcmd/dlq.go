@@ -22,11 +22,13 @@ with "retry --dry-run", try one job with "retry ID", then retry the rest with a 
   coppice dlq retry --queue mail --dry-run
   coppice dlq retry --queue mail --spread 10m --why "smtp is back"`,
 		dlqCauses(a),
+		dlqCompare(a),
 		dlqGroups(a),
 		dlqList(a),
 		dlqShow(a),
 		dlqRetry(a),
 		dlqEdit(a),
+		dlqMove(a),
 		dlqComplete(a),
 		dlqDismiss(a),
 		dlqUndismiss(a),

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/cli/jobcmd"
 	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
@@ -18,8 +18,6 @@ import (
 )
 
 func dlqEdit(a *app.App) *cobra.Command {
-	var retry bool
-	var o dlq.Options
 	var f editFlags
 	cmd := &cobra.Command{
 		Use:   "edit [ID ...]",
@@ -47,28 +45,20 @@ first, and stay edited.`,
   coppice dlq edit 4711 --args @args.json --why "wrong path"
   coppice dlq edit 4711 --step-done "charge card" --step-result '"ch_81"' --retry`,
 	}
-	flags := cmd.Flags()
-	f.add(flags)
-	flags.BoolVar(&retry, "retry", false, "retry the dead letters after editing them")
-	retryFlags := addRestoreFlags(flags, &o)
-	app.GroupFlags(flags, app.RetryGroup, "retry")
-	flags.Bool("dry-run", false, "show the diff without changing anything")
+	f.add(cmd.Flags())
+	readRetry := addEditRetryFlags(cmd)
 	a.AddChangeFlags(cmd)
 	selection := addEditTargetFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		for _, name := range retryFlags {
-			if flags.Changed(name) && !retry {
-				return app.Usage(cmd, "--%s requires --retry", name)
-			}
+		retry, err := readRetry()
+		if err != nil {
+			return err
 		}
 		common, own, err := f.read(cmd)
 		if err != nil {
 			return err
 		}
-		edit := ops.Edit{Common: common, Own: own}
-		if retry {
-			edit.Retry = &o
-		}
+		edit := ops.Edit{Common: common, Own: own, Retry: retry}
 		if len(args) == 0 { // select the dead letters that the flags name, if any
 			args = view.List(slices.Sorted(maps.Keys(own)), tree.ID.String)
 		}
@@ -83,6 +73,7 @@ func runEdit(a *app.App, cmd *cobra.Command, args []string, selection *filterFla
 	if err != nil {
 		return err
 	}
+	jobcmd.WarnOfUnknownTarget(cmd, s.Store, edit.Common.Move)
 	p, err := s.PlanEdit(cmd.Context(), sel, edit)
 	if err != nil {
 		return app.AsUsage(cmd, err)

@@ -41,6 +41,9 @@ func planLines(a *app.App, r view.Retry) (lines []string) {
 		examples, total := warningExamples(a, r, w)
 		// These examples say what to do about each job, and the user may have named the refused ones.
 		all := w.Type == view.WarnInFlight || w.Type == view.WarnRefused && r.Matched == nil
+		if !r.DryRun {
+			w.Text = app.Decided(w.Text)
+		}
 		add(w.Text+describeRemedy(w, r.DryRun), examples, total, all)
 	}
 	return lines

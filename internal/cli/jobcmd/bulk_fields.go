@@ -76,6 +76,9 @@ func bulkFields(a *app.App, b *store.Bulk) []term.Field {
 			what = human.OneLine(string(filter), 1000)
 		}
 		options, unit = app.TextIf(b.Live.Scope == store.ScopeBranch, "below"), "jobs"
+		if b.Kind == store.BulkMove {
+			options = "to " + b.Live.To.String()
+		}
 		if b.Kind == store.BulkPriority {
 			options = fmt.Sprintf("priority %d", b.Live.Priority)
 		}
@@ -91,7 +94,7 @@ func bulkFields(a *app.App, b *store.Bulk) []term.Field {
 		{"elapsed", human.Duration(b.Took)},
 	}
 	if b.Pace > 0 {
-		fields = append(fields, term.Field{"rate", fmt.Sprintf("%g %s per second", b.Pace, unit)})
+		fields = append(fields, term.Field{"rate", strings.Replace(human.Rate(b.Pace), "/", " "+unit+"/", 1)})
 	}
 	if c := b.Canary; c != nil {
 		size := human.Plural(c.Trees, "tree")
@@ -103,12 +106,12 @@ func bulkFields(a *app.App, b *store.Bulk) []term.Field {
 			passed = "passed"
 		}
 		fields = append(fields,
-			term.Field{"canary", fmt.Sprintf("%s; %g%% must succeed within %s", passed, c.Share*100, human.Duration(c.Within))})
+			term.Field{"canary", fmt.Sprintf("%s; %.6g%% must succeed within %s", passed, c.Share*100, human.Duration(c.Within))})
 	}
 	if c := b.Stop; c != nil {
 		fields = append(fields, term.Field{
 			"stop",
-			fmt.Sprintf("when more than %g%% fail again, after %s finished", c.Share*100, human.Plural(c.After, "job")),
+			fmt.Sprintf("when more than %.6g%% fail again, after %s finished", c.Share*100, human.Plural(c.After, "job")),
 		})
 	}
 	fields = append(fields,

@@ -59,11 +59,20 @@ func actionCommand(a *app.App, action ops.JobAction, trees bool) *cobra.Command 
 		many.filter = addJobFilter(cmd, trees)
 		many.bulk.addRate(cmd.Flags(), "jobs")
 	}
+	if action.Bulk == store.BulkMove {
+		AddMoveFlags(cmd, &r.To, !trees)
+		cmd.Short += app.TextIf(!trees, " or kind")
+		cmd.Example = fmt.Sprintf("  coppice %[1]s move 4711 --to-queue mail\n  coppice %[1]s move --queue old --to-queue mail --dry-run", group) +
+			app.TextIf(!trees, "\n  coppice job move --kind mail.v1 --to-kind mail.send")
+	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if below {
 			r.Scope = store.ScopeBranch
 		}
 		ids, err := parseTargets(cmd, &r, many.filter.Values(), args)
+		if err == nil && action.Bulk == store.BulkMove {
+			err = CheckMoveFlags(cmd, r.To)
+		}
 		switch {
 		case err != nil:
 		case len(ids) == 1 && !AnyBulkFlagSet(cmd.Flags()):
@@ -129,9 +138,10 @@ func runAction(a *app.App, cmd *cobra.Command, r ops.JobChange, id tree.ID) erro
 	if err != nil {
 		return err
 	}
+	WarnOfUnknownTarget(cmd, s.Store, r.To)
 	p, err := s.PlanJob(ctx, r, id)
 	if err != nil {
-		return err
+		return app.AsUsage(cmd, err)
 	}
 	if s.DryRun {
 		return a.WriteResult(p.Result, "%s; no changes made", describeSelection(r, p.Result))
@@ -184,7 +194,7 @@ func describeChange(r ops.JobChange, selection string) string {
 	if r.TakesPriority {
 		return fmt.Sprintf("set the priority of %s to %d", selection, r.Priority)
 	}
-	return r.Name + " " + selection
+	return r.Name + " " + selection + app.TextIf(r.Bulk == store.BulkMove, " to "+r.To.String())
 }
 
 func describeStates(n view.Reach) string {
@@ -201,6 +211,9 @@ func describeResult(r view.JobAction, action ops.JobAction, group string) string
 	}
 	if r.Stopping > 0 {
 		text += fmt.Sprintf(", %s asked to stop", human.Plural(r.Stopping, "running job"))
+	}
+	if action.Bulk == store.BulkMove && r.Reached.Running > 0 {
+		text += "; running jobs stay where they are"
 	}
 	if r.GivesUp {
 		text += "; it fails because too many of its children are dead"

@@ -35,6 +35,7 @@ func runJobBulk(a *app.App, cmd *cobra.Command, r ops.JobChange, f jobBulkFlags,
 	if err != nil {
 		return err
 	}
+	WarnOfUnknownTarget(cmd, s.Store, r.To)
 	r.Pace = f.bulk.Rate
 	p, err := s.PlanJobs(cmd.Context(), r, ids, filter)
 	switch {
@@ -110,7 +111,7 @@ func jobBulkSummary(b *store.Bulk) string {
 		sum += " (" + human.Plural(b.Jobs, "job") + app.TextIf(b.Live.Scope == store.ScopeBranch, " with descendants") + ")"
 	}
 	if n := b.Done - b.Entries - b.Failed - b.RefusedBy[store.RefusedHasChildren]; n > 0 {
-		sum += fmt.Sprintf("; %s had ended or needed no change", human.Count(n))
+		sum += fmt.Sprintf("; %s had ended%s or needed no change", human.Count(n), app.TextIf(b.Kind == store.BulkMove, ", were running"))
 	}
 	return sum
 }

@@ -1,6 +1,7 @@
 package jobcmd
 
 import (
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -9,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // addJobFilter adds the flags that select live jobs or trees to cmd.
@@ -21,6 +23,15 @@ func addJobFilter(cmd *cobra.Command, trees bool, except ...string) app.Fields {
 
 // openJobFilter checks the flags, opens a session and resolves the filter in it.
 func openJobFilter(a *app.App, cmd *cobra.Command, flags app.Fields) (s *ops.Session, f store.JobFilter, err error) {
+	states, _ := input.Names("state", flags.Values()["state"], tree.States()) // the filter reports unknown ones
+	switch i := slices.IndexFunc(states, func(s tree.State) bool { return !s.Live() }); {
+	case i >= 0 && states[i] == tree.Dead:
+		return nil, f, app.Usage(cmd, `--state: dead jobs are not live; see "coppice dlq list"`)
+	case i >= 0 && flags["tree"] == nil: // a command on trees
+		return nil, f, app.Usage(cmd, `--state: %s trees are not live; see "coppice tree list --finished"`, states[i])
+	case i >= 0:
+		return nil, f, app.Usage(cmd, `--state: %[1]s jobs are not live; see "coppice job search --state %[1]s"`, states[i])
+	}
 	if _, err := ops.ParseJobFilter(flags.Values(), time.Now()); err != nil {
 		return nil, f, app.Usage(cmd, "%s%v", app.TextIf(app.HasType[*input.FieldError](err), "--"), err)
 	}

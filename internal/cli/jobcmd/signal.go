@@ -51,9 +51,7 @@ func signalList(a *app.App) *cobra.Command {
 			return app.WriteList(a, steps, "waiting steps", view.NewWaitingSignal, writeSignals)
 		}),
 	}
-	cmd.Flags().Int64Var((*int64)(&filter.RootID), "tree", 0, "only in this tree")
-	cmd.Flags().StringVar(&filter.Name, "signal", "", "only for this signal")
-	app.Repeatable(cmd, &filter.Queues, "queue", "string", "only in this queue")
+	addSignalFilter(cmd, &filter)
 	cmd.Flags().Int64Var((*int64)(&filter.After), "after", 0, "list steps after this ID (for paging)")
 	app.AddLimitFlag(cmd, &filter.Limit, 100)
 	a.AddJSONFlag(cmd)
@@ -76,19 +74,23 @@ func writeSignals(a *app.App, steps []store.WaitingSignal) error {
 }
 
 const signalOperands = `ID is the step, an ancestor or the tree. NAME may be omitted if ID is the step. If the step does not
-exist yet and the tree expects the signal, it is kept until then. A repeat changes nothing.`
+exist yet and the tree expects the signal, it is kept until then. A repeat changes nothing.
+
+With --signal instead of an ID, all steps that wait for it are counted, confirmed and answered.`
 
 func signalSend(a *app.App) *cobra.Command {
 	var payload string
 	var dryRun bool
+	var filter store.SignalFilter
 	cmd := &cobra.Command{
-		Use:     "send ID [NAME]",
+		Use:     "send [ID] [NAME]",
 		Aliases: []string{"approve"},
 		Short:   "Send a signal or an approval",
 		Long:    "Complete a step that waits for a signal or an approval, with the payload as its result.\n\n" + signalOperands,
 		Example: `  coppice signal send 4711 approve --why "the totals match"
-  coppice signal send 4711 paid --payload '{"cents": 995}'`,
-		Args: idAndOptionalName,
+  coppice signal send 4711 paid --payload '{"cents": 995}'
+  coppice signal send --signal approve --queue refunds --dry-run`,
+		Args: signalArgs,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			var d store.Delivery
 			if cmd.Flags().Changed("payload") {
@@ -96,41 +98,40 @@ func signalSend(a *app.App) *cobra.Command {
 					return err
 				}
 			}
-			return sendSignal(a, cmd, args, d, dryRun)
+			return sendSignal(a, cmd, args, filter, d, dryRun)
 		},
 	}
 	cmd.Flags().StringVar(&payload, "payload", "", "the step's result: JSON, @FILE, or @- for standard input")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would happen, without sending it")
+	addSignalFilter(cmd, &filter)
 	a.AddChangeFlags(cmd)
 	return cmd
 }
 
 func signalReject(a *app.App) *cobra.Command {
 	var dryRun bool
+	var filter store.SignalFilter
 	cmd := &cobra.Command{
-		Use:   "reject ID [NAME]",
+		Use:   "reject [ID] [NAME]",
 		Short: "Reject a step that waits for a signal",
 		Long: "Reject a step that waits for a signal.\n\n" +
 			"It becomes a dead letter, with --why in its error. After \"coppice dlq retry\", it waits again.\n\n" + signalOperands,
 		Example: `  coppice signal reject 4711 approve --why "wrong month"`,
-		Args:    idAndOptionalName,
+		Args:    signalArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return sendSignal(a, cmd, args, store.Delivery{Reject: true}, dryRun)
+			return sendSignal(a, cmd, args, filter, store.Delivery{Reject: true}, dryRun)
 		},
 	}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would happen, without rejecting it")
+	addSignalFilter(cmd, &filter)
 	a.AddChangeFlags(cmd)
 	return cmd
 }
 
-func idAndOptionalName(cmd *cobra.Command, args []string) error {
-	if len(args) > 1 {
-		return app.Operands("ID", "NAME")(cmd, args)
+func sendSignal(a *app.App, cmd *cobra.Command, args []string, f store.SignalFilter, d store.Delivery, dryRun bool) error {
+	if len(args) == 0 {
+		return sendSignals(a, cmd, f, d)
 	}
-	return app.Operands("ID")(cmd, args)
-}
-
-func sendSignal(a *app.App, cmd *cobra.Command, args []string, d store.Delivery, dryRun bool) error {
 	st, id, err := a.OpenWithID(cmd, args[0])
 	if err != nil {
 		return err
@@ -144,7 +145,10 @@ func sendSignal(a *app.App, cmd *cobra.Command, args []string, d store.Delivery,
 		if d.Payload != nil {
 			a.WarnOfPlaintext(cmd.Context(), st)
 		}
-		if err = a.ConfirmReversible(cmd, describeSignal(receipt, d.Reject, true)); err == nil {
+		if a.Asks() { // otherwise the result says the same
+			err = a.Confirm(cmd, describeSignal(receipt, d.Reject, true))
+		}
+		if err == nil {
 			receipt, err = st.SendSignal(cmd.Context(), id, d)
 		}
 	}

@@ -31,7 +31,7 @@ func TestBulkWatcherReportsAWaitOnce(t *testing.T) {
 
 func TestRetryOptionsAreDescribed(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, "delay 1m00s, spread 30m00s", describeOptions(store.RestoreOptions{Delay: time.Minute, Spread: 30 * time.Minute}))
+	require.Equal(t, "delay 1m, spread 30m", describeOptions(store.RestoreOptions{Delay: time.Minute, Spread: 30 * time.Minute}))
 }
 
 func TestTreeExplainSaysWhenItExaminedASample(t *testing.T) {

@@ -69,7 +69,7 @@ func writeLimits(a *app.App, rows []store.LimitRow) error {
 			running += " / " + human.Count(l.MaxRunning)
 		}
 		if l.Rate > 0 {
-			rate = fmt.Sprintf("%g/s, burst %g", l.Rate, l.Burst)
+			rate = fmt.Sprintf("%s, burst %.10g", human.Rate(l.Rate), l.Burst)
 			tokens = fmt.Sprintf("%.1f", l.Tokens)
 		}
 		t.AddRow(human.OneLine(l.Key, 60), running, rate, tokens, human.Count(l.Parked))
@@ -131,7 +131,7 @@ func describeLimit(l store.Limit) string {
 		running = human.Count(l.MaxRunning) + " at a time"
 	}
 	if l.Rate > 0 {
-		rate = fmt.Sprintf("%g/s, burst %g", l.Rate, l.Burst)
+		rate = fmt.Sprintf("%s, burst %.10g", human.Rate(l.Rate), l.Burst)
 	}
 	return running + ", " + rate
 }

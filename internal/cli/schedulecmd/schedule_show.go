@@ -72,7 +72,7 @@ func scheduleFields(a *app.App, s view.Schedule) []term.Field {
 		{"end", human.Time(s.End)},
 		{"overlap", s.Overlap},
 		{"missed", s.Missed + app.TextIf(s.WindowSeconds > 0, ", within "+seconds(s.WindowSeconds)) +
-			app.TextIf(s.Missed == string(schedule.MissedAll), fmt.Sprintf(", %g/s", s.Pace))},
+			app.TextIf(s.Missed == string(schedule.MissedAll), ", "+human.Rate(s.Pace))},
 		{"on failure", app.TextIf(s.PauseOnFailure, "pause")},
 		{"runs", fmt.Sprintf("%s started, %s skipped", human.Count(s.RunsStarted), human.Plural(s.TicksSkipped, "tick"))},
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/control"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/move"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -22,6 +23,7 @@ const (
 	KindRelease  Kind = control.ActionRelease
 	KindPriority Kind = control.ActionPriority
 	KindRunNow   Kind = control.ActionRunNow
+	KindMove     Kind = control.ActionMove
 )
 
 // ErrAllJobs is returned for a bulk operation on live jobs whose filter is empty, unless All is set.
@@ -41,14 +43,23 @@ type JobBulkSpec struct {
 	MaxMatched *int64
 	// Owner is stored with the operation, for a front end that decides who may control it.
 	Owner string
+	// To is the target of KindMove.
+	To move.Target
 }
 
 // Check reports what is wrong with the operation, or nil.
 func (p JobBulkSpec) Check() error {
 	switch p.Kind {
 	case KindCancel, KindHold, KindRelease, KindPriority, KindRunNow:
+		if p.To != (move.Target{}) {
+			return fmt.Errorf("coppice: a bulk %s does not accept a new queue or kind", p.Kind)
+		}
+	case KindMove:
+		if err := control.CheckTarget(p.Scope, p.To); err != nil {
+			return err
+		}
 	default:
-		return fmt.Errorf("coppice: invalid kind %q: expected cancel, hold, release, priority or run_now", tree.Clip(string(p.Kind), 40))
+		return fmt.Errorf("coppice: invalid kind %q: expected cancel, hold, release, priority, run_now or move", tree.Clip(string(p.Kind), 40))
 	}
 	switch {
 	case p.Scope != control.ScopeJob && p.Scope != control.ScopeBranch && p.Scope != control.ScopeTree:
@@ -67,6 +78,7 @@ type JobBulk struct {
 	Scope    control.Scope      `json:"scope"`
 	Priority int                `json:"priority,omitempty"`
 	Filter   *control.JobFilter `json:"-"` // nil: the entries were named
+	To       move.Target        `json:"move,omitzero"`
 }
 
 // CountJobBulk counts what [StartJobBulk] would select now. It takes no locks. Errors: those of [JobBulkSpec.Check].
@@ -79,15 +91,18 @@ func CountJobBulk(ctx context.Context, db *pgdb.DB, p JobBulkSpec) (n control.Se
 		if err == nil {
 			n, err = selection.Count(ctx, db, tx)
 		}
+		if err == nil && p.Kind == KindMove {
+			err = selection.CheckMove(ctx, db, tx, p.To)
+		}
 		if err == nil && p.Kind == KindCancel && p.Scope != control.ScopeTree {
 			n.Above, err = selection.FinalizersAbove(ctx, db, tx)
 		}
 		return err
 	})
-	if err != nil {
+	if err != nil && !errors.Is(err, move.ErrRefused) {
 		return n, fmt.Errorf("count jobs: %w", err)
 	}
-	return n, nil
+	return n, err
 }
 
 const (
@@ -132,7 +147,7 @@ func StartJobBulk(ctx context.Context, db *pgdb.DB, p JobBulkSpec, by jobsql.By)
 }
 
 func startJobBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p JobBulkSpec, by jobsql.By) (id ID, err error) {
-	options, err := json.Marshal(JobBulk{Scope: p.Scope, Priority: p.Priority})
+	options, err := json.Marshal(JobBulk{Scope: p.Scope, Priority: p.Priority, To: p.To})
 	var filter []byte
 	if err == nil && len(p.IDs) == 0 {
 		filter, err = json.Marshal(p.Filter)
@@ -141,6 +156,9 @@ func startJobBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p JobBulkSpec, by
 		return 0, err
 	}
 	selection, err := control.Select(ctx, db, tx, p.Scope, p.Filter, p.IDs)
+	if err == nil && p.Kind == KindMove {
+		err = selection.CheckMove(ctx, db, tx, p.To)
+	}
 	if err != nil {
 		return 0, err
 	}

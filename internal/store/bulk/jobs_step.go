@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/control"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/move"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -57,7 +58,7 @@ func stepJobs(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, want int,
 	case tx.Conn().IsClosed():
 		size.Shrink(want)
 		return err
-	case pgdb.IsLockTimeout(err) || !pgdb.IsItemError(err):
+	case pgdb.IsLockTimeout(err) || !pgdb.IsItemError(err) && !errors.Is(err, move.ErrRefused):
 		return err
 	case len(batch.Entries) > 1 || want > 1 && pgdb.IsStatementCancelled(err): // a part of a tree may still fit
 		b.stepSize = max(1, want/2)
@@ -107,7 +108,7 @@ func stepJobs(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, want int,
 func (b *bulkRow) nextBatch(list entryList, want int) control.Batch {
 	batch := control.Batch{
 		Action: string(b.Kind), Scope: b.Live.Scope, Priority: b.Live.Priority, By: b.By, Bulk: int64(b.ID),
-		Progress: list.progress, MaxJobs: want, ByFilter: b.Live.Filter != nil,
+		Progress: list.progress, MaxJobs: want, ByFilter: b.Live.Filter != nil, To: b.Live.To,
 	}
 	if want == entriesPerList && b.Pace == 0 {
 		batch.MaxJobs = jobsql.UpdateChunk

@@ -58,7 +58,7 @@ func checkStopCondition(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow)
 		return children > 0, nil
 	}
 	b.State = StateStopped
-	b.Why = fmt.Sprintf("%d of %d finished jobs died again after the retry; the limit is %g%%", b.Died, ended, b.Stop.Share*100)
+	b.Why = fmt.Sprintf("%d of %d finished jobs died again after the retry; the limit is %.6g%%", b.Died, ended, b.Stop.Share*100)
 	if b.carried.Children > 0 {
 		b.Why += "; new children of restored jobs are counted too"
 	}

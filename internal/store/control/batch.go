@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/move"
 	"github.com/coppicehq/coppice/internal/store/notify"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/settle"
@@ -22,6 +23,7 @@ const (
 	ActionRelease  = "release"
 	ActionPriority = "priority"
 	ActionRunNow   = "run_now"
+	ActionMove     = "move"
 )
 
 // Batch is one step of a bulk operation on live jobs.
@@ -29,6 +31,7 @@ type Batch struct {
 	Action   string
 	Scope    Scope
 	Priority int
+	To       move.Target
 	By       jobsql.By
 	Bulk     int64 // for the audit log
 	ByFilter bool  // the entries were not named
@@ -123,6 +126,8 @@ func (t *batchTry) apply(ctx context.Context) error {
 		return t.update(ctx, releaseUpdate(t.Scope, t.ByFilter))
 	case ActionRunNow:
 		return t.update(ctx, runNowUpdate())
+	case ActionMove:
+		return t.update(ctx, moveUpdate(t.To))
 	case ActionPriority:
 		return t.update(ctx, priorityUpdate(t.Priority))
 	}

@@ -98,7 +98,7 @@ func (t *batchTry) update(ctx context.Context, u update) error {
 	if end != nil {
 		t.result.Remaining, t.result.Progress = t.Entries[end.Entry:], TreeProgress{end.Parent, end.ID, changed[end.Entry]}
 	}
-	if t.result.Changed = len(first); len(first) == 0 {
+	if t.result.Changed = len(first); len(first) == 0 || u.to != nil {
 		return nil
 	}
 	return t.run(ctx, pgdb.Step{SQL: t.db.SQL(auditEntriesSQL), Args: []any{
@@ -111,6 +111,9 @@ func (t *batchTry) write(ctx context.Context, u update, members []member, change
 	entryOf := make(map[int64]int, len(members))
 	for _, m := range members {
 		entryOf[m.ID], t.needs[m.ID] = m.Entry, []int64{t.Entries[m.Entry]}
+	}
+	if u.to != nil {
+		return t.move(ctx, entryOf, changed)
 	}
 	var jobs []struct {
 		ID     int64

@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/move"
 	"github.com/coppicehq/coppice/internal/store/notify"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/settle"
@@ -32,6 +33,8 @@ type update struct {
 	priority *int16 // $3 of where and set; nil if they have none
 	wakes    bool   // changed jobs may be claimable now, or have a due time that workers do not know
 	repeat   bool   // it also applies to jobs added during the operation
+
+	to *move.Target // if set, package move changes and audits the jobs
 }
 
 // Hold keeps live jobs from starting until they are released. Running jobs continue, and are held if they return to
@@ -218,6 +221,9 @@ func (u *updater) list(ctx context.Context) (ids, all []int64, err error) {
 // changes anything writes the audit row, with the queue of the named job, which may be any job in the tree, even an
 // ended one (dead_jobs_pkey, history_id).
 func (u *updater) write(ctx context.Context, ids []int64) error {
+	if u.to != nil {
+		return u.move(ctx, ids)
+	}
 	type group struct {
 		Queue  *string        // nil: the jobs cannot be claimed
 		Worker *tree.WorkerID // nil: they are not both running and on hold

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/move"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -34,18 +35,23 @@ type DeadEdit struct {
 	// StepResult is the result that the handler receives for that step, as JSON of at most tree.MaxCheckpointBytes. Nil
 	// means the zero value.
 	StepResult json.RawMessage
+	// Move gives the job another queue or kind, before the other changes.
+	Move move.Target
 }
 
 // Empty reports whether the edit changes nothing.
 func (e *DeadEdit) Empty() bool {
 	return e.Args == nil && e.Patch == nil && len(e.Fields) == 0 &&
-		e.Tags == nil && e.Priority == nil && e.MaxAttempts == nil && e.StepDone == ""
+		e.Tags == nil && e.Priority == nil && e.MaxAttempts == nil && e.StepDone == "" && e.Move == move.Target{}
 }
 
 // Check validates the edit without using the database. [EditDead] makes the same check.
 func (e *DeadEdit) Check() error {
 	if e.Empty() && e.StepResult == nil {
 		return fmt.Errorf("coppice: nothing to edit")
+	}
+	if err := e.Move.Check(); err != nil && e.Move != (move.Target{}) {
+		return err
 	}
 	if e.StepResult != nil {
 		if e.StepDone == "" {
@@ -192,6 +198,17 @@ func EditAndRestore(ctx context.Context, db *pgdb.DB, id tree.ID, edit DeadEdit,
 
 // applyEdit changes one job in deadTable or liveTable.
 func applyEdit(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, table string, id tree.ID, edit DeadEdit, by jobsql.By) error {
+	if edit.Move != (move.Target{}) {
+		r := move.Request{To: edit.Move, Table: table, IDs: []int64{int64(id)}}
+		jobs, err := readEditable(ctx, db, tx, table, forUpdate, r.IDs)
+		if err == nil {
+			_, _, err = r.Apply(ctx, db, tx, by, 0)
+		}
+		edit.Move = move.Target{}
+		if err != nil || len(jobs) > 0 && edit.Empty() {
+			return err
+		}
+	}
 	var before []byte
 	if c := db.Cipher(); edit.Args != nil || edit.Patch != nil || len(edit.Fields) > 0 || edit.StepResult != nil || c.Encrypts() {
 		jobs, err := readEditable(ctx, db, tx, table, forUpdate, []int64{int64(id)})

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/move"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/tree"
@@ -157,6 +158,9 @@ func (e *editor) pass(ctx context.Context, write bool) (out *Edited, selected []
 // batch edits some dead letters, and returns those that are still selected.
 func (e *editor) batch(ctx context.Context, tx pgdb.Tx, ids []int64, write bool) (out *Edited, found []int64, err error) {
 	jobs, err := e.read(ctx, tx, ids, write)
+	if err == nil {
+		err = e.move(ctx, tx, pgdb.SortedKeys(jobs), write)
+	}
 	if err != nil {
 		return nil, nil, err
 	}
@@ -184,10 +188,14 @@ func (e *editor) batch(ctx context.Context, tx pgdb.Tx, ids []int64, write bool)
 			out.Changed, out.Diffs = out.Changed+1, append(out.Diffs, diff)
 		}
 		if write && (named || len(diff.Changes) > 0) {
+			out.Written++
+			edit.Move = move.Target{}
+			if edit.Empty() {
+				continue
+			}
 			if err := applyEdit(ctx, e.db, tx, deadTable, tree.ID(id), edit, e.by); err != nil {
 				return nil, nil, err
 			}
-			out.Written++
 		}
 	}
 	return out, found, nil

@@ -45,7 +45,7 @@ type EditDiff struct {
 
 // FieldChange is one changed field. The values are JSON text, cut to 1,000 bytes, or empty where the field is absent.
 type FieldChange struct {
-	Field  string `json:"field"` // args, a path that begins with it, tags, priority, max_attempts or step_done
+	Field  string `json:"field"` // args, a path that begins with it, tags, priority, max_attempts, step_done, queue or kind
 	Before string `json:"before"`
 	After  string `json:"after"`
 }
@@ -91,7 +91,7 @@ func (e *DeadEdit) patchOps() (ops []jsonedit.Op, err error) {
 // editable is a job as an edit reads it.
 type editable struct {
 	id                    int64
-	kind, args            string
+	queue, kind, args     string
 	tags                  []string
 	priority, maxAttempts int
 	steps                 string // in flight
@@ -101,13 +101,13 @@ type editable struct {
 
 // readEditable reads jobs in array order, using the table's primary key.
 func readEditable(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, table, lock string, ids []int64) (jobs []editable, err error) {
-	text := `SELECT p.id, p.kind, p.args::text, coalesce(array_to_json(p.tags), '[]')::text, p.priority, p.max_attempts,
+	text := `SELECT p.id, p.queue, p.kind, p.args::text, coalesce(array_to_json(p.tags), '[]')::text, p.priority, p.max_attempts,
 			coalesce(p.effect, ''), (` + jobsql.RedactJSON(`'0'::json`, "p.queue") + `)::text <> '0', ` + jobsql.IsBegunRun + `
 		FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (SELECT * FROM {s}.` + table + ` p WHERE p.id = u.id OFFSET 0` + lock + `) p`
 	err = pgdb.QueryTx(ctx, tx, db.SQL(text), []any{ids}, pgdb.EachRow(func(row pgdb.RowScanner) error {
 		var j editable
 		var tags []byte
-		if err := row.Scan(&j.id, &j.kind, &j.args, &tags, &j.priority, &j.maxAttempts, &j.steps, &j.hidden, &j.begunRun); err != nil {
+		if err := row.Scan(&j.id, &j.queue, &j.kind, &j.args, &tags, &j.priority, &j.maxAttempts, &j.steps, &j.hidden, &j.begunRun); err != nil {
 			return err
 		}
 		err := json.Unmarshal(tags, &j.tags)
@@ -184,6 +184,11 @@ func (e *DeadEdit) diff(job editable) EditDiff {
 	}
 	if e.MaxAttempts != nil && *e.MaxAttempts != job.maxAttempts {
 		add("max_attempts", strconv.Itoa(job.maxAttempts), strconv.Itoa(*e.MaxAttempts))
+	}
+	for _, c := range []FieldChange{{"queue", job.queue, e.Move.Queue}, {"kind", job.kind, e.Move.Kind}} {
+		if c.After != "" && c.After != c.Before {
+			add(c.Field, string(jsonedit.Quote(c.Before)), string(jsonedit.Quote(c.After)))
+		}
 	}
 	if e.StepDone != "" {
 		add("step_done", "", string(jsonedit.Quote(e.StepDone)))

@@ -157,7 +157,8 @@ func (f *DeadFilter) byFingerprint() bool {
 }
 
 // usesMutableFields reports whether a dead letter can stop matching the filter while it stays dead, by being edited,
-// kept, detached, given its ancestors back or given another impact. Why, when and in which queue it died never change.
+// kept, detached, given its ancestors back or given another impact. A move does not count: one during a bulk step has the
+// same result as one just after it.
 func (f *DeadFilter) usesMutableFields() bool {
 	return len(f.args()) > 0 || len(f.Tags) > 0 || f.Kept != nil || f.Orphans || f.byTree() || f.byParent() || f.Impacts != nil
 }

@@ -359,7 +359,7 @@ func restoreJoined(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 		if err := applyEdit(ctx, db, tx, liveTable, tree.ID(entries[0]), *o.edit, by); err != nil {
 			return nil, err
 		}
-		out.editApplied = true
+		out.editApplied, out.Woken = true, pgdb.Union(out.Woken, pgdb.SliceOf(o.edit.Move.Queue))
 	}
 	return out, nil
 }

@@ -116,6 +116,12 @@ func newMessage(db *pgdb.DB, d Delivery) (m message, err error) {
 	return m, err
 }
 
+// Check validates a signal without using the database. Errors: [ErrInvalid].
+func Check(db *pgdb.DB, d Delivery) error {
+	_, err := newMessage(db, d)
+	return err
+}
+
 // Send sends a signal to a job or its descendants, and finishes its effects apart from announcing them. With dryRun it
 // only says what would happen. It is safe to repeat.
 //

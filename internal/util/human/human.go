@@ -46,7 +46,7 @@ func Bytes(bytes int64) string {
 	return fmt.Sprintf("%.1f %ciB", value, "KMGTP"[prefix])
 }
 
-// Duration formats a duration in its two largest units.
+// Duration formats a duration in its two largest units, as in 1h30m or 90d.
 func Duration(d time.Duration) string {
 	switch {
 	case d < 0:
@@ -60,13 +60,43 @@ func Duration(d time.Duration) string {
 	case d < time.Second:
 		return fmt.Sprintf("%dms", d.Milliseconds())
 	case d < time.Minute:
-		return fmt.Sprintf("%.1fs", d.Truncate(100*time.Millisecond).Seconds())
+		return d.Truncate(100 * time.Millisecond).String()
 	case d < time.Hour:
-		return fmt.Sprintf("%dm%02ds", d/time.Minute, d%time.Minute/time.Second)
+		return twoUnits(int64(d/time.Minute), "m", int64(d%time.Minute/time.Second), "s")
 	case d < 24*time.Hour:
-		return fmt.Sprintf("%dh%02dm", d/time.Hour, d%time.Hour/time.Minute)
+		return twoUnits(int64(d/time.Hour), "h", int64(d%time.Hour/time.Minute), "m")
 	}
-	return fmt.Sprintf("%dd%02dh", d/(24*time.Hour), d%(24*time.Hour)/time.Hour)
+	return twoUnits(int64(d/(24*time.Hour)), "d", int64(d%(24*time.Hour)/time.Hour), "h")
+}
+
+func twoUnits(n int64, unit string, rest int64, restUnit string) string {
+	if rest == 0 {
+		return fmt.Sprint(n, unit)
+	}
+	return fmt.Sprint(n, unit, rest, restUnit)
+}
+
+// Rate formats a number per second as it was probably written: 500/s, 2/min, 100/h or 1/7s.
+func Rate(perSecond float64) string {
+	isWhole := func(n float64) bool { return math.Abs(n-math.Round(n)) <= n*1e-12 }
+	rounded := ""
+	for _, unit := range []struct {
+		name    string
+		seconds float64
+	}{{"s", 1}, {"min", 60}, {"h", 3600}, {"d", 86400}} {
+		n := perSecond * unit.seconds
+		text := strconv.FormatFloat(math.Round(n*100)/100, 'f', -1, 64) + "/" + unit.name
+		if isWhole(n) || n >= 1 && isWhole(n*100) {
+			return text
+		}
+		if rounded == "" && n >= 1 {
+			rounded = text
+		}
+	}
+	if perSecond > 0 && (rounded == "" || isWhole(1/perSecond)) {
+		return "1/" + Duration(time.Duration(min(math.Round(1/perSecond), math.MaxInt32))*time.Second)
+	}
+	return rounded
 }
 
 // Time formats a time in UTC. It returns "" for nil and for the zero time.

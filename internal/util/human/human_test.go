@@ -29,9 +29,9 @@ func TestDurationsShowTheTwoLargestUnits(t *testing.T) {
 		"<1ms":   time.Microsecond,
 		"12ms":   12*time.Millisecond + 999,
 		"59.9s":  59*time.Second + 999*time.Millisecond,
-		"1m00s":  time.Minute,
-		"1h01m":  61*time.Minute + 59*time.Second,
-		"2d03h":  51 * time.Hour,
+		"1m":     time.Minute,
+		"1h1m":   61*time.Minute + 59*time.Second,
+		"2d3h":   51 * time.Hour,
 		"-1m30s": -90 * time.Second,
 	} {
 		require.Equal(t, want, Duration(d))
@@ -49,4 +49,14 @@ func TestOutOfRangeDurationsAreMarked(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, ">292y", Duration(math.MaxInt64))
 	require.Equal(t, "->292y", Duration(math.MinInt64))
+}
+
+func TestRateReadsAsItWasWritten(t *testing.T) {
+	t.Parallel()
+	for want, rate := range map[string]float64{
+		"500/s": 500, "2000000/s": 2e6, "2.5/s": 2.5, "2/min": 2.0 / 60, "100/min": 100.0 / 60, "100/h": 100.0 / 3600,
+		"5/d": 5.0 / 86400, "1/7s": 1.0 / 7, "1/7d": 1.0 / 7 / 86400, "25.71/min": 3.0 / 7,
+	} {
+		require.Equal(t, want, Rate(rate))
+	}
 }

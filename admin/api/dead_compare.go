@@ -1,0 +1,25 @@
+package api
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/coppicehq/coppice/admin/api/internal/param"
+	"github.com/coppicehq/coppice/dlq"
+)
+
+func (s *server) compareRoutes() {
+	register(s, operation{
+		ID: "compareDeadLetters", Method: http.MethodGet, Path: "/dead-letters/compare", Roles: readers, Scoped: true,
+		Summary:     "Show what dead letters have in common",
+		Description: "Lists the fields of args, the tags and the workers that distinguish the matches from completed jobs of their kind.",
+	}, compareDeadLetters)
+}
+
+func compareDeadLetters(ctx context.Context, c *call, in *struct{ param.DeadFilter }) (dlq.Comparison, error) {
+	filter, err := c.deadFilter(ctx, in.DeadFilter)
+	if err != nil {
+		return dlq.Comparison{}, err
+	}
+	return c.letters.Compare(ctx, filter, c.Queues)
+}

@@ -1,0 +1,134 @@
+// Package compare finds what distinguishes dead letters from completed jobs of their kind. Package dlq documents its types.
+package compare
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+)
+
+// The bounds of a comparison.
+const (
+	maxKinds   = 5
+	maxJobs    = 2_000   // dead letters, and as many completed jobs
+	maxBytes   = 2 << 20 // of the args of each
+	newestRows = 20_000  // of the history
+	nearbyRows = 400     // of the history, on each side of an id
+)
+
+// Result is a comparison.
+type Result struct {
+	Kinds             []Kind
+	MoreKinds, Hidden int
+	Sampled           bool
+}
+
+// Kind is the comparison for one kind.
+type Kind struct {
+	Kind                       string
+	Dead, Completed, Encrypted int
+	Traits                     []Trait
+}
+
+// deadSQL selects the dead letters $1, using dead_jobs_pkey. No statement here takes a lock.
+const deadSQL = `SELECT d.* FROM unnest($1::bigint[]) AS u(id)
+	CROSS JOIN LATERAL (SELECT id, queue, kind, args, tags, worker_id FROM {s}.dead_jobs WHERE id = u.id OFFSET 0) d`
+
+// kindsSQL groups them by kind, largest first. Those of hidden queues have the empty kind.
+var kindsSQL = `SELECT CASE WHEN ` + jobsql.Visible("d.queue") + ` THEN kind ELSE '' END, array_agg(id ORDER BY id)
+	FROM (` + deadSQL + `) d GROUP BY 1 ORDER BY count(*) DESC, 1`
+
+const historySQL = `SELECT id, finished_at, queue, kind, state = 'completed' AND NOT skipped AND actor IS NULL AS ran FROM {s}.history`
+
+// completedSQL selects up to $5 jobs of each kind ($3) that ran successfully in the queues $4. No index has the kind, so it reads
+// ranges of history_id: the newest $6 rows and, if there are more, $7 on each side of the ids $1 and of evenly spaced ones.
+var completedSQL = `WITH newest AS MATERIALIZED (` + historySQL + ` ORDER BY id DESC LIMIT $6::integer),
+	older AS MATERIALIZED (
+		SELECT (SELECT id FROM {s}.history ORDER BY id LIMIT 1) AS low, min(id) AS high FROM newest HAVING count(*) = $6::integer
+	), nearby AS (
+		SELECT h.* FROM older CROSS JOIN LATERAL (
+			SELECT unnest($1::bigint[]) UNION SELECT low + (high - low) / 16 * n FROM generate_series(0, 15) n) a(id)
+		CROSS JOIN LATERAL ((` + historySQL + ` WHERE id < a.id ORDER BY id DESC LIMIT $7::integer)
+			UNION ALL (` + historySQL + ` WHERE id >= a.id ORDER BY id LIMIT $7::integer)) h
+	), found AS (
+		SELECT *, row_number() OVER (PARTITION BY kind ORDER BY hashint8(id)) AS n FROM (
+			SELECT DISTINCT id, finished_at, kind FROM (TABLE newest UNION ALL TABLE nearby) h
+			WHERE ran AND kind = ANY ($3::text[]) AND ($4::text[] IS NULL OR queue = ANY ($4::text[])) AND ` + jobsql.Visible("h.queue") + `) h
+	)
+	SELECT h.* FROM found f CROSS JOIN LATERAL (
+		SELECT id, kind, args, tags, worker_id FROM {s}.history WHERE id = f.id AND finished_at = f.finished_at LIMIT 1) h
+	WHERE f.n <= $5::integer`
+
+// longHistorySQL is true if history_id has more than $1 entries.
+const longHistorySQL = `SELECT (SELECT id FROM {s}.history ORDER BY id DESC OFFSET $1::integer LIMIT 1) IS NOT NULL`
+
+// job is a row of jobsSQL.
+type job struct {
+	Kind   string
+	Args   []byte
+	Tags   []string
+	Worker string
+	Of     int // the jobs of its kind in the source
+}
+
+// jobsSQL reads jobs of a source until each kind has about $2 bytes of args. The size of compressed args is a guess, because
+// measuring it costs as much as reading them.
+func jobsSQL(source string) string {
+	return `SELECT kind, args::text, tags, coalesce(worker_id::text, ''), total FROM (
+		SELECT *, count(*) OVER (PARTITION BY kind) AS total,
+			sum(pg_column_size(args) * CASE WHEN pg_column_compression(args) IS NULL THEN 1 ELSE 16 END)
+				OVER (PARTITION BY kind ORDER BY hashint8(id) ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS bytes
+		FROM (` + source + `) j) j WHERE coalesce(bytes, 0) < $2::integer`
+}
+
+// Dead compares the matches of f with completed jobs in the given queues, or in all if that is nil. Errors: [jobsql.ErrBadFilter].
+func Dead(ctx context.Context, db *pgdb.DB, f deadletter.DeadFilter, queues []string) (out Result, err error) {
+	sample, more, err := deadletter.Sample(ctx, db, f, maxJobs)
+	if err != nil {
+		return out, err
+	}
+	type group struct {
+		Kind string
+		IDs  []int64
+	}
+	groups, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowToStructByPos[group], kindsSQL, pgdb.Bigints(sample.IDs))
+	var kinds []string
+	var ids, near []int64
+	for _, g := range groups {
+		switch {
+		case g.Kind == "":
+			out.Hidden = len(g.IDs)
+		case len(kinds) == maxKinds:
+			out.MoreKinds++
+		default:
+			kinds, ids = append(kinds, g.Kind), append(ids, g.IDs...)
+			near = append(near, g.IDs[0], g.IDs[len(g.IDs)/2], g.IDs[len(g.IDs)-1])
+		}
+	}
+	var dead, completed []job
+	jobsEach, bytesEach := maxJobs/max(1, len(kinds)), maxBytes/max(1, len(kinds))
+	if err == nil && len(kinds) > 0 {
+		err = db.Batch(ctx, pgdb.TxOptions{}, pgdb.Step{
+			SQL:  db.SQL(jobsSQL(deadSQL + ` WHERE ` + jobsql.Visible("d.queue"))),
+			Args: []any{ids, bytesEach}, Rows: pgdb.ScanRows(&dead, pgx.RowToStructByPos[job]),
+		}, pgdb.Step{
+			SQL: db.SQL(jobsSQL(completedSQL)), Args: []any{near, bytesEach, kinds, queues, jobsEach, newestRows, nearbyRows},
+			Rows: pgdb.ScanRows(&completed, pgx.RowToStructByPos[job]),
+		}, pgdb.Step{SQL: db.SQL(longHistorySQL), Args: []any{newestRows}, Rows: pgdb.ScanRow(&out.Sampled)})
+	}
+	if err != nil {
+		return out, fmt.Errorf("compare dead letters: %w", err)
+	}
+	out.Sampled = out.Sampled || more
+	for _, kind := range kinds {
+		d, c := count(dead, kind), count(completed, kind)
+		out.Sampled = out.Sampled || d.jobs < d.of || c.jobs < c.of || c.of == jobsEach
+		out.Kinds = append(out.Kinds, Kind{kind, d.jobs, c.jobs, d.jobs - d.known[typeArg], distinguish(d, c)})
+	}
+	return out, nil
+}

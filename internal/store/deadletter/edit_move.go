@@ -1,0 +1,34 @@
+package deadletter
+
+import (
+	"context"
+
+	"github.com/coppicehq/coppice/internal/store/move"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// move makes or tries the moves of a batch, with one statement for all that have the same target.
+func (e *editor) move(ctx context.Context, tx pgdb.Tx, ids []int64, write bool) (err error) {
+	targets := map[move.Target][]int64{}
+	for _, id := range ids {
+		edit, named := e.Edits[tree.ID(id)]
+		if !named {
+			edit = e.Edit
+		}
+		targets[edit.Move] = append(targets[edit.Move], id)
+	}
+	delete(targets, move.Target{})
+	for to, ids := range targets {
+		r := move.Request{To: to, Table: deadTable, IDs: ids}
+		if write {
+			_, _, err = r.Apply(ctx, e.db, tx, e.by, 0)
+		} else {
+			err = r.Check(ctx, e.db, tx)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

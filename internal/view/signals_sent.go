@@ -1,0 +1,11 @@
+package view
+
+// SentSignals is the result of answering many steps, or its plan in a dry run.
+type SentSignals struct {
+	Evaluation
+
+	DryRun    bool `json:"dry_run"`
+	Matched   int  `json:"matched"`   // waiting steps
+	Delivered int  `json:"delivered"` // those that were completed or rejected
+	Skipped   int  `json:"skipped"`   // those that had stopped waiting when their turn came
+}
