@@ -32,5 +32,7 @@ func (c *call) planInParts(ctx context.Context, f dlq.Filter, o dlq.Options, cur
 	if out.More = part.Next != ""; out.More {
 		out.Planned = &part.Planned
 	}
-	return out, nil
+	others, err := c.letters.Unselected(ctx, &part.RestorePlan)
+	out.SetUnselected(&part.RestorePlan, others, o)
+	return out, err
 }

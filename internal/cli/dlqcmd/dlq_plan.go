@@ -16,6 +16,9 @@ import (
 // maxPlanExamples is how many examples follow a line of a plan without --verbose.
 const maxPlanExamples = 2
 
+// maxPlanCauses is the same for the causes of unselected dead letters, of which a rare one may matter most.
+const maxPlanCauses = 10
+
 // planLines lists what the user should know about a retry, each with its option and a few examples.
 func planLines(a *app.App, r view.Retry) (lines []string) {
 	add := func(text string, examples []string, total int, all bool) {
@@ -40,7 +43,7 @@ func planLines(a *app.App, r view.Retry) (lines []string) {
 	for _, w := range r.Warnings {
 		examples, total := warningExamples(a, r, w)
 		// These examples say what to do about each job, and the user may have named the refused ones.
-		all := w.Type == view.WarnInFlight || w.Type == view.WarnRefused && r.Matched == nil
+		all := w.Type == view.WarnUnselected || w.Type == view.WarnInFlight || w.Type == view.WarnRefused && r.Matched == nil
 		if !r.DryRun {
 			w.Text = app.Decided(w.Text)
 		}
@@ -64,6 +67,23 @@ func describeRemedy(w view.Warning, planned bool) string {
 func warningExamples(a *app.App, r view.Retry, w view.Warning) (examples []string, total int) {
 	add := func(format string, args ...any) { examples = append(examples, fmt.Sprintf(format, args...)) }
 	switch w.Type {
+	case view.WarnUnselected:
+		causes := r.Unselected.Causes
+		if !a.Flags.Verbose {
+			causes = causes[:min(len(causes), maxPlanCauses)]
+		}
+		for _, c := range causes {
+			text := human.OneLine(c.Headline, 80)
+			if !strings.Contains(text, c.Variant) {
+				text += ", with " + human.OneLine(c.Variant, 40)
+			}
+			add("%s%s: %s (--cause %s)", app.TextIf(c.Estimated, "~"), human.Count(c.Count), text, c.ID)
+		}
+		return examples, len(r.Unselected.Causes)
+	case view.WarnKept:
+		examples = jobExamples(r.Unselected.KeptIDs)
+	case view.WarnRejected:
+		examples = jobExamples(r.Unselected.RejectedIDs)
 	case view.WarnHeld:
 		for _, t := range r.HeldTrees {
 			add("tree %d: %s", t.RootID, human.Plural(t.Jobs, "job"))
@@ -106,6 +126,10 @@ func warningExamples(a *app.App, r view.Retry, w view.Warning) (examples []strin
 		}
 	}
 	return examples, w.Count
+}
+
+func jobExamples(ids []tree.ID) []string {
+	return view.List(ids, func(id tree.ID) string { return "job " + id.String() })
 }
 
 // keyExamples describes dedup keys. format takes the newer job.

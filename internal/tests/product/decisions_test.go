@@ -13,8 +13,8 @@ import (
 
 // Decisions dismisses dead letters, takes that back, and completes them manually. Nothing else changes a dismissed job.
 func (s features) Decisions() feature {
-	dismissed, final := map[*job]bool{}, map[*job]bool{}
-	isDismissed := func(j *job) bool { return dismissed[j] }
+	final := map[*job]bool{} // dismissals on which a dependent has acted
+	isDismissed := func(j *job) bool { return j.dismissed }
 	selection := func(j *job, match func(*job) bool) []*job {
 		return filter(j.root().branch(), func(other *job) bool { return other == j || match(other) && s.chance(0.4) })
 	}
@@ -24,14 +24,14 @@ func (s features) Decisions() feature {
 			if final[j] {
 				s.violatef("%v returns after a dependent has started without it", j)
 			}
-			delete(dismissed, j)
+			j.dismissed, j.restored = false, true
 		}
 		return len(changed) > 0
 	}
 	dismiss := func(j *job) bool {
 		changed := s.decide("dismiss", selection(j, (*job).dead), tree.Cancelled, s.letters.Dismiss)
 		for _, j := range changed {
-			dismissed[j] = true
+			j.dismissed = true
 		}
 		return len(changed) > 0
 	}

@@ -70,7 +70,7 @@ func (s *scenario) checkFailureJob(root *job) {
 	if stalled != nil && first(root.branch(), func(j *job) bool { return j.state == tree.Running || j.restored }) == nil {
 		reason = tree.FailureStalled
 	}
-	if slices.Contains(setting.when, reason) {
+	if !root.dismissed && slices.Contains(setting.when, reason) {
 		s.violatef("%v is %s, and has no failure job", root, reason)
 	}
 }

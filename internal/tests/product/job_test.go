@@ -28,6 +28,8 @@ type job struct {
 	released bool // of a root: an operator has released its tree
 	restored bool // it has been retried or reopened
 
+	dismissed bool // it is cancelled because its dead letter was dismissed
+
 	failureJob *job // of a root: the one since its last retry
 
 	revision string // of its args
