@@ -117,7 +117,7 @@ func warningExamples(a *app.App, r view.Retry, w view.Warning) (examples []strin
 		}
 	case view.WarnCanary:
 		for _, c := range r.Canary.Missed {
-			add("not tried: --cause %s (%s): %s", c.ID, human.Plural(c.Count, "dead letter"), human.OneLine(c.Error, 60))
+			add("not tried: --cause %s (%s): %s", c.ID, human.Plural(c.Count, "dead letter"), human.OneLine(c.Headline, 60))
 		}
 	case view.WarnRefused:
 		refusals := slices.DeleteFunc(slices.Clone(r.Refusals), func(r view.Refusal) bool { return r.Because != w.Because })
