@@ -1,6 +1,9 @@
 package store
 
-import "github.com/coppicehq/coppice/internal/store/deadletter"
+import (
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/edits"
+)
 
 // Types of the operations on dead letters. Each is identical to a type of package dlq, which has the operations and
 // documents the fields and methods.
@@ -12,7 +15,7 @@ type (
 	// DeadGroup is [github.com/coppicehq/coppice/dlq.Group]: the dead letters with the same cause.
 	DeadGroup = deadletter.DeadGroup
 	// DeadEdit is [github.com/coppicehq/coppice/dlq.Edit]: changes to a dead letter.
-	DeadEdit = deadletter.DeadEdit
+	DeadEdit = edits.Edit
 	// RestoreOptions is [github.com/coppicehq/coppice/dlq.Options]: the options of a retry.
 	RestoreOptions = deadletter.RestoreOptions
 	// Restored is [github.com/coppicehq/coppice/dlq.Retried]: the result of a retry.
@@ -66,6 +69,6 @@ const (
 
 // Errors of the operations on dead letters.
 var (
-	ErrAll       = deadletter.ErrAll       // the filter is empty, and its All field is not set
-	ErrNotInStep = deadletter.ErrNotInStep // an edit names a step that was not in flight when the job died
+	ErrAll       = deadletter.ErrAll  // the filter is empty, and its All field is not set
+	ErrNotInStep = edits.ErrNotInStep // an edit names a step that was not in flight when the job died
 )

@@ -9,6 +9,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/control"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/edits"
 	"github.com/coppicehq/coppice/internal/store/enqueue"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/lease"
@@ -82,7 +83,7 @@ const (
 var (
 	ErrUnanswered = pgdb.ErrNoResponse
 	ErrNoNewChild = enqueue.ErrNoNewChild
-	ErrNotDead    = deadletter.ErrNotDead
+	ErrNotDead    = edits.ErrNotDead
 )
 
 // PoolExhausted reports whether every connection that the pool may open is in use.

@@ -3,6 +3,7 @@ package deadletter
 import (
 	"testing"
 
+	"github.com/coppicehq/coppice/internal/store/edits"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/testutil/golden"
 )
@@ -27,7 +28,7 @@ func TestGoldenSQLIsCurrent(t *testing.T) {
 		"restore_successors":     successorsSQL,
 		"restore_skip":           cancelSkippedSQL,
 		"restore_release":        releaseSQL,
-		"edit":                   editSQL,
+		"edit":                   edits.DeadSQL,
 		"delete_lock_live":       lockParentsSQL(forUpdate),
 		"delete_lock_dead":       lockRemovedSQL(forUpdate),
 		"delete":                 removeSQL,

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/control"
+	"github.com/coppicehq/coppice/internal/store/edits"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/notify"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
@@ -60,13 +61,13 @@ type RestoreOptions struct {
 
 	bulk      int64       // the bulk operation that restores; zero: none
 	monitored bool        // the bulk's canary or stop condition counts the restored jobs
-	edit      *DeadEdit   // applied to the single entry after its restore; nil: none
+	edit      *edits.Edit // applied to the single entry after its restore; nil: none
 	filter    *DeadFilter // the request that the entries are part of; nil: they are the whole request
 }
 
 // CheckOptions reports what is wrong with the options, or nil.
 func CheckOptions(o RestoreOptions) error {
-	return cmp.Or(checkDelay("delay", o.Delay), checkDelay("spread", o.Spread), checkPriority(o.Priority))
+	return cmp.Or(checkDelay("delay", o.Delay), checkDelay("spread", o.Spread), edits.CheckPriority(o.Priority))
 }
 
 func checkDelay(name string, d time.Duration) error {
@@ -356,7 +357,7 @@ func restoreJoined(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 	}
 	if o.edit != nil && len(e.roots) > 0 { // unless the entry was skipped
 		entries, _ := e.entriesOf(roots)
-		if err := applyEdit(ctx, db, tx, liveTable, tree.ID(entries[0]), *o.edit, by); err != nil {
+		if err := edits.Apply(ctx, db, tx, liveTable, tree.ID(entries[0]), *o.edit, by); err != nil {
 			return nil, err
 		}
 		out.editApplied, out.Woken = true, pgdb.Union(out.Woken, pgdb.SliceOf(o.edit.Move.Queue))
@@ -372,14 +373,6 @@ func checkRequest(ids []tree.ID, by jobsql.By) error {
 func checkEntryCount(n int) error {
 	if n > MaxRestoreEntries {
 		return fmt.Errorf("coppice: %d entries; at most %d at a time", n, MaxRestoreEntries)
-	}
-	return nil
-}
-
-// checkPriority validates an optional priority.
-func checkPriority(p *int) error {
-	if p != nil && (*p < tree.MinPriority || *p > tree.MaxPriority) {
-		return fmt.Errorf("coppice: priority %d is outside %d to %d", *p, tree.MinPriority, tree.MaxPriority)
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package deadletter
+package edits
 
 import (
 	"bytes"
@@ -51,7 +51,7 @@ type FieldChange struct {
 }
 
 // patchOps validates the edit's patch and fields, and returns their changes in order.
-func (e *DeadEdit) patchOps() (ops []jsonedit.Op, err error) {
+func (e *Edit) patchOps() (ops []jsonedit.Op, err error) {
 	check := func(value json.RawMessage) error {
 		switch {
 		case len(value) <= tree.MaxArgsBytes && !json.Valid(value):
@@ -88,8 +88,8 @@ func (e *DeadEdit) patchOps() (ops []jsonedit.Op, err error) {
 	return ops, nil
 }
 
-// editable is a job as an edit reads it.
-type editable struct {
+// Job is a job as an edit reads it.
+type Job struct {
 	id                    int64
 	queue, kind, args     string
 	tags                  []string
@@ -99,35 +99,48 @@ type editable struct {
 	begunRun              bool   // it is a pipeline's run, and stages have copies of its args
 }
 
-// readEditable reads jobs in array order, using the table's primary key.
-func readEditable(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, table, lock string, ids []int64) (jobs []editable, err error) {
+// Read reads jobs in array order, using the table's primary key.
+func Read(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, table, lock string, ids []int64) (jobs map[int64]Job, err error) {
+	jobs = make(map[int64]Job, len(ids))
 	text := `SELECT p.id, p.queue, p.kind, p.args::text, coalesce(array_to_json(p.tags), '[]')::text, p.priority, p.max_attempts,
 			coalesce(p.effect, ''), (` + jobsql.RedactJSON(`'0'::json`, "p.queue") + `)::text <> '0', ` + jobsql.IsBegunRun + `
 		FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (SELECT * FROM {s}.` + table + ` p WHERE p.id = u.id OFFSET 0` + lock + `) p`
 	err = pgdb.QueryTx(ctx, tx, db.SQL(text), []any{ids}, pgdb.EachRow(func(row pgdb.RowScanner) error {
-		var j editable
+		var j Job
 		var tags []byte
 		if err := row.Scan(&j.id, &j.queue, &j.kind, &j.args, &tags, &j.priority, &j.maxAttempts, &j.steps, &j.hidden, &j.begunRun); err != nil {
 			return err
 		}
 		err := json.Unmarshal(tags, &j.tags)
-		jobs = append(jobs, j)
+		jobs[j.id] = j
 		return err
 	}))
 	return jobs, err
 }
 
+// Preview returns the edit as it applies to a job, and what it changes. Errors: [ErrBadPatch], [ErrEncrypted], [ErrNotInStep].
+func Preview(c payload.Cipher, e Edit, job Job) (Edit, EditDiff, error) {
+	e, err := e.resolve(c, job)
+	switch {
+	case err != nil:
+		return e, EditDiff{}, err
+	case e.StepDone != "" && !slices.Contains(strings.Split(job.steps, tree.StepSeparator), e.StepDone):
+		return e, EditDiff{}, fmt.Errorf("%w: %q", ErrNotInStep, e.StepDone)
+	}
+	return e, e.diff(job), nil
+}
+
 // resolve returns the edit with the args that the job is to have, if it may have them.
-func (e DeadEdit) resolve(c payload.Cipher, job editable) (DeadEdit, error) {
+func (e Edit) resolve(c payload.Cipher, job Job) (Edit, error) {
 	e, err := e.patched(c, job)
-	if err == nil && job.begunRun && len((&DeadEdit{Args: e.Args}).diff(job).Changes) > 0 {
+	if err == nil && job.begunRun && len((&Edit{Args: e.Args}).diff(job).Changes) > 0 {
 		err = fmt.Errorf("%w: stages of this pipeline run already have the old ones; insert a new run instead", ErrBadPatch)
 	}
 	return e, err
 }
 
 // patched returns the edit with its patch and fields applied to the job's args, or to its own new args.
-func (e DeadEdit) patched(c payload.Cipher, job editable) (DeadEdit, error) {
+func (e Edit) patched(c payload.Cipher, job Job) (Edit, error) {
 	ops, err := e.patchOps()
 	if err == nil {
 		err = e.checkEncrypted(c, job, len(ops) > 0)
@@ -152,7 +165,7 @@ func (e DeadEdit) patched(c payload.Cipher, job editable) (DeadEdit, error) {
 
 // diff compares a job with a resolved edit. Hidden or encrypted args always count as changed, since equality would
 // reveal them.
-func (e *DeadEdit) diff(job editable) EditDiff {
+func (e *Edit) diff(job Job) EditDiff {
 	out := EditDiff{ID: tree.ID(job.id), Changes: []FieldChange{}}
 	add := func(field, before, after string) {
 		if len(out.Changes) == maxDiffChanges {
