@@ -33,7 +33,7 @@ func (r documentedRoute) attempts(f *fixture, ids []tree.ID) (requests []*http.R
 	}
 	bodies = append(bodies, object{"queue": "mail", "children": []object{{"kind": "k", "queue": "payroll"}}})
 	bodies = append(bodies, object{"jobs": []object{{"kind": "k", "queue": "mail"}, {"kind": "k", "queue": "payroll"}}})
-	examples := object{"keep": "all", "priority": 7, "max_running": 7, "kind": "k", "args": object{"edited": true}}
+	examples := object{"keep": "all", "result": 7, "reason": "test", "priority": 7, "max_running": 7, "kind": "k", "args": object{"edited": true}}
 	maps.Copy(examples, object{"name": "new", "cron": "@daily", "job": object{"kind": "k", "queue": "payroll"}, "from": "3d"})
 
 	for _, target := range slices.Compact(paths) {
@@ -54,7 +54,7 @@ func (r documentedRoute) attempts(f *fixture, ids []tree.ID) (requests []*http.R
 			}
 			body = maps.Clone(body)
 			for name, example := range examples {
-				if slices.Contains(r.required, name) || name == "args" && !unknown(name) {
+				if slices.Contains(r.required, name) || (name == "args" || name == "reason") && !unknown(name) {
 					body[name] = example
 				}
 			}

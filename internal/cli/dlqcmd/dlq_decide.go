@@ -23,7 +23,7 @@ func dlqDismiss(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "dismiss [ID ...]",
 		Short: "Keep dead letters as evidence, and never run them",
-		Long: `Dismiss dead letters, selected by ID or by filter. --why is required.
+		Long: `Dismiss dead letters, selected by ID or by filter, for the reason given with --why.
 
 No retry restores them, and they no longer need attention. They end as cancelled: a finalizer runs
 without them, and jobs that require them are cancelled. Dead letters below them become orphans.
@@ -65,7 +65,7 @@ func dlqComplete(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "complete [ID ...]",
 		Short: "Complete dead letters with a given result",
-		Long: `Complete dead letters as if their handlers had returned --result. Select them by ID or by filter.
+		Long: `Complete dead letters, selected by ID or by filter, as if their handlers had returned --result.
 
 Their parents and dependents go on with the result, so it must have the type that these expect.
 A parent that is a dead letter gets the result, but still needs a retry. This cannot be undone.`,
