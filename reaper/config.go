@@ -70,6 +70,10 @@ type Config struct {
 	// NoDefaultRetention makes this reaper purge errors, audit rows and queues only if their retention has been set.
 	NoDefaultRetention bool
 
+	// Archiver stores the expired dead letters of queues that require archiving; see [Directory]. If it is nil, this reaper
+	// purges nothing from those queues.
+	Archiver Archiver
+
 	// OnPass, if not nil, is called with the result of every pass that could be recorded in the database. Calls
 	// never overlap. A pass waits up to ten seconds for the call; after that a warning is logged, and later passes
 	// are not reported until the call returns. Panics are recovered and logged.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/coppicehq/coppice/internal/store/archive"
 	"github.com/coppicehq/coppice/internal/store/bulk"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/idempotency"
@@ -26,6 +27,10 @@ const (
 // already visited, so a drain repeats until nothing more is removed.
 func (r *Reaper) purge(ctx context.Context, drain *DrainOptions) (out result, err error) {
 	queues, err := deadletter.PurgeableQueues(ctx, r.db)
+	if err != nil || len(queues) == 0 {
+		return out, err
+	}
+	archived, err := archive.Queues(ctx, r.db)
 	if err != nil {
 		return out, err
 	}
@@ -39,7 +44,7 @@ func (r *Reaper) purge(ctx context.Context, drain *DrainOptions) (out result, er
 		err = nil // every round reports the same unremovable rows
 		for _, queue := range queues {
 			r.purgeCursor.Store(&queue)
-			err = errors.Join(err, r.purgeQueue(ctx, queue, drain, &out))
+			err = errors.Join(err, r.purgeQueue(ctx, queue, slices.Contains(archived, queue), drain, &out))
 			if ctx.Err() != nil {
 				return out, errors.Join(err, ctx.Err())
 			}
@@ -49,9 +54,9 @@ func (r *Reaper) purge(ctx context.Context, drain *DrainOptions) (out result, er
 	return out, err
 }
 
-func (r *Reaper) purgeQueue(ctx context.Context, queue string, drain *DrainOptions, out *result) (lastErr error) {
+func (r *Reaper) purgeQueue(ctx context.Context, queue string, archived bool, drain *DrainOptions, out *result) (lastErr error) {
 	for more := true; more && ctx.Err() == nil; {
-		got, err := deadletter.PurgeDead(ctx, r.db, queue, deadletter.PurgeLimit)
+		got, err := r.purgeDead(ctx, queue, archived)
 		if len(got.Woken) > 0 { // even after an error, earlier work has committed
 			err = errors.Join(err, notify.Wake(ctx, r.db, got.Woken))
 		}

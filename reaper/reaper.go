@@ -55,6 +55,9 @@ type Reaper struct {
 
 	purgeCursor atomic.Pointer[string] // the last queue that a purge pass reached; nil: none
 
+	archiving       atomic.Bool // a call of the archiver has not returned
+	warnedOfArchive atomic.Bool // it has logged that it lacks one
+
 	errorsMu        sync.Mutex // protects following fields; held while a pass purges errors
 	errorsCursor    tree.ID    // the last job whose errors a pass examined
 	errorsCursorSet bool       // the cursor starts at random, or single-pass processes would never get far
@@ -71,7 +74,8 @@ func New(st *store.Store, config Config) (*Reaper, error) {
 	}
 	isDefault := map[string]bool{
 		PassRescue: config.Rescue == "", PassUpkeep: config.Upkeep == "",
-		PassPurge: config.Upkeep+config.Purge == "", PassHistory: config.Upkeep+config.History == "",
+		// The idle passes of others say nothing about queues that only this reaper can purge.
+		PassPurge: config.Upkeep+config.Purge == "" && config.Archiver == nil, PassHistory: config.Upkeep+config.History == "",
 	}
 	config = config.withDefaults()
 	periods, errs := config.periods()

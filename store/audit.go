@@ -229,7 +229,7 @@ func AuditActions() []string {
 		"dismiss", "undismiss", "complete",
 		"bulk_start", "bulk_canary_passed", "bulk_pause", "bulk_resume", "bulk_cancel", "bulk_stop", "bulk_done",
 		"queue_pause", "queue_resume", "queue_limit", "queue_hide", "queue_unhide", "queue_logs",
-		"dead_retention", "dead_floor", "history_retention", "audit_retention", "errors_retention", "idle_retention",
+		"dead_retention", "dead_floor", "dead_archive", "history_retention", "audit_retention", "errors_retention", "idle_retention",
 		"limit_set", "limit_delete", "tree_limit", "impact_set", "impact_delete", "token_create", "token_revoke", "reencrypt", "repair",
 		"schedule_create", "schedule_update", "schedule_delete", "schedule_remove", "schedule_pause", "schedule_resume",
 		"schedule_trigger", "schedule_backfill", "schedule_backfill_cancel",

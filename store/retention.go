@@ -8,11 +8,12 @@ import (
 	"github.com/coppicehq/coppice/internal/store/retention"
 )
 
-// Retention holds how long a queue keeps dead and finished jobs. Fields, all of type *time.Duration:
+// Retention holds how long a queue keeps dead and finished jobs. Fields, of type *time.Duration unless noted:
 //
 //   - Dead: for dead letters. Nil means forever.
 //   - DeadFloor: the minimum for Dead, which overrides a shorter value. Nil means none.
 //   - History: for finished jobs. Nil means [tree.DefaultHistoryRetention], and zero keeps none.
+//   - Archive (bool): whether dead letters must be archived before a purge.
 type Retention = retention.Policy
 
 // Retention returns a queue's retention settings. An unknown queue has the defaults.

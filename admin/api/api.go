@@ -17,6 +17,7 @@ import (
 	"github.com/coppicehq/coppice/admin/api/internal/work"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/util/faultlog"
+	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -48,6 +49,8 @@ type Config struct {
 	Databases []Database
 	// Metrics, if not nil, is served at /metrics to the viewers, operators and admins of all queues. See package telemetry.
 	Metrics http.Handler
+	// Archiver is that of the reaper passes that a request runs: see [reaper.Config].
+	Archiver reaper.Archiver
 	// ShareMemoryWith, if not nil, is an earlier result of [New]. The requests of both handlers then share one memory budget.
 	ShareMemoryWith http.Handler
 }
@@ -64,6 +67,7 @@ type server struct {
 	work   *work.Service // nil when only the document is built
 
 	outcomes outcomeCounter
+	exports  atomic.Int32 // being sent
 
 	plaintextCheckedAt atomic.Pointer[time.Time] // nil: never
 

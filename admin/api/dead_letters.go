@@ -20,6 +20,7 @@ func (s *server) deadLetterRoutes() {
 		ID: "getDeadLetter", Method: http.MethodGet, Path: "/dead-letters/{id}", Roles: readers, Scoped: true,
 		Summary: "Get a dead letter", Description: "Includes its args, and its failed attempts with their stacks.",
 	}, getDeadLetter)
+	s.deadExportRoutes()
 }
 
 type listDeadLettersInput struct {

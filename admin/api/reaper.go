@@ -31,7 +31,7 @@ func runReaper(ctx context.Context, c *call, in *struct{ Body runReaperRequest }
 	}
 	var mu sync.Mutex // OnPass may outlive a request that times out
 	r, err := reaper.New(c.store, reaper.Config{
-		NoDefaultRetention: true, Logger: c.server.config.Logger.With("actor", c.Actor),
+		NoDefaultRetention: true, Archiver: c.server.config.Archiver, Logger: c.server.config.Logger.With("actor", c.Actor),
 		OnPass: func(p reaper.Pass) {
 			mu.Lock()
 			defer mu.Unlock()

@@ -38,6 +38,7 @@ type retentionRequest struct {
 	Dead      param.Quantity `json:"dead,omitempty" doc:"How long to keep dead letters: seconds, a duration such as 30d, or forever."`
 	DeadFloor param.Quantity `json:"dead_floor,omitempty" doc:"The minimum of dead, or none."`
 	History   param.Quantity `json:"history,omitempty" doc:"How long to keep finished jobs: also none, default, or forever (ten years)."`
+	Archive   string         `json:"archive,omitempty" enum:"required,none" doc:"Whether dead letters must be archived before a purge."`
 }
 
 func setRetention(ctx context.Context, c *call, in *queueInput[retentionRequest]) (out view.RetentionChange, err error) {
@@ -52,8 +53,11 @@ func setRetention(ctx context.Context, c *call, in *queueInput[retentionRequest]
 			values[name] = []string{d.String()}
 		}
 	}
+	if in.Body.Archive != "" {
+		values["archive"] = []string{in.Body.Archive}
+	}
 	if len(values) == 0 {
-		return out, invalidAt("body", errors.New("expected at least one of dead, dead_floor and history"))
+		return out, invalidAt("body", errors.New("expected at least one of dead, dead_floor, history and archive"))
 	}
 	p, err := c.ops.PlanRetention(ctx, in.Name, values)
 	if floor, ok := errors.AsType[*dlq.FloorError](err); ok {

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"strconv"
 	"time"
@@ -26,13 +27,9 @@ func (s *server) treeResultRoutes() {
 		Description: "One row for each live, dead or finished child, oldest first: id, key, kind, state, args, result and error. " +
 			"Encrypted values are sent as they are stored. A failure after the first row aborts the connection.",
 	}
-	exports := make(chan struct{}, maxExports)
 	register(s, op, func(ctx context.Context, c *call, in *listResultsInput) (func(huma.Context), error) {
-		select {
-		case exports <- struct{}{}:
-			context.AfterFunc(ctx, func() { <-exports })
-		default:
-			return nil, problemTooMany.errorf("the server is already sending %d exports", maxExports)
+		if err := s.admitExport(ctx); err != nil {
+			return nil, err
 		}
 		results, err := openResults(ctx, c, in)
 		return func(huma.Context) { sendResults(ctx, c, op, in, results) }, err
@@ -77,10 +74,25 @@ func sendResults(ctx context.Context, c *call, op operation, in *listResultsInpu
 		header.Set("Coppice-Missing-Children", strconv.FormatInt(results.Missing(), 10))
 		name += "-partial"
 	}
-	header.Set("Content-Type", in.Format.ContentType())
-	header.Set("Content-Disposition", fmt.Sprintf(`attachment; filename="%s.%s"`, name, in.Format))
+	c.sendExport(ctx, op, name, in.Format, func(out io.Writer) error { return results.Write(ctx, out, in.Format) })
+}
+
+// admitExport counts an export until its request ends, and refuses one too many.
+func (s *server) admitExport(ctx context.Context) error {
+	context.AfterFunc(ctx, func() { s.exports.Add(-1) })
+	if s.exports.Add(1) > maxExports {
+		return problemTooMany.errorf("the server is already sending %d exports", maxExports)
+	}
+	return nil
+}
+
+// sendExport responds with a file. A failure after its first bytes aborts the connection.
+func (c *call) sendExport(ctx context.Context, op operation, name string, format export.Format, write func(io.Writer) error) {
+	header := c.writer.Header()
+	header.Set("Content-Type", format.ContentType())
+	header.Set("Content-Disposition", fmt.Sprintf(`attachment; filename="%s.%s"`, name, format))
 	out := &download{call: c}
-	if err := results.Write(ctx, out, in.Format); err != nil {
+	if err := write(out); err != nil {
 		p := c.server.problemFor(ctx, op, err)
 		if out.started {
 			panic(http.ErrAbortHandler)

@@ -95,6 +95,9 @@ func frontEndCases() []frontEndCase {
 		{"queue retention mail --dead 1m --dead-floor none", retention, `{"dead": 60, "dead_floor": "none"}`, `{"expired": 1}`, "dead_floor"},
 		{"queue retention mail --dead 0 --dead 2h --dry-run", retention, `{"dead": "2h", "dry_run": true}`, `{"expired": 1, "changed": true}`, ""},
 		{"queue retention mail --dead 1m --history none", retention, `{"dead": "1m", "history": "none"}`, "1 below-retention-floor", ""},
+		{"queue retention mail --archive required", retention, `{"archive": "required"}`, `{"archive": "required", "changed": true}`, "dead_archive"},
+		{"queue retention mail --archive none", retention, `{"archive": "none"}`, `{"changed": false}`, ""},
+		{"queue retention mail --archive /mnt", retention, `{"archive": "/mnt"}`, "2 invalid-request", ""},
 		{"queue retention mail --dead none", retention, `{"dead": "none"}`, "2 invalid-request", ""},
 	}
 }

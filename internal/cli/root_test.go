@@ -141,7 +141,7 @@ func TestExpectedCommandsHaveAJSONFlag(t *testing.T) {
 		"coppice demo", "coppice dlq bulk cancel", "coppice dlq bulk list", "coppice dlq bulk pause",
 		"coppice dlq bulk resume", "coppice dlq bulk show", "coppice dlq bulk watch", "coppice dlq causes", "coppice dlq compare",
 		"coppice dlq complete", "coppice dlq delete", "coppice dlq dismiss",
-		"coppice dlq edit", "coppice dlq groups", "coppice dlq keep", "coppice dlq list", "coppice dlq move", "coppice dlq retry",
+		"coppice dlq edit", "coppice dlq export", "coppice dlq groups", "coppice dlq keep", "coppice dlq list", "coppice dlq move", "coppice dlq retry",
 		"coppice dlq show", "coppice dlq undismiss", "coppice dlq unkeep", "coppice doctor",
 		"coppice encryption decrypt", "coppice encryption reencrypt", "coppice encryption status",
 		"coppice impact delete", "coppice impact list", "coppice impact set", "coppice impact show",

@@ -57,7 +57,7 @@ func Actions(texts []string) (actions []string, err error) {
 		"update":    {"schedule_update"},
 		"logs":      {"queue_logs"},
 		"limit":     {"queue_limit", "limit_set", "limit_delete", "tree_limit"},
-		"retention": {"dead_retention", "dead_floor", "history_retention"},
+		"retention": {"dead_retention", "dead_floor", "dead_archive", "history_retention"},
 		"send":      {"signal", "signal_early"}, "reject": {"signal", "signal_early"},
 		"doctor": {"repair"}, "create": {"token_create", "schedule_create"}, "revoke": {"token_revoke"},
 	}

@@ -32,6 +32,13 @@ func retentionFields(r *store.Retention) []Field {
 			"history", "retention", `how long to keep finished jobs, "none" or "default"`,
 			period(&r.History, longest, words{"none": new(time.Duration), "default": nil}),
 		},
+		{"archive", "string", `archiving before a purge: "required" or "none"`, last(func(text string) error {
+			r.Archive = input.Canonical(text) == "required"
+			if !r.Archive && input.Canonical(text) != "none" {
+				return errors.New(`expected "required" or "none"; the directory is a setting of the reaper`)
+			}
+			return nil
+		})},
 	}
 }
 
@@ -106,13 +113,16 @@ func (s *Session) PlanRetention(ctx context.Context, queue string, v Values) (*R
 		return expired.Matched, err
 	}
 	p.count, err = p.recount(ctx)
-	p.PurgesDead = p.count > 0 && (v["dead"] != nil || keep < floorOf(before))
+	p.PurgesDead = p.count > 0 && (v["dead"] != nil || keep < floorOf(before) || before.Archive && !r.Archive)
 	return p, err
 }
 
 // setRetention stores the settings of r that v names.
 func (s *Session) setRetention(ctx context.Context, queue string, v Values, r store.Retention) (err error) {
-	if v["dead-floor"] != nil { // first, because it may be what permits the retention
+	if v["archive"] != nil && r.Archive { // set first and lifted last, so that no purge gets in between
+		_, err = s.letters().RequireArchive(ctx, s.By, queue, true)
+	}
+	if err == nil && v["dead-floor"] != nil { // before the retention, which it may permit
 		_, err = s.letters().SetFloor(ctx, s.By, queue, floorOf(r))
 	}
 	switch {
@@ -121,6 +131,9 @@ func (s *Session) setRetention(ctx context.Context, queue string, v Values, r st
 		_, err = s.letters().KeepForEver(ctx, s.By, queue)
 	default:
 		_, err = s.letters().SetRetention(ctx, s.By, queue, *r.Dead)
+	}
+	if err == nil && v["archive"] != nil && !r.Archive {
+		_, err = s.letters().RequireArchive(ctx, s.By, queue, false)
 	}
 	if err == nil && v["history"] != nil {
 		_, err = s.Store.SetHistoryRetention(ctx, queue, r.History, s.By)

@@ -59,10 +59,11 @@ type QueueHide struct {
 // Retention is the retention settings of a queue.
 type Retention struct {
 	Queue          string   `json:"queue"`
-	DeadSeconds    *float64 `json:"dead_retention_seconds"`    // null: forever
-	FloorSeconds   *float64 `json:"dead_floor_seconds"`        // null: none
-	HistorySeconds float64  `json:"history_retention_seconds"` // 0: nothing is kept
-	HistoryDefault bool     `json:"history_default"`           // the queue has no setting of its own
+	DeadSeconds    *float64 `json:"dead_retention_seconds"`       // null: forever
+	FloorSeconds   *float64 `json:"dead_floor_seconds"`           // null: none
+	HistorySeconds float64  `json:"history_retention_seconds"`    // 0: nothing is kept
+	HistoryDefault bool     `json:"history_default"`              // the queue has no setting of its own
+	Archive        string   `json:"archive" enum:"required,none"` // whether dead letters must be archived before a purge
 	Changed        bool     `json:"changed"`
 }
 
@@ -90,8 +91,12 @@ func NewQueue(q store.QueueRow) Queue {
 
 // NewRetention returns the view of a queue's retention settings. changed reports whether the request altered them.
 func NewRetention(queue string, r store.Retention, changed bool) Retention {
+	archive := "none"
+	if r.Archive {
+		archive = "required"
+	}
 	return Retention{
-		Queue: queue, DeadSeconds: orNullSeconds(r.Dead), FloorSeconds: orNullSeconds(r.DeadFloor),
+		Queue: queue, DeadSeconds: orNullSeconds(r.Dead), FloorSeconds: orNullSeconds(r.DeadFloor), Archive: archive,
 		HistorySeconds: HistoryRetention(r.History).Seconds(), HistoryDefault: r.History == nil, Changed: changed,
 	}
 }

@@ -29,3 +29,29 @@ CREATE TRIGGER keep_retained BEFORE DELETE ON coppice.job_errors FOR EACH ROW
 
 CREATE TRIGGER keep_retained BEFORE DELETE ON coppice.audit FOR EACH ROW
   WHEN (current_query() LIKE 'WITH old AS MATERIALIZED%') EXECUTE FUNCTION coppice.keep_retained('audit', 'at');
+
+-- Every release audits a purge in the statement that deletes. The error's class makes it go on to the next queue, instead of
+-- trying each dead letter alone.
+CREATE FUNCTION coppice.require_archive() RETURNS trigger LANGUAGE plpgsql AS $$
+DECLARE
+  required boolean;
+BEGIN
+  IF TG_OP = 'DELETE' THEN
+    RETURN NULL;
+  END IF;
+  EXECUTE format('SELECT archive FROM %I.queues WHERE name = $1', TG_TABLE_SCHEMA) INTO required USING NEW.queue;
+  IF required THEN
+    RAISE EXCEPTION 'queue "%" requires archiving, so only a reaper with an archive purges it', NEW.queue USING ERRCODE = '25000';
+  END IF;
+  PERFORM set_config('coppice.may_purge', NEW.queue, true);
+  RETURN NEW;
+END $$;
+
+-- Older reapers remove the row of an idle queue that has none of the settings that they know.
+CREATE TRIGGER keep_settings BEFORE DELETE ON coppice.queues FOR EACH ROW
+  WHEN ((OLD.archive OR OLD.keep_logs IS NOT NULL) AND current_query() LIKE '%dead_floor IS NULL%')
+  EXECUTE FUNCTION coppice.require_archive();
+
+CREATE TRIGGER require_archive BEFORE INSERT ON coppice.audit FOR EACH ROW
+  WHEN (NEW.action = 'purge' AND NEW.queue IS DISTINCT FROM current_setting('coppice.may_purge', true))
+  EXECUTE FUNCTION coppice.require_archive();

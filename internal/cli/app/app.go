@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/reaper"
 )
 
 // App runs commands with the given streams and environment.
@@ -27,6 +28,8 @@ type App struct {
 	Invocation Invocation
 	rawOut     io.Writer // Out without escaping
 	DB         *Database // nil until the command connects
+
+	Archiver reaper.Archiver // see AddArchiveFlag; nil: none
 }
 
 // Execute runs the command that args name in the tree that newRoot builds, prints its error if it fails, and returns

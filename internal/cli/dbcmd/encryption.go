@@ -36,7 +36,7 @@ func EncryptionCommand(a *app.App) *cobra.Command {
 
 `+app.KeysEnv+` lists keys as ID:SECRET, separated by commas. The first encrypts, and all
 decrypt. If it is set, commands encrypt what they store; otherwise they store plaintext.
-Only "coppice encryption decrypt" and commands that wait for a result print plaintext.`,
+Only commands that decrypt, export, show logs or wait for a result print plaintext.`,
 		`  coppice encryption keygen 2026-01
   coppice encryption status
   coppice encryption reencrypt`,
@@ -44,6 +44,7 @@ Only "coppice encryption decrypt" and commands that wait for a result print plai
 		encryptionStatus(a),
 		encryptionReencrypt(a),
 		encryptionDecrypt(a),
+		encryptionDecryptExport(a),
 	)
 }
 

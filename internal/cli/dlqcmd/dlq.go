@@ -26,6 +26,7 @@ with "retry --dry-run", try one job with "retry ID", then retry the rest with a 
 		dlqGroups(a),
 		dlqList(a),
 		dlqShow(a),
+		dlqExport(a),
 		dlqRetry(a),
 		dlqEdit(a),
 		dlqMove(a),

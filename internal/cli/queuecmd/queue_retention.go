@@ -28,6 +28,8 @@ Reapers apply a change from their next pass. Dead letters are kept forever unles
 --history does not apply to jobs with their own retention. Durations are written as 90d, 36h, 2w or
 "30 days". For --dead-floor and --history, "forever" means the maximum of ten years.
 
+With --archive required, only a reaper that has an archive (--archive-dir) purges dead letters.
+
 The command asks for confirmation if a change would purge existing dead letters or shorten
 --history.
 
@@ -118,6 +120,9 @@ func runRetention(a *app.App, cmd *cobra.Command, name string, values ops.Values
 	if p.PurgesDead {
 		expiry = p.Result.Expiry
 		purged = append(purged, fmt.Sprintf("%s of queue %s", human.Plural(p.Result.Expired, "dead letter"), human.OneLine(name, 60)))
+		if p.Settings.Archive {
+			purged[0] += " (once archived)"
+		}
 	}
 	if p.ShortensHistory && queue.Name != "" {
 		purged = append(purged, fmt.Sprintf("finished jobs of queue %s, with their results, that ended more than %s ago",
@@ -155,6 +160,9 @@ func retentionFields(queue string, r store.Retention) []term.Field {
 	}
 	if r.History != nil {
 		history = retention(*r.History)
+	}
+	if r.Archive {
+		dead += "; archived before a purge"
 	}
 	return []term.Field{{"queue", human.OneLine(queue, 60)}, {"dead letters", dead}, {"floor", floor}, {"history", history}}
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/coppicehq/coppice/internal/cli/schedulecmd"
 	"github.com/coppicehq/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/ops"
+	"github.com/coppicehq/coppice/internal/store/archive"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/reaper"
@@ -84,6 +86,7 @@ flags set it for all reapers, as "coppice reaper retention" does.`,
 			var passes []store.Pass
 			r, err := reaper.New(st, reaper.Config{
 				NoDefaultRetention: true,
+				Archiver:           a.Archiver,
 				OnPass:             func(p store.Pass) { passes = append(passes, p) },
 			})
 			if err != nil {
@@ -94,9 +97,13 @@ flags set it for all reapers, as "coppice reaper retention" does.`,
 			} else {
 				err = r.Pass(cmd.Context())
 			}
-			if err == nil && !noSchedules {
-				var started int
-				if started, err = schedulecmd.RunDueSchedules(cmd.Context(), a, st); started > 0 {
+			if err == nil && a.Archiver == nil {
+				err = warnOfArchives(cmd.Context(), a, st)
+			}
+			if len(passes) > 0 && !noSchedules { // a full archive must not stop the schedules
+				started, failed := schedulecmd.RunDueSchedules(cmd.Context(), a, st)
+				err = cmp.Or(err, failed)
+				if started > 0 {
 					defer fmt.Fprintln(a.Err, human.Plural(started, "scheduled run"), "started")
 				}
 			}
@@ -107,8 +114,17 @@ flags set it for all reapers, as "coppice reaper retention" does.`,
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "count the expired dead letters, without changing anything")
 	cmd.Flags().BoolVar(&noSchedules, "no-schedules", false, "do not handle the ticks of schedules")
 	keep = app.AddFields(cmd, "", ops.ReaperRetentionFields())
+	a.AddArchiveFlag(cmd)
 	a.AddJSONFlag(cmd)
 	return cmd
+}
+
+func warnOfArchives(ctx context.Context, a *app.App, st *store.Store) error {
+	queues, err := archive.Queues(ctx, pgdb.Of(st))
+	if len(queues) > 0 {
+		a.Hint("warning: queues that require archiving are not purged without --archive-dir: %s", human.OneLine(strings.Join(queues, ", "), 200))
+	}
+	return err
 }
 
 // drainReaper runs passes until no work is due, and shows the progress of the dead-letter purge.

@@ -91,7 +91,7 @@ func (s *Server) Run(ctx context.Context) error {
 	for _, site := range s.Sites {
 		background.Go(func() { continueBulks(ctx, site, logger) })
 		if !s.noReaper {
-			background.Go(func() { reapForRemoteWorkers(ctx, site, logger) })
+			background.Go(func() { reapForRemoteWorkers(ctx, site, s.App.Archiver, logger) })
 		}
 	}
 	select {
@@ -143,7 +143,7 @@ func (s *Server) handler(ctx context.Context, link *api.LoginLink, logger *slog.
 			return nil, err
 		}
 		handler, err := api.New(api.Config{
-			Store: site.Store, Authenticator: authenticator, Context: ctx, Logger: logger.With("database", site.Name),
+			Store: site.Store, Authenticator: authenticator, Context: ctx, Archiver: s.App.Archiver, Logger: logger.With("database", site.Name),
 			Timeout: s.Timeout, MaxBodyBytes: s.maxBodyBytes, Databases: s.databasesFrom(site), Metrics: metrics, ShareMemoryWith: previous,
 		})
 		if err != nil {

@@ -17,7 +17,7 @@ const remoteCheckInterval = time.Second
 
 // reapForRemoteWorkers runs a reaper from when the site has a remote worker until ctx ends, since there may be no Go program
 // to run one.
-func reapForRemoteWorkers(ctx context.Context, site *Site, logger *slog.Logger) {
+func reapForRemoteWorkers(ctx context.Context, site *Site, archiver reaper.Archiver, logger *slog.Logger) {
 	db := pgdb.Of(site.Store)
 	for {
 		query, cancel := context.WithTimeout(ctx, headerTimeout)
@@ -32,7 +32,7 @@ func reapForRemoteWorkers(ctx context.Context, site *Site, logger *slog.Logger) 
 		}
 	}
 	logger = logger.With("database", site.Name)
-	r, err := reaper.New(site.Store, reaper.Config{NoDefaultRetention: true, Logger: logger})
+	r, err := reaper.New(site.Store, reaper.Config{NoDefaultRetention: true, Archiver: archiver, Logger: logger})
 	if err == nil {
 		err = r.Start()
 	}

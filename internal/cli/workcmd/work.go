@@ -78,6 +78,7 @@ stalled trees or other kinds. It prints a summary, and exits with 1 if a job die
 	flags.DurationVar(&f.lease, "lease", engine.DefaultLease, "time after a crash until the worker's jobs are rescued")
 	app.Repeatable(cmd, &f.env, "env", "string", "NAME=VALUE to set, or NAME to pass to programs (repeatable)")
 	app.Repeatable(cmd, &f.fatalCodes, "fatal-code", "int", "exit code that makes a dead letter (repeatable; default 65)")
+	a.AddArchiveFlag(cmd)
 	flags.BoolVar(&f.showStderr, "show-stderr", false, "print the programs' standard error")
 	flags.BoolVar(&f.untilIdle, "until-idle", false, "exit when no job is left that this worker could run")
 	flags.DurationVar(&f.dueWithin, "due-within", time.Minute, "with --until-idle, wait for delayed jobs due so soon")

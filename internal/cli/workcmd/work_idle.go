@@ -100,12 +100,12 @@ func (r *workRun) reap(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	var done atomic.Bool
-	passes, err := reaper.New(r.service.Client().Store(), reaper.Config{Logger: r.logger, OnPass: func(p reaper.Pass) {
+	passes, err := reaper.New(r.service.Client().Store(), reaper.Config{Archiver: r.Archiver, Logger: r.logger, OnPass: func(p reaper.Pass) {
 		if p.Name == reaper.PassRescue { // one pass ends a bounded number of overdue jobs
 			done.Store(p.Rows == 0)
 		}
 	}})
-	for err == nil && !done.Swap(true) {
+	for passes != nil && !done.Swap(true) { // also after an error, such as a full archive
 		err = passes.Pass(ctx)
 	}
 	return err

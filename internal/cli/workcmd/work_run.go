@@ -27,6 +27,7 @@ import (
 	"github.com/coppicehq/coppice/internal/util/backoff"
 	"github.com/coppicehq/coppice/internal/util/faultlog"
 	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -149,7 +150,7 @@ func (r *workRun) newService(ctx context.Context) error {
 		Grace: cmp.Or(*r.config.Grace, -1), PollOnly: !app.IsDirect(ctx, r.DB.Pool),
 	}
 	r.service, err = service.New(service.Config{
-		Pool: r.DB.Pool, Handlers: r.handlers, Worker: r.worker,
+		Pool: r.DB.Pool, Handlers: r.handlers, Worker: r.worker, Reaper: reaper.Config{Archiver: r.Archiver},
 		Client: engine.ClientConfig{Schema: r.DB.Schema, Codec: r.DB.Codec, Logger: r.logger},
 	})
 	return err

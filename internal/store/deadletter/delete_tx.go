@@ -15,6 +15,8 @@ type Removal struct {
 	Action string      // the audit action
 	Queue  string      // for a purge, remove only this queue's expired rows that are not kept; "": no restriction
 	filter *DeadFilter // remove only rows that still match once locked; nil: no restriction
+
+	approve func(pgdb.Tx, []int64) ([]int64, error) // see Remover
 }
 
 // lockedDead is a dead letter as read under its lock.
@@ -219,6 +221,14 @@ func removeEligible(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, r *removalSet,
 	}
 	if purge {
 		removed = r.childrenFirst(removed, removing)
+	}
+	if removal.approve != nil {
+		approved, err := removal.approve(tx, removed)
+		if err != nil {
+			return nil, err
+		}
+		removing = pgdb.SetOf(approved)
+		removed = r.childrenFirst(approved, removing)
 	}
 	refused, err := refuseMissing(ctx, db, tx, missing)
 	if err != nil {

@@ -177,6 +177,14 @@ const purgeableSQL = `SELECT d.failed_at, d.id
 //
 // Locks: as DeleteDead, SKIP LOCKED.
 func PurgeDead(ctx context.Context, db *pgdb.DB, queue string, limit int) (*Deleted, error) {
+	return PurgeWith(ctx, db, queue, limit, func(ids []int64, remove Remover) error { return remove(ids, nil) })
+}
+
+// Remover purges dead letters. approve, if not nil, narrows the ascending list of those that are locked and may be removed.
+type Remover func(ids []int64, approve func(pgdb.Tx, []int64) ([]int64, error)) error
+
+// PurgeWith is [PurgeDead], but leaves each page of expired dead letters to purge.
+func PurgeWith(ctx context.Context, db *pgdb.DB, queue string, limit int, purge func([]int64, Remover) error) (*Deleted, error) {
 	out := &Deleted{}
 	limit = min(max(limit, 1), PurgeLimit)
 	removal := &Removal{Actor: jobsql.By{Actor: "coppice", Reason: "its retention is over"}, Action: "purge", Queue: queue}
@@ -197,7 +205,10 @@ func PurgeDead(ctx context.Context, db *pgdb.DB, queue string, limit int) (*Dele
 			},
 		})
 		if err == nil && len(ids) > 0 {
-			err = removeAll(ctx, db, ids, removal, &skipped, out)
+			err = purge(ids, func(ids []int64, approve func(pgdb.Tx, []int64) ([]int64, error)) error {
+				removal.approve = approve
+				return removeAll(ctx, db, ids, removal, &skipped, out)
+			})
 		}
 		if err != nil || len(ids) == 0 || out.Entries >= limit {
 			break

@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 )
 
@@ -29,7 +30,8 @@ const orphansSQL = `WITH seen AS MATERIALIZED (
 ), deleted AS (
 	DELETE FROM {s}.job_logs WHERE ctid = ANY (ARRAY(
 		SELECT l.ctid FROM (SELECT id FROM (SELECT DISTINCT id FROM seen) u WHERE (SELECT true FROM ` + jobSQL + ` j) IS NULL OFFSET 0) gone
-		CROSS JOIN LATERAL (SELECT ctid FROM {s}.job_logs WHERE job_id = gone.id FOR UPDATE SKIP LOCKED) l)) RETURNING 1
+		CROSS JOIN LATERAL (SELECT ctid FROM {s}.job_logs WHERE job_id = gone.id AND updated_at > ` + jobsql.DetachedUntil + `
+			FOR UPDATE SKIP LOCKED) l)) RETURNING 1
 ) SELECT (SELECT count(*) FROM deleted), count(*), coalesce(max(id), 0) FROM seen`
 
 // randomSQL reads both ends of job_logs_pkey.

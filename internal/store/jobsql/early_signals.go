@@ -15,9 +15,9 @@ const hasEarly = `strpos(meta::text, '"` + EarlyPrefix + `') > 0`
 // EndedMeta is the metadata that a job takes to the history: without the signals that it kept.
 const EndedMeta = `CASE WHEN ` + hasEarly + ` THEN regexp_replace(meta::text, ` + earlyEntry + `, '', 'g')::json ELSE meta END`
 
-// redactedMeta hides the signals that a job keeps if any queue is hidden, since the queues of their steps are not known yet.
+// RedactedMeta hides the signals that a job keeps if any queue is hidden, since the queues of their steps are not known yet.
 // It then hides its failure job too. For a job with either, it reads all of queues_pkey.
-const redactedMeta = `CASE WHEN {redact} AND (` + hasEarly + ` OR ` + HasFailureJob + `)
+const RedactedMeta = `CASE WHEN {redact} AND (` + hasEarly + ` OR ` + HasFailureJob + `)
 		AND EXISTS (SELECT FROM {s}.queues WHERE name > '' AND hidden)
 	THEN regexp_replace(regexp_replace(meta::text, ` + earlyEntry + `, E'\\1:` + HiddenJSON + `,', 'g'),
 		` + failureEntry + `, E'\\1:` + HiddenJSON + `')::json ELSE meta END`

@@ -126,7 +126,7 @@ var sharedSQL = `id, root_id, coalesce(parent_id, 0) AS parent_id, kind, queue, 
 	coalesce(group_key, '') AS group_key, ` + OwnLimitKey + ` AS limit_key, coalesce(effect, '') AS effect,
 	CASE WHEN parent_id IS NULL THEN coalesce(tree_limit, 0) ELSE 0 END AS max_running,
 	CASE WHEN state = 'scheduled' THEN coalesce(circuit, '') ELSE '' END AS circuit,
-	keep_ms * 1000000 AS keep, tags, ` + redactedMeta + ` AS meta,
+	keep_ms * 1000000 AS keep, tags, ` + RedactedMeta + ` AS meta,
 	` + RedactJSON("args", "queue") + ` AS args, ` + RedactJSON("checkpoint", "queue") + ` AS checkpoint,
 	` + RedactJSON("steps", "queue") + ` AS steps`
 

@@ -55,6 +55,8 @@ func auditedSetting(action string) string {
 		return "extract(epoch FROM " + action + ")::double precision"
 	case "queue_limit":
 		return "max_running"
+	case "dead_archive":
+		return "CASE WHEN archive THEN 'required' END"
 	case "queue_logs":
 		return "keep_logs"
 	}

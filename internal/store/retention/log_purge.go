@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -22,7 +23,8 @@ const purgeErrorsSQL = `WITH seen AS MATERIALIZED (
 		FROM {s}.job_errors e WHERE e.job_id > $1::bigint ORDER BY e.job_id LIMIT $3::integer
 	), locked AS MATERIALIZED (
 		SELECT e.ctid AS at FROM seen s JOIN {s}.job_errors e ON e.ctid = s.at
-		WHERE s.old AND NOT EXISTS (SELECT FROM {s}.jobs j WHERE j.id = s.job_id OFFSET 0)
+		WHERE s.old AND e.at > ` + jobsql.DetachedUntil + `
+			AND NOT EXISTS (SELECT FROM {s}.jobs j WHERE j.id = s.job_id OFFSET 0)
 			AND NOT EXISTS (SELECT FROM {s}.dead_jobs d WHERE d.id = s.job_id OFFSET 0)
 			AND NOT EXISTS (SELECT FROM {s}.history h WHERE h.id = s.job_id OFFSET 0)
 		FOR UPDATE OF e SKIP LOCKED

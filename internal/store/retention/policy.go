@@ -60,6 +60,7 @@ type Policy struct {
 	Dead      *time.Duration `db:"dead_retention"`    // for dead letters; nil: forever
 	DeadFloor *time.Duration `db:"dead_floor"`        // the minimum for Dead, overriding a shorter value; nil: none
 	History   *time.Duration `db:"history_retention"` // finished jobs; nil: tree.DefaultHistoryRetention; zero: none kept
+	Archive   bool           `db:"archive"`           // dead letters are archived before a purge
 }
 
 // ReadPolicy reads the retention settings of a queue, using queues_pkey. A queue without a row has the defaults.
@@ -69,7 +70,7 @@ func ReadPolicy(ctx context.Context, db *pgdb.DB, queue string) (Policy, error) 
 	}
 	r, err := pgdb.QueryOne(ctx, db, pgdb.AdHoc(), pgx.RowToStructByName[Policy],
 		`SELECT `+pgdb.Nanos("dead_retention")+` AS dead_retention, `+pgdb.Nanos("dead_floor")+` AS dead_floor,
-		`+pgdb.Nanos("history_retention")+` AS history_retention FROM {s}.queues WHERE name = $1::text`, queue)
+		`+pgdb.Nanos("history_retention")+` AS history_retention, archive IS TRUE AS archive FROM {s}.queues WHERE name = $1::text`, queue)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return Policy{}, nil
 	}

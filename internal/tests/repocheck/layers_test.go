@@ -30,7 +30,7 @@ internal/store/settle  internal/store/tallies  internal/store/edits  internal/st
 internal/store/control  internal/store/stats
 internal/store/attempt  internal/store/browse  internal/store/lease  internal/store/signals  internal/store/schedule
 internal/store/enqueue  internal/store/deadletter  internal/store/rekey  internal/store/remote
-internal/store/causes  internal/store/bulk  internal/store/failure  internal/store/lookup  internal/store/compare
+internal/store/causes  internal/store/archive  internal/store/bulk  internal/store/failure  internal/store/lookup  internal/store/compare
 internal/store/decision  internal/store/groups  internal/store/summary  internal/store/integrity
 internal/store/gauges
 store  engine/internal/...

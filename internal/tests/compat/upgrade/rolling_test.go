@@ -29,6 +29,7 @@ func TestUpgradeFromTheRelease(t *testing.T) {
 		"its reaper leaves new bulk operations alone":      newBulks,
 		"its workers keep encrypted jobs and subjects":     encryptedJob,
 		"its workers and reaper handle signal steps":       signalSteps,
+		"its reaper purges nothing that is not archived":   archivedQueues,
 		"its workers lose no job of a limited tree":        limitedTrees,
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -31,6 +31,9 @@ func TestUpgradeFromTheSecondRelease(t *testing.T) { //nolint:tparallel // see t
 		},
 		"its programs keep running through the migration": sharedPipelines,
 		"its examples work with the new command":          releasedExamples,
+		"its reaper purges no queue that requires archiving": func(old, current site) {
+			archivedQueues(old.t, old.db, old.bin, current.bin)
+		},
 	}
 	for _, dump := range featureDumps(t) {
 		cases["the work in "+filepath.Base(dump)+" is finished"] = func(_, current site) {

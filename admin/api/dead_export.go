@@ -1,0 +1,48 @@
+package api
+
+import (
+	"context"
+	"io"
+	"net/http"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/coppicehq/coppice/admin/api/internal/param"
+	"github.com/coppicehq/coppice/internal/store/archive"
+	"github.com/coppicehq/coppice/internal/util/export"
+)
+
+type exportDeadLettersInput struct {
+	param.DeadFilter
+	Format    export.Format `query:"format" default:"jsonl" enum:"jsonl,csv" doc:"JSON Lines or CSV."`
+	Dismissed bool          `query:"dismissed" doc:"Export dismissed entries instead."`
+}
+
+func (s *server) deadExportRoutes() {
+	op := operation{
+		ID: "exportDeadLetters", Method: http.MethodGet, Path: "/dead-letters/export", Roles: readers, Scoped: true,
+		Stream:  []string{export.JSONLines.ContentType(), export.CSV.ContentType()},
+		Summary: "Export dead letters",
+		Description: "One row for each match, oldest first, with its args, attempts and logs. " +
+			"Encrypted values are sent as they are stored. A failure after the first row aborts the connection.",
+	}
+	register(s, op, func(ctx context.Context, c *call, in *exportDeadLettersInput) (func(huma.Context), error) {
+		if err := s.admitExport(ctx); err != nil {
+			return nil, err
+		}
+		limited, cancel := context.WithTimeout(ctx, s.config.Timeout)
+		defer cancel()
+		c.ops.Dismissed = in.Dismissed
+		filter, err := c.deadFilter(limited, in.DeadFilter)
+		o := archive.Options{Format: in.Format, Dismissed: in.Dismissed}
+		if c.limited() {
+			o.Include, o.Conceal = c.allows, c.withoutForeignError
+		}
+		return func(huma.Context) {
+			c.sendExport(ctx, op, "dead-letters", in.Format, func(out io.Writer) error {
+				_, err := archive.Export(ctx, c.db, out, filter, o)
+				return err
+			})
+		}, err
+	})
+}

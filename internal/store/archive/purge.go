@@ -1,0 +1,132 @@
+package archive
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/queues"
+	"github.com/coppicehq/coppice/internal/util/export"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Require sets whether a queue's dead letters must be archived before a purge. It returns false if nothing changed. Locks: its row.
+func Require(ctx context.Context, db *pgdb.DB, queue string, required bool, by jobsql.By) (bool, error) {
+	return queues.Update(ctx, db, queue, by, "dead_archive", `
+		INSERT INTO {s}.queues AS q (name, archive) VALUES ($1::text, nullif($2::boolean, false))
+		ON CONFLICT (name) DO UPDATE SET archive = excluded.archive WHERE q.archive IS DISTINCT FROM excluded.archive
+		RETURNING true`, queue, required)
+}
+
+// Queues lists the queues that require archiving, in ascending order. It scans queues, without locks.
+func Queues(ctx context.Context, db *pgdb.DB) ([]string, error) {
+	names, err := pgdb.QueryAll(ctx, db, pgdb.AdHoc(), pgx.RowTo[string], `SELECT name FROM {s}.queues WHERE archive ORDER BY name`)
+	if err != nil {
+		return nil, fmt.Errorf("list the queues that require archiving: %w", err)
+	}
+	return names, nil
+}
+
+// Sink durably stores the records of the dead letters ids, which are in JSON Lines.
+type Sink func(ctx context.Context, queue string, ids []tree.ID, records []byte) error
+
+const (
+	// turnSQL keeps other reapers from writing the same records. Nothing else depends on the lock, so losing it is harmless.
+	turnSQL = `SELECT pg_try_advisory_xact_lock(hashtextextended('coppice archive ' || {name} || ' ' || $1::text, 7305)),
+		set_config('idle_in_transaction_session_timeout', '10min', true)`
+	// unchangedSQL lists the locked dead letters $1 that still have the versions $2, in array order, by dead_jobs_pkey. It tells
+	// the trigger require_archive that queue $3 may be purged.
+	unchangedSQL = `SELECT d.id, set_config('coppice.may_purge', $3::text, true) FROM unnest($1::bigint[], $2::text[]) AS u(id, version)
+		CROSS JOIN LATERAL (SELECT xmin, id FROM {s}.dead_jobs WHERE id = u.id OFFSET 0) d WHERE u.version = ` + versionExpr
+)
+
+var errBusy = errors.New("another reaper is archiving the queue")
+
+// Purge is [deadletter.PurgeDead] for a queue that requires archiving. It removes a dead letter only after sink has accepted its
+// current record. No row is locked while sink runs.
+func Purge(ctx context.Context, db *pgdb.DB, queue string, sink Sink) (*deadletter.Deleted, error) {
+	// The archive is the last copy, so it has the data of hidden queues.
+	sql := strings.ReplaceAll(recordsSQL(false), "{redact}", "false")
+	p := &purge{reader: reader{db: db, sql: sql}, queue: queue, sink: sink}
+	out, err := deadletter.PurgeWith(ctx, db, queue, deadletter.PurgeLimit, func(ids []int64, remove deadletter.Remover) error {
+		var locked bool
+		var failed error
+		err := db.Transact(ctx, pgdb.TxOptions{PoolWait: pgdb.NoPoolWait, Retry: pgdb.NoRetry}, func(tx pgx.Tx) error {
+			err := tx.QueryRow(ctx, db.SQL(turnSQL), queue).Scan(&locked, nil)
+			if locked {
+				failed = p.run(ctx, ids, remove)
+			}
+			return err
+		})
+		if locked {
+			return failed
+		}
+		return cmp.Or(err, errBusy)
+	})
+	if errors.Is(err, errBusy) {
+		return out, nil
+	}
+	return out, err
+}
+
+type purge struct {
+	reader
+	queue string
+	sink  Sink
+}
+
+// run archives and removes expired dead letters. It leaves out those that must stay, which every pass would write again.
+func (p *purge) run(ctx context.Context, expired []int64, remove deadletter.Remover) error {
+	var ids []int64
+	err := remove(expired, func(_ pgdb.Tx, removable []int64) ([]int64, error) {
+		ids = pgdb.Union(ids, removable)
+		return nil, nil
+	})
+	slices.Reverse(ids) // a parent cannot be removed in an earlier batch than its children
+	for err == nil && len(ids) > 0 {
+		var versions map[int64]string
+		if versions, ids, err = p.writeBatch(ctx, ids); err != nil {
+			return fmt.Errorf("archive: %w", err)
+		}
+		err = remove(pgdb.SortedKeys(versions), func(tx pgdb.Tx, locked []int64) (same []int64, err error) {
+			var id int64
+			args := []any{locked, pgdb.Column(locked, func(id int64) string { return versions[id] }), p.queue}
+			err = pgdb.QueryTx(ctx, tx, p.db.SQL(unchangedSQL), args, pgdb.ScanEach([]any{&id, nil}, func() { same = append(same, id) }))
+			return same, err
+		})
+	}
+	return err
+}
+
+// writeBatch gives the first of ids to the sink, and returns their versions and the ids that remain.
+func (p *purge) writeBatch(ctx context.Context, ids []int64) (versions map[int64]string, rest []int64, err error) {
+	var records bytes.Buffer
+	var written []tree.ID
+	w := newWriter(&records, export.JSONLines)
+	versions = map[int64]string{}
+	for len(ids) > 0 && records.Len() < maxPageBytes {
+		var page []*record
+		if page, ids, err = p.page(ctx, ids); err != nil {
+			return nil, nil, err
+		}
+		for _, r := range slices.DeleteFunc(page, func(r *record) bool { return r.queue != p.queue }) {
+			if err := w.Write(r.values()...); err != nil {
+				return nil, nil, fmt.Errorf("job %d: %w", r.id, err)
+			}
+			versions[r.id], written = r.version, append(written, tree.ID(r.id))
+		}
+	}
+	if err = w.Finish(nil); err == nil && len(written) > 0 {
+		err = p.sink(ctx, p.queue, written, records.Bytes())
+	}
+	return versions, ids, err
+}

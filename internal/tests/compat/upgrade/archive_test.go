@@ -1,0 +1,33 @@
+package upgrade_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/testutil/testdb"
+)
+
+// archivedQueues runs the release's reaper where queue a and an idle queue require archiving, and b does not.
+func archivedQueues(t *testing.T, db *testdb.DB, old, current programs) {
+	t.Helper()
+	s := site{t, db, current, plain}
+	s.coppice("migrate up")
+	s.coppice("queue retention a --dead 1h --archive required")
+	s.coppice("queue retention idle --archive required")
+	s.coppice("queue retention b --dead 1h")
+	s.exec(`INSERT INTO coppice.dead_jobs (id, root_id, queue, kind, args, state, reason, failed_at)
+		SELECT id, id, queue, 'k', '{}', 'dead', 'fatal', now() - interval '1 year'
+		FROM (SELECT nextval('coppice.job_ids') AS id, queue FROM unnest('{a,a,b}'::text[]) queue) d;
+		INSERT INTO coppice.job_errors (job_id, root_id, at, attempt, round, outcome, error)
+		SELECT id, id, failed_at, 1, 0, 'error', 'x' FROM coppice.dead_jobs;
+		UPDATE coppice.queues SET idle_since = now() - interval '1 year'`)
+	out, _ := on(t, db.URL, old.coppice, "reaper", "run", "--drain", "--keep-idle", "1h", "--keep-errors", "1h").CombinedOutput()
+	require.Contains(t, string(out), `queue "a" requires archiving`)
+	require.NotContains(t, string(out), "and 1 more", "it tries each dead letter alone")
+	require.Equal(t, []string{"a", "a"}, list[string](t, db.Pool, `SELECT queue FROM coppice.dead_jobs`))
+	require.Equal(t, 2, count(t, db.Pool, `job_errors`))
+	require.Equal(t, 2, count(t, db.Pool, `queues WHERE archive`))
+	s.coppice("reaper run --archive-dir", t.TempDir())
+	require.Zero(t, count(t, db.Pool, `dead_jobs`))
+}

@@ -1,0 +1,98 @@
+package reaper
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/store/archive"
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/util/export"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Archiver stores the dead letters of queues that require archiving, before they are purged.
+type Archiver interface {
+	// Archive must return nil only once the whole batch is durable. After an error, a panic or the end of ctx, the dead letters
+	// stay for a later pass. One may also come again after a crash or a change; its last record is the current one.
+	// The calls of one reaper never overlap.
+	Archive(ctx context.Context, batch Batch) error
+}
+
+// Batch holds up to 1,000 dead letters of one queue, and fewer once they exceed a few megabytes.
+type Batch struct {
+	Name    string    // a unique path for a file or object: DATE/TIME-SCHEMA-QUEUE-RANDOM.jsonl
+	Queue   string    // the queue's exact name
+	IDs     []tree.ID // in the order of Records
+	Records []byte    // JSON Lines, as from dlq.Letters.Export. Hidden data is included, and encrypted data stays encrypted
+}
+
+// Directory is an [Archiver] that writes a file for each batch. Reapers may share it. The directory must exist, so that a volume
+// that is not mounted causes an error.
+type Directory string
+
+// Archive implements [Archiver].
+func (d Directory) Archive(_ context.Context, batch Batch) error {
+	if _, err := os.Stat(string(d)); err != nil {
+		return fmt.Errorf("directory %q: %w", d, errors.Unwrap(err))
+	}
+	path := filepath.Join(string(d), batch.Name)
+	if err := os.Mkdir(filepath.Dir(path), 0o750); err != nil && !errors.Is(err, os.ErrExist) {
+		return err
+	}
+	if err := export.SyncDir(string(d)); err != nil {
+		return err
+	}
+	return export.WriteFile(path, func(w io.Writer) error {
+		_, err := w.Write(batch.Records)
+		return err
+	})
+}
+
+var unsafeInName = regexp.MustCompile(`[^\w.-]`)
+
+// archive calls the archiver, and survives a call that hangs or panics.
+func (r *Reaper) archive(ctx context.Context, queue string, ids []tree.ID, records []byte) error {
+	name := fmt.Sprintf("%s-%.150s-%.10s.jsonl", time.Now().UTC().Format("2006-01-02/150405.000000"),
+		unsafeInName.ReplaceAllString(r.db.Schema()+"-"+queue, "_"), rand.Text())
+	if r.archiving.Swap(true) {
+		return errors.New("an earlier call of the archiver has not returned")
+	}
+	done := make(chan error, 1)
+	go func() {
+		err := errors.New("the archiver did not return")
+		defer func() {
+			if p := recover(); p != nil {
+				err = fmt.Errorf("the archiver panicked: %v", p)
+			}
+			r.archiving.Store(false)
+			done <- err
+		}()
+		err = r.config.Archiver.Archive(ctx, Batch{Name: name, Queue: queue, IDs: ids, Records: records})
+	}()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// purgeDead purges a queue once, unless it requires an archive that this reaper lacks.
+func (r *Reaper) purgeDead(ctx context.Context, queue string, archived bool) (*deadletter.Deleted, error) {
+	switch {
+	case !archived:
+		return deadletter.PurgeDead(ctx, r.db, queue, deadletter.PurgeLimit)
+	case r.config.Archiver != nil:
+		return archive.Purge(ctx, r.db, queue, r.archive)
+	case !r.warnedOfArchive.Swap(true):
+		r.config.Logger.Warn("coppice: this reaper has no archive, so it does not purge queues that require one", "queue", queue)
+	}
+	return &deadletter.Deleted{}, nil
+}
