@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"time"
 
 	"github.com/coppicehq/coppice/internal/store/archive"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
@@ -59,7 +58,11 @@ var unsafeInName = regexp.MustCompile(`[^\w.-]`)
 
 // archive calls the archiver, and survives a call that hangs or panics.
 func (r *Reaper) archive(ctx context.Context, queue string, ids []tree.ID, records []byte) error {
-	name := fmt.Sprintf("%s-%.150s-%.10s.jsonl", time.Now().UTC().Format("2006-01-02/150405.000000"),
+	now, err := deadletter.Now(ctx, r.db) // one clock, so that the names of all reapers sort by age
+	if err != nil {
+		return err
+	}
+	name := fmt.Sprintf("%s-%.150s-%.10s.jsonl", now.UTC().Format("2006-01-02/150405.000000"),
 		unsafeInName.ReplaceAllString(r.db.Schema()+"-"+queue, "_"), rand.Text())
 	if r.archiving.Swap(true) {
 		return errors.New("an earlier call of the archiver has not returned")

@@ -19,9 +19,9 @@ func TestQueueRetentionIsShownAndSet(t *testing.T) {
 	require.Equal(t, []string{"queue         mail", "dead letters  forever", "floor         none", "history       7d (default)"},
 		lines(f.run("queue", "retention", "mail").ok()))
 	day := (24 * time.Hour).Seconds()
-	require.Equal(t, view.Retention{Queue: "mail", HistorySeconds: 7 * day, HistoryDefault: true}, set())
+	require.Equal(t, view.Retention{Queue: "mail", Archive: "none", HistorySeconds: 7 * day, HistoryDefault: true}, set())
 	require.Equal(t, view.Retention{
-		Queue: "mail", DeadSeconds: new(90 * day), FloorSeconds: new(30 * day), HistorySeconds: 1.5 * day, Changed: true,
+		Queue: "mail", Archive: "none", DeadSeconds: new(90 * day), FloorSeconds: new(30 * day), HistorySeconds: 1.5 * day, Changed: true,
 	}, set("--dead", "90d", "--dead-floor", "720h", "--history", "1d12h", "--why", "auditors", "--actor", "ann"))
 	require.False(t, set("--dead", "90d").Changed)
 	f.run("queue", "retention", "mail", "--dead", "29d").fails(1,

@@ -14,7 +14,7 @@ const ArchiveEnv = "COPPICE_ARCHIVE_DIR"
 
 // AddArchiveFlag adds --archive-dir to a command that runs a reaper. It sets a.Archiver before the command's RunE.
 func (a *App) AddArchiveFlag(cmd *cobra.Command) {
-	flag, run := cmd.Flags().String("archive-dir", "", "archive dead letters here ($"+ArchiveEnv+")"), cmd.RunE
+	flag, run := cmd.Flags().String("archive-dir", "", "archive dead letters here (env "+ArchiveEnv+")"), cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if dir := cmp.Or(*flag, a.Env(ArchiveEnv)); dir != "" {
 			if info, err := os.Stat(dir); err != nil || !info.IsDir() {

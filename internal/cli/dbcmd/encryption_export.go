@@ -14,7 +14,7 @@ func encryptionDecryptExport(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use:     "decrypt-export",
 		Short:   "Decrypt archived or exported dead letters",
-		Long:    "Decrypt the dead letters on standard input, which are in JSON Lines. No database is needed.",
+		Long:    "Decrypt the dead letters on standard input, which are in JSON Lines, without a database.",
 		Example: "  coppice encryption decrypt-export < dead-letters.jsonl",
 		Args:    app.Operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {

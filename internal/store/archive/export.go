@@ -16,7 +16,7 @@ import (
 
 // Options configures an [Export].
 type Options struct {
-	Format    export.Format
+	Format    export.Format            // required
 	Dismissed bool                     // select among dismissed entries instead
 	Decrypt   bool                     // otherwise payloads are written as they are stored
 	Include   func(queue string) bool  // called for each entry, which may have moved since it matched; nil: all

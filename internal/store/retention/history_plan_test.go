@@ -37,7 +37,7 @@ func TestPurgeStepsUseIndexes(t *testing.T) {
 		},
 		{
 			"errors", "FROM {s}.job_errors e WHERE e.job_id >", func() error { _, _, err := f.PurgeErrors(t.Context(), time.Hour, 0); return err },
-			[]string{"job_errors_job", "tid scan of job_errors", "jobs_pkey", "dead_jobs_pkey", "history_id"},
+			[]string{"job_errors_job", "tid scan of job_errors", "jobs_pkey", "dead_jobs_pkey", "history_id", "history_parts_pkey"},
 		},
 		{
 			"audit", "DELETE FROM {s}.audit a", func() error { _, err := f.PurgeAudit(t.Context(), time.Hour); return err },
