@@ -1,13 +1,16 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
+	"github.com/coppicehq/coppice/store"
 )
 
 // addCompared adds 100 dead and 100 completed jobs of the kind deploy. The SQL for their args, tags and worker may use n and dead.
@@ -68,11 +71,20 @@ func TestCompareIsSilentAboutHiddenAndEncryptedData(t *testing.T) {
 func TestCompareFindsABaselineInALongHistory(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	f := newFixture(t)
+	k := storetest.New(t)
+	f := fixtureOn(t, k.DB)
 	f.addCompared(`json_build_object('dry', dead), NULL, NULL`)
 	f.exec(`INSERT INTO {s}.history (id, root_id, state, queue, kind, args)
-		SELECT n, n, 'completed', 'q', 'other', '{}' FROM generate_series(1000, 22000) n`)
-	got := readJSON[dlq.Comparison](f.run("dlq", "compare", "--json"))
+		SELECT n, n, 'completed', 'q', 'other', '{}' FROM generate_series(1000, 50000) n`)
+	var got dlq.Comparison
+	compare := func(ctx context.Context, s *store.Store) (err error) {
+		got, err = dlq.New(s).Compare(ctx, dlq.Filter{}, nil)
+		return err
+	}
+	before := k.WorkOf(compare)
+	f.exec(`INSERT INTO {s}.history (id, root_id, state, queue, kind, args)
+		SELECT n, n, 'completed', 'q', 'other', '{}' FROM generate_series(50001, 200000) n; ANALYZE {s}.history`)
+	require.Less(t, k.WorkOf(compare).Rows, 1.2*before.Rows, "the work does not grow with the history")
 	require.True(t, got.Sampled)
 	require.Equal(t, 100, got.Kinds[0].Completed)
 }

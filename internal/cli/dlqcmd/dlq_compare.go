@@ -44,7 +44,7 @@ and encrypted args are left out.`,
 			writeTraits(a, k)
 		}
 		if c.Sampled {
-			a.Hint("this is a sample of the dead letters or of the history; for older dead letters, pass --until")
+			a.Hint("this is a sample of the dead letters or of the history")
 		} else if len(c.Kinds)+c.Hidden == 0 {
 			a.Hint(noDeadLetters)
 		}

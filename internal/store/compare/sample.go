@@ -88,7 +88,7 @@ func jobsSQL(source string) string {
 
 // Dead compares the matches of f with completed jobs in the given queues, or in all if that is nil. Errors: [jobsql.ErrBadFilter].
 func Dead(ctx context.Context, db *pgdb.DB, f deadletter.DeadFilter, queues []string) (out Result, err error) {
-	sample, more, err := deadletter.Sample(ctx, db, f, maxJobs)
+	sample, more, err := deadletter.RandomSample(ctx, db, f, maxJobs)
 	if err != nil {
 		return out, err
 	}

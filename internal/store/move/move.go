@@ -84,6 +84,7 @@ const obstacleSQL = `CASE
 		THEN 'a pipeline that has started depends on its kind; insert a new run instead'
 	WHEN a.hidden AND b.hidden IS NOT TRUE THEN 'its queue is hidden and the new one is not; hide that one first'
 	WHEN $4::boolean THEN NULL
+	WHEN a.archive AND b.archive IS NOT TRUE THEN 'its queue archives dead letters and the new one does not; require that, or force the move'
 	WHEN a.archive AND b.archive IS NOT TRUE THEN 'its queue requires archiving and the new one does not; require it there, or force the move'
 	WHEN b.dead_retention IS NOT NULL AND CASE WHEN p.state = 'dead'
 		THEN a.dead_retention IS NULL OR greatest(b.dead_retention, b.dead_floor) < greatest(a.dead_retention, a.dead_floor)
