@@ -12,7 +12,8 @@ import (
 func archivedQueues(t *testing.T, db *testdb.DB, old, current programs) {
 	t.Helper()
 	s := site{t, db, current, plain}
-	s.coppice("migrate up")
+	succeed(t, on(t, db.URL, old.coppice, "migrate", "up"))
+	worker, _ := besideTheRelease(t, db, old, current, t.TempDir()+"/no-outage")
 	s.coppice("queue retention a --dead 1h --archive required")
 	s.coppice("queue retention idle --archive required")
 	s.coppice("queue retention b --dead 1h")
@@ -22,9 +23,14 @@ func archivedQueues(t *testing.T, db *testdb.DB, old, current programs) {
 		INSERT INTO coppice.job_errors (job_id, root_id, at, attempt, round, outcome, error)
 		SELECT id, id, failed_at, 1, 0, 'error', 'x' FROM coppice.dead_jobs;
 		UPDATE coppice.queues SET idle_since = now() - interval '1 year'`)
-	out, _ := on(t, db.URL, old.coppice, "reaper", "run", "--drain", "--keep-idle", "1h", "--keep-errors", "1h").CombinedOutput()
-	require.Contains(t, string(out), `queue "a" requires archiving`)
-	require.NotContains(t, string(out), "and 1 more", "it tries each dead letter alone")
+	since := list[string](t, db.Pool, `SELECT now()::text`)[0]
+	eventually(t, "the release has run each pass", func() bool {
+		return len(list[string](t, db.Pool, `SELECT DISTINCT name FROM coppice.passes
+			WHERE started_at > $1::text::timestamptz AND ended_at IS NOT NULL`, since)) == 4
+	})
+	worker.stop(t)
+	require.Positive(t, count(t, db.Pool, `passes WHERE error LIKE '%queue "a" requires archiving%'`))
+	require.Zero(t, count(t, db.Pool, `passes WHERE error LIKE '%and 1 more%'`), "it tries each dead letter alone")
 	require.Equal(t, []string{"a", "a"}, list[string](t, db.Pool, `SELECT queue FROM coppice.dead_jobs`))
 	require.Equal(t, 2, count(t, db.Pool, `job_errors`))
 	require.Equal(t, 2, count(t, db.Pool, `queues WHERE archive`))
