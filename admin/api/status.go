@@ -14,7 +14,8 @@ func (s *server) statusRoutes() {
 		ID: "getStatus", Method: http.MethodGet, Path: "/status", Roles: readers, Scoped: true,
 		Summary: "Summarize what needs attention",
 		Description: "Returns dead letters by cause, stalled, held and incomplete trees, orphans, paused queues, workers and bulk " +
-			"operations. A count with at_least stopped at its limit. Bulk operations are listed only if all queues are selected.",
+			"operations, and problems such as unhandled kinds, backlogs, blocked schedules and coming purges. " +
+			"A count with at_least stopped at its limit. Bulk operations are listed only if all queues are selected.",
 	}, getStatus)
 }
 
@@ -30,6 +31,11 @@ func getStatus(ctx context.Context, c *call, in *getStatusInput) (view.Status, e
 	status, err := c.letters.Status(ctx, dlq.StatusFilter{Queues: queues})
 	if err != nil {
 		return view.Status{}, err
+	}
+	if c.Queues != nil { // such a caller cannot read the audit log
+		for i := range status.Problems {
+			status.Problems[i].Change = nil
+		}
 	}
 	return view.NewStatus(status), nil
 }

@@ -32,4 +32,14 @@ func TestStatusKeepsToTheCallersQueuesAndHidesErrors(t *testing.T) {
 	require.Len(t, decode[view.Status](limited.get("/status")).Causes, 1)
 	require.Equal(t, view.StatusCount{N: 2}, decode[view.Status](limited.get("/status")).DeathsPerMinute)
 	limited.get("/status?queue=pay").requireProblem(http.StatusForbidden, "outside-queues")
+
+	k.Exec(`INSERT INTO coppice.queues (name, dead_retention) VALUES ('mail', '1 day');
+		UPDATE coppice.queues SET dead_retention = '1 day';
+		INSERT INTO coppice.audit (action, queue, actor) VALUES ('dead_retention', 'mail', 'ann')`)
+	problems := decode[view.Status](f.get("/status")).Problems
+	require.Len(t, problems, 2)
+	require.Equal(t, "ann", problems[0].Change.Actor)
+	problems = decode[view.Status](limited.get("/status")).Problems
+	require.Len(t, problems, 1)
+	require.Nil(t, problems[0].Change, "the caller cannot read the audit log")
 }

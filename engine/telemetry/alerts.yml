@@ -185,6 +185,64 @@ groups:
           summary: The schedule {{ $labels.schedule }} has missed {{ $value | printf "%.0f" }} ticks
           description: No scheduler handled them in time. "coppice schedule backfill" runs them.
 
+  - name: coppice-problems
+    rules:
+      - alert: CoppiceUnhandledKind
+        expr: max by (database, schema, queue) (coppice_problems{type="unhandled_kind"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: No worker of {{ $labels.queue }} handles some of its jobs
+          description: Run "coppice status" to see the kinds. Deploy a handler, or move the jobs.
+
+      - alert: CoppiceOldWorker
+        expr: max by (database, schema, queue) (coppice_problems{type="old_worker"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: Jobs in {{ $labels.queue }} wait for the workers of an older release to stop
+          description: Run "coppice status" to see the jobs, and upgrade those workers.
+
+      - alert: CoppiceJobsHeld
+        expr: max by (database, schema, queue) (coppice_problems{type="held_jobs"}) > 0
+        for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: Jobs in {{ $labels.queue }} have been on hold for a day
+          description: Run "coppice status" to see who held them, and why.
+
+      - alert: CoppiceBacklogSlow
+        expr: max by (database, schema, queue) (coppice_backlog_drain_seconds) > 3600
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A backlog in {{ $labels.queue }} needs {{ $value | humanizeDuration }} to drain
+          description: Run "coppice status" to see its cause, and the last related change.
+
+      - alert: CoppiceScheduleBlocked
+        expr: max by (database, schema, queue) (coppice_problems{type="blocked_schedule"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A schedule of {{ $labels.queue }} starts nothing because an earlier run has not ended
+          description: Run "coppice status" to see the schedule and the run.
+
+      - alert: CoppicePurgeResumesFinalizers
+        expr: max by (database, schema, queue) (coppice_purge_resumes_finalizers) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Retention in {{ $labels.queue }} will soon resume finalizers without their dead children
+          description: Run "coppice status" to see them. Retry, keep or dismiss the dead letters.
+
+      - alert: CoppiceNoArchive
+        expr: max by (database, schema, queue) (coppice_problems{type="no_archive"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: No reaper archives the expired dead letters of {{ $labels.queue }}
+          description: Run "coppice status" to see how many there are. Give a reaper an archive.
+
   - name: coppice-postgres
     rules:
       - alert: CoppiceOldSnapshot

@@ -11,6 +11,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/gauges"
 	"github.com/coppicehq/coppice/internal/store/lease"
+	"github.com/coppicehq/coppice/internal/store/summary"
 )
 
 // databaseGauges are the metrics that are read from the database.
@@ -21,6 +22,7 @@ type databaseGauges struct {
 	jobs, oldest, suspects, paused, serving, circuits *observed
 	recentAttempts                                    *observed
 	dead, recentDeaths, stalled, stalledFor, orphans  *observed
+	problems, drain, resumed                          *observed
 	bulks, bulkRemaining                              *observed
 	workers, reaperLag, reaperFailures                *observed
 	scheduleLag, scheduleFailing, ticks               *observed
@@ -57,6 +59,10 @@ func observeDatabase(t *Telemetry) {
 		stalled:      m.gauge("coppice.stalled_trees", "{tree}", "Trees that a dead letter blocks.", sum, "queue"),
 		stalledFor:   m.gauge("coppice.stalled_trees.oldest.age", "s", "The longest that a tree has been stalled.", math.Max, "queue"),
 		orphans:      m.gauge("coppice.orphans", "{job}", "Dead letters whose parents are gone.", sum),
+
+		problems: m.gauge("coppice.problems", "{problem}", "Problems in the status that need attention.", sum, "queue", "type"),
+		drain:    m.gauge("coppice.backlog.drain", "s", "The estimated time to drain a backlog. 0 if there is none, or unknown.", math.Max, "queue"),
+		resumed:  m.gauge("coppice.purge.resumes_finalizers", "", "1 if a purge resumes a finalizer within three days.", math.Max, "queue"),
 
 		bulks: m.gauge("coppice.bulks", "{operation}",
 			"Bulk operations that are unfinished, or stopped themselves in the last hour.", sum, "action", "state"),
@@ -131,6 +137,25 @@ func (g *databaseGauges) collect(ctx context.Context, ps points) {
 	}
 	if tables, err := read(ctx, g, ps, from.tables); err == nil {
 		g.addTables(ps, tables)
+	}
+	if problems, err := read(ctx, g, ps, from.problems); err == nil {
+		g.addProblems(ps, labels, problems)
+	}
+}
+
+func (g *databaseGauges) addProblems(ps points, labels *labeler, problems []summary.Problem) {
+	for _, p := range problems {
+		queue := labels.queue(p.Queue)
+		ps.add(g.problems, flag(p.NeedsAttention), queue, p.Type)
+		ps.add(g.drain, p.Drain.Seconds(), queue)
+		ps.add(g.resumed, flag(p.Type == summary.Purge && len(p.Finalizers) > 0), queue)
+	}
+	for _, queue := range labels.queues {
+		ps.add(g.drain, 0, queue)
+		ps.add(g.resumed, 0, queue)
+		for _, problem := range summary.ProblemTypes() {
+			ps.add(g.problems, 0, queue, problem)
+		}
 	}
 }
 

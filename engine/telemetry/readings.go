@@ -21,6 +21,7 @@ type readings struct {
 	schedules *source[[]gauges.Schedule]
 	queues    *source[map[string]*gauges.Queue]
 	dead      *source[gauges.Dead]
+	problems  *source[[]summary.Problem]
 	orphans   *source[summary.Count]
 	tables    *source[[]gauges.Table]
 }
@@ -40,9 +41,10 @@ func newReadings(db *pgdb.DB, config Config) *readings {
 			}
 			return queues, err
 		}),
-		dead:    newSource("dead_letters", config, r.Dead),
-		orphans: newSource("orphans", config, r.Orphans),
-		tables:  newSource("tables", config, r.Tables),
+		dead:     newSource("dead_letters", config, r.Dead),
+		orphans:  newSource("orphans", config, r.Orphans),
+		problems: newSource("problems", config, r.Problems),
+		tables:   newSource("tables", config, r.Tables),
 	}
 }
 

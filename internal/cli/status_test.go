@@ -54,7 +54,7 @@ func TestStatusAndDoctorSummarizeAnIncident(t *testing.T) {
 
 	doctor := f.run("doctor").ok()
 	require.Regexp(t, `^database: .*\nneeds attention: 123 dead letters, 12 stalled trees, 9 orphans, 2 held trees, `+
-		`1 paused queue, 1 unfinished bulk operation\nhealthy: `, doctor)
+		`1 paused queue, 1 unfinished bulk operation, \d+ problems?\nhealthy: `, doctor)
 	require.Contains(t, doctor, "coppice dlq list --orphans")
 	diagnosis, status := readJSON[view.Diagnosis](f.run("doctor", "--json")), readJSON[view.Status](f.run("status", "--json"))
 	require.True(t, diagnosis.Healthy)

@@ -34,6 +34,47 @@ type Status struct {
 	OverdueSchedules []string `json:"overdue_schedules"` // the first ten that no scheduler is running
 	FailingSchedules []string `json:"failing_schedules"` // the first ten whose last tick failed
 	PausedSchedules  []string `json:"paused_schedules"`  // the first ten
+
+	Problems     []StatusProblem `json:"problems"`      // up to ten of each type
+	MoreProblems bool            `json:"more_problems"` // some were omitted, or not all live jobs were examined
+}
+
+// StatusProblem is something that keeps jobs from finishing, or is about to remove dead letters.
+type StatusProblem struct {
+	// Type is no_worker, unhandled_kind, old_worker, held_jobs, open_jobs, backlog, blocked_schedule, no_scheduler, purge or no_archive.
+	Type           string   `json:"type"`
+	NeedsAttention bool     `json:"needs_attention"` // false while it may well pass by itself
+	Text           string   `json:"text"`            // for people
+	Command        []string `json:"command"`         // the arguments of the coppice command to run next
+
+	Queue    string  `json:"queue,omitempty"`
+	Kind     string  `json:"kind,omitempty"`
+	Limit    string  `json:"limit,omitempty"` // the key
+	Schedule string  `json:"schedule,omitempty"`
+	Job      tree.ID `json:"job,omitempty"`  // one of its jobs, or the run that blocks a schedule
+	Tree     tree.ID `json:"tree,omitempty"` // of that job
+
+	Count        StatusCount `json:"count"`                   // jobs, dead letters or ticks
+	Cause        string      `json:"cause,omitempty"`         // of a backlog: limit, queue_limit, tree_limit, group, circuit or workers
+	WaitSeconds  float64     `json:"wait_seconds,omitempty"`  // the longest so far
+	DrainSeconds float64     `json:"drain_seconds,omitempty"` // estimated, without new jobs
+	PurgeAt      *time.Time  `json:"purge_at,omitempty"`      // when the first dead letter expires
+	Finalizers   []tree.ID   `json:"finalizers,omitempty"`    // the first ten that the purge resumes
+	Change       *AuditRow   `json:"change,omitempty"`        // the last related one, if the caller may read the audit log
+}
+
+// NewStatusProblem returns the view of a problem.
+func NewStatusProblem(p dlq.StatusProblem) StatusProblem {
+	out := StatusProblem{
+		Type: p.Type, NeedsAttention: p.NeedsAttention, Text: p.Text, Command: p.Command,
+		Queue: p.Queue, Kind: p.Kind, Limit: p.Limit, Schedule: p.Schedule, Job: p.Job, Tree: p.Tree,
+		Count: StatusCount(p.Count), Cause: p.Cause, WaitSeconds: p.Wait.Seconds(), DrainSeconds: p.Drain.Seconds(),
+		PurgeAt: p.PurgeAt, Finalizers: p.Finalizers,
+	}
+	if c := p.Change; c != nil {
+		out.Change = &AuditRow{c.ID, c.At, c.Action, c.RootID, c.JobID, c.Queue, c.Actor, c.Reason, c.Detail, summarizeAudit(c.Action, c.Detail)}
+	}
+	return out
 }
 
 // StatusCount is a count that examines a limited number of rows.
@@ -60,6 +101,6 @@ func NewStatus(s *dlq.Status) Status {
 		IncompleteTrees: StatusCount(s.IncompleteTrees), IncompleteRoots: orEmpty(s.IncompleteRoots), WaitingSignals: StatusCount(s.WaitingSignals),
 		PausedQueues: orEmpty(s.PausedQueues), Workers: StatusWorkers(s.Workers), Bulks: List(s.Bulks, NewBulk),
 		OverdueSchedules: orEmpty(s.OverdueSchedules), FailingSchedules: orEmpty(s.FailingSchedules),
-		PausedSchedules: orEmpty(s.PausedSchedules),
+		PausedSchedules: orEmpty(s.PausedSchedules), Problems: List(s.Problems, NewStatusProblem), MoreProblems: s.MoreProblems,
 	}
 }

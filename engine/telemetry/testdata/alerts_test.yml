@@ -212,3 +212,39 @@ tests:
         eval_time: 6m
         exp_samples:
           - {labels: '{alertname="CoppiceMetricsAbsent"}', value: 1}
+
+  - name: problems fire once they have lasted
+    interval: 1m
+    input_series:
+      - {series: 'coppice_problems{queue="unhandledkind", type="unhandled_kind"}', values: 1x60}
+      - {series: 'coppice_problems{queue="good", type="unhandled_kind"}', values: 0x60}
+      - {series: 'coppice_problems{queue="oldworker", type="old_worker"}', values: 1x60}
+      - {series: 'coppice_problems{queue="good", type="old_worker"}', values: 0x60}
+      - {series: 'coppice_problems{queue="jobsheld", type="held_jobs"}', values: 1x1500}
+      - {series: 'coppice_problems{queue="good", type="held_jobs"}', values: 0x1500}
+      - {series: 'coppice_backlog_drain_seconds{queue="backlogslow"}', values: 3601x60}
+      - {series: 'coppice_backlog_drain_seconds{queue="good"}', values: 3600x60}
+      - {series: 'coppice_problems{queue="scheduleblocked", type="blocked_schedule"}', values: 1x60}
+      - {series: 'coppice_problems{queue="good", type="blocked_schedule"}', values: 0x60}
+      - {series: 'coppice_purge_resumes_finalizers{queue="purgeresumesfinalizers"}', values: 1x60}
+      - {series: 'coppice_purge_resumes_finalizers{queue="good"}', values: 0x60}
+      - {series: 'coppice_problems{queue="noarchive", type="no_archive"}', values: 1x60}
+      - {series: 'coppice_problems{queue="good", type="no_archive"}', values: 0x60}
+      - {series: 'coppice_database_up{part="problems"}', values: 1x1500}
+    promql_expr_test:
+      - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})
+        eval_time: 4m
+        exp_samples: []
+      - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})
+        eval_time: 31m
+        exp_samples:
+          - {labels: '{alertname="CoppiceUnhandledKind", queue="unhandledkind"}', value: 1}
+          - {labels: '{alertname="CoppiceOldWorker", queue="oldworker"}', value: 1}
+          - {labels: '{alertname="CoppiceBacklogSlow", queue="backlogslow"}', value: 1}
+          - {labels: '{alertname="CoppiceScheduleBlocked", queue="scheduleblocked"}', value: 1}
+          - {labels: '{alertname="CoppicePurgeResumesFinalizers", queue="purgeresumesfinalizers"}', value: 1}
+          - {labels: '{alertname="CoppiceNoArchive", queue="noarchive"}', value: 1}
+      - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})
+        eval_time: 24h1m
+        exp_samples:
+          - {labels: '{alertname="CoppiceJobsHeld", queue="jobsheld"}', value: 1}

@@ -38,8 +38,12 @@ Lines that would show zero are omitted, except for dead letters and workers:
   workers           live, stopping, or expired and not yet removed by a reaper
   bulk ID           an unfinished bulk operation, or one that stopped itself in the last 24 hours
 
+Problems follow, each with the last related change from the audit log: queues without workers,
+unhandled kinds, held and open jobs, backlogs with their cause and time to drain, blocked schedules,
+what retention purges within three days and which finalizers that resumes, and missing archives.
+
 Most counts examine the newest 10,000 trees or rows, and end in "+" if there are more; "~" marks an
-estimate. --exit-code ignores signals, incomplete trees, stopped bulks and paused schedules.`,
+estimate. --exit-code ignores signals, incomplete trees, stopped bulks, paused schedules and notes.`,
 		Example: `  coppice status
   coppice status --queue mail
   coppice status --json | jq .orphans.count`,
@@ -96,6 +100,7 @@ func formatStatus(a *app.App, s *dlq.Status, queues []string) string {
 		}
 		fmt.Fprintf(&b, "%-*s  %-*s  %s\n", labels, l.label, values, l.value, suggest(a, l.next...))
 	}
+	formatProblems(a, &b, s)
 	formatCauses(a, &b, s, scope)
 	return b.String()
 }
@@ -178,6 +183,25 @@ func workersLine(w dlq.StatusWorkers) statusLine {
 	return line
 }
 
+// formatProblems writes each problem with its last related change and next command.
+func formatProblems(a *app.App, b *strings.Builder, s *dlq.Status) {
+	if len(s.Problems) > 0 || s.MoreProblems {
+		b.WriteString("\nproblems:\n")
+	}
+	for _, p := range view.List(s.Problems, view.NewStatusProblem) {
+		fmt.Fprintf(b, "  %s%s\n", app.TextIf(!p.NeedsAttention, "note: "), human.OneLine(p.Text, 1000))
+		if c := p.Change; c != nil {
+			change := fmt.Sprintf("last change: %s by %s, %s ago", c.Action, c.Actor, human.Duration(max(s.At.Sub(c.At), 0))) +
+				app.TextIf(c.Summary != "", ": "+c.Summary) + app.TextIf(c.Reason != "", " ("+c.Reason+")")
+			fmt.Fprintf(b, "    %s\n", a.Paint(term.Faint, human.OneLine(change, 300)))
+		}
+		fmt.Fprintf(b, "    %s\n", suggest(a, p.Command...))
+	}
+	if s.MoreProblems {
+		fmt.Fprintf(b, "  this list may be incomplete; to examine every job: %s\n", suggest(a, "doctor"))
+	}
+}
+
 // formatCauses writes two lines for each cause: its size and next command, and a real error.
 func formatCauses(a *app.App, b *strings.Builder, s *dlq.Status, scope []string) {
 	if len(s.Causes) == 0 {
@@ -240,5 +264,12 @@ func attentionSummary(s *dlq.Status) string {
 	add(dlq.StatusCount{N: int64(len(s.OverdueSchedules)), AtLeast: len(s.OverdueSchedules) == 10}, "overdue schedule")
 	add(dlq.StatusCount{N: int64(len(s.FailingSchedules)), AtLeast: len(s.FailingSchedules) == 10}, "failing schedule")
 	add(unfinished, "unfinished bulk operation")
+	problems := dlq.StatusCount{}
+	for _, p := range s.Problems {
+		if p.NeedsAttention {
+			problems.N++
+		}
+	}
+	add(problems, "problem")
 	return strings.Join(parts, ", ")
 }

@@ -4,5 +4,6 @@
 //   - queues.go: depth, age, workers and circuits
 //   - dead.go: dead letters, stalled trees and bulk operations
 //   - upkeep.go: reaper passes and schedules
+//   - problems.go: the problems of a status
 //   - server.go: tables and snapshots, from the server's statistics
 package gauges

@@ -3,6 +3,7 @@ package summary
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -57,10 +58,14 @@ type Status struct {
 	OverdueSchedules []string
 	FailingSchedules []string
 	PausedSchedules  []string
+
+	Problems     []Problem
+	MoreProblems bool
 }
 
 // NeedsAttention reports whether there are dead letters, held trees, paused queues, expired workers, unfinished bulk
-// operations, or overdue or failing schedules. Stalled trees and orphans imply dead letters, unless those are in other queues.
+// operations, overdue or failing schedules, or problems that need attention.
+// Stalled trees and orphans imply dead letters, unless those are in other queues.
 func (s *Status) NeedsAttention() bool {
 	for _, b := range s.Bulks {
 		if !b.State.Ended() {
@@ -68,7 +73,8 @@ func (s *Status) NeedsAttention() bool {
 		}
 	}
 	return s.DeadLetters > 0 || s.StalledTrees.N > 0 || s.HeldTrees.N > 0 || len(s.PausedQueues) > 0 || s.Workers.Expired > 0 ||
-		len(s.OverdueSchedules) > 0 || len(s.FailingSchedules) > 0
+		len(s.OverdueSchedules) > 0 || len(s.FailingSchedules) > 0 ||
+		slices.ContainsFunc(s.Problems, func(p Problem) bool { return p.NeedsAttention })
 }
 
 // inQueues is true if a row's queue is among $1, where NULL means all queues. The statements apply it after their
@@ -127,7 +133,7 @@ FROM (SELECT *, n <= $2::integer AND ($1::text[] IS NULL OR (SELECT ` + inQueues
 func Read(ctx context.Context, db *pgdb.DB, queues []string, limit int) (*Status, error) {
 	s := &Status{}
 	for _, read := range []func(context.Context, *pgdb.DB, []string, int) error{
-		s.readCauses, s.readDiedAgain, s.readCounts, s.readOrphans, s.readBulks, s.readSchedules,
+		s.readCauses, s.readDiedAgain, s.readCounts, s.readOrphans, s.readBulks, s.readSchedules, s.readProblems,
 	} {
 		if err := read(ctx, db, queues, limit); err != nil {
 			return nil, fmt.Errorf("read the status: %w", err)

@@ -60,7 +60,7 @@ func TestStatusCountsWhatNeedsAttention(t *testing.T) { //nolint:tparallel // th
 	later := read(t, f.Store, summary.MaxRows, "later")
 	assert.Equal(t, summary.Status{
 		At: later.At, DeadLetters: 1, Causes: later.Causes, Orphans: exactly(1), OrphanTrees: exactly(1),
-		IncompleteRoots: []tree.ID{}, PausedQueues: []string{}, Workers: summary.Workers{Expired: 1},
+		IncompleteRoots: []tree.ID{}, PausedQueues: []string{}, Workers: summary.Workers{Expired: 1}, Problems: later.Problems,
 	}, *later)
 	assert.False(t, read(t, f.Store, summary.MaxRows, "unused").NeedsAttention())
 
