@@ -28,7 +28,7 @@ func TestDoctorFindsDamage(t *testing.T) {
 	f := newFixture(t)
 	f.addAlbumTree()
 	f.advanceSequences()
-	require.Regexp(t, `^database: .*\nneeds attention: 2 dead letters, 1 stalled tree\nhealthy: all \d+ invariants hold\n`, f.run("doctor").ok())
+	require.Regexp(t, `^database: .*\nneeds attention: 2 dead letters, 1 stalled tree, 1 problem\nhealthy: all \d+ invariants hold\n`, f.run("doctor").ok())
 	require.True(t, readJSON[view.Diagnosis](f.run("doctor", "--json", "--history")).Healthy)
 
 	f.exec(`UPDATE {s}.jobs SET pending = 5 WHERE id = 1`)

@@ -28,7 +28,7 @@ func TestStatusExplainsSchedulesThatStartNothing(t *testing.T) {
 		for range 2 {
 			require.NoError(t, rows.SkipTime(t.Context(), pgdb.Of(client.Store()), 2*time.Hour))
 			require.Regexp(t, `schedule sync is overdue by \S+ because no scheduler`, f.run("status").ok())
-			f.run("reaper", "run", "--yes").ok()
+			f.run("reaper", "run").ok()
 		}
 		f.run("job", "hold", "1", "--actor", "bob", "--why", "audit").ok()
 		require.Regexp(t, `schedule sync starts nothing while its run 1 is unfinished; \d ticks? not run in \S+\n`+

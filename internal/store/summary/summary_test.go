@@ -128,9 +128,17 @@ func TestStatusReadsNoMorePagesAsTheTablesGrow(t *testing.T) {
 		}
 		return k.PagesOf(recorder.Sent)
 	}
-	seed(k, 1, 1000)
+	k.Exec(`SELECT setval('coppice.job_ids', 1000000); INSERT INTO coppice.queues (name, dead_retention) VALUES ('q', '1 day')`)
+	grow := func(from, n int) {
+		seed(k, from, n)
+		k.Exec(`WITH ids AS (SELECT nextval('coppice.job_ids') AS id FROM generate_series(1, 3 * $1::integer)), live AS (
+			INSERT INTO coppice.jobs (id, root_id, state, kind, queue, limit_key, args)
+			SELECT id, id, CASE WHEN id % 3 = 0 THEN 'scheduled' ELSE 'ready' END, 'k', 'q', CASE WHEN id % 3 = 1 THEN 'l' END, '{}' FROM ids
+		) INSERT INTO coppice.audit (root_id, action, actor) SELECT nullif(id % 3 * 10, 0), 'seal', 'ann' FROM ids`, n)
+	}
+	grow(1, 1000)
 	small := pages()
-	seed(k, 1001, 9000)
+	grow(1001, 9000)
 	for statement, n := range pages() {
 		assert.LessOrEqual(t, n, small[statement]*3/2+5, statement) // an index may gain a level
 	}

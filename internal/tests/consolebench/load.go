@@ -97,7 +97,9 @@ const (
 			i % 9, 950, 95, 2, 100 + i % 300, 10, 20, 3, minutes, false, name
 		FROM (VALUES (1, 1440), (60, 720)) p(minutes, points), generate_series(0, points - 1) i,
 			(SELECT name FROM coppice.queues UNION ALL SELECT '') q`
-	queuesSQL = `INSERT INTO coppice.queues (name) SELECT DISTINCT ` + queueSQL + ` FROM generate_series(0, 119) b`
+	// No dead letter has expired, but the status has purges to announce.
+	queuesSQL = `INSERT INTO coppice.queues (name, dead_retention)
+		SELECT DISTINCT ` + queueSQL + `, interval '7 days' FROM generate_series(0, 119) b`
 	// The triggers are off during the load.
 	talliesSQL = `INSERT INTO coppice.dead_tallies (n, queue, kind, reason, fingerprint)
 		SELECT count(*), queue, kind, reason, fingerprint FROM coppice.dead_jobs GROUP BY queue, kind, reason, fingerprint`
