@@ -35,8 +35,7 @@ again. It resets attempts, errors and age, and drops dedup keys. Completed jobs 
 Delayed jobs keep their place in their groups, so later jobs of those groups wait for them.
 
 --dry-run shows the plan for the whole selection, with the option that changes each line:
-  - Dead letters that are not selected return with their trees, unless you pass --only.
-  - A rejected signal step is refused if only --all, a queue or a time selects it.
+  - Unselected dead letters return too, unless you pass --only. --all leaves rejected steps dead.
   - Jobs restored into a held tree or branch are held too, and do not run. --release lifts the hold.
   - An orphan (a dead letter whose parent has finished) is refused without --reopen or --detach.
   - A tree whose failure job undoes its work is refused without --allow-undone.
@@ -51,8 +50,7 @@ After Ctrl-C, any reaper continues it: see "coppice bulk". --rate never splits a
 time. It takes the oldest; the plan names the causes that it misses. Leave out hopeless jobs with
 --only and --exclude-cause. Those that a finalizer would otherwise run without return together.
 
-The command also asks before it repeats an interrupted step that must not run twice. If the step did
-complete, record that first with "coppice dlq edit ID --step-done NAME".`,
+It also asks before it repeats an interrupted once-only step: see "coppice dlq edit --step-done".`,
 		Example: `  coppice dlq retry 4711
   coppice dlq retry --cause 37f06acd --only --rate 500 --canary 20
   coppice dlq retry --text "connection refused" --dry-run
