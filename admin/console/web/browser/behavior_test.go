@@ -61,6 +61,8 @@ func TestConsole(t *testing.T) {
 		{"a subject's impact follows the mapping of origins", testImpactPage},
 		{"causes can be excluded from an action", testExclude},
 		{"a dead letter can be kept from retention", testKeep},
+		{"a dismissal is undone, or its evidence deleted", testUndismiss},
+		{"a move out of an archived queue must be forced", testArchiveAndForcedMove},
 		{"dead letters show their impact", testImpact},
 		{"a tree's limit is shown and changed", testTreeLimit},
 		{"encrypted args are named, and not edited without keys", testEncrypted},
@@ -77,6 +79,7 @@ func TestConsole(t *testing.T) {
 		{"switching databases keeps the section", testSwitch},
 		{"the blocking child is one click away", testBlockingPath},
 		{"the graph follows its steps, and previews count dependents", testGraph},
+		{"a step of the graph is approved, and shows its result", testGraphSignal},
 		{"keys in a graph stay text", testGraphKeys},
 		{"only dependencies have a graph", testGraphNeedsDependencies},
 		{"a large graph is drawn in parts", testLargeGraph},
@@ -161,8 +164,8 @@ func testRoles(t *testing.T, s *site, b *tab) {
 	entry := fmt.Sprint("/dead-letters/", s.Typos[0].ID)
 	for role, want := range map[api.Role]string{
 		api.RoleViewer:   "Show in tree",
-		api.RoleOperator: "Show in tree\nKeep\nEdit args\nDelete\nRetry",
-		api.RoleAdmin:    "Show in tree\nDuplicate\nKeep\nEdit args\nDelete\nRetry",
+		api.RoleOperator: "Show in tree\nKeep\nEdit args\nDelete\nDismiss\nMore\nRetry",
+		api.RoleAdmin:    "Show in tree\nDuplicate\nKeep\nEdit args\nDelete\nDismiss\nMore\nRetry",
 	} {
 		s.signIn("someone", role)
 		b.load(entry)
@@ -236,6 +239,7 @@ func testBulkControls(t *testing.T, s *site, b *tab) {
 	b.click("Retry all matching")
 	b.fill("Rate", "1/h")
 	b.click("Retry 3 jobs")
+	b.seeIn(".facts", "1/h")
 	b.click("Pause")
 	b.seeIn(".page-header", "Paused")
 	b.click("Resume")
@@ -289,9 +293,12 @@ func testSettings(t *testing.T, s *site, b *tab) {
 	b.visit("/limits")
 	b.click("New limit")
 	b.fill("Key", "tenant/7")
-	b.fill("Starts per second", "30/min")
+	b.fill("Rate", "2/min")
 	b.click("Save")
-	b.see("30 a minute")
+	b.seeIn("tbody", "2/min")
+	b.click("Edit tenant/7")
+	b.until(control("input", "", "Rate") + ` && found.value === "2/min"`)
+	b.click("Close")
 	b.click("Remove tenant/7")
 	b.click("Remove")
 	b.see("No limits")

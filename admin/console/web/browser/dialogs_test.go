@@ -146,3 +146,46 @@ func testConcurrency(t *testing.T, s *site, b *tab) {
 	require.Len(t, queues, 1)
 	assert.Zero(t, queues[0].MaxRunning)
 }
+
+func testUndismiss(t *testing.T, s *site, b *tab) {
+	t.Helper()
+	job, by := anyJob{"mistaken", "{}"}, engine.By{Actor: "test"}
+	wanted := s.insertDead(t, job, by)
+	s.insertDead(t, job, by)
+	b.visit("/dead-letters?kind=mistaken")
+	b.click("Dismiss all matching")
+	b.fill("Reason", "duplicates")
+	b.click("Dismiss 2 dead letters")
+	b.click("Dismissed")
+	b.click(fmt.Sprint("mistaken #", wanted))
+	b.click("Undismiss")
+	b.click("Undismiss 1 dead letter")
+	b.seeIn(".page-header .badge", "Dead")
+
+	b.visit("/dead-letters?kind=mistaken&tab=dismissed")
+	b.click("Delete all matching")
+	b.click("Delete 1 dead letter")
+	b.see("No dismissed dead letter matches")
+	b.click("Entries")
+	b.seeExactly("tbody a.clamp", fmt.Sprint("mistaken #", wanted))
+}
+
+func testArchiveAndForcedMove(t *testing.T, s *site, b *tab) {
+	t.Helper()
+	id := s.insert(t, tree.New(anyJob{"contract", "{}"}, tree.Queue("contracts")))
+	s.insert(t, tree.New(anyJob{"draft", "{}"}, tree.Queue("drafts")))
+	s.fixture(t).MustSetDeadRetention("drafts", 30*24*time.Hour)
+	b.visit("/queues")
+	for _, name := range []string{"Settings of contracts", "Change retention", "Archive before purging", "Save"} {
+		b.click(name)
+	}
+	b.click("Settings of contracts")
+	b.seeIn("dialog", "archived before a purge")
+
+	b.visit(fmt.Sprint("/jobs/", id))
+	b.click("Move")
+	b.fill("To queue", "drafts")
+	b.click("Force the move")
+	b.click("Move 1 job")
+	b.seeIn(".facts", "drafts")
+}

@@ -61,6 +61,7 @@ func (s *site) screens(t *testing.T) []screen {
 		{name: "delete", view: "/dead-letters", text: "deleted permanently", clicks: []string{"Delete all"}},
 		{name: "edit", view: "/dead-letters?kind=mail.send&reason=fatal", text: "Args of", clicks: []string{"Edit all"}},
 		{name: "entries", view: "/dead-letters?tab=entries&orphans=true", text: "Orphan"},
+		{name: "common", view: "/dead-letters?tab=common", text: "compared with"},
 		{name: "entry", view: entry, text: "Stack trace"},
 		{name: "trees", view: "/trees", text: "Stalled"},
 		{name: "tree", view: album, text: incident.KindResize},
@@ -111,15 +112,8 @@ func TestEveryPageIsAccessibleAndFitsAPhone(t *testing.T) {
 	for _, screen := range s.screens(t) {
 		t.Run(screen.name, func(t *testing.T) {
 			b.t = t
-			b.do(chromedp.EmulateViewport(1360, 860))
 			b.show(screen)
-			b.setTheme("light")
-			b.assertAccessible(screen.name)
-
-			b.do(chromedp.EmulateViewport(390, 800))
-			b.setTheme("dark")
-			b.assertAccessible(screen.name + ", dark and narrow")
-			assert.LessOrEqual(t, evaluate[int](b, "document.documentElement.scrollWidth"), 390, screen.name)
+			b.review(screen.name)
 		})
 	}
 	s.identity.Store(nil)
@@ -129,32 +123,25 @@ func TestEveryPageIsAccessibleAndFitsAPhone(t *testing.T) {
 	b.assertAccessible("sign in")
 }
 
-// The picture in docs/console.md is causes-light.png.
-func TestScreenshots(t *testing.T) {
-	dir := os.Getenv("COPPICE_SCREENSHOTS")
-	if dir == "" {
-		t.Skip("COPPICE_SCREENSHOTS is not set")
+// review checks that the page is accessible in both themes and fits a phone. If COPPICE_SCREENSHOTS names a directory, it saves
+// pictures there. docs/console.png is payments-related-light.png.
+func (b *tab) review(name string) {
+	b.t.Helper()
+	for _, look := range []struct {
+		theme string
+		width int64
+	}{{"light", 1360}, {"dark", 390}} {
+		b.do(chromedp.EmulateViewport(look.width, 860))
+		b.setTheme(look.theme)
+		b.settle()
+		label := name + "-" + look.theme
+		b.assertAccessible(label)
+		assert.LessOrEqual(b.t, evaluate[int64](b, "document.documentElement.scrollWidth"), look.width, label)
+		if dir := os.Getenv("COPPICE_SCREENSHOTS"); dir != "" {
+			picture, err := chromedp.Run(b.ctx, chromedp.CaptureScreenshot())
+			require.NoError(b.t, err)
+			require.NoError(b.t, os.WriteFile(filepath.Join(dir, label+".png"), picture, 0o600))
+		}
 	}
-	s := newSite(t, fullUnlessShort())
-	s.startWorker(t)
-	b := openTab(t, s.url)
-	b.load("/limits")
-	for _, screen := range s.screens(t) {
-		t.Run(screen.name, func(t *testing.T) {
-			b.t = t
-			for _, look := range []struct {
-				name, theme   string
-				width, height int64
-			}{{"light", "light", 1360, 860}, {"dark", "dark", 1360, 860}, {"phone", "light", 390, 860}} {
-				b.do(chromedp.EmulateViewport(look.width, look.height))
-				if look.name == "light" {
-					b.show(screen)
-				}
-				b.setTheme(look.theme)
-				picture, err := chromedp.Run(b.ctx, chromedp.CaptureScreenshot())
-				require.NoError(t, err)
-				require.NoError(t, os.WriteFile(filepath.Join(dir, screen.name+"-"+look.name+".png"), picture, 0o600))
-			}
-		})
-	}
+	b.do(chromedp.EmulateViewport(1360, 860))
 }

@@ -43,10 +43,15 @@ func fullUnlessShort() incident.Size {
 
 func newSite(t *testing.T, size incident.Size) *site {
 	t.Helper()
-	s := &site{db: testdb.New(t)}
-	var err error
-	s.Incident, err = incident.Create(t.Context(), s.db.Pool, incident.Config{Size: size})
+	db := testdb.New(t)
+	shop, err := incident.Create(t.Context(), db.Pool, incident.Config{Size: size})
 	require.NoError(t, err)
+	return serveSite(t, db, shop)
+}
+
+func serveSite(t *testing.T, db *testdb.DB, shop *incident.Incident) *site {
+	t.Helper()
+	s := &site{Incident: shop, db: db}
 	t.Cleanup(func() { testcheck.AssertInvariants(t, s.Client.Store()) })
 	s.signIn("on-call", api.RoleAdmin)
 

@@ -3,6 +3,7 @@ package browser_test
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/assert"
@@ -118,4 +119,16 @@ func testLargeGraph(t *testing.T, s *site, b *tab) {
 	b.click("Next steps")
 	b.click("s200")
 	b.seeExactly(".selected-step .tag", "s1")
+}
+
+func testGraphSignal(t *testing.T, s *site, b *tab) {
+	t.Helper()
+	root := s.insertSteps(t, "gate", tree.WaitFor("review", time.Hour, tree.Key("review"), tree.Prompt("Ship it?")), step("ship", "review"))
+	b.visit(fmt.Sprint("/trees/", root))
+	b.click("review")
+	b.seeIn(".selected-step", "Ship it?")
+	b.click("Approve")
+	b.fill("Payload", `{"ticket":"OPS-7"}`)
+	b.click("Approve")
+	b.until(`document.querySelector(".selected-step details")?.textContent.includes("OPS-7")`)
 }

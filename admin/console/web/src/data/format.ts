@@ -30,6 +30,14 @@ export function duration(seconds: number): string {
     .join(" ");
 }
 
+/** Formats a rate as people write it, and as the API reads it: "50/s", "2/min", "100/h". */
+export function rate(perSecond: number): string {
+  const units = Object.entries({ s: 1, min: 60, h: 3600, d: 86400 }).map(([unit, seconds]) => ({ unit, n: perSecond * seconds }));
+  const large = units.filter(({ n, unit }) => n > 0.999999 || unit === "d");
+  const { n, unit } = large.find(({ n }) => Math.abs(n - Number(n.toFixed(1))) < 1e-6) ?? large[0]!;
+  return `${Number(n >= 1 ? n.toFixed(2) : n.toPrecision(3))}/${unit}`;
+}
+
 /** Parses a number that may have thousands separators. Empty text is undefined. */
 export function parseNumber(label: string, text: string): number | undefined {
   if (text.trim() === "") return undefined;

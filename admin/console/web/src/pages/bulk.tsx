@@ -1,7 +1,7 @@
 import { Ban, Pause, Play, RotateCcw } from "lucide";
 import { useEffect, useState } from "preact/hooks";
 import { send, type Schema } from "../data/api";
-import { capitalize, count, duration, label, plural } from "../data/format";
+import { capitalize, count, duration, label, plural, rate } from "../data/format";
 import { pretty } from "../data/json";
 import { useQuery } from "../data/query";
 import { href } from "../data/route";
@@ -14,7 +14,7 @@ import { List, Loaded } from "../ui/loaded";
 import { Bar, Legend, State, type Part } from "../ui/state";
 import { Code, JobLink, Time, TreeLink } from "../ui/values";
 import { BulkProgress, bulkTitle } from "./bulks";
-import { causeColumns, NoDeadLetters, useCauses } from "./dead-letters";
+import { causeColumns, NoDeadLetters, useCauses } from "./causes";
 import { byFilter } from "./dead-selection";
 import { RetryDialog } from "./retry-dialog";
 
@@ -136,7 +136,7 @@ function Settings({ bulk }: { bulk: Bulk }) {
           Started: <Time exact at={bulk.started_at} />,
           Took: bulk.finished_at && duration(bulk.took_seconds),
           Options: options.join(", "),
-          Rate: bulk.pace > 0 ? `${count(bulk.pace)} a second` : "No limit",
+          Rate: bulk.pace > 0 ? rate(bulk.pace) : "No limit",
           Canary: canary && `${plural(canary.trees, "tree")} within ${duration(canary.within_seconds)}${canary.passed ? ": passed" : ""}`,
           "Canary trees": canary && canary.restored.length > 0 && (
             <span class="row">

@@ -1,18 +1,24 @@
 import type { Schema } from "../data/api";
 import { label, plural } from "../data/format";
 import { parseField, toID } from "../data/json";
+import { useQuery } from "../data/query";
 
 export type DeadFilter = Schema["DeadFilter"];
+
+/** A filter, as the parameters of a URL. */
+export type DeadParams = Record<string, string[]>;
 
 /** The dead letters that an action applies to. */
 export interface DeadSelection {
   /** Returns the selection as the API takes it, or throws if the URL that it came from is invalid. */
   body: () => { ids?: number[]; filter?: DeadFilter };
   /** The same selection, as the parameters of a list. */
-  params: Record<string, string[]>;
+  params: DeadParams;
   byFilter: boolean;
   /** Says in words what is selected. */
   text: string;
+  /** Whether text only counts the selected causes. */
+  unnamed?: boolean;
 }
 
 const lists = [
@@ -34,13 +40,13 @@ const ids = ["tree", "parent"];
 const flags = ["orphans", "roots", "kept"];
 
 /** Returns the parameters of a URL that filter dead letters. They are named as in the API. */
-export function filterParams(query: URLSearchParams): Record<string, string[]> {
+export function filterParams(query: URLSearchParams): DeadParams {
   return Object.fromEntries(
     [...lists, ...ids, ...flags, "args"].filter((name) => query.has(name)).map((name) => [name, query.getAll(name)]),
   );
 }
 
-function toFilter(params: Record<string, string[]>): DeadFilter {
+function toFilter(params: DeadParams): DeadFilter {
   const filter: Record<string, unknown> = {};
   for (const [name, values] of Object.entries(params)) {
     const [first = ""] = values;
@@ -51,16 +57,25 @@ function toFilter(params: Record<string, string[]>): DeadFilter {
   return Object.keys(filter).length > 0 ? filter : { all: true };
 }
 
+/** Counts the ids of a filter, which mean nothing to a reader: "2 causes", "1 variant". */
+export function countCauses(ids: string[]): string {
+  const variants = ids.filter((id) => id.includes(":")).length;
+  return [variants < ids.length && plural(ids.length - variants, "cause"), variants > 0 && plural(variants, "variant")]
+    .filter(Boolean)
+    .join(" and ");
+}
+
 /** Selects all that match the parameters of a list. */
-export function byFilter(params: Record<string, string[]>, text?: string): DeadSelection {
+export function byFilter(params: DeadParams, text?: string): DeadSelection {
   const conditions = Object.entries(params).map(([name, values]) => {
-    if (name === "exclude_cause") return `Except ${plural(values.length, "cause")}`;
+    if (name.endsWith("cause")) return `${name === "cause" ? "Only" : "Except"} ${countCauses(values)}`;
     return values[0] === "true" ? label(name) : `${label(name)}: ${values.join(", ")}`;
   });
   return {
     body: () => ({ filter: toFilter(params) }),
     params,
     byFilter: true,
+    unnamed: !text && "cause" in params,
     text: text ?? (conditions.join(" · ") || "All dead letters"),
   };
 }
@@ -75,5 +90,6 @@ export function byIDs(keys: string[]): DeadSelection {
 }
 
 export function Scope({ selection }: { selection: DeadSelection }) {
-  return <p class="muted clamp">{selection.text}</p>;
+  const { data } = useQuery("/dead-letters/causes", selection.unnamed ? { ...selection.params, quick: true } : null, { every: "never" });
+  return <p class="muted clamp">{[selection.text, ...(data?.related.map((row) => row.headline) ?? [])].join(" · ")}</p>;
 }

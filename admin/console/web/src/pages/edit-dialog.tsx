@@ -56,7 +56,7 @@ function Editors({ jobs }: { jobs: Job[] }) {
         <div key={job.id} class="stack editor">
           <Field
             label={`Args of ${job.kind} #${job.id}`}
-            hint={job.error}
+            hint={job.headline}
             rows={Math.min(pretty(job.args).split("\n").length, 14)}
             value={texts[job.id] ?? pretty(job.args)}
             onChange={(text) => setTexts((old) => ({ ...old, [job.id]: text }))}

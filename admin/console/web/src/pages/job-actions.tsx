@@ -1,12 +1,13 @@
-import { CopyPlus, LifeBuoy, Lock, Pin, PinOff } from "lucide";
+import { CopyPlus, LifeBuoy, Lock, Pin, PinOff, Undo2 } from "lucide";
 import { send, type Schema } from "../data/api";
 import { useCan } from "../data/session";
 import { ActionDialog } from "../ui/action";
 import { Button } from "../ui/button";
 import { openDialog } from "../ui/dialog";
 import { KeepDialog } from "./dead-dialogs";
-import { DeadActions } from "./dead-letters";
+import { DeadActions } from "./dead-actions";
 import { byIDs } from "./dead-selection";
+import { DecisionDialog } from "./decisions";
 import { InsertDialog } from "./insert-dialog";
 import { LiveActions } from "./live-dialog";
 import { RerunButton, useFinished } from "./rerun";
@@ -64,6 +65,11 @@ export function JobActions({ job }: { job: Job }) {
           <DeadActions select={select} />
         </>
       )}
+      {operator && state === "cancelled" && job.error?.startsWith("dismissed: ") && (
+        <Button icon={Undo2} onClick={() => openDialog(<DecisionDialog action="undismiss" selection={select()} />)}>
+          Undismiss
+        </Button>
+      )}
       {operator && job.place === "live" && (
         <>
           {state === "running" && (
@@ -78,7 +84,7 @@ export function JobActions({ job }: { job: Job }) {
           )}
           <LiveActions
             target={target}
-            names={[held ? "release" : "hold", state === "scheduled" && "run-now", "priority", "dead-letter", "cancel"]}
+            names={[held ? "release" : "hold", state === "scheduled" && "run-now", "priority", "move", "dead-letter", "cancel"]}
           />
         </>
       )}

@@ -40,6 +40,25 @@ function Data({ name, value }: { name: string; value: unknown }) {
   );
 }
 
+/** The headline of a job's error, which opens into the whole text. */
+export function JobError({ job: { error, headline, place } }: { job: Job }) {
+  if (!error) return null;
+  return (
+    <Notice tone={place === "dead" ? "bad" : "neutral"}>
+      {headline && headline !== error ? (
+        <details class="plan-line">
+          <summary>
+            <code>{headline}</code>
+          </summary>
+          <Code text={error} />
+        </details>
+      ) : (
+        <code>{error}</code>
+      )}
+    </Notice>
+  );
+}
+
 function Attempts({ job }: { job: Job }) {
   if (job.failures.length === 0) return <p class="card-body muted">No failed attempts are recorded.</p>;
   return (
@@ -207,11 +226,7 @@ export function JobPage({ id }: { id: string }) {
               <WaitingSteps tree={job.tree} only={job.parent ? job.id : undefined} />
             )}
             {job.place === "live" && <Explanation id={id} />}
-            {job.place !== "live" && job.error && (
-              <Notice tone={job.place === "dead" ? "bad" : "neutral"}>
-                <code class="clamp">{job.error}</code>
-              </Notice>
-            )}
+            {job.place !== "live" && <JobError job={job} />}
             <RelatedTrees job={job} />
             <div class="columns">
               <div class="stack">

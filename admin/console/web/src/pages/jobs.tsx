@@ -37,7 +37,7 @@ const columns: Column<Schema["LiveJob"] | Schema["JobSummary"]>[] = [
         <a class="clamp" href={href(`/jobs/${job.id}`)}>
           <span>{job.kind}</span> {`#${job.id}`}
         </a>
-        {job.last_error && job.state !== "completed" && <code class="muted clamp">{job.last_error}</code>}
+        {job.last_error && job.state !== "completed" && <code class="muted clamp">{job.headline ?? job.last_error}</code>}
       </>
     ),
   },

@@ -1,6 +1,6 @@
 import { Gauge, Pencil, Plus, Trash2 } from "lucide";
 import { send, type Schema } from "../data/api";
-import { count, parseNumber, plural } from "../data/format";
+import { count, parseNumber, plural, rate } from "../data/format";
 import { useRows } from "../data/rows";
 import { useCan } from "../data/session";
 import { ActionDialog } from "../ui/action";
@@ -17,16 +17,12 @@ type Limit = Schema["Limit"];
 /** The API counts a limit's waiting jobs up to this number. */
 const maxParked = 1000;
 
-function LimitDialog({ limit }: { limit?: Limit }) {
+export function LimitDialog({ limit }: { limit?: Limit }) {
   const text = (n?: number) => (n ? String(n) : "");
-  const [form, bind] = useForm({
-    key: limit?.key ?? "",
-    max: text(limit?.max_running),
-    rate: text(limit?.rate),
-    burst: text(limit?.burst),
-  });
+  const shownRate = limit?.rate ? rate(limit.rate) : "";
+  const [form, bind] = useForm({ key: limit?.key ?? "", max: text(limit?.max_running), rate: shownRate, burst: text(limit?.burst) });
   const run = async (reason?: string) => {
-    const rate = form.rate.trim() || undefined;
+    const rate = (form.rate === shownRate ? text(limit?.rate) : form.rate.trim()) || undefined; // the shown rate may be rounded
     const body = {
       max_running: parseNumber("Running jobs", form.max),
       rate,
@@ -41,7 +37,7 @@ function LimitDialog({ limit }: { limit?: Limit }) {
       {!limit && <Field label="Key" hint="The limit key that jobs are inserted with." required autofocus {...bind("key")} />}
       <div class="fields">
         <Field label="Running jobs" placeholder="No limit" {...bind("max")} />
-        <Field label="Starts per second" placeholder="No limit, or 30/min" {...bind("rate")} />
+        <Field label="Rate of starts" placeholder="No limit, or 30/min" {...bind("rate")} />
         <Field label="Burst" placeholder="One second's worth" {...bind("burst")} />
       </div>
     </ActionDialog>
@@ -58,11 +54,6 @@ function RemoveDialog({ limit: { key, parked } }: { limit: Limit }) {
       <p>{`${plural(parked, "waiting job", undefined, parked >= maxParked)} can then start at once.`}</p>
     </ActionDialog>
   );
-}
-
-function rate(perSecond: number): string {
-  if (perSecond >= 1) return `${count(perSecond)} a second`;
-  return perSecond >= 1 / 60 ? `${count(60 * perSecond)} a minute` : `${count(3600 * perSecond)} an hour`;
 }
 
 const columns: Column<Limit>[] = [

@@ -1,4 +1,4 @@
-import { Ban, CircleX, FastForward, Pause, Play, SignalHigh, type IconNode } from "lucide";
+import { ArrowRightLeft, Ban, CircleX, FastForward, Pause, Play, SignalHigh, type IconNode } from "lucide";
 import { send, type Schema } from "../data/api";
 import { count, parseNumber, plural } from "../data/format";
 import { href } from "../data/route";
@@ -8,12 +8,14 @@ import { openDialog } from "../ui/dialog";
 import { Field, useForm } from "../ui/form";
 import { Figure, Figures, Notice } from "../ui/layout";
 import { confirmed } from "./confirmed";
+import { useDestination } from "./move";
 
 const actions = {
   hold: { verb: "Hold", icon: Pause, effect: "Held jobs do not start until they are released. Running jobs continue." },
   release: { verb: "Release", icon: Play, effect: "Held jobs can start again." },
   "run-now": { verb: "Run now", icon: FastForward, effect: "Scheduled jobs become due. Holds, pauses and limits still apply." },
   priority: { verb: "Set priority", icon: SignalHigh, effect: "Jobs with lower values run first." },
+  move: { verb: "Move", icon: ArrowRightLeft, effect: "The jobs keep their ids and their trees. Running jobs stay where they are." },
   "dead-letter": { verb: "Dead-letter", icon: CircleX, effect: "The jobs move to the dead-letter queue, from which they can be retried." },
   cancel: { verb: "Cancel", icon: Ban, effect: "Running jobs are asked to stop. This cannot be undone." },
 } satisfies Record<string, { verb: string; icon: IconNode; effect: string }>;
@@ -45,6 +47,9 @@ interface Request {
   dry_run?: boolean;
   reason?: string;
   priority?: number;
+  to_queue?: string;
+  to_kind?: string;
+  force?: boolean;
   as_of?: string;
   max_matched?: number;
 }
@@ -52,7 +57,7 @@ interface Request {
 async function apply(action: LiveAction, target: Target, request: Request, signal?: AbortSignal): Promise<Result> {
   const { of, id } = target;
   if (id !== undefined || action === "dead-letter") {
-    const body = { ...request, below: of === "jobs" || undefined };
+    const body = { ...request, below: (of === "jobs" && !request.to_kind) || undefined };
     const { reached, changed, stopping, finalizers } = await send("post", `/${of}/{id}/${action}`, body, { params: { id }, signal });
     const message = `Changed ${plural(changed, "job")}${stopping > 0 ? `; ${count(stopping)} running asked to stop` : ""}.`;
     return { reached, matched: 1, parents: 0, finalizers, outcome: { message } };
@@ -83,8 +88,11 @@ function FinalizersNotice({ above, cancelled }: { above: Schema["FinalizersAbove
 export function LiveDialog({ action, target }: { action: LiveAction; target: Target }) {
   const { verb, effect } = actions[action];
   const [form, bind] = useForm({ priority: "0" });
-  const options = () => (action === "priority" ? { priority: parseNumber("Priority", form.priority) } : {});
-  const preview = usePreview(form, (signal) => apply(action, target, { ...options(), dry_run: true }, signal));
+  const [to, destination] = useDestination(target.of === "jobs");
+  const options = () => (action === "priority" ? { priority: parseNumber("Priority", form.priority) } : to);
+  const preview = usePreview([form, to], async (signal) =>
+    action === "move" && !to ? null : apply(action, target, { ...options(), dry_run: true }, signal),
+  );
   const { matched = 0, parents = 0, reached, finalizers } = preview.data ?? {};
   const what = target.of === "trees" ? plural(matched, "tree") : plural(reached?.jobs ?? 0, "job");
   const confirm = action === "run-now" ? `Run ${what} now` : action === "priority" ? `Set the priority of ${what}` : `${verb} ${what}`;
@@ -100,15 +108,18 @@ export function LiveDialog({ action, target }: { action: LiveAction; target: Tar
       disabled={!preview.current || matched === 0}
       run={run}
     >
-      <p class="muted clamp">{target.text}</p>
+      <p class="muted clamp">{to?.to_kind && target.id ? `Only job #${target.id}` : target.text}</p>
+      {action === "move" && destination(preview.error)}
       <Previewed preview={preview}>
-        {({ reached }) => (
-          <Figures>
-            <Figure name="Live jobs" value={count(reached.jobs)} note={`${count(reached.scheduled)} scheduled`} />
-            <Figure name="Running" value={count(reached.running)} />
-            <Figure name="Held" value={count(reached.held)} />
-          </Figures>
-        )}
+        {() =>
+          reached && (
+            <Figures>
+              <Figure name="Live jobs" value={count(reached.jobs)} note={`${count(reached.scheduled)} scheduled`} />
+              <Figure name="Running" value={count(reached.running)} />
+              <Figure name="Held" value={count(reached.held)} />
+            </Figures>
+          )
+        }
       </Previewed>
       {parents > 0 && <Notice tone="warn">{`${count(parents)} of the selected jobs have live descendants, which are included.`}</Notice>}
       <FinalizersNotice above={finalizers} cancelled={false} />

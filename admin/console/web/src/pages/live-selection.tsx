@@ -7,7 +7,7 @@ import { SelectionBar } from "../ui/selection-bar";
 import type { Selection } from "../ui/table";
 import { LiveActions, type LiveAction, type Target } from "./live-dialog";
 
-const names: LiveAction[] = ["hold", "release", "run-now", "priority", "cancel"];
+const names: LiveAction[] = ["hold", "release", "run-now", "priority", "move", "cancel"];
 
 /** The actions for the selected jobs or trees. */
 export function LiveSelectionBar({ of, selection }: { of: Target["of"]; selection: Selection }) {
@@ -19,15 +19,19 @@ export function LiveSelectionBar({ of, selection }: { of: Target["of"]; selectio
   );
 }
 
-/** A button that offers the actions for all live jobs or trees that match a filter. */
-export function AllMatching({ of, filter }: { of: Target["of"]; filter: Record<string, string[] | boolean> }) {
+export function matching(of: Target["of"], filter: Record<string, string[] | boolean>): Target {
   const set = Object.entries(filter).filter(([, value]) => (Array.isArray(value) ? value.length > 0 : value));
   const conditions = set.map(([name, value]) => (Array.isArray(value) ? `${label(name)}: ${value.join(", ")}` : label(name)));
   const text = [`All live ${of}`, ...conditions].join(" · ");
-  const target = { of, text, filter: set.length > 0 ? Object.fromEntries(set) : { all: true } };
+  return { of, text, filter: set.length > 0 ? Object.fromEntries(set) : { all: true } };
+}
+
+/** A button that offers the actions for all live jobs or trees that match a filter. */
+export function AllMatching({ of, filter }: { of: Target["of"]; filter: Record<string, string[] | boolean> }) {
+  const target = matching(of, filter);
   const menu = (
     <Dialog title={`Change all matching ${of}`}>
-      <p class="muted clamp">{text}</p>
+      <p class="muted clamp">{target.text}</p>
       <div class="row">
         <LiveActions names={names} target={() => target} />
       </div>

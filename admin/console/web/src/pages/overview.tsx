@@ -1,17 +1,4 @@
-import {
-  CircleCheck,
-  CirclePause,
-  CircleX,
-  Cpu,
-  GitBranch,
-  Hourglass,
-  ListChecks,
-  RotateCcw,
-  TriangleAlert,
-  Unlink,
-  type IconNode,
-} from "lucide";
-import type { ComponentChildren } from "preact";
+import { CircleCheck, CirclePause, CircleX, Cpu, GitBranch, Hourglass, ListChecks, RotateCcw, TriangleAlert, Unlink } from "lucide";
 import type { Schema } from "../data/api";
 import { count, duration, label, plural } from "../data/format";
 import { useQuery } from "../data/query";
@@ -19,37 +6,18 @@ import { href } from "../data/route";
 import { useCan } from "../data/session";
 import { Button } from "../ui/button";
 import { openDialog } from "../ui/dialog";
-import { Icon } from "../ui/icon";
 import { Card, Figure, Figures, Page } from "../ui/layout";
 import { Loaded } from "../ui/loaded";
 import { State, type Tone } from "../ui/state";
+import { CauseText, Deaths, rowsOf } from "./causes";
 import { Charts } from "./charts";
 import { byFilter } from "./dead-selection";
 import { LiveDialog } from "./live-dialog";
+import { Finding, ProblemFinding } from "./problems";
 import { RetryDialog } from "./retry-dialog";
+import { about } from "./variants";
 
 type Status = Schema["Status"];
-
-interface FindingProps {
-  icon: IconNode;
-  tone: Tone;
-  title: string;
-  detail: ComponentChildren;
-  children?: ComponentChildren;
-}
-
-function Finding({ icon, tone, title, detail, children }: FindingProps) {
-  return (
-    <li class={tone}>
-      <Icon of={icon} />
-      <div class="grow">
-        <strong class="wrap">{title}</strong>
-        <p class="muted clamp">{detail}</p>
-      </div>
-      <div class="row">{children}</div>
-    </li>
-  );
-}
 
 function counted(n: Schema["StatusCount"], noun: string): string {
   return plural(n.count, noun, undefined, n.at_least);
@@ -72,6 +40,37 @@ function ScheduleFinding({ names, tone, noun, why }: { names: string[]; tone: To
   );
 }
 
+const shownCauses = 8;
+
+/** The largest sets of related causes. */
+function TopCauses() {
+  const query = useQuery("/dead-letters/causes", { quick: true }, { every: 10 });
+  return (
+    <li class="top-causes">
+      <Loaded query={query} lines={2}>
+        {(answer) => (
+          <ul>
+            {rowsOf(answer)
+              .slice(0, shownCauses)
+              .map((row) => (
+                <li key={row.causes[0]?.id}>
+                  <CauseText causes={row.causes} params={{}} />
+                  <strong>{about(row.count, row.estimated) + (answer.partial ? "+" : "")}</strong>
+                  <Deaths row={row} />
+                </li>
+              ))}
+            {(answer.more || answer.related.length > shownCauses) && (
+              <li>
+                <a href={href("/dead-letters")}>Show the smaller causes</a>
+              </li>
+            )}
+          </ul>
+        )}
+      </Loaded>
+    </li>
+  );
+}
+
 /** What needs attention, each line with its next step. */
 export function Findings({ status }: { status: Status }) {
   const operator = useCan("operate");
@@ -87,12 +86,25 @@ export function Findings({ status }: { status: Status }) {
           detail="There are no dead letters, and no stalled or held trees."
         />
       )}
+      {status.problems.map((problem, i) => (
+        <ProblemFinding key={i} problem={problem} />
+      ))}
+      {status.more_problems && (
+        <Finding
+          icon={ListChecks}
+          tone="neutral"
+          title="There may be more problems"
+          detail="Not all jobs were examined, or not all problems are listed."
+        >
+          <Button href={href("/queues")}>Show queues</Button>
+        </Finding>
+      )}
       {dead_letters > 0 && (
         <Finding
           icon={CircleX}
           tone="bad"
           title={`${plural(dead_letters, "dead letter")} with ${plural(causes.length, "cause", "causes", status.more_causes)}`}
-          detail={causes[0] && `Most common (${count(causes[0].count)}): ${causes[0].error}`}
+          detail="Retry those that can succeed now, and dismiss those that must not run."
         >
           {operator && (
             <Button icon={RotateCcw} onClick={retry({})}>
@@ -104,6 +116,7 @@ export function Findings({ status }: { status: Status }) {
           </Button>
         </Finding>
       )}
+      {dead_letters > 0 && <TopCauses />}
       {status.died_again.length > 0 && (
         <Finding
           icon={TriangleAlert}
@@ -193,7 +206,6 @@ export function Findings({ status }: { status: Status }) {
           <Button href={href("/queues")}>Show queues</Button>
         </Finding>
       )}
-      <ScheduleFinding names={status.overdue_schedules} tone="bad" noun="overdue schedule" why="No scheduler is running" />
       <ScheduleFinding names={status.failing_schedules} tone="bad" noun="failing schedule" why="A tick could not start in" />
       <ScheduleFinding names={status.paused_schedules} tone="warn" noun="paused schedule" why="Ticks are skipped in" />
       {(workers.live === 0 || workers.expired > 0) && (

@@ -1,13 +1,14 @@
 import { Layers, Pause, Play, Settings2 } from "lucide";
 import { get, send, type Body, type Schema } from "../data/api";
 import { count, duration, parseNumber, plural } from "../data/format";
+import { useQuery } from "../data/query";
 import { href } from "../data/route";
 import { useRows } from "../data/rows";
 import { useCan } from "../data/session";
 import { ActionDialog, Previewed, usePreview } from "../ui/action";
 import { Button } from "../ui/button";
 import { Dialog, openDialog } from "../ui/dialog";
-import { Choice, Field, useForm } from "../ui/form";
+import { Check, Choice, Field, useForm } from "../ui/form";
 import { Card, Empty, Notice, Page } from "../ui/layout";
 import { List } from "../ui/loaded";
 import { State } from "../ui/state";
@@ -43,7 +44,7 @@ function PauseDialog({ queue }: { queue: Queue }) {
   );
 }
 
-function ConcurrencyDialog({ queue: { name, max_running } }: { queue: Queue }) {
+export function ConcurrencyDialog({ queue: { name, max_running } }: { queue: Queue }) {
   const [form, bind] = useForm({ max: max_running ? String(max_running) : "" });
   const run = async (reason?: string) => {
     await send("post", "/queues/{name}/limit", { max_running: parseNumber("Running jobs", form.max) ?? 0, reason }, { params: { name } });
@@ -56,8 +57,8 @@ function ConcurrencyDialog({ queue: { name, max_running } }: { queue: Queue }) {
   );
 }
 
-function RetentionDialog({ queue: { name } }: { queue: Queue }) {
-  const [form, bind] = useForm({ dead: "", dead_floor: "", history: "" });
+export function RetentionDialog({ queue: { name } }: { queue: Pick<Queue, "name"> }) {
+  const [form, bind] = useForm({ dead: "", dead_floor: "", history: "", archive: "" });
   const changes = Object.fromEntries(Object.entries(form).filter(([, text]) => text.trim() !== ""));
   const changed = Object.keys(changes).length > 0;
   const current = usePreview(null, (signal) => get("/queues/{name}/retention", { name }, signal)).data;
@@ -69,6 +70,7 @@ function RetentionDialog({ queue: { name } }: { queue: Queue }) {
     await send("post", "/queues/{name}/retention", { ...changes, reason }, { params: { name } });
     return { message: `Changed the retention of ${name}.` };
   };
+  const archived = (form.archive || current?.archive) === "required";
   const floor = current && (current.dead_floor_seconds === null ? "none" : duration(current.dead_floor_seconds));
   return (
     <ActionDialog
@@ -97,11 +99,18 @@ function RetentionDialog({ queue: { name } }: { queue: Queue }) {
         placeholder={current && historyRetention(current.history_retention_seconds)}
         {...bind("history")}
       />
+      <Check
+        label="Archive before purging"
+        hint="Only a reaper with an archive (--archive-dir) purges its dead letters."
+        disabled={!current}
+        value={archived}
+        onChange={(on) => bind("archive").onChange(on ? "required" : "none")}
+      />
       <Previewed preview={preview}>
         {(plan) =>
           plan &&
           plan.expired > 0 && (
-            <Notice tone="bad">{`${plural(plan.expired, "dead letter")} will be purged permanently, and ${plural(plan.stalled, "waiting finalizer")} will run without them.${plan.requiring > 0 ? ` ${plural(plan.requiring, "other job")} will be cancelled.` : ""}`}</Notice>
+            <Notice tone="bad">{`${plural(plan.expired, "dead letter")} will be ${archived ? "archived and purged" : "purged permanently"}, and ${plural(plan.stalled, "waiting finalizer")} will run without them.${plan.requiring > 0 ? ` ${plural(plan.requiring, "other job")} will be cancelled.` : ""}`}</Notice>
           )
         }
       </Previewed>
@@ -145,6 +154,7 @@ function LogsDialog({ queue: { name, keep_logs } }: { queue: Queue }) {
 
 function SettingsDialog({ queue }: { queue: Queue }) {
   const admin = useCan("administer");
+  const archived = useQuery("/queues/{name}/retention", { name: queue.name }, { every: "never" }).data?.archive === "required";
   const settings = [
     {
       name: "Concurrency",
@@ -154,7 +164,7 @@ function SettingsDialog({ queue }: { queue: Queue }) {
     },
     {
       name: "Retention",
-      value: `Dead letters: ${deadRetention(queue.dead_retention_seconds)}. Finished jobs: ${historyRetention(queue.history_retention_seconds)}.`,
+      value: `Dead letters: ${deadRetention(queue.dead_retention_seconds)}${archived ? ", archived before a purge" : ""}. Finished jobs: ${historyRetention(queue.history_retention_seconds)}.`,
       Editor: RetentionDialog,
       allowed: admin,
     },

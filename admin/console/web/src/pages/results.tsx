@@ -13,6 +13,11 @@ interface Props {
   pending: boolean;
 }
 
+export const formats: [string, string, string][] = [
+  ["csv", "CSV", "For spreadsheets."],
+  ["jsonl", "JSON Lines", "For programs."],
+];
+
 function ResultsDialog({ id, pending }: Props) {
   const [form, bind] = useForm({ format: "csv", partial: false });
   const [incomplete, setIncomplete] = useState(false);
@@ -29,14 +34,7 @@ function ResultsDialog({ id, pending }: Props) {
   return (
     <ActionDialog noReason title="Download results" confirm="Download" run={run}>
       <p class="muted">{`One row for each child of job #${id}, with its key, args, state, and result or error.`}</p>
-      <Choice
-        label="Format"
-        options={[
-          ["csv", "CSV", "For spreadsheets."],
-          ["jsonl", "JSON Lines", "For programs."],
-        ]}
-        {...bind("format")}
-      />
+      <Choice label="Format" options={formats} {...bind("format")} />
       {pending && <Notice tone="info">Children that have not finished have no result yet.</Notice>}
       {incomplete && <Check label="Only what is left" hint="Omits the children that are no longer in the history." {...bind("partial")} />}
     </ActionDialog>

@@ -1,6 +1,6 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { send, type Schema } from "../data/api";
+import { get, send, type Schema } from "../data/api";
 import { capitalize, count, parseNumber, plural, sum } from "../data/format";
 import { href } from "../data/route";
 import { ActionDialog, Previewed, usePreview, type Outcome, type Preview } from "../ui/action";
@@ -9,6 +9,7 @@ import { Figure, Figures, Notice } from "../ui/layout";
 import { JobLink, TreeLink } from "../ui/values";
 import { confirmed } from "./confirmed";
 import { Scope, type DeadSelection } from "./dead-selection";
+import { SelectedCauses, Unselected, unselectedWarnings } from "./retry-contents";
 
 type Plan = Schema["PlanResult"];
 type Orphans = "leave" | "reopen" | "detach";
@@ -183,6 +184,9 @@ export function RetryDialog({ selection }: { selection: DeadSelection }) {
   ];
   const preview = usePlan(planned, () => ({ ...selection.body(), ...restoreOptions(form) }));
   const plan = preview.data;
+  const causes = usePreview(null, async (signal) =>
+    selection.byFilter ? get("/dead-letters/causes", { ...selection.params, quick: true }, signal) : null,
+  );
   const offered = new Set(plan?.warnings.flatMap((warning) => warning.options));
   const offer = (option: "release" | "skip_superseded" | "again" | "allow_undone") => offered.has(option) || form[option];
   const offerOrphans = offered.has("detach") || form.orphans !== "leave";
@@ -202,7 +206,7 @@ export function RetryDialog({ selection }: { selection: DeadSelection }) {
       wide
       title="Retry dead letters"
       confirm={plan?.more ? "Retry all that match" : plan ? `Retry ${plural(plan.jobs, "job")}` : "Retry"}
-      disabled={!preview.current || (changes === 0 && !plan?.more)}
+      disabled={!preview.current || !(causes.current || causes.error) || (changes === 0 && !plan?.more)}
       run={run}
     >
       <Scope selection={selection} />
@@ -222,7 +226,9 @@ export function RetryDialog({ selection }: { selection: DeadSelection }) {
         )}
       </Previewed>
       {plan?.more && <Coverage plan={plan} stopped={preview.stopped} />}
-      <div class="halves">
+      {plan && <SelectedCauses preview={causes} params={selection.params} />}
+      {plan && <Unselected plan={plan} only={bind("only")} />}
+      <div class="halves plan">
         <fieldset class="stack options">
           <legend>
             <h3>Options</h3>
@@ -252,13 +258,14 @@ export function RetryDialog({ selection }: { selection: DeadSelection }) {
               {...bind("orphans")}
             />
           )}
-          <Check label="Only the selected jobs" hint="Leaves other dead letters in their trees dead." {...bind("only")} />
         </fieldset>
         <div class="stack options" aria-live="polite">
           <h3>Before you retry</h3>
-          {plan?.warnings.map((warning) => (
-            <Warning key={warning.type + warning.because} plan={plan} warning={warning} />
-          ))}
+          {plan?.warnings
+            .filter((warning) => !unselectedWarnings.includes(warning.type))
+            .map((warning) => (
+              <Warning key={warning.type + warning.because} plan={plan} warning={warning} />
+            ))}
           {plan?.at_least && (
             <Notice tone="info">This plan was made in parts, so more jobs may share a dedup key or delay a group.</Notice>
           )}
@@ -273,9 +280,6 @@ export function RetryDialog({ selection }: { selection: DeadSelection }) {
             ) : (
               <Notice tone="info">No dead letter matches.</Notice>
             ))}
-          {plan && plan.entries > 0 && plan.matched != null && plan.jobs > plan.matched && (
-            <Notice tone="info">Trees are restored whole, so the count includes dead letters that you did not select.</Notice>
-          )}
         </div>
       </div>
       {selection.byFilter && (

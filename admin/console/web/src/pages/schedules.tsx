@@ -17,7 +17,7 @@ type Schedule = Schema["Schedule"];
 export function ScheduleState({ schedule }: { schedule: Schedule }) {
   return (
     <span class="row job-state">
-      <State state={schedule.state} />
+      {!schedule.overdue && <State state={schedule.state} />}
       {schedule.error ? <State state="failed" text="Failing" /> : schedule.overdue && <State state="stalled" text="Overdue" />}
     </span>
   );

@@ -1,17 +1,20 @@
 import { Check, Hourglass, X } from "lucide";
 import { send, type Schema } from "../data/api";
+import { count, plural } from "../data/format";
 import { parseField } from "../data/json";
 import { useQuery } from "../data/query";
 import { href, useRoute } from "../data/route";
 import { useRows } from "../data/rows";
 import { useCan } from "../data/session";
-import { ActionDialog } from "../ui/action";
+import { ActionDialog, Previewed, usePreview } from "../ui/action";
 import { Button } from "../ui/button";
 import { openDialog } from "../ui/dialog";
+import { Filters } from "../ui/filters";
 import { Field, useForm } from "../ui/form";
-import { Card, Empty, Notice, Page } from "../ui/layout";
+import { Card, Empty, Figure, Figures, Notice, Page } from "../ui/layout";
 import { List } from "../ui/loaded";
 import { JobLink, Time, TreeLink } from "../ui/values";
+import { confirmed } from "./confirmed";
 
 type Step = Schema["WaitingSignal"];
 
@@ -37,6 +40,41 @@ function SignalDialog({ step, reject }: { step: Step; reject: boolean }) {
       <p>{reject ? "The step becomes a dead letter. If it is retried, it waits again." : "The step completes. This cannot be undone."}</p>
       {!reject && <Field label="Payload" rows={4} hint="Optional JSON, which becomes the step's result." {...bind("payload")} />}
       <Field label="Note" placeholder="Optional; recorded in the audit log" {...bind("note")} />
+    </ActionDialog>
+  );
+}
+
+/** Answers every step that waits for one signal, in one queue if that is given. */
+function AnswerAllDialog({ names, queue, reject }: { names: string[]; queue?: string; reject: boolean }) {
+  const [{ name, payload }, bind] = useForm({ name: names[0] ?? "", payload: "" });
+  const [verb, path] = reject ? (["Reject", "/signals/reject"] as const) : (["Approve", "/signals/send"] as const);
+  const preview = usePreview(name, (signal) => send("post", path, { name, queue, dry_run: true }, { signal }));
+  const matched = preview.data?.matched ?? 0;
+  const run = async (reason?: string) => {
+    const body = { name, queue, reason, payload: payload.trim() ? parseField("Payload", payload) : undefined };
+    const { delivered, skipped } = await send("post", path, { ...body, ...confirmed(preview.data) });
+    return {
+      message: `You ${reject ? "rejected" : "approved"} ${plural(delivered, "step")}${skipped > 0 ? `; ${count(skipped)} no longer waited` : ""}.`,
+    };
+  };
+  return (
+    <ActionDialog
+      title={`${verb} all that wait for a signal`}
+      confirm={preview.data ? `${verb} ${plural(matched, "step")}` : verb}
+      danger={reject}
+      disabled={!preview.current || matched === 0}
+      run={run}
+    >
+      <Field label="Signal" options={names.map((name) => [name, name])} {...bind("name")} />
+      <Previewed preview={preview}>
+        {() => (
+          <Figures>
+            <Figure name="Waiting steps" value={count(matched)} note={queue ? `in queue ${queue}` : "in all queues"} />
+          </Figures>
+        )}
+      </Previewed>
+      <p>{reject ? "The steps become dead letters." : "The steps complete. This cannot be undone."}</p>
+      {!reject && <Field label="Payload" rows={4} hint="Optional JSON, which becomes each step's result." {...bind("payload")} />}
     </ActionDialog>
   );
 }
@@ -92,22 +130,46 @@ export function WaitingSteps({ tree, only }: { tree: number; only?: number }) {
 }
 
 export function SignalsPage() {
-  const tree = useRoute().query.get("tree");
+  const operator = useCan("operate");
+  const { query } = useRoute();
+  const [tree, name, queue] = ["tree", "name", "queue"].map((param) => query.get(param) || undefined);
   const list = useRows(
     "/signals",
-    { tree: tree ?? undefined },
+    { tree, name, queue },
     (answer) => answer.signals,
     (step) => String(step.job),
     true,
   );
+  const names = [...new Set(list.rows?.map((step) => step.name))];
+  const answerAll = (reject: boolean) => () => openDialog(<AnswerAllDialog names={names} queue={queue} reject={reject} />);
+  const actions = (
+    <>
+      <Button icon={X} onClick={answerAll(true)}>
+        Reject all
+      </Button>
+      <Button icon={Check} onClick={answerAll(false)}>
+        Approve all
+      </Button>
+    </>
+  );
   return (
-    <Page title={tree ? `Signals of tree #${tree}` : "Signals"} summary="The steps that wait for a signal or an approval, oldest first.">
+    <Page
+      actions={operator && !tree && names.length > 0 && actions}
+      title={tree ? `Signals of tree #${tree}` : "Signals"}
+      summary="The steps that wait for a signal or an approval, oldest first."
+    >
+      <Filters
+        filters={[
+          { name: "name", label: "Signal" },
+          { name: "queue", label: "Queue" },
+        ]}
+      />
       <Card flush>
         <List
           name="Waiting steps"
           list={list}
           empty={
-            <Empty icon={Hourglass} tone="good" title="Nothing waits for a signal">
+            <Empty icon={Hourglass} tone="good" title={name || queue ? "No waiting step matches" : "Nothing waits for a signal"}>
               Steps that wait for an approval or another system appear here.
             </Empty>
           }

@@ -2,16 +2,18 @@ import { ChevronLeft, ChevronRight, Network } from "lucide";
 import { useEffect, useRef } from "preact/hooks";
 import type { Schema } from "../data/api";
 import { count, plural, sum } from "../data/format";
+import { encryptionKey, pretty } from "../data/json";
 import { useQuery } from "../data/query";
 import { href, hrefWith, navigate, useRoute } from "../data/route";
 import { Button } from "../ui/button";
-import { Card, Notice } from "../ui/layout";
+import { Card } from "../ui/layout";
 import { Loaded } from "../ui/loaded";
 import { JobState } from "../ui/state";
-import { Tags } from "../ui/values";
-import { Explanation, noSuchJob } from "./job";
+import { Code, Tags } from "../ui/values";
+import { Explanation, JobError, noSuchJob } from "./job";
 import { Logs } from "./logs";
 import { RerunButton } from "./rerun";
+import { signalKind, WaitingSteps } from "./signals";
 import { StepGraph, stepName } from "./step-graph";
 
 type Branch = Schema["Branch"];
@@ -57,12 +59,14 @@ function SelectedStep({ id, finished }: { id: string; finished: boolean }) {
             }
           >
             {job.place === "live" && <Explanation id={id} />}
-            {job.error && (
-              <Notice tone={job.place === "dead" ? "bad" : "neutral"}>
-                <code class="clamp">{job.error}</code>
-              </Notice>
+            <JobError job={job} />
+            {job.kind === signalKind ? <WaitingSteps tree={job.tree} only={job.id} /> : <Logs job={job} />}
+            {job.result != null && !encryptionKey(job.result) && (
+              <details>
+                <summary>Result</summary>
+                <Code text={pretty(job.result)} />
+              </details>
             )}
-            <Logs job={job} />
             {job.after && (
               <div class="row">
                 <span class="muted small">After</span>

@@ -62,7 +62,7 @@ function Obstacles({ job, blocker }: { job: Job; blocker?: number }) {
             Blocked by <span>{dead?.kind ?? "job"}</span> {`#${blocker}`}
             {dead?.key && <span class="wrap">{` (${dead.key})`}</span>}
           </strong>
-          <code class="clamp">{dead?.error ?? "…"}</code>
+          <code class="clamp">{dead?.headline ?? dead?.error ?? "…"}</code>
         </div>
         <Button href={href("/dead-letters", { tree: job.tree })}>Show all causes</Button>
         <Button icon={Crosshair} href={href(`/dead-letters/${blocker}`)}>
@@ -110,7 +110,9 @@ function Actions({ job, dead, maxRunning }: { job: Job; dead: number; maxRunning
   return (
     <>
       {root && job.place !== "history" && <LimitTree tree={job.tree} maxRunning={maxRunning} />}
-      {job.place === "live" && <LiveActions target={target} names={[job.held ? "release" : "hold", "run-now", "priority", "cancel"]} />}
+      {job.place === "live" && (
+        <LiveActions target={target} names={[job.held ? "release" : "hold", "run-now", "priority", "move", "cancel"]} />
+      )}
       {dead > 0 && (
         <Button kind="primary" icon={RotateCcw} onClick={retry}>
           Retry the tree

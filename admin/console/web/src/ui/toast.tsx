@@ -32,7 +32,7 @@ export function Toasts() {
         <div key={id} class={`toast ${tone}`}>
           <Icon of={toneIcons[tone]} />
           <span class="grow wrap">{text}</span>
-          <Button kind="quiet" icon={X} label="Dismiss" onClick={() => dismiss(id)} />
+          <Button kind="quiet" icon={X} label="Close this message" onClick={() => dismiss(id)} />
         </div>
       ))}
     </div>

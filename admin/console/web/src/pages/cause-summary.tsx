@@ -1,0 +1,118 @@
+import type { Answer } from "../data/api";
+import { count, plural } from "../data/format";
+import { useQuery } from "../data/query";
+import { href } from "../data/route";
+import { Card } from "../ui/layout";
+import { Loaded } from "../ui/loaded";
+import { Bar } from "../ui/state";
+import { Code } from "../ui/values";
+import { CauseText, Deaths, useCauses } from "./causes";
+import type { DeadParams } from "./dead-selection";
+import { about } from "./variants";
+
+type Kind = Answer<"/dead-letters/compare">["kinds"][number];
+
+/** Never rounds some to none, or most to all. */
+function percent(share: number): string {
+  return share > 0 && share < 0.01 ? "<1%" : `${Math.floor(100 * share + 1e-9)}%`;
+}
+
+function Trait({ trait, of, params }: { trait: Kind["traits"][number]; of: Kind; params: DeadParams }) {
+  const subject = trait.type === "arg" ? trait.field : `${trait.type} ${trait.value}`;
+  const text = <code class="wrap">{trait.absent ? `no ${subject}` : trait.type === "arg" ? `${subject} = ${trait.value}` : subject}</code>;
+  // A link that replaced a condition would select more than is counted here.
+  const narrows = trait.filter && Object.keys(trait.filter).every((name) => !params[name]);
+  return (
+    <li class="stack tight">
+      {narrows ? <a href={href("/dead-letters", { ...params, ...trait.filter, kind: of.kind, tab: "entries" })}>{text}</a> : text}
+      <div class="shares small muted">
+        <Bar total={of.dead} parts={[{ name: "dead", count: trait.dead, tone: "bad" }]} />
+        <span>{`${percent(trait.dead_share)} of the dead`}</span>
+        {of.completed > 0 && (
+          <>
+            <Bar total={of.completed} parts={[{ name: "completed", count: trait.completed, tone: "good" }]} />
+            <span>{`${percent(trait.completed_share)} of the completed`}</span>
+          </>
+        )}
+      </div>
+      {Boolean(trait.usual?.length) && (
+        <span class="muted small wrap">{`Completed jobs have ${trait.usual?.map(({ value, completed }) => `${value} (${count(completed)})`).join(", ")}.`}</span>
+      )}
+    </li>
+  );
+}
+
+/** What distinguishes the matching dead letters from the completed jobs of their kinds. */
+export function InCommon({ params }: { params: DeadParams }) {
+  const query = useQuery("/dead-letters/compare", params, { every: "never" });
+  return (
+    <Card title="What they have in common">
+      <Loaded query={query} lines={3}>
+        {({ kinds, sampled, hidden, more_kinds }) => (
+          <>
+            {kinds.map((of) => (
+              <div key={of.kind} class="stack options">
+                <p class="small wrap">
+                  <strong>{of.kind}</strong>{" "}
+                  <span class="muted">
+                    {`${count(of.dead)} dead, ${of.completed > 0 ? `compared with ${count(of.completed)} completed` : "and none completed to compare with"}.`}
+                    {Boolean(of.encrypted) && " Encrypted args are left out."}
+                    {of.traits.length === 0 && " Nothing stands out."}
+                  </span>
+                </p>
+                {of.traits.length > 0 && (
+                  <ul class="traits">
+                    {of.traits.map((trait, i) => (
+                      <Trait key={i} trait={trait} of={of} params={params} />
+                    ))}
+                  </ul>
+                )}
+              </div>
+            ))}
+            {[
+              kinds.length === 0 && "There is nothing to compare.",
+              sampled && "These figures are from a sample.",
+              hidden > 0 && `Not compared: ${plural(hidden, "dead letter")} in hidden queues.`,
+              more_kinds > 0 && "Filter by kind to compare the rarer kinds.",
+            ].map(
+              (note) =>
+                note && (
+                  <p key={note} class="muted small">
+                    {note}
+                  </p>
+                ),
+            )}
+          </>
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
+/** Describes the causes that a list of dead letters is filtered by. */
+export function CauseSummary({ params }: { params: DeadParams }) {
+  const list = useCauses(params, true);
+  if (list.error || list.data?.total === 0) return null; // the list below says why
+  return (
+    <div class="halves">
+      <Card title="What failed">
+        <Loaded query={list} lines={3}>
+          {({ partial }) =>
+            list.rows?.map((row) => (
+              <div key={list.keyOf(row)} class="stack options">
+                <CauseText causes={row.causes} params={params} />
+                <strong>{`${about(row.count, row.estimated)}${partial ? "+" : ""} died`}</strong>
+                <Deaths row={row} />
+                <details>
+                  <summary>Full text of one error</summary>
+                  <Code text={row.causes[0]?.error ?? ""} />
+                </details>
+              </div>
+            ))
+          }
+        </Loaded>
+      </Card>
+      <InCommon params={params} />
+    </div>
+  );
+}

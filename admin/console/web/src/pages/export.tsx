@@ -1,0 +1,31 @@
+import { Download } from "lucide";
+import { download } from "../data/api";
+import { ActionDialog } from "../ui/action";
+import { Button } from "../ui/button";
+import { openDialog } from "../ui/dialog";
+import { Choice, useForm } from "../ui/form";
+import { Scope, type DeadSelection } from "./dead-selection";
+import { formats } from "./results";
+
+function ExportDialog({ selection, dismissed }: { selection: DeadSelection; dismissed?: boolean }) {
+  const [{ format }, bind] = useForm({ format: "jsonl" });
+  const run = async () => {
+    await download("/dead-letters/export", { ...selection.params, format, dismissed });
+    return {};
+  };
+  return (
+    <ActionDialog noReason title="Export dead letters" confirm="Download" run={run}>
+      <Scope selection={selection} />
+      <p>One row for each, with its args, attempts and logs.</p>
+      <Choice label="Format" options={formats} {...bind("format")} />
+    </ActionDialog>
+  );
+}
+
+export function ExportButton({ select, dismissed }: { select: () => DeadSelection; dismissed?: boolean }) {
+  return (
+    <Button icon={Download} onClick={() => openDialog(<ExportDialog selection={select()} dismissed={dismissed} />)}>
+      Export
+    </Button>
+  );
+}

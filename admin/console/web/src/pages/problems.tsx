@@ -1,0 +1,153 @@
+import { Archive, ArrowRightLeft, CalendarClock, CirclePause, Cpu, Gauge, TriangleAlert, type IconNode } from "lucide";
+import type { ComponentChildren, VNode } from "preact";
+import { get, type Schema } from "../data/api";
+import { capitalize, label } from "../data/format";
+import { href } from "../data/route";
+import { useCan } from "../data/session";
+import { Button } from "../ui/button";
+import { openDialog } from "../ui/dialog";
+import { Icon } from "../ui/icon";
+import type { Tone } from "../ui/state";
+import { toast } from "../ui/toast";
+import { JobLink, Time } from "../ui/values";
+import { byFilter } from "./dead-selection";
+import { ExportButton } from "./export";
+import { LimitDialog } from "./limits";
+import { LiveDialog } from "./live-dialog";
+import { matching } from "./live-selection";
+import { ConcurrencyDialog, RetentionDialog } from "./queues";
+import { scheduleLink } from "./schedule-dialog";
+
+type Problem = Schema["Status"]["problems"][number];
+
+interface FindingProps {
+  icon: IconNode;
+  tone: Tone;
+  title: string;
+  detail: ComponentChildren;
+  children?: ComponentChildren;
+}
+
+export function Finding({ icon, tone, title, detail, children }: FindingProps) {
+  return (
+    <li class={tone}>
+      <Icon of={icon} />
+      <div class="grow">
+        <strong class="wrap">{title}</strong>
+        <p class="muted wrap">{detail}</p>
+      </div>
+      <div class="row">{children}</div>
+    </li>
+  );
+}
+
+const icons: Record<string, IconNode> = {
+  no_worker: Cpu,
+  unhandled_kind: Cpu,
+  old_worker: Cpu,
+  held_jobs: CirclePause,
+  backlog: Gauge,
+  blocked_schedule: CalendarClock,
+  no_scheduler: CalendarClock,
+  purge: Archive,
+  no_archive: Archive,
+};
+
+async function findLimit(key: string, cursor?: string): Promise<Schema["Limit"]> {
+  const { limits, next } = await get("/limits", { cursor, limit: 1000 });
+  const limit = limits.find((limit) => limit.key === key);
+  if (!limit && !next) throw new Error(`Limit ${key} has been removed.`);
+  return limit ?? findLimit(key, next);
+}
+
+/** Opens a dialog that starts from a current setting, once that has been read. */
+function opening(read: () => Promise<VNode>) {
+  return () => void read().then(openDialog, (error: Error) => toast(error.message, "bad"));
+}
+
+function Remedies({ problem: { type, cause, queue, kind, limit, schedule, job, tree } }: { problem: Problem }) {
+  const [operator, admin] = [useCan("operate"), useCan("administer")];
+  if (schedule || type === "no_scheduler")
+    return (
+      <>
+        {(tree ?? job) && <Button href={href(`/trees/${tree ?? job}`)}>Show the run</Button>}
+        <Button href={schedule ? scheduleLink(schedule) : href("/schedules")}>{schedule ? "Show the schedule" : "Show schedules"}</Button>
+      </>
+    );
+  if (queue && (type === "purge" || type === "no_archive"))
+    return (
+      <>
+        {admin && <Button onClick={() => openDialog(<RetentionDialog queue={{ name: queue }} />)}>Change retention</Button>}
+        <ExportButton select={() => byFilter({ queue: [queue] })} />
+        <Button label={`Show the dead letters of ${queue}`} href={href("/dead-letters", { queue })}>
+          Show
+        </Button>
+      </>
+    );
+  const held = type === "held_jobs";
+  const target = matching("jobs", { queue: queue ? [queue] : [], kind: kind ? [kind] : [], held });
+  const stranded = type === "no_worker" || type === "unhandled_kind";
+  return (
+    <>
+      {operator && stranded && (
+        <Button icon={ArrowRightLeft} onClick={() => openDialog(<LiveDialog action="move" target={target} />)}>
+          Move
+        </Button>
+      )}
+      {operator && held && <Button onClick={() => openDialog(<LiveDialog action="release" target={target} />)}>Release</Button>}
+      {operator && limit && cause === "limit" && (
+        <Button
+          onClick={opening(async () => (
+            <LimitDialog limit={await findLimit(limit)} />
+          ))}
+        >
+          Change limit
+        </Button>
+      )}
+      {operator && queue && cause === "queue_limit" && (
+        <Button
+          onClick={opening(async () => (
+            <ConcurrencyDialog queue={await get("/queues/{name}", { name: queue })} />
+          ))}
+        >
+          Change concurrency
+        </Button>
+      )}
+      {(stranded || type === "old_worker" || cause === "workers" || cause === "circuit") && (
+        <Button href={href("/workers")}>Show workers</Button>
+      )}
+      {tree && cause === "tree_limit" ? (
+        <Button href={href(`/trees/${tree}`)}>Show the tree</Button>
+      ) : job && !stranded && !held ? (
+        <Button href={href(`/jobs/${job}`)}>Show a job</Button>
+      ) : (
+        <Button href={href("/jobs", { queue, kind, state: held && "held" })}>Show jobs</Button>
+      )}
+    </>
+  );
+}
+
+/** A problem of the status, with the last change that may have caused it. */
+export function ProblemFinding({ problem }: { problem: Problem }) {
+  const { type, text, needs_attention, change, finalizers } = problem;
+  const [title = "", ...rest] = text.split("; ");
+  const detail = (
+    <>
+      {rest.length > 0 && <span>{`${capitalize(rest.join("; "))}. `}</span>}
+      {finalizers && <span>Finalizers: {finalizers.map((id, i) => [i > 0 && ", ", <JobLink key={i} id={id} />])}. </span>}
+      {change && (
+        <>
+          {rest.length > 0 && <br />}
+          <a href={href("/audit", { action: change.action, queue: change.queue })}>Last change</a> <Time at={change.at} /> by{" "}
+          <span>{change.actor}</span>: <span>{[label(change.action), change.summary].filter(Boolean).join(", ")}</span>
+          {change.reason && <span>{` (${change.reason})`}</span>}
+        </>
+      )}
+    </>
+  );
+  return (
+    <Finding icon={icons[type] ?? TriangleAlert} tone={needs_attention ? "warn" : "info"} title={capitalize(title)} detail={detail}>
+      <Remedies problem={problem} />
+    </Finding>
+  );
+}

@@ -1,0 +1,87 @@
+import type { Answer, Schema } from "../data/api";
+import { plural } from "../data/format";
+import { href } from "../data/route";
+import type { Preview } from "../ui/action";
+import { Check, type Binding } from "../ui/form";
+import { Notice } from "../ui/layout";
+import { JobLink } from "../ui/values";
+import type { DeadParams } from "./dead-selection";
+import { about, headlineOf, narrowed, Variants } from "./variants";
+
+/** Shows the causes and variants among the selected dead letters, if they differ: some may not be safe to retry. */
+export function SelectedCauses({
+  preview: { data, error },
+  params,
+}: {
+  preview: Preview<Answer<"/dead-letters/causes"> | null>;
+  params: DeadParams;
+}) {
+  if (error) return <Notice tone="warn">{`Their errors could not be compared. ${error.message}`}</Notice>;
+  if (!data || (data.causes.length < 2 && !data.causes[0]?.varies)) return null;
+  return (
+    <Notice tone="info">
+      <strong>{`The selected errors differ${data.causes.length > 1 ? ` (${plural(data.causes.length, "cause", "causes", data.more)})` : ""}. Choose one to handle it separately.`}</strong>
+      <ul class="stack tight contents">
+        {data.causes
+          .toSorted((a, b) => Number(!a.varies) - Number(!b.varies))
+          .map((cause) => (
+            <li key={cause.id}>
+              <a class="variant" href={href("/dead-letters", { ...narrowed(params, [cause]), tab: "entries" })}>
+                <strong>{about(cause.count, cause.estimated) + (data.partial ? "+" : "")}</strong>
+              </a>
+              <div class="grow">
+                <code>{headlineOf(cause)}</code>
+                <Variants causes={[cause]} params={params} />
+              </div>
+            </li>
+          ))}
+      </ul>
+    </Notice>
+  );
+}
+
+function Named({ total, ids, text }: { total: number; ids: number[]; text: string }) {
+  return (
+    total > 0 && (
+      <p>
+        {`${plural(total, "is", "are")} ${text}: `}
+        {ids.map((id, i) => [i > 0 && ", ", <JobLink key={i} id={id} />])}
+        {total > ids.length && ", …"}
+      </p>
+    )
+  );
+}
+
+/** The types of the plan's warnings that Unselected shows. */
+export const unselectedWarnings = ["unselected", "kept", "rejected"];
+
+/** Names what returns although it was not selected, with the option that leaves it dead. */
+export function Unselected({ plan: { unselected, more }, only }: { plan: Schema["PlanResult"]; only: Binding<boolean> }) {
+  return (
+    <Notice tone={unselected ? "warn" : "neutral"}>
+      <div class="columns unselected">
+        {unselected ? (
+          <div class="stack tight">
+            <strong>{`Also restores ${plural(unselected.count, "dead letter", undefined, more)} that you did not select`}</strong>
+            <ul class="stack tight contents">
+              {unselected.causes.map(({ id, count, estimated, variant, headline }) => (
+                <li key={id}>
+                  <a class="variant" href={href("/dead-letters", { tab: "entries", cause: id })}>
+                    {variant && <code>{`${variant} `}</code>}
+                    <strong>{about(count, estimated)}</strong>
+                  </a>
+                  <code class="grow">{headline}</code>
+                </li>
+              ))}
+            </ul>
+            <Named total={unselected.kept} ids={unselected.kept_ids} text="kept as evidence" />
+            <Named total={unselected.rejected} ids={unselected.rejected_ids} text="rejected, and would wait for approval again" />
+          </div>
+        ) : (
+          <p>{more ? "Dead letters that you did not select may return with their trees." : "Nothing returns that you did not select."}</p>
+        )}
+        <Check label="Only the selected jobs" hint="And the dead jobs above and below them." {...only} />
+      </div>
+    </Notice>
+  );
+}

@@ -1,0 +1,67 @@
+import type { Schema } from "../data/api";
+import { count, sum } from "../data/format";
+import { href } from "../data/route";
+import type { DeadParams } from "./dead-selection";
+
+type Cause = Schema["DeadCause"];
+
+export function headlineOf(of: { headline?: string; error?: string }): string {
+  return of.headline || of.error || "(no error text)";
+}
+
+export function about(n: number, estimated?: boolean): string {
+  return (estimated ? "about " : "") + count(n);
+}
+
+/** Narrows a filter to some of the causes that it found. Where it names variants of a cause, they stay in place of the whole cause. */
+export function narrowed(params: DeadParams, causes: Cause[]): DeadParams {
+  const ids = causes.flatMap(({ id }) => {
+    const named = params.cause?.filter((given) => given.split(":")[0] === id) ?? [];
+    return named.length > 0 ? named : id;
+  });
+  return { ...params, cause: ids };
+}
+
+/** Narrows a filter to one value of a part. Ids in a filter are alternatives, so within a variant it excludes the other values. */
+function withValue(params: DeadParams, variants: (Schema["Variant"] & { cause: Cause })[], value: string): DeadParams {
+  const chosen = variants.filter((variant) => variant.value === value);
+  if (!params.cause?.some((id) => id.includes(":"))) return { ...params, cause: chosen.map((variant) => variant.id) };
+  const others = variants.filter((variant) => variant.value !== value).map((variant) => variant.id);
+  const causes = chosen.map((variant) => variant.cause);
+  return { ...narrowed(params, causes), exclude_cause: [...(params.exclude_cause ?? []), ...others] };
+}
+
+/** Shows the values that differ within causes. Each links to its dead letters among those that match params. */
+export function Variants({ causes, params }: { causes: Cause[]; params: DeadParams }) {
+  // The same part of several causes is shown once. Two parts of one cause may have the same name.
+  const parts = causes.flatMap((cause) =>
+    (cause.varies ?? []).map((part, i, varies) => ({
+      ...part,
+      cause,
+      key: `${part.name} ${varies.slice(0, i).filter((p) => p.name === part.name).length}`,
+    })),
+  );
+  return [...Map.groupBy(parts, (part) => part.key)].map(([key, same]) => {
+    const sampled = same.some((part) => part.cause.sampled);
+    const other = sum(same.map((part) => part.other));
+    const all = same.flatMap(({ variants, cause }) => variants.map((variant) => ({ ...variant, cause })));
+    const values = Map.groupBy(all, (variant) => variant.value);
+    return (
+      <div key={key} class="row variants small">
+        <span class="muted">{same[0]?.name || "varies"}</span>
+        {[...values].map(([value, variants]) => (
+          <a
+            key={value}
+            class="variant"
+            title={variants[0]?.headline}
+            href={href("/dead-letters", { ...withValue(params, all, value), tab: "entries" })}
+          >
+            <code>{value || "(none)"}</code> <strong>{about(sum(variants.map((variant) => variant.count)), sampled)}</strong>
+          </a>
+        ))}
+        {other > 0 && <span class="muted">{`${about(other, sampled)} with other values`}</span>}
+        {sampled && <span class="muted">(from a sample)</span>}
+      </div>
+    );
+  });
+}
