@@ -50,7 +50,7 @@ func reports(status *dlq.Status, e *store.Explanation) bool {
 	}
 }
 
-// Pauses pauses the remote queue before the remaining jobs run.
+// Pauses sometimes pauses the remote queue before the remaining jobs run.
 func (s features) Pauses() feature {
 	paused := false
 	resume := func() {
@@ -64,8 +64,12 @@ func (s features) Pauses() feature {
 		}
 	}
 	return feature{
+		always: true,
 		events: []string{"explained: paused"},
 		windDown: func() {
+			if !s.chance(0.3) {
+				return
+			}
 			s.logf("pause the remote queue")
 			s.check(s.store.PauseQueue(s.ctx(), remoteQueue, operator()))
 			paused = true
