@@ -61,6 +61,7 @@ func TestConsole(t *testing.T) {
 		{"a subject's impact follows the mapping of origins", testImpactPage},
 		{"causes can be excluded from an action", testExclude},
 		{"a dead letter can be kept from retention", testKeep},
+		{"a second variant narrows the first", testTwoVariants},
 		{"a dismissal is undone, or its evidence deleted", testUndismiss},
 		{"a move out of an archived queue must be forced", testArchiveAndForcedMove},
 		{"dead letters show their impact", testImpact},

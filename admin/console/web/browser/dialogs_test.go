@@ -189,3 +189,20 @@ func testArchiveAndForcedMove(t *testing.T, s *site, b *tab) {
 	b.click("Move 1 job")
 	b.seeIn(".facts", "drafts")
 }
+
+func testTwoVariants(t *testing.T, s *site, b *tab) {
+	t.Helper()
+	k := s.fixture(t)
+	w := k.Worker()
+	k.MustInsert(storetest.Tasks(60, tree.Queue("parcels"))...)
+	for i := range 60 {
+		depot, why := []string{"north", "south"}[i%2], []string{"full", "full", "banned"}[i%3]
+		k.KillWithError(w, "parcels", fmt.Sprintf(`the carrier declined the parcel: {"depot":%q,"why":%q}`, depot, why))
+	}
+	b.visit("/dead-letters?queue=parcels")
+	b.click("north 30")
+	b.click("banned 10")
+	b.seeCount("tbody tr", 10)
+	b.click("Dismiss all matching")
+	b.find("button", "", "Dismiss 10 dead letters")
+}

@@ -75,6 +75,8 @@ function TopCauses() {
 export function Findings({ status }: { status: Status }) {
   const operator = useCan("operate");
   const { dead_letters, causes, stalled_trees, orphans, held_trees, incomplete_trees, paused_queues, workers } = status;
+  const problems = (urgent: boolean) =>
+    status.problems.map((problem, i) => problem.needs_attention === urgent && <ProblemFinding key={i} problem={problem} />);
   const retry = (params: Record<string, string[]>) => () => openDialog(<RetryDialog selection={byFilter(params)} />);
   return (
     <ul class="findings">
@@ -86,19 +88,7 @@ export function Findings({ status }: { status: Status }) {
           detail="There are no dead letters, and no stalled or held trees."
         />
       )}
-      {status.problems.map((problem, i) => (
-        <ProblemFinding key={i} problem={problem} />
-      ))}
-      {status.more_problems && (
-        <Finding
-          icon={ListChecks}
-          tone="neutral"
-          title="There may be more problems"
-          detail="Not all jobs were examined, or not all problems are listed."
-        >
-          <Button href={href("/queues")}>Show queues</Button>
-        </Finding>
-      )}
+      {problems(true)}
       {dead_letters > 0 && (
         <Finding
           icon={CircleX}
@@ -216,6 +206,17 @@ export function Findings({ status }: { status: Status }) {
           detail={workers.live === 0 ? "Jobs wait in their queues until one starts." : "A reaper will rescue their jobs."}
         >
           <Button href={href("/workers")}>Show workers</Button>
+        </Finding>
+      )}
+      {problems(false)}
+      {status.more_problems && (
+        <Finding
+          icon={ListChecks}
+          tone="neutral"
+          title="There may be more problems"
+          detail="Not all jobs were examined, or not all problems are listed."
+        >
+          <Button href={href("/queues")}>Show queues</Button>
         </Finding>
       )}
       {status.bulks.map((bulk) => (

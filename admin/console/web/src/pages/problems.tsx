@@ -85,7 +85,7 @@ function Remedies({ problem: { type, cause, queue, kind, limit, schedule, job, t
       </>
     );
   const held = type === "held_jobs";
-  const target = matching("jobs", { queue: queue ? [queue] : [], kind: kind ? [kind] : [], held });
+  const target = matching("jobs", { queue: queue ? [queue] : [], kind: kind ? [kind] : [] });
   const stranded = type === "no_worker" || type === "unhandled_kind";
   return (
     <>
@@ -94,7 +94,6 @@ function Remedies({ problem: { type, cause, queue, kind, limit, schedule, job, t
           Move
         </Button>
       )}
-      {operator && held && <Button onClick={() => openDialog(<LiveDialog action="release" target={target} />)}>Release</Button>}
       {operator && limit && cause === "limit" && (
         <Button
           onClick={opening(async () => (
