@@ -1,6 +1,7 @@
 package enginetest
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"database/sql"
@@ -19,7 +20,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Jobs returns all committed jobs, as trees: live ones, dead letters and the history.
+// Jobs returns all committed jobs, as trees: live ones, dead letters and the history. Of a pipeline's stages, it returns
+// those that the run has reached.
 func (e *Env) Jobs(t testing.TB) Jobs {
 	t.Helper()
 	return e.jobs(t, e.db.Autocommit())
@@ -90,17 +92,27 @@ func (e *Env) read(ctx context.Context, tx pgdb.Tx, id tree.ID) (roots Jobs, err
 		if err := json.NewDecoder(strings.NewReader(text)).Decode(&r); err != nil {
 			return err
 		}
+		blocked := r.blocked()
 		j := r.job(e.db.Cipher())
 		j.Error, byID[j.ID] = cmp.Or(j.Error, lastError), j
-		if parent := byID[j.ParentID]; parent != nil { // ancestors have lower ids
-			parent.Children = append(parent.Children, j)
-		} else {
+		if parent := byID[j.ParentID]; parent == nil { // ancestors have lower ids
 			roots = append(roots, j)
+		} else if !blocked || !isLaterStage(j, parent) {
+			parent.Children = append(parent.Children, j)
 		}
 		return nil
 	}))
 	return roots, err
 }
+
+// isLaterStage reports whether a job is a stage that its pipeline inserted in advance. Tests see it only once it is reached,
+// so that they do not depend on which stages can be inserted that way.
+func isLaterStage(j, run *Job) bool {
+	return j.Kind == run.Kind+"."+j.Key && bytes.HasPrefix(run.Checkpoint, []byte(`{"stages":[`))
+}
+
+// blocked reports whether the job waits for dependencies, or did when it ended. It is then stored as an open finalizer.
+func (r *row) blocked() bool { return r.SealBy.Sub(r.CreatedAt) > jobsql.BlockedFor/2 }
 
 // row is a row of jobs, dead_jobs or history.
 type row struct {
@@ -155,7 +167,7 @@ func storedOptions() []string {
 func (r *row) job(cipher payload.Cipher) *Job {
 	millis := func(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
 	afterInsert := func(at time.Time) time.Duration { return max(at.Sub(r.CreatedAt), 0).Round(time.Millisecond) }
-	if afterInsert(r.SealBy) > jobsql.BlockedFor/2 { // a blocked job is stored as an open finalizer
+	if r.blocked() {
 		open, finalizes := r.Meta["coppice.open_ms"]
 		ms, _ := strconv.ParseInt(open, 10, 64)
 		if r.SealBy = r.CreatedAt.Add(millis(ms)); !finalizes {

@@ -138,5 +138,5 @@ func TestAnEmptyFolderNeedsNoApproval(t *testing.T) {
 	s := newShop(t)
 	require.NoError(t, os.Remove(filepath.Join(s.folder, "north.csv")))
 	require.NoError(t, os.Remove(filepath.Join(s.folder, "south.csv")))
-	s.nextDay(t).RequireShape(t, "nightlyimport cancelled \n nightlyimport.list cancelled \n nightlyimport.summarize cancelled")
+	s.nextDay(t).RequireShape(t, "nightlyimport cancelled \n nightlyimport.list cancelled")
 }
