@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"runtime"
 	"sync/atomic"
 
 	"golang.org/x/sync/semaphore"
@@ -14,6 +15,9 @@ type memory struct{ received, decoded budget }
 const (
 	// unreserved is what any request may use without waiting.
 	unreserved = 256 << 10
+	// collectBefore is the reservation from which the garbage of earlier requests is collected first. Such a request allocates
+	// much of it at once, before the collector could react.
+	collectBefore = 256 << 20
 
 	// Upper estimates of the memory for handling a body.
 	costPerByte  = 8   // the copies that decoders and the driver make
@@ -67,6 +71,9 @@ func (b budget) reserve(ctx context.Context, roles roleSet, n int64) (reservatio
 		if err := from.bytes.Acquire(ctx, n); err != nil {
 			return reservation{}, err
 		}
+	}
+	if n >= collectBefore {
+		runtime.GC()
 	}
 	return reservation{from, n}, nil
 }
