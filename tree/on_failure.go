@@ -82,8 +82,8 @@ func FailureOf(meta map[string]string) *Failure {
 
 // checkOnFailure plans the failure job. It drops one that comes with metadata copied from another job, which nothing has checked.
 func (s *Spec) checkOnFailure() error {
-	for _, key := range [...]string{"coppice.on_failure", "coppice.on_failure_when", "coppice.on_failure_undoes"} {
-		if _, copied := s.Meta[key]; copied {
+	for _, key := range [...]string{"", "coppice.on_failure", "coppice.on_failure_when", "coppice.on_failure_undoes"} {
+		if value, copied := s.Meta[key]; copied && (key != "" || value == "coppice.on_failure") {
 			s.Meta = maps.Clone(s.Meta)
 			delete(s.Meta, key)
 		}

@@ -49,6 +49,7 @@ func Facts(ctx context.Context, job *Job, kids *engine.Children) (facts view.Job
 		facts.Meta = map[string]string{}
 	}
 	delete(facts.Meta, jobsql.MetaOnFailure) // it has the args of another job
+	delete(facts.Meta, jobsql.MetaChecked)
 	facts.Failure = tree.FailureOf(facts.Meta)
 	if kids != nil {
 		facts.Children = &view.ChildCounts{

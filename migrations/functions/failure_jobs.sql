@@ -35,7 +35,7 @@ BEGIN
       MESSAGE = 'on_failure' || CASE field WHEN '' THEN ': ' ELSE '.' END || SQLERRM;
   END;
   PERFORM _refuse('on_failure_when', _quote(r) || ' is not one of dead, stalled, cancelled') FROM unnest(reasons) AS r WHERE r <> ALL (known);
-  RETURN jsonb_strip_nulls(jsonb_build_object('coppice.on_failure', document, 'coppice.on_failure_undoes', undoes,
+  RETURN jsonb_strip_nulls(jsonb_build_object('', 'coppice.on_failure', 'coppice.on_failure', document, 'coppice.on_failure_undoes', undoes,
     'coppice.on_failure_when', (SELECT string_agg(r, ',') FROM unnest(known) AS r WHERE reasons = '{}' OR r = ANY (reasons))));
 END $$;
 
@@ -73,6 +73,9 @@ BEGIN
     RETURN;
   END IF;
   BEGIN
+    IF root_meta ->> '' IS NULL THEN
+      RAISE 'it was given as metadata to an older release, which did not check its queues';
+    END IF;
     job := (_insert_document((root_meta ->> 'coppice.on_failure') COLLATE "C", schema_name, true)).id;
     UPDATE jobs SET meta = _encode_meta(coalesce(meta::jsonb, '{}') || jsonb_build_object(
       'coppice.failed_tree', root::text, 'coppice.failure_reason', how, 'coppice.failed_job', cause::text))::json

@@ -139,14 +139,14 @@ $$ DECLARE
 BEGIN
   IF fields ? 'meta' THEN
     meta := coalesce((SELECT jsonb_object_agg(name, coalesce(_string('meta', value), '')) FROM _members('meta', fields ->> 'meta')), '{}');
-    IF meta ? '' THEN
+    IF meta ->> '' <> 'coppice.on_failure' THEN
       PERFORM _refuse('meta', 'a key is empty');
     END IF;
     PERFORM _refuse('meta', format('the key %s is reserved for a signal that the job has received', _quote(name)))
     FROM jsonb_object_keys(meta) AS name WHERE starts_with(name, 'coppice.early.');
   END IF;
   meta := meta - 'coppice.after' - 'coppice.open_ms'; -- copied from another job
-  meta := meta - 'coppice.on_failure' - 'coppice.on_failure_when' - 'coppice.on_failure_undoes';
+  meta := meta - '' - 'coppice.on_failure' - 'coppice.on_failure_when' - 'coppice.on_failure_undoes';
   IF fields ? 'after' THEN
     meta := meta || jsonb_strip_nulls(jsonb_build_object('coppice.after', _after(_strings('after', fields ->> 'after'))));
   END IF;

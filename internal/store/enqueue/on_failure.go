@@ -51,6 +51,7 @@ func metaWithFailureJob(cipher payload.Cipher, s *tree.Spec) (meta map[string]st
 		return nil, err
 	}
 	meta = map[string]string{jobsql.MetaOnFailure: string(document), jobsql.MetaOnFailureWhen: strings.Join(root.OnFailureWhen, ",")}
+	meta[jobsql.MetaChecked] = jobsql.MetaOnFailure
 	if f.Undoes {
 		meta[jobsql.MetaOnFailureUndoes] = "true"
 	}

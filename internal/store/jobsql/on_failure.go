@@ -5,6 +5,8 @@ const (
 	MetaOnFailure       = "coppice.on_failure"        // a tree document
 	MetaOnFailureWhen   = "coppice.on_failure_when"   // the reasons, with commas between them
 	MetaOnFailureUndoes = "coppice.on_failure_undoes" // "true", or absent
+	// MetaChecked has the value MetaOnFailure. Older releases pass on the keys above from any caller, but refuse this one.
+	MetaChecked = ""
 )
 
 // These conditions are for unqualified rows.

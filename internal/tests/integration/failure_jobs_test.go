@@ -206,5 +206,17 @@ func TestAFailureJobIsHiddenWithItsQueue(t *testing.T) {
 	k.Exec(`INSERT INTO coppice.queues (name, hidden) VALUES ('private', true)`)
 	job, err := k.Redacted().Job(t.Context(), id)
 	require.NoError(t, err)
-	require.JSONEq(t, `{"coppice.on_failure": "(hidden)", "coppice.on_failure_when": "cancelled,dead,stalled"}`, string(job.Meta))
+	require.JSONEq(t, `{"": "coppice.on_failure", "coppice.on_failure": "(hidden)", "coppice.on_failure_when": "cancelled,dead,stalled"}`,
+		string(job.Meta))
+}
+
+func TestMetadataFromAnOlderReleaseDefinesNoFailureJob(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	k.MustInsert(storetest.Tasks(1, tree.Queue("a"))...)
+	k.Exec(`UPDATE coppice.jobs SET meta = '{"coppice.on_failure":"{\"kind\":\"a\",\"queue\":\"failure\"}","coppice.on_failure_when":"dead"}'`)
+	k.Kill(w, "a", 1)
+	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.jobs`))
+	require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.failures WHERE error LIKE '%older release%'`))
 }

@@ -14,7 +14,7 @@ func TestFailureJobsAreTreatedAsInGo(t *testing.T) {
 	for _, test := range []struct{ members, problem string }{
 		{job + `}, "subject": "s", "children": [{"kind": "c"}]`, ""},
 		{job + `,"children":[` + child + `]}, "on_failure_when": ["stalled", "dead", "dead"], "on_failure_undoes": true`, ""},
-		{`"meta": {"coppice.on_failure": "{}", "coppice.on_failure_when": "dead"}`, ""},
+		{`"meta": {"": "coppice.on_failure", "coppice.on_failure": "{}", "coppice.on_failure_when": "dead"}`, ""},
 		{job + `}, "on_failure_when": ["dies"]`, `on_failure_when: "dies"`},
 		{`"on_failure_undoes": true`, "on_failure: required"},
 		{`"children": [{"kind": "c", ` + job + `}}]`, "children[0].on_failure: applies to a whole tree"},

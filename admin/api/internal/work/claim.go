@@ -363,6 +363,7 @@ func newJob(cipher payload.Cipher, c *claim.Claim) (job view.ClaimedJob, err err
 	if len(c.Meta) > 0 {
 		meta := jobsql.HandlerMeta(c.Meta)
 		delete(meta, jobsql.MetaOnFailure) // it has the args of another job
+		delete(meta, jobsql.MetaChecked)
 		job.Meta, job.Failure = meta, tree.FailureOf(meta)
 	}
 	if job.Args, err = cipher.Decrypt(payload.Args(c.Kind), c.Args); err == nil {
