@@ -31,6 +31,8 @@ type Job struct {
 	Error      string          // why it died, was cancelled or was skipped; for a live job, its last error
 
 	Children Jobs // in the order of their ids
+
+	unreached bool // it belongs to a stage that its pipeline inserted in advance, and has not reached
 }
 
 // Jobs is a list of jobs. Its methods also cover their descendants.

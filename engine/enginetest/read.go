@@ -20,8 +20,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Jobs returns all committed jobs, as trees: live ones, dead letters and the history. Of a pipeline's stages, it returns
-// those that the run has reached.
+// Jobs returns all committed jobs, as trees: live ones, dead letters and the history.
 func (e *Env) Jobs(t testing.TB) Jobs {
 	t.Helper()
 	return e.jobs(t, e.db.Autocommit())
@@ -97,7 +96,8 @@ func (e *Env) read(ctx context.Context, tx pgdb.Tx, id tree.ID) (roots Jobs, err
 		j.Error, byID[j.ID] = cmp.Or(j.Error, lastError), j
 		if parent := byID[j.ParentID]; parent == nil { // ancestors have lower ids
 			roots = append(roots, j)
-		} else if !blocked || !isLaterStage(j, parent) {
+		} else {
+			j.unreached = parent.unreached || blocked && isStage(j, parent)
 			parent.Children = append(parent.Children, j)
 		}
 		return nil
@@ -105,9 +105,8 @@ func (e *Env) read(ctx context.Context, tx pgdb.Tx, id tree.ID) (roots Jobs, err
 	return roots, err
 }
 
-// isLaterStage reports whether a job is a stage that its pipeline inserted in advance. Tests see it only once it is reached,
-// so that they do not depend on which stages can be inserted that way.
-func isLaterStage(j, run *Job) bool {
+// isStage reports whether a job is a stage of a pipeline's run.
+func isStage(j, run *Job) bool {
 	return j.Kind == run.Kind+"."+j.Key && bytes.HasPrefix(run.Checkpoint, []byte(`{"stages":[`))
 }
 

@@ -20,13 +20,17 @@ import (
 //
 // A line has the job's kind, and then any of its state, key=, queue=, attempt=, round=, reason=, args= and result=. What
 // is left out may have any value. The values of args and result are JSON. Others that contain spaces are quoted as in Go.
-// x2 stands for two such jobs in a row, with their children.
+// x2 stands for two such jobs in a row, with their children. The stages that pipelines have not reached may all be left out.
 func (jobs Jobs) RequireShape(t testing.TB, shape string) {
 	t.Helper()
 	want, err := parseShape(shape)
 	check(t, err, "read the shape")
 	var got []placed
 	jobs.walk(0, func(j *Job, depth int) { got = append(got, placed{j, depth}) })
+	reached := slices.DeleteFunc(slices.Clone(got), func(p placed) bool { return p.unreached })
+	if slices.EqualFunc(want, reached, func(l shapeLine, p placed) bool { return l.matches(p) }) {
+		return
+	}
 	edits := align(len(want), len(got), func(i, j int) bool { return want[i].matches(got[j]) })
 	if len(edits) == len(want) && len(edits) == len(got) {
 		return
