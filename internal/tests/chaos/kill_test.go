@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -83,6 +84,28 @@ func TestHandlerThatExitsTheProcessCostsAnAttempt(t *testing.T) {
 	defer startReaper(t, client)()
 	requireDrained(t, db.Pool, client.Store(), len(r.IDs), time.Minute)
 	require.Equal(t, 2, queryInt(t, db.Pool, `SELECT attempt FROM coppice.history WHERE kind = 'bomb'`))
+}
+
+func TestFailureJobRunsOnceWhenItsTreeAndItKillTheirWorkers(t *testing.T) {
+	t.Parallel()
+	db := testdb.New(t)
+	client, err := engine.NewClient(db.Pool, engine.ClientConfig{})
+	require.NoError(t, err)
+	_, err = client.Insert(t.Context(), tree.NewGroup(tree.OnFailure(tree.New(exitJob{}, withRetries()...))).Add(
+		tree.New(exitJob{}, tree.Key("a"), tree.OnLost(tree.LostDeadLetter)), tree.New(leaf{}, tree.After("a"))))
+	require.NoError(t, err)
+	defer startReaper(t, client)()
+	for range 2 {
+		require.ErrorContains(t, spawn(t, db.URL, leaseEnv+"=10s").cmd.Wait(), "exit status 3")
+		endLeases(t, db)
+	}
+	spawn(t, db.URL, leaseEnv+"=10s")
+	require.True(t, waitFor(time.Minute, func() bool {
+		return queryInt(t, db.Pool, `SELECT count(*) FROM coppice.history h JOIN coppice.failures f ON f.job_id = h.id`) == 1
+	}))
+	require.Equal(t, 1, queryInt(t, db.Pool, `SELECT count(*) FROM coppice.history`))
+	require.Equal(t, 2, queryInt(t, db.Pool, `SELECT count(*) FROM coppice.jobs`), "the group and the blocked step")
+	testcheck.AssertInvariants(t, client.Store())
 }
 
 func TestCheckpointSurvivesAKilledWorker(t *testing.T) {
