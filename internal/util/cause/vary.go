@@ -125,8 +125,13 @@ func (c *corpus) part(at place) (Part, bool) {
 // isShifted reports whether the frequent values of p are only the constant words after an id that splits into more or fewer words.
 func (c *corpus) isShifted(at place, p Part) bool {
 	constant := make([]bool, len(p.Values)) // also words that cannot be anchors, such as numbers
+	hasWord := false
 	for i, v := range p.Values {
 		constant[i] = at.offset > 1 && !slices.ContainsFunc(c.distinct, func(t splitText) bool { return !t.has(v.Text) })
+		hasWord = hasWord || !constant[i] && v.Text != "" && !strings.ContainsAny(v.Text, "0123456789")
+	}
+	if constant[0] && !p.numeric && !hasWord { // the other values are pieces of the id, such as an IPv6 address
+		return true
 	}
 	within := make([]bool, len(c.distinct))
 	for _, use := range at.anchor.uses {

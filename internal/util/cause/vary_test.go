@@ -29,6 +29,7 @@ func TestVaryFindsTheMinorityAndNothingElse(t *testing.T) {
 		{`拒否 ID "停止中"`, `拒否 ID "解約済"`, "停止中 990, 解約済 10"},
 		{`host BASE, api error "Slow"`, `host BASE, api error "Denied"`, "Slow 990, Denied 10"},
 		{`host BASE, 403 s3.example.com`, `host BASE, 403 s3.example.com`, ""},
+		{`dial tcp 10.0.0.4:443: connect: refused`, `dial tcp [fd00:1::4]:443: connect: refused`, "10.0.0.4 990, fd00 10"},
 		{`order ID: timeout`, `order ID: timeout`, ""},
 	} {
 		texts := make([]string, 1000)
