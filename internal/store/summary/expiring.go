@@ -69,7 +69,7 @@ func (e expiring) problem() Problem {
 		if e.Resumed > int64(len(e.Finalizers)) {
 			ids += ", ..."
 		}
-		p.Text += fmt.Sprintf("; the purge resumes %s without them (%s)", plural(Count{e.Resumed, e.AtLeast}, "finalizer"), ids)
+		p.Text += fmt.Sprintf("; the purge resumes %s without them (ids: %s)", plural(Count{e.Resumed, e.AtLeast}, "finalizer"), ids)
 	}
 	if e.Failed > 0 {
 		p.Text += fmt.Sprintf("; the purge fails %s that cannot run without them", plural(Count{e.Failed, e.AtLeast}, "finalizer"))

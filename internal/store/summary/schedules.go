@@ -69,7 +69,7 @@ func (l lateSchedule) problem() Problem {
 	}
 	p.Text = fmt.Sprintf("schedule %s starts nothing while its run %d is %s", l.Name, l.Run, state)
 	if l.Ticks > 0 {
-		p.Text += fmt.Sprintf("; %s not run in %s", human.Plural(l.Ticks, "tick"), human.Duration(l.Wait))
+		p.Text += fmt.Sprintf("; %s not run in %s", human.Plural(l.Ticks, "tick"), human.Duration(max(l.Wait, time.Second)))
 	}
 	return p
 }
