@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/util/headline"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -116,4 +117,22 @@ func TestFailFastErrorNamesDeletedLeaf(t *testing.T) {
 	require.NoError(t, storetest.ErrorOf(k.DeleteDead(t.Context(), []tree.ID{leaf}, storetest.Actor())))
 	cascade(k, root)
 	require.Equal(t, fmt.Sprintf("job %d died", leaf), k.MustJob(root).Error)
+}
+
+func TestFailFastErrorHasTheHeadlineOfItsLeaf(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	python := func(frames int) string {
+		return "Traceback (most recent call last):\n" + strings.Repeat("  File \"é.py\", line 1, in f\n    f()\n", frames) + "KeyError: 'iban'"
+	}
+	for _, text := range []string{
+		python(1), python(13), python(100), "Error: no\n" + strings.Repeat("    at f (a.js:1:2)\n", 100) + `\`, `open C:\new`,
+	} {
+		root := k.MustInsert(storetest.FailFastParent(tree.New(storetest.Task{})))[0]
+		leaf := k.KillWithError(w, tree.DefaultQueue, text)
+		cascade(k, root)
+		require.Equal(t, failFastError(leaf, headline.Of(text)), headline.Of(k.MustJob(root).Error))
+		require.Equal(t, "job # died in queue #: #", tree.FoldError(k.MustJob(root).Error))
+	}
 }

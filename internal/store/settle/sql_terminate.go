@@ -26,13 +26,15 @@ const failFastErrorSQL = `CASE WHEN term_outcome = 'fail_fast' AND term_reason ~
 			ELSE ` + quotedErrorSQL + ` END END
 		FROM {s}.dead_jobs o WHERE o.id = split_part(removed.term_reason, ' ', 2)::bigint) END`
 
-// quotedErrorSQL is the first 500 characters of o.error, on one line and in backquotes, so that all such texts have the
-// same fingerprint. A final backslash would escape the closing quote, and is followed by a space. When the error is
-// cut, its last multibyte sequence is dropped, because a database that takes UTF-8 for single bytes may have split it.
-const quotedErrorSQL = `chr(96) || translate(CASE
-			WHEN substr(o.error, 501, 1) <> '' THEN regexp_replace(left(o.error, 500), E'[\\xC0-\\xFF][\\x80-\\xBF]*$', '') || '...'
-			WHEN right(o.error, 1) = chr(92) THEN o.error || ' '
-			ELSE o.error END, chr(96) || chr(10), chr(39) || ' ') || chr(96)`
+// quotedErrorSQL is the first 500 characters of o.error and the lines within its last 500, where a trace may name its exception.
+// It is on one line and in backquotes, so that all such texts have the same fingerprint; package headline restores the line breaks.
+// A final backslash would escape the closing quote, and is followed by a space. When the error is cut, its last multibyte
+// sequence is dropped, because a database that takes UTF-8 for single bytes may have split it.
+const quotedErrorSQL = `chr(96) || replace(translate(regexp_replace(CASE
+			WHEN length(o.error) <= CASE WHEN strpos(o.error, chr(10)) > 0 THEN 1000 ELSE 500 END THEN o.error
+			ELSE regexp_replace(left(o.error, 500), E'[\\xC0-\\xFF][\\x80-\\xBF]*$', '') || '...'
+				|| coalesce(substring(right(o.error, 500) FROM E'\\n.*'), '') END,
+			E'\\\\$', E'\\& '), chr(96), chr(39)), chr(10), E' \\n ') || chr(96)`
 
 // terminationFingerprintSQL is the tree.Fingerprint of term_error. The only possible texts are "job 17 died", failFastErrorSQL, the
 // error of a failed seal, NeverSealedError, SignalTimeoutError, manualError and rejectedError (used whatever reason was

@@ -53,6 +53,10 @@ func TestHeadlinesOfRealPrograms(t *testing.T) {
 func responses() [][2]string {
 	return [][2]string{
 		{"", ""},
+		{"exit status 1: disk full\n\n{\"msg\":\"starting\"}\ndisk full", "exit status 1: disk full"},
+		{`{"level":"error","msg":"upload failed","err":"disk full"}`, "upload failed: disk full"},
+		{`bad record {"type": "invoice", "amount": -4}`, `bad record {"type": "invoice", "amount": -4}`},
+		{"AssertionError: Expected equal values:\n\n1 !== 2\n\n    at f (a.js:1:2)", "AssertionError: Expected equal values: 1 !== 2"},
 		{"dial tcp:\n  connection refused", "dial tcp: connection refused"},
 		{"exit status 2: no such table\n\nloading\nno such table", "exit status 2: no such table"},
 		{`pay: HTTP 402: {"id":"r1","code":"refused","detail":"account_closed"} (try 3)`, "pay: HTTP 402: refused: account_closed (try 3)"},

@@ -13,12 +13,29 @@ import (
 // MaxBytes is the maximum length of a headline.
 const MaxBytes = 500
 
-var color = regexp.MustCompile("\x1b\\[[0-9;]*m")
+var (
+	color = regexp.MustCompile("\x1b\\[[0-9;]*m")
+	// failFast matches the error of a job that died because of another, whose error it quotes.
+	failFast = regexp.MustCompile("^(job \\d+ died in queue \".*\": `)([^`]*)`$")
+)
 
 // Of returns the exception and message of a stack trace, the code and message of a JSON, XML or cloud SDK error, or the title of
 // an HTML page. Any other text is only put on one line. The result is not sanitized for terminals.
 func Of(text string) string {
 	text = tree.CleanText(text, tree.MaxErrorBytes)
+	var short string
+	if m := failFast.FindStringSubmatch(text); m != nil {
+		short = m[1] + extract(strings.ReplaceAll(m[2], ` \n `, "\n")) + "`"
+	} else {
+		short = extract(text)
+	}
+	if len(short) > MaxBytes {
+		return tree.Clip(short, MaxBytes-len("…")) + "…"
+	}
+	return short
+}
+
+func extract(text string) string {
 	short := color.ReplaceAllString(strings.ReplaceAll(text, "\r\n", "\n"), "")
 	short = cmp.Or(fromTrace(short), short)
 	for _, shorten := range []func(string) string{fromMarkup, fromSDK, fromJSON} {
@@ -27,11 +44,7 @@ func Of(text string) string {
 	if summary, output, ok := strings.Cut(short, "\n\n"); ok && strings.HasSuffix(summary, ": "+lastLine(output)) {
 		short = summary // of a program
 	}
-	short = cmp.Or(oneLine(short), oneLine(text))
-	if len(short) > MaxBytes {
-		return tree.Clip(short, MaxBytes-len("…")) + "…"
-	}
-	return short
+	return cmp.Or(oneLine(short), oneLine(text))
 }
 
 // Line returns the headline for a terminal, in at most limit runes.

@@ -76,14 +76,15 @@ func fromSDK(text string) string {
 }
 
 var (
-	object = regexp.MustCompile(`\{\s*\\?"`)
+	object  = regexp.MustCompile(`\{\s*\\?"`)
+	failure = regexp.MustCompile(`(?i)err|fail|fatal|"code"`)
 	// member matches a key and its string or number, or the first string of its array.
 	member = regexp.MustCompile(`"(\w+)"\s*:[\s\[]*(?:"((?:[^"\\]|\\.)*)"?|(-?\d+))`)
 )
 
 // telling lists the keys of a JSON error that a headline quotes, in lower case and without underscores.
 const telling = "code errorcode declinecode status type errortype error errors reason title " +
-	"message msg errormessage errordescription description detail details"
+	"message msg errormessage errordescription description detail details err"
 
 // fromJSON replaces a JSON object with its codes and messages, at any depth.
 func fromJSON(text string) string {
@@ -108,8 +109,11 @@ func fromJSON(text string) string {
 			values[i] = value
 		}
 	}
-	if join(values...) == "" {
+	if found := join(values...); found == "" || found == values[slices.Index(keys, "type")] { // any record may have a type
 		return ""
+	}
+	if strings.Contains(text[:at[0]], "\n\n") && strings.HasPrefix(rest, "\n") && !failure.MatchString(body) {
+		return "" // a program logged it, and went on
 	}
 	rest, _, _ = strings.Cut(rest, "\n\n")
 	return join(append([]string{introduction(text[:at[0]])}, values...)...) + rest

@@ -119,6 +119,9 @@ func fromFrames(lines []string) string {
 		exception = strings.TrimPrefix(inner, "[")
 	} else {
 		for _, line := range lines {
+			if line == "" && strings.HasSuffix(exception, ":") {
+				continue
+			}
 			if line == "" || frame.MatchString(line) || line == "Require stack:" || strings.HasPrefix(line, "(Use `node") {
 				break
 			}
@@ -148,8 +151,10 @@ func exceptionLine(lines []string) int {
 		}
 	}
 	start := -1
-	for i := slices.IndexFunc(lines, frame.MatchString) - 1; i >= 0 && (lines[i] != "" || start < 0); i-- {
+	for i := slices.IndexFunc(lines, frame.MatchString) - 1; i >= 0; i-- {
 		switch {
+		case lines[i] == "" && start >= 0 && (i == 0 || !strings.HasSuffix(lines[i-1], ":")):
+			return start
 		case errorClass.MatchString(lines[i]):
 			return i
 		case start < 0 && lines[i] != "" && lines[i] != "[...]":

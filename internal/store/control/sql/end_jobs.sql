@@ -85,10 +85,11 @@ WITH RECURSIVE given AS MATERIALIZED (
 		SELECT CASE WHEN o.reason = 'fail_fast' THEN o.error
 		ELSE removed.term_reason || ' in queue ' || to_json(o.queue)::text || ': ' || CASE
 			WHEN o.queue <> removed.queue AND (SELECT q.hidden FROM "coppice".queues q WHERE q.name = o.queue) THEN '`(hidden)`'
-			ELSE chr(96) || translate(CASE
-			WHEN substr(o.error, 501, 1) <> '' THEN regexp_replace(left(o.error, 500), E'[\\xC0-\\xFF][\\x80-\\xBF]*$', '') || '...'
-			WHEN right(o.error, 1) = chr(92) THEN o.error || ' '
-			ELSE o.error END, chr(96) || chr(10), chr(39) || ' ') || chr(96) END END
+			ELSE chr(96) || replace(translate(regexp_replace(CASE
+			WHEN length(o.error) <= CASE WHEN strpos(o.error, chr(10)) > 0 THEN 1000 ELSE 500 END THEN o.error
+			ELSE regexp_replace(left(o.error, 500), E'[\\xC0-\\xFF][\\x80-\\xBF]*$', '') || '...'
+				|| coalesce(substring(right(o.error, 500) FROM E'\\n.*'), '') END,
+			E'\\\\$', E'\\& '), chr(96), chr(39)), chr(10), E' \\n ') || chr(96) END END
 		FROM "coppice".dead_jobs o WHERE o.id = split_part(removed.term_reason, ' ', 2)::bigint) END, term_reason,
 	CASE WHEN term_outcome = 'by_hand' THEN 'it was sent to the dead-letter queue by hand' ELSE 'it was asked to stop' END) AS term_error OFFSET 0) e WHERE final_state = 'dead'
 ), stored_results AS (
