@@ -53,3 +53,14 @@ func TestStatusSuggestsKeepingWhatExpiresUntilItIsDismissed(t *testing.T) {
 	f.run("dlq", "dismiss", "1", "--why", "closed", "--yes").ok()
 	require.NotContains(t, f.run("status", "--exit-code").ok(), "problems")
 }
+
+func TestStatusExitCodeIgnoresABacklogThatDrains(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.run("job", "insert", "--kind", "k").ok()
+	f.exec(`UPDATE {s}.jobs SET created_at = now() - interval '1 hour', run_at = now() - interval '1 hour'`)
+	require.Equal(t, 1, f.run("status", "--exit-code").code)
+	f.exec(`INSERT INTO {s}.workers (id, expires_at, pid, name, host, queues, kinds)
+		VALUES (1, now() + interval '1 hour', 1, 'w', 'h', '{default}', '{k}')`)
+	require.Contains(t, f.run("status", "--exit-code").ok(), "waiting for a free worker")
+}

@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/store/lookup"
+	"github.com/coppicehq/coppice/internal/store/summary"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
@@ -42,8 +43,8 @@ Problems follow, each with the last related change from the audit log: queues wi
 unhandled kinds, held and open jobs, backlogs with their cause and time to drain, blocked schedules,
 what retention purges within three days and which finalizers that resumes, and missing archives.
 
-Most counts examine the newest 10,000 trees or rows, and end in "+" if there are more; "~" marks an
-estimate. --exit-code ignores signals, incomplete trees, stopped bulks, paused schedules and notes.`,
+Most counts stop at the newest 10,000 rows and then end in "+"; "~" marks an estimate. --exit-code
+ignores signals, incomplete trees, stopped bulks, paused or blocked schedules, backlogs and notes.`,
 		Example: `  coppice status
   coppice status --queue mail
   coppice status --json | jq .orphans.count`,
@@ -60,7 +61,7 @@ estimate. --exit-code ignores signals, incomplete trees, stopped bulks, paused s
 			} else {
 				_, err = fmt.Fprint(a.Out, formatStatus(a, status, queues))
 			}
-			if err == nil && exitCode && status.NeedsAttention() {
+			if err == nil && exitCode && failsCheck(*status) {
 				return app.ErrReported
 			}
 			return err
@@ -70,6 +71,15 @@ estimate. --exit-code ignores signals, incomplete trees, stopped bulks, paused s
 	cmd.Flags().BoolVar(&exitCode, "exit-code", false, "exit with 1 if anything needs attention")
 	a.AddJSONFlag(cmd)
 	return cmd
+}
+
+// failsCheck decides --exit-code. Backlogs and long runs of schedules end by themselves, and must not fail a script's health check.
+// Whatever keeps them from ending counts on its own.
+func failsCheck(s dlq.Status) bool {
+	s.Problems = slices.DeleteFunc(slices.Clone(s.Problems), func(p dlq.StatusProblem) bool {
+		return p.Type == summary.Backlog || p.Type == summary.BlockedSchedule
+	})
+	return s.NeedsAttention()
 }
 
 // statusLine is a line of the status, with the arguments of the command to run next, if any.

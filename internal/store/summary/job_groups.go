@@ -43,7 +43,7 @@ const waitColumns = `id, root_id, queue, kind, coalesce(limit_key, '') AS key, r
 
 // firstSQL reads the first n entries of an index of jobs, and returns those that are wanted.
 func firstSQL(index, wanted, n string) string {
-	return `(SELECT * FROM (SELECT *, count(*) OVER () = ` + n + ` AS capped FROM (
+	return `(SELECT *, false AS probed FROM (SELECT *, count(*) OVER () = ` + n + ` AS capped FROM (
 		SELECT ` + waitColumns + `, ` + wanted + ` AS wanted FROM {s}.jobs WHERE ` + index + ` LIMIT ` + n + `) f) f WHERE wanted)`
 }
 
@@ -67,11 +67,23 @@ const (
 	moreJobsSQL = `SELECT (SELECT id FROM {s}.jobs ORDER BY id OFFSET $1::integer LIMIT 1) IS NOT NULL`
 )
 
+// probesSQL looks beyond the fronts of the queues, if there are more jobs than the limit: at evenly spaced ids, at the newest jobs,
+// and at those that the newest audit rows put on hold. It may repeat jobs, so it counts only for groups that nothing else found.
+const probesSQL = `(SELECT j.*, true, true, true FROM (
+		SELECT low + (high - low) * n / greatest($2::integer / 10, 1) FROM generate_series(1, $2::integer / 10) n, (
+			SELECT (SELECT id FROM {s}.jobs ORDER BY id LIMIT 1) AS low, (SELECT id FROM {s}.jobs ORDER BY id DESC LIMIT 1) AS high) r
+		UNION (SELECT id FROM {s}.jobs ORDER BY id DESC LIMIT $2::integer / 10)
+		UNION SELECT coalesce(job_id, root_id) FROM (SELECT * FROM {s}.audit ORDER BY id DESC LIMIT $2::integer) a WHERE action = 'hold'
+	) p (id) CROSS JOIN LATERAL (
+		SELECT ` + waitColumns + ` FROM {s}.jobs WHERE id = p.id AND closing IS NULL AND (held OR state = 'ready' AND NOT parked) OFFSET 0) j
+	WHERE (SELECT id FROM {s}.jobs ORDER BY id OFFSET $2::integer LIMIT 1) IS NOT NULL)`
+
 // jobGroupsSQL reads the first entries of jobs_ready, jobs_keyed, jobs_scheduled, jobs_limit_parked, jobs_group_parked and
 // jobs_unsealed, and both ends of jobs_pkey. Each group probes queues_pkey, limits_pkey, jobs_limit_running and jobs_pkey. It
 // scans workers, and the last minutes of queue_stats_pkey.
 var jobGroupsSQL = `WITH waiting AS MATERIALIZED (
-	SELECT queue, kind, key, obstacle, finalizes, count(*) AS n, bool_or(capped) AS capped, min(id) AS job, min(since) AS since
+	SELECT queue, kind, key, obstacle, finalizes, coalesce(nullif(count(*) FILTER (WHERE NOT probed), 0), count(*)) AS n,
+		coalesce(bool_or(capped) FILTER (WHERE NOT probed), true) AS capped, min(id) AS job, min(since) AS since
 	FROM (` + strings.Join([]string{
 	headsSQL("queue", `state = 'ready' AND NOT held AND group_key IS NULL AND limit_key IS NULL`, claimOrder, "true"),
 	headsSQL("queue", `state = 'ready' AND NOT held AND NOT parked AND (group_key IS NOT NULL OR limit_key IS NOT NULL)`, claimOrder, "true"),
@@ -82,6 +94,7 @@ var jobGroupsSQL = `WITH waiting AS MATERIALIZED (
 	firstSQL(jobsql.AwaitsUpgrade+` ORDER BY seal_by`, "NOT held", "$2::integer"),
 	firstSQL(`true ORDER BY id`, unindexed, "$2::integer"),
 	firstSQL(`id >= (SELECT id FROM {s}.jobs ORDER BY id OFFSET $2::integer LIMIT 1) ORDER BY id DESC`, unindexed, "$2::integer"),
+	probesSQL,
 }, "\n\tUNION ALL ") + `) j WHERE ` + inQueues + ` GROUP BY queue, kind, key, obstacle, finalizes
 ), live AS MATERIALIZED (
 	SELECT DISTINCT queues, kinds, finalizes FROM {s}.workers WHERE expires_at > now() AND NOT stopping

@@ -72,7 +72,7 @@ func (f *Findings) Steps(db *pgdb.DB, queues []string, limit int) []pgdb.Step {
 
 // Problems returns all problems, without their changes: by type, then those that need attention, then the largest.
 func (f *Findings) Problems() []Problem {
-	all := slices.Concat(jobProblems(f.jobs), pgdb.Column(f.schedules, lateSchedule.problem), pgdb.Column(f.expiring, expiring.problem))
+	all := slices.Concat(jobProblems(f.jobs), scheduleProblems(f.schedules), pgdb.Column(f.expiring, expiring.problem))
 	types := ProblemTypes()
 	rank := func(p Problem) int {
 		if p.NeedsAttention {

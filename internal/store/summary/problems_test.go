@@ -125,3 +125,41 @@ func TestStatusListsJobsBehindOlderWorkersAndTreeLimits(t *testing.T) {
 	requireProblems(t, k, "old_worker/ q 1 true", "backlog/tree_limit q 2 true")
 	k.Exec(`DELETE FROM coppice.jobs`) // they lack the rest of their trees
 }
+
+func TestStatusFindsProblemsDeepInABacklog(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	k.Exec(addWorker)
+	addJobs(k, 1000, "q", "k", -time.Hour)
+	k.Exec(`UPDATE coppice.jobs SET kind = 'middle' WHERE id BETWEEN 300 AND 450;
+		UPDATE coppice.jobs SET kind = 'newest' WHERE id = 998;
+		UPDATE coppice.jobs SET held = true WHERE id = 555;
+		INSERT INTO coppice.audit (root_id, action, actor) VALUES (555, 'hold', 'ann')`)
+	var got []string
+	for _, p := range read(t, k.Store, 100).Problems {
+		got = append(got, p.Type+" "+p.Kind)
+		require.True(t, p.Count.AtLeast)
+	}
+	require.ElementsMatch(t, []string{"unhandled_kind middle", "unhandled_kind newest", "held_jobs "}, got)
+}
+
+func TestStatusListsTicksThatWaitWithoutARecordOrBehindAnOlderRun(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	k.Exec(addWorker)
+	addJobs(k, 1, "q", "k", -time.Hour)
+	k.Exec(`INSERT INTO coppice.schedules (name, cron, zone, jitter_us, on_missed, window_us, pace, on_overlap, pause_on_failure,
+			kind, queues, job, version, cursor_at, watching, due_at)
+		VALUES ('s', '@hourly', 'UTC', 0, 'all', 0, 1, 'queue', true, 'k', '{q}', '{}', '', now(), true, now() + interval '1 hour');
+		INSERT INTO coppice.schedule_runs (schedule, scheduled_at, through_at, ticks, job_id, started_at, cause, state)
+		VALUES ('s', '2020-01-01Z', '2020-01-01Z', 1, 1, now(), 'tick', 'running')`)
+	requireProblems(t, k)
+	k.Exec(`UPDATE coppice.schedules SET cursor_at = now() - interval '3 hours'`)
+	requireProblems(t, k, "blocked_schedule/ q 1 true")
+	k.Exec(`UPDATE coppice.schedules SET end_at = cursor_at`)
+	requireProblems(t, k)
+	k.Exec(`INSERT INTO coppice.schedule_runs (schedule, scheduled_at, through_at, ticks, job_id, started_at, cause, state, on_overlap)
+		VALUES ('s', '2020-01-02Z', '2020-01-02Z', 1, 2, now(), 'tick', 'completed', NULL),
+			('s', '2020-01-03Z', '2020-01-03Z', 1, NULL, NULL, 'tick', 'queued', 'queue')`)
+	require.Equal(t, tree.ID(1), requireProblems(t, k, "blocked_schedule/ q 1 true")[0].Tree)
+}
