@@ -49,3 +49,18 @@ func TestStreamThatSkipsItselfEndsItsList(t *testing.T) {
 	k.work(registered(p))
 	requireOutput(k, p, k.insert(p.Node(Report{})), tally{})
 }
+
+func TestARunThatFailsFastDiesWithItsStreamButNotWithItemsThatProceed(t *testing.T) {
+	t.Parallel()
+	k := newFixture(t)
+	list := func(_ context.Context, _ *job, _ engine.None, emit func(string, string) error) error {
+		return errors.Join(emit("a", "a"), k.call("list"))
+	}
+	items := pipeline.Stream(pipeline.New[Report](), "list", list)
+	p := pipeline.Merge(pipeline.Each(items, "count", counted(k, "count", countWords), tree.OnDead(tree.Proceed)), "sum", sum)
+	k.work(registered(p))
+	k.setBroken("count a")
+	requireOutput(k, p, k.insert(p.Node(Report{}, tree.OnDead(tree.Fail))), 0)
+	k.setBroken("list")
+	k.dead(k.insert(p.Node(Report{}, tree.OnDead(tree.Fail))), "report")
+}

@@ -153,12 +153,19 @@ func (r run) step(i int, from stageArgs) (*tree.Node, error) {
 	from.Items = &r.defaults
 	switch {
 	case r.streamed(i):
-		return r.node(i, stageArgs{}, policy...).With(tree.Open(0)).Add(r.node(i-2, from, tree.Meta(metaProducer, "true"))), nil
+		return r.node(i, stageArgs{}, policy...).With(tree.Open(0), r.failWithStream).Add(r.node(i-2, from, tree.Meta(metaProducer, "true"))), nil
 	case from.After != "":
 		return r.node(i, from, policy...), nil
 	}
 	items, err := r.items(i-1, from.Input)
 	return r.node(i, stageArgs{}, policy...).Add(items...), err
+}
+
+// failWithStream keeps tree.Proceed on a merge from covering its Stream, in a run that fails fast.
+func (r run) failWithStream(s *tree.Spec) {
+	if r.policy.FailsFast && s.OnDead == tree.Proceed {
+		s.OnDead, s.TolerateRatio = tree.Fail, 1
+	}
 }
 
 // items describes the jobs of the Each at index i, for a list.
