@@ -12,7 +12,7 @@ import (
 )
 
 // pickedForBuilder is pickedSQL with the placeholders of a builder. It uses each parameter once, in order.
-var pickedForBuilder = regexp.MustCompile(`\$\d`).ReplaceAllString(pickedSQL, "?")
+var pickedForBuilder = regexp.MustCompile(`\$\d`).ReplaceAllString(pickedSQL, "?") //nolint:gochecknoglobals // never changed
 
 // addUnselected counts the dead letters that would be restored without being selected. It takes no locks.
 func (p *planner) addUnselected(ctx context.Context, rs *readSet, entries []tree.ID) error {

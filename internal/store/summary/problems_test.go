@@ -70,8 +70,8 @@ func TestBacklogsHaveACauseAndATimeToDrain(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.Exec(addWorker)
-	require.NoError(t, k.Store.SetLimit(t.Context(), "api", store.Limit{Rate: 1.0 / 1024}, store.By{Actor: "ann"}))
-	require.NoError(t, k.Store.SetLimit(t.Context(), "other", store.Limit{Rate: 1}, store.By{Actor: "bob"}))
+	require.NoError(t, k.SetLimit(t.Context(), "api", store.Limit{Rate: 1.0 / 1024}, store.By{Actor: "ann"}))
+	require.NoError(t, k.SetLimit(t.Context(), "other", store.Limit{Rate: 1}, store.By{Actor: "bob"}))
 	addJobs(k, 50, "rated", "k", 0)
 	addJobs(k, 40, "q", "k", time.Hour)
 	addJobs(k, 30, "narrow", "k", time.Hour)
@@ -98,8 +98,8 @@ func TestStatusAnnouncesPurgesAndMissingArchives(t *testing.T) {
 			SELECT id, id, 'waiting', 'k', 'q', 1, 2, now(), '{}' FROM generate_series(1, 2) id;
 		INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, kept, failed_at, args)
 			SELECT id, 1 + id % 2, 1 + id % 2, 'dead', 'k', 'q', 'fatal', id = 3, now() - interval '5 days', '{}' FROM generate_series(3, 6) id`)
-	retain := func(days time.Duration) {
-		_, err := dlq.New(k.Store).SetRetention(t.Context(), dlq.By{Actor: "ann"}, "q", days*24*time.Hour)
+	retain := func(days int) {
+		_, err := dlq.New(k.Store).SetRetention(t.Context(), dlq.By{Actor: "ann"}, "q", time.Duration(days)*24*time.Hour)
 		require.NoError(t, err)
 	}
 	retain(90)
