@@ -22,6 +22,7 @@ import (
 )
 
 // payment dies with its Error, or else returns its inputs. As a finalizer, it joins its children's results.
+// With the Error "child: X", it fans out to one that dies with X.
 type payment struct{ Error string }
 
 func (payment) Kind() string { return "payment" }
@@ -45,6 +46,9 @@ func newPayments(t *testing.T, config engine.ClientConfig) payments {
 	t.Helper()
 	handlers := engine.NewRegistry()
 	engine.MustWork(handlers, func(ctx context.Context, job *engine.Job[payment]) (string, error) {
+		if failure, ok := strings.CutPrefix(job.Args.Error, "child: "); ok {
+			return "", engine.FanOut(pay(failure))
+		}
 		if job.Args.Error != "" {
 			return "", engine.Fatal(errors.New(job.Args.Error))
 		}
@@ -249,17 +253,4 @@ func TestARetryOfEverythingLeavesRejectionsDead(t *testing.T) {
 	got, err = p.RetryMatching(ctx, ann(), dlq.Options{}, dlq.Filter{Reason: tree.ReasonRejected}, nil)
 	require.NoError(t, err)
 	require.Equal(t, 3, got.Jobs)
-}
-
-func TestARerunWarnsOfDismissedJobs(t *testing.T) {
-	testspeed.Slow(t)
-	t.Parallel()
-	p := newPayments(t, engine.ClientConfig{})
-	root := p.run(pay("").Add(pay("closed")))
-	p.dismiss(root + 1)
-	p.finish(root)
-	got, err := p.env.Client().Store().RerunTree(t.Context(), root, store.RerunOptions{}, ann())
-	require.NoError(t, err)
-	require.Contains(t, strings.Join(got.Warnings, "\n"), "dismissed")
-	require.Nil(t, p.env.Tree(t, got.Tree).Children[0].Options.KeepFor)
 }

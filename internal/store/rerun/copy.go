@@ -1,6 +1,7 @@
 package rerun
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
@@ -184,7 +185,7 @@ func (j *job) row() row {
 	}
 	switch {
 	case n.action == reuse:
-		r.Meta[metaReused], r.Removed = j.ID.String(), min(j.removed, j.missing())
+		r.Meta[metaReused], r.Removed = cmp.Or(j.dismissed, j.ID).String(), min(j.removed, j.missing())
 		if j.wasBlocked {
 			r.SealMillis = jobsql.BlockedFor.Milliseconds()
 		} else if !j.sealed {

@@ -54,8 +54,37 @@ func decide(jobs []*job, from *job, fansOut map[string]bool) error {
 		if err != nil {
 			return err
 		}
+		if j.dismissed != 0 && j.next.action != reuse {
+			return j.needsDismissed()
+		}
+		j.leaveOutDismissed(towards[j])
 	}
 	return nil
+}
+
+// leaveOutDismissed keeps those dismissed children cancelled that neither the job nor a sibling needs. via is as for resume.
+func (j *job) leaveOutDismissed(via *job) {
+	if j.requiresChildren || !slices.ContainsFunc(j.children, func(c *job) bool { return c.dismissed != 0 }) {
+		return
+	}
+	needed := map[string]bool{}
+	for _, c := range j.children {
+		for _, key := range c.after {
+			needed[key] = needed[key] || c.runs() && c.dismissed == 0
+		}
+	}
+	for _, c := range j.children {
+		if c.dismissed != 0 && c.runs() && c != via && !needed[c.Key] && !c.producer && c.Kind != tree.SignalKind {
+			c.next = successor{action: reuse}
+		}
+	}
+}
+
+func (j *job) needsDismissed() error {
+	if j.next.action == omit {
+		return refuse("%v is dismissed, and a repeated job would add it again; start from a later job, or insert the tree again", j)
+	}
+	return refuse("%v is dismissed, and the rerun cannot do without it; to run it after all, insert the tree again", j)
 }
 
 // continuing returns the action for a job that must run, although its inputs are unchanged.

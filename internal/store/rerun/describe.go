@@ -57,9 +57,11 @@ func describe(jobs []*job, from *job, runs []overlap.Run) Result {
 	name, steps := (*job).String, func(j *job) string { return tree.Clip(j.steps, 100) + " in " + j.String() }
 	out.OnceOnly = warn("once-only steps run again, and idempotency keys made from job ids will differ", steps,
 		func(j *job) bool { return j.steps != "" && j.next.action != reuse })
-	warn("dismissed jobs run again", name, func(j *job) bool { return j.dismissed && j.next.action != reuse })
+	warn("dismissed jobs do not run", name, func(j *job) bool { return j.dismissed != 0 })
 	warn("jobs that did not complete run too", name, func(j *job) bool { return j.next.unrequested })
-	warn("cancelled jobs stay cancelled", name, func(j *job) bool { return j.next.action == reuse && j.parent.runs() && j.state == tree.Cancelled })
+	warn("cancelled jobs stay cancelled", name, func(j *job) bool {
+		return j.next.action == reuse && j.parent.runs() && j.state == tree.Cancelled && j.dismissed == 0
+	})
 	warn("parents run without their deleted children again", name, func(j *job) bool { return j.next.removed > 0 })
 	warn("signals must be sent again", name, func(j *job) bool { return j.Kind == tree.SignalKind && j.next.action != reuse })
 	warn("signals are reused, because they do not depend on a repeated job", name,

@@ -18,6 +18,7 @@ const maxJobs = 2 * tree.MaxNodes
 type job struct {
 	Job
 	parentID         tree.ID
+	dismissed        tree.ID // the dismissed job that it is, or is a copy of; 0: none
 	claimSeq         int64
 	queue            string
 	state            tree.State
@@ -31,7 +32,6 @@ type job struct {
 	sealed, wasBlocked, hasInputs, olderWorker      bool
 	fannedOut, neverRan, hasCheckpoint, hasDedupKey bool
 	requiresChildren, producer, mayListStages       bool
-	dismissed                                       bool
 
 	parent   *job // nil for the root
 	children []*job
@@ -53,7 +53,8 @@ var shapeColumns = `id, kind, coalesce(child_key, ''), coalesce(parent_id, 0), c
 	round_checkpoint IS NOT NULL, dedup_key IS NOT NULL,
 	` + jobsql.RequiresChildren("meta") + `, (strpos(meta::text, '"coppice.producer":') > 0) IS TRUE,
 	(starts_with(round_checkpoint::text, '{"stages":[') OR ` + jobsql.KeyOf("round_checkpoint") + ` IS NOT NULL) IS TRUE,
-	state = 'cancelled' AND EXISTS (SELECT FROM {s}.dismissed_jobs d WHERE d.id = j.id OFFSET 0)`
+	coalesce(CASE WHEN state = 'cancelled' THEN (SELECT d.id FROM {s}.dismissed_jobs d
+		WHERE d.id = ANY (ARRAY[j.id, substring(j.meta ->> '` + metaReused + `' FROM '^[0-9]{1,18}$')::bigint]) LIMIT 1) END, 0)`
 
 // shapeSQL reads a tree in one snapshot, live jobs first. It uses the primary keys, history_id and the three indexes of trees,
 // without locks.
