@@ -77,7 +77,7 @@ func TestMoveProtectsHiddenDataAndEvidence(t *testing.T) {
 	run("dlq move --all --to-queue brief --dry-run").fails(exitFailed, "purges dead letters sooner")
 	run("dlq move %d --to-queue brief --force", dead[0]).ok()
 	run("queue retention brief --archive required --yes").ok()
-	run("dlq move %d --to-queue open", dead[0]).fails(exitFailed, "archives")
+	run("dlq move %d --to-queue open", dead[0]).fails(exitFailed, "requires archiving")
 	run("dlq move %d --to-queue secret", dead[1]).ok()
 	run("dlq move --all --to-queue open --force --yes").fails(exitFailed, "is hidden")
 	require.Equal(t, "brief", k.MustJob(dead[0]).Queue, "a refusal changes nothing")

@@ -73,6 +73,9 @@ func (r *Run) Begin(ctx context.Context) error {
 	if err == nil && fits {
 		fits, err = r.retry(ctx, earlier)
 	}
+	if err == nil && !fits && earlier != 0 {
+		err = r.refuseDismissed(ctx, earlier)
+	}
 	if err != nil {
 		return err
 	}
@@ -130,6 +133,24 @@ func (r *Run) retry(ctx context.Context, id tree.ID) (bool, error) {
 			return true, err
 		}
 	}
+}
+
+// refuseDismissed fails if a new tree would repeat a step that has a dismissed job in the earlier one.
+func (r *Run) refuseDismissed(ctx context.Context, earlier tree.ID) error {
+	for _, s := range r.Steps {
+		if r.record.Steps[s.Name].Done != 0 {
+			continue
+		}
+		found, _, err := dlq.New(r.store).Dismissed(ctx, dlq.Filter{RootID: earlier, Kind: s.Kind.Name}, dlq.Page{Limit: 1})
+		if err != nil {
+			return err
+		}
+		if len(found) > 0 {
+			return fmt.Errorf("job %d of step %s is dismissed, and continuing could run it again; remove the step, "+
+				"or remove the job's row and run coppice dlq delete --dismissed --tree %d", found[0].Entry.ID, s.Name, earlier)
+		}
+	}
+	return nil
 }
 
 // abandon ends a tree that will not continue. Its completed jobs stay in the history.

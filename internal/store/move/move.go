@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coppicehq/coppice/internal/store/backlog"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/payload"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
@@ -77,6 +78,8 @@ func (r Request) query(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, text string
 
 // obstacleSQL says why job p cannot go from queue a to queue b, or get the kind $3. $4 is Force.
 const obstacleSQL = `CASE
+	WHEN starts_with(p.queue, '` + backlog.LocalRunPrefix + `') OR starts_with($2::text, '` + backlog.LocalRunPrefix + `')
+		THEN 'a queue of "coppice run" serves only its pipeline, whose programs no worker has; select other queues'
 	WHEN p.kind <> $3::text AND starts_with(p.kind, '` + builtIn + `') THEN 'its kind is built in; select jobs by their kind'
 	WHEN p.kind <> $3::text AND (` + jobsql.IsBegunRun + ` OR p.child_key IS NOT NULL AND p.kind = (
 		SELECT kind FROM {s}.jobs WHERE id = p.parent_id AND round_checkpoint IS NOT NULL
@@ -84,7 +87,6 @@ const obstacleSQL = `CASE
 		THEN 'a pipeline that has started depends on its kind; insert a new run instead'
 	WHEN a.hidden AND b.hidden IS NOT TRUE THEN 'its queue is hidden and the new one is not; hide that one first'
 	WHEN $4::boolean THEN NULL
-	WHEN a.archive AND b.archive IS NOT TRUE THEN 'its queue archives dead letters and the new one does not; require that, or force the move'
 	WHEN a.archive AND b.archive IS NOT TRUE THEN 'its queue requires archiving and the new one does not; require it there, or force the move'
 	WHEN b.dead_retention IS NOT NULL AND CASE WHEN p.state = 'dead'
 		THEN a.dead_retention IS NULL OR greatest(b.dead_retention, b.dead_floor) < greatest(a.dead_retention, a.dead_floor)
