@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/lookup"
+	"github.com/coppicehq/coppice/internal/util/cause"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -94,8 +95,8 @@ func (s *Session) DeadFilter(ctx context.Context, v Values, restrict func(contex
 	if err != nil {
 		return f, err
 	}
-	for i := 0; i < len(f.Fingerprints) && !s.ExactFingerprints && !s.Dismissed; i++ {
-		matches, err := lookup.Fingerprints(ctx, s.db(), f.Fingerprints[i], 2)
+	for i := 0; i < len(f.Fingerprints) && !s.ExactFingerprints; i++ {
+		matches, err := lookup.Fingerprints(ctx, s.db(), f.Fingerprints[i], s.Dismissed, 2)
 		if err != nil {
 			return f, err
 		}
@@ -121,8 +122,19 @@ func (s *Session) PinCauses(ctx context.Context, f *dlq.Filter) error {
 	if err := deadletter.Prepare(ctx, s.db(), f); err != nil || s.OnUnknown == nil {
 		return err
 	}
-	for _, id := range deadletter.UnknownCauses(*f) {
-		s.OnUnknown("cause", id)
+	unknown := deadletter.UnknownCauses(*f)
+	for _, id := range slices.Concat(f.Causes, f.ExcludeCauses) {
+		known := !slices.Contains(unknown, id)
+		if _, variant := cause.CutVariant(id); known && variant != nil { // only the errors tell which variants exist
+			sample, more, err := deadletter.Sample(ctx, s.db(), dlq.Filter{Causes: []string{id}}, 1)
+			if err != nil {
+				return err
+			}
+			known = more || len(sample.IDs) > 0
+		}
+		if !known {
+			s.OnUnknown("cause", id)
+		}
 	}
 	return nil
 }

@@ -157,10 +157,11 @@ func retryInBulk(ctx context.Context, a *app.App, st *store.Store, p *ops.Plan[v
 	return nil
 }
 
-// retryExitError fails a retry that restored nothing, unless its filter matched nothing. If strict is set, any refusal
-// fails it.
+// retryExitError fails a retry that restored nothing, unless its filter matched nothing or it left rejections alone,
+// which is no failure. If strict is set, any refusal fails it.
 func retryExitError(sel ops.DeadSelection, r view.Retry, strict bool) error {
-	if strict && r.Total() > 0 || r.Jobs+r.Skipped == 0 && (sel.ByID || len(r.Refused) > 0 && !r.DryRun) {
+	rejections := r.Refused[dlq.RefusedRejected] + r.Refused[dlq.RefusedWithRejected]
+	if strict && r.Total() > 0 || r.Jobs+r.Skipped == 0 && (sel.ByID || len(r.Refused) > 0 && rejections == 0 && !r.DryRun) {
 		return app.ErrReported
 	}
 	return nil

@@ -65,7 +65,7 @@ the token in ` + metricsTokenEnv + `, which is valid for nothing else. On loopba
 open while no credentials and no --allow-host are configured.
 
 The server runs bulk operations, including unfinished ones that it finds at startup. Once a remote
-worker has registered, it also runs a reaper.`,
+worker has registered, or with --archive-dir, it also runs a reaper.`,
 		Example: `  coppice serve
   coppice serve --listen :8443 --tls-cert cert.pem --tls-key key.pem
   coppice serve --prefix /jobs --proxy 127.0.0.1 --proxy-role operator --allow-host ops.example.com
@@ -89,7 +89,7 @@ worker has registered, it also runs a reaper.`,
 	app.BoundedInt(cmd, &f.maxBodyMiB, "max-body", api.DefaultMaxBodyBytes>>20, 1, 1024, "maximum size of a request body, in MiB")
 	flags.BoolVar(&f.loginLink, "login-link", false, "print a login link (default: only without other credentials)")
 	flags.StringVar(&f.keysFile, "signing-keys", "", "JSON file with the keys of signed requests")
-	flags.BoolVar(&f.noReaper, "no-reaper", false, "run no reaper for remote workers")
+	flags.BoolVar(&f.noReaper, "no-reaper", false, "run no reaper")
 	a.AddArchiveFlag(cmd)
 	f.proxy.declare(cmd)
 	app.Repeatable(cmd, &f.schemas, "add-schema", "string", "also serve [NAME=]SCHEMA of this database; may be repeated")

@@ -16,13 +16,13 @@ import (
 const remoteCheckInterval = time.Second
 
 // reapForRemoteWorkers runs a reaper from when the site has a remote worker until ctx ends, since there may be no Go program
-// to run one.
+// to run one. With an archiver it needs no such worker, since it may be the only reaper that has one.
 func reapForRemoteWorkers(ctx context.Context, site *Site, archiver reaper.Archiver, logger *slog.Logger) {
 	db := pgdb.Of(site.Store)
 	for {
 		query, cancel := context.WithTimeout(ctx, headerTimeout)
 		found, _ := remote.Any(query, db) // requests report a database that is unavailable
-		found = found && lease.ExtendRemoteLeases(query, db) == nil
+		found = (found || archiver != nil) && lease.ExtendRemoteLeases(query, db) == nil
 		cancel()
 		if found {
 			break
@@ -40,7 +40,7 @@ func reapForRemoteWorkers(ctx context.Context, site *Site, archiver reaper.Archi
 		logger.ErrorContext(ctx, "cannot start a reaper", "error", err)
 		return
 	}
-	logger.InfoContext(ctx, "running a reaper for remote workers")
+	logger.InfoContext(ctx, "running a reaper")
 	<-ctx.Done()
 	_ = r.Stop(context.WithoutCancel(ctx)) // only its context could fail it
 }

@@ -95,11 +95,20 @@ const fingerprintsSQL = `SELECT fingerprint FROM ` + deadletter.DeadTallies + ` 
 	WHERE starts_with(lower(fingerprint), lower($1::text COLLATE "C"))
 	GROUP BY fingerprint HAVING sum(n) > 0 ORDER BY length(fingerprint), fingerprint LIMIT $2::integer`
 
+// dismissedFingerprintsSQL scans the dismissed entries, which have no tallies. It takes no locks.
+const dismissedFingerprintsSQL = `SELECT fingerprint FROM {s}.dismissed_jobs
+	WHERE starts_with(lower(fingerprint), lower($1::text COLLATE "C"))
+	GROUP BY fingerprint ORDER BY length(fingerprint), fingerprint LIMIT $2::integer`
+
 // Fingerprints lists up to limit (1 to MaxPage) fingerprints of dead letters that begin with prefix, in any letter
-// case, the shortest first.
-func Fingerprints(ctx context.Context, db *pgdb.DB, prefix string, limit int) ([]string, error) {
+// case, the shortest first. With dismissed, it lists those of dismissed entries.
+func Fingerprints(ctx context.Context, db *pgdb.DB, prefix string, dismissed bool, limit int) ([]string, error) {
+	text := fingerprintsSQL
+	if dismissed {
+		text = dismissedFingerprintsSQL
+	}
 	found, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowTo[string],
-		fingerprintsSQL, tree.CleanText(prefix, 3*len(prefix)), int32(jobsql.PageSize(limit)))
+		text, tree.CleanText(prefix, 3*len(prefix)), int32(jobsql.PageSize(limit)))
 	if err != nil {
 		return nil, fmt.Errorf("list fingerprints: %w", err)
 	}
