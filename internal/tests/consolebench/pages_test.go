@@ -37,7 +37,7 @@ func pages() []page {
 	}
 	const children = "/jobs/{tree}/children?limit=100"
 	return []page{
-		{"Overview", 15, []read{{"/status", 5}, {"/stats", 10}, {"/dead-letters/causes?quick=true", 10}}},
+		{"Overview", 15, []read{{"/status", 5}, {"/stats", 10}, {"/dead-letters/causes?quick=true", 10}, {"/dead-letters/compare", 60}}},
 		{"Overview, then its charts", 0, []read{{"/stats", 0}, {"/queues", 0}}},
 		{"Overview, a week of one queue", 0, once("/stats?range=7d&queue=email")},
 		{"Causes", 6, causes("")},

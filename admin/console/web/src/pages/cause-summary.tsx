@@ -2,7 +2,7 @@ import type { Answer } from "../data/api";
 import { count, plural } from "../data/format";
 import { useQuery } from "../data/query";
 import { href } from "../data/route";
-import { Card } from "../ui/layout";
+import { Card, Notice } from "../ui/layout";
 import { Loaded } from "../ui/loaded";
 import { Bar } from "../ui/state";
 import { Code } from "../ui/values";
@@ -17,14 +17,46 @@ function percent(share: number): string {
   return share > 0 && share < 0.01 ? "<1%" : `${Math.floor(100 * share + 1e-9)}%`;
 }
 
-function Trait({ trait, of, params }: { trait: Kind["traits"][number]; of: Kind; params: DeadParams }) {
+interface TraitProps {
+  trait: Kind["traits"][number];
+  of: Kind;
+  params: DeadParams;
+}
+
+function TraitLink({ trait, of, params }: TraitProps) {
   const subject = trait.type === "arg" ? trait.field : `${trait.type} ${trait.value}`;
   const text = <code class="wrap">{trait.absent ? `no ${subject}` : trait.type === "arg" ? `${subject} = ${trait.value}` : subject}</code>;
   // A link that replaced a condition would select more than is counted here.
   const narrows = trait.filter && Object.keys(trait.filter).every((name) => !params[name]);
+  return narrows ? <a href={href("/dead-letters", { ...params, ...trait.filter, kind: of.kind, tab: "entries" })}>{text}</a> : text;
+}
+
+/** Warns of args and tags that no compared completed job has. Such jobs may be unsafe to retry although their errors look like the rest. */
+export function Unusual({ kinds = [], params }: { kinds?: Kind[]; params: DeadParams }) {
+  const found = kinds.flatMap((of) =>
+    of.traits
+      .filter((trait) => of.completed > 0 && trait.completed === 0 && trait.type !== "worker")
+      .slice(0, 2)
+      .map((trait) => ({ trait, of })),
+  );
+  if (found.length === 0) return null;
+  return (
+    <Notice tone="warn">
+      <strong>Some differ from the completed jobs of their kind. Check them before you retry.</strong>
+      {found.map(({ trait, of }, i) => (
+        <p key={i} class="wrap unusual">
+          {`${percent(trait.dead_share)} of ${of.kind}: `}
+          <TraitLink trait={trait} of={of} params={params} />
+        </p>
+      ))}
+    </Notice>
+  );
+}
+
+function Trait({ trait, of, params }: TraitProps) {
   return (
     <li class="stack tight">
-      {narrows ? <a href={href("/dead-letters", { ...params, ...trait.filter, kind: of.kind, tab: "entries" })}>{text}</a> : text}
+      <TraitLink trait={trait} of={of} params={params} />
       <div class="shares small muted">
         <Bar total={of.dead} parts={[{ name: "dead", count: trait.dead, tone: "bad" }]} />
         <span>{`${percent(trait.dead_share)} of the dead`}</span>

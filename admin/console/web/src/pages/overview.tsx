@@ -9,6 +9,7 @@ import { openDialog } from "../ui/dialog";
 import { Card, Figure, Figures, Page } from "../ui/layout";
 import { Loaded } from "../ui/loaded";
 import { State, type Tone } from "../ui/state";
+import { Unusual } from "./cause-summary";
 import { CauseText, Deaths, rowsOf } from "./causes";
 import { Charts } from "./charts";
 import { byFilter } from "./dead-selection";
@@ -45,6 +46,7 @@ const shownCauses = 8;
 /** The largest sets of related causes. */
 function TopCauses() {
   const query = useQuery("/dead-letters/causes", { quick: true }, { every: 10 });
+  const compared = useQuery("/dead-letters/compare", {}, { every: 60 });
   return (
     <li class="top-causes">
       <Loaded query={query} lines={2}>
@@ -67,6 +69,7 @@ function TopCauses() {
           </ul>
         )}
       </Loaded>
+      <Unusual kinds={compared.data?.kinds} params={{}} />
     </li>
   );
 }

@@ -9,6 +9,7 @@ import { Figure, Figures, Notice } from "../ui/layout";
 import { JobLink, TreeLink } from "../ui/values";
 import { confirmed } from "./confirmed";
 import { Scope, type DeadSelection } from "./dead-selection";
+import { Unusual } from "./cause-summary";
 import { SelectedCauses, Unselected, unselectedWarnings } from "./retry-contents";
 
 type Plan = Schema["PlanResult"];
@@ -187,6 +188,9 @@ export function RetryDialog({ selection }: { selection: DeadSelection }) {
   const causes = usePreview(null, async (signal) =>
     selection.byFilter ? get("/dead-letters/causes", { ...selection.params, quick: true }, signal) : null,
   );
+  const compared = usePreview(null, async (signal) =>
+    selection.byFilter ? get("/dead-letters/compare", selection.params, signal) : null,
+  );
   const offered = new Set(plan?.warnings.flatMap((warning) => warning.options));
   const offer = (option: "release" | "skip_superseded" | "again" | "allow_undone") => offered.has(option) || form[option];
   const offerOrphans = offered.has("detach") || form.orphans !== "leave";
@@ -206,7 +210,7 @@ export function RetryDialog({ selection }: { selection: DeadSelection }) {
       wide
       title="Retry dead letters"
       confirm={plan?.more ? "Retry all that match" : plan ? `Retry ${plural(plan.jobs, "job")}` : "Retry"}
-      disabled={!preview.current || !(causes.current || causes.error) || (changes === 0 && !plan?.more)}
+      disabled={!preview.current || ![causes, compared].every((read) => read.current || read.error) || (changes === 0 && !plan?.more)}
       run={run}
     >
       <Scope selection={selection} />
@@ -227,6 +231,7 @@ export function RetryDialog({ selection }: { selection: DeadSelection }) {
       </Previewed>
       {plan?.more && <Coverage plan={plan} stopped={preview.stopped} />}
       {plan && <SelectedCauses preview={causes} params={selection.params} />}
+      {plan && <Unusual kinds={compared.data?.kinds} params={selection.params} />}
       {plan && <Unselected plan={plan} only={bind("only")} />}
       <div class="halves plan">
         <fieldset class="stack options">
