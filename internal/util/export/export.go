@@ -72,7 +72,7 @@ func (w *Writer) Write(values ...any) error {
 		if w.csv != nil {
 			cells[i] = cell(encoded)
 		} else {
-			cells[i] = `"` + w.columns[i] + `":` + string(encoded)
+			cells[i] = `"` + w.columns[i] + `":` + escapeControls(string(encoded))
 		}
 	}
 	if w.csv != nil {
@@ -84,6 +84,19 @@ func (w *Writer) Write(values ...any) error {
 		return nil
 	}
 	return w.flush()
+}
+
+// escapeControls escapes the characters that JSON allows in a string, but that could control a terminal.
+func escapeControls(encoded string) string {
+	var out strings.Builder
+	start := 0
+	for i, r := range encoded {
+		if r > '~' && (unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r)) {
+			fmt.Fprintf(&out, `%s\u%04x`, encoded[start:i], r)
+			start = i + utf8.RuneLen(r)
+		}
+	}
+	return out.String() + encoded[start:]
 }
 
 // Finish writes the remaining rows if failure is nil. Otherwise it returns failure, and ends any output with a line that says
