@@ -55,7 +55,16 @@ func TestInvalidCommandLinesAreUsageErrors(t *testing.T) {
 		if cmd.CommandPath() == "coppice dlq edit" {
 			words = append(words, "--priority", "1")
 		}
-		if strings.Contains(cmd.Use, "ID [NAME]") {
+		if cmd.CommandPath() == "coppice dlq complete" {
+			words = append(words, "--result", "null")
+		}
+		if cmd.CommandPath() == "coppice dlq dismiss" {
+			words = append(words, "--why", "done")
+		}
+		if cmd.Name() == "move" {
+			words = append(words, "--to-queue", "q")
+		}
+		if strings.Contains(cmd.Use, "[ID] [NAME]") {
 			words = append(words, "1")
 		}
 		if cmd.CommandPath() == "coppice run" {
@@ -71,7 +80,7 @@ func TestInvalidCommandLinesAreUsageErrors(t *testing.T) {
 		} else if strings.Contains(cmd.Use, "...") {
 			want = `invalid ID "surplus"`
 		}
-		newConsole(t).run(append(words, "1", "surplus")...).fails(exitUsage, want)
+		t.Run(cmd.CommandPath(), func(t *testing.T) { newConsole(t).run(append(words, "1", "surplus")...).fails(exitUsage, want) })
 	}
 	for words, want := range map[string]string{
 		"tre":                                    `unknown command "tre", did you mean "tree"?`,
