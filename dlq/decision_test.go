@@ -246,7 +246,7 @@ func TestARetryOfEverythingLeavesRejectionsDead(t *testing.T) {
 	bulk, err = p.Run(ctx, bulk.ID, nil)
 	require.NoError(t, err)
 	require.EqualValues(t, 1, bulk.Jobs)
-	got, err := p.RetryMatching(ctx, ann(), dlq.Options{Only: true}, dlq.Filter{Queue: tree.DefaultQueue}, nil)
+	got, err := p.RetryMatching(ctx, ann(), dlq.Options{Only: true}, dlq.Filter{All: true, Queue: tree.DefaultQueue}, nil)
 	require.NoError(t, err)
 	require.Equal(t, 1, got.Jobs)
 	require.Equal(t, []dlq.RefusedBecause{dlq.RefusedMustRun}, reasonsOf(p.complete(root+1).Refused))

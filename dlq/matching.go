@@ -50,7 +50,7 @@ func (l *Letters) eachBatch(ctx context.Context, f Filter, do func(bounded *Filt
 // first. After any other error, the trees restored so far stay restored. It is safe to repeat the call. An
 // empty filter is rejected with [ErrAll].
 //
-// Rejected signal steps that match stay dead ([RefusedRejected]), unless f selects by id, tree, parent, kind, reason or error.
+// Rejected signal steps that match stay dead ([RefusedRejected]), unless f selects by id, tree, parent, queue, kind, reason or error.
 func (l *Letters) RetryMatching(ctx context.Context, by By, o Options, f Filter, progress func(Retried)) (*Retried, error) {
 	total := &Retried{}
 	var skipped deadletter.Skipped

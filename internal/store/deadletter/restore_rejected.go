@@ -9,9 +9,9 @@ import (
 )
 
 // SkipsRejections reports whether a retry by f leaves the rejected signal steps among its matches dead, because f does not say
-// which jobs or failures are meant. With All, ids only bound the selection.
+// which jobs or failures are meant. With All, ids and queues only bound the selection.
 func SkipsRejections(f *DeadFilter) bool {
-	return f != nil && (f.IDs == nil || f.All) && f.namedByBulk == 0 && !f.byTree() && !f.byParent() &&
+	return f != nil && (f.All || f.IDs == nil && f.Queue == "" && len(f.Queues) == 0) && f.namedByBulk == 0 && !f.byTree() && !f.byParent() &&
 		f.Kind+string(f.Reason)+f.Fingerprint == "" && len(f.Kinds)+len(f.Reasons)+len(f.Fingerprints)+len(f.Causes)+len(f.texts()) == 0
 }
 
