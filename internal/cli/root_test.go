@@ -80,7 +80,7 @@ func TestInvalidCommandLinesAreUsageErrors(t *testing.T) {
 		} else if strings.Contains(cmd.Use, "...") {
 			want = `invalid ID "surplus"`
 		}
-		t.Run(cmd.CommandPath(), func(t *testing.T) { newConsole(t).run(append(words, "1", "surplus")...).fails(exitUsage, want) })
+		newConsole(t).run(append(words, "1", "surplus")...).fails(exitUsage, want)
 	}
 	for words, want := range map[string]string{
 		"tre":                                    `unknown command "tre", did you mean "tree"?`,
