@@ -64,6 +64,8 @@ func FuzzCommandLine(f *testing.F) {
 		line := slices.Clone(lines[int(which)%len(lines)])
 		if i := slices.Index(line, ""); i >= 0 {
 			line[i] = text
+		} else if last := line[len(line)-1]; last == "--output=" || last == "--archive-dir=" { // these write to the path
+			line[len(line)-1] += t.TempDir() + "/x" + strings.ReplaceAll(text, "..", "")
 		} else {
 			line[len(line)-1] += text
 		}
