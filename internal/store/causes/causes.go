@@ -24,7 +24,7 @@ const (
 	sampleSize   = 1_200 // of a cause: it misses a minority of 1% with a probability of 0.99^1200, or 6 in a million
 	maxWork      = 30_000
 	bytesPerWork = 500
-	maxStatuses  = 3 // causes that differ only in their status code share a sample of up to so many times the size
+	maxStatuses  = 3 // causes that differ only in their status code share a sample of up to this multiple of sampleSize
 )
 
 // Report is a list of causes with what their samples show. dlq.Breakdown documents the fields.

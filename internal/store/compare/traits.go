@@ -146,7 +146,7 @@ func addArgs(facts map[fact]bool, args any) (cut bool) {
 	return cut
 }
 
-// significant reports whether a trait is clearly more frequent among so many dead letters than among so many completed jobs, by a
+// significant reports whether a trait is clearly more frequent among the dead letters than among the completed jobs, by a
 // two-proportion z-test. Without completed jobs, most dead letters must have it.
 func (t *Trait) significant(dead, completed int) bool {
 	if completed == 0 {

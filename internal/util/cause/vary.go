@@ -9,10 +9,10 @@ import (
 
 // What counts as few values.
 const (
-	fewValues  = 12  // so many are all listed, however rare
-	fewSingles = 3   // unless more than so many occur once, which suggests that they contain ids
-	manyWords  = 40  // words are listed if so many cover most texts; for numbers it is fewValues
-	rareValues = 300 // beyond fewValues, a value is listed if one in so many texts has it
+	fewValues  = 12  // this many are all listed, however rare
+	fewSingles = 3   // unless more than this many occur once, which suggests that they contain ids
+	manyWords  = 40  // words are listed if this many cover most texts; for numbers it is fewValues
+	rareValues = 300 // beyond fewValues, a value is listed if one in this many texts has it
 	maxParts   = 8
 )
 
