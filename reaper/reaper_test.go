@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
@@ -129,8 +130,19 @@ func TestReaperStartedDuringAnOutageExtendsLeasesInFull(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)
 	claimAll(t, s, db, tree.New(job{}))
-	exec(t, db, `UPDATE coppice.workers SET beat_at = pg_postmaster_start_time(),
-		expires_at = pg_postmaster_start_time() + (now() - pg_postmaster_start_time()) / 2`)
+	exec(t, db, `UPDATE coppice.workers SET beat_at = now() - interval '2 hours', expires_at = now() - interval '1 hour';
+		CREATE SCHEMA long_up;
+		CREATE FUNCTION long_up.pg_postmaster_start_time() RETURNS timestamptz LANGUAGE sql AS $$SELECT now() - interval '1 day'$$`)
+	config := db.Pool.Config()
+	config.ConnConfig.RuntimeParams["search_path"] = "long_up, pg_catalog" // a recent start would extend the lease too
+	pool, err := pgxpool.NewWithConfig(t.Context(), config)
+	require.NoError(t, err)
+	defer pool.Close()
+	s, err = store.New(pool, db.Schema)
+	require.NoError(t, err)
+	expired, err := s.CountUnrescued(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, 1, expired)
 	r := newReaper(t, s, reaper.Config{})
 	exec(t, db, `ALTER SCHEMA coppice RENAME TO renamed`)
 	require.Error(t, r.Pass(t.Context()))

@@ -178,8 +178,9 @@ func TestManyExpiredWorkersAreRescuedInOneCall(t *testing.T) {
 	require.Len(t, k.MustClaim(last, tree.DefaultQueue, 1), 1)
 	require.Len(t, k.MustClaim(k.Worker(), tree.DefaultQueue, 1), 1)
 	commit := k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(locked))
+	// These leases have no length, because a server that has just started grants each a whole new one.
 	k.Exec(`INSERT INTO coppice.workers (id, started_at, expires_at, beat_at, pid, name, host, queues, kinds, finalizes)
-		SELECT -n, started_at, now() - interval '1 hour', now() - interval '1 hour 1 second', pid, name, host, queues, kinds, finalizes
+		SELECT -n, started_at, now() - interval '1 hour', now() - interval '1 hour', pid, name, host, queues, kinds, finalizes
 		FROM coppice.workers, generate_series(1, 250) AS n WHERE id = $1`, int64(last))
 	k.Exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 minute' * CASE WHEN id = $1 THEN 1 ELSE 100 END
 		WHERE id > 0`, int64(last))
