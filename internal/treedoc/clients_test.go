@@ -1,12 +1,14 @@
 package treedoc_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"os"
-	"regexp"
+	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -18,50 +20,108 @@ import (
 
 // property is the part of a JSON Schema that the types of the clients express.
 type property struct {
-	Type       []string
-	Enum       []*string
-	Required   []string
-	Properties map[string]property
+	Ref         string `json:"$ref"`
+	Description string
+	Type        any // a name, or a list of names
+	Enum        []*string
+	Items       *property
+	Required    []string
+	Properties  map[string]property
 }
 
-// clientTypes returns the type of a field in each client.
-func (p property) clientTypes(t *testing.T, field string) (python, typeScript string) {
-	t.Helper()
+// bothClients is a piece of source code in each language.
+type bothClients struct{ python, typeScript string }
+
+func (b bothClients) within(python, typeScript string) bothClients {
+	return bothClients{fmt.Sprintf(python, b.python), fmt.Sprintf(typeScript, b.typeScript)}
+}
+
+// typeWriter writes a file of declarations for each client.
+type typeWriter struct {
+	t     *testing.T
+	text  bothClients
+	known map[string]bothClients // types that are not derived, by the name of a field or a schema
+}
+
+func (w *typeWriter) typeOf(field string, p property) bothClients {
+	if known, ok := w.known[path.Base(cmp.Or(p.Ref, field))]; ok {
+		return known
+	}
+	require.Empty(w.t, p.Ref, "declare the type of %s before its use", field)
+	if p.Items != nil {
+		return w.typeOf(field, *p.Items).within("Sequence[%s]", "readonly %s[]")
+	}
 	var values []string
 	for _, value := range p.Enum {
 		if value != nil {
-			values = append(values, `"`+*value+`"`)
+			values = append(values, strconv.Quote(*value))
 		}
 	}
-	switch {
-	case values != nil:
-		return "Literal[" + strings.Join(values, ", ") + "]", strings.Join(values, " | ")
-	case p.Properties != nil:
-		return typeName(field), typeName(field)
-	case field == "children":
-		return "Sequence[JobDocument]", "readonly JobDocument[]"
-	case field == "on_failure":
-		return "JobDocument", "JobDocument"
-	case field == "run_at":
-		return "str", "string | Date"
+	if values != nil {
+		return bothClients{"Literal[" + strings.Join(values, ", ") + "]", strings.Join(values, " | ")}
 	}
-	types, ok := map[string][2]string{
-		"": {"Any", "unknown"}, "string": {"str", "string"}, "integer": {"int", "number"}, "number": {"float", "number"},
-		"boolean":       {"bool", "boolean"},
-		"number string": {"Duration", "Duration"},
-		"array":         {"Sequence[str]", "readonly string[]"},
-		"object":        {"Mapping[str, str]", "Readonly<Record<string, string>>"},
-	}[strings.TrimSuffix(strings.Join(p.Type, " "), " null")]
-	require.True(t, ok, "the clients have no type for %s, which is %v", field, p.Type)
-	return types[0], types[1]
+	simple, ok := map[string]bothClients{
+		"<nil>": {"Any", "unknown"}, "string": {"str", "string"}, "integer": {"int", "number"}, "number": {"float", "number"},
+		"boolean": {"bool", "boolean"}, "number string": {"Duration", "Duration"},
+	}[strings.TrimSuffix(strings.Trim(fmt.Sprint(p.Type), "[]"), " null")]
+	require.True(w.t, ok, "the clients have no type for %s, which is %v", field, p.Type)
+	return simple
 }
 
-// typeName converts wait_for to WaitFor.
-func typeName(field string) (name string) {
-	for word := range strings.SplitSeq(field, "_") {
-		name += strings.ToUpper(word[:1]) + word[1:]
+// declare writes the type of an object. An optional field is omitted rather than null.
+func (w *typeWriter) declare(name, doc string, object property) {
+	require.NotEmpty(w.t, object.Properties, name)
+	var required, optional bothClients
+	for _, field := range slices.Sorted(maps.Keys(object.Properties)) {
+		p := object.Properties[field]
+		fields, mark, types := &optional, "?", w.typeOf(field, p)
+		if slices.Contains(object.Required, field) {
+			fields, mark = &required, ""
+			if strings.Contains(fmt.Sprint(p.Type), "null") {
+				types = types.within("%s | None", "%s | null")
+			}
+		}
+		if p.Description != "" {
+			fields.typeScript += "  /** " + p.Description + " */\n"
+		}
+		fields.python += fmt.Sprintf("    %s: %s\n", field, types.python)
+		fields.typeScript += fmt.Sprintf("  %s%s: %s;\n", field, mark, types.typeScript)
 	}
-	return name
+	w.text.typeScript += fmt.Sprintf("\n/** %s */\nexport interface %s {\n%s}\n", doc, name, required.typeScript+optional.typeScript)
+
+	base := "TypedDict"
+	if optional.python != "" {
+		if required.python != "" { // Python 3.9 has no NotRequired
+			base = "_" + name
+			w.text.python += fmt.Sprintf("\n\nclass %s(TypedDict):\n%s", base, required.python)
+		}
+		base += ", total=False"
+	}
+	w.text.python += fmt.Sprintf("\n\nclass %s(%s):\n    \"\"\"%s\"\"\"\n\n%s", name, base, doc, cmp.Or(optional.python, required.python))
+}
+
+// check compares a module of each client with the text. Under "make generate" it writes the module first.
+func (w *typeWriter) check(module, source string) {
+	notice := fmt.Sprintf(" Code generated by \"make generate\" from %s. DO NOT EDIT.\n", source)
+	for file, want := range map[string]string{
+		"clients/python/src/coppice/_" + module + ".py": "#" + notice + w.text.python,
+		"clients/typescript/src/" + module + ".ts":      "//" + notice + w.text.typeScript,
+	} {
+		if os.Getenv("UPDATE_DOCS") != "" {
+			require.NoError(w.t, os.WriteFile("../../"+file, []byte(want), 0o644))
+		}
+		assert.Equal(w.t, want, readFiles(w.t, file), "%s is out of date; run make generate", file)
+	}
+}
+
+const pythonImports = `
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any, Literal, TypedDict`
+
+func metaType() bothClients {
+	return bothClients{"Mapping[str, str]", "Readonly<Record<string, string>>"}
 }
 
 func TestDocumentTypesOfTheClientsAreCurrent(t *testing.T) {
@@ -70,44 +130,56 @@ func TestDocumentTypesOfTheClientsAreCurrent(t *testing.T) {
 		Defs struct{ Job property } `json:"$defs"`
 	}
 	require.NoError(t, json.Unmarshal(treedoc.JSONSchema(), &schema))
-	delete(schema.Defs.Job.Properties, "$schema") // only for files
-	checkClientType(t, "JobDocument", schema.Defs.Job)
+	job := schema.Defs.Job
+	delete(job.Properties, "$schema") // only for files
+
+	const duration = `Seconds, or a string with a unit, such as "90m".`
+	w := typeWriter{t: t, known: map[string]bothClients{
+		"backoff": {"Backoff", "Backoff"}, "wait_for": {"WaitFor", "WaitFor"},
+		"child": {"JobDocument", "JobDocument"}, "on_failure": {"JobDocument", "JobDocument"},
+		"meta": metaType(), "run_at": {"str", "string | Date"},
+		"on_failure_when": {"Sequence[str]", "readonly string[]"}, // as released
+	}}
+	w.text.python = pythonImports + ", Union\n\nDuration = Union[float, str]\n\"\"\"" + duration + "\"\"\"\n"
+	w.text.typeScript = "\n/** " + duration + " */\nexport type Duration = number | string;\n"
+	w.declare("Backoff", "The delays between attempts.", job.Properties["backoff"])
+	w.declare("WaitFor", "Makes a job a step that waits for the signal `name`.", job.Properties["wait_for"])
+	w.declare("JobDocument", "A job and its descendants. Only `kind` is required. Children do not inherit the queue.", job)
+	w.check("document", "docs/tree.schema.json")
 }
 
-// checkClientType checks the declarations of an object, and of those within it, in both clients.
-func checkClientType(t *testing.T, name string, object property) {
-	t.Helper()
-	const pythonFile, typeScriptFile = "clients/python/src/coppice/_document.py", "clients/typescript/src/document.ts"
-	var required, optional struct{ python, typeScript string }
-	for _, field := range slices.Sorted(maps.Keys(object.Properties)) {
-		p := object.Properties[field]
-		if p.Properties != nil {
-			checkClientType(t, typeName(field), p)
-		}
-		fields, mark := &optional, "?"
-		if slices.Contains(object.Required, field) {
-			fields, mark = &required, ""
-		}
-		python, typeScript := p.clientTypes(t, field)
-		fields.python += fmt.Sprintf("    %s: %s\n", field, python)
-		fields.typeScript += fmt.Sprintf("  %s%s: %s;\n", field, mark, typeScript)
+func TestResponseTypesOfTheClientsAreCurrent(t *testing.T) {
+	t.Parallel()
+	var api struct {
+		Components struct{ Schemas map[string]property }
 	}
-	checkGenerated(t, typeScriptFile, `export interface `+name+` \{\n([^}]*)`, required.typeScript+optional.typeScript)
-	checkGenerated(t, pythonFile, `class `+name+`\(\w+, total=False\):\n.*\n\n((?:\n?    .*\n)*)`, optional.python)
-	if required.python != "" { // they are in a base class, which precedes it
-		checkGenerated(t, pythonFile, `\(TypedDict\):\n((?:    .*\n)*)\n\nclass `+name+`\(_`, required.python)
-	}
-}
+	require.NoError(t, json.Unmarshal([]byte(readFiles(t, "docs/openapi.json")), &api))
 
-// checkGenerated compares the part of a file that the pattern captures. Under "make generate" it replaces it instead.
-func checkGenerated(t *testing.T, file, pattern, want string) {
-	t.Helper()
-	text := readFiles(t, file)
-	at := regexp.MustCompile(pattern).FindStringSubmatchIndex(text)
-	require.NotNil(t, at, "%s needs a declaration that matches %s", file, pattern)
-	if os.Getenv("UPDATE_DOCS") != "" {
-		require.NoError(t, os.WriteFile("../../"+file, []byte(text[:at[2]]+want+text[at[3]:]), 0o644))
-		return
+	w := typeWriter{t: t, text: bothClients{python: pythonImports + "\n"}, known: map[string]bothClients{"meta": metaType()}}
+	for _, d := range []struct {
+		schema, name, doc string
+		only              []string // the fields that a client reads, if it does not return the response
+		typeScriptOnly    bool
+	}{
+		{schema: "Counters", name: "ChildCounts", doc: "The children of a job, by outcome."},
+		{schema: "Failure", name: "FailedAttempt", doc: "One failed attempt of a job."},
+		{schema: "Job", name: "JobInfo", doc: "A job that is live, dead or in the history."},
+		{schema: "AttemptLog", doc: "The log of one attempt."},
+		{schema: "SentSignal", doc: "What a signal did."},
+		{schema: "Insert", name: "Inserted", doc: "What an insert did.", typeScriptOnly: true},
+		{schema: "JobOutcome", doc: "How a job ended, or that it has not.", typeScriptOnly: true},
+		{schema: "Refusal", doc: "Why a dead letter was not retried.", typeScriptOnly: true},
+		{schema: "RetryResult", doc: "What a retry did.", only: []string{"jobs", "refusals"}, typeScriptOnly: true},
+		{schema: "Session", doc: "The server's settings.", only: []string{"schema", "encrypts"}, typeScriptOnly: true},
+	} {
+		object, name, python := api.Components.Schemas[d.schema], cmp.Or(d.name, d.schema), w.text.python
+		maps.DeleteFunc(object.Properties, func(field string, _ property) bool { return d.only != nil && !slices.Contains(d.only, field) })
+		w.declare(name, d.doc, object)
+		w.known[d.schema] = bothClients{name, name}
+		if d.typeScriptOnly {
+			w.text.python = python
+		}
 	}
-	assert.Equal(t, want, text[at[2]:at[3]], "%s is out of date; run make generate", file)
+	w.text.typeScript = strings.ReplaceAll(w.text.typeScript, ": readonly ", ": ") // a response belongs to the caller
+	w.check("responses", "docs/openapi.json")
 }

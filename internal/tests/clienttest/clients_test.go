@@ -1,14 +1,9 @@
 package clienttest_test
 
 import (
-	"encoding/json"
-	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
-	"slices"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -96,37 +91,5 @@ func TestTheManualShowsTheExamples(t *testing.T) {
 	t.Parallel()
 	for _, example := range []string{"clients/python/examples/count_words.py", typeScriptExample} {
 		assert.Contains(t, read(t, "docs/clients.md"), "\n"+read(t, example)+"```\n", example)
-	}
-}
-
-func TestDocumentTypesHaveTheFieldsOfTheAPI(t *testing.T) {
-	t.Parallel()
-	var api struct {
-		Components struct {
-			Schemas map[string]struct {
-				Properties map[string]struct{ Enum []string }
-			}
-		}
-	}
-	require.NoError(t, json.Unmarshal([]byte(read(t, "docs/openapi.json")), &api))
-	// In Python, the required fields are in a base class.
-	python := strings.NewReplacer("(_Kind, total=False):", "():\n    kind: str", "(_Signal, total=False):", "():\n    name: str").
-		Replace(read(t, "clients/python/src/coppice/_document.py"))
-	for language, source := range map[string]string{"Python": python, "TypeScript": read(t, "clients/typescript/src/document.ts")} {
-		for name, schema := range map[string]string{"JobDocument": "JobDefinition", "Backoff": "Backoff", "WaitFor": "WaitFor"} {
-			want := api.Components.Schemas[schema].Properties
-			delete(want, "$schema") // for editors
-			require.NotEmpty(t, want, schema)
-			got := map[string]string{}
-			body := regexp.MustCompile(`(?:class|interface) ` + name + `\b.*\n((?: .*\n|\n)+)`).FindStringSubmatch(source)
-			require.NotNil(t, body, "%s: %s", language, name)
-			for _, field := range regexp.MustCompile(`(?m)^ +(\w+)\??: (.+)$`).FindAllStringSubmatch(body[1], -1) {
-				got[field[1]] = field[2]
-				for _, value := range want[field[1]].Enum {
-					assert.Contains(t, field[2], `"`+value+`"`, "%s: %s.%s", language, name, field[1])
-				}
-			}
-			assert.Equal(t, slices.Sorted(maps.Keys(want)), slices.Sorted(maps.Keys(got)), "%s: %s", language, name)
-		}
 	}
 }
