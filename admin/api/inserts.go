@@ -13,6 +13,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
+	"github.com/coppicehq/coppice/admin/api/internal/work"
 	"github.com/coppicehq/coppice/internal/store/idempotency"
 	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/internal/view"
@@ -56,6 +57,13 @@ func (*jobDocument) Schema(r huma.Registry) *huma.Schema {
 type insertInput[Document any] struct {
 	Key  string `header:"Idempotency-Key" maxLength:"255" doc:"For 24 hours, a repeat with this key and body gets the first response."`
 	Body Document
+
+	TraceParent string `header:"traceparent" doc:"A W3C trace context, for the metadata of every job that has none. Ignored if invalid."`
+	TraceState  string `header:"tracestate" doc:"Stored with traceparent."`
+}
+
+func (in *insertInput[Document]) trace() work.Trace {
+	return work.Trace{Parent: in.TraceParent, State: in.TraceState}
 }
 
 // listDocument is an unparsed [treedoc.List].
@@ -74,17 +82,19 @@ func insertOne(isTree bool) func(context.Context, *call, *insertInput[jobDocumen
 	return func(ctx context.Context, c *call, in *insertInput[jobDocument]) (view.Insert, error) {
 		parse := func(data []byte) (*tree.Plan, error) { return planDocument(data, isTree) }
 		respond := func(_ *tree.Plan, jobs []store.Inserted) view.Insert { return view.NewInsert(jobs) }
-		return insert(ctx, c, &insertion{key: in.Key, body: in.Body.data, parse: parse, path: treedoc.Path}, respond)
+		return insert(ctx, c, &insertion{key: in.Key, trace: in.trace(), body: in.Body.data, parse: parse, path: treedoc.Path}, respond)
 	}
 }
 
 func insertBatch(ctx context.Context, c *call, in *insertInput[listDocument]) (view.Inserts, error) {
-	return insert(ctx, c, &insertion{key: in.Key, body: in.Body.data, parse: treedoc.PlanList, path: treedoc.ListPath}, view.NewInserts)
+	request := &insertion{key: in.Key, trace: in.trace(), body: in.Body.data, parse: treedoc.PlanList, path: treedoc.ListPath}
+	return insert(ctx, c, request, view.NewInserts)
 }
 
 // insertion is a request to insert jobs.
 type insertion struct {
 	key   string // the Idempotency-Key, or empty
+	trace work.Trace
 	body  []byte
 	parse func([]byte) (*tree.Plan, error)
 	path  func(inPlan string) string // locates a job in the body
@@ -100,6 +110,7 @@ func (in *insertion) takePlan(c *call) (plan *tree.Plan, err error) {
 			return nil, err
 		}
 	}
+	in.trace.AddTo(plan)
 	return plan, c.db.Cipher().EncryptArgs(plan)
 }
 

@@ -222,7 +222,8 @@ func (s *server) problemFor(ctx context.Context, op operation, err error) *probl
 func libraryProblem(err error) problemType {
 	notLive, isNotLive := errors.AsType[*store.NotLiveError](err)
 	switch {
-	case isType[*ops.InvalidError](err), errors.Is(err, dlq.ErrBadPatch), errors.Is(err, dlq.ErrTooManyToRetry):
+	case isType[*ops.InvalidError](err), errors.Is(err, dlq.ErrBadPatch), errors.Is(err, dlq.ErrTooManyToRetry),
+		errors.Is(err, work.ErrTooManySteps):
 		return problemInvalid
 	case isNotLive && notLive.State != "":
 		return problemNotLive

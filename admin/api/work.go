@@ -50,7 +50,13 @@ func (s *server) workRoutes() {
 		ID: "unregisterWorker", Method: http.MethodDelete, Path: "/workers/{worker}", Roles: workers, Scoped: true,
 		Summary: "Unregister a remote worker", Description: "Jobs that it still holds are released without using an attempt.",
 	}, unregisterWorker)
+	register(s, operation{
+		ID: "checkIdle", Method: http.MethodGet, Path: "/workers/{worker}/idle", Roles: workers, Scoped: true,
+		Summary:     "Check whether a worker has anything left to wait for",
+		Description: "It is not idle while jobs of its kinds are running, due or to be retried, or wait for such jobs of any kind.",
+	}, checkIdle)
 	s.workJobRoutes()
+	s.workStepRoutes()
 }
 
 // checkMayWork refuses queues outside the caller's scope. It also refuses an admin while a queue is hidden, whose data could
@@ -217,6 +223,23 @@ func sendHeartbeat(ctx context.Context, c *call, in *heartbeatInput) (view.Heart
 		beat.Jobs[i] = jobsql.Fence{ID: job.ID, Seq: job.Claim}
 	}
 	return c.server.work.Heartbeat(ctx, w, beat)
+}
+
+type idleInput struct {
+	param.WorkerPath
+	DueWithin string `query:"due_within" default:"60" doc:"Delayed and snoozed jobs count if they are due so soon: seconds, or a duration."`
+}
+
+func checkIdle(ctx context.Context, c *call, in *idleInput) (view.Idleness, error) {
+	horizon, err := param.Quantity(in.DueWithin).Duration()
+	if err != nil {
+		return view.Idleness{}, invalidAt("query.due_within", err)
+	}
+	w, err := c.worker(ctx, in.WorkerPath)
+	if err != nil {
+		return view.Idleness{}, err
+	}
+	return c.server.work.Idle(ctx, w, max(horizon, 0))
 }
 
 // done is the response of a request that has nothing to report.

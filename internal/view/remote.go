@@ -58,6 +58,21 @@ type ClaimedJob struct {
 type Heartbeat struct {
 	Cancel []StoppingJob `json:"cancel,omitempty"` // to be settled afterwards
 	Lost   []ClaimRef    `json:"lost,omitempty"`   // no longer the worker's
+
+	Warnings []string `json:"warnings,omitempty"` // for the worker's log, each once
+}
+
+// Idleness says whether a remote worker has anything left to wait for.
+type Idleness struct {
+	Idle     bool     `json:"idle"`
+	Warnings []string `json:"warnings,omitempty"` // as in a heartbeat
+}
+
+// StepStart says whether a remote worker may run a once-only step.
+type StepStart struct {
+	Status string          `json:"status" enum:"begun,done,cancel"` // only begun permits it
+	Result json.RawMessage `json:"result,omitempty"`                // of a step that is done
+	Reason string          `json:"reason,omitempty"`                // why the job is asked to stop
 }
 
 // StoppingJob is a job that its remote worker is asked to stop.

@@ -22,12 +22,23 @@ type StepStatus struct {
 	Full   bool               // the job's step results have reached [tree.MaxStepsBytes]
 }
 
+// Tracked, as the steps in flight, adds the step to those in the job's row, or removes it. It is for a caller that does not know
+// the others, and whose calls may overtake each other. No list of steps equals it.
+const Tracked = tree.StepSeparator
+
+// markerSQL returns the new marker: $4, or if that is [Tracked], the current one without the step, plus the array added.
+func markerSQL(step, added string) string {
+	const separator = `'` + tree.StepSeparator + `'`
+	return `CASE WHEN $4::text = '` + Tracked + `' THEN nullif(array_to_string(
+		array_remove(string_to_array(j.effect, ` + separator + `), ` + step + `) || ` + added + `, ` + separator + `), '') ELSE $4::text END`
+}
+
 // beginStepSQL writes a running job's step marker, using jobs_pkey, unless the job is terminating, the step is already done
 // or the step results are full.
-const beginStepSQL = `
+var beginStepSQL = `
 UPDATE {s}.jobs j
 SET effect = CASE WHEN j.closing IS NULL AND (j.steps -> $5::text) IS NULL AND coalesce(octet_length(j.steps::text), 0) < $6::integer
-	THEN $4::text ELSE j.effect END
+	THEN ` + markerSQL(`$5::text`, `ARRAY[$5::text]`) + ` ELSE j.effect END
 WHERE j.id = $1::bigint AND j.claim_seq = $2::bigint AND j.worker_id = $3::bigint
 RETURNING (j.steps -> $5::text)::text AS step_result, coalesce(octet_length(j.steps::text), 0) >= $6::integer,
 	coalesce(j.closing, ''), coalesce(j.closing_by, '') AS closing_by, coalesce(j.closing_why, '') AS closing_why`
@@ -36,7 +47,7 @@ RETURNING (j.steps -> $5::text)::text AS step_result, coalesce(octet_length(j.st
 // idempotent.
 var endStepSQL = `
 UPDATE {s}.jobs j
-SET effect = $4::text, steps = CASE WHEN $5::boolean AND (j.steps -> $6::text) IS NULL
+SET effect = ` + markerSQL(`$6::text`, `ARRAY[]::text[]`) + `, steps = CASE WHEN $5::boolean AND (j.steps -> $6::text) IS NULL
 	THEN ` + jobsql.AppendStep("j", "$6", "$7") + ` ELSE j.steps END
 WHERE j.id = $1::bigint AND j.claim_seq = $2::bigint AND j.worker_id = $3::bigint RETURNING true`
 

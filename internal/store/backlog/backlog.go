@@ -25,6 +25,10 @@ const shared = `NOT starts_with(queue, '` + LocalRunPrefix + `')`
 type Scope struct {
 	Kinds  []string
 	Queues []string // nil: all but those of local runs
+
+	// Remote is set for a registered remote worker, which may have only the handler or the finalizer of a kind, and completes only
+	// the groups of its own queues.
+	Remote bool
 }
 
 // Queues lists the queues, other than the known ones and those of local runs, that have live jobs of the kinds.
@@ -38,7 +42,7 @@ func Queues(ctx context.Context, db *pgdb.DB, kinds, known []string) ([]string, 
 	return names, nil
 }
 
-// These are conditions on the innermost row of a job. $1 and $2 are the scope, and $3 is the horizon in milliseconds.
+// These are conditions on the innermost row of a job. $1 and $2 are the scope, $3 is the horizon in milliseconds, and $4 is Remote.
 const (
 	inScope = `(kind = ANY ($1::text[]) AND ($2::text[] IS NULL AND ` + shared + ` OR queue = ANY ($2::text[])))`
 	paused  = `queue IN (SELECT name FROM {s}.queues WHERE paused_at IS NOT NULL)`
@@ -52,7 +56,7 @@ const (
 		OR attempt > 0 AND (snoozes = 0 OR run_at <= now() + interval '90 minutes')))`
 	// moving is true for a job that will change without an operator, unless it is behind others of its group.
 	moving = `(state = 'running' OR closing IS NOT NULL OR NOT held AND ` + due + ` AND NOT ` + paused + `
-		AND (` + inScope + ` OR ` + served + `))`
+		AND (` + inScope + ` AND NOT $4::boolean OR ` + served + `))`
 	// active is moving for a row j, with its group considered (jobs_group).
 	active = `(` + moving + ` AND (j.group_key IS NULL OR j.closing IS NOT NULL OR (SELECT ` + moving + ` ` + jobsql.FromGroupHead + `)))`
 
@@ -63,7 +67,7 @@ const (
 // else an open job (jobs_unsealed) whose tree has or had jobs in the scope (jobs_pkey, jobs_tree, history_tree). It is one
 // statement and so one snapshot, in which a child has either not settled, or has made its finalizer ready.
 const awaitedSQL = `(SELECT ` + awaitedColumns + ` FROM {s}.jobs j
-	WHERE (` + inScope + ` OR ` + jobsql.IsGroup + `) AND ` + active + ` LIMIT 1)
+	WHERE (` + inScope + ` OR ` + jobsql.IsGroup + ` AND (NOT $4::boolean OR queue = ANY ($2::text[]))) AND ` + active + ` LIMIT 1)
 UNION ALL
 (SELECT ` + awaitedColumns + ` FROM {s}.jobs j WHERE j.root_id IN (
 	SELECT root_id FROM {s}.jobs WHERE state = 'waiting' AND ` + inScope + ` AND NOT held AND NOT ` + paused + `
@@ -92,7 +96,7 @@ type Awaited struct {
 // Delayed and snoozed jobs count if they are due within the horizon.
 func FindAwaited(ctx context.Context, db *pgdb.DB, scope Scope, horizon time.Duration) (*Awaited, error) {
 	job, err := pgdb.QueryOne(ctx, db, pgdb.AdHoc(), pgx.RowToAddrOfStructByPos[Awaited], awaitedSQL,
-		scope.Kinds, scope.Queues, pgdb.Millis(horizon))
+		scope.Kinds, scope.Queues, pgdb.Millis(horizon), scope.Remote)
 	if err != nil && !errors.Is(err, pgx.ErrNoRows) {
 		return nil, fmt.Errorf("check for remaining jobs: %w", err)
 	}

@@ -45,6 +45,9 @@ func (s *Service) Heartbeat(ctx context.Context, w *remote.Worker, beat Beat) (o
 		}
 	}
 	s.passOnCapacity(ctx, w)
+	if !stopping { // its own handlers no longer count
+		out.Warnings = s.pacedWarnings(ctx, w)
+	}
 	jobs := beat.Jobs
 	if jobs == nil {
 		if jobs, err = s.held(ctx, w); err != nil {

@@ -6,6 +6,9 @@
 //   - heartbeat.go: leases, requests to stop, and unregistering
 //   - settle.go and write.go: turning a worker's reports into outcomes, and recording them
 //   - attempt.go: progress, and reading children and inputs
+//   - steps.go: once-only steps
+//   - backlog.go: what a worker still has to wait for, and the jobs that none can run
+//   - trace.go: passing on the trace context
 package work
 
 import (
@@ -54,8 +57,9 @@ type Service struct {
 
 	unclaimable, rejected, unwrittenStats *faultlog.Log
 
-	mu     sync.Mutex // protects following field
-	queues map[string]queueHints
+	mu       sync.Mutex // protects following fields
+	queues   map[string]queueHints
+	nextScan map[string]time.Time // by queue: when a heartbeat may next look for jobs without a handler
 
 	lockedAt atomic.Pointer[time.Time] // when a settle last found a locked job
 
@@ -70,7 +74,7 @@ type Service struct {
 func New(life context.Context, db *pgdb.DB, logger *slog.Logger, timeout time.Duration) *Service {
 	return &Service{
 		PollInterval: time.Second, life: life, db: db, timeout: timeout, wakeups: newWakeups(life, db, logger),
-		queues: map[string]queueHints{}, stats: stats.Counter{Clock: time.Now},
+		queues: map[string]queueHints{}, nextScan: map[string]time.Time{}, stats: stats.Counter{Clock: time.Now},
 		unclaimable: faultlog.New(logger, slog.LevelError, "jobs cannot be claimed or read, and are skipped; run coppice doctor", ""),
 		rejected:    faultlog.New(logger, slog.LevelError, "the database rejects an outcome; run coppice doctor", ""),
 		unwrittenStats: faultlog.Once(logger, slog.LevelWarn,

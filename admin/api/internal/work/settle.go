@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -103,7 +104,7 @@ func (s *Service) Settle(
 		if jobs[i].TreeLimited {
 			t.wake(jobs[i].Queue)
 		}
-		if reports[i].Outcome == FanOut {
+		if reports[i].Outcome == FanOut && jobs[i].InFlight == "" {
 			fanOuts = append(fanOuts, i)
 		} else {
 			outcomes = append(outcomes, t.outcome(i))
@@ -140,10 +141,14 @@ func Refuse(reports []Report) []view.SettledJob {
 // errorText bounds an error in a response.
 func errorText(err error) string { return tree.CleanText(err.Error(), 1_000) }
 
-// outcome returns what to record for report i, which is not a fan-out.
+// outcome returns what to record for report i, which inserts no children.
 func (t *settlement) outcome(i int) settle.Outcome {
 	r, c := &t.reports[i], &t.jobs[i].Claim
 	a := failure.Attempt{Error: r.Error, Stack: r.Stack, Outcome: r.Failure}
+	if steps := t.jobs[i].InFlight; steps != "" && r.Outcome != Complete && r.Outcome != Skip {
+		a.Cause, a.Error = failure.InStep, fmt.Sprintf("it ended in the middle of the step %q: %s", steps, cmp.Or(r.Error, r.Outcome))
+		return t.classify(c, &a)
+	}
 	if r.Delay != nil {
 		a.Cause, a.Delay = failure.RetryAfter, *r.Delay
 	}
@@ -216,6 +221,7 @@ func (t *settlement) fanOuts(ctx context.Context, reports []int) (failed []settl
 			failed = append(failed, t.refuse(i, &joberr.BadFanOut{Err: err}))
 			continue
 		}
+		traceOf(t.jobs[i].TracedMeta).AddTo(plan)
 		_ = t.db.Cipher().EncryptArgs(plan) // saves a copy of the plan; the write reports an error
 		all = append(all, &fanOut{FanOutRequest: enqueue.FanOutRequest{Fence: t.jobs[i].Fence, Plan: plan}, report: i})
 	}
@@ -327,7 +333,7 @@ func leadsTo(r *Report, t remote.Trace) bool {
 	switch {
 	case outcome == Complete, outcome == Skip:
 		return t.State == tree.Completed || t.Reason == tree.ReasonBadResult
-	case t.Stopped:
+	case t.Stopped, t.Reason == tree.ReasonEffectInFlight:
 		return t.State != tree.Completed
 	case outcome == Retry:
 		return failed
