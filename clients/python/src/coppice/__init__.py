@@ -1,6 +1,8 @@
 """Insert, wait for and run Coppice jobs over the HTTP API."""
 
-from ._client import Client, Inserted
+from ._async_client import AsyncClient
+from ._builders import chain, job, wait_for
+from ._client import Client, Inserted, ResultRow
 from ._document import Backoff, Duration, JobDocument, WaitFor
 from ._errors import (
     APIError,
@@ -14,10 +16,15 @@ from ._errors import (
 )
 from ._job import Children, DeadChild, Job, Result
 from ._outcomes import Cancel, FanOut, Fatal, Interrupted, RetryAfter, Skip, Snooze
+from ._responses import AttemptLog, JobInfo, SentSignal
+from ._sql import InsertedTx
+from ._typed import convert
 from ._worker import Worker
 
 __all__ = [
     "APIError",
+    "AsyncClient",
+    "AttemptLog",
     "Backoff",
     "Cancel",
     "Children",
@@ -28,19 +35,27 @@ __all__ = [
     "FanOut",
     "Fatal",
     "Inserted",
+    "InsertedTx",
     "Interrupted",
     "Job",
     "JobCancelledError",
     "JobDeadError",
     "JobDocument",
+    "JobInfo",
     "JobSkippedError",
     "JobStalledError",
     "Result",
+    "ResultRow",
     "RetryAfter",
+    "SentSignal",
     "Skip",
     "Snooze",
     "UnavailableError",
     "WaitFor",
     "WaitTimeoutError",
     "Worker",
+    "chain",
+    "convert",
+    "job",
+    "wait_for",
 ]

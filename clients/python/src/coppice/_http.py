@@ -9,13 +9,14 @@ import math
 import os
 import random
 import re
+import shutil
 import socket
 import ssl
 import threading
 import time
 import weakref
 from collections.abc import Callable, Iterator
-from typing import Any
+from typing import IO, Any
 from urllib.parse import quote, urlsplit
 
 from . import _json
@@ -87,25 +88,36 @@ class Transport:
         path: str | Callable[[], str],
         body: bytes | None = None,
         *,
-        key: str | None = None,
+        headers: dict[str, str] | None = None,
+        into: IO[bytes] | None = None,
         timeout: float = 45,
         retry_for: float = math.inf,
         abort: Abort | None = None,
     ) -> Any:
-        """Returns the decoded response. `timeout` limits the silence in one try, and no try starts after `retry_for`."""
-        headers = {"Authorization": "Bearer " + self._token, "User-Agent": "coppice-python", "Content-Type": "application/json"}
-        if key is not None:
-            headers["Idempotency-Key"] = key
+        """Returns the decoded response. `timeout` limits the silence in one try, and no try starts after `retry_for`.
+
+        A response in JSON Lines replaces the contents of `into`.
+        """
+        headers = {
+            "Authorization": "Bearer " + self._token,
+            "User-Agent": "coppice-python",
+            "Content-Type": "application/json",
+            **(headers or {}),
+        }
         abort, first = abort or Abort(), True
         deadline, backoff, warned = time.monotonic() + retry_for, 0.05, -math.inf
         while True:
             pause, reused = backoff * random.uniform(0.5, 1), first and bool(self._idle)
             first = False
             try:
-                response, data = self._exchange(method, self._base + (path() if callable(path) else path), body, headers, timeout, abort)
+                response, data = self._exchange(
+                    method, self._base + (path() if callable(path) else path), body, headers, timeout, abort, into
+                )
             except ssl.SSLCertVerificationError as error:
                 raise CoppiceError(f"cannot trust {self.url}: {error.verify_message}; SSL_CERT_FILE names other authorities") from None
             except (OSError, http.client.HTTPException) as error:
+                if abort.event.is_set():
+                    raise Aborted from None
                 failure = self._redact(f"{type(error).__name__}: {error}")
                 self.close()  # the idle connections are probably broken too
                 if reused and isinstance(error, (ConnectionError, ssl.SSLError)):
@@ -132,7 +144,7 @@ class Transport:
             backoff = min(backoff * 2, 2)
 
     def _exchange(
-        self, method: str, path: str, body: bytes | None, headers: dict[str, str], timeout: float, abort: Abort
+        self, method: str, path: str, body: bytes | None, headers: dict[str, str], timeout: float, abort: Abort, into: IO[bytes] | None
     ) -> tuple[http.client.HTTPResponse, bytes]:
         connection = self._connection(timeout)
         try:
@@ -142,7 +154,7 @@ class Transport:
                 with contextlib.suppress(BrokenPipeError, ConnectionResetError, ssl.SSLEOFError):
                     connection.request(method, path, body, headers)
                 response = connection.getresponse()
-                data = response.read()
+                data = _download(response, into) if into and response.status == 200 else response.read()
         except BaseException:
             connection.close()
             raise
@@ -183,11 +195,21 @@ class Transport:
             return None, APIError(status, "", hint if status < 300 or status in (404, 405) else self._redact(response.reason))
         if status < 300:
             return decoded, None
-        problem = self._redact(str(decoded.get("type", "")).removeprefix("urn:coppice:problem:"))
+        problem = self._redact(str(decoded.get("type", "")).partition("urn:coppice:problem:")[2])
         return None, APIError(status, problem, self._redact(str(decoded.get("detail", response.reason))))
 
     def _redact(self, text: str) -> str:
         return text.replace(self._token, "[token]") if len(self._token) >= 8 else text  # a shorter one would match words
+
+
+def _download(response: http.client.HTTPResponse, file: IO[bytes]) -> bytes:
+    """Copies JSON Lines to a file, and returns an empty object in their place. Any other content yields nothing."""
+    file.seek(0)
+    file.truncate()
+    shutil.copyfileobj(response, file)
+    if response.length:
+        raise http.client.IncompleteRead(b"", response.length)
+    return b"{}" if re.search("ndjson|jsonl", response.getheader("Content-Type", "")) else b""
 
 
 def _close_all(connections: list[http.client.HTTPConnection]) -> None:

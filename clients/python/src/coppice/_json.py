@@ -6,7 +6,9 @@ import json
 from decimal import Decimal
 from typing import Any
 
-_encoder = json.JSONEncoder(allow_nan=False, ensure_ascii=False, separators=(",", ":"))
+from ._typed import to_json
+
+_encoder = json.JSONEncoder(allow_nan=False, ensure_ascii=False, separators=(",", ":"), default=to_json)
 
 
 def encode(value: object) -> bytes:
