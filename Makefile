@@ -33,10 +33,11 @@ RESULTS ?= out/results.json
 WEB := admin/console/web
 WEB_PACKAGES := $(WEB)/node_modules/.package-lock.json
 
-# The tools of the clients. Python's are installed into TOOLS; PYTHON is the interpreter that runs the client's tests.
+# The tools of the clients. Python's are installed into TOOLS, and again when their script changes.
+# PYTHON is the interpreter that runs the client's tests.
 export RUFF_VERSION := 0.16.9
 export MYPY_VERSION := 2.3.0
-PYTHON_TOOLS := $(TOOLS)/python-ruff$(RUFF_VERSION)-mypy$(MYPY_VERSION)
+PYTHON_TOOLS := $(TOOLS)/python-ruff$(RUFF_VERSION)-mypy$(MYPY_VERSION)-$(firstword $(shell cksum .ci/python-tools))
 PYTHON ?= $(PYTHON_TOOLS)/bin/python
 TYPESCRIPT := clients/typescript
 CLIENT_TOOLS := $(PYTHON_TOOLS)/installed $(TYPESCRIPT)/node_modules/.package-lock.json

@@ -18,6 +18,7 @@ type session struct {
 	Schema  string   `json:"schema" doc:"The PostgreSQL schema."`
 	Version string   `json:"version" doc:"The server's release."`
 
+	Encrypts   bool       `json:"encrypts" doc:"Whether the server encrypts args. An insert from SQL never does."`
 	CanSignOut bool       `json:"can_sign_out" doc:"Whether the caller has a session cookie."`
 	Databases  []Database `json:"databases" doc:"The schemas between which the console can switch. Each has its own credentials."`
 }
@@ -25,7 +26,10 @@ type session struct {
 func (c *call) session() session {
 	databases := append([]Database{}, c.server.config.Databases...)
 	roles := c.Role.ranked()
-	return session{c.Actor, roles[0], roles, c.Queues, c.store.Schema(), view.NewBuild().Version, hasSession(c.request), databases}
+	return session{
+		c.Actor, roles[0], roles, c.Queues, c.store.Schema(), view.NewBuild().Version,
+		c.db.Cipher().Encrypts(), hasSession(c.request), databases,
+	}
 }
 
 func (s *server) sessionRoutes() {

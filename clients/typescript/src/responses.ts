@@ -190,6 +190,8 @@ export interface RetryResult {
 
 /** The server's settings. */
 export interface Session {
+  /** Whether the server encrypts args. An insert from SQL never does. */
+  encrypts: boolean;
   /** The PostgreSQL schema. */
   schema: string;
 }

@@ -53,16 +53,7 @@ func TestClients(t *testing.T) {
 
 	t.Run("Python", func(t *testing.T) {
 		t.Parallel()
-		// The tests import the installed package. pip builds in the source's folder, so it gets a copy.
-		source, installed := t.TempDir(), t.TempDir()
-		require.NoError(t, os.CopyFS(source, os.DirFS(inRepository(t, "clients/python"))))
-		run(t, nil, source, python, "-m", "pip", "install", "--no-index", "--no-build-isolation", "--target", installed, ".")
-		require.FileExists(t, filepath.Join(installed, "coppice/py.typed"))
-		env := append(startServer(t, binary), "PYTHONPATH="+installed)
-		assert.Equal(t, exampleOutput, run(t, env, source, python, "examples/count_words.py"))
-		out := run(t, env, source, python, "-m", "unittest", "discover", "-v", "-s", "tests")
-		assert.Regexp(t, `Ran [1-9]\d+ tests`, out)
-		t.Log(out)
+		testPython(t, python, startServer(t, binary))
 	})
 
 	t.Run("TypeScript", func(t *testing.T) {

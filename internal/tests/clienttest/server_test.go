@@ -34,6 +34,7 @@ import (
 type server struct {
 	*storetest.Fixture
 	binary string
+	keys   string // for encryption
 
 	mu      sync.Mutex
 	process *exec.Cmd // nil while it is killed
@@ -41,7 +42,11 @@ type server struct {
 	counts  map[string]int // of requests to /lossy/, by path
 }
 
-// startServer returns the environment in which a client's tests find the proxy and their tokens.
+// otherSchema is a second installation in the database, without a server. Its name needs quoting.
+const otherSchema = `Other "jobs" %s :a!`
+
+// startServer returns the environment in which a client's tests find the proxy, their tokens, the database, and a second
+// server that encrypts.
 func startServer(t *testing.T, binary string) []string {
 	t.Helper()
 	s := &server{Fixture: storetest.New(t), binary: binary, counts: map[string]int{}}
@@ -52,6 +57,13 @@ func startServer(t *testing.T, binary string) []string {
 	}
 	env := append(os.Environ(), "COPPICE_API_TOKEN="+token("client", "worker,producer"), "TEST_ADMIN_TOKEN="+token("admin", "admin"),
 		"TEST_VIEWER_TOKEN="+token("viewer", "viewer"))
+	keys, err := s.command("encryption", "keygen", "test").Output()
+	require.NoError(t, err)
+	encrypting := &server{Fixture: s.Fixture, binary: binary, keys: strings.TrimSpace(string(keys))}
+	require.NoError(t, encrypting.start())
+	t.Cleanup(encrypting.kill)
+	require.NoError(t, s.command("migrate", "up", "--schema", otherSchema).Run())
+	env = append(env, "TEST_ENCRYPTING_URL="+encrypting.address.String(), "TEST_DATABASE_URL="+s.DB.URL, "TEST_SCHEMA="+otherSchema)
 	require.NoError(t, s.start())
 	proxy := httptest.NewServer(s)
 	t.Cleanup(func() {
@@ -63,7 +75,7 @@ func startServer(t *testing.T, binary string) []string {
 
 func (s *server) command(args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(s.T.Context(), s.binary, args...)
-	cmd.Env = append(os.Environ(), "COPPICE_DATABASE_URL="+s.DB.URL, "COPPICE_SCHEMA="+s.DB.Schema)
+	cmd.Env = append(os.Environ(), "COPPICE_DATABASE_URL="+s.DB.URL, "COPPICE_SCHEMA="+s.DB.Schema, "COPPICE_ENCRYPTION_KEYS="+s.keys)
 	return cmd
 }
 
