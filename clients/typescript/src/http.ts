@@ -5,11 +5,15 @@ import { APIError, CoppiceError, UnavailableError } from "./errors.js";
 import type { Logger } from "./job.js";
 import { decode } from "./json.js";
 import { now, sleep } from "./time.js";
+import type { TraceContext } from "./trace.js";
 
 export interface RequestOptions {
   body?: string;
   /** The Idempotency-Key. */
   key?: string;
+  trace?: TraceContext;
+  /** Return the body, which must be JSON Lines, as a Readable. */
+  stream?: boolean;
   /** Limits the silence in one try. */
   timeout?: number;
   /** No try starts after this many seconds. */
@@ -22,6 +26,7 @@ interface RawResponse {
   statusText: string;
   retryAfter: number;
   text: string;
+  stream?: http.IncomingMessage;
 }
 
 const transientProblems = ["locked", "conflict", "idempotency-key-in-use"];
@@ -60,7 +65,7 @@ export class Transport {
       try {
         const response = await this.#exchange(method, typeof path === "string" ? path : path(), options);
         pause = Math.max(pause, Math.min(response.retryAfter, 60));
-        return this.#read(response) as T;
+        return (response.stream ?? this.#read(response)) as T;
       } catch (error) {
         signal?.throwIfAborted();
         if (error instanceof APIError && !isTransient(error)) throw error;
@@ -79,12 +84,13 @@ export class Transport {
     }
   }
 
-  #exchange(method: string, path: string, { body, key, timeout = 45, signal }: RequestOptions): Promise<RawResponse> {
+  #exchange(method: string, path: string, { body, key, trace, stream, timeout = 45, signal }: RequestOptions): Promise<RawResponse> {
     const headers = {
       Authorization: `Bearer ${this.#token}`,
       "User-Agent": "coppice-typescript",
       "Content-Type": "application/json",
       ...(key === undefined ? {} : { "Idempotency-Key": key }),
+      ...trace,
     };
     return new Promise((resolve, reject) => {
       const request = this.#module.request(`${this.url}/api/v1${path}`, { method, headers, agent: this.#agent, timeout: timeout * 1000 });
@@ -94,9 +100,14 @@ export class Transport {
       request.on("timeout", () => request.destroy(new Error("timed out")));
       request.on("error", reject);
       request.on("response", (response) => {
+        response.on("error", reject);
+        if (stream && response.statusCode === 200) {
+          const isLines = response.headers["content-type"]?.startsWith("application/x-ndjson");
+          resolve({ status: 200, statusText: "", retryAfter: 0, text: "", stream: isLines ? response : undefined });
+          if (isLines) return;
+        }
         const chunks: Buffer[] = [];
         response.on("data", (chunk: Buffer) => chunks.push(chunk));
-        response.on("error", reject);
         response.on("end", () => {
           const retryAfter = Number(response.headers["retry-after"]) || 0;
           resolve({

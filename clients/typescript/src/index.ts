@@ -1,4 +1,21 @@
-export { Client, type ClientOptions, type Inserted, type InsertOptions, type WaitOptions } from "./client.js";
+export { chain, job, type JobFields, waitFor } from "./builders.js";
+export {
+  type ActionOptions,
+  Client,
+  type ClientOptions,
+  type InsertOptions,
+  type JobRef,
+  type ReadOptions,
+  type ResultRow,
+  type ResultsOptions,
+  type RetryOptions,
+  type SignalOptions,
+  type WaitOptions,
+} from "./client.js";
+export { Kind, type KindFinalizer, type KindHandler, type Returns } from "./kind.js";
+export type { AttemptLog, ChildCounts, FailedAttempt, Inserted, JobInfo, SentSignal } from "./responses.js";
+export type { Connection, InsertedTx, InsertTxOptions } from "./sql.js";
+export type { TraceContext } from "./trace.js";
 export type { Backoff, Duration, JobDocument, WaitFor } from "./document.js";
 export {
   APIError,

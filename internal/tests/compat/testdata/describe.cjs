@@ -8,7 +8,7 @@ const program = ts.createProgram([index], options);
 const checker = program.getTypeChecker();
 
 // Programs receive these and never construct them, so they may gain required fields, but no field may gain a type.
-const received = ["Children", "DeadChild", "Inserted", "Job", "Result"];
+const received = "AttemptLog ChildCounts Children DeadChild FailedAttempt Inserted Job JobInfo Result ResultRow SentSignal".split(" ");
 
 const text = (type) => checker.typeToString(type, undefined, ts.TypeFormatFlags.NoTruncation);
 const alternatives = (type) => (type.isUnion() ? type.types : [type]).map(text).sort();
@@ -39,7 +39,7 @@ function describeMembers(name, type, isInput) {
 
 // An input has a line for each alternative, so that more may be added.
 function describeType(name, type, isInput) {
-  const [signature] = type.getCallSignatures();
+  const signature = type.getCallSignatures().at(-1); // the most general overload
   if (signature) return describeSignature(name, signature);
   if (!isInput) return print(name, alternatives(type).join(" | "));
   for (const one of type.isUnion() ? type.types : [type]) {

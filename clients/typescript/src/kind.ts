@@ -1,0 +1,55 @@
+import { job, type JobFields } from "./builders.js";
+import type { JobDocument } from "./document.js";
+import type { Children, Job } from "./job.js";
+
+declare const result: unique symbol;
+
+/** Carries the type of a job's result from its kind to `wait`. It does not exist at run time. */
+export interface Returns<Result> {
+  readonly [result]: Result;
+}
+
+/** Adds a document's result type to T. A document of type `any` has none. */
+export type WithResultOf<Document, T> = unknown extends Document ? T : Document extends Returns<infer Result> ? T & Returns<Result> : T;
+
+/** A kind of job with the types of its args and result. The compiler checks them; nothing does at run time. */
+export class Kind<in out Args = void, in out Result = unknown> {
+  declare readonly [result]: Result;
+  readonly #defaults: JobFields;
+
+  /** The defaults, such as the queue, apply to the documents that `job` returns. */
+  constructor(
+    readonly name: string,
+    defaults: JobFields = {},
+  ) {
+    if (typeof name !== "string" || !name) throw new TypeError('a kind needs a name: new Kind("resize")');
+    this.#defaults = defaults;
+  }
+
+  /** Returns a document for an insert, a fan-out or a parent's children. A field replaces its default, unless it is undefined. */
+  job(args: Args, fields: JobFields = {}): JobDocument & Returns<Result> {
+    const given = Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
+    return job(this.name, args, { ...this.#defaults, ...given }) as JobDocument & Returns<Result>;
+  }
+}
+
+/** Filters rows by their kind, if one is given. */
+export function ofKind<Row extends { kind: string }>(rows: AsyncIterable<Row>, kind?: { name: string } | string): AsyncIterable<Row> {
+  if (!kind) return rows;
+  const name = typeof kind === "string" ? kind : kind.name;
+  return (async function* () {
+    for await (const row of rows) if (row.kind === name) yield row;
+  })();
+}
+
+/** NoInfer, for compilers before 5.4. */
+type Fixed<T> = [T][T extends unknown ? 0 : never];
+
+/** FanOut and the other outcomes extend Error. */
+type Returned<Result> = Result | Error | PromiseLike<Result | Error>;
+
+/** The handler of a Kind. */
+export type KindHandler<Args, Result> = (job: Job<Fixed<Args>>) => Returned<Fixed<Result>>;
+
+/** The finalizer of a Kind. */
+export type KindFinalizer<Args, Result> = (job: Job<Fixed<Args>>, children: Children) => Returned<Fixed<Result>>;
