@@ -81,6 +81,9 @@ func (s *server) command(args ...string) *exec.Cmd {
 
 func (s *server) start() error {
 	cmd := s.command("serve", "--listen", "127.0.0.1:0", "--max-body", "2")
+	if s.keys != "" { // or it would rescue jobs while the first server is killed
+		cmd.Args = append(cmd.Args, "--no-reaper")
+	}
 	stderr, err := cmd.StderrPipe()
 	if err != nil {
 		return err
