@@ -29,14 +29,14 @@ def job(
 
 
 def wait_for(name: str, *, prompt: str | None = None, timeout: Duration | None = None, **fields: Any) -> JobDocument:
-    """Returns a step that waits for the signal `name`, which is also its default key. Its result is the signal's payload."""
-    return job("coppice.signal", wait_for=given(name=name, prompt=prompt, timeout=timeout), **{"key": name, **fields})
+    """Returns a step that waits for the signal `name`. Its result is the signal's payload."""
+    return job("coppice.signal", wait_for=given(name=name, prompt=prompt, timeout=timeout), **fields)
 
 
 def chain(*stages: JobDocument | Iterable[JobDocument]) -> list[JobDocument]:
     """Returns siblings of which each stage, a job or several, runs after the one before.
 
-    A job without a key gets its kind as one, followed by -2, -3 and so on if that is taken.
+    A job without a key gets its kind or its signal's name as one, followed by -2, -3 and so on if that is taken.
     """
     copies = [[checked(one).copy() for one in _listed(stage)] for stage in stages]
     taken = {one.get("key") for stage in copies for one in stage}
@@ -45,7 +45,7 @@ def chain(*stages: JobDocument | Iterable[JobDocument]) -> list[JobDocument]:
     for stage in filter(None, copies):
         for one in stage:
             while not one.get("key"):
-                kind = one["kind"]
+                kind = one["wait_for"]["name"] if one.get("wait_for") else one["kind"]
                 counts[kind] += 1
                 key = kind if counts[kind] == 1 else f"{kind}-{counts[kind]}"
                 if key not in taken:
