@@ -18,10 +18,15 @@ spec:
         runAsNonRoot: true
         seccompProfile: {type: RuntimeDefault}
       containers:
-        # No probes: the worker has no port, and reconnects by itself.
         - name: work
           image: registry.example.com/coppice:VERSION
-          args: [work, --config, /etc/coppice/coppice.yaml]
+          args: [work, --config, /etc/coppice/coppice.yaml, --health, ":8081"]
+          ports:
+            - {name: health, containerPort: 8081}
+          livenessProbe:
+            httpGet: {path: /healthz, port: health}
+          readinessProbe:
+            httpGet: {path: /readyz, port: health}
           env:
             - name: COPPICE_DATABASE_URL
               valueFrom:

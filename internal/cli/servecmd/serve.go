@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/netip"
 	"regexp"
-	"strconv"
 	"strings"
 	"time"
 
@@ -157,22 +156,16 @@ var (
 
 // SetAddress parses --listen. Any host name but localhost counts as beyond loopback, whatever it resolves to.
 func (s *Server) SetAddress(listen string) error {
-	address := strings.TrimSpace(listen)
-	if !strings.Contains(address, ":") {
-		address = "localhost:" + address
+	address, err := input.ListenAddress(listen)
+	if err != nil {
+		return fmt.Errorf("invalid --listen %w", err)
 	}
-	host, port, err := net.SplitHostPort(address)
-	if _, portErr := strconv.ParseUint(port, 10, 16); err != nil || portErr != nil {
-		return fmt.Errorf("invalid --listen %q: expected HOST:PORT, such as %s or :8080, or a port", listen, defaultListen)
-	}
-	if strings.EqualFold(host, "localhost") {
-		host = "127.0.0.1"
-	}
+	host, _, _ := net.SplitHostPort(address)
 	ip, err := netip.ParseAddr(host)
 	if err != nil && host != "" {
 		s.hosts = append(s.hosts, host)
 	}
-	s.address, s.Loopback = net.JoinHostPort(host, port), ip.IsLoopback()
+	s.address, s.Loopback = address, ip.IsLoopback()
 	return nil
 }
 

@@ -21,7 +21,7 @@ import (
 
 // workFlags are the flags of "coppice work".
 type workFlags struct {
-	config, timeout                    string
+	config, timeout, health            string
 	kinds, queues, env, fatalCodes     []string
 	concurrency                        int
 	grace, killAfter, lease, dueWithin time.Duration
@@ -78,6 +78,7 @@ stalled trees or other kinds. It prints a summary, and exits with 1 if a job die
 	flags.DurationVar(&f.lease, "lease", engine.DefaultLease, "time after a crash until the worker's jobs are rescued")
 	app.Repeatable(cmd, &f.env, "env", "string", "NAME=VALUE to set, or NAME to pass to programs (repeatable)")
 	app.Repeatable(cmd, &f.fatalCodes, "fatal-code", "int", "exit code that makes a dead letter (repeatable; default 65)")
+	flags.StringVar(&f.health, "health", "", "serve /healthz and /readyz at HOST:PORT, or a port on loopback")
 	a.AddArchiveFlag(cmd)
 	flags.BoolVar(&f.showStderr, "show-stderr", false, "print the programs' standard error")
 	flags.BoolVar(&f.untilIdle, "until-idle", false, "exit when no job is left that this worker could run")
@@ -92,6 +93,11 @@ func workConfig(a *app.App, cmd *cobra.Command, f *workFlags, args []string) (co
 	for _, name := range []string{"json", "due-within"} {
 		if changed(name) && !f.untilIdle {
 			return nil, app.Usage(cmd, "--%s requires --until-idle", name)
+		}
+	}
+	if changed("health") {
+		if f.health, err = input.ListenAddress(f.health); err != nil {
+			return nil, app.Usage(cmd, "invalid --health %v", err)
 		}
 	}
 	switch {

@@ -40,6 +40,7 @@ type workRun struct {
 	handlers *engine.Registry
 	worker   engine.WorkerConfig
 	service  *service.Service
+	probes   probes
 }
 
 func work(ctx context.Context, a *app.App, config *workconfig.Config, f *workFlags) error {
@@ -47,6 +48,13 @@ func work(ctx context.Context, a *app.App, config *workconfig.Config, f *workFla
 	r := &workRun{
 		App: a, config: config, logger: workLogger(a.Err), handlers: engine.NewRegistry(),
 		scope: backlog.Scope{Kinds: kindNames(config), Queues: slices.Sorted(maps.Keys(config.Queues))},
+	}
+	if f.health != "" {
+		stop, err := r.probes.serve(ctx, f.health, a.Err)
+		if err != nil {
+			return err
+		}
+		defer stop()
 	}
 	if err := r.connectForJobs(ctx); err != nil {
 		return err
@@ -71,6 +79,7 @@ func work(ctx context.Context, a *app.App, config *workconfig.Config, f *workFla
 	if err := r.newService(ctx); err != nil {
 		return err
 	}
+	r.probes.add(r.service.Worker())
 	if f.untilIdle {
 		return r.runUntilIdle(ctx, f.dueWithin)
 	}
@@ -205,6 +214,7 @@ func (r *workRun) serveNewQueues(ctx context.Context) error {
 				err = worker.Start(ctx)
 			}
 			if err == nil {
+				r.probes.add(worker)
 				workers, known = append(workers, worker), append(known, found...)
 			}
 		}
