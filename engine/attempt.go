@@ -18,10 +18,11 @@ type jobAttempt struct {
 	handler  *handler
 	fetcher  *fetcher // of the job's queue
 	info     *JobInfo
-	result   []byte      // JSON; nil: none
-	skipped  string      // why its guard or handler skipped the job; "": not skipped
-	declined disposition // claimRelease or claimDefer if the handler was not allowed to start
-	err      error       // what the handler returned
+	result   []byte        // JSON; nil: none
+	skipped  string        // why its guard or handler skipped the job; "": not skipped
+	declined disposition   // claimRelease if the handler was not allowed to start
+	delay    time.Duration // for the release of a declined job
+	err      error         // what the handler returned
 	panicked bool
 	stack    string
 	inFlight string        // once-only steps in progress when the attempt ended; "": none

@@ -97,7 +97,7 @@ func (f *fetcher) dueIn(d time.Duration) {
 // any worker. It returns false for a nil fetcher.
 func (f *fetcher) freesCapacity() bool { return f != nil && f.contended.Load() }
 
-// runOne runs a job in the calling slot, or releases it if the worker is stopping or the queue is paused.
+// runOne runs a job in the calling slot, or releases it if the worker is stopping or the fetcher is suspended.
 func (f *fetcher) runOne(job *claim.Claim) {
 	f.started.Add(1)
 	began, ran := time.Now(), true
@@ -110,7 +110,7 @@ func (f *fetcher) runOne(job *claim.Claim) {
 			f.nudge()
 		}
 	}()
-	if f.set.stopping.Load() || f.paused.Load() {
+	if f.set.stopping.Load() || f.suspended() {
 		ran = false
 		f.release(job)
 		return

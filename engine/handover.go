@@ -48,7 +48,7 @@ func (f *fetcher) reserve(n int) int {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	n = min(n, f.slots-int(f.held.Load())-max(in.asked, 1))
-	if n <= 0 || !in.drained || in.closed || f.paused.Load() || f.set.stopping.Load() {
+	if n <= 0 || !in.drained || in.closed || f.suspended() || f.set.stopping.Load() {
 		return 0
 	}
 	select {

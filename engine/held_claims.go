@@ -75,7 +75,6 @@ const (
 	claimRun                        // run the handler
 	claimStop                       // settle it as stopped
 	claimRelease                    // release it
-	claimDefer                      // release it with a delay: its start could not be recorded
 )
 
 // start records that a slot has taken a claim and returns what the slot must do. The claim may already have been lost,

@@ -29,12 +29,16 @@ func (f *fetcher) loop(ctx context.Context) {
 		// Read these once, so that concurrent changes by the slots cannot make want and full inconsistent.
 		held, prefetch := int(f.held.Load()), f.prefetchLimit()
 		want := f.slots + prefetch - held
-		paused := f.paused.Load()
-		if paused {
+		reserved := f.set.reserved()
+		suspended := reserved || f.paused.Load()
+		if suspended {
 			f.releasePrefetched()
 		}
-		full := paused || held > f.lowWater(prefetch) || f.set.settler.Full(len(f.set.byQueue)*maxBacklog)
+		full := suspended || held > f.lowWater(prefetch) || f.set.settler.Full(len(f.set.byQueue)*maxBacklog)
 		switch now := f.set.sinceStart(); {
+		case reserved: // its end sends no signal
+			c.unpark(ctx)
+			c.wait(ctx, claim.ReservedPoll)
 		case full:
 			c.unpark(ctx)
 			c.wait(ctx, max(c.unparkIn(f.set.sinceStart()), c.notBefore-now))

@@ -61,7 +61,7 @@ func (r *runner) run(f *fetcher, claimed *claim.Claim) (ran bool) {
 	defer cancel(nil)
 	ctx = context.WithValue(ctx, jobKey{}, a.info)
 	if how := r.held.start(ctx, claimed.Fence, cancel); how != claimRun {
-		r.decline(claimed, how)
+		r.decline(claimed, how, 0)
 		return false
 	}
 	defer func() { // also when the handler calls runtime.Goexit
@@ -89,16 +89,14 @@ func (r *runner) run(f *fetcher, claimed *claim.Claim) (ran bool) {
 }
 
 // decline queues the outcome of a claim whose handler must not start. It has no effect if the claim is lost.
-func (r *runner) decline(claimed *claim.Claim, how disposition) {
+func (r *runner) decline(claimed *claim.Claim, how disposition, delay time.Duration) {
 	if how == claimIgnore {
 		return
 	}
 	outcome := failure.OutcomeOf(claimed, settle.Released)
-	switch how {
-	case claimStop:
+	outcome.Delay = delay
+	if how == claimStop {
 		outcome.End = settle.Stopped
-	case claimDefer:
-		outcome.Delay = rejectedRetry
 	}
 	r.settler.Add(outcome)
 }
@@ -128,7 +126,7 @@ func (r *runner) conclude(a *jobAttempt) {
 	}
 	if a.declined != claimIgnore {
 		a.endLog()
-		r.decline(a.claim, a.declined)
+		r.decline(a.claim, a.declined, a.delay)
 		return
 	}
 	updateMean(&a.fetcher.resultSize, int64(len(a.result)))
@@ -185,9 +183,9 @@ func (r *runner) admit(ctx context.Context, a *jobAttempt) bool {
 	defer a.catch(ctx, &returned)
 	a.err = r.circuits.enter(a)
 	if a.err == nil && a.claim.MustBegin {
-		how := r.starts.record(ctx, a.claim.Fence)
+		how, delay := r.starts.record(ctx, a.fetcher, a.claim.Fence)
 		if a.err = context.Cause(ctx); a.err == nil && how != claimRun {
-			a.declined = how
+			a.declined, a.delay = how, delay
 		}
 	}
 	returned = true

@@ -24,7 +24,7 @@ const (
 // (docs/internals/leases.md, Rescue). Concurrent starts share a commit.
 type startRecorder struct {
 	*workerEnv
-	batcher batcher.Batcher[startRequest, startResult]
+	batcher batcher.Batcher[startRequest, claim.Admission]
 }
 
 type startRequest struct {
@@ -32,62 +32,69 @@ type startRequest struct {
 	failures int // earlier tries without a response, which lengthen the timeout
 }
 
-// startResult is held but not recorded if the job's row is locked.
-type startResult struct{ recorded, held bool }
-
 func newStartRecorder(env *workerEnv) *startRecorder {
 	r := &startRecorder{workerEnv: env}
-	r.batcher = batcher.Batcher[startRequest, startResult]{
+	r.batcher = batcher.Batcher[startRequest, claim.Admission]{
 		Name: "record starts", MaxRows: maxStartBatch, MaxWait: batcher.DefaultMaxWait, Exec: r.write,
 		Size: func(startRequest) (rows, bytes int) { return 1, 0 },
 	}
 	return r
 }
 
-// record returns claimRun once the start is on disk and claimDefer if the database rejects it. It returns claimRelease
-// if the job stays locked, the claim is lost, or the handler's context ends.
-func (r *startRecorder) record(handlerCtx context.Context, f jobsql.Fence) disposition {
+// record returns claimRun once the start is on disk. Otherwise it returns claimRelease, with a delay if the database rejects the
+// start or the job is a suspect that cannot run now. A job that must run alone waits here for the worker's other jobs.
+func (r *startRecorder) record(handlerCtx context.Context, from *fetcher, f jobsql.Fence) (disposition, time.Duration) {
 	ctx, cancel := context.WithCancel(context.Background()) // the pool's hooks must not see the handler's values
 	defer cancel()
 	defer context.AfterFunc(handlerCtx, cancel)()
 	for failures, cancellations, locked := 0, 0, 0; ctx.Err() == nil; {
 		result, err := r.batcher.Do(ctx, startRequest{f, failures})
+		if result.Alone {
+			r.reserveFor(f)
+		}
 		switch {
 		case ctx.Err() != nil:
 		case pgdb.IsStatementCancelled(err) && cancellations == 0: // the server may have been briefly slow
 			cancellations++
 		case pgdb.IsRejected(err), pgdb.IsStatementCancelled(err):
 			r.logs.rejectedClaims.Failed(err, "first", int64(f.ID))
-			return claimDefer
+			return claimRelease, rejectedRetry
 		case err != nil:
 			r.client.db.ResetAfterTimeout(err)
 			r.logs.claimFailures.Failed(err)
 			_ = backoff.Sleep(ctx, retryDelay(failures))
 			failures++
-		case result.recorded:
-			return claimRun
+		case result.Verdict == claim.Started:
+			return claimRun, 0
+		case result.Verdict == claim.Refused:
+			return claimRelease, result.Delay
+		case result.Verdict == claim.Draining:
+			_ = backoff.Sleep(ctx, claim.ReservedPoll)
+			if r.stopping.Load() || from.paused.Load() {
+				return claimRelease, 0
+			}
 		default:
-			if locked++; !result.held || locked == lockedStartTries {
-				return claimRelease
+			if locked++; locked == lockedStartTries {
+				return claimRelease, 0
 			}
 			_ = backoff.Sleep(ctx, lockedStartDelay)
 		}
 	}
-	return claimRelease
+	return claimRelease, 0
 }
 
 // write records a batch of starts in one transaction.
-func (r *startRecorder) write(ctx context.Context, requests []startRequest) ([]startResult, error) {
+func (r *startRecorder) write(ctx context.Context, requests []startRequest) ([]claim.Admission, error) {
 	fences, failures := make([]jobsql.Fence, len(requests)), 0
 	for i, request := range requests {
 		fences[i], failures = request.fence, max(failures, request.failures)
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.config.callTimeout(failures))
 	defer cancel()
-	recorded, err := claim.Begin(ctx, r.client.db, r.ID(), fences)
-	results := make([]startResult, len(fences))
+	admissions, err := claim.Start(ctx, r.client.db, r.ID(), fences)
+	results := make([]claim.Admission, len(fences))
 	for i, f := range fences {
-		results[i].recorded, results[i].held = recorded[f]
+		results[i] = admissions[f]
 	}
 	return results, err
 }

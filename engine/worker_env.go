@@ -26,6 +26,8 @@ type workerEnv struct {
 
 	completions sync.Map // of the attempts that called CompleteTx: jobsql.Fence to *txCompletions
 
+	reservation atomic.Pointer[reservation] // nil: none
+
 	id        atomic.Int64
 	stopping  atomic.Bool  // the worker is stopping; unstarted jobs are released
 	doubtedAt atomic.Int64 // ns since the worker's start: the latest event that may have left an unknown claim; 0: none

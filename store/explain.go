@@ -42,6 +42,12 @@ const (
 	BecauseDependencies Because = "dependencies"
 	BecauseOldWorker    Because = "old_worker" // its dependencies have completed, but Worker is of a release that gives no inputs
 
+	// BecauseSuspect: it has lost Count workers, and may have crashed them. It runs with at most Most such jobs on a worker, or alone if
+	// Most is 0. It is deferred for In or, if Worker is set, waits for that worker's other jobs to end.
+	BecauseSuspect Because = "suspect"
+	// BecauseReserved: every worker that could run it is reserved for a suspect that runs alone; Jobs lists some of those.
+	BecauseReserved Because = "reserved"
+
 	BecauseRunning Because = "running" // running on Worker (Since)
 	BecauseEnded   Because = "ended"   // completed, skipped, or cancelled by Actor; Why says which, and the reason
 	BecauseDead    Because = "dead"    // in the dead-letter queue (Why)

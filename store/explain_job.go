@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/lease"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
@@ -20,8 +21,19 @@ func (x *explainer) running() {
 	// Uses workers_pkey.
 	if !x.queryRow([]any{&expired}, `SELECT expires_at < now() FROM {s}.workers WHERE id = $1::bigint`, int64(j.WorkerID)) || expired {
 		o.Because = BecauseLost
+	} else if suspect, ok := x.suspect(); ok && suspect.Most == 0 && j.StartedAt == nil {
+		o = suspect
 	}
 	x.add(o)
+}
+
+// suspect describes the job if it is a suspect (jobs_pkey).
+func (x *explainer) suspect() (o Obstacle, ok bool) {
+	j := x.job
+	o = Obstacle{Because: BecauseSuspect, Count: j.Lost, In: max(j.DueIn, 0), Worker: j.WorkerID}
+	ok = j.Lost > 0 && x.queryRow([]any{&o.Most},
+		`SELECT max_suspects FROM {s}.jobs WHERE id = $1::bigint AND max_suspects IS NOT NULL`, int64(j.ID))
+	return o, ok
 }
 
 // live explains a scheduled, ready or waiting job. Definite obstacles come before those that may be transient.
@@ -143,6 +155,10 @@ func (x *explainer) scheduled() {
 		x.add(o)
 		return
 	}
+	if o, ok := x.suspect(); ok {
+		x.add(o)
+		return
+	}
 	o := Obstacle{Because: BecauseDue, In: j.DueIn, Count: j.Attempt}
 	// Uses job_errors_job. An error from before the latest claim did not cause the delay: the job has since snoozed or
 	// been restored.
@@ -181,6 +197,21 @@ func (x *explainer) queue() {
 		x.add(Obstacle{Because: BecauseNoHandler, Key: j.Kind, Why: "Finalize"})
 	case handling == 0:
 		x.add(Obstacle{Because: BecauseNoHandler, Key: j.Kind, Why: "Work"})
+	case j.Due || j.State == tree.Ready:
+		x.reserved(handling)
+	}
+}
+
+// reserved adds an obstacle if all the workers that handle the job are reserved. It scans workers, and uses jobs_pkey.
+func (x *explainer) reserved(workers int) {
+	j := x.job
+	jobs := collect[ObstacleJob](x, `SELECT j.* FROM {s}.workers w CROSS JOIN LATERAL (
+			SELECT id, kind, state FROM {s}.jobs WHERE id = w.reserved_id AND claim_seq = w.reserved_seq AND worker_id + 0 = w.id OFFSET 0) j
+		WHERE reserved_at > now() - $4::bigint * interval '1 millisecond' AND expires_at > now() AND NOT stopping
+			AND $1::text = ANY (queues) AND $2::text = ANY (CASE WHEN $3::boolean THEN finalizes ELSE kinds END) ORDER BY j.id`,
+		j.Queue, j.Kind, j.Round > 0, pgdb.Millis(claim.MaxReservation))
+	if len(jobs) >= workers {
+		x.add(Obstacle{Because: BecauseReserved, Jobs: jobs[:min(len(jobs), maxObstacleJobs)]})
 	}
 }
 

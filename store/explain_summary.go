@@ -51,6 +51,7 @@ type sampledJob struct {
 	Circuit            string // the circuit that postponed it, if it is scheduled
 	Signal             string // the signal that it waits for
 	Blocked, Upgrade   bool   // by dependencies; only by older workers
+	Suspect            bool   // if it is running: one that waits to run alone
 }
 
 // sample reads the tree's root (jobs_pkey) and its live jobs from both ends (jobs_tree). more is set if some may have
@@ -61,7 +62,9 @@ func (x *explainer) sample(root tree.ID) (jobs []sampledJob, more bool) {
 			SELECT id, coalesce(parent_id, 0), state, queue, kind, coalesce(group_key, ''), `+jobsql.OwnLimitKey+`, held,
 				closing IS NOT NULL, round > 0, dead > 0 AND (stalled_at IS NOT NULL OR pending = 0 AND sealed), pending > 0,
 				`+pgdb.NanosBetween("now()", "run_at")+`, coalesce(worker_id, 0), coalesce(circuit, ''), `+signals.NameSQL+`,
-				`+jobsql.Blocked+` IS TRUE, `+jobsql.AwaitsUpgrade+` IS TRUE
+				`+jobsql.Blocked+` IS TRUE, `+jobsql.AwaitsUpgrade+` IS TRUE,
+				CASE WHEN state = 'running' THEN started_at IS NULL AND `+jobsql.MaxSuspects+` = 0
+					ELSE `+jobsql.MaxSuspects+` IS NOT NULL END IS TRUE
 			FROM {s}.jobs WHERE `+where, args...)
 	}
 	jobs = read(`id = $1::bigint AND parent_id IS NULL`, int64(root))
@@ -126,6 +129,8 @@ func (f *classifier) classify(j *sampledJob) Crowd {
 	c := Crowd{Keys: 1, Count: 1, Jobs: []tree.ID{j.ID}}
 	head, limit := f.heads[j.Group].ID, f.limits[j.Limit]
 	switch {
+	case j.State == tree.Running && f.workers.alive[j.Worker] && j.Suspect:
+		c.Because = BecauseSuspect
 	case j.State == tree.Running && f.workers.alive[j.Worker]:
 		c.Because = BecauseRunning
 	case j.State == tree.Running:
@@ -148,6 +153,8 @@ func (f *classifier) classify(j *sampledJob) Crowd {
 		c.Because = BecauseUnsealed
 	case j.State == tree.Scheduled && j.Due > 0 && j.Circuit != "":
 		c.Because, c.Key, c.In = BecauseCircuit, j.Circuit, j.Due
+	case j.State == tree.Scheduled && j.Due > 0 && j.Suspect:
+		c.Because = BecauseSuspect
 	case j.State == tree.Scheduled && j.Due > 0:
 		c.Because, c.In = BecauseDue, j.Due
 	case f.queues[j.Queue].PausedAt != nil:

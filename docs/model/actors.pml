@@ -176,6 +176,9 @@ end:	do
 #define HELD_BY_WORKER(id) (job[id].worker_id == 1)
 #define NEEDS_RESCUE (lease == Expired || (lease == Unregistered && (HELD_BY_WORKER(1) || HELD_BY_WORKER(2) || HELD_BY_WORKER(3) || HELD_BY_WORKER(4) || HELD_BY_WORKER(5) || HELD_BY_WORKER(6))))
 
+/* A job that was lost beside others may be spared, and gets its last attempt back. */
+#define DIES_IF_LOST(id) (job[id].attempt == MAX_ATTEMPTS && !spares)
+
 inline lostJobsSQL() {
 	batch = 0;
 	for (k : 1 .. JOBS) {
@@ -189,7 +192,7 @@ inline lostJobsSQL() {
 inline findEnding() {
 	m = 0;
 	for (k : 1 .. JOBS) {
-		m = m | ((batch & SET(k)) && (job[k].closing || job[k].attempt == MAX_ATTEMPTS) -> SET(k) : 0)
+		m = m | ((batch & SET(k)) && (job[k].closing || DIES_IF_LOST(k)) -> SET(k) : 0)
 	}
 }
 
@@ -200,13 +203,14 @@ inline lockLost() {
 	recordFences();
 	dies = 0;
 	for (k : 1 .. JOBS) {
-		dies = dies | ((batch & SET(k)) && job[k].attempt == MAX_ATTEMPTS -> SET(k) : 0)
+		dies = dies | ((batch & SET(k)) && DIES_IF_LOST(k) -> SET(k) : 0)
 	}
 	retries = batch & ~dies
 }
 
 proctype Rescuer() {
 	byte own_locks, batch, ends, dies, retries, me = 1;
+	bool spares;
 	FENCES;
 	do
 	:: true ->
@@ -223,7 +227,13 @@ end:		NEEDS_RESCUE;
 		};
 		if
 		:: locked_worker ->
-			d_step { lostJobsSQL() };
+			atomic {
+				if
+				:: spares = true
+				:: spares = false
+				fi;
+				d_step { lostJobsSQL() }
+			};
 			lockSQL(batch, ends);
 			lockDeadSQL(ends);
 			atomic {
@@ -236,12 +246,16 @@ end:		NEEDS_RESCUE;
 						printf("rescues %d, %d of them dead\n", batch, dies);
 						assert(lease != Valid);
 						deadLetterSQL(dies);
+						for (k : 1 .. JOBS) {
+							job[k].attempt = job[k].attempt - ((retries & SET(k)) && job[k].attempt == MAX_ATTEMPTS -> 1 : 0)
+						}
 						rescheduleSQL(retries);
 						stopSQL(batch);
 						lease = Unregistered;
 						commit()
 					fi;
 					locked_worker = false;
+					spares = false;
 					ends = 0;
 					batch = 0;
 					dies = 0;

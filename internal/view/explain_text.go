@@ -27,6 +27,10 @@ func describeObstacle(o store.Obstacle) string {
 		return describeDue(o)
 	case store.BecauseCircuit:
 		return describeCircuit(o)
+	case store.BecauseSuspect:
+		return describeSuspect(o)
+	case store.BecauseReserved:
+		return "each worker that could run it is reserved for a job that runs alone after several crashes" + listRelated(o)
 	case store.BecauseComeDue:
 		return "it is due and becomes ready at the next claim on its queue"
 	case store.BecauseChildren:
@@ -85,6 +89,19 @@ func describeObstacle(o store.Obstacle) string {
 		return "it has been a dead letter" + since(o) + ", " + describeDeath(o)
 	}
 	return string(o.Because)
+}
+
+func describeSuspect(o store.Obstacle) string {
+	text := "it has lost " + human.Plural(o.Count, "worker") + " and may be the cause, so "
+	switch {
+	case o.Worker != 0:
+		return text + fmt.Sprintf("it runs alone; it is waiting for the other jobs of worker %d to end", o.Worker)
+	case o.Most == 0:
+		text += "it runs alone"
+	default:
+		text += "a worker runs at most " + human.Plural(o.Most, "such job") + " at a time"
+	}
+	return text + "; it is due again in " + human.Duration(o.In)
 }
 
 // describeDeath shortens a Why that is a dead letter's reason and error.
@@ -191,6 +208,7 @@ func describeReasonGroup(c store.Crowd) string {
 		store.BecausePaused:    "queue " + key + " is paused",
 		store.BecauseDue:       "due later, the first in " + human.Duration(c.In),
 		store.BecauseCircuit:   "deferred by circuit " + key + ", the first due in " + human.Duration(c.In),
+		store.BecauseSuspect:   "lost together with other jobs, and waiting to run apart",
 		store.BecauseComeDue:   "due, waiting for the next claim on the queue",
 		store.BecauseChildren:  "waiting for live children",
 		store.BecauseStalled:   "stalled by dead letters",

@@ -90,7 +90,7 @@ func lockParents(db *pgdb.DB, text string, worker tree.WorkerID, parents []*pare
 const suspendParentsSQL = `UPDATE {s}.jobs j SET worker_id = NULL, round = j.round + 1,
 	attempt = CASE WHEN b.no_progress THEN j.attempt ELSE 0 END, restores = CASE WHEN b.no_progress THEN j.restores ELSE 0 END,
 	meta = ` + jobsql.MetaAfterFanOut + `,
-	steps = NULL, round_checkpoint = j.checkpoint, pending = j.pending + b.children,
+	steps = NULL, max_suspects = NULL, round_checkpoint = j.checkpoint, pending = j.pending + b.children,
 	sealed = b.seal_ms IS NULL, seal_by = statement_timestamp() + b.seal_ms * interval '1 millisecond',
 	state = CASE WHEN j.pending + b.children > 0 OR b.seal_ms IS NOT NULL THEN 'waiting'
 		WHEN j.run_at > now() THEN 'scheduled' ELSE 'ready' END

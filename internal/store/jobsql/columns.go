@@ -19,6 +19,10 @@ const JobColumns = `id, root_id, parent_id, claim_seq, run_at, created_at, start
 // EndedColumns are the values of JobColumns that a job takes to the history.
 var EndedColumns = strings.Replace(JobColumns, " meta,", "\n\t"+EndedMeta+",", 1)
 
+// MaxSuspects is how many suspects may run on a job's worker, itself included: 0 if it runs alone, and NULL if it is no suspect
+// (docs/internals/leases.md, Suspects). A replacement resets only lost.
+const MaxSuspects = `CASE WHEN lost > 0 THEN max_suspects END`
+
 func jobColumnNames() []string {
 	return strings.FieldsFunc(JobColumns, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
 }

@@ -44,7 +44,7 @@ func (r *RescueResult) add(more RescueResult) {
 	r.Suspects = append(r.Suspects, more.Suspects...)
 }
 
-// SuspectAfter is how many workers must die while holding a job before it is suspected as the cause.
+// SuspectAfter is how many workers must die while holding a job before it is reported as the likely cause.
 const SuspectAfter = 3
 
 // workersPerPage is how many workers a rescue lists per query.
@@ -73,7 +73,7 @@ type rescuer struct {
 }
 
 // Rescue recovers the running jobs of workers whose lease has expired by the database clock, earliest expiry first, in
-// transactions of limit jobs (at least 1). A job returns to its queue, or is dead-lettered if it has no attempts left
+// transactions of limit jobs (at least 1). A job returns to its queue, or is dead-lettered if it ran its last attempt alone
 // or its [tree.OnLost] policy requires it. Any number of processes may call it concurrently. See
 // docs/internals/leases.md, Rescue, for the protocol. Jobs whose worker has no row come next. If an old snapshot makes a
 // worker's jobs slow to find, they come last. If the search takes over seven seconds, Rescue returns an error and leaves

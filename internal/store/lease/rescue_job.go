@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/notify"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -81,9 +82,11 @@ func rescueJobTx(
 	if err != nil {
 		return out, 0, err
 	}
-	outcomes, err := pgx.CollectRows(rows, rowToLostOutcome(worker, true))
+	l := &loss{worker: worker, knownStarted: true}
+	var outcomes []*settle.Outcome
+	jobs, err := pgx.CollectRows(rows, rowToLostJob)
 	if err == nil {
-		outcomes, err = lockLost(ctx, db, tx, worker, outcomes, true)
+		outcomes, err = lockLost(ctx, db, tx, l, l.outcomes(jobs))
 	}
 	if err != nil || len(outcomes) == 0 {
 		return out, 0, err
@@ -96,7 +99,7 @@ func rescueJobTx(
 		}
 		o.Error = tree.CleanText(o.Error, tree.MaxErrorBytes)
 	}
-	if out, err = writeLost(ctx, db, tx, worker, outcomes); err != nil {
+	if out, err = writeLost(ctx, db, tx, l, outcomes); err != nil {
 		return out, 0, err
 	}
 	_, err = tx.Exec(ctx, db.SQL(`INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason, detail)

@@ -91,10 +91,11 @@ func (r *rescuer) rescueWorker(ctx context.Context, worker tree.WorkerID, search
 }
 
 // lockExpiredSQL locks a worker's row if its lease is still expired (workers_pkey), and returns whether its jobs may be
-// rescued. That is also so if it has no row, since the lease then cannot be renewed.
+// rescued. That is also so if it has no row, since the lease then cannot be renewed. It also returns what earlier
+// transactions of the rescue have counted.
 const lockExpiredSQL = `
-WITH mine AS MATERIALIZED (SELECT FROM {s}.workers WHERE id = $1::bigint AND ` + leaseEndSQL + ` < now() FOR UPDATE SKIP LOCKED)
-SELECT EXISTS (SELECT FROM mine) OR NOT EXISTS (SELECT FROM {s}.workers WHERE id = $1::bigint)`
+WITH mine AS MATERIALIZED (SELECT lost_jobs FROM {s}.workers WHERE id = $1::bigint AND ` + leaseEndSQL + ` < now() FOR UPDATE SKIP LOCKED)
+SELECT EXISTS (SELECT FROM mine) OR NOT EXISTS (SELECT FROM {s}.workers WHERE id = $1::bigint), coalesce((SELECT lost_jobs FROM mine), 0)`
 
 // lostJobsSQL lists $2 jobs of worker $1 above the id $3. It uses jobs_running and takes no locks.
 const lostJobsSQL = `SELECT ` + lostColumns + ` FROM {s}.jobs
@@ -108,13 +109,14 @@ WHERE u.job > $3::bigint LIMIT $2::integer`
 // rescueBatch is one transaction of a rescue. It deletes the worker's row if no jobs remain.
 func (r *rescuer) rescueBatch(ctx context.Context, tx pgx.Tx, b *rescueBatch) (result RescueResult, err error) {
 	var expired bool
-	if err := tx.QueryRow(ctx, r.db.SQL(lockExpiredSQL), int64(b.worker)).Scan(&expired); err != nil || !expired {
+	l := &loss{worker: b.worker}
+	if err := tx.QueryRow(ctx, r.db.SQL(lockExpiredSQL), int64(b.worker)).Scan(&expired, &l.running); err != nil || !expired {
 		return result, err
 	}
-	var found []*settle.Outcome // provisional; they determine which rows to lock
+	var jobs []lostJob
 	search := pgdb.Step{
 		SQL: r.db.SQL(lostJobsSQL), Args: []any{int64(b.worker), int32(b.limit), int64(b.after)},
-		Rows: pgdb.ScanRows(&found, rowToLostOutcome(b.worker, false)),
+		Rows: pgdb.ScanRows(&jobs, rowToLostJob),
 	}
 	if b.list != nil {
 		var lease string
@@ -127,7 +129,9 @@ func (r *rescuer) rescueBatch(ctx context.Context, tx pgx.Tx, b *rescueBatch) (r
 	if err := pgdb.BatchInSavepoint(ctx, tx, "search", steps...); err != nil {
 		return result, err
 	}
-	n := len(found)
+	n := len(jobs)
+	l.count(jobs, n == b.limit)
+	found := l.outcomes(jobs) // provisional; they determine which rows to lock
 	if n > 0 {
 		b.last = found[n-1].ID
 	}
@@ -136,11 +140,15 @@ func (r *rescuer) rescueBatch(ctx context.Context, tx pgx.Tx, b *rescueBatch) (r
 	}
 	b.locked = n - len(found)
 	b.toLock, _ = settle.LockOrder(found)
-	outcomes, err := lockLost(ctx, r.db, tx, b.worker, found, false)
+	outcomes, err := lockLost(ctx, r.db, tx, l, found)
 	if err != nil {
 		return result, err
 	}
-	if result, err = writeLost(ctx, r.db, tx, b.worker, outcomes); err != nil || n == b.limit || b.after > 0 || b.locked > 0 {
+	if result, err = writeLost(ctx, r.db, tx, l, outcomes); err != nil {
+		return result, err
+	}
+	if n == b.limit || b.after > 0 || b.locked > 0 {
+		_, err = tx.Exec(ctx, r.db.SQL(`UPDATE {s}.workers SET lost_jobs = $2::integer WHERE id = $1::bigint`), int64(b.worker), int32(l.running))
 		return result, err
 	}
 	result.Workers = 1

@@ -47,6 +47,7 @@ type Worker struct {
 	Lease     time.Duration
 	Expired   bool // its lease is over, but it has not been rescued
 	Stopping  bool
+	Reserved  bool // for a job that runs alone, which may have ended
 
 	Cursor    string // of its last claim that returned jobs; "": there was none
 	LastQueue string // of that claim
@@ -58,7 +59,7 @@ type Worker struct {
 
 // workerSQL uses workers_pkey and queues_pkey, and takes no locks.
 var workerSQL = `SELECT ` + lease.CreatedAtSQL + `, coalesce(owner, ''), queues, kinds, finalizes,
-	` + pgdb.NanosBetween("beat_at", "expires_at") + `, expires_at <= now(), stopping,
+	` + pgdb.NanosBetween("beat_at", "expires_at") + `, expires_at <= now(), stopping, reserved_at IS NOT NULL,
 	coalesce(claim_cursor, ''), coalesce(claim_queue, ''), claim_ids IS NOT NULL, q.limited, q.no_history
 FROM {s}.workers w CROSS JOIN LATERAL (
 	SELECT array_agg(q.name) FILTER (WHERE q.max_running IS NOT NULL) AS limited,
@@ -72,7 +73,7 @@ func Get(ctx context.Context, db *pgdb.DB, id tree.WorkerID, createdAt int64) (*
 	err := db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, PoolWait: pgdb.ShortPoolWait}, pgdb.Step{
 		SQL: db.SQL(workerSQL), Args: []any{int64(id)},
 		Rows: pgdb.ScanRow(&w.CreatedAt, &w.Owner, &w.Queues, &w.Kinds, &w.Finalizes, (*int64)(&w.Lease), &w.Expired, &w.Stopping,
-			&w.Cursor, &w.LastQueue, &w.Unacked, &w.Limited, &w.NoHistory),
+			&w.Reserved, &w.Cursor, &w.LastQueue, &w.Unacked, &w.Limited, &w.NoHistory),
 	})
 	switch {
 	case err != nil:

@@ -231,7 +231,8 @@ var rescheduleSQL = `WITH b AS (
 	SET state = CASE WHEN b.delay_us > 0 THEN 'scheduled' ELSE 'ready' END,
 		run_at = CASE WHEN b.delay_us IS NULL THEN j.run_at ELSE now() + b.delay_us * interval '1 microsecond' END,
 		attempt = j.attempt - b.refund, snoozes = j.snoozes + b.snoozed,
-		restores = CASE WHEN b.snoozed = 0 THEN j.restores ELSE 0 END, worker_id = NULL, circuit = b.new_circuit
+		restores = CASE WHEN b.snoozed = 0 THEN j.restores ELSE 0 END, worker_id = NULL, circuit = b.new_circuit,
+		max_suspects = CASE WHEN b.new_outcome = 'lost' OR b.refund > b.snoozed THEN j.max_suspects END
 	FROM b
 	WHERE j.id = ANY (ARRAY[b.id]) AND j.claim_seq = b.seq AND j.worker_id + 0 = $3::bigint
 		AND j.closing IS NULL AND j.effect IS NULL

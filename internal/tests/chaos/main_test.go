@@ -23,6 +23,7 @@ const (
 	journalEnv = "COPPICE_CHAOS_JOURNAL" // the worker's journal; unset: none
 	ledgerEnv  = "COPPICE_CHAOS_LEDGER"  // the file that once-only steps write to
 
+	riskyEnv     = "COPPICE_CHAOS_RISKY"     // set: the worker runs jobs that may crash it
 	schedulerEnv = "COPPICE_CHAOS_SCHEDULER" // set: the process runs a scheduler instead of a worker
 
 	clusterEnv = "COPPICE_CLUSTER"        // set: only the test on a cluster is to run
@@ -46,6 +47,9 @@ func TestMain(m *testing.M) {
 	run := workerProcess
 	if os.Getenv(schedulerEnv) != "" {
 		run = schedulerProcess
+	}
+	if os.Getenv(riskyEnv) != "" {
+		run = riskyProcess
 	}
 	if os.Getenv(hostEnv) != "" {
 		run = hostProcess

@@ -24,9 +24,10 @@ func (m *machine) explainSome(t *rapid.T) {
 	for _, o := range e.Reasons {
 		given[o.Because] = o
 	}
+	suspect := m.specs[j.ID].suspect && has(given, store.BecauseSuspect)
 	switch j.State {
 	case tree.Running:
-		require.True(t, has(given, store.BecauseRunning) || has(given, store.BecauseLost), "%v", e.Reasons)
+		require.True(t, has(given, store.BecauseRunning) || has(given, store.BecauseLost) || suspect, "%v", e.Reasons)
 	case tree.Dead:
 		require.Contains(t, given, store.BecauseDead)
 	case tree.Completed, tree.Cancelled:
@@ -36,7 +37,7 @@ func (m *machine) explainSome(t *rapid.T) {
 		require.Equal(t, j.Pending, given[store.BecauseChildren].Count)
 		require.Len(t, given[store.BecauseChildren].Jobs, min(j.Pending, 10))
 	case tree.Scheduled:
-		require.True(t, has(given, store.BecauseDue) || has(given, store.BecauseComeDue), "%v", e.Reasons)
+		require.True(t, has(given, store.BecauseDue) || has(given, store.BecauseComeDue) || suspect, "%v", e.Reasons)
 	}
 	m.checkQueueReasons(t, j, given)
 	if j.State.Live() {

@@ -40,16 +40,18 @@ type modelJob struct {
 
 // modelSpec is what does not change, unless another insert replaces the job.
 type modelSpec struct {
-	policy     tree.DeadPolicy
-	tolerate   int
-	ratio      float64
-	max        int
-	onLost     tree.LostPolicy
-	later      bool // not yet due: a leaf is scheduled, and a finalizer will be
-	root       tree.ID
-	onHeld     tree.DuplicatePolicy
-	begun      int64 // the last claim whose start was recorded
-	prefetched bool  // the latest claim was prefetched
+	policy      tree.DeadPolicy
+	tolerate    int
+	ratio       float64
+	max         int
+	onLost      tree.LostPolicy
+	later       bool // not yet due: a leaf is scheduled, and a finalizer will be
+	root        tree.ID
+	onHeld      tree.DuplicatePolicy
+	begun       int64 // the last claim whose start was recorded
+	suspect     bool  // valid while the job has lost a worker
+	maxSuspects int
+	prefetched  bool // the latest claim was prefetched
 }
 
 // model is a store in memory, without SQL and without concurrency.
@@ -102,6 +104,9 @@ func (m *model) settle(w tree.WorkerID, e *store.Ending) bool {
 		}
 		if e.End == store.EndSnoozed {
 			j.Snoozes++
+		}
+		if e.End != store.EndReleased && e.Outcome != tree.OutcomeLost {
+			m.specs[j.ID].suspect = false
 		}
 		j.State = tree.Ready
 		if e.Delay > 0 {
@@ -218,23 +223,47 @@ func (m *model) isLast(j *modelJob) bool {
 
 // mustBegin reports whether the start of a running job must be recorded.
 func (m *model) mustBegin(j *modelJob) bool {
-	return m.isLast(j) || m.specs[j.ID].prefetched && j.Lost > 0
+	return m.isLast(j) || (m.specs[j.ID].prefetched || m.specs[j.ID].suspect) && j.Lost > 0
 }
 
 // lose takes back what a worker holds, as a rescue does.
 func (m *model) lose(w tree.WorkerID) {
+	started := map[tree.ID]bool{}
+	for _, j := range m.inState(tree.Running) {
+		if j.Worker == w && (!m.mustBegin(j) || m.specs[j.ID].begun == j.Seq) {
+			started[j.ID] = true
+		}
+	}
 	for _, j := range m.inState(tree.Running) {
 		if j.Worker != w {
 			continue
 		}
-		e := store.Ending{Fence: store.Fence{ID: j.ID, Seq: j.Seq}, End: store.EndRetry}
-		switch spec := m.specs[j.ID]; {
-		case m.mustBegin(j) && spec.begun != j.Seq, !m.mustBegin(j) && spec.prefetched:
+		e := store.Ending{Fence: store.Fence{ID: j.ID, Seq: j.Seq}, End: store.EndRetry, Outcome: tree.OutcomeLost}
+		spec, together := m.specs[j.ID], started[j.ID] && len(started) > 1
+		spec.suspect = spec.suspect && j.Lost > 0
+		spared := together && spec.max > 1 && spec.onLost != tree.LostDeadLetter && (!spec.suspect || spec.maxSuspects > 0)
+		switch {
+		case !started[j.ID], !m.mustBegin(j) && spec.prefetched, m.isLast(j) && spared:
 			e.End = store.EndReleased
 		case m.isLast(j):
 			e.End = store.EndDead
 		}
+		if together && j.Lost > 0 {
+			spec.lowerMaxSuspects(len(started))
+		}
 		j.Lost++
 		m.settle(w, &e)
+	}
+}
+
+// lowerMaxSuspects notes that a job was lost again, as one of n.
+func (s *modelSpec) lowerMaxSuspects(n int) {
+	switch {
+	case !s.suspect:
+		s.suspect, s.maxSuspects = true, max(n/8, 1)
+	case s.maxSuspects <= 1:
+		s.maxSuspects = 0
+	default:
+		s.maxSuspects = max(min(n, s.maxSuspects)/8, 1)
 	}
 }

@@ -216,6 +216,7 @@ func (m *machine) fanOutSome(t *rapid.T) {
 	}
 	made := m.enterChildren(t, remaining, j)
 	require.Equal(t, made, got.Made)
+	m.specs[j.ID].suspect = false
 	j.Worker, j.Round, j.Attempt, j.Pending, j.State = 0, j.Round+1, attempt, made, tree.Waiting
 	m.open(j)
 }

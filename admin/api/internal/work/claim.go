@@ -63,7 +63,7 @@ type poll struct {
 	limit  int
 
 	again    bool          // look at all queues again without waiting for a wake-up
-	advanced bool          // the last pass completed groups, so the next need not back off
+	advanced bool          // the last pass completed groups or released jobs, so the next need not back off
 	due      time.Duration // until a job may be due; negative: unknown
 }
 
@@ -94,7 +94,11 @@ func (s *Service) Claim(ctx context.Context, w *remote.Worker, r ClaimRequest) (
 		if !time.Now().Before(pollAt) {
 			queues, pollAt = w.Queues, time.Now().Add(interval)
 		}
+		received := p.cursor
 		jobs, err := p.pass(ctx, queues, passes > 0)
+		if errors.Is(err, errDraining) {
+			p.cursor, p.due, err = received, claim.ReservedPoll, nil
+		}
 		if err == nil && len(jobs) > 0 && passes > 0 {
 			return p.respondIfAllowed(ctx, jobs, r)
 		}
@@ -185,6 +189,12 @@ func (p *poll) pass(request context.Context, queues []string, reread bool) (_ []
 		}
 	}
 	p.cursor = w.Cursor
+	if w.Reserved {
+		if reserved, err := claim.StillReserved(ctx, p.db, w.ID); err != nil || reserved {
+			p.dueIn(claim.ReservedPoll)
+			return nil, err
+		}
+	}
 	first := slices.Index(w.Queues, w.LastQueue) + 1
 	for _, queue := range slices.Concat(w.Queues[first:], w.Queues[:first]) {
 		if !slices.Contains(queues, queue) || request.Err() != nil {
@@ -293,7 +303,7 @@ func (p *poll) prepare(ctx context.Context, jobs []claim.Claim) ([]view.ClaimedJ
 	}
 	out := make([]view.ClaimedJob, 0, len(jobs))
 	var unsent []settle.Outcome
-	var mustBegin []jobsql.Fence
+	sendable := make([]*claim.Claim, 0, len(jobs))
 	for i := range jobs {
 		c := &jobs[i]
 		if c.Kind == tree.GroupKind {
@@ -305,36 +315,18 @@ func (p *poll) prepare(ctx context.Context, jobs []claim.Claim) ([]view.ClaimedJ
 			unsent = append(unsent, undecodable(c, err))
 			continue
 		}
-		if c.MustBegin {
-			mustBegin = append(mustBegin, c.Fence)
-		}
+		sendable = append(sendable, c)
 		job.Key = keys[c.ID]
 		out = append(out, job)
 	}
 	if err := p.writeAll(ctx, p.worker, unsent); err != nil {
 		return nil, err
 	}
-	// A job that its worker's death would dead-letter counts as started before it is sent.
-	for try := 0; len(mustBegin) > 0; try++ {
-		if try == maxBeginRetries {
-			return nil, pgdb.ErrLocked
-		}
-		held, err := claim.Begin(ctx, p.db, p.worker.ID, mustBegin)
-		if err != nil {
-			return nil, err
-		}
-		stale := map[tree.ID]bool{}
-		mustBegin = slices.DeleteFunc(mustBegin, func(f jobsql.Fence) bool {
-			begun, ok := held[f]
-			stale[f.ID] = !ok
-			return begun || !ok
-		})
-		out = slices.DeleteFunc(out, func(job view.ClaimedJob) bool { return stale[job.ID] })
-		if len(mustBegin) > 0 {
-			_ = backoff.Sleep(ctx, backoff.Delay(minRetryDelay, maxRetryDelay, try)) // Begin reports the end of ctx
-		}
+	released, err := p.start(ctx, sendable)
+	if err != nil {
+		return nil, err
 	}
-	return out, nil
+	return slices.DeleteFunc(out, func(job view.ClaimedJob) bool { return released[job.ID] }), nil
 }
 
 // undecodable returns the outcome of a job with a payload that cannot be decrypted.

@@ -97,7 +97,7 @@ SET worker_id = $4::bigint,
 	followed = picked.has_waiters OR EXISTS (SELECT FROM "coppice".jobs b WHERE b.group_key = picked.group_key AND b.parked),
 	state = 'running', claim_seq = j.claim_seq + 1, attempt = j.attempt + 1, ahead = $8::boolean,
 	started_at = CASE WHEN j.attempt + 1 < j.max_attempts AND j.on_lost <> 'dead_letter'
-		AND (j.lost = 0 OR NOT $8::boolean) THEN now() END
+		AND (j.lost = 0 OR NOT $8::boolean AND j.max_suspects IS NULL) THEN now() END
 FROM picked
 WHERE j.ctid = picked.place
 RETURNING j.id, j.claim_seq, nullif(j.root_id, j.id), j.parent_id, j.kind, j.args, j.tags, j.meta, j.attempt, j.max_attempts,

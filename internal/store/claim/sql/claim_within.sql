@@ -17,7 +17,7 @@ WITH picked AS MATERIALIZED (
 UPDATE "coppice".jobs j
 SET worker_id = $5::bigint, state = 'running', claim_seq = j.claim_seq + 1, attempt = j.attempt + 1, ahead = $6::boolean,
 	started_at = CASE WHEN j.attempt + 1 < j.max_attempts AND j.on_lost <> 'dead_letter'
-		AND (j.lost = 0 OR NOT $6::boolean) THEN now() END
+		AND (j.lost = 0 OR NOT $6::boolean AND j.max_suspects IS NULL) THEN now() END
 WHERE j.ctid = ANY (ARRAY(SELECT place FROM picked))
 RETURNING j.id, j.claim_seq, nullif(j.root_id, j.id), j.parent_id, j.kind, j.args, j.tags, j.meta, j.attempt, j.max_attempts,
 	CASE WHEN j.round > 0 THEN ARRAY[j.round, j.completed, j.dead, j.cancelled, j.removed] END, j.timeout_ms,

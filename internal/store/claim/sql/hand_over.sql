@@ -19,7 +19,7 @@ WITH vacated AS MATERIALIZED (
 UPDATE "coppice".jobs j
 SET worker_id = $4::bigint, parked = false, followed = true, state = 'running', claim_seq = j.claim_seq + 1, attempt = j.attempt + 1, ahead = false::boolean,
 	started_at = CASE WHEN j.attempt + 1 < j.max_attempts AND j.on_lost <> 'dead_letter'
-		AND (j.lost = 0 OR NOT false::boolean) THEN now() END
+		AND (j.lost = 0 OR NOT false::boolean AND j.max_suspects IS NULL) THEN now() END
 FROM next
 WHERE j.id = ANY (ARRAY[next.id])
 RETURNING j.id, j.claim_seq, nullif(j.root_id, j.id), j.parent_id, j.kind, j.args, j.tags, j.meta, j.attempt, j.max_attempts,

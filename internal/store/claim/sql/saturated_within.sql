@@ -61,7 +61,7 @@ SET worker_id = $4::bigint,
 		OR EXISTS (SELECT FROM "coppice".jobs b WHERE b.group_key = j.group_key AND b.parked),
 	state = 'running', claim_seq = j.claim_seq + 1, attempt = j.attempt + 1, ahead = $6::boolean,
 	started_at = CASE WHEN j.attempt + 1 < j.max_attempts AND j.on_lost <> 'dead_letter'
-		AND (j.lost = 0 OR NOT $6::boolean) THEN now() END
+		AND (j.lost = 0 OR NOT $6::boolean AND j.max_suspects IS NULL) THEN now() END
 WHERE j.ctid = ANY (ARRAY(SELECT place FROM examined WHERE first = id))
 	AND NOT EXISTS (SELECT FROM examined WHERE limit_key IS NOT NULL)
 RETURNING j.id, j.claim_seq, nullif(j.root_id, j.id), j.parent_id, j.kind, j.args, j.tags, j.meta, j.attempt, j.max_attempts,

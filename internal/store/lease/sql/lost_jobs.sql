@@ -1,3 +1,4 @@
 SELECT id, claim_seq, coalesce(parent_id, 0), round, attempt >= max_attempts OR on_lost = 'dead_letter', closing IS NOT NULL,
-	queue, coalesce(group_key, ''), coalesce(limit_key, ''), coalesce(effect, ''), started_at IS NULL, ahead AND lost = 0 FROM "coppice".jobs
+	queue, coalesce(group_key, ''), coalesce(limit_key, ''), coalesce(effect, ''), started_at IS NULL, ahead AND lost = 0,
+	max_attempts > 1 AND on_lost <> 'dead_letter' AND CASE WHEN lost > 0 THEN max_suspects END IS DISTINCT FROM 0 FROM "coppice".jobs
 WHERE state = 'running' AND worker_id = $1::bigint AND id > $3::bigint ORDER BY id LIMIT $2::integer
