@@ -16,7 +16,7 @@ class LogsTest(Case):
             await asyncio.to_thread(library.warning, "pool %d", job.id)
 
         async def handler(job):
-            together.wait(TIMEOUT)
+            await asyncio.to_thread(together.wait, TIMEOUT)
             await asyncio.create_task(task(job))
             thread = threading.Thread(target=job.logger.debug, args=("thread %d \0\ud800", job.id))
             thread.start()
@@ -24,7 +24,7 @@ class LogsTest(Case):
             library.warning("secret")
             library.warning("%d", "a bad record")
             job.logger.warning("once")
-            together.wait(TIMEOUT)
+            await asyncio.to_thread(together.wait, TIMEOUT)
 
         admin(f"/queues/{self.queue}/logs", {"keep": "all"})
         ids = [self.insert() for _ in range(4)]

@@ -15,7 +15,7 @@ from ._errors import (
     WaitTimeoutError,
 )
 from ._job import Children, DeadChild, Job, Result
-from ._outcomes import Cancel, FanOut, Fatal, Interrupted, RetryAfter, Skip, Snooze
+from ._outcomes import Cancel, FanOut, Fatal, Interrupted, NotDone, RetryAfter, Skip, Snooze
 from ._responses import AttemptLog, JobInfo, SentSignal
 from ._sql import InsertedTx
 from ._typed import convert
@@ -44,6 +44,7 @@ __all__ = [
     "JobInfo",
     "JobSkippedError",
     "JobStalledError",
+    "NotDone",
     "Result",
     "ResultRow",
     "RetryAfter",

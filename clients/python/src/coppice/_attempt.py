@@ -3,23 +3,28 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
+import contextvars
 import inspect
 import math
+import os
+import sys
 import threading
 import time
 import traceback
-from collections.abc import Callable, Iterator
+from collections.abc import Awaitable, Callable, Coroutine, Iterator
 from typing import Any
 
-from . import _json
+from . import _json, _trace
 from ._errors import APIError, UnavailableError
+from ._failures import clean, describe, stack, unwrap
 from ._http import Abort, Aborted, Transport, log
 from ._job import Children, Job
 from ._logs import Log, current
 from ._outcomes import Cancel, FanOut, Fatal, Interrupted, Reason, RetryAfter, Skip, Snooze
+from ._spans import end_span, start_span
 
-_CONTROLS = (Cancel, FanOut, Fatal, RetryAfter, Skip, Snooze)
-_MAX_TEXT = 16_384  # the server keeps no more of an error or a stack
+TIMEOUT_GRACE = 1  # seconds in which a handler may end by itself after its timeout
 _UNSENT = {"complete": "bad_result", "fan_out": "bad_fan_out"}  # the failure of an outcome that cannot be sent
 _LOG_STATUS = {"retry": "failed", "fatal": "failed", "release": "interrupted"}  # by outcome; otherwise ok
 _creating = threading.Lock()
@@ -28,21 +33,33 @@ _creating = threading.Lock()
 class Attempt:
     """A claimed job, from its claim until its outcome is recorded."""
 
+    # Most attempts change few of these, so the class holds their first values.
+    deadline = interrupted_at = math.inf  # the timeout counts from the start of the handler
+    reason: Reason | None = None
+    stale = False  # the job is no longer this worker's, so there is nothing to settle
+    progress: float | None = None
+    sent_progress: float | None = None
+    cancelled = False  # the handler has ended with CancelledError
+    returned = False  # the handler has ended
+    outcome: bytes | None = None  # the item to settle
+    refused = False  # the server has refused an outcome
+    if_unsent: str | None = None
+    log: Log | None = None
+    log_status = "interrupted"  # until the handler has ended
+    task: asyncio.Task[Any] | None = None
+    pid = _thread = 0  # in which the handler was called
+    _abort: Abort | None = None
+    _span: Any = None
+
     def __init__(self, transport: Transport, worker: str, facts: dict[str, Any], default_timeout: float | None) -> None:
         self.transport, self.worker, self.facts = transport, worker, facts
-        self.fence = {"id": facts["id"], "claim": facts["claim"]}
+        self.handler_key: tuple[str, bool] = facts["kind"], facts.get("finalizer", False)
         self.timeout: float = facts.get("timeout", default_timeout) or math.inf
-        self.deadline = time.monotonic() + self.timeout
-        self.reason: Reason | None = None
-        self.stale = False  # the job is no longer this worker's, so there is nothing to settle
-        self.progress: float | None = None
-        self.sent_progress: float | None = None
-        self.outcome: bytes | None = None  # the item to settle, once the handler has ended
-        self.refused = False  # the server has refused an outcome
-        self.log: Log | None = None
-        self.log_status = "interrupted"  # until the handler has ended
-        self._if_unsent: str | None = None
-        self._abort: Abort | None = None
+        self.steps: dict[str, object] = {}  # the once-only steps that have begun and not ended
+
+    @property
+    def fence(self) -> dict[str, int]:
+        return {"id": self.facts["id"], "claim": self.facts["claim"]}
 
     @property
     def abort(self) -> Abort:
@@ -56,18 +73,33 @@ class Attempt:
 
     def interrupt(self, reason: Reason, *, stale: bool = False) -> None:
         self.stale = self.stale or stale
-        self.reason = self.reason or reason
+        if self.reason is not None:  # a second cancellation would cut the handler's cleanup short
+            return
+        self.interrupted_at, self.reason = time.monotonic(), reason
+        if (task := self.task) is not None:
+            with contextlib.suppress(RuntimeError):  # the loop is closed
+                task.get_loop().call_soon_threadsafe(task.cancel)
         self.abort.set()
 
-    def request(self, method: str, route: str, body: bytes | None = None) -> Any:
-        """Sends a request of the handler. After an interruption it is tried once, so that a last checkpoint can be saved."""
-        path = f"{self.worker}/jobs/{self.facts['id']}/{route}"
+    def write_log(self, data: bytes) -> None:
+        self.log = self.log or Log()
+        self.log.write(data)
+
+    def set_progress(self, fraction: float) -> None:
+        self.progress = fraction
+
+    def path(self, route: str) -> str:
+        return f"{self.worker}/jobs/{self.facts['id']}/{route}"
+
+    def request(self, method: str, route: str, body: bytes | None = None, *, last_tries: float = 0) -> Any:
+        """Sends a request of the handler. After an interruption a write is still tried, and repeated for `last_tries` seconds."""
+        path = self.path(route)
         try:
             try:
                 return self.transport.request(method, path, body, abort=self.abort)
             except Aborted:
                 if method == "POST" and not self.stale:
-                    return self.transport.request(method, path, body, timeout=5, retry_for=0)
+                    return self.transport.request(method, path, body, timeout=5, retry_for=last_tries)
         except UnavailableError:
             pass
         except APIError as error:
@@ -77,40 +109,117 @@ class Attempt:
             self.interrupt("lost", stale=True)
         raise Interrupted(self.reason or "lost")
 
-    def rows(self, route: str, field: str, round: int | None = None) -> Iterator[dict[str, Any]]:
-        """Yields the items of a list, a page at a time."""
+    def pages(self, route: str, field: str, round: int | None = None) -> Iterator[list[dict[str, Any]]]:
         first = path = f"{route}?claim={self.facts['claim']}" + (f"&round={round:d}" if round else "")
         while True:
             page = self.request("GET", path)
-            yield from page[field]
+            yield page[field]
             if not page.get("next"):
                 return
             path = f"{first}&after={page['next']}"
 
     def run(self, handler: Callable[..., object]) -> bytes:
-        """Calls the handler and returns the item to settle, whatever the handler does."""
-        token = current.set(self)
+        """Runs a handler without a worker, and returns the item to settle."""
+        context = contextvars.copy_context()
+        item = context.run(self.call, handler)
+        return item if isinstance(item, bytes) else context.run(asyncio.run, item)
+
+    async def run_async(self, handler: Callable[..., object]) -> bytes:
+        """Is like run, on the caller's event loop."""
+        return await asyncio.create_task(self.call_async(handler))
+
+    def call(self, handler: Callable[..., object]) -> bytes | Coroutine[None, None, bytes]:
+        """Returns the item to settle, whatever the handler does, or a coroutine that does. It needs a context of its own."""
+        if self.reason in ("cancelled", "shutdown", "lost"):
+            return self.item(outcome="release")
         try:
-            value = handler(Job(self), Children(self)) if self.facts.get("finalizer") else handler(Job(self))
-            if inspect.iscoroutine(value):
-                value = asyncio.run(value)
-            if value is None:
-                self.log_status = "ok"
-                return b'{"id":%d,"claim":%d,"outcome":"complete"}' % (self.facts["id"], self.facts["claim"])
-            if isinstance(value, BaseException):
-                raise value
-            fields = {"outcome": "complete", "result": value}
+            self._begin()
+            value = self._invoke(handler, Job(self))
+            if value is not None and inspect.isawaitable(value):
+                return self._await(value)
         except BaseException as error:
-            fields = self._failure(error)
-        finally:
-            current.reset(token)
-        self.log_status = _LOG_STATUS.get(str(fields["outcome"]), "ok")
-        self._if_unsent = _UNSENT.get(str(fields["outcome"]))
+            return self._end(error)
+        return self._end(value)
+
+    async def call_async(self, handler: Callable[..., object]) -> bytes:
+        """Is like call, but never blocks. It needs a task of its own."""
+
+        async def invoke() -> object:
+            self._begin()
+            job = await asyncio.to_thread(Job, self) if "coppice.after" in (self.facts.get("meta") or ()) else Job(self)
+            value = self._invoke(handler, job)
+            return await value if inspect.isawaitable(value) else value
+
+        return await self._await(invoke())
+
+    def _begin(self) -> None:
+        self.deadline, self.pid, self._thread = time.monotonic() + self.timeout, os.getpid(), threading.get_ident()
+        current.set(self)
+        self._span = start_span(self.facts)
+
+    def _invoke(self, handler: Callable[..., object], job: Job) -> object:
+        return handler(job, Children(self)) if job.finalizer else handler(job)
+
+    async def _await(self, awaitable: Awaitable[object]) -> bytes:
+        self.task, self._thread = asyncio.current_task(), threading.get_ident()
         try:
+            if self.reason is not None:  # before there was a task to cancel
+                asyncio.ensure_future(awaitable).cancel()
+                raise Interrupted(self.reason)
+            value = await awaitable
+        except asyncio.CancelledError as error:
+            with contextlib.suppress(asyncio.CancelledError):
+                await asyncio.sleep(0)  # if the application is cancelling every task, the worker now learns that it must stop
+            self.cancelled = True
+            return self._end(error)
+        except BaseException as error:
+            return self._end(error)
+        finally:
+            self.task = None
+        return self._end(value)
+
+    def _end(self, value: object) -> bytes:
+        if self.pid and self.pid != os.getpid():  # the handler forked, and the copy must not go on as a worker
+            code = (value.code or 0) if isinstance(value, SystemExit) else isinstance(value, BaseException)
+            os._exit(code if isinstance(code, int) else 1)
+        item = self.outcome or self._encode(value)
+        self.returned = True
+        if self._span is not None:
+            with contextlib.suppress(Exception):
+                end_span(self._span, self.log_status == "failed")
+        return item
+
+    def _encode(self, value: object) -> bytes:
+        if value is None:
+            self.log_status = "ok"
+            return b'{"id":%d,"claim":%d,"outcome":"complete"}' % (self.facts["id"], self.facts["claim"])
+        outcome = ""
+        try:
+            fields: dict[str, Any] = self._failure(value) if isinstance(value, BaseException) else {"outcome": "complete", "result": value}
+            outcome = str(fields["outcome"])
+            self.log_status, self.if_unsent = _LOG_STATUS.get(outcome, "ok"), _UNSENT.get(outcome)
+            if outcome == "fan_out" and self._span is not None:  # otherwise the server passes on the job's own context
+                context = _trace.current()
+                fields["children"] = [_trace.add(child, context) for child in fields["children"]]
             return self.item(**fields)
         except BaseException as error:
-            what = {"complete": "result", "fan_out": "children"}.get(str(fields["outcome"]), "delay")
-            return self.fatal(f"the {what} cannot be encoded as JSON: {_describe(error)}")
+            what = {"complete": "result", "fan_out": "children"}.get(outcome, "outcome")
+            return self.fatal(f"the {what} cannot be encoded as JSON: {describe(error)}")
+
+    def given_up(self) -> bytes:
+        """Returns the item to settle for an interrupted handler that has not ended, with the place where it hangs."""
+        fields = self._failure(Interrupted(self.reason or "lost"))
+        if "stack" in fields:
+            frame = sys._current_frames().get(self._thread)
+            fields["stack"] = clean("".join(traceback.format_stack(frame))) if frame else ""
+        self.log_status = _LOG_STATUS[fields["outcome"]]
+        return self.item(**fields)
+
+    def crashed(self, error: str) -> bytes:
+        """Returns the item to settle for a handler whose process has died."""
+        log.warning("coppice: %s failed in attempt %d: %s", self, self.facts["attempt"], error)
+        self.log_status = "failed"
+        return self.item(outcome="fatal" if self.facts.get("on_lost") == "dead_letter" else "retry", error=error, failure="panic")
 
     def item(self, **fields: object) -> bytes:
         return _json.encode({**self.fence, **fields})
@@ -119,18 +228,20 @@ class Attempt:
         """Returns the item to settle instead of an outcome that cannot be sent."""
         log.warning("coppice: %s failed: %s", self, error)
         self.log_status = "failed"
-        return self.item(outcome="fatal", error=_clean(error), failure=self._if_unsent or "error")
+        return self.item(outcome="fatal", error=clean(error), failure=self.if_unsent or "error")
 
-    def _failure(self, error: BaseException) -> dict[str, object]:
+    def _failure(self, raised: BaseException) -> dict[str, Any]:
+        errors = unwrap(raised)
+        error = errors[0]
         if isinstance(error, Skip):
-            return {"outcome": "skip", "error": _describe(error) if error.args and error.args[0] else ""}
+            return {"outcome": "skip", "error": describe(error) if error.args and error.args[0] else ""}
         if self.reason == "cancelled":
             return {"outcome": "release"}
         if isinstance(error, FanOut):
             return {"outcome": "fan_out", "children": error.children}
         if isinstance(error, Snooze):
             return {"outcome": "snooze", "delay": error.delay}
-        text = _describe(error)
+        text = clean("; ".join(dict.fromkeys(map(describe, errors))))
         if isinstance(error, Cancel):
             return {"outcome": "cancel", "error": text if error.args else ""}
         fields: dict[str, object] = {"outcome": "retry"}
@@ -148,26 +259,4 @@ class Attempt:
             fields["failure"] = "panic"
         if not self.stale:
             log.warning("coppice: %s failed in attempt %d: %s", self, self.facts["attempt"], text)
-        return {**fields, "error": text, "stack": _stack(error)}
-
-
-def _describe(error: BaseException) -> str:
-    name = type(error).__name__
-    try:
-        message = str(error)
-    except BaseException:
-        message = ""
-    return _clean((message if isinstance(error, _CONTROLS) else f"{name}: {message}") if message else name)
-
-
-def _stack(error: BaseException) -> str:
-    try:
-        return _clean("".join(traceback.format_exception(type(error), error, error.__traceback__)))
-    except BaseException:
-        return ""
-
-
-def _clean(text: str) -> str:
-    if len(text) > _MAX_TEXT:
-        text = text[: _MAX_TEXT // 2] + "..." + text[-_MAX_TEXT // 2 :]
-    return text.encode(errors="backslashreplace").decode()
+        return {**fields, "error": text, "stack": stack(raised)}

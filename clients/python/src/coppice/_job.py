@@ -2,23 +2,31 @@
 
 from __future__ import annotations
 
+import asyncio
 import functools
 import logging
 import threading
-from collections.abc import Iterator
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
 from . import _json
 from ._logs import JobLogger
 from ._outcomes import Interrupted
+from ._steps import Step
 
 if TYPE_CHECKING:
+    import typing_extensions
+
     from ._attempt import Attempt
 
+    _Args = typing_extensions.TypeVar("_Args", default=Any)
+else:
+    _Args = TypeVar("_Args")
 
-class Job:
-    """One attempt of a job."""
+
+class Job(Generic[_Args]):
+    """One attempt of a job. A handler that takes a `Job[T]` gets its args as a T, such as a dataclass."""
 
     def __init__(self, attempt: Attempt) -> None:
         facts = attempt.facts
@@ -26,7 +34,7 @@ class Job:
         self.id: int = facts["id"]
         self.kind: str = facts["kind"]
         self.queue: str = facts["queue"]
-        self.args: Any = facts.get("args")
+        self.args: _Args = cast("_Args", facts.get("args"))
         self.attempt: int = facts["attempt"]
         """Counts from 1."""
         self.max_attempts: int = facts["max_attempts"]
@@ -49,7 +57,7 @@ class Job:
         self.inputs: dict[str, Any] = {}
         """The results of its dependencies, by key. Skipped and missing ones are omitted; one without a result has None."""
         if "coppice.after" in self.meta:
-            self.inputs = {row["key"]: row["result"] for row in attempt.rows("inputs", "results")}
+            self.inputs = {row["key"]: row["result"] for page in attempt.pages("inputs", "results") for row in page}
 
     @functools.cached_property
     def logger(self) -> logging.Logger:
@@ -70,7 +78,7 @@ class Job:
             raise Interrupted(self._attempt.reason)
 
     def sleep(self, seconds: float) -> None:
-        """Like time.sleep, but raises Interrupted as soon as the handler should stop."""
+        """Like time.sleep, but raises Interrupted as soon as the handler should stop. Async handlers use asyncio.sleep."""
         self.interrupted.wait(seconds)
         self.raise_if_interrupted()
 
@@ -78,12 +86,27 @@ class Job:
         """Reports progress from 0 to 1. It does not block: the latest value is sent in the background."""
         if not 0 <= fraction <= 1:
             raise ValueError(f"progress is from 0 to 1, not {fraction}")
-        self._attempt.progress = float(fraction)
+        self._attempt.set_progress(float(fraction))
 
     def save_checkpoint(self, value: Any) -> None:
         """Stores JSON of at most 64 KiB, which later attempts get as `checkpoint`."""
         self._attempt.request("POST", "progress", _json.encode({"claim": self.claim, "checkpoint": value}))
         self.checkpoint = value
+
+    async def save_checkpoint_async(self, value: Any) -> None:
+        """Is save_checkpoint for async handlers."""
+        await asyncio.to_thread(self.save_checkpoint, value)
+
+    def once(self, name: str, function: Callable[[], object]) -> Any:
+        """Runs a step that must not be repeated, and returns its result as JSON values. Later attempts only get the result.
+
+        If the attempt fails during the step, the job becomes a dead letter, unless the function raises NotDone.
+        """
+        return Step(self._attempt, name).run(function)
+
+    async def once_async(self, name: str, function: Callable[[], Awaitable[object]]) -> Any:
+        """Is once for async handlers."""
+        return await Step(self._attempt, name).run_async(function)
 
 
 @dataclass(frozen=True)
@@ -124,10 +147,32 @@ class Children:
 
     def results(self, *, round: int | None = None) -> Iterator[Result]:
         """Yields the results of one round or all, in the children's order, a page at a time. Children without one are omitted."""
-        for row in self._attempt.rows("results", "results", round):
-            yield Result(row["id"], row.get("key"), row["kind"], row.get("result"))
+        for page in self._attempt.pages("results", "results", round):
+            yield from map(_result, page)
 
     def dead_children(self, *, round: int | None = None) -> Iterator[DeadChild]:
         """Yields the dead children of one round or all, a page at a time."""
-        for row in self._attempt.rows("dead-children", "dead_children", round):
-            yield DeadChild(row["id"], row.get("key"), row["kind"], row.get("reason", ""), row.get("error", ""))
+        for page in self._attempt.pages("dead-children", "dead_children", round):
+            yield from map(_dead_child, page)
+
+    def results_async(self, *, round: int | None = None) -> AsyncIterator[Result]:
+        """Is results for `async for`."""
+        return (_result(row) async for row in _rows(self._attempt.pages("results", "results", round)))
+
+    def dead_children_async(self, *, round: int | None = None) -> AsyncIterator[DeadChild]:
+        """Is dead_children for `async for`."""
+        return (_dead_child(row) async for row in _rows(self._attempt.pages("dead-children", "dead_children", round)))
+
+
+def _result(row: dict[str, Any]) -> Result:
+    return Result(row["id"], row.get("key"), row["kind"], row.get("result"))
+
+
+def _dead_child(row: dict[str, Any]) -> DeadChild:
+    return DeadChild(row["id"], row.get("key"), row["kind"], row.get("reason", ""), row.get("error", ""))
+
+
+async def _rows(pages: Iterator[list[dict[str, Any]]]) -> AsyncIterator[dict[str, Any]]:
+    while (page := await asyncio.to_thread(lambda: next(pages, None))) is not None:
+        for row in page:
+            yield row

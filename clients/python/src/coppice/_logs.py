@@ -40,11 +40,12 @@ class Log:
         self.sent_at = time.monotonic()
 
     def write(self, data: bytes) -> None:
-        room = _HEAD - len(self._head)
-        self._head += data[:room]
-        self._tail += data[max(room, len(data) - _TAIL) :]
-        del self._tail[:-_TAIL]
-        self._size += len(data)
+        with _lock:
+            room = _HEAD - len(self._head)
+            self._head += data[:room]
+            self._tail += data[max(room, len(data) - _TAIL) :]
+            del self._tail[:-_TAIL]
+            self._size += len(data)
 
     def due(self) -> bool:
         """Each save rewrites the log, so a long one that has hardly grown waits longer."""
@@ -66,8 +67,7 @@ def _write(attempt: Attempt, record: logging.LogRecord) -> None:
         data = (_formatter.format(record) + "\n").encode(errors="backslashreplace")
         record.exc_text = cached  # or other formatters would use this one's traceback
         with _lock:
-            attempt.log = attempt.log or Log()
-            attempt.log.write(data)
+            attempt.write_log(data)
 
 
 class JobLogger(logging.Logger):
@@ -86,7 +86,7 @@ class JobLogger(logging.Logger):
 
 
 @functools.cache
-def _capture() -> None:
+def capture() -> None:
     """Copies records to the current attempt. A root handler would disable basicConfig and the default output to standard error."""
     call_handlers = logging.Logger.callHandlers
 
@@ -108,7 +108,7 @@ class LogSender:
         self._queue: deque[tuple[str, bytes]] = deque()  # with the path of the registration
         self._bytes = 0  # queued or in flight
         with _lock:
-            _capture()
+            capture()
 
     def add(self, attempt: Attempt, status: str) -> int:
         """Queues an attempt's log, if it has one, and returns its size."""

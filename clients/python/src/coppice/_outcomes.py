@@ -55,6 +55,17 @@ class FanOut(Exception):
         return f"fan out to {len(self.children)} children"
 
 
+class NotDone(Exception):
+    """Raised in a once-only step that certainly had no effect, so that it may run again.
+
+    `job.once` then raises `error`, such as a RetryAfter, or a CoppiceError if that is a message.
+    """
+
+    def __init__(self, error: BaseException | str = "the step was not done") -> None:
+        super().__init__(error)
+        self.error = error
+
+
 class Interrupted(BaseException):
     """Raised by a Job's methods when its handler should stop. Like KeyboardInterrupt, `except Exception` lets it pass."""
 

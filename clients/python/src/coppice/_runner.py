@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-import math
 import os
-import queue
 import socket
 import threading
 import time
@@ -16,26 +14,19 @@ from typing import Any
 from . import _json
 from ._attempt import Attempt
 from ._errors import APIError, CoppiceError, UnavailableError
+from ._executor import Executor
+from ._health import serve_probes
 from ._http import Abort, Aborted, Transport, log
 from ._logs import LogSender
+from ._registered import RegisteredTransport
+from ._settings import Settings
 from ._settler import Settler
 
 _TICK = 0.05  # between checks of timeouts, the lease and requests to stop
 _CLAIM_WAIT = 20
 _IDLE_WAIT = 0.25  # replaces _CLAIM_WAIT in a run until idle
 _LAST_WAIT = 5  # after the grace period, for interrupted handlers and unsent outcomes
-
-
-@dataclass
-class Settings:
-    queues: list[str]
-    concurrency: int
-    lease: float
-    timeout: float | None
-    grace: float
-    name: str | None
-    handlers: dict[str, Callable[..., object]]
-    finalizers: dict[str, Callable[..., object]]
+_MAX_HELD = 10_000  # a heartbeat lists no more
 
 
 @dataclass
@@ -52,23 +43,49 @@ class _Registration:
 
 
 class Runner:
-    """The caller's thread supervises. Claims, heartbeats, outcomes, logs and progress have threads, as has each running handler."""
+    """The caller's thread supervises. Claims, heartbeats, outcomes, logs and progress have threads, and the executor runs handlers."""
 
-    def __init__(self, transport: Transport, settings: Settings, until_idle: bool, stops: Callable[[], int]) -> None:
-        self._transport, self._settings, self._until_idle = transport, settings, until_idle
+    def __init__(
+        self,
+        transport: Transport,
+        settings: Settings,
+        executor: Executor,
+        stops: Callable[[], int],
+        until_idle: bool,
+        wait_for_retries: bool,
+    ) -> None:
+        self._unregistered, self._transport = transport, RegisteredTransport(transport.url, transport._token)
+        self._settings, self._executor = settings, executor
+        self._until_idle, self._wait_for_retries = until_idle, wait_for_retries
         self._stops = stops  # how often a stop was requested
         self._stopping, self._ended = Abort(), Abort()
         self._beat_now, self._finished = threading.Event(), threading.Event()
-        self._settler = Settler(transport, self._ended, self._forget)
-        self._logs = LogSender(transport)
-        self._runnable: queue.SimpleQueue[Attempt | None] = queue.SimpleQueue()
-        self._threads = 0  # for handlers
+        self._settler = Settler(self._transport, self._ended, self._forget)
+        self._logs = LogSender(self._transport)
         self._error: BaseException | None = None
-        self._changed = threading.Condition()  # guards the following, and the registration's cursor
+        self._warnings: set[str] = set()  # of the server, once logged
+        self._supervised = time.monotonic()
+        self._failed_beats = 0  # in a row
+        self._claim_sent: float | None = None  # of the claim in flight
+        self._claim_now = threading.Event()
+        self._lock = threading.Lock()  # guards the registration's cursor, and what is added to the following
         self._registration: _Registration | None = None
-        self._held: set[Attempt] = set()  # each takes a slot
+        self._held: set[Attempt] = set()  # until their outcome is recorded
+        self._running: set[Attempt] = set()  # until they have an outcome; each takes a slot
 
     def run(self) -> None:
+        probes = {"/healthz": lambda: self._executor.stuck is None, "/readyz": self._ready}
+        with contextlib.nullcontext() if self._settings.health is None else serve_probes(self._settings.health_address(), probes):
+            self._run()
+
+    def _ready(self) -> bool:
+        registration, sent = self._registration, self._claim_sent
+        registered = registration is not None and not registration.gone and not registration.expired()
+        reachable = self._failed_beats < 3 and (sent is None or time.monotonic() < sent + 2 * _CLAIM_WAIT)
+        return registered and reachable and self._executor.ready and not self._stops()
+
+    def _run(self) -> None:
+        self._executor.start(self._finish)
         self._start("claim", self._claim_loop)
         self._start("heartbeat", self._heartbeat_loop)
         self._start("settle", self._settler.run)
@@ -77,13 +94,13 @@ class Runner:
         self._start("running-logs", self._running_logs_loop)
         try:
             while not self._stops() and not self._finished.wait(_TICK):
-                self._check_times()
+                self._supervise()
             self._stop_claims()
             self._drain(self._settings.grace, lambda: self._stops() > 1)
         finally:
             self._shut_down()
-        if self._error is not None:
-            raise self._error
+        if self._finished.is_set() and (error := self._error or self._executor.error):
+            raise error
 
     def _start(self, name: str, loop: Callable[[], None]) -> None:
         def guarded() -> None:
@@ -98,39 +115,54 @@ class Runner:
         threading.Thread(target=guarded, name="coppice-" + name, daemon=True).start()
 
     def _attempts(self) -> list[Attempt]:
-        with self._changed:
-            return list(self._held)
+        return list(self._held.copy())
+
+    def _finish(self, attempt: Attempt, item: bytes) -> None:
+        try:
+            self._running.remove(attempt)  # atomic; a lock here would make the handlers' threads take turns
+        except KeyError:
+            return
+        if attempt.cancelled and attempt.reason is None and self._stops():  # the application's event loop is ending
+            item, attempt.log_status = attempt.item(outcome="release"), "interrupted"
+        if not self._claim_now.is_set():
+            self._claim_now.set()
+        self._settler.add(attempt, item)
 
     def _forget(self, attempts: list[Attempt]) -> None:
         for attempt in attempts:
             self._logs.add(attempt, attempt.log_status)
-        with self._changed:
-            self._held.difference_update(attempts)
-            self._changed.notify_all()
+        self._held.difference_update(attempts)
+        self._claim_now.set()
 
-    def _check_times(self) -> None:
+    def _supervise(self) -> None:
+        running = list(self._running.copy())
+        self._executor.supervise(running)
+        if self._executor.error is not None and not self._stops():
+            self._finished.set()
         now, registration = time.monotonic(), self._registration
-        for attempt in self._attempts():
-            if attempt.outcome is not None:
-                continue
-            if attempt.reason is None and now > attempt.deadline:
+        if running and now - self._supervised > self._settings.lease / 2:
+            log.warning(
+                "coppice: the worker was frozen for %.1fs; if a handler holds the interpreter's lock, use processes",
+                now - self._supervised,
+            )
+        self._supervised = now
+        expired = registration is not None and registration.expired()
+        for attempt in running:
+            if now > attempt.deadline:
                 attempt.interrupt("timeout")
-            elif attempt.reason is None and registration is not None and registration.expired():
+            elif expired:
                 attempt.interrupt("lost")
-            elif now > attempt.deadline + _LAST_WAIT:
-                log.warning("coppice: %s has timed out, but keeps its slot until its handler returns", attempt)
-                attempt.deadline = math.inf
 
     def _stop_claims(self) -> None:
-        with self._changed:
+        with self._lock:
             self._stopping.set()
-            self._changed.notify_all()
+        self._claim_now.set()
         self._beat_now.set()
 
     def _drain(self, seconds: float, hurry: Callable[[], bool]) -> None:
         deadline = time.monotonic() + seconds
         while self._held and self._error is None and time.monotonic() < deadline and not hurry():
-            self._check_times()
+            self._supervise()
             time.sleep(_TICK)
 
     def _shut_down(self) -> None:
@@ -138,11 +170,10 @@ class Runner:
         for attempt in self._attempts():
             attempt.interrupt("shutdown")
         self._drain(_LAST_WAIT, lambda: self._stops() > 2)
+        self._executor.close()
         self._ended.set()
         self._beat_now.set()
         self._settler.close()
-        for _ in range(self._threads):
-            self._runnable.put(None)
         for attempt in self._attempts():
             log.warning("coppice: stopping without the outcome of %s, which will run again", attempt)
             self._logs.add(attempt, "interrupted")
@@ -152,12 +183,15 @@ class Runner:
                 self._transport.request("DELETE", self._registration.path, timeout=5, retry_for=2)
             except CoppiceError as error:
                 log.warning("coppice: cannot unregister, so the worker's jobs wait until its lease expires: %s", error)
+        self._transport.close()
 
     def _register(self) -> _Registration:
         s = self._settings
-        fields = {"queues": s.queues, "kinds": list(s.handlers), "finalizer_kinds": list(s.finalizers), "lease": s.lease, "name": s.name}
+        kinds, finalizers = ([kind for kind, finalizer in s.handlers if finalizer == wanted] for wanted in (False, True))
+        fields = {"queues": s.queues, "kinds": kinds, "finalizer_kinds": finalizers, "lease": s.lease, "name": s.name}
         body = _json.encode({name: value for name, value in fields.items() if value} | {"host": socket.gethostname(), "pid": os.getpid()})
-        response = self._transport.request("POST", "/workers", body, abort=self._stopping)
+        transport = self._transport if self._registration else self._unregistered
+        response = transport.request("POST", "/workers", body, abort=self._stopping)
         self._registration = _Registration(
             "/workers/" + response["worker"], response["lease"], response["heartbeat_interval"], time.monotonic()
         )
@@ -166,31 +200,44 @@ class Runner:
         return self._registration
 
     def _lose(self, registration: _Registration) -> None:
-        with self._changed:
+        with self._lock:
             if not registration.gone:
                 log.warning("coppice: the worker's lease has expired, and its jobs were taken from it")
             registration.gone = True
-            for attempt in self._held:
+            for attempt in self._attempts():
                 if attempt.worker == registration.path:
                     attempt.interrupt("lost", stale=True)
 
+    def _free_slots(self) -> int:
+        """Waits for free slots, or returns 0 at shutdown. Claims overlap with settles, but only as many outcomes as slots may wait."""
+        while True:
+            self._claim_now.clear()
+            if self._stopping.event.is_set():
+                return 0
+            slots = self._executor.slots
+            free = min(slots - len(self._running), min(2 * slots, _MAX_HELD) - len(self._held))
+            if free > 0 and self._executor.ready:
+                return free
+            self._claim_now.wait(_TICK)
+
     def _claim_loop(self) -> None:
         registration, idle_claims = self._register(), 0
-        while True:
-            with self._changed:
-                self._changed.wait_for(lambda: len(self._held) < self._settings.concurrency or self._stopping.event.is_set())
-                held = len(self._held)
-            if self._stopping.event.is_set():
-                return
+        while free := self._free_slots():
+            held = len(self._held)
             if registration.gone:
                 registration = self._register()
-            fields: dict[str, object] = {
-                "limit": self._settings.concurrency - held,
-                "wait": _IDLE_WAIT if self._until_idle else _CLAIM_WAIT,
-            }
+            fields: dict[str, object] = {"limit": free, "wait": _IDLE_WAIT if self._until_idle else _CLAIM_WAIT}
             body = _json.encode(fields | ({"cursor": registration.cursor} if registration.cursor else {}))
             try:
+                self._claim_sent = time.monotonic()
                 response = self._transport.request("POST", registration.path + "/claim", body, abort=self._stopping)
+                self._claim_sent = None
+                self._accept(registration, response)
+                idle_claims = 0 if held or response["jobs"] else idle_claims + 1
+                # One response may be empty although jobs are ready. After the second, it asks about once a second.
+                if self._until_idle and idle_claims % 4 == 2 and self._idle(registration):
+                    self._finished.set()
+                    return
             except APIError as error:
                 if error.type == "worker-gone":
                     self._lose(registration)
@@ -199,36 +246,44 @@ class Runner:
                     self._stopping.event.wait(0.2)
                 else:
                     raise
-                continue
-            self._accept(registration, response)
-            idle_claims = 0 if held or response["jobs"] else idle_claims + 1
-            if self._until_idle and idle_claims == 2:  # one response may be empty although jobs are ready
-                self._finished.set()
-                return
+
+    def _idle(self, registration: _Registration) -> bool:
+        path = registration.path + "/idle"
+        if not self._wait_for_retries:
+            with contextlib.suppress(CoppiceError):
+                self._log_warnings(self._transport.request("GET", path, timeout=5, retry_for=0, abort=self._stopping))
+            return True
+        try:
+            response = self._transport.request("GET", path, abort=self._stopping)
+        except APIError as error:
+            if error.status == 404:
+                raise CoppiceError("wait_for_retries needs a server of version 0.3.0 or later") from error
+            raise
+        self._log_warnings(response)
+        return bool(response.get("idle"))
+
+    def _log_warnings(self, response: dict[str, Any]) -> None:
+        for warning in response.get("warnings") or []:
+            if warning not in self._warnings:
+                self._warnings.add(warning)
+                log.warning("coppice: %s", warning)
 
     def _accept(self, registration: _Registration, response: dict[str, Any]) -> None:
-        with self._changed:
+        attempts = [Attempt(self._transport, registration.path, facts, self._settings.timeout) for facts in response["jobs"]]
+        with self._lock:
             registration.cursor = response["cursor"]
-            unwanted = self._stopping.event.is_set() or registration.gone or registration.expired()
-            for facts in response["jobs"]:
-                attempt = Attempt(self._transport, registration.path, facts, self._settings.timeout)
-                self._held.add(attempt)
-                if unwanted:
-                    self._beat_now.set()
-                    self._settler.add(attempt, attempt.item(outcome="release"))
-                    continue
-                if self._threads < len(self._held):
-                    self._threads += 1
-                    self._start("handler", self._handler_loop)
-                self._runnable.put(attempt)
-
-    def _handler_loop(self) -> None:
-        while (attempt := self._runnable.get()) is not None:
-            handlers = self._settings.finalizers if attempt.facts.get("finalizer") else self._settings.handlers
-            self._settler.add(attempt, attempt.run(handlers[attempt.facts["kind"]]))
+            unwanted = self._stopping.event.is_set() or registration.gone or registration.expired() or not self._executor.ready
+            self._held.update(attempts)
+            self._running.update(attempts)
+        if unwanted:
+            self._beat_now.set()
+            for attempt in attempts:
+                self._finish(attempt, attempt.item(outcome="release"))
+        else:
+            self._executor.submit(attempts)
 
     def _heartbeat_loop(self) -> None:
-        pause, failures = 1.0, 0
+        pause = 1.0
         while True:
             self._beat_now.wait(pause)
             self._beat_now.clear()
@@ -239,10 +294,10 @@ class Runner:
                 continue
             try:
                 self._heartbeat(registration)
-                pause, failures = registration.interval, 0
+                pause, self._failed_beats = registration.interval, 0
             except UnavailableError as error:
-                pause, failures = min(registration.interval, 0.1 * 2 ** min(failures, 4)), failures + 1
-                if failures == 3:
+                pause, self._failed_beats = min(registration.interval, 0.1 * 2 ** min(self._failed_beats, 4)), self._failed_beats + 1
+                if self._failed_beats == 3:
                     log.warning("coppice: heartbeats fail: %s", error)
             except APIError as error:
                 if error.type != "worker-gone":
@@ -250,13 +305,14 @@ class Runner:
                 self._lose(registration)
 
     def _heartbeat(self, registration: _Registration) -> None:
-        with self._changed:
-            held = {(a.fence["id"], a.fence["claim"]): a for a in self._held if a.worker == registration.path and not a.stale}
+        with self._lock:
+            held = {(a.fence["id"], a.fence["claim"]): a for a in self._attempts() if a.worker == registration.path and not a.stale}
             fields = {"jobs": [a.fence for a in held.values()], "cursor": registration.cursor, "stopping": self._stopping.event.is_set()}
         sent, timeout = time.monotonic(), min(max(registration.lease / 3, 1), 10)
         path = registration.path + "/heartbeat"
         response = self._transport.request("POST", path, _json.encode(fields), timeout=timeout, retry_for=0, abort=self._ended)
         registration.renewed = sent
+        self._log_warnings(response)
         for job in response.get("cancel") or []:
             if attempt := held.get((job["id"], job["claim"])):
                 attempt.interrupt("cancelled")
@@ -273,8 +329,7 @@ class Runner:
             for attempt in self._attempts():
                 progress = attempt.progress
                 if progress != attempt.sent_progress and attempt.outcome is None and not attempt.stale:
-                    path = f"{attempt.worker}/jobs/{attempt.fence['id']}/progress"
                     body = _json.encode({"claim": attempt.fence["claim"], "progress": progress})
                     with contextlib.suppress(CoppiceError):  # heartbeats report what matters
-                        self._transport.request("POST", path, body, retry_for=0, abort=self._ended)
+                        self._transport.request("POST", attempt.path("progress"), body, retry_for=0, abort=self._ended)
                         attempt.sent_progress = progress

@@ -2,17 +2,23 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
-import os
-import signal
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator
 from typing import TypeVar
 
+from ._async_client import AsyncClient
 from ._client import Client
+from ._executor import Executor, LocalExecutor
 from ._job import Children, Job
-from ._runner import Runner, Settings
+from ._loop import EventLoop
+from ._processes import ProcessExecutor
+from ._runner import Runner
+from ._settings import Settings
+from ._signals import on_stop_signals
+from ._threads import DaemonExecutor
 
 _Handler = TypeVar("_Handler", bound=Callable[[Job], object])
 _Finalizer = TypeVar("_Finalizer", bound=Callable[[Job, Children], object])
@@ -22,15 +28,20 @@ _TOGETHER = 0.5
 
 
 class Worker:
-    """Runs the jobs of `queues` whose kinds it has handlers for, up to `concurrency` at once, each in a thread.
+    """Runs the jobs of `queues` whose kinds it has handlers for, up to `concurrency` at once: functions in threads, and
+    coroutines on one event loop.
 
     Times are in seconds. Its jobs run again if it is silent for `lease`. `timeout` applies to jobs without their own; None
-    means no limit. At shutdown, handlers have `grace` to finish. `name` is shown by `coppice worker list`.
+    means no limit. At shutdown, handlers have `grace` to finish. `name` is shown by `coppice worker list`. `health` is a port on
+    the loopback interface, or "HOST:PORT", for /healthz and /readyz.
+
+    With `processes` (a number, or True for one on each core) every job runs alone in a child process, and `concurrency` does not
+    apply. A process is replaced after `max_jobs_per_process`, or when a job leaves it above `max_memory_per_process` MiB.
     """
 
     def __init__(
         self,
-        client: Client,
+        client: Client | AsyncClient,
         *,
         queues: str | Iterable[str] = "default",
         concurrency: int = 10,
@@ -38,18 +49,17 @@ class Worker:
         timeout: float | None = 600,
         grace: float = 10,
         name: str | None = None,
+        processes: int = 0,
+        max_jobs_per_process: int | None = None,
+        max_memory_per_process: float | None = None,
+        health: int | str | None = None,
     ) -> None:
         listed = [queues] if isinstance(queues, str) else list(queues)
-        if not listed:
-            raise ValueError("queues is empty")
-        if not isinstance(concurrency, int) or not 1 <= concurrency <= 10_000:
-            raise ValueError(f"concurrency is from 1 to 10,000, not {concurrency!r}")
-        if not 1 <= lease <= 3600:
-            raise ValueError(f"lease is from 1 to 3,600 seconds, not {lease!r}")
-        if not (grace >= 0 and (timeout is None or timeout >= 0)):
-            raise ValueError("grace and timeout must not be negative")
         self._client = client
-        self._settings = Settings(listed, concurrency, lease, timeout, grace, name, {}, {})
+        self._settings = Settings(
+            listed, concurrency, lease, timeout, grace, name, processes, max_jobs_per_process, max_memory_per_process, health
+        )
+        self._loop: EventLoop | None = None  # kept between runs, since what handlers share is bound to it
         self._running = threading.Lock()
         self._stops = 0  # signal handlers change it, so it must need no lock
         self._stopped_at = 0.0  # when it last rose
@@ -58,35 +68,65 @@ class Worker:
         """Returns a decorator that makes `function(job)` the handler of a kind. What it returns is the job's result."""
 
         def register(function: _Handler) -> _Handler:
-            self._settings.handlers[kind] = function
+            self._settings.handlers[kind, False] = function
             return function
 
-        self._check_new("handler", kind, self._settings.handlers)
+        self._check_new("handler", kind)
         return register
 
     def finalizer(self, kind: str) -> Callable[[_Finalizer], _Finalizer]:
         """Returns a decorator that makes `function(job, children)` the finalizer of a kind. It runs after the job's children."""
 
         def register(function: _Finalizer) -> _Finalizer:
-            self._settings.finalizers[kind] = function
+            self._settings.handlers[kind, True] = function
             return function
 
-        self._check_new("finalizer", kind, self._settings.finalizers)
+        self._check_new("finalizer", kind)
         return register
 
-    def run(self, *, until_idle: bool = False, handle_signals: bool = True) -> None:
+    def run(self, *, until_idle: bool = False, wait_for_retries: bool = False, handle_signals: bool = True) -> None:
         """Runs jobs until stop(), or SIGINT or SIGTERM if this is the main thread. It outlasts outages of the server.
 
-        With `until_idle` it also returns when it runs no job and none is due. It raises APIError if the server refuses its
-        credentials or settings.
+        With `until_idle` it also returns when it runs no job and none is due; with `wait_for_retries` too, only when no retry is
+        pending either. It raises APIError if the server refuses its credentials or settings, and CoppiceError if it is stuck.
         """
-        if not self._settings.handlers and not self._settings.finalizers:
+        with self._one_run(until_idle, wait_for_retries, handle_signals):
+            if self._loop is None or self._loop.loop.is_running():  # a handler of the last run still blocks it
+                self._loop = EventLoop.create(self._settings.concurrency)
+            with self._loop.running():
+                self._runner(self._loop, until_idle, wait_for_retries).run()
+
+    async def run_async(self, *, until_idle: bool = False, wait_for_retries: bool = False, handle_signals: bool = False) -> None:
+        """Is like run, with async handlers on the caller's event loop. If it is cancelled, it first shuts down as after stop()."""
+        loop, cancellation = asyncio.get_running_loop(), None
+        with self._one_run(until_idle, wait_for_retries, handle_signals), DaemonExecutor(1) as thread:
+            ended = loop.run_in_executor(thread, self._runner(EventLoop(loop), until_idle, wait_for_retries).run)
+            while not ended.done():
+                try:
+                    await asyncio.wait([ended])
+                except asyncio.CancelledError as error:
+                    cancellation = error
+                    self.stop()
+            ended.result()
+        if cancellation is not None:
+            raise cancellation
+
+    def _runner(self, loop: EventLoop, until_idle: bool, wait_for_retries: bool) -> Runner:
+        settings, transport = self._settings, self._client._transport
+        executor: Executor = ProcessExecutor(settings, transport, self) if settings.processes else LocalExecutor(settings, loop)
+        return Runner(transport, settings, executor, lambda: self._stops, until_idle, wait_for_retries)
+
+    @contextlib.contextmanager
+    def _one_run(self, until_idle: bool, wait_for_retries: bool, handle_signals: bool) -> Iterator[None]:
+        if wait_for_retries and not until_idle:
+            raise ValueError("wait_for_retries needs until_idle")
+        if not self._settings.handlers:
             raise ValueError("the worker has no handler or finalizer")
         if not self._running.acquire(blocking=False):
             raise RuntimeError("the worker is already running")
         try:
-            with self._signals() if handle_signals else contextlib.nullcontext():
-                Runner(self._client._transport, self._settings, until_idle, lambda: self._stops).run()
+            with on_stop_signals(self._count_stop) if handle_signals else contextlib.nullcontext():
+                yield
         finally:
             self._stops = 0
             self._running.release()
@@ -101,28 +141,10 @@ class Worker:
         if not stops or now - self._stopped_at >= _TOGETHER:
             self._stopped_at, self._stops = now, stops + 1
 
-    def _check_new(self, what: str, kind: str, registered: dict[str, Callable[..., object]]) -> None:
+    def _check_new(self, what: str, kind: str) -> None:
         if not isinstance(kind, str) or not kind:
             raise TypeError(f'name the kind, as in @worker.{what}("resize")')
-        if kind in registered:
+        if (kind, what == "finalizer") in self._settings.handlers:
             raise ValueError(f"kind {kind!r} already has a {what}")
         if self._running.locked():
             raise RuntimeError(f"add every {what} before the worker runs")
-
-    @contextlib.contextmanager
-    def _signals(self) -> Iterator[None]:
-        pid = os.getpid()
-
-        def on_signal(number: int, _: object) -> None:
-            self._count_stop()
-            if os.getpid() != pid:  # a process that a handler forked
-                signal.signal(number, signal.SIG_DFL)
-                signal.raise_signal(number)
-
-        numbers = (signal.SIGINT, signal.SIGTERM) if threading.current_thread() is threading.main_thread() else ()
-        previous = {number: signal.signal(number, on_signal) for number in numbers}
-        try:
-            yield
-        finally:
-            for number, handler in previous.items():
-                signal.signal(number, signal.SIG_DFL if handler is None else handler)

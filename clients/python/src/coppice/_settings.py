@@ -1,0 +1,50 @@
+"""What a worker runs, and how."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, field
+
+Handlers = dict[tuple[str, bool], Callable[..., object]]
+"""By kind, and by whether it is the finalizer."""
+
+
+@dataclass
+class Settings:
+    queues: list[str]
+    concurrency: int
+    lease: float
+    timeout: float | None
+    grace: float
+    name: str | None
+    processes: int
+    max_jobs_per_process: int | None
+    max_memory_per_process: float | None
+    health: int | str | None
+    handlers: Handlers = field(default_factory=dict)
+
+    def __post_init__(self) -> None:
+        if not self.queues:
+            raise ValueError("queues is empty")
+        if not isinstance(self.concurrency, int) or not 1 <= self.concurrency <= 10_000:
+            raise ValueError(f"concurrency is from 1 to 10,000, not {self.concurrency!r}")
+        if not 1 <= self.lease <= 3600:
+            raise ValueError(f"lease is from 1 to 3,600 seconds, not {self.lease!r}")
+        if not (self.grace >= 0 and (self.timeout is None or self.timeout >= 0)):
+            raise ValueError("grace and timeout must not be negative")
+        if not isinstance(self.processes, int) or not 0 <= self.processes <= 1_000:
+            raise ValueError(f"processes is from 0 to 1,000, or True for one on each core, not {self.processes!r}")
+        for name in ("max_jobs_per_process", "max_memory_per_process"):
+            limit = getattr(self, name)
+            if limit is not None and not limit > 0:
+                raise ValueError(f"{name} must be positive, not {limit!r}")
+            if limit is not None and not self.processes:
+                raise ValueError(f"{name} needs processes")
+        if self.health is not None:
+            self.health_address()
+
+    def health_address(self) -> tuple[str, int]:
+        host, colon, port = str(self.health).rpartition(":")
+        if not port.isdecimal() or int(port) > 65_535:
+            raise ValueError(f"health is a PORT or HOST:PORT, not {self.health!r}")
+        return host.strip("[]") if colon else "127.0.0.1", int(port)

@@ -1,0 +1,72 @@
+"""Threads that never keep a process from ending, as those of ThreadPoolExecutor do when a call hangs."""
+
+from __future__ import annotations
+
+import queue
+import threading
+from collections.abc import Callable, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor
+from typing import Any, Generic, TypeVar
+
+from ._http import log
+
+_T = TypeVar("_T")
+
+
+class Threads(Generic[_T]):
+    """Passes items to `work` in up to `limit` threads, which start on demand. Only one thread may add items."""
+
+    def __init__(self, work: Callable[[_T], None], limit: int) -> None:
+        self._work, self._limit = work, limit
+        self._queue: queue.SimpleQueue[_T | None] = queue.SimpleQueue()
+        self._unfinished: set[_T] = set()
+        self._count = 0
+
+    def add(self, items: Sequence[_T]) -> None:
+        self._unfinished.update(items)
+        while self._count < min(len(self._unfinished), self._limit):  # first, because a start is slow beside threads that compute
+            try:
+                threading.Thread(target=self._run, name="coppice-handler", daemon=True).start()
+                self._count += 1
+            except RuntimeError as error:
+                if not self._count:
+                    raise
+                log.warning("coppice: going on with %d threads: %s", self._count, error)
+                break
+        for item in items:
+            self._queue.put(item)
+
+    def close(self) -> None:
+        self._queue.put(None)
+
+    def _run(self) -> None:
+        while (item := self._queue.get()) is not None:
+            self._work(item)
+            self._unfinished.discard(item)
+            del item
+        self.close()
+
+
+class DaemonExecutor(ThreadPoolExecutor):  # asyncio accepts no other class
+    """Serves asyncio.to_thread."""
+
+    def __init__(self, limit: int) -> None:
+        self._daemons: Threads[Callable[[], None]] = Threads(lambda call: call(), limit)
+
+    def submit(self, fn: Callable[..., _T], /, *args: Any, **kwargs: Any) -> Future[_T]:
+        future: Future[_T] = Future()
+
+        def call() -> None:
+            if future.set_running_or_notify_cancel():
+                try:
+                    future.set_result(fn(*args, **kwargs))
+                except StopIteration:  # asyncio cannot pass it on, and would wait forever
+                    future.set_exception(RuntimeError("the function raised StopIteration"))
+                except BaseException as error:
+                    future.set_exception(error)
+
+        self._daemons.add([call])
+        return future
+
+    def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
+        self._daemons.close()
