@@ -1,14 +1,16 @@
 import { setMaxListeners } from "node:events";
-import { inspect, types } from "node:util";
 
+import { createChildren, createJob, readInputs } from "./arguments.js";
+import { context } from "./context.js";
 import type { Duration } from "./document.js";
 import { UnavailableError } from "./errors.js";
-import { isProblem, type Transport } from "./http.js";
-import type { Children, DeadChild, Finalizer, Job, Result } from "./job.js";
+import { clean, describe, unwrap } from "./failures.js";
+import { isProblem, type RequestOptions, type Transport } from "./http.js";
+import type { Children, Finalizer, Job, JobLogger } from "./job.js";
 import { encode } from "./json.js";
-import { Log, type LogStatus } from "./logs.js";
+import { createLogger, Log, type LogStatus } from "./logs.js";
 import { Cancel, FanOut, Fatal, Interrupted, RetryAfter, Skip, Snooze } from "./outcomes.js";
-import { now } from "./time.js";
+import { Steps } from "./steps.js";
 
 /** Names an attempt in requests. */
 export interface Fence {
@@ -22,8 +24,8 @@ export type Facts = Pick<Job, "id" | "claim" | "kind" | "queue" | "args" | "atte
 
 type Fields = { outcome: string } & Record<string, unknown>;
 
-/** The server keeps no more of an error or a stack. */
-const maxText = 16_384;
+/** The seconds that a handler has to end after its timeout or a crash. Then the attempt fails without it. */
+export const cleanupTime = 1;
 
 /** The failure of an outcome that cannot be sent. */
 const unsent: Record<string, string> = { complete: "bad_result", fan_out: "bad_fan_out" };
@@ -34,209 +36,216 @@ const logStatuses: Record<string, LogStatus> = { retry: "failed", fatal: "failed
 /** A claimed job, from its claim until its outcome is recorded. */
 export class Attempt {
   readonly fence: Fence;
-  deadline = Infinity;
+  readonly timeout: number;
+  job: Job | undefined;
+  /** When it times out. It is undefined until the handler starts. */
+  deadline: number | undefined;
   reason: Interrupted["reason"] | undefined;
   /** The job is no longer this worker's, so there is nothing to settle. */
   stale = false;
   progress: number | undefined;
   sentProgress: number | undefined;
-  /** The item to settle, once the handler has ended. */
+  /** The item to settle, once the attempt has ended. */
   outcome: string | undefined;
+  /** The name of that outcome. */
+  outcomeName = "complete";
+  /** The outcome has been sent, so a crash comes too late to change it. */
+  sent = false;
   /** The server has refused an outcome. */
   refused = false;
   log: Log | undefined;
-  logStatus: LogStatus = "ok";
-  readonly #timeout: number;
-  #ifUnsent: string | undefined;
+  /** What the handler started may still be running. */
+  abandoned = false;
+  /** Is told of interruptions, if the handler runs in another process. */
+  onInterrupt: (() => void) | undefined;
+  #onEnd: ((attempt: Attempt) => void) | undefined;
+  #crash: Error | undefined;
+  #cleanup: NodeJS.Timeout | undefined;
+  // These cost more than the rest of a short job, so they are created on demand.
   #abort: AbortController | undefined;
+  #logger: JobLogger | undefined;
+  #steps: Steps | undefined;
 
   constructor(
-    readonly transport: Transport,
+    readonly transport: Pick<Transport, "request" | "logger">,
     readonly worker: string,
     readonly facts: Facts,
     defaultTimeout: number,
   ) {
     this.fence = { id: facts.id, claim: facts.claim };
-    this.#timeout = (facts.timeout ?? defaultTimeout) || Infinity;
+    this.timeout = (facts.timeout ?? defaultTimeout) || Infinity;
   }
 
   get label(): string {
     return `job ${this.facts.id} (${this.facts.kind})`;
   }
 
-  /** A signal costs more than the rest of a short job, so it is created on demand. */
+  get logStatus(): LogStatus {
+    return logStatuses[this.outcomeName] ?? "ok";
+  }
+
+  get signal(): AbortSignal {
+    return this.#controller().signal;
+  }
+
+  get logger(): JobLogger {
+    return (this.#logger ??= createLogger((line) => this.write(line)));
+  }
+
+  get steps(): Steps {
+    return (this.#steps ??= new Steps(this));
+  }
+
+  write(line: string): void {
+    (this.log ??= new Log()).write(line);
+  }
+
+  report(progress: number): void {
+    this.progress = progress;
+  }
+
+  /** Calls the handler, and then `onEnd` once, whatever the handler does. */
+  start(handler: Finalizer, onEnd: (attempt: Attempt) => void): void {
+    this.#onEnd = onEnd;
+    void context.run(this, () => this.#call(handler));
+  }
+
+  /** Calls the handler and returns the item to settle. */
+  run(handler: Finalizer): Promise<string> {
+    return new Promise((resolve) => this.start(handler, () => resolve(this.outcome!)));
+  }
+
+  interrupt(reason: Interrupted["reason"], stale = false): void {
+    this.stale ||= stale;
+    if (this.outcome !== undefined) return;
+    this.reason ??= reason;
+    if (this.onInterrupt) return this.onInterrupt();
+    if (reason === "timeout") this.#abandonSoon();
+    this.#signal(new Interrupted(this.reason));
+  }
+
+  /** Fails the attempt for an error that was thrown outside the handler's promise. */
+  crash(what: string, cause: unknown): void {
+    const error = new Error(what, { cause: cause instanceof Error ? cause : describe(cause).text });
+    error.stack = what;
+    if (this.sent) return this.#warn(`has ended, and left behind an ${describe(error).stack}`);
+    if (this.#crash) return;
+    this.#crash = error;
+    this.abandoned = true;
+    if (this.outcome === undefined) this.#abandonSoon();
+    else if (this.logStatus === "ok") this.fail(error, "panic");
+    this.#signal(error);
+  }
+
+  /** Sets the outcome for an error. */
+  fail(error: unknown, failure?: "panic"): void {
+    this.conclude(this.#failure(error, failure));
+  }
+
+  conclude(fields: Fields): void {
+    this.outcomeName = fields.outcome;
+    try {
+      const rest = fields.outcome === "complete" && fields.result === undefined ? '"outcome":"complete"}' : encode(fields).slice(1);
+      this.outcome = `{"id":${this.fence.id},"claim":${this.fence.claim},${rest}`;
+    } catch (error) {
+      const what = { complete: "result", fan_out: "children" }[fields.outcome] ?? "delay";
+      this.fatal(`the ${what} cannot be encoded as JSON: ${describe(error).text}`);
+    }
+  }
+
+  /** Replaces an outcome that cannot be sent. */
+  fatal(error: string): void {
+    this.#warn(`failed: ${error}`);
+    this.conclude({ outcome: "fatal", error: clean(error), failure: unsent[this.outcomeName] });
+  }
+
+  /** Sends a request of the handler. An interruption ends it, unless `retryFor` says for how long to go on then. */
+  async request<T>(method: string, route: string, options: RequestOptions, retryFor?: number): Promise<T> {
+    const path = `${this.worker}/jobs/${this.fence.id}/${route}`;
+    const { signal } = this;
+    try {
+      return await this.transport.request<T>(method, path, { ...options, signal }).catch((error: unknown) => {
+        if (error !== signal.reason || retryFor === undefined || this.stale) throw error;
+        return this.transport.request<T>(method, path, { ...options, timeout: 5, retryFor });
+      });
+    } catch (error) {
+      if (isProblem(error, "stale-claim", "worker-gone", "encrypted-job")) {
+        this.#warn(`is no longer held by this worker: ${describe(error).text}`);
+        this.interrupt("lost", true);
+      } else if (!(error instanceof UnavailableError)) throw error;
+      throw signal.reason ?? error;
+    }
+  }
+
+  async #call(handler: Finalizer): Promise<void> {
+    let value: unknown;
+    let failed = true;
+    try {
+      this.job = createJob(this, this.facts.meta?.["coppice.after"] ? await readInputs(this) : {});
+      value = handler(this.job, createChildren(this));
+      if (value !== undefined) value = await value;
+      failed = value instanceof Error;
+    } catch (error) {
+      value = error;
+    }
+    this.#end(value, failed);
+  }
+
+  #end(value: unknown, failed: boolean): void {
+    if (this.outcome !== undefined) return;
+    clearTimeout(this.#cleanup);
+    if (this.#crash) this.fail(this.#crash, "panic");
+    else if (failed) this.fail(value);
+    else this.conclude({ outcome: "complete", result: value });
+    if (this.#steps?.ending.size) void Promise.allSettled(this.#steps.ending).then(() => this.#onEnd!(this));
+    else this.#onEnd!(this);
+  }
+
+  #abandonSoon(): void {
+    const abandon = () => {
+      if (this.outcome !== undefined) return;
+      this.abandoned = true;
+      this.#warn("ignores its aborted signal, so the attempt ends without its handler");
+      this.#end(this.signal.reason, true);
+    };
+    // If the event loop was blocked meanwhile, the handler first gets the input that has arrived.
+    this.#cleanup ??= setTimeout(() => setImmediate(abandon), cleanupTime * 1000);
+  }
+
   #controller(): AbortController {
     if (!this.#abort) setMaxListeners(0, (this.#abort = new AbortController()).signal);
     return this.#abort;
   }
 
-  interrupt(reason: Interrupted["reason"], stale = false): void {
-    this.stale ||= stale;
-    this.reason ??= reason;
-    this.#controller().abort(new Interrupted(this.reason));
+  /** What the signal's listeners throw belongs to this job. */
+  #signal(reason: Error): void {
+    context.run(this, () => this.#controller().abort(reason));
   }
 
-  /** Calls the handler and returns the item to settle, whatever the handler does. */
-  async run(handler: Finalizer): Promise<string> {
-    this.deadline = now() + this.#timeout;
-    let fields: Fields;
-    try {
-      const inputs = this.facts.meta?.["coppice.after"] ? await this.#inputs() : {};
-      const result = await handler(this.#job(inputs), this.#children());
-      if (result === undefined) return `{"id":${this.fence.id},"claim":${this.fence.claim},"outcome":"complete"}`;
-      fields = result instanceof Error ? this.#failure(result) : { outcome: "complete", result };
-    } catch (error) {
-      fields = this.#failure(error);
-    }
-    this.logStatus = logStatuses[fields.outcome] ?? "ok";
-    this.#ifUnsent = unsent[fields.outcome];
-    try {
-      return this.item(fields);
-    } catch (error) {
-      const what = { complete: "result", fan_out: "children" }[fields.outcome] ?? "delay";
-      return this.fatal(`the ${what} cannot be encoded as JSON: ${describe(error).text}`);
-    }
+  #warn(message: string): void {
+    this.transport.logger.warn(`coppice: ${this.label} ${message}`);
   }
 
-  item(fields: Fields): string {
-    return `{"id":${this.fence.id},"claim":${this.fence.claim},${encode(fields).slice(1)}`;
-  }
-
-  /** Returns the item to settle instead of an outcome that cannot be sent. */
-  fatal(error: string): string {
-    this.transport.logger.warn(`coppice: ${this.label} failed: ${error}`);
-    this.logStatus = "failed";
-    return this.item({ outcome: "fatal", error: clean(error), failure: this.#ifUnsent });
-  }
-
-  async #inputs(): Promise<Job["inputs"]> {
-    const entries: [string, unknown][] = [];
-    for await (const { key, result } of this.#rows<Required<Result>>("inputs", "results")) entries.push([key, result]);
-    return Object.fromEntries(entries);
-  }
-
-  #job(inputs: Job["inputs"]): Job {
-    const { facts } = this;
-    const controller = () => this.#controller();
-    const log = () => (this.log ??= new Log());
-    const job = {
-      id: facts.id,
-      claim: facts.claim,
-      kind: facts.kind,
-      queue: facts.queue,
-      args: facts.args,
-      attempt: facts.attempt,
-      max_attempts: facts.max_attempts,
-      root_id: facts.root_id,
-      parent_id: facts.parent_id,
-      key: facts.key,
-      priority: facts.priority ?? 0,
-      tags: facts.tags ?? [],
-      meta: facts.meta ?? {},
-      failure: facts.failure,
-      created_at: facts.created_at,
-      finalizer: facts.finalizer ?? false,
-      round: facts.round ?? 0,
-      checkpoint: facts.checkpoint,
-      inputs,
-      get signal() {
-        return controller().signal;
-      },
-      get logger() {
-        return log().logger;
-      },
-      reportProgress: (fraction: number) => {
-        if (!(fraction >= 0 && fraction <= 1)) throw new RangeError(`progress is from 0 to 1, not ${fraction}`);
-        this.progress = Number(fraction);
-      },
-      saveCheckpoint: async (checkpoint: unknown) => {
-        await this.#request("POST", "progress", encode({ claim: this.fence.claim, checkpoint: checkpoint ?? null }));
-        job.checkpoint = checkpoint;
-      },
-    };
-    return job;
-  }
-
-  #children(): Children {
-    return {
-      total: 0,
-      completed: 0,
-      dead: 0,
-      cancelled: 0,
-      removed: 0,
-      ...this.facts.children,
-      results: <Value>(options?: { round?: number }) => this.#rows<Result<Value>>("results", "results", options?.round),
-      deadChildren: (options) => this.#rows<DeadChild>("dead-children", "dead_children", options?.round),
-    };
-  }
-
-  async *#rows<Row>(route: string, field: "results" | "dead_children", round?: number): AsyncIterable<Row> {
-    const first = `${route}?claim=${this.fence.claim}${round ? `&round=${Number(round)}` : ""}`;
-    for (let path = first; ;) {
-      const page = await this.#request<Record<typeof field, Row[]> & { next?: number }>("GET", path);
-      yield* page[field];
-      if (!page.next) return;
-      path = `${first}&after=${page.next}`;
-    }
-  }
-
-  /** Sends a request of the handler. After an interruption it is tried once, so that a last checkpoint can be saved. */
-  async #request<T>(method: string, route: string, body?: string): Promise<T> {
-    const path = `${this.worker}/jobs/${this.fence.id}/${route}`;
-    const { signal } = this.#controller();
-    try {
-      return await this.transport.request<T>(method, path, { body, signal }).catch((error: unknown) => {
-        if (!(error instanceof Interrupted) || method !== "POST" || this.stale) throw error;
-        return this.transport.request<T>(method, path, { body, timeout: 5, retryFor: 0 });
-      });
-    } catch (error) {
-      if (isProblem(error, "stale-claim", "worker-gone", "encrypted-job")) {
-        this.transport.logger.warn(`coppice: ${this.label} is no longer held by this worker: ${describe(error).text}`);
-        this.interrupt("lost", true);
-      } else if (!(error instanceof UnavailableError)) throw error;
-      throw signal.reason;
-    }
-  }
-
-  #failure(error: unknown): Fields {
+  #failure(thrown: unknown, failure?: "panic"): Fields {
+    const error = unwrap(thrown);
     if (error instanceof Skip) return { outcome: "skip", error: clean(error.message) };
     if (this.reason === "cancelled") return { outcome: "release" };
     if (error instanceof FanOut) return { outcome: "fan_out", children: error.children };
     if (error instanceof Snooze) return { outcome: "snooze", delay: duration(error.delay) };
-    if (error instanceof Cancel) return { outcome: "cancel", error: error.message ? describe(error).text : "" };
-    const { text, stack } = describe(error);
+    if (error instanceof Cancel) return { outcome: "cancel", error: error.message ? describe(thrown).text : "" };
+    const { text, stack } = describe(thrown);
     const fields: Fields & { error: string } = { outcome: "retry", error: text, stack };
     if (error instanceof Fatal) fields.outcome = "fatal";
     else if (this.reason === "shutdown") return { outcome: "release" };
     else if (error instanceof RetryAfter) fields.delay = duration(error.delay);
-    else if (this.reason === "timeout") Object.assign(fields, { failure: "timeout", error: `timed out after ${this.#timeout}s` });
+    else if (this.reason === "timeout") Object.assign(fields, { failure: "timeout", error: `timed out after ${this.timeout}s` });
     else if (this.reason === "lost") fields.error = "the worker's lease could not be renewed";
-    if (!this.stale) this.transport.logger.warn(`coppice: ${this.label} failed in attempt ${this.facts.attempt}: ${fields.error}`);
+    else fields.failure = failure;
+    if (!this.stale) this.#warn(`failed in attempt ${this.facts.attempt}: ${fields.error}`);
     return fields;
   }
 }
 
 function duration(delay: Duration): Duration {
   return typeof delay === "number" ? Math.round(Math.max(delay, 0) * 1000) / 1000 : delay;
-}
-
-/** Returns the message and the stack of anything that was thrown. It omits an error's other properties, which may hold secrets. */
-function describe(error: unknown): { text: string; stack?: string } {
-  try {
-    if (!isError(error)) return { text: clean(typeof error === "string" && error ? error : `thrown: ${inspect(error)}`) };
-    const plain = error.name === "Error" || [Fatal, Cancel, RetryAfter].some((type) => error instanceof type);
-    const stacks = [];
-    for (let cause: unknown = error; isError(cause) && stacks.length < 10; cause = cause.cause) stacks.push(cause.stack);
-    return { text: clean(plain && error.message ? error.message : String(error)), stack: clean(stacks.join("\nCaused by: ")) };
-  } catch {
-    return { text: "the handler threw a value that cannot be shown" };
-  }
-}
-
-function isError(value: unknown): value is Error {
-  return value instanceof Error || types.isNativeError(value);
-}
-
-function clean(text: string): string {
-  return (text.length > maxText ? `${text.slice(0, maxText / 2)}...${text.slice(-maxText / 2)}` : text).toWellFormed();
 }

@@ -1,6 +1,7 @@
 import http from "node:http";
 import https from "node:https";
 
+import { refuseWhileStarting } from "./channel.js";
 import { APIError, CoppiceError, UnavailableError } from "./errors.js";
 import type { Logger } from "./job.js";
 import { decode } from "./json.js";
@@ -8,7 +9,7 @@ import { now, sleep } from "./time.js";
 import type { TraceContext } from "./trace.js";
 
 export interface RequestOptions {
-  body?: string;
+  body?: string | (() => string);
   /** The Idempotency-Key. */
   key?: string;
   trace?: TraceContext;
@@ -19,6 +20,12 @@ export interface RequestOptions {
   /** No try starts after this many seconds. */
   retryFor?: number;
   signal?: AbortSignal;
+  /** A field of the response. One without it is not the API's. */
+  expect?: string;
+  /** The URL has worked before, so only the API's own refusal is final. It is implied for a registered worker's paths. */
+  established?: boolean;
+  /** Is called for each try that is repeated. */
+  onFailure?: () => void;
 }
 
 interface RawResponse {
@@ -29,6 +36,7 @@ interface RawResponse {
   stream?: http.IncomingMessage;
 }
 
+const problemPrefix = "urn:coppice:problem:";
 const transientProblems = ["locked", "conflict", "idempotency-key-in-use"];
 
 /** Sends requests to one server over kept-alive connections, and repeats them. It follows no redirect. */
@@ -54,9 +62,15 @@ export class Transport {
     this.#agent = new this.#module.Agent({ keepAlive: true, maxFreeSockets: 16 });
   }
 
+  /** Those of every request. */
+  get headers(): Record<string, string> {
+    return { Authorization: `Bearer ${this.#token}`, "User-Agent": "coppice-typescript", "Content-Type": "application/json" };
+  }
+
   /** Returns the decoded response. If the signal is aborted, it throws the signal's reason. */
   async request<T>(method: string, path: string | (() => string), options: RequestOptions = {}): Promise<T> {
-    const { signal, retryFor = Infinity } = options;
+    const { signal, retryFor = Infinity, established = typeof path === "string" && path.startsWith("/workers/") } = options;
+    if (method !== "GET") refuseWhileStarting();
     const deadline = now() + retryFor;
     for (let backoff = 0.05, warned = -Infinity; ; backoff = Math.min(backoff * 2, 2)) {
       signal?.throwIfAborted();
@@ -65,17 +79,18 @@ export class Transport {
       try {
         const response = await this.#exchange(method, typeof path === "string" ? path : path(), options);
         pause = Math.max(pause, Math.min(response.retryAfter, 60));
-        return (response.stream ?? this.#read(response)) as T;
+        return (response.stream ?? this.#read(response, options.expect)) as T;
       } catch (error) {
         signal?.throwIfAborted();
-        if (error instanceof APIError && !isTransient(error)) throw error;
+        if (error instanceof APIError && !isTransient(error, established)) throw error;
         const { message, code = "" } = error as NodeJS.ErrnoException;
         failure = this.#redact(message || code);
-        if (/CERT|UNABLE_TO_VERIFY/.test(code)) {
+        if (!established && /CERT|UNABLE_TO_VERIFY/.test(code)) {
           throw new CoppiceError(`cannot trust ${this.url}: ${failure}; NODE_EXTRA_CA_CERTS names other authorities`);
         }
       }
       if (now() >= deadline) throw new UnavailableError(`${this.url} is unavailable: ${failure}`);
+      options.onFailure?.();
       if (backoff > 0.1 && now() - warned > 30) {
         this.logger.warn(`coppice: ${this.url} is unavailable, trying again: ${failure}`);
         warned = now();
@@ -85,19 +100,14 @@ export class Transport {
   }
 
   #exchange(method: string, path: string, { body, key, trace, stream, timeout = 45, signal }: RequestOptions): Promise<RawResponse> {
-    const headers = {
-      Authorization: `Bearer ${this.#token}`,
-      "User-Agent": "coppice-typescript",
-      "Content-Type": "application/json",
-      ...(key === undefined ? {} : { "Idempotency-Key": key }),
-      ...trace,
-    };
+    const headers = { ...this.headers, ...(key === undefined ? {} : { "Idempotency-Key": key }), ...trace };
     return new Promise((resolve, reject) => {
       const request = this.#module.request(`${this.url}/api/v1${path}`, { method, headers, agent: this.#agent, timeout: timeout * 1000 });
       const abort = () => request.destroy(new Error("aborted"));
       signal?.addEventListener("abort", abort);
       request.on("close", () => signal?.removeEventListener("abort", abort));
-      request.on("timeout", () => request.destroy(new Error("timed out")));
+      // If the event loop was blocked, the response may be waiting to be read.
+      request.on("timeout", () => setImmediate(() => request.destroy(new Error("timed out"))));
       request.on("error", reject);
       request.on("response", (response) => {
         response.on("error", reject);
@@ -118,11 +128,11 @@ export class Transport {
           });
         });
       });
-      request.end(body);
+      request.end(typeof body === "function" ? body() : body);
     });
   }
 
-  #read({ status, statusText, text }: RawResponse): unknown {
+  #read({ status, statusText, text }: RawResponse, expect?: string): unknown {
     if (status >= 300 && status < 400) {
       throw new APIError(status, "", `${this.url} redirects, and redirects are not followed; use the final URL`);
     }
@@ -132,13 +142,14 @@ export class Transport {
     } catch {
       decoded = null;
     }
-    if (typeof decoded !== "object" || decoded === null) {
+    if (typeof decoded !== "object" || decoded === null || (status < 300 && expect && !(expect in decoded))) {
       const hint = `${this.url} did not respond as the API does; check the URL and its prefix`;
       throw new APIError(status, "", status < 300 || status === 404 || status === 405 ? hint : this.#redact(statusText));
     }
     if (status < 300) return decoded;
     const { type = "", detail = statusText } = decoded as { type?: string; detail?: string };
-    throw new APIError(status, this.#redact(String(type).replace("urn:coppice:problem:", "")), this.#redact(String(detail)));
+    const problem = String(type).startsWith(problemPrefix) ? String(type).slice(problemPrefix.length) : "";
+    throw new APIError(status, this.#redact(problem), this.#redact(String(detail)));
   }
 
   #redact(text: string): string {
@@ -146,7 +157,8 @@ export class Transport {
   }
 }
 
-function isTransient({ status, type }: APIError): boolean {
+function isTransient({ status, type }: APIError, established: boolean): boolean {
+  if (established && !type) return status !== 413;
   return status >= 500 || status === 408 || status === 429 || transientProblems.includes(type);
 }
 

@@ -28,5 +28,5 @@ export {
   WaitTimeoutError,
 } from "./errors.js";
 export type { Children, DeadChild, Finalizer, Handler, Job, JobLogger, Logger, Result } from "./job.js";
-export { Cancel, FanOut, Fatal, Interrupted, RetryAfter, Skip, Snooze } from "./outcomes.js";
+export { Cancel, FanOut, Fatal, Interrupted, NotDone, RetryAfter, Skip, Snooze } from "./outcomes.js";
 export { Worker, type RunOptions, type WorkerOptions } from "./worker.js";

@@ -16,6 +16,8 @@ export interface Job<Args = unknown> {
   readonly priority: number;
   readonly tags: readonly string[];
   readonly meta: Readonly<Record<string, string>>;
+  /** The W3C trace context of its insert. */
+  readonly traceparent?: string;
   /** In a failure job: the failed tree, the reason, and the job with which the failure began. */
   readonly failure?: { readonly tree: number; readonly reason: "dead" | "stalled" | "cancelled"; readonly job: number };
   readonly created_at: string;
@@ -26,7 +28,7 @@ export interface Job<Args = unknown> {
   readonly checkpoint?: unknown;
   /** The results of its dependencies, by key. Skipped and missing ones are omitted; one without a result has null. */
   readonly inputs: Readonly<Record<string, unknown>>;
-  /** Aborted on cancellation, timeout, shutdown or the loss of the job. Then throw: returning would complete the job. */
+  /** Aborted on cancellation, timeout, shutdown, an uncaught error or the loss of the job. Then throw: returning would complete the job. */
   readonly signal: AbortSignal;
   /** Writes to the attempt's log, which `coppice job logs` shows. */
   readonly logger: JobLogger;
@@ -34,6 +36,11 @@ export interface Job<Args = unknown> {
   readonly reportProgress: (fraction: number) => void;
   /** Stores JSON of at most 64 KiB, which later attempts get as `checkpoint`. */
   readonly saveCheckpoint: (value: unknown) => Promise<void>;
+  /**
+   * Runs a step at most once over all attempts, and returns its result as read back from JSON. If the attempt fails while it is
+   * unknown whether the step happened, the job becomes a dead letter. Throw NotDone if it certainly did not.
+   */
+  readonly once: <Value>(name: string, step: () => Value) => Promise<Awaited<Value>>;
 }
 
 /** Its methods format their arguments as those of the console do. */

@@ -16,15 +16,23 @@ const queuedLength = 64 << 20;
 
 export type LogStatus = "running" | "failed" | "interrupted" | "ok";
 
+export function createLogger(write: (line: string) => void): JobLogger {
+  const at =
+    (level: string) =>
+    (...args: unknown[]) => {
+      let message = "(a value that cannot be shown)";
+      try {
+        message = format(...args).toWellFormed();
+      } catch {
+        // Logging must not fail the job.
+      }
+      write(`${new Date().toISOString()} ${level} ${message}\n`);
+    };
+  return { debug: at("DEBUG"), info: at("INFO"), log: at("INFO"), warn: at("WARN"), error: at("ERROR") };
+}
+
 /** The beginning and the end of what an attempt has logged. */
 export class Log {
-  readonly logger: JobLogger = {
-    debug: (...args) => this.#write("DEBUG", args),
-    info: (...args) => this.#write("INFO", args),
-    log: (...args) => this.#write("INFO", args),
-    warn: (...args) => this.#write("WARN", args),
-    error: (...args) => this.#write("ERROR", args),
-  };
   size = 0;
   sentAt = now();
   #sent = 0;
@@ -32,14 +40,7 @@ export class Log {
   #head = "";
   #rest = "";
 
-  #write(level: string, args: unknown[]): void {
-    let message = "(a value that cannot be shown)";
-    try {
-      message = format(...args).toWellFormed();
-    } catch {
-      // Logging must not fail the job.
-    }
-    const line = `${new Date().toISOString()} ${level} ${message}\n`;
+  write(line: string): void {
     this.size += Buffer.byteLength(line);
     this.#rest += line;
     if (this.#rest.length > 2 * tailBytes) this.#cut();

@@ -46,6 +46,11 @@ export class FanOut extends Error {
   }
 }
 
+/** Thrown by a once-only step that certainly did not happen, so that it may run again. Its cause may be a RetryAfter or the like. */
+export class NotDone extends Error {
+  override name = "NotDone";
+}
+
 /** The reason of a job's aborted signal. */
 export class Interrupted extends Error {
   override name = "Interrupted";

@@ -1,32 +1,23 @@
+import { setMaxListeners } from "node:events";
 import { hostname } from "node:os";
 import { setImmediate } from "node:timers/promises";
 
 import { Attempt, type Facts, type Fence } from "./attempt.js";
+import { catchStrayErrors } from "./context.js";
 import { CoppiceError, UnavailableError } from "./errors.js";
 import { isProblem, type Transport } from "./http.js";
-import type { Finalizer } from "./job.js";
 import { encode } from "./json.js";
 import { LogSender } from "./logs.js";
+import { Pool } from "./pool.js";
+import { handlerOf, maxHeld, type Settings } from "./settings.js";
 import { Settler } from "./settler.js";
+import { Keeper } from "./threads.js";
 import { now, sleep, Trigger } from "./time.js";
-
-export interface Settings {
-  queues: string[];
-  concurrency: number;
-  lease: number;
-  timeout: number;
-  grace: number;
-  name: string | undefined;
-  handlers: Map<string, Finalizer>;
-  finalizers: Map<string, Finalizer>;
-}
 
 interface Registration {
   path: string;
   lease: number;
   interval: number;
-  /** When the last successful heartbeat was sent. */
-  renewed: number;
   cursor: string;
   gone: boolean;
 }
@@ -40,8 +31,10 @@ const idleWait = 0.25;
 const lastWait = 5;
 /** How long handlers are started without a turn of the event loop. */
 const startSlice = 0.005;
-
-const expired = (registration: Registration) => now() > registration.renewed + registration.lease;
+/** For how long a job without a timeout may block the event loop. */
+const maxBlock = 3600;
+/** After so many failures in a row, requests count as failing. */
+const failing = 3;
 
 /** One run of a worker: its registration, claims, heartbeats and shutdown. */
 export class Runner {
@@ -53,16 +46,27 @@ export class Runner {
   readonly #beatNow = new Trigger();
   readonly #settler: Settler;
   readonly #logs: LogSender;
-  /** Each takes a slot. */
+  readonly #keeper: Keeper;
+  readonly #pool: Pool | undefined;
+  /** The attempts that are running, or whose outcome is not yet recorded. */
   readonly #held = new Set<Attempt>();
+  readonly #warned = new Set<string>();
+  #running = 0;
+  #claiming = false;
+  #claimFailures = 0;
   #registration: Registration | undefined;
   #error: Error | undefined;
 
   constructor(
     readonly transport: Transport,
     readonly settings: Settings,
-    readonly untilIdle: boolean,
+    readonly options: { untilIdle: boolean; waitForRetries: boolean },
   ) {
+    setMaxListeners(0, this.#stopping.signal);
+    this.#keeper = new Keeper(transport);
+    if (settings.isolated) {
+      this.#pool = new Pool(settings, { ready: () => this.#slotFreed.fire(), ended: this.#onEnd, warn: (message) => this.#warn(message) });
+    }
     this.#logs = new LogSender(transport);
     this.#settler = new Settler(transport, this.#ended.signal, (attempt) => {
       this.#logs.add(attempt, attempt.logStatus);
@@ -72,10 +76,18 @@ export class Runner {
   }
 
   async run(): Promise<void> {
-    const loops = [this.#claimLoop(), this.#heartbeatLoop(), this.#settler.run(), this.#progressLoop()].map((loop) => this.#guard(loop));
+    await this.#keeper.start(this.settings.lease, this.settings.health);
+    await this.#work().finally(() => this.#keeper.close());
+  }
+
+  async #work(): Promise<void> {
+    const children = this.#pool?.run(this.#stopping.signal, this.#ended.signal) ?? [];
+    const tasks = [...children, this.#claimLoop(), this.#heartbeatLoop(), this.#settler.run(), this.#progressLoop()];
+    const loops = tasks.map((task) => this.#guard(task));
     const runningLogs = setInterval(() => this.#logs.addRunning(this.#held), 1000).unref();
     await this.#supervise(Infinity, () => this.stops > 0);
     this.#stopping.abort();
+    this.#keeper.turn(false);
     this.#slotFreed.fire();
     this.#beatNow.fire();
     await this.#supervise(this.settings.grace, () => this.#held.size === 0 || this.stops > 1);
@@ -100,6 +112,18 @@ export class Runner {
     this.transport.logger.warn(`coppice: ${message}`);
   }
 
+  /** Logs each of the server's warnings once. */
+  #passOn(warnings: string[] = []): void {
+    for (const warning of warnings) {
+      if (!this.#warned.has(warning)) this.#warn(warning);
+      this.#warned.add(warning);
+    }
+  }
+
+  #expired(): boolean {
+    return !this.#registration || now() > this.#keeper.renewed + this.#registration.lease;
+  }
+
   async #guard(task: Promise<void>): Promise<void> {
     try {
       await task;
@@ -111,15 +135,19 @@ export class Runner {
   /** Enforces timeouts and the lease for some seconds, or until done. */
   async #supervise(seconds: number, done: () => boolean): Promise<void> {
     for (const deadline = now() + seconds; !done() && !this.#error && now() < deadline; await sleep(tick)) {
+      catchStrayErrors();
+      this.#keeper.turn(this.stops === 0 && this.#registration?.gone === false && this.#claimFailures < failing);
+      const [time, expired] = [now(), this.#expired()];
+      let busyUntil = 0;
       for (const attempt of this.#held) {
         if (attempt.outcome !== undefined) continue;
-        if (!attempt.reason && now() > attempt.deadline) attempt.interrupt("timeout");
-        else if (!attempt.reason && this.#registration && expired(this.#registration)) attempt.interrupt("lost");
-        else if (now() > attempt.deadline + lastWait) {
-          this.#warn(`${attempt.label} has timed out, but keeps its slot until its handler returns`);
-          attempt.deadline = Infinity;
-        }
+        if (time > (attempt.deadline ?? Infinity)) {
+          attempt.deadline = undefined;
+          attempt.interrupt("timeout");
+        } else if (!attempt.reason && expired) attempt.interrupt("lost");
+        busyUntil = Math.max(busyUntil, mayBlockUntil(attempt, time));
       }
+      if (!this.#pool) this.#keeper.busyUntil = busyUntil;
     }
   }
 
@@ -136,9 +164,11 @@ export class Runner {
       pid: process.pid,
     });
     type Registered = { worker: string; lease: number; heartbeat_interval: number };
-    const response = await this.transport.request<Registered>("POST", "/workers", { body, signal: this.#stopping.signal });
+    const options = { body, signal: this.#stopping.signal, expect: "worker", established: this.#registration !== undefined };
+    const response = await this.transport.request<Registered>("POST", "/workers", options);
     const path = `/workers/${response.worker}`;
-    this.#registration = { path, lease: response.lease, interval: response.heartbeat_interval, renewed: now(), cursor: "", gone: false };
+    this.#registration = { path, lease: response.lease, interval: response.heartbeat_interval, cursor: "", gone: false };
+    this.#keeper.keep(path, response.heartbeat_interval);
     this.#beatNow.fire();
     return this.#registration;
   }
@@ -149,26 +179,30 @@ export class Runner {
     for (const attempt of this.#held) if (attempt.worker === registration.path) attempt.interrupt("lost", true);
   }
 
+  /** A slot is free when its handler ends, so that the next claim overlaps with the settle, but outcomes do not pile up. */
+  #freeSlots(): number {
+    const { concurrency } = this.settings;
+    return Math.min(this.#pool?.idle ?? concurrency - this.#running, Math.min(2 * concurrency, maxHeld) - this.#held.size);
+  }
+
   async #claimLoop(): Promise<void> {
     const { signal } = this.#stopping;
     let registration = await this.#register();
     for (let idleClaims = 0; !signal.aborted;) {
-      const held = this.#held.size;
-      if (held >= this.settings.concurrency) {
+      await setImmediate(); // handlers that end together share a request
+      if (registration.gone) registration = await this.#register();
+      const [held, limit] = [this.#held.size, this.#freeSlots()];
+      if (limit <= 0) {
         await this.#slotFreed.wait();
         continue;
       }
-      if (registration.gone) registration = await this.#register();
-      const wait = this.untilIdle ? idleWait : claimWait;
-      const body = encode({ limit: this.settings.concurrency - held, wait, cursor: registration.cursor || undefined });
       try {
-        const response = await this.transport.request<{ cursor: string; jobs: Facts[] }>("POST", `${registration.path}/claim`, {
-          body,
-          signal,
-        });
-        registration.cursor = response.cursor;
-        await this.#accept(registration, response.jobs);
-        idleClaims = held > 0 || response.jobs.length > 0 ? 0 : idleClaims + 1;
+        const jobs = await this.#claim(registration, limit, !this.options.untilIdle ? claimWait : idleClaims < 2 ? idleWait : 1);
+        await this.#accept(registration, jobs);
+        idleClaims = held > 0 || jobs.length > 0 ? 0 : idleClaims + 1;
+        // One response may be empty although jobs are ready.
+        if (this.options.untilIdle && idleClaims >= 2 && (await this.#isIdle(registration))) this.stops ||= 1;
+        if (this.stops > 0) return;
       } catch (error) {
         if (isProblem(error, "worker-gone")) this.#lose(registration);
         else if (isProblem(error, "lease-expired")) {
@@ -176,33 +210,77 @@ export class Runner {
           await sleep(0.2, signal);
         } else throw error;
       }
-      // One response may be empty although jobs are ready.
-      if (this.untilIdle && idleClaims === 2) {
-        this.stops ||= 1;
-        return;
-      }
+    }
+  }
+
+  async #claim(registration: Registration, limit: number, wait: number): Promise<Facts[]> {
+    // After a failure, a claim that does not wait shows at once that the worker is ready again.
+    const body = () => JSON.stringify({ limit, wait: this.#claimFailures ? 0 : wait, cursor: registration.cursor || undefined });
+    const options = { body, signal: this.#stopping.signal, expect: "jobs", onFailure: () => this.#claimFailures++ };
+    this.#claiming = true;
+    try {
+      const response = await this.transport.request<{ cursor: string; jobs: Facts[] }>("POST", `${registration.path}/claim`, options);
+      registration.cursor = response.cursor;
+      return response.jobs;
+    } finally {
+      [this.#claiming, this.#claimFailures] = [false, 0];
+    }
+  }
+
+  /** Asks the server whether more work is to come. Without waitForRetries, only its warnings matter. */
+  async #isIdle({ path }: Registration): Promise<boolean> {
+    const { waitForRetries } = this.options;
+    const options = { signal: this.#stopping.signal, retryFor: waitForRetries ? Infinity : 0 };
+    try {
+      const { idle = false, warnings } = await this.transport.request<{ idle?: boolean; warnings?: string[] }>(
+        "GET",
+        `${path}/idle`,
+        options,
+      );
+      this.#passOn(warnings);
+      return idle || !waitForRetries;
+    } catch (error) {
+      if (!waitForRetries) return true;
+      throw isProblem(error, "no-such-route") ? new CoppiceError("waitForRetries needs a server of version 0.3.0 or later") : error;
     }
   }
 
   async #accept(registration: Registration, jobs: Facts[]): Promise<void> {
     const attempts = jobs.map((facts) => new Attempt(this.transport, registration.path, facts, this.settings.timeout));
     for (const attempt of attempts) this.#held.add(attempt);
-    const fail = (error: Error) => void (this.#error ??= error);
-    let sliceEnd = now() + startSlice;
+    this.#running += attempts.length;
+    let [sliceStart, expired] = [now(), this.#expired()];
     for (const attempt of attempts) {
-      if (now() > sliceEnd) {
-        await setImmediate(); // so that heartbeats and outcomes pass between handlers that block
-        sliceEnd = now() + startSlice;
+      let time = now();
+      if (time > sliceStart + startSlice) {
+        // Outcomes and cancellations pass between handlers that block. A request takes several turns of the loop.
+        await (time > sliceStart + 0.25 ? sleep(0.01) : setImmediate());
+        sliceStart = time = now();
+        expired = this.#expired();
       }
-      if (this.stops > 0 || attempt.reason || registration.gone || expired(registration)) {
+      if (this.stops > 0 || attempt.reason || registration.gone || expired || this.#pool?.idle === 0) {
         this.#beatNow.fire();
-        this.#settler.add(attempt, attempt.item({ outcome: "release" }));
-        continue;
-      }
-      const handler = (attempt.facts.finalizer ? this.settings.finalizers : this.settings.handlers).get(attempt.facts.kind)!;
-      attempt.run(handler).then((outcome) => this.#settler.add(attempt, outcome), fail);
+        attempt.conclude({ outcome: "release" });
+        this.#onEnd(attempt);
+      } else this.#start(attempt, time);
     }
   }
+
+  #start(attempt: Attempt, time: number): void {
+    attempt.deadline = time + attempt.timeout;
+    if (this.#pool) return this.#pool.start(attempt);
+    // Until its first await, only this handler can block the loop. Later, any that runs can.
+    const [others, own] = [this.#keeper.busyUntil, mayBlockUntil(attempt, time)];
+    this.#keeper.busyUntil = own;
+    attempt.start(handlerOf(this.settings, attempt.facts), this.#onEnd);
+    this.#keeper.busyUntil = attempt.outcome === undefined ? Math.max(others, own) : others;
+  }
+
+  readonly #onEnd = (attempt: Attempt): void => {
+    this.#running--;
+    this.#settler.add(attempt);
+    this.#slotFreed.fire();
+  };
 
   async #heartbeatLoop(): Promise<void> {
     for (let pause = 1, failures = 0; ;) {
@@ -216,7 +294,7 @@ export class Runner {
       } catch (error) {
         if (error instanceof UnavailableError) {
           pause = Math.min(registration.interval, 0.1 * 2 ** Math.min(failures, 4));
-          if (++failures === 3) this.#warn(`heartbeats fail: ${error.message}`);
+          if (++failures === failing) this.#warn(`heartbeats fail: ${error.message}`);
         } else if (isProblem(error, "worker-gone")) this.#lose(registration);
         else throw error;
       }
@@ -228,13 +306,16 @@ export class Runner {
     const own = [...this.#held].filter((attempt) => attempt.worker === registration.path && !attempt.stale);
     const body = encode({
       jobs: own.map((attempt) => attempt.fence),
-      cursor: registration.cursor,
+      // The response to a claim may be waiting for a blocked loop, and an old cursor would release its jobs.
+      cursor: this.#claiming && this.#claimFailures < failing ? undefined : registration.cursor,
       stopping: this.#stopping.signal.aborted,
     });
     const sent = now();
     const options = { body, timeout: Math.min(Math.max(registration.lease / 3, 1), 10), retryFor: 0, signal: this.#ended.signal };
-    const response = await this.transport.request<{ cancel?: Fence[]; lost?: Fence[] }>("POST", `${registration.path}/heartbeat`, options);
-    registration.renewed = sent;
+    type Directives = { cancel?: Fence[]; lost?: Fence[]; warnings?: string[] };
+    const response = await this.transport.request<Directives>("POST", `${registration.path}/heartbeat`, options);
+    this.#keeper.renewed = sent;
+    this.#passOn(response.warnings);
     const held = new Map(own.map((attempt) => [key(attempt.fence), attempt]));
     for (const job of response.cancel ?? []) held.get(key(job))?.interrupt("cancelled");
     for (const job of response.lost ?? []) held.get(key(job))?.interrupt("lost", true);
@@ -256,4 +337,8 @@ export class Runner {
       }
     }
   }
+}
+
+function mayBlockUntil({ deadline = 0 }: Attempt, time: number): number {
+  return deadline === Infinity ? time + maxBlock : deadline;
 }

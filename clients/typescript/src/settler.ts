@@ -27,8 +27,7 @@ export class Settler {
     signal.addEventListener("abort", () => this.#added.fire());
   }
 
-  add(attempt: Attempt, outcome: string): void {
-    attempt.outcome = outcome;
+  add(attempt: Attempt): void {
     this.#pending.push(attempt);
     this.#added.fire();
   }
@@ -36,11 +35,12 @@ export class Settler {
   async run(): Promise<void> {
     while (!this.signal.aborted) {
       if (this.#pending.length === 0) await this.#added.wait();
-      await setImmediate(); // handlers that end together share a request
+      await setImmediate(); // handlers that end together share a request, and their unhandled rejections become known
       const batch: Attempt[] = [];
       const worker = this.#pending[0]?.worker;
       for (let length = 0; batch.length < maxItems && length < maxLength && worker && this.#pending[0]?.worker === worker;) {
         const attempt = this.#pending.shift()!;
+        attempt.sent = true;
         if (attempt.stale) this.done(attempt);
         else batch.push(attempt);
         length += attempt.outcome!.length;
@@ -53,8 +53,8 @@ export class Settler {
     const body = `{"outcomes":[${batch.map((attempt) => attempt.outcome).join(",")}]}`;
     let responses: Status[];
     try {
-      responses = (await this.transport.request<{ outcomes: Status[] }>("POST", `${worker}/settle`, { body, signal: this.signal }))
-        .outcomes;
+      const options = { body, signal: this.signal, expect: "outcomes" };
+      responses = (await this.transport.request<{ outcomes: Status[] }>("POST", `${worker}/settle`, options)).outcomes;
     } catch (error) {
       if (isProblem(error, "stale-claim", "worker-gone")) responses = batch.map(() => ({ status: "stale" }));
       else if (!(error instanceof APIError) || ![400, 413, 422].includes(error.status)) throw error;
@@ -71,11 +71,12 @@ export class Settler {
         this.#pending.push(attempt);
       } else if (status === "invalid" && !attempt.refused) {
         attempt.refused = true;
-        this.add(attempt, attempt.fatal(`the server refused the outcome: ${error}`));
+        attempt.fatal(`the server refused the outcome: ${error}`);
+        this.add(attempt);
       } else {
         if (status === "stale") this.transport.logger.warn(`coppice: ${attempt.label} is no longer held by this worker`);
         else if (error) this.transport.logger.warn(`coppice: ${attempt.label} failed: ${error}`);
-        if (error) attempt.logStatus = "failed";
+        if (error) attempt.outcomeName = "fatal";
         this.done(attempt);
       }
     }

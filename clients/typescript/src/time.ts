@@ -1,3 +1,4 @@
+import { performance } from "node:perf_hooks";
 import { setTimeout } from "node:timers/promises";
 
 /** The monotonic clock, in seconds. */
@@ -16,6 +17,7 @@ export class Trigger {
   fire(): void {
     this.#fired = true;
     this.#wake?.();
+    this.#wake = undefined; // resolving a promise again is slow
   }
 
   async wait(seconds?: number): Promise<void> {

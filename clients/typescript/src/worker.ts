@@ -1,6 +1,9 @@
+import { parent } from "./channel.js";
+import { serve } from "./child.js";
 import type { Client } from "./client.js";
 import type { Finalizer, Handler } from "./job.js";
-import { Runner, type Settings } from "./runner.js";
+import { Runner } from "./runner.js";
+import { identityOf, readOptions, type Settings } from "./settings.js";
 
 /** Requests to stop within these milliseconds count as one: timeout(1) signals a process and then its group. */
 const together = 500;
@@ -11,7 +14,7 @@ export interface WorkerOptions {
   queues?: string | readonly string[];
   /** How many jobs run at once. By default, 10. */
   concurrency?: number;
-  /** Its jobs run again if the worker is silent, or its event loop blocked, for this long. By default, 30. */
+  /** Its jobs run again if the worker is silent for this long. By default, 30. */
   lease?: number;
   /** The limit of jobs that have none of their own; 0 means none. By default, 600. */
   timeout?: number;
@@ -19,11 +22,26 @@ export interface WorkerOptions {
   grace?: number;
   /** Shown by `coppice worker list`. */
   name?: string;
+  /** Serves /healthz and /readyz on this port of 127.0.0.1, or at "host:port". */
+  health?: number | string;
+  /**
+   * Runs handlers in this many child processes, one job at a time in each; true means one for each core. A child is killed
+   * when its job times out. Each runs the program again as far as `run`: see `Worker.isChild`.
+   */
+  processes?: number | boolean;
+  /** Replaces a child after this many jobs. */
+  maxJobsPerProcess?: number;
+  /** Replaces a child whose resident memory exceeds this many MiB after a job. */
+  maxMemoryPerProcess?: number;
+  /** The file that children run instead of the main program. It must run a worker with the same queues and kinds. */
+  program?: string | URL;
 }
 
 export interface RunOptions {
   /** Also return when no job runs and none is due. */
   untilIdle?: boolean;
+  /** With untilIdle, also wait for retries, for jobs that run elsewhere, and for those that are due within a minute. */
+  waitForRetries?: boolean;
   /** Stop on SIGINT and SIGTERM. By default, true. */
   handleSignals?: boolean;
   /** Stop when it is aborted. */
@@ -32,27 +50,17 @@ export interface RunOptions {
 
 /** Runs the jobs whose kinds it has handlers for. */
 export class Worker {
+  /** Whether this is one of a worker's `processes`, which should skip what the program must do only once. */
+  static readonly isChild: boolean = parent !== undefined;
   readonly #client: Client;
   readonly #settings: Settings;
   #runner: Runner | undefined;
   #stoppedAt = 0;
 
   constructor(client: Client, options: WorkerOptions = {}) {
-    const { queues = "default", concurrency = 10, lease = 30, timeout = 600, grace = 10, name } = options;
     if (!client?.transport) throw new TypeError("a worker needs a client: new Worker(new Client(), options)");
-    const unknown = Object.keys(options).find((key) => !["queues", "concurrency", "lease", "timeout", "grace", "name"].includes(key));
-    if (unknown) throw new TypeError(`unknown option ${unknown}; expected queues, concurrency, lease, timeout, grace or name`);
-    const listed = typeof queues === "string" ? [queues] : [...queues];
-    if (listed.length === 0) throw new RangeError("queues is empty");
-    if (!Number.isInteger(concurrency) || concurrency < 1 || concurrency > 10_000) {
-      throw new RangeError(`concurrency is a whole number from 1 to 10,000, not ${concurrency}`);
-    }
-    if (!(lease >= 1 && lease <= 3600)) throw new RangeError(`lease is from 1 to 3,600 seconds, not ${lease}`);
-    if (![grace, timeout].every((seconds) => typeof seconds === "number" && seconds >= 0)) {
-      throw new RangeError("grace and timeout are numbers of seconds, and not negative");
-    }
     this.#client = client;
-    this.#settings = { queues: listed, concurrency, lease, timeout, grace, name, handlers: new Map(), finalizers: new Map() };
+    this.#settings = readOptions(options);
   }
 
   /** Sets the handler of a kind. */
@@ -66,11 +74,19 @@ export class Worker {
   }
 
   /** Runs jobs until it is stopped. It outlasts outages, and throws an APIError if the server refuses its credentials or settings. */
-  async run({ untilIdle = false, handleSignals = true, signal }: RunOptions = {}): Promise<void> {
+  async run({ untilIdle = false, waitForRetries = false, handleSignals = true, signal }: RunOptions = {}): Promise<void> {
     if (this.#settings.handlers.size + this.#settings.finalizers.size === 0) throw new Error("the worker has no handler or finalizer");
     if (this.#runner) throw new Error("the worker is already running");
+    if (waitForRetries && !untilIdle) throw new TypeError("waitForRetries needs untilIdle");
     if (signal?.aborted) return;
-    const runner = (this.#runner = new Runner(this.#client.transport, this.#settings, untilIdle));
+    if (parent) {
+      if (!parent.serving && parent.identity === identityOf(this.#settings)) {
+        parent.serving = true;
+        serve(this.#client.transport, this.#settings, parent.pid);
+      } else if (untilIdle) return; // the program's other workers run in the parent
+      return new Promise(() => {});
+    }
+    const runner = (this.#runner = new Runner(this.#client.transport, this.#settings, { untilIdle, waitForRetries }));
     const signals = handleSignals ? ["SIGINT", "SIGTERM"] : [];
     const onSignal = () => this.#countStop(runner);
     const onAbort = () => this.stop();

@@ -1,0 +1,61 @@
+// What a worker and its child processes tell each other: lines of JSON on two pipes. Node's own channel is not used, because
+// libraries write to it, and because it loses the last messages of a process that blocks or crashes.
+import type { Readable } from "node:stream";
+
+import type { Attempt } from "./attempt.js";
+
+/** The child's descriptors. */
+export const [commandPipe, eventPipe] = [3, 4];
+
+/** Holds the parent's process id and the identity of its worker. */
+export const parentVariable = "COPPICE_WORKER_PARENT";
+
+export type Command =
+  /** `facts` is serialized by V8, in Base64, because JSON would not bring back every value that was read. */
+  | { type: "run"; worker: string; facts: string; timeout: number }
+  | { type: "interrupt"; reason: NonNullable<Attempt["reason"]>; stale: boolean };
+
+export type Event =
+  | { type: "ready" }
+  | { type: "log"; line: string }
+  | { type: "progress"; progress: number }
+  | { type: "end"; outcome: string; outcomeName: string; stale: boolean; abandoned: boolean; memory: number };
+
+/** Ignores an unfinished last line. */
+export function receive<Message>(pipe: Readable, handle: (message: Message) => void): void {
+  let rest = "";
+  pipe.setEncoding("utf8").on("data", (chunk: string) => {
+    const lines = chunk.split("\n");
+    lines[0] = rest + lines[0];
+    rest = lines.pop()!;
+    for (const line of lines) handle(JSON.parse(line) as Message);
+  });
+}
+
+/** In a child process, the worker that started it. */
+export const parent = takeParent();
+
+/** Removes the variable, because programs that a handler starts are no such children. All copies of this package share it. */
+function takeParent(): { pid: number; identity: string; serving: boolean } | undefined {
+  const shared = process as unknown as Record<symbol, ReturnType<typeof takeParent>>;
+  const [pid, identity] = process.env[parentVariable]?.split(" ") ?? [];
+  delete process.env[parentVariable];
+  if (identity) shared[Symbol.for(parentVariable)] = { pid: Number(pid), identity, serving: false };
+  return shared[Symbol.for(parentVariable)];
+}
+
+/** Keeps each child process from repeating an insert that the program makes before it runs the worker. */
+export function refuseWhileStarting(): void {
+  if (parent && !parent.serving) {
+    throw new Error("each of the worker's processes would repeat this request; put it inside if (!Worker.isChild) { ... }");
+  }
+}
+
+/** Kills a child and the programs that it has started. */
+export function killGroup(pid: number): void {
+  try {
+    process.kill(process.platform === "win32" ? pid : -pid, "SIGKILL");
+  } catch {
+    // None is left.
+  }
+}

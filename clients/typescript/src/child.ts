@@ -1,0 +1,64 @@
+// The side of a worker's child process. It runs one job at a time, and sends its handler's requests itself.
+import { writeSync } from "node:fs";
+import { Socket } from "node:net";
+import { deserialize } from "node:v8";
+
+import { Attempt, type Facts } from "./attempt.js";
+import { type Command, commandPipe, type Event, eventPipe, killGroup, receive } from "./channel.js";
+import { catchStrayErrors, context } from "./context.js";
+import type { Transport } from "./http.js";
+import { handlerOf, type Settings } from "./settings.js";
+import { dieWith } from "./threads.js";
+
+function send(event: Event): void {
+  const data = Buffer.from(`${JSON.stringify(event)}\n`);
+  try {
+    for (let written = 0; written < data.length;) written += writeSync(eventPipe, data, written);
+  } catch {
+    killGroup(process.pid); // the parent is gone
+  }
+}
+
+class ChildAttempt extends Attempt {
+  override write(line: string): void {
+    if (!this.sent) send({ type: "log", line });
+  }
+
+  override report(progress: number): void {
+    if (this.sent || (Math.abs(progress - (this.progress ?? -1)) < 0.0001 && progress < 1)) return; // a tight loop may report
+    this.progress = progress;
+    send({ type: "progress", progress });
+  }
+
+  send(): void {
+    this.sent = true;
+    const { outcome, outcomeName, stale, abandoned } = this;
+    send({ type: "end", outcome: outcome!, outcomeName, stale, abandoned, memory: process.memoryUsage.rss() / 2 ** 20 });
+  }
+}
+
+/** Runs the parent's jobs, and exits when it closes the pipe. */
+export function serve(transport: Transport, settings: Settings, parent: number): void {
+  let attempt: ChildAttempt | undefined;
+  dieWith(parent);
+  // A service manager signals every process, but the parent conducts the shutdown.
+  setImmediate(() => {
+    for (const name of ["SIGINT", "SIGTERM"]) process.removeAllListeners(name).on(name, () => {});
+    send({ type: "ready" });
+  });
+  process.on("exit", () => {
+    if (!attempt || attempt.sent || (context.getStore() ?? attempt) === attempt) return;
+    attempt.conclude({ outcome: "release" }); // something that an earlier job left behind ends the process
+    attempt.abandoned = true;
+    attempt.send();
+  });
+  const commands = new Socket({ fd: commandPipe, writable: false });
+  commands.on("error", () => {}).on("close", () => process.on("exit", () => killGroup(process.pid)).exit());
+  receive<Command>(commands, (command) => {
+    if (command.type === "interrupt") return attempt?.interrupt(command.reason, command.stale);
+    const facts = deserialize(Buffer.from(command.facts, "base64")) as Facts;
+    catchStrayErrors();
+    attempt = new ChildAttempt(transport, command.worker, facts, command.timeout);
+    attempt.start(handlerOf(settings, facts), () => setImmediate(() => attempt!.send())); // by then, unhandled rejections are known
+  });
+}

@@ -1,0 +1,36 @@
+// Traces an error that nothing catches to the job whose handler created the promise, timer or socket.
+import { AsyncLocalStorage } from "node:async_hooks";
+
+import type { Attempt } from "./attempt.js";
+import type { Job } from "./job.js";
+
+export const context = new AsyncLocalStorage<Attempt>();
+
+/** Returns the job on whose behalf the caller runs. */
+export const currentJob = (): Job | undefined => context.getStore()?.job;
+
+/**
+ * Makes uncaught errors fail their job instead of the process. The listeners stay, because a handler's timers can outlive
+ * the worker. It is called again from time to time, to follow the application's listeners.
+ */
+export function catchStrayErrors(): void {
+  if (!process.listenerCount("uncaughtExceptionMonitor", onException)) process.on("uncaughtExceptionMonitor", onException);
+  // Without a listener, a rejection becomes an exception. A listener of ours alone would hide those from outside jobs.
+  const [all, own] = [process.listenerCount("unhandledRejection"), process.listenerCount("unhandledRejection", onRejection)];
+  if (all > 0 && own === 0) process.prependListener("unhandledRejection", onRejection);
+  else if (all === 1 && own === 1) process.off("unhandledRejection", onRejection);
+}
+
+/** Node.js calls monitors first, and then ends the process unless the exception has a listener. */
+function onException(error: unknown, origin: string): void {
+  const attempt = context.getStore();
+  if (!attempt) return;
+  if (process.listenerCount("uncaughtException") === 0) process.once("uncaughtException", () => {});
+  attempt.crash(origin === "unhandledRejection" ? "unhandled rejection" : "uncaught exception", error);
+}
+
+function onRejection(reason: unknown): void {
+  const attempt = context.getStore();
+  if (attempt) attempt.crash("unhandled rejection", reason);
+  else if (process.listenerCount("unhandledRejection") === 1) throw reason;
+}

@@ -1,0 +1,68 @@
+import { createHash } from "node:crypto";
+import { availableParallelism } from "node:os";
+import { resolve } from "node:path";
+import { fileURLToPath } from "node:url";
+
+import type { Facts } from "./attempt.js";
+import type { Finalizer } from "./job.js";
+import { parseAddress } from "./threads.js";
+import type { WorkerOptions } from "./worker.js";
+
+/** A heartbeat lists no more jobs. */
+export const maxHeld = 10_000;
+
+const processOptions = ["maxJobsPerProcess", "maxMemoryPerProcess", "program"] as const;
+const names = ["queues", "concurrency", "lease", "timeout", "grace", "name", "health", "processes", ...processOptions];
+
+export type Settings = ReturnType<typeof readOptions>;
+
+/** Checks a worker's options, and fills in the defaults. */
+export function readOptions(options: WorkerOptions) {
+  const unknown = Object.keys(options).find((key) => !names.includes(key));
+  if (unknown) throw new TypeError(`unknown option ${unknown}; expected one of ${names.join(", ")}`);
+  const processes = options.processes === true ? availableParallelism() : options.processes === false ? 0 : (options.processes ?? 0);
+  const { queues = "default", concurrency = processes || 10, lease = 30, timeout = 600, grace = 10, name, health } = options;
+  const { maxJobsPerProcess = Infinity, maxMemoryPerProcess = Infinity, program } = options;
+  const listed = typeof queues === "string" ? [queues] : [...queues];
+  if (listed.length === 0) throw new RangeError("queues is empty");
+  if (!Number.isInteger(processes) || processes < 0 || processes > 1000) {
+    throw new RangeError(`processes is true or a whole number from 0 to 1,000, not ${processes}`);
+  }
+  if (!Number.isInteger(concurrency) || concurrency < 1 || concurrency > maxHeld) {
+    throw new RangeError(`concurrency is a whole number from 1 to 10,000, not ${concurrency}`);
+  }
+  if (processes && concurrency !== processes) throw new RangeError("each process runs one job at a time: set processes or concurrency");
+  const needless = processOptions.find((key) => !processes && options[key] !== undefined);
+  if (needless) throw new TypeError(`${needless} needs processes`);
+  if (!(maxJobsPerProcess >= 1 && maxMemoryPerProcess >= 1))
+    throw new RangeError("maxJobsPerProcess and maxMemoryPerProcess are at least 1");
+  if (!(lease >= 1 && lease <= 3600)) throw new RangeError(`lease is from 1 to 3,600 seconds, not ${lease}`);
+  if (![grace, timeout].every((seconds) => typeof seconds === "number" && seconds >= 0)) {
+    throw new RangeError("grace and timeout are numbers of seconds, and not negative");
+  }
+  return {
+    queues: listed,
+    concurrency,
+    lease,
+    timeout,
+    grace,
+    name,
+    health: health === undefined ? undefined : parseAddress(health),
+    isolated: processes > 0,
+    maxJobsPerProcess,
+    maxMemoryPerProcess,
+    program: program && (String(program).startsWith("file:") ? fileURLToPath(program) : resolve(String(program))),
+    handlers: new Map<string, Finalizer>(),
+    finalizers: new Map<string, Finalizer>(),
+  };
+}
+
+export function handlerOf({ handlers, finalizers }: Settings, { kind, finalizer }: Facts): Finalizer {
+  return (finalizer ? finalizers : handlers).get(kind)!;
+}
+
+/** Tells the workers of one program apart, in every process. */
+export function identityOf({ queues, handlers, finalizers }: Settings): string {
+  const lists = [queues, handlers.keys(), finalizers.keys()].map((list) => [...list].sort());
+  return createHash("sha256").update(JSON.stringify(lists)).digest("hex");
+}
