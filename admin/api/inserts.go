@@ -13,9 +13,9 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
-	"github.com/coppicehq/coppice/admin/api/internal/work"
 	"github.com/coppicehq/coppice/internal/store/idempotency"
 	"github.com/coppicehq/coppice/internal/treedoc"
+	"github.com/coppicehq/coppice/internal/util/tracemeta"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -62,8 +62,8 @@ type insertInput[Document any] struct {
 	TraceState  string `header:"tracestate" doc:"Stored with traceparent."`
 }
 
-func (in *insertInput[Document]) trace() work.Trace {
-	return work.Trace{Parent: in.TraceParent, State: in.TraceState}
+func (in *insertInput[Document]) trace() tracemeta.Trace {
+	return tracemeta.Trace{Parent: in.TraceParent, State: in.TraceState}
 }
 
 // listDocument is an unparsed [treedoc.List].
@@ -94,7 +94,7 @@ func insertBatch(ctx context.Context, c *call, in *insertInput[listDocument]) (v
 // insertion is a request to insert jobs.
 type insertion struct {
 	key   string // the Idempotency-Key, or empty
-	trace work.Trace
+	trace tracemeta.Trace
 	body  []byte
 	parse func([]byte) (*tree.Plan, error)
 	path  func(inPlan string) string // locates a job in the body
@@ -110,7 +110,7 @@ func (in *insertion) takePlan(c *call) (plan *tree.Plan, err error) {
 			return nil, err
 		}
 	}
-	in.trace.AddTo(plan)
+	in.trace.AddTo(len(plan.Specs), plan.Apply)
 	return plan, c.db.Cipher().EncryptArgs(plan)
 }
 

@@ -27,6 +27,7 @@ import (
 	"github.com/coppicehq/coppice/internal/util/backoff"
 	"github.com/coppicehq/coppice/internal/util/faultlog"
 	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/internal/util/tracemeta"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -79,11 +80,20 @@ func work(ctx context.Context, a *app.App, config *workconfig.Config, f *workFla
 	if err := r.newService(ctx); err != nil {
 		return err
 	}
+	r.service.Client().AddHooks(engine.Hooks{BeforeInsert: passOnTrace})
 	r.probes.add(r.service.Worker())
 	if f.untilIdle {
 		return r.runUntilIdle(ctx, f.dueWithin)
 	}
 	return r.run(ctx, "; press Ctrl-C to stop", func(ctx context.Context) error { <-ctx.Done(); return nil })
+}
+
+// passOnTrace gives the children of a fan-out their parent's trace context.
+func passOnTrace(ctx context.Context, in *engine.Insertion) (context.Context, error) {
+	if in.FanOut {
+		tracemeta.Of(in.From.Meta()).AddTo(in.Len(), in.Apply)
+	}
+	return ctx, nil
 }
 
 // workLogger shortens errors, which may hold kilobytes of a program's standard error. The job has the whole text.

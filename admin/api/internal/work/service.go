@@ -8,7 +8,6 @@
 //   - attempt.go: progress, and reading children and inputs
 //   - steps.go: once-only steps
 //   - backlog.go: what a worker still has to wait for, and the jobs that none can run
-//   - trace.go: passing on the trace context
 package work
 
 import (

@@ -18,6 +18,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/remote"
 	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/internal/treedoc"
+	"github.com/coppicehq/coppice/internal/util/tracemeta"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -221,7 +222,9 @@ func (t *settlement) fanOuts(ctx context.Context, reports []int) (failed []settl
 			failed = append(failed, t.refuse(i, &joberr.BadFanOut{Err: err}))
 			continue
 		}
-		traceOf(t.jobs[i].TracedMeta).AddTo(plan)
+		if meta := t.jobs[i].TracedMeta; meta != nil {
+			tracemeta.Of(jobsql.HandlerMeta(meta)).AddTo(len(plan.Specs), plan.Apply)
+		}
 		_ = t.db.Cipher().EncryptArgs(plan) // saves a copy of the plan; the write reports an error
 		all = append(all, &fanOut{FanOutRequest: enqueue.FanOutRequest{Fence: t.jobs[i].Fence, Plan: plan}, report: i})
 	}

@@ -1,10 +1,10 @@
-package work
+// Package tracemeta passes a trace context on to jobs, for programs that record no spans of their own.
+package tracemeta
 
 import (
 	"maps"
 	"regexp"
 
-	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -23,16 +23,11 @@ var (
 // Trace is a W3C trace context.
 type Trace struct{ Parent, State string }
 
-func traceOf(storedMeta []byte) Trace {
-	if len(storedMeta) == 0 {
-		return Trace{}
-	}
-	meta := jobsql.HandlerMeta(storedMeta)
-	return Trace{meta[metaTraceParent], meta[metaTraceState]}
-}
+// Of returns the context in a job's metadata.
+func Of(meta map[string]string) Trace { return Trace{meta[metaTraceParent], meta[metaTraceState]} }
 
-// AddTo gives the context, if it is valid, to every job that has none of its own.
-func (t Trace) AddTo(plan *tree.Plan) {
+// AddTo gives the context, if it is valid, to each of so many jobs that has none of its own. apply is like [tree.Plan.Apply].
+func (t Trace) AddTo(jobs int, apply func(int, ...tree.Option) error) {
 	if !validTraceParent.MatchString(t.Parent) {
 		return
 	}
@@ -49,7 +44,7 @@ func (t Trace) AddTo(plan *tree.Plan) {
 			maps.Copy(s.Meta, shared)
 		}
 	}
-	for i := range plan.Specs {
-		_ = plan.Apply(i, add) // a job whose metadata is full is inserted without the context
+	for i := range jobs {
+		_ = apply(i, add) // a job whose metadata is full is inserted without the context
 	}
 }
