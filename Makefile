@@ -61,7 +61,7 @@ test-full: ## run every test under the race detector, with fault injection, all 
 	COPPICE_SEED=$(SEED) $(RACE_TEST) -timeout 40m -p $(PARALLEL) -parallel $(TESTS) $(PACKAGES)
 
 # Its scenarios mostly wait for other processes, so eight run in parallel on two cores.
-test-conformance: build $(TYPESCRIPT)/node_modules/.package-lock.json ## run the same scenarios in every language, and kill each kind of worker; needs npm and python3
+test-conformance: build $(TYPESCRIPT)/node_modules/.package-lock.json ## run the same scenarios in every language, and kill each kind of worker; needs npm, python3 and nginx
 	cd $(TYPESCRIPT) && npm run --silent build && npx tsc -p test
 	COPPICE_CONFORMANCE=$(CURDIR)/bin/coppice go test -count 1 -vet=off -timeout 15m -parallel 8 -run '$(RUN)' ./internal/tests/conformance
 
