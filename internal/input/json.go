@@ -83,23 +83,52 @@ func ReadJSON(r io.Reader, limit int) (json.RawMessage, error) {
 }
 
 // RepeatedKey returns a key that occurs twice at the top level of a JSON object, in any letter case, or "". Go's decoder
-// would keep only the last value.
+// would keep only the last value. It scans the bytes, because it is called for every outcome of a remote worker.
 func RepeatedKey(object []byte) string {
-	decoder := json.NewDecoder(bytes.NewReader(object))
-	if first, err := decoder.Token(); err != nil || first != json.Delim('{') {
+	if !bytes.HasPrefix(bytes.TrimSpace(object), []byte("{")) {
 		return ""
 	}
-	for seen := map[string]bool{}; decoder.More(); {
-		token, err := decoder.Token()
-		key, isKey := token.(string)
-		if err != nil || !isKey || decoder.Decode(new(json.RawMessage)) != nil {
-			break
+	seen := map[string]bool{}
+	var quoted []byte // the last string
+	for i, depth := 0, 0; i < len(object); i++ {
+		switch c := object[i]; {
+		case c == '{', c == '[':
+			depth++
+		case c == '}', c == ']':
+			depth--
+		case c == '"':
+			quoted = leadingString(object[i:])
+			i += len(quoted) - 1
+		case c == ':' && depth == 1:
+			key := unquote(quoted)
+			folded := strings.ToLower(strings.ToUpper(key))
+			if seen[folded] {
+				return key
+			}
+			seen[folded] = true
 		}
-		folded := strings.ToLower(strings.ToUpper(key))
-		if seen[folded] {
-			return key
-		}
-		seen[folded] = true
 	}
 	return ""
+}
+
+// leadingString returns the JSON string with which data begins, with its quotes.
+func leadingString(data []byte) []byte {
+	for i := 1; i < len(data); i++ {
+		switch data[i] {
+		case '\\':
+			i++
+		case '"':
+			return data[:i+1]
+		}
+	}
+	return data
+}
+
+func unquote(quoted []byte) string {
+	if bytes.IndexByte(quoted, '\\') < 0 {
+		return string(bytes.Trim(quoted, `"`))
+	}
+	var text string
+	_ = json.Unmarshal(quoted, &text) // the caller's decoder reports invalid JSON
+	return text
 }

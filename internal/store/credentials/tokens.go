@@ -65,7 +65,7 @@ func CreateToken(ctx context.Context, db *pgdb.DB, t Token, lifetime time.Durati
 
 // GetToken returns a token and the hash of its secret, by api_tokens_pkey. It takes no locks. Errors: [ErrNoToken].
 func GetToken(ctx context.Context, db *pgdb.DB, id int64) (t Token, hash []byte, err error) {
-	err = db.Batch(ctx, pgdb.TxOptions{}, pgdb.Step{
+	err = db.Lookup(ctx, 0, pgdb.Step{
 		SQL:  db.SQL(`SELECT ` + tokenColumns + `, hash FROM {s}.api_tokens WHERE id = $1::bigint`),
 		Args: []any{id}, Rows: pgdb.ScanRow(append(t.targets(), &hash)...),
 	})

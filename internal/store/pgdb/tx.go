@@ -90,6 +90,24 @@ func (db *DB) Batch(ctx context.Context, o TxOptions, steps ...Step) error {
 	})
 }
 
+// Lookup is Batch for one read of a small table by its key. It leaves out the transaction and the settings, which cost more
+// than such a read, unless the pool exchanges values as text.
+func (db *DB) Lookup(ctx context.Context, poolWait time.Duration, step Step) error {
+	o := TxOptions{PoolWait: poolWait}
+	if db.PoolSendsText() {
+		return db.Batch(ctx, o, step)
+	}
+	return db.WithConn(ctx, o, func(conn *pgx.Conn) error {
+		rows, err := conn.Query(ctx, step.SQL, step.Args...)
+		if err != nil {
+			return err
+		}
+		err = step.Rows(convertRows(conn, rows))
+		rows.Close()
+		return cmp.Or(err, rows.Err())
+	})
+}
+
 func sendAndCommit(ctx context.Context, conn *pgx.Conn, b *pgx.Batch, steps []Step, o TxOptions) error {
 	if o.BeforeCommit == nil && o.Then == nil {
 		return send(ctx, conn, b, steps, "COMMIT")

@@ -70,7 +70,7 @@ WHERE w.id = $1::bigint`
 // Get reads a worker. If createdAt is not 0, it must match. Errors: [ErrGone].
 func Get(ctx context.Context, db *pgdb.DB, id tree.WorkerID, createdAt int64) (*Worker, error) {
 	w := &Worker{ID: id}
-	err := db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, PoolWait: pgdb.ShortPoolWait}, pgdb.Step{
+	err := db.Lookup(ctx, pgdb.ShortPoolWait, pgdb.Step{
 		SQL: db.SQL(workerSQL), Args: []any{int64(id)},
 		Rows: pgdb.ScanRow(&w.CreatedAt, &w.Owner, &w.Queues, &w.Kinds, &w.Finalizes, (*int64)(&w.Lease), &w.Expired, &w.Stopping,
 			&w.Reserved, &w.Cursor, &w.LastQueue, &w.Unacked, &w.Limited, &w.NoHistory),

@@ -258,11 +258,16 @@ func (p *poll) claimFrom(ctx context.Context, queue string) (*claim.Result, stri
 		if hints.limit > 0 {
 			r.Limit, r.MaxRows = min(r.Limit, hints.limit), hints.limit
 		}
+		r.Ranges = p.drains.ranges(&r, p.PollInterval)
 		got, cursor, err := remote.Claim(ctx, p.db, w, r, MaxResponseBytes)
 		tooLarge, isTooLarge := errors.AsType[*remote.TooLargeError](err)
 		switch {
-		case err == nil || try == maxClaimTries:
-			return got, cursor, err
+		case err == nil:
+			p.drains.update(&r, got)
+			got.More = got.More || r.Ranges != nil // the front may have jobs
+			return got, cursor, nil
+		case try == maxClaimTries:
+			return nil, "", err
 		case isTooLarge:
 			hints.limit = tooLarge.Fit
 		case pgdb.IsStatementCancelled(err) && hints.limit != 1:

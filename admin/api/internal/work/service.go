@@ -2,6 +2,7 @@
 // who may use a worker.
 //
 //   - claim.go: the long poll
+//   - drains.go: where the claims of a long backlog continue
 //   - wakeups.go: waking the claims that wait
 //   - heartbeat.go: leases, requests to stop, and unregistering
 //   - settle.go and write.go: turning a worker's reports into outcomes, and recording them
@@ -53,6 +54,7 @@ type Service struct {
 	db      *pgdb.DB
 	timeout time.Duration // of one step of a request
 	wakeups *wakeups
+	drains  drains
 
 	unclaimable, rejected, unwrittenStats *faultlog.Log
 
