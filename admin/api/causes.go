@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
+	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/view"
 )
@@ -29,6 +30,7 @@ type causesResult struct {
 }
 
 func listCauses(ctx context.Context, c *call, in *listCausesInput) (out causesResult, err error) {
+	ctx = deadletter.ClassifyOnce(ctx)
 	filter, err := c.deadFilter(ctx, in.DeadFilter)
 	if err == nil && in.Quick {
 		filter, out.Partial, err = c.quickFilter(ctx, filter)

@@ -23,31 +23,47 @@ type Share struct {
 // Split counts the matches of f by cause and variant, largest first. Each counts once. A cause is split by the part that best tells
 // the matches from its other dead letters in their queues, so matches that all have the same rare value are named by it.
 func Split(ctx context.Context, db *pgdb.DB, f deadletter.DeadFilter) (shares []Share, err error) {
-	var selected []*sample
-	err = deadletter.ScanCauses(ctx, db, f, 0, func(s *deadletter.CauseScan) (err error) {
-		selected, err = readSamples(ctx, s, s.Causes)
-		return err
-	})
-	if err != nil || selected == nil {
-		return nil, err
-	}
-	var queues []string
-	all := map[string][]deadletter.Examined{}
-	for _, own := range selected {
-		queues, all[own.ID] = append(queues, own.Queues...), []deadletter.Examined{}
-	}
-	err = deadletter.ScanCauses(ctx, db, deadletter.DeadFilter{Queues: pgdb.SortedUnique(queues)}, 0, func(s *deadletter.CauseScan) error {
-		samples, err := readSamples(ctx, s, slices.DeleteFunc(s.Causes, func(c deadletter.DeadCause) bool { return all[c.ID] == nil }))
-		for _, whole := range samples {
-			all[whole.ID] = whole.letters
+	err = deadletter.ScanCauses(ctx, db, f, 0, func(s *deadletter.CauseScan) error {
+		selected, err := readSamples(ctx, s, s.Causes)
+		if err != nil || selected == nil {
+			return err
+		}
+		baseline, err := readBaseline(ctx, s)
+		shares = nil
+		for _, own := range selected {
+			shares = append(shares, own.split(baseline[own.ID])...)
 		}
 		return err
 	})
-	for _, own := range selected {
-		shares = append(shares, own.split(all[own.ID])...)
-	}
 	slices.SortStableFunc(shares, func(a, b Share) int { return cmp.Compare(b.Count, a.Count) })
 	return shares, err
+}
+
+// baselineSize is about how many dead letters are read in all to find the usual values.
+const baselineSize = 3_000
+
+// readBaseline returns a sample of each of the scan's causes, from all dead letters in their queues.
+func readBaseline(ctx context.Context, s *deadletter.CauseScan) (map[string][]deadletter.Examined, error) {
+	var queues []string
+	for _, c := range s.Causes {
+		queues = pgdb.Union(queues, c.Queues)
+	}
+	wide, counts, fractions := s.Widen(queues), map[string]float64{}, rates(s.Causes)
+	for _, c := range wide.Causes {
+		id, _, _ := cause.SplitID(c.ID)
+		counts[id] += float64(c.Count)
+	}
+	size := float64(min(sampleSize, baselineSize/max(len(fractions), 1)))
+	for id := range fractions {
+		fractions[id] = size / max(counts[id], size)
+	}
+	letters, err := wide.Sample(ctx, fractions)
+	byCause := map[string][]deadletter.Examined{}
+	for _, e := range letters {
+		id, _ := s.CauseOf(e)
+		byCause[id] = append(byCause[id], e)
+	}
+	return byCause, err
 }
 
 func (s *sample) split(all []deadletter.Examined) (shares []Share) {

@@ -156,6 +156,26 @@ func readCatalog(ctx context.Context, db *pgdb.DB, tx pgx.Tx) (c *catalog, err e
 	return c, nil
 }
 
+type catalogKey struct{}
+
+// ClassifyOnce returns a context for the steps of one request, which must not run concurrently. If there are too many groups to read
+// all of them, the steps share the causes that the first one finds. Each still counts in its own snapshot.
+func ClassifyOnce(ctx context.Context) context.Context {
+	return context.WithValue(ctx, catalogKey{}, new(catalog))
+}
+
+// requestCatalog is readCatalog, but follows [ClassifyOnce]. The groups of a reused catalog are from an earlier snapshot.
+func requestCatalog(ctx context.Context, db *pgdb.DB, tx pgx.Tx) (c *catalog, reused bool, err error) {
+	shared, _ := ctx.Value(catalogKey{}).(*catalog)
+	if shared != nil && unread(shared.groups) > 0 {
+		return shared, true, nil
+	}
+	if c, err = readCatalog(ctx, db, tx); err == nil && shared != nil {
+		*shared = *c
+	}
+	return c, false, err
+}
+
 func (c *catalog) keyOf(g *sampledGroup) scopedFingerprint {
 	switch {
 	case g.Reason == tree.ReasonFailFast:

@@ -2,6 +2,7 @@ package deadletter
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	sq "github.com/Masterminds/squirrel"
@@ -54,6 +55,23 @@ func (s *CauseScan) Sample(ctx context.Context, rates map[string]float64) ([]Exa
 		return queryPlanned[Examined](ctx, s, true, sample.Select(columns))
 	}
 	return queryPlanned[Examined](ctx, s, s.f.narrow(), s.f.withQueueAndTimes(s.f.selectFrom(columns)).Where(sample.Condition()))
+}
+
+// Widen returns a scan of whole queues, to take samples from. It reads nothing, so its counts are rough.
+func (s *CauseScan) Widen(queues []string) *CauseScan {
+	wide := &CauseScan{DB: s.DB, Tx: s.Tx, f: &DeadFilter{}, c: s.c}
+	weight, total := randomWeight(s.c.groups), 0.0
+	for _, g := range s.c.groups {
+		if slices.Contains(queues, g.Queue) {
+			wide.groups, total = append(wide.groups, g), total+float64(g.Count)
+			if g.Random {
+				total += float64(g.Count) * (weight - 1)
+			}
+			wide.groups[0].Total = int64(total)
+		}
+	}
+	wide.Causes = s.c.count(wide.groups, nil)
+	return wide
 }
 
 // CauseOf returns the id of the cause that a dead letter has or would have, and whether that depends on the text of its error.

@@ -89,12 +89,12 @@ func ScanCauses(ctx context.Context, db *pgdb.DB, f DeadFilter, limit int, exami
 
 func (s *CauseScan) read(ctx context.Context, limit int) error {
 	db, tx, f, list := s.DB, s.Tx, s.f, &s.DeadCauseList
-	c, err := readCatalog(ctx, db, tx)
+	c, reused, err := requestCatalog(ctx, db, tx)
 	if err != nil {
 		return err
 	}
 	groups := c.groups
-	if f.All = false; !f.IsZero() {
+	if f.All = false; reused || !f.IsZero() {
 		f.resolveCauses(c)
 		if err := readDeadTx(ctx, db, tx, f, false, f.sampleGroups, pgdb.ScanRows(&groups, pgx.RowToStructByPos[sampledGroup])); err != nil {
 			return err

@@ -77,7 +77,7 @@ func Prepare(ctx context.Context, db *pgdb.DB, f *DeadFilter) error {
 		return err
 	}
 	return db.Read(ctx, func(tx pgx.Tx) error {
-		c, err := readCatalog(ctx, db, tx)
+		c, _, err := requestCatalog(ctx, db, tx)
 		if err == nil {
 			f.resolveCauses(c)
 		}
@@ -171,7 +171,8 @@ func (r *resolvedCauses) condition(prefix string, readErrors bool) sq.Sqlizer {
 			all = append(all, sq.Eq{prefix + "queue": h.Queue, prefix + "kind": h.Kind, prefix + "reason": string(h.Reason)})
 		case len(rule.Patterns) == 0:
 			all = append(all, listed)
-		case readErrors:
+		case readErrors: // no index applies, and a subquery is hashed even in a generic plan
+			listed = sq.Expr(prefix+"fingerprint IN (SELECT unnest(?::text[]))", rule.Fingerprints)
 			all = append(all, sq.Or{listed, sq.Expr("d.error ~ ANY (?::text[])", rule.Patterns)})
 		}
 		if readErrors && rule.Status != nil {

@@ -2,6 +2,7 @@ package cause
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -45,8 +46,13 @@ func Status(text string) string {
 		if digit(i) && !digit(i-1) && ((text[i] == '4' || text[i] == '5') && digit(i+1) && digit(i+2) && !digit(i+3) ||
 			strings.HasSuffix(text[:i], "SQLSTATE ")) {
 			start, end := max(i-before, 0), min(i+after, len(text))
+			for start > 0 && digit(start) { // the end of a longer number is no code
+				start--
+			}
 			if first < 0 {
-				first = start
+				if first = start; isCommonStatus(text, i) {
+					return text[i : i+3]
+				}
 			}
 			if end == len(text) || statusContext.MatchString(text[start:end]) {
 				return statusCode.FindString(statusContext.FindString(text[first:]))
@@ -93,4 +99,27 @@ func SplitID(id string) (cluster, status string, ok bool) {
 	cluster, status, hasStatus := strings.Cut(strings.TrimSpace(id), "-")
 	cluster, status = strings.ToLower(cluster), strings.ToUpper(status)
 	return cluster, status, hasStatus == (status != "") && validID.MatchString(JoinID(cluster, status))
+}
+
+// CommonStatusPrefixes returns the usual ways to introduce a status code. [StatusContext] matches each of them.
+func CommonStatusPrefixes() []string {
+	return []string{
+		"HTTP ", "status ", "status: ", "status=", "Status ", "Status: ", "StatusCode: ", "code ", "code: ", "code=", "Code: ",
+		"error ", "error: ", "Error ", "Error: ", "returned ",
+	}
+}
+
+// CommonStatusPhrases returns the usual two words after a status code. [StatusContext] matches each of them.
+func CommonStatusPhrases() []string {
+	return []string{" Bad Request", " Not Found", " Too Many", " Internal Server", " Bad Gateway", " Service Unavailable", " Gateway Timeout"}
+}
+
+// isCommonStatus reports whether the digits at i are a status code in one of the usual forms.
+func isCommonStatus(text string, i int) bool {
+	before, after := text[:i], text[min(i+3, len(text)):]
+	if slices.ContainsFunc(CommonStatusPrefixes(), func(prefix string) bool { return strings.HasSuffix(before, prefix) }) {
+		return after == "" || strings.IndexByte(" :,;)\n", after[0]) >= 0
+	}
+	return strings.HasSuffix(before, " ") && !strings.HasSuffix(before, "SQLSTATE ") &&
+		slices.ContainsFunc(CommonStatusPhrases(), func(phrase string) bool { return strings.HasPrefix(after, phrase) })
 }
