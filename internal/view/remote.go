@@ -42,6 +42,8 @@ type ClaimedJob struct {
 	CreatedAt   time.Time         `json:"created_at"`
 	ParentID    tree.ID           `json:"parent_id,omitempty"`
 	Key         string            `json:"key,omitempty"` // names it among its siblings
+	Group       string            `json:"group,omitempty"`
+	OnLost      tree.LostPolicy   `json:"on_lost,omitempty"` // if present, settle a crash as fatal
 	Priority    int               `json:"priority,omitempty"`
 	Tags        []string          `json:"tags,omitempty"`
 	Meta        map[string]string `json:"meta,omitempty"`

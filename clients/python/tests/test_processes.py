@@ -7,7 +7,7 @@ import tempfile
 from pathlib import Path
 
 import worker_app
-from support import TIMEOUT, Case, admin, eventually
+from support import PROXY, TIMEOUT, Case, admin, eventually
 
 import coppice
 
@@ -51,9 +51,10 @@ class ProcessesTest(Case):
         self.assertEqual(self.wait(healthy), "x")
 
     def test_a_crash_is_not_retried_if_a_lost_job_would_not_be(self):
-        id = self.insert("crash", on_lost="dead_letter")
-        self.app().run(until_idle=True)
-        self.assertEqual(admin(f"/jobs/{id}")["state"], "dead")
+        for route in ("/direct", "/lossy"):  # the second has its claim sent again
+            id = self.insert(on_lost="dead_letter")
+            self.worker(worker_app.crash, coppice.Client(PROXY + route), processes=1).run(until_idle=True)
+            self.assertEqual(admin(f"/jobs/{id}")["state"], "dead")
 
     def test_a_timeout_kills_the_handler_and_its_subprocess(self):
         self.start(self.app())

@@ -52,6 +52,12 @@ class StuckHandlersTest(Case):
         self.unblock.set()
         self.assertEqual([self.wait(first), self.wait(second)], [True, "fine"])
 
+    def test_a_shutdown_fails_a_job_that_kept_its_group(self):
+        id = self.insert(args="block", timeout=0.05, max_attempts=1, group=self.queue)
+        with mock.patch("coppice._executor._MAX_STUCK", 0):
+            self.raised(coppice.CoppiceError, self.worker(self.block, concurrency=1, grace=0).run)
+        self.assertEqual(admin(f"/jobs/{id}")["state"], "dead")
+
     def test_abandoned_threads_are_bounded(self):
         self.client.insert_many(self.job(args="block", timeout=0.05, max_attempts=1) for _ in range(100))
         self.start(self.worker(self.block, concurrency=100, health=0))

@@ -144,34 +144,42 @@ func Withheld(ctx context.Context, db *pgdb.DB, jobs []jobsql.Fence) ([]jobsql.F
 	return found, nil
 }
 
-// childKeysSQL uses jobs_pkey and takes no locks.
-const childKeysSQL = `SELECT u.id, j.child_key FROM unnest($1::bigint[]) AS u(id)
-CROSS JOIN LATERAL (SELECT j.child_key FROM {s}.jobs j WHERE j.id = u.id AND j.child_key IS NOT NULL OFFSET 0) j`
+// detailsSQL uses jobs_pkey and takes no locks.
+const detailsSQL = `SELECT u.id, coalesce(j.child_key, ''), j.on_lost = 'dead_letter' FROM unnest($1::bigint[]) AS u(id)
+CROSS JOIN LATERAL (SELECT j.child_key, j.on_lost FROM {s}.jobs j WHERE j.id = u.id OFFSET 0) j
+WHERE j.child_key IS NOT NULL OR j.on_lost = 'dead_letter'`
 
-// ChildKeys returns the keys of those jobs that have one. It sends no statement if all are roots.
-func ChildKeys(ctx context.Context, db *pgdb.DB, jobs []claim.Claim) (map[tree.ID]string, error) {
+// Detail is what a remote worker is told about a job besides its claim.
+type Detail struct {
+	Key        string
+	DiesIfLost bool
+}
+
+// Details returns the details of those jobs that have any. It sends no statement if their claims show that none has. A claim that
+// is resent cannot show that, because its start may have been recorded.
+func Details(ctx context.Context, db *pgdb.DB, jobs []claim.Claim, resent bool) (map[tree.ID]Detail, error) {
 	var ids []int64
 	for i := range jobs {
-		if jobs[i].ParentID != 0 {
+		if jobs[i].ParentID != 0 || jobs[i].MustBegin || resent {
 			ids = append(ids, int64(jobs[i].ID))
 		}
 	}
-	keys := map[tree.ID]string{}
+	details := map[tree.ID]Detail{}
 	if ids == nil {
-		return keys, nil
+		return details, nil
 	}
 	read := func(rows pgx.Rows) error {
 		var id int64
-		var key string
-		_, err := pgx.ForEachRow(rows, []any{&id, &key}, func() error {
-			keys[tree.ID(id)] = key
+		var detail Detail
+		_, err := pgx.ForEachRow(rows, []any{&id, &detail.Key, &detail.DiesIfLost}, func() error {
+			details[tree.ID(id)] = detail
 			return nil
 		})
 		return err
 	}
-	err := db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan}, pgdb.Step{SQL: db.SQL(childKeysSQL), Args: []any{ids}, Rows: read})
+	err := db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan}, pgdb.Step{SQL: db.SQL(detailsSQL), Args: []any{ids}, Rows: read})
 	if err != nil {
-		return nil, fmt.Errorf("read the keys of %d jobs: %w", len(ids), err)
+		return nil, fmt.Errorf("read the details of %d jobs: %w", len(ids), err)
 	}
-	return keys, nil
+	return details, nil
 }

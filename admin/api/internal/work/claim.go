@@ -302,7 +302,7 @@ func (p *poll) culprits(ctx context.Context, r claim.Request, cause error) (ids 
 // prepare returns claimed jobs as they are sent. It leaves out those that cannot be decrypted, which become dead letters,
 // and groups, which it completes.
 func (p *poll) prepare(ctx context.Context, jobs []claim.Claim) ([]view.ClaimedJob, error) {
-	keys, err := remote.ChildKeys(ctx, p.db, jobs)
+	details, err := remote.Details(ctx, p.db, jobs, p.cursor == p.worker.Cursor)
 	if err != nil {
 		return nil, err
 	}
@@ -321,7 +321,10 @@ func (p *poll) prepare(ctx context.Context, jobs []claim.Claim) ([]view.ClaimedJ
 			continue
 		}
 		sendable = append(sendable, c)
-		job.Key = keys[c.ID]
+		job.Key = details[c.ID].Key
+		if details[c.ID].DiesIfLost {
+			job.OnLost = tree.LostDeadLetter
+		}
 		out = append(out, job)
 	}
 	if err := p.writeAll(ctx, p.worker, unsent); err != nil {
@@ -343,7 +346,7 @@ func newJob(cipher payload.Cipher, c *claim.Claim) (job view.ClaimedJob, err err
 	job = view.ClaimedJob{
 		ID: c.ID, Claim: c.Seq, Kind: c.Kind, Queue: c.Queue, Attempt: c.Attempt, MaxAttempts: c.MaxAttempts, RootID: c.RootID,
 		CreatedAt: c.CreatedAt.UTC(), ParentID: c.ParentID, Priority: int(c.Position.Priority), Tags: c.Tags,
-		Finalizer: c.Round > 0, Round: c.Round,
+		Finalizer: c.Round > 0, Round: c.Round, Group: c.Keys.Group,
 	}
 	if year := job.CreatedAt.Year(); year < 0 || year > 9999 { // set with SQL; it could not be encoded
 		job.CreatedAt = time.Time{}

@@ -171,6 +171,10 @@ class Runner:
             attempt.interrupt("shutdown")
         self._drain(_LAST_WAIT, lambda: self._stops() > 2)
         self._executor.close()
+        timed_out = [attempt for attempt in self._running.copy() if attempt.reason == "timeout"]
+        for attempt in timed_out:  # released, it would hang in one worker after another
+            self._finish(attempt, attempt.given_up())
+        self._drain(_LAST_WAIT, lambda: self._stops() > 2 or self._held.isdisjoint(timed_out))
         self._ended.set()
         self._beat_now.set()
         self._settler.close()
