@@ -146,7 +146,7 @@ func TestRemoteWorkers(t *testing.T) {
 
 	run("hear of every job when repeats overlap", func(f *fixture, w *remoteWorker, queue string) {
 		t := f.t
-		f.MustInsert(storetest.Tasks(20, tree.Queue(queue))...)
+		f.MustInsert(storetest.Tasks(35, tree.Queue(queue))...) // enough for all four claims of the last round to lock five
 		for received := 0; received < 20; received += 5 {
 			answers := make([]view.Claimed, 4)
 			storetest.Concurrently(t, len(answers), func(i int) error {
