@@ -26,16 +26,18 @@ func TestWorkServesProbesUntilItHasStopped(t *testing.T) {
 	require.Contains(t, s.url, "//127.0.0.1:")
 	s.await(s.err, `(begun)`)
 	s.await(s.err, `(running k)`)
-	require.Equal(t, "ok\n", s.expect(200, "GET", "readyz"))
-	s.expect(404, "GET", "other")
+	status := func(path string) int {
+		response, err := s.client.Get(s.url + path)
+		require.NoError(t, err)
+		require.NoError(t, response.Body.Close())
+		return response.StatusCode
+	}
+	require.Equal(t, []int{200, 200, 404}, []int{status("readyz"), status("healthz"), status("other")})
 	for address, problem := range map[string]string{strings.Split(s.url, "/")[2]: "choose another address", "": "invalid --health"} {
 		require.Contains(t, f.run("work", "--health", address, "--kind", "k", "--", "true").err, problem)
 	}
 
 	s.cancel()
-	require.Eventually(t, func() bool {
-		response, err := s.client.Head(s.url + "readyz")
-		return err == nil && response.Body.Close() == nil && response.StatusCode == 503
-	}, time.Minute, 10*time.Millisecond)
-	s.expect(200, "GET", "healthz")
+	require.Eventually(t, func() bool { return status("readyz") == 503 }, time.Minute, 10*time.Millisecond)
+	require.Equal(t, 200, status("healthz"))
 }
