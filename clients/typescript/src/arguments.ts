@@ -2,6 +2,7 @@
 import type { Attempt } from "./attempt.js";
 import type { Children, DeadChild, Job, Result } from "./job.js";
 import { encode } from "./json.js";
+import { ofKind } from "./kind.js";
 
 const owner = Symbol("attempt");
 type Owned = { [owner]: () => Attempt };
@@ -68,7 +69,8 @@ export function createChildren(attempt: Attempt): Children {
     cancelled: 0,
     removed: 0,
     ...attempt.facts.children,
-    results: <Value>(options?: { round?: number }) => rows<Result<Value>>(attempt, "results", "results", options?.round),
+    results: <Value>(options?: { round?: number; kind?: { name: string } }) =>
+      ofKind(rows<Result<Value>>(attempt, "results", "results", options?.round), options?.kind),
     deadChildren: (options) => rows<DeadChild>(attempt, "dead-children", "dead_children", options?.round),
   };
 }

@@ -23,15 +23,15 @@ export function job(kind: string, args?: unknown, { after, children, ...fields }
   return document;
 }
 
-/** Returns a step that waits for the signal `name`, which is also its default key. Its result is the signal's payload. */
+/** Returns a step that waits for the signal `name`. Its result is the signal's payload. */
 export function waitFor(name: string, { prompt, timeout, ...fields }: Omit<WaitFor, "name"> & JobFields = {}): JobDocument {
-  return job("coppice.signal", undefined, { key: name, ...fields, wait_for: { name, prompt, timeout } });
+  return job("coppice.signal", undefined, { ...fields, wait_for: { name, prompt, timeout } });
 }
 
 /**
  * Returns siblings of which each stage, a job or several, runs after the one before.
  *
- * A job without a key gets its kind as one, followed by -2, -3 and so on if that is taken.
+ * A job without a key gets its kind, or its signal's name, followed by -2, -3 and so on if that is taken.
  */
 export function chain(...stages: (JobDocument | Iterable<JobDocument>)[]): JobDocument[] {
   const lists = stages.map((stage) => listed(stage).map(checked)).filter((stage) => stage.length > 0);
@@ -48,7 +48,7 @@ export function chain(...stages: (JobDocument | Iterable<JobDocument>)[]): JobDo
   };
   let previous: string[] = [];
   return lists.flatMap((stage) => {
-    const copies = stage.map((one) => ({ ...one, key: one.key || newKey(one.kind) }));
+    const copies = stage.map((one) => ({ ...one, key: one.key || newKey(one.wait_for?.name ?? one.kind) }));
     if (previous.length > 0) for (const one of copies) one.after = [...new Set([...listed(one.after ?? []), ...previous])];
     previous = copies.map(({ key }) => key);
     return copies;
@@ -61,5 +61,5 @@ export function checked(job: JobDocument): JobDocument {
 }
 
 function listed<T>(items: T | Iterable<T>): T[] {
-  return typeof items === "object" && items !== null && Symbol.iterator in items ? [...items] : [items as T];
+  return typeof items === "object" && items !== null && Symbol.iterator in items ? [...items] : [items];
 }

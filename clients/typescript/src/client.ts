@@ -1,6 +1,8 @@
 import { randomUUID } from "node:crypto";
 
 import { checked } from "./builders.js";
+import { refuseWhileStarting } from "./channel.js";
+import { currentJob } from "./context.js";
 import type { JobDocument } from "./document.js";
 import {
   CoppiceError,
@@ -91,6 +93,10 @@ export interface ResultRow<Args = unknown, Result = unknown> {
 /** A job's id, or something that has it, such as what an insert returned. */
 export type JobRef = number | Inserted | Pick<Inserted, "id">;
 
+type InsertedEach<Documents> = [Documents] extends [readonly []]
+  ? Inserted[]
+  : { -readonly [I in keyof Documents]: WithResultOf<Documents[I], Inserted> };
+
 /** A connection to the API. It needs no closing: idle connections do not keep the process alive. */
 export class Client {
   /** @internal */
@@ -124,7 +130,7 @@ export class Client {
   insertMany<Documents extends readonly (JobDocument & Returns<unknown>)[]>(
     jobs: readonly [...Documents],
     options?: InsertOptions,
-  ): Promise<{ -readonly [I in keyof Documents]: WithResultOf<Documents[I], Inserted> }>;
+  ): Promise<InsertedEach<Documents>>;
   insertMany(jobs: Iterable<JobDocument>, options?: InsertOptions): Promise<Inserted[]>;
   async insertMany(jobs: Iterable<JobDocument>, options: InsertOptions = {}): Promise<Inserted[]> {
     const listed = [...jobs];
@@ -139,6 +145,7 @@ export class Client {
   ): Promise<InsertedTx & Returns<Result>>;
   insertTx(connection: Connection, job: JobDocument, options?: InsertTxOptions): Promise<InsertedTx>;
   async insertTx(connection: Connection, job: JobDocument, options: InsertTxOptions = {}): Promise<InsertedTx> {
+    refuseWhileStarting();
     return this.#sql.insert(connection, withTrace(checked(job), this.#trace()), options);
   }
 
@@ -224,7 +231,7 @@ export class Client {
   }
 
   #trace(): TraceContext | undefined {
-    return validTrace(this.#traceContext ? this.#traceContext() : activeSpan());
+    return validTrace(this.#traceContext ? this.#traceContext() : (activeSpan() ?? currentJob()?.meta));
   }
 
   #request<T>(method: string, path: string, options: RequestOptions): Promise<T> {

@@ -1,3 +1,5 @@
+import type { Returns } from "./kind.js";
+
 /** One attempt of a job. The type of its args is not checked at run time. */
 export interface Job<Args = unknown> {
   readonly id: number;
@@ -71,7 +73,11 @@ export interface Children {
   readonly cancelled: number;
   readonly removed: number;
   /** Yields the results of one round or all, in the children's order, a page at a time. Children without one are omitted. */
-  readonly results: <Value = unknown>(options?: { round?: number }) => AsyncIterable<Result<Value>>;
+  readonly results: <Value = unknown>(options?: {
+    round?: number;
+    /** Only children of this Kind, with its result type. */
+    kind?: { name: string } & Returns<Value>;
+  }) => AsyncIterable<Result<Value>>;
   /** Yields the dead children of one round or all, a page at a time. */
   readonly deadChildren: (options?: { round?: number }) => AsyncIterable<DeadChild>;
 }

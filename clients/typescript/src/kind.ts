@@ -9,8 +9,8 @@ export interface Returns<Result> {
   readonly [result]: Result;
 }
 
-/** Adds a document's result type to T. A document of type `any` has none. */
-export type WithResultOf<Document, T> = unknown extends Document ? T : Document extends Returns<infer Result> ? T & Returns<Result> : T;
+/** Adds a document's result type to T, if it is known. */
+export type WithResultOf<Document, T> = Document extends Returns<infer Result> ? (unknown extends Result ? T : T & Returns<Result>) : T;
 
 /** A kind of job with the types of its args and result. The compiler checks them; nothing does at run time. */
 export class Kind<in out Args = void, in out Result = unknown> {
@@ -42,14 +42,11 @@ export function ofKind<Row extends { kind: string }>(rows: AsyncIterable<Row>, k
   })();
 }
 
-/** NoInfer, for compilers before 5.4. */
-type Fixed<T> = [T][T extends unknown ? 0 : never];
-
 /** FanOut and the other outcomes extend Error. */
 type Returned<Result> = Result | Error | PromiseLike<Result | Error>;
 
-/** The handler of a Kind. */
-export type KindHandler<Args, Result> = (job: Job<Fixed<Args>>) => Returned<Fixed<Result>>;
+/** The handler of a Kind, as in `KindHandler<typeof resize>`. */
+export type KindHandler<K> = K extends Kind<infer Args, infer Result> ? (job: Job<Args>) => Returned<Result> : never;
 
 /** The finalizer of a Kind. */
-export type KindFinalizer<Args, Result> = (job: Job<Fixed<Args>>, children: Children) => Returned<Fixed<Result>>;
+export type KindFinalizer<K> = K extends Kind<infer Args, infer Result> ? (job: Job<Args>, children: Children) => Returned<Result> : never;

@@ -2,6 +2,7 @@ import { parent } from "./channel.js";
 import { serve } from "./child.js";
 import type { Client } from "./client.js";
 import type { Finalizer, Handler } from "./job.js";
+import type { KindFinalizer, KindHandler, Returns } from "./kind.js";
 import { Runner } from "./runner.js";
 import { identityOf, readOptions, type Settings } from "./settings.js";
 
@@ -64,13 +65,17 @@ export class Worker {
   }
 
   /** Sets the handler of a kind. */
-  handler<Args = unknown>(kind: string, handler: Handler<Args>): this {
-    return this.#add("handler", this.#settings.handlers, kind, handler as Finalizer);
+  handler<K extends { name: string } & Returns<unknown>>(kind: K, handler: KindHandler<K>): this;
+  handler<Args = unknown>(kind: string, handler: Handler<Args>): this;
+  handler(kind: string | { name: string }, handler: Handler): this {
+    return this.#add("handler", this.#settings.handlers, kind, handler);
   }
 
   /** Sets the finalizer of a kind, which runs after the job's children. */
-  finalizer<Args = unknown>(kind: string, finalizer: Finalizer<Args>): this {
-    return this.#add("finalizer", this.#settings.finalizers, kind, finalizer as Finalizer);
+  finalizer<K extends { name: string } & Returns<unknown>>(kind: K, finalizer: KindFinalizer<K>): this;
+  finalizer<Args = unknown>(kind: string, finalizer: Finalizer<Args>): this;
+  finalizer(kind: string | { name: string }, finalizer: Finalizer): this {
+    return this.#add("finalizer", this.#settings.finalizers, kind, finalizer);
   }
 
   /** Runs jobs until it is stopped. It outlasts outages, and throws an APIError if the server refuses its credentials or settings. */
@@ -112,7 +117,8 @@ export class Worker {
     this.#stoppedAt = performance.now();
   }
 
-  #add(what: string, registered: Map<string, Finalizer>, kind: string, run: Finalizer): this {
+  #add(what: string, registered: Map<string, Finalizer>, named: string | { name: string }, run: Finalizer): this {
+    const kind = typeof named === "object" ? named?.name : named;
     if (typeof kind !== "string" || !kind || typeof run !== "function") throw new TypeError(`${what} takes a kind and a function`);
     if (registered.has(kind)) throw new Error(`kind "${kind}" already has a ${what}`);
     if (this.#runner) throw new Error(`add every ${what} before the worker runs`);

@@ -58,21 +58,7 @@ func TestClients(t *testing.T) {
 
 	t.Run("TypeScript", func(t *testing.T) {
 		t.Parallel()
-		source, project, env := inRepository(t, "clients/typescript"), t.TempDir(), startServer(t, binary)
-		run(t, nil, source, "npm", "pack", "--pack-destination", project)
-		packed, err := filepath.Glob(filepath.Join(project, "*.tgz"))
-		require.NoError(t, err)
-		require.Len(t, packed, 1)
-		for name, text := range map[string]string{"package.json": `{"type": "module"}`, "main.ts": read(t, typeScriptExample)} {
-			require.NoError(t, os.WriteFile(filepath.Join(project, name), []byte(text), 0o600))
-		}
-		run(t, nil, project, "npm", "install", "--offline", "--no-audit", packed[0])
-		run(t, nil, project, filepath.Join(source, "node_modules/.bin/tsc"), "--strict", "--module", "nodenext", "main.ts")
-		assert.Equal(t, exampleOutput, run(t, env, project, "node", "main.js"))
-		out := run(t, env, source, "node", "--test", "--test-concurrency=1", "--test-reporter=tap",
-			"test/build/test/client.test.js", "test/build/test/worker.test.js", "test/build/test/faults.test.js")
-		assert.Regexp(t, `# pass [1-9]\d+`, out)
-		t.Log(out)
+		testTypeScript(t, startServer(t, binary))
 	})
 }
 

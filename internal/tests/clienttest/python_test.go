@@ -17,9 +17,8 @@ func testPython(t *testing.T, python string, env []string) {
 	repository, wheels := t.TempDir(), t.TempDir()
 	source := filepath.Join(repository, "clients/python")
 	require.NoError(t, os.CopyFS(source, os.DirFS(inRepository(t, "clients/python"))))
-	gitEnv := []string{"PATH=" + os.Getenv("PATH"), "GIT_CONFIG_NOSYSTEM=1"}
 	for _, args := range [][]string{{"init"}, {"add", "."}, {"commit", "-m", "Add the client"}, {"clean", "-fdx"}} {
-		run(t, gitEnv, repository, "git", append([]string{"-c", "user.name=Test", "-c", "user.email=test@example.com"}, args...)...)
+		git(t, repository, args...)
 	}
 	run(t, nil, source, python, "-m", "pip", "wheel", "--no-index", "--no-build-isolation", "--wheel-dir", wheels, ".")
 	built, err := filepath.Glob(filepath.Join(wheels, "*.whl"))
