@@ -22,7 +22,7 @@ def accepts(name, annotation):
 def describe_function(name, function):
     signature = inspect.signature(function)
     parameters = list(signature.parameters.values())[1:]
-    print(f"{name}: {'async ' * inspect.iscoroutinefunction(function)}returns", re.sub(r"\b_\w+", "T", signature.return_annotation))
+    print(f"{name}: {'async ' * inspect.iscoroutinefunction(function)}returns", re.sub(r"\b_\w+", "T", str(signature.return_annotation)))
     print(f"{name} (required): needs", *(p.name for p in parameters if p.default is p.empty))
     for position, p in enumerate(parameters):
         if p.kind != p.KEYWORD_ONLY:
@@ -30,6 +30,12 @@ def describe_function(name, function):
         if p.default is not p.empty:
             print(f"{name}({p.name}) default: {p.default!r}")
         accepts(f"{name}({p.name})", p.annotation)
+
+
+def bare_type(cls, annotation):
+    """Returns an attribute's type for programs that name a generic class without arguments."""
+    defaults = dict(re.findall(r'TypeVar\("(\w+)", default=(\w+)\)', inspect.getsource(inspect.getmodule(cls))))
+    return defaults.get(ast.unparse(annotation), ast.unparse(annotation))
 
 
 def describe_class(name, cls):
@@ -42,7 +48,9 @@ def describe_class(name, cls):
         target = node.target if isinstance(node, ast.AnnAssign) else node
         assigned = isinstance(target, ast.Attribute) and isinstance(target.ctx, ast.Store)
         if assigned and re.fullmatch(r"self\.[a-z]\w*", ast.unparse(target)):
-            print(f"{name}.{target.attr}: attribute" if target is node else f"{name}.{target.attr} type: {ast.unparse(node.annotation)}")
+            print(
+                f"{name}.{target.attr}: attribute" if target is node else f"{name}.{target.attr} type: {bare_type(cls, node.annotation)}"
+            )
     for member, value in inspect.getmembers(cls):
         if member in ("__enter__", "__exit__"):
             print(f"{name}.{member}: defined")
