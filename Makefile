@@ -98,6 +98,9 @@ bench: ## compare Coppice with other job systems: over an hour; BENCH="--peer co
 bench-short: ## check the benchmarks at small sizes: a few minutes
 	cd bench && go build -o out/ . && out/bench run --short $(BENCH)
 
+bench-clients: ## compare the Python and TypeScript workers with Celery and BullMQ: under ten minutes
+	$(MAKE) bench BENCH="--workload clients,cores,memory --peer coppice,celery,bullmq $(BENCH)"
+
 bench-page: ## write the results of make bench into bench/RESULTS.md, docs/performance.md and the README; RESULTS names other files
 	cd bench && go run . page $(RESULTS)
 
@@ -193,4 +196,4 @@ $(GOLANGCI):
 	mv $(TOOLS)/install/golangci-lint $@
 	rmdir $(TOOLS)/install
 
-.PHONY: help test test-full test-conformance test-versions test-pgbouncer test-cluster cover chaos soak fuzz model bench bench-short bench-page bench-console bench-go readme-check test-memory deploy-check console console-lint console-test clients-lint clients-test generate release vulncheck build fmt vet lint clean
+.PHONY: help test test-full test-conformance test-versions test-pgbouncer test-cluster cover chaos soak fuzz model bench bench-short bench-clients bench-page bench-console bench-go readme-check test-memory deploy-check console console-lint console-test clients-lint clients-test generate release vulncheck build fmt vet lint clean

@@ -23,9 +23,6 @@ func flat(ctx context.Context, r *run) (*wire.Figures, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, external := r.system.(ExternalWorker); external || r.task.Processes > 0 {
-		return r.drainInProcesses(ctx, r.task.Jobs)
-	}
 	figures, err := r.drain(ctx, r.task.Jobs, inserted)
 	if err != nil || r.task.Pairs == 0 {
 		return figures, err
@@ -38,6 +35,9 @@ func flat(ctx context.Context, r *run) (*wire.Figures, error) {
 
 // drain times a worker from the end of its start-up until the given number of jobs have finished.
 func (r *run) drain(ctx context.Context, jobs int, inserted float64) (*wire.Figures, error) {
+	if _, external := r.system.(ExternalWorker); external || r.task.Processes > 0 {
+		return r.drainInProcesses(ctx, jobs)
+	}
 	if err := r.updateStatistics(ctx); err != nil {
 		return nil, err
 	}

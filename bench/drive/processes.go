@@ -49,12 +49,16 @@ func (r *run) drainInProcesses(ctx context.Context, jobs int) (_ *wire.Figures, 
 		}
 	}
 	var took float64
+	var memory []float64
 	for busy := true; busy; {
 		if err := wait(ctx, 10*time.Millisecond); err != nil {
 			return nil, err
 		}
 		if busy, took, err = r.check(ctx, began); err != nil {
 			return nil, err
+		}
+		if r.task.Memory {
+			memory = append(memory, residentMB(workers[0].cmd.Process.Pid))
 		}
 		if time.Since(began) > 5*stuckAfter {
 			return nil, errors.New("jobs are left after five minutes")
@@ -74,7 +78,9 @@ func (r *run) drainInProcesses(ctx context.Context, jobs int) (_ *wire.Figures, 
 	if ran != jobs {
 		return nil, fmt.Errorf("%d runs of %d jobs", ran, jobs)
 	}
-	return &wire.Figures{Jobs: jobs, Seconds: took, Values: map[string]float64{wire.Rate: float64(jobs) / took}}, nil
+	values := memoryValues(memory)
+	values[wire.Rate] = float64(jobs) / took
+	return &wire.Figures{Jobs: jobs, Seconds: took, Values: values}, nil
 }
 
 // workerProcess is a child process that runs serve.

@@ -54,6 +54,8 @@ type Case struct {
 	Joint    bool   `json:"joint,omitempty"` // the cases of its workload are one table
 	// Base is the case that this one is compared with, for the same peer; "": peers are compared with each other.
 	Base string `json:"base,omitempty"`
+	// Subjects are the peers that the others are compared with; none: Coppice's Go worker.
+	Subjects []string `json:"subjects,omitempty"`
 }
 
 // Run is one measurement.

@@ -25,6 +25,7 @@ func title(workload string) string {
 		"workers": "Many workers", "endurance": "Sustained load", "commands": "Commands",
 		"fanout": "Fan-out at run time", "handlers": "Handlers that take time", "args": "Large args", "dedup": "Dedup keys",
 		"groups": "Busy groups", "idle": "Idle workers", "remote": "Remote workers", "sql": "Inserts from SQL", "import": "Imports",
+		"clients": "Python and TypeScript workers", "cores": "Python handlers that compute", "memory": "Memory of remote workers",
 		"chains": "Chains of steps", runsSection: "Machines, peers and settings",
 	}[workload]
 }
@@ -54,7 +55,7 @@ func Sections(s *record.Results) []Section {
 // tableOf has a row for each peer.
 func tableOf(s *record.Results, c record.Case) Table {
 	t := Table{Title: c.Title, Texts: 1, Header: []string{"peer"}, name: c.Name}
-	t.fill(s, c, append(append(results(c), peerRatioColumn(s, c)), costs(s, c)...), nil)
+	t.fill(s, c, slices.Concat(results(c), peerRatioColumns(s, c), costs(s, c)), nil)
 	t.dropEmpty()
 	return t
 }
@@ -144,6 +145,9 @@ func results(c record.Case) []column {
 			spreadColumn("jobs/s", wire.Rate),
 			factorColumn(shareName, wire.Share),
 			spreadColumn("peak RSS MB", wire.PeakMB),
+			spreadColumn("first fifth, MB", wire.FirstMB),
+			spreadColumn("middle fifth, MB", wire.MiddleMB),
+			spreadColumn("last fifth, MB", wire.LastMB),
 			{"jobs", func(_ string, runs []record.Run) string {
 				return number(summarize(runs, func(r record.Run) float64 { return float64(r.Figures.Jobs) }).Median)
 			}},
@@ -171,15 +175,21 @@ func results(c record.Case) []column {
 	}
 }
 
-// peerRatioColumn compares Coppice with each other peer.
-func peerRatioColumn(s *record.Results, c record.Case) column {
-	mine := s.Of(c.Name, Coppice)
-	return column{Coppice + " ÷ this", func(peer string, runs []record.Run) string {
-		if peer == Coppice {
-			return ""
-		}
-		return factor(ratio(mine, runs, valueOf(c.Value)))
-	}}
+// peerRatioColumns compare each of the case's subjects with the other peers.
+func peerRatioColumns(s *record.Results, c record.Case) (columns []column) {
+	subjects := c.Subjects
+	if len(subjects) == 0 {
+		subjects = []string{Coppice}
+	}
+	for _, subject := range subjects {
+		columns = append(columns, column{subject + " ÷ this", func(peer string, runs []record.Run) string {
+			if peer == subject {
+				return ""
+			}
+			return factor(ratio(s.Of(c.Name, subject), runs, valueOf(c.Value)))
+		}})
+	}
+	return columns
 }
 
 // baseRatioColumn compares a peer with itself at the base case.

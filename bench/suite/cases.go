@@ -79,7 +79,7 @@ func (c testCase) taskFor(v wire.Variant, s size) (wire.Task, bool) {
 	}
 	task := c.task
 	task.Case, task.Variant, task.Connections = c.Name, v.Name, cmp.Or(task.Connections, connections)
-	if task.Workload == wire.Own {
+	if task.Workload == wire.Own || task.Memory {
 		return task, true
 	}
 	if _, trees := v.Can[wire.RestoreTrees]; task.Workload == wire.Restore && !trees {

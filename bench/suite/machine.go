@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/bench/record"
+	"github.com/coppicehq/coppice/bench/wire"
 )
 
 // machine describes this machine, from /proc where available.
@@ -21,7 +22,7 @@ func machine(ctx context.Context, ready []program) record.Machine {
 	n, _ := strconv.ParseUint(kilobytes, 10, 64)
 	m.Memory = n << 10
 	for _, p := range ready {
-		if p.node {
+		if p.tool == wire.Node {
 			out, _ := exec.CommandContext(ctx, p.command[0], "--version").Output()
 			m.Node = strings.TrimSpace(string(out))
 		}

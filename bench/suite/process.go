@@ -38,7 +38,7 @@ func readStat(proc fs.FS, pid string) stat {
 	return stat{parent: parent, own: seconds(11) + seconds(12), waited: seconds(13) + seconds(14), running: true}
 }
 
-// processTree returns a process and its children by id, or nil if the process is not running.
+// processTree returns a process and its descendants by id, or nil if the process is not running.
 func processTree(pid int) map[int]stat { return processTreeIn(os.DirFS("/proc"), pid) }
 
 func processTreeIn(proc fs.FS, pid int) map[int]stat {
@@ -46,14 +46,18 @@ func processTreeIn(proc fs.FS, pid int) map[int]stat {
 	if !root.running {
 		return nil
 	}
-	members := map[int]stat{pid: root}
+	all, children := map[int]stat{}, map[int][]int{}
 	entries, _ := fs.ReadDir(proc, ".")
 	for _, entry := range entries {
 		if id, err := strconv.Atoi(entry.Name()); err == nil {
-			if s := readStat(proc, entry.Name()); s.running && s.parent == pid {
-				members[id] = s
+			if s := readStat(proc, entry.Name()); s.running {
+				all[id], children[s.parent] = s, append(children[s.parent], id)
 			}
 		}
+	}
+	members := map[int]stat{pid: root}
+	for next := children[pid]; len(next) > 0; next = append(next[1:], children[next[0]]...) {
+		members[next[0]] = all[next[0]]
 	}
 	if readStat(proc, strconv.Itoa(pid)).waited != root.waited { // a child ended meanwhile, and may be counted nowhere
 		return processTreeIn(proc, pid)
@@ -61,7 +65,7 @@ func processTreeIn(proc fs.FS, pid int) map[int]stat {
 	return members
 }
 
-// processorTime is what a process and its children have used, in seconds.
+// processorTime is what a process and its descendants have used, in seconds.
 func processorTime(pid int) (total float64) {
 	for _, s := range processTree(pid) {
 		total += s.own + s.waited
@@ -81,7 +85,7 @@ func preciseProcessorTime(pid int) (total float64) {
 	return total
 }
 
-// peakMemory is the largest peak among a process and its children, in bytes.
+// peakMemory is the largest peak among a process and its descendants, in bytes.
 func peakMemory(pid int) (peak uint64) {
 	for id := range processTree(pid) {
 		peak = max(peak, memory(id, "VmHWM"))
@@ -101,7 +105,7 @@ func memory(pid int, line string) uint64 {
 	return n << 10
 }
 
-// resetPeakMemory resets VmHWM for a process and its children.
+// resetPeakMemory resets VmHWM for a process and its descendants.
 func resetPeakMemory(pid int) {
 	for id := range processTree(pid) {
 		_ = os.WriteFile(filepath.Join("/proc", strconv.Itoa(id), "clear_refs"), []byte("5"), 0)

@@ -19,17 +19,28 @@ func (p changingProc) ReadFile(name string) ([]byte, error) {
 	return p.MapFS.ReadFile(name)
 }
 
+func statFile(parent, own, waited int) *fstest.MapFile {
+	return &fstest.MapFile{Data: fmt.Appendf(nil, "0 (postgres) S %d 0 0 0 0 0 0 0 0 0 %d 0 %d 0", parent, own*ticks, waited*ticks)}
+}
+
+func TestProcessesOfAWorkersPoolAreCounted(t *testing.T) {
+	t.Parallel()
+	files := fstest.MapFS{
+		"10/stat": statFile(1, 1, 0), "12/stat": statFile(10, 1, 0), "11/stat": statFile(12, 1, 0), "13/stat": statFile(1, 1, 0),
+	}
+	members := processTreeIn(files, 10)
+	require.Len(t, members, 3)
+	require.NotContains(t, members, 13)
+}
+
 func TestChildThatExitsDuringTheScanIsCountedOnce(t *testing.T) {
 	t.Parallel()
-	file := func(parent, own, waited int) *fstest.MapFile {
-		return &fstest.MapFile{Data: fmt.Appendf(nil, "0 (postgres) S %d 0 0 0 0 0 0 0 0 0 %d 0 %d 0", parent, own*ticks, waited*ticks)}
-	}
 	for _, endsAt := range []string{"11/stat", "12/stat"} { // before and after the child is read
-		files := fstest.MapFS{"10/stat": file(1, 1, 0), "11/stat": file(10, 2, 0), "12/stat": file(10, 4, 0)}
+		files := fstest.MapFS{"10/stat": statFile(1, 1, 0), "11/stat": statFile(10, 2, 0), "12/stat": statFile(10, 4, 0)}
 		proc := changingProc{files, func(name string) {
 			if name == endsAt {
 				delete(files, "11/stat")
-				files["10/stat"] = file(1, 1, 2)
+				files["10/stat"] = statFile(1, 1, 2)
 			}
 		}}
 		var total float64

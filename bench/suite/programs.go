@@ -22,7 +22,8 @@ const nodeFolder = "peers/node"
 // program runs a peer, at any of its settings.
 type program struct {
 	name     string
-	node     bool // it is a script for Node
+	tool     string // that runs its script; "": it is written in Go
+	script   string
 	command  []string
 	protocol int
 	version  string
@@ -35,10 +36,11 @@ func programs() []program {
 		{name: "coppice"},
 		{name: "bare"},
 		{name: "river"},
-		{name: "graphile", node: true},
+		{name: "graphile", tool: wire.Node, script: nodeFolder + "/graphile.mjs"},
 		{name: "graphile-sql"},
-		{name: "pgboss", node: true},
-		{name: "bullmq", node: true},
+		{name: "pgboss", tool: wire.Node, script: nodeFolder + "/pgboss.mjs"},
+		{name: "bullmq", tool: wire.Node, script: nodeFolder + "/bullmq.mjs"},
+		{name: "celery", tool: wire.Celery, script: "peers/python/celery_peer.py"},
 		{name: "asynq"},
 		{name: "gue"},
 		{name: "dbos"},
@@ -58,7 +60,7 @@ func prepare(ctx context.Context, folder string, tools tools, o Options) (ready 
 			continue
 		}
 		o.Progress("preparing " + p.name)
-		if err := p.prepare(ctx, folder, tools[wire.Node]); err != nil {
+		if err := p.prepare(ctx, folder, tools); err != nil {
 			unavailable = append(unavailable, missing{p.name, err})
 			continue
 		}
@@ -75,13 +77,13 @@ func wanted(names []string, program string) bool {
 	})
 }
 
-func (p *program) prepare(ctx context.Context, folder string, node func() (string, error)) error {
-	if p.node {
-		binary, err := node()
+func (p *program) prepare(ctx context.Context, folder string, tools tools) error {
+	if p.tool != "" {
+		binary, err := tools[p.tool]()
 		if err != nil {
 			return err
 		}
-		p.command = []string{binary, filepath.Join(nodeFolder, p.name+".mjs")}
+		p.command = []string{binary, p.script}
 	} else {
 		binary := filepath.Join(folder, p.name)
 		if err := runCommand(exec.CommandContext(ctx, "go", "build", "-o", binary, "./peers/"+p.name)); err != nil {

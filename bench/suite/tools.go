@@ -19,9 +19,16 @@ const typeScriptFolder = "../clients/typescript"
 type tools map[string]func() (string, error)
 
 func newTools(ctx context.Context, folder string, progress func(string)) tools {
+	celery := sync.OnceValues(func() (string, error) { return installCelery(ctx, progress) })
 	return tools{
 		wire.Node:   sync.OnceValues(func() (string, error) { return installNode(ctx) }),
-		wire.Python: func() (string, error) { return exec.LookPath("python3") },
+		wire.Celery: celery,
+		wire.Python: func() (string, error) {
+			if python, err := celery(); err == nil {
+				return python, nil
+			}
+			return exec.LookPath("python3")
+		},
 		wire.Command: sync.OnceValues(func() (string, error) {
 			progress("building the coppice command")
 			binary, err := filepath.Abs(filepath.Join(folder, "coppice-command"))

@@ -1,6 +1,6 @@
 // Package wire defines the protocol between the harness and the peers' programs.
 //
-// Each peer is a separate Go or Node program, so that its memory can be measured and a hang or crash affects no other.
+// Each peer is a separate program, so that its memory can be measured and a hang or crash affects no other.
 // With the argument "describe", it writes a [Description] to standard output. With "run", it reads a [Task] from
 // standard input, runs it once, and writes each [Message] to file descriptor 3 as a line of JSON. The last message has
 // the [Figures] or an error.
@@ -11,7 +11,7 @@ package wire
 
 // Protocol is the version of this protocol and of the workloads. Raise it when a task gains a field or is timed
 // differently, so that a program built before is refused rather than compared at other work.
-const Protocol = 2
+const Protocol = 3
 
 // Workloads, as programs know them.
 const (
@@ -36,7 +36,8 @@ const (
 const (
 	Command    = "command"    // the coppice command
 	Node       = "node"       // Node, with the packages of peers/node installed
-	Python     = "python"     // Python 3
+	Celery     = "celery"     // Python, with Celery installed
+	Python     = "python"     // the same if it is available, or else the system's
 	TypeScript = "typescript" // Node, with the TypeScript client built
 )
 
@@ -94,6 +95,9 @@ type Task struct {
 	ArgsBytes   int     `json:"args_bytes"`  // of incompressible text in each job's args
 	Sleep       float64 `json:"sleep"`       // seconds that each handler takes
 	Slots       int     `json:"slots"`       // handlers at once; 0: the variant's setting
+	Compute     int     `json:"compute"`     // squares that each handler adds up
+	Cores       int     `json:"cores"`       // processes of a pool that has one for each core; 0: the machine's cores
+	Memory      bool    `json:"memory"`      // report the memory of the worker's process
 	Dedup       bool    `json:"dedup"`       // each job has a dedup key of its own
 	SQL         bool    `json:"sql"`         // insert by calling an SQL function
 	Workers     int     `json:"workers"`     // idle ones, each with a client and a pool of its own
@@ -143,13 +147,16 @@ const (
 	BeforeP99    = "before_p99" // of an outage's foreground, before the restore began
 	CommitP50    = "commit_p50" // from the commit that ended the last child
 	CommitP99    = "commit_p99"
-	Rise         = "rise"         // of an outage's foreground: the p99 during the restore, as a multiple of that before
-	Paired       = "paired"       // rate in the filled database as a share of that in the control: the median of the pairs
-	Kept         = "kept"         // time that the inserts were scheduled to take, as a share of what they took
-	Repeats      = "repeats"      // repeated runs of jobs
-	Share        = "share"        // the rate as a share of slots ÷ duration
-	Gap          = "gap"          // mean milliseconds from one job of a group to the next
-	PeakMB       = "peak_mb"      // resident memory of a command
+	Rise         = "rise"     // of an outage's foreground: the p99 during the restore, as a multiple of that before
+	Paired       = "paired"   // rate in the filled database as a share of that in the control: the median of the pairs
+	Kept         = "kept"     // time that the inserts were scheduled to take, as a share of what they took
+	Repeats      = "repeats"  // repeated runs of jobs
+	Share        = "share"    // the rate as a share of slots ÷ duration
+	Gap          = "gap"      // mean milliseconds from one job of a group to the next
+	PeakMB       = "peak_mb"  // resident memory of a command
+	FirstMB      = "first_mb" // peak resident memory of a worker in the first fifth of the run
+	MiddleMB     = "middle_mb"
+	LastMB       = "last_mb"
 	Transactions = "transactions" // a second, of idle workers
 	IdleClaims   = "idle_claims"  // a second
 	WokenClaims  = "woken_claims" // that follow one insert

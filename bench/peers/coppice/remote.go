@@ -36,10 +36,14 @@ func remoteVariants() []drive.Variant {
 	return []drive.Variant{
 		variant("coppice-http-loop", "not a shipped client, but two Go loops that each claim and settle 1,000 jobs at a time, "+
 			"without heartbeats, to show the server's limit", func(s *served) drive.System { return httpLoop{s} }),
-		variant("coppice-python", "the Python client, with a concurrency of 1,000",
-			script(wire.Python, "peers/remote/worker.py"), wire.Python),
-		variant("coppice-typescript", "the TypeScript client, with a concurrency of 1,000",
-			script(wire.TypeScript, "peers/remote/worker.mjs"), wire.TypeScript),
+		variant("coppice-python", "the Python client, with a thread for each of the case's slots, or 1,000",
+			script(wire.Python, "peers/python/coppice_worker.py"), wire.Python),
+		variant("coppice-python-async", "the Python client, with async handlers",
+			script(wire.Python, "peers/python/coppice_worker.py"), wire.Python),
+		variant("coppice-python-processes", "the Python client, with a process and a slot for each core",
+			script(wire.Python, "peers/python/coppice_worker.py"), wire.Python),
+		variant("coppice-typescript", "the TypeScript client, with the case's slots, or 1,000",
+			script(wire.TypeScript, "peers/node/coppice-worker.mjs"), wire.TypeScript),
 	}
 }
 
@@ -126,6 +130,6 @@ type scripted struct {
 func (s scripted) WorkerCommand(ctx context.Context) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, s.interpreter, s.script)
 	cmd.Env = append(os.Environ(), "COPPICE_API_URL="+s.url, "COPPICE_API_TOKEN="+s.token,
-		"PYTHONPATH=../clients/python/src", "PYTHONDONTWRITEBYTECODE=1")
+		"PYTHONPATH=../clients/python/src")
 	return cmd
 }

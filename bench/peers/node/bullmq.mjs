@@ -8,14 +8,14 @@ const open = async (task) => {
   const connection = { path: task.redis, maxRetriesPerRequest: null };
   const queue = new Queue(queueName, { connection });
   const flows = new FlowProducer({ connection });
-  const node = ({ n, children }) => ({ name: "job", queueName, data: { n }, children: children.map(node) });
+  const node = ({ n, children }) => ({ name: children.length > 0 ? "parent" : "job", queueName, data: { n }, children: children.map(node) });
   return {
     insert: (from, to) => queue.addBulk(Array.from({ length: to - from }, (_, i) => ({ name: "job", data: { n: from + i } }))),
     insertOne: (n) => queue.add("job", { n }),
     insertTrees: (roots) => flows.addBulk(roots.map(node)),
     work: async ({ run, gather }) => {
       const worker = new Worker(queueName, async (job) => {
-        const results = task.levels > 0 ? Object.values(await job.getChildrenValues()) : [];
+        const results = job.name === "parent" ? Object.values(await job.getChildrenValues()) : [];
         if (results.length === 0) {
           await run(job.data.n);
           return 1;
@@ -23,7 +23,7 @@ const open = async (task) => {
         const sum = results.reduce((a, b) => a + b, 0);
         gather(job.data.n, results.length, sum);
         return 1 + sum;
-      }, { connection, concurrency: 100 });
+      }, { connection, concurrency: task.slots || 100 });
       await worker.waitUntilReady();
       return () => worker.close();
     },
@@ -42,7 +42,7 @@ const open = async (task) => {
 await main("bullmq", [
   {
     name: "bullmq",
-    settings: "100 jobs at once",
+    settings: "100 jobs at once, finished jobs kept",
     redis: true,
     can: { flat: 11_000, trees: 6_000, steady: 8_000, latency: 5_000, restore: 50_000 },
     open,

@@ -14,7 +14,7 @@ const seconds = (since) => (performance.now() - since) / 1_000;
 
 function handler({ task, ledger }) {
   return {
-    run: (n) => ledger.mark(n),
+    run: task.sleep ? (n) => pause(1_000 * task.sleep).then(() => ledger.mark(n)) : (n) => ledger.mark(n),
     gather: (n, results, sum) => {
       if (results !== task.children || !isSubtreeSize(task, sum)) ledger.wrong++;
       ledger.mark(n);
