@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from ._errors import CoppiceError, UnavailableError
+from ._errors import APIError, CoppiceError, UnavailableError
 from ._http import log
 
 _REFRESH_AFTER = 60
@@ -44,16 +44,20 @@ class ServerSettings:
         return str(self._session["schema"]) if schema is None else schema
 
     def _read(self, request: Callable[..., Any]) -> None:
+        if self._session:
+            self._read_at = time.monotonic()  # meanwhile, other callers use the last answer
         try:  # the caller's transaction is open, so this must be brief
             session = request("GET", "/session", timeout=2 if self._session else 10, at_most=0 if self._session else 5)
         except UnavailableError as error:
             if not self._session:
                 raise UnavailableError(f"{error}; with schema and allow_plaintext=True, insert_tx needs no server") from None
+        except APIError:
+            if not self._session:  # a proxy may respond with any status during an outage
+                raise
         else:
             if "encrypts" not in session and not self._session:
                 log.warning("coppice: the server is too old to say whether it encrypts args; insert_tx stores them as plaintext")
-            self._session = session
-        self._read_at = time.monotonic()
+            self._session, self._read_at = session, time.monotonic()
 
 
 def insert(connection: Any, schema: str, document: str) -> InsertedTx:

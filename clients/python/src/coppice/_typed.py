@@ -209,10 +209,6 @@ def _problems(error: ValueError, path: str) -> str:
     return "; ".join(f"{'.'.join(map(str, (path, *one['loc'])))}: {one['msg']}" for one in cast(Any, error).errors()[:10])
 
 
-class BadArgs(Fatal):
-    """A job's args do not fit its handler's type, so another attempt would fail too."""
-
-
 def adapt(function: abc.Callable[..., Any]) -> abc.Callable[..., Any]:
     """Returns a handler or finalizer that gets its args as T, if its first parameter is a Job[T]."""
     wanted = _args_type(function)
@@ -223,7 +219,7 @@ def adapt(function: abc.Callable[..., Any]) -> abc.Callable[..., Any]:
         try:
             job.args = from_json(wanted, job.args, "args")
         except ValueError as error:
-            raise BadArgs(str(error)) from None
+            raise Fatal(str(error)) from None  # another attempt would fail too
         return function(job, *rest)
 
     async def call_async(job: Any, *rest: object) -> Any:
@@ -252,4 +248,4 @@ def _args_type(function: Any) -> Any:
     try:
         return typing.get_type_hints(types.SimpleNamespace(__annotations__={"args": inner[0]}), names, {})["args"]
     except NameError as error:
-        raise TypeError(f"cannot read {annotation}: {error}; define or import it at the top level, before the handler") from None
+        raise TypeError(f"cannot read {annotation}: {error}; define or import it at the top level of the handler's module") from None
