@@ -10,7 +10,9 @@ import type { Children, Finalizer, Job, JobLogger } from "./job.js";
 import { encode } from "./json.js";
 import { createLogger, Log, type LogStatus } from "./logs.js";
 import { Cancel, FanOut, Fatal, Interrupted, RetryAfter, Skip, Snooze } from "./outcomes.js";
+import { endSpan, inSpan, type Span } from "./spans.js";
 import { Steps } from "./steps.js";
+import { activeSpan, type TraceContext, withTrace } from "./trace.js";
 
 /** Names an attempt in requests. */
 export interface Fence {
@@ -20,7 +22,7 @@ export interface Fence {
 
 /** A job as a claim's response has it. */
 export type Facts = Pick<Job, "id" | "claim" | "kind" | "queue" | "args" | "attempt" | "max_attempts" | "root_id" | "created_at"> &
-  Partial<Job> & { timeout?: number; children?: Partial<Children> };
+  Partial<Job> & { timeout?: number; group?: string; on_lost?: string; children?: Partial<Children> };
 
 type Fields = { outcome: string } & Record<string, unknown>;
 
@@ -59,6 +61,7 @@ export class Attempt {
   /** Is told of interruptions, if the handler runs in another process. */
   onInterrupt: (() => void) | undefined;
   #onEnd: ((attempt: Attempt) => void) | undefined;
+  #span: Span | undefined;
   #crash: Error | undefined;
   #cleanup: NodeJS.Timeout | undefined;
   // These cost more than the rest of a short job, so they are created on demand.
@@ -107,7 +110,10 @@ export class Attempt {
   /** Calls the handler, and then `onEnd` once, whatever the handler does. */
   start(handler: Finalizer, onEnd: (attempt: Attempt) => void): void {
     this.#onEnd = onEnd;
-    void context.run(this, () => this.#call(handler));
+    inSpan(this.facts, (span) => {
+      this.#span = span;
+      void context.run(this, () => this.#call(handler));
+    });
   }
 
   /** Calls the handler and returns the item to settle. */
@@ -177,13 +183,18 @@ export class Attempt {
     }
   }
 
+  /** The next job of a group must not start while this handler runs. */
+  protected mayAbandon(): boolean {
+    return !this.facts.group;
+  }
+
   async #call(handler: Finalizer): Promise<void> {
     let value: unknown;
     let failed = true;
     try {
       this.job = createJob(this, this.facts.meta?.["coppice.after"] ? await readInputs(this) : {});
       value = handler(this.job, createChildren(this));
-      if (value !== undefined) value = await value;
+      if (value !== undefined) value = await Promise.resolve(value);
       failed = value instanceof Error;
     } catch (error) {
       value = error;
@@ -197,6 +208,7 @@ export class Attempt {
     if (this.#crash) this.fail(this.#crash, "panic");
     else if (failed) this.fail(value);
     else this.conclude({ outcome: "complete", result: value });
+    if (this.#span) endSpan(this.#span, this.logStatus === "failed");
     if (this.#steps?.ending.size) void Promise.allSettled(this.#steps.ending).then(() => this.#onEnd!(this));
     else this.#onEnd!(this);
   }
@@ -205,6 +217,7 @@ export class Attempt {
     const abandon = () => {
       if (this.outcome !== undefined) return;
       this.abandoned = true;
+      if (!this.mayAbandon()) return this.#warn("ignores its aborted signal, and holds up its group until its handler returns");
       this.#warn("ignores its aborted signal, so the attempt ends without its handler");
       this.#end(this.signal.reason, true);
     };
@@ -230,7 +243,10 @@ export class Attempt {
     const error = unwrap(thrown);
     if (error instanceof Skip) return { outcome: "skip", error: clean(error.message) };
     if (this.reason === "cancelled") return { outcome: "release" };
-    if (error instanceof FanOut) return { outcome: "fan_out", children: error.children };
+    if (error instanceof FanOut) {
+      const trace = this.#span && activeSpan(); // otherwise the server passes on the job's own context
+      return { outcome: "fan_out", children: trace ? traced(error.children, trace) : error.children };
+    }
     if (error instanceof Snooze) return { outcome: "snooze", delay: duration(error.delay) };
     if (error instanceof Cancel) return { outcome: "cancel", error: error.message ? describe(thrown).text : "" };
     const { text, stack } = describe(thrown);
@@ -248,4 +264,12 @@ export class Attempt {
 
 function duration(delay: Duration): Duration {
   return typeof delay === "number" ? Math.round(Math.max(delay, 0) * 1000) / 1000 : delay;
+}
+
+function traced(children: FanOut["children"], trace: TraceContext): FanOut["children"] {
+  try {
+    return children.map((child) => withTrace(child, trace));
+  } catch {
+    return children; // encoding them names the fault
+  }
 }

@@ -30,6 +30,11 @@ class ChildAttempt extends Attempt {
     send({ type: "progress", progress });
   }
 
+  /** The parent ends this process before it settles. */
+  protected override mayAbandon(): boolean {
+    return true;
+  }
+
   send(): void {
     this.sent = true;
     const { outcome, outcomeName, stale, abandoned } = this;

@@ -9,7 +9,7 @@ const maxText = 16_384;
 const [maxExamined, maxShown] = [10_000, 10];
 
 /** In a group of errors, the first of these wins. */
-const outcomes = [Fatal, Cancel, RetryAfter, Snooze, FanOut, Skip];
+const outcomes = [Fatal, RetryAfter, Cancel, Snooze, FanOut, Skip];
 
 const isOutcome = (error: unknown) => outcomes.some((type) => error instanceof type);
 const isError = (value: unknown): value is Error => value instanceof Error || types.isNativeError(value);
@@ -35,7 +35,7 @@ export function unwrap(error: unknown): unknown {
   try {
     const leaves = flatten(error, isOutcome).filter((one) => isOutcome(one) || inner(one).length === 0);
     const clear = leaves.every(isOutcome) && leaves.filter((one) => one instanceof FanOut).length < 2;
-    const allowed = clear ? outcomes : [Fatal, Cancel, RetryAfter];
+    const allowed = clear ? outcomes : [Fatal, RetryAfter];
     return allowed.map((type) => leaves.find((one) => one instanceof type)).find(Boolean);
   } catch {
     return undefined;

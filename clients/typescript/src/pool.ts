@@ -6,6 +6,7 @@ import { serialize } from "node:v8";
 import { type Attempt, cleanupTime } from "./attempt.js";
 import { type Command, commandPipe, type Event, eventPipe, killGroup, parentVariable, receive } from "./channel.js";
 import { CoppiceError } from "./errors.js";
+import { Fatal } from "./outcomes.js";
 import { identityOf, type Settings } from "./settings.js";
 import { sleep } from "./time.js";
 
@@ -91,10 +92,12 @@ export class Pool {
     this.#children.delete(child);
     const hint = ["SIGABRT", "SIGKILL"].includes(spawned.signalCode!) && child.ready ? ", perhaps for lack of memory" : "";
     const how = spawned.signalCode ? `was ended by ${spawned.signalCode}${hint}` : `exited with code ${spawned.exitCode}`;
-    if (child.attempt) {
-      child.attempt.fail(`the handler's process ${how}`, "panic");
-      this.events.ended(child.attempt);
+    const { attempt } = child;
+    if (attempt && attempt.outcome === undefined) {
+      const message = `the handler's process ${how}`;
+      attempt.fail(attempt.facts.on_lost === "dead_letter" && !attempt.reason ? new Fatal(message) : message, "panic");
     }
+    if (attempt) this.events.ended(attempt);
     return child.ready ? undefined : how;
   }
 
@@ -105,10 +108,10 @@ export class Pool {
     if (event.type === "ready") this.#everReady = child.ready = true;
     else if (attempt) {
       Object.assign(attempt, { outcome: event.outcome, outcomeName: event.outcomeName, stale: attempt.stale || event.stale });
+      if (event.abandoned || attempt.reason) return this.#retire(child); // nothing of this attempt may run beside the next
       child.attempt = undefined;
       this.events.ended(attempt);
-      const worn = ++child.jobs >= this.settings.maxJobsPerProcess || event.memory > this.settings.maxMemoryPerProcess;
-      if (worn || event.abandoned || attempt.reason) this.#retire(child);
+      if (++child.jobs >= this.settings.maxJobsPerProcess || event.memory > this.settings.maxMemoryPerProcess) this.#retire(child);
     }
     if (!commands(child).writable) return;
     clearTimeout(child.killer);
@@ -120,7 +123,7 @@ export class Pool {
   #retire(child: Child): void {
     if (this.#idle.includes(child)) this.#idle.splice(this.#idle.indexOf(child), 1);
     commands(child).destroy();
-    if (child.ready && !child.attempt) killAfter(child, cleanupTime);
+    if (child.ready && (!child.attempt || child.attempt.outcome)) killAfter(child, cleanupTime);
     else killGroup(child.process.pid!);
   }
 }

@@ -33,6 +33,8 @@ const lastWait = 5;
 const startSlice = 0.005;
 /** For how long a job without a timeout may block the event loop. */
 const maxBlock = 3600;
+/** For how long hung handlers may fill every slot before the run fails. */
+const maxStuck = 60;
 /** After so many failures in a row, requests count as failing. */
 const failing = 3;
 
@@ -134,20 +136,25 @@ export class Runner {
 
   /** Enforces timeouts and the lease for some seconds, or until done. */
   async #supervise(seconds: number, done: () => boolean): Promise<void> {
+    let lastLive = now();
     for (const deadline = now() + seconds; !done() && !this.#error && now() < deadline; await sleep(tick)) {
       catchStrayErrors();
-      this.#keeper.turn(this.stops === 0 && this.#registration?.gone === false && this.#claimFailures < failing);
       const [time, expired] = [now(), this.#expired()];
-      let busyUntil = 0;
+      let [busyUntil, hung] = [0, 0];
       for (const attempt of this.#held) {
         if (attempt.outcome !== undefined) continue;
         if (time > (attempt.deadline ?? Infinity)) {
           attempt.deadline = undefined;
           attempt.interrupt("timeout");
         } else if (!attempt.reason && expired) attempt.interrupt("lost");
+        if (attempt.abandoned && attempt.facts.group) hung++;
         busyUntil = Math.max(busyUntil, mayBlockUntil(attempt, time));
       }
       if (!this.#pool) this.#keeper.busyUntil = busyUntil;
+      const live = hung < this.settings.concurrency;
+      this.#keeper.turn(this.stops === 0 && this.#registration?.gone === false && this.#claimFailures < failing, live);
+      if (live) lastLive = time;
+      else if (time > lastLive + maxStuck) this.#error = new CoppiceError("handlers that ignore their aborted signal fill every slot");
     }
   }
 

@@ -21,7 +21,7 @@ export function readOptions(options: WorkerOptions) {
   const unknown = Object.keys(options).find((key) => !names.includes(key));
   if (unknown) throw new TypeError(`unknown option ${unknown}; expected one of ${names.join(", ")}`);
   const processes = options.processes === true ? availableParallelism() : options.processes === false ? 0 : (options.processes ?? 0);
-  const { queues = "default", concurrency = processes || 10, lease = 30, timeout = 600, grace = 10, name, health } = options;
+  const { queues = "default", concurrency = 10, lease = 30, timeout = 600, grace = 10, name, health } = options;
   const { maxJobsPerProcess = Infinity, maxMemoryPerProcess = Infinity, program } = options;
   const listed = typeof queues === "string" ? [queues] : [...queues];
   if (listed.length === 0) throw new RangeError("queues is empty");
@@ -31,7 +31,6 @@ export function readOptions(options: WorkerOptions) {
   if (!Number.isInteger(concurrency) || concurrency < 1 || concurrency > maxHeld) {
     throw new RangeError(`concurrency is a whole number from 1 to 10,000, not ${concurrency}`);
   }
-  if (processes && concurrency !== processes) throw new RangeError("each process runs one job at a time: set processes or concurrency");
   const needless = processOptions.find((key) => !processes && options[key] !== undefined);
   if (needless) throw new TypeError(`${needless} needs processes`);
   if (!(maxJobsPerProcess >= 1 && maxMemoryPerProcess >= 1))
@@ -42,7 +41,7 @@ export function readOptions(options: WorkerOptions) {
   }
   return {
     queues: listed,
-    concurrency,
+    concurrency: processes || concurrency,
     lease,
     timeout,
     grace,

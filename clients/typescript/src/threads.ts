@@ -20,8 +20,8 @@ export function dieWith(parent: number): void {
   startThread(orphanSource, parent).unref();
 }
 
-/** The places in shared memory. All but `ready` are times on the clock of `now`. */
-const at = { turned: 0, busyUntil: 1, renewed: 2, renewedByThread: 3, ready: 4 };
+/** The places in shared memory. The last two are flags, and the others are times on the clock of `now`. */
+const at = { turned: 0, busyUntil: 1, renewed: 2, renewedByThread: 3, ready: 4, live: 5 };
 
 const keeperSource = `
 const { parentPort, workerData: { shared, at, offset, lease, headers, health } } = require("node:worker_threads");
@@ -54,7 +54,8 @@ parentPort.on("message", (registration) => {
 });
 
 function probe(request, response) {
-  const checks = new Map([["/healthz", !stuck()], ["/readyz", !stuck() && shared[at.ready] === 1 && silence() < lease]]);
+  const live = !stuck() && shared[at.live] === 1;
+  const checks = new Map([["/healthz", live], ["/readyz", live && shared[at.ready] === 1 && silence() < lease]]);
   const ok = /^(GET|HEAD)$/.test(request.method) ? checks.get(request.url.split("?")[0]) : undefined;
   const [status, text] = ok ? [200, "ok"] : ok === false ? [503, "not ready"] : [404, "not found"];
   response.writeHead(status, { "Content-Type": "text/plain; charset=utf-8" }).end(text + "\\n");
@@ -108,8 +109,9 @@ export class Keeper {
     this.#thread?.postMessage({ url: `${this.transport.url}/api/v1${worker}/heartbeat`, interval });
   }
 
-  /** Records that the event loop turns, and whether the worker can take jobs. */
-  turn(ready: boolean): void {
+  /** Records that the event loop turns, and what the probes report. */
+  turn(ready: boolean, live = true): void {
+    this.#shared[at.live] = Number(live);
     this.#shared[at.turned] = now();
     this.#shared[at.ready] = Number(ready);
   }

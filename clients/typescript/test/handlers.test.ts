@@ -1,10 +1,11 @@
-import { deepEqual, equal, match, ok, rejects, throws } from "node:assert/strict";
+import { deepEqual, equal, match, rejects, throws } from "node:assert/strict";
 import { once } from "node:events";
 import { createServer, request, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test, type TestContext } from "node:test";
 
 import { Fatal, Skip, type WorkerOptions } from "@coppicehq/client";
+import { build } from "esbuild";
 
 import { setUpProgram } from "./programs.js";
 import { connect, control, eventually, proxy, setUp, stored } from "./support.js";
@@ -186,7 +187,7 @@ test("a registered worker repeats what a proxy refuses", async (t) => {
   const id = await insert({ max_attempts: 1 });
   await worker(async (job) => (await job.saveCheckpoint(1), "done"), {}, connect({ url })).run({ untilIdle: true });
   equal(await wait(id), "done");
-  ok(left.get("settle")!.length === 0);
+  deepEqual(left.get("settle"), []);
 });
 
 test("bad options are refused", async (t) => {
@@ -195,11 +196,56 @@ test("bad options are refused", async (t) => {
     [{ health: "http://localhost:80" }, /host:port/],
     [{ health: 70_000 }, /host:port/],
     [{ processes: NaN }, /whole number/],
-    [{ processes: 2, concurrency: 3 }, /one job at a time/],
     [{ maxJobsPerProcess: 1 }, /needs processes/],
     [{ processes: 1, maxMemoryPerProcess: 0 }, /at least 1/],
   ];
   for (const [options, message] of cases) throws(() => worker(() => {}, options), message);
   await rejects(worker(() => {}).run({ waitForRetries: true }), /needs untilIdle/);
   await rejects(worker(() => {}, { health: (await startProxy(t, () => {})).port }).run(), /health endpoint.*EADDRINUSE/);
+});
+
+test("a hung job of a group keeps its place", async (t) => {
+  const { insert, launch, open, wait } = setUpProgram(t);
+  const id = await insert({ group: "g", timeout: 0.05, max_attempts: 1 });
+  const body = `worker.handler("task", async () => { while (!isOpen("end")) await sleep(20); return "late"; }).run();`;
+  const address = await launch({ concurrency: 1, health: 0 }, body).says(/endpoint is at (\S+)\n[^]*holds up its group/);
+  await eventually(async () => (await probe(address, "/healthz")) === 503);
+  open("end");
+  equal(await wait(id), "late");
+});
+
+test("threads and processes survive a bundler", async (t) => {
+  const { insert, node, wait, write } = setUpProgram(t);
+  const source = write({ processes: 1, health: 0 }, `worker.handler("task", () => Worker.isChild).run({ untilIdle: true });`);
+  for (const [format, outfile] of [
+    ["cjs", `${source}.cjs`],
+    ["esm", `${source}.mjs`],
+  ] as const) {
+    await build({ entryPoints: [source], outfile, format, bundle: true, minify: true, keepNames: true, platform: "node" });
+    const id = await insert();
+    equal(await node(outfile).ended(), 0);
+    equal(await wait(id), true);
+  }
+});
+
+test("a refusal ends the run although a handler hangs", async (t) => {
+  const { insert, worker } = setUp(t);
+  let started = false;
+  const { url } = await startProxy(
+    t,
+    (_, response) => started && response.writeHead(401).end('{"type":"urn:coppice:problem:unauthorized"}'),
+  );
+  await insert();
+  await rejects(worker(() => new Promise(() => (started = true)), {}, connect({ url })).run(), { status: 401 });
+});
+
+test("steps and waiting for retries need a new server", async (t) => {
+  const { insert, wait, worker } = setUp(t);
+  const missing = '{"type":"urn:coppice:problem:no-such-route"}';
+  const { url } = await startProxy(t, (route, response) => /^(begin|idle)$/.test(route) && response.writeHead(404).end(missing));
+  const id = await insert({ max_attempts: 1 });
+  const stepper = worker((job) => job.once("pay", () => Promise.reject(new Error("ran"))), {}, connect({ url }));
+  await stepper.run({ untilIdle: true });
+  await rejects(wait(id), { error: /version 0.3.0/ });
+  await rejects(stepper.run({ untilIdle: true, waitForRetries: true }), /version 0.3.0/);
 });

@@ -34,7 +34,7 @@ test("a process that ends or hangs fails only its job", async (t) => {
   equal((await stored(bad[1]!)).failures[0]?.outcome, "panic");
 });
 
-test("processes have children, inputs and checkpoints", async (t) => {
+test("processes have children, inputs, steps and checkpoints", async (t) => {
   const { insert, launch, wait } = setUpProgram(t);
   const args = [2n ** 70n, "é\n".repeat(50_000)];
   const id = await insert({ args });
@@ -44,7 +44,10 @@ test("processes have children, inputs and checkpoints", async (t) => {
       { kind: "first", queue, key: "a", args, backoff: { base: "1ms" } },
       { kind: "second", queue, after: ["a"] },
     ]));
-    worker.handler("first", async (job) => job.checkpoint ? job.args : (await job.saveCheckpoint(1), process.exit(1)));
+    worker.handler("first", async (job) => {
+      const first = await job.once("step", () => job.attempt);
+      return job.checkpoint === first ? job.args : (await job.saveCheckpoint(1), process.exit(1));
+    });
     worker.handler("second", (job) => job.inputs.a);
     await worker.finalizer("task", async (_, children) => {
       for await (const child of children.results()) if (child.kind === "second") return child.result;
@@ -145,4 +148,15 @@ test("children run another program and find their worker", async (t) => {
   const main = write({ processes: 1, program }, `worker.handler("task", () => {}).run({ untilIdle: true });`);
   equal(await node("--inspect-port", "0", "--no-deprecation", main).ended(), 0);
   deepEqual(await wait(id), [true, ["--no-deprecation"]]);
+});
+
+test("a crash does not repeat what must run at most once", async (t) => {
+  const { insert, launch, wait } = setUpProgram(t);
+  const [step, whole] = [await insert({ args: "step" }), await insert({ on_lost: "dead_letter" })];
+  launch(
+    { processes: 1 },
+    `worker.handler("task", (job) => (job.args === "step" ? job.once("pay", process.exit) : process.exit())).run();`,
+  );
+  await rejects(wait(step), { reason: "effect_in_flight" });
+  await rejects(wait(whole), { reason: "fatal" });
 });
