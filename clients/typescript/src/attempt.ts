@@ -28,6 +28,8 @@ type Fields = { outcome: string } & Record<string, unknown>;
 
 /** The seconds that a handler has to end after its timeout or a crash. Then the attempt fails without it. */
 export const cleanupTime = 1;
+/** Beyond these seconds a deadline stays, so that a hung handler times out on a busy worker too. */
+const maxPostponed = 120;
 
 /** The failure of an outcome that cannot be sent. */
 const unsent: Record<string, string> = { complete: "bad_result", fan_out: "bad_fan_out" };
@@ -61,6 +63,7 @@ export class Attempt {
   /** Is told of interruptions, if the handler runs in another process. */
   onInterrupt: (() => void) | undefined;
   #onEnd: ((attempt: Attempt) => void) | undefined;
+  #postponed = 0;
   #span: Span | undefined;
   #crash: Error | undefined;
   #cleanup: NodeJS.Timeout | undefined;
@@ -119,6 +122,13 @@ export class Attempt {
   /** Calls the handler and returns the item to settle. */
   run(handler: Finalizer): Promise<string> {
     return new Promise((resolve) => this.start(handler, () => resolve(this.outcome!)));
+  }
+
+  /** Moves the deadline by a time in which the handler could not run. */
+  postpone(seconds: number): void {
+    if (this.deadline === undefined || this.#postponed > maxPostponed) return;
+    this.#postponed += seconds;
+    this.deadline += seconds;
   }
 
   interrupt(reason: Interrupted["reason"], stale = false): void {

@@ -5,7 +5,7 @@ import { deserialize } from "node:v8";
 
 import { Attempt, type Facts } from "./attempt.js";
 import { type Command, commandPipe, type Event, eventPipe, killGroup, receive } from "./channel.js";
-import { catchStrayErrors, context } from "./context.js";
+import { catchStrayErrors, context, strayErrorsReported } from "./context.js";
 import type { Transport } from "./http.js";
 import { handlerOf, type Settings } from "./settings.js";
 import { dieWith } from "./threads.js";
@@ -64,6 +64,6 @@ export function serve(transport: Transport, settings: Settings, parent: number):
     const facts = deserialize(Buffer.from(command.facts, "base64")) as Facts;
     catchStrayErrors();
     attempt = new ChildAttempt(transport, command.worker, facts, command.timeout);
-    attempt.start(handlerOf(settings, facts), () => setImmediate(() => attempt!.send())); // by then, unhandled rejections are known
+    attempt.start(handlerOf(settings, facts), () => void strayErrorsReported().then(() => attempt!.send()));
   });
 }

@@ -1,5 +1,6 @@
 // Traces an error that nothing catches to the job whose handler created the promise, timer or socket.
 import { AsyncLocalStorage } from "node:async_hooks";
+import { setImmediate as nextTurn } from "node:timers/promises";
 
 import type { Attempt } from "./attempt.js";
 import type { Job } from "./job.js";
@@ -21,8 +22,20 @@ export function catchStrayErrors(): void {
   else if (all === 1 && own === 1) process.off("unhandledRejection", onRejection);
 }
 
+/** The recent exceptions. After one, Node.js puts off its remaining ticks and its reports of rejections. */
+let recovering = 0;
+
+/** Resolves in a later turn of the event loop, when the rejections that handlers have left behind have been reported. */
+export async function strayErrorsReported(): Promise<void> {
+  let turns = 0;
+  do await nextTurn();
+  while (recovering > 0 && ++turns < 100);
+}
+
 /** Node.js calls monitors first, and then ends the process unless the exception has a listener. */
 function onException(error: unknown, origin: string): void {
+  recovering++;
+  setImmediate(() => setImmediate(() => recovering--));
   const attempt = context.getStore();
   if (!attempt) return;
   if (process.listenerCount("uncaughtException") === 0) process.once("uncaughtException", () => {});

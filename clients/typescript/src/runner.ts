@@ -277,9 +277,16 @@ export class Runner {
     attempt.deadline = time + attempt.timeout;
     if (this.#pool) return this.#pool.start(attempt);
     // Until its first await, only this handler can block the loop. Later, any that runs can.
-    const [others, own] = [this.#keeper.busyUntil, mayBlockUntil(attempt, time)];
+    const own = mayBlockUntil(attempt, time);
+    let others = this.#keeper.busyUntil;
     this.#keeper.busyUntil = own;
     attempt.start(handlerOf(this.settings, attempt.facts), this.#onEnd);
+    const blocked = now() - time;
+    if (blocked > tick) {
+      // The others could not use this time.
+      for (const other of this.#held) if (other !== attempt) other.postpone(blocked);
+      others += blocked;
+    }
     this.#keeper.busyUntil = attempt.outcome === undefined ? Math.max(others, own) : others;
   }
 

@@ -1,6 +1,5 @@
-import { setImmediate } from "node:timers/promises";
-
 import type { Attempt } from "./attempt.js";
+import { strayErrorsReported } from "./context.js";
 import { APIError } from "./errors.js";
 import { isProblem, type Transport } from "./http.js";
 import { sleep, Trigger } from "./time.js";
@@ -35,7 +34,7 @@ export class Settler {
   async run(): Promise<void> {
     while (!this.signal.aborted) {
       if (this.#pending.length === 0) await this.#added.wait();
-      await setImmediate(); // handlers that end together share a request, and their unhandled rejections become known
+      await strayErrorsReported(); // also, handlers that end together share a request
       const batch: Attempt[] = [];
       const worker = this.#pending[0]?.worker;
       for (let length = 0; batch.length < maxItems && length < maxLength && worker && this.#pending[0]?.worker === worker;) {

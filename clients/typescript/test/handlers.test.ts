@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { createServer, request, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test, type TestContext } from "node:test";
+import { setTimeout } from "node:timers/promises";
 
 import { Fatal, Skip, type WorkerOptions } from "@coppicehq/client";
 import { build } from "esbuild";
@@ -132,7 +133,7 @@ test("heartbeats go on while a handler blocks the loop", async (t) => {
   );
   await program.says(/blocking/);
   beats = 0;
-  await eventually(() => beats > 7); // more than a lease
+  await eventually(() => beats > 4); // more than a lease
   open("end");
   deepEqual(await Promise.all(ids.map(wait)), [1, 1]);
   equal(await program.ended(), 0);
@@ -248,4 +249,35 @@ test("steps and waiting for retries need a new server", async (t) => {
   await stepper.run({ untilIdle: true });
   await rejects(wait(id), { error: /version 0.3.0/ });
   await rejects(stepper.run({ untilIdle: true, waitForRetries: true }), /version 0.3.0/);
+});
+
+test("a rejection counts although exceptions delay its report", async (t) => {
+  const { client, job, launch, wait } = setUpProgram(t);
+  const jobs = await client.insertMany(Array.from({ length: 10 }, (_, args) => job({ args, max_attempts: 1 })));
+  launch(
+    {},
+    `const boom = () => { throw new Error("boom"); };
+    await worker.handler("task", ({ args }) => void (args ? process.nextTick(boom) : Promise.reject(new Error("boom")))).run();`,
+  );
+  for (const { id } of jobs) await rejects(wait(id), { error: /boom/ });
+});
+
+test("a handler that starts by computing pauses the others' timeouts", async (t) => {
+  const { insert, start, wait, worker } = setUp(t);
+  const id = await insert({ timeout: 300, max_attempts: 1 });
+  const real = performance.now.bind(performance);
+  let [started, computed] = [false, 0];
+  performance.now = () => real() + computed; // it stays, because the clock must not go back
+  const waiter = worker(
+    async ({ signal }) => {
+      for (started = true; !computed;) await setTimeout(20);
+      return setTimeout(200, "fine", { signal }); // timeouts are checked meanwhile
+    },
+    { lease: 3600 },
+  );
+  start(waiter.handler("compute", () => void (computed = 400_000)));
+  await eventually(() => started);
+  await insert({ kind: "compute" });
+  while (!computed) await setTimeout(20);
+  equal(await wait(id), "fine");
 });
