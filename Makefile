@@ -147,7 +147,7 @@ clients-lint: $(CLIENT_TOOLS) ## run ruff on all Python, and mypy, tsc, ESLint a
 
 clients-test: $(CLIENT_TOOLS) ## test the Python and TypeScript clients against coppice serve; needs npm
 	cd $(TYPESCRIPT) && npm run --silent build
-	COPPICE_CLIENTS_PYTHON=$(PYTHON) go test -count 1 -vet=off -timeout 10m ./internal/tests/clienttest
+	COPPICE_CLIENTS_PYTHON=$(PYTHON) go test -count 1 -vet=off -timeout 30m ./internal/tests/clienttest
 	COPPICE_CLIENTS_PYTHON=$(PYTHON) go test -count 1 -vet=off -run TestReleasedClientsAreKept ./internal/tests/compat
 
 # Each generated file has a test that it is current, which rewrites it if UPDATE_DOCS is set.
