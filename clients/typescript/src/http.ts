@@ -149,7 +149,8 @@ export class Transport {
     if (status < 300) return decoded;
     const { type = "", detail = statusText } = decoded as { type?: string; detail?: string };
     const problem = String(type).startsWith(problemPrefix) ? String(type).slice(problemPrefix.length) : "";
-    throw new APIError(status, this.#redact(problem), this.#redact(String(detail)));
+    const hint = problem === "no-such-route" ? "the server may be older than this client: " : "";
+    throw new APIError(status, this.#redact(problem), hint + this.#redact(String(detail)));
   }
 
   #redact(text: string): string {

@@ -61,6 +61,7 @@ test("unknown jobs and missing roles are explained", async () => {
     await rejects(connect()[method](1), /operator/);
   }
   await rejects(all(operator.results(1e15)), { status: 404 });
+  await rejects(connect({ url: `${proxy}/direct/api/v1/unknown` }).logs(1), /server may be older/);
 });
 
 test("a stalled tree is inspected and retried", async (t) => {
