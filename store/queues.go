@@ -36,6 +36,7 @@ type QueueRow struct {
 	HistoryRetention *time.Duration `db:"history_retention"` // nil: tree.DefaultHistoryRetention; zero: none
 	DeadRetention    *time.Duration `db:"dead_retention"`    // nil: forever
 	DeadFloor        *time.Duration `db:"dead_floor"`        // nil: none
+	Archive          bool           `db:"archive"`           // dead letters are archived before a purge
 	Hidden           bool           `db:"hidden"`            // see [Store.SetHidden]
 	KeepLogs         LogPolicy      `db:"keep_logs"`         // "": [LogsFailed]
 
@@ -62,7 +63,8 @@ SELECT name, coalesce(ready, 0) AS ready, coalesce(scheduled, 0) AS scheduled, c
 	coalesce(running, 0) AS running, coalesce(waiting, 0) AS waiting, coalesce(held, 0) AS held,
 	coalesce(dead, 0) AS dead, coalesce(` + pgdb.NanosBetween("oldest", "now()") + `, 0) AS oldest_ready,
 	paused_at, coalesce(paused_by, '') AS paused_by, coalesce(max_running, 0) AS max_running,
-	` + pgdb.Nanos("history_retention") + ` AS history_retention, ` + pgdb.Nanos("dead_retention") + ` AS dead_retention,
+	` + pgdb.Nanos("history_retention") + ` AS history_retention, archive IS TRUE AS archive,
+	` + pgdb.Nanos("coalesce(archive_after, dead_retention)") + ` AS dead_retention,
 	` + pgdb.Nanos("dead_floor") + ` AS dead_floor, coalesce(hidden, false) AS hidden, coalesce(keep_logs, '') AS keep_logs
 FROM (SELECT name FROM {s}.queues UNION SELECT queue FROM live UNION SELECT queue FROM dead) n
 LEFT JOIN {s}.queues q USING (name)

@@ -27,6 +27,7 @@ type Queue struct {
 	Hidden             bool       `json:"hidden"`                    // args, results and errors are not shown
 
 	KeepLogs store.LogPolicy `json:"keep_logs" enum:"failed,all,none"` // the attempts whose logs it keeps
+	Archive  string          `json:"archive" enum:"required,none"`     // whether dead letters must be archived before a purge
 
 	Circuits []Circuit `json:"circuits"` // open and half-open circuits
 }
@@ -80,7 +81,7 @@ func NewQueue(q store.QueueRow) Queue {
 		Name: q.Name, Ready: q.Ready, Due: q.Due, Scheduled: q.Scheduled, Running: q.Running, Waiting: q.Waiting,
 		Held: q.Held, Dead: q.Dead, OldestReadySeconds: q.OldestReady.Seconds(), PausedAt: q.PausedAt,
 		PausedBy: q.PausedBy, MaxRunning: q.MaxRunning, HistorySeconds: HistoryRetention(q.HistoryRetention).Seconds(), Hidden: q.Hidden,
-		DeadSeconds: orNullSeconds(q.DeadRetention), KeepLogs: cmp.Or(q.KeepLogs, store.LogsFailed),
+		DeadSeconds: orNullSeconds(q.DeadRetention), KeepLogs: cmp.Or(q.KeepLogs, store.LogsFailed), Archive: archiveSetting(q.Archive),
 	}
 	out.Circuits = make([]Circuit, len(q.Circuits))
 	for i, c := range q.Circuits {
@@ -91,14 +92,17 @@ func NewQueue(q store.QueueRow) Queue {
 
 // NewRetention returns the view of a queue's retention settings. changed reports whether the request altered them.
 func NewRetention(queue string, r store.Retention, changed bool) Retention {
-	archive := "none"
-	if r.Archive {
-		archive = "required"
-	}
 	return Retention{
-		Queue: queue, DeadSeconds: orNullSeconds(r.Dead), FloorSeconds: orNullSeconds(r.DeadFloor), Archive: archive,
+		Queue: queue, DeadSeconds: orNullSeconds(r.Dead), FloorSeconds: orNullSeconds(r.DeadFloor), Archive: archiveSetting(r.Archive),
 		HistorySeconds: HistoryRetention(r.History).Seconds(), HistoryDefault: r.History == nil, Changed: changed,
 	}
+}
+
+func archiveSetting(required bool) string {
+	if required {
+		return "required"
+	}
+	return "none"
 }
 
 // HistoryRetention returns how long a queue keeps finished jobs: its setting, or the default if set is nil.

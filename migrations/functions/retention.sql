@@ -55,3 +55,17 @@ CREATE TRIGGER keep_settings BEFORE DELETE ON coppice.queues FOR EACH ROW
 CREATE TRIGGER require_archive BEFORE INSERT ON coppice.audit FOR EACH ROW
   WHEN (NEW.action = 'purge' AND NEW.queue IS DISTINCT FROM current_setting('coppice.may_purge', true))
   EXECUTE FUNCTION coppice.require_archive();
+
+CREATE FUNCTION coppice.set_archive_after() RETURNS trigger LANGUAGE plpgsql AS $$
+DECLARE
+  never constant interval := '36500 days';
+  keep interval := CASE WHEN NEW.dead_retention = never THEN coalesce(NEW.archive_after, never) ELSE NEW.dead_retention END;
+BEGIN
+  NEW.archive_after := CASE WHEN NEW.archive THEN keep END;
+  NEW.dead_retention := CASE WHEN NEW.archive_after IS NULL THEN keep ELSE never END;
+  RETURN NEW;
+END $$;
+
+-- Older reapers read only dead_retention, and so find nothing to purge. Every release still sets the retention through that column.
+CREATE TRIGGER set_archive_after BEFORE INSERT OR UPDATE OF archive, dead_retention ON coppice.queues FOR EACH ROW
+  WHEN (NEW.archive OR NEW.archive_after IS NOT NULL) EXECUTE FUNCTION coppice.set_archive_after();

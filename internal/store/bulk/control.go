@@ -87,14 +87,7 @@ func startBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p Spec, by jobsql.By
 		return 0, err
 	}
 	b.refuse(refused)
-	var skipsRejections bool
-	if p.Kind == KindRetry && len(p.IDs) == 0 && deadletter.SkipsRejections(&p.Filter) {
-		const anySQL = `SELECT min(root_id) IS NOT NULL FROM {s}.dead_jobs WHERE reason = 'rejected'` // by dead_jobs_rejected
-		if err := tx.QueryRow(ctx, db.SQL(anySQL)).Scan(&skipsRejections); err != nil {
-			return 0, err
-		}
-	}
-	options, err := deadletter.EncodeOptions(p.Options, skipsRejections)
+	options, err := deadletter.EncodeOptions(p.Options)
 	if err != nil {
 		return 0, err
 	}
@@ -114,6 +107,9 @@ func startBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p Spec, by jobsql.By
 		args[11], args[12] = c.Share, c.After
 	}
 	err = tx.QueryRow(ctx, db.SQL(startBulkSQL), args...).Scan(&id)
+	if err == nil {
+		err = reserveIfNeeded(ctx, db, tx, p, id)
+	}
 	if err == nil && p.Kind == KindRetry {
 		_, err = tx.Exec(ctx, db.SQL(trackOutcomesSQL), int64(id), p.Canary != nil || p.Stop != nil)
 	}

@@ -164,6 +164,9 @@ func startJobBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p JobBulkSpec, by
 	}
 	err = tx.QueryRow(ctx, db.SQL(insertJobBulkSQL), string(p.Kind), by.Actor, pgdb.OrNull(by.Reason), pgdb.OrNull(string(filter)),
 		string(options), pgdb.OrNull(p.Pace), entriesPerList, pgdb.OrNull(p.Owner)).Scan(&id)
+	if err == nil && p.Kind == KindMove {
+		_, err = tx.Exec(ctx, db.SQL(forJobBulks(reserveSQL)), int64(id))
+	}
 	if err != nil {
 		return 0, err
 	}

@@ -21,11 +21,8 @@ type guardedFilter struct {
 	Excluded *resolvedCauses `json:"excluded_causes,omitempty"`
 }
 
-// markedFilter adds a field that release 0.2.0 rejects, because that release would take a variant for its whole cause.
-type markedFilter struct {
-	*DeadFilter
-	Variants bool `json:"variants,omitempty"`
-}
+// NamesVariants reports whether a filter selects or excludes a variant of a cause.
+func NamesVariants(f *DeadFilter) bool { return hasVariants(f.Causes) || hasVariants(f.ExcludeCauses) }
 
 // UnguardedFilter is the filter column without its guard. An operation stores it when it ends, so that release 0.1.0
 // can list operations again.
@@ -38,12 +35,8 @@ func EncodeFilter(conn *pgx.Conn, f DeadFilter) (plain, stored []byte, err error
 	if plain, err = json.Marshal(f); err != nil || !f.hasNewFields() && !misread {
 		return plain, plain, err
 	}
-	marked, err := json.Marshal(markedFilter{&f, hasVariants(f.Causes) || hasVariants(f.ExcludeCauses)})
-	if err != nil {
-		return nil, nil, err
-	}
 	stored, err = json.Marshal(guardedFilter{
-		Guard: "this filter needs a Coppice newer than 0.1.0", Queue: f.Queue, Filter: marked, Causes: f.causes, Excluded: f.excludedCauses,
+		Guard: "this filter needs a Coppice newer than 0.1.0", Queue: f.Queue, Filter: plain, Causes: f.causes, Excluded: f.excludedCauses,
 	})
 	return plain, stored, err
 }
@@ -62,7 +55,10 @@ func DecodeFilter(stored []byte) (f *DeadFilter, err error) {
 		return f, err
 	}
 	f = &DeadFilter{causes: guarded.Causes, excludedCauses: guarded.Excluded}
-	return f, decodeGuarded(guarded.Filter, &markedFilter{DeadFilter: f}, "filter needs")
+	return f, decodeGuarded(guarded.Filter, &struct {
+		*DeadFilter
+		Variants bool `json:"variants"` // written before schema 47
+	}{DeadFilter: f}, "filter needs")
 }
 
 // hasNewFields reports whether the filter uses a field that release 0.1.0 does not know.
@@ -81,16 +77,11 @@ type guardedOptions struct {
 // UnguardedOptions is the options column without its guard. See UnguardedFilter.
 const UnguardedOptions = `coalesce(options -> 'guarded', options)`
 
-// storedOptions has a field that keeps release 0.2.0, which would revive rejections, from continuing a retry.
-type storedOptions struct {
-	*RestoreOptions
-	SkipsRejections bool `json:"skips_rejections,omitempty"`
-}
-
-// EncodeOptions returns options as they are stored in bulks.options.
-func EncodeOptions(o RestoreOptions, skipsRejections bool) ([]byte, error) {
-	plain, err := json.Marshal(storedOptions{&o, skipsRejections})
-	if err != nil || !o.SkipSuperseded && !o.Release && !o.AllowUndone && !skipsRejections {
+// EncodeOptions returns options as they are stored in bulks.options. With AllowUndone they have no guard, which release 0.2.0
+// would fail to decode; package bulk keeps both releases from running such an operation.
+func EncodeOptions(o RestoreOptions) ([]byte, error) {
+	plain, err := json.Marshal(o)
+	if err != nil || !o.SkipSuperseded && !o.Release || o.AllowUndone {
 		return plain, err
 	}
 	return json.Marshal(guardedOptions{Guard: "these options need a Coppice newer than 0.1.0", Options: plain})
@@ -104,7 +95,10 @@ func DecodeOptions(stored []byte, o *RestoreOptions) error {
 	if err := json.Unmarshal(stored, &guarded); err != nil || guarded.Options == nil {
 		return json.Unmarshal(stored, o)
 	}
-	return decodeGuarded(guarded.Options, &storedOptions{RestoreOptions: o}, "options need")
+	return decodeGuarded(guarded.Options, &struct {
+		*RestoreOptions
+		SkipsRejections bool `json:"skips_rejections"` // written before schema 47
+	}{RestoreOptions: o}, "options need")
 }
 
 // decodeGuarded rejects unknown fields, because ignoring one could widen the operation.

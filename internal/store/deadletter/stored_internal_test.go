@@ -46,7 +46,10 @@ func TestEveryFilterFieldThatTheFirstReleaseLacksIsGuarded(t *testing.T) {
 func TestEveryOptionThatTheFirstReleaseLacksIsGuarded(t *testing.T) {
 	t.Parallel()
 	eachNewField(t, func(name string, o RestoreOptions) {
-		stored, err := EncodeOptions(o, false)
+		if o.AllowUndone { // package bulk reserves the operation instead
+			return
+		}
+		stored, err := EncodeOptions(o)
 		require.NoError(t, err)
 		assert.Error(t, json.Unmarshal(stored, new(RestoreOptions)), "release 0.1.0 would ignore %s", name)
 	})

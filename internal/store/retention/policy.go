@@ -69,7 +69,7 @@ func ReadPolicy(ctx context.Context, db *pgdb.DB, queue string) (Policy, error) 
 		return Policy{}, fmt.Errorf("coppice: queue %w", err)
 	}
 	r, err := pgdb.QueryOne(ctx, db, pgdb.AdHoc(), pgx.RowToStructByName[Policy],
-		`SELECT `+pgdb.Nanos("dead_retention")+` AS dead_retention, `+pgdb.Nanos("dead_floor")+` AS dead_floor,
+		`SELECT `+pgdb.Nanos("coalesce(archive_after, dead_retention)")+` AS dead_retention, `+pgdb.Nanos("dead_floor")+` AS dead_floor,
 		`+pgdb.Nanos("history_retention")+` AS history_retention, archive IS TRUE AS archive FROM {s}.queues WHERE name = $1::text`, queue)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return Policy{}, nil

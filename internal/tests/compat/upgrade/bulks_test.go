@@ -28,7 +28,7 @@ func newBulks(t *testing.T, db *testdb.DB, old, current programs) {
 		INSERT INTO coppice.dead_jobs (id, root_id, state, reason, kind, queue, args, error, fingerprint, dropped_key)
 		SELECT id, id, 'dead', 'fatal', kind, queue, '{}', error, kind, queue || kind
 		FROM (SELECT 1 + row_number() OVER () AS id, *
-			FROM unnest('{lists,cause,exclude,orphans,skip,release,impact,plain,last}'::text[]) AS queue,
+			FROM unnest('{lists,cause,exclude,orphans,skip,release,undone,impact,plain,last}'::text[]) AS queue,
 			(VALUES ('poison', 'unsupported format'), ('mail', 'connection refused')) AS k(kind, error)) d;
 		INSERT INTO coppice.jobs (id, root_id, state, kind, queue, args, dedup_key) VALUES
 			(101, 101, 'ready', 'mail', 'hold', '{}', 'skipmail'), (102, 102, 'ready', 'mail', 'cancel', '{}', NULL);
@@ -47,6 +47,7 @@ func newBulks(t *testing.T, db *testdb.DB, old, current programs) {
 		{"dlq", "delete", "--queue", "impact", "--impact", "none"},
 		{"dlq", "retry", "--queue", "skip", "--skip-superseded"},
 		{"dlq", "retry", "--queue", "release", "--release"},
+		{"dlq", "retry", "--queue", "undone", "--release", "--allow-undone"},
 		{"job", "hold", "--queue", "hold"},
 		{"job", "cancel", "--queue", "cancel"},
 	}
@@ -67,7 +68,7 @@ func newBulks(t *testing.T, db *testdb.DB, old, current programs) {
 	}
 	require.Contains(t, reaper.stop(t), "a step of a bulk operation failed")
 	require.Equal(t, before, state())
-	require.Equal(t, 14, count(t, db.Pool, `dead_jobs`))
+	require.Equal(t, 16, count(t, db.Pool, `dead_jobs`))
 
 	for i := range operations {
 		coppice("bulk", "watch", strconv.Itoa(i+1))

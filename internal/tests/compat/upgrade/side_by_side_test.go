@@ -30,6 +30,8 @@ func TestUpgradeFromTheSecondRelease(t *testing.T) { //nolint:tparallel // see t
 			finishFeatures(old, seedFeatures(old), old.bin, current.bin)
 		},
 		"its programs keep running through the migration": sharedPipelines,
+		"it leaves newer bulk operations alone":           reservedBulks,
+		"it sets the retention of an archived queue":      archivedRetention,
 		"its examples work with the new command":          releasedExamples,
 		"its reaper purges no queue that requires archiving": func(old, current site) {
 			archivedQueues(old.t, old.db, old.bin, current.bin)
