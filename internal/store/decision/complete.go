@@ -26,6 +26,12 @@ const rewindSQL = `WITH u AS (SELECT unnest($1::bigint[]) AS id),
 	live AS (UPDATE {s}.jobs p SET checkpoint = round_checkpoint FROM u WHERE p.id = ANY (ARRAY[u.id]))
 	UPDATE {s}.dead_jobs p SET checkpoint = round_checkpoint FROM u WHERE p.id = ANY (ARRAY[u.id])`
 
+// latestKey is the dedup key of dead letter p, unless a later one has it too: the completion would supersede that one. It uses
+// the index of dropped keys.
+const latestKey = `CASE WHEN p.dropped_key IS NOT NULL THEN nullif(p.dropped_key, (SELECT d.dropped_key FROM {s}.dead_jobs d
+	WHERE d.dropped_key IS NOT NULL AND (d.dropped_key, d.failed_at, d.id) > (p.dropped_key, p.failed_at, p.id)
+	ORDER BY d.dropped_key, d.failed_at, d.id LIMIT 1)) END`
+
 // completeSQL moves the dead letters $1 to the history as completed by $4, with the results $6 for the kinds $5. The parents $2 count
 // $3 children each as completed, and a trigger unblocks the dependents. It uses the primary keys; all jobs are locked.
 var completeSQL = `WITH entries AS (
@@ -35,7 +41,7 @@ var completeSQL = `WITH entries AS (
 		INSERT INTO {s}.history (` + jobsql.JobColumns + `, worker_id, state, dedup_key, actor, result)
 		SELECT ` + jobsql.JobColumnsWith(map[string]string{
 	"meta": jobsql.EndedMeta, "bulk_id": `NULL`, "sealed": `true`, "closing": `NULL`, "closing_by": `NULL`, "closing_why": `NULL`,
-}) + `, worker_id, 'completed', dropped_key, $4::text, result
+}) + `, worker_id, 'completed', ` + latestKey + `, $4::text, result
 		FROM entries p WHERE coalesce(keep_ms > 0, (SELECT history_retention > interval '0' FROM {s}.queues WHERE name = p.queue), true)
 	), deleted_results AS (
 		DELETE FROM {s}.results r USING entries g WHERE g.round > 0 AND r.parent_id = ANY (ARRAY[g.id])
