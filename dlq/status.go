@@ -24,6 +24,7 @@ import (
 //   - IncompleteRoots ([]tree.ID): the newest ten of those.
 //   - WaitingSignals ([StatusCount]): the steps that wait for a signal. They do not count as needing attention.
 //   - PausedQueues ([]string): their names, in ascending order.
+//   - PausedBy (map[string]string): who paused each of them.
 //   - Workers ([StatusWorkers]): the registered workers.
 //   - Bulks ([]Bulk): up to ten bulk operations that are unfinished, or stopped themselves in the last 24 hours.
 //   - OverdueSchedules, FailingSchedules, PausedSchedules ([]string): the first ten names each of the schedules that

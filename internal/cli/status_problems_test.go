@@ -54,13 +54,31 @@ func TestStatusSuggestsKeepingWhatExpiresUntilItIsDismissed(t *testing.T) {
 	require.NotContains(t, f.run("status", "--exit-code").ok(), "problems")
 }
 
-func TestStatusExitCodeIgnoresABacklogThatDrains(t *testing.T) {
+func TestStatusExitCodeIgnoresWhatAHealthySystemHas(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.run("job", "insert", "--kind", "k").ok()
 	f.exec(`UPDATE {s}.jobs SET created_at = now() - interval '1 hour', run_at = now() - interval '1 hour'`)
-	require.Equal(t, 1, f.run("status", "--exit-code").code)
+	passes := func(problem string) {
+		out := f.run("status", "--exit-code").ok()
+		require.Contains(t, out, problem)
+		require.NotContains(t, out, "nothing needs attention")
+		require.False(t, readJSON[view.Status](f.run("status", "--json")).NeedsAttention)
+	}
+	passes("due and no worker")
 	f.exec(`INSERT INTO {s}.workers (id, expires_at, pid, name, host, queues, kinds)
 		VALUES (1, now() + interval '1 hour', 1, 'w', 'h', '{default}', '{k}')`)
-	require.Contains(t, f.run("status", "--exit-code").ok(), "waiting for a free worker")
+	passes("waiting for a free worker")
+	f.exec(`UPDATE {s}.workers SET kinds = '{other}'`)
+	require.Equal(t, 1, f.run("status", "--exit-code").code)
+	f.run("job", "hold", "1").ok()
+	passes("on hold")
+}
+
+func TestStatusSaysWhoPausedAQueue(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.run("job", "insert", "--kind", "k").ok()
+	f.run("queue", "pause", "default", "--actor", "ann").ok()
+	require.Contains(t, f.run("status").ok(), "default (by ann)")
 }

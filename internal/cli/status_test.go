@@ -37,7 +37,7 @@ func TestStatusAndDoctorSummarizeAnIncident(t *testing.T) {
 		`orphans +9 in 2 trees +coppice dlq list --orphans`,
 		`held trees +2 +coppice tree list --held`,
 		`incomplete trees +2 completed without some children +coppice tree list --incomplete`,
-		`paused queues +mail +coppice queue resume mail`,
+		`paused queues +mail( \(by .*\))? +coppice queue resume mail`,
 		`bulk 1 +retry, paused at 0 of 4 +coppice bulk resume 1`,
 		` +4  legacy.import in 1 tree +coppice dlq retry --dry-run --cause \w+\n +parse /imports/catalog-\d+.dat: unsupported format version 2`,
 	} {

@@ -9,8 +9,8 @@ import (
 
 // Status is the summary of what needs an operator's attention. dlq.Status defines its counts.
 type Status struct {
-	At             time.Time `json:"at"` // by the database's clock
-	NeedsAttention bool      `json:"needs_attention"`
+	At             time.Time `json:"at"`              // by the database's clock
+	NeedsAttention bool      `json:"needs_attention"` // as for --exit-code; problems have their own
 
 	DeadLetters     int64       `json:"dead_letters"`
 	DeathsPerMinute StatusCount `json:"deaths_per_minute"` // dead letters from the last minute
@@ -27,9 +27,10 @@ type Status struct {
 	IncompleteRoots []tree.ID   `json:"incomplete_roots"` // the newest ten of those
 	WaitingSignals  StatusCount `json:"waiting_signals"`  // steps that wait for a signal
 
-	PausedQueues []string      `json:"paused_queues"`
-	Workers      StatusWorkers `json:"workers"`
-	Bulks        []Bulk        `json:"bulks"` // unfinished, or stopped in the last 24 hours
+	PausedQueues []string          `json:"paused_queues"`
+	PausedBy     map[string]string `json:"paused_by,omitempty"` // who paused each of them
+	Workers      StatusWorkers     `json:"workers"`
+	Bulks        []Bulk            `json:"bulks"` // unfinished, or stopped in the last 24 hours
 
 	OverdueSchedules []string `json:"overdue_schedules"` // the first ten that no scheduler is running
 	FailingSchedules []string `json:"failing_schedules"` // the first ten whose last tick failed
@@ -99,7 +100,7 @@ func NewStatus(s *dlq.Status) Status {
 		StalledTrees: StatusCount(s.StalledTrees), StalledSeconds: s.StalledFor.Seconds(),
 		Orphans: StatusCount(s.Orphans), OrphanTrees: StatusCount(s.OrphanTrees), HeldTrees: StatusCount(s.HeldTrees),
 		IncompleteTrees: StatusCount(s.IncompleteTrees), IncompleteRoots: orEmpty(s.IncompleteRoots), WaitingSignals: StatusCount(s.WaitingSignals),
-		PausedQueues: orEmpty(s.PausedQueues), Workers: StatusWorkers(s.Workers), Bulks: List(s.Bulks, NewBulk),
+		PausedQueues: orEmpty(s.PausedQueues), PausedBy: s.PausedBy, Workers: StatusWorkers(s.Workers), Bulks: List(s.Bulks, NewBulk),
 		OverdueSchedules: orEmpty(s.OverdueSchedules), FailingSchedules: orEmpty(s.FailingSchedules),
 		PausedSchedules: orEmpty(s.PausedSchedules), Problems: List(s.Problems, NewStatusProblem), MoreProblems: s.MoreProblems,
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/store/summary"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
@@ -35,7 +36,7 @@ type findings struct {
 // writeFindings prints the word "healthy" only if everything passed, since scripts search for it.
 func writeFindings(a *app.App, c *findings, d view.Diagnosis) error {
 	var b strings.Builder
-	attention := c.status != nil && c.status.NeedsAttention()
+	attention := c.status != nil && !summary.AllClear(c.status)
 	if attention {
 		fmt.Fprintf(&b, "%s %s\n", a.Paint(term.Yellow, "needs attention:"), attentionSummary(c.status))
 	}

@@ -44,7 +44,8 @@ unhandled kinds, held and open jobs, backlogs with their cause and time to drain
 what retention purges within three days and which finalizers that resumes, and missing archives.
 
 Most counts stop at the newest 10,000 rows and then end in "+"; "~" marks an estimate. --exit-code
-ignores signals, incomplete trees, stopped bulks, paused or blocked schedules, backlogs and notes.`,
+ignores signals, incomplete trees, stopped bulks, paused or blocked schedules, backlogs, held
+and open jobs, and queues without workers.`,
 		Example: `  coppice status
   coppice status --queue mail
   coppice status --json | jq .orphans.count`,
@@ -55,13 +56,13 @@ ignores signals, incomplete trees, stopped bulks, paused or blocked schedules, b
 			if err != nil {
 				return err
 			}
-			app.Names{lookup.Queue: queues}.WarnUnknown(cmd, st, status.NeedsAttention())
+			app.Names{lookup.Queue: queues}.WarnUnknown(cmd, st, !summary.AllClear(status))
 			if a.Flags.JSON {
 				err = a.WriteJSON(view.NewStatus(status))
 			} else {
 				_, err = fmt.Fprint(a.Out, formatStatus(a, status, queues))
 			}
-			if err == nil && exitCode && failsCheck(*status) {
+			if err == nil && exitCode && status.NeedsAttention() {
 				return app.ErrReported
 			}
 			return err
@@ -71,15 +72,6 @@ ignores signals, incomplete trees, stopped bulks, paused or blocked schedules, b
 	cmd.Flags().BoolVar(&exitCode, "exit-code", false, "exit with 1 if anything needs attention")
 	a.AddJSONFlag(cmd)
 	return cmd
-}
-
-// failsCheck decides --exit-code. Backlogs and long runs of schedules end by themselves, and must not fail a script's health check.
-// Whatever keeps them from ending counts on its own.
-func failsCheck(s dlq.Status) bool {
-	s.Problems = slices.DeleteFunc(slices.Clone(s.Problems), func(p dlq.StatusProblem) bool {
-		return p.Type == summary.Backlog || p.Type == summary.BlockedSchedule
-	})
-	return s.NeedsAttention()
 }
 
 // statusLine is a line of the status, with the arguments of the command to run next, if any.
@@ -100,7 +92,7 @@ func formatStatus(a *app.App, s *dlq.Status, queues []string) string {
 		labels, values = max(labels, len(l.label)), max(values, len([]rune(l.value)))
 	}
 	var b strings.Builder
-	if !s.NeedsAttention() {
+	if summary.AllClear(s) {
 		fmt.Fprintln(&b, a.Paint(term.Green, "nothing needs attention"))
 	}
 	for _, l := range lines {
@@ -143,11 +135,12 @@ func statusLines(s *dlq.Status, scope []string) []statusLine {
 			append([]string{"tree", "list", "--incomplete"}, scope...),
 		})
 	}
+	paused := view.List(s.PausedQueues, func(q string) string { return q + app.TextIf(s.PausedBy[q] != "", " (by "+s.PausedBy[q]+")") })
 	switch n := len(s.PausedQueues); {
 	case n == 1 && !strings.HasPrefix(s.PausedQueues[0], "-"):
-		lines = append(lines, statusLine{"paused queues", human.OneLine(s.PausedQueues[0], 40), []string{"queue", "resume", s.PausedQueues[0]}})
+		lines = append(lines, statusLine{"paused queues", human.OneLine(paused[0], 60), []string{"queue", "resume", s.PausedQueues[0]}})
 	case n > 0:
-		lines = append(lines, statusLine{"paused queues", human.OneLine(strings.Join(s.PausedQueues, ", "), 40), []string{"queue", "list"}})
+		lines = append(lines, statusLine{"paused queues", human.OneLine(strings.Join(paused, ", "), 60), []string{"queue", "list"}})
 	}
 	lines = append(append(lines, scheduleLines(s)...), workersLine(s.Workers))
 	for _, bulk := range s.Bulks {

@@ -57,8 +57,8 @@ func TestStatusListsJobsThatNoWorkerWillRun(t *testing.T) {
 		INSERT INTO coppice.audit (root_id, action, actor, queue) VALUES (1, 'hold', 'bob', 'q');
 		INSERT INTO coppice.queues (name, paused_at) VALUES ('paused', now())`)
 	requireProblems(t, k, "no_worker/ typo 2 true", "no_worker/ restarting 3 false", "unhandled_kind/ q 4 true", "held_jobs/ q 1 true hold by ann")
-	require.True(t, read(t, k.Store, summary.MaxRows, "typo").NeedsAttention())
-	require.False(t, read(t, k.Store, summary.MaxRows, "restarting").NeedsAttention())
+	require.False(t, summary.AllClear(read(t, k.Store, summary.MaxRows, "typo")))
+	require.True(t, summary.AllClear(read(t, k.Store, summary.MaxRows, "restarting")))
 
 	bounded := read(t, k.Store, 10)
 	require.Len(t, bounded.Problems, 4, "a long queue hides none of them")

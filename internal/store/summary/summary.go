@@ -52,6 +52,7 @@ type Status struct {
 	WaitingSignals  Count
 
 	PausedQueues []string
+	PausedBy     map[string]string
 	Workers      Workers
 	Bulks        []bulk.Bulk
 
@@ -64,8 +65,9 @@ type Status struct {
 }
 
 // NeedsAttention reports whether there are dead letters, held trees, paused queues, expired workers, unfinished bulk
-// operations, overdue or failing schedules, or problems that need attention.
-// Stalled trees and orphans imply dead letters, unless those are in other queues.
+// operations, overdue or failing schedules, or jobs that the running workers will never start. Stalled trees and orphans imply
+// dead letters, unless those are in other queues. Other problems do not count, because health checks rely on this method, and
+// a healthy system may have backlogs, held jobs, or queues whose workers run only at times.
 func (s *Status) NeedsAttention() bool {
 	for _, b := range s.Bulks {
 		if !b.State.Ended() {
@@ -74,7 +76,12 @@ func (s *Status) NeedsAttention() bool {
 	}
 	return s.DeadLetters > 0 || s.StalledTrees.N > 0 || s.HeldTrees.N > 0 || len(s.PausedQueues) > 0 || s.Workers.Expired > 0 ||
 		len(s.OverdueSchedules) > 0 || len(s.FailingSchedules) > 0 ||
-		slices.ContainsFunc(s.Problems, func(p Problem) bool { return p.NeedsAttention })
+		slices.ContainsFunc(s.Problems, func(p Problem) bool { return p.Type == OldWorker || p.Type == UnhandledKind && p.Wait > restartTime })
+}
+
+// AllClear reports whether neither a status nor any of its problems needs attention.
+func AllClear(s *Status) bool {
+	return !s.NeedsAttention() && !slices.ContainsFunc(s.Problems, func(p Problem) bool { return p.NeedsAttention })
 }
 
 // inQueues is true if a row's queue is among $1, where NULL means all queues. The statements apply it after their
@@ -108,9 +115,11 @@ const (
 		FROM {s}.history WHERE parent_id IS NULL AND round > 0 ORDER BY id DESC LIMIT $2::integer + 1) h) r`
 
 	// workersSQL scans the small tables workers and queues.
-	workersSQL = `SELECT now(), count(*) FILTER (WHERE expires_at > now() AND NOT stopping),
+	workersSQL = `WITH paused AS (
+		SELECT * FROM (SELECT name AS queue, paused_by FROM {s}.queues WHERE paused_at IS NOT NULL) q WHERE ` + inQueues + `)
+	SELECT now(), count(*) FILTER (WHERE expires_at > now() AND NOT stopping),
 		count(*) FILTER (WHERE expires_at > now() AND stopping), count(*) FILTER (WHERE expires_at <= now()),
-		ARRAY(SELECT queue FROM (SELECT name AS queue FROM {s}.queues WHERE paused_at IS NOT NULL) q WHERE ` + inQueues + ` ORDER BY 1)
+		ARRAY(SELECT queue FROM paused ORDER BY 1), (SELECT json_object_agg(queue, paused_by) FROM paused WHERE paused_by <> '')
 	FROM {s}.workers WHERE $1::text[] IS NULL OR queues && $1::text[]`
 
 	// bulksSQL selects from the running operations (bulks_open) and the newest ones (bulks_pkey). Unfinished ones come first.
@@ -178,7 +187,7 @@ func (s *Status) readCounts(ctx context.Context, db *pgdb.DB, queues []string, l
 		count(incompleteSQL, &s.IncompleteTrees, &s.IncompleteRoots),
 		pgdb.Step{
 			SQL: db.SQL(workersSQL), Args: []any{queues},
-			Rows: pgdb.ScanRow(&s.At, &s.Workers.Live, &s.Workers.Stopping, &s.Workers.Expired, &s.PausedQueues),
+			Rows: pgdb.ScanRow(&s.At, &s.Workers.Live, &s.Workers.Stopping, &s.Workers.Expired, &s.PausedQueues, &s.PausedBy),
 		},
 	)
 }

@@ -34,7 +34,7 @@ func reports(status *dlq.Status, e *store.Explanation) bool {
 	}
 	switch o := e.Reasons[0]; o.Because {
 	case store.BecauseHeld:
-		return lists("held_jobs") && status.NeedsAttention()
+		return lists("held_jobs")
 	case store.BecausePaused:
 		return slices.Contains(status.PausedQueues, e.Queue) && status.NeedsAttention()
 	case store.BecauseStalled:
