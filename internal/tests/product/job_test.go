@@ -26,10 +26,11 @@ type job struct {
 	state    tree.State
 	detached bool
 	released bool // of a root: an operator has released its tree
-	restored bool // it has been retried or reopened
+	restored bool // it has been retried or reopened, or is a copy in a rerun
 
 	dismissed bool // it is cancelled because its dead letter was dismissed
 
+	limit      *int // of a root: the limit that an operator gave its tree
 	failureJob *job // of a root: the one since its last retry
 
 	revision string // of its args

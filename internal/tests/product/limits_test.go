@@ -54,7 +54,6 @@ func (s features) Limits() feature {
 
 // TreeLimits bounds the running jobs of trees, from their insert or later.
 func (s features) TreeLimits() feature {
-	changed := map[*job]int{}
 	isRoot := func(j *job) bool { return j.parent == nil && len(j.children) > 0 && (j.live() || j.dead()) }
 	return feature{
 		events: []string{"full tree"},
@@ -65,16 +64,16 @@ func (s features) TreeLimits() feature {
 			}
 		},
 		actions: []action{{"limit a tree", 2, s.onAny(isRoot, atMost(3, func(j *job) bool {
-			changed[j] = oneOf(s.scenario, 0, 1, 1, 1, 2)
-			s.logf("limit the tree of %v to %d", j, changed[j])
-			s.check(s.store.LimitTree(s.ctx(), j.id, changed[j], operator()))
+			j.limit = new(oneOf(s.scenario, 0, 1, 1, 1, 2))
+			s.logf("limit the tree of %v to %d", j, *j.limit)
+			s.check(s.store.LimitTree(s.ctx(), j.id, *j.limit, operator()))
 			return true
 		}))}},
 		onStart: func(a *attempt) {
 			root := a.job.root()
-			limit, ok := changed[root]
-			if !ok {
-				limit, _ = root.plan.fields["max_running"].(int)
+			limit, _ := root.plan.fields["max_running"].(int)
+			if root.limit != nil {
+				limit = *root.limit
 			}
 			s.checkLimit(a, "tree", limit, func(j *job) bool { return j.root() == root })
 		},

@@ -36,6 +36,7 @@ type system struct {
 	letters *dlq.Letters
 	api     http.Handler
 	keys    *rotatingKeys // nil without encryption
+	archive archive
 	current *scenario
 }
 
@@ -47,6 +48,7 @@ func newSystem(t *testing.T, url string, encrypted bool) *system {
 		Client:      engine.ClientConfig{Logger: quiet},
 		Worker:      engine.WorkerConfig{Queues: map[string]engine.QueueConfig{localQueue: {}}},
 	}
+	config.Reaper.Archiver = &sys.archive
 	if encrypted {
 		sys.keys = &rotatingKeys{}
 		require.NoError(t, sys.keys.use(0))
