@@ -79,16 +79,15 @@ func describeMember(m member, depth int) (parts []string) {
 	name, text := strings.ReplaceAll(m.key, "_", " "), string(m.value)
 	n, err := strconv.ParseInt(text, 10, 64)
 	members, isObject := membersOf(m.value)
+	amount, hasUnit := describeAmount(m.key, m.value)
 	var list []json.RawMessage
 	switch {
 	case text == "null" || text == "false" || m.key == "ancestors":
 		return nil
 	case text == "true":
 		return []string{name}
-	case isRate(m.key):
-		return []string{name + " " + describeRate(m.value)}
-	case err == nil && strings.HasSuffix(m.key, "_ms"):
-		return []string{strings.TrimSuffix(name, "ms") + human.Duration(time.Duration(n)*time.Millisecond)}
+	case hasUnit:
+		return []string{strings.TrimSuffix(strings.TrimSuffix(name, " ms"), " ns") + " " + amount}
 	case err == nil && slices.Contains([]string{"jobs", "finalizers", "keys", "rows", "trees"}, m.key):
 		return []string{human.Plural(n, strings.TrimSuffix(m.key, "s"))}
 	case err == nil && slices.Contains([]string{"matched", "named", "done", "refused", "failed"}, m.key):
@@ -139,10 +138,10 @@ func describeChange(path string, before, after json.RawMessage, depth int) (part
 	switch {
 	case bytes.Equal(compact(before), compact(after)):
 		return nil
-	case isRate(path):
-		return []string{path + ": " + describeRate(before) + " -> " + describeRate(after)}
 	case depth > summaryDepth || !wasObject && !isObject || path != "" && wasObject != isObject:
-		return []string{strings.TrimPrefix(path+": ", ": ") + describeValue(before) + " -> " + describeValue(after)}
+		from, _ := describeAmount(path, before)
+		to, _ := describeAmount(path, after)
+		return []string{strings.TrimPrefix(path+": ", ": ") + from + " -> " + to}
 	}
 	values, seen := map[string][2]json.RawMessage{}, map[string]bool{}
 	for i, members := range [][]member{old, current} {
@@ -185,11 +184,21 @@ func describeSeconds(raw json.RawMessage) string {
 	return human.Duration(time.Duration(seconds * float64(time.Second)))
 }
 
-func isRate(key string) bool { return key == "rate" || key == "pace" }
-
-func describeRate(raw json.RawMessage) string {
-	if rate, err := strconv.ParseFloat(string(raw), 64); err == nil && rate > 0 {
-		return human.Rate(rate)
+// describeAmount describes a value with the unit that its key implies, if any. A key with a dot is a path in the application's JSON.
+func describeAmount(key string, raw json.RawMessage) (text string, hasUnit bool) {
+	n, err := strconv.ParseFloat(string(raw), 64)
+	switch {
+	case err != nil || strings.Contains(key, "."):
+	case (key == "rate" || key == "pace") && n > 0:
+		return human.Rate(n), true
+	case key == "jitter" || key == "window":
+		return describeSeconds(raw), true
+	case strings.HasSuffix(key, "_ms"):
+		return human.Duration(time.Duration(n) * time.Millisecond), true
+	case strings.HasSuffix(key, "_ns"):
+		return human.Duration(time.Duration(n)), true
+	case strings.HasSuffix(key, "_share"):
+		return fmt.Sprintf("%.4g%%", 100*n), true
 	}
-	return describeValue(raw)
+	return describeValue(raw), false
 }

@@ -32,6 +32,9 @@ func TestAuditDetailsAreSummarized(t *testing.T) {
 			"bulk_start", `{"bulk":1,"kind":"retry","matched":20031,"options":{"reopen":true},"filter":{"queues":["mail"],"text":"no route"}}`,
 			`bulk 1, kind retry, 20,031 matched, reopen, filter (queues "mail", text "no route")`,
 		},
+		{"schedule_create", `{"jitter":300,"window":86400}`, `jitter 5m, window 1d`},
+		{"schedule_update", `{"before":{"jitter":30},"after":{"window":7200}}`, `jitter: 30s -> unset, window: unset -> 2h`},
+		{"bulk_start", `{"options":{"delay_ns":90000000000},"stop_share":0.07}`, `delay 1m30s, stop share 7%`},
 		{"bulk_done", `{"bulk":1,"done":5,"jobs":5,"refused":0}`, `bulk 1, 5 done, 5 jobs`},
 	} {
 		page := view.NewAudit([]store.AuditRow{{Action: c[0], Detail: json.RawMessage(c[1])}}, 0)
