@@ -8,7 +8,7 @@ import (
 
 // Comparison says what distinguishes dead letters from completed jobs of their kind.
 type Comparison struct {
-	Kinds     []KindComparison `json:"kinds" doc:"The five most frequent kinds, largest first."`
+	Kinds     []KindComparison `json:"kinds" doc:"The 50 most frequent kinds, largest first."`
 	MoreKinds int              `json:"more_kinds" doc:"The number of other kinds."`
 	Hidden    int              `json:"hidden" doc:"Dead letters that were left out because their queue is hidden."`
 	Sampled   bool             `json:"sampled" doc:"Only some of the dead letters or of the completed jobs were read."`
@@ -33,6 +33,7 @@ type Trait struct {
 	DeadShare      float64      `json:"dead_share" doc:"Their share, from 0 to 1, of those in which it can be read."`
 	Completed      int          `json:"completed" doc:"Completed jobs with the trait."`
 	CompletedShare float64      `json:"completed_share" doc:"Their share."`
+	Unusual        bool         `json:"unusual" doc:"It concerns args or tags, and none of the completed jobs has it. Check these jobs before a retry."`
 	Usual          []UsualValue `json:"usual" doc:"Up to three values that completed jobs have instead."`
 	Filter         TraitFilter  `json:"filter,omitzero" doc:"Add this and the kind to the filter to select the trait. Some traits have none."`
 }
@@ -61,6 +62,7 @@ func (l *Letters) Compare(ctx context.Context, f Filter, queues []string) (Compa
 			trait := Trait{
 				Type: t.Type, Field: t.Field, Value: t.Value, Absent: t.Absent, Dead: t.Dead, DeadShare: t.DeadShare,
 				Completed: t.Completed, CompletedShare: t.CompletedShare, Usual: []UsualValue{}, Filter: TraitFilter{Args: string(t.Args)},
+				Unusual: k.Completed > 0 && t.Completed == 0 && t.Type != "worker",
 			}
 			if t.Type == "tag" && !t.Absent {
 				trait.Filter.Tag = t.Value

@@ -49,11 +49,15 @@ func planDeadLetters(ctx context.Context, c *call, in *struct{ Body planRequest 
 	if err != nil {
 		return out, err
 	}
-	sel, err := c.selectDead(ctx, in.Body.DeadSelection, param.Action{DryRun: true})
+	inParts, resolve := in.Body.Quick || in.Body.Cursor != "", c.selectDead
+	if inParts {
+		resolve = c.resolveDead
+	}
+	sel, err := resolve(ctx, in.Body.DeadSelection, param.Action{DryRun: true})
 	if err != nil {
 		return out, err
 	}
-	if in.Body.Quick || in.Body.Cursor != "" {
+	if inParts {
 		// Only a plan by ID reports the jobs that are not dead letters.
 		out, err = c.planInParts(ctx, sel.Filter, o, in.Body.Cursor)
 		if err != nil || !sel.ByID || out.More || *out.Matched == int64(len(in.Body.IDs)) {

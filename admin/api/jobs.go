@@ -61,7 +61,10 @@ func getJob(ctx context.Context, c *call, in *getJobInput) (out view.Job, err er
 	if job.State == tree.Waiting {
 		stalledBy, err = c.store.StalledJobs(ctx, job.RootID)
 	}
-	return view.NewJob(job, stalledBy[in.ID], failed[:min(in.Failures, len(failed))]), err
+	if err != nil {
+		return out, err
+	}
+	return c.ops.WithDismissal(ctx, view.NewJob(job, stalledBy[in.ID], failed[:min(in.Failures, len(failed))]))
 }
 
 // errOutsideQueues refuses a job without naming its queue.

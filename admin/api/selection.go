@@ -91,7 +91,21 @@ func (c *call) setBounds(ctx context.Context, bounds param.Confirmed) error {
 
 // selectDead begins an action on dead letters, and resolves its selection. For a caller that is limited to queues, a filter
 // is pinned to its current matches, whose trees must be within those queues.
-func (c *call) selectDead(ctx context.Context, in param.DeadSelection, action param.Action) (sel ops.DeadSelection, err error) {
+func (c *call) selectDead(ctx context.Context, in param.DeadSelection, action param.Action) (ops.DeadSelection, error) {
+	if !c.limited() { // otherwise the warnings would reveal the errors of other queues
+		c.ops.OnUnknown = func(field, value string) {
+			c.evaluation.FilterWarnings = append(c.evaluation.FilterWarnings, fmt.Sprintf("no dead letter has the %s %q", field, value))
+		}
+	}
+	sel, err := c.resolveDead(ctx, in, action)
+	if err == nil && len(sel.Filter.Causes)+len(sel.Filter.ExcludeCauses) > 0 {
+		err = c.ops.PinCauses(ctx, &sel.Filter)
+	}
+	return sel, err
+}
+
+// resolveDead is selectDead without the warnings of unknown causes, which take a search for each variant.
+func (c *call) resolveDead(ctx context.Context, in param.DeadSelection, action param.Action) (sel ops.DeadSelection, err error) {
 	if err := c.begin(action); err != nil {
 		return sel, err
 	}

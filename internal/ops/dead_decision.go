@@ -6,7 +6,9 @@ import (
 	"errors"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/decision"
 	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // Decider is a method of [dlq.Letters] that takes a [dlq.Decision].
@@ -42,4 +44,16 @@ func (s *Session) PlanDecision(ctx context.Context, sel DeadSelection, decide De
 	err := run(ctx, true)
 	p.count, p.Empty = int64(p.Result.Matched), p.Result.Changed == 0
 	return p, err
+}
+
+// WithDismissal adds its dismissal to a job that has one.
+func (s *Session) WithDismissal(ctx context.Context, job view.Job) (view.Job, error) {
+	if job.State != tree.Cancelled {
+		return job, nil
+	}
+	found, err := decision.Dismissals(ctx, s.db(), []tree.ID{job.ID})
+	for _, d := range found {
+		job.Dismissal = &view.Dismissal{At: d.At, Actor: d.Actor, Reason: d.Reason}
+	}
+	return job, err
 }

@@ -112,7 +112,9 @@ func (s *Session) DeadFilter(ctx context.Context, v Values, restrict func(contex
 	}
 	if s.Dismissed {
 		f = deadletter.OfDismissed(f)
-		return f, invalid(f.Check())
+		if err := f.Check(); err != nil {
+			return f, invalid(err)
+		}
 	}
 	return f, deadletter.CheckSearchable(ctx, s.db(), f)
 }

@@ -12,7 +12,7 @@ import (
 // Evaluation says how the API evaluated the filter of an action.
 type Evaluation struct {
 	AsOf           time.Time `json:"as_of,omitzero"`            // in the API, when the filter was evaluated
-	FilterWarnings []string  `json:"filter_warnings,omitempty"` // fields of the filter that had no effect, such as "held": false
+	FilterWarnings []string  `json:"filter_warnings,omitempty"` // likely mistakes, such as "held": false or an unknown cause
 }
 
 // Retry is the result of retrying dead letters, or its plan in a dry run.

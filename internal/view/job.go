@@ -72,6 +72,7 @@ type Job struct {
 	Kept           bool            `json:"kept,omitempty"`        // a dead letter that is exempt from retention
 	Orphan         bool            `json:"orphan,omitempty"`      // set by NewDeadLetter, like PurgeAt
 	PurgeAt        *time.Time      `json:"purge_at,omitempty"`    // when the retention of a dead letter ends
+	Dismissal      *Dismissal      `json:"dismissal,omitempty"`   // if it was dismissed
 	Failures       []Failure       `json:"failures"`              // newest first
 }
 

@@ -1,8 +1,10 @@
 package dlqcmd
 
 import (
+	"context"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -12,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/util/shell"
 	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/store"
 )
 
 func dlqCompare(a *app.App) *cobra.Command {
@@ -68,11 +71,7 @@ func writeTraits(a *app.App, k dlq.KindComparison) {
 		line("  nothing stands out")
 	}
 	for _, t := range k.Traits {
-		name := t.Type + " " + t.Value
-		if t.Type == "arg" {
-			name = strings.TrimSuffix("args."+human.OneLine(t.Field, 200), ".") + app.TextIf(!t.Absent, " is "+t.Value)
-		}
-		line("  %s%s: %s of dead%s", app.TextIf(t.Absent, "no "), name, percent(t.DeadShare),
+		line("  %s: %s of dead%s", traitName(t), percent(t.DeadShare),
 			app.TextIf(k.Completed > 0, ", "+percent(t.CompletedShare)+" of completed"))
 		if len(t.Usual) > 0 {
 			line("    completed jobs have %s", strings.Join(view.List(t.Usual, func(u dlq.UsualValue) string {
@@ -84,6 +83,36 @@ func writeTraits(a *app.App, k dlq.KindComparison) {
 		} else if t.Filter.Tag != "" {
 			line("    --tag %s", shell.Quote(t.Filter.Tag))
 		}
+	}
+}
+
+func traitName(t dlq.Trait) string {
+	name := t.Type + " " + t.Value
+	if t.Type == "arg" {
+		name = strings.TrimSuffix("args."+human.OneLine(t.Field, 200), ".") + app.TextIf(!t.Absent, " is "+t.Value)
+	}
+	return app.TextIf(t.Absent, "no ") + name
+}
+
+// warnOfUnusual names the args and tags of matches that no compared completed job has. Such jobs may be unsafe to retry although
+// their errors look like the rest.
+func warnOfUnusual(ctx context.Context, a *app.App, st *store.Store, f dlq.Filter) {
+	c, err := dlq.New(st).Compare(ctx, f, nil)
+	if err != nil {
+		a.Hint("warning: %v", err)
+	}
+	var lines []string
+	for _, k := range c.Kinds {
+		unusual := slices.DeleteFunc(k.Traits, func(t dlq.Trait) bool { return !t.Unusual })
+		for _, t := range unusual[:min(len(unusual), 2)] {
+			lines = append(lines, fmt.Sprintf("%s of %s: %s", percent(t.DeadShare), k.Kind, traitName(t)))
+		}
+	}
+	if len(lines) > 0 {
+		a.Hint(`warning: some differ from the completed jobs of their kind; check them first with "coppice dlq compare"`)
+	}
+	for _, line := range lines {
+		a.Hint("  %s", human.Sanitize(line))
 	}
 }
 

@@ -94,6 +94,9 @@ It also asks before it repeats an interrupted once-only step: see "coppice dlq e
 			return a.WriteResult(p.Result, "no dead letters match; no changes made")
 		}
 		defer suggestTrees(ctx, a, s.Store, p.Result.Refusals)
+		if !sel.ByID && !p.Empty && !a.Flags.JSON && (s.DryRun || !a.Flags.Yes) { // a person reads the plan
+			warnOfUnusual(ctx, a, s.Store, sel.Filter)
+		}
 		if s.DryRun || p.Empty {
 			return errors.Join(WriteRetry(a, p.Result), retryExitError(sel, p.Result, strict))
 		}

@@ -66,7 +66,7 @@ characters are escaped.`,
 				return err
 			}
 			if a.Flags.JSON {
-				return a.WriteJSON(view.NewDeadLetter(letter, failures))
+				return jobcmd.WriteJobJSON(ctx, a, st, view.NewDeadLetter(letter, failures))
 			}
 			return jobcmd.WriteJob(a, append(letterFields(a, letter), dismissal...), letter.Errors[:min(failures, len(letter.Errors))], stacks)
 		},

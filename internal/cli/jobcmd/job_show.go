@@ -1,6 +1,7 @@
 package jobcmd
 
 import (
+	"context"
 	"fmt"
 	"strings"
 
@@ -8,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
@@ -50,7 +52,7 @@ The exit code is 1 if the job does not exist or is no longer in the history.`,
 				}
 			}
 			if a.Flags.JSON {
-				return a.WriteJSON(view.NewJob(job, stalledBy[id], failed))
+				return WriteJobJSON(ctx, a, st, view.NewJob(job, stalledBy[id], failed))
 			}
 			return WriteJob(a, JobFields(a, job, stalledBy[id]), failed, stacks)
 		}),
@@ -59,6 +61,15 @@ The exit code is 1 if the job does not exist or is no longer in the history.`,
 	cmd.Flags().BoolVar(&stacks, "stacks", false, "show the stack traces of panics")
 	a.AddJSONFlag(cmd)
 	return cmd
+}
+
+// WriteJobJSON prints a job as JSON, with its dismissal.
+func WriteJobJSON(ctx context.Context, a *app.App, st *store.Store, job view.Job) error {
+	job, err := (&ops.Session{Store: st}).WithDismissal(ctx, job)
+	if err != nil {
+		return err
+	}
+	return a.WriteJSON(job)
 }
 
 // WriteJob prints a job's fields and its failed attempts.

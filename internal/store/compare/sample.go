@@ -14,11 +14,12 @@ import (
 
 // The bounds of a comparison.
 const (
-	maxKinds   = 5
+	maxKinds   = 50
 	maxJobs    = 2_000   // dead letters, and as many completed jobs
 	maxBytes   = 2 << 20 // of the args of each
 	newestRows = 20_000  // of the history
 	nearbyRows = 400     // of the history, on each side of an id
+	nearbyIDs  = 15      // beyond this many, they share the rows
 )
 
 // Result is a comparison.
@@ -45,7 +46,7 @@ var kindsSQL = `SELECT CASE WHEN ` + jobsql.Visible("d.queue") + ` THEN kind ELS
 
 const historySQL = `SELECT id, finished_at, queue, kind, state = 'completed' AND NOT skipped AND actor IS NULL AS ran FROM {s}.history`
 
-// completedSQL selects up to $5 jobs of each kind ($3) that ran successfully in the queues $4. No index has the kind, so it reads
+// completedSQL selects up to $5[i] jobs of each kind $3[i] that ran successfully in the queues $4. No index has the kind, so it reads
 // ranges of history_id: the newest $6 rows and, if there are more, $7 on each side of the ids $1 and of evenly spaced ones.
 var completedSQL = `WITH newest AS MATERIALIZED (` + historySQL + ` ORDER BY id DESC LIMIT $6::integer),
 	older AS MATERIALIZED (
@@ -62,7 +63,7 @@ var completedSQL = `WITH newest AS MATERIALIZED (` + historySQL + ` ORDER BY id 
 	)
 	SELECT h.* FROM found f CROSS JOIN LATERAL (
 		SELECT id, kind, args, tags, worker_id FROM {s}.history WHERE id = f.id AND finished_at = f.finished_at LIMIT 1) h
-	WHERE f.n <= $5::integer`
+	WHERE f.n <= ($5::integer[])[array_position($3::text[], f.kind::text)]`
 
 // longHistorySQL is true if history_id has more than $1 entries.
 const longHistorySQL = `SELECT (SELECT id FROM {s}.history ORDER BY id DESC OFFSET $1::integer LIMIT 1) IS NOT NULL`
@@ -76,14 +77,14 @@ type job struct {
 	Of     int // the jobs of its kind in the source
 }
 
-// jobsSQL reads jobs of a source until each kind has about $2 bytes of args. The size of compressed args is a guess, because
-// measuring it costs as much as reading them.
+// jobsSQL reads jobs of a source until each kind $3[i] has about $2[i] bytes of args. The size of compressed args is a guess,
+// because measuring it costs as much as reading them.
 func jobsSQL(source string) string {
 	return `SELECT kind, args::text, tags, coalesce(worker_id::text, ''), total FROM (
 		SELECT *, count(*) OVER (PARTITION BY kind) AS total,
 			sum(pg_column_size(args) * CASE WHEN pg_column_compression(args) IS NULL THEN 1 ELSE 16 END)
 				OVER (PARTITION BY kind ORDER BY hashint8(id) ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS bytes
-		FROM (` + source + `) j) j WHERE coalesce(bytes, 0) < $2::integer`
+		FROM (` + source + `) j) j WHERE coalesce(bytes, 0) < ($2::integer[])[array_position($3::text[], kind::text)]`
 }
 
 // Dead compares the matches of f with completed jobs in the given queues, or in all if that is nil. Errors: [jobsql.ErrBadFilter].
@@ -99,6 +100,7 @@ func Dead(ctx context.Context, db *pgdb.DB, f deadletter.DeadFilter, queues []st
 	groups, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowToStructByPos[group], kindsSQL, pgdb.Bigints(sample.IDs))
 	var kinds []string
 	var ids, near []int64
+	var sizes []int
 	for _, g := range groups {
 		switch {
 		case g.Kind == "":
@@ -106,18 +108,25 @@ func Dead(ctx context.Context, db *pgdb.DB, f deadletter.DeadFilter, queues []st
 		case len(kinds) == maxKinds:
 			out.MoreKinds++
 		default:
-			kinds, ids = append(kinds, g.Kind), append(ids, g.IDs...)
-			near = append(near, g.IDs[0], g.IDs[len(g.IDs)/2], g.IDs[len(g.IDs)-1])
+			kinds, ids, sizes = append(kinds, g.Kind), append(ids, g.IDs...), append(sizes, len(g.IDs))
+			near = append(near, g.IDs[len(g.IDs)/2])
+			if len(near) < nearbyIDs {
+				near = append(near, g.IDs[0], g.IDs[len(g.IDs)-1])
+			}
 		}
 	}
 	var dead, completed []job
-	jobsEach, bytesEach := maxJobs/max(1, len(kinds)), maxBytes/max(1, len(kinds))
+	divide := func(budget int) []int { // half evenly, and half by the sizes of the kinds
+		return pgdb.Column(sizes, func(n int) int { return budget/2/len(kinds) + budget/2*n/len(ids) })
+	}
+	jobsEach, bytesEach := divide(maxJobs), divide(maxBytes)
+	rowsEach := nearbyRows * 2 * nearbyIDs / (nearbyIDs + max(nearbyIDs, len(near)))
 	if err == nil && len(kinds) > 0 {
 		err = db.Batch(ctx, pgdb.TxOptions{}, pgdb.Step{
 			SQL:  db.SQL(jobsSQL(deadSQL + ` WHERE ` + jobsql.Visible("d.queue"))),
-			Args: []any{ids, bytesEach}, Rows: pgdb.ScanRows(&dead, pgx.RowToStructByPos[job]),
+			Args: []any{ids, bytesEach, kinds}, Rows: pgdb.ScanRows(&dead, pgx.RowToStructByPos[job]),
 		}, pgdb.Step{
-			SQL: db.SQL(jobsSQL(completedSQL)), Args: []any{near, bytesEach, kinds, queues, jobsEach, newestRows, nearbyRows},
+			SQL: db.SQL(jobsSQL(completedSQL)), Args: []any{near, bytesEach, kinds, queues, jobsEach, newestRows, rowsEach},
 			Rows: pgdb.ScanRows(&completed, pgx.RowToStructByPos[job]),
 		}, pgdb.Step{SQL: db.SQL(longHistorySQL), Args: []any{newestRows}, Rows: pgdb.ScanRow(&out.Sampled)})
 	}
@@ -125,9 +134,9 @@ func Dead(ctx context.Context, db *pgdb.DB, f deadletter.DeadFilter, queues []st
 		return out, fmt.Errorf("compare dead letters: %w", err)
 	}
 	out.Sampled = out.Sampled || more
-	for _, kind := range kinds {
+	for i, kind := range kinds {
 		d, c := count(dead, kind), count(completed, kind)
-		out.Sampled = out.Sampled || d.jobs < d.of || c.jobs < c.of || c.of == jobsEach
+		out.Sampled = out.Sampled || d.jobs < d.of || c.jobs < c.of || c.of == jobsEach[i]
 		out.Kinds = append(out.Kinds, Kind{kind, d.jobs, c.jobs, d.jobs - d.known[typeArg], distinguish(d, c)})
 	}
 	return out, nil

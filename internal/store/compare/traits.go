@@ -30,6 +30,11 @@ const (
 
 	minDifference = 0.1 // between the two shares
 	minDeviations = 3.5 // of that difference; it is high because many traits are tested
+
+	// A smaller difference counts for a value that completed jobs hardly ever have.
+	minRareRatio = 10   // between the two shares
+	minRareJobs  = 5    // dead letters with the value
+	maxRareShare = 0.25 // of dead letters with any such value in the field; above it, the values are batch ids, dates or the like
 )
 
 // Trait is something that dead letters have more often than completed jobs.
@@ -154,7 +159,13 @@ func (t *Trait) significant(dead, completed int) bool {
 	}
 	pooled := float64(t.Dead+t.Completed) / float64(dead+completed)
 	deviation := math.Sqrt(pooled * (1 - pooled) * (1/float64(dead) + 1/float64(completed)))
-	return t.difference() == 1 || t.difference() >= max(minDifference, minDeviations*deviation)
+	large := t.difference() >= minDifference || t.rare() && t.Dead >= minRareJobs
+	return t.difference() == 1 || large && t.difference() >= minDeviations*deviation
+}
+
+// rare reports whether few dead letters have a trait, and far fewer completed jobs.
+func (t *Trait) rare() bool {
+	return t.difference() < minDifference && t.DeadShare >= minRareRatio*t.CompletedShare
 }
 
 func (t *Trait) difference() float64 { return t.DeadShare - t.CompletedShare }
@@ -166,6 +177,7 @@ func distinguish(dead, completed counts) (traits []Trait) {
 		fact fact
 	}
 	var found []candidate
+	rareShare := map[field]float64{}
 	try := func(f fact, absent bool) {
 		d, c := dead.known[f.typ], completed.known[f.typ]
 		t := Trait{Type: f.typ, Field: strings.TrimPrefix(f.path, "."), Value: f.value, Absent: absent}
@@ -173,6 +185,9 @@ func distinguish(dead, completed counts) (traits []Trait) {
 			t.Dead, t.Completed = d-t.Dead, c-t.Completed
 		}
 		t.DeadShare, t.CompletedShare = float64(t.Dead)/float64(max(d, 1)), float64(t.Completed)/float64(max(c, 1))
+		if t.rare() && !absent {
+			rareShare[f.field] += t.DeadShare
+		}
 		if t.Dead > 1 && t.significant(d, c) { // a value of one job may be its id
 			found = append(found, candidate{t, f})
 		}
@@ -187,6 +202,7 @@ func distinguish(dead, completed counts) (traits []Trait) {
 			try(f, true)
 		}
 	}
+	found = slices.DeleteFunc(found, func(c candidate) bool { return c.rare() && rareShare[c.fact.field] > maxRareShare })
 	vague := func(c candidate) int {
 		if c.Absent || c.fact.isType {
 			return 1

@@ -254,6 +254,7 @@ func testBulkControls(t *testing.T, s *site, b *tab) {
 func testReleaseAll(t *testing.T, s *site, b *tab) {
 	t.Helper()
 	b.visit("/")
+	b.seeIn(".findings li:has([aria-label='Show held trees'])", "on hold")
 	b.click("Release all")
 	b.click(fmt.Sprintf("Release %d trees", len(s.Held)))
 	b.seeIn(".page-header", "Done")

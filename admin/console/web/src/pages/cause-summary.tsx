@@ -35,7 +35,7 @@ function TraitLink({ trait, of, params }: TraitProps) {
 export function Unusual({ kinds = [], params }: { kinds?: Kind[]; params: DeadParams }) {
   const found = kinds.flatMap((of) =>
     of.traits
-      .filter((trait) => of.completed > 0 && trait.completed === 0 && trait.type !== "worker")
+      .filter((trait) => trait.unusual)
       .slice(0, 2)
       .map((trait) => ({ trait, of })),
   );

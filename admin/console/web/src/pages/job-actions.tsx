@@ -65,7 +65,7 @@ export function JobActions({ job }: { job: Job }) {
           <DeadActions select={select} />
         </>
       )}
-      {operator && state === "cancelled" && job.error?.startsWith("dismissed: ") && (
+      {operator && job.dismissal && (
         <Button icon={Undo2} onClick={() => openDialog(<DecisionDialog action="undismiss" selection={select()} />)}>
           Undismiss
         </Button>

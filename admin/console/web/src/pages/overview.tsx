@@ -1,6 +1,6 @@
 import { CircleCheck, CirclePause, CircleX, Cpu, GitBranch, Hourglass, ListChecks, RotateCcw, TriangleAlert, Unlink } from "lucide";
 import type { Schema } from "../data/api";
-import { count, duration, label, plural } from "../data/format";
+import { capitalize, count, duration, label, plural } from "../data/format";
 import { useQuery } from "../data/query";
 import { href } from "../data/route";
 import { useCan } from "../data/session";
@@ -14,7 +14,7 @@ import { CauseText, Deaths, rowsOf } from "./causes";
 import { Charts } from "./charts";
 import { byFilter } from "./dead-selection";
 import { LiveDialog } from "./live-dialog";
-import { Finding, ProblemFinding } from "./problems";
+import { Finding, LastChange, ProblemFinding } from "./problems";
 import { RetryDialog } from "./retry-dialog";
 import { about } from "./variants";
 
@@ -22,6 +22,10 @@ type Status = Schema["Status"];
 
 function counted(n: Schema["StatusCount"], noun: string): string {
   return plural(n.count, noun, undefined, n.at_least);
+}
+
+function needsAttention(status: Status): boolean {
+  return status.needs_attention || status.problems.some((problem) => problem.needs_attention);
 }
 
 /** The status lists at most ten names. */
@@ -78,12 +82,16 @@ function TopCauses() {
 export function Findings({ status }: { status: Status }) {
   const operator = useCan("operate");
   const { dead_letters, causes, stalled_trees, orphans, held_trees, incomplete_trees, paused_queues, workers } = status;
+  const held = status.problems.filter((problem) => problem.type === "held_jobs" && held_trees.count > 0);
+  const others = status.problems.filter((problem) => !held.includes(problem));
   const problems = (urgent: boolean) =>
-    status.problems.map((problem, i) => problem.needs_attention === urgent && <ProblemFinding key={i} problem={problem} />);
+    others.map((problem, i) => problem.needs_attention === urgent && <ProblemFinding key={i} problem={problem} />);
+  const pausedBy = new Map(Object.entries(status.paused_by ?? {}));
+  const paused = paused_queues.map((queue) => (pausedBy.has(queue) ? `${queue} (by ${pausedBy.get(queue)})` : queue));
   const retry = (params: Record<string, string[]>) => () => openDialog(<RetryDialog selection={byFilter(params)} />);
   return (
     <ul class="findings">
-      {!status.needs_attention && (
+      {!needsAttention(status) && (
         <Finding
           icon={CircleCheck}
           tone="good"
@@ -166,7 +174,17 @@ export function Findings({ status }: { status: Status }) {
           icon={CirclePause}
           tone="warn"
           title={counted(held_trees, "held tree")}
-          detail="Their jobs do not start until they are released, even after a retry."
+          detail={
+            <>
+              Their jobs do not start until they are released, even after a retry.
+              {held.map(({ queue, text, change }) => (
+                <span key={queue}>
+                  <br />
+                  <a href={href("/jobs", { queue, state: "held" })}>{capitalize(text)}</a>. {change && <LastChange change={change} />}
+                </span>
+              ))}
+            </>
+          }
         >
           {operator && (
             <Button
@@ -195,7 +213,7 @@ export function Findings({ status }: { status: Status }) {
         </Finding>
       )}
       {paused_queues.length > 0 && (
-        <Finding icon={CirclePause} tone="warn" title={plural(paused_queues.length, "paused queue")} detail={paused_queues.join(", ")}>
+        <Finding icon={CirclePause} tone="warn" title={plural(paused_queues.length, "paused queue")} detail={paused.join(", ")}>
           <Button href={href("/queues")}>Show queues</Button>
         </Finding>
       )}
@@ -239,7 +257,7 @@ export function Findings({ status }: { status: Status }) {
 
 export function OverviewPage() {
   const query = useQuery("/status", {}, { every: 5 });
-  const attention = query.data?.needs_attention;
+  const attention = query.data && needsAttention(query.data);
   return (
     <Page
       title="Overview"

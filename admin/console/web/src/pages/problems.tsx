@@ -126,6 +126,16 @@ function Remedies({ problem: { type, cause, queue, kind, limit, schedule, job, t
   );
 }
 
+export function LastChange({ change }: { change: NonNullable<Problem["change"]> }) {
+  return (
+    <>
+      <a href={href("/audit", { action: change.action, queue: change.queue })}>Last change</a> <Time at={change.at} /> by{" "}
+      <span>{change.actor}</span>: <span>{[label(change.action), change.summary].filter(Boolean).join(", ")}</span>
+      {change.reason && <span>{` (${change.reason})`}</span>}
+    </>
+  );
+}
+
 /** A problem of the status, with the last change that may have caused it. */
 export function ProblemFinding({ problem }: { problem: Problem }) {
   const { type, text, needs_attention, change, finalizers } = problem;
@@ -134,14 +144,8 @@ export function ProblemFinding({ problem }: { problem: Problem }) {
     <>
       {rest.length > 0 && <span>{`${capitalize(rest.join("; "))}. `}</span>}
       {finalizers && <span>Finalizers: {finalizers.map((id, i) => [i > 0 && ", ", <JobLink key={i} id={id} />])}. </span>}
-      {change && (
-        <>
-          {rest.length > 0 && <br />}
-          <a href={href("/audit", { action: change.action, queue: change.queue })}>Last change</a> <Time at={change.at} /> by{" "}
-          <span>{change.actor}</span>: <span>{[label(change.action), change.summary].filter(Boolean).join(", ")}</span>
-          {change.reason && <span>{` (${change.reason})`}</span>}
-        </>
-      )}
+      {change && rest.length > 0 && <br />}
+      {change && <LastChange change={change} />}
     </>
   );
   return (
