@@ -33,7 +33,7 @@ type Trait struct {
 	DeadShare      float64      `json:"dead_share" doc:"Their share, from 0 to 1, of those in which it can be read."`
 	Completed      int          `json:"completed" doc:"Completed jobs with the trait."`
 	CompletedShare float64      `json:"completed_share" doc:"Their share."`
-	Unusual        bool         `json:"unusual" doc:"It concerns args or tags, and none of the completed jobs has it. Check these jobs before a retry."`
+	Unusual        bool         `json:"unusual" doc:"It concerns args or tags, and no completed job that was read has it."`
 	Usual          []UsualValue `json:"usual" doc:"Up to three values that completed jobs have instead."`
 	Filter         TraitFilter  `json:"filter,omitzero" doc:"Add this and the kind to the filter to select the trait. Some traits have none."`
 }

@@ -18,7 +18,7 @@ func reservedBulks(old, current site) {
 		INSERT INTO coppice.dead_jobs (id, root_id, state, reason, kind, queue, args) VALUES (102, 102, 'dead', 'fatal', 'k', 'undone', '{}');
 		INSERT INTO coppice.jobs (id, root_id, state, kind, queue, args) VALUES (103, 103, 'ready', 'k', 'typo', '{}');
 		SELECT setval('coppice.job_ids', 1000)`)
-	const guarded = `{"kind": "k", "children": [{"wait_for": {"name": "approve"}}]}`
+	const guarded = `{"kind": "k", "children": [{"kind": "coppice.signal", "wait_for": {"name": "approve"}}]}`
 	current.coppice("signal reject --why no", current.output(guarded, current.bin.coppice, "tree", "insert", "-"), "approve")
 	variants := regexp.MustCompile(`"([0-9a-f]{8}:[^"]+)"`).FindAllStringSubmatch(current.coppice("dlq causes --json"), -1)
 	require.Len(t, variants, 2)
