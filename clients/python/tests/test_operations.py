@@ -65,13 +65,14 @@ class OperationsTest(Case):
         self.drain(lambda job: 1, coppice.Client(os.environ["TEST_ENCRYPTING_URL"]))
         self.assertEqual(self.raised(coppice.APIError, list, self.client.results(tree)).type, "encrypted-job")
 
-    def test_a_broken_download_is_repeated_and_a_web_page_is_refused(self):
+    def test_a_broken_download_is_repeated_and_other_servers_are_explained(self):
         row, head = b'{"result":1}\n', b"HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Type: application/x-ndjson\r\n"
         responses = [
             head + b"Transfer-Encoding: chunked\r\n\r\nd\r\n" + row + b"\r\n",
             head + b"Content-Length: 26\r\n\r\n" + row,
             head + b"Content-Length: 26\r\n\r\n" + row * 2,
             b"HTTP/1.0 200 OK\r\nContent-Type: text/html\r\n\r\nSign in",
+            b'HTTP/1.0 404 Not Found\r\n\r\n{"type": "urn:coppice:problem:no-such-route"}',
         ]
 
         class Handler(http.server.BaseHTTPRequestHandler):
@@ -84,6 +85,7 @@ class OperationsTest(Case):
         client = coppice.Client(f"http://127.0.0.1:{server.server_port}", "token")
         self.assertEqual(len(list(client.results(1))), 2)
         self.assertIn("check the URL", str(self.raised(coppice.APIError, client.results, 1)))
+        self.assertIn("server is older", str(self.raised(coppice.APIError, client.results, 1)))
 
     def test_a_chain_runs_in_order_and_waits_for_a_signal(self):
         step = coppice.job("task", queue=self.queue)

@@ -248,7 +248,14 @@ class Client:
 
     def _request(self, method: str, path: str, body: object = None, at_most: float = math.inf, **options: Any) -> Any:
         data = None if body is None else _json.encode(body)
-        return self._transport.request(method, path, data, retry_for=min(self._retry_for, at_most), abort=self._abort, **options)
+        try:
+            return self._transport.request(method, path, data, retry_for=min(self._retry_for, at_most), abort=self._abort, **options)
+        except APIError as error:
+            if error.type != "no-such-route":
+                raise
+            raise APIError(
+                error.status, error.type, f"the server is older than this client, or the URL is wrong: {error.detail}"
+            ) from None
 
 
 def job_id(job: Inserted | InsertedTx | int) -> int:
