@@ -43,8 +43,9 @@ func movedColumns() map[string][]string {
 // fixedColumns returns, by table, the times that stay as they are.
 func fixedColumns() map[string][]string {
 	return map[string][]string{
-		"workers":          {"started_at", "beat_at", "expires_at", "outage_at", "claim_at"}, // a live worker would have renewed its lease
-		"queue_stats":      {"starts_at"},                                                    // whole minutes and hours of the real clock
+		// A live worker would have renewed its lease.
+		"workers":          {"started_at", "beat_at", "expires_at", "outage_at", "claim_at", "reserved_at"},
+		"queue_stats":      {"starts_at"}, // whole minutes and hours of the real clock
 		"goose_db_version": {"tstamp"},
 		// Ticks are dates in a calendar, which cannot move. Each schedule has a clock that moves forward instead.
 		"schedules": {
