@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import dataclasses
+import functools
 import json
 import logging
 import os
+import signal
 import sys
+import threading
 from pathlib import Path
 from typing import Any
 
-from coppice import APIError, Cancel, Children, Client, FanOut, Fatal, Interrupted, Job, Skip, Snooze, Worker
+from coppice import APIError, Cancel, Children, Client, FanOut, Fatal, Interrupted, Job, NotDone, Skip, Snooze, Worker
 
 FACTS = "id root_id parent_id kind queue key priority attempt max_attempts round finalizer tags meta checkpoint"
 COUNTS = "completed dead cancelled removed"
@@ -28,6 +31,27 @@ def record(job: Job, event: str) -> None:
 def applies(job: Job, step: dict[str, Any]) -> bool:
     now = step.get("attempt", job.attempt) == job.attempt and step.get("round", job.round) == job.round
     return now and not ("until" in step and is_open(job, step["until"]))
+
+
+def wait(job: Job, gate: str) -> None:
+    record(job, f"waiting {gate}")
+    while not is_open(job, gate):
+        job.sleep(0.02)
+
+
+def compute(job: Job, gate: str) -> None:
+    record(job, "computing")
+    while not is_open(job, gate):
+        sum(range(100_000))
+
+
+def charge(job: Job, how: str) -> int:
+    record(job, "charge")
+    if how == "wait":
+        wait(job, "charged")
+    elif how != "done":
+        raise NotDone(how) if how == "not done" else RuntimeError(how)
+    return job.attempt
 
 
 def end(job: Job, children: Children | None, do: str, value: Any) -> object:
@@ -61,9 +85,16 @@ def run(job: Job, children: Children | None = None) -> object:
         for step in steps:
             do, value = step["do"], step.get("value")
             if do == "wait":
-                record(job, f"waiting {value}")
-                while not is_open(job, value):
-                    job.sleep(0.02)
+                wait(job, value)
+            elif do == "once":
+                attempt = job.once("charge", functools.partial(charge, job, value))
+                record(job, f"charged in attempt {attempt}")
+            elif do == "compute":
+                compute(job, value)
+            elif do == "block":
+                threading.Event().wait(value)
+            elif do == "crash":
+                os.kill(os.getpid(), signal.SIGKILL)
             elif do == "log":
                 logging.getLogger("script").warning(value)
             elif do == "progress":
@@ -79,11 +110,13 @@ def run(job: Job, children: Children | None = None) -> object:
         record(job, "end")
 
 
-def work(queue: str, concurrency: str, grace: str, lease: str) -> None:
-    worker = Worker(Client(), queues=queue, concurrency=int(concurrency), grace=float(grace), lease=float(lease))
+def work(queue: str, concurrency: str, grace: str, lease: str, *modes: str) -> None:
+    slots: dict[str, Any] = {"processes" if "processes" in modes else "concurrency": int(concurrency)}
+    worker = Worker(Client(), queues=queue, grace=float(grace), lease=float(lease), **slots)
     worker.handler("python")(run)
-    worker.finalizer("python")(run)
-    worker.run()
+    if "no-finalizer" not in modes:
+        worker.finalizer("python")(run)
+    worker.run(until_idle="until-idle" in modes, wait_for_retries="until-idle" in modes)
 
 
 def insert() -> None:

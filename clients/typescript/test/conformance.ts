@@ -13,6 +13,7 @@ import {
   Fatal,
   type Job,
   type JobDocument,
+  NotDone,
   Skip,
   Snooze,
   Worker,
@@ -46,6 +47,13 @@ async function wait(job: ScriptJob, gate: string): Promise<void> {
     job.signal.throwIfAborted();
     await setTimeout(20);
   }
+}
+
+async function charge(job: ScriptJob, how: string): Promise<number> {
+  record(job, "charge");
+  if (how === "wait") await wait(job, "charged");
+  else if (how !== "done") throw how === "not done" ? new NotDone(how) : new Error(how);
+  return job.attempt;
 }
 
 async function collect<T>(values: AsyncIterable<T> | undefined): Promise<T[]> {
@@ -96,6 +104,17 @@ async function run(job: ScriptJob, children?: Children): Promise<unknown> {
     for (const step of steps) {
       if (step.do === "wait") {
         await wait(job, step.value as string);
+      } else if (step.do === "once") {
+        record(job, `charged in attempt ${await job.once("charge", () => charge(job, step.value as string))}`);
+      } else if (step.do === "compute") {
+        record(job, "computing");
+        while (!isOpen(job, step.value as string));
+      } else if (step.do === "block") {
+        await setTimeout(1000 * (step.value as number));
+      } else if (step.do === "crash") {
+        process.kill(process.pid, "SIGKILL");
+      } else if (step.do === "reject") {
+        void Promise.reject(new Error("stray"));
       } else if (step.do === "log") {
         job.logger.info(step.value);
       } else if (step.do === "progress") {
@@ -123,10 +142,13 @@ async function insert(client: Client): Promise<void> {
   }
 }
 
-const [role, queues, concurrency, grace, lease] = process.argv.slice(2);
+const [role, queues, concurrency, grace, lease, ...modes] = process.argv.slice(2);
 if (role === "work") {
-  const worker = new Worker(new Client(), { queues, concurrency: Number(concurrency), grace: Number(grace), lease: Number(lease) });
-  await worker.handler("typescript", run).finalizer("typescript", run).run();
+  const slots = { [modes.includes("processes") ? "processes" : "concurrency"]: Number(concurrency) };
+  const worker = new Worker(new Client(), { queues, ...slots, grace: Number(grace), lease: Number(lease) });
+  if (!modes.includes("no-finalizer")) worker.finalizer("typescript", run);
+  const untilIdle = modes.includes("until-idle");
+  await worker.handler("typescript", run).run({ untilIdle, waitForRetries: untilIdle });
 } else {
   await insert(new Client());
 }

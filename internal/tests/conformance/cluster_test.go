@@ -33,12 +33,20 @@ const (
 	webhookSecret = "whsec_Y29uZm9ybWFuY2Utc3VpdGUtb25seS1zZWNyZXQ="
 
 	frozenQueue = "frozen-"
+	warnedQueue = "warned-"
+)
+
+// The modes of a worker.
+const (
+	inProcesses = "processes" // Python and TypeScript only
+	untilIdle   = "until-idle"
+	noFinalizer = "no-finalizer"
 )
 
 // leaseOf returns the lease of a queue's workers. No test waits for one to expire: see [cluster.rescue]. A worker that
-// was frozen resumes after its next heartbeat, so its lease is shorter.
+// was frozen resumes after its next heartbeat, and warnings follow heartbeats too, so those leases are shorter.
 func leaseOf(queue string) time.Duration {
-	if strings.HasPrefix(queue, frozenQueue) {
+	if strings.HasPrefix(queue, frozenQueue) || strings.HasPrefix(queue, warnedQueue) {
 		return 30 * time.Second
 	}
 	return 5 * time.Minute
@@ -49,6 +57,7 @@ type cluster struct {
 	db     *testdb.DB
 	client *engine.Client
 	env    []string // of the processes that connect to the database
+	modes  []string // of every worker
 
 	api     *balancer
 	servers []*server
@@ -157,14 +166,15 @@ func (c *cluster) remote(t *testing.T, p path, args ...string) *exec.Cmd {
 }
 
 // startWorker starts a worker for the kind of a path.
-func (c *cluster) startWorker(t *testing.T, p path, queue string, concurrency int) *process {
+func (c *cluster) startWorker(t *testing.T, p path, queue string, concurrency int, modes ...string) *process {
 	t.Helper()
+	modes = slices.Concat(modes, c.modes)
 	application, lease := rand.Text(), leaseOf(queue)
 	work := func(kind map[string]any) *exec.Cmd {
 		file := writeFile(t, "coppice.json", toJSON(map[string]any{
 			"queues": map[string]int{queue: concurrency}, "grace": grace.Seconds(), "lease": lease.Seconds(), "kinds": map[path]any{p: kind},
 		}))
-		return c.connected(application, coppiceLine("work", "--config", file))
+		return c.connected(application, coppiceLine("work", "--config", file, fmt.Sprint("--until-idle=", slices.Contains(modes, untilIdle))))
 	}
 	var cmd *exec.Cmd
 	switch p {
@@ -178,6 +188,9 @@ func (c *cluster) startWorker(t *testing.T, p path, queue string, concurrency in
 		}})
 	default:
 		cmd = c.remote(t, p, "work", queue, strconv.Itoa(concurrency), fmt.Sprint(grace.Seconds()), fmt.Sprint(lease.Seconds()))
+	}
+	if p != command && p != webhook {
+		cmd.Args = append(cmd.Args, modes...)
 	}
 	worker := start(t, cmd)
 	worker.application = application

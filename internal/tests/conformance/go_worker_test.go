@@ -8,6 +8,7 @@ import (
 	"errors"
 	"os"
 	"os/signal"
+	"slices"
 	"strconv"
 	"syscall"
 	"time"
@@ -20,10 +21,12 @@ import (
 
 func (script) Kind() string { return string(inGo) }
 
-// runGoWorker serves a queue with a concurrency.
+// runGoWorker serves a queue with a concurrency, in the modes that follow.
 func runGoWorker(args []string) error {
 	handlers := engine.NewRegistry()
-	engine.MustFinalize(handlers, handle)
+	if !slices.Contains(args[2:], noFinalizer) {
+		engine.MustFinalize(handlers, handle)
+	}
 	engine.MustWork(handlers, func(ctx context.Context, job *engine.Job[script]) (json.RawMessage, error) {
 		return handle(ctx, job, nil)
 	})
@@ -91,6 +94,26 @@ func handle(ctx context.Context, job *engine.Job[script], kids *engine.Children)
 		err = engine.FanOut(children...)
 	}
 	return outcome.Value, err
+}
+
+// charge runs a once-only step, whose result is the attempt that it ran in.
+func (a *attempt) charge(ctx context.Context, how string) error {
+	n, err := engine.Effect(ctx, engine.Once, "charge", func(ctx context.Context) (int, error) {
+		a.record("charge")
+		switch how {
+		case "done":
+			return a.Attempt, nil
+		case "wait":
+			return a.Attempt, a.wait(ctx, "charged")
+		case "not done":
+			return 0, engine.NotDone(errors.New(how))
+		}
+		return 0, errors.New(how)
+	})
+	if err == nil {
+		a.record("charged in attempt " + strconv.Itoa(n))
+	}
+	return err
 }
 
 func readFamily(ctx context.Context, kids *engine.Children) (f family, err error) {

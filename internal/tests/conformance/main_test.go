@@ -29,13 +29,18 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// begin skips the test unless the suite was asked for.
+// begin starts a parallel test of the suite.
 func begin(t *testing.T) {
+	t.Helper()
+	skipUnlessAsked(t)
+	t.Parallel()
+}
+
+func skipUnlessAsked(t *testing.T) {
 	t.Helper()
 	if os.Getenv(binaryEnv) == "" {
 		t.Skip("make test-conformance runs it")
 	}
-	t.Parallel()
 }
 
 // path is one way to insert or run a job. A worker's path is also the kind of its jobs.

@@ -53,24 +53,45 @@ func runScenarios() []runScenario {
 		{"group in order", groupInOrder},
 		{"diamond", diamond},
 		{"failure job", failureJob},
+		{"once-only steps", onceOnlySteps},
+		{"killed in a step", killedInAStep},
+		{"trace context", traceContext},
+		{"until idle", waitsForRetries},
+		{"missing finalizer", missingFinalizer},
 	}
 }
 
 func TestRun(t *testing.T) {
 	begin(t)
-	runAll(t, newCluster(t, false), runScenarios())
+	c := newCluster(t, false)
+	c.startAll(t)
+	runAll(t, c, runPaths(), runScenarios())
+}
+
+func TestRunInProcesses(t *testing.T) {
+	begin(t)
+	c, paths := newCluster(t, false), []path{python, typescript}
+	c.modes = []string{inProcesses}
+	c.serve(t, 2)
+	for _, p := range append(paths, inGo) {
+		c.startWorker(t, p, tree.DefaultQueue, 8)
+	}
+	runAll(t, c, paths, runScenarios())
 }
 
 func TestRunEncrypted(t *testing.T) {
 	begin(t)
-	runAll(t, newCluster(t, true), []runScenario{{"encrypted payloads", encryptedPayloads}, {"diamond", diamond}, {"failure job", failureJob}})
+	c := newCluster(t, true)
+	c.startAll(t)
+	runAll(t, c, runPaths(), []runScenario{
+		{"encrypted payloads", encryptedPayloads}, {"diamond", diamond}, {"failure job", failureJob}, {"once-only steps", onceOnlySteps},
+	})
 }
 
-func runAll(t *testing.T, c *cluster, scenarios []runScenario) {
+func runAll(t *testing.T, c *cluster, paths []path, scenarios []runScenario) {
 	t.Helper()
-	c.startAll(t)
 	for _, s := range scenarios {
-		for _, p := range runPaths() {
+		for _, p := range paths {
 			t.Run(s.name+"/"+string(p), func(t *testing.T) {
 				skipException(t, s.name, p)
 				t.Parallel()

@@ -147,6 +147,8 @@ func (a *attempt) run(ctx context.Context) (step, error) {
 			err = a.wait(ctx, fromJSON[string](s.Value))
 		case "progress":
 			err = a.progress(0.5, s.Value)
+		case "once":
+			err = a.charge(ctx, fromJSON[string](s.Value))
 		case "log":
 			fmt.Fprintln(a.log, fromJSON[string](s.Value))
 		case "facts":

@@ -1,0 +1,43 @@
+//go:build unix
+
+package conformance
+
+import (
+	"syscall"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/tree"
+)
+
+func onceOnlySteps(r *trial) {
+	id := r.begin(r.job(do("once", "not done").inAttempt(1), do("once", "done"), do("retry", "no").inAttempt(2)))
+	assert.Equal(r.t, 3, r.reaches(id, tree.Completed).Attempt)
+	assert.Len(r.t, r.events(id, "charge"), 2)
+	assert.Len(r.t, r.events(id, "charged in attempt 2"), 2)
+
+	id = r.begin(r.job(do("once", "no response")))
+	assert.Regexp(r.t, `step "charge": .*no response`, r.dies(id, tree.ReasonEffectInFlight).Error)
+	assert.Len(r.t, r.events(id, "charge"), 1)
+
+	// An attempt may time out before its step, or just as that begins.
+	id = r.begin(r.job(do("once", "wait")).withAttempts(50), tree.Timeout(time.Second))
+	r.dies(id, tree.ReasonEffectInFlight)
+	assert.Contains(r.t, r.failures(id), tree.OutcomeTimeout)
+	assert.LessOrEqual(r.t, len(r.events(id, "charge")), 1)
+}
+
+func killedInAStep(r *trial) {
+	queue := "killed-" + string(r.path)
+	worker := r.startWorker(r.t, r.path, queue, 1)
+	id := r.begin(r.job(do("once", "wait")).inQueue(queue))
+	pid := r.await(id, "waiting charged").PID
+	require.NoError(r.t, syscall.Kill(pid, syscall.SIGKILL))
+	if pid == worker.cmd.Process.Pid {
+		r.rescue(r.t, r.row(id).Worker)
+	}
+	r.dies(id, tree.ReasonEffectInFlight)
+	assert.Len(r.t, r.events(id, "charge"), 1)
+}
