@@ -76,7 +76,13 @@ func TestRunInProcesses(t *testing.T) {
 	for _, p := range append(paths, inGo) {
 		c.startWorker(t, p, tree.DefaultQueue, 8)
 	}
-	runAll(t, c, paths, runScenarios())
+	runAll(t, c, paths, append(runScenarios(), runScenario{"crash", crashedProcess}))
+}
+
+func crashedProcess(r *trial) {
+	job := r.job(do("crash").inAttempt(1))
+	r.result(r.begin(job))
+	assert.Equal(r.t, 1, r.reaches(r.begin(job, tree.OnLost(tree.LostDeadLetter)), tree.Dead).Attempt)
 }
 
 func TestRunEncrypted(t *testing.T) {
