@@ -3,6 +3,7 @@
 package conformance
 
 import (
+	"slices"
 	"strconv"
 	"syscall"
 	"testing"
@@ -170,7 +171,8 @@ func TestAMixedTreeSurvivesTheKillOfEveryProcess(t *testing.T) {
 	m.killOneServer(python)
 	m.killOneServer(typescript)
 	m.killBothServers(python, typescript)
-	for _, p := range runPaths() {
+	// The Go worker is last. Its jobs hold back the other finalizers, and after a second loss they would run one at a time.
+	for _, p := range slices.Backward(runPaths()) {
 		m.killWorker(p, "finalizer of "+string(p))
 	}
 
