@@ -37,7 +37,7 @@ const (
 	// While others wait for the memory that it has reserved, a body must deliver minProgress bytes in each progressInterval.
 	minProgress      = 512 << 10
 	progressInterval = time.Second
-	// drainTime is how long the rest of a refused body is discarded. Many clients see no response unless they could send it all.
+	// drainTime is how long a refused body may take for each minProgress bytes.
 	drainTime = time.Second
 	// collectAbove is the reservation from which a request's garbage is collected at once.
 	collectAbove = 256 << 20
@@ -214,9 +214,7 @@ func (b *body) refuse(err error) error {
 	if isProblem && p.Status == http.StatusRequestTimeout {
 		return p
 	}
-	if b.control.SetReadDeadline(time.Now().Add(drainTime)) == nil {
-		_, _ = io.Copy(io.Discard, b.source)
-	}
+	b.drain()
 	switch exceeded, ok := errors.AsType[*bounded.Error](err); {
 	case isProblem, isType[*http.MaxBytesError](err):
 		return err
@@ -230,6 +228,15 @@ func (b *body) refuse(err error) error {
 		return invalidAt("body", treedoc.TooDeep(err))
 	}
 	return invalidAt("body", err)
+}
+
+// drain discards the rest of the body, unless it stalls. Many clients see no response unless they could send it all.
+func (b *body) drain() {
+	for b.control.SetReadDeadline(time.Now().Add(drainTime)) == nil {
+		if _, err := io.CopyN(io.Discard, b.source, minProgress); err != nil {
+			return
+		}
+	}
 }
 
 // handled gives back the memory that sending the response does not need, since the client may be slow to read it.
