@@ -19,11 +19,11 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// waiting waits until n statements wait for a lock.
+// waiting waits until n statements wait for a lock. Their wait events would lag behind a release, and lapse during a signal.
 func (k *fixture) waiting(n int) {
 	k.t.Helper()
 	k.eventually(func() bool {
-		return one[int](k, `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`) == n
+		return one[int](k, `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND pg_blocking_pids(pid) <> '{}'`) == n
 	}, "%d statements that wait for a lock", n)
 }
 
@@ -193,7 +193,7 @@ func TestBatchIsCancelledWhenAllItsCallersLeave(t *testing.T) {
 	})
 	k.awaitQueuedInserts(3)
 	open()
-	// Not any lock: the gate's may still be listed, and the server ignores a cancellation that overtakes its statement.
+	// Not any lock, since the server ignores a cancellation that overtakes its statement.
 	k.eventually(func() bool {
 		return one[int](k, `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory'`) == 1
 	}, "the batch does not wait in the trigger")
@@ -266,7 +266,8 @@ func TestInsertsOfACancelledBatchAreRetriedSeparately(t *testing.T) {
 	k.SetInsertMaxWait(testTimeout)
 	open := k.gate()
 	cancelAll := func() {
-		k.exec(`SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`)
+		k.exec(`SELECT pg_cancel_backend(pid) FROM unnest(ARRAY(
+			SELECT pid FROM pg_stat_activity WHERE datname = current_database() AND pg_blocking_pids(pid) <> '{}')) AS pid`)
 	}
 	var first, others sync.WaitGroup
 	for range 2 {

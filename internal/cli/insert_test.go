@@ -266,7 +266,7 @@ func TestAnInsertWithoutAnAnswerSaysSo(t *testing.T) {
 	done := make(chan result)
 	go func() { done <- f.cli("").run("job", "insert", "--kind", "task") }()
 	f.WaitBlocked(1)
-	f.Exec(`SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`)
+	f.KillBlocked()
 	(<-done).fails(exitDatabase, "may or may not have been committed")
 }
 
@@ -282,8 +282,7 @@ func TestWaitSurvivesALostConnection(t *testing.T) {
 			defer close(ended)
 			defer unlock()
 			f.WaitBlocked(1)
-			f.Exec(`SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity
-				WHERE datname = current_database() AND wait_event_type = 'Lock'`)
+			f.KillBlocked()
 		}()
 	}, func() { <-ended }, f.complete("default", "7"))
 	got := c.run("tree", "wait", id.String())

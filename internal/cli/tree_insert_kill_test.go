@@ -35,7 +35,7 @@ func (c *importCase) holdCommit(condition string) (release func()) {
 	}
 }
 
-const waitingBackends = `pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`
+const waitingBackends = `pg_stat_activity WHERE datname = current_database() AND pg_blocking_pids(pid) <> '{}'`
 
 func (c *importCase) awaitBlocked(n int) {
 	c.t.Helper()

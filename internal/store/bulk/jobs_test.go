@@ -285,10 +285,9 @@ func TestBulkOnALargeTreeContinuesAfterAKillAndALock(t *testing.T) {
 	go func() { died <- storetest.ErrorOf(crashing.StepBulk(context.Background(), id)) }()
 	k.WaitBlocked(1)
 	require.True(t, k.MustStepBulk(id).Busy)
-	k.Exec(`SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`)
+	k.KillBlocked()
 	require.Error(t, <-died)
 	open()
-	k.Exec(`SELECT FROM coppice.job_bulks FOR UPDATE`) // the server notifies the client before it releases the locks
 	require.Equal(t, 5_000, jobsWhere(k, `held`))
 
 	unlock := k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(large[7_000]))

@@ -70,10 +70,6 @@ func (k *prefetchFixture) await(query string, want int) {
 	require.Eventually(k.T, func() bool { return k.QueryInt(query) == want }, storetest.Timeout, 2*time.Millisecond, query)
 }
 
-func (k *prefetchFixture) killBlocked() {
-	k.Exec(`SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`)
-}
-
 func (k *prefetchFixture) requireRestored(b *store.Bulk, n int64) {
 	k.T.Helper()
 	require.Equal(k.T, []int64{n, n, n, n}, []int64{b.Done - b.Failed, b.Entries, b.Trees, b.Jobs})
@@ -109,7 +105,7 @@ func TestPrefetchedStepRollsBackIfTheCurrentStepFails(t *testing.T) {
 	wait := k.run(k.WithPoolSize(3))
 	k.WaitBlocked(1)
 	k.await(waitingForTurn, 1)
-	k.killBlocked()
+	k.KillBlocked()
 	k.WaitBlocked(1)
 	require.Equal(t, 1000, k.QueryInt(liveJobs))
 	open()
@@ -123,7 +119,7 @@ func TestPrefetchedStepIsOvertaken(t *testing.T) {
 		meanwhile func(*prefetchFixture)
 		restored  int64
 	}{
-		"connection lost": {(*prefetchFixture).killBlocked, prefetchEntries},
+		"connection lost": {(*prefetchFixture).KillBlocked, prefetchEntries},
 		"other process":   {func(k *prefetchFixture) { require.Zero(k.T, k.MustStepBulk(k.bulk).Taken) }, prefetchEntries},
 		"cancelled": {func(k *prefetchFixture) {
 			require.NoError(k.T, storetest.ErrorOf(k.CancelBulk(k.T.Context(), k.bulk, storetest.Actor())))

@@ -101,11 +101,10 @@ func TestBulkContinuesAfterProcessDiesMidStep(t *testing.T) {
 	require.True(t, other.Busy, "only one process steps a bulk at a time")
 	require.NotZero(t, other.Wait)
 	require.EqualValues(t, 1000, other.Done)
-	k.Exec(`SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`)
+	k.KillBlocked()
 	require.Error(t, <-died)
 	open()
-	// The server notifies the client before it releases the locks.
-	require.Eventually(t, func() bool { return !k.MustStepBulk(b.ID).Busy }, storetest.Timeout, 2*time.Millisecond)
+	require.False(t, k.MustStepBulk(b.ID).Busy)
 	got := k.RunBulk(b.ID)
 	require.Equal(t, store.BulkDone, got.State)
 	require.Equal(t, []int64{2500, 2500, 2500}, []int64{got.Done, got.Entries, got.Jobs})

@@ -142,7 +142,7 @@ func TestKeyedClaimReportsHowLongItWaitedForOthers(t *testing.T) {
 	}()
 	k.WaitBlocked(1)
 	waited := k.QueryInt(`SELECT (extract(epoch FROM clock_timestamp() - query_start) * 1e6)::bigint FROM pg_stat_activity
-		WHERE datname = current_database() AND wait_event_type = 'Lock'`)
+		WHERE datname = current_database() AND pg_blocking_pids(pid) <> '{}'`)
 	done()
 	got := <-claimed
 	require.NotNil(t, got)

@@ -46,6 +46,14 @@ func (k *Fixture) WaitBlocked(n int) {
 	}, Timeout, 2*time.Millisecond, "%d statements that wait for a lock", n)
 }
 
+// KillBlocked ends the sessions on the test's database that wait for a lock, and returns once they have released their own.
+// It does not go by wait events, because a waiting session has none while it handles a signal.
+func (k *Fixture) KillBlocked() {
+	k.T.Helper()
+	k.Exec(`SELECT pg_terminate_backend(pid, 60000) FROM unnest(ARRAY(
+		SELECT pid FROM pg_stat_activity WHERE datname = current_database() AND pg_blocking_pids(pid) <> '{}')) AS pid`)
+}
+
 // IsBlocked reports whether the named session is waiting for a lock of the given kind, or of any kind if kind is empty.
 func (k *Fixture) IsBlocked(name, kind string) bool {
 	return k.QueryInt(`SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND application_name = $1
