@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/admin/api/internal/param"
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/ops"
+	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -49,6 +50,7 @@ func planDeadLetters(ctx context.Context, c *call, in *struct{ Body planRequest 
 	if err != nil {
 		return out, err
 	}
+	ctx = deadletter.ClassifyOnce(ctx)
 	inParts, resolve := in.Body.Quick || in.Body.Cursor != "", c.selectDead
 	if inParts {
 		resolve = c.resolveDead
