@@ -57,13 +57,16 @@ var completedSQL = `WITH newest AS MATERIALIZED (` + historySQL + ` ORDER BY id 
 		CROSS JOIN LATERAL ((` + historySQL + ` WHERE id < a.id ORDER BY id DESC LIMIT $7::integer)
 			UNION ALL (` + historySQL + ` WHERE id >= a.id ORDER BY id LIMIT $7::integer)) h
 	), found AS (
-		SELECT *, row_number() OVER (PARTITION BY kind ORDER BY hashint8(id)) AS n FROM (
-			SELECT DISTINCT id, finished_at, kind FROM (TABLE newest UNION ALL TABLE nearby) h
-			WHERE ran AND kind = ANY ($3::text[]) AND ($4::text[] IS NULL OR queue = ANY ($4::text[])) AND ` + jobsql.Visible("h.queue") + `) h
+		SELECT *, row_number() OVER (PARTITION BY kind ORDER BY hash) AS n FROM (
+			SELECT DISTINCT array_position($3::text[], kind::text) AS kind, hashint8(id) AS hash, id, finished_at
+			FROM (TABLE newest UNION ALL TABLE nearby) h WHERE ran AND kind = ANY ($3::text[])
+				AND ($4::text[] IS NULL OR queue = ANY ($4::text[]))
+				AND queue <> ALL (ARRAY(SELECT name FROM {s}.queues q WHERE hidden AND NOT (` + jobsql.Visible("q.name") + `)))
+			ORDER BY 1, 2) h
 	)
 	SELECT h.* FROM found f CROSS JOIN LATERAL (
 		SELECT id, kind, args, tags, worker_id FROM {s}.history WHERE id = f.id AND finished_at = f.finished_at LIMIT 1) h
-	WHERE f.n <= ($5::integer[])[array_position($3::text[], f.kind::text)]`
+	WHERE f.n <= ($5::integer[])[f.kind]`
 
 // longHistorySQL is true if history_id has more than $1 entries.
 const longHistorySQL = `SELECT (SELECT id FROM {s}.history ORDER BY id DESC OFFSET $1::integer LIMIT 1) IS NOT NULL`

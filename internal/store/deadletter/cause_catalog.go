@@ -34,6 +34,8 @@ type sampledGroup struct {
 	Sample      tree.ID
 	Root        int64  // of Sample
 	Error       string // of Sample, redacted
+
+	byPattern *errorClass // remembered by classOf
 }
 
 // sampleGroups selects the largest matching groups and a random sample of the others. If the filter selects whole
@@ -239,10 +241,12 @@ func (c *catalog) classOf(g *sampledGroup) *errorClass {
 	if class := c.byGroup[key]; class != nil || key.scope != scopeText {
 		return class
 	}
-	if i := slices.IndexFunc(c.patterned, func(class *errorClass) bool { return class.matches(g.Error) }); i >= 0 {
-		return c.patterned[i]
+	if g.byPattern == nil {
+		if i := slices.IndexFunc(c.patterned, func(class *errorClass) bool { return class.matches(g.Error) }); i >= 0 {
+			g.byPattern = c.patterned[i]
+		}
 	}
-	return nil
+	return g.byPattern
 }
 
 func (e *errorClass) matches(text string) bool {
