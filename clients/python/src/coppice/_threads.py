@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import queue
 import threading
+from collections import deque
 from collections.abc import Callable, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any, Generic, TypeVar
@@ -18,7 +19,9 @@ class Threads(Generic[_T]):
 
     def __init__(self, work: Callable[[_T], None], limit: int) -> None:
         self._work, self._limit = work, limit
-        self._queue: queue.SimpleQueue[_T | None] = queue.SimpleQueue()
+        self._items: deque[_T] = deque()
+        self._wakeups: queue.SimpleQueue[bool] = queue.SimpleQueue()  # False ends a thread
+        self._waking = False
         self._unfinished: set[_T] = set()
         self._count = 0
 
@@ -33,17 +36,30 @@ class Threads(Generic[_T]):
                     raise
                 log.warning("coppice: going on with %d threads: %s", self._count, error)
                 break
-        for item in items:
-            self._queue.put(item)
+        self._items.extend(items)
+        self._wake()
 
     def close(self) -> None:
-        self._queue.put(None)
+        self._wakeups.put(False)
+
+    def _wake(self) -> None:
+        """Wakes one thread, which wakes the next. Waking one for each item would cost more than a short handler."""
+        if self._items and not self._waking:
+            self._waking = True
+            self._wakeups.put(True)
 
     def _run(self) -> None:
-        while (item := self._queue.get()) is not None:
-            self._work(item)
-            self._unfinished.discard(item)
-            del item
+        while self._wakeups.get():
+            self._waking = False
+            while True:
+                try:
+                    item = self._items.popleft()
+                except IndexError:
+                    break
+                self._wake()
+                self._work(item)
+                self._unfinished.discard(item)
+                del item
         self.close()
 
 
