@@ -35,6 +35,8 @@ const startSlice = 0.005;
 const maxBlock = 3600;
 /** For how long hung handlers may fill every slot before the run fails. */
 const maxStuck = 60;
+/** For how long after the end of a job others are prefetched. */
+const prefetchFor = 1;
 /** After so many failures in a row, requests count as failing. */
 const failing = 3;
 
@@ -53,6 +55,10 @@ export class Runner {
   /** The attempts that are running, or whose outcome is not yet recorded. */
   readonly #held = new Set<Attempt>();
   readonly #warned = new Set<string>();
+  /** The attempts that wait for a slot. */
+  readonly #prefetched: Attempt[] = [];
+  readonly #startNow = new Trigger();
+  #lastEnd = -Infinity;
   #running = 0;
   #claiming = false;
   #claimFailures = 0;
@@ -84,7 +90,7 @@ export class Runner {
 
   async #work(): Promise<void> {
     const children = this.#pool?.run(this.#stopping.signal, this.#ended.signal) ?? [];
-    const tasks = [...children, this.#claimLoop(), this.#heartbeatLoop(), this.#settler.run(), this.#progressLoop()];
+    const tasks = [...children, this.#claimLoop(), this.#prefetchLoop(), this.#heartbeatLoop(), this.#settler.run(), this.#progressLoop()];
     const loops = tasks.map((task) => this.#guard(task));
     const runningLogs = setInterval(() => this.#logs.addRunning(this.#held), 1000).unref();
     await this.#supervise(Infinity, () => this.stops > 0);
@@ -96,6 +102,7 @@ export class Runner {
     for (const attempt of this.#held) attempt.interrupt("shutdown");
     await this.#supervise(lastWait, () => this.#held.size === 0 || this.stops > 2);
     this.#ended.abort();
+    this.#startNow.fire();
     this.#beatNow.fire();
     await Promise.all(loops);
     for (const attempt of this.#held) this.#warn(`stopping without the outcome of ${attempt.label}, which will run again`);
@@ -139,6 +146,7 @@ export class Runner {
     let lastLive = now();
     for (const deadline = now() + seconds; !done() && !this.#error && now() < deadline; await sleep(tick)) {
       catchStrayErrors();
+      if (this.#prefetched.length > 0) this.#startNow.fire();
       const [time, expired] = [now(), this.#expired()];
       let [busyUntil, hung] = [0, 0];
       for (const attempt of this.#held) {
@@ -188,8 +196,27 @@ export class Runner {
 
   /** A slot is free when its handler ends, so that the next claim overlaps with the settle, but outcomes do not pile up. */
   #freeSlots(): number {
-    const { concurrency } = this.settings;
-    return Math.min(this.#pool?.idle ?? concurrency - this.#running, Math.min(2 * concurrency, maxHeld) - this.#held.size);
+    const [slots, prefetched] = [this.settings.concurrency + this.#prefetchLimit(), this.#prefetched.length];
+    if (prefetched > this.settings.prefetch / 2) return 0;
+    return Math.min(this.#pool?.idle ?? slots - this.#running - prefetched, Math.min(2 * slots, maxHeld) - this.#held.size);
+  }
+
+  #prefetchLimit(): number {
+    return this.stops === 0 && now() < this.#lastEnd + prefetchFor ? this.settings.prefetch : 0;
+  }
+
+  /** Fills free slots with prefetched jobs, and leaves those that cannot start soon to other workers. */
+  async #prefetchLoop(): Promise<void> {
+    while (!this.#ended.signal.aborted) {
+      await this.#startNow.wait();
+      await setImmediate();
+      await this.#startAll(this.#prefetched.splice(0, this.settings.concurrency - this.#running));
+      for (const attempt of this.#prefetchLimit() ? [] : this.#prefetched.splice(0)) {
+        attempt.conclude({ outcome: "release" });
+        this.#settler.add(attempt);
+      }
+      this.#slotFreed.fire();
+    }
   }
 
   async #claimLoop(): Promise<void> {
@@ -255,6 +282,12 @@ export class Runner {
   async #accept(registration: Registration, jobs: Facts[]): Promise<void> {
     const attempts = jobs.map((facts) => new Attempt(this.transport, registration.path, facts, this.settings.timeout));
     for (const attempt of attempts) this.#held.add(attempt);
+    if (!this.settings.prefetch || registration.gone) return this.#startAll(attempts);
+    this.#prefetched.push(...attempts);
+    this.#startNow.fire();
+  }
+
+  async #startAll(attempts: Attempt[]): Promise<void> {
     this.#running += attempts.length;
     let [sliceStart, expired] = [now(), this.#expired()];
     for (const attempt of attempts) {
@@ -265,7 +298,7 @@ export class Runner {
         sliceStart = time = now();
         expired = this.#expired();
       }
-      if (this.stops > 0 || attempt.reason || registration.gone || expired || this.#pool?.idle === 0) {
+      if (this.stops > 0 || attempt.reason || this.#registration?.gone || expired || this.#pool?.idle === 0) {
         this.#beatNow.fire();
         attempt.conclude({ outcome: "release" });
         this.#onEnd(attempt);
@@ -292,6 +325,8 @@ export class Runner {
 
   readonly #onEnd = (attempt: Attempt): void => {
     this.#running--;
+    this.#lastEnd = now();
+    if (this.#prefetched.length > 0) this.#startNow.fire();
     this.#settler.add(attempt);
     this.#slotFreed.fire();
   };

@@ -12,7 +12,7 @@ import type { WorkerOptions } from "./worker.js";
 export const maxHeld = 10_000;
 
 const processOptions = ["maxJobsPerProcess", "maxMemoryPerProcess", "program"] as const;
-const names = ["queues", "concurrency", "lease", "timeout", "grace", "name", "health", "processes", ...processOptions];
+const names = ["queues", "concurrency", "prefetch", "lease", "timeout", "grace", "name", "health", "processes", ...processOptions];
 
 export type Settings = ReturnType<typeof readOptions>;
 
@@ -21,7 +21,7 @@ export function readOptions(options: WorkerOptions) {
   const unknown = Object.keys(options).find((key) => !names.includes(key));
   if (unknown) throw new TypeError(`unknown option ${unknown}; expected one of ${names.join(", ")}`);
   const processes = options.processes === true ? availableParallelism() : options.processes === false ? 0 : (options.processes ?? 0);
-  const { queues = "default", concurrency = 10, lease = 30, timeout = 600, grace = 10, name, health } = options;
+  const { queues = "default", concurrency = 10, prefetch = 0, lease = 30, timeout = 600, grace = 10, name, health } = options;
   const { maxJobsPerProcess = Infinity, maxMemoryPerProcess = Infinity, program } = options;
   const listed = typeof queues === "string" ? [queues] : [...queues];
   if (listed.length === 0) throw new RangeError("queues is empty");
@@ -31,6 +31,10 @@ export function readOptions(options: WorkerOptions) {
   if (!Number.isInteger(concurrency) || concurrency < 1 || concurrency > maxHeld) {
     throw new RangeError(`concurrency is a whole number from 1 to 10,000, not ${concurrency}`);
   }
+  if (!Number.isInteger(prefetch) || prefetch < 0 || prefetch > 1000) {
+    throw new RangeError(`prefetch is a whole number from 0 to 1,000, not ${prefetch}`);
+  }
+  if (prefetch && processes) throw new TypeError("prefetch cannot be combined with processes");
   const needless = processOptions.find((key) => !processes && options[key] !== undefined);
   if (needless) throw new TypeError(`${needless} needs processes`);
   if (!(maxJobsPerProcess >= 1 && maxMemoryPerProcess >= 1))
@@ -42,6 +46,7 @@ export function readOptions(options: WorkerOptions) {
   return {
     queues: listed,
     concurrency: processes || concurrency,
+    prefetch,
     lease,
     timeout,
     grace,

@@ -15,6 +15,8 @@ export interface WorkerOptions {
   queues?: string | readonly string[];
   /** How many jobs run at once. By default, 10. */
   concurrency?: number;
+  /** For short jobs: how many more to claim in advance. A crash counts them as started. By default, 0. */
+  prefetch?: number;
   /** Its jobs run again if the worker is silent for this long. By default, 30. */
   lease?: number;
   /** The limit of jobs that have none of their own; 0 means none. By default, 600. */

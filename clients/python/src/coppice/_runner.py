@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import contextlib
+import math
 import os
 import socket
 import threading
 import time
+from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
@@ -26,6 +28,7 @@ _TICK = 0.05  # between checks of timeouts, the lease and requests to stop
 _CLAIM_WAIT = 20
 _IDLE_WAIT = 0.25  # replaces _CLAIM_WAIT in a run until idle
 _LAST_WAIT = 5  # after the grace period, for interrupted handlers and unsent outcomes
+_PREFETCH_FOR = 1  # seconds after the end of a job
 _MAX_HELD = 10_000  # a heartbeat lists no more
 
 
@@ -72,6 +75,9 @@ class Runner:
         self._registration: _Registration | None = None
         self._held: set[Attempt] = set()  # until their outcome is recorded
         self._running: set[Attempt] = set()  # until they have an outcome; each takes a slot
+        self._prefetched: deque[Attempt] = deque()  # until they have a slot
+        self._taking = threading.Lock()  # guards removals from _prefetched
+        self._last_end = -math.inf
 
     def run(self) -> None:
         probes = {"/healthz": lambda: self._executor.stuck is None, "/readyz": self._ready}
@@ -79,10 +85,9 @@ class Runner:
             self._run()
 
     def _ready(self) -> bool:
-        registration, sent = self._registration, self._claim_sent
-        registered = registration is not None and not registration.gone and not registration.expired()
+        sent = self._claim_sent
         reachable = self._failed_beats < 3 and (sent is None or time.monotonic() < sent + 2 * _CLAIM_WAIT)
-        return registered and reachable and self._executor.ready and not self._stops()
+        return reachable and self._may_start() and not self._stops()
 
     def _run(self) -> None:
         self._executor.start(self._finish)
@@ -118,15 +123,45 @@ class Runner:
         return list(self._held.copy())
 
     def _finish(self, attempt: Attempt, item: bytes) -> None:
+        self._last_end = time.monotonic()
         try:
             self._running.remove(attempt)  # atomic; a lock here would make the handlers' threads take turns
         except KeyError:
             return
         if attempt.cancelled and attempt.reason is None and self._stops():  # the application's event loop is ending
             item, attempt.log_status = attempt.item(outcome="release"), "interrupted"
-        if not self._claim_now.is_set():
+        self._start_prefetched()
+        if not self._claim_now.is_set() and len(self._prefetched) <= self._settings.prefetch // 2:
             self._claim_now.set()
         self._settler.add(attempt, item)
+
+    def _may_start(self) -> bool:
+        registration = self._registration
+        registered = registration is not None and not registration.gone and not registration.expired()
+        return registered and self._executor.ready and not self._stopping.event.is_set()
+
+    def _prefetch_limit(self) -> int:
+        return self._settings.prefetch if time.monotonic() < self._last_end + _PREFETCH_FOR else 0
+
+    def _start_prefetched(self) -> None:
+        """Fills the free slots. A thread that holds the lock looks again afterward, so no other waits for it."""
+        slots = self._executor.slots
+        while self._prefetched and len(self._running) < slots and not self._stops() and self._may_start() and self._taking.acquire(False):
+            try:
+                attempts = [self._prefetched.popleft() for _ in range(min(len(self._prefetched), slots - len(self._running)))]
+                self._running.update(attempts)
+                self._executor.submit(attempts)
+            finally:
+                self._taking.release()
+
+    def _release_prefetched(self) -> None:
+        """Leaves jobs that cannot start soon to other workers."""
+        self._start_prefetched()
+        if self._prefetched and not (self._may_start() and self._prefetch_limit()):
+            with self._taking:
+                while self._prefetched:
+                    attempt = self._prefetched.popleft()
+                    self._settler.add(attempt, attempt.item(outcome="release"))
 
     def _forget(self, attempts: list[Attempt]) -> None:
         for attempt in attempts:
@@ -135,6 +170,7 @@ class Runner:
         self._claim_now.set()
 
     def _supervise(self) -> None:
+        self._release_prefetched()
         running = list(self._running.copy())
         self._executor.supervise(running)
         if self._executor.error is not None and not self._stops():
@@ -218,9 +254,9 @@ class Runner:
             self._claim_now.clear()
             if self._stopping.event.is_set():
                 return 0
-            slots = self._executor.slots
-            free = min(slots - len(self._running), min(2 * slots, _MAX_HELD) - len(self._held))
-            if free > 0 and self._executor.ready:
+            slots, prefetched = self._executor.slots + self._prefetch_limit(), len(self._prefetched)
+            free = min(slots - len(self._running) - prefetched, min(2 * slots, _MAX_HELD) - len(self._held))
+            if free > 0 and prefetched <= self._settings.prefetch // 2 and self._executor.ready:
                 return free
             self._claim_now.wait(_TICK)
 
@@ -276,14 +312,17 @@ class Runner:
         attempts = [Attempt(self._transport, registration.path, facts, self._settings.timeout) for facts in response["jobs"]]
         with self._lock:
             registration.cursor = response["cursor"]
-            unwanted = self._stopping.event.is_set() or registration.gone or registration.expired() or not self._executor.ready
+            unwanted = not self._may_start()
             self._held.update(attempts)
-            self._running.update(attempts)
         if unwanted:
             self._beat_now.set()
             for attempt in attempts:
-                self._finish(attempt, attempt.item(outcome="release"))
+                self._settler.add(attempt, attempt.item(outcome="release"))
+        elif self._settings.prefetch:
+            self._prefetched.extend(attempts)
+            self._start_prefetched()
         else:
+            self._running.update(attempts)
             self._executor.submit(attempts)
 
     def _heartbeat_loop(self) -> None:

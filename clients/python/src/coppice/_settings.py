@@ -21,6 +21,7 @@ class Settings:
     max_jobs_per_process: int | None
     max_memory_per_process: float | None
     health: int | str | None
+    prefetch: int = 0
     handlers: Handlers = field(default_factory=dict)
 
     def __post_init__(self) -> None:
@@ -34,6 +35,10 @@ class Settings:
             raise ValueError("grace and timeout must not be negative")
         if not isinstance(self.processes, int) or not 0 <= self.processes <= 1_000:
             raise ValueError(f"processes is from 0 to 1,000, or True for one on each core, not {self.processes!r}")
+        if not isinstance(self.prefetch, int) or not 0 <= self.prefetch <= 1_000:
+            raise ValueError(f"prefetch is from 0 to 1,000, not {self.prefetch!r}")
+        if self.prefetch and self.processes:
+            raise ValueError("prefetch cannot be combined with processes")
         for name in ("max_jobs_per_process", "max_memory_per_process"):
             limit = getattr(self, name)
             if limit is not None and not limit > 0:

@@ -15,7 +15,7 @@ _T = TypeVar("_T")
 
 
 class Threads(Generic[_T]):
-    """Passes items to `work` in up to `limit` threads, which start on demand. Only one thread may add items."""
+    """Passes items to `work` in up to `limit` threads, which start on demand. One thread at a time may add items."""
 
     def __init__(self, work: Callable[[_T], None], limit: int) -> None:
         self._work, self._limit = work, limit

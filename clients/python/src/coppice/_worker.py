@@ -29,7 +29,7 @@ _TOGETHER = 0.5
 
 class Worker:
     """Runs the jobs of `queues` whose kinds it has handlers for, up to `concurrency` at once: functions in threads, and
-    coroutines on one event loop.
+    coroutines on one event loop. For short jobs, `prefetch` claims up to so many more in advance; a crash counts them as started.
 
     Times are in seconds. Its jobs run again if it is silent for `lease`. `timeout` applies to jobs without their own; None
     means no limit. At shutdown, handlers have `grace` to finish. `name` is shown by `coppice worker list`. `health` is a port on
@@ -45,6 +45,7 @@ class Worker:
         *,
         queues: str | Iterable[str] = "default",
         concurrency: int = 10,
+        prefetch: int = 0,
         lease: float = 30,
         timeout: float | None = 600,
         grace: float = 10,
@@ -57,7 +58,7 @@ class Worker:
         listed = [queues] if isinstance(queues, str) else list(queues)
         self._client = client
         self._settings = Settings(
-            listed, concurrency, lease, timeout, grace, name, processes, max_jobs_per_process, max_memory_per_process, health
+            listed, concurrency, lease, timeout, grace, name, processes, max_jobs_per_process, max_memory_per_process, health, prefetch
         )
         self._loop: EventLoop | None = None  # kept between runs, since what handlers share is bound to it
         self._running = threading.Lock()
