@@ -48,10 +48,14 @@ func (r *run) drainInProcesses(ctx context.Context, jobs int) (_ *wire.Figures, 
 			return nil, err
 		}
 	}
+	interval := 10 * time.Millisecond
+	if r.task.Compute > 0 { // the checks would take processor time from the handlers
+		interval *= 5
+	}
 	var took float64
 	var memory []float64
 	for busy := true; busy; {
-		if err := wait(ctx, 10*time.Millisecond); err != nil {
+		if err := wait(ctx, interval); err != nil {
 			return nil, err
 		}
 		if busy, took, err = r.check(ctx, began); err != nil {

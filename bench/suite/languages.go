@@ -33,34 +33,40 @@ func withoutGo(s size) []testCase {
 
 // clients lists the cases that compare the Python and TypeScript workers with Celery and BullMQ.
 func clients(s size) []testCase {
-	const python, async, processes, typeScript = "coppice-python", "coppice-python-async", "coppice-python-processes", "coppice-typescript"
+	const python, processes, typeScript, prefetch = "coppice-python", "coppice-python-processes", "coppice-typescript", "-prefetch"
+	paces := func(fast, celery int) map[string]int {
+		return map[string]int{
+			python: fast / 2, python + prefetch: fast, typeScript: fast / 2, typeScript + prefetch: fast, "bullmq": fast, "celery": celery,
+		}
+	}
 	slots, children := s.pick(4, 100), s.pick(50, 1_000)
 	task := wire.Task{Workload: wire.Flat, Jobs: s.pick(100, 100_000), Slots: slots}
 	in := count(", in %d slots", slots)
 
 	noop := add("clients/noop", "clients", "No-op jobs"+in, wire.Rate, task)
-	noop.paces = map[string]int{python: 12_000, processes: 700, typeScript: 12_000, "celery": 700, "celery-cores": 700, "bullmq": 12_000}
+	noop.paces = paces(8_000, 300)
+	noop.paces[processes], noop.paces["celery-cores"] = 200, 300
 	sleep := add("clients/10ms", "clients", "Handlers that sleep for 10 ms"+in, wire.Rate, task)
-	sleep.task.Sleep = 0.01
-	sleep.paces = map[string]int{python: 6_000, async: 6_000, typeScript: 6_000, "celery": 700, "bullmq": 6_000}
+	sleep.task.Sleep, sleep.paces = 0.01, paces(5_000, 300)
 	fanIn := add("clients/fanin", "clients", count("Parents that each read the results of %d children", children)+in, wire.Rate, task)
 	fanIn.task.Workload, fanIn.task.Levels, fanIn.task.Children = wire.Trees, 1, children
-	fanIn.paces = map[string]int{python: 8_000, typeScript: 8_000, "celery": 500, "celery-cores": 500, "bullmq": 8_000}
+	fanIn.paces = paces(5_000, 250)
+	fanIn.paces["celery-cores"] = 250
 	list := []testCase{noop, sleep, fanIn}
 	for i := range list {
-		list[i].Subjects = []string{python, typeScript}
+		list[i].Subjects = []string{python + prefetch, typeScript + prefetch}
 	}
 
 	for _, n := range []int{1, 2} {
 		c := add(count("cores/%d", n), "cores", count("processes: %d", n), wire.Rate,
-			wire.Task{Workload: wire.Flat, Jobs: n * s.pick(5, 50), Cores: n, Compute: s.pick(1_000, 1_500_000)})
+			wire.Task{Workload: wire.Flat, Jobs: n * s.pick(5, 40), Cores: n, Compute: s.pick(1_000, 1_500_000)})
 		c.paces, c.Base, c.Joint = map[string]int{processes: 15 * n}, "cores/1", true
 		list = append(list, c)
 	}
 
 	task.Jobs, task.Memory = s.pick(100, 1_000_000), true
 	growth := add("memory", "memory", count("The worker's peak resident memory during %d no-op jobs", task.Jobs)+in, wire.Rate, task)
-	growth.paces, growth.once = map[string]int{python: 25_000, typeScript: 25_000}, true
+	growth.paces, growth.once = map[string]int{python + prefetch: 25_000, typeScript + prefetch: 25_000}, true
 	list = append(list, growth)
 	for i := range list {
 		list[i].needs = []string{wire.Command}

@@ -38,11 +38,13 @@ func remoteVariants() []drive.Variant {
 			"without heartbeats, to show the server's limit", func(s *served) drive.System { return httpLoop{s} }),
 		variant("coppice-python", "the Python client, with a thread for each of the case's slots, or 1,000",
 			script(wire.Python, "peers/python/coppice_worker.py"), wire.Python),
-		variant("coppice-python-async", "the Python client, with async handlers",
+		variant("coppice-python-prefetch", "the same with a prefetch of four jobs for each slot",
 			script(wire.Python, "peers/python/coppice_worker.py"), wire.Python),
 		variant("coppice-python-processes", "the Python client, with a process and a slot for each core",
 			script(wire.Python, "peers/python/coppice_worker.py"), wire.Python),
 		variant("coppice-typescript", "the TypeScript client, with the case's slots, or 1,000",
+			script(wire.TypeScript, "peers/node/coppice-worker.mjs"), wire.TypeScript),
+		variant("coppice-typescript-prefetch", "the same with a prefetch of four jobs for each slot",
 			script(wire.TypeScript, "peers/node/coppice-worker.mjs"), wire.TypeScript),
 	}
 }

@@ -13,7 +13,8 @@ const mark = async (name) => {
 
 const task = JSON.parse((await lines.next()).value);
 let jobs = 0;
-const worker = new Worker(new Client(), { concurrency: task.slots || 1_000 });
+const prefetch = task.variant.endsWith("-prefetch") ? 4 * task.slots : 0;
+const worker = new Worker(new Client(), { concurrency: task.slots || 1_000, prefetch });
 worker.handler("leaf", async () => {
   if (task.sleep) await pause(1_000 * task.sleep);
   jobs++;

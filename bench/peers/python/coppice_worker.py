@@ -11,18 +11,13 @@ work = drive.Work()
 if work.task["variant"] == "coppice-python-processes":
     worker = coppice.Worker(coppice.Client(), processes=work.task["cores"] or os.cpu_count())
 else:
-    worker = coppice.Worker(coppice.Client(), concurrency=work.task["slots"] or 1000)
+    prefetch = 4 * work.task["slots"] if work.task["variant"].endswith("-prefetch") else 0
+    worker = coppice.Worker(coppice.Client(), concurrency=work.task["slots"] or 1000, prefetch=prefetch)
 
 
+@worker.handler("leaf")
 def leaf(job):
     return work.run(job.args["n"])
-
-
-async def async_leaf(job):
-    return await work.run_async(job.args["n"])
-
-
-worker.handler("leaf")(async_leaf if work.task["variant"] == "coppice-python-async" else leaf)
 
 
 @worker.finalizer("branch")

@@ -1,6 +1,5 @@
 """What the programs for Python share: the protocol of package wire, and the work that jobs do."""
 
-import asyncio
 import json
 import mmap
 import os
@@ -42,14 +41,6 @@ class Work:
     def run(self, n):
         if self.task["sleep"]:
             time.sleep(self.task["sleep"])
-        return self.finish(n)
-
-    async def run_async(self, n):
-        if self.task["sleep"]:
-            await asyncio.sleep(self.task["sleep"])
-        return self.finish(n)
-
-    def finish(self, n):
         if self.task["compute"]:
             sum(i * i for i in range(self.task["compute"]))
         self.runs[n] += 1
