@@ -109,7 +109,7 @@ func TestDocsAreShortAndHaveNoBrokenLinks(t *testing.T) {
 	anchors := map[string][]string{} // by file
 	for name := range strings.FieldsSeq(string(out)) {
 		text := read(t, name)
-		if name != "./docs/commands.md" { // generated, and as long as there are commands
+		if name != "./docs/commands.md" && name != "./bench/RESULTS.md" { // generated, and as long as there are commands or cases
 			assert.LessOrEqual(t, strings.Count(text, "\n"), maxLines, name)
 		}
 		for _, link := range regexp.MustCompile(`\]\(([^):]+)\)`).FindAllStringSubmatch(code.ReplaceAllString(text, ""), -1) {
