@@ -10,6 +10,7 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/causes"
+	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
@@ -182,4 +183,27 @@ func TestCausesThatTheSameJobsMetAreRelated(t *testing.T) {
 
 	f.exec(`UPDATE coppice.dead_jobs SET attempt = 1`) // as if they had been retried between the attempts
 	require.Len(t, f.breakdown(dlq.Filter{}).Related, 27)
+}
+
+func TestUnselectedVariantIsNamedAmongManyGroupsUnlessHidden(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	f := newFixture(t)
+	f.refuse(2_000, 402, "bank_offline")
+	plan := new(dlq.Plan)
+	plan.Unselected, plan.UnselectedIDs = 2, f.refuse(2, 402, "account_closed")
+	f.die(8_000, "noisy", "k", tree.ReasonFatal, func(int) string { return "the disk is full" })
+	f.exec(`UPDATE coppice.dead_jobs SET fingerprint = md5(id::text)`)
+	ctx := deadletter.ClassifyOnce(t.Context())
+	for range 2 {
+		shares, err := f.Unselected(ctx, plan)
+		require.NoError(t, err)
+		require.Len(t, shares, 1)
+		require.Equal(t, "account_closed", shares[0].Variant)
+	}
+	f.exec(`INSERT INTO coppice.queues (name, hidden) VALUES ('pay', true)`)
+	shares, err := f.Unselected(deadletter.ClassifyOnce(t.Context()), plan)
+	require.NoError(t, err)
+	require.Len(t, shares, 1)
+	require.Empty(t, shares[0].Variant)
 }
