@@ -37,6 +37,7 @@ func (f *fetcher) loop(ctx context.Context) {
 		full := suspended || held > f.lowWater(prefetch) || f.set.settler.Full(len(f.set.byQueue)*maxBacklog)
 		switch now := f.set.sinceStart(); {
 		case reserved: // its end sends no signal
+			f.set.checkReservation(ctx)
 			c.unpark(ctx)
 			c.wait(ctx, claim.ReservedPoll)
 		case full:

@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/claim"
@@ -9,8 +11,9 @@ import (
 
 // reservation keeps a worker from starting other jobs beside one that must run alone (docs/internals/leases.md, Suspects).
 type reservation struct {
-	fence jobsql.Fence
-	since time.Time
+	fence   jobsql.Fence
+	since   time.Time
+	checked atomic.Int64 // its age in seconds at the last check
 }
 
 // reserveFor reserves the worker for a claim that it holds.
@@ -30,6 +33,22 @@ func (w *workerEnv) reserved() bool {
 		w.reservation.CompareAndSwap(r, nil)
 	}
 	return false
+}
+
+// checkReservation ends the reservation if its job is no longer a suspect. The fetchers together ask once a second.
+func (w *workerEnv) checkReservation(ctx context.Context) {
+	r := w.reservation.Load()
+	if r == nil {
+		return
+	}
+	if age := int64(time.Since(r.since).Seconds()); r.checked.Swap(age) == age {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, w.config.callTimeout(0))
+	defer cancel()
+	if reserved, err := claim.StillReserved(ctx, w.client.db, w.ID()); err == nil && !reserved { // heartbeats report an outage
+		w.reservation.CompareAndSwap(r, nil)
+	}
 }
 
 // awaits reports whether the worker holds a claim whose handler has not been found to ignore its cancellation.

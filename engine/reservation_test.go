@@ -56,3 +56,30 @@ func TestSuspectRunsAloneAmongBusyQueues(t *testing.T) {
 	k.await(suspect, tree.Completed)
 	receive(t, busy)
 }
+
+func TestWorkerResumesBesideAJobThatIsNoLongerASuspect(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := newFixture(t)
+	suspect := k.insert(tree.New(task{})).ID
+	started, otherRan := make(chan struct{}), make(chan struct{})
+	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
+		if job.ID != suspect {
+			close(otherRan)
+			return nil, nil
+		}
+		close(started)
+		select {
+		case <-otherRan:
+		case <-ctx.Done():
+		}
+		return nil, nil
+	})
+	k.exec(`UPDATE coppice.jobs SET lost = 3, max_suspects = 0`)
+	k.exec(`INSERT INTO coppice.job_errors (job_id, root_id, attempt, round, outcome, error) VALUES ($1, $1, 1, 0, 'lost', 'x')`, suspect)
+	k.work(engine.WorkerConfig{Lease: time.Hour})
+	receive(t, started)
+	k.insert(tree.New(task{}))
+	k.exec(`UPDATE coppice.jobs SET started_at = started_at - interval '30 minutes' WHERE id = $1`, suspect)
+	k.await(suspect, tree.Completed)
+}

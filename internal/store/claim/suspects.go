@@ -39,6 +39,25 @@ const (
 	reserveSQL     = `UPDATE {s}.workers SET reserved_id = $2::bigint, reserved_seq = $3::bigint, reserved_at = now() WHERE id = $1::bigint`
 )
 
+// The jobs of worker $1 that clearSurvivors examines.
+const (
+	allHeld      = `j.state = 'running' AND j.worker_id = $1::bigint`                   // jobs_running
+	onlyReserved = `j.id = (SELECT reserved_id FROM {s}.workers WHERE id = $1::bigint)` // workers_pkey, jobs_pkey
+)
+
+// clearSurvivors ends the suspicion of jobs that have run for a minute, and for twice the time from their first loss to their last
+// (job_errors_job). That time at least triples if one is lost again, so a job that crashes ever later is still found. It locks
+// the jobs with SKIP LOCKED, in its own transaction because a worker's row comes before its jobs.
+func clearSurvivors(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, jobs string) error {
+	return db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan}, pgdb.Step{Args: []any{int64(worker)}, SQL: db.SQL(`
+		UPDATE {s}.jobs SET max_suspects = NULL WHERE id = ANY (ARRAY(
+			SELECT j.id FROM {s}.jobs j WHERE ` + jobs + ` AND j.worker_id + 0 = $1::bigint AND j.max_suspects IS NOT NULL
+				AND j.started_at < now() - interval '1 minute' AND j.started_at < now() - 2 * (
+					SELECT max(e.at) - CASE WHEN count(*) > 1 THEN min(e.at) ELSE j.created_at END
+					FROM {s}.job_errors e WHERE e.job_id = j.id AND e.outcome = 'lost')
+			FOR UPDATE OF j SKIP LOCKED))`)})
+}
+
 // heldJob is a row of workloadSQL.
 type heldJob struct {
 	jobsql.Fence
@@ -112,6 +131,9 @@ func (w *workload) admit(f jobsql.Fence) Admission {
 
 // admitSuspects is [Start] for suspects. It writes their admissions to out.
 func admitSuspects(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, suspects []jobsql.Fence, out map[jobsql.Fence]Admission) error {
+	if err := clearSurvivors(ctx, db, worker, allHeld); err != nil {
+		return err
+	}
 	return db.Transact(ctx, beginOptions(), func(tx pgx.Tx) error {
 		w, err := lockWorkload(ctx, db, tx, worker)
 		if err != nil {
@@ -143,14 +165,17 @@ func admitSuspects(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, suspe
 // stillReservedSQL uses workers_pkey and jobs_pkey. It locks the worker's row to clear a reservation that has ended.
 const stillReservedSQL = `WITH ended AS (
 	UPDATE {s}.workers w SET reserved_at = NULL WHERE w.id = $1::bigint AND (w.reserved_at < now() - $2::bigint * interval '1 millisecond'
-		OR NOT EXISTS (SELECT FROM {s}.jobs j WHERE j.id = ANY (ARRAY[w.reserved_id]) AND j.claim_seq = w.reserved_seq AND j.worker_id + 0 = w.id))
+		OR NOT EXISTS (SELECT FROM {s}.jobs j WHERE j.id = ANY (ARRAY[w.reserved_id]) AND j.claim_seq = w.reserved_seq AND j.worker_id + 0 = w.id
+			AND j.max_suspects IS NOT NULL))
 	RETURNING 1
 ) SELECT NOT EXISTS (SELECT FROM ended)`
 
 // StillReserved reports whether a worker whose row has a reservation must still claim nothing.
-func StillReserved(ctx context.Context, db *pgdb.DB, worker tree.WorkerID) (bool, error) {
-	reserved, err := pgdb.QueryOne(ctx, db, pgdb.TxOptions{Plan: pgdb.CachedPlan, Retry: pgdb.RetryLockTimeouts}, pgx.RowTo[bool],
-		stillReservedSQL, int64(worker), pgdb.Millis(MaxReservation))
+func StillReserved(ctx context.Context, db *pgdb.DB, worker tree.WorkerID) (reserved bool, err error) {
+	if err = clearSurvivors(ctx, db, worker, onlyReserved); err == nil {
+		reserved, err = pgdb.QueryOne(ctx, db, pgdb.TxOptions{Plan: pgdb.CachedPlan, Retry: pgdb.RetryLockTimeouts}, pgx.RowTo[bool],
+			stillReservedSQL, int64(worker), pgdb.Millis(MaxReservation))
+	}
 	if err != nil {
 		return false, fmt.Errorf("check the reservation of worker %d: %w", worker, err)
 	}

@@ -121,3 +121,32 @@ func TestAttemptThatEndsWithoutACrashClearsASuspect(t *testing.T) {
 	suspects := slices.DeleteFunc(jobs, func(c claim.Claim) bool { return !c.MustBegin })
 	require.Equal(t, ids[:1], pgdb.Column(suspects, func(c claim.Claim) tree.ID { return c.ID }))
 }
+
+func TestSuspectThatOutlastsItsLossesIsCleared(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	for _, losses := range []int{2, 3} { // after the third, each job runs alone
+		k := storetest.New(t)
+		ids := k.MustInsert(storetest.Tasks(2, tree.MaxAttempts(2))...)
+		for range losses {
+			w := k.Worker()
+			k.MustClaim(w, tree.DefaultQueue, 2)
+			k.ExpireLease(w)
+			require.Equal(t, 2, k.MustRescue(100).Retried)
+		}
+		k.Exec(`UPDATE coppice.job_errors e SET at = at - interval '10 minutes'
+			WHERE at = (SELECT min(at) FROM coppice.job_errors WHERE job_id = e.job_id)`)
+		w := k.Worker()
+		first := claimUnstarted(k, w, 1)
+		verdicts(k, w, first...) // which may only reserve the worker
+		require.Equal(t, counts{claim.Started: 1}, verdicts(k, w, first...))
+		second := claimUnstarted(k, w, 1)
+		for _, suspect := range []bool{true, false} {
+			k.Exec(`UPDATE coppice.jobs SET started_at = started_at - interval '15 minutes' WHERE id = $1`, ids[0])
+			reserved, err := claim.StillReserved(t.Context(), pgdb.Of(k.Store), w)
+			require.NoError(t, err)
+			require.Equal(t, suspect && losses == 3, reserved)
+			require.Equal(t, suspect, verdicts(k, w, second...)[claim.Refused] == 1, "after %d losses", losses)
+		}
+	}
+}
