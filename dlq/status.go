@@ -49,6 +49,7 @@ type Status = summary.Status
 //   - PurgeAt (*time.Time): when the first dead letter expires.
 //   - Finalizers ([]tree.ID): the first ten that the purge resumes.
 //   - Change: a pointer to the last related row of the audit log, with the fields of store.AuditRow except Age.
+//   - OtherHolds: up to ten such rows for recent holds in the queue by other people, or for other reasons.
 type StatusProblem = summary.Problem
 
 // StatusCount is a count that examines a limited number of rows, newest first. Fields:

@@ -34,7 +34,7 @@ func getStatus(ctx context.Context, c *call, in *getStatusInput) (view.Status, e
 	}
 	if c.Queues != nil { // such a caller cannot read the audit log
 		for i := range status.Problems {
-			status.Problems[i].Change = nil
+			status.Problems[i].Change, status.Problems[i].OtherHolds = nil, nil
 		}
 	}
 	return view.NewStatus(status), nil

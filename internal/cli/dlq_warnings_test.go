@@ -59,3 +59,12 @@ func TestTheJSONOfAJobHasItsDismissal(t *testing.T) {
 		require.Equal(t, &view.Dismissal{At: *job.FinishedAt, Actor: "ann", Reason: "closed"}, job.Dismissal)
 	}
 }
+
+func TestCompareShowsInvisibleCharacters(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	for id := 1; id <= 2; id++ {
+		f.insert("dead_jobs", row{"id": id, "args": "{\"plan\": \"é\u00a0\"}"})
+	}
+	require.Contains(t, f.run("dlq", "compare").ok(), `"é\u00a0"`)
+}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"encoding/json"
+	"strconv"
 	"testing"
 	"time"
 
@@ -81,4 +82,15 @@ func TestStatusSaysWhoPausedAQueue(t *testing.T) {
 	f.run("job", "insert", "--kind", "k").ok()
 	f.run("queue", "pause", "default", "--actor", "ann").ok()
 	require.Contains(t, f.run("status").ok(), "default (by ann)")
+}
+
+func TestStatusNamesEveryoneWhoHoldsJobs(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	for i, actor := range []string{"ann", "ann", "bob", "cy"} {
+		f.insert("jobs", row{"id": i + 1, "state": "ready"})
+		f.run("tree", "hold", strconv.Itoa(i+1), "--actor", actor, "--why", "audit", "--yes").ok()
+	}
+	f.run("tree", "release", "4", "--yes").ok()
+	require.Regexp(t, `hold by ann.*\n +some are held by bob \(audit\)\n +coppice job list`, f.run("status").ok())
 }

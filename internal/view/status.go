@@ -62,6 +62,7 @@ type StatusProblem struct {
 	PurgeAt      *time.Time  `json:"purge_at,omitempty"`      // when the first dead letter expires
 	Finalizers   []tree.ID   `json:"finalizers,omitempty"`    // the first ten that the purge resumes
 	Change       *AuditRow   `json:"change,omitempty"`        // the last related one, if the caller may read the audit log
+	OtherHolds   []AuditRow  `json:"other_holds,omitempty"`   // recent ones by other people, or for other reasons
 }
 
 // NewStatusProblem returns the view of a problem.
@@ -74,6 +75,9 @@ func NewStatusProblem(p dlq.StatusProblem) StatusProblem {
 	}
 	if c := p.Change; c != nil {
 		out.Change = &AuditRow{c.ID, c.At, c.Action, c.RootID, c.JobID, c.Queue, c.Actor, c.Reason, c.Detail, summarizeAudit(c.Action, c.Detail)}
+	}
+	for _, c := range p.OtherHolds {
+		out.OtherHolds = append(out.OtherHolds, AuditRow{c.ID, c.At, c.Action, c.RootID, c.JobID, c.Queue, c.Actor, c.Reason, c.Detail, ""})
 	}
 	return out
 }

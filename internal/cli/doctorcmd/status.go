@@ -198,6 +198,9 @@ func formatProblems(a *app.App, b *strings.Builder, s *dlq.Status) {
 				app.TextIf(c.Summary != "", ": "+c.Summary) + app.TextIf(c.Reason != "", " ("+c.Reason+")")
 			fmt.Fprintf(b, "    %s\n", a.Paint(term.Faint, human.OneLine(change, 300)))
 		}
+		for _, c := range p.OtherHolds {
+			fmt.Fprintf(b, "    some are held by %s\n", human.OneLine(c.Actor+app.TextIf(c.Reason != "", " ("+c.Reason+")"), 300))
+		}
 		fmt.Fprintf(b, "    %s\n", suggest(a, p.Command...))
 	}
 	if s.MoreProblems {

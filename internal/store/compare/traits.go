@@ -9,6 +9,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/coppicehq/coppice/internal/store/payload"
 	"github.com/coppicehq/coppice/internal/util/jsonedit"
@@ -64,6 +65,19 @@ type fact struct {
 	field
 	value  string
 	isType bool // value names a JSON type
+}
+
+// shown returns the value. In args, characters that cannot be seen, such as a no-break space, become JSON escapes.
+func (f fact) shown() string {
+	var out strings.Builder
+	for _, r := range f.value {
+		if f.typ == typeArg && r <= math.MaxUint16 && !unicode.IsPrint(r) {
+			fmt.Fprintf(&out, `\u%04x`, r)
+		} else {
+			out.WriteRune(r)
+		}
+	}
+	return out.String()
 }
 
 // counts describes the dead or the completed jobs of a kind.
@@ -180,7 +194,7 @@ func distinguish(dead, completed counts) (traits []Trait) {
 	rareShare := map[field]float64{}
 	try := func(f fact, absent bool) {
 		d, c := dead.known[f.typ], completed.known[f.typ]
-		t := Trait{Type: f.typ, Field: strings.TrimPrefix(f.path, "."), Value: f.value, Absent: absent}
+		t := Trait{Type: f.typ, Field: strings.TrimPrefix(f.path, "."), Value: f.shown(), Absent: absent}
 		if t.Dead, t.Completed = dead.facts[f], completed.facts[f]; absent {
 			t.Dead, t.Completed = d-t.Dead, c-t.Completed
 		}
@@ -237,7 +251,7 @@ func usual(of fact, dead, completed counts) (values []Usual) {
 			continue
 		}
 		if float64(n)/float64(completed.known[f.typ])-float64(dead.facts[f])/float64(dead.known[f.typ]) >= minDifference {
-			values = append(values, Usual{f.value, n})
+			values = append(values, Usual{f.shown(), n})
 		}
 	}
 	slices.SortFunc(values, func(a, b Usual) int { return cmp.Or(b.Completed-a.Completed, cmp.Compare(a.Value, b.Value)) })

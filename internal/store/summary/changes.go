@@ -85,5 +85,33 @@ func addChanges(ctx context.Context, db *pgdb.DB, problems []Problem, limit int)
 			}
 		}
 	}
+	if err != nil || !slices.ContainsFunc(problems, func(p Problem) bool { return p.Type == HeldJobs }) {
+		return err
+	}
+	return addOtherHolds(ctx, db, problems, limit)
+}
+
+// holdsSQL finds the holds in force among the newest $1 rows of audit_pkey: one for each queue, actor and reason. It probes jobs_pkey.
+const holdsSQL = `SELECT DISTINCT ON (j.queue, actor, reason) a.id, at, coalesce(root_id, 0), coalesce(job_id, 0), action, j.queue, actor,
+	coalesce(reason, ''), detail
+FROM (SELECT DISTINCT ON (coalesce(job_id, root_id)) * FROM (SELECT * FROM {s}.audit ORDER BY id DESC LIMIT $1::integer) a
+	WHERE action IN ('hold', 'release') ORDER BY coalesce(job_id, root_id), id DESC) a
+CROSS JOIN LATERAL (SELECT queue FROM {s}.jobs WHERE id = coalesce(a.job_id, a.root_id) AND held OFFSET 0) j
+WHERE action = 'hold' ORDER BY j.queue, actor, reason, a.id DESC`
+
+const maxOtherHolds = 10
+
+// addOtherHolds adds the holds that a problem's change does not explain, so that nobody releases them by mistake.
+func addOtherHolds(ctx context.Context, db *pgdb.DB, problems []Problem, limit int) error {
+	holds, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowToStructByPos[Change], holdsSQL, int32(limit))
+	for i := range problems {
+		p := &problems[i]
+		for _, hold := range holds {
+			explained := p.Change != nil && p.Change.Actor == hold.Actor && p.Change.Reason == hold.Reason
+			if p.Type == HeldJobs && p.Queue == hold.Queue && !explained && len(p.OtherHolds) < maxOtherHolds {
+				p.OtherHolds = append(p.OtherHolds, hold)
+			}
+		}
+	}
 	return err
 }

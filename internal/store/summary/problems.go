@@ -51,6 +51,7 @@ type Problem struct {
 	PurgeAt     *time.Time
 	Finalizers  []tree.ID
 	Change      *Change
+	OtherHolds  []Change
 }
 
 // Findings holds the rows from which problems are derived.

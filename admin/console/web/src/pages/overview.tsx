@@ -14,7 +14,7 @@ import { CauseText, Deaths, rowsOf } from "./causes";
 import { Charts } from "./charts";
 import { byFilter } from "./dead-selection";
 import { LiveDialog } from "./live-dialog";
-import { Finding, LastChange, ProblemFinding } from "./problems";
+import { Finding, LastChange, OtherHolds, ProblemFinding } from "./problems";
 import { RetryDialog } from "./retry-dialog";
 import { about } from "./variants";
 
@@ -177,10 +177,11 @@ export function Findings({ status }: { status: Status }) {
           detail={
             <>
               Their jobs do not start until they are released, even after a retry.
-              {held.map(({ queue, text, change }) => (
+              {held.map(({ queue, text, change, other_holds }) => (
                 <span key={queue}>
                   <br />
                   <a href={href("/jobs", { queue, state: "held" })}>{capitalize(text)}</a>. {change && <LastChange change={change} />}
+                  <OtherHolds holds={other_holds} />
                 </span>
               ))}
             </>

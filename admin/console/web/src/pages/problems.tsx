@@ -136,6 +136,20 @@ export function LastChange({ change }: { change: NonNullable<Problem["change"]> 
   );
 }
 
+export function OtherHolds({ holds }: { holds: Problem["other_holds"] }) {
+  return (
+    <>
+      {holds?.map(({ id, actor, reason }) => (
+        <strong key={id}>
+          <br />
+          Some are <a href={href("/audit", { action: "hold", actor })}>held by {actor}</a>
+          {reason ? ` (${reason}).` : "."}
+        </strong>
+      ))}
+    </>
+  );
+}
+
 /** A problem of the status, with the last change that may have caused it. */
 export function ProblemFinding({ problem }: { problem: Problem }) {
   const { type, text, needs_attention, change, finalizers } = problem;
@@ -146,6 +160,7 @@ export function ProblemFinding({ problem }: { problem: Problem }) {
       {finalizers && <span>Finalizers: {finalizers.map((id, i) => [i > 0 && ", ", <JobLink key={i} id={id} />])}. </span>}
       {change && rest.length > 0 && <br />}
       {change && <LastChange change={change} />}
+      <OtherHolds holds={problem.other_holds} />
     </>
   );
   return (

@@ -80,7 +80,7 @@ export function Unselected({ plan: { unselected, more }, only }: { plan: Schema[
         ) : (
           <p>{more ? "Dead letters that you did not select may return with their trees." : "Nothing returns that you did not select."}</p>
         )}
-        <Check label="Only the selected jobs" hint="And the dead jobs above and below them." {...only} />
+        <Check label="Only the selected jobs" hint="Their dead ancestors and descendants still return." {...only} />
       </div>
     </Notice>
   );
