@@ -22,7 +22,7 @@ type StepStatus struct {
 	Full   bool               // the job's step results have reached [tree.MaxStepsBytes]
 }
 
-// Tracked, as the steps in flight, adds the step to those in the job's row, or removes it. It is for a caller that does not know
+// Tracked in place of the steps in flight adds the step to those in the job's row, or removes it. It is for a caller that does not know
 // the others, and whose calls may overtake each other. No list of steps equals it.
 const Tracked = tree.StepSeparator
 
