@@ -32,6 +32,16 @@ func TestARemoteWorkerIsNotIdleBeforeARetry(t *testing.T) {
 	w.do(http.MethodGet, "/idle", nil).requireProblem(409, "lease-expired")
 }
 
+func TestARemoteWorkerIsToldOfDeferredSuspects(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	w := newRemoteWorker(t, "q", f)
+	f.insertTask("q", "delay", "30s")
+	require.Equal(t, view.Idleness{}, w.idle(""))
+	f.Exec(`UPDATE coppice.jobs SET lost = 2, max_suspects = 1`)
+	require.Equal(t, view.Idleness{Suspects: true}, w.idle(""))
+}
+
 func TestARemoteWorkerIsWarnedOfAMissingFinalizer(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

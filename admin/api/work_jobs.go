@@ -105,7 +105,7 @@ type attemptOutcome struct {
 	Children rawBody[[]*treedoc.Job] `json:"children,omitzero" doc:"For fan_out: the jobs to wait for."`
 	Error    string                  `json:"error,omitempty" doc:"For retry, fatal, cancel and skip."`
 	Stack    string                  `json:"stack,omitempty" doc:"For retry and fatal."`
-	Failure  tree.Outcome            `json:"failure,omitempty" enum:"error,timeout,panic,bad_result,bad_fan_out" doc:"How the attempt failed."`
+	Failure  tree.Outcome            `json:"failure,omitempty" enum:"error,timeout,panic,bad_result,bad_fan_out,undecodable" doc:"How it failed."`
 	Delay    treedoc.Duration        `json:"delay,omitempty" doc:"For snooze, and for retry instead of the backoff."`
 }
 
@@ -132,7 +132,7 @@ func (o *attemptOutcome) report(decodeErr error) work.Report {
 	case o.Error != "" && (o.Outcome == work.Complete || o.Outcome == work.FanOut):
 		r.Invalid = errors.New("error: a failure needs the outcome retry or fatal")
 	case !allowsFailure(o.Outcome, o.Failure):
-		r.Invalid = errors.New("failure: expected error, timeout or panic, or with the outcome fatal, bad_result or bad_fan_out")
+		r.Invalid = errors.New("failure: expected error, timeout or panic, or with the outcome fatal, bad_result, bad_fan_out or undecodable")
 	case o.Delay == "" && o.Outcome == work.Snooze:
 		r.Invalid = errors.New("delay: required with the outcome snooze")
 	case o.Delay == "":
@@ -148,7 +148,7 @@ func (o *attemptOutcome) report(decodeErr error) work.Report {
 }
 
 func allowsFailure(outcome string, failure tree.Outcome) bool {
-	if failure == tree.OutcomeBadResult || failure == tree.OutcomeBadFanOut {
+	if failure == tree.OutcomeBadResult || failure == tree.OutcomeBadFanOut || failure == tree.OutcomeUndecodable {
 		return outcome == work.Fatal
 	}
 	return slices.Contains([]tree.Outcome{"", tree.OutcomeError, tree.OutcomeTimeout, tree.OutcomePanic}, failure)

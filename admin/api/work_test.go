@@ -54,6 +54,7 @@ func TestRemoteOutcomesAreRecordedOnce(t *testing.T) {
 		{"fatal", "fatal", nil, []any{"error", "no"}, tree.Dead, 1, "fatal error"},
 		{"unsent result", "fatal", nil, []any{"failure", "bad_result"}, tree.Dead, 1, "bad_result bad_result"},
 		{"unsent children", "fatal", nil, []any{"failure", "bad_fan_out"}, tree.Dead, 1, "bad_fan_out bad_fan_out"},
+		{"unreadable args", "fatal", nil, []any{"failure", "undecodable"}, tree.Dead, 1, "undecodable undecodable"},
 		{"snooze", "snooze", nil, []any{"delay", "1h"}, tree.Scheduled, 0, ""},
 		{"cancel", "cancel", nil, nil, tree.Cancelled, 1, ""},
 		{"release", "release", nil, nil, tree.Ready, 0, ""},

@@ -103,6 +103,19 @@ func FindAwaited(ctx context.Context, db *pgdb.DB, scope Scope, horizon time.Dur
 	return job, nil
 }
 
+const suspectsSQL = `SELECT EXISTS (SELECT FROM {s}.jobs j WHERE ` + jobsql.MaxSuspects + ` IS NOT NULL
+	AND (state <> 'running' OR started_at IS NULL) AND ` + inScope + ` AND ` + active + `)`
+
+// HasSuspects reports whether jobs in the scope wait to be retried apart after crashes.
+func HasSuspects(ctx context.Context, db *pgdb.DB, scope Scope) (bool, error) {
+	found, err := pgdb.QueryOne(ctx, db, pgdb.AdHoc(), pgx.RowTo[bool], suspectsSQL,
+		scope.Kinds, scope.Queues, pgdb.Millis(time.Minute), scope.Remote)
+	if err != nil {
+		return false, fmt.Errorf("check for deferred suspects: %w", err)
+	}
+	return found, nil
+}
+
 // The reasons of a [Left].
 const (
 	Stalled   = "stalled"   // a dead child blocks it

@@ -30,7 +30,11 @@ func (s *Service) Idle(ctx context.Context, w *remote.Worker, horizon time.Durat
 	if err != nil {
 		return out, err
 	}
-	return view.Idleness{Idle: job == nil, Warnings: s.warnings(ctx, w.Queues)}, nil
+	out = view.Idleness{Idle: job == nil, Warnings: s.warnings(ctx, w.Queues)}
+	if !out.Idle {
+		out.Suspects, err = backlog.HasSuspects(ctx, s.db, scope)
+	}
+	return out, err
 }
 
 // warnings describes the ready jobs that no worker can run. The texts name no job, so that a client can log each once.

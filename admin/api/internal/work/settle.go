@@ -67,6 +67,8 @@ func (r *Report) fatalCause() (failure.Cause, tree.Reason) {
 		return failure.BadResult, tree.ReasonBadResult
 	case tree.OutcomeBadFanOut:
 		return failure.BadFanOut, tree.ReasonBadFanOut
+	case tree.OutcomeUndecodable:
+		return failure.Undecodable, tree.ReasonUndecodable
 	default:
 		return failure.Fatal, tree.ReasonFatal
 	}
