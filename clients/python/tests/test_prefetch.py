@@ -1,6 +1,7 @@
 import asyncio
 import threading
 import time
+from unittest import mock
 
 from support import TIMEOUT, Case, eventually
 
@@ -29,12 +30,23 @@ class PrefetchTest(Case):
 
     def test_a_job_behind_a_long_one_is_released_without_an_attempt(self):
         started, end = threading.Event(), threading.Event()
-        *_, last = (self.insert(args=args, max_attempts=1) for args in ("short", "long", "short"))
+        *_, last = (self.insert(args=args) for args in ("short", "long", "short"))
         self.start(self.worker(lambda job: job.args == "long" and (started.set(), end.wait(TIMEOUT)), concurrency=1, prefetch=2))
         self.addCleanup(end.set)
         eventually(started.is_set)
-        self.start(self.worker(lambda job: [job.attempt, job.claim > 1]))
-        self.assertEqual(self.wait(last), [1, True])
+        self.start(self.worker(lambda job: job.attempt))
+        self.assertEqual(self.wait(last), 1)
+
+    def test_a_job_that_a_crash_would_kill_does_not_wait_for_a_slot(self):
+        started, end = threading.Event(), threading.Event()
+        self.insert(), self.insert(args="long")
+        last = self.insert(on_lost="dead_letter")
+        with mock.patch("coppice._runner._PREFETCH_FOR", 3600):
+            self.start(self.worker(lambda job: job.args == "long" and (started.set(), end.wait()), concurrency=1, prefetch=2))
+            self.addCleanup(end.set)
+            eventually(started.is_set)
+            self.start(self.worker(lambda job: job.attempt))
+            self.assertEqual(self.wait(last), 1)
 
     def test_bad_settings_are_refused(self):
         for options in ({"prefetch": -1}, {"prefetch": 1001}, {"prefetch": 1, "processes": 1}):

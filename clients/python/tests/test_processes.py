@@ -58,7 +58,7 @@ class ProcessesTest(Case):
 
     def test_a_timeout_kills_the_handler_and_its_subprocess(self):
         self.start(self.app())
-        id, _, connection = self.hang("lock", timeout=2, group=self.queue)
+        id, _, connection = self.hang("lock", timeout=5, group=self.queue)
         self.assertIn("timed out", self.raised(coppice.JobDeadError, self.wait, id).error)
         self.assertEqual(connection.recv(1), b"")
         self.wait(self.insert("pid", group=self.queue))

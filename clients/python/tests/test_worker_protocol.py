@@ -43,6 +43,16 @@ class WorkerProtocolTest(Case):
         self.start(worker)
         self.assertEqual(self.wait(self.insert("sum", max_attempts=1, children=[self.job(max_attempts=1)])), [1])
 
+    def test_args_that_do_not_fit_are_undecodable_if_the_server_allows(self):
+        def handler(job: coppice.Job[int]):
+            pass
+
+        refusals = [(200, b'{"outcomes":[{"status":"invalid"}]}')]
+        self.start(self.worker(handler, self.behind_proxy(lambda route: route == "settle" and refusals and refusals.pop())))
+        for reason in ("fatal", "undecodable"):
+            dead = self.raised(coppice.JobDeadError, self.wait, self.insert(args="x"))
+            self.assertEqual([dead.reason, dead.error], [reason, "args: expected an integer, got a string"])
+
     def test_a_wrong_url_ends_the_run(self):
         self.assertEqual(self.raised(coppice.APIError, self.worker(print, self.behind_proxy(lambda route: (404, b""))).run).status, 404)
 
@@ -50,6 +60,11 @@ class WorkerProtocolTest(Case):
         id = self.insert(backoff={"base": "1500ms"})
         self.worker(lambda job: 1 / (job.attempt - 1)).run(until_idle=True, wait_for_retries=True)
         self.assertEqual(admin(f"/jobs/{id}")["state"], "completed")
+
+    def test_a_run_until_idle_waits_for_suspects(self):
+        left = [(200, b'{"idle":false}'), (200, b'{"idle":false,"suspects":true}')]
+        self.worker(print, self.behind_proxy(lambda route: route == "idle" and left.pop())).run(until_idle=True)
+        self.assertEqual(left, [])
 
     def test_a_step_is_repeated_only_if_it_was_not_done(self):
         calls = []

@@ -88,6 +88,6 @@ def create(**options):
     return created
 
 
-worker = create(grace=600)
+worker = create(grace=600, prefetch=1)  # which --processes turns off
 worker.handler("lambda")(lambda job: os.getppid())
 worker.handler("thread")(lambda job: threading.Thread(target=threading.Event().wait, daemon=False).start())

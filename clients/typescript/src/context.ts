@@ -15,11 +15,31 @@ export const currentJob = (): Job | undefined => context.getStore()?.job;
  * the worker. It is called again from time to time, to follow the application's listeners.
  */
 export function catchStrayErrors(): void {
-  if (!process.listenerCount("uncaughtExceptionMonitor", onException)) process.on("uncaughtExceptionMonitor", onException);
+  if (!process.listenerCount("uncaughtExceptionMonitor", onException)) {
+    process.on("uncaughtExceptionMonitor", onException);
+    traceMicrotasks();
+  }
   // Without a listener, a rejection becomes an exception. A listener of ours alone would hide those from outside jobs.
   const [all, own] = [process.listenerCount("unhandledRejection"), process.listenerCount("unhandledRejection", onRejection)];
   if (all > 0 && own === 0) process.prependListener("unhandledRejection", onRejection);
   else if (all === 1 && own === 1) process.off("unhandledRejection", onRejection);
+}
+
+/** Node.js leaves a microtask's context before it reports the exception, so a job's is thrown again where it can be traced. */
+function traceMicrotasks(): void {
+  const enqueue = queueMicrotask;
+  globalThis.queueMicrotask = (callback) => {
+    if (!context.getStore() || typeof callback !== "function") return enqueue(callback);
+    enqueue(() => {
+      try {
+        callback();
+      } catch (error) {
+        process.nextTick(() => {
+          throw error;
+        });
+      }
+    });
+  };
 }
 
 /** The recent exceptions. After one, Node.js puts off its remaining ticks and its reports of rejections. */

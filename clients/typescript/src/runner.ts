@@ -37,6 +37,8 @@ const maxBlock = 3600;
 const maxStuck = 60;
 /** For how long after the end of a job others are prefetched. */
 const prefetchFor = 1;
+/** For how long none are, after the claim of a job that a crash would kill even if it had not started. */
+const prefetchPause = 60;
 /** After so many failures in a row, requests count as failing. */
 const failing = 3;
 
@@ -59,6 +61,7 @@ export class Runner {
   readonly #prefetched: Attempt[] = [];
   readonly #startNow = new Trigger();
   #lastEnd = -Infinity;
+  #prefetchFrom = -Infinity;
   #running = 0;
   #claiming = false;
   #claimFailures = 0;
@@ -202,7 +205,7 @@ export class Runner {
   }
 
   #prefetchLimit(): number {
-    return this.stops === 0 && now() < this.#lastEnd + prefetchFor ? this.settings.prefetch : 0;
+    return this.stops === 0 && now() > this.#prefetchFrom && now() < this.#lastEnd + prefetchFor ? this.settings.prefetch : 0;
   }
 
   /** Fills free slots with prefetched jobs, and leaves those that cannot start soon to other workers. */
@@ -261,18 +264,15 @@ export class Runner {
     }
   }
 
-  /** Asks the server whether more work is to come. Without waitForRetries, only its warnings matter. */
+  /** Asks the server whether more work is to come. Without waitForRetries, only lost jobs that wait for their turn count. */
   async #isIdle({ path }: Registration): Promise<boolean> {
     const { waitForRetries } = this.options;
     const options = { signal: this.#stopping.signal, retryFor: waitForRetries ? Infinity : 0 };
     try {
-      const { idle = false, warnings } = await this.transport.request<{ idle?: boolean; warnings?: string[] }>(
-        "GET",
-        `${path}/idle`,
-        options,
-      );
+      type Idleness = { idle?: boolean; suspects?: boolean; warnings?: string[] };
+      const { idle = false, suspects, warnings } = await this.transport.request<Idleness>("GET", `${path}/idle`, options);
       this.#passOn(warnings);
-      return idle || !waitForRetries;
+      return waitForRetries ? idle : !suspects;
     } catch (error) {
       if (!waitForRetries) return true;
       throw isProblem(error, "no-such-route") ? new CoppiceError("waitForRetries needs a server of version 0.3.0 or later") : error;
@@ -283,6 +283,7 @@ export class Runner {
     const attempts = jobs.map((facts) => new Attempt(this.transport, registration.path, facts, this.settings.timeout));
     for (const attempt of attempts) this.#held.add(attempt);
     if (!this.settings.prefetch || registration.gone) return this.#startAll(attempts);
+    if (jobs.some((job) => job.max_attempts === 1 || job.on_lost === "dead_letter")) this.#prefetchFrom = now() + prefetchPause;
     this.#prefetched.push(...attempts);
     this.#startNow.fire();
   }

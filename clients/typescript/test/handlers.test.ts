@@ -42,6 +42,7 @@ for (const [mode, options, prelude] of [
       [`(setTimeout(boom), forever)`, /^uncaught exception: boom/],
       [`(setImmediate(boom), forever)`, /^uncaught exception: boom/],
       [`process.nextTick(boom)`, /^uncaught exception: boom/],
+      [`queueMicrotask(boom)`, /^uncaught exception: boom/],
       [`(fs.stat(".", boom), forever)`, /^uncaught exception: boom/],
       [`(fs.createReadStream("missing"), forever)`, /^uncaught exception: ENOENT/],
       [`new EventEmitter().on("x", async () => boom()).emit("x")`, /^unhandled rejection: boom/],
@@ -189,6 +190,14 @@ test("a registered worker repeats what a proxy refuses", async (t) => {
   await worker(async (job) => (await job.saveCheckpoint(1), "done"), {}, connect({ url })).run({ untilIdle: true });
   equal(await wait(id), "done");
   deepEqual(left.get("settle"), []);
+});
+
+test("a run until idle waits for suspects", async (t) => {
+  const left = ['{"idle":false}', '{"idle":false,"suspects":true}'];
+  const { url } = await startProxy(t, (route, response) => route === "idle" && response.end(left.pop()));
+  const { worker } = setUp(t);
+  await worker(() => {}, {}, connect({ url })).run({ untilIdle: true });
+  deepEqual(left, []);
 });
 
 test("bad options are refused", async (t) => {

@@ -2,7 +2,7 @@ import { deepEqual, ok, throws } from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 
-import { aborted, eventually, setUp } from "./support.js";
+import { aborted, eventually, setUp, stored } from "./support.js";
 
 test("prefetched jobs run once within the concurrency", async (t) => {
   const { insert, worker } = setUp(t);
@@ -25,7 +25,7 @@ test("a job behind a long one is released without an attempt", async (t) => {
   const { insert, start, wait, worker } = setUp(t);
   await insert();
   await insert({ args: "long" });
-  const last = await insert({ max_attempts: 1 });
+  const last = await insert();
   let started = false;
   start(
     worker(async (job) => void ((started = job.args === "long") && (await aborted(job.signal))), {
@@ -35,8 +35,18 @@ test("a job behind a long one is released without an attempt", async (t) => {
     }),
   );
   await eventually(() => started);
-  start(worker((job) => [job.attempt, job.claim > 1]));
-  deepEqual(await wait(last), [1, true]);
+  start(worker((job) => job.attempt));
+  deepEqual(await wait(last), 1);
+});
+
+test("jobs that a crash would kill are not prefetched", async (t) => {
+  const { client, job, worker } = setUp(t);
+  for (const fields of [{ max_attempts: 1 }, { on_lost: "dead_letter" }] as const) {
+    const [, second, third] = await client.insertMany([job(fields), job(fields), job(fields)]);
+    const handler = async ({ id }: { id: number }) => id === second!.id && (await stored(third!.id)).state;
+    await worker(handler, { concurrency: 1, prefetch: 5 }).run({ untilIdle: true });
+    deepEqual(await client.wait(second!), "ready");
+  }
 });
 
 test("bad settings of prefetch are refused", (t) => {

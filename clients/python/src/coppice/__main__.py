@@ -42,6 +42,8 @@ def main() -> None:
     logging.basicConfig(level=logging.INFO, format="%(asctime)s %(levelname)s %(message)s")  # unless the module has set up logging
     if "concurrency" in options or options.get("processes") == 0:
         options = {"processes": 0, "max_jobs_per_process": None, "max_memory_per_process": None, **options}
+    elif "processes" in options:
+        options["prefetch"] = 0
     try:
         worker._settings = dataclasses.replace(worker._settings, **options)
         worker.run(**run)

@@ -23,8 +23,10 @@ from ._job import Children, Job
 from ._logs import Log, current
 from ._outcomes import Cancel, FanOut, Fatal, Interrupted, Reason, RetryAfter, Skip, Snooze
 from ._spans import end_span, start_span
+from ._typed import BadArgs
 
 TIMEOUT_GRACE = 1  # seconds in which a handler may end by itself after its timeout
+_NOTICE = 3  # seconds that a coroutine which checks for interruptions has before it is cancelled, except after a timeout
 _UNSENT = {"complete": "bad_result", "fan_out": "bad_fan_out"}  # the failure of an outcome that cannot be sent
 _LOG_STATUS = {"retry": "failed", "fatal": "failed", "release": "interrupted"}  # by outcome; otherwise ok
 _creating = threading.Lock()
@@ -40,6 +42,9 @@ class Attempt:
     progress: float | None = None
     sent_progress: float | None = None
     cancelled = False  # the handler has ended with CancelledError
+    checks = False  # the handler has looked for an interruption
+    blocks = False  # its coroutine has called job.sleep or Client.wait
+    awaited: int | None = None  # the job for which that call is waiting
     returned = False  # the handler has ended
     outcome: bytes | None = None  # the item to settle
     refused = False  # the server has refused an outcome
@@ -77,9 +82,15 @@ class Attempt:
             return
         self.interrupted_at, self.reason = time.monotonic(), reason
         if (task := self.task) is not None:
+            loop, notice = task.get_loop(), TIMEOUT_GRACE / 2 if reason == "timeout" else _NOTICE
             with contextlib.suppress(RuntimeError):  # the loop is closed
-                task.get_loop().call_soon_threadsafe(task.cancel)
+                loop.call_soon_threadsafe(lambda: loop.call_later(notice, task.cancel) if self.checks else task.cancel())
         self.abort.set()
+
+    def note_blocking(self, awaited: int | None = None) -> None:
+        """Records that the caller blocks, if it is on the handler's event loop."""
+        if self.task is not None and threading.get_ident() == self._thread:
+            self.blocks, self.awaited = True, awaited
 
     def write_log(self, data: bytes) -> None:
         self.log = self.log or Log()
@@ -245,7 +256,9 @@ class Attempt:
         if isinstance(error, Cancel):
             return {"outcome": "cancel", "error": text if error.args else ""}
         fields: dict[str, object] = {"outcome": "retry"}
-        if isinstance(error, Fatal):
+        if isinstance(error, BadArgs):
+            fields = {"outcome": "fatal", "failure": "undecodable"}
+        elif isinstance(error, Fatal):
             fields["outcome"] = "fatal"
         elif self.reason == "shutdown":
             return {"outcome": "release"}

@@ -26,6 +26,7 @@ from ._errors import (
     WaitTimeoutError,
 )
 from ._http import Abort, Transport
+from ._logs import current
 from ._responses import AttemptLog, JobInfo, SentSignal
 from ._sql import InsertedTx
 from ._typed import from_json
@@ -131,10 +132,16 @@ class Client:
         an APIError of type "not-found" if the job is unknown or its history was not kept.
         """
         id, deadline = job_id(job), time.monotonic() + (math.inf if timeout is None else timeout)
-        while True:
-            result = self._poll(id, result_type, lambda: max(deadline - time.monotonic(), 0), hold=20)
-            if result is not PENDING:
-                return result
+        if attempt := current.get():
+            attempt.note_blocking(id)
+        try:
+            while True:
+                result = self._poll(id, result_type, lambda: max(deadline - time.monotonic(), 0), hold=20)
+                if result is not PENDING:
+                    return result
+        finally:
+            if attempt:
+                attempt.note_blocking(None)
 
     def get(self, job: Inserted | InsertedTx | int) -> JobInfo:
         """Returns a job that is live, dead or in the history."""

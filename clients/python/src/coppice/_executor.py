@@ -7,10 +7,11 @@ import contextvars
 import inspect
 import math
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from typing import Protocol
 
 from ._attempt import TIMEOUT_GRACE, Attempt
+from ._coroutines import Coroutines
 from ._errors import CoppiceError
 from ._http import log
 from ._loop import EventLoop
@@ -58,18 +59,15 @@ class LocalExecutor:
         self._loop, self._context = loop, contextvars.copy_context()
         self._max_abandoned = max(self.slots, _MIN_ABANDONED)
         self._threads: Threads[Attempt] = Threads(lambda a: self._context.copy().run(self._call, a), self.slots + self._max_abandoned)
-        self._on_loop: set[Attempt] = set()
         self._overdue: set[Attempt] = set()  # whose handlers have ignored their timeout
         self._supervised, self._warned = time.monotonic(), -math.inf
 
     def start(self, finish: Finish) -> None:
-        self._finish = finish
+        self._finish, self._coroutines = finish, Coroutines(self._loop, finish)
 
     def submit(self, attempts: list[Attempt]) -> None:
         if asynchronous := [a for a in attempts if a.handler_key in self._asynchronous]:
-            self._on_loop.update(asynchronous)
-            coroutines = [self._await(a, a.call_async(self._handlers[a.handler_key])) for a in asynchronous]
-            self._context.copy().run(self._loop.start, coroutines)
+            self._context.copy().run(self._coroutines.start, {a: a.call_async(self._handlers[a.handler_key]) for a in asynchronous})
         self._threads.add([a for a in attempts if a.handler_key not in self._asynchronous])
 
     def close(self) -> None:
@@ -80,16 +78,12 @@ class LocalExecutor:
         if isinstance(item, bytes):
             self._finish(attempt, item)
         else:  # a plain function that wraps an async one
-            self._on_loop.add(attempt)
-            self._loop.start([self._await(attempt, item)])
-
-    async def _await(self, attempt: Attempt, item: Awaitable[bytes]) -> None:
-        self._finish(attempt, await item)
-        self._on_loop.discard(attempt)
+            self._coroutines.start({attempt: item})
 
     def supervise(self, running: list[Attempt]) -> None:
         now = time.monotonic()
         self._overdue = {attempt for attempt in self._overdue if not attempt.returned}
+        self._coroutines.supervise()
         stuck = self._check_loop(now)
         for attempt in running:
             if attempt.reason is not None and now > max(attempt.deadline, attempt.interrupted_at) + TIMEOUT_GRACE:
@@ -115,10 +109,10 @@ class LocalExecutor:
 
     def _check_loop(self, now: float) -> str | None:
         """Keeps a handler that blocks the loop from failing the others, and returns why the worker is stuck, if it is."""
-        blocked = self._loop.blocked_for() if self._on_loop else 0
+        blocked = self._loop.blocked_for() if self._coroutines.on_loop else 0
         if blocked < _BLOCKED:
             return None
-        task, attempts = asyncio.current_task(self._loop.loop), self._on_loop.copy()
+        task, attempts = asyncio.current_task(self._loop.loop), self._coroutines.on_loop.copy()
         culprit = next((attempt for attempt in attempts if task is not None and attempt.task is task), None)
         problem = f"{culprit or 'a task or callback'} blocks the event loop"
         if blocked > 1 and now - self._warned > 60:
@@ -128,7 +122,6 @@ class LocalExecutor:
             return problem if attempts & self._overdue else None
         for attempt in attempts - {culprit}:
             attempt.deadline += now - self._supervised
-            if culprit in self._overdue and attempt.reason is None:
-                attempt.interrupt("shutdown")  # releases the job
-                self._finish(attempt, attempt.given_up())
+            if culprit in self._overdue:
+                self._coroutines.release(attempt)
         return problem if culprit in self._overdue else None

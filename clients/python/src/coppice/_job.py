@@ -67,6 +67,7 @@ class Job(Generic[_Args]):
     @property
     def interrupted(self) -> threading.Event:
         """Set on cancellation, timeout, shutdown or the loss of the job. Then raise: returning would complete the job."""
+        self._attempt.checks = True
         return self._attempt.abort.event
 
     def __repr__(self) -> str:
@@ -74,11 +75,13 @@ class Job(Generic[_Args]):
 
     def raise_if_interrupted(self) -> None:
         """Raises Interrupted if the handler should stop."""
+        self._attempt.checks = True
         if self._attempt.reason is not None:
             raise Interrupted(self._attempt.reason)
 
     def sleep(self, seconds: float) -> None:
         """Like time.sleep, but raises Interrupted as soon as the handler should stop. Async handlers use asyncio.sleep."""
+        self._attempt.note_blocking()
         self.interrupted.wait(seconds)
         self.raise_if_interrupted()
 

@@ -18,6 +18,7 @@ class EventLoop:
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self.loop = loop
+        self.owned = False  # by the worker, rather than the application
         self._tasks: set[asyncio.Task[None]] = set()  # the loop's own references are weak
         self._asked: float | None = None  # when a callback that has not yet run was scheduled
 
@@ -31,6 +32,7 @@ class EventLoop:
             created = cls(asyncio.new_event_loop())
             weakref.finalize(created, _close, created.loop)
         created.loop.set_default_executor(DaemonExecutor(100 + 4 * concurrency))  # a few hung calls would exhaust the usual one
+        created.owned = True
         return created
 
     def start(self, coroutines: list[Coroutine[None, None, None]]) -> None:

@@ -29,6 +29,7 @@ _CLAIM_WAIT = 20
 _IDLE_WAIT = 0.25  # replaces _CLAIM_WAIT in a run until idle
 _LAST_WAIT = 5  # after the grace period, for interrupted handlers and unsent outcomes
 _PREFETCH_FOR = 1  # seconds after the end of a job
+_PREFETCH_PAUSE = 60  # seconds after the claim of a job that a crash would kill, even if it had not started
 _MAX_HELD = 10_000  # a heartbeat lists no more
 
 
@@ -77,7 +78,7 @@ class Runner:
         self._running: set[Attempt] = set()  # until they have an outcome; each takes a slot
         self._prefetched: deque[Attempt] = deque()  # until they have a slot
         self._taking = threading.Lock()  # guards removals from _prefetched
-        self._last_end = -math.inf
+        self._last_end = self._prefetch_from = -math.inf
 
     def run(self) -> None:
         probes = {"/healthz": lambda: self._executor.stuck is None, "/readyz": self._ready}
@@ -141,7 +142,7 @@ class Runner:
         return registered and self._executor.ready and not self._stopping.event.is_set()
 
     def _prefetch_limit(self) -> int:
-        return self._settings.prefetch if time.monotonic() < self._last_end + _PREFETCH_FOR else 0
+        return self._settings.prefetch if self._prefetch_from < time.monotonic() < self._last_end + _PREFETCH_FOR else 0
 
     def _start_prefetched(self) -> None:
         """Fills the free slots. A thread that holds the lock looks again afterward, so no other waits for it."""
@@ -291,7 +292,9 @@ class Runner:
         path = registration.path + "/idle"
         if not self._wait_for_retries:
             with contextlib.suppress(CoppiceError):
-                self._log_warnings(self._transport.request("GET", path, timeout=5, retry_for=0, abort=self._stopping))
+                response = self._transport.request("GET", path, timeout=5, retry_for=0, abort=self._stopping)
+                self._log_warnings(response)
+                return not response.get("suspects")
             return True
         try:
             response = self._transport.request("GET", path, abort=self._stopping)
@@ -319,6 +322,8 @@ class Runner:
             for attempt in attempts:
                 self._settler.add(attempt, attempt.item(outcome="release"))
         elif self._settings.prefetch:
+            if any(a.facts["max_attempts"] == 1 or a.facts.get("on_lost") == "dead_letter" for a in attempts):
+                self._prefetch_from = time.monotonic() + _PREFETCH_PAUSE
             self._prefetched.extend(attempts)
             self._start_prefetched()
         else:

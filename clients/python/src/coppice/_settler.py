@@ -11,6 +11,7 @@ from ._http import Abort, Transport, log
 
 _MAX_ITEMS = 1_000
 _MAX_BYTES = 1 << 20  # a batch ends with the item that exceeds it
+_UNDECODABLE = b',"failure":"undecodable"'  # a 0.2.0 server refuses it
 
 
 class Settler:
@@ -62,6 +63,8 @@ class Settler:
         for attempt, response in zip(batch, responses):
             if response["status"] == "try_again":
                 self._pending.put(attempt)
+            elif response["status"] == "invalid" and not attempt.if_unsent and attempt.outcome and _UNDECODABLE in attempt.outcome:
+                self.add(attempt, attempt.outcome.replace(_UNDECODABLE, b""))
             elif response["status"] == "invalid" and not attempt.refused:
                 attempt.refused = True
                 self.add(attempt, attempt.fatal(f"the server refused the outcome: {response.get('error')}"))

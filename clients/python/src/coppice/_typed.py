@@ -26,6 +26,10 @@ _LISTS = (list, tuple, set, frozenset, abc.Sequence, abc.Collection, abc.Iterabl
 _NAMES = {type(None): "null", bool: "a boolean", int: "an integer", float: "a number", str: "a string", list: "a list", dict: "an object"}
 
 
+class BadArgs(Fatal):
+    """The args do not fit the handler's type, so another attempt would fail too."""
+
+
 def to_json(value: Any) -> object:
     """Returns a simpler form of a value that module json does not know."""
     if _is_model(type(value)):
@@ -219,7 +223,7 @@ def adapt(function: abc.Callable[..., Any]) -> abc.Callable[..., Any]:
         try:
             job.args = from_json(wanted, job.args, "args")
         except ValueError as error:
-            raise Fatal(str(error)) from None  # another attempt would fail too
+            raise BadArgs(str(error)) from None
         return function(job, *rest)
 
     async def call_async(job: Any, *rest: object) -> Any:
@@ -237,15 +241,29 @@ def _args_type(function: Any) -> Any:
     except NameError:  # Python 3.14 evaluates annotations here, and some names may exist only for type checkers
         as_text: dict[str, Any] = {"annotation_format": sys.modules["annotationlib"].Format.STRING}
         annotation = next(iter(inspect.signature(function, **as_text).parameters.values())).annotation
-    if isinstance(annotation, str):
-        inner = re.findall(r"^[\w.]*Job\[(.+)\]$", annotation.strip("'\""))
-    else:
-        inner = list(typing.get_args(annotation)) if getattr(typing.get_origin(annotation), "__name__", "") == "Job" else []
-    if not inner:
-        return Any
     source = inspect.unwrap(function.func if isinstance(function, functools.partial) else function)
-    names = getattr(source, "__globals__", None) or vars(sys.modules[source.__module__])
+    names = getattr(source, "__globals__", None) or getattr(inspect.getmodule(source), "__dict__", {})
+    inner = _job_parameters(annotation, names)
     try:
-        return typing.get_type_hints(types.SimpleNamespace(__annotations__={"args": inner[0]}), names, {})["args"]
+        return _evaluate(inner[0], names) if inner else Any
     except NameError as error:
         raise TypeError(f"cannot read {annotation}: {error}; define or import it at the top level of the handler's module") from None
+
+
+def _job_parameters(annotation: object, names: dict[str, Any]) -> tuple[object, ...]:
+    """Returns the T of this package's Job[T], under any name. An application's own generic type is not meant to convert args."""
+    from ._job import Job  # which imports this module
+
+    if isinstance(annotation, str):
+        name, _, rest = annotation.strip("'\"").partition("[")
+        try:
+            annotation = _evaluate(name, names)
+        except Exception:  # it may be imported only for type checkers
+            annotation = Job if name in ("Job", "coppice.Job") else None
+        if rest:
+            return (rest[:-1],) if annotation is Job and rest.endswith("]") else ()
+    return typing.get_args(annotation) if typing.get_origin(annotation) is Job else ()
+
+
+def _evaluate(annotation: object, names: dict[str, Any]) -> Any:
+    return typing.get_type_hints(types.SimpleNamespace(__annotations__={"value": annotation}), names, {})["value"]
