@@ -163,6 +163,7 @@ func TestResponseTypesOfTheClientsAreCurrent(t *testing.T) {
 	}{
 		{schema: "Counters", name: "ChildCounts", doc: "The children of a job, by outcome."},
 		{schema: "Failure", name: "FailedAttempt", doc: "One failed attempt of a job."},
+		{schema: "Dismissal", doc: "When, by whom and why a dead letter was dismissed."},
 		{schema: "Job", name: "JobInfo", doc: "A job that is live, dead or in the history."},
 		{schema: "AttemptLog", doc: "The log of one attempt."},
 		{schema: "SentSignal", doc: "What a signal did."},

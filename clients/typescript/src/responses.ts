@@ -24,6 +24,13 @@ export interface FailedAttempt {
   worker?: number;
 }
 
+/** When, by whom and why a dead letter was dismissed. */
+export interface Dismissal {
+  actor: string;
+  at: string;
+  reason: string;
+}
+
 /** A job that is live, dead or in the history. */
 export interface JobInfo {
   args: unknown;
@@ -71,6 +78,8 @@ export interface JobInfo {
   closing_why?: string;
   deadline_at?: string;
   dedup_key?: string;
+  /** if it was dismissed */
+  dismissal?: Dismissal;
   dropped_key?: string;
   error?: string;
   /** of a dead letter */

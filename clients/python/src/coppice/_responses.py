@@ -33,6 +33,14 @@ class FailedAttempt(_FailedAttempt, total=False):
     worker: int
 
 
+class Dismissal(TypedDict):
+    """When, by whom and why a dead letter was dismissed."""
+
+    actor: str
+    at: str
+    reason: str
+
+
 class _JobInfo(TypedDict):
     args: Any
     attempt: int
@@ -77,6 +85,7 @@ class JobInfo(_JobInfo, total=False):
     closing_why: str
     deadline_at: str
     dedup_key: str
+    dismissal: Dismissal
     dropped_key: str
     error: str
     fingerprint: str
