@@ -39,7 +39,7 @@ const maxStuck = 60;
 const prefetchFor = 1;
 /** For how long none are, after the claim of a job that a crash would kill even if it had not started. */
 const prefetchPause = 60;
-/** After so many failures in a row, requests count as failing. */
+/** The number of consecutive failures after which requests count as failing. */
 const failing = 3;
 
 /** One run of a worker: its registration, claims, heartbeats and shutdown. */

@@ -130,13 +130,13 @@ test("children that cannot start cost no job an attempt", async (t) => {
   equal(await unguarded.ended(), 1);
   match(unguarded.output(), /Worker.isChild[^]*exited with code 1 before it ran/);
 
-  const program = launch({ processes: 1 }, `if (isOpen("broken") && !isOpen("mended")) process.exit(9); ${run}`);
+  const program = launch({ processes: 1 }, `if (isOpen("broken") && !isOpen("fixed")) process.exit(9); ${run}`);
   const pid = (await wait(id)) as number;
   open("broken");
   process.kill(pid, "SIGKILL");
   await program.says(/exited with code 9/);
   const next = await insert({ max_attempts: 1 });
-  open("mended");
+  open("fixed");
   notEqual(await wait(next), pid);
 });
 

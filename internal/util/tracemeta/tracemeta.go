@@ -26,7 +26,7 @@ type Trace struct{ Parent, State string }
 // Of returns the context in a job's metadata.
 func Of(meta map[string]string) Trace { return Trace{meta[metaTraceParent], meta[metaTraceState]} }
 
-// AddTo gives the context, if it is valid, to each of so many jobs that has none of its own. apply is like [tree.Plan.Apply].
+// AddTo gives the context, if it is valid, to each of the jobs that has none of its own. apply is like [tree.Plan.Apply].
 func (t Trace) AddTo(jobs int, apply func(int, ...tree.Option) error) {
 	if !validTraceParent.MatchString(t.Parent) {
 		return
