@@ -10,7 +10,9 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/coppicehq/coppice/engine/internal/hookqueue"
 	"github.com/coppicehq/coppice/engine/internal/notifier"
+	"github.com/coppicehq/coppice/engine/internal/waiters"
 	"github.com/coppicehq/coppice/internal/store/enqueue"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/probe"
@@ -43,7 +45,7 @@ type Client struct {
 	db           *pgdb.DB // of store
 	logger       *slog.Logger
 	notifier     *notifier.Notifier
-	waiters      *waiters
+	waiters      *waiters.Set
 	inserts      *insertBatcher
 	keyedInserts *keyedInserter
 	hooks        clientHooks
@@ -69,8 +71,8 @@ func NewClient(pool *pgxpool.Pool, config ClientConfig) (*Client, error) {
 	config.Logger = faultlog.Guard(config.Logger)
 	c := &Client{created: time.Now(), store: st, db: pgdb.Of(st), logger: config.Logger, local: map[*fetcherSet]struct{}{}}
 	c.notifier = notifier.New(c.db, config.Logger)
-	c.hooks.attempts = attemptFeed{state: probe.Of(c.db), queue: newHookQueue(c.logger, probe.Of(c.db))}
-	c.waiters = newWaiters(c)
+	c.hooks.attempts = attemptFeed{state: probe.Of(c.db), queue: hookqueue.New(c.logger, probe.Of(c.db))}
+	c.waiters = waiters.New(c.db, c.logger, c.Wake)
 	c.inserts, c.keyedInserts = newInsertBatcher(c.db), newKeyedInserter(c.db)
 	c.Inserter = Inserter{client: c}
 	return c, nil

@@ -55,7 +55,7 @@ func (w *Worker) SetLinger(d time.Duration) { w.settler.Linger = d }
 func (w *Worker) LingerPaused() bool { return w.settler.LingerPaused() }
 
 // LimitHookQueue sets the size of the queue of the ith set of hooks, which must not have been used.
-func (c *Client) LimitHookQueue(i, bytes int) { c.hooks.load().sets[i].queue.limit = bytes }
+func (c *Client) LimitHookQueue(i, bytes int) { c.hooks.load().sets[i].queue.Limit = bytes }
 
 // SetFanOutMaxWait sets how long fan-outs wait for a batch.
 func (w *Worker) SetFanOutMaxWait(d time.Duration) { w.runner.fanOuts.batches.MaxWait = d }

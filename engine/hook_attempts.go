@@ -3,6 +3,7 @@ package engine
 import (
 	"sync"
 
+	"github.com/coppicehq/coppice/engine/internal/hookqueue"
 	"github.com/coppicehq/coppice/internal/store/probe"
 )
 
@@ -12,7 +13,7 @@ const attemptBytes = 96
 // attemptFeed passes batches of attempts to package telemetry. [Hooks.OnOutcome] would take a tenth of a short job's time.
 type attemptFeed struct {
 	state   *probe.State
-	queue   *hookQueue
+	queue   *hookqueue.Queue
 	batches sync.Pool // of *[]probe.Attempt
 }
 
@@ -32,7 +33,7 @@ func (f *attemptFeed) send(batch *[]probe.Attempt) {
 		f.batches.Put(batch)
 		return
 	}
-	f.queue.add("telemetry", eventBytes+attemptBytes*cap(*batch), func() {
+	f.queue.Add("telemetry", eventBytes+attemptBytes*cap(*batch), func() {
 		for _, observe := range f.state.AttemptObservers() {
 			observe(*batch)
 		}
@@ -44,5 +45,5 @@ func (f *attemptFeed) send(batch *[]probe.Attempt) {
 const watcherBytes = 2 << 10
 
 func (f *attemptFeed) notify(watcher func(probe.Attempt, string), attempt probe.Attempt, errorText string) {
-	f.queue.add("telemetry", watcherBytes+len(errorText), func() { watcher(attempt, errorText) })
+	f.queue.Add("telemetry", watcherBytes+len(errorText), func() { watcher(attempt, errorText) })
 }

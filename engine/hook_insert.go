@@ -144,6 +144,6 @@ func (c *insertCall) end(receipts []Receipt, children Streamed, err error) {
 			r.IDs, r.Skipped = slices.Clone(r.IDs), slices.Clone(r.Skipped)
 		}
 		size := eventBytes*(1+c.in.Len()) + bytesOf(c.in.plan)
-		set.queue.add("AfterInsert", size, func() { set.AfterInsert(context.WithoutCancel(c.ctx), &c.in, result) })
+		set.queue.Add("AfterInsert", size, func() { set.AfterInsert(context.WithoutCancel(c.ctx), &c.in, result) })
 	}
 }

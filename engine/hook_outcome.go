@@ -175,7 +175,7 @@ func (r *outcomeReporter) callHooks(o Outcome) {
 	o.Job.checkpoint, o.Job.Tags = nil, slices.Clone(o.Job.Tags)
 	for _, set := range r.client.hooks.load().sets {
 		if set.OnOutcome != nil {
-			set.queue.add("OnOutcome", eventBytes+len(o.Error)+len(o.Job.meta), func() { set.OnOutcome(o) })
+			set.queue.Add("OnOutcome", eventBytes+len(o.Error)+len(o.Job.meta), func() { set.OnOutcome(o) })
 		}
 	}
 }

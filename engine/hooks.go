@@ -9,10 +9,18 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/internal/hookqueue"
 	"github.com/coppicehq/coppice/internal/store/probe"
 	"github.com/coppicehq/coppice/internal/store/retention"
 	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/tree"
+)
+
+const (
+	// eventBytes is the estimated size of an event, or of one job in it, apart from its texts.
+	eventBytes = 512
+	// hookFlushTimeout is how long a shutdown waits for hooks.
+	hookFlushTimeout = 5 * time.Second
 )
 
 // Hooks are functions that a client calls as jobs are inserted and end. Install them with [Client.AddHooks]. Any field
@@ -102,7 +110,7 @@ func (c *Client) AddHooks(hooks ...Hooks) {
 	defer c.hooks.mu.Unlock()
 	next := *c.hooks.load()
 	for _, h := range hooks {
-		next.sets = append(slices.Clip(next.sets), &hookSet{Hooks: h, queue: newHookQueue(c.logger, probe.Of(c.db))})
+		next.sets = append(slices.Clip(next.sets), &hookSet{Hooks: h, queue: hookqueue.New(c.logger, probe.Of(c.db))})
 		if h.Middleware != nil {
 			c.hooks.last = cmp.Or(c.hooks.last, &c.hooks.first).extend(h.Middleware)
 		}
@@ -136,7 +144,7 @@ type installedHooks struct {
 
 type hookSet struct {
 	Hooks
-	queue *hookQueue
+	queue *hookqueue.Queue
 }
 
 func (h *clientHooks) load() *installedHooks {
@@ -157,11 +165,11 @@ func (h *clientHooks) reportDeaths(deaths []settle.Death) {
 				size += len(key) + len(value)
 			}
 			if set.OnDeadLetter != nil {
-				set.queue.add("OnDeadLetter", size, func() { set.OnDeadLetter(newDeadLetter(&d)) })
+				set.queue.Add("OnDeadLetter", size, func() { set.OnDeadLetter(newDeadLetter(&d)) })
 			}
 			if set.OnStall != nil && d.Stalled && !stalled[d.ParentID] {
 				stalled[d.ParentID] = true
-				set.queue.add("OnStall", size, func() {
+				set.queue.Add("OnStall", size, func() {
 					set.OnStall(Stall{ID: d.ParentID, RootID: d.RootID, Kind: d.ParentKind, Queue: d.ParentQueue, Child: newDeadLetter(&d)})
 				})
 			}
@@ -181,7 +189,7 @@ func (h *clientHooks) reportPass(pass Pass) {
 		if set.OnPass != nil {
 			own := pass
 			own.Queues, own.Took = slices.Clone(pass.Queues), new(*pass.Took)
-			set.queue.add("OnPass", eventBytes+len(own.Error), func() { set.OnPass(own) })
+			set.queue.Add("OnPass", eventBytes+len(own.Error), func() { set.OnPass(own) })
 		}
 	}
 }
@@ -195,9 +203,9 @@ func (h *clientHooks) flush(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, hookFlushTimeout)
 	defer cancel()
 	for _, set := range sets {
-		if err := set.queue.flush(ctx); err != nil {
+		if err := set.queue.Flush(ctx); err != nil {
 			return err
 		}
 	}
-	return h.attempts.queue.flush(ctx)
+	return h.attempts.queue.Flush(ctx)
 }

@@ -5,6 +5,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/internal/cascader"
 	"github.com/coppicehq/coppice/internal/store/lease"
 	"github.com/coppicehq/coppice/internal/store/retention"
 	"github.com/coppicehq/coppice/tree"
@@ -17,7 +18,7 @@ const cleanupTimeout = 5 * time.Second
 type registration struct {
 	*workerEnv
 	fetchers *fetcherSet
-	cascader *cascader
+	cascader *cascader.Cascader
 
 	rowCreated int64         // creation time of the row, which distinguishes it from another with the same id
 	renewedAt  time.Duration // since the worker's start: when the current lease was requested
@@ -65,7 +66,7 @@ func (r *registration) register(ctx context.Context) error {
 func (r *registration) takeOver(ctx context.Context) error {
 	rescued, err := lease.TakeOver(ctx, r.client.db, r.ID())
 	r.client.notify(rescued.Woken, rescued.Ended)
-	r.cascader.add(rescued.Closing)
+	r.cascader.Add(rescued.Closing)
 	if rescued.Workers > 0 {
 		r.config.Logger.Info("coppice: rescued the jobs of this worker's previous process",
 			"name", r.config.Name, "retried", rescued.Retried, "dead", rescued.DeadLettered)

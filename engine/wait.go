@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/coppicehq/coppice/engine/internal/waiters"
 	"github.com/coppicehq/coppice/internal/store/enqueue"
 	"github.com/coppicehq/coppice/internal/store/payload"
 	"github.com/coppicehq/coppice/tree"
@@ -82,7 +83,7 @@ func Wait[R any](ctx context.Context, c *Client, id tree.ID) (R, error) {
 	if err := c.checkWaitDeadlock(ctx, id); err != nil {
 		return result, err
 	}
-	e, err := c.waiters.wait(ctx, id)
+	e, err := c.waiters.Wait(ctx, id)
 	if err != nil {
 		return result, fmt.Errorf("coppice: wait for job %d: %w", id, err)
 	}
@@ -110,7 +111,7 @@ func (c *Client) checkWaitDeadlock(ctx context.Context, id tree.ID) error {
 	if job == nil || id == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
+	ctx, cancel := context.WithTimeout(ctx, waiters.QueryTimeout)
 	defer cancel()
 	if waits, err := enqueue.WaitsFor(ctx, c.db, id, job.fence); err != nil || !waits {
 		return nil // the wait itself reports any database problem

@@ -74,7 +74,7 @@ func (c *Client) Wake(queues ...string) {
 func (c *Client) notify(woken []string, ended []tree.ID) {
 	c.Wake(woken...)
 	if len(ended) > 0 {
-		c.waiters.ended(ended...)
+		c.waiters.Ended(ended...)
 		c.notifier.Ended(ended)
 	}
 }

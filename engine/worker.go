@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/engine/internal/bridge"
+	"github.com/coppicehq/coppice/engine/internal/cascader"
 	"github.com/coppicehq/coppice/engine/internal/ctxerr"
 	"github.com/coppicehq/coppice/engine/internal/logwriter"
 	"github.com/coppicehq/coppice/engine/internal/settler"
@@ -37,7 +38,7 @@ type Worker struct {
 	fetchers   *fetcherSet
 	runner     *runner
 	settler    *settler.Settler
-	cascader   *cascader
+	cascader   *cascader.Cascader
 	lease      *leaseKeeper
 	reconciler *reconciler
 	listener   *listener
@@ -66,7 +67,7 @@ func NewWorker(client *Client, reg *Registry, config WorkerConfig) (*Worker, err
 	env.store = bridge.NewDatabase(client.db)
 	env.stats = newStatsWriter(client.db, config.Logger)
 	env.jobLogs = logwriter.New(config.Logger, func(ctx context.Context, logs []joblog.Entry) error { return env.store.SaveLogs(ctx, logs) })
-	w := &Worker{env: env, lifecycle: newLifecycle(), cascader: newCascader(client, config.Logger)}
+	w := &Worker{env: env, lifecycle: newLifecycle(), cascader: cascader.New(client.db, config.Logger, client.notify)}
 	w.settler = settler.New(settler.Config{
 		DB: client.db, Logger: config.Logger, WorkerID: env.ID,
 		Timeout: config.callTimeout, RetryDelay: retryDelay, Linger: config.Linger,
@@ -107,7 +108,7 @@ func (w *Worker) Start(ctx context.Context) error {
 		life.settling.Go(func() { life.unwritten, life.writeErr = w.settler.Run(life.background) })
 		life.spawn(w.lease.run)
 		life.spawn(w.lease.inspect)
-		life.spawn(w.cascader.run)
+		life.spawn(w.cascader.Run)
 		life.spawn(w.env.stats.run)
 		life.spawn(w.env.jobLogs.Run)
 		if !w.env.config.PollOnly {
@@ -221,7 +222,7 @@ func (w *Worker) shutdown() error {
 func (w *Worker) settled(batch []settle.Outcome, result *settle.Result) {
 	w.env.held.drop(batch)
 	w.fetchers.settled(batch, result)
-	w.cascader.add(result.Closing)
+	w.cascader.Add(result.Closing)
 	if len(result.Ended) > 0 {
 		w.settler.PauseLinger()
 	}

@@ -1,4 +1,5 @@
-package engine
+// Package hookqueue calls hooks in the background, so that they cannot delay jobs.
+package hookqueue
 
 import (
 	"context"
@@ -7,28 +8,21 @@ import (
 	"log/slog"
 	"runtime/debug"
 	"sync"
-	"time"
 
 	"github.com/coppicehq/coppice/engine/internal/ctxerr"
 	"github.com/coppicehq/coppice/internal/store/probe"
 	"github.com/coppicehq/coppice/internal/util/faultlog"
 )
 
-const (
-	// maxHookBytes is the estimated size of the events that may wait for one set of hooks. An event is accepted as long
-	// as the queue is below it, however large the event is.
-	maxHookBytes = 64 << 20
-	// eventBytes is the estimated size of an event, or of one job in it, apart from its texts.
-	eventBytes = 512
-	// hookFlushTimeout is how long a shutdown waits for hooks.
-	hookFlushTimeout = 5 * time.Second
-)
+// maxHookBytes is the estimated size of the events that may wait for one set of hooks. An event is accepted as long
+// as the queue is below it, however large the event is.
+const maxHookBytes = 64 << 20
 
 var errHookBehind = errors.New("too many events are waiting")
 
-// hookQueue calls the observers of one set of hooks in order. It has a goroutine only while calls are queued.
-type hookQueue struct {
-	limit           int // maxHookBytes, except in tests
+// Queue calls the observers of one set of hooks in order. It has a goroutine only while calls are queued.
+type Queue struct {
+	Limit           int // maxHookBytes, except in tests
 	dropped, panics *faultlog.Log
 	state           *probe.State
 
@@ -44,19 +38,20 @@ type hookCall struct {
 	call  func()
 }
 
-func newHookQueue(logger *slog.Logger, state *probe.State) *hookQueue {
-	return &hookQueue{
-		limit:   maxHookBytes,
+// New returns an empty queue.
+func New(logger *slog.Logger, state *probe.State) *Queue {
+	return &Queue{
+		Limit:   maxHookBytes,
 		state:   state,
 		dropped: faultlog.Events(logger, slog.LevelWarn, "coppice: a hook is blocked or too slow; its events are dropped", 1),
 		panics:  faultlog.Events(logger, slog.LevelError, "coppice: a hook panicked; jobs are not affected", 1),
 	}
 }
 
-// add queues a call, or drops it if the queue is full. It never waits for a hook.
-func (q *hookQueue) add(name string, bytes int, call func()) {
+// Add queues a call, or drops it if the queue is full. It never waits for a hook.
+func (q *Queue) Add(name string, bytes int, call func()) {
 	q.mu.Lock()
-	full := q.bytes >= q.limit
+	full := q.bytes >= q.Limit
 	if !full {
 		q.pushLocked(hookCall{name, bytes, call})
 	}
@@ -67,7 +62,7 @@ func (q *hookQueue) add(name string, bytes int, call func()) {
 	}
 }
 
-func (q *hookQueue) pushLocked(c hookCall) {
+func (q *Queue) pushLocked(c hookCall) {
 	q.calls, q.bytes = append(q.calls, c), q.bytes+c.bytes
 	if !q.running {
 		q.running = true
@@ -76,7 +71,7 @@ func (q *hookQueue) pushLocked(c hookCall) {
 }
 
 // next removes the first call. If there is none, the goroutine must end.
-func (q *hookQueue) next() (c hookCall, ok bool) {
+func (q *Queue) next() (c hookCall, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(q.calls) == 0 {
@@ -89,7 +84,7 @@ func (q *hookQueue) next() (c hookCall, ok bool) {
 }
 
 // run makes the calls. If one panics or ends the goroutine, another goroutine takes over.
-func (q *hookQueue) run() {
+func (q *Queue) run() {
 	c, ok := q.next()
 	defer func() {
 		if p := recover(); ok {
@@ -106,11 +101,11 @@ func hookPanicError(p any) error {
 	if p == nil {
 		return errors.New("the hook ended its goroutine (runtime.Goexit)")
 	}
-	return panicError(p)
+	return fmt.Errorf("panic: %v", p)
 }
 
-// flush waits for the calls that are queued now.
-func (q *hookQueue) flush(ctx context.Context) error {
+// Flush waits for the calls that are queued now.
+func (q *Queue) Flush(ctx context.Context) error {
 	defer q.dropped.Flush()
 	defer q.panics.Flush()
 	done := make(chan struct{})

@@ -1,7 +1,9 @@
-package engine
+// Package waiters watches for the ends of the jobs that a client waits for.
+package waiters
 
 import (
 	"context"
+	"log/slog"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -21,13 +23,18 @@ const (
 	maxWaitPoll        = time.Second           // maximum poll interval
 	fullPollInterval   = maxWaitPoll * 5 / 4   // maximum time between polls of all jobs, regardless of other checks
 	waitPage           = 1_000                 // jobs per query
-	waitTimeout        = 5 * time.Second       // query timeout; doubles with each failure, up to a factor of eight
+	maxReconnectDelay  = 3 * time.Second       // of the listening connection
 )
 
-// waiters tracks a client's Wait calls. Its goroutine runs while there are any.
-type waiters struct {
-	client  *Client
-	changed trigger // pending has jobs, or a waiter has left
+// QueryTimeout is the timeout of a query. It doubles with each failure, up to a factor of eight.
+const QueryTimeout = 5 * time.Second
+
+// Set tracks a client's Wait calls. Its goroutine runs while there are any.
+type Set struct {
+	db      *pgdb.DB
+	logger  *slog.Logger
+	wake    func(queues ...string)
+	changed chan struct{} // cap 1: pending has jobs, or a waiter has left
 
 	mu      sync.Mutex           // protects following fields
 	waiting map[tree.ID]*awaited // by job
@@ -50,11 +57,23 @@ type waitResult struct {
 	err error // why it cannot be waited for
 }
 
-func newWaiters(c *Client) *waiters {
-	return &waiters{client: c, changed: newTrigger(), waiting: map[tree.ID]*awaited{}, pending: map[tree.ID]struct{}{}}
+// New returns an empty set. wake is called with the queues in which a check has made jobs ready.
+func New(db *pgdb.DB, logger *slog.Logger, wake func(queues ...string)) *Set {
+	return &Set{
+		db: db, logger: logger, wake: wake, changed: make(chan struct{}, 1),
+		waiting: map[tree.ID]*awaited{}, pending: map[tree.ID]struct{}{},
+	}
 }
 
-func (w *waiters) wait(ctx context.Context, id tree.ID) (notify.FinalState, error) {
+func (w *Set) nudge() {
+	select {
+	case w.changed <- struct{}{}:
+	default:
+	}
+}
+
+// Wait returns when the job or ctx has ended.
+func (w *Set) Wait(ctx context.Context, id tree.ID) (notify.FinalState, error) {
 	if err := ctx.Err(); err != nil {
 		return notify.FinalState{}, ctxerr.Of(ctx)
 	}
@@ -70,7 +89,7 @@ func (w *waiters) wait(ctx context.Context, id tree.ID) (notify.FinalState, erro
 		go w.run() //nolint:gosec // it ends with the last waiter, not with this call
 	}
 	w.mu.Unlock()
-	w.changed.fire()
+	w.nudge()
 	select {
 	case e := <-ch:
 		return e.FinalState, e.err
@@ -83,12 +102,12 @@ func (w *waiters) wait(ctx context.Context, id tree.ID) (notify.FinalState, erro
 		}
 	}
 	w.mu.Unlock()
-	w.changed.fire()
+	w.nudge()
 	return notify.FinalState{}, ctxerr.Of(ctx)
 }
 
-// ended handles a notification that jobs have ended.
-func (w *waiters) ended(ids ...tree.ID) {
+// Ended handles a notification that jobs have ended.
+func (w *Set) Ended(ids ...tree.ID) {
 	w.mu.Lock()
 	awaited := false
 	for _, id := range ids {
@@ -98,13 +117,13 @@ func (w *waiters) ended(ids ...tree.ID) {
 	}
 	w.mu.Unlock()
 	if awaited {
-		w.changed.fire()
+		w.nudge()
 	}
 }
 
 // run checks for ended jobs as long as there are waiters. It checks new and notified jobs immediately, and all jobs
 // periodically.
-func (w *waiters) run() {
+func (w *Set) run() {
 	ctx, cancel := context.WithCancel(context.Background())
 	var listener sync.WaitGroup
 	listener.Go(func() { w.listen(ctx) })
@@ -154,8 +173,8 @@ func (w *waiters) run() {
 
 // check finds out which of the jobs have ended. It reports whether some could not be marked as awaited and must be checked
 // again soon.
-func (w *waiters) check(ctx context.Context, ids []tree.ID) (missed bool) {
-	ctx, cancel := context.WithTimeout(ctx, backoff.Delay(waitTimeout, 8*waitTimeout, w.failures))
+func (w *Set) check(ctx context.Context, ids []tree.ID) (missed bool) {
+	ctx, cancel := context.WithTimeout(ctx, backoff.Delay(QueryTimeout, 8*QueryTimeout, w.failures))
 	defer cancel()
 	jobs := make([]notify.Awaited, 0, len(ids))
 	w.mu.Lock()
@@ -165,7 +184,7 @@ func (w *waiters) check(ctx context.Context, ids []tree.ID) (missed bool) {
 		}
 	}
 	w.mu.Unlock()
-	got, err := notify.Await(ctx, w.client.db, jobs)
+	got, err := notify.Await(ctx, w.db, jobs)
 	failover := w.succeeded && pgdb.IsReadOnly(err) // the address may still point to the old primary
 	if err != nil && (pgdb.IsForbidden(err) && !failover || pgdb.IsPoolClosed(err)) {
 		w.mu.Lock()
@@ -177,12 +196,12 @@ func (w *waiters) check(ctx context.Context, ids []tree.ID) (missed bool) {
 	}
 	if err != nil {
 		w.failures++
-		w.client.db.ResetAfterTimeout(err)
-		w.client.logger.Debug("coppice: could not check for finished jobs; trying again", "error", err)
+		w.db.ResetAfterTimeout(err)
+		w.logger.Debug("coppice: could not check for finished jobs; trying again", "error", err)
 		return false
 	}
 	w.failures, w.succeeded = 0, true
-	w.client.Wake(got.Woken...)
+	w.wake(got.Woken...)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, job := range got.Live {
@@ -201,7 +220,7 @@ func (w *waiters) check(ctx context.Context, ids []tree.ID) (missed bool) {
 	return missed
 }
 
-func (w *waiters) deliverLocked(e waitResult) {
+func (w *Set) deliverLocked(e waitResult) {
 	if a := w.waiting[e.ID]; a != nil {
 		for ch := range a.channels {
 			ch <- e
@@ -211,22 +230,22 @@ func (w *waiters) deliverLocked(e waitResult) {
 }
 
 // listen receives notifications of ended jobs until ctx ends, and reconnects if the connection breaks.
-func (w *waiters) listen(ctx context.Context) {
+func (w *Set) listen(ctx context.Context) {
 	for failures := 0; ; failures++ {
-		err := notify.ListenEnded(ctx, w.client.db, func() {
+		err := notify.ListenEnded(ctx, w.db, func() {
 			failures = 0
 			w.mu.Lock()
 			for id := range w.waiting { // they may have ended while nothing was listening
 				w.pending[id] = struct{}{}
 			}
 			w.mu.Unlock()
-			w.changed.fire()
-		}, func(id tree.ID) { w.ended(id) })
+			w.nudge()
+		}, func(id tree.ID) { w.Ended(id) })
 		if ctx.Err() != nil {
 			return
 		}
 		wait := backoff.Delay(maxWaitPoll, maxReconnectDelay, failures)
-		w.client.logger.Debug("coppice: not listening for finished jobs; polling continues", "error", err, "again_in", wait)
+		w.logger.Debug("coppice: not listening for finished jobs; polling continues", "error", err, "again_in", wait)
 		if backoff.Sleep(ctx, wait) != nil {
 			return
 		}
