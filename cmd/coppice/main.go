@@ -8,12 +8,10 @@ import (
 	"syscall"
 
 	"github.com/coppicehq/coppice/internal/cli"
-	"github.com/coppicehq/coppice/internal/external/program"
 	"github.com/coppicehq/coppice/internal/util/interrupt"
 )
 
 func main() {
-	program.Supervise()
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // a closed pipe fails the write instead of killing the process
 	os.Exit(cli.System().Run(interrupt.Context(), os.Args[1:]))
 }

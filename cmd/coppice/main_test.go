@@ -15,7 +15,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/internal/external/program"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
@@ -25,7 +24,6 @@ import (
 const processName = "coppice-under-test"
 
 func TestMain(m *testing.M) {
-	program.Supervise()
 	if os.Args[0] == processName {
 		main()
 	}

@@ -16,7 +16,6 @@ import (
 
 	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/cli/term"
-	"github.com/coppicehq/coppice/internal/external/program"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/store"
@@ -37,7 +36,6 @@ const (
 )
 
 func TestMain(m *testing.M) {
-	program.Supervise()
 	runIfWorkerProcess()
 	testdb.Main(m)
 }

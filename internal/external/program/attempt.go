@@ -92,13 +92,13 @@ func (a *attempt) run(ctx context.Context, req *request) (exit, error) {
 	outputClosed := make(chan struct{})
 	tasks.Go(func() {
 		defer close(outputClosed)
-		readErr = copyPipe(io.MultiWriter(&a.stdout, &a.printed), ours[1], bounded.Limits{Bytes: maxPrintedBytes})
+		readErr = copyPipe(io.MultiWriter(&a.stdout, &a.printed), ours[1], a.slot.buffers[0][:], bounded.Limits{Bytes: maxPrintedBytes})
 		if errors.As(readErr, new(*bounded.Error)) {
 			a.endless, readErr = true, nil
 			stop()
 		}
 	})
-	tasks.Go(func() { _ = copyPipe(stderr, ours[2], bounded.Limits{}) })
+	tasks.Go(func() { _ = copyPipe(stderr, ours[2], a.slot.buffers[1][:], bounded.Limits{}) })
 	done := make(chan struct{})
 	tasks.Go(func() { a.reportProgress(ctx, done) })
 
@@ -125,10 +125,10 @@ func (a *attempt) logOutput() {
 }
 
 // copyPipe copies until the end of the pipe or its deadline, and then what the pipe still holds.
-func copyPipe(w io.Writer, pipe *os.File, limits bounded.Limits) error {
-	_, err := io.Copy(w, bounded.NewReader(pipe, limits))
+func copyPipe(w io.Writer, pipe *os.File, buffer []byte, limits bounded.Limits) error {
+	_, err := io.CopyBuffer(w, bounded.NewReader(pipe, limits), buffer)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return drainPipe(w, pipe)
+		return drainPipe(w, pipe, buffer)
 	}
 	return err
 }

@@ -122,6 +122,12 @@ func jobVariables(f *view.JobFacts, dir, inputsPath string) (env []string) {
 	return env
 }
 
+// withoutJobVariables removes the variables that each job sets.
+func withoutJobVariables(env []string) []string {
+	own := jobVariables(&view.JobFacts{}, "", "")
+	return merge(own, env)[len(own):]
+}
+
 // unescapeHTML restores the characters that Go's encoder escapes, for scripts that treat JSON as text.
 var unescapeHTML = strings.NewReplacer(`\\`, `\\`, `\u003c`, "<", `\u003e`, ">", `\u0026`, "&") //nolint:gochecknoglobals // never modified
 

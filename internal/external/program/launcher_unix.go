@@ -3,10 +3,8 @@
 package program
 
 import (
-	"bytes"
+	"cmp"
 	"context"
-	"encoding/binary"
-	"encoding/gob"
 	"errors"
 	"fmt"
 	"io"
@@ -15,29 +13,22 @@ import (
 	"os/exec"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/coppicehq/coppice/internal/external/supervisor"
 )
-
-// The worker sends the supervisor messages of a four-byte length and a [request], with the program's three streams
-// attached. A length of zero asks the program to stop. The supervisor answers a request with two or three of these.
-type reply struct {
-	PID   int    // in the first: the program has started
-	Error string // in the first: it has not, and there is no other
-
-	Lingering bool // in between: the program has ended, and its descendants run until the worker asks them to stop
-
-	Exit      exit // in the last: the program and its descendants have ended
-	Survivors bool // in the last: except for some that cannot be killed
-}
 
 var errSupervisorEnded = errors.New("the program's supervisor process has ended")
 
 // launcher starts programs through a supervisor process, which kills them when the connection to the worker closes.
 type launcher struct {
 	conn    *net.UnixConn
-	replies chan reply    // closed when the supervisor has closed the connection
-	ended   chan struct{} // closed when it has exited
-	pid     int           // of the current program
+	replies chan supervisor.Reply // closed when the supervisor has closed the connection
+	ended   chan struct{}         // closed when it has exited
+	pid     int                   // of the current program
 	retired bool
+	message []byte // reused for each request
 
 	killAfter time.Duration // of the current program
 }
@@ -61,21 +52,21 @@ func newLauncher(dir string) (*launcher, error) {
 	}
 	// A session of its own is out of reach of Ctrl-C, and of a signal to the worker's process group.
 	cmd := &exec.Cmd{
-		Args: []string{supervisorName, dir}, Env: []string{"GOMAXPROCS=2"}, ExtraFiles: []*os.File{theirs},
+		Args: []string{supervisor.Name, dir}, Env: []string{"GOMAXPROCS=1"}, ExtraFiles: []*os.File{theirs},
 		SysProcAttr: &syscall.SysProcAttr{Setsid: true},
 	}
-	if cmd.Path, err = executable(); err == nil {
+	if cmd.Path, err = supervisor.Executable(); err == nil {
 		err = cmd.Start()
 	}
 	if err != nil {
 		_ = conn.Close()
 		return nil, fmt.Errorf("start a supervisor process: %w", err)
 	}
-	l := &launcher{conn: conn, replies: make(chan reply, 3), ended: make(chan struct{})}
+	l := &launcher{conn: conn, replies: make(chan supervisor.Reply, 3), ended: make(chan struct{})}
 	go func() {
-		for decoder := gob.NewDecoder(conn); ; {
-			var r reply
-			if decoder.Decode(&r) != nil {
+		for {
+			r, err := supervisor.ReadReply(conn)
+			if err != nil {
 				break
 			}
 			l.replies <- r
@@ -113,14 +104,11 @@ func (l *launcher) close() {
 }
 
 func (l *launcher) start(req *request, streams [3]*os.File) error {
-	var body bytes.Buffer
-	if err := gob.NewEncoder(&body).Encode(req); err != nil {
-		return err
-	}
+	l.message = (*supervisor.Request)(req).Encode(l.message)
 	rights := syscall.UnixRights(int(streams[0].Fd()), int(streams[1].Fd()), int(streams[2].Fd()))
-	_, _, err := l.conn.WriteMsgUnix(binary.BigEndian.AppendUint32(nil, uint32(body.Len())), rights, nil)
-	if err == nil {
-		_, err = body.WriteTo(l.conn)
+	n, _, err := l.conn.WriteMsgUnix(l.message, rights, nil)
+	if err == nil && n < len(l.message) {
+		_, err = l.conn.Write(l.message[n:])
 	}
 	if err != nil {
 		l.retired = true
@@ -130,10 +118,10 @@ func (l *launcher) start(req *request, streams [3]*os.File) error {
 	case !ok:
 		l.retired = true
 		return errSupervisorEnded
-	case r.Error != "":
-		return errors.New(r.Error)
+	case r.Errno != 0:
+		return syscall.Errno(r.Errno)
 	default:
-		l.pid, l.killAfter = r.PID, req.KillAfter
+		l.pid, l.killAfter = int(r.PID), req.KillAfter
 		return nil
 	}
 }
@@ -161,11 +149,15 @@ func (l *launcher) wait(ctx context.Context, outputClosed <-chan struct{}) (exit
 				_ = syscall.Kill(-l.pid, syscall.SIGKILL)
 				return exit{}, errSupervisorEnded
 			}
-			r.Exit.Stopped, r.Exit.OutputCut = r.Exit.Stopped || interrupted, cut
-			return r.Exit, nil
+			status := syscall.WaitStatus(r.Status)
+			ended := exit{Code: status.ExitStatus(), Stopped: r.Stopped || interrupted, OutputCut: cut}
+			if status.Signaled() {
+				ended.Signal = cmp.Or(unix.SignalName(status.Signal()), status.Signal().String())
+			}
+			return ended, nil
 		}
 		stop, written, overdue = nil, nil, nil
-		_, _ = l.conn.Write(make([]byte, 4)) // if it fails, replies is closed
+		_, _ = io.WriteString(l.conn, supervisor.Stop) // if it fails, replies is closed
 	}
 }
 
@@ -179,14 +171,13 @@ func isClosed(c <-chan struct{}) bool {
 }
 
 // drainPipe copies what a pipe holds, without waiting for more.
-func drainPipe(w io.Writer, pipe *os.File) error {
+func drainPipe(w io.Writer, pipe *os.File, buffer []byte) error {
 	raw, err := pipe.SyscallConn()
 	if err != nil {
 		return err
 	}
 	const largestPipe = 1 << 20
 	return raw.Control(func(fd uintptr) {
-		buffer := make([]byte, 32<<10)
 		for total := 0; total <= largestPipe; {
 			n, err := syscall.Read(int(fd), buffer)
 			if n <= 0 && !errors.Is(err, syscall.EINTR) {

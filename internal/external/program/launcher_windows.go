@@ -14,9 +14,6 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// Supervise does nothing on Windows, where job objects take the place of supervisor processes.
-func Supervise() {}
-
 // launcher puts each program into a job object, whose processes the system kills when the worker's handle closes.
 type launcher struct {
 	cmd       *exec.Cmd
@@ -100,4 +97,4 @@ func (l *launcher) wait(ctx context.Context, _ <-chan struct{}) (ended exit, err
 }
 
 // drainPipe is not needed: pipes have no deadlines here, and are read to their end.
-func drainPipe(io.Writer, *os.File) error { return nil }
+func drainPipe(io.Writer, *os.File, []byte) error { return nil }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -26,7 +27,7 @@ type Config struct {
 	Logger    *slog.Logger  // gets warnings about what programs do
 }
 
-// Runner runs programs. The main function of its process must call [Supervise].
+// Runner runs programs.
 type Runner struct {
 	config Config
 	slots  slotPool
@@ -53,6 +54,7 @@ func (r *Runner) Handler(c *Command) external.Handler {
 	if c.Dir != "" {
 		env = merge(env, []string{"PWD=" + c.Dir})
 	}
+	env = withoutJobVariables(env)
 	var warned, warnedOfCut sync.Once
 	return func(ctx context.Context, job *external.Job, kids *engine.Children) (json.RawMessage, error) {
 		facts, err := external.Facts(ctx, job, kids)
@@ -85,7 +87,8 @@ func (r *Runner) Handler(c *Command) external.Handler {
 			}
 		}
 		ended, err := a.run(ctx, &request{
-			Path: program.Path, Args: program.Args, Dir: c.Dir, Env: merge(env, jobVariables(&facts, dir, inputs)), KillAfter: r.config.KillAfter,
+			Path: program.Path, Args: program.Args, Dir: c.Dir, KillAfter: r.config.KillAfter,
+			Env: slices.Concat(env, jobVariables(&facts, dir, inputs)),
 		})
 		if err != nil {
 			return nil, err

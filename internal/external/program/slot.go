@@ -27,7 +27,8 @@ type slot struct {
 	lock     *flock.Flock // tells other workers that dir is in use
 	launcher *launcher
 	broken   bool
-	expiry   *time.Timer // while it is idle
+	buffers  [2][32 << 10]byte // for reading standard output and standard error
+	expiry   *time.Timer       // while it is idle
 }
 
 func newSlot() (*slot, error) {

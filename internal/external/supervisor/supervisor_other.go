@@ -1,13 +1,13 @@
 //go:build unix && !linux
 
-package program
+package supervisor
 
 import (
 	"os"
 	"syscall"
 )
 
-func executable() (string, error) { return os.Executable() }
+func Executable() (string, error) { return os.Executable() }
 
 // adoptOrphans does nothing: here, a process that leaves its process group is out of reach.
 func adoptOrphans() {}

@@ -1,26 +1,22 @@
 //go:build unix
 
-package program
+package supervisor
 
 import (
 	"cmp"
 	"encoding/binary"
-	"encoding/gob"
 	"errors"
 	"io"
-	"net"
 	"os"
 	"os/signal"
-	"runtime"
+	"slices"
 	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
-// supervisorName is the supervisor's name in lists of processes. It lacks "coppice", so that a command that kills the
+// Name is the supervisor's name in lists of processes. It lacks "coppice", so that a command that kills the
 // worker by its name leaves the supervisor to clean up.
-const supervisorName = "job-supervisor"
+const Name = "job-supervisor"
 
 const (
 	// lingerTime is how long descendants may outlast the program before the worker is told, and decides when they stop.
@@ -33,23 +29,27 @@ const (
 	checkInterval = 20 * time.Millisecond
 )
 
-// Supervise does nothing, unless a [Runner] started this process as a supervisor. It then serves the runner, and exits.
-func Supervise() {
-	if len(os.Args) != 2 || os.Args[0] != supervisorName {
-		return
+func init() { //nolint:gochecknoinits // see the package's comment
+	if len(os.Args) == 2 && os.Args[0] == Name {
+		go serve() // this goroutine is locked to its thread, which makes each wake-up a switch between threads
+		select {}
 	}
+}
+
+// serve runs the worker's programs, and exits. No goroutine may end while it is locked to a thread: the thread would end too,
+// and the signal for the death of a parent is tied to the thread that forked.
+func serve() {
 	const firstExtraFile = 3
-	conn, err := unixConn(firstExtraFile)
-	if err != nil {
+	syscall.CloseOnExec(firstExtraFile)
+	if syscall.SetNonblock(firstExtraFile, true) != nil {
 		os.Exit(1)
 	}
-	runtime.LockOSThread() // the signal for the death of a parent is tied to the thread that forked
 	adoptOrphans()
-	s := &supervisor{orders: make(chan *order), childEnded: make(chan os.Signal, 1), replies: gob.NewEncoder(conn)}
+	s := &supervisor{orders: make(chan *order), childEnded: make(chan os.Signal, 1), conn: os.NewFile(firstExtraFile, "worker")}
 	signal.Notify(s.childEnded, syscall.SIGCHLD)
 	// Only the worker decides when to stop. These are caught, because programs would inherit that they are ignored.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTERM)
-	go s.receive(conn)
+	go s.receive()
 	for o := range s.orders {
 		if o != nil { // a request to stop may arrive after the end
 			s.run(o)
@@ -63,18 +63,19 @@ func Supervise() {
 type supervisor struct {
 	orders     chan *order // nil: stop the program; closed when the worker is gone
 	childEnded chan os.Signal
-	replies    *gob.Encoder
+	conn       *os.File
+	body       []byte // reused for each request
 }
 
 type order struct {
-	request
+	Request
 	streams []int
 }
 
-func (s *supervisor) receive(conn *net.UnixConn) {
+func (s *supervisor) receive() {
 	defer close(s.orders)
 	for {
-		o, err := readOrder(conn)
+		o, err := s.readOrder()
 		if err != nil {
 			return
 		}
@@ -82,11 +83,19 @@ func (s *supervisor) receive(conn *net.UnixConn) {
 	}
 }
 
-func readOrder(conn *net.UnixConn) (*order, error) {
-	header, control := make([]byte, 4), make([]byte, syscall.CmsgSpace(3*4))
-	n, controlLen, _, _, err := conn.ReadMsgUnix(header, control)
-	if err == nil {
-		_, err = io.ReadFull(conn, header[n:])
+func (s *supervisor) readOrder() (*order, error) {
+	raw, err := s.conn.SyscallConn()
+	if err != nil {
+		return nil, err
+	}
+	header, control := make([]byte, len(Stop)), make([]byte, syscall.CmsgSpace(3*4))
+	var n, controlLen int
+	waitErr := raw.Read(func(fd uintptr) bool {
+		n, controlLen, _, _, err = syscall.Recvmsg(int(fd), header, control, 0)
+		return !errors.Is(err, syscall.EAGAIN)
+	})
+	if err = cmp.Or(waitErr, err); err == nil {
+		_, err = io.ReadFull(s.conn, header[n:])
 	}
 	size := binary.BigEndian.Uint32(header)
 	if err != nil || size == 0 {
@@ -100,14 +109,18 @@ func readOrder(conn *net.UnixConn) (*order, error) {
 	if o.streams, err = syscall.ParseUnixRights(&messages[0]); err != nil {
 		return nil, err
 	}
-	err = gob.NewDecoder(io.LimitReader(conn, int64(size))).Decode(&o.request)
-	return o, err
+	s.body = slices.Grow(s.body[:0], int(size))[:size]
+	if _, err := io.ReadFull(s.conn, s.body); err != nil {
+		return nil, err
+	}
+	o.Request = decodeRequest(s.body)
+	return o, nil
 }
 
 func (s *supervisor) run(o *order) {
 	attr := &syscall.ProcAttr{Dir: o.Dir, Env: o.Env, Sys: processAttr()}
 	for _, fd := range o.streams {
-		_ = syscall.SetNonblock(fd, false)
+		syscall.CloseOnExec(fd)
 		attr.Files = append(attr.Files, uintptr(fd))
 	}
 	pid, err := syscall.ForkExec(o.Path, o.Args, attr) //nolint:gosec // G204: the user names the program
@@ -115,15 +128,16 @@ func (s *supervisor) run(o *order) {
 		_ = syscall.Close(fd)
 	}
 	if err != nil {
-		_ = s.replies.Encode(reply{Error: err.Error()}) // if the worker is gone, orders is closed
+		errno, _ := errors.AsType[syscall.Errno](err)
+		s.reply(Reply{Errno: int32(cmp.Or(errno, syscall.EINVAL))})
 		return
 	}
 	release := killGroupOnExit(pid)
-	_ = s.replies.Encode(reply{PID: pid})
+	s.reply(Reply{PID: int32(pid)})
 	g := &group{pid: pid}
 	survivors := s.watch(g, o.KillAfter)
 	release()
-	_ = s.replies.Encode(reply{Exit: g.exit, Survivors: survivors})
+	s.reply(Reply{Status: uint32(g.status), Stopped: g.stopped, Survivors: survivors})
 }
 
 // watch returns when all processes have ended, or reports that some cannot be killed.
@@ -135,7 +149,7 @@ func (s *supervisor) watch(g *group, killAfter time.Duration) (survivors bool) {
 			grace = min(grace, lingerKillAfter)
 		}
 		if killAt.IsZero() {
-			g.exit.Stopped, killAt = !g.exited, time.Now().Add(grace)
+			g.stopped, killAt = !g.exited, time.Now().Add(grace)
 			g.signal(syscall.SIGTERM)
 			g.signal(syscall.SIGCONT)
 		}
@@ -151,7 +165,7 @@ func (s *supervisor) watch(g *group, killAfter time.Duration) (survivors bool) {
 			reportAt = now.Add(lingerTime)
 		case g.exited && now.After(reportAt) && !reported && killAt.IsZero():
 			reported = true
-			_ = s.replies.Encode(reply{Lingering: true})
+			s.reply(Reply{Lingering: true})
 		}
 		if g.exited || !killAt.IsZero() {
 			check = time.After(checkInterval)
@@ -173,9 +187,10 @@ func (s *supervisor) watch(g *group, killAfter time.Duration) (survivors bool) {
 
 // group is a program, which leads a process group, and its descendants.
 type group struct {
-	pid    int
-	exited bool
-	exit   exit
+	pid     int
+	exited  bool
+	stopped bool
+	status  syscall.WaitStatus
 }
 
 // reap collects the children that have ended, and reports whether any process remains.
@@ -189,10 +204,7 @@ func (g *group) reap() bool {
 		case pid == 0:
 			return true
 		case pid == g.pid && !g.exited:
-			g.exited, g.exit.Code = true, status.ExitStatus()
-			if status.Signaled() {
-				g.exit.Signal = cmp.Or(unix.SignalName(status.Signal()), status.Signal().String())
-			}
+			g.exited, g.status = true, status
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package program
+package supervisor
 
 import (
 	"bytes"
@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// executable returns a path that works even after the file has been replaced.
-func executable() (string, error) {
+// Executable returns a path that works even after the file has been replaced.
+func Executable() (string, error) {
 	const self = "/proc/self/exe"
 	if _, err := os.Lstat(self); err != nil {
 		return os.Executable()
@@ -22,7 +22,7 @@ func executable() (string, error) {
 // adoptOrphans makes this process the parent of descendants whose own parent ends, so that a daemon cannot escape.
 func adoptOrphans() {
 	_ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
-	_ = os.WriteFile("/proc/self/comm", []byte(supervisorName), 0)
+	_ = os.WriteFile("/proc/self/comm", []byte(Name), 0)
 }
 
 func processAttr() *syscall.SysProcAttr {
