@@ -26,6 +26,7 @@ type Settings struct {
 	KeepHistory time.Duration // how long finished jobs are kept; zero: not at all
 	Paused      bool          // nothing is claimed from it
 	KeepLogs    string        // "all" or "none"; "": those of failed attempts
+	Fair        bool          // its slots are divided among shares
 }
 
 // ReadSettings reads the settings of queues. A queue without a row has the defaults.
@@ -40,10 +41,10 @@ func ReadSettings(ctx context.Context, db *pgdb.DB, names []string) (map[string]
 	read := func(rows pgx.Rows) error {
 		var name, logs string
 		var keep *int64
-		var paused bool
-		_, err := pgx.ForEachRow(rows, []any{&name, &keep, &paused, &logs}, func() error {
+		var paused, fair bool
+		_, err := pgx.ForEachRow(rows, []any{&name, &keep, &paused, &logs, &fair}, func() error {
 			q := out[name]
-			q.Paused, q.KeepLogs = paused, logs
+			q.Paused, q.KeepLogs, q.Fair = paused, logs, fair
 			if keep != nil {
 				q.KeepHistory = time.Duration(*keep)
 			}
@@ -54,7 +55,7 @@ func ReadSettings(ctx context.Context, db *pgdb.DB, names []string) (map[string]
 	}
 	// It uses queues_pkey and takes no locks.
 	err := db.Batch(ctx, pgdb.AdHoc(), pgdb.Step{SQL: db.SQL(`
-		SELECT name, ` + pgdb.Nanos("history_retention") + `, paused_at IS NOT NULL, coalesce(keep_logs, '') FROM {s}.queues
+		SELECT name, ` + pgdb.Nanos("history_retention") + `, paused_at IS NOT NULL, coalesce(keep_logs, ''), fair FROM {s}.queues
 		WHERE name = ANY ($1::text[])`), Args: []any{names}, Rows: read})
 	if err != nil {
 		return nil, fmt.Errorf("read queues: %w", err)

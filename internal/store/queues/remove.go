@@ -13,7 +13,7 @@ import (
 
 // noSettings is true for a row of queues without settings.
 const noSettings = `paused_at IS NULL AND history_retention IS NULL AND dead_retention IS NULL AND dead_floor IS NULL
-	AND max_running IS NULL AND keep_logs IS NULL AND archive IS NULL AND NOT hidden`
+	AND max_running IS NULL AND keep_logs IS NULL AND archive IS NULL AND NOT hidden AND NOT fair`
 
 // noDeadLetters is true if queue q has no dead letters, using one probe of dead_jobs_queue. It uses a row
 // comparison because otherwise, if one queue has most dead letters, the planner expects an early match for any queue and scans
