@@ -2,7 +2,6 @@ package tree
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 )
 
@@ -46,29 +45,4 @@ func (i Impact) Check() error {
 		return fmt.Errorf("invalid impact %q: expected none, degraded or blocking", Clip(string(i), 40))
 	}
 	return nil
-}
-
-func checkSubjectAndOrigin(meta map[string]string) error {
-	if subject, ok := meta[MetaSubject]; ok {
-		if err := CheckKey(subject); err != nil {
-			return fieldErrorf("subject", "%v", err)
-		}
-	}
-	if origin, ok := meta[MetaOrigin]; ok {
-		if err := CheckKind(origin); err != nil {
-			return fieldErrorf("origin", "%v", err)
-		}
-	}
-	return nil
-}
-
-// inherit gives the spec the subject and origin that it lacks. It copies the metadata, which may be shared.
-func (s *Spec) inherit(subject, origin string) {
-	for _, field := range [...]struct{ key, value string }{{MetaSubject, subject}, {MetaOrigin, origin}} {
-		if field.value != "" && s.Meta[field.key] == "" {
-			meta := map[string]string{field.key: field.value}
-			maps.Copy(meta, s.Meta)
-			s.Meta = meta
-		}
-	}
 }

@@ -112,7 +112,7 @@ func Tags(tags ...string) Option {
 }
 
 // Meta adds a piece of metadata, which Coppice stores and does not interpret: at most [MaxMetaBytes] in all,
-// as JSON. The keys [MetaSubject] and [MetaOrigin] are reserved.
+// as JSON. The keys [MetaSubject], [MetaOrigin] and [MetaShare] are reserved.
 func Meta(key, value string) Option {
 	return func(s *Spec) {
 		if len(s.Meta) > MaxMetaBytes/len(`"":"",`) {

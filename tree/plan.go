@@ -141,13 +141,13 @@ func (p *Plan) walk(maxNodes, first int, nodes []*Node) error {
 			}
 			return err
 		}
-		if f.parent >= 0 {
+		if f.parent >= 0 && p.Specs[f.parent].Meta != nil {
 			meta := p.Specs[f.parent].Meta
 			bare := s.Meta == nil // such jobs share one map
-			if bare && inherited[MetaSubject] == meta[MetaSubject] && inherited[MetaOrigin] == meta[MetaOrigin] {
+			if bare && sameInherited(inherited, meta) {
 				s.Meta = inherited
 			}
-			s.inherit(meta[MetaSubject], meta[MetaOrigin])
+			s.inherit(meta)
 			if bare {
 				inherited = s.Meta
 			}

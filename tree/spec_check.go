@@ -140,7 +140,10 @@ func (s *Spec) checkLabels() error {
 	if err := CheckTags(s.Tags); err != nil {
 		return err
 	}
-	if err := checkSubjectAndOrigin(s.Meta); err != nil {
+	if s.Meta == nil {
+		return nil
+	}
+	if err := checkInherited(s.Meta); err != nil {
 		return err
 	}
 	return checkMeta(s.Meta)

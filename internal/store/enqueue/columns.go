@@ -23,7 +23,7 @@ var jobColumns = []column{ // never assigned, and too costly to build for each i
 	timeAfter("seal_by", "seal_ms", func(j *newJob) time.Duration { return openFor(j.Spec) }).notReplaced(),
 	computed("sealed", `n.seal_ms IS NULL`, unless(true, func(j *newJob) bool { return openFor(j.Spec) == 0 })).notReplaced(),
 
-	// What it does. A replaced scheduled run keeps its tick, and a child its inputs, subject and origin unless the spec has its own.
+	// What it does. A replaced scheduled run keeps its tick, and a child its inputs and what it inherited unless the spec has its own.
 	mandatory("kind", "text", func(j *newJob) string { return j.Kind }),
 	computed("args", `n.args::json`, always(func(j *newJob) []byte { return j.Args }),
 		dense("args", "text", func(j *newJob) string { return string(j.Args) })),
@@ -31,7 +31,7 @@ var jobColumns = []column{ // never assigned, and too costly to build for each i
 		sparse("tags", "text", func(j *newJob) *string { return arrayLiteral(j.Tags) })),
 	computed("meta", `n.meta::json`, unless(nil, (*newJob).meta), sparse("meta", "text", (*newJob).meta)).
 		replacedBy(metaKeeping(jobsql.MetaSchedule, jobsql.MetaTick, jobsql.MetaCause)).
-		inChild(metaKeeping(tree.MetaSubject, tree.MetaOrigin, jobsql.MetaAfter)),
+		inChild(metaKeeping(tree.MetaSubject, tree.MetaOrigin, tree.MetaShare, jobsql.MetaAfter)),
 	nullable("dedup_key", "text", func(j *newJob) *string { return pgdb.OrNull(j.DedupKey) }).notReplaced(),
 
 	// When it runs. A replaced child keeps its tree's limit.

@@ -75,7 +75,7 @@ func lockParents(db *pgdb.DB, text string, worker tree.WorkerID, parents []*pare
 		var r parentJob
 		return pgdb.ScanEach([]any{
 			&n, &r.link.root, &r.link.round, &r.link.held, &r.link.bulk, &r.queue, &r.keys.Group, &r.keys.Limit,
-			&r.stopped, &r.lastAttempt, &r.link.subject, &r.link.origin, &r.link.treeLimit, &r.link.level,
+			&r.stopped, &r.lastAttempt, &r.link.subject, &r.link.origin, &r.link.share, &r.link.treeLimit, &r.link.level,
 			&r.link.requires.all, &r.link.requires.steps,
 		}, func() {
 			p := parents[n-1]

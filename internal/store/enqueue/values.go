@@ -31,7 +31,7 @@ type parentLink struct {
 	unrun  bool  // the parent was inserted open, and has not run
 	bulk   int64 // the parent's bulk operation; 0: none
 
-	subject, origin string // the parent's, which the new jobs inherit
+	subject, origin, share string // the parent's, which the new jobs inherit
 	level           int32  // the tree_level of its children; 0: the tree has no limit
 	treeLimit       int32  // the parent's tree_limit
 	requires        required
@@ -92,13 +92,13 @@ func (j *newJob) round() int32 {
 
 func (j *newJob) held() bool { return j.link != nil && j.link.held }
 
-// meta returns the metadata as it is stored, with the parent's subject and origin unless the job has its own. It changes
+// meta returns the metadata as it is stored, with the parent's subject, origin and share unless the job has its own. It changes
 // neither the spec nor its metadata, which may be shared.
 func (j *newJob) meta() *string {
-	if j.link == nil || j.link.subject == "" && j.link.origin == "" {
+	if j.link == nil || j.link.subject == "" && j.link.origin == "" && j.link.share == "" {
 		return metaJSON(j.Meta)
 	}
-	meta := map[string]string{tree.MetaSubject: j.link.subject, tree.MetaOrigin: j.link.origin}
+	meta := map[string]string{tree.MetaSubject: j.link.subject, tree.MetaOrigin: j.link.origin, tree.MetaShare: j.link.share}
 	maps.DeleteFunc(meta, func(_, value string) bool { return value == "" })
 	maps.Copy(meta, j.Meta)
 	return metaJSON(meta)

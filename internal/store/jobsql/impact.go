@@ -21,6 +21,9 @@ func Subject(meta string) string { return metaValue(meta, tree.MetaSubject) }
 // Origin returns a job's origin, which is empty if it has none.
 func Origin(meta string) string { return metaValue(meta, tree.MetaOrigin) }
 
+// ShareKeyOf returns the key of a job's [tree.Share], which is empty if it has none.
+func ShareKeyOf(meta string) string { return metaValue(meta, tree.MetaShare) }
+
 // ImpactOfOrigin returns the impact of an origin, using origins_pkey.
 func ImpactOfOrigin(origin string) string {
 	return `coalesce((SELECT mapped.impact FROM {s}.origins mapped WHERE mapped.name = ` + origin + `),

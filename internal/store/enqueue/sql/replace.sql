@@ -8,8 +8,8 @@ WITH held AS MATERIALIZED (
 		args = n.args::json,
 		tags = n.tags::text[],
 		meta = CASE WHEN j.parent_id IS NULL THEN CASE WHEN j.meta::text ~ 'coppice.schedule|coppice.scheduled_at|coppice.schedule_cause' THEN ((SELECT jsonb_strip_nulls(jsonb_object_agg(k, j.meta -> k))
-		FROM unnest('{coppice.schedule,coppice.scheduled_at,coppice.schedule_cause}'::text[]) k) || coalesce(n.meta::jsonb, '{}'))::json ELSE n.meta::json END ELSE CASE WHEN j.meta::text ~ 'coppice.subject|coppice.origin|coppice.after' THEN ((SELECT jsonb_strip_nulls(jsonb_object_agg(k, j.meta -> k))
-		FROM unnest('{coppice.subject,coppice.origin,coppice.after}'::text[]) k) || coalesce(n.meta::jsonb, '{}'))::json ELSE n.meta::json END END,
+		FROM unnest('{coppice.schedule,coppice.scheduled_at,coppice.schedule_cause}'::text[]) k) || coalesce(n.meta::jsonb, '{}'))::json ELSE n.meta::json END ELSE CASE WHEN j.meta::text ~ 'coppice.subject|coppice.origin|coppice.share|coppice.after' THEN ((SELECT jsonb_strip_nulls(jsonb_object_agg(k, j.meta -> k))
+		FROM unnest('{coppice.subject,coppice.origin,coppice.share,coppice.after}'::text[]) k) || coalesce(n.meta::jsonb, '{}'))::json ELSE n.meta::json END END,
 		queue = n.queue,
 		priority = n.priority,
 		state = CASE WHEN coalesce(n.delay_ms, 0) > 0 OR n.due_at > now() THEN 'scheduled' ELSE 'ready' END,
