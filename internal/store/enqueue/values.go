@@ -32,9 +32,9 @@ type parentLink struct {
 	bulk   int64 // the parent's bulk operation; 0: none
 
 	subject, origin, share string // the parent's, which the new jobs inherit
-	level           int32  // the tree_level of its children; 0: the tree has no limit
-	treeLimit       int32  // the parent's tree_limit
-	requires        required
+	level                  int32  // the tree_level of its children; 0: the tree has no limit
+	treeLimit              int32  // the parent's tree_limit
+	requires               required
 }
 
 // newJob is a spec that is being inserted. Its methods compute the values of jobColumns.
