@@ -21,14 +21,15 @@ import (
 
 // Main is the main function of a peer's program. It does not return.
 func Main(p Program) {
-	if err := p.main(os.Args[1:]); err != nil {
+	if err := p.Execute(os.Args[1:]); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 	os.Exit(0)
 }
 
-func (p Program) main(args []string) error {
+// Execute runs the program with the given arguments.
+func (p Program) Execute(args []string) error {
 	switch {
 	case len(args) == 1 && args[0] == "describe":
 		return json.NewEncoder(os.Stdout).Encode(p.describe())
@@ -94,6 +95,9 @@ func (p Program) do(ctx context.Context, task wire.Task, s *session) (*wire.Figu
 			return nil, err
 		}
 		defer r.close()
+		if v.Measure != nil {
+			return v.Measure(ctx, Env{Task: task, Pool: r.pool}, s.mark)
+		}
 		work, ok := workloads()[task.Workload]
 		if !ok {
 			return nil, fmt.Errorf("unknown workload %q", task.Workload)

@@ -47,6 +47,9 @@ func open(ctx context.Context, v Variant, task wire.Task, s *session, tracer pgx
 			return nil, err
 		}
 	}
+	if v.Open == nil {
+		return r, nil
+	}
 	system, err := v.Open(ctx, Env{Task: task, Pool: r.pool, Prepared: tracer != nil})
 	if err != nil {
 		r.close()

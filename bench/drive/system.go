@@ -22,7 +22,12 @@ type Variant struct {
 	wire.Variant
 	// Open prepares the system on its empty store: tables, clients.
 	Open func(ctx context.Context, env Env) (System, error)
+	// Measure, in place of Open, runs the whole task.
+	Measure func(ctx context.Context, env Env, mark Mark) (*wire.Figures, error)
 }
+
+// Mark tells the harness that the measured part begins or ends, with [wire.Begin] or [wire.End].
+type Mark func(ctx context.Context, mark string) error
 
 // Env is the environment of a system.
 type Env struct {

@@ -12,11 +12,14 @@ import (
 	"github.com/coppicehq/coppice/bench/wire"
 )
 
+// Costs is the size of the results of "bench costs", whose peers are the two sides of each case and whose rounds are pairs.
+const Costs = "costs"
+
 // Results are those of one benchmark run: several rounds, in each of which every peer does every case.
 type Results struct {
 	Began    time.Time         `json:"began"`
 	Ended    time.Time         `json:"ended"` // of the last run
-	Size     string            `json:"size"`  // short, full or long; short shows that everything works, and little else
+	Size     string            `json:"size"`  // short, full, long or Costs; short shows that everything works, and little else
 	Rounds   int               `json:"rounds"`
 	Commit   string            `json:"commit"` // of the repository; "": not known
 	Machine  Machine           `json:"machine"`
@@ -56,6 +59,8 @@ type Case struct {
 	Base string `json:"base,omitempty"`
 	// Subjects are the peers that the others are compared with; none: Coppice's Go worker.
 	Subjects []string `json:"subjects,omitempty"`
+	// Handler is the duration of each handler in a case of Costs, in milliseconds.
+	Handler float64 `json:"handler_ms,omitempty"`
 }
 
 // Run is one measurement.

@@ -3,6 +3,7 @@ package report
 import (
 	"fmt"
 	"io"
+	"strconv"
 	"strings"
 
 	"github.com/coppicehq/coppice/bench/record"
@@ -23,23 +24,30 @@ func (p *Pairs) Add(c record.Case, ours, theirs record.Run) string {
 }
 
 // Text writes the medians, if there are pairs. A ratio is the median of the pairs' ratios, which cancels drift.
-func (p *Pairs) Text(out io.Writer) error {
+func (p *Pairs) Text(out io.Writer) error { return p.text(out, "this", "other") }
+
+func (p *Pairs) ratio(value func(record.Run) float64) Spread {
+	var ratios []float64
+	for i := range p.ours {
+		if theirs := value(p.theirs[i]); theirs > 0 {
+			ratios = append(ratios, value(p.ours[i])/theirs)
+		}
+	}
+	return spreadOf(ratios)
+}
+
+// text is Text with names for the two sides.
+func (p *Pairs) text(out io.Writer, ours, theirs string) error {
 	if len(p.ours) == 0 {
 		return nil
 	}
 	t := Table{
-		Title: fmt.Sprintf("\n%s (pairs: %d)", p.of.Title, len(p.ours)), Texts: 1, Header: []string{"", "this", "other", "this ÷ other"},
+		Title: fmt.Sprintf("\n%s (pairs: %d)", p.of.Title, len(p.ours)), Texts: 1, Header: []string{"", ours, theirs, ours + " ÷ " + theirs},
 	}
 	row := func(name string, value func(record.Run) float64) {
-		var ratios []float64
-		for i := range p.ours {
-			if theirs := value(p.theirs[i]); theirs > 0 {
-				ratios = append(ratios, value(p.ours[i])/theirs)
-			}
-		}
-		if len(ratios) > 0 {
+		if ratio := p.ratio(value); ratio.N > 0 {
 			t.Rows = append(t.Rows,
-				[]string{name, withSpread(summarize(p.ours, value)), withSpread(summarize(p.theirs, value)), factor(spreadOf(ratios))})
+				[]string{name, withSpread(summarize(p.ours, value)), withSpread(summarize(p.theirs, value)), factor(ratio)})
 		}
 	}
 	perJob := func(name string, cost func(record.Cost) float64) {
@@ -61,10 +69,10 @@ func (p *Pairs) Text(out io.Writer) error {
 	if err := t.Text(out); err != nil {
 		return err
 	}
-	if err := writeStatements(out, "this build", p.ours[len(p.ours)-1]); err != nil {
+	if err := writeStatements(out, strconv.Quote(ours), p.ours[len(p.ours)-1]); err != nil {
 		return err
 	}
-	return writeStatements(out, "the other build", p.theirs[len(p.theirs)-1])
+	return writeStatements(out, strconv.Quote(theirs), p.theirs[len(p.theirs)-1])
 }
 
 // writeStatements writes a run's costliest statements, if they were recorded.

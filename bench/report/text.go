@@ -9,6 +9,9 @@ import (
 
 // Text writes all tables for a terminal.
 func Text(s *record.Results, out io.Writer) error {
+	if s.Size == record.Costs {
+		return costsText(s, out)
+	}
 	for _, section := range Sections(s) {
 		for _, t := range section.Tables {
 			if err := t.Text(out); err != nil {

@@ -1,6 +1,7 @@
 package suite
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,7 +40,8 @@ type postgres struct {
 	options    pglocal.Options
 	server     *pglocal.Server
 	admin      *pgx.Conn
-	statements bool // pg_stat_statements is loaded
+	statements bool   // pg_stat_statements is loaded
+	template   string // of new databases; "": an empty one
 }
 
 // errBusy reports that another benchmark run is using the servers.
@@ -117,7 +119,7 @@ func (p *postgres) resetDatabases(ctx context.Context, task *wire.Task) error {
 	}
 	statements := []string{"DROP DATABASE IF EXISTS run WITH (FORCE)", "DROP DATABASE IF EXISTS control WITH (FORCE)"}
 	create := func(name string) string {
-		statements = append(statements, "CREATE DATABASE "+name+" TEMPLATE template0")
+		statements = append(statements, "CREATE DATABASE "+name+" TEMPLATE "+cmp.Or(p.template, "template0"))
 		u.Path = "/" + name
 		return u.String()
 	}

@@ -41,6 +41,12 @@ const (
 	TypeScript = "typescript" // Node, with the TypeScript client built
 )
 
+// The variants of the program that measures what options cost.
+const (
+	With    = "with"
+	Without = "without"
+)
+
 // Description describes a program's variants.
 type Description struct {
 	Protocol int       `json:"protocol"`

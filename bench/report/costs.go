@@ -1,0 +1,61 @@
+package report
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/coppicehq/coppice/bench/record"
+	"github.com/coppicehq/coppice/bench/wire"
+)
+
+// costsTable has a row for each case. Its ratio is the median of the pairs' ratios.
+func costsTable(s *record.Results) Table {
+	t := Table{Texts: 2, Header: []string{"Option", "Case", "Handler, ms", "With", "Without", "With ÷ without", "Measured"}}
+	for _, c := range s.Cases {
+		p, value := costPairs(s, c), valueOf(c.Value)
+		unit := ""
+		if c.Value != wire.Rate {
+			unit = " " + wire.Unit(c.Value)
+		}
+		median := func(runs []record.Run) string {
+			if m := summarize(runs, value).Median; m > 0 {
+				return number(m) + unit
+			}
+			return "0" + unit
+		}
+		t.Rows = append(t.Rows, []string{
+			c.Title, "`" + c.Name + "`", fmt.Sprint(c.Handler), median(p.ours), median(p.theirs), factor(p.ratio(value)), date(s),
+		})
+	}
+	return t
+}
+
+func costPairs(s *record.Results, c record.Case) Pairs {
+	return Pairs{of: c, ours: s.Of(c.Name, wire.With), theirs: s.Of(c.Name, wire.Without)}
+}
+
+// costsText writes the table for a terminal, after the details of the cases whose statements were recorded.
+func costsText(s *record.Results, out io.Writer) error {
+	for _, c := range s.Cases {
+		if p := costPairs(s, c); len(p.ours[0].Cost.Statements) > 0 {
+			if err := p.text(out, wire.With, wire.Without); err != nil {
+				return err
+			}
+		}
+	}
+	return costsTable(s).Text(out)
+}
+
+// Costs adds a run of "bench costs" to old, the generated table. It keeps the rows of the other cases of order.
+func Costs(old string, s *record.Results, order []record.Case) string {
+	lines := slices.Collect(strings.Lines(costsTable(s).Markdown() + old))
+	table := slices.Clone(lines[:2])
+	for _, c := range order {
+		if at := slices.IndexFunc(lines, func(line string) bool { return strings.Contains(line, " | `"+c.Name+"` | ") }); at >= 0 {
+			table = append(table, lines[at])
+		}
+	}
+	return "\n" + strings.Join(table, "") + "\n"
+}
