@@ -33,6 +33,8 @@ type jobAttempt struct {
 	log      attemptLog
 	started  time.Time       // zero if no hook observes the outcome
 	ctx      context.Context //nolint:containedctx // the handler's, whose values the hooks of a fan-out get
+
+	batch *batchMember // nil: not that of a batch handler
 }
 
 // finished reports whether a handler whose context has ended still reached a result or a decision of its own. Any other

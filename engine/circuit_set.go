@@ -42,6 +42,10 @@ func (s *circuitSet) enter(a *jobAttempt) error {
 	if p != nil {
 		return &controlError{action: actPostpone, circuit: p.Circuit, minDelay: p.MinDelay, delay: p.Delay, err: p.Err}
 	}
+	if m := a.batch; m != nil {
+		m.circuitKey, a.leave = key, func() { leave(m.circuitCall.Merge(a.verdict(h.options.circuit.Counts))) }
+		return nil
+	}
 	a.leave = func() { leave(a.verdict(h.options.circuit.Counts)) }
 	return nil
 }
@@ -51,7 +55,7 @@ func (s *circuitSet) enter(a *jobAttempt) error {
 func (a *jobAttempt) verdict(counts func(error) bool) (failed error) {
 	c := find[controlError](a.err)
 	switch {
-	case a.declined != claimIgnore, a.skipped != "":
+	case a.declined != claimIgnore, a.skipped != "", c != nil && c.action == actRelease:
 		return circuit.ErrNoVerdict
 	case a.err == nil:
 		return nil
@@ -64,7 +68,7 @@ func (a *jobAttempt) verdict(counts func(error) bool) (failed error) {
 		return nil // the handler got far enough to decide, and recurring jobs always end in a Snooze
 	case find[undecodableError](a.err) != nil, find[badResultError](a.err) != nil, find[badFanOutError](a.err) != nil:
 		return circuit.ErrNoVerdict
-	case counts == nil && c != nil && c.action == actFatal:
+	case counts == nil && c != nil && c.action == actFatal, counts == nil && find[containedError](a.err) != nil:
 		return circuit.ErrNoVerdict
 	}
 	if counts != nil && !countsAsFailure(counts, a.err) {

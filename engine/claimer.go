@@ -134,6 +134,7 @@ func (c *claimer) succeeded(request *claim.Request, got *claim.Result) {
 	if len(got.Woken) > 0 {
 		set.client.Wake(got.Woken...)
 	}
+	c.queueLimited.Store(got.QueueLimited)
 	c.shareDueJobs(got)
 	set.stats.Claimed(c.queue, got.Jobs)
 	c.dispatch(got.Jobs)

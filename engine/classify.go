@@ -37,12 +37,16 @@ func classify(a *jobAttempt) settle.Outcome {
 		f.Cause = failure.BadResult
 	case find[badFanOutError](a.err) != nil:
 		f.Cause = failure.BadFanOut
-	case errors.Is(a.cause, ErrShutdown):
+	case errors.Is(a.cause, ErrShutdown), c != nil && c.action == actRelease:
 		f.Cause = failure.Shutdown
 	case c != nil && c.action == actRetryAfter:
 		f.Cause, f.Delay = failure.RetryAfter, c.delay
 	}
-	return failure.Classify(a.claim, &f)
+	outcome := failure.Classify(a.claim, &f)
+	if outcome.Reason == tree.ReasonAgeSpent && f.Cause == failure.Error && a.batch != nil && a.batch.shared {
+		outcome.End, outcome.Reason = settle.Retry, "" // another job may be the cause, so this one gets an attempt alone
+	}
+	return outcome
 }
 
 // classifyStopped returns the outcome of an attempt that was asked to stop and did not complete. A failure is recorded

@@ -64,6 +64,9 @@ func completeTx(ctx context.Context, tx pgdb.Tx, result any) error {
 			job.runner.client.Wake(job.Queue)
 		}
 	}()
+	if bridge.InBatch(ctx) {
+		return fmt.Errorf("coppice: CompleteTx is %w", errInBatch)
+	}
 	if job == nil || job.runner == nil {
 		return errors.New("coppice: there is no job to complete: the context is not that of a worker's handler")
 	}

@@ -37,6 +37,7 @@ const (
 	actSkip
 	actFanOut
 	actPostpone // postponed by the job's circuit, without running
+	actRelease  // left out of its batch, without running
 )
 
 // controlError is an error that tells the engine what to do.

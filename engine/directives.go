@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/coppicehq/coppice/engine/internal/bridge"
 	"github.com/coppicehq/coppice/engine/internal/cascader"
 	"github.com/coppicehq/coppice/internal/store/control"
 	"github.com/coppicehq/coppice/internal/util/backoff"
@@ -62,7 +63,7 @@ func (w *workerEnv) applyDirectives(ctx context.Context) {
 // cancels its own tree. The stop request would otherwise interrupt the operation and report an error for work that was
 // done. The returned context outlives a stop request by cascader.Timeout; any other cancellation ends it immediately.
 func ignoreStopRequest(ctx context.Context) (context.Context, func()) {
-	if JobFrom(ctx) == nil || ctx.Err() != nil {
+	if JobFrom(ctx) == nil && !bridge.InBatch(ctx) || ctx.Err() != nil {
 		return ctx, func() {}
 	}
 	detached, cancel := context.WithCancelCause(context.WithoutCancel(ctx))

@@ -36,6 +36,7 @@ func (d driver) Serve(id tree.WorkerID, queues []string) {
 		if set.byQueue[queue] == nil {
 			set.byQueue[queue] = newFetcher(set, queue, 1)
 		}
+		set.byQueue[queue].slots = 1 // so that no batch waits for a second job
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/internal/bridge"
 	"github.com/coppicehq/coppice/internal/store/attempt"
 	"github.com/coppicehq/coppice/internal/store/control"
 	"github.com/coppicehq/coppice/internal/store/payload"
@@ -60,6 +61,9 @@ func Effect[R any](ctx context.Context, class EffectClass, name string, f func(c
 	}
 	var result R
 	job := JobFrom(ctx)
+	if bridge.InBatch(ctx) || job != nil && job.attempt != nil && job.attempt.batch != nil {
+		return result, fmt.Errorf("coppice: the once-only step %q is %w", name, errInBatch)
+	}
 	if job == nil || job.runner == nil {
 		return result, fmt.Errorf("coppice: the step %q has no job: its context is not that of a handler", name)
 	}

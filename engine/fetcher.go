@@ -26,6 +26,8 @@ type fetcher struct {
 	// contended is set if the last claim encountered limits or took all runnable keyed jobs. Other workers may then be
 	// waiting for what this one holds, so it does not prefetch.
 	contended atomic.Bool
+	// queueLimited is set if the queue had a limit at the last claim.
+	queueLimited atomic.Bool
 	// usesCursor is set if the cursor was active after the last claim: searches from the front of the queue are slow.
 	usesCursor atomic.Bool
 

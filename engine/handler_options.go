@@ -18,6 +18,9 @@ type handlerOptions struct {
 
 	circuit    *CircuitConfig // nil: none
 	circuitKey any            // the function passed to CircuitKey; nil: none
+
+	batch    *batchHandler // set by WorkBatch
+	batchKey any           // the function passed to BatchKey; nil: none
 }
 
 // HandlerOption sets a property of one registration.

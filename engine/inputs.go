@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/coppicehq/coppice/engine/internal/batcher"
+	"github.com/coppicehq/coppice/engine/internal/bridge"
 	"github.com/coppicehq/coppice/internal/store/attempt"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/payload"
@@ -21,6 +22,9 @@ var ErrNoInput = errors.New("coppice: no input")
 //
 // [ErrNoInput] and the error for an unknown key are [Fatal]. An unreachable database is retried until ctx ends.
 func Input[T any](ctx context.Context, key string) (value T, err error) {
+	if bridge.InBatch(ctx) {
+		return value, errors.New("coppice: the context of a batch handler has no job; call each job's Inputs method")
+	}
 	job := JobFrom(ctx)
 	found, err := job.readInputs(ctx, key)
 	switch {

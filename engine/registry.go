@@ -95,7 +95,7 @@ func add[A tree.Args, R any](reg *Registry, into *map[string]*handler, options [
 	if h.options.kind != nil {
 		kind, h.name = *h.options.kind, *h.options.kind
 	}
-	errs = append(errs, h.options.check()...)
+	errs = slices.Concat(errs, h.options.check(), checkBatch[A](&h.options))
 	guard, err := optionFunc[func(context.Context, *Job[A]) (string, error)]("the guard", h.options.guard)
 	if err != nil {
 		errs = append(errs, err)

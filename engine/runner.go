@@ -21,6 +21,7 @@ type runner struct {
 	handlers handlerSet
 	handle   Next // runHandler, wrapped in all middleware
 	circuits *circuitSet
+	batches  map[*handler]*batchRunner
 	settler  *settler.Settler
 	starts   *startRecorder
 	fanOuts  *fanOutWriter
@@ -72,6 +73,9 @@ func (r *runner) run(f *fetcher, claimed *claim.Claim) (ran bool) {
 	if a.ctx = ctx; r.client.hooks.observesOutcomes() {
 		a.started = time.Now()
 	}
+	if h.options.batch != nil {
+		return r.batches[h].attempt(ctx, cancel, &a, timeout)
+	}
 	if !r.admit(ctx, &a) {
 		return false
 	}
@@ -80,11 +84,16 @@ func (r *runner) run(f *fetcher, claimed *claim.Claim) (ran bool) {
 		ctx, stop = context.WithTimeoutCause(ctx, timeout, ErrTimeout)
 		defer stop()
 	}
-	if !r.held.begin(ctx, claimed.Fence) {
+	return r.begin(ctx, &a)
+}
+
+// begin runs an admitted attempt, unless its job has since been held or lost.
+func (r *runner) begin(ctx context.Context, a *jobAttempt) (ran bool) {
+	if !r.held.begin(ctx, a.claim.Fence) {
 		a.declined = claimRelease
 		return false
 	}
-	r.try(ctx, &a)
+	r.try(ctx, a)
 	return true
 }
 
@@ -200,6 +209,9 @@ func (r *runner) try(ctx context.Context, a *jobAttempt) {
 		a.err = r.client.hooks.first.run(ctx, a.info)
 	}
 	if a.err != nil {
+		if a.batch != nil {
+			a.batch.finish()
+		}
 		if c := find[controlError](a.err); c != nil && c.action == actSkip {
 			a.skipped, a.result, a.err = c.Error(), nil, nil
 		}

@@ -105,6 +105,13 @@ func (p *slotPool) trim() {
 	p.changed.Broadcast()
 }
 
+// occupancy reports whether all slots are taken, and whether some have yet to start their jobs.
+func (p *slotPool) occupancy() (full, starting bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.demandLocked() == p.limit, p.busy < p.demandLocked()
+}
+
 // prefetched returns the number of queued jobs for which no slot is free.
 func (p *slotPool) prefetched() int {
 	p.mu.Lock()

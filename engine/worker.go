@@ -56,7 +56,7 @@ func NewWorker(client *Client, reg *Registry, config WorkerConfig) (*Worker, err
 	if len(handlers.work)+len(handlers.finalize) == 0 {
 		err = errors.Join(err, errors.New("coppice: the registry has no handlers; register some with engine.Work or engine.Finalize"))
 	}
-	if err != nil {
+	if err = errors.Join(err, handlers.checkBatchSizes(config.Queues)); err != nil {
 		return nil, err
 	}
 	handle, err := chain(runHandler, config.Middleware)
@@ -76,6 +76,7 @@ func NewWorker(client *Client, reg *Registry, config WorkerConfig) (*Worker, err
 	circuits := newCircuitSet(handlers, config.Logger, env.renewSoon)
 	w.runner = newRunner(env, handlers, handle, circuits, w.settler)
 	w.fetchers = newFetcherSet(env, handlers, w.settler, w.runner.run)
+	w.runner.batches = newBatchRunners(handlers, w.fetchers)
 	w.settler.Receiver = w.fetchers
 	w.reconciler = &reconciler{workerEnv: env, fetchers: w.fetchers}
 	w.listener = &listener{workerEnv: env, fetchers: w.fetchers}

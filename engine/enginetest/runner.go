@@ -62,6 +62,9 @@ func newRunner(client *engine.Client, reg *engine.Registry, config engine.Worker
 		return nil, fmt.Errorf("the worker's Middleware[%d] is nil", i) // the worker would report the index in the longer list
 	}
 	config.Middleware = slices.Concat([]engine.Middleware{r.outermost}, config.Middleware, []engine.Middleware{r.innermost})
+	if len(config.Queues) == 0 { // any batch size must fit
+		config.Queues = map[string]engine.QueueConfig{tree.DefaultQueue: {MaxRunning: 10_000}}
+	}
 	worker, err := engine.NewWorker(client, reg, config)
 	if err != nil {
 		return nil, err
@@ -193,11 +196,17 @@ func (r *runner) ended(o engine.Outcome) {
 	})
 }
 
-func (r *runner) inserted(_ context.Context, in *engine.Insertion, result engine.InsertResult) {
-	if in.From == nil || result.Err != nil {
+func (r *runner) inserted(ctx context.Context, in *engine.Insertion, result engine.InsertResult) {
+	if in.From == nil && !bridge.InBatch(ctx) || result.Err != nil {
 		return
 	}
-	r.record(fenceOf(in.From), func(a *Attempt) {
+	r.mu.Lock()
+	fence := r.fence // a batch has only the current job
+	r.mu.Unlock()
+	if in.From != nil {
+		fence = fenceOf(in.From)
+	}
+	r.record(fence, func(a *Attempt) {
 		if in.FanOut {
 			a.Children = plannedJobs(in)
 		} else {

@@ -1,0 +1,237 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"runtime/debug"
+	"time"
+
+	"github.com/coppicehq/coppice/engine/internal/bridge"
+	"github.com/coppicehq/coppice/engine/internal/circuit"
+	"github.com/coppicehq/coppice/engine/internal/collector"
+	"github.com/coppicehq/coppice/engine/internal/ctxerr"
+	"github.com/coppicehq/coppice/internal/store/claim"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/util/backoff"
+)
+
+// batchRunner makes the calls of one batch handler on one worker.
+type batchRunner struct {
+	*batchHandler
+	collector *collector.Collector[*batchMember]
+	// starts is a semaphore for the attempts whose start is recorded; nil: no limit. Without it, a crash would dead-letter all
+	// those that only wait for one of the Calls. It is not the limit on calls itself, because an attempt that held one of those
+	// could wait in middleware for an attempt that needs it.
+	starts chan struct{}
+}
+
+func newBatchRunners(handlers handlerSet, fetchers *fetcherSet) map[*handler]*batchRunner {
+	runners := map[*handler]*batchRunner{}
+	for _, h := range handlers.work {
+		if h.options.batch == nil {
+			continue
+		}
+		b := &batchRunner{batchHandler: h.options.batch}
+		b.collector = collector.New(collector.Config[*batchMember]{
+			Wait: cmp.Or(b.Wait, DefaultBatchWait), Calls: b.Calls, Supply: fetchers.supply, Admit: (*batchMember).admit, Call: b.run,
+		})
+		if b.Calls > 0 {
+			b.starts = make(chan struct{}, b.Calls)
+		}
+		runners[h] = b
+	}
+	return runners
+}
+
+func (s *fetcherSet) supply(queue string) collector.Supply {
+	f := s.byQueue[queue]
+	full, starting := f.pool.occupancy()
+	return collector.Supply{Stopped: s.stopping.Load() || f.suspended(), Limited: f.queueLimited.Load(), Full: full, Starting: starting}
+}
+
+// batchMember is an attempt's part in a batch. While the attempt waits in join, the call's goroutine owns it.
+type batchMember struct {
+	runner  *batchRunner
+	attempt *jobAttempt
+	ctx     context.Context //nolint:containedctx // the attempt's, outside all middleware
+	cancel  context.CancelCauseFunc
+	timeout time.Duration
+	timer   *time.Timer // ends ctx; stopped while the job waits for its call; nil: no timeout
+	job     any         // a *Job[A]
+
+	circuitKey  string
+	circuitCall *circuit.Call // nil until the call
+
+	value      any
+	err        error
+	shared     bool   // the call had other jobs too
+	callFailed bool   // err is that of the whole call
+	stack      string // of the call's panic
+}
+
+// attempt is the end of [runner.run] for a job of a batch handler.
+func (b *batchRunner) attempt(ctx context.Context, cancel context.CancelCauseFunc, a *jobAttempt, timeout time.Duration) (ran bool) {
+	if a.claim.MustBegin && b.starts != nil {
+		if !b.awaitStart(ctx, a.fetcher) {
+			a.declined = claimRelease
+			return false
+		}
+		defer func() { <-b.starts }()
+	}
+	b.collector.Enter()
+	defer b.collector.Exit()
+	r, m := a.info.runner, &batchMember{runner: b, attempt: a, ctx: ctx, cancel: cancel, timeout: timeout}
+	a.batch = m
+	if !r.admit(ctx, a) {
+		return false
+	}
+	if timeout > 0 {
+		m.timer = time.AfterFunc(timeout, func() { cancel(ErrTimeout) })
+		defer m.timer.Stop()
+	}
+	return r.begin(ctx, a)
+}
+
+// awaitStart acquires starts. It gives up if the fetcher must not start jobs: a suspect that holds it may be waiting for this job.
+func (b *batchRunner) awaitStart(ctx context.Context, f *fetcher) bool {
+	waiting, stop := context.WithCancel(ctx)
+	defer stop()
+	mayStart := func() bool { return !f.set.stopping.Load() && !f.suspended() && waiting.Err() == nil }
+	go func() { // polling in the select below would lose the job's place in line
+		for mayStart() {
+			_ = backoff.Sleep(waiting, claim.ReservedPoll)
+		}
+		stop()
+	}()
+	select {
+	case b.starts <- struct{}{}:
+		if mayStart() {
+			return true
+		}
+		<-b.starts
+	case <-waiting.Done():
+	}
+	return false
+}
+
+// size returns the most jobs that the attempt's call may have.
+func (m *batchMember) size() int {
+	a, c := m.attempt, m.attempt.claim
+	// MustBegin covers the last attempt, and all jobs that a crash could dead-letter.
+	if c.MustBegin || c.HasAge && time.Since(c.TakenAt)+a.backoff.Delay(c.Attempt, 1) > c.AgeLeft {
+		return 1
+	}
+	return max(1, min(m.runner.Size, a.fetcher.slots)>>max(c.Attempt-1, 0))
+}
+
+// join waits for a call with the job, and returns the job's outcome.
+func (m *batchMember) join(ctx context.Context, job any, key string) (any, error) {
+	if m.timer != nil && !m.timer.Stop() {
+		m.cancel(ErrTimeout)
+	}
+	c := m.attempt.claim
+	m.job = job
+	called := m.runner.collector.Join(ctx, &collector.Job[*batchMember]{
+		Key:   collector.Key{Queue: c.Queue, Name: key, Size: m.size(), Timeout: m.timeout},
+		Value: m, Bytes: len(c.Args), Limited: jobsql.HasKeys(c.Keys),
+	})
+	switch {
+	case called:
+		return m.value, m.contain(m.err)
+	case ctx.Err() != nil:
+		return nil, ctxerr.Of(ctx)
+	}
+	return nil, &controlError{action: actRelease, err: errors.New("returned to its queue before its batch started")}
+}
+
+// admit reports whether the job may still start, now that its call does.
+func (m *batchMember) admit() bool {
+	a := m.attempt
+	return a.ctx.Err() == nil && !a.fetcher.paused.Load() && a.info.runner.held.begin(m.ctx, a.claim.Fence)
+}
+
+// run makes one call.
+func (b *batchRunner) run(members []*batchMember) {
+	first := members[0]
+	ctx, cancel := context.WithCancelCause(bridge.WithBatch(context.WithValue(context.WithoutCancel(first.attempt.ctx), jobKey{}, nil)))
+	defer cancel(nil)
+	if first.timeout > 0 {
+		var stop context.CancelFunc
+		ctx, stop = context.WithTimeoutCause(ctx, first.timeout, ErrTimeout)
+		defer stop()
+	}
+	contexts, circuits := make([]context.Context, len(members)), map[string]*circuit.Call{}
+	for i, m := range members {
+		contexts[i], m.shared = m.attempt.ctx, len(members) > 1
+		if m.timer != nil {
+			m.timer.Reset(m.timeout)
+		}
+		if circuits[m.circuitKey] == nil {
+			circuits[m.circuitKey] = new(circuit.Call)
+		}
+		m.circuitCall = circuits[m.circuitKey]
+		m.circuitCall.Add()
+	}
+	go cancelAfterAll(ctx, cancel, contexts)
+
+	var err error
+	returned := false
+	defer func() {
+		stack := ""
+		if p := recover(); !returned {
+			err, stack = panicError(p), string(debug.Stack())
+		}
+		timedOut := errors.Is(context.Cause(ctx), ErrTimeout)
+		for _, m := range members {
+			if err != nil {
+				m.err, m.callFailed, m.stack = err, true, stack
+			}
+			if timedOut { // its own timer is slightly later
+				m.cancel(ErrTimeout)
+			}
+		}
+	}()
+	err = b.call(ctx, members)
+	returned = true
+}
+
+// cancelAfterAll cancels a call once the contexts of all its jobs have ended.
+func cancelAfterAll(call context.Context, cancel context.CancelCauseFunc, jobs []context.Context) {
+	for _, job := range jobs {
+		select {
+		case <-job.Done():
+		case <-call.Done():
+			return
+		}
+	}
+	if cause := context.Cause(jobs[0]); !errors.Is(cause, ErrTimeout) { // the call has its own deadline
+		cancel(cause)
+	}
+}
+
+// contain keeps the error of a whole call from ending a job that may not be its cause.
+func (m *batchMember) contain(err error) error {
+	c := find[controlError](err)
+	if c != nil && (m.stack != "" || m.shared && m.callFailed && c.action != actSnooze && c.action != actRetryAfter) {
+		return &containedError{err}
+	}
+	return err
+}
+
+// finish corrects the attempt's error after middleware, which may have made the call's error fatal.
+func (m *batchMember) finish() {
+	a := m.attempt
+	a.err, a.panicked, a.stack = m.contain(a.err), m.stack != "", m.stack
+}
+
+// containedError is an ordinary failure. It has no Unwrap method, so [find] does not see the control error in it.
+type containedError struct{ err error }
+
+func (e *containedError) Error() string { return errorText(e.err) }
+
+// Is lets errors.Is see the original error.
+func (e *containedError) Is(target error) bool { return errors.Is(e.err, target) }
+
+// As lets errors.As see the original error.
+func (e *containedError) As(target any) bool { return errors.As(e.err, target) }
