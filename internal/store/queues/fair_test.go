@@ -40,7 +40,8 @@ func TestSetFairBuildsRepairsAndDropsTheIndex(t *testing.T) {
 func TestSetFairResumesAnInterruptedBuild(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	commit, done := k.Lock(`LOCK coppice.jobs IN ROW EXCLUSIVE MODE`), make(chan error)
+	k.MustInsert(storetest.Tasks(1)...)
+	commit, done := k.Lock(`UPDATE coppice.jobs SET priority = 1`), make(chan error)
 	go func() {
 		done <- storetest.ErrorOf(queues.SetFair(t.Context(), pgdb.Of(k.Store), "q", true, storetest.Actor()))
 	}()
@@ -68,7 +69,7 @@ func TestSetFairNeedsTheOwner(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	setFair(t, k, "on", true)
-	db := pgdb.Of(k.WithRole(`GRANT USAGE ON SCHEMA coppice TO ROLE; GRANT ALL ON ALL TABLES IN SCHEMA coppice TO ROLE`))
+	db := pgdb.Of(k.WithRole(`GRANT USAGE ON SCHEMA coppice TO {role}; GRANT ALL ON ALL TABLES IN SCHEMA coppice TO {role}`))
 	for queue, fair := range map[string]bool{"on": false, "off": true} {
 		_, err := queues.SetFair(t.Context(), db, queue, fair, storetest.Actor())
 		require.ErrorContains(t, err, "use the role that runs the migrations")
