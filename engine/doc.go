@@ -46,7 +46,9 @@
 //
 // # Handlers
 //
-// [Work] and [MustWork] register a handler. One without a result returns [None]. An error or panic fails the attempt,
+// [Work] and [MustWork] register a handler, and [WorkBatch] one that takes several jobs in a call.
+//
+// A handler without a result returns [None]. An error or panic fails the attempt,
 // which is retried with backoff. After its last attempt the job becomes a dead letter; see package dlq. A handler can
 // also return:
 //

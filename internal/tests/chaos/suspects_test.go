@@ -50,6 +50,7 @@ func riskyProcess(ctx context.Context, url string) error {
 	}
 	handlers := engine.NewRegistry()
 	engine.MustWork(handlers, run)
+	engine.MustWorkBatch(handlers, engine.BatchConfig{Size: 10, Calls: 1}, runRiskyBatch)
 	engine.MustFinalize(handlers, func(ctx context.Context, job *engine.Job[riskyJob], _ *engine.Children) (int, error) {
 		return run(ctx, job)
 	})
@@ -80,9 +81,6 @@ func TestOnlyJobsThatCrashTheirProcessDie(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			db := testdb.New(t)
-			client, err := engine.NewClient(db.Pool, engine.ClientConfig{})
-			require.NoError(t, err)
 			nodes := c.culprits
 			for _, option := range []tree.Option{
 				tree.Priority(0), tree.Priority(-1), tree.Queue("other"), tree.Group("g"), tree.Group("g"), tree.MaxRunning(1),
@@ -92,30 +90,39 @@ func TestOnlyJobsThatCrashTheirProcessDie(t *testing.T) {
 			for range c.backlog {
 				nodes = append(nodes, job(riskyJob{Takes: 5 * time.Millisecond, Endless: true}))
 			}
-			_, err = client.InsertMany(t.Context(), nodes...)
-			require.NoError(t, err)
-			count := func(from string) int { return queryInt(t, db.Pool, `SELECT count(*) FROM coppice.`+from) }
-			for crashes := 0; count(`dead_jobs WHERE args->>'Crashes' = 'true' AND reason = 'lost'`) < len(c.culprits); crashes++ {
-				require.Less(t, crashes, 20)
-				p := spawn(t, db.URL, riskyEnv+"=1", "PGAPPNAME=risky")
-				timeout := time.AfterFunc(3*time.Minute, func() { _ = p.cmd.Process.Kill() })
-				require.ErrorContains(t, p.cmd.Wait(), "exit status 3")
-				timeout.Stop()
-				require.True(t, waitFor(time.Minute, func() bool { // until then, a claim of the process may still commit
-					return queryInt(t, db.Pool, `SELECT count(*) FROM pg_stat_activity
-						WHERE datname = current_database() AND application_name = 'risky'`) == 0
-				}))
-				endLeases(t, db)
-				_, err := lease.Rescue(t.Context(), pgdb.Of(client.Store()), 1_000)
-				require.NoError(t, err)
-			}
-			p := spawn(t, db.URL, riskyEnv+"=1")
-			require.True(t, waitFor(3*time.Minute, func() bool { return count(`jobs WHERE args->>'Endless' = 'false'`) == 0 }))
-			p.kill()
-			require.Equal(t, len(c.culprits), count(`dead_jobs`))
-			report, err := client.Store().Check(t.Context(), store.CheckOptions{})
-			require.NoError(t, err)
-			require.True(t, report.OK(), report.String())
+			requireOnlyCulpritsDie(t, nodes, len(c.culprits))
 		})
 	}
+}
+
+// requireOnlyCulpritsDie inserts jobs, and restarts their worker until it no longer crashes.
+func requireOnlyCulpritsDie(t *testing.T, nodes []*tree.Node, culprits int) {
+	t.Helper()
+	db := testdb.New(t)
+	client, err := engine.NewClient(db.Pool, engine.ClientConfig{})
+	require.NoError(t, err)
+	_, err = client.InsertMany(t.Context(), nodes...)
+	require.NoError(t, err)
+	count := func(from string) int { return queryInt(t, db.Pool, `SELECT count(*) FROM coppice.`+from) }
+	for crashes := 0; count(`dead_jobs WHERE args->>'Crashes' = 'true' AND reason = 'lost'`) < culprits; crashes++ {
+		require.Less(t, crashes, 20)
+		p := spawn(t, db.URL, riskyEnv+"=1", "PGAPPNAME=risky")
+		timeout := time.AfterFunc(3*time.Minute, func() { _ = p.cmd.Process.Kill() })
+		require.ErrorContains(t, p.cmd.Wait(), "exit status 3")
+		timeout.Stop()
+		require.True(t, waitFor(time.Minute, func() bool { // until then, a claim of the process may still commit
+			return queryInt(t, db.Pool, `SELECT count(*) FROM pg_stat_activity
+						WHERE datname = current_database() AND application_name = 'risky'`) == 0
+		}))
+		endLeases(t, db)
+		_, err := lease.Rescue(t.Context(), pgdb.Of(client.Store()), 1_000)
+		require.NoError(t, err)
+	}
+	p := spawn(t, db.URL, riskyEnv+"=1")
+	require.True(t, waitFor(3*time.Minute, func() bool { return count(`jobs WHERE args->>'Endless' = 'false'`) == 0 }))
+	p.kill()
+	require.Equal(t, culprits, count(`dead_jobs`))
+	report, err := client.Store().Check(t.Context(), store.CheckOptions{})
+	require.NoError(t, err)
+	require.True(t, report.OK(), report.String())
 }

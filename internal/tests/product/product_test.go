@@ -40,14 +40,14 @@ func TestFeaturesWorkTogether(t *testing.T) {
 	for more() {
 		from := seed
 		passed := t.Run(fmt.Sprint("from seed ", from), func(t *testing.T) {
-			systems := map[bool]*system{}
+			systems := map[variant]*system{}
 			for more() && seed < from+scenariosPerSystem {
-				encrypted := seed%2 == 0
-				if systems[encrypted] == nil {
-					systems[encrypted] = newSystem(t, db.URL, encrypted)
+				v := variant{encrypted: seed%2 == 0, batched: seed%4 >= 2}
+				if systems[v] == nil {
+					systems[v] = newSystem(t, db.URL, v)
 				}
 				seed++ // first, because a failure does not return
-				newScenario(t, systems[encrypted], seed-1, events).run()
+				newScenario(t, systems[v], seed-1, events).run()
 			}
 		})
 		require.NotEqual(t, from, seed, "no scenario ran")

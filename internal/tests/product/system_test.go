@@ -40,7 +40,10 @@ type system struct {
 	current *scenario
 }
 
-func newSystem(t *testing.T, url string, encrypted bool) *system {
+// variant is how a system is set up.
+type variant struct{ encrypted, batched bool }
+
+func newSystem(t *testing.T, url string, v variant) *system {
 	t.Helper()
 	sys, handlers, quiet := &system{}, engine.NewRegistry(), slog.New(slog.DiscardHandler)
 	config := enginetest.Config{
@@ -49,12 +52,12 @@ func newSystem(t *testing.T, url string, encrypted bool) *system {
 		Worker:      engine.WorkerConfig{Queues: map[string]engine.QueueConfig{localQueue: {}}},
 	}
 	config.Reaper.Archiver = &sys.archive
-	if encrypted {
+	if v.encrypted {
 		sys.keys = &rotatingKeys{}
 		require.NoError(t, sys.keys.use(0))
 		config.Client.Codec = sys.keys
 	}
-	sys.registerTasks(handlers)
+	sys.registerTasks(handlers, v.batched)
 	sys.registerPipelines(handlers)
 	sys.env = enginetest.New(t, handlers, config)
 	sys.client = sys.env.Client()

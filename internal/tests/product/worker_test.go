@@ -53,11 +53,23 @@ func (s *scenario) outcome(a *attempt) string {
 	return "complete"
 }
 
-func (sys *system) registerTasks(handlers *engine.Registry) {
+func (sys *system) registerTasks(handlers *engine.Registry, batched bool) {
 	finalize := func(ctx context.Context, job *engine.Job[task], kids *engine.Children) (string, error) {
 		return sys.current.handle(ctx, &attempt{info: job.JobInfo, revision: job.Args.Revision}, kids)
 	}
 	engine.MustFinalize(handlers, finalize)
+	if batched {
+		engine.MustWorkBatch(handlers, engine.BatchConfig{Size: 10, Calls: 1},
+			func(ctx context.Context, jobs []*engine.Job[task]) (engine.BatchResults[string], error) {
+				results := engine.BatchResults[string]{}
+				for _, job := range jobs {
+					value, err := finalize(ctx, job, nil)
+					results[job.ID] = engine.BatchResult[string]{Value: value, Err: err}
+				}
+				return results, nil
+			})
+		return
+	}
 	engine.MustWork(handlers, func(ctx context.Context, job *engine.Job[task]) (string, error) { return finalize(ctx, job, nil) })
 }
 
