@@ -36,7 +36,7 @@ bench/plots, the summary into docs/performance.md and the ratios into README.md.
 
 A run may cover only some cases or peers. What it did not measure stays on the pages, with its own date, and no ratio
 spans two runs. Several files are applied in order. Results of --long runs go to bench/RESULTS-long.md and
-bench/plots-long instead.`,
+bench/plots-long instead, and those of "bench costs" to their table in docs/performance.md.`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			for _, name := range args {
@@ -44,7 +44,11 @@ bench/plots-long instead.`,
 				if err != nil {
 					return err
 				}
-				if err := report.Write(s, suite.Cases(), root); err != nil {
+				order := suite.Cases()
+				if s.Size == record.Costs {
+					order = suite.CostCases()
+				}
+				if err := report.Write(s, order, root); err != nil {
 					return err
 				}
 			}

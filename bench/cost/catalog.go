@@ -2,41 +2,175 @@ package cost
 
 import (
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/coppicehq/coppice/bench/wire"
+	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// brief is the duration of handlers in the cases that need slots to be occupied.
-const brief = 10 * time.Millisecond
+const (
+	// brief is the duration of the handlers that take any time.
+	brief = 10 * time.Millisecond
+	// Numbers of jobs that take somewhat under a second, with handlers that do nothing and with brief ones.
+	noOps, briefs = 15_000, 6_000
+)
 
 // Cases lists the cases in the order of the published table.
-func Cases() []Case { return slices.Concat(treeCases(), limitCases(), handlerCases()) }
+func Cases() []Case {
+	return slices.Concat(jobCases(), workerCases(), handlerCases(), treeCases(), limitCases(), fairCases(), backlogCases())
+}
 
-func treeCases() []Case {
+func jobCases() []Case {
 	return []Case{
-		{Name: "fanout/dedup", Title: "Dedup keys in fan-outs of 5", Jobs: 10_000, both: fanOuts(5), with: ownKeys(tree.Dedup)},
+		{Name: "noise", Title: "Nothing: the noise of the measurement", Jobs: noOps},
+		{
+			Name: "job/subjects", Title: "A subject, a tag and metadata", Jobs: noOps,
+			with: all(ownKeys(tree.Subject), onJobs(tree.Tags("billing"), tree.Meta("region", "west"))),
+		},
+		{
+			Name: "job/policies", Title: "10 priorities, `Timeout`, `MaxAge` and `KeepFor`", Jobs: noOps,
+			with: all(perJob(func(n int) tree.Option { return tree.Priority(n % 10) }),
+				onJobs(tree.Timeout(time.Hour), tree.MaxAge(time.Hour), tree.KeepFor(time.Hour))),
+		},
+		{Name: "job/dedup", Title: "Dedup keys", Jobs: noOps, with: ownKeys(tree.Dedup)},
+		{Name: "job/delay", Title: "A `Delay` that has passed", Jobs: noOps, with: onJobs(tree.Delay(time.Millisecond))},
+		{Name: "job/lost", Title: "`OnLost(LostDeadLetter)`", Jobs: noOps, with: onJobs(tree.OnLost(tree.LostDeadLetter))},
+		{Name: "job/signals", Title: "A signal starts each job, against an insert", Jobs: 1_500, with: signals, without: singleInserts},
+		{
+			Name: "job/schedules", Title: "150 schedules due at once, against 1,500 inserts", Jobs: 1_500,
+			with: all(fewer(10), schedules), without: singleInserts,
+		},
 	}
 }
 
-func limitCases() []Case {
+func workerCases() []Case {
 	return []Case{
-		{Name: "limit/tree", Title: "`MaxRunning(100)` on one tree", Jobs: 6_000, Sleep: brief, both: oneTree, with: treeLimit(100)},
-		{Name: "limit/trees", Title: "`MaxRunning(5)` on 300 trees", Jobs: 6_000, Sleep: brief, both: trees(20), with: treeLimit(5)},
-		{Name: "limit/keys", Title: "300 keys with a limit of 5, mixed", Jobs: 6_000, Sleep: brief, with: keyLimits(300, 5, 1)},
-		{Name: "limit/sorted", Title: "The same, inserted key by key", Jobs: 6_000, Sleep: brief, with: keyLimits(300, 5, 20)},
+		{Name: "worker/encryption", Title: "Encryption of args and a 100-byte result", Jobs: noOps, both: results, with: encrypted},
+		{Name: "worker/hooks", Title: "Middleware and `OnOutcome`", Jobs: noOps, with: hooks},
+		{Name: "worker/metrics", Title: "Metrics", Jobs: noOps, with: metrics},
+		{Name: "worker/traces", Title: "Metrics and a span for each job, not exported", Jobs: noOps, with: traces},
+		{Name: "worker/guard", Title: "A guard", Jobs: noOps, with: guard},
+		{Name: "worker/circuit", Title: "A closed circuit", Jobs: noOps, with: circuit},
+		{
+			Name: "program", Title: "`coppice work -- /bin/true`, against `xargs -P`", Jobs: 3_000, Needs: []string{wire.Command},
+			with: coppiceWork, without: xargs,
+		},
 	}
 }
 
 func handlerCases() []Case {
 	return []Case{
-		{Name: "tx/plain", Title: "`CompleteTx` in a transaction that inserts a row", Jobs: 1_500, both: writes, with: completeTx, without: plainTx},
-		{Name: "tx/river", Title: "The same, against River's `JobCompleteTx`", Jobs: 1_500, both: writes, with: completeTx, without: riverCompleteTx},
-		{Name: "tx/siblings", Title: "The same in 3,000 siblings, against no parent", Jobs: 3_000, both: all(writes, completeTx), with: oneTree},
+		{Name: "logs/default", Title: "A line of log", Jobs: noOps, with: then(logLine)},
 		{
-			Name: "program", Title: "`coppice work -- /bin/true`, against `xargs -P`", Jobs: 3_000, Needs: []string{wire.Command},
-			with: coppiceWork, without: xargs,
+			Name: "logs/all", Title: "A line of log, in a queue that keeps all logs", Jobs: noOps,
+			with: all(then(logLine), stored(keepLogs), leaves("coppice.job_logs")),
+		},
+		{Name: "progress/0ms", Title: "One `SetProgress` with a checkpoint", Jobs: briefs, with: progress},
+		{Name: "progress/10ms", Title: "One `SetProgress` with a checkpoint", Jobs: briefs, Sleep: brief, with: progress},
+		{Name: "step/0ms", Title: "One once-only step", Jobs: briefs, with: onceStep},
+		{Name: "step/10ms", Title: "One once-only step", Jobs: briefs, Sleep: brief, with: onceStep},
+		{
+			Name: "tx/plain", Title: "`CompleteTx` in a transaction that inserts a row", Jobs: 1_000,
+			both: writes, with: completeTx, without: plainTx,
+		},
+		{
+			Name: "tx/river", Title: "`CompleteTx`, against River's `JobCompleteTx`", Jobs: 1_000,
+			both: writes, with: completeTx, without: riverCompleteTx,
+		},
+		{
+			Name: "tx/siblings", Title: "`CompleteTx` in 3,000 siblings, against no parent", Jobs: 3_000,
+			both: all(writes, completeTx), with: oneTree,
+		},
+		{
+			Name: "batch/go", Title: "4 calls at a time: batches of 100 in 800 slots, against single jobs", Jobs: 20_000, Sleep: 2 * brief,
+			with: all(serves(tree.DefaultQueue, 800), batches(100, 4)), without: all(serves(tree.DefaultQueue, 4), fewer(100)),
+		},
+	}
+}
+
+func treeCases() []Case {
+	const jobs = 10_000
+	return []Case{
+		{Name: "fanout/dedup", Title: "Dedup keys in fan-outs of 5", Jobs: jobs, both: fanOuts(5), with: ownKeys(tree.Dedup)},
+		{Name: "tree/deadline", Title: "A `Deadline` on trees of 5", Jobs: jobs, both: trees(5), with: onParents(tree.Deadline(time.Hour))},
+		{
+			Name: "tree/failure", Title: "An unused failure job on trees of 5", Jobs: jobs,
+			both: trees(5), with: onParents(tree.OnFailure(tree.New(other{}))),
+		},
+		{Name: "tree/after", Title: "`After`, in chains of 5 siblings", Jobs: jobs, both: trees(5), with: chains},
+		{Name: "tree/inputs", Title: "Reading an input in such chains", Jobs: briefs, both: all(trees(5), results, chains), with: readInputs},
+	}
+}
+
+func limitCases() []Case {
+	return []Case{
+		{Name: "limit/tree", Title: "`MaxRunning(100)` on one tree", Jobs: briefs, Sleep: brief, both: oneTree, with: treeLimit(100)},
+		{Name: "limit/trees", Title: "`MaxRunning(5)` on 300 trees", Jobs: briefs, Sleep: brief, both: trees(20), with: treeLimit(5)},
+		{Name: "limit/keys", Title: "300 keys with a limit of 5, mixed", Jobs: briefs, Sleep: brief, with: keyLimits(300, 5, 1)},
+		{Name: "limit/sorted", Title: "300 keys with a limit of 5, key by key", Jobs: briefs, Sleep: brief, with: keyLimits(300, 5, 20)},
+		{
+			Name: "limit/rate", Title: "A rate limit that is not reached", Jobs: briefs, Sleep: brief,
+			with: all(keys(tree.Limit, 1), setLimits(1, store.Limit{Rate: store.MaxLimitRate})),
+		},
+		{Name: "limit/queue", Title: "`max_running` of 100 on the queue", Jobs: briefs, Sleep: brief, with: stored(limitQueue)},
+		{Name: "limit/groups", Title: "300 groups", Jobs: briefs, Sleep: brief, with: groups(300)},
+		{Name: "snapshot/groups", Title: "300 groups of 50 under an old snapshot", Jobs: 15_000, Snapshot: true, with: groups(300)},
+		{
+			Name: "snapshot/keys", Title: "300 keys of 50 jobs with a limit of 5, under an old snapshot", Jobs: 15_000, Snapshot: true,
+			with: keyLimits(300, 5, 1),
+		},
+	}
+}
+
+func fairCases() []Case {
+	on := fair(tree.DefaultQueue)
+	return []Case{
+		{Name: "fair/flat", Title: "A fair queue with one share", Jobs: noOps, with: on},
+		{Name: "fair/trees", Title: "A fair queue with trees of 10", Jobs: noOps, both: trees(10), with: on},
+		{Name: "fair/keys", Title: "A fair queue with 100,000 keys", Jobs: 100_000, both: ownKeys(tree.Share), with: on},
+		{
+			Name: "fair/snapshot", Title: "A fair queue with 100 keys of 500 jobs, under an old snapshot", Jobs: 50_000, Snapshot: true,
+			both: keys(tree.Share, 100), with: on,
+		},
+		{Name: "fair/beside", Title: "A plain queue beside an idle fair one", Jobs: noOps, both: serves("second", slots), with: fair("second")},
+	}
+}
+
+// backlogCases show what a fair queue is for.
+func backlogCases() []Case {
+	const tenants = 200
+	on := fair(tree.DefaultQueue)
+	smallTrees := all(on, trees(10), beside(200, wire.Wait, (*trial).timeTrees))
+	newWork := all(on, beside(4_000, wire.Share, (*trial).shareOfSlots))
+	return []Case{
+		{
+			Name: "backlog/tree", Title: "Fair: a tree of 10 behind one of 90,000, against alone", Jobs: 90_000, Sleep: brief,
+			Value: wire.Wait, both: smallTrees, with: largeTree,
+		},
+		{
+			Name: "backlog/tenants", Title: "Fair, against plain: first start of 200 tenants behind 200,000 rate-limited jobs",
+			Jobs: 200_000, Sleep: brief, Value: wire.Wait, with: on,
+			both: all(beside(tenants, wire.Wait, (*trial).timeFirst), ownKeys(tree.Share), ownKeys(tree.Limit),
+				setLimits(tenants+1, store.Limit{Rate: 10}), largeTenant(brief, tree.Limit(strconv.Itoa(tenants))),
+				func(t *trial) { t.load = t.insert }),
+		},
+		{
+			Name: "backlog/durations", Title: "Fair: new jobs beside a tenant's 100 ms jobs, against 10 ms jobs", Jobs: 15_000, Sleep: brief,
+			Value: wire.Share, both: newWork, with: largeTenant(10 * brief), without: largeTenant(brief),
+		},
+		{
+			Name: "million/tree", Title: "Fair: a tree of 10 behind one of a million, against alone", Jobs: 1_000_000, Sleep: brief,
+			Value: wire.Wait, Large: true, both: smallTrees, with: largeTree,
+		},
+		{
+			Name: "million/retrying", Title: "Fair: new jobs during a retry of 100,000 trees of 10, against alone", Jobs: 1_000_000,
+			Sleep: brief, Value: wire.Share, Large: true, both: newWork, with: duringRetry,
+		},
+		{
+			Name: "million/retried", Title: "Fair: new jobs after a retry of 100,000 trees of 10, against alone", Jobs: 1_000_000,
+			Sleep: brief, Value: wire.Share, Large: true, both: newWork, with: afterRetry,
 		},
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/coppicehq/coppice/engine"
@@ -79,7 +80,9 @@ func (t *trial) insert(ctx context.Context) error {
 
 // work is the default handler.
 func (t *trial) work(context.Context, *job) (any, error) {
+	began := time.Now()
 	time.Sleep(t.sleep) // it stands for the handler's work
+	t.slept.Add(int64(time.Since(began)))
 	return nil, nil
 }
 
@@ -113,14 +116,32 @@ func (t *trial) registerParents(handlers *engine.Registry) {
 		if want := j.Args.To - j.Args.From; kids.Completed != want {
 			t.fail(fmt.Errorf("a parent ran after %d of its %d children", kids.Completed, want))
 		}
+		t.finalized.Add(1)
 		return engine.None{}, nil
 	})
+}
+
+// startBackground runs the trial's background until stop is called.
+func (t *trial) startBackground(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() {
+		err := t.background(ctx)
+		if ctx.Err() == nil {
+			t.fail(errors.Join(errors.New("the work in the background ended before the jobs"), err))
+		}
+	})
+	return func() {
+		cancel()
+		running.Wait()
+	}
 }
 
 // withWorker starts a worker and a reaper, and runs do, all as the measured part.
 func (t *trial) withWorker(ctx context.Context, do action) error {
 	handlers := engine.NewRegistry()
 	t.registerParents(handlers)
+	engine.MustWork(handlers, t.handleOther)
 	if err := t.register(handlers); err != nil {
 		return err
 	}
@@ -135,6 +156,9 @@ func (t *trial) withWorker(ctx context.Context, do action) error {
 	err = t.measured(ctx, func(ctx context.Context) error {
 		if err := errors.Join(worker.Start(ctx), upkeep.Start()); err != nil {
 			return err
+		}
+		if t.background != nil {
+			defer t.startBackground(ctx)()
 		}
 		return do(ctx)
 	})

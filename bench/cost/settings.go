@@ -34,6 +34,14 @@ func ownKeys(option func(string) tree.Option) setting {
 	return func(t *trial) { keys(option, t.jobs)(t) }
 }
 
+func onJobs(options ...tree.Option) setting {
+	return func(t *trial) {
+		for _, option := range options {
+			perJob(func(int) tree.Option { return option })(t)
+		}
+	}
+}
+
 func onParents(options ...tree.Option) setting {
 	return func(t *trial) { t.parentOptions = append(t.parentOptions, options...) }
 }
@@ -131,3 +139,11 @@ func plainTx(t *trial) {
 		return t.write(ctx, j.Args.N, func(pgx.Tx) error { return nil })
 	})(t)
 }
+
+// serves makes the worker serve a queue, with the given number of slots.
+func serves(queue string, count int) setting {
+	return func(t *trial) { t.workerConfig.Queues[queue] = engine.QueueConfig{MaxRunning: count} }
+}
+
+// fewer divides the number of jobs, on a side that is too slow for all of them.
+func fewer(divisor int) setting { return func(t *trial) { t.jobs = max(t.jobs/divisor, 1) } }

@@ -42,18 +42,23 @@ type trial struct {
 	prepare        []action                                         // before the jobs are inserted
 	load           action                                           // inserts them, off the clock
 	feed           action                                           // runs beside the worker, on the clock
+	background     action                                           // the same, but must last until it is cancelled; nil: none
 	measure        func(ctx context.Context) (*wire.Figures, error) // the measured part
 	verify         []action                                         // after the worker has stopped
 
-	task     wire.Task
-	pool     *pgxpool.Pool
-	mark     drive.Mark
-	profiles string
-	client   *engine.Client
-	fail     context.CancelCauseFunc // ends the trial
-	runs     []atomic.Int32          // of each job
-	ran      atomic.Int64            // their sum
-	first    atomic.Pointer[time.Time]
+	task      wire.Task
+	pool      *pgxpool.Pool
+	mark      drive.Mark
+	profiles  string
+	client    *engine.Client
+	fail      context.CancelCauseFunc   // ends the trial
+	runs      []atomic.Int32            // of each job
+	ran       atomic.Int64              // their sum
+	finalized atomic.Int64              // parents
+	slept     atomic.Int64              // nanoseconds, in all handlers
+	began     time.Time                 // of the measured part
+	first     atomic.Pointer[time.Time] // see startClock
+	backlog   backlog
 }
 
 func newTrial(c Case, env drive.Env, mark drive.Mark) *trial {
@@ -131,6 +136,7 @@ func (t *trial) measured(ctx context.Context, do action) error {
 	if err := t.mark(ctx, wire.Begin); err != nil {
 		return err
 	}
+	t.began = time.Now()
 	if err := do(ctx); err != nil {
 		return err
 	}
@@ -158,10 +164,10 @@ func (t *trial) timeJobs(ctx context.Context, unfinished string) (*wire.Figures,
 	if err := t.feed(ctx); err != nil {
 		return nil, err
 	}
-	if err := t.awaitRuns(ctx, t.jobs); err != nil {
+	if err := await(ctx, &t.ran, t.jobs); err != nil {
 		return nil, err
 	}
-	ended, err := t.awaitNone(ctx, unfinished, time.Millisecond)
+	ended, err := t.awaitNone(ctx, unfinished)
 	return rate(t.jobs, ended.Sub(*t.first.Load())), err
 }
 
@@ -176,18 +182,18 @@ func rate(jobs int, took time.Duration) *wire.Figures {
 	return &wire.Figures{Jobs: jobs, Seconds: took.Seconds(), Values: map[string]float64{wire.Rate: float64(jobs) / took.Seconds()}}
 }
 
-// awaitRuns returns when the given number of jobs have run.
-func (t *trial) awaitRuns(ctx context.Context, jobs int) error {
-	for t.ran.Load() < int64(jobs) {
-		if err := backoff.Sleep(ctx, 2*time.Millisecond); err != nil {
-			return fmt.Errorf("%d of %d jobs have run: %w", t.ran.Load(), jobs, err)
+// await returns when count has reached the given number of jobs.
+func await(ctx context.Context, count *atomic.Int64, jobs int) error {
+	for count.Load() < int64(jobs) {
+		if err := backoff.Sleep(ctx, time.Millisecond); err != nil {
+			return fmt.Errorf("%d of %d jobs have run: %w", count.Load(), jobs, err)
 		}
 	}
 	return nil
 }
 
 // awaitNone repeats a query until it returns false, and returns the time at which it last had a connection.
-func (t *trial) awaitNone(ctx context.Context, sql string, pause time.Duration) (at time.Time, err error) {
+func (t *trial) awaitNone(ctx context.Context, sql string) (at time.Time, err error) {
 	for {
 		var found bool
 		err = t.pool.AcquireFunc(ctx, func(conn *pgxpool.Conn) error {
@@ -197,7 +203,7 @@ func (t *trial) awaitNone(ctx context.Context, sql string, pause time.Duration) 
 		if err != nil || !found {
 			return at, err
 		}
-		if err := backoff.Sleep(ctx, pause); err != nil {
+		if err := backoff.Sleep(ctx, time.Millisecond); err != nil {
 			return at, err
 		}
 	}

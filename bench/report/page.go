@@ -13,18 +13,23 @@ import (
 	"github.com/coppicehq/coppice/bench/record"
 )
 
-// Markers around the generated part of a page.
+// Markers around the generated part of a page. The table of costs has a first marker of its own.
 const (
+	costsMarker = "<!-- measured: costs -->"
 	beginMarker = "<!-- measured: begin -->"
 	endMarker   = "<!-- measured: end -->"
 )
 
 // ErrNoMarkers reports that a page has no place for generated text.
-var ErrNoMarkers = errors.New("the page has no lines " + beginMarker + " and " + endMarker)
+var ErrNoMarkers = errors.New("the page has no place for the results")
 
 // Write adds a benchmark run to the generated pages and plots of the repository at root. Results of long runs have a page
 // of their own. order lists all cases.
 func Write(s *record.Results, order []record.Case, root string) error {
+	summary := filepath.Join(root, "docs", "performance.md")
+	if s.Size == record.Costs {
+		return fill(summary, costsMarker, func(old string) string { return Costs(old, s, order) })
+	}
 	bench := filepath.Join(root, "bench")
 	results := func(page, plots string) error {
 		return errors.Join(
@@ -43,23 +48,25 @@ func Write(s *record.Results, order []record.Case, root string) error {
 	}
 	return errors.Join(
 		results("RESULTS.md", "plots"),
-		Fill(filepath.Join(root, "docs", "performance.md"), func(old string) string { return Summary(old, s, order) }),
+		Fill(summary, func(old string) string { return Summary(old, s, order) }),
 		Fill(filepath.Join(root, "README.md"), func(old string) string { return cmp.Or(Headline(s), old) }),
 	)
 }
 
 // Fill replaces the text between the markers of a page with what update makes of it.
-func Fill(page string, update func(old string) string) error {
+func Fill(page string, update func(old string) string) error { return fill(page, beginMarker, update) }
+
+func fill(page, begin string, update func(old string) string) error {
 	text, err := os.ReadFile(page)
 	if err != nil {
 		return err
 	}
-	before, rest, found := strings.Cut(string(text), beginMarker+"\n")
+	before, rest, found := strings.Cut(string(text), begin+"\n")
 	old, after, ended := strings.Cut(rest, endMarker)
 	if !found || !ended {
-		return fmt.Errorf("%s: %w", page, ErrNoMarkers)
+		return fmt.Errorf("%s: %w: add the lines %s and %s", page, ErrNoMarkers, begin, endMarker)
 	}
-	return writePage(page, before+beginMarker+"\n"+update(old)+endMarker+after)
+	return writePage(page, before+begin+"\n"+update(old)+endMarker+after)
 }
 
 func writePage(name, text string) error {

@@ -56,7 +56,9 @@ func (p *Pairs) text(out io.Writer, ours, theirs string) error {
 		}
 	}
 	row(wire.Unit(p.of.Value), valueOf(p.of.Value))
-	row(shareName, valueOf(wire.Share))
+	if p.of.Value != wire.Share {
+		row(shareName, valueOf(wire.Share))
+	}
 	if p.of.Value == wire.Transactions {
 		row(wokenName, valueOf(wire.WokenClaims))
 		row(serverLoadName, serverLoad)

@@ -159,6 +159,7 @@ const (
 	Repeats      = "repeats"  // repeated runs of jobs
 	Share        = "share"    // the rate as a share of slots ÷ duration
 	Gap          = "gap"      // mean milliseconds from one job of a group to the next
+	Wait         = "wait"     // milliseconds that work took, or waited, behind a backlog
 	PeakMB       = "peak_mb"  // resident memory of a command
 	FirstMB      = "first_mb" // peak resident memory of a worker in the first fifth of the run
 	MiddleMB     = "middle_mb"
@@ -175,6 +176,10 @@ func Unit(value string) string {
 		return "jobs/s"
 	case Transactions:
 		return "transactions/s"
+	case Wait:
+		return "ms"
+	case Share:
+		return "of the slots"
 	case Gap:
 		return "ms between jobs"
 	}
