@@ -65,7 +65,7 @@ func (c *claimer) claim(ctx context.Context, want int) {
 	defer cancel()
 	// Stop waits only for the initial timeout, not for one extended by failures.
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(set.config.callTimeout(0), cancel) })()
-	got, err := c.send(claimCtx, request)
+	got, err := c.sendInOrder(claimCtx, &request)
 	c.claimedAt = set.sinceStart()
 	if err != nil {
 		c.failed(claimCtx, &request, err)
@@ -80,6 +80,14 @@ func (c *claimer) claim(ctx context.Context, want int) {
 	c.usesCursor.Store(c.cursor.Active())
 	c.endClaim(err == nil && c.drained && !got.QueueLimited)
 	c.startHeadScan(ctx)
+}
+
+// sendInOrder makes a claim in the queue's order, which in a fair queue is by share.
+func (c *claimer) sendInOrder(ctx context.Context, request *claim.Request) (*claim.Result, error) {
+	if c.pool.fair.Load() {
+		return c.pool.shares.Claim(ctx, c.set.client.db, request, c.send)
+	}
+	return c.send(ctx, *request)
 }
 
 // request builds the next claim's request, and consumes the wake-ups that this claim serves.

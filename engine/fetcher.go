@@ -107,6 +107,7 @@ func (f *fetcher) runOne(job *claim.Claim) {
 		if ran {
 			updateMean(&f.meanRun, int64(time.Since(began)))
 		}
+		f.pool.shares.End(job)
 		// The claimer sleeps while the fetcher is full. Wake it when the fetcher is about half empty or a slot is free.
 		if held := f.held.Add(-1); held <= int64(f.lowWater(f.prefetchLimit())) {
 			f.nudge()

@@ -22,6 +22,7 @@ func (f *fetcher) loop(ctx context.Context) {
 	defer f.releasePrefetched() // all slots may stay busy for hours
 	defer f.closeIntake()
 	defer f.busySince.Store(0) // the loop may end during a claim, and handlers may run for hours after that
+	f.pool.shares.Go = func(scan func(context.Context)) { f.set.claims.Go(func() { scan(ctx) }) }
 	c := claimer{fetcher: f, promote: true}
 	for ctx.Err() == nil {
 		f.busySince.Store(int64(f.set.sinceStart()))

@@ -41,7 +41,7 @@ func (f *fetcher) prefetchLimit() int {
 		return 0
 	}
 	work := prefetchWork
-	if mean > shortJob {
+	if mean > shortJob || f.pool.fair.Load() { // a new share waits for the next claim
 		work = min(work, prefetchClaims*time.Duration(f.claimTime.Load()))
 	}
 	jobBytes := max(f.argSize.Load()+f.resultSize.Load(), 1)
@@ -69,8 +69,10 @@ func (c *claimer) timeClaim(took time.Duration) {
 }
 
 // releasePrefetched releases the jobs for which no slot is free.
-func (f *fetcher) releasePrefetched() {
-	for _, job := range f.pool.takePrefetched() {
+func (f *fetcher) releasePrefetched() { f.releaseHeld(f.pool.takePrefetched()) }
+
+func (f *fetcher) releaseHeld(jobs []*claim.Claim) {
+	for _, job := range jobs {
 		f.release(job)
 		f.held.Add(-1)
 	}
@@ -79,6 +81,7 @@ func (f *fetcher) releasePrefetched() {
 // expirePrefetched releases prefetched jobs if no slot has started a job for a while: the current jobs take longer than
 // earlier ones, and other workers may have free slots. Prefetching stays off until one of them ends.
 func (c *claimer) expirePrefetched() {
+	defer func() { c.releaseHeld(c.pool.takeOvertaken(c.set.prefetchTimeout)) }()
 	now := c.set.sinceStart()
 	if n := c.started.Load(); n != c.seenStarted || c.pool.prefetched() == 0 {
 		c.seenStarted, c.seenStartedAt = n, now

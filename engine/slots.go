@@ -2,9 +2,11 @@ package engine
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/claim"
+	"github.com/coppicehq/coppice/internal/store/fair"
 )
 
 // slotIdleTime is how long a goroutine without a job is kept for the next one. It ends within twice that time.
@@ -17,9 +19,13 @@ type slotPool struct {
 	run   func(*claim.Claim)
 	group *sync.WaitGroup // counts the goroutines
 
+	fair   atomic.Bool // the queue is fair: jobs wait in shares, which decides their order
+	shares fair.Scheduler
+
 	mu         sync.Mutex // protects following fields
 	changed    sync.Cond  // idle goroutines wait on it
 	queue      []*claim.Claim
+	inShares   int         // jobs that wait there instead of in queue
 	goroutines int         // at least demandLocked()
 	busy       int         // goroutines that have a job
 	peak       int         // the highest demand since the last trim
@@ -29,18 +35,23 @@ type slotPool struct {
 }
 
 func newSlotPool(limit int, run func(*claim.Claim), group *sync.WaitGroup) *slotPool {
-	p := &slotPool{limit: limit, run: run, group: group}
+	p := &slotPool{limit: limit, run: run, group: group, shares: fair.Scheduler{Slots: limit}}
 	p.changed.L = &p.mu
 	return p
 }
 
 // demandLocked returns the number of goroutines that the current jobs can use.
-func (p *slotPool) demandLocked() int { return min(p.busy+len(p.queue), p.limit) }
+func (p *slotPool) demandLocked() int { return min(p.busy+len(p.queue)+p.inShares, p.limit) }
 
 // add queues jobs. It must not be called after close.
 func (p *slotPool) add(jobs []*claim.Claim) {
 	p.mu.Lock()
-	p.queue = append(p.queue, jobs...)
+	if p.fair.Load() {
+		p.shares.Add(jobs)
+		p.inShares += len(jobs)
+	} else {
+		p.queue = append(p.queue, jobs...)
+	}
 	demand := p.demandLocked()
 	p.peak, p.keep = max(p.peak, demand), max(p.keep, demand)
 	wake, start := min(len(jobs), p.goroutines-p.busy), max(demand-p.goroutines, 0)
@@ -72,13 +83,13 @@ func (p *slotPool) work(finished bool) {
 }
 
 // next waits for a job, and returns nil if the calling goroutine must end. finished is true if it had a job until now.
-func (p *slotPool) next(finished bool) *claim.Claim {
+func (p *slotPool) next(finished bool) (job *claim.Claim) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if finished {
 		p.busy--
 	}
-	for len(p.queue) == 0 {
+	for len(p.queue)+p.inShares == 0 {
 		if p.closed || p.goroutines > p.keep {
 			p.goroutines--
 			return nil
@@ -88,8 +99,13 @@ func (p *slotPool) next(finished bool) *claim.Claim {
 		}
 		p.changed.Wait()
 	}
-	job := p.queue[0]
-	p.queue[0], p.queue = nil, p.queue[1:]
+	if p.inShares > 0 && (len(p.queue) == 0 || !p.fair.Load()) { // the jobs from before a change of the setting go first
+		job = p.shares.Start(time.Now())
+		p.inShares--
+	} else {
+		job = p.queue[0]
+		p.queue[0], p.queue = nil, p.queue[1:]
+	}
 	p.busy++
 	return job
 }
@@ -119,15 +135,29 @@ func (p *slotPool) prefetched() int {
 	return p.prefetchedLocked()
 }
 
-func (p *slotPool) prefetchedLocked() int { return max(p.busy+len(p.queue)-p.limit, 0) }
+func (p *slotPool) prefetchedLocked() int { return max(p.busy+len(p.queue)+p.inShares-p.limit, 0) }
 
 // takePrefetched removes and returns the jobs that prefetched counts.
 func (p *slotPool) takePrefetched() []*claim.Claim {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	n := len(p.queue) - p.prefetchedLocked()
-	jobs := p.queue[n:]
+	jobs := p.takeFromSharesLocked(0)
+	n := max(len(p.queue)-p.prefetchedLocked(), 0)
+	jobs = append(jobs, p.queue[n:]...)
 	p.queue = append([]*claim.Claim(nil), p.queue[:n]...)
+	return jobs
+}
+
+// takeOvertaken removes and returns the prefetched jobs of a fair queue that have waited for d, while others got the slots.
+func (p *slotPool) takeOvertaken(d time.Duration) []*claim.Claim {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.takeFromSharesLocked(d)
+}
+
+func (p *slotPool) takeFromSharesLocked(waited time.Duration) []*claim.Claim {
+	jobs := p.shares.Take(p.prefetchedLocked(), time.Now().Add(-waited))
+	p.inShares -= len(jobs)
 	return jobs
 }
 

@@ -127,6 +127,10 @@ func (c *Cursor) Claimed(got *claim.Result) (again bool) {
 		c.addExcess(took - slow)
 		return false
 	}
+	if got.ByShare { // it did not search the ranges
+		c.known.add(c.sent)
+		return false
+	}
 	c.addExcess(took - stalledClaim)
 	if took > slow && c.short {
 		c.skipLateCommits()

@@ -21,6 +21,7 @@ type Request struct {
 	FinalizeKinds []string      // kinds whose Finalize handler it has
 	Limit         int           // maximum number of jobs, at least 1
 	Ranges        []Range       // what to search, in queue order; nil: the whole queue
+	Quotas        []Quota       // if not nil, the jobs to choose from instead, by their first ranks
 	Exclude       []tree.ID     // jobs to skip; see [Unclaimable] and [Unreadable]
 	// FreeSlots is how many jobs can start immediately. Jobs with a limit are claimed only for free slots, because a job
 	// waiting for a slot would consume the limit's capacity. Zero means Limit; negative means none.
@@ -66,6 +67,8 @@ type Result struct {
 	Contended bool
 	// QueueLimited is set if the queue has a limit. The claim may then have searched nothing, for lack of capacity.
 	QueueLimited bool
+	// ByShare is set if the claim had quotas. It then says nothing about the jobs that precede its own.
+	ByShare bool
 	// NoLease is set if the worker's lease has expired or its row is gone. It requires Promote.
 	NoLease bool
 
@@ -109,8 +112,11 @@ type operation struct {
 // number) distinguishes the lost claim's outcome from another worker's. A response that cannot be decoded is an
 // [*UnreadableError].
 func Jobs(ctx context.Context, db *pgdb.DB, r Request, hints Hints) (*Result, Progress, error) {
+	if r.Quotas != nil {
+		r.Ranges, hints.Keyed, hints.Saturated, hints.SkipBlocked = nil, hints.Keyed || r.OffersKeyed(), false, false
+	}
 	o := &operation{Request: r, Result: Result{NextDue: -1, Asked: r.Limit}, db: db, hints: hints, progress: Progress{Keyed: hints.Keyed}}
-	o.Jobs = hints.Buffer[:0]
+	o.Jobs, o.ByShare = hints.Buffer[:0], r.Quotas != nil
 	var before, after []pgdb.Step
 	if r.Promote {
 		before, after = o.promoteSteps()

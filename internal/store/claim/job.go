@@ -18,6 +18,7 @@ type Claim struct {
 	jobsql.Fence
 	RootID      tree.ID
 	ParentID    tree.ID // 0: a root
+	Share       int64   // identifies its share of a fair queue
 	Kind        string
 	Queue       string
 	Args        []byte
@@ -53,7 +54,8 @@ func (c *Claim) InTree() bool { return c.ParentID != 0 || c.Round > 0 }
 // has no location, because that will move its row.
 const claimedColumns = `j.id, j.claim_seq, nullif(j.root_id, j.id), j.parent_id, j.kind, j.args, j.tags, j.meta, j.attempt, j.max_attempts,
 	CASE WHEN j.round > 0 THEN ARRAY[j.round, j.completed, j.dead, j.cancelled, j.removed] END, ` + policyColumns + `,
-	j.created_at, j.priority, j.run_at, j.checkpoint, CASE WHEN j.started_at IS NOT NULL THEN j.ctid END`
+	j.created_at, j.priority, j.run_at, j.checkpoint, CASE WHEN j.started_at IS NOT NULL THEN j.ctid END,
+	` + jobsql.NamedShare
 
 // policyColumns are the limits and retention of row j, which a [policy] receives.
 const policyColumns = `j.timeout_ms,
@@ -92,7 +94,7 @@ func scanClaims(rows pgx.Rows, r *Request, keyed bool, into *[]Claim) error {
 		(*pgtype.FlatArray[string])(&c.Tags), &c.Meta, &c.Attempt,
 		&c.MaxAttempts, &finalizer, &p.timeout, &p.age, &p.base, &p.limit, &p.factor, &p.jitter, &p.keep,
 		&c.CreatedAt, &c.Position.Priority, (*jobsql.DueTime)(&c.Position.RunAt), &c.Checkpoint,
-		&c.Location, &c.Keys.Group, &c.Keys.Limit,
+		&c.Location, (*zeronull.Int8)(&c.Share), &c.Keys.Group, &c.Keys.Limit,
 	}
 	if !keyed {
 		fields = fields[:len(fields)-2]
@@ -114,6 +116,9 @@ func scanClaims(rows pgx.Rows, r *Request, keyed bool, into *[]Claim) error {
 		c.Queue, c.RootID, c.Position.ID, c.MustBegin = r.Queue, cmp.Or(c.RootID, c.ID), c.ID, c.Location == jobsql.Location{}
 		if f := finalizer; f != nil {
 			c.Round, c.Completed, c.Dead, c.Cancelled, c.Removed = f[0], f[1], f[2], f[3], f[4]
+		}
+		if c.Share == 0 && c.InTree() {
+			c.Share = int64(c.RootID)
 		}
 		if len(*into) == cap(*into) { // grow faster than append: there are often a thousand large claims
 			*into = slices.Grow(*into, 3*len(*into)+4)

@@ -44,8 +44,12 @@ func (o *operation) claimKeyed(ctx context.Context, before, after []pgdb.Step) e
 	if o.FreeSlots == 0 {
 		c.free = o.Limit
 	}
+	rounds := maxRounds
+	if o.Quotas != nil { // another round would give each share its quota again
+		rounds, c.examine = 1, o.offered()
+	}
 	c.More = true
-	for round, lastLeft := 0, tree.ID(-1); c.More && round < maxRounds && len(c.Jobs) < c.Limit; round++ {
+	for round, lastLeft := 0, tree.ID(-1); c.More && round < rounds && len(c.Jobs) < c.Limit; round++ {
 		saturated, mayExamineMore := c.hints.Saturated && round == 0, c.examine < maxExamine
 		jobs, err := c.round(ctx, saturated, before, after)
 		if err != nil {

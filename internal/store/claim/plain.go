@@ -15,7 +15,7 @@ import (
 func plainSQL(ranges int) string {
 	return `
 WITH picked AS MATERIALIZED (
-	` + search{when: mayClaim, limit: `$4::integer`, lock: true}.text(ranges) + `
+	` + search{when: mayClaim, limit: `$4::integer`, lock: true, unranked: true}.text(ranges) + `
 )
 UPDATE {s}.jobs j
 SET worker_id = $5::bigint, ` + claimAssignments("$6") + `

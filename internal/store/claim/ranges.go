@@ -22,18 +22,23 @@ type Range struct {
 
 // search describes a subquery that lists ready jobs j in queue order.
 type search struct {
-	keyed   bool   // jobs with keys (jobs_keyed) instead of those without (jobs_ready)
-	columns string // besides place (the ctid), priority, run_at and id, each after a comma
-	when    string // a condition that does not depend on j; "": none
-	limit   string
-	lock    bool // lock the jobs, and skip those that are locked
+	keyed    bool   // jobs with keys (jobs_keyed) instead of those without (jobs_ready)
+	columns  string // besides place (the ctid), priority, run_at and id, each after a comma
+	when     string // a condition that does not depend on j; "": none
+	limit    string
+	lock     bool // lock the jobs, and skip those that are locked
+	unranked bool // with quotas, take one after the other, which locks no more jobs than the limit
 }
 
 // queueOrder is the order of jobs_ready and jobs_keyed.
 const queueOrder = ` ORDER BY j.priority, j.run_at, j.id`
 
-// text returns the subquery. ranges is the number of the first parameter from rangeArgs, or 0 for the whole queue.
+// text returns the subquery. ranges is the number of the first parameter from rangeArgs, or 0 for the whole queue. If it is
+// negative, it is minus that of the first from quotaArgs.
 func (q search) text(ranges int) string {
+	if ranges < 0 {
+		return q.inQuotas(-ranges)
+	}
 	parts := q.parts(ranges)
 	if len(parts) == 1 {
 		return parts[0]
@@ -45,6 +50,9 @@ func (q search) text(ranges int) string {
 // exists returns the condition that the search finds a job. OFFSET keeps the planner from dropping the order, which
 // decides the index.
 func (q search) exists(ranges int) string {
+	if ranges < 0 { // quotas already say which jobs they have
+		return "false"
+	}
 	q.limit = "1"
 	return `(EXISTS (` + strings.Join(q.parts(ranges), ` OFFSET 0) OR EXISTS (`) + ` OFFSET 0))`
 }
@@ -124,10 +132,11 @@ func bound(at time.Time, open pgtype.InfinityModifier) pgtype.Timestamptz {
 	return pgtype.Timestamptz{Time: at, Valid: true}
 }
 
-// searchSQL holds both forms of a statement that searches a queue.
+// searchSQL holds the forms of a statement that searches a queue.
 type searchSQL struct {
-	whole, within string
-	keyed         bool // it searches for jobs with keys, and so takes Hints.UnparkedWithin after the ranges
+	whole, within, byShare string
+	byShareParameters      int
+	keyed                  bool // it searches for jobs with keys, and so takes Hints.UnparkedWithin after the ranges
 }
 
 // The statements that search a queue.
@@ -140,12 +149,15 @@ var (
 	unblockedSearchSQL = newSearchSQL(unblockedSQL)
 )
 
-// newSearchSQL builds both forms of a statement. The parameters of the ranges follow its own.
+// newSearchSQL builds the forms of a statement. The parameters of the ranges follow its own.
 func newSearchSQL(text func(ranges int) string) searchSQL {
 	whole := text(0)
 	ranges := parameterCount(whole) + 1
-	within := text(ranges)
-	return searchSQL{whole: whole, within: within, keyed: parameterCount(within) == ranges+rangeParameters}
+	within, byShare := text(ranges), text(-ranges)
+	return searchSQL{
+		whole: whole, within: within, keyed: parameterCount(within) == ranges+rangeParameters,
+		byShare: byShare, byShareParameters: parameterCount(byShare),
+	}
 }
 
 // parameterCount returns the number of the highest parameter in a statement that uses them all, each with a cast.
@@ -160,7 +172,13 @@ func parameterCount(text string) (n int) {
 // kinds, and more.
 func (o *operation) searchStep(q searchSQL, rows func(pgx.Rows) error, more ...any) pgdb.Step {
 	text, args := q.whole, append([]any{o.Queue, o.WorkKinds, o.FinalizeKinds}, more...)
-	if o.Ranges != nil {
+	if o.Quotas != nil {
+		limit := o.offered()
+		if q.whole == plainSearchSQL.whole {
+			limit = o.Limit
+		}
+		text, args = jobsql.ForFairQueue(q.byShare, o.Queue), append(args, quotaArgs(o.Quotas, limit)...)[:q.byShareParameters]
+	} else if o.Ranges != nil {
 		text, args = q.within, append(args, rangeArgs(o.Ranges)...)
 		if q.keyed {
 			args = append(args, pgdb.Millis(o.hints.UnparkedWithin))

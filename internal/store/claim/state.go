@@ -130,7 +130,7 @@ func (s *State) update(r *Request, got *Result, p *Progress, began time.Duration
 	if r.Promote {
 		s.promotedTo = resumeAt(p.PromotedTo)
 	}
-	if got.QueueLimited { // it may have searched nothing
+	if got.QueueLimited || got.ByShare { // it may not have searched the front
 		s.passed = jobsql.Position{}
 		return
 	}

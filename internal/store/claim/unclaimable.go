@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/jackc/pgx/v5"
 
@@ -22,10 +21,21 @@ const (
 
 // candidatesSQL lists the jobs that a claim may touch, using the same indexes: ready plain jobs, keyed jobs and due
 // scheduled jobs. It takes no locks.
-var candidatesSQL = `SELECT id FROM (` + search{limit: `$4::integer`}.text(0) + `) plain
-UNION ALL SELECT id FROM (` + search{keyed: true, limit: `$4::integer`}.text(0) + `) keyed
+var candidatesSQL = newSearchSQL(func(ranges int) string {
+	return `SELECT id FROM (` + search{limit: `$4::integer`}.text(ranges) + `) plain
+UNION ALL SELECT id FROM (` + search{keyed: true, limit: `$4::integer`}.text(ranges) + `) keyed
 UNION ALL (SELECT d.id FROM {s}.jobs d WHERE d.queue = $1::text AND d.state = 'scheduled' AND NOT d.held AND d.run_at <= now()
 	ORDER BY d.run_at, d.id LIMIT $4::integer)`
+})
+
+// listCandidates runs candidatesSQL for the first n jobs of each kind, or for the request's quotas. It omits excluded jobs.
+func listCandidates(ctx context.Context, db *pgdb.DB, r Request, n int) (ids []tree.ID, err error) {
+	r.Ranges = nil
+	o := operation{db: db, Request: r}
+	step := o.searchStep(candidatesSQL, pgdb.ScanRows(&ids, pgx.RowTo[tree.ID]), int32(max(n, r.offered())))
+	err = db.Batch(ctx, claimOptions(r.Exclude), step)
+	return ids, err
+}
 
 // tryClaimSQL simulates a claim, to be rolled back: it claims the given jobs, or parks those blocked by their group. It
 // uses jobs_pkey and jobs_group, and skips locked rows.
@@ -44,12 +54,10 @@ RETURNING ` + claimedColumns
 // row is damaged. One such job blocks its whole queue until it is listed in [Request.Exclude]. Unclaimable bisects
 // with trial claims and rolls them all back.
 func Unclaimable(ctx context.Context, db *pgdb.DB, r Request) ([]tree.ID, error) {
-	candidates, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowTo[tree.ID],
-		candidatesSQL, r.Queue, r.WorkKinds, r.FinalizeKinds, int32(maxTrialJobs))
+	candidates, err := listCandidates(ctx, db, r, maxTrialJobs)
 	if err != nil {
 		return nil, fmt.Errorf("look for jobs that cannot be claimed: %w", err)
 	}
-	candidates = slices.DeleteFunc(candidates, func(id tree.ID) bool { return slices.Contains(r.Exclude, id) })
 	var found []tree.ID
 	err = pgdb.InBatches(&pgdb.StateOf[claimSizes](db).trial, candidates, func(ids []tree.ID) error {
 		err := db.Transact(ctx, pgdb.TxOptions{}, func(tx pgx.Tx) error {

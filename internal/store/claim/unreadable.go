@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"unicode/utf8"
 
 	"github.com/jackc/pgx/v5"
@@ -58,10 +57,9 @@ const previewSQL = `SELECT ` + claimedColumns + ` FROM {s}.jobs j WHERE j.id = A
 // Unreadable reads the next r.Limit jobs without claiming them, and returns an error for each one that a claim
 // could not read. List these in [Request.Exclude].
 func Unreadable(ctx context.Context, db *pgdb.DB, r Request) (found []*UnreadableError, err error) {
-	ids, err := db.QueryIDs(ctx, candidatesSQL, r.Queue, r.WorkKinds, r.FinalizeKinds, int32(r.Limit+len(r.Exclude)))
-	ids = slices.DeleteFunc(ids, func(id int64) bool { return slices.Contains(r.Exclude, tree.ID(id)) })
+	ids, err := listCandidates(ctx, db, r, r.Limit)
 	if err == nil && len(ids) > 0 {
-		err = db.Batch(ctx, pgdb.TxOptions{}, pgdb.Step{SQL: db.SQL(previewSQL), Args: []any{ids}, Rows: func(rows pgx.Rows) error {
+		err = db.Batch(ctx, pgdb.TxOptions{}, pgdb.Step{SQL: db.SQL(previewSQL), Args: []any{pgdb.Bigints(ids)}, Rows: func(rows pgx.Rows) error {
 			for found = nil; ; {
 				var unreadable *UnreadableError
 				if err := scanClaims(pgdb.ConvertedRows{Rows: rows}, &r, false, new([]Claim)); !errors.As(err, &unreadable) {

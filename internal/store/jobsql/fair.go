@@ -44,3 +44,19 @@ func InFairIndex(queue string) string {
 	}
 	return `j.queue = E'` + name.String() + `' AND j.state = 'ready' AND (j.held OR j.parked) IS FALSE`
 }
+
+// These are parts of statements that [ForFairQueue] completes. They have the parameters of [Handled].
+const (
+	// FromFairIndex selects the jobs j that a worker may claim.
+	FromFairIndex = `FROM {s}.jobs j WHERE {fair} AND ` + Handled
+	// FromShare selects, in order, those of the priority and share of a row r, from its run_at and id on.
+	FromShare = FromFairIndex + ` AND j.priority = r.priority AND ` + Share + ` = r.share
+			AND (j.run_at, j.id) >= (r.run_at, r.id) ORDER BY j.run_at, j.id`
+	// Keyed is true if job j has a group or a limit.
+	Keyed = `(j.group_key IS NOT NULL OR j.limit_key IS NOT NULL)`
+)
+
+// ForFairQueue makes a statement use the index of a queue. It precedes the expansion of other placeholders.
+func ForFairQueue(text, queue string) string {
+	return strings.ReplaceAll(text, "{fair}", InFairIndex(queue))
+}

@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/claim"
+	"github.com/coppicehq/coppice/internal/store/fair"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -32,10 +33,11 @@ WHERE id = (SELECT id FROM {s}.workers
 
 // Claim is [claim.Jobs] for a worker that has received the claim w.Cursor, or holds none of its jobs. It records the jobs
 // in the same transaction, and returns the new cursor if there are any. Their payloads take at most maxBytes, unless there
-// is only one. After [ErrChanged] and [*TooLargeError], nothing was claimed.
-func Claim(ctx context.Context, db *pgdb.DB, w *Worker, r claim.Request, maxBytes int) (got *claim.Result, cursor string, err error) {
+// is only one. After [ErrChanged] and [*TooLargeError], nothing was claimed. It leaves in r the request that it sent.
+func Claim(ctx context.Context, db *pgdb.DB, w *Worker, r *claim.Request, maxBytes int) (got *claim.Result, cursor string, err error) {
 	r.WorkerID, r.MaxBytes, r.Promote = w.ID, maxBytes, true
 	r.WorkKinds, r.FinalizeKinds = claim.WithGroup(w.Kinds), claim.WithGroup(w.Finalizes)
+	cursor = w.Cursor
 	record := func(conn *pgx.Conn, jobs []claim.Claim) error {
 		size := 0
 		for i := range jobs {
@@ -51,7 +53,15 @@ func Claim(ctx context.Context, db *pgdb.DB, w *Worker, r claim.Request, maxByte
 		}
 		return err
 	}
-	got, _, err = claim.Jobs(ctx, db, r, claim.Hints{Untimed: true, SkipBlocked: true, Record: record})
+	send := func(ctx context.Context, r claim.Request) (*claim.Result, error) {
+		got, _, err := claim.Jobs(ctx, db, r, claim.Hints{Untimed: true, SkipBlocked: true, Record: record})
+		return got, err
+	}
+	if slices.Contains(w.Fair, r.Queue) {
+		got, err = fair.ClaimRemote(ctx, db, r, &cursor, send)
+	} else {
+		got, err = send(ctx, *r)
+	}
 	return got, cursor, err
 }
 

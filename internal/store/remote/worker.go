@@ -55,15 +55,16 @@ type Worker struct {
 
 	Limited   []string // its queues that limit their running jobs
 	NoHistory []string // its queues that keep no history
+	Fair      []string // its fair queues
 }
 
 // workerSQL uses workers_pkey and queues_pkey, and takes no locks.
 var workerSQL = `SELECT ` + lease.CreatedAtSQL + `, coalesce(owner, ''), queues, kinds, finalizes,
 	` + pgdb.NanosBetween("beat_at", "expires_at") + `, expires_at <= now(), stopping, reserved_at IS NOT NULL,
-	coalesce(claim_cursor, ''), coalesce(claim_queue, ''), claim_ids IS NOT NULL, q.limited, q.no_history
+	coalesce(claim_cursor, ''), coalesce(claim_queue, ''), claim_ids IS NOT NULL, q.limited, q.no_history, q.fair
 FROM {s}.workers w CROSS JOIN LATERAL (
 	SELECT array_agg(q.name) FILTER (WHERE q.max_running IS NOT NULL) AS limited,
-		array_agg(q.name) FILTER (WHERE q.history_retention <= interval '0') AS no_history
+		array_agg(q.name) FILTER (WHERE q.history_retention <= interval '0') AS no_history, array_agg(q.name) FILTER (WHERE q.fair) AS fair
 	FROM {s}.queues q WHERE q.name = ANY (w.queues)) q
 WHERE w.id = $1::bigint`
 
@@ -73,7 +74,7 @@ func Get(ctx context.Context, db *pgdb.DB, id tree.WorkerID, createdAt int64) (*
 	err := db.Lookup(ctx, pgdb.ShortPoolWait, pgdb.Step{
 		SQL: db.SQL(workerSQL), Args: []any{int64(id)},
 		Rows: pgdb.ScanRow(&w.CreatedAt, &w.Owner, &w.Queues, &w.Kinds, &w.Finalizes, (*int64)(&w.Lease), &w.Expired, &w.Stopping,
-			&w.Reserved, &w.Cursor, &w.LastQueue, &w.Unacked, &w.Limited, &w.NoHistory),
+			&w.Reserved, &w.Cursor, &w.LastQueue, &w.Unacked, &w.Limited, &w.NoHistory, &w.Fair),
 	})
 	switch {
 	case err != nil:

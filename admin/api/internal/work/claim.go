@@ -259,7 +259,7 @@ func (p *poll) claimFrom(ctx context.Context, queue string) (*claim.Result, stri
 			r.Limit, r.MaxRows = min(r.Limit, hints.limit), hints.limit
 		}
 		r.Ranges = p.drains.ranges(&r, p.PollInterval)
-		got, cursor, err := remote.Claim(ctx, p.db, w, r, MaxResponseBytes)
+		got, cursor, err := remote.Claim(ctx, p.db, w, &r, MaxResponseBytes)
 		tooLarge, isTooLarge := errors.AsType[*remote.TooLargeError](err)
 		switch {
 		case err == nil:

@@ -51,7 +51,7 @@ func (ds *drains) update(r *claim.Request, got *claim.Result) {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
 	key := drainKey{r.WorkerID, r.Queue}
-	if len(got.Jobs) < r.Limit || got.Contended || got.Examined > 0 {
+	if len(got.Jobs) < r.Limit || got.Contended || got.Examined > 0 || got.ByShare {
 		delete(ds.all, key)
 		return
 	}
