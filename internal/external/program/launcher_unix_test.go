@@ -22,7 +22,7 @@ func TestASupervisorStartsBeforeTheEngineIsInitialized(t *testing.T) {
 	cmd := &exec.Cmd{Path: path, Args: []string{supervisor.Name, t.TempDir()}, Env: []string{"GODEBUG=inittrace=1"}}
 	trace, _ := cmd.CombinedOutput() // it has no worker, so it ends at once
 	assert.Contains(t, string(trace), "init os ")
-	assert.NotContains(t, string(trace), "coppice/tree")
+	assert.NotContains(t, string(trace), "coppice/internal/store")
 	assert.NotContains(t, string(trace), "init net/http ")
 }
 
