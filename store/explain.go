@@ -35,7 +35,7 @@ const (
 	BecauseNoWorker  Because = "no_worker"  // no live worker serves its queue, Key
 	BecauseNoHandler Because = "no_handler" // its queue's live workers lack handler Why (Work, Finalize) for kind Key
 	BecauseLocked    Because = "locked"     // locked by a transaction (role Actor, pid Key, Since; unset if ambiguous)
-	BecauseTurn      Because = "turn"       // waiting only for a free slot, behind Count jobs (counted up to 1,000)
+	BecauseTurn      Because = "turn"       // waiting only for a free slot, behind Count jobs (up to 1,000); Key names its share in a fair queue
 
 	// BecauseDependencies: waiting for Count of its Most dependencies; Jobs lists some, and Key names the first. With Indirect, it
 	// waits for those of an ancestor, and Jobs has its parent.

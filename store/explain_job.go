@@ -243,24 +243,34 @@ func (x *explainer) locked() {
 	}
 }
 
-// jobsAhead counts the jobs ahead of an unblocked job (jobs_ready, jobs_keyed). Each subquery has an upper bound on a single
-// column, because a row comparison would not end the index scan.
+// jobsAhead counts the jobs ahead of an unblocked job (jobs_ready, jobs_keyed). In a fair queue, those of its priority count
+// only if they are of its share (jobs_pkey, the queue's index). Each subquery has an upper bound on a single column, because a
+// row comparison would not end the index scan.
 func (x *explainer) jobsAhead() {
-	const ready = `(SELECT FROM {s}.jobs b WHERE b.queue = $1::text AND b.state = 'ready' AND NOT b.held AND `
-	var parts []string
-	for _, index := range []string{
-		`b.group_key IS NULL AND b.limit_key IS NULL`, `NOT b.parked AND (b.group_key IS NOT NULL OR b.limit_key IS NOT NULL)`,
-	} {
-		for _, before := range []string{
-			`b.priority < $2::smallint`, `b.priority = $2::smallint AND b.run_at < $3::timestamptz`,
-			`b.priority = $2::smallint AND b.run_at = $3::timestamptz AND b.id < $4::bigint`,
-		} {
-			parts = append(parts, ready+index+` AND `+before+` LIMIT $5::integer)`)
-		}
-	}
+	const ready = `j.queue = $1::text AND j.state = 'ready' AND NOT j.held AND `
 	j := x.job
 	o := Obstacle{Because: BecauseTurn}
-	x.queryRow([]any{&o.Count}, `SELECT count(*) FROM (`+strings.Join(parts, ` UNION ALL `)+` LIMIT $5::integer) AS before`,
-		j.Queue, int16(j.Priority), j.RunAt, int64(j.ID), int32(maxJobsAhead))
+	args := []any{j.Queue, int16(j.Priority), j.RunAt, int64(j.ID), int32(maxJobsAhead)}
+	all := []string{
+		ready + `j.group_key IS NULL AND j.limit_key IS NULL`, ready + `NOT j.parked AND (j.group_key IS NOT NULL OR j.limit_key IS NOT NULL)`,
+	}
+	peers := all
+	var share int64
+	var r ShareRow
+	if x.queryRow([]any{&share, &r.Type, &r.Key, &r.RootID, &r.BulkID}, `SELECT s.share, `+shareIdentity+`
+		FROM {s}.jobs j CROSS JOIN LATERAL (SELECT `+jobsql.Share+` AS share) s WHERE j.id = $1::bigint AND `+isFair("j.queue"), int64(j.ID)) {
+		o.Key, args = r.Name(), append(args, share)
+		peers = []string{jobsql.InFairIndex(j.Queue) + ` AND ` + jobsql.Share + ` = $6::bigint`}
+	}
+	var parts []string
+	count := func(indexes []string, before string) {
+		for _, index := range indexes {
+			parts = append(parts, `(SELECT FROM {s}.jobs j WHERE `+index+` AND `+before+` LIMIT $5::integer)`)
+		}
+	}
+	count(all, `j.priority < $2::smallint`)
+	count(peers, `j.priority = $2::smallint AND j.run_at < $3::timestamptz`)
+	count(peers, `j.priority = $2::smallint AND j.run_at = $3::timestamptz AND j.id < $4::bigint`)
+	x.queryRow([]any{&o.Count}, `SELECT count(*) FROM (`+strings.Join(parts, ` UNION ALL `)+` LIMIT $5::integer) AS before`, args...)
 	x.add(o)
 }

@@ -39,6 +39,7 @@ type QueueRow struct {
 	Archive          bool           `db:"archive"`           // dead letters are archived before a purge
 	Hidden           bool           `db:"hidden"`            // see [Store.SetHidden]
 	KeepLogs         LogPolicy      `db:"keep_logs"`         // "": [LogsFailed]
+	Fair             bool           `db:"fair"`              // see [Store.SetQueueFair]; false while its index is missing
 
 	// Circuits lists the open and half-open circuits that affect the queue, ordered by name.
 	Circuits []CircuitRow `db:"-"`
@@ -65,7 +66,8 @@ SELECT name, coalesce(ready, 0) AS ready, coalesce(scheduled, 0) AS scheduled, c
 	paused_at, coalesce(paused_by, '') AS paused_by, coalesce(max_running, 0) AS max_running,
 	` + pgdb.Nanos("history_retention") + ` AS history_retention, archive IS TRUE AS archive,
 	` + pgdb.Nanos("coalesce(archive_after, dead_retention)") + ` AS dead_retention,
-	` + pgdb.Nanos("dead_floor") + ` AS dead_floor, coalesce(hidden, false) AS hidden, coalesce(keep_logs, '') AS keep_logs
+	` + pgdb.Nanos("dead_floor") + ` AS dead_floor, coalesce(hidden, false) AS hidden, coalesce(keep_logs, '') AS keep_logs,
+	` + isFair("n.name") + ` AS fair
 FROM (SELECT name FROM {s}.queues UNION SELECT queue FROM live UNION SELECT queue FROM dead) n
 LEFT JOIN {s}.queues q USING (name)
 LEFT JOIN live ON live.queue = n.name

@@ -7,6 +7,7 @@ import (
 
 // Apply applies more options to spec i and validates it again. They cannot change what relates the job to others: its
 // kind, its keys ([Dedup], [Key], [After]), or whether it is a finalizer. After an [*InvalidError], the spec is unchanged.
+// A new [Subject], [Origin] or [Share] passes to the descendants that had the old one.
 func (p *Plan) Apply(i int, options ...Option) error {
 	old := &p.Specs[i]
 	s := *old
@@ -19,7 +20,9 @@ func (p *Plan) Apply(i int, options ...Option) error {
 		return p.invalid(i, fe.field, fe.problem)
 	}
 	if err == nil {
+		earlier := old.Meta
 		*old = s
+		p.passOn(i, earlier)
 	}
 	return err
 }

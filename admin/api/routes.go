@@ -16,6 +16,7 @@ func (s *server) routes() {
 	s.eventRoutes()
 	s.scheduleRoutes()
 	s.queueRoutes()
+	s.shareRoutes()
 	s.statsRoutes()
 	s.retentionRoutes()
 	s.limitRoutes()

@@ -87,6 +87,8 @@ func frontEndCases() []frontEndCase {
 		{"tree rerun 40 --from=", "/trees/40/rerun", `{"from": ""}`, "2 invalid-request", ""},
 		{"tree rerun 1", "/trees/1/rerun", `{}`, "1 rerun-refused", ""},
 
+		{"queue fair mail", "/queues/mail/fair", `{"fair": true}`, `{"fair": true, "changed": true}`, "queue_fair"},
+		{"queue fair mail --off", "/queues/mail/fair", `{"fair": false}`, `{"fair": false, "changed": false}`, ""},
 		{"queue logs mail all", "/queues/mail/logs", `{"keep": "all"}`, `{"changed": true}`, "queue_logs"},
 		{"queue logs mail failed", "/queues/mail/logs", `{"keep": "failed"}`, `{"changed": false}`, ""},
 		{"queue logs mail some", "/queues/mail/logs", `{"keep": "some"}`, "2 invalid-request", ""},

@@ -273,7 +273,7 @@ func (im *Import) Run(ctx context.Context, progress func(rows int)) (inserted in
 		for row, err := range im.Table.Rows(ctx) {
 			var node *tree.Node
 			if err == nil {
-				child.Args, child.Key = row.Args, &row.Key
+				child.Args, child.Key, child.Share = row.Args, &row.Key, pgdb.OrNull(row.Share)
 				node, err = child.Node()
 			}
 			if !yield(node, err) {

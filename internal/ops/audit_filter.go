@@ -55,6 +55,7 @@ func Actions(texts []string) (actions []string, err error) {
 		"pause": {"queue_pause", "bulk_pause", "schedule_pause"}, "resume": {"queue_resume", "bulk_resume", "schedule_resume"},
 		"trigger": {"schedule_trigger"}, "backfill": {"schedule_backfill", "schedule_backfill_cancel"}, "set": {"limit_set"},
 		"update":    {"schedule_update"},
+		"fair":      {"queue_fair", "queue_unfair"},
 		"logs":      {"queue_logs"},
 		"limit":     {"queue_limit", "limit_set", "limit_delete", "tree_limit"},
 		"retention": {"dead_retention", "dead_floor", "dead_archive", "history_retention"},

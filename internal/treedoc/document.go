@@ -49,6 +49,7 @@ type Job struct {
 
 	Subject *string `json:"subject,omitempty" doc:"Who or what waits for it, such as user:42. Children inherit it."`
 	Origin  *string `json:"origin,omitempty" doc:"Where it comes from, which determines its impact. Children inherit it."`
+	Share   *string `json:"share,omitempty" doc:"The tenant whose slots it uses in a fair queue. Children inherit it."`
 
 	WaitFor *WaitFor `json:"wait_for,omitempty" doc:"Makes it a step that waits for a signal."`
 	Expect  []string `json:"expect,omitempty" doc:"The signals of steps that are added below it later. They may be sent early."`

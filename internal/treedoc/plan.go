@@ -155,7 +155,7 @@ func (j *Job) plainOptions() []tree.Option {
 	}
 	for _, option := range []tree.Option{ // after Meta, to which some of them add
 		ifGiven(j.Queue, tree.Queue), ifGiven(j.Key, tree.Key), ifGiven(j.Group, tree.Group), ifGiven(j.Limit, tree.Limit),
-		ifGiven(j.DedupKey, tree.Dedup), ifGiven(j.Subject, tree.Subject), ifGiven(j.Origin, tree.Origin),
+		ifGiven(j.DedupKey, tree.Dedup), ifGiven(j.Subject, tree.Subject), ifGiven(j.Origin, tree.Origin), ifGiven(j.Share, tree.Share),
 		ifGiven(j.MaxAttempts, tree.MaxAttempts), ifSet(j.Priority, tree.Priority), ifSet(j.MaxRunning, tree.MaxRunning),
 		ifSet(j.Tolerate, tree.Tolerate), ifSet(j.TolerateRatio, tree.TolerateRatio), ifSet(j.OnMissing, tree.OnMissing),
 		ifSet(j.OnDead, tree.OnDead), ifSet(j.OnDuplicate, tree.OnDuplicate), ifSet(j.OnLost, tree.OnLost),

@@ -99,7 +99,7 @@ func fieldLimits() map[string]schema {
 	key := name(tree.MaxKeyBytes)
 	return map[string]schema{
 		"kind": name(tree.MaxKindBytes), "queue": name(tree.MaxQueueBytes), "origin": name(tree.MaxKindBytes),
-		"key": key, "group": key, "limit": key, "dedup_key": key, "subject": key,
+		"key": key, "group": key, "limit": key, "dedup_key": key, "subject": key, "share": key,
 		"priority": between(tree.MinPriority, tree.MaxPriority), "max_running": between(0, tree.MaxRunningLimit),
 		"max_attempts": between(1, tree.MaxAttemptLimit), "tolerate": between(0, tree.MaxNodes), "tolerate_ratio": between(0, 1),
 		"run_at":           {"pattern": "[0-9]"},

@@ -52,7 +52,7 @@ func samples() map[string][]string {
 	return map[string][]string{
 		"kind": append(name(tree.MaxKindBytes), `"coppice.signal"`), "queue": name(tree.MaxQueueBytes), "origin": name(tree.MaxKindBytes),
 		"key": name(tree.MaxKeyBytes), "group": name(tree.MaxKeyBytes), "limit": name(tree.MaxKeyBytes),
-		"dedup_key": name(tree.MaxKeyBytes), "subject": name(tree.MaxKeyBytes),
+		"dedup_key": name(tree.MaxKeyBytes), "subject": name(tree.MaxKeyBytes), "share": name(tree.MaxKeyBytes),
 		"args":     {`{"n": 12345678901234567890.10}`, `"text"`},
 		"children": {`[{"kind": "c"}]`, `[null]`, `[{}]`},
 		"priority": between(tree.MinPriority, tree.MaxPriority), "max_running": between(0, tree.MaxRunningLimit),

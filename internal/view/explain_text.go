@@ -78,7 +78,7 @@ func describeObstacle(o store.Obstacle) string {
 		return fmt.Sprintf("an open transaction has held a lock on it%s%s; to end it, run SELECT pg_terminate_backend(%s)",
 			since(o), byActor(o), o.Key)
 	case store.BecauseTurn:
-		return describeQueuePosition(o.Count)
+		return describeQueuePosition(o.Count, o.Key)
 	case store.BecauseRunning:
 		return fmt.Sprintf("it has been running%s on worker %d", since(o), o.Worker)
 	case store.BecauseLost:
@@ -112,11 +112,16 @@ func describeDeath(o store.Obstacle) string {
 	return headline.Line(o.Why, 500)
 }
 
-func describeQueuePosition(before int) string {
-	if before == 0 {
-		return "it is next in its queue, waiting for a worker with a free slot"
+func describeQueuePosition(before int, share string) string {
+	own, line := "its queue", "the queue"
+	if share != "" {
+		own = "its share of a fair queue (" + human.OneLine(share, 80) + ")"
+		line = own
 	}
-	text := "it is waiting its turn in the queue, behind " + human.Plural(before, "job")
+	if before == 0 {
+		return "it is next in " + own + ", waiting for a worker with a free slot"
+	}
+	text := "it is waiting its turn in " + line + ", behind " + human.Plural(before, "job")
 	if before >= 1_000 { // the store counts no further
 		text += " or more"
 	}

@@ -31,4 +31,6 @@ type ImportRow struct {
 	Line int             `json:"line"`
 	Key  string          `json:"key"`
 	Args json.RawMessage `json:"args"`
+
+	Share string `json:"share,omitempty"`
 }

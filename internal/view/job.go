@@ -59,6 +59,7 @@ type Job struct {
 	DedupKey       string          `json:"dedup_key,omitempty"`
 	DroppedKey     string          `json:"dropped_key,omitempty"`
 	Tags           []string        `json:"tags"`
+	Share          string          `json:"share,omitempty"` // the tenant whose slots it uses in a fair queue
 	Subject        string          `json:"subject,omitempty"`
 	Origin         string          `json:"origin,omitempty"`
 	Impact         tree.Impact     `json:"impact"` // on its subject, while it is live or dead: none, degraded or blocking
@@ -128,7 +129,7 @@ func NewJob(j *store.JobRow, stalledBy tree.ID, failed []store.AttemptError) Job
 		Children: NewCounters(j.Counters), Key: j.ChildKey, DedupKey: j.DedupKey, DroppedKey: j.DroppedKey,
 		Tags: append([]string{}, j.Tags...), Args: j.Args, Meta: j.Meta, Result: j.Result, Reason: j.Reason,
 		Error: j.Error, Headline: headline.Of(j.Error), Fingerprint: j.Fingerprint, Kept: j.Kept, Failures: []Failure{},
-		Subject: j.Subject, Origin: j.Origin, Impact: j.Impact,
+		Share: j.Share, Subject: j.Subject, Origin: j.Origin, Impact: j.Impact,
 	}
 	if j.Timeout == tree.NoTimeout {
 		out.TimeoutSeconds = -1

@@ -25,6 +25,7 @@ type Queue struct {
 	HistorySeconds     float64    `json:"history_retention_seconds"` // 0: nothing is kept
 	DeadSeconds        *float64   `json:"dead_retention_seconds"`    // null: forever
 	Hidden             bool       `json:"hidden"`                    // args, results and errors are not shown
+	Fair               bool       `json:"fair"`                      // its slots are divided among shares
 
 	KeepLogs store.LogPolicy `json:"keep_logs" enum:"failed,all,none"` // the attempts whose logs it keeps
 	Archive  string          `json:"archive" enum:"required,none"`     // whether dead letters must be archived before a purge
@@ -82,6 +83,7 @@ func NewQueue(q store.QueueRow) Queue {
 		Held: q.Held, Dead: q.Dead, OldestReadySeconds: q.OldestReady.Seconds(), PausedAt: q.PausedAt,
 		PausedBy: q.PausedBy, MaxRunning: q.MaxRunning, HistorySeconds: HistoryRetention(q.HistoryRetention).Seconds(), Hidden: q.Hidden,
 		DeadSeconds: orNullSeconds(q.DeadRetention), KeepLogs: cmp.Or(q.KeepLogs, store.LogsFailed), Archive: archiveSetting(q.Archive),
+		Fair: q.Fair,
 	}
 	out.Circuits = make([]Circuit, len(q.Circuits))
 	for i, c := range q.Circuits {

@@ -77,7 +77,8 @@ BEGIN
       RAISE 'it was given as metadata to an older release, which did not check its queues';
     END IF;
     job := (_insert_document((root_meta ->> 'coppice.on_failure') COLLATE "C", schema_name, true)).id;
-    UPDATE jobs SET meta = _encode_meta(coalesce(meta::jsonb, '{}') || jsonb_build_object(
+    UPDATE jobs SET meta = _encode_meta(jsonb_strip_nulls(jsonb_build_object('coppice.share', root_meta ->> 'coppice.share'))
+      || coalesce(meta::jsonb, '{}') || jsonb_build_object(
       'coppice.failed_tree', root::text, 'coppice.failure_reason', how, 'coppice.failed_job', cause::text))::json
     WHERE id = ANY (job || ARRAY(SELECT id FROM jobs WHERE root_id = job AND parent_id IS NOT NULL));
     UPDATE failures SET job_id = job, undoes = undo WHERE root_id = root;

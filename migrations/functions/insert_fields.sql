@@ -128,7 +128,7 @@ $$ BEGIN
     FROM jsonb_each_text(meta)));
 END $$;
 
--- Returns a job's own metadata, which includes its subject, origin, signals and on_missing.
+-- Returns a job's own metadata, which includes its subject, origin, share, signals and on_missing.
 -- step is the metadata from wait_for.
 CREATE FUNCTION coppice._meta(fields jsonb, step jsonb) RETURNS jsonb
 LANGUAGE plpgsql AS
@@ -152,6 +152,7 @@ BEGIN
   END IF;
   meta := meta || coalesce(step, '{}') || jsonb_strip_nulls(jsonb_build_object(
     'coppice.subject', _string('subject', coalesce(fields ->> 'subject', 'null')),
+    'coppice.share', _string('share', coalesce(fields ->> 'share', 'null')),
     'coppice.origin', _string('origin', coalesce(fields ->> 'origin', 'null'))));
   meta := meta || jsonb_strip_nulls(jsonb_build_object(
     'coppice.on_missing', nullif(_string('on_missing', coalesce(fields ->> 'on_missing', 'null')), '')));
@@ -167,7 +168,8 @@ BEGIN
       SELECT array_to_json(array_agg(_name('expect', name, 128) ORDER BY convert_to(name, 'UTF8')))::text
       FROM (SELECT DISTINCT unnest(expected)) AS e(name))));
   END IF;
-  PERFORM _name('subject', meta ->> 'coppice.subject', 512), _name('origin', meta ->> 'coppice.origin', 128);
+  PERFORM _name('subject', meta ->> 'coppice.subject', 512), _name('origin', meta ->> 'coppice.origin', 128),
+    _name('share', meta ->> 'coppice.share', 512);
   IF octet_length(meta::text) > 1000 THEN -- encoding cannot make a shorter one too long
     size := octet_length(convert_to(_encode_meta(meta), 'UTF8'));
     IF size > 16384 THEN
@@ -202,7 +204,7 @@ CREATE FUNCTION coppice._job_fields(object text) RETURNS jsonb
 LANGUAGE plpgsql AS
 $$ DECLARE
   known CONSTANT text[] := '{kind,args,children,key,queue,priority,delay,run_at,group,limit,max_running,max_attempts,timeout,max_age,
-    backoff,on_lost,dedup_key,on_duplicate,on_dead,tolerate,tolerate_ratio,deadline,open,subject,origin,wait_for,expect,tags,meta,
+    backoff,on_lost,dedup_key,on_duplicate,on_dead,tolerate,tolerate_ratio,deadline,open,subject,origin,share,wait_for,expect,tags,meta,
     on_missing,on_failure,on_failure_when,on_failure_undoes,after,keep_for,$schema}';
   name text;
   value text;
@@ -225,7 +227,7 @@ BEGIN
 END $$;
 
 -- Reads a job, whose list of children has been emptied and counted. The row lacks its ids and state, and its tree_limit
--- is its own max_running. inherited is the subject and origin of its parent, and on return its own. Under the empty
+-- is its own max_running. inherited is the subject, origin and share of its parent, and on return its own. Under the empty
 -- key it says which children the parent requires: all, or its signal steps.
 CREATE FUNCTION coppice._read_job(
   object text, is_child boolean, children integer, INOUT inherited jsonb,
@@ -260,12 +262,13 @@ BEGIN
   job.max_attempts := CASE WHEN fields ? 'max_attempts'
     THEN _between('max_attempts', _integer('max_attempts', fields ->> 'max_attempts'), 1, 10000) ELSE 10 END;
 
-  IF fields ?| '{meta,subject,origin,expect,on_missing,after}' OR job.kind = 'coppice.signal' THEN
+  IF fields ?| '{meta,subject,origin,share,expect,on_missing,after}' OR job.kind = 'coppice.signal' THEN
     meta := _meta(fields, meta);
     PERFORM _check_signal(job.kind, meta, open_for, children);
     job.meta := _encode_meta(inherited || meta);
     inherited := inherited || jsonb_strip_nulls(
-      jsonb_build_object('coppice.subject', meta -> 'coppice.subject', 'coppice.origin', meta -> 'coppice.origin'));
+      jsonb_build_object('coppice.subject', meta -> 'coppice.subject', 'coppice.origin', meta -> 'coppice.origin',
+        'coppice.share', meta -> 'coppice.share'));
   ELSIF inherited <> '{}' THEN
     job.meta := _encode_meta(inherited);
   END IF;

@@ -46,7 +46,7 @@ END $$;
 
 -- Locks the holder of a job's key (jobs_pkey) and, if it may still be replaced, overwrites it. Jobs that were parked behind
 -- it get an unpark request in its new queue, which is the one that is woken.
--- A child keeps its tree's limit, and its subject and origin unless the duplicate has its own. A scheduled run keeps its tick.
+-- A child keeps its tree's limit, and what it inherited unless the duplicate has its own. A scheduled run keeps its tick.
 CREATE FUNCTION coppice._replace(holder bigint, job coppice.jobs) RETURNS boolean
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_indexscan = on AS
 $$ DECLARE
@@ -62,7 +62,7 @@ BEGIN
     job.tree_limit := held.tree_limit;
     job.tree_level := held.tree_level;
     job.limit_key := CASE WHEN held.tree_limit IS NULL THEN nullif(job.limit_key, ' ') ELSE coalesce(job.limit_key, ' ') END;
-    kept := '{coppice.subject,coppice.origin,coppice.after}';
+    kept := '{coppice.subject,coppice.origin,coppice.share,coppice.after}';
   END IF;
   IF held.meta::text ~ array_to_string(kept, '|') THEN
     job.meta := (SELECT jsonb_strip_nulls(jsonb_object_agg(k, held.meta -> k)) FROM unnest(kept) k) || coalesce(job.meta::jsonb, '{}');

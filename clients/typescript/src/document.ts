@@ -84,6 +84,8 @@ export interface JobDocument {
   queue?: string;
   /** When it is due, such as 2026-01-31T15:04:05Z. An alternative to delay. */
   run_at?: string | Date;
+  /** The tenant whose slots it uses in a fair queue. Children inherit it. */
+  share?: string;
   /** Who or what waits for it, such as user:42. Children inherit it. */
   subject?: string;
   tags?: readonly string[];

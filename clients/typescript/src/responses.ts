@@ -104,6 +104,8 @@ export interface JobInfo {
   reason?: string;
   result?: unknown;
   seal_by?: string;
+  /** the tenant whose slots it uses in a fair queue */
+  share?: string;
   skipped?: boolean;
   /** a dead letter that blocks it, at any depth */
   stalled_by?: number;

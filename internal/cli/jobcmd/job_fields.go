@@ -25,6 +25,7 @@ func JobFields(a *app.App, j *store.JobRow, stalledBy tree.ID) []term.Field {
 		{"fingerprint", human.OneLine(j.Fingerprint, 40)},
 		{"kept", app.TextIf(j.Kept, "exempt from retention")},
 		{"queue", human.OneLine(j.Queue, tree.MaxQueueBytes)},
+		{"share", human.OneLine(j.Share, tree.MaxKeyBytes)},
 		{"subject", human.OneLine(j.Subject, tree.MaxKeyBytes)},
 		{"origin", human.OneLine(j.Origin, tree.MaxKindBytes)},
 		{"impact", app.TextIf(j.Subject+j.Origin != "" && j.Place != store.PlaceHistory, string(j.Impact))},

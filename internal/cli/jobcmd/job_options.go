@@ -59,6 +59,7 @@ func jobOptions() (options []jobOption) {
 		"on_missing":     {scope: ofTree, help: "if a child is cancelled or deleted: proceed or cancel"},
 		"subject":        {scope: ofTree, help: "who waits for it, e.g. user:42"},
 		"origin":         {scope: ofTree, help: "where it comes from"},
+		"share":          {scope: ofTree, help: "tenant whose slots it uses in a fair queue"},
 		"tags":           {name: "tag", help: "tag (repeatable)"},
 		"meta":           {help: "metadata (repeatable)"},
 		"keep_for":       {help: "how long it stays in the history"},

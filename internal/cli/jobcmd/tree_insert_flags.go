@@ -28,9 +28,9 @@ type eachFlags struct {
 	open             time.Duration
 	newTree          bool
 
-	format, delimiter, encoding, quotes, columns, key, sheet string
-	headerRow, expectRows                                    int
-	padRows, lines, null, allowEmpty                         bool
+	format, delimiter, encoding, quotes, columns, key, share, sheet string
+	headerRow, expectRows                                           int
+	padRows, lines, null, allowEmpty                                bool
 
 	names []string // of all these flags
 }
@@ -46,6 +46,7 @@ func (f *eachFlags) declare(cmd *cobra.Command) {
 
 	f.child.declare(cmd, "", ofChild)
 	flags.StringVar(&f.args, "args", "", "fields to add to every row, as JSON, @FILE or @-")
+	flags.StringVar(&f.share, "share-column", "", "column with each child's share of a fair queue")
 	f.parent.declare(cmd, "parent-", ofParent)
 	flags.StringVar(&f.parentArgs, "parent-args", "", "args as JSON, @FILE or @- (default {})")
 	f.whole.declareOptions(cmd, ofTree)
@@ -68,7 +69,7 @@ func (f *eachFlags) declare(cmd *cobra.Command) {
 		app.GroupFlags(flags, app.ParentGroup, flag.Name)
 	})
 	app.GroupFlags(flags, app.ImportGroup, "each", "kind", "parent-kind", "key", "new", "open", "expect-rows", "allow-empty")
-	app.GroupFlags(flags, app.ChildGroup, "args")
+	app.GroupFlags(flags, app.ChildGroup, "args", "share-column")
 	for _, o := range f.child.options {
 		app.GroupFlags(flags, app.ChildGroup, o.name)
 	}
@@ -126,12 +127,13 @@ func (f *eachFlags) jobs(cmd *cobra.Command) (parent, child *treedoc.Job, err er
 // tableOptions returns how the file is to be read.
 func (f *eachFlags) tableOptions(cmd *cobra.Command) (o tabular.Options, err error) {
 	given := cmd.Flags().Changed
-	for _, name := range []string{"each", "key", "format", "delimiter", "encoding", "quotes", "columns", "sheet"} {
+	for _, name := range []string{"each", "key", "share-column", "format", "delimiter", "encoding", "quotes", "columns", "sheet"} {
 		if given(name) && cmd.Flags().Lookup(name).Value.String() == "" {
 			return o, app.Usage(cmd, "--%s is empty (is a shell variable unset?)", name)
 		}
 	}
 	o = tabular.Options{Name: f.files[0], Key: f.key, PadRows: f.padRows, HeaderLine: f.headerRow, Encoding: f.encoding, Sheet: f.sheet}
+	o.Share = f.share
 	o.AllowEmpty = f.allowEmpty || given("expect-rows") // which is then checked
 	switch o.Format = strings.ToLower(f.format); o.Format {
 	case "", tabular.CSV, tabular.TSV, tabular.JSONL, tabular.XLSX:

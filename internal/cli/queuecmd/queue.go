@@ -18,15 +18,17 @@ import (
 func Command(a *app.App) *cobra.Command {
 	return app.Group("queue",
 		"Inspect and configure queues",
-		`Inspect queues, pause and resume them, and set their limits, redaction and retention.
+		`Inspect queues, pause and resume them, and set their limits, fairness, redaction and retention.
 
 A queue exists as soon as a job or a worker names it. A tree can span several queues.`,
 		`  coppice queue list
   coppice queue pause mail --why "the mail server is down"`,
 		queueList(a),
+		queueShares(a),
 		queuePause(a),
 		queueResume(a),
 		queueLimit(a),
+		queueFair(a),
 		queueRetention(a),
 		queueLogs(a),
 		queueHide(a, true),

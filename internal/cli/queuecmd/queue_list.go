@@ -34,7 +34,7 @@ Columns:
   DLQ RETENTION  retention of dead letters (hidden on a narrow terminal)
   PAUSED         when the queue was paused, and by whom
 
-"(hidden)" marks a redacted queue: see "coppice queue hide". Open and half-open circuits are listed
+"(hidden)" marks a redacted queue, and "(fair)" a fair one. Open and half-open circuits are listed
 below the table; an open circuit defers all jobs of its kind or key.
 
 The command scans all live jobs, so poll it at most every few seconds.`,
@@ -81,6 +81,7 @@ func writeQueues(a *app.App, queues []store.QueueRow) error {
 			dead = a.Paint(term.Red, dead)
 		}
 		name := human.OneLine(q.Name, 60)
+		name += app.TextIf(q.Fair, " (fair)")
 		if q.Hidden {
 			name += " " + store.Hidden
 		}

@@ -179,7 +179,7 @@ func (t *Table) readHeader(s *scanner) (c columns, err error) {
 	}
 	if c.key = -1; t.options.Key != "" {
 		if c.key = slices.Index(c.names, trimName(t.options.Key)); c.key < 0 || c.fields[c.key] == nil {
-			return c, noKeyColumn(t.options.Key, c.named())
+			return c, noColumn("--key", t.options.Key, c.named())
 		}
 	}
 	return c, nil
@@ -187,11 +187,11 @@ func (t *Table) readHeader(s *scanner) (c columns, err error) {
 
 func trimName(name string) string { return strings.TrimSpace(strings.Trim(name, "\ufeff\u200b")) }
 
-func noKeyColumn(key string, names []string) error {
+func noColumn(flag, key string, names []string) error {
 	if nearest := input.Nearest(key, names); nearest != "" {
-		return fmt.Errorf("--key: there is no column %s; did you mean %s?", quote(key), quote(nearest))
+		return fmt.Errorf("%s: there is no column %s; did you mean %s?", flag, quote(key), quote(nearest))
 	}
-	return fmt.Errorf("--key: there is no column %s; the columns are %s", quote(key), human.OneLine(strings.Join(names, ", "), 300))
+	return fmt.Errorf("%s: there is no column %s; the columns are %s", flag, quote(key), human.OneLine(strings.Join(names, ", "), 300))
 }
 
 // readDelimited reads the rows of a CSV or TSV file.

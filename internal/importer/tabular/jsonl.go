@@ -70,22 +70,9 @@ func (t *Table) objectRow(line int, text []byte) (Row, error) {
 	if t.options.Key == "" {
 		return row, nil
 	}
-	var fields map[string]json.RawMessage
-	if err := json.Unmarshal(args, &fields); err != nil {
-		return row, errorAt(line, "%v", err)
-	}
-	switch key := fields[t.options.Key]; {
-	case key == nil:
-		return row, errorAt(line, "%v", noKeyColumn(t.options.Key, fieldNames(args)))
-	case key[0] == '"':
-		err := json.Unmarshal(key, &row.Key)
-		return row, err
-	case key[0] == '-' || key[0] >= '0' && key[0] <= '9':
-		row.Key = string(key)
-		return row, nil
-	default:
-		return row, errorAt(line, "--key: %s must be a string or a number, got %s", quote(t.options.Key), tree.Clip(string(key), 60))
-	}
+	key, err := row.field("--key", t.options.Key)
+	row.Key = key
+	return row, err
 }
 
 // fieldNames returns the keys of a valid object, in order.

@@ -16,7 +16,7 @@ func (t *Table) checkLines(ctx context.Context) (*Table, error) {
 		t.Columns = t.options.Columns
 	}
 	if t.options.Key != "" && t.options.Key != t.Columns[0] {
-		return nil, noKeyColumn(t.options.Key, t.Columns)
+		return nil, noColumn("--key", t.options.Key, t.Columns)
 	}
 	if err := t.extra.check(t.Columns); err != nil {
 		return nil, err

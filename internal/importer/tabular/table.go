@@ -57,6 +57,7 @@ type Options struct {
 	Columns    []string // replaces the header's names; requires HeaderLine, Lines or Null
 	PadRows    bool     // cells that are missing at the end of a row are empty
 	Key        string   // the column whose values are the rows' keys, instead of their numbers
+	Share      string   // the column whose values are the rows' shares
 
 	Extra json.RawMessage // an object whose fields are added to every row
 }
@@ -66,6 +67,8 @@ type Row struct {
 	Line int             // where it begins, from 1
 	Key  string          // its number from 1, or its value in the key column
 	Args json.RawMessage // an object, within the limits of a job's args
+
+	Share string // its value in the share column; empty without one
 }
 
 // Table describes a valid file.
@@ -78,7 +81,7 @@ type Table struct {
 	Count      int      // of rows
 	First      []Row    // up to PreviewRows
 	Notes      []string // what was skipped or assumed, for the user
-	// Digest identifies the rows and their keys, in order. It is the same in any format and encoding.
+	// Digest identifies the rows, their keys and their shares, in order. It is the same in any format and encoding.
 	Digest [sha256.Size]byte
 
 	source     *Source
@@ -178,6 +181,9 @@ func (t *Table) read(ctx context.Context, visit func(Row) bool) (p pass, err err
 			return false, errorAt(row.Line, "the key in column %s %v; choose another --key, or omit it to number the rows",
 				quote(t.options.Key), err)
 		}
+		if err := row.readShare(t.options.Share); err != nil {
+			return false, err
+		}
 		return visit(row), nil
 	}
 	switch t.Format {
@@ -200,7 +206,7 @@ func (t *Table) count(ctx context.Context) (*Table, pass, error) {
 		if len(counted.First) < PreviewRows {
 			counted.First = append(counted.First, row)
 		}
-		digest.Write([]byte(row.Key + "\x00"))
+		digest.Write([]byte(row.Key + "\x00" + row.Share))
 		digest.Write(row.Args)
 		return true
 	})

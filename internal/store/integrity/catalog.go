@@ -113,18 +113,19 @@ func (d *diagnoser) checkTables(context.Context) error {
 const indexesSQL = `SELECT c.relname::text, $2::text || '.' || quote_ident(c.relname), x.indisvalid, c.relkind = 'I', c.relispartition
 	FROM pg_index x JOIN pg_class c ON c.oid = x.indexrelid WHERE x.indrelid = ANY ($1::bigint[]::oid[]) ORDER BY 1`
 
+type indexState struct {
+	Name, SQL                     string
+	Valid, Partitioned, Partition bool
+}
+
 func (d *diagnoser) checkIndexes(ctx context.Context) error {
-	type index struct {
-		Name, SQL                     string
-		Valid, Partitioned, Partition bool
-	}
-	have, err := queryStructs[index](ctx, d.db, indexesSQL, d.tableOIDs(), d.db.QuotedSchema())
+	have, err := queryStructs[indexState](ctx, d.db, indexesSQL, d.tableOIDs(), d.db.QuotedSchema())
 	if err != nil {
 		return err
 	}
 	const effect = ", so statements that rely on it fail or read the whole table"
 	for _, want := range d.want.indexes {
-		if d.hasTable(want.table) && !slices.ContainsFunc(have, func(x index) bool { return x.Name == want.name }) {
+		if d.hasTable(want.table) && !slices.ContainsFunc(have, func(x indexState) bool { return x.Name == want.name }) {
 			d.problem("index", fmt.Sprintf("index %s.%s is missing%s", d.db.QuotedSchema(), want.name, effect), "create it", want.create)
 		}
 	}
@@ -139,7 +140,7 @@ func (d *diagnoser) checkIndexes(ctx context.Context) error {
 		}
 		d.problem("index", "index "+x.SQL+" is invalid"+effect, "rebuild it, unless it is still being built", sql...)
 	}
-	return nil
+	return d.checkFairQueues(ctx, have)
 }
 
 // triggersSQL lists the triggers of the tables $1.

@@ -81,6 +81,7 @@ type JobRow struct {
 	Args     json.RawMessage `db:"args"` // the bytes that were inserted
 	Meta     json.RawMessage `db:"meta"` // nil if absent, like Checkpoint and Steps
 
+	Share   string      `db:"share"` // its key; see tree.Share
 	Subject string      `db:"subject"`
 	Origin  string      `db:"origin"`
 	Impact  tree.Impact `db:"impact"` // while it is live or dead, by the current mapping of origins
@@ -131,7 +132,7 @@ var sharedSQL = `id, root_id, coalesce(parent_id, 0) AS parent_id, kind, queue, 
 	` + RedactJSON("steps", "queue") + ` AS steps`
 
 // jobSQL finds a job by jobs_pkey, dead_jobs_pkey or each history partition's history_id index. No locks.
-var jobSQL = `SELECT found.*, ` + ImpactColumns("found.meta") + `,
+var jobSQL = `SELECT found.*, ` + ImpactColumns("found.meta") + `, ` + ShareKeyOf("found.meta") + ` AS share,
 	state = 'scheduled' AND run_at <= now() AS due,
 	` + pgdb.Nanos("now() - created_at") + ` AS age,
 	CASE WHEN state IN ('scheduled', 'waiting') THEN ` + pgdb.Nanos("run_at - now()") + ` ELSE 0 END AS due_in,

@@ -64,7 +64,7 @@ func fields() map[string]values {
 		},
 		"children": {list("[] | [ ]"), list(`[null] | [1] | [{}] | [[]] | [{"kind":"a"}, "x"] | [{"kind":"a"},[{"kind":"a"}]] | [{"kind":"a"}]`)},
 		"key":      names(512), "queue": names(128), "group": names(512), "limit": names(512), "dedup_key": dedup,
-		"subject": names(512), "origin": names(128),
+		"subject": names(512), "origin": names(128), "share": names(512),
 		"priority": numbers(-32768, 32767), "max_running": numbers(0, 1e6), "max_attempts": numbers(1, 1e4), "tolerate": numbers(0, 1e6),
 		"tolerate_ratio": shares, "$schema": {quoted("tree.schema.json"), quoted("", "\x00")},
 		"delay": durations(`1 | "90s" | 0.25`), "timeout": durations(`"none" | 30 | "1m"`), "max_age": durations(`"1h" | 90`),

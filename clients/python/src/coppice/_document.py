@@ -64,6 +64,7 @@ class JobDocument(_JobDocument, total=False):
     priority: int
     queue: str
     run_at: str
+    share: str
     subject: str
     tags: Sequence[str]
     timeout: Duration

@@ -104,6 +104,7 @@ class JobInfo(_JobInfo, total=False):
     reason: str
     result: Any
     seal_by: str
+    share: str
     skipped: bool
     stalled_by: int
     step_in_flight: str

@@ -31,6 +31,7 @@ export function InsertDialog({ from }: { from?: Schema["Job"] }) {
       queue: optional(form.queue),
       args: parseField("Args", form.args),
       tags: parseList(form.tags),
+      share: from?.share,
       subject: from?.subject,
       origin: from?.origin,
       priority: parseNumber("Priority", form.priority),

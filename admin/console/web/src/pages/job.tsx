@@ -143,6 +143,7 @@ function Details({ job }: { job: Job }) {
             Parent: job.parent && <JobLink id={job.parent} />,
             Schedule: schedule && <a href={href(`/schedules/${schedule}`)}>{schedule}</a>,
             Reason: job.reason && reasonLabel(job.reason),
+            Share: job.share && <a href={href("/queues", { name: job.queue })}>{job.share}</a>,
             Subject: job.subject && <a href={href("/dead-letters", { tab: "entries", subject: job.subject })}>{job.subject}</a>,
             Origin: job.origin,
             Impact: job.place !== "history" && (job.subject ?? job.origin) && <State state={job.impact} />,

@@ -2,7 +2,7 @@ import { Layers, Pause, Play, Settings2 } from "lucide";
 import { get, send, type Body, type Schema } from "../data/api";
 import { count, duration, parseNumber, plural } from "../data/format";
 import { useQuery } from "../data/query";
-import { href } from "../data/route";
+import { href, useRoute } from "../data/route";
 import { useRows } from "../data/rows";
 import { useCan } from "../data/session";
 import { ActionDialog, Previewed, usePreview } from "../ui/action";
@@ -14,6 +14,7 @@ import { List } from "../ui/loaded";
 import { State } from "../ui/state";
 import type { Column } from "../ui/table";
 import { Count } from "../ui/values";
+import { describeOrder, FairDialog, SharesPage } from "./shares";
 
 type Queue = Schema["Queue"];
 
@@ -162,6 +163,7 @@ function SettingsDialog({ queue }: { queue: Queue }) {
       Editor: ConcurrencyDialog,
       allowed: true,
     },
+    { name: "Fairness", value: describeOrder(queue.fair), Editor: FairDialog, allowed: admin },
     {
       name: "Retention",
       value: `Dead letters: ${deadRetention(queue.dead_retention_seconds)}${archived ? ", archived before a purge" : ""}. Finished jobs: ${historyRetention(queue.history_retention_seconds)}.`,
@@ -200,7 +202,9 @@ const columns: Column<Queue>[] = [
     kind: "main",
     cell: (q) => (
       <>
-        <strong class="wrap">{q.name}</strong>
+        <a href={href("/queues", { name: q.name })} title="Show who is using it">
+          <strong class="wrap">{q.name}</strong>
+        </a>
         <div class="muted small">{`Keeps dead letters ${deadRetention(q.dead_retention_seconds)}, history ${historyRetention(q.history_retention_seconds)}`}</div>
       </>
     ),
@@ -210,6 +214,7 @@ const columns: Column<Queue>[] = [
     cell: (q) => (
       <span class="row">
         <State state={q.paused_at ? "paused" : "active"} />
+        {q.fair && <State state="fair" />}
         {q.hidden && <State state="hidden" />}
         {q.circuits.length > 0 && <State state="open" text={plural(q.circuits.length, "open circuit")} />}
       </span>
@@ -252,6 +257,11 @@ const actions: Column<Queue> = {
 };
 
 export function QueuesPage() {
+  const name = useRoute().query.get("name");
+  return name ? <SharesPage name={name} /> : <QueueList />;
+}
+
+function QueueList() {
   const operator = useCan("operate");
   const list = useRows(
     "/queues",
@@ -261,7 +271,7 @@ export function QueuesPage() {
     true,
   );
   return (
-    <Page title="Queues" summary="Job counts, pauses, concurrency and retention.">
+    <Page title="Queues" summary="Job counts and settings. Open a queue to see who is using it.">
       <Card flush>
         <List
           name="Queues"

@@ -15,6 +15,7 @@ import {
   Pin,
   Radio,
   RefreshCw,
+  Scale,
   SkipForward,
   TriangleAlert,
   type IconNode,
@@ -61,6 +62,7 @@ const looks: Record<string, [Tone, IconNode]> = {
   // Others.
   connected: ["good", Radio],
   polling: ["neutral", RefreshCw],
+  fair: ["info", Scale],
   hidden: ["neutral", EyeOff],
   kept: ["neutral", Pin],
 };
