@@ -101,6 +101,9 @@ bench-short: ## check the benchmarks at small sizes: a few minutes
 bench-clients: ## compare the Python and TypeScript workers with Celery and BullMQ: under ten minutes
 	$(MAKE) bench BENCH="--workload clients,cores,memory --peer coppice,celery,bullmq $(BENCH)"
 
+bench-costs: ## measure what each option costs: about ten minutes; BENCH="limit tx" selects cases
+	cd bench && go build -o out/ . && out/bench costs --json out/results.json $(BENCH)
+
 bench-page: ## write the results of make bench into bench/RESULTS.md, docs/performance.md and the README; RESULTS names other files
 	cd bench && go run . page $(RESULTS)
 
@@ -196,4 +199,4 @@ $(GOLANGCI):
 	mv $(TOOLS)/install/golangci-lint $@
 	rmdir $(TOOLS)/install
 
-.PHONY: help test test-full test-conformance test-versions test-pgbouncer test-cluster cover chaos soak fuzz model bench bench-short bench-clients bench-page bench-console bench-go readme-check test-memory deploy-check console console-lint console-test clients-lint clients-test generate release vulncheck build fmt vet lint clean
+.PHONY: help test test-full test-conformance test-versions test-pgbouncer test-cluster cover chaos soak fuzz model bench bench-short bench-clients bench-costs bench-page bench-console bench-go readme-check test-memory deploy-check console console-lint console-test clients-lint clients-test generate release vulncheck build fmt vet lint clean

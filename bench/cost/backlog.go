@@ -11,8 +11,6 @@ import (
 	"github.com/coppicehq/coppice/bench/wire"
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
-	"github.com/coppicehq/coppice/internal/store/pgdb"
-	"github.com/coppicehq/coppice/internal/store/queues"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -105,7 +103,7 @@ func (t *trial) shareOfSlots(ctx context.Context) (float64, error) {
 
 func fair(queue string) setting {
 	return stored(func(ctx context.Context, s *store.Store) error {
-		_, err := queues.SetFair(ctx, pgdb.Of(s), queue, true, actor())
+		_, err := s.SetQueueFair(ctx, queue, true, actor())
 		return err
 	})
 }

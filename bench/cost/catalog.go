@@ -116,6 +116,8 @@ func limitCases() []Case {
 		},
 		{Name: "limit/queue", Title: "`max_running` of 100 on the queue", Jobs: briefs, Sleep: brief, with: stored(limitQueue)},
 		{Name: "limit/groups", Title: "300 groups", Jobs: briefs, Sleep: brief, with: groups(300)},
+		{Name: "noop/groups", Title: "300 groups of 50", Jobs: 15_000, with: groups(300)},
+		{Name: "noop/keys", Title: "300 keys of 50 jobs with a limit of 5", Jobs: 15_000, with: keyLimits(300, 5, 1)},
 		{Name: "snapshot/groups", Title: "300 groups of 50 under an old snapshot", Jobs: 15_000, Snapshot: true, with: groups(300)},
 		{
 			Name: "snapshot/keys", Title: "300 keys of 50 jobs with a limit of 5, under an old snapshot", Jobs: 15_000, Snapshot: true,

@@ -99,9 +99,14 @@ func (t *trial) run(ctx context.Context) (figures *wire.Figures, err error) {
 	return figures, nil
 }
 
+// analyzeSQL leaves out the system's catalogs, which take longer than the rest.
+const analyzeSQL = `DO $$ BEGIN
+	EXECUTE (SELECT 'ANALYZE ' || string_agg(relid::regclass::text, ', ') FROM pg_stat_user_tables);
+END $$`
+
 // warmUp updates the statistics, and opens the pool's connections.
 func (t *trial) warmUp(ctx context.Context) error {
-	if _, err := t.pool.Exec(ctx, "ANALYZE"); err != nil {
+	if _, err := t.pool.Exec(ctx, analyzeSQL); err != nil {
 		return err
 	}
 	return each(ctx, Connections, func(ctx context.Context, _ int) error {

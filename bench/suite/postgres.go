@@ -127,7 +127,9 @@ func (p *postgres) resetDatabases(ctx context.Context, task *wire.Task) error {
 	if task.Pairs > 0 {
 		task.Control = create("control")
 	}
-	statements = append(statements, "CHECKPOINT") // flushes the last run's dirty pages
+	if p.template == "" { // short runs make do with the checkpoint of DROP DATABASE
+		statements = append(statements, "CHECKPOINT") // flushes the last run's dirty pages
+	}
 	for _, sql := range statements {
 		if _, err := p.admin.Exec(ctx, sql); err != nil {
 			return fmt.Errorf("prepare a database: %w", err)

@@ -1,0 +1,35 @@
+package report
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/bench/record"
+	"github.com/coppicehq/coppice/bench/wire"
+)
+
+// costsOf returns the results of one case, with the rates of its pairs.
+func costsOf(name string, pairs ...[2]float64) *record.Results {
+	s := &record.Results{Size: record.Costs, Cases: []record.Case{{Name: name, Title: "T", Value: wire.Rate, Handler: 10}}}
+	for _, pair := range pairs {
+		for i, side := range []string{wire.With, wire.Without} {
+			s.Runs = append(s.Runs, record.Run{Case: name, Peer: side, Figures: &wire.Figures{Values: map[string]float64{wire.Rate: pair[i]}}})
+		}
+	}
+	return s
+}
+
+func TestPartialRunOfCostsReplacesOnlyItsRows(t *testing.T) {
+	order := []record.Case{{Name: "a"}, {Name: "a/b"}, {Name: "removed"}}
+	page := ""
+	for _, name := range []string{"removed", "a", "a/b"} {
+		page = Costs(page, costsOf(name, [2]float64{100, 200}), order)
+	}
+	page = Costs(page, costsOf("a", [2]float64{100, 400}, [2]float64{200, 1_000}, [2]float64{300, 300}), order[:2])
+	require.Equal(t, []string{
+		"| T | `a` | 10 | 200 | 400 | 0.25 (0.20–1.00) | 0001-01-01 |",
+		"| T | `a/b` | 10 | 100 | 200 | 0.50 | 0001-01-01 |",
+	}, strings.Split(strings.TrimSpace(page), "\n")[2:])
+}
