@@ -1,10 +1,13 @@
 package schedule
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
 	"maps"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/pgdb"
@@ -21,6 +24,8 @@ const (
 	// A schedule that fails is tried again after a delay between these.
 	minRetry = time.Second
 	maxRetry = 30 * time.Second
+	// maxSteps is the number of schedules that Run handles at once, if that leaves half of the pool to others.
+	maxSteps = 8
 )
 
 // RunDue declares the schedules of the configuration, handles each schedule that is due once, and returns how many runs
@@ -133,33 +138,54 @@ func (l *loop) pass(ctx context.Context) (time.Duration, error) {
 	}
 	maps.DeleteFunc(l.retries, func(_ string, r retry) bool { return time.Since(r.at) > 2*maxRetry })
 	wait := min(l.poll, rows.DeclareEvery)
+	var due []string
 	for _, p := range pending {
 		if in := max(p.In, time.Until(l.retries[p.Name].at)); in > 0 {
 			wait = min(wait, in)
-			continue
+		} else {
+			due = append(due, p.Name)
 		}
-		switch result, err := l.step(ctx, p.Name, false); {
-		case ctx.Err() != nil || pgdb.IsPoolClosed(err):
+	}
+	for names := range slices.Chunk(due, min(max(int(l.db.Pool().Stat().MaxConns())/2, 1), maxSteps)) {
+		gap, err := l.stepTogether(ctx, names)
+		if err == nil {
+			err = l.declare(ctx) // a long pass must not let the declarations expire
+		}
+		if err != nil {
 			return 0, err
+		}
+		wait = min(wait, gap)
+	}
+	return wait, nil
+}
+
+// stepTogether handles schedules concurrently, since a step mostly waits for round trips. It returns the time until the next pass.
+func (l *loop) stepTogether(ctx context.Context, names []string) (time.Duration, error) {
+	results, errs := make([]rows.Result, len(names)), make([]error, len(names))
+	var steps sync.WaitGroup
+	for i, name := range names {
+		steps.Go(func() { results[i], errs[i] = l.step(ctx, name, false) })
+	}
+	steps.Wait()
+	gap := lockedGap
+	for i, name := range names {
+		switch err := errs[i]; {
+		case ctx.Err() != nil || pgdb.IsPoolClosed(err):
+			return 0, cmp.Or(err, ctx.Err())
 		case err != nil:
-			n := l.retries[p.Name].failures
+			n := l.retries[name].failures
 			if pgdb.IsConnectionError(err) { // probably an outage, which the next pass finds
 				n = 0
 			}
-			l.failures.Failed(err, "schedule", p.Name)
-			l.retries[p.Name] = retry{time.Now().Add(backoff.Delay(minRetry, maxRetry, n)), n + 1}
-			wait = min(wait, passGap)
-		case result.Handled:
-			delete(l.retries, p.Name)
-			wait = min(wait, passGap)
-		default:
-			wait = min(wait, lockedGap)
-		}
-		if err := l.declare(ctx); err != nil { // a long pass must not let the declarations expire
-			return 0, err
+			l.failures.Failed(err, "schedule", name)
+			l.retries[name] = retry{time.Now().Add(backoff.Delay(minRetry, maxRetry, n)), n + 1}
+			gap = passGap
+		case results[i].Handled:
+			delete(l.retries, name)
+			gap = passGap
 		}
 	}
-	return wait, nil
+	return gap, nil
 }
 
 // declare renews the declarations if it is time to.
