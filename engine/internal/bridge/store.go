@@ -44,11 +44,12 @@ type Store interface {
 type Database struct {
 	DB       *pgdb.DB
 	progress *batcher.Batcher[attempt.Progress, bool]
+	steps    *stepBatcher
 }
 
 // NewDatabase returns the store of a worker.
 func NewDatabase(db *pgdb.DB) Database {
-	return Database{DB: db, progress: &batcher.Batcher[attempt.Progress, bool]{
+	return Database{DB: db, steps: newStepBatcher(db), progress: &batcher.Batcher[attempt.Progress, bool]{
 		Name: "save progress", MaxRows: enqueue.MaxBatchJobs, MaxBytes: enqueue.MaxBatchBytes, MaxWait: batcher.DefaultMaxWait,
 		Disabled: db.PoolHasPrepareHook(),
 		Size:     func(p attempt.Progress) (rows, bytes int) { return 1, len(p.Checkpoint) },
@@ -70,18 +71,6 @@ func (d Database) SaveProgress(ctx context.Context, w tree.WorkerID, f jobsql.Fe
 // SaveLogs calls [joblog.Save].
 func (d Database) SaveLogs(ctx context.Context, logs []joblog.Entry) error {
 	return joblog.Save(ctx, d.DB, logs)
-}
-
-// BeginStep calls [attempt.BeginStep].
-func (d Database) BeginStep(ctx context.Context, w tree.WorkerID, f jobsql.Fence, name, inFlight string) (attempt.StepStatus, error) {
-	return attempt.BeginStep(ctx, d.DB, w, f, name, inFlight)
-}
-
-// EndStep calls [attempt.EndStep].
-func (d Database) EndStep(
-	ctx context.Context, w tree.WorkerID, f jobsql.Fence, name, inFlight string, done bool, result []byte,
-) (bool, error) {
-	return attempt.EndStep(ctx, d.DB, w, f, name, inFlight, done, result)
 }
 
 // Results calls [attempt.ResultsForClaims].

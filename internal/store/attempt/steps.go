@@ -1,8 +1,10 @@
 package attempt
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -26,62 +28,116 @@ type StepStatus struct {
 // the others, and whose calls may overtake each other. No list of steps equals it.
 const Tracked = tree.StepSeparator
 
-// markerSQL returns the new marker: $4, or if that is [Tracked], the current one without the step, plus the array added.
-func markerSQL(step, added string) string {
-	const separator = `'` + tree.StepSeparator + `'`
-	return `CASE WHEN $4::text = '` + Tracked + `' THEN nullif(array_to_string(
-		array_remove(string_to_array(j.effect, ` + separator + `), ` + step + `) || ` + added + `, ` + separator + `), '') ELSE $4::text END`
+// StepWrite is the arguments of one [BeginStep] or [EndStep].
+type StepWrite struct {
+	jobsql.Fence
+	Worker         tree.WorkerID
+	Name, InFlight string
+	Begins, Done   bool
+	Result         []byte
 }
 
-// beginStepSQL writes a running job's step marker, using jobs_pkey, unless the job is terminating, the step is already done
-// or the step results are full.
-var beginStepSQL = `
-UPDATE {s}.jobs j
-SET effect = CASE WHEN j.closing IS NULL AND (j.steps -> $5::text) IS NULL AND coalesce(octet_length(j.steps::text), 0) < $6::integer
-	THEN ` + markerSQL(`$5::text`, `ARRAY[$5::text]`) + ` ELSE j.effect END
-WHERE j.id = $1::bigint AND j.claim_seq = $2::bigint AND j.worker_id = $3::bigint
-RETURNING (j.steps -> $5::text)::text AS step_result, coalesce(octet_length(j.steps::text), 0) >= $6::integer,
+// stepsSQL sets the markers of running jobs and records their completed steps, using jobs_pkey. A step does not begin if the job
+// is terminating, the step is already done or the step results are full. It is idempotent. Of two writes for one job, it returns
+// one.
+func stepsSQL(lock string) string {
+	const (
+		separator = `'` + tree.StepSeparator + `'`
+		held      = `j.claim_seq = u.seq AND j.worker_id + 0 = u.worker`
+		full      = `coalesce(octet_length(j.steps::text), 0) >= $9::integer`
+	)
+	return `UPDATE {s}.jobs j
+SET effect = CASE WHEN u.begins AND (j.closing IS NOT NULL OR (j.steps -> u.name) IS NOT NULL OR ` + full + `) THEN j.effect
+		WHEN u.in_flight <> '` + Tracked + `' THEN nullif(u.in_flight, '')
+		ELSE nullif(array_to_string(array_remove(string_to_array(j.effect, ` + separator + `), u.name)
+			|| CASE WHEN u.begins THEN ARRAY[u.name] END, ` + separator + `), '') END,
+	steps = CASE WHEN u.done AND (j.steps -> u.name) IS NULL THEN ` + jobsql.AppendStep("j", "u.name", "u.result") + ` ELSE j.steps END
+FROM (SELECT u.* FROM unnest($1::bigint[], $2::bigint[], $3::bigint[], $4::text[], $5::text[], $6::boolean[], $7::boolean[], $8::text[])
+		WITH ORDINALITY AS u(id, seq, worker, name, in_flight, begins, done, result, n)
+	CROSS JOIN LATERAL (SELECT FROM {s}.jobs j WHERE j.id = u.id AND ` + held + ` ` + lock + `) l OFFSET 0) u
+WHERE j.id = ANY (ARRAY[u.id])
+RETURNING u.n, CASE WHEN u.begins THEN (j.steps -> u.name)::text END AS step_result, ` + full + `,
 	coalesce(j.closing, ''), coalesce(j.closing_by, '') AS closing_by, coalesce(j.closing_why, '') AS closing_why`
+}
 
-// endStepSQL sets the marker to the steps still in flight and records a completed step, using jobs_pkey. It is
-// idempotent.
-var endStepSQL = `
-UPDATE {s}.jobs j
-SET effect = ` + markerSQL(`$6::text`, `ARRAY[]::text[]`) + `, steps = CASE WHEN $5::boolean AND (j.steps -> $6::text) IS NULL
-	THEN ` + jobsql.AppendStep("j", "$6", "$7") + ` ELSE j.steps END
-WHERE j.id = $1::bigint AND j.claim_seq = $2::bigint AND j.worker_id = $3::bigint RETURNING true`
+var (
+	// oneStepSQL locks the row of one job.
+	oneStepSQL = stepsSQL("FOR NO KEY UPDATE")
+	// manyStepsSQL skips locked rows, and so needs no order.
+	manyStepsSQL = stepsSQL("FOR NO KEY UPDATE SKIP LOCKED")
+)
+
+// writeSteps returns a status for each write, also with an error.
+func writeSteps(ctx context.Context, db *pgdb.DB, text string, poolWait time.Duration, writes ...StepWrite) ([]StepStatus, error) {
+	out := make([]StepStatus, len(writes))
+	o := pgdb.TxOptions{Plan: pgdb.CachedPlan, Retry: pgdb.RetryLockTimeouts, PoolWait: poolWait, Reset: func() { clear(out) }}
+	if slices.ContainsFunc(writes, func(w StepWrite) bool { return w.Begins }) {
+		o.Commit = pgdb.DurableCommit
+	}
+	err := db.Batch(ctx, o, pgdb.Step{
+		SQL: db.SQL(text),
+		Args: []any{
+			pgdb.Column(writes, func(w StepWrite) int64 { return int64(w.ID) }),
+			pgdb.Column(writes, func(w StepWrite) int64 { return w.Seq }),
+			pgdb.Column(writes, func(w StepWrite) int64 { return int64(w.Worker) }),
+			pgdb.Column(writes, func(w StepWrite) string { return w.Name }),
+			pgdb.Column(writes, func(w StepWrite) string { return w.InFlight }),
+			pgdb.Column(writes, func(w StepWrite) bool { return w.Begins }),
+			pgdb.Column(writes, func(w StepWrite) bool { return w.Done }),
+			pgdb.Column(writes, func(w StepWrite) string { return cmp.Or(string(w.Result), "null") }),
+			int32(tree.MaxStepsBytes),
+		},
+		Rows: func(rows pgx.Rows) error {
+			return pgdb.ForEachRow(rows, func() error {
+				var n int
+				var result *string
+				var stop control.Directive
+				status := StepStatus{Held: true}
+				if err := rows.Scan(&n, &result, &status.Full, &stop.Closing, &stop.Actor, &stop.Why); err != nil {
+					return err
+				}
+				if result != nil {
+					status.Done, status.Result = true, []byte(*result)
+				}
+				if stop.Closing != "" {
+					stop.Fence, status.Asked = writes[n-1].Fence, &stop
+				}
+				out[n-1] = status
+				return nil
+			})
+		},
+	})
+	if err != nil {
+		clear(out)
+	}
+	return out, err
+}
+
+// Wrap adds the operation to an error of the write. Nil stays nil.
+func (w StepWrite) Wrap(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case w.Begins:
+		return fmt.Errorf("begin the step %q of job %d: %w", w.Name, w.ID, err)
+	}
+	return fmt.Errorf("end the step %q of job %d: %w", w.Name, w.ID, err)
+}
+
+// WriteSteps is [BeginStep] and [EndStep] for many jobs, in one round trip. It waits for no row: a write whose status is not Held
+// is left to those functions.
+func WriteSteps(ctx context.Context, db *pgdb.DB, writes []StepWrite) ([]StepStatus, error) {
+	return writeSteps(ctx, db, manyStepsSQL, endStepPoolWait, writes...)
+}
 
 // BeginStep marks a running job before a once-only step. Until [EndStep], the job is dead-lettered rather than
 // returned to its queue (docs/internals/settle.md, Steps). inFlight names all of the job's steps in flight, including
 // this one. The marker is on disk when BeginStep returns, regardless of the server's synchronous_commit. The call is
 // safe to repeat. Locks: the job's row.
-func BeginStep(
-	ctx context.Context, db *pgdb.DB, worker tree.WorkerID, f jobsql.Fence, name, inFlight string,
-) (status StepStatus, err error) {
-	err = db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, Commit: pgdb.DurableCommit, Retry: pgdb.RetryLockTimeouts}, pgdb.Step{
-		SQL:  db.SQL(beginStepSQL),
-		Args: []any{int64(f.ID), f.Seq, int64(worker), inFlight, name, int32(tree.MaxStepsBytes)},
-		Rows: func(rows pgx.Rows) error {
-			status = StepStatus{}
-			var result *string
-			stop := control.Directive{Fence: f}
-			_, err := pgx.ForEachRow(rows, []any{&result, &status.Full, &stop.Closing, &stop.Actor, &stop.Why}, func() error {
-				status.Held = true
-				if result != nil {
-					status.Done, status.Result = true, []byte(*result)
-				}
-				if stop.Closing != "" {
-					status.Asked = &stop
-				}
-				return nil
-			})
-			return err
-		},
-	})
-	if err != nil {
-		return status, fmt.Errorf("begin the step %q of job %d: %w", name, f.ID, err)
-	}
-	return status, nil
+func BeginStep(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, f jobsql.Fence, name, inFlight string) (StepStatus, error) {
+	w := StepWrite{Fence: f, Worker: worker, Name: name, InFlight: inFlight, Begins: true}
+	out, err := writeSteps(ctx, db, oneStepSQL, 0, w)
+	return out[0], w.Wrap(err)
 }
 
 // endStepPoolWait is how long EndStep waits for a connection of the pool.
@@ -94,16 +150,7 @@ const endStepPoolWait = 500 * time.Millisecond
 func EndStep(
 	ctx context.Context, db *pgdb.DB, worker tree.WorkerID, f jobsql.Fence, name, inFlight string, done bool, result []byte,
 ) (bool, error) {
-	if len(result) == 0 {
-		result = []byte("null")
-	}
-	valid := false
-	err := db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, Retry: pgdb.RetryLockTimeouts, PoolWait: endStepPoolWait}, pgdb.Step{
-		SQL: db.SQL(endStepSQL), Args: []any{int64(f.ID), f.Seq, int64(worker), pgdb.OrNull(inFlight), done, name, string(result)},
-		Rows: pgdb.ScanFound(&valid),
-	})
-	if err != nil {
-		return false, fmt.Errorf("end the step %q of job %d: %w", name, f.ID, err)
-	}
-	return valid, nil
+	w := StepWrite{Fence: f, Worker: worker, Name: name, InFlight: inFlight, Done: done, Result: result}
+	out, err := writeSteps(ctx, db, oneStepSQL, endStepPoolWait, w)
+	return out[0].Held, w.Wrap(err)
 }
