@@ -50,7 +50,11 @@ export function createJob(attempt: Attempt, inputs: Job["inputs"]): Job {
       attempt.report(Number(fraction));
     },
     saveCheckpoint: async (checkpoint) => {
-      await attempt.request("POST", "progress", { body: encode({ claim: facts.claim, checkpoint: checkpoint ?? null }) }, 0);
+      try {
+        await attempt.request("POST", "progress", { body: encode({ claim: facts.claim, checkpoint: checkpoint ?? null }) }, 0);
+      } catch (error) {
+        if (!attempt.batch || !attempt.stale || attempt.signal.aborted) throw error; // a batch goes on for its other jobs
+      }
       job.checkpoint = checkpoint;
     },
     once: (name, step) => attempt.steps.once(name, step),

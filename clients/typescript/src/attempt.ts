@@ -10,6 +10,7 @@ import type { Children, Finalizer, Job, JobLogger } from "./job.js";
 import { encode } from "./json.js";
 import { createLogger, Log, type LogStatus } from "./logs.js";
 import { Cancel, FanOut, Fatal, Interrupted, RetryAfter, Skip, Snooze } from "./outcomes.js";
+import type { AnyHandler } from "./settings.js";
 import { endSpan, inSpan, type Span } from "./spans.js";
 import { Steps } from "./steps.js";
 import { activeSpan, type TraceContext, withTrace } from "./trace.js";
@@ -24,7 +25,7 @@ export interface Fence {
 export type Facts = Pick<Job, "id" | "claim" | "kind" | "queue" | "args" | "attempt" | "max_attempts" | "root_id" | "created_at"> &
   Partial<Job> & { timeout?: number; group?: string; on_lost?: string; children?: Partial<Children> };
 
-type Fields = { outcome: string } & Record<string, unknown>;
+export type Fields = { outcome: string } & Record<string, unknown>;
 
 /** The seconds that a handler has to end after its timeout or a crash. Then the attempt fails without it. */
 export const cleanupTime = 1;
@@ -60,7 +61,11 @@ export class Attempt {
   log: Log | undefined;
   /** What the handler started may still be running. */
   abandoned = false;
-  /** Is told of interruptions, if the handler runs in another process. */
+  /** The call that it is part of, whose signal it shares. */
+  batch: Attempt | undefined;
+  /** The slots that it blocks if it hangs. */
+  weight = 1;
+  /** Is told of interruptions, if the handler runs in another process or for a batch. */
   onInterrupt: (() => void) | undefined;
   #onEnd: ((attempt: Attempt) => void) | undefined;
   #postponed = 0;
@@ -82,6 +87,15 @@ export class Attempt {
     this.timeout = (facts.timeout ?? defaultTimeout) || Infinity;
   }
 
+  /** The jobs that the call of the handler is for. */
+  get members(): readonly Attempt[] {
+    return [this];
+  }
+
+  get hasInputs(): boolean {
+    return Boolean(this.facts.meta?.["coppice.after"]);
+  }
+
   get label(): string {
     return `job ${this.facts.id} (${this.facts.kind})`;
   }
@@ -91,7 +105,7 @@ export class Attempt {
   }
 
   get signal(): AbortSignal {
-    return this.#controller().signal;
+    return (this.batch ?? this).#controller().signal;
   }
 
   get logger(): JobLogger {
@@ -111,16 +125,16 @@ export class Attempt {
   }
 
   /** Calls the handler, and then `onEnd` once, whatever the handler does. */
-  start(handler: Finalizer, onEnd: (attempt: Attempt) => void): void {
+  start(handler: AnyHandler, onEnd: (attempt: Attempt) => void): void {
     this.#onEnd = onEnd;
-    inSpan(this.facts, (span) => {
+    inSpan(this, (span) => {
       this.#span = span;
       void context.run(this, () => this.#call(handler));
     });
   }
 
   /** Calls the handler and returns the item to settle. */
-  run(handler: Finalizer): Promise<string> {
+  run(handler: AnyHandler): Promise<string> {
     return new Promise((resolve) => this.start(handler, () => resolve(this.outcome!)));
   }
 
@@ -194,16 +208,20 @@ export class Attempt {
   }
 
   /** The next job of a group must not start while this handler runs. */
-  protected mayAbandon(): boolean {
+  mayAbandon(): boolean {
     return !this.facts.group;
   }
 
-  async #call(handler: Finalizer): Promise<void> {
+  protected invoke(handler: AnyHandler): unknown {
+    const call = (inputs: Job["inputs"]) => (handler as Finalizer)((this.job = createJob(this, inputs)), createChildren(this));
+    return this.hasInputs ? readInputs(this).then(call) : call({});
+  }
+
+  async #call(handler: AnyHandler): Promise<void> {
     let value: unknown;
     let failed = true;
     try {
-      this.job = createJob(this, this.facts.meta?.["coppice.after"] ? await readInputs(this) : {});
-      value = handler(this.job, createChildren(this));
+      value = this.invoke(handler);
       if (value !== undefined) value = await Promise.resolve(value);
       failed = value instanceof Error;
     } catch (error) {

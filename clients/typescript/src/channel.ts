@@ -11,15 +11,16 @@ export const [commandPipe, eventPipe] = [3, 4];
 export const parentVariable = "COPPICE_WORKER_PARENT";
 
 export type Command =
-  /** `facts` is serialized by V8, in Base64, because JSON would not bring back every value that was read. */
-  | { type: "run"; worker: string; facts: string; timeout: number }
+  /** `facts` lists the jobs, serialized by V8, in Base64, because JSON would not bring back every value that was read. */
+  | { type: "run"; worker: string; facts: string; timeout: number; batch: boolean }
   | { type: "interrupt"; reason: NonNullable<Attempt["reason"]>; stale: boolean };
 
+/** `member` is a position in that list. */
 export type Event =
   | { type: "ready" }
-  | { type: "log"; line: string }
-  | { type: "progress"; progress: number }
-  | { type: "end"; outcome: string; outcomeName: string; stale: boolean; abandoned: boolean; memory: number };
+  | { type: "log"; member: number; line: string }
+  | { type: "progress"; member: number; progress: number }
+  | { type: "end"; members: Pick<Attempt, "outcome" | "outcomeName" | "stale">[]; abandoned: boolean; memory: number };
 
 /** Ignores an unfinished last line. */
 export function receive<Message>(pipe: Readable, handle: (message: Message) => void): void {

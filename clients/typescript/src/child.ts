@@ -1,9 +1,10 @@
-// The side of a worker's child process. It runs one job at a time, and sends its handler's requests itself.
+// The side of a worker's child process. It runs one job or batch at a time, and sends its handler's requests itself.
 import { writeSync } from "node:fs";
 import { Socket } from "node:net";
 import { deserialize } from "node:v8";
 
 import { Attempt, type Facts } from "./attempt.js";
+import { Batch } from "./batch.js";
 import { type Command, commandPipe, type Event, eventPipe, killGroup, receive } from "./channel.js";
 import { catchStrayErrors, context, strayErrorsReported } from "./context.js";
 import type { Transport } from "./http.js";
@@ -20,31 +21,33 @@ function send(event: Event): void {
 }
 
 class ChildAttempt extends Attempt {
+  position = 0;
+
   override write(line: string): void {
-    if (!this.sent) send({ type: "log", line });
+    if (!this.sent) send({ type: "log", member: this.position, line });
   }
 
   override report(progress: number): void {
     if (this.sent || (Math.abs(progress - (this.progress ?? -1)) < 0.0001 && progress < 1)) return; // a tight loop may report
     this.progress = progress;
-    send({ type: "progress", progress });
+    send({ type: "progress", member: this.position, progress });
   }
 
   /** The parent ends this process before it settles. */
-  protected override mayAbandon(): boolean {
+  override mayAbandon(): boolean {
     return true;
   }
+}
 
-  send(): void {
-    this.sent = true;
-    const { outcome, outcomeName, stale, abandoned } = this;
-    send({ type: "end", outcome: outcome!, outcomeName, stale, abandoned, memory: process.memoryUsage.rss() / 2 ** 20 });
-  }
+function sendEnd(attempt: Attempt): void {
+  for (const one of [attempt, ...attempt.members]) one.sent = true;
+  const members = attempt.members.map(({ outcome, outcomeName, stale }) => ({ outcome, outcomeName, stale }));
+  send({ type: "end", members, abandoned: attempt.abandoned, memory: process.memoryUsage.rss() / 2 ** 20 });
 }
 
 /** Runs the parent's jobs, and exits when it closes the pipe. */
 export function serve(transport: Transport, settings: Settings, parent: number): void {
-  let attempt: ChildAttempt | undefined;
+  let attempt: Attempt | undefined;
   dieWith(parent);
   // A service manager signals every process, but the parent conducts the shutdown.
   setImmediate(() => {
@@ -55,15 +58,18 @@ export function serve(transport: Transport, settings: Settings, parent: number):
     if (!attempt || attempt.sent || (context.getStore() ?? attempt) === attempt) return;
     attempt.conclude({ outcome: "release" }); // something that an earlier job left behind ends the process
     attempt.abandoned = true;
-    attempt.send();
+    sendEnd(attempt);
   });
   const commands = new Socket({ fd: commandPipe, writable: false });
   commands.on("error", () => {}).on("close", () => process.on("exit", () => killGroup(process.pid)).exit());
   receive<Command>(commands, (command) => {
     if (command.type === "interrupt") return attempt?.interrupt(command.reason, command.stale);
-    const facts = deserialize(Buffer.from(command.facts, "base64")) as Facts;
+    const jobs = deserialize(Buffer.from(command.facts, "base64")) as Facts[];
     catchStrayErrors();
-    attempt = new ChildAttempt(transport, command.worker, facts, command.timeout);
-    attempt.start(handlerOf(settings, facts), () => void strayErrorsReported().then(() => attempt!.send()));
+    const members = jobs.map((facts, position) =>
+      Object.assign(new ChildAttempt(transport, command.worker, facts, command.timeout), { position }),
+    );
+    attempt = command.batch ? new Batch(members) : members[0]!;
+    attempt.start(handlerOf(settings, attempt.facts), () => void strayErrorsReported().then(() => sendEnd(attempt!)));
   });
 }

@@ -12,7 +12,7 @@ export {
   type SignalOptions,
   type WaitOptions,
 } from "./client.js";
-export { Kind, type KindFinalizer, type KindHandler, type Returns } from "./kind.js";
+export { Kind, type KindBatchHandler, type KindFinalizer, type KindHandler, type Returns } from "./kind.js";
 export type { AttemptLog, ChildCounts, FailedAttempt, Inserted, JobInfo, SentSignal } from "./responses.js";
 export type { Connection, InsertedTx, InsertTxOptions } from "./sql.js";
 export type { TraceContext } from "./trace.js";
@@ -27,6 +27,18 @@ export {
   UnavailableError,
   WaitTimeoutError,
 } from "./errors.js";
-export type { Children, DeadChild, Finalizer, Handler, Job, JobLogger, Logger, Result } from "./job.js";
+export type {
+  BatchHandler,
+  BatchOptions,
+  BatchOutcomes,
+  Children,
+  DeadChild,
+  Finalizer,
+  Handler,
+  Job,
+  JobLogger,
+  Logger,
+  Result,
+} from "./job.js";
 export { Cancel, FanOut, Fatal, Interrupted, NotDone, RetryAfter, Skip, Snooze } from "./outcomes.js";
 export { Worker, type RunOptions, type WorkerOptions } from "./worker.js";

@@ -85,6 +85,26 @@ export interface Children {
 /** Runs a job. What it returns or resolves to is the job's result. */
 export type Handler<Args = unknown> = (job: Job<Args>) => unknown;
 
+/** Maps each job's id to what an ordinary handler would return or throw. FanOut and the other outcomes extend Error. */
+export type BatchOutcomes<Value = unknown> = ReadonlyMap<number, Value | Error>;
+
+/** Runs several jobs. An error that it throws or returns fails them all. They share one `signal`, that of the call. */
+export type BatchHandler<Args = unknown, Value = unknown> = (
+  jobs: Job<Args>[],
+) => BatchOutcomes<Value> | Error | PromiseLike<BatchOutcomes<Value> | Error>;
+
+/** How jobs are collected for a batch handler. */
+export interface BatchOptions<Args = unknown> {
+  /** The most jobs in one call. It halves with each attempt, and the last attempt runs alone. */
+  size: number;
+  /** For how many seconds a batch may wait to fill. By default, 0.05. */
+  wait?: number;
+  /** The most calls at once. By default there is no limit. */
+  calls?: number;
+  /** Jobs share a call only if their keys are equal. */
+  key?: (job: Job<Args>) => string | number | bigint | boolean | null | undefined;
+}
+
 /** Runs a job after its children. */
 export type Finalizer<Args = unknown> = (job: Job<Args>, children: Children) => unknown;
 

@@ -4,6 +4,7 @@ import type { Readable, Writable } from "node:stream";
 import { serialize } from "node:v8";
 
 import { type Attempt, cleanupTime } from "./attempt.js";
+import { Batch } from "./batch.js";
 import { type Command, commandPipe, type Event, eventPipe, killGroup, parentVariable, receive } from "./channel.js";
 import { CoppiceError } from "./errors.js";
 import { Fatal } from "./outcomes.js";
@@ -61,7 +62,7 @@ export class Pool {
     });
   }
 
-  /** Gives a job to an idle child. */
+  /** Gives a job or batch to an idle child. */
   start(attempt: Attempt): void {
     const child = this.#idle.pop()!;
     const send = (command: Command) => commands(child).write(`${JSON.stringify(command)}\n`);
@@ -70,7 +71,8 @@ export class Pool {
       send({ type: "interrupt", reason: attempt.reason!, stale: attempt.stale });
       killAfter(child, attempt.reason === "timeout" ? cleanupTime : stopTime);
     };
-    send({ type: "run", worker: attempt.worker, facts: serialize(attempt.facts).toString("base64"), timeout: this.settings.timeout });
+    const facts = serialize(attempt.members.map((member) => member.facts)).toString("base64");
+    send({ type: "run", worker: attempt.worker, facts, timeout: this.settings.timeout, batch: attempt instanceof Batch });
   }
 
   /** Runs one child to its end. If it never became ready, it returns how it ended. */
@@ -103,15 +105,17 @@ export class Pool {
 
   #handle(child: Child, event: Event): void {
     const { attempt } = child;
-    if (event.type === "log") return attempt?.write(event.line);
-    if (event.type === "progress") return attempt?.report(event.progress);
+    if (event.type === "log") return attempt?.members[event.member]?.write(event.line);
+    if (event.type === "progress") return attempt?.members[event.member]?.report(event.progress);
     if (event.type === "ready") this.#everReady = child.ready = true;
     else if (attempt) {
-      Object.assign(attempt, { outcome: event.outcome, outcomeName: event.outcomeName, stale: attempt.stale || event.stale });
+      for (const [i, member] of attempt.members.entries()) Object.assign(member, event.members[i], member.stale && { stale: true });
+      attempt.outcome ??= event.members[0]!.outcome; // a batch has ended too
       if (event.abandoned || attempt.reason) return this.#retire(child); // nothing of this attempt may run beside the next
       child.attempt = undefined;
       this.events.ended(attempt);
-      if (++child.jobs >= this.settings.maxJobsPerProcess || event.memory > this.settings.maxMemoryPerProcess) this.#retire(child);
+      child.jobs += event.members.length;
+      if (child.jobs >= this.settings.maxJobsPerProcess || event.memory > this.settings.maxMemoryPerProcess) this.#retire(child);
     }
     if (!commands(child).writable) return;
     clearTimeout(child.killer);

@@ -3,6 +3,8 @@ import { hostname } from "node:os";
 import { setImmediate } from "node:timers/promises";
 
 import { Attempt, type Facts, type Fence } from "./attempt.js";
+import { Batch } from "./batch.js";
+import { Batcher } from "./batcher.js";
 import { catchStrayErrors } from "./context.js";
 import { CoppiceError, UnavailableError } from "./errors.js";
 import { isProblem, type Transport } from "./http.js";
@@ -54,6 +56,8 @@ export class Runner {
   readonly #logs: LogSender;
   readonly #keeper: Keeper;
   readonly #pool: Pool | undefined;
+  readonly #batcher: Batcher | undefined;
+  readonly #batchNow = new Trigger();
   /** The attempts that are running, or whose outcome is not yet recorded. */
   readonly #held = new Set<Attempt>();
   readonly #warned = new Set<string>();
@@ -76,8 +80,10 @@ export class Runner {
     setMaxListeners(0, this.#stopping.signal);
     this.#keeper = new Keeper(transport);
     if (settings.isolated) {
-      this.#pool = new Pool(settings, { ready: () => this.#slotFreed.fire(), ended: this.#onEnd, warn: (message) => this.#warn(message) });
+      const ready = () => (this.#batchNow.fire(), this.#slotFreed.fire());
+      this.#pool = new Pool(settings, { ready, ended: this.#onEnd, warn: (message) => this.#warn(message) });
     }
+    if (settings.batches.size > 0) this.#batcher = new Batcher(settings, this.#onEnd);
     this.#logs = new LogSender(transport);
     this.#settler = new Settler(transport, this.#ended.signal, (attempt) => {
       this.#logs.add(attempt, attempt.logStatus);
@@ -94,6 +100,7 @@ export class Runner {
   async #work(): Promise<void> {
     const children = this.#pool?.run(this.#stopping.signal, this.#ended.signal) ?? [];
     const tasks = [...children, this.#claimLoop(), this.#prefetchLoop(), this.#heartbeatLoop(), this.#settler.run(), this.#progressLoop()];
+    if (this.#batcher) tasks.push(this.#batchLoop(this.#batcher));
     const loops = tasks.map((task) => this.#guard(task));
     const runningLogs = setInterval(() => this.#logs.addRunning(this.#held), 1000).unref();
     await this.#supervise(Infinity, () => this.stops > 0);
@@ -105,6 +112,7 @@ export class Runner {
     for (const attempt of this.#held) attempt.interrupt("shutdown");
     await this.#supervise(lastWait, () => this.#held.size === 0 || this.stops > 2);
     this.#ended.abort();
+    this.#batchNow.fire();
     this.#startNow.fire();
     this.#beatNow.fire();
     await Promise.all(loops);
@@ -150,15 +158,17 @@ export class Runner {
     for (const deadline = now() + seconds; !done() && !this.#error && now() < deadline; await sleep(tick)) {
       catchStrayErrors();
       if (this.#prefetched.length > 0) this.#startNow.fire();
+      this.#batcher?.prune(this.#pool?.idle === 0);
+      if (this.#batcher?.size) this.#batchNow.fire();
       const [time, expired] = [now(), this.#expired()];
       let [busyUntil, hung] = [0, 0];
-      for (const attempt of this.#held) {
+      for (const attempt of this.#supervised()) {
         if (attempt.outcome !== undefined) continue;
         if (time > (attempt.deadline ?? Infinity)) {
           attempt.deadline = undefined;
           attempt.interrupt("timeout");
         } else if (!attempt.reason && expired) attempt.interrupt("lost");
-        if (attempt.abandoned && attempt.facts.group) hung++;
+        if (attempt.abandoned && !attempt.mayAbandon()) hung += attempt.weight;
         busyUntil = Math.max(busyUntil, mayBlockUntil(attempt, time));
       }
       if (!this.#pool) this.#keeper.busyUntil = busyUntil;
@@ -167,6 +177,10 @@ export class Runner {
       if (live) lastLive = time;
       else if (time > lastLive + maxStuck) this.#error = new CoppiceError("handlers that ignore their aborted signal fill every slot");
     }
+  }
+
+  #supervised(): Iterable<Attempt> {
+    return this.#batcher ? [...this.#held, ...this.#batcher.calls] : this.#held;
   }
 
   async #register(): Promise<Registration> {
@@ -201,7 +215,14 @@ export class Runner {
   #freeSlots(): number {
     const [slots, prefetched] = [this.settings.concurrency + this.#prefetchLimit(), this.#prefetched.length];
     if (prefetched > this.settings.prefetch / 2) return 0;
-    return Math.min(this.#pool?.idle ?? slots - this.#running - prefetched, Math.min(2 * slots, maxHeld) - this.#held.size);
+    const free = this.#room() + slots - this.settings.concurrency - prefetched;
+    return Math.min(free, Math.min(2 * Math.max(slots, this.#running + free), maxHeld) - this.#held.size);
+  }
+
+  /** For how many more jobs there is a slot. A process takes a whole batch. */
+  #room(): number {
+    if (!this.#pool) return this.settings.concurrency - this.#running;
+    return this.#batcher ? this.#pool.idle * this.#batcher.width - this.#batcher.size : this.#pool.idle;
   }
 
   #prefetchLimit(): number {
@@ -213,12 +234,21 @@ export class Runner {
     while (!this.#ended.signal.aborted) {
       await this.#startNow.wait();
       await setImmediate();
-      await this.#startAll(this.#prefetched.splice(0, this.settings.concurrency - this.#running));
+      await this.#admit(this.#prefetched.splice(0, this.settings.concurrency - this.#running));
       for (const attempt of this.#prefetchLimit() ? [] : this.#prefetched.splice(0)) {
         attempt.conclude({ outcome: "release" });
         this.#settler.add(attempt);
       }
       this.#slotFreed.fire();
+    }
+  }
+
+  async #batchLoop(batcher: Batcher): Promise<void> {
+    const [room, flush] = [() => this.#pool?.idle !== 0 && !this.#ended.signal.aborted, () => this.stops > 0 || this.#room() <= 0];
+    while (!this.#ended.signal.aborted) {
+      await this.#batchNow.wait(batcher.nextDue < Infinity ? Math.max(batcher.nextDue - now(), 0) : undefined);
+      await setImmediate();
+      await this.#startAll(batcher.due(room, flush));
     }
   }
 
@@ -282,14 +312,21 @@ export class Runner {
   async #accept(registration: Registration, jobs: Facts[]): Promise<void> {
     const attempts = jobs.map((facts) => new Attempt(this.transport, registration.path, facts, this.settings.timeout));
     for (const attempt of attempts) this.#held.add(attempt);
-    if (!this.settings.prefetch || registration.gone) return this.#startAll(attempts);
+    if (!this.settings.prefetch || registration.gone) return this.#admit(attempts);
     if (jobs.some((job) => job.max_attempts === 1 || job.on_lost === "dead_letter")) this.#prefetchFrom = now() + prefetchPause;
     this.#prefetched.push(...attempts);
     this.#startNow.fire();
   }
 
-  async #startAll(attempts: Attempt[]): Promise<void> {
+  /** Gives each job a slot. */
+  async #admit(attempts: Attempt[]): Promise<void> {
     this.#running += attempts.length;
+    if (!this.#batcher || this.stops > 0 || this.#registration?.gone) return this.#startAll(attempts);
+    this.#batcher.add(attempts);
+    this.#batchNow.fire();
+  }
+
+  async #startAll(attempts: Iterable<Attempt>): Promise<void> {
     let [sliceStart, expired] = [now(), this.#expired()];
     for (const attempt of attempts) {
       let time = now();
@@ -299,7 +336,8 @@ export class Runner {
         sliceStart = time = now();
         expired = this.#expired();
       }
-      if (this.stops > 0 || attempt.reason || this.#registration?.gone || expired || this.#pool?.idle === 0) {
+      const stopped = this.stops > 0 && !(attempt instanceof Batch); // batches that have begun to fill get the grace period
+      if (stopped || attempt.reason || this.#registration?.gone || expired || this.#pool?.idle === 0) {
         this.#beatNow.fire();
         attempt.conclude({ outcome: "release" });
         this.#onEnd(attempt);
@@ -318,17 +356,20 @@ export class Runner {
     const blocked = now() - time;
     if (blocked > tick) {
       // The others could not use this time.
-      for (const other of this.#held) if (other !== attempt) other.postpone(blocked);
+      for (const other of this.#supervised()) if (other !== attempt) other.postpone(blocked);
       others += blocked;
     }
     this.#keeper.busyUntil = attempt.outcome === undefined ? Math.max(others, own) : others;
   }
 
   readonly #onEnd = (attempt: Attempt): void => {
-    this.#running--;
+    const { members } = attempt;
+    this.#running -= members.length;
     this.#lastEnd = now();
     if (this.#prefetched.length > 0) this.#startNow.fire();
-    this.#settler.add(attempt);
+    for (const member of members) this.#settler.add(member);
+    this.#batcher?.end(attempt);
+    this.#batchNow.fire();
     this.#slotFreed.fire();
   };
 

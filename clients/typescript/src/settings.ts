@@ -4,7 +4,7 @@ import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 
 import type { Facts } from "./attempt.js";
-import type { Finalizer } from "./job.js";
+import type { BatchHandler, BatchOptions, Finalizer } from "./job.js";
 import { parseAddress } from "./threads.js";
 import type { WorkerOptions } from "./worker.js";
 
@@ -15,6 +15,8 @@ const processOptions = ["maxJobsPerProcess", "maxMemoryPerProcess", "program"] a
 const names = ["queues", "concurrency", "prefetch", "lease", "timeout", "grace", "name", "health", "processes", ...processOptions];
 
 export type Settings = ReturnType<typeof readOptions>;
+export type AnyHandler = Finalizer | BatchHandler;
+export type BatchSettings = BatchOptions & { kind: string; wait: number; calls: number };
 
 /** Checks a worker's options, and fills in the defaults. */
 export function readOptions(options: WorkerOptions) {
@@ -56,17 +58,34 @@ export function readOptions(options: WorkerOptions) {
     maxJobsPerProcess,
     maxMemoryPerProcess,
     program: program && (String(program).startsWith("file:") ? fileURLToPath(program) : resolve(String(program))),
-    handlers: new Map<string, Finalizer>(),
+    handlers: new Map<string, AnyHandler>(),
+    /** Of the handlers that take batches. */
+    batches: new Map<string, BatchSettings>(),
     finalizers: new Map<string, Finalizer>(),
   };
 }
 
-export function handlerOf({ handlers, finalizers }: Settings, { kind, finalizer }: Facts): Finalizer {
+/** Checks a batch handler's options, and fills in the defaults. */
+export function readBatchOptions(kind: string, options: BatchOptions, { concurrency, isolated }: Settings): BatchSettings {
+  const { size, wait = 0.05, calls = Infinity, key, ...rest } = options;
+  const [unknown] = Object.keys(rest);
+  if (unknown) throw new TypeError(`unknown option ${unknown}; expected one of size, wait, calls, key`);
+  if (!Number.isInteger(size) || size < 1 || size > maxHeld) throw new RangeError(`size is a whole number from 1 to 10,000, not ${size}`);
+  if (!(typeof wait === "number" && wait >= 0 && wait <= 3600)) throw new RangeError(`wait is from 0 to 3,600 seconds, not ${wait}`);
+  if (!(calls >= 1 && Math.floor(calls) === calls)) throw new RangeError(`calls is a whole number of at least 1, not ${calls}`);
+  if (key !== undefined && typeof key !== "function") throw new TypeError("key is a function of a job");
+  if (size > concurrency && !isolated) {
+    throw new RangeError(`each job takes a slot, so batches of "${kind}" need a concurrency of ${size}, not ${concurrency}`);
+  }
+  return { kind, size, wait, calls, key };
+}
+
+export function handlerOf({ handlers, finalizers }: Settings, { kind, finalizer }: Facts): AnyHandler {
   return (finalizer ? finalizers : handlers).get(kind)!;
 }
 
 /** Tells the workers of one program apart, in every process. */
-export function identityOf({ queues, handlers, finalizers }: Settings): string {
-  const lists = [queues, handlers.keys(), finalizers.keys()].map((list) => [...list].sort());
+export function identityOf({ queues, handlers, finalizers, batches }: Settings): string {
+  const lists = [queues, handlers.keys(), finalizers.keys(), batches.keys()].map((list) => [...list].sort());
   return createHash("sha256").update(JSON.stringify(lists)).digest("hex");
 }

@@ -1,5 +1,5 @@
 // A span for each attempt, if the application has registered OpenTelemetry. Its API shares these objects through globalThis.
-import type { Facts } from "./attempt.js";
+import type { Attempt } from "./attempt.js";
 import { validTrace } from "./trace.js";
 
 interface Context {
@@ -19,24 +19,31 @@ interface OpenTelemetry {
 const [apiKey, spanKey] = [Symbol.for("opentelemetry.js.api.1"), Symbol.for("OpenTelemetry Context Key SPAN")];
 const [consumerKind, errorStatus] = [4, 2];
 
-/** Makes the call in a new trace that links to the job's insert, as in Go. */
-export function inSpan(facts: Facts, call: (span?: Span) => void): void {
+/** Makes the call in a new trace that links to each job's insert, as in Go. */
+export function inSpan(attempt: Attempt, call: (span?: Span) => void): void {
   const api = Reflect.get(globalThis, apiKey) as OpenTelemetry | undefined;
   if (!api?.trace || !api.context) return call();
-  const [, traceId, spanId, flags] = validTrace(facts.meta)?.traceparent?.split("-") ?? [];
+  const { facts, members } = attempt;
+  const links = members.flatMap((member) => {
+    const [, traceId, spanId, flags] = validTrace(member.facts.meta)?.traceparent?.split("-") ?? [];
+    return flags ? [{ context: { traceId, spanId, traceFlags: parseInt(flags, 16), isRemote: true } }] : [];
+  });
+  const ofOne = {
+    "messaging.message.id": String(facts.id),
+    "messaging.message.conversation_id": String(facts.root_id),
+    "coppice.job.attempt": facts.attempt,
+  };
   const span = api.trace
     .getTracer("coppice")
     .startSpan(`process ${facts.queue}`, {
       root: true,
       kind: consumerKind,
-      links: flags ? [{ context: { traceId, spanId, traceFlags: parseInt(flags, 16), isRemote: true } }] : [],
+      links,
       attributes: {
         "messaging.system": "coppice",
         "messaging.destination.name": facts.queue,
-        "messaging.message.id": String(facts.id),
-        "messaging.message.conversation_id": String(facts.root_id),
         "coppice.job.kind": facts.kind,
-        "coppice.job.attempt": facts.attempt,
+        ...(members.length === 1 ? ofOne : { "messaging.batch.message_count": members.length }),
       },
     });
   api.context.with(api.context.active().setValue(spanKey, span), () => call(span));

@@ -17,6 +17,7 @@ export class Steps {
 
   async once<Value>(name: string, step: () => Value): Promise<Awaited<Value>> {
     if (typeof name !== "string" || typeof step !== "function") throw new TypeError("once takes a name and a function");
+    if (this.attempt.batch) throw new Error("a batch handler cannot run once-only steps; use an ordinary handler");
     if (this.#begun.has(name)) throw new Error(`step "${name}" has begun and not ended, so it cannot run again in this attempt`);
     const earlier = await this.#begin(name);
     if (earlier) return earlier.result as Awaited<Value>;

@@ -1,9 +1,10 @@
 // Runs a handler or finalizer in a unit test, without a server. Values pass through JSON, as in a worker. Timeouts and the
 // server's limits do not apply.
 import { Attempt, type Facts } from "./attempt.js";
+import { Batch } from "./batch.js";
 import type { Duration, JobDocument } from "./document.js";
 import type { RequestOptions } from "./http.js";
-import type { Children, DeadChild, Finalizer, Handler, Job, Result } from "./job.js";
+import type { BatchHandler, Children, DeadChild, Finalizer, Handler, Job, Result } from "./job.js";
 import { decode, encode } from "./json.js";
 
 /** NoInfer, for compilers before 5.4. */
@@ -45,6 +46,18 @@ export function runHandler<Args>(handler: Handler<Args>, args?: Fixed<Args>, opt
   return run(handler as Finalizer, { ...options, args }, {});
 }
 
+/** Runs one call of a batch handler, with a job for each of `args`. Their ids count from 1, and the options apply to all. */
+export async function runHandlerBatch<Args>(
+  handler: BatchHandler<Args>,
+  args: readonly Fixed<Args>[],
+  options: HandlerOptions = {},
+): Promise<Outcome[]> {
+  if (typeof handler !== "function" || !args?.length) throw new TypeError("pass the handler's function, followed by a list of args");
+  const members = args.map((one, i) => prepare({ root_id: i + 1, ...options, id: i + 1, args: one }, {}));
+  await new Batch(members).run(handler as BatchHandler);
+  return members.map(outcomeOf);
+}
+
 /** Runs one attempt of a finalizer. */
 export async function runFinalizer<Args>(
   finalizer: Finalizer<Args>,
@@ -68,6 +81,12 @@ export async function runFinalizer<Args>(
 
 async function run(handler: Finalizer, given: HandlerOptions & Partial<Facts>, pages: Record<string, unknown>): Promise<Outcome> {
   if (typeof handler !== "function") throw new TypeError("pass the handler's function, followed by the args");
+  const attempt = prepare(given, pages);
+  await attempt.run(handler);
+  return outcomeOf(attempt);
+}
+
+function prepare(given: HandlerOptions & Partial<Facts>, pages: Record<string, unknown>): Attempt {
   const { inputs = {}, steps = {}, ...fields } = copy(given);
   const defaults = { id: 1, root_id: 1, claim: 1, kind: "test", queue: "default", args: {}, attempt: 1, max_attempts: 10 };
   const facts = { ...defaults, created_at: new Date().toISOString(), ...fields };
@@ -75,8 +94,12 @@ async function run(handler: Finalizer, given: HandlerOptions & Partial<Facts>, p
   if (results.length > 0) facts.meta = { ...facts.meta, "coppice.after": encode(Object.keys(inputs)) };
 
   const server = new Server(copy({ ...pages, inputs: { results } }), new Map(Object.entries(steps)), given.checkpoint);
-  const attempt = new Attempt(server, "", facts, 0);
-  const { outcome, result, children = [], error, stack, delay } = decode(await attempt.run(handler)) as Outcome;
+  return new Attempt(server, "", facts, 0);
+}
+
+function outcomeOf(attempt: Attempt): Outcome {
+  const server = attempt.transport as Server;
+  const { outcome, result, children = [], error, stack, delay } = decode(attempt.outcome!) as Outcome;
   const { text = "", tail = "" } = attempt.log?.take() ?? {};
   return {
     outcome: server.inFlight.size > 0 && outcome !== "complete" ? "fatal" : outcome, // nobody knows whether the step happened

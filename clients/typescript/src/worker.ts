@@ -1,10 +1,10 @@
 import { parent } from "./channel.js";
 import { serve } from "./child.js";
 import type { Client } from "./client.js";
-import type { Finalizer, Handler } from "./job.js";
-import type { KindFinalizer, KindHandler, Returns } from "./kind.js";
+import type { BatchHandler, BatchOptions, Finalizer, Handler } from "./job.js";
+import type { ArgsOf, KindBatchHandler, KindFinalizer, KindHandler, Returns } from "./kind.js";
 import { Runner } from "./runner.js";
-import { identityOf, readOptions, type Settings } from "./settings.js";
+import { type AnyHandler, identityOf, readBatchOptions, readOptions, type Settings } from "./settings.js";
 
 /** Requests to stop within these milliseconds count as one: timeout(1) signals a process and then its group. */
 const together = 500;
@@ -73,6 +73,19 @@ export class Worker {
     return this.#add("handler", this.#settings.handlers, kind, handler);
   }
 
+  /** Sets a handler that gets several jobs of a kind in one call. Each takes one of the worker's slots. */
+  handlerBatch<K extends { name: string } & Returns<unknown>>(
+    kind: K,
+    options: BatchOptions<ArgsOf<K>>,
+    handler: KindBatchHandler<K>,
+  ): this;
+  handlerBatch<Args = unknown>(kind: string, options: BatchOptions<Args>, handler: BatchHandler<Args>): this;
+  handlerBatch(kind: string | { name: string }, options: BatchOptions, handler: BatchHandler): this {
+    if (!options || typeof options !== "object")
+      throw new TypeError("handlerBatch takes a kind, options such as { size: 100 }, and a function");
+    return this.#add("handler", this.#settings.handlers, kind, handler, options);
+  }
+
   /** Sets the finalizer of a kind, which runs after the job's children. */
   finalizer<K extends { name: string } & Returns<unknown>>(kind: K, finalizer: KindFinalizer<K>): this;
   finalizer<Args = unknown>(kind: string, finalizer: Finalizer<Args>): this;
@@ -119,11 +132,12 @@ export class Worker {
     this.#stoppedAt = performance.now();
   }
 
-  #add(what: string, registered: Map<string, Finalizer>, named: string | { name: string }, run: Finalizer): this {
+  #add(what: string, registered: Map<string, AnyHandler>, named: string | { name: string }, run: AnyHandler, batch?: BatchOptions): this {
     const kind = typeof named === "object" ? named?.name : named;
     if (typeof kind !== "string" || !kind || typeof run !== "function") throw new TypeError(`${what} takes a kind and a function`);
     if (registered.has(kind)) throw new Error(`kind "${kind}" already has a ${what}`);
     if (this.#runner) throw new Error(`add every ${what} before the worker runs`);
+    if (batch) this.#settings.batches.set(kind, readBatchOptions(kind, batch, this.#settings));
     registered.set(kind, run);
     return this;
   }

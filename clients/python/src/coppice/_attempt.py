@@ -12,8 +12,8 @@ import sys
 import threading
 import time
 import traceback
-from collections.abc import Awaitable, Callable, Coroutine, Iterator
-from typing import Any
+from collections.abc import Awaitable, Callable, Coroutine, Iterator, Sequence
+from typing import TYPE_CHECKING, Any
 
 from . import _json, _trace
 from ._errors import APIError, UnavailableError
@@ -24,6 +24,9 @@ from ._logs import Log, current
 from ._outcomes import Cancel, FanOut, Fatal, Interrupted, Reason, RetryAfter, Skip, Snooze
 from ._spans import end_span, start_span
 from ._typed import BadArgs
+
+if TYPE_CHECKING:
+    from ._batch import Batch
 
 TIMEOUT_GRACE = 1  # seconds in which a handler may end by itself after its timeout
 _NOTICE = 3  # seconds that a coroutine which checks for interruptions has before it is cancelled, except after a timeout
@@ -52,6 +55,8 @@ class Attempt:
     log: Log | None = None
     log_status = "interrupted"  # until the handler has ended
     task: asyncio.Task[Any] | None = None
+    batch: Batch | None = None  # the call that it is part of
+    weight = 1  # the slots that it blocks if it hangs
     pid = _thread = 0  # in which the handler was called
     _abort: Abort | None = None
     _span: Any = None
@@ -65,6 +70,11 @@ class Attempt:
     @property
     def fence(self) -> dict[str, int]:
         return {"id": self.facts["id"], "claim": self.facts["claim"]}
+
+    @property
+    def members(self) -> Sequence[Attempt]:
+        """The jobs that the call of the handler is for."""
+        return (self,)
 
     @property
     def abort(self) -> Abort:
@@ -86,6 +96,8 @@ class Attempt:
             with contextlib.suppress(RuntimeError):  # the loop is closed
                 loop.call_soon_threadsafe(lambda: loop.call_later(notice, task.cancel) if self.checks else task.cancel())
         self.abort.set()
+        if batch := self.batch:
+            batch.note_interrupted(self, reason)
 
     def note_blocking(self, awaited: int | None = None) -> None:
         """Records that the caller blocks, if it is on the handler's event loop."""
@@ -145,7 +157,7 @@ class Attempt:
             return self.item(outcome="release")
         try:
             self._begin()
-            value = self._invoke(handler, Job(self))
+            value = self._invoke(handler, self._argument(handler))
             if value is not None and inspect.isawaitable(value):
                 return self._await(value)
         except BaseException as error:
@@ -157,8 +169,8 @@ class Attempt:
 
         async def invoke() -> object:
             self._begin()
-            job = await asyncio.to_thread(Job, self) if "coppice.after" in (self.facts.get("meta") or ()) else Job(self)
-            value = self._invoke(handler, job)
+            argument = await asyncio.to_thread(self._argument, handler) if self._has_inputs() else self._argument(handler)
+            value = self._invoke(handler, argument)
             return await value if inspect.isawaitable(value) else value
 
         return await self._await(invoke())
@@ -166,10 +178,19 @@ class Attempt:
     def _begin(self) -> None:
         self.deadline, self.pid, self._thread = time.monotonic() + self.timeout, os.getpid(), threading.get_ident()
         current.set(self)
-        self._span = start_span(self.facts)
+        self._span = start_span(self)
 
-    def _invoke(self, handler: Callable[..., object], job: Job) -> object:
-        return handler(job, Children(self)) if job.finalizer else handler(job)
+    def _has_inputs(self) -> bool:
+        return "coppice.after" in (self.facts.get("meta") or ())
+
+    def _argument(self, handler: Callable[..., object]) -> Any:
+        job: Job = Job(self)
+        if self._has_inputs():
+            job.inputs = {row["key"]: row["result"] for page in self.pages("inputs", "results") for row in page}
+        return job
+
+    def _invoke(self, handler: Callable[..., object], argument: Any) -> object:
+        return handler(argument, Children(self)) if argument.finalizer else handler(argument)
 
     async def _await(self, awaitable: Awaitable[object]) -> bytes:
         self.task, self._thread = asyncio.current_task(), threading.get_ident()

@@ -21,6 +21,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from ._attempt import Attempt
+from ._batch import Batch
 from ._failures import describe
 from ._logs import capture
 from ._loop import EventLoop
@@ -95,8 +96,9 @@ class _ChildAttempt(Attempt):
             self._send("progress", fraction)
 
     def _send(self, name: str, value: object) -> None:
-        if not self.returned and os.getpid() == self.pid:
-            self.channel.send(name, self.fence, value)
+        call = self.batch or self
+        if not call.returned and os.getpid() == call.pid:
+            self.channel.send(name, (self.facts["id"], self.facts["claim"]), value)
 
 
 def main(sock: socket.socket, lifeline: Any, setup: Setup) -> None:
@@ -146,7 +148,7 @@ def _serve(channel: Channel, setup: Setup, handlers: Handlers) -> None:
                 with contextlib.suppress(Exception):
                     stream.flush()
             too_large = setup.max_memory is not None and _resident_bytes() > setup.max_memory * 2**20
-            channel.send("done", item, attempt.log_status, attempt.if_unsent, too_large)
+            channel.send("done", item, [(member.log_status, member.if_unsent) for member in attempt.members], too_large)
 
 
 def _listen(channel: Channel, setup: Setup, attempts: queue.SimpleQueue[Attempt | None]) -> None:
@@ -154,8 +156,11 @@ def _listen(channel: Channel, setup: Setup, attempts: queue.SimpleQueue[Attempt 
     while True:
         name, *values = channel.receive()
         if name == "run":
-            attempt = _ChildAttempt(transport, values[0], values[1], setup.timeout)
-            attempt.channel = channel
+            worker, jobs, batched = values
+            members = [_ChildAttempt(transport, worker, facts, setup.timeout) for facts in jobs]
+            for member in members:
+                member.channel = channel
+            attempt = Batch(members) if batched else members[0]
             attempts.put(attempt)
         elif name == "interrupt":
             attempt.interrupt(values[0], stale=values[1])

@@ -28,13 +28,15 @@ Finish = Callable[[Attempt, bytes], None]
 
 
 class Executor(Protocol):
-    slots: int
     ready: bool
     """It can start jobs."""
     stuck: str | None
     """Why only a restart may make it ready."""
     error: Exception | None
     """Why the worker must shut down."""
+
+    @property
+    def slots(self) -> int: ...
 
     def start(self, finish: Finish) -> None: ...
 
@@ -88,7 +90,7 @@ class LocalExecutor:
         for attempt in running:
             if attempt.reason is not None and now > max(attempt.deadline, attempt.interrupted_at) + TIMEOUT_GRACE:
                 self._abandon(attempt)
-        if len(self._overdue) >= self._max_abandoned or sum(attempt.outcome is None for attempt in self._overdue) >= self.slots:
+        if len(self._overdue) >= self._max_abandoned or sum(a.weight for a in self._overdue if a.outcome is None) >= self.slots:
             stuck = f"{len(self._overdue)} handlers still run after their timeout"
         if stuck and not self.stuck:
             log.warning("coppice: the worker claims no jobs while %s", stuck)

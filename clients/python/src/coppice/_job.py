@@ -31,6 +31,7 @@ class Job(Generic[_Args]):
     def __init__(self, attempt: Attempt) -> None:
         facts = attempt.facts
         self._attempt = attempt
+        self._call = attempt.batch or attempt  # which is interrupted only as a whole
         self.id: int = facts["id"]
         self.kind: str = facts["kind"]
         self.queue: str = facts["queue"]
@@ -56,8 +57,6 @@ class Job(Generic[_Args]):
         """What was last saved with save_checkpoint, or None."""
         self.inputs: dict[str, Any] = {}
         """The results of its dependencies, by key. Skipped and missing ones are omitted; one without a result has None."""
-        if "coppice.after" in self.meta:
-            self.inputs = {row["key"]: row["result"] for page in attempt.pages("inputs", "results") for row in page}
 
     @functools.cached_property
     def logger(self) -> logging.Logger:
@@ -67,21 +66,21 @@ class Job(Generic[_Args]):
     @property
     def interrupted(self) -> threading.Event:
         """Set on cancellation, timeout, shutdown or the loss of the job. Then raise: returning would complete the job."""
-        self._attempt.checks = True
-        return self._attempt.abort.event
+        self._call.checks = True
+        return self._call.abort.event
 
     def __repr__(self) -> str:
         return f"Job(id={self.id}, kind={self.kind!r}, attempt={self.attempt})"
 
     def raise_if_interrupted(self) -> None:
         """Raises Interrupted if the handler should stop."""
-        self._attempt.checks = True
-        if self._attempt.reason is not None:
-            raise Interrupted(self._attempt.reason)
+        self._call.checks = True
+        if self._call.reason is not None:
+            raise Interrupted(self._call.reason)
 
     def sleep(self, seconds: float) -> None:
         """Like time.sleep, but raises Interrupted as soon as the handler should stop. Async handlers use asyncio.sleep."""
-        self._attempt.note_blocking()
+        self._call.note_blocking()
         self.interrupted.wait(seconds)
         self.raise_if_interrupted()
 
@@ -93,7 +92,11 @@ class Job(Generic[_Args]):
 
     def save_checkpoint(self, value: Any) -> None:
         """Stores JSON of at most 64 KiB, which later attempts get as `checkpoint`."""
-        self._attempt.request("POST", "progress", _json.encode({"claim": self.claim, "checkpoint": value}))
+        try:
+            self._attempt.request("POST", "progress", _json.encode({"claim": self.claim, "checkpoint": value}))
+        except Interrupted:
+            if self._call is self._attempt or self._call.reason is not None:  # a batch goes on for its other jobs
+                raise
         self.checkpoint = value
 
     async def save_checkpoint_async(self, value: Any) -> None:
@@ -105,11 +108,16 @@ class Job(Generic[_Args]):
 
         If the attempt fails during the step, the job becomes a dead letter, unless the function raises NotDone.
         """
-        return Step(self._attempt, name).run(function)
+        return self._step(name).run(function)
 
     async def once_async(self, name: str, function: Callable[[], Awaitable[object]]) -> Any:
         """Is once for async handlers."""
-        return await Step(self._attempt, name).run_async(function)
+        return await self._step(name).run_async(function)
+
+    def _step(self, name: str) -> Step:
+        if self._call is not self._attempt:
+            raise RuntimeError("a batch handler cannot run once-only steps; use an ordinary handler")
+        return Step(self._attempt, name)
 
 
 @dataclass(frozen=True)

@@ -19,6 +19,7 @@ from types import ModuleType
 
 from . import _child
 from ._attempt import TIMEOUT_GRACE, Attempt
+from ._batch import Batch
 from ._errors import CoppiceError
 from ._executor import Finish
 from ._http import Transport, log
@@ -82,7 +83,7 @@ class _Child:
 
 
 class ProcessExecutor:
-    """Each slot has a thread that keeps a child running and hands it one job at a time."""
+    """Each slot has a thread that keeps a child running and hands it one job or batch at a time."""
 
     def __init__(self, settings: Settings, transport: Transport, worker: object) -> None:
         if os.name != "posix":
@@ -159,7 +160,7 @@ class ProcessExecutor:
                 if child.exit_code() is not None:  # while it was idle, so the job is not to blame
                     self._queue.put(attempt)
                     return
-                jobs += 1
+                jobs += len(attempt.members)
                 if not self._run(child, attempt):
                     break
             child.channel.send("exit")
@@ -175,23 +176,26 @@ class ProcessExecutor:
         attempt.deadline = time.monotonic() + attempt.timeout
         child.can_interrupt, child.attempt = False, attempt
         try:
-            child.channel.send("run", attempt.worker, attempt.facts)
+            child.channel.send("run", attempt.worker, [member.facts for member in attempt.members], isinstance(attempt, Batch))
         except ValueError as error:
             self._finish(attempt, attempt.fatal(f"the job cannot be passed to a process: {error}"))
             return False
         child.can_interrupt = True
+        members = {(member.facts["id"], member.facts["claim"]): member for member in attempt.members}
         while True:
             name, *values = child.channel.receive()
-            if name == "log" and values[0] == attempt.fence:
-                attempt.write_log(values[1])
-            elif name == "progress" and values[0] == attempt.fence:
-                attempt.set_progress(values[1])
+            if name == "log" and values[0] in members:
+                members[values[0]].write_log(values[1])
+            elif name == "progress" and values[0] in members:
+                members[values[0]].set_progress(values[1])
             elif name == "gone":
                 how = child.end(TIMEOUT_GRACE)
                 self._finish(attempt, attempt.given_up() if attempt.reason else attempt.crashed("the handler's process " + how))
                 return False
             elif name == "done":
-                item, attempt.log_status, attempt.if_unsent, too_large = values
+                item, states, too_large = values
+                for member, state in zip(attempt.members, states):
+                    member.log_status, member.if_unsent = state
                 child.attempt = None
                 if attempt.reason is not None:  # its threads and subprocesses may still be at work
                     child.end()

@@ -2,11 +2,30 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import inspect
+from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field
 
 Handlers = dict[tuple[str, bool], Callable[..., object]]
 """By kind, and by whether it is the finalizer."""
+
+
+@dataclass(eq=False)
+class BatchOptions:
+    size: int
+    wait: float
+    calls: int | None
+    key: Callable[..., Hashable] | None
+
+    def __post_init__(self) -> None:
+        if not isinstance(self.size, int) or not 1 <= self.size <= 10_000:
+            raise ValueError(f"size is from 1 to 10,000, not {self.size!r}")
+        if not isinstance(self.wait, (int, float)) or not 0 <= self.wait <= 3600:
+            raise ValueError(f"wait is from 0 to 3,600 seconds, not {self.wait!r}")
+        if self.calls is not None and (not isinstance(self.calls, int) or self.calls < 1):
+            raise ValueError(f"calls is at least 1, or None for no limit, not {self.calls!r}")
+        if self.key is not None and (not callable(self.key) or inspect.iscoroutinefunction(self.key)):
+            raise TypeError("key is a function of a job, and not an async one")
 
 
 @dataclass
@@ -23,6 +42,7 @@ class Settings:
     health: int | str | None
     prefetch: int = 0
     handlers: Handlers = field(default_factory=dict)
+    batches: dict[tuple[str, bool], BatchOptions] = field(default_factory=dict)  # of the handlers that take batches
 
     def __post_init__(self) -> None:
         if not self.queues:
@@ -47,6 +67,12 @@ class Settings:
                 raise ValueError(f"{name} needs processes")
         if self.health is not None:
             self.health_address()
+        for (kind, _), options in self.batches.items():
+            self.check_fit(kind, options)
+
+    def check_fit(self, kind: str, options: BatchOptions) -> None:
+        if options.size > self.concurrency and not self.processes:
+            raise ValueError(f"each job takes a slot, so batches of {kind!r} need a concurrency of {options.size}, not {self.concurrency}")
 
     def health_address(self) -> tuple[str, int]:
         host, colon, port = str(self.health).rpartition(":")

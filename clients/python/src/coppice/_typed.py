@@ -215,16 +215,12 @@ def _problems(error: ValueError, path: str) -> str:
 
 def adapt(function: abc.Callable[..., Any]) -> abc.Callable[..., Any]:
     """Returns a handler or finalizer that gets its args as T, if its first parameter is a Job[T]."""
-    wanted = _args_type(function)
+    wanted = args_type(function)
     if wanted is Any:
         return function
 
     def call(job: Any, *rest: object) -> Any:
-        try:
-            job.args = from_json(wanted, job.args, "args")
-        except ValueError as error:
-            raise BadArgs(str(error)) from None
-        return function(job, *rest)
+        return function(read_args(job, wanted), *rest)
 
     async def call_async(job: Any, *rest: object) -> Any:
         return await call(job, *rest)
@@ -233,7 +229,17 @@ def adapt(function: abc.Callable[..., Any]) -> abc.Callable[..., Any]:
     return functools.wraps(function)(call_async if is_async else call)
 
 
-def _args_type(function: Any) -> Any:
+def read_args(job: Any, wanted: Any) -> Any:
+    """Converts the args of a Job, and returns it."""
+    try:
+        job.args = job.args if wanted is Any else from_json(wanted, job.args, "args")
+    except ValueError as error:
+        raise BadArgs(str(error)) from None
+    return job
+
+
+def args_type(function: Any, *, batch: bool = False) -> Any:
+    """Returns the T of a function that takes a Job[T] or, for a batch, a list of them."""
     try:
         annotation = next(iter(inspect.signature(function).parameters.values())).annotation
     except (ValueError, TypeError, StopIteration):
@@ -243,11 +249,22 @@ def _args_type(function: Any) -> Any:
         annotation = next(iter(inspect.signature(function, **as_text).parameters.values())).annotation
     source = inspect.unwrap(function.func if isinstance(function, functools.partial) else function)
     names = getattr(source, "__globals__", None) or getattr(inspect.getmodule(source), "__dict__", {})
-    inner = _job_parameters(annotation, names)
+    inner = _job_parameters(_element(annotation, names) if batch else annotation, names)
     try:
         return _evaluate(inner[0], names) if inner else Any
     except NameError as error:
         raise TypeError(f"cannot read {annotation}: {error}; define or import it at the top level of the handler's module") from None
+
+
+def _element(annotation: object, names: dict[str, Any]) -> object:
+    """Returns the X of list[X], Sequence[X] and the like."""
+    if isinstance(annotation, str):
+        try:
+            annotation = _evaluate(annotation, names)
+        except Exception:  # some names may be imported only for type checkers
+            return str(annotation).strip("'\"").partition("[")[2][:-1]
+    element = next(iter(typing.get_args(annotation)), None)
+    return getattr(element, "__forward_arg__", element)
 
 
 def _job_parameters(annotation: object, names: dict[str, Any]) -> tuple[object, ...]:

@@ -6,21 +6,24 @@ import asyncio
 import contextlib
 import threading
 import time
-from collections.abc import Callable, Iterable, Iterator
-from typing import TypeVar
+from collections.abc import Awaitable, Callable, Hashable, Iterable, Iterator, Mapping
+from typing import TypeVar, Union
 
 from ._async_client import AsyncClient
+from ._batcher import Batcher
 from ._client import Client
 from ._executor import Executor, LocalExecutor
 from ._job import Children, Job
 from ._loop import EventLoop
 from ._processes import ProcessExecutor
 from ._runner import Runner
-from ._settings import Settings
+from ._settings import BatchOptions, Settings
 from ._signals import on_stop_signals
 from ._threads import DaemonExecutor
 
 _Handler = TypeVar("_Handler", bound=Callable[[Job], object])
+_Outcomes = Union[Mapping[int, object], BaseException]
+_BatchHandler = TypeVar("_BatchHandler", bound=Callable[[list[Job]], Union[_Outcomes, Awaitable[_Outcomes]]])
 _Finalizer = TypeVar("_Finalizer", bound=Callable[[Job, Children], object])
 
 # Requests to stop within these seconds count as one: timeout(1) signals a process and then its group.
@@ -75,6 +78,25 @@ class Worker:
         self._check_new("handler", kind)
         return register
 
+    def handler_batch(
+        self, kind: str, *, size: int, wait: float = 0.05, calls: int | None = None, key: Callable[[Job], Hashable] | None = None
+    ) -> Callable[[_BatchHandler], _BatchHandler]:
+        """Returns a decorator that makes `function(jobs)` the handler of a kind, for up to `size` jobs at once. It returns a dict
+        from each job's id to what an ordinary handler would return or raise.
+
+        A batch waits up to `wait` seconds to fill, and at most `calls` run at once. Jobs share one only if `key(job)` is equal.
+        Each job takes one of the worker's slots. The size halves with each attempt, and the last attempt runs alone.
+        """
+
+        def register(function: _BatchHandler) -> _BatchHandler:
+            self._settings.handlers[kind, False], self._settings.batches[kind, False] = function, options
+            return function
+
+        self._check_new("handler", kind)
+        options = BatchOptions(size, wait, calls, key)
+        self._settings.check_fit(kind, options)
+        return register
+
     def finalizer(self, kind: str) -> Callable[[_Finalizer], _Finalizer]:
         """Returns a decorator that makes `function(job, children)` the finalizer of a kind. It runs after the job's children."""
 
@@ -115,6 +137,8 @@ class Worker:
     def _runner(self, loop: EventLoop, until_idle: bool, wait_for_retries: bool) -> Runner:
         settings, transport = self._settings, self._client._transport
         executor: Executor = ProcessExecutor(settings, transport, self) if settings.processes else LocalExecutor(settings, loop)
+        if settings.batches:
+            executor = Batcher(executor, settings, lambda: self._stops)
         return Runner(transport, settings, executor, lambda: self._stops, until_idle, wait_for_retries)
 
     @contextlib.contextmanager

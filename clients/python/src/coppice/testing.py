@@ -12,10 +12,19 @@ from typing import Any, Literal, cast
 
 from . import _json, _logs, _typed
 from ._attempt import Attempt
+from ._batch import Batch
 from ._document import Duration, JobDocument
 from ._job import DeadChild, Result
 
-__all__ = ["Outcome", "run_finalizer", "run_finalizer_async", "run_handler", "run_handler_async"]
+__all__ = [
+    "Outcome",
+    "run_finalizer",
+    "run_finalizer_async",
+    "run_handler",
+    "run_handler_async",
+    "run_handler_batch",
+    "run_handler_batch_async",
+]
 
 
 @dataclass(frozen=True)
@@ -43,6 +52,18 @@ def run_handler(handler: Callable[..., object], args: object = None, **fields: A
 async def run_handler_async(handler: Callable[..., object], args: object = None, **fields: Any) -> Outcome:
     """Like run_handler, on the caller's event loop."""
     return await _Server(args, fields).run_async(handler)
+
+
+def run_handler_batch(handler: Callable[..., object], args: Iterable[object], **fields: Any) -> list[Outcome]:
+    """Runs one call of a batch handler, with a job for each of `args`. Their ids count from 1, and `fields` apply to all."""
+    batch = _batch(args, fields)
+    return _outcomes(batch, batch.run(handler))
+
+
+async def run_handler_batch_async(handler: Callable[..., object], args: Iterable[object], **fields: Any) -> list[Outcome]:
+    """Like run_handler_batch, on the caller's event loop."""
+    batch = _batch(args, fields)
+    return _outcomes(batch, await batch.run_async(handler))
 
 
 def run_finalizer(
@@ -106,12 +127,15 @@ class _Server:
         self._facts.update(finalizer=True, round=self._facts["round"] or 1, children=counts)
         return self
 
+    def attempt(self) -> Attempt:
+        return Attempt(cast(Any, self), "", self._facts, None)
+
     def run(self, function: Callable[..., object]) -> Outcome:
-        attempt = Attempt(cast(Any, self), "", self._facts, None)
+        attempt = self.attempt()
         return self._outcome(attempt, attempt.run(_typed.adapt(function)))
 
     async def run_async(self, function: Callable[..., object]) -> Outcome:
-        attempt = Attempt(cast(Any, self), "", self._facts, None)
+        attempt = self.attempt()
         return self._outcome(attempt, await attempt.run_async(_typed.adapt(function)))
 
     def request(self, method: str, path: str, body: bytes | None = None, **_: object) -> Any:
@@ -143,6 +167,17 @@ class _Server:
             steps=self._steps,
             log=f"{log.get('text', '')}{log.get('tail', '')}",
         )
+
+
+def _batch(args: Iterable[object], fields: dict[str, Any]) -> Batch:
+    members = [_Server(one, {"root_id": id, **fields, "id": id}).attempt() for id, one in enumerate(args, 1)]
+    if not members:
+        raise ValueError("a batch needs the args of at least one job")
+    return Batch(members)
+
+
+def _outcomes(batch: Batch, item: bytes) -> list[Outcome]:
+    return [cast(_Server, member.transport)._outcome(member, line) for member, line in zip(batch.members, item.split(b"\n"))]
 
 
 def _copy(value: object) -> Any:
