@@ -47,11 +47,13 @@ type ClaimedJob struct {
 	Priority    int               `json:"priority,omitempty"`
 	Tags        []string          `json:"tags,omitempty"`
 	Meta        map[string]string `json:"meta,omitempty"`
-	Failure     *tree.Failure     `json:"failure,omitempty"`   // what it was inserted for, if it is a failure job
-	Finalizer   bool              `json:"finalizer,omitempty"` // its children have ended, so its kind's finalizer must run
-	Round       int               `json:"round,omitempty"`     // of a finalizer, from 1
-	Children    *ChildCounts      `json:"children,omitempty"`  // of a finalizer
-	Timeout     *float64          `json:"timeout,omitempty"`   // seconds, or 0 for none; if absent, the worker decides
+	Failure     *tree.Failure     `json:"failure,omitempty"`      // what it was inserted for, if it is a failure job
+	Finalizer   bool              `json:"finalizer,omitempty"`    // its children have ended, so its kind's finalizer must run
+	Round       int               `json:"round,omitempty"`        // of a finalizer, from 1
+	Children    *ChildCounts      `json:"children,omitempty"`     // of a finalizer
+	Timeout     *float64          `json:"timeout,omitempty"`      // seconds, or 0 for none; if absent, the worker decides
+	RetryWithin *float64          `json:"retry_within,omitempty"` // seconds, after which its maximum age may forbid a retry
+	Limited     bool              `json:"limited,omitempty"`      // it counts toward a limit
 	Args        json.RawMessage   `json:"args,omitempty" required:"true"`
 	Checkpoint  json.RawMessage   `json:"checkpoint,omitempty"` // saved by an earlier attempt
 }

@@ -110,10 +110,27 @@ def run(job: Job, children: Children | None = None) -> object:
         record(job, "end")
 
 
+def run_batch(jobs: list[Job]) -> dict[int, object]:
+    outcomes: dict[int, object] = {}
+    for job in jobs:
+        record(job, f"batch of {len(jobs)}")
+    for job in jobs:
+        try:
+            outcomes[job.id] = run(job)
+        except Exception as error:
+            if str(error) == "whole call":
+                raise
+            outcomes[job.id] = error
+    return outcomes
+
+
 def work(queue: str, concurrency: str, grace: str, lease: str, *modes: str) -> None:
     slots: dict[str, Any] = {"processes" if "processes" in modes else "concurrency": int(concurrency)}
     worker = Worker(Client(), queues=queue, grace=float(grace), lease=float(lease), **slots)
-    worker.handler("python")(run)
+    if "batches" in modes:
+        worker.handler_batch("python", size=4, wait=3600 if "full-batches" in modes else 0.01)(run_batch)
+    else:
+        worker.handler("python")(run)
     if "no-finalizer" not in modes:
         worker.finalizer("python")(run)
     worker.run(until_idle="until-idle" in modes, wait_for_retries="until-idle" in modes)

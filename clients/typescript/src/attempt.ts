@@ -13,6 +13,7 @@ import { Cancel, FanOut, Fatal, Interrupted, RetryAfter, Skip, Snooze } from "./
 import type { AnyHandler } from "./settings.js";
 import { endSpan, inSpan, type Span } from "./spans.js";
 import { Steps } from "./steps.js";
+import { now } from "./time.js";
 import { activeSpan, type TraceContext, withTrace } from "./trace.js";
 
 /** Names an attempt in requests. */
@@ -23,7 +24,14 @@ export interface Fence {
 
 /** A job as a claim's response has it. */
 export type Facts = Pick<Job, "id" | "claim" | "kind" | "queue" | "args" | "attempt" | "max_attempts" | "root_id" | "created_at"> &
-  Partial<Job> & { timeout?: number; group?: string; on_lost?: string; children?: Partial<Children> };
+  Partial<Job> & {
+    timeout?: number;
+    group?: string;
+    on_lost?: string;
+    limited?: boolean;
+    retry_within?: number;
+    children?: Partial<Children>;
+  };
 
 export type Fields = { outcome: string } & Record<string, unknown>;
 
@@ -42,6 +50,8 @@ const logStatuses: Record<string, LogStatus> = { retry: "failed", fatal: "failed
 export class Attempt {
   readonly fence: Fence;
   readonly timeout: number;
+  /** A later failure may make it a dead letter, because of its maximum age. */
+  readonly retryBy: number;
   job: Job | undefined;
   /** When it times out. It is undefined until the handler starts. */
   deadline: number | undefined;
@@ -85,6 +95,7 @@ export class Attempt {
   ) {
     this.fence = { id: facts.id, claim: facts.claim };
     this.timeout = (facts.timeout ?? defaultTimeout) || Infinity;
+    this.retryBy = facts.retry_within === undefined ? Infinity : now() + facts.retry_within - 1; // the outcome takes time to arrive
   }
 
   /** The jobs that the call of the handler is for. */

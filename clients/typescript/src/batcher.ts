@@ -10,9 +10,17 @@ const maxBytes = 16 << 20;
 /** For how many seconds the job of an ordinary handler may wait for a process. */
 const maxSingleWait = 1;
 
-/** The jobs of a call that has not begun. An ordinary handler has no options. */
+/** A batch handler's settings and counts. */
+interface Collector extends BatchSettings {
+  /** Its calls that have begun. */
+  running: number;
+  /** Its jobs that wait, less those in calls. */
+  surplus: number;
+}
+
+/** The jobs of a call that has not begun. An ordinary handler has no collector. */
 interface Waiting {
-  options?: BatchSettings;
+  collector?: Collector;
   key: string;
   due: number;
   members: Attempt[];
@@ -33,20 +41,22 @@ export class Batcher {
   readonly #waiting = new Set<Waiting>();
   /** Those that have room. */
   readonly #open = new Map<string, Waiting>();
-  /** Of calls, by kind. */
-  readonly #counts = new Map<string, number>();
+  /** By kind. */
+  readonly #collectors = new Map<string, Collector>();
 
   constructor(
     readonly settings: Settings,
     readonly ended: (attempt: Attempt) => void,
-  ) {}
+  ) {
+    for (const [kind, batch] of settings.batches) this.#collectors.set(kind, { ...batch, running: 0, surplus: 0 });
+  }
 
   add(attempts: Attempt[]): void {
     if (attempts.length > 0 && this.#open.size === 0) this.width = 1;
     for (const attempt of attempts) {
-      const options = attempt.facts.finalizer ? undefined : this.settings.batches.get(attempt.facts.kind);
+      const collector = attempt.facts.finalizer ? undefined : this.#collectors.get(attempt.facts.kind);
       try {
-        if (options) this.#join(attempt, options);
+        if (collector) this.#join(attempt, collector);
         else this.#waiting.add({ key: "", due: now(), members: [attempt], bytes: 0 });
         this.size++;
       } catch (error) {
@@ -56,46 +66,56 @@ export class Batcher {
     }
   }
 
-  /** Yields the calls to start, while there is `room`. Batches do not wait to fill while `flush` holds. */
-  *due(room: () => boolean, flush: () => boolean): Iterable<Attempt> {
+  /** Yields the calls to start, while there is `room`. `full` means that no slot is free. */
+  *due(room: () => boolean, full: boolean, stopping: boolean): Iterable<Attempt> {
     this.nextDue = Infinity;
     for (const waiting of this.#waiting) {
       if (!room()) return;
-      const { options } = waiting;
-      if (options && (this.#counts.get(options.kind) ?? 0) >= options.calls) continue;
-      if (waiting.due > now() && !flush()) this.nextDue = Math.min(this.nextDue, waiting.due);
+      const { collector } = waiting;
+      if (collector && collector.running >= collector.calls) continue;
+      // Without a free slot, half of the jobs start. If all did, batches with many keys would shrink to one job.
+      const flush = stopping || (full && collector && collector.surplus > 0);
+      if (waiting.due > now() && !flush) this.nextDue = Math.min(this.nextDue, waiting.due);
       else if (this.#prune(waiting, false)) yield this.#begin(waiting);
     }
   }
 
-  /** Makes room for another call. */
+  /** Makes room for another call. A job that has become too old for a retry gets a last try alone. */
   end(call: Attempt): void {
-    if (this.calls.delete(call)) this.#counts.set(call.facts.kind, this.#counts.get(call.facts.kind)! - 1);
+    if (!this.calls.delete(call)) return;
+    const [collector, { members }] = [this.#collectors.get(call.facts.kind)!, call];
+    collector.running--;
+    collector.surplus += members.length;
+    for (const member of members) {
+      if (member.outcomeName === "retry" && members.length > 1 && now() >= member.retryBy) member.conclude({ outcome: "release" });
+    }
   }
 
   /** Releases the jobs that were interrupted and, if every process is `busy`, those that another worker could start sooner. */
   prune(busy: boolean): void {
-    for (const waiting of this.#waiting) this.#prune(waiting, busy && !waiting.options && now() > waiting.due + maxSingleWait);
+    for (const waiting of this.#waiting) this.#prune(waiting, busy && !waiting.collector && now() > waiting.due + maxSingleWait);
   }
 
-  #join(attempt: Attempt, options: BatchSettings): void {
+  #join(attempt: Attempt, collector: Collector): void {
     const { facts } = attempt;
-    const own: unknown = options.key?.(createJob(attempt, {}));
+    const own: unknown = collector.key?.(createJob(attempt, {}));
     if (Object(own) === own) throw new TypeError("a batch's key is a string or a number, not an object");
-    const alone = facts.attempt >= facts.max_attempts || facts.on_lost === "dead_letter"; // or another's fault could kill it
-    const limit = alone ? 1 : Math.max(1, Math.floor(options.size / 2 ** Math.max(0, facts.attempt - 1)));
+    const last = facts.attempt >= facts.max_attempts || now() >= attempt.retryBy;
+    const alone = last || facts.on_lost === "dead_letter"; // or another's fault could kill it
+    const limit = alone ? 1 : Math.max(1, Math.floor(collector.size / 2 ** Math.max(0, facts.attempt - 1)));
     const key = [facts.kind, facts.queue, attempt.worker, attempt.timeout, limit, typeof own, String(own)].join("\0");
     const bytes = sizeOf(facts.args);
     let waiting = this.#open.get(key);
     if (!waiting || waiting.bytes + bytes > maxBytes) {
       if (waiting) this.#seal(waiting);
-      waiting = { options, key, due: now() + options.wait, members: [], bytes: 0 };
+      waiting = { collector, key, due: now() + collector.wait, members: [], bytes: 0 };
       this.#open.set(key, waiting);
       this.#waiting.add(waiting);
     }
+    collector.surplus++;
     waiting.bytes += bytes;
     if (waiting.members.push(attempt) >= limit) this.#seal(waiting);
-    else if (facts.group) waiting.due = 0; // the group's next job cannot be claimed before this one ends
+    else if (facts.group || facts.limited) waiting.due = 0; // it may be what keeps further jobs out
     this.width = Math.max(this.width, limit);
   }
 
@@ -114,6 +134,7 @@ export class Batcher {
     for (const member of waiting.members.splice(0)) {
       if (all || member.reason) {
         this.size--;
+        if (waiting.collector) waiting.collector.surplus--;
         member.conclude({ outcome: "release" });
         this.ended(member);
       } else waiting.members.push(member);
@@ -123,14 +144,15 @@ export class Batcher {
   }
 
   #begin(waiting: Waiting): Attempt {
-    const { options, members } = waiting;
+    const { collector, members } = waiting;
     this.#remove(waiting);
     this.size -= members.length;
-    if (!options) return members[0]!;
+    if (!collector) return members[0]!;
     const call = new Batch(members);
-    call.weight = Math.max(members.length, Math.ceil(this.settings.concurrency / options.calls));
+    call.weight = Math.max(members.length, Math.ceil(this.settings.concurrency / collector.calls));
     this.calls.add(call);
-    this.#counts.set(options.kind, (this.#counts.get(options.kind) ?? 0) + 1);
+    collector.running++;
+    collector.surplus -= 2 * members.length;
     return call;
   }
 }

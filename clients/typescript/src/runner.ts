@@ -244,11 +244,11 @@ export class Runner {
   }
 
   async #batchLoop(batcher: Batcher): Promise<void> {
-    const [room, flush] = [() => this.#pool?.idle !== 0 && !this.#ended.signal.aborted, () => this.stops > 0 || this.#room() <= 0];
+    const room = () => this.#pool?.idle !== 0 && !this.#ended.signal.aborted;
     while (!this.#ended.signal.aborted) {
       await this.#batchNow.wait(batcher.nextDue < Infinity ? Math.max(batcher.nextDue - now(), 0) : undefined);
       await setImmediate();
-      await this.#startAll(batcher.due(room, flush));
+      await this.#startAll(batcher.due(room, this.#room() <= 0, this.stops > 0));
     }
   }
 
@@ -367,8 +367,8 @@ export class Runner {
     this.#running -= members.length;
     this.#lastEnd = now();
     if (this.#prefetched.length > 0) this.#startNow.fire();
-    for (const member of members) this.#settler.add(member);
     this.#batcher?.end(attempt);
+    for (const member of members) this.#settler.add(member);
     this.#batchNow.fire();
     this.#slotFreed.fire();
   };

@@ -16,7 +16,7 @@ const names = ["queues", "concurrency", "prefetch", "lease", "timeout", "grace",
 
 export type Settings = ReturnType<typeof readOptions>;
 export type AnyHandler = Finalizer | BatchHandler;
-export type BatchSettings = BatchOptions & { kind: string; wait: number; calls: number };
+export type BatchSettings = BatchOptions & { wait: number; calls: number };
 
 /** Checks a worker's options, and fills in the defaults. */
 export function readOptions(options: WorkerOptions) {
@@ -77,7 +77,7 @@ export function readBatchOptions(kind: string, options: BatchOptions, { concurre
   if (size > concurrency && !isolated) {
     throw new RangeError(`each job takes a slot, so batches of "${kind}" need a concurrency of ${size}, not ${concurrency}`);
   }
-  return { kind, size, wait, calls, key };
+  return { size, wait, calls, key };
 }
 
 export function handlerOf({ handlers, finalizers }: Settings, { kind, finalizer }: Facts): AnyHandler {

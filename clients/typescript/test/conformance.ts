@@ -129,6 +129,20 @@ async function run(job: ScriptJob, children?: Children): Promise<unknown> {
   }
 }
 
+async function runBatch(jobs: ScriptJob[]): Promise<Map<number, unknown>> {
+  const outcomes = new Map<number, unknown>();
+  for (const job of jobs) record(job, `batch of ${jobs.length}`);
+  for (const job of jobs) {
+    try {
+      outcomes.set(job.id, await run(job));
+    } catch (error) {
+      if (job.signal.aborted || (error as Error).message === "whole call") throw error;
+      outcomes.set(job.id, error);
+    }
+  }
+  return outcomes;
+}
+
 /** Inserts the document in each line, which is a JSON string, and answers on descriptor 3. */
 async function insert(client: Client): Promise<void> {
   for await (const line of createInterface({ input: process.stdin })) {
@@ -148,7 +162,10 @@ if (role === "work") {
   const worker = new Worker(new Client(), { queues, ...slots, grace: Number(grace), lease: Number(lease) });
   if (!modes.includes("no-finalizer")) worker.finalizer("typescript", run);
   const untilIdle = modes.includes("until-idle");
-  await worker.handler("typescript", run).run({ untilIdle, waitForRetries: untilIdle });
+  if (modes.includes("batches"))
+    worker.handlerBatch("typescript", { size: 4, wait: modes.includes("full-batches") ? 3600 : 0.01 }, runBatch);
+  else worker.handler("typescript", run);
+  await worker.run({ untilIdle, waitForRetries: untilIdle });
 } else {
   await insert(new Client());
 }

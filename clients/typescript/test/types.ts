@@ -47,6 +47,15 @@ worker.finalizer(notify, async (job, children) => {
   typeOf(job.args).is<string[]>();
   for await (const child of children.results({ kind: resize })) typeOf(child.result).is<number>();
 });
+worker.handlerBatch(
+  resize,
+  { size: 9, key: (job) => job.args.fit },
+  (jobs) => new Map(jobs.map(({ id, args }) => [id, args.fit ? 1 : new Fatal()])),
+);
+// @ts-expect-error: a wrong result in a batch
+worker.handlerBatch(resize, { size: 9 }, (jobs) => new Map(jobs.map((job) => [job.id, job.args.file])));
+// @ts-expect-error: no outcomes
+worker.handlerBatch("resize", { size: 9 }, async () => {});
 // @ts-expect-error: wrong args in a unit test
 await runHandler((job: Job<{ file: string }>) => job.args.file, { file: 1 });
 

@@ -27,9 +27,13 @@ func runGoWorker(args []string) error {
 	if !slices.Contains(args[2:], noFinalizer) {
 		engine.MustFinalize(handlers, handle)
 	}
-	engine.MustWork(handlers, func(ctx context.Context, job *engine.Job[script]) (json.RawMessage, error) {
-		return handle(ctx, job, nil)
-	})
+	if slices.Contains(args[2:], inBatches) {
+		engine.MustWorkBatch(handlers, engine.BatchConfig{Size: batchSize, Wait: batchWait(args[2:])}, handleBatch)
+	} else {
+		engine.MustWork(handlers, func(ctx context.Context, job *engine.Job[script]) (json.RawMessage, error) {
+			return handle(ctx, job, nil)
+		})
+	}
 	concurrency, err := strconv.Atoi(args[1])
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package work
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -346,7 +347,7 @@ func newJob(cipher payload.Cipher, c *claim.Claim) (job view.ClaimedJob, err err
 	job = view.ClaimedJob{
 		ID: c.ID, Claim: c.Seq, Kind: c.Kind, Queue: c.Queue, Attempt: c.Attempt, MaxAttempts: c.MaxAttempts, RootID: c.RootID,
 		CreatedAt: c.CreatedAt.UTC(), ParentID: c.ParentID, Priority: int(c.Position.Priority), Tags: c.Tags,
-		Finalizer: c.Round > 0, Round: c.Round, Group: c.Keys.Group,
+		Finalizer: c.Round > 0, Round: c.Round, Group: c.Keys.Group, Limited: c.Keys.Limit != "",
 	}
 	if year := job.CreatedAt.Year(); year < 0 || year > 9999 { // set with SQL; it could not be encoded
 		job.CreatedAt = time.Time{}
@@ -359,6 +360,10 @@ func newJob(cipher payload.Cipher, c *claim.Claim) (job view.ClaimedJob, err err
 	}
 	if c.Timeout != 0 {
 		job.Timeout = new(max(c.Timeout, 0).Seconds())
+	}
+	if c.HasAge {
+		longest := cmp.Or(c.Backoff, new(tree.DefaultBackoff())).WithDefaults().Delay(c.Attempt, 1)
+		job.RetryWithin = new(max(c.AgeLeft-longest, 0).Seconds())
 	}
 	if len(c.Meta) > 0 {
 		meta := jobsql.HandlerMeta(c.Meta)

@@ -40,6 +40,7 @@ class Attempt:
 
     # Most attempts change few of these, so the class holds their first values.
     deadline = interrupted_at = math.inf  # the timeout counts from the start of the handler
+    retry_by = math.inf  # a later failure may make it a dead letter, because of its maximum age
     reason: Reason | None = None
     stale = False  # the job is no longer this worker's, so there is nothing to settle
     progress: float | None = None
@@ -66,6 +67,8 @@ class Attempt:
         self.handler_key: tuple[str, bool] = facts["kind"], facts.get("finalizer", False)
         self.timeout: float = facts.get("timeout", default_timeout) or math.inf
         self.steps: dict[str, object] = {}  # the once-only steps that have begun and not ended
+        if "retry_within" in facts:
+            self.retry_by = time.monotonic() + facts["retry_within"] - 1  # the outcome takes time to arrive
 
     @property
     def fence(self) -> dict[str, int]:

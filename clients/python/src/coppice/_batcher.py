@@ -12,6 +12,7 @@ from collections import Counter
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field
 
+from . import _json
 from ._attempt import Attempt
 from ._batch import Batch
 from ._executor import Executor, Finish
@@ -49,6 +50,7 @@ class Batcher:
         self._calls: set[Attempt] = set()
         self._counts: Counter[BatchOptions | None] = Counter()  # of calls
         self._jobs = self._jobs_in_calls = 0
+        self._surplus: Counter[BatchOptions | None] = Counter()  # the jobs that wait, less those in calls
         self._width = 1  # the expected size of the next calls
 
     @property
@@ -97,7 +99,8 @@ class Batcher:
     def _limit(self, attempt: Attempt) -> int:
         """Returns the size of the largest call that a job may join. It runs alone if another's fault could make it a dead letter."""
         facts, options = attempt.facts, self._settings.batches.get(attempt.handler_key)
-        if options is None or facts["attempt"] >= facts["max_attempts"] or facts.get("on_lost") == "dead_letter":
+        last = facts["attempt"] >= facts["max_attempts"] or time.monotonic() >= attempt.retry_by
+        if options is None or last or facts.get("on_lost") == "dead_letter":
             return 1
         return max(1, options.size >> max(0, int(facts["attempt"]) - 1))
 
@@ -126,9 +129,10 @@ class Batcher:
             self._waiting[waiting] = None
         waiting.members.append(attempt)
         waiting.size += size
+        self._surplus[options] += 1
         if len(waiting.members) >= limit:
             self._seal(waiting)
-        elif attempt.facts.get("group"):  # the group's next job cannot be claimed before this one ends
+        elif attempt.facts.get("group") or attempt.facts.get("limited"):  # it may be what keeps further jobs out
             waiting.due = 0
 
     def _seal(self, waiting: _Waiting) -> None:
@@ -151,6 +155,7 @@ class Batcher:
         members, waiting.members = waiting.members, []
         for member in members:
             if unwanted or member.reason is not None:
+                self._surplus[waiting.options] -= 1
                 self._settle(member, member.item(outcome="release"))
             else:
                 waiting.members.append(member)
@@ -161,14 +166,15 @@ class Batcher:
     def _start_due(self) -> float:
         """Returns the seconds until it should be called again."""
         now, pause, calls = time.monotonic(), 60.0, []
-        flush = self._stops() or self._jobs >= self.slots
+        full = self._jobs >= self.slots
         for waiting in list(self._waiting):
             options = waiting.options
             if len(self._calls) >= self._inner.slots:
                 break
             if options and options.calls and self._counts[options] >= options.calls:
                 continue
-            if waiting.due > now and not flush:
+            # Without a free slot, half of the jobs start. If all did, batches with many keys would shrink to one job.
+            if waiting.due > now and not self._stops() and not (full and self._surplus[options] > 0):
                 pause = min(pause, waiting.due - now)
             elif self._prune(waiting):
                 calls.append(self._begin(waiting))
@@ -183,6 +189,7 @@ class Batcher:
             call.weight = max(len(waiting.members), math.ceil(self._inner.slots / (options.calls or math.inf)))
         self._calls.add(call)
         self._counts[options] += 1
+        self._surplus[options] -= 2 * len(waiting.members)
         self._jobs_in_calls += len(waiting.members)
         return call
 
@@ -191,10 +198,15 @@ class Batcher:
             return
         self._jobs_in_calls -= len(call.members)
         self._calls.remove(call)
-        self._counts[self._settings.batches.get(call.handler_key)] -= 1
+        options, now = self._settings.batches.get(call.handler_key), time.monotonic()
+        self._counts[options] -= 1
+        self._surplus[options] += len(call.members)
         call.outcome = item
         for member, line in zip(call.members, item.split(b"\n")):
             member.cancelled, member.batch = call.cancelled, None  # a cycle would keep the args in memory
+            too_old = now >= member.retry_by and len(call.members) > 1 and member.log_status == "failed"
+            if too_old and _json.decode(line)["outcome"] == "retry":  # it gets a last try alone
+                line = member.item(outcome="release")
             self._settle(member, line)
 
     def _settle(self, attempt: Attempt, item: bytes) -> None:
