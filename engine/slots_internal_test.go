@@ -102,3 +102,20 @@ func TestSlotsRunNoMoreThanTheirLimit(t *testing.T) {
 		require.Equal(t, [2]int{3, 0}, p.after(0))
 	})
 }
+
+func TestFairSlotsGiveUpOnlyJobsWithoutASlot(t *testing.T) {
+	t.Parallel()
+	var group sync.WaitGroup
+	ran, end := make(chan int64), make(chan struct{})
+	p := newSlotPool(1, func(job *store.Claim) { ran <- job.Share; <-end }, &group)
+	p.fair.Store(true)
+	p.add([]*store.Claim{{Share: 1}, {Share: 1}, {Share: 2, TakenAt: time.Now()}})
+	require.EqualValues(t, 1, <-ran)
+	p.fair.Store(false)
+	p.add([]*store.Claim{{Share: 3}})
+	require.Equal(t, []*store.Claim{{Share: 1}}, p.takeOvertaken(time.Hour))
+	require.Len(t, p.takePrefetched(), 2)
+	close(end)
+	p.close()
+	group.Wait()
+}

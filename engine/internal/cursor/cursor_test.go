@@ -212,3 +212,12 @@ func TestLimitedQueueIsSearchedFromTheFront(t *testing.T) {
 	require.False(t, c.Claimed(got))
 	require.False(t, scanDue(c, time.Hour))
 }
+
+func TestClaimByShareLeavesTheCursorAlone(t *testing.T) {
+	t.Parallel()
+	c := activeAt(at(0, 10, 70))
+	c.Remember([]jobsql.Position{at(0, 3, 5)})
+	c.Ranges()
+	c.Claimed(&claim.Result{Jobs: jobsAt(at(0, 40, 90)), Asked: 1, ByShare: true})
+	requireFinds(t, c.Ranges(), map[jobsql.Position]int{at(0, 3, 5): 1, at(0, 12, 80): 1})
+}

@@ -1,0 +1,71 @@
+package engine_test
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/queues"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+func (k *fixture) setFair(on bool) {
+	k.t.Helper()
+	_, err := queues.SetFair(k.t.Context(), pgdb.Of(k.Store()), tree.DefaultQueue, on, store.By{Actor: "me"})
+	require.NoError(k.t, err)
+}
+
+// insertShare inserts n jobs with the same task.
+func (k *fixture) insertShare(key string, n int, args task) {
+	k.t.Helper()
+	nodes := make([]*tree.Node, n)
+	for i := range nodes {
+		nodes[i] = tree.New(args, tree.Share(key))
+	}
+	_, err := k.InsertMany(k.t.Context(), nodes...)
+	require.NoError(k.t, err)
+}
+
+func TestFairWorkerReturnsAFreeSlotToItsShare(t *testing.T) {
+	t.Parallel()
+	k := newFixture(t)
+	started, end := make(chan int, 1_000), []chan struct{}{make(chan struct{}), make(chan struct{})}
+	defer close(end[0])
+	defer close(end[1])
+	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
+		started <- job.Args.N
+		<-end[job.Args.N]
+		return nil, nil
+	})
+	k.insertShare("slow", 200, task{0})
+	k.insertShare("quick", 200, task{1})
+	k.setFair(true)
+	k.work(withSlots(4))
+	require.ElementsMatch(t, []int{0, 0, 1, 1}, []int{receive(t, started), receive(t, started), receive(t, started), receive(t, started)})
+	for _, share := range []int{1, 1, 1, 0} {
+		end[share] <- struct{}{}
+		require.Equal(t, share, receive(t, started))
+	}
+}
+
+func TestFairnessChangesWhileWorkersRun(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := newFixture(t)
+	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
+	k.work(engine.WorkerConfig{})
+	k.work(engine.WorkerConfig{})
+	for i := range 5 {
+		k.insertShare("a", 1_000, task{})
+		k.insertInGroups(100, 10)
+		k.setFair(i%2 == 0)
+		k.insertShare("b", 900, task{})
+	}
+	k.awaitNoJobs()
+	require.Equal(t, 10_000, one[int](k, `SELECT count(*) FROM coppice.history WHERE attempt = 1`))
+}
