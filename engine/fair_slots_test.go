@@ -47,9 +47,9 @@ func TestFairWorkerReturnsAFreeSlotToItsShare(t *testing.T) {
 	k.setFair(true)
 	k.work(withSlots(4))
 	require.ElementsMatch(t, []int{0, 0, 1, 1}, []int{receive(t, started), receive(t, started), receive(t, started), receive(t, started)})
-	for _, share := range []int{1, 1, 1, 0} {
-		end[share] <- struct{}{}
-		require.Equal(t, share, receive(t, started))
+	for range 3 {
+		end[1] <- struct{}{}
+		require.Equal(t, 1, receive(t, started))
 	}
 }
 

@@ -69,6 +69,8 @@ func TestPriorityComesBeforeShares(t *testing.T) {
 			jobsOf("urgent", 9, tree.Priority(-1)), jobsOf("urgent", 9, tree.Priority(-2)))...)
 		r.Equal(counts{"urgent": 18, "a": 3, "b": 3}, count(w.fill(24)))
 		r.Equal(counts{"a": 17, "b": 17, "late": 2}, count(w.fill(36)))
+		w.MustInsert(jobsOf("new", 5, tree.Priority(-9))...)
+		r.Equal(counts{"new": 5}, count(w.fill(5)))
 	})
 }
 

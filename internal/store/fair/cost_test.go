@@ -105,10 +105,26 @@ func TestCancelledSurveyStartsTracking(t *testing.T) {
 	w.WaitBlocked(1)
 	w.Exec(`SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`)
 	require.True(t, claim.TimedOut(<-failed))
+	require.True(t, w.scheduler.Tracks())
 	require.NoError(t, tx.Rollback(t.Context()))
 
 	got, err := w.scheduler.Claim(t.Context(), w.db, w.request(4), w.send)
 	require.NoError(t, err)
-	require.True(t, w.scheduler.Tracks())
 	require.Equal(t, counts{a: 2, b: 2}, count(pgdb.Pointers(got.Jobs)))
+}
+
+func TestSlowSurveysStartTracking(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	w := newWorker(t, false)
+	w.tree(10)
+	w.Exec(`ALTER TABLE coppice.jobs ENABLE ROW LEVEL SECURITY;
+		CREATE POLICY slow ON coppice.jobs USING ((SELECT true FROM pg_sleep(0.1)))`)
+	slow := pgdb.Of(w.WithRole(`GRANT USAGE ON SCHEMA coppice TO {role}; GRANT SELECT ON ALL TABLES IN SCHEMA coppice TO {role}`))
+	for _, tracks := range []bool{false, true} {
+		got, err := w.scheduler.Claim(t.Context(), slow, w.request(2), w.send)
+		require.NoError(t, err)
+		require.True(t, got.ByShare)
+		require.Equal(t, tracks, w.scheduler.Tracks())
+	}
 }

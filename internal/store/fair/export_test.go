@@ -1,29 +1,30 @@
 package fair
 
 import (
+	"context"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/claim"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 )
 
 // EndAt is End on the test's clock.
 func (s *Scheduler) EndAt(job *claim.Claim, now time.Time) { s.endAt(job, now) }
 
-// Pin decides whether the next claim tracks shares, whatever searches have taken. Only the first such claim scans.
-func (s *Scheduler) Pin(track bool) {
-	t := &s.tracking
-	if t.excess = 0; track {
-		t.excess = tolerance
+// Pin decides whether the next claim tracks shares, whatever searches have taken. It scans when tracking begins.
+func (s *Scheduler) Pin(ctx context.Context, db *pgdb.DB, r *claim.Request, track bool) {
+	if track && !s.tracking.active {
+		done := scanShares(ctx, db, *r, s.rotation)
+		done.slow = true
+		s.scanned(&done)
 	}
-	if t.active {
-		t.nextScan = time.Now().Add(time.Hour)
-	}
+	s.tracking.nextScan = time.Now().Add(time.Hour)
 }
 
-// ScanNext makes the next claim scan.
-func (s *Scheduler) ScanNext() { s.tracking.active, s.tracking.nextScan = false, time.Time{} }
+// ScanNext makes the next call of Pin scan.
+func (s *Scheduler) ScanNext() { s.tracking.active = false }
 
-// Tracks reports whether the last claim tracked shares.
+// Tracks reports whether shares are tracked.
 func (s *Scheduler) Tracks() bool { return s.tracking.active }
 
 // Known returns the number of shares in memory.

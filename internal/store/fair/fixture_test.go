@@ -69,7 +69,7 @@ func (w *worker) send(ctx context.Context, r claim.Request) (*claim.Result, erro
 
 // claim makes one claim, whose jobs then wait for slots.
 func (w *worker) claim(r *claim.Request) *claim.Result {
-	w.scheduler.Pin(w.tracks)
+	w.scheduler.Pin(w.T.Context(), w.db, r, w.tracks)
 	got, err := w.scheduler.Claim(w.T.Context(), w.db, r, w.send)
 	require.NoError(w.T, err)
 	w.scheduler.Add(pgdb.Pointers(got.Jobs))

@@ -28,15 +28,16 @@ func (s *Scheduler) plan(r *claim.Request, found *survey) (offered []sample) {
 	if r.FreeSlots != 0 && r.Limit > r.FreeSlots {
 		slots = s.slotsEachLocked()
 	}
-	line, now := make(bids, len(shares)), time.Now()
+	all, line, now := make([]bid, len(shares)), make(bids, len(shares)), time.Now()
 	for i, sh := range shares {
-		line[i] = &bid{share: sh, slots: slots, runTime: s.runTimeLocked(sh, now)}
+		all[i], line[i] = bid{share: sh, slots: slots, runTime: s.runTimeLocked(sh, now)}, &all[i]
 	}
 	heap.Init(&line)
 	served := make(map[key]bool, len(shares))
-	r.Quotas = nil
+	r.Quotas, offered = slices.Grow([]claim.Quota(nil), len(shares)), make([]sample, 0, len(shares))
+	size := r.Limit + max(s.spare, minSpare)
 	// Until there is a second share, none could replace the first.
-	for rank := 0; len(line) > 0 && (rank < r.Limit+max(s.spare, minSpare) || len(offered) == 1 && len(line) > 1); rank++ {
+	for rank := 0; len(line) > 0 && (rank < size || len(offered) == 1 && len(line) > 1); rank++ {
 		b := line[0]
 		if b.won == 0 {
 			from := b.first
@@ -48,7 +49,8 @@ func (s *Scheduler) plan(r *claim.Request, found *survey) (offered []sample) {
 		}
 		b.won++
 		q := &r.Quotas[b.quota]
-		if q.Ranks = append(q.Ranks, int32(rank)); b.won == b.jobs && !b.more || b.won == r.Limit+max(s.spare, minSpare) {
+		q.Ranks = append(q.Ranks, int32(rank))
+		if b.won == b.jobs && !b.more || b.won == size {
 			heap.Pop(&line)
 		} else {
 			heap.Fix(&line, 0)

@@ -64,7 +64,8 @@ const queueLimited = `EXISTS (SELECT FROM {s}.queues q WHERE q.name = $1::text A
 //
 // It returns nothing without the index, or if the claim can take every job and $8 is false.
 var surveySQL = func() string {
-	namedJobs, oldest := `$4::integer / $5::integer + 2`, `(SELECT max(last) FROM oldest)`
+	namedJobs, oldestJobs := `$4::integer / $5::integer + 1`, fmt.Sprintf(`$4::integer / %d + 1`, oldestSteps)
+	const oldest = `(SELECT max(last) FROM oldest)`
 	const lowest, highest = `-9223372036854775807`, `9223372036854775807`
 	text := `WITH RECURSIVE contested AS MATERIALIZED (
 	SELECT min(priority) AS first, max(priority) AS priority FROM (
@@ -79,7 +80,7 @@ SELECT 'earlier', n.* FROM contested c CROSS JOIN LATERAL (
 	GROUP BY priority) n
 WHERE c.first < c.priority`
 	for _, w := range []walk{
-		{name: "oldest", from: `-1::bigint`, until: highest, steps: fmt.Sprint(oldestSteps), jobs: fmt.Sprintf(`$4::integer / %d + 2`, oldestSteps)},
+		{name: "oldest", from: `-1::bigint`, until: highest, steps: fmt.Sprint(oldestSteps), jobs: oldestJobs},
 		{name: "named", from: `$6::bigint`, until: `-1`, steps: `$5::integer`, jobs: namedJobs},
 		{name: "wrapped", from: lowest, until: `least($6::bigint, -1)`, steps: `(SELECT min(steps) FROM named)`, jobs: namedJobs},
 		{name: "later", from: `greatest($7::bigint, ` + oldest + `)`, until: highest, steps: ifMoreTrees(laterSteps), jobs: `1`},
@@ -100,6 +101,7 @@ func ifMoreTrees(steps int) string {
 // survey is the result of a search for shares.
 type survey struct {
 	samples      []sample
+	allTrees     bool          // the rotation of trees has reached its end
 	named, later []key         // the shares of the two rotations, in order
 	took         time.Duration // server time
 	expected     time.Duration // the part of it that the rows explain
@@ -127,7 +129,7 @@ func (v *survey) scan(rows pgx.Rows) error {
 	)
 	*v = survey{}
 	_, err := pgx.ForEachRow(rows, []any{&name, &priority, &more, &shares, &times, &ids, &keyed}, func() error {
-		v.expected += stepTime + time.Duration(len(shares))*jobTime
+		v.expected += time.Duration(len(shares)) * jobTime
 		for i, share := range shares {
 			if i == 0 || share != shares[i-1] {
 				seen := sample{key: key{priority, share}, first: position(priority, times[i], ids[i]), keyed: keyed}
@@ -139,13 +141,14 @@ func (v *survey) scan(rows pgx.Rows) error {
 				case "newest":
 					seen.first = jobsql.Position{Priority: priority}
 				}
-				v.samples = append(v.samples, seen)
+				v.samples, v.expected = append(v.samples, seen), v.expected+shareTime
 			}
 			v.samples[len(v.samples)-1].jobs++
 		}
 		v.samples[len(v.samples)-1].more = more
 		return nil
 	})
+	v.allTrees = len(v.later) < laterSteps && len(v.samples) >= oldestSteps
 	return err
 }
 
@@ -174,7 +177,7 @@ func (r *rotation) advance(v *survey, done func(key) bool) {
 		}
 		r.tree = k.share
 	}
-	if len(v.later) < laterSteps && len(v.samples) >= oldestSteps && v.expected > 0 { // the walk has reached the last tree
+	if v.allTrees {
 		r.tree = 0
 	}
 }

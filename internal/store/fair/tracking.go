@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	// A survey is slow if the server needs longer than surveyTime, plus stepTime for each step and jobTime for each job.
-	surveyTime, stepTime, jobTime = 4 * time.Millisecond, 20 * time.Microsecond, 3 * time.Microsecond
-	// tolerance is the excess time of recent surveys at which tracking begins.
-	tolerance = 250 * time.Millisecond
+	// A survey is slow if the server needs longer than surveyTime, plus shareTime for each share and jobTime for each job.
+	surveyTime, shareTime, jobTime = 4 * time.Millisecond, 10 * time.Microsecond, 2 * time.Microsecond
+	// tolerance is the excess time of recent surveys that makes a scan due.
+	tolerance = 100 * time.Millisecond
 	// A scan is a survey for scanJobs jobs, with scanSteps steps through the named shares.
 	scanJobs, scanSteps = 5_000, 1_000
 	// The interval between scans is scanRatio times a scan's duration, from a second to a minute.
@@ -44,7 +44,7 @@ type tracking struct {
 // scan is the result of a scan.
 type scan struct {
 	survey
-	err  error
+	slow bool
 	next time.Time
 }
 
@@ -58,14 +58,17 @@ CROSS JOIN LATERAL (
 	FROM (SELECT j.run_at, j.id, ` + jobsql.Keyed + ` AS keyed ` + jobsql.FromShare + ` LIMIT $8::integer) j HAVING count(*) > 0) n
 WHERE ` + jobsql.HasFairIndex("$1::text")
 
-// arrivalsSQL returns the same columns for the jobs that became ready in the last $5 milliseconds: new ones of the priorities
-// $4 (jobs_ready, jobs_keyed), unparked ones (jobs_unparked), and the finalizers among $6 (jobs_pkey). It takes no locks.
+// arrivalsSQL returns the same columns for the jobs that became ready in the last $5 milliseconds: new ones (jobs_ready,
+// jobs_keyed), unparked ones (jobs_unparked), and the finalizers among $6 (jobs_pkey). It takes no locks. At the priorities $4
+// it reads only recent index entries. At the others before the last of them it passes all entries, but not their rows.
 var arrivalsSQL = func() string {
 	from, limit := `SELECT `+sampledColumns+` FROM {s}.jobs j WHERE `, fmt.Sprint(` LIMIT `, maxArrivals)
 	const recent = ` > now() - $5::bigint * interval '1 millisecond'`
 	newest := func(eligible string) string {
-		return `SELECT j.* FROM unnest($4::smallint[]) AS p CROSS JOIN LATERAL (` + from + eligible + ` AND j.state = 'ready'
-		AND j.priority = p AND j.run_at` + recent + ` ORDER BY j.run_at DESC, j.id DESC` + limit + `) j`
+		jobs := from + eligible + ` AND j.state = 'ready' AND j.run_at` + recent
+		return `SELECT j.* FROM (SELECT p, lag(p::integer, 1, -32769) OVER (ORDER BY p) AS previous FROM unnest($4::smallint[]) AS p) p
+	CROSS JOIN LATERAL ((` + jobs + ` AND j.priority = p ORDER BY j.run_at DESC, j.id DESC` + limit + `)
+		UNION ALL (` + jobs + ` AND j.priority > previous AND j.priority < p ORDER BY j.priority, j.run_at, j.id` + limit + `)) j`
 	}
 	return `SELECT priority, share, ` + pgdb.Finite("min(run_at)") + `, (array_agg(id ORDER BY run_at, id))[1], count(*), false, bool_or(keyed)
 FROM (` + newest(jobsql.EligibleUnkeyed) + `
@@ -101,8 +104,8 @@ func recountStep(db *pgdb.DB, r *claim.Request, shares []sample, jobs int, into 
 // find returns the shares among which a claim is divided, or none if it can take every job.
 func (s *Scheduler) find(ctx context.Context, db *pgdb.DB, r *claim.Request) (*survey, error) {
 	t := &s.tracking
-	if t.active = t.excess >= tolerance || time.Now().Before(t.nextScan); t.active {
-		s.scanIfDue(ctx, db, *r)
+	s.scanIfDue(ctx, db, *r)
+	if t.active {
 		return s.track(ctx, db, r)
 	}
 	found, free := new(survey), r.Limit
@@ -112,9 +115,7 @@ func (s *Scheduler) find(ctx context.Context, db *pgdb.DB, r *claim.Request) (*s
 	t.lookedAt = time.Now()
 	err := db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan},
 		surveyStep(db, r, s.rotation, min(max(free, minNamedSteps), maxNamedSteps), false, found), pgdb.AddTime(&found.took))
-	if t.excess = max(t.excess+found.took-found.expected-surveyTime, 0); claim.TimedOut(err) {
-		t.excess = tolerance
-	}
+	t.excess, t.active = max(t.excess+found.took-found.expected-surveyTime, 0), claim.TimedOut(err)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.parents = nil
@@ -126,14 +127,15 @@ func (s *Scheduler) find(ctx context.Context, db *pgdb.DB, r *claim.Request) (*s
 
 func (sh *share) forgetJobs() { sh.jobs, sh.more, sh.keyed = 0, false, false }
 
-// scanIfDue starts a scan if one is due, and records the shares of one that has ended. Every scan starts from the front, so no
-// position can lose a job.
+// scanIfDue starts a scan if one is due, and applies one that has ended. Every scan starts from the front, so no position can
+// lose a job.
 func (s *Scheduler) scanIfDue(ctx context.Context, db *pgdb.DB, r claim.Request) {
 	t := &s.tracking
-	if t.scan == nil && t.excess >= tolerance && !time.Now().Before(t.nextScan) {
+	if t.scan == nil && (t.active || t.excess >= tolerance) && !time.Now().Before(t.nextScan) {
 		result, from := make(chan scan, 1), s.rotation
 		run := func(ctx context.Context) { result <- scanShares(ctx, db, r, from) }
-		if t.scan = result; s.Go != nil {
+		t.scan = result
+		if s.Go != nil {
 			s.Go(run)
 		} else {
 			run(ctx)
@@ -141,29 +143,36 @@ func (s *Scheduler) scanIfDue(ctx context.Context, db *pgdb.DB, r claim.Request)
 	}
 	select {
 	case done := <-t.scan:
-		t.scan, t.nextScan = nil, done.next
-		if done.err != nil || done.took <= done.expected+surveyTime { // try surveys, which report an error that lasts
-			t.excess = tolerance * 4 / 5
-		}
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.recordLocked(done.samples)
-		s.rotation.advance(&done.survey, func(key) bool { return s.rivals < scanJobs })
+		s.scanned(&done)
 	default:
 	}
 }
 
-// scanShares runs a scan, outside the pool and without the session's timeouts.
+func (s *Scheduler) scanned(done *scan) {
+	t := &s.tracking
+	t.scan, t.nextScan, t.active, t.excess = nil, done.next, done.slow, 0
+	if done.slow {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.recordLocked(done.samples)
+		s.rotation.advance(&done.survey, func(key) bool { return s.rivals < scanJobs })
+	}
+}
+
+// scanShares runs a scan, outside the pool and without the session's timeouts. It also times a small survey, since those of
+// claims may have been slow only because the server was busy. After a failure, claims survey again and report any error.
 func scanShares(ctx context.Context, db *pgdb.DB, r claim.Request, from rotation) (done scan) {
-	var setup time.Duration
-	began, empty := time.Now(), r
-	r.Limit, empty.Limit = scanJobs, 0
-	done.err = db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, PoolWait: pgdb.NoPoolWait, Timeout: scanTimeout, Retry: pgdb.NoRetry},
+	surveyFor := func(jobs, steps int, into *survey) pgdb.Step {
+		r.Limit = jobs
+		return surveyStep(db, &r, from, steps, true, into)
+	}
+	var small survey
+	began := time.Now()
+	err := db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, PoolWait: pgdb.NoPoolWait, Timeout: scanTimeout, Retry: pgdb.NoRetry},
 		pgdb.Step{SQL: pgdb.NoTimeoutsSQL}, pgdb.CancelAfter(scanTimeout),
-		// A new connection loads the catalog with its first search, which must not count.
-		surveyStep(db, &empty, from, scanSteps, true, new(survey)), pgdb.AddTime(&setup),
-		surveyStep(db, &r, from, scanSteps, true, &done.survey), pgdb.AddTime(&done.took))
-	done.took -= setup
+		surveyFor(scanJobs, scanSteps, &done.survey), pgdb.AddTime(&done.took),
+		surveyFor(1, maxNamedSteps, &small), pgdb.AddTime(&small.took))
+	done.slow = err == nil && small.took-done.took > small.expected+surveyTime
 	done.next = time.Now().Add(min(max(scanRatio*time.Since(began), time.Second), time.Minute))
 	return done
 }
@@ -227,7 +236,8 @@ func (s *Scheduler) tracked() (known []sample, parents []int64) {
 		s.parents = map[tree.ID]time.Time{}
 	}
 	for id, endedAt := range s.parents {
-		if parents = append(parents, int64(id)); time.Since(endedAt) > claim.CommitLag {
+		parents = append(parents, int64(id))
+		if time.Since(endedAt) > claim.CommitLag {
 			delete(s.parents, id)
 		}
 	}
