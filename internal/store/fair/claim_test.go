@@ -246,4 +246,5 @@ func TestRemoteWorkerIsFairThroughAnyServer(t *testing.T) {
 		quick = through(server, 5)
 		require.Equal(t, counts{"quick": 5}, count(quick))
 	}
+	require.Equal(t, counts{"quick": 2}, count(through(w.Store, 2)), "the claim has overtaken two outcomes")
 }

@@ -13,7 +13,7 @@ import (
 
 const (
 	// Run times between quickJob and slowJob decide how many of a share's jobs are prefetched.
-	quickJob, slowJob = time.Millisecond, time.Second
+	quickJob, slowJob = time.Millisecond, time.Minute
 	// fewShares is the number of shares up to which a new one is assumed to be slow. With more, most are new.
 	fewShares = 16
 )
@@ -25,7 +25,7 @@ func (s *Scheduler) plan(r *claim.Request, found *survey) (offered []sample) {
 	shares := s.recordLocked(found.samples)
 	s.pruneLocked()
 	slots := math.MaxInt32
-	if r.FreeSlots != 0 && r.Limit > r.FreeSlots {
+	if s.Slots > 0 && r.Limit > r.FreeSlots {
 		slots = s.slotsEachLocked()
 	}
 	all, line, now := make([]bid, len(shares)), make(bids, len(shares)), time.Now()

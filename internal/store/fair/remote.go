@@ -34,6 +34,7 @@ type remote struct {
 	scheduler Scheduler
 	runs      map[tree.ID]*claim.Claim
 	cursor    string // of the last claim that runs includes
+	largest   int    // the most jobs that a claim has asked for
 }
 
 type remoteKey struct {
@@ -75,6 +76,10 @@ func ClaimRemote(ctx context.Context, db *pgdb.DB, r *claim.Request, cursor *str
 	if err := w.refresh(ctx, db, r, *cursor); err != nil {
 		return nil, fmt.Errorf("read the jobs of worker %d: %w", r.WorkerID, err)
 	}
+	// A claim may overtake the outcomes that freed its slots. Their jobs still count, so a slower share would gain slots each
+	// time, unless it is held to its part of them. Workers do not report their slots, and this estimate errs low.
+	w.largest = max(w.largest, r.Limit)
+	w.scheduler.Slots = max(w.largest, len(w.runs)-r.Limit)
 	got, err := w.scheduler.Claim(ctx, db, r, send)
 	if err == nil {
 		w.start(got.Jobs)

@@ -57,7 +57,7 @@ func (sh *share) held() int { return sh.running + len(sh.waiting) }
 // Scheduler is the state of one worker for one fair queue. The zero value is ready to use. Its methods are safe for concurrent
 // use, but claims must not overlap.
 type Scheduler struct {
-	// Slots is the number of the worker's slots. Only a worker that prefetches needs it.
+	// Slots is the number of the worker's slots. Jobs beyond them go to the quicker shares. Zero: there are no such jobs.
 	Slots int
 	// Go runs a slow search in the background. If it is nil, a claim waits for the search.
 	Go func(func(context.Context))
