@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/engine/internal/bridge"
+	"github.com/coppicehq/coppice/engine/internal/txcheck"
 	"github.com/coppicehq/coppice/internal/store/failure"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
@@ -28,9 +28,9 @@ import (
 // Any error fails the whole transaction, including its savepoints, so that it cannot commit even if the error is
 // ignored. The handler may try again in a new one, as after a serialization failure.
 //
-// Call it last, and then commit. Until then the job and its parent are locked, which delays the outcomes of its
-// siblings. If the transaction is idle for [WorkerConfig.Lease] after the call, the server rolls it back and closes its
-// connection.
+// Call it last, and then commit. A job with a parent is usually completed during the commit, so that its siblings need not
+// wait until then; if it has been rescued in between, the commit fails. If the transaction is idle for [WorkerConfig.Lease]
+// after the call, the server rolls it back and closes its connection.
 //
 // When the handler returns, the worker asks the database whether the completion committed. If so, the job has this
 // result, whatever the handler returned. If not, the handler's error applies as usual, and nil fails the attempt.
@@ -74,7 +74,7 @@ func completeTx(ctx context.Context, tx pgdb.Tx, result any) error {
 	if err != nil {
 		err = fmt.Errorf("coppice: complete job %d in the transaction: %w", job.ID, err)
 	}
-	job.txCompletions().add(done, err)
+	job.txCompletions().Add(done, err)
 	if errors.Is(err, ErrClaimLost) {
 		job.runner.held.lose(job.runner.withoutCompleted(ctx, job.fence)...)
 	}
@@ -108,53 +108,11 @@ func (j *JobInfo) writeCompletion(ctx context.Context, tx pgdb.Tx, result any) (
 	return done, r.client.db.ExplainMissing(err)
 }
 
-// txCompletions records an attempt's calls of CompleteTx. At most one of them commits.
-type txCompletions struct {
-	mu      sync.Mutex // protects following fields
-	written []*settle.Completion
-	lastErr error // of the latest call
-}
-
 // txCompletions returns the attempt's record, which the first call creates.
-func (j *JobInfo) txCompletions() *txCompletions {
+func (j *JobInfo) txCompletions() *txcheck.Calls {
 	j.usedTx.Store(true)
-	c, _ := j.runner.completions.LoadOrStore(j.fence, &txCompletions{})
-	return c.(*txCompletions)
-}
-
-func (c *txCompletions) add(done *settle.Completion, err error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.lastErr = err; done != nil {
-		c.written = append(c.written, done)
-	}
-}
-
-// status returns the completion that committed, if any, or else whether one still may.
-func (c *txCompletions) status(ctx context.Context, db *pgdb.DB) (done *settle.Completion, open bool, err error) {
-	c.mu.Lock()
-	written := c.written
-	c.mu.Unlock()
-	for _, w := range slices.Backward(written) { // of several in one transaction, only the last can have taken effect
-		committed, stillOpen, err := w.Status(ctx, db)
-		if committed || err != nil {
-			return w, false, err
-		}
-		open = open || stillOpen
-	}
-	return nil, open, nil
-}
-
-var errNotCommitted = errors.New("the handler returned nil, but the transaction in which it completed the job did not commit")
-
-// failure returns the error of an attempt that returned nil although no completion committed.
-func (c *txCompletions) failure() error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.lastErr != nil {
-		return c.lastErr
-	}
-	return errNotCommitted
+	c, _ := j.runner.completions.LoadOrStore(j.fence, &txcheck.Calls{})
+	return c.(*txcheck.Calls)
 }
 
 // withoutCompleted returns the claims, which are gone from the database, without those that their handlers may have completed.
@@ -164,8 +122,8 @@ func (w *workerEnv) withoutCompleted(ctx context.Context, gone ...jobsql.Fence) 
 		if !ok {
 			return false
 		}
-		done, _, err := c.(*txCompletions).status(ctx, w.client.db)
-		return done != nil || err != nil
+		status, err := w.commits.Status(ctx, c.(*txcheck.Calls), false)
+		return status.Committed != nil || err != nil
 	})
 }
 
@@ -174,15 +132,15 @@ func (r *runner) concludeTx(a *jobAttempt) bool {
 	c := a.info.txCompletions()
 	defer r.completions.Delete(a.claim.Fence)
 	done, err := r.awaitCommit(a, c)
-	if err == nil && done == nil {
+	if err == nil && done.Committed == nil {
 		if a.err == nil && a.skipped == "" {
-			a.err, a.result = c.failure(), nil
+			a.err, a.result = c.Failure(), nil
 		}
 		return false
 	}
 	late := a.err
 	if err == nil {
-		a.err, a.panicked, a.result = nil, false, done.Outcome.Result
+		a.err, a.panicked, a.result = nil, false, done.Committed.Result
 	}
 	if a.leave != nil {
 		a.leave()
@@ -196,7 +154,7 @@ func (r *runner) concludeTx(a *jobAttempt) bool {
 			slog.String("error", err.Error()))
 		return true
 	}
-	r.settler.OnWritten([]settle.Outcome{r.reports.observed(a, done.Outcome)}, done.Result)
+	r.settler.OnWritten([]settle.Outcome{r.reports.observed(a, *done.Committed)}, done.Result)
 	if late != nil {
 		r.logs.lateErrors.Failed(errors.New(tree.CleanText(errorText(late), tree.MaxErrorBytes)),
 			"job_id", int64(a.claim.ID), "kind", a.claim.Kind)
@@ -204,17 +162,17 @@ func (r *runner) concludeTx(a *jobAttempt) bool {
 	return true
 }
 
-// awaitCommit returns the completion that committed, or nil once none can. It waits for open transactions and for the
+// awaitCommit returns once a completion has committed, or none can. It waits for open transactions and for the
 // database, except that a stopping worker gives up after a lease.
-func (r *runner) awaitCommit(a *jobAttempt, c *txCompletions) (*settle.Completion, error) {
+func (r *runner) awaitCommit(a *jobAttempt, c *txcheck.Calls) (settle.TxStatus, error) {
 	began := r.sinceStart()
 	for try := 0; ; try++ {
 		ctx, cancel := context.WithTimeout(r.fanOuts.ctx, r.config.callTimeout(try))
-		done, open, err := c.status(ctx, r.client.db)
+		done, err := r.commits.Status(ctx, c, true)
 		cancel()
 		waited := r.sinceStart() - began
 		switch {
-		case err == nil && !open:
+		case err == nil && !done.Open:
 			return done, nil
 		case err == nil:
 			err = errors.New("it is still open")
@@ -222,12 +180,12 @@ func (r *runner) awaitCommit(a *jobAttempt, c *txCompletions) (*settle.Completio
 				r.logs.warnOnce(a.info, "coppice: a handler returned without ending the transaction in which it completed its job")
 			}
 		case pgdb.IsRejected(err) || pgdb.IsPermissionDenied(err):
-			return nil, err
+			return done, err
 		default:
 			r.client.db.ResetAfterTimeout(err)
 		}
 		if r.stopping.Load() && (waited > r.config.Lease || r.fanOuts.ctx.Err() != nil || pgdb.IsPoolClosed(err)) {
-			return nil, err
+			return done, err
 		}
 		time.Sleep(backoff.Delay(5*time.Millisecond, time.Second, try)) // back off
 	}

@@ -337,7 +337,7 @@ func TestHandlerKeepsRunningAfterItsTransactionCompletedTheJob(t *testing.T) {
 	require.True(t, one[bool](k.fixture, `SELECT finished_at > $1 FROM coppice.history`, began), "it is not the transaction's start")
 }
 
-func TestForgottenTransactionBlocksSiblingsForAtMostALease(t *testing.T) {
+func TestForgottenTransactionEndsAfterALease(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newTxFixture(t, engine.WorkerConfig{Lease: 4 * time.Second})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine/internal/bridge"
 	"github.com/coppicehq/coppice/engine/internal/logwriter"
+	"github.com/coppicehq/coppice/engine/internal/txcheck"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -24,7 +25,8 @@ type workerEnv struct {
 	reports *outcomeReporter
 	created time.Time // the origin of the worker's monotonic clock
 
-	completions sync.Map // of the attempts that called CompleteTx: jobsql.Fence to *txCompletions
+	completions sync.Map // of the attempts that called CompleteTx: jobsql.Fence to *txcheck.Calls
+	commits     *txcheck.Checker
 
 	reservation atomic.Pointer[reservation] // nil: none
 
@@ -37,7 +39,7 @@ type workerEnv struct {
 func newWorkerEnv(client *Client, config WorkerConfig) *workerEnv {
 	return &workerEnv{
 		client: client, config: config, logs: newWorkerLogs(config.Logger), held: newHeldClaims(), created: time.Now(), renew: newTrigger(),
-		reports: &outcomeReporter{client: client},
+		reports: &outcomeReporter{client: client}, commits: txcheck.New(client.db),
 	}
 }
 

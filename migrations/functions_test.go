@@ -21,7 +21,7 @@ import (
 
 // definitionPattern matches the statement that creates a function or trigger, and the comment above it.
 var definitionPattern = regexp.MustCompile(`(?m)^((?:--.*\n)*)CREATE (?:OR REPLACE )?(?s:(` +
-	`FUNCTION coppice\.(\w+).*?(?:\$\$|^END');$|TRIGGER (\w+)\s.*?\bON coppice(\.\w+).*?;$))`)
+	`FUNCTION coppice\.(\w+).*?(?:\$\$|^END');$|(?:CONSTRAINT )?TRIGGER (\w+)\s.*?\bON coppice(\.\w+).*?;$))`)
 
 type definition struct {
 	name    string // of the function, or trigger.table

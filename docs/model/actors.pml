@@ -94,6 +94,34 @@ inline settleLocated() {
 }
 #endif
 
+#ifdef CALLER_TX
+/* settle.CompleteTx of one child. The call checks the fence without a lock, and write_completion runs at the commit. */
+inline completeTx() {
+#ifdef MUTANT_LOCK_AT_CALL
+	lockSQL(batch, 0);
+	skip;
+#endif
+	d_step {
+		for (k : 1 .. JOBS) {
+			batch = (FENCE(k) -> batch : batch & ~SET(k))
+		}
+		skip
+	};
+	lockSQL(0, batch);
+	lockSQL(batch & ~own_locks, 0);
+	lockDeadSQL(batch);
+	atomic {
+		d_step {
+			printf("worker %d commits the handler's transaction of %d\n", me, batch);
+			completeSQL(batch);
+			commit();
+			untrackClaims();
+			batch = 0
+		}
+	}
+}
+#endif
+
 /* enqueue.FanOut, from the handler's slot. */
 #define FANS_OUT (FAN_OUT_CHILDREN && batch == SET(FAN_OUT_PARENT) && !(finalizers & SET(FAN_OUT_PARENT)))
 
@@ -150,6 +178,9 @@ end2:
 		:: batch -> settle()
 #ifdef LOCATED
 		:: batch -> settleLocated()
+#endif
+#ifdef CALLER_TX
+		:: batch -> completeTx()
 #endif
 #ifdef LEASES
 		:: me == 1 && !died -> died = true; break

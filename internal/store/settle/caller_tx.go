@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"strings"
 	"time"
 
@@ -17,25 +16,26 @@ var ErrStale = errors.New("the claim is stale")
 
 // Completion is a completion that was written in the caller's transaction, and takes effect if that commits.
 type Completion struct {
-	Outcome Outcome
-	Result  *Result
-	xid     string // of the top-level transaction
+	outcome Outcome
+	xid     string            // of the top-level transaction
+	results []statementResult // only from completeWithoutTrigger
 }
 
-// limitIdleSQL lowers idle_in_transaction_session_timeout to $1 milliseconds for the rest of the transaction. It returns
-// the transaction's id, and whether the session stores UTF-8 unchanged.
+// limitIdleSQL lowers idle_in_transaction_session_timeout to $1 milliseconds for the rest of the transaction, and returns
+// the transaction's id.
 const limitIdleSQL = `
-SELECT pg_current_xact_id()::text, getdatabaseencoding() = 'UTF8' AND pg_client_encoding() = 'UTF8',
+SELECT pg_current_xact_id()::text,
 	set_config('idle_in_transaction_session_timeout', least($1::bigint, 2147483647,
 		nullif(ceil(1000 * extract(epoch FROM current_setting('idle_in_transaction_session_timeout')::interval))::bigint, 0))::text, true)`
 
-// completeInTxSQL is completeByIDSQL for the caller's transaction.
-var completeInTxSQL = completeVariants{
-	standalone: forCallerTx(completeByIDSQL.standalone, selectSettled),
-	keyed:      forCallerTx(completeByIDSQL.keyed, selectSettled),
-	discards:   forCallerTx(completeByIDSQL.discards, selectSettledAndParents),
-	trees:      forCallerTx(completeByIDSQL.trees, selectSettledAndParents),
-}
+// completeInTxSQL has the trigger write_completion complete job $2. $7 is the result in ASCII, and $8 the original if that
+// differs, for sessions that store UTF-8 unchanged.
+const completeInTxSQL = `
+WITH requested AS (
+	INSERT INTO {s}.completions (job_id, claim_seq, worker_id, parent_id, keep, result)
+	VALUES ($2::bigint, $3::bigint, $4::bigint, nullif($5::bigint, 0), $6::boolean, coalesce(
+		convert_from(CASE WHEN getdatabaseencoding() = 'UTF8' AND pg_client_encoding() = 'UTF8' THEN $8::bytea END, 'UTF8'), $7::text)::json)
+)` + limitIdleSQL
 
 // forCallerTx adapts a statement that ends with the query result. It takes the time from the statement, because the
 // transaction may have begun long before, and returns its row as JSON, because not every driver can read arrays.
@@ -57,34 +57,50 @@ func asJSON(result string) string {
 // server ends the session if the transaction is then idle for maxIdle. After an error, including [ErrStale], the caller
 // must not let the transaction commit.
 //
-// Locks: as [Settle], until the transaction ends.
+// Locks: as [Settle], until the transaction ends. A child usually takes them only in the commit, which fails if the claim is
+// stale by then.
 func CompleteTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, worker tree.WorkerID, o Outcome, maxIdle time.Duration) (*Completion, error) {
-	done := &Completion{Outcome: o}
-	batch, c := []*Outcome{&o}, newCollector(1)
-	var utf8 bool
-	err := pgdb.QueryTx(ctx, tx, limitIdleSQL, []any{pgdb.MillisUp(maxIdle)}, pgdb.ScanTxRow(&done.xid, &utf8, new(string)))
-	if err != nil {
-		return nil, err
+	done := &Completion{outcome: o}
+	plain, changed := o.ASCII()
+	var original any
+	if changed {
+		original = o.Result
 	}
-	if !utf8 {
-		o, _ = o.ASCII()
+	text, args := db.SQL(completeInTxSQL), []any{
+		pgdb.MillisUp(maxIdle), int64(o.ID), o.Seq, int64(worker), int64(o.ParentID), o.Keep, pgdb.OrNull(string(plain.Result)), original,
 	}
-	err = pgdb.WithFixedPlan(ctx, tx, func() error {
-		if o.inTree() {
-			if err := pgdb.ExecSteps(ctx, tx, lockStepsFor(db, batch)); err != nil {
-				return err
-			}
-		}
-		return pgdb.QueryTx(ctx, tx, db.SQL(completeInTxSQL.choose(batch)), completeArgs(worker, batch), pgdb.EachRow(c.readJSON))
-	})
-	if err != nil {
-		return nil, err
+	withoutTrigger := db.Schema() == "$user"
+	if withoutTrigger {
+		text, args = limitIdleSQL, args[:1]
 	}
-	if c.keep(batch); len(c.unwritten(batch)) > 0 {
+	err := pgdb.QueryTx(ctx, tx, text, args, pgdb.ScanTxRow(&done.xid, new(string)))
+	if err == nil && withoutTrigger {
+		done.results, err = completeWithoutTrigger(ctx, db, tx, worker, &plain)
+	}
+	switch {
+	case err == nil:
+		return done, nil
+	// Every driver reports the message. The key is violated by a second call in one transaction.
+	case strings.Contains(err.Error(), "coppice: the claim was lost"), strings.Contains(err.Error(), "completions_pkey"):
 		return nil, ErrStale
 	}
-	done.Result = c.result(nil)
-	return done, nil
+	return nil, err
+}
+
+// completeWithoutTrigger is for a schema named $user, where the trigger cannot find its tables: no search_path can hold that name.
+func completeWithoutTrigger(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, worker tree.WorkerID, o *Outcome) ([]statementResult, error) {
+	batch, c := []*Outcome{o}, newCollector(1)
+	err := pgdb.WithFixedPlan(ctx, tx, func() error {
+		if err := pgdb.ExecSteps(ctx, tx, lockStepsFor(db, batch)); err != nil {
+			return err
+		}
+		text := db.SQL(forCallerTx(completeByIDSQL.trees, selectSettledAndParents))
+		return pgdb.QueryTx(ctx, tx, text, completeArgs(worker, batch), pgdb.EachRow(c.readJSON))
+	})
+	if err == nil && len(c.uncommitted[0].ids) == 0 {
+		err = ErrStale
+	}
+	return c.uncommitted, err
 }
 
 // readJSON reads the row of asJSON.
@@ -93,6 +109,10 @@ func (c *collector) readJSON(row pgdb.RowScanner) error {
 	if err := row.Scan(&text); err != nil {
 		return err
 	}
+	return c.addJSON(text)
+}
+
+func (c *collector) addJSON(text string) error {
 	var r struct {
 		IDs, Seqs, Awaited, Terminating, Ready []int64
 		Woken, Queues                          []string
@@ -107,31 +127,4 @@ func (c *collector) readJSON(row pgdb.RowScanner) error {
 		readyQueues: r.Queues, readyPriorities: r.Priorities, readyRunAts: r.Times, readyIDs: r.Ready,
 	})
 	return nil
-}
-
-// txOpenSQL reports whether transaction $1 is in progress. The snapshot alone would also say so of an id that a crash has
-// taken back. It takes no locks.
-const txOpenSQL = `
-SELECT CASE WHEN pg_visible_in_snapshot($1::text::xid8, pg_current_snapshot()) THEN false
-	ELSE EXISTS (SELECT FROM pg_locks WHERE transactionid = $1::text::xid8::xid AND mode = 'ExclusiveLock') END`
-
-// txCompletedSQL reports whether transaction $1 committed the completion of job $2 under the claim $3. Its status alone is
-// not enough, since it may have rolled back to a savepoint. It uses jobs_pkey, dead_jobs_pkey and history_id, without locks.
-const txCompletedSQL = `
-SELECT CASE WHEN pg_visible_in_snapshot($1::text::xid8, pg_current_snapshot())
-	THEN pg_xact_status($1::text::xid8) IS NOT DISTINCT FROM 'committed' ELSE false END
-	AND NOT EXISTS (SELECT FROM {s}.jobs WHERE id = $2::bigint)
-	AND NOT EXISTS (SELECT FROM {s}.dead_jobs WHERE id = $2::bigint)
-	AND NOT EXISTS (SELECT FROM {s}.history WHERE id = $2::bigint AND (claim_seq <> $3::bigint OR state <> 'completed'))`
-
-// Status asks the server whether the completion has committed, and if not, whether its transaction is still open. It
-// waits only briefly for the pool, which the open transactions may have exhausted.
-func (c *Completion) Status(ctx context.Context, db *pgdb.DB) (committed, open bool, err error) {
-	err = db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, PoolWait: pgdb.ShortPoolWait},
-		pgdb.Step{SQL: txOpenSQL, Args: []any{c.xid}, Rows: pgdb.ScanValue(&open)},
-		pgdb.Step{SQL: db.SQL(txCompletedSQL), Args: []any{c.xid, int64(c.Outcome.ID), c.Outcome.Seq}, Rows: pgdb.ScanValue(&committed)})
-	if err != nil {
-		return false, false, fmt.Errorf("look up the transaction that completes job %d: %w", c.Outcome.ID, err)
-	}
-	return committed, open && !committed, nil
 }

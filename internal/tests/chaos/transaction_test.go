@@ -4,6 +4,7 @@ package chaos_test
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"os"
 	"syscall"
@@ -15,13 +16,14 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
+	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // posting is a job or finalizer that adds a row to the table postings, in the transaction that completes it.
 type posting struct {
-	// In its first attempt, the worker sends itself Signal: "before" the completion, while it holds the "locks", or "after"
-	// the commit.
+	// In its first attempt, the worker sends itself Signal: "before" the completion, when it has "called" for it, or "after"
+	// the commit. "locks" is "called" for a job with a dedup key, which holds its locks by then.
 	At     string
 	Signal syscall.Signal
 }
@@ -61,6 +63,7 @@ func post(ctx context.Context, job *engine.Job[posting], result int) (int, error
 		}
 		reach("before")
 		_ = engine.CompleteTx(ctx, tx, result)
+		reach("called")
 		reach("locks")
 		return nil
 	})
@@ -104,8 +107,11 @@ func TestEffectsCommitOnceWhereverAWorkerIsKilledOrFrozen(t *testing.T) {
 	var victims []*process
 	var parents []tree.ID
 	for _, signal := range []syscall.Signal{syscall.SIGKILL, syscall.SIGSTOP} {
-		for _, at := range []string{"before", "locks", "after"} {
+		for _, at := range []string{"before", "called", "locks", "after"} {
 			child := tree.New(posting{at, signal}, withRetries()...)
+			if at == "locks" {
+				child = tree.New(posting{at, signal}, withRetries(tree.Dedup(signal.String()))...)
+			}
 			r, err := client.Insert(t.Context(), tree.New(posting{}, withRetries(tree.Open(0))...).Add(child))
 			require.NoError(t, err)
 			victim := spawn(t, db.URL, leaseEnv+"=3s")
@@ -134,7 +140,7 @@ func TestEffectsCommitOnceWhereverAWorkerIsKilledOrFrozen(t *testing.T) {
 		require.NoError(t, victim.cmd.Process.Signal(syscall.SIGTERM))
 		require.NoError(t, victim.cmd.Wait()) // so its handler has tried to commit
 	}
-	require.Equal(t, 4, queryInt(t, db.Pool, `SELECT count(*) FROM coppice.history WHERE lost > 0 AND args ->> 'At' <> ''`),
+	require.Equal(t, 6, queryInt(t, db.Pool, `SELECT count(*) FROM coppice.history WHERE lost > 0 AND args ->> 'At' <> ''`),
 		"jobs that ran again: those that had not committed")
 	requirePostedOnce(t, db, jobs)
 }
@@ -166,6 +172,28 @@ func TestEffectsCommitOnceWhenWorkersAreKilledAndFrozenAtRandom(t *testing.T) {
 	requireDrained(t, db.Pool, client.Store(), jobs, time.Minute)
 	requirePostedOnce(t, db, jobs)
 	lost.report(jobs, queryInt(t, db.Pool, `SELECT sum(attempt - 1) FROM coppice.history`))
+}
+
+func TestOnlyCompletedSiblingsHaveEffectsWhenTheirTreeIsCancelled(t *testing.T) {
+	t.Parallel()
+	db, client := newPostingsDB(t)
+	defer startReaper(t, client)()
+	spawn(t, db.URL)
+	spawn(t, db.URL)
+	await := func(condition string) {
+		require.Eventually(t, func() bool { return queryInt(t, db.Pool, `SELECT (`+condition+`)::integer`) == 1 }, time.Minute, 5*time.Millisecond)
+	}
+	for range byMode(3, 30) {
+		r, err := client.Insert(t.Context(), tree.New(posting{}, tree.Open(0)).Add(postingTree(1, 100), postingTree(1, 100)))
+		require.NoError(t, err)
+		await(fmt.Sprintf(`SELECT count(*) > 10 FROM postings WHERE job > %d`, r.ID))
+		_, err = client.Cancel(t.Context(), r.ID, store.ScopeTree, store.By{Actor: "test"})
+		require.NoError(t, err)
+	}
+	await(`NOT EXISTS (SELECT FROM coppice.jobs)`)
+	require.Zero(t, queryInt(t, db.Pool, `SELECT count(*) FROM (SELECT job, count(*) AS n FROM postings GROUP BY job) p
+		FULL JOIN (SELECT id FROM coppice.history WHERE state = 'completed') h ON id = job WHERE id IS NULL OR n IS DISTINCT FROM 1`))
+	db.AssertNoDeadlocks(t)
 }
 
 func TestLostResponseToAHandlersCommitCostsNoAttempt(t *testing.T) {

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/enginetest"
 	"github.com/coppicehq/coppice/tree"
@@ -55,7 +57,11 @@ func (s *scenario) outcome(a *attempt) string {
 
 func (sys *system) registerTasks(handlers *engine.Registry, batched bool) {
 	finalize := func(ctx context.Context, job *engine.Job[task], kids *engine.Children) (string, error) {
-		return sys.current.handle(ctx, &attempt{info: job.JobInfo, revision: job.Args.Revision}, kids)
+		value, err := sys.current.handle(ctx, &attempt{info: job.JobInfo, revision: job.Args.Revision}, kids)
+		if err == nil && (!batched || kids != nil) && sys.current.chance(0.3) {
+			err = pgx.BeginFunc(ctx, job.Client().Store().Pool(), func(tx pgx.Tx) error { return engine.CompleteTx(ctx, tx, value) })
+		}
+		return value, err
 	}
 	engine.MustFinalize(handlers, finalize)
 	if batched {
