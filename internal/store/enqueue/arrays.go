@@ -44,19 +44,14 @@ func arrayArgs(jobs []newJob) []any {
 	return args
 }
 
-// specArgs is arrayArgs for the specs at the given indexes. ids has one element per spec of the plan.
-func specArgs(plan *tree.Plan, at []int, ids []int64, link *parentLink) []any {
-	return arrayArgs(appendJobs(nil, plan, at, ids, link))
-}
-
-// arrayParam returns the placeholder of one of the arrays of specArgs.
+// arrayParam returns the placeholder of one of the arrays of arrayArgs.
 func arrayParam(name string) string {
 	arrays := jobArrays()
 	i := slices.IndexFunc(arrays, func(a array) bool { return a.name == name })
 	return fmt.Sprintf("$%d::%s[]", i+1, arrays[i].sqlType)
 }
 
-// extraParam returns the placeholder of the nth parameter after those of specArgs.
+// extraParam returns the placeholder of the nth parameter after those of arrayArgs.
 func extraParam(n int) string { return fmt.Sprint("$", len(jobArrays())+n) }
 
 // unnested turns the arrays into rows n, one per job. In a select list, unnest streams its elements; in FROM, it
@@ -111,28 +106,18 @@ func insertOneStatement(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree
 		ids, err := queryIDArray(ctx, db, tx, insertPlainSQL, plainArgs(plan)...)
 		return newResults(ids), err
 	}
-	ids, err := queryIDArray(ctx, db, tx, insertAllocatingSQL, allocatingArgs(plan, indexes(plan))...)
+	args := append(arrayArgs(appendJobs(nil, plan, ordinals(plan), nil)), int32(len(plan.Specs)))
+	ids, err := queryIDArray(ctx, db, tx, insertAllocatingSQL, args...)
 	return newResults(ids), err
 }
 
-// insertChunks allocates ids, and then inserts a plan without dedup keys with one statement per chunk.
-func insertChunks(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan, link *parentLink) ([]Inserted, error) {
-	ids, err := queryIDArray(ctx, db, tx, allocateIDsSQL, int32(len(plan.Specs)))
-	if err != nil {
-		return nil, err
+// ordinals returns what stands for a plan's ids in a statement of allocatingInsertText.
+func ordinals(plan *tree.Plan) []int64 {
+	all := make([]int64, len(plan.Specs))
+	for i := range all {
+		all[i] = int64(i + 1)
 	}
-	for part := range chunks(plan, indexes(plan)) {
-		if err := db.ExecTx(ctx, tx, insertPreallocatedSQL, specArgs(plan, part, ids, link)...); err != nil {
-			return nil, err
-		}
-	}
-	return newResults(ids), nil
-}
-
-// allocatingArgs returns the parameters of a statement built by allocatingInsertText, which inserts the specs in the given order.
-func allocatingArgs(plan *tree.Plan, order []int) []any {
-	ordinals := pgdb.Column(indexes(plan), func(i int) int64 { return int64(i + 1) })
-	return append(specArgs(plan, order, ordinals, nil), int32(len(order)))
+	return all
 }
 
 // queryIDArray runs a statement that returns one bigint[].

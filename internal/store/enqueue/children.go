@@ -1,12 +1,14 @@
 package enqueue
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/signals"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -28,82 +30,85 @@ func (e *DeadChildError) Error() string {
 		e.Key, e.ID, more)
 }
 
-// retryRaces calls insert, and again if keys or the parent changed concurrently.
-func retryRaces(ctx context.Context, insert func() error) error {
-	for try := 1; ; try++ {
-		err := insert()
-		if try >= maxKeyTries || !errors.Is(err, errKeyFreed) && !errors.Is(err, errParentChanged) {
+// insertChildren inserts the children of each parent, or sets its refusal.
+func insertChildren(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, batch ...*insertion) error {
+	for _, in := range batch {
+		in.refusal = cmp.Or(in.refusal, checkDependents(in.plan, in.link))
+	}
+	if err := insertAll(ctx, db, tx, slices.DeleteFunc(slices.Clone(batch), (*insertion).refused)...); err != nil {
+		return err
+	}
+	for _, in := range batch {
+		if err := assignToBulk(ctx, db, tx, in); err != nil {
 			return err
 		}
-		if err := pgdb.WaitToRetry(ctx, try); err != nil {
-			return err
+	}
+	return nil
+}
+
+// finishChildren does what is left once the parents count their new children. It returns the effects of the signals that were
+// kept for new steps.
+func finishChildren(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, x signals.Expecting, batch ...*insertion) (signals.Effects, error) {
+	for _, in := range batch {
+		if err := unblockAfterExisting(ctx, db, tx, in); err != nil {
+			return signals.Effects{}, err
 		}
 	}
+	return x.Deliver(ctx, db, tx, pgdb.Column(batch, (*insertion).children)...)
 }
 
-// insertChildren inserts children by the method that suits their number, keys and transaction. It returns the plan without
-// skipped nodes, and a result for each spec of the original plan.
-func insertChildren(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan, link *parentLink) (*tree.Plan, []Inserted, error) {
-	var rows []Inserted
-	err := checkDependents(plan, link)
-	switch {
-	case err != nil, len(plan.Specs) == 0:
-	case hasDedupKeys(plan):
-		plan, rows, err = insertKeyed(ctx, db, plan, link, inSavepoint(ctx, tx))
-	default:
-		rows, err = insertMany(ctx, db, tx, plan, link)
-	}
-	if err == nil {
-		err = assignToBulk(ctx, db, tx, link.bulk, rows)
-	}
-	return plan, rows, err
+func (in *insertion) children() signals.Children {
+	return signals.Children{Parent: tree.ID(in.link.parent), Plan: in.plan, IDOf: in.newID}
 }
 
-// existingChildrenSQL looks up a job's children by key: live (jobs_child), ended (results_child) and dead
+// existingChildrenSQL looks up children by parent and key: live (jobs_child), ended (results_child) and dead
 // (dead_jobs_child). It costs one lookup per key and index, even with a million children, and takes no locks.
 const existingChildrenSQL = `
 SELECT u.n::integer, coalesce(d.id, l.id, e.child_id), d.id IS NOT NULL
-FROM unnest($2::text[]) WITH ORDINALITY AS u(key, n)
-LEFT JOIN LATERAL (SELECT c.id FROM {s}.jobs c WHERE c.parent_id = $1::bigint AND c.child_key = u.key LIMIT 1) l ON true
-LEFT JOIN LATERAL (SELECT c.child_id FROM {s}.results c WHERE c.parent_id = $1::bigint AND c.child_key = u.key LIMIT 1) e ON true
-LEFT JOIN LATERAL (SELECT c.id FROM {s}.dead_jobs c WHERE c.parent_id = $1::bigint AND c.child_key = u.key LIMIT 1) d ON true
+FROM unnest($1::bigint[], $2::text[]) WITH ORDINALITY AS u(parent, key, n)
+LEFT JOIN LATERAL (SELECT c.id FROM {s}.jobs c WHERE c.parent_id = u.parent AND c.child_key = u.key LIMIT 1) l ON true
+LEFT JOIN LATERAL (SELECT c.child_id FROM {s}.results c WHERE c.parent_id = u.parent AND c.child_key = u.key LIMIT 1) e ON true
+LEFT JOIN LATERAL (SELECT c.id FROM {s}.dead_jobs c WHERE c.parent_id = u.parent AND c.child_key = u.key LIMIT 1) d ON true
 WHERE l.id IS NOT NULL OR e.child_id IS NOT NULL OR d.id IS NOT NULL`
 
-// existingChildren finds the plan's children whose keys the parent already has, and maps their plan indexes to the
-// existing ids. The parent is locked, so no child can move between tables meanwhile.
-func existingChildren(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parent int64, plan *tree.Plan) (map[int]tree.ID, error) {
-	existing := map[int]tree.ID{}
-	var dead []int // plan indexes
-	for part := range slices.Chunk(keyedChildren(plan), chunkRows) {
-		keys := pgdb.Column(part, func(i int) string { return plan.Specs[i].ChildKey })
+// omitExisting removes from each plan the children whose keys the parent already has, and refuses it if one of them is dead.
+// The parents are locked, so no child can move between tables meanwhile.
+func omitExisting(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, batch ...*insertion) error {
+	dead := map[*insertion][]int{}
+	for part := range slices.Chunk(keyedChildren(batch...), chunkRows) {
+		parents := pgdb.Column(part, func(c member) int64 { return c.in.link.parent })
+		keys := pgdb.Column(part, func(c member) string { return c.ChildKey })
 		var n int
 		var id int64
 		var isDead bool
-		err := pgdb.QueryTx(ctx, tx, db.SQL(existingChildrenSQL), []any{parent, keys}, pgdb.ScanEach([]any{&n, &id, &isDead}, func() {
-			existing[part[n-1]] = tree.ID(id)
+		err := pgdb.QueryTx(ctx, tx, db.SQL(existingChildrenSQL), []any{parents, keys}, pgdb.ScanEach([]any{&n, &id, &isDead}, func() {
+			c := part[n-1]
+			if c.in.existing == nil {
+				c.in.existing = map[int]tree.ID{}
+			}
+			c.in.existing[c.index] = tree.ID(id)
 			if isDead {
-				dead = append(dead, part[n-1])
+				dead[c.in] = append(dead[c.in], c.index)
 			}
 		}))
 		if err != nil {
-			return nil, err
+			return err
 		}
 	}
-	if len(dead) > 0 {
-		slices.Sort(dead)
-		return nil, &DeadChildError{Places: dead, Key: plan.Specs[dead[0]].ChildKey, ID: existing[dead[0]]}
+	for _, in := range batch {
+		if at := dead[in]; at != nil {
+			slices.Sort(at)
+			in.refusal = &DeadChildError{Places: at, Key: in.plan.Specs[at[0]].ChildKey, ID: in.existing[at[0]]}
+		}
+		in.plan, _ = in.plan.Without(slices.Sorted(maps.Keys(in.existing)))
+		in.ids = in.ids[:min(len(in.ids), len(in.plan.Specs))]
 	}
-	return existing, nil
+	return nil
 }
 
-// keyedChildren returns the indexes of the plan's roots that have a child key.
-func keyedChildren(plan *tree.Plan) (at []int) {
-	for i := range plan.Specs {
-		if spec := &plan.Specs[i]; spec.Parent < 0 && spec.ChildKey != "" {
-			at = append(at, i)
-		}
-	}
-	return at
+// keyedChildren returns the roots of the plans that have a child key.
+func keyedChildren(batch ...*insertion) []member {
+	return members(batch, func(m member) bool { return m.Parent < 0 && m.ChildKey != "" })
 }
 
 // assignToBulkSQL assigns new jobs ($2) to their parent's bulk operation ($1) and records their number, if the operation's
@@ -117,17 +122,10 @@ const assignToBulkSQL = `WITH assigned AS (
 	)
 	INSERT INTO {s}.bulk_children (bulk_id, first_id, jobs) SELECT $1::bigint, min(id), count(*) FROM assigned HAVING count(*) > 0`
 
-// assignToBulk makes a bulk operation's canary and stop condition count the new children of a job that it restored. bulk is
-// zero if no operation restored the job.
-func assignToBulk(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, bulk int64, children []Inserted) error {
-	if bulk == 0 {
+// assignToBulk makes a bulk operation's canary and stop condition count the new children of a job that it restored.
+func assignToBulk(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, in *insertion) error {
+	if in.link.bulk == 0 || in.refused() {
 		return nil
 	}
-	ids := make([]int64, 0, len(children))
-	for _, c := range children {
-		if !c.Skipped && !c.Duplicate {
-			ids = append(ids, int64(c.ID))
-		}
-	}
-	return db.ExecTx(ctx, tx, assignToBulkSQL, bulk, ids)
+	return db.ExecTx(ctx, tx, assignToBulkSQL, in.link.bulk, in.ids) // no row has the id of a skipped spec
 }

@@ -1,7 +1,7 @@
 package enqueue
 
 import (
-	"iter"
+	"context"
 	"sync/atomic"
 
 	"github.com/coppicehq/coppice/internal/store/pgdb"
@@ -32,34 +32,34 @@ func specBytes(s *tree.Spec) int {
 	return n
 }
 
-// fitsOneChunk reports whether one statement can insert the whole plan.
-func fitsOneChunk(plan *tree.Plan) bool {
-	if len(plan.Specs) > chunkRows {
-		return false
-	}
-	size := 0
+// planBytes returns the size of a plan's text.
+func planBytes(plan *tree.Plan) (n int) {
 	for i := range plan.Specs {
-		size += specBytes(&plan.Specs[i])
+		n += specBytes(&plan.Specs[i])
 	}
-	return size <= chunkBytes
+	return n
 }
 
-// chunks splits indexes of a plan's specs into parts for one statement each, in the same order.
-func chunks(plan *tree.Plan, at []int) iter.Seq[[]int] {
-	return func(yield func([]int) bool) {
-		from, size := 0, 0
-		for to, i := range at {
-			next := specBytes(&plan.Specs[i])
-			if to > from && (to-from == chunkRows || size+next > chunkBytes) {
-				if !yield(at[from:to]) {
-					return
-				}
-				from, size = to, 0
-			}
-			size += next
-		}
-		if from < len(at) {
-			yield(at[from:])
-		}
+// fitsOneChunk reports whether one statement can insert the whole plan.
+func fitsOneChunk(plan *tree.Plan) bool {
+	return len(plan.Specs) <= chunkRows && planBytes(plan) <= chunkBytes
+}
+
+// queueChunks runs a statement with the arrays of each chunk of jobs, in order. It only queues the last one.
+func queueChunks(ctx context.Context, tx pgdb.Tx, text string, jobs []newJob, read func(pgdb.RowScanner) error) error {
+	if len(jobs) == 0 {
+		return nil
 	}
+	from, size := 0, 0
+	for to := range jobs {
+		next := specBytes(jobs[to].Spec)
+		if to > from && (to-from == chunkRows || size+next > chunkBytes) {
+			if err := pgdb.QueryTx(ctx, tx, text, arrayArgs(jobs[from:to]), read); err != nil {
+				return err
+			}
+			from, size = to, 0
+		}
+		size += next
+	}
+	return pgdb.Queue(ctx, tx, text, arrayArgs(jobs[from:]), read)
 }

@@ -15,15 +15,16 @@ const minCopyRows = 400
 
 // copyIn allocates ids and streams the plan with COPY, which is faster than arrays but cannot handle dedup keys.
 // Durations count from a time read from the database.
-func copyIn(ctx context.Context, db *pgdb.DB, tx pgx.Tx, plan *tree.Plan, link *parentLink) ([]Inserted, error) {
-	var ids []int64
+func copyIn(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, to pgdb.Driver, in *insertion) error {
+	plan := in.plan
 	var clock copyClock
 	const query = `SELECT now(), statement_timestamp(), array(SELECT nextval({seq}) FROM generate_series(1, $1::integer))`
-	err := tx.QueryRow(ctx, db.SQL(query), int32(len(plan.Specs))).Scan(&clock.txStart, &clock.now, &ids)
+	err := pgdb.QueryTx(ctx, tx, db.SQL(query), []any{int32(len(plan.Specs))}, pgdb.ScanTxRow(&clock.txStart, &clock.now, &in.ids))
 	if err != nil {
-		return nil, err
+		return err
 	}
-	job := &newJob{plan: plan, ids: ids, link: link, clock: &clock}
+	in.reset()
+	job := &newJob{plan: plan, ids: in.ids, link: in.link, clock: &clock}
 	names, row := []string{"created_at"}, []any{clock.now}
 	var values []func(*newJob) any
 	for _, c := range jobColumns {
@@ -34,7 +35,7 @@ func copyIn(ctx context.Context, db *pgdb.DB, tx pgx.Tx, plan *tree.Plan, link *
 			}
 		}
 	}
-	_, err = tx.CopyFrom(ctx, pgx.Identifier{db.Schema(), "jobs"}, names, pgx.CopyFromSlice(len(ids), func(i int) ([]any, error) {
+	_, err = to.CopyFrom(ctx, pgx.Identifier{db.Schema(), "jobs"}, names, pgx.CopyFromSlice(len(in.ids), func(i int) ([]any, error) {
 		job.moveTo(i)
 		row = row[:1]
 		for _, value := range values {
@@ -42,7 +43,7 @@ func copyIn(ctx context.Context, db *pgdb.DB, tx pgx.Tx, plan *tree.Plan, link *
 		}
 		return row, nil
 	}))
-	return newResults(ids), err
+	return err
 }
 
 // moveTo makes j the job at another index of its plan.

@@ -5,7 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+
+	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
@@ -38,10 +41,20 @@ func (e *DuplicateError) Error() string {
 	return fmt.Sprintf("coppice: the tree was not inserted: %s live job %d; wait for that job, or give the node another key", held, e.ID)
 }
 
-// insertKeyedSQL inserts jobs with preallocated ids, skipping those whose dedup key is held (jobs_dedup). Keys are
-// taken in ascending order, so that two batches with the same keys cannot deadlock.
-var insertKeyedSQL = insertPreallocatedSQL + ` ORDER BY n.dedup_key COLLATE "C" NULLS FIRST, n.id
-	ON CONFLICT (dedup_key) WHERE dedup_key IS NOT NULL DO NOTHING RETURNING id`
+// unlessHeld ends an INSERT so that it skips the jobs whose dedup key is held (jobs_dedup). Keys are taken in the order of
+// the arrays.
+const unlessHeld = ` ON CONFLICT (dedup_key) WHERE dedup_key IS NOT NULL DO NOTHING RETURNING id`
+
+// insertKeyedSQL inserts jobs with preallocated ids.
+var insertKeyedSQL = insertPreallocatedSQL + unlessHeld
+
+// insertKeyedBatchSQL is insertKeyedSQL as a transaction of its own. It returns the allocated ids and those that it inserted.
+// Its last parameter, unless empty, limits the wait for a key that another transaction is taking or freeing. The timeout is
+// set once the table is locked, so a table lock does not break up every batch. It sets the keepalives itself, because the keys
+// stay locked until the client's last message, which a broken network may never deliver.
+var insertKeyedBatchSQL = allocatingInsertText(`,
+			CASE WHEN `+extraParam(2)+`::text <> '' THEN set_config('lock_timeout', `+extraParam(2)+`::text, true) END`, unlessHeld+`)
+	SELECT d.ids, array(SELECT id FROM inserted) FROM allocated d, (SELECT `+pgdb.Keepalives+`) AS settings`)
 
 // maxKeyTries bounds the tries of an insert whose keys keep changing holders.
 const maxKeyTries = 12
@@ -49,185 +62,221 @@ const maxKeyTries = 12
 // errKeyFreed means that a key's holder cannot be reported because it has since ended.
 var errKeyFreed = errors.New("a dedup key was repeatedly taken and released during the insert; insert again")
 
+// errKeysHeld rolls back a try whose trees must be written without some of their nodes, or not at all.
+var errKeysHeld = errors.New("dedup keys of a tree are held")
+
 func hasDedupKeys(plan *tree.Plan) bool {
 	return slices.ContainsFunc(plan.Specs, func(s tree.Spec) bool { return s.DedupKey != "" })
 }
 
-// insertKeyed inserts a plan with dedup keys. It returns the plan without the nodes that were skipped because their
-// keys are held, and a result for each spec of the original plan.
-//
-// Each try runs in the transaction or savepoint that atomically provides. If a holder ends before it is looked up, the
-// whole insert is rolled back and retried, because taking the freed key out of order could deadlock. Children are
-// retried only once, without a delay, since their parent is locked; retryRaces then repeats the whole transaction.
-func insertKeyed(
-	ctx context.Context, db *pgdb.DB, plan *tree.Plan, link *parentLink, atomically func(func(pgdb.Tx) error) error,
-) (*tree.Plan, []Inserted, error) {
-	all := slices.Repeat([]Inserted{{Skipped: true}}, len(plan.Specs))
-	origin := indexes(plan) // maps indexes in the remaining plan to the original plan
-	for try := 1; ; {
-		var out []Inserted
-		err := atomically(func(tx pgdb.Tx) (err error) {
-			out, err = insertKeyedOnce(ctx, db, tx, plan, link, try > 1)
-			return err
-		})
-		var skip *skipError
-		switch {
-		case err == nil:
-			for i, o := range origin {
-				all[o] = out[i]
-			}
-			return plan, all, nil
-		case errors.As(err, &skip):
-			for n, i := range skip.indexes {
-				all[origin[i]] = skip.holders[n].duplicate()
-				all[origin[i]].Skipped = true
-			}
-			var kept []int
-			plan, kept = plan.Without(skip.indexes)
-			origin = pgdb.Column(kept, func(i int) int { return origin[i] })
+// keyedInsert writes a batch with dedup keys, as if in sequence: one plan of new trees, or the children of any number of
+// locked parents.
+type keyedInsert struct {
+	db    *pgdb.DB
+	batch []*insertion
+	// autocommit means that each statement commits. That suits only single jobs that replace nothing, which are never undone.
+	autocommit bool
+	keyWait    string // with autocommit, the lock timeout; "": the session's
+
+	held     map[string]holder // what earlier tries have found in the way of trees
+	races    int               // tries that ended with errKeyFreed
+	inserted map[int64]bool    // by this try
+}
+
+// run makes tries, each in a savepoint, until one stands. A freed key is taken only by starting over, since taking it out of
+// order could deadlock. Every errKeysHeld leaves fewer keys to try.
+func (k *keyedInsert) run(ctx context.Context, tx pgdb.Tx) error {
+	k.held = map[string]holder{}
+	for {
+		err := pgdb.WithSavepoint(ctx, tx, func(tx pgdb.Tx) error { return k.try(ctx, tx) })
+		if errors.Is(err, errKeysHeld) {
 			continue
-		case !errors.Is(err, errKeyFreed) || try >= maxKeyTries || link != nil && try > 1:
-			return nil, nil, err
-		case link == nil:
-			if err := pgdb.WaitToRetry(ctx, try); err != nil {
-				return nil, nil, err
-			}
 		}
-		try++
+		if k.races++; !errors.Is(err, errKeyFreed) || k.races == maxKeyTries {
+			return err
+		}
+		if k.batch[0].link != nil { // no delay while parents are locked
+			continue
+		}
+		if err := cmp.Or(pgdb.Flush(ctx, tx), pgdb.WaitToRetry(ctx, k.races)); err != nil {
+			return err
+		}
 	}
 }
 
-// skipError rolls back an insert in which tree nodes must be skipped because live jobs hold their keys. indexes are the
-// nodes' indexes, in ascending order.
-type skipError struct {
-	indexes []int
-	holders []holder
-}
-
-func (e *skipError) Error() string {
-	return fmt.Sprintf("the keys of %d nodes are held", len(e.indexes))
-}
-
-// insertKeyedOnce makes one try at inserting the plan. isRetry means that holders ended before an earlier try could look
-// them up. It then also looks them up before inserting, and reports them even if they have since ended: with thousands
-// of holders being processed, some end during every try.
-func insertKeyedOnce(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan, link *parentLink, isRetry bool) ([]Inserted, error) {
-	locked, err := lockReplaced(ctx, db, tx, plan, isRetry)
+// try inserts the jobs that are not known to be duplicates, and finds the holders of the keys that it did not get. After a
+// race it also looks them up beforehand, and reports them even if they have since ended: with thousands of holders being
+// processed, some end during every try.
+func (k *keyedInsert) try(ctx context.Context, tx pgdb.Tx) error {
+	if k.autocommit {
+		k.batch[0].ids = ordinals(k.batch[0].plan)
+	} else if err := allocateIDs(ctx, k.db, tx, k.batch); err != nil {
+		return err
+	}
+	jobs := k.choose()
+	if len(jobs) == 0 {
+		return nil
+	}
+	locked, err := lockReplaced(ctx, k.db, tx, k.batch[0].made, k.races > 0) // children replace nothing
 	if err != nil {
-		return nil, err
+		return err
 	}
 	var before map[string]holder
-	if isRetry {
-		if before, err = findHolders(ctx, db, tx, dedupKeys(plan)); err != nil {
-			return nil, err
+	if k.races > 0 {
+		if before, err = k.findHolders(ctx, tx, pgdb.Column(jobs, func(j newJob) string { return j.DedupKey })); err != nil {
+			return err
 		}
 	}
-	ids, err := queryIDArray(ctx, db, tx, allocateIDsSQL, int32(len(plan.Specs)))
+	if err := k.write(ctx, tx, jobs); err != nil || len(k.inserted) == len(jobs) {
+		return err
+	}
+	missed := members(k.batch, func(m member) bool {
+		return !m.in.refused() && m.in.newID(m.index) != 0 && !k.inserted[int64(m.in.newID(m.index))]
+	})
+	if k.skipLeaves(missed) {
+		return nil
+	}
+	holders, err := k.findHolders(ctx, tx, pgdb.Column(missed, func(m member) string { return m.DedupKey }))
 	if err != nil {
-		return nil, err
+		return err
 	}
-	inserted := make(map[int64]bool, len(ids))
-	for part := range chunks(plan, keyOrder(plan)) {
-		if err := pgdb.QueryTx(ctx, tx, db.SQL(insertKeyedSQL), specArgs(plan, part, ids, link), readSet(inserted)); err != nil {
-			return nil, err
-		}
-	}
-	out := newResults(ids)
-	if len(inserted) == len(ids) {
-		return out, nil
-	}
-	var missed []int // indexes in the plan
-	var keys []string
-	for i, id := range ids {
-		if !inserted[id] {
-			missed = append(missed, i)
-			keys = append(keys, plan.Specs[i].DedupKey)
-		}
-	}
-	holders, err := findHolders(ctx, db, tx, keys)
-	if err == nil && link == nil { // the lock on a parent is a write already
-		err = awaitStandby(ctx, db, tx)
-	}
-	if err != nil {
-		return nil, err
-	}
-	skip := &skipError{}
-	var replace []int
-	for n, i := range missed {
-		holder, ok := holders[keys[n]]
-		replaces := plan.Specs[i].OnDuplicate == tree.Replace && (holder.onlyBy == "" || holder.onlyBy == plan.Specs[i].Kind)
-		if replaces && holder.replaceable { // only if this insert locked or created it
-			ok = inserted[int64(holder.id)] || locked[int64(holder.id)]
+	var undo error
+	replacements := map[tree.ID]int{} // of two specs with one key, the later wins
+	for _, m := range missed {
+		h, ok := holders[m.DedupKey]
+		if h.yieldsTo(m.Spec) { // only if this insert locked or created it
+			ok = k.inserted[int64(h.id)] || locked[int64(h.id)]
 		}
 		if !ok {
-			if holder, ok = before[keys[n]]; !ok || replaces && holder.replaceable {
-				return nil, errKeyFreed
-			}
+			h, ok = before[m.DedupKey]
+			ok = ok && !h.yieldsTo(m.Spec)
 		}
 		switch {
-		case plan.InTree(i) && plan.Specs[i].OnDuplicate == tree.Skip && !isRequired(plan, i, link):
-			skip.indexes, skip.holders = append(skip.indexes, i), append(skip.holders, holder)
-			continue
-		case plan.InTree(i) && hasSkippedAncestor(plan, i, skip.indexes):
-			continue
-		case plan.InTree(i):
-			return nil, &DuplicateError{Path: plan.Path(i), Key: keys[n], ID: holder.id}
-		}
-		out[i] = holder.duplicate()
-		if ids[i] = int64(holder.id); replaces && holder.replaceable {
-			replace = append(replace, i)
+		case !ok:
+			undo = errKeyFreed
+		case !m.in.plan.InTree(m.index):
+			m.in.out[m.index] = h.duplicate()
+			if h.yieldsTo(m.Spec) {
+				replacements[h.id] = m.index
+			}
+		case !errors.Is(undo, errKeyFreed):
+			k.held[m.DedupKey], undo = h, errKeysHeld
 		}
 	}
-	if len(skip.indexes) > 0 {
-		return nil, skip
+	if undo != nil || len(replacements) == 0 {
+		return undo
 	}
-	return out, replaceJobs(ctx, db, tx, plan, replace, ids, out)
+	return replaceJobs(ctx, k.db, tx, k.batch[0], replacements)
+}
+
+// choose returns the jobs to write, in ascending order of key, so that two inserts cannot deadlock. There is no foreign key,
+// so a child may precede its parent. Each plan holds its keys against the later ones, unless it is refused.
+func (k *keyedInsert) choose() (jobs []newJob) {
+	held := map[string]holder{}
+	maps.Copy(held, k.held)
+	for n, in := range k.batch {
+		in.yield(held)
+		if in.refused() {
+			continue
+		}
+		ids := in.omitSkipped()
+		jobs = appendJobs(jobs, in.made, ids, in.link)
+		for i, id := range ids {
+			if key := in.made.Specs[i].DedupKey; key != "" && n+1 < len(k.batch) {
+				held[key] = holder{id: tree.ID(id)}
+			}
+		}
+	}
+	slices.SortFunc(jobs, func(a, b newJob) int { return cmp.Or(cmp.Compare(a.DedupKey, b.DedupKey), cmp.Compare(a.id(), b.id())) })
+	return jobs
+}
+
+// yield marks the tree nodes whose keys are held as skipped, with their descendants, or else refuses the plan.
+func (in *insertion) yield(held map[string]holder) {
+	in.reset()
+	for i := range in.plan.Specs {
+		s := &in.plan.Specs[i]
+		switch h, ok := held[s.DedupKey]; {
+		case s.Parent >= 0 && in.out[s.Parent].Skipped:
+			in.out[i] = Inserted{Skipped: true}
+		case !ok || !in.plan.InTree(i):
+		case in.maySkip(i):
+			in.out[i] = h.duplicate()
+			in.out[i].Skipped = true
+		default:
+			in.refusal = &DuplicateError{Path: in.plan.Path(i), Key: s.DedupKey, ID: h.id}
+			return
+		}
+	}
+}
+
+// omitSkipped sets in.made, and returns the ids of its specs.
+func (in *insertion) omitSkipped() []int64 {
+	var skipped, kept []int
+	for i := range in.out {
+		if in.out[i].Skipped {
+			skipped = append(skipped, i)
+		}
+	}
+	in.made, kept = in.plan.Without(skipped)
+	return pgdb.Column(kept, func(i int) int64 { return in.ids[i] })
+}
+
+// write inserts the jobs whose keys are free, and sets k.inserted.
+func (k *keyedInsert) write(ctx context.Context, tx pgdb.Tx, jobs []newJob) error {
+	if k.autocommit {
+		var ids, inserted pgtype.FlatArray[int64]
+		args := append(arrayArgs(jobs), int32(len(jobs)), k.keyWait)
+		err := pgdb.QueryTx(ctx, tx, k.db.SQL(insertKeyedBatchSQL), args, pgdb.ScanTxRow(&ids, &inserted))
+		if err == nil {
+			k.batch[0].out, k.inserted = newResults(ids), pgdb.SetOf(inserted)
+		}
+		return err
+	}
+	k.inserted = make(map[int64]bool, len(jobs))
+	if err := queueChunks(ctx, tx, k.db.SQL(insertKeyedSQL), jobs, readSet(k.inserted)); err != nil {
+		return err
+	}
+	return pgdb.Flush(ctx, tx)
+}
+
+// skipLeaves skips the missed specs if nothing refers to them, and reports whether it did. That is so for optional leaves
+// under existing parents, which have yet to count them, unless a refusal names one as a key's holder.
+func (k *keyedInsert) skipLeaves(missed []member) bool {
+	named := map[string]bool{}
+	for _, in := range k.batch {
+		if duplicate, ok := errors.AsType[*DuplicateError](in.refusal); ok {
+			named[duplicate.Key] = true
+		}
+	}
+	for _, m := range missed {
+		if m.in.link == nil || m.Parent >= 0 || m.Children > 0 || !m.in.maySkip(m.index) || named[m.DedupKey] {
+			return false
+		}
+	}
+	for n, m := range missed {
+		m.in.out[m.index] = Inserted{Skipped: true}
+		if n+1 == len(missed) || missed[n+1].in != m.in {
+			m.in.omitSkipped()
+		}
+	}
+	return true
 }
 
 // required says which children a parent cannot run without: all, or those that wait for signals.
 type required struct{ all, steps bool }
 
-// isRequired reports whether the parent of spec i requires it, so that it must not be skipped.
-func isRequired(plan *tree.Plan, i int, link *parentLink) bool {
+// maySkip reports whether spec i asks to be skipped if its key is held, and its parent does not require it.
+func (in *insertion) maySkip(i int) bool {
+	s := &in.plan.Specs[i]
 	var r required
-	if parent := plan.Specs[i].Parent; parent >= 0 {
-		p := &plan.Specs[parent]
+	if s.Parent >= 0 {
+		p := &in.plan.Specs[s.Parent]
 		r = required{all: p.OnMissing() == tree.MissingCancel, steps: p.OnDead != tree.Proceed && p.Tolerate == 0 && p.TolerateRatio == 0}
-	} else if link != nil {
-		r = link.requires
+	} else if in.link != nil {
+		r = in.link.requires
 	}
-	return r.all || r.steps && plan.Specs[i].Kind == tree.SignalKind
-}
-
-// dedupKeys lists the dedup keys of a plan.
-func dedupKeys(plan *tree.Plan) (keys []string) {
-	for i := range plan.Specs {
-		if key := plan.Specs[i].DedupKey; key != "" {
-			keys = append(keys, key)
-		}
-	}
-	return keys
-}
-
-// hasSkippedAncestor reports whether node i has an ancestor in skipped, a sorted list of indexes. Such a node is skipped too, even
-// if its own key is held.
-func hasSkippedAncestor(plan *tree.Plan, i int, skipped []int) bool {
-	for i = plan.Specs[i].Parent; i >= 0 && len(skipped) > 0; i = plan.Specs[i].Parent {
-		if _, found := slices.BinarySearch(skipped, i); found {
-			return true
-		}
-	}
-	return false
-}
-
-// keyOrder returns the indexes of a plan's specs in the order in which their keys must be taken, across all statements of
-// the insert. There is no foreign key, so a child may be inserted before its parent.
-func keyOrder(plan *tree.Plan) []int {
-	order := indexes(plan)
-	slices.SortStableFunc(order, func(a, b int) int {
-		return cmp.Compare(plan.Specs[a].DedupKey, plan.Specs[b].DedupKey)
-	})
-	return order
+	return s.OnDuplicate == tree.Skip && !r.all && (!r.steps || s.Kind != tree.SignalKind)
 }
 
 // holdersSQL uses jobs_dedup, jobs_stalled for waiting holders, and jobs_pkey for live parents: an inserting role may not read dead
@@ -252,29 +301,38 @@ func (h holder) duplicate() Inserted {
 	return Inserted{ID: h.id, Duplicate: true, Closing: h.terminating, Stalled: h.stalled}
 }
 
-// findHolders finds the live jobs that hold the keys. A new statement sees what has committed since the insert
-// waited for it.
-func findHolders(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, keys []string) (map[string]holder, error) {
-	found := make(map[string]holder, len(keys))
-	read := readHolders(db, found)
-	for part := range slices.Chunk(keys, chunkRows) {
-		if err := pgdb.QueryTx(ctx, tx, db.SQL(holdersSQL), []any{part}, read); err != nil {
-			return nil, err
-		}
-	}
-	return found, nil
+// yieldsTo reports whether the spec replaces it.
+func (h holder) yieldsTo(s *tree.Spec) bool {
+	return h.replaceable && s.OnDuplicate == tree.Replace && (h.onlyBy == "" || h.onlyBy == s.Kind)
 }
 
-// readHolders returns a reader that adds the rows of holdersSQL to found.
-func readHolders(db *pgdb.DB, found map[string]holder) func(pgdb.RowScanner) error {
+// findHolders finds the live jobs that hold the keys, in a transaction whose commit waits until the standby has them. A new
+// statement sees what has committed since the insert waited for it.
+func (k *keyedInsert) findHolders(ctx context.Context, tx pgdb.Tx, keys []string) (found map[string]holder, err error) {
 	var key string
 	var h holder
 	var synchronous bool
-	return pgdb.ScanEach([]any{&key, (*int64)(&h.id), &h.terminating, &h.stalled, &h.replaceable, &h.onlyBy, &synchronous}, func() {
-		if found[key] = h; synchronous {
-			pgdb.StateOf[replication](db).synchronous.Store(true)
+	found, known := make(map[string]holder, len(keys)), hasStandby(k.db)
+	read := pgdb.ScanEach([]any{&key, (*int64)(&h.id), &h.terminating, &h.stalled, &h.replaceable, &h.onlyBy, &synchronous},
+		func() { found[key] = h })
+	for part := range slices.Chunk(keys, chunkRows) {
+		lookUp := func(tx pgdb.Tx) error {
+			return cmp.Or(pgdb.Queue(ctx, tx, k.db.SQL(holdersSQL), []any{part}, read), awaitStandby(ctx, k.db, tx))
 		}
-	})
+		if k.autocommit {
+			err = k.db.Pipeline(ctx, pgdb.TxOptions{Retry: pgdb.NoRetry}, lookUp)
+		} else {
+			err = cmp.Or(lookUp(tx), pgdb.Flush(ctx, tx))
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	if synchronous && !known {
+		pgdb.StateOf[replication](k.db).synchronous.Store(true)
+		return k.findHolders(ctx, tx, keys)
+	}
+	return found, nil
 }
 
 // snapshotTooOld explains the serialization failure that PostgreSQL returns, in a single-snapshot transaction, when a

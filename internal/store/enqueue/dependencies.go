@@ -38,9 +38,9 @@ func checkDependents(plan *tree.Plan, link *parentLink) error {
 }
 
 // unblockAfterExisting looks at the new dependents of a locked parent if some of their siblings existed, and so may have ended.
-func unblockAfterExisting(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, added *tree.Plan, parent int64, existing int) error {
-	if existing == 0 || firstDependent(added) < 0 {
+func unblockAfterExisting(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, in *insertion) error {
+	if len(in.existing) == 0 || firstDependent(in.plan) < 0 {
 		return nil
 	}
-	return db.ExecTx(ctx, tx, jobsql.UnblockSQL, []int64{parent})
+	return db.ExecTx(ctx, tx, jobsql.UnblockSQL, []int64{in.link.parent})
 }

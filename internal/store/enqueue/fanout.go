@@ -1,19 +1,37 @@
 package enqueue
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
-
-	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/signals"
 	"github.com/coppicehq/coppice/tree"
 )
+
+// A batch of fan-outs should end at about these sums of [FanOutRequest.Size].
+const (
+	MaxBatchJobs  = 2_000
+	MaxBatchBytes = chunkBytes
+)
+
+// FanOutRequest is one fan-out of a batch.
+type FanOutRequest struct {
+	Fence jobsql.Fence // the parent's claim
+	Plan  *tree.Plan   // its children
+}
+
+// Size returns the number of jobs that the fan-out writes, including the parent, and the size of the children's text.
+func (r FanOutRequest) Size() (jobs, bytes int) { return 1 + len(r.Plan.Specs), planBytes(r.Plan) }
+
+// IsSmall reports whether the fan-out is quick enough to write that others may wait for it.
+func (r FanOutRequest) IsSmall() bool {
+	return len(r.Plan.Specs) < minCopyRows && planBytes(r.Plan) <= MaxBatchBytes/8
+}
 
 // FanOutResult is the result of [FanOut].
 type FanOutResult struct {
@@ -29,6 +47,8 @@ type FanOutResult struct {
 	// Woken lists the queues to wake, unsorted: the children's, and the parent's if it has a group or limit or nothing
 	// to wait for.
 	Woken []string
+	// Refusal is why nothing was written for a request of a batch. A fan-out that is written alone returns it as its error.
+	Refusal error
 }
 
 // ErrNoNewChild is returned if a finalizer's last attempt fans out without creating a child.
@@ -43,80 +63,117 @@ var ErrNoNewChild = errors.New("no child of it is new, and that costs an attempt
 // After these errors, nothing was written and the claim is still valid: [*DeadChildError], [*DuplicateError] for a held
 // dedup key, and [ErrNoNewChild].
 //
-// A small fan-out is first tried as a batch of one ([FanOutBatch]).
-//
 // Locks: ancestors that expect the signal of a new step; the job's row; the new rows, which have higher ids, and their
 // unique keys in ascending order.
-func FanOut(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, f jobsql.Fence, plan *tree.Plan) (out *FanOutResult, err error) {
-	if plan, err = db.Cipher().EncryptPlan(plan); err != nil {
+func FanOut(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, f jobsql.Fence, plan *tree.Plan) (*FanOutResult, error) {
+	results, err := fanOuts(ctx, db, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, lockParentsSQL, worker, []FanOutRequest{{f, plan}})
+	if err != nil {
 		return nil, err
 	}
-	if CanBatch(plan, true) {
-		results, err := fanOutBatch(ctx, db, worker, []FanOutRequest{{f, plan}})
-		if err != nil {
-			return nil, fmt.Errorf("fan out from job %d: %w", f.ID, err)
-		}
-		if results[0] != nil {
-			return results[0], nil
-		}
+	out := cmp.Or(results[0], &FanOutResult{Lost: true})
+	if out.Refusal != nil {
+		return nil, out.Refusal
 	}
-	var early signals.Effects
-	err = retryRaces(ctx, func() error {
-		return db.Transact(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, func(tx pgx.Tx) (err error) {
-			out, err = fanOut(ctx, db, tx, worker, f, plan, &early)
-			return err
-		})
-	})
-	if err != nil {
-		return nil, fmt.Errorf("fan out from job %d: %w", f.ID, explainDuplicate(ctx, db, db.Autocommit(), f.ID, err))
-	}
-	out.Woken = append(out.Woken, early.Finish(ctx, db).Woken...)
 	return out, nil
 }
 
-// fanOut writes a fan-out statement by statement, waiting for locks. It sets early to the effects of the signals that were
-// kept for new steps.
-func fanOut(
-	ctx context.Context, db *pgdb.DB, tx pgx.Tx, worker tree.WorkerID, f jobsql.Fence, plan *tree.Plan, early *signals.Effects,
-) (*FanOutResult, error) {
-	*early = signals.Effects{}
-	expecting, err := signals.LockExpecting(ctx, db, pgdb.PgxTx(tx), f.ID, plan)
-	if err != nil {
-		return nil, err
+// batchLockWait limits a batch's wait for a dedup key or an ancestor. It outlasts another batch that has the same keys, and
+// ends before the server would report a deadlock with a caller's transaction.
+const batchLockWait = `set_config('lock_timeout', '250ms', true)`
+
+// FanOutBatch is [FanOut] for many jobs of one worker, in one transaction, as if in sequence. A nil result means that nothing
+// was written for that request, which is left to FanOut: its job is locked, its claim is lost, or the batch has given up
+// waiting for a lock.
+func FanOutBatch(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, requests []FanOutRequest) ([]*FanOutResult, error) {
+	o := pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}
+	if slices.ContainsFunc(requests, func(r FanOutRequest) bool { return hasDedupKeys(r.Plan) || signals.HasSteps(r.Plan) }) {
+		o = pgdb.TxOptions{Set: batchLockWait}
 	}
-	parents := []*parentJob{newParentJob(f, plan)}
-	if err := pgdb.RunSteps(ctx, tx, []pgdb.Step{lockParents(db, lockParentsSQL, worker, parents)}); err != nil {
-		return nil, err
+	results, err := fanOuts(ctx, db, o, lockFreeParentsSQL, worker, requests)
+	if leftToEach(err) {
+		return make([]*FanOutResult, len(requests)), nil
 	}
-	p := parents[0]
-	if !p.locked {
-		return &FanOutResult{Lost: true}, nil
-	}
-	if p.stopped {
-		return &FanOutResult{Stopped: true}, nil
-	}
-	var existing map[int]tree.ID
-	if p.isFinalizer() {
-		if existing, err = existingChildren(ctx, db, pgdb.PgxTx(tx), p.link.parent, plan); err != nil {
+	return results, err
+}
+
+// fanOuts writes fan-outs in one transaction. lock is a statement of lockParentsText.
+func fanOuts(
+	ctx context.Context, db *pgdb.DB, o pgdb.TxOptions, lock string, worker tree.WorkerID, requests []FanOutRequest,
+) (results []*FanOutResult, err error) {
+	requests = slices.Clone(requests)
+	for i := range requests {
+		if requests[i].Plan, err = db.Cipher().EncryptPlan(requests[i].Plan); err != nil {
 			return nil, err
 		}
 	}
-	missing, _ := plan.Without(slices.Sorted(maps.Keys(existing)))
-	var rows []Inserted
-	if p.plan, rows, err = insertChildren(ctx, db, pgdb.PgxTx(tx), missing, &p.link); err != nil {
-		return nil, err
+	var parents []*parentJob
+	var early signals.Effects
+	o.Plan = pgdb.CachedPlan
+	err = db.Pipeline(ctx, o, func(tx pgdb.Tx) (err error) {
+		parents = pgdb.Column(requests, func(r FanOutRequest) *parentJob {
+			return &parentJob{fence: r.Fence, insertion: &insertion{plan: r.Plan, link: &parentLink{parent: int64(r.Fence.ID)}}}
+		})
+		early, err = writeFanOuts(ctx, db, tx, lock, worker, parents)
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("fan out from job %d: %w", requests[0].Fence.ID, err)
 	}
-	if p.noProgress() && p.lastAttempt {
-		return nil, ErrNoNewChild
+	woken := early.Finish(ctx, db).Woken
+	return pgdb.Column(parents, func(p *parentJob) *FanOutResult { return p.result(woken) }), nil
+}
+
+// writeFanOuts locks the parents and allocates ids in one round trip. The writes follow in another, because children take their
+// root, hold, subject and limit from the locked rows. It returns the effects of the signals that were kept for new steps.
+func writeFanOuts(
+	ctx context.Context, db *pgdb.DB, tx pgdb.Tx, lock string, worker tree.WorkerID, parents []*parentJob,
+) (none signals.Effects, _ error) {
+	expecting, err := signals.LockExpecting(ctx, db, tx, pgdb.Column(parents, (*parentJob).children)...)
+	if err != nil {
+		return none, err
 	}
-	if err := pgdb.RunSteps(ctx, tx, suspendParents(db, parents)); err != nil {
-		return nil, err
+	if err := lockParents(ctx, db, tx, lock, worker, parents); err != nil {
+		return none, err
 	}
-	if err := unblockAfterExisting(ctx, db, pgdb.PgxTx(tx), missing, p.link.parent, len(existing)); err != nil {
-		return nil, err
+	// COPY allocates its own ids.
+	if err := allocateIDs(ctx, db, tx, insertions(parents, func(p *parentJob) bool { return len(p.plan.Specs) < minCopyRows })); err != nil {
+		return none, err
 	}
-	out := p.result()
-	out.Found = len(existing)
-	*early, err = expecting.Deliver(ctx, db, pgdb.PgxTx(tx), missing, newID(rows))
-	return out, err
+	if err := pgdb.Flush(ctx, tx); err != nil {
+		return none, err
+	}
+	if err := omitExisting(ctx, db, tx, insertions(parents, func(p *parentJob) bool { return p.accepted() && p.isFinalizer() })...); err != nil {
+		return none, err
+	}
+	if err := insertChildren(ctx, db, tx, insertions(parents, (*parentJob).accepted)...); err != nil {
+		return none, err
+	}
+	var written []*parentJob
+	for _, p := range parents {
+		if p.accepted() && p.noProgress() && p.lastAttempt {
+			p.refusal = ErrNoNewChild
+		}
+		if p.refused() {
+			p.refusal = explainDuplicate(ctx, db, tx, p.fence.ID, p.refusal)
+		} else if p.accepted() {
+			written = append(written, p)
+		}
+	}
+	if len(written) == 0 {
+		return none, nil
+	}
+	if err := suspendParents(ctx, db, tx, written); err != nil {
+		return none, err
+	}
+	return finishChildren(ctx, db, tx, expecting, insertions(parents, (*parentJob).accepted)...)
+}
+
+// insertions returns the children of the parents that match.
+func insertions(parents []*parentJob, match func(*parentJob) bool) (batch []*insertion) {
+	for _, p := range parents {
+		if match(p) {
+			batch = append(batch, p.insertion)
+		}
+	}
+	return batch
 }

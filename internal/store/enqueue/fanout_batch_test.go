@@ -80,9 +80,11 @@ func TestBatchLeavesOutFanOutsThatWouldDelayOrFailIt(t *testing.T) {
 	results, err := enqueue.FanOutBatch(t.Context(), pgdb.Of(k.Store), w, requests)
 	release()
 	require.NoError(t, err)
-	require.Equal(t, []*enqueue.FanOutResult{nil, nil, {Made: 1, Woken: []string{"default"}}, nil, {Stopped: true}, nil, nil, nil}, results)
-	require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE parent_id IS NOT NULL`))
-	k.RequireState(tree.Running, locked.Fence.ID, stale.Fence.ID, stopped.Fence.ID, deduped.Fence.ID, keyed.Fence.ID, empty.Fence.ID)
+	made := &enqueue.FanOutResult{Made: 1, Woken: []string{"default"}}
+	require.Equal(t, []*enqueue.FanOutResult{nil, nil, made, nil, {Stopped: true}, made, made}, results[:7])
+	require.ErrorIs(t, results[7].Refusal, enqueue.ErrNoNewChild)
+	require.Equal(t, 3, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE parent_id IS NOT NULL`))
+	k.RequireState(tree.Running, locked.Fence.ID, stale.Fence.ID, stopped.Fence.ID, empty.Fence.ID)
 }
 
 // The cancellation arrives when the batch has locked its parents and not yet written.

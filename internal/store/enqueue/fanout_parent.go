@@ -1,9 +1,8 @@
 package enqueue
 
 import (
-	"time"
-
-	"github.com/jackc/pgx/v5"
+	"context"
+	"fmt"
 
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
@@ -13,13 +12,11 @@ import (
 
 // parentJob is a job that fans out, during one try of the transaction.
 type parentJob struct {
-	fence  jobsql.Fence
-	sealBy time.Duration // positive if the job stays open
-	plan   *tree.Plan    // the children; once they are inserted, only the new ones
+	fence jobsql.Fence
+	*insertion
 
-	// lockParents sets the following fields, if the claim is valid.
+	// lockParents sets the following fields and the link, if the claim is valid.
 	locked               bool
-	link                 parentLink
 	queue                string
 	keys                 jobsql.Keys
 	stopped, lastAttempt bool
@@ -27,25 +24,35 @@ type parentJob struct {
 	waits bool // set by suspendParents
 }
 
-func newParentJob(f jobsql.Fence, plan *tree.Plan) *parentJob {
-	return &parentJob{fence: f, sealBy: plan.SealBy, plan: plan, link: parentLink{parent: int64(f.ID)}}
-}
+// accepted reports whether nothing has ruled out the fan-out so far.
+func (p *parentJob) accepted() bool { return p.locked && !p.stopped && !p.refused() }
 
 // isFinalizer reports whether the job may have children already.
 func (p *parentJob) isFinalizer() bool { return p.link.round > 1 }
 
 // noProgress reports whether a finalizer would run again with nothing new.
-func (p *parentJob) noProgress() bool { return p.plan.Roots == 0 && p.isFinalizer() && p.sealBy == 0 }
+func (p *parentJob) noProgress() bool {
+	return p.made.Roots == 0 && p.isFinalizer() && p.plan.SealBy == 0
+}
 
-// result describes a fan-out that was written.
-func (p *parentJob) result() *FanOutResult {
-	out := &FanOutResult{Made: p.plan.Roots, Woken: p.plan.Queues()}
+// result describes the fan-out after the commit, with further queues to wake. It is nil if the job was not locked.
+func (p *parentJob) result(woken []string) *FanOutResult {
+	switch {
+	case !p.locked:
+		return nil
+	case p.stopped:
+		return &FanOutResult{Stopped: true}
+	case p.refused():
+		return &FanOutResult{Refusal: fmt.Errorf("fan out from job %d: %w", p.fence.ID, p.refusal)}
+	}
+	out := &FanOutResult{Made: p.made.Roots, Found: len(p.existing), Woken: p.made.Queues()}
 	switch {
 	case !p.waits:
 		out.Woken = []string{p.queue}
 	case jobsql.HasKeys(p.keys):
 		out.Woken = append(out.Woken, p.queue)
 	}
+	out.Woken = append(out.Woken, woken...)
 	return out
 }
 
@@ -64,25 +71,21 @@ var (
 	lockFreeParentsSQL = lockParentsText(`FOR UPDATE SKIP LOCKED`)
 )
 
-// lockParents returns the step that runs a statement of lockParentsText.
-func lockParents(db *pgdb.DB, text string, worker tree.WorkerID, parents []*parentJob) pgdb.Step {
+// lockParents queues a statement of lockParentsText. Of several requests for one job, only the first gets the lock.
+func lockParents(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, text string, worker tree.WorkerID, parents []*parentJob) error {
 	ids, seqs := jobsql.FenceArrays(pgdb.Column(parents, func(p *parentJob) jobsql.Fence { return p.fence }))
-	return pgdb.Step{SQL: db.SQL(text), Args: []any{ids, seqs, int64(worker)}, Rows: func(rows pgx.Rows) error {
-		for _, p := range parents {
-			p.locked = false
-		}
-		var n int
-		var r parentJob
-		return pgdb.ScanEach([]any{
-			&n, &r.link.root, &r.link.round, &r.link.held, &r.link.bulk, &r.queue, &r.keys.Group, &r.keys.Limit,
-			&r.stopped, &r.lastAttempt, &r.link.subject, &r.link.origin, &r.link.share, &r.link.treeLimit, &r.link.level,
-			&r.link.requires.all, &r.link.requires.steps,
-		}, func() {
-			p := parents[n-1]
-			r.fence, r.sealBy, r.plan, r.link.parent, r.locked = p.fence, p.sealBy, p.plan, p.link.parent, true
-			*p = r
-		})(rows)
-	}}
+	seen := make(map[int64]bool, len(ids))
+	var n int
+	var r parentJob
+	var link parentLink
+	return pgdb.Queue(ctx, tx, db.SQL(text), []any{ids, seqs, int64(worker)}, pgdb.ScanEach([]any{
+		&n, &link.root, &link.round, &link.held, &link.bulk, &r.queue, &r.keys.Group, &r.keys.Limit, &r.stopped, &r.lastAttempt,
+		&link.subject, &link.origin, &link.share, &link.treeLimit, &link.level, &link.requires.all, &link.requires.steps,
+	}, func() {
+		p, id := parents[n-1], ids[n-1]
+		r.fence, r.insertion, r.locked, link.parent = p.fence, p.insertion, !seen[id], id
+		*p, *p.link, seen[id] = r, link, true
+	}))
 }
 
 // suspendParentsSQL starts a new round of locked jobs, using jobs_pkey. A running job has no unsettled children, so only the
@@ -98,18 +101,19 @@ FROM unnest($1::bigint[], $2::integer[], $3::bigint[], $4::boolean[]) WITH ORDIN
 WHERE j.id = ANY (ARRAY[b.id])
 RETURNING b.n, j.state = 'waiting'`
 
-// suspendParents returns the steps that make locked jobs wait for their new children, and write their unpark requests.
-func suspendParents(db *pgdb.DB, parents []*parentJob) []pgdb.Step {
-	suspend := pgdb.Step{SQL: db.SQL(suspendParentsSQL), Args: []any{
+// suspendParents queues the statements that make locked jobs wait for their new children, and write their unpark requests.
+func suspendParents(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parents []*parentJob) error {
+	var n int
+	var waits bool
+	err := pgdb.Queue(ctx, tx, db.SQL(suspendParentsSQL), []any{
 		pgdb.Column(parents, func(p *parentJob) int64 { return p.link.parent }),
-		pgdb.Column(parents, func(p *parentJob) int32 { return int32(p.plan.Roots) }),
-		pgdb.SparseColumn(parents, func(p *parentJob) *int64 { return orNullMillis(max(p.sealBy, 0)) }),
+		pgdb.Column(parents, func(p *parentJob) int32 { return int32(p.made.Roots) }),
+		pgdb.SparseColumn(parents, func(p *parentJob) *int64 { return orNullMillis(max(p.plan.SealBy, 0)) }),
 		pgdb.Column(parents, (*parentJob).noProgress),
-	}, Rows: func(rows pgx.Rows) error {
-		var n int
-		var waits bool
-		return pgdb.ScanEach([]any{&n, &waits}, func() { parents[n-1].waits = waits })(rows)
-	}}
+	}, pgdb.ScanEach([]any{&n, &waits}, func() { parents[n-1].waits = waits }))
+	if err != nil {
+		return err
+	}
 	var keyed, limited []*settle.Outcome
 	for _, p := range parents {
 		if !jobsql.HasKeys(p.keys) {
@@ -120,5 +124,5 @@ func suspendParents(db *pgdb.DB, parents []*parentJob) []pgdb.Step {
 			limited = append(limited, o)
 		}
 	}
-	return append(append([]pgdb.Step{suspend}, settle.UnparkSteps(db, keyed)...), settle.UnparkTreeSteps(db, limited)...)
+	return pgdb.ExecSteps(ctx, tx, append(settle.UnparkSteps(db, keyed), settle.UnparkTreeSteps(db, limited)...))
 }

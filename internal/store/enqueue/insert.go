@@ -1,11 +1,10 @@
 package enqueue
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-
-	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -29,36 +28,72 @@ func Insert(ctx context.Context, db *pgdb.DB, plan *tree.Plan) (out []Inserted, 
 	if plan, err = storedForm(db, plan); err != nil {
 		return nil, err
 	}
+	in := &insertion{plan: plan}
 	switch n := len(plan.Specs); {
 	case n == 0:
-	case hasDedupKeys(plan):
-		if IsOneKeyed(plan) {
-			if out, err = insertOneKeyed(ctx, db, plan); out != nil || err != nil {
-				break
-			}
-		}
-		_, out, err = insertKeyed(ctx, db, plan, nil, func(f func(pgdb.Tx) error) error { return transactKeyed(ctx, db, f) })
-	case n >= minCopyRows || !fitsOneChunk(plan):
-		err = transact(ctx, db, func(tx pgdb.Tx) (err error) {
-			out, err = insertMany(ctx, db, tx, plan, nil)
-			return err
+	case IsOneKeyed(plan):
+		err = db.Retry(ctx, pgdb.RetryLockTimeouts, func() error {
+			return (&keyedInsert{db: db, batch: []*insertion{in}, autocommit: true}).run(ctx, oneStatement(db, plan))
+		})
+	case hasDedupKeys(plan), n >= minCopyRows, !fitsOneChunk(plan):
+		// A refusal commits too, which waits for the standby.
+		err = transact(ctx, db, func(tx pgdb.Tx) error {
+			in = &insertion{plan: plan}
+			return insertAll(ctx, db, tx, in)
 		})
 	default:
-		// A single statement is its own transaction and takes one round trip. The isolation level does not matter for
-		// rows that no other session knows of yet.
-		tx := db.Bare()
-		if db.PoolSendsText() && n > 1 { // arrays may have NULL elements, which depend on array_nulls
-			tx = db.Autocommit()
-		}
 		err = db.Retry(ctx, pgdb.RetryLockTimeouts, func() (err error) {
-			out, err = insertOneStatement(ctx, db, tx, plan)
+			in.out, err = insertOneStatement(ctx, db, oneStatement(db, plan), plan)
 			return err
 		})
 	}
-	if err != nil {
+	if err = cmp.Or(err, in.refusal); err != nil {
 		return nil, wrapInsert(db, err)
 	}
+	return in.out, nil
+}
+
+// oneStatement returns a Tx in which the plan's statement is its own transaction and takes one round trip. The isolation
+// level does not matter for rows that no other session knows of yet.
+func oneStatement(db *pgdb.DB, plan *tree.Plan) pgdb.Tx {
+	if db.PoolSendsText() && len(plan.Specs) > 1 { // arrays may have NULL elements, which depend on array_nulls
+		return db.Autocommit()
+	}
+	return db.Bare()
+}
+
+// IsOneKeyed reports whether a plan is one job with a dedup key that leaves the key's holder unchanged.
+func IsOneKeyed(plan *tree.Plan) bool {
+	return len(plan.Specs) == 1 && plan.Specs[0].DedupKey != "" && plan.Specs[0].OnDuplicate != tree.Replace
+}
+
+// InsertKeyedBatch inserts plans for which [IsOneKeyed] is true in one statement, as if in sequence, and returns a result
+// for each. A nil result means that nothing was written for the plan, and that the caller must pass it to [Insert]: some
+// key of the batch is locked, or the plan's key was held by a job that could not be looked up.
+//
+// Locks: only the new rows and their keys, in ascending order of key.
+func InsertKeyedBatch(ctx context.Context, db *pgdb.DB, plans []*tree.Plan) ([][]Inserted, error) {
+	plan, err := storedForm(db, tree.Join(plans...))
+	if err != nil {
+		return nil, err
+	}
+	in := &insertion{plan: plan}
+	k := keyedInsert{db: db, batch: []*insertion{in}, autocommit: true, keyWait: "50ms"}
+	if err := k.try(ctx, oneStatement(db, plan)); err != nil && len(k.inserted) == 0 && !leftToEach(err) {
+		return nil, wrapInsert(db, err)
+	}
+	out := make([][]Inserted, len(plans))
+	for i, r := range in.out {
+		if r.Duplicate || k.inserted[int64(r.ID)] {
+			out[i] = []Inserted{r}
+		}
+	}
 	return out, nil
+}
+
+// leftToEach reports whether a batch has failed for a reason that each of its requests can wait out or retry alone.
+func leftToEach(err error) bool {
+	return pgdb.IsLockTimeout(err) || pgdb.IsRetryable(err) || pgdb.IsReadOnly(err) || errors.Is(err, errKeyFreed)
 }
 
 // InsertTx is [Insert] in the caller's transaction. Workers see the jobs after its commit. After a
@@ -80,39 +115,24 @@ func InsertTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan) (ou
 	return out, nil
 }
 
-func insertTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan) (out []Inserted, err error) {
+func insertTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan) (_ []Inserted, err error) {
+	in := &insertion{plan: plan}
 	switch {
 	case hasDedupKeys(plan):
-		_, out, err = insertKeyed(ctx, db, plan, nil, inSavepoint(ctx, tx))
-		return out, snapshotTooOld(wrapInsert(db, err))
+		err = insertAll(ctx, db, tx, in)
+		return in.out, snapshotTooOld(wrapInsert(db, cmp.Or(err, in.refusal)))
 	case fitsOneChunk(plan):
-		out, err = insertOneStatement(ctx, db, tx, plan)
+		in.out, err = insertOneStatement(ctx, db, tx, plan)
 	default:
 		// If one of several statements fails, undo the others, since the caller may still commit.
-		err = pgdb.WithSavepoint(ctx, tx, func(tx pgdb.Tx) (err error) {
-			out, err = insertChunks(ctx, db, tx, plan, nil)
-			return err
-		})
+		err = pgdb.WithSavepoint(ctx, tx, func(tx pgdb.Tx) error { return insertChunks(ctx, db, tx, in) })
 	}
-	return out, wrapInsert(db, err)
-}
-
-// insertMany inserts a plan without dedup keys, with COPY if it is large and the driver is pgx.
-func insertMany(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan, link *parentLink) ([]Inserted, error) {
-	if pgxTx, ok := pgdb.UnwrapPgx(tx); ok && len(plan.Specs) >= minCopyRows {
-		return copyIn(ctx, db, pgxTx, plan, link)
-	}
-	return insertChunks(ctx, db, tx, plan, link)
+	return in.out, wrapInsert(db, err)
 }
 
 // transact runs f in a transaction of its own.
 func transact(ctx context.Context, db *pgdb.DB, f func(pgdb.Tx) error) error {
-	return db.Transact(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, func(tx pgx.Tx) error { return f(pgdb.PgxTx(tx)) })
-}
-
-// inSavepoint returns a function like transact that uses a savepoint of tx.
-func inSavepoint(ctx context.Context, tx pgdb.Tx) func(func(pgdb.Tx) error) error {
-	return func(f func(pgdb.Tx) error) error { return pgdb.WithSavepoint(ctx, tx, f) }
+	return db.Pipeline(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, f)
 }
 
 // newResults returns the results for specs that were all inserted.

@@ -1,11 +1,10 @@
 package enqueue
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
@@ -109,21 +108,34 @@ func wrapAdd(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parent tree.ID, err e
 // the parent ran and became open again in another round.
 var errParentChanged = errors.New("the parent's hold or round changed; add the children again")
 
+// retryRaces calls add, and again if the parent changed concurrently.
+func retryRaces(ctx context.Context, add func() error) error {
+	for try := 1; ; try++ {
+		if err := add(); try >= maxKeyTries || !errors.Is(err, errParentChanged) {
+			return err
+		}
+		if err := pgdb.WaitToRetry(ctx, try); err != nil {
+			return err
+		}
+	}
+}
+
 // addChildren works in a transaction of its own, or in a savepoint of the caller's. It sets early to the effects of the
 // signals that were kept for new steps.
 func addChildren(
 	ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parent tree.ID, plan *tree.Plan, inCallerTx bool, early *signals.Effects,
 ) (*AddResult, error) {
 	*early = signals.Effects{}
-	expecting, err := signals.LockExpecting(ctx, db, tx, parent, plan)
+	link := parentLink{parent: int64(parent)}
+	in := &insertion{plan: plan, link: &link}
+	expecting, err := signals.LockExpecting(ctx, db, tx, in.children())
 	if err != nil {
 		return nil, err
 	}
 	lock := ""
-	if hasDedupKeys(plan) || len(keyedChildren(plan)) > 0 {
+	if hasDedupKeys(plan) || len(keyedChildren(in)) > 0 {
 		lock = " FOR UPDATE"
 	}
-	link := parentLink{parent: int64(parent)}
 	// It uses jobs_pkey.
 	rejected := readOpenParent(ctx, db, tx, `SELECT `+parentColumns+` FROM {s}.jobs WHERE id = $1::bigint`+lock, &link)
 	var notOpenErr *NotOpenError
@@ -131,33 +143,23 @@ func addChildren(
 	if rejected != nil && (lock == "" || !sealed) { // if it is sealed, all the children may already exist
 		return nil, rejected
 	}
-	var existing map[int]tree.ID // by plan index
-	lookUp := func(tx pgdb.Tx) (err error) {
-		existing, err = existingChildren(ctx, db, tx, link.parent, plan)
-		return err
-	}
+	lookUp := func(tx pgdb.Tx) error { return omitExisting(ctx, db, tx, in) }
 	if lock != "" && inCallerTx {
 		err = pgdb.ReadWithFixedPlan(ctx, tx, lookUp)
 	} else if lock != "" {
 		err = lookUp(tx)
 	}
-	if err != nil {
+	if err = cmp.Or(err, in.refusal); err != nil {
 		return nil, err
-	}
-	all := make([]tree.ID, len(plan.Specs))
-	for index, id := range existing {
-		all[index] = id
 	}
 	if rejected != nil { // sealed, but a producer may resend existing children after a lost response or a crash
-		if len(existing) < plan.Roots {
+		if in.plan.Roots > 0 {
 			return nil, rejected
 		}
-		return &AddResult{Found: len(existing), IDs: rootIDs(plan, all)}, nil
+		return &AddResult{Found: len(in.existing), IDs: rootIDs(plan, in)}, nil
 	}
-	missing, kept := plan.Without(slices.Sorted(maps.Keys(existing)))
-	rest, rows, err := insertChildren(ctx, db, tx, missing, &link)
-	if err != nil {
-		return nil, err
+	if err := insertChildren(ctx, db, tx, in); err != nil || in.refused() {
+		return nil, cmp.Or(err, in.refusal)
 	}
 	before := link
 	// More children may bring the share of dead ones within the tolerated ratio.
@@ -166,43 +168,27 @@ func addChildren(
 			stalled_at = CASE WHEN (p.dead::float8 / greatest(`+jobsql.ChildCount+` + $2::integer, 1))::real <= p.tolerate_ratio
 				THEN NULL ELSE p.stalled_at END
 		WHERE id = $1::bigint
-		RETURNING `+parentColumns, &link, int32(rest.Roots))
+		RETURNING `+parentColumns, &link, int32(in.made.Roots))
 	if err == nil && link != before {
 		err = errParentChanged
 	}
 	if err == nil {
-		err = unblockAfterExisting(ctx, db, tx, missing, link.parent, len(existing))
+		*early, err = finishChildren(ctx, db, tx, expecting, in)
 	}
-	if err != nil {
-		return nil, err
-	}
-	for i, index := range kept {
-		if !rows[i].Skipped {
-			all[index] = rows[i].ID
-		}
-	}
-	*early, err = expecting.Deliver(ctx, db, tx, missing, newID(rows))
 	return &AddResult{
-		Made: rest.Roots, Found: len(existing), Skipped: missing.Roots - rest.Roots, Woken: append(rest.Queues(), early.Woken...),
-		IDs: rootIDs(plan, all),
+		Made: in.made.Roots, Found: len(in.existing), Skipped: in.plan.Roots - in.made.Roots, Woken: append(in.made.Queues(), early.Woken...),
+		IDs: rootIDs(plan, in),
 	}, err
 }
 
-// newID returns a function that gives the id of a spec that was inserted, and 0 for one that was left out.
-func newID(rows []Inserted) func(int) tree.ID {
-	return func(i int) tree.ID {
-		if rows[i].Skipped || rows[i].Duplicate {
-			return 0
-		}
-		return rows[i].ID
-	}
-}
-
-// rootIDs returns the ids of a plan's roots, given the ids of all its specs.
-func rootIDs(plan *tree.Plan, all []tree.ID) (ids []tree.ID) {
+// rootIDs returns the ids of the roots of the plan with which an insertion began.
+func rootIDs(plan *tree.Plan, in *insertion) (ids []tree.ID) {
+	added := members([]*insertion{in}, func(m member) bool { return m.Parent < 0 })
 	for i := range plan.Specs {
-		if plan.Specs[i].Parent < 0 {
-			ids = append(ids, all[i])
+		if id, ok := in.existing[i]; ok {
+			ids = append(ids, id)
+		} else if plan.Specs[i].Parent < 0 {
+			ids, added = append(ids, in.newID(added[0].index)), added[1:]
 		}
 	}
 	return ids

@@ -1,7 +1,6 @@
 package enqueue
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -99,24 +98,11 @@ func metaKeeping(keys ...string) string {
 		FROM unnest('{` + strings.Join(keys, ",") + `}'::text[]) k) || coalesce(n.meta::jsonb, '{}'))::json ELSE n.meta::json END`
 }
 
-// replaceJobs overwrites key holders, whose ids are in ids, with the specs at the given indexes. The holders must be
-// replaceable, and either locked or created by this insert.
-func replaceJobs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan, at []int, ids []int64, out []Inserted) error {
-	// If two specs share a key, the later wins, as if they had been inserted in sequence.
-	last := make(map[int64]int, len(at))
-	for _, i := range at {
-		last[ids[i]] = i
-	}
-	at = slices.DeleteFunc(at, func(i int) bool { return last[ids[i]] != i })
-	slices.SortFunc(at, func(a, b int) int { return cmp.Compare(ids[a], ids[b]) })
-	done := map[int64]bool{}
-	for part := range chunks(plan, at) {
-		if err := pgdb.QueryTx(ctx, tx, db.SQL(replaceSQL), specArgs(plan, part, ids, nil), readSet(done)); err != nil {
-			return err
-		}
-	}
-	for _, i := range at {
-		out[i].Replaced = done[ids[i]]
-	}
-	return nil
+// replaceJobs overwrites key holders with specs of a plan, given the index of a spec for each holder's id. The holders must
+// be replaceable, and either locked or created by this insert.
+func replaceJobs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, in *insertion, by map[tree.ID]int) error {
+	ids := pgdb.Column(in.out, func(r Inserted) int64 { return int64(r.ID) })
+	jobs := pgdb.Column(slices.Sorted(maps.Keys(by)), func(id tree.ID) newJob { return *(&newJob{plan: in.plan, ids: ids}).moveTo(by[id]) })
+	var id tree.ID
+	return queueChunks(ctx, tx, db.SQL(replaceSQL), jobs, pgdb.ScanEach([]any{(*int64)(&id)}, func() { in.out[by[id]].Replaced = true }))
 }

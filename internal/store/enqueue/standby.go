@@ -1,12 +1,8 @@
 package enqueue
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"sync/atomic"
-
-	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 )
@@ -34,40 +30,4 @@ func awaitStandby(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) error {
 		return nil
 	}
 	return db.ExecTx(ctx, tx, awaitStandbySQL)
-}
-
-// findConfirmedHolders is findHolders in a transaction of its own, which returns once the standby has the holders.
-func findConfirmedHolders(ctx context.Context, db *pgdb.DB, keys []string) (map[string]holder, error) {
-	found, confirms := make(map[string]holder, len(keys)), hasStandby(db)
-	read := readHolders(db, found)
-	steps := []pgdb.Step{{SQL: db.SQL(holdersSQL), Args: []any{keys}, Rows: func(rows pgx.Rows) error { return read(rows) }}}
-	if confirms {
-		steps = append(steps, pgdb.Step{SQL: awaitStandbySQL})
-	}
-	if err := db.Batch(ctx, pgdb.TxOptions{Retry: pgdb.NoRetry}, steps...); err != nil {
-		return nil, err
-	}
-	if !confirms && hasStandby(db) {
-		return findConfirmedHolders(ctx, db, keys)
-	}
-	return found, nil
-}
-
-// transactKeyed is transact for an insert with dedup keys. If held keys make f fail, it waits until the standby has their
-// holders, which a rollback alone would not.
-func transactKeyed(ctx context.Context, db *pgdb.DB, f func(pgdb.Tx) error) error {
-	var refusal error
-	err := transact(ctx, db, func(tx pgdb.Tx) error {
-		refusal = nil
-		err := f(tx)
-		if !hasStandby(db) || !errors.As(err, new(*DuplicateError)) && !errors.As(err, new(*skipError)) {
-			return err
-		}
-		refusal = err
-		if err := db.ExecTx(ctx, tx, `ROLLBACK AND CHAIN`); err != nil { // a pooler keeps the same server
-			return err
-		}
-		return awaitStandby(ctx, db, tx)
-	})
-	return cmp.Or(err, refusal)
 }

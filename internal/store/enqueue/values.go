@@ -13,15 +13,6 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// indexes returns the indexes of a plan's specs, in order.
-func indexes(plan *tree.Plan) []int {
-	all := make([]int, len(plan.Specs))
-	for i := range all {
-		all[i] = i
-	}
-	return all
-}
-
 // parentLink identifies the existing job under which a fan-out's roots are inserted. With nil, they start new trees.
 type parentLink struct {
 	parent int64
@@ -47,10 +38,10 @@ type newJob struct {
 	clock *copyClock // only for COPY
 }
 
-// appendJobs appends the specs at the given indexes. The jobs of one INSERT may come from several plans.
-func appendJobs(jobs []newJob, plan *tree.Plan, at []int, ids []int64, link *parentLink) []newJob {
-	jobs = slices.Grow(jobs, len(at))
-	for _, i := range at {
+// appendJobs appends the specs of a plan. The jobs of one INSERT may come from several plans.
+func appendJobs(jobs []newJob, plan *tree.Plan, ids []int64, link *parentLink) []newJob {
+	jobs = slices.Grow(jobs, len(plan.Specs))
+	for i := range plan.Specs {
 		jobs = append(jobs, newJob{Spec: &plan.Specs[i], index: i, plan: plan, ids: ids, link: link})
 	}
 	return jobs

@@ -18,7 +18,7 @@ func explainDuplicate(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parent tree.
 		return err
 	}
 	text := db.SQL(`SELECT (` + isAncestorSQL + `), EXISTS (` + sameGroupSQL + ` AND r.state = 'running' AND r.id < j.id)`)
-	return errors.Join(err, pgdb.QueryTx(ctx, tx, text, []any{int64(parent), int64(held.ID)}, pgdb.ScanTxRow(&held.Waits, &held.Behind)))
+	return errors.Join(err, pgdb.Queue(ctx, tx, text, []any{int64(parent), int64(held.ID)}, pgdb.ScanTxRow(&held.Waits, &held.Behind)))
 }
 
 // isAncestorSQL reports whether job $2 is job $1 or one of its ancestors. It uses jobs_pkey and takes no locks.

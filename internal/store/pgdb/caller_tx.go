@@ -34,7 +34,7 @@ func WithSavepoint(ctx context.Context, tx Tx, f func(Tx) error) error { return 
 
 // ExecTx expands a statement's placeholders, runs it in tx and ignores its rows.
 func (db *DB) ExecTx(ctx context.Context, tx Tx, text string, args ...any) error {
-	return tx.query(ctx, db.SQL(text), args, DiscardRows)
+	return Queue(ctx, tx, db.SQL(text), args, DiscardRows)
 }
 
 // QueryIDsTx expands the placeholders of a query that takes an array of ids and returns ids, and runs it in tx.
@@ -47,7 +47,7 @@ func (db *DB) QueryIDsTx(ctx context.Context, tx Tx, text string, ids []int64) (
 // ExecSteps runs the steps in tx, one by one, and ignores their rows.
 func ExecSteps(ctx context.Context, tx Tx, steps []Step) error {
 	for _, step := range steps {
-		if err := tx.query(ctx, step.SQL, step.Args, DiscardRows); err != nil {
+		if err := Queue(ctx, tx, step.SQL, step.Args, DiscardRows); err != nil {
 			return err
 		}
 	}

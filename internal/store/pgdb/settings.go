@@ -141,6 +141,9 @@ var currentSettingsSQL = regexp.MustCompile(`set_config\(('\w+'), '[^']*', true\
 
 // WithFixedPlan runs f in the caller's transaction under the fixed plan, then restores the caller's settings.
 func WithFixedPlan(ctx context.Context, tx Tx, f func() error) error {
+	if _, ok := tx.(*pipelineTx); ok { // it has the plan already
+		return f()
+	}
 	var saved string
 	if err := tx.query(ctx, currentSettingsSQL, nil, ScanTxRow(&saved)); err != nil {
 		return err

@@ -33,9 +33,6 @@ type TxOptions struct {
 	// BeforeCommit, if not nil, is called in the transaction once the steps have been read, which costs a round trip. An
 	// error rolls the transaction back.
 	BeforeCommit func(*pgx.Conn) error
-	// Then, if not nil, returns further steps once the others have been read. They are sent with the commit, in a second
-	// round trip. It cannot be combined with BeforeCommit.
-	Then func() []Step
 }
 
 // ShortPoolWait is the PoolWait of transactions that must make progress while handlers occupy the pool.
@@ -53,6 +50,17 @@ func (o TxOptions) begin() string {
 		return `BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY`
 	}
 	return `BEGIN ISOLATION LEVEL READ COMMITTED`
+}
+
+// opening returns a batch that starts the transaction and applies its settings.
+func (o TxOptions) opening() *pgx.Batch {
+	var b pgx.Batch
+	b.Queue(o.begin())
+	b.Queue(o.Settings(), o.SetArgs...)
+	if o.Commit == DurableCommit {
+		b.Queue(durableSQL)
+	}
+	return &b
 }
 
 // Step is one statement of a batch.
@@ -76,13 +84,7 @@ func (db *DB) Batch(ctx context.Context, o TxOptions, steps ...Step) error {
 		if o.Reset != nil {
 			o.Reset()
 		}
-		var b pgx.Batch
-		b.Queue(o.begin())
-		b.Queue(o.Settings(), o.SetArgs...)
-		if o.Commit == DurableCommit {
-			b.Queue(durableSQL)
-		}
-		err := sendAndCommit(ctx, conn, &b, steps, o)
+		err := sendAndCommit(ctx, conn, o.opening(), steps, o)
 		if err != nil {
 			rollback(conn)
 		}
@@ -109,14 +111,11 @@ func (db *DB) Lookup(ctx context.Context, poolWait time.Duration, step Step) err
 }
 
 func sendAndCommit(ctx context.Context, conn *pgx.Conn, b *pgx.Batch, steps []Step, o TxOptions) error {
-	if o.BeforeCommit == nil && o.Then == nil {
+	if o.BeforeCommit == nil {
 		return send(ctx, conn, b, steps, "COMMIT")
 	}
 	if err := send(ctx, conn, b, steps, "SELECT"); err != nil {
 		return err
-	}
-	if o.Then != nil {
-		return send(ctx, conn, &pgx.Batch{}, o.Then(), "COMMIT")
 	}
 	if err := o.BeforeCommit(conn); err != nil {
 		return err
@@ -151,7 +150,7 @@ func BatchInSavepoint(ctx context.Context, tx pgx.Tx, name string, steps ...Step
 }
 
 // RunSteps runs the steps in tx, one by one.
-func RunSteps(ctx context.Context, tx pgx.Tx, steps []Step) error {
+func RunSteps(ctx context.Context, tx Driver, steps []Step) error {
 	for _, step := range steps {
 		rows, err := tx.Query(ctx, step.SQL, step.Args...)
 		if err != nil {

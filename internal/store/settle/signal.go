@@ -44,7 +44,7 @@ func RejectSignal(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, step tree.ID, ac
 	}
 	c := newCollector(1)
 	sql, args, read := db.SQL(rejectSignalSQL), []any{int64(step), actor, text}, pgdb.EachRow(c.readJSON)
-	if t, ok := pgdb.UnwrapPgx(tx); ok {
+	if t, ok := pgdb.DriverOf(tx); ok {
 		reject := pgdb.Step{SQL: sql, Args: args, Rows: func(rows pgx.Rows) error { return read(rows) }}
 		err = pgdb.RunSteps(ctx, t, c.deaths.Watch(db, []int64{int64(step)}, reject))
 	} else {

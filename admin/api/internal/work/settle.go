@@ -259,7 +259,11 @@ func (t *settlement) fanOuts(ctx context.Context, reports []int) (failed []settl
 		}
 	}
 	for _, f := range all {
-		if f.result != nil && f.result.Stopped {
+		switch {
+		case f.result == nil:
+		case f.result.Refusal != nil:
+			failed = append(failed, t.refuse(f.report, failure.OfFanOut(f.Fence.ID, f.result.Refusal)))
+		case f.result.Stopped:
 			failed = append(failed, failure.OutcomeOf(&t.jobs[f.report].Claim, settle.Stopped))
 		}
 	}
@@ -269,7 +273,7 @@ func (t *settlement) fanOuts(ctx context.Context, reports []int) (failed []settl
 // batchFanOuts writes those fan-outs that can share transactions. After an error it leaves the rest to be written alone,
 // which shows whose error it is. The fence makes that safe even if the batch has committed.
 func (t *settlement) batchFanOuts(ctx context.Context, all []*fanOut) {
-	small := slices.DeleteFunc(slices.Clone(all), func(f *fanOut) bool { return !enqueue.CanBatch(f.Plan, t.jobs[f.report].Round > 0) })
+	small := slices.DeleteFunc(slices.Clone(all), func(f *fanOut) bool { return !f.IsSmall() })
 	for len(small) > 0 {
 		var batch []enqueue.FanOutRequest
 		for jobs, bytes := 0, 0; len(batch) < len(small) && jobs < enqueue.MaxBatchJobs && bytes < enqueue.MaxBatchBytes; {
@@ -296,7 +300,7 @@ func (t *settlement) fannedOut(f *fanOut, got *enqueue.FanOutResult) {
 	switch queue := t.jobs[f.report].Queue; {
 	case got.Lost:
 		t.lost[f.Fence] = true
-	case got.Stopped:
+	case got.Stopped, got.Refusal != nil:
 	case slices.Contains(t.worker.Limited, queue):
 		t.wake(append(got.Woken, queue)...)
 	default:

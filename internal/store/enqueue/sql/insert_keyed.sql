@@ -106,5 +106,4 @@ INSERT INTO "coppice".jobs (id,
 		unnest($32::text[]) AS on_lost,
 		unnest($33::integer[]) AS tolerate_count,
 		unnest($34::real[]) AS tolerate_ratio,
-		unnest($35::bigint[]) AS keep_ms) AS n ORDER BY n.dedup_key COLLATE "C" NULLS FIRST, n.id
-	ON CONFLICT (dedup_key) WHERE dedup_key IS NOT NULL DO NOTHING RETURNING id
+		unnest($35::bigint[]) AS keep_ms) AS n ON CONFLICT (dedup_key) WHERE dedup_key IS NOT NULL DO NOTHING RETURNING id
