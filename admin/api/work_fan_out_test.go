@@ -22,13 +22,14 @@ func TestRemoteFanOutsShareATransaction(t *testing.T) {
 	var items []any
 	for i, job := range jobs {
 		child := object{"kind": "task", "queue": "q"}
-		if i == 1 {
-			child["dedup_key"] = "alone"
+		if i == 1 || i == 2 {
+			child["dedup_key"] = "shared"
 		}
 		items = append(items, ending(job, "fan_out", "children", []any{child}))
 	}
 	require.Equal(t, []string{"recorded", "recorded", "recorded", "recorded", "recorded"}, w.settle(items...))
-	f.RequireState(tree.Waiting, jobs[0].ID, jobs[1].ID, jobs[2].ID, jobs[4].ID)
+	f.RequireState(tree.Waiting, jobs[0].ID, jobs[1].ID, jobs[4].ID)
+	require.Contains(t, f.QueryText(`SELECT error FROM coppice.job_errors WHERE job_id = $1`, int64(jobs[2].ID)), `dedup key "shared"`)
 	f.RequireState(tree.Cancelled, jobs[3].ID)
-	require.Equal(t, 2, f.QueryInt(`SELECT count(DISTINCT xmin::text) FROM coppice.jobs WHERE parent_id IS NOT NULL`))
+	require.Equal(t, 1, f.QueryInt(`SELECT count(DISTINCT xmin::text) FROM coppice.jobs WHERE parent_id IS NOT NULL`))
 }

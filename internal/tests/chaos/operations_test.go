@@ -50,7 +50,10 @@ func operations() []operation {
 			return func(st *store.Store) error { return errorOf(st.Settle(s.t.Context(), w, ends)) }
 		}},
 		{name: "fan-out", prepare: fanOutTo(flatTree(1), tree.New(leaf{}, tree.Key("k")))},
-		{name: "batched fan-out", prepare: fanOutTo(flatTree(1), tree.New(leaf{}))},
+		{name: "fan-out that starts over without a duplicate", long: true, prepare: func(s *fixture) storeCall {
+			s.running(tree.New(leaf{}, tree.Dedup("d")))
+			return fanOutTo(flatTree(1), flatTree(1).With(tree.Dedup("d"), tree.OnDuplicate(tree.Skip)))(s)
+		}},
 		{name: "fan-out with dedup keys", long: true, prepare: fanOutTo(flatTree(1), tree.New(leaf{}, tree.Dedup("d")))},
 		{name: "fan-out by COPY", long: true, prepare: fanOutTo(leaves(450)...)},
 		{name: "restore", prepare: restore(store.RestoreOptions{}, (*fixture).stalled)},
