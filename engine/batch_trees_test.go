@@ -11,6 +11,8 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/encryption"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/queues"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -67,4 +69,20 @@ func TestBatchSpansEncryptedTreesThroughRetryAndReopen(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want, got)
 	}
+}
+
+func TestBatchesOfAFairQueueIncludeASmallShare(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := newFixture(t)
+	calls := k.onBatch(engine.BatchConfig{Size: 10, Calls: 1}, echoBatch)
+	k.insertNumbered(100, tree.Share("large"))
+	k.insert(tree.New(task{N: -1}, tree.Share("small")))
+	_, err := queues.SetFair(t.Context(), pgdb.Of(k.Store()), tree.DefaultQueue, true, me())
+	require.NoError(t, err)
+	k.work(engine.WorkerConfig{Queues: map[string]engine.QueueConfig{tree.DefaultQueue: {MaxRunning: 10}}})
+	for call := receive(t, calls); call[0] != -1; call = receive(t, calls) {
+		require.Less(t, call[0], 70, "the small share waits behind the large one")
+	}
+	k.awaitNoJobs()
 }
