@@ -49,11 +49,11 @@ type Job[T any] struct {
 
 // Config configures a collector.
 type Config[T any] struct {
-	Wait   time.Duration
-	Calls  int // 0: no limit
-	Supply func(queue string) Supply
-	Admit  func(T) bool // asked just before a call; false leaves the job out
-	Call   func([]T)    // runs in a goroutine of its own, which it may end
+	Wait   time.Duration             // the longest wait for a batch to fill
+	Calls  int                       // 0: no limit
+	Supply func(queue string) Supply // called with the collector locked
+	Admit  func(T) bool              // asked just before a call; false leaves the job out
+	Call   func([]T)                 // runs in a goroutine of its own, which it may end
 }
 
 // Collector holds the batches of one handler on one worker.
