@@ -87,6 +87,8 @@ func handlerCases() []Case {
 			Name: "batch/go", Title: "4 calls at a time: batches of 100 in 800 slots, against single jobs", Jobs: 20_000, Sleep: 2 * brief,
 			with: all(serves(tree.DefaultQueue, 800), batches(100, 4)), without: all(serves(tree.DefaultQueue, 4), fewer(100)),
 		},
+		clientBatches("batch/python", "Python", wire.Python, "peers/python/coppice_batches.py"),
+		clientBatches("batch/typescript", "TypeScript", wire.TypeScript, "peers/node/coppice-batches.mjs"),
 	}
 }
 

@@ -108,11 +108,11 @@ func (s httpLoop) post(ctx context.Context, path string, body, answer any) error
 	if err != nil {
 		return err
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, s.url+"/api/v1/"+path, bytes.NewReader(text))
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, s.api.URL+"/api/v1/"+path, bytes.NewReader(text))
 	if err != nil {
 		return err
 	}
-	request.Header.Set("Authorization", "Bearer "+s.token)
+	request.Header.Set("Authorization", "Bearer "+s.api.Token)
 	request.Header.Set("Content-Type", "application/json")
 	request.Header.Set("Accept-Encoding", "identity") // Go would ask for gzip
 	response, err := http.DefaultClient.Do(request)

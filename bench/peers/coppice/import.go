@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/coppicehq/coppice/bench/drive"
 	"github.com/coppicehq/coppice/bench/wire"
 )
 
@@ -24,7 +25,7 @@ func (s *system) importRows(ctx context.Context, folder string) (*wire.Figures, 
 	if s.env.Task.Case == "import/keyed" {
 		args = append(args, "--key", "id")
 	}
-	cmd := s.command(ctx, args...)
+	cmd := drive.Coppice(ctx, s.env.Task, args...)
 	began := time.Now()
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("coppice tree insert: %w\n%s", err, out)

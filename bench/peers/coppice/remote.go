@@ -1,15 +1,8 @@
 package main
 
 import (
-	"bufio"
 	"context"
-	"errors"
-	"fmt"
-	"io"
-	"os"
 	"os/exec"
-	"regexp"
-	"strings"
 
 	"github.com/coppicehq/coppice/bench/drive"
 	"github.com/coppicehq/coppice/bench/wire"
@@ -49,24 +42,11 @@ func remoteVariants() []drive.Variant {
 	}
 }
 
-// command returns a call of the coppice command on the task's database.
-func (s *system) command(ctx context.Context, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, s.env.Task.Tools[wire.Command], args...)
-	// None of the user's own settings, such as a schema or encryption keys.
-	for _, setting := range os.Environ() {
-		if !strings.HasPrefix(setting, "COPPICE_") {
-			cmd.Env = append(cmd.Env, setting)
-		}
-	}
-	cmd.Env = append(cmd.Env, "COPPICE_DATABASE_URL="+s.env.Task.Database)
-	return cmd
-}
-
 // served is a system with an API server and a reaper.
 type served struct {
 	*system
-	url, token string
-	stop       func()
+	api  *drive.API
+	stop func()
 }
 
 func serve(ctx context.Context, env drive.Env) (*served, error) {
@@ -75,50 +55,24 @@ func serve(ctx context.Context, env drive.Env) (*served, error) {
 		return nil, err
 	}
 	s := &served{system: opened.(*system)}
-	token, err := s.command(ctx, "token", "create", "bench", "--role", "worker").Output()
-	if err != nil {
-		return nil, fmt.Errorf("create a token: %w", err)
-	}
-	s.token = strings.TrimSpace(string(token))
 	upkeep, err := reaper.New(s.client.Store(), reaper.Config{})
 	if err != nil {
 		return nil, err
 	}
-	server := s.command(ctx, "serve", "--listen", "127.0.0.1:0")
-	log, err := server.StderrPipe()
-	if err != nil {
+	if s.api, err = drive.ServeAPI(ctx, env.Task); err != nil {
 		return nil, err
 	}
-	if err := server.Start(); err != nil {
-		return nil, err
-	}
-	s.stop = func() { _, _, _ = upkeep.Stop(ctx), server.Process.Kill(), server.Wait() }
-	if s.url, err = awaitAddress(log); err == nil {
-		err = upkeep.Start()
-	}
-	if err != nil {
+	s.stop = func() { _ = upkeep.Stop(ctx) }
+	if err := upkeep.Start(); err != nil {
 		s.Close()
 		return nil, err
 	}
 	return s, nil
 }
 
-// awaitAddress reads the server's log until it has the URL, and passes the rest on.
-func awaitAddress(log io.Reader) (string, error) {
-	announcement := regexp.MustCompile(`^serving .* at (http://127\.0\.0\.1:\d+)/`)
-	var seen []string
-	for lines := bufio.NewScanner(log); lines.Scan(); {
-		if m := announcement.FindStringSubmatch(lines.Text()); m != nil {
-			go func() { _, _ = io.Copy(os.Stderr, log) }()
-			return m[1], nil
-		}
-		seen = append(seen, lines.Text())
-	}
-	return "", errors.New("coppice serve did not start: " + strings.Join(seen, "\n"))
-}
-
 func (s *served) Close() {
 	s.stop()
+	s.api.Close()
 	s.system.Close()
 }
 
@@ -131,7 +85,6 @@ type scripted struct {
 // WorkerCommand returns the call of the script.
 func (s scripted) WorkerCommand(ctx context.Context) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, s.interpreter, s.script)
-	cmd.Env = append(os.Environ(), "COPPICE_API_URL="+s.url, "COPPICE_API_TOKEN="+s.token,
-		"PYTHONPATH=../clients/python/src")
+	cmd.Env = s.api.ClientEnvironment()
 	return cmd
 }
