@@ -129,7 +129,8 @@ func Check(db *pgdb.DB, d Delivery) error {
 func Send(ctx context.Context, db *pgdb.DB, to tree.ID, d Delivery, dryRun bool) (r Receipt, e Effects, err error) {
 	m, err := newMessage(db, d)
 	if err == nil {
-		err = db.Transact(ctx, pgdb.TxOptions{LockWait: pgdb.LongWait, Retry: pgdb.RetryLockTimeouts}, func(tx pgx.Tx) (err error) {
+		o := pgdb.TxOptions{Plan: pgdb.CachedPlan, LockWait: pgdb.LongWait, Retry: pgdb.RetryLockTimeouts}
+		err = db.Transact(ctx, o, func(tx pgx.Tx) (err error) {
 			r, e, err = session{db, pgdb.PgxTx(tx)}.send(ctx, to, m, dryRun)
 			return err
 		})

@@ -87,6 +87,8 @@ func TestFrequentStatementsUseCachedPlans(t *testing.T) {
 
 		insert(tree.New(storetest.Task{}, tree.Group("g"), tree.Limit("l")))
 		settle(storetest.Completed(claim()))
+
+		require.NoError(t, signalNewJob(k, s))
 	}
 	rows, err := s.Pool().Query(ctx, `SELECT statement FROM pg_prepared_statements WHERE custom_plans > 5 AND statement LIKE '%.jobs %'`)
 	require.NoError(t, err)
@@ -176,6 +178,7 @@ func TestPlansCachedOnSmallTablesDoNotScanLargeOnes(t *testing.T) {
 			k.MustSettle(w, storetest.Completed(&k.MustClaim(w, tree.DefaultQueue, 1)[0]))
 			return err
 		},
+		"signal": func() error { return signalNewJob(k, s) },
 		"seal": func() error {
 			_, err := s.SealJob(ctx, k.MustInsert(storetest.OpenParent())[0], storetest.Actor())
 			return err
@@ -212,6 +215,12 @@ func TestPlansCachedOnSmallTablesDoNotScanLargeOnes(t *testing.T) {
 		}
 	}
 	require.Greater(t, k.QueryInt(`SELECT least(pg_relation_size('coppice.jobs'), pg_relation_size('coppice.dead_jobs')) / 8192`), 1_000)
+}
+
+func signalNewJob(k *storetest.Fixture, s *store.Store) error {
+	id := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("held")).Add(tree.WaitFor("go", time.Hour)))[0]
+	_, err := s.SendSignal(k.T.Context(), id, store.Delivery{Name: "go", Actor: "ann"})
+	return err
 }
 
 // cachedPlanOf executes a statement with the plan that the store's connection has cached, and rolls it back.
