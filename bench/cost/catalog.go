@@ -96,6 +96,10 @@ func treeCases() []Case {
 	const jobs = 10_000
 	return []Case{
 		{Name: "fanout/dedup", Title: "Dedup keys in fan-outs of 5", Jobs: jobs, both: fanOuts(5), with: ownKeys(tree.Dedup)},
+		{
+			Name: "fanout/held", Title: "The same, with 5 more children that are duplicates", Jobs: jobs,
+			both: fanOuts(5), with: all(ownKeys(tree.Dedup), heldKeys),
+		},
 		{Name: "tree/deadline", Title: "A `Deadline` on trees of 5", Jobs: jobs, both: trees(5), with: onParents(tree.Deadline(time.Hour))},
 		{
 			Name: "tree/failure", Title: "An unused failure job on trees of 5", Jobs: jobs,

@@ -110,7 +110,11 @@ func (t *trial) registerSingle(handlers *engine.Registry) error {
 func (t *trial) registerParents(handlers *engine.Registry) {
 	engine.MustWork(handlers, func(_ context.Context, j *engine.Job[parent]) (engine.None, error) {
 		t.startClock()
-		return engine.None{}, engine.FanOut(t.children(j.Args)...)
+		children := t.children(j.Args)
+		if t.duplicates != nil {
+			children = append(children, t.duplicates[j.Args.From:j.Args.To]...)
+		}
+		return engine.None{}, engine.FanOut(children...)
 	})
 	engine.MustFinalize(handlers, func(_ context.Context, j *engine.Job[parent], kids *engine.Children) (engine.None, error) {
 		if want := j.Args.To - j.Args.From; kids.Completed != want {

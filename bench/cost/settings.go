@@ -20,6 +20,18 @@ func oneTree(t *trial) { t.perTree = t.jobs }
 
 func fanOuts(children int) setting { return func(t *trial) { t.perTree, t.fanOut = children, true } }
 
+// heldKeys adds as many children again to each fan-out, which are skipped because other jobs hold their dedup keys.
+func heldKeys(t *trial) {
+	for n := range t.jobs {
+		key := tree.Dedup("held " + strconv.Itoa(n))
+		t.duplicates = append(t.duplicates, tree.New(other{}, tree.Queue("unserved"), key, tree.OnDuplicate(tree.Skip)))
+	}
+	t.prepare = append(t.prepare, func(ctx context.Context) error {
+		_, err := t.client.InsertMany(ctx, t.duplicates...)
+		return err
+	})
+}
+
 // perJob gives each job an option that depends on its number.
 func perJob(option func(n int) tree.Option) setting {
 	return func(t *trial) { t.options = append(t.options, option) }
