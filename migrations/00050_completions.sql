@@ -52,9 +52,12 @@ $$ DECLARE
   wakes jsonb := '{}';
 BEGIN
   -- At other isolation levels, the caller expects a serialization failure now. It may also reuse a dedup key before the commit.
+  -- If the deferred trigger did not fire, the caller's writes would commit without the job.
   IF TG_WHEN = 'BEFORE' AND NEW.parent_id IS NOT NULL AND current_setting('transaction_isolation') LIKE 'read %'
     AND current_setting('session_replication_role') <> 'replica' THEN
-    SELECT claim_seq = NEW.claim_seq AND worker_id = NEW.worker_id AND dedup_key IS NULL INTO NEW.deferred FROM jobs WHERE id = NEW.job_id;
+    SELECT claim_seq = NEW.claim_seq AND worker_id = NEW.worker_id AND dedup_key IS NULL
+      AND EXISTS (SELECT FROM pg_trigger WHERE tgrelid = TG_RELID AND tgname = 'write_completion_at_commit' AND tgenabled IN ('O', 'A'))
+    INTO NEW.deferred FROM jobs WHERE id = NEW.job_id;
     IF NEW.deferred THEN
       path := set_config('search_path', callers_path, true);
       RETURN NEW;

@@ -158,8 +158,12 @@ func (d *diagnoser) checkTriggers(ctx context.Context) error {
 	suppressed := false
 	for _, want := range d.want.triggers {
 		table := d.db.QuotedSchema() + "." + want.table
+		effect := triggerEffect
+		if want.table == "completions" {
+			effect = "so CompleteTx fails or is slow"
+		}
 		report := func(state, remedy, sql string) {
-			d.problem("trigger", fmt.Sprintf("trigger %s on %s %s, %s", want.name, table, state, triggerEffect), remedy, sql)
+			d.problem("trigger", fmt.Sprintf("trigger %s on %s %s, %s", want.name, table, state, effect), remedy, sql)
 		}
 		enable := "ALTER TABLE " + table + " ENABLE TRIGGER " + want.name
 		switch i := slices.IndexFunc(have, func(t trigger) bool { return t.Name == want.name }); {

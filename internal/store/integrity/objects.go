@@ -48,7 +48,7 @@ func schemaObjects(quoted string) (all objects) {
 		}
 		all.indexes = append(all.indexes, object{m[3], m[4], statement(m[1] + how + m[2])})
 	}
-	for _, m := range find(`(?m)^CREATE (?:OR REPLACE )?TRIGGER (\w+) [^;]*? ON "s"\.(\w+)[^;]*`) {
+	for _, m := range find(`(?m)^CREATE (?:OR REPLACE |CONSTRAINT )?TRIGGER (\w+) [^;]*? ON "s"\.(\w+)[^;]*`) {
 		all.triggers = slices.DeleteFunc(all.triggers, func(o object) bool { return o.name == m[1] && o.table == m[2] })
 		all.triggers = append(all.triggers, object{m[1], m[2], statement(m[0])})
 	}

@@ -109,6 +109,7 @@ func TestChildCompletesOnceUnderTheCallersSettings(t *testing.T) {
 		CREATE TRIGGER see AFTER DELETE ON coppice.jobs FOR EACH ROW EXECUTE FUNCTION see()`)
 	for _, setup := range []string{
 		``, `SET CONSTRAINTS ALL IMMEDIATE`, `SET TRANSACTION ISOLATION LEVEL SERIALIZABLE`, `CREATE TEMP TABLE jobs () ON COMMIT DROP`,
+		`ALTER TABLE coppice.completions DISABLE TRIGGER write_completion_at_commit`,
 	} {
 		parent, claims := k.run(storetest.ParentOf(1, "parents"))
 		tx := k.begin(setup)
@@ -122,7 +123,7 @@ func TestChildCompletesOnceUnderTheCallersSettings(t *testing.T) {
 		k.RequireState(tree.Ready, parent)
 	}
 
-	require.Equal(t, 4, k.QueryInt(`SELECT count(*) FROM coppice.completions`), "wake-ups that nobody has read")
+	require.Equal(t, 5, k.QueryInt(`SELECT count(*) FROM coppice.completions`), "wake-ups that nobody has read")
 	k.ExpireLease(k.w)
 	k.MustRescue(10)
 	k.lookUp(true)
