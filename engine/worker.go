@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/engine/internal/ctxerr"
 	"github.com/coppicehq/coppice/engine/internal/logwriter"
 	"github.com/coppicehq/coppice/engine/internal/settler"
+	"github.com/coppicehq/coppice/engine/internal/txcheck"
 	"github.com/coppicehq/coppice/internal/store/joblog"
 	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/tree"
@@ -65,6 +66,7 @@ func NewWorker(client *Client, reg *Registry, config WorkerConfig) (*Worker, err
 	}
 	env := newWorkerEnv(client, config)
 	env.store = bridge.NewDatabase(client.db)
+	env.commits = txcheck.New(client.db)
 	env.stats = newStatsWriter(client.db, config.Logger)
 	env.jobLogs = logwriter.New(config.Logger, func(ctx context.Context, logs []joblog.Entry) error { return env.store.SaveLogs(ctx, logs) })
 	w := &Worker{env: env, lifecycle: newLifecycle(), cascader: cascader.New(client.db, config.Logger, client.notify)}

@@ -39,7 +39,7 @@ type workerEnv struct {
 func newWorkerEnv(client *Client, config WorkerConfig) *workerEnv {
 	return &workerEnv{
 		client: client, config: config, logs: newWorkerLogs(config.Logger), held: newHeldClaims(), created: time.Now(), renew: newTrigger(),
-		reports: &outcomeReporter{client: client}, commits: txcheck.New(client.db),
+		reports: &outcomeReporter{client: client},
 	}
 }
 
