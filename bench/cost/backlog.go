@@ -148,9 +148,10 @@ func largeTenant(sleep time.Duration, options ...tree.Option) setting {
 // deadTreeSize is the number of jobs without children in each dead tree.
 const deadTreeSize = 10
 
-// copyDeadSQL adds $1 copies of the only dead tree, with ids in steps of 100. It scans the table, and takes no locks.
-const copyDeadSQL = `INSERT INTO coppice.dead_jobs SELECT copy.*
-	FROM generate_series(100, 100 * $1::bigint, 100) AS step, coppice.dead_jobs AS d,
+// copyDeadSQL adds $1 copies of the only dead tree, with ids in steps of 100. It scans the table once, and takes no locks.
+const copyDeadSQL = `WITH original AS MATERIALIZED (SELECT d, id, root_id, parent_id FROM coppice.dead_jobs AS d)
+	INSERT INTO coppice.dead_jobs SELECT copy.*
+	FROM generate_series(100, 100 * $1::bigint, 100) AS step, original,
 		jsonb_populate_record(d, jsonb_build_object('id', id + step, 'root_id', root_id + step, 'parent_id', parent_id + step)) AS copy`
 
 // deadTrees fills the dead-letter queue with the backlog. It copies one tree, because failing each job would take minutes.
