@@ -86,7 +86,7 @@ class BatchesTest(Case):
             invalid, unsent, good = self.many([{"n": "x"}, {"n": 0}, {"n": 2}])
             self.assertEqual([self.dead(invalid).reason, self.dead(unsent).reason, self.wait(good)], ["undecodable", "bad_result", 2])
             self.wait(tree)
-            self.assertEqual([row.result for row in coppice.Client(token=os.environ["TEST_VIEWER_TOKEN"]).results(tree)], [10, 11])
+            self.assertEqual([row["result"] for row in coppice.Client(token=os.environ["TEST_VIEWER_TOKEN"]).results(tree)], [10, 11])
             eventually(lambda id=unsent: "term 0" in str(admin(f"/jobs/{id}/logs")))
             self.assertNotIn("term 2", str(admin(f"/jobs/{unsent}/logs")))
 
@@ -178,6 +178,13 @@ class BatchesTest(Case):
         self.start(worker)
         self.assertEqual(len(set(self.results(ids))), 2)
         eventually(lambda: sorted(admin(f"/jobs/{id}")["state"] for id in slow) == ["ready", "ready", "running"])
+
+    def test_a_single_job_does_not_start_a_batch_early(self):
+        ids, alone = self.many(range(3)), self.insert(max_attempts=1)
+        self.start(self.batching(sizes, processes=1))
+        self.wait(alone)
+        self.insert()
+        self.assertEqual(self.results(ids), [4] * 3)
 
     def test_outcomes_of_a_call(self):
         for handler, outcomes, error in (

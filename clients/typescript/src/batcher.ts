@@ -69,12 +69,13 @@ export class Batcher {
   /** Yields the calls to start, while there is `room`. `full` means that no slot is free. */
   *due(room: () => boolean, full: boolean, stopping: boolean): Iterable<Attempt> {
     this.nextDue = Infinity;
+    const queued = this.settings.isolated && this.#waiting.size > this.#open.size; // a call that is due can use the process
     for (const waiting of this.#waiting) {
       if (!room()) return;
       const { collector } = waiting;
       if (collector && collector.running >= collector.calls) continue;
       // Without a free slot, half of the jobs start. If all did, batches with many keys would shrink to one job.
-      const flush = stopping || (full && collector && collector.surplus > 0);
+      const flush = stopping || (full && !queued && collector && collector.surplus > 0);
       if (waiting.due > now() && !flush) this.nextDue = Math.min(this.nextDue, waiting.due);
       else if (this.#prune(waiting, false)) yield this.#begin(waiting);
     }

@@ -165,6 +165,15 @@ test("processes count jobs, and give back those that wait", async (t) => {
   await eventually(async () => (await states()).sort().join() === "ready,ready,running");
 });
 
+test("a single job does not start a batch early", async (t) => {
+  const { insert, launch, many, results, wait } = setUp(t);
+  const [ids, alone] = [await many([1, 2, 3]), await insert({ max_attempts: 1 })];
+  launch({ processes: 1 }, `worker.handlerBatch("task", { size: 4, wait: 3600 }, ${sizes.toString()}).run();`);
+  await wait(alone);
+  await insert();
+  deepEqual(await results(ids), [4, 4, 4]);
+});
+
 test("the outcomes of a call", async () => {
   const cases: [(jobs: Job[]) => unknown, string, RegExp][] = [
     [() => new Map().set(1, undefined).set(9, 9), "complete,retry", /no outcome/],

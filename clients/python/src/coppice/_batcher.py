@@ -67,7 +67,7 @@ class Batcher:
 
     def submit(self, attempts: list[Attempt]) -> None:
         if attempts and self._settings.processes:
-            self._width = max(self._width if self._open else 1, *map(self._limit, attempts))
+            self._width = max(self._width, *map(self._limit, attempts))  # in time for the next claim
         self._events.put(lambda: self._add(attempts))
 
     def supervise(self, running: list[Attempt]) -> None:
@@ -106,6 +106,8 @@ class Batcher:
 
     def _add(self, attempts: list[Attempt]) -> None:
         self._jobs += len(attempts)
+        if attempts and self._settings.processes:
+            self._width = max(self._width if self._open else 1, *map(self._limit, attempts))
         for attempt in attempts:
             if options := self._settings.batches.get(attempt.handler_key):
                 self._join(attempt, options)
@@ -166,7 +168,8 @@ class Batcher:
     def _start_due(self) -> float:
         """Returns the seconds until it should be called again."""
         now, pause, calls = time.monotonic(), 60.0, []
-        full = self._jobs >= self.slots
+        queued = self._settings.processes and len(self._waiting) > len(self._open)  # a call that is due can use the process
+        full = self._jobs >= self.slots and not queued
         for waiting in list(self._waiting):
             options = waiting.options
             if len(self._calls) >= self._inner.slots:
