@@ -17,10 +17,10 @@ import (
 
 // Config is what a [Writer] needs of its worker.
 type Config struct {
-	Store          func() bridge.Store
-	Worker         func() tree.WorkerID
-	Stopping       func() bool
-	Lease          time.Duration
+	Store          func() bridge.Store         // a test may replace it later
+	Worker         func() tree.WorkerID        // its current id
+	Stopping       func() bool                 // whether it is stopping
+	Lease          time.Duration               // how long failures are retried
 	Timeout, Delay func(try int) time.Duration // of a try, counted from 0, and after it
 }
 

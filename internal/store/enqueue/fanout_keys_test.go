@@ -191,3 +191,19 @@ func TestJobThatExpectsASignalIsMarkedByItsFanOut(t *testing.T) {
 	require.NoError(t, storetest.ErrorOf(enqueue.FanOut(t.Context(), pgdb.Of(k.Store), w, r.Fence, r.Plan)))
 	require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.jobs j WHERE `+jobsql.FannedOut))
 }
+
+// A fan-out keeps its plans, so they must suit any table.
+func TestFanOutFindsHoldersByIndex(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	k.Exec(`ANALYZE coppice.jobs; INSERT INTO coppice.jobs (id, root_id, state, queue, kind, args, dedup_key)
+		SELECT i, i, 'ready', 'q', 'k', '{}', n FROM (SELECT nextval('coppice.job_ids') AS i, n FROM generate_series(1, 10000) n) ids`)
+	s, r := k.WithRecorder()
+	require.Error(t, mustBatch(t, s, w, fanOutRequest(k, w, nil, storetest.Deduped("7")))[0].Refusal)
+	require.Contains(t, r.StatementNames(), "key holders")
+	for text, pages := range k.PagesOf(r.Sent) {
+		require.Less(t, pages, 100, text)
+	}
+}

@@ -44,7 +44,7 @@ func Flush(ctx context.Context, tx Tx) error {
 // Driver is a pgx connection or transaction.
 type Driver interface {
 	querier
-	CopyFrom(ctx context.Context, table pgx.Identifier, columns []string, rows pgx.CopyFromSource) (int64, error)
+	CopyFrom(ctx context.Context, table pgx.Identifier, columns []string, rows pgx.CopyFromSource) (int64, error) // runs COPY
 }
 
 // DriverOf gives direct access to tx, if it uses pgx. Nothing may be queued when the result is used.
