@@ -44,14 +44,13 @@ type queueFairRequest struct {
 func setQueueFair(ctx context.Context, c *call, in *queueInput[queueFairRequest]) (view.QueueFair, error) {
 	q, by, err := c.queueChange(ctx, in.Name, in.Body.Reason)
 	out := view.QueueFair{Queue: in.Name, Fair: in.Body.Fair, Changed: q.Fair != in.Body.Fair}
-	if err != nil || in.Body.DryRun {
-		return out, err
+	if err == nil && !in.Body.DryRun {
+		out.Changed, err = c.store.SetQueueFair(ctx, in.Name, out.Fair, by)
 	}
 	command := "coppice queue fair " + shell.Quote(in.Name)
 	if !out.Fair {
 		command += " --off"
 	}
-	out.Changed, err = c.store.SetQueueFair(ctx, in.Name, out.Fair, by)
 	switch {
 	case pgdb.IsPermissionDenied(err):
 		err = problemForbidden.errorf("the server's database role may not change indexes; with the role that runs the migrations, run: %s", command)

@@ -47,7 +47,7 @@ func TestTheReadRoleRunsEveryReadingCommand(t *testing.T) {
 	t.Parallel()
 	f := newRoleFixture(t, testroles.Read)
 	f.permitted(
-		"audit", "migrate status", "worker list", "limit list", "queue list", "queue retention media", "reaper status",
+		"audit", "migrate status", "worker list", "limit list", "queue list", "queue shares media", "queue retention media", "reaper status",
 		"job list", "job show 6", "job show 2", "job explain 5", "job explain 7",
 		"tree list", "tree list --finished", "tree list --stalled", "tree show 1", "tree explain 1", "tree watch 19",
 		"dlq list", "dlq list --text boom", "dlq list --parent 1", `dlq list --args {"a":1}`,

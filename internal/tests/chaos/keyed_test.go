@@ -19,6 +19,17 @@ import (
 // The test kills workers during keyed claims.
 func TestGroupsAndLimitsHoldWhenWorkersAreKilled(t *testing.T) {
 	t.Parallel()
+	killDuringKeyedClaims(t, false)
+}
+
+// The queue is fair, except for a moment after each kill, and some jobs have no group or limit.
+func TestAFairQueueLosesNoJobWhenWorkersAreKilled(t *testing.T) {
+	t.Parallel()
+	killDuringKeyedClaims(t, true)
+}
+
+func killDuringKeyedClaims(t *testing.T, fair bool) {
+	t.Helper()
 	db := testdb.New(t)
 	_, err := db.Pool.Exec(t.Context(), `
 		CREATE TABLE over (what text NOT NULL);
@@ -46,6 +57,12 @@ func TestGroupsAndLimitsHoldWhenWorkersAreKilled(t *testing.T) {
 			if n%6 == 0 {
 				options = append(options, tree.Limit("l"))
 			}
+			if fair && n%5 == 0 {
+				options = nil
+			}
+			if fair && n%7 > 0 {
+				options = append(options, tree.Share(fmt.Sprint(n%53)))
+			}
 			nodes[i] = tree.New(leaf{2_000}, withRetries(options...)...)
 		}
 		_, err := client.InsertMany(t.Context(), nodes...)
@@ -54,10 +71,17 @@ func TestGroupsAndLimitsHoldWhenWorkersAreKilled(t *testing.T) {
 	}
 	defer startReaper(t, client)()
 	killed := &fault{t: t, name: "a worker is killed during claims of groups and limits", pool: db.Pool}
+	if fair {
+		killed.name = "a worker is killed during claims of a fair queue"
+	}
 	j := newJournal(t)
 	workers := &workerGroup{t: t, url: db.URL, env: []string{j.env()}}
 	for range byMode(4, 25) {
 		workers.fill(2)
+		for _, on := range []bool{false, fair} {
+			_, err := client.Store().SetQueueFair(t.Context(), tree.DefaultQueue, on, by)
+			require.NoError(t, err)
+		}
 		workers.awaitBusy(db.Pool, `true`, more)
 		time.Sleep(time.Duration(rand.IntN(300)) * time.Millisecond) // kill at a random moment
 		workers.kill(killed)

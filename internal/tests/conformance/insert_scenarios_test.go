@@ -95,8 +95,9 @@ func optionScenarios() []insertScenario {
 		scenario("data", 1, job(`"tags":["b","a b","{c,}"],"meta":{"trace":"007"},"keep_for":"48h"`,
 			tree.Tags("b", "a b", "{c,}"), tree.Meta("trace", "007"), tree.KeepFor(48*time.Hour))),
 		scenario("tree", 6,
-			job(`"on_dead":"fail","deadline":"5h","max_running":2,"subject":"user:7","origin":"checkout","queue":"reports"`,
+			job(`"on_dead":"fail","deadline":"5h","max_running":2,"subject":"user:7","origin":"checkout","share":"acme","queue":"reports"`,
 				tree.OnDead(tree.Fail), tree.Deadline(5*time.Hour), tree.MaxRunning(2), tree.Subject("user:7"), tree.Origin("checkout"),
+				tree.Share("acme"),
 				tree.Queue("reports"),
 			).above(
 				job(`"key":"eu","tolerate":1`, tree.Key("eu"), tree.Tolerate(1)).above(withArgs("1"), withArgs("2")),

@@ -52,6 +52,8 @@ func runScenarios() []runScenario {
 		{"logs", jobLogs},
 		{"group in order", groupInOrder},
 		{"diamond", diamond},
+		{"shares", inheritedShares},
+		{"fair queue", fairQueue},
 		{"failure job", failureJob},
 		{"once-only steps", onceOnlySteps},
 		{"killed in a step", killedInAStep},
@@ -91,6 +93,7 @@ func TestRunEncrypted(t *testing.T) {
 	c.startAll(t)
 	runAll(t, c, runPaths(), []runScenario{
 		{"encrypted payloads", encryptedPayloads}, {"diamond", diamond}, {"failure job", failureJob}, {"once-only steps", onceOnlySteps},
+		{"shares", inheritedShares},
 	})
 }
 

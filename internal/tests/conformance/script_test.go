@@ -73,6 +73,7 @@ type facts struct {
 	Key         string            `json:"key"`
 	Priority    int               `json:"priority"`
 	Attempt     int               `json:"attempt"`
+	Share       string            `json:"share,omitempty"`
 	MaxAttempts int               `json:"max_attempts"`
 	Round       int               `json:"round"`
 	Finalizer   bool              `json:"finalizer"`
@@ -228,6 +229,9 @@ func (a anyArgs) Kind() string { return a.kind }
 
 func (d document) node(options ...tree.Option) *tree.Node {
 	options = append(options, tree.Priority(d.Priority), tree.Tags(d.Tags...))
+	if d.Share != "" {
+		options = append(options, tree.Share(d.Share))
+	}
 	if d.Queue != "" {
 		options = append(options, tree.Queue(d.Queue))
 	}

@@ -66,6 +66,7 @@ func TestConsole(t *testing.T) {
 		{"a move out of an archived queue must be forced", testArchiveAndForcedMove},
 		{"dead letters show their impact", testImpact},
 		{"a tree's limit is shown and changed", testTreeLimit},
+		{"a queue shows its shares and becomes fair", testShares},
 		{"encrypted args are named, and not edited without keys", testEncrypted},
 		{"a running job can be rescued", testRescue},
 		{"an open parent can be sealed", testSeal},

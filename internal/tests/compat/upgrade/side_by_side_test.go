@@ -32,6 +32,7 @@ func TestUpgradeFromTheSecondRelease(t *testing.T) { //nolint:tparallel // see t
 		"its programs keep running through the migration": sharedPipelines,
 		"it leaves newer bulk operations alone":           reservedBulks,
 		"it sets the retention of an archived queue":      archivedRetention,
+		"it works on fair queues":                         fairQueues,
 		"its examples work with the new command":          releasedExamples,
 		"its reaper purges no queue that requires archiving": func(old, current site) {
 			archivedQueues(old.t, old.db, old.bin, current.bin)
