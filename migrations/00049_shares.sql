@@ -1,6 +1,12 @@
+-- The field share of documents, which children and failure jobs inherit. Older reapers keep the rows of fair queues.
+
 -- +goose Up
 -- +goose ENVSUB ON
 COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 49; oldest program version 1';
+SET LOCAL lock_timeout = '150ms';
+CREATE OR REPLACE TRIGGER keep_settings BEFORE DELETE ON "${COPPICE_SCHEMA:-coppice}".queues FOR EACH ROW
+  WHEN ((OLD.archive OR OLD.fair OR OLD.keep_logs IS NOT NULL) AND current_query() LIKE '%dead_floor IS NULL%')
+  EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".require_archive();
 SET LOCAL check_function_bodies = off;
 
 -- +goose StatementBegin
@@ -282,6 +288,10 @@ END $$;
 
 -- +goose Down
 COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 48; oldest program version 1';
+SET LOCAL lock_timeout = '150ms';
+CREATE OR REPLACE TRIGGER keep_settings BEFORE DELETE ON "${COPPICE_SCHEMA:-coppice}".queues FOR EACH ROW
+  WHEN ((OLD.archive OR OLD.keep_logs IS NOT NULL) AND current_query() LIKE '%dead_floor IS NULL%')
+  EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".require_archive();
 SET LOCAL check_function_bodies = off;
 
 -- +goose StatementBegin

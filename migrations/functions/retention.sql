@@ -49,7 +49,7 @@ END $$;
 
 -- Older reapers remove the row of an idle queue that has none of the settings that they know.
 CREATE TRIGGER keep_settings BEFORE DELETE ON coppice.queues FOR EACH ROW
-  WHEN ((OLD.archive OR OLD.keep_logs IS NOT NULL) AND current_query() LIKE '%dead_floor IS NULL%')
+  WHEN ((OLD.archive OR OLD.fair OR OLD.keep_logs IS NOT NULL) AND current_query() LIKE '%dead_floor IS NULL%')
   EXECUTE FUNCTION coppice.require_archive();
 
 CREATE TRIGGER require_archive BEFORE INSERT ON coppice.audit FOR EACH ROW
