@@ -73,7 +73,6 @@ type facts struct {
 	Key         string            `json:"key"`
 	Priority    int               `json:"priority"`
 	Attempt     int               `json:"attempt"`
-	Share       string            `json:"share,omitempty"`
 	MaxAttempts int               `json:"max_attempts"`
 	Round       int               `json:"round"`
 	Finalizer   bool              `json:"finalizer"`
@@ -213,6 +212,7 @@ type document struct {
 	Args        script            `json:"args"`
 	Queue       string            `json:"queue,omitempty"`
 	Key         string            `json:"key,omitempty"`
+	Share       string            `json:"share,omitempty"`
 	MaxAttempts int               `json:"max_attempts,omitempty"`
 	Priority    int               `json:"priority,omitempty"`
 	Tags        []string          `json:"tags,omitempty"`
