@@ -2,6 +2,7 @@ package engine
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/claim"
@@ -11,11 +12,13 @@ import (
 // intake lets a fetcher take jobs that were claimed outside its claimer (docs/internals/claim.md, Handovers).
 type intake struct {
 	inFlight chan struct{} // cap 1: full from a reservation until its jobs are recorded
+	claimDue atomic.Bool   // the claimer is waiting only for a slot
 
 	mu      sync.Mutex // protects following fields
 	drained bool       // the last claim took all the jobs that it could, so none is waiting for a slot
 	asked   int        // free slots that the claim in flight may fill
 	closed  bool       // the slots take no more jobs
+
 }
 
 // beginClaim fits a request to the slots that are not reserved, and keeps reservations from those that it may fill.
@@ -42,12 +45,25 @@ func (f *fetcher) closeIntake() {
 }
 
 // reserve sets aside up to n free slots, and returns their number. Unless that is 0, receive must be called. One slot is
-// always left to the claimer, whose next claim thus shows whether other jobs are waiting.
-func (f *fetcher) reserve(n int) int {
+// left to the claimer, whose next claim thus shows whether other jobs are waiting.
+func (f *fetcher) reserve(n int) int { return f.reserveSlots(n, false) }
+
+// reserveAfter is reserve for the successors of ended jobs. Short ones leave the claimer's slot only if a claim is due, and
+// may share slots with a claim in flight, which will probably not fill them.
+func (f *fetcher) reserveAfter(n int) int {
+	mean := time.Duration(f.meanRun.Load())
+	return f.reserveSlots(n, mean > 0 && mean <= prefetchWork)
+}
+
+func (f *fetcher) reserveSlots(n int, short bool) int {
 	in := &f.intake
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	n = min(n, f.slots-int(f.held.Load())-max(in.asked, 1))
+	leave := max(in.asked, 1)
+	if short && (in.asked > 0 || !in.claimDue.Load() && !f.woken.Load()) {
+		leave = 0
+	}
+	n = min(n, f.slots-int(f.held.Load())-leave)
 	if n <= 0 || !in.drained || in.closed || f.suspended() || f.set.stopping.Load() {
 		return 0
 	}
@@ -100,18 +116,18 @@ func (s *fetcherSet) Reserve(batch []settle.Outcome) (handovers []*claim.Handove
 	if len(batch) >= settle.MinLocated {
 		return nil
 	}
-	groups := map[string][]string{}
+	ended := map[string][]*settle.Outcome{}
 	for i := range batch {
 		if o := &batch[i]; settle.MayHandOver(o) {
-			groups[o.Queue] = append(groups[o.Queue], o.Keys.Group)
+			ended[o.Queue] = append(ended[o.Queue], o)
 		}
 	}
-	if len(groups) == 0 || s.settler.Full(len(s.byQueue)*maxBacklog) {
+	if len(ended) == 0 || s.settler.Full(len(s.byQueue)*maxBacklog) {
 		return nil
 	}
-	for queue, keys := range groups {
-		if n := s.byQueue[queue].reserve(len(keys)); n > 0 {
-			handovers = append(handovers, &claim.Handover{Queue: queue, WorkKinds: s.claimWork, FinalizeKinds: s.claimFinalize, Groups: keys[:n]})
+	for queue, outcomes := range ended {
+		if n := s.byQueue[queue].reserveAfter(len(outcomes)); n > 0 {
+			handovers = append(handovers, settle.NewHandover(outcomes[:n], s.claimWork, s.claimFinalize))
 		}
 	}
 	return handovers
@@ -124,7 +140,7 @@ func (s *fetcherSet) Receive(handovers []*claim.Handover, err error, within time
 		if time.Duration(f.meanRun.Load()) < within {
 			quick += len(h.Jobs)
 		}
-		f.receive(len(h.Groups), h.Jobs, err)
+		f.receive(len(h.Ended), h.Jobs, err)
 	}
 	return quick
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"runtime"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -133,4 +134,23 @@ func TestHandedOverJobMakesTheWorkerHealthyAgain(t *testing.T) {
 	require.Error(t, health.err())
 	f.receive(f.reserve(1), []claim.Claim{{Fence: jobsql.Fence{ID: 2, Seq: 1}}}, nil)
 	require.NoError(t, health.err())
+}
+
+func TestSlotsForSuccessors(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		change func(*fetcher)
+		want   int
+	}{
+		"short jobs":           {change: func(*fetcher) {}, want: 10},
+		"long jobs":            {change: func(f *fetcher) { f.meanRun.Store(int64(time.Second)) }, want: 9},
+		"after a wake-up":      {change: (*fetcher).wake, want: 9},
+		"a claim is due":       {change: func(f *fetcher) { f.intake.claimDue.Store(true) }, want: 9},
+		"a claim is in flight": {change: func(f *fetcher) { f.beginClaim(&claim.Request{Limit: 10}) }, want: 10},
+	} {
+		f := newDrainedFetcher()
+		f.meanRun.Store(int64(time.Millisecond))
+		tc.change(f)
+		require.Equal(t, tc.want, f.reserveAfter(10), name)
+	}
 }

@@ -36,7 +36,10 @@ func (f *fetcher) loop(ctx context.Context) {
 			f.releasePrefetched()
 		}
 		full := suspended || held > f.lowWater(prefetch) || f.set.settler.Full(len(f.set.byQueue)*maxBacklog)
-		switch now := f.set.sinceStart(); {
+		now := f.set.sinceStart()
+		idle := c.drained && !f.woken.Load() && c.pollIn(now) > 0
+		f.intake.claimDue.Store(!idle)
+		switch {
 		case reserved: // its end sends no signal
 			f.set.checkReservation(ctx)
 			c.unpark(ctx)
@@ -46,7 +49,7 @@ func (f *fetcher) loop(ctx context.Context) {
 			c.wait(ctx, max(c.unparkIn(f.set.sinceStart()), c.notBefore-now))
 		case now < c.notBefore:
 			c.wait(ctx, c.notBefore-now)
-		case c.drained && !f.woken.Load() && c.pollIn(now) > 0:
+		case idle:
 			c.wait(ctx, c.pollIn(now))
 		default:
 			c.claim(ctx, want)

@@ -750,7 +750,7 @@ type Claimed struct {
 func (r *ClaimRequest) request() claim.Request {
 	return claim.Request{
 		WorkerID: r.WorkerID, Queue: r.Queue, WorkKinds: r.WorkKinds, FinalizeKinds: r.FinalizeKinds, Limit: r.Limit,
-		Ranges: r.Within, Exclude: r.Except, FreeSlots: r.Free, MaxRows: r.Most, Promote: r.Promote,
+		Ranges: r.Within, Exclude: r.Except, FreeSlots: r.Free, LimitsNeedSlots: true, MaxRows: r.Most, Promote: r.Promote,
 	}
 }
 

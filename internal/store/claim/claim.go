@@ -23,9 +23,11 @@ type Request struct {
 	Ranges        []Range       // what to search, in queue order; nil: the whole queue
 	Quotas        []Quota       // if not nil, the jobs to choose from instead, by their first ranks
 	Exclude       []tree.ID     // jobs to skip; see [Unclaimable] and [Unreadable]
-	// FreeSlots is how many jobs can start immediately. Jobs with a limit are claimed only for free slots, because a job
-	// waiting for a slot would consume the limit's capacity. Zero means Limit; negative means none.
+	// FreeSlots is how many jobs can start immediately. Jobs with a rate and those of a limited queue are claimed only for
+	// free slots, and others with a limit sparingly beyond them. Zero means Limit; negative means none.
 	FreeSlots int
+	// LimitsNeedSlots prefetches no job with a limit, as the deprecated Store.Claim promises.
+	LimitsNeedSlots bool
 	// MaxRows is the approximate maximum number of rows that each statement may change. Set it after the server has
 	// cancelled a statement. Zero keeps the default batch sizes.
 	MaxRows int
@@ -63,8 +65,10 @@ type Result struct {
 	// More is set if the claim stopped before examining every keyed job that might start. Claim again.
 	More bool
 	// Contended tells the worker not to prefetch, because a prefetched job could have started on another worker. It is
-	// set if the queue or its next jobs have limits, or fewer keyed jobs could start than were requested.
+	// set if the next job needs a free slot, or fewer keyed jobs could start than the workers might take.
 	Contended bool
+	// NoneWaiting is set if a keyed claim left no job that lacked only a slot, even if it was full or has more to examine.
+	NoneWaiting bool
 	// QueueLimited is set if the queue has a limit. The claim may then have searched nothing, for lack of capacity.
 	QueueLimited bool
 	// ByShare is set if the claim had quotas. It then says nothing about the jobs that precede its own.

@@ -30,8 +30,11 @@ type keyedClaim struct {
 	unparked unparkedQueues
 
 	// The queue's state after the last round.
-	leftHasLimit bool // the job in Progress.Left has a limit
-	hasRequests  bool // unpark requests remain
+	leftHasLimit  bool // the job in Progress.Left has a limit
+	leftNeedsSlot bool // it must not be prefetched
+	hasJobs       bool // a job may be left that is ready and not parked
+	alone         bool // there is no other worker
+	hasRequests   bool // unpark requests remain
 }
 
 // claimKeyed claims the jobs that may start now. In the first round, the given steps precede and follow the claim.
@@ -39,7 +42,8 @@ type keyedClaim struct {
 // and tokens.
 func (o *operation) claimKeyed(ctx context.Context, before, after []pgdb.Step) error {
 	c := keyedClaim{
-		operation: o, free: max(o.FreeSlots, 0), examine: min(max(2*o.Limit, minExamine), maxExamine), unparked: newUnparkedQueues(),
+		operation: o, free: max(o.FreeSlots, 0), examine: min(max(2*o.Limit, minExamine, o.hints.Examine), maxExamine), unparked: newUnparkedQueues(),
+		hasJobs: true,
 	}
 	if o.FreeSlots == 0 {
 		c.free = o.Limit
@@ -70,6 +74,7 @@ func (o *operation) claimKeyed(ctx context.Context, before, after []pgdb.Step) e
 		locked := c.unparked.locked[c.Queue]
 		if locked { // the requests were put back, and would be for as long as the lock is held
 			c.dueIn(lockedRetry)
+			c.progress.Locked = true
 		}
 		// If the first job is unchanged, another transaction has it locked and will signal when it is free.
 		left := c.progress.Left.ID
@@ -78,7 +83,7 @@ func (o *operation) claimKeyed(ctx context.Context, before, after []pgdb.Step) e
 			c.More = c.More || len(jobs) > 0 || left != 0 && mayExamineMore
 		}
 		lastLeft = left
-		if c.limited() && len(c.Jobs) >= c.free {
+		if c.limited() && len(c.Jobs) >= c.free || c.hints.Eager && len(c.Jobs) > 0 && (c.leftHasLimit || left == 0) {
 			break
 		}
 	}
@@ -86,13 +91,21 @@ func (o *operation) claimKeyed(ctx context.Context, before, after []pgdb.Step) e
 	return nil
 }
 
-// limited reports whether the next job may be claimed only for a free slot.
+// limited reports whether the next job might be claimed only for a free slot.
 func (c *keyedClaim) limited() bool { return c.QueueLimited || c.leftHasLimit }
 
 // finish completes the result after the last round.
 func (c *keyedClaim) finish() {
-	c.Contended = len(c.Jobs) < c.Limit || c.limited()
-	if c.limited() {
+	// A short claim that filled the slots is no reason to stop prefetching if it left jobs to other workers, or there are none.
+	surplus := !c.LimitsNeedSlots && len(c.Jobs) < c.Limit && len(c.Jobs) > c.free && (c.leftHasLimit || c.alone)
+	c.Contended = c.QueueLimited || c.leftNeedsSlot || c.leftHasLimit && c.LimitsNeedSlots || len(c.Jobs) < c.Limit && !surplus
+	if c.Quotas == nil && c.Ranges == nil { // it has searched the whole queue
+		c.NoneWaiting = !c.hasJobs || c.leftHasLimit && len(c.Jobs) < c.free
+	}
+	if c.More && c.leftHasLimit && len(c.Jobs) < c.free {
+		c.progress.Examine = c.examine
+	}
+	if c.limited() || surplus {
 		c.Asked = min(c.Limit, c.free)
 	}
 	c.Woken = c.unparked.others(c.Queue)
@@ -100,7 +113,7 @@ func (c *keyedClaim) finish() {
 	onlyGroups := !slices.ContainsFunc(c.Jobs, func(j Claim) bool { return j.Keys.Group == "" || j.Keys.Limit != "" })
 	p := &c.progress
 	p.Keyed = anyKeyed || c.QueueLimited || c.hasRequests || p.Left.ID != 0 || p.Blocked.ID != 0
-	p.Saturated = anyKeyed && onlyGroups && !c.Contended
+	p.Saturated = anyKeyed && onlyGroups && len(c.Jobs) == c.Limit && !c.limited()
 }
 
 // round runs one transaction of a keyed claim.
@@ -121,10 +134,10 @@ func (c *keyedClaim) round(ctx context.Context, saturated bool, before, after []
 		examine, left := c.capRows(c.examine), &c.progress.Left
 		c.Examined += int(examine)
 		steps = append(steps,
-			c.searchStep(admitSearchSQL, scanJobs, worker, want, examine, int64(c.free-len(c.Jobs)), c.prefetches()),
+			c.searchStep(admitSearchSQL, scanJobs, worker, want, examine, int64(c.free-len(c.Jobs)), c.prefetches(), c.LimitsNeedSlots),
 			c.searchStep(leftSearchSQL, pgdb.ScanRow(
 				&nextToken, &left.Priority, (*jobsql.DueTime)(&left.RunAt), (*int64)(&left.ID), &c.leftHasLimit, &c.hasRequests,
-				&c.QueueLimited)))
+				&c.QueueLimited, &c.leftNeedsSlot, &c.alone, &c.hasJobs)))
 		if c.hints.SkipBlocked {
 			steps = append(steps, c.searchStep(unblockedSearchSQL, c.scanUnblocked, c.capRows(maxExamine)))
 		}

@@ -15,6 +15,20 @@ const (
 )`
 )
 
+const (
+	// queueWorkers counts the live workers of queue $1, and is at least 1.
+	queueWorkers = `(SELECT greatest(count(*), 1) FROM {s}.workers w WHERE w.expires_at > now() AND NOT w.stopping AND $1::text = ANY (w.queues))`
+	// limitedPrefetch is the last position in a claim that a job with a limit may have. Such a job holds capacity while it waits
+	// for a slot, so the claim takes only one worker's part of the jobs beyond its free slots.
+	limitedPrefetch = `SELECT $7::bigint + (count(*) + (SELECT count(*) FROM plain) - $7::bigint)
+		/ ` + queueWorkers + ` FROM admitted WHERE admit`
+	// needsSlot is true if no job of limit l may be prefetched or handed over in queue $1: a rate limits when jobs start, and
+	// the capacity may be due to the jobs that are parked in another queue (jobs_limit_parked).
+	needsSlot = `(l.rate IS NOT NULL
+		OR EXISTS (SELECT FROM {s}.jobs j WHERE j.limit_key = l.key AND j.queue < $1::text AND ` + jobsql.ParkedForLimit + ` OFFSET 0)
+		OR EXISTS (SELECT FROM {s}.jobs j WHERE j.limit_key = l.key AND j.queue > $1::text AND ` + jobsql.ParkedForLimit + ` OFFSET 0))`
+)
+
 // admitSQL claims plain jobs (jobs_ready) and keyed jobs (jobs_keyed) in queue order, skipping locked rows. A job with
 // a group is admitted if it is first in the group (jobs_group), and a job with a limit if its key has capacity. Other
 // keyed jobs are parked, unless they are blocked by a running job that could not be flagged as having waiters, since
@@ -27,8 +41,10 @@ const (
 // for its own limit if this claim uses that up. A request for the tree is written if one of its next jobs is left parked, or
 // if it may have capacity for more than were listed.
 //
-// $5 is the number of jobs wanted and $7 the number of free slots. Jobs with a limit, and all jobs in a limited queue,
-// must be among the first $7.
+// $5 is the number of jobs wanted and $7 the number of free slots. Jobs that need a slot (with $9, all that have a limit) and
+// all jobs in a limited queue must be among the first $7.
+//
+// CTEs are matched by hashed IN or through a jsonb object, because a join would be a nested loop.
 func admitSQL(ranges int) string {
 	plain := search{limit: `coalesce((SELECT greatest(capacity, 0) FROM capacity), 0)`, lock: true}
 	keyed := search{
@@ -54,23 +70,28 @@ func admitSQL(ranges int) string {
 	FROM keyed j
 	` + joinFirst + `
 ), ` + flagWaiters + `, limited AS MATERIALIZED (
-	SELECT k.limit_key, k.asking, ` + jobsql.LimitCapacity + ` AS capacity
-	FROM (SELECT limit_key, count(*) FILTER (WHERE is_first) AS asking FROM examined WHERE limit_key IS NOT NULL GROUP BY limit_key) k
-	CROSS JOIN LATERAL (SELECT * FROM {s}.limits l WHERE l.key = k.limit_key) l
-), ranked AS MATERIALIZED (
-	SELECT t.*, row_number() OVER (PARTITION BY t.limit_key, t.is_first ORDER BY t.priority, t.run_at, t.id) AS n,
-		bool_or(NOT t.is_head) OVER (PARTITION BY t.group_key) AND t.group_key IS NOT NULL AS has_waiters
+	SELECT l.key, l.rate, $8::boolean AND ` + needsSlot + ` AS needs_slot, ` + jobsql.LimitCapacity + ` AS capacity
+	FROM (SELECT DISTINCT limit_key FROM keyed WHERE limit_key IS NOT NULL) k
+	CROSS JOIN LATERAL (SELECT * FROM {s}.limits l WHERE l.key = k.limit_key OFFSET 0) l
+), ranked AS (
+	SELECT t.*, count(*) FILTER (WHERE t.is_first)
+			OVER (PARTITION BY t.limit_key ORDER BY t.priority, t.run_at, t.id ROWS UNBOUNDED PRECEDING) AS n,
+		count(*) FILTER (WHERE t.is_first) OVER (PARTITION BY t.limit_key) AS asking,
+		((SELECT jsonb_object_agg(key, capacity) FROM limited) -> t.limit_key)::bigint AS capacity,
+		(t.limit_key IN (SELECT key FROM limited WHERE needs_slot)) IS TRUE AS needs_slot,
+		(t.group_key IN (SELECT group_key FROM examined WHERE NOT is_head)) IS TRUE AS has_waiters
 	FROM examined t
 ), admitted AS MATERIALIZED (
-	SELECT r.*, r.is_first AND (r.limit_key IS NULL OR r.n <= coalesce(l.capacity, 2147483647)) AS admit,
-		r.is_first OR r.is_head AND coalesce(l.capacity <= l.asking, false) AS for_limit
-	FROM ranked r LEFT JOIN limited l ON l.limit_key = r.limit_key
+	SELECT r.*, r.is_first AND coalesce(r.n <= r.capacity, true) AS admit,
+		r.is_first OR r.is_head AND coalesce(r.capacity <= r.asking, false) AS for_limit
+	FROM ranked r
 ), picked AS MATERIALIZED (
 	SELECT place, id, group_key, has_waiters FROM (
-		SELECT place, id, group_key, limit_key, has_waiters, row_number() OVER (ORDER BY priority, run_at, id) AS n FROM (
-			SELECT place, id, priority, run_at, NULL AS group_key, NULL AS limit_key, false AS has_waiters FROM plain
-			UNION ALL SELECT place, id, priority, run_at, group_key, limit_key, has_waiters FROM admitted WHERE admit) AS both_kinds
-	) AS merged WHERE limit_key IS NULL OR n <= $7::bigint ORDER BY n LIMIT coalesce((SELECT greatest(capacity, 0) FROM capacity), 0)
+		SELECT place, id, group_key, limit_key, needs_slot, has_waiters, row_number() OVER (ORDER BY priority, run_at, id) AS n FROM (
+			SELECT place, id, priority, run_at, NULL AS group_key, NULL AS limit_key, false AS needs_slot, false AS has_waiters FROM plain
+			UNION ALL SELECT place, id, priority, run_at, group_key, limit_key, needs_slot, has_waiters FROM admitted WHERE admit) AS both_kinds
+	) AS merged WHERE limit_key IS NULL OR n <= $7::bigint OR NOT (needs_slot OR $9::boolean) AND n <= (` + limitedPrefetch + `)
+	ORDER BY n LIMIT coalesce((SELECT greatest(capacity, 0) FROM capacity), 0)
 ), parked AS (
 	UPDATE {s}.jobs j SET parked = true, followed = NOT a.for_limit, tree_parked = nullif(a.is_head AND NOT a.for_limit, false)
 	FROM admitted a
@@ -83,13 +104,13 @@ func admitSQL(ranges int) string {
 			ELSE clock_timestamp() + greatest(0, 1 - (` + jobsql.BucketTokens + ` - k.started)) / l.rate * interval '1 second' END,
 		retry_queue = CASE WHEN k.waiting = 0 OR ` + jobsql.BucketTokens + ` - k.started >= 1 THEN l.retry_queue ELSE $1::text END
 	FROM (
-		SELECT a.limit_key, count(p.id) AS started, count(*) FILTER (WHERE a.for_limit AND NOT a.admit)
+		SELECT a.limit_key, count(*) FILTER (WHERE a.id IN (SELECT id FROM picked)) AS started,
+			count(*) FILTER (WHERE a.for_limit AND NOT a.admit)
 			+ (SELECT count(*) FROM (SELECT FROM {s}.jobs j WHERE j.limit_key = a.limit_key
 				AND ` + jobsql.ParkedForLimit + ` LIMIT 1) one) AS waiting
-		FROM admitted a LEFT JOIN picked p ON p.id = a.id
-		WHERE a.limit_key IS NOT NULL GROUP BY a.limit_key
+		FROM admitted a WHERE (a.limit_key IN (SELECT key FROM limited WHERE rate IS NOT NULL)) IS TRUE GROUP BY a.limit_key
 	) k
-	WHERE l.key = k.limit_key AND l.rate IS NOT NULL
+	WHERE l.key = ANY (ARRAY[k.limit_key]) AND l.rate IS NOT NULL
 ), offered AS (
 	INSERT INTO {s}.marks (queue, group_keys, limit_keys)
 	SELECT $1::text, '{}', array_agg(DISTINCT p.limit_key) FROM parked p
@@ -140,17 +161,24 @@ RETURNING ` + claimedColumns + `, j.group_key, ''`
 }
 
 // leftSQL returns the time until the next rate token for a parked job of the queue (limits_retry), the first keyed job
-// left to examine (jobs_keyed) and whether it has a limit, whether there are unpark requests (marks_pkey), and whether
-// the queue is limited (queues_pkey).
+// left to examine (jobs_keyed) and whether it has a limit, whether there are unpark requests (marks_pkey), whether
+// the queue is limited (queues_pkey), whether that job needs a free slot (limits_pkey), whether the queue has no other worker,
+// and whether it may have any job left (jobs_ready).
 func leftSQL(ranges int) string {
-	first := search{keyed: true, columns: `, j.limit_key IS NOT NULL AS limited`, limit: `1`}
+	first := search{keyed: true, columns: `, j.limit_key`, limit: `1`}
+	hasPlain := `true`
+	if ranges == 0 {
+		hasPlain = search{}.exists(0)
+	}
 	return `
 SELECT coalesce((SELECT ceil(extract(epoch FROM l.retry_at - clock_timestamp()) * 1000)::bigint
 	FROM {s}.limits l WHERE l.retry_queue = $1::text AND l.retry_at IS NOT NULL ORDER BY l.retry_at LIMIT 1), -1),
-	coalesce(f.priority, 0::smallint), coalesce(f.run_at, now()), coalesce(f.id, 0), coalesce(f.limited, false),
+	coalesce(f.priority, 0::smallint), coalesce(f.run_at, now()), coalesce(f.id, 0), f.limit_key IS NOT NULL,
 	EXISTS (SELECT FROM {s}.marks m WHERE m.queue = $1::text),
-	EXISTS (SELECT FROM {s}.queues q WHERE q.name = $1::text AND q.max_running IS NOT NULL)
-FROM (SELECT) AS one
+	q.limited, EXISTS (SELECT FROM {s}.limits l WHERE l.key = f.limit_key AND ` + needsSlot + ` OFFSET 0),
+	` + queueWorkers + ` = 1,
+	q.limited OR f.id IS NOT NULL OR ` + hasPlain + `
+FROM (SELECT EXISTS (SELECT FROM {s}.queues q WHERE q.name = $1::text AND q.max_running IS NOT NULL) AS limited OFFSET 0) q
 LEFT JOIN LATERAL (` + first.text(ranges) + `) f ON true`
 }
 

@@ -12,7 +12,9 @@ func TestGoldenSQLIsCurrent(t *testing.T) {
 	golden.SQL(t, pgdb.ExpandDefault, map[string]string{
 		"unpark":           unparkSQL,
 		"unparked":         unparkedSQL,
-		"hand_over":        handOverSQL,
+		"hand_over":        handOverGroupsSQL,
+		"hand_over_limits": handOverLimitsSQL,
+		"hand_over_trees":  handOverTreesSQL,
 		"promote":          promoteSQL,
 		"next_due":         nextDueSQL,
 		"head_keyed":       headKeyedSQL,

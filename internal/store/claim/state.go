@@ -30,8 +30,12 @@ type Hints struct {
 	// SkipBlocked makes Progress.Left skip jobs that are locked, or that wait for a running job that is. It costs a
 	// statement.
 	SkipBlocked bool
-	Untimed     bool    // leave Result.Took zero, which saves a statement
-	Buffer      []Claim // memory for Result.Jobs
+	// Eager returns the jobs of a round at once, if further ones would only park limited jobs or consume new requests. The
+	// jobs' capacity would be idle meanwhile.
+	Eager   bool
+	Examine int     // from the last [Progress]
+	Untimed bool    // leave Result.Took zero, which saves a statement
+	Buffer  []Claim // memory for Result.Jobs
 
 	// Record, if not nil, is called in the transaction that has claimed jobs, which an error rolls back. The claim then has
 	// only one such transaction.
@@ -51,6 +55,8 @@ type Progress struct {
 	// is 0, no such job precedes them.
 	Left    jobsql.Position
 	Blocked jobsql.Position // the first job that Left skipped because of Hints.SkipBlocked; none if its ID is 0
+	Locked  bool            // jobs could not be unparked because they were locked
+	Examine int             // how many keyed jobs the next claim should examine to get past those that cannot start; 0: the default
 	Waited  time.Duration   // for other keyed claims
 }
 
@@ -60,6 +66,8 @@ type State struct {
 	keyed, saturated bool
 	fast             bool            // the last claim took less than fastClaim
 	buffer           []Claim         // the last claim's jobs
+	examine          int             // Progress.Examine
+	lockedDelay      time.Duration   // before the next try to unpark locked jobs; 0: there were none
 	promotedTo       jobsql.Position // zero: unknown
 
 	// Durations are readings of the caller's clock.
@@ -108,6 +116,7 @@ func resumeAt(p jobsql.Position) jobsql.Position {
 
 func (s *State) hints(r *Request, now time.Duration) Hints {
 	hints := Hints{Keyed: s.keyed, Saturated: s.saturated, SkipBlocked: s.blocked(now), Untimed: s.fast, Buffer: s.buffer}
+	hints.Eager, hints.Examine = s.keyed, s.examine
 	if r.Ranges != nil { // scheduled jobs leave dead index entries too
 		hints.PromoteAfter = s.promotedTo
 		hints.UnparkedWithin = min(now-s.unparkedSince+CommitLag, maxUnparkedWithin)
@@ -123,12 +132,18 @@ func (s *State) blocked(now time.Duration) bool {
 
 // update records a claim that began at the given time, and completes its result.
 func (s *State) update(r *Request, got *Result, p *Progress, began time.Duration) {
-	s.keyed, s.saturated = p.Keyed, p.Saturated
+	s.keyed, s.saturated, s.examine = p.Keyed, p.Saturated, p.Examine
 	if len(got.Jobs) > 0 { // an idle queue keeps no memory
 		s.buffer = got.Jobs
 	}
 	if r.Promote {
 		s.promotedTo = resumeAt(p.PromotedTo)
+	}
+	if p.Locked { // usually by a handover, which is about to commit
+		s.lockedDelay = min(2*s.lockedDelay+time.Millisecond, lockedRetry)
+		got.dueIn(s.lockedDelay)
+	} else {
+		s.lockedDelay = 0
 	}
 	if got.QueueLimited || got.ByShare { // it may not have searched the front
 		s.passed = jobsql.Position{}

@@ -46,7 +46,7 @@ const unparkNext = `unlocked AS MATERIALIZED (
 	RETURNING queue
 ), unknown AS (
 	INSERT INTO {s}.marks (queue, group_keys, limit_keys)
-	SELECT f.queue, '{}', array_agg(DISTINCT f.limit_key) FROM freed f WHERE f.limit_key IS NOT NULL AND (
+	SELECT f.queue, '{}', array_agg(DISTINCT f.limit_key) FROM (SELECT DISTINCT * FROM freed OFFSET 0) f WHERE f.limit_key IS NOT NULL AND (
 		SELECT bool_and(f.kind <> ALL (CASE WHEN f.round = 0 THEN w.kinds ELSE w.finalizes END))
 		FROM {s}.workers w WHERE w.expires_at > now() AND NOT w.stopping AND f.queue = ANY (w.queues))
 	GROUP BY f.queue
@@ -76,13 +76,13 @@ const unparkSQL = `WITH taken AS MATERIALIZED (
 	UNION
 	SELECT p.id
 	FROM (SELECT limit_key FROM taken, unnest(limit_keys) AS limit_key WHERE limit_key IS NOT NULL UNION SELECT key FROM due_tokens) k
-	LEFT JOIN LATERAL (SELECT ` + jobsql.LimitCapacity + ` AS capacity FROM {s}.limits l WHERE l.key = k.limit_key) l ON true
 	CROSS JOIN LATERAL (
 		` + parkedQueues + `) q
 	CROSS JOIN LATERAL (
 		SELECT j.id FROM {s}.jobs j WHERE j.limit_key = k.limit_key AND j.queue = q.queue
 			AND ` + jobsql.ParkedForLimit + ` AND ` + jobsql.IsGroupHead + `
-		ORDER BY j.priority, j.run_at, j.id LIMIT least(greatest(coalesce(l.capacity, 1000), 1), 1000)) p
+		ORDER BY j.priority, j.run_at, j.id LIMIT least(greatest(coalesce((
+			SELECT ` + jobsql.LimitCapacity + ` FROM {s}.limits l WHERE l.key = k.limit_key), 1000), 1), 1000)) p
 	UNION
 	SELECT n.id FROM (SELECT DISTINCT root_id FROM taken, unnest(tree_ids) AS root_id) t CROSS JOIN LATERAL (` + toUnparkOfTree + `) n
 ), ` + unparkNext

@@ -23,13 +23,6 @@ const (
 	EligibleKeyed = Eligible + ` AND (j.group_key IS NOT NULL OR j.limit_key IS NOT NULL)`
 )
 
-// VacatedSetting lists, for the rest of a settle's transaction, the groups whose running jobs it ended and that it has
-// yet to hand over or write an unpark request for. VacatedGroups reads it.
-const (
-	VacatedSetting = `coppice.vacated`
-	VacatedGroups  = `nullif(current_setting('` + VacatedSetting + `', true), '')::text[]`
-)
-
 // CapacityFreed is true if capacity was freed for parked jobs: queue $1 has an unpark request, or a rate has
 // a new token.
 const CapacityFreed = `(EXISTS (SELECT FROM {s}.marks m WHERE m.queue = $1::text)
@@ -39,10 +32,11 @@ const CapacityFreed = `(EXISTS (SELECT FROM {s}.marks m WHERE m.queue = $1::text
 const BucketTokens = `least(l.burst, l.tokens + l.rate * greatest(0, extract(epoch FROM clock_timestamp() - l.refilled_at)))`
 
 // LimitCapacity is the free capacity of limit l: how many more jobs may start. It counts running jobs using
-// jobs_limit_running.
+// jobs_limit_running. The range and its order keep a plan for an empty table from reading all of jobs_running for each key.
 const LimitCapacity = `greatest(0, least(
 		CASE WHEN l.max_running IS NULL THEN 2147483647
-			ELSE l.max_running - (SELECT count(*) FROM {s}.jobs r WHERE r.limit_key = l.key AND r.state = 'running') END,
+			ELSE l.max_running - (SELECT count(*) FROM (
+				SELECT FROM {s}.jobs r WHERE r.limit_key BETWEEN l.key AND l.key AND r.state = 'running' ORDER BY r.limit_key) r) END,
 		CASE WHEN l.rate IS NULL THEN 2147483647 ELSE floor(` + BucketTokens + ` + 1e-9) END))::bigint`
 
 // FromGroupHead selects the head f of the group of a row j: the job that runs, or else the one

@@ -12,8 +12,9 @@ const (
 	// TreeLimit is the limit of tree t.root_id (jobs_pkey, dead_jobs_pkey), or NULL if it has none.
 	TreeLimit = `nullif(coalesce((SELECT r.tree_limit FROM {s}.jobs r WHERE r.id = t.root_id),
 		(SELECT r.tree_limit FROM {s}.dead_jobs r WHERE r.id = t.root_id)), 0)`
-	// RunningInTree counts the running jobs of limited tree t.root_id (jobs_tree_limit).
-	RunningInTree = `(SELECT count(*) FROM {s}.jobs r WHERE r.root_id = t.root_id AND r.tree_limit IS NOT NULL AND r.state = 'running')`
+	// RunningInTree counts the running jobs of limited tree t.root_id (jobs_tree_limit, which the order forces).
+	RunningInTree = `(SELECT count(*) FROM (
+		SELECT FROM {s}.jobs r WHERE r.root_id = t.root_id AND r.tree_limit IS NOT NULL AND r.state = 'running' ORDER BY r.queue) r)`
 
 	// UnparkTrees aggregates the limited trees of rows for an unpark request.
 	UnparkTrees = `array_agg(root_id) FILTER (WHERE tree_limit IS NOT NULL)`

@@ -10,12 +10,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// vacateSQL replaces unparkSQL in a settle with handovers. A job with waiters in one of the groups $8 gets no unpark
-// request here. Its group is left to the handover, which thus acts only on jobs that ended under a valid fence.
-const vacateSQL = `vacated AS MATERIALIZED (
-	SELECT array_agg(id) AS ids, set_config('` + jobsql.VacatedSetting + `', array_agg(group_key)::text, true)
-	FROM removed WHERE followed AND limit_key IS NULL AND tree_limit IS NULL AND group_key = ANY ($8::text[])
-), unpark_requests AS (
+// vacateSQL replaces unparkSQL in a settle with handovers, which write the requests for the jobs that are left to them.
+const vacateSQL = claim.VacatedSQL + `, unpark_requests AS (
 	INSERT INTO {s}.marks (queue, group_keys, limit_keys, tree_ids)
 	SELECT queue, ` + jobsql.UnparkKeys + ` FROM removed, vacated
 	WHERE (followed OR limit_key IS NOT NULL) AND (id = ANY (vacated.ids)) IS NOT TRUE GROUP BY queue
@@ -24,20 +20,30 @@ const vacateSQL = `vacated AS MATERIALIZED (
 // completeAndVacateSQL is completeByIDSQL for a settle with handovers.
 var completeAndVacateSQL = newCompleteVariants(removeByIDSQL, vacateSQL)
 
-// MayHandOver reports whether an outcome can take part in a handover: it moves a job with a group and no limit to the history.
+// MayHandOver reports whether an outcome can take part in a handover: it moves a job with either a group or a limit to the history.
 func MayHandOver(o *Outcome) bool {
-	return o.Keys.Group != "" && o.Keys.Limit == "" && (o.End == Completed || o.End == Cancelled)
+	return (o.Keys.Group == "") != (o.Keys.Limit == "") && (o.End == Completed || o.End == Cancelled)
+}
+
+// NewHandover returns the handover for one or more outcomes of one queue, for a worker with the given kinds.
+func NewHandover(ended []*Outcome, workKinds, finalizeKinds []string) *claim.Handover {
+	return &claim.Handover{
+		Queue: ended[0].Queue, WorkKinds: workKinds, FinalizeKinds: finalizeKinds,
+		Ended: pgdb.Column(ended, func(o *Outcome) claim.Ended { return claim.Ended{Fence: o.Fence, Keys: o.Keys} }),
+	}
 }
 
 // completeStep returns the statement for the completed and cancelled jobs of a batch, which writes its own unpark requests.
 func completeStep(db *pgdb.DB, worker tree.WorkerID, finished []*Outcome, c *collector) pgdb.Step {
 	variants, args := completeByIDSQL, completeArgs(worker, finished)
 	if len(c.handovers) > 0 && slices.ContainsFunc(finished, MayHandOver) {
-		var groups []string
+		var ids, seqs []int64
 		for _, h := range c.handovers {
-			groups = append(groups, h.Groups...)
+			for _, job := range h.Ended {
+				ids, seqs = append(ids, int64(job.ID)), append(seqs, job.Seq)
+			}
 		}
-		variants, args = completeAndVacateSQL, append(args, groups)
+		variants, args = completeAndVacateSQL, append(args, ids, seqs)
 	}
 	return pgdb.Step{SQL: db.SQL(variants.choose(finished)), Args: args, Rows: c.read}
 }
@@ -50,7 +56,7 @@ func (c *collector) commitByID(
 	defer func() { c.handovers = nil }()
 	steps := stepsByID(db, worker, batch, c)
 	for _, h := range handovers {
-		steps = append(steps, claim.HandOverStep(db, worker, h))
+		steps = append(steps, claim.HandOverSteps(db, worker, h)...)
 	}
 	err := c.commit(ctx, db, steps, batch)
 	if err != nil {
@@ -66,11 +72,9 @@ func (c *collector) notHandedOver(batch []*Outcome) []*Outcome {
 	if len(c.handovers) == 0 {
 		return batch
 	}
-	taken := map[string]bool{}
-	for _, h := range c.handovers {
-		for i := range h.Jobs {
-			taken[h.Jobs[i].Keys.Group] = true
-		}
-	}
-	return slices.DeleteFunc(slices.Clone(batch), func(o *Outcome) bool { return MayHandOver(o) && taken[o.Keys.Group] })
+	return slices.DeleteFunc(slices.Clone(batch), func(o *Outcome) bool {
+		return slices.ContainsFunc(c.handovers, func(h *claim.Handover) bool {
+			return len(h.Jobs) == len(h.Ended) && slices.Contains(h.Ended, claim.Ended{Fence: o.Fence, Keys: o.Keys})
+		})
+	})
 }

@@ -51,8 +51,7 @@ func (l *line) start(first, second *tree.Node) *line {
 
 // handOver completes the running job, with a handover.
 func (l *line) handOver(s *store.Store) ([]store.Claim, *store.Settled, error) {
-	h := &claim.Handover{Queue: l.name, WorkKinds: []string{"task"}, FinalizeKinds: []string{"task"}, Groups: []string{l.name}}
-	outcomes := []settle.Outcome{storetest.Completed(&l.running)}
+	outcomes, h := handoverAfter(l.running)
 	result, err := settle.AndHandOver(l.T.Context(), pgdb.Of(s), l.worker, outcomes, []*claim.Handover{h})
 	return h.Jobs, result, err
 }
@@ -179,7 +178,7 @@ func TestHandoverWritesRequestsForTheOtherGroupsOfItsBatch(t *testing.T) {
 	const odd = `a "b", {NULL}\`
 	ids := k.MustInsert(storetest.Grouped(odd), storetest.Grouped("c"), storetest.Grouped(odd), storetest.Grouped("c"))
 	claims := k.MustClaim(w, tree.DefaultQueue, 10)
-	h := &claim.Handover{Queue: tree.DefaultQueue, WorkKinds: []string{"task"}, Groups: []string{odd}}
+	_, h := handoverAfter(claims[0])
 	outcomes := []settle.Outcome{storetest.Completed(&claims[0]), storetest.Completed(&claims[1])}
 	result, err := settle.AndHandOver(t.Context(), pgdb.Of(k.Store), w, outcomes, []*claim.Handover{h})
 	require.NoError(t, err)

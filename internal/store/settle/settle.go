@@ -27,7 +27,7 @@ func Settle(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, outcomes []O
 	return AndHandOver(ctx, db, worker, outcomes, nil)
 }
 
-// AndHandOver is [Settle] that also claims the next jobs of the given groups, in the same transaction
+// AndHandOver is [Settle] that also claims the successors of the given jobs, in the same transaction
 // (docs/internals/claim.md, Handovers). The handovers have jobs only if that is known to have committed. Completions that
 // are written by location hand nothing over.
 func AndHandOver(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, outcomes []Outcome, handovers []*claim.Handover) (*Result, error) {

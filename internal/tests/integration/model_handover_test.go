@@ -31,9 +31,12 @@ func (m *machine) runGroup(t *rapid.T) {
 	if m.keys == 0 || len(m.jobs) > 150 {
 		t.Skip("nothing has a key, or there are enough jobs")
 	}
-	d, queue, group := &drawn{}, queueOf(t), rapid.SampledFrom([]string{"g", "h", "i"}).Draw(t, "group")
+	d, queue, group := &drawn{}, queueOf(t), rapid.SampledFrom([]string{"g", "h", "i", "", ""}).Draw(t, "group")
 	for range rapid.IntRange(2, 5).Draw(t, "jobs") {
 		d.addPlain(t, queue, group)
+		if last := len(d.jobs) - 1; group == "" {
+			d.jobs[last].Limit, d.nodes[last] = "l", d.nodes[last].With(tree.Limit("l"))
+		}
 	}
 	m.insertDrawn(t, d)
 	m.claimFrom(t, queue)
@@ -42,9 +45,9 @@ func (m *machine) runGroup(t *rapid.T) {
 	}
 }
 
-// completeInGroups completes those jobs of a worker that may hand their groups over.
+// completeInGroups completes those jobs of a worker that may hand their groups or limits over.
 func (m *machine) completeInGroups(t *rapid.T) {
-	running := m.filter(func(j *modelJob) bool { return j.State == tree.Running && j.Group != "" && j.Limit == "" })
+	running := m.filter(func(j *modelJob) bool { return j.State == tree.Running && (j.Group == "") != (j.Limit == "") })
 	if len(running) == 0 {
 		return
 	}
@@ -82,23 +85,19 @@ func (m *machine) insertClaimed(t *rapid.T) {
 	m.claimed(t, w, &got.Jobs[0], false)
 }
 
-// drawHandovers asks for the next jobs of most groups of a batch. It removes the locations of their outcomes, since
+// drawHandovers asks for the next jobs of most groups and limits of a batch. It removes the locations of their outcomes, since
 // completions by location hand nothing over.
 func drawHandovers(t *rapid.T, batch []store.Ending) (handovers []*claim.Handover) {
 	for _, queue := range []string{"a", "b"} {
 		h := &claim.Handover{Queue: queue, WorkKinds: []string{"task"}, FinalizeKinds: []string{"task"}}
 		for i := range batch {
 			if e := &batch[i]; e.Queue == queue && settle.MayHandOver(e) && rapid.IntRange(0, 3).Draw(t, "handover") < 3 {
-				h.Groups = append(h.Groups, e.Keys.Group)
+				h.Ended = append(h.Ended, claim.Ended{Fence: e.Fence, Keys: e.Keys})
+				e.Location = jobsql.Location{}
 			}
 		}
-		if len(h.Groups) > 0 {
+		if len(h.Ended) > 0 {
 			handovers = append(handovers, h)
-		}
-		for i := range batch {
-			if slices.Contains(h.Groups, batch[i].Keys.Group) {
-				batch[i].Location = jobsql.Location{}
-			}
 		}
 	}
 	return handovers
@@ -115,24 +114,30 @@ func (m *machine) vacatedGroups(t *rapid.T, w tree.WorkerID, batch []store.Endin
 	for i := range batch {
 		e, j := &batch[i], m.jobs[batch[i].ID]
 		finishes := e.End == store.EndCompleted || e.End == store.EndCancelled && j.Closing == ""
-		if finishes && j.Limit == "" && j.Worker == w && j.Seq == e.Seq && slices.Contains(followed, j.ID) {
+		asked := slices.ContainsFunc(handovers, func(h *claim.Handover) bool {
+			return slices.Contains(h.Ended, claim.Ended{Fence: e.Fence, Keys: e.Keys})
+		})
+		if asked && finishes && j.Limit == "" && j.Worker == w && j.Seq == e.Seq && slices.Contains(followed, j.ID) {
 			vacated[j.Group] = true
 		}
 	}
 	return vacated
 }
 
-// handedOver requires that the handovers have exactly the first jobs of the vacated groups that may start without a limit.
+// handedOver requires that the handovers have exactly the first jobs of the vacated groups that may start without a limit,
+// and otherwise only jobs whose limits have capacity.
 func (m *machine) handedOver(t *rapid.T, w tree.WorkerID, handovers []*claim.Handover, vacated map[string]bool) {
 	for _, h := range handovers {
 		var want []tree.ID
 		for _, j := range m.inState(tree.Ready) {
-			asked := j.Queue == h.Queue && slices.Contains(h.Groups, j.Group)
+			asked := j.Queue == h.Queue && slices.ContainsFunc(h.Ended, func(e claim.Ended) bool { return e.Keys.Group == j.Group })
 			if asked && vacated[j.Group] && j.Limit == "" && m.maxRunning[j.Queue] == 0 && m.mayStart(j) {
 				want = append(want, j.ID)
 			}
 		}
-		require.ElementsMatch(t, want, storetest.IDsOf(h.Jobs))
+		grouped := slices.DeleteFunc(slices.Clone(h.Jobs), func(c claim.Claim) bool { return c.Keys.Group == "" })
+		require.ElementsMatch(t, want, storetest.IDsOf(grouped))
+		require.LessOrEqual(t, len(h.Jobs), len(h.Ended))
 		for i := range h.Jobs {
 			m.claimed(t, w, &h.Jobs[i], false)
 		}

@@ -14,7 +14,8 @@ WITH capacity AS MATERIALIZED (
 	SELECT t.root_id, n.id, n.parked
 	FROM (SELECT DISTINCT root_id FROM keyed WHERE tree_limit IS NOT NULL) t CROSS JOIN LATERAL (SELECT j.id, j.parked FROM (
 		SELECT greatest(0, least(nullif(coalesce((SELECT r.tree_limit FROM "coppice".jobs r WHERE r.id = t.root_id),
-		(SELECT r.tree_limit FROM "coppice".dead_jobs r WHERE r.id = t.root_id)), 0) - (SELECT count(*) FROM "coppice".jobs r WHERE r.root_id = t.root_id AND r.tree_limit IS NOT NULL AND r.state = 'running'), 1000)) AS capacity OFFSET 0) c
+		(SELECT r.tree_limit FROM "coppice".dead_jobs r WHERE r.id = t.root_id)), 0) - (SELECT count(*) FROM (
+		SELECT FROM "coppice".jobs r WHERE r.root_id = t.root_id AND r.tree_limit IS NOT NULL AND r.state = 'running' ORDER BY r.queue) r), 1000)) AS capacity OFFSET 0) c
 	CROSS JOIN LATERAL (
 		SELECT j.id, j.parked FROM (SELECT q.queue FROM (WITH RECURSIVE queues AS (
 			(SELECT j.queue FROM "coppice".jobs j WHERE j.root_id = t.root_id AND j.tree_limit IS NOT NULL AND j.state = 'ready' AND NOT j.held AND (NOT j.parked OR j.tree_parked) ORDER BY j.queue LIMIT 1)
@@ -42,26 +43,35 @@ WITH capacity AS MATERIALIZED (
 	WHERE j.id = ANY (ARRAY[l.id])
 	RETURNING j.id
 ), limited AS MATERIALIZED (
-	SELECT k.limit_key, k.asking, greatest(0, least(
+	SELECT l.key, l.rate, $8::boolean AND (l.rate IS NOT NULL
+		OR EXISTS (SELECT FROM "coppice".jobs j WHERE j.limit_key = l.key AND j.queue < $1::text AND j.parked AND NOT j.held AND NOT j.followed OFFSET 0)
+		OR EXISTS (SELECT FROM "coppice".jobs j WHERE j.limit_key = l.key AND j.queue > $1::text AND j.parked AND NOT j.held AND NOT j.followed OFFSET 0)) AS needs_slot, greatest(0, least(
 		CASE WHEN l.max_running IS NULL THEN 2147483647
-			ELSE l.max_running - (SELECT count(*) FROM "coppice".jobs r WHERE r.limit_key = l.key AND r.state = 'running') END,
+			ELSE l.max_running - (SELECT count(*) FROM (
+				SELECT FROM "coppice".jobs r WHERE r.limit_key BETWEEN l.key AND l.key AND r.state = 'running' ORDER BY r.limit_key) r) END,
 		CASE WHEN l.rate IS NULL THEN 2147483647 ELSE floor(least(l.burst, l.tokens + l.rate * greatest(0, extract(epoch FROM clock_timestamp() - l.refilled_at))) + 1e-9) END))::bigint AS capacity
-	FROM (SELECT limit_key, count(*) FILTER (WHERE is_first) AS asking FROM examined WHERE limit_key IS NOT NULL GROUP BY limit_key) k
-	CROSS JOIN LATERAL (SELECT * FROM "coppice".limits l WHERE l.key = k.limit_key) l
-), ranked AS MATERIALIZED (
-	SELECT t.*, row_number() OVER (PARTITION BY t.limit_key, t.is_first ORDER BY t.priority, t.run_at, t.id) AS n,
-		bool_or(NOT t.is_head) OVER (PARTITION BY t.group_key) AND t.group_key IS NOT NULL AS has_waiters
+	FROM (SELECT DISTINCT limit_key FROM keyed WHERE limit_key IS NOT NULL) k
+	CROSS JOIN LATERAL (SELECT * FROM "coppice".limits l WHERE l.key = k.limit_key OFFSET 0) l
+), ranked AS (
+	SELECT t.*, count(*) FILTER (WHERE t.is_first)
+			OVER (PARTITION BY t.limit_key ORDER BY t.priority, t.run_at, t.id ROWS UNBOUNDED PRECEDING) AS n,
+		count(*) FILTER (WHERE t.is_first) OVER (PARTITION BY t.limit_key) AS asking,
+		((SELECT jsonb_object_agg(key, capacity) FROM limited) -> t.limit_key)::bigint AS capacity,
+		(t.limit_key IN (SELECT key FROM limited WHERE needs_slot)) IS TRUE AS needs_slot,
+		(t.group_key IN (SELECT group_key FROM examined WHERE NOT is_head)) IS TRUE AS has_waiters
 	FROM examined t
 ), admitted AS MATERIALIZED (
-	SELECT r.*, r.is_first AND (r.limit_key IS NULL OR r.n <= coalesce(l.capacity, 2147483647)) AS admit,
-		r.is_first OR r.is_head AND coalesce(l.capacity <= l.asking, false) AS for_limit
-	FROM ranked r LEFT JOIN limited l ON l.limit_key = r.limit_key
+	SELECT r.*, r.is_first AND coalesce(r.n <= r.capacity, true) AS admit,
+		r.is_first OR r.is_head AND coalesce(r.capacity <= r.asking, false) AS for_limit
+	FROM ranked r
 ), picked AS MATERIALIZED (
 	SELECT place, id, group_key, has_waiters FROM (
-		SELECT place, id, group_key, limit_key, has_waiters, row_number() OVER (ORDER BY priority, run_at, id) AS n FROM (
-			SELECT place, id, priority, run_at, NULL AS group_key, NULL AS limit_key, false AS has_waiters FROM plain
-			UNION ALL SELECT place, id, priority, run_at, group_key, limit_key, has_waiters FROM admitted WHERE admit) AS both_kinds
-	) AS merged WHERE limit_key IS NULL OR n <= $7::bigint ORDER BY n LIMIT coalesce((SELECT greatest(capacity, 0) FROM capacity), 0)
+		SELECT place, id, group_key, limit_key, needs_slot, has_waiters, row_number() OVER (ORDER BY priority, run_at, id) AS n FROM (
+			SELECT place, id, priority, run_at, NULL AS group_key, NULL AS limit_key, false AS needs_slot, false AS has_waiters FROM plain
+			UNION ALL SELECT place, id, priority, run_at, group_key, limit_key, needs_slot, has_waiters FROM admitted WHERE admit) AS both_kinds
+	) AS merged WHERE limit_key IS NULL OR n <= $7::bigint OR NOT (needs_slot OR $9::boolean) AND n <= (SELECT $7::bigint + (count(*) + (SELECT count(*) FROM plain) - $7::bigint)
+		/ (SELECT greatest(count(*), 1) FROM "coppice".workers w WHERE w.expires_at > now() AND NOT w.stopping AND $1::text = ANY (w.queues)) FROM admitted WHERE admit)
+	ORDER BY n LIMIT coalesce((SELECT greatest(capacity, 0) FROM capacity), 0)
 ), parked AS (
 	UPDATE "coppice".jobs j SET parked = true, followed = NOT a.for_limit, tree_parked = nullif(a.is_head AND NOT a.for_limit, false)
 	FROM admitted a
@@ -74,13 +84,13 @@ WITH capacity AS MATERIALIZED (
 			ELSE clock_timestamp() + greatest(0, 1 - (least(l.burst, l.tokens + l.rate * greatest(0, extract(epoch FROM clock_timestamp() - l.refilled_at))) - k.started)) / l.rate * interval '1 second' END,
 		retry_queue = CASE WHEN k.waiting = 0 OR least(l.burst, l.tokens + l.rate * greatest(0, extract(epoch FROM clock_timestamp() - l.refilled_at))) - k.started >= 1 THEN l.retry_queue ELSE $1::text END
 	FROM (
-		SELECT a.limit_key, count(p.id) AS started, count(*) FILTER (WHERE a.for_limit AND NOT a.admit)
+		SELECT a.limit_key, count(*) FILTER (WHERE a.id IN (SELECT id FROM picked)) AS started,
+			count(*) FILTER (WHERE a.for_limit AND NOT a.admit)
 			+ (SELECT count(*) FROM (SELECT FROM "coppice".jobs j WHERE j.limit_key = a.limit_key
 				AND j.parked AND NOT j.held AND NOT j.followed LIMIT 1) one) AS waiting
-		FROM admitted a LEFT JOIN picked p ON p.id = a.id
-		WHERE a.limit_key IS NOT NULL GROUP BY a.limit_key
+		FROM admitted a WHERE (a.limit_key IN (SELECT key FROM limited WHERE rate IS NOT NULL)) IS TRUE GROUP BY a.limit_key
 	) k
-	WHERE l.key = k.limit_key AND l.rate IS NOT NULL
+	WHERE l.key = ANY (ARRAY[k.limit_key]) AND l.rate IS NOT NULL
 ), offered AS (
 	INSERT INTO "coppice".marks (queue, group_keys, limit_keys)
 	SELECT $1::text, '{}', array_agg(DISTINCT p.limit_key) FROM parked p

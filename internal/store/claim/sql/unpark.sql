@@ -19,10 +19,6 @@ WITH taken AS MATERIALIZED (
 	UNION
 	SELECT p.id
 	FROM (SELECT limit_key FROM taken, unnest(limit_keys) AS limit_key WHERE limit_key IS NOT NULL UNION SELECT key FROM due_tokens) k
-	LEFT JOIN LATERAL (SELECT greatest(0, least(
-		CASE WHEN l.max_running IS NULL THEN 2147483647
-			ELSE l.max_running - (SELECT count(*) FROM "coppice".jobs r WHERE r.limit_key = l.key AND r.state = 'running') END,
-		CASE WHEN l.rate IS NULL THEN 2147483647 ELSE floor(least(l.burst, l.tokens + l.rate * greatest(0, extract(epoch FROM clock_timestamp() - l.refilled_at))) + 1e-9) END))::bigint AS capacity FROM "coppice".limits l WHERE l.key = k.limit_key) l ON true
 	CROSS JOIN LATERAL (
 		WITH RECURSIVE queues AS (
 			(SELECT j.queue FROM "coppice".jobs j WHERE j.limit_key = k.limit_key AND j.parked AND NOT j.held AND NOT j.followed ORDER BY j.queue LIMIT 1)
@@ -35,11 +31,17 @@ WITH taken AS MATERIALIZED (
 		SELECT j.id FROM "coppice".jobs j WHERE j.limit_key = k.limit_key AND j.queue = q.queue
 			AND j.parked AND NOT j.held AND NOT j.followed AND (j.group_key IS NULL OR j.id = (SELECT f.id FROM "coppice".jobs f WHERE f.group_key = j.group_key AND f.state <> 'waiting'
 			ORDER BY CASE WHEN f.state = 'running' THEN 0 ELSE f.id END LIMIT 1))
-		ORDER BY j.priority, j.run_at, j.id LIMIT least(greatest(coalesce(l.capacity, 1000), 1), 1000)) p
+		ORDER BY j.priority, j.run_at, j.id LIMIT least(greatest(coalesce((
+			SELECT greatest(0, least(
+		CASE WHEN l.max_running IS NULL THEN 2147483647
+			ELSE l.max_running - (SELECT count(*) FROM (
+				SELECT FROM "coppice".jobs r WHERE r.limit_key BETWEEN l.key AND l.key AND r.state = 'running' ORDER BY r.limit_key) r) END,
+		CASE WHEN l.rate IS NULL THEN 2147483647 ELSE floor(least(l.burst, l.tokens + l.rate * greatest(0, extract(epoch FROM clock_timestamp() - l.refilled_at))) + 1e-9) END))::bigint FROM "coppice".limits l WHERE l.key = k.limit_key), 1000), 1), 1000)) p
 	UNION
 	SELECT n.id FROM (SELECT DISTINCT root_id FROM taken, unnest(tree_ids) AS root_id) t CROSS JOIN LATERAL (SELECT n.id FROM (SELECT j.id, j.parked FROM (
 		SELECT greatest(0, least(nullif(coalesce((SELECT r.tree_limit FROM "coppice".jobs r WHERE r.id = t.root_id),
-		(SELECT r.tree_limit FROM "coppice".dead_jobs r WHERE r.id = t.root_id)), 0) - (SELECT count(*) FROM "coppice".jobs r WHERE r.root_id = t.root_id AND r.tree_limit IS NOT NULL AND r.state = 'running'), 1000)) AS capacity OFFSET 0) c
+		(SELECT r.tree_limit FROM "coppice".dead_jobs r WHERE r.id = t.root_id)), 0) - (SELECT count(*) FROM (
+		SELECT FROM "coppice".jobs r WHERE r.root_id = t.root_id AND r.tree_limit IS NOT NULL AND r.state = 'running' ORDER BY r.queue) r), 1000)) AS capacity OFFSET 0) c
 	CROSS JOIN LATERAL (
 		SELECT j.id, j.parked FROM (SELECT q.queue FROM (WITH RECURSIVE queues AS (
 			(SELECT j.queue FROM "coppice".jobs j WHERE j.root_id = t.root_id AND j.tree_limit IS NOT NULL AND j.state = 'ready' AND NOT j.held AND (NOT j.parked OR j.tree_parked) ORDER BY j.queue LIMIT 1)
@@ -83,7 +85,7 @@ WITH taken AS MATERIALIZED (
 	RETURNING queue
 ), unknown AS (
 	INSERT INTO "coppice".marks (queue, group_keys, limit_keys)
-	SELECT f.queue, '{}', array_agg(DISTINCT f.limit_key) FROM freed f WHERE f.limit_key IS NOT NULL AND (
+	SELECT f.queue, '{}', array_agg(DISTINCT f.limit_key) FROM (SELECT DISTINCT * FROM freed OFFSET 0) f WHERE f.limit_key IS NOT NULL AND (
 		SELECT bool_and(f.kind <> ALL (CASE WHEN f.round = 0 THEN w.kinds ELSE w.finalizes END))
 		FROM "coppice".workers w WHERE w.expires_at > now() AND NOT w.stopping AND f.queue = ANY (w.queues))
 	GROUP BY f.queue

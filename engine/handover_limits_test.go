@@ -1,0 +1,78 @@
+package engine_test
+
+import (
+	"context"
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// insertLimited inserts tasks 0 to n-1: the even ones in a tree and the odd ones with a key, both with the given limit.
+func (k *fixture) insertLimited(n, limit int) {
+	k.t.Helper()
+	require.NoError(k.t, k.Store().SetLimit(k.t.Context(), "l", store.Limit{MaxRunning: limit}, store.By{Actor: "test"}))
+	engine.MustFinalize(k.reg, func(context.Context, *engine.Job[task], *engine.Children) (any, error) { return nil, nil })
+	nodes := []*tree.Node{tree.New(task{}, tree.MaxRunning(limit))}
+	for i := 0; i < n; i += 2 {
+		nodes[0].Add(tree.New(task{i}, tree.WithBackoff(*fast())))
+		nodes = append(nodes, tree.New(task{i + 1}, tree.Limit("l"), tree.WithBackoff(*fast())))
+	}
+	_, err := k.InsertMany(k.t.Context(), nodes...)
+	require.NoError(k.t, err)
+}
+
+func TestHandoversKeepLimitsAcrossWorkers(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := newFixture(t)
+	k.onHandover(`NULL`)
+	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
+		var running int
+		err := k.Store().Pool().QueryRow(ctx,
+			`SELECT count(*) FROM coppice.jobs WHERE state = 'running' GROUP BY limit_key ORDER BY 1 DESC LIMIT 1`).Scan(&running)
+		if err != nil || running > 4 {
+			t.Errorf("%d jobs of one limit are running; error: %v", running, err)
+		}
+		if job.Attempt == 1 && job.Args.N%13 == 0 {
+			return nil, errBoom
+		}
+		return nil, nil
+	})
+	k.insertLimited(300, 4)
+	for _, slots := range []int{2, 3, 10} {
+		k.work(withSlots(slots))
+	}
+	k.awaitNoJobs()
+	require.Positive(t, k.handovers())
+}
+
+func TestBusyLimitsStarveNoOtherJobs(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	const jobs, newcomer = 4_000, -1
+	for _, slots := range []int{1, 4, 5} {
+		t.Run(fmt.Sprint(slots, " slots"), func(t *testing.T) {
+			t.Parallel()
+			k := newFixture(t)
+			started := make(chan int, jobs+1)
+			k.onTask(func(ctx context.Context, job *engine.Job[task]) (_ any, err error) {
+				started <- job.Args.N
+				if job.Args.N == 40 {
+					_, err = k.InsertMany(ctx, tree.New(task{newcomer}, tree.Priority(-1)))
+				}
+				return nil, err
+			})
+			k.insertLimited(jobs, 2)
+			k.work(withSlots(slots))
+			for n := 0; n != newcomer; n = receive(t, started) {
+				require.Less(t, n, jobs-2, "a limit's jobs have ended first")
+			}
+		})
+	}
+}
