@@ -114,13 +114,18 @@ func keyedChildren(batch ...*insertion) []member {
 // assignToBulkSQL assigns new jobs ($2) to their parent's bulk operation ($1) and records their number, if the operation's
 // canary or stop condition is still active. It only reads the operation's row, because a transaction that has locked a
 // job must not wait for it. It uses bulks_pkey and jobs_pkey; the jobs were inserted by this transaction.
-const assignToBulkSQL = `WITH assigned AS (
-		UPDATE {s}.jobs SET bulk_id = $1::bigint, judged = true WHERE id = ANY ($2::bigint[]) AND (
-			SELECT b.finished_at IS NULL AND (b.stop_share IS NOT NULL OR b.canary_trees IS NOT NULL AND NOT b.canary_passed)
-			FROM {s}.bulks b WHERE b.id = $1::bigint)
-		RETURNING id
+//
+// Jobs of a fair queue (queues_pkey) are always assigned, because the operation is their share.
+const assignToBulkSQL = `WITH watching AS MATERIALIZED (
+		SELECT FROM {s}.bulks b WHERE b.id = $1::bigint
+			AND b.finished_at IS NULL AND (b.stop_share IS NOT NULL OR b.canary_trees IS NOT NULL AND NOT b.canary_passed)
+	), assigned AS (
+		UPDATE {s}.jobs j SET bulk_id = $1::bigint, judged = EXISTS (SELECT FROM watching)
+		WHERE id = ANY ($2::bigint[]) AND (EXISTS (SELECT FROM watching) OR (SELECT q.fair FROM {s}.queues q WHERE q.name = j.queue))
+		RETURNING id, judged
 	)
-	INSERT INTO {s}.bulk_children (bulk_id, first_id, jobs) SELECT $1::bigint, min(id), count(*) FROM assigned HAVING count(*) > 0`
+	INSERT INTO {s}.bulk_children (bulk_id, first_id, jobs)
+	SELECT $1::bigint, min(id), count(*) FROM assigned WHERE judged HAVING count(*) > 0`
 
 // assignToBulk makes a bulk operation's canary and stop condition count the new children of a job that it restored.
 func assignToBulk(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, in *insertion) error {

@@ -248,3 +248,17 @@ func TestRemoteWorkerIsFairThroughAnyServer(t *testing.T) {
 	}
 	require.Equal(t, counts{"quick": 2}, count(through(w.Store, 2)), "the claim has overtaken two outcomes")
 }
+
+func TestChildrenOfRetriedJobsStayInTheRetrysShare(t *testing.T) {
+	t.Parallel()
+	w := newWorker(t, false)
+	w.InsertDead(w.id, 9)
+	w.RunBulk(w.MustStartBulk(storetest.RetryAll()).ID)
+	for _, job := range w.MustClaim(w.id, w.queue, 9) {
+		require.NoError(t, storetest.ErrorOf(w.FanOut(t.Context(), w.id, job.Fence, w.MustFanOut(storetest.Tasks(5)...))))
+	}
+	w.MustInsert(jobsOf("new", 20)...)
+	require.Equal(t, 10, count(w.fill(20))["new"])
+	require.Zero(t, w.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE judged`))
+	require.Zero(t, w.QueryInt(`SELECT count(*) FROM coppice.bulk_children`))
+}
