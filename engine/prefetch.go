@@ -50,7 +50,12 @@ func (f *fetcher) prefetchLimit() int {
 
 // lowWater returns the number of held jobs at or below which the fetcher claims: when half of the prefetched jobs have
 // started, or without any, when a slot is free.
-func (f *fetcher) lowWater(prefetchLimit int) int { return f.slots + (prefetchLimit+1)/2 - 1 }
+func (f *fetcher) lowWater(prefetchLimit int) int {
+	if f.pool.fair.Load() && f.woken.Load() { // a new share may overtake the prefetched jobs, so an eighth of them suffices
+		return f.slots + prefetchLimit - prefetchLimit/8 - 1
+	}
+	return f.slots + (prefetchLimit+1)/2 - 1
+}
 
 // timeClaim records how long a successful claim took. A quicker claim counts at once and a slower one gradually, so that a
 // stall does not make the fetcher prefetch more. Without a backlog, other workers may be idle, and the time counts as 0.
