@@ -100,7 +100,7 @@ func (p *slotPool) next(finished bool) (job *claim.Claim) {
 		p.changed.Wait()
 	}
 	if p.inShares > 0 && (len(p.queue) == 0 || !p.fair.Load()) { // the jobs from before a change of the setting go first
-		job = p.shares.Start(time.Now())
+		job = p.shares.Start()
 		p.inShares--
 	} else {
 		job = p.queue[0]

@@ -99,11 +99,11 @@ func TestPrefetchedJobsAreOvertakenAndTakenBack(t *testing.T) {
 	w.start(4)
 	w.MustInsert(jobsOf("b", 20)...)
 	for _, job := range pgdb.Pointers(w.claim(w.request(20)).Jobs) {
-		job.TakenAt = w.now
+		job.TakenAt = time.Now()
 	}
 	require.Equal(t, counts{"a": 1, "b": 5}, count(w.start(6)))
-	require.Equal(t, counts{"a": 15}, count(w.scheduler.Take(100, w.now.Add(-time.Second))))
-	require.Len(t, w.scheduler.Take(10, w.now), 10)
+	require.Equal(t, counts{"a": 15}, count(w.scheduler.Take(100, time.Time{})))
+	require.Len(t, w.scheduler.Take(10, time.Now()), 10)
 	require.Equal(t, counts{"b": 5}, count(w.start(5)))
 }
 
@@ -115,7 +115,7 @@ func TestOneSlotIsDividedByTime(t *testing.T) {
 		for range 44 {
 			job := w.fill(1)[0]
 			used[nameOf(job)] += seconds[nameOf(job)]
-			w.now = w.now.Add(time.Duration(seconds[nameOf(job)]) * time.Second)
+			w.now += time.Duration(seconds[nameOf(job)]) * time.Second
 			w.complete(job)
 		}
 		r.InDelta(used["slow"], used["quick"], 11)

@@ -8,8 +8,11 @@ import (
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 )
 
+// StartAt is Start on the test's clock.
+func (s *Scheduler) StartAt(now time.Duration) *claim.Claim { return s.startAt(now) }
+
 // EndAt is End on the test's clock.
-func (s *Scheduler) EndAt(job *claim.Claim, now time.Time) { s.endAt(job, now) }
+func (s *Scheduler) EndAt(job *claim.Claim, now time.Duration) { s.endAt(job, now) }
 
 // Pin decides whether the next claim tracks shares, whatever searches have taken. It scans when tracking begins.
 func (s *Scheduler) Pin(ctx context.Context, db *pgdb.DB, r *claim.Request, track bool) {
@@ -18,7 +21,7 @@ func (s *Scheduler) Pin(ctx context.Context, db *pgdb.DB, r *claim.Request, trac
 		done.slow = true
 		s.scanned(&done)
 	}
-	s.tracking.nextScan = time.Now().Add(time.Hour)
+	s.tracking.nextScan = time.Hour
 }
 
 // ScanNext makes the next call of Pin scan.

@@ -27,13 +27,13 @@ type worker struct {
 	queue     string
 	scheduler *fair.Scheduler
 	tracks    bool
-	now       time.Time
+	now       time.Duration
 }
 
 func newWorker(t *testing.T, tracks bool) *worker {
 	t.Helper()
 	k := storetest.NewWithoutAutovacuum(t)
-	w := &worker{Fixture: k, db: pgdb.Of(k.Store), id: k.Worker(), scheduler: new(fair.Scheduler), tracks: tracks, now: time.Now()}
+	w := &worker{Fixture: k, db: pgdb.Of(k.Store), id: k.Worker(), scheduler: new(fair.Scheduler), tracks: tracks}
 	w.use("default")
 	return w
 }
@@ -88,7 +88,7 @@ func (w *worker) fill(n int) (jobs []*claim.Claim) {
 
 func (w *worker) start(n int) (jobs []*claim.Claim) {
 	for range n {
-		jobs = append(jobs, w.scheduler.Start(w.now))
+		jobs = append(jobs, w.scheduler.StartAt(w.now))
 	}
 	return jobs
 }

@@ -15,7 +15,7 @@ const minCharge = 10 * time.Millisecond
 // run is a job in a slot.
 type run struct {
 	share *share
-	began time.Time
+	began time.Duration
 }
 
 // Add records claimed jobs, which wait for [Scheduler.Start].
@@ -31,7 +31,9 @@ func (s *Scheduler) Add(jobs []*claim.Claim) {
 }
 
 // Start returns the job that gets a free slot. One must be waiting. Pass it to [Scheduler.End].
-func (s *Scheduler) Start(now time.Time) *claim.Claim {
+func (s *Scheduler) Start() *claim.Claim { return s.startAt(s.elapsed()) }
+
+func (s *Scheduler) startAt(now time.Duration) *claim.Claim {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	sh := s.next[0]
@@ -46,7 +48,7 @@ func (s *Scheduler) Start(now time.Time) *claim.Claim {
 	return job
 }
 
-func (s *Scheduler) startLocked(sh *share, job *claim.Claim, now time.Time) {
+func (s *Scheduler) startLocked(sh *share, job *claim.Claim, now time.Duration) {
 	sh.running, sh.since = sh.running+1, cmp.Or(sh.since, now)
 	delete(s.parents, job.ID)
 	s.runs[job] = run{share: sh, began: now}
@@ -56,11 +58,11 @@ func (s *Scheduler) startLocked(sh *share, job *claim.Claim, now time.Time) {
 // End records that a job has left its slot. It ignores a job that Start did not return.
 func (s *Scheduler) End(job *claim.Claim) {
 	if s.used.Load() {
-		s.endAt(job, time.Now())
+		s.endAt(job, s.elapsed())
 	}
 }
 
-func (s *Scheduler) endAt(job *claim.Claim, now time.Time) {
+func (s *Scheduler) endAt(job *claim.Claim, now time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	run, ok := s.runs[job]
@@ -68,7 +70,7 @@ func (s *Scheduler) endAt(job *claim.Claim, now time.Time) {
 		return
 	}
 	delete(s.runs, job)
-	sh, took := run.share, max(now.Sub(run.began), 1)
+	sh, took := run.share, max(now-run.began, 1)
 	sh.running--
 	sh.mean, s.mean = average(sh.mean, took), average(s.mean, took)
 	charge := max(took, minCharge)

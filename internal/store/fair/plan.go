@@ -28,7 +28,7 @@ func (s *Scheduler) plan(r *claim.Request, found *survey) (offered []sample) {
 	if s.Slots > 0 && r.Limit > r.FreeSlots {
 		slots = s.slotsEachLocked()
 	}
-	all, line, now := make([]bid, len(shares)), make(bids, len(shares)), time.Now()
+	all, line, now := make([]bid, len(shares)), make(bids, len(shares)), s.elapsed()
 	for i, sh := range shares {
 		all[i], line[i] = bid{share: sh, slots: slots, runTime: s.runTimeLocked(sh, now)}, &all[i]
 	}
@@ -80,14 +80,14 @@ func (s *Scheduler) slotsEachLocked() int {
 }
 
 // runTimeLocked estimates how long a job of a share takes.
-func (s *Scheduler) runTimeLocked(sh *share, now time.Time) time.Duration {
+func (s *Scheduler) runTimeLocked(sh *share, now time.Duration) time.Duration {
 	d := sh.mean
 	switch {
 	case d != 0:
 	case s.rivals <= fewShares:
 		d = slowJob
 	case sh.running > 0:
-		d = max(s.mean, now.Sub(sh.since))
+		d = max(s.mean, now-sh.since)
 	default:
 		d = s.mean
 	}

@@ -53,7 +53,8 @@ func (all *remotes) get(k remoteKey) *remote {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	if time.Since(all.since) > keepRemote {
-		all.current, all.previous, all.since = map[remoteKey]*remote{}, all.current, time.Now()
+		all.current, all.previous = map[remoteKey]*remote{}, all.current
+		all.since = time.Now()
 	}
 	if all.current[k] == nil {
 		if all.current[k] = all.previous[k]; all.current[k] == nil {
@@ -102,7 +103,7 @@ func (w *remote) refresh(ctx context.Context, db *pgdb.DB, r *claim.Request, cur
 		return err
 	}
 	w.start(held)
-	ended, now := maps.Clone(w.runs), time.Now()
+	ended, now := maps.Clone(w.runs), w.scheduler.elapsed()
 	for i := range held {
 		delete(ended, held[i].ID)
 	}
@@ -115,7 +116,7 @@ func (w *remote) refresh(ctx context.Context, db *pgdb.DB, r *claim.Request, cur
 
 // start counts jobs as running, unless they already are.
 func (w *remote) start(jobs []claim.Claim) {
-	s, now := &w.scheduler, time.Now()
+	s, now := &w.scheduler, w.scheduler.elapsed()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i := range jobs {

@@ -47,7 +47,7 @@ type share struct {
 	running int
 	waiting []*claim.Claim // for a slot
 	place   int            // in Scheduler.next, while jobs are waiting
-	since   time.Time      // when the first job started
+	since   time.Duration  // when the first job started
 	mean    time.Duration  // run time, moving average; 0: no job has ended
 	turn    time.Duration  // the reading of Scheduler.clock at which the others will have used as much time
 }
@@ -62,6 +62,9 @@ type Scheduler struct {
 	// Go runs a slow search in the background. If it is nil, a claim waits for the search.
 	Go func(func(context.Context))
 
+	begin  sync.Once
+	origin time.Time // of elapsed
+
 	rotation rotation
 	tracking tracking
 	spare    int
@@ -72,10 +75,18 @@ type Scheduler struct {
 	runs    map[*claim.Claim]run
 	created int64
 	next    startOrder
-	rivals  int                   // shares known to have ready jobs
-	clock   time.Duration         // the time that each share would have used under an equal division
-	mean    time.Duration         // run time in all shares, moving average
-	parents map[tree.ID]time.Time // when one of their children last ended; nil unless shares are tracked
+	rivals  int                       // shares known to have ready jobs
+	clock   time.Duration             // the time that each share would have used under an equal division
+	mean    time.Duration             // run time in all shares, moving average
+	parents map[tree.ID]time.Duration // when one of their children last ended; nil unless shares are tracked
+}
+
+// elapsed returns the time since its first call. The scheduler's times are such readings.
+func (s *Scheduler) elapsed() time.Duration {
+	s.begin.Do(func() {
+		s.origin = time.Now()
+	})
+	return time.Since(s.origin)
 }
 
 // Sender makes a claim.

@@ -36,16 +36,16 @@ type tracking struct {
 	active     bool
 	excess     time.Duration // by which recent surveys were too slow
 	scan       chan scan     // of the scan in progress, which sends once
-	nextScan   time.Time
-	lookedAt   time.Time // the last search for shares
-	priorities []int16   // that have had jobs, the latest last
+	nextScan   time.Duration
+	lookedAt   time.Duration // the last search for shares
+	priorities []int16       // that have had jobs, the latest last
 }
 
 // scan is the result of a scan.
 type scan struct {
 	survey
 	slow bool
-	next time.Time
+	next time.Duration // until the next one
 }
 
 // recountSQL returns the first job of each given share from a position on, and counts up to $8 of them. It uses the fair
@@ -112,7 +112,7 @@ func (s *Scheduler) find(ctx context.Context, db *pgdb.DB, r *claim.Request) (*s
 	if r.FreeSlots != 0 {
 		free = r.FreeSlots
 	}
-	t.lookedAt = time.Now()
+	t.lookedAt = s.elapsed()
 	err := db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan},
 		surveyStep(db, r, s.rotation, min(max(free, minNamedSteps), maxNamedSteps), false, found), pgdb.AddTime(&found.took))
 	t.excess, t.active = max(t.excess+found.took-found.expected-surveyTime, 0), claim.TimedOut(err)
@@ -131,7 +131,7 @@ func (sh *share) forgetJobs() { sh.jobs, sh.more, sh.keyed = 0, false, false }
 // lose a job.
 func (s *Scheduler) scanIfDue(ctx context.Context, db *pgdb.DB, r claim.Request) {
 	t := &s.tracking
-	if t.scan == nil && (t.active || t.excess >= tolerance) && !time.Now().Before(t.nextScan) {
+	if t.scan == nil && (t.active || t.excess >= tolerance) && s.elapsed() >= t.nextScan {
 		result, from := make(chan scan, 1), s.rotation
 		run := func(ctx context.Context) { result <- scanShares(ctx, db, r, from) }
 		t.scan = result
@@ -150,7 +150,7 @@ func (s *Scheduler) scanIfDue(ctx context.Context, db *pgdb.DB, r claim.Request)
 
 func (s *Scheduler) scanned(done *scan) {
 	t := &s.tracking
-	t.scan, t.nextScan, t.active, t.excess = nil, done.next, done.slow, 0
+	t.scan, t.nextScan, t.active, t.excess = nil, s.elapsed()+done.next, done.slow, 0
 	if done.slow {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -173,19 +173,19 @@ func scanShares(ctx context.Context, db *pgdb.DB, r claim.Request, from rotation
 		surveyFor(scanJobs, scanSteps, &done.survey), pgdb.AddTime(&done.took),
 		surveyFor(1, maxNamedSteps, &small), pgdb.AddTime(&small.took))
 	done.slow = err == nil && small.took-done.took > small.expected+surveyTime
-	done.next = time.Now().Add(min(max(scanRatio*time.Since(began), time.Second), time.Minute))
+	done.next = min(max(scanRatio*time.Since(began), time.Second), time.Minute)
 	return done
 }
 
 // track is find while surveys are slow. It samples the known shares that are first in line, and those that have new jobs.
 func (s *Scheduler) track(ctx context.Context, db *pgdb.DB, r *claim.Request) (*survey, error) {
 	known, parents := s.tracked()
-	t, began := &s.tracking, time.Now()
+	t, began := &s.tracking, s.elapsed()
 	var arrived, samples []sample
 	var limited bool
 	steps := []pgdb.Step{
 		step(db, r, arrivalsSQL, pgdb.ScanRows(&arrived, scanSample),
-			t.priorities, pgdb.Millis(min(began.Sub(t.lookedAt), time.Minute)+claim.CommitLag), parents),
+			t.priorities, pgdb.Millis(min(began-t.lookedAt, time.Minute)+claim.CommitLag), parents),
 		{SQL: db.SQL(`SELECT ` + queueLimited), Args: []any{r.Queue}, Rows: pgdb.ScanValue(&limited)},
 	}
 	for ; steps != nil || len(known) > 0 && !fill(samples, r.Limit); steps = nil {
@@ -233,11 +233,11 @@ func (s *Scheduler) tracked() (known []sample, parents []int64) {
 		}
 	}
 	if s.parents == nil {
-		s.parents = map[tree.ID]time.Time{}
+		s.parents = map[tree.ID]time.Duration{}
 	}
 	for id, endedAt := range s.parents {
 		parents = append(parents, int64(id))
-		if time.Since(endedAt) > claim.CommitLag {
+		if s.elapsed()-endedAt > claim.CommitLag {
 			delete(s.parents, id)
 		}
 	}
