@@ -17,7 +17,7 @@ import "github.com/coppicehq/coppice/internal/store/jobsql"
 //
 //   - Args, Meta (json.RawMessage): the args, byte for byte as inserted, and the metadata.
 //   - Tags ([]string): the job's tags.
-//   - Subject, Origin (string): as in [tree.Subject] and [tree.Origin].
+//   - Subject, Origin, Share (string): as in [tree.Subject], [tree.Origin] and [tree.Share].
 //   - Impact (tree.Impact): its impact while it is live or dead, by the current mapping of origins.
 //   - DedupKey, ChildKey, GroupKey, LimitKey (string): the keys that it was inserted with.
 //   - MaxRunning (int): of a root, how many jobs of its tree may run at once; zero means no limit.

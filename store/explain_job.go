@@ -8,6 +8,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/lease"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/queues"
 	"github.com/coppicehq/coppice/internal/store/signals"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -257,8 +258,9 @@ func (x *explainer) jobsAhead() {
 	peers := all
 	var share int64
 	var r ShareRow
-	if x.queryRow([]any{&share, &r.Type, &r.Key, &r.RootID, &r.BulkID}, `SELECT s.share, `+shareIdentity+`
-		FROM {s}.jobs j CROSS JOIN LATERAL (SELECT `+jobsql.Share+` AS share) s WHERE j.id = $1::bigint AND `+isFair("j.queue"), int64(j.ID)) {
+	if x.queryRow([]any{&share, &r.Type, &r.Key, &r.RootID, &r.BulkID}, `SELECT s.share, `+queues.ShareIdentity+`
+		FROM {s}.jobs j CROSS JOIN LATERAL (SELECT `+jobsql.Share+` AS share) s WHERE j.id = $1::bigint
+		AND `+queues.IsFair("j.queue"), int64(j.ID)) {
 		o.Key, args = r.Name(), append(args, share)
 		peers = []string{jobsql.InFairIndex(j.Queue) + ` AND ` + jobsql.Share + ` = $6::bigint`}
 	}

@@ -67,7 +67,7 @@ SELECT name, coalesce(ready, 0) AS ready, coalesce(scheduled, 0) AS scheduled, c
 	` + pgdb.Nanos("history_retention") + ` AS history_retention, archive IS TRUE AS archive,
 	` + pgdb.Nanos("coalesce(archive_after, dead_retention)") + ` AS dead_retention,
 	` + pgdb.Nanos("dead_floor") + ` AS dead_floor, coalesce(hidden, false) AS hidden, coalesce(keep_logs, '') AS keep_logs,
-	` + isFair("n.name") + ` AS fair
+	` + queues.IsFair("n.name") + ` AS fair
 FROM (SELECT name FROM {s}.queues UNION SELECT queue FROM live UNION SELECT queue FROM dead) n
 LEFT JOIN {s}.queues q USING (name)
 LEFT JOIN live ON live.queue = n.name

@@ -82,7 +82,7 @@ func (r documentedRoute) mayCall(role api.Role) bool {
 	case r.method == http.MethodGet, r.path == "/dead-letters/plan":
 		return true
 	}
-	adminOnly := regexp.MustCompile(`/(hide|unhide|logs|retention|reaper/run|schedules(/\{name}(/delete)?)?)$`)
+	adminOnly := regexp.MustCompile(`/(fair|hide|unhide|logs|retention|reaper/run|schedules(/\{name}(/delete)?)?)$`)
 	return role == api.RoleOperator && !inserts && !adminOnly.MatchString(r.path)
 }
 

@@ -151,6 +151,9 @@ func (op specOperation) validBodies(ids []tree.ID) (bodies []any) {
 	for _, field := range op.body.Required {
 		base[field] = map[bool]any{true: 1, false: "task"}[op.body.Properties[field].Type == "integer"]
 	}
+	if base["fair"] != nil {
+		base["fair"] = true
+	}
 	if base["keep"] != nil {
 		base["keep"] = "all"
 	}

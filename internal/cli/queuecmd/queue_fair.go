@@ -33,12 +33,15 @@ recorded in the audit log.`,
 			if err != nil {
 				return err
 			}
-			verb, done, already := "building", "is now fair", "was already fair"
+			verb, done, already := "build", "is now fair", "was already fair"
 			if off {
-				verb, done, already = "dropping", "is no longer fair", "was not fair"
+				verb, done, already = "drop", "is no longer fair", "was not fair"
 			}
 			if q.Fair == off {
-				a.Hint("%s the queue's index; this waits for older transactions, which coppice doctor lists", verb)
+				change := verb + " the index that makes queue " + human.OneLine(args[0], 60) + " fair, which waits for older transactions."
+				if err := a.ConfirmReversible(cmd, change); err != nil {
+					return err
+				}
 			}
 			changed, err := st.SetQueueFair(cmd.Context(), args[0], !off, a.Flags.By)
 			if err != nil {
@@ -51,7 +54,7 @@ recorded in the audit log.`,
 		}),
 	}
 	cmd.Flags().BoolVar(&off, "off", false, "start the oldest jobs first again")
-	a.AddAuditFlags(cmd)
+	a.AddChangeFlags(cmd)
 	return cmd
 }
 

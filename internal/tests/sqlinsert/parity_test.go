@@ -245,7 +245,7 @@ func options() map[string][]option {
 		{"'{{a}}'", `[["a"]]`},
 	}
 	return map[string][]option{
-		"kind": append(texts("coppice.signal"), name...), "queue": name, "group": name, "limit": name, "subject": name, "origin": name, "share": name,
+		"kind": append(texts("coppice.signal"), name...), "queue": name, "group": name, "limit": name, "subject": name, "origin": name,
 		"args":      same("", fields()["args"].usual...),
 		"dedup_key": append(texts("ready", "running", "limited"), name...), "on_duplicate": texts("replace", "skip", "ignore", "", "x"),
 		"on_dead": texts("fail", "x"), "on_lost": texts("dead_letter", "x"),
