@@ -34,7 +34,7 @@ func (r documentedRoute) attempts(f *fixture, ids []tree.ID) (requests []*http.R
 	bodies = append(bodies, object{"queue": "mail", "children": []object{{"kind": "k", "queue": "payroll"}}})
 	bodies = append(bodies, object{"jobs": []object{{"kind": "k", "queue": "mail"}, {"kind": "k", "queue": "payroll"}}})
 	examples := object{"keep": "all", "result": 7, "reason": "test", "priority": 7, "max_running": 7, "kind": "k", "args": object{"edited": true}}
-	maps.Copy(examples, object{"name": "new", "cron": "@daily", "job": object{"kind": "k", "queue": "payroll"}, "from": "3d"})
+	maps.Copy(examples, object{"name": "new", "cron": "@daily", "job": object{"kind": "k", "queue": "payroll"}, "from": "3d", "fair": true})
 
 	for _, target := range slices.Compact(paths) {
 		if r.method == http.MethodGet {
