@@ -196,14 +196,15 @@ func (in *insertion) yield(held map[string]holder) {
 	in.reset()
 	for i := range in.plan.Specs {
 		s := &in.plan.Specs[i]
-		switch h, ok := held[s.DedupKey]; {
-		case s.Parent >= 0 && in.out[s.Parent].Skipped:
-			in.out[i] = Inserted{Skipped: true}
-		case !ok || !in.plan.InTree(i):
-		case in.maySkip(i):
+		h, isHeld := held[s.DedupKey]
+		isHeld = isHeld && in.plan.InTree(i)
+		switch {
+		case isHeld && in.maySkip(i):
 			in.out[i] = h.duplicate()
 			in.out[i].Skipped = true
-		default:
+		case s.Parent >= 0 && in.out[s.Parent].Skipped:
+			in.out[i] = Inserted{Skipped: true}
+		case isHeld:
 			in.refusal = &DuplicateError{Path: in.plan.Path(i), Key: s.DedupKey, ID: h.id}
 			return
 		}

@@ -260,3 +260,11 @@ func TestInsertFailsWhenSnapshotCannotSeeHolder(t *testing.T) {
 	}
 	require.Equal(t, 4, in.JobCount())
 }
+
+func TestDuplicateBelowASkippedNodeReportsItsHolder(t *testing.T) {
+	t.Parallel()
+	in := storetest.NewInserter(t)
+	held := in.MustInsert(storetest.Deduped("a"), storetest.Deduped("b"))
+	out := in.MustInsert(optional("a").Add(optional("b")))
+	require.Equal(t, store.Inserted{ID: held[1].ID, Duplicate: true, Skipped: true}, out[1])
+}
