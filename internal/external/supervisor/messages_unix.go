@@ -10,10 +10,10 @@ import (
 
 // Request starts a program. It is sent with the program's three streams attached.
 type Request struct {
-	Path      string
-	Args, Env []string
-	Dir       string
-	KillAfter time.Duration
+	Path      string        // of the executable
+	Args, Env []string      // as in exec.Cmd
+	Dir       string        // the working directory
+	KillAfter time.Duration // the time between SIGTERM and SIGKILL
 }
 
 // Stop asks the program to stop. It is a request's header with a length of zero.
