@@ -32,10 +32,10 @@ const (
 	outcomesColumn = `(SELECT (to_jsonb(o) - CASE WHEN o.awaiting_at = o.counted_at THEN '{}' ELSE ARRAY['awaiting', 'signals'] END)::json
 		FROM {s}.bulk_outcomes o WHERE o.bulk_id = b.id AND o.counted_at IS NOT NULL)`
 
-	// trackOutcomesSQL makes reapers count the outcomes of a new retry. The new children of a monitored job ($2) get its
-	// bulk_id, and are distinguished by their age.
+	// trackOutcomesSQL makes reapers count the outcomes of a new retry. The new children of a monitored job ($2), and those in
+	// a fair queue, get its bulk_id, and are distinguished by their age.
 	trackOutcomesSQL = `INSERT INTO {s}.bulk_outcomes (bulk_id, created_before)
-		VALUES ($1::bigint, CASE WHEN $2::boolean THEN now() ELSE 'infinity' END)`
+		VALUES ($1::bigint, CASE WHEN $2::boolean OR EXISTS (SELECT FROM {s}.queues WHERE fair) THEN now() ELSE 'infinity' END)`
 
 	// countOutcomesSQL counts the outcomes, unless they are final, in one snapshot and without locks. It uses dead_jobs_bulk,
 	// bulk_deaths_bulk and jobs_stalled. It scans jobs and, if more jobs have finished, the history since the start: indexes on

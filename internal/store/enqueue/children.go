@@ -115,13 +115,15 @@ func keyedChildren(batch ...*insertion) []member {
 // canary or stop condition is still active. It only reads the operation's row, because a transaction that has locked a
 // job must not wait for it. It uses bulks_pkey and jobs_pkey; the jobs were inserted by this transaction.
 //
-// Jobs of a fair queue (queues_pkey) are always assigned, because the operation is their share.
+// Jobs of a fair queue (queues_pkey) are also assigned, because the operation is their share, unless its outcomes would then
+// count them as restored (bulk_outcomes_pkey).
 const assignToBulkSQL = `WITH watching AS MATERIALIZED (
 		SELECT FROM {s}.bulks b WHERE b.id = $1::bigint
 			AND b.finished_at IS NULL AND (b.stop_share IS NOT NULL OR b.canary_trees IS NOT NULL AND NOT b.canary_passed)
 	), assigned AS (
 		UPDATE {s}.jobs j SET bulk_id = $1::bigint, judged = EXISTS (SELECT FROM watching)
-		WHERE id = ANY ($2::bigint[]) AND (EXISTS (SELECT FROM watching) OR (SELECT q.fair FROM {s}.queues q WHERE q.name = j.queue))
+		WHERE id = ANY ($2::bigint[]) AND (EXISTS (SELECT FROM watching) OR (SELECT q.fair FROM {s}.queues q WHERE q.name = j.queue)
+			AND j.created_at >= (SELECT o.created_before FROM {s}.bulk_outcomes o WHERE o.bulk_id = $1::bigint))
 		RETURNING id, judged
 	)
 	INSERT INTO {s}.bulk_children (bulk_id, first_id, jobs)
