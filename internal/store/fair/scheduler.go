@@ -1,7 +1,7 @@
 // Package fair divides a worker's slots among the shares of a fair queue (docs/internals/fair.md). It only chooses which jobs
 // package claim tries first, and changes no rows itself.
 //
-//   - scheduler.go: the steps of a claim.
+//   - scheduler.go: the steps of a claim. due.go first makes due jobs ready.
 //   - survey.go finds shares with ready jobs, and tracking.go does so while that is slow.
 //   - plan.go divides a claim among them.
 //   - held.go counts the worker's jobs and orders those that wait for a slot. remote.go counts those of remote workers.
@@ -94,14 +94,28 @@ type Sender func(context.Context, claim.Request) (*claim.Result, error)
 
 // Claim claims jobs in fair order through send. It leaves in r the request that it sent last. Pass the jobs to [Scheduler.Add].
 func (s *Scheduler) Claim(ctx context.Context, db *pgdb.DB, r *claim.Request, send Sender) (*claim.Result, error) {
+	var promoted claim.Result
+	lookedAt := s.tracking.lookedAt
 	found, err := s.find(ctx, db, r)
+	if err == nil && found.due {
+		if err := promote(ctx, *r, send, &promoted); err != nil {
+			return nil, err
+		}
+		if promoted.Promoted > 0 {
+			s.tracking.lookedAt = lookedAt // the jobs became due since then
+			found, err = s.find(ctx, db, r)
+		}
+	}
 	if err != nil {
 		return nil, fmt.Errorf("find the shares of queue %q: %w", r.Queue, err)
 	}
 	offered := s.plan(r, found)
 	got, err := send(ctx, *r)
-	if err != nil || r.Quotas == nil {
-		return got, err
+	if err != nil {
+		return nil, err
+	}
+	if carryOver(got, &promoted); r.Quotas == nil {
+		return got, nil
 	}
 	if len(got.Jobs) >= got.Asked || got.QueueLimited && !r.OffersKeyed() && len(got.Jobs) < certain(r.Quotas, offered) {
 		s.spare -= s.spare / 8
@@ -117,7 +131,7 @@ func (s *Scheduler) Claim(ctx context.Context, db *pgdb.DB, r *claim.Request, se
 	r.Quotas = nil
 	rest, err := send(ctx, *r)
 	if err == nil {
-		rest.Promoted, rest.Woken = rest.Promoted+got.Promoted, pgdb.Union(rest.Woken, got.Woken)
+		carryOver(rest, got)
 	}
 	return rest, err
 }

@@ -101,6 +101,7 @@ func ifMoreTrees(steps int) string {
 // survey is the result of a search for shares.
 type survey struct {
 	samples      []sample
+	due          bool          // the claim may make scheduled jobs ready
 	allTrees     bool          // the rotation of trees has reached its end
 	named, later []key         // the shares of the two rotations, in order
 	took         time.Duration // server time

@@ -113,8 +113,13 @@ func (s *Scheduler) find(ctx context.Context, db *pgdb.DB, r *claim.Request) (*s
 		free = r.FreeSlots
 	}
 	t.lookedAt = s.elapsed()
-	err := db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan},
-		surveyStep(db, r, s.rotation, min(max(free, minNamedSteps), maxNamedSteps), false, found), pgdb.AddTime(&found.took))
+	steps := []pgdb.Step{surveyStep(db, r, s.rotation, min(max(free, minNamedSteps), maxNamedSteps), false, found), pgdb.AddTime(&found.took)}
+	due := r.Promote
+	if due && r.Ranges == nil { // with ranges, searches from the front are slow
+		steps = append(steps, pgdb.Step{SQL: db.SQL(hasDueSQL), Args: []any{r.Queue}, Rows: pgdb.ScanValue(&due)})
+	}
+	err := db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan}, steps...)
+	found.due = due
 	t.excess, t.active = max(t.excess+found.took-found.expected-surveyTime, 0), claim.TimedOut(err)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -206,7 +211,7 @@ func (s *Scheduler) track(ctx context.Context, db *pgdb.DB, r *claim.Request) (*
 		s.replace(nil, arrived)
 		samples = nil
 	}
-	return &survey{samples: samples}, nil
+	return &survey{samples: samples, due: r.Promote}, nil
 }
 
 // fill reports whether the shares may have n jobs.
