@@ -57,14 +57,19 @@ func WorkBatch[A tree.Args, R any](
 			jobs[i] = m.job.(*Job[A])
 		}
 		results, err := f(ctx, jobs)
+		if err != nil {
+			return err
+		}
 		for _, m := range members {
 			result, ok := results[m.attempt.claim.ID]
 			if !ok {
 				result.Err = errNoBatchResult
 			}
-			m.value, m.err = result.Value, result.Err
+			if m.err = result.Err; m.err == nil {
+				m.encode(result.Value)
+			}
 		}
-		return err
+		return nil
 	}}
 	options = append(slices.Clip(options), func(o *handlerOptions) { o.batch = batch })
 	return add(reg, &reg.work, options, func(ctx context.Context, job *Job[A], _ *Children) (any, error) {

@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/util/backoff"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // batchRunner makes the calls of one batch handler on one worker.
@@ -63,11 +64,11 @@ type batchMember struct {
 	circuitKey  string
 	circuitCall *circuit.Call // nil until the call
 
-	value      any
+	value      encodedResult
 	err        error
 	shared     bool   // the call had other jobs too
 	callFailed bool   // err is that of the whole call
-	stack      string // of the call's panic
+	stack      string // of a panic in the call, or in encoding value
 }
 
 // attempt is the end of [runner.run] for a job of a batch handler.
@@ -151,6 +152,31 @@ func (m *batchMember) admit() bool {
 	return a.ctx.Err() == nil && !a.fetcher.paused.Load() && a.info.runner.held.begin(m.ctx, a.claim.Fence)
 }
 
+// encode sets the job's result. It is part of the call, because the next call may reuse the value's memory.
+func (m *batchMember) encode(value any) {
+	defer func() {
+		if p := recover(); p != nil {
+			m.err, m.stack = panicError(p), string(debug.Stack())
+		}
+	}()
+	m.value, m.err = m.attempt.info.encode(value)
+}
+
+// batchMembersKey is the key of a call's members in its context.
+type batchMembersKey struct{}
+
+// batchJobBefore returns a job of ctx's call that may have to end before job id can, or nil. Asking the database about each job
+// would be slow, so among several it looks only at their own, parents' and roots' ids.
+func batchJobBefore(ctx context.Context, id tree.ID) *JobInfo {
+	members, _ := ctx.Value(batchMembersKey{}).([]*batchMember)
+	for _, m := range members {
+		if job := m.attempt.info; len(members) == 1 || id == job.ID || id == job.ParentID || id == job.RootID {
+			return job
+		}
+	}
+	return nil
+}
+
 // run makes one call.
 func (b *batchRunner) run(members []*batchMember) {
 	first := members[0]
@@ -192,7 +218,7 @@ func (b *batchRunner) run(members []*batchMember) {
 			}
 		}
 	}()
-	err = b.call(ctx, members)
+	err = b.call(context.WithValue(ctx, batchMembersKey{}, members), members)
 	returned = true
 }
 

@@ -70,10 +70,16 @@ func decode[A tree.Args](info *JobInfo, claimed *claim.Claim) (*Job[A], error) {
 	return job, nil
 }
 
+// encodedResult is a result that has already been through [JobInfo.encode].
+type encodedResult []byte
+
 // encode returns a result as plaintext JSON, or nil if there is none.
 func (j *JobInfo) encode(result any) ([]byte, error) {
-	if _, none := result.(None); none {
+	switch result := result.(type) {
+	case None:
 		return nil, nil
+	case encodedResult:
+		return result, nil
 	}
 	raw, err := tree.Encode(result)
 	if err != nil {

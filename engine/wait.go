@@ -108,6 +108,9 @@ func Wait[R any](ctx context.Context, c *Client, id tree.ID) (R, error) {
 // checkWaitDeadlock returns an error if a handler tries to wait for a job that cannot end before the handler does.
 func (c *Client) checkWaitDeadlock(ctx context.Context, id tree.ID) error {
 	job := JobFrom(ctx)
+	if job == nil {
+		job = batchJobBefore(ctx, id)
+	}
 	if job == nil || id == 0 {
 		return nil
 	}
