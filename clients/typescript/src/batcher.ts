@@ -92,9 +92,12 @@ export class Batcher {
     }
   }
 
-  /** Releases the jobs that were interrupted and, if every process is `busy`, those that another worker could start sooner. */
-  prune(busy: boolean): void {
-    for (const waiting of this.#waiting) this.#prune(waiting, busy && !waiting.collector && now() > waiting.due + maxSingleWait);
+  /**
+   * Releases the jobs that were interrupted and, if every process is `busy`, those that another worker could start sooner.
+   * It releases all once the processes are `gone`: a shutdown does not replace them.
+   */
+  prune(busy: boolean, gone: boolean): void {
+    for (const waiting of this.#waiting) this.#prune(waiting, gone || (busy && !waiting.collector && now() > waiting.due + maxSingleWait));
   }
 
   #join(attempt: Attempt, collector: Collector): void {

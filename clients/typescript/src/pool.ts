@@ -44,6 +44,10 @@ export class Pool {
     return this.#idle.length;
   }
 
+  get size(): number {
+    return this.#children.size;
+  }
+
   /** Replaces children until `stopping`, and ends them at `ended`. Each promise lasts as long as one place in the pool. */
   run(stopping: AbortSignal, ended: AbortSignal): Promise<void>[] {
     ended.addEventListener("abort", () => this.#children.forEach((child) => this.#retire(child)));

@@ -158,7 +158,7 @@ export class Runner {
     for (const deadline = now() + seconds; !done() && !this.#error && now() < deadline; await sleep(tick)) {
       catchStrayErrors();
       if (this.#prefetched.length > 0) this.#startNow.fire();
-      this.#batcher?.prune(this.#pool?.idle === 0);
+      this.#batcher?.prune(this.#pool?.idle === 0, this.#stopping.signal.aborted && this.#pool?.size === 0);
       if (this.#batcher?.size) this.#batchNow.fire();
       const [time, expired] = [now(), this.#expired()];
       let [busyUntil, hung] = [0, 0];

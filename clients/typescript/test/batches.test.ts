@@ -202,3 +202,16 @@ test("bad batch options are refused", (t) => {
   throws(() => batching(sizes, { size: 11 }), /concurrency of 11, not 10/);
   throws(() => batching(sizes).handler("task", () => {}), /already has a handler/);
 });
+
+test("a shutdown does not wait for batches that no process is left to run", async (t) => {
+  const { insert, launch, many, wait } = setUp(t);
+  const [ids, marker] = [await many([1, 2, 3, 4, 5]), await insert({ max_attempts: 1 })];
+  const program = launch(
+    { processes: 1, maxJobsPerProcess: 2, grace: 3600 },
+    `worker.handlerBatch("task", { size: 8, wait: 3600, key: (job) => String(job.args) }, ${sizes.toString()}).run();`,
+  );
+  await wait(marker);
+  program.child.kill("SIGTERM");
+  equal(await program.ended(), 0);
+  for (const id of ids) match(String((await stored(id)).state), /completed|ready/);
+});
