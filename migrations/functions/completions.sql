@@ -9,8 +9,11 @@ CREATE FUNCTION coppice.write_completion() RETURNS trigger LANGUAGE plpgsql
   SET enable_nestloop = on SET enable_hashjoin = off SET enable_mergejoin = off SET enable_sort = off
   SET max_parallel_workers_per_gather = 0 SET array_nulls = on SET timezone = 'UTC' SET datestyle = 'ISO, MDY' AS
 $$ DECLARE
-  callers_path text := current_setting('search_path'); -- which the user's own triggers may need
-  path text := set_config('search_path', concat_ws(', ', 'pg_catalog', quote_ident(TG_TABLE_SCHEMA), 'pg_temp', nullif(callers_path, '')), true);
+  callers_path text := current_setting('search_path');
+  own_path text := set_config('search_path', concat_ws(', ', 'pg_catalog', quote_ident(TG_TABLE_SCHEMA), 'pg_temp', nullif(callers_path, '')), true);
+  path text;
+  -- A write finds its tables when it is opened, and runs when it is read, so the user's triggers see the caller's path.
+  change refcursor;
   job record;
   parent record;
   finalizer record;
@@ -29,7 +32,8 @@ BEGIN
       RETURN NEW;
     END IF;
   ELSIF TG_WHEN = 'AFTER' THEN
-    DELETE FROM completions WHERE job_id = NEW.job_id AND claim_seq = NEW.claim_seq;
+    OPEN change FOR DELETE FROM completions WHERE job_id = NEW.job_id AND claim_seq = NEW.claim_seq RETURNING 1;
+    path := set_config('search_path', callers_path, true); MOVE change; CLOSE change; path := set_config('search_path', own_path, true);
   END IF;
 
   IF NEW.parent_id IS NOT NULL THEN
@@ -45,7 +49,7 @@ BEGIN
     END IF;
   END IF;
 
-  WITH removed AS (
+  OPEN change FOR WITH removed AS (
     DELETE FROM jobs WHERE id = NEW.job_id AND claim_seq = NEW.claim_seq AND worker_id + 0 = NEW.worker_id RETURNING *
   ), archived AS (
     INSERT INTO history (id, root_id, parent_id, claim_seq, run_at, created_at, started_at, age_from, stalled_at,
@@ -63,17 +67,19 @@ BEGIN
         THEN regexp_replace(meta::text, E'(?<=[{,])("coppice[.]early[.](?:[^"\\\\]|\\\\.)*"):"(?:[^"\\\\]|\\\\.)*",', '', 'g')::json ELSE meta END,
       tree_limit, tree_level, checkpoint, round_checkpoint, steps, args, worker_id, dedup_key, 'completed', NEW.result, statement_timestamp()
     FROM removed WHERE NEW.keep
-  ) SELECT id, root_id, parent_id, round, parent_round, queue, kind, child_key, group_key, limit_key, tree_limit, followed, awaited
-  INTO job FROM removed;
+  ) SELECT id, root_id, parent_id, round, parent_round, queue, kind, child_key, group_key, limit_key, tree_limit, followed, awaited FROM removed;
+  path := set_config('search_path', callers_path, true); FETCH change INTO job; CLOSE change; path := set_config('search_path', own_path, true);
   IF NOT FOUND THEN
     RAISE object_not_in_prerequisite_state USING MESSAGE = format('coppice: the claim was lost, so job %s is not completed', NEW.job_id);
   END IF;
   IF job.round > 0 THEN
-    DELETE FROM results WHERE parent_id = job.id;
+    OPEN change FOR DELETE FROM results WHERE parent_id = job.id RETURNING 1;
+    path := set_config('search_path', callers_path, true); MOVE change; CLOSE change; path := set_config('search_path', own_path, true);
   END IF;
   IF job.followed OR job.limit_key IS NOT NULL THEN
-    INSERT INTO marks (queue, group_keys, limit_keys, tree_ids)
-    VALUES (job.queue, ARRAY[job.group_key], ARRAY[job.limit_key], CASE WHEN job.tree_limit IS NOT NULL THEN ARRAY[job.root_id] END);
+    OPEN change FOR INSERT INTO marks (queue, group_keys, limit_keys, tree_ids)
+    VALUES (job.queue, ARRAY[job.group_key], ARRAY[job.limit_key], CASE WHEN job.tree_limit IS NOT NULL THEN ARRAY[job.root_id] END) RETURNING 1;
+    path := set_config('search_path', callers_path, true); MOVE change; CLOSE change; path := set_config('search_path', own_path, true);
   END IF;
   IF job.awaited THEN
     wakes := jsonb_build_object('awaited', ARRAY[job.id]);
@@ -86,17 +92,19 @@ BEGIN
           AND (NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z') AND num_nulls(closing) = 1
           AND coalesce(parent_id, 0) = job.parent_id OFFSET 0) d;
     END IF;
-    UPDATE jobs SET pending = pending - 1, completed = completed + 1 WHERE id = job.parent_id
-    RETURNING pending, closing INTO parent;
+    OPEN change FOR UPDATE jobs SET pending = pending - 1, completed = completed + 1 WHERE id = job.parent_id RETURNING pending, closing;
+    path := set_config('search_path', callers_path, true); FETCH change INTO parent; CLOSE change; path := set_config('search_path', own_path, true);
     IF NOT FOUND THEN
-      UPDATE dead_jobs SET pending = pending - 1, completed = completed + 1 WHERE id = job.parent_id;
+      OPEN change FOR UPDATE dead_jobs SET pending = pending - 1, completed = completed + 1 WHERE id = job.parent_id RETURNING 1;
+      path := set_config('search_path', callers_path, true); MOVE change; CLOSE change; path := set_config('search_path', own_path, true);
     ELSIF parent.pending = 0 AND parent.closing IS NOT NULL THEN
       wakes := wakes || jsonb_build_object('terminating', ARRAY[job.root_id]);
     ELSIF parent.pending = 0 THEN
-      UPDATE jobs SET state = CASE WHEN run_at > statement_timestamp() THEN 'scheduled' ELSE 'ready' END
+      OPEN change FOR UPDATE jobs SET state = CASE WHEN run_at > statement_timestamp() THEN 'scheduled' ELSE 'ready' END
       WHERE id = job.parent_id AND state || '' = 'waiting' AND sealed AND (dead = 0 OR on_dead = 'proceed' OR dead <= tolerate_count
         OR (dead::float8 / greatest(completed + cancelled + removed + dead, 1))::real <= tolerate_ratio)
-      RETURNING id, state, queue, priority, run_at INTO finalizer;
+      RETURNING id, state, queue, priority, run_at;
+      path := set_config('search_path', callers_path, true); FETCH change INTO finalizer; CLOSE change; path := set_config('search_path', own_path, true);
       IF FOUND THEN
         woken := woken || finalizer.queue;
       END IF;
@@ -106,15 +114,17 @@ BEGIN
       END IF;
     END IF;
     IF NEW.result IS NOT NULL OR job.child_key IS NOT NULL THEN
-      INSERT INTO results (parent_id, child_id, round, kind, child_key, value, outcome)
+      OPEN change FOR INSERT INTO results (parent_id, child_id, round, kind, child_key, value, outcome)
       VALUES (job.parent_id, job.id, coalesce(job.parent_round, 1), job.kind, job.child_key, NEW.result,
-        CASE WHEN job.child_key IS NOT NULL THEN 'completed' END);
+        CASE WHEN job.child_key IS NOT NULL THEN 'completed' END) RETURNING 1;
+      path := set_config('search_path', callers_path, true); MOVE change; CLOSE change; path := set_config('search_path', own_path, true);
     END IF;
   END IF;
 
   IF wakes <> '{}' OR woken IS NOT NULL THEN
-    INSERT INTO completions (job_id, claim_seq, worker_id, deferred, wake_ups)
-    VALUES (NEW.job_id, NEW.claim_seq, NEW.worker_id, false, wakes || jsonb_build_object('woken', woken));
+    OPEN change FOR INSERT INTO completions (job_id, claim_seq, worker_id, deferred, wake_ups)
+    VALUES (NEW.job_id, NEW.claim_seq, NEW.worker_id, false, wakes || jsonb_build_object('woken', woken)) RETURNING 1;
+    path := set_config('search_path', callers_path, true); MOVE change; CLOSE change; path := set_config('search_path', own_path, true);
   END IF;
   path := set_config('search_path', callers_path, true);
   RETURN NULL;
