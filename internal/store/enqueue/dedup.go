@@ -113,9 +113,9 @@ func (k *keyedInsert) try(ctx context.Context, tx pgdb.Tx) error {
 	} else if err := allocateIDs(ctx, k.db, tx, k.batch); err != nil {
 		return err
 	}
-	jobs := k.choose()
-	if len(jobs) == 0 {
-		return nil
+	jobs, err := k.chooseConfirmed(ctx, tx)
+	if err != nil || len(jobs) == 0 {
+		return err
 	}
 	locked, err := lockReplaced(ctx, k.db, tx, k.batch[0].made, k.races > 0) // children replace nothing
 	if err != nil {
@@ -167,6 +167,21 @@ func (k *keyedInsert) try(ctx context.Context, tx pgdb.Tx) error {
 		return undo
 	}
 	return replaceJobs(ctx, k.db, tx, k.batch[0], replacements)
+}
+
+// chooseConfirmed is choose, except that it looks up all keys before it refuses one of several plans. That plan's keys may never have
+// been tried, and the node in conflict may be below one that is to be skipped.
+func (k *keyedInsert) chooseConfirmed(ctx context.Context, tx pgdb.Tx) ([]newJob, error) {
+	if jobs := k.choose(); len(k.batch) == 1 || !slices.ContainsFunc(k.batch, (*insertion).refused) {
+		return jobs, nil
+	}
+	keyed := members(k.batch, func(m member) bool { return m.DedupKey != "" })
+	holders, err := k.findHolders(ctx, tx, pgdb.Column(keyed, func(m member) string { return m.DedupKey }))
+	if err != nil {
+		return nil, err
+	}
+	maps.Copy(k.held, holders)
+	return k.choose(), nil
 }
 
 // choose returns the jobs to write, in ascending order of key, so that two inserts cannot deadlock. There is no foreign key,

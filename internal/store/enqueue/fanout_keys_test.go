@@ -56,6 +56,10 @@ func TestBatchTakesDedupKeysAsIfInSequence(t *testing.T) {
 		},
 		"a branch":     {{children: []*tree.Node{optional("H").Add(optional("g"))}}},
 		"a grandchild": {{children: []*tree.Node{optional("j").Add(optional("H"))}, made: "j"}},
+		"a key in a skipped branch refuses nothing": {
+			{children: []*tree.Node{optional("k")}, made: "k"},
+			{children: []*tree.Node{optional("H").Add(storetest.Deduped("k")), optional("l")}, made: "l"},
+		},
 		"a refusal names the real holder": {
 			{children: []*tree.Node{optional("H")}},
 			{children: []*tree.Node{storetest.Deduped("H")}, refusedFor: "H"},
