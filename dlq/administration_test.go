@@ -37,11 +37,11 @@ func useEveryTable(t *testing.T, pool *pgxpool.Pool, schema string) {
 	st, letters, by := client.Store(), dlq.New(client.Store()), dlq.By{Actor: "test"}
 	defer testcheck.AssertInvariants(t, st)
 	handlers := engine.NewRegistry()
-	engine.MustWork(handlers, func(_ context.Context, job *engine.Job[task]) (int, error) {
+	engine.MustWork(handlers, func(ctx context.Context, job *engine.Job[task]) (int, error) {
 		if job.Args.Fails {
 			return 0, engine.Fatal(errors.New("broken"))
 		}
-		return 1, nil
+		return 1, pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error { return engine.CompleteTx(ctx, tx, 1) })
 	})
 	engine.MustFinalize(handlers, func(context.Context, *engine.Job[task], *engine.Children) (int, error) { return 1, nil })
 	worker, err := engine.NewWorker(client, handlers, engine.WorkerConfig{})
@@ -53,7 +53,7 @@ func useEveryTable(t *testing.T, pool *pgxpool.Pool, schema string) {
 	var dead []tree.ID
 	for range 3 {
 		root := tree.New(task{}, tree.OnDead(tree.Proceed), tree.KeepFor(time.Millisecond))
-		got, err := client.Insert(ctx, root.Add(tree.New(task{Fails: true})))
+		got, err := client.Insert(ctx, root.Add(tree.New(task{Fails: true}), tree.New(task{}).Add(tree.New(task{}))))
 		require.NoError(t, err)
 		_, err = engine.Wait[int](ctx, client, got.IDs[0])
 		require.NoError(t, err)
