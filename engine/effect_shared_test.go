@@ -85,5 +85,5 @@ func TestStepWaitsForItsLockedJob(t *testing.T) {
 		k.waiting(1)
 		commit()
 	}
-	require.EqualValues(t, 1, k.await(id, tree.Completed).Attempt)
+	require.Equal(t, 1, k.await(id, tree.Completed).Attempt)
 }

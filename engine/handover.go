@@ -18,7 +18,6 @@ type intake struct {
 	drained bool       // the last claim took all the jobs that it could, so none is waiting for a slot
 	asked   int        // free slots that the claim in flight may fill
 	closed  bool       // the slots take no more jobs
-
 }
 
 // beginClaim fits a request to the slots that are not reserved, and keeps reservations from those that it may fill.

@@ -114,8 +114,8 @@ func limitCases() []Case {
 	return []Case{
 		{Name: "limit/tree", Title: "`MaxRunning(100)` on one tree", Jobs: briefs, Sleep: brief, both: oneTree, with: treeLimit(100)},
 		{Name: "limit/trees", Title: "`MaxRunning(5)` on 300 trees", Jobs: briefs, Sleep: brief, both: trees(20), with: treeLimit(5)},
-		{Name: "limit/keys", Title: "300 keys with a limit of 5, mixed", Jobs: briefs, Sleep: brief, with: keyLimits(300, 5, 1)},
-		{Name: "limit/sorted", Title: "300 keys with a limit of 5, key by key", Jobs: briefs, Sleep: brief, with: keyLimits(300, 5, 20)},
+		{Name: "limit/keys", Title: "300 keys with a limit of 5, mixed", Jobs: briefs, Sleep: brief, with: keyLimits(1)},
+		{Name: "limit/sorted", Title: "300 keys with a limit of 5, key by key", Jobs: briefs, Sleep: brief, with: keyLimits(20)},
 		{
 			Name: "limit/rate", Title: "A rate limit that is not reached", Jobs: briefs, Sleep: brief,
 			with: all(keys(tree.Limit, 1), setLimits(1, store.Limit{Rate: store.MaxLimitRate})),
@@ -123,11 +123,11 @@ func limitCases() []Case {
 		{Name: "limit/queue", Title: "`max_running` of 100 on the queue", Jobs: briefs, Sleep: brief, with: stored(limitQueue)},
 		{Name: "limit/groups", Title: "300 groups", Jobs: briefs, Sleep: brief, with: groups(300)},
 		{Name: "noop/groups", Title: "300 groups of 50", Jobs: 15_000, with: groups(300)},
-		{Name: "noop/keys", Title: "300 keys of 50 jobs with a limit of 5", Jobs: 15_000, with: keyLimits(300, 5, 1)},
+		{Name: "noop/keys", Title: "300 keys of 50 jobs with a limit of 5", Jobs: 15_000, with: keyLimits(1)},
 		{Name: "snapshot/groups", Title: "300 groups of 50 under an old snapshot", Jobs: 15_000, Snapshot: true, with: groups(300)},
 		{
 			Name: "snapshot/keys", Title: "300 keys of 50 jobs with a limit of 5, under an old snapshot", Jobs: 15_000, Snapshot: true,
-			with: keyLimits(300, 5, 1),
+			with: keyLimits(1),
 		},
 	}
 }

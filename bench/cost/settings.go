@@ -114,8 +114,9 @@ func setLimits(count int, limit store.Limit) setting {
 	})
 }
 
-// keyLimits spreads the jobs over count limited keys. The key changes after each run of adjacent jobs.
-func keyLimits(count, limit, adjacent int) setting {
+// keyLimits spreads the jobs over 300 keys with a limit of 5. The key changes after each run of adjacent jobs.
+func keyLimits(adjacent int) setting {
+	const count, limit = 300, 5
 	key := func(n int) int { return n / adjacent % count }
 	return all(setLimits(count, store.Limit{MaxRunning: limit}), atMost(limit, key),
 		perJob(func(n int) tree.Option { return tree.Limit(strconv.Itoa(key(n))) }))

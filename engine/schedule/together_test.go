@@ -12,7 +12,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestDueSchedulesAreHandledAtOnce(t *testing.T) {
+func TestDueSchedulesAreHandledAtOnce(t *testing.T) { //nolint:tparallel // scenarios runs the subtests in order
 	t.Parallel()
 	scenarios(t, map[string]func(*fixture){"two inserts meet": func(f *fixture) {
 		def := f.daily(schedule.Definition{Job: tree.New(note{})})

@@ -33,9 +33,11 @@ func TestRequestsReachTheSupervisorWhole(t *testing.T) {
 	run := func(args ...string) (string, error) {
 		r, w, err := os.Pipe()
 		require.NoError(t, err)
-		defer r.Close()
-		err = l.start(&request{Path: "/bin/sh", Args: append([]string{"sh", "-c", `printf '%s|' "$@" "$V"`, "sh"}, args...),
-			Env: []string{"V=é\n"}}, [3]*os.File{os.Stdin, w, w})
+		defer func() { _ = r.Close() }()
+		err = l.start(&request{
+			Path: "/bin/sh", Args: append([]string{"sh", "-c", `printf '%s|' "$@" "$V"`, "sh"}, args...),
+			Env: []string{"V=é\n"},
+		}, [3]*os.File{os.Stdin, w, w})
 		require.NoError(t, w.Close())
 		if err != nil {
 			return "", err

@@ -207,8 +207,10 @@ func TestCompletionInATransactionWritesWhatASettleWrites(t *testing.T) {
 	}
 	task := func(options ...tree.Option) *tree.Node { return tree.New(storetest.Task{}, options...) }
 	parent := func(options ...tree.Option) *tree.Node { return task(options...).Add(storetest.Tasks(3)...) }
-	for _, node := range []*tree.Node{parent(), parent(tree.Tolerate(1)), parent(tree.TolerateRatio(1.0 / 3)), parent(tree.TolerateRatio(0.3)),
-		parent(tree.OnDead(tree.Proceed)), parent(tree.OnDead(tree.Fail))} {
+	for _, node := range []*tree.Node{
+		parent(), parent(tree.Tolerate(1)), parent(tree.TolerateRatio(1.0 / 3)), parent(tree.TolerateRatio(0.3)),
+		parent(tree.OnDead(tree.Proceed)), parent(tree.OnDead(tree.Fail)),
+	} {
 		root := k.MustInsert(node)[0]
 		for _, c := range k.MustClaim(k.w, tree.DefaultQueue, 100) {
 			if c.ID == root+1 {

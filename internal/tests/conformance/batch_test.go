@@ -47,7 +47,7 @@ func handleBatch(ctx context.Context, jobs []*engine.Job[script]) (engine.BatchR
 	return results, nil
 }
 
-func TestRunInBatches(t *testing.T) {
+func TestRunInBatches(t *testing.T) { //nolint:tparallel // the modes run in order, since each starts many processes
 	begin(t)
 	for _, mode := range []string{"plain", "encrypted", inProcesses} {
 		t.Run(mode, func(t *testing.T) {

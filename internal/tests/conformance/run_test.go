@@ -92,7 +92,10 @@ func TestRunEncrypted(t *testing.T) {
 	c := newCluster(t, true)
 	c.startAll(t)
 	runAll(t, c, runPaths(), []runScenario{
-		{"encrypted payloads", encryptedPayloads}, {"diamond", diamond}, {"failure job", failureJob}, {"once-only steps", onceOnlySteps},
+		{"encrypted payloads", encryptedPayloads},
+		{"diamond", diamond},
+		{"failure job", failureJob},
+		{"once-only steps", onceOnlySteps},
 		{"shares", inheritedShares},
 	})
 }
