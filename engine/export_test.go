@@ -30,7 +30,7 @@ func (w *Worker) AdvanceClock(d time.Duration) { w.env.created = w.env.created.A
 // ForcePrefetch makes the worker prefetch a queue's jobs, and keep them however long its slots are busy. It must not hold
 // any job yet.
 func (w *Worker) ForcePrefetch(queue string) {
-	w.fetchers.prefetchTimeout = time.Hour
+	w.fetchers.prefetchTimeout.Store(int64(time.Hour))
 	w.fetchers.byQueue[queue].meanRun.Store(int64(time.Microsecond))
 }
 

@@ -91,7 +91,7 @@ func TestNothingIsPrefetchedAfterARelease(t *testing.T) {
 	updateMean(&c.meanRun, int64(time.Millisecond))
 	c.timeClaim(10 * time.Millisecond)
 	c.pool.busy, c.pool.queue = 1000, []*claim.Claim{{}}
-	c.set.prefetchTimeout = 0
+	c.set.prefetchTimeout.Store(0)
 	require.Positive(t, c.prefetchLimit())
 	c.expirePrefetched()
 	require.Zero(t, c.pool.prefetched())

@@ -23,7 +23,7 @@ type fetcherSet struct {
 	claimWork, claimFinalize []string            // those, and the built-in kind
 	settler                  *settler.Settler
 	run                      func(*fetcher, *claim.Claim) (ran bool)
-	prefetchTimeout          time.Duration // defaultPrefetchTimeout, except in tests
+	prefetchTimeout          atomic.Int64 // defaultPrefetchTimeout, except in tests
 
 	// claimLimit is a semaphore that limits concurrent claims to the size of the pool. Otherwise 1,000 fetchers queued for
 	// connections would delay outcomes, handlers and Stop, which does not interrupt claims.
@@ -45,9 +45,10 @@ type fetcherSet struct {
 func newFetcherSet(env *workerEnv, handlers handlerSet, outcomes *settler.Settler, run func(*fetcher, *claim.Claim) bool) *fetcherSet {
 	s := &fetcherSet{
 		workerEnv: env, byQueue: map[string]*fetcher{}, workKinds: sortedKeys(handlers.work), finalizeKinds: sortedKeys(handlers.finalize),
-		settler: outcomes, run: run, prefetchTimeout: defaultPrefetchTimeout,
+		settler: outcomes, run: run,
 		claimLimit: make(chan struct{}, env.client.db.Pool().Config().MaxConns), refreshing: make(chan struct{}, 1),
 	}
+	s.prefetchTimeout.Store(int64(defaultPrefetchTimeout))
 	s.claimWork, s.claimFinalize = claim.WithGroup(s.workKinds), claim.WithGroup(s.finalizeKinds)
 	s.handlersKey = notify.HandlersKey(s.workKinds, s.finalizeKinds)
 	for name, q := range env.config.Queues {

@@ -86,13 +86,14 @@ func (f *fetcher) releaseHeld(jobs []*claim.Claim) {
 // expirePrefetched releases prefetched jobs if no slot has started a job for a while: the current jobs take longer than
 // earlier ones, and other workers may have free slots. Prefetching stays off until one of them ends.
 func (c *claimer) expirePrefetched() {
-	defer func() { c.releaseHeld(c.pool.takeOvertaken(c.set.prefetchTimeout)) }()
+	timeout := time.Duration(c.set.prefetchTimeout.Load())
+	defer func() { c.releaseHeld(c.pool.takeOvertaken(timeout)) }()
 	now := c.set.sinceStart()
 	if n := c.started.Load(); n != c.seenStarted || c.pool.prefetched() == 0 {
 		c.seenStarted, c.seenStartedAt = n, now
 		return
 	}
-	if now-c.seenStartedAt < c.set.prefetchTimeout {
+	if now-c.seenStartedAt < timeout {
 		return
 	}
 	c.meanRun.Store(0)
