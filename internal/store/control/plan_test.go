@@ -114,7 +114,7 @@ func TestNoOperationScansWholeIndex(t *testing.T) {
 				switch word, _, _ := strings.Cut(strings.ToUpper(strings.TrimSpace(st.SQL)), " "); {
 				case word == "BEGIN" || word == "COMMIT" || st.Settings() != "":
 					fixed = strings.Contains(st.SQL, storetest.FixedPlan())
-				case fixed && word != "ROLLBACK" && !strings.Contains(st.SQL, "set_config"):
+				case fixed && word != "ROLLBACK" && word != "SAVEPOINT" && word != "RELEASE" && !strings.Contains(st.SQL, "set_config"):
 					k.ExplainFixed(st, "force_generic_plan").Walk(func(n *storetest.Node) {
 						// queues has only one row per queue.
 						if n.Table != "" && n.Table != "queues" && n.Type != "ModifyTable" && n.Type != "Tid Scan" && n.Cond == "" {
