@@ -18,7 +18,7 @@ func TestAProgramGetsBlockingStreamsAndNoCopyOfThem(t *testing.T) {
 	defer l.close()
 	r, w, err := os.Pipe()
 	require.NoError(t, err)
-	defer r.Close()
+	defer func() { _ = r.Close() }()
 	const script = `while read -r name value; do [ "$name" = flags: ] && echo "$value"; done </proc/$$/fdinfo/1
 		for fd in /proc/$$/fd/*; do [ "$fd" -ef /proc/$$/fd/1 ] && echo "${fd##*/}"; done
 		[ -S /proc/$$/fd/3 ] && echo socket`
