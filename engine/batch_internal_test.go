@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine/internal/collector"
+	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -74,6 +75,49 @@ func TestWhenBatchesStart(t *testing.T) {
 				require.Equal(t, c.want, got)
 			})
 		})
+	}
+}
+
+func TestTheTimeoutOfABatchStartsWithItsCall(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const wait, timeout = time.Hour, time.Minute
+		b := &batchRunner{batchHandler: &batchHandler{BatchConfig: BatchConfig{Size: 2}, call: func(ctx context.Context, _ []*batchMember) error {
+			<-ctx.Done()
+			return ctx.Err()
+		}}}
+		b.collector = collector.New(collector.Config[*batchMember]{
+			Wait: wait, Supply: func(string) collector.Supply { return collector.Supply{} }, Admit: func(*batchMember) bool { return true },
+			Call: b.run,
+		})
+		b.collector.Enter()
+		defer b.collector.Exit()
+		ctx, cancel := context.WithCancelCause(t.Context())
+		m := &batchMember{
+			runner: b, attempt: &jobAttempt{ctx: ctx, claim: new(claim.Claim), fetcher: &fetcher{slots: 2}},
+			ctx: ctx, cancel: cancel, timeout: timeout, timer: time.AfterFunc(timeout, func() { cancel(ErrTimeout) }),
+		}
+		began := time.Now()
+		_, err := m.join(ctx, nil, "")
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.ErrorIs(t, context.Cause(ctx), ErrTimeout)
+		require.Equal(t, wait+timeout, time.Since(began))
+	})
+}
+
+// TimeOutBatch makes the jobs of ctx's call time out now, and returns what their handler would.
+func TimeOutBatch(ctx context.Context) error {
+	for _, m := range ctx.Value(batchMembersKey{}).([]*batchMember) {
+		m.timer.Reset(0)
+		<-m.ctx.Done()
+	}
+	return context.DeadlineExceeded
+}
+
+// AgeBatch makes the worker take the jobs of ctx's call for d older.
+func AgeBatch(ctx context.Context, d time.Duration) {
+	for _, m := range ctx.Value(batchMembersKey{}).([]*batchMember) {
+		m.attempt.claim.AgeLeft -= d
 	}
 }
 

@@ -154,7 +154,7 @@ func TestOneBadJobDoesNotKillItsBatch(t *testing.T) {
 		"skip":       {func(context.Context) error { return engine.Skip("") }, tree.Completed, tree.OutcomeError},
 		"panic":      {func(context.Context) error { panic(engine.Skip("")) }, tree.Dead, tree.OutcomePanic},
 		"goexit":     {func(context.Context) error { runtime.Goexit(); return nil }, tree.Dead, tree.OutcomePanic},
-		"timeout":    {func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }, tree.Dead, tree.OutcomeTimeout},
+		"timeout":    {engine.TimeOutBatch, tree.Dead, tree.OutcomeTimeout},
 	} {
 		for attempts := 1; attempts <= 3; attempts++ {
 			t.Run(fmt.Sprint(name, attempts), func(t *testing.T) {
@@ -168,11 +168,7 @@ func TestOneBadJobDoesNotKillItsBatch(t *testing.T) {
 					return results, err
 				})
 				ids := k.insertNumbered(8, tree.MaxAttempts(attempts))
-				config := engine.WorkerConfig{Backoff: fast(), Middleware: []engine.Middleware{harden}}
-				if c.outcome == tree.OutcomeTimeout {
-					config.Timeout = 2 * time.Second // others wait for as long, which must not count
-				}
-				k.work(config)
+				k.work(engine.WorkerConfig{Backoff: fast(), Middleware: []engine.Middleware{harden}, Timeout: time.Hour})
 				k.await(ids[0], c.state)
 				for n := 1; n < len(ids); n++ {
 					got, err := engine.Wait[int](t.Context(), k.Client, ids[n])
@@ -196,15 +192,15 @@ func TestOneBadJobDoesNotKillItsBatch(t *testing.T) {
 }
 
 func TestBatchFailureDoesNotEndAJobAtItsMaximumAge(t *testing.T) {
-	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
-	const age = 2 * time.Second
-	k.onBatch(engine.BatchConfig{Size: 4}, func(ctx context.Context, jobs taskBatch) (taskResults, error) {
+	const age = time.Hour
+	k.onBatch(whenFull(4), func(ctx context.Context, jobs taskBatch) (taskResults, error) {
 		if len(jobs) == 1 {
 			return echoBatch(ctx, jobs)
 		}
-		time.Sleep(age) // the age must run out during the call
+		engine.AgeBatch(ctx, age)
+		k.exec(`UPDATE coppice.jobs SET age_from = now() - $1::interval`, age)
 		return nil, errors.New("bad")
 	})
 	ids := k.insertNumbered(4, tree.MaxAge(age))
@@ -212,7 +208,7 @@ func TestBatchFailureDoesNotEndAJobAtItsMaximumAge(t *testing.T) {
 	for _, id := range ids {
 		_, err := engine.Wait[int](t.Context(), k.Client, id)
 		require.NoError(t, err)
-		require.LessOrEqual(t, len(k.failures(id)), 1)
+		require.Len(t, k.failures(id), 1)
 	}
 }
 

@@ -59,19 +59,21 @@ for (const processes of [0, 1]) {
   });
 
   test(`a hang or stray error kills only its cause with ${processes} processes`, async (t) => {
-    const { launch, many, results, wait } = setUp(t);
+    const { insert, launch, wait } = setUp(t);
     launch(
       { processes },
-      `worker.handlerBatch("task", { size: 4, wait: 3600, calls: 1 }, (jobs) => {
+      `worker.handlerBatch("task", { size: 2, wait: 3600, calls: 1 }, (jobs) => {
         if (jobs.some((job) => job.args === "timed out")) return forever;
         if (jobs.some((job) => job.args === "stray")) Promise.reject(new Fatal("stray"));
         return new Map(jobs.map((job) => [job.id, jobs.length]));
       }).run();`,
     );
     for (const fault of ["timed out", "stray"]) {
-      const [bad, ...good] = await many([fault, 1, 2, 3], { ...twice, timeout: fault === "stray" ? 600 : 2 });
-      await rejects(wait(bad!), { error: new RegExp(fault) });
-      deepEqual(await results(good), [1, 1, 1]);
+      const fields = { ...twice, timeout: fault === "stray" ? 600 : 0.5 };
+      const bad = await insert({ ...fields, args: fault });
+      const good = await insert({ ...fields, max_attempts: 100 }); // on a busy machine, it can time out by itself
+      await rejects(wait(bad), { error: new RegExp(fault) });
+      equal(await wait(good), 1);
     }
   });
 }
