@@ -58,6 +58,10 @@ func WorkBatch[A tree.Args, R any](
 		}
 		results, err := f(ctx, jobs)
 		if err != nil {
+			if len(members) == 1 { // it may be the job's fan-out
+				members[0].encode(nil, err)
+				return nil
+			}
 			return err
 		}
 		for _, m := range members {
@@ -65,9 +69,7 @@ func WorkBatch[A tree.Args, R any](
 			if !ok {
 				result.Err = errNoBatchResult
 			}
-			if m.err = result.Err; m.err == nil {
-				m.encode(result.Value)
-			}
+			m.encode(result.Value, result.Err)
 		}
 		return nil
 	}}

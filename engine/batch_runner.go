@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"runtime/debug"
+	"slices"
 	"time"
 
 	"github.com/coppicehq/coppice/engine/internal/bridge"
@@ -65,6 +66,7 @@ type batchMember struct {
 	circuitCall *circuit.Call // nil until the call
 
 	value      encodedResult
+	fanOut     plannedFanOut
 	err        error
 	shared     bool   // the call had other jobs too
 	callFailed bool   // err is that of the whole call
@@ -152,14 +154,20 @@ func (m *batchMember) admit() bool {
 	return a.ctx.Err() == nil && !a.fetcher.paused.Load() && a.info.runner.held.begin(m.ctx, a.claim.Fence)
 }
 
-// encode sets the job's result. It is part of the call, because the next call may reuse the value's memory.
-func (m *batchMember) encode(value any) {
+// encode sets the job's outcome. It is part of the call, because the next call may reuse the memory of a value or of children's args.
+func (m *batchMember) encode(value any, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			m.err, m.stack = panicError(p), string(debug.Stack())
 		}
 	}()
-	m.value, m.err = m.attempt.info.encode(value)
+	m.err, m.fanOut = err, plannedFanOut{}
+	if err == nil {
+		m.value, m.err = m.attempt.info.encode(value)
+	} else if c := find[controlError](err); c != nil && c.action == actFanOut {
+		plan, err := m.attempt.planFanOut(c)
+		m.fanOut = plannedFanOut{of: c, plan: plan, err: err}
+	}
 }
 
 // batchMembersKey is the key of a call's members in its context.
@@ -175,6 +183,17 @@ func batchJobBefore(ctx context.Context, id tree.ID) *JobInfo {
 		}
 	}
 	return nil
+}
+
+// unlessBatchContinues drops the loss of one job while other jobs need ctx's call. A handler that returned it would fail them all.
+func unlessBatchContinues(ctx context.Context, err error) error {
+	if errors.Is(err, ErrClaimLost) {
+		members, _ := ctx.Value(batchMembersKey{}).([]*batchMember)
+		if slices.ContainsFunc(members, func(m *batchMember) bool { return m.ctx.Err() == nil }) {
+			return nil
+		}
+	}
+	return err
 }
 
 // run makes one call.

@@ -46,10 +46,7 @@ func (w *fanOutWriter) settle(a *jobAttempt) bool {
 	if a.panicked || c == nil || c.action != actFanOut {
 		return false
 	}
-	plan, err := tree.NewFanOut(c.nodes...)
-	if c.open {
-		plan, err = tree.NewOpenFanOut(c.delay, c.nodes...)
-	}
+	plan, err := a.planFanOut(c)
 	if err != nil {
 		a.err = &badFanOutError{Err: w.client.db.Cipher().RedactPlanError(err)}
 		return false
@@ -65,6 +62,24 @@ func (w *fanOutWriter) settle(a *jobAttempt) bool {
 		a.endLog()
 	})
 	return true
+}
+
+// plannedFanOut is a fan-out whose children have been encoded.
+type plannedFanOut struct {
+	of   *controlError
+	plan *tree.Plan
+	err  error
+}
+
+// planFanOut encodes the children of c, unless the attempt's batch call has done so.
+func (a *jobAttempt) planFanOut(c *controlError) (*tree.Plan, error) {
+	switch {
+	case a.batch != nil && a.batch.fanOut.of == c:
+		return a.batch.fanOut.plan, a.batch.fanOut.err
+	case c.open:
+		return tree.NewOpenFanOut(c.delay, c.nodes...)
+	}
+	return tree.NewFanOut(c.nodes...)
 }
 
 // wait returns when no fan-out is in the background. No handler may be running.

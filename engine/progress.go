@@ -18,7 +18,7 @@ import (
 //
 // Errors: invalid values; [ErrClaimLost] if this worker no longer owns the job, in which case nothing is written and
 // the handler's context ends; a database error. While the database is unreachable or does not respond, the call is
-// retried until ctx ends.
+// retried until ctx ends. A [WorkBatch] handler gets ErrClaimLost only if no other job needs its call.
 func (j *JobInfo) SetProgress(ctx context.Context, fraction float64, checkpoint any) error {
 	if !(fraction >= 0 && fraction <= 1) { // written so that NaN fails
 		return fmt.Errorf("coppice: progress %v is outside 0 to 1", fraction)
@@ -46,9 +46,10 @@ func (j *JobInfo) SetProgress(ctx context.Context, fraction float64, checkpoint 
 		}
 	}
 	// Round to the stored precision: PostgreSQL rejects a number sent as text if it is too small for a real.
-	return j.runner.retryFenced(ctx, j.fence, func(ctx context.Context) (held bool, err error) {
+	err := j.runner.retryFenced(ctx, j.fence, func(ctx context.Context) (held bool, err error) {
 		return j.runner.store.SaveProgress(ctx, j.runner.ID(), j.fence, float64(float32(fraction)), raw)
 	})
+	return unlessBatchContinues(ctx, err)
 }
 
 // Checkpoint decodes the last checkpoint that an earlier attempt recorded with [JobInfo.SetProgress], and reports
