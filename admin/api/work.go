@@ -43,6 +43,11 @@ func (s *server) workRoutes() {
 		Description: "Until the response's cursor is sent back, claims return the same jobs again. Send one claim at a time.",
 	}, claimJobs)
 	register(s, operation{
+		ID: "startJobs", Method: http.MethodPost, Path: "/workers/{worker}/start", Roles: workers, Scoped: true,
+		Summary:     "Start jobs that have waited in a worker",
+		Description: "Required for jobs that were claimed as unstarted. The response omits jobs that were cancelled, held or paused since.",
+	}, startJobs)
+	register(s, operation{
 		ID: "sendHeartbeat", Method: http.MethodPost, Path: "/workers/{worker}/heartbeat", Roles: workers, Scoped: true,
 		Summary: "Renew a worker's lease", Description: "The response lists the jobs to interrupt.",
 	}, sendHeartbeat)
@@ -160,7 +165,8 @@ type claimRequest struct {
 
 type claimInput struct {
 	param.WorkerPath
-	Body claimRequest
+	DeferStart bool `header:"Coppice-Defer-Start" doc:"Send jobs that a crash would dead-letter as unstarted."`
+	Body       claimRequest
 }
 
 func claimJobs(ctx context.Context, c *call, in *claimInput) (view.Claimed, error) {
@@ -177,7 +183,7 @@ func claimJobs(ctx context.Context, c *call, in *claimInput) (view.Claimed, erro
 	}
 	return c.server.work.Claim(ctx, w, work.ClaimRequest{
 		Cursor: in.Body.Cursor, Limit: min(*cmp.Or(in.Body.Limit, new(1)), work.MaxBatch),
-		Wait: c.allowWait(min(max(wait, 0), work.MaxWait)),
+		Wait: c.allowWait(min(max(wait, 0), work.MaxWait)), DeferStart: in.DeferStart,
 		StillAllowed: func(ctx context.Context) bool {
 			return c.server.stillAuthenticated(ctx, c.request, c.Identity) && c.checkMayWork(ctx, w.Queues) == nil
 		},
@@ -199,6 +205,36 @@ func (c *call) allowWait(wait time.Duration) time.Duration {
 	return wait
 }
 
+type startJobsRequest struct {
+	Jobs []view.ClaimRef `json:"jobs" maxItems:"10000" doc:"The jobs whose handlers the worker is about to call."`
+}
+
+type startJobsInput struct {
+	param.WorkerPath
+	Body startJobsRequest
+}
+
+func startJobs(ctx context.Context, c *call, in *startJobsInput) (view.Started, error) {
+	w, err := c.worker(ctx, in.WorkerPath)
+	if err != nil {
+		return view.Started{}, err
+	}
+	started, err := remote.Start(ctx, c.db, w.ID, fencesOf(in.Body.Jobs))
+	out := view.Started{Started: make([]view.ClaimRef, len(started))}
+	for i, f := range started {
+		out.Started[i] = view.ClaimRef{ID: f.ID, Claim: f.Seq}
+	}
+	return out, err
+}
+
+func fencesOf(jobs []view.ClaimRef) []jobsql.Fence {
+	fences := make([]jobsql.Fence, len(jobs))
+	for i, job := range jobs {
+		fences[i] = jobsql.Fence{ID: job.ID, Seq: job.Claim}
+	}
+	return fences
+}
+
 type heartbeatRequest struct {
 	Jobs     []view.ClaimRef `json:"jobs,omitempty" maxItems:"10000" doc:"The jobs that the worker has received and not yet settled."`
 	Cursor   *string         `json:"cursor,omitempty" doc:"As for a claim. Jobs of a response that never arrived are then released."`
@@ -217,10 +253,7 @@ func sendHeartbeat(ctx context.Context, c *call, in *heartbeatInput) (view.Heart
 	}
 	beat := work.Beat{Cursor: in.Body.Cursor, Stopping: in.Body.Stopping}
 	if in.Body.Jobs != nil {
-		beat.Jobs = make([]jobsql.Fence, len(in.Body.Jobs))
-	}
-	for i, job := range in.Body.Jobs {
-		beat.Jobs[i] = jobsql.Fence{ID: job.ID, Seq: job.Claim}
+		beat.Jobs = fencesOf(in.Body.Jobs)
 	}
 	return c.server.work.Heartbeat(ctx, w, beat)
 }

@@ -54,8 +54,14 @@ type ClaimedJob struct {
 	Timeout     *float64          `json:"timeout,omitempty"`      // seconds, or 0 for none; if absent, the worker decides
 	RetryWithin *float64          `json:"retry_within,omitempty"` // seconds, after which its maximum age may forbid a retry
 	Limited     bool              `json:"limited,omitempty"`      // it counts toward a limit
+	Unstarted   bool              `json:"unstarted,omitempty"`    // its handler must not run until a start request permits it
 	Args        json.RawMessage   `json:"args,omitempty" required:"true"`
 	Checkpoint  json.RawMessage   `json:"checkpoint,omitempty"` // saved by an earlier attempt
+}
+
+// Started lists the jobs whose handlers a remote worker may call now.
+type Started struct {
+	Started []ClaimRef `json:"started"` // release the others
 }
 
 // Heartbeat lists the jobs that a remote worker must interrupt.

@@ -128,7 +128,8 @@ def work(queue: str, concurrency: str, grace: str, lease: str, *modes: str) -> N
     slots: dict[str, Any] = {"processes" if "processes" in modes else "concurrency": int(concurrency)}
     worker = Worker(Client(), queues=queue, grace=float(grace), lease=float(lease), **slots)
     if "batches" in modes:
-        worker.handler_batch("python", size=4, wait=3600 if "full-batches" in modes else 0.01)(run_batch)
+        calls = 1 if "one-call" in modes else None
+        worker.handler_batch("python", size=4, calls=calls, wait=3600 if "full-batches" in modes else 0.01)(run_batch)
     else:
         worker.handler("python")(run)
     if "no-finalizer" not in modes:

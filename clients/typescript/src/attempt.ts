@@ -29,6 +29,7 @@ export type Facts = Pick<Job, "id" | "claim" | "kind" | "queue" | "args" | "atte
     group?: string;
     on_lost?: string;
     limited?: boolean;
+    unstarted?: boolean;
     retry_within?: number;
     children?: Partial<Children>;
   };

@@ -9,6 +9,8 @@ import { now } from "./time.js";
 const maxBytes = 16 << 20;
 /** For how many seconds the job of an ordinary handler may wait for a process. */
 const maxSingleWait = 1;
+/** After these seconds, the server is asked whether a job has been held or paused. */
+const maxUncheckedWait = 1;
 
 /** A batch handler's settings and counts. */
 interface Collector extends BatchSettings {
@@ -22,6 +24,7 @@ interface Collector extends BatchSettings {
 interface Waiting {
   collector?: Collector;
   key: string;
+  since: number;
   due: number;
   members: Attempt[];
   bytes: number;
@@ -57,7 +60,7 @@ export class Batcher {
       const collector = attempt.facts.finalizer ? undefined : this.#collectors.get(attempt.facts.kind);
       try {
         if (collector) this.#join(attempt, collector);
-        else this.#waiting.add({ key: "", due: now(), members: [attempt], bytes: 0 });
+        else this.#waiting.add({ key: "", since: now(), due: now(), members: [attempt], bytes: 0 });
         this.size++;
       } catch (error) {
         attempt.fail(error);
@@ -66,19 +69,35 @@ export class Batcher {
     }
   }
 
-  /** Yields the calls to start, while there is `room`. `full` means that no slot is free. */
-  *due(room: () => boolean, full: boolean, stopping: boolean): Iterable<Attempt> {
+  /** Chooses up to `room` calls to start. `full` means that no slot is free. */
+  due(room: number, full: boolean, stopping: boolean): Waiting[] {
     this.nextDue = Infinity;
+    const due: Waiting[] = [];
+    const planned = new Map([...this.#collectors.values()].map((collector) => [collector, { ...collector }]));
     const queued = this.settings.isolated && this.#waiting.size > this.#open.size; // a call that is due can use the process
     for (const waiting of this.#waiting) {
-      if (!room()) return;
-      const { collector } = waiting;
+      if (due.length >= room) break;
+      const collector = waiting.collector && planned.get(waiting.collector);
       if (collector && collector.running >= collector.calls) continue;
       // Without a free slot, half of the jobs start. If all did, batches with many keys would shrink to one job.
       const flush = stopping || (full && !queued && collector && collector.surplus > 0);
       if (waiting.due > now() && !flush) this.nextDue = Math.min(this.nextDue, waiting.due);
-      else if (this.#prune(waiting, false)) yield this.#begin(waiting);
+      else {
+        due.push(waiting);
+        if (collector) countCall(collector, waiting);
+      }
     }
+    return due;
+  }
+
+  /** Returns the jobs that need the server's permission to start. */
+  unconfirmed(due: Waiting[]): Attempt[] {
+    return due.flatMap(({ since, members }) => (now() > since + maxUncheckedWait ? members : members.filter((m) => m.facts.unstarted)));
+  }
+
+  /** Yields the calls, without the jobs that were interrupted. */
+  *begin(due: Waiting[]): Iterable<Attempt> {
+    for (const waiting of due) if (this.#prune(waiting, false)) yield this.#begin(waiting);
   }
 
   /** Makes room for another call. A job that has become too old for a retry gets a last try alone. */
@@ -112,7 +131,7 @@ export class Batcher {
     let waiting = this.#open.get(key);
     if (!waiting || waiting.bytes + bytes > maxBytes) {
       if (waiting) this.#seal(waiting);
-      waiting = { collector, key, due: now() + collector.wait, members: [], bytes: 0 };
+      waiting = { collector, key, since: now(), due: now() + collector.wait, members: [], bytes: 0 };
       this.#open.set(key, waiting);
       this.#waiting.add(waiting);
     }
@@ -155,10 +174,14 @@ export class Batcher {
     const call = new Batch(members);
     call.weight = Math.max(members.length, Math.ceil(this.settings.concurrency / collector.calls));
     this.calls.add(call);
-    collector.running++;
-    collector.surplus -= 2 * members.length;
+    countCall(collector, waiting);
     return call;
   }
+}
+
+function countCall(collector: Collector, { members }: Waiting): void {
+  collector.running++;
+  collector.surplus -= 2 * members.length;
 }
 
 function sizeOf(args: unknown): number {

@@ -13,6 +13,7 @@ export interface RequestOptions {
   /** The Idempotency-Key. */
   key?: string;
   trace?: TraceContext;
+  headers?: Record<string, string>;
   /** Return the body, which must be JSON Lines, as a Readable. */
   stream?: boolean;
   /** Limits the silence in one try. */
@@ -99,8 +100,9 @@ export class Transport {
     }
   }
 
-  #exchange(method: string, path: string, { body, key, trace, stream, timeout = 45, signal }: RequestOptions): Promise<RawResponse> {
-    const headers = { ...this.headers, ...(key === undefined ? {} : { "Idempotency-Key": key }), ...trace };
+  #exchange(method: string, path: string, options: RequestOptions): Promise<RawResponse> {
+    const { body, key, trace, stream, timeout = 45, signal } = options;
+    const headers = { ...this.headers, ...options.headers, ...(key === undefined ? {} : { "Idempotency-Key": key }), ...trace };
     return new Promise((resolve, reject) => {
       const request = this.#module.request(`${this.url}/api/v1${path}`, { method, headers, agent: this.#agent, timeout: timeout * 1000 });
       const abort = () => request.destroy(new Error("aborted"));

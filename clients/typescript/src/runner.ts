@@ -244,12 +244,31 @@ export class Runner {
   }
 
   async #batchLoop(batcher: Batcher): Promise<void> {
-    const room = () => this.#pool?.idle !== 0 && !this.#ended.signal.aborted;
     while (!this.#ended.signal.aborted) {
       await this.#batchNow.wait(batcher.nextDue < Infinity ? Math.max(batcher.nextDue - now(), 0) : undefined);
       await setImmediate();
-      await this.#startAll(batcher.due(room, this.#room() <= 0, this.stops > 0));
+      const due = batcher.due(this.#pool?.idle ?? Infinity, this.#room() <= 0, this.stops > 0);
+      await this.#confirm(batcher.unconfirmed(due));
+      await this.#startAll(batcher.begin(due));
     }
+  }
+
+  /** Tells the server that jobs start now, and interrupts those that must not. */
+  async #confirm(attempts: Attempt[]): Promise<void> {
+    if (attempts.length === 0) return;
+    const body = encode({ jobs: attempts.map((attempt) => attempt.fence) });
+    const options = { body, timeout: 10, retryFor: 1, signal: this.#ended.signal, expect: "started" };
+    let refused: Attempt[];
+    try {
+      const response = await this.transport.request<{ started: Fence[] }>("POST", `${this.#registration!.path}/start`, options);
+      const started = new Set(response.started.map(key));
+      refused = attempts.filter((attempt) => !started.has(key(attempt.fence)));
+    } catch (error) {
+      if (!(error instanceof CoppiceError)) throw error;
+      refused = attempts.filter((attempt) => attempt.facts.unstarted); // a 0.2.0 server sends none, and lacks the route
+      if (refused.length > 0) this.#warn(`releasing jobs whose start cannot be recorded: ${error.message}`);
+    }
+    for (const attempt of refused) attempt.interrupt("cancelled");
   }
 
   async #claimLoop(): Promise<void> {
@@ -283,7 +302,8 @@ export class Runner {
   async #claim(registration: Registration, limit: number, wait: number): Promise<Facts[]> {
     // After a failure, a claim that does not wait shows at once that the worker is ready again.
     const body = () => JSON.stringify({ limit, wait: this.#claimFailures ? 0 : wait, cursor: registration.cursor || undefined });
-    const options = { body, signal: this.#stopping.signal, expect: "jobs", onFailure: () => this.#claimFailures++ };
+    const headers = this.#batcher && { "Coppice-Defer-Start": "true" };
+    const options = { body, headers, signal: this.#stopping.signal, expect: "jobs", onFailure: () => this.#claimFailures++ };
     this.#claiming = true;
     try {
       const response = await this.transport.request<{ cursor: string; jobs: Facts[] }>("POST", `${registration.path}/claim`, options);
@@ -393,7 +413,6 @@ export class Runner {
   }
 
   async #heartbeat(registration: Registration): Promise<void> {
-    const key = ({ id, claim }: Fence) => `${id}/${claim}`;
     const own = [...this.#held].filter((attempt) => attempt.worker === registration.path && !attempt.stale);
     const body = encode({
       jobs: own.map((attempt) => attempt.fence),
@@ -429,6 +448,8 @@ export class Runner {
     }
   }
 }
+
+const key = ({ id, claim }: Fence) => `${id}/${claim}`;
 
 function mayBlockUntil({ deadline = 0 }: Attempt, time: number): number {
   return deadline === Infinity ? time + maxBlock : deadline;

@@ -162,8 +162,9 @@ if (role === "work") {
   const worker = new Worker(new Client(), { queues, ...slots, grace: Number(grace), lease: Number(lease) });
   if (!modes.includes("no-finalizer")) worker.finalizer("typescript", run);
   const untilIdle = modes.includes("until-idle");
+  const calls = modes.includes("one-call") ? 1 : undefined;
   if (modes.includes("batches"))
-    worker.handlerBatch("typescript", { size: 4, wait: modes.includes("full-batches") ? 3600 : 0.01 }, runBatch);
+    worker.handlerBatch("typescript", { size: 4, calls, wait: modes.includes("full-batches") ? 3600 : 0.01 }, runBatch);
   else worker.handler("typescript", run);
   await worker.run({ untilIdle, waitForRetries: untilIdle });
 } else {

@@ -154,15 +154,54 @@ func Withheld(ctx context.Context, db *pgdb.DB, jobs []jobsql.Fence) ([]jobsql.F
 	return found, nil
 }
 
-// detailsSQL uses jobs_pkey and takes no locks.
-const detailsSQL = `SELECT u.id, coalesce(j.child_key, ''), j.on_lost = 'dead_letter' FROM unnest($1::bigint[]) AS u(id)
-CROSS JOIN LATERAL (SELECT j.child_key, j.on_lost FROM {s}.jobs j WHERE j.id = u.id OFFSET 0) j
-WHERE j.child_key IS NOT NULL OR j.on_lost = 'dead_letter'`
+// startableSQL uses jobs_pkey and queues_pkey, and takes no locks.
+const startableSQL = `SELECT u.id, u.seq, j.unstarted FROM unnest($1::bigint[], $2::bigint[]) AS u(id, seq) CROSS JOIN LATERAL (
+	SELECT j.started_at IS NULL AS unstarted, j.claim_seq = u.seq AND j.worker_id = $3::bigint AND j.closing IS NULL AND NOT j.held
+		AND NOT EXISTS (SELECT FROM {s}.queues q WHERE q.name = j.queue AND q.paused_at IS NOT NULL) AS startable
+	FROM {s}.jobs j WHERE j.id = u.id OFFSET 0) j WHERE j.startable`
 
-// Detail is what a remote worker is told about a job besides its claim.
+// Start returns the jobs that the worker may run now, and durably records the starts that their claims left out. It omits jobs
+// that are stale, asked to stop, held or paused, and those whose start cannot be recorded without waiting. Locks: as [claim.Start].
+func Start(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, jobs []jobsql.Fence) ([]jobsql.Fence, error) {
+	type row struct {
+		jobsql.Fence
+		Unstarted bool
+	}
+	ids, seqs := jobsql.FenceArrays(jobs)
+	rows, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{Plan: pgdb.CachedPlan}, pgx.RowToStructByPos[row],
+		startableSQL, ids, seqs, int64(worker))
+	if err != nil {
+		return nil, fmt.Errorf("check whether %d jobs may start: %w", len(jobs), err)
+	}
+	var started, pending []jobsql.Fence
+	for _, r := range rows {
+		if r.Unstarted {
+			pending = append(pending, r.Fence)
+		} else {
+			started = append(started, r.Fence)
+		}
+	}
+	if len(pending) == 0 {
+		return started, nil
+	}
+	got, err := claim.Start(ctx, db, worker, pending)
+	if err != nil {
+		return nil, err
+	}
+	return append(started, slices.DeleteFunc(pending, func(f jobsql.Fence) bool { return got[f].Verdict != claim.Started })...), nil
+}
+
+// detailsSQL uses jobs_pkey and takes no locks.
+const detailsSQL = `SELECT u.id, coalesce(j.child_key, ''), j.on_lost = 'dead_letter', j.suspect FROM unnest($1::bigint[]) AS u(id)
+CROSS JOIN LATERAL (SELECT j.child_key, j.on_lost, ` + jobsql.MaxSuspects + ` IS NOT NULL AS suspect
+	FROM {s}.jobs j WHERE j.id = u.id OFFSET 0) j
+WHERE j.child_key IS NOT NULL OR j.on_lost = 'dead_letter' OR j.suspect`
+
+// Detail is what a server needs to send a job, besides its claim.
 type Detail struct {
 	Key        string
 	DiesIfLost bool
+	Suspect    bool
 }
 
 // Details returns the details of those jobs that have any. It sends no statement if their claims show that none has. A claim that
@@ -181,7 +220,7 @@ func Details(ctx context.Context, db *pgdb.DB, jobs []claim.Claim, resent bool) 
 	read := func(rows pgx.Rows) error {
 		var id int64
 		var detail Detail
-		_, err := pgx.ForEachRow(rows, []any{&id, &detail.Key, &detail.DiesIfLost}, func() error {
+		_, err := pgx.ForEachRow(rows, []any{&id, &detail.Key, &detail.DiesIfLost, &detail.Suspect}, func() error {
 			details[tree.ID(id)] = detail
 			return nil
 		})

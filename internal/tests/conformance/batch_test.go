@@ -21,15 +21,20 @@ import (
 const (
 	inBatches   = "batches"      // a worker's mode
 	fullBatches = "full-batches" // another: batches wait for an hour to fill
+	oneCall     = "one-call"     // another: one call at a time
 	batchSize   = 4
 	wholeCall   = "whole call" // the message of an error that ends the call
 )
 
-func batchWait(modes []string) time.Duration {
+func batchConfig(modes []string) engine.BatchConfig {
+	config := engine.BatchConfig{Size: batchSize, Wait: 10 * time.Millisecond}
 	if slices.Contains(modes, fullBatches) {
-		return time.Hour
+		config.Wait = time.Hour
 	}
-	return 10 * time.Millisecond
+	if slices.Contains(modes, oneCall) {
+		config.Calls = 1
+	}
+	return config
 }
 
 func handleBatch(ctx context.Context, jobs []*engine.Job[script]) (engine.BatchResults[json.RawMessage], error) {
@@ -61,6 +66,8 @@ func TestRunInBatches(t *testing.T) { //nolint:tparallel // the modes run in ord
 				{"never batched", neverBatched},
 				{"cancellation", cancellationInBatch},
 				{"hold", holdInBatch},
+				{"hold before the call", holdBeforeCall},
+				{"killed before the call", killedBeforeCall},
 				{"shutdown", shutdownOfBatch},
 				{"groups and limits", limitedBatches},
 				{"dead letters", deadLettersOfBatch},
@@ -177,6 +184,52 @@ func holdInBatch(r *trial) {
 	assert.Equal(r.t, []int{4}, r.batchSizes(ids[0]))
 	r.coppice(r.t, "job", "release", fmt.Sprint(ids[0]), "--yes")
 	r.result(ids[0])
+}
+
+// busyBatchWorker starts a worker whose only call waits for the gate "busy", with a job that has one attempt.
+func (r *trial) busyBatchWorker(queue string) (*process, tree.ID) {
+	r.t.Helper()
+	worker, id := r.startWorker(r.t, r.path, queue, batchSize, oneCall), r.begin(r.job(do("wait", "busy")).inQueue(queue).withAttempts(1))
+	r.await(id, "waiting busy")
+	return worker, id
+}
+
+func holdBeforeCall(r *trial) {
+	queue := rand.Text()
+	r.busyBatchWorker(queue)
+	held, other := r.begin(r.job().inQueue(queue)), r.begin(r.job().inQueue(queue))
+	r.awaitArrivals(queue)
+	r.coppice(r.t, "job", "hold", fmt.Sprint(held), "--yes")
+	time.Sleep(time.Second) // a worker asks only about jobs that have waited this long
+	r.open("busy")
+	r.result(other)
+	assert.Zero(r.t, r.reaches(held, tree.Ready).Attempt)
+	assert.Empty(r.t, r.batchSizes(held))
+}
+
+func killedBeforeCall(r *trial) {
+	queue := rand.Text()
+	worker, called := r.busyBatchWorker(queue)
+	job := r.job().inQueue(queue)
+	waiting := []tree.ID{r.begin(job.withAttempts(1)), r.begin(job, tree.OnLost(tree.LostDeadLetter))}
+	r.awaitArrivals(queue)
+	for _, id := range waiting {
+		r.reaches(id, tree.Running)
+	}
+	worker.kill()
+	r.rescue(r.t, r.row(called).Worker)
+	r.dies(called, tree.ReasonLost)
+	r.startBatchWorker(queue)
+	for _, id := range waiting {
+		assert.Equal(r.t, 1, r.reaches(id, tree.Completed).Attempt)
+		assert.Equal(r.t, []int{1}, r.batchSizes(id))
+	}
+}
+
+// awaitArrivals returns when a queue's worker has received its ready jobs. It runs a finalizer, which needs no call, after them.
+func (r *trial) awaitArrivals(queue string) {
+	r.t.Helper()
+	r.result(r.insert(r.job().node(tree.Queue(queue)).Add(tree.NewGroup(tree.Queue(queue))))[0])
 }
 
 func shutdownOfBatch(r *trial) {

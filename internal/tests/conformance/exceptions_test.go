@@ -44,7 +44,7 @@ func skipException(t *testing.T, scenario string, p path) {
 
 func TestEveryExceptionNamesAScenarioAndItsPaths(t *testing.T) {
 	begin(t)
-	paths := map[string][]path{encryptedArgs: insertPaths()}
+	paths := map[string][]path{encryptedArgs: insertPaths(), "hold before the call": {inGo}}
 	for _, s := range runScenarios() {
 		paths[s.name] = runPaths()
 	}

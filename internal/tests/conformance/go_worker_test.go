@@ -28,7 +28,7 @@ func runGoWorker(args []string) error {
 		engine.MustFinalize(handlers, handle)
 	}
 	if slices.Contains(args[2:], inBatches) {
-		engine.MustWorkBatch(handlers, engine.BatchConfig{Size: batchSize, Wait: batchWait(args[2:])}, handleBatch)
+		engine.MustWorkBatch(handlers, batchConfig(args[2:]), handleBatch)
 	} else {
 		engine.MustWork(handlers, func(ctx context.Context, job *engine.Job[script]) (json.RawMessage, error) {
 			return handle(ctx, job, nil)

@@ -63,6 +63,8 @@ type poll struct {
 	cursor string // of the last claim that the worker has received or no longer holds
 	limit  int
 
+	deferStart bool
+
 	again    bool          // look at all queues again without waiting for a wake-up
 	advanced bool          // the last pass completed groups or released jobs, so the next need not back off
 	due      time.Duration // until a job may be due; negative: unknown
@@ -74,6 +76,8 @@ type ClaimRequest struct {
 	Limit  int           // how many jobs it can start
 	Wait   time.Duration // how long to wait for one
 
+	// DeferStart means that the worker reports the start of the jobs that a crash would dead-letter.
+	DeferStart bool
 	// StillAllowed reports whether the caller may have jobs that were found after a wait.
 	StillAllowed func(context.Context) bool
 }
@@ -82,7 +86,7 @@ type ClaimRequest struct {
 // them without a connection, until the wait is over, ctx ends or the server shuts down. Errors: [remote.ErrGone],
 // [ErrLeaseExpired].
 func (s *Service) Claim(ctx context.Context, w *remote.Worker, r ClaimRequest) (view.Claimed, error) {
-	p := &poll{Service: s, worker: w, cursor: r.Cursor, limit: r.Limit}
+	p := &poll{Service: s, worker: w, cursor: r.Cursor, limit: r.Limit, deferStart: r.DeferStart}
 	waiter := new(waiter)
 	if r.Wait > 0 {
 		waiter = s.wakeups.add(w.Queues) // before the first pass, so that no insert is missed
@@ -320,6 +324,9 @@ func (p *poll) prepare(ctx context.Context, jobs []claim.Claim) ([]view.ClaimedJ
 		if err != nil {
 			unsent = append(unsent, undecodable(c, err))
 			continue
+		}
+		if p.deferStart && c.MustBegin && !details[c.ID].Suspect { // a suspect's start decides what else may be sent
+			job.Unstarted, c.MustBegin = true, false
 		}
 		sendable = append(sendable, c)
 		job.Key = details[c.ID].Key

@@ -18,7 +18,7 @@ import (
 // so each of its requests tries to resend the job.
 var errDraining = errors.New("a job waits for the worker's other jobs to end")
 
-// start records the starts that a rescue must know of, since a job counts as started once it is sent. It releases the jobs that
+// start records the starts that a rescue must know of and that the worker will not report. It releases the jobs that
 // must not be sent, and returns their ids. Errors: errDraining.
 func (p *poll) start(ctx context.Context, jobs []*claim.Claim) (map[tree.ID]bool, error) {
 	var pending []jobsql.Fence

@@ -15,13 +15,16 @@ from dataclasses import dataclass, field
 from . import _json
 from ._attempt import Attempt
 from ._batch import Batch
+from ._errors import CoppiceError
 from ._executor import Executor, Finish
+from ._http import log
 from ._job import Job
 from ._settings import BatchOptions, Settings
 from ._typed import args_type, read_args
 
 _MAX_BYTES = 16 << 20  # of the args of one call
 _MAX_SINGLE_WAIT = 1  # seconds for which the job of an ordinary handler may wait for a process
+_MAX_UNCHECKED_WAIT = 1  # seconds, after which the server is asked whether a job has been held or paused
 
 
 @dataclass(eq=False)
@@ -33,6 +36,7 @@ class _Waiting:
     due: float
     members: list[Attempt] = field(default_factory=list)
     size: int = 0  # in bytes
+    since: float = field(default_factory=time.monotonic)
 
 
 class Batcher:
@@ -167,21 +171,27 @@ class Batcher:
 
     def _start_due(self) -> float:
         """Returns the seconds until it should be called again."""
-        now, pause, calls = time.monotonic(), 60.0, []
+        now, pause, counts, surplus = time.monotonic(), 60.0, self._counts.copy(), self._surplus.copy()
+        due: list[_Waiting] = []
         queued = self._settings.processes and len(self._waiting) > len(self._open)  # a call that is due can use the process
         full = self._jobs >= self.slots and not queued
         for waiting in list(self._waiting):
             options = waiting.options
-            if len(self._calls) >= self._inner.slots:
+            if len(self._calls) + len(due) >= self._inner.slots:
                 break
-            if options and options.calls and self._counts[options] >= options.calls:
+            if options and options.calls and counts[options] >= options.calls:
                 continue
             # Without a free slot, half of the jobs start. If all did, batches with many keys would shrink to one job.
-            if waiting.due > now and not self._stops() and not (full and self._surplus[options] > 0):
+            if waiting.due > now and not self._stops() and not (full and surplus[options] > 0):
                 pause = min(pause, waiting.due - now)
             elif self._prune(waiting):
-                calls.append(self._begin(waiting))
-        self._inner.submit(calls)
+                due.append(waiting)
+                counts[options] += 1
+                surplus[options] -= 2 * len(waiting.members)
+        if unconfirmed := [m for w in due for m in w.members if m.facts.get("unstarted") or now > w.since + _MAX_UNCHECKED_WAIT]:
+            _confirm(unconfirmed)
+            due, pause = [waiting for waiting in due if self._prune(waiting)], 0
+        self._inner.submit([self._begin(waiting) for waiting in due])
         return pause
 
     def _begin(self, waiting: _Waiting) -> Attempt:
@@ -215,6 +225,20 @@ class Batcher:
     def _settle(self, attempt: Attempt, item: bytes) -> None:
         self._jobs -= 1
         self._finish(attempt, item)
+
+
+def _confirm(attempts: list[Attempt]) -> None:
+    """Tells the server that jobs start now, and interrupts those that must not."""
+    last, body = attempts[-1], _json.encode({"jobs": [attempt.fence for attempt in attempts]})
+    try:
+        response = last.transport.request("POST", last.worker + "/start", body, timeout=10, retry_for=1)
+        started = {(job["id"], job["claim"]) for job in response["started"]}
+        refused = [attempt for attempt in attempts if (attempt.facts["id"], attempt.facts["claim"]) not in started]
+    except CoppiceError as error:  # also from a 0.2.0 server
+        if refused := [attempt for attempt in attempts if attempt.facts.get("unstarted")]:
+            log.warning("coppice: releasing jobs whose start cannot be recorded: %s", error)
+    for attempt in refused:
+        attempt.interrupt("cancelled")
 
 
 def _size(attempt: Attempt) -> int:

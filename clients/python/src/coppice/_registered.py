@@ -12,6 +12,7 @@ from ._http import Transport
 _EXPECTED = {
     "workers": b'"heartbeat_interval"',
     "claim": b'"cursor"',
+    "start": b'"started"',
     "settle": b'"outcomes"',
     "idle": b'"idle"',
     "inputs": b'"results"',

@@ -263,6 +263,7 @@ class Runner:
 
     def _claim_loop(self) -> None:
         registration, idle_claims = self._register(), 0
+        headers = {"Coppice-Defer-Start": "true"} if self._settings.batches else None
         while free := self._free_slots():
             held = len(self._held)
             if registration.gone:
@@ -271,7 +272,7 @@ class Runner:
             body = _json.encode(fields | ({"cursor": registration.cursor} if registration.cursor else {}))
             try:
                 self._claim_sent = time.monotonic()
-                response = self._transport.request("POST", registration.path + "/claim", body, abort=self._stopping)
+                response = self._transport.request("POST", registration.path + "/claim", body, headers=headers, abort=self._stopping)
                 self._claim_sent = None
                 self._accept(registration, response)
                 idle_claims = 0 if held or response["jobs"] else idle_claims + 1
