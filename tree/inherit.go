@@ -44,17 +44,15 @@ func (s *Spec) inherit(parent map[string]string) {
 	}
 }
 
-// passOn updates what the descendants of spec i have inherited from its earlier metadata.
-func (p *Plan) passOn(i int, earlier map[string]string) {
-	for _, field := range inheritedFields() {
-		old, value := earlier[field.key], p.Specs[i].Meta[field.key]
-		if value == old || value == "" {
-			continue
-		}
-		for d := i + 1; d < len(p.Specs) && p.Specs[d].Parent >= i; d++ {
-			if s := &p.Specs[d]; s.Meta[field.key] == old && p.Specs[s.Parent].Meta[field.key] == value {
-				Meta(field.key, value)(s)
-			}
+// passOnShare gives the share of spec i to the descendants that inherited its old one.
+func (p *Plan) passOnShare(i int, old string) {
+	share := p.Specs[i].Meta[MetaShare]
+	if share == old || share == "" {
+		return
+	}
+	for d := i + 1; d < len(p.Specs) && p.Specs[d].Parent >= i; d++ {
+		if s := &p.Specs[d]; s.Meta[MetaShare] == old && p.Specs[s.Parent].Meta[MetaShare] == share {
+			Share(share)(s)
 		}
 	}
 }

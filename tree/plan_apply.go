@@ -7,7 +7,7 @@ import (
 
 // Apply applies more options to spec i and validates it again. They cannot change what relates the job to others: its
 // kind, its keys ([Dedup], [Key], [After]), or whether it is a finalizer. After an [*InvalidError], the spec is unchanged.
-// A new [Subject], [Origin] or [Share] passes to the descendants that had the old one.
+// A new [Share] passes to the descendants that had the old one. Other options change only this spec.
 func (p *Plan) Apply(i int, options ...Option) error {
 	old := &p.Specs[i]
 	s := *old
@@ -20,9 +20,9 @@ func (p *Plan) Apply(i int, options ...Option) error {
 		return p.invalid(i, fe.field, fe.problem)
 	}
 	if err == nil {
-		earlier := old.Meta
+		earlier := old.Meta[MetaShare]
 		*old = s
-		p.passOn(i, earlier)
+		p.passOnShare(i, earlier)
 	}
 	return err
 }

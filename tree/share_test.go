@@ -33,3 +33,12 @@ func TestInvalidSharesAreRefused(t *testing.T) {
 		require.Equal(t, "share", invalid.Field)
 	}
 }
+
+// A hook may give each job that lacks a subject its own.
+func TestASubjectOrOriginThatIsAppliedToAPlanChangesOneJob(t *testing.T) {
+	t.Parallel()
+	plan, err := tree.NewPlan(tree.NewGroup(tree.Origin("old")).Add(tree.NewGroup()))
+	require.NoError(t, err)
+	require.NoError(t, plan.Apply(0, tree.Subject("user:1"), tree.Origin("new")))
+	require.Equal(t, map[string]string{tree.MetaOrigin: "old"}, plan.Specs[1].Meta)
+}
