@@ -99,7 +99,8 @@ func (f *fetcher) dueIn(d time.Duration) {
 // any worker. It returns false for a nil fetcher.
 func (f *fetcher) freesCapacity() bool { return f != nil && f.contended.Load() }
 
-// runOne runs a job in the calling slot, or releases it if the worker is stopping or the fetcher is suspended.
+// runOne runs a job in the calling slot, or releases it if the worker is stopping, the fetcher is suspended or the
+// job has waited too long for its limit to be trusted.
 func (f *fetcher) runOne(job *claim.Claim) {
 	f.started.Add(1)
 	began, ran := time.Now(), true
@@ -113,7 +114,7 @@ func (f *fetcher) runOne(job *claim.Claim) {
 			f.nudge()
 		}
 	}()
-	if f.set.stopping.Load() || f.suspended() {
+	if f.set.stopping.Load() || f.suspended() || claim.AdmissionExpired(job, began) {
 		ran = false
 		f.release(job)
 		return

@@ -76,3 +76,38 @@ func TestBusyLimitsStarveNoOtherJobs(t *testing.T) {
 		})
 	}
 }
+
+func TestLoweredLimitAppliesToPrefetchedJobs(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := newFixture(t)
+	const jobs, slots = 20, 2
+	const running = `SELECT count(*) FROM coppice.jobs WHERE state = 'running'`
+	started, resume := make(chan int, jobs), make(chan struct{})
+	k.onTask(func(ctx context.Context, _ *engine.Job[task]) (any, error) {
+		var n int
+		err := k.Store().Pool().QueryRow(ctx, running).Scan(&n)
+		started <- n
+		<-resume
+		return nil, err
+	})
+	k.work(withSlots(slots)).ForcePrefetch(tree.DefaultQueue)
+	var nodes []*tree.Node
+	for i := range jobs {
+		nodes = append(nodes, tree.New(task{i}, tree.Limit("l")))
+	}
+	_, err := k.InsertMany(t.Context(), nodes...)
+	require.NoError(t, err)
+	for range slots {
+		receive(t, started)
+	}
+	k.eventually(func() bool { return one[int](k, running) == jobs }, "the jobs were not prefetched")
+
+	require.NoError(t, k.Store().SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, store.By{Actor: "test"}))
+	close(resume)
+	for range jobs - slots {
+		require.Equal(t, 1, receive(t, started))
+	}
+	k.awaitNoJobs()
+	require.Equal(t, jobs, one[int](k, `SELECT count(*) FROM coppice.history WHERE attempt = 1`))
+}

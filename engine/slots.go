@@ -52,6 +52,9 @@ func (p *slotPool) add(jobs []*claim.Claim) {
 	} else {
 		p.queue = append(p.queue, jobs...)
 	}
+	if p.prefetchedLocked() > 0 {
+		claim.MarkWaiting(jobs)
+	}
 	demand := p.demandLocked()
 	p.peak, p.keep = max(p.peak, demand), max(p.keep, demand)
 	wake, start := min(len(jobs), p.goroutines-p.busy), max(demand-p.goroutines, 0)

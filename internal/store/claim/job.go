@@ -44,6 +44,8 @@ type Claim struct {
 	MustBegin   bool            // Begin must record the start before the job runs, in case the worker is lost
 	Dropped     bool            // Args, Meta and Checkpoint were dropped because of MaxBytes; the job must be released
 	TakenAt     time.Time       // for the caller to record when it received the claim; a claim leaves it zero
+
+	waits bool // see MarkWaiting
 }
 
 // InTree reports whether settling the job touches another job's row.

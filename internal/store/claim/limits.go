@@ -73,7 +73,7 @@ func SetLimit(ctx context.Context, db *pgdb.DB, key string, limit Limit, by jobs
 	if limit.Rate > 0 {
 		capacity = min(capacity, int(limit.Burst))
 	}
-	_, err := changeLimit(ctx, db, key, capacity, by, "limit_set", `
+	changed, err := changeLimit(ctx, db, key, capacity, by, "limit_set", `
 		INSERT INTO {s}.limits AS l (key, max_running, rate, burst, tokens)
 		VALUES ($1::text, $2::integer, $3::double precision, $4::double precision, $4::double precision)
 		ON CONFLICT (key) DO UPDATE SET max_running = $2::integer, rate = $3::double precision, burst = $4::double precision,
@@ -81,6 +81,9 @@ func SetLimit(ctx context.Context, db *pgdb.DB, key string, limit Limit, by jobs
 			refilled_at = clock_timestamp(), retry_at = NULL, retry_queue = NULL
 		WHERE (l.max_running, l.rate, l.burst) IS DISTINCT FROM ($2::integer, $3::double precision, $4::double precision)`,
 		pgdb.OrNull(int32(limit.MaxRunning)), pgdb.OrNull(limit.Rate), limit.Burst)
+	if changed && err == nil {
+		outwaitAdmissions(ctx, db, key, limit)
+	}
 	return err
 }
 
