@@ -33,6 +33,7 @@ func TestUpgradeFromTheSecondRelease(t *testing.T) { //nolint:tparallel // see t
 		"it leaves newer bulk operations alone":           reservedBulks,
 		"it sets the retention of an archived queue":      archivedRetention,
 		"it works on fair queues":                         fairQueues,
+		"it runs a schedule whose job has a share":        scheduledShares,
 		"it works beside CompleteTx":                      transactionalCompletions,
 		"it keeps to limits beside handovers":             sharedLimits,
 		"its examples work with the new command":          releasedExamples,
