@@ -29,7 +29,7 @@ import (
 // ignored. The handler may try again in a new one, as after a serialization failure.
 //
 // Call it last, and then commit. A job with a parent is usually completed during the commit, so that its siblings need not
-// wait until then; if it has been rescued in between, the commit fails. If the transaction is idle for [WorkerConfig.Lease]
+// wait until then. The job cannot be rescued in between. If the transaction is idle for [WorkerConfig.Lease]
 // after the call, the server rolls it back and closes its connection.
 //
 // When the handler returns, the worker asks the database whether the completion committed. If so, the job has this

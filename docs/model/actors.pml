@@ -95,7 +95,9 @@ inline settleLocated() {
 #endif
 
 #ifdef CALLER_TX
-/* settle.CompleteTx of one child. The call checks the fence without a lock, and write_completion runs at the commit. */
+byte completing;	/* the jobs whose rescue lock a completion holds */
+
+/* settle.CompleteTx of one child. The call takes the rescue lock and checks the fence, and write_completion runs at the commit. */
 inline completeTx() {
 #ifdef MUTANT_LOCK_AT_CALL
 	lockSQL(batch, 0);
@@ -105,7 +107,7 @@ inline completeTx() {
 		for (k : 1 .. JOBS) {
 			batch = (FENCE(k) -> batch : batch & ~SET(k))
 		}
-		skip
+		completing = completing | batch
 	};
 	lockSQL(0, batch);
 	lockSQL(batch & ~own_locks, 0);
@@ -113,6 +115,10 @@ inline completeTx() {
 	atomic {
 		d_step {
 			printf("worker %d commits the handler's transaction of %d\n", me, batch);
+			for (k : 1 .. JOBS) {
+				assert(!(batch & SET(k)) || FENCE(k))
+			}
+			completing = completing & ~batch;
 			completeSQL(batch);
 			commit();
 			untrackClaims();
@@ -273,6 +279,9 @@ end:		NEEDS_RESCUE;
 					findEnding();
 					if
 					:: m & ~ends -> rollback()	/* the rows changed: retry */
+#if defined(CALLER_TX) && !defined(MUTANT_NO_RESCUE_LOCK)
+					:: batch & completing -> rollback()	/* lock_for_rescue */
+#endif
 					:: else ->
 						printf("rescues %d, %d of them dead\n", batch, dies);
 						assert(lease != Valid);

@@ -12,6 +12,7 @@ $$ DECLARE
   callers_path text := current_setting('search_path');
   own_path text := set_config('search_path', concat_ws(', ', 'pg_catalog', quote_ident(TG_TABLE_SCHEMA), 'pg_temp', nullif(callers_path, '')), true);
   path text;
+  callers_role text := current_setting('role');
   -- A write finds its tables when it is opened, and runs when it is read, so the user's triggers see the caller's path.
   change refcursor;
   job record;
@@ -20,14 +21,22 @@ $$ DECLARE
   woken text[];
   wakes jsonb := '{}';
 BEGIN
+  IF NEW.role <> callers_role THEN
+    PERFORM set_config('role', NEW.role, true);
+  END IF;
+  IF TG_WHEN = 'BEFORE' AND NEW.parent_id IS NOT NULL THEN
+    PERFORM pg_advisory_xact_lock(TG_RELID::integer, NEW.job_id::bit(32)::integer); -- waits for another completion of the job
+  END IF;
   -- At other isolation levels, the caller expects a serialization failure now. It may also reuse a dedup key before the commit.
-  -- If the deferred trigger did not fire, the caller's writes would commit without the job.
+  -- If the deferred trigger did not fire, the caller's writes would commit without the job. The rescue lock keeps the fence valid.
   IF TG_WHEN = 'BEFORE' AND NEW.parent_id IS NOT NULL AND current_setting('transaction_isolation') LIKE 'read %'
-    AND current_setting('session_replication_role') <> 'replica' THEN
+    AND current_setting('session_replication_role') <> 'replica'
+    AND pg_try_advisory_xact_lock_shared('jobs'::regclass::integer, ((NEW.worker_id << 8) | (NEW.job_id & 255))::bit(32)::integer) THEN
     SELECT claim_seq = NEW.claim_seq AND worker_id = NEW.worker_id AND dedup_key IS NULL
       AND EXISTS (SELECT FROM pg_trigger WHERE tgrelid = TG_RELID AND tgname = 'write_completion_at_commit' AND tgenabled IN ('O', 'A'))
     INTO NEW.deferred FROM jobs WHERE id = NEW.job_id;
     IF NEW.deferred THEN
+      NEW.role := callers_role;
       path := set_config('search_path', callers_path, true);
       RETURN NEW;
     END IF;
@@ -126,6 +135,9 @@ BEGIN
     VALUES (NEW.job_id, NEW.claim_seq, NEW.worker_id, false, wakes || jsonb_build_object('woken', woken)) RETURNING 1;
     path := set_config('search_path', callers_path, true); MOVE change; CLOSE change; path := set_config('search_path', own_path, true);
   END IF;
+  IF NEW.role <> callers_role THEN
+    PERFORM set_config('role', callers_role, true);
+  END IF;
   path := set_config('search_path', callers_path, true);
   RETURN NULL;
 END $$;
@@ -135,3 +147,15 @@ CREATE TRIGGER write_completion BEFORE INSERT ON coppice.completions FOR EACH RO
 
 CREATE CONSTRAINT TRIGGER write_completion_at_commit AFTER INSERT ON coppice.completions INITIALLY DEFERRED FOR EACH ROW
   WHEN (NEW.deferred) EXECUTE FUNCTION coppice.write_completion();
+
+-- Takes the rescue lock for older releases. It cannot wait, because they hold the job's row, which the completion needs.
+CREATE FUNCTION coppice.lock_for_rescue() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+  IF NOT pg_try_advisory_xact_lock(TG_RELID::integer, ((OLD.worker_id << 8) | (OLD.id & 255))::bit(32)::integer) THEN
+    RAISE lock_not_available USING MESSAGE = format('coppice: job %s is locked by a transaction of its worker; try again', OLD.id);
+  END IF;
+  RETURN NULL;
+END $$;
+
+CREATE TRIGGER lock_for_rescue AFTER UPDATE OF lost ON coppice.jobs FOR EACH ROW
+  WHEN (NEW.lost > OLD.lost AND OLD.parent_id IS NOT NULL) EXECUTE FUNCTION coppice.lock_for_rescue();

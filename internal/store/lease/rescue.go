@@ -79,8 +79,8 @@ type rescuer struct {
 // worker's jobs slow to find, they come last. If the search takes over seven seconds, Rescue returns an error and leaves
 // it running in the background for a later call; see [StopSearch].
 //
-// Locks: the worker's row, SKIP LOCKED, under which the lease is rechecked; then jobs and parents by ascending id, like
-// a settle.
+// Locks: the worker's row, SKIP LOCKED, under which the lease is rechecked; the rescue locks that are free; then jobs and
+// parents by ascending id, like a settle.
 func Rescue(ctx context.Context, db *pgdb.DB, limit int) (RescueResult, error) {
 	if err := ExtendLeases(ctx, db, func() time.Duration { return 0 }); err != nil {
 		return RescueResult{}, fmt.Errorf("rescue: %w", err)

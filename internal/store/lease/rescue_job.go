@@ -69,6 +69,9 @@ func RescueJob(ctx context.Context, db *pgdb.DB, id tree.ID, by jobsql.By) (out 
 func rescueJobTx(
 	ctx context.Context, db *pgdb.DB, tx pgx.Tx, id tree.ID, by jobsql.By,
 ) (out RescueResult, worker tree.WorkerID, err error) {
+	if err := awaitRescueLock(ctx, db, tx, int64(id)); err != nil {
+		return out, 0, err
+	}
 	var root int64
 	err = tx.QueryRow(ctx, db.SQL(`SELECT worker_id, root_id FROM {s}.jobs WHERE id = $1::bigint AND state = 'running'`),
 		int64(id)).Scan(&worker, &root)

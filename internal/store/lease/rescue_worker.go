@@ -138,6 +138,9 @@ func (r *rescuer) rescueBatch(ctx context.Context, tx pgx.Tx, b *rescueBatch) (r
 	if found, err = r.withoutLocked(ctx, tx, found); err != nil {
 		return result, err
 	}
+	if found, err = tryRescueLocks(ctx, r.db, tx, found); err != nil {
+		return result, err
+	}
 	b.locked = n - len(found)
 	b.toLock, _ = settle.LockOrder(found)
 	outcomes, err := lockLost(ctx, r.db, tx, l, found)

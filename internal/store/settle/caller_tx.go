@@ -57,8 +57,8 @@ func asJSON(result string) string {
 // server ends the session if the transaction is then idle for maxIdle. After an error, including [ErrStale], the caller
 // must not let the transaction commit.
 //
-// Locks: as [Settle], until the transaction ends. A child usually takes them only in the commit, which fails if the claim is
-// stale by then.
+// Locks: as [Settle], until the transaction ends. A child usually takes them only in the commit, and holds its rescue
+// lock until then.
 func CompleteTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, worker tree.WorkerID, o Outcome, maxIdle time.Duration) (*Completion, error) {
 	done := &Completion{outcome: o}
 	plain, changed := o.ASCII()

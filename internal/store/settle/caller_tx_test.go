@@ -11,6 +11,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/lease"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
@@ -86,19 +87,72 @@ func TestOpenCompletionBlocksNeitherSiblingsNorCancellation(t *testing.T) {
 	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.completions`))
 }
 
-func TestCommitFailsIfAChildWasRescuedAfterTheCall(t *testing.T) {
+func TestRescueOfAJobWaitsForItsOpenCompletion(t *testing.T) {
 	t.Parallel()
 	k := newTxFixture(t)
 	_, claims := k.run(storetest.ParentOf(1, "parents"))
 	tx := k.begin("")
-	done := k.mustComplete(tx, &claims[0])
-	_, err := k.RescueJob(t.Context(), claims[0].ID, storetest.Actor())
+	k.mustComplete(tx, &claims[0])
+	rescued := make(chan error, 1)
+	go func() { rescued <- storetest.ErrorOf(k.RescueJob(t.Context(), claims[0].ID, storetest.Actor())) }()
+	k.WaitBlocked(1)
+	require.NoError(t, tx.Commit(t.Context()))
+	require.ErrorContains(t, <-rescued, "completed")
+}
+
+func TestRescueOfAWorkerSkipsOpenCompletions(t *testing.T) {
+	t.Parallel()
+	k := newTxFixture(t)
+	_, claims := k.run(storetest.ParentOf(3, "parents"))
+	committed, undone := k.begin(""), k.begin("")
+	k.mustComplete(committed, &claims[0])
+	k.mustComplete(undone, &claims[1])
+	k.ExpireLease(k.w)
+	got, err := lease.Rescue(t.Context(), pgdb.Of(k.Store), 10)
+	require.ErrorIs(t, err, pgdb.ErrLocked)
+	require.Equal(t, 1, got.Retried)
+	require.NoError(t, committed.Commit(t.Context()))
+	require.NoError(t, undone.Rollback(t.Context()))
+	require.Equal(t, 1, k.MustRescue(10).Retried)
+	k.RequireState(tree.Completed, claims[0].ID)
+}
+
+func TestCompletionFailsInTheCallIfItsClaimIsBeingEnded(t *testing.T) {
+	t.Parallel()
+	k := newTxFixture(t)
+	_, claims := k.run(storetest.ParentOf(2, "parents"))
+	completion := k.begin("")
+	k.mustComplete(completion, &claims[0])
+	rescue := k.begin("")
+	_, err := rescue.Exec(t.Context(), `UPDATE coppice.jobs SET lost = lost + 1 WHERE id = $1`, claims[1].ID)
 	require.NoError(t, err)
-	k.Exec(`UPDATE coppice.jobs SET state = 'ready', run_at = now() WHERE id = $1`, claims[0].ID)
-	require.Len(t, k.MustClaim(k.w, tree.DefaultQueue, 1), 1)
-	require.ErrorContains(t, tx.Commit(t.Context()), "the claim was lost")
-	require.Zero(t, k.lookUp(true, done)[0])
-	k.RequireState(tree.Running, claims[0].ID)
+	released := storetest.Completed(&claims[1])
+	released.End = settle.Released
+	require.NoError(t, storetest.ErrorOf(settle.WriteTx(t.Context(), pgdb.Of(k.Store), rescue, k.w, []*settle.Outcome{&released})))
+	for i, first := range []pgx.Tx{completion, rescue} {
+		second, failed := k.begin(""), make(chan error, 1)
+		go func() { failed <- storetest.ErrorOf(k.complete(second, storetest.Completed(&claims[i]))) }()
+		k.WaitBlocked(1)
+		require.NoError(t, first.Commit(t.Context()))
+		require.ErrorIs(t, <-failed, settle.ErrStale)
+		require.NoError(t, second.Rollback(t.Context()))
+	}
+}
+
+func TestChildCompletesWithTheRoleOfTheCall(t *testing.T) {
+	t.Parallel()
+	k := newTxFixture(t)
+	k.Exec(`CREATE TABLE later (role text DEFAULT current_user);
+		GRANT INSERT ON later TO PUBLIC;
+		CREATE FUNCTION same_role() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN ASSERT NEW.role = current_user; RETURN NULL; END';
+		CREATE CONSTRAINT TRIGGER same_role AFTER INSERT ON later INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION same_role()`)
+	parent, claims := k.run(storetest.ParentOf(1, "parents"))
+	tx := k.begin("")
+	k.mustComplete(tx, &claims[0])
+	_, err := tx.Exec(t.Context(), `SET LOCAL ROLE pg_database_owner; INSERT INTO later DEFAULT VALUES`)
+	require.NoError(t, err)
+	require.NoError(t, tx.Commit(t.Context()))
+	k.RequireState(tree.Ready, parent)
 }
 
 func TestChildCompletesOnceUnderTheCallersSettings(t *testing.T) {

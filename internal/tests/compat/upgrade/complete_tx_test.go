@@ -19,7 +19,7 @@ import (
 )
 
 // transactionalCompletions completes children in transactions, as a role from before the migration, while 0.2.0 completes
-// their siblings, finalizes their parents and rescues one of them.
+// their siblings, finalizes their parents and tries to rescue one of them.
 func transactionalCompletions(old, current site) {
 	t, ctx := old.t, old.t.Context()
 	old.coppice("migrate up")
@@ -52,11 +52,16 @@ func transactionalCompletions(old, current site) {
 	w := k.Worker()
 	k.MustInsert(storetest.ParentOf(1, "parents"))
 	outcome := storetest.Completed(&k.MustClaim(w, plain, 1)[0])
-	require.ErrorContains(t, pgx.BeginFunc(ctx, k.Pool(), func(tx pgx.Tx) error {
+	require.NoError(t, pgx.BeginFunc(ctx, k.Pool(), func(tx pgx.Tx) error {
 		_, err := settle.CompleteTx(ctx, pgdb.Of(k.Store), pgdb.PgxTx(tx), w, outcome, time.Hour)
 		require.NoError(t, err)
+		out, err := old.command(old.bin.coppice, "job", "rescue", "--yes", outcome.ID.String()).CombinedOutput()
+		require.Error(t, err, "%s", out)
+		require.Contains(t, string(out), "lock")
 		k.ExpireLease(w)
-		current.await(0, `jobs WHERE state = 'running'`)
+		out, _ = old.command(old.bin.coppice, "reaper", "run").CombinedOutput() // it fails unless the service's reaper has the worker
+		require.Equal(t, 1, count(t, old.db.Pool, `jobs WHERE state = 'running'`), "%s", out)
 		return nil
-	}), "the claim was lost")
+	}))
+	k.RequireState(tree.Completed, outcome.ID)
 }
