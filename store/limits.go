@@ -21,7 +21,8 @@ const (
 )
 
 // SetLimit sets the limit for a key, effective from the next claim; running jobs are unaffected. A rate's token bucket
-// starts full. Setting the same limit again changes nothing.
+// starts full. Setting the same limit again changes nothing. If workers have prefetched more than the new limit allows, it
+// takes 100 ms longer, after which those jobs no longer start.
 func (s *Store) SetLimit(ctx context.Context, key string, limit Limit, by By) error {
 	return claim.SetLimit(ctx, s.db, key, limit, by)
 }
