@@ -186,7 +186,7 @@ end2:
 		:: batch -> settleLocated()
 #endif
 #ifdef CALLER_TX
-		:: batch -> completeTx()
+		:: batch && !(batch & finalizers) -> completeTx()
 #endif
 #ifdef LEASES
 		:: me == 1 && !died -> died = true; break

@@ -33,6 +33,7 @@ BEGIN
     AND current_setting('session_replication_role') <> 'replica'
     AND pg_try_advisory_xact_lock_shared('jobs'::regclass::integer, ((NEW.worker_id << 8) | (NEW.job_id & 255))::bit(32)::integer) THEN
     SELECT claim_seq = NEW.claim_seq AND worker_id = NEW.worker_id AND dedup_key IS NULL
+      AND round = 0 -- a restore below a finalizer would end its claim
       AND EXISTS (SELECT FROM pg_trigger WHERE tgrelid = TG_RELID AND tgname = 'write_completion_at_commit' AND tgenabled IN ('O', 'A'))
     INTO NEW.deferred FROM jobs WHERE id = NEW.job_id;
     IF NEW.deferred THEN

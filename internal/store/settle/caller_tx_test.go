@@ -139,6 +139,18 @@ func TestCompletionFailsInTheCallIfItsClaimIsBeingEnded(t *testing.T) {
 	}
 }
 
+// A restore of its dead child would otherwise end its claim.
+func TestFinalizerWithAParentIsLockedInTheCall(t *testing.T) {
+	t.Parallel()
+	k := newTxFixture(t)
+	_, claims := k.run(storetest.Tree(tree.New(storetest.Task{}, tree.Tolerate(1)).Add(storetest.Tasks(1)...)))
+	k.MustSettle(k.w, storetest.Dead(&claims[0]))
+	tx := k.begin("")
+	k.mustComplete(tx, &k.MustClaim(k.w, tree.DefaultQueue, 1)[0])
+	require.Zero(t, k.QueryInt(`SELECT count(*) FROM (SELECT FROM coppice.jobs FOR UPDATE SKIP LOCKED) free`))
+	require.NoError(t, tx.Commit(t.Context()))
+}
+
 func TestChildCompletesWithTheRoleOfTheCall(t *testing.T) {
 	t.Parallel()
 	k := newTxFixture(t)
