@@ -15,6 +15,8 @@ const (
 	brief = 10 * time.Millisecond
 	// Numbers of jobs that take somewhat under a second, with handlers that do nothing and with brief ones.
 	noOps, briefs = 15_000, 6_000
+	// switchedJobs makes 100 pairs of short drains.
+	switchedJobs = 100 * 2 * shortDrain
 )
 
 // Cases lists the cases in the order of the published table.
@@ -25,6 +27,7 @@ func Cases() []Case {
 func jobCases() []Case {
 	return []Case{
 		{Name: "noise", Title: "Nothing: the noise of the measurement", Jobs: noOps},
+		{Name: "noise/switched", Title: "Nothing, switched within one run", Jobs: switchedJobs, both: switched(switchNothing)},
 		{
 			Name: "job/subjects", Title: "A subject, a tag and metadata", Jobs: noOps,
 			with: all(ownKeys(tree.Subject), onJobs(tree.Tags("billing"), tree.Meta("region", "west"))),
@@ -142,7 +145,10 @@ func fairCases() []Case {
 			Name: "fair/snapshot", Title: "A fair queue with 100 keys of 500 jobs, under an old snapshot", Jobs: 50_000, Snapshot: true,
 			both: keys(tree.Share, 100), with: on,
 		},
-		{Name: "fair/beside", Title: "A plain queue beside an idle fair one", Jobs: noOps, both: serves("second", slots), with: fair("second")},
+		{
+			Name: "fair/beside", Title: "A plain queue beside an idle fair one, switched within one run", Jobs: switchedJobs,
+			both: all(serves("second", slots), switched(switchFair("second"))),
+		},
 	}
 }
 

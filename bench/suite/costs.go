@@ -116,11 +116,29 @@ func (s *servers) runCost(ctx context.Context, c cost.Case, o CostOptions, tools
 			if pair[side].Error != "" {
 				return errors.New(pair[side].Error)
 			}
+			if run := pair[side]; hasBothSides(run) {
+				pair = [2]record.Run{sideOf(run, wire.With), sideOf(run, wire.Without)}
+				break
+			}
 		}
 		runs = append(runs, pair[:]...)
 	}
 	out.Cases, out.Runs, out.Ended = append(out.Cases, next.Case), append(out.Runs, runs...), time.Now()
 	return nil
+}
+
+// hasBothSides reports whether a run switched its option on and off, and so is a whole pair.
+func hasBothSides(run record.Run) bool {
+	_, found := run.Figures.Values[wire.With]
+	return found
+}
+
+// sideOf returns such a run with the rate of one side. The costs remain those of the whole run.
+func sideOf(run record.Run, side string) record.Run {
+	figures := *run.Figures
+	figures.Values = map[string]float64{wire.Rate: figures.Values[side]}
+	run.Peer, run.Figures = side, &figures
+	return run
 }
 
 // migrateTemplate makes later databases start with Coppice's tables, since migrating takes longer than a short run.
