@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/coppicehq/coppice/engine/internal/bridge"
 	"github.com/coppicehq/coppice/engine/internal/hookqueue"
 	"github.com/coppicehq/coppice/engine/internal/notifier"
 	"github.com/coppicehq/coppice/engine/internal/waiters"
@@ -41,6 +42,7 @@ type ClientConfig struct {
 // embeds: [Inserter.Insert], [Inserter.InsertMany], [Inserter.AddChildren], [Inserter.Seal] and [Inserter.SendSignal].
 type Client struct {
 	Inserter
+	clientHandle
 	store        *store.Store
 	db           *pgdb.DB // of store
 	logger       *slog.Logger
@@ -60,6 +62,8 @@ type Client struct {
 	local map[*fetcherSet]struct{} // of this client's workers, woken without a round trip; guarded by mu
 }
 
+type clientHandle = bridge.ClientHandle[Inserter]
+
 // NewClient returns a client that uses pool, which the caller must close. It performs no I/O. It returns an error if
 // pool is nil or the schema name is not valid in PostgreSQL.
 func NewClient(pool *pgxpool.Pool, config ClientConfig) (*Client, error) {
@@ -75,6 +79,7 @@ func NewClient(pool *pgxpool.Pool, config ClientConfig) (*Client, error) {
 	c.waiters = waiters.New(c.db, c.logger, c.Wake)
 	c.inserts, c.keyedInserts = newInsertBatcher(c.db), newKeyedInserter(c.db)
 	c.Inserter = Inserter{client: c}
+	c.clientHandle = bridge.NewClientHandle(func(tx pgdb.Tx) Inserter { return Inserter{client: c, tx: tx} })
 	return c, nil
 }
 

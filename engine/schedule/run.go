@@ -6,7 +6,6 @@ import (
 	"errors"
 	"log/slog"
 	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -146,25 +145,28 @@ func (l *loop) pass(ctx context.Context) (time.Duration, error) {
 			due = append(due, p.Name)
 		}
 	}
-	for names := range slices.Chunk(due, min(max(int(l.db.Pool().Stat().MaxConns())/2, 1), maxSteps)) {
-		gap, err := l.stepTogether(ctx, names)
-		if err == nil {
-			err = l.declare(ctx) // a long pass must not let the declarations expire
-		}
-		if err != nil {
-			return 0, err
-		}
-		wait = min(wait, gap)
+	if len(due) == 0 {
+		return wait, nil
 	}
-	return wait, nil
+	gap, err := l.stepTogether(ctx, due)
+	return min(wait, gap), err
 }
 
 // stepTogether handles schedules concurrently, since a step mostly waits for round trips. It returns the time until the next pass.
 func (l *loop) stepTogether(ctx context.Context, names []string) (time.Duration, error) {
 	results, errs := make([]rows.Result, len(names)), make([]error, len(names))
 	var steps sync.WaitGroup
+	var declareErr error
+	slots := make(chan struct{}, min(max(l.db.Pool().Stat().MaxConns()/2, 1), maxSteps))
 	for i, name := range names {
-		steps.Go(func() { results[i], errs[i] = l.step(ctx, name, false) })
+		slots <- struct{}{}
+		if declareErr = l.declare(ctx); declareErr != nil || ctx.Err() != nil { // a long pass must not let the declarations expire
+			break
+		}
+		steps.Go(func() {
+			defer func() { <-slots }()
+			results[i], errs[i] = l.step(ctx, name, false)
+		})
 	}
 	steps.Wait()
 	gap := lockedGap
@@ -185,7 +187,7 @@ func (l *loop) stepTogether(ctx context.Context, names []string) (time.Duration,
 			gap = passGap
 		}
 	}
-	return gap, nil
+	return gap, declareErr
 }
 
 // declare renews the declarations if it is time to.

@@ -12,9 +12,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/engine/internal/bridge"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	rows "github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/util/faultlog"
@@ -122,13 +121,13 @@ func (s *Scheduler) flush(ctx context.Context) {
 type engineClient struct{ *engine.Client }
 
 // Insert turns a panic in user code into an error, so that it stops only one schedule.
-func (c engineClient) Insert(ctx context.Context, tx pgx.Tx, node *tree.Node) (id tree.ID, duplicate bool, err error) {
+func (c engineClient) Insert(ctx context.Context, tx pgdb.Tx, node *tree.Node) (id tree.ID, duplicate bool, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("panic: %v", p)
 		}
 	}()
-	receipt, err := c.InTx(tx).Insert(ctx, node)
+	receipt, err := bridge.InTx(c.Client, tx).Insert(ctx, node)
 	if held, ok := errors.AsType[*engine.DuplicateError](err); ok {
 		return held.ID, true, nil
 	}

@@ -1,4 +1,4 @@
-// Package bridge gives packages enginetest and pipeline what they need of a worker, without adding to the API of package engine.
+// Package bridge gives the packages below engine what they need of a worker or client, without adding to the API of package engine.
 package bridge
 
 import (

@@ -106,8 +106,10 @@ func InsertTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan) (ou
 		return nil, nil
 	}
 	err = inCallerSession(ctx, db, tx, plan, func(tx pgdb.Tx, plan *tree.Plan) (err error) {
-		out, err = insertTx(ctx, db, tx, plan)
-		return err
+		if out, err = insertTx(ctx, db, tx, plan); err != nil {
+			return err
+		}
+		return wrapInsert(db, pgdb.Flush(ctx, tx))
 	})
 	if err != nil {
 		return nil, err

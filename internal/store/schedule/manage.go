@@ -5,8 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 )
@@ -19,7 +17,7 @@ const (
 
 	// createSQL waits only for a concurrent insert of the same name.
 	createSQL = `INSERT INTO {s}.schedules ` + definitionColumns + `, name, cursor_at) VALUES ` + definitionValues + `, $1::text, now())
-		ON CONFLICT (name) DO NOTHING RETURNING ` + rowColumns
+		ON CONFLICT (name) DO NOTHING RETURNING ` + lockColumns
 	// redefineSQL updates the locked row by schedules_pkey.
 	redefineSQL = `UPDATE {s}.schedules SET ` + definitionColumns + `, updated_at) = ` + definitionValues + `, now()) WHERE name = $1::text`
 	// deleteSQL deletes the locked row and its runs, by their primary keys.
@@ -49,7 +47,7 @@ func Create(ctx context.Context, db *pgdb.DB, def Definition, by jobsql.By) erro
 
 // create inserts a schedule. Errors: [ErrExists].
 func create(ctx context.Context, db *pgdb.DB, p *Prepared, owner string, by jobsql.By) error {
-	return db.Transact(ctx, txOptions(), func(tx pgx.Tx) error {
+	return db.Pipeline(ctx, txOptions(), func(tx pgdb.Tx) error {
 		s, err := insert(ctx, db, tx, p, owner, by)
 		if err != nil {
 			return err
@@ -60,7 +58,7 @@ func create(ctx context.Context, db *pgdb.DB, p *Prepared, owner string, by jobs
 }
 
 // insert adds the row of a schedule, which the caller must plan and save.
-func insert(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p *Prepared, owner string, by jobsql.By) (*locked, error) {
+func insert(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, p *Prepared, owner string, by jobsql.By) (*locked, error) {
 	s, err := lock(ctx, db, tx, createSQL, p.args()...)
 	if errors.Is(err, ErrNotFound) {
 		return nil, ErrExists
@@ -115,7 +113,7 @@ func (s *locked) redefine(ctx context.Context, p *Prepared, by jobsql.By) error 
 	if err != nil {
 		return err
 	}
-	if _, err := s.tx.Exec(ctx, s.db.SQL(redefineSQL), p.args()...); err != nil {
+	if err := s.db.ExecTx(ctx, s.tx, redefineSQL, p.args()...); err != nil {
 		return err
 	}
 	switch {
@@ -149,7 +147,7 @@ func Delete(ctx context.Context, db *pgdb.DB, name string, by jobsql.By) error {
 		if err := s.checkDelete(); err != nil {
 			return err
 		}
-		if _, err := s.tx.Exec(ctx, s.db.SQL(deleteSQL), name); err != nil {
+		if err := s.db.ExecTx(ctx, s.tx, deleteSQL, name); err != nil {
 			return err
 		}
 		return s.audit(ctx, by, "schedule_delete", "kind", s.Kind, "before", settingsOf(s.Definition))

@@ -16,7 +16,7 @@ import (
 func PreviewCreate(ctx context.Context, db *pgdb.DB, def Definition, by jobsql.By) (out Schedule, err error) {
 	p, err := Prepare(def, db.Cipher(), false)
 	if err == nil {
-		err = db.Transact(ctx, txOptions(), func(tx pgx.Tx) error {
+		err = db.Pipeline(ctx, txOptions(), func(tx pgdb.Tx) error {
 			s, err := insert(ctx, db, tx, p, "", by)
 			if err != nil {
 				return err
@@ -48,7 +48,11 @@ func (s *locked) preview(ctx context.Context, out *Schedule) error {
 	s.plan()
 	err := s.save(ctx)
 	if err == nil {
-		rows, _ := s.tx.Query(ctx, s.db.SQL(getSQL), s.Name) // CollectOneRow returns the error
+		err = pgdb.Flush(ctx, s.tx)
+	}
+	if err == nil {
+		conn, _ := pgdb.DriverOf(s.tx)
+		rows, _ := conn.Query(ctx, s.db.SQL(getSQL), s.Name) // CollectOneRow returns the error
 		*out, err = pgx.CollectOneRow(rows, rowToSchedule)
 	}
 	return cmp.Or(err, pgdb.ErrRollback)

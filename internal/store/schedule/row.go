@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -87,8 +88,9 @@ func (r *row) removed() bool { return !r.removedAt.IsZero() }
 type locked struct {
 	*row
 	db   *pgdb.DB
-	tx   pgx.Tx
-	runs []*run // oldest first
+	tx   pgdb.Tx // a pipeline
+	job  []byte  // the document, if it has been read for a run
+	runs []*run  // oldest first
 
 	timing    *timing // nil if this host cannot parse the expression or the zone
 	timingErr error
@@ -105,19 +107,32 @@ func txOptions() pgdb.TxOptions {
 	}
 }
 
-// lockSQL locks a schedule by schedules_pkey. The outer query reads the clock after any wait.
-const lockSQL = `SELECT ` + rowColumns + ` FROM (SELECT * FROM {s}.schedules WHERE name = $1::text FOR UPDATE) s`
+// lockColumns adds the document if a run is likely to start, which saves a round trip.
+const lockColumns = rowColumns + `, CASE WHEN due_at <= now() AND NOT watching THEN job::text END`
 
-// lock runs a statement like lockSQL, and reads the schedule's runs. Errors: [ErrNotFound].
-func lock(ctx context.Context, db *pgdb.DB, tx pgx.Tx, text string, args ...any) (*locked, error) {
-	r, err := scanRow(tx.QueryRow(ctx, db.SQL(text), args...))
-	if err != nil {
-		return nil, err
+// lockSQL locks a schedule by schedules_pkey. The outer query reads the clock after any wait.
+const lockSQL = `SELECT ` + lockColumns + ` FROM (SELECT * FROM {s}.schedules WHERE name = $1::text FOR UPDATE) s`
+
+// lock runs a statement like lockSQL, whose first argument is the name, and reads the schedule's runs in the same round trip.
+// Errors: [ErrNotFound].
+func lock(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, text string, args ...any) (*locked, error) {
+	s := &locked{db: db, tx: tx}
+	err := pgdb.Queue(ctx, tx, db.SQL(text), args, pgdb.EachRow(func(from pgdb.RowScanner) (err error) {
+		s.row, err = scanRow(from, &s.job)
+		return err
+	}))
+	if err == nil {
+		err = pgdb.QueryTx(ctx, tx, db.SQL(lockedRunsSQL), args[:1], pgdb.EachRow(func(from pgdb.RowScanner) error {
+			r, err := scanRun(from)
+			s.runs = append(s.runs, r)
+			return err
+		}))
 	}
-	s := &locked{row: r, db: db, tx: tx}
-	s.timing, s.timingErr = newTiming(r.Definition)
-	s.runs, err = readRuns(ctx, db, tx, r.Name)
-	return s, err
+	if err != nil || s.row == nil {
+		return nil, cmp.Or(err, ErrNotFound)
+	}
+	s.timing, s.timingErr = newTiming(s.Definition)
+	return s, nil
 }
 
 // modify locks a schedule, calls change and saves the result. verb names the operation in errors.
@@ -125,7 +140,7 @@ func modify(ctx context.Context, db *pgdb.DB, verb, name string, change func(*lo
 	if !validName.MatchString(name) {
 		return wrap(db, verb, name, ErrNotFound)
 	}
-	return wrap(db, verb, name, db.Transact(ctx, txOptions(), func(tx pgx.Tx) error {
+	return wrap(db, verb, name, db.Pipeline(ctx, txOptions(), func(tx pgdb.Tx) error {
 		s, err := lock(ctx, db, tx, lockSQL, name)
 		if err != nil {
 			return err
@@ -212,7 +227,7 @@ const saveSQL = `UPDATE {s}.schedules SET owner = $2::text, versions = coalesce(
 	covered = coalesce($14::bigint[], '{}'), backfill = $15::text::json, runs_started = $16::bigint, ticks_skipped = $17::bigint,
 	ticks_missed = $18::bigint, error = $19::text, error_at = $20::timestamptz WHERE name = $1::text`
 
-// save writes the row and the runs that changed.
+// save queues the writes of the row and of the runs that changed.
 func (s *locked) save(ctx context.Context) error {
 	var backfill *string
 	if s.backfill != nil {
@@ -222,12 +237,14 @@ func (s *locked) save(ctx context.Context) error {
 		}
 		backfill = new(string(text))
 	}
-	var b pgx.Batch
-	b.Queue(s.db.SQL(saveSQL), s.Name, pgdb.OrNull(s.Owner), s.versions, orNull(s.versionSeenAt), orNull(s.seenAt), orNull(s.removedAt),
+	err := s.db.ExecTx(ctx, s.tx, saveSQL,
+		s.Name, pgdb.OrNull(s.Owner), s.versions, orNull(s.versionSeenAt), orNull(s.seenAt), orNull(s.removedAt),
 		orNull(s.PausedAt), pgdb.OrNull(s.PausedBy), pgdb.OrNull(s.Note), s.cursor, orNull(s.pacedAt), orNull(s.dueAt), s.watching,
 		[]int64(s.covered), backfill, s.RunsStarted, s.TicksSkipped, s.TicksMissed, pgdb.OrNull(s.Error), orNull(s.ErrorAt))
-	s.queueRunChanges(&b)
-	return s.tx.SendBatch(ctx, &b).Close()
+	if err != nil {
+		return err
+	}
+	return s.saveRuns(ctx)
 }
 
 func orNull(at time.Time) *time.Time {
@@ -239,7 +256,8 @@ func orNull(at time.Time) *time.Time {
 
 // document reads the job, by schedules_pkey.
 func (s *locked) document(ctx context.Context) (document []byte, err error) {
-	err = s.tx.QueryRow(ctx, s.db.SQL(`SELECT job::text FROM {s}.schedules WHERE name = $1::text`), s.Name).Scan(&document)
+	err = pgdb.QueryTx(ctx, s.tx, s.db.SQL(`SELECT job::text FROM {s}.schedules WHERE name = $1::text`), []any{s.Name},
+		pgdb.ScanTxRow(&document))
 	return document, err
 }
 
@@ -253,8 +271,7 @@ func (s *locked) audit(ctx context.Context, by jobsql.By, action string, detail 
 	if err != nil {
 		return err
 	}
-	_, err = s.tx.Exec(ctx, s.db.SQL(`INSERT INTO {s}.audit (action, queue, actor, reason, detail)
-		VALUES ($1::text, $2::text, $3::text, $4::text, $5::text::json)`),
+	return s.db.ExecTx(ctx, s.tx, `INSERT INTO {s}.audit (action, queue, actor, reason, detail)
+		VALUES ($1::text, $2::text, $3::text, $4::text, $5::text::json)`,
 		action, s.Queues[0], by.Actor, pgdb.OrNull(by.Reason), string(text))
-	return err
 }

@@ -60,10 +60,10 @@ const runsSQL = `SELECT ` + runColumns + ` FROM {s}.schedule_runs r WHERE r.sche
 
 func rowToRun(row pgx.CollectableRow) (*run, error) { return scanRun(row) }
 
-func readRuns(ctx context.Context, db *pgdb.DB, tx pgx.Tx, name string) ([]*run, error) {
-	rows, _ := tx.Query(ctx, db.SQL(runsSQL), name) // CollectRows returns the error
-	return pgx.CollectRows(rows, rowToRun)
-}
+// lockedRunsSQL is runsSQL after an attempt to lock the schedule. A lock gives the transaction an id, so schedulers that
+// lost the race need not read the runs.
+const lockedRunsSQL = `SELECT ` + runColumns + ` FROM {s}.schedule_runs r
+	WHERE r.schedule = $1::text AND pg_current_xact_id_if_assigned() IS NOT NULL ORDER BY r.id`
 
 // public returns the run with the current state of its tree.
 func (r *run) public() Run {
@@ -155,8 +155,8 @@ const (
 	deleteRunsSQL = `DELETE FROM {s}.schedule_runs WHERE schedule = $1::text AND id = ANY ($2::bigint[])`
 )
 
-// queueRunChanges adds the statements that save the runs and delete the oldest.
-func (s *locked) queueRunChanges(b *pgx.Batch) {
+// saveRuns queues the statements that save the runs and delete the oldest.
+func (s *locked) saveRuns(ctx context.Context) error {
 	for _, r := range s.runs {
 		if !r.changed {
 			continue
@@ -168,12 +168,15 @@ func (s *locked) queueRunChanges(b *pgx.Batch) {
 			s.Name, r.Through, r.Ticks, string(r.State), pgdb.OrNull(string(r.Reason)), pgdb.OrNull(int64(r.JobID)), orNull(r.StartedAt),
 			pgdb.OrNull(string(r.overlap)),
 		}
+		var err error
 		if r.ID != 0 {
-			b.Queue(s.db.SQL(updateRunSQL), append(args, r.ID)...)
-			continue
+			err = s.db.ExecTx(ctx, s.tx, updateRunSQL, append(args, r.ID)...)
+		} else {
+			err = pgdb.Queue(ctx, s.tx, s.db.SQL(insertRunSQL), append(args, r.ScheduledAt, string(r.Cause)), pgdb.ScanTxRow(&r.ID))
 		}
-		b.Queue(s.db.SQL(insertRunSQL), append(args, r.ScheduledAt, string(r.Cause))...).
-			QueryRow(func(row pgx.Row) error { return row.Scan(&r.ID) })
+		if err != nil {
+			return err
+		}
 	}
 	var old []int64
 	finished, skipped, inProgress := keepFinished, keepSkipped, keepInProgress
@@ -191,7 +194,8 @@ func (s *locked) queueRunChanges(b *pgx.Batch) {
 			old = append(old, r.ID)
 		}
 	}
-	if len(old) > 0 {
-		b.Queue(s.db.SQL(deleteRunsSQL), s.Name, old)
+	if len(old) == 0 {
+		return nil
 	}
+	return s.db.ExecTx(ctx, s.tx, deleteRunsSQL, s.Name, old)
 }

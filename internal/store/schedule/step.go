@@ -19,7 +19,7 @@ import (
 // Client is what a [Runner] needs of the engine.
 type Client interface {
 	// Insert inserts a node in tx. If a live job holds a dedup key of the node, it returns that job and true.
-	Insert(ctx context.Context, tx pgx.Tx, node *tree.Node) (id tree.ID, duplicate bool, err error)
+	Insert(ctx context.Context, tx pgdb.Tx, node *tree.Node) (id tree.ID, duplicate bool, err error)
 	// Cancel cancels a tree.
 	Cancel(ctx context.Context, root tree.ID, by jobsql.By) error
 	// Wake notifies the workers of queues.
@@ -64,7 +64,7 @@ const (
 )
 
 // tryLockSQL is lockSQL for a schedule that is due and that no other process has locked.
-const tryLockSQL = `SELECT ` + rowColumns + ` FROM {s}.schedules WHERE name = $1::text AND due_at <= now() FOR UPDATE SKIP LOCKED`
+const tryLockSQL = `SELECT ` + lockColumns + ` FROM {s}.schedules WHERE name = $1::text AND due_at <= now() FOR UPDATE SKIP LOCKED`
 
 // Result is what a step did.
 type Result struct {
@@ -80,7 +80,6 @@ type step struct {
 	*locked
 	client  Client
 	budget  <-chan time.Time // fires after stepBudget, and is then nil
-	job     []byte           // the document, once it was needed
 	started []*run
 	stalled []*run
 	note    string // if a failure paused the schedule
@@ -97,7 +96,7 @@ func (r *Runner) Step(ctx context.Context, name string, force bool) (result Resu
 	limited, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	var s *step
-	err = r.DB.Transact(limited, txOptions(), func(tx pgx.Tx) error {
+	err = r.DB.Pipeline(limited, txOptions(), func(tx pgdb.Tx) error {
 		s = nil
 		l, err := lock(limited, r.DB, tx, text, name)
 		if errors.Is(err, ErrNotFound) || err == nil && !r.mayRun(l.row) {

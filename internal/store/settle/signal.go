@@ -27,16 +27,20 @@ var rejectSignalSQL = `WITH removed AS (
 ), ` + TerminateSQL + asJSON(selectSettledAndParents)
 
 // CompleteSignal completes a step that waits for a signal, with a JSON result or nil. tx must have locked the step and its
-// parent, and the step must have no live children.
-func CompleteSignal(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, step tree.ID, result []byte) (*Result, error) {
-	c := newCollector(1)
+// parent, and the step must have no live children. done is called once the statement has run ([pgdb.Queue]).
+func CompleteSignal(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, step tree.ID, result []byte, done func(*Result)) error {
 	args := []any{int64(step), pgdb.OrNull(string(result))}
-	err := pgdb.QueryTx(ctx, tx, db.SQL(completeSignalSQL), args, pgdb.EachRow(c.readJSON))
-	c.keep(nil)
-	return c.result(nil), err
+	return pgdb.Queue(ctx, tx, db.SQL(completeSignalSQL), args, pgdb.EachRow(func(row pgdb.RowScanner) error {
+		c := newCollector(1)
+		err := c.readJSON(row)
+		c.keep(nil)
+		done(c.result(nil))
+		return err
+	}))
 }
 
-// RejectSignal is like [CompleteSignal], but makes the step a dead letter. Result.Deaths is set only for a pgx transaction.
+// RejectSignal is like [CompleteSignal], but makes the step a dead letter, at once: tx must have nothing queued.
+// Result.Deaths is set only for a pgx transaction.
 func RejectSignal(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, step tree.ID, actor, note string) (_ *Result, err error) {
 	text := rejectedError + " by " + actor
 	if note != "" {

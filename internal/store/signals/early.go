@@ -14,17 +14,17 @@ import (
 
 // keep stores a signal in the metadata of the locked job that expects it. Every release moves that column with the row,
 // so the signal survives a death and a restore, and ends with the job.
-func (s session) keep(ctx context.Context, j job, m message) (time.Time, error) {
+func (s session) keep(ctx context.Context, j job, m message, at *time.Time) error {
 	stored, err := json.Marshal(m)
 	if err != nil {
-		return time.Time{}, err
+		return err
 	}
 	j.meta[EarlyPrefix+m.Name] = string(stored)
 	if err := s.writeMeta(ctx, j); err != nil {
-		return time.Time{}, err
+		return err
 	}
 	const action = "signal_early"
-	return s.audit(ctx, j.id, action, m)
+	return s.audit(ctx, j.id, action, m, at)
 }
 
 // writeMeta updates a locked job, using jobs_pkey.
@@ -120,11 +120,11 @@ func (x Expecting) Deliver(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, added .
 			}
 		}
 		for _, step := range slices.Sorted(maps.Keys(due)) {
-			if _, err := s.deliver(ctx, step, due[step], &e); err != nil {
+			if err := s.deliver(ctx, step, due[step], new(time.Time), &e); err != nil {
 				return fmt.Errorf("deliver the signal %q: %w", due[step].Name, err)
 			}
 		}
-		return nil
+		return pgdb.Flush(ctx, tx)
 	})
 	return e, err
 }

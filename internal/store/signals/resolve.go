@@ -1,7 +1,6 @@
 package signals
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -47,19 +46,24 @@ func (j *job) expected() (names []string) {
 
 const jobColumns = `id, root_id, coalesce(parent_id, 0), ` + isStep + `, state, coalesce(meta::text, '{}')`
 
-// jobs runs a query for jobColumns, the reason and whether the job is blocked.
+// jobs runs a query for [scanJobs].
 func (s session) jobs(ctx context.Context, text string, args ...any) (found []job, err error) {
-	err = s.query(ctx, text, pgdb.EachRow(func(row pgdb.RowScanner) error {
+	err = s.query(ctx, text, scanJobs(&found), args...)
+	return found, err
+}
+
+// scanJobs reads jobColumns, the reason and whether the job is blocked.
+func scanJobs(found *[]job) func(pgdb.RowScanner) error {
+	return pgdb.EachRow(func(row pgdb.RowScanner) error {
 		var j job
 		var meta string
 		if err := row.Scan(&j.id, &j.root, &j.parent, &j.step, &j.state, &meta, &j.reason, &j.blocked); err != nil {
 			return err
 		}
 		_ = json.Unmarshal([]byte(meta), &j.meta) // it may have been edited with SQL
-		found = append(found, j)
+		*found = append(*found, j)
 		return nil
-	}), args...)
-	return found, err
+	})
 }
 
 // jobSQL uses jobs_pkey, dead_jobs_pkey and history_id. Like all queries of this file, it takes no locks.
@@ -67,8 +71,8 @@ const jobSQL = `SELECT ` + jobColumns + `, '', false FROM {s}.jobs WHERE id = $1
 UNION ALL SELECT ` + jobColumns + `, reason, false FROM {s}.dead_jobs WHERE id = $1::bigint
 UNION ALL SELECT ` + jobColumns + `, '', false FROM {s}.history WHERE id = $1::bigint LIMIT 1`
 
-// candidatesSQL returns the steps named $3, and then the jobs that may expect the JSON string $4, among job $1 and its
-// live or dead descendants in tree $2. An empty name matches all. It reads the whole branch, by jobs_tree and dead_jobs_tree.
+// candidatesSQL returns the steps named $2, and then the jobs that may expect the JSON string $3, among job $1 and its
+// live or dead descendants. An empty name matches all. It reads the whole branch, by jobs_tree and dead_jobs_tree.
 const candidatesSQL = `WITH RECURSIVE branch AS (
 	SELECT ` + branchColumns + `, '' COLLATE "C" AS reason,
 		(SELECT p.closing IS NOT NULL FROM {s}.jobs p WHERE p.id = j.parent_id) AS stopping
@@ -77,14 +81,14 @@ const candidatesSQL = `WITH RECURSIVE branch AS (
 	SELECT ` + branchColumns + `, reason, false FROM {s}.dead_jobs WHERE id = $1::bigint
 	UNION ALL
 	SELECT c.*, b.stopping OR b.closing IS NOT NULL AND b.state <> 'dead' FROM branch b CROSS JOIN LATERAL (
-		SELECT ` + branchColumns + `, '' AS reason FROM {s}.jobs WHERE root_id = $2::bigint AND parent_id = b.id
+		SELECT ` + branchColumns + `, '' AS reason FROM {s}.jobs WHERE root_id = b.root_id AND parent_id = b.id
 		UNION ALL
-		SELECT ` + branchColumns + `, reason FROM {s}.dead_jobs WHERE root_id = $2::bigint AND parent_id = b.id OFFSET 0) c
+		SELECT ` + branchColumns + `, reason FROM {s}.dead_jobs WHERE root_id = b.root_id AND parent_id = b.id OFFSET 0) c
 	WHERE b.pending + b.dead > 0
 )
 SELECT ` + jobColumns + `, reason, stopping IS TRUE OR closing IS NOT NULL OR ` + isStep + ` AND (pending > 0 OR state = 'running')
-FROM branch WHERE CASE WHEN ` + isStep + ` THEN $3::text IN ('', ` + nameOf + `)
-	ELSE meta IS NOT NULL AND strpos(meta ->> '` + metaExpect + `', $4::text) > 0 END
+FROM branch WHERE CASE WHEN ` + isStep + ` THEN $2::text IN ('', ` + nameOf + `)
+	ELSE meta IS NOT NULL AND strpos(meta ->> '` + metaExpect + `', $3::text) > 0 END
 ORDER BY NOT ` + isStep + `, state = 'dead', id LIMIT 10`
 
 const branchColumns = `id, root_id, parent_id, kind, state, pending, dead, closing,
@@ -98,26 +102,36 @@ WHERE root_id = $2::bigint AND CASE WHEN action IN ('signal', 'signal_early') TH
 	AND (job_id = $1::bigint OR (detail -> 'ancestors')::jsonb @> to_jsonb($1::bigint)) END
 ORDER BY id DESC LIMIT 1`
 
+// find reads the addressed job and, given a name, the candidates for the signal. A pipeline needs one round trip for both.
+func (s session) find(ctx context.Context, to tree.ID, name string) (addressed job, candidates []job, err error) {
+	var found []job
+	err = s.queue(ctx, jobSQL, scanJobs(&found), int64(to))
+	if err == nil && name != "" {
+		quoted, _ := json.Marshal(name) // a string always encodes
+		err = s.queue(ctx, candidatesSQL, scanJobs(&candidates), int64(to), name, string(quoted))
+	}
+	if err == nil {
+		err = pgdb.Flush(ctx, s.tx)
+	}
+	if len(found) == 0 {
+		return job{id: to, root: to}, nil, err // a tree without history may still be in the audit log
+	}
+	return found[0], candidates, err
+}
+
 // resolve decides what becomes of a signal, and returns the step to end or the job that is to keep it.
 func (s session) resolve(ctx context.Context, to tree.ID, m message) (r Receipt, target job, err error) {
-	addressed := job{id: to, root: to} // a tree without history may still be in the audit log
-	found, err := s.jobs(ctx, jobSQL, int64(to))
+	addressed, found, err := s.find(ctx, to, m.Name)
+	if err == nil && m.Name == "" && addressed.step {
+		m.Name = addressed.meta[metaName]
+		addressed, found, err = s.find(ctx, to, m.Name)
+	}
 	if err != nil {
 		return r, target, err
-	}
-	if len(found) > 0 {
-		addressed = found[0]
-	}
-	if addressed.step {
-		m.Name = cmp.Or(m.Name, addressed.meta[metaName])
 	}
 	r = Receipt{Name: m.Name, RootID: addressed.root, Actor: m.Actor}
 	if m.Name == "" {
 		return r, target, s.unknown(ctx, addressed, "")
-	}
-	quoted, _ := json.Marshal(m.Name) // a string always encodes
-	if found, err = s.jobs(ctx, candidatesSQL, int64(to), int64(addressed.root), m.Name, string(quoted)); err != nil {
-		return r, target, err
 	}
 	waiting := only(found, func(j *job) bool { return j.step && j.state != tree.Dead })
 	if len(waiting) > 0 {
@@ -205,7 +219,7 @@ func (s session) unknown(ctx context.Context, addressed job, name string) error 
 	case tree.Completed, tree.Cancelled:
 		return fmt.Errorf("%w: job %d is %s", ErrRefused, addressed.id, addressed.state)
 	}
-	found, err := s.jobs(ctx, candidatesSQL, int64(addressed.id), int64(addressed.root), "", "")
+	found, err := s.jobs(ctx, candidatesSQL, int64(addressed.id), "", "")
 	if err != nil {
 		return err
 	}

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/coppicehq/coppice/internal/store/control"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/payload"
@@ -130,9 +128,9 @@ func Send(ctx context.Context, db *pgdb.DB, to tree.ID, d Delivery, dryRun bool)
 	m, err := newMessage(db, d)
 	if err == nil {
 		o := pgdb.TxOptions{Plan: pgdb.CachedPlan, LockWait: pgdb.LongWait, Retry: pgdb.RetryLockTimeouts}
-		err = db.Transact(ctx, o, func(tx pgx.Tx) (err error) {
-			r, e, err = session{db, pgdb.PgxTx(tx)}.send(ctx, to, m, dryRun)
-			return err
+		err = db.Pipeline(ctx, o, func(tx pgdb.Tx) error {
+			e = Effects{}
+			return session{db, tx}.send(ctx, to, m, dryRun, &r, &e)
 		})
 	}
 	if err != nil {
@@ -145,18 +143,17 @@ func Send(ctx context.Context, db *pgdb.DB, to tree.ID, d Delivery, dryRun bool)
 
 // SendTx is [Send] in the caller's transaction, which remains usable after an error other than a broken connection.
 func SendTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, to tree.ID, d Delivery) (r Receipt, err error) {
+	var e Effects
 	m, err := newMessage(db, d)
 	if err == nil {
 		err = pgdb.WithSavepoint(ctx, tx, func(tx pgdb.Tx) error {
-			return pgdb.WithFixedPlan(ctx, tx, func() (err error) {
-				r, _, err = session{db, tx}.send(ctx, to, m, false)
-				return err
-			})
+			return pgdb.WithFixedPlan(ctx, tx, func() error { return session{db, tx}.send(ctx, to, m, false, &r, &e) })
 		})
 	}
 	if err != nil {
 		return Receipt{}, wrap(db, to, err)
 	}
+	r.Woken = e.Woken
 	return r, nil
 }
 
@@ -174,33 +171,38 @@ func (s session) query(ctx context.Context, text string, read func(pgdb.RowScann
 	return pgdb.QueryTx(ctx, s.tx, s.db.SQL(text), args, read)
 }
 
+func (s session) queue(ctx context.Context, text string, read func(pgdb.RowScanner) error, args ...any) error {
+	return pgdb.Queue(ctx, s.tx, s.db.SQL(text), args, read)
+}
+
 // send resolves the signal without locks, locks what it found, and acts once it finds the same job under the lock.
-func (s session) send(ctx context.Context, to tree.ID, m message, dryRun bool) (r Receipt, e Effects, err error) {
+// A pipeline sends the writes with its commit, and r and e are complete only then.
+func (s session) send(ctx context.Context, to tree.ID, m message, dryRun bool, r *Receipt, e *Effects) (err error) {
 	for locked := tree.ID(0); ; {
-		r, target, err := s.resolve(ctx, to, m)
+		var target job
+		*r, target, err = s.resolve(ctx, to, m)
 		m.Name = r.Name
 		switch {
 		case err != nil || r.Status == Repeated || dryRun:
-			return r, e, err
+			return err
 		case target.id != locked:
 			rows, parents := []int64{int64(target.id)}, []int64(nil)
 			if r.Status == Delivered && target.parent != 0 {
 				parents = []int64{int64(target.parent)}
 			}
 			if err := pgdb.ExecSteps(ctx, s.tx, settle.LockSteps(s.db, pgdb.Union(rows, parents), parents)); err != nil {
-				return r, e, err
+				return err
 			}
 			locked = target.id
 			continue
 		case r.Corrected:
 			r.SentAt, err = s.correct(ctx, target, m)
 		case r.Status == Kept:
-			r.SentAt, err = s.keep(ctx, target, m)
+			err = s.keep(ctx, target, m, &r.SentAt)
 		default:
-			r.SentAt, err = s.deliver(ctx, target.id, m, &e)
-			r.Woken = e.Woken
+			err = s.deliver(ctx, target.id, m, &r.SentAt, e)
 		}
-		return r, e, err
+		return err
 	}
 }
 
@@ -218,25 +220,24 @@ SELECT statement_timestamp(), root_id, id, $2::text, queue, $3::text, $4::text, 
 	'ancestors', ARRAY(SELECT parent_id FROM path WHERE parent_id IS NOT NULL))
 FROM {s}.jobs WHERE id = $1::bigint RETURNING at`
 
-func (s session) audit(ctx context.Context, id tree.ID, action string, m message) (at time.Time, err error) {
-	err = s.query(ctx, auditSQL, pgdb.ScanTxRow(&at), int64(id), action, m.Actor, pgdb.OrNull(m.Note), m.Name, m.Reject)
-	return at, err
+func (s session) audit(ctx context.Context, id tree.ID, action string, m message, at *time.Time) error {
+	return s.queue(ctx, auditSQL, pgdb.ScanTxRow(at), int64(id), action, m.Actor, pgdb.OrNull(m.Note), m.Name, m.Reject)
 }
 
-// deliver ends a step, which must be locked with its parent.
-func (s session) deliver(ctx context.Context, step tree.ID, m message, e *Effects) (time.Time, error) {
+// deliver ends a step, which must be locked with its parent. A pipeline sets at and e by its next round trip.
+func (s session) deliver(ctx context.Context, step tree.ID, m message, at *time.Time, e *Effects) error {
 	const action = "signal"
-	at, err := s.audit(ctx, step, action, m)
-	if err != nil {
-		return at, err
+	if err := s.audit(ctx, step, action, m, at); err != nil {
+		return err
 	}
-	var result *settle.Result
-	if m.Reject {
-		result, err = settle.RejectSignal(ctx, s.db, s.tx, step, m.Actor, m.Note)
-	} else {
+	if !m.Reject {
 		// ASCII means the same in every session's encoding.
-		result, err = settle.CompleteSignal(ctx, s.db, s.tx, step, []byte(pgdb.EscapeNonASCII(string(m.Payload))))
+		return settle.CompleteSignal(ctx, s.db, s.tx, step, []byte(pgdb.EscapeNonASCII(string(m.Payload))), e.add)
 	}
+	if err := pgdb.Flush(ctx, s.tx); err != nil {
+		return err
+	}
+	result, err := settle.RejectSignal(ctx, s.db, s.tx, step, m.Actor, m.Note)
 	e.add(result)
-	return at, err
+	return err
 }
