@@ -31,11 +31,11 @@ func (c *tripCounter) TraceBatchEnd(ctx context.Context, conn *pgx.Conn, _ pgx.T
 	c.TraceQueryEnd(ctx, conn, pgx.TraceQueryEndData{})
 }
 
-func TestRoundTrips(t *testing.T) { //nolint:tparallel // scenarios runs the subtests in order
+func TestATickAndASignalTakeThreeRoundTripsEach(t *testing.T) { //nolint:tparallel // scenarios runs the subtests in order
 	t.Parallel()
-	scenarios(t, map[string]func(*fixture){"a tick and a signal take three each": func(f *fixture) {
+	test := func(f *fixture, mode pgx.QueryExecMode) {
 		config := f.db.Pool.Config()
-		config.ConnConfig.Tracer = new(tripCounter)
+		config.ConnConfig.Tracer, config.ConnConfig.DefaultQueryExecMode = new(tripCounter), mode
 		pool, err := pgxpool.NewWithConfig(f.t.Context(), config)
 		require.NoError(f.t, err)
 		f.t.Cleanup(pool.Close)
@@ -58,5 +58,10 @@ func TestRoundTrips(t *testing.T) { //nolint:tparallel // scenarios runs the sub
 		_, err = f.client.SendSignal(counting(&signal), gated.ID, engine.Delivery{Name: "ok", Actor: "ann"})
 		require.NoError(f.t, err)
 		require.Equal(f.t, []int{3, 3}, []int{tick - idle, signal})
-	}})
+	}
+	scenarios(t, map[string]func(*fixture){
+		"prepared": func(f *fixture) { test(f, pgx.QueryExecModeCacheStatement) },
+		"exec":     func(f *fixture) { test(f, pgx.QueryExecModeExec) },
+		"simple":   func(f *fixture) { test(f, pgx.QueryExecModeSimpleProtocol) },
+	})
 }
