@@ -42,8 +42,8 @@ func jobCases() []Case {
 		{Name: "job/lost", Title: "`OnLost(LostDeadLetter)`", Jobs: noOps, with: onJobs(tree.OnLost(tree.LostDeadLetter))},
 		{Name: "job/signals", Title: "A signal starts each job, against an insert", Jobs: 1_500, with: signals, without: singleInserts},
 		{
-			Name: "job/schedules", Title: "150 schedules due at once, against 1,500 inserts", Jobs: 1_500,
-			with: all(fewer(10), schedules), without: singleInserts,
+			Name: "job/schedules", Title: "1,500 schedules due at once, against inserts", Jobs: 1_500,
+			with: schedules, without: singleInserts,
 		},
 	}
 }
