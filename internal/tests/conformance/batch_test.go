@@ -234,7 +234,7 @@ func (r *trial) awaitArrivals(queue string) {
 
 func shutdownOfBatch(r *trial) {
 	queue := rand.Text()
-	worker, job := r.startBatchWorker(queue, fullBatches), r.job().inQueue(queue)
+	worker, job := r.startBatchWorker(queue, fullBatches, longGrace), r.job().inQueue(queue)
 	flushed, cancelled := r.begin(job), r.begin(job)
 	r.result(r.begin(job.withAttempts(1))) // so the earlier ones have arrived
 	r.coppice(r.t, "job", "cancel", fmt.Sprint(cancelled), "--yes")

@@ -29,7 +29,7 @@ import (
 )
 
 const (
-	grace         = 100 * time.Millisecond
+	longGrace     = "long-grace"
 	webhookSecret = "whsec_Y29uZm9ybWFuY2Utc3VpdGUtb25seS1zZWNyZXQ="
 
 	frozenQueue = "frozen-"
@@ -169,7 +169,7 @@ func (c *cluster) remote(t *testing.T, p path, args ...string) *exec.Cmd {
 func (c *cluster) startWorker(t *testing.T, p path, queue string, concurrency int, modes ...string) *process {
 	t.Helper()
 	modes = slices.Concat(modes, c.modes)
-	application, lease := rand.Text(), leaseOf(queue)
+	application, lease, grace := rand.Text(), leaseOf(queue), graceOf(modes)
 	work := func(kind map[string]any) *exec.Cmd {
 		file := writeFile(t, "coppice.json", toJSON(map[string]any{
 			"queues": map[string]int{queue: concurrency}, "grace": grace.Seconds(), "lease": lease.Seconds(), "kinds": map[path]any{p: kind},
@@ -195,6 +195,14 @@ func (c *cluster) startWorker(t *testing.T, p path, queue string, concurrency in
 	worker := start(t, cmd)
 	worker.application = application
 	return worker
+}
+
+// graceOf returns the grace period of a worker with these modes.
+func graceOf(modes []string) time.Duration {
+	if slices.Contains(modes, longGrace) {
+		return time.Minute
+	}
+	return 100 * time.Millisecond
 }
 
 // startAll starts two API servers, the receiver, and a worker of each path for the default queue.

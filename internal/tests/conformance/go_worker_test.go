@@ -39,7 +39,7 @@ func runGoWorker(args []string) error {
 		return err
 	}
 	config := service.Config{URL: os.Getenv("COPPICE_DATABASE_URL"), Handlers: handlers, Worker: engine.WorkerConfig{
-		Queues: map[string]engine.QueueConfig{args[0]: {MaxRunning: concurrency}}, Grace: grace, Lease: leaseOf(args[0]),
+		Queues: map[string]engine.QueueConfig{args[0]: {MaxRunning: concurrency}}, Grace: graceOf(args[2:]), Lease: leaseOf(args[0]),
 	}}
 	if keys := os.Getenv("COPPICE_ENCRYPTION_KEYS"); keys != "" {
 		if config.Client.Codec, err = encryption.ParseKeyring(keys); err != nil {
