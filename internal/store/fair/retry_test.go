@@ -6,7 +6,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/store/bulk"
+	"github.com/coppicehq/coppice/internal/store/control"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/tree"
 )
 
 func TestOutcomesOfARetryOmitNewChildren(t *testing.T) {
@@ -25,5 +27,39 @@ func TestOutcomesOfARetryOmitNewChildren(t *testing.T) {
 		b, err := bulk.CountOutcomes(t.Context(), w.db, id)
 		require.NoError(t, err)
 		require.Equal(t, []int64{2, 1, 0}, []int64{b.Outcomes.Completed, b.Outcomes.Live, b.Outcomes.Died}, "completed, live, died")
+		require.Zero(t, b.Died)
+	}
+}
+
+// One new child dies, which terminates its siblings and the restored parent.
+func TestRetryCountsDeadChildrenOnlyWhileItMonitors(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		canary *bulk.Canary
+		stop   *bulk.Stop
+		want   int64
+	}{
+		"unmonitored":     {want: 1},
+		"during a canary": {canary: &bulk.Canary{Trees: 1}, want: 4},
+		"after its end":   {stop: &bulk.Stop{}, want: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newWorker(t, false)
+			w.MustInsert(storetest.Tasks(2, tree.OnDead(tree.Fail))...)
+			w.Kill(w.id, w.queue, 2)
+			spec := storetest.RetryAll()
+			spec.Canary, spec.Stop = tc.canary, tc.stop
+			id := w.MustStartBulk(spec).ID
+			w.RunBulk(id)
+			parent := w.fill(2)[0]
+			require.NoError(t, storetest.ErrorOf(w.FanOut(t.Context(), w.id, parent.Fence, w.MustFanOut(storetest.Tasks(3)...))))
+			w.Kill(w.id, w.queue, 1)
+			require.NoError(t, storetest.ErrorOf(control.Cascade(t.Context(), w.db, parent.ID)))
+			require.Equal(t, 4, w.QueryInt(`SELECT count(*) FROM coppice.dead_jobs WHERE root_id = $1`, parent.ID))
+			b, err := bulk.Get(t.Context(), w.db, id)
+			require.NoError(t, err)
+			require.Equal(t, tc.want, b.Died)
+		})
 	}
 }

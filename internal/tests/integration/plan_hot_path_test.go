@@ -29,7 +29,7 @@ func indexes() map[string][]string {
 		"lock dead":                 {"dead_jobs_pkey"},
 		"complete":                  {"jobs_pkey"},
 		"complete in trees":         {"dead_jobs_pkey", "jobs_blocked", "jobs_pkey", "results_pkey"},
-		"dead letter":               {"dead_jobs_pkey", "jobs_blocked", "jobs_pkey"},
+		"dead letter":               {"bulk_outcomes_pkey", "dead_jobs_pkey", "jobs_blocked", "jobs_pkey"},
 		"reschedule":                {"jobs_pkey"},
 		"insert allocating":         nil,
 		"results":                   {"results_pkey"},
