@@ -10,7 +10,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
-// Two limits pass six of the seven slots from job to job, and a new share is due two.
+// Two limits pass six of the seven slots from job to job, until a new share has jobs that wait for a slot.
 func TestHandoversLeaveANewShareItsSlots(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
@@ -24,9 +24,6 @@ func TestHandoversLeaveANewShareItsSlots(t *testing.T) {
 		case started <- job.Args.N:
 		case <-done:
 		}
-		if job.Args.N == newcomer {
-			<-done
-		}
 		return nil, nil
 	})
 	k.insertLimited(jobs, 3)
@@ -35,10 +32,16 @@ func TestHandoversLeaveANewShareItsSlots(t *testing.T) {
 	for k.handovers() < 20 {
 		receive(t, started)
 	}
-	k.insertShare("new", 2, task{newcomer})
-	for range 2 {
-		for n := 0; n != newcomer; n = receive(t, started) {
-			require.Less(t, n, jobs-2, "a limit's jobs have ended first")
+	k.insertShare("new", jobs, task{newcomer})
+	// By then the new share has filled a claim, and earlier settles have ended.
+	for one[int](k, `SELECT count(*) FROM coppice.history WHERE meta ->> 'coppice.share' = 'new'`) < 20 {
+		receive(t, started)
+	}
+	before := k.handovers()
+	for limited := 0; limited < 30; {
+		if receive(t, started) != newcomer {
+			limited++
 		}
 	}
+	require.Equal(t, before, k.handovers())
 }

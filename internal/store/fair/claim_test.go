@@ -179,6 +179,18 @@ func TestShareAtItsLimitDelaysNoOther(t *testing.T) {
 	})
 }
 
+// Jobs beyond the quotas may be waiting for the slots that handovers would take.
+func TestShortClaimBySharePermitsNoHandover(t *testing.T) {
+	t.Parallel()
+	inBothStates(t, func(r *require.Assertions, w *worker) {
+		w.Exec(`INSERT INTO coppice.limits (key, max_running) VALUES ('api', 2)`)
+		w.MustInsert(slices.Concat(jobsOf("limited", 100, tree.Limit("api")), jobsOf("new", 100))...)
+		got := w.claim(w.request(40))
+		r.Less(len(got.Jobs), 40)
+		r.False(got.NoneWaiting)
+	})
+}
+
 func TestLimitOfTheQueueIsDivided(t *testing.T) {
 	t.Parallel()
 	inBothStates(t, func(r *require.Assertions, w *worker) {
