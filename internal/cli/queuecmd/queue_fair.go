@@ -38,7 +38,7 @@ recorded in the audit log.`,
 				verb, done, already = "drop", "is no longer fair", "was not fair"
 			}
 			if q.Fair == off {
-				change := verb + " the index that makes queue " + human.OneLine(args[0], 60) + " fair, which waits for older transactions."
+				change := verb + " the index that makes queue " + human.OneLine(args[0], 60) + " fair. This waits for older transactions."
 				if err := a.ConfirmReversible(cmd, change); err != nil {
 					return err
 				}
@@ -105,8 +105,11 @@ func writeShares(a *app.App, queue string, q store.QueueShares) error {
 			human.Count(r.Ready)+app.TextIf(r.AtLeast, "+"), oldest)
 	}
 	err := a.WriteTable(t)
-	if q.AtLeast || q.Total > len(q.Shares) {
+	if q.Total > len(q.Shares) {
 		a.Hint("showing %d of %s%s", len(q.Shares), app.TextIf(q.AtLeast, "at least "), human.Plural(q.Total, "share"))
+	}
+	if q.AtLeast {
+		a.Hint("only part of the backlog was read, so shares without running jobs may be missing")
 	}
 	if !q.Fair && q.Total > 1 {
 		a.Hint("the oldest jobs start first; to divide the slots among these shares: coppice queue fair %s", shell.Quote(queue))
