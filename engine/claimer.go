@@ -78,7 +78,7 @@ func (c *claimer) claim(ctx context.Context, want int) {
 		clear(got.Jobs) // the state reuses their memory, and must not keep their args alive
 	}
 	c.usesCursor.Store(c.cursor.Active())
-	c.endClaim(err == nil && (c.drained || got.NoneWaiting && !c.promote) && !got.QueueLimited)
+	c.endClaim(err == nil && (c.drained || (got.NoneWaiting || got.QueueLimited) && !c.promote))
 	c.startHeadScan(ctx)
 }
 

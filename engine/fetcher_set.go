@@ -133,7 +133,7 @@ func (s *fetcherSet) settled(batch []settle.Outcome, result *settle.Result) {
 		if e.End == settle.Retry || e.End == settle.Snoozed || e.Delay > 0 {
 			f.dueIn(e.Delay)
 		}
-		if f.freesCapacity() && !jobsql.HasKeys(e.Keys) { // the result lists the queues to wake for the others
+		if f.freesCapacity() && !jobsql.HasKeys(e.Keys) && !result.HandedOver[e.Fence] { // the result lists the queues to wake for the others
 			freed[e.Queue] = struct{}{}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/claim"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/settle"
 )
 
@@ -15,7 +16,7 @@ type intake struct {
 	claimDue atomic.Bool   // the claimer is waiting only for a slot
 
 	mu      sync.Mutex // protects following fields
-	drained bool       // the last claim took all the jobs that it could, so none is waiting for a slot
+	drained bool       // the last claim left no job waiting for a slot that a handover could overtake
 	asked   int        // free slots that the claim in flight may fill
 	closed  bool       // the slots take no more jobs
 }
@@ -45,7 +46,23 @@ func (f *fetcher) closeIntake() {
 
 // reserve sets aside up to n free slots, and returns their number. Unless that is 0, receive must be called. One slot is
 // left to the claimer, whose next claim thus shows whether other jobs are waiting.
-func (f *fetcher) reserve(n int) int { return f.reserveSlots(n, false) }
+func (f *fetcher) reserve(n int) int {
+	if f.queueLimited.Load() { // a new job would need capacity
+		return 0
+	}
+	return f.reserveSlots(n, false)
+}
+
+// handsOver reports whether a job with these keys holds capacity that can be handed over. It is false for a nil fetcher.
+func (f *fetcher) handsOver(keys jobsql.Keys) bool {
+	if f == nil {
+		return false
+	}
+	if f.queueLimited.Load() {
+		return !jobsql.HasKeys(keys) && !f.pool.fair.Load()
+	}
+	return jobsql.HasKeys(keys)
+}
 
 // reserveAfter is reserve for the successors of ended jobs. Short ones leave the claimer's slot only if a claim is due, and
 // may share slots with a claim in flight, which will probably not fill them.
@@ -117,7 +134,7 @@ func (s *fetcherSet) Reserve(batch []settle.Outcome) (handovers []*claim.Handove
 	}
 	ended := map[string][]*settle.Outcome{}
 	for i := range batch {
-		if o := &batch[i]; settle.MayHandOver(o) {
+		if o := &batch[i]; settle.MayHandOver(o) && s.byQueue[o.Queue].handsOver(o.Keys) {
 			ended[o.Queue] = append(ended[o.Queue], o)
 		}
 	}

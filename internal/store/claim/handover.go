@@ -10,7 +10,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Handover asks a settle to pass the capacity of the jobs that it ends to the next jobs of their groups, limits or trees
+// Handover asks a settle to pass the capacity of the jobs that it ends to the next jobs of their groups, limits, trees or queue
 // (docs/internals/claim.md, Handovers).
 type Handover struct {
 	Queue         string   // of the ended jobs; only jobs of this queue are claimed
@@ -28,14 +28,15 @@ type Ended struct {
 }
 
 // VacatedSQL is a CTE for the statement that deletes jobs in a CTE named removed. It selects those with the ids $8 and the
-// claim numbers $9 that held exactly one kind of capacity, and records it for [HandOverSteps], which thus act only on jobs
+// claim numbers $9 that held at most one kind of capacity, and records it for [HandOverSteps], which thus act only on jobs
 // that ended under a valid fence. The statement must write no unpark requests for vacated.ids.
 const VacatedSQL = `vacated AS MATERIALIZED (
 	SELECT array_agg(id) AS ids, set_config('coppice.vacated', array_agg(quote_literal(queue) || CASE
-		WHEN group_key IS NOT NULL THEN 'group ' || group_key WHEN tree_limit IS NULL THEN 'limit ' || limit_key
-		ELSE 'tree ' || root_id END)::text, true)
+		WHEN group_key IS NOT NULL THEN 'group ' || group_key WHEN limit_key IS NULL THEN 'queue '
+		WHEN tree_limit IS NULL THEN 'limit ' || limit_key ELSE 'tree ' || root_id END)::text, true)
 	FROM removed WHERE ((id, claim_seq) IN (SELECT unnest($8::bigint[]), unnest($9::bigint[]))) IS TRUE
 		AND CASE WHEN group_key IS NOT NULL THEN followed AND limit_key IS NULL AND tree_limit IS NULL
+			WHEN limit_key IS NULL THEN tree_limit IS NULL
 			ELSE (limit_key = '` + jobsql.TreeOnlyKey + `') = (tree_limit IS NOT NULL) END
 )`
 
@@ -79,6 +80,32 @@ var handOverTreesSQL = succession{
 	request: `'{}', '{}', array_agg(v.key::bigint)`,
 }.text()
 
+// handOverQueueSQL takes the first jobs of a queue with max_running (jobs_ready), at most one for each job without keys that
+// this transaction has ended. It overtakes none: it leaves the turn of a kind that the worker lacks to claims, and the whole
+// queue if it is fair or a keyed job might start (jobs_keyed, marks_pkey, limits_retry).
+var handOverQueueSQL = `WITH next AS MATERIALIZED (
+	SELECT j.ctid AS place, ` + jobsql.Handled + ` AS handled FROM {s}.jobs j
+	WHERE ` + readyInQueue + ` AND j.group_key IS NULL AND j.limit_key IS NULL` + queueOrder + `
+	LIMIT greatest(0, (
+		SELECT least(q.max_running - ` + runningInQueue + `,
+			(SELECT count(*) FROM ` + vacatedEntries + ` WHERE entry = quote_literal($1::text) || 'queue '))
+		FROM {s}.queues q WHERE q.name = $1::text AND q.max_running IS NOT NULL AND q.paused_at IS NULL AND NOT q.fair
+			AND EXISTS (SELECT FROM {s}.workers w WHERE w.id = $4::bigint AND w.expires_at > now())
+			AND NOT ` + jobsql.CapacityFreed + `
+			AND NOT EXISTS (SELECT FROM {s}.jobs j WHERE ` + readyInQueue + ` AND NOT j.parked
+				AND (j.group_key IS NOT NULL OR j.limit_key IS NOT NULL)` + queueOrder + ` OFFSET 0)))
+	FOR UPDATE OF j SKIP LOCKED
+)
+UPDATE {s}.jobs j SET worker_id = $4::bigint, ` + claimAssignments("false") + `
+WHERE j.ctid = ANY (ARRAY(SELECT place FROM next WHERE handled))
+RETURNING ` + claimedColumns + `, '', ''`
+
+const (
+	readyInQueue = `j.queue = $1::text AND j.state = 'ready' AND NOT j.held`
+	// vacatedEntries lists what VacatedSQL has recorded.
+	vacatedEntries = `unnest(nullif(current_setting('coppice.vacated', true), '')::text[]) AS entry`
+)
+
 // text returns the statement that claims at most one job (jobs_pkey) for each that this transaction has ended, and writes an
 // unpark request for the capacity that is left.
 //
@@ -89,7 +116,7 @@ func (s succession) text() string {
 	prefix := `quote_literal($1::text) || '` + s.kind + ` '`
 	return `WITH vacated AS MATERIALIZED (
 	SELECT substr(entry, length(` + prefix + `) + 1) AS key, count(*) AS ended
-	FROM unnest(nullif(current_setting('coppice.vacated', true), '')::text[]) AS entry
+	FROM ` + vacatedEntries + `
 	WHERE starts_with(entry, ` + prefix + `) GROUP BY entry
 ), next AS MATERIALIZED (
 	SELECT v.*, ARRAY(
@@ -117,6 +144,8 @@ func handOverSQL(keys jobsql.Keys) string {
 	switch {
 	case keys.Group != "":
 		return handOverGroupsSQL
+	case keys.Limit == "":
+		return handOverQueueSQL
 	case keys.Limit == jobsql.TreeOnlyKey:
 		return handOverTreesSQL
 	}

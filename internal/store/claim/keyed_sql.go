@@ -18,6 +18,10 @@ const (
 const (
 	// queueWorkers counts the live workers of queue $1, and is at least 1.
 	queueWorkers = `(SELECT greatest(count(*), 1) FROM {s}.workers w WHERE w.expires_at > now() AND NOT w.stopping AND $1::text = ANY (w.queues))`
+	// runningInQueue counts the running jobs of queue $1, per worker (jobs_running).
+	runningInQueue = `(
+		SELECT coalesce(sum((SELECT count(*) FROM {s}.jobs r WHERE r.state = 'running' AND r.worker_id = w.id AND r.queue = $1::text)), 0)
+		FROM {s}.workers w)::bigint`
 	// limitedPrefetch is the last position in a claim that a job with a limit may have. Such a job holds capacity while it waits
 	// for a slot, so the claim takes only one worker's part of the jobs beyond its free slots.
 	limitedPrefetch = `SELECT $7::bigint + (count(*) + (SELECT count(*) FROM plain) - $7::bigint)
@@ -52,9 +56,7 @@ func admitSQL(ranges int) string {
 		limit: `coalesce((SELECT CASE WHEN capacity > 0 THEN $6::integer END FROM capacity), 0)`, lock: true,
 	}
 	return `WITH capacity AS MATERIALIZED (
-	SELECT CASE WHEN q.max_running IS NULL THEN $5::bigint ELSE least($5::bigint, $7::bigint, q.max_running - (
-		SELECT coalesce(sum((SELECT count(*) FROM {s}.jobs r WHERE r.state = 'running' AND r.worker_id = w.id AND r.queue = $1::text)), 0)
-		FROM {s}.workers w)::bigint) END AS capacity
+	SELECT CASE WHEN q.max_running IS NULL THEN $5::bigint ELSE least($5::bigint, $7::bigint, q.max_running - ` + runningInQueue + `) END AS capacity
 	FROM (SELECT 1) one LEFT JOIN {s}.queues q ON q.name = $1::text
 	WHERE q.paused_at IS NULL AND EXISTS (SELECT FROM {s}.workers w WHERE w.id = $4::bigint AND w.expires_at > now())
 ), plain AS MATERIALIZED (

@@ -15,6 +15,7 @@ func TestGoldenSQLIsCurrent(t *testing.T) {
 		"hand_over":        handOverGroupsSQL,
 		"hand_over_limits": handOverLimitsSQL,
 		"hand_over_trees":  handOverTreesSQL,
+		"hand_over_queue":  handOverQueueSQL,
 		"promote":          promoteSQL,
 		"next_due":         nextDueSQL,
 		"head_keyed":       headKeyedSQL,

@@ -11,18 +11,19 @@ import (
 )
 
 // vacateSQL replaces unparkSQL in a settle with handovers, which write the requests for the jobs that are left to them.
+// The CASE makes the server evaluate vacated even if no job has keys.
 const vacateSQL = claim.VacatedSQL + `, unpark_requests AS (
 	INSERT INTO {s}.marks (queue, group_keys, limit_keys, tree_ids)
 	SELECT queue, ` + jobsql.UnparkKeys + ` FROM removed, vacated
-	WHERE (followed OR limit_key IS NOT NULL) AND (id = ANY (vacated.ids)) IS NOT TRUE GROUP BY queue
+	WHERE CASE WHEN id = ANY (vacated.ids) THEN false ELSE followed OR limit_key IS NOT NULL END GROUP BY queue
 )`
 
 // completeAndVacateSQL is completeByIDSQL for a settle with handovers.
 var completeAndVacateSQL = newCompleteVariants(removeByIDSQL, vacateSQL)
 
-// MayHandOver reports whether an outcome can take part in a handover: it moves a job with either a group or a limit to the history.
+// MayHandOver reports whether an outcome can take part in a handover: it moves a job with at most one key to the history.
 func MayHandOver(o *Outcome) bool {
-	return (o.Keys.Group == "") != (o.Keys.Limit == "") && (o.End == Completed || o.End == Cancelled)
+	return (o.Keys.Group == "" || o.Keys.Limit == "") && (o.End == Completed || o.End == Cancelled)
 }
 
 // NewHandover returns the handover for one or more outcomes of one queue, for a worker with the given kinds.
@@ -44,6 +45,7 @@ func completeStep(db *pgdb.DB, worker tree.WorkerID, finished []*Outcome, c *col
 			}
 		}
 		variants, args = completeAndVacateSQL, append(args, ids, seqs)
+		variants.standalone = variants.keyed // the jobs of a limited queue have no keys
 	}
 	return pgdb.Step{SQL: db.SQL(variants.choose(finished)), Args: args, Rows: c.read}
 }
@@ -67,14 +69,16 @@ func (c *collector) commitByID(
 	return err
 }
 
-// notHandedOver returns the outcomes that may have freed capacity for other claims.
+// notHandedOver returns the outcomes that may have freed capacity for other claims, and records the rest.
 func (c *collector) notHandedOver(batch []*Outcome) []*Outcome {
 	if len(c.handovers) == 0 {
 		return batch
 	}
-	return slices.DeleteFunc(slices.Clone(batch), func(o *Outcome) bool {
-		return slices.ContainsFunc(c.handovers, func(h *claim.Handover) bool {
-			return len(h.Jobs) == len(h.Ended) && slices.Contains(h.Ended, claim.Ended{Fence: o.Fence, Keys: o.Keys})
-		})
-	})
+	c.total.HandedOver = map[jobsql.Fence]bool{}
+	for _, h := range c.handovers {
+		for _, job := range h.Ended {
+			c.total.HandedOver[job.Fence] = len(h.Jobs) == len(h.Ended)
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(batch), func(o *Outcome) bool { return c.total.HandedOver[o.Fence] })
 }

@@ -28,6 +28,8 @@ type Result struct {
 	Ended []tree.ID
 	// Stopped lists the attempts whose outcomes were overruled by a stop request or a once-only step.
 	Stopped []jobsql.Fence
+	// HandedOver is true for the attempts whose capacity is known to have gone to a successor.
+	HandedOver map[jobsql.Fence]bool
 	// Deaths holds the new dead letters, if they are observed. [Settle] has reported them; after [WriteTx], the caller must.
 	Deaths Deaths
 	// Resent is for the caller to record that an earlier try may have written the outcomes in Lost. A settle leaves it false.

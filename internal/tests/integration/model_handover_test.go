@@ -130,7 +130,7 @@ func (m *machine) handedOver(t *rapid.T, w tree.WorkerID, handovers []*claim.Han
 	for _, h := range handovers {
 		var want []tree.ID
 		for _, j := range m.inState(tree.Ready) {
-			asked := j.Queue == h.Queue && slices.ContainsFunc(h.Ended, func(e claim.Ended) bool { return e.Keys.Group == j.Group })
+			asked := j.Group != "" && j.Queue == h.Queue && slices.ContainsFunc(h.Ended, func(e claim.Ended) bool { return e.Keys.Group == j.Group })
 			if asked && vacated[j.Group] && j.Limit == "" && m.maxRunning[j.Queue] == 0 && m.mayStart(j) {
 				want = append(want, j.ID)
 			}

@@ -31,15 +31,16 @@ WITH b AS (
 	DELETE FROM "coppice".results r USING removed g WHERE g.round > 0 AND r.parent_id = ANY (ARRAY[g.id])
 ), vacated AS MATERIALIZED (
 	SELECT array_agg(id) AS ids, set_config('coppice.vacated', array_agg(quote_literal(queue) || CASE
-		WHEN group_key IS NOT NULL THEN 'group ' || group_key WHEN tree_limit IS NULL THEN 'limit ' || limit_key
-		ELSE 'tree ' || root_id END)::text, true)
+		WHEN group_key IS NOT NULL THEN 'group ' || group_key WHEN limit_key IS NULL THEN 'queue '
+		WHEN tree_limit IS NULL THEN 'limit ' || limit_key ELSE 'tree ' || root_id END)::text, true)
 	FROM removed WHERE ((id, claim_seq) IN (SELECT unnest($8::bigint[]), unnest($9::bigint[]))) IS TRUE
 		AND CASE WHEN group_key IS NOT NULL THEN followed AND limit_key IS NULL AND tree_limit IS NULL
+			WHEN limit_key IS NULL THEN tree_limit IS NULL
 			ELSE (limit_key = ' ') = (tree_limit IS NOT NULL) END
 ), unpark_requests AS (
 	INSERT INTO "coppice".marks (queue, group_keys, limit_keys, tree_ids)
 	SELECT queue, array_agg(group_key), array_agg(limit_key), array_agg(root_id) FILTER (WHERE tree_limit IS NOT NULL) FROM removed, vacated
-	WHERE (followed OR limit_key IS NOT NULL) AND (id = ANY (vacated.ids)) IS NOT TRUE GROUP BY queue
+	WHERE CASE WHEN id = ANY (vacated.ids) THEN false ELSE followed OR limit_key IS NOT NULL END GROUP BY queue
 ), 
 changes AS (
 	SELECT parent_id, count(*)::integer AS n,
