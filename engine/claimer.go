@@ -18,12 +18,15 @@ const (
 	maxClaimBackoff = 3 * time.Second
 	// minStreamBatch is the smallest claim after which the next one waits for more jobs to arrive.
 	minStreamBatch = 16
+	// briefJob is the longest mean run time at which claims keep to a [claim.Window].
+	briefJob = time.Millisecond
 )
 
 // claimer is the state of a fetcher's claiming goroutine. Times are relative to the worker's start.
 type claimer struct {
 	*fetcher
 	state    claim.State
+	window   claim.Window
 	excluded exclusions
 	headScan <-chan headScanResult // of the latest scan, which sends once
 
@@ -107,9 +110,11 @@ func (c *claimer) request(want int, now time.Duration) claim.Request {
 	if c.promote {
 		c.dueAt.Store(0) // the claim returns the next due time
 	}
+	mean := time.Duration(c.meanRun.Load())
 	return claim.Request{
 		WorkerID: c.set.ID(), Queue: c.queue, WorkKinds: c.set.claimWork, FinalizeKinds: c.set.claimFinalize,
 		Limit: limit, MaxRows: maxRows, Promote: c.promote, Ranges: c.cursor.Ranges(), Exclude: c.excluded.ids,
+		Brief: mean > 0 && mean <= briefJob && !c.pool.fair.Load(), InWindow: c.windowLeft(now) > 0,
 		MaxBytes: maxPrefetchBytes + c.slots*tree.MaxArgsBytes, // the number to prefetch assumes jobs as small as the last ones
 	}
 }
@@ -146,6 +151,10 @@ func (c *claimer) succeeded(request *claim.Request, got *claim.Result) {
 	c.shareDueJobs(got)
 	set.stats.Claimed(c.queue, got.Jobs)
 	c.dispatch(got.Jobs)
+	if !request.InWindow {
+		c.window = 0
+	}
+	c.window = c.window.After(request, got, set.held.groupedIn(c.queue), c.slots)
 	again := c.cursor.Claimed(got)
 	c.drained = len(got.Jobs) < got.Asked && !c.promote && !got.More && !again
 }

@@ -21,10 +21,12 @@ type heldClaims struct {
 	jobs map[tree.ID]heldClaim
 	// superseded holds claims whose handlers are still running although this worker has claimed their jobs again.
 	superseded map[jobsql.Fence]heldClaim
+	grouped    map[string]*int // how many of jobs have a group, by queue
 }
 
 type heldClaim struct {
 	seq     int64
+	count   *int                    // its entry in grouped, if it has a group
 	cancel  context.CancelCauseFunc // nil: no handler runs
 	ctx     context.Context         //nolint:containedctx // the handler's, to detect one that ignores cancellation
 	overdue uint8                   // how many times it was seen running after ctx ended
@@ -35,13 +37,30 @@ type heldClaim struct {
 }
 
 func newHeldClaims() *heldClaims {
-	return &heldClaims{jobs: map[tree.ID]heldClaim{}, superseded: map[jobsql.Fence]heldClaim{}}
+	return &heldClaims{jobs: map[tree.ID]heldClaim{}, superseded: map[jobsql.Fence]heldClaim{}, grouped: map[string]*int{}}
 }
 
 // findLocked returns a claim, unless the worker holds its job under another number or not at all.
 func (c *heldClaims) findLocked(f jobsql.Fence) (heldClaim, bool) {
 	h, ok := c.jobs[f.ID]
 	return h, ok && h.seq == f.Seq
+}
+
+func (c *heldClaims) deleteLocked(id tree.ID) {
+	if len(c.grouped) > 0 && c.jobs[id].count != nil {
+		*c.jobs[id].count--
+	}
+	delete(c.jobs, id)
+}
+
+// groupedIn returns the number of claims in a queue that have a group.
+func (c *heldClaims) groupedIn(queue string) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if count := c.grouped[queue]; count != nil {
+		return *count
+	}
+	return 0
 }
 
 // take records claims and returns those that are new to this worker. Claims commit asynchronously, so a server crash
@@ -61,7 +80,18 @@ func (c *heldClaims) take(jobs []claim.Claim) []claim.Claim {
 			old.cancel(ErrClaimLost)
 			c.superseded[jobsql.Fence{ID: j.ID, Seq: old.seq}] = old
 		}
-		c.jobs[j.ID] = heldClaim{seq: j.Seq}
+		if ok {
+			c.deleteLocked(j.ID)
+		}
+		h := heldClaim{seq: j.Seq}
+		if j.Keys.Group != "" {
+			if c.grouped[j.Queue] == nil {
+				c.grouped[j.Queue] = new(int)
+			}
+			h.count = c.grouped[j.Queue]
+			*h.count++
+		}
+		c.jobs[j.ID] = h
 		fresh = append(fresh, *j)
 	}
 	return fresh
@@ -153,7 +183,7 @@ func (c *heldClaims) forget(f jobsql.Fence) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if _, ok := c.findLocked(f); ok {
-		delete(c.jobs, f.ID)
+		c.deleteLocked(f.ID)
 	}
 }
 
@@ -163,7 +193,7 @@ func (c *heldClaims) drop(outcomes []settle.Outcome) {
 	defer c.mu.Unlock()
 	for i := range outcomes {
 		if _, ok := c.findLocked(outcomes[i].Fence); ok {
-			delete(c.jobs, outcomes[i].ID)
+			c.deleteLocked(outcomes[i].ID)
 		}
 	}
 }
@@ -180,7 +210,7 @@ func (c *heldClaims) loseAll(cause error) {
 		case h.cancel != nil:
 			h.cancel(cause)
 		case !h.ended:
-			delete(c.jobs, id)
+			c.deleteLocked(id)
 		}
 	}
 }
@@ -211,7 +241,7 @@ func (c *heldClaims) lose(gone ...jobsql.Fence) {
 		if h.cancel != nil {
 			h.cancel(ErrClaimLost)
 		} else {
-			delete(c.jobs, f.ID)
+			c.deleteLocked(f.ID)
 		}
 	}
 }

@@ -39,6 +39,10 @@ func (f *fetcher) loop(ctx context.Context) {
 		now := f.set.sinceStart()
 		idle := c.drained && !f.woken.Load() && c.pollIn(now) > 0
 		f.intake.claimDue.Store(!idle)
+		room, windowLeft := want, c.windowLeft(now)
+		if windowLeft > 0 {
+			room = int(c.window) - f.set.held.groupedIn(f.queue)
+		}
 		switch {
 		case reserved: // its end sends no signal
 			f.set.checkReservation(ctx)
@@ -51,10 +55,20 @@ func (f *fetcher) loop(ctx context.Context) {
 			c.wait(ctx, c.notBefore-now)
 		case idle:
 			c.wait(ctx, c.pollIn(now))
+		case windowLeft > 0 && room <= f.slots/4: // a settle will make room for a larger claim
+			c.wait(ctx, windowLeft)
 		default:
-			c.claim(ctx, want)
+			c.claim(ctx, min(want, room))
 		}
 	}
+}
+
+// windowLeft returns for how much longer the window applies. It expires, because an outcome may stay unwritten for hours.
+func (c *claimer) windowLeft(now time.Duration) time.Duration {
+	if c.window == 0 {
+		return 0
+	}
+	return c.claimedAt + prefetchWork - now
 }
 
 // promoteIn returns the time until a scheduled job is known to be due, a delayed wake-up takes effect or the poll interval

@@ -36,6 +36,10 @@ type Request struct {
 	MaxBytes int
 	// Promote also makes due scheduled jobs ready, at most max(Limit, 100) of them, and looks up the next due time.
 	Promote bool
+	// Brief says that jobs end sooner than a round trip. A keyed claim then stops once it has filled the free slots.
+	Brief bool
+	// InWindow says that Limit fits the worker's [Window]. A keyed claim then examines no more jobs, unless none can start.
+	InWindow bool
 }
 
 // WithGroup returns the kinds that a worker with these handlers claims. Its row lists only the handlers.

@@ -48,12 +48,15 @@ func (o *operation) claimKeyed(ctx context.Context, before, after []pgdb.Step) e
 	if o.FreeSlots == 0 {
 		c.free = o.Limit
 	}
+	if o.InWindow {
+		c.examine = min(o.Limit, maxExamine)
+	}
 	rounds := maxRounds
 	if o.Quotas != nil { // another round would give each share its quota again
 		rounds, c.examine = 1, o.offered()
 	}
 	c.More = true
-	for round, lastLeft := 0, tree.ID(-1); c.More && round < rounds && len(c.Jobs) < c.Limit; round++ {
+	for round, lastLeft := 0, tree.ID(-1); c.More && round < rounds && !c.enough(); round++ {
 		saturated, mayExamineMore := c.hints.Saturated && round == 0, c.examine < maxExamine
 		jobs, err := c.round(ctx, saturated, before, after)
 		if err != nil {
@@ -91,6 +94,12 @@ func (o *operation) claimKeyed(ctx context.Context, before, after []pgdb.Step) e
 	return nil
 }
 
+// enough reports whether the claim has so many jobs that it needs no further round.
+func (c *keyedClaim) enough() bool {
+	n := len(c.Jobs)
+	return n >= c.Limit || n > 0 && (c.InWindow || c.Brief && n >= c.free)
+}
+
 // limited reports whether the next job might be claimed only for a free slot.
 func (c *keyedClaim) limited() bool { return c.QueueLimited || c.leftHasLimit }
 
@@ -98,7 +107,8 @@ func (c *keyedClaim) limited() bool { return c.QueueLimited || c.leftHasLimit }
 func (c *keyedClaim) finish() {
 	// A short claim that filled the slots is no reason to stop prefetching if it left jobs to other workers, or there are none.
 	surplus := !c.LimitsNeedSlots && len(c.Jobs) < c.Limit && len(c.Jobs) > c.free && (c.leftHasLimit || c.alone)
-	c.Contended = c.QueueLimited || c.leftNeedsSlot || c.leftHasLimit && c.LimitsNeedSlots || len(c.Jobs) < c.Limit && !surplus
+	full := len(c.Jobs) >= c.Limit || c.InWindow && c.More
+	c.Contended = c.QueueLimited || c.leftNeedsSlot || c.leftHasLimit && c.LimitsNeedSlots || !full && !surplus
 	if c.Quotas == nil && c.Ranges == nil { // it has searched the whole queue
 		c.NoneWaiting = !c.hasJobs || c.leftHasLimit && len(c.Jobs) < c.free
 	}
@@ -113,7 +123,7 @@ func (c *keyedClaim) finish() {
 	onlyGroups := !slices.ContainsFunc(c.Jobs, func(j Claim) bool { return j.Keys.Group == "" || j.Keys.Limit != "" })
 	p := &c.progress
 	p.Keyed = anyKeyed || c.QueueLimited || c.hasRequests || p.Left.ID != 0 || p.Blocked.ID != 0
-	p.Saturated = anyKeyed && onlyGroups && len(c.Jobs) == c.Limit && !c.limited()
+	p.Saturated = anyKeyed && onlyGroups && full && !c.limited()
 }
 
 // round runs one transaction of a keyed claim.
