@@ -20,7 +20,7 @@ type Querier interface {
 // [Latest], or at a later version that declares itself compatible with it. It is
 // cheap enough to run at every start, and writes nothing.
 //
-// Errors: *[MissingError], *[OutdatedError], *[NewerError], *[TakenError] or *[LostError] if it cannot;
+// Errors: *[MissingError], *[OutdatedError], *[NewerError], *[TakenError], *[LostError] or *[CoordinatorError] if it cannot;
 // a wrapped [ErrSchemaName] if the name is invalid; any other error comes from
 // the server. Inside a transaction, any error leaves it aborted.
 func Check(ctx context.Context, db Querier, schema string) error {
@@ -60,7 +60,7 @@ func version(ctx context.Context, db Querier, schema string) (int64, error) {
 		// Without a version table, the schema counts as missing unless Coppice's sequence exists.
 		row := db.QueryRow(ctx, `SELECT to_regclass($1::text) IS NOT NULL`, pgx.QueryExecModeExec, sequence)
 		if row.Scan(&installed) != nil || !installed {
-			return 0, &MissingError{Schema: schema, Want: Latest()}
+			return 0, explainMissing(ctx, db, schema)
 		}
 	} else if err != nil {
 		return 0, fmt.Errorf("read the version of schema %q: %w", schema, err)

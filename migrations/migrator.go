@@ -96,8 +96,8 @@ func (m *Migrator) Schema() string { return m.schema }
 // exist. A newer schema that the program can use is left unchanged.
 //
 // Errors: *[NewerError], *[TakenError] or *[LostError], and nothing is changed, if the schema is
-// too new for the program, or its version table belongs to another application or is lost. Any
-// other error comes from the server.
+// too new for the program, or its version table belongs to another application or is lost.
+// *[CoordinatorError] on a Citus coordinator whose nodes have the schema. Any other error comes from the server.
 func (m *Migrator) Up(ctx context.Context) ([]Applied, error) {
 	return m.up(ctx, math.MaxInt64)
 }
@@ -140,7 +140,7 @@ func (m *Migrator) up(ctx context.Context, last int64) ([]Applied, error) {
 // and its version table remain.
 //
 // Errors: *[NewerError], and nothing is changed, if the schema is newer than the
-// program, which then does not know how to revert it; *[TakenError] and *[LostError], as for Up.
+// program, which then does not know how to revert it; *[TakenError], *[LostError] and *[CoordinatorError], as for Up.
 // Any other error comes from the server.
 func (m *Migrator) Down(ctx context.Context) ([]Applied, error) {
 	return m.down(ctx, func(provider *goose.Provider) ([]*goose.MigrationResult, error) {
@@ -200,7 +200,11 @@ func isBadVersionTable(err error) bool {
 // withLock calls do with connections to the database and a goose provider on them,
 // while no other migration of the schema is running.
 func (m *Migrator) withLock(ctx context.Context, do func(*sql.DB, *goose.Provider) error) error {
-	return m.withProvider(func(db *sql.DB, provider *goose.Provider) error {
+	local, err := m.forCitus(ctx)
+	if err != nil {
+		return err
+	}
+	return local.withProvider(func(db *sql.DB, provider *goose.Provider) error {
 		release, err := lock(ctx, db, m.schema)
 		if err != nil {
 			return err
@@ -270,7 +274,7 @@ func (m *Migrator) rejectNewer(ctx context.Context, provider *goose.Provider) er
 
 // wrap adds the operation and the schema to err, except to errors that name them.
 func (m *Migrator) wrap(operation string, err error) error {
-	if err == nil || errors.As(err, new(*NewerError)) {
+	if err == nil || errors.As(err, new(*NewerError)) || errors.As(err, new(*CoordinatorError)) {
 		return err
 	}
 	return fmt.Errorf("%s schema %q: %w", operation, m.schema, err)

@@ -132,7 +132,7 @@ func isUnusable(err error) bool {
 		return true
 	}
 	return store.IsBroken(err) || IsVersionMismatch(err) || errors.Is(err, migrations.ErrSchemaName) ||
-		HasType[*migrations.TakenError](err) || HasType[*migrations.LostError](err) ||
+		HasType[*migrations.TakenError](err) || HasType[*migrations.LostError](err) || HasType[*migrations.CoordinatorError](err) ||
 		HasType[*pglocal.NoBinariesError](err) || HasType[*pglocal.ServerError](err)
 }
 
