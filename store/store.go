@@ -30,7 +30,7 @@ type Store struct {
 // handle is embedded under an unexported name, for [pgdb.Of].
 type handle = pgdb.Handle
 
-func wrap(db *pgdb.DB) *Store { return &Store{handle: pgdb.NewHandle(db), db: db} }
+func wrap(db *pgdb.DB) *Store { return &Store{handle: pgdb.NewHandle(db, wrap), db: db} }
 
 // New returns a store that uses pool. It performs no I/O. An empty schema means [DefaultSchema]; an invalid schema name
 // is an error.

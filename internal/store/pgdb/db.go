@@ -74,6 +74,13 @@ func (db *DB) WithCodec(codec payload.Codec) *DB {
 	return &encrypting
 }
 
+// Like returns a copy of db that redacts and encrypts as other does. Their schemas must have the same name.
+func Like(db, other *DB) *DB {
+	like := *db
+	like.statements, like.cipher = other.statements, other.cipher
+	return &like
+}
+
 // Cipher returns what encrypts and decrypts payloads. Without a codec, it stores them as they are.
 func (db *DB) Cipher() payload.Cipher { return db.cipher }
 
@@ -115,12 +122,22 @@ func (db *DB) ExplainMissing(err error) error {
 }
 
 // Handle lets the public store.Store, which embeds it, give its DB to other packages without exporting a name.
-type Handle struct{ db *DB }
+type Handle struct {
+	db   *DB
+	wrap *func(*DB) any // a pointer, so that stores stay comparable
+}
 
-// NewHandle wraps db.
-func NewHandle(db *DB) Handle { return Handle{db} }
+// NewHandle returns the handle of the store that wrap creates for db.
+func NewHandle[S any](db *DB, wrap func(*DB) S) Handle {
+	return Handle{db, new(func(db *DB) any { return wrap(db) })}
+}
 
 func (h Handle) unwrap() *DB { return h.db }
+
+func (h Handle) rewrap(db *DB) any { return (*h.wrap)(db) }
+
+// With returns a *store.Store for db, given any other.
+func With[S interface{ rewrap(db *DB) any }](store S, db *DB) S { return store.rewrap(db).(S) }
 
 // Of returns the DB of a *store.Store.
 func Of(store interface{ unwrap() *DB }) *DB { return store.unwrap() }

@@ -1,0 +1,12 @@
+// Package cluster finds the nodes of a Citus cluster, and sets them up.
+//
+// Each node has an ordinary schema, and the coordinator has none. Citus decides which nodes there are and where a tenant lives.
+// A second schema, the catalog, adds two tables on the coordinator:
+//
+//   - nodes gives each node a number, which is the high bits of all its ids. Citus's group numbers cannot serve: they jump
+//     after a crash, and change when a node is removed and added again. One node is the home of what must exist only once.
+//   - tenants is distributed and stays empty. A tenant's jobs go to the node of its shard.
+//
+// The functions take the DB that the user configured. They treat a single server as the only node, with number 0, so that
+// callers need one path.
+package cluster

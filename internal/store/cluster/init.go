@@ -1,0 +1,139 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/util/citus"
+	"github.com/coppicehq/coppice/migrations"
+)
+
+// Prepared is what [Init] did to a node.
+type Prepared struct {
+	Number     int
+	Address    string
+	Added      bool // it was not in the catalog
+	Migrations int  // applied
+}
+
+// candidate is a node that Init prepares.
+type candidate struct {
+	Address
+	Group *int // nil: it was removed from Citus
+
+	db     *pgdb.DB
+	number int // of its id range; 0: none yet
+}
+
+// Init creates the catalog, and migrates and numbers every node. Tenants are placed with the rows of the distributed table
+// colocateWith, or if that is empty, as before. Any step may be interrupted and repeated. After an error, it returns the
+// nodes that are done.
+func Init(ctx context.Context, db *pgdb.DB, colocateWith string) (done []Prepared, err error) {
+	if err := checkCoordinator(ctx, db); err != nil {
+		return nil, err
+	}
+	release, err := lockCatalog(ctx, db)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	if err := createCatalog(ctx, db, colocateWith); err != nil {
+		return nil, err
+	}
+	nodes, err := query[candidate](ctx, db, SQL(db, candidatesSQL))
+	if err != nil {
+		return nil, err
+	}
+	for i := range nodes {
+		pool, err := openNode(ctx, db, nodes[i].Address)
+		if err != nil {
+			return nil, err
+		}
+		defer pool.db.Pool().Close()
+		nodes[i].db = pool.db
+	}
+	if err := assignNumbers(ctx, db, nodes); err != nil {
+		return nil, err
+	}
+	for _, n := range nodes {
+		p, err := prepare(ctx, db, n)
+		if err != nil {
+			return done, fmt.Errorf("node %d (%v): %w", n.number, n.Address, err)
+		}
+		done = append(done, p)
+	}
+	return done, directoryOf(db).read(ctx, db)
+}
+
+// candidatesSQL lists Citus's nodes, except drained ones that may get no shards, and the nodes that left it without a drain.
+const candidatesSQL = `SELECT nodename, nodeport, groupid FROM pg_dist_node
+	WHERE noderole = 'primary' AND isactive AND groupid <> 0
+		AND (shouldhaveshards OR groupid NOT IN (SELECT group_id FROM {c}.nodes WHERE retired))
+	UNION ALL SELECT host, port, NULL FROM {c}.nodes n
+	WHERE NOT retired AND NOT EXISTS (SELECT FROM pg_dist_node WHERE groupid = n.group_id OR (nodename, nodeport) = (n.host, n.port))
+	ORDER BY 3`
+
+// checkCoordinator returns an error unless db is a Citus coordinator with nodes and without the schema. It reads only catalogs.
+func checkCoordinator(ctx context.Context, db *pgdb.DB) error {
+	if err := migrations.ValidSchema(citus.Catalog(db.Schema())); err != nil {
+		return fmt.Errorf("a cluster needs a second schema: %w", err)
+	}
+	rows, err := query[struct{ IsNode, HasNodes, HasSchema bool }](ctx, db, `SELECT groupid <> 0,
+		EXISTS (SELECT FROM pg_catalog.pg_dist_node WHERE groupid <> 0), EXISTS (SELECT FROM pg_namespace WHERE nspname = $1::text)
+		FROM pg_catalog.pg_dist_local_group`, db.Schema())
+	const undefinedTable = "42P01"
+	switch {
+	case pgdb.HasCode(err, undefinedTable):
+		return errors.New("this database has no Citus extension; for a single server, run `coppice migrate up`")
+	case err != nil:
+		return err
+	case rows[0].IsNode:
+		return errors.New("this database is a node of a Citus cluster: use the coordinator's URL")
+	case !rows[0].HasNodes:
+		return errors.New("this Citus coordinator has no nodes: add them with citus_add_node")
+	case rows[0].HasSchema:
+		return fmt.Errorf("the coordinator has schema %q, and dropping it would drop the nodes' jobs: choose another schema for the cluster",
+			db.Schema())
+	}
+	return nil
+}
+
+// lockCatalog waits for other changes to the cluster, and blocks them until release is called or its connection is lost.
+func lockCatalog(ctx context.Context, db *pgdb.DB) (release func(), err error) {
+	conn, err := db.Connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	release = func() { _ = conn.Close(context.WithoutCancel(ctx)) }
+	if _, err = conn.Exec(ctx, `BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL idle_in_transaction_session_timeout = 0`); err == nil {
+		_, err = conn.Exec(ctx, `SELECT pg_advisory_xact_lock(hashtextextended($1::text, 0))`, pgx.QueryExecModeExec, SQL(db, "{c}"))
+	}
+	if err != nil {
+		release()
+		return nil, fmt.Errorf("wait for another change to the cluster: %w", err)
+	}
+	return release, nil
+}
+
+// prepare migrates a node and gives it its ids. Only then does it enter the catalog, where clients find it.
+func prepare(ctx context.Context, db *pgdb.DB, n candidate) (Prepared, error) {
+	p := Prepared{Number: n.number, Address: n.String()}
+	migrator, err := migrations.ForPool(n.db.Pool(), db.Schema())
+	if err != nil {
+		return p, err
+	}
+	applied, err := migrator.Up(ctx)
+	if err != nil {
+		return p, err
+	}
+	p.Migrations = len(applied)
+	if err := setRanges(ctx, n.db, n.number); err != nil || n.Group == nil {
+		return p, err
+	}
+	p.Added, err = register(ctx, db, n)
+	return p, err
+}

@@ -1,0 +1,81 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+)
+
+// connectTimeout applies to nodes unless the URL sets connect_timeout.
+const connectTimeout = 10 * time.Second
+
+// Address is where Citus reaches a node.
+type Address struct {
+	Host string
+	Port uint16
+}
+
+// String returns host:port.
+func (a Address) String() string { return net.JoinHostPort(a.Host, strconv.Itoa(int(a.Port))) }
+
+// nodePool is the connections to one node, whose address changes at a failover.
+type nodePool struct {
+	db      *pgdb.DB
+	address atomic.Pointer[Address]
+}
+
+// openNode returns a pool with the coordinator's database name, credentials, TLS mode, size and hooks. It does not connect.
+func openNode(ctx context.Context, coordinator *pgdb.DB, address Address) (*nodePool, error) {
+	p := new(nodePool)
+	p.address.Store(&address)
+	config := coordinator.Pool().Config()
+	config.ConnConfig.ConnectTimeout = cmp.Or(config.ConnConfig.ConnectTimeout, connectTimeout)
+	redirect(&config.ConnConfig.Config, address)
+	before := config.BeforeConnect
+	config.BeforeConnect = func(ctx context.Context, c *pgx.ConnConfig) error {
+		if redirect(&c.Config, *p.address.Load()); before == nil {
+			return nil
+		}
+		return before(ctx, c)
+	}
+	pool, err := pgxpool.NewWithConfig(ctx, config)
+	if err != nil {
+		return nil, err
+	}
+	if p.db, err = pgdb.New(pool, coordinator.Schema()); err != nil {
+		pool.Close()
+		return nil, err
+	}
+	directoryOf(p.db).current.Store(&membership{single: true})
+	return p, nil
+}
+
+func (p *nodePool) moveTo(address Address) {
+	if *p.address.Swap(&address) != address {
+		p.db.Pool().Reset()
+	}
+}
+
+// redirect replaces the hosts of c with one address. It keeps the first host's tries with and without TLS.
+func redirect(c *pgconn.Config, to Address) {
+	var tries []*pgconn.FallbackConfig
+	for _, f := range append([]*pgconn.FallbackConfig{{Host: c.Host, Port: c.Port, TLSConfig: c.TLSConfig}}, c.Fallbacks...) {
+		if f.Host == c.Host && f.Port == c.Port {
+			tls := f.TLSConfig.Clone()
+			if tls != nil && tls.ServerName == c.Host {
+				tls.ServerName = to.Host
+			}
+			tries = append(tries, &pgconn.FallbackConfig{Host: to.Host, Port: to.Port, TLSConfig: tls})
+		}
+	}
+	c.Host, c.Port, c.TLSConfig, c.Fallbacks = to.Host, to.Port, tries[0].TLSConfig, tries[1:]
+}
