@@ -7,7 +7,6 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/coppicehq/coppice/internal/store/lookup"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 )
@@ -53,7 +52,7 @@ func (c *call) conceal(ctx context.Context, response any) error {
 	if walk(reflect.ValueOf(response)); searches == nil {
 		return nil
 	}
-	hidden, err := lookup.HiddenQueues(ctx, c.db)
+	hidden, err := c.ops.HiddenQueues(ctx)
 	for i := 0; i < len(searches) && len(hidden) > 0; i++ {
 		searches[i](hidden)
 	}

@@ -12,7 +12,7 @@ import (
 
 func (s *server) documentRoutes() {
 	register(s, operation{
-		ID: "getTreeSchema", Method: http.MethodGet, Path: "/tree.schema.json", Roles: everyone, Scoped: true,
+		ID: "getTreeSchema", Method: http.MethodGet, Path: "/tree.schema.json", Nodes: allNodes, Roles: everyone, Scoped: true,
 		Summary: "Get the JSON Schema of jobs and trees",
 	}, func(context.Context, *call, *struct{}) (json.RawMessage, error) { return treedoc.JSONSchema(), nil })
 }

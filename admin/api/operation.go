@@ -29,8 +29,9 @@ type operation struct {
 	Summary     string
 	Description string
 
-	Roles  roleSet  // required: readers, operators, producers, workers, admins or everyone
-	Scoped bool     // the handler keeps to the caller's queues; otherwise callers that are limited to queues are refused
+	Roles  roleSet // required: readers, operators, producers, workers, admins or everyone
+	Scoped bool    // the handler keeps to the caller's queues; otherwise callers that are limited to queues are refused
+	Nodes  placement
 	Status int      // of a success; zero: 200
 	Stream []string // the media types of a response that may take any time, so that the handler sets its own deadlines
 
@@ -67,10 +68,18 @@ func register[I, O any](s *server, op operation, handle func(context.Context, *c
 		Middlewares: huma.Middlewares{func(ctx huma.Context, next func(huma.Context)) { s.serve(ctx, op, next) }},
 	}, func(ctx context.Context, in *I) (*output, error) {
 		c := ctx.Value(callKey{}).(*call)
+		if err := c.place(ctx, op); err != nil {
+			c.body.handled()
+			return nil, s.problemFor(ctx, op, err)
+		}
+		var partial *output // it counts as a failure, so that it is never shared
 		respond := func() (any, error) {
 			body, err := handle(ctx, c, in)
 			if err == nil && !op.Payloads {
 				err = c.conceal(ctx, &body)
+			}
+			if err == nil {
+				partial, err = &output{body}, c.ops.Incomplete()
 			}
 			return &output{body}, err
 		}
@@ -82,6 +91,9 @@ func register[I, O any](s *server, op operation, handle func(context.Context, *c
 			out, err = respond()
 		}
 		defer c.body.handled()
+		if c.acceptsPartial(err) && partial != nil {
+			return partial, nil
+		}
 		if err != nil {
 			return nil, c.withLine(s.problemFor(ctx, op, err))
 		}

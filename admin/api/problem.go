@@ -201,6 +201,8 @@ func (s *server) problemFor(ctx context.Context, op operation, err error) *probl
 		return t.errorf("%v", pgdb.ExplainEncoding(err))
 	}
 	switch {
+	case isType[*ops.DownError](err):
+		return problemUnavailable.errorf("%v", err)
 	case isType[*ops.ParentsError](err):
 		return problemHasChildren.errorf(`%v; set "below": true to include descendants`, err)
 	case errors.Is(err, dlq.ErrAll), errors.Is(err, store.ErrAllJobs):

@@ -9,8 +9,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/coppicehq/coppice/internal/store/lookup"
 )
 
 // Two things bound the load of clients that keep their reads current. Every response suggests a pause that grows with its cost and
@@ -45,7 +43,7 @@ func (c *call) read(ctx context.Context, respond func() (any, error)) (body any,
 	var key string
 	maxAge := acceptedAge(c.request)
 	if maxAge > 0 {
-		hidden, err := lookup.HiddenQueues(ctx, c.db) // hiding a queue takes effect at once
+		hidden, err := c.ops.HiddenQueues(ctx) // hiding a queue takes effect at once
 		if err != nil {
 			return nil, err
 		}

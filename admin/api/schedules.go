@@ -28,7 +28,7 @@ func (s *server) scheduleRoutes() {
 		Summary: "Get a schedule, with its recent runs and skipped ticks",
 	}, getSchedule)
 	register(s, operation{
-		ID: "previewTicks", Method: http.MethodGet, Path: "/cron/ticks", Roles: readers, Scoped: true,
+		ID: "previewTicks", Method: http.MethodGet, Path: "/cron/ticks", Nodes: allNodes, Roles: readers, Scoped: true,
 		Summary: "Check a cron expression, and list its next ticks",
 	}, previewTicks)
 	register(s, operation{

@@ -34,13 +34,13 @@ func (c *call) session() session {
 
 func (s *server) sessionRoutes() {
 	register(s, operation{
-		ID: "getSession", Method: http.MethodGet, Path: "/session", Roles: everyone, Scoped: true,
+		ID: "getSession", Method: http.MethodGet, Path: "/session", Nodes: allNodes, Roles: everyone, Scoped: true,
 		Summary: "Show the caller's actor, role and queues",
 	}, func(_ context.Context, c *call, _ *struct{}) (session, error) { return c.session(), nil })
 	s.signInRoutes()
 	document := sync.OnceValues(OpenAPI)
 	register(s, operation{
-		ID: "getOpenAPI", Method: http.MethodGet, Path: "/openapi.json", Roles: everyone, Scoped: true,
+		ID: "getOpenAPI", Method: http.MethodGet, Path: "/openapi.json", Nodes: allNodes, Roles: everyone, Scoped: true,
 		Summary: "Get this document",
 	}, func(context.Context, *call, *struct{}) (json.RawMessage, error) { return document() })
 }

@@ -8,12 +8,13 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/cluster"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Session is one request on one database. Only Store is required, and By for a change.
+// Session is one request on a database or a cluster. Only Store is required, and By for a change.
 type Session struct {
 	Store *store.Store
 	By    store.By
@@ -31,7 +32,10 @@ type Session struct {
 	OnWake    func(queues []string)     // called with queues that have new work
 	OnUnknown func(field, value string) // called with each fingerprint or cause of a filter that no dead letter has
 
-	now time.Time
+	Node cluster.Node // set by [Session.On]
+
+	now  time.Time
+	down *DownError // nil: every node has answered
 }
 
 // Now returns the time from which ages count: AsOf, or else the database's time at the first call.

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/reaper"
 )
 
@@ -26,8 +27,9 @@ type App struct {
 	// The state of one command. Execute works on a copy of the App.
 	Flags      CommonFlags
 	Invocation Invocation
-	rawOut     io.Writer // Out without escaping
-	DB         *Database // nil until the command connects
+	rawOut     io.Writer    // Out without escaping
+	DB         *Database    // nil until the command connects
+	spanning   *ops.Session // see SessionOfAll; nil: none
 
 	Archiver reaper.Archiver // see AddArchiveFlag; nil: none
 }
@@ -57,7 +59,7 @@ func (a *App) runCommand(ctx context.Context, newRoot func(*App) *cobra.Command,
 	root.SetOut(a.Out)
 	root.SetErr(a.Err)
 	checkBuiltinArgs(root) // after SetOut, because the completion command captures the writer
-	return root.ExecuteContext(ctx)
+	return a.nameNodes(root.ExecuteContext(ctx))
 }
 
 // DataOut returns the writer for output that programs read verbatim. It escapes only for a terminal.

@@ -15,6 +15,7 @@ import (
 // CommonFlags are the flags that many commands share. Each keeps its zero value in a command that lacks it.
 type CommonFlags struct {
 	databaseURL, Schema string
+	Node                int // 0: all
 	Reveal              bool
 	JSON                bool
 	Yes                 bool
@@ -29,6 +30,9 @@ func (a *App) checkCommonFlags(cmd *cobra.Command) error {
 		if f := flags.Lookup(name); f != nil && f.Changed && strings.TrimSpace(f.Value.String()) == "" {
 			return Usage(cmd, "--%s is empty (is a shell variable unset?); omit it to use the default", name)
 		}
+	}
+	if flags.Changed("node") && a.Flags.Node < 1 {
+		return Usage(cmd, "--node must be at least 1")
 	}
 	if err := a.Flags.By.Check(); err != nil && flags.Lookup("why") != nil {
 		return Usage(cmd, "%v", err)
@@ -94,6 +98,7 @@ func (a *App) ConfigureRoot(root *cobra.Command) {
 		"PostgreSQL URL or key=value string (env "+DatabaseEnv+")")
 	flags.StringVar(&a.Flags.Schema, "schema", "",
 		"schema of Coppice's tables (env "+SchemaEnv+`; default "`+migrations.DefaultSchema+`")`)
+	flags.IntVar(&a.Flags.Node, "node", 0, "use only this node of a cluster")
 	flags.BoolVar(&a.Flags.Reveal, "reveal", false, `show data redacted by "coppice queue hide"`)
 	root.SetFlagErrorFunc(flagError)
 	root.SetUsageFunc(writeUsage)

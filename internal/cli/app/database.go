@@ -16,6 +16,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine/encryption"
 	"github.com/coppicehq/coppice/internal/pglocal"
+	"github.com/coppicehq/coppice/internal/store/cluster"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/migrations"
 	"github.com/coppicehq/coppice/store"
@@ -34,6 +35,9 @@ type Database struct {
 	reveal bool            // do not redact hidden queues
 
 	Ignored *ignoredVariables // set if the private server is used although the environment names another
+
+	Node         cluster.Node // of Pool, if the command has selected one of a cluster
+	coordinators []*pgdb.DB   // whose pools of nodes must be closed
 }
 
 // Open connects and returns the store.
@@ -45,13 +49,13 @@ func (a *App) Open(ctx context.Context) (*store.Store, error) {
 	return db.Store(ctx)
 }
 
-// OpenWithID parses an ID argument, and then opens the store.
+// OpenWithID parses an ID argument, and then opens the store that has it.
 func (a *App) OpenWithID(cmd *cobra.Command, arg string) (*store.Store, tree.ID, error) {
 	id, err := ParseID(cmd, arg)
 	if err != nil {
 		return nil, 0, err
 	}
-	st, err := a.Open(cmd.Context())
+	st, err := a.OpenNode(cmd.Context(), func(ctx context.Context, db *pgdb.DB) (cluster.Node, error) { return cluster.ByID(ctx, db, id) })
 	return st, id, err
 }
 
@@ -77,20 +81,33 @@ func (a *App) WithID(run func(cmd *cobra.Command, st *store.Store, id tree.ID) e
 	}
 }
 
-// Store returns the store if the schema is compatible with this program. It first migrates a schema on the private
-// server, which has no administrator to do that.
+// Store is [Database.StoreOfAll], but refuses the coordinator of a cluster.
 func (d *Database) Store(ctx context.Context) (*store.Store, error) {
+	st, err := d.StoreOfAll(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if is, err := cluster.Is(ctx, pgdb.Of(st)); is || err != nil {
+		return nil, cmp.Or(err, errOneNode)
+	}
+	return st, nil
+}
+
+// StoreOfAll returns the store if the schema is compatible with this program. It first migrates a schema on the private
+// server, which has no administrator to do that.
+func (d *Database) StoreOfAll(ctx context.Context) (*store.Store, error) {
 	if d.Server != nil {
 		if err := d.Migrate(ctx); err != nil {
 			return nil, err
 		}
 	}
-	if err := migrations.Check(ctx, d.Pool, d.Schema); err != nil {
-		return nil, d.suggestSchema(ctx, err)
-	}
 	s, err := store.New(d.Pool, d.Schema)
 	if err != nil {
 		return nil, err
+	}
+	d.coordinators = append(d.coordinators, pgdb.Of(s))
+	if err := cluster.Check(ctx, pgdb.Of(s)); err != nil {
+		return nil, d.suggestSchema(ctx, err)
 	}
 	if s = s.WithCodec(d.Codec); d.reveal {
 		return s, nil
@@ -164,6 +181,9 @@ func (a *App) Connect(ctx context.Context, runsJobs bool) (*Database, error) {
 	}
 	if db.Pool, err = ConnectPool(ctx, url, runsJobs); err != nil {
 		return nil, err
+	}
+	if a.Flags.Node != 0 {
+		return db, db.selectNode(ctx, a.Flags.Node)
 	}
 	return db, nil
 }
@@ -252,6 +272,10 @@ func (e connectError) Unwrap() error { return e.err }
 func (d *Database) close(ctx context.Context) {
 	if d == nil {
 		return
+	}
+	for _, db := range d.coordinators {
+		cluster.Close(db)
+		db.Pool().Close()
 	}
 	if d.Pool != nil {
 		d.Pool.Close()

@@ -20,8 +20,12 @@ import (
 // Session opens the store for an operation, with the command's --actor, --why and --dry-run.
 func (a *App) Session(cmd *cobra.Command) (*ops.Session, error) {
 	st, err := a.Open(cmd.Context())
+	return a.newSession(cmd, st), err
+}
+
+func (a *App) newSession(cmd *cobra.Command, st *store.Store) *ops.Session {
 	dryRun, _ := cmd.Flags().GetBool("dry-run") // false without such a flag
-	return &ops.Session{Store: st, By: a.Flags.By, DryRun: dryRun}, err
+	return &ops.Session{Store: st, By: a.Flags.By, DryRun: dryRun}
 }
 
 // AsUsage returns a usage error if err says that a request is invalid, and otherwise err.

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"runtime/debug"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/coppicehq/coppice/internal/util/shell"
@@ -31,6 +32,9 @@ func (a *App) setInvocation(databaseURL, schema string) {
 	}
 	if schema != "" {
 		in.flags = append(in.flags, " --schema "+shell.Quote(schema))
+	}
+	if a.Flags.Node != 0 {
+		in.flags = append(in.flags, " --node "+strconv.Itoa(a.Flags.Node))
 	}
 	a.Invocation = in
 }
@@ -60,7 +64,7 @@ func (in Invocation) Command(args ...string) string {
 // suggestion matches a command in a message. The third group is set if the command uses the configured database, and
 // ends where a flag may follow.
 var suggestion = regexp.MustCompile("(^|[\\s\"`(])coppice " + `((?:[a-z-]+ )*--help|(?:bench|db) [a-z]+|` +
-	`((?:audit|doctor|status|demo --resume|(?:bulk|dlq bulk|dlq|job|migrate|queue|reaper|token|tree) [a-z]+)\b(?: \d+)?))`)
+	`((?:audit|doctor|status|demo --resume|(?:bulk|cluster|dlq bulk|dlq|job|migrate|queue|reaper|token|tree) [a-z]+)\b(?: \d+)?))`)
 
 // Rewrite adapts the commands in a message, which are written as "coppice ...", to this invocation. Without the flags,
 // a pasted command would act on the same ID in another database. A flag that the message already has is not repeated.

@@ -1,0 +1,68 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strconv"
+	"strings"
+
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/ops"
+	"github.com/coppicehq/coppice/internal/store/cluster"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+)
+
+// A response that lacks a node of a cluster is an error, unless the request has the first header. The second then names the nodes.
+const (
+	acceptPartialHeader = "Coppice-Accept-Partial"
+	missingNodesHeader  = "Coppice-Missing-Nodes"
+)
+
+// placement says which store the handler of an operation gets in a cluster.
+type placement int
+
+const (
+	nodeOfID placement = iota // the node of the path's id; an operation without one is refused
+	homeNode
+	allNodes // the coordinator's: the handler uses ops.Each, or finds its node itself
+)
+
+// place points the call at the operation's node.
+func (c *call) place(ctx context.Context, op operation) error {
+	if op.Nodes == allNodes {
+		return nil
+	}
+	if is, err := cluster.Is(ctx, c.db); !is {
+		return err
+	}
+	var id int64 // zero leads to the home node
+	if op.Nodes == nodeOfID {
+		text := cmp.Or(c.request.PathValue("id"), c.request.PathValue("worker"))
+		if text == "" {
+			return problemInvalid.errorf("%s does not span the nodes of a cluster; call it on a server that was started with --node", op.ID)
+		}
+		id, _ = strconv.ParseInt(text, 10, 64) // huma has checked it
+	}
+	node, err := cluster.ByID(ctx, c.db, id)
+	if err == nil {
+		*c = *c.on(c.ops.On(node))
+	}
+	return err
+}
+
+// on returns the call for the node of a session.
+func (c *call) on(node *ops.Session) *call {
+	on := *c
+	on.ops, on.store, on.letters, on.db = node, node.Store, dlq.New(node.Store), pgdb.Of(node.Store)
+	return &on
+}
+
+// acceptsPartial reports whether err only says that nodes are missing from a response, and the caller wants it anyway.
+func (c *call) acceptsPartial(err error) bool {
+	down, ok := errors.AsType[*ops.DownError](err)
+	if ok {
+		c.writer.Header().Set(missingNodesHeader, strings.Join(pgdb.Column(down.Nodes, cluster.Node.String), ", "))
+	}
+	return ok && down.Partial && c.request.Header.Get(acceptPartialHeader) == "true"
+}
