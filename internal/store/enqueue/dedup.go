@@ -336,7 +336,7 @@ func (k *keyedInsert) findHolders(ctx context.Context, tx pgdb.Tx, keys []string
 			return cmp.Or(pgdb.Queue(ctx, tx, k.db.SQL(holdersSQL), []any{part}, read), awaitStandby(ctx, k.db, tx))
 		}
 		if k.autocommit {
-			err = k.db.Pipeline(ctx, pgdb.TxOptions{Retry: pgdb.NoRetry}, lookUp)
+			err = pgdb.Pipeline(ctx, k.db, pgdb.TxOptions{Retry: pgdb.NoRetry}, lookUp)
 		} else {
 			err = cmp.Or(lookUp(tx), pgdb.Flush(ctx, tx))
 		}

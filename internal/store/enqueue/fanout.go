@@ -109,7 +109,7 @@ func fanOuts(
 	var parents []*parentJob
 	var early signals.Effects
 	o.Plan = pgdb.CachedPlan
-	err = db.Pipeline(ctx, o, func(tx pgdb.Tx) (err error) {
+	err = pgdb.Pipeline(ctx, db, o, func(tx pgdb.Tx) (err error) {
 		parents = pgdb.Column(requests, func(r FanOutRequest) *parentJob {
 			return &parentJob{fence: r.Fence, insertion: &insertion{plan: r.Plan, link: &parentLink{parent: int64(r.Fence.ID)}}}
 		})

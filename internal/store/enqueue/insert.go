@@ -134,7 +134,7 @@ func insertTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan) (_ 
 
 // transact runs f in a transaction of its own.
 func transact(ctx context.Context, db *pgdb.DB, f func(pgdb.Tx) error) error {
-	return db.Pipeline(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, f)
+	return pgdb.Pipeline(ctx, db, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, f)
 }
 
 // newResults returns the results for specs that were all inserted.

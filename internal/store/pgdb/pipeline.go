@@ -9,7 +9,7 @@ import (
 // Pipeline is [DB.Transact] with a round trip only where f needs rows. The beginning, savepoints and the statements of [Queue]
 // and [DB.ExecTx] are sent with the next [QueryTx], [Flush] or the commit, which then returns their errors. f must return any
 // error from the server. o.Plan must be FixedPlan or CachedPlan.
-func (db *DB) Pipeline(ctx context.Context, o TxOptions, f func(Tx) error) error {
+func Pipeline(ctx context.Context, db *DB, o TxOptions, f func(Tx) error) error {
 	return db.WithConn(ctx, o, func(conn *pgx.Conn) error {
 		defer rollback(conn)
 		tx := &pipelineTx{conn, o.opening()}

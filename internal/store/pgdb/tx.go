@@ -33,7 +33,7 @@ type TxOptions struct {
 	// BeforeCommit, if not nil, is called in the transaction once the steps have been read, which costs a round trip. An
 	// error rolls the transaction back.
 	BeforeCommit func(*pgx.Conn) error
-	// Then is ignored; see [DB.Pipeline]. It remains because the released store.Settled exposes this type.
+	// Then is ignored; see [Pipeline]. It remains because the released store.Settled exposes this type.
 	Then func() []Step
 }
 

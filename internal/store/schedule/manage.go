@@ -47,7 +47,7 @@ func Create(ctx context.Context, db *pgdb.DB, def Definition, by jobsql.By) erro
 
 // create inserts a schedule. Errors: [ErrExists].
 func create(ctx context.Context, db *pgdb.DB, p *Prepared, owner string, by jobsql.By) error {
-	return db.Pipeline(ctx, txOptions(), func(tx pgdb.Tx) error {
+	return pgdb.Pipeline(ctx, db, txOptions(), func(tx pgdb.Tx) error {
 		s, err := insert(ctx, db, tx, p, owner, by)
 		if err != nil {
 			return err

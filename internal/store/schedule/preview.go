@@ -16,7 +16,7 @@ import (
 func PreviewCreate(ctx context.Context, db *pgdb.DB, def Definition, by jobsql.By) (out Schedule, err error) {
 	p, err := Prepare(def, db.Cipher(), false)
 	if err == nil {
-		err = db.Pipeline(ctx, txOptions(), func(tx pgdb.Tx) error {
+		err = pgdb.Pipeline(ctx, db, txOptions(), func(tx pgdb.Tx) error {
 			s, err := insert(ctx, db, tx, p, "", by)
 			if err != nil {
 				return err

@@ -140,7 +140,7 @@ func modify(ctx context.Context, db *pgdb.DB, verb, name string, change func(*lo
 	if !validName.MatchString(name) {
 		return wrap(db, verb, name, ErrNotFound)
 	}
-	return wrap(db, verb, name, db.Pipeline(ctx, txOptions(), func(tx pgdb.Tx) error {
+	return wrap(db, verb, name, pgdb.Pipeline(ctx, db, txOptions(), func(tx pgdb.Tx) error {
 		s, err := lock(ctx, db, tx, lockSQL, name)
 		if err != nil {
 			return err

@@ -96,7 +96,7 @@ func (r *Runner) Step(ctx context.Context, name string, force bool) (result Resu
 	limited, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	var s *step
-	err = r.DB.Pipeline(limited, txOptions(), func(tx pgdb.Tx) error {
+	err = pgdb.Pipeline(limited, r.DB, txOptions(), func(tx pgdb.Tx) error {
 		s = nil
 		l, err := lock(limited, r.DB, tx, text, name)
 		if errors.Is(err, ErrNotFound) || err == nil && !r.mayRun(l.row) {

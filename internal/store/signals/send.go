@@ -128,7 +128,7 @@ func Send(ctx context.Context, db *pgdb.DB, to tree.ID, d Delivery, dryRun bool)
 	m, err := newMessage(db, d)
 	if err == nil {
 		o := pgdb.TxOptions{Plan: pgdb.CachedPlan, LockWait: pgdb.LongWait, Retry: pgdb.RetryLockTimeouts}
-		err = db.Pipeline(ctx, o, func(tx pgdb.Tx) error {
+		err = pgdb.Pipeline(ctx, db, o, func(tx pgdb.Tx) error {
 			e = Effects{}
 			return session{db, tx}.send(ctx, to, m, dryRun, &r, &e)
 		})
