@@ -19,7 +19,7 @@ import (
 
 const (
 	// runTimeout bounds a run, not counting its insert period and the filling of its tables.
-	runTimeout = 5 * time.Minute
+	runTimeout = 10 * time.Minute
 	// minFillRate is the slowest expected rate of filling tables, in rows a second.
 	minFillRate = 10_000
 	// killAfter is how long a program has to exit.

@@ -83,8 +83,9 @@ var settingsSQL = func() (all [FreePlan + 1][LongWait + 1][DurableCommit + 1]str
 	plans := map[planMode]string{
 		FixedPlan:  plannerSettings + `, ` + Keepalives,
 		CachedPlan: plannerSettings + `, ` + Keepalives + `, set_config('plan_cache_mode', 'force_generic_plan', true)`,
-		JoinPlan:   baseSettings + `, set_config('enable_seqscan', 'off', true), ` + allJoins + `, ` + defaultCosts + `, ` + Keepalives,
-		FreePlan:   baseSettings + `, set_config('enable_seqscan', 'on', true), ` + allJoins + `, ` + Keepalives,
+		JoinPlan: baseSettings + `, set_config('enable_seqscan', 'off', true), set_config('seq_page_cost', '1', true), ` + allJoins + `, ` +
+			defaultCosts + `, ` + Keepalives,
+		FreePlan: baseSettings + `, set_config('enable_seqscan', 'on', true), ` + allJoins + `, ` + Keepalives,
 	}
 	for plan, planText := range plans {
 		for wait := range LongWait + 1 {
@@ -110,15 +111,18 @@ const baseSettings = `SELECT set_config('datestyle', 'ISO, MDY', true), set_conf
 	set_config('enable_partition_pruning', 'on', true)`
 
 // defaultCosts restores PostgreSQL's defaults, with which the choice between indexes and the order of joins are tested.
-const defaultCosts = `set_config('seq_page_cost', '1', true), set_config('random_page_cost', '4', true),
+const defaultCosts = `set_config('random_page_cost', '4', true),
 	set_config('cpu_tuple_cost', '0.01', true), set_config('cpu_index_tuple_cost', '0.005', true),
 	set_config('cpu_operator_cost', '0.0025', true),
 	set_config('join_collapse_limit', '8', true), set_config('from_collapse_limit', '8', true)`
 
 // plannerSettings is the part of FixedPlan that is also used in a caller's transaction.
+//
+// Sequential pages are free for the sake of a large table that was analyzed just after it was emptied. PostgreSQL expects a lookup
+// there to read a share of its pages, the more so the better the index fits, and would walk another whole index for each id.
 const plannerSettings = baseSettings + `, set_config('enable_seqscan', 'off', true), set_config('enable_hashjoin', 'off', true),
 	set_config('enable_mergejoin', 'off', true), set_config('enable_bitmapscan', 'off', true), set_config('enable_sort', 'off', true),
-	set_config('max_parallel_workers_per_gather', '0', true), ` + defaultCosts
+	set_config('max_parallel_workers_per_gather', '0', true), set_config('seq_page_cost', '0', true), ` + defaultCosts
 
 // allJoins allows the plans that FixedPlan rules out, except for sequential scans.
 const allJoins = `set_config('enable_hashjoin', 'on', true), set_config('enable_mergejoin', 'on', true),

@@ -21,7 +21,8 @@ SELECT count(*) FROM unnest($1::bigint[]) AS u(id)
 CROSS JOIN LATERAL (SELECT FROM {s}.dead_jobs j WHERE j.id = u.id FOR UPDATE) AS l`
 
 // updateParentsSQL updates the counters of the live and dead parents of the rows in removed, once per parent, and makes parents
-// ready that have nothing left to wait for. The rows are already locked, in order.
+// ready that have nothing left to wait for. The rows are already locked, in order. Dead parents are looked up before the
+// join, which may walk a whole index for each parent after a large retry has emptied dead_jobs.
 var updateParentsSQL = updateParentsWhere(`true`, ``)
 
 // orStopsForUndo adds the parents that a trigger may stop instead of stalling them, because their tree has an undo job. It uses jobs_pkey.
@@ -71,7 +72,7 @@ changes AS (
 	UPDATE {s}.dead_jobs p
 	SET pending = p.pending - m.n, completed = p.completed + m.completed, cancelled = p.cancelled + m.cancelled,
 		dead = p.dead + m.dead
-	FROM changes m
+	FROM (SELECT * FROM changes c WHERE EXISTS (SELECT FROM {s}.dead_jobs WHERE id = c.parent_id OFFSET 0) OFFSET 0) m
 	WHERE p.id = ANY (ARRAY[m.parent_id])
 )`
 }
