@@ -50,7 +50,11 @@ type Client struct {
 	waiters      *waiters.Set
 	inserts      *insertBatcher
 	keyedInserts *keyedInserter
-	hooks        clientHooks
+	hooks        *clientHooks
+
+	root  *Client  // the one from NewClient
+	node  int      // its number in a cluster; 0: this is root
+	nodes sync.Map // only of root: the *Client for each node's pool
 
 	fakeInsert func(*tree.Plan) []enqueue.Inserted // replaces the database in enginetest.Call; otherwise nil
 
@@ -62,7 +66,7 @@ type Client struct {
 	local map[*fetcherSet]struct{} // of this client's workers, woken without a round trip; guarded by mu
 }
 
-type clientHandle = bridge.ClientHandle[Inserter]
+type clientHandle = bridge.ClientHandle[Inserter, *Client]
 
 // NewClient returns a client that uses pool, which the caller must close. It performs no I/O. It returns an error if
 // pool is nil or the schema name is not valid in PostgreSQL.
@@ -71,16 +75,19 @@ func NewClient(pool *pgxpool.Pool, config ClientConfig) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	st = st.WithCodec(config.Codec)
-	config.Logger = faultlog.Guard(config.Logger)
-	c := &Client{created: time.Now(), store: st, db: pgdb.Of(st), logger: config.Logger, local: map[*fetcherSet]struct{}{}}
-	c.notifier = notifier.New(c.db, config.Logger)
+	c := newClient(st.WithCodec(config.Codec), faultlog.Guard(config.Logger), new(clientHooks))
 	c.hooks.attempts = attemptFeed{state: probe.Of(c.db), queue: hookqueue.New(c.logger, probe.Of(c.db))}
+	return c, nil
+}
+
+func newClient(st *store.Store, logger *slog.Logger, hooks *clientHooks) *Client {
+	c := &Client{created: time.Now(), store: st, db: pgdb.Of(st), logger: logger, hooks: hooks, local: map[*fetcherSet]struct{}{}}
+	c.root, c.notifier = c, notifier.New(c.db, logger)
 	c.waiters = waiters.New(c.db, c.logger, c.Wake)
 	c.inserts, c.keyedInserts = newInsertBatcher(c.db), newKeyedInserter(c.db)
 	c.Inserter = Inserter{client: c}
-	c.clientHandle = bridge.NewClientHandle(func(tx pgdb.Tx) Inserter { return Inserter{client: c, tx: tx} })
-	return c, nil
+	c.clientHandle = bridge.NewClientHandle(func(tx pgdb.Tx) Inserter { return Inserter{client: c, tx: tx} }, c.on)
+	return c
 }
 
 // Close waits until the wake-ups of earlier inserts have been sent and queued [Hooks] have been called, or ctx ends. Call
@@ -89,10 +96,15 @@ func (c *Client) Close(ctx context.Context) error {
 	if err := c.notifier.Flush(ctx); err != nil {
 		return err
 	}
+	for _, on := range c.nodes.Range {
+		if err := on.(*Client).notifier.Flush(ctx); err != nil {
+			return err
+		}
+	}
 	return c.hooks.flush(ctx)
 }
 
-// Store returns the store that the client works on.
+// Store returns the store that the client works on. In a cluster, use [Client.Stores] or [Client.StoreOf] to read jobs.
 func (c *Client) Store() *store.Store { return c.store }
 
 // InTx returns an inserter that uses the caller's transaction: inserts and seals take effect when it commits. Workers
@@ -101,17 +113,7 @@ func (c *Client) Store() *store.Store { return c.store }
 // A rejected insert leaves the transaction usable; a database error may abort it, as with any statement. At isolation
 // levels above READ COMMITTED, a dedup key held by a job that the transaction cannot see causes a serialization failure
 // (40001).
-func (c *Client) InTx(tx pgx.Tx) Inserter {
-	if tx == nil {
-		return Inserter{client: c, noTx: true}
-	}
-	return Inserter{client: c, tx: store.PgxTx(tx)}
-}
+func (c *Client) InTx(tx pgx.Tx) Inserter { return c.in(store.PgxTx(tx), tx == nil) }
 
 // InSQLTx is like [Client.InTx] for a database/sql transaction, with any PostgreSQL driver.
-func (c *Client) InSQLTx(tx *sql.Tx) Inserter {
-	if tx == nil {
-		return Inserter{client: c, noTx: true}
-	}
-	return Inserter{client: c, tx: store.SQLTx(tx)}
-}
+func (c *Client) InSQLTx(tx *sql.Tx) Inserter { return c.in(store.SQLTx(tx), tx == nil) }

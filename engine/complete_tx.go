@@ -13,6 +13,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine/internal/bridge"
 	"github.com/coppicehq/coppice/engine/internal/txcheck"
+	"github.com/coppicehq/coppice/internal/store/cluster"
 	"github.com/coppicehq/coppice/internal/store/failure"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
@@ -23,7 +24,7 @@ import (
 
 // CompleteTx completes the handler's job with a result in tx, so that the transaction's other writes commit exactly
 // once. ctx must be the handler's context or derived from it, and tx must be on the worker's database. For no result,
-// pass [None].
+// pass [None]. In a cluster, begin tx on job.Client().Store().Pool(), or the error is [ErrWrongNode].
 //
 // Any error fails the whole transaction, including its savepoints, so that it cannot commit even if the error is
 // ignored. The handler may try again in a new one, as after a serialization failure.
@@ -89,6 +90,9 @@ func (j *JobInfo) writeCompletion(ctx context.Context, tx pgdb.Tx, result any) (
 		return nil, err
 	}
 	r, a := j.runner, j.attempt
+	if err := cluster.RequireNode(ctx, r.client.db, tx, r.client.node); err != nil {
+		return nil, err
+	}
 	outcome := failure.OutcomeOf(a.claim, settle.Completed)
 	outcome.Keep = a.keepsHistory()
 	raw, err := j.encode(result)

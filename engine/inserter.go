@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/store/cluster"
 	"github.com/coppicehq/coppice/internal/store/enqueue"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -17,6 +18,11 @@ type Inserter struct {
 	client *Client
 	tx     store.Tx // nil: uses its own transactions
 	noTx   bool     // the caller passed a nil transaction; nothing may be inserted without one
+	tenant string   // "": none
+}
+
+func (i Inserter) in(tx store.Tx, isNil bool) Inserter {
+	return Inserter{i.client, tx, isNil, i.tenant}
 }
 
 // usable returns an error if the inserter cannot write.
@@ -76,7 +82,7 @@ type DuplicateError = store.DuplicateError
 // written. If a live job holds the dedup key of a single job, nothing is inserted and the [Receipt] names
 // that job; a tree with such a node is rejected (see [tree.OnDuplicate] for other policies).
 //
-// Errors: [*tree.InvalidError], [*DuplicateError], *migrations.MissingError, or a database error. If the connection
+// Errors: [*tree.InvalidError], [*DuplicateError], [ErrTenant], *migrations.MissingError, or a database error. If the connection
 // broke, the job may or may not exist; with a dedup key it is safe to insert it again.
 //
 // Once the insert has been sent, only ctx limits the wait for the response. Give ctx a deadline if the network may
@@ -92,7 +98,7 @@ func (i Inserter) Insert(ctx context.Context, node *tree.Node) (Receipt, error) 
 // InsertMany inserts several jobs and trees in one transaction, like Insert, and returns a receipt for each,
 // in order.
 func (i Inserter) InsertMany(ctx context.Context, nodes ...*tree.Node) ([]Receipt, error) {
-	if err := i.usable(); err != nil {
+	if err := i.findTenant(ctx); err != nil {
 		return nil, fmt.Errorf("coppice: insert: %w", err)
 	}
 	plan, err := tree.NewPlan(nodes...)
@@ -113,6 +119,7 @@ func (i Inserter) InsertMany(ctx context.Context, nodes ...*tree.Node) ([]Receip
 		i.client.inserted(began, err)
 	}
 	if err != nil {
+		err = cluster.ExplainNoTenant(ctx, i.client.root.db, i.tenant, err)
 		call.end(nil, Streamed{}, err)
 		return nil, err
 	}
@@ -181,7 +188,7 @@ func receipts(plan *tree.Plan, rows []enqueue.Inserted) []Receipt {
 // Errors: [*NotOpenError], [*DeadChildError], [*DuplicateError], [*tree.InvalidError], or a database error.
 func (i Inserter) AddChildren(ctx context.Context, parent tree.ID, children ...*tree.Node) (Streamed, error) {
 	out := Streamed{ID: parent}
-	if err := i.usable(); err != nil {
+	if err := i.findJob(ctx, parent); err != nil {
 		return out, fmt.Errorf("coppice: add children to job %d: %w", parent, err)
 	}
 	plan, err := tree.NewFanOut(children...)
@@ -211,7 +218,7 @@ func (i Inserter) AddChildren(ctx context.Context, parent tree.ID, children ...*
 // caller's transaction ([Client.InTx]), it takes effect at the commit, and the notes on wake-ups and locks in
 // AddChildren apply. Errors: [*NotOpenError], or a database error.
 func (i Inserter) Seal(ctx context.Context, parent tree.ID) error {
-	if err := i.usable(); err != nil {
+	if err := i.findJob(ctx, parent); err != nil {
 		return fmt.Errorf("coppice: seal job %d: %w", parent, err)
 	}
 	if i.tx != nil {

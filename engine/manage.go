@@ -83,45 +83,51 @@ type HasChildrenError = store.HasChildrenError
 func (c *Client) Cancel(ctx context.Context, id tree.ID, scope Scope, by By) (Cancelled, error) {
 	ctx, end := ignoreStopRequest(ctx)
 	defer end()
-	out, err := c.store.Cancel(ctx, id, scope, by)
-	c.notify(out.Woken, out.Ended)
-	return out, err
+	return onJob(ctx, c, id, func(c *Client) (Cancelled, error) {
+		out, err := c.store.Cancel(ctx, id, scope, by)
+		c.notify(out.Woken, out.Ended)
+		return out, err
+	})
 }
 
 // DeadLetter sends a job and everything below it to the dead-letter queue ([store.Store.DeadLetter]).
 func (c *Client) DeadLetter(ctx context.Context, id tree.ID, scope Scope, by By) (Cancelled, error) {
 	ctx, end := ignoreStopRequest(ctx)
 	defer end()
-	out, err := c.store.DeadLetter(ctx, id, scope, by, nil)
-	c.notify(out.Woken, out.Ended)
-	return out, err
+	return onJob(ctx, c, id, func(c *Client) (Cancelled, error) {
+		out, err := c.store.DeadLetter(ctx, id, scope, by, nil)
+		c.notify(out.Woken, out.Ended)
+		return out, err
+	})
 }
 
 // Hold keeps jobs from being started until they are released ([store.Store.Hold]).
 func (c *Client) Hold(ctx context.Context, id tree.ID, scope Scope, by By) (Steered, error) {
-	return c.store.Hold(ctx, id, scope, by)
+	return onJob(ctx, c, id, func(c *Client) (Steered, error) { return c.store.Hold(ctx, id, scope, by) })
 }
 
 // Release lifts holds ([store.Store.Release]).
 func (c *Client) Release(ctx context.Context, id tree.ID, scope Scope, by By) (Steered, error) {
-	return c.updated(c.store.Release(ctx, id, scope, by))
+	return onJob(ctx, c, id, func(c *Client) (Steered, error) { return c.updated(c.store.Release(ctx, id, scope, by)) })
 }
 
 // RunNow makes scheduled jobs ready ([store.Store.RunNow]).
 func (c *Client) RunNow(ctx context.Context, id tree.ID, scope Scope, by By) (Steered, error) {
-	return c.updated(c.store.RunNow(ctx, id, scope, by))
+	return onJob(ctx, c, id, func(c *Client) (Steered, error) { return c.updated(c.store.RunNow(ctx, id, scope, by)) })
 }
 
 // SetPriority gives jobs another priority ([store.Store.SetPriority]).
 func (c *Client) SetPriority(ctx context.Context, id tree.ID, scope Scope, priority int, by By) (Steered, error) {
-	return c.updated(c.store.SetPriority(ctx, id, scope, priority, by))
+	return onJob(ctx, c, id, func(c *Client) (Steered, error) { return c.updated(c.store.SetPriority(ctx, id, scope, priority, by)) })
 }
 
 // RescueJob takes a running job from its worker, as if the worker had died ([store.Store.RescueJob]).
 func (c *Client) RescueJob(ctx context.Context, id tree.ID, by By) (Rescued, error) {
-	out, err := c.store.RescueJob(ctx, id, by)
-	c.notify(out.Woken, out.Ended)
-	return out, err
+	return onJob(ctx, c, id, func(c *Client) (Rescued, error) {
+		out, err := c.store.RescueJob(ctx, id, by)
+		c.notify(out.Woken, out.Ended)
+		return out, err
+	})
 }
 
 // updated wakes the queues in which an update made jobs ready.

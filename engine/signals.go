@@ -40,7 +40,7 @@ type SignalReceipt = store.SignalReceipt
 // Errors: [store.ErrNotFound], [store.ErrUnknownSignal], [store.ErrSignalRefused], [store.ErrInvalidSignal], or a database
 // error.
 func (i Inserter) SendSignal(ctx context.Context, to tree.ID, d Delivery) (SignalReceipt, error) {
-	if err := i.usable(); err != nil {
+	if err := i.findJob(ctx, to); err != nil {
 		return SignalReceipt{}, fmt.Errorf("coppice: send a signal to job %d: %w", to, err)
 	}
 	if i.tx != nil {

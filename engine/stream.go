@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/engine/internal/ctxerr"
+	"github.com/coppicehq/coppice/internal/store/cluster"
 	"github.com/coppicehq/coppice/internal/store/enqueue"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
@@ -117,6 +118,7 @@ func (c *Client) Stream(ctx context.Context, parent *tree.Node, children iter.Se
 	rows, err := enqueue.Insert(ctx, c.db, plan)
 	c.inserted(began, err)
 	if err != nil {
+		err = cluster.ExplainNoTenant(ctx, c.db, "", err)
 		call.end(nil, Streamed{}, err)
 		return Streamed{}, err
 	}
@@ -150,7 +152,10 @@ func (c *Client) ContinueStream(ctx context.Context, parent tree.ID, children it
 // AddStream is like [Client.ContinueStream] but does not seal the job. Use it for a job that gets children from several
 // streams, and call [Inserter.Seal] when all of them have finished.
 func (c *Client) AddStream(ctx context.Context, parent tree.ID, children iter.Seq2[*tree.Node, error]) (Streamed, error) {
-	sealBy, err := c.timeToSeal(ctx, parent)
+	sealBy, err := onJob(ctx, c, parent, func(on *Client) (time.Duration, error) {
+		c = on
+		return c.timeToSeal(ctx, parent)
+	})
 	if err == nil && sealBy > 0 {
 		err = c.keepStreaming(ctx, parent, sealBy)
 	}
@@ -330,5 +335,6 @@ func (c *Client) addPlan(ctx context.Context, parent tree.ID, plan *tree.Plan) (
 // KeepOpen extends an open job's seal deadline to at least d from now. d must be positive and at most tree.MaxDuration.
 // A producer that may need longer than tree.Open allowed should call it periodically. Errors: [*NotOpenError].
 func (c *Client) KeepOpen(ctx context.Context, parent tree.ID, d time.Duration) error {
-	return enqueue.KeepOpen(ctx, c.db, parent, d)
+	_, err := onJob(ctx, c, parent, func(c *Client) (None, error) { return None{}, enqueue.KeepOpen(ctx, c.db, parent, d) })
+	return err
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/coppicehq/coppice/engine/internal/waiters"
+	"github.com/coppicehq/coppice/internal/store/cluster"
 	"github.com/coppicehq/coppice/internal/store/enqueue"
 	"github.com/coppicehq/coppice/internal/store/payload"
 	"github.com/coppicehq/coppice/tree"
@@ -80,6 +81,11 @@ func (e *SkippedError) Error() string {
 // client share one connection, one goroutine and one query.
 func Wait[R any](ctx context.Context, c *Client, id tree.ID) (R, error) {
 	var result R
+	node, err := cluster.AwaitID(ctx, c.root.db, int64(id))
+	if err != nil {
+		return result, fmt.Errorf("coppice: wait for job %d: %w", id, err)
+	}
+	c = c.on(node)
 	if err := c.checkWaitDeadlock(ctx, id); err != nil {
 		return result, err
 	}

@@ -3,6 +3,7 @@ package engine
 import (
 	"errors"
 
+	"github.com/coppicehq/coppice/internal/store/cluster"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -62,9 +63,19 @@ func (c *Client) wakeLocal(queues []string, wake func(*fetcher)) bool {
 }
 
 // Wake notifies workers that the queues may have jobs. Wake-ups are sent within milliseconds; if one is lost,
-// workers find the jobs within their poll interval.
+// workers find the jobs within their poll interval. In a cluster it reaches all nodes, but a handler's client only the job's.
 func (c *Client) Wake(queues ...string) {
-	if len(queues) > 0 {
+	if len(queues) == 0 {
+		return
+	}
+	nodes, known := cluster.Known(c.db)
+	if !known {
+		c.notifier.IfCluster(c.Wake)
+	}
+	for _, node := range nodes {
+		c.on(node).signal(queues, (*fetcher).wake)
+	}
+	if nodes == nil {
 		c.signal(queues, (*fetcher).wake)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/engine/internal/ctxerr"
+	"github.com/coppicehq/coppice/internal/store/cluster"
 	"github.com/coppicehq/coppice/internal/store/notify"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/probe"
@@ -35,13 +36,14 @@ type Notifier struct {
 	sender string
 	logger *slog.Logger
 
-	mu      sync.Mutex // protects following fields
-	queues  map[string]struct{}
-	ended   map[tree.ID]struct{}
-	empty   []notify.Empty
-	pending chan struct{} // closed when queues, ended and empty have been sent; nil: there is nothing to send
-	latest  chan struct{} // pending, or that of the latest batch; nil: no goroutine is running
-	lastErr error         // from sending the latest wake-ups
+	mu        sync.Mutex // protects following fields
+	queues    map[string]struct{}
+	ended     map[tree.ID]struct{}
+	empty     []notify.Empty
+	pending   chan struct{}   // closed when queues, ended and empty have been sent; nil: there is nothing to send
+	latest    chan struct{}   // pending, or that of the latest batch; nil: no goroutine is running
+	lastErr   error           // from sending the latest wake-ups
+	wakeNodes func(...string) // see IfCluster
 }
 
 // New returns a notifier.
@@ -68,6 +70,13 @@ func (n *Notifier) Wake(queues []string) error {
 	}
 	n.scheduleLocked()
 	return n.lastErr
+}
+
+// IfCluster has later wake-ups also passed to wakeNodes, if the database turns out to be the coordinator of a cluster.
+func (n *Notifier) IfCluster(wakeNodes func(queues ...string)) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.wakeNodes = wakeNodes
 }
 
 // Ended schedules notifications that the jobs have ended, without blocking.
@@ -160,7 +169,13 @@ func (n *Notifier) send(empty []notify.Empty, queues []string, ended []tree.ID) 
 		}
 		n.mu.Lock()
 		n.lastErr = err
+		wakeNodes := n.wakeNodes
 		n.mu.Unlock()
+		if wakeNodes != nil && err == nil {
+			if is, _ := cluster.Is(ctx, n.db); is {
+				wakeNodes(queues...)
+			}
+		}
 	}
 	if len(ended) > 0 {
 		if err := notify.JobsEnded(ctx, n.db, ended); err != nil {

@@ -55,6 +55,7 @@ func openNode(ctx context.Context, coordinator *pgdb.DB, address Address) (*node
 		pool.Close()
 		return nil, err
 	}
+	pgdb.ShareState(p.db, coordinator)
 	directoryOf(p.db).current.Store(&membership{single: true})
 	return p, nil
 }

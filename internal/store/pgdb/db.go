@@ -34,6 +34,7 @@ type DB struct {
 	spares *spares
 	calls  *callWatch // nil unless the pool looks for the primary among several hosts
 	states *sync.Map  // see StateOf
+	shared *sync.Map  // see SharedStateOf
 }
 
 // New returns a DB that uses pool. An empty schema means [DefaultSchema]; an invalid schema name is an error.
@@ -52,6 +53,7 @@ func New(pool *pgxpool.Pool, schema string) (*DB, error) {
 	db := &DB{
 		pool: pool, schema: schema, quoted: quoted, textParams: SendsText(config.ConnConfig),
 		statements: newStatementCache(quoted, false), resets: new(resetLimiter), spares: newSpares(config), states: new(sync.Map),
+		shared: new(sync.Map),
 	}
 	if candidateHosts(&config.ConnConfig.Config) != nil {
 		db.calls = &callWatch{slow: map[*net.Conn]bool{}}
@@ -95,11 +97,19 @@ func (db *DB) Pool() *pgxpool.Pool { return db.pool }
 
 // StateOf returns the DB's one value of type T, which starts as the zero value. A protocol keeps what it learns between
 // calls, such as batch sizes, in a type of its own, which must be safe for concurrent use.
-func StateOf[T any](db *DB) *T {
+func StateOf[T any](db *DB) *T { return stateIn[T](db.states) }
+
+// SharedStateOf is [StateOf] for a value that a coordinator's DB has in common with those of its nodes, such as an observer.
+func SharedStateOf[T any](db *DB) *T { return stateIn[T](db.shared) }
+
+// ShareState gives a node's DB, before its first use, the coordinator's values of [SharedStateOf].
+func ShareState(node, coordinator *DB) { node.shared = coordinator.shared }
+
+func stateIn[T any](states *sync.Map) *T {
 	key := (*T)(nil)
-	state, ok := db.states.Load(key)
+	state, ok := states.Load(key)
 	if !ok {
-		state, _ = db.states.LoadOrStore(key, new(T))
+		state, _ = states.LoadOrStore(key, new(T))
 	}
 	return state.(*T)
 }

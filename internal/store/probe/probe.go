@@ -11,7 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 )
 
-// State belongs to one [pgdb.DB], and so to one client.
+// State belongs to one [pgdb.DB] with its nodes, and so to one client.
 type State struct {
 	LeasesLost     atomic.Int64 // times that a worker's lease expired or was taken from it
 	WakeupsFailed  atomic.Int64 // wake-ups that could not be sent, one for each queue
@@ -35,7 +35,7 @@ type Worker struct {
 }
 
 // Of returns the state of db.
-func Of(db *pgdb.DB) *State { return pgdb.StateOf[State](db) }
+func Of(db *pgdb.DB) *State { return pgdb.SharedStateOf[State](db) }
 
 // Add lists a worker until remove is called.
 func (s *State) Add(w *Worker) (remove func()) {

@@ -10,11 +10,11 @@ import (
 type passObserver struct{ atomic.Pointer[func(Pass)] }
 
 // ObservePasses has f called by [ReportPass]. f must not block.
-func ObservePasses(db *pgdb.DB, f func(Pass)) { pgdb.StateOf[passObserver](db).Store(&f) }
+func ObservePasses(db *pgdb.DB, f func(Pass)) { pgdb.SharedStateOf[passObserver](db).Store(&f) }
 
 // ReportPass gives a finished pass to the observer of db, if there is one.
 func ReportPass(db *pgdb.DB, p Pass) {
-	if f := pgdb.StateOf[passObserver](db).Load(); f != nil {
+	if f := pgdb.SharedStateOf[passObserver](db).Load(); f != nil {
 		(*f)(p)
 	}
 }

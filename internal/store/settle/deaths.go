@@ -33,7 +33,7 @@ type Death struct {
 type observer struct{ atomic.Pointer[func([]Death)] }
 
 // ObserveDeaths has f called after each commit through db that made dead letters. f must not block or change its argument.
-func ObserveDeaths(db *pgdb.DB, f func([]Death)) { pgdb.StateOf[observer](db).Store(&f) }
+func ObserveDeaths(db *pgdb.DB, f func([]Death)) { pgdb.SharedStateOf[observer](db).Store(&f) }
 
 // Deaths collects the dead letters that one transaction makes, if they are observed.
 type Deaths struct {
@@ -60,7 +60,7 @@ LEFT JOIN LATERAL (
 // their parents locked, so that a job that is live before the steps and dead after them died by them. Without an observer,
 // it returns the steps unchanged.
 func (d *Deaths) Watch(db *pgdb.DB, ids []int64, steps ...pgdb.Step) []pgdb.Step {
-	if len(ids) == 0 || pgdb.StateOf[observer](db).Load() == nil {
+	if len(ids) == 0 || pgdb.SharedStateOf[observer](db).Load() == nil {
 		return steps
 	}
 	var live []int64
@@ -105,6 +105,6 @@ func scanDeath(rows pgx.Rows) (d Death, err error) {
 // Report passes the dead letters to the observer. Call it once, after the commit.
 func (d *Deaths) Report(db *pgdb.DB) {
 	if len(d.Jobs) > 0 {
-		(*pgdb.StateOf[observer](db).Load())(d.Jobs)
+		(*pgdb.SharedStateOf[observer](db).Load())(d.Jobs)
 	}
 }
