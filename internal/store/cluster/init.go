@@ -44,6 +44,9 @@ func Init(ctx context.Context, db *pgdb.DB, colocateWith string) (done []Prepare
 	if err := createCatalog(ctx, db, colocateWith); err != nil {
 		return nil, err
 	}
+	if err := installFunctions(ctx, db); err != nil {
+		return nil, err
+	}
 	nodes, err := query[candidate](ctx, db, SQL(db, candidatesSQL))
 	if err != nil {
 		return nil, err

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/jackc/pgx/v5/pgtype"
 
@@ -354,7 +355,7 @@ func (k *keyedInsert) findHolders(ctx context.Context, tx pgdb.Tx, keys []string
 // snapshotTooOld explains the serialization failure that PostgreSQL returns, in a single-snapshot transaction, when a
 // key's holder is not visible in the snapshot.
 func snapshotTooOld(err error) error {
-	if !pgdb.HasCode(err, "40001") {
+	if !pgdb.HasCode(err, "40001") || strings.Contains(err.Error(), "coppice: tenant") { // a tenant's move has the same code
 		return err
 	}
 	return fmt.Errorf("a dedup key is held by a job that this transaction cannot see, because it began before that job was inserted; "+

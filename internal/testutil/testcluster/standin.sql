@@ -36,6 +36,9 @@ CREATE FUNCTION create_distributed_table(regclass, text, colocate_with text DEFA
   SELECT rebalance_table_shards()
 $$;
 
+CREATE FUNCTION create_distributed_function(regprocedure, text, colocate_with text, force_delegation boolean) RETURNS void
+LANGUAGE sql AS '';
+
 CREATE FUNCTION get_shard_id_for_distribution_column(regclass, anyelement) RETURNS bigint LANGUAGE sql AS $$
   SELECT shardid FROM pg_dist_shard WHERE logicalrelid = $1 AND shardid % 12 = abs(hashtext($2::text) % 12)
 $$;

@@ -1,0 +1,2 @@
+// Package tenants tests inserts into a cluster, from Go and from SQL.
+package tenants
