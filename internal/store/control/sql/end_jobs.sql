@@ -146,7 +146,7 @@ changes AS (
 	UPDATE "coppice".dead_jobs p
 	SET pending = p.pending - m.n, completed = p.completed + m.completed, cancelled = p.cancelled + m.cancelled,
 		dead = p.dead + m.dead
-	FROM changes m
+	FROM (SELECT * FROM changes c WHERE EXISTS (SELECT FROM "coppice".dead_jobs WHERE id = c.parent_id OFFSET 0) OFFSET 0) m
 	WHERE p.id = ANY (ARRAY[m.parent_id])
 )
 SELECT final_state, NULL::text, count(*), NULL::bigint FROM removed GROUP BY final_state
