@@ -34,6 +34,11 @@ func (w *Worker) ForcePrefetch(queue string) {
 	w.fetchers.byQueue[queue].meanRun.Store(int64(time.Microsecond))
 }
 
+// SeesQueueLimit reports whether the queue had a limit at the last claim.
+func (w *Worker) SeesQueueLimit(queue string) bool {
+	return w.fetchers.byQueue[queue].queueLimited.Load()
+}
+
 // SetInsertMaxWait sets how long a queued insert waits for those in flight.
 func (c *Client) SetInsertMaxWait(d time.Duration) {
 	c.inserts.MaxWait, c.keyedInserts.batcher.MaxWait = d, d

@@ -114,7 +114,7 @@ func (f *fetcher) runOne(job *claim.Claim) {
 			f.nudge()
 		}
 	}()
-	if f.set.stopping.Load() || f.suspended() || claim.AdmissionExpired(job, began) {
+	if f.set.stopping.Load() || f.suspended() || claim.AdmissionExpired(job, f.queueLimited.Load(), began) {
 		ran = false
 		f.release(job)
 		return

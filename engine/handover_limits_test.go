@@ -80,6 +80,16 @@ func TestBusyLimitsStarveNoOtherJobs(t *testing.T) {
 func TestLoweredLimitAppliesToPrefetchedJobs(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
+	for _, scope := range []string{"key", "tree", "queue"} {
+		t.Run(scope, func(t *testing.T) {
+			t.Parallel()
+			testLoweredLimit(t, scope)
+		})
+	}
+}
+
+func testLoweredLimit(t *testing.T, scope string) {
+	t.Helper()
 	k := newFixture(t)
 	const jobs, slots = 20, 2
 	const running = `SELECT count(*) FROM coppice.jobs WHERE state = 'running'`
@@ -91,23 +101,43 @@ func TestLoweredLimitAppliesToPrefetchedJobs(t *testing.T) {
 		<-resume
 		return nil, err
 	})
-	k.work(withSlots(slots)).ForcePrefetch(tree.DefaultQueue)
+	engine.MustFinalize(k.reg, func(context.Context, *engine.Job[task], *engine.Children) (any, error) { return nil, nil })
+	w := k.work(withSlots(slots))
+	w.ForcePrefetch(tree.DefaultQueue)
+	var ofRoot, ofChild []tree.Option
+	switch scope {
+	case "key":
+		ofChild = append(ofChild, tree.Limit("l"))
+	case "tree":
+		ofRoot = append(ofRoot, tree.MaxRunning(jobs))
+	}
 	var nodes []*tree.Node
 	for i := range jobs {
-		nodes = append(nodes, tree.New(task{i}, tree.Limit("l")))
+		nodes = append(nodes, tree.New(task{i}, ofChild...))
 	}
-	_, err := k.InsertMany(t.Context(), nodes...)
+	root, err := k.Insert(t.Context(), tree.New(task{}, ofRoot...).Add(nodes...))
 	require.NoError(t, err)
 	for range slots {
 		receive(t, started)
 	}
 	k.eventually(func() bool { return one[int](k, running) == jobs }, "the jobs were not prefetched")
 
-	require.NoError(t, k.Store().SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, store.By{Actor: "test"}))
+	by := store.By{Actor: "test"}
+	switch scope {
+	case "key":
+		k.exec(`UPDATE coppice.jobs SET ahead = false`) // as after a handover
+		err = k.Store().SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, by)
+	case "tree":
+		_, err = k.Store().LimitTree(t.Context(), root.ID, 1, by)
+	case "queue":
+		_, err = k.Store().LimitQueue(t.Context(), tree.DefaultQueue, 1, by)
+		k.eventually(func() bool { return w.SeesQueueLimit(tree.DefaultQueue) }, "no claim saw the limit")
+	}
+	require.NoError(t, err)
 	close(resume)
 	for range jobs - slots {
 		require.Equal(t, 1, receive(t, started))
 	}
 	k.awaitNoJobs()
-	require.Equal(t, jobs, one[int](k, `SELECT count(*) FROM coppice.history WHERE attempt = 1`))
+	require.Equal(t, jobs+1, one[int](k, `SELECT count(*) FROM coppice.history WHERE attempt = 1`))
 }

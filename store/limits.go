@@ -21,8 +21,8 @@ const (
 )
 
 // SetLimit sets the limit for a key, effective from the next claim; running jobs are unaffected. A rate's token bucket
-// starts full. Setting the same limit again changes nothing. If workers have prefetched more than the new limit allows, it
-// takes 100 ms longer, after which those jobs no longer start.
+// starts full. Setting the same limit again changes nothing. If workers have claimed more than the new limit allows, it
+// takes 100 ms longer, after which their prefetched jobs no longer start.
 func (s *Store) SetLimit(ctx context.Context, key string, limit Limit, by By) error {
 	return claim.SetLimit(ctx, s.db, key, limit, by)
 }
@@ -38,7 +38,7 @@ func (s *Store) DeleteLimit(ctx context.Context, key string, by By) (bool, error
 }
 
 // LimitQueue limits a queue's concurrency across all processes, effective from the next claim; 0 removes the limit.
-// Running jobs are unaffected. It returns false if nothing changed.
+// Running jobs are unaffected. It returns false if nothing changed. Lowering a limit waits as [Store.SetLimit] does.
 func (s *Store) LimitQueue(ctx context.Context, name string, maxRunning int, by By) (bool, error) {
 	return claim.LimitQueue(ctx, s.db, name, maxRunning, by)
 }

@@ -10,7 +10,7 @@ import (
 
 // LimitTree sets how many jobs of a tree may run at once ([tree.MaxRunning]), effective from the next claim; 0 removes
 // the limit. id is any job of the tree. Running jobs continue, and count against the limit. It reports whether the
-// limit changed.
+// limit changed. Lowering a limit waits as [Store.SetLimit] does.
 //
 // A tree's first limit is written to all its jobs, in several transactions. After an error, repeat the call. Errors:
 // [ErrNotFound]; [*NotLiveError] if the root is neither live nor a dead letter.

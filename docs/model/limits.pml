@@ -1,6 +1,6 @@
 /* Limits (../internals/claim.md, Groups and limits): jobs of one queue that share a limit, on two workers with one slot each.
    A statement reads one snapshot and takes its row locks in one step. Its writes appear in a later step, the commit.
-   A set of jobs is a bit mask, and the lowest bit is first in the queue. */
+   A set of jobs is a bit mask, and the lowest bit is first in the queue. With QUEUE, the limit is the queue's, and parks no job. */
 
 #define ALL        15
 #define HELD       2  /* by a worker: one job in its slot, and one prefetched */
@@ -8,6 +8,11 @@
 #define FIRST(s)   ((s) & -(s))
 #define RUNNING    (running[0] | running[1])
 #define CAPACITY   (limit - COUNT(RUNNING))
+#ifdef QUEUE
+#define CLAIMABLE  ((ready & ~locked) != 0 && CAPACITY > 0)
+#else
+#define CLAIMABLE  (ready != 0)
+#endif
 
 /* The database. */
 byte limit = LIMIT;
@@ -49,7 +54,7 @@ end:	do
 #ifndef MUTANT_NO_CLAIM_LOCK
 		!claim_lock &&
 #endif
-		(request || ready != 0 && !expired[w] && COUNT(held[w]) < HELD) ->
+		(request || CLAIMABLE && !expired[w] && COUNT(held[w]) < HELD) ->
 		claim_lock = true;
 		n = (CAPACITY > 1 -> CAPACITY : 1); take(unparked, parked, request * n);
 #ifdef MUTANT_UNPARK_ONE
@@ -69,7 +74,9 @@ end:	do
 #else
 			take(admitted, mine, CAPACITY);
 #endif
+#ifndef QUEUE
 			refused = mine - admitted
+#endif
 		:: else
 		fi
 	   }
@@ -101,12 +108,14 @@ end:	do
 		fi;
 		held[w] = held[w] - ended; locked = locked | ended;
 		if
-		:: d_step { /* handOverLimitsSQL, without the claim lock */
+		:: d_step { /* handOverLimitsSQL or handOverQueueSQL, without the claim lock */
 			!expired[w] -> allowed = limit;
 #if defined(MUTANT_HANDOVER_IGNORES_LIMIT)
 			take(next, parked, COUNT(ended));
 #elif defined(MUTANT_HANDOVER_UNPARKED)
 			take(next, parked | ready, CAPACITY + COUNT(ended));
+#elif defined(QUEUE)
+			take(next, ready & ~locked, CAPACITY + COUNT(ended));
 #else
 			take(next, parked, CAPACITY + COUNT(ended));
 #endif

@@ -21,21 +21,25 @@ func MarkWaiting(jobs []*Claim) {
 }
 
 // AdmissionExpired reports whether the job must be released instead of started, because its limit may have been lowered while it
-// waited for a slot. A tree's limit never changes.
-func AdmissionExpired(c *Claim, now time.Time) bool {
-	return c.waits && c.Keys.Limit != "" && c.Keys.Limit != jobsql.TreeOnlyKey && now.Sub(c.TakenAt) > admissionTime
+// waited for a slot. The limit may be that of its key, its tree or its queue.
+func AdmissionExpired(c *Claim, queueLimited bool, now time.Time) bool {
+	return c.waits && (queueLimited || c.Keys.Limit != "") && now.Sub(c.TakenAt) > admissionTime
 }
 
-// outwaitAdmissions returns when no prefetched job can start in excess of a key's new limit. It reads the index of the key's
-// running jobs, and takes no locks.
-func outwaitAdmissions(ctx context.Context, db *pgdb.DB, key string, limit Limit) {
-	var running, ahead int
-	err := db.Batch(ctx, pgdb.TxOptions{}, pgdb.Step{
-		SQL: db.SQL(`SELECT count(*), count(*) FILTER (WHERE ahead) FROM (
-			SELECT ahead FROM {s}.jobs WHERE limit_key BETWEEN $1::text AND $1::text AND state = 'running' ORDER BY limit_key) r`),
-		Args: []any{key}, Rows: pgdb.ScanRow(&running, &ahead),
-	})
-	if err != nil || ahead > 0 && (limit.Rate > 0 || limit.MaxRunning > 0 && running > limit.MaxRunning) {
+// These report whether key, tree or queue $1 has more than $2 running jobs, by its index of those and without locks. Any of them
+// may be waiting: column ahead misses the jobs of a handover and a claim that shared slots. $3 says that the key has a rate.
+const (
+	keyExceededSQL = `SELECT (count(*) > nullif($2::integer, 0) OR $3::boolean AND bool_or(ahead)) IS TRUE FROM (
+		SELECT ahead FROM {s}.jobs WHERE limit_key BETWEEN $1::text AND $1::text AND state = 'running' ORDER BY limit_key) r`
+	treeExceededSQL  = `SELECT ` + jobsql.RunningInTree + ` > $2::integer FROM (SELECT $1::bigint AS root_id) t`
+	queueExceededSQL = `SELECT ` + runningInQueue + ` > $2::integer`
+)
+
+// outwaitAdmissions returns when no prefetched job can start in excess of a new limit.
+func outwaitAdmissions(ctx context.Context, db *pgdb.DB, exceededSQL string, args ...any) {
+	var exceeded bool
+	err := db.Batch(ctx, pgdb.TxOptions{}, pgdb.Step{SQL: db.SQL(exceededSQL), Args: args, Rows: pgdb.ScanRow(&exceeded)})
+	if err != nil || exceeded {
 		_ = backoff.Sleep(ctx, admissionTime) // the limit is set even if ctx ends
 	}
 }

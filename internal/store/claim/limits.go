@@ -82,7 +82,7 @@ func SetLimit(ctx context.Context, db *pgdb.DB, key string, limit Limit, by jobs
 		WHERE (l.max_running, l.rate, l.burst) IS DISTINCT FROM ($2::integer, $3::double precision, $4::double precision)`,
 		pgdb.OrNull(int32(limit.MaxRunning)), pgdb.OrNull(limit.Rate), limit.Burst)
 	if changed && err == nil {
-		outwaitAdmissions(ctx, db, key, limit)
+		outwaitAdmissions(ctx, db, keyExceededSQL, key, int32(limit.MaxRunning), limit.Rate > 0)
 	}
 	return err
 }
@@ -196,6 +196,9 @@ func LimitQueue(ctx context.Context, db *pgdb.DB, name string, maxRunning int, b
 		RETURNING true`, name, pgdb.OrNull(int32(maxRunning)))
 	if changed {
 		_ = notify.Wake(ctx, db, []string{name}) // there may be more capacity
+	}
+	if changed && maxRunning > 0 {
+		outwaitAdmissions(ctx, db, queueExceededSQL, name, int32(maxRunning))
 	}
 	return changed, err
 }

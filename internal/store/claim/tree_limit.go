@@ -56,6 +56,9 @@ func LimitTree(ctx context.Context, db *pgdb.DB, root tree.ID, maxRunning int, b
 	if err != nil {
 		return changed, fmt.Errorf("limit tree %d: %w", root, err)
 	}
+	if changed && maxRunning > 0 {
+		outwaitAdmissions(ctx, db, treeExceededSQL, int64(root), int32(maxRunning))
+	}
 	return changed, nil
 }
 
