@@ -8,12 +8,14 @@ import (
 	"log/slog"
 	"net/http"
 	"path"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/coppicehq/coppice/admin/api/internal/reach"
 	"github.com/coppicehq/coppice/admin/api/internal/work"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/util/faultlog"
@@ -32,7 +34,7 @@ const basePath = "/api/v1"
 
 // Config configures the handler.
 type Config struct {
-	// Store is the schema to serve. Required.
+	// Store is the schema to serve, on one server or a cluster's coordinator. Required.
 	Store *store.Store
 	// Authenticator identifies callers. Required.
 	Authenticator Authenticator
@@ -64,7 +66,7 @@ type server struct {
 	events eventSource
 	shared sharedReads
 	memory *memory
-	work   *work.Service // nil when only the document is built
+	work   *work.Router // nil when only the document is built
 
 	outcomes outcomeCounter
 	exports  atomic.Int32 // being sent
@@ -158,11 +160,15 @@ func (s *server) hasRoute(r *http.Request, method string) bool {
 // readyTimeout is how long /readyz waits for the database.
 const readyTimeout = 3 * time.Second
 
-// serveReady reports whether the database is reachable and has the schema that this program needs.
+// serveReady reports whether the database is reachable and has the schema that this program needs. In a cluster,
+// one such node is enough, because every server would otherwise leave its load balancer at once.
 func (s *server) serveReady(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(pgdb.Urgent(r.Context()), readyTimeout)
 	defer cancel()
-	writeProbe(w, s.config.Context.Err() == nil && pgdb.Of(s.config.Store).CheckSchema(ctx) == nil)
+	nodes, _ := reach.All(ctx, pgdb.Of(s.config.Store), func(ctx context.Context, db *pgdb.DB) (bool, error) {
+		return true, db.CheckSchema(ctx)
+	})
+	writeProbe(w, s.config.Context.Err() == nil && slices.ContainsFunc(nodes, func(n reach.Result[bool]) bool { return n.Err == nil }))
 }
 
 func writeProbe(w http.ResponseWriter, ok bool) {

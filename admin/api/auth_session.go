@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coppicehq/coppice/admin/api/internal/reach"
 	"github.com/coppicehq/coppice/internal/store/credentials"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 )
@@ -38,13 +39,13 @@ type signedOut struct {
 
 func (s *server) signInRoutes() {
 	register(s, operation{
-		ID: "signIn", Method: http.MethodPost, Path: "/session", Roles: everyone, Scoped: true,
+		ID: "signIn", Method: http.MethodPost, Path: "/session", Nodes: homeNode, Roles: everyone, Scoped: true,
 		Summary: "Exchange a bearer token for a session cookie",
 		Description: "Send the token in the Authorization header, and no body. " +
 			"The session ends after 12 hours, or when the token expires or is revoked.",
 	}, signIn)
 	register(s, operation{
-		ID: "signOut", Method: http.MethodDelete, Path: "/session", Roles: everyone, Scoped: true,
+		ID: "signOut", Method: http.MethodDelete, Path: "/session", Nodes: homeNode, Roles: everyone, Scoped: true,
 		Summary: "End the session",
 	}, signOut)
 }
@@ -64,7 +65,7 @@ func signIn(ctx context.Context, c *call, _ *struct{}) (session, error) {
 		return session{}, err
 	}
 	setCookie(c.writer, c.request, sessionCookie, secret)
-	out := c.session()
+	out := c.session(ctx)
 	out.CanSignOut = true
 	return out, nil
 }
@@ -90,7 +91,9 @@ func (s *server) sessionToken(r *http.Request) (string, error) {
 	if secret == "" {
 		return "", nil
 	}
-	sealed, err := credentials.Session(r.Context(), pgdb.Of(s.config.Store), hashSecret(secret))
+	sealed, err := reach.Home(r.Context(), pgdb.Of(s.config.Store), func(home *pgdb.DB) ([]byte, error) {
+		return credentials.Session(r.Context(), home, hashSecret(secret))
+	})
 	if err != nil || sealed == nil {
 		return "", err
 	}

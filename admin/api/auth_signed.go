@@ -14,6 +14,7 @@ import (
 
 	"github.com/dunglas/httpsfv"
 
+	"github.com/coppicehq/coppice/internal/store/cluster"
 	"github.com/coppicehq/coppice/internal/store/credentials"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
@@ -157,7 +158,11 @@ func (v *verifier) useOnce(r *http.Request, key SigningKey, params *httpsfv.Para
 		expires = min(expires, max(parameter[int64](params, "expires"), 0))
 	}
 	from, until := time.Unix(created, 0).Add(-signatureSkew), time.Unix(expires, 0)
-	switch current, first, err := credentials.UseNonce(r.Context(), v.db, hashSecret(key.ID+" "+nonce), from, until); {
+	home, err := cluster.Home(r.Context(), v.db)
+	if err != nil {
+		return err
+	}
+	switch current, first, err := credentials.UseNonce(r.Context(), home.DB, hashSecret(key.ID+" "+nonce), from, until); {
 	case err != nil:
 		return err
 	case !current:

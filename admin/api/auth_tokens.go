@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coppicehq/coppice/admin/api/internal/reach"
+	"github.com/coppicehq/coppice/admin/api/internal/work"
 	"github.com/coppicehq/coppice/internal/store/credentials"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
@@ -34,11 +36,17 @@ var ErrNoToken = credentials.ErrNoToken
 type Token = credentials.Token
 
 // Tokens manages the bearer tokens of one schema, and is the [Authenticator] that accepts them. Only their hashes are
-// stored. Nothing is cached, so a revocation applies to the next request on every server.
-type Tokens struct{ db *pgdb.DB }
+// stored. A revocation applies to the next request on every server.
+//
+// A cluster keeps them on its home node. While a server cannot reach that node, it accepts only the tokens that registered
+// workers are using, and only for their requests.
+type Tokens struct {
+	db    *pgdb.DB
+	inUse *work.Tokens
+}
 
 // NewTokens returns the tokens of a schema. It performs no I/O.
-func NewTokens(st *store.Store) *Tokens { return &Tokens{pgdb.Of(st)} }
+func NewTokens(st *store.Store) *Tokens { return &Tokens{pgdb.Of(st), new(work.Tokens)} }
 
 // Create creates a token and records that in the audit log. It returns the text to send as "Authorization: Bearer",
 // which cannot be read again. A lifetime of zero means that the token does not expire. Names need not be unique, so that a
@@ -51,8 +59,10 @@ func (t *Tokens) Create(ctx context.Context, by store.By, identity Identity, lif
 		return Token{}, "", err
 	}
 	secret := rand.Text()
-	token := Token{Name: identity.Actor, Role: string(identity.Role), Queues: identity.Queues}
-	token, err := credentials.CreateToken(ctx, t.db, token, lifetime, hashSecret(secret), by)
+	wanted := Token{Name: identity.Actor, Role: string(identity.Role), Queues: identity.Queues}
+	token, err := reach.Home(ctx, t.db, func(home *pgdb.DB) (Token, error) {
+		return credentials.CreateToken(ctx, home, wanted, lifetime, hashSecret(secret), by)
+	})
 	if err != nil {
 		return Token{}, "", err
 	}
@@ -61,7 +71,7 @@ func (t *Tokens) Create(ctx context.Context, by store.By, identity Identity, lif
 
 // List returns the active tokens, or with all set also the expired and revoked ones, oldest first.
 func (t *Tokens) List(ctx context.Context, all bool) ([]Token, error) {
-	return credentials.Tokens(ctx, t.db, all)
+	return reach.Home(ctx, t.db, func(home *pgdb.DB) ([]Token, error) { return credentials.Tokens(ctx, home, all) })
 }
 
 // Revoke ends a token and its sessions, and records that in the audit log. Its event streams end within about five
@@ -70,7 +80,7 @@ func (t *Tokens) Revoke(ctx context.Context, by store.By, id int64) (bool, error
 	if err := by.Check(); err != nil {
 		return false, err
 	}
-	return credentials.RevokeToken(ctx, t.db, id, by)
+	return reach.Home(ctx, t.db, func(home *pgdb.DB) (bool, error) { return credentials.RevokeToken(ctx, home, id, by) })
 }
 
 // Authenticate accepts an active token in the Authorization header.
@@ -85,16 +95,22 @@ func (t *Tokens) Authenticate(r *http.Request) (Identity, error) {
 	if !prefixed || err != nil {
 		return Identity{}, errUnknownToken
 	}
-	switch token, hash, err := credentials.GetToken(r.Context(), t.db, id); {
+	ctx := r.Context()
+	read, err := reach.Home(ctx, t.db, func(home *pgdb.DB) (work.Token, error) {
+		token, hash, err := credentials.GetToken(ctx, home, id)
+		return work.Token{Token: token, Hash: hash}, err
+	})
+	switch token, err := t.inUse.Recall(ctx, id, read, err); {
 	case err != nil && !errors.Is(err, ErrNoToken):
 		return Identity{}, err
-	case !matchesHash(secret, hash):
+	case !matchesHash(secret, token.Hash):
 		return Identity{}, errUnknownToken
 	case token.RevokedAt != nil:
 		return Identity{}, unauthenticated("the token has been revoked")
 	case !token.Active:
 		return Identity{}, unauthenticated("the token has expired")
 	default:
+		t.inUse.Accepted(ctx, token)
 		return Identity{Actor: token.Name, Role: Role(token.Role), Queues: token.Queues}.ownedBy(tokenOwner, strconv.FormatInt(id, 10)), nil
 	}
 }

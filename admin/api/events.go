@@ -11,6 +11,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/coppicehq/coppice/admin/api/internal/reach"
 	"github.com/coppicehq/coppice/internal/store/changes"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
@@ -26,7 +27,7 @@ const (
 
 func (s *server) eventRoutes() {
 	register(s, operation{ // not scoped: a topic covers all queues
-		ID: "streamEvents", Method: http.MethodGet, Path: "/events", Roles: readers, Stream: []string{"text/event-stream"},
+		ID: "streamEvents", Method: http.MethodGet, Path: "/events", Nodes: allNodes, Roles: readers, Stream: []string{"text/event-stream"},
 		Summary: "Stream changes as server-sent events",
 		Description: `Each event is named change, and its data, such as {"changed": ["jobs", "queues"]}, lists the resources to read ` +
 			`again: jobs, trees, dead-letters, queues, limits, workers, bulks, audit, reaper and schedules. The first event lists ` +
@@ -130,7 +131,7 @@ func (s *server) pollChanges(ctx context.Context) {
 		began := time.Now()
 		// Cancelling a query would close its connection, so one that has started may finish.
 		query, cancel := context.WithTimeout(context.WithoutCancel(ctx), readyTimeout)
-		versions, err := changes.Versions(query, pgdb.Of(s.config.Store))
+		versions, err := versionsOfAll(query, pgdb.Of(s.config.Store))
 		cancel()
 		switch {
 		case err == nil:
@@ -152,6 +153,26 @@ func (s *server) pollChanges(ctx context.Context) {
 		case <-ticks:
 		}
 	}
+}
+
+// versionsOfAll joins the versions of the nodes that answer, so every topic changes when a node goes down or returns.
+func versionsOfAll(ctx context.Context, db *pgdb.DB) ([]string, error) {
+	nodes, err := reach.All(ctx, db, changes.Versions)
+	versions, answered := make([]string, len(changes.Topics())), false
+	for _, node := range nodes {
+		if node.Err != nil {
+			err = node.Err
+			continue
+		}
+		answered = true
+		for i, version := range node.Value {
+			versions[i] += fmt.Sprintf("%d:%s ", node.Node.Number, version)
+		}
+	}
+	if !answered {
+		return nil, err
+	}
+	return versions, nil
 }
 
 func (e *eventSource) publish(ctx context.Context, versions []string) {

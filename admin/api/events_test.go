@@ -14,6 +14,8 @@ import (
 
 	"github.com/coppicehq/coppice/admin/api"
 	"github.com/coppicehq/coppice/internal/store/changes"
+	"github.com/coppicehq/coppice/internal/store/cluster"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 )
 
@@ -51,6 +53,8 @@ func TestFiftyEventStreamsShareOneQueryAndHoldNoConnection(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	st, recorder := k.WithRecorder()
+	require.NoError(t, cluster.Check(t.Context(), pgdb.Of(st))) // or the first poll would ask whether this is a cluster
+	recorder.Sent = nil
 	ctx, shutDown := context.WithCancel(t.Context())
 	defer shutDown()
 	f := serveFixture(t, k, func(c *api.Config) { c.Store, c.Context = st, ctx })

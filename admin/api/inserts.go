@@ -8,11 +8,13 @@ import (
 	"net/http"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
+	"github.com/coppicehq/coppice/internal/store/cluster"
 	"github.com/coppicehq/coppice/internal/store/idempotency"
 	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/internal/util/tracemeta"
@@ -23,17 +25,17 @@ import (
 
 func (s *server) insertRoutes() {
 	register(s, operation{
-		ID: "insertJob", Method: http.MethodPost, Path: "/jobs", Roles: producers, Scoped: true, OwnValidation: true,
+		ID: "insertJob", Method: http.MethodPost, Path: "/jobs", Nodes: allNodes, Roles: producers, Scoped: true, OwnValidation: true,
 		Summary:     "Insert a job",
 		Description: "The job has no children. If a live job holds its dedup key, the response has that job's ID.",
 	}, insertOne(false))
 	register(s, operation{
-		ID: "insertTree", Method: http.MethodPost, Path: "/trees", Roles: producers, Scoped: true, OwnValidation: true,
+		ID: "insertTree", Method: http.MethodPost, Path: "/trees", Nodes: allNodes, Roles: producers, Scoped: true, OwnValidation: true,
 		Summary:     "Insert a tree",
 		Description: "The body is the root, with its children. All jobs are inserted in one transaction, or none.",
 	}, insertOne(true))
 	register(s, operation{
-		ID: "insertBatch", Method: http.MethodPost, Path: "/jobs/batch", Roles: producers, Scoped: true, OwnValidation: true,
+		ID: "insertBatch", Method: http.MethodPost, Path: "/jobs/batch", Nodes: allNodes, Roles: producers, Scoped: true, OwnValidation: true,
 		Summary:     "Insert several jobs or trees",
 		Description: "All are inserted in one transaction, or none. They may have as many jobs in all as one tree.",
 	}, insertBatch)
@@ -57,6 +59,8 @@ func (*jobDocument) Schema(r huma.Registry) *huma.Schema {
 type insertInput[Document any] struct {
 	Key  string `header:"Idempotency-Key" maxLength:"255" doc:"For 24 hours, a repeat with this key and body gets the first response."`
 	Body Document
+
+	Tenant string `query:"tenant" doc:"Selects the node in a cluster, which requires it. A single server ignores it."`
 
 	TraceParent string `header:"traceparent" doc:"A W3C trace context, for the metadata of every job that has none. Ignored if invalid."`
 	TraceState  string `header:"tracestate" doc:"Stored with traceparent."`
@@ -82,23 +86,27 @@ func insertOne(isTree bool) func(context.Context, *call, *insertInput[jobDocumen
 	return func(ctx context.Context, c *call, in *insertInput[jobDocument]) (view.Insert, error) {
 		parse := func(data []byte) (*tree.Plan, error) { return planDocument(data, isTree) }
 		respond := func(_ *tree.Plan, jobs []store.Inserted) view.Insert { return view.NewInsert(jobs) }
-		return insert(ctx, c, &insertion{key: in.Key, trace: in.trace(), body: in.Body.data, parse: parse, path: treedoc.Path}, respond)
+		request := &insertion{tenant: in.Tenant, key: in.Key, trace: in.trace(), body: in.Body.data, parse: parse, path: treedoc.Path}
+		return insert(ctx, c, request, respond)
 	}
 }
 
 func insertBatch(ctx context.Context, c *call, in *insertInput[listDocument]) (view.Inserts, error) {
-	request := &insertion{key: in.Key, trace: in.trace(), body: in.Body.data, parse: treedoc.PlanList, path: treedoc.ListPath}
+	request := &insertion{
+		tenant: in.Tenant, key: in.Key, trace: in.trace(), body: in.Body.data, parse: treedoc.PlanList, path: treedoc.ListPath,
+	}
 	return insert(ctx, c, request, view.NewInserts)
 }
 
 // insertion is a request to insert jobs.
 type insertion struct {
-	key   string // the Idempotency-Key, or empty
-	trace tracemeta.Trace
-	body  []byte
-	parse func([]byte) (*tree.Plan, error)
-	path  func(inPlan string) string // locates a job in the body
-	plan  *tree.Plan
+	tenant string
+	key    string // the Idempotency-Key, or empty
+	trace  tracemeta.Trace
+	body   []byte
+	parse  func([]byte) (*tree.Plan, error)
+	path   func(inPlan string) string // locates a job in the body
+	plan   *tree.Plan
 }
 
 // takePlan returns the plan, ready to be written, and forgets it, because the largest plan and its encoded response do not
@@ -133,6 +141,14 @@ func insert[Out any](ctx context.Context, c *call, in *insertion, respond func(*
 	if err := c.checkInsert(in.plan); err != nil {
 		return out, err
 	}
+	node, err := cluster.ByTenant(ctx, c.db, in.tenant)
+	if errors.Is(err, cluster.ErrTenant) {
+		err = invalidAt("query.tenant", err)
+	}
+	if err != nil {
+		return out, err
+	}
+	c.moveTo(node)
 	c.warnOfPlaintext(ctx)
 	queues := in.plan.Queues()
 	out, err = insertOnce(ctx, c, in, respond)
@@ -187,6 +203,10 @@ func insertOnce[Out any](ctx context.Context, c *call, in *insertion, respond fu
 		return out, err
 	}
 	key := strings.TrimSuffix(strings.TrimPrefix(in.key, `"`), `"`) // the standard's form is a quoted string
+
+	if c.ops.Node.Number != 0 { // each tenant has its own keys, whether or not they share a node
+		key = strconv.Quote(in.tenant) + key
+	}
 	request := idempotency.Request{Owner: c.owner(), Key: key, Content: content.Bytes()}
 	stored, replayed, err := idempotency.Do(ctx, c.db, request, func(tx store.Tx) ([]byte, error) {
 		out, err = write(func(plan *tree.Plan) ([]store.Inserted, error) { return c.store.InsertTx(ctx, tx, plan) })

@@ -23,7 +23,7 @@ func (s *server) logRoutes() {
 		Summary: "Set which attempts' logs a queue keeps",
 	}, keepQueueLogs)
 	register(s, operation{
-		ID: "saveLogs", Method: http.MethodPost, Path: "/workers/{worker}/logs", Roles: workers, Scoped: true,
+		ID: "saveLogs", Method: http.MethodPost, Path: "/workers/{worker}/logs", Nodes: allNodes, Roles: workers, Scoped: true,
 		Summary:     "Save the logs of attempts",
 		Description: "Each replaces the attempt's running log, before or after its outcome. Logs that the queue does not keep are dropped.",
 	}, saveLogs)
@@ -80,11 +80,11 @@ type saveLogsInput struct {
 }
 
 func saveLogs(ctx context.Context, c *call, in *saveLogsInput) (done, error) {
-	w, err := c.worker(ctx, in.WorkerPath)
+	w, err := c.worker(in.WorkerPath)
 	if err != nil {
 		return done{}, err
 	}
-	return done{}, joblog.SaveRemote(ctx, c.db, w.ID, w.Queues, view.List(in.Body.Logs, func(l sentLog) joblog.Entry {
+	return done{}, c.server.work.SaveLogs(ctx, w, view.List(in.Body.Logs, func(l sentLog) joblog.Entry {
 		return joblog.Entry{
 			Fence: jobsql.Fence{ID: l.ID, Seq: l.Claim}, Attempt: l.Attempt, Round: l.Round, Status: l.Status,
 			Log: joblog.Text{Head: l.Text, Omitted: l.Omitted, Tail: l.Tail},

@@ -1,9 +1,9 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"errors"
+	"net/http"
 	"strconv"
 	"strings"
 
@@ -38,7 +38,7 @@ func (c *call) place(ctx context.Context, op operation) error {
 	}
 	var id int64 // zero leads to the home node
 	if op.Nodes == nodeOfID {
-		text := cmp.Or(c.request.PathValue("id"), c.request.PathValue("worker"))
+		text := c.request.PathValue("id")
 		if text == "" {
 			return problemInvalid.errorf("%s does not span the nodes of a cluster; call it on a server that was started with --node", op.ID)
 		}
@@ -46,9 +46,27 @@ func (c *call) place(ctx context.Context, op operation) error {
 	}
 	node, err := cluster.ByID(ctx, c.db, id)
 	if err == nil {
-		*c = *c.on(c.ops.On(node))
+		c.moveTo(node)
 	}
 	return err
+}
+
+// moveTo points the call at a node.
+func (c *call) moveTo(node cluster.Node) {
+	if node.Number != 0 {
+		*c = *c.on(c.ops.On(node))
+		c.ops.OnWake = c.work().Wake
+	}
+}
+
+// withNode names the call's node in a problem that an outage may have caused.
+func (c *call) withNode(p *problem) *problem {
+	if c.ops.Node.Number == 0 || p.Status != http.StatusServiceUnavailable {
+		return p
+	}
+	named := *p
+	named.Detail = c.ops.Node.Wrap(p).Error()
+	return &named
 }
 
 // on returns the call for the node of a session.

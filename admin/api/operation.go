@@ -17,6 +17,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
+	"github.com/coppicehq/coppice/admin/api/internal/reach"
+	"github.com/coppicehq/coppice/admin/api/internal/work"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
 )
@@ -95,7 +97,7 @@ func register[I, O any](s *server, op operation, handle func(context.Context, *c
 			return partial, nil
 		}
 		if err != nil {
-			return nil, c.withLine(s.problemFor(ctx, op, err))
+			return nil, c.withNode(c.withLine(s.problemFor(ctx, op, err)))
 		}
 		return out.(*output), nil
 	})
@@ -124,6 +126,9 @@ func (s *server) serve(hctx huma.Context, op operation, next func(huma.Context))
 	r, w := humago.Unwrap(hctx)
 	if op.Roles == workers {
 		r = r.WithContext(pgdb.Urgent(r.Context()))
+	}
+	if op.Roles == workers && r.PathValue("worker") != "" {
+		r = r.WithContext(work.WorkerRequest(r.Context()))
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), s.config.Timeout)
 	defer cancel()
@@ -190,6 +195,9 @@ func (s *server) authenticate(r *http.Request) (Identity, error) {
 		return Identity{}, err
 	case errors.Is(err, ErrUnauthenticated):
 		return Identity{}, problemUnauthenticated.errorf("%v", err)
+	case isType[*reach.DownError](err): // the node's address is not for anonymous callers
+		s.credentialFaults.Failed(err)
+		return Identity{}, problemUnavailable.errorf("the credentials cannot be checked while the cluster's home node is down")
 	case store.IsBroken(err), store.IsPoolClosed(err), store.IsForbidden(err), store.IsServerAnswer(err), r.Context().Err() != nil:
 		s.credentialFaults.Failed(err)
 		return Identity{}, problemUnavailable.errorf("the credentials cannot be checked now")

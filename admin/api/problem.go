@@ -12,6 +12,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/validation"
 
+	"github.com/coppicehq/coppice/admin/api/internal/reach"
 	"github.com/coppicehq/coppice/admin/api/internal/work"
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine/schedule"
@@ -201,7 +202,7 @@ func (s *server) problemFor(ctx context.Context, op operation, err error) *probl
 		return t.errorf("%v", pgdb.ExplainEncoding(err))
 	}
 	switch {
-	case isType[*ops.DownError](err):
+	case isType[*ops.DownError](err), isType[*reach.DownError](err):
 		return problemUnavailable.errorf("%v", err)
 	case isType[*ops.ParentsError](err):
 		return problemHasChildren.errorf(`%v; set "below": true to include descendants`, err)

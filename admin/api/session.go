@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"sync"
 
+	"github.com/coppicehq/coppice/internal/store/cluster"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/view"
 )
 
@@ -19,16 +21,18 @@ type session struct {
 	Version string   `json:"version" doc:"The server's release."`
 
 	Encrypts   bool       `json:"encrypts" doc:"Whether the server encrypts args. An insert from SQL never does."`
+	Cluster    bool       `json:"cluster,omitempty" doc:"Whether it serves a cluster, where inserts need a tenant."`
 	CanSignOut bool       `json:"can_sign_out" doc:"Whether the caller has a session cookie."`
 	Databases  []Database `json:"databases" doc:"The schemas between which the console can switch. Each has its own credentials."`
 }
 
-func (c *call) session() session {
+func (c *call) session(ctx context.Context) session {
+	isCluster, _ := cluster.Is(ctx, pgdb.Of(c.server.config.Store)) // the rest needs no database
 	databases := append([]Database{}, c.server.config.Databases...)
 	roles := c.Role.ranked()
 	return session{
 		c.Actor, roles[0], roles, c.Queues, c.store.Schema(), view.NewBuild().Version,
-		c.db.Cipher().Encrypts(), hasSession(c.request), databases,
+		c.db.Cipher().Encrypts(), isCluster, hasSession(c.request), databases,
 	}
 }
 
@@ -36,7 +40,7 @@ func (s *server) sessionRoutes() {
 	register(s, operation{
 		ID: "getSession", Method: http.MethodGet, Path: "/session", Nodes: allNodes, Roles: everyone, Scoped: true,
 		Summary: "Show the caller's actor, role and queues",
-	}, func(_ context.Context, c *call, _ *struct{}) (session, error) { return c.session(), nil })
+	}, func(ctx context.Context, c *call, _ *struct{}) (session, error) { return c.session(ctx), nil })
 	s.signInRoutes()
 	document := sync.OnceValues(OpenAPI)
 	register(s, operation{

@@ -7,17 +7,16 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
 	"github.com/coppicehq/coppice/admin/api/internal/work"
+	"github.com/coppicehq/coppice/internal/store/cluster"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/lease"
 	"github.com/coppicehq/coppice/internal/store/lookup"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/remote"
-	"github.com/coppicehq/coppice/internal/store/retention"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -32,31 +31,31 @@ const (
 // workRoutes registers the routes of remote workers (docs/remote-workers.md).
 func (s *server) workRoutes() {
 	register(s, operation{
-		ID: "registerWorker", Method: http.MethodPost, Path: "/workers", Roles: workers, Scoped: true,
+		ID: "registerWorker", Method: http.MethodPost, Path: "/workers", Nodes: allNodes, Roles: workers, Scoped: true,
 		Summary:     "Register a remote worker",
 		Description: "The worker belongs to the caller's credentials. It must send heartbeats, or its jobs are rescued.",
 	}, registerWorker)
 	register(s, operation{
-		ID: "claimJobs", Method: http.MethodPost, Path: "/workers/{worker}/claim", Roles: workers, Scoped: true,
+		ID: "claimJobs", Method: http.MethodPost, Path: "/workers/{worker}/claim", Nodes: allNodes, Roles: workers, Scoped: true,
 		Waits: true, Payloads: true,
 		Summary:     "Claim jobs",
 		Description: "Until the response's cursor is sent back, claims return the same jobs again. Send one claim at a time.",
 	}, claimJobs)
 	register(s, operation{
-		ID: "startJobs", Method: http.MethodPost, Path: "/workers/{worker}/start", Roles: workers, Scoped: true,
+		ID: "startJobs", Method: http.MethodPost, Path: "/workers/{worker}/start", Nodes: allNodes, Roles: workers, Scoped: true,
 		Summary:     "Start jobs that have waited in a worker",
 		Description: "Required for jobs that were claimed as unstarted. The response omits jobs that were cancelled, held or paused since.",
 	}, startJobs)
 	register(s, operation{
-		ID: "sendHeartbeat", Method: http.MethodPost, Path: "/workers/{worker}/heartbeat", Roles: workers, Scoped: true,
+		ID: "sendHeartbeat", Method: http.MethodPost, Path: "/workers/{worker}/heartbeat", Nodes: allNodes, Roles: workers, Scoped: true,
 		Summary: "Renew a worker's lease", Description: "The response lists the jobs to interrupt.",
 	}, sendHeartbeat)
 	register(s, operation{
-		ID: "unregisterWorker", Method: http.MethodDelete, Path: "/workers/{worker}", Roles: workers, Scoped: true,
+		ID: "unregisterWorker", Method: http.MethodDelete, Path: "/workers/{worker}", Nodes: allNodes, Roles: workers, Scoped: true,
 		Summary: "Unregister a remote worker", Description: "Jobs that it still holds are released without using an attempt.",
 	}, unregisterWorker)
 	register(s, operation{
-		ID: "checkIdle", Method: http.MethodGet, Path: "/workers/{worker}/idle", Roles: workers, Scoped: true,
+		ID: "checkIdle", Method: http.MethodGet, Path: "/workers/{worker}/idle", Nodes: allNodes, Roles: workers, Scoped: true,
 		Summary:     "Check whether a worker has anything left to wait for",
 		Description: "It is not idle while jobs of its kinds are running, due or to be retried, or wait for such jobs of any kind.",
 	}, checkIdle)
@@ -66,44 +65,36 @@ func (s *server) workRoutes() {
 
 // checkMayWork refuses queues outside the caller's scope. It also refuses an admin while a queue is hidden, whose data could
 // be among the args or the children's results.
-func (c *call) checkMayWork(ctx context.Context, queues []string) error {
+func (c *call) checkMayWork(ctx context.Context, db *pgdb.DB, queues []string) error {
 	if err := c.checkQueues(queues...); err != nil || slices.Contains(c.Role.parts(), RoleWorker) {
 		return err
 	}
-	hidden, err := lookup.HiddenQueues(ctx, c.db)
+	hidden, err := lookup.HiddenQueues(ctx, db)
 	if len(hidden) > 0 {
 		return problemHidden.errorf("the queue %q is hidden, so only the role worker may run jobs", hidden[0])
 	}
 	return err
 }
 
-// worker returns the caller's worker with the name from its registration, or with this ID. Errors: [remote.ErrGone].
-func (c *call) worker(ctx context.Context, path param.WorkerPath) (*remote.Worker, error) {
-	number, suffix, hasSuffix := strings.Cut(path.Worker, "-")
-	id, err := strconv.ParseInt(number, 10, 64)
-	var createdAt int64
-	if err == nil && hasSuffix {
-		createdAt, err = strconv.ParseInt(suffix, 36, 64)
+// worker returns the worker with the name from its registration, or with this ID.
+func (c *call) worker(path param.WorkerPath) (work.Caller, error) {
+	name, err := work.ParseName(path.Worker)
+	return work.Caller{Name: name, Check: c.checkWorker}, invalidAt("path.worker", err)
+}
+
+// checkWorker refuses a worker that the caller may not use.
+func (c *call) checkWorker(ctx context.Context, db *pgdb.DB, w *remote.Worker) error {
+	if w.Owner != c.owner() {
+		return problemForbidden.errorf("worker %d was not registered with these credentials", w.ID)
 	}
-	if err != nil {
-		return nil, invalidAt("path.worker", errors.New(`expected the field "worker" of the response to POST /workers`))
-	}
-	ctx, cancel := context.WithTimeout(ctx, c.server.config.Timeout)
-	defer cancel()
-	w, err := remote.Get(ctx, c.db, tree.WorkerID(id), createdAt)
-	switch {
-	case err != nil:
-		return nil, err
-	case w.Owner != c.owner():
-		return nil, problemForbidden.errorf("worker %d was not registered with these credentials", id)
-	}
-	return w, c.checkMayWork(ctx, w.Queues)
+	return c.checkMayWork(ctx, db, w.Queues)
 }
 
 type registerWorkerRequest struct {
 	Queues         []string       `json:"queues,omitempty" maxItems:"100" doc:"Where to claim; by default, the queue default."`
 	Kinds          []string       `json:"kinds,omitempty" maxItems:"1000" doc:"The kinds that it has a handler for."`
 	FinalizerKinds []string       `json:"finalizer_kinds,omitempty" maxItems:"1000" doc:"The kinds that it has a finalizer for."`
+	Nodes          []int          `json:"nodes,omitempty" maxItems:"511" doc:"The nodes of a cluster to serve; by default, all."`
 	Lease          param.Quantity `json:"lease,omitempty" doc:"How long it may go without a heartbeat: from 1s to 1h, by default 30s."`
 	Name           string         `json:"name,omitempty" doc:"For operators; by default, the caller's name."`
 	Host           string         `json:"host,omitempty" doc:"For operators."`
@@ -141,18 +132,16 @@ func (r *registerWorkerRequest) info(actor string) (info lease.WorkerInfo, err e
 
 func registerWorker(ctx context.Context, c *call, in *struct{ Body registerWorkerRequest }) (view.Registration, error) {
 	info, err := in.Body.info(c.Actor)
-	if err == nil {
-		err = c.checkMayWork(ctx, info.Queues)
-	}
 	if err != nil {
 		return view.Registration{}, err
 	}
-	if _, err := retention.EnsurePartitions(ctx, c.db); err != nil { // the role may not be allowed to create tables
-		c.server.config.Logger.WarnContext(ctx, "cannot create history partitions; finished jobs go to the default partition", "error", err)
+	w := work.Caller{Name: work.Name{Nodes: pgdb.Union(nil, in.Body.Nodes)}, Check: c.checkWorker}
+	name, err := c.server.work.Register(ctx, w, info, c.owner())
+	if errors.Is(err, cluster.ErrNoNode) || errors.Is(err, work.ErrNoCluster) {
+		err = invalidAt("body.nodes", err)
 	}
-	id, createdAt, err := remote.Register(ctx, c.db, info, c.owner())
 	return view.Registration{
-		ID: id, Worker: fmt.Sprintf("%d-%s", id, strconv.FormatInt(createdAt, 36)),
+		ID: name.ID, Worker: name.String(),
 		Lease: info.Lease.Seconds(), HeartbeatInterval: work.HeartbeatInterval(info.Lease).Seconds(),
 	}, err
 }
@@ -177,7 +166,7 @@ func claimJobs(ctx context.Context, c *call, in *claimInput) (view.Claimed, erro
 	case c.server.config.Context.Err() != nil:
 		return view.Claimed{}, problemShuttingDown.errorf("this server is shutting down; repeat the request on another")
 	}
-	w, err := c.worker(ctx, in.WorkerPath)
+	w, err := c.worker(in.WorkerPath)
 	if err != nil {
 		return view.Claimed{}, err
 	}
@@ -185,7 +174,7 @@ func claimJobs(ctx context.Context, c *call, in *claimInput) (view.Claimed, erro
 		Cursor: in.Body.Cursor, Limit: min(*cmp.Or(in.Body.Limit, new(1)), work.MaxBatch),
 		Wait: c.allowWait(min(max(wait, 0), work.MaxWait)), DeferStart: in.DeferStart,
 		StillAllowed: func(ctx context.Context) bool {
-			return c.server.stillAuthenticated(ctx, c.request, c.Identity) && c.checkMayWork(ctx, w.Queues) == nil
+			return c.server.stillAuthenticated(ctx, c.request, c.Identity)
 		},
 	})
 }
@@ -215,16 +204,11 @@ type startJobsInput struct {
 }
 
 func startJobs(ctx context.Context, c *call, in *startJobsInput) (view.Started, error) {
-	w, err := c.worker(ctx, in.WorkerPath)
+	w, err := c.worker(in.WorkerPath)
 	if err != nil {
 		return view.Started{}, err
 	}
-	started, err := remote.Start(ctx, c.db, w.ID, fencesOf(in.Body.Jobs))
-	out := view.Started{Started: make([]view.ClaimRef, len(started))}
-	for i, f := range started {
-		out.Started[i] = view.ClaimRef{ID: f.ID, Claim: f.Seq}
-	}
-	return out, err
+	return c.server.work.Start(ctx, w, fencesOf(in.Body.Jobs))
 }
 
 func fencesOf(jobs []view.ClaimRef) []jobsql.Fence {
@@ -247,7 +231,7 @@ type heartbeatInput struct {
 }
 
 func sendHeartbeat(ctx context.Context, c *call, in *heartbeatInput) (view.Heartbeat, error) {
-	w, err := c.worker(ctx, in.WorkerPath)
+	w, err := c.worker(in.WorkerPath)
 	if err != nil {
 		return view.Heartbeat{}, err
 	}
@@ -268,7 +252,7 @@ func checkIdle(ctx context.Context, c *call, in *idleInput) (view.Idleness, erro
 	if err != nil {
 		return view.Idleness{}, invalidAt("query.due_within", err)
 	}
-	w, err := c.worker(ctx, in.WorkerPath)
+	w, err := c.worker(in.WorkerPath)
 	if err != nil {
 		return view.Idleness{}, err
 	}
@@ -279,11 +263,8 @@ func checkIdle(ctx context.Context, c *call, in *idleInput) (view.Idleness, erro
 type done struct{}
 
 func unregisterWorker(ctx context.Context, c *call, in *param.WorkerPath) (done, error) {
-	w, err := c.worker(ctx, *in)
-	switch {
-	case errors.Is(err, remote.ErrGone):
-		return done{}, nil
-	case err != nil:
+	w, err := c.worker(*in)
+	if err != nil {
 		return done{}, err
 	}
 	return done{}, c.server.work.Unregister(ctx, w)

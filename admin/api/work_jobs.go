@@ -28,7 +28,7 @@ import (
 // workJobRoutes registers what a remote worker does with the jobs that it has claimed.
 func (s *server) workJobRoutes() {
 	register(s, operation{
-		ID: "settleJobs", Method: http.MethodPost, Path: "/workers/{worker}/settle", Roles: workers, Scoped: true,
+		ID: "settleJobs", Method: http.MethodPost, Path: "/workers/{worker}/settle", Nodes: allNodes, Roles: workers, Scoped: true,
 		OwnValidation: true, Payloads: true,
 		Summary:     "Record the outcomes of attempts",
 		Description: "Each outcome gets a status, and none fails the others. If all claims are stale, the HTTP status is 409.",
@@ -185,16 +185,14 @@ func settleJobs(ctx context.Context, c *call, in *settleInput) (out view.Settled
 	if err != nil {
 		return out, err
 	}
-	switch w, err := c.worker(ctx, in.WorkerPath); {
-	case errors.Is(err, remote.ErrGone):
-		out.Outcomes = work.Refuse(reports)
-	case err != nil:
+	w, err := c.worker(in.WorkerPath)
+	if err != nil {
 		return out, err
-	default:
-		out.Outcomes, err = c.server.work.Settle(ctx, w, reports, c.checkInsert)
-		if c.allowWait(0); err != nil { // large fan-outs may have outlasted the deadline
-			return out, err
-		}
+	}
+	out.Outcomes, err = c.server.work.Settle(ctx, w, reports, c.checkInsert)
+	c.allowWait(0) // large fan-outs may have outlasted the deadline
+	if err != nil {
+		return out, err
 	}
 	if slices.ContainsFunc(out.Outcomes, func(o view.SettledJob) bool { return o.Status != work.Stale }) {
 		return out, nil
@@ -204,9 +202,16 @@ func settleJobs(ctx context.Context, c *call, in *settleInput) (out view.Settled
 	return out, p
 }
 
-// holder is worker for a request about one claim, which a worker that is gone does not hold.
+// work returns the service of the call's node.
+func (c *call) work() *work.Service { return c.server.work.On(c.ops.Node) }
+
+// holder returns the worker's row for a request about one claim, which a worker that is gone does not hold.
 func (c *call) holder(ctx context.Context, path param.WorkerPath) (*remote.Worker, error) {
-	w, err := c.worker(ctx, path)
+	caller, err := c.worker(path)
+	if err != nil {
+		return nil, err
+	}
+	w, err := c.work().Worker(ctx, caller)
 	if errors.Is(err, remote.ErrGone) {
 		err = work.ErrStale
 	}
@@ -247,7 +252,7 @@ func saveProgress(ctx context.Context, c *call, in *progressInput) (done, error)
 	if err != nil {
 		return done{}, err
 	}
-	return done{}, c.server.work.SaveProgress(ctx, w, jobsql.Fence{ID: in.ID, Seq: *body.Claim}, body.Progress, checkpoint)
+	return done{}, c.work().SaveProgress(ctx, w, jobsql.Fence{ID: in.ID, Seq: *body.Claim}, body.Progress, checkpoint)
 }
 
 type claimChildrenInput struct {
@@ -269,7 +274,7 @@ func listClaimResults(ctx context.Context, c *call, in *claimChildrenInput) (vie
 	if err != nil {
 		return view.ChildResults{}, err
 	}
-	page, err := c.server.work.Results(ctx, w, in.page())
+	page, err := c.work().Results(ctx, w, in.page())
 	return page, explainUndecrypted(in.ID, err)
 }
 
@@ -285,7 +290,7 @@ func listClaimDeadChildren(ctx context.Context, c *call, in *claimChildrenInput)
 	if err != nil {
 		return view.DeadChildren{}, err
 	}
-	return c.server.work.DeadChildren(ctx, w, in.page())
+	return c.work().DeadChildren(ctx, w, in.page())
 }
 
 type claimInputsInput struct {
@@ -300,6 +305,6 @@ func listClaimInputs(ctx context.Context, c *call, in *claimInputsInput) (view.C
 	if err != nil {
 		return view.ChildResults{}, err
 	}
-	page, err := c.server.work.Inputs(ctx, w, jobsql.Fence{ID: in.ID, Seq: in.Claim}, in.After)
+	page, err := c.work().Inputs(ctx, w, jobsql.Fence{ID: in.ID, Seq: in.Claim}, in.After)
 	return page, explainUndecrypted(in.ID, err)
 }

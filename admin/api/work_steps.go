@@ -45,7 +45,7 @@ func beginStep(ctx context.Context, c *call, in *stepInput[beginStepRequest]) (v
 	if err != nil {
 		return view.StepStart{}, err
 	}
-	start, err := c.server.work.BeginStep(ctx, w, jobsql.Fence{ID: in.ID, Seq: in.Body.Claim}, in.Body.Name)
+	start, err := c.work().BeginStep(ctx, w, jobsql.Fence{ID: in.ID, Seq: in.Body.Claim}, in.Body.Name)
 	return start, explainUndecrypted(in.ID, err)
 }
 
@@ -77,5 +77,5 @@ func endStep(ctx context.Context, c *call, in *stepInput[rawBody[endStepRequest]
 	if err != nil {
 		return done{}, err
 	}
-	return done{}, c.server.work.EndStep(ctx, w, jobsql.Fence{ID: in.ID, Seq: *body.Claim}, body.Name, *body.Done, result)
+	return done{}, c.work().EndStep(ctx, w, jobsql.Fence{ID: in.ID, Seq: *body.Claim}, body.Name, *body.Done, result)
 }

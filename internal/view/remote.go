@@ -69,6 +69,8 @@ type Heartbeat struct {
 	Cancel []StoppingJob `json:"cancel,omitempty"` // to be settled afterwards
 	Lost   []ClaimRef    `json:"lost,omitempty"`   // no longer the worker's
 
+	Unrenewed []ClaimRef `json:"unrenewed,omitempty"` // their node of a cluster did not answer, so their lease runs out
+
 	Warnings []string `json:"warnings,omitempty"` // for the worker's log, each once
 }
 

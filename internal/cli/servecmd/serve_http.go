@@ -89,9 +89,9 @@ func (s *Server) Run(ctx context.Context) error {
 		}
 	})
 	for _, site := range s.Sites {
-		background.Go(func() { continueBulks(ctx, site, logger) })
+		background.Go(func() { site.onNodes(ctx, logger, continueBulks) })
 		if !s.noReaper {
-			background.Go(func() { reapForRemoteWorkers(ctx, site, s.App.Archiver, logger) })
+			background.Go(func() { site.onNodes(ctx, logger, s.reapForRemoteWorkers) })
 		}
 	}
 	select {

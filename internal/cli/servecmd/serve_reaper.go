@@ -17,8 +17,8 @@ const remoteCheckInterval = time.Second
 
 // reapForRemoteWorkers runs a reaper from when the site has a remote worker until ctx ends, since there may be no Go program
 // to run one. With an archiver it needs no such worker, since it may be the only reaper that has one.
-func reapForRemoteWorkers(ctx context.Context, site *Site, archiver reaper.Archiver, logger *slog.Logger) {
-	db := pgdb.Of(site.Store)
+func (s *Server) reapForRemoteWorkers(ctx context.Context, site *Site, logger *slog.Logger) {
+	db, archiver := pgdb.Of(site.Store), s.App.Archiver
 	for {
 		query, cancel := context.WithTimeout(ctx, headerTimeout)
 		found, _ := remote.Any(query, db) // requests report a database that is unavailable

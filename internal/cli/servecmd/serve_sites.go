@@ -5,11 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"regexp"
 	"strings"
 
 	"github.com/coppicehq/coppice/admin/api"
 	"github.com/coppicehq/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/store/cluster"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/migrations"
 	"github.com/coppicehq/coppice/store"
 )
@@ -96,7 +99,7 @@ func (s *Server) connectSites(ctx context.Context) error {
 			site.DB.Pool, err = app.ConnectPool(ctx, site.url, true)
 		}
 		if err == nil {
-			site.Store, err = site.DB.Store(ctx)
+			site.Store, err = site.DB.StoreOfAll(ctx)
 		}
 		if err != nil && site.path != "" {
 			if hinted, ok := errors.AsType[*app.DatabaseError](err); ok {
@@ -111,9 +114,26 @@ func (s *Server) connectSites(ctx context.Context) error {
 	return nil
 }
 
-// closeSites closes the pools of the added databases. [app.App.Execute] closes the first.
+// onNodes calls run for the site on a single server, or on each node of its cluster, until ctx ends or the node leaves.
+func (site *Site) onNodes(ctx context.Context, logger *slog.Logger, run func(context.Context, *Site, *slog.Logger)) {
+	err := cluster.Follow(ctx, pgdb.Of(site.Store), func(cluster.Node) bool { return true }, func(ctx context.Context, node cluster.Node) {
+		on, logger := *site, logger
+		if node.Number != 0 {
+			on.Store, logger = pgdb.With(site.Store, node.DB), logger.With("node", node.Number)
+		}
+		run(ctx, &on, logger)
+	})
+	if err != nil && ctx.Err() == nil {
+		logger.ErrorContext(ctx, "cannot start background work", "database", site.Name, "error", err)
+	}
+}
+
+// closeSites closes the pools of the added databases and of nodes. [app.App.Execute] closes the first.
 func (s *Server) closeSites() {
 	for _, site := range s.Sites {
+		if site.Store != nil {
+			cluster.Close(pgdb.Of(site.Store))
+		}
 		if site.url != "" && site.DB != nil && site.DB.Pool != nil {
 			site.DB.Pool.Close()
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/store/cluster"
 	"github.com/coppicehq/coppice/internal/store/lookup"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
@@ -70,7 +71,7 @@ Roles, which can be joined with commas:
 			if err := identity.Check(); err != nil {
 				return app.Usage(cmd, "%s", app.Unprefixed(err))
 			}
-			st, err := a.Open(cmd.Context())
+			st, err := a.OpenNode(cmd.Context(), cluster.Home)
 			if err != nil {
 				return err
 			}
@@ -90,6 +91,17 @@ Roles, which can be joined with commas:
 	cmd.Flags().StringVar(&expires, "expires", "never", "time until the token expires, e.g. 12h or 90d")
 	a.AddAuditFlags(cmd)
 	return cmd
+}
+
+// withHome is [app.App.WithStore] for the node that has the tokens.
+func withHome(a *app.App, run func(*cobra.Command, *store.Store, []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		st, err := a.OpenNode(cmd.Context(), cluster.Home)
+		if err != nil {
+			return err
+		}
+		return run(cmd, st, args)
+	}
 }
 
 // parseRole parses a role, or several that are joined with commas.
@@ -115,7 +127,7 @@ func tokenList(a *app.App) *cobra.Command {
 		Long:    `List the active tokens, without their secrets.`,
 		Example: "  coppice token list\n  coppice token list --all --json",
 		Args:    app.Operands(),
-		RunE: a.WithStore(func(cmd *cobra.Command, st *store.Store, _ []string) error {
+		RunE: withHome(a, func(cmd *cobra.Command, st *store.Store, _ []string) error {
 			tokens, err := api.NewTokens(st).List(cmd.Context(), all)
 			if err != nil {
 				return err
@@ -152,7 +164,7 @@ Its next request is refused on every server, also from a browser that signed in 
 streams end within about five seconds. A revocation cannot be undone.`,
 		Example: "  coppice token revoke 3\n  coppice token revoke alice --why \"left the team\"",
 		Args:    app.Operands("ID|NAME"),
-		RunE: a.WithStore(func(cmd *cobra.Command, st *store.Store, args []string) error {
+		RunE: withHome(a, func(cmd *cobra.Command, st *store.Store, args []string) error {
 			tokens := api.NewTokens(st)
 			all, err := tokens.List(cmd.Context(), true)
 			if err != nil {

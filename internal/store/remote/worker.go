@@ -2,6 +2,7 @@
 // repeated request is safe. The protocol is described in docs/internals/remote.md.
 //
 //   - worker.go: registering and reading a worker
+//   - nodes.go: its rows on the other nodes of a cluster
 //   - claims.go: the record of its last claim
 //   - settled.go: what became of a claim that it no longer holds
 package remote

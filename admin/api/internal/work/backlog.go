@@ -16,9 +16,9 @@ import (
 // scanShare limits the scans of a queue by heartbeats to about 1/scanShare of the time. An old snapshot makes them slow.
 const scanShare = 50
 
-// Idle reports whether a worker has nothing left to run or wait for. Delayed and snoozed jobs count if they are due within the
+// idle reports whether a worker has nothing left to run or wait for. Delayed and snoozed jobs count if they are due within the
 // horizon. Errors: [ErrLeaseExpired].
-func (s *Service) Idle(ctx context.Context, w *remote.Worker, horizon time.Duration) (out view.Idleness, err error) {
+func (s *Service) idle(ctx context.Context, w *remote.Worker, horizon time.Duration) (out view.Idleness, err error) {
 	switch {
 	case w.Expired: // its handlers would not count
 		return out, ErrLeaseExpired

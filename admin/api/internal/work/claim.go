@@ -15,7 +15,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/remote"
 	"github.com/coppicehq/coppice/internal/store/settle"
-	"github.com/coppicehq/coppice/internal/util/backoff"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -56,132 +55,30 @@ func (s *Service) setHints(queue string, hints queueHints) {
 	s.queues[queue] = hints
 }
 
-// poll is a claim request in progress.
+// poll is one pass of a claim request over one node.
 type poll struct {
 	*Service
-	worker *remote.Worker
-	cursor string // of the last claim that the worker has received or no longer holds
-	limit  int
+	worker   *remote.Worker
+	cursor   string // of the last claim that the worker has received or no longer holds
+	limit    int
+	interval time.Duration // between polls
 
-	deferStart bool
+	deferStart    bool
+	shared        bool // the worker also serves other nodes
+	busyElsewhere bool // and a job that is to run alone must wait for its jobs there
 
-	again    bool          // look at all queues again without waiting for a wake-up
-	advanced bool          // the last pass completed groups or released jobs, so the next need not back off
-	due      time.Duration // until a job may be due; negative: unknown
-}
-
-// ClaimRequest is the content of a claim.
-type ClaimRequest struct {
-	Cursor string        // of the last response that the worker received
-	Limit  int           // how many jobs it can start
-	Wait   time.Duration // how long to wait for one
-
-	// DeferStart means that the worker reports the start of the jobs that a crash would dead-letter.
-	DeferStart bool
-	// StillAllowed reports whether the caller may have jobs that were found after a wait.
-	StillAllowed func(context.Context) bool
-}
-
-// Claim returns the jobs of the worker's last claim unless the cursor acknowledges it, and otherwise new ones. It waits for
-// them without a connection, until the wait is over, ctx ends or the server shuts down. Errors: [remote.ErrGone],
-// [ErrLeaseExpired].
-func (s *Service) Claim(ctx context.Context, w *remote.Worker, r ClaimRequest) (view.Claimed, error) {
-	p := &poll{Service: s, worker: w, cursor: r.Cursor, limit: r.Limit, deferStart: r.DeferStart}
-	waiter := new(waiter)
-	if r.Wait > 0 {
-		waiter = s.wakeups.add(w.Queues) // before the first pass, so that no insert is missed
-		defer s.wakeups.remove(waiter)
-	}
-	end, interval := time.Now().Add(r.Wait), max(s.PollInterval, time.Duration(len(w.Queues))*pollPerQueue)
-	var pollAt time.Time
-	for passes, hurried := 0, 0; ; passes++ {
-		queues := s.wakeups.take(waiter)
-		if !time.Now().Before(pollAt) {
-			queues, pollAt = w.Queues, time.Now().Add(interval)
-		}
-		received := p.cursor
-		jobs, err := p.pass(ctx, queues, passes > 0)
-		if errors.Is(err, errDraining) {
-			p.cursor, p.due, err = received, claim.ReservedPoll, nil
-		}
-		if err == nil && len(jobs) > 0 && passes > 0 {
-			return p.respondIfAllowed(ctx, jobs, r)
-		}
-		if err != nil || len(jobs) > 0 {
-			return view.Claimed{Cursor: p.cursor, Jobs: jobs}, err
-		}
-		if p.advanced && time.Since(end) < s.PollInterval {
-			hurried = 0
-		}
-		if p.again {
-			p.dueIn(backoff.Delay(minRetryDelay, maxRetryDelay, hurried))
-			hurried++
-		} else {
-			hurried = 0
-		}
-		if at := time.Now().Add(p.due); p.due >= 0 && at.Before(pollAt) {
-			pollAt = at
-		}
-		// Even without a wait, report an empty queue only if it is.
-		if !p.sleep(ctx, waiter, pollAt, end, p.again && hurried < maxPasses) {
-			return view.Claimed{Cursor: p.cursor, Jobs: []view.ClaimedJob{}}, nil
-		}
-	}
-}
-
-// respondIfAllowed returns the jobs, unless the caller has lost its rights during the wait. Its next request learns why.
-func (p *poll) respondIfAllowed(request context.Context, jobs []view.ClaimedJob, r ClaimRequest) (view.Claimed, error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(request), p.timeout)
-	defer cancel()
-	if r.StillAllowed(ctx) {
-		return view.Claimed{Cursor: p.cursor, Jobs: jobs}, nil
-	}
-	var err error
-	if p.cursor != p.worker.Cursor { // else they are being sent again, and may be running
-		err = p.release(ctx, p.worker, pgdb.Column(jobs, func(j view.ClaimedJob) jobsql.Fence { return jobsql.Fence{ID: j.ID, Seq: j.Claim} }))
-	}
-	return view.Claimed{Cursor: r.Cursor, Jobs: []view.ClaimedJob{}}, err
-}
-
-// sleep waits for a wake-up or until pollAt, and reports whether to search again. Unless insist is set, it gives up at end.
-func (p *poll) sleep(ctx context.Context, waiter *waiter, pollAt, end time.Time, insist bool) bool {
-	p.sleeping.Add(1)
-	defer p.sleeping.Add(-1)
-	signal := waiter.signal
-	if insist {
-		signal = nil
-	} else if end.Before(pollAt) {
-		pollAt = end
-	}
-	select {
-	case <-signal:
-	case <-time.After(time.Until(pollAt)):
-	case <-ctx.Done():
-		return false
-	case <-p.life.Done():
-		return false
-	}
-	return insist || time.Now().Before(end)
-}
-
-func (p *poll) dueIn(d time.Duration) {
-	if d >= 0 && (p.due < 0 || d < p.due) {
-		p.due = d
-	}
+	outlook
+	reserved bool // the worker must claim nothing
+	jobs     []view.ClaimedJob
 }
 
 // pass looks for jobs once, in the given queues.
-func (p *poll) pass(request context.Context, queues []string, reread bool) (_ []view.ClaimedJob, err error) {
+func (p *poll) pass(request context.Context, queues []string) (_ []view.ClaimedJob, err error) {
 	// Cancelling a statement would close its connection, so one that has started may finish.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(request), p.timeout)
 	defer cancel()
 	defer func() { p.db.ResetAfterTimeout(err) }()
-	p.again, p.advanced, p.due = false, false, -1
-	if reread {
-		if p.worker, err = remote.Get(ctx, p.db, p.worker.ID, p.worker.CreatedAt); err != nil {
-			return nil, err
-		}
-	}
+	p.due = -1
 	w := p.worker
 	switch {
 	case w.Expired:
@@ -189,13 +86,18 @@ func (p *poll) pass(request context.Context, queues []string, reread bool) (_ []
 	case w.Stopping, request.Err() != nil:
 		return nil, nil
 	case w.Cursor != p.cursor && w.Unacked:
+		if p.shared { // other nodes may have filled its slots since, so the jobs wait until they fit or are abandoned
+			if last, err := remote.AbandonIfOld(ctx, p.db, w); err != nil || !last.Abandoned && !w.Reserved && len(last.Jobs) > p.limit {
+				return nil, err
+			}
+		}
 		if jobs, err := p.resend(ctx); err != nil || len(jobs) > 0 {
 			return jobs, err
 		}
 	}
 	p.cursor = w.Cursor
 	if w.Reserved {
-		if reserved, err := claim.StillReserved(ctx, p.db, w.ID); err != nil || reserved {
+		if p.reserved, err = claim.StillReserved(ctx, p.db, w.ID); err != nil || p.reserved {
 			p.dueIn(claim.ReservedPoll)
 			return nil, err
 		}
@@ -248,6 +150,9 @@ func (p *poll) resend(ctx context.Context) ([]view.ClaimedJob, error) {
 	if err != nil {
 		return nil, err
 	}
+	if p.busyElsewhere && len(jobs) > 0 {
+		return nil, errDraining
+	}
 	p.cursor = w.Cursor
 	return p.prepare(ctx, jobs)
 }
@@ -263,7 +168,7 @@ func (p *poll) claimFrom(ctx context.Context, queue string) (*claim.Result, stri
 		if hints.limit > 0 {
 			r.Limit, r.MaxRows = min(r.Limit, hints.limit), hints.limit
 		}
-		r.Ranges = p.drains.ranges(&r, p.PollInterval)
+		r.Ranges = p.drains.ranges(&r, p.interval)
 		got, cursor, err := remote.Claim(ctx, p.db, w, &r, MaxResponseBytes)
 		tooLarge, isTooLarge := errors.AsType[*remote.TooLargeError](err)
 		switch {

@@ -33,8 +33,8 @@ type Beat struct {
 	Stopping bool
 }
 
-// Heartbeat renews a worker's lease, and returns the jobs that it must stop. Errors: [remote.ErrGone].
-func (s *Service) Heartbeat(ctx context.Context, w *remote.Worker, beat Beat) (out view.Heartbeat, err error) {
+// heartbeat renews a worker's lease, and returns the jobs that it must stop. Errors: [remote.ErrGone].
+func (s *Service) heartbeat(ctx context.Context, w *remote.Worker, beat Beat) (out view.Heartbeat, err error) {
 	stopping := beat.Stopping || w.Stopping // a delayed heartbeat must not undo it
 	if alive, err := lease.Heartbeat(ctx, s.db, w.ID, w.CreatedAt, w.Lease, stopping); err != nil || !alive {
 		return out, cmp.Or(err, remote.ErrGone)
@@ -132,8 +132,8 @@ func (s *Service) release(ctx context.Context, w *remote.Worker, fences []jobsql
 	return nil
 }
 
-// Unregister releases the jobs that a worker holds, and removes it.
-func (s *Service) Unregister(ctx context.Context, w *remote.Worker) error {
+// unregister releases the jobs that a worker holds, and removes it.
+func (s *Service) unregister(ctx context.Context, w *remote.Worker) error {
 	if err := remote.Stop(ctx, s.db, w.ID); err != nil {
 		return err
 	}

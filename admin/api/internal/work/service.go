@@ -1,7 +1,10 @@
 // Package work is the server's side of remote workers (docs/internals/remote.md). Package api has the routes, and checks
 // who may use a worker.
 //
-//   - claim.go: the long poll
+//   - router.go and requests.go: dividing requests among the nodes of a cluster, or passing them to a single server
+//   - name.go: the names and cursors that workers send back
+//   - tokens.go: the tokens of workers while the home node is down
+//   - search.go and claim.go: the long poll, and its passes over one node
 //   - drains.go: where the claims of a long backlog continue
 //   - wakeups.go: waking the claims that wait
 //   - heartbeat.go: leases, requests to stop, and unregistering
@@ -45,18 +48,16 @@ var (
 	ErrLeaseExpired = errors.New("the worker's lease has expired; send a heartbeat first")
 )
 
-// Service handles the requests of remote workers. What it keeps in memory only saves time or counts statistics.
+// Service handles the requests of remote workers on one node. What it keeps in memory only saves time or counts statistics.
 type Service struct {
-	// PollInterval is how often a waiting claim looks for jobs without a wake-up.
-	PollInterval time.Duration
-
-	life    context.Context //nolint:containedctx // bounds the listener and waiting claims
+	life    context.Context //nolint:containedctx // bounds the listener
 	db      *pgdb.DB
+	logger  *slog.Logger
 	timeout time.Duration // of one step of a request
 	wakeups *wakeups
 	drains  drains
 
-	unclaimable, rejected, unwrittenStats *faultlog.Log
+	unclaimable, rejected, unwrittenStats, skipped *faultlog.Log
 
 	mu       sync.Mutex // protects following fields
 	queues   map[string]queueHints
@@ -64,19 +65,17 @@ type Service struct {
 
 	lockedAt atomic.Pointer[time.Time] // when a settle last found a locked job
 
-	sleeping atomic.Int64
-
 	stats        stats.Counter
 	statsPending atomic.Bool
 	flushing     sync.Mutex
 }
 
-// New returns a service, which ends its background work with life. It performs no I/O.
-func New(life context.Context, db *pgdb.DB, logger *slog.Logger, timeout time.Duration) *Service {
+func newService(life context.Context, db *pgdb.DB, logger *slog.Logger, timeout time.Duration) *Service {
 	return &Service{
-		PollInterval: time.Second, life: life, db: db, timeout: timeout, wakeups: newWakeups(life, db, logger),
+		life: life, db: db, logger: logger, timeout: timeout, wakeups: newWakeups(life, db, logger),
 		queues: map[string]queueHints{}, nextScan: map[string]time.Time{}, stats: stats.Counter{Clock: time.Now},
 		unclaimable: faultlog.New(logger, slog.LevelError, "jobs cannot be claimed or read, and are skipped; run coppice doctor", ""),
+		skipped:     faultlog.New(logger, slog.LevelWarn, "remote workers cannot use this node", ""),
 		rejected:    faultlog.New(logger, slog.LevelError, "the database rejects an outcome; run coppice doctor", ""),
 		unwrittenStats: faultlog.Once(logger, slog.LevelWarn,
 			"could not write statistics; jobs are not affected", "statistics are written again"),
@@ -85,9 +84,6 @@ func New(life context.Context, db *pgdb.DB, logger *slog.Logger, timeout time.Du
 
 // Wake wakes the claims that wait on this server for the queues.
 func (s *Service) Wake(queues []string) { s.wakeups.wake(queues...) }
-
-// Sleeping returns how many claims are waiting between two searches.
-func (s *Service) Sleeping() int { return int(s.sleeping.Load()) }
 
 // followUp continues the cancellations that a commit has started, and wakes workers and waiters everywhere.
 func (s *Service) followUp(ctx context.Context, woken []string, ended, closing []tree.ID) {

@@ -83,9 +83,9 @@ type settlement struct {
 	checkFanOut func(*tree.Plan) error
 }
 
-// Settle records reports, and returns the status of each. checkFanOut may refuse children. After an error, some reports may
+// settle records reports, and returns the status of each. checkFanOut may refuse children. After an error, some reports may
 // have been recorded. It finishes even if the client goes away.
-func (s *Service) Settle(
+func (s *Service) settle(
 	request context.Context, w *remote.Worker, reports []Report, checkFanOut func(*tree.Plan) error,
 ) ([]view.SettledJob, error) {
 	request = context.WithoutCancel(request)
@@ -95,7 +95,7 @@ func (s *Service) Settle(
 	if err != nil {
 		return nil, err
 	}
-	t := &settlement{writer: s.newWriter(w), reports: reports, jobs: jobs, responses: Refuse(reports), checkFanOut: checkFanOut}
+	t := &settlement{writer: s.newWriter(w), reports: reports, jobs: jobs, responses: refuseAll(reports), checkFanOut: checkFanOut}
 	defer t.finish(request)
 	outcomes, fanOuts := make([]settle.Outcome, 0, len(reports)), []int{}
 	seen := make(map[tree.ID]bool, len(reports))
@@ -129,8 +129,8 @@ func (s *Service) Settle(
 	return t.responses, t.explainUnwritten(ctx)
 }
 
-// Refuse returns the responses for a worker that holds none of the claims.
-func Refuse(reports []Report) []view.SettledJob {
+// refuseAll returns the responses for a worker that holds none of the claims.
+func refuseAll(reports []Report) []view.SettledJob {
 	responses := make([]view.SettledJob, len(reports))
 	for i := range reports {
 		r := &reports[i]

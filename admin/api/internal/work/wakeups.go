@@ -50,8 +50,8 @@ func newWakeups(life context.Context, db *pgdb.DB, logger *slog.Logger) *wakeups
 }
 
 // add registers a waiter, which must be removed.
-func (u *wakeups) add(queues []string) *waiter {
-	w := &waiter{queues: queues, signal: make(chan struct{}, 1), woken: map[string]bool{}}
+func (u *wakeups) add(queues []string, signal chan struct{}) *waiter {
+	w := &waiter{queues: queues, signal: signal, woken: map[string]bool{}}
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for _, queue := range queues {
