@@ -7,6 +7,7 @@ import (
 	"runtime/debug"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/internal/holding"
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/tree"
@@ -18,11 +19,11 @@ type jobAttempt struct {
 	handler  *handler
 	fetcher  *fetcher // of the job's queue
 	info     *JobInfo
-	result   []byte        // JSON; nil: none
-	skipped  string        // why its guard or handler skipped the job; "": not skipped
-	declined disposition   // claimRelease if the handler was not allowed to start
-	delay    time.Duration // for the release of a declined job
-	err      error         // what the handler returned
+	result   []byte              // JSON; nil: none
+	skipped  string              // why its guard or handler skipped the job; "": not skipped
+	declined holding.Disposition // holding.Release if the handler was not allowed to start
+	delay    time.Duration       // for the release of a declined job
+	err      error               // what the handler returned
 	panicked bool
 	stack    string
 	inFlight string        // once-only steps in progress when the attempt ended; "": none

@@ -123,8 +123,5 @@ func AgeBatch(ctx context.Context, d time.Duration) {
 
 // MustRelease reports whether the worker has learned that a job that it holds is on hold.
 func (w *Worker) MustRelease(id tree.ID) bool {
-	held := w.env.held
-	held.mu.Lock()
-	defer held.mu.Unlock()
-	return held.jobs[id].release
+	return w.env.held.MustRelease(id)
 }

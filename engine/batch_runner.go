@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/engine/internal/circuit"
 	"github.com/coppicehq/coppice/engine/internal/collector"
 	"github.com/coppicehq/coppice/engine/internal/ctxerr"
+	"github.com/coppicehq/coppice/engine/internal/holding"
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/util/backoff"
@@ -47,8 +48,18 @@ func newBatchRunners(handlers handlerSet, fetchers *fetcherSet) map[*handler]*ba
 }
 
 func (s *fetcherSet) supply(queue string) collector.Supply {
+	if members := s.nodes.list(); len(members) > 0 {
+		all := collector.Supply{Full: s.nodes.budgets[queue].Full()}
+		for _, m := range members {
+			if m.fetchers.byQueue[queue].held.Load() > 0 {
+				one := m.fetchers.supply(queue)
+				all.Stopped, all.Limited, all.Starting = all.Stopped || one.Stopped, all.Limited || one.Limited, all.Starting || one.Starting
+			}
+		}
+		return all
+	}
 	f := s.byQueue[queue]
-	full, starting := f.pool.occupancy()
+	full, starting := f.pool.Occupancy()
 	return collector.Supply{Stopped: s.stopping.Load() || f.suspended(), Limited: f.queueLimited.Load(), Full: full, Starting: starting}
 }
 
@@ -77,7 +88,7 @@ type batchMember struct {
 func (b *batchRunner) attempt(ctx context.Context, cancel context.CancelCauseFunc, a *jobAttempt, timeout time.Duration) (ran bool) {
 	if a.claim.MustBegin && b.starts != nil {
 		if !b.awaitStart(ctx, a.fetcher) {
-			a.declined = claimRelease
+			a.declined = holding.Release
 			return false
 		}
 		defer func() { <-b.starts }()
@@ -151,7 +162,7 @@ func (m *batchMember) join(ctx context.Context, job any, key string) (any, error
 // admit reports whether the job may still start, now that its call does.
 func (m *batchMember) admit() bool {
 	a := m.attempt
-	return a.ctx.Err() == nil && !a.fetcher.paused.Load() && a.info.runner.held.begin(m.ctx, a.claim.Fence)
+	return a.ctx.Err() == nil && !a.fetcher.paused.Load() && a.info.runner.held.Begin(m.ctx, a.claim.Fence)
 }
 
 // encode sets the job's outcome. It is part of the call, because the next call may reuse the memory of a value or of children's args.

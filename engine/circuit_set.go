@@ -5,6 +5,7 @@ import (
 	"log/slog"
 
 	"github.com/coppicehq/coppice/engine/internal/circuit"
+	"github.com/coppicehq/coppice/engine/internal/holding"
 )
 
 // circuitSet holds the circuits of all of a worker's handlers.
@@ -55,7 +56,7 @@ func (s *circuitSet) enter(a *jobAttempt) error {
 func (a *jobAttempt) verdict(counts func(error) bool) (failed error) {
 	c := find[controlError](a.err)
 	switch {
-	case a.declined != claimIgnore, a.skipped != "", c != nil && c.action == actRelease:
+	case a.declined != holding.Ignore, a.skipped != "", c != nil && c.action == actRelease:
 		return circuit.ErrNoVerdict
 	case a.err == nil:
 		return nil

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine/internal/circuit"
+	"github.com/coppicehq/coppice/engine/internal/holding"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -28,7 +29,7 @@ func TestAttemptVerdictForItsCircuit(t *testing.T) {
 		{jobAttempt{}, nil, success},
 		{jobAttempt{cause: ErrShutdown}, nil, success},
 		{jobAttempt{skipped: "overtaken"}, nil, inconclusive},
-		{jobAttempt{declined: claimRelease}, nil, inconclusive},
+		{jobAttempt{declined: holding.Release}, nil, inconclusive},
 		{jobAttempt{err: errDown}, nil, failure},
 		{jobAttempt{err: RetryAfter(time.Second, errDown)}, nil, failure},
 		{jobAttempt{err: errDown, panicked: true}, nil, failure},

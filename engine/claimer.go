@@ -30,8 +30,9 @@ type claimer struct {
 	excluded exclusions
 	headScan <-chan headScanResult // of the latest scan, which sends once
 
-	drained bool // the last claim took all the jobs that it could
-	promote bool // the next claim also makes due jobs ready
+	drained  bool // the last claim took all the jobs that it could
+	competes bool // it would claim if other nodes left it a slot
+	promote  bool // the next claim also makes due jobs ready
 
 	size      pgdb.BatchSize // how many rows a statement of a claim may change
 	failures  int            // consecutive failed claims
@@ -80,6 +81,14 @@ func (c *claimer) claim(ctx context.Context, want int) {
 		c.notBefore = c.claimedAt + c.linger(got, c.claimedAt-began)
 		clear(got.Jobs) // the state reuses their memory, and must not keep their args alive
 	}
+	switch {
+	case c.part == nil:
+	case err == nil:
+		c.part.Claimed(c.claimedAt - began)
+	default:
+		c.part.Claimed(0)
+		set.renewSoon() // which shows whether the node is down
+	}
 	c.usesCursor.Store(c.cursor.Active())
 	c.endClaim(err == nil && (c.drained || (got.NoneWaiting || got.QueueLimited) && !c.promote))
 	c.startHeadScan(ctx)
@@ -87,8 +96,8 @@ func (c *claimer) claim(ctx context.Context, want int) {
 
 // sendInOrder makes a claim in the queue's order, which in a fair queue is by share.
 func (c *claimer) sendInOrder(ctx context.Context, request *claim.Request) (*claim.Result, error) {
-	if c.pool.fair.Load() {
-		return c.pool.shares.Claim(ctx, c.set.client.db, request, c.send)
+	if c.pool.Fair.Load() {
+		return c.pool.Shares.Claim(ctx, c.set.client.db, request, c.send)
 	}
 	return c.send(ctx, *request)
 }
@@ -114,14 +123,14 @@ func (c *claimer) request(want int, now time.Duration) claim.Request {
 	return claim.Request{
 		WorkerID: c.set.ID(), Queue: c.queue, WorkKinds: c.set.claimWork, FinalizeKinds: c.set.claimFinalize,
 		Limit: limit, MaxRows: maxRows, Promote: c.promote, Ranges: c.cursor.Ranges(), Exclude: c.excluded.ids,
-		Brief: mean > 0 && mean <= briefJob && !c.pool.fair.Load(), InWindow: c.windowLeft(now) > 0,
+		Brief: mean > 0 && mean <= briefJob && !c.pool.Fair.Load(), InWindow: c.windowLeft(now) > 0,
 		MaxBytes: maxPrefetchBytes + c.slots*tree.MaxArgsBytes, // the number to prefetch assumes jobs as small as the last ones
 	}
 }
 
 // freeSlots returns -1 if no slot is free, because 0 means unlimited in a [claim.Request].
 func (f *fetcher) freeSlots() int {
-	if free := f.slots - int(f.held.Load()); free > 0 {
+	if free := f.ownSlots() - int(f.held.Load()); free > 0 {
 		return free
 	}
 	return -1
@@ -131,7 +140,7 @@ func (f *fetcher) freeSlots() int {
 func (c *claimer) succeeded(request *claim.Request, got *claim.Result) {
 	set := c.set
 	set.logs.claimFailures.Recovered()
-	set.held.health.succeeded(c.queue, len(got.Jobs))
+	set.held.Health.Succeeded(c.queue, len(got.Jobs))
 	c.failures = 0
 	if len(got.Jobs) > 0 || got.Promoted > 0 || got.More { // a claim that changed no rows does not test the batch size
 		c.size.Grow(request.MaxRows)
@@ -154,7 +163,7 @@ func (c *claimer) succeeded(request *claim.Request, got *claim.Result) {
 	if !request.InWindow {
 		c.window = 0
 	}
-	c.window = c.window.After(request, got, set.held.groupedIn(c.queue), c.slots)
+	c.window = c.window.After(request, got, set.held.GroupedIn(c.queue), c.slots)
 	again := c.cursor.Claimed(got)
 	c.drained = len(got.Jobs) < got.Asked && !c.promote && !got.More && !again
 }
@@ -176,7 +185,7 @@ func (c *claimer) failed(ctx context.Context, request *claim.Request, err error)
 	c.cursor.Failed(claim.TimedOut(err))
 	set.client.db.ResetAfterTimeout(err)
 	set.doubtClaims()
-	set.held.health.failed(c.queue, err)
+	set.held.Health.Failed(c.queue, err)
 	set.logs.claimFailures.Failed(err, "queue", c.queue)
 	c.drained, c.promote = true, true
 	delay := backoff.Jitter(backoff.Delay(minClaimBackoff, maxClaimBackoff, c.failures))

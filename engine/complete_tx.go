@@ -77,7 +77,7 @@ func completeTx(ctx context.Context, tx pgdb.Tx, result any) error {
 	}
 	job.txCompletions().Add(done, err)
 	if errors.Is(err, ErrClaimLost) {
-		job.runner.held.lose(job.runner.withoutCompleted(ctx, job.fence)...)
+		job.runner.held.Lose(job.runner.withoutCompleted(ctx, job.fence)...)
 	}
 	return err
 }
@@ -150,7 +150,7 @@ func (r *runner) concludeTx(a *jobAttempt) bool {
 		a.leave()
 	}
 	if err != nil { // if it did not commit, the job returns to its queue as an unknown claim, or when the lease expires
-		r.held.forget(a.claim.Fence)
+		r.held.Forget(a.claim.Fence)
 		r.doubtClaims()
 		r.fanOuts.abandoned.Add(1)
 		r.reports.report(a, StatusUnknown)

@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/store/cluster"
 	"github.com/coppicehq/coppice/internal/util/backoff"
 	"github.com/coppicehq/coppice/internal/util/faultlog"
 	"github.com/coppicehq/coppice/tree"
@@ -32,6 +34,9 @@ type QueueConfig struct {
 type WorkerConfig struct {
 	// Queues are the queues to serve. Empty means only tree.DefaultQueue.
 	Queues map[string]QueueConfig
+	// Nodes are the numbers of the nodes to serve in a Citus cluster. Empty means all, including those that are added later.
+	// Nodes with work get equal parts of a queue's MaxRunning, and one alone may use all of it.
+	Nodes []int
 	// Name identifies the process in lists. It is truncated to tree.MaxKindBytes. Empty means the host name.
 	Name string
 	// Sole declares that Name is unique: no two workers use it at the same time, as with the pods of a StatefulSet. The
@@ -93,7 +98,12 @@ func (c WorkerConfig) withDefaults(client *Client) (WorkerConfig, error) {
 	if len(queues) == 0 {
 		queues[tree.DefaultQueue] = QueueConfig{MaxRunning: DefaultMaxRunning}
 	}
-	c.Queues = queues
+	c.Queues, c.Nodes = queues, slices.Clone(c.Nodes)
+	for _, number := range c.Nodes {
+		if number < 1 || number > cluster.MaxNumber {
+			invalid("Nodes: %d is outside 1 to %d", number, cluster.MaxNumber)
+		}
+	}
 	if c.PollInterval == 0 {
 		c.PollInterval = DefaultPollInterval
 		if !c.PollOnly {

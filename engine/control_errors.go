@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/internal/holding"
 	"github.com/coppicehq/coppice/internal/store/failure"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -21,7 +22,7 @@ var (
 	// If the claim turns out to be valid, a result is recorded, and so are [Fatal], [Cancel], [Snooze] and [FanOut]
 	// unless they wrap the context's error. Other errors are discarded. An error caused by the cancellation does not
 	// always wrap the context's error: see [Fatal].
-	ErrClaimLost = errors.New("coppice: the claim on this job is lost")
+	ErrClaimLost = holding.ErrLost
 )
 
 // errLeaseExpired means that the lease has expired by the worker's own clock. The job may or may not have been rescued.

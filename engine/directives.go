@@ -37,14 +37,14 @@ func (e *StopError) Error() string {
 // Unwrap returns [ErrStopRequested].
 func (e *StopError) Unwrap() error { return ErrStopRequested }
 
-func stopError(d control.Directive) *StopError {
+func stopError(d control.Directive) error {
 	return &StopError{Closing: d.Closing, Actor: d.Actor, Why: d.Why}
 }
 
 // applyDirectives reads and applies the stop requests and holds on this worker's jobs. It gives up claims that no
 // longer exist in the database.
 func (w *workerEnv) applyDirectives(ctx context.Context) {
-	claims := w.held.open()
+	claims := w.held.Open()
 	if len(claims) == 0 {
 		return
 	}
@@ -55,8 +55,8 @@ func (w *workerEnv) applyDirectives(ctx context.Context) {
 		}
 		return
 	}
-	w.held.apply(directives)
-	w.held.lose(w.withoutCompleted(ctx, gone...)...)
+	w.held.Apply(directives, stopError)
+	w.held.Lose(w.withoutCompleted(ctx, gone...)...)
 }
 
 // ignoreStopRequest returns the context for an operation that may stop the calling handler's own job, as when a handler

@@ -47,7 +47,7 @@ func (d driver) ReadSettings(ctx context.Context) error { return d.w.fetchers.re
 func (d driver) Run(claimed *claim.Claim) (ran bridge.Ran) {
 	r := d.w.runner
 	claimed.TakenAt = time.Now()
-	r.held.take([]claim.Claim{*claimed})
+	r.held.Take([]claim.Claim{*claimed})
 	var a *jobAttempt // stays nil if a circuit postpones the job
 	handle := r.handle
 	r.handle = func(ctx context.Context, job *JobInfo) error {
@@ -76,7 +76,7 @@ func (d driver) Run(claimed *claim.Claim) (ran bridge.Ran) {
 func (d driver) Settled(batch []settle.Outcome, result *settle.Result) { d.w.settled(batch, result) }
 
 // Interrupt implements [bridge.Worker].
-func (d driver) Interrupt(cause error) { d.w.env.held.loseAll(cause) }
+func (d driver) Interrupt(cause error) { d.w.env.held.LoseAll(cause) }
 
 // ApplyDirectives implements [bridge.Worker].
 func (d driver) ApplyDirectives(ctx context.Context) { d.w.env.applyDirectives(ctx) }

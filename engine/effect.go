@@ -181,10 +181,10 @@ func (j *JobInfo) beginStep(ctx context.Context, name string) (earlier []byte, d
 	}
 	switch {
 	case !begun.Held:
-		j.runner.held.lose(j.fence)
+		j.runner.held.Lose(j.fence)
 		return nil, false, ErrClaimLost
 	case begun.Asked != nil:
-		j.runner.held.apply([]control.Directive{*begun.Asked})
+		j.runner.held.Apply([]control.Directive{*begun.Asked}, stopError)
 		return nil, false, stopError(*begun.Asked)
 	case begun.Done:
 		return begun.Result, true, nil
@@ -226,7 +226,7 @@ func (j *JobInfo) recordStepEnd(name string, inFlight []string, done bool, resul
 		case err == nil && completed:
 			return nil
 		case err == nil:
-			w.held.lose(j.fence)
+			w.held.Lose(j.fence)
 			j.logStep(message, name, ErrClaimLost)
 			return ErrClaimLost
 		case pgdb.IsRejected(err) || pgdb.IsPoolClosed(err) || w.sinceStart() > deadline:

@@ -22,7 +22,7 @@ func (w *Worker) DoubtClaims() { w.env.doubtClaims() }
 func (w *Worker) DelayReconciliation() { w.reconciler.began = -time.Hour }
 
 // ExpireLease cancels the handlers as if the lease had expired.
-func (w *Worker) ExpireLease() { w.env.held.loseAll(errLeaseExpired) }
+func (w *Worker) ExpireLease() { w.env.held.LoseAll(errLeaseExpired) }
 
 // AdvanceClock moves the worker's monotonic clock forward. None of its goroutines may be running yet.
 func (w *Worker) AdvanceClock(d time.Duration) { w.env.created = w.env.created.Add(-d) }

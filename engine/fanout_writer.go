@@ -99,7 +99,7 @@ func (w *fanOutWriter) write(a *jobAttempt, r enqueue.FanOutRequest, call *inser
 	case abandoned:
 		// If it has not committed, the job returns to its queue when the next heartbeat finds the unknown claim or the lease
 		// expires.
-		w.held.forget(claimed.Fence)
+		w.held.Forget(claimed.Fence)
 		w.doubtClaims()
 		w.abandoned.Add(1)
 		call.end(nil, Streamed{ID: claimed.ID}, err)
@@ -142,7 +142,7 @@ func (w *fanOutWriter) written(a *jobAttempt, plan *tree.Plan, got *enqueue.FanO
 		w.settler.Add(w.reports.observed(a, failure.OutcomeOf(claimed, settle.Stopped)))
 		return
 	}
-	w.held.forget(claimed.Fence)
+	w.held.Forget(claimed.Fence)
 	switch {
 	case !got.Lost:
 		w.logs.job(slog.LevelDebug, "coppice: job fanned out", claimed, slog.Int("round", claimed.Round), slog.Int("children", got.Made))

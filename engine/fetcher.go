@@ -4,7 +4,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/internal/budget"
 	"github.com/coppicehq/coppice/engine/internal/cursor"
+	"github.com/coppicehq/coppice/engine/internal/slotpool"
 	"github.com/coppicehq/coppice/engine/internal/turns"
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/failure"
@@ -18,7 +20,8 @@ type fetcher struct {
 	set   *fetcherSet
 	queue string
 	slots int
-	pool  *slotPool // the claimer adds to it and closes it
+	pool  *slotpool.Pool // the claimer adds to it and closes it
+	part  *budget.Part   // of the slots, which it shares with other nodes; nil on a single server
 
 	keepsHistory atomic.Bool  // history is kept for jobs that do not set KeepFor
 	keepLogs     atomic.Value // queues.Settings.KeepLogs
@@ -53,10 +56,35 @@ type fetcher struct {
 
 func newFetcher(set *fetcherSet, queue string, slots int) *fetcher {
 	f := &fetcher{set: set, queue: queue, slots: slots, signal: make(chan struct{}, 1), claiming: make(chan struct{}, 1)}
-	f.pool = newSlotPool(slots, f.runOne, &set.slots)
+	f.pool = slotpool.New(slots, f.runOne, &set.slots)
 	f.intake.inFlight = make(chan struct{}, 1)
 	f.keepsHistory.Store(true)
 	return f
+}
+
+// ownSlots returns the slots that the fetcher's claims may fill.
+func (f *fetcher) ownSlots() int {
+	if f.part != nil {
+		return f.part.Allowed()
+	}
+	return f.slots
+}
+
+// awaitSlot takes one of the slots that the nodes share. If they stay busy, it releases the job as it would a prefetched one.
+func (f *fetcher) awaitSlot(job *claim.Claim) bool {
+	if f.part.TryAcquire() {
+		return true
+	}
+	jobs := []*claim.Claim{job}
+	claim.MarkWaiting(jobs)
+	if f.part.Acquire(time.Duration(f.set.prefetchTimeout.Load())) {
+		return true
+	}
+	f.pool.Shares.End(job)
+	f.releaseHeld(jobs)
+	f.releasePrefetched()
+	f.nudge()
+	return false
 }
 
 // nudge makes a sleeping claimer check whether it should claim.
@@ -102,13 +130,19 @@ func (f *fetcher) freesCapacity() bool { return f != nil && f.contended.Load() }
 // runOne runs a job in the calling slot, or releases it if the worker is stopping, the fetcher is suspended or the
 // job has waited too long for its limit to be trusted.
 func (f *fetcher) runOne(job *claim.Claim) {
+	if f.part != nil {
+		if !f.awaitSlot(job) {
+			return
+		}
+		defer f.part.Release()
+	}
 	f.started.Add(1)
 	began, ran := time.Now(), true
 	defer func() { // also after runtime.Goexit
 		if ran {
 			updateMean(&f.meanRun, int64(time.Since(began)))
 		}
-		f.pool.shares.End(job)
+		f.pool.Shares.End(job)
 		// The claimer sleeps while the fetcher is full. Wake it when the fetcher is about half empty or a slot is free.
 		if held := f.held.Add(-1); held <= int64(f.lowWater(f.prefetchLimit())) {
 			f.nudge()

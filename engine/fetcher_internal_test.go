@@ -9,16 +9,22 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/engine/internal/slotpool"
 	"github.com/coppicehq/coppice/internal/store/claim"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
+func claimOf(id tree.ID, seq int64) claim.Claim {
+	return claim.Claim{Fence: jobsql.Fence{ID: id, Seq: seq}}
+}
+
 func TestPrefetchingIsLimitedByMemory(t *testing.T) {
 	t.Parallel()
 	c := claimer{fetcher: newFetcher(newTestFetcherSet(WorkerConfig{}), "default", 100)}
-	c.pool.run = func(*store.Claim) {}
-	defer c.pool.close()
+	c.pool = slotpool.New(c.slots, func(*store.Claim) {}, &c.set.slots)
+	defer c.pool.Close()
 	updateMean(&c.meanRun, int64(10*time.Microsecond))
 	require.Equal(t, maxPrefetch, c.prefetchLimit())
 	for i, size := range []int{1 << 20, 1 << 10} {
@@ -90,11 +96,12 @@ func TestNothingIsPrefetchedAfterARelease(t *testing.T) {
 	c := claimer{fetcher: newFetcher(newTestFetcherSet(WorkerConfig{}), "default", 1000)}
 	updateMean(&c.meanRun, int64(time.Millisecond))
 	c.timeClaim(10 * time.Millisecond)
-	c.pool.busy, c.pool.queue = 1000, []*claim.Claim{{}}
+	c.pool = slotpool.New(0, nil, &c.set.slots)
+	c.pool.Add([]*claim.Claim{{}})
 	c.set.prefetchTimeout.Store(0)
 	require.Positive(t, c.prefetchLimit())
 	c.expirePrefetched()
-	require.Zero(t, c.pool.prefetched())
+	require.Zero(t, c.pool.Prefetched())
 	require.Zero(t, c.prefetchLimit())
 }
 
@@ -102,8 +109,8 @@ func TestLongJobDoesNotRetainTheRestOfItsBatch(t *testing.T) {
 	t.Parallel()
 	c := claimer{fetcher: newFetcher(newTestFetcherSet(WorkerConfig{}), "default", 1)}
 	started := make(chan *store.Claim)
-	c.pool.run = func(job *store.Claim) { started <- job }
-	defer c.pool.close()
+	c.pool = slotpool.New(c.slots, func(job *store.Claim) { started <- job }, &c.set.slots)
+	defer c.pool.Close()
 	short, long := claimOf(1, 1), claimOf(2, 1)
 	short.Args = make([]byte, 1<<20)
 	args := weak.Make(&short.Args[0])

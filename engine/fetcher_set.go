@@ -108,7 +108,7 @@ func (s *fetcherSet) refreshSettings(ctx context.Context) error {
 		f := s.byQueue[name]
 		f.keepsHistory.Store(q.KeepHistory > 0)
 		f.keepLogs.Store(q.KeepLogs)
-		f.pool.fair.Store(q.Fair)
+		f.pool.Fair.Store(q.Fair)
 		if f.paused.Swap(q.Paused) != q.Paused {
 			f.wake() // to release jobs or resume claiming
 		}

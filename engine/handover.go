@@ -26,7 +26,7 @@ func (f *fetcher) beginClaim(r *claim.Request) {
 	f.intake.mu.Lock()
 	defer f.intake.mu.Unlock()
 	r.FreeSlots = f.freeSlots()
-	r.Limit = min(r.Limit, max(f.slots+f.prefetchLimit()-int(f.held.Load()), 1))
+	r.Limit = min(r.Limit, max(f.ownSlots()+f.prefetchLimit()-int(f.held.Load()), 1))
 	f.intake.asked = min(r.Limit, r.FreeSlots)
 }
 
@@ -59,7 +59,7 @@ func (f *fetcher) handsOver(keys jobsql.Keys) bool {
 		return false
 	}
 	if f.queueLimited.Load() {
-		return !jobsql.HasKeys(keys) && !f.pool.fair.Load()
+		return !jobsql.HasKeys(keys) && !f.pool.Fair.Load()
 	}
 	return jobsql.HasKeys(keys)
 }
@@ -79,7 +79,11 @@ func (f *fetcher) reserveSlots(n int, short bool) int {
 	if short && (in.asked > 0 || !in.claimDue.Load() && !f.woken.Load()) {
 		leave = 0
 	}
-	n = min(n, f.slots-int(f.held.Load())-leave)
+	slots := f.slots
+	if f.part != nil {
+		slots = f.part.Spare()
+	}
+	n = min(n, slots-int(f.held.Load())-leave)
 	if n <= 0 || !in.drained || in.closed || f.suspended() || f.set.stopping.Load() {
 		return 0
 	}
@@ -97,12 +101,12 @@ func (f *fetcher) receive(reserved int, jobs []claim.Claim, err error) {
 	in, set := &f.intake, f.set
 	defer func() { <-in.inFlight }()
 	if len(jobs) > 0 {
-		set.held.health.succeeded(f.queue, len(jobs))
+		set.held.Health.Succeeded(f.queue, len(jobs))
 	}
 	set.stats.Claimed(f.queue, jobs)
 	var started []*claim.Claim
 	now := time.Now()
-	for _, job := range set.held.take(jobs) {
+	for _, job := range set.held.Take(jobs) {
 		job.TakenAt = now
 		started = append(started, &job)
 	}
@@ -118,10 +122,10 @@ func (f *fetcher) receive(reserved int, jobs []claim.Claim, err error) {
 		}
 		started = nil
 	} else {
-		f.pool.add(started)
+		f.pool.Add(started)
 	}
 	// If a claim has prefetched into the reserved slots, the claimer must see to it that the jobs do not wait for long.
-	if unused := reserved - len(started); unused > 0 || f.pool.prefetched() > 0 {
+	if unused := reserved - len(started); unused > 0 || f.pool.Prefetched() > 0 {
 		f.held.Add(int64(-unused))
 		f.nudge()
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/engine/internal/slotpool"
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/lease"
@@ -102,9 +103,9 @@ func TestJobHandedOverAfterTheSlotsClosedIsReleased(t *testing.T) {
 // withBusySlots makes the fetcher's jobs run until the test ends.
 func withBusySlots(t *testing.T, f *fetcher) *fetcher {
 	t.Helper()
-	f.pool = newSlotPool(f.slots, func(*claim.Claim) { <-t.Context().Done() }, &f.set.slots)
+	f.pool = slotpool.New(f.slots, func(*claim.Claim) { <-t.Context().Done() }, &f.set.slots)
 	t.Cleanup(func() {
-		f.pool.close()
+		f.pool.Close()
 		f.set.slots.Wait()
 	})
 	return f
@@ -116,11 +117,11 @@ func TestClaimerLearnsOfAHandedOverJobWithoutASlot(t *testing.T) {
 	f := withBusySlots(t, newDrainedFetcher())
 	reserved := f.reserve(1)
 	for range f.slots {
-		f.pool.add([]*claim.Claim{{}})
+		f.pool.Add([]*claim.Claim{{}})
 	}
 	require.Empty(t, f.signal)
 	f.receive(reserved, []claim.Claim{{Fence: jobsql.Fence{ID: 1, Seq: 1}}}, nil)
-	require.Equal(t, 1, f.pool.prefetched())
+	require.Equal(t, 1, f.pool.Prefetched())
 	require.Len(t, f.signal, 1)
 }
 
@@ -128,12 +129,12 @@ func TestClaimerLearnsOfAHandedOverJobWithoutASlot(t *testing.T) {
 func TestHandedOverJobMakesTheWorkerHealthyAgain(t *testing.T) {
 	t.Parallel()
 	f := withBusySlots(t, newDrainedFetcher())
-	health := &f.set.held.health
-	health.failed("q", &claim.UnreadableError{ID: 1, Err: errors.New("corrected since")})
+	health := &f.set.held.Health
+	health.Failed("q", &claim.UnreadableError{ID: 1, Err: errors.New("corrected since")})
 	f.receive(f.reserve(1), nil, nil)
-	require.Error(t, health.err())
+	require.Error(t, health.Err())
 	f.receive(f.reserve(1), []claim.Claim{{Fence: jobsql.Fence{ID: 2, Seq: 1}}}, nil)
-	require.NoError(t, health.err())
+	require.NoError(t, health.Err())
 }
 
 func TestSlotsForSuccessors(t *testing.T) {

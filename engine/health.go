@@ -25,6 +25,9 @@ type Health struct {
 	Running int
 	// Unwritten is the number of jobs that have ended but whose outcomes are not in the database yet.
 	Unwritten int
+	// Down names the nodes of a cluster on which the worker has no lease, or has just failed to renew it. They do not count for
+	// Listening and ClaimErr, and LeaseLeft is the longest of any node, so Err is nil while the worker can serve the others.
+	Down []string
 }
 
 // Err returns the reason that the worker cannot work, or nil. Use it for readiness probes. For liveness probes, check
@@ -45,10 +48,15 @@ func (h Health) Err() error {
 
 // Health returns the state of the worker, without a query. It is safe for concurrent use.
 func (w *Worker) Health() Health {
+	if w.onNodes.Load() {
+		h := w.env.nodes.health()
+		h.Working = !w.env.stopping.Load()
+		return h
+	}
 	held := w.env.held
 	h := Health{
 		Listening: w.fetchers.listening.Load(), Stuck: w.fetchers.stuck(),
-		Running: len(held.running()), Unwritten: held.unwritten(), ClaimErr: held.health.err(),
+		Running: len(held.Running()), Unwritten: held.Unwritten(), ClaimErr: held.Health.Err(),
 	}
 	if expiry := time.Duration(w.lease.expiresAt.Load()); expiry != 0 {
 		h.Working, h.LeaseLeft = !w.env.stopping.Load(), expiry-w.env.sinceStart()

@@ -25,6 +25,7 @@ type leaseKeeper struct {
 	abandonWrites func() // called if the lease expires while the worker is stopping
 
 	expiresAt atomic.Int64 // ns since the worker's start; 0: it has not started
+	failing   atomic.Bool  // the last heartbeat failed
 	renewed   trigger      // a heartbeat has succeeded; heartbeat sends, inspect receives
 	beats     int64        // successful heartbeats
 }
@@ -58,7 +59,7 @@ func (k *leaseKeeper) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-expiry.C:
-			k.held.loseAll(errLeaseExpired)
+			k.held.LoseAll(errLeaseExpired)
 			k.doubtClaims()
 			if !expired {
 				probe.Of(k.client.db).LeasesLost.Add(1)
@@ -76,6 +77,7 @@ func (k *leaseKeeper) run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
+		k.failing.Store(err != nil)
 		if err != nil {
 			k.logs.leaseFailures.Failed(err)
 			k.doubtClaims() // a standby without the latest settles may take over
@@ -117,7 +119,7 @@ func (k *leaseKeeper) renewLease(ctx context.Context, expired bool) error {
 	if now := int64(k.sinceStart()); k.expiresAt.Swap(now) > now { // otherwise its expiry has been counted
 		probe.Of(k.client.db).LeasesLost.Add(1)
 	}
-	k.held.loseAll(ErrClaimLost)
+	k.held.LoseAll(ErrClaimLost)
 	k.config.Logger.Warn("coppice: the lease was lost; handlers are cancelled and the worker re-registers")
 	ctx, cancel := context.WithTimeout(ctx, min(k.config.Lease, k.config.callTimeout(maxTimeoutDoublings)))
 	defer cancel()

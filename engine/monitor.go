@@ -25,7 +25,7 @@ type missingHandler struct{ handler, kind string }
 // checkCancelledHandlers logs handlers that are still running long after their context ended. Each occupies a slot, and
 // a queue with no slots left makes no progress.
 func (m *monitor) checkCancelledHandlers() {
-	for _, ctx := range m.held.ignoringCancellation() {
+	for _, ctx := range m.held.IgnoringCancellation() {
 		cause := context.Cause(ctx)
 		text := "coppice: a handler is still running after its context ended; it keeps its slot until it returns"
 		if !errors.Is(cause, ErrClaimLost) { // otherwise a rescue would take the job from its new owner

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/internal/budget"
 	"github.com/coppicehq/coppice/internal/store/claim"
 )
 
@@ -17,31 +18,39 @@ const (
 
 // loop claims until ctx ends, and then closes the slots.
 func (f *fetcher) loop(ctx context.Context) {
-	defer f.pool.close()
+	defer f.pool.Close()
+	if f.part != nil {
+		defer f.part.Stop()
+	}
 	defer f.leavePeers()
 	defer f.releasePrefetched() // all slots may stay busy for hours
 	defer f.closeIntake()
 	defer f.busySince.Store(0) // the loop may end during a claim, and handlers may run for hours after that
-	f.pool.shares.Go = func(scan func(context.Context)) { f.set.claims.Go(func() { scan(ctx) }) }
+	f.pool.Shares.Go = func(scan func(context.Context)) { f.set.claims.Go(func() { scan(ctx) }) }
 	c := claimer{fetcher: f, promote: true}
 	for ctx.Err() == nil {
 		f.busySince.Store(int64(f.set.sinceStart()))
 		c.expirePrefetched()
-		// Read these once, so that concurrent changes by the slots cannot make want and full inconsistent.
-		held, prefetch := int(f.held.Load()), f.prefetchLimit()
-		want := f.slots + prefetch - held
 		reserved := f.set.reserved()
 		suspended := reserved || f.paused.Load()
 		if suspended {
 			f.releasePrefetched()
 		}
-		full := suspended || held > f.lowWater(prefetch) || f.set.settler.Full(len(f.set.byQueue)*maxBacklog)
+		blocked := suspended || f.set.settler.Full(len(f.set.byQueue)*maxBacklog)
 		now := f.set.sinceStart()
 		idle := c.drained && !f.woken.Load() && c.pollIn(now) > 0
 		f.intake.claimDue.Store(!idle)
+		if f.part != nil {
+			c.competes = !blocked && !idle && now >= c.notBefore
+			f.part.Update(c.competes)
+		}
+		// Read these once, so that concurrent changes by the slots cannot make want and full inconsistent.
+		held, prefetch := int(f.held.Load()), f.prefetchLimit()
+		want := f.ownSlots() + prefetch - held
+		full := blocked || held > f.lowWater(prefetch)
 		room, windowLeft := want, c.windowLeft(now)
 		if windowLeft > 0 {
-			room = int(c.window) - f.set.held.groupedIn(f.queue)
+			room = int(c.window) - f.set.held.GroupedIn(f.queue)
 		}
 		switch {
 		case reserved: // its end sends no signal
@@ -88,8 +97,11 @@ func (c *claimer) pollIn(now time.Duration) time.Duration {
 
 // wait sleeps for d or until the next nudge.
 func (c *claimer) wait(ctx context.Context, d time.Duration) {
-	if c.pool.prefetched() > 0 {
+	if c.pool.Prefetched() > 0 {
 		d = min(d, defaultPrefetchTimeout/10) // expirePrefetched learns of starts only when it looks
+	}
+	if c.competes {
+		d = min(d, budget.Recheck)
 	}
 	c.busySince.Store(0)
 	select {

@@ -41,20 +41,20 @@ func (f *fetcher) prefetchLimit() int {
 		return 0
 	}
 	work := prefetchWork
-	if mean > shortJob || f.pool.fair.Load() { // a new share waits for the next claim
+	if mean > shortJob || f.pool.Fair.Load() { // a new share waits for the next claim
 		work = min(work, prefetchClaims*time.Duration(f.claimTime.Load()))
 	}
 	jobBytes := max(f.argSize.Load()+f.resultSize.Load(), 1)
-	return int(min(int64(work)*int64(f.slots)/int64(mean), maxPrefetch, maxPrefetchBytes/jobBytes))
+	return int(min(int64(work)*int64(f.ownSlots())/int64(mean), maxPrefetch, maxPrefetchBytes/jobBytes))
 }
 
 // lowWater returns the number of held jobs at or below which the fetcher claims: when half of the prefetched jobs have
 // started, or without any, when a slot is free.
 func (f *fetcher) lowWater(prefetchLimit int) int {
-	if f.pool.fair.Load() && f.woken.Load() { // a new share may overtake the prefetched jobs, so an eighth of them suffices
-		return f.slots + prefetchLimit - prefetchLimit/8 - 1
+	if f.pool.Fair.Load() && f.woken.Load() { // a new share may overtake the prefetched jobs, so an eighth of them suffices
+		return f.ownSlots() + prefetchLimit - prefetchLimit/8 - 1
 	}
-	return f.slots + (prefetchLimit+1)/2 - 1
+	return f.ownSlots() + (prefetchLimit+1)/2 - 1
 }
 
 // timeClaim records how long a successful claim took. A quicker claim counts at once and a slower one gradually, so that a
@@ -74,7 +74,7 @@ func (c *claimer) timeClaim(took time.Duration) {
 }
 
 // releasePrefetched releases the jobs for which no slot is free.
-func (f *fetcher) releasePrefetched() { f.releaseHeld(f.pool.takePrefetched()) }
+func (f *fetcher) releasePrefetched() { f.releaseHeld(f.pool.TakePrefetched()) }
 
 func (f *fetcher) releaseHeld(jobs []*claim.Claim) {
 	for _, job := range jobs {
@@ -87,9 +87,9 @@ func (f *fetcher) releaseHeld(jobs []*claim.Claim) {
 // earlier ones, and other workers may have free slots. Prefetching stays off until one of them ends.
 func (c *claimer) expirePrefetched() {
 	timeout := time.Duration(c.set.prefetchTimeout.Load())
-	defer func() { c.releaseHeld(c.pool.takeOvertaken(timeout)) }()
+	defer func() { c.releaseHeld(c.pool.TakeOvertaken(timeout)) }()
 	now := c.set.sinceStart()
-	if n := c.started.Load(); n != c.seenStarted || c.pool.prefetched() == 0 {
+	if n := c.started.Load(); n != c.seenStarted || c.pool.Prefetched() == 0 {
 		c.seenStarted, c.seenStartedAt = n, now
 		return
 	}
@@ -102,12 +102,12 @@ func (c *claimer) expirePrefetched() {
 
 // dispatch records the jobs of a claim and queues them for the slots.
 func (c *claimer) dispatch(jobs []claim.Claim) {
-	fresh := c.set.held.take(jobs)
+	fresh := c.set.held.Take(jobs)
 	if len(fresh) == 0 {
 		return
 	}
 	now, size := time.Now(), 0
-	if c.pool.prefetched() == 0 {
+	if c.pool.Prefetched() == 0 {
 		c.seenStarted, c.seenStartedAt = c.started.Load(), c.claimedAt
 	}
 	copies := make([]*claim.Claim, 0, len(fresh))
@@ -122,5 +122,5 @@ func (c *claimer) dispatch(jobs []claim.Claim) {
 	}
 	c.held.Add(int64(len(copies)))
 	c.argSize.Store(int64(size / max(len(copies), 1)))
-	c.pool.add(copies)
+	c.pool.Add(copies)
 }

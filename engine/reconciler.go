@@ -63,13 +63,13 @@ func (r *reconciler) reconcile(ctx context.Context) error {
 		return err
 	}
 	unknown = slices.DeleteFunc(unknown, func(e settle.Outcome) bool { return locks.Block(&e) })
-	r.held.health.released(unknown)
+	r.held.Health.Released(unknown)
 	return r.release(ctx, unknown)
 }
 
 // stillUnknown returns those claims that the database still has and the worker does not know.
 func (r *reconciler) stillUnknown(ctx context.Context, id tree.WorkerID, claims []lease.Claim) (_ []lease.Claim, err error) {
-	known := func(c lease.Claim) bool { return r.held.holds(c.Fence) }
+	known := func(c lease.Claim) bool { return r.held.Holds(c.Fence) }
 	if claims = slices.DeleteFunc(claims, known); len(claims) > 0 {
 		claims, err = lease.LookUpClaims(ctx, r.client.db, id, claims)
 	}

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"os"
 	"time"
 
@@ -29,6 +30,9 @@ type registration struct {
 func (r *registration) open(ctx context.Context) error {
 	if err := r.client.db.CheckSchema(ctx); err != nil {
 		return err
+	}
+	if len(r.config.Nodes) > 0 {
+		return errors.New("nodes were chosen, but the database is not the coordinator of a cluster")
 	}
 	// The role may not be allowed to create tables, so this failure is only logged.
 	if _, err := retention.EnsurePartitions(ctx, r.client.db); err != nil {

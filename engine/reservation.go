@@ -2,32 +2,52 @@ package engine
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/util/backoff"
 )
 
 // reservation keeps a worker from starting other jobs beside one that must run alone (docs/internals/leases.md, Suspects).
 type reservation struct {
+	owner   *workerEnv // holds the claim
 	fence   jobsql.Fence
 	since   time.Time
 	checked atomic.Int64 // its age in seconds at the last check
 }
 
-// reserveFor reserves the worker for a claim that it holds.
-func (w *workerEnv) reserveFor(f jobsql.Fence) {
-	if r := w.reservation.Load(); r == nil || r.fence != f {
-		w.reservation.Store(&reservation{fence: f, since: time.Now()})
+// reserveFor reserves the worker for a claim that it holds. It fails if a job of another node has done so.
+func (w *workerEnv) reserveFor(f jobsql.Fence) bool {
+	for {
+		r := w.reservation.Load()
+		if r != nil && r.owner != w && w.reserved() {
+			return false
+		}
+		if r != nil && r.fence == f || w.reservation.CompareAndSwap(r, &reservation{owner: w, fence: f, since: time.Now()}) {
+			return true
+		}
 	}
+}
+
+// awaitOtherNodes waits until a reserved worker runs no jobs of other nodes, which the job's own node does not know.
+func (w *workerEnv) awaitOtherNodes(ctx context.Context) bool {
+	busy := func(m nodeWorker) bool { return m.env != w && len(m.env.held.Running()) > 0 }
+	for w.siblings != nil && w.reserved() && slices.ContainsFunc(w.siblings.list(), busy) {
+		if backoff.Sleep(ctx, claim.ReservedPoll) != nil || w.stopping.Load() {
+			return false
+		}
+	}
+	return true
 }
 
 // reserved reports whether the worker is reserved. That lasts until the job's outcome is written, because a crash would
 // count against the job until then.
 func (w *workerEnv) reserved() bool {
 	for r := w.reservation.Load(); r != nil; r = w.reservation.Load() {
-		if w.held.awaits(r.fence) && time.Since(r.since) < claim.MaxReservation {
+		if r.owner.held.Awaits(r.fence) && time.Since(r.since) < claim.MaxReservation {
 			return true
 		}
 		w.reservation.CompareAndSwap(r, nil)
@@ -38,7 +58,7 @@ func (w *workerEnv) reserved() bool {
 // checkReservation ends the reservation if its job is no longer a suspect. The fetchers together ask once a second.
 func (w *workerEnv) checkReservation(ctx context.Context) {
 	r := w.reservation.Load()
-	if r == nil {
+	if r == nil || r.owner != w {
 		return
 	}
 	if age := int64(time.Since(r.since).Seconds()); r.checked.Swap(age) == age {
@@ -49,14 +69,6 @@ func (w *workerEnv) checkReservation(ctx context.Context) {
 	if reserved, err := claim.StillReserved(ctx, w.client.db, w.ID()); err == nil && !reserved { // heartbeats report an outage
 		w.reservation.CompareAndSwap(r, nil)
 	}
-}
-
-// awaits reports whether the worker holds a claim whose handler has not been found to ignore its cancellation.
-func (c *heldClaims) awaits(f jobsql.Fence) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	h, ok := c.findLocked(f)
-	return ok && h.overdue <= 1
 }
 
 // suspended reports whether the fetcher must neither claim nor start jobs for now.

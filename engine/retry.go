@@ -29,7 +29,7 @@ func (r *runner) retryFenced(ctx context.Context, fence jobsql.Fence, f func(con
 		timedOut := limited.Err() != nil
 		cancel()
 		if err == nil && !held {
-			r.held.lose(fence)
+			r.held.Lose(fence)
 			return ErrClaimLost
 		}
 		if cause := context.Cause(ctx); err != nil && cause != nil && !errors.Is(err, cause) {

@@ -8,6 +8,7 @@ import (
 	"runtime/debug"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/internal/holding"
 	"github.com/coppicehq/coppice/engine/internal/settler"
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/failure"
@@ -61,13 +62,13 @@ func (r *runner) run(f *fetcher, claimed *claim.Claim) (ran bool) {
 	ctx, cancel := context.WithCancelCause(r.ctx)
 	defer cancel(nil)
 	ctx = context.WithValue(ctx, jobKey{}, a.info)
-	if how := r.held.start(ctx, claimed.Fence, cancel); how != claimRun {
+	if how := r.held.Start(ctx, claimed.Fence, cancel); how != holding.Run {
 		r.decline(claimed, how, 0)
 		return false
 	}
 	defer func() { // also when the handler calls runtime.Goexit
 		cancel(nil)
-		r.held.finish(claimed.Fence)
+		r.held.Finish(claimed.Fence)
 		r.concludeSafely(&a)
 	}()
 	if a.ctx = ctx; r.client.hooks.observesOutcomes() {
@@ -89,8 +90,8 @@ func (r *runner) run(f *fetcher, claimed *claim.Claim) (ran bool) {
 
 // begin runs an admitted attempt, unless its job has since been held or lost.
 func (r *runner) begin(ctx context.Context, a *jobAttempt) (ran bool) {
-	if !r.held.begin(ctx, a.claim.Fence) {
-		a.declined = claimRelease
+	if !r.held.Begin(ctx, a.claim.Fence) {
+		a.declined = holding.Release
 		return false
 	}
 	r.try(ctx, a)
@@ -98,13 +99,13 @@ func (r *runner) begin(ctx context.Context, a *jobAttempt) (ran bool) {
 }
 
 // decline queues the outcome of a claim whose handler must not start. It has no effect if the claim is lost.
-func (r *runner) decline(claimed *claim.Claim, how disposition, delay time.Duration) {
-	if how == claimIgnore {
+func (r *runner) decline(claimed *claim.Claim, how holding.Disposition, delay time.Duration) {
+	if how == holding.Ignore {
 		return
 	}
 	outcome := failure.OutcomeOf(claimed, settle.Released)
 	outcome.Delay = delay
-	if how == claimStop {
+	if how == holding.Stop {
 		outcome.End = settle.Stopped
 	}
 	r.settler.Add(outcome)
@@ -133,7 +134,7 @@ func (r *runner) conclude(a *jobAttempt) {
 	if a.leave != nil {
 		a.leave()
 	}
-	if a.declined != claimIgnore {
+	if a.declined != holding.Ignore {
 		a.endLog()
 		r.decline(a.claim, a.declined, a.delay)
 		return
@@ -141,7 +142,7 @@ func (r *runner) conclude(a *jobAttempt) {
 	updateMean(&a.fetcher.resultSize, int64(len(a.result)))
 	if errors.Is(a.cause, ErrClaimLost) && (!errors.Is(a.cause, errLeaseExpired) || !a.finished()) {
 		a.endLog()
-		r.held.forget(a.claim.Fence)
+		r.held.Forget(a.claim.Fence)
 		r.doubtClaims()
 		r.reports.report(a, StatusLost)
 		r.logs.job(slog.LevelDebug, "coppice: claim lost while the handler ran", a.claim)
@@ -193,12 +194,12 @@ func (r *runner) admit(ctx context.Context, a *jobAttempt) bool {
 	a.err = r.circuits.enter(a)
 	if a.err == nil && a.claim.MustBegin {
 		how, delay := r.starts.record(ctx, a.fetcher, a.claim.Fence)
-		if a.err = context.Cause(ctx); a.err == nil && how != claimRun {
+		if a.err = context.Cause(ctx); a.err == nil && how != holding.Run {
 			a.declined, a.delay = how, delay
 		}
 	}
 	returned = true
-	return a.err == nil && a.declined == claimIgnore
+	return a.err == nil && a.declined == holding.Ignore
 }
 
 // try calls the handler and records in a how the attempt ended.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/engine/internal/batcher"
+	"github.com/coppicehq/coppice/engine/internal/holding"
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
@@ -41,16 +42,16 @@ func newStartRecorder(env *workerEnv) *startRecorder {
 	return r
 }
 
-// record returns claimRun once the start is on disk. Otherwise it returns claimRelease, with a delay if the database rejects the
+// record returns holding.Run once the start is on disk. Otherwise it returns holding.Release, with a delay if the database rejects the
 // start or the job is a suspect that cannot run now. A job that must run alone waits here for the worker's other jobs.
-func (r *startRecorder) record(handlerCtx context.Context, from *fetcher, f jobsql.Fence) (disposition, time.Duration) {
+func (r *startRecorder) record(handlerCtx context.Context, from *fetcher, f jobsql.Fence) (holding.Disposition, time.Duration) {
 	ctx, cancel := context.WithCancel(context.Background()) // the pool's hooks must not see the handler's values
 	defer cancel()
 	defer context.AfterFunc(handlerCtx, cancel)()
 	for failures, cancellations, locked := 0, 0, 0; ctx.Err() == nil; {
 		result, err := r.batcher.Do(ctx, startRequest{f, failures})
-		if result.Alone {
-			r.reserveFor(f)
+		if result.Alone && (!r.reserveFor(f) || !r.awaitOtherNodes(ctx)) {
+			return holding.Release, 0
 		}
 		switch {
 		case ctx.Err() != nil:
@@ -58,29 +59,32 @@ func (r *startRecorder) record(handlerCtx context.Context, from *fetcher, f jobs
 			cancellations++
 		case pgdb.IsRejected(err), pgdb.IsStatementCancelled(err):
 			r.logs.rejectedClaims.Failed(err, "first", int64(f.ID))
-			return claimRelease, rejectedRetry
+			return holding.Release, rejectedRetry
 		case err != nil:
 			r.client.db.ResetAfterTimeout(err)
 			r.logs.claimFailures.Failed(err)
+			if r.siblings != nil && failures > 0 { // other nodes can use the slot
+				return holding.Release, 0
+			}
 			_ = backoff.Sleep(ctx, retryDelay(failures))
 			failures++
 		case result.Verdict == claim.Started:
-			return claimRun, 0
+			return holding.Run, 0
 		case result.Verdict == claim.Refused:
-			return claimRelease, result.Delay
+			return holding.Release, result.Delay
 		case result.Verdict == claim.Draining:
 			_ = backoff.Sleep(ctx, claim.ReservedPoll)
 			if r.stopping.Load() || from.paused.Load() {
-				return claimRelease, 0
+				return holding.Release, 0
 			}
 		default:
 			if locked++; locked == lockedStartTries {
-				return claimRelease, 0
+				return holding.Release, 0
 			}
 			_ = backoff.Sleep(ctx, lockedStartDelay)
 		}
 	}
-	return claimRelease, 0
+	return holding.Release, 0
 }
 
 // write records a batch of starts in one transaction.

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/coppicehq/coppice/engine/internal/bridge"
 	"github.com/coppicehq/coppice/engine/internal/cascader"
 	"github.com/coppicehq/coppice/engine/internal/ctxerr"
 	"github.com/coppicehq/coppice/engine/internal/logwriter"
+	"github.com/coppicehq/coppice/engine/internal/nodes"
 	"github.com/coppicehq/coppice/engine/internal/settler"
 	"github.com/coppicehq/coppice/engine/internal/txcheck"
 	"github.com/coppicehq/coppice/internal/store/joblog"
@@ -31,7 +33,8 @@ var (
 )
 
 // Worker claims jobs from its queues, runs their handlers and settles them. Create one with [NewWorker]. It runs
-// between Start and Stop and cannot be restarted.
+// between Start and Stop and cannot be restarted. If its client is on the coordinator of a Citus cluster, it serves the nodes
+// with one set of slots; see [WorkerConfig.Nodes].
 type Worker struct {
 	driverHandle
 	env        *workerEnv
@@ -43,7 +46,8 @@ type Worker struct {
 	lease      *leaseKeeper
 	reconciler *reconciler
 	listener   *listener
-	unpublish  func() // set by Start
+	unpublish  func()      // set by Start
+	onNodes    atomic.Bool // it has started on a coordinator, so env.nodes do its work
 }
 
 // NewWorker creates a worker with the handlers currently in reg. It performs no I/O. The error lists every problem in
@@ -64,6 +68,10 @@ func NewWorker(client *Client, reg *Registry, config WorkerConfig) (*Worker, err
 	if err != nil {
 		return nil, err
 	}
+	return newWorker(client, handlers, handle, config), nil
+}
+
+func newWorker(client *Client, handlers handlerSet, handle Next, config WorkerConfig) *Worker {
 	env := newWorkerEnv(client, config)
 	env.store = bridge.NewDatabase(client.db)
 	env.commits = txcheck.New(client.db)
@@ -88,21 +96,35 @@ func NewWorker(client *Client, reg *Registry, config WorkerConfig) (*Worker, err
 		abandonWrites: w.runner.fanOuts.abandon, renewed: newTrigger(),
 	}
 	w.driverHandle = bridge.NewHandle(driver{w})
-	return w, nil
+	return w
 }
 
-// ID identifies this run of the worker. It is 0 before Start.
-func (w *Worker) ID() tree.WorkerID { return w.env.ID() }
+// ID identifies this run of the worker. It is 0 before Start. In a cluster it has an id on each node, and this is the lowest.
+func (w *Worker) ID() tree.WorkerID {
+	for _, m := range w.env.nodes.list() {
+		if id := m.ID(); id != 0 {
+			return id
+		}
+	}
+	return w.env.ID()
+}
 
 // Done returns a channel that is closed when the worker has completely stopped.
 func (w *Worker) Done() <-chan struct{} { return w.lifecycle.done }
 
 // Start checks the schema version, registers the worker and begins to claim jobs. ctx applies only to the startup:
 // handlers inherit neither its cancellation nor its values. Use [Middleware] to pass values to them. Start may be
-// called again after any error other than [ErrStarted].
+// called again after any error other than [ErrStarted]. In a cluster it needs the coordinator and one node, and the others join
+// when they are up.
 func (w *Worker) Start(ctx context.Context) error {
 	return w.lifecycle.start(ctx, func(ctx context.Context) error {
-		if err := w.lease.acquire(ctx); err != nil {
+		err := w.lease.acquire(ctx)
+		if nodes.IsCoordinator(err) {
+			if err = w.startOnNodes(ctx); err == nil {
+				return nil
+			}
+		}
+		if err != nil {
 			return fmt.Errorf("coppice: start the worker: %w", err)
 		}
 		life := w.lifecycle
@@ -173,7 +195,11 @@ func (w *Worker) Stop(ctx context.Context) error {
 		return w.lifecycle.err
 	case <-time.After(cancelWait):
 	}
-	if ids := w.env.held.running(); len(ids) > 0 {
+	ids := w.env.held.Running()
+	for _, m := range w.env.nodes.list() {
+		ids = append(ids, m.env.held.Running()...)
+	}
+	if len(ids) > 0 {
 		return fmt.Errorf("%w: %d jobs, among them %v: %w", ErrHandlersRunning, len(ids), ids[:min(len(ids), 10)], ctxerr.Of(ctx))
 	}
 	return fmt.Errorf("coppice: the worker is still writing outcomes: %w", ctxerr.Of(ctx))
@@ -183,6 +209,11 @@ func (w *Worker) Stop(ctx context.Context) error {
 func (w *Worker) shutdown() error {
 	env, life := w.env, w.lifecycle
 	defer w.unpublish()
+	if w.onNodes.Load() {
+		life.stopBackground()
+		life.tasks.Wait()
+		return env.nodes.stopErr
+	}
 	w.fetchers.stop()
 	// Start the grace period now: a claim may be waiting for a connection that handlers hold until they are cancelled.
 	grace := time.AfterFunc(max(env.config.Grace, 0), w.runner.cancelHandlers)
@@ -223,7 +254,7 @@ func (w *Worker) shutdown() error {
 
 // settled passes the result of a committed settle to the parts that it concerns.
 func (w *Worker) settled(batch []settle.Outcome, result *settle.Result) {
-	w.env.held.drop(batch)
+	w.env.held.Drop(batch)
 	w.fetchers.settled(batch, result)
 	w.cascader.Add(result.Closing)
 	if len(result.Ended) > 0 {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/engine/internal/bridge"
+	"github.com/coppicehq/coppice/engine/internal/holding"
 	"github.com/coppicehq/coppice/engine/internal/logwriter"
 	"github.com/coppicehq/coppice/engine/internal/txcheck"
 	"github.com/coppicehq/coppice/tree"
@@ -20,7 +21,7 @@ type workerEnv struct {
 	config  WorkerConfig
 	logs    *workerLogs
 	jobLogs *logwriter.Writer
-	held    *heldClaims
+	held    *holding.Claims
 	stats   *statsWriter
 	reports *outcomeReporter
 	created time.Time // the origin of the worker's monotonic clock
@@ -28,7 +29,9 @@ type workerEnv struct {
 	completions sync.Map // of the attempts that called CompleteTx: jobsql.Fence to *txcheck.Calls
 	commits     *txcheck.Checker
 
-	reservation atomic.Pointer[reservation] // nil: none
+	reservation *atomic.Pointer[reservation] // holds nil if there is none
+	nodes       *nodeWorkers                 // of a worker on a coordinator
+	siblings    *nodeWorkers                 // of one of those, including itself; otherwise nil
 
 	id        atomic.Int64
 	stopping  atomic.Bool  // the worker is stopping; unstarted jobs are released
@@ -38,8 +41,8 @@ type workerEnv struct {
 
 func newWorkerEnv(client *Client, config WorkerConfig) *workerEnv {
 	return &workerEnv{
-		client: client, config: config, logs: newWorkerLogs(config.Logger), held: newHeldClaims(), created: time.Now(), renew: newTrigger(),
-		reports: &outcomeReporter{client: client},
+		client: client, config: config, logs: newWorkerLogs(config.Logger), held: holding.New(), created: time.Now(), renew: newTrigger(),
+		reports: &outcomeReporter{client: client}, reservation: new(atomic.Pointer[reservation]), nodes: new(nodeWorkers),
 	}
 }
 
@@ -49,7 +52,12 @@ func (w *workerEnv) ID() tree.WorkerID { return tree.WorkerID(w.id.Load()) }
 func (w *workerEnv) sinceStart() time.Duration { return time.Since(w.created) }
 
 // renewSoon requests an early heartbeat, for example because a claim found that the lease had expired.
-func (w *workerEnv) renewSoon() { w.renew.fire() }
+func (w *workerEnv) renewSoon() {
+	w.renew.fire()
+	for _, m := range w.nodes.list() {
+		m.env.renewSoon()
+	}
+}
 
 // doubtClaims records that the database may assign jobs to this worker that the worker does not know.
 func (w *workerEnv) doubtClaims() { w.doubtedAt.Store(int64(w.sinceStart())) }

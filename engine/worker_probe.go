@@ -12,6 +12,10 @@ type watchers = probe.Watchers //nolint:unused // see JobInfo
 
 // publish lists the worker for package telemetry until it has stopped.
 func (w *Worker) publish() {
+	if w.env.siblings != nil { // they are listed as one
+		w.unpublish = func() {}
+		return
+	}
 	listed := &probe.Worker{Health: func() (running int, disconnected bool, err error) {
 		h := w.Health()
 		if !h.Working { // starting or stopping, which is no fault

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"sync/atomic"
 
 	"github.com/coppicehq/coppice/internal/store/archive"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
@@ -56,6 +57,12 @@ func (d Directory) Archive(_ context.Context, batch Batch) error {
 
 var unsafeInName = regexp.MustCompile(`[^\w.-]`)
 
+// archiverState keeps the calls of an archiver apart. The reapers of a cluster's nodes share it.
+type archiverState struct {
+	turn chan struct{} // cap 1: full while a pass waits for its call
+	busy atomic.Bool   // a call has not returned
+}
+
 // archive calls the archiver, and survives a call that hangs or panics.
 func (r *Reaper) archive(ctx context.Context, queue string, ids []tree.ID, records []byte) error {
 	now, err := deadletter.Now(ctx, r.db) // one clock, so that the names of all reapers sort by age
@@ -64,7 +71,13 @@ func (r *Reaper) archive(ctx context.Context, queue string, ids []tree.ID, recor
 	}
 	name := fmt.Sprintf("%s-%.150s-%.10s.jsonl", now.UTC().Format("2006-01-02/150405.000000"),
 		unsafeInName.ReplaceAllString(r.db.Schema()+"-"+queue, "_"), rand.Text())
-	if r.archiving.Swap(true) {
+	select {
+	case r.archiving.turn <- struct{}{}:
+		defer func() { <-r.archiving.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if r.archiving.busy.Swap(true) {
 		return errors.New("an earlier call of the archiver has not returned")
 	}
 	done := make(chan error, 1)
@@ -74,7 +87,7 @@ func (r *Reaper) archive(ctx context.Context, queue string, ids []tree.ID, recor
 			if p := recover(); p != nil {
 				err = fmt.Errorf("the archiver panicked: %v", p)
 			}
-			r.archiving.Store(false)
+			r.archiving.busy.Store(false)
 			done <- err
 		}()
 		err = r.config.Archiver.Archive(ctx, Batch{Name: name, Queue: queue, IDs: ids, Records: records})

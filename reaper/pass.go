@@ -92,6 +92,9 @@ func (r *Reaper) Pass(ctx context.Context) error { return r.runAll(ctx, nil) }
 func (r *Reaper) Drain(ctx context.Context, opts DrainOptions) error { return r.runAll(ctx, &opts) }
 
 func (r *Reaper) runAll(ctx context.Context, drain *DrainOptions) error {
+	if r.isCoordinator(ctx) {
+		return r.runAllOnNodes(ctx, drain)
+	}
 	var errs []error
 	for _, t := range r.tasks() {
 		if ctx.Err() != nil {

@@ -23,11 +23,13 @@ import (
 // ErrStarted is returned by [Reaper.Start] if the reaper has already been started or stopped.
 var ErrStarted = errors.New("coppice: the reaper was already started; create a new one")
 
-// Reaper runs maintenance passes between Start and Stop. It cannot be restarted.
+// Reaper runs maintenance passes between Start and Stop. It cannot be restarted. With the store of a Citus
+// cluster's coordinator, it runs them on every node.
 type Reaper struct {
 	db     *pgdb.DB
 	config Config
 	cron   *cron.Cron
+	nodes  nodeReapers
 	ctx    context.Context //nolint:containedctx // bounds every pass, since cron's jobs take no context; ends at Stop
 	cancel context.CancelFunc
 
@@ -55,7 +57,7 @@ type Reaper struct {
 
 	purgeCursor atomic.Pointer[string] // the last queue that a purge pass reached; nil: none
 
-	archiving       atomic.Bool // a call of the archiver has not returned
+	archiving       *archiverState
 	warnedOfArchive atomic.Bool // it has logged that it lacks one
 
 	errorsMu        sync.Mutex // protects following fields; held while a pass purges errors
@@ -72,6 +74,11 @@ func New(st *store.Store, config Config) (*Reaper, error) {
 	if st == nil {
 		return nil, errors.New("coppice: a reaper needs a store")
 	}
+	return newReaper(pgdb.Of(st), config)
+}
+
+func newReaper(db *pgdb.DB, config Config) (*Reaper, error) {
+	given := config
 	isDefault := map[string]bool{
 		PassRescue: config.Rescue == "", PassUpkeep: config.Upkeep == "",
 		// The idle passes of others say nothing about queues that only this reaper can purge.
@@ -81,7 +88,8 @@ func New(st *store.Store, config Config) (*Reaper, error) {
 	periods, errs := config.periods()
 	logger := config.Logger
 	r := &Reaper{
-		db: pgdb.Of(st), config: config, periods: periods, hook: newHook(config.OnPass, logger),
+		nodes: nodeReapers{config: given}, archiving: &archiverState{turn: make(chan struct{}, 1)},
+		db: db, config: config, periods: periods, hook: newHook(config.OnPass, logger),
 		graceOver: make(chan struct{}), grace: stopGrace, recordTimeout: defaultRecordTimeout,
 		listFailures: faultlog.New(logger, slog.LevelWarn,
 			"coppice: could not list bulk operations; the next pass will try again", "coppice: bulk operations can be listed again"),
@@ -91,10 +99,10 @@ func New(st *store.Store, config Config) (*Reaper, error) {
 			"coppice: could not count the outcomes of a bulk retry; it will be retried", "coppice: outcomes of bulk retries are counted again"),
 		statsFailures: faultlog.Once(logger, slog.LevelWarn,
 			"coppice: could not update statistics; jobs are not affected", "coppice: statistics are updated again"),
-		// Recover must be innermost: a panic that passed through SkipIfStillRunning would disable the pass forever.
-		cron: cron.New(cron.WithLocation(config.Location), cron.WithLogger(cron.DiscardLogger),
-			cron.WithChain(cron.SkipIfStillRunning(cron.DiscardLogger), cron.Recover(panicLogger{logger}))),
 	}
+	// Recover must be inside SkipIfStillRunning: a panic that passed through that would disable the pass forever.
+	r.cron = cron.New(cron.WithLocation(config.Location), cron.WithLogger(cron.DiscardLogger),
+		cron.WithChain(cron.SkipIfStillRunning(cron.DiscardLogger), cron.Recover(panicLogger{logger}), r.orOnNodes))
 	reported := map[string]bool{} // invalid specs; other passes may share Upkeep's
 	var rescue cron.Schedule
 	for _, t := range r.tasks() {
@@ -155,6 +163,7 @@ func (r *Reaper) Stop(ctx context.Context) error {
 	r.mu.Unlock()
 	if r.db != nil { // a zero Store has none
 		defer lease.StopSearch(r.db) // last, because a pass may still start one
+		defer r.nodes.stopSearches()
 	}
 	select {
 	case <-r.cron.Stop().Done():

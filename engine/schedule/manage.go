@@ -9,7 +9,11 @@ import (
 // Create adds a schedule that is managed at run time. Any scheduler of the schema may run its ticks, the first of which
 // is after now. Errors: [ErrInvalid], [ErrExists].
 func (s *Scheduler) Create(ctx context.Context, def Definition, by By) (Schedule, error) {
-	return s.changed(ctx, def.Name, rows.Create(ctx, s.db, def, by))
+	home, err := s.home(ctx)
+	if err != nil {
+		return Schedule{}, err
+	}
+	return home.changed(ctx, def.Name, rows.Create(ctx, home.db, def, by))
 }
 
 // Update changes a schedule that is managed at run time. edit gets the stored definition, never redacted, while the
@@ -17,25 +21,41 @@ func (s *Scheduler) Create(ctx context.Context, def Definition, by By) (Schedule
 // from now on. A client with a codec encrypts the args with its current key.
 // Errors: [ErrNotFound], [ErrInvalid], [ErrConflict] if the schedule is declared in code, or edit's.
 func (s *Scheduler) Update(ctx context.Context, name string, edit func(*Definition) error, by By) (Schedule, error) {
-	return s.changed(ctx, name, rows.Update(ctx, s.db, name, edit, by))
+	home, err := s.home(ctx)
+	if err != nil {
+		return Schedule{}, err
+	}
+	return home.changed(ctx, name, rows.Update(ctx, home.db, name, edit, by))
 }
 
 // Delete deletes a schedule and the record of its runs. Jobs that it inserted are unaffected. Errors: [ErrNotFound],
 // [ErrConflict] if a program has declared it within the last minute.
 func (s *Scheduler) Delete(ctx context.Context, name string, by By) error {
-	return rows.Delete(ctx, s.db, name, by)
+	home, err := s.home(ctx)
+	if err != nil {
+		return err
+	}
+	return rows.Delete(ctx, home.db, name, by)
 }
 
 // Pause stops a schedule's ticks, and its backfill in progress, until [Scheduler.Resume]. by.Reason is the note. Pausing
 // again replaces the note. Deployments do not lift a pause. Errors: [ErrNotFound].
 func (s *Scheduler) Pause(ctx context.Context, name string, by By) (Schedule, error) {
-	return s.changed(ctx, name, rows.Pause(ctx, s.db, name, by))
+	home, err := s.home(ctx)
+	if err != nil {
+		return Schedule{}, err
+	}
+	return home.changed(ctx, name, rows.Pause(ctx, home.db, name, by))
 }
 
 // Resume lifts a pause, if there is one. The ticks of the pause are recorded as skipped, and [Scheduler.Backfill] can
 // run them. Errors: [ErrNotFound].
 func (s *Scheduler) Resume(ctx context.Context, name string, by By) (Schedule, error) {
-	return s.changed(ctx, name, rows.Resume(ctx, s.db, name, by))
+	home, err := s.home(ctx)
+	if err != nil {
+		return Schedule{}, err
+	}
+	return home.changed(ctx, name, rows.Resume(ctx, home.db, name, by))
 }
 
 // Trigger runs a schedule now, even if it is paused or has ended. overlap overrides the schedule's policy unless it is
@@ -43,9 +63,13 @@ func (s *Scheduler) Resume(ctx context.Context, name string, by By) (Schedule, e
 // that program starts it, and triggering again meanwhile returns the same run. Errors: [ErrNotFound], [ErrInvalid],
 // [ErrConflict] if the schedule was removed, or the insert's.
 func (s *Scheduler) Trigger(ctx context.Context, name string, overlap OverlapPolicy, by By) (Run, error) {
-	run, err := s.runner.Trigger(ctx, name, overlap, by)
+	home, err := s.home(ctx)
+	if err != nil {
+		return Run{}, err
+	}
+	run, err := home.runner.Trigger(ctx, name, overlap, by)
 	s.wake()
-	s.flush(ctx)
+	home.flush(ctx)
 	return run, err
 }
 
@@ -53,7 +77,11 @@ func (s *Scheduler) Trigger(ctx context.Context, name string, overlap OverlapPol
 // first. It returns at once, and [Schedule] has the progress. Unless the schedule allows overlap, each run waits for the
 // one before. Errors: [ErrNotFound], [ErrInvalid], [ErrConflict] if a backfill is in progress or the schedule was removed.
 func (s *Scheduler) Backfill(ctx context.Context, name string, options BackfillOptions, by By) (Backfill, error) {
-	backfill, err := rows.StartBackfill(ctx, s.db, name, options, by)
+	home, err := s.home(ctx)
+	if err != nil {
+		return Backfill{}, err
+	}
+	backfill, err := rows.StartBackfill(ctx, home.db, name, options, by)
 	s.wake()
 	return backfill, err
 }
@@ -61,28 +89,48 @@ func (s *Scheduler) Backfill(ctx context.Context, name string, options BackfillO
 // CancelBackfill ends the backfill in progress. Runs that it has started continue. Errors: [ErrNotFound], [ErrConflict]
 // if there is none.
 func (s *Scheduler) CancelBackfill(ctx context.Context, name string, by By) (Backfill, error) {
-	return rows.CancelBackfill(ctx, s.db, name, by)
+	home, err := s.home(ctx)
+	if err != nil {
+		return Backfill{}, err
+	}
+	return rows.CancelBackfill(ctx, home.db, name, by)
 }
 
 // Get returns a schedule. Errors: [ErrNotFound].
 func (s *Scheduler) Get(ctx context.Context, name string) (Schedule, error) {
-	return rows.Get(ctx, s.db, name)
+	home, err := s.home(ctx)
+	if err != nil {
+		return Schedule{}, err
+	}
+	return rows.Get(ctx, home.db, name)
 }
 
 // List returns schedules by name, without their Document, and the After of the next page, or "" if there is none.
 func (s *Scheduler) List(ctx context.Context, options ListOptions) ([]Schedule, string, error) {
-	return rows.List(ctx, s.db, options)
+	home, err := s.home(ctx)
+	if err != nil {
+		return nil, "", err
+	}
+	return rows.List(ctx, home.db, options)
 }
 
 // Runs returns up to limit of a schedule's runs and skipped ticks, newest first; zero means all. A schedule keeps its
 // last 100 runs, its last 100 records of skipped ticks, and up to 1,000 runs in progress. Errors: [ErrNotFound].
 func (s *Scheduler) Runs(ctx context.Context, name string, limit int) ([]Run, error) {
-	return rows.Runs(ctx, s.db, name, limit)
+	home, err := s.home(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return rows.Runs(ctx, home.db, name, limit)
 }
 
 // Summary returns totals for monitoring. It reads one row per schedule.
 func (s *Scheduler) Summary(ctx context.Context) (Summary, error) {
-	return rows.Summarize(ctx, s.db)
+	home, err := s.home(ctx)
+	if err != nil {
+		return Summary{}, err
+	}
+	return rows.Summarize(ctx, home.db)
 }
 
 // changed returns a schedule after a change that ended with err.

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/internal/nodes"
+	"github.com/coppicehq/coppice/internal/store/cluster"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	rows "github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/util/backoff"
@@ -31,6 +33,14 @@ const (
 // it started. It suits tests and programs that are started periodically. Paced ticks may remain. A schedule that fails
 // does not stop the others, and the errors are joined.
 func (s *Scheduler) RunDue(ctx context.Context) (started int, err error) {
+	home, err := s.home(ctx)
+	if err != nil {
+		return 0, err
+	}
+	return home.runDue(ctx)
+}
+
+func (s *Scheduler) runDue(ctx context.Context) (started int, err error) {
 	failures, err := s.runner.Declared.Declare(ctx, s.db, true)
 	if err != nil {
 		return 0, err
@@ -70,6 +80,32 @@ func (s *Scheduler) step(ctx context.Context, name string, force bool) (rows.Res
 // outages and failing schedules, which it logs. It returns an error only if the pool is closed, or if the schema is not
 // at a usable version when it starts.
 func (s *Scheduler) Run(ctx context.Context) error {
+	if err := s.run(ctx); !nodes.IsCoordinator(err) {
+		return err
+	}
+	following, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	serve := func(ctx context.Context, node cluster.Node) {
+		if err := s.on(node).run(ctx); err != nil {
+			fail(node.Wrap(err))
+		}
+	}
+	failures := faultlog.New(s.logger, slog.LevelWarn, "coppice: cannot run schedules", "")
+	for {
+		switch err := cluster.Follow(following, s.db, func(node cluster.Node) bool { return node.Home }, serve); {
+		case ctx.Err() != nil:
+			return nil
+		case following.Err() != nil, pgdb.IsPoolClosed(err):
+			return cmp.Or(context.Cause(following), err)
+		case err != nil:
+			failures.Failed(err)
+		}
+		_ = backoff.Sleep(following, minRetry)
+	}
+}
+
+// run is Run on one server.
+func (s *Scheduler) run(ctx context.Context) error {
 	l := &loop{
 		Scheduler: s, retries: map[string]retry{},
 		outages:  faultlog.New(s.logger, slog.LevelWarn, "coppice: cannot run schedules", "coppice: schedules are running again"),
@@ -102,7 +138,7 @@ func (s *Scheduler) Run(ctx context.Context) error {
 
 func isWrongVersion(err error) bool {
 	return errors.As(err, new(*migrations.MissingError)) || errors.As(err, new(*migrations.OutdatedError)) ||
-		errors.As(err, new(*migrations.NewerError))
+		errors.As(err, new(*migrations.NewerError)) || errors.As(err, new(*migrations.CoordinatorError))
 }
 
 // loop is the state of one call of Run.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/internal/bridge"
+	"github.com/coppicehq/coppice/internal/store/cluster"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	rows "github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/util/faultlog"
@@ -37,7 +38,7 @@ type Config struct {
 }
 
 // Scheduler manages the schedules of a schema, and runs their ticks while [Scheduler.Run] is active. It is safe for
-// concurrent use.
+// concurrent use. In a Citus cluster, schedules and their jobs are on the home node.
 type Scheduler struct {
 	db      *pgdb.DB
 	client  *engine.Client
@@ -91,6 +92,23 @@ func newScheduler(client *engine.Client, st *store.Store, declared *rows.Declara
 		db: db, client: client, runner: &rows.Runner{DB: db, Client: engineClient{client}, Declared: declared},
 		poll: cmp.Or(config.PollInterval, time.Second), logger: faultlog.Guard(config.Logger), wakeups: make(chan struct{}, 1),
 	}
+}
+
+// home returns the scheduler of the home node.
+func (s *Scheduler) home(ctx context.Context) (*Scheduler, error) {
+	node, err := cluster.Home(ctx, s.db)
+	return s.on(node), err
+}
+
+// on returns the scheduler of a node. For a single server, that is s itself.
+func (s *Scheduler) on(node cluster.Node) *Scheduler {
+	if node.Number == 0 {
+		return s
+	}
+	on := *s
+	on.db, on.client = node.DB, bridge.On(s.client, node)
+	on.runner = &rows.Runner{DB: on.db, Client: engineClient{on.client}, Declared: s.runner.Declared}
+	return &on
 }
 
 // programName returns a name that all builds of a program share.

@@ -7,6 +7,9 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/coppicehq/coppice/internal/store/cluster"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 )
 
 // releaseTimeout limits the wait for wake-ups and hooks at the end, and again the wait for the pool to close.
@@ -121,6 +124,7 @@ func (s *Service) closePool() {
 	go func() {
 		defer close(closed)
 		s.pool.Close()
+		cluster.Close(pgdb.Of(s.client.Store()))
 	}()
 	select {
 	case <-closed:

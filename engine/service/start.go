@@ -10,9 +10,12 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/coppicehq/coppice/engine/internal/nodes"
+	"github.com/coppicehq/coppice/internal/store/cluster"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/util/backoff"
 	"github.com/coppicehq/coppice/internal/util/faultlog"
+	"github.com/coppicehq/coppice/migrations"
 )
 
 // pingTimeout limits one try to reach the database, in case the network drops packets.
@@ -54,15 +57,33 @@ func (s *Service) tryStart(ctx context.Context) error {
 		return fmt.Errorf("coppice: connect: %w", err)
 	}
 	if s.migrator != nil {
-		applied, err := s.migrator.Up(ctx)
+		applied, err := s.migrate(ctx)
 		if err != nil {
 			return fmt.Errorf("coppice: migrate: %w", err)
 		}
-		if len(applied) > 0 {
-			s.logger.Info("coppice: migrated the schema", "schema", s.migrator.Schema(), "migrations", len(applied))
+		if applied > 0 {
+			s.logger.Info("coppice: migrated the schema", "schema", s.migrator.Schema(), "migrations", applied)
 		}
 	}
 	return s.worker.Start(ctx)
+}
+
+// migrate upgrades the schema, or the nodes of a cluster. That takes every node, so it is skipped if those that are up are current.
+func (s *Service) migrate(ctx context.Context) (int, error) {
+	applied, err := s.migrator.Up(ctx)
+	if !nodes.IsCoordinator(err) {
+		return len(applied), err
+	}
+	db := pgdb.Of(s.client.Store())
+	if _, err = nodes.Check(ctx, db, nil); !errors.As(err, new(*migrations.OutdatedError)) {
+		return 0, err
+	}
+	prepared, err := cluster.Init(ctx, db, "")
+	most := 0
+	for _, node := range prepared {
+		most = max(most, node.Migrations)
+	}
+	return most, err
 }
 
 // unavailable reports whether waiting may help. It does not if the server refuses the role or lacks the database.
@@ -72,5 +93,5 @@ func unavailable(err error) bool {
 		return strings.HasPrefix(pg.Code, "08") || strings.HasPrefix(pg.Code, "57P") || pg.Code == tooManyConnections ||
 			pgdb.IsReadOnly(err)
 	}
-	return pgdb.IsConnectionError(err) || errors.Is(err, errNoResponse)
+	return pgdb.IsConnectionError(err) || errors.Is(err, errNoResponse) || errors.Is(err, pgdb.ErrNoResponse)
 }

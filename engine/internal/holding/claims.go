@@ -1,7 +1,9 @@
-package engine
+// Package holding tracks the claims of one worker on one server.
+package holding
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 
@@ -12,10 +14,13 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// heldClaims are the jobs that this worker holds: from the commit of a claim until its outcome is written, or
+// ErrLost is engine.ErrClaimLost.
+var ErrLost = errors.New("coppice: the claim on this job is lost")
+
+// Claims are the jobs that this worker holds: from the commit of a claim until its outcome is written, or
 // until the claim is known to be lost.
-type heldClaims struct {
-	health claimHealth
+type Claims struct {
+	Health Health
 
 	mu   sync.Mutex // protects following fields
 	jobs map[tree.ID]heldClaim
@@ -36,25 +41,26 @@ type heldClaim struct {
 	release bool // release it
 }
 
-func newHeldClaims() *heldClaims {
-	return &heldClaims{jobs: map[tree.ID]heldClaim{}, superseded: map[jobsql.Fence]heldClaim{}, grouped: map[string]*int{}}
+// New returns an empty set.
+func New() *Claims {
+	return &Claims{jobs: map[tree.ID]heldClaim{}, superseded: map[jobsql.Fence]heldClaim{}, grouped: map[string]*int{}}
 }
 
 // findLocked returns a claim, unless the worker holds its job under another number or not at all.
-func (c *heldClaims) findLocked(f jobsql.Fence) (heldClaim, bool) {
+func (c *Claims) findLocked(f jobsql.Fence) (heldClaim, bool) {
 	h, ok := c.jobs[f.ID]
 	return h, ok && h.seq == f.Seq
 }
 
-func (c *heldClaims) deleteLocked(id tree.ID) {
+func (c *Claims) deleteLocked(id tree.ID) {
 	if len(c.grouped) > 0 && c.jobs[id].count != nil {
 		*c.jobs[id].count--
 	}
 	delete(c.jobs, id)
 }
 
-// groupedIn returns the number of claims in a queue that have a group.
-func (c *heldClaims) groupedIn(queue string) int {
+// GroupedIn returns the number of claims in a queue that have a group.
+func (c *Claims) GroupedIn(queue string) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if count := c.grouped[queue]; count != nil {
@@ -63,10 +69,10 @@ func (c *heldClaims) groupedIn(queue string) int {
 	return 0
 }
 
-// take records claims and returns those that are new to this worker. Claims commit asynchronously, so a server crash
+// Take records claims and returns those that are new to this worker. Claims commit asynchronously, so a server crash
 // can lose one. If this worker then claims the job again under the same number, it keeps the existing claim. A higher
 // number means that the old claim was lost, so its handler is cancelled.
-func (c *heldClaims) take(jobs []claim.Claim) []claim.Claim {
+func (c *Claims) Take(jobs []claim.Claim) []claim.Claim {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	fresh := jobs[:0]
@@ -77,7 +83,7 @@ func (c *heldClaims) take(jobs []claim.Claim) []claim.Claim {
 			continue
 		}
 		if ok && old.cancel != nil {
-			old.cancel(ErrClaimLost)
+			old.cancel(ErrLost)
 			c.superseded[jobsql.Fence{ID: j.ID, Seq: old.seq}] = old
 		}
 		if ok {
@@ -97,31 +103,32 @@ func (c *heldClaims) take(jobs []claim.Claim) []claim.Claim {
 	return fresh
 }
 
-// disposition tells a slot what to do with a claim.
-type disposition uint8
+// Disposition tells a slot what to do with a claim.
+type Disposition uint8
 
+// The dispositions.
 const (
-	claimIgnore  disposition = iota // nothing: the claim is lost, or has run
-	claimRun                        // run the handler
-	claimStop                       // settle it as stopped
-	claimRelease                    // release it
+	Ignore  Disposition = iota // nothing: the claim is lost, or has run
+	Run                        // run the handler
+	Stop                       // settle it as stopped
+	Release                    // release it
 )
 
-// start records that a slot has taken a claim and returns what the slot must do. The claim may already have been lost,
+// Start records that a slot has taken a claim and returns what the slot must do. The claim may already have been lost,
 // or may already have run: it is handed out twice if it was presumed lost and then made again under the same number.
-func (c *heldClaims) start(ctx context.Context, f jobsql.Fence, cancel context.CancelCauseFunc) disposition {
+func (c *Claims) Start(ctx context.Context, f jobsql.Fence, cancel context.CancelCauseFunc) Disposition {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	h, ok := c.findLocked(f)
 	if !ok || h.cancel != nil || h.ended {
-		return claimIgnore
+		return Ignore
 	}
-	next := claimRun
+	next := Run
 	switch {
 	case h.stop:
-		next, h.ended = claimStop, true
+		next, h.ended = Stop, true
 	case h.release:
-		next, h.ended = claimRelease, true
+		next, h.ended = Release, true
 	default:
 		h.cancel, h.ctx = cancel, ctx
 	}
@@ -129,9 +136,9 @@ func (c *heldClaims) start(ctx context.Context, f jobsql.Fence, cancel context.C
 	return next
 }
 
-// begin records the context of the handler that is about to run. It returns false if the job was put on hold or the
+// Begin records the context of the handler that is about to run. It returns false if the job was put on hold or the
 // claim was lost since start; the job must then be released.
-func (c *heldClaims) begin(ctx context.Context, f jobsql.Fence) bool {
+func (c *Claims) Begin(ctx context.Context, f jobsql.Fence) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	h, ok := c.findLocked(f)
@@ -143,9 +150,9 @@ func (c *heldClaims) begin(ctx context.Context, f jobsql.Fence) bool {
 	return true
 }
 
-// apply applies directives atomically. It cancels running handlers that were asked to stop, and prevents stopped or
+// Apply applies directives atomically. It cancels running handlers that were asked to stop, and prevents stopped or
 // held jobs from starting.
-func (c *heldClaims) apply(directives []control.Directive) {
+func (c *Claims) Apply(directives []control.Directive, stopError func(control.Directive) error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, d := range directives {
@@ -165,8 +172,8 @@ func (c *heldClaims) apply(directives []control.Directive) {
 	}
 }
 
-// finish records that the handler has ended; the claim is held until its outcome is written.
-func (c *heldClaims) finish(f jobsql.Fence) {
+// Finish records that the handler has ended; the claim is held until its outcome is written.
+func (c *Claims) Finish(f jobsql.Fence) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	h, ok := c.findLocked(f)
@@ -178,8 +185,8 @@ func (c *heldClaims) finish(f jobsql.Fence) {
 	c.jobs[f.ID] = h
 }
 
-// forget drops a claim for which no outcome will be written.
-func (c *heldClaims) forget(f jobsql.Fence) {
+// Forget drops a claim for which no outcome will be written.
+func (c *Claims) Forget(f jobsql.Fence) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if _, ok := c.findLocked(f); ok {
@@ -187,8 +194,8 @@ func (c *heldClaims) forget(f jobsql.Fence) {
 	}
 }
 
-// drop forgets claims whose outcomes are written.
-func (c *heldClaims) drop(outcomes []settle.Outcome) {
+// Drop forgets claims whose outcomes are written.
+func (c *Claims) Drop(outcomes []settle.Outcome) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i := range outcomes {
@@ -198,11 +205,11 @@ func (c *heldClaims) drop(outcomes []settle.Outcome) {
 	}
 }
 
-// loseAll gives up every claim, because other workers have taken the jobs or will. Jobs that have not started never
+// LoseAll gives up every claim, because other workers have taken the jobs or will. Jobs that have not started never
 // will. A running job stays in the map until its handler returns, even if the handler ignores its context: if the lease
 // turns out to be valid, the job must not be released and run twice at once. A finished job stays until the database
 // has accepted or rejected its outcome.
-func (c *heldClaims) loseAll(cause error) {
+func (c *Claims) LoseAll(cause error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for id, h := range c.jobs {
@@ -215,8 +222,8 @@ func (c *heldClaims) loseAll(cause error) {
 	}
 }
 
-// open lists the claims whose handlers run, or have yet to start.
-func (c *heldClaims) open() []jobsql.Fence {
+// Open lists the claims whose handlers run, or have yet to start.
+func (c *Claims) Open() []jobsql.Fence {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var out []jobsql.Fence
@@ -228,9 +235,9 @@ func (c *heldClaims) open() []jobsql.Fence {
 	return out
 }
 
-// lose gives up claims that no longer exist in the database, because a restore made the finalizer wait again or the job
+// Lose gives up claims that no longer exist in the database, because a restore made the finalizer wait again or the job
 // was taken from this worker. Their handlers are cancelled, and jobs that have not started never will.
-func (c *heldClaims) lose(gone ...jobsql.Fence) {
+func (c *Claims) Lose(gone ...jobsql.Fence) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, f := range gone {
@@ -239,15 +246,15 @@ func (c *heldClaims) lose(gone ...jobsql.Fence) {
 			continue
 		}
 		if h.cancel != nil {
-			h.cancel(ErrClaimLost)
+			h.cancel(ErrLost)
 		} else {
 			c.deleteLocked(f.ID)
 		}
 	}
 }
 
-// unwritten returns the number of finished jobs whose outcomes are not yet written.
-func (c *heldClaims) unwritten() (n int) {
+// Unwritten returns the number of finished jobs whose outcomes are not yet written.
+func (c *Claims) Unwritten() (n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, h := range c.jobs {
@@ -258,17 +265,17 @@ func (c *heldClaims) unwritten() (n int) {
 	return n
 }
 
-// holds reports whether the worker knows of this claim.
-func (c *heldClaims) holds(f jobsql.Fence) bool {
+// Holds reports whether the worker knows of this claim.
+func (c *Claims) Holds(f jobsql.Fence) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	_, ok := c.findLocked(f)
 	return ok
 }
 
-// ignoringCancellation returns the contexts that had already ended at the previous call and whose handlers are still running. Each
+// IgnoringCancellation returns the contexts that had already ended at the previous call and whose handlers are still running. Each
 // is returned only once.
-func (c *heldClaims) ignoringCancellation() (out []context.Context) {
+func (c *Claims) IgnoringCancellation() (out []context.Context) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	check := func(h heldClaim) heldClaim {
@@ -289,8 +296,8 @@ func (c *heldClaims) ignoringCancellation() (out []context.Context) {
 	return out
 }
 
-// running returns the job id of each running handler, in ascending order. An id can appear more than once.
-func (c *heldClaims) running() []tree.ID {
+// Running returns the job id of each running handler, in ascending order. An id can appear more than once.
+func (c *Claims) Running() []tree.ID {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var ids []tree.ID
@@ -304,4 +311,19 @@ func (c *heldClaims) running() []tree.ID {
 	}
 	slices.Sort(ids)
 	return ids
+}
+
+// Awaits reports whether the worker holds a claim whose handler has not been found to ignore its cancellation.
+func (c *Claims) Awaits(f jobsql.Fence) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	h, ok := c.findLocked(f)
+	return ok && h.overdue <= 1
+}
+
+// MustRelease reports whether a job is known to be on hold.
+func (c *Claims) MustRelease(id tree.ID) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.jobs[id].release
 }

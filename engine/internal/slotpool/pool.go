@@ -1,4 +1,5 @@
-package engine
+// Package slotpool runs claimed jobs on a bounded number of goroutines.
+package slotpool
 
 import (
 	"sync"
@@ -12,15 +13,15 @@ import (
 // slotIdleTime is how long a goroutine without a job is kept for the next one. It ends within twice that time.
 const slotIdleTime = time.Second
 
-// slotPool runs the claimed jobs of a fetcher in order, up to limit at a time. It starts goroutines as jobs need them and
+// Pool runs the claimed jobs of a fetcher in order, up to limit at a time. It starts goroutines as jobs need them and
 // reuses them while jobs keep coming, so an idle fetcher has neither goroutines nor a buffer.
-type slotPool struct {
+type Pool struct {
 	limit int
 	run   func(*claim.Claim)
 	group *sync.WaitGroup // counts the goroutines
 
-	fair   atomic.Bool // the queue is fair: jobs wait in shares, which decides their order
-	shares fair.Scheduler
+	Fair   atomic.Bool // the queue is fair: jobs wait in shares, which decides their order
+	Shares fair.Scheduler
 
 	mu         sync.Mutex // protects following fields
 	changed    sync.Cond  // idle goroutines wait on it
@@ -34,20 +35,21 @@ type slotPool struct {
 	closed     bool
 }
 
-func newSlotPool(limit int, run func(*claim.Claim), group *sync.WaitGroup) *slotPool {
-	p := &slotPool{limit: limit, run: run, group: group, shares: fair.Scheduler{Slots: limit}}
+// New returns a pool whose goroutines count in group.
+func New(limit int, run func(*claim.Claim), group *sync.WaitGroup) *Pool {
+	p := &Pool{limit: limit, run: run, group: group, Shares: fair.Scheduler{Slots: limit}}
 	p.changed.L = &p.mu
 	return p
 }
 
 // demandLocked returns the number of goroutines that the current jobs can use.
-func (p *slotPool) demandLocked() int { return min(p.busy+len(p.queue)+p.inShares, p.limit) }
+func (p *Pool) demandLocked() int { return min(p.busy+len(p.queue)+p.inShares, p.limit) }
 
-// add queues jobs. It must not be called after close.
-func (p *slotPool) add(jobs []*claim.Claim) {
+// Add queues jobs. It must not be called after close.
+func (p *Pool) Add(jobs []*claim.Claim) {
 	p.mu.Lock()
-	if p.fair.Load() {
-		p.shares.Add(jobs)
+	if p.Fair.Load() {
+		p.Shares.Add(jobs)
 		p.inShares += len(jobs)
 	} else {
 		p.queue = append(p.queue, jobs...)
@@ -70,7 +72,7 @@ func (p *slotPool) add(jobs []*claim.Claim) {
 }
 
 // work runs jobs until next has none for it. finished is as for next.
-func (p *slotPool) work(finished bool) {
+func (p *Pool) work(finished bool) {
 	returned := false
 	defer func() {
 		if returned {
@@ -86,7 +88,7 @@ func (p *slotPool) work(finished bool) {
 }
 
 // next waits for a job, and returns nil if the calling goroutine must end. finished is true if it had a job until now.
-func (p *slotPool) next(finished bool) (job *claim.Claim) {
+func (p *Pool) next(finished bool) (job *claim.Claim) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if finished {
@@ -102,8 +104,8 @@ func (p *slotPool) next(finished bool) (job *claim.Claim) {
 		}
 		p.changed.Wait()
 	}
-	if p.inShares > 0 && (len(p.queue) == 0 || !p.fair.Load()) { // the jobs from before a change of the setting go first
-		job = p.shares.Start()
+	if p.inShares > 0 && (len(p.queue) == 0 || !p.Fair.Load()) { // the jobs from before a change of the setting go first
+		job = p.Shares.Start()
 		p.inShares--
 	} else {
 		job = p.queue[0]
@@ -114,7 +116,7 @@ func (p *slotPool) next(finished bool) (job *claim.Claim) {
 }
 
 // trim ends the goroutines that were not needed since the last trim. Those that stay idle schedule the next one.
-func (p *slotPool) trim() {
+func (p *Pool) trim() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.keep, p.peak, p.trimmer = p.peak, p.demandLocked(), nil
@@ -124,24 +126,24 @@ func (p *slotPool) trim() {
 	p.changed.Broadcast()
 }
 
-// occupancy reports whether all slots are taken, and whether some have yet to start their jobs.
-func (p *slotPool) occupancy() (full, starting bool) {
+// Occupancy reports whether all slots are taken, and whether some have yet to start their jobs.
+func (p *Pool) Occupancy() (full, starting bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.demandLocked() == p.limit, p.busy < p.demandLocked()
 }
 
-// prefetched returns the number of queued jobs for which no slot is free.
-func (p *slotPool) prefetched() int {
+// Prefetched returns the number of queued jobs for which no slot is free.
+func (p *Pool) Prefetched() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.prefetchedLocked()
 }
 
-func (p *slotPool) prefetchedLocked() int { return max(p.busy+len(p.queue)+p.inShares-p.limit, 0) }
+func (p *Pool) prefetchedLocked() int { return max(p.busy+len(p.queue)+p.inShares-p.limit, 0) }
 
-// takePrefetched removes and returns the jobs that prefetched counts.
-func (p *slotPool) takePrefetched() []*claim.Claim {
+// TakePrefetched removes and returns the jobs that prefetched counts.
+func (p *Pool) TakePrefetched() []*claim.Claim {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	jobs := p.takeFromSharesLocked(0)
@@ -151,21 +153,21 @@ func (p *slotPool) takePrefetched() []*claim.Claim {
 	return jobs
 }
 
-// takeOvertaken removes and returns the prefetched jobs of a fair queue that have waited for d, while others got the slots.
-func (p *slotPool) takeOvertaken(d time.Duration) []*claim.Claim {
+// TakeOvertaken removes and returns the prefetched jobs of a fair queue that have waited for d, while others got the slots.
+func (p *Pool) TakeOvertaken(d time.Duration) []*claim.Claim {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.takeFromSharesLocked(d)
 }
 
-func (p *slotPool) takeFromSharesLocked(waited time.Duration) []*claim.Claim {
-	jobs := p.shares.Take(p.prefetchedLocked(), time.Now().Add(-waited))
+func (p *Pool) takeFromSharesLocked(waited time.Duration) []*claim.Claim {
+	jobs := p.Shares.Take(p.prefetchedLocked(), time.Now().Add(-waited))
 	p.inShares -= len(jobs)
 	return jobs
 }
 
-// close ends the goroutines once the queue is empty.
-func (p *slotPool) close() {
+// Close ends the goroutines once the queue is empty.
+func (p *Pool) Close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.closed = true

@@ -1,4 +1,4 @@
-package engine
+package holding
 
 import (
 	"errors"
@@ -15,8 +15,8 @@ import (
 // unhealthyAfter is how many claims of a queue must fail before the worker is unhealthy.
 const unhealthyAfter = 3
 
-// claimHealth records the queues in which a claim has failed since the last one that returned jobs.
-type claimHealth struct {
+// Health records the queues in which a claim has failed since the last one that returned jobs.
+type Health struct {
 	mu     sync.Mutex // protects following fields
 	queues map[string]claimFailures
 }
@@ -28,7 +28,8 @@ type claimFailures struct {
 	unreadable bool  // there were jobs that the worker could not read
 }
 
-func (h *claimHealth) failed(queue string, err error) {
+// Failed records a failed claim.
+func (h *Health) Failed(queue string, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	t := h.queues[queue]
@@ -43,9 +44,9 @@ func (h *claimHealth) failed(queue string, err error) {
 	h.queues[queue] = t
 }
 
-// succeeded records a claim that returned n jobs. An empty claim does not show that the worker can read jobs: the queue
+// Succeeded records a claim that returned n jobs. An empty claim does not show that the worker can read jobs: the queue
 // may be empty because the failed claim took them.
-func (h *claimHealth) succeeded(queue string, n int) {
+func (h *Health) Succeeded(queue string, n int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if t, ok := h.queues[queue]; ok && n == 0 {
@@ -56,8 +57,8 @@ func (h *claimHealth) succeeded(queue string, n int) {
 	}
 }
 
-// released records that jobs are being released whose claims the worker never received.
-func (h *claimHealth) released(jobs []settle.Outcome) {
+// Released records that jobs are being released whose claims the worker never received.
+func (h *Health) Released(jobs []settle.Outcome) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for queue, t := range h.queues {
@@ -68,8 +69,8 @@ func (h *claimHealth) released(jobs []settle.Outcome) {
 	}
 }
 
-// err describes the first queue, by name, in which the worker cannot claim. It is nil if there is none.
-func (h *claimHealth) err() error {
+// Err describes the first queue, by name, in which the worker cannot claim. It is nil if there is none.
+func (h *Health) Err() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, queue := range slices.Sorted(maps.Keys(h.queues)) {

@@ -1,4 +1,4 @@
-package engine
+package slotpool
 
 import (
 	"runtime"
@@ -13,9 +13,9 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// gatedPool is a slotPool whose jobs wait until finish calls them. It must be used in a synctest bubble.
+// gatedPool is a Pool whose jobs wait until finish calls them. It must be used in a synctest bubble.
 type gatedPool struct {
-	*slotPool
+	*Pool
 	gate chan func()
 }
 
@@ -23,9 +23,9 @@ func newGatedPool(t *testing.T, limit int) gatedPool {
 	t.Helper()
 	var group sync.WaitGroup
 	gate := make(chan func())
-	p := newSlotPool(limit, func(*store.Claim) { (<-gate)() }, &group)
+	p := New(limit, func(*store.Claim) { (<-gate)() }, &group)
 	t.Cleanup(func() {
-		p.close()
+		p.Close()
 		group.Wait()
 	})
 	return gatedPool{p, gate}
@@ -34,9 +34,10 @@ func newGatedPool(t *testing.T, limit int) gatedPool {
 func (p gatedPool) start(n int) {
 	jobs := make([]*store.Claim, n)
 	for i := range jobs {
-		jobs[i] = new(claimOf(tree.ID(i+1), 1))
+		jobs[i] = new(store.Claim)
+		jobs[i].ID = tree.ID(i + 1)
 	}
-	p.add(jobs)
+	p.Add(jobs)
 	synctest.Wait()
 }
 
@@ -91,11 +92,11 @@ func TestSlotsRunNoMoreThanTheirLimit(t *testing.T) {
 		p := newGatedPool(t, 3)
 		p.start(6)
 		require.Equal(t, [2]int{3, 3}, p.after(0))
-		require.Equal(t, 3, p.prefetched())
+		require.Equal(t, 3, p.Prefetched())
 
 		p.gate <- runtime.Goexit
 		require.Equal(t, [2]int{3, 3}, p.after(0))
-		left := p.takePrefetched()
+		left := p.TakePrefetched()
 		require.Len(t, left, 2)
 		require.Equal(t, tree.ID(5), left[0].ID, "jobs start in order")
 		p.finish(3)
@@ -107,15 +108,15 @@ func TestFairSlotsGiveUpOnlyJobsWithoutASlot(t *testing.T) {
 	t.Parallel()
 	var group sync.WaitGroup
 	ran, end := make(chan int64), make(chan struct{})
-	p := newSlotPool(1, func(job *store.Claim) { ran <- job.Share; <-end }, &group)
-	p.fair.Store(true)
-	p.add([]*store.Claim{{Share: 1}, {Share: 1}, {Share: 2, TakenAt: time.Now()}})
+	p := New(1, func(job *store.Claim) { ran <- job.Share; <-end }, &group)
+	p.Fair.Store(true)
+	p.Add([]*store.Claim{{Share: 1}, {Share: 1}, {Share: 2, TakenAt: time.Now()}})
 	require.EqualValues(t, 1, <-ran)
-	p.fair.Store(false)
-	p.add([]*store.Claim{{Share: 3}})
-	require.Equal(t, []*store.Claim{{Share: 1}}, p.takeOvertaken(time.Hour))
-	require.Len(t, p.takePrefetched(), 2)
+	p.Fair.Store(false)
+	p.Add([]*store.Claim{{Share: 3}})
+	require.Equal(t, []*store.Claim{{Share: 1}}, p.TakeOvertaken(time.Hour))
+	require.Len(t, p.TakePrefetched(), 2)
 	close(end)
-	p.close()
+	p.Close()
 	group.Wait()
 }

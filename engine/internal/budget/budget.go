@@ -1,0 +1,199 @@
+// Package budget divides the slots of one queue among a worker's fetchers, of which it has one on each node of a cluster.
+//
+// Before it claims, a fetcher asks how many slots it may fill. Those that have work get equal parts of what the others do not
+// use. That is an estimate, since a claim may return late and a job may outlast its predecessors, so a semaphore enforces the limit.
+package budget
+
+import (
+	"slices"
+	"sort"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// Recheck is the longest that a fetcher with work may sleep between calls of [Part.Update].
+	Recheck = 100 * time.Millisecond
+	// patience, plus twice the time of its last claim, is how long a fetcher that waits for its node keeps unfilled slots.
+	patience = 250 * time.Millisecond
+	// shortJob is the longest mean run time at which a job's slot counts as free. Such jobs are prefetched, so it never is.
+	shortJob = 10 * time.Millisecond
+)
+
+// Budget is the slots of a queue. It is safe for concurrent use.
+type Budget struct {
+	running chan struct{} // has a value for each slot that runs a job
+
+	mu    sync.Mutex // protects following field, and those of the parts
+	parts []*Part    // the one that claimed last is last
+}
+
+// Fetcher is what a budget needs of a fetcher.
+type Fetcher struct {
+	Held    *atomic.Int64 // jobs claimed and not yet ended
+	MeanRun *atomic.Int64 // ns; 0: unknown
+	Nudge   func()        // makes it call Update
+}
+
+// Part is one fetcher's use of a budget.
+type Part struct {
+	budget  *Budget
+	fetcher Fetcher
+	allowed atomic.Int64
+	stopped chan struct{}
+
+	wants     bool
+	updatedAt time.Time
+	claimTime time.Duration
+}
+
+// New returns a budget without fetchers.
+func New(slots int) *Budget { return &Budget{running: make(chan struct{}, slots)} }
+
+// Full reports whether every slot runs a job.
+func (b *Budget) Full() bool { return len(b.running) == cap(b.running) }
+
+// Join adds a fetcher until [Part.Leave].
+func (b *Budget) Join(f Fetcher) *Part {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	p := &Part{budget: b, fetcher: f, stopped: make(chan struct{})}
+	b.parts = slices.Insert(b.parts, 0, p)
+	return p
+}
+
+// Stop follows the fetcher's last claim. Its jobs no longer wait for slots.
+func (p *Part) Stop() {
+	p.Update(false)
+	close(p.stopped)
+}
+
+// Leave follows the end of the fetcher's last job.
+func (p *Part) Leave() {
+	p.budget.mu.Lock()
+	defer p.budget.mu.Unlock()
+	p.removeLocked()
+}
+
+func (p *Part) removeLocked() {
+	p.budget.parts = slices.DeleteFunc(p.budget.parts, func(other *Part) bool { return other == p })
+}
+
+// Update records whether the fetcher would claim if it had a slot, and sets [Part.Allowed].
+func (p *Part) Update(wants bool) {
+	p.budget.mu.Lock()
+	defer p.budget.mu.Unlock()
+	allowed := int64(cap(p.budget.running))
+	if wants {
+		allowed = int64(p.divideLocked(true))
+	}
+	if p.allowed.Swap(allowed) > allowed || p.wants != wants {
+		p.nudgeOthersLocked()
+	}
+	p.wants, p.updatedAt = wants, time.Now()
+}
+
+// Allowed returns the fetcher's slots, including those that it has filled. While it does not want to claim, that is all.
+func (p *Part) Allowed() int { return int(p.allowed.Load()) }
+
+// Spare is like [Part.Allowed] for jobs that the fetcher gets without a claim. Fetchers that want to claim go first.
+func (p *Part) Spare() int {
+	p.budget.mu.Lock()
+	defer p.budget.mu.Unlock()
+	return p.divideLocked(false)
+}
+
+// Claimed ends the fetcher's turn. took is 0 if the claim failed.
+func (p *Part) Claimed(took time.Duration) {
+	p.budget.mu.Lock()
+	defer p.budget.mu.Unlock()
+	p.removeLocked()
+	p.claimTime, p.budget.parts = took, append(p.budget.parts, p)
+	p.nudgeOthersLocked()
+}
+
+// divideLocked raises p and the fetchers with work to the highest common number of slots, without taking any from those that
+// have more. The remainder goes to those that have waited longest.
+func (p *Part) divideLocked(inTurn bool) int {
+	left, ahead, now := cap(p.budget.running), 0, time.Now()
+	rivals := make([]int, 0, 16) // the slots that each has
+	for _, other := range p.budget.parts {
+		if other == p {
+			ahead = len(rivals)
+			continue
+		}
+		held, allowed := int(other.fetcher.Held.Load()), other.Allowed()
+		if other.short() {
+			held, allowed = 0, 0
+		}
+		if other.wants && now.Sub(other.updatedAt) < patience+2*other.claimTime {
+			rivals = append(rivals, max(held, allowed))
+		} else {
+			left -= held
+		}
+	}
+	if !inTurn {
+		ahead = len(rivals)
+	}
+	return sort.Search(max(left, 0), func(level int) bool { // whether p can have no more than level
+		needed := level + 1
+		for i, has := range rivals {
+			if i < ahead {
+				needed += max(has, level+1)
+			} else {
+				needed += max(has, level)
+			}
+		}
+		return needed > left
+	})
+}
+
+func (p *Part) short() bool {
+	mean := time.Duration(p.fetcher.MeanRun.Load())
+	return mean > 0 && mean <= shortJob
+}
+
+func (p *Part) nudgeOthersLocked() {
+	for _, other := range p.budget.parts {
+		if other != p && other.wants {
+			other.fetcher.Nudge()
+		}
+	}
+}
+
+// TryAcquire takes a slot for a job, if one is free.
+func (p *Part) TryAcquire() bool {
+	select {
+	case p.budget.running <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
+// Acquire waits for a slot. A timeout shows that the running jobs are not short, so all fetchers forget their mean run time.
+func (p *Part) Acquire(timeout time.Duration) bool {
+	select {
+	case p.budget.running <- struct{}{}:
+		return true
+	case <-p.stopped:
+	case <-time.After(timeout):
+		p.budget.mu.Lock()
+		defer p.budget.mu.Unlock()
+		for _, each := range p.budget.parts {
+			each.fetcher.MeanRun.Store(0)
+		}
+	}
+	return false
+}
+
+// Release frees a slot. Its job must no longer count as held.
+func (p *Part) Release() {
+	<-p.budget.running
+	if !p.short() || p.fetcher.Held.Load() == 0 {
+		p.budget.mu.Lock()
+		defer p.budget.mu.Unlock()
+		p.nudgeOthersLocked()
+	}
+}
