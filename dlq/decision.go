@@ -78,7 +78,7 @@ type Dismissal struct {
 
 // Dismissed is [Letters.List] for dismissed entries. It ignores Page.Quick, and cannot select by cause ([ErrBadFilter]).
 func (l *Letters) Dismissed(ctx context.Context, f Filter, p Page) (list []Dismissal, next string, err error) {
-	after, err := parseCursor(p.Cursor, p.OldestFirst)
+	after, err := deadletter.ParseCursor(p.Cursor, p.OldestFirst)
 	if err != nil {
 		return nil, "", err
 	}
@@ -92,5 +92,5 @@ func (l *Letters) Dismissed(ctx context.Context, f Filter, p Page) (list []Dismi
 	for _, d := range dismissals {
 		list = append(list, Dismissal{Entry: entries[slices.Index(ids, d.ID)], At: d.At, By: By{Actor: d.Actor, Reason: d.Reason}})
 	}
-	return list, formatCursor(last, order(p.OldestFirst)), err
+	return list, deadletter.FormatCursor(last, p.OldestFirst), err
 }

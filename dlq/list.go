@@ -16,6 +16,10 @@ const (
 	MaxPage     = jobsql.MaxPage // larger limits are reduced to this
 )
 
+// ErrBadCursor is wrapped by the error returned for a cursor that is malformed or was issued for the opposite
+// sort order.
+var ErrBadCursor = deadletter.ErrBadCursor
+
 // Entry is one dead letter in a list. Fields:
 //
 //   - ID, RootID, ParentID (tree.ID): the job, its tree and its parent. ParentID is zero for a root.
@@ -61,7 +65,7 @@ type Page struct {
 
 // Check validates the cursor and its sort order without querying the database. Errors: [ErrBadCursor].
 func (p Page) Check() error {
-	_, err := parseCursor(p.Cursor, p.OldestFirst)
+	_, err := deadletter.ParseCursor(p.Cursor, p.OldestFirst)
 	return err
 }
 
@@ -78,7 +82,7 @@ func (l *Letters) List(ctx context.Context, f Filter, p Page) (entries []Entry, 
 	if limit <= 0 {
 		limit = DefaultPage
 	}
-	after, err := parseCursor(p.Cursor, p.OldestFirst)
+	after, err := deadletter.ParseCursor(p.Cursor, p.OldestFirst)
 	if err != nil {
 		return nil, "", err
 	}
@@ -100,5 +104,5 @@ func (l *Letters) List(ctx context.Context, f Filter, p Page) (entries []Entry, 
 	for i, e := range entries {
 		entries[i].Orphan, entries[i].PurgeAt = standings[e.ID].Orphan, standings[e.ID].PurgeAt
 	}
-	return entries, formatCursor(cmp.Or(searched, last), order(p.OldestFirst)), nil
+	return entries, deadletter.FormatCursor(cmp.Or(searched, last), p.OldestFirst), nil
 }

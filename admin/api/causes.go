@@ -12,7 +12,7 @@ import (
 
 func (s *server) causeRoutes() {
 	register(s, operation{
-		ID: "listCauses", Method: http.MethodGet, Path: "/dead-letters/causes", Roles: readers, Scoped: true,
+		ID: "listCauses", Method: http.MethodGet, Path: "/dead-letters/causes", Roles: readers, Scoped: true, Nodes: allNodes,
 		Summary:     "Count dead letters by cause",
 		Description: "Returns the largest causes first. To select a cause or a variant, add its id to the same filter as cause.",
 	}, listCauses)
@@ -33,12 +33,12 @@ func listCauses(ctx context.Context, c *call, in *listCausesInput) (out causesRe
 	ctx = deadletter.ClassifyOnce(ctx)
 	filter, err := c.deadFilter(ctx, in.DeadFilter)
 	if err == nil && in.Quick {
-		filter, out.Partial, err = c.quickFilter(ctx, filter)
+		filter, out.Partial, err = c.ops.QuickFilter(ctx, filter)
 	}
 	if err != nil {
 		return out, err
 	}
-	list, err := c.letters.Breakdown(ctx, filter, jobsql.PageSize(in.Limit))
+	list, err := c.ops.Breakdown(ctx, filter, jobsql.PageSize(in.Limit))
 	if err != nil {
 		return out, err
 	}

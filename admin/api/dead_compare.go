@@ -10,7 +10,7 @@ import (
 
 func (s *server) compareRoutes() {
 	register(s, operation{
-		ID: "compareDeadLetters", Method: http.MethodGet, Path: "/dead-letters/compare", Roles: readers, Scoped: true,
+		ID: "compareDeadLetters", Method: http.MethodGet, Path: "/dead-letters/compare", Roles: readers, Scoped: true, Nodes: allNodes,
 		Summary:     "Show what dead letters have in common",
 		Description: "Lists the fields of args, the tags and the workers that distinguish the matches from completed jobs of their kind.",
 	}, compareDeadLetters)
@@ -21,5 +21,5 @@ func compareDeadLetters(ctx context.Context, c *call, in *struct{ param.DeadFilt
 	if err != nil {
 		return dlq.Comparison{}, err
 	}
-	return c.letters.Compare(ctx, filter, c.Queues)
+	return c.ops.Compare(ctx, filter, c.Queues)
 }

@@ -24,7 +24,7 @@ func (s *server) deadDecisionRoutes() {
 		Description: "An entry is refused once its parent or a dependent has started without it or was cancelled.",
 	}, decideDeadLetters((*dlq.Letters).Undismiss, true))
 	register(s, operation{
-		ID: "listDismissed", Method: http.MethodGet, Path: "/dead-letters/dismissed", Roles: readers, Scoped: true,
+		ID: "listDismissed", Method: http.MethodGet, Path: "/dead-letters/dismissed", Roles: readers, Scoped: true, Nodes: allNodes,
 		Summary: "List dismissed dead letters", Description: "They cannot be selected by cause. /jobs/{id} has their args and attempts.",
 	}, listDismissed)
 	register(s, operation{
@@ -86,6 +86,6 @@ func listDismissed(ctx context.Context, c *call, in *listDismissedInput) (out vi
 	if err != nil {
 		return out, err
 	}
-	list, next, err := c.letters.Dismissed(ctx, filter, dlq.Page{Cursor: in.Cursor, Limit: in.Size(), OldestFirst: in.Oldest})
+	list, next, err := c.ops.DismissedLetters(ctx, filter, dlq.Page{Cursor: in.Cursor, Limit: in.Size(), OldestFirst: in.Oldest})
 	return view.NewDismissedLetters(list, next), err
 }

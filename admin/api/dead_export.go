@@ -20,7 +20,7 @@ type exportDeadLettersInput struct {
 
 func (s *server) deadExportRoutes() {
 	op := operation{
-		ID: "exportDeadLetters", Method: http.MethodGet, Path: "/dead-letters/export", Roles: readers, Scoped: true,
+		ID: "exportDeadLetters", Method: http.MethodGet, Path: "/dead-letters/export", Roles: readers, Scoped: true, Nodes: allNodes,
 		Stream:  []string{export.JSONLines.ContentType(), export.CSV.ContentType()},
 		Summary: "Export dead letters",
 		Description: "One row for each match, oldest first, with its args, attempts and logs. " +
@@ -34,13 +34,16 @@ func (s *server) deadExportRoutes() {
 		defer cancel()
 		c.ops.Dismissed = in.Dismissed
 		filter, err := c.deadFilter(limited, in.DeadFilter)
+		if err == nil {
+			err = c.ops.RequireAll(limited)
+		}
 		o := archive.Options{Format: in.Format, Dismissed: in.Dismissed}
 		if c.limited() {
 			o.Include, o.Conceal = c.allows, c.withoutForeignError
 		}
 		return func(huma.Context) {
 			c.sendExport(ctx, op, "dead-letters", in.Format, func(out io.Writer) error {
-				_, err := archive.Export(ctx, c.db, out, filter, o)
+				_, err := c.ops.Export(ctx, out, filter, o)
 				return err
 			})
 		}, err

@@ -10,7 +10,7 @@ import (
 
 func (s *server) deadGroupRoutes() {
 	register(s, operation{
-		ID: "listDeadLetterGroups", Method: http.MethodGet, Path: "/dead-letters/groups", Roles: readers, Scoped: true,
+		ID: "listDeadLetterGroups", Method: http.MethodGet, Path: "/dead-letters/groups", Roles: readers, Scoped: true, Nodes: allNodes,
 		Summary:     "Count dead letters by queue, kind, reason and fingerprint",
 		Description: "Largest first. The counts are exact, and a filter on any other field reads every match.",
 	}, listDeadGroups)
@@ -26,7 +26,7 @@ func listDeadGroups(ctx context.Context, c *call, in *listDeadGroupsInput) (view
 	if err != nil {
 		return view.DeadGroups{}, err
 	}
-	groups, more, err := c.letters.Groups(ctx, filter)
+	groups, more, err := c.ops.DeadGroups(ctx, filter)
 	n := min(len(groups), param.Page{Limit: in.Limit}.Size())
 	return view.NewDeadGroups(groups[:n], more || n < len(groups)), err
 }

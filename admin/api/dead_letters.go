@@ -6,13 +6,12 @@ import (
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
 	"github.com/coppicehq/coppice/dlq"
-	"github.com/coppicehq/coppice/internal/store/lookup"
 	"github.com/coppicehq/coppice/internal/view"
 )
 
 func (s *server) deadLetterRoutes() {
 	register(s, operation{
-		ID: "listDeadLetters", Method: http.MethodGet, Path: "/dead-letters", Roles: readers, Scoped: true,
+		ID: "listDeadLetters", Method: http.MethodGet, Path: "/dead-letters", Roles: readers, Scoped: true, Nodes: allNodes,
 		Summary:     "List dead letters",
 		Description: "Returns summaries, most recent failure first, and the numbers of live and dead jobs in the selected queues.",
 	}, listDeadLetters)
@@ -35,7 +34,8 @@ func listDeadLetters(ctx context.Context, c *call, in *listDeadLettersInput) (ou
 	if err != nil {
 		return out, err
 	}
-	entries, next, err := c.letters.List(ctx, filter, dlq.Page{Cursor: in.Cursor, Limit: in.Size(), OldestFirst: in.Oldest, Quick: in.Quick})
+	page := dlq.Page{Cursor: in.Cursor, Limit: in.Size(), OldestFirst: in.Oldest, Quick: in.Quick}
+	entries, next, err := c.ops.DeadLetters(ctx, filter, page)
 	if err != nil {
 		return out, err
 	}
@@ -43,7 +43,7 @@ func listDeadLetters(ctx context.Context, c *call, in *listDeadLettersInput) (ou
 	if err != nil {
 		return out, err
 	}
-	counts, err := lookup.CountJobs(ctx, c.db, queues)
+	counts, err := c.ops.CountJobs(ctx, queues)
 	return view.DeadLetterPage{DeadLetters: view.NewDeadLetters(entries, next), Counts: view.JobCounts(counts)}, err
 }
 

@@ -5,18 +5,9 @@ import (
 	"errors"
 
 	"github.com/coppicehq/coppice/dlq"
-	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/view"
 )
-
-// quickFilter returns f if the tallies count its matches. Otherwise it returns a sample, and whether more may match.
-func (c *call) quickFilter(ctx context.Context, f dlq.Filter) (_ dlq.Filter, partial bool, err error) {
-	if err := deadletter.Prepare(ctx, c.db, &f); err != nil || deadletter.IsTallied(f) {
-		return f, false, err
-	}
-	return deadletter.RandomSample(ctx, c.db, f, ops.QuickMatches)
-}
 
 // planInParts responds to a quick request for a plan, or continues one.
 func (c *call) planInParts(ctx context.Context, f dlq.Filter, o dlq.Options, cursor string) (planResult, error) {

@@ -6,7 +6,9 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/store/lookup"
+	"github.com/coppicehq/coppice/internal/store/span"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -62,7 +64,7 @@ func (c *call) searchableQueues(ctx context.Context, requested []string) ([]stri
 	if err != nil {
 		return nil, err
 	}
-	hidden, err := lookup.HiddenQueues(ctx, c.db)
+	hidden, err := c.ops.HiddenQueues(ctx)
 	if err != nil || len(hidden) == 0 {
 		return queues, err
 	}
@@ -71,9 +73,11 @@ func (c *call) searchableQueues(ctx context.Context, requested []string) ([]stri
 		return nil, problemHidden.errorf("the queue %q is hidden, so its args and errors cannot be searched", requested[i])
 	}
 	if queues == nil {
-		if queues, err = lookup.KnownQueues(ctx, c.db); err != nil {
+		known, err := ops.Each(ctx, c.ops, func(node *ops.Session) ([]string, error) { return lookup.KnownQueues(ctx, c.on(node).db) })
+		if err != nil {
 			return nil, err
 		}
+		queues = slices.Compact(slices.Sorted(slices.Values(slices.Concat(known...))))
 	}
 	return slices.DeleteFunc(append([]string{}, queues...), isHidden), nil
 }
@@ -81,7 +85,7 @@ func (c *call) searchableQueues(ctx context.Context, requested []string) ([]stri
 // searchableReasons narrows the reasons of a search in errors. The error of a fail_fast job quotes another job's, which
 // may be in a queue that is hidden or not the caller's.
 func (c *call) searchableReasons(ctx context.Context, requested []tree.Reason) ([]tree.Reason, error) {
-	hidden, err := lookup.HiddenQueues(ctx, c.db)
+	hidden, err := c.ops.HiddenQueues(ctx)
 	if err != nil || len(hidden) == 0 && !c.limited() {
 		return requested, err
 	}

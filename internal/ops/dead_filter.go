@@ -12,6 +12,7 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/store/cluster"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/lookup"
 	"github.com/coppicehq/coppice/internal/util/cause"
@@ -83,7 +84,7 @@ func ParseDeadFilter(v Values, now time.Time) (f dlq.Filter, err error) {
 }
 
 // DeadFilter parses a filter, and resolves its ages, trees and fingerprints. restrict, if not nil, narrows it to what the
-// user may see before any dead letter is read.
+// user may see before any dead letter is read. In a cluster it also resolves the causes, so the filter means the same on every node.
 func (s *Session) DeadFilter(ctx context.Context, v Values, restrict func(context.Context, *dlq.Filter) error) (dlq.Filter, error) {
 	f, err := parseNow(ctx, s, v, ParseDeadFilter)
 	if err == nil && restrict != nil {
@@ -96,10 +97,13 @@ func (s *Session) DeadFilter(ctx context.Context, v Values, restrict func(contex
 		return f, err
 	}
 	for i := 0; i < len(f.Fingerprints) && !s.ExactFingerprints; i++ {
-		matches, err := lookup.Fingerprints(ctx, s.db(), f.Fingerprints[i], s.Dismissed, 2)
+		found, err := Each(ctx, s, func(node *Session) ([]string, error) {
+			return lookup.Fingerprints(ctx, node.db(), f.Fingerprints[i], s.Dismissed, 2)
+		})
 		if err != nil {
 			return f, err
 		}
+		matches := slices.Compact(slices.Sorted(slices.Values(slices.Concat(found...))))
 		if len(matches) == 0 && s.OnUnknown != nil {
 			s.OnUnknown("fingerprint", f.Fingerprints[i])
 		}
@@ -116,23 +120,39 @@ func (s *Session) DeadFilter(ctx context.Context, v Values, restrict func(contex
 			return f, invalid(err)
 		}
 	}
-	return f, deadletter.CheckSearchable(ctx, s.db(), f)
+	spans, err := cluster.Is(ctx, s.db())
+	if spans {
+		err = s.prepare(ctx, &f)
+	}
+	if err == nil && len(f.AllArgs) > 0 {
+		_, err = Each(ctx, s, func(node *Session) (struct{}, error) {
+			return struct{}{}, deadletter.CheckSearchable(ctx, node.db(), f)
+		})
+	}
+	return f, err
 }
 
 // PinCauses fixes what the filter's causes stand for, so that a change that waits for a prompt selects what its plan counted.
 func (s *Session) PinCauses(ctx context.Context, f *dlq.Filter) error {
-	if err := deadletter.Prepare(ctx, s.db(), f); err != nil || s.OnUnknown == nil {
+	if err := s.prepare(ctx, f); err != nil || s.OnUnknown == nil {
 		return err
 	}
 	unknown := deadletter.UnknownCauses(*f)
 	for _, id := range slices.Concat(f.Causes, f.ExcludeCauses) {
 		known := !slices.Contains(unknown, id)
 		if _, variant := cause.CutVariant(id); known && variant != nil { // only the errors tell which variants exist
-			sample, more, err := deadletter.Sample(ctx, s.db(), dlq.Filter{Causes: []string{id}}, 1)
+			only := dlq.Filter{Causes: []string{id}}
+			if err := s.prepare(ctx, &only); err != nil {
+				return err
+			}
+			found, err := Each(ctx, s, func(node *Session) (bool, error) {
+				sample, more, err := deadletter.Sample(ctx, node.db(), only, 1)
+				return more || len(sample.IDs) > 0, err
+			})
 			if err != nil {
 				return err
 			}
-			known = more || len(sample.IDs) > 0
+			known = slices.Contains(found, true)
 		}
 		if !known {
 			s.OnUnknown("cause", id)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/cluster"
+	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -34,16 +35,23 @@ type Session struct {
 
 	Node cluster.Node // set by [Session.On]
 
-	now  time.Time
-	down *DownError // nil: every node has answered
+	now     time.Time
+	classes *deadletter.Classes // set by Classify in a cluster
+	down    *DownError          // nil: every node has answered
 }
 
 // Now returns the time from which ages count: AsOf, or else the database's time at the first call.
-func (s *Session) Now(ctx context.Context) (_ time.Time, err error) {
+// In a cluster, that is the earliest of the nodes' times, so that as a bound it admits nothing that happens later.
+func (s *Session) Now(ctx context.Context) (time.Time, error) {
 	if s.now.IsZero() {
-		s.now, err = s.Store.Now(ctx)
+		apart := &Session{Store: s.Store} // the request may not need a node that is down
+		times, err := Each(ctx, apart, func(node *Session) (time.Time, error) { return node.Store.Now(ctx) })
+		if err != nil {
+			return time.Time{}, err
+		}
+		s.now = slices.MinFunc(times, time.Time.Compare)
 	}
-	return cmp.Or(s.AsOf, s.now), err
+	return cmp.Or(s.AsOf, s.now), nil
 }
 
 // Wake notifies the workers of queues, and the clients that wait for ended jobs. It ignores errors, because both also poll.
@@ -74,12 +82,16 @@ func (s *Session) before(bound time.Time) time.Time {
 // rootsOf returns the roots of the given jobs. An unknown ID is kept: if it was a root, dead letters of its tree may remain.
 func (s *Session) rootsOf(ctx context.Context, ids []tree.ID) (roots []tree.ID, err error) {
 	for _, id := range ids {
-		job, err := s.Store.Job(ctx, id)
+		node, err := cluster.ByID(ctx, s.db(), id)
+		if err != nil {
+			return nil, err
+		}
+		job, err := s.On(node).Store.Job(ctx, id)
 		switch {
 		case err == nil:
 			id = job.RootID
 		case !errors.Is(err, store.ErrNotFound):
-			return nil, err
+			return nil, node.Wrap(err)
 		}
 		roots = append(roots, id)
 	}

@@ -8,9 +8,9 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
-	"github.com/coppicehq/coppice/store"
 )
 
 func dlqCauses(a *app.App) *cobra.Command {
@@ -50,8 +50,7 @@ Columns:
 			if err != nil {
 				return err
 			}
-			st, filter := s.Store, sel.Filter
-			return listCauses(a, cmd, st, flags, filter, limit)
+			return listCauses(a, cmd, s, flags, sel.Filter, limit)
 		},
 	}
 	flags = newFilterFlags(cmd, "all")
@@ -61,13 +60,13 @@ Columns:
 	return cmd
 }
 
-func listCauses(a *app.App, cmd *cobra.Command, st *store.Store, flags *filterFlags, filter dlq.Filter, limit int) error {
-	breakdown, err := dlq.New(st).Breakdown(cmd.Context(), filter, limit)
+func listCauses(a *app.App, cmd *cobra.Command, s *ops.Session, flags *filterFlags, filter dlq.Filter, limit int) error {
+	breakdown, err := s.Breakdown(cmd.Context(), filter, limit)
 	if err != nil {
 		return err
 	}
 	list := breakdown.List
-	flags.WarnUnknown(cmd, st, list.Total > 0)
+	flags.WarnUnknown(cmd, s.Store, list.Total > 0)
 	switch {
 	case a.Flags.JSON:
 		return a.WriteJSON(view.NewDeadCauses(breakdown))

@@ -11,10 +11,10 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/util/shell"
 	"github.com/coppicehq/coppice/internal/view"
-	"github.com/coppicehq/coppice/store"
 )
 
 func dlqCompare(a *app.App) *cobra.Command {
@@ -35,7 +35,7 @@ and encrypted args are left out.`,
 		if err != nil {
 			return err
 		}
-		c, err := dlq.New(s.Store).Compare(cmd.Context(), sel.Filter, nil)
+		c, err := s.Compare(cmd.Context(), sel.Filter, nil)
 		if err != nil {
 			return err
 		}
@@ -96,8 +96,8 @@ func traitName(t dlq.Trait) string {
 
 // warnOfUnusual names the args and tags of matches that no compared completed job has. Such jobs may be unsafe to retry although
 // their errors look like the rest.
-func warnOfUnusual(ctx context.Context, a *app.App, st *store.Store, f dlq.Filter) {
-	c, err := dlq.New(st).Compare(ctx, f, nil)
+func warnOfUnusual(ctx context.Context, a *app.App, s *ops.Session, f dlq.Filter) {
+	c, err := s.Compare(ctx, f, nil)
 	if err != nil {
 		a.Hint("warning: %v", err)
 	}

@@ -141,8 +141,8 @@ func (d decision) describe(r view.Decision, verb string) string {
 		app.TextIf(r.Orphans > 0, "; "+human.Inflect(r.Orphans, "dead letter below them becomes an orphan", "dead letters below them become orphans"))
 }
 
-func listDismissed(ctx context.Context, a *app.App, letters *dlq.Letters, f dlq.Filter, page dlq.Page) error {
-	list, next, err := letters.Dismissed(ctx, f, page)
+func listDismissed(ctx context.Context, a *app.App, s *ops.Session, f dlq.Filter, page dlq.Page) error {
+	list, next, err := s.DismissedLetters(ctx, f, page)
 	switch {
 	case err != nil:
 		return err

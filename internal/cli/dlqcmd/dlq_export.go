@@ -11,11 +11,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/store/archive"
-	"github.com/coppicehq/coppice/internal/store/lookup"
 	"github.com/coppicehq/coppice/internal/store/payload"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/util/export"
@@ -54,7 +54,7 @@ In CSV, text that a spreadsheet would evaluate or alter gets an apostrophe in fr
 				return err
 			}
 			o := archive.Options{Format: format, Dismissed: flags.dismissed, Decrypt: !encrypted}
-			n, err := writeExport(cmd.Context(), a, pgdb.Of(s.Store), sel, output, o)
+			n, err := writeExport(cmd.Context(), a, s, sel.Filter, output, o)
 			if errors.Is(err, payload.ErrDecrypt) {
 				return fmt.Errorf("%w; check %s, or pass --encrypted", err, app.KeysEnv)
 			} else if err != nil {
@@ -77,8 +77,8 @@ In CSV, text that a spreadsheet would evaluate or alter gets an apostrophe in fr
 	return cmd
 }
 
-func writeExport(ctx context.Context, a *app.App, db *pgdb.DB, sel ops.DeadSelection, path string, o archive.Options) (n int64, err error) {
-	hidden, err := lookup.HiddenQueues(ctx, db)
+func writeExport(ctx context.Context, a *app.App, s *ops.Session, f dlq.Filter, path string, o archive.Options) (n int64, err error) {
+	hidden, err := s.HiddenQueues(ctx)
 	if err != nil {
 		return 0, err
 	}
@@ -90,7 +90,7 @@ func writeExport(ctx context.Context, a *app.App, db *pgdb.DB, sel ops.DeadSelec
 		return true
 	}
 	write := func(out io.Writer) (err error) {
-		n, err = archive.Export(ctx, db, out, sel.Filter, o)
+		n, err = s.Export(ctx, out, f, o)
 		return err
 	}
 	switch {

@@ -97,7 +97,7 @@ func (f *filterFlags) open(a *app.App, cmd *cobra.Command, args []string) (s *op
 	case !sel.ByID && filter.IsZero() && f.Fields["all"] != nil:
 		return nil, sel, app.Usage(cmd, "no dead letters selected: pass IDs, a filter such as --queue or --tree, or --all")
 	}
-	if s, err = a.Session(cmd); err != nil || sel.ByID {
+	if s, err = a.SessionOfAll(cmd); err != nil || sel.ByID {
 		return s, sel, err
 	}
 	s.Dismissed = f.dismissed

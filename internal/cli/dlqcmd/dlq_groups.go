@@ -48,15 +48,14 @@ Columns with --by-fingerprint:
 			if err != nil {
 				return err
 			}
-			st, filter := s.Store, sel.Filter
 			if !byFingerprint && !a.Flags.JSON {
-				return listCauses(a, cmd, st, flags, filter, limit)
+				return listCauses(a, cmd, s, flags, sel.Filter, limit)
 			}
-			groups, more, err := dlq.New(st).Groups(ctx, filter)
+			groups, more, err := s.DeadGroups(ctx, sel.Filter)
 			if err != nil {
 				return err
 			}
-			flags.WarnUnknown(cmd, st, len(groups) > 0)
+			flags.WarnUnknown(cmd, s.Store, len(groups) > 0)
 			if len(groups) > limit {
 				groups, more = groups[:limit], true
 			}

@@ -45,15 +45,14 @@ Columns:
 			if err != nil {
 				return err
 			}
-			st, filter := s.Store, sel.Filter
 			if flags.dismissed {
-				return listDismissed(ctx, a, dlq.New(st), filter, page)
+				return listDismissed(ctx, a, s, sel.Filter, page)
 			}
-			entries, next, err := dlq.New(st).List(ctx, filter, page)
+			entries, next, err := s.DeadLetters(ctx, sel.Filter, page)
 			if err != nil {
 				return err
 			}
-			flags.WarnUnknown(cmd, st, len(entries) > 0)
+			flags.WarnUnknown(cmd, s.Store, len(entries) > 0)
 			if a.Flags.JSON {
 				return a.WriteJSON(view.NewDeadLetters(entries, next))
 			}

@@ -95,7 +95,7 @@ It also asks before it repeats an interrupted once-only step: see "coppice dlq e
 		}
 		defer suggestTrees(ctx, a, s.Store, p.Result.Refusals)
 		if !sel.ByID && !p.Empty && !a.Flags.JSON && (s.DryRun || !a.Flags.Yes) { // a person reads the plan
-			warnOfUnusual(ctx, a, s.Store, sel.Filter)
+			warnOfUnusual(ctx, a, s, sel.Filter)
 		}
 		if s.DryRun || p.Empty {
 			return errors.Join(WriteRetry(a, p.Result), retryExitError(sel, p.Result, strict))

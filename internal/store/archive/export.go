@@ -7,10 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/payload"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/span"
 	"github.com/coppicehq/coppice/internal/util/export"
 )
 
@@ -27,7 +29,7 @@ type Options struct {
 // output is empty or ends with a line that does not parse.
 func Export(ctx context.Context, db *pgdb.DB, out io.Writer, f deadletter.DeadFilter, o Options) (n int64, err error) {
 	w := newWriter(out, o.Format)
-	err = w.Finish(each(ctx, db, f, o.Dismissed, func(r *record) error {
+	err = w.Finish(eachOfNodes(ctx, db, f, o.Dismissed, func(r *record) error {
 		if o.Include != nil && !o.Include(r.queue) {
 			return nil
 		}
@@ -49,6 +51,50 @@ func Export(ctx context.Context, db *pgdb.DB, out io.Writer, f deadletter.DeadFi
 		return 0, fmt.Errorf("export dead letters: %w", err)
 	}
 	return n, nil
+}
+
+// eachOfNodes is each for the nodes of [span.Each], merged by the time of death. It fails if one of them does.
+func eachOfNodes(ctx context.Context, db *pgdb.DB, f deadletter.DeadFilter, dismissed bool, do func(*record) error) error {
+	nodes, err := span.Each(ctx, db, func(db *pgdb.DB) (*pgdb.DB, error) { return db, nil })
+	if err != nil {
+		return err
+	}
+	if len(nodes) == 1 {
+		return each(ctx, nodes[0], f, dismissed, do)
+	}
+	heads, next, stops := make([]*record, len(nodes)), make([]func() (*record, bool), len(nodes)), make([]func(), len(nodes))
+	for i, node := range nodes {
+		next[i], stops[i] = iter.Pull(func(yield func(*record) bool) {
+			failure := each(ctx, node, f, dismissed, func(r *record) error {
+				if !yield(r) {
+					return context.Canceled
+				}
+				return nil
+			})
+			err = cmp.Or(err, failure)
+		})
+		heads[i], _ = next[i]()
+	}
+	defer func() {
+		for _, stop := range stops {
+			stop()
+		}
+	}()
+	for err == nil {
+		first := 0
+		for i, r := range heads {
+			if heads[first] == nil || r != nil && r.failedAt.Before(heads[first].failedAt) {
+				first = i
+			}
+		}
+		if heads[first] == nil {
+			break
+		}
+		if err = do(heads[first]); err == nil {
+			heads[first], _ = next[first]()
+		}
+	}
+	return err
 }
 
 func each(ctx context.Context, db *pgdb.DB, f deadletter.DeadFilter, dismissed bool, do func(*record) error) error {

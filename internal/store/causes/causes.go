@@ -11,6 +11,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/span"
 	"github.com/coppicehq/coppice/internal/util/cause"
 	"github.com/coppicehq/coppice/internal/util/headline"
 	"github.com/coppicehq/coppice/tree"
@@ -58,24 +59,46 @@ type Variant struct {
 	Headline  string
 }
 
-// Read is [deadletter.DeadCauses] with details, from the same snapshot.
+// Read is [List] with details. On a single server, they are from the same snapshot.
 func Read(ctx context.Context, db *pgdb.DB, f deadletter.DeadFilter, limit int) (r *Report, err error) {
+	if span.Is(ctx) {
+		return readNodes(ctx, db, f, limit)
+	}
 	err = deadletter.ScanCauses(ctx, db, f, limit, func(s *deadletter.CauseScan) error {
-		r = &Report{DeadCauseList: s.DeadCauseList, Details: map[string]Detail{}}
-		samples, err := readSamples(ctx, s, s.Causes)
-		if err != nil || len(s.Causes) == 0 {
-			return err
+		found, err := examine(ctx, s, s.Causes)
+		if err == nil {
+			r = found.report(s.DeadCauseList)
 		}
-		r.From = slices.MinFunc(s.Causes, func(a, b deadletter.DeadCause) int { return a.First.Compare(b.First) }).First
-		r.To = slices.MaxFunc(s.Causes, func(a, b deadletter.DeadCause) int { return a.Last.Compare(b.Last) }).Last
-		for _, own := range samples {
-			r.Details[own.ID] = Detail{len(own.letters), own.partial(), own.deaths(r.From, r.To), own.parts()}
-		}
-		sets, err := readEncounters(ctx, s, samples)
-		r.Related = r.summarize(fold(sets))
 		return err
 	})
 	return r, err
+}
+
+// findings has a sample and a set for each cause of a list.
+type findings struct {
+	samples []*sample
+	sets    []*causeSet
+}
+
+func examine(ctx context.Context, s *deadletter.CauseScan, list []deadletter.DeadCause) (f findings, err error) {
+	if f.samples, err = readSamples(ctx, s, list); err == nil && len(list) > 0 {
+		f.sets, err = readEncounters(ctx, s, f.samples)
+	}
+	return f, err
+}
+
+func (f findings) report(list deadletter.DeadCauseList) *Report {
+	r := &Report{DeadCauseList: list, Details: map[string]Detail{}}
+	if len(r.Causes) == 0 {
+		return r
+	}
+	r.From = slices.MinFunc(r.Causes, func(a, b deadletter.DeadCause) int { return a.First.Compare(b.First) }).First
+	r.To = slices.MaxFunc(r.Causes, func(a, b deadletter.DeadCause) int { return a.Last.Compare(b.Last) }).Last
+	for _, own := range f.samples {
+		r.Details[own.ID] = Detail{len(own.letters), own.partial(), own.deaths(r.From, r.To), own.parts()}
+	}
+	r.Related = r.summarize(fold(f.sets))
+	return r
 }
 
 // sample is the examined dead letters of a cause.
@@ -97,9 +120,7 @@ func readSamples(ctx context.Context, s *deadletter.CauseScan, list []deadletter
 		samples = append(samples, byID[c.ID])
 	}
 	letters, err := s.Sample(ctx, rates(list))
-	slices.SortFunc(letters, func(a, b deadletter.Examined) int {
-		return cmp.Or(b.FailedAt.Compare(a.FailedAt), cmp.Compare(b.ID, a.ID))
-	})
+	slices.SortFunc(letters, newestFirst)
 	for _, e := range letters {
 		id, byText := s.CauseOf(e)
 		if own := byID[id]; own != nil {
@@ -107,6 +128,10 @@ func readSamples(ctx context.Context, s *deadletter.CauseScan, list []deadletter
 		}
 	}
 	return samples, err
+}
+
+func newestFirst(a, b deadletter.Examined) int {
+	return cmp.Or(b.FailedAt.Compare(a.FailedAt), cmp.Compare(b.ID, a.ID))
 }
 
 // rates returns the fractions for [deadletter.CauseScan.Sample]: everything if maxWork allows it, or else samples of the largest causes.

@@ -151,11 +151,7 @@ func (r *Report) summarize(sets []*causeSet) []Related {
 		for _, i := range s.causes {
 			c := r.Causes[i]
 			out.Causes, out.Estimated = append(out.Causes, c.ID), out.Estimated || c.Estimated
-			for _, kind := range c.Kinds {
-				if !slices.Contains(out.Kinds, kind) {
-					out.Kinds = append(out.Kinds, kind)
-				}
-			}
+			out.Kinds = appendNew(out.Kinds, c.Kinds)
 			if c.First.Before(out.First) {
 				out.First = c.First
 			}

@@ -4,12 +4,14 @@ package compare
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/span"
 )
 
 // The bounds of a comparison.
@@ -90,17 +92,52 @@ func jobsSQL(source string) string {
 		FROM (` + source + `) j) j WHERE coalesce(bytes, 0) < ($2::integer[])[array_position($3::text[], kind::text)]`
 }
 
+// group is a row of kindsSQL.
+type group struct {
+	Kind string
+	IDs  []int64
+}
+
+// readKinds groups dead letters by kind, largest first. It also returns the number of nodes.
+func readKinds(ctx context.Context, db *pgdb.DB, ids []int64) (groups []group, nodes int, err error) {
+	lists, err := span.Each(ctx, db, func(db *pgdb.DB) ([]group, error) {
+		return pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowToStructByPos[group], kindsSQL, ids)
+	})
+	for _, g := range slices.Concat(lists...) {
+		if i := slices.IndexFunc(groups, func(other group) bool { return other.Kind == g.Kind }); i >= 0 {
+			groups[i].IDs = append(groups[i].IDs, g.IDs...)
+		} else {
+			groups = append(groups, g)
+		}
+	}
+	slices.SortStableFunc(groups, func(a, b group) int { return len(b.IDs) - len(a.IDs) })
+	return groups, len(lists), err
+}
+
+// sides is the jobs that were read from one node.
+type sides struct {
+	dead, completed []job
+	longHistory     bool
+}
+
+// isCut reports whether jobs lacks some of a kind, or its source reached a limit.
+func isCut(jobs []job, kind string, limit int) bool {
+	var read, of int
+	for _, j := range jobs {
+		if j.Kind == kind {
+			read, of = read+1, j.Of
+		}
+	}
+	return read < of || of == limit
+}
+
 // Dead compares the matches of f with completed jobs in the given queues, or in all if that is nil. Errors: [jobsql.ErrBadFilter].
 func Dead(ctx context.Context, db *pgdb.DB, f deadletter.DeadFilter, queues []string) (out Result, err error) {
 	sample, more, err := deadletter.RandomSample(ctx, db, f, maxJobs)
 	if err != nil {
 		return out, err
 	}
-	type group struct {
-		Kind string
-		IDs  []int64
-	}
-	groups, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowToStructByPos[group], kindsSQL, pgdb.Bigints(sample.IDs))
+	groups, nodes, err := readKinds(ctx, db, pgdb.Bigints(sample.IDs))
 	var kinds []string
 	var ids, near []int64
 	var sizes []int
@@ -118,28 +155,37 @@ func Dead(ctx context.Context, db *pgdb.DB, f deadletter.DeadFilter, queues []st
 			}
 		}
 	}
-	var dead, completed []job
+	var read []sides
 	divide := func(budget int) []int { // half evenly, and half by the sizes of the kinds
-		return pgdb.Column(sizes, func(n int) int { return budget/2/len(kinds) + budget/2*n/len(ids) })
+		return pgdb.Column(sizes, func(n int) int { return max(1, budget/2/len(kinds)+budget/2*n/len(ids)) })
 	}
-	jobsEach, bytesEach := divide(maxJobs), divide(maxBytes)
+	jobsEach, bytesEach := divide(maxJobs/max(nodes, 1)), divide(maxBytes)
 	rowsEach := nearbyRows * 2 * nearbyIDs / (nearbyIDs + max(nearbyIDs, len(near)))
 	if err == nil && len(kinds) > 0 {
-		err = db.Batch(ctx, pgdb.TxOptions{}, pgdb.Step{
-			SQL:  db.SQL(jobsSQL(deadSQL + ` WHERE ` + jobsql.Visible("d.queue"))),
-			Args: []any{ids, bytesEach, kinds}, Rows: pgdb.ScanRows(&dead, pgx.RowToStructByPos[job]),
-		}, pgdb.Step{
-			SQL: db.SQL(jobsSQL(completedSQL)), Args: []any{near, bytesEach, kinds, queues, jobsEach, newestRows, rowsEach},
-			Rows: pgdb.ScanRows(&completed, pgx.RowToStructByPos[job]),
-		}, pgdb.Step{SQL: db.SQL(longHistorySQL), Args: []any{newestRows}, Rows: pgdb.ScanRow(&out.Sampled)})
+		read, err = span.Each(ctx, db, func(db *pgdb.DB) (s sides, err error) {
+			err = db.Batch(ctx, pgdb.TxOptions{}, pgdb.Step{
+				SQL:  db.SQL(jobsSQL(deadSQL + ` WHERE ` + jobsql.Visible("d.queue"))),
+				Args: []any{ids, bytesEach, kinds}, Rows: pgdb.ScanRows(&s.dead, pgx.RowToStructByPos[job]),
+			}, pgdb.Step{
+				SQL: db.SQL(jobsSQL(completedSQL)), Args: []any{near, bytesEach, kinds, queues, jobsEach, newestRows, rowsEach},
+				Rows: pgdb.ScanRows(&s.completed, pgx.RowToStructByPos[job]),
+			}, pgdb.Step{SQL: db.SQL(longHistorySQL), Args: []any{newestRows}, Rows: pgdb.ScanRow(&s.longHistory)})
+			return s, err
+		})
 	}
 	if err != nil {
 		return out, fmt.Errorf("compare dead letters: %w", err)
 	}
-	out.Sampled = out.Sampled || more
-	for i, kind := range kinds {
+	out.Sampled = more
+	var dead, completed []job
+	for _, s := range read {
+		dead, completed = append(dead, s.dead...), append(completed, s.completed...)
+		for i, kind := range kinds {
+			out.Sampled = out.Sampled || s.longHistory || isCut(s.dead, kind, -1) || isCut(s.completed, kind, jobsEach[i])
+		}
+	}
+	for _, kind := range kinds {
 		d, c := count(dead, kind), count(completed, kind)
-		out.Sampled = out.Sampled || d.jobs < d.of || c.jobs < c.of || c.of == jobsEach[i]
 		out.Kinds = append(out.Kinds, Kind{kind, d.jobs, c.jobs, d.jobs - d.known[typeArg], distinguish(d, c)})
 	}
 	return out, nil

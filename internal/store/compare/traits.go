@@ -82,10 +82,10 @@ func (f fact) shown() string {
 
 // counts describes the dead or the completed jobs of a kind.
 type counts struct {
-	jobs, of int
-	known    map[string]int // by type, the jobs in which it can be read
-	facts    map[fact]int
-	cut      bool // some args were not read to the end, so a field may only seem absent
+	jobs  int
+	known map[string]int // by type, the jobs in which it can be read
+	facts map[fact]int
+	cut   bool // some args were not read to the end, so a field may only seem absent
 }
 
 func count(jobs []job, kind string) counts {
@@ -96,7 +96,7 @@ func count(jobs []job, kind string) counts {
 			continue
 		}
 		clear(facts)
-		c.jobs, c.of = c.jobs+1, j.Of
+		c.jobs++
 		var args any
 		d := json.NewDecoder(bytes.NewReader(j.Args))
 		d.UseNumber()

@@ -142,8 +142,9 @@ type scopedFingerprint struct {
 // hiddenQueuesSQL reads all of queues. It takes no locks.
 const hiddenQueuesSQL = `SELECT name FROM {s}.queues WHERE hidden`
 
+// readCatalog returns a catalog that has yet to be built.
 func readCatalog(ctx context.Context, db *pgdb.DB, tx pgx.Tx) (c *catalog, err error) {
-	c = &catalog{byID: map[string]*errorClass{}, parts: map[string]*errorClass{}, byGroup: map[scopedFingerprint]*errorClass{}}
+	c = &catalog{}
 	hidden, err := queryRows[struct{ Name string }](ctx, db, tx, sq.Expr(hiddenQueuesSQL))
 	if err != nil {
 		return nil, err
@@ -151,11 +152,8 @@ func readCatalog(ctx context.Context, db *pgdb.DB, tx pgx.Tx) (c *catalog, err e
 	for _, queue := range hidden {
 		c.hiddenQueues = append(c.hiddenQueues, queue.Name)
 	}
-	if c.groups, err = queryRows[sampledGroup](ctx, db, tx, new(DeadFilter).sampleGroups()); err != nil {
-		return nil, err
-	}
-	c.build()
-	return c, nil
+	c.groups, err = queryRows[sampledGroup](ctx, db, tx, new(DeadFilter).sampleGroups())
+	return c, err
 }
 
 type catalogKey struct{}
@@ -166,16 +164,23 @@ func ClassifyOnce(ctx context.Context) context.Context {
 	return context.WithValue(ctx, catalogKey{}, new(catalog))
 }
 
-// requestCatalog is readCatalog, but follows [ClassifyOnce]. The groups of a reused catalog are from an earlier snapshot.
+// requestCatalog builds a catalog, or reuses that of [ClassifyOnce] or [Classes.In], whose groups are from an earlier snapshot.
 func requestCatalog(ctx context.Context, db *pgdb.DB, tx pgx.Tx) (c *catalog, reused bool, err error) {
+	if all, ok := ctx.Value(classesKey{}).(*catalog); ok {
+		return all, true, nil
+	}
 	shared, _ := ctx.Value(catalogKey{}).(*catalog)
 	if shared != nil && unread(shared.groups) > 0 {
 		return shared, true, nil
 	}
-	if c, err = readCatalog(ctx, db, tx); err == nil && shared != nil {
+	if c, err = readCatalog(ctx, db, tx); err != nil {
+		return nil, false, err
+	}
+	c.build()
+	if shared != nil {
 		*shared = *c
 	}
-	return c, false, err
+	return c, false, nil
 }
 
 func (c *catalog) keyOf(g *sampledGroup) scopedFingerprint {
@@ -190,6 +195,7 @@ func (c *catalog) keyOf(g *sampledGroup) scopedFingerprint {
 
 // build clusters one error of each fingerprint. The keys of the other classes contain a colon, unlike those of clusters.
 func (c *catalog) build() {
+	c.byID, c.parts, c.byGroup = map[string]*errorClass{}, map[string]*errorClass{}, map[scopedFingerprint]*errorClass{}
 	var texts, fingerprints []string
 	for i := range c.groups {
 		switch key := c.keyOf(&c.groups[i]); {

@@ -76,6 +76,10 @@ func Prepare(ctx context.Context, db *pgdb.DB, f *DeadFilter) error {
 	if err := f.normalize(); err != nil || (f.Causes == nil || f.causes != nil) && (f.ExcludeCauses == nil || f.excludedCauses != nil) {
 		return err
 	}
+	if all, ok := ctx.Value(classesKey{}).(*catalog); ok {
+		f.resolveCauses(all)
+		return nil
+	}
 	return db.Read(ctx, func(tx pgx.Tx) error {
 		c, _, err := requestCatalog(ctx, db, tx)
 		if err == nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/span"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -48,10 +49,26 @@ func Sample(ctx context.Context, db *pgdb.DB, f DeadFilter, limit int) (sample D
 }
 
 // RandomSample is like [Sample], but picks the matches at random, and repeatably, among the dead letters that it may examine.
+// They come from all nodes of [span.Each].
 func RandomSample(ctx context.Context, db *pgdb.DB, f DeadFilter, limit int) (sample DeadFilter, more bool, err error) {
-	s := &search{db: db, f: &f, page: DeadPage{Limit: limit}, budget: SearchEntries, random: true}
-	err = s.read(ctx, s.inAnyOrder)
-	return s.matches(), s.next != nil, err
+	nodes, err := span.Each(ctx, db, func(db *pgdb.DB) (*search, error) {
+		s := &search{db: db, f: new(f), page: DeadPage{Limit: limit}, budget: SearchEntries, random: true}
+		return s, s.read(ctx, s.inAnyOrder)
+	})
+	if err != nil {
+		return f, false, err
+	}
+	all := nodes[0]
+	for _, s := range nodes[1:] {
+		all.found, all.next = append(all.found, s.found...), cmp.Or(all.next, s.next)
+	}
+	if n := len(all.found); n > limit {
+		for i := range limit {
+			all.found[i] = all.found[i*n/limit]
+		}
+		all.found, more = all.found[:limit], true
+	}
+	return all.matches(), more || all.next != nil, nil
 }
 
 // IsTallied reports whether the matches of a prepared filter are counted without reading them.

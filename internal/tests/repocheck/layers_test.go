@@ -23,7 +23,7 @@ database/sql/...
 github.com/jackc/...
 migrations  internal/pglocal  ! tree
 internal/store/pgdb
-internal/store/cluster
+internal/store/cluster  internal/store/span
 internal/store/jobsql  internal/store/notify  internal/store/changes  internal/store/idempotency  internal/store/probe
 internal/store/queues  internal/store/overlap  internal/store/backlog  internal/store/credentials  internal/store/impact
 internal/store/claim  internal/store/rerun  internal/store/onfailure  internal/store/retention  internal/store/joblog  internal/store/move

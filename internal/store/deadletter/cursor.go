@@ -1,4 +1,4 @@
-package dlq
+package deadletter
 
 import (
 	"encoding/base64"
@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -18,27 +17,29 @@ var ErrBadCursor = errors.New("bad cursor")
 // base64 that needs no quoting in a shell or a URL.
 const (
 	cursorFormat = "%s %d %d"
-	newestFirst  = "newest"
-	oldestFirst  = "oldest"
+	cursorNewest = "newest"
+	cursorOldest = "oldest"
 )
 
-func order(oldest bool) string {
+func cursorOrder(oldest bool) string {
 	if oldest {
-		return oldestFirst
+		return cursorOldest
 	}
-	return newestFirst
+	return cursorNewest
 }
 
-// formatCursor encodes the key, or returns "" if it is nil.
-func formatCursor(key *deadletter.DeadKey, order string) string {
+// FormatCursor encodes the key, or returns "" if it is nil.
+func FormatCursor(key *DeadKey, oldest bool) string { return formatCursor(key, cursorOrder(oldest)) }
+
+func formatCursor(key *DeadKey, order string) string {
 	if key == nil {
 		return ""
 	}
 	return base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, cursorFormat, order, key.FailedAt.UnixMicro(), key.ID))
 }
 
-// parseCursor accepts only the exact output of formatCursor, not other encodings of the same key.
-func parseCursor(text string, oldest bool) (*deadletter.DeadKey, error) {
+// ParseCursor accepts only the exact output of formatCursor, not other encodings of the same key.
+func ParseCursor(text string, oldest bool) (*DeadKey, error) {
 	if text == "" {
 		return nil, nil
 	}
@@ -48,7 +49,7 @@ func parseCursor(text string, oldest bool) (*deadletter.DeadKey, error) {
 	}
 	var direction string
 	var micros int64
-	var key deadletter.DeadKey
+	var key DeadKey
 	if _, err := fmt.Sscanf(string(raw), cursorFormat, &direction, &micros, &key.ID); err != nil {
 		return nil, malformedCursor(text)
 	}
@@ -58,9 +59,9 @@ func parseCursor(text string, oldest bool) (*deadletter.DeadKey, error) {
 		return nil, malformedCursor(text)
 	}
 	switch direction {
-	case order(oldest):
+	case cursorOrder(oldest):
 		return &key, nil
-	case order(!oldest):
+	case cursorOrder(!oldest):
 		return nil, fmt.Errorf("list dead letters: %w: %q belongs to a list with the opposite sort order", ErrBadCursor, text)
 	}
 	return nil, malformedCursor(text)

@@ -1,0 +1,120 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"slices"
+
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/archive"
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/lookup"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/span"
+)
+
+// DeadLetters is [dlq.Letters.List] for all nodes.
+func (s *Session) DeadLetters(ctx context.Context, f dlq.Filter, p dlq.Page) ([]dlq.Entry, string, error) {
+	return deadPage(ctx, s, f, p, (*dlq.Letters).List, deadKey)
+}
+
+// DismissedLetters is [dlq.Letters.Dismissed] for all nodes.
+func (s *Session) DismissedLetters(ctx context.Context, f dlq.Filter, p dlq.Page) ([]dlq.Dismissal, string, error) {
+	return deadPage(ctx, s, f, p, (*dlq.Letters).Dismissed, func(d dlq.Dismissal) deadletter.DeadKey { return deadKey(d.Entry) })
+}
+
+func deadKey(e dlq.Entry) deadletter.DeadKey {
+	return deadletter.DeadKey{FailedAt: e.FailedAt, ID: e.ID}
+}
+
+// deadPage merges the nodes' pages. A cursor is a time and an id, so one serves all nodes.
+func deadPage[Row any](
+	ctx context.Context, s *Session, f dlq.Filter, p dlq.Page,
+	list func(*dlq.Letters, context.Context, dlq.Filter, dlq.Page) ([]Row, string, error), key func(Row) deadletter.DeadKey,
+) ([]Row, string, error) {
+	type page struct {
+		rows []Row
+		next string
+	}
+	pages, err := Each(ctx, s, func(node *Session) (own page, err error) {
+		own.rows, own.next, err = list(node.letters(), ctx, f, p)
+		return own, err
+	})
+	if err != nil {
+		return nil, "", err
+	}
+	if len(pages) == 1 {
+		return pages[0].rows, pages[0].next, nil
+	}
+	order := func(a, b deadletter.DeadKey) int {
+		if !p.OldestFirst {
+			a, b = b, a
+		}
+		return cmp.Or(a.FailedAt.Compare(b.FailedAt), cmp.Compare(a.ID, b.ID))
+	}
+	var rows []Row
+	var end *deadletter.DeadKey // how far every node has searched; nil: to the end
+	for _, own := range pages {
+		next, err := deadletter.ParseCursor(own.next, p.OldestFirst)
+		if err != nil {
+			return nil, "", err
+		}
+		if end == nil || next != nil && order(*next, *end) < 0 {
+			end = next
+		}
+		rows = append(rows, own.rows...)
+	}
+	rows = slices.DeleteFunc(rows, func(r Row) bool { return end != nil && order(key(r), *end) > 0 })
+	slices.SortFunc(rows, func(a, b Row) int { return order(key(a), key(b)) })
+	if limit := min(cmp.Or(max(p.Limit, 0), dlq.DefaultPage), dlq.MaxPage); len(rows) > limit {
+		rows, end = rows[:limit], new(key(rows[limit-1]))
+	}
+	return rows, deadletter.FormatCursor(end, p.OldestFirst), nil
+}
+
+// CountJobs is [lookup.CountJobs] for all nodes.
+func (s *Session) CountJobs(ctx context.Context, queues []string) (sum lookup.Counts, err error) {
+	counts, err := Each(ctx, s, func(node *Session) (lookup.Counts, error) { return lookup.CountJobs(ctx, node.db(), queues) })
+	for _, c := range counts {
+		sum = lookup.Counts{Live: sum.Live + c.Live, LiveAtLeast: sum.LiveAtLeast || c.LiveAtLeast, Dead: sum.Dead + c.Dead}
+	}
+	return sum, err
+}
+
+// DeadGroups is [dlq.Letters.Groups] for all nodes. A node adds only its dlq.MaxGroups largest groups to the counts.
+func (s *Session) DeadGroups(ctx context.Context, f dlq.Filter) (groups []dlq.Group, more bool, err error) {
+	type list struct {
+		groups []dlq.Group
+		more   bool
+	}
+	lists, err := Each(ctx, s, func(node *Session) (own list, err error) {
+		own.groups, own.more, err = node.letters().Groups(ctx, f)
+		return own, err
+	})
+	if err != nil {
+		return nil, false, err
+	}
+	key := func(g dlq.Group) [4]string { return [4]string{g.Queue, g.Kind, string(g.Reason), g.Fingerprint} }
+	groups = mergeByKey(pgdb.Column(lists, func(l list) []dlq.Group { return l.groups }), key, func(sum *dlq.Group, g dlq.Group) {
+		sum.Count += g.Count
+		if g.First.Before(sum.First) {
+			sum.First, sum.FirstAge = g.First, g.FirstAge
+		}
+		if g.Last.After(sum.Last) {
+			sum.Last, sum.LastAge, sum.Sample, sum.Error = g.Last, g.LastAge, g.Sample, g.Error
+		}
+	})
+	slices.SortStableFunc(groups, func(a, b dlq.Group) int { return cmp.Compare(b.Count, a.Count) })
+	more = len(groups) > dlq.MaxGroups || slices.ContainsFunc(lists, func(l list) bool { return l.more })
+	return groups[:min(len(groups), dlq.MaxGroups)], more, nil
+}
+
+// Export is [archive.Export] for all nodes. It needs every one, because a file cannot say that it is incomplete.
+func (s *Session) Export(ctx context.Context, out io.Writer, f dlq.Filter, o archive.Options) (int64, error) {
+	all := span.With(ctx, func(read func(*pgdb.DB) (any, error)) ([]any, error) {
+		results, err := Each(ctx, s, func(node *Session) (any, error) { return read(node.db()) })
+		return results, cmp.Or(err, s.RequireAll(ctx))
+	})
+	return archive.Export(all, s.db(), out, f, o)
+}
