@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/store/bulk"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
@@ -51,7 +52,9 @@ func (s *server) startCount() <-chan struct{} {
 	go func() {
 		ctx, cancel := context.WithTimeout(s.config.Context, outcomesTimeout)
 		defer cancel()
-		err := bulk.CountDueOutcomes(ctx, pgdb.Of(s.config.Store))
+		_, err := ops.Each(ctx, &ops.Session{Store: s.config.Store}, func(node *ops.Session) (struct{}, error) {
+			return struct{}{}, bulk.CountDueOutcomes(ctx, pgdb.Of(node.Store))
+		})
 		if err != nil && s.config.Context.Err() == nil && !store.IsPoolClosed(err) && !pgdb.IsReadOnly(err) && !pgdb.IsPermissionDenied(err) {
 			s.config.Logger.WarnContext(ctx, "cannot count the outcomes of bulk retries", "error", err)
 		}

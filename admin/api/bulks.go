@@ -16,23 +16,24 @@ import (
 
 func (s *server) bulkRoutes() {
 	register(s, operation{
-		ID: "listBulks", Method: http.MethodGet, Path: "/bulks", Roles: readers, Scoped: true,
+		ID: "listBulks", Method: http.MethodGet, Path: "/bulks", Nodes: allNodes, Roles: readers, Scoped: true,
 		Summary:     "List bulk operations",
 		Description: "Newest first. A caller that is limited to queues sees only its own, so a page may be short although another follows.",
 	}, listBulks)
 	register(s, operation{
-		ID: "getBulk", Method: http.MethodGet, Path: "/bulks/{id}", Roles: readers, Scoped: true, Summary: "Get a bulk operation",
+		ID: "getBulk", Method: http.MethodGet, Path: "/bulks/{id}", Nodes: allNodes,
+		Roles: readers, Scoped: true, Summary: "Get a bulk operation",
 	}, getBulk)
 	register(s, operation{
-		ID: "pauseBulk", Method: http.MethodPost, Path: "/bulks/{id}/pause", Roles: operators, Scoped: true,
+		ID: "pauseBulk", Method: http.MethodPost, Path: "/bulks/{id}/pause", Nodes: allNodes, Roles: operators, Scoped: true,
 		Summary: "Pause a bulk operation",
 	}, changeBulk((*dlq.Letters).Pause, false))
 	register(s, operation{
-		ID: "resumeBulk", Method: http.MethodPost, Path: "/bulks/{id}/resume", Roles: operators, Scoped: true,
+		ID: "resumeBulk", Method: http.MethodPost, Path: "/bulks/{id}/resume", Nodes: allNodes, Roles: operators, Scoped: true,
 		Summary: "Resume a bulk operation", Description: "This server then runs it, even if it was not paused.",
 	}, changeBulk((*dlq.Letters).Resume, true))
 	register(s, operation{
-		ID: "cancelBulk", Method: http.MethodPost, Path: "/bulks/{id}/cancel", Roles: operators, Scoped: true,
+		ID: "cancelBulk", Method: http.MethodPost, Path: "/bulks/{id}/cancel", Nodes: allNodes, Roles: operators, Scoped: true,
 		Summary: "Cancel a bulk operation", Description: "The work that it has done is not undone.",
 	}, changeBulk((*dlq.Letters).Cancel, false))
 }
@@ -47,9 +48,9 @@ func listBulks(ctx context.Context, c *call, in *param.Page) (out bulkList, err 
 	if err != nil {
 		return out, err
 	}
-	bulks, err := c.store.Bulks(ctx, before, in.Size())
+	bulks, err := c.ops.Bulks(ctx, before, in.Size())
 	if err == nil && c.server.countOutcomes(ctx, bulks...) {
-		bulks, err = c.store.Bulks(ctx, before, in.Size())
+		bulks, err = c.ops.Bulks(ctx, before, in.Size())
 	}
 	if err != nil {
 		return out, err
@@ -90,12 +91,15 @@ func (c *call) bulkViews(ctx context.Context, bulks ...store.Bulk) ([]view.Bulk,
 	if !slices.ContainsFunc(out, unattended) {
 		return out, nil
 	}
-	passes, err := c.store.Passes(ctx, "", 1)
-	if err != nil {
-		return nil, err
-	}
-	now, err := c.store.Now(ctx)
-	if err != nil || len(passes) > 0 && now.Sub(passes[0].StartedAt) < reaperSilence {
+	reaped, err := ops.Each(ctx, c.ops, func(node *ops.Session) (bool, error) {
+		passes, err := node.Store.Passes(ctx, "", 1)
+		if err != nil || len(passes) == 0 {
+			return false, err
+		}
+		now, err := node.Store.Now(ctx)
+		return now.Sub(passes[0].StartedAt) < reaperSilence, err
+	})
+	if err != nil || !slices.Contains(reaped, false) {
 		return out, err
 	}
 	for i := range out {
@@ -113,7 +117,7 @@ type getBulkInput struct {
 }
 
 func getBulk(ctx context.Context, c *call, in *getBulkInput) (view.Bulk, error) {
-	b, err := c.store.Bulk(ctx, in.ID)
+	b, err := c.ops.Bulk(ctx, in.ID)
 	if err == nil && c.allowsBulk(*b) && c.server.countOutcomes(ctx, *b) {
 		b, err = c.store.Bulk(ctx, in.ID)
 	}

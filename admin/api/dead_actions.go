@@ -15,23 +15,23 @@ import (
 
 func (s *server) deadActionRoutes() {
 	register(s, operation{
-		ID: "retryDeadLetters", Method: http.MethodPost, Path: "/dead-letters/retry", Roles: operators, Scoped: true,
+		ID: "retryDeadLetters", Method: http.MethodPost, Path: "/dead-letters/retry", Nodes: allNodes, Roles: operators, Scoped: true,
 		Summary: "Retry dead letters with their trees",
 		Description: "A filter, rate, canary or stop condition starts a bulk operation, which the response contains. An entry that " +
 			"cannot be restored is a refusal, not an error: repeating a retry returns 200 with requeued set to false.",
 	}, retryDeadLetters)
 	register(s, operation{
-		ID: "deleteDeadLetters", Method: http.MethodPost, Path: "/dead-letters/delete", Roles: operators, Scoped: true,
+		ID: "deleteDeadLetters", Method: http.MethodPost, Path: "/dead-letters/delete", Nodes: allNodes, Roles: operators, Scoped: true,
 		Summary: "Delete dead letters permanently",
 		Description: "Finalizers that wait for them run without them, or are cancelled if they require them. " +
 			"A filter or rate starts a bulk operation, which the response contains.",
 	}, deleteDeadLetters)
 	register(s, operation{
-		ID: "keepDeadLetters", Method: http.MethodPost, Path: "/dead-letters/keep", Roles: operators, Scoped: true,
+		ID: "keepDeadLetters", Method: http.MethodPost, Path: "/dead-letters/keep", Nodes: allNodes, Roles: operators, Scoped: true,
 		Summary: "Exempt dead letters from retention",
 	}, keepDeadLetters(true))
 	register(s, operation{
-		ID: "unkeepDeadLetters", Method: http.MethodPost, Path: "/dead-letters/unkeep", Roles: operators, Scoped: true,
+		ID: "unkeepDeadLetters", Method: http.MethodPost, Path: "/dead-letters/unkeep", Nodes: allNodes, Roles: operators, Scoped: true,
 		Summary: "Make dead letters subject to retention again",
 	}, keepDeadLetters(false))
 }

@@ -13,13 +13,13 @@ import (
 
 func (s *server) deadDecisionRoutes() {
 	register(s, operation{
-		ID: "dismissDeadLetters", Method: http.MethodPost, Path: "/dead-letters/dismiss", Roles: operators, Scoped: true,
+		ID: "dismissDeadLetters", Method: http.MethodPost, Path: "/dead-letters/dismiss", Nodes: allNodes, Roles: operators, Scoped: true,
 		Summary: "Keep dead letters as evidence, and never run them",
 		Description: "Requires a reason. They leave the dead-letter queue and end as cancelled, so their parents and dependents " +
 			"treat them as missing.",
 	}, decideDeadLetters((*dlq.Letters).Dismiss, false))
 	register(s, operation{
-		ID: "undismissDeadLetters", Method: http.MethodPost, Path: "/dead-letters/undismiss", Roles: operators, Scoped: true,
+		ID: "undismissDeadLetters", Method: http.MethodPost, Path: "/dead-letters/undismiss", Nodes: allNodes, Roles: operators, Scoped: true,
 		Summary:     "Return dismissed entries to the dead-letter queue",
 		Description: "An entry is refused once its parent or a dependent has started without it or was cancelled.",
 	}, decideDeadLetters((*dlq.Letters).Undismiss, true))
@@ -28,11 +28,13 @@ func (s *server) deadDecisionRoutes() {
 		Summary: "List dismissed dead letters", Description: "They cannot be selected by cause. /jobs/{id} has their args and attempts.",
 	}, listDismissed)
 	register(s, operation{
-		ID: "deleteDismissed", Method: http.MethodPost, Path: "/dead-letters/dismissed/delete", Roles: operators, Scoped: true,
+		ID: "deleteDismissed", Method: http.MethodPost, Path: "/dead-letters/dismissed/delete", Nodes: allNodes,
+		Roles: operators, Scoped: true,
 		Summary: "Delete dismissed dead letters permanently",
 	}, decideDeadLetters((*dlq.Letters).DeleteDismissed, true))
 	register(s, operation{
-		ID: "completeDeadLetters", Method: http.MethodPost, Path: "/dead-letters/complete", Roles: operators, Scoped: true, HasArgs: true,
+		ID: "completeDeadLetters", Method: http.MethodPost, Path: "/dead-letters/complete", Nodes: allNodes,
+		Roles: operators, Scoped: true, HasArgs: true,
 		Summary:     "Complete dead letters with a given result",
 		Description: "Their parents and dependents go on with the result. A parent that is a dead letter still needs a retry.",
 	}, completeDeadLetters)

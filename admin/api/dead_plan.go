@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/admin/api/internal/param"
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/ops"
+	"github.com/coppicehq/coppice/internal/store/cluster"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
@@ -18,13 +19,14 @@ import (
 
 func (s *server) deadPlanRoutes() {
 	register(s, operation{
-		ID: "planDeadLetters", Method: http.MethodPost, Path: "/dead-letters/plan", Roles: readers, Scoped: true,
+		ID: "planDeadLetters", Method: http.MethodPost, Path: "/dead-letters/plan", Nodes: allNodes, Roles: readers, Scoped: true,
 		Summary: "Show what a retry would do",
 		Description: "Changes nothing. The counts cover the whole selection, so the time grows with it. For a large one, " +
 			"set quick and follow next. Each of the warnings names the options that change it.",
 	}, planDeadLetters)
 	register(s, operation{
-		ID: "editDeadLetters", Method: http.MethodPost, Path: "/dead-letters/edit", Roles: operators, Scoped: true, HasArgs: true,
+		ID: "editDeadLetters", Method: http.MethodPost, Path: "/dead-letters/edit", Nodes: allNodes,
+		Roles: operators, Scoped: true, HasArgs: true,
 		Summary: "Edit dead letters, and optionally retry them",
 		Description: "Responds with a diff. If the edit does not fit one of the dead letters, none is changed. With retry, a single " +
 			"dead letter is not edited if its retry is refused; several stay edited.",
@@ -51,7 +53,11 @@ func planDeadLetters(ctx context.Context, c *call, in *struct{ Body planRequest 
 		return out, err
 	}
 	ctx = deadletter.ClassifyOnce(ctx)
-	inParts, resolve := in.Body.Quick || in.Body.Cursor != "", c.selectDead
+	isCluster, err := cluster.Is(ctx, c.db) // which is planned whole, on all nodes at once
+	if err != nil {
+		return out, err
+	}
+	inParts, resolve := !isCluster && (in.Body.Quick || in.Body.Cursor != ""), c.selectDead
 	if inParts {
 		resolve = c.resolveDead
 	}

@@ -90,6 +90,7 @@ func (a jobAction) routesForMany(s *server) {
 	const description = "Counts the selection and starts a bulk operation on it, which the response contains. Whatever matches later is " +
 		"not included. IDs that are not live are listed, and are not an error."
 	onJobs, onTrees := a.operation("Jobs", "many jobs", "/jobs/", description), a.operation("Trees", "many trees", "/trees/", description)
+	onJobs.Nodes, onTrees.Nodes = allNodes, allNodes
 	if a.Bulk == store.BulkMove {
 		a.moveRoutesForMany(s, onJobs, onTrees)
 		return

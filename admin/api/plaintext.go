@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/store/rekey"
+	"github.com/coppicehq/coppice/internal/ops"
 )
 
 // plaintextCheckEvery is how often a handler without keys checks whether it should have some.
@@ -17,7 +17,7 @@ func (c *call) warnOfPlaintext(ctx context.Context) {
 	if last != nil && time.Since(*last) < plaintextCheckEvery || !checked.CompareAndSwap(last, new(time.Now())) {
 		return
 	}
-	if rekey.LacksKeys(ctx, c.db) {
+	if ops.LacksKeys(ctx, c.store) {
 		c.server.config.Logger.WarnContext(ctx, "recent jobs are encrypted, but the API has no keys and stores payloads as plaintext; "+
 			"set COPPICE_ENCRYPTION_KEYS for coppice serve, or give the store a codec", "actor", c.Actor)
 	}

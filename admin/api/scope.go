@@ -8,7 +8,6 @@ import (
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/store/lookup"
-	"github.com/coppicehq/coppice/internal/store/span"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -44,6 +43,10 @@ func (c *call) checkTrees(ctx context.Context, ids ...tree.ID) error {
 	if !c.limited() {
 		return nil
 	}
+	return c.ops.IDsByNode(ctx, ids, func(node *ops.Session, ids []tree.ID) error { return c.on(node).checkTreesOnNode(ctx, ids) })
+}
+
+func (c *call) checkTreesOnNode(ctx context.Context, ids []tree.ID) error {
 	span, err := lookup.TreesOutside(ctx, c.db, ids, c.Queues)
 	switch {
 	case err != nil:
@@ -138,6 +141,9 @@ func (c *call) checkBulkTrees(ctx context.Context, id store.BulkID) error {
 	if !c.limited() {
 		return nil
 	}
+	if err := c.ops.RequireAll(ctx); err != nil {
+		return err
+	}
 	b, err := c.store.Bulk(ctx, id)
 	switch {
 	case err != nil || b.State.Ended():
@@ -145,9 +151,9 @@ func (c *call) checkBulkTrees(ctx context.Context, id store.BulkID) error {
 	case b.Live == nil:
 		return c.checkTrees(ctx, b.Filter.IDs...)
 	}
-	ids, err := lookup.BulkEntries(ctx, c.db, id)
+	ids, err := ops.Each(ctx, c.ops, func(node *ops.Session) ([]tree.ID, error) { return lookup.BulkEntries(ctx, c.on(node).db, id) })
 	if err != nil {
 		return err
 	}
-	return c.checkTrees(ctx, ids...)
+	return c.checkTrees(ctx, slices.Concat(ids...)...)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
@@ -116,11 +117,14 @@ func (c *call) resolveDead(ctx context.Context, in param.DeadSelection, action p
 	if sel.Filter, err = c.deadFilter(ctx, *in.Filter); err != nil || !c.limited() {
 		return sel, err
 	}
-	ids, more, err := deadletter.DeadIDs(ctx, c.db, sel.Filter, nil, dlq.MaxFilterIDs)
+	ids, more, err := c.matchesOfNodes(ctx, dlq.MaxFilterIDs, func(node *call) ([]tree.ID, bool, error) {
+		ids, next, err := deadletter.DeadIDs(ctx, node.db, sel.Filter, nil, dlq.MaxFilterIDs)
+		return ids, next != nil, err
+	})
 	switch {
 	case err != nil:
 		return sel, err
-	case more != nil:
+	case more:
 		return sel, problemScope.errorf("credentials that are limited to queues can act on fewer than %d dead letters at a time",
 			dlq.MaxFilterIDs)
 	}
@@ -139,16 +143,31 @@ func (c *call) selectJobs(ctx context.Context, scope store.Scope, in param.JobsA
 	if f, err = c.jobFilter(ctx, *in.Filter); err != nil || !c.limited() {
 		return nil, f, err
 	}
-	ids, next, err := c.firstMatches(ctx, f, scope)
+	ids, more, err := c.matchesOfNodes(ctx, store.MaxPage, func(node *call) ([]tree.ID, bool, error) {
+		ids, next, err := node.firstMatches(ctx, f, scope)
+		return ids, next != 0, err
+	})
 	switch {
 	case err != nil:
 		return nil, f, err
-	case next != 0:
+	case more:
 		return nil, f, problemScope.errorf("credentials that are limited to queues can select at most %d matches of a filter", store.MaxPage)
 	case len(ids) == 0:
 		return nil, store.JobFilter{Queues: []string{}}, nil // matches nothing
 	}
 	return ids, store.JobFilter{}, c.checkTrees(ctx, ids...)
+}
+
+// matchesOfNodes joins the matches that list finds on each node. It reports whether a node has more, or they exceed limit.
+func (c *call) matchesOfNodes(ctx context.Context, limit int, list func(*call) ([]tree.ID, bool, error)) ([]tree.ID, bool, error) {
+	var cut atomic.Bool
+	lists, err := ops.Each(ctx, c.ops, func(node *ops.Session) ([]tree.ID, error) {
+		ids, more, err := list(c.on(node))
+		cut.CompareAndSwap(false, more)
+		return ids, err
+	})
+	ids := slices.Concat(lists...)
+	return ids, cut.Load() || len(ids) > limit, err
 }
 
 // firstMatches lists a page of the live jobs or trees that match f. next is zero if there are no more.

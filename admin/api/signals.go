@@ -26,11 +26,11 @@ func (s *server) signalRoutes() {
 			"A signal that is expected may be sent before its step exists. The request is safe to repeat.",
 	}, sendSignal)
 	register(s, operation{
-		ID: "sendSignals", Method: http.MethodPost, Path: "/signals/send", Roles: operators, Scoped: true,
+		ID: "sendSignals", Method: http.MethodPost, Path: "/signals/send", Nodes: allNodes, Roles: operators, Scoped: true,
 		Summary: "Complete all steps that wait for a signal",
 	}, sendSignals(false))
 	register(s, operation{
-		ID: "rejectSignals", Method: http.MethodPost, Path: "/signals/reject", Roles: operators, Scoped: true,
+		ID: "rejectSignals", Method: http.MethodPost, Path: "/signals/reject", Nodes: allNodes, Roles: operators, Scoped: true,
 		Summary: "Reject all steps that wait for a signal",
 	}, sendSignals(true))
 }

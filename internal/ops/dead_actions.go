@@ -1,11 +1,11 @@
 package ops
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/bulk"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
@@ -45,7 +45,37 @@ func CheckBulk(spec dlq.BulkSpec) error {
 }
 
 // PlanRetry plans a retry with the options in spec. A filter, pace, canary or stop condition makes it a bulk operation.
-func (s *Session) PlanRetry(ctx context.Context, sel DeadSelection, spec dlq.BulkSpec) (_ *Plan[view.Retry], err error) {
+func (s *Session) PlanRetry(ctx context.Context, sel DeadSelection, spec dlq.BulkSpec) (*Plan[view.Retry], error) {
+	ctx, err := s.classifyFor(ctx, sel)
+	if err != nil {
+		return nil, err
+	}
+	p, err := planDead(ctx, s, sel, (*view.Retry).Add, func(node *Session, sel DeadSelection) (*Plan[view.Retry], error) {
+		return node.planRetry(ctx, sel, spec)
+	})
+	if err != nil || spec.Canary == nil || p.Result.Jobs == 0 || s.SkipPreview {
+		return p, err
+	}
+	canary, err := bulk.PlanCanaries(ctx, p.parts())
+	if err != nil {
+		return nil, err
+	}
+	p.Result.SetCanary(canary)
+	return p, nil
+}
+
+// classifyFor is [Session.Classify] for the plan of a retry, which names causes.
+func (s *Session) classifyFor(ctx context.Context, sel DeadSelection) (context.Context, error) {
+	switch {
+	case sel.ByID: // it does not need every node
+		return (&Session{Store: s.Store}).Classify(ctx)
+	case s.SkipPreview:
+		return ctx, nil
+	}
+	return s.Classify(ctx)
+}
+
+func (s *Session) planRetry(ctx context.Context, sel DeadSelection, spec dlq.BulkSpec) (_ *Plan[view.Retry], err error) {
 	plan, matched := &dlq.Plan{}, new(int64)
 	var count int64
 	switch {
@@ -69,28 +99,26 @@ func (s *Session) PlanRetry(ctx context.Context, sel DeadSelection, spec dlq.Bul
 		return nil, err
 	}
 	p.Result.SetUnselected(plan, others, spec.Options)
-	if spec.Canary != nil && plan.Jobs > 0 && !s.SkipPreview {
-		canary, err := s.letters().PlanCanary(ctx, s.selecting(spec, sel))
-		if err != nil {
-			return nil, err
-		}
-		p.Result.SetCanary(canary)
-	}
 	p.Empty = count == 0 || plan.Jobs+plan.Skipped+plan.Reopened == 0 && len(p.Result.Refused) > 0
 	p.InBulk = !sel.ByID || spec.Pace != 0 || spec.Canary != nil || spec.Stop != nil
-	p.start = func(ctx context.Context) (*dlq.Bulk, error) {
-		return s.letters().Start(ctx, s.By, s.selecting(spec, sel))
-	}
+	p.parts = func() []bulk.Part { return p.asParts(s.selecting(spec, sel), nil) }
 	p.change = func(ctx context.Context) error {
 		got, err := s.letters().Retry(ctx, s.By, spec.Options, sel.Filter.IDs...)
 		p.Result.SetResult(got)
-		return partly(err, got.Jobs, "job", "restored")
+		return err
 	}
+	p.partly = func(r view.Retry, err error) error { return partly(err, r.Jobs, "job", "restored") }
 	return p, nil
 }
 
 // PlanDelete plans a delete, from a sample if quick is set. A filter or a pace makes it a bulk operation.
 func (s *Session) PlanDelete(ctx context.Context, sel DeadSelection, pace float64, quick bool) (*Plan[view.Delete], error) {
+	return planDead(ctx, s, sel, (*view.Delete).Add, func(node *Session, sel DeadSelection) (*Plan[view.Delete], error) {
+		return node.planDelete(ctx, sel, pace, quick)
+	})
+}
+
+func (s *Session) planDelete(ctx context.Context, sel DeadSelection, pace float64, quick bool) (*Plan[view.Delete], error) {
 	var plan dlq.DeletePlan
 	var partial bool
 	refused, err := s.refuseNotDead(ctx, sel)
@@ -104,14 +132,15 @@ func (s *Session) PlanDelete(ctx context.Context, sel DeadSelection, pace float6
 	}
 	p := newPlan(s, view.NewDelete(plan, refused, s.DryRun), plan.Matched)
 	p.Result.Partial, p.Empty, p.InBulk = partial, plan.Matched == 0, !sel.ByID || pace != 0
-	p.start = func(ctx context.Context) (*dlq.Bulk, error) {
-		return s.letters().Start(ctx, s.By, s.selecting(dlq.BulkSpec{Kind: dlq.BulkDelete, Pace: pace}, sel))
+	p.parts = func() []bulk.Part {
+		return p.asParts(s.selecting(dlq.BulkSpec{Kind: dlq.BulkDelete, Pace: pace}, sel), nil)
 	}
 	p.change = func(ctx context.Context) error {
 		got, err := s.letters().Delete(ctx, s.By, sel.Filter.IDs...)
 		p.Result.SetResult(got)
-		return partly(err, got.Entries, "dead letter", "deleted")
+		return err
 	}
+	p.partly = func(r view.Delete, err error) error { return partly(err, r.Deleted, "dead letter", "deleted") }
 	return p, nil
 }
 
@@ -140,6 +169,16 @@ func (s *Session) quickDeletePlan(ctx context.Context, f dlq.Filter) (plan dlq.D
 
 // PlanKeep plans exempting dead letters from retention, or ending that. The count to confirm is of those that would expire.
 func (s *Session) PlanKeep(ctx context.Context, sel DeadSelection, keep bool) (*Plan[view.Keep], error) {
+	p, err := planDead(ctx, s, sel, (*view.Keep).Add, func(node *Session, sel DeadSelection) (*Plan[view.Keep], error) {
+		return node.planKeep(ctx, sel, keep)
+	})
+	if err == nil && s.MaxMatched != nil {
+		err = deadletter.CheckMatched(*p.Result.Matched, s.MaxMatched)
+	}
+	return p, err
+}
+
+func (s *Session) planKeep(ctx context.Context, sel DeadSelection, keep bool) (*Plan[view.Keep], error) {
 	var expired dlq.DeletePlan
 	refused, err := s.refuseNotDead(ctx, sel)
 	if err == nil && !keep {
@@ -151,7 +190,7 @@ func (s *Session) PlanKeep(ctx context.Context, sel DeadSelection, keep bool) (*
 	p := newPlan(s, view.NewKeep(expired, refused, s.DryRun), expired.Matched)
 	if !s.SkipPreview || s.MaxMatched != nil {
 		n, err := s.letters().Count(ctx, sel.Filter)
-		if err := cmp.Or(err, deadletter.CheckMatched(n, s.MaxMatched)); err != nil {
+		if err != nil {
 			return nil, err
 		}
 		p.Result.Matched, p.Empty = &n, n == 0
@@ -180,8 +219,9 @@ func (s *Session) PlanKeep(ctx context.Context, sel DeadSelection, keep bool) (*
 		default:
 			p.Result.Changed, err = s.letters().Unkeep(ctx, s.By, f.IDs...)
 		}
-		return partly(err, p.Result.Changed, "dead letter", "changed")
+		return err
 	}
+	p.partly = func(r view.Keep, err error) error { return partly(err, r.Changed, "dead letter", "changed") }
 	return p, nil
 }
 

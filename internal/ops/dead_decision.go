@@ -23,6 +23,12 @@ func Completing(result json.RawMessage) Decider {
 
 // PlanDecision plans a dismissal, its reversal or a manual completion. Errors: [*InvalidError].
 func (s *Session) PlanDecision(ctx context.Context, sel DeadSelection, decide Decider) (*Plan[view.Decision], error) {
+	return planDead(ctx, s, sel, (*view.Decision).Add, func(node *Session, sel DeadSelection) (*Plan[view.Decision], error) {
+		return node.planDecision(ctx, sel, decide)
+	})
+}
+
+func (s *Session) planDecision(ctx context.Context, sel DeadSelection, decide Decider) (*Plan[view.Decision], error) {
 	p := newPlan(s, view.Decision{}, 0)
 	run := func(ctx context.Context, dryRun bool) error {
 		d := dlq.Decision{DryRun: dryRun}
@@ -34,10 +40,8 @@ func (s *Session) PlanDecision(ctx context.Context, sel DeadSelection, decide De
 		}
 		return err
 	}
-	p.change = func(ctx context.Context) error {
-		err := run(ctx, false)
-		return partly(err, p.Result.Changed, "dead letter", "changed")
-	}
+	p.change = func(ctx context.Context) error { return run(ctx, false) }
+	p.partly = func(r view.Decision, err error) error { return partly(err, r.Changed, "dead letter", "changed") }
 	if s.SkipPreview {
 		return p, nil
 	}

@@ -26,7 +26,7 @@ func (e Edit) Of(id tree.ID) dlq.Edit {
 	return e.Common
 }
 
-func (e Edit) spec(sel DeadSelection) (dlq.EditSpec, error) {
+func (e Edit) spec(sel DeadSelection) dlq.EditSpec {
 	spec := dlq.EditSpec{Filter: sel.Filter, Edit: e.Common, Retry: e.Retry}
 	if sel.ByID {
 		spec = dlq.EditSpec{Edits: map[tree.ID]dlq.Edit{}, Retry: e.Retry}
@@ -34,25 +34,42 @@ func (e Edit) spec(sel DeadSelection) (dlq.EditSpec, error) {
 			spec.Edits[id] = e.Of(id)
 		}
 	}
+	return spec
+}
+
+func (e Edit) check(sel DeadSelection) error {
+	spec := e.spec(sel)
 	for _, id := range slices.Sorted(maps.Keys(e.Own)) {
 		if _, ok := spec.Edits[id]; !ok {
-			return spec, fmt.Errorf("job %d has values of its own but is not among the IDs", id)
+			return fmt.Errorf("job %d has values of its own but is not among the IDs", id)
 		}
 	}
 	for _, id := range sel.Filter.IDs {
 		if edit := e.Of(id); len(e.Own) > 0 && edit.Empty() {
-			return spec, fmt.Errorf("nothing to edit in job %d", id)
+			return fmt.Errorf("nothing to edit in job %d", id)
 		}
 	}
-	return spec, spec.Check()
+	return spec.Check()
 }
 
-// PlanEdit plans an edit. It has a preview only in a dry run, or if a filter or a retry may need confirmation.
+// PlanEdit plans an edit. It has a preview only in a dry run or a cluster, or if a filter or a retry may need confirmation.
 func (s *Session) PlanEdit(ctx context.Context, sel DeadSelection, e Edit) (*Plan[view.Edit], error) {
-	spec, err := e.spec(sel)
-	if err != nil {
+	if err := e.check(sel); err != nil {
 		return nil, invalid(err)
 	}
+	if e.Retry != nil {
+		var err error
+		if ctx, err = s.classifyFor(ctx, sel); err != nil {
+			return nil, err
+		}
+	}
+	return planDead(ctx, s, sel, (*view.Edit).Add, func(node *Session, sel DeadSelection) (*Plan[view.Edit], error) {
+		return node.planEdit(ctx, sel, e)
+	})
+}
+
+func (s *Session) planEdit(ctx context.Context, sel DeadSelection, e Edit) (_ *Plan[view.Edit], err error) {
+	spec := e.spec(sel)
 	run := func(ctx context.Context, dryRun bool) (*dlq.Edited, error) {
 		spec.DryRun = dryRun
 		if !sel.ByID {
@@ -61,7 +78,7 @@ func (s *Session) PlanEdit(ctx context.Context, sel DeadSelection, e Edit) (*Pla
 		return s.letters().EditMany(ctx, s.By, spec)
 	}
 	p, preview := newPlan(s, view.Edit{}, 0), &dlq.Edited{}
-	if s.DryRun || !s.SkipPreview && (!sel.ByID || e.Retry != nil) {
+	if s.DryRun || s.Node.Number != 0 || !s.SkipPreview && (!sel.ByID || e.Retry != nil) { // it must fit on all nodes before one changes
 		if preview, err = run(ctx, true); err != nil {
 			return nil, err
 		}
@@ -77,7 +94,8 @@ func (s *Session) PlanEdit(ctx context.Context, sel DeadSelection, e Edit) (*Pla
 	p.change = func(ctx context.Context) error {
 		got, err := run(ctx, false)
 		p.Result = view.NewEdit(spec, got, preview.Plan)
-		return partly(err, got.Written, "dead letter", "edited")
+		return err
 	}
+	p.partly = func(r view.Edit, err error) error { return partly(err, r.Written, "dead letter", "edited") }
 	return p, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/coppicehq/coppice/internal/store/bulk"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
@@ -27,6 +28,12 @@ func (r JobChange) refusesParents() bool {
 
 // PlanJob plans an action on one job, branch or tree. Errors: [*store.NotLiveError], [*store.HasChildrenError].
 func (s *Session) PlanJob(ctx context.Context, r JobChange, id tree.ID) (*Plan[view.JobAction], error) {
+	return planNodes(ctx, s, []tree.ID{id}, nil, func(node *Session, _ []tree.ID) (*Plan[view.JobAction], error) {
+		return node.planJob(ctx, r, id)
+	})
+}
+
+func (s *Session) planJob(ctx context.Context, r JobChange, id tree.ID) (*Plan[view.JobAction], error) {
 	reach, err := s.Store.Reach(ctx, id, r.Scope)
 	if err != nil {
 		return nil, err
@@ -52,10 +59,8 @@ func (s *Session) PlanJob(ctx context.Context, r JobChange, id tree.ID) (*Plan[v
 		}
 		p.Result.Above = counts.Above
 	}
-	p.change = func(ctx context.Context) error {
-		err := r.apply(ctx, s, r, p)
-		return partly(err, p.Result.Changed, "job", "changed")
-	}
+	p.change = func(ctx context.Context) error { return r.apply(ctx, s, r, p) }
+	p.partly = func(r view.JobAction, err error) error { return partly(err, r.Changed, "job", "changed") }
 	return p, nil
 }
 
@@ -75,21 +80,29 @@ func (s *Session) PlanJobs(ctx context.Context, r JobChange, ids []tree.ID, f st
 	} else if err != nil {
 		return nil, invalid(err)
 	}
+	p, err := planNodes(ctx, s, ids, (*view.JobBulk).Add, func(node *Session, ids []tree.ID) (*Plan[view.JobBulk], error) {
+		return node.planJobs(ctx, spec, ids)
+	})
+	if err == nil && r.refusesParents() && p.Result.Parents > 0 {
+		return nil, &ParentsError{p.Result.Parents}
+	}
+	return p, err
+}
+
+func (s *Session) planJobs(ctx context.Context, spec store.JobBulkSpec, ids []tree.ID) (*Plan[view.JobBulk], error) {
+	spec.IDs = ids
 	counts, err := s.Store.CountJobBulk(ctx, spec)
 	if err != nil {
 		return nil, err
 	}
-	if r.refusesParents() && counts.Parents > 0 {
-		return nil, &ParentsError{counts.Parents}
-	}
 	p := newPlan(s, view.NewJobBulk(spec, counts, s.DryRun), counts.Matched)
 	p.Empty, p.InBulk = counts.Matched == 0, true
-	p.start = func(ctx context.Context) (*store.Bulk, error) {
+	p.parts = func() []bulk.Part {
 		spec.MaxMatched = s.MaxMatched
 		if len(ids) == 0 {
-			spec.Filter.CreatedBefore = s.before(f.CreatedBefore)
+			spec.Filter.CreatedBefore = s.before(spec.Filter.CreatedBefore)
 		}
-		return s.Store.StartJobBulk(ctx, spec, s.By)
+		return p.asParts(store.BulkSpec{}, &spec)
 	}
 	return p, nil
 }

@@ -63,7 +63,7 @@ func Each[T any](ctx context.Context, s *Session, f func(node *Session) (T, erro
 		result, err := f(s)
 		return []T{result}, err
 	}
-	nodes = slices.DeleteFunc(nodes, s.isDown)
+	nodes = slices.DeleteFunc(nodes, func(n cluster.Node) bool { return s.isDown(n) || s.only != nil && !slices.Contains(s.only, n.Number) })
 	results, errs := make([]T, len(nodes)), make([]error, len(nodes))
 	var calls sync.WaitGroup
 	for i, node := range nodes {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/coppicehq/coppice/internal/store/bulk"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
@@ -23,7 +24,9 @@ type Plan[R any] struct {
 	confirmed bool
 	recount   func(context.Context) (int64, error) // for a change that cannot check the count itself
 	change    func(context.Context) error
-	start     func(context.Context) (*store.Bulk, error)
+	partly    func(R, error) error // adds to the error of change what stays applied; may be nil
+	parts     func() []bulk.Part   // of the bulk operation
+	nodes     []*Plan[R]           // in a cluster, the plans that this one combines
 }
 
 func newPlan[R any](s *Session, result R, count int64) *Plan[R] {
@@ -45,7 +48,7 @@ func (p *Plan[R]) Apply(ctx context.Context) (err error) {
 	case p.session.DryRun, p.InBulk && p.Empty:
 		return nil
 	case p.InBulk:
-		p.Started, err = p.start(ctx)
+		p.Started, err = bulk.StartParts(ctx, p.session.db(), p.parts(), p.session.By)
 		return err
 	case p.confirmed && p.recount != nil:
 		n, err := p.recount(ctx)
@@ -53,7 +56,15 @@ func (p *Plan[R]) Apply(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	return p.change(ctx)
+	if err = p.change(ctx); p.partly != nil {
+		err = p.partly(p.Result, err)
+	}
+	return err
+}
+
+// asParts returns the bulk operation of one server's plan.
+func (p *Plan[R]) asParts(dead store.BulkSpec, live *store.JobBulkSpec) []bulk.Part {
+	return []bulk.Part{{DB: p.session.db(), Node: p.session.Node, Matched: p.count, Dead: dead, Live: live}}
 }
 
 // InvalidError is a request that is wrong whatever the database holds. That of a single field is an *input.FieldError instead.

@@ -38,6 +38,7 @@ type Session struct {
 	now     time.Time
 	classes *deadletter.Classes // set by Classify in a cluster
 	down    *DownError          // nil: every node has answered
+	only    []int               // the numbers of the nodes that a change by ID concerns; nil: all
 }
 
 // Now returns the time from which ages count: AsOf, or else the database's time at the first call.

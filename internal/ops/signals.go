@@ -3,8 +3,10 @@ package ops
 import (
 	"context"
 	"errors"
+	"sync"
 
 	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/signals"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
@@ -20,6 +22,23 @@ func (s *Session) PlanSignals(ctx context.Context, f store.SignalFilter, d store
 	if err := signals.Check(s.db(), d); err != nil {
 		return nil, nil, invalid(err)
 	}
+	var mu sync.Mutex
+	var all []tree.ID
+	plan := func(node *Session, _ []tree.ID) (*Plan[view.SentSignals], error) {
+		p, ids, err := node.planSignals(ctx, f, d)
+		mu.Lock()
+		defer mu.Unlock()
+		all = append(all, ids...)
+		return p, err
+	}
+	p, err := planNodes(ctx, s, pgdb.SliceOf(f.RootID), (*view.SentSignals).Add, plan)
+	if err != nil {
+		return nil, nil, err
+	}
+	return p, all, deadletter.CheckMatched(p.count, s.MaxMatched)
+}
+
+func (s *Session) planSignals(ctx context.Context, f store.SignalFilter, d store.Delivery) (*Plan[view.SentSignals], []tree.ID, error) {
 	var ids []tree.ID
 	f.Limit = store.MaxPage
 	for more := true; more; more = f.After != 0 {
@@ -43,7 +62,8 @@ func (s *Session) PlanSignals(ctx context.Context, f store.SignalFilter, d store
 		if p.Result.Delivered, err = s.Store.SendSignals(ctx, ids, d); err == nil {
 			p.Result.Skipped = len(ids) - p.Result.Delivered
 		}
-		return partly(err, p.Result.Delivered, "step", "answered")
+		return err
 	}
-	return p, ids, deadletter.CheckMatched(p.count, s.MaxMatched)
+	p.partly = func(r view.SentSignals, err error) error { return partly(err, r.Delivered, "step", "answered") }
+	return p, ids, nil
 }

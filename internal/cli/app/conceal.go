@@ -3,8 +3,7 @@ package app
 import (
 	"context"
 
-	"github.com/coppicehq/coppice/internal/store/lookup"
-	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 )
@@ -14,7 +13,7 @@ func (a *App) hiddenQueues(ctx context.Context, st *store.Store) ([]string, erro
 	if a.Flags.Reveal {
 		return nil, nil
 	}
-	return lookup.HiddenQueues(ctx, pgdb.Of(st))
+	return (&ops.Session{Store: st}).HiddenQueues(ctx)
 }
 
 // ReadBulk reads a bulk operation for printing, without search terms that may quote a hidden queue's data.

@@ -14,6 +14,8 @@ import (
 	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/cli/jobcmd"
 	"github.com/coppicehq/coppice/internal/ops"
+	"github.com/coppicehq/coppice/internal/store/cluster"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
@@ -228,6 +230,11 @@ func suggestTrees(ctx context.Context, a *app.App, st *store.Store, refusals []v
 		if r.State == "" {
 			continue
 		}
+		node, err := cluster.ByID(ctx, pgdb.Of(st), r.ID)
+		if err != nil {
+			continue
+		}
+		st := pgdb.With(st, node.DB)
 		job, err := st.Job(ctx, r.ID)
 		if err != nil {
 			continue // the hint is optional

@@ -67,12 +67,19 @@ States:
 
 // openBulk parses the ID of a bulk operation, opens the store and reads the operation.
 func openBulk(a *app.App, cmd *cobra.Command, arg string) (*store.Store, *store.Bulk, error) {
-	st, id, err := a.OpenWithID(cmd, arg)
+	id, err := app.ParseID(cmd, arg)
 	if err != nil {
 		return nil, nil, err
 	}
-	b, err := a.ReadBulk(cmd.Context(), st, store.BulkID(id))
-	return st, b, bulkNotFound(store.BulkID(id), err)
+	s, err := a.SessionOfAll(cmd)
+	if err != nil {
+		return nil, nil, err
+	}
+	b, err := s.Bulk(cmd.Context(), store.BulkID(id))
+	if err == nil {
+		err = a.ConcealBulks(cmd.Context(), s.Store, *b)
+	}
+	return s.Store, b, bulkNotFound(store.BulkID(id), err)
 }
 
 // bulkNotFound replaces store.ErrNoBulk with a message that names the ID.
@@ -99,17 +106,21 @@ Columns:
   DIED     restored jobs that failed again; "+" while the count is provisional`,
 		Example: "  coppice bulk list\n  coppice bulk list --json",
 		Args:    app.Operands(),
-		RunE: a.WithStore(func(cmd *cobra.Command, st *store.Store, _ []string) error {
-			rows, err := st.Bulks(cmd.Context(), store.BulkID(before), limit)
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			s, err := a.SessionOfAll(cmd)
+			if err != nil {
+				return err
+			}
+			rows, err := s.Bulks(cmd.Context(), store.BulkID(before), limit)
 			if err == nil {
-				err = a.ConcealBulks(cmd.Context(), st, rows...)
+				err = a.ConcealBulks(cmd.Context(), s.Store, rows...)
 			}
 			if err != nil {
 				return err
 			}
 			defer app.HintNextPage(a, rows, limit, func(last store.Bulk) string { return fmt.Sprintf("--before %d", last.ID) })
 			return app.WriteList(a, rows, "bulk operations", view.NewBulk, writeBulks)
-		}),
+		},
 	}
 	app.AddLimitFlag(cmd, &limit, 20)
 	cmd.Flags().Int64Var(&before, "before", 0, "list operations before this ID (for paging)")

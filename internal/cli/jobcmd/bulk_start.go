@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/ops"
+	"github.com/coppicehq/coppice/internal/store/cluster"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
 )
@@ -114,7 +115,14 @@ func RunBulk[R any](
 	case !a.Flags.JSON:
 		return watchBulk(ctx, a, st, id, flags.wait)
 	case !flags.NoWait:
-		if b, err = st.RunBulk(ctx, id, nil); err != nil {
+		warned := ""
+		warn := func(b dlq.Bulk) {
+			if b.Why != warned && cluster.NumberOf(id) != 0 && b.Why != "" && b.State == store.BulkRunning { // it may wait long for a node
+				warned = b.Why
+				a.Hint("bulk %d is waiting: %s", id, human.OneLine(b.Why, 1000))
+			}
+		}
+		if b, err = st.RunBulk(ctx, id, warn); err != nil {
 			writeDetached(a, id)
 			return err
 		}

@@ -14,7 +14,6 @@ import (
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
-	"github.com/coppicehq/coppice/tree"
 )
 
 const waitHelp = "wait for the restored jobs to end, and fail unless all complete"
@@ -38,9 +37,17 @@ done, and 1 if it stopped, was cancelled, or had all its entries refused. With -
 unless every restored job completed.`,
 		Example: "  coppice bulk watch 3\n  coppice bulk watch 3 --wait --json",
 		Args:    app.Operands("ID"),
-		RunE: a.WithID(func(cmd *cobra.Command, st *store.Store, id tree.ID) error {
+		RunE: func(cmd *cobra.Command, args []string) error {
+			id, err := app.ParseID(cmd, args[0])
+			if err != nil {
+				return err
+			}
+			st, err := a.OpenAll(cmd.Context())
+			if err != nil {
+				return err
+			}
 			return watchBulk(cmd.Context(), a, st, store.BulkID(id), wait)
-		}),
+		},
 	}
 	cmd.Flags().BoolVar(&wait, "wait", false, waitHelp)
 	a.AddJSONFlag(cmd)

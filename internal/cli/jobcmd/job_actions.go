@@ -134,7 +134,7 @@ func confirmAction(a *app.App, cmd *cobra.Command, r ops.JobChange, what string)
 // runAction plans, confirms and applies an action on one job or tree. After an interrupt, it says what remains.
 func runAction(a *app.App, cmd *cobra.Command, r ops.JobChange, id tree.ID) error {
 	ctx := cmd.Context()
-	s, err := a.Session(cmd)
+	s, err := a.SessionOfAll(cmd)
 	if err != nil {
 		return err
 	}

@@ -35,7 +35,7 @@ func openJobFilter(a *app.App, cmd *cobra.Command, flags app.Fields) (s *ops.Ses
 	if _, err := ops.ParseJobFilter(flags.Values(), time.Now()); err != nil {
 		return nil, f, app.Usage(cmd, "%s%v", app.TextIf(app.HasType[*input.FieldError](err), "--"), err)
 	}
-	if s, err = a.Session(cmd); err == nil {
+	if s, err = a.SessionOfAll(cmd); err == nil {
 		f, err = s.JobFilter(cmd.Context(), flags.Values())
 	}
 	return s, f, err

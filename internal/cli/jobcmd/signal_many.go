@@ -41,7 +41,7 @@ func sendSignals(a *app.App, cmd *cobra.Command, f store.SignalFilter, d store.D
 	case cmd.Flags().Changed("tree") && f.RootID <= 0:
 		return app.Usage(cmd, "--tree must be the ID of a tree")
 	}
-	s, err := a.Session(cmd)
+	s, err := a.SessionOfAll(cmd)
 	if err != nil {
 		return err
 	}

@@ -53,7 +53,7 @@ func Start(ctx context.Context, db *pgdb.DB, p Spec, by jobsql.By) (*Bulk, error
 	if err != nil {
 		return nil, fmt.Errorf("start a bulk operation: %w", err)
 	}
-	return create(ctx, db, func(tx pgx.Tx) (ID, error) { return startBulk(ctx, db, tx, p, by) })
+	return create(ctx, db, func(tx pgx.Tx) (ID, error) { return startBulk(ctx, db, tx, p, by, 0) })
 }
 
 // create runs the insert of an operation, and reads it back before the commit, so that a started operation is not an error.
@@ -72,7 +72,7 @@ func create(ctx context.Context, db *pgdb.DB, insert func(pgx.Tx) (ID, error)) (
 	return &b.Bulk, nil
 }
 
-func startBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p Spec, by jobsql.By) (id ID, err error) {
+func startBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p Spec, by jobsql.By, given ID) (id ID, err error) {
 	b := &bulkRow{}
 	var named []int64
 	var filter, stored []byte
@@ -106,7 +106,8 @@ func startBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p Spec, by jobsql.By
 	if c := p.Stop; c != nil {
 		args[11], args[12] = c.Share, c.After
 	}
-	err = tx.QueryRow(ctx, db.SQL(startBulkSQL), args...).Scan(&id)
+	text, args := withID(startBulkSQL, given, args...)
+	err = tx.QueryRow(ctx, db.SQL(text), args...).Scan(&id)
 	if err == nil {
 		err = reserveIfNeeded(ctx, db, tx, p, id)
 	}
@@ -149,6 +150,13 @@ func Cancel(ctx context.Context, db *pgdb.DB, id ID, by jobsql.By) (bool, error)
 func setBulkState(ctx context.Context, db *pgdb.DB, id ID, by jobsql.By, action, set, where string, more ...any) (bool, error) {
 	if err := by.Check(); err != nil {
 		return false, err
+	}
+	to := map[string]State{"bulk_pause": StatePaused, "bulk_resume": StateRunning, "bulk_cancel": StateCancelled}[action]
+	switch rows, err := readParts(ctx, db, id); {
+	case err != nil:
+		return false, err
+	case rows != nil:
+		return rows.setState(ctx, to, by)
 	}
 	text := `WITH changed AS (
 			UPDATE {s}.bulks SET why = NULL, ` + set + ` WHERE id = $1::bigint AND ` + where + ` RETURNING id, done, filter ->> 'queue' AS queue

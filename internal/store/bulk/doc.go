@@ -10,4 +10,7 @@
 //
 // outcomes.go counts what became of restored jobs, and run.go has the loops for callers that wait. With
 // prefetch.go, they restore single jobs on two connections. waits.go names the holds and signals that restored jobs wait for.
+//
+// In a cluster, an operation has a row with the same id on each of its nodes. [StartParts] writes them, the functions that take an id
+// cover them all when given the coordinator, and each step first looks at the other parts: see the files cluster_*.go.
 package bulk

@@ -143,10 +143,10 @@ func StartJobBulk(ctx context.Context, db *pgdb.DB, p JobBulkSpec, by jobsql.By)
 	if err := errors.Join(p.Check(), by.Check()); err != nil {
 		return nil, err
 	}
-	return create(ctx, db, func(tx pgx.Tx) (ID, error) { return startJobBulk(ctx, db, tx, p, by) })
+	return create(ctx, db, func(tx pgx.Tx) (ID, error) { return startJobBulk(ctx, db, tx, p, by, 0) })
 }
 
-func startJobBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p JobBulkSpec, by jobsql.By) (id ID, err error) {
+func startJobBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p JobBulkSpec, by jobsql.By, given ID) (id ID, err error) {
 	options, err := json.Marshal(JobBulk{Scope: p.Scope, Priority: p.Priority, To: p.To})
 	var filter []byte
 	if err == nil && len(p.IDs) == 0 {
@@ -162,8 +162,9 @@ func startJobBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p JobBulkSpec, by
 	if err != nil {
 		return 0, err
 	}
-	err = tx.QueryRow(ctx, db.SQL(insertJobBulkSQL), string(p.Kind), by.Actor, pgdb.OrNull(by.Reason), pgdb.OrNull(string(filter)),
-		string(options), pgdb.OrNull(p.Pace), entriesPerList, pgdb.OrNull(p.Owner)).Scan(&id)
+	text, values := withID(insertJobBulkSQL, given, string(p.Kind), by.Actor, pgdb.OrNull(by.Reason), pgdb.OrNull(string(filter)),
+		string(options), pgdb.OrNull(p.Pace), entriesPerList, pgdb.OrNull(p.Owner))
+	err = tx.QueryRow(ctx, db.SQL(text), values...).Scan(&id)
 	if err == nil && p.Kind == KindMove {
 		_, err = tx.Exec(ctx, db.SQL(forJobBulks(reserveSQL)), int64(id))
 	}

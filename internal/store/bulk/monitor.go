@@ -53,12 +53,12 @@ func checkStopCondition(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow)
 	if b.Stop == nil {
 		return children > 0, nil
 	}
-	ended := b.Jobs + b.Sums.Reopened + b.carried.Children - live
-	if ended < int64(b.Stop.After) || float64(b.Died) <= b.Stop.Share*float64(ended) {
+	died, ended := b.Died+b.others.died, b.Jobs+b.Sums.Reopened+b.carried.Children-live+b.others.ended
+	if ended < int64(b.Stop.After) || float64(died) <= b.Stop.Share*float64(ended) {
 		return children > 0, nil
 	}
 	b.State = StateStopped
-	b.Why = fmt.Sprintf("%d of %d finished jobs died again after the retry; the limit is %.6g%%", b.Died, ended, b.Stop.Share*100)
+	b.Why = fmt.Sprintf("%d of %d finished jobs died again after the retry; the limit is %.6g%%", died, ended, b.Stop.Share*100)
 	if b.carried.Children > 0 {
 		b.Why += "; new children of restored jobs are counted too"
 	}

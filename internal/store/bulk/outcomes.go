@@ -26,6 +26,9 @@ type Outcomes struct {
 	CountedAt time.Time `json:"counted_at"`
 }
 
+// settled reports whether the jobs that are still live, if any, all need a person.
+func (o *Outcomes) settled() bool { return o == nil || o.Live == o.Held+o.Stalled+o.Awaiting }
+
 const (
 	// outcomesColumn selects the stored outcomes of operation b as JSON, using bulk_outcomes_pkey. It leaves out what
 	// version 0.2.0 does not update, if that counted last.
@@ -99,6 +102,12 @@ const (
 // CountOutcomes returns a bulk operation whose outcomes are counted now, unless they are final or it has none. It
 // stores them if it may write. Errors: [ErrNoBulk].
 func CountOutcomes(ctx context.Context, db *pgdb.DB, id ID) (*Bulk, error) {
+	switch rows, err := readParts(ctx, db, id); {
+	case err != nil:
+		return nil, err
+	case rows != nil:
+		return rows.countOutcomes(ctx)
+	}
 	outcomes, err := countOutcomes(ctx, db, id)
 	if err != nil && !pgdb.IsReadOnly(err) && (outcomes == nil || !pgdb.IsPermissionDenied(err)) {
 		return nil, err

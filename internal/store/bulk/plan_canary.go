@@ -1,6 +1,7 @@
 package bulk
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,24 +22,58 @@ type CanaryPlan struct {
 // PlanCanary reports which causes and kinds of a bulk retry's selection its canary would not try. It looks for the canary
 // among the oldest deadletter.MaxRestoreEntries entries, and reads the causes like [deadletter.DeadCauses]. It takes no locks.
 func PlanCanary(ctx context.Context, db *pgdb.DB, spec Spec) (*CanaryPlan, error) {
-	spec, err := spec.checked()
-	if err != nil {
+	return PlanCanaries(ctx, []Part{{DB: db, Dead: spec}})
+}
+
+// PlanCanaries is [PlanCanary] for the parts of an operation, whose causes must have the same ids on all nodes.
+func PlanCanaries(ctx context.Context, parts []Part) (*CanaryPlan, error) {
+	if err := parts[0].Dead.Check(); err != nil {
 		return nil, err
 	}
-	if spec.Canary == nil {
+	if parts[0].Dead.Canary == nil {
 		return nil, errors.New("coppice: the bulk operation has no canary")
 	}
-	if len(spec.IDs) > 0 {
-		spec.Filter.IDs = spec.IDs
+	var all []deadletter.DeadCause
+	causes, kinds := map[string]bool{}, map[string]bool{}
+	for i, trees := range divideCanary(parts) {
+		spec := parts[i].Dead
+		spec.Canary = &Canary{Trees: trees}
+		found, err := markTried(ctx, parts[i].DB, spec, causes, kinds)
+		if err != nil {
+			return nil, fmt.Errorf("plan a canary: %w", parts[i].Node.Wrap(err))
+		}
+		all = append(all, found...)
 	}
-	plan, err := planCanary(ctx, db, spec)
-	if err != nil {
-		return nil, fmt.Errorf("plan a canary: %w", err)
+	all = mergeCauses(all)
+	plan := &CanaryPlan{Causes: len(all)}
+	for _, c := range all {
+		if !causes[c.ID] {
+			plan.Missed = append(plan.Missed, c)
+		}
+		plan.MissedKinds = append(plan.MissedKinds, pgdb.Without(c.Kinds, func(kind string) bool { return kinds[kind] })...)
 	}
+	plan.MissedKinds = pgdb.SortedUnique(plan.MissedKinds)
 	return plan, nil
 }
 
-func planCanary(ctx context.Context, db *pgdb.DB, spec Spec) (*CanaryPlan, error) {
+// mergeCauses adds up the counts and kinds of causes with the same id. The other fields are those of the first.
+func mergeCauses(causes []deadletter.DeadCause) (merged []deadletter.DeadCause) {
+	for _, c := range causes {
+		if i := slices.IndexFunc(merged, func(m deadletter.DeadCause) bool { return m.ID == c.ID }); i >= 0 {
+			merged[i].Count, merged[i].Kinds = merged[i].Count+c.Count, pgdb.SortedUnique(slices.Concat(merged[i].Kinds, c.Kinds))
+		} else {
+			merged = append(merged, c)
+		}
+	}
+	slices.SortStableFunc(merged, func(a, b deadletter.DeadCause) int { return cmp.Compare(b.Count, a.Count) })
+	return merged
+}
+
+// markTried adds the causes and kinds that a canary would try to the sets, and returns all causes of the selection.
+func markTried(ctx context.Context, db *pgdb.DB, spec Spec, causes, kinds map[string]bool) ([]deadletter.DeadCause, error) {
+	if len(spec.IDs) > 0 {
+		spec.Filter.IDs = spec.IDs
+	}
 	if err := deadletter.Prepare(ctx, db, &spec.Filter); err != nil {
 		return nil, err
 	}
@@ -52,7 +87,6 @@ func planCanary(ctx context.Context, db *pgdb.DB, spec Spec) (*CanaryPlan, error
 	}
 	alone, withTrees := spec.Filter, spec.Filter
 	alone.IDs, withTrees.RootID, withTrees.RootIDs = entries, 0, roots
-	causes, kinds := map[string]bool{}, map[string]bool{}
 	for i, f := range []deadletter.DeadFilter{alone, withTrees} {
 		if len([][]tree.ID{entries, roots}[i]) == 0 {
 			continue
@@ -68,15 +102,7 @@ func planCanary(ctx context.Context, db *pgdb.DB, spec Spec) (*CanaryPlan, error
 			}
 		}
 	}
-	plan := &CanaryPlan{Causes: len(all.Causes)}
-	for _, c := range all.Causes {
-		if !causes[c.ID] {
-			plan.Missed = append(plan.Missed, c)
-		}
-		plan.MissedKinds = append(plan.MissedKinds, pgdb.Without(c.Kinds, func(kind string) bool { return kinds[kind] })...)
-	}
-	plan.MissedKinds = pgdb.SortedUnique(plan.MissedKinds)
-	return plan, nil
+	return all.Causes, nil
 }
 
 // canaryMembers returns what the canary would restore: entries without the rest of their trees, and whole trees. As in a

@@ -29,7 +29,9 @@ type bulkRow struct {
 	checkedAt *time.Time          // when deaths were last counted; nil: never
 	stepSize  int                 // entries in the next step, unless the pace allows fewer
 	carried   stepState
-	idle      bool // this step found only locked entries
+	idle      bool   // this step found only locked entries
+	span      *span  // nil: it is not part of an operation on a cluster
+	others    others // set for a step
 }
 
 // stepState is the state, besides the cursor, that is passed between steps. It is stored in the sums column and cleared
@@ -90,6 +92,14 @@ const (
 // forJobBulks returns a statement on bulks as the same statement on job_bulks.
 func forJobBulks(text string) string { return strings.ReplaceAll(text, "{s}.bulks", "{s}.job_bulks") }
 
+// onTable returns a statement on bulks for the table that has b.
+func (b *bulkRow) onTable(text string) string {
+	if b.Live != nil {
+		return forJobBulks(text)
+	}
+	return text
+}
+
 func scanBulk(row pgx.CollectableRow) (*bulkRow, error) {
 	b := &bulkRow{}
 	var filter, options, sums, refusedBy, refusals, failures, outcomes []byte
@@ -113,6 +123,11 @@ func scanBulk(row pgx.CollectableRow) (*bulkRow, error) {
 		b.Live = &JobBulk{}
 		err = cmp.Or(decodeJSON(options, b.Live), decodeJSON(filter, &b.Live.Filter))
 	}
+	var part struct {
+		Span *span `json:"cluster"`
+	}
+	err = cmp.Or(err, decodeJSON(options, &part))
+	b.span = part.Span
 	err = cmp.Or(err, decodeJSON(outcomes, &b.Outcomes), decodeJSON(sums, &b.Sums), decodeJSON(sums, &b.carried),
 		decodeJSON(refusedBy, &b.RefusedBy), decodeJSON(refusals, &b.Refusals), decodeJSON(failures, &b.Failures))
 	if err != nil {
@@ -154,6 +169,12 @@ func readBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, text string, id ID) (
 
 // Get reads a bulk operation. Errors: [ErrNoBulk]. No locks.
 func Get(ctx context.Context, db *pgdb.DB, id ID) (*Bulk, error) {
+	switch rows, err := readParts(ctx, db, id); {
+	case err != nil:
+		return nil, err
+	case rows != nil:
+		return rows.sum(), nil
+	}
 	found, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, scanBulk, bulkSQL, int64(id))
 	if err == nil && len(found) == 0 {
 		err = ErrNoBulk
@@ -247,10 +268,7 @@ func saveBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, oldState 
 	if b.cursor != nil {
 		at, after = &b.cursor.FailedAt, new(int64(b.cursor.ID))
 	}
-	text := saveBulkSQL
-	if b.Live != nil {
-		text = forJobBulks(text)
-	}
+	text := b.onTable(saveBulkSQL)
 	var finished *time.Time
 	err = tx.QueryRow(ctx, db.SQL(text), int64(b.ID), string(b.State), pgdb.OrNull(b.Why), at, after, b.pacedAt, b.tokens,
 		b.canaryAt, pgdb.Bigints(b.CanaryTrees), b.CanaryPassed, b.stepSize, b.Done, b.Entries, b.Trees, b.Jobs, b.Resumed, b.Refused, b.Failed,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/store/cluster"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/util/backoff"
@@ -18,6 +19,12 @@ const stepsAlone = 8
 // Run steps a bulk operation until it or ctx ends, two steps at a time where it can. It calls progress, if not nil,
 // after each step or pair of steps, with no transaction open.
 func Run(ctx context.Context, db *pgdb.DB, id ID, progress func(Bulk)) (*Bulk, error) {
+	switch rows, err := readParts(ctx, db, id); {
+	case err != nil:
+		return nil, err
+	case rows != nil:
+		return rows.run(ctx, db, id, progress)
+	}
 	var wait time.Duration
 	var lastID int64
 	for alone := 0; ; alone-- {
@@ -56,6 +63,9 @@ func WaitOutcomes(ctx context.Context, db *pgdb.DB, id ID, progress func(Bulk)) 
 	if _, err := Run(ctx, db, id, progress); err != nil {
 		return nil, err
 	}
+	if is, _ := cluster.Is(ctx, db); is { // Run has asked
+		return waitForParts(ctx, db, id, progress)
+	}
 	for try := 0; ; try++ {
 		b, err := CountOutcomes(ctx, db, id)
 		if err != nil {
@@ -64,7 +74,7 @@ func WaitOutcomes(ctx context.Context, db *pgdb.DB, id ID, progress func(Bulk)) 
 		if progress != nil {
 			progress(*b)
 		}
-		if o := b.Outcomes; o == nil || o.Live == o.Held+o.Stalled+o.Awaiting {
+		if b.Outcomes.settled() {
 			return b, nil
 		}
 		now, err := deadletter.Now(ctx, db)

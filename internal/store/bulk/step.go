@@ -74,12 +74,16 @@ func stepOptions() pgdb.TxOptions {
 
 // runStep is Step. It may start prefetched, which has ended when it returns.
 func runStep(ctx context.Context, db *pgdb.DB, id ID, prefetched *prefetchedStep) (*StepResult, error) {
+	rest, err := followOthers(ctx, db, id)
+	if err != nil {
+		return nil, err
+	}
 	var out *StepResult
 	var after afterStep
-	err := db.Transact(ctx, stepOptions(), func(tx pgx.Tx) error {
+	err = db.Transact(ctx, stepOptions(), func(tx pgx.Tx) error {
 		out, after = &StepResult{}, afterStep{prefetched: prefetched}
 		prefetched.finish() // that of an earlier try, whose locks would be in the way
-		if err := stepBulk(ctx, db, tx, id, out, &after); err != nil {
+		if err := stepBulk(ctx, db, tx, id, rest, out, &after); err != nil {
 			return err
 		}
 		prefetched.awaitRestored()
@@ -109,7 +113,7 @@ type afterStep struct {
 }
 
 // stepBulk runs a step in tx.
-func stepBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, id ID, out *StepResult, after *afterStep) error {
+func stepBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, id ID, rest *others, out *StepResult, after *afterStep) error {
 	b, err := readBulk(ctx, db, tx, lockBulkSQL, id)
 	if errors.Is(err, ErrNoBulk) {
 		b, err = readBulk(ctx, db, tx, lockJobBulkSQL, id)
@@ -131,6 +135,11 @@ func stepBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, id ID, out *StepResul
 	case b.State == StatePaused:
 		out.Wait = idleWait
 		return nil
+	case rest != nil:
+		b.others = *rest
+	case b.span != nil && (b.Canary != nil || b.Stop != nil):
+		out.Wait, b.Why = idleWait, "its canary or stop condition spans a cluster, so it needs a process with the coordinator's URL"
+		return nil
 	}
 	oldState, clamped := b.State, b.clampToClock()
 	changed, err := stepLocked(ctx, db, tx, b, out, after)
@@ -143,6 +152,10 @@ func stepBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, id ID, out *StepResul
 
 // stepLocked runs a step with the operation's row locked, and reports whether the row must be saved.
 func stepLocked(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, out *StepResult, after *afterStep) (changed bool, err error) {
+	if b.others.stopped != "" {
+		b.State, b.Why = StateStopped, b.others.stopped
+		return true, nil
+	}
 	if changed, err = checkStopCondition(ctx, db, tx, b); err != nil || b.State.Ended() {
 		return true, err
 	}
@@ -151,6 +164,11 @@ func stepLocked(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, out *St
 		if out.Wait, err = evaluateCanary(ctx, db, tx, b); err != nil || out.Wait > 0 || b.State.Ended() {
 			return changed || out.Wait == 0 || b.Why != why || known != len(b.carried.CanarySucceeded)+len(b.carried.CanaryFailed), err
 		}
+		changed = true // other parts wait for the pass, even if this one must now wait for its pace
+	}
+	if b.CanaryPassed && b.others.canary != "" {
+		changed, b.Why, out.Wait = changed || b.Why != b.others.canary, b.others.canary, busyWait
+		return changed, nil
 	}
 	want := pgdb.StateOf[stepLimit](db).Limit(b.refill())
 	if out.Wait = b.paceWait(want); out.Wait > 0 {

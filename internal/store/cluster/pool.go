@@ -57,8 +57,15 @@ func openNode(ctx context.Context, coordinator *pgdb.DB, address Address) (*node
 	}
 	pgdb.ShareState(p.db, coordinator)
 	directoryOf(p.db).current.Store(&membership{single: true})
+	pgdb.StateOf[origin](p.db).coordinator = coordinator
 	return p, nil
 }
+
+// origin is how a node's DB was found.
+type origin struct{ coordinator *pgdb.DB }
+
+// Coordinator returns the DB through which a node's was found, or nil if db was opened with its own URL.
+func Coordinator(db *pgdb.DB) *pgdb.DB { return pgdb.StateOf[origin](db).coordinator }
 
 func (p *nodePool) moveTo(address Address) {
 	if *p.address.Swap(&address) != address {

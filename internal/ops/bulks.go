@@ -1,0 +1,32 @@
+package ops
+
+import (
+	"context"
+
+	"github.com/coppicehq/coppice/internal/store/bulk"
+	"github.com/coppicehq/coppice/store"
+)
+
+// Bulk returns a bulk operation, with the progress of all nodes. Errors: store.ErrNoBulk.
+func (s *Session) Bulk(ctx context.Context, id store.BulkID) (*store.Bulk, error) {
+	if _, err := s.reachable(ctx); err != nil {
+		return nil, err
+	}
+	return s.Store.Bulk(ctx, id)
+}
+
+// Bulks is [store.Store.Bulks] for all nodes.
+func (s *Session) Bulks(ctx context.Context, before store.BulkID, limit int) ([]store.Bulk, error) {
+	switch nodes, err := s.reachable(ctx); {
+	case err != nil:
+		return nil, err
+	case nodes[0] == s:
+		return s.Store.Bulks(ctx, before, limit)
+	}
+	return bulk.ListReachable(ctx, s.db(), before, limit)
+}
+
+// reachable returns the sessions of the nodes that answer, and notes the others for [Session.Incomplete].
+func (s *Session) reachable(ctx context.Context) ([]*Session, error) {
+	return Each(ctx, s, func(node *Session) (*Session, error) { return node, nil })
+}

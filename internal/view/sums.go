@@ -1,0 +1,136 @@
+package view
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/store"
+)
+
+// The methods in this file add the plan or result of another node. They replace the receiver's lists, maps and pointers, which
+// it may share with the first node's.
+
+// The lengths of the lists of examples in a plan.
+const (
+	fewExamples  = 10
+	manyExamples = 100
+)
+
+// firstOf joins two lists, up to n elements or as many as one of them has.
+func firstOf[T any](n int, a, b []T) []T {
+	return orEmpty(slices.Concat(a, b)[:min(len(a)+len(b), max(n, len(a), len(b)))])
+}
+
+func largestOf[T any](a, b []T, size func(T) int) []T {
+	all := slices.Concat(a, b)
+	slices.SortStableFunc(all, func(x, y T) int { return size(y) - size(x) })
+	return orEmpty(all[:min(len(all), manyExamples)])
+}
+
+// sumOf adds two optional values.
+func sumOf[T any](a, b *T, add func(*T, T)) *T {
+	if a == nil || b == nil {
+		return cmp.Or(a, b)
+	}
+	sum := *a
+	add(&sum, *b)
+	return &sum
+}
+
+func addCount(sum *int64, n int64) { *sum += n }
+
+// Add adds the retry of another node, except for its canary.
+func (r *Retry) Add(o Retry) {
+	r.Matched, r.Unselected = sumOf(r.Matched, o.Matched, addCount), sumOf(r.Unselected, o.Unselected, (*Unselected).add)
+	r.Entries, r.Trees, r.Jobs, r.Waiting = r.Entries+o.Entries, r.Trees+o.Trees, r.Jobs+o.Jobs, r.Waiting+o.Waiting
+	r.Again, r.Stopped, r.Reopened, r.Detached = r.Again+o.Again, r.Stopped+o.Stopped, r.Reopened+o.Reopened, r.Detached+o.Detached
+	r.Keys, r.Left, r.Held, r.Released = r.Keys+o.Keys, r.Left+o.Left, r.Held+o.Held, r.Released+o.Released
+	r.Cancelled, r.Groups, r.OrphanParents = r.Cancelled+o.Cancelled, r.Groups+o.Groups, r.OrphanParents+o.OrphanParents
+	r.KeysUnknown, r.KeysShared, r.TreesHeld = r.KeysUnknown+o.KeysUnknown, r.KeysShared+o.KeysShared, r.TreesHeld+o.TreesHeld
+	r.HeldTrees = largestOf(r.HeldTrees, o.HeldTrees, func(t dlq.HeldTree) int { return t.Jobs })
+	r.OrphanGroups = largestOf(r.OrphanGroups, o.OrphanGroups, func(g dlq.OrphanGroup) int { return g.Entries })
+	r.RunsWaiting, r.WaitingRuns = r.RunsWaiting+o.RunsWaiting, firstOf(manyExamples, r.WaitingRuns, o.WaitingRuns)
+	r.Skipped, r.Superseded = r.Skipped+o.Skipped, firstOf(manyExamples, r.Superseded, o.Superseded)
+	r.KeysCompleted, r.CompletedKeys = r.KeysCompleted+o.KeysCompleted, firstOf(manyExamples, r.CompletedKeys, o.CompletedKeys)
+	r.KeysHeld, r.HeldKeys = r.KeysHeld+o.KeysHeld, firstOf(manyExamples, r.HeldKeys, o.HeldKeys)
+	r.InFlight, r.HalfDone = r.InFlight+o.InFlight, firstOf(fewExamples, r.HalfDone, o.HalfDone)
+	r.Finalizers, r.Sample = firstOf(fewExamples, r.Finalizers, o.Finalizers), firstOf(fewExamples, r.Sample, o.Sample)
+	r.addRefusals(o.RefusalSummary)
+	r.summarize()
+}
+
+func (u *Unselected) add(o Unselected) {
+	u.Count, u.Causes = u.Count+o.Count, slices.Clone(u.Causes)
+	u.Kept, u.KeptIDs = u.Kept+o.Kept, firstOf(fewExamples, u.KeptIDs, o.KeptIDs)
+	u.Rejected, u.RejectedIDs = u.Rejected+o.Rejected, firstOf(fewExamples, u.RejectedIDs, o.RejectedIDs)
+	for _, c := range o.Causes {
+		if i := slices.IndexFunc(u.Causes, func(known CauseShare) bool { return known.ID == c.ID }); i >= 0 {
+			u.Causes[i].Count, u.Causes[i].Estimated = u.Causes[i].Count+c.Count, u.Causes[i].Estimated || c.Estimated
+		} else {
+			u.Causes = append(u.Causes, c)
+		}
+	}
+	slices.SortStableFunc(u.Causes, func(a, b CauseShare) int { return cmp.Compare(b.Count, a.Count) })
+}
+
+func (s *RefusalSummary) addRefusals(o RefusalSummary) {
+	refused := map[store.RefusedBecause]int{}
+	maps.Copy(refused, s.Refused)
+	for because, n := range o.Refused {
+		refused[because] += n
+	}
+	s.Refused, s.Refusals = refused, firstOf(maxRefusals, s.Refusals, o.Refusals)
+}
+
+// Add adds the delete of another node.
+func (d *Delete) Add(o Delete) {
+	d.Matched, d.Children, d.Stalled, d.Kept = d.Matched+o.Matched, d.Children+o.Children, d.Stalled+o.Stalled, d.Kept+o.Kept
+	d.Orphans, d.Deleted, d.Resumed, d.Requiring = d.Orphans+o.Orphans, d.Deleted+o.Deleted, d.Resumed+o.Resumed, d.Requiring+o.Requiring
+	d.Cancelled, d.AtLeast, d.Partial = d.Cancelled+o.Cancelled, d.AtLeast || o.AtLeast, d.Partial || o.Partial
+	d.addRefusals(o.RefusalSummary)
+}
+
+// Add adds the change of another node.
+func (k *Keep) Add(o Keep) {
+	k.Matched, k.Changed = sumOf(k.Matched, o.Matched, addCount), k.Changed+o.Changed
+	k.Expiry.Add(o.Expiry)
+	k.addRefusals(o.RefusalSummary)
+}
+
+// Add adds what expires on another node.
+func (e *Expiry) Add(o Expiry) {
+	*e = Expiry{e.Expired + o.Expired, e.Stalled + o.Stalled, e.Requiring + o.Requiring, e.AtLeast || o.AtLeast}
+}
+
+// Add adds the decision of another node.
+func (d *Decision) Add(o Decision) {
+	d.Matched, d.Changed, d.Finalizers = d.Matched+o.Matched, d.Changed+o.Changed, d.Finalizers+o.Finalizers
+	d.Cancelled, d.DeadParents, d.Orphans = d.Cancelled+o.Cancelled, d.DeadParents+o.DeadParents, d.Orphans+o.Orphans
+	d.addRefusals(o.RefusalSummary)
+}
+
+// Add adds the edit of another node.
+func (e *Edit) Add(o Edit) {
+	e.ID, e.Edited, e.Retry = 0, e.Edited || o.Edited, sumOf(e.Retry, o.Retry, (*Retry).Add)
+	e.Matched, e.Changed, e.Written, e.Retried = e.Matched+o.Matched, e.Changed+o.Changed, e.Written+o.Written, e.Retried+o.Retried
+	e.Diffs, e.Refusals = firstOf(fewExamples, e.Diffs, o.Diffs), firstOf(maxRefusals, e.Refusals, o.Refusals)
+}
+
+// Add adds the plan of another node.
+func (j *JobBulk) Add(o JobBulk) {
+	j.Matched, j.Parents, j.Childless = j.Matched+o.Matched, j.Parents+o.Parents, j.Childless+o.Childless
+	j.NotLive, j.NotLiveErrors = orEmpty(slices.Concat(j.NotLive, o.NotLive)), slices.Concat(j.NotLiveErrors, o.NotLiveErrors)
+	a, b := j.Reached, o.Reached
+	j.Reached = Reach{
+		a.Jobs + b.Jobs, a.Ready + b.Ready, a.Scheduled + b.Scheduled, a.Running + b.Running, a.Waiting + b.Waiting, a.Held + b.Held,
+	}
+	j.Above.Run, j.Above.Cancelled = j.Above.Run+o.Above.Run, j.Above.Cancelled+o.Above.Cancelled
+	j.Above.First = slices.Concat(j.Above.First, o.Above.First)
+}
+
+// Add adds the signals of another node.
+func (s *SentSignals) Add(o SentSignals) {
+	s.Matched, s.Delivered, s.Skipped = s.Matched+o.Matched, s.Delivered+o.Delivered, s.Skipped+o.Skipped
+}
