@@ -51,7 +51,7 @@ BEGIN
   RETURN (SELECT groupid FROM pg_catalog.pg_dist_placement WHERE shardid = shard);
 END $coppice$;
 
--- Calls _run with constants, in a statement of its own. Citus delegates no other form reliably.
+-- Calls _run with constants, in the FROM of a statement of its own. Citus delegates no other form from a function.
 CREATE OR REPLACE FUNCTION {c}._delegate(tenant {tenant}, node integer, statement text, args text[])
 RETURNS json LANGUAGE plpgsql AS $coppice$ DECLARE
   here integer := (SELECT groupid FROM pg_catalog.pg_dist_local_group);
@@ -69,7 +69,7 @@ BEGIN
     RAISE feature_not_supported USING MESSAGE = 'coppice: Citus has pushed this insert down to a shard, where it may commit on its own',
       HINT = 'Read the distributed table first, and pass its values in arrays or from a loop.';
   END IF;
-  EXECUTE format('SELECT %s(%L, %s, %L, %L, %L)', {run}, tenant, here, node, statement, args) INTO result;
+  EXECUTE format('SELECT * FROM %s(%L, %s, %L, %L, %L)', {run}, tenant, here, node, statement, args) INTO result;
   RETURN result;
 END $coppice$;
 

@@ -45,10 +45,10 @@ func useEveryStatement(t *testing.T, in engine.Inserter) {
 	must(in.Insert(ctx, tree.New(storetest.Note{Text: "secret"})))(t)
 	holder := must(in.Insert(ctx, storetest.Deduped(odd).With(tree.Meta("m", odd), tree.Group(odd), tree.At(time.Now().Add(time.Hour)),
 		tree.WithBackoff(tree.Backoff{Base: time.Second, Cap: time.Hour, Factor: 1.5}))))(t).ID
-	receipts := must(in.InsertMany(ctx, storetest.Deduped(odd), storetest.Replacing("first"),
-		storetest.Tree(storetest.Tree(), storetest.Deduped(odd).With(tree.OnDuplicate(tree.Skip)))))(t)
+	receipts := must(in.InsertMany(ctx, storetest.Deduped(odd), storetest.Replacing("first")))(t)
+	partial := must(in.Insert(ctx, storetest.Tree(storetest.Tree(), storetest.Deduped(odd).With(tree.OnDuplicate(tree.Skip)))))(t)
 	assert.Equal(t, engine.Receipt{ID: holder, Duplicate: true, IDs: []tree.ID{holder}}, receipts[0])
-	assert.Equal(t, holder, receipts[2].Skipped[0].ID)
+	assert.Equal(t, holder, partial.Skipped[0].ID)
 	assert.True(t, must(in.Insert(ctx, storetest.Replacing("second")))(t).Replaced)
 	require.ErrorAs(t, errorOf(in.Insert(ctx, storetest.Tree(storetest.Deduped(odd)))), new(*engine.DuplicateError))
 
@@ -148,7 +148,7 @@ func TestClusterInsertFromSQLReachesOnlyTheTenantsNode(t *testing.T) {
 		call(one, ""):                        "kind",
 		call(one, "lost") + ` / 0`:           "division by zero",
 		call("id", "lost") + `FROM accounts`: "pushed this insert down",
-		`SELECT coppice_cluster.insert_tree(` + one + `, NULL)`: "null",
+		`SELECT coppice_cluster.insert_tree(` + one + `, NULL)`: "expected an object",
 	} {
 		require.ErrorContains(t, exec(c.Server, text), want)
 	}
