@@ -13,9 +13,10 @@ import (
 
 func (s *server) auditRoutes() {
 	register(s, operation{
-		ID: "listAudit", Method: http.MethodGet, Path: "/audit", Roles: readers,
-		Summary:     "List the audit log",
-		Description: "Newest first. With after, oldest first: pass next as after to poll for new rows without missing any.",
+		ID: "listAudit", Method: http.MethodGet, Path: "/audit", Roles: readers, Nodes: allNodes,
+		Summary: "List the audit log",
+		Description: "Newest first. With after, oldest first: pass next as after to poll for new rows without missing any. " +
+			"In a cluster, keep after at 0 and pass next_cursor as cursor.",
 	}, listAudit)
 }
 
@@ -42,18 +43,20 @@ func listAudit(ctx context.Context, c *call, in *listAuditInput) (out view.Audit
 		return out, problemBadFilter.at("query.job", "expected at most 100 jobs")
 	}
 	f.Limit = in.Size()
-	if f.Before, err = cursorID[int64](in.Page); err != nil {
+	var cursor string
+	if f.Before, cursor, err = spanningCursor[int64](in.Page); err != nil {
 		return out, err
 	}
-	var rows []store.AuditRow
-	var next int64
+	var page ops.Page[store.AuditRow, int64]
 	switch after := in.After.Get(); {
 	case after == nil:
-		rows, next, err = c.store.Audit(ctx, f)
+		page, err = c.ops.Audit(ctx, f, cursor)
 	case f.Before != 0:
 		err = invalidAt("query.after", errors.New("cannot be used with cursor"))
 	default:
-		rows, next, err = c.store.AuditAfter(ctx, *after, f)
+		page, err = c.ops.AuditAfter(ctx, *after, f, cursor)
 	}
-	return view.NewAudit(rows, next), err
+	out = view.NewAudit(page.Rows, page.Next)
+	out.NextCursor = page.Cursor
+	return out, err
 }

@@ -28,7 +28,7 @@ func (s *server) browseRoutes() {
 			"The path is empty if there is none.",
 	}, getNextDeadJob)
 	register(s, operation{
-		ID: "searchJobs", Method: http.MethodGet, Path: "/jobs/search", Roles: readers, Scoped: true,
+		ID: "searchJobs", Method: http.MethodGet, Path: "/jobs/search", Roles: readers, Scoped: true, Nodes: allNodes,
 		Summary: "Search live, dead and finished jobs",
 		Description: "Newest first. A request examines at most 100,000 jobs, so a page may be short or empty although another follows. " +
 			"The args of hidden queues never match.",
@@ -101,7 +101,8 @@ type searchJobsInput struct {
 
 func searchJobs(ctx context.Context, c *call, in *searchJobsInput) (out view.SearchResult, err error) {
 	search := store.JobSearch{ID: in.ID, Kinds: in.Kind, Tags: in.Tag, Args: in.Args, Text: in.Text, Limit: in.Size()}
-	if search.Before, err = cursorID[tree.ID](in.Page); err != nil {
+	var cursor string
+	if search.Before, cursor, err = spanningCursor[tree.ID](in.Page); err != nil {
 		return out, err
 	}
 	if search.States, err = input.Names("state", in.State, tree.States()); err != nil {
@@ -110,6 +111,8 @@ func searchJobs(ctx context.Context, c *call, in *searchJobsInput) (out view.Sea
 	if search.Queues, err = c.queueFilter(in.Queue); err != nil {
 		return out, err
 	}
-	found, err := c.store.SearchJobs(ctx, search)
-	return view.NewSearchResult(found), err
+	found, cursor, err := c.ops.SearchJobs(ctx, search, cursor)
+	out = view.NewSearchResult(found)
+	out.NextCursor = cursor
+	return out, err
 }

@@ -2,6 +2,7 @@ package api
 
 import (
 	"net/http"
+	"strings"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
 	"github.com/coppicehq/coppice/dlq"
@@ -55,6 +56,15 @@ func cursorID[ID ~int64](p param.Page) (ID, error) {
 		return 0, problemBadCursor.at("query.cursor", err.Error())
 	}
 	return ID(id), nil
+}
+
+// spanningCursor is cursorID for a list that may span nodes, and then continues at the cursor of an [ops.Page].
+func spanningCursor[ID ~int64](p param.Page) (id ID, cursor string, err error) {
+	if strings.Contains(p.Cursor, ":") {
+		return 0, p.Cursor, nil
+	}
+	id, err = cursorID[ID](p)
+	return id, "", err
 }
 
 // nextCursor returns the key of a full page's last row, for lists that cannot tell whether more follow.

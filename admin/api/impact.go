@@ -13,7 +13,7 @@ import (
 
 func (s *server) impactRoutes() {
 	register(s, operation{
-		ID: "getSubject", Method: http.MethodGet, Path: "/subjects/{subject}", Roles: readers,
+		ID: "getSubject", Method: http.MethodGet, Path: "/subjects/{subject}", Roles: readers, Nodes: allNodes,
 		Summary: "Get the worst impact of a subject's live and dead jobs", Description: "A subject without jobs has the impact none.",
 	}, getSubject)
 	register(s, operation{
@@ -38,7 +38,7 @@ func getSubject(ctx context.Context, c *call, in *subjectInput) (view.SubjectImp
 	if err := invalidAt("path.subject", tree.CheckKey(in.Subject)); err != nil {
 		return view.SubjectImpact{}, err
 	}
-	found, err := c.store.SubjectImpact(ctx, in.Subject)
+	found, err := c.ops.Subject(ctx, in.Subject)
 	return view.NewSubjectImpact(in.Subject, found), err
 }
 

@@ -12,7 +12,7 @@ import (
 
 func (s *server) jobRoutes() {
 	register(s, operation{
-		ID: "listJobs", Method: http.MethodGet, Path: "/jobs", Roles: readers, Scoped: true,
+		ID: "listJobs", Method: http.MethodGet, Path: "/jobs", Roles: readers, Scoped: true, Nodes: allNodes,
 		Summary: "List live jobs", Description: "Oldest first.",
 	}, listJobs)
 	register(s, operation{
@@ -37,11 +37,14 @@ func listJobs(ctx context.Context, c *call, in *listJobsInput) (out view.Jobs, e
 	}
 	f := ops.JobList(selected)
 	f.Limit = in.Size()
-	if f.After, err = cursorID[tree.ID](in.Page); err != nil {
+	var cursor string
+	if f.After, cursor, err = spanningCursor[tree.ID](in.Page); err != nil {
 		return out, err
 	}
-	jobs, next, err := c.store.LiveJobs(ctx, f)
-	return view.NewJobs(jobs, next), err
+	page, err := c.ops.LiveJobs(ctx, f, cursor)
+	out = view.NewJobs(page.Rows, page.Next)
+	out.NextCursor = page.Cursor
+	return out, err
 }
 
 type getJobInput struct {

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -13,11 +14,11 @@ import (
 
 func (s *server) queueRoutes() {
 	register(s, operation{
-		ID: "listQueues", Method: http.MethodGet, Path: "/queues", Roles: readers, Scoped: true,
+		ID: "listQueues", Method: http.MethodGet, Path: "/queues", Roles: readers, Scoped: true, Nodes: allNodes,
 		Summary: "List queues", Description: "By name, with exact job counts, settings and open circuits. It reads every live job.",
 	}, listQueues)
 	register(s, operation{
-		ID: "getQueue", Method: http.MethodGet, Path: "/queues/{name}", Roles: readers, Scoped: true, Summary: "Get a queue",
+		ID: "getQueue", Method: http.MethodGet, Path: "/queues/{name}", Roles: readers, Scoped: true, Summary: "Get a queue", Nodes: allNodes,
 	}, getQueue)
 	register(s, operation{
 		ID: "pauseQueue", Method: http.MethodPost, Path: "/queues/{name}/pause", Roles: operators, Scoped: true,
@@ -49,7 +50,7 @@ type queueList struct {
 func listQueues(ctx context.Context, c *call, in *param.Page) (out queueList, err error) {
 	var rows []store.QueueRow
 	for after, more := in.Cursor, true; more && len(rows) <= in.Size(); {
-		page, err := c.store.Queues(ctx, store.QueueFilter{After: after, Limit: store.MaxPage})
+		page, err := c.ops.Queues(ctx, store.QueueFilter{After: after, Limit: store.MaxPage})
 		if err != nil {
 			return out, err
 		}
@@ -89,7 +90,7 @@ func (c *call) queue(ctx context.Context, name string) (store.QueueRow, error) {
 	if err := c.checkQueuePath(name); err != nil {
 		return store.QueueRow{}, err
 	}
-	rows, err := c.store.Queues(ctx, store.QueueFilter{Name: name})
+	rows, err := c.ops.Queues(ctx, store.QueueFilter{Name: name})
 	if len(rows) == 0 {
 		return store.QueueRow{}, err
 	}
@@ -99,7 +100,7 @@ func (c *call) queue(ctx context.Context, name string) (store.QueueRow, error) {
 func getQueue(ctx context.Context, c *call, in *param.QueuePath) (view.Queue, error) {
 	q, err := c.queue(ctx, in.Name)
 	if err == nil && q.Name == "" {
-		err = problemNotFound.errorf("the queue %q has no jobs, workers or settings", in.Name)
+		err = cmp.Or[error](c.ops.Incomplete(), problemNotFound.errorf("the queue %q has no jobs, workers or settings", in.Name))
 	}
 	return c.queueView(q), err
 }

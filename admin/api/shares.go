@@ -12,7 +12,7 @@ import (
 
 func (s *server) shareRoutes() {
 	register(s, operation{
-		ID: "listQueueShares", Method: http.MethodGet, Path: "/queues/{name}/shares", Roles: readers, Scoped: true,
+		ID: "listQueueShares", Method: http.MethodGet, Path: "/queues/{name}/shares", Roles: readers, Scoped: true, Nodes: allNodes,
 		Summary:     "Show who is using a queue",
 		Description: "Running and ready jobs by share, in any queue. A large backlog is counted only in part.",
 	}, listQueueShares)
@@ -32,7 +32,7 @@ func listQueueShares(ctx context.Context, c *call, in *queueSharesInput) (view.Q
 	if err := c.checkQueuePath(in.Name); err != nil {
 		return view.QueueShares{}, err
 	}
-	shares, err := c.store.QueueShares(ctx, in.Name, in.Limit)
+	shares, err := c.ops.Shares(ctx, in.Name, in.Limit)
 	return view.NewQueueShares(in.Name, shares), err
 }
 

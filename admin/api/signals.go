@@ -15,7 +15,7 @@ import (
 
 func (s *server) signalRoutes() {
 	register(s, operation{
-		ID: "listSignals", Method: http.MethodGet, Path: "/signals", Roles: readers, Scoped: true,
+		ID: "listSignals", Method: http.MethodGet, Path: "/signals", Roles: readers, Scoped: true, Nodes: allNodes,
 		Summary: "List the steps that wait for a signal", Description: "Oldest first.",
 	}, listSignals)
 	register(s, operation{
@@ -45,21 +45,25 @@ type listSignalsInput struct {
 type signalList struct {
 	Signals []view.WaitingSignal `json:"signals"`
 	Next    tree.ID              `json:"next" doc:"The cursor of the next page, or 0."`
+
+	NextCursor string `json:"next_cursor,omitempty" doc:"Replaces next if the list spans the nodes of a cluster."`
 }
 
 func listSignals(ctx context.Context, c *call, in *listSignalsInput) (out signalList, err error) {
 	filter := store.SignalFilter{RootID: in.Tree, Name: in.Name, Limit: in.Size()}
-	if filter.After, err = cursorID[tree.ID](in.Page); err != nil {
+	var cursor string
+	if filter.After, cursor, err = spanningCursor[tree.ID](in.Page); err != nil {
 		return out, err
 	}
 	if filter.Queues, err = c.queueFilter(in.Queues); err != nil {
 		return out, err
 	}
-	steps, next, err := c.store.WaitingSignals(ctx, filter)
+	page, err := c.ops.WaitingSignals(ctx, filter, cursor)
+	steps := page.Rows
 	for i := 0; i < len(steps) && c.limited(); i++ {
 		steps[i].RootKind = "" // the root may be in another queue
 	}
-	return signalList{view.List(steps, view.NewWaitingSignal), next}, err
+	return signalList{view.List(steps, view.NewWaitingSignal), page.Next, page.Cursor}, err
 }
 
 type signalRequest struct {

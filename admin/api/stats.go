@@ -11,7 +11,7 @@ import (
 
 func (s *server) statsRoutes() {
 	register(s, operation{
-		ID: "getStats", Method: http.MethodGet, Path: "/stats", Roles: readers, Scoped: true,
+		ID: "getStats", Method: http.MethodGet, Path: "/stats", Roles: readers, Scoped: true, Nodes: allNodes,
 		Summary:     "Get throughput, failures, queue depth and waiting time",
 		Description: "Returns a point for every step, at most 1,500. The last step is still in progress.",
 	}, getStats)
@@ -35,6 +35,6 @@ func getStats(ctx context.Context, c *call, in *getStatsInput) (out view.Stats, 
 	if f.Queues, err = c.queueFilter(in.Queue); err != nil {
 		return out, err
 	}
-	stats, err := c.store.Stats(ctx, f)
+	stats, err := c.ops.Stats(ctx, f)
 	return view.NewStats(stats), err
 }

@@ -5,13 +5,12 @@ import (
 	"net/http"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/view"
 )
 
 func (s *server) statusRoutes() {
 	register(s, operation{
-		ID: "getStatus", Method: http.MethodGet, Path: "/status", Roles: readers, Scoped: true,
+		ID: "getStatus", Method: http.MethodGet, Path: "/status", Roles: readers, Scoped: true, Nodes: allNodes,
 		Summary: "Summarize what needs attention",
 		Description: "Returns dead letters by cause, stalled, held and incomplete trees, orphans, paused queues, workers and bulk " +
 			"operations, and problems such as unhandled kinds, backlogs, blocked schedules and coming purges. " +
@@ -28,7 +27,7 @@ func getStatus(ctx context.Context, c *call, in *getStatusInput) (view.Status, e
 	if err != nil {
 		return view.Status{}, err
 	}
-	status, err := c.letters.Status(ctx, dlq.StatusFilter{Queues: queues})
+	status, err := c.ops.Status(ctx, queues)
 	if err != nil {
 		return view.Status{}, err
 	}
@@ -37,5 +36,5 @@ func getStatus(ctx context.Context, c *call, in *getStatusInput) (view.Status, e
 			status.Problems[i].Change, status.Problems[i].OtherHolds = nil, nil
 		}
 	}
-	return view.NewStatus(status), nil
+	return status.View(), nil
 }

@@ -14,7 +14,7 @@ import (
 
 func (s *server) treeRoutes() {
 	register(s, operation{
-		ID: "listTrees", Method: http.MethodGet, Path: "/trees", Roles: readers, Scoped: true,
+		ID: "listTrees", Method: http.MethodGet, Path: "/trees", Roles: readers, Scoped: true, Nodes: allNodes,
 		Summary:     "List trees",
 		Description: "Newest first. Trees that leave the caller's queues are omitted, so a page may be short although another follows.",
 	}, listTrees)
@@ -52,22 +52,25 @@ func listTrees(ctx context.Context, c *call, in *listTreesInput) (out view.Trees
 	}
 	f := ops.TreeList(selected)
 	f.Finished, f.Incomplete, f.Quick, f.Limit, f.Totals = in.Finished, in.Incomplete, in.Quick, in.Size(), true
-	if f.After, err = cursorID[tree.ID](in.Page); err != nil {
+	var cursor string
+	if f.After, cursor, err = spanningCursor[tree.ID](in.Page); err != nil {
 		return out, err
 	}
-	trees, next, err := c.store.Trees(ctx, f)
+	page, err := c.ops.Trees(ctx, f, cursor)
 	if err != nil {
 		return out, err
 	}
 	var allowed []store.TreeRow
-	for _, t := range trees {
+	for _, t := range page.Rows {
 		if err := c.checkTrees(ctx, t.RootID); err == nil {
 			allowed = append(allowed, t)
 		} else if !isType[*problem](err) {
 			return out, err
 		}
 	}
-	return view.NewTrees(allowed, next), nil
+	out = view.NewTrees(allowed, page.Next)
+	out.NextCursor = page.Cursor
+	return out, nil
 }
 
 type getTreeInput struct {

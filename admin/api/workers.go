@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
-	"github.com/coppicehq/coppice/internal/store/lease"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -15,15 +14,15 @@ import (
 
 func (s *server) workerRoutes() {
 	register(s, operation{
-		ID: "listWorkers", Method: http.MethodGet, Path: "/workers", Roles: readers,
+		ID: "listWorkers", Method: http.MethodGet, Path: "/workers", Roles: readers, Nodes: allNodes,
 		Summary: "List workers", Description: "Oldest first. A dead worker is listed until a reaper has rescued its jobs.",
 	}, listWorkers)
 	register(s, operation{
-		ID: "listCircuits", Method: http.MethodGet, Path: "/workers/circuits", Roles: readers, Scoped: true,
+		ID: "listCircuits", Method: http.MethodGet, Path: "/workers/circuits", Roles: readers, Scoped: true, Nodes: allNodes,
 		Summary: "List open and half-open circuits", Description: "By queue and name, as the workers' last heartbeats reported them.",
 	}, listCircuits)
 	register(s, operation{
-		ID: "listReaperPasses", Method: http.MethodGet, Path: "/reaper", Roles: readers,
+		ID: "listReaperPasses", Method: http.MethodGet, Path: "/reaper", Roles: readers, Nodes: allNodes,
 		Summary: "List recent reaper passes", Description: "Newest first.",
 	}, listReaperPasses)
 }
@@ -38,7 +37,7 @@ func listWorkers(ctx context.Context, c *call, in *param.Page) (workerList, erro
 	if err != nil {
 		return workerList{}, err
 	}
-	rows, err := c.store.Workers(ctx, after, in.Size())
+	rows, err := c.ops.Workers(ctx, after, in.Size())
 	return workerList{view.List(rows, view.NewWorker), nextCursor(rows, *in, func(w store.WorkerRow) tree.WorkerID { return w.ID })}, err
 }
 
@@ -53,7 +52,7 @@ type queueCircuit struct {
 
 func listCircuits(ctx context.Context, c *call, _ *struct{}) (circuitList, error) {
 	out := circuitList{[]queueCircuit{}}
-	open, err := lease.OpenCircuits(ctx, c.db)
+	open, err := c.ops.Circuits(ctx)
 	for _, queue := range slices.Sorted(maps.Keys(open)) {
 		if !c.allows(queue) {
 			continue
@@ -75,6 +74,6 @@ type passList struct {
 }
 
 func listReaperPasses(ctx context.Context, c *call, in *listReaperPassesInput) (passList, error) {
-	passes, err := c.store.Passes(ctx, in.Pass, param.Page{Limit: in.Limit}.Size())
+	passes, err := c.ops.Passes(ctx, in.Pass, param.Page{Limit: in.Limit}.Size())
 	return passList{view.List(passes, view.NewPass)}, err
 }

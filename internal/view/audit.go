@@ -12,6 +12,8 @@ import (
 type Audit struct {
 	Rows []AuditRow `json:"rows"`
 	Next int64      `json:"next"` // cursor of the next page; newest first, 0 means that this was the last
+
+	NextCursor string `json:"next_cursor,omitempty"` // replaces next if the list spans the nodes of a cluster
 }
 
 // AuditRow is one recorded action: who did what, when and why.

@@ -41,6 +41,8 @@ type SearchResult struct {
 	Jobs     []JobSummary `json:"jobs"`
 	Next     tree.ID      `json:"next"`     // cursor of the next page, and the ID down to which it searched; 0 on the last page
 	Examined int          `json:"examined"` // jobs read for this page
+
+	NextCursor string `json:"next_cursor,omitempty"` // replaces next if the list spans the nodes of a cluster
 }
 
 func newTiming(j store.JobSummary) Timing {
@@ -61,5 +63,5 @@ func NewPath(jobs []store.JobSummary) Path { return Path{List(jobs, newJobSummar
 
 // NewSearchResult returns the view of a page of a search.
 func NewSearchResult(r store.SearchResult) SearchResult {
-	return SearchResult{List(r.Jobs, newJobSummary), r.Next, r.Examined}
+	return SearchResult{Jobs: List(r.Jobs, newJobSummary), Next: r.Next, Examined: r.Examined}
 }

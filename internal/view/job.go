@@ -103,6 +103,8 @@ type Counters struct {
 type Jobs struct {
 	Jobs []LiveJob `json:"jobs"`
 	Next tree.ID   `json:"next"` // cursor of the next page; 0 on the last page
+
+	NextCursor string `json:"next_cursor,omitempty"` // replaces next if the list spans the nodes of a cluster
 }
 
 // LiveJob is one job of [Jobs].

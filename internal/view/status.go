@@ -12,6 +12,8 @@ type Status struct {
 	At             time.Time `json:"at"`              // by the database's clock
 	NeedsAttention bool      `json:"needs_attention"` // as for --exit-code; problems have their own
 
+	MissingNodes []string `json:"missing_nodes,omitempty"` // nodes of a cluster that are down, and that nothing here covers
+
 	DeadLetters     int64       `json:"dead_letters"`
 	DeathsPerMinute StatusCount `json:"deaths_per_minute"` // dead letters from the last minute
 	Causes          []DeadCause `json:"causes"`            // largest first

@@ -11,6 +11,8 @@ import (
 type Trees struct {
 	Trees []Tree  `json:"trees"`
 	Next  tree.ID `json:"next"` // cursor of the next page; 0 on the last page
+
+	NextCursor string `json:"next_cursor,omitempty"` // replaces next if the list spans the nodes of a cluster
 }
 
 // Tree summarizes a tree: the state of its root and the number of its jobs.

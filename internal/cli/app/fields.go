@@ -2,6 +2,7 @@ package app
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/store/lookup"
@@ -33,7 +35,7 @@ func AsUsage(cmd *cobra.Command, err error) error {
 	switch {
 	case HasType[*input.FieldError](err):
 		return Usage(cmd, "--%v", err)
-	case HasType[*ops.InvalidError](err):
+	case HasType[*ops.InvalidError](err), errors.Is(err, dlq.ErrBadCursor):
 		return Usage(cmd, "%s", Unprefixed(err))
 	}
 	return err

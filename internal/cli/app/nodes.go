@@ -49,6 +49,17 @@ func (a *App) SessionOfAll(cmd *cobra.Command) (*ops.Session, error) {
 	return a.spanning, err
 }
 
+// WithAll is [App.WithStore] with the session of [App.SessionOfAll].
+func (a *App) WithAll(run func(cmd *cobra.Command, s *ops.Session, args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		s, err := a.SessionOfAll(cmd)
+		if err != nil {
+			return err
+		}
+		return run(cmd, s, args)
+	}
+}
+
 // OpenNode is [App.Open] for the node that find selects, such as cluster.Home.
 func (a *App) OpenNode(ctx context.Context, find func(context.Context, *pgdb.DB) (cluster.Node, error)) (*store.Store, error) {
 	st, err := a.OpenAll(ctx)

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/store/lookup"
-	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/util/shell"
 	"github.com/coppicehq/coppice/store"
@@ -26,11 +26,12 @@ type Names map[lookup.Type][]string
 // WarnUnknown warns about names that do not exist, and suggests similar ones. If the command matched something, it
 // checks only lists of alternatives, where a typo would go unnoticed.
 func (n Names) WarnUnknown(cmd *cobra.Command, st *store.Store, matched bool) {
+	s := &ops.Session{Store: st}
 	for _, nameType := range []lookup.Type{lookup.Queue, lookup.Kind, lookup.Tag, lookup.Limit, lookup.Actor} {
 		if matched && (len(n[nameType]) < 2 || nameType == lookup.Tag) {
 			continue
 		}
-		found, err := lookup.Names(cmd.Context(), pgdb.Of(st), nameType, n[nameType])
+		found, err := s.Names(cmd.Context(), nameType, n[nameType])
 		if err != nil { // a hint must not fail the command
 			continue
 		}

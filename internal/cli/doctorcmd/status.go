@@ -11,11 +11,11 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/store/lookup"
 	"github.com/coppicehq/coppice/internal/store/summary"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
-	"github.com/coppicehq/coppice/store"
 )
 
 // StatusCommand returns "coppice status".
@@ -50,17 +50,17 @@ and open jobs, and queues without workers.`,
   coppice status --queue mail
   coppice status --json | jq .orphans.count`,
 		Args: app.Operands(),
-		RunE: a.WithStore(func(cmd *cobra.Command, st *store.Store, _ []string) error {
+		RunE: a.WithAll(func(cmd *cobra.Command, s *ops.Session, _ []string) error {
 			queues = app.Without(queues, "")
-			status, err := dlq.New(st).Status(cmd.Context(), dlq.StatusFilter{Queues: queues})
+			status, err := s.Status(cmd.Context(), queues)
 			if err != nil {
 				return err
 			}
-			app.Names{lookup.Queue: queues}.WarnUnknown(cmd, st, !summary.AllClear(status))
+			app.Names{lookup.Queue: queues}.WarnUnknown(cmd, s.Store, !summary.AllClear(status.Status))
 			if a.Flags.JSON {
-				err = a.WriteJSON(view.NewStatus(status))
+				err = a.WriteJSON(status.View())
 			} else {
-				_, err = fmt.Fprint(a.Out, formatStatus(a, status, queues))
+				_, err = fmt.Fprint(a.Out, formatStatus(a, status.Status, queues, status.MissingNodes...))
 			}
 			if err == nil && exitCode && status.NeedsAttention() {
 				return app.ErrReported
@@ -81,7 +81,7 @@ type statusLine struct {
 }
 
 // formatStatus returns the text of a status. Suggested commands keep to the queues, and are never truncated.
-func formatStatus(a *app.App, s *dlq.Status, queues []string) string {
+func formatStatus(a *app.App, s *dlq.Status, queues []string, missingNodes ...string) string {
 	var scope []string
 	for _, queue := range queues {
 		scope = append(scope, "--queue", queue)
@@ -92,7 +92,10 @@ func formatStatus(a *app.App, s *dlq.Status, queues []string) string {
 		labels, values = max(labels, len(l.label)), max(values, len([]rune(l.value)))
 	}
 	var b strings.Builder
-	if summary.AllClear(s) {
+	for _, node := range missingNodes {
+		fmt.Fprintln(&b, a.Paint(term.Red, human.Sanitize(node)+" is down, and nothing below covers it"))
+	}
+	if summary.AllClear(s) && len(missingNodes) == 0 {
 		fmt.Fprintln(&b, a.Paint(term.Green, "nothing needs attention"))
 	}
 	for _, l := range lines {

@@ -19,6 +19,7 @@ func jobList(a *app.App) *cobra.Command {
 		selection app.Fields
 		limit     int
 		after     int64
+		cursor    string
 	)
 	cmd := &cobra.Command{
 		Use:   "list",
@@ -48,32 +49,35 @@ Columns:
 			}
 			filter := ops.JobList(selected)
 			filter.Tags, filter.After, filter.Limit = tags, tree.ID(after), limit
-			found, next, err := s.Store.LiveJobs(ctx, filter)
+			page, err := s.LiveJobs(ctx, filter, cursor)
 			if err != nil {
-				return err
+				return app.AsUsage(cmd, err)
 			}
-			selection.WarnUnknown(cmd, s.Store, len(found) > 0)
+			selection.WarnUnknown(cmd, s.Store, len(page.Rows) > 0)
 			if a.Flags.JSON {
-				return a.WriteJSON(view.NewJobs(found, next))
+				out := view.NewJobs(page.Rows, page.Next)
+				out.NextCursor = page.Cursor
+				return a.WriteJSON(out)
 			}
-			if len(found) == 0 {
+			if len(page.Rows) == 0 {
 				fmt.Fprintln(a.Err, "no live jobs found")
 				return nil
 			}
-			return writeJobs(a, found, next)
+			return writeJobs(a, page)
 		},
 	}
 	flags := cmd.Flags()
 	selection = addJobFilter(cmd, false, "all")
 	app.AddLimitFlag(cmd, &limit, 50)
 	flags.Int64Var(&after, "after", 0, "list jobs after this ID (for paging)")
+	app.AddCursorFlag(cmd, &cursor)
 	a.AddJSONFlag(cmd)
 	return cmd
 }
 
-func writeJobs(a *app.App, found []store.LiveRow, next tree.ID) error {
+func writeJobs(a *app.App, page ops.Page[store.LiveRow, tree.ID]) error {
 	t := term.NewTable("job>", "state", "queue~", "kind~", "tree>", "attempts>", "age>", "runtime>", "error")
-	for _, j := range found {
+	for _, j := range page.Rows {
 		runs := "-"
 		if j.State == tree.Running {
 			runs = human.Duration(j.Runs)
@@ -87,16 +91,16 @@ func writeJobs(a *app.App, found []store.LiveRow, next tree.ID) error {
 			fmt.Sprintf("%d/%d", j.Attempt, j.MaxAttempts), human.Duration(j.Age), runs, human.OneLine(j.Headline(), 100),
 		)
 	}
-	return writePage(a, t, next)
+	return writePage(a, t, page.Next, page.Cursor)
 }
 
 // writePage prints a table, and the flag for the next page if there is one.
-func writePage(a *app.App, t *term.Table, next tree.ID) error {
+func writePage(a *app.App, t *term.Table, next tree.ID, cursor string) error {
 	if err := a.WriteTable(t); err != nil {
 		return err
 	}
 	if next != 0 {
-		fmt.Fprintf(a.Err, "next page: --after %d\n", next)
+		fmt.Fprintln(a.Err, "next page:", app.NextPageFlag("--after", next, cursor))
 	}
 	return nil
 }

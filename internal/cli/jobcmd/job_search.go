@@ -18,6 +18,7 @@ func jobSearch(a *app.App) *cobra.Command {
 	var (
 		search store.JobSearch
 		states []string
+		cursor string
 	)
 	cmd := &cobra.Command{
 		Use:   "search [TERM...]",
@@ -39,18 +40,20 @@ One run examines at most 100,000 jobs, and prints how to continue if older ones 
 				return app.Usage(cmd, "--state: %v", err)
 			}
 			search.Args, search.Queues, search.Kinds = terms, app.Without(search.Queues, ""), app.Without(search.Kinds, "")
-			st, err := a.Open(cmd.Context())
+			s, err := a.SessionOfAll(cmd)
 			if err != nil {
 				return err
 			}
-			found, err := st.SearchJobs(cmd.Context(), search)
+			found, next, err := s.SearchJobs(cmd.Context(), search, cursor)
 			if err != nil {
-				return err
+				return app.AsUsage(cmd, err)
 			}
 			if a.Flags.JSON {
-				return a.WriteJSON(view.NewSearchResult(found))
+				out := view.NewSearchResult(found)
+				out.NextCursor = next
+				return a.WriteJSON(out)
 			}
-			return writeFound(a, found)
+			return writeFound(a, found, next)
 		},
 	}
 	app.Repeatable(cmd, &search.Queues, "queue", "string", "only jobs in this queue; repeat for any of several")
@@ -60,11 +63,12 @@ One run examines at most 100,000 jobs, and prints how to continue if older ones 
 	cmd.Flags().StringVar(&search.Text, "text", "", "only jobs whose args contain this text, even if it looks like path=value")
 	app.AddLimitFlag(cmd, &search.Limit, 50)
 	cmd.Flags().Int64Var((*int64)(&search.Before), "before", 0, "search jobs before this ID (for paging)")
+	app.AddCursorFlag(cmd, &cursor)
 	a.AddJSONFlag(cmd)
 	return cmd
 }
 
-func writeFound(a *app.App, found store.SearchResult) error {
+func writeFound(a *app.App, found store.SearchResult, cursor string) error {
 	t := term.NewTable("job>", "state", "queue~", "kind~", "tree>", "error")
 	for _, j := range found.Jobs {
 		t.AddRow(j.ID, a.PaintState(j.State), human.OneLine(j.Queue, 60), human.OneLine(j.Kind, 40),
@@ -76,7 +80,7 @@ func writeFound(a *app.App, found store.SearchResult) error {
 		return err
 	}
 	if found.Next != 0 {
-		fmt.Fprintf(a.Err, "search older jobs: --before %d\n", found.Next)
+		fmt.Fprintln(a.Err, "search older jobs:", app.NextPageFlag("--before", found.Next, cursor))
 	}
 	return nil
 }

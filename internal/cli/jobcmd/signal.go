@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/store/lookup"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
@@ -32,28 +33,30 @@ func SignalCommand(a *app.App) *cobra.Command {
 
 func signalList(a *app.App) *cobra.Command {
 	var filter store.SignalFilter
+	var cursor string
 	cmd := &cobra.Command{
 		Use:     "list",
 		Short:   "List the steps that wait for a signal",
 		Long:    "List the steps that wait for a signal, oldest first.\n\nA held step does not time out.",
 		Example: "  coppice signal list\n  coppice signal list --tree 4711 --json",
 		Args:    app.Operands(),
-		RunE: a.WithStore(func(cmd *cobra.Command, st *store.Store, _ []string) error {
+		RunE: a.WithAll(func(cmd *cobra.Command, s *ops.Session, _ []string) error {
 			filter.Queues = app.Without(filter.Queues, "")
-			steps, next, err := st.WaitingSignals(cmd.Context(), filter)
+			page, err := s.WaitingSignals(cmd.Context(), filter, cursor)
 			if err != nil {
-				return err
+				return app.AsUsage(cmd, err)
 			}
-			app.Names{lookup.Queue: filter.Queues}.WarnUnknown(cmd, st, len(steps) > 0)
-			if next != 0 {
-				defer a.Hint("there are more rows; next page: --after %d", next)
+			app.Names{lookup.Queue: filter.Queues}.WarnUnknown(cmd, s.Store, len(page.Rows) > 0)
+			if page.Next != 0 {
+				defer a.Hint("there are more rows; next page: %s", app.NextPageFlag("--after", page.Next, page.Cursor))
 			}
-			return app.WriteList(a, steps, "waiting steps", view.NewWaitingSignal, writeSignals)
+			return app.WriteList(a, page.Rows, "waiting steps", view.NewWaitingSignal, writeSignals)
 		}),
 	}
 	addSignalFilter(cmd, &filter)
 	cmd.Flags().Int64Var((*int64)(&filter.After), "after", 0, "list steps after this ID (for paging)")
 	app.AddLimitFlag(cmd, &filter.Limit, 100)
+	app.AddCursorFlag(cmd, &cursor)
 	a.AddJSONFlag(cmd)
 	return cmd
 }

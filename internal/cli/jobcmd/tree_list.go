@@ -21,6 +21,7 @@ func treeList(a *app.App) *cobra.Command {
 		incomplete bool
 		limit      int
 		after      int64
+		cursor     string
 	)
 	cmd := &cobra.Command{
 		Use:   "list",
@@ -62,20 +63,22 @@ jobs are counted only while they are in the history.`,
 			filter := ops.TreeList(selected)
 			filter.After, filter.Limit, filter.Totals = tree.ID(after), limit, true
 			filter.Incomplete, filter.Finished = incomplete, finished || incomplete
-			trees, next, err := s.Store.Trees(ctx, filter)
+			page, err := s.Trees(ctx, filter, cursor)
 			if err != nil {
-				return err
+				return app.AsUsage(cmd, err)
 			}
-			selection.WarnUnknown(cmd, s.Store, len(trees) > 0)
+			selection.WarnUnknown(cmd, s.Store, len(page.Rows) > 0)
 			if a.Flags.JSON {
-				return a.WriteJSON(view.NewTrees(trees, next))
+				out := view.NewTrees(page.Rows, page.Next)
+				out.NextCursor = page.Cursor
+				return a.WriteJSON(out)
 			}
-			if len(trees) == 0 {
+			if len(page.Rows) == 0 {
 				hint := app.TextIf(!filter.Finished && !filter.StalledOnly && !filter.Held && selected.States == nil, "; use --finished to include finished trees")
 				fmt.Fprintln(a.Err, "no trees found"+hint)
 				return nil
 			}
-			return writeTrees(a, trees, next)
+			return writeTrees(a, page)
 		},
 	}
 	flags := cmd.Flags()
@@ -84,13 +87,14 @@ jobs are counted only while they are in the history.`,
 	flags.BoolVar(&incomplete, "incomplete", false, "list the trees whose root completed without some of its children")
 	app.AddLimitFlag(cmd, &limit, 50)
 	flags.Int64Var(&after, "after", 0, "continue after this tree ID (for paging)")
+	app.AddCursorFlag(cmd, &cursor)
 	a.AddJSONFlag(cmd)
 	return cmd
 }
 
-func writeTrees(a *app.App, trees []store.TreeRow, next tree.ID) error {
+func writeTrees(a *app.App, page ops.Page[store.TreeRow, tree.ID]) error {
 	t := term.NewTable("tree>", "kind~", "queue~", "state", "jobs>", "dead>", "age>", "note")
-	for _, r := range trees {
+	for _, r := range page.Rows {
 		state := r.State
 		if r.StalledAt != nil {
 			state = app.Stalled
@@ -102,7 +106,7 @@ func writeTrees(a *app.App, trees []store.TreeRow, next tree.ID) error {
 			human.Count(settled)+"/"+human.Count(settled+c.Live)+more, human.Count(c.Dead)+more, human.Duration(r.Age), treeNote(r),
 		)
 	}
-	return writePage(a, t, next)
+	return writePage(a, t, page.Next, page.Cursor)
 }
 
 func treeNote(r store.TreeRow) string {

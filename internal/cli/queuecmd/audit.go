@@ -19,6 +19,7 @@ import (
 func AuditCommand(a *app.App) *cobra.Command {
 	var follow bool
 	var limit int
+	var cursor string
 	var before, after int64
 	var selectors app.Fields
 	cmd := &cobra.Command{
@@ -66,7 +67,7 @@ still commit the next row. With --follow and --json, each page is printed on one
 			if _, err := ops.ParseAuditFilter(selectors.Values(), time.Now()); err != nil {
 				return app.AsUsage(cmd, err)
 			}
-			s, err := a.Session(cmd)
+			s, err := a.SessionOfAll(cmd)
 			if err != nil {
 				return err
 			}
@@ -78,20 +79,20 @@ still commit the next row. With --follow and --json, each page is printed on one
 			filter.Before, filter.Limit = before, limit
 			if forward {
 				selectors.WarnUnknown(cmd, st, !follow) // an empty page is usual in a poll
-				return auditAfter(cmd.Context(), a, st, after, filter, follow)
+				return app.AsUsage(cmd, auditAfter(cmd.Context(), a, s, auditPage{Next: after, Cursor: cursor}, filter, follow))
 			}
-			rows, next, err := st.Audit(cmd.Context(), filter)
+			page, err := s.Audit(cmd.Context(), filter, cursor)
 			if err == nil {
-				err = a.ConcealAudit(cmd.Context(), st, rows)
+				err = a.ConcealAudit(cmd.Context(), st, page.Rows)
 			}
 			if err != nil {
-				return err
+				return app.AsUsage(cmd, err)
 			}
-			selectors.WarnUnknown(cmd, st, len(rows) > 0)
+			selectors.WarnUnknown(cmd, st, len(page.Rows) > 0)
 			if a.Flags.JSON {
-				return a.WriteJSON(view.NewAudit(rows, next))
+				return a.WriteJSON(auditView(page))
 			}
-			return writeAudit(a, rows, next)
+			return writeAudit(a, page)
 		},
 	}
 	flags := cmd.Flags()
@@ -100,49 +101,60 @@ still commit the next row. With --follow and --json, each page is printed on one
 	flags.Int64Var(&after, "after", 0, "list rows after this row ID, oldest first")
 	flags.BoolVar(&follow, "follow", false, "keep polling for new rows (requires --after)")
 	app.AddLimitFlag(cmd, &limit, 50)
+	app.AddCursorFlag(cmd, &cursor)
 	a.AddJSONFlag(cmd)
 	return cmd
 }
 
-// auditAfter prints the next page of the audit, or with follow all pages until ctx ends.
-func auditAfter(ctx context.Context, a *app.App, st *store.Store, after int64, filter store.AuditFilter, follow bool) error {
+type auditPage = ops.Page[store.AuditRow, int64]
+
+func auditView(page auditPage) view.Audit {
+	out := view.NewAudit(page.Rows, page.Next)
+	out.NextCursor = page.Cursor
+	return out
+}
+
+// auditAfter prints the page after the given one, or with follow all pages until ctx ends or a node is down.
+func auditAfter(ctx context.Context, a *app.App, s *ops.Session, page auditPage, filter store.AuditFilter, follow bool) (err error) {
 	for {
-		rows, next, err := st.AuditAfter(ctx, after, filter)
-		if err == nil {
-			err = a.ConcealAudit(ctx, st, rows)
+		if page, err = s.AuditAfter(ctx, page.Next, filter, page.Cursor); err == nil {
+			err = a.ConcealAudit(ctx, s.Store, page.Rows)
+		}
+		out := auditView(page)
+		if page.Cursor != "" {
+			page.Next = 0
 		}
 		switch {
 		case err != nil:
-		case follow && len(rows) == 0:
+		case follow && len(page.Rows) == 0:
 			select {
 			case <-ctx.Done():
 				err = ctx.Err()
 			case <-a.After(time.Second):
 			}
 		case follow && a.Flags.JSON:
-			err = a.WriteJSONLine(view.NewAudit(rows, next))
+			err = a.WriteJSONLine(out)
 		case a.Flags.JSON:
-			err = a.WriteJSON(view.NewAudit(rows, next))
+			err = a.WriteJSON(out)
 		default:
-			if err = writeAudit(a, rows, 0); err == nil {
-				fmt.Fprintf(a.Err, "to continue: --after %d\n", next)
+			if err = writeAudit(a, auditPage{Rows: page.Rows}); err == nil {
+				fmt.Fprintf(a.Err, "to continue: --after %d%s\n", page.Next, app.TextIf(page.Cursor != "", " --cursor "+page.Cursor))
 			}
 		}
-		if err != nil || !follow {
+		if err != nil || !follow || s.Incomplete() != nil {
 			return err
 		}
-		after = next
 	}
 }
 
-func writeAudit(a *app.App, rows []store.AuditRow, next int64) error {
-	if len(rows) == 0 {
+func writeAudit(a *app.App, page auditPage) error {
+	if len(page.Rows) == 0 {
 		fmt.Fprintln(a.Err, "no audit rows found")
 		return nil
 	}
 	t := term.NewTable("age>", "action", "tree>", "queue~", "actor~", "why~", "detail~")
-	page := view.NewAudit(rows, next)
-	for i, r := range rows {
+	shown := auditView(page)
+	for i, r := range page.Rows {
 		subject := ""
 		switch {
 		case r.RootID == 0:
@@ -153,14 +165,14 @@ func writeAudit(a *app.App, rows []store.AuditRow, next int64) error {
 		}
 		t.AddRow(
 			human.Duration(r.Age), r.Action, subject, human.OneLine(r.Queue, 30), human.OneLine(r.Actor, 40),
-			human.OneLine(r.Reason, 60), human.OneLine(page.Rows[i].Summary, 120),
+			human.OneLine(r.Reason, 60), human.OneLine(shown.Rows[i].Summary, 120),
 		)
 	}
 	if err := a.WriteTable(t); err != nil {
 		return err
 	}
-	if next != 0 {
-		fmt.Fprintf(a.Err, "next page: --before %d\n", next)
+	if page.Next != 0 {
+		fmt.Fprintln(a.Err, "next page:", app.NextPageFlag("--before", page.Next, page.Cursor))
 	}
 	return nil
 }

@@ -49,11 +49,11 @@ Columns:
 			if err := tree.CheckKey(args[0]); err != nil {
 				return app.Usage(cmd, "subject %v", err)
 			}
-			st, err := a.Open(cmd.Context())
+			s, err := a.SessionOfAll(cmd)
 			if err != nil {
 				return err
 			}
-			found, err := st.SubjectImpact(cmd.Context(), args[0])
+			found, err := s.Subject(cmd.Context(), args[0])
 			if err != nil {
 				return err
 			}

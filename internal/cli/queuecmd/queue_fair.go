@@ -5,6 +5,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/util/shell"
 	"github.com/coppicehq/coppice/internal/view"
@@ -74,8 +75,8 @@ Columns:
   OLDEST   longest wait among those`,
 		Example: `  coppice queue shares imports`,
 		Args:    app.Operands("QUEUE"),
-		RunE: a.WithStore(func(cmd *cobra.Command, st *store.Store, args []string) error {
-			q, err := st.QueueShares(cmd.Context(), args[0], limit)
+		RunE: a.WithAll(func(cmd *cobra.Command, s *ops.Session, args []string) error {
+			q, err := s.Shares(cmd.Context(), args[0], limit)
 			switch {
 			case err != nil:
 				return err
@@ -83,7 +84,7 @@ Columns:
 				return a.WriteJSON(view.NewQueueShares(args[0], q))
 			case len(q.Shares) == 0:
 				a.Hint("no running or ready jobs found in queue %s", human.OneLine(args[0], 60))
-				_, err = lookUpQueue(a, cmd, st, args[0])
+				_, err = lookUpQueue(a, cmd, s.Store, args[0])
 				return err
 			}
 			return writeShares(a, args[0], q)

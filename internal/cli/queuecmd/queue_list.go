@@ -8,6 +8,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/util/headline"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/util/shell"
@@ -26,7 +27,7 @@ Columns:
   READY          jobs that can be claimed now
   OLDEST         longest wait of a due job; if it keeps rising, the queue needs more workers
   SCHEDULED      jobs due later or backing off; "+3 due" jobs are about to become ready
-  RUNNING        claimed jobs, followed by "/ 10" if the queue has a limit
+  RUNNING        claimed jobs, followed by "/ 10" if the queue has a limit (in a cluster, per node)
   WAITING        finalizers with unsettled children
   HELD           held jobs, in any state
   DEAD           dead letters
@@ -41,8 +42,8 @@ The command scans all live jobs, so poll it at most every few seconds.`,
 		Example: `  coppice queue list
   coppice queue list --json | jq -r '.[] | select(.oldest_ready_seconds > 60) | .name'`,
 		Args: app.Operands(),
-		RunE: a.WithStore(func(cmd *cobra.Command, st *store.Store, _ []string) error {
-			queues, err := st.Queues(cmd.Context(), filter)
+		RunE: a.WithAll(func(cmd *cobra.Command, s *ops.Session, _ []string) error {
+			queues, err := s.Queues(cmd.Context(), filter)
 			if err != nil {
 				return err
 			}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
@@ -35,6 +36,8 @@ func workerList(a *app.App) *cobra.Command {
 		Short: "List workers",
 		Long: `List workers with their queues and handlers, oldest first.
 
+In a cluster, the list goes node by node, and only remote workers have the same ID on each.
+
 Columns:
   LEASE      held; stopping (starts no new jobs); or over (expired: a reaper will rescue its jobs)
   HEARTBEAT  time since the last heartbeat
@@ -43,8 +46,8 @@ Columns:
 		Example: `  coppice worker list
   coppice worker list --json | jq '.[] | select(.lease == "over")'`,
 		Args: app.Operands(),
-		RunE: a.WithStore(func(cmd *cobra.Command, st *store.Store, _ []string) error {
-			workers, err := st.Workers(cmd.Context(), tree.WorkerID(after), limit)
+		RunE: a.WithAll(func(cmd *cobra.Command, s *ops.Session, _ []string) error {
+			workers, err := s.Workers(cmd.Context(), tree.WorkerID(after), limit)
 			if err != nil {
 				return err
 			}

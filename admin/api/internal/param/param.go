@@ -13,7 +13,7 @@ import (
 // Page selects a page of a list.
 type Page struct {
 	Limit  int    `query:"limit" minimum:"0" doc:"The page size: 100 by default, and reduced to 1,000."`
-	Cursor string `query:"cursor" doc:"The value of next in the previous page."`
+	Cursor string `query:"cursor" doc:"The value of next in the previous page, or of next_cursor if it has one."`
 }
 
 // Size returns the clamped page size.

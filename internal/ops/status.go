@@ -1,0 +1,233 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/cluster"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/summary"
+	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// statusListed is how many incomplete trees a status lists, and how many problems of each type.
+const statusListed = 10
+
+// Status is the status of the nodes that could be reached.
+type Status struct {
+	*dlq.Status
+	MissingNodes []string
+}
+
+// View returns the JSON shape, in which a missing node needs attention.
+func (s Status) View() view.Status {
+	out := view.NewStatus(s.Status)
+	out.MissingNodes, out.NeedsAttention = s.MissingNodes, out.NeedsAttention || len(s.MissingNodes) > 0
+	return out
+}
+
+// nodeStatus is one node's part of a [Status].
+type nodeStatus struct {
+	*dlq.Status
+	node   int
+	leases map[workerProcess]int
+}
+
+// Status is [dlq.Letters.Status] for all nodes. Nil queues means all.
+func (s *Session) Status(ctx context.Context, queues []string) (out Status, err error) {
+	if ctx, err = s.Classify(ctx); err != nil {
+		return out, err
+	}
+	parts, err := Each(ctx, s, func(node *Session) (p nodeStatus, err error) {
+		p.node = node.Node.Number
+		if p.Status, err = node.letters().Status(ctx, dlq.StatusFilter{Queues: queues}); err == nil && node != s {
+			p.leases, err = node.leases(ctx, queues)
+		}
+		return p, err
+	})
+	if err != nil {
+		return out, err
+	}
+	if parts[0].leases == nil { // a single server
+		return Status{Status: parts[0].Status}, nil
+	}
+	causes, err := s.Causes(ctx, dlq.Filter{Queues: queues}, summary.MaxCauses) // a cause may be large only in total
+	if err != nil {
+		return out, err
+	}
+	if s.down != nil {
+		out.MissingNodes = pgdb.Column(s.down.Nodes, cluster.Node.String)
+	}
+	out.Status = &dlq.Status{
+		At: parts[0].At, DeadLetters: causes.Total, Causes: causes.Causes, MoreCauses: causes.More || causes.Other > 0,
+		PausedBy: map[string]string{}, Workers: countWorkers(parts),
+	}
+	out.Problems, out.MoreProblems = mergeProblems(parts, len(parts)+len(out.MissingNodes))
+	for _, p := range parts {
+		addStatus(out.Status, p)
+	}
+	out.Bulks, err = s.wholeBulks(ctx, out.Bulks)
+	return out, err
+}
+
+// wholeBulks replaces the nodes' parts of bulk operations with their sums: unfinished ones first, then the newest.
+func (s *Session) wholeBulks(ctx context.Context, parts []store.Bulk) ([]store.Bulk, error) {
+	var unfinished, ended []store.Bulk
+	for _, id := range slices.Backward(pgdb.SortedUnique(pgdb.Column(parts, func(b store.Bulk) store.BulkID { return b.ID }))) {
+		switch b, err := s.Store.Bulk(ctx, id); {
+		case errors.Is(err, store.ErrNoBulk): // it has been purged since
+		case err != nil:
+			return nil, err
+		case b.State.Ended():
+			ended = append(ended, *b)
+		default:
+			unfinished = append(unfinished, *b)
+		}
+	}
+	all := slices.Concat(unfinished, ended)
+	return all[:min(len(all), summary.MaxBulks)], nil
+}
+
+func addStatus(sum *dlq.Status, p nodeStatus) {
+	for total, c := range map[*dlq.StatusCount]dlq.StatusCount{
+		&sum.DeathsPerMinute: p.DeathsPerMinute, &sum.StalledTrees: p.StalledTrees, &sum.Orphans: p.Orphans, &sum.OrphanTrees: p.OrphanTrees,
+		&sum.HeldTrees: p.HeldTrees, &sum.IncompleteTrees: p.IncompleteTrees, &sum.WaitingSignals: p.WaitingSignals,
+	} {
+		*total = addStatusCounts(*total, c)
+	}
+	for all, names := range map[*[]string][]string{
+		&sum.PausedQueues: p.PausedQueues, &sum.OverdueSchedules: p.OverdueSchedules,
+		&sum.FailingSchedules: p.FailingSchedules, &sum.PausedSchedules: p.PausedSchedules,
+	} {
+		*all = pgdb.Union(*all, names)
+	}
+	for _, c := range sum.Causes {
+		if cluster.NumberOf(c.Sample) == p.node && slices.Contains(p.DiedAgain, c.ID) {
+			sum.DiedAgain = append(sum.DiedAgain, c.ID)
+		}
+	}
+	maps.Copy(sum.PausedBy, p.PausedBy)
+	sum.StalledFor, sum.MoreProblems = max(sum.StalledFor, p.StalledFor), sum.MoreProblems || p.MoreProblems
+	sum.IncompleteRoots = append(sum.IncompleteRoots, p.IncompleteRoots[:min(len(p.IncompleteRoots), statusListed-len(sum.IncompleteRoots))]...)
+	sum.Bulks = append(sum.Bulks, p.Bulks...)
+}
+
+func addStatusCounts(a, b dlq.StatusCount) dlq.StatusCount {
+	return dlq.StatusCount{N: a.N + b.N, AtLeast: a.AtLeast || b.AtLeast}
+}
+
+// workerProcess is what a worker's leases on different nodes have in common.
+type workerProcess struct {
+	name, host string
+	pid        int
+	lease      store.Lease
+}
+
+// leases counts a node's workers of some queues. Nil means all.
+func (s *Session) leases(ctx context.Context, queues []string) (map[workerProcess]int, error) {
+	counts := map[workerProcess]int{}
+	for after := tree.WorkerID(0); ; {
+		rows, err := s.Store.Workers(ctx, after, store.MaxPage)
+		for _, w := range rows {
+			after = w.ID
+			if queues == nil || slices.ContainsFunc(w.Queues, func(q string) bool { return slices.Contains(queues, q) }) {
+				counts[workerProcess{w.Name, w.Host, w.PID, w.Lease}]++
+			}
+		}
+		if len(rows) < store.MaxPage {
+			return counts, err
+		}
+	}
+}
+
+// countWorkers counts a worker once for each state that its leases are in.
+func countWorkers(parts []nodeStatus) dlq.StatusWorkers {
+	counted, n := map[workerProcess]int{}, map[store.Lease]int{}
+	for _, p := range parts {
+		for process, workers := range p.leases {
+			n[process.lease] += max(workers-counted[process], 0)
+			counted[process] = max(counted[process], workers)
+		}
+	}
+	return dlq.StatusWorkers{Live: n[store.LeaseHeld], Stopping: n[store.LeaseStopping], Expired: n[store.LeaseOver]}
+}
+
+// sharedProblem is a problem as the node with the longest wait has it, with the nodes that have it too.
+type sharedProblem struct {
+	dlq.StatusProblem
+	total dlq.StatusCount
+	nodes []string
+}
+
+// key is the same for problems that one text can describe. That of a purge names its own finalizers.
+func (p sharedProblem) key() [6]string {
+	if p.PurgeAt != nil || p.Schedule != "" {
+		return [6]string{p.Text, p.nodes[0]}
+	}
+	return [6]string{p.Type, p.Cause, p.Queue, p.Kind, p.Limit}
+}
+
+// mergeProblems lists each problem once, and names its nodes unless all have it.
+func mergeProblems(parts []nodeStatus, nodes int) (problems []dlq.StatusProblem, more bool) {
+	lists := pgdb.Column(parts, func(part nodeStatus) []sharedProblem {
+		return pgdb.Column(part.Problems, func(p dlq.StatusProblem) sharedProblem {
+			return sharedProblem{p, p.Count, []string{strconv.Itoa(part.node)}}
+		})
+	})
+	shared := mergeByKey(lists, sharedProblem.key, addProblem)
+	types, urgency := summary.ProblemTypes(), map[bool]int{true: 1}
+	slices.SortStableFunc(shared, func(a, b sharedProblem) int {
+		return cmp.Or(slices.Index(types, a.Type)-slices.Index(types, b.Type), urgency[b.NeedsAttention]-urgency[a.NeedsAttention],
+			cmp.Compare(b.total.N, a.total.N))
+	})
+	listed := map[string]int{}
+	for _, p := range shared {
+		p.Text, p.Count = strings.Replace(p.Text, hasJobs(p.Count), hasJobs(p.total), 1), p.total
+		switch {
+		case len(p.nodes) == nodes || p.Schedule != "": // a schedule belongs to the whole cluster
+		case len(p.nodes) == 1:
+			p.Text = fmt.Sprintf("on node %s, %s", p.nodes[0], p.Text)
+		default:
+			p.Text = fmt.Sprintf("on nodes %s, %s", strings.Join(p.nodes, " and "), p.Text)
+		}
+		listed[p.Type]++
+		if listed[p.Type] <= statusListed {
+			problems = append(problems, p.StatusProblem)
+		}
+	}
+	return problems, len(problems) < len(shared)
+}
+
+func addProblem(sum *sharedProblem, p sharedProblem) {
+	if p.Wait > sum.Wait {
+		sum.StatusProblem, p.StatusProblem = p.StatusProblem, sum.StatusProblem
+	}
+	sum.total, sum.nodes, sum.Change = addStatusCounts(sum.total, p.total), append(sum.nodes, p.nodes...), cmp.Or(sum.Change, p.Change)
+	if p.Type == summary.HeldJobs && p.Change != nil {
+		p.OtherHolds = append(p.OtherHolds, *p.Change)
+	}
+	for _, hold := range p.OtherHolds {
+		same := func(c summary.Change) bool { return c.Actor == hold.Actor && c.Reason == hold.Reason }
+		if (sum.Change == nil || !same(*sum.Change)) && !slices.ContainsFunc(sum.OtherHolds, same) {
+			sum.OtherHolds = append(sum.OtherHolds, hold)
+		}
+	}
+}
+
+// hasJobs returns the words in which a problem's text gives its count.
+func hasJobs(c dlq.StatusCount) string {
+	if c.AtLeast {
+		return " has " + human.Count(c.N) + "+ jobs "
+	}
+	return " has " + human.Plural(c.N, "job") + " "
+}
