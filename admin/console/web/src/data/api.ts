@@ -41,6 +41,9 @@ export const refusals = new Store(0);
 /** Counts the changes made from this page, after which everything is read again. */
 export const edits = new Store(0);
 
+/** The nodes of a cluster that are missing from what the page shows. */
+export const missingNodes = new Store<string[]>([]);
+
 export function refreshAll() {
   edits.set(edits.value + 1);
 }
@@ -64,6 +67,8 @@ export interface Pace {
   age: number;
   /** The pause that the server asks for. */
   pause: number;
+  /** The nodes that its answers lack. It is repeated until there are none. */
+  missing: string[];
 }
 
 /** The pace of the reads that are sent with a signal. */
@@ -73,8 +78,12 @@ export const paces = new WeakMap<AbortSignal, Pace>();
 export async function request<T>(url: string, init: RequestInit = {}, discard = false): Promise<T> {
   let response: Response, text: string;
   const pace = init.signal && !init.method ? paces.get(init.signal) : undefined;
+  const headers = new Headers(init.headers);
+  if (pace?.maxAge) headers.set("Cache-Control", `max-age=${pace.maxAge}`);
+  // An answer may lack nodes only if the page says so. Changes and downloads need all of them.
+  if (pace || (!init.method && !discard && missingNodes.value.length > 0)) headers.set("Coppice-Accept-Partial", "true");
   try {
-    response = await fetch(url, pace?.maxAge ? { ...init, headers: { "Cache-Control": `max-age=${pace.maxAge}` } } : init);
+    response = await fetch(url, { ...init, headers });
     if (discard && response.ok) return (await response.body?.cancel()) as T;
     text = await response.text();
   } catch {
@@ -84,6 +93,7 @@ export async function request<T>(url: string, init: RequestInit = {}, discard = 
   if (pace) {
     pace.age = Math.max(pace.age, Number(response.headers.get("Age")) || 0);
     pace.pause = Math.max(pace.pause, Number(response.headers.get("Coppice-Refresh-After")) || 0);
+    pace.missing.push(...(response.headers.get("Coppice-Missing-Nodes")?.split(", ") ?? []));
   }
   const json = /\bjson\b/.test(response.headers.get("Content-Type") ?? "");
   if (response.ok && (json || text === "")) return (json ? parse(text) : undefined) as T;

@@ -1,5 +1,5 @@
 import { useEffect, useRef, useState } from "preact/hooks";
-import { address, edits, paces, request, type Answer, type Arguments, type Path } from "./api";
+import { address, edits, missingNodes, paces, request, type Answer, type Arguments, type Pace, type Path } from "./api";
 import { changes } from "./live";
 
 export interface Query<T> {
@@ -14,6 +14,15 @@ export interface Query<T> {
 }
 
 const longPauseSeconds = 60;
+
+const missingByQuery = new Map<object, string[]>();
+
+/** Records which nodes the shown answer of a query lacks. */
+function setMissing(query: object, nodes: string[]) {
+  if (nodes.length > 0) missingByQuery.set(query, nodes);
+  else if (!missingByQuery.delete(query)) return;
+  missingNodes.set([...new Set([...missingByQuery.values()].flat())].sort());
+}
 
 export interface Options {
   /** The shortest pause between refreshes in seconds, or "never" to refresh only after edits from this page. */
@@ -33,6 +42,7 @@ export function useLoad<T>(key: string | null, load: (signal: AbortSignal) => Pr
   const latest = useRef(load);
   latest.current = load;
 
+  useEffect(() => () => setMissing(latest, []), [key]);
   useEffect(() => {
     if (key === null) return;
     const abort = new AbortController();
@@ -43,12 +53,14 @@ export function useLoad<T>(key: string | null, load: (signal: AbortSignal) => Pr
     const run = async () => {
       const [start, edition] = [performance.now(), edits.value];
       resting = false;
-      const pace = { maxAge, age: 0, pause: 0 };
+      const pace: Pace = { maxAge, age: 0, pause: 0, missing: [] };
       paces.set(abort.signal, pace);
       let failed = false;
       try {
         const data = await latest.current(abort.signal);
-        if (!abort.signal.aborted) setState({ key, data, edition, slow: pace.pause > longPauseSeconds });
+        if (abort.signal.aborted) return;
+        setMissing(latest, pace.missing);
+        setState({ key, data, edition, slow: pace.pause > longPauseSeconds });
       } catch (error) {
         failed = true;
         if (!abort.signal.aborted) setState((old) => ({ ...(old.key === key && old), key, error: error as Error }));
@@ -56,7 +68,7 @@ export function useLoad<T>(key: string | null, load: (signal: AbortSignal) => Pr
       if (abort.signal.aborted || every === "never") return;
       const wake = () => {
         resting = true;
-        if (!document.hidden && (poll || failed || changedAt > start - 1000 * pace.age)) void run();
+        if (!document.hidden && (poll || failed || pace.missing.length > 0 || changedAt > start - 1000 * pace.age)) void run();
       };
       const pause = Math.max(1000 * (failed ? 5 : every), 1000 * pace.pause, 5 * (performance.now() - start));
       maxAge = Math.floor(pause / 1000); // so no answer is older than the one before it

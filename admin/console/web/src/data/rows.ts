@@ -1,5 +1,5 @@
 import { useRef, useState } from "preact/hooks";
-import { address, request, type Answer, type Arguments, type Path } from "./api";
+import { address, missingNodes, request, type Answer, type Arguments, type Path } from "./api";
 import { useLoad, type Options, type Query } from "./query";
 
 /** The rows of a list, which keep their places while the reader looks at them. */
@@ -46,7 +46,10 @@ export function useRows<P extends Path<"get">, T>(
   const shown = useRef<Shown<T> | undefined>(undefined);
   const [, render] = useState(0);
   const read = (page: object, signal?: AbortSignal) => request<Answer<P>>(address(path, { ...params, ...(paged && page) }), { signal });
-  const nextOf = (answer: Answer<P>) => (answer as { next?: Cursor }).next;
+  const nextOf = (answer: Answer<P>) => {
+    const { next, next_cursor } = answer as { next?: Cursor; next_cursor?: string };
+    return next_cursor ?? next;
+  };
   const query = useLoad(
     key,
     (signal) => {
@@ -82,7 +85,7 @@ export function useRows<P extends Path<"get">, T>(
     keyOf,
     version,
     rows: list.rows,
-    gone: new Set(certain.filter((k) => !fresh.has(k))),
+    gone: new Set(missingNodes.value.length > 0 ? [] : certain.filter((k) => !fresh.has(k))),
     added: [...fresh.keys()].filter((k) => !known.has(k)).length,
     update: () => show(latest),
     more: paged && list.next ? more : undefined,

@@ -1,5 +1,5 @@
 import { useEffect, useErrorBoundary, useRef } from "preact/hooks";
-import { Problem } from "../data/api";
+import { missingNodes, Problem } from "../data/api";
 import { exactNumbers } from "../data/json";
 import { watchChanges } from "../data/live";
 import { useRoute } from "../data/route";
@@ -7,7 +7,7 @@ import { loadSession, session, useCan, type Session } from "../data/session";
 import { useStore } from "../data/store";
 import { Button } from "../ui/button";
 import { CurrentDialog } from "../ui/dialog";
-import { Page, Skeleton } from "../ui/layout";
+import { Notice, Page, Skeleton } from "../ui/layout";
 import { Failure } from "../ui/loaded";
 import { Toasts } from "../ui/toast";
 import { Gate, SignIn } from "./gate";
@@ -27,6 +27,19 @@ function GuardedPage({ path }: { path: string }) {
   );
 }
 
+function MissingNodes() {
+  const nodes = useStore(missingNodes);
+  return (
+    nodes.length > 0 && (
+      <Notice tone="bad" alert>
+        <p class="wrap">
+          <strong>{`Cannot reach ${nodes.join(" and ")}.`}</strong> Counts and lists cover only the other nodes.
+        </p>
+      </Notice>
+    )
+  );
+}
+
 function Shell({ caller }: { caller: Session }) {
   const { path } = useRoute();
   const main = useRef<HTMLElement>(null);
@@ -43,6 +56,7 @@ function Shell({ caller }: { caller: Session }) {
     <div class="shell">
       <Sidebar caller={caller} skip={() => main.current?.focus()} />
       <main ref={main} tabIndex={-1}>
+        <MissingNodes />
         <GuardedPage key={path} path={path} />
       </main>
       <CurrentDialog />
