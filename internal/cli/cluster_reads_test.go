@@ -111,7 +111,8 @@ func TestClusterStatusAndCountsCoverAllNodes(t *testing.T) {
 	assert.Equal(t, 1, parseJSON[view.QueueShares](t, r.get(200, "/queues/mail/shares")).Total)
 	assert.Regexp(t, `degraded +6 +0 `, r.run("impact", "show", "user:1").ok())
 	assert.Contains(t, r.get(200, "/subjects/user:1"), `"live":6`)
-	assert.Equal(t, "warning: no queue named \"rate\"; did you mean \"rare\"?\n", r.run("job", "list", "--queue", "rare", "--queue", "rate").err)
+	assert.Equal(t, "warning: no queue named \"rate\"; did you mean \"rare\"?\n",
+		r.run("job", "list", "--queue", "rare", "--queue", "rate").err)
 
 	claimed := func(points []view.StatsPoint) (n int64) {
 		for _, p := range points {

@@ -118,7 +118,8 @@ func addStatus(sum *dlq.Status, p nodeStatus) {
 	}
 	maps.Copy(sum.PausedBy, p.PausedBy)
 	sum.StalledFor, sum.MoreProblems = max(sum.StalledFor, p.StalledFor), sum.MoreProblems || p.MoreProblems
-	sum.IncompleteRoots = append(sum.IncompleteRoots, p.IncompleteRoots[:min(len(p.IncompleteRoots), statusListed-len(sum.IncompleteRoots))]...)
+	roots := slices.Concat(sum.IncompleteRoots, p.IncompleteRoots)
+	sum.IncompleteRoots = roots[:min(len(roots), statusListed)]
 	sum.Bulks = append(sum.Bulks, p.Bulks...)
 }
 

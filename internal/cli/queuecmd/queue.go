@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/store/lookup"
-	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
 )
@@ -51,12 +51,13 @@ func confirmQueue(a *app.App, cmd *cobra.Command, st *store.Store, name string) 
 // lookUpQueue reads a queue, and warns if it is unknown. That is not an error, because a queue can be configured before
 // its first job, but the name may be mistyped.
 func lookUpQueue(a *app.App, cmd *cobra.Command, st *store.Store, name string) (store.QueueRow, error) {
-	queues, err := st.Queues(cmd.Context(), store.QueueFilter{Name: name})
+	s := &ops.Session{Store: st}
+	queues, err := s.Queues(cmd.Context(), store.QueueFilter{Name: name})
 	if err != nil {
 		return store.QueueRow{}, err
 	}
 	if len(queues) == 0 {
-		similar, _ := lookup.Names(cmd.Context(), pgdb.Of(st), lookup.Queue, []string{name}) // a hint must not fail the command
+		similar, _ := s.Names(cmd.Context(), lookup.Queue, []string{name}) // a hint must not fail the command
 		hint := cmp.Or(app.NameHint(cmd, lookup.Queue, name, similar.Known), `; see "coppice queue list" for existing queues`)
 		a.Hint("warning: queue %s is new: it has had no jobs and has no workers%s", human.OneLine(name, 60), hint)
 		return store.QueueRow{}, nil
