@@ -105,7 +105,8 @@ func followOthers(ctx context.Context, db *pgdb.DB, id ID) (*others, error) {
 			return o, nil
 		}
 	}
-	o := &others{readAt: time.Now()}
+	o := &others{}
+	o.readAt = time.Now()
 	rows, err := readParts(ctx, coordinator, id)
 	if err != nil {
 		return nil, err
