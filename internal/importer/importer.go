@@ -41,6 +41,30 @@ type Request struct {
 	New bool
 	// Wait says that the caller needs the outcome, so that a tree which is no longer stored will not do.
 	Wait bool
+	// Tenant keeps apart the imports of tenants that share a node of a cluster.
+	Tenant string
+}
+
+// recordName returns the name of one of the import's records.
+func (r Request) recordName(format string, args ...any) string {
+	name := fmt.Sprintf(format, args...)
+	if r.Tenant != "" {
+		name += fmt.Sprintf(" tenant %q", r.Tenant)
+	}
+	return name
+}
+
+func (r Request) rowsName() string {
+	return r.recordName("import rows %q %q %x", r.Parent.Kind, r.Child.Kind, r.Table.Digest)
+}
+
+// BeganOn reports whether a node remembers an import of these rows, unless a new tree is wanted.
+func (r Request) BeganOn(ctx context.Context, node *pgdb.DB) (bool, error) {
+	if r.New {
+		return false, nil
+	}
+	stored, err := idempotency.Load(ctx, node, r.rowsName())
+	return stored != "", err
 }
 
 // Status is what an import found when it began.
@@ -113,11 +137,11 @@ func Begin(ctx context.Context, client *engine.Client, r Request) (*Import, erro
 		return nil, err
 	}
 	switched, _ := json.Marshal([]any{r.Parent, r.Child, !im.db.Cipher().Encrypts()}) // the same has just been encoded
-	im.twin = fmt.Sprintf("import %x %s", r.Table.Digest, switched)
+	im.twin = r.recordName("import %x %s", r.Table.Digest, switched)
 	kinds := fmt.Sprintf("%q %q", r.Parent.Kind, r.Child.Kind)
-	im.name = fmt.Sprintf("import %x %s", r.Table.Digest, options)
+	im.name = r.recordName("import %x %s", r.Table.Digest, options)
 	im.others = []string{ // a pipe has no name, so its options stand in
-		fmt.Sprintf("import file %s %q", kinds, cmp.Or(r.Path, string(options))), fmt.Sprintf("import rows %s %x", kinds, r.Table.Digest),
+		r.recordName("import file %s %q", kinds, cmp.Or(r.Path, string(options))), r.rowsName(),
 	}
 	for {
 		if err := im.begin(ctx); !errors.Is(err, errRaced) {

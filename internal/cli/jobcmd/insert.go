@@ -23,10 +23,12 @@ import (
 type insertFlags struct {
 	dryRun bool
 	wait   waitFlags
+	tenant app.Tenant
 }
 
 func addInsertFlags(a *app.App, cmd *cobra.Command, f *insertFlags) {
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "check the input and show it as JSON, without connecting")
+	f.tenant.Declare(cmd)
 	f.wait.declare(cmd)
 	a.AddJSONFlag(cmd)
 }
@@ -53,7 +55,7 @@ func insertDocument(a *app.App, cmd *cobra.Command, doc *Document, f *insertFlag
 		defer fmt.Fprintf(a.Err, "dry run: %s would be inserted\n", human.Plural(len(doc.plan.Specs), "job"))
 		return a.WriteJSON(doc.JSON)
 	}
-	st, err := a.Open(ctx)
+	st, err := a.OpenTenant(ctx, &f.tenant, nil)
 	if err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/coppicehq/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/importer"
 	"github.com/coppicehq/coppice/internal/importer/tabular"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/tree"
@@ -120,7 +121,7 @@ func insertEach(a *app.App, cmd *cobra.Command, f *eachFlags, insert *insertFlag
 	request := importer.Request{
 		Table: table, Path: rows.path, Parent: parent, Child: child, Open: f.open, New: f.newTree, Wait: insert.wait.enabled,
 	}
-	return importRows(ctx, a, request, &insert.wait)
+	return importRows(ctx, a, request, insert)
 }
 
 // previewTable shows how a file was read.
@@ -151,8 +152,11 @@ func previewTable(a *app.App, t *tabular.Table) error {
 }
 
 // importRows begins or continues an import, and prints its tree's ID or result.
-func importRows(ctx context.Context, a *app.App, r importer.Request, wait *waitFlags) error {
-	st, err := a.Open(ctx)
+func importRows(ctx context.Context, a *app.App, r importer.Request, f *insertFlags) error {
+	st, err := a.OpenTenant(ctx, &f.tenant, func(ctx context.Context, node *pgdb.DB, _ bool) (bool, error) {
+		r.Tenant = f.tenant.Name // only in a cluster
+		return r.BeganOn(ctx, node)
+	})
 	if err != nil {
 		return err
 	}
@@ -187,8 +191,8 @@ func importRows(ctx context.Context, a *app.App, r importer.Request, wait *waitF
 			{Kind: r.Child.Kind, Queue: queue(r.Child.Queue)}, {Kind: r.Parent.Kind, Queue: queue(r.Parent.Queue), Finalizes: true},
 		})
 	}
-	if wait.enabled {
-		return waitForTree(ctx, a, st, wait, im.ID)
+	if f.wait.enabled {
+		return waitForTree(ctx, a, st, &f.wait, im.ID)
 	}
 	return a.WriteResult(view.Import{ID: im.ID, Status: string(im.Status), Rows: r.Table.Count, Inserted: inserted}, "%d", im.ID)
 }

@@ -33,6 +33,7 @@ type runFlags struct {
 	timeout                                  string
 	concurrency, attempts                    int
 	newRun, dryRun, allowOptions, showStderr bool
+	tenant                                   app.Tenant
 }
 
 // Command returns "coppice run".
@@ -69,7 +70,7 @@ base name, {/.} both, and {//} its directory. Programs run as in "coppice work",
 			case f.dryRun:
 				return preview(a, r)
 			}
-			return (&session{App: a, run: r, screen: screen}).execute(cmd.Context(), f.showStderr)
+			return (&session{App: a, run: r, screen: screen}).execute(cmd.Context(), &f.tenant, f.showStderr)
 		},
 	}
 	flags := cmd.Flags()
@@ -83,6 +84,7 @@ base name, {/.} both, and {//} its directory. Programs run as in "coppice work",
 	app.Repeatable(cmd, &f.from, "from", "step", "repeat this step and those after it (repeatable)")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "check the input and print all commands, without a database")
 	flags.BoolVar(&f.showStderr, "show-stderr", false, "print the programs' standard error")
+	f.tenant.Declare(cmd)
 	jobcmd.AddImportFlags(cmd, strings.Fields(formatFlags)...)
 	a.AddJSONFlag(cmd)
 	return cmd

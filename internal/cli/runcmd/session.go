@@ -43,7 +43,7 @@ type session struct {
 	failure *store.JobRow // the job of on_failure, once it has ended
 }
 
-func (s *session) execute(ctx context.Context, showStderr bool) error {
+func (s *session) execute(ctx context.Context, tenant *app.Tenant, showStderr bool) error {
 	config := s.run.Config
 	config.Kinds = append(slices.Clone(config.Kinds), &workconfig.Kind{Command: &program.Command{Env: s.run.Env}})
 	for _, step := range s.run.Steps { // so that no variable that a step is passed is reported as withheld
@@ -54,7 +54,12 @@ func (s *session) execute(ctx context.Context, showStderr bool) error {
 		return err
 	}
 	defer programs.Close()
-	if s.store, err = s.DB.Store(ctx); err != nil {
+	name := fmt.Sprintf("%s tenant %q", s.run.Name, tenant.Name)
+	s.store, err = s.OpenTenant(ctx, tenant, func(ctx context.Context, node *pgdb.DB, current bool) (bool, error) {
+		s.run.Name = name // only in a cluster
+		return s.run.BeganOn(ctx, node, current)
+	})
+	if err != nil {
 		return err
 	}
 	s.WarnOfPlaintext(ctx, s.store)

@@ -92,20 +92,41 @@ func (r *Run) lock(ctx context.Context, name string) (*record, error) {
 	return r.load(ctx, name)
 }
 
+// recordName returns the name of the run's record, or with ByRows, of its nth.
+func (r *Run) recordName(n int) string {
+	if r.ByRows {
+		return fmt.Sprintf("run %d %s", n, r.Name)
+	}
+	return "run " + r.Name
+}
+
+// BeganOn reports whether a node of a cluster has a run to continue, or with orFinished, any run of this name.
+func (r *Run) BeganOn(ctx context.Context, node *pgdb.DB, orFinished bool) (bool, error) {
+	for n := 0; !r.New && (n == 0 || r.ByRows); n++ {
+		rec, err := (&Run{db: node}).load(ctx, r.recordName(n))
+		if err != nil || rec.stored == "" {
+			return false, err
+		}
+		if !rec.Finished || orFinished || len(r.From) > 0 {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
 // find locks the record of the run. One command may have several unfinished runs over unrelated rows, so those are numbered.
 func (r *Run) find(ctx context.Context) (*record, error) {
 	if !r.ByRows {
-		return r.lock(ctx, "run "+r.Name)
+		return r.lock(ctx, r.recordName(0))
 	}
 	s := r.Steps[0]
 	prints := fingerprintsOf(s, r.rows[s])
 	if _, err := r.lock(ctx, "run rows "+digest(r.Name, prints)); err != nil { // a twin may not have inserted its rows yet
 		return nil, err
 	}
-	name := func(n int) string { return fmt.Sprintf("run %d %s", n, r.Name) }
 	taken, best, most := map[int]bool{}, 0, 0
 	for n := 0; ; n++ {
-		rec, err := r.load(ctx, name(n))
+		rec, err := r.load(ctx, r.recordName(n))
 		if err != nil {
 			return nil, err
 		} else if rec.stored == "" {
@@ -128,13 +149,13 @@ func (r *Run) find(ctx context.Context) (*record, error) {
 		}
 	}
 	if most > 0 {
-		return r.lock(ctx, name(best))
+		return r.lock(ctx, r.recordName(best))
 	}
 	for n := 0; ; n++ {
 		if taken[n] {
 			continue
 		}
-		if rec, err := r.lock(ctx, name(n)); !errors.Is(err, errRunning) {
+		if rec, err := r.lock(ctx, r.recordName(n)); !errors.Is(err, errRunning) {
 			return rec, err
 		}
 	}
