@@ -27,10 +27,9 @@ func counts(t *testing.T, c *testcluster.Cluster, where string) []int {
 	return pgdb.Column(c.Nodes, func(s *testcluster.Server) int { return count(t, s, where) })
 }
 
-// withAccounts returns two nodes of Citus, whose tenants are placed with the table accounts.
+// withAccounts returns two nodes, whose tenants are placed with the table accounts.
 func withAccounts(t *testing.T, idType string) *testcluster.Cluster {
 	t.Helper()
-	testcluster.NeedCitus(t)
 	c := testcluster.NewEmpty(t, 2)
 	must(c.Pool.Exec(t.Context(), `CREATE TABLE accounts (id `+idType+` PRIMARY KEY); SELECT create_distributed_table('accounts', 'id')`))(t)
 	must(cluster.Init(t.Context(), c.DB, "accounts"))(t)
@@ -67,6 +66,7 @@ func useEveryStatement(t *testing.T, in engine.Inserter) {
 
 func TestClusterInsertJoinsATransactionOnTheCoordinator(t *testing.T) {
 	t.Parallel()
+	testcluster.NeedCitus(t)
 	c, ctx := withAccounts(t, "bigint"), t.Context()
 	tenants := []string{c.TenantOn(1), c.TenantOn(2)}
 	for _, mode := range []string{"cache_statement&plan_cache_mode=force_generic_plan", "exec", "simple_protocol"} {
@@ -119,6 +119,7 @@ func TestClusterInsertJoinsATransactionOnTheCoordinator(t *testing.T) {
 
 func TestClusterInsertFromSQLReachesOnlyTheTenantsNode(t *testing.T) {
 	t.Parallel()
+	testcluster.NeedCitus(t)
 	c, ctx := withAccounts(t, "text"), t.Context()
 	one, two := "'"+c.TenantOn(1)+"'", "'"+c.TenantOn(2)+"'"
 	call := func(tenant, kind string) string {
