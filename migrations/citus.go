@@ -23,12 +23,34 @@ type CoordinatorError struct {
 
 // Error includes the command to run.
 func (e *CoordinatorError) Error() string {
-	command := "coppice cluster init"
-	if e.Schema != DefaultSchema {
-		command += " --schema " + shell.Quote(e.Schema)
-	}
 	return fmt.Sprintf("this is a Citus coordinator, and schema %q is on its nodes: never create or drop it here; "+
-		"to migrate the nodes, run `%s`", e.Schema, command)
+		"to migrate the nodes, run `%s`", e.Schema, initCommand(e.Schema))
+}
+
+func initCommand(schema string) string {
+	if schema == DefaultSchema {
+		return "coppice cluster init"
+	}
+	return "coppice cluster init --schema " + shell.Quote(schema)
+}
+
+// emptyClusterError is a *MissingError that does not recommend migrating a coordinator.
+type emptyClusterError struct{ missing *MissingError }
+
+func (e emptyClusterError) Error() string {
+	return fmt.Sprintf("neither this Citus coordinator nor its nodes have Coppice's tables in schema %q: run `%s`",
+		e.missing.Schema, initCommand(e.missing.Schema))
+}
+
+func (e emptyClusterError) Unwrap() error { return e.missing }
+
+// CheckCoordinator returns a *[CoordinatorError] if db is a Citus coordinator whose nodes have the schema, even if it has the
+// schema too. Call it before you apply the SQL of [Print] with another tool. Any other error comes from the server or a node.
+func CheckCoordinator(ctx context.Context, db Querier, schema string) error {
+	if group, err := citusGroup(ctx, db); err != nil || group != coordinatorGroup {
+		return err
+	}
+	return checkNodes(ctx, db, schema)
 }
 
 // Values of citusGroup. The group of any other node is positive.
@@ -81,12 +103,19 @@ func checkNodes(ctx context.Context, db Querier, schema string) error {
 
 // explainMissing returns the error for a database without Coppice's tables. It recommends a migration only where that is safe.
 func explainMissing(ctx context.Context, db Querier, schema string) error {
-	if group, err := citusGroup(ctx, db); err == nil && group == coordinatorGroup {
-		if err := checkNodes(ctx, db, schema); err != nil {
-			return err
-		}
+	missing := &MissingError{Schema: schema, Want: Latest()}
+	if group, err := citusGroup(ctx, db); err != nil || group != coordinatorGroup {
+		return missing
 	}
-	return &MissingError{Schema: schema, Want: Latest()}
+	if err := checkNodes(ctx, db, schema); err != nil {
+		return err
+	}
+	var hasNodes bool
+	row := db.QueryRow(ctx, `SELECT EXISTS (SELECT FROM pg_dist_node WHERE groupid <> 0)`, pgx.QueryExecModeExec)
+	if row.Scan(&hasNodes) == nil && hasNodes {
+		return emptyClusterError{missing}
+	}
+	return missing
 }
 
 // forCitus returns the migrator with which the schema may be changed: on a node, one whose changes stay there.

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/cli/clustercmd"
 	"github.com/coppicehq/coppice/internal/cli/dbcmd"
 	"github.com/coppicehq/coppice/internal/cli/democmd"
 	"github.com/coppicehq/coppice/internal/cli/dlqcmd"
@@ -57,7 +58,7 @@ database unreachable or schema incompatible, 124 wait timed out, 130 interrupted
 	add("Monitoring Commands", doctorcmd.StatusCommand(a), doctorcmd.Command(a),
 		queuecmd.WorkerCommand(a), queuecmd.ImpactCommand(a), queuecmd.AuditCommand(a))
 	add("Service and Database Commands", workcmd.Command(a), servecmd.Command(a), servecmd.TokenCommand(a),
-		queuecmd.ReaperCommand(a), dbcmd.MigrateCommand(a), dbcmd.EncryptionCommand(a), dbcmd.Command(a))
+		queuecmd.ReaperCommand(a), dbcmd.MigrateCommand(a), clustercmd.Command(a), dbcmd.EncryptionCommand(a), dbcmd.Command(a))
 	root.AddCommand(democmd.Command(a), democmd.BenchCommand(a), dbcmd.VersionCommand(a))
 	a.ConfigureRoot(root)
 	return root

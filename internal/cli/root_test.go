@@ -146,7 +146,7 @@ func TestExpectedCommandsHaveAJSONFlag(t *testing.T) {
 	require.Equal(t, []string{
 		"coppice audit", "coppice bench flat", "coppice bench restore", "coppice bench stream", "coppice bench trees",
 		"coppice bulk cancel", "coppice bulk list", "coppice bulk pause", "coppice bulk resume", "coppice bulk show", "coppice bulk watch",
-		"coppice db status",
+		"coppice cluster drain", "coppice cluster init", "coppice cluster status", "coppice db status",
 		"coppice demo", "coppice dlq bulk cancel", "coppice dlq bulk list", "coppice dlq bulk pause",
 		"coppice dlq bulk resume", "coppice dlq bulk show", "coppice dlq bulk watch", "coppice dlq causes", "coppice dlq compare",
 		"coppice dlq complete", "coppice dlq delete", "coppice dlq dismiss",

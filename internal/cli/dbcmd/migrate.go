@@ -25,7 +25,9 @@ func MigrateCommand(a *app.App) *cobra.Command {
 
 Run "migrate up" before the first program starts, and before you deploy each upgrade. Running
 programs keep working, and concurrent runs are safe: one migrates while the others wait. A program
-refuses to start on an older schema, or on a newer one that is not marked as compatible.`,
+refuses to start on an older schema, or on a newer one that is not marked as compatible.
+
+For the nodes of a Citus cluster, use "coppice cluster init".`,
 		`  coppice migrate status
   coppice migrate up
   coppice migrate print | less`,
@@ -41,6 +43,10 @@ func migrator(ctx context.Context, a *app.App) (*migrations.Migrator, error) {
 	db, err := a.Connect(ctx, false)
 	if err != nil {
 		return nil, err
+	}
+	// Other errors keep only a change from running, and the migrator reports them then.
+	if err := migrations.CheckCoordinator(ctx, db.Pool, db.Schema); app.HasType[*migrations.CoordinatorError](err) {
+		return nil, &app.DatabaseError{Err: err, Next: "`coppice cluster status` shows their versions, and --node selects one"}
 	}
 	return migrations.ForPool(db.Pool, db.Schema)
 }

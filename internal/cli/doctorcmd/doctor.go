@@ -15,7 +15,9 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/store/cluster"
 	"github.com/coppicehq/coppice/internal/store/integrity"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
@@ -38,7 +40,7 @@ func Command(a *app.App) *cobra.Command {
 Without --repair, doctor commits nothing and is safe to run alongside workers. It checks:
   write paths  inserts, runs, dead-letters, restores and purges a small tree, then rolls back
   setup        settings, privileges, triggers, indexes, replica identities, row-level security,
-               owners, sequences, and tables that Citus distributes (not supported)
+               owners, sequences, distributed tables, and each node of a Citus cluster
   reapers      passes that keep failing
   invariants   all jobs, dead letters and results in one snapshot (a few scans of the live tables)
 
@@ -85,33 +87,24 @@ func runDoctor(a *app.App, cmd *cobra.Command, db *app.Database, o doctorOptions
 	if !a.Flags.JSON {
 		fmt.Fprintln(a.Out, "database:", describeDatabase(examined))
 	}
-	st, err := db.Store(ctx)
+	st, err := db.StoreOfAll(ctx)
 	if err != nil {
 		reportDistributed(ctx, a, db)
-		return err
+		fmt.Fprint(a.Err, problemLines(a, a.PaintErr, sharedSchema(ctx, db)))
+		return withoutUnsafeAdvice(ctx, db, err)
 	}
-	locks, blocked, err := lockNotes(ctx, db)
+	switch is, err := cluster.Is(ctx, pgdb.Of(st)); {
+	case err != nil:
+		return err
+	case is:
+		return runOnCluster(a, cmd, st, examined, o)
+	}
+	c, err := diagnose(a, cmd, db, st, o)
 	if err != nil {
 		return err
 	}
-	if blocked { // print them first, because the check will wait for the lock
-		fmt.Fprintln(a.Err, strings.Join(locks, "\n"))
-	}
-	c, err := examine(ctx, a, st, o.check)
-	if err == nil && o.repair {
-		c, err = repair(a, cmd, st, c, o)
-	}
-	if err != nil {
-		return err
-	}
-	c.notes = locks
-	if err := addObservations(ctx, a, db, st, c); err != nil {
-		return err
-	}
-	d := view.NewDiagnosis(examined, c.Diagnosis, c.report, c.repaired, c.notes)
-	if c.status != nil {
-		d.Status = new(view.NewStatus(c.status))
-	}
+	c.Problems = append(sharedSchema(ctx, db), c.Problems...)
+	d := c.view(examined)
 	if a.Flags.JSON {
 		err = a.WriteJSON(d)
 	} else {
@@ -121,6 +114,27 @@ func runDoctor(a *app.App, cmd *cobra.Command, db *app.Database, o doctorOptions
 		err = app.ErrReported
 	}
 	return err
+}
+
+// diagnose runs all checks of one server, and the repair if it was asked for.
+func diagnose(a *app.App, cmd *cobra.Command, db *app.Database, st *store.Store, o doctorOptions) (*findings, error) {
+	ctx := cmd.Context()
+	locks, blocked, err := lockNotes(ctx, db)
+	if err != nil {
+		return nil, err
+	}
+	if blocked { // print them first, because the check will wait for the lock
+		fmt.Fprintln(a.Err, strings.Join(locks, "\n"))
+	}
+	c, err := examine(ctx, a, st, o.check)
+	if err == nil && o.repair {
+		c, err = repair(a, cmd, st, c, o)
+	}
+	if err != nil {
+		return nil, err
+	}
+	c.notes = locks
+	return c, addObservations(ctx, a, db, st, c)
 }
 
 // identify asks the server for the database and the role, which a URL may leave to defaults or to a pooler.

@@ -33,6 +33,14 @@ type findings struct {
 	status   *dlq.Status // nil: it could not be read
 }
 
+func (c *findings) view(examined view.Database) view.Diagnosis {
+	d := view.NewDiagnosis(examined, c.Diagnosis, c.report, c.repaired, c.notes)
+	if c.status != nil {
+		d.Status = new(view.NewStatus(c.status))
+	}
+	return d
+}
+
 // writeFindings prints the word "healthy" only if everything passed, since scripts search for it.
 func writeFindings(a *app.App, c *findings, d view.Diagnosis) error {
 	var b strings.Builder

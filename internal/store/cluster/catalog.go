@@ -11,8 +11,7 @@ import (
 
 // catalogSQL creates the catalog. Like Citus's own, everyone may read it. A retired node keeps its row, so that its ids are
 // never issued again.
-const catalogSQL = `CREATE SCHEMA IF NOT EXISTS {c};
-	CREATE TABLE {c}.nodes (
+const catalogSQL = `CREATE TABLE {c}.nodes (
 		number   integer PRIMARY KEY,
 		group_id integer NOT NULL,
 		host     text    NOT NULL,
@@ -34,7 +33,7 @@ type distribution struct {
 	Colocation  int
 }
 
-// createCatalog creates the catalog in one transaction, unless it exists.
+// createCatalog creates the catalog's tables in one transaction, unless it exists.
 func createCatalog(ctx context.Context, db *pgdb.DB, colocateWith string) error {
 	like := distribution{Table: "none", Type: "text"}
 	if colocateWith != "" {
@@ -56,6 +55,10 @@ func createCatalog(ctx context.Context, db *pgdb.DB, colocateWith string) error 
 	case len(existing) > 0:
 		return nil
 	}
+	// If the schema were part of the transaction, Citus would copy its owner to the nodes as the caller, who may not alter roles.
+	if _, err := db.Pool().Exec(ctx, SQL(db, `CREATE SCHEMA IF NOT EXISTS {c}`)); err != nil {
+		return err
+	}
 	return pgx.BeginFunc(ctx, db.Pool(), func(tx pgx.Tx) error {
 		// The primary key lets Citus move shards without blocking writes. Finding a shard takes SELECT.
 		_, err := tx.Exec(ctx, SQL(db, catalogSQL)+
@@ -67,19 +70,29 @@ func createCatalog(ctx context.Context, db *pgdb.DB, colocateWith string) error 
 	})
 }
 
-// register enters a node into the catalog, or updates its address. An earlier node in its place has lost its database, and is
-// retired. The caller holds the catalog's lock.
-func register(ctx context.Context, db *pgdb.DB, n candidate) (added bool, err error) {
-	const retire = `UPDATE {c}.nodes SET retired = true, home = false
-		WHERE number <> $1 AND (group_id = $2 OR (host, port) = ($3, $4) AND group_id NOT IN (SELECT groupid FROM pg_dist_node))`
+// register enters a node into the catalog, or updates its address. The caller holds the catalog's lock.
+func register(ctx context.Context, db *pgdb.DB, n candidate) error {
 	const enter = `INSERT INTO {c}.nodes AS n VALUES ($1, $2, $3, $4, NOT EXISTS (SELECT FROM {c}.nodes WHERE home))
-		ON CONFLICT (number) DO UPDATE SET group_id = $2, host = $3, port = $4, home = n.home OR excluded.home, retired = false
-		RETURNING xmax = 0`
-	err = pgx.BeginFunc(ctx, db.Pool(), func(tx pgx.Tx) error {
-		if _, err := tx.Exec(ctx, SQL(db, retire), n.number, n.Group, n.Host, n.Port); err != nil {
-			return err
-		}
-		return tx.QueryRow(ctx, SQL(db, enter), n.number, n.Group, n.Host, n.Port).Scan(&added)
-	})
-	return added, err
+		ON CONFLICT (number) DO UPDATE SET group_id = $2, host = $3, port = $4, home = n.home OR excluded.home, retired = false`
+	_, err := db.Pool().Exec(ctx, SQL(db, enter), n.number, n.Group, n.Host, n.Port)
+	return err
+}
+
+// createShards gives a server that replaces a lost one the empty shards of tenants, without which Citus could not move them.
+func createShards(ctx context.Context, db *pgdb.DB, n candidate) error {
+	if !n.Retired {
+		return nil
+	}
+	tenants := SQL(db, "{c}.tenants")
+	shards, err := query[struct{ ID int64 }](ctx, db, `SELECT shardid FROM pg_dist_placement JOIN pg_dist_shard USING (shardid)
+		WHERE groupid = $1::integer AND logicalrelid = $2::text::regclass`, n.Group, tenants)
+	if err != nil {
+		return err
+	}
+	script := localSQL
+	for _, shard := range shards {
+		script += fmt.Sprintf(`CREATE TABLE IF NOT EXISTS %s_%d (LIKE %[1]s INCLUDING ALL);`, tenants, shard.ID)
+	}
+	_, err = n.DB.Pool().Exec(ctx, script)
+	return err
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 
@@ -16,16 +17,14 @@ import (
 type Prepared struct {
 	Number     int
 	Address    string
-	Added      bool // it was not in the catalog
+	Added      bool // it was not in service
 	Migrations int  // applied
 }
 
 // candidate is a node that Init prepares.
 type candidate struct {
-	Address
-	Group *int // nil: it was removed from Citus
+	Server
 
-	db     *pgdb.DB
 	number int // of its id range; 0: none yet
 }
 
@@ -36,7 +35,10 @@ func Init(ctx context.Context, db *pgdb.DB, colocateWith string) (done []Prepare
 	if err := checkCoordinator(ctx, db); err != nil {
 		return nil, err
 	}
-	release, err := lockCatalog(ctx, db)
+	if err := CheckPlacement(ctx, db, colocateWith); err != nil {
+		return nil, err
+	}
+	release, err := LockCatalog(ctx, db)
 	if err != nil {
 		return nil, err
 	}
@@ -47,23 +49,24 @@ func Init(ctx context.Context, db *pgdb.DB, colocateWith string) (done []Prepare
 	if err := installFunctions(ctx, db); err != nil {
 		return nil, err
 	}
-	nodes, err := query[candidate](ctx, db, SQL(db, candidatesSQL))
+	servers, closeAll, err := Servers(ctx, db)
 	if err != nil {
 		return nil, err
 	}
-	for i := range nodes {
-		pool, err := openNode(ctx, db, nodes[i].Address)
-		if err != nil {
-			return nil, err
+	defer closeAll()
+	var nodes []candidate
+	for _, s := range servers {
+		// A retired node returns if Citus gives it tenants, unless it is still lost.
+		if !s.Retired || (s.Accepts || s.Shards > 0) && !pgdb.IsConnectionError(s.DB.Pool().Ping(ctx)) {
+			nodes = append(nodes, candidate{Server: s})
 		}
-		defer pool.db.Pool().Close()
-		nodes[i].db = pool.db
 	}
 	if err := assignNumbers(ctx, db, nodes); err != nil {
 		return nil, err
 	}
 	for _, n := range nodes {
-		p, err := prepare(ctx, db, n)
+		home := max(0, slices.IndexFunc(nodes, func(n candidate) bool { return n.Home })) // without one, the first becomes it
+		p, err := prepare(ctx, db, n, nodes[home].DB)
 		if err != nil {
 			return done, fmt.Errorf("node %d (%v): %w", n.number, n.Address, err)
 		}
@@ -71,14 +74,6 @@ func Init(ctx context.Context, db *pgdb.DB, colocateWith string) (done []Prepare
 	}
 	return done, directoryOf(db).read(ctx, db)
 }
-
-// candidatesSQL lists Citus's nodes, except drained ones that may get no shards, and the nodes that left it without a drain.
-const candidatesSQL = `SELECT nodename, nodeport, groupid FROM pg_dist_node
-	WHERE noderole = 'primary' AND isactive AND groupid <> 0
-		AND (shouldhaveshards OR groupid NOT IN (SELECT group_id FROM {c}.nodes WHERE retired))
-	UNION ALL SELECT host, port, NULL FROM {c}.nodes n
-	WHERE NOT retired AND NOT EXISTS (SELECT FROM pg_dist_node WHERE groupid = n.group_id OR (nodename, nodeport) = (n.host, n.port))
-	ORDER BY 3`
 
 // checkCoordinator returns an error unless db is a Citus coordinator with nodes and without the schema. It reads only catalogs.
 func checkCoordinator(ctx context.Context, db *pgdb.DB) error {
@@ -99,14 +94,14 @@ func checkCoordinator(ctx context.Context, db *pgdb.DB) error {
 	case !rows[0].HasNodes:
 		return errors.New("this Citus coordinator has no nodes: add them with citus_add_node")
 	case rows[0].HasSchema:
-		return fmt.Errorf("the coordinator has schema %q, and dropping it would drop the nodes' jobs: choose another schema for the cluster",
-			db.Schema())
+		return fmt.Errorf("the coordinator has schema %q, and dropping it would drop the nodes' jobs: "+
+			"choose another schema for the cluster, or if the nodes have this one too, run `coppice doctor`", db.Schema())
 	}
 	return nil
 }
 
-// lockCatalog waits for other changes to the cluster, and blocks them until release is called or its connection is lost.
-func lockCatalog(ctx context.Context, db *pgdb.DB) (release func(), err error) {
+// LockCatalog waits for other changes to the cluster, and blocks them until release is called or its connection is lost.
+func LockCatalog(ctx context.Context, db *pgdb.DB) (release func(), err error) {
 	conn, err := db.Connect(ctx)
 	if err != nil {
 		return nil, err
@@ -122,10 +117,10 @@ func lockCatalog(ctx context.Context, db *pgdb.DB) (release func(), err error) {
 	return release, nil
 }
 
-// prepare migrates a node and gives it its ids. Only then does it enter the catalog, where clients find it.
-func prepare(ctx context.Context, db *pgdb.DB, n candidate) (Prepared, error) {
-	p := Prepared{Number: n.number, Address: n.String()}
-	migrator, err := migrations.ForPool(n.db.Pool(), db.Schema())
+// prepare migrates a node and gives it its ids, and a new one the settings. Only then does it enter the catalog, where clients find it.
+func prepare(ctx context.Context, db *pgdb.DB, n candidate, home *pgdb.DB) (Prepared, error) {
+	p := Prepared{Number: n.number, Address: n.Address.String(), Added: !n.InService()}
+	migrator, err := migrations.ForPool(n.DB.Pool(), db.Schema())
 	if err != nil {
 		return p, err
 	}
@@ -134,9 +129,21 @@ func prepare(ctx context.Context, db *pgdb.DB, n candidate) (Prepared, error) {
 		return p, err
 	}
 	p.Migrations = len(applied)
-	if err := setRanges(ctx, n.db, n.number); err != nil || n.Group == nil {
+	if err := setRanges(ctx, n.DB, n.number); err != nil || n.Group == nil {
 		return p, err
 	}
-	p.Added, err = register(ctx, db, n)
-	return p, err
+	if p.Added && n.DB != home {
+		if err := copySettings(ctx, home, n.DB); err != nil {
+			return p, fmt.Errorf("copy the settings of the home node: %w", err)
+		}
+	}
+	if p.Added {
+		if err := createShards(ctx, db, n); err != nil {
+			return p, fmt.Errorf("create the shards of tenants: %w", err)
+		}
+		if err := reopen(ctx, n.DB); err != nil {
+			return p, err
+		}
+	}
+	return p, register(ctx, db, n)
 }

@@ -18,9 +18,13 @@ func assignNumbers(ctx context.Context, db *pgdb.DB, nodes []candidate) error {
 	}
 	owners := map[int]Address{}
 	for i, n := range nodes {
-		number, err := storedNumber(ctx, n.db)
+		number, err := storedNumber(ctx, n.DB)
 		if err != nil {
-			return fmt.Errorf("the node at %v: %w", n.Address, err)
+			return fmt.Errorf("%v: %w", n, err)
+		}
+		if n.InService() && number != n.Number {
+			return fmt.Errorf("%v no longer has its own tables and ids: restore its database, "+
+				"or give up its jobs with `coppice cluster drain %d --lost`", n, n.Number)
 		}
 		if other, taken := owners[number]; taken && number != 0 {
 			return fmt.Errorf("the nodes at %v and %v both have the ids of node %d; if one is a copy of the other, drop its schema",
@@ -65,17 +69,30 @@ const rangeSQL = `SELECT format('ALTER SEQUENCE %I.%I MINVALUE %s MAXVALUE %s ST
 	FROM pg_sequences WHERE schemaname = $1::text AND data_type = 'bigint'::regtype AND (min_value, max_value) <> ($2, $3)
 		AND sequencename NOT LIKE 'goose%'`
 
+func rangeChanges(ctx context.Context, node *pgdb.DB, number int) ([]struct{ SQL string }, error) {
+	first := int64(number) << idBits
+	return query[struct{ SQL string }](ctx, node, rangeSQL, node.Schema(), first, first+1<<idBits-1)
+}
+
+// HasRanges reports whether all of a node's sequences are limited to the ids of a number.
+func HasRanges(ctx context.Context, node *pgdb.DB, number int) (bool, error) {
+	changes, err := rangeChanges(ctx, node, number)
+	return len(changes) == 0, err
+}
+
+// IsRangeStart reports whether a sequence with this first id belongs to a node.
+func IsRangeStart(id int64) bool { return id > 0 && id%(1<<idBits) == 0 }
+
 // setRanges limits all of a node's sequences to its range, in one transaction.
 func setRanges(ctx context.Context, node *pgdb.DB, number int) error {
-	first := int64(number) << idBits
-	statements, err := query[struct{ SQL string }](ctx, node, rangeSQL, node.Schema(), first, first+1<<idBits-1)
+	statements, err := rangeChanges(ctx, node, number)
 	if err != nil || len(statements) == 0 {
 		return err
 	}
 	return pgx.BeginFunc(ctx, node.Pool(), func(tx pgx.Tx) error {
-		script := `SET LOCAL citus.enable_ddl_propagation = off`
+		script := localSQL
 		for _, s := range statements {
-			script += "; " + s.SQL
+			script += s.SQL + ";"
 		}
 		_, err := tx.Exec(ctx, script)
 		return err

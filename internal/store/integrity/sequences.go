@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/cluster"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/retention"
@@ -72,6 +73,8 @@ func positionSQL(db *pgdb.DB, q sequence) string {
 		highest = db.SQL(highestJobSQL)
 	case "bulks_id_seq":
 		highest = `greatest(` + highest + db.SQL(`, (SELECT max(id) FROM {s}.job_bulks))`)
+	case "api_tokens_id_seq": // tokens keep their ids when they move to another node
+		highest = db.SQL(`(SELECT max(id) FROM {s}.api_tokens`) + fmt.Sprintf(` WHERE id <= %d)`, q.Max)
 	case "worker_ids":
 		highest = db.SQL(highestWorkerSQL)
 	}
@@ -202,6 +205,11 @@ func (d *diagnoser) checkSequences(ctx context.Context) (err error) {
 				`before anything else runs, advance it with "coppice doctor --repair" or with this statement`,
 				fmt.Sprintf("SELECT setval(%s, %d)", q.Literal, taken))
 			d.skipWrites("a sequence would give ids that belong to existing rows")
+		case cluster.IsRangeStart(q.Start): // the ids above its maximum are another node's
+			if left < (q.Max-q.Start)/10 {
+				d.problem("sequence", fmt.Sprintf("sequence %s has %d ids left in this node's range", q.SQL, left),
+					"add a node to the cluster, and drain this one")
+			}
 		case left == 0:
 			d.problem("sequence", fmt.Sprintf("sequence %s has reached its maximum of %d", q.SQL, q.Max), "raise the maximum", raise)
 		case left < q.Max/10 && q.Max < math.MaxInt64:

@@ -33,7 +33,7 @@ internal/store/attempt  internal/store/browse  internal/store/lease  internal/st
 internal/store/enqueue  internal/store/deadletter  internal/store/rekey  internal/store/remote
 internal/store/causes  internal/store/archive  internal/store/bulk  internal/store/failure  internal/store/lookup  internal/store/compare
 internal/store/decision  internal/store/groups  internal/store/summary  internal/store/integrity
-internal/store/gauges
+internal/store/gauges  internal/store/membership
 store  engine/internal/...
 
 engine  dlq  reaper  ! internal/pglocal
@@ -51,7 +51,7 @@ github.com/spf13/...  internal/cli/term
 internal/cli/app
 internal/cli/jobcmd  internal/cli/dbcmd  internal/cli/doctorcmd  internal/cli/servecmd  internal/cli/workcmd
 internal/cli/runcmd  internal/cli/dlqcmd  internal/cli/schedulecmd
-internal/cli/queuecmd  internal/cli/democmd
+internal/cli/queuecmd  internal/cli/democmd  internal/cli/clustercmd
 internal/cli
 cmd/...
 

@@ -30,6 +30,11 @@ CREATE FUNCTION rebalance_table_shards() RETURNS void LANGUAGE sql SECURITY DEFI
   FROM pg_dist_shard, (SELECT array_agg(groupid ORDER BY groupid) AS groups FROM pg_dist_node WHERE shouldhaveshards) g
 $$;
 
+CREATE FUNCTION citus_drain_node(host text, port integer) RETURNS void LANGUAGE sql AS $$
+  UPDATE pg_dist_node SET shouldhaveshards = false WHERE (nodename, nodeport) = (host, port);
+  SELECT rebalance_table_shards()
+$$;
+
 CREATE FUNCTION create_distributed_table(regclass, text, colocate_with text DEFAULT '') RETURNS void LANGUAGE sql SECURITY DEFINER AS $$
   INSERT INTO pg_dist_partition VALUES ($1, 'h', $2, CASE WHEN colocate_with = 'none' THEN 2 ELSE 1 END, 's');
   INSERT INTO pg_dist_shard SELECT $1 FROM generate_series(1, 12);

@@ -1,0 +1,112 @@
+//go:build unix
+
+package clustercmd_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/testutil/testcluster"
+	"github.com/coppicehq/coppice/internal/view"
+)
+
+func TestClusterGrowsAndDoctorFindsItsFaults(t *testing.T) {
+	t.Parallel()
+	c := testcluster.New(t, 1)
+	s, first := console{t, c.URL}, c.Nodes[0]
+	for _, command := range []string{"status", "up", "down -y"} {
+		s.run("migrate "+command, 3, "never create or drop it here")
+	}
+	s.run("cluster drain 1 -y", 1, "no other node")
+	s.run("cluster drain 7", 1, "no such node")
+	s.run("cluster drain x", 2, "invalid NODE")
+	console{t, first.URL}.run("cluster status", 1, "not the coordinator")
+	first.Exec(insertJob + `; INSERT INTO coppice.queues (name, paused_at, archive, dead_retention) VALUES ('q', now(), true, '3 days');
+		INSERT INTO coppice.limits (key, rate) VALUES ('api', 0.1); INSERT INTO coppice.origins VALUES ('web', 'blocking');
+		INSERT INTO coppice.retentions VALUES ('100 hours', NULL, 'audit')`)
+	assert.NotContains(t, s.run("doctor", 0, "healthy"), "rebalance")
+
+	second := c.AddNode()
+	const split = "a rebalance is due, and node 1 has 1 live dedup key, 1 group."
+	assert.NotContains(t, s.run("doctor", 1, ":5002 is not set up", split), "healthy")
+	s.run("cluster drain 1 -y", 1, "is not set up")
+	s.run("cluster init", 0, "added", split)
+	assert.Equal(t, "3 days", value(t, second, `SELECT archive_after FROM coppice.queues WHERE name = 'q'`))
+	assert.Len(t, parse[view.ClusterDiagnosis](t, s.run("doctor --json", 0)).Nodes, 2)
+
+	second.Exec(`SET citus.enable_ddl_propagation = off; DELETE FROM coppice.origins; ALTER SEQUENCE coppice.job_ids NO MAXVALUE`)
+	s.run("doctor", 1, `differ from those of node 1: impact of origin "web"`, "not limited to its range")
+	s.run("migrate down --node 2 -y", 0)
+	assert.NotContains(t, s.run("doctor", 1, "is at schema version"), "migrate")
+	s.run("cluster init", 0, "1 migration applied")
+	second.Exec(`SELECT setval('coppice.job_ids', (3::bigint << 44) - 1000)`)
+	assert.NotContains(t, s.run("doctor", 1, "999 ids left in this node's range"), "MAXVALUE")
+
+	second.Exec(insertJob)
+	c.Exec(`SELECT citus_remove_node($1, $2)`, second.Host, second.Port)
+	s.run("doctor", 1, "was removed from Citus with 1 live job")
+	s.run("cluster drain 2 --lost -y", 1, "not lost")
+	second.Exec(`SET citus.enable_ddl_propagation = off; DELETE FROM coppice.jobs;
+		ALTER SEQUENCE coppice.job_ids NO MINVALUE; SELECT setval('coppice.job_ids', 1::bigint << 44)`)
+	s.run("doctor", 1, "issues ids in range 1")
+	s.run("cluster init", 1, "no longer has its own")
+
+	second.Kill()
+	s.run("doctor", 3, "cannot reach node 2", "node 1: ")
+	status := parse[view.Cluster](t, s.run("cluster status --json", 3))
+	assert.Equal(t, &view.NodeContents{Jobs: 1, DedupKeys: 1, Groups: 1}, status.Nodes[0].Contents)
+	assert.Equal(t, "down", status.Nodes[1].State)
+	s.run("cluster drain 2 -y", 3, "--lost")
+	s.run("cluster drain 2 --lost", 2, "gives up node 2")
+	s.run("cluster drain 2 --lost -y", 0, "is retired")
+	s.run("doctor", 0)
+
+	if testcluster.IsCitus() {
+		c.Exec(`SELECT citus_set_node_property($1, $2, 'shouldhaveshards', true)`, c.Host, c.Port)
+	} else {
+		c.Exec(`INSERT INTO pg_dist_node (groupid, nodename, nodeport) VALUES (0, $1, $2)`, c.Host, c.Port)
+	}
+	s.run("cluster init", 1, "the coordinator has or accepts", "citus_drain_node")
+	s.run("doctor", 1, "the coordinator has or accepts")
+}
+
+func TestClusterCoordinatorLosesItsSchemaWithoutHarmToNodes(t *testing.T) {
+	t.Parallel()
+	c := testcluster.NewEmpty(t, 1)
+	s, node := console{t, c.URL}, c.Nodes[0]
+	s.run("doctor", 3, "coppice cluster init")
+	s.run("migrate up --schema alone", 0)
+	s.run("migrate status --schema alone", 0)
+	s.run("doctor --schema alone", 0, "healthy")
+
+	console{t, node.URL}.run("migrate up", 0)
+	node.Exec(insertJob)
+	const rename = `SET citus.enable_ddl_propagation = off; ALTER TABLE coppice.`
+	node.Exec(rename + `dead_jobs RENAME TO unseen`) // so that the migration runs, as it does in older releases
+	s.run("migrate up --to 1", 0)
+	node.Exec(rename + `unseen RENAME TO dead_jobs`)
+	s.run("doctor", 3, "would drop their jobs", "never create or drop it here")
+	node.Exec(rename + `dead_jobs RENAME TO unseen`)
+	s.run("migrate up", 0)
+	node.Exec(rename + `unseen RENAME TO dead_jobs`)
+	s.run("migrate down -y", 3, "never create or drop it here")
+	s.run("cluster init", 1, "coppice doctor")
+	found := parse[view.Diagnosis](t, s.run("doctor --json", 1, "would drop their jobs"))
+	drop := found.Problems[0].SQL[0]
+	c.Exec(insertJob)
+	_, err := c.Pool.Exec(t.Context(), drop)
+	require.ErrorContains(t, err, "still has jobs")
+	_, err = node.Pool.Exec(t.Context(), drop)
+	require.ErrorContains(t, err, "not the coordinator")
+	c.Exec(`DELETE FROM coppice.jobs`)
+	_, err = c.Pool.Exec(t.Context(), drop)
+	require.NoError(t, err)
+	assert.Equal(t, "1", value(t, node, `SELECT count(*) FROM coppice.jobs`))
+
+	node.Exec(`DELETE FROM coppice.jobs`)
+	c.AddNode()
+	s.run("cluster init", 0)
+	s.run("doctor", 0)
+}

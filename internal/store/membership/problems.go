@@ -1,0 +1,135 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/coppicehq/coppice/internal/store/cluster"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/migrations"
+)
+
+// Problem is a fault in how a cluster is set up.
+type Problem struct{ Detail, Remedy string }
+
+// String returns both parts.
+func (p *Problem) String() string { return p.Detail + "; " + p.Remedy }
+
+// Problem returns what is most wrong with the node, or nil.
+func (n *Node) Problem() *Problem {
+	const runInit = `run "coppice cluster init"`
+	drain := fmt.Sprintf(`run "coppice cluster drain %d"`, n.Number)
+	orGiveUp := fmt.Sprintf(`, or give up its jobs with "coppice cluster drain %d --lost"`, n.Number)
+	problem := func(detail, remedy string) *Problem { return &Problem{n.String() + " " + detail, remedy} }
+	cause := human.OneLine(fmt.Sprint(n.Err), 500)
+	switch {
+	case n.State == Down:
+		return problem("is down: "+cause, "start it or fail over to its standby"+orGiveUp)
+	case n.State == Unusable:
+		return problem("cannot be used: "+cause, "every node needs the same roles and privileges, and a schema that this program knows")
+	case n.State == Replaced:
+		return problem("does not have its own database: "+cause, "correct its address in Citus or restore it"+orGiveUp)
+	case n.State == NotSetUp:
+		return problem("is not set up, so inserts fail for any tenant on it", runInit)
+	case n.State == Outdated:
+		return problem(fmt.Sprintf("is at schema version %d, and this program needs %d", n.Version, migrations.Latest()), runInit)
+	case n.Retired && (n.Accepts || n.Shards > 0):
+		return problem("is retired, but Citus still places tenants on it, whose inserts fail",
+			"if it is lost, replace its server as docs/citus.md describes; then "+runInit)
+	case n.Retired:
+		return nil
+	case n.closed:
+		return problem("refuses jobs, because its drain was interrupted", drain)
+	case !n.hasRanges:
+		return problem("has sequences that are not limited to its range of ids", runInit)
+	case n.State == Removed && n.Contents.Left() != "":
+		return problem("was removed from Citus with "+n.Contents.Left(), "keep it running, and "+drain)
+	}
+	return nil
+}
+
+// Notes says when nodes can go, and what a rebalance would split.
+func (s *Survey) Notes() (notes []string) {
+	for _, n := range s.Nodes {
+		switch {
+		case n.Problem() != nil, n.State == Active:
+		case n.Retired:
+			notes = append(notes, fmt.Sprintf("%v is retired and can be removed: %s", n, n.Call("citus_remove_node")))
+		case n.Contents.Left() != "":
+			notes = append(notes, fmt.Sprintf("%v cannot be removed yet: it has %s", n, n.Contents.Left()))
+		default:
+			notes = append(notes, fmt.Sprintf(`%v is empty, and can go after "coppice cluster drain %d"`, n, n.Number))
+		}
+	}
+	if warning := s.rebalanceWarning(); warning != "" {
+		notes = append(notes, warning)
+	}
+	return notes
+}
+
+// Problems returns those of the coordinator and the nodes, and the settings that differ between nodes.
+func (s *Survey) Problems(ctx context.Context) (problems []Problem, _ error) {
+	if err := cluster.CheckPlacement(ctx, s.db, ""); errors.Is(err, cluster.ErrCoordinatorShards) {
+		detail, remedy, _ := strings.Cut(err.Error(), ": ")
+		problems = append(problems, Problem{detail, remedy})
+	} else if err != nil {
+		return nil, err
+	}
+	var first Node
+	var want map[string]string
+	for _, n := range s.Nodes {
+		if p := n.Problem(); p != nil {
+			problems = append(problems, *p)
+		}
+		if n.Contents == nil {
+			continue
+		}
+		have, err := readSettings(ctx, n.DB)
+		switch {
+		case err != nil:
+			return nil, fmt.Errorf("read the settings of %v: %w", n, err)
+		case want == nil:
+			first, want = n, have
+		case !maps.Equal(have, want):
+			problems = append(problems, Problem{
+				fmt.Sprintf("the settings of %v differ from those of node %d: %s", n, first.Number, differences(have, want)),
+				"set them again with the coordinator's URL, which writes to all nodes",
+			})
+		}
+	}
+	return problems, nil
+}
+
+// settingsSQL lists the settings that are not at their default. It scans the tables, without locks.
+const settingsSQL = `SELECT format('%s of %s %s', e.key, noun, to_json(name)) AS name, e.value FROM (
+		SELECT 'queue' AS noun, name, to_jsonb(q) - '{name,created_at,paused_at,paused_by,idle_since}'::text[]
+			|| jsonb_build_object('pause', paused_at IS NOT NULL) AS settings FROM {s}.queues q
+		UNION ALL SELECT 'limit', key, jsonb_build_object('max_running', max_running, 'rate', rate, 'burst', burst) FROM {s}.limits
+		UNION ALL SELECT 'records', name, jsonb_build_object('retention', extract(epoch FROM keep)) FROM {s}.retentions
+		UNION ALL SELECT 'origin', name, jsonb_build_object('impact', impact) FROM {s}.origins
+	) s, jsonb_each_text(settings) e WHERE e.value <> 'false'`
+
+func readSettings(ctx context.Context, node *pgdb.DB) (map[string]string, error) {
+	rows, err := pgdb.QueryStructs[struct{ Name, Value string }](ctx, node, settingsSQL)
+	settings := map[string]string{}
+	for _, r := range rows {
+		settings[r.Name] = r.Value
+	}
+	return settings, err
+}
+
+// differences names the first settings that differ.
+func differences(a, b map[string]string) string {
+	names := pgdb.SortedUnique(slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b)))
+	names = slices.DeleteFunc(names, func(name string) bool { return a[name] == b[name] })
+	const shown = 10
+	if more := len(names) - shown; more > 0 {
+		names = append(names[:shown], fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(names, ", ")
+}
