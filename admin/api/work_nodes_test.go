@@ -147,7 +147,8 @@ func TestClusterInsertsEventsAndCredentials(t *testing.T) {
 		token, secret, err := tokens.Create(t.Context(), by, api.Identity{Actor: "shop", Role: api.RoleAdmin}, 0)
 		require.NoError(t, err)
 		bearer = "Bearer " + secret
-		heartbeat = "/workers/" + decode[view.Registration](post(guarded, "/workers", registration, "Authorization", bearer)).Worker + "/heartbeat"
+		registered := decode[view.Registration](post(guarded, "/workers", registration, "Authorization", bearer))
+		heartbeat = "/workers/" + registered.Worker + "/heartbeat"
 		decode[object](post(guarded, heartbeat, object{}, "Authorization", bearer))
 		return token.ID, bearer, heartbeat
 	}

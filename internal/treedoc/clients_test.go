@@ -171,7 +171,7 @@ func TestResponseTypesOfTheClientsAreCurrent(t *testing.T) {
 		{schema: "JobOutcome", doc: "How a job ended, or that it has not.", typeScriptOnly: true},
 		{schema: "Refusal", doc: "Why a dead letter was not retried.", typeScriptOnly: true},
 		{schema: "RetryResult", doc: "What a retry did.", only: []string{"jobs", "refusals"}, typeScriptOnly: true},
-		{schema: "Session", doc: "The server's settings.", only: []string{"schema", "encrypts"}, typeScriptOnly: true},
+		{schema: "Session", doc: "The server's settings.", only: []string{"schema", "encrypts", "cluster"}, typeScriptOnly: true},
 	} {
 		object, name, python := api.Components.Schemas[d.schema], cmp.Or(d.name, d.schema), w.text.python
 		maps.DeleteFunc(object.Properties, func(field string, _ property) bool { return d.only != nil && !slices.Contains(d.only, field) })

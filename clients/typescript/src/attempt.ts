@@ -59,6 +59,8 @@ export class Attempt {
   reason: Interrupted["reason"] | undefined;
   /** The job is no longer this worker's, so there is nothing to settle. */
   stale = false;
+  /** Set while heartbeats do not reach its node of a cluster. */
+  leaseEnd: number | undefined;
   progress: number | undefined;
   sentProgress: number | undefined;
   /** The item to settle, once the attempt has ended. */

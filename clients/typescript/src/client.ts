@@ -39,6 +39,8 @@ export interface ClientOptions {
 export interface InsertOptions {
   /** For 24 hours, a later call with the same key and jobs inserts nothing. */
   idempotencyKey?: string;
+  /** Selects the node in a cluster, which requires it. A single server ignores it. */
+  tenant?: string | number | bigint;
   signal?: AbortSignal;
 }
 
@@ -224,8 +226,9 @@ export class Client {
     return jobs;
   }
 
-  #insert<T>(path: string, body: unknown, { idempotencyKey: key = randomUUID(), signal }: InsertOptions): Promise<T> {
+  #insert<T>(path: string, body: unknown, { idempotencyKey: key = randomUUID(), tenant, signal }: InsertOptions): Promise<T> {
     if (!/^[ -~]{1,255}$/.test(key)) throw new TypeError("an idempotency key has 1 to 255 printable ASCII characters");
+    if (tenant != null) path += `?tenant=${encodeURIComponent(String(tenant))}`;
     // In the body, the context would make a later call with the same key a different request.
     return this.#request("POST", path, { body: encode(body), key, trace: this.#trace(), signal });
   }

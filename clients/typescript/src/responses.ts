@@ -205,4 +205,6 @@ export interface Session {
   encrypts: boolean;
   /** The PostgreSQL schema. */
   schema: string;
+  /** Whether it serves a cluster, where inserts need a tenant. */
+  cluster?: boolean;
 }

@@ -67,6 +67,8 @@ export class Runner {
   #lastEnd = -Infinity;
   #prefetchFrom = -Infinity;
   #running = 0;
+  /** How many held jobs are on a node that is down. Their outcomes must not hold back other claims. */
+  #unrenewed = 0;
   #claiming = false;
   #claimFailures = 0;
   #registration: Registration | undefined;
@@ -184,7 +186,7 @@ export class Runner {
   }
 
   async #register(): Promise<Registration> {
-    const { queues, handlers, finalizers, lease, name } = this.settings;
+    const { queues, handlers, finalizers, lease, name, nodes } = this.settings;
     const kinds = (map: Map<string, unknown>) => (map.size > 0 ? [...map.keys()] : undefined);
     const body = encode({
       queues,
@@ -192,6 +194,7 @@ export class Runner {
       finalizer_kinds: kinds(finalizers),
       lease,
       name,
+      nodes,
       host: hostname(),
       pid: process.pid,
     });
@@ -216,7 +219,7 @@ export class Runner {
     const [slots, prefetched] = [this.settings.concurrency + this.#prefetchLimit(), this.#prefetched.length];
     if (prefetched > this.settings.prefetch / 2) return 0;
     const free = this.#room() + slots - this.settings.concurrency - prefetched;
-    return Math.min(free, Math.min(2 * Math.max(slots, this.#running + free), maxHeld) - this.#held.size);
+    return Math.min(free, Math.min(2 * Math.max(slots, this.#running + free) + this.#unrenewed, maxHeld) - this.#held.size);
   }
 
   /** For how many more jobs there is a slot. A process takes a whole batch. */
@@ -422,13 +425,20 @@ export class Runner {
     });
     const sent = now();
     const options = { body, timeout: Math.min(Math.max(registration.lease / 3, 1), 10), retryFor: 0, signal: this.#ended.signal };
-    type Directives = { cancel?: Fence[]; lost?: Fence[]; warnings?: string[] };
+    type Directives = { cancel?: Fence[]; lost?: Fence[]; unrenewed?: Fence[]; warnings?: string[] };
     const response = await this.transport.request<Directives>("POST", `${registration.path}/heartbeat`, options);
     this.#keeper.renewed = sent;
     this.#passOn(response.warnings);
     const held = new Map(own.map((attempt) => [key(attempt.fence), attempt]));
     for (const job of response.cancel ?? []) held.get(key(job))?.interrupt("cancelled");
     for (const job of response.lost ?? []) held.get(key(job))?.interrupt("lost", true);
+    const unrenewed = new Set(response.unrenewed?.map(key));
+    for (const [fence, attempt] of held) {
+      attempt.leaseEnd = unrenewed.has(fence) ? (attempt.leaseEnd ?? sent - registration.interval + registration.lease) : undefined;
+      if (now() + registration.interval > (attempt.leaseEnd ?? Infinity)) attempt.interrupt("lost");
+    }
+    this.#unrenewed = unrenewed.size;
+    this.#slotFreed.fire();
   }
 
   async #progressLoop(): Promise<void> {

@@ -12,7 +12,19 @@ import type { WorkerOptions } from "./worker.js";
 export const maxHeld = 10_000;
 
 const processOptions = ["maxJobsPerProcess", "maxMemoryPerProcess", "program"] as const;
-const names = ["queues", "concurrency", "prefetch", "lease", "timeout", "grace", "name", "health", "processes", ...processOptions];
+const names = [
+  "queues",
+  "concurrency",
+  "prefetch",
+  "lease",
+  "timeout",
+  "grace",
+  "name",
+  "nodes",
+  "health",
+  "processes",
+  ...processOptions,
+];
 
 export type Settings = ReturnType<typeof readOptions>;
 export type AnyHandler = Finalizer | BatchHandler;
@@ -53,6 +65,7 @@ export function readOptions(options: WorkerOptions) {
     timeout,
     grace,
     name,
+    nodes: options.nodes && [...options.nodes],
     health: health === undefined ? undefined : parseAddress(health),
     isolated: processes > 0,
     maxJobsPerProcess,

@@ -18,6 +18,8 @@ export interface InsertTxOptions {
   schema?: string;
   /** Insert even if the server encrypts args, which the database cannot do. With `schema`, the server is not contacted. */
   allowPlaintext?: boolean;
+  /** Required in a cluster. It is ignored for a single server, if that is contacted. */
+  tenant?: string | number | bigint;
 }
 
 /** What an insert in a transaction did. */
@@ -36,7 +38,7 @@ export class SQLInserter {
     readonly retryFor: number,
   ) {}
 
-  async insert(connection: Connection, job: JobDocument, { schema, allowPlaintext }: InsertTxOptions): Promise<InsertedTx> {
+  async insert(connection: Connection, job: JobDocument, { schema, allowPlaintext, tenant }: InsertTxOptions): Promise<InsertedTx> {
     if (typeof connection?.query !== "function")
       throw new TypeError("insertTx takes the node-postgres client of a transaction, and a job");
     if (connection.totalCount !== undefined) {
@@ -48,14 +50,17 @@ export class SQLInserter {
       if (session.encrypts && !allowPlaintext) {
         throw new CoppiceError("the server encrypts args, but insertTx would store plaintext; use insert, or pass allowPlaintext: true");
       }
+      if (!session.cluster) tenant = undefined;
+      else if (tenant == null) throw new CoppiceError("an insert into a cluster needs a tenant");
       schema ??= session.schema;
     }
     if (!schema || schema.includes("\0")) throw new TypeError(`${JSON.stringify(schema)} is not the name of a schema`);
+    if (tenant != null) schema += "_cluster";
     // One statement, so that no other insert changes the setting. It returns text, whatever the driver does with bigint.
     const { rows } = await connection.query(
-      `WITH job AS MATERIALIZED (SELECT "${schema.replaceAll('"', '""')}".insert_tree($1::text) AS id)
+      `WITH job AS MATERIALIZED (SELECT "${schema.replaceAll('"', '""')}".insert_tree(${tenant == null ? "" : "$2, "}$1::text) AS id)
        SELECT id::text, current_setting('coppice.insert_outcome') AS outcome FROM job`,
-      [document],
+      tenant == null ? [document] : [document, String(tenant)],
     );
     const { id, outcome } = rows[0] as { id: string; outcome: string };
     return { id: Number(id), duplicate: outcome !== "inserted", replaced: outcome === "replaced" };

@@ -76,10 +76,16 @@ class AsyncClient:
     logs = _awaitable(Client.logs)
 
     async def insert_tx(
-        self, connection: object, job: JobDocument, *, schema: str | None = None, allow_plaintext: bool = False
+        self,
+        connection: object,
+        job: JobDocument,
+        *,
+        schema: str | None = None,
+        allow_plaintext: bool = False,
+        tenant: str | int | None = None,
     ) -> InsertedTx:
         """Like Client.insert_tx, with an asynchronous connection, cursor or session of psycopg, asyncpg or SQLAlchemy."""
-        arguments = await self._start(lambda client: client._for_sql(job, schema, allow_plaintext), "sql")
+        arguments = await self._start(lambda client: client._for_sql(job, schema, allow_plaintext, tenant), "sql")
         return await _sql.insert_async(connection, *arguments)
 
     async def results(self, job: Inserted | InsertedTx | int, *, partial: bool = False) -> AsyncIterator[ResultRow]:

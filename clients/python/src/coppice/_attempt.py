@@ -42,6 +42,7 @@ class Attempt:
     deadline = interrupted_at = math.inf  # the timeout counts from the start of the handler
     retry_by = math.inf  # a later failure may make it a dead letter, because of its maximum age
     reason: Reason | None = None
+    lease_end: float | None = None  # set while heartbeats do not reach its node of a cluster
     stale = False  # the job is no longer this worker's, so there is nothing to settle
     progress: float | None = None
     sent_progress: float | None = None

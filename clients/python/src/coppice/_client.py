@@ -11,6 +11,7 @@ import uuid
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, fields
 from typing import Any, TypedDict, TypeVar, cast, overload
+from urllib.parse import quote
 
 from . import _json, _sql, _trace
 from ._builders import checked, given
@@ -100,26 +101,38 @@ class Client:
         """Closes the idle connections."""
         self._transport.close()
 
-    def insert(self, job: JobDocument, *, idempotency_key: str | None = None) -> Inserted:
+    def insert(self, job: JobDocument, *, idempotency_key: str | None = None, tenant: str | int | None = None) -> Inserted:
         """Inserts a job, or a tree if it has children, once however often the request is repeated.
 
         With your own `idempotency_key`, a later call with the same key and job inserts nothing either, for 24 hours.
+        `tenant` selects the node in a cluster, which requires it. A single server ignores it.
         """
         is_tree = checked(job).get("children") is not None or job.get("open") is not None
-        return _inserted(self._post("/trees" if is_tree else "/jobs", job, idempotency_key))
+        return _inserted(self._post("/trees" if is_tree else "/jobs", job, idempotency_key, tenant))
 
-    def insert_many(self, jobs: Iterable[JobDocument], *, idempotency_key: str | None = None) -> list[Inserted]:
+    def insert_many(
+        self, jobs: Iterable[JobDocument], *, idempotency_key: str | None = None, tenant: str | int | None = None
+    ) -> list[Inserted]:
         """Inserts jobs and trees in one transaction: all or none."""
         listed = list(jobs)
-        return [_inserted(one) for one in self._post("/jobs/batch", {"jobs": listed}, idempotency_key)["jobs"]] if listed else []
+        return [_inserted(one) for one in self._post("/jobs/batch", {"jobs": listed}, idempotency_key, tenant)["jobs"]] if listed else []
 
-    def insert_tx(self, connection: object, job: JobDocument, *, schema: str | None = None, allow_plaintext: bool = False) -> InsertedTx:
+    def insert_tx(
+        self,
+        connection: object,
+        job: JobDocument,
+        *,
+        schema: str | None = None,
+        allow_plaintext: bool = False,
+        tenant: str | int | None = None,
+    ) -> InsertedTx:
         """Inserts a job or tree in the transaction of a connection, cursor or session of psycopg, psycopg2, Django or SQLAlchemy.
 
         The database cannot encrypt args, so it raises CoppiceError if the server would, unless `allow_plaintext` is set. `schema`
-        defaults to the server's. With both, the server is not contacted. An invalid job raises the driver's error.
+        defaults to the server's. With both, the server is not contacted, so pass `tenant` only to a cluster. An invalid job raises the
+        driver's error.
         """
-        return _sql.insert(connection, *self._for_sql(job, schema, allow_plaintext))
+        return _sql.insert(connection, *self._for_sql(job, schema, allow_plaintext, tenant))
 
     @overload
     def wait(self, job: Inserted | InsertedTx | int, *, timeout: float | None = None) -> Any: ...
@@ -242,11 +255,16 @@ class Client:
             raise WaitTimeoutError(id)
         return PENDING
 
-    def _for_sql(self, job: JobDocument, schema: str | None, allow_plaintext: bool) -> tuple[str, str]:
+    def _for_sql(self, job: JobDocument, schema: str | None, allow_plaintext: bool, tenant: str | int | None) -> tuple[str, str]:
         document = _json.encode(_trace.add(checked(job), _trace.current(self._trace_context))).decode()
-        return self._settings.schema(self._request, schema, allow_plaintext), document
+        schema, cluster = self._settings.target(self._request, schema, allow_plaintext)
+        if tenant is None and cluster:
+            raise CoppiceError("an insert into a cluster needs a tenant")
+        return _sql.statement_for(schema, None if tenant is None or cluster is False else str(tenant)), document
 
-    def _post(self, path: str, body: object, key: str | None) -> Any:
+    def _post(self, path: str, body: object, key: str | None, tenant: str | int | None) -> Any:
+        if tenant is not None:
+            path += "?tenant=" + quote(str(tenant), safe="")
         if key is not None and not re.fullmatch(r"[ -~]{1,255}", key):
             raise ValueError("an idempotency key has 1 to 255 printable ASCII characters")
         return self._request(

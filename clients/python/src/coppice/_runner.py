@@ -75,6 +75,7 @@ class Runner:
         self._lock = threading.Lock()  # guards the registration's cursor, and what is added to the following
         self._registration: _Registration | None = None
         self._held: set[Attempt] = set()  # until their outcome is recorded
+        self._unrenewed = 0  # how many of them are on a node that is down; their outcomes must not hold back other claims
         self._running: set[Attempt] = set()  # until they have an outcome; each takes a slot
         self._prefetched: deque[Attempt] = deque()  # until they have a slot
         self._taking = threading.Lock()  # guards removals from _prefetched
@@ -187,7 +188,7 @@ class Runner:
         for attempt in running:
             if now > attempt.deadline:
                 attempt.interrupt("timeout")
-            elif expired:
+            elif expired or now > (attempt.lease_end or math.inf):
                 attempt.interrupt("lost")
 
     def _stop_claims(self) -> None:
@@ -229,7 +230,7 @@ class Runner:
     def _register(self) -> _Registration:
         s = self._settings
         kinds, finalizers = ([kind for kind, finalizer in s.handlers if finalizer == wanted] for wanted in (False, True))
-        fields = {"queues": s.queues, "kinds": kinds, "finalizer_kinds": finalizers, "lease": s.lease, "name": s.name}
+        fields = {"queues": s.queues, "kinds": kinds, "finalizer_kinds": finalizers, "lease": s.lease, "name": s.name, "nodes": s.nodes}
         body = _json.encode({name: value for name, value in fields.items() if value} | {"host": socket.gethostname(), "pid": os.getpid()})
         transport = self._transport if self._registration else self._unregistered
         response = transport.request("POST", "/workers", body, abort=self._stopping)
@@ -256,7 +257,7 @@ class Runner:
             if self._stopping.event.is_set():
                 return 0
             slots, prefetched = self._executor.slots + self._prefetch_limit(), len(self._prefetched)
-            free = min(slots - len(self._running) - prefetched, min(2 * slots, _MAX_HELD) - len(self._held))
+            free = min(slots - len(self._running) - prefetched, min(2 * slots + self._unrenewed, _MAX_HELD) - len(self._held))
             if free > 0 and prefetched <= self._settings.prefetch // 2 and self._executor.ready:
                 return free
             self._claim_now.wait(_TICK)
@@ -360,7 +361,10 @@ class Runner:
         sent, timeout = time.monotonic(), min(max(registration.lease / 3, 1), 10)
         path = registration.path + "/heartbeat"
         response = self._transport.request("POST", path, _json.encode(fields), timeout=timeout, retry_for=0, abort=self._ended)
-        registration.renewed = sent
+        unrenewed = {(job["id"], job["claim"]) for job in response.get("unrenewed") or []}
+        for fence, one in held.items():
+            one.lease_end = (one.lease_end or registration.renewed + registration.lease) if fence in unrenewed else None
+        registration.renewed, self._unrenewed = sent, len(unrenewed)
         self._log_warnings(response)
         for job in response.get("cancel") or []:
             if attempt := held.get((job["id"], job["claim"])):

@@ -41,6 +41,7 @@ class Settings:
     max_memory_per_process: float | None
     health: int | str | None
     prefetch: int = 0
+    nodes: list[int] | None = None
     handlers: Handlers = field(default_factory=dict)
     batches: dict[tuple[str, bool], BatchOptions] = field(default_factory=dict)  # of the handlers that take batches
 

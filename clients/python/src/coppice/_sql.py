@@ -33,15 +33,15 @@ class ServerSettings:
         self._session: dict[str, Any] = {}
         self._read_at = -math.inf
 
-    def schema(self, request: Callable[..., Any], schema: str | None, allow_plaintext: bool) -> str:
-        """Returns the schema to insert into, unless the insert would bypass encryption."""
+    def target(self, request: Callable[..., Any], schema: str | None, allow_plaintext: bool) -> tuple[str, bool | None]:
+        """Returns the schema to insert into and whether it is a cluster (None: unknown), unless the insert would bypass encryption."""
         if schema is not None and allow_plaintext:
-            return schema
+            return schema, None
         if time.monotonic() - self._read_at >= _REFRESH_AFTER:
             self._read(request)
         if self._session.get("encrypts") and not allow_plaintext:
             raise CoppiceError("the server encrypts args, but insert_tx would store plaintext; use insert, or pass allow_plaintext=True")
-        return str(self._session["schema"]) if schema is None else schema
+        return str(self._session["schema"]) if schema is None else schema, bool(self._session.get("cluster"))
 
     def _read(self, request: Callable[..., Any]) -> None:
         if self._session:
@@ -60,26 +60,26 @@ class ServerSettings:
             self._session, self._read_at = session, time.monotonic()
 
 
-def insert(connection: Any, schema: str, document: str) -> InsertedTx:
+def insert(connection: Any, statement: str, document: str) -> InsertedTx:
     if _is_async(connection):
         raise TypeError("an asynchronous connection needs AsyncClient.insert_tx")
     if hasattr(connection, "scalar"):
-        return _inserted(connection.scalar(_expression(schema, document)))
+        return _inserted(connection.scalar(_expression(statement, document)))
     if hasattr(connection, "fetchone"):  # before "cursor", which Django's cursors also have
-        connection.execute(_statement(schema), (document,))
+        connection.execute(statement, (document,))
         return _inserted(connection.fetchone())
     with connection.cursor() as cursor:
-        return insert(cursor, schema, document)
+        return insert(cursor, statement, document)
 
 
-async def insert_async(connection: Any, schema: str, document: str) -> InsertedTx:
+async def insert_async(connection: Any, statement: str, document: str) -> InsertedTx:
     if not _is_async(connection):
         raise TypeError("a blocking connection needs Client.insert_tx")
     if hasattr(connection, "scalar"):
-        return _inserted(await connection.scalar(_expression(schema, document)))
+        return _inserted(await connection.scalar(_expression(statement, document)))
     if hasattr(connection, "fetchval"):
-        return _inserted(await connection.fetchval(_statement(schema) % "$1", document))
-    cursor = await connection.execute(_statement(schema), (document,))
+        return _inserted(await connection.fetchval(statement % "$1", document))
+    cursor = await connection.execute(statement, (document,))
     return _inserted(await cursor.fetchone())
 
 
@@ -89,20 +89,26 @@ def _is_async(connection: Any) -> bool:
     return inspect.iscoroutinefunction(getattr(connection, "execute", None))
 
 
-def _statement(schema: str) -> str:
+def statement_for(schema: str, tenant: str | None) -> str:
     """Returns one statement, because the setting ends with the transaction. It has one column, whatever the row factory."""
     if not schema or "\0" in schema:
         raise ValueError(f"{schema!r} is not the name of a schema")
-    # Drivers give meanings to % and :, even within quotes.
-    name = "".join(f"!{ord(char):04x}" if char in '"%:!\\' else char for char in schema)
+    first = ""
+    if tenant is not None:  # as a literal, it takes the type of the distribution column with every driver
+        schema, first = schema + "_cluster", f"U&'{_escaped(tenant)}' UESCAPE '!', "
     return (
-        f"""WITH job AS MATERIALIZED (SELECT U&"{name}" UESCAPE '!'.insert_tree(CAST(%s AS text)) AS id) """
+        f"""WITH job AS MATERIALIZED (SELECT U&"{_escaped(schema)}" UESCAPE '!'.insert_tree({first}CAST(%s AS text)) AS id) """
         "SELECT id || ' ' || current_setting('coppice.insert_outcome') AS inserted FROM job"
     )
 
 
-def _expression(schema: str, document: str) -> object:
-    return sys.modules["sqlalchemy"].text(_statement(schema) % ":document").bindparams(document=document)
+def _escaped(text: str) -> str:
+    """Drivers give meanings to % and :, even within quotes."""
+    return "".join(char if char.isalnum() or char == "_" else f"!+{ord(char):06x}" for char in text)
+
+
+def _expression(statement: str, document: str) -> object:
+    return sys.modules["sqlalchemy"].text(statement % ":document").bindparams(document=document)
 
 
 def _inserted(row: Any) -> InsertedTx:

@@ -36,7 +36,7 @@ class Worker:
 
     Times are in seconds. Its jobs run again if it is silent for `lease`. `timeout` applies to jobs without their own; None
     means no limit. At shutdown, handlers have `grace` to finish. `name` is shown by `coppice worker list`. `health` is a port on
-    the loopback interface, or "HOST:PORT", for /healthz and /readyz.
+    the loopback interface, or "HOST:PORT", for /healthz and /readyz. In a cluster, it serves all nodes, or those in `nodes`.
 
     With `processes` (a number, or True for one on each core) every job runs alone in a child process, and `concurrency` does not
     apply. A process is replaced after `max_jobs_per_process`, or when a job leaves it above `max_memory_per_process` MiB.
@@ -57,12 +57,14 @@ class Worker:
         max_jobs_per_process: int | None = None,
         max_memory_per_process: float | None = None,
         health: int | str | None = None,
+        nodes: Iterable[int] = (),
     ) -> None:
         listed = [queues] if isinstance(queues, str) else list(queues)
         self._client = client
         self._settings = Settings(
             listed, concurrency, lease, timeout, grace, name, processes, max_jobs_per_process, max_memory_per_process, health, prefetch
         )
+        self._settings.nodes = list(nodes)
         self._loop: EventLoop | None = None  # kept between runs, since what handlers share is bound to it
         self._running = threading.Lock()
         self._stops = 0  # signal handlers change it, so it must need no lock
