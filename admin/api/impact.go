@@ -8,6 +8,7 @@ import (
 	"github.com/coppicehq/coppice/admin/api/internal/param"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -17,15 +18,15 @@ func (s *server) impactRoutes() {
 		Summary: "Get the worst impact of a subject's live and dead jobs", Description: "A subject without jobs has the impact none.",
 	}, getSubject)
 	register(s, operation{
-		ID: "listOrigins", Method: http.MethodGet, Path: "/origins", Roles: readers,
+		ID: "listOrigins", Method: http.MethodGet, Path: "/origins", Roles: readers, Nodes: allNodes,
 		Summary: "List the impacts of origins", Description: "Jobs of an origin that is not listed are degraded.",
 	}, listOrigins)
 	register(s, operation{
-		ID: "setOrigin", Method: http.MethodPost, Path: "/origins/{origin}", Roles: operators,
+		ID: "setOrigin", Method: http.MethodPost, Path: "/origins/{origin}", Roles: operators, Nodes: allNodes,
 		Summary: "Set the impact of an origin",
 	}, setOrigin)
 	register(s, operation{
-		ID: "deleteOrigin", Method: http.MethodPost, Path: "/origins/{origin}/delete", Roles: operators,
+		ID: "deleteOrigin", Method: http.MethodPost, Path: "/origins/{origin}/delete", Roles: operators, Nodes: allNodes,
 		Summary: "Remove the impact of an origin", Description: "Its jobs become degraded.",
 	}, deleteOrigin)
 }
@@ -43,7 +44,7 @@ func getSubject(ctx context.Context, c *call, in *subjectInput) (view.SubjectImp
 }
 
 func listOrigins(ctx context.Context, c *call, _ *struct{}) (view.Origins, error) {
-	impacts, err := c.store.Impacts(ctx)
+	impacts, err := c.ops.Impacts(ctx)
 	return view.NewOrigins(impacts), err
 }
 
@@ -63,12 +64,12 @@ func setOrigin(ctx context.Context, c *call, in *originInput[originRequest]) (ou
 	if err := cmp.Or(err, invalidAt("path.origin", tree.CheckKind(in.Origin)), invalidAt("body.impact", badImpact)); err != nil {
 		return out, err
 	}
-	before, err := c.store.Impacts(ctx)
+	before, err := c.ops.Impacts(ctx)
 	out = view.OriginChange{Origin: in.Origin, Impact: impact, Changed: before[in.Origin] != impact}
 	if err != nil || in.Body.DryRun {
 		return out, err
 	}
-	return out, c.store.SetImpacts(ctx, map[string]tree.Impact{in.Origin: impact}, by)
+	return out, c.ops.SetImpact(ctx, in.Origin, impact, by)
 }
 
 func deleteOrigin(ctx context.Context, c *call, in *originInput[param.Action]) (out view.OriginChange, err error) {
@@ -78,10 +79,10 @@ func deleteOrigin(ctx context.Context, c *call, in *originInput[param.Action]) (
 	}
 	out = view.OriginChange{Origin: in.Origin, Impact: tree.ImpactDegraded}
 	if in.Body.DryRun {
-		before, err := c.store.Impacts(ctx)
+		before, err := c.ops.Impacts(ctx)
 		out.Changed = before[in.Origin] != ""
 		return out, err
 	}
-	out.Changed, err = c.store.DeleteImpact(ctx, in.Origin, by)
+	out.Changed, err = c.ops.Set(ctx, func(st *store.Store) (bool, error) { return st.DeleteImpact(ctx, in.Origin, by) })
 	return out, err
 }

@@ -15,15 +15,16 @@ import (
 
 func (s *server) limitRoutes() {
 	register(s, operation{
-		ID: "listLimits", Method: http.MethodGet, Path: "/limits", Roles: readers,
+		ID: "listLimits", Method: http.MethodGet, Path: "/limits", Roles: readers, Nodes: allNodes,
 		Summary: "List the concurrency and rate limits of keys",
 	}, listLimits)
 	register(s, operation{
-		ID: "setLimit", Method: http.MethodPost, Path: "/limits/{key}", Roles: operators,
-		Summary: "Set the limit of a key", Description: "Replaces the whole limit, which applies across all workers and queues.",
+		ID: "setLimit", Method: http.MethodPost, Path: "/limits/{key}", Roles: operators, Nodes: allNodes,
+		Summary:     "Set the limit of a key",
+		Description: "Replaces the whole limit, which applies across all workers and queues, and per node in a cluster.",
 	}, setLimit)
 	register(s, operation{
-		ID: "deleteLimit", Method: http.MethodPost, Path: "/limits/{key}/delete", Roles: operators,
+		ID: "deleteLimit", Method: http.MethodPost, Path: "/limits/{key}/delete", Roles: operators, Nodes: allNodes,
 		Summary: "Remove the limit of a key",
 	}, deleteLimit)
 }
@@ -34,7 +35,7 @@ type limitList struct {
 }
 
 func listLimits(ctx context.Context, c *call, in *param.Page) (limitList, error) {
-	rows, err := c.store.Limits(ctx, in.Cursor, in.Size())
+	rows, err := c.ops.Limits(ctx, in.Cursor, in.Size())
 	return limitList{view.List(rows, view.NewLimit), nextCursor(rows, *in, func(l store.LimitRow) string { return l.Key })}, err
 }
 
@@ -66,10 +67,10 @@ func setLimit(ctx context.Context, c *call, in *limitInput[limitRequest]) (out v
 		return out, invalid(err)
 	}
 	out = view.NewLimitSettings(in.Key, l.WithDefaults())
-	if out.Running, out.Parked, err = c.store.LimitUse(ctx, in.Key); err != nil || in.Body.DryRun {
+	if out.Running, out.Parked, err = c.ops.LimitUse(ctx, in.Key); err != nil || in.Body.DryRun {
 		return out, err
 	}
-	return out, c.store.SetLimit(ctx, in.Key, l, by)
+	return out, c.ops.SetLimit(ctx, in.Key, l, by)
 }
 
 func deleteLimit(ctx context.Context, c *call, in *limitInput[param.Action]) (out view.LimitRemoval, err error) {
@@ -78,9 +79,9 @@ func deleteLimit(ctx context.Context, c *call, in *limitInput[param.Action]) (ou
 		return out, err
 	}
 	if in.Body.DryRun {
-		l, err := c.store.LimitOf(ctx, in.Key)
+		l, err := c.ops.LimitOf(ctx, in.Key)
 		return view.LimitRemoval{Key: in.Key, Changed: l != store.Limit{}}, err
 	}
-	changed, err := c.store.DeleteLimit(ctx, in.Key, by)
+	changed, err := c.ops.Set(ctx, func(st *store.Store) (bool, error) { return st.DeleteLimit(ctx, in.Key, by) })
 	return view.LimitRemoval{Key: in.Key, Changed: changed}, err
 }

@@ -19,7 +19,7 @@ func (s *server) logRoutes() {
 		Description: "Oldest first. It waits for a missing log until two seconds after its attempt. Encrypted logs have no text.",
 	}, getJobLogs)
 	register(s, operation{
-		ID: "keepQueueLogs", Method: http.MethodPost, Path: "/queues/{name}/logs", Roles: admins, Scoped: true,
+		ID: "keepQueueLogs", Method: http.MethodPost, Path: "/queues/{name}/logs", Roles: admins, Scoped: true, Nodes: allNodes,
 		Summary: "Set which attempts' logs a queue keeps",
 	}, keepQueueLogs)
 	register(s, operation{
@@ -54,7 +54,7 @@ func keepQueueLogs(ctx context.Context, c *call, in *queueInput[queueLogsRequest
 	q, by, err := c.queueChange(ctx, in.Name, in.Body.Reason)
 	out := view.QueueLogs{Queue: in.Name, Keep: in.Body.Keep, Changed: view.NewQueue(q).KeepLogs != in.Body.Keep}
 	if err == nil && !in.Body.DryRun {
-		out.Changed, err = c.store.KeepLogs(ctx, in.Name, in.Body.Keep, by)
+		out.Changed, err = c.ops.Set(ctx, func(st *store.Store) (bool, error) { return st.KeepLogs(ctx, in.Name, in.Body.Keep, by) })
 	}
 	return out, err
 }

@@ -184,6 +184,11 @@ func bodyProblem(err error) error {
 
 // problemFor converts a handler's error. An unexpected error is logged, and its text is withheld from the client.
 func (s *server) problemFor(ctx context.Context, op operation, err error) *problem {
+	if uneven, ok := errors.AsType[*ops.UnevenError](err); ok {
+		p := s.problemFor(ctx, op, uneven.Unwrap())
+		p.Detail += "; " + uneven.Nodes
+		return p
+	}
 	if partial, ok := errors.AsType[*ops.PartialError](err); ok {
 		p := s.problemFor(ctx, op, partial.Unwrap())
 		p.Applied, p.Detail = partial.Applied, partial.Done+" before this error: "+p.Detail

@@ -21,23 +21,23 @@ func (s *server) queueRoutes() {
 		ID: "getQueue", Method: http.MethodGet, Path: "/queues/{name}", Roles: readers, Scoped: true, Summary: "Get a queue", Nodes: allNodes,
 	}, getQueue)
 	register(s, operation{
-		ID: "pauseQueue", Method: http.MethodPost, Path: "/queues/{name}/pause", Roles: operators, Scoped: true,
+		ID: "pauseQueue", Method: http.MethodPost, Path: "/queues/{name}/pause", Roles: operators, Scoped: true, Nodes: allNodes,
 		Summary: "Pause a queue", Description: "Workers claim none of its jobs. Running jobs continue.",
 	}, pauseQueue(true))
 	register(s, operation{
-		ID: "resumeQueue", Method: http.MethodPost, Path: "/queues/{name}/resume", Roles: operators, Scoped: true,
+		ID: "resumeQueue", Method: http.MethodPost, Path: "/queues/{name}/resume", Roles: operators, Scoped: true, Nodes: allNodes,
 		Summary: "Resume a paused queue",
 	}, pauseQueue(false))
 	register(s, operation{
-		ID: "limitQueue", Method: http.MethodPost, Path: "/queues/{name}/limit", Roles: operators, Scoped: true,
+		ID: "limitQueue", Method: http.MethodPost, Path: "/queues/{name}/limit", Roles: operators, Scoped: true, Nodes: allNodes,
 		Summary: "Limit the number of running jobs in a queue",
 	}, limitQueue)
 	register(s, operation{
-		ID: "hideQueue", Method: http.MethodPost, Path: "/queues/{name}/hide", Roles: admins, Scoped: true,
+		ID: "hideQueue", Method: http.MethodPost, Path: "/queues/{name}/hide", Roles: admins, Scoped: true, Nodes: allNodes,
 		Summary: "Redact the args, results and errors of a queue's jobs",
 	}, hideQueue(true))
 	register(s, operation{
-		ID: "unhideQueue", Method: http.MethodPost, Path: "/queues/{name}/unhide", Roles: admins, Scoped: true,
+		ID: "unhideQueue", Method: http.MethodPost, Path: "/queues/{name}/unhide", Roles: admins, Scoped: true, Nodes: allNodes,
 		Summary: "Stop redacting a queue's jobs",
 	}, hideQueue(false))
 }
@@ -124,12 +124,8 @@ func pauseQueue(pause bool) func(context.Context, *call, *queueInput[param.Actio
 	return func(ctx context.Context, c *call, in *queueInput[param.Action]) (view.QueuePause, error) {
 		q, by, err := c.queueChange(ctx, in.Name, in.Body.Reason)
 		out := view.QueuePause{Queue: in.Name, Paused: pause, Changed: pause != (q.PausedAt != nil), Ready: q.Ready, Running: q.Running}
-		switch {
-		case err != nil, in.Body.DryRun:
-		case pause:
-			out.Changed, err = c.store.PauseQueue(ctx, in.Name, by)
-		default:
-			out.Changed, err = c.store.ResumeQueue(ctx, in.Name, by)
+		if err == nil && !in.Body.DryRun {
+			out.Changed, err = c.ops.SetPaused(ctx, in.Name, pause, by)
 		}
 		return out, err
 	}
@@ -137,14 +133,14 @@ func pauseQueue(pause bool) func(context.Context, *call, *queueInput[param.Actio
 
 type queueLimitRequest struct {
 	param.Action
-	MaxRunning int `json:"max_running" minimum:"0" maximum:"1000000" doc:"Across all workers. 0 removes the limit."`
+	MaxRunning int `json:"max_running" minimum:"0" maximum:"1000000" doc:"Across all workers, and per node in a cluster. 0 removes the limit."`
 }
 
 func limitQueue(ctx context.Context, c *call, in *queueInput[queueLimitRequest]) (view.QueueLimit, error) {
 	q, by, err := c.queueChange(ctx, in.Name, in.Body.Reason)
 	out := view.QueueLimit{Queue: in.Name, MaxRunning: in.Body.MaxRunning, Changed: q.MaxRunning != in.Body.MaxRunning}
 	if err == nil && !in.Body.DryRun {
-		out.Changed, err = c.store.LimitQueue(ctx, in.Name, in.Body.MaxRunning, by)
+		out.Changed, err = c.ops.Set(ctx, func(st *store.Store) (bool, error) { return st.LimitQueue(ctx, in.Name, in.Body.MaxRunning, by) })
 	}
 	return out, err
 }
@@ -154,7 +150,7 @@ func hideQueue(hide bool) func(context.Context, *call, *queueInput[param.Action]
 		q, by, err := c.queueChange(ctx, in.Name, in.Body.Reason)
 		out := view.QueueHide{Queue: in.Name, Hidden: hide, Changed: q.Hidden != hide}
 		if err == nil && !in.Body.DryRun {
-			out.Changed, err = c.store.SetHidden(ctx, in.Name, hide, by)
+			out.Changed, err = c.ops.Set(ctx, func(st *store.Store) (bool, error) { return st.SetHidden(ctx, in.Name, hide, by) })
 		}
 		return out, err
 	}

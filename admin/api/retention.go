@@ -15,11 +15,11 @@ import (
 
 func (s *server) retentionRoutes() {
 	register(s, operation{
-		ID: "getRetention", Method: http.MethodGet, Path: "/queues/{name}/retention", Roles: readers, Scoped: true,
+		ID: "getRetention", Method: http.MethodGet, Path: "/queues/{name}/retention", Roles: readers, Scoped: true, Nodes: allNodes,
 		Summary: "Get a queue's retention",
 	}, getRetention)
 	register(s, operation{ // not scoped: a purge lets finalizers in other queues run
-		ID: "setRetention", Method: http.MethodPost, Path: "/queues/{name}/retention", Roles: admins,
+		ID: "setRetention", Method: http.MethodPost, Path: "/queues/{name}/retention", Roles: admins, Nodes: allNodes,
 		Summary:     "Set a queue's retention",
 		Description: "Omitted settings are unchanged. Reapers permanently delete what has expired; a dry run counts those dead letters.",
 	}, setRetention)
@@ -29,7 +29,7 @@ func getRetention(ctx context.Context, c *call, in *param.QueuePath) (view.Reten
 	if err := c.checkQueuePath(in.Name); err != nil {
 		return view.Retention{}, err
 	}
-	r, err := c.store.Retention(ctx, in.Name)
+	r, err := c.ops.Retention(ctx, in.Name)
 	return view.NewRetention(in.Name, r, false), err
 }
 

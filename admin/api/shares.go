@@ -5,9 +5,11 @@ import (
 	"net/http"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/util/shell"
 	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/store"
 )
 
 func (s *server) shareRoutes() {
@@ -17,7 +19,7 @@ func (s *server) shareRoutes() {
 		Description: "Running and ready jobs by share, in any queue. A large backlog is counted only in part.",
 	}, listQueueShares)
 	register(s, operation{
-		ID: "setQueueFair", Method: http.MethodPost, Path: "/queues/{name}/fair", Roles: admins, Scoped: true,
+		ID: "setQueueFair", Method: http.MethodPost, Path: "/queues/{name}/fair", Roles: admins, Scoped: true, Nodes: allNodes,
 		Summary:     "Divide a queue's slots among trees or tenants",
 		Description: "It builds or drops an index, so it waits for older transactions, and the server's database role must own the tables.",
 	}, setQueueFair)
@@ -45,13 +47,14 @@ func setQueueFair(ctx context.Context, c *call, in *queueInput[queueFairRequest]
 	q, by, err := c.queueChange(ctx, in.Name, in.Body.Reason)
 	out := view.QueueFair{Queue: in.Name, Fair: in.Body.Fair, Changed: q.Fair != in.Body.Fair}
 	if err == nil && !in.Body.DryRun {
-		out.Changed, err = c.store.SetQueueFair(ctx, in.Name, out.Fair, by)
+		out.Changed, err = c.ops.Set(ctx, func(st *store.Store) (bool, error) { return st.SetQueueFair(ctx, in.Name, out.Fair, by) })
 	}
 	command := "coppice queue fair " + shell.Quote(in.Name)
 	if !out.Fair {
 		command += " --off"
 	}
 	switch {
+	case isType[*ops.UnevenError](err): // it names the nodes
 	case pgdb.IsPermissionDenied(err):
 		err = problemForbidden.errorf("the server's database role may not change indexes; with the role that runs the migrations, run: %s", command)
 	case err != nil && ctx.Err() != nil:

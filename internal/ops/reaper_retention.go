@@ -3,11 +3,14 @@ package ops
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/retention"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -53,12 +56,13 @@ func (s *Session) PlanReaperRetention(
 ) (p *Plan[[]view.ReaperRetention], shortened []string, err error) {
 	p = newPlan(s, []view.ReaperRetention{}, 0)
 	for _, r := range allRecords() {
-		current, err := retention.ReadPeriod(ctx, s.db(), r.name)
+		stored, err := Each(ctx, s, func(node *Session) (retention.Period, error) { return retention.ReadPeriod(ctx, node.db(), r.name) })
 		if err != nil {
 			return nil, nil, err
 		}
+		current := stored[0]
 		if keep, given := periods[r.name]; given {
-			if keep > 0 && (current.Keep == 0 || keep < current.Keep) {
+			if keep > 0 && slices.ContainsFunc(stored, func(was retention.Period) bool { return was.Keep == 0 || keep < was.Keep }) {
 				shortened = append(shortened, r.what+" after "+human.Duration(keep))
 			}
 			current = retention.Period{Keep: keep, Stored: true}
@@ -69,6 +73,11 @@ func (s *Session) PlanReaperRetention(
 		}
 		p.Result = append(p.Result, row)
 	}
-	p.change = func(ctx context.Context) error { return retention.Set(ctx, s.db(), periods, s.By) }
+	p.change = func(ctx context.Context) (err error) {
+		if len(periods) > 0 {
+			_, err = s.Set(ctx, func(st *store.Store) (bool, error) { return true, retention.Set(ctx, pgdb.Of(st), periods, s.By) })
+		}
+		return err
+	}
 	return p, shortened, nil
 }

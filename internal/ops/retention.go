@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"sync"
 	"time"
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/store/cluster"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
@@ -87,6 +89,50 @@ type RetentionPlan struct {
 
 // PlanRetention plans a change to the given settings of a queue. Errors: as [ParseRetention].
 func (s *Session) PlanRetention(ctx context.Context, queue string, v Values) (*RetentionPlan, error) {
+	if len(v) == 0 && !s.DryRun { // only shows the settings
+		r, err := s.Retention(ctx, queue)
+		p := newPlan(s, view.RetentionChange{Retention: view.NewRetention(queue, r, false)}, 0)
+		p.change = func(context.Context) error { return nil }
+		return &RetentionPlan{Plan: p, Settings: r}, err
+	}
+	_, err := s.Now(ctx) // all nodes count by it
+	if err != nil {
+		return nil, err
+	}
+	var mu sync.Mutex
+	all, first := &RetentionPlan{}, cluster.MaxNumber
+	all.Plan, err = planNodes(ctx, s, nil, addRetention, func(node *Session, _ []tree.ID) (*Plan[view.RetentionChange], error) {
+		p, err := node.planNodeRetention(ctx, queue, v)
+		if err != nil {
+			return nil, err
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		if node.Node.Number <= first {
+			all.Settings, first = p.Settings, node.Node.Number
+		}
+		all.PurgesDead, all.ShortensHistory = all.PurgesDead || p.PurgesDead, all.ShortensHistory || p.ShortensHistory
+		return p.Plan, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	all.change = func(ctx context.Context) error {
+		_, err := s.Set(ctx, func(st *store.Store) (bool, error) {
+			return true, (&Session{Store: st, By: s.By}).setRetention(ctx, queue, v, all.Settings)
+		})
+		return err
+	}
+	return all, nil
+}
+
+func addRetention(sum *view.RetentionChange, more view.RetentionChange) {
+	sum.Changed = sum.Changed || more.Changed
+	sum.Add(more.Expiry)
+}
+
+// planNodeRetention checks and counts the change for one node.
+func (s *Session) planNodeRetention(ctx context.Context, queue string, v Values) (*RetentionPlan, error) {
 	before, err := s.Store.Retention(ctx, queue)
 	if err != nil {
 		return nil, err
@@ -98,8 +144,7 @@ func (s *Session) PlanRetention(ctx context.Context, queue string, v Values) (*R
 	result := view.RetentionChange{Retention: view.NewRetention(queue, r, !reflect.DeepEqual(before, r)), DryRun: s.DryRun}
 	p := &RetentionPlan{Plan: newPlan(s, result, 0), Settings: r}
 	p.ShortensHistory = view.HistoryRetention(r.History) < view.HistoryRetention(before.History)
-	p.change = func(ctx context.Context) error { return s.setRetention(ctx, queue, v, r) }
-	if r.Dead == nil || len(v) == 0 && !s.DryRun {
+	if r.Dead == nil {
 		return p, nil
 	}
 	keep := max(*r.Dead, floorOf(r))

@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/engine/encryption"
 	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/store/payload"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/rekey"
@@ -80,8 +81,8 @@ A key that is not listed can be dropped, once no program encrypts with it. The c
 keys. It reads every job, including the history.`,
 		Example: "  coppice encryption status\n  coppice encryption status --json",
 		Args:    app.Operands(),
-		RunE: a.WithStore(func(cmd *cobra.Command, st *store.Store, _ []string) error {
-			uses, err := encryption.KeysInUse(cmd.Context(), st)
+		RunE: a.WithAll(func(cmd *cobra.Command, s *ops.Session, _ []string) error {
+			uses, err := s.KeysInUse(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -114,23 +115,23 @@ remain, because their key is missing or their jobs were busy: run it again.`,
 			if err := requireKeys(a, cmd); err != nil {
 				return err
 			}
-			st, err := a.Open(cmd.Context())
+			s, err := a.SessionOfAll(cmd)
 			if err != nil {
 				return err
 			}
-			return reencrypt(a, cmd, st)
+			return reencrypt(a, cmd, s)
 		},
 	}
 	a.AddChangeFlags(cmd)
 	return cmd
 }
 
-func reencrypt(a *app.App, cmd *cobra.Command, st *store.Store) error {
-	key, err := pgdb.Of(st).Cipher().WriteKey()
+func reencrypt(a *app.App, cmd *cobra.Command, s *ops.Session) error {
+	key, err := pgdb.Of(s.Store).Cipher().WriteKey()
 	if err != nil {
 		return err
 	}
-	uses, err := encryption.KeysInUse(cmd.Context(), st)
+	uses, err := s.KeysInUse(cmd.Context())
 	if err != nil {
 		return err
 	}
@@ -140,7 +141,7 @@ func reencrypt(a *app.App, cmd *cobra.Command, st *store.Store) error {
 		if err := a.Confirm(cmd, change); err != nil {
 			return err
 		}
-		if got, err = encryption.Reencrypt(cmd.Context(), st, a.Flags.By); err != nil {
+		if got, err = s.Reencrypt(cmd.Context()); err != nil {
 			return fmt.Errorf("after %s: %w", human.Plural(got.Rewritten, "payload"), err)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/store/impact"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
@@ -83,8 +84,8 @@ func impactList(a *app.App) *cobra.Command {
 Jobs of any other origin are degraded.`,
 		Example: "  coppice impact list\n  coppice impact list --json",
 		Args:    app.Operands(),
-		RunE: a.WithStore(func(cmd *cobra.Command, st *store.Store, _ []string) error {
-			impacts, err := st.Impacts(cmd.Context())
+		RunE: a.WithAll(func(cmd *cobra.Command, s *ops.Session, _ []string) error {
+			impacts, err := s.Impacts(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -121,15 +122,15 @@ A program that maps the origin at startup (Store.SetImpacts) sets it back when i
 			if err := cmp.Or(impact.CheckOrigin(args[0]), err); err != nil {
 				return app.Usage(cmd, "%v", err)
 			}
-			st, err := a.Open(cmd.Context())
+			s, err := a.SessionOfAll(cmd)
 			if err != nil {
 				return err
 			}
-			before, err := st.Impacts(cmd.Context())
+			before, err := s.Impacts(cmd.Context())
 			if err != nil {
 				return err
 			}
-			if err := st.SetImpacts(cmd.Context(), map[string]tree.Impact{args[0]: to}, a.Flags.By); err != nil {
+			if err := s.SetImpact(cmd.Context(), args[0], to, a.Flags.By); err != nil {
 				return err
 			}
 			was := before[args[0]]
@@ -152,11 +153,13 @@ func impactDelete(a *app.App) *cobra.Command {
 			if err := impact.CheckOrigin(args[0]); err != nil {
 				return app.Usage(cmd, "%v", err)
 			}
-			st, err := a.Open(cmd.Context())
+			s, err := a.SessionOfAll(cmd)
 			if err != nil {
 				return err
 			}
-			changed, err := st.DeleteImpact(cmd.Context(), args[0], a.Flags.By)
+			changed, err := s.Set(cmd.Context(), func(st *store.Store) (bool, error) {
+				return st.DeleteImpact(cmd.Context(), args[0], a.Flags.By)
+			})
 			if err != nil {
 				return err
 			}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/store/lookup"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/util/shell"
@@ -46,10 +47,13 @@ Columns:
   PARKED   ready jobs waiting for capacity, counted up to 1,000`,
 		Example: "  coppice limit list\n  coppice limit list --json",
 		Args:    app.Operands(),
-		RunE: a.WithStore(func(cmd *cobra.Command, st *store.Store, _ []string) error {
-			rows, err := st.Limits(cmd.Context(), after, limit)
+		RunE: a.WithAll(func(cmd *cobra.Command, s *ops.Session, _ []string) error {
+			rows, err := s.Limits(cmd.Context(), after, limit)
 			if err != nil {
 				return err
+			}
+			if len(rows) > 0 {
+				defer hintPerNode(a, cmd, s)
 			}
 			defer app.HintNextPage(a, rows, limit, func(last store.LimitRow) string { return "--after " + shell.Quote(last.Key) })
 			return app.WriteList(a, rows, "limits", view.NewLimit, writeLimits)
@@ -97,21 +101,22 @@ over the limit wait without using an attempt and do not block other jobs.`,
 				return app.Usage(cmd, "%v", err)
 			}
 			l = l.WithDefaults()
-			st, err := a.Open(cmd.Context())
+			s, err := a.SessionOfAll(cmd)
 			if err != nil {
 				return err
 			}
-			app.Names{lookup.Limit: args}.WarnUnknown(cmd, st, false)
-			if err := confirmLimit(a, cmd, st, args[0]); err != nil {
+			app.Names{lookup.Limit: args}.WarnUnknown(cmd, s.Store, false)
+			if err := confirmLimit(a, cmd, s, args[0]); err != nil {
 				return err
 			}
-			previous, err := st.LimitOf(cmd.Context(), args[0])
+			previous, err := s.LimitOf(cmd.Context(), args[0])
 			if err != nil {
 				return err
 			}
-			if err := st.SetLimit(cmd.Context(), args[0], l, a.Flags.By); err != nil {
+			if err := s.SetLimit(cmd.Context(), args[0], l, a.Flags.By); err != nil {
 				return err
 			}
+			defer hintPerNode(a, cmd, s)
 			before := app.TextIf(previous != store.Limit{}, " (was "+describeLimit(previous)+")")
 			result := view.NewLimitSettings(args[0], l)
 			return a.WriteResult(result, "key %s: %s%s", human.OneLine(args[0], 60), describeLimit(l), before)
@@ -143,13 +148,15 @@ func limitDelete(a *app.App) *cobra.Command {
 		Long:    `Remove the limit for a key, so that the jobs waiting for it can start immediately.`,
 		Example: "  coppice limit delete api.example.com\n  coppice limit delete api.example.com --yes",
 		Args:    app.Operands("KEY"),
-		RunE: a.WithStore(func(cmd *cobra.Command, st *store.Store, args []string) error {
-			app.Names{lookup.Limit: args}.WarnUnknown(cmd, st, false)
+		RunE: a.WithAll(func(cmd *cobra.Command, s *ops.Session, args []string) error {
+			app.Names{lookup.Limit: args}.WarnUnknown(cmd, s.Store, false)
 			change := fmt.Sprintf("This removes the limit for key %s in all queues.", human.OneLine(args[0], 60))
 			if err := a.Confirm(cmd, change); err != nil {
 				return err
 			}
-			changed, err := st.DeleteLimit(cmd.Context(), args[0], a.Flags.By)
+			changed, err := s.Set(cmd.Context(), func(st *store.Store) (bool, error) {
+				return st.DeleteLimit(cmd.Context(), args[0], a.Flags.By)
+			})
 			if err != nil {
 				return err
 			}
@@ -166,8 +173,8 @@ func limitDelete(a *app.App) *cobra.Command {
 }
 
 // confirmLimit prints how many jobs a limit affects, and prompts as confirmQueue does.
-func confirmLimit(a *app.App, cmd *cobra.Command, st *store.Store, key string) error {
-	running, parked, err := st.LimitUse(cmd.Context(), key)
+func confirmLimit(a *app.App, cmd *cobra.Command, s *ops.Session, key string) error {
+	running, parked, err := s.LimitUse(cmd.Context(), key)
 	if err != nil {
 		return err
 	}

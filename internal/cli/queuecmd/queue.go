@@ -9,7 +9,9 @@ import (
 
 	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/ops"
+	"github.com/coppicehq/coppice/internal/store/cluster"
 	"github.com/coppicehq/coppice/internal/store/lookup"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
 )
@@ -38,8 +40,8 @@ A queue exists as soon as a job or a worker names it. A tree can span several qu
 
 // confirmQueue prints and returns the job counts of a queue that is about to be changed. It prompts only on a terminal,
 // because the change can be undone.
-func confirmQueue(a *app.App, cmd *cobra.Command, st *store.Store, name string) (ready, running int64, err error) {
-	q, err := lookUpQueue(a, cmd, st, name)
+func confirmQueue(a *app.App, cmd *cobra.Command, s *ops.Session, name string) (ready, running int64, err error) {
+	q, err := lookUpQueue(a, cmd, s, name)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -48,10 +50,16 @@ func confirmQueue(a *app.App, cmd *cobra.Command, st *store.Store, name string) 
 	return q.Ready, q.Running, a.ConfirmReversible(cmd, change)
 }
 
+// hintPerNode says what a limit means in a cluster.
+func hintPerNode(a *app.App, cmd *cobra.Command, s *ops.Session) {
+	if nodes, _ := cluster.Nodes(cmd.Context(), pgdb.Of(s.Store)); len(nodes) > 1 { // a hint must not fail the command
+		a.Hint("limits apply per node, so the %d nodes together allow %[1]d times as much", len(nodes))
+	}
+}
+
 // lookUpQueue reads a queue, and warns if it is unknown. That is not an error, because a queue can be configured before
 // its first job, but the name may be mistyped.
-func lookUpQueue(a *app.App, cmd *cobra.Command, st *store.Store, name string) (store.QueueRow, error) {
-	s := &ops.Session{Store: st}
+func lookUpQueue(a *app.App, cmd *cobra.Command, s *ops.Session, name string) (store.QueueRow, error) {
 	queues, err := s.Queues(cmd.Context(), store.QueueFilter{Name: name})
 	if err != nil {
 		return store.QueueRow{}, err

@@ -29,8 +29,8 @@ recorded in the audit log.`,
 		Example: `  coppice queue fair imports
   coppice queue fair imports --off`,
 		Args: app.Operands("QUEUE"),
-		RunE: a.WithStore(func(cmd *cobra.Command, st *store.Store, args []string) error {
-			q, err := lookUpQueue(a, cmd, st, args[0])
+		RunE: a.WithAll(func(cmd *cobra.Command, s *ops.Session, args []string) error {
+			q, err := lookUpQueue(a, cmd, s, args[0])
 			if err != nil {
 				return err
 			}
@@ -44,7 +44,9 @@ recorded in the audit log.`,
 					return err
 				}
 			}
-			changed, err := st.SetQueueFair(cmd.Context(), args[0], !off, a.Flags.By)
+			changed, err := s.Set(cmd.Context(), func(st *store.Store) (bool, error) {
+				return st.SetQueueFair(cmd.Context(), args[0], !off, a.Flags.By)
+			})
 			if err != nil {
 				return err
 			}
@@ -84,7 +86,7 @@ Columns:
 				return a.WriteJSON(view.NewQueueShares(args[0], q))
 			case len(q.Shares) == 0:
 				a.Hint("no running or ready jobs found in queue %s", human.OneLine(args[0], 60))
-				_, err = lookUpQueue(a, cmd, s.Store, args[0])
+				_, err = lookUpQueue(a, cmd, s, args[0])
 				return err
 			}
 			return writeShares(a, args[0], q)

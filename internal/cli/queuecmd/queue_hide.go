@@ -4,6 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
@@ -33,11 +34,13 @@ The action is recorded in the audit log.`,
 		done, already = "is no longer hidden", "was not hidden"
 	}
 	a.AddAuditFlags(cmd)
-	cmd.RunE = a.WithStore(func(cmd *cobra.Command, st *store.Store, args []string) error {
-		if _, err := lookUpQueue(a, cmd, st, args[0]); err != nil {
+	cmd.RunE = a.WithAll(func(cmd *cobra.Command, s *ops.Session, args []string) error {
+		if _, err := lookUpQueue(a, cmd, s, args[0]); err != nil {
 			return err
 		}
-		changed, err := st.SetHidden(cmd.Context(), args[0], hide, a.Flags.By)
+		changed, err := s.Set(cmd.Context(), func(st *store.Store) (bool, error) {
+			return st.SetHidden(cmd.Context(), args[0], hide, a.Flags.By)
+		})
 		if err != nil {
 			return err
 		}

@@ -28,20 +28,23 @@ Running jobs continue. Workers do not prefetch from a limited queue.`,
 			if maxRunning > store.MaxLimitRunning {
 				return app.Usage(cmd, "--max must be at most %d", store.MaxLimitRunning)
 			}
-			st, err := a.Open(cmd.Context())
+			s, err := a.SessionOfAll(cmd)
 			if err != nil {
 				return err
 			}
-			if _, _, err := confirmQueue(a, cmd, st, args[0]); err != nil {
+			if _, _, err := confirmQueue(a, cmd, s, args[0]); err != nil {
 				return err
 			}
-			changed, err := st.LimitQueue(cmd.Context(), args[0], maxRunning, a.Flags.By)
+			changed, err := s.Set(cmd.Context(), func(st *store.Store) (bool, error) {
+				return st.LimitQueue(cmd.Context(), args[0], maxRunning, a.Flags.By)
+			})
 			if err != nil {
 				return err
 			}
 			text := "any number of jobs"
 			if maxRunning > 0 {
 				text = human.Plural(maxRunning, "job") + " at a time"
+				defer hintPerNode(a, cmd, s)
 			}
 			if !changed {
 				text += " (unchanged)"

@@ -5,6 +5,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
@@ -32,15 +33,17 @@ A change does not affect the logs that are already stored, and is recorded in th
 			}
 			return app.Operands("QUEUE", "SETTING")(cmd, args)
 		},
-		RunE: a.WithStore(func(cmd *cobra.Command, st *store.Store, args []string) error {
-			q, err := lookUpQueue(a, cmd, st, args[0])
+		RunE: a.WithAll(func(cmd *cobra.Command, s *ops.Session, args []string) error {
+			q, err := lookUpQueue(a, cmd, s, args[0])
 			out := view.QueueLogs{Queue: args[0], Keep: view.NewQueue(q).KeepLogs}
 			if err == nil && keep == store.LogsNone {
 				err = a.ConfirmReversible(cmd, "stop storing the logs of queue "+human.OneLine(args[0], 60)+", also those of failures.")
 			}
 			if err == nil && keep != "" {
 				out.Keep = keep
-				out.Changed, err = st.KeepLogs(cmd.Context(), args[0], keep, a.Flags.By)
+				out.Changed, err = s.Set(cmd.Context(), func(st *store.Store) (bool, error) {
+					return st.KeepLogs(cmd.Context(), args[0], keep, a.Flags.By)
+				})
 			}
 			if err != nil {
 				return err

@@ -1,14 +1,12 @@
 package queuecmd
 
 import (
-	"context"
-
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
-	"github.com/coppicehq/coppice/store"
 )
 
 func queuePause(a *app.App) *cobra.Command {
@@ -20,7 +18,7 @@ func queuePause(a *app.App) *cobra.Command {
 Running jobs finish, and inserts continue. Jobs that were claimed but not started return to the
 queue without using an attempt. The action is recorded in the audit log.`,
 		Example: `  coppice queue pause mail --why "the mail server is down"`,
-	}, (*store.Store).PauseQueue)
+	})
 }
 
 func queueResume(a *app.App) *cobra.Command {
@@ -29,20 +27,18 @@ func queueResume(a *app.App) *cobra.Command {
 		Short:   "Resume a paused queue",
 		Long:    `Resume a paused queue, so that workers claim its jobs again immediately.`,
 		Example: `  coppice queue resume mail`,
-	}, (*store.Store).ResumeQueue)
+	})
 }
 
 // queuePauseCommand adds the flags and the run function to "queue pause" or "queue resume".
-func queuePauseCommand(a *app.App, pause bool, cmd *cobra.Command,
-	change func(*store.Store, context.Context, string, store.By) (bool, error),
-) *cobra.Command {
+func queuePauseCommand(a *app.App, pause bool, cmd *cobra.Command) *cobra.Command {
 	cmd.Args = app.Operands("QUEUE")
-	cmd.RunE = a.WithStore(func(cmd *cobra.Command, st *store.Store, args []string) (err error) {
+	cmd.RunE = a.WithAll(func(cmd *cobra.Command, s *ops.Session, args []string) (err error) {
 		result := view.QueuePause{Queue: args[0], Paused: pause}
-		if result.Ready, result.Running, err = confirmQueue(a, cmd, st, args[0]); err != nil {
+		if result.Ready, result.Running, err = confirmQueue(a, cmd, s, args[0]); err != nil {
 			return err
 		}
-		if result.Changed, err = change(st, cmd.Context(), args[0], a.Flags.By); err != nil {
+		if result.Changed, err = s.SetPaused(cmd.Context(), args[0], pause, a.Flags.By); err != nil {
 			return err
 		}
 		done, already := "resumed", "was not paused"

@@ -103,11 +103,11 @@ func retentionValues(cmd *cobra.Command, settings app.Fields) (ops.Values, error
 
 // runRetention stores the settings, if there are any, and prints all. It prompts if reapers would then delete existing rows.
 func runRetention(a *app.App, cmd *cobra.Command, name string, values ops.Values) error {
-	s, err := a.Session(cmd)
+	s, err := a.SessionOfAll(cmd)
 	if err != nil {
 		return err
 	}
-	queue, err := lookUpQueue(a, cmd, s.Store, name)
+	queue, err := lookUpQueue(a, cmd, s, name)
 	if err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ dead letters, see "coppice queue retention".`,
 			if err != nil {
 				return app.AsUsage(cmd, err)
 			}
-			s, err := a.Session(cmd)
+			s, err := a.SessionOfAll(cmd)
 			if err != nil {
 				return err
 			}
