@@ -76,6 +76,14 @@ chaos: ## inject faults into workers, the network and the server: under five min
 test-cluster: ## fail over a Patroni cluster under load, in network namespaces: four minutes; needs root, patroni and etcd
 	COPPICE_CLUSTER=1 go test -count 1 -v -vet=off -timeout 15m -run TestWorkContinuesOnAPatroniCluster ./internal/tests/chaos
 
+test-citus: ## run the cluster tests on real Citus; COPPICE_CITUS_BIN names the folder of its PostgreSQL programs
+ifdef COPPICE_CITUS_BIN
+	go test -count 1 -v -vet=off -timeout 30m -p 1 -parallel 2 -run '^TestCluster' \
+		$$(git grep --untracked -l testutil/testcluster -- '*_test.go' ':!$(WEB)' | sed 's|^|./|; s|/[^/]*$$||' | sort -u)
+else
+	@echo "SKIPPED: COPPICE_CITUS_BIN is not set, so Citus itself is not tested; make test-full runs these tests on plain servers"
+endif
+
 soak: $(WEB_PACKAGES) ## run the largest tests (a million jobs, ten million dead letters, a 30-minute outage) and repeat the races: hours
 	COPPICE_MODEL_STEPS=1000000 go test -count 1 -timeout 90m -run 'TestStoreMatchesModel' ./internal/tests/integration
 	COPPICE_SCENARIOS=5000 go test -count 1 -timeout 90m ./internal/tests/product
@@ -109,6 +117,9 @@ bench-page: ## write the results of make bench into bench/RESULTS.md, docs/perfo
 
 bench-console: ## time the console's pages at ROWS (ten million), and drains beside 50 consoles: 20 minutes and 15 GB of disk
 	COPPICE_CONSOLE_ROWS=$(or $(ROWS),10000000) go test -count 1 -v -timeout 90m ./internal/tests/consolebench
+
+bench-citus: ## measure the CPU time per job with one, two and three nodes: a minute; needs COPPICE_CITUS_BIN and Linux
+	go test -v -run '^$$' -bench CPUPerJob -benchtime 15x ./internal/tests/citus
 
 bench-go: ## run the Go benchmarks of single functions, with allocations
 	go test -run '^$$' -bench . -benchmem -timeout 30m -p 1 ./...
@@ -199,4 +210,4 @@ $(GOLANGCI):
 	mv $(TOOLS)/install/golangci-lint $@
 	rmdir $(TOOLS)/install
 
-.PHONY: help test test-full test-conformance test-versions test-pgbouncer test-cluster cover chaos soak fuzz model bench bench-short bench-clients bench-costs bench-page bench-console bench-go readme-check test-memory deploy-check console console-lint console-test clients-lint clients-test generate release vulncheck build fmt vet lint clean
+.PHONY: help test test-full test-conformance test-versions test-pgbouncer test-cluster test-citus bench-citus cover chaos soak fuzz model bench bench-short bench-clients bench-costs bench-page bench-console bench-go readme-check test-memory deploy-check console console-lint console-test clients-lint clients-test generate release vulncheck build fmt vet lint clean

@@ -95,7 +95,8 @@ func (s *Server) Start() {
 	}
 	options := fmt.Sprintf("-p %d -k %s -c listen_addresses= -c fsync=off -c max_connections=200 -c max_wal_size=1GB", s.Port, s.Host)
 	if IsCitus() {
-		options += " -c shared_preload_libraries=citus -c wal_level=logical -c citus.shard_count=12 -c citus.local_hostname=" + s.Host
+		options += " -c shared_preload_libraries=citus -c wal_level=logical -c citus.recover_2pc_interval=5s" +
+			" -c citus.shard_count=12 -c citus.local_hostname=" + s.Host
 	}
 	s.cluster.run("pg_ctl", "start", "-D", s.Data, "-l", s.Data+".log", "-o", options)
 	s.running = true

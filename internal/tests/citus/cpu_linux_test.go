@@ -1,0 +1,102 @@
+package citus_test
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/engine/service"
+	"github.com/coppicehq/coppice/internal/testutil/testcluster"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// cpuTime returns what the processes of servers have used, including those that have ended. Linux counts in steps of 10 ms.
+func cpuTime(b *testing.B, servers ...*testcluster.Server) (used time.Duration) {
+	b.Helper()
+	processes, err := filepath.Glob("/proc/[0-9]*/stat")
+	require.NoError(b, err)
+	for _, s := range servers {
+		file, err := os.ReadFile(filepath.Join(s.Data, "postmaster.pid"))
+		require.NoError(b, err)
+		postmaster, _, _ := strings.Cut(string(file), "\n")
+		for _, path := range processes {
+			stat, _ := os.ReadFile(path) // the process may have ended
+			const pid, parent, firstTime, afterTimes = 0, 3, 13, 17
+			if fields := strings.Fields(string(stat)); len(fields) > afterTimes && (fields[pid] == postmaster || fields[parent] == postmaster) {
+				for _, field := range fields[firstTime:afterTimes] {
+					steps, err := strconv.Atoi(field)
+					require.NoError(b, err)
+					used += time.Duration(steps) * 10 * time.Millisecond
+				}
+			}
+		}
+	}
+	return used
+}
+
+// BenchmarkCPUPerJob measures the servers from the direct insert of a no-op job to its completion. Each node gets the same load
+// in every cluster: 2,500 jobs a second in inserts of 100. The clusters take turns of a second, so that noise affects all alike.
+func BenchmarkCPUPerJob(b *testing.B) {
+	testcluster.NeedCitus(b)
+	const perInsert, insertsPerSecond = 100, 25
+	var pending sync.WaitGroup
+	handlers := engine.NewRegistry()
+	engine.MustWork(handlers, func(context.Context, *engine.Job[tick]) (engine.None, error) {
+		pending.Done()
+		return engine.None{}, nil
+	})
+	produce := func(client *engine.Client, tenant string) {
+		pace := time.NewTicker(time.Second / insertsPerSecond)
+		defer pace.Stop()
+		for range insertsPerSecond {
+			jobs := make([]*tree.Node, perInsert)
+			for i := range jobs {
+				jobs[i] = tree.New(tick{})
+			}
+			pending.Add(perInsert)
+			if _, err := client.ForTenant(tenant).InsertMany(b.Context(), jobs...); !assert.NoError(b, err) {
+				pending.Add(-perInsert)
+			}
+			<-pace.C
+		}
+	}
+	var clusters [3]*testcluster.Cluster
+	var clients [3]*engine.Client
+	turn := func(i int) {
+		for node := range clusters[i].Nodes {
+			tenant := clusters[i].TenantOn(node + 1)
+			pending.Go(func() { produce(clients[i], tenant) })
+		}
+		pending.Wait()
+	}
+	for i := range clusters {
+		clusters[i] = testcluster.New(b, i+1)
+		queues := map[string]engine.QueueConfig{tree.DefaultQueue: {MaxRunning: 100 * (i + 1)}}
+		clients[i] = runService(b, service.Config{Pool: clusters[i].Pool, Handlers: handlers, Worker: engine.WorkerConfig{Queues: queues}})
+		turn(i) // opens connections and prepares statements
+	}
+	var coordinator, nodes [3]time.Duration
+	for i, c := range clusters {
+		coordinator[i], nodes[i] = cpuTime(b, c.Server), cpuTime(b, c.Nodes...)
+	}
+	for b.Loop() {
+		for i := range clusters {
+			turn(i)
+		}
+	}
+	for i, c := range clusters {
+		jobs := float64(b.N * len(c.Nodes) * perInsert * insertsPerSecond)
+		b.ReportMetric(float64((cpuTime(b, c.Server)-coordinator[i]).Microseconds())/jobs, fmt.Sprintf("coordinator-µs/job-of-%d", i+1))
+		b.ReportMetric(float64((cpuTime(b, c.Nodes...)-nodes[i]).Microseconds())/jobs, fmt.Sprintf("node-µs/job-of-%d", i+1))
+	}
+}
