@@ -11,7 +11,7 @@ import (
 
 func (s *server) reaperRoutes() {
 	register(s, operation{
-		ID: "runReaper", Method: http.MethodPost, Path: "/reaper/run", Roles: admins,
+		ID: "runReaper", Method: http.MethodPost, Path: "/reaper/run", Nodes: allNodes, Roles: admins,
 		Summary: "Run all reaper passes once",
 		Description: "Rescues jobs, enforces deadlines, advances bulk operations, and permanently deletes expired dead letters and " +
 			"finished jobs. It deletes errors, audit rows and idle queues only if their retention has been set.",
@@ -24,7 +24,7 @@ type runReaperRequest struct {
 }
 
 func runReaper(ctx context.Context, c *call, in *struct{ Body runReaperRequest }) (view.ReaperRun, error) {
-	expired, err := c.store.DueDead(ctx)
+	expired, err := c.ops.DueDead(ctx)
 	out := view.NewReaperRun(expired, in.Body.DryRun)
 	if err != nil || out.DryRun {
 		return out, err

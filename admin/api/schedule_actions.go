@@ -14,25 +14,25 @@ import (
 
 func (s *server) scheduleActionRoutes() {
 	register(s, operation{
-		ID: "pauseSchedule", Method: http.MethodPost, Path: "/schedules/{name}/pause", Roles: operators, Scoped: true,
+		ID: "pauseSchedule", Method: http.MethodPost, Path: "/schedules/{name}/pause", Nodes: homeNode, Roles: operators, Scoped: true,
 		Summary: "Pause a schedule", Description: "The reason is its note. Runs in progress continue, and a backfill waits.",
 	}, pauseSchedule)
 	register(s, operation{
-		ID: "resumeSchedule", Method: http.MethodPost, Path: "/schedules/{name}/resume", Roles: operators, Scoped: true,
+		ID: "resumeSchedule", Method: http.MethodPost, Path: "/schedules/{name}/resume", Nodes: homeNode, Roles: operators, Scoped: true,
 		Summary: "Resume a schedule", Description: "The ticks of the pause are recorded as skipped.",
 	}, resumeSchedule)
 	register(s, operation{
-		ID: "triggerSchedule", Method: http.MethodPost, Path: "/schedules/{name}/trigger", Roles: operators, Scoped: true,
+		ID: "triggerSchedule", Method: http.MethodPost, Path: "/schedules/{name}/trigger", Nodes: homeNode, Roles: operators, Scoped: true,
 		Summary:     "Run a schedule now",
 		Description: "The run may be skipped or queued. It is only requested if a program declares the schedule, until that starts it.",
 	}, triggerSchedule)
 	register(s, operation{
-		ID: "backfillSchedule", Method: http.MethodPost, Path: "/schedules/{name}/backfill", Roles: operators, Scoped: true,
+		ID: "backfillSchedule", Method: http.MethodPost, Path: "/schedules/{name}/backfill", Nodes: homeNode, Roles: operators, Scoped: true,
 		Summary:     "Run a schedule's past ticks",
 		Description: "Schedulers run them, oldest first, and the schedule has the progress. Times without an offset are in its zone.",
 	}, backfillSchedule)
 	register(s, operation{
-		ID: "cancelBackfill", Method: http.MethodPost, Path: "/schedules/{name}/backfill/cancel", Roles: operators, Scoped: true,
+		ID: "cancelBackfill", Method: http.MethodPost, Path: "/schedules/{name}/backfill/cancel", Nodes: homeNode, Roles: operators, Scoped: true,
 		Summary: "End a schedule's backfill", Description: "Runs that it has started continue.",
 	}, cancelBackfill)
 }

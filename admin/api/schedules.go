@@ -20,11 +20,11 @@ import (
 
 func (s *server) scheduleRoutes() {
 	register(s, operation{
-		ID: "listSchedules", Method: http.MethodGet, Path: "/schedules", Roles: readers, Scoped: true,
+		ID: "listSchedules", Method: http.MethodGet, Path: "/schedules", Nodes: homeNode, Roles: readers, Scoped: true,
 		Summary: "List schedules", Description: "They are ordered by name, and lack their job.",
 	}, listSchedules)
 	register(s, operation{
-		ID: "getSchedule", Method: http.MethodGet, Path: "/schedules/{name}", Roles: readers, Scoped: true,
+		ID: "getSchedule", Method: http.MethodGet, Path: "/schedules/{name}", Nodes: homeNode, Roles: readers, Scoped: true,
 		Summary: "Get a schedule, with its recent runs and skipped ticks",
 	}, getSchedule)
 	register(s, operation{
@@ -32,16 +32,16 @@ func (s *server) scheduleRoutes() {
 		Summary: "Check a cron expression, and list its next ticks",
 	}, previewTicks)
 	register(s, operation{
-		ID: "createSchedule", Method: http.MethodPost, Path: "/schedules", Roles: admins, Scoped: true, HasArgs: true,
+		ID: "createSchedule", Method: http.MethodPost, Path: "/schedules", Nodes: homeNode, Roles: admins, Scoped: true, HasArgs: true,
 		Summary:     "Create a schedule",
 		Description: "The server does not run ticks; a scheduler does. Times without an offset are in the schedule's zone.",
 	}, createSchedule)
 	register(s, operation{
-		ID: "updateSchedule", Method: http.MethodPost, Path: "/schedules/{name}", Roles: admins, Scoped: true, HasArgs: true,
+		ID: "updateSchedule", Method: http.MethodPost, Path: "/schedules/{name}", Nodes: homeNode, Roles: admins, Scoped: true, HasArgs: true,
 		Summary: "Change a schedule", Description: "Omitted settings are kept. A schedule that is declared in code cannot be changed.",
 	}, updateSchedule)
 	register(s, operation{
-		ID: "deleteSchedule", Method: http.MethodPost, Path: "/schedules/{name}/delete", Roles: admins, Scoped: true,
+		ID: "deleteSchedule", Method: http.MethodPost, Path: "/schedules/{name}/delete", Nodes: homeNode, Roles: admins, Scoped: true,
 		Summary: "Delete a schedule and the record of its runs", Description: "Jobs that it inserted are unaffected.",
 	}, deleteSchedule)
 	s.scheduleActionRoutes()

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/gauges"
@@ -28,9 +27,6 @@ type databaseGauges struct {
 	scheduleLag, scheduleFailing, ticks               *observed
 	rows, size, vacuumAge, xidAge                     *observed
 	snapshotAge, snapshotLag                          *observed
-
-	mu    sync.Mutex        // protects following field
-	named map[string]string // the queues that had their own labels in the latest collection
 }
 
 func observeDatabase(t *Telemetry) {
@@ -39,7 +35,7 @@ func observeDatabase(t *Telemetry) {
 		t: t,
 
 		up: m.gauge("coppice.database.up", "",
-			"1 if a part of the gauges could be read. Otherwise its gauges are absent.", math.Min, "part"),
+			"1 if a part of the gauges could be read. Otherwise its gauges are absent.", math.Min, "part", "node"),
 		readTime: m.gauge("coppice.database.read.duration", "s", "How long this collection waited for a part.", math.Max, "part"),
 		capped:   m.gauge("coppice.count.capped", "", "1 if a count stopped at its limit, and may be too low.", math.Max, "count"),
 		health:   m.gauge("coppice.health.status", "", "0 if healthy, 1 if degraded, 2 if unhealthy.", math.Max),
@@ -90,57 +86,73 @@ func observeDatabase(t *Telemetry) {
 
 // read gets a part and reports whether that succeeded. The gauges of a part that failed are left out, since neither zeros
 // nor old values would be true.
-func read[T any](ctx context.Context, g *databaseGauges, ps points, s *source[T]) (T, error) {
+func read[T any](ctx context.Context, g *databaseGauges, ps points, node string, s *source[T]) (T, error) {
 	began := time.Now()
 	value, err := s.get(ctx)
-	ps.add(g.up, flag(err == nil), s.name)
+	ps.add(g.up, flag(err == nil), s.name, node)
 	ps.add(g.readTime, time.Since(began).Seconds(), s.name)
 	return value, err
 }
 
-// collect reads the parts one after another, on one connection at a time, beginning with those that are least likely to block.
+// collect combines the gauges of the nodes that can be read.
 func (g *databaseGauges) collect(ctx context.Context, ps points) {
 	ctx, cancel := context.WithTimeout(ctx, g.t.config.Timeout)
 	defer cancel()
-	from := g.t.readings
-	if s, err := read(ctx, g, ps, from.snapshot); err == nil {
+	for _, node := range eachNode(ctx, g.t, func(from *readings) points { return g.collectNode(ctx, from) }) {
+		for p, value := range node {
+			switch p.metric {
+			case g.workers, g.circuits, g.reaperFailures: // a process counts on each node
+				ps[p] = max(ps[p], value)
+			default:
+				ps.add(p.metric, value, p.labels[:]...)
+			}
+		}
+	}
+}
+
+// collectNode reads the parts one after another, on one connection at a time, beginning with those that are least likely to block.
+func (g *databaseGauges) collectNode(ctx context.Context, from *readings) points {
+	ps := points{}
+	if s, err := read(ctx, g, ps, from.node, from.snapshot); err == nil {
 		ps.add(g.snapshotAge, s.Age.Seconds())
 		ps.add(g.snapshotLag, float64(s.Transactions))
 	}
-	upkeep, upkeepErr := read(ctx, g, ps, from.upkeep)
+	upkeep, upkeepErr := read(ctx, g, ps, from.node, from.upkeep)
 	if upkeepErr == nil {
 		g.addUpkeep(ps, upkeep)
 		g.t.events.expect(upkeep.Served)
 	}
-	if bulks, err := read(ctx, g, ps, from.bulks); err == nil {
+	if bulks, err := read(ctx, g, ps, from.node, from.bulks); err == nil {
 		for _, b := range bulks {
 			ps.add(g.bulks, float64(b.N), b.Kind, b.State)
 			ps.add(g.bulkRemaining, float64(b.Remaining), b.Kind, b.State)
 		}
 	}
-	schedules, schedulesErr := read(ctx, g, ps, from.schedules)
+	schedules, schedulesErr := read(ctx, g, ps, from.node, from.schedules)
 	if schedulesErr == nil {
 		g.addSchedules(ps, schedules)
 	}
-	queues, queuesErr := read(ctx, g, ps, from.queues)
-	labels := g.labelerFor(queues)
+	queues, queuesErr := read(ctx, g, ps, from.node, from.queues)
+	labels := g.labelerFor(from, queues)
 	if queuesErr == nil {
 		g.addQueues(ps, labels, queues)
 	}
-	ps.add(g.health, float64(g.t.assess(queues, schedules, upkeep, cmp.Or(queuesErr, schedulesErr, upkeepErr)).Status.rank()))
-	if dead, err := read(ctx, g, ps, from.dead); err == nil {
+	health := g.t.assess(evidence{from.node, queues, schedules, upkeep, cmp.Or(queuesErr, schedulesErr, upkeepErr)})
+	ps.add(g.health, float64(health.Status.rank()))
+	if dead, err := read(ctx, g, ps, from.node, from.dead); err == nil {
 		g.addDead(ps, labels, dead)
 	}
-	if orphans, err := read(ctx, g, ps, from.orphans); err == nil {
+	if orphans, err := read(ctx, g, ps, from.node, from.orphans); err == nil {
 		ps.add(g.orphans, float64(orphans.N))
 		ps.add(g.capped, flag(orphans.AtLeast), "orphans")
 	}
-	if tables, err := read(ctx, g, ps, from.tables); err == nil {
+	if tables, err := read(ctx, g, ps, from.node, from.tables); err == nil {
 		g.addTables(ps, tables)
 	}
-	if problems, err := read(ctx, g, ps, from.problems); err == nil {
+	if problems, err := read(ctx, g, ps, from.node, from.problems); err == nil {
 		g.addProblems(ps, labels, problems)
 	}
+	return ps
 }
 
 func (g *databaseGauges) addProblems(ps points, labels *labeler, problems []summary.Problem) {
@@ -161,18 +173,18 @@ func (g *databaseGauges) addProblems(ps points, labels *labeler, problems []summ
 
 // labelerFor names the queues of one collection. A queue keeps its label for as long as it exists, and free labels go to
 // those with the most lag.
-func (g *databaseGauges) labelerFor(queues map[string]*gauges.Queue) *labeler {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+func (g *databaseGauges) labelerFor(from *readings, queues map[string]*gauges.Queue) *labeler {
+	from.mu.Lock()
+	defer from.mu.Unlock()
 	labels := newLabeler(g.t.config)
 	for _, name := range slices.SortedFunc(maps.Keys(queues), func(a, b string) int {
-		namedFirst := cmp.Compare(flag(g.named[a] == ""), flag(g.named[b] == ""))
+		namedFirst := cmp.Compare(flag(from.named[a] == ""), flag(from.named[b] == ""))
 		return cmp.Or(namedFirst, cmp.Compare(lagOf(queues[b]), lagOf(queues[a])), cmp.Compare(a, b))
 	}) {
 		labels.queue(name)
 	}
 	if queues != nil {
-		g.named = maps.Clone(labels.queues)
+		from.named = maps.Clone(labels.queues)
 	}
 	return labels
 }

@@ -51,10 +51,21 @@ type Health struct {
 func (t *Telemetry) Health(ctx context.Context) Health {
 	ctx, cancel := context.WithTimeout(ctx, t.config.Timeout)
 	defer cancel()
-	upkeep, upkeepErr := t.readings.upkeep.get(ctx)
-	schedules, schedulesErr := t.readings.schedules.get(ctx)
-	queues, queuesErr := t.readings.queues.get(ctx)
-	return t.assess(queues, schedules, upkeep, cmp.Or(queuesErr, schedulesErr, upkeepErr))
+	return t.assess(eachNode(ctx, t, func(from *readings) evidence {
+		upkeep, upkeepErr := from.upkeep.get(ctx)
+		schedules, schedulesErr := from.schedules.get(ctx)
+		queues, queuesErr := from.queues.get(ctx)
+		return evidence{from.node, queues, schedules, upkeep, cmp.Or(queuesErr, schedulesErr, upkeepErr)}
+	})...)
+}
+
+// evidence is what a health check has read from one node, or the error that prevented it.
+type evidence struct {
+	node      string
+	queues    map[string]*gauges.Queue
+	schedules []gauges.Schedule
+	upkeep    gauges.Upkeep
+	err       error
 }
 
 // lagOf returns the lag of a queue.
@@ -65,11 +76,11 @@ func lagOf(q *gauges.Queue) time.Duration {
 	return q.States[gauges.Ready].Oldest
 }
 
-// assess returns the health, given readings of the database or the error that prevented them.
-func (t *Telemetry) assess(queues map[string]*gauges.Queue, schedules []gauges.Schedule, upkeep gauges.Upkeep, err error) Health {
+func (t *Telemetry) assess(nodes ...evidence) Health {
 	h, problems := Health{Status: Healthy}, map[Status][]string{}
+	where := ""
 	report := func(status Status, format string, a ...any) {
-		problems[status] = append(problems[status], fmt.Sprintf(format, a...))
+		problems[status] = append(problems[status], where+fmt.Sprintf(format, a...))
 	}
 	late := func(lag time.Duration, what string) {
 		h.Lag = max(h.Lag, lag)
@@ -80,29 +91,34 @@ func (t *Telemetry) assess(queues map[string]*gauges.Queue, schedules []gauges.S
 			report(Degraded, "%s has been due for %s", what, human.Duration(lag))
 		}
 	}
-	if err != nil { // its text may name hosts and roles
-		report(Unhealthy, "the database cannot be read; the log has the cause")
-		queues, schedules, upkeep = nil, nil, gauges.Upkeep{}
-	}
 	for _, w := range t.state.Workers() {
 		if _, _, err := w.Health(); err != nil {
 			report(Unhealthy, "%s", strings.NewReplacer("coppice: ", "", "\n", "; ").Replace(err.Error()))
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(queues)) {
-		late(lagOf(queues[name]), fmt.Sprintf("a job in the queue %q", name))
-	}
-	for _, s := range schedules {
-		late(s.Lag, fmt.Sprintf("the schedule %q", s.Name))
-	}
-	silence := time.Since(t.created) // if no reaper has ever run
-	for _, p := range upkeep.Passes {
-		if p.Name == "rescue" {
-			silence = p.Lag
+	for _, e := range nodes {
+		if e.node != "" {
+			where = "node " + e.node + ": "
 		}
-	}
-	if err == nil && silence >= reaperSilence {
-		report(Degraded, "no reaper has completed a rescue pass for %s", human.Duration(silence))
+		if e.err != nil { // its text may name hosts and roles
+			report(Unhealthy, "the database cannot be read; the log has the cause")
+			continue
+		}
+		for _, name := range slices.Sorted(maps.Keys(e.queues)) {
+			late(lagOf(e.queues[name]), fmt.Sprintf("a job in the queue %q", name))
+		}
+		for _, s := range e.schedules {
+			late(s.Lag, fmt.Sprintf("the schedule %q", s.Name))
+		}
+		silence := time.Since(t.created) // if no reaper has ever run
+		for _, p := range e.upkeep.Passes {
+			if p.Name == "rescue" {
+				silence = p.Lag
+			}
+		}
+		if silence >= reaperSilence {
+			report(Degraded, "no reaper has completed a rescue pass for %s", human.Duration(silence))
+		}
 	}
 	for _, status := range []Status{Degraded, Unhealthy} {
 		if len(problems[status]) > 0 {

@@ -15,6 +15,7 @@ import (
 
 // readings are the parts that are read from the database. Each can fail alone, so a locked table does not hide the rest.
 type readings struct {
+	node      string // its number; empty on a single server
 	snapshot  *source[gauges.Snapshot]
 	upkeep    *source[gauges.Upkeep]
 	bulks     *source[[]gauges.Bulks]
@@ -24,12 +25,16 @@ type readings struct {
 	problems  *source[[]summary.Problem]
 	orphans   *source[summary.Count]
 	tables    *source[[]gauges.Table]
+
+	mu    sync.Mutex        // protects following field
+	named map[string]string // the queues that had their own labels in the latest collection
 }
 
-func newReadings(db *pgdb.DB, config Config) *readings {
+func newReadings(db *pgdb.DB, node string, config Config) *readings {
 	r := gauges.Reader{DB: db, Limit: gauges.MaxRows, Timeout: config.Timeout / 2} // one slow part leaves time for the others
 	finalizers := readyFinalizers{}
 	return &readings{
+		node:      node,
 		snapshot:  newSource("snapshot", config, r.Snapshot),
 		upkeep:    newSource("upkeep", config, r.Upkeep),
 		bulks:     newSource("bulks", config, r.Bulks),

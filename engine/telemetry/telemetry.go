@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -24,7 +25,8 @@ import (
 type Telemetry struct {
 	config   Config
 	state    *probe.State
-	readings *readings
+	db       *pgdb.DB
+	readings sync.Map             // by the pool of a node: *readings
 	registry *prometheus.Registry // empty if there is a Config.MeterProvider
 	meter    *meter
 	events   *events
@@ -42,7 +44,7 @@ func New(client *engine.Client, config Config) (*Telemetry, error) {
 		return nil, err
 	}
 	db := pgdb.Of(client.Store())
-	t := &Telemetry{config: config, state: probe.Of(db), readings: newReadings(db, config), registry: prometheus.NewRegistry()}
+	t := &Telemetry{config: config, state: probe.Of(db), db: db, registry: prometheus.NewRegistry()}
 	t.created = time.Now()
 	provider := config.MeterProvider
 	if provider == nil {

@@ -222,7 +222,8 @@ func (t *tracer) describe(ctx context.Context, span trace.Span, job *engine.JobI
 	ctx, cancel := context.WithTimeout(ctx, childLinkTimeout)
 	defer cancel()
 	var meta map[string]string
-	if text, err := attempt.LastChildMeta(ctx, t.db, job.RootID, job.ID); err != nil || json.Unmarshal(text, &meta) != nil {
+	db := pgdb.Of(job.Client().Store()) // of its node
+	if text, err := attempt.LastChildMeta(ctx, db, job.RootID, job.ID); err != nil || json.Unmarshal(text, &meta) != nil {
 		return
 	}
 	if _, added := t.extract(context.Background(), meta); added.IsValid() && !added.Equal(inserted) {

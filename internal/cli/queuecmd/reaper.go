@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -13,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/store/archive"
+	"github.com/coppicehq/coppice/internal/store/cluster"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
@@ -63,25 +65,27 @@ flags set it for all reapers, as "coppice reaper retention" does.`,
 			if err != nil {
 				return app.AsUsage(cmd, err)
 			}
-			s, err := a.Session(cmd)
+			s, err := a.SessionOfAll(cmd)
 			if err != nil {
 				return err
 			}
 			st := s.Store
 			if dryRun {
-				due, err := st.DueDead(cmd.Context())
+				due, err := s.DueDead(cmd.Context())
 				if err != nil {
 					return err
 				}
 				return a.WriteResult(view.NewReaperRun(due, true), "%s past retention; no changes made", human.Plural(due, "dead letter"))
 			}
 			s.By.Actor = app.DefaultActor()
-			plan, _, err := s.PlanReaperRetention(cmd.Context(), periods)
-			if err == nil {
-				err = plan.Apply(cmd.Context())
-			}
-			if err != nil {
-				return err
+			if len(periods) > 0 { // which needs every node
+				plan, _, err := s.PlanReaperRetention(cmd.Context(), periods)
+				if err == nil {
+					err = plan.Apply(cmd.Context())
+				}
+				if err != nil {
+					return err
+				}
 			}
 			var passes []store.Pass
 			r, err := reaper.New(st, reaper.Config{
@@ -93,12 +97,12 @@ flags set it for all reapers, as "coppice reaper retention" does.`,
 				return err
 			}
 			if drain {
-				err = drainReaper(cmd.Context(), a, st, r)
+				err = drainReaper(cmd.Context(), a, s, r)
 			} else {
 				err = r.Pass(cmd.Context())
 			}
 			if err == nil && a.Archiver == nil {
-				err = warnOfArchives(cmd.Context(), a, st)
+				err = warnOfArchives(cmd.Context(), a, s)
 			}
 			if len(passes) > 0 && !noSchedules { // a full archive must not stop the schedules
 				started, failed := schedulecmd.RunDueSchedules(cmd.Context(), a, st)
@@ -119,8 +123,9 @@ flags set it for all reapers, as "coppice reaper retention" does.`,
 	return cmd
 }
 
-func warnOfArchives(ctx context.Context, a *app.App, st *store.Store) error {
-	queues, err := archive.Queues(ctx, pgdb.Of(st))
+func warnOfArchives(ctx context.Context, a *app.App, s *ops.Session) error {
+	byNode, err := ops.Each(ctx, s, func(node *ops.Session) ([]string, error) { return archive.Queues(ctx, pgdb.Of(node.Store)) })
+	queues := slices.Compact(slices.Sorted(slices.Values(slices.Concat(byNode...))))
 	if len(queues) > 0 {
 		a.Hint("warning: queues that require archiving are not purged without --archive-dir: %s", human.OneLine(strings.Join(queues, ", "), 200))
 	}
@@ -128,8 +133,8 @@ func warnOfArchives(ctx context.Context, a *app.App, st *store.Store) error {
 }
 
 // drainReaper runs passes until no work is due, and shows the progress of the dead-letter purge.
-func drainReaper(ctx context.Context, a *app.App, st *store.Store, r *reaper.Reaper) error {
-	due, err := st.DueDead(ctx)
+func drainReaper(ctx context.Context, a *app.App, s *ops.Session, r *reaper.Reaper) error {
+	due, err := s.DueDead(ctx)
 	if err != nil {
 		return err
 	}
@@ -160,8 +165,12 @@ Columns:
 		Example: `  coppice reaper status --pass purge
   coppice reaper status --json | jq '.[] | select(.error)'`,
 		Args: app.Operands(),
-		RunE: a.WithStore(func(cmd *cobra.Command, st *store.Store, _ []string) error {
-			passes, err := st.Passes(cmd.Context(), name, limit)
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			s, err := a.SessionOfAll(cmd)
+			if err != nil {
+				return err
+			}
+			passes, err := s.Passes(cmd.Context(), name, limit)
 			if err != nil {
 				return err
 			}
@@ -175,7 +184,7 @@ Columns:
 				return nil
 			}
 			return writePasses(a, passes)
-		}),
+		},
 	}
 	app.AddLimitFlag(cmd, &limit, 20)
 	cmd.Flags().StringVar(&name, "pass", "", "only passes of this type")
@@ -192,12 +201,13 @@ func writePasses(a *app.App, passes []store.Pass) error {
 	}
 	t := term.NewTable("pass", "started", "duration>", "rows>", "host/pid~", "queues~", "error")
 	for _, p := range passes {
-		took := "-"
+		took, node := "-", cluster.NumberOf(p.ID)
 		if p.Took != nil {
 			took = human.Duration(*p.Took)
 		}
 		t.AddRow(
-			human.OneLine(p.Name, 20), human.Time(&p.StartedAt), took, human.Count(p.Rows),
+			human.OneLine(p.Name, 20)+app.TextIf(node != 0, fmt.Sprintf(" (node %d)", node)),
+			human.Time(&p.StartedAt), took, human.Count(p.Rows),
 			human.OneLine(fmt.Sprintf("%s/%d", p.Host, p.PID), 40),
 			human.OneLine(strings.Join(p.Queues, " "), 60), a.Paint(term.Red, human.OneLine(p.Error, 120)),
 		)

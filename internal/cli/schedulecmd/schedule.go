@@ -3,6 +3,7 @@ package schedulecmd
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/store/cluster"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/util/shell"
 	"github.com/coppicehq/coppice/internal/view"
@@ -53,9 +55,28 @@ type scheduleTarget struct {
 	scheduler *schedule.Scheduler
 }
 
+// withHome is [app.App.WithStore] for the node that has the schedules.
+func withHome(a *app.App, run func(*cobra.Command, *store.Store, []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		st, err := openHome(cmd.Context(), a)
+		if err != nil {
+			return err
+		}
+		return run(cmd, st, args)
+	}
+}
+
+func openHome(ctx context.Context, a *app.App) (*store.Store, error) {
+	st, err := a.OpenNode(ctx, cluster.Home)
+	if err == nil && a.DB.Node.Number != 0 && !a.DB.Node.Home {
+		err = errors.New("the schedules of a cluster are on its home node: omit --node")
+	}
+	return st, err
+}
+
 // withSchedule returns the RunE of a command whose argument names a schedule.
 func withSchedule(a *app.App, run func(cmd *cobra.Command, target scheduleTarget) error) func(*cobra.Command, []string) error {
-	return a.WithStore(func(cmd *cobra.Command, st *store.Store, args []string) (err error) {
+	return withHome(a, func(cmd *cobra.Command, st *store.Store, args []string) (err error) {
 		target := scheduleTarget{store: st, scheduler: schedule.ForStore(st, nil)}
 		target.Schedule, err = target.scheduler.Get(cmd.Context(), args[0])
 		if errors.Is(err, schedule.ErrNotFound) {
@@ -97,7 +118,7 @@ States:
   removed  its program no longer declares it`,
 		Example: "  coppice schedule list\n  coppice schedule list --json | jq '.[] | select(.overdue)'",
 		Args:    app.Operands(),
-		RunE: a.WithStore(func(cmd *cobra.Command, st *store.Store, _ []string) error {
+		RunE: withHome(a, func(cmd *cobra.Command, st *store.Store, _ []string) error {
 			rows, next, err := schedule.ForStore(st, nil).List(cmd.Context(), options)
 			if err != nil {
 				return scheduleUsage(cmd, err)

@@ -171,7 +171,7 @@ Describe a single job with --kind, --queue and --args. For a tree or for other j
 				return app.Usage(cmd, "--kind or --job is required")
 			}
 			ctx := cmd.Context()
-			st, err := a.Open(ctx)
+			st, err := openHome(ctx, a)
 			if err != nil {
 				return err
 			}

@@ -30,7 +30,7 @@ declares it.`,
 			if a.Flags.JSON && !once {
 				return app.Usage(cmd, "--json requires --once")
 			}
-			st, err := a.Open(cmd.Context())
+			st, err := a.OpenAll(cmd.Context())
 			if err != nil {
 				return err
 			}

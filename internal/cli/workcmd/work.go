@@ -16,6 +16,7 @@ import (
 	"github.com/coppicehq/coppice/internal/external/program"
 	"github.com/coppicehq/coppice/internal/external/workconfig"
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/store/cluster"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -23,6 +24,7 @@ import (
 type workFlags struct {
 	config, timeout, health            string
 	kinds, queues, env, fatalCodes     []string
+	nodes                              []int
 	concurrency                        int
 	grace, killAfter, lease, dueWithin time.Duration
 	untilIdle, showStderr              bool
@@ -71,6 +73,7 @@ stalled trees or other kinds. It prints a summary, and exits with 1 if a job die
 	flags.StringVar(&f.config, "config", "", "YAML or JSON file that says how each kind runs")
 	app.Repeatable(cmd, &f.kinds, "kind", "string", "kind to run; with --config, only this one (repeatable)")
 	app.Repeatable(cmd, &f.queues, "queue", "string", "queue to serve (repeatable; default: all with jobs of the kinds)")
+	flags.IntSliceVar(&f.nodes, "nodes", nil, "nodes of a cluster to serve, such as 1,3 (default: all)")
 	app.BoundedInt(cmd, &f.concurrency, "concurrency", 0, 1, workconfig.MaxConcurrency, "jobs at once in each queue (default: the number of CPUs)")
 	flags.StringVar(&f.timeout, "timeout", "", `time limit of an attempt, or "none" (default 10m)`)
 	flags.DurationVar(&f.grace, "grace", engine.DefaultGrace, "time for running jobs to finish at shutdown")
@@ -93,6 +96,11 @@ func workConfig(a *app.App, cmd *cobra.Command, f *workFlags, args []string) (co
 	for _, name := range []string{"json", "due-within"} {
 		if changed(name) && !f.untilIdle {
 			return nil, app.Usage(cmd, "--%s requires --until-idle", name)
+		}
+	}
+	for _, number := range f.nodes {
+		if number < 1 || number > cluster.MaxNumber {
+			return nil, app.Usage(cmd, "invalid --nodes %d: expected 1 to %d", number, cluster.MaxNumber)
 		}
 	}
 	if changed("health") {

@@ -1,6 +1,7 @@
 package workcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -84,7 +85,7 @@ func (r *workRun) runUntilIdle(ctx context.Context, horizon time.Duration) error
 	}
 	if err == nil {
 		var left []backlog.Left
-		left, err = backlog.FindLeft(ctx, db, r.scope)
+		left, err = gather(ctx, db, r.nodes, func(db *pgdb.DB) ([]backlog.Left, error) { return backlog.FindLeft(ctx, db, r.scope) })
 		for _, group := range left {
 			summary.Left = append(summary.Left, view.WorkLeft(group))
 		}
@@ -101,8 +102,8 @@ func (r *workRun) reap(ctx context.Context) error {
 	defer cancel()
 	var done atomic.Bool
 	passes, err := reaper.New(r.service.Client().Store(), reaper.Config{Archiver: r.Archiver, Logger: r.logger, OnPass: func(p reaper.Pass) {
-		if p.Name == reaper.PassRescue { // one pass ends a bounded number of overdue jobs
-			done.Store(p.Rows == 0)
+		if p.Name == reaper.PassRescue && p.Rows > 0 { // one pass ends a bounded number of overdue jobs
+			done.Store(false)
 		}
 	}})
 	for passes != nil && !done.Swap(true) { // also after an error, such as a full archive
@@ -123,12 +124,17 @@ func (r *workRun) waitUntilIdle(ctx context.Context, db *pgdb.DB, horizon time.D
 			since = began
 		} else {
 			limited, cancel := context.WithTimeout(ctx, time.Minute)
-			if _, err := groups.Complete(limited, db, groups.Search{Served: true}); err != nil && ctx.Err() == nil {
-				failures.Failed(err)
-			}
-			waitingRuns, resumeErr := overlap.ResumeAll(limited, db)
-			job, err := backlog.FindAwaited(limited, db, r.scope, horizon)
-			err = errors.Join(err, resumeErr)
+			var runs atomic.Int64
+			jobs, err := gather(limited, db, r.nodes, func(db *pgdb.DB) ([]*backlog.Awaited, error) {
+				if _, err := groups.Complete(limited, db, groups.Search{Served: true}); err != nil && ctx.Err() == nil {
+					failures.Failed(err)
+				}
+				waiting, resumeErr := overlap.ResumeAll(limited, db)
+				runs.Add(int64(waiting))
+				job, err := backlog.FindAwaited(limited, db, r.scope, horizon)
+				return []*backlog.Awaited{job}, errors.Join(err, resumeErr)
+			})
+			job, waitingRuns := cmp.Or(jobs...), int(runs.Load())
 			cancel()
 			switch {
 			case ctx.Err() != nil:

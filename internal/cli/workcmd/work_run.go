@@ -23,6 +23,7 @@ import (
 	"github.com/coppicehq/coppice/internal/external/program"
 	"github.com/coppicehq/coppice/internal/external/workconfig"
 	"github.com/coppicehq/coppice/internal/store/backlog"
+	"github.com/coppicehq/coppice/internal/store/cluster"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/util/backoff"
 	"github.com/coppicehq/coppice/internal/util/faultlog"
@@ -37,6 +38,7 @@ type workRun struct {
 	*app.App
 	config   *workconfig.Config
 	scope    backlog.Scope
+	nodes    []int // of a cluster; empty: all
 	logger   *slog.Logger
 	handlers *engine.Registry
 	worker   engine.WorkerConfig
@@ -47,7 +49,7 @@ type workRun struct {
 func work(ctx context.Context, a *app.App, config *workconfig.Config, f *workFlags) error {
 	a.Err = &lockedWriter{w: a.Err}
 	r := &workRun{
-		App: a, config: config, logger: workLogger(a.Err), handlers: engine.NewRegistry(),
+		App: a, config: config, logger: workLogger(a.Err), handlers: engine.NewRegistry(), nodes: f.nodes,
 		scope: backlog.Scope{Kinds: kindNames(config), Queues: slices.Sorted(maps.Keys(config.Queues))},
 	}
 	if f.health != "" {
@@ -153,19 +155,21 @@ func (r *workRun) newPrograms(showStderr bool) (*program.Runner, error) {
 }
 
 func (r *workRun) newService(ctx context.Context) error {
-	st, err := r.DB.Store(ctx)
+	st, err := r.DB.StoreOfAll(ctx)
 	if err != nil {
 		return err
 	}
+	defer cluster.Close(pgdb.Of(st)) // the service has its own connections to the nodes
 	queues := r.scope.Queues
 	if queues == nil {
-		if queues, err = backlog.Queues(ctx, pgdb.Of(st), r.scope.Kinds, nil); err != nil {
+		// The queues of a node that is down are found when it returns.
+		if queues, err = r.findQueues(ctx, pgdb.Of(st), nil); err != nil && !pgdb.IsConnectionError(err) {
 			return err
 		}
 		queues = append(queues, tree.DefaultQueue)
 	}
 	r.worker = engine.WorkerConfig{
-		Queues: r.queueConfigs(queues), Timeout: r.config.Timeout, Lease: r.config.Lease,
+		Queues: r.queueConfigs(queues), Timeout: r.config.Timeout, Lease: r.config.Lease, Nodes: r.nodes,
 		Grace: cmp.Or(*r.config.Grace, -1), PollOnly: !app.IsDirect(ctx, r.DB.Pool),
 	}
 	r.service, err = service.New(service.Config{
@@ -214,7 +218,7 @@ func (r *workRun) serveNewQueues(ctx context.Context) error {
 	var workers []*engine.Worker
 	for pause := time.Second; backoff.Sleep(ctx, pause) == nil; {
 		began := time.Now()
-		found, err := backlog.Queues(ctx, pgdb.Of(client.Store()), r.scope.Kinds, known)
+		found, err := r.findQueues(ctx, pgdb.Of(client.Store()), known)
 		pause = min(max(100*time.Since(began), time.Second), time.Minute) // the statement reads all live jobs
 		if len(found) > 0 {
 			config := r.worker

@@ -1,0 +1,25 @@
+//go:build unix
+
+package api_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testcluster"
+	"github.com/coppicehq/coppice/internal/view"
+)
+
+func TestClusterSchedulesNeedOnlyTheHomeNode(t *testing.T) {
+	t.Parallel()
+	c := testcluster.New(t, 2)
+	f := serveFixture(t, &storetest.Fixture{T: t, Store: c.Store})
+	require.Len(t, decode[view.ReaperRun](f.post("/reaper/run", object{})).Passes, 8)
+	c.Nodes[1].Kill()
+	f.post("/reaper/run", object{}).requireProblem(503, "unavailable")
+	decode[object](f.post("/schedules", newSchedule("daily", object{"kind": "task"}, nil)))
+	decode[object](f.post("/schedules/daily/trigger", object{}))
+	require.Len(t, f.schedule("daily").Runs, 1)
+}

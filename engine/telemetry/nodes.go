@@ -1,0 +1,36 @@
+package telemetry
+
+import (
+	"context"
+	"strconv"
+	"sync"
+
+	"github.com/coppicehq/coppice/internal/store/cluster"
+)
+
+// eachNode calls f at once with the readings of each node of a cluster, or with those of the single server.
+func eachNode[T any](ctx context.Context, t *Telemetry, f func(*readings) T) []T {
+	nodes, err := cluster.Nodes(ctx, t.db)
+	if err != nil { // the readings report the outage
+		nodes = []cluster.Node{{DB: t.db}}
+	}
+	results := make([]T, len(nodes))
+	var calls sync.WaitGroup
+	for i, node := range nodes {
+		calls.Go(func() { results[i] = f(t.readingsOf(node)) })
+	}
+	calls.Wait()
+	return results
+}
+
+func (t *Telemetry) readingsOf(node cluster.Node) *readings {
+	found, ok := t.readings.Load(node.DB.Pool())
+	if !ok {
+		config, label := t.config, ""
+		if node.Number != 0 {
+			config.Logger, label = config.Logger.With("node", node.Number), strconv.Itoa(node.Number)
+		}
+		found, _ = t.readings.LoadOrStore(node.DB.Pool(), newReadings(node.DB, label, config))
+	}
+	return found.(*readings)
+}
