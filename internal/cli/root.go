@@ -39,7 +39,6 @@ func rootCommand(a *app.App) *cobra.Command {
 		Version: view.NewBuild().Version, // enables --version
 		Short:   "Operate the Coppice job engine",
 		Long: `Operate Coppice, a job engine for Go and PostgreSQL in which jobs form trees.
-
 Without --database-url or COPPICE_DATABASE_URL, commands use a private server: see "coppice db".
 Exit codes: 0 success, 1 failure or negative result (such as a missing job), 2 usage error, 3
 database unreachable or schema incompatible, 124 wait timed out, 130 interrupted or output closed.`,

@@ -58,7 +58,9 @@ func writeUsage(cmd *cobra.Command) error {
 			commands[sub.GroupID] += fmt.Sprintf("  %-*s  %s\n", sub.NamePadding(), sub.Name(), sub.Short)
 		}
 	}
-	if len(commands) > 0 {
+	if !cmd.HasParent() {
+		use = "  " + cmd.CommandPath() + " [command] [flags]"
+	} else if len(commands) > 0 {
 		use += "\n  " + cmd.CommandPath() + " [command]"
 	}
 	add("Usage", use)
