@@ -11,27 +11,27 @@ import (
 	"github.com/coppicehq/coppice/migrations"
 )
 
-// State summarizes a node.
-type State string
+// Condition summarizes a node.
+type Condition string
 
 // The states of a node.
 const (
-	Active   State = "active"
-	Draining State = "draining" // Citus gives it no more shards
-	Removed  State = "removed"  // from Citus, without a drain
-	Retired  State = "retired"  // but still in Citus
-	NotSetUp State = "not_set_up"
-	Outdated State = "outdated"
-	Replaced State = "replaced" // the database at its address lacks its tables or has other ids
-	Down     State = "down"
-	Unusable State = "unusable" // it answers with an error
+	Active   Condition = "active"
+	Draining Condition = "draining" // Citus gives it no more shards
+	Removed  Condition = "removed"  // from Citus, without a drain
+	Retired  Condition = "retired"  // but still in Citus
+	NotSetUp Condition = "not_set_up"
+	Outdated Condition = "outdated"
+	Replaced Condition = "replaced" // the database at its address lacks its tables or has other ids
+	Down     Condition = "down"
+	Unusable Condition = "unusable" // it answers with an error
 )
 
 // Node is a server with what was found on it.
 type Node struct {
 	cluster.Server
 
-	State    State
+	State    Condition
 	Err      error     // why it is down, unusable or replaced
 	Version  int64     // of its schema; 0: unknown
 	Contents *Contents // nil: the node cannot be used
@@ -78,7 +78,7 @@ func isDown(err error) bool {
 	return pgdb.IsConnectionError(err) && !pgdb.HasCode(err, notAuthorized, wrongPassword, forbidden, tooManyConnections)
 }
 
-func (n *Node) examine(ctx context.Context) (State, error) {
+func (n *Node) examine(ctx context.Context) (Condition, error) {
 	switch {
 	case n.Retired:
 		return Retired, nil
