@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"sync"
 
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/reaper"
 )
@@ -44,6 +45,9 @@ func runReaper(ctx context.Context, c *call, in *struct{ Body runReaperRequest }
 		err = r.Drain(ctx, reaper.DrainOptions{})
 	default:
 		err = r.Pass(ctx)
+	}
+	if down := c.ops.Incomplete(); down != nil && pgdb.IsConnectionError(err) {
+		err = down // which names the nodes
 	}
 	mu.Lock()
 	defer mu.Unlock()

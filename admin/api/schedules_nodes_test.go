@@ -18,7 +18,7 @@ func TestClusterSchedulesNeedOnlyTheHomeNode(t *testing.T) {
 	f := serveFixture(t, &storetest.Fixture{T: t, Store: c.Store})
 	require.Len(t, decode[view.ReaperRun](f.post("/reaper/run", object{})).Passes, 8)
 	c.Nodes[1].Kill()
-	f.post("/reaper/run", object{}).requireProblem(503, "unavailable")
+	f.post("/reaper/run", object{}).requireProblem(503, "database-unavailable")
 	decode[object](f.post("/schedules", newSchedule("daily", object{"kind": "task"}, nil)))
 	decode[object](f.post("/schedules/daily/trigger", object{}))
 	require.Len(t, f.schedule("daily").Runs, 1)

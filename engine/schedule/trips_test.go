@@ -46,6 +46,8 @@ func TestATickAndASignalTakeThreeRoundTripsEach(t *testing.T) { //nolint:tparall
 
 		_, err = f.Create(f.t.Context(), f.daily(schedule.Definition{Name: "s", Job: tree.New(note{})}), ann())
 		require.NoError(f.t, err)
+		_, err = f.process("").RunDue(f.t.Context()) // a client asks once whether it is on a cluster
+		require.NoError(f.t, err)
 		_, err = f.process("").RunDue(counting(&idle))
 		require.NoError(f.t, err)
 		f.travel(f.on(1).Add(time.Second))

@@ -36,7 +36,7 @@ func TestClusterRunsProgramsSchedulesAndReapers(t *testing.T) {
 	for _, command := range []string{"run", "status"} {
 		r := k.run("reaper", command)
 		assert.Equal(t, 3, r.code, r.err)
-		assert.Contains(t, r.err, "cannot reach node 1")
+		assert.Contains(t, r.err, "node 1 (")
 		assert.Contains(t, r.out, "rescue (node 2)")
 	}
 }
