@@ -30,6 +30,7 @@ func TestRemoteWorkersSaveOnlyTheirOwnJobLogs(t *testing.T) {
 	sendLog(newRemoteWorker(t, "a", f), job, "failed", "another worker")
 	sendLog(newRemoteWorker(t, "b", f), view.ClaimedJob{ID: job.ID, Claim: job.Claim - 1}, "failed", "another queue")
 	sendLog(w, view.ClaimedJob{ID: job.ID, Claim: job.Claim + 1}, "failed", "a future claim")
+	decode[object](w.post("/logs", object{"logs": nil}))
 	require.Empty(t, logs())
 
 	sendLog(w, job, "running", "a\x00b")

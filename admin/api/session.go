@@ -27,6 +27,8 @@ type session struct {
 }
 
 func (c *call) session(ctx context.Context) session {
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
+	defer cancel()
 	isCluster, _ := cluster.Is(ctx, pgdb.Of(c.server.config.Store)) // the rest needs no database
 	databases := append([]Database{}, c.server.config.Databases...)
 	roles := c.Role.ranked()

@@ -68,6 +68,13 @@ type evidence struct {
 	err       error
 }
 
+func (e evidence) prefix() string {
+	if e.node == "" {
+		return ""
+	}
+	return "node " + e.node + ": "
+}
+
 // lagOf returns the lag of a queue.
 func lagOf(q *gauges.Queue) time.Duration {
 	if q.Paused {
@@ -91,19 +98,21 @@ func (t *Telemetry) assess(nodes ...evidence) Health {
 			report(Degraded, "%s has been due for %s", what, human.Duration(lag))
 		}
 	}
+	for _, e := range nodes {
+		if e.err != nil { // its text may name hosts and roles
+			report(Unhealthy, "%sthe database cannot be read; the log has the cause", e.prefix())
+		}
+	}
 	for _, w := range t.state.Workers() {
 		if _, _, err := w.Health(); err != nil {
 			report(Unhealthy, "%s", strings.NewReplacer("coppice: ", "", "\n", "; ").Replace(err.Error()))
 		}
 	}
 	for _, e := range nodes {
-		if e.node != "" {
-			where = "node " + e.node + ": "
-		}
-		if e.err != nil { // its text may name hosts and roles
-			report(Unhealthy, "the database cannot be read; the log has the cause")
+		if e.err != nil {
 			continue
 		}
+		where = e.prefix()
 		for _, name := range slices.Sorted(maps.Keys(e.queues)) {
 			late(lagOf(e.queues[name]), fmt.Sprintf("a job in the queue %q", name))
 		}

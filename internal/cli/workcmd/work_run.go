@@ -163,8 +163,10 @@ func (r *workRun) newService(ctx context.Context) error {
 	queues := r.scope.Queues
 	if queues == nil {
 		// The queues of a node that is down are found when it returns.
-		if queues, err = r.findQueues(ctx, pgdb.Of(st), nil); err != nil && !pgdb.IsConnectionError(err) {
-			return err
+		if queues, err = r.findQueues(ctx, pgdb.Of(st), nil); err != nil {
+			if is, _ := cluster.Is(ctx, pgdb.Of(st)); !is || !pgdb.IsConnectionError(err) {
+				return err
+			}
 		}
 		queues = append(queues, tree.DefaultQueue)
 	}

@@ -52,8 +52,9 @@ const (
 	highestJobSQL = `greatest((SELECT max(id) FROM {s}.jobs), (SELECT max(id) FROM {s}.dead_jobs), (SELECT max(id) FROM {s}.history),
 		(SELECT max(job_id) FROM {s}.job_errors), (SELECT max(job_id) FROM {s}.job_logs), (SELECT max(root_id) FROM {s}.audit),
 		(SELECT child_id FROM {s}.results ORDER BY parent_id DESC, child_id DESC LIMIT 1))`
-	// highestWorkerSQL reads the ends of workers_pkey and jobs_running.
-	highestWorkerSQL = `greatest((SELECT max(id) FROM {s}.workers), (SELECT max(worker_id) FROM {s}.jobs WHERE state = 'running'))`
+	// highestWorkerSQL reads the ends of workers_pkey and jobs_running, up to a bound: a remote worker has one id on all nodes.
+	highestWorkerSQL = `greatest((SELECT max(id) FROM {s}.workers WHERE id <= %[1]d),
+		(SELECT max(worker_id) FROM {s}.jobs WHERE state = 'running' AND worker_id <= %[1]d))`
 )
 
 func readSequences(ctx context.Context, db *pgdb.DB, tables []string) ([]sequence, error) {
@@ -76,7 +77,7 @@ func positionSQL(db *pgdb.DB, q sequence) string {
 	case "api_tokens_id_seq": // tokens keep their ids when they move to another node
 		highest = db.SQL(`(SELECT max(id) FROM {s}.api_tokens`) + fmt.Sprintf(` WHERE id <= %d)`, q.Max)
 	case "worker_ids":
-		highest = db.SQL(highestWorkerSQL)
+		highest = db.SQL(fmt.Sprintf(highestWorkerSQL, q.Max))
 	}
 	return `SELECT ` + last + `, coalesce(` + highest + `, 0)::bigint`
 }

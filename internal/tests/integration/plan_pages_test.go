@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/cluster"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -58,6 +60,7 @@ func largeTables(t *testing.T, analysed string) *storetest.Fixture {
 func requirePages(t *testing.T, k *storetest.Fixture, queries map[string]query) {
 	t.Helper()
 	s, r := k.WithRecorder()
+	require.NoError(t, cluster.Check(t.Context(), pgdb.Of(s))) // or the first query would ask whether this is a cluster
 	for name, a := range queries {
 		t.Run(name, func(t *testing.T) {
 			r.Sent = nil

@@ -203,6 +203,10 @@ func (r *Router) Settle(ctx context.Context, c Caller, reports []Report, checkFa
 // SaveLogs is [joblog.SaveRemote] for one or more logs. It drops those of a node that does not answer, because a client that
 // repeated them would hold back the logs of the other nodes.
 func (r *Router) SaveLogs(ctx context.Context, c Caller, logs []joblog.Entry) error {
+	if len(logs) == 0 {
+		_, _, err := r.rows(ctx, c)
+		return err
+	}
 	results, _, err := onJobs(ctx, r, c, logs, func(e joblog.Entry) tree.ID { return e.ID },
 		func(s *Service, w *remote.Worker, part []joblog.Entry) (bool, error) {
 			return true, joblog.SaveRemote(ctx, s.db, w.ID, w.Queues, part)
