@@ -83,7 +83,7 @@ func TestClusterBulkRetryIsOneOperation(t *testing.T) {
 	c.run("bulk", "resume", name).ok()
 	list := readJSON[[]view.Bulk](c.run("bulk", "list", "--json"))
 	require.Len(t, list, 1)
-	require.EqualValues(t, 400, list[0].Pace)
+	require.InDelta(t, 400, list[0].Pace, 1e-9)
 	require.True(t, list[0].Options.Release)
 
 	// The others go on without a node, and it catches up.

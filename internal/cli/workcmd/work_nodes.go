@@ -25,7 +25,7 @@ func gather[T any](ctx context.Context, db *pgdb.DB, chosen []int, f func(*pgdb.
 		}
 	}
 	calls.Wait()
-	return slices.Concat(results...), errors.Join(append(errs, err)...)
+	return slices.Concat(results...), errors.Join(err, errors.Join(errs...))
 }
 
 // findQueues returns the queues that have jobs of the worker's kinds, apart from the known ones.

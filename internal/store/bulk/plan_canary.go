@@ -35,12 +35,13 @@ func PlanCanaries(ctx context.Context, parts []Part) (*CanaryPlan, error) {
 	}
 	var all []deadletter.DeadCause
 	causes, kinds := map[string]bool{}, map[string]bool{}
-	for i, trees := range divideCanary(parts) {
-		spec := parts[i].Dead
-		spec.Canary = &Canary{Trees: trees}
-		found, err := markTried(ctx, parts[i].DB, spec, causes, kinds)
+	trees := divideCanary(parts)
+	for i, part := range parts {
+		spec := part.Dead
+		spec.Canary = &Canary{Trees: trees[i]}
+		found, err := markTried(ctx, part.DB, spec, causes, kinds)
 		if err != nil {
-			return nil, fmt.Errorf("plan a canary: %w", parts[i].Node.Wrap(err))
+			return nil, fmt.Errorf("plan a canary: %w", part.Node.Wrap(err))
 		}
 		all = append(all, found...)
 	}

@@ -55,7 +55,7 @@ func schedulerProcess(ctx context.Context, url string) error {
 // slowTicksSQL makes every tick pause after it has inserted its jobs, and again while it commits, so that faults hit both.
 const slowTicksSQL = `
 	CREATE FUNCTION coppice.pause() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(0.15); RETURN NULL; END';
-	CREATE TRIGGER inserted AFTER INSERT ON coppice.schedule_runs FOR EACH ROW EXECUTE FUNCTION coppice.pause();
+	CREATE TRIGGER inserted AFTER INSERT ON coppice.jobs FOR EACH STATEMENT EXECUTE FUNCTION coppice.pause();
 	CREATE CONSTRAINT TRIGGER committing AFTER INSERT ON coppice.schedule_runs INITIALLY DEFERRED
 		FOR EACH ROW EXECUTE FUNCTION coppice.pause()`
 
@@ -76,7 +76,7 @@ func TestEveryTickHappensOnceWhenSchedulersAndTheServerAreKilled(t *testing.T) {
 	inTick := func(committing bool) (i int) {
 		require.True(t, waitFor(2*time.Minute, func() bool {
 			pid := queryInt(t, watch, `SELECT coalesce(max(application_name::int), 0) FROM pg_stat_activity
-				WHERE wait_event = 'PgSleep' AND (query = 'commit') = $1`, committing)
+				WHERE wait_event = 'PgSleep' AND (query = 'COMMIT') = $1`, committing)
 			i = slices.IndexFunc(processes, func(p *process) bool { return p.cmd.Process.Pid == pid })
 			return i >= 0
 		}), "ticks have stopped")
