@@ -39,11 +39,11 @@ func rootCommand(a *app.App) *cobra.Command {
 		Version: view.NewBuild().Version, // enables --version
 		Short:   "Operate the Coppice job engine",
 		Long: `Operate Coppice, a job engine for Go and PostgreSQL in which jobs form trees.
+
 Without --database-url or COPPICE_DATABASE_URL, commands use a private server: see "coppice db".
 Exit codes: 0 success, 1 failure or negative result (such as a missing job), 2 usage error, 3
 database unreachable or schema incompatible, 124 wait timed out, 130 interrupted or output closed.`,
-		Example: `  coppice status   # see what needs attention
-  coppice doctor   # find out why jobs are not running`,
+		Example: `  coppice status   # see what needs attention`,
 	}
 	add := func(heading string, commands ...*cobra.Command) {
 		root.AddGroup(&cobra.Group{ID: heading, Title: heading})

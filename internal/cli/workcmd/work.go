@@ -24,7 +24,8 @@ import (
 type workFlags struct {
 	config, timeout, health            string
 	kinds, queues, env, fatalCodes     []string
-	nodes                              []int
+	nodeLists                          []string
+	nodes                              []int // parsed from nodeLists
 	concurrency                        int
 	grace, killAfter, lease, dueWithin time.Duration
 	untilIdle, showStderr              bool
@@ -73,7 +74,7 @@ stalled trees or other kinds. It prints a summary, and exits with 1 if a job die
 	flags.StringVar(&f.config, "config", "", "YAML or JSON file that says how each kind runs")
 	app.Repeatable(cmd, &f.kinds, "kind", "string", "kind to run; with --config, only this one (repeatable)")
 	app.Repeatable(cmd, &f.queues, "queue", "string", "queue to serve (repeatable; default: all with jobs of the kinds)")
-	flags.IntSliceVar(&f.nodes, "nodes", nil, "nodes of a cluster to serve, such as 1,3 (default: all)")
+	app.Repeatable(cmd, &f.nodeLists, "nodes", "ints", "nodes of a cluster to serve, such as 1,3 (default: all)")
 	app.BoundedInt(cmd, &f.concurrency, "concurrency", 0, 1, workconfig.MaxConcurrency, "jobs at once in each queue (default: the number of CPUs)")
 	flags.StringVar(&f.timeout, "timeout", "", `time limit of an attempt, or "none" (default 10m)`)
 	flags.DurationVar(&f.grace, "grace", engine.DefaultGrace, "time for running jobs to finish at shutdown")
@@ -98,10 +99,15 @@ func workConfig(a *app.App, cmd *cobra.Command, f *workFlags, args []string) (co
 			return nil, app.Usage(cmd, "--%s requires --until-idle", name)
 		}
 	}
-	for _, number := range f.nodes {
+	lists, err := input.Each(f.nodeLists, input.IDList)
+	if err != nil {
+		return nil, app.Usage(cmd, "invalid --nodes: %v", err)
+	}
+	for _, number := range slices.Concat(lists...) {
 		if number < 1 || number > cluster.MaxNumber {
 			return nil, app.Usage(cmd, "invalid --nodes %d: expected 1 to %d", number, cluster.MaxNumber)
 		}
+		f.nodes = append(f.nodes, int(number))
 	}
 	if changed("health") {
 		if f.health, err = input.ListenAddress(f.health); err != nil {
