@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/cluster"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -47,6 +49,8 @@ func TestBulkStepCostIsIndependentOfTableSize(t *testing.T) {
 			}
 			b := k.MustStartBulk(spec)
 			s, r := k.WithRecorder()
+			require.NoError(t, cluster.Check(t.Context(), pgdb.Of(s))) // or the first step would ask whether this is a cluster
+			r.Sent = nil
 			step := func(id store.BulkID) *store.BulkStep {
 				advanceClock(k, id, time.Second)
 				got, err := s.StepBulk(t.Context(), id)

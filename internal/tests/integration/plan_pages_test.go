@@ -67,7 +67,8 @@ func requirePages(t *testing.T, k *storetest.Fixture, queries map[string]query) 
 			require.NoError(t, a.do(s))
 			sent := []storetest.Statement{{SQL: "BEGIN"}}
 			for _, st := range r.Sent {
-				savepoint := strings.Contains(strings.ToLower(st.SQL), "savepoint") || strings.HasPrefix(st.SQL, "ROLLBACK TO ")
+				savepoint := strings.Contains(strings.ToLower(st.SQL), "savepoint") ||
+					strings.HasPrefix(st.SQL, "ROLLBACK TO ") || strings.HasPrefix(st.SQL, "RELEASE ")
 				if (strings.Contains(st.SQL, a.statement) || st.Settings() != "") && !savepoint {
 					sent = append(sent, st)
 				}
