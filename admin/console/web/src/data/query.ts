@@ -65,12 +65,14 @@ export function useLoad<T>(key: string | null, load: (signal: AbortSignal) => Pr
         failed = true;
         if (!abort.signal.aborted) setState((old) => ({ ...(old.key === key && old), key, error: error as Error }));
       }
-      if (abort.signal.aborted || every === "never") return;
+      const partial = pace.missing.length > 0;
+      const seconds = partial ? 5 : every;
+      if (abort.signal.aborted || seconds === "never") return;
       const wake = () => {
         resting = true;
-        if (!document.hidden && (poll || failed || pace.missing.length > 0 || changedAt > start - 1000 * pace.age)) void run();
+        if (!document.hidden && (poll || failed || partial || changedAt > start - 1000 * pace.age)) void run();
       };
-      const pause = Math.max(1000 * (failed ? 5 : every), 1000 * pace.pause, 5 * (performance.now() - start));
+      const pause = Math.max(1000 * (failed ? 5 : seconds), 1000 * pace.pause, 5 * (performance.now() - start));
       maxAge = Math.floor(pause / 1000); // so no answer is older than the one before it
       timer = setTimeout(wake, pause);
     };
