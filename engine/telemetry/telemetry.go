@@ -26,7 +26,7 @@ type Telemetry struct {
 	config   Config
 	state    *probe.State
 	db       *pgdb.DB
-	readings sync.Map             // by the pool of a node: *readings
+	readings *sync.Map            // by the pool of a node: *readings
 	registry *prometheus.Registry // empty if there is a Config.MeterProvider
 	meter    *meter
 	events   *events
@@ -44,7 +44,7 @@ func New(client *engine.Client, config Config) (*Telemetry, error) {
 		return nil, err
 	}
 	db := pgdb.Of(client.Store())
-	t := &Telemetry{config: config, state: probe.Of(db), db: db, registry: prometheus.NewRegistry()}
+	t := &Telemetry{config: config, state: probe.Of(db), db: db, readings: new(sync.Map), registry: prometheus.NewRegistry()}
 	t.created = time.Now()
 	provider := config.MeterProvider
 	if provider == nil {
