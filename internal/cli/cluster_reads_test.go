@@ -83,7 +83,7 @@ func TestClusterStatusAndCountsCoverAllNodes(t *testing.T) {
 		k.InsertDead(k.Worker(), i+1)
 		k.MustInsert(storetest.Tasks(i+1, tree.Queue("mail"), tree.Share("acme"), tree.Subject("user:1"))...)
 		k.Exec(`UPDATE coppice.workers SET circuits = '[{"name": "smtp", "state": "open", "for_ms": 1, "queues": ["mail"], "error": ""}]'`)
-		// The first node has so many busier queues that it leaves out mail.
+		// Busier queues push mail out of the first node's list.
 		k.Exec(`INSERT INTO coppice.queue_stats (minutes, starts_at, queue, claimed,
 				wait_sum, wait_max, completed, failed, dead, ready, scheduled, running, oldest_ready, capped)
 			SELECT 1, date_trunc('minute', $2::timestamptz), CASE n WHEN 0 THEN 'mail' ELSE 'q' || n END, CASE n WHEN 0 THEN 10 ELSE 11 END,

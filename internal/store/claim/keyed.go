@@ -94,7 +94,7 @@ func (o *operation) claimKeyed(ctx context.Context, before, after []pgdb.Step) e
 	return nil
 }
 
-// enough reports whether the claim has so many jobs that it needs no further round.
+// enough reports whether the claim can stop without a further round.
 func (c *keyedClaim) enough() bool {
 	n := len(c.Jobs)
 	return n >= c.Limit || n > 0 && (c.InWindow || c.Brief && n >= c.free)
