@@ -30,19 +30,53 @@ func (a Address) String() string { return net.JoinHostPort(a.Host, strconv.Itoa(
 // nodePool is the connections to one node, whose address changes at a failover.
 type nodePool struct {
 	db      *pgdb.DB
-	address atomic.Pointer[Address]
+	current atomic.Pointer[location]
+}
+
+// location is a node's address until the next failover.
+type location struct {
+	Address
+
+	life context.Context //nolint:containedctx // bounds the connections
+	end  context.CancelFunc
+}
+
+// dialer closes its connections when the node moves, because a former primary that hangs or is cut off never does.
+func (l *location) dialer(dial pgconn.DialFunc) pgconn.DialFunc {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dial(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return &socket{conn, context.AfterFunc(l.life, func() { _ = conn.Close() })}, nil
+	}
+}
+
+type socket struct {
+	net.Conn
+
+	forget func() bool
+}
+
+// Close implements [net.Conn].
+func (s *socket) Close() error {
+	s.forget()
+	return s.Conn.Close()
 }
 
 // openNode returns a pool with the coordinator's database name, credentials, TLS mode, size and hooks. It does not connect.
 func openNode(ctx context.Context, coordinator *pgdb.DB, address Address) (*nodePool, error) {
 	p := new(nodePool)
-	p.address.Store(&address)
+	p.moveTo(address)
 	config := coordinator.Pool().Config()
 	config.ConnConfig.ConnectTimeout = cmp.Or(config.ConnConfig.ConnectTimeout, connectTimeout)
 	redirect(&config.ConnConfig.Config, address)
 	before := config.BeforeConnect
 	config.BeforeConnect = func(ctx context.Context, c *pgx.ConnConfig) error {
-		if redirect(&c.Config, *p.address.Load()); before == nil {
+		at := p.current.Load()
+		redirect(&c.Config, at.Address)
+		c.DialFunc = at.dialer(c.DialFunc)
+		if before == nil {
 			return nil
 		}
 		return before(ctx, c)
@@ -68,8 +102,16 @@ type origin struct{ coordinator *pgdb.DB }
 func Coordinator(db *pgdb.DB) *pgdb.DB { return pgdb.StateOf[origin](db).coordinator }
 
 func (p *nodePool) moveTo(address Address) {
-	if *p.address.Swap(&address) != address {
+	old := p.current.Load()
+	if old != nil && old.Address == address {
+		return
+	}
+	next := &location{Address: address}
+	next.life, next.end = context.WithCancel(context.Background())
+	p.current.Store(next)
+	if old != nil {
 		p.db.Pool().Reset()
+		old.end()
 	}
 }
 
