@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/coppicehq/coppice/internal/store/backlog"
 	"github.com/coppicehq/coppice/internal/store/cluster"
@@ -19,13 +20,29 @@ func gather[T any](ctx context.Context, db *pgdb.DB, chosen []int, f func(*pgdb.
 	for i, node := range nodes {
 		if len(chosen) == 0 || slices.Contains(chosen, node.Number) {
 			calls.Go(func() {
-				found, err := f(node.DB)
-				results[i], errs[i] = found, node.Wrap(err)
+				err := ping(ctx, node)
+				if err == nil {
+					results[i], err = f(node.DB)
+				}
+				errs[i] = node.Wrap(err)
 			})
 		}
 	}
 	calls.Wait()
 	return slices.Concat(results...), errors.Join(err, errors.Join(errs...))
+}
+
+// ping keeps a node that hangs from blocking a call that may be slow, and so has no timeout.
+func ping(ctx context.Context, node cluster.Node) error {
+	if node.Number == 0 {
+		return nil
+	}
+	limited, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	if err := node.DB.Pool().Ping(limited); limited.Err() == nil || ctx.Err() != nil {
+		return err
+	}
+	return pgdb.ErrNoResponse
 }
 
 // findQueues returns the queues that have jobs of the worker's kinds, apart from the known ones.

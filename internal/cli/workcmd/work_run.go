@@ -164,7 +164,7 @@ func (r *workRun) newService(ctx context.Context) error {
 	if queues == nil {
 		// The queues of a node that is down are found when it returns.
 		if queues, err = r.findQueues(ctx, pgdb.Of(st), nil); err != nil {
-			if is, _ := cluster.Is(ctx, pgdb.Of(st)); !is || !pgdb.IsConnectionError(err) {
+			if is, _ := cluster.Is(ctx, pgdb.Of(st)); !is || !pgdb.IsConnectionError(err) && !errors.Is(err, pgdb.ErrNoResponse) {
 				return err
 			}
 		}
@@ -221,7 +221,9 @@ func (r *workRun) serveNewQueues(ctx context.Context) error {
 	for pause := time.Second; backoff.Sleep(ctx, pause) == nil; {
 		began := time.Now()
 		found, err := r.findQueues(ctx, pgdb.Of(client.Store()), known)
-		pause = min(max(100*time.Since(began), time.Second), time.Minute) // the statement reads all live jobs
+		if !errors.Is(err, pgdb.ErrNoResponse) {
+			pause = min(max(100*time.Since(began), time.Second), time.Minute) // the statement reads all live jobs
+		}
 		if len(found) > 0 {
 			config := r.worker
 			config.Queues, config.PollOnly = r.queueConfigs(found), true // each listener would keep a connection
