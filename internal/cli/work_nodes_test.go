@@ -21,6 +21,7 @@ func TestClusterRunsProgramsSchedulesAndReapers(t *testing.T) {
 	}
 	k.run("schedule", "create", "yearly", "--cron", "0 0 1 1 *", "--kind", "k").ok()
 	k.run("schedule", "list", "--node", "2").fails(exitFailed, "home node")
+	k.run("schedule", "run", "--once", "--node", "2").fails(exitFailed, "home node")
 	assert.Contains(t, k.run("schedule", "list").ok(), "yearly")
 	k.run("schedule", "trigger", "yearly").ok()
 	k.run("schedule", "run", "--once").ok()

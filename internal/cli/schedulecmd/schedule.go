@@ -68,10 +68,17 @@ func withHome(a *app.App, run func(*cobra.Command, *store.Store, []string) error
 
 func openHome(ctx context.Context, a *app.App) (*store.Store, error) {
 	st, err := a.OpenNode(ctx, cluster.Home)
-	if err == nil && a.DB.Node.Number != 0 && !a.DB.Node.Home {
-		err = errors.New("the schedules of a cluster are on its home node: omit --node")
+	if err != nil {
+		return nil, err
 	}
-	return st, err
+	return st, checkHome(a)
+}
+
+func checkHome(a *app.App) error {
+	if a.DB.Node.Number != 0 && !a.DB.Node.Home {
+		return errors.New("the schedules of a cluster are on its home node: omit --node")
+	}
+	return nil
 }
 
 // withSchedule returns the RunE of a command whose argument names a schedule.

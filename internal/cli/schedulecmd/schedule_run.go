@@ -31,6 +31,9 @@ declares it.`,
 				return app.Usage(cmd, "--json requires --once")
 			}
 			st, err := a.OpenAll(cmd.Context())
+			if err == nil {
+				err = checkHome(a)
+			}
 			if err != nil {
 				return err
 			}
