@@ -14,7 +14,7 @@ import (
 
 	"github.com/dunglas/httpsfv"
 
-	"github.com/coppicehq/coppice/internal/store/cluster"
+	"github.com/coppicehq/coppice/admin/api/internal/reach"
 	"github.com/coppicehq/coppice/internal/store/credentials"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
@@ -158,19 +158,19 @@ func (v *verifier) useOnce(r *http.Request, key SigningKey, params *httpsfv.Para
 		expires = min(expires, max(parameter[int64](params, "expires"), 0))
 	}
 	from, until := time.Unix(created, 0).Add(-signatureSkew), time.Unix(expires, 0)
-	home, err := cluster.Home(r.Context(), v.db)
-	if err != nil {
-		return err
-	}
-	switch current, first, err := credentials.UseNonce(r.Context(), home.DB, hashSecret(key.ID+" "+nonce), from, until); {
-	case err != nil:
-		return err
-	case !current:
-		return unauthenticated("the signature has expired or is not valid yet; check the signer's clock")
-	case !first:
-		return unauthenticated("the signature's nonce has already been used")
-	}
-	return nil
+	ctx := r.Context()
+	_, err := reach.Home(ctx, v.db, func(home *pgdb.DB) (bool, error) {
+		switch current, first, err := credentials.UseNonce(ctx, home, hashSecret(key.ID+" "+nonce), from, until); {
+		case err != nil:
+			return false, err
+		case !current:
+			return false, unauthenticated("the signature has expired or is not valid yet; check the signer's clock")
+		case !first:
+			return false, unauthenticated("the signature's nonce has already been used")
+		}
+		return true, nil
+	})
+	return err
 }
 
 // dictionary parses a structured header. One that is missing, too long or malformed has no members.

@@ -141,17 +141,23 @@ func insert[Out any](ctx context.Context, c *call, in *insertion, respond func(*
 	if err := c.checkInsert(in.plan); err != nil {
 		return out, err
 	}
-	node, err := cluster.ByTenant(ctx, c.db, in.tenant)
-	if errors.Is(err, cluster.ErrTenant) {
-		err = invalidAt("query.tenant", err)
+	queues, coordinator := in.plan.Queues(), c.db
+	onNode := func() (none Out, _ error) {
+		node, err := cluster.ByTenant(ctx, coordinator, in.tenant)
+		if errors.Is(err, cluster.ErrTenant) {
+			err = invalidAt("query.tenant", err)
+		}
+		if err != nil {
+			return none, err
+		}
+		c.moveTo(node)
+		c.warnOfPlaintext(ctx)
+		return insertOnce(ctx, c, in, respond)
 	}
-	if err != nil {
-		return out, err
+	out, err = onNode()
+	if cluster.IsDrained(err) && cluster.Refresh(ctx, coordinator) == nil {
+		out, err = onNode()
 	}
-	c.moveTo(node)
-	c.warnOfPlaintext(ctx)
-	queues := in.plan.Queues()
-	out, err = insertOnce(ctx, c, in, respond)
 	if held, ok := errors.AsType[*store.DuplicateError](err); ok {
 		return out, problemDuplicate.at(bodyPath(in.path(held.Path))+".dedup_key", "live job "+held.ID.String()+" holds the key")
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/ops"
+	"github.com/coppicehq/coppice/internal/store/cluster"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/remote"
 	"github.com/coppicehq/coppice/internal/view"
@@ -230,6 +231,8 @@ func (s *server) problemFor(ctx context.Context, op operation, err error) *probl
 func libraryProblem(err error) problemType {
 	notLive, isNotLive := errors.AsType[*store.NotLiveError](err)
 	switch {
+	case cluster.IsDrained(err):
+		return problemUnavailable
 	case isType[*ops.InvalidError](err), errors.Is(err, dlq.ErrBadPatch), errors.Is(err, dlq.ErrTooManyToRetry),
 		errors.Is(err, work.ErrTooManySteps):
 		return problemInvalid
