@@ -32,10 +32,16 @@ func (w *workerEnv) reserveFor(f jobsql.Fence) bool {
 	}
 }
 
-// awaitOtherNodes waits until a reserved worker runs no jobs of other nodes, which the job's own node does not know.
+// awaitOtherNodes waits for a reserved worker's jobs of other nodes, as [claim.Start] does for those of its own.
 func (w *workerEnv) awaitOtherNodes(ctx context.Context) bool {
 	busy := func(m nodeWorker) bool { return m.env != w && len(m.env.held.Running()) > 0 }
 	for w.siblings != nil && w.reserved() && slices.ContainsFunc(w.siblings.list(), busy) {
+		limited, cancel := context.WithTimeout(ctx, w.config.callTimeout(0))
+		waits, err := claim.MayDrain(limited, w.client.db, w.ID())
+		cancel()
+		if !waits {
+			return err == nil
+		}
 		if backoff.Sleep(ctx, claim.ReservedPoll) != nil || w.stopping.Load() {
 			return false
 		}
@@ -47,12 +53,18 @@ func (w *workerEnv) awaitOtherNodes(ctx context.Context) bool {
 // count against the job until then.
 func (w *workerEnv) reserved() bool {
 	for r := w.reservation.Load(); r != nil; r = w.reservation.Load() {
-		if r.owner.held.Awaits(r.fence) && time.Since(r.since) < claim.MaxReservation {
+		if r.owner.held.Awaits(r.fence) && time.Since(r.since) < claim.MaxReservation && !r.owner.cutOff() {
 			return true
 		}
 		w.reservation.CompareAndSwap(r, nil)
 	}
 	return false
+}
+
+// cutOff reports whether w serves a node that is down, and runs none of its jobs. The other nodes must not wait for its outcomes.
+func (w *workerEnv) cutOff() bool {
+	down := func(m nodeWorker) bool { return m.env == w && m.lease.failing.Load() }
+	return w.siblings != nil && slices.ContainsFunc(w.siblings.list(), down) && len(w.held.Running()) == 0
 }
 
 // checkReservation ends the reservation if its job is no longer a suspect. The fetchers together ask once a second.

@@ -5,6 +5,7 @@ package api_test
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"testing"
 	"time"
 
@@ -58,6 +59,21 @@ func TestClusterRemoteWorkerServesAllNodesThroughAnyServer(t *testing.T) {
 	stranger.post("/workers/"+w.Worker+"/claim", object{}).requireProblem(403, "forbidden")
 	stranger.post("/workers/"+w.Worker+"/settle", object{"outcomes": []any{ending(first, "complete")}}).requireProblem(403, "forbidden")
 
+	// One node blocks writes.
+	free := f.insertOnNode(c, 2)
+	lock, err := c.Nodes[0].Pool.Begin(t.Context())
+	require.NoError(t, err)
+	defer func() { _ = lock.Rollback(t.Context()) }()
+	_, err = lock.Exec(t.Context(), `LOCK coppice.jobs IN SHARE MODE`)
+	require.NoError(t, err)
+	unblocked := w.claimOne()
+	require.Equal(t, free, unblocked.ID)
+	require.Equal(t, []string{"try_again", "recorded"}, complete(first, unblocked))
+	var waiting int
+	require.NoError(t, lock.QueryRow(t.Context(),
+		`SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'relation' AND query !~ '^SAVEPOINT ping'`).Scan(&waiting))
+	require.Positive(t, waiting, "the claim on that node has not timed out yet")
+
 	// The node that issued the worker's id goes down.
 	c.Nodes[0].Kill()
 	beat := w.heartbeat(first, lost[1])
@@ -77,12 +93,16 @@ func TestClusterRemoteWorkerServesAllNodesThroughAnyServer(t *testing.T) {
 	rescued := w.claimOne()
 	c.Nodes[0].Start()
 	soon(func() bool { return complete(first)[0] == "recorded" })
-	soon(func() bool { return complete(first)[0] == "already_recorded" })
+	soon(func() bool { // each server notices the node's return by itself
+		statuses := append(complete(first), complete(first)...)
+		return !slices.Contains(statuses, "try_again") && len(append(w.heartbeat(first).Unrenewed, w.heartbeat(first).Unrenewed...)) == 0
+	})
 
 	// One node rescues its job, which then runs alone.
 	f.insertOnNode(c, 1)
 	running := w.claimOne()
 	second := &storetest.Fixture{T: t, Store: c.Nodes[1].Store, DB: &testdb.DB{Pool: c.Nodes[1].Pool}}
+	c.Nodes[1].Exec(`UPDATE coppice.jobs SET attempt = max_attempts`) // spared, since the other node's job may be the cause
 	second.ExpireLease(w.ID)
 	require.Equal(t, 1, second.MustRescue(10).Retried)
 	require.Equal(t, []string{"stale", "already_recorded"}, complete(rescued, first))
@@ -91,6 +111,7 @@ func TestClusterRemoteWorkerServesAllNodesThroughAnyServer(t *testing.T) {
 	last := f.insertOnNode(c, 1)
 	for range 3 {
 		require.Empty(t, w.claim(10))
+		c.Nodes[1].Exec(`UPDATE coppice.workers SET reserved_at = reserved_at - interval '2 minutes'`) // a last attempt waits longer
 	}
 	complete(running)
 	suspect := w.claimOne()
@@ -113,6 +134,13 @@ func TestClusterRemoteWorkerServesAllNodesThroughAnyServer(t *testing.T) {
 	w.post("/heartbeat", object{}).requireProblem(410, "worker-gone")
 	w.register("default")
 	require.Len(t, append(w.claim(10), w.claim(10)...), 2, "released on both nodes")
+
+	// An insert follows its tenant from a node whose drain the server has not seen.
+	moved := c.TenantOn(3)
+	c.Nodes[2].Exec(c.DB.SQL(cluster.CloseSQL))
+	f.post("/jobs?tenant="+moved, object{"kind": "task"}).requireProblem(503, "database-unavailable")
+	c.Exec(`SELECT citus_drain_node($1, $2)`, c.Nodes[2].Host, c.Nodes[2].Port)
+	decode[object](f.post("/jobs?tenant="+moved, object{"kind": "task"}))
 }
 
 func TestClusterInsertsEventsAndCredentials(t *testing.T) {

@@ -113,7 +113,23 @@ func TestClusterNodesShareTheSlotsOfAWorker(t *testing.T) {
 	eventually(t, func() bool { return countOn(t, "jobs", c.Nodes...) == 0 })
 	require.Zero(t, countOn(t, "dead_jobs", c.Nodes...))
 
-	// The worker expects short jobs, so it first claims too many.
+	// A suspect waits only a minute for the jobs of other nodes, and these do not wait for its outcome while its node is down.
+	insertOn(t, c.Nodes[1], 1, CountWords{"long"})
+	eventually(t, func() bool { return running[2].Load() == 1 })
+	insertOn(t, c.Nodes[0], 1, CountWords{"long"}, tree.Delay(time.Hour))
+	c.Nodes[0].Exec(`UPDATE coppice.jobs SET lost = 3, max_suspects = 0, state = 'ready'`)
+	eventually(t, func() bool {
+		c.Nodes[0].Exec(`UPDATE coppice.workers SET reserved_at = now() - interval '2 minutes' WHERE reserved_at IS NOT NULL`)
+		return running[1].Load() == 1
+	})
+	c.Nodes[0].Kill()
+	end <- struct{}{}
+	end <- struct{}{}
+	insertOn(t, c.Nodes[2], 1, CountWords{"short"})
+	eventually(t, func() bool { return countOn(t, "jobs", c.Nodes[1:]...) == 0 })
+	c.Nodes[0].Start()
+
+	// The worker may expect short jobs, and then first claims too many.
 	insertOn(t, c.Nodes[0], 200, CountWords{"long"})
 	eventually(t, func() bool { return running[1].Load() == slots })
 	insertOn(t, c.Nodes[1], 200, CountWords{"long"})
@@ -123,7 +139,8 @@ func TestClusterNodesShareTheSlotsOfAWorker(t *testing.T) {
 		for i := 0; !slices.Equal(want, []int64{running[1].Load(), running[2].Load(), running[3].Load()}); i++ {
 			require.Less(t, i, 100, "the nodes never had %v slots", want)
 			end <- struct{}{}
-			time.Sleep(20 * time.Millisecond) // for the next claim
+			time.Sleep(20 * time.Millisecond) // for the handler to return
+			eventually(t, func() bool { return running[0].Load() == slots })
 		}
 	}
 	endJobsUntil(2, 2, 2)
@@ -136,6 +153,17 @@ func TestClusterNodesShareTheSlotsOfAWorker(t *testing.T) {
 	_ = w.Stop(cancelled) // ends the grace period
 	require.NoError(t, w.Stop(t.Context()))
 	require.Zero(t, countOn(t, "jobs WHERE state = 'running'", c.Nodes[1:]...)+countOn(t, "workers", c.Nodes[1:]...))
+
+	// A change of address also ends the connections that are in use.
+	moved, err := cluster.ByNumber(t.Context(), c.DB, 2)
+	require.NoError(t, err)
+	conn, err := moved.DB.Pool().Acquire(t.Context())
+	require.NoError(t, err)
+	defer conn.Release()
+	c.Exec(`UPDATE pg_dist_node SET nodename = nodename || '/.' WHERE nodeport = $1`, c.Nodes[1].Port)
+	require.NoError(t, cluster.Refresh(t.Context(), c.DB))
+	eventually(t, func() bool { return conn.Ping(t.Context()) != nil })
+	require.NoError(t, moved.DB.Pool().Ping(t.Context()))
 }
 
 func TestClusterServiceFollowsItsNodes(t *testing.T) {

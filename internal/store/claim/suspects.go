@@ -113,7 +113,7 @@ func (w *workload) admit(f jobsql.Fence) Admission {
 	case !ok, j.OnHold:
 		return Admission{Verdict: Refused}
 	case f == w.reservedFor:
-		if len(w.jobs) > 1 && (w.reservedAgo < maxDrain || j.LastAttempt && w.reservedAgo < maxLastDrain) {
+		if len(w.jobs) > 1 && mayDrain(w.reservedAgo, j.LastAttempt) {
 			return Admission{Verdict: Draining}
 		}
 		return Admission{Verdict: Started}
@@ -127,6 +127,25 @@ func (w *workload) admit(f jobsql.Fence) Admission {
 		return Admission{Verdict: Draining}
 	}
 	return Admission{Verdict: Started}
+}
+
+func mayDrain(waited time.Duration, lastAttempt bool) bool {
+	return waited < maxDrain || lastAttempt && waited < maxLastDrain
+}
+
+// MayDrain reports whether the job that has reserved a worker would still wait for its other jobs. In a cluster, [Start] sees
+// only those of one node. It uses workers_pkey and jobs_pkey, and takes no locks.
+func MayDrain(ctx context.Context, db *pgdb.DB, worker tree.WorkerID) (bool, error) {
+	waited, lastAttempt := MaxReservation, false
+	err := db.Batch(ctx, pgdb.TxOptions{PoolWait: pgdb.ShortPoolWait}, pgdb.Step{
+		SQL: db.SQL(`SELECT now() - reserved_at, EXISTS (SELECT FROM {s}.jobs j WHERE j.id = w.reserved_id AND j.attempt >= j.max_attempts)
+			FROM {s}.workers w WHERE id = $1::bigint AND reserved_at IS NOT NULL`),
+		Args: []any{int64(worker)}, Rows: pgdb.ScanRow(&waited, &lastAttempt),
+	})
+	if err != nil {
+		return false, fmt.Errorf("read the reservation of worker %d: %w", worker, err)
+	}
+	return mayDrain(waited, lastAttempt), nil
 }
 
 // admitSuspects is [Start] for suspects. It writes their admissions to out.

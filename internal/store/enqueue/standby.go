@@ -17,9 +17,9 @@ type replication struct{ synchronous atomic.Bool }
 // hasStandby reports whether some search for holders has found synchronous replication.
 func hasStandby(db *pgdb.DB) bool { return pgdb.StateOf[replication](db).synchronous.Load() }
 
-// awaitStandbySQL writes to the WAL and to no table, if the role may. The commit then waits for the standby, even after a
+// AwaitStandbySQL writes to the WAL and to no table, if the role may. The commit then waits for the standby, even after a
 // rollback to a savepoint. It takes no locks. The function has a fourth parameter since PostgreSQL 17.
-const awaitStandbySQL = `DO $$BEGIN
+const AwaitStandbySQL = `DO $$BEGIN
 	IF has_function_privilege(coalesce(to_regprocedure('pg_logical_emit_message(boolean, text, text, boolean)'),
 		to_regprocedure('pg_logical_emit_message(boolean, text, text)')), 'EXECUTE')
 	THEN PERFORM pg_logical_emit_message(true, 'coppice', ''::text); END IF; END$$`
@@ -29,5 +29,5 @@ func awaitStandby(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) error {
 	if !hasStandby(db) {
 		return nil
 	}
-	return db.ExecTx(ctx, tx, awaitStandbySQL)
+	return db.ExecTx(ctx, tx, AwaitStandbySQL)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/cluster"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/tree"
@@ -112,6 +113,9 @@ func (r *rescuer) rescueBatch(ctx context.Context, tx pgx.Tx, b *rescueBatch) (r
 	l := &loss{worker: b.worker}
 	if err := tx.QueryRow(ctx, r.db.SQL(lockExpiredSQL), int64(b.worker)).Scan(&expired, &l.running); err != nil || !expired {
 		return result, err
+	}
+	if cluster.NumberOf(b.worker) != 0 { // it may also have run jobs of other nodes
+		l.running = max(l.running, 2)
 	}
 	var jobs []lostJob
 	search := pgdb.Step{

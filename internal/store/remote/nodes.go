@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/queues"
-	"github.com/coppicehq/coppice/tree"
 )
 
 // The statements of a copy use workers_pkey. The second waits only for another insert of the same worker.
@@ -40,15 +38,4 @@ func Copy(ctx context.Context, from, to *pgdb.DB, w *Worker) (*Worker, error) {
 		return nil, fmt.Errorf("register worker %d on another node: %w", w.ID, err)
 	}
 	return Get(ctx, to, w.ID, w.CreatedAt)
-}
-
-// ReservedFor returns how long a worker has been reserved, or 0. It uses workers_pkey, and takes no locks.
-func ReservedFor(ctx context.Context, db *pgdb.DB, id tree.WorkerID) (time.Duration, error) {
-	nanos, err := pgdb.QueryOne(ctx, db, pgdb.TxOptions{}, pgx.RowTo[int64],
-		`SELECT coalesce((SELECT `+pgdb.NanosBetween("reserved_at", "now()")+`
-		FROM {s}.workers WHERE id = $1::bigint AND reserved_at IS NOT NULL), 0)`, int64(id))
-	if err != nil {
-		return 0, fmt.Errorf("read the reservation of worker %d: %w", id, err)
-	}
-	return time.Duration(nanos), nil
 }

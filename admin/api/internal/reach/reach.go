@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/cluster"
+	"github.com/coppicehq/coppice/internal/store/enqueue"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 )
 
@@ -33,6 +34,42 @@ func (e *DownError) Error() string { return "cannot reach " + e.node.String() }
 
 func (e *DownError) Unwrap() error { return e.cause }
 
+type writingKey struct{}
+
+// Writing returns a context for whose calls a node is also down while it answers, but blocks writes.
+func Writing(ctx context.Context) context.Context { return context.WithValue(ctx, writingKey{}, true) }
+
+// writeSQL waits for locks on the tables of a claim, and releases its own before the commit. It reads and changes no rows.
+const writeSQL = `SAVEPOINT ping; SELECT FROM {s}.queues WHERE false; ROLLBACK TO ping;
+	LOCK {s}.workers IN ROW EXCLUSIVE MODE; ROLLBACK TO ping; LOCK {s}.jobs IN ROW EXCLUSIVE MODE; ROLLBACK TO ping;`
+
+// ping checks that a node answers. For [Writing], it also waits for its tables, disk and synchronous standby.
+func ping(ctx context.Context, db *pgdb.DB) error {
+	ctx, cancel := context.WithTimeout(pgdb.Urgent(context.WithoutCancel(ctx)), pingTimeout)
+	defer cancel()
+	if ctx.Value(writingKey{}) == nil {
+		err := db.WithConn(ctx, pgdb.TxOptions{}, func(conn *pgx.Conn) error { return conn.Ping(ctx) })
+		db.ResetAfterTimeout(err)
+		return err
+	}
+	err := db.Transact(ctx, pgdb.TxOptions{}, func(tx pgx.Tx) error {
+		_, err := tx.Exec(ctx, db.SQL(writeSQL)+enqueue.AwaitStandbySQL)
+		return err
+	})
+	if pgdb.IsForbidden(err) { // calls get their own error without delay, if it concerns them
+		return nil
+	}
+	return err
+}
+
+func healthOf(ctx context.Context, node cluster.Node) *health {
+	both := pgdb.StateOf[struct{ reads, writes health }](node.DB)
+	if ctx.Value(writingKey{}) == nil {
+		return &both.reads
+	}
+	return &both.writes
+}
+
 // health is what is known of one node.
 type health struct {
 	down     atomic.Pointer[DownError]
@@ -50,14 +87,11 @@ func (h *health) watch(ctx context.Context, node cluster.Node) {
 		defer h.watching.Store(false)
 		defer h.down.Store(nil)
 		for time.Since(*h.askedAt.Load()) < forgetAfter {
-			limited, cancel := context.WithTimeout(pgdb.Urgent(context.WithoutCancel(ctx)), pingTimeout)
-			err := node.DB.WithConn(limited, pgdb.TxOptions{}, func(conn *pgx.Conn) error { return conn.Ping(limited) })
-			cancel()
+			err := ping(ctx, node.DB)
 			if err == nil || pgdb.IsPoolClosed(err) {
 				return
 			}
 			h.down.Store(&DownError{node, err})
-			node.DB.ResetAfterTimeout(err)
 			time.Sleep(pingInterval) // nothing announces a node's return
 		}
 	}()
@@ -76,7 +110,7 @@ func Call[T any](ctx context.Context, node cluster.Node, f func() (T, error)) (n
 	if node.Number == 0 {
 		return f()
 	}
-	h := pgdb.StateOf[health](node.DB)
+	h := healthOf(ctx, node)
 	if down := h.down.Load(); down != nil {
 		h.watch(ctx, node)
 		return none, down

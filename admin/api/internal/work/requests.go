@@ -39,7 +39,7 @@ func (r *Router) Register(ctx context.Context, c Caller, info lease.WorkerInfo, 
 	nodes, err := r.nodes(ctx, c.Nodes)
 	var name Name
 	for _, node := range nodes {
-		name, err = reach.Call(ctx, node, func() (Name, error) {
+		name, err = reach.Call(reach.Writing(ctx), node, func() (Name, error) {
 			if err := c.Check(ctx, node.DB, &remote.Worker{Owner: owner, Queues: info.Queues}); err != nil {
 				return Name{}, err
 			}

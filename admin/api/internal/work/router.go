@@ -134,7 +134,7 @@ func (r *Router) copyRow(ctx context.Context, from row, rows []row) []row {
 		}
 		copies.Go(func() {
 			s := r.On(to.Node)
-			w, err := reach.Call(ctx, to.Node, func() (*remote.Worker, error) { return remote.Copy(ctx, from.Node.DB, s.db, from.Value) })
+			w, err := reach.Call(reach.Writing(ctx), to.Node, func() (*remote.Worker, error) { return remote.Copy(ctx, from.Node.DB, s.db, from.Value) })
 			if err != nil {
 				s.skipped.Failed(err)
 				return
@@ -215,7 +215,7 @@ func onJobs[Item, T any](
 		parts[part], indexes[part] = append(parts[part], item), append(indexes[part], i)
 	}
 	// A large fan-out may outlast the request's deadline.
-	return reach.Each(context.WithoutCancel(ctx), nodes, func(i int) (none T, _ error) {
+	return reach.Each(reach.Writing(context.WithoutCancel(ctx)), nodes, func(i int) (none T, _ error) {
 		s := r.On(nodes[i])
 		w, err := s.Worker(ctx, c)
 		if err != nil {

@@ -10,13 +10,9 @@ import (
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
-	"github.com/coppicehq/coppice/internal/store/remote"
 	"github.com/coppicehq/coppice/internal/util/backoff"
 	"github.com/coppicehq/coppice/internal/view"
 )
-
-// maxDrainElsewhere is how long a job that is to run alone waits for the worker's jobs on other nodes.
-const maxDrainElsewhere = time.Minute
 
 // ClaimRequest is the content of a claim.
 type ClaimRequest struct {
@@ -57,7 +53,8 @@ type search struct {
 // It waits for them without a connection, until the wait is over, ctx ends or the server shuts down. Errors: [remote.ErrGone],
 // [ErrLeaseExpired].
 func (r *Router) Claim(ctx context.Context, c Caller, request ClaimRequest) (view.Claimed, error) {
-	rows, w, err := r.rows(ctx, c)
+	writing := reach.Writing(ctx)
+	rows, w, err := r.rows(writing, c)
 	if err != nil {
 		return view.Claimed{}, err
 	}
@@ -76,7 +73,7 @@ func (r *Router) Claim(ctx context.Context, c Caller, request ClaimRequest) (vie
 		if all {
 			pollAt = time.Now().Add(interval)
 		}
-		switch found, err := s.round(ctx, rows, all); {
+		switch found, err := s.round(writing, rows, all); {
 		case err != nil:
 			return view.Claimed{}, err
 		case found != nil && rounds > 0:
@@ -100,7 +97,7 @@ func (r *Router) Claim(ctx context.Context, c Caller, request ClaimRequest) (vie
 		if !s.sleep(ctx, pollAt, end, s.again && hurried < maxPasses) {
 			return view.Claimed{Cursor: s.cursors.String(), Jobs: []view.ClaimedJob{}}, nil
 		}
-		if rows, _, err = r.rows(context.WithoutCancel(ctx), Caller{Name: Name{w.ID, w.CreatedAt, c.Nodes}}); err != nil {
+		if rows, _, err = r.rows(context.WithoutCancel(writing), Caller{Name: Name{w.ID, w.CreatedAt, c.Nodes}}); err != nil {
 			return view.Claimed{}, err
 		}
 	}
@@ -178,7 +175,7 @@ func (s *search) busyElsewhere(ctx context.Context, reserved row, rows []row) bo
 	}
 	ctx, cancel := context.WithTimeout(ctx, rowTimeout)
 	defer cancel()
-	if age, err := remote.ReservedFor(ctx, reserved.Node.DB, reserved.Value.ID); err != nil || age > maxDrainElsewhere {
+	if waits, err := claim.MayDrain(ctx, reserved.Node.DB, reserved.Value.ID); err != nil || !waits {
 		return false
 	}
 	held := onRows(ctx, s.Router, rows, func(node *Service, w row) ([]jobsql.Fence, error) { return node.held(ctx, w.Value) })
