@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"sync"
 
 	"github.com/pressly/goose/v3"
 )
@@ -50,7 +51,9 @@ func sources(files fs.FS) []source {
 // Latest returns the version of the newest migration: the one that this build of
 // Coppice needs. It is also the program's version when a newer schema names the
 // oldest program that can use it.
-func Latest() int64 { return latest(embedded) }
+func Latest() int64 { return latestEmbedded() }
+
+var latestEmbedded = sync.OnceValue(func() int64 { return latest(embedded) }) //nolint:gochecknoglobals // reads every file
 
 func latest(files fs.FS) int64 {
 	all := sources(files)
