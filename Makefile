@@ -52,11 +52,12 @@ help: ## list these targets
 # With an empty build cache, half of the time is compilation, which is faster without debugging symbols and inlining, and with fewer
 # garbage collections. Tests that run the go command inherit these settings.
 test: export GOFLAGS := $(shell go env GOFLAGS) '-gcflags=all=-dwarf=false -l'
-test: export GOGC ?= 400
+test test-full vet lint: export GOGC ?= 400
 test: PARALLEL = 3
 test: ## run the tests against a real PostgreSQL, except the slow ones
 	COPPICE_SEED=$(SEED) go test -short -vet=off -timeout 15m -p $(PARALLEL) -parallel $(TESTS) $(PACKAGES)
 
+test-full: TESTS = 3
 test-full: ## run every test under the race detector, with fault injection, all interleavings and the upgrade from the release
 	COPPICE_SEED=$(SEED) $(RACE_TEST) -timeout 40m -p $(PARALLEL) -parallel $(TESTS) $(PACKAGES)
 
