@@ -16,8 +16,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
+// This test and the next run alone: beside others, and under the race detector, their statements would time out.
 func TestLargeJobsAfterSmallOnesAreNotAllPrefetched(t *testing.T) {
-	t.Parallel()
 	testspeed.Slow(t)
 	k := newFixture(t)
 	proceed := make(chan struct{})
@@ -43,7 +43,6 @@ func TestLargeJobsAfterSmallOnesAreNotAllPrefetched(t *testing.T) {
 }
 
 func TestPageOfResultsIsBoundedInBytes(t *testing.T) {
-	t.Parallel()
 	testspeed.Slow(t)
 	var pages atomic.Int64
 	k := newFixture(t)

@@ -141,22 +141,23 @@ func worstCases() map[string]string {
 	}
 }
 
-// A text that is 32 times as long would take a thousand times as long with repeated lookahead. The bound lies in
-// between, to allow for a busy machine.
+// With repeated lookahead, a text would take 64 times as long as its 64 pieces. Otherwise both take about as long, so a busy
+// machine slows them alike.
 func TestFoldingTakesLinearTime(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for name, unit := range worstCases() {
-		best := func(size int) time.Duration {
-			text, fastest := strings.Repeat(unit, size/len(unit)), time.Hour
+		best := func(pieces int) time.Duration {
+			text, fastest := strings.Repeat(unit, 512<<10/pieces/len(unit)), time.Hour
 			for range 5 {
 				began := time.Now()
-				tree.FoldError(text)
+				for range pieces {
+					tree.FoldError(text)
+				}
 				fastest = min(fastest, time.Since(began))
 			}
 			return fastest
 		}
-		short, long := best(128<<10), best(1<<20)
-		require.Less(t, long, 32*short+50*time.Millisecond, name)
+		require.Less(t, best(1), 12*best(64)+50*time.Millisecond, name)
 	}
 }

@@ -17,6 +17,8 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/telemetry"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/probe"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/tree"
@@ -54,7 +56,7 @@ type fixture struct {
 	t        *testing.T
 	client   *engine.Client
 	tel      *telemetry.Telemetry
-	outcomes chan engine.Outcome
+	outcomes chan probe.Attempt
 }
 
 func newFixture(t *testing.T, config telemetry.Config) *fixture {
@@ -75,10 +77,15 @@ func instrument(t *testing.T, k *storetest.Fixture, pool *pgxpool.Pool, config t
 	config.Logger = slog.New(slog.DiscardHandler)
 	client, err := engine.NewClient(pool, engine.ClientConfig{})
 	require.NoError(t, err)
-	f := &fixture{Fixture: k, t: t, client: client, outcomes: make(chan engine.Outcome, 1000)}
+	f := &fixture{Fixture: k, t: t, client: client, outcomes: make(chan probe.Attempt, 1000)}
 	f.tel, err = telemetry.New(client, config)
 	require.NoError(t, err)
-	client.AddHooks(engine.Hooks{OnOutcome: func(o engine.Outcome) { f.outcomes <- o }})
+	// An OnOutcome hook could be called before telemetry has the attempt.
+	probe.Of(pgdb.Of(client.Store())).ObserveAttempts(func(attempts []probe.Attempt) {
+		for _, a := range attempts {
+			f.outcomes <- a
+		}
+	})
 	t.Cleanup(func() { _ = client.Close(context.Background()) })
 	return f
 }

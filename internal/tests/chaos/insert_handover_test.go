@@ -30,21 +30,30 @@ func TestLostResponseToAnInsertThatClaimsCostsNoAttempt(t *testing.T) {
 		}
 		return engine.None{}, nil
 	})
-	w, err := engine.NewWorker(client, reg, engine.WorkerConfig{Lease: 6 * time.Second, Queues: defaultQueue(10)})
-	require.NoError(t, err)
-	require.NoError(t, w.Start(t.Context()))
-	defer func() { require.NoError(t, w.Stop(context.Background())) }()
 	jobs := 0
-	for range 3 {
-		p.lose(handoverText, 1)
-		require.True(t, waitFor(time.Minute, func() bool {
+	// insert reports whether a response was lost. Each call has a new worker, because one that has found the server slow
+	// takes no more jobs in inserts.
+	insert := func() bool {
+		w, err := engine.NewWorker(client, reg, engine.WorkerConfig{Queues: defaultQueue(10)})
+		require.NoError(t, err)
+		require.NoError(t, w.Start(t.Context()))
+		defer func() { require.NoError(t, w.Stop(context.Background())) }()
+		for range 5 {
 			jobs++
 			_, err := client.Insert(t.Context(), tree.New(leaf{}))
-			return err != nil
-		}), "a response is lost")
-		require.True(t, waitFor(time.Minute, func() bool { // without a reaper
-			return queryInt(t, db.Pool, `SELECT count(*) FROM coppice.history WHERE attempt = 1`) == jobs
-		}), "every job completes at its first attempt")
+			require.Equal(t, p.left() == 0, err != nil, "an insert fails if its response is lost: %v", err)
+			require.True(t, waitFor(time.Minute, func() bool { // without a reaper
+				return queryInt(t, db.Pool, `SELECT count(*) FROM coppice.history WHERE attempt = 1`) == jobs
+			}), "every job completes at its first attempt")
+			if err != nil {
+				return true
+			}
+		}
+		return false
+	}
+	for range 3 {
+		p.lose(handoverText, 1)
+		require.True(t, waitFor(time.Minute, insert), "a response is lost")
 	}
 	require.Zero(t, liveJobs(t, db.Pool))
 	testcheck.AssertInvariants(t, client.Store())

@@ -16,8 +16,8 @@ func (k *Fixture) Vacuum(arguments string) {
 	k.Exec(`VACUUM ` + arguments)
 }
 
-// awaitVacuumable waits out the two things that hold VACUUM back on the shared server: asynchronous commits that are not
-// on disk yet, and older transactions in other tests' databases.
+// awaitVacuumable waits out what holds VACUUM back on the shared server: asynchronous commits that are not on disk yet,
+// older transactions in other tests' databases, and the snapshot of an autovacuum worker, which has no user, in this one.
 func awaitVacuumable(t testing.TB, pool *pgxpool.Pool) {
 	t.Helper()
 	var xid string
@@ -25,7 +25,9 @@ func awaitVacuumable(t testing.TB, pool *pgxpool.Pool) {
 		set_config('synchronous_commit', 'on', true), pg_logical_emit_message(true, 'test', '')::text`).Scan(&xid, nil, nil))
 	require.Eventually(t, func() bool {
 		var oldest bool
-		err := pool.QueryRow(t.Context(), `SELECT pg_snapshot_xmin(pg_current_snapshot()) > $1::text::xid8`, xid).Scan(&oldest)
+		err := pool.QueryRow(t.Context(), `SELECT pg_snapshot_xmin(pg_current_snapshot()) > $1::text::xid8 AND NOT EXISTS (
+			SELECT FROM pg_stat_activity WHERE datname = current_database() AND usesysid IS NULL AND backend_xmin IS NOT NULL)`,
+			xid).Scan(&oldest)
 		return err == nil && oldest
 	}, Timeout, 20*time.Millisecond, "another test keeps a transaction open")
 }

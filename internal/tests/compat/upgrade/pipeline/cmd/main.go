@@ -75,7 +75,7 @@ func work(ctx context.Context, client *engine.Client, log *slog.Logger, outageFi
 }
 
 func load(ctx context.Context, client *engine.Client) error {
-	tick := time.Tick(20 * time.Millisecond)
+	tick := time.Tick(100 * time.Millisecond) // slow enough for the workers to keep up on a busy machine
 	for jobs := 0; ; {
 		select {
 		case <-ctx.Done():
