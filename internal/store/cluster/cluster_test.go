@@ -4,12 +4,14 @@ package cluster_test
 
 import (
 	"context"
+	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/store/cluster"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/testutil/testcluster"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/migrations"
@@ -77,6 +79,19 @@ func TestClusterNodesAreFoundByTenantAndID(t *testing.T) {
 		_, err = cluster.ByTenant(ctx, c.DB, tenant)
 		require.ErrorIs(t, err, cluster.ErrTenant, "%q", tenant)
 	}
+
+	tx, err := c.Pool.Begin(ctx)
+	require.NoError(t, err)
+	defer func() { _ = tx.Rollback(ctx) }()
+	_, _, err = cluster.RouteTenant(ctx, c.DB, pgdb.PgxTx(tx), "acme")
+	require.ErrorIs(t, err, cluster.ErrTenant)
+	acquired := c.Pool.Stat().AcquireCount()
+	for tenant := range 20 {
+		_, _, err = cluster.RouteTenant(ctx, c.DB, pgdb.PgxTx(tx), strconv.Itoa(tenant))
+		require.NoError(t, err)
+	}
+	assert.Less(t, c.Pool.Stat().AcquireCount(), acquired+20, "new tenants are looked up in the caller's transaction")
+	require.NoError(t, tx.Commit(ctx))
 
 	served, ended := make(chan int, 3), make(chan error)
 	following, stop := context.WithCancel(ctx)

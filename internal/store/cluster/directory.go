@@ -75,7 +75,7 @@ func (d *directory) load(ctx context.Context, db *pgdb.DB) (*membership, error) 
 		FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
 		WHERE (n.nspname, c.relname) IN (($1::text, 'dead_jobs'), ($2::text, 'nodes'))`
 	var hasTables, hasCatalog bool
-	err := db.WithConn(ctx, catalogRead(), func(conn *pgx.Conn) error {
+	err := db.WithConn(ctx, catalogRead(db), func(conn *pgx.Conn) error {
 		return conn.QueryRow(ctx, find, pgx.QueryExecModeExec, db.Schema(), citus.Catalog(db.Schema())).Scan(&hasTables, &hasCatalog)
 	})
 	switch {
@@ -192,13 +192,16 @@ func Close(db *pgdb.DB) {
 }
 
 // catalogRead returns options that do not wait long for the pool: callers' transactions may hold every connection.
-func catalogRead() pgdb.TxOptions {
+func catalogRead(db *pgdb.DB) pgdb.TxOptions {
+	if directoryOf(db).current.Load() == nil && db.PoolExhausted() { // the first insert of such a transaction is waiting
+		return pgdb.TxOptions{Retry: pgdb.NoRetry, PoolWait: pgdb.NoPoolWait}
+	}
 	return pgdb.TxOptions{Retry: pgdb.NoRetry, PoolWait: pgdb.ShortPoolWait}
 }
 
 // query returns the rows of a statement, scanned into the fields of T in order.
 func query[T any](ctx context.Context, db *pgdb.DB, sql string, args ...any) (all []T, err error) {
-	err = db.WithConn(ctx, catalogRead(), func(conn *pgx.Conn) error {
+	err = db.WithConn(ctx, catalogRead(db), func(conn *pgx.Conn) error {
 		rows, _ := conn.Query(ctx, sql, args...)
 		all, err = pgx.CollectRows(rows, pgx.RowToStructByPos[T])
 		return err

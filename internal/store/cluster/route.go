@@ -35,12 +35,24 @@ func ExplainNoTenant(ctx context.Context, db *pgdb.DB, tenant string, err error)
 }
 
 // RouteTenant is [ByTenant]. Unless the caller's transaction is nil, it also returns one that reaches the node as part of it.
+// For a single server, the node is the zero value.
 func RouteTenant(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, tenant string) (Node, pgdb.Tx, error) {
-	node, err := ByTenant(ctx, db, tenant)
-	if err != nil || node.Number == 0 || tx == nil {
-		return node, tx, err
+	if is, err := Is(ctx, db); !is {
+		return Node{}, tx, err
 	}
-	if at, err := numberAt(ctx, db, tx); err != nil || at == node.Number {
+	var at int
+	var onCoordinator pgdb.Tx
+	if tx != nil {
+		var err error
+		if at, err = numberAt(ctx, db, tx); err != nil {
+			return Node{}, tx, err
+		}
+	}
+	if at == 0 {
+		onCoordinator = tx
+	}
+	node, err := byTenant(ctx, db, onCoordinator, tenant)
+	if err != nil || tx == nil || at == node.Number {
 		return node, tx, err
 	}
 	return node, delegate(db, tx, tenant, 0), nil // Citus may already know of a move

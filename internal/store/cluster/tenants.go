@@ -8,6 +8,8 @@ import (
 	"sync"
 	"unicode/utf8"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 )
 
@@ -20,6 +22,11 @@ var ErrTenant = errors.New("an insert into a cluster needs a valid tenant")
 // ByTenant returns the node for a tenant's new jobs. It asks the coordinator once for each tenant. A single server accepts
 // any tenant, or none. Errors: [ErrTenant].
 func ByTenant(ctx context.Context, db *pgdb.DB, tenant string) (Node, error) {
+	return byTenant(ctx, db, nil, tenant)
+}
+
+// byTenant asks in tx, which is on the coordinator, or if that is nil, on a connection of the pool.
+func byTenant(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, tenant string) (Node, error) {
 	d := directoryOf(db)
 	for fresh := false; ; fresh = true {
 		m, err := d.load(ctx, db)
@@ -31,7 +38,7 @@ func ByTenant(ctx context.Context, db *pgdb.DB, tenant string) (Node, error) {
 		}
 		shard := d.tenants.get(tenant)
 		if m.shards[shard] == 0 { // the tenant is new, or its shard was split
-			if shard, err = shardOf(ctx, db, m.tenantType, tenant); err != nil {
+			if shard, err = shardOf(ctx, db, tx, m.tenantType, tenant); err != nil {
 				return Node{}, err
 			}
 			d.tenants.put(tenant, shard)
@@ -49,15 +56,20 @@ func ByTenant(ctx context.Context, db *pgdb.DB, tenant string) (Node, error) {
 }
 
 // shardOf has Citus hash a tenant. It reads only catalogs.
-func shardOf(ctx context.Context, db *pgdb.DB, tenantType, tenant string) (int64, error) {
+func shardOf(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, tenantType, tenant string) (shard int64, err error) {
 	switch {
 	case strings.TrimSpace(tenant) == "":
 		return 0, fmt.Errorf("%w, and none was given", ErrTenant)
 	case len(tenant) > MaxTenantBytes || !utf8.ValidString(tenant) || strings.ContainsRune(tenant, 0):
 		return 0, fmt.Errorf("%w: at most %d bytes of UTF-8, without NUL", ErrTenant, MaxTenantBytes)
 	}
-	rows, err := query[struct{ Shard int64 }](ctx, db,
-		`SELECT get_shard_id_for_distribution_column($1::text::regclass, $2::text::`+tenantType+`)`, SQL(db, "{c}.tenants"), tenant)
+	text := `SELECT get_shard_id_for_distribution_column($1::text::regclass, $2::text::` + tenantType + `)`
+	args := []any{SQL(db, "{c}.tenants"), tenant}
+	if tx == nil {
+		err = db.WithConn(ctx, catalogRead(db), func(conn *pgx.Conn) error { return conn.QueryRow(ctx, text, args...).Scan(&shard) })
+	} else { // an invalid tenant leaves it usable
+		err = pgdb.WithSavepoint(ctx, tx, func(tx pgdb.Tx) error { return pgdb.QueryTx(ctx, tx, text, args, pgdb.ScanTxRow(&shard)) })
+	}
 	const invalidText, outOfRange = "22P02", "22003"
 	switch {
 	case pgdb.HasCode(err, invalidText, outOfRange):
@@ -65,7 +77,7 @@ func shardOf(ctx context.Context, db *pgdb.DB, tenantType, tenant string) (int64
 	case err != nil:
 		return 0, fmt.Errorf("ask the coordinator for the node of tenant %q: %w", tenant, err)
 	}
-	return rows[0].Shard, nil
+	return shard, nil
 }
 
 // cachedTenants is the size of a shardCache.
