@@ -232,6 +232,6 @@ func AuditActions() []string {
 		"dead_retention", "dead_floor", "dead_archive", "history_retention", "audit_retention", "errors_retention", "idle_retention",
 		"limit_set", "limit_delete", "tree_limit", "impact_set", "impact_delete", "token_create", "token_revoke", "reencrypt", "repair",
 		"schedule_create", "schedule_update", "schedule_delete", "schedule_remove", "schedule_pause", "schedule_resume",
-		"schedule_trigger", "schedule_backfill", "schedule_backfill_cancel",
+		"schedule_trigger", "schedule_backfill", "schedule_backfill_cancel", "node_drain", "node_retire", "home_move",
 	}
 }

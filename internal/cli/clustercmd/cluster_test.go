@@ -26,10 +26,10 @@ func TestClusterGrowsAndDoctorFindsItsFaults(t *testing.T) {
 	first.Exec(insertJob + `; INSERT INTO coppice.queues (name, paused_at, archive, dead_retention) VALUES ('q', now(), true, '3 days');
 		INSERT INTO coppice.limits (key, rate) VALUES ('api', 0.1); INSERT INTO coppice.origins VALUES ('web', 'blocking');
 		INSERT INTO coppice.retentions VALUES ('100 hours', NULL, 'audit')`)
-	assert.NotContains(t, s.run("doctor", 0, "healthy"), "rebalance")
+	assert.NotContains(t, s.run("doctor", 0, "healthy"), "dedup key", "its tenants have nowhere to go")
 
 	second := c.AddNode()
-	const split = "a rebalance is due, and node 1 has 1 live dedup key, 1 group."
+	const split = "node 1 has 1 live dedup key, 1 group."
 	assert.NotContains(t, s.run("doctor", 1, ":5002 is not set up", split), "healthy")
 	s.run("cluster drain 1 -y", 1, "is not set up")
 	s.run("cluster init", 0, "added", split)
@@ -61,6 +61,7 @@ func TestClusterGrowsAndDoctorFindsItsFaults(t *testing.T) {
 	s.run("cluster drain 2 -y", 3, "--lost")
 	s.run("cluster drain 2 --lost", 2, "gives up node 2")
 	s.run("cluster drain 2 --lost -y", 0, "is retired")
+	assert.Equal(t, "true", value(t, first, `SELECT detail -> 'lost' FROM coppice.audit WHERE action = 'node_retire'`))
 	s.run("doctor", 0)
 
 	if testcluster.IsCitus() {

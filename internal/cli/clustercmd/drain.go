@@ -2,8 +2,10 @@ package clustercmd
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -25,8 +27,8 @@ Citus moves all of the node's shards, including your application's. Jobs do not 
 where they are. While anything is left, the command lists it and exits with 1. Repeat it until it
 says that the node can be removed. Each step shows its counts and asks for confirmation.
 
-A retired node refuses new jobs, and its history and audit log are no longer shown. If it was the
-home node, its schedules and tokens move to another one.
+The home node first hands its schedules and tokens to another node, and schedules keep running.
+A retired node refuses new jobs, and its history and audit log are no longer shown.
 
 --lost retires a node whose database is gone, and gives up everything that was on it.`,
 		Example: `  coppice cluster drain 2
@@ -51,8 +53,7 @@ home node, its schedules and tokens move to another one.
 		},
 	}
 	cmd.Flags().BoolVar(&lost, "lost", false, "give up a node that will not return, with its jobs")
-	a.AddYesFlag(cmd)
-	a.AddJSONFlag(cmd)
+	a.AddChangeFlags(cmd)
 	return cmd
 }
 
@@ -90,28 +91,63 @@ func (d drain) check(s *membership.Survey, n membership.Node) error {
 	return err
 }
 
+// start moves away what brings new jobs to the node: its schedules and its shards.
 func (d drain) start(s *membership.Survey, n membership.Node) error {
-	if !n.HasShards() {
-		return d.finish(s, n)
-	}
 	if err := d.check(s, n); err != nil {
 		return err
 	}
-	plan := fmt.Sprintf("This has Citus move %s off %v, including %s of your own tables.\nIts work stays there: %s.",
-		human.Plural(n.AllShards, "shard"), n, human.Count(n.AllShards-n.Shards), cmp.Or(n.Contents.Left(), "none at present"))
-	if warning := membership.SplitWarning(n); warning != "" {
-		plan += "\nwarning: " + warning + "."
+	if plan := planOfMoves(s, n); plan != "" {
+		if err := d.Confirm(d.cmd, plan); err != nil {
+			return err
+		}
 	}
-	if err := d.Confirm(d.cmd, plan); err != nil {
+	if err := d.moveHome(n); errors.Is(err, membership.ErrFailedRuns) {
+		fmt.Fprintln(d.Err, err)
+	} else if err != nil {
 		return err
 	}
-	if err := s.MoveShards(d.cmd.Context(), n); err != nil {
+	if !n.HasShards() {
+		return d.step(d.finish)
+	}
+	if err := s.MoveShards(d.cmd.Context(), n, d.Flags.By); err != nil {
 		return err
 	}
 	fmt.Fprintln(d.Err, "moved", human.Plural(n.AllShards, "shard"))
+	return d.stepOnceSeen(d.finish)
+}
+
+func planOfMoves(s *membership.Survey, n membership.Node) string {
+	var lines []string
+	if home, err := s.Successor(n); err == nil && n.Home {
+		lines = append(lines, fmt.Sprintf("This makes %v the home node, and moves %s and %s there.",
+			home, human.Plural(n.Contents.Schedules, "schedule"), human.Plural(n.Contents.Tokens, "token")))
+	}
+	if n.HasShards() {
+		lines = append(lines, fmt.Sprintf("This has Citus move %s off %v, including %s of your own tables.\nIts work stays there: %s.",
+			human.Plural(n.AllShards, "shard"), n, human.Count(n.AllShards-n.Shards), cmp.Or(n.Contents.Left(), "none at present")))
+	}
+	if warning := membership.SplitWarning(n); warning != "" {
+		lines = append(lines, "warning: "+warning+".")
+	}
+	return strings.Join(lines, "\n")
+}
+
+func (d drain) moveHome(n membership.Node) error {
+	if !n.Home && !n.HomeMoving {
+		return nil
+	}
+	if err := membership.MoveHome(d.cmd.Context(), d.db, n.Number, d.Flags.By); err != nil {
+		return err
+	}
+	fmt.Fprintln(d.Err, "moved the schedules and tokens")
+	return d.stepOnceSeen(func(_ *membership.Survey, n membership.Node) error { return n.ClearHome(d.cmd.Context()) })
+}
+
+// stepOnceSeen is step after programs have had the time to see a change.
+func (d drain) stepOnceSeen(f func(*membership.Survey, membership.Node) error) error {
 	select {
-	case <-d.After(2 * cluster.RefreshInterval): // until then, clients may insert into the node
-		return d.step(d.finish)
+	case <-d.After(2 * cluster.RefreshInterval):
+		return d.step(f)
 	case <-d.cmd.Context().Done():
 		return d.cmd.Context().Err()
 	}
@@ -133,12 +169,7 @@ func (d drain) finish(s *membership.Survey, n membership.Node) error {
 		fmt.Fprintln(d.Err, "Then repeat this command.", records)
 		return cmp.Or(err, app.ErrReported)
 	}
-	plan := fmt.Sprintf("This retires %v, which is empty. %s", n, records)
-	if home, err := s.Successor(n); err == nil && n.Home {
-		plan += fmt.Sprintf("\nIts %s and %s move to %v.",
-			human.Plural(n.Contents.Schedules, "schedule"), human.Plural(n.Contents.Tokens, "token"), home)
-	}
-	return d.retire(n, plan, false)
+	return d.retire(n, fmt.Sprintf("This retires %v, which is empty. %s", n, records), false)
 }
 
 // advise says how to get rid of what is left.
@@ -150,7 +181,6 @@ func (d drain) advise(n membership.Node) {
 	}
 	c := n.Contents
 	hint(c.Jobs > 0, "let the jobs finish, or cancel them", "job", "list")
-	hint(c.Jobs > 0 && c.Schedules > 0, "pause schedules that keep it busy", "schedule", "list")
 	hint(c.DeadLetters > 0, "retry or delete the dead letters", "dlq", "list")
 	hint(c.Dismissed > 0, "delete the dismissed ones", "dlq", "list", "--dismissed")
 	hint(c.Bulks > 0, "finish or cancel the bulk operations", "bulk", "list")
@@ -169,7 +199,7 @@ func (d drain) retire(n membership.Node, plan string, lost bool) error {
 	if err := d.Confirm(d.cmd, plan); err != nil {
 		return err
 	}
-	if err := membership.Retire(d.cmd.Context(), d.db, n.Number, lost); err != nil {
+	if err := membership.Retire(d.cmd.Context(), d.db, n.Number, lost, d.Flags.By); err != nil {
 		return err
 	}
 	n.Retired, n.Home = true, false

@@ -64,8 +64,11 @@ func Init(ctx context.Context, db *pgdb.DB, colocateWith string) (done []Prepare
 	if err := assignNumbers(ctx, db, nodes); err != nil {
 		return nil, err
 	}
+	home := slices.IndexFunc(nodes, func(n candidate) bool { return n.Home })
+	if home < 0 { // the first to be registered becomes it
+		home = max(0, slices.IndexFunc(nodes, func(n candidate) bool { return n.Group != nil }))
+	}
 	for _, n := range nodes {
-		home := max(0, slices.IndexFunc(nodes, func(n candidate) bool { return n.Home })) // without one, the first becomes it
 		p, err := prepare(ctx, db, n, nodes[home].DB)
 		if err != nil {
 			return done, fmt.Errorf("node %d (%v): %w", n.number, n.Address, err)
@@ -141,7 +144,9 @@ func prepare(ctx context.Context, db *pgdb.DB, n candidate, home *pgdb.DB) (Prep
 		if err := createShards(ctx, db, n); err != nil {
 			return p, fmt.Errorf("create the shards of tenants: %w", err)
 		}
-		if err := reopen(ctx, n.DB); err != nil {
+	}
+	if p.Added || n.DB == home && !n.Home {
+		if err := setGuards(ctx, n, n.DB == home); err != nil {
 			return p, err
 		}
 	}

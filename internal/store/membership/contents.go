@@ -1,9 +1,9 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/coppicehq/coppice/internal/store/pgdb"
@@ -67,11 +67,9 @@ func list(amounts ...amount) string {
 func SplitWarning(nodes ...Node) string {
 	var found []string
 	for _, n := range nodes {
-		keys := "keys that could not be counted"
-		if c := n.Contents; c != nil {
-			keys = list(amount{c.DedupKeys, "live dedup key"}, amount{c.Groups, "group"}, amount{c.IdempotencyKeys, "idempotency key"})
-		}
-		if keys != "" && n.Shards > 0 && n.InService() {
+		c := cmp.Or(n.Contents, new(Contents))
+		keys := list(amount{c.DedupKeys, "live dedup key"}, amount{c.Groups, "group"}, amount{c.IdempotencyKeys, "idempotency key"})
+		if keys != "" && n.Shards > 0 {
 			found = append(found, fmt.Sprintf("node %d has %s", n.Number, keys))
 		}
 	}
@@ -80,15 +78,4 @@ func SplitWarning(nodes ...Node) string {
 	}
 	return strings.Join(found, "; ") + ". They do not follow a tenant that moves: its new node accepts the same key again, " +
 		"and runs a group beside the old one. To prevent that, stop inserting such jobs and let them finish before shards move"
-}
-
-// rebalanceWarning is [SplitWarning] for the nodes that a rebalance would take tenants from: any, if a node is waiting for its
-// first shards, and otherwise those that should have none.
-func (s *Survey) rebalanceWarning() string {
-	waiting := slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.Accepts && n.Shards == 0 })
-	losing := pgdb.Without(s.Nodes, func(n Node) bool { return n.Accepts && !waiting })
-	if warning := SplitWarning(losing...); warning != "" {
-		return "a rebalance is due, and " + warning
-	}
-	return ""
 }

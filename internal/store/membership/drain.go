@@ -2,25 +2,16 @@ package membership
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/cluster"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 )
-
-// Successor returns the node that is the home node once n has gone.
-func (s *Survey) Successor(n Node) (Node, error) {
-	for _, other := range s.Nodes {
-		// The choice ignores which nodes are down, so that a repeated drain copies to the same one.
-		if other.Number != n.Number && (other.Home || n.Home && other.InService() && other.Accepts) {
-			return other, nil
-		}
-	}
-	return Node{}, errLast(n)
-}
 
 func errLast(n Node) error {
 	return fmt.Errorf("no other node can take over from %v: add one with citus_add_node and `coppice cluster init`", n)
@@ -59,17 +50,46 @@ func (n *Node) CheckLost() error {
 func (n *Node) HasShards() bool { return n.Accepts || n.AllShards > 0 }
 
 // MoveShards has Citus move all shards off a node, and waits for that.
-func (s *Survey) MoveShards(ctx context.Context, n Node) error {
+func (s *Survey) MoveShards(ctx context.Context, n Node, by jobsql.By) error {
 	if _, err := s.db.Pool().Exec(ctx, `SELECT citus_drain_node($1::text, $2::integer)`, n.Host, n.Port); err != nil {
-		return fmt.Errorf("move the shards: %w; ask a superuser to run %s, and then repeat this command", err, n.Call("citus_drain_node"))
+		return fmt.Errorf("move the shards: %w; %s, and then repeat this command", err, s.adviseOnMove(ctx, n, err))
 	}
-	return nil
+	home, err := s.Successor(n)
+	if err != nil {
+		return err
+	}
+	return audit(ctx, home, by, "node_drain",
+		map[string]any{"node": n.Number, "shards": n.AllShards, "dedup_keys": n.Contents.DedupKeys, "groups": n.Contents.Groups})
 }
 
-// Retire takes a node out of service. Unless it is lost, it must be empty and without shards. It is closed before its schedules
-// are copied, and they are copied before the catalog names their new home, so no tick can fire on both. After an interruption,
-// a second call finishes the work.
-func Retire(ctx context.Context, db *pgdb.DB, number int, lost bool) error {
+// adviseOnMove says what to do after Citus has refused to move shards. It reads only catalogs.
+func (s *Survey) adviseOnMove(ctx context.Context, n Node, err error) string {
+	const stranded = `FROM pg_dist_cleanup WHERE node_group_id NOT IN (SELECT groupid FROM pg_dist_node)`
+	const forbidden = "42501"
+	var found bool
+	switch {
+	case pgdb.HasCode(err, forbidden):
+		return "ask a superuser to run " + n.Call("citus_drain_node")
+	case s.db.Pool().QueryRow(ctx, `SELECT EXISTS (SELECT `+stranded+`)`).Scan(&found) == nil && found:
+		return "a node was removed before Citus had dropped its old shards: ask a superuser to run DELETE " + stranded
+	}
+	return "fix that, or call citus_drain_node yourself (shard_transfer_mode => 'block_writes' needs no logical replication)"
+}
+
+// dropOldShards has Citus drop the copies that moved shards left on a node. If the node were removed first, Citus would never move
+// those shards again. It reads only catalogs.
+func (s *Survey) dropOldShards(ctx context.Context, n Node) error {
+	_, failure := s.db.Pool().Exec(ctx, `CALL citus_cleanup_orphaned_resources()`) // Citus also does this periodically
+	var left bool
+	row := s.db.Pool().QueryRow(ctx, `SELECT EXISTS (SELECT FROM pg_dist_cleanup WHERE node_group_id = $1::integer)`, n.Group)
+	if err := row.Scan(&left); err != nil || !left {
+		return err
+	}
+	return errors.Join(errors.New("it has old copies of shards that Citus has yet to drop; repeat this command later"), failure)
+}
+
+// change calls f with a node that is not retired, while nothing else changes the catalog.
+func change(ctx context.Context, db *pgdb.DB, number int, f func(*Survey, Node) error) error {
 	release, err := cluster.LockCatalog(ctx, db)
 	if err != nil {
 		return err
@@ -84,83 +104,87 @@ func Retire(ctx context.Context, db *pgdb.DB, number int, lost bool) error {
 	if err != nil || n.Retired {
 		return err
 	}
-	home, err := s.Successor(n)
-	switch {
-	case lost: // without a successor, the next node to be set up becomes the home
-		err = n.CheckLost()
-	case err == nil:
-		err = s.handOver(ctx, n, home)
-	}
-	if err != nil {
-		return err
-	}
-	return db.Batch(ctx, pgdb.AdHoc(),
-		pgdb.Step{SQL: cluster.SQL(db, `UPDATE {c}.nodes SET retired = true, home = false WHERE number = $1::integer`), Args: []any{number}},
-		pgdb.Step{SQL: cluster.SQL(db, `UPDATE {c}.nodes SET home = true WHERE number = $1::integer`), Args: []any{home.Number}})
+	return f(s, n)
 }
 
-func (s *Survey) handOver(ctx context.Context, n, home Node) error {
+// Retire takes a node out of service. Unless it is lost, it must be empty, without shards and not the home node. After an
+// interruption, a second call finishes the work.
+func Retire(ctx context.Context, db *pgdb.DB, number int, lost bool, by jobsql.By) error {
+	return change(ctx, db, number, func(s *Survey, n Node) error {
+		err := n.CheckLost()
+		if !lost {
+			err = s.closeEmpty(ctx, n)
+		}
+		home, _ := s.Successor(n) // without one, init chooses the home node
+		if err == nil && n.Home && home.InService() {
+			err = alter(ctx, home.DB, cluster.NotHome.OpenSQL(), nil)
+		}
+		if err == nil {
+			err = s.update(ctx, n, home, true)
+		}
+		if err != nil {
+			return fmt.Errorf("retire %v: %w", n, err)
+		}
+		if home.Contents == nil { // it may be lost too
+			return nil
+		}
+		return audit(ctx, home, by, "node_retire", map[string]any{"node": n.Number, "address": n.Address.String(), "lost": lost})
+	})
+}
+
+// update records whether n is retired, and which other node is the home node, in one transaction.
+func (s *Survey) update(ctx context.Context, n, home Node, retired bool) error {
+	set := cluster.SQL(s.db, `UPDATE {c}.nodes SET home = $2::boolean, retired = $3::boolean WHERE number = $1::integer`)
+	return s.db.Batch(ctx, pgdb.AdHoc(),
+		pgdb.Step{SQL: set, Args: []any{n.Number, false, retired}}, pgdb.Step{SQL: set, Args: []any{home.Number, true, false}})
+}
+
+// closeEmpty closes a node if it is still empty once the transactions that write jobs have ended.
+func (s *Survey) closeEmpty(ctx context.Context, n Node) error {
 	if err := s.CheckDrain(ctx, n); err != nil {
 		return err
 	}
-	if n.HasShards() {
-		return fmt.Errorf("%v still has or accepts shards: repeat this command", n)
+	if n.HasShards() || n.Home {
+		return errors.New("it has or accepts shards, or is the home node: repeat this command")
 	}
-	if !n.closed {
-		if err := closeEmpty(ctx, n.DB); err != nil {
-			return fmt.Errorf("%v stays in service: %w", n, err)
+	if err := s.dropOldShards(ctx, n); err != nil || n.closed {
+		return err
+	}
+	return alter(ctx, n.DB, cluster.Drained.CloseSQL(), func(tx pgx.Tx) error {
+		c, err := count(ctx, n.DB, tx)
+		if err == nil && c.Left() != "" {
+			err = fmt.Errorf("it now has %s; repeat this command later", c.Left())
 		}
-	}
-	if n.Home {
-		if err := copyHome(ctx, n.DB, home.DB); err != nil {
-			return fmt.Errorf("copy schedules and tokens to %v: %w; no schedule runs until you repeat this command", home, err)
-		}
-	}
-	return nil
+		return err
+	})
 }
 
-// closeEmpty closes a node if it is still empty once the transactions that write jobs have ended. It gives up a lock before the
-// server would look for a deadlock.
-func closeEmpty(ctx context.Context, node *pgdb.DB) error {
+// alter runs a script that locks tables, and then f unless it is nil, in one transaction. It gives up a lock before the server would
+// look for a deadlock.
+func alter(ctx context.Context, node *pgdb.DB, script string, f func(pgx.Tx) error) error {
 	for range 10 {
 		err := pgx.BeginTxFunc(ctx, node.Pool(), pgx.TxOptions{IsoLevel: pgx.ReadCommitted}, func(tx pgx.Tx) error {
-			if _, err := tx.Exec(ctx, node.SQL(`SET LOCAL lock_timeout = '200ms';`+cluster.CloseSQL)); err != nil {
+			if _, err := tx.Exec(ctx, node.SQL(`SET LOCAL lock_timeout = '200ms';`+script)); err != nil || f == nil {
 				return err
 			}
-			c, err := count(ctx, node, tx)
-			if err == nil && c.Left() != "" {
-				err = fmt.Errorf("it now has %s; repeat this command later", c.Left())
-			}
-			return err
+			return f(tx)
 		})
 		if !pgdb.IsLockTimeout(err) {
 			return err
 		}
 	}
-	return errors.New("an open transaction has written to it; repeat this command later")
+	return errors.New("an open transaction uses the node's tables; repeat this command later")
 }
 
-const (
-	// readRunsSQL scans schedule_runs, and looks up in history_id how those ended that no scheduler has seen end.
-	readRunsSQL = `SELECT json_agg(to_jsonb(r) || jsonb_build_object('state', coalesce(
-		(SELECT h.state FROM {s}.history h WHERE h.id = r.job_id AND r.started_at IS NOT NULL LIMIT 1), r.state)))::text FROM {s}.schedule_runs r`
-	// writeRunsSQL gives the runs new ids, which order them. It skips the schedules that were copied before.
-	writeRunsSQL = `INSERT INTO {s}.schedule_runs OVERRIDING USER VALUE
-		SELECT * FROM json_populate_recordset(NULL::{s}.schedule_runs, $1::text::json)
-		WHERE schedule NOT IN (SELECT name FROM {s}.schedules) ORDER BY id`
-)
-
-// copyHome copies what only the home node has, in one transaction.
-func copyHome(ctx context.Context, from, to *pgdb.DB) error {
-	return pgx.BeginFunc(ctx, to.Pool(), func(tx pgx.Tx) error {
-		if err := cluster.CopyRows(ctx, from, tx, readRunsSQL, writeRunsSQL); err != nil {
-			return err
-		}
-		for _, table := range []string{"schedules", "api_tokens", "api_sessions", "api_nonces"} {
-			if err := cluster.CopyTable(ctx, from, tx, table); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+// audit records a step of a drain that is done. The row goes to the home node, because the drained node's log leaves with it.
+func audit(ctx context.Context, home Node, by jobsql.By, action string, detail map[string]any) error {
+	text, err := json.Marshal(detail)
+	if err == nil {
+		_, err = home.DB.Pool().Exec(ctx, home.DB.SQL(`INSERT INTO {s}.audit (action, actor, reason, detail)
+			VALUES ($1::text, $2::text, nullif($3::text, ''), $4::text::json)`), action, by.Actor, by.Reason, string(text))
+	}
+	if err != nil {
+		return fmt.Errorf("the step is done, but %v could not record %s in its audit log: %w", home, action, err)
+	}
+	return nil
 }

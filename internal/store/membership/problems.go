@@ -45,6 +45,8 @@ func (n *Node) Problem() *Problem {
 		return nil
 	case n.closed:
 		return problem("refuses jobs, because its drain was interrupted", drain)
+	case n.HomeMoving:
+		return problem("has not finished handing over its schedules and tokens", "if its drain was interrupted, "+drain)
 	case !n.hasRanges:
 		return problem("has sequences that are not limited to its range of ids", runInit)
 	case n.State == Removed && n.Contents.Left() != "":
@@ -66,7 +68,7 @@ func (s *Survey) Notes() (notes []string) {
 			notes = append(notes, fmt.Sprintf(`%v is empty, and can go after "coppice cluster drain %d"`, n, n.Number))
 		}
 	}
-	if warning := s.rebalanceWarning(); warning != "" {
+	if warning := SplitWarning(s.Nodes...); warning != "" && len(s.Nodes) > 1 {
 		notes = append(notes, warning)
 	}
 	return notes

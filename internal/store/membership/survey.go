@@ -36,6 +36,8 @@ type Node struct {
 	Version  int64     // of its schema; 0: unknown
 	Contents *Contents // nil: the node cannot be used
 
+	HomeMoving bool // it has frozen schedules and credentials
+
 	closed, hasRanges bool
 }
 
@@ -117,7 +119,10 @@ func (n *Node) examine(ctx context.Context) (Condition, error) {
 }
 
 func (n *Node) read(ctx context.Context) (err error) {
-	if n.closed, err = cluster.IsClosed(ctx, n.DB); err != nil {
+	if n.closed, err = cluster.Drained.IsOn(ctx, n.DB); err != nil {
+		return err
+	}
+	if n.HomeMoving, err = cluster.HomeMoving.IsOn(ctx, n.DB); err != nil {
 		return err
 	}
 	if n.hasRanges, err = cluster.HasRanges(ctx, n.DB, n.Number); err != nil {

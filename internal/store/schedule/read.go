@@ -68,13 +68,17 @@ func read(ctx context.Context, db *pgdb.DB, text string, args ...any) ([]Schedul
 		return nil, err
 	}
 	names := pgdb.Column(found, func(s Schedule) string { return s.Name })
-	_, err = pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, func(row pgx.CollectableRow) (name string, err error) {
+	owners := map[*run]string{}
+	last, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, func(row pgx.CollectableRow) (*run, error) {
+		var name string
 		r, err := scanRun(row, &name)
-		if err == nil {
-			found[slices.Index(names, name)].Last = new(r.public())
-		}
-		return name, err
+		owners[r] = name
+		return r, err
 	}, lastRunsSQL, names)
+	readElsewhere(ctx, db, last)
+	for _, r := range last {
+		found[slices.Index(names, owners[r])].Last = new(r.public())
+	}
 	return found, err
 }
 
@@ -148,6 +152,7 @@ func Runs(ctx context.Context, db *pgdb.DB, name string, limit int) ([]Run, erro
 	if slices.Reverse(runs); limit > 0 {
 		runs = runs[:min(limit, len(runs))]
 	}
+	readElsewhere(ctx, db, runs)
 	return pgdb.Column(runs, (*run).public), nil
 }
 

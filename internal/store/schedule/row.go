@@ -131,6 +131,7 @@ func lock(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, text string, args ...any
 	if err != nil || s.row == nil {
 		return nil, cmp.Or(err, ErrNotFound)
 	}
+	readElsewhere(ctx, db, s.runs)
 	s.timing, s.timingErr = newTiming(s.Definition)
 	return s, nil
 }

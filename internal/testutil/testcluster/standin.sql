@@ -10,7 +10,8 @@ CREATE TABLE pg_dist_node (
 CREATE TABLE pg_dist_partition (logicalrelid regclass, partmethod "char", partkey text, colocationid integer, repmodel "char");
 CREATE TABLE pg_dist_shard (logicalrelid regclass, shardid bigserial);
 CREATE TABLE pg_dist_placement (shardid bigint, groupid integer);
-GRANT SELECT ON pg_dist_local_group, pg_dist_node, pg_dist_partition, pg_dist_shard, pg_dist_placement TO PUBLIC;
+CREATE TABLE pg_dist_cleanup (node_group_id integer);
+GRANT SELECT ON pg_dist_cleanup, pg_dist_local_group, pg_dist_node, pg_dist_partition, pg_dist_shard, pg_dist_placement TO PUBLIC;
 
 CREATE FUNCTION column_to_column_name(regclass, text) RETURNS text RETURN $2;
 
@@ -32,8 +33,11 @@ $$;
 
 CREATE FUNCTION citus_drain_node(host text, port integer) RETURNS void LANGUAGE sql AS $$
   UPDATE pg_dist_node SET shouldhaveshards = false WHERE (nodename, nodeport) = (host, port);
+  INSERT INTO pg_dist_cleanup SELECT groupid FROM pg_dist_node WHERE (nodename, nodeport) = (host, port);
   SELECT rebalance_table_shards()
 $$;
+
+CREATE PROCEDURE citus_cleanup_orphaned_resources() LANGUAGE sql SECURITY DEFINER AS 'DELETE FROM pg_dist_cleanup';
 
 CREATE FUNCTION create_distributed_table(regclass, text, colocate_with text DEFAULT '') RETURNS void LANGUAGE sql SECURITY DEFINER AS $$
   INSERT INTO pg_dist_partition VALUES ($1, 'h', $2, CASE WHEN colocate_with = 'none' THEN 2 ELSE 1 END, 's');
