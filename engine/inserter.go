@@ -118,6 +118,9 @@ func (i Inserter) InsertMany(ctx context.Context, nodes ...*tree.Node) ([]Receip
 		rows, handover, err = i.client.insertOrHandOver(ctx, plan)
 		i.client.inserted(began, err)
 	}
+	if err != nil && i.followTenant(ctx, err) {
+		rows, handover, err = i.client.insertOrHandOver(ctx, plan)
+	}
 	if err != nil {
 		err = cluster.ExplainNoTenant(ctx, i.client.root.db, i.tenant, err)
 		call.end(nil, Streamed{}, err)

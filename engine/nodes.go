@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"iter"
 
 	"github.com/jackc/pgx/v5"
@@ -38,7 +39,11 @@ func (t TenantClient) Stream(ctx context.Context, parent *tree.Node, children it
 	if err := t.findTenant(ctx); err != nil {
 		return Streamed{}, err
 	}
-	return t.client.Stream(ctx, parent, children)
+	out, err := t.client.Stream(ctx, parent, children)
+	if !errors.As(err, new(*StreamError)) && t.followTenant(ctx, err) {
+		return t.client.Stream(ctx, parent, children)
+	}
+	return out, err
 }
 
 // Stores returns the store of each node of a Citus cluster, by the node's number. A single server has the number 0.
@@ -84,9 +89,15 @@ func (i *Inserter) findTenant(ctx context.Context) error {
 	if err := i.usable(); err != nil || i.tenant == "" {
 		return err
 	}
-	node, tx, err := cluster.RouteTenant(ctx, i.client.db, i.tx, i.tenant)
+	node, tx, err := cluster.RouteTenant(ctx, i.client.root.db, i.tx, i.tenant)
 	i.client, i.tx = i.client.on(node), tx
 	return err
+}
+
+// followTenant reports whether err is the refusal of a retired node, and the inserter can try again on its tenant's new one.
+// A caller's transaction has failed by then, but its next one finds that node.
+func (i *Inserter) followTenant(ctx context.Context, err error) bool {
+	return i.tenant != "" && cluster.IsDrained(err) && cluster.Refresh(ctx, i.client.root.db) == nil && i.tx == nil && i.findTenant(ctx) == nil
 }
 
 // findJob points the inserter at a job's node.

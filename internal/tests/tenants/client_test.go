@@ -129,4 +129,14 @@ func TestClusterClientFindsNodesByTenantAndID(t *testing.T) {
 		cancel()
 		require.NoError(t, listener.Close(ctx))
 	}
+
+	// Two clients have looked up a tenant when it moves, and its node is retired.
+	name := c.TenantOn(2)
+	inserting, streaming := newClient(t, c.URL).ForTenant(name), newClient(t, c.URL).ForTenant(name)
+	must(inserting.Insert(ctx, storetest.Tree()))(t)
+	must(streaming.Insert(ctx, storetest.Tree()))(t)
+	c.Exec(`SELECT citus_drain_node($1, $2)`, c.Host, c.Nodes[1].Port)
+	c.Nodes[1].Exec(c.DB.SQL(cluster.Drained.CloseSQL()))
+	assert.Equal(t, 1, cluster.NumberOf(must(inserting.Insert(ctx, storetest.Tree()))(t).ID))
+	assert.Equal(t, 1, cluster.NumberOf(must(streaming.Stream(ctx, storetest.Tree(), oneChild))(t).ID))
 }
