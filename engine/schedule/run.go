@@ -210,6 +210,8 @@ func (l *loop) stepTogether(ctx context.Context, names []string) (time.Duration,
 		switch err := errs[i]; {
 		case ctx.Err() != nil || pgdb.IsPoolClosed(err):
 			return 0, cmp.Or(err, ctx.Err())
+		case cluster.IsDrained(err) && l.homeHasMoved(ctx):
+			return l.poll, nil
 		case err != nil:
 			n := l.retries[name].failures
 			if pgdb.IsConnectionError(err) { // probably an outage, which the next pass finds
@@ -224,6 +226,16 @@ func (l *loop) stepTogether(ctx context.Context, names []string) (time.Duration,
 		}
 	}
 	return gap, declareErr
+}
+
+// homeHasMoved asks the coordinator whether another node is now the home node. If so, Run continues there.
+func (l *loop) homeHasMoved(ctx context.Context) bool {
+	coordinator := cluster.Coordinator(l.db)
+	if coordinator == nil || cluster.Refresh(ctx, coordinator) != nil {
+		return false
+	}
+	home, err := cluster.Home(ctx, coordinator)
+	return err == nil && home.DB.Pool() != l.db.Pool()
 }
 
 // declare renews the declarations if it is time to.

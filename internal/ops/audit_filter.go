@@ -48,6 +48,7 @@ func (s *Session) AuditFilter(ctx context.Context, v Values) (store.AuditFilter,
 
 // Actions parses one or more audit actions. The name of a command, such as "retry" or "dlq retry", stands for the actions that it records.
 func Actions(texts []string) (actions []string, err error) {
+	drain := []string{"home_move", "node_drain", "node_retire"}
 	ofCommand := map[string][]string{
 		"encryption_reencrypt": {"reencrypt"},
 		"reaper_retention":     {"audit_retention", "errors_retention", "idle_retention"},
@@ -60,7 +61,7 @@ func Actions(texts []string) (actions []string, err error) {
 		"limit":     {"queue_limit", "limit_set", "limit_delete", "tree_limit"},
 		"retention": {"dead_retention", "dead_floor", "dead_archive", "history_retention"},
 		"send":      {"signal", "signal_early"}, "reject": {"signal", "signal_early"},
-		"doctor": {"repair"}, "create": {"token_create", "schedule_create"}, "revoke": {"token_revoke"},
+		"doctor": {"repair"}, "create": {"token_create", "schedule_create"}, "revoke": {"token_revoke"}, "drain": drain, "cluster_drain": drain,
 	}
 	for text := range strings.SplitSeq(strings.Join(texts, ","), ",") {
 		name := input.Canonical(text)
