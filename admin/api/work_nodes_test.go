@@ -137,7 +137,7 @@ func TestClusterRemoteWorkerServesAllNodesThroughAnyServer(t *testing.T) {
 
 	// An insert follows its tenant from a node whose drain the server has not seen.
 	moved := c.TenantOn(3)
-	c.Nodes[2].Exec(c.DB.SQL(cluster.CloseSQL))
+	c.Nodes[2].Exec(c.DB.SQL(cluster.Drained.CloseSQL()))
 	f.post("/jobs?tenant="+moved, object{"kind": "task"}).requireProblem(503, "database-unavailable")
 	c.Exec(`SELECT citus_drain_node($1, $2)`, c.Nodes[2].Host, c.Nodes[2].Port)
 	decode[object](f.post("/jobs?tenant="+moved, object{"kind": "task"}))

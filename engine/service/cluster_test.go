@@ -199,6 +199,7 @@ func TestClusterServiceFollowsItsNodes(t *testing.T) {
 	eventually(t, func() bool { return countOn(t, "history", first) > 0 && len(down()) == 0 })
 	require.Zero(t, countOn(t, "schedules", second, third))
 
+	second.Exec(second.DB.SQL(cluster.NotHome.OpenSQL()))
 	c.Exec(`UPDATE coppice_cluster.nodes SET home = false, retired = number = 1; UPDATE coppice_cluster.nodes SET home = number = 2`)
 	eventually(t, func() bool { return countOn(t, "history", second) > 0 && countOn(t, "workers", first) == 0 })
 
