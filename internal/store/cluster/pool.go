@@ -70,6 +70,9 @@ func openNode(ctx context.Context, coordinator *pgdb.DB, address Address) (*node
 	p.moveTo(address)
 	config := coordinator.Pool().Config()
 	config.ConnConfig.ConnectTimeout = cmp.Or(config.ConnConfig.ConnectTimeout, connectTimeout)
+	if err := leaveSocket(config.ConnConfig, address); err != nil {
+		return nil, err
+	}
 	redirect(&config.ConnConfig.Config, address)
 	before := config.BeforeConnect
 	config.BeforeConnect = func(ctx context.Context, c *pgx.ConnConfig) error {
