@@ -77,9 +77,11 @@ chaos: ## inject faults into workers, the network and the server: under five min
 test-cluster: ## fail over a Patroni cluster under load, in network namespaces: four minutes; needs root, patroni and etcd
 	COPPICE_CLUSTER=1 go test -count 1 -v -vet=off -timeout 15m -run TestWorkContinuesOnAPatroniCluster ./internal/tests/chaos
 
-test-citus: ## run the cluster tests on real Citus; COPPICE_CITUS_BIN names the folder of its PostgreSQL programs
+test-citus: ## run the cluster tests on real Citus; needs npm, and COPPICE_CITUS_BIN: the folder of its PostgreSQL programs
 ifdef COPPICE_CITUS_BIN
-	go test -count 1 -v -vet=off -timeout 30m -p 1 -parallel 2 -run '^TestCluster' \
+	$(MAKE) --no-print-directory $(CLIENT_TOOLS)
+	cd $(TYPESCRIPT) && npm run --silent build
+	COPPICE_CLIENTS_PYTHON=$(PYTHON) go test -count 1 -v -vet=off -timeout 30m -p 1 -parallel 2 -run '^TestCluster' \
 		$$(git grep --untracked -l testutil/testcluster -- '*_test.go' ':!$(WEB)' | sed 's|^|./|; s|/[^/]*$$||' | sort -u)
 else
 	@echo "SKIPPED: COPPICE_CITUS_BIN is not set, so Citus itself is not tested; make test-full runs these tests on plain servers"
