@@ -125,7 +125,7 @@ func (r *Router) rows(ctx context.Context, c Caller) ([]row, *remote.Worker, err
 
 // copyRow returns rows with a copy of from in place of each that is gone.
 func (r *Router) copyRow(ctx context.Context, from row, rows []row) []row {
-	ctx, cancel := context.WithTimeout(ctx, rowTimeout)
+	ctx, cancel := context.WithTimeout(reach.Writing(ctx), rowTimeout)
 	defer cancel()
 	var copies sync.WaitGroup
 	for i, to := range rows {
@@ -134,7 +134,7 @@ func (r *Router) copyRow(ctx context.Context, from row, rows []row) []row {
 		}
 		copies.Go(func() {
 			s := r.On(to.Node)
-			w, err := reach.Call(reach.Writing(ctx), to.Node, func() (*remote.Worker, error) { return remote.Copy(ctx, from.Node.DB, s.db, from.Value) })
+			w, err := reach.Call(ctx, to.Node, func() (*remote.Worker, error) { return remote.Copy(ctx, from.Node.DB, s.db, from.Value) })
 			if err != nil {
 				s.skipped.Failed(err)
 				return
