@@ -106,8 +106,13 @@ func TestClusterCoordinatorLosesItsSchemaWithoutHarmToNodes(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, "1", value(t, node, `SELECT count(*) FROM coppice.jobs`))
 
-	node.Exec(`DELETE FROM coppice.jobs`)
-	c.AddNode()
+	// An older release's migration also replaces the nodes' functions.
+	node.Exec(`DELETE FROM coppice.jobs; SET citus.enable_ddl_propagation = off;
+		CREATE OR REPLACE FUNCTION coppice.tally_dead() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END'`)
+	added := c.AddNode()
 	s.run("cluster init", 0)
+	const functions = `SELECT md5(string_agg(pg_get_functiondef(oid), '' ORDER BY proname)) FROM pg_proc
+		WHERE pronamespace = 'coppice'::regnamespace AND proname <> 'not_home'`
+	assert.Equal(t, value(t, added, functions), value(t, node, functions))
 	s.run("doctor", 0)
 }

@@ -132,6 +132,9 @@ func prepare(ctx context.Context, db *pgdb.DB, n candidate, home *pgdb.DB) (Prep
 		return p, err
 	}
 	p.Migrations = len(applied)
+	if err := restoreFunctions(ctx, n.DB, migrator); err != nil {
+		return p, err
+	}
 	if err := setRanges(ctx, n.DB, n.number); err != nil || n.Group == nil {
 		return p, err
 	}
