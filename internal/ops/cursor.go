@@ -7,11 +7,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/cluster"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -50,20 +52,28 @@ func parsePositions(cursor string) (positions, error) {
 }
 
 // idList describes a request for a [Page].
-type idList[Row any, ID ~int64] struct {
-	from   ID // the Next of the previous page
-	cursor string
-	limit  int
-	within []tree.ID // the jobs or trees to which the filter keeps; empty: any
-	polled bool      // the list has no end
+type idList[Filter, Row any, ID ~int64] struct {
+	limit       int
+	within      []tree.ID // the jobs or trees to which the filter keeps; empty: any
+	polled      bool      // the list has no end
+	newestFirst bool
 
-	read    func(node *Session, from ID) (rows []Row, next ID, err error)
-	id      func(Row) ID
-	compare func(a, b Row) int // orders the rows of different nodes
+	read func(*store.Store, context.Context, Filter) (rows []Row, next ID, err error)
+	from func(*Filter) *ID         // the field for the Next of the previous page
+	key  func(Row) (ID, time.Time) // the time orders the rows of different nodes
+}
+
+func (l idList[Filter, Row, ID]) compare(a, b Row) int {
+	if l.newestFirst {
+		a, b = b, a
+	}
+	_, first := l.key(a)
+	_, second := l.key(b)
+	return first.Compare(second)
 }
 
 // page reads from one node if no other can have rows, and otherwise from all.
-func (l idList[Row, ID]) page(ctx context.Context, s *Session) (out Page[Row, ID], err error) {
+func (l idList[Filter, Row, ID]) page(ctx context.Context, s *Session, f Filter, cursor string) (out Page[Row, ID], err error) {
 	spans, err := cluster.Is(ctx, s.db())
 	if spans && len(slices.Compact(pgdb.Column(l.within, cluster.NumberOf[tree.ID]))) == 1 {
 		var node cluster.Node
@@ -73,21 +83,21 @@ func (l idList[Row, ID]) page(ctx context.Context, s *Session) (out Page[Row, ID
 	switch {
 	case err != nil:
 		return out, err
-	case spans && l.from != 0:
+	case spans && *l.from(&f) != 0:
 		return out, fmt.Errorf("%w: an ID cannot continue a list that spans nodes; pass next_cursor of the previous page as the cursor",
 			dlq.ErrBadCursor)
 	case spans:
-		return l.mergedPage(ctx, s)
-	case l.cursor != "":
+		return l.mergedPage(ctx, s, f, cursor)
+	case cursor != "":
 		return out, fmt.Errorf("%w: this list does not span nodes, so it continues at an ID", dlq.ErrBadCursor)
 	}
-	out.Rows, out.Next, err = l.read(s, l.from)
+	out.Rows, out.Next, err = l.read(s.Store, ctx, f)
 	return out, s.Node.Wrap(err)
 }
 
 // mergedPage leaves the position of a node that is down as it is, so later pages have its rows once it is back.
-func (l idList[Row, ID]) mergedPage(ctx context.Context, s *Session) (out Page[Row, ID], err error) {
-	at, err := parsePositions(l.cursor)
+func (l idList[Filter, Row, ID]) mergedPage(ctx context.Context, s *Session, f Filter, cursor string) (out Page[Row, ID], err error) {
+	at, err := parsePositions(cursor)
 	if err != nil {
 		return out, err
 	}
@@ -99,7 +109,9 @@ func (l idList[Row, ID]) mergedPage(ctx context.Context, s *Session) (out Page[R
 	parts, err := Each(ctx, s, func(node *Session) (p part, err error) {
 		p.node = node.Node.Number
 		if l.polled || at[p.node] != listEnd {
-			p.rows, p.next, err = l.read(node, ID(at[p.node]))
+			own := f
+			*l.from(&own) = ID(at[p.node])
+			p.rows, p.next, err = l.read(node.Store, ctx, own)
 		}
 		return p, err
 	})
@@ -110,9 +122,10 @@ func (l idList[Row, ID]) mergedPage(ctx context.Context, s *Session) (out Page[R
 	for i, p := range parts {
 		switch n := taken[i]; {
 		case n < len(p.rows):
-			out.Next = l.id(rows[len(rows)-1])
+			out.Next, _ = l.key(rows[len(rows)-1])
 			if n > 0 {
-				at[p.node] = int64(l.id(p.rows[n-1]))
+				last, _ := l.key(p.rows[n-1])
+				at[p.node] = int64(last)
 			}
 		case p.next != 0 || l.polled:
 			at[p.node], out.Next = int64(p.next), max(out.Next, p.next)

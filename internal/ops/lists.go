@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
@@ -12,86 +13,64 @@ import (
 
 // LiveJobs is [store.Store.LiveJobs] for all nodes. Like the other lists, it takes the previous [Page.Cursor], if there was one.
 func (s *Session) LiveJobs(ctx context.Context, f store.LiveFilter, cursor string) (Page[store.LiveRow, tree.ID], error) {
-	return idList[store.LiveRow, tree.ID]{
-		from: f.After, cursor: cursor, limit: f.Limit, within: pgdb.SliceOf(f.RootID),
-		read: func(node *Session, from tree.ID) ([]store.LiveRow, tree.ID, error) {
-			own := f
-			own.After = from
-			return node.Store.LiveJobs(ctx, own)
-		},
-		id:      func(r store.LiveRow) tree.ID { return r.ID },
-		compare: func(a, b store.LiveRow) int { return a.CreatedAt.Compare(b.CreatedAt) },
-	}.page(ctx, s)
+	return idList[store.LiveFilter, store.LiveRow, tree.ID]{
+		read: (*store.Store).LiveJobs, limit: f.Limit, within: pgdb.SliceOf(f.RootID),
+		from: func(f *store.LiveFilter) *tree.ID { return &f.After },
+		key:  func(r store.LiveRow) (tree.ID, time.Time) { return r.ID, r.CreatedAt },
+	}.page(ctx, s, f, cursor)
 }
 
 // Trees is [store.Store.Trees] for all nodes.
 func (s *Session) Trees(ctx context.Context, f store.TreeFilter, cursor string) (Page[store.TreeRow, tree.ID], error) {
-	return idList[store.TreeRow, tree.ID]{
-		from: f.After, cursor: cursor, limit: f.Limit,
-		read: func(node *Session, from tree.ID) ([]store.TreeRow, tree.ID, error) {
-			own := f
-			own.After = from
-			return node.Store.Trees(ctx, own)
-		},
-		id:      func(r store.TreeRow) tree.ID { return r.RootID },
-		compare: func(a, b store.TreeRow) int { return b.CreatedAt.Compare(a.CreatedAt) },
-	}.page(ctx, s)
+	return idList[store.TreeFilter, store.TreeRow, tree.ID]{
+		read: (*store.Store).Trees, limit: f.Limit, newestFirst: true,
+		from: func(f *store.TreeFilter) *tree.ID { return &f.After },
+		key:  func(r store.TreeRow) (tree.ID, time.Time) { return r.RootID, r.CreatedAt },
+	}.page(ctx, s, f, cursor)
 }
 
 // SearchJobs is [store.Store.SearchJobs] for all nodes. It also returns the [Page.Cursor].
-func (s *Session) SearchJobs(ctx context.Context, search store.JobSearch, cursor string) (store.SearchResult, string, error) {
+func (s *Session) SearchJobs(ctx context.Context, f store.JobSearch, cursor string) (store.SearchResult, string, error) {
 	var examined atomic.Int64
-	page, err := idList[store.JobSummary, tree.ID]{
-		from: search.Before, cursor: cursor, limit: search.Limit, within: pgdb.SliceOf(search.ID),
-		read: func(node *Session, from tree.ID) ([]store.JobSummary, tree.ID, error) {
-			own := search
-			own.Before = from
-			found, err := node.Store.SearchJobs(ctx, own)
+	page, err := idList[store.JobSearch, store.JobSummary, tree.ID]{
+		read: func(st *store.Store, ctx context.Context, f store.JobSearch) ([]store.JobSummary, tree.ID, error) {
+			found, err := st.SearchJobs(ctx, f)
 			examined.Add(int64(found.Examined))
 			return found.Jobs, found.Next, err
 		},
-		id:      func(r store.JobSummary) tree.ID { return r.ID },
-		compare: func(a, b store.JobSummary) int { return b.CreatedAt.Compare(a.CreatedAt) },
-	}.page(ctx, s)
+		limit: f.Limit, within: pgdb.SliceOf(f.ID), newestFirst: true,
+		from: func(f *store.JobSearch) *tree.ID { return &f.Before },
+		key:  func(r store.JobSummary) (tree.ID, time.Time) { return r.ID, r.CreatedAt },
+	}.page(ctx, s, f, cursor)
 	return store.SearchResult{Jobs: page.Rows, Next: page.Next, Examined: int(examined.Load())}, page.Cursor, err
 }
 
 // WaitingSignals is [store.Store.WaitingSignals] for all nodes.
 func (s *Session) WaitingSignals(ctx context.Context, f store.SignalFilter, cursor string) (Page[store.WaitingSignal, tree.ID], error) {
-	return idList[store.WaitingSignal, tree.ID]{
-		from: f.After, cursor: cursor, limit: f.Limit, within: pgdb.SliceOf(f.RootID),
-		read: func(node *Session, from tree.ID) ([]store.WaitingSignal, tree.ID, error) {
-			own := f
-			own.After = from
-			return node.Store.WaitingSignals(ctx, own)
-		},
-		id:      func(r store.WaitingSignal) tree.ID { return r.ID },
-		compare: func(a, b store.WaitingSignal) int { return a.Since.Compare(b.Since) },
-	}.page(ctx, s)
+	return idList[store.SignalFilter, store.WaitingSignal, tree.ID]{
+		read: (*store.Store).WaitingSignals, limit: f.Limit, within: pgdb.SliceOf(f.RootID),
+		from: func(f *store.SignalFilter) *tree.ID { return &f.After },
+		key:  func(r store.WaitingSignal) (tree.ID, time.Time) { return r.ID, r.Since },
+	}.page(ctx, s, f, cursor)
 }
 
 // Audit is [store.Store.Audit] for all nodes, with a filter from [Session.AuditFilter].
 func (s *Session) Audit(ctx context.Context, f store.AuditFilter, cursor string) (Page[store.AuditRow, int64], error) {
-	return idList[store.AuditRow, int64]{
-		from: f.Before, cursor: cursor, limit: f.Limit, within: slices.Concat(f.OneOf.RootIDs, f.OneOf.JobIDs),
-		read: func(node *Session, from int64) ([]store.AuditRow, int64, error) {
-			own := f
-			own.Before = from
-			return node.Store.Audit(ctx, own)
-		},
-		id:      func(r store.AuditRow) int64 { return r.ID },
-		compare: func(a, b store.AuditRow) int { return b.At.Compare(a.At) },
-	}.page(ctx, s)
+	return idList[store.AuditFilter, store.AuditRow, int64]{
+		read: (*store.Store).Audit, limit: f.Limit, within: slices.Concat(f.OneOf.RootIDs, f.OneOf.JobIDs), newestFirst: true,
+		from: func(f *store.AuditFilter) *int64 { return &f.Before },
+		key:  func(r store.AuditRow) (int64, time.Time) { return r.ID, r.At },
+	}.page(ctx, s, f, cursor)
 }
 
 // AuditAfter is [store.Store.AuditAfter] for all nodes, with a filter from [Session.AuditFilter].
 func (s *Session) AuditAfter(ctx context.Context, after int64, f store.AuditFilter, cursor string) (Page[store.AuditRow, int64], error) {
-	return idList[store.AuditRow, int64]{
-		from: after, cursor: cursor, limit: f.Limit, within: slices.Concat(f.OneOf.RootIDs, f.OneOf.JobIDs), polled: true,
-		read: func(node *Session, from int64) ([]store.AuditRow, int64, error) {
-			return node.Store.AuditAfter(ctx, from, f)
+	return idList[int64, store.AuditRow, int64]{
+		read: func(st *store.Store, ctx context.Context, after int64) ([]store.AuditRow, int64, error) {
+			return st.AuditAfter(ctx, after, f)
 		},
-		id:      func(r store.AuditRow) int64 { return r.ID },
-		compare: func(a, b store.AuditRow) int { return a.At.Compare(b.At) },
-	}.page(ctx, s)
+		limit: f.Limit, within: slices.Concat(f.OneOf.RootIDs, f.OneOf.JobIDs), polled: true,
+		from: func(after *int64) *int64 { return after },
+		key:  func(r store.AuditRow) (int64, time.Time) { return r.ID, r.At },
+	}.page(ctx, s, after, cursor)
 }
