@@ -54,6 +54,6 @@ func TestClusterActionsSpanTheNodes(t *testing.T) {
 
 	c.Nodes[1].Kill()
 	require.Contains(t, f.get(path).requireProblem(503, "database-unavailable"), "node 2")
-	require.Contains(t, f.post("/jobs/cancel", object{"filter": all}).requireProblem(503, "database-unavailable"), "no changes made")
+	require.Contains(t, f.post("/jobs/hold", object{"filter": all}).requireProblem(503, "database-unavailable"), "no changes made")
 	require.EqualValues(t, 2, decode[view.JobBulk](f.post("/jobs/cancel", object{"ids": ids[:2]})).Matched)
 }

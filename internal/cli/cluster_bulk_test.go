@@ -90,6 +90,8 @@ func TestClusterBulkRetryIsOneOperation(t *testing.T) {
 	c.servers.Nodes[0].Kill()
 	c.run("dlq", "delete", "--all", "--yes").fails(exitDatabase, "no changes made")
 	c.run("dlq", "keep", ids[7].String()).ok()
+	c.run("dlq", "list", "--tree", ids[7].String()).ok()
+	c.run("dlq", "export", ids[7].String()).ok()
 	c.stepUntil(2, id, store.BulkDone)
 	shown := c.run("bulk", "show", name, "--json")
 	require.Equal(t, exitDatabase, shown.code)
@@ -113,6 +115,27 @@ func TestClusterBulkRetryIsOneOperation(t *testing.T) {
 	require.Equal(t, exitDatabase, c.run("bulk", "cancel", name, "--yes").code)
 	c.servers.Nodes[1].Start()
 	require.Zero(t, c.stepUntil(2, id, store.BulkCancelled).Jobs)
+
+	// A paused part gets no steps, but a reaper's list finds the resumption that it missed.
+	c.reset(1, 2)
+	id, name = c.startRetry()
+	c.run("bulk", "pause", name).ok()
+	c.servers.Nodes[1].Kill()
+	require.Equal(t, exitDatabase, c.run("bulk", "resume", name).code)
+
+	// Meanwhile, a retry by filter goes on, and says what it leaves out.
+	c.run("dlq", "keep", "--tree", one.InsertDead(one.Worker(), 1)[0].String(), "--yes").ok()
+	c.run("dlq", "retry", "--exclude-cause", "0123abcd", "--yes").fails(exitDatabase, "list the causes again")
+	partial := c.run("dlq", "retry", "--all", "--yes")
+	partial.fails(exitDatabase, "warning: cannot reach node 2")
+	require.Regexp(t, "done: .*2 dead.*node 2 was down at the start", partial.out)
+	c.run("job", "cancel", "--all", "--yes").fails(exitDatabase, "no changes made")
+	c.run("job", "hold", "--all").fails(exitDatabase, "only the other nodes")
+	c.servers.Nodes[1].Start()
+	require.Equal(t, []int{2, 0}, c.count("jobs WHERE held"))
+	require.Equal(t, []int{0, 2}, c.count("dead_jobs"))
+	c.run("reaper", "run").ok()
+	require.Equal(t, []int{0, 0}, c.count("dead_jobs"))
 	for _, k := range c.nodes {
 		lagging, err := k.LaggingSequences(t.Context())
 		require.NoError(t, err)
@@ -167,6 +190,7 @@ func TestClusterActionsSpanTheNodes(t *testing.T) {
 	require.Equal(t, []int{2, 1}, []int{retried.Jobs, retried.Total()})
 	require.EqualValues(t, 2, readJSON[view.JobBulk](do("job", "hold", ids[1], ids[4])).Bulk.Jobs)
 	do("job", "release", ids[4]).ok()
+	do("job", "rescue", ids[4]).fails(exitFailed, "): job "+ids[4]+" is not running")
 	require.Equal(t, []int{1, 0}, c.count("jobs WHERE held"))
 	require.EqualValues(t, 2, readJSON[view.JobBulk](do("job", "move", "--all", "--to-queue", "third")).Bulk.Jobs)
 
@@ -183,4 +207,12 @@ func TestClusterActionsSpanTheNodes(t *testing.T) {
 	c.beforeRead = func() { c.nodes[1].InsertDead(c.nodes[1].Worker(), 1) }
 	require.Contains(t, c.run("dlq", "dismiss", "--all", "--why", "a test").ok(), "6 dead letters")
 	require.Equal(t, []int{0, 1}, c.count("dead_jobs"))
+
+	// Operations are listed by time, although the second node's IDs are higher.
+	older := readJSON[view.JobBulk](do("job", "hold", "--all", "--node", "2")).Bulk.ID
+	newer := readJSON[view.JobBulk](do("job", "release", "--all")).Bulk.ID
+	require.Equal(t, newer, readJSON[[]view.Bulk](c.run("bulk", "list", "--json", "--limit", "1"))[0].ID)
+	rest := readJSON[[]view.Bulk](c.run("bulk", "list", "--json", "--before", fmt.Sprint(newer)))
+	require.Len(t, rest, 3)
+	require.Equal(t, older, rest[0].ID)
 }

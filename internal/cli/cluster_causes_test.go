@@ -110,6 +110,12 @@ func TestClusterReadsDeadLettersAsOneServerWould(t *testing.T) {
 	require.Len(t, listed("--cause", outage.Varies[0].Variants[1].ID).Letters, 10)
 	require.Len(t, listed("--tree", rare, "--fingerprint", tree.Fingerprint("disk full")[:6], "--since", "2h").Letters, 1)
 	require.Empty(t, listed("--cause", "00000000").Letters)
+	var incomplete []string
+	for i, node := range []int{1, 0, 2} {
+		began = began.Add(-time.Second)
+		incomplete = append(incomplete, add("history", node, 200+i, row{"round": 1, "removed": 1, "kind": "report"}))
+	}
+	require.Equal(t, incomplete, view.List(readJSON[view.Status](c.run("status", "--json")).IncompleteRoots, tree.ID.String))
 	same("causes", "--limit", "2")
 	same("causes", "--text", "disk")
 	same("groups", "--text", "upstream")

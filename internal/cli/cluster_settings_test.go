@@ -79,9 +79,19 @@ func TestClusterSettingsReachEveryNode(t *testing.T) {
 	c.cluster.Nodes[0].Kill()
 	c.nodes = c.nodes[1:]
 	run("queue pause q").fails(exitDatabase, "cannot reach node 1")
-	run("queue resume q").fails(exitDatabase, "no changes made")
+	run("queue resume q").fails(exitDatabase, "cannot reach node 1")
+	require.Zero(t, c.having("queues WHERE paused_at IS NOT NULL"))
+	run("queue pause q").fails(exitDatabase, "cannot reach node 1")
 	run("queue retention q --dead 90d").fails(exitDatabase, "no changes made")
 	require.Contains(t, c.call(503, "/queues/q/unhide", `{}`), "node 1")
 	require.Equal(t, 2, c.having("queues WHERE hidden AND paused_at IS NOT NULL AND dead_retention IS NULL"))
 	require.Empty(t, run("encryption status").out)
+
+	c.cluster.Nodes[0].Start()
+	require.Contains(t, run("status").ok(), `nodes 1 and 2 differ in pause of queue "q";`)
+	run("queue pause q").ok()
+	require.NotContains(t, run("status").ok(), "nodes 1 and 2 differ")
+	run("status --queue other --exit-code").ok()
+	run("queue limit other --max 1 --node 2 --yes").ok()
+	require.Equal(t, exitFailed, run("status --queue other --exit-code").code)
 }

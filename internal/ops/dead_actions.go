@@ -50,6 +50,7 @@ func (s *Session) PlanRetry(ctx context.Context, sel DeadSelection, spec dlq.Bul
 	if err != nil {
 		return nil, err
 	}
+	s.partial = s.AcceptsPartial
 	p, err := planDead(ctx, s, sel, (*view.Retry).Add, func(node *Session, sel DeadSelection) (*Plan[view.Retry], error) {
 		return node.planRetry(ctx, sel, spec)
 	})
@@ -66,10 +67,7 @@ func (s *Session) PlanRetry(ctx context.Context, sel DeadSelection, spec dlq.Bul
 
 // classifyFor is [Session.Classify] for the plan of a retry, which names causes.
 func (s *Session) classifyFor(ctx context.Context, sel DeadSelection) (context.Context, error) {
-	switch {
-	case sel.ByID: // it does not need every node
-		return (&Session{Store: s.Store}).Classify(ctx)
-	case s.SkipPreview:
+	if s.SkipPreview && !sel.ByID {
 		return ctx, nil
 	}
 	return s.Classify(ctx)

@@ -122,7 +122,7 @@ func (s *Session) DeadFilter(ctx context.Context, v Values, restrict func(contex
 	}
 	spans, err := cluster.Is(ctx, s.db())
 	if spans {
-		err = s.prepare(ctx, &f)
+		err = cmp.Or(s.prepare(ctx, &f), s.checkExclusions(&f))
 	}
 	if err == nil && len(f.AllArgs) > 0 {
 		_, err = Each(ctx, s, func(node *Session) (struct{}, error) {
@@ -130,6 +130,16 @@ func (s *Session) DeadFilter(ctx context.Context, v Values, restrict func(contex
 		})
 	}
 	return f, err
+}
+
+// checkExclusions refuses to ignore an excluded cause that may have another id only because a node is down.
+func (s *Session) checkExclusions(f *dlq.Filter) error {
+	for _, id := range deadletter.UnknownCauses(*f) {
+		if s.down != nil && slices.Contains(f.ExcludeCauses, id) {
+			return fmt.Errorf("%w, and the other nodes have no cause %s to exclude: list the causes again", s.refusal(), id)
+		}
+	}
+	return nil
 }
 
 // PinCauses fixes what the filter's causes stand for, so that a change that waits for a prompt selects what its plan counted.

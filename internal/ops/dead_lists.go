@@ -8,10 +8,12 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/archive"
+	"github.com/coppicehq/coppice/internal/store/cluster"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/lookup"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/span"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // DeadLetters is [dlq.Letters.List] for all nodes.
@@ -36,6 +38,12 @@ func deadPage[Row any](
 	type page struct {
 		rows []Row
 		next string
+	}
+	if ids := deadWithin(f); len(slices.Compact(pgdb.Column(ids, cluster.NumberOf[tree.ID]))) == 1 {
+		s = &Session{Store: s.Store} // the request's other reads may need all nodes
+		if _, err := s.keepTo(ctx, ids); err != nil {
+			return nil, "", err
+		}
 	}
 	pages, err := Each(ctx, s, func(node *Session) (own page, err error) {
 		own.rows, own.next, err = list(node.letters(), ctx, f, p)
@@ -110,8 +118,11 @@ func (s *Session) DeadGroups(ctx context.Context, f dlq.Filter) (groups []dlq.Gr
 	return groups[:min(len(groups), dlq.MaxGroups)], more, nil
 }
 
-// Export is [archive.Export] for all nodes. It needs every one, because a file cannot say that it is incomplete.
+// Export is [archive.Export] for all nodes. It needs all that may match, because a file cannot say that it is incomplete.
 func (s *Session) Export(ctx context.Context, out io.Writer, f dlq.Filter, o archive.Options) (int64, error) {
+	if _, err := s.keepTo(ctx, deadWithin(f)); err != nil {
+		return 0, err
+	}
 	all := span.With(ctx, func(read func(*pgdb.DB) (any, error)) ([]any, error) {
 		results, err := Each(ctx, s, func(node *Session) (any, error) { return read(node.db()) })
 		return results, cmp.Or(err, s.RequireAll(ctx))

@@ -3,8 +3,10 @@ package ops
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/bulk"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
@@ -80,8 +82,13 @@ func (s *Session) PlanJobs(ctx context.Context, r JobChange, ids []tree.ID, f st
 	} else if err != nil {
 		return nil, invalid(err)
 	}
-	p, err := planNodes(ctx, s, ids, (*view.JobBulk).Add, func(node *Session, ids []tree.ID) (*Plan[view.JobBulk], error) {
-		return node.planJobs(ctx, spec, ids)
+	s.partial = s.AcceptsPartial && !r.Destructive
+	within := slices.Concat(ids, pgdb.SliceOf(f.RootID))
+	p, err := planNodes(ctx, s, within, (*view.JobBulk).Add, func(node *Session, own []tree.ID) (*Plan[view.JobBulk], error) {
+		if len(ids) == 0 {
+			own = nil
+		}
+		return node.planJobs(ctx, spec, own)
 	})
 	if err == nil && r.refusesParents() && p.Result.Parents > 0 {
 		return nil, &ParentsError{p.Result.Parents}

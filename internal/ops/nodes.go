@@ -27,7 +27,7 @@ type DownError struct {
 func (e *DownError) Error() string {
 	text := "cannot reach " + strings.Join(pgdb.Column(e.Nodes, cluster.Node.String), " and ")
 	if e.Partial {
-		text += ", so this result covers only the other nodes"
+		text += ", so this covers only the other nodes"
 	}
 	return text
 }
@@ -41,6 +41,12 @@ func (s *Session) Incomplete() error {
 	}
 	return s.down
 }
+
+// missing returns the nodes that [Each] has left out.
+func (s *Session) missing() []cluster.Node { return cmp.Or(s.down, &DownError{}).Nodes }
+
+// refusal is the error of a request that cannot do without the missing nodes.
+func (s *Session) refusal() error { return &DownError{Nodes: s.down.Nodes, cause: s.down.cause} }
 
 // On returns the session for one node. For a single server, that is s itself.
 func (s *Session) On(node cluster.Node) *Session {
@@ -87,21 +93,21 @@ func Each[T any](ctx context.Context, s *Session, f func(node *Session) (T, erro
 		}
 	}
 	if err == nil && answered == nil {
-		err = &DownError{Nodes: s.down.Nodes, cause: s.down.cause}
+		err = s.refusal()
 	}
 	return answered, err
 }
 
 // RequireAll returns a [*DownError] unless every node can be reached. A change that must not differ between them begins with it.
 func (s *Session) RequireAll(ctx context.Context) error {
-	if _, err := Each(ctx, s, func(*Session) (struct{}, error) { return struct{}{}, nil }); err != nil || s.down == nil {
+	if _, err := s.reachable(ctx); err != nil || s.down == nil {
 		return err
 	}
-	return &DownError{Nodes: s.down.Nodes, cause: s.down.cause}
+	return s.refusal()
 }
 
 func (s *Session) isDown(node cluster.Node) bool {
-	return s.down != nil && slices.ContainsFunc(s.down.Nodes, func(n cluster.Node) bool { return n.Number == node.Number })
+	return slices.ContainsFunc(s.missing(), func(n cluster.Node) bool { return n.Number == node.Number })
 }
 
 // ping keeps a node that drops packets from using up the request's time.

@@ -48,7 +48,7 @@ func (p *Plan[R]) Apply(ctx context.Context) (err error) {
 	case p.session.DryRun, p.InBulk && p.Empty:
 		return nil
 	case p.InBulk:
-		p.Started, err = bulk.StartParts(ctx, p.session.db(), p.parts(), p.session.By)
+		p.Started, err = bulk.StartParts(ctx, p.session.db(), p.parts(), p.session.missing(), p.session.By)
 		return err
 	case p.confirmed && p.recount != nil:
 		n, err := p.recount(ctx)

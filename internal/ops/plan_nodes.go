@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/bulk"
 	"github.com/coppicehq/coppice/internal/store/cluster"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
@@ -45,8 +46,26 @@ func (s *Session) IDsByNode(ctx context.Context, ids []tree.ID, f func(node *Ses
 	return nil
 }
 
+// keepTo limits the rest of the session to the nodes of ids, if there are any, and returns each node's own.
+func (s *Session) keepTo(ctx context.Context, ids []tree.ID) (map[int][]tree.ID, error) {
+	own := map[int][]tree.ID{}
+	err := s.IDsByNode(ctx, ids, func(node *Session, ids []tree.ID) error {
+		own[node.Node.Number], s.only = ids, append(s.only, node.Node.Number)
+		return nil
+	})
+	if len(ids) > 0 && !slices.ContainsFunc(s.missing(), func(n cluster.Node) bool { return own[n.Number] != nil }) {
+		s.down = nil // resolving the selection may have asked nodes that have none of it
+	}
+	return own, err
+}
+
+// deadWithin returns jobs whose nodes have all matches of f, or nil if any node may.
+func deadWithin(f dlq.Filter) []tree.ID {
+	return slices.Concat(f.IDs, f.RootIDs, pgdb.SliceOf(f.RootID))
+}
+
 // planNodes plans a change on all nodes, or with ids on those that have them, and combines the plans into one. add must not change
-// what its arguments point to, except for sum itself. Only a dry run goes on without a node that is down. Errors: [*DownError].
+// what its arguments point to, except for sum itself. Errors: [*DownError].
 func planNodes[R any](
 	ctx context.Context, s *Session, ids []tree.ID, add func(sum *R, more R), plan func(node *Session, ids []tree.ID) (*Plan[R], error),
 ) (*Plan[R], error) {
@@ -55,11 +74,7 @@ func planNodes[R any](
 	} else if !is {
 		return plan(s, ids)
 	}
-	own := map[int][]tree.ID{}
-	err := s.IDsByNode(ctx, ids, func(node *Session, ids []tree.ID) error {
-		own[node.Node.Number], s.only = ids, append(s.only, node.Node.Number)
-		return nil
-	})
+	own, err := s.keepTo(ctx, ids)
 	if err != nil {
 		return nil, err
 	}
@@ -89,13 +104,15 @@ func planNodes[R any](
 	return p, nil
 }
 
-// refuseIncomplete fails a change whose plan lacks a node.
+// refuseIncomplete fails a change whose plan lacks a node that it needs.
 func (s *Session) refuseIncomplete() error {
-	if s.down == nil || s.DryRun {
+	if s.down == nil || s.DryRun || s.partial && s.only == nil {
 		return nil
 	}
-	return fmt.Errorf("%w; no changes made: repeat this when it is back, or use --node for each of the others",
-		&DownError{Nodes: s.down.Nodes, cause: s.down.cause})
+	if s.only != nil {
+		return fmt.Errorf("%w; no changes made", s.refusal())
+	}
+	return fmt.Errorf("%w; no changes made: repeat this when it is back, or use --node for each of the others", s.refusal())
 }
 
 func (p *Plan[R]) total() (n int64) {
@@ -146,7 +163,7 @@ func planDead[R any](
 	ctx context.Context, s *Session, sel DeadSelection, add func(*R, R), plan func(*Session, DeadSelection) (*Plan[R], error),
 ) (*Plan[R], error) {
 	if !sel.ByID {
-		return planNodes(ctx, s, nil, add, func(node *Session, _ []tree.ID) (*Plan[R], error) { return plan(node, sel) })
+		return planNodes(ctx, s, deadWithin(sel.Filter), add, func(node *Session, _ []tree.ID) (*Plan[R], error) { return plan(node, sel) })
 	}
 	return planNodes(ctx, s, sel.Filter.IDs, add, func(node *Session, ids []tree.ID) (*Plan[R], error) {
 		own := sel

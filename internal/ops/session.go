@@ -25,6 +25,7 @@ type Session struct {
 	SkipPreview       bool // plans omit what Apply does not need, so that a large operation starts at once
 	ExactFingerprints bool // prefixes are not completed
 	Dismissed         bool // filters select among dismissed entries
+	AcceptsPartial    bool // a retry or a reversible action on live jobs, by filter, goes on without the nodes that are down
 
 	// The bounds of a change by filter, from an earlier dry run or from [Plan.Confirm].
 	AsOf       time.Time // excludes later failures and inserts, and ages count from it; zero: no bound
@@ -38,7 +39,8 @@ type Session struct {
 	now     time.Time
 	classes *deadletter.Classes // set by Classify in a cluster
 	down    *DownError          // nil: every node has answered
-	only    []int               // the numbers of the nodes that a change by ID concerns; nil: all
+	only    []int               // the numbers of the nodes that a change by ID or tree concerns; nil: all
+	partial bool                // the change may leave out nodes
 }
 
 // Now returns the time from which ages count: AsOf, or else the database's time at the first call.

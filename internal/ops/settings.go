@@ -30,7 +30,7 @@ func (s *Session) Set(ctx context.Context, write func(*store.Store) (changed boo
 }
 
 func (s *Session) setReachable(ctx context.Context, write func(*store.Store) (bool, error)) (changed bool, err error) {
-	nodes, err := Each(ctx, s, func(node *Session) (*Session, error) { return node, nil })
+	nodes, err := s.reachable(ctx)
 	if err != nil {
 		return false, err
 	}
@@ -52,12 +52,12 @@ func (s *Session) setReachable(ctx context.Context, write func(*store.Store) (bo
 	return changed, err
 }
 
-// SetPaused pauses or resumes a queue. A pause may be urgent, so it goes on without a node that is down: see [Session.Incomplete].
+// SetPaused pauses or resumes a queue. Either may be urgent, so it goes on without a node that is down: see [Session.Incomplete].
 func (s *Session) SetPaused(ctx context.Context, queue string, paused bool, by store.By) (changed bool, err error) {
 	if paused {
 		return s.setReachable(ctx, func(st *store.Store) (bool, error) { return st.PauseQueue(ctx, queue, by) })
 	}
-	return s.Set(ctx, func(st *store.Store) (bool, error) { return st.ResumeQueue(ctx, queue, by) })
+	return s.setReachable(ctx, func(st *store.Store) (bool, error) { return st.ResumeQueue(ctx, queue, by) })
 }
 
 // setting reads a setting as the first node has it.

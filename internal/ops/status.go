@@ -9,9 +9,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/cluster"
+	"github.com/coppicehq/coppice/internal/store/membership"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/summary"
 	"github.com/coppicehq/coppice/internal/util/human"
@@ -39,8 +41,22 @@ func (s Status) View() view.Status {
 // nodeStatus is one node's part of a [Status].
 type nodeStatus struct {
 	*dlq.Status
-	node   int
-	leases map[workerProcess]int
+	node     int
+	leases   map[workerProcess]int
+	settings map[string]string
+	created  map[tree.ID]time.Time // of IncompleteRoots
+}
+
+// readForMerge reads what only a cluster's status needs.
+func (p *nodeStatus) readForMerge(ctx context.Context, node *Session, queues []string) (err error) {
+	if p.leases, err = node.leases(ctx, queues); err != nil {
+		return err
+	}
+	if p.created, err = summary.RootsCreated(ctx, node.db(), p.IncompleteRoots); err != nil {
+		return err
+	}
+	p.settings, err = membership.ReadSettings(ctx, node.db(), queues, store.MaxPage)
+	return err
 }
 
 // Status is [dlq.Letters.Status] for all nodes. Nil queues means all.
@@ -51,7 +67,7 @@ func (s *Session) Status(ctx context.Context, queues []string) (out Status, err 
 	parts, err := Each(ctx, s, func(node *Session) (p nodeStatus, err error) {
 		p.node = node.Node.Number
 		if p.Status, err = node.letters().Status(ctx, dlq.StatusFilter{Queues: queues}); err == nil && node != s {
-			p.leases, err = node.leases(ctx, queues)
+			err = p.readForMerge(ctx, node, queues)
 		}
 		return p, err
 	})
@@ -65,17 +81,25 @@ func (s *Session) Status(ctx context.Context, queues []string) (out Status, err 
 	if err != nil {
 		return out, err
 	}
-	if s.down != nil {
-		out.MissingNodes = pgdb.Column(s.down.Nodes, cluster.Node.String)
-	}
+	out.MissingNodes = pgdb.Column(s.missing(), cluster.Node.String)
 	out.Status = &dlq.Status{
 		At: parts[0].At, DeadLetters: causes.Total, Causes: causes.Causes, MoreCauses: causes.More || causes.Other > 0,
 		PausedBy: map[string]string{}, Workers: countWorkers(parts),
 	}
 	out.Problems, out.MoreProblems = mergeProblems(parts, len(parts)+len(out.MissingNodes))
+	created := map[tree.ID]time.Time{}
 	for _, p := range parts {
 		addStatus(out.Status, p)
+		maps.Copy(created, p.created)
+		if differing := membership.Differences(p.settings, parts[0].settings); differing != "" {
+			out.Problems = append(out.Problems, dlq.StatusProblem{
+				Type: summary.UnevenSettings, NeedsAttention: true, Command: []string{"audit"},
+				Text: fmt.Sprintf("nodes %d and %d differ in %s; repeat the last change, to store it on all nodes", parts[0].node, p.node, differing),
+			})
+		}
 	}
+	out.IncompleteRoots, _ = mergePages(pgdb.Column(parts, func(p nodeStatus) []tree.ID { return p.IncompleteRoots }), statusListed,
+		func(a, b tree.ID) int { return created[b].Compare(created[a]) })
 	out.Bulks, err = s.wholeBulks(ctx, out.Bulks)
 	return out, err
 }
@@ -83,8 +107,10 @@ func (s *Session) Status(ctx context.Context, queues []string) (out Status, err 
 // wholeBulks replaces the nodes' parts of bulk operations with their sums: unfinished ones first, then the newest.
 func (s *Session) wholeBulks(ctx context.Context, parts []store.Bulk) ([]store.Bulk, error) {
 	var unfinished, ended []store.Bulk
-	for _, id := range slices.Backward(pgdb.SortedUnique(pgdb.Column(parts, func(b store.Bulk) store.BulkID { return b.ID }))) {
-		switch b, err := s.Store.Bulk(ctx, id); {
+	slices.SortFunc(parts, func(a, b store.Bulk) int { return b.StartedAt.Compare(a.StartedAt) })
+	parts = mergeByKey([][]store.Bulk{parts}, func(b store.Bulk) store.BulkID { return b.ID }, func(*store.Bulk, store.Bulk) {})
+	for _, part := range parts {
+		switch b, err := s.Store.Bulk(ctx, part.ID); {
 		case errors.Is(err, store.ErrNoBulk): // it has been purged since
 		case err != nil:
 			return nil, err
@@ -118,8 +144,6 @@ func addStatus(sum *dlq.Status, p nodeStatus) {
 	}
 	maps.Copy(sum.PausedBy, p.PausedBy)
 	sum.StalledFor, sum.MoreProblems = max(sum.StalledFor, p.StalledFor), sum.MoreProblems || p.MoreProblems
-	roots := slices.Concat(sum.IncompleteRoots, p.IncompleteRoots)
-	sum.IncompleteRoots = roots[:min(len(roots), statusListed)]
 	sum.Bulks = append(sum.Bulks, p.Bulks...)
 }
 

@@ -44,7 +44,8 @@ type Status struct {
 
 // StatusProblem is something that keeps jobs from finishing, or is about to remove dead letters.
 type StatusProblem struct {
-	// Type is no_worker, unhandled_kind, old_worker, held_jobs, open_jobs, backlog, blocked_schedule, no_scheduler, purge or no_archive.
+	// Type is no_worker, unhandled_kind, old_worker, held_jobs, open_jobs, backlog, blocked_schedule, no_scheduler, purge, no_archive
+	// or uneven_settings.
 	Type           string   `json:"type"`
 	NeedsAttention bool     `json:"needs_attention"` // false while it may well pass by itself
 	Text           string   `json:"text"`            // for people

@@ -15,6 +15,9 @@ import (
 // Confirm prints a description of a change, and returns nil if the user agrees, with --yes or at a prompt. Without
 // --yes or a terminal, it returns a usage error.
 func (a *App) Confirm(cmd *cobra.Command, change string) error {
+	if a.spanning != nil && a.spanning.Incomplete() != nil {
+		change += "\nwarning: " + a.spanning.Incomplete().Error()
+	}
 	if a.Flags.Yes {
 		fmt.Fprintln(a.Err, Decided(change))
 		return nil

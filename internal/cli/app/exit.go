@@ -71,6 +71,7 @@ func (a *App) Report(err error) int {
 		return code
 	}
 	text := strings.TrimPrefix(pgdb.ExplainEncoding(err).Error(), "coppice: ") // library errors have the prefix too
+	text = strings.Replace(text, "): coppice: ", "): ", 1)                     // after the name of a node
 	if next := nextStep(err); next != "" && code == exitFailed {
 		text += "; " + next
 	}

@@ -129,6 +129,23 @@ func followOthers(ctx context.Context, db *pgdb.DB, id ID) (*others, error) {
 	return o, nil
 }
 
+// pausedSQL scans both tables, without locks.
+const pausedSQL = `SELECT id FROM {s}.bulks WHERE state = 'paused' UNION ALL SELECT id FROM {s}.job_bulks WHERE state = 'paused'`
+
+// followPaused is followOthers for a node's paused parts, which get no steps. A failure must not hold up the running ones, so it is
+// left to the next call.
+func followPaused(ctx context.Context, db *pgdb.DB) {
+	if cluster.Coordinator(db) == nil {
+		return
+	}
+	ids, _ := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowTo[ID], pausedSQL)
+	var reads sync.WaitGroup
+	for _, id := range ids {
+		reads.Go(func() { _, _ = followOthers(ctx, db, id) })
+	}
+	reads.Wait()
+}
+
 // liveMonitoredSQL counts live jobs as countDeathsSQL does, using jobs_bulk, without locks.
 const liveMonitoredSQL = `SELECT count(*) FROM (SELECT FROM {s}.jobs j WHERE j.judged AND j.bulk_id = $1::bigint LIMIT 100000) j`
 

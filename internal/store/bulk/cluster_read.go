@@ -95,16 +95,40 @@ func readParts(ctx context.Context, db *pgdb.DB, id ID) (nodeRows, error) {
 	return found[id], nil
 }
 
-// ListReachable is [List] for all nodes. It leaves out the operations that exist only on nodes that are down.
-func ListReachable(ctx context.Context, db *pgdb.DB, before ID, limit int) ([]Bulk, error) {
+// The statements of ListReachable take no locks. The first scans both tables, and the second uses the primary keys.
+const (
+	startedBefore = ` WHERE b.started_at <= coalesce($1::timestamptz, 'infinity') ORDER BY b.started_at DESC LIMIT $2::integer`
+	startedSQL    = `(` + bulksRows + startedBefore + `) UNION ALL (` + jobBulksRows + startedBefore + `)`
+	namedSQL      = bulksRows + ` WHERE b.id = ANY ($1::bigint[]) UNION ALL ` + jobBulksRows + ` WHERE b.id = ANY ($1::bigint[])`
+)
+
+// ListReachable is [List] for all nodes, in the order of time, which ids of different nodes do not follow. It leaves out the
+// operations that exist only on nodes that are down. Errors: [ErrNoBulk] for an unknown before.
+func ListReachable(ctx context.Context, db *pgdb.DB, before ID, limit int) (_ []Bulk, err error) {
+	last := &Bulk{}
+	if before != 0 {
+		if last, err = Get(ctx, db, before); err != nil {
+			return nil, err
+		}
+	}
 	limit = jobsql.PageSize(limit)
-	found, _, err := queryNodes(ctx, db, bulksSQL, int64(before), int32(limit))
+	const overlapping = 20 // the parts of concurrent operations may have started in another order
+	found, _, err := queryNodes(ctx, db, startedSQL, pgdb.OrNull(last.StartedAt), int32(limit+overlapping))
+	if err == nil { // some may lack parts so far
+		found, _, err = queryNodes(ctx, db, namedSQL, pgdb.Column(slices.Collect(maps.Keys(found)), func(id ID) int64 { return int64(id) }))
+	}
 	if err != nil {
 		return nil, fmt.Errorf("list bulk operations: %w", err)
 	}
-	ids := slices.Sorted(maps.Keys(found))
-	slices.Reverse(ids)
-	return pgdb.Column(ids[:min(len(ids), limit)], func(id ID) Bulk { return *found[id].sum() }), nil
+	order := func(a, b Bulk) int { return cmp.Or(b.StartedAt.Compare(a.StartedAt), cmp.Compare(b.ID, a.ID)) }
+	var list []Bulk
+	for _, rows := range found {
+		if b := *rows.sum(); before == 0 || order(*last, b) < 0 {
+			list = append(list, b)
+		}
+	}
+	slices.SortFunc(list, order)
+	return list[:min(len(list), limit)], nil
 }
 
 func (rows nodeRows) found() nodeRows {
@@ -177,6 +201,11 @@ func (rows nodeRows) sum() *Bulk {
 		b.FinishedAt, b.Took = time.Time{}, max(b.Took, found[0].row.now.Sub(b.StartedAt))
 	}
 	reasons := pgdb.Column(rows, nodeRow.why)
+	for _, node := range whole.Without {
+		if b.State.Ended() { // before that, a reason means that it waits
+			reasons = append(reasons, fmt.Sprintf("node %d was down at the start, so its matches need another operation", node))
+		}
+	}
 	if len(rows) < len(whole.Matched) {
 		reasons = append(reasons, "the progress of nodes that have left the cluster is not included")
 	}

@@ -29,15 +29,16 @@ type Part struct {
 
 // span is what a part knows of the whole. Each part is a row with the same id, and has this in its options.
 type span struct {
-	Matched map[int]int64 `json:"matched"` // by the number of each part's node
+	Matched map[int]int64 `json:"matched"`           // by the number of each part's node
+	Without []int         `json:"without,omitempty"` // the nodes that were down at the start
 	Pace    float64       `json:"pace,omitempty"`
 	Canary  int           `json:"canary,omitempty"` // trees
 	Request request       `json:"request,omitzero"`
 }
 
 // StartParts starts one operation with at least one part, in the order of the nodes. No part commits before all have been
-// counted and written. On a single server, it is [Start] or [StartJobBulk].
-func StartParts(ctx context.Context, db *pgdb.DB, parts []Part, by jobsql.By) (*Bulk, error) {
+// counted and written. It records the nodes that it starts without. On a single server, it is [Start] or [StartJobBulk].
+func StartParts(ctx context.Context, db *pgdb.DB, parts []Part, without []cluster.Node, by jobsql.By) (*Bulk, error) {
 	switch is, err := cluster.Is(ctx, db); {
 	case err != nil:
 		return nil, err
@@ -55,7 +56,7 @@ func StartParts(ctx context.Context, db *pgdb.DB, parts []Part, by jobsql.By) (*
 	if err != nil {
 		return nil, err
 	}
-	s := &starter{id: id, parts: parts, by: by}
+	s := &starter{id: id, parts: parts, without: pgdb.Column(without, func(n cluster.Node) int { return n.Number }), by: by}
 	switch err := s.insert(ctx); {
 	case err != nil && s.written:
 		return nil, fmt.Errorf("bulk operation %d may have started on only some nodes: %w", id, err)
@@ -102,6 +103,7 @@ func withID(text string, id ID, args ...any) (string, []any) {
 type starter struct {
 	id      ID
 	parts   []Part
+	without []int
 	by      jobsql.By
 	txs     []pgx.Tx
 	rows    nodeRows
@@ -143,7 +145,7 @@ const divideSQL = `UPDATE {s}.bulks SET pace = $2::double precision, canary_tree
 
 // divide checks the total, and divides the pace and the canary by the parts' matches.
 func (s *starter) divide(ctx context.Context) error {
-	whole, limit := &span{Matched: map[int]int64{}, Pace: s.rows[0].row.Pace}, s.parts[0].Dead.MaxMatched
+	whole, limit := &span{Matched: map[int]int64{}, Without: s.without, Pace: s.rows[0].row.Pace}, s.parts[0].Dead.MaxMatched
 	if live := s.parts[0].Live; live != nil {
 		limit = live.MaxMatched
 	}

@@ -195,8 +195,10 @@ func List(ctx context.Context, db *pgdb.DB, before ID, limit int) ([]Bulk, error
 	return pgdb.Column(found, func(b *bulkRow) Bulk { return b.Bulk }), nil
 }
 
-// ListOpen lists up to limit (1 to jobsql.MaxPage) bulk operations that need further steps, oldest first. It takes no locks.
+// ListOpen lists up to limit (1 to jobsql.MaxPage) bulk operations that need further steps, oldest first. It takes no locks,
+// except to apply a request that a paused part in a cluster has missed.
 func ListOpen(ctx context.Context, db *pgdb.DB, limit int) ([]ID, error) {
+	followPaused(ctx, db)
 	ids, err := pgdb.QueryAll(ctx, db, pgdb.AdHoc(), pgx.RowTo[ID], openBulksSQL, int32(min(max(limit, 1), jobsql.MaxPage)))
 	if err != nil {
 		return nil, fmt.Errorf("list open bulk operations: %w", err)

@@ -5,11 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 
 	"github.com/coppicehq/coppice/internal/store/cluster"
-	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/migrations"
 )
@@ -91,47 +89,18 @@ func (s *Survey) Problems(ctx context.Context) (problems []Problem, _ error) {
 		if n.Contents == nil {
 			continue
 		}
-		have, err := readSettings(ctx, n.DB)
+		have, err := ReadSettings(ctx, n.DB, nil, 0)
 		switch {
 		case err != nil:
 			return nil, fmt.Errorf("read the settings of %v: %w", n, err)
-		case want == nil:
+		case first.DB == nil:
 			first, want = n, have
 		case !maps.Equal(have, want):
 			problems = append(problems, Problem{
-				fmt.Sprintf("the settings of %v differ from those of node %d: %s", n, first.Number, differences(have, want)),
+				fmt.Sprintf("the settings of %v differ from those of node %d: %s", n, first.Number, Differences(have, want)),
 				"set them again with the coordinator's URL, which writes to all nodes",
 			})
 		}
 	}
 	return problems, nil
-}
-
-// settingsSQL lists the settings that are not at their default. It scans the tables, without locks.
-const settingsSQL = `SELECT format('%s of %s %s', e.key, noun, to_json(name)) AS name, e.value FROM (
-		SELECT 'queue' AS noun, name, to_jsonb(q) - '{name,created_at,paused_at,paused_by,idle_since}'::text[]
-			|| jsonb_build_object('pause', paused_at IS NOT NULL) AS settings FROM {s}.queues q
-		UNION ALL SELECT 'limit', key, jsonb_build_object('max_running', max_running, 'rate', rate, 'burst', burst) FROM {s}.limits
-		UNION ALL SELECT 'records', name, jsonb_build_object('retention', extract(epoch FROM keep)) FROM {s}.retentions
-		UNION ALL SELECT 'origin', name, jsonb_build_object('impact', impact) FROM {s}.origins
-	) s, jsonb_each_text(settings) e WHERE e.value <> 'false'`
-
-func readSettings(ctx context.Context, node *pgdb.DB) (map[string]string, error) {
-	rows, err := pgdb.QueryStructs[struct{ Name, Value string }](ctx, node, settingsSQL)
-	settings := map[string]string{}
-	for _, r := range rows {
-		settings[r.Name] = r.Value
-	}
-	return settings, err
-}
-
-// differences names the first settings that differ.
-func differences(a, b map[string]string) string {
-	names := pgdb.SortedUnique(slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b)))
-	names = slices.DeleteFunc(names, func(name string) bool { return a[name] == b[name] })
-	const shown = 10
-	if more := len(names) - shown; more > 0 {
-		names = append(names[:shown], fmt.Sprintf("and %d more", more))
-	}
-	return strings.Join(names, ", ")
 }

@@ -25,9 +25,10 @@ const (
 	NoScheduler     = "no_scheduler"
 	Purge           = "purge"
 	NoArchive       = "no_archive"
+	UnevenSettings  = "uneven_settings" // between the nodes of a cluster
 )
 
-// ProblemTypes returns the types in the order in which a status lists them.
+// ProblemTypes returns the types that one server can have, in the order in which a status lists them.
 func ProblemTypes() []string {
 	return []string{NoWorker, UnhandledKind, OldWorker, HeldJobs, OpenJobs, Backlog, BlockedSchedule, NoScheduler, Purge, NoArchive}
 }

@@ -76,12 +76,23 @@ func (s *Status) NeedsAttention() bool {
 	}
 	return s.DeadLetters > 0 || s.StalledTrees.N > 0 || s.HeldTrees.N > 0 || len(s.PausedQueues) > 0 || s.Workers.Expired > 0 ||
 		len(s.OverdueSchedules) > 0 || len(s.FailingSchedules) > 0 ||
-		slices.ContainsFunc(s.Problems, func(p Problem) bool { return p.Type == OldWorker || p.Type == UnhandledKind && p.Wait > restartTime })
+		slices.ContainsFunc(s.Problems, func(p Problem) bool {
+			return p.Type == OldWorker || p.Type == UnevenSettings || p.Type == UnhandledKind && p.Wait > restartTime
+		})
 }
 
 // AllClear reports whether neither a status nor any of its problems needs attention.
 func AllClear(s *Status) bool {
 	return !s.NeedsAttention() && !slices.ContainsFunc(s.Problems, func(p Problem) bool { return p.NeedsAttention })
+}
+
+// RootsCreated returns when finished roots were inserted. It uses each partition's history_roots, without locks.
+func RootsCreated(ctx context.Context, db *pgdb.DB, ids []tree.ID) (map[tree.ID]time.Time, error) {
+	const text = `SELECT json_object_agg(id, created_at) FROM {s}.history WHERE id = ANY ($1::bigint[]) AND parent_id IS NULL AND round > 0`
+	if len(ids) == 0 {
+		return nil, nil
+	}
+	return pgdb.QueryOne(ctx, db, pgdb.TxOptions{}, pgx.RowTo[map[tree.ID]time.Time], text, pgdb.Bigints(ids))
 }
 
 // inQueues is true if a row's queue is among $1, where NULL means all queues. The statements apply it after their
