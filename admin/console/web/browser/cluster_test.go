@@ -51,6 +51,12 @@ func TestClusterPagesNameANodeThatIsDown(t *testing.T) {
 	b.visit("/")
 	b.seeIn("[role=alert]", "Cannot reach node 2")
 	b.review("cluster-overview")
+	b.click("Retry all")
+	b.seeIn("dialog", "Cannot reach node 2")
+	b.find("button", "", "Retry 3 jobs")
+	b.review("cluster-retry")
+	b.click("Retry 3 jobs")
+	b.see("Node 2 was down at the start")
 	c.Nodes[1].Start()
 	b.until(`!document.body.innerText.includes("Cannot reach")`)
 }

@@ -74,14 +74,18 @@ export interface Pace {
 /** The pace of the reads that are sent with a signal. */
 export const paces = new WeakMap<AbortSignal, Pace>();
 
+/** The changes that can go on without a node. */
+const partialChanges = /\/(plan|retry|hold|release|run-now|priority|move|pause|resume|bulks\/\d+\/cancel)$/;
+
 /** Sends a request to an address relative to the console, and throws a Problem unless it succeeds. discard skips the body. */
 export async function request<T>(url: string, init: RequestInit = {}, discard = false): Promise<T> {
   let response: Response, text: string;
   const pace = init.signal && !init.method ? paces.get(init.signal) : undefined;
   const headers = new Headers(init.headers);
   if (pace?.maxAge) headers.set("Cache-Control", `max-age=${pace.maxAge}`);
-  // An answer may lack nodes only if the page says so. Changes and downloads need all of them.
-  if (pace || (!init.method && !discard && missingNodes.value.length > 0)) headers.set("Coppice-Accept-Partial", "true");
+  // An answer may lack nodes only if the page says so. Downloads and most changes need all of them.
+  const partial = init.method ? partialChanges.test(url) : !discard;
+  if (pace || (partial && missingNodes.value.length > 0)) headers.set("Coppice-Accept-Partial", "true");
   try {
     response = await fetch(url, { ...init, headers });
     if (discard && response.ok) return (await response.body?.cancel()) as T;

@@ -67,6 +67,7 @@ function opening(read: () => Promise<VNode>) {
 
 function Remedies({ problem: { type, cause, queue, kind, limit, schedule, job, tree } }: { problem: Problem }) {
   const [operator, admin] = [useCan("operate"), useCan("administer")];
+  if (type === "uneven_settings") return <Button href={href("/audit")}>Show the audit log</Button>;
   if (schedule || type === "no_scheduler")
     return (
       <>

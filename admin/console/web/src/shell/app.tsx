@@ -1,5 +1,5 @@
 import { useEffect, useErrorBoundary, useRef } from "preact/hooks";
-import { missingNodes, Problem } from "../data/api";
+import { Problem } from "../data/api";
 import { exactNumbers } from "../data/json";
 import { watchChanges } from "../data/live";
 import { useRoute } from "../data/route";
@@ -7,8 +7,9 @@ import { loadSession, session, useCan, type Session } from "../data/session";
 import { useStore } from "../data/store";
 import { Button } from "../ui/button";
 import { CurrentDialog } from "../ui/dialog";
-import { Notice, Page, Skeleton } from "../ui/layout";
+import { Page, Skeleton } from "../ui/layout";
 import { Failure } from "../ui/loaded";
+import { MissingNodes } from "../ui/missing-nodes";
 import { Toasts } from "../ui/toast";
 import { Gate, SignIn } from "./gate";
 import { listenForKeys } from "./keys";
@@ -24,19 +25,6 @@ function GuardedPage({ path }: { path: string }) {
     </Page>
   ) : (
     <CurrentPage path={path} />
-  );
-}
-
-function MissingNodes() {
-  const nodes = useStore(missingNodes);
-  return (
-    nodes.length > 0 && (
-      <Notice tone="bad" alert>
-        <p class="wrap">
-          <strong>{`Cannot reach ${nodes.join(" and ")}.`}</strong> Counts and lists cover only the other nodes.
-        </p>
-      </Notice>
-    )
   );
 }
 
@@ -56,7 +44,7 @@ function Shell({ caller }: { caller: Session }) {
     <div class="shell">
       <Sidebar caller={caller} skip={() => main.current?.focus()} />
       <main ref={main} tabIndex={-1}>
-        <MissingNodes />
+        <MissingNodes>Counts and lists cover only the other nodes.</MissingNodes>
         <GuardedPage key={path} path={path} />
       </main>
       <CurrentDialog />

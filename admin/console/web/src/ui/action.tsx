@@ -6,6 +6,7 @@ import { Button } from "./button";
 import { closeDialog, Dialog } from "./dialog";
 import { Field } from "./form";
 import { Notice, Skeleton } from "./layout";
+import { MissingNodes } from "./missing-nodes";
 import type { Tone } from "./state";
 import { toast } from "./toast";
 
@@ -120,6 +121,7 @@ export function ActionDialog({ title, confirm, danger, disabled, wide, noReason,
   );
   return (
     <Dialog title={title} wide={wide} footer={footer} onSubmit={() => void submit()}>
+      <MissingNodes>Jobs and settings there are not counted or changed.</MissingNodes>
       {children}
       {!noReason && <Field label="Reason" placeholder="Optional; recorded in the audit log" value={reason} onChange={setReason} />}
     </Dialog>
