@@ -118,7 +118,7 @@ func TestClusterBulkRetryIsOneOperation(t *testing.T) {
 
 	// A paused part gets no steps, but a reaper's list finds the resumption that it missed.
 	c.reset(1, 2)
-	id, name = c.startRetry()
+	_, name = c.startRetry()
 	c.run("bulk", "pause", name).ok()
 	c.servers.Nodes[1].Kill()
 	require.Equal(t, exitDatabase, c.run("bulk", "resume", name).code)
