@@ -122,7 +122,7 @@ bench-console: ## time the console's pages at ROWS (ten million), and drains bes
 	COPPICE_CONSOLE_ROWS=$(or $(ROWS),10000000) go test -count 1 -v -timeout 90m ./internal/tests/consolebench
 
 bench-citus: ## measure the CPU time per job with one, two and three nodes: a minute; needs COPPICE_CITUS_BIN and Linux
-	go test -v -run '^$$' -bench CPUPerJob -benchtime 15x ./internal/tests/citus
+	go test -v -run '^$$' -bench CPUPerJob -benchtime 45x ./internal/tests/citus
 
 bench-go: ## run the Go benchmarks of single functions, with allocations
 	go test -run '^$$' -bench . -benchmem -timeout 30m -p 1 ./...

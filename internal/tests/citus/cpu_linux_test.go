@@ -45,7 +45,7 @@ func cpuTime(b *testing.B, servers ...*testcluster.Server) (used time.Duration) 
 }
 
 // BenchmarkCPUPerJob measures the servers from the direct insert of a no-op job to its completion. Each node gets the same load
-// in every cluster: 2,500 jobs a second in inserts of 100. The clusters take turns of a second, so that noise affects all alike.
+// in every cluster: 2,500 jobs a second in inserts of 100. The clusters run at the same time, so that noise affects all alike.
 func BenchmarkCPUPerJob(b *testing.B) {
 	testcluster.NeedCitus(b)
 	const perInsert, insertsPerSecond = 100, 25
@@ -72,18 +72,18 @@ func BenchmarkCPUPerJob(b *testing.B) {
 	}
 	var clusters [3]*testcluster.Cluster
 	var clients [3]*engine.Client
-	turn := func(i int) {
+	load := func(i int) {
 		for node := range clusters[i].Nodes {
 			tenant := clusters[i].TenantOn(node + 1)
 			pending.Go(func() { produce(clients[i], tenant) })
 		}
-		pending.Wait()
 	}
 	for i := range clusters {
 		clusters[i] = testcluster.New(b, i+1)
 		queues := map[string]engine.QueueConfig{tree.DefaultQueue: {MaxRunning: 100 * (i + 1)}}
 		clients[i] = runService(b, service.Config{Pool: clusters[i].Pool, Handlers: handlers, Worker: engine.WorkerConfig{Queues: queues}})
-		turn(i) // opens connections and prepares statements
+		load(i) // opens connections and prepares statements
+		pending.Wait()
 	}
 	var coordinator, nodes [3]time.Duration
 	for i, c := range clusters {
@@ -91,8 +91,9 @@ func BenchmarkCPUPerJob(b *testing.B) {
 	}
 	for b.Loop() {
 		for i := range clusters {
-			turn(i)
+			load(i)
 		}
+		pending.Wait()
 	}
 	for i, c := range clusters {
 		jobs := float64(b.N * len(c.Nodes) * perInsert * insertsPerSecond)
