@@ -38,10 +38,8 @@ func TestHandoversLeaveANewShareItsSlots(t *testing.T) {
 		receive(t, started)
 	}
 	before := k.handovers()
-	for limited := 0; limited < 30; {
-		if receive(t, started) != newcomer {
-			limited++
-		}
+	for range jobs / 8 { // the new share must not run out of jobs
+		receive(t, started)
+		require.Equal(t, before, k.handovers())
 	}
-	require.Equal(t, before, k.handovers())
 }

@@ -42,7 +42,7 @@ func largeTables(t *testing.T, analysed string) *storetest.Fixture {
 	k.Exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, worker_id, claim_seq, attempt, dedup_key, limit_key, args)
 		SELECT i, i, 'running', 'task', 'crowd', CASE WHEN i < 3200100 THEN $1::bigint ELSE $2::bigint END, 1, 1, 'key ' || i, CASE WHEN i = 3200001 THEN 'l' END, '1'
 		FROM generate_series(3200001, 3200110) i`, int64(busy), int64(dead))
-	k.Exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 hour', beat_at = now() - interval '2 hours' WHERE id = $1`, int64(dead))
+	k.Exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 hour', beat_at = now() - interval '1 hour' WHERE id = $1`, int64(dead))
 	k.Exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, limit_key, parked, args) SELECT i, i, 'ready', 'task', 'crowd', 'l', true, '1' FROM generate_series(3300001, 3300010) i`)
 	k.Exec(`INSERT INTO coppice.limits (key, max_running, burst) VALUES ('l', 1, 1)`)
 	k.Exec(`INSERT INTO coppice.job_errors (job_id, root_id, attempt, round, outcome, error) SELECT i, i, 1, 0, 'error', 'no such file' FROM generate_series(101000, 111000) i`)
@@ -197,7 +197,11 @@ func TestLiveJobQueriesReadFewPages(t *testing.T) {
 					return err
 				}},
 
-				"rescue":                   {do: func(s *store.Store) error { _, err := s.Rescue(ctx, 100); return err }},
+				"rescue": {do: func(s *store.Store) error {
+					_, err := s.Rescue(ctx, 100)
+					require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE id BETWEEN 3200100 AND 3200110 AND state = 'running'`))
+					return err
+				}},
 				"rescue of a job":          {do: func(s *store.Store) error { _, err := s.RescueJob(ctx, 3200002, storetest.Actor()); return err }},
 				"unserved unpark requests": {do: func(s *store.Store) error { _, err := s.PassOnUnservedCapacity(ctx); return err }},
 				"unpark":                   {do: func(s *store.Store) error { _, err := s.Unpark(ctx, 100); return err }},
