@@ -114,5 +114,17 @@ func TestClusterCoordinatorLosesItsSchemaWithoutHarmToNodes(t *testing.T) {
 	const functions = `SELECT md5(string_agg(pg_get_functiondef(oid), '' ORDER BY proname)) FROM pg_proc
 		WHERE pronamespace = 'coppice'::regnamespace AND proname <> 'not_home'`
 	assert.Equal(t, value(t, added, functions), value(t, node, functions))
-	s.run("doctor", 0)
+	s.run("doctor", 0, "as a superuser")
+
+	console{t, c.Admin}.run("cluster init", 0)
+	node.Exec(insertJob)
+	const other = `SET LOCAL citus.enable_ddl_propagation = off; CREATE SCHEMA other;`
+	for _, script := range []string{`CREATE SCHEMA IF NOT EXISTS coppice`, other + `ALTER SCHEMA other RENAME TO coppice`} {
+		_, err = c.Pool.Exec(t.Context(), script)
+		require.ErrorContains(t, err, "never create it here")
+	}
+	c.Exec(`CREATE SCHEMA unrelated; DROP SCHEMA IF EXISTS coppice CASCADE`)
+	assert.Equal(t, "1", value(t, node, `SELECT count(*) FROM coppice.jobs`))
+	c.AddNode()
+	assert.NotContains(t, s.run("cluster init", 0), "superuser")
 }

@@ -49,6 +49,9 @@ func Init(ctx context.Context, db *pgdb.DB, colocateWith string) (done []Prepare
 	if err := installFunctions(ctx, db); err != nil {
 		return nil, err
 	}
+	if err := protect(ctx, db); err != nil {
+		return nil, err
+	}
 	servers, closeAll, err := Servers(ctx, db)
 	if err != nil {
 		return nil, err

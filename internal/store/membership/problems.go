@@ -53,7 +53,7 @@ func (n *Node) Problem() *Problem {
 	return nil
 }
 
-// Notes says when nodes can go, and what a rebalance would split.
+// Notes says when nodes can go, what a rebalance would split, and whether the coordinator is unprotected.
 func (s *Survey) Notes() (notes []string) {
 	for _, n := range s.Nodes {
 		switch {
@@ -68,6 +68,10 @@ func (s *Survey) Notes() (notes []string) {
 	}
 	if warning := SplitWarning(s.Nodes...); warning != "" && len(s.Nodes) > 1 {
 		notes = append(notes, warning)
+	}
+	if !s.protected {
+		notes = append(notes, "SQL scripts and older releases can still create the nodes' schema on the coordinator. "+
+			`To prevent that, run "coppice cluster init" once more, as a superuser.`)
 	}
 	return notes
 }

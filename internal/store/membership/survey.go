@@ -46,16 +46,21 @@ type Survey struct {
 	Nodes []Node
 	Close func() // closes the connections to the nodes
 
-	db *pgdb.DB
+	db        *pgdb.DB
+	protected bool
 }
 
 // Read examines all nodes at once. A node's failure is part of the result.
 func Read(ctx context.Context, db *pgdb.DB) (*Survey, error) {
+	protected, err := cluster.IsProtected(ctx, db)
+	if err != nil {
+		return nil, err
+	}
 	servers, closeAll, err := cluster.Servers(ctx, db)
 	if err != nil {
 		return nil, err
 	}
-	s := &Survey{Nodes: make([]Node, len(servers)), Close: closeAll, db: db}
+	s := &Survey{Nodes: make([]Node, len(servers)), Close: closeAll, db: db, protected: protected}
 	var reads sync.WaitGroup
 	for i, server := range servers {
 		reads.Go(func() {
