@@ -27,10 +27,13 @@ func (w *Worker) ExpireLease() { w.env.held.LoseAll(errLeaseExpired) }
 // AdvanceClock moves the worker's monotonic clock forward. None of its goroutines may be running yet.
 func (w *Worker) AdvanceClock(d time.Duration) { w.env.created = w.env.created.Add(-d) }
 
+// NeverTimeOutSlots makes the worker keep prefetched jobs and slots however slow the machine is.
+func (w *Worker) NeverTimeOutSlots() { w.fetchers.prefetchTimeout.Store(int64(time.Hour)) }
+
 // ForcePrefetch makes the worker prefetch a queue's jobs, and keep them however long its slots are busy. It must not hold
 // any job yet.
 func (w *Worker) ForcePrefetch(queue string) {
-	w.fetchers.prefetchTimeout.Store(int64(time.Hour))
+	w.NeverTimeOutSlots()
 	w.fetchers.byQueue[queue].meanRun.Store(int64(time.Microsecond))
 }
 

@@ -53,6 +53,47 @@ func TestFairWorkerReturnsAFreeSlotToItsShare(t *testing.T) {
 	}
 }
 
+// The slow jobs never end, so the other share stops for good if they get its slot.
+func TestShareAtItsLimitKeepsItsSlotBesideSlowJobs(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	const jobs = 6
+	quick := func(options ...tree.Option) (nodes []*tree.Node) {
+		for range jobs {
+			nodes = append(nodes, tree.New(task{1}, options...))
+		}
+		return nodes
+	}
+	for name, nodes := range map[string][]*tree.Node{
+		"group": quick(tree.Group("g")),
+		"limit": quick(tree.Limit("l")),
+		"tree":  {tree.NewGroup(tree.MaxRunning(1)).Add(quick()...)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			k := newFixture(t)
+			ran, done := make(chan int), make(chan struct{})
+			defer close(done)
+			k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
+				select {
+				case []chan int{nil, ran}[job.Args.N] <- 0:
+				case <-done:
+				}
+				return nil, nil
+			})
+			require.NoError(t, k.Store().SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, store.By{Actor: "me"}))
+			k.insertShare("slow", 20, task{0})
+			_, err := k.InsertMany(t.Context(), nodes...)
+			require.NoError(t, err)
+			k.setFair(true)
+			k.work(withSlots(4)).NeverTimeOutSlots()
+			for range jobs {
+				receive(t, ran)
+			}
+		})
+	}
+}
+
 func TestFairnessChangesWhileWorkersRun(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()

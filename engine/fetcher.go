@@ -140,7 +140,9 @@ func (f *fetcher) runOne(job *claim.Claim) {
 	began, ran := time.Now(), true
 	defer func() { // also after runtime.Goexit
 		if ran {
-			updateMean(&f.meanRun, int64(time.Since(began)))
+			took := time.Since(began)
+			f.keepSlot(job)
+			updateMean(&f.meanRun, int64(took))
 		}
 		f.pool.Shares.End(job)
 		// The claimer sleeps while the fetcher is full. Wake it when the fetcher is about half empty or a slot is free.
@@ -154,6 +156,18 @@ func (f *fetcher) runOne(job *claim.Claim) {
 		return
 	}
 	ran = f.set.run(f, job)
+}
+
+// keepSlot waits until a job's successor can be claimed, if its share of a fair queue would otherwise lose the slot.
+func (f *fetcher) keepSlot(job *claim.Claim) {
+	if !f.pool.Shares.KeepsSlot(job) || f.set.stopping.Load() {
+		return
+	}
+	select {
+	case <-f.set.held.Gone(job.Fence):
+	case <-time.After(time.Duration(f.set.prefetchTimeout.Load())):
+	}
+	f.releasePrefetched()
 }
 
 // release returns an unstarted job to its queue.

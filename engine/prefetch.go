@@ -37,7 +37,7 @@ func updateMean(mean *atomic.Int64, n int64) {
 // prefetchLimit returns how many jobs the fetcher may hold beyond its slots.
 func (f *fetcher) prefetchLimit() int {
 	mean := time.Duration(f.meanRun.Load())
-	if mean == 0 || f.contended.Load() {
+	if mean == 0 || f.contended.Load() || f.pool.Fair.Load() && f.pool.Shares.KeepsSlots() {
 		return 0
 	}
 	work := prefetchWork

@@ -175,6 +175,11 @@ func backlogCases() []Case {
 			Value: wire.Share, both: newWork, with: largeTenant(10 * brief), without: largeTenant(brief),
 		},
 		{
+			Name: "backlog/groups", Title: "Fair: 10 groups beside a tenant's 500 ms jobs, against alone", Jobs: 15_000, Sleep: brief,
+			Value: wire.Share, both: all(on, beside(2_000, wire.Share, (*trial).shareOfSlots), keys(tree.Group, 10)),
+			with: largeTenant(50 * brief),
+		},
+		{
 			Name: "million/tree", Title: "Fair: a tree of 10 behind one of a million, against alone", Jobs: 1_000_000, Sleep: brief,
 			Value: wire.Wait, Large: true, both: smallTrees, with: largeTree,
 		},

@@ -55,6 +55,7 @@ type ClaimedJob struct {
 	RetryWithin *float64          `json:"retry_within,omitempty"` // seconds, after which its maximum age may forbid a retry
 	Limited     bool              `json:"limited,omitempty"`      // it counts toward a limit
 	Unstarted   bool              `json:"unstarted,omitempty"`    // its handler must not run until a start request permits it
+	KeepSlot    bool              `json:"keep_slot,omitempty"`    // its slot should count as taken until its outcome is recorded
 	Args        json.RawMessage   `json:"args,omitempty" required:"true"`
 	Checkpoint  json.RawMessage   `json:"checkpoint,omitempty"` // saved by an earlier attempt
 }

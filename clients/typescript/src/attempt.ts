@@ -30,6 +30,7 @@ export type Facts = Pick<Job, "id" | "claim" | "kind" | "queue" | "args" | "atte
     on_lost?: string;
     limited?: boolean;
     unstarted?: boolean;
+    keep_slot?: boolean;
     retry_within?: number;
     children?: Partial<Children>;
   };

@@ -60,6 +60,8 @@ export class Runner {
   readonly #batchNow = new Trigger();
   /** The attempts that are running, or whose outcome is not yet recorded. */
   readonly #held = new Set<Attempt>();
+  /** Those that have ended, and keep their slot meanwhile. */
+  readonly #keeping = new Set<Attempt>();
   readonly #warned = new Set<string>();
   /** The attempts that wait for a slot. */
   readonly #prefetched: Attempt[] = [];
@@ -90,6 +92,7 @@ export class Runner {
     this.#settler = new Settler(transport, this.#ended.signal, (attempt) => {
       this.#logs.add(attempt, attempt.logStatus);
       this.#held.delete(attempt);
+      this.#keeping.delete(attempt);
       this.#slotFreed.fire();
     });
   }
@@ -218,7 +221,7 @@ export class Runner {
   #freeSlots(): number {
     const [slots, prefetched] = [this.settings.concurrency + this.#prefetchLimit(), this.#prefetched.length];
     if (prefetched > this.settings.prefetch / 2) return 0;
-    const free = this.#room() + slots - this.settings.concurrency - prefetched;
+    const free = this.#room() + slots - this.settings.concurrency - prefetched - Math.max(this.#keeping.size - this.#unrenewed, 0);
     return Math.min(free, Math.min(2 * Math.max(slots, this.#running + free) + this.#unrenewed, maxHeld) - this.#held.size);
   }
 
@@ -391,7 +394,10 @@ export class Runner {
     this.#lastEnd = now();
     if (this.#prefetched.length > 0) this.#startNow.fire();
     this.#batcher?.end(attempt);
-    for (const member of members) this.#settler.add(member);
+    for (const member of members) {
+      if (member.facts.keep_slot) this.#keeping.add(member);
+      this.#settler.add(member);
+    }
     this.#batchNow.fire();
     this.#slotFreed.fire();
   };

@@ -26,7 +26,8 @@ type Claims struct {
 	jobs map[tree.ID]heldClaim
 	// superseded holds claims whose handlers are still running although this worker has claimed their jobs again.
 	superseded map[jobsql.Fence]heldClaim
-	grouped    map[string]*int // how many of jobs have a group, by queue
+	grouped    map[string]*int           // how many of jobs have a group, by queue
+	watched    map[tree.ID]chan struct{} // closed when the job leaves jobs
 }
 
 type heldClaim struct {
@@ -43,7 +44,10 @@ type heldClaim struct {
 
 // New returns an empty set.
 func New() *Claims {
-	return &Claims{jobs: map[tree.ID]heldClaim{}, superseded: map[jobsql.Fence]heldClaim{}, grouped: map[string]*int{}}
+	return &Claims{
+		jobs: map[tree.ID]heldClaim{}, superseded: map[jobsql.Fence]heldClaim{}, grouped: map[string]*int{},
+		watched: map[tree.ID]chan struct{}{},
+	}
 }
 
 // findLocked returns a claim, unless the worker holds its job under another number or not at all.
@@ -56,7 +60,24 @@ func (c *Claims) deleteLocked(id tree.ID) {
 	if len(c.grouped) > 0 && c.jobs[id].count != nil {
 		*c.jobs[id].count--
 	}
+	if gone := c.watched[id]; gone != nil {
+		close(gone)
+		delete(c.watched, id)
+	}
 	delete(c.jobs, id)
+}
+
+// Gone returns a channel that is closed once the worker no longer holds a claim. Call it once for each claim.
+func (c *Claims) Gone(f jobsql.Fence) <-chan struct{} {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	gone := make(chan struct{})
+	if _, ok := c.findLocked(f); ok {
+		c.watched[f.ID] = gone
+	} else {
+		close(gone)
+	}
+	return gone
 }
 
 // GroupedIn returns the number of claims in a queue that have a group.

@@ -45,8 +45,15 @@ type Claim struct {
 	Dropped     bool            // Args, Meta and Checkpoint were dropped because of MaxBytes; the job must be released
 	TakenAt     time.Time       // for the caller to record when it received the claim; a claim leaves it zero
 
-	waits bool // see MarkWaiting
+	waits     bool // see MarkWaiting
+	keepsSlot bool
 }
+
+// MarkKeepsSlot records that a remote worker should not fill a job's slot until its outcome is written.
+func MarkKeepsSlot(c *Claim) { c.keepsSlot = true }
+
+// KeepsSlot reports whether [MarkKeepsSlot] was called.
+func KeepsSlot(c *Claim) bool { return c.keepsSlot }
 
 // InTree reports whether settling the job touches another job's row.
 func (c *Claim) InTree() bool { return c.ParentID != 0 || c.Round > 0 }

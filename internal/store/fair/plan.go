@@ -56,6 +56,7 @@ func (s *Scheduler) plan(r *claim.Request, found *survey) (offered []sample) {
 			heap.Fix(&line, 0)
 		}
 	}
+	s.findSlowLocked(now)
 	s.rotation.advance(found, func(k key) bool { return served[k] || s.shares[k].held() > 0 || s.shares[k].turn > s.clock })
 	return offered
 }

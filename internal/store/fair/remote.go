@@ -81,10 +81,16 @@ func ClaimRemote(ctx context.Context, db *pgdb.DB, r *claim.Request, cursor *str
 	// time, unless it is held to its part of them. Workers do not report their slots, and this estimate errs low.
 	w.largest = max(w.largest, r.Limit)
 	w.scheduler.Slots = max(w.largest, len(w.runs)-r.Limit)
+	w.scheduler.keeping.Store(w.scheduler.slow != nil || *cursor != w.cursor) // any server may have told the worker to keep a slot
 	got, err := w.scheduler.Claim(ctx, db, r, send)
 	if err == nil {
 		w.start(got.Jobs)
 		w.cursor = *cursor
+		for i := range got.Jobs {
+			if job := &got.Jobs[i]; w.scheduler.KeepsSlot(w.runs[job.ID]) {
+				claim.MarkKeepsSlot(job)
+			}
+		}
 	}
 	return got, err
 }
@@ -121,7 +127,7 @@ func (w *remote) start(jobs []claim.Claim) {
 	defer s.mu.Unlock()
 	for i := range jobs {
 		if job := &jobs[i]; w.runs[job.ID] == nil {
-			w.runs[job.ID] = &claim.Claim{Fence: job.Fence, ParentID: job.ParentID} // without its payloads
+			w.runs[job.ID] = &claim.Claim{Fence: job.Fence, ParentID: job.ParentID, Keys: job.Keys} // without its payloads
 			s.startLocked(s.shareLocked(key{job.Position.Priority, job.Share}), w.runs[job.ID], now)
 		}
 	}

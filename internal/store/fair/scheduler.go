@@ -5,6 +5,7 @@
 //   - survey.go finds shares with ready jobs, and tracking.go does so while that is slow.
 //   - plan.go divides a claim among them.
 //   - held.go counts the worker's jobs and orders those that wait for a slot. remote.go counts those of remote workers.
+//   - successors.go keeps a slot for the next job of a group or limit.
 package fair
 
 import (
@@ -69,6 +70,7 @@ type Scheduler struct {
 	tracking tracking
 	spare    int
 	used     atomic.Bool // a job has started; other queues never take the lock
+	keeping  atomic.Bool // see KeepsSlots
 
 	mu      sync.Mutex // protects following fields and the shares
 	shares  map[key]*share
@@ -78,6 +80,8 @@ type Scheduler struct {
 	rivals  int                       // shares known to have ready jobs
 	clock   time.Duration             // the time that each share would have used under an equal division
 	mean    time.Duration             // run time in all shares, moving average
+	slow    []*share                  // see findSlowLocked
+	keptAt  time.Duration             // when a slot was last kept
 	parents map[tree.ID]time.Duration // when one of their children last ended; nil unless shares are tracked
 }
 
@@ -95,6 +99,9 @@ type Sender func(context.Context, claim.Request) (*claim.Result, error)
 // Claim claims jobs in fair order through send. It leaves in r the request that it sent last. Pass the jobs to [Scheduler.Add].
 func (s *Scheduler) Claim(ctx context.Context, db *pgdb.DB, r *claim.Request, send Sender) (*claim.Result, error) {
 	var promoted claim.Result
+	if s.KeepsSlots() { // a survey does not see parked jobs
+		promoted.Woken, _ = claim.PassOnCapacity(ctx, db, r.Queue) // after an error, the claim does it
+	}
 	lookedAt := s.tracking.lookedAt
 	found, err := s.find(ctx, db, r)
 	if err == nil && found.due {

@@ -30,7 +30,13 @@ func fairQueue(r *trial) {
 		backlog = append(backlog, d.node())
 	}
 	large := r.insert(tree.NewGroup(tree.Queue(queue)).Add(backlog...))[0]
-	small := r.begin(r.job(do("complete", 1)).inQueue(queue), tree.Share("small"))
+	quick, options := r.job(do("complete", 1)).inQueue(queue), []tree.Option{tree.Share("small"), tree.Group(queue)}
+	if r.path == python || r.path == typescript { // the group keeps its slot, which other workers do for a limited time
+		for range 5 {
+			r.insert(quick.node(options...))
+		}
+	}
+	small := r.begin(quick, options...)
 	_, err := r.client.Store().SetQueueFair(r.t.Context(), queue, true, store.By{Actor: "test"})
 	require.NoError(r.t, err)
 	r.startWorker(r.t, r.path, queue, 4)

@@ -234,7 +234,7 @@ func (p *poll) prepare(ctx context.Context, jobs []claim.Claim) ([]view.ClaimedJ
 			job.Unstarted, c.MustBegin = true, false
 		}
 		sendable = append(sendable, c)
-		job.Key = details[c.ID].Key
+		job.Key, job.KeepSlot = details[c.ID].Key, claim.KeepsSlot(c)
 		if details[c.ID].DiesIfLost {
 			job.OnLost = tree.LostDeadLetter
 		}

@@ -77,6 +77,7 @@ class Runner:
         self._held: set[Attempt] = set()  # until their outcome is recorded
         self._unrenewed = 0  # how many of them are on a node that is down; their outcomes must not hold back other claims
         self._running: set[Attempt] = set()  # until they have an outcome; each takes a slot
+        self._keeping: set[Attempt] = set()  # those that keep their slot until the outcome is recorded
         self._prefetched: deque[Attempt] = deque()  # until they have a slot
         self._taking = threading.Lock()  # guards removals from _prefetched
         self._last_end = self._prefetch_from = -math.inf
@@ -169,6 +170,7 @@ class Runner:
         for attempt in attempts:
             self._logs.add(attempt, attempt.log_status)
         self._held.difference_update(attempts)
+        self._keeping.difference_update(attempts)
         self._claim_now.set()
 
     def _supervise(self) -> None:
@@ -257,7 +259,8 @@ class Runner:
             if self._stopping.event.is_set():
                 return 0
             slots, prefetched = self._executor.slots + self._prefetch_limit(), len(self._prefetched)
-            free = min(slots - len(self._running) - prefetched, min(2 * slots + self._unrenewed, _MAX_HELD) - len(self._held))
+            taken = len(self._running) + max(len(self._keeping - self._running) - self._unrenewed, 0)
+            free = min(slots - taken - prefetched, min(2 * slots + self._unrenewed, _MAX_HELD) - len(self._held))
             if free > 0 and prefetched <= self._settings.prefetch // 2 and self._executor.ready:
                 return free
             self._claim_now.wait(_TICK)
@@ -330,6 +333,7 @@ class Runner:
             self._start_prefetched()
         else:
             self._running.update(attempts)
+            self._keeping.update([attempt for attempt in attempts if "keep_slot" in attempt.facts])
             self._executor.submit(attempts)
 
     def _heartbeat_loop(self) -> None:
