@@ -31,6 +31,7 @@ func TestClusterGrowsAndDoctorFindsItsFaults(t *testing.T) {
 	second := c.AddNode()
 	const split = "node 1 has 1 live dedup key, 1 group."
 	assert.NotContains(t, s.run("doctor", 1, ":5002 is not set up", split), "healthy")
+	assert.NotContains(t, s.run("cluster status", 1), "superuser", "who would own the new node's tables")
 	s.run("cluster drain 1 -y", 1, "is not set up")
 	s.run("cluster init", 0, "added", split)
 	assert.Equal(t, "3 days", value(t, second, `SELECT archive_after FROM coppice.queues WHERE name = 'q'`))

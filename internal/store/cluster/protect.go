@@ -21,7 +21,7 @@ const protectSQL = localSQL + `DROP FUNCTION IF EXISTS {c}._refuse_schema CASCAD
 
 // IsProtected reports whether the coordinator itself refuses the nodes' schema. It reads only the catalog.
 func IsProtected(ctx context.Context, db *pgdb.DB) (is bool, err error) {
-	const enabled = `SELECT EXISTS (SELECT FROM pg_event_trigger WHERE evtfoid = to_regproc($1::text) AND evtenabled <> 'D')`
+	const enabled = `SELECT EXISTS (SELECT FROM pg_event_trigger WHERE evtfoid = to_regproc($1::text) AND evtenabled IN ('O', 'A'))`
 	err = db.Pool().QueryRow(ctx, enabled, pgx.QueryExecModeExec, SQL(db, "{c}._refuse_schema")).Scan(&is)
 	return is, err
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/coppicehq/coppice/internal/store/cluster"
@@ -69,7 +70,8 @@ func (s *Survey) Notes() (notes []string) {
 	if warning := SplitWarning(s.Nodes...); warning != "" && len(s.Nodes) > 1 {
 		notes = append(notes, warning)
 	}
-	if !s.protected {
+	// A superuser would own whatever else init has to create.
+	if !s.protected && !slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.Problem() != nil }) {
 		notes = append(notes, "SQL scripts and older releases can still create the nodes' schema on the coordinator. "+
 			`To prevent that, run "coppice cluster init" once more, as a superuser.`)
 	}
