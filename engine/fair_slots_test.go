@@ -65,18 +65,23 @@ func TestShareAtItsLimitKeepsItsSlotBesideSlowJobs(t *testing.T) {
 		return nodes
 	}
 	for name, nodes := range map[string][]*tree.Node{
-		"group": quick(tree.Group("g")),
-		"limit": quick(tree.Limit("l")),
-		"tree":  {tree.NewGroup(tree.MaxRunning(1)).Add(quick()...)},
+		"group":  quick(tree.Group("g")),
+		"limit":  quick(tree.Limit("l")),
+		"urgent": quick(tree.Limit("l"), tree.Priority(-1)),
+		"tree":   {tree.NewGroup(tree.MaxRunning(1)).Add(quick()...)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			k := newFixture(t)
-			ran, done := make(chan int), make(chan struct{})
+			slow, ran, done := make(chan int, 20), make(chan int), make(chan struct{})
 			defer close(done)
 			k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
+				if job.Args.N == 0 {
+					slow <- 0
+					<-done
+				}
 				select {
-				case []chan int{nil, ran}[job.Args.N] <- 0:
+				case ran <- 0:
 				case <-done:
 				}
 				return nil, nil
@@ -87,6 +92,9 @@ func TestShareAtItsLimitKeepsItsSlotBesideSlowJobs(t *testing.T) {
 			require.NoError(t, err)
 			k.setFair(true)
 			k.work(withSlots(4)).NeverTimeOutSlots()
+			for range 3 {
+				receive(t, slow)
+			}
 			for range jobs {
 				receive(t, ran)
 			}

@@ -163,11 +163,14 @@ func (f *fetcher) keepSlot(job *claim.Claim) {
 	if !f.pool.Shares.KeepsSlot(job) || f.set.stopping.Load() {
 		return
 	}
+	timeout := time.Duration(f.set.prefetchTimeout.Load())
 	select {
 	case <-f.set.held.Gone(job.Fence):
-	case <-time.After(time.Duration(f.set.prefetchTimeout.Load())):
+	case <-time.After(timeout):
 	}
-	f.releasePrefetched()
+	if f.pool.Shares.KeepsSlot(job) { // a claim may have stopped keeping slots meanwhile
+		f.releaseHeld(f.pool.TakeOvertaken(timeout))
+	}
 }
 
 // release returns an unstarted job to its queue.

@@ -90,12 +90,14 @@ func average(mean, d time.Duration) time.Duration {
 	return mean + (d-mean)/8
 }
 
-// Take removes and returns up to n waiting jobs that were claimed no later than the given time. It begins with the shares that
-// are last in line.
+// Take removes and returns up to n waiting jobs that were claimed no later than the given time, or are long and would take a
+// kept slot. It begins with the shares that are last in line.
 func (s *Scheduler) Take(n int, claimed time.Time) (jobs []*claim.Claim) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	old := func(sh *share) bool { return len(sh.waiting) > 0 && !sh.waiting[0].TakenAt.After(claimed) }
+	old := func(sh *share) bool {
+		return len(sh.waiting) > 0 && (!sh.waiting[0].TakenAt.After(claimed) || s.KeepsSlots() && sh != s.kept && slices.Contains(s.slow, sh))
+	}
 	if !slices.ContainsFunc(s.next, old) {
 		return nil
 	}

@@ -81,7 +81,8 @@ type Scheduler struct {
 	clock   time.Duration             // the time that each share would have used under an equal division
 	mean    time.Duration             // run time in all shares, moving average
 	slow    []*share                  // see findSlowLocked
-	keptAt  time.Duration             // when a slot was last kept
+	kept    *share                    // the last to keep a slot
+	keptAt  time.Duration             // when it did
 	parents map[tree.ID]time.Duration // when one of their children last ended; nil unless shares are tracked
 }
 

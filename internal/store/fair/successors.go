@@ -11,7 +11,7 @@ import (
 const (
 	// longJob is the run time from which lending a slot to a job costs far more than leaving it idle for a settle.
 	longJob = 100 * time.Millisecond
-	// keepingLasts is for how long [Scheduler.KeepsSlots] stays true after a slot was kept.
+	// keepingLasts limits for how long [Scheduler.KeepsSlots] stays true after a slot was kept.
 	keepingLasts = time.Second
 )
 
@@ -27,7 +27,7 @@ func (s *Scheduler) KeepsSlot(job *claim.Claim) bool {
 	if !ok || !s.wouldLoseLocked(run.share) {
 		return false
 	}
-	s.keptAt = s.elapsed()
+	s.kept, s.keptAt = run.share, s.elapsed()
 	s.keeping.Store(true)
 	return true
 }
@@ -37,21 +37,24 @@ func (s *Scheduler) KeepsSlots() bool { return s.keeping.Load() }
 
 // wouldLoseLocked reports whether a share with long jobs would get the slot of one that is clearly below its part of the slots.
 func (s *Scheduler) wouldLoseLocked(sh *share) bool {
-	return len(sh.waiting) == 0 && sh.running <= max(s.Slots/(s.rivals+2), 1) &&
-		slices.ContainsFunc(s.slow, func(slow *share) bool { return slow != sh })
+	prefetched := len(sh.waiting) > 0 && len(s.runs)+len(sh.waiting) > s.Slots
+	return !prefetched && sh.running <= max(s.Slots/(s.rivals+2), 1) && slices.ContainsFunc(s.slow, func(slow *share) bool {
+		return slow != sh && (slow.jobs+len(slow.waiting) > 0 || slow.priority > sh.priority) // surveys omit later priorities
+	})
 }
 
-// findSlowLocked lists the shares with long jobs that could use another slot, unless many shares have to take turns anyway.
+// findSlowLocked lists the shares with long jobs, unless many shares have to take turns anyway. It stops keeping slots
+// once no successor is expected.
 func (s *Scheduler) findSlowLocked(now time.Duration) {
 	s.slow = nil
 	if s.rivals <= max(s.Slots, fewShares) {
 		for _, sh := range s.shares {
-			if sh.jobs+len(sh.waiting) > 0 && s.runTimeLocked(sh, now) >= longJob {
+			if sh.jobs+sh.held() > 0 && s.runTimeLocked(sh, now) >= longJob {
 				s.slow = append(s.slow, sh)
 			}
 		}
 	}
-	if s.slow == nil || now-s.keptAt > keepingLasts {
+	if s.slow == nil || s.kept == nil || s.kept.jobs+s.kept.held() == 0 || now-s.keptAt > keepingLasts {
 		s.keeping.Store(false)
 	}
 }
