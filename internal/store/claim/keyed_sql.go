@@ -102,9 +102,9 @@ func admitSQL(ranges int) string {
 	RETURNING a.id, a.for_limit, a.limit_key
 ), spent AS (
 	UPDATE {s}.limits l SET tokens = ` + jobsql.BucketTokens + ` - k.started, refilled_at = clock_timestamp(),
-		retry_at = CASE WHEN k.waiting = 0 OR ` + jobsql.BucketTokens + ` - k.started >= 1 THEN l.retry_at
+		retry_at = CASE WHEN ` + needsNoToken + ` THEN l.retry_at
 			ELSE clock_timestamp() + greatest(0, 1 - (` + jobsql.BucketTokens + ` - k.started)) / l.rate * interval '1 second' END,
-		retry_queue = CASE WHEN k.waiting = 0 OR ` + jobsql.BucketTokens + ` - k.started >= 1 THEN l.retry_queue ELSE $1::text END
+		retry_queue = CASE WHEN ` + needsNoToken + ` THEN l.retry_queue ELSE $1::text END
 	FROM (
 		SELECT a.limit_key, count(*) FILTER (WHERE a.id IN (SELECT id FROM picked)) AS started,
 			count(*) FILTER (WHERE a.for_limit AND NOT a.admit)
@@ -197,3 +197,8 @@ func unblockedSQL(ranges int) string {
 WHERE CASE WHEN f.running IS NOT TRUE OR f.followed OR ` + unlocked("f.id") + ` THEN ` + unlocked("j.id") + ` END
 LIMIT 1`
 }
+
+// needsNoToken is true if no job of limit l waits for a token after admission k. It counts the tokens at the statement's start, since
+// one that has arrived since then may have been too late for a job that is now parked.
+const needsNoToken = `k.waiting = 0
+			OR least(l.burst, l.tokens + l.rate * greatest(0, extract(epoch FROM statement_timestamp() - l.refilled_at))) - k.started >= 1`

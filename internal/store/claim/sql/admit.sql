@@ -80,9 +80,11 @@ WITH capacity AS MATERIALIZED (
 	RETURNING a.id, a.for_limit, a.limit_key
 ), spent AS (
 	UPDATE "coppice".limits l SET tokens = least(l.burst, l.tokens + l.rate * greatest(0, extract(epoch FROM clock_timestamp() - l.refilled_at))) - k.started, refilled_at = clock_timestamp(),
-		retry_at = CASE WHEN k.waiting = 0 OR least(l.burst, l.tokens + l.rate * greatest(0, extract(epoch FROM clock_timestamp() - l.refilled_at))) - k.started >= 1 THEN l.retry_at
+		retry_at = CASE WHEN k.waiting = 0
+			OR least(l.burst, l.tokens + l.rate * greatest(0, extract(epoch FROM statement_timestamp() - l.refilled_at))) - k.started >= 1 THEN l.retry_at
 			ELSE clock_timestamp() + greatest(0, 1 - (least(l.burst, l.tokens + l.rate * greatest(0, extract(epoch FROM clock_timestamp() - l.refilled_at))) - k.started)) / l.rate * interval '1 second' END,
-		retry_queue = CASE WHEN k.waiting = 0 OR least(l.burst, l.tokens + l.rate * greatest(0, extract(epoch FROM clock_timestamp() - l.refilled_at))) - k.started >= 1 THEN l.retry_queue ELSE $1::text END
+		retry_queue = CASE WHEN k.waiting = 0
+			OR least(l.burst, l.tokens + l.rate * greatest(0, extract(epoch FROM statement_timestamp() - l.refilled_at))) - k.started >= 1 THEN l.retry_queue ELSE $1::text END
 	FROM (
 		SELECT a.limit_key, count(*) FILTER (WHERE a.id IN (SELECT id FROM picked)) AS started,
 			count(*) FILTER (WHERE a.for_limit AND NOT a.admit)
