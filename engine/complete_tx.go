@@ -188,7 +188,8 @@ func (r *runner) awaitCommit(a *jobAttempt, c *txcheck.Calls) (settle.TxStatus, 
 		default:
 			r.client.db.ResetAfterTimeout(err)
 		}
-		if r.stopping.Load() && (waited > r.config.Lease || r.fanOuts.ctx.Err() != nil || pgdb.IsPoolClosed(err)) {
+		overdue := waited > r.config.Lease && try > 0 // the process may have been frozen during the first try
+		if r.stopping.Load() && (overdue || r.fanOuts.ctx.Err() != nil || pgdb.IsPoolClosed(err)) {
 			return done, err
 		}
 		time.Sleep(backoff.Delay(5*time.Millisecond, time.Second, try)) // back off

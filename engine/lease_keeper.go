@@ -107,7 +107,8 @@ func (k *leaseKeeper) renewLease(ctx context.Context, expired bool) error {
 		return ctx.Err()
 	case err != nil:
 		k.client.db.ResetAfterTimeout(err)
-		if k.stopping.Load() && k.left() < 0 {
+		// One failure shows no outage: the process may have been frozen during this heartbeat.
+		if k.stopping.Load() && k.left() < 0 && k.failing.Load() {
 			k.abandonWrites() // a large fan-out could delay the shutdown for many leases
 		}
 		return err

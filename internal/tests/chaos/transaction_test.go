@@ -137,6 +137,9 @@ func TestEffectsCommitOnceWhereverAWorkerIsKilledOrFrozen(t *testing.T) {
 	jobs := requireDrained(t, db.Pool, client.Store(), 4*len(parents), time.Minute)
 	for _, victim := range victims {
 		require.NoError(t, victim.cmd.Process.Signal(syscall.SIGCONT))
+	}
+	for _, victim := range victims {
+		victim.up(t, db.Pool) // a worker that stops without a lease may give up on a slow database
 		require.NoError(t, victim.cmd.Process.Signal(syscall.SIGTERM))
 		require.NoError(t, victim.cmd.Wait()) // so its handler has tried to commit
 	}
