@@ -71,6 +71,9 @@ func (c *claimer) claim(ctx context.Context, want int) {
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(set.config.callTimeout(0), cancel) })()
 	got, err := c.sendInOrder(claimCtx, &request)
 	c.claimedAt = set.sinceStart()
+	if got != nil && len(got.Woken) > 0 { // a fair claim can fail after unparking jobs
+		set.client.Wake(got.Woken...)
+	}
 	if err != nil {
 		c.failed(claimCtx, &request, err)
 		c.endTurn(&request, nil)
@@ -153,9 +156,6 @@ func (c *claimer) succeeded(request *claim.Request, got *claim.Result) {
 		c.promote = got.Promoted >= request.Limit // a full batch was due, so there may be more
 	}
 	c.contended.Store(got.Contended)
-	if len(got.Woken) > 0 {
-		set.client.Wake(got.Woken...)
-	}
 	c.queueLimited.Store(got.QueueLimited)
 	c.shareDueJobs(got)
 	set.stats.Claimed(c.queue, got.Jobs)

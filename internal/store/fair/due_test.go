@@ -1,11 +1,13 @@
 package fair_test
 
 import (
+	"context"
 	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
@@ -39,4 +41,27 @@ func TestDueJobsShareTheLimitOfTheQueue(t *testing.T) {
 	w := newWorker(t, false)
 	w.Exec(`UPDATE coppice.queues SET max_running = 4`)
 	require.Equal(t, counts{"a": 2, "b": 2}, w.claimDue(10, jobsOf("a", 10), jobsOf("b", 10, tree.Limit("api"))))
+}
+
+func TestFailedClaimReportsTheQueuesWhoseJobsItUnparked(t *testing.T) {
+	t.Parallel()
+	w := newWorker(t, false)
+	ids := w.MustInsert(slices.Concat(jobsOf("a", 1, tree.Group("g")), jobsOf("a", 1, tree.Group("g"), tree.Queue("other")))...)
+	first := w.fill(1)
+	require.Empty(t, w.MustClaim(w.id, "other", 1))
+	w.complete(first...)
+	w.Exec(`UPDATE coppice.jobs SET state = 'scheduled' WHERE id = $1`, w.MustInsert(jobsOf("due", 1)...)[0])
+
+	request, sent := w.request(1), 0
+	request.Promote = true
+	got, err := w.scheduler.Claim(t.Context(), w.db, request, func(ctx context.Context, r claim.Request) (*claim.Result, error) {
+		if sent++; sent > 1 {
+			return nil, context.DeadlineExceeded
+		}
+		return w.send(ctx, r)
+	})
+	require.ErrorIs(t, err, context.DeadlineExceeded)
+	require.Zero(t, w.QueryInt(`SELECT parked::integer FROM coppice.jobs WHERE id = $1`, ids[1]))
+	require.NotNil(t, got)
+	require.Contains(t, got.Woken, "other")
 }

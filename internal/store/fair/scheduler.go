@@ -98,6 +98,7 @@ func (s *Scheduler) elapsed() time.Duration {
 type Sender func(context.Context, claim.Request) (*claim.Result, error)
 
 // Claim claims jobs in fair order through send. It leaves in r the request that it sent last. Pass the jobs to [Scheduler.Add].
+// After an error, the result lists the queues to wake for the steps that have committed.
 func (s *Scheduler) Claim(ctx context.Context, db *pgdb.DB, r *claim.Request, send Sender) (*claim.Result, error) {
 	var promoted claim.Result
 	if s.KeepsSlots() { // a survey does not see parked jobs
@@ -107,7 +108,7 @@ func (s *Scheduler) Claim(ctx context.Context, db *pgdb.DB, r *claim.Request, se
 	found, err := s.find(ctx, db, r)
 	if err == nil && found.due {
 		if err := promote(ctx, *r, send, &promoted); err != nil {
-			return nil, err
+			return &promoted, err
 		}
 		if promoted.Promoted > 0 {
 			s.tracking.lookedAt = lookedAt // the jobs became due since then
@@ -115,12 +116,12 @@ func (s *Scheduler) Claim(ctx context.Context, db *pgdb.DB, r *claim.Request, se
 		}
 	}
 	if err != nil {
-		return nil, fmt.Errorf("find the shares of queue %q: %w", r.Queue, err)
+		return &promoted, fmt.Errorf("find the shares of queue %q: %w", r.Queue, err)
 	}
 	offered := s.plan(r, found)
 	got, err := send(ctx, *r)
 	if err != nil {
-		return nil, err
+		return &promoted, err
 	}
 	if carryOver(got, &promoted); r.Quotas == nil {
 		return got, nil
@@ -138,10 +139,11 @@ func (s *Scheduler) Claim(ctx context.Context, db *pgdb.DB, r *claim.Request, se
 	// and knows when to try again.
 	r.Quotas = nil
 	rest, err := send(ctx, *r)
-	if err == nil {
-		carryOver(rest, got)
+	if err != nil {
+		return got, err
 	}
-	return rest, err
+	carryOver(rest, got)
+	return rest, nil
 }
 
 // certain returns how many of the jobs in the quotas are known to exist.

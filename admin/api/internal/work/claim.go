@@ -115,7 +115,6 @@ func (p *poll) pass(request context.Context, queues []string) (_ []view.ClaimedJ
 		case err != nil:
 			return nil, err
 		}
-		p.followUp(ctx, got.Woken, nil, nil)
 		if len(got.Jobs) > 0 {
 			p.stats.Claimed(queue, got.Jobs)
 			p.counted()
@@ -170,6 +169,9 @@ func (p *poll) claimFrom(ctx context.Context, queue string) (*claim.Result, stri
 		}
 		r.Ranges = p.drains.ranges(&r, p.interval)
 		got, cursor, err := remote.Claim(ctx, p.db, w, &r, MaxResponseBytes)
+		if got != nil { // a fair claim can fail after unparking jobs
+			p.followUp(ctx, got.Woken, nil, nil)
+		}
 		tooLarge, isTooLarge := errors.AsType[*remote.TooLargeError](err)
 		switch {
 		case err == nil:
