@@ -100,6 +100,7 @@ func (c *claimer) claim(ctx context.Context, want int) {
 // sendInOrder makes a claim in the queue's order, which in a fair queue is by share.
 func (c *claimer) sendInOrder(ctx context.Context, request *claim.Request) (*claim.Result, error) {
 	if c.pool.Fair.Load() {
+		c.pool.Shares.SetSlots(max(c.ownSlots(), 1))
 		return c.pool.Shares.Claim(ctx, c.set.client.db, request, c.send)
 	}
 	return c.send(ctx, *request)

@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/engine/internal/turns"
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/failure"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -160,7 +161,8 @@ func (f *fetcher) runOne(job *claim.Claim) {
 
 // keepSlot waits until a job's successor can be claimed, if its share of a fair queue would otherwise lose the slot.
 func (f *fetcher) keepSlot(job *claim.Claim) {
-	if !f.pool.Shares.KeepsSlot(job) || f.set.stopping.Load() {
+	fromNodes := f.part != nil && f.pool.Fair.Load() && jobsql.HasKeys(job.Keys) && f.part.KeepsSlot()
+	if !f.pool.Shares.KeepsSlot(job) && !fromNodes || f.set.stopping.Load() {
 		return
 	}
 	timeout := time.Duration(f.set.prefetchTimeout.Load())
@@ -170,6 +172,10 @@ func (f *fetcher) keepSlot(job *claim.Claim) {
 	}
 	if f.pool.Shares.KeepsSlot(job) { // a claim may have stopped keeping slots meanwhile
 		f.releaseHeld(f.pool.TakeOvertaken(timeout))
+	}
+	if fromNodes { // another node could claim before this claimer wakes up
+		f.wakeForReady()
+		f.part.Reserve()
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/coppicehq/coppice/internal/store/fair"
 )
 
 const (
@@ -41,6 +43,7 @@ type Part struct {
 	budget  *Budget
 	fetcher Fetcher
 	allowed atomic.Int64
+	keeps   atomic.Bool // the last result of KeepsSlot
 	stopped chan struct{}
 
 	wants     bool
@@ -149,9 +152,41 @@ func (p *Part) divideLocked(inTurn bool) int {
 	})
 }
 
+// KeepsSlot is [fair.Scheduler.KeepsSlot] among nodes: it reports whether the fetcher has few slots, and would lose one to another
+// whose jobs may be long.
+func (p *Part) KeepsSlot() bool {
+	p.budget.mu.Lock()
+	defer p.budget.mu.Unlock()
+	rivals, long := 0, false
+	for _, other := range p.budget.parts {
+		if other != p && other.wants && other.fetcher.Held.Load() > 0 {
+			mean := time.Duration(other.fetcher.MeanRun.Load())
+			rivals, long = rivals+1, long || mean == 0 || mean >= fair.LongJob
+		}
+	}
+	p.keeps.Store(long && p.belowPart(rivals))
+	return p.keeps.Load()
+}
+
+// Reserve keeps the slots that the fetcher has filled for its next claim.
+func (p *Part) Reserve() {
+	p.budget.mu.Lock()
+	defer p.budget.mu.Unlock()
+	if !p.wants {
+		p.allowed.Store(p.fetcher.Held.Load())
+		p.wants, p.updatedAt = true, time.Now()
+	}
+}
+
+// belowPart reports whether the fetcher holds clearly less than an equal part of the slots, or only one.
+func (p *Part) belowPart(rivals int) bool {
+	return int(p.fetcher.Held.Load()) <= max(cap(p.budget.running)/(rivals+2), 1)
+}
+
+// short reports whether the fetcher's slots count as free.
 func (p *Part) short() bool {
 	mean := time.Duration(p.fetcher.MeanRun.Load())
-	return mean > 0 && mean <= shortJob
+	return mean > 0 && mean <= shortJob && (!p.keeps.Load() || !p.belowPart(1))
 }
 
 func (p *Part) nudgeOthersLocked() {

@@ -94,6 +94,13 @@ func (s *Scheduler) elapsed() time.Duration {
 	return time.Since(s.origin)
 }
 
+// SetSlots changes Slots between claims, since a node's part of them varies.
+func (s *Scheduler) SetSlots(n int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.Slots = n
+}
+
 // Sender makes a claim.
 type Sender func(context.Context, claim.Request) (*claim.Result, error)
 

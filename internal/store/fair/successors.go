@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// longJob is the run time from which lending a slot to a job costs far more than leaving it idle for a settle.
-	longJob = 100 * time.Millisecond
+	// LongJob is the run time from which lending a slot to a job costs far more than leaving it idle for a settle.
+	LongJob = 100 * time.Millisecond
 	// keepingLasts limits for how long [Scheduler.KeepsSlots] stays true after a slot was kept.
 	keepingLasts = time.Second
 )
@@ -49,7 +49,7 @@ func (s *Scheduler) findSlowLocked(now time.Duration) {
 	s.slow = nil
 	if s.rivals <= max(s.Slots, fewShares) {
 		for _, sh := range s.shares {
-			if sh.jobs+sh.held() > 0 && s.runTimeLocked(sh, now) >= longJob {
+			if sh.jobs+sh.held() > 0 && s.runTimeLocked(sh, now) >= LongJob {
 				s.slow = append(s.slow, sh)
 			}
 		}
