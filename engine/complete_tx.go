@@ -171,6 +171,7 @@ func (r *runner) concludeTx(a *jobAttempt) bool {
 func (r *runner) awaitCommit(a *jobAttempt, c *txcheck.Calls) (settle.TxStatus, error) {
 	began := r.sinceStart()
 	for try := 0; ; try++ {
+		overdue := r.sinceStart()-began > r.config.Lease // before the try, which fails if the process is frozen during it
 		ctx, cancel := context.WithTimeout(r.fanOuts.ctx, r.config.callTimeout(try))
 		done, err := r.commits.Status(ctx, c, true)
 		cancel()
@@ -188,7 +189,6 @@ func (r *runner) awaitCommit(a *jobAttempt, c *txcheck.Calls) (settle.TxStatus, 
 		default:
 			r.client.db.ResetAfterTimeout(err)
 		}
-		overdue := waited > r.config.Lease && try > 0 // the process may have been frozen during the first try
 		if r.stopping.Load() && (overdue || r.fanOuts.ctx.Err() != nil || pgdb.IsPoolClosed(err)) {
 			return done, err
 		}

@@ -107,8 +107,8 @@ func (k *leaseKeeper) renewLease(ctx context.Context, expired bool) error {
 		return ctx.Err()
 	case err != nil:
 		k.client.db.ResetAfterTimeout(err)
-		// One failure shows no outage: the process may have been frozen during this heartbeat.
-		if k.stopping.Load() && k.left() < 0 && k.failing.Load() {
+		// Only a repeated failure with the full timeout shows an outage: the process may just have been frozen.
+		if k.stopping.Load() && expired && k.failing.Load() {
 			k.abandonWrites() // a large fan-out could delay the shutdown for many leases
 		}
 		return err

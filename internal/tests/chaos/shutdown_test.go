@@ -46,8 +46,9 @@ func TestStoppingWorkerRecordsItsOutcomeAfterBeingFrozenInAHeartbeat(t *testing.
 	await(`coppice.workers WHERE expires_at < now()`)
 	_, err = db.Pool.Exec(t.Context(), `SELECT pg_terminate_backend(pid, 60000) FROM `+waitingFor("coppice.workers"))
 	require.NoError(t, err)
-	resumeHeartbeats()
 	require.NoError(t, worker.Process.Signal(syscall.SIGCONT))
+	await(waitingFor("coppice.workers") + ` AND waitstart < now() - interval '200 ms'`) // the next heartbeat is slow
+	resumeHeartbeats()
 	await(`coppice.workers WHERE expires_at > now()`)
 
 	resumeHandler()
