@@ -161,7 +161,7 @@ func (f *fetcher) runOne(job *claim.Claim) {
 
 // keepSlot waits until a job's successor can be claimed, if its share of a fair queue would otherwise lose the slot.
 func (f *fetcher) keepSlot(job *claim.Claim) {
-	fromNodes := f.part != nil && f.pool.Fair.Load() && jobsql.HasKeys(job.Keys) && f.part.KeepsSlot()
+	fromNodes := f.part != nil && f.pool.Fair.Load() && jobsql.HasKeys(job.Keys) && f.part.KeepsSlot(f.pool.Shares.Running(job))
 	if !f.pool.Shares.KeepsSlot(job) && !fromNodes || f.set.stopping.Load() {
 		return
 	}

@@ -19,9 +19,15 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// A long job ends only if it has taken the last slot, so each that ends is a slot that the short jobs have lost.
 func TestClusterShareKeepsItsSlotBesideLongJobs(t *testing.T) {
 	t.Parallel()
+	t.Run("on another node", func(t *testing.T) { requireKeptSlot(t, 0) })
+	t.Run("and one on its own", func(t *testing.T) { requireKeptSlot(t, 1) })
+}
+
+// A long job ends only if it has taken the last slot, so each that ends is a slot that the short jobs have lost.
+func requireKeptSlot(t *testing.T, longOnSameNode int) {
+	t.Helper()
 	const slots, shortJobs = 4, 100
 	c, handlers := testcluster.New(t, 2), engine.NewRegistry()
 	var long, short, lost atomic.Int64
@@ -46,8 +52,8 @@ func TestClusterShareKeepsItsSlotBesideLongJobs(t *testing.T) {
 		_, err = queues.SetFair(t.Context(), pgdb.Of(client.Store()), tree.DefaultQueue, true, store.By{Actor: "test"})
 		require.NoError(t, err)
 	}
+	insertOn(t, c.Nodes[0], longOnSameNode, Report{}, tree.Share("long"))
 	insertOn(t, c.Nodes[0], shortJobs, CountWords{}, tree.Group("g"))
-	insertOn(t, c.Nodes[1], 3*shortJobs, Report{})
 	client, err := engine.NewClient(c.Pool, engine.ClientConfig{})
 	require.NoError(t, err)
 	w, err := engine.NewWorker(client, handlers, engine.WorkerConfig{
@@ -59,6 +65,8 @@ func TestClusterShareKeepsItsSlotBesideLongJobs(t *testing.T) {
 		require.NoError(t, w.Stop(t.Context()))
 		require.NoError(t, client.Close(t.Context()))
 	}()
+	require.Eventually(t, func() bool { return long.Load() == int64(longOnSameNode) }, time.Minute, time.Millisecond)
+	insertOn(t, c.Nodes[1], 3*shortJobs, Report{})
 	require.Eventually(t, func() bool { return short.Load() == shortJobs }, 2*time.Minute, 10*time.Millisecond)
 	t.Log("slots lost:", lost.Load())
 	require.Less(t, lost.Load(), int64(shortJobs/2)) // a node that stalls loses its slot

@@ -43,7 +43,8 @@ type Part struct {
 	budget  *Budget
 	fetcher Fetcher
 	allowed atomic.Int64
-	keeps   atomic.Bool // the last result of KeepsSlot
+	waiting atomic.Int64              // jobs in Acquire
+	keptAt  atomic.Pointer[time.Time] // when KeepsSlot last returned true
 	stopped chan struct{}
 
 	wants     bool
@@ -130,7 +131,7 @@ func (p *Part) divideLocked(inTurn bool) int {
 		if other.short() {
 			held, allowed = 0, 0
 		}
-		if other.wants && now.Sub(other.updatedAt) < patience+2*other.claimTime {
+		if other.competesLocked(now) {
 			rivals = append(rivals, max(held, allowed))
 		} else {
 			left -= held
@@ -152,20 +153,31 @@ func (p *Part) divideLocked(inTurn bool) int {
 	})
 }
 
-// KeepsSlot is [fair.Scheduler.KeepsSlot] among nodes: it reports whether the fetcher has few slots, and would lose one to another
-// whose jobs may be long.
-func (p *Part) KeepsSlot() bool {
+// competesLocked reports whether the fetcher wants slots, and its node answers.
+func (p *Part) competesLocked(now time.Time) bool {
+	return p.wants && now.Sub(p.updatedAt) < patience+2*p.claimTime
+}
+
+// KeepsSlot is [fair.Scheduler.KeepsSlot] among nodes. It reports whether a share with that many running jobs is clearly below
+// its part of the slots, and would lose one to another fetcher whose jobs may be long.
+func (p *Part) KeepsSlot(running int) bool {
+	if p.waiting.Load() > 0 { // its own jobs can use the slot
+		return false
+	}
 	p.budget.mu.Lock()
 	defer p.budget.mu.Unlock()
-	rivals, long := 0, false
+	rivals, long, now := 0, false, time.Now()
 	for _, other := range p.budget.parts {
-		if other != p && other.wants && other.fetcher.Held.Load() > 0 {
+		if other != p && other.competesLocked(now) && other.fetcher.Held.Load() > 0 {
 			mean := time.Duration(other.fetcher.MeanRun.Load())
 			rivals, long = rivals+1, long || mean == 0 || mean >= fair.LongJob
 		}
 	}
-	p.keeps.Store(long && p.belowPart(rivals))
-	return p.keeps.Load()
+	if !long || running > max(cap(p.budget.running)/(rivals+2), 1) {
+		return false
+	}
+	p.keptAt.Store(&now)
+	return true
 }
 
 // Reserve keeps the slots that the fetcher has filled for its next claim.
@@ -178,15 +190,13 @@ func (p *Part) Reserve() {
 	}
 }
 
-// belowPart reports whether the fetcher holds clearly less than an equal part of the slots, or only one.
-func (p *Part) belowPart(rivals int) bool {
-	return int(p.fetcher.Held.Load()) <= max(cap(p.budget.running)/(rivals+2), 1)
-}
-
 // short reports whether the fetcher's slots count as free.
 func (p *Part) short() bool {
+	if kept := p.keptAt.Load(); kept != nil && time.Since(*kept) < fair.KeepingLasts && p.waiting.Load() <= 1 {
+		return false // unless it prefetches; one job may be waiting to get its slot back
+	}
 	mean := time.Duration(p.fetcher.MeanRun.Load())
-	return mean > 0 && mean <= shortJob && (!p.keeps.Load() || !p.belowPart(1))
+	return mean > 0 && mean <= shortJob
 }
 
 func (p *Part) nudgeOthersLocked() {
@@ -209,6 +219,8 @@ func (p *Part) TryAcquire() bool {
 
 // Acquire waits for a slot. A timeout shows that the running jobs are not short, so all fetchers forget their mean run time.
 func (p *Part) Acquire(timeout time.Duration) bool {
+	p.waiting.Add(1)
+	defer p.waiting.Add(-1)
 	select {
 	case p.budget.running <- struct{}{}:
 		return true

@@ -73,3 +73,28 @@ func TestJobsThatTurnOutLongStopOtherClaims(t *testing.T) {
 		require.Zero(t, b.ask())
 	})
 }
+
+func TestSlotIsKeptOnlyWhileLongJobsWouldTakeIt(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		slots := budget.New(6)
+		quick, slow := join(slots), join(slots)
+		quick.held.Store(1)
+		quick.mean.Store(int64(time.Millisecond))
+		slow.held.Store(5)
+		require.Equal(t, 6, slow.ask())
+		require.False(t, quick.KeepsSlot(3), "the share has its part")
+		require.True(t, quick.KeepsSlot(1))
+		require.Equal(t, 5, slow.ask())
+		time.Sleep(2 * time.Second) // on the bubble's clock
+		require.False(t, quick.KeepsSlot(1), "the other node does not answer")
+		require.Equal(t, 6, slow.ask())
+		for range 6 {
+			require.True(t, slow.TryAcquire())
+		}
+		go quick.Acquire(time.Second)
+		synctest.Wait()
+		require.False(t, quick.KeepsSlot(1), "a prefetched job can use the slot")
+		slow.Release()
+	})
+}

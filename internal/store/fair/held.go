@@ -55,6 +55,16 @@ func (s *Scheduler) startLocked(sh *share, job *claim.Claim, now time.Duration) 
 	s.used.Store(true)
 }
 
+// Running returns how many jobs of a job's share are in slots. It is 0 for a job that Start did not return.
+func (s *Scheduler) Running(job *claim.Claim) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if run, ok := s.runs[job]; ok {
+		return run.share.running
+	}
+	return 0
+}
+
 // End records that a job has left its slot. It ignores a job that Start did not return.
 func (s *Scheduler) End(job *claim.Claim) {
 	if s.used.Load() {

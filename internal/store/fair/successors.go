@@ -11,8 +11,8 @@ import (
 const (
 	// LongJob is the run time from which lending a slot to a job costs far more than leaving it idle for a settle.
 	LongJob = 100 * time.Millisecond
-	// keepingLasts limits for how long [Scheduler.KeepsSlots] stays true after a slot was kept.
-	keepingLasts = time.Second
+	// KeepingLasts limits for how long [Scheduler.KeepsSlots] stays true after a slot was kept.
+	KeepingLasts = time.Second
 )
 
 // KeepsSlot reports whether a running job must stay in its slot until its outcome is written. The next job of its
@@ -54,7 +54,7 @@ func (s *Scheduler) findSlowLocked(now time.Duration) {
 			}
 		}
 	}
-	if s.slow == nil || s.kept == nil || s.kept.jobs+s.kept.held() == 0 || now-s.keptAt > keepingLasts {
+	if s.slow == nil || s.kept == nil || s.kept.jobs+s.kept.held() == 0 || now-s.keptAt > KeepingLasts {
 		s.keeping.Store(false)
 	}
 }
