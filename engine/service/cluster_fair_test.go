@@ -21,8 +21,14 @@ import (
 
 func TestClusterShareKeepsItsSlotBesideLongJobs(t *testing.T) {
 	t.Parallel()
-	t.Run("on another node", func(t *testing.T) { requireKeptSlot(t, 0) })
-	t.Run("and one on its own", func(t *testing.T) { requireKeptSlot(t, 1) })
+	t.Run("on another node", func(t *testing.T) {
+		t.Parallel()
+		requireKeptSlot(t, 0)
+	})
+	t.Run("and one on its own", func(t *testing.T) {
+		t.Parallel()
+		requireKeptSlot(t, 1)
+	})
 }
 
 // A long job ends only if it has taken the last slot, so each that ends is a slot that the short jobs have lost.
