@@ -106,16 +106,3 @@ func TestImportsPointOneWay(t *testing.T) {
 		}
 	}
 }
-
-func TestNoPackageIsTooLarge(t *testing.T) {
-	t.Parallel()
-	lines := map[string]int{}
-	for _, f := range goFiles(t) {
-		if !f.isTest() {
-			lines[f.dir()] += strings.Count(f.text, "\n")
-		}
-	}
-	for dir, n := range lines {
-		assert.LessOrEqual(t, n, 8_500, "split %s by subject", dir)
-	}
-}

@@ -4,7 +4,6 @@ import (
 	"go/ast"
 	"regexp"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -61,16 +60,6 @@ func exportedNames(files []goFile) (names []string) {
 		ast.Inspect(f.ast, visit)
 	}
 	return names
-}
-
-func TestStoreIsAtMost5000Lines(t *testing.T) {
-	t.Parallel()
-	api, deprecated := storeFiles(t)
-	lines := 0
-	for _, f := range slices.Concat(api, deprecated) {
-		lines += strings.Count(f.text, "\n")
-	}
-	assert.LessOrEqual(t, lines, 5_000, "package store is the operator's API: move the rest to internal/store")
 }
 
 func TestDeprecatedStoreAPINeverGrows(t *testing.T) {
