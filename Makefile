@@ -40,6 +40,7 @@ export MYPY_VERSION := 2.3.0
 PYTHON_TOOLS := $(TOOLS)/python-ruff$(RUFF_VERSION)-mypy$(MYPY_VERSION)-$(firstword $(shell cksum .ci/python-tools))
 PYTHON ?= $(PYTHON_TOOLS)/bin/python
 TYPESCRIPT := clients/typescript
+TYPESCRIPT_BUILD := $(TYPESCRIPT)/test/build/built
 CLIENT_TOOLS := $(PYTHON_TOOLS)/installed $(TYPESCRIPT)/node_modules/.package-lock.json
 
 PGBOUNCER ?= $(shell command -v pgbouncer || echo /usr/sbin/pgbouncer)
@@ -62,8 +63,7 @@ test-full: ## run every test under the race detector, with fault injection, all 
 	COPPICE_SEED=$(SEED) $(RACE_TEST) -timeout 40m -p $(PARALLEL) -parallel $(TESTS) $(PACKAGES)
 
 # Its scenarios mostly wait for other processes, so eight run in parallel on two cores.
-test-conformance: build $(TYPESCRIPT)/node_modules/.package-lock.json ## run the same scenarios in every language, and kill each kind of worker; needs npm, python3 and nginx
-	cd $(TYPESCRIPT) && npm run --silent build && npx tsc -p test
+test-conformance: build $(TYPESCRIPT_BUILD) ## run the same scenarios in every language, and kill each kind of worker; needs npm and python3
 	COPPICE_CONFORMANCE=$(CURDIR)/bin/coppice go test -count 1 -vet=off -timeout 15m -parallel 8 -run '$(RUN)' ./internal/tests/conformance
 
 cover: ## run the tests and print the coverage of each package
@@ -79,8 +79,7 @@ test-cluster: ## fail over a Patroni cluster under load, in network namespaces: 
 
 test-citus: ## run the cluster tests on real Citus; needs npm, and COPPICE_CITUS_BIN: the folder of its PostgreSQL programs
 ifdef COPPICE_CITUS_BIN
-	$(MAKE) --no-print-directory $(CLIENT_TOOLS)
-	cd $(TYPESCRIPT) && npm run --silent build
+	$(MAKE) --no-print-directory build $(CLIENT_TOOLS) $(TYPESCRIPT_BUILD)
 	COPPICE_CLIENTS_PYTHON=$(PYTHON) go test -count 1 -v -vet=off -timeout 30m -p 1 -parallel 2 -run '^TestCluster' \
 		$$(git grep --untracked -l testutil/testcluster -- '*_test.go' ':!$(WEB)' | sed 's|^|./|; s|/[^/]*$$||' | sort -u)
 else
@@ -155,16 +154,15 @@ console-lint: $(WEB_PACKAGES) ## check the console's types against the OpenAPI d
 console-test: $(WEB_PACKAGES) ## check that the bundle matches its source, and test the console in Chromium
 	cd $(WEB) && go test -count 1 -timeout 15m ./...
 
-clients-lint: $(CLIENT_TOOLS) ## run ruff on all Python, and mypy, tsc, ESLint and Prettier on the clients; needs npm
+clients-lint: $(CLIENT_TOOLS) $(TYPESCRIPT_BUILD) ## run ruff on all Python, and mypy, tsc, ESLint and Prettier on the clients; needs npm
 	$(PYTHON_TOOLS)/bin/ruff check --no-cache .
 	$(PYTHON_TOOLS)/bin/ruff format --no-cache --check .
 	$(PYTHON_TOOLS)/bin/mypy --strict --cache-dir $(PYTHON_TOOLS)/cache clients/python/src clients/python/examples \
 		clients/python/tests/conformance.py
-	cd $(TYPESCRIPT) && npm run --silent lint
+	cd $(TYPESCRIPT) && npm run --silent --ignore-scripts lint
 
-clients-test: $(CLIENT_TOOLS) ## test the Python and TypeScript clients against coppice serve; needs npm
-	cd $(TYPESCRIPT) && npm run --silent build
-	COPPICE_CLIENTS_PYTHON=$(PYTHON) go test -count 1 -vet=off -timeout 30m ./internal/tests/clienttest
+clients-test: build $(CLIENT_TOOLS) $(TYPESCRIPT_BUILD) ## run the current and the released tests of the Python and TypeScript clients; needs npm
+	COPPICE_CLIENTS_PYTHON=$(PYTHON) go test -count 1 -vet=off -timeout 30m -parallel 4 -run '$(RUN)' ./internal/tests/clienttest
 	COPPICE_CLIENTS_PYTHON=$(PYTHON) go test -count 1 -vet=off -run TestReleasedClientsAreKept ./internal/tests/compat
 
 # Each generated file has a test that it is current, which rewrites it if UPDATE_DOCS is set.
@@ -204,6 +202,11 @@ $(WEB_PACKAGES): $(WEB)/package-lock.json
 
 $(TYPESCRIPT)/node_modules/.package-lock.json: $(TYPESCRIPT)/package-lock.json
 	cd $(TYPESCRIPT) && npm ci --ignore-scripts
+
+# The client and its tests are compiled once for all targets. --ignore-scripts keeps npm from compiling them again before it lints.
+$(TYPESCRIPT_BUILD): $(TYPESCRIPT)/node_modules/.package-lock.json $(wildcard $(addprefix $(TYPESCRIPT)/,*.json src src/* test/*.* examples/*))
+	cd $(TYPESCRIPT) && npm run --silent build
+	touch $@
 
 $(PYTHON_TOOLS)/installed:
 	.ci/python-tools $(PYTHON_TOOLS)
