@@ -128,12 +128,18 @@ func (r *Reaper) runOutcomes() {
 func (r *Reaper) countOutcomes(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
+	if err := r.checkSchema(ctx); err != nil {
+		return err
+	}
 	return bulk.CountDueOutcomes(ctx, r.db)
 }
 
 func (r *Reaper) stepBulk(ctx context.Context, id bulk.ID) (*bulk.StepResult, error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
+	if err := r.checkSchema(ctx); err != nil {
+		return nil, err
+	}
 	step, err := bulk.Step(ctx, r.db, id)
 	if err == nil && step.Over {
 		level := slog.LevelInfo

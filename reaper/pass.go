@@ -95,6 +95,9 @@ func (r *Reaper) runAll(ctx context.Context, drain *DrainOptions) error {
 	if r.isCoordinator(ctx) {
 		return r.runAllOnNodes(ctx, drain)
 	}
+	if err := r.checkSchema(ctx); err != nil { // one error instead of one for each pass
+		return err
+	}
 	var errs []error
 	for _, t := range r.tasks() {
 		if ctx.Err() != nil {
@@ -146,6 +149,9 @@ func (r *Reaper) recordWithTxTimeout(ctx context.Context, t task) error {
 func (r *Reaper) record(ctx context.Context, t task, drain *DrainOptions, recorded func()) error {
 	host, _ := os.Hostname()
 	began := time.Now()
+	if err := r.checkSchema(ctx); err != nil {
+		return err
+	}
 	id, recordErr := retention.BeginPass(ctx, r.db, t.name, host, os.Getpid())
 	if t.name == PassRescue {
 		r.observeLatency(time.Since(began))

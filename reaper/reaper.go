@@ -25,6 +25,9 @@ var ErrStarted = errors.New("coppice: the reaper was already started; create a n
 
 // Reaper runs maintenance passes between Start and Stop. It cannot be restarted. With the store of a Citus
 // cluster's coordinator, it runs them on every node.
+//
+// While the schema's version does not suit the program, it changes nothing. Its passes then fail with *migrations.NewerError or
+// *migrations.OutdatedError.
 type Reaper struct {
 	db     *pgdb.DB
 	config Config
@@ -47,6 +50,8 @@ type Reaper struct {
 
 	periods  retention.Periods // those that config sets
 	declared atomic.Bool       // they have been stored
+
+	schemaErr atomic.Pointer[error] // the last answer of checkSchema; nil: none yet
 
 	standby atomic.Bool // the last rescue pass was left to other reapers
 

@@ -12,6 +12,9 @@ func (r *Reaper) declareRetention(ctx context.Context) error {
 	if r.declared.Load() {
 		return nil
 	}
+	if err := r.checkSchema(ctx); err != nil {
+		return err
+	}
 	if err := retention.Declare(ctx, r.db, r.periods); err != nil {
 		return err
 	}
