@@ -27,6 +27,8 @@ type Insertion struct {
 	client *Client
 	plan   *tree.Plan
 	frozen atomic.Bool // the BeforeInsert hooks have returned
+
+	planned []map[string]string // the metadata of each job before the first Apply
 }
 
 // Len returns the number of jobs, including descendants.
@@ -39,6 +41,9 @@ func (in *Insertion) Jobs() iter.Seq2[int, tree.Spec] { return slices.All(in.pla
 // Apply applies options, such as tree.Meta, to the job at index i. They win over the job's own. It works only during
 // [Hooks.BeforeInsert]. If the result is not valid (see [tree.Plan.Apply]), the job is unchanged, and the hook may ignore
 // the error or return it.
+//
+// A new subject or origin passes to the descendants that had the old one, once all hooks have returned. Until then a hook can
+// still tell which of them have none, and give them their own.
 func (in *Insertion) Apply(i int, options ...tree.Option) error {
 	switch {
 	case in.frozen.Load():
@@ -46,7 +51,29 @@ func (in *Insertion) Apply(i int, options ...tree.Option) error {
 	case i < 0 || i >= in.Len():
 		return fmt.Errorf("coppice: the insert has no job at index %d; it has %d jobs", i, in.Len())
 	}
+	if in.planned == nil && in.Len() > 1 {
+		in.planned = make([]map[string]string, in.Len())
+		for j := range in.planned {
+			in.planned[j] = in.plan.Specs[j].Meta
+		}
+	}
 	return in.client.db.Cipher().RedactPlanError(in.plan.Apply(i, options...))
+}
+
+// inheritChanges gives each job the new subject and origin of its parent, unless its node or a hook gave it others.
+func (in *Insertion) inheritChanges() {
+	for i, planned := range in.planned {
+		s := &in.plan.Specs[i]
+		if s.Parent < 0 {
+			continue
+		}
+		for _, key := range [...]string{tree.MetaSubject, tree.MetaOrigin} {
+			before, after := in.planned[s.Parent][key], in.plan.Specs[s.Parent].Meta[key]
+			if after != before && after != "" && planned[key] == before && s.Meta[key] == before {
+				tree.Meta(key, after)(s)
+			}
+		}
+	}
 }
 
 // InsertResult is how an [Insertion] ended.
@@ -102,6 +129,7 @@ func (c *insertCall) begin(ctx context.Context) (*insertCall, error) {
 		c.end(nil, Streamed{ID: c.in.ParentID}, err)
 		return nil, err
 	}
+	c.in.inheritChanges()
 	return c, nil
 }
 

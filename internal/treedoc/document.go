@@ -55,7 +55,7 @@ type Job struct {
 	Expect  []string `json:"expect,omitempty" doc:"The signals of steps that are added below it later. They may be sent early."`
 
 	Tags    []string          `json:"tags,omitempty"`
-	Meta    map[string]string `json:"meta,omitempty" doc:"Stored, and not interpreted."`
+	Meta    map[string]string `json:"meta,omitempty" doc:"Stored with the job. Keys with the prefix coppice. are reserved."`
 	KeepFor Duration          `json:"keep_for,omitempty" doc:"How long it stays in the history. By default, the queue decides."`
 
 	Schema string `json:"$schema,omitempty" doc:"Where an editor finds the JSON Schema. It is ignored."`
