@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -228,4 +230,24 @@ func TestRetainedTreesDoNotStarvePurge(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, 1, got.Entries)
 	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.dead_jobs WHERE id = $1`, int64(last)))
+}
+
+func TestAPurgeRechecksEachEntryUnderItsLock(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	db, w := pgdb.Of(k.Store), k.Worker()
+	k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
+	ids := k.InsertDead(w, 4)
+	k.AgeDead("2 hours")
+	got, err := deadletter.PurgeWith(t.Context(), db, tree.DefaultQueue, deadletter.PurgeLimit, func(listed []int64, remove deadletter.Remover) error {
+		require.Len(t, listed, 4)
+		require.NoError(t, storetest.ErrorOf(deadletter.KeepDead(t.Context(), db, ids[:1], true, storetest.Actor())))
+		k.Exec(`UPDATE coppice.dead_jobs SET queue = 'forever' WHERE id = $1`, int64(ids[1]))
+		k.MustRestore(store.RestoreOptions{}, ids[2])
+		k.Kill(w, tree.DefaultQueue, 1)
+		return remove(listed, nil)
+	})
+	require.NoError(t, err)
+	require.Equal(t, 1, got.Entries)
+	k.RequireState(tree.Dead, ids[:3]...)
 }

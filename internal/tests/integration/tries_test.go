@@ -1,0 +1,35 @@
+package integration_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
+)
+
+func TestATransactionThatAlwaysDeadlocksIsTriedEightTimes(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := storetest.New(t)
+	ctx := t.Context()
+	client, err := engine.NewClient(pgdb.Of(k.Store).Pool(), engine.ClientConfig{})
+	require.NoError(t, err)
+	id := k.MustInsert(storetest.OpenParent())[0]
+	k.Exec(`CREATE SEQUENCE tries;
+		CREATE FUNCTION lose() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM nextval('tries'); RAISE 'lost' USING ERRCODE = '40P01'; END $$;
+		CREATE TRIGGER lose BEFORE INSERT OR UPDATE ON coppice.jobs FOR EACH ROW EXECUTE FUNCTION lose()`)
+	for name, call := range map[string]func() error{
+		"Seal":        func() error { return client.Seal(ctx, id) },
+		"SealJob":     func() error { return storetest.ErrorOf(k.SealJob(ctx, id, storetest.Actor())) },
+		"Insert":      func() error { return storetest.ErrorOf(client.Insert(ctx, storetest.Tree())) },
+		"AddChildren": func() error { return storetest.ErrorOf(client.AddChildren(ctx, id, storetest.Tree())) },
+	} {
+		k.Exec(`ALTER SEQUENCE tries RESTART`)
+		require.ErrorContains(t, call(), "40P01", name)
+		require.Equal(t, 8, k.QueryInt(`SELECT last_value FROM tries`), name)
+	}
+}
