@@ -103,3 +103,24 @@ func TestTreeAcrossQueuesIsArchivedOnceAndInBoundedBatches(t *testing.T) {
 	require.Equal(t, [][]tree.ID{{8, 7, 6, 5, 4}, {3, 2}}, batches)
 	require.Zero(t, queryInt(t, db, countDead))
 }
+
+func TestTheArchiveDoesNotGrowWhileDeletesFail(t *testing.T) {
+	t.Parallel()
+	s, db := newStore(t)
+	insertAndFail(t, s, "a", tree.New(job{}, tree.Queue("a")), tree.New(job{}, tree.Queue("a")))
+	expireAll(t, s, db)
+	exec(t, db, `CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'no deletes'; END $$;
+		CREATE TRIGGER refuse BEFORE DELETE ON coppice.dead_jobs FOR EACH ROW EXECUTE FUNCTION refuse()`)
+	var written []tree.ID
+	archive := func(b reaper.Batch) error { written = append(written, b.IDs...); return nil }
+	for range 2 { // each pass has a new reaper
+		require.ErrorContains(t, passWith(t, s, archive), "no deletes")
+		require.Equal(t, []tree.ID{2, 1}, written)
+	}
+	exec(t, db, `DROP TRIGGER refuse ON coppice.dead_jobs; UPDATE coppice.dead_jobs SET args = '"later"' WHERE id = 2`)
+	require.NoError(t, passWith(t, s, archive))
+	require.Equal(t, []tree.ID{2, 1, 2}, written, "a changed entry is written again")
+	require.Zero(t, queryInt(t, db, countDead))
+	require.NoError(t, passWith(t, s, archive))
+	require.Zero(t, queryInt(t, db, `SELECT count(*) FROM coppice.archived_jobs`))
+}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/store/archive"
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/control"
 	"github.com/coppicehq/coppice/internal/store/groups"
@@ -139,6 +140,7 @@ func (r *Reaper) upkeep(ctx context.Context, _ *DrainOptions) (result, error) {
 	removed, removeErr := queues.RemoveIdle(ctx, r.db, keep)
 	_, foldErr := tallies.Fold(ctx, r.db)
 	err = errors.Join(err, unparkErr, groupsErr, keepErr, removeErr, foldErr, onfailure.Purge(ctx, r.db))
+	err = errors.Join(err, archive.Forget(ctx, r.db), retention.PurgeDeadlines(ctx, r.db))
 	r.updateStats(ctx, err)
 	return result{int64(created + removed + completed), woken}, err
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -47,7 +48,28 @@ const (
 	// the trigger require_archive that queue $3 may be purged.
 	unchangedSQL = `SELECT d.id, set_config('coppice.may_purge', $3::text, true) FROM unnest($1::bigint[], $2::text[]) AS u(id, version)
 		CROSS JOIN LATERAL (SELECT xmin, id FROM {s}.dead_jobs WHERE id = u.id OFFSET 0) d WHERE u.version = ` + versionExpr
+	// archivedSQL returns the versions in which the archive has the dead letters $1, by archived_jobs_pkey and without locks.
+	archivedSQL = `SELECT job_id, version FROM {s}.archived_jobs WHERE job_id = ANY ($1::bigint[])`
+	// rememberSQL records the versions $2 for those of the jobs $1 that are still dead letters. It uses the primary keys, and locks
+	// the records in array order.
+	rememberSQL = `INSERT INTO {s}.archived_jobs AS a (job_id, version) SELECT * FROM unnest($1::bigint[], $2::text[]) AS u(id, version)
+		WHERE (SELECT true FROM {s}.dead_jobs WHERE id = u.id)
+		ON CONFLICT (job_id) DO UPDATE SET version = excluded.version WHERE a.version <> excluded.version`
+	// forgetSQL scans archived_jobs, which is empty unless deletes fail. It uses dead_jobs_pkey, and skips locked records.
+	forgetSQL = `DELETE FROM {s}.archived_jobs WHERE job_id = ANY (ARRAY(SELECT job_id FROM {s}.archived_jobs a
+		WHERE (SELECT true FROM {s}.dead_jobs WHERE id = a.job_id) IS NULL FOR UPDATE SKIP LOCKED))`
 )
+
+// rememberTimeout bounds the recording of an archived batch, which must outlive a delete that used up the time of its pass.
+const rememberTimeout = 5 * time.Second
+
+// Forget deletes the records of archived jobs that are no longer dead letters.
+func Forget(ctx context.Context, db *pgdb.DB) error {
+	if err := db.Batch(ctx, pgdb.AdHoc(), pgdb.Step{SQL: db.SQL(forgetSQL)}); err != nil {
+		return fmt.Errorf("purge the records of archived dead letters: %w", err)
+	}
+	return nil
+}
 
 var errBusy = errors.New("another reaper is archiving the queue")
 
@@ -103,12 +125,33 @@ func (p *purge) run(ctx context.Context, expired []int64, remove deadletter.Remo
 			err = pgdb.QueryTx(ctx, tx, p.db.SQL(unchangedSQL), args, pgdb.ScanEach([]any{&id, nil}, func() { same = append(same, id) }))
 			return same, err
 		})
+		err = cmp.Or(err, p.remember(ctx, versions))
 	}
 	return err
 }
 
-// writeBatch gives the first of ids to the sink, and returns their versions and the ids that remain.
+// remember records the archived dead letters that could not be removed, so that no reaper writes them again unless they change.
+func (p *purge) remember(ctx context.Context, versions map[int64]string) error {
+	ids := pgdb.SortedKeys(versions)
+	step := pgdb.Step{SQL: p.db.SQL(rememberSQL), Args: []any{ids, pgdb.Column(ids, func(id int64) string { return versions[id] })}}
+	return p.db.Batch(context.WithoutCancel(ctx), pgdb.TxOptions{Timeout: rememberTimeout}, step)
+}
+
+// recall returns what remember has recorded of some dead letters.
+func (p *purge) recall(ctx context.Context, ids []int64) (map[int64]string, error) {
+	versions := map[int64]string{}
+	var id int64
+	var version string
+	read := pgdb.ScanEach([]any{&id, &version}, func() { versions[id] = version })
+	return versions, pgdb.QueryTx(ctx, p.db.Autocommit(), p.db.SQL(archivedSQL), []any{ids}, read)
+}
+
+// writeBatch gives the first of ids to the sink, unless it has them already. It returns their versions and the ids that remain.
 func (p *purge) writeBatch(ctx context.Context, ids []int64) (versions map[int64]string, rest []int64, err error) {
+	archived, err := p.recall(ctx, ids)
+	if err != nil {
+		return nil, nil, err
+	}
 	var records bytes.Buffer
 	var written []tree.ID
 	w := newWriter(&records, export.JSONLines)
@@ -119,10 +162,14 @@ func (p *purge) writeBatch(ctx context.Context, ids []int64) (versions map[int64
 			return nil, nil, err
 		}
 		for _, r := range slices.DeleteFunc(page, func(r *record) bool { return r.queue != p.queue }) {
+			versions[r.id] = r.version
+			if archived[r.id] == r.version {
+				continue
+			}
 			if err := w.Write(r.values()...); err != nil {
 				return nil, nil, fmt.Errorf("job %d: %w", r.id, err)
 			}
-			versions[r.id], written = r.version, append(written, tree.ID(r.id))
+			written = append(written, tree.ID(r.id))
 		}
 	}
 	if err = w.Finish(nil); err == nil && len(written) > 0 {

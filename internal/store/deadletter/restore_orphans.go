@@ -119,7 +119,7 @@ var (
 			DELETE FROM {s}.history h USING unnest($1::bigint[], $5::boolean[]) AS u(id, held)
 			WHERE h.id = ANY (ARRAY[u.id]) AND h.state = 'completed' RETURNING h.*, u.held AS inherited_hold,
 				(SELECT count(*)::integer FROM {s}.dead_jobs c WHERE c.root_id = h.root_id AND c.parent_id = h.id) AS dead_now
-		), inserted AS (
+		), ` + jobsql.SaveDeadlines("p") + `, inserted AS (
 			INSERT INTO {s}.jobs (` + jobsql.JobColumns + `, judged, state)
 			SELECT ` + jobsql.RestartedColumns(map[string]string{
 		"run_at":     `now()`,

@@ -19,8 +19,8 @@ import (
 var restoreSinglesSQL = `WITH deleted AS (
 	DELETE FROM {s}.dead_jobs d USING (SELECT unnest($1::bigint[]) AS id, unnest($2::bigint[]) AS seq, unnest($11::tid[]) AS tid) u
 	WHERE d.ctid = u.tid AND d.id + 0 = u.id AND d.claim_seq = u.seq
-	RETURNING d.ctid AS tid, d.id, d.queue, d.dropped_key
-), restored AS (
+	RETURNING d.ctid AS tid, d.id, d.queue, d.dropped_key, d.created_at, d.deadline_at
+), ` + jobsql.SaveDeadlines("deleted") + `, restored AS (
 	INSERT INTO {s}.jobs (` + jobsql.JobColumns + `, judged, state)
 	SELECT ` + jobsql.RestartedColumns(map[string]string{
 	"run_at":     `CASE WHEN $3::bigint > 0 THEN statement_timestamp() + $3::bigint * interval '1 microsecond' ELSE now() END`,

@@ -66,7 +66,7 @@ func newColumns(overrides map[string]string) string {
 	all := map[string]string{
 		"id": `n.id`, "root_id": `$2::bigint`, "parent_id": `n.parent`, "parent_round": `n.parent_round`,
 		"claim_seq": `(random() * 1e12)::bigint`, "created_at": `statement_timestamp()`, "run_at": `now()`,
-		"deadline_at": `CASE WHEN isfinite(p.deadline_at) THEN statement_timestamp() + (p.deadline_at - p.created_at) END`,
+		"deadline_at": `statement_timestamp() + ` + jobsql.GivenDeadline,
 		"seal_by":     `statement_timestamp() + n.seal_ms * interval '1 millisecond'`,
 		"pending":     `n.pending`, "completed": `n.completed`, "cancelled": `n.cancelled`, "removed": `n.removed`, "dead": `0`,
 		"keep_ms": `(SELECT CASE count(*) WHEN 0 THEN p.keep_ms ELSE min(d.keep_ms) END FROM {s}.dismissed_jobs d WHERE d.id = p.id)`,

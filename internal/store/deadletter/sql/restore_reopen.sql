@@ -2,7 +2,10 @@ WITH p AS (
 			DELETE FROM "coppice".history h USING unnest($1::bigint[], $5::boolean[]) AS u(id, held)
 			WHERE h.id = ANY (ARRAY[u.id]) AND h.state = 'completed' RETURNING h.*, u.held AS inherited_hold,
 				(SELECT count(*)::integer FROM "coppice".dead_jobs c WHERE c.root_id = h.root_id AND c.parent_id = h.id) AS dead_now
-		), inserted AS (
+		), saved_deadlines AS (
+	INSERT INTO "coppice".lifted_deadlines (job_id, deadline)
+	SELECT id, deadline_at - created_at FROM p WHERE isfinite(deadline_at) ON CONFLICT DO NOTHING
+), inserted AS (
 			INSERT INTO "coppice".jobs (id, root_id, parent_id, claim_seq, run_at, created_at, started_at, age_from, stalled_at,
 	deadline_at, seal_by, timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, keep_ms, bulk_id,
 	pending, completed, dead, cancelled, removed, attempt, max_attempts, lost, snoozes, round, parent_round, restores,

@@ -1,7 +1,10 @@
 WITH deleted AS (
 	DELETE FROM "coppice".dead_jobs d USING (SELECT unnest($1::bigint[]) AS id, unnest($2::bigint[]) AS seq, unnest($11::tid[]) AS tid) u
 	WHERE d.ctid = u.tid AND d.id + 0 = u.id AND d.claim_seq = u.seq
-	RETURNING d.ctid AS tid, d.id, d.queue, d.dropped_key
+	RETURNING d.ctid AS tid, d.id, d.queue, d.dropped_key, d.created_at, d.deadline_at
+), saved_deadlines AS (
+	INSERT INTO "coppice".lifted_deadlines (job_id, deadline)
+	SELECT id, deadline_at - created_at FROM deleted WHERE isfinite(deadline_at) ON CONFLICT DO NOTHING
 ), restored AS (
 	INSERT INTO "coppice".jobs (id, root_id, parent_id, claim_seq, run_at, created_at, started_at, age_from, stalled_at,
 	deadline_at, seal_by, timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, keep_ms, bulk_id,
