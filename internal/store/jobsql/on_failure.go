@@ -19,3 +19,11 @@ const (
 
 // failureEntry matches the entry of MetaOnFailure, with its key as the first group.
 const failureEntry = `E'(?<=[{, ])("coppice[.]on_failure"): *"` + stringRest + `'`
+
+// UndoJobOf returns the id of the undo job that was last inserted for a tree, or NULL. It uses failures_pkey.
+func UndoJobOf(root string) string {
+	return `(SELECT undo.job_id FROM {s}.failures undo WHERE undo.root_id = ` + root + ` AND undo.undoes)`
+}
+
+// TreesOfRun returns an array of the trees that make up a scheduled run: its own, and that of its undo job or else NULL.
+func TreesOfRun(root string) string { return `ARRAY[` + root + `, ` + UndoJobOf(root) + `]` }

@@ -1,6 +1,7 @@
 package overlap
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -16,28 +17,38 @@ type Run struct {
 	Schedule string
 	Waits    bool // set by [Turns.Assign]
 
+	undoes     tree.ID // if the tree is an undo job, the run that it is part of
 	tick       time.Time
 	cause      string
 	inProgress bool // it is live, and does not wait
 	busy       bool // some run of its schedule is live
 }
 
-// members is the FROM item j of a tree's live jobs, using jobs_pkey and jobs_tree.
-func members(root string) string {
-	return `(SELECT * FROM {s}.jobs WHERE id = ` + root + `
-		UNION ALL SELECT * FROM {s}.jobs WHERE root_id = ` + root + ` AND parent_id IS NOT NULL) j`
+// jobsOf is the FROM item j of the live jobs of an array of trees, using jobs_pkey and jobs_tree.
+func jobsOf(trees string) string {
+	return `(SELECT m.* FROM unnest(` + trees + `) AS t(root) CROSS JOIN LATERAL (SELECT * FROM {s}.jobs WHERE id = t.root
+		UNION ALL SELECT * FROM {s}.jobs WHERE root_id = t.root AND parent_id IS NOT NULL OFFSET 0) m) j`
 }
 
-// hasJob is true if a live job j of a tree meets a condition.
+// members is the FROM item j of a run's live jobs, which include those of its undo job.
+func members(root string) string { return jobsOf(jobsql.TreesOfRun(root)) }
+
+// IsUndoing is true while the undo job of a run, or one of its descendants, is live.
+func IsUndoing(root string) string {
+	return `((SELECT true FROM ` + jobsOf(`ARRAY[`+jobsql.UndoJobOf(root)+`]`) + ` LIMIT 1) IS TRUE)`
+}
+
+// hasJob is true if a live job j of a run meets a condition.
 func hasJob(root, condition string) string {
 	return `((SELECT true FROM ` + members(root) + ` WHERE ` + condition + ` LIMIT 1) IS TRUE)`
 }
 
 const (
 	// runsSQL finds the runs among the trees $1 by their roots' metadata, since a schedule forgets old runs. A detached orphan
-	// or failure job has a tick too, but is no run, nor is an unknown root outside the schedule's queues. Other metadata is not parsed,
-	// which may fail. It uses the primary keys, history_id and audit_tree, without locks.
-	runsSQL = `SELECT u.id, s.name, coalesce(r.meta ->> '` + jobsql.MetaTick + `', ''), coalesce(r.meta ->> '` + jobsql.MetaCause + `', '')
+	// or failure job has a tick too, but is no run, nor is an unknown root outside the schedule's queues. An undo job stands for its run.
+	// Other metadata is not parsed, which may fail. It uses the primary keys, history_id and audit_tree, without locks.
+	runsSQL = `SELECT u.id, s.name, coalesce(r.meta ->> '` + jobsql.MetaTick + `', ''), coalesce(r.meta ->> '` + jobsql.MetaCause + `', ''),
+			coalesce(f.root_id, 0)
 		FROM unnest($1::bigint[]) AS u(id)
 		CROSS JOIN LATERAL (SELECT meta, queue FROM {s}.dead_jobs WHERE id = u.id
 			UNION ALL SELECT meta, queue FROM {s}.jobs WHERE id = u.id
@@ -46,8 +57,10 @@ const (
 			WHERE name = CASE WHEN strpos(r.meta::text, '` + jobsql.MetaSchedule + `') > 0 THEN r.meta ->> '` + jobsql.MetaSchedule + `' END
 				AND on_overlap <> 'allow' AND (r.queue = ANY (queues)
 					OR (SELECT true FROM {s}.schedule_runs WHERE schedule = s.name AND job_id = u.id LIMIT 1)) OFFSET 0) s
+		LEFT JOIN LATERAL (SELECT root_id FROM {s}.failures WHERE undoes AND job_id = u.id
+			AND root_id = substring(r.meta::text FROM '"coppice[.]failed_tree": *"([0-9]{1,18})"')::bigint OFFSET 0) f ON true
 		WHERE EXISTS (SELECT FROM {s}.schedules WHERE name > '' AND on_overlap <> 'allow')
-			AND strpos(r.meta::text, '"coppice.failed_tree":') = 0
+			AND (f.root_id IS NOT NULL OR strpos(r.meta::text, '"coppice.failed_tree":') = 0)
 			AND (SELECT s.name FROM {s}.audit a WHERE a.root_id = u.id AND a.job_id = u.id AND a.action = 'detach' LIMIT 1) IS NULL
 		ORDER BY u.id`
 	// lockSQL locks schedules by ascending name, using schedules_pkey.
@@ -69,7 +82,7 @@ func Find(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int64, lock bool
 	err = pgdb.QueryTx(ctx, tx, db.SQL(runsSQL), []any{roots}, pgdb.EachRow(func(row pgdb.RowScanner) error {
 		var r Run
 		var tick string
-		if err := row.Scan(&r.RootID, &r.Schedule, &tick, &r.cause); err != nil {
+		if err := row.Scan(&r.RootID, &r.Schedule, &tick, &r.cause, &r.undoes); err != nil {
 			return err
 		}
 		if r.tick.UnmarshalText([]byte(tick)) == nil { // anyone can insert a job with such metadata
@@ -94,7 +107,8 @@ func Find(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int64, lock bool
 }
 
 func keys(runs []Run) (roots []int64, schedules []string) {
-	return pgdb.Column(runs, func(r Run) int64 { return int64(r.RootID) }), pgdb.Column(runs, func(r Run) string { return r.Schedule })
+	roots = pgdb.Column(runs, func(r Run) int64 { return int64(cmp.Or(r.undoes, r.RootID)) })
+	return roots, pgdb.Column(runs, func(r Run) string { return r.Schedule })
 }
 
 // Turns holds the schedules of which a restore, or its plan, has already restored a run.
@@ -133,9 +147,9 @@ var recordSQL = `WITH u AS (
 		WHERE id = ANY (ARRAY(SELECT j.id FROM u CROSS JOIN LATERAL ` + members("u.root") + ` WHERE u.waits AND NOT j.held))
 	), audited AS (
 		INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason, detail)
-		SELECT root, root, 'hold', (SELECT queue FROM {s}.jobs WHERE id = u.root), 'coppice',
+		SELECT j.root_id, j.root_id, 'hold', j.queue, 'coppice',
 			format('runs of schedule %s do not overlap; this one is released when its turn comes', name), '{"scope": "tree"}'
-		FROM u WHERE waits
+		FROM u CROSS JOIN LATERAL (SELECT j.root_id, j.queue FROM ` + members("u.root") + ` LIMIT 1) j WHERE waits
 	)
 	UPDATE {s}.schedules SET due_at = least(due_at, now()), watching = true
 	WHERE name = ANY (ARRAY(SELECT name FROM u WHERE waits)) AND removed_at IS NULL`

@@ -7,6 +7,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/overlap"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -25,16 +27,17 @@ type run struct {
 	current RunState      // of its tree when it was read; State is what a scheduler last saw
 	closing bool          // its root is already terminating
 	retried bool          // it was restored, and waits for its turn
+	undoing bool          // its tree has ended, and its undo job is live
 	changed bool
 }
 
 // runColumns reads row r of schedule_runs and the state of its tree, using jobs_stalled, jobs_pkey, jobs_tree,
-// dead_jobs_pkey and history_id. A run that has finished is checked too, because a retry can revive its tree.
-const runColumns = `r.id, r.scheduled_at, r.through_at, r.ticks, r.cause, r.state, coalesce(r.reason, ''), coalesce(r.job_id, 0),
+// dead_jobs_pkey, failures_pkey and history_id. A run that has finished is checked too, because a retry can revive its tree.
+var runColumns = `r.id, r.scheduled_at, r.through_at, r.ticks, r.cause, r.state, coalesce(r.reason, ''), coalesce(r.job_id, 0),
 	r.started_at, coalesce(r.on_overlap, ''),
 	CASE WHEN r.started_at IS NULL THEN r.state ELSE coalesce(
-		(SELECT 'stalled' FROM {s}.jobs j
-			WHERE j.root_id = r.job_id AND j.state = 'waiting' AND j.stalled_at IS NOT NULL AND j.closing IS NULL LIMIT 1),
+		(SELECT 'stalled' FROM unnest(` + jobsql.TreesOfRun("r.job_id") + `) AS t(root) CROSS JOIN LATERAL (SELECT FROM {s}.jobs j
+			WHERE j.root_id = t.root AND j.state = 'waiting' AND j.stalled_at IS NOT NULL AND j.closing IS NULL LIMIT 1) j LIMIT 1),
 		(SELECT 'running' FROM {s}.jobs j WHERE j.id = r.job_id),
 		(SELECT 'running' FROM {s}.jobs j WHERE j.root_id = r.job_id AND j.parent_id IS NOT NULL LIMIT 1),
 		(SELECT 'dead' FROM {s}.dead_jobs d WHERE d.id = r.job_id),
@@ -42,41 +45,45 @@ const runColumns = `r.id, r.scheduled_at, r.through_at, r.ticks, r.cause, r.stat
 		(SELECT h.state FROM {s}.history h WHERE h.id = r.job_id LIMIT 1),
 		'ended') END,
 	coalesce((SELECT j.closing IS NOT NULL FROM {s}.jobs j WHERE j.id = r.job_id), false),
-	coalesce((SELECT true FROM {s}.schedule_waits w WHERE w.schedule = r.schedule AND w.root_id = r.job_id), false)`
+	coalesce((SELECT true FROM {s}.schedule_waits w WHERE w.schedule = r.schedule AND w.root_id = r.job_id), false),
+	r.started_at IS NOT NULL AND ` + overlap.IsUndoing("r.job_id")
 
 // scanRun reads runColumns, followed by more.
 func scanRun(from pgx.Row, more ...any) (*run, error) {
 	r := new(run)
 	targets := []any{
 		&r.ID, utc(&r.ScheduledAt), utc(&r.Through), &r.Ticks, &r.Cause, &r.State, &r.Reason, &r.JobID, utc(&r.StartedAt), &r.overlap,
-		&r.current, &r.closing, &r.retried,
+		&r.current, &r.closing, &r.retried, &r.undoing,
 	}
 	err := from.Scan(append(targets, more...)...)
 	return r, err
 }
 
 // runsSQL lists a schedule's runs by schedule_runs_pkey, without locks.
-const runsSQL = `SELECT ` + runColumns + ` FROM {s}.schedule_runs r WHERE r.schedule = $1::text ORDER BY r.id`
+var runsSQL = `SELECT ` + runColumns + ` FROM {s}.schedule_runs r WHERE r.schedule = $1::text ORDER BY r.id`
 
 func rowToRun(row pgx.CollectableRow) (*run, error) { return scanRun(row) }
 
 // lockedRunsSQL is runsSQL after an attempt to lock the schedule. A lock gives the transaction an id, so schedulers that
 // lost the race need not read the runs.
-const lockedRunsSQL = `SELECT ` + runColumns + ` FROM {s}.schedule_runs r
+var lockedRunsSQL = `SELECT ` + runColumns + ` FROM {s}.schedule_runs r
 	WHERE r.schedule = $1::text AND pg_current_xact_id_if_assigned() IS NOT NULL ORDER BY r.id`
 
-// public returns the run with the current state of its tree.
+// public returns the run with the current state of its tree. It counts as running until its undo job has ended.
 func (r *run) public() Run {
 	out := r.Run
 	out.State = r.current
+	if r.undoing && r.current != RunStalled {
+		out.State = RunRunning
+	}
 	return out
 }
 
 func (r *run) setState(state RunState) { r.State, r.current, r.changed = state, state, true }
 
 // newRun returns a run that is not recorded until it is started, queued or skipped.
-func newRun(tick time.Time, cause Cause, overlap OverlapPolicy) *run {
-	return &run{Run: Run{ScheduledAt: tick, Through: tick, Ticks: 1, Cause: cause}, overlap: overlap}
+func newRun(tick time.Time, cause Cause, policy OverlapPolicy) *run {
+	return &run{Run: Run{ScheduledAt: tick, Through: tick, Ticks: 1, Cause: cause}, overlap: policy}
 }
 
 // record sets the state of a run, and adds it to the schedule's if it is new.
@@ -132,7 +139,7 @@ func (s *locked) find(state RunState) *run {
 // inProgress returns the runs in progress, oldest first.
 func (s *locked) inProgress() (busy []*run) {
 	for _, r := range s.runs {
-		if r.State.inProgress() {
+		if r.State.inProgress() || r.undoing {
 			busy = append(busy, r)
 		}
 	}
@@ -183,11 +190,11 @@ func (s *locked) saveRuns(ctx context.Context) error {
 	for _, r := range slices.Backward(s.runs) {
 		room := &finished
 		switch {
-		case r.State.waiting(), r.current.inProgress() && s.Overlap != OverlapAllow:
+		case r.State.waiting(), (r.current.inProgress() || r.undoing) && s.Overlap != OverlapAllow:
 			continue
 		case r.State == RunSkipped:
 			room = &skipped
-		case r.State.inProgress() || r.current.inProgress():
+		case r.State.inProgress() || r.current.inProgress() || r.undoing:
 			room = &inProgress
 		}
 		if *room--; *room < 0 {

@@ -174,25 +174,31 @@ func (s *step) observe(ctx context.Context) error {
 	return s.pause(ctx, jobsql.By{Actor: systemActor, Reason: s.note})
 }
 
-// afterCommit wakes workers, and cancels the runs that a queued one replaces or else releases the next retried run. If the
+// afterCommit wakes workers, cancels the runs that a queued one replaces, and releases the next retried run. If the
 // process dies first, the next step does that.
 func (s *step) afterCommit(ctx context.Context) error {
 	if len(s.started) > 0 {
 		s.client.Wake(s.Queues...)
 	}
-	queued := s.find(RunQueued)
-	if queued == nil || queued.overlap != OverlapCancel {
-		if s.retriesWait() {
-			return overlap.Resume(ctx, s.db, s.Name)
+	if queued := s.find(RunQueued); queued != nil && queued.overlap == OverlapCancel {
+		if err := s.cancelFor(ctx, queued); err != nil {
+			return err
 		}
-		return nil
 	}
+	if s.retriesWait() {
+		return overlap.Resume(ctx, s.db, s.Name)
+	}
+	return nil
+}
+
+// cancelFor cancels the runs that a queued one replaces. An undo job is left to finish, or its work would stay half undone.
+func (s *step) cancelFor(ctx context.Context, queued *run) error {
 	by := jobsql.By{
 		Actor:  systemActor,
 		Reason: fmt.Sprintf("replaced by the run of schedule %s at %s", s.Name, queued.ScheduledAt.Format(time.RFC3339)),
 	}
 	for _, r := range s.inProgress() {
-		if r.closing || r.Cause == CauseBackfill && queued.Cause == CauseTick {
+		if r.closing || r.undoing || r.Cause == CauseBackfill && queued.Cause == CauseTick {
 			continue
 		}
 		err := s.client.Cancel(ctx, r.JobID, by)

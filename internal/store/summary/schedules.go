@@ -40,7 +40,7 @@ type lateSchedule struct {
 }
 
 // lateSchedulesSQL reads the first entries of schedules_pkey, the newest runs of each (schedule_runs_pkey), and the tree that is
-// in the way (jobs_pkey, jobs_stalled).
+// in the way (jobs_pkey, jobs_stalled, failures_pkey).
 var lateSchedulesSQL = `SELECT s.name, s.queues[1], coalesce(s.owner, ''), s.overdue,
 	` + age("CASE WHEN s.overdue THEN s.due_at WHEN r.behind THEN r.scheduled_at END") + `,
 	CASE WHEN r.behind THEN r.ticks ELSE 0 END, coalesce(j.id, 0), coalesce(j.stalled, false),
@@ -57,7 +57,8 @@ LEFT JOIN LATERAL (
 	SELECT j.id, (SELECT true FROM {s}.jobs WHERE root_id = j.id AND ` + jobsql.Stalled + ` LIMIT 1) AS stalled
 	FROM (SELECT id, job_id FROM {s}.schedule_runs WHERE schedule = s.name AND started_at IS NOT NULL
 		ORDER BY id DESC LIMIT CASE WHEN r.behind OR s.cursor_at IS NOT NULL THEN $2::integer ELSE 1 END) started
-	CROSS JOIN LATERAL (SELECT id FROM {s}.jobs WHERE id = started.job_id OFFSET 0) j ORDER BY started.id DESC LIMIT 1) j ON true
+	CROSS JOIN LATERAL (SELECT id FROM {s}.jobs WHERE id = ANY (` + jobsql.TreesOfRun("started.job_id") + `) OFFSET 0) j
+	ORDER BY started.id DESC LIMIT 1) j ON true
 WHERE s.overdue OR s.paused_at IS NULL AND j.id IS NOT NULL
 	AND (r.behind OR (j.stalled OR s.cursor_at IS NOT NULL) AND s.on_overlap IN ('skip', 'queue'))`
 
