@@ -44,6 +44,16 @@ const (
 	RefusedUndone RefusedBecause = deadletter.RefusedUndone
 	// RefusedUndoing means that, despite AllowUndone, this job is still live or dead. Try again after it has ended.
 	RefusedUndoing RefusedBecause = deadletter.RefusedUndoing
+	// RefusedUndoFailed means that the undo job in Ancestor did not complete, so any part of the tree's work may be left. The option
+	// AllowUndone accepts that.
+	RefusedUndoFailed RefusedBecause = deadletter.RefusedUndoFailed
+	// RefusedRerun means that a later run, the tree in Ancestor, supersedes the entry. Only a retry by id restores it.
+	RefusedRerun RefusedBecause = deadletter.RefusedRerun
+	// RefusedRelatedRun means that the entry's tree is a failure job or has an undo job, and that the tree in Ancestor is doing the
+	// same work or is restored by this retry. Try again after that tree has ended.
+	RefusedRelatedRun RefusedBecause = deadletter.RefusedRelatedRun
+	// RefusedFailureJob means that the failure job in Ancestor was retried and is in progress. Try again after it has ended.
+	RefusedFailureJob RefusedBecause = deadletter.RefusedFailureJob
 	// RefusedClosing means that an ancestor is terminating: it is being cancelled or stopped. Try again afterwards.
 	RefusedClosing RefusedBecause = deadletter.RefusedClosing
 	// RefusedBusy means that the parent is running a once-only step. Try again afterwards.

@@ -16,7 +16,7 @@ import (
 //     recompute their results. It needs their history and their children's. If Detach is also set, orphans whose
 //     ancestors cannot be reopened are detached.
 //   - Again (bool): lifts the restore limit; see [RefusedOften].
-//   - AllowUndone (bool): accepts trees whose work a failure job has undone; see [RefusedUndone].
+//   - AllowUndone (bool): accepts trees whose undo job has ended; see [RefusedUndone] and [RefusedUndoFailed].
 //   - SkipSuperseded (bool): cancels, instead of restoring, each dead letter whose dedup key a newer job has taken,
 //     along with its dead descendants. The newer job is live, completed after the dead letter died, or is a later dead
 //     letter. The rest of the tree is restored, and finalizers count the skipped jobs as cancelled.
@@ -45,6 +45,8 @@ type Options = deadletter.RestoreOptions
 //   - Cancelled (int): jobs that were cancelled, because a child or dependency that they require is missing or was skipped.
 //   - Left (int): dead letters that remain in these trees: orphans, descendants of terminating jobs, and those excluded
 //     by the option Only.
+//   - AlreadyRerun (int): trees that were restored by id although a later run supersedes them, so work may be done twice.
+//   - BesideFailureJob (int): trees that were restored while a failure job of theirs was in progress for the first time.
 //   - Refused ([]Refusal): the entries that were not restored, in request order.
 //   - Roots ([]tree.ID): the restored trees, in ascending order.
 //   - Woken ([]string): the queues in which a job became ready or got a new due time, in ascending order.

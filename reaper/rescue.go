@@ -9,10 +9,10 @@ import (
 	"github.com/coppicehq/coppice/internal/store/archive"
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/control"
+	"github.com/coppicehq/coppice/internal/store/endstate"
 	"github.com/coppicehq/coppice/internal/store/groups"
 	"github.com/coppicehq/coppice/internal/store/lease"
 	"github.com/coppicehq/coppice/internal/store/notify"
-	"github.com/coppicehq/coppice/internal/store/onfailure"
 	"github.com/coppicehq/coppice/internal/store/overlap"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/probe"
@@ -139,7 +139,7 @@ func (r *Reaper) upkeep(ctx context.Context, _ *DrainOptions) (result, error) {
 	keep, keepErr := r.keep(ctx, retention.Idle)
 	removed, removeErr := queues.RemoveIdle(ctx, r.db, keep)
 	_, foldErr := tallies.Fold(ctx, r.db)
-	err = errors.Join(err, unparkErr, groupsErr, keepErr, removeErr, foldErr, onfailure.Purge(ctx, r.db))
+	err = errors.Join(err, unparkErr, groupsErr, keepErr, removeErr, foldErr, endstate.PurgeRecords(ctx, r.db))
 	err = errors.Join(err, archive.Forget(ctx, r.db), retention.PurgeDeadlines(ctx, r.db))
 	r.updateStats(ctx, err)
 	return result{int64(created + removed + completed), woken}, err

@@ -22,6 +22,11 @@ type RerunOptions struct {
 	FansOut map[string]bool
 	// DryRun checks and counts, but changes nothing.
 	DryRun bool
+	// AllowUndone accepts a tree whose undo job (tree.UndoOnFailure) did not complete, so that any part of its work may be left.
+	AllowUndone bool
+	// UndoReused starts the undo job if the new tree fails, even though it reuses jobs, whose work is then undone too. Otherwise such
+	// a tree fails as if it had no failure job.
+	UndoReused bool
 }
 
 // Rerun is the result of [Store.RerunTree].
@@ -31,7 +36,7 @@ type Rerun struct {
 	From     tree.ID    // the job of the old tree that the options named; zero: the root
 	Repeated int        // jobs that run again, not counting the children that they will add
 	Reused   int        // jobs whose outcomes are copied
-	OnceOnly int        // jobs whose recorded once-only steps run again
+	OnceOnly int        // jobs whose recorded once-only steps run again, or that an operator had completed
 	Jobs     []RerunJob // the first 100 of the repeated jobs
 	Queues   []string   // the queues of all of them
 	Warnings []string   // for people; the wording may change
@@ -45,7 +50,8 @@ type RerunJob struct {
 }
 
 // RerunTree inserts a new tree that repeats all or part of one without live jobs, and reuses the other results. The old tree is
-// unchanged. Each call makes another tree, and calls no insert hooks. See docs/results.md. Errors: [ErrNotFound], [ErrRerunRefused].
+// unchanged, but superseded: a retry by filter leaves its dead letters. Each call makes another tree, and calls no insert hooks. See
+// docs/results.md. Errors: [ErrNotFound], [ErrRerunRefused].
 func (s *Store) RerunTree(ctx context.Context, id tree.ID, o RerunOptions, by By) (Rerun, error) {
 	r, err := rerun.Run(ctx, s.db, id, rerun.Options(o), by)
 	if err != nil {

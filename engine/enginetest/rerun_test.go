@@ -402,7 +402,9 @@ func TestRerunReusesNothingThatWasUndone(t *testing.T) {
 	steps, failureJob := stamps(stamp("a"), stamp("b", "a")), tree.New(stamped{"undo"})
 	first := r.start(steps.With(tree.UndoOnFailure(failureJob)))
 	r.fails = "b"
-	second := r.rerun(first, "b").Tree
+	asked, err := r.store.RerunTree(t.Context(), first, store.RerunOptions{FromKey: "b", UndoReused: true}, r.by)
+	require.NoError(t, err)
+	second := asked.Tree
 	r.Step(t, second)
 	r.refused(second, "", "has not finished undoing")
 	r.RunUntilBlocked(t)

@@ -1,4 +1,5 @@
--- Inserts the failure job of a tree in the transaction that fails it (docs/internals/failure-jobs.md).
+-- Inserts the failure job of a tree in the transaction that fails it (docs/internals/failure-jobs.md), and keeps the records of failure
+-- jobs and reruns (docs/internals/end-states.md).
 --
 -- The statements are generated from the migrations. To change one, see "Changing a function" in ../doc.go.
 
@@ -54,7 +55,7 @@ BEGIN
   END IF;
 END $$;
 
--- Inserts the failure job in a root's metadata if it applies, and none was inserted since the tree's last retry. It locks the
+-- Inserts the failure job in a root's metadata if it applies, and none was inserted since the tree last recovered. It locks the
 -- tree's row of failures, and otherwise only new rows (jobs_pkey, jobs_tree). An undo job that applies to stalls also applies to
 -- the death that takes their place. A job that the database rejects must not prevent the outcome, so its error is recorded.
 CREATE FUNCTION coppice._fail_tree(schema_name text, root bigint, root_meta json, how text, cause bigint) RETURNS void
@@ -64,11 +65,15 @@ $$ DECLARE
   undo boolean := strpos(root_meta::text, '"coppice.on_failure_undoes":') > 0;
   job bigint;
 BEGIN
-  IF (how = ANY (reasons) OR undo AND how = 'dead' AND cause <> root AND 'stalled' = ANY (reasons)) IS NOT TRUE THEN
+  IF (how = ANY (reasons) OR undo AND how = 'dead' AND cause <> root AND 'stalled' = ANY (reasons)) IS NOT TRUE
+    OR undo AND EXISTS (SELECT FROM reruns WHERE root_id = root AND skips_undo)
+  THEN
     RETURN;
   END IF;
-  INSERT INTO failures AS f (root_id, reason) VALUES (root, how) ON CONFLICT (root_id)
-  DO UPDATE SET reason = how, retried = false, undoes = false, job_id = NULL, error = NULL WHERE f.retried;
+  -- If a tree is cancelled because its dead job was removed, it never recovered, and this is still the same failure.
+  INSERT INTO failures AS f (root_id, reason, undoes) VALUES (root, how, undo) ON CONFLICT (root_id)
+  DO UPDATE SET reason = how, retried = false, recovery = NULL, undoes = undo, job_id = NULL, error = NULL
+  WHERE f.retried OR f.recovery = 'completed' OR f.recovery = 'removed' AND strpos(root_meta::text, '"coppice.missing":') = 0;
   IF NOT FOUND THEN
     RETURN;
   END IF;
@@ -81,7 +86,8 @@ BEGIN
       || coalesce(meta::jsonb, '{}') || jsonb_build_object(
       'coppice.failed_tree', root::text, 'coppice.failure_reason', how, 'coppice.failed_job', cause::text))::json
     WHERE id = ANY (job || ARRAY(SELECT id FROM jobs WHERE root_id = job AND parent_id IS NOT NULL));
-    UPDATE failures SET job_id = job, undoes = undo WHERE root_id = root;
+    UPDATE failures SET job_id = job WHERE root_id = root;
+    INSERT INTO failure_jobs (job_id, root_id, undoes) VALUES (job, root, undo);
   EXCEPTION WHEN data_exception OR integrity_constraint_violation OR program_limit_exceeded OR plpgsql_error THEN
     UPDATE failures SET error = SQLERRM WHERE root_id = root;
     RAISE WARNING 'the failure job of tree % cannot be inserted: %', root, SQLERRM;
@@ -107,7 +113,7 @@ BEGIN
         AND (p.dead::float8 / greatest(p.pending + p.completed + p.cancelled + p.removed + p.dead, 1))::real > p.tolerate_ratio);
   IF NOT FOUND THEN
     RETURN;
-  ELSIF strpos(s.meta::text, '"coppice.on_failure_undoes":') > 0 THEN
+  ELSIF strpos(s.meta::text, '"coppice.on_failure_undoes":') > 0 AND NOT EXISTS (SELECT FROM reruns WHERE root_id = s.root_id AND skips_undo) THEN
     UPDATE jobs SET closing = 'fail_fast', closing_why = 'job ' || s.cause || ' died', stalled_at = NULL WHERE id = parent;
   ELSE
     PERFORM _fail_tree(schema_name, s.root_id, s.meta, 'stalled', s.cause);
@@ -129,7 +135,73 @@ BEGIN
   END IF;
 END $$;
 
--- Follows the ways in which a tree fails and is retried. It runs as the owner, who alone may call the functions that insert a
+-- Records that the stall of a tree has ended without a retry, unless the whole tree is ending. It locks the tree's row of failures,
+-- and uses the primary keys.
+CREATE FUNCTION coppice._recover_tree(root bigint, how text) RETURNS void
+LANGUAGE plpgsql AS
+$$ BEGIN
+  UPDATE failures SET recovery = how WHERE root_id = root AND reason = 'stalled' AND recovery IS DISTINCT FROM 'completed'
+    AND (SELECT closing IS NULL FROM jobs WHERE id = root);
+END $$;
+
+-- Records how an undo job has ended, because its history may expire before the tree that it undoes. It has not completed if it went
+-- on without one of its descendants. It locks the job's row of failure_jobs, and uses dead_jobs_tree, history_tree and audit_tree.
+CREATE FUNCTION coppice._end_undo(job bigint, root_completed boolean) RETURNS void
+LANGUAGE plpgsql AS
+$$ BEGIN
+  UPDATE failure_jobs SET completed = root_completed AND NOT EXISTS (SELECT FROM dead_jobs WHERE root_id = job)
+    AND NOT EXISTS (SELECT FROM history WHERE root_id = job AND parent_id IS NOT NULL AND (state = 'cancelled' OR cancelled + removed > 0))
+    AND NOT EXISTS (SELECT FROM audit WHERE root_id = job AND action IN ('delete', 'purge', 'discard'))
+  WHERE job_id = job AND undoes;
+END $$;
+
+-- Records the rerun that an audit row of the old tree describes. If a new tree replaces several, their runs are merged. The rerun of
+-- a failure job takes that job's place. It locks the original's row of reruns, and uses the primary keys and reruns_original.
+CREATE FUNCTION coppice._link_rerun(old_root bigint, from_job bigint, detail json) RETURNS void
+LANGUAGE plpgsql AS
+$$ DECLARE
+  new_root bigint := detail ->> 'to';
+  reuses boolean := (from_job <> old_root AND detail ->> 'reused' <> '0') IS TRUE;
+  source reruns;
+  other bigint;
+  failed bigint;
+BEGIN
+  IF new_root IS NULL THEN -- the audit row of the new tree
+    RETURN;
+  END IF;
+  INSERT INTO reruns (root_id, original_id, work_id) VALUES (old_root, old_root, old_root) ON CONFLICT DO NOTHING;
+  SELECT * INTO source FROM reruns WHERE root_id = old_root;
+  PERFORM FROM reruns WHERE root_id = source.original_id FOR UPDATE;
+  INSERT INTO reruns (root_id, original_id, work_id, skips_undo)
+  VALUES (new_root, source.original_id, CASE WHEN reuses THEN source.work_id ELSE new_root END, reuses AND detail -> 'undo_reused' IS NULL)
+  ON CONFLICT DO NOTHING;
+  other := (SELECT original_id FROM reruns WHERE root_id = new_root);
+  IF other <> source.original_id THEN
+    UPDATE reruns SET original_id = least(other, source.original_id) WHERE original_id = greatest(other, source.original_id);
+  END IF;
+  INSERT INTO failure_jobs (job_id, root_id, undoes) SELECT new_root, root_id, undoes FROM failure_jobs WHERE job_id = old_root
+  ON CONFLICT DO NOTHING RETURNING root_id INTO failed;
+  UPDATE failures f SET job_id = new_root
+  WHERE root_id = failed AND (SELECT r.original_id FROM reruns r WHERE r.root_id = f.job_id) = source.original_id;
+END $$;
+
+-- A reaper of an older release may take a step of any bulk retry, and does not know the states of trees. This keeps it from
+-- restoring a superseded tree by a filter, or a failure job beside its tree. It uses the primary keys and reruns_original.
+CREATE FUNCTION coppice._refuse_older_bulk(root bigint, bulk bigint) RETURNS void
+LANGUAGE plpgsql AS
+$$ BEGIN
+  IF EXISTS (SELECT FROM reruns WHERE original_id = (SELECT original_id FROM reruns WHERE root_id = root) AND root_id > root)
+    AND (SELECT ids IS NULL AND (f ->> 'ids' IS NULL OR f ->> 'all' = 'true') FROM bulks, coalesce(filter -> 'guarded', filter) AS f WHERE id = bulk)
+  THEN
+    RAISE object_not_in_prerequisite_state USING MESSAGE = format('tree %s is superseded by a rerun; to run it anyway, retry it by id', root);
+  ELSIF EXISTS (SELECT FROM failures f WHERE root_id = (SELECT root_id FROM failure_jobs WHERE job_id = root)
+    AND (retried OR recovery IS NOT NULL) AND (SELECT true FROM jobs WHERE id = f.root_id))
+  THEN
+    RAISE object_not_in_prerequisite_state USING MESSAGE = format('failure job %s would run beside its tree; retry it when that has ended', root);
+  END IF;
+END $$;
+
+-- Follows the ways in which a tree fails and recovers. It runs as the owner, who alone may call the functions that insert a
 -- document. Each statement locks rows of failures in ascending order. A transaction of several may not, so the wait ends before
 -- a deadlock would. It uses the primary keys, history_id, audit_tree and jobs_stalled.
 CREATE FUNCTION coppice.follow_failures() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
@@ -139,6 +211,7 @@ $$ DECLARE
   schema_name text COLLATE "C" := TG_TABLE_SCHEMA;
   setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
   t record;
+  ended text;
 BEGIN
   IF schema_name = '$user' THEN -- which no search_path can hold
     RETURN NULL;
@@ -163,14 +236,33 @@ BEGIN
   WHEN 'sealed' THEN
     PERFORM _stall_tree(schema_name, NEW.id);
   WHEN 'left' THEN -- a running job may complete although it is being cancelled, or cancel itself
-    IF coalesce((SELECT state = 'cancelled' FROM history WHERE id = OLD.id LIMIT 1), OLD.closing = 'cancelled' AND OLD.state <> 'running'
-      OR (SELECT bool_or(job_id = OLD.id AND action = 'discard') FROM audit WHERE root_id = OLD.id))
-    THEN
+    ended := coalesce((SELECT state FROM dead_jobs WHERE id = OLD.id), (SELECT state FROM history WHERE id = OLD.id LIMIT 1), CASE
+      WHEN OLD.parent_id IS NOT NULL OR OLD.closing = 'cancelled' AND OLD.state <> 'running'
+        OR (SELECT bool_or(job_id = OLD.id AND action = 'discard') FROM audit WHERE root_id = OLD.id) THEN 'cancelled'
+      WHEN OLD.closing IS NULL AND (OLD.state = 'running' OR OLD.kind = 'coppice.signal') THEN 'completed' ELSE 'unknown' END);
+    IF OLD.parent_id IS NOT NULL THEN -- a stalled branch
+      PERFORM _recover_tree(OLD.root_id, 'removed') WHERE ended = 'cancelled';
+    ELSIF strpos(OLD.meta::text, '"coppice.on_failure":') = 0 THEN
+      PERFORM _end_undo(OLD.id, ended = 'completed' AND OLD.cancelled + OLD.removed = 0);
+    ELSIF ended = 'cancelled' THEN
       PERFORM _fail_tree(schema_name, OLD.id, OLD.meta, 'cancelled', OLD.id);
     END IF;
+  WHEN 'recovered' THEN
+    IF NEW.completed > OLD.completed THEN
+      PERFORM _recover_tree(NEW.root_id, 'completed');
+    ELSIF NEW.stalled_at IS NULL THEN
+      PERFORM _recover_tree(NEW.root_id, 'removed');
+    END IF;
+  WHEN 'rerun' THEN
+    PERFORM _link_rerun(NEW.root_id, NEW.job_id, NEW.detail);
   WHEN 'detached' THEN
     PERFORM _refuse_undone(OLD.root_id);
+    INSERT INTO failure_jobs (job_id, root_id, undoes) SELECT NEW.id, root_id, undoes FROM failure_jobs WHERE job_id = OLD.root_id;
   WHEN 'restored' THEN -- a statement restores either all of its rows or none
+    IF current_setting('coppice.completing', true) = 'true' THEN
+      PERFORM _end_undo(id, cancelled + removed = 0)
+      FROM (SELECT * FROM changed WHERE parent_id IS NULL AND strpos(meta::text, '"coppice.failed_tree":') > 0 ORDER BY id) c;
+    END IF;
     FOR t IN
       SELECT c.root_id, f.undoes FROM (SELECT DISTINCT root_id FROM changed) c
       CROSS JOIN LATERAL (SELECT undoes FROM failures WHERE root_id = c.root_id OFFSET 0) f
@@ -183,12 +275,27 @@ BEGIN
         PERFORM _stall_tree(schema_name, id) FROM jobs WHERE root_id = t.root_id AND state = 'waiting' AND stalled_at IS NOT NULL;
       END IF;
     END LOOP;
+    IF current_setting('coppice.states_checked', true) IS DISTINCT FROM 'true' THEN
+      PERFORM _refuse_older_bulk(c.root_id, j.bulk_id)
+      FROM (SELECT bulk_id FROM jobs WHERE id = (SELECT id FROM changed LIMIT 1) OFFSET 0) j
+      CROSS JOIN LATERAL (SELECT DISTINCT root_id FROM changed WHERE j.bulk_id IS NOT NULL) c
+      WHERE coalesce((SELECT true FROM reruns WHERE root_id = c.root_id), (SELECT true FROM failure_jobs WHERE job_id = c.root_id))
+        AND coalesce((SELECT true FROM reruns ORDER BY root_id DESC LIMIT 1), (SELECT true FROM failures ORDER BY root_id DESC LIMIT 1));
+    END IF;
   END CASE;
   RETURN NULL;
 END $$;
 
 CREATE TRIGGER failed_tree_left AFTER DELETE ON coppice.jobs FOR EACH ROW
-  WHEN (OLD.parent_id IS NULL AND strpos(OLD.meta::text, '"coppice.on_failure":') > 0) EXECUTE FUNCTION coppice.follow_failures('left');
+  WHEN (CASE WHEN OLD.parent_id IS NOT NULL THEN OLD.stalled_at IS NOT NULL
+    ELSE strpos(OLD.meta::text, '"coppice.on_failure":') > 0 OR strpos(OLD.meta::text, '"coppice.failed_tree":') > 0 END)
+  EXECUTE FUNCTION coppice.follow_failures('left');
+
+CREATE TRIGGER failed_tree_recovered AFTER UPDATE OF stalled_at ON coppice.jobs FOR EACH ROW
+  WHEN (NEW.dead < OLD.dead AND OLD.stalled_at IS NOT NULL AND NEW.pending = OLD.pending) EXECUTE FUNCTION coppice.follow_failures('recovered');
+
+CREATE TRIGGER tree_rerun AFTER INSERT ON coppice.audit FOR EACH ROW
+  WHEN (NEW.action = 'rerun') EXECUTE FUNCTION coppice.follow_failures('rerun');
 
 CREATE TRIGGER failed_tree_sealed AFTER UPDATE OF sealed ON coppice.jobs FOR EACH ROW
   WHEN (NEW.stalled_at IS NOT NULL AND NEW.sealed AND NOT OLD.sealed) EXECUTE FUNCTION coppice.follow_failures('sealed');

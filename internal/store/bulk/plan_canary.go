@@ -110,12 +110,13 @@ func markTried(ctx context.Context, db *pgdb.DB, spec Spec, causes, kinds map[st
 // step, entries that are refused or skipped do not count.
 func canaryMembers(ctx context.Context, db *pgdb.DB, spec Spec) (entries, roots []tree.ID, err error) {
 	page := deadletter.DeadPage{OldestFirst: true, Limit: MaxCanaryTrees}
+	options := deadletter.FoundBy(&spec.Filter, spec.Options)
 	for range deadletter.MaxRestoreEntries / MaxCanaryTrees {
 		list, next, err := deadletter.DeadLetters(ctx, db, spec.Filter, page)
 		if err != nil || len(list) == 0 {
 			return entries, roots, err
 		}
-		plan, err := deadletter.PlanRestore(ctx, db, pgdb.Column(list, func(d deadletter.DeadRow) tree.ID { return d.ID }), spec.Options)
+		plan, err := deadletter.PlanRestore(ctx, db, pgdb.Column(list, func(d deadletter.DeadRow) tree.ID { return d.ID }), options)
 		if err != nil {
 			return nil, nil, err
 		}

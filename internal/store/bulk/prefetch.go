@@ -1,6 +1,7 @@
 package bulk
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -9,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/endstate"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 )
 
@@ -97,6 +99,10 @@ func restorePrefetched(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, next *bulkR
 	batch, _, err := next.request().Load(ctx, db, tx, list)
 	if err != nil {
 		return nil, err
+	}
+	// A failure job must not overtake its tree, which the current step may be restoring.
+	if related, err := endstate.OfTrees(ctx, db, tx, batch.Trees()); err != nil || len(related) > 0 {
+		return nil, cmp.Or(err, pgdb.ErrRollback)
 	}
 	result, err := batch.Restore(ctx, db, tx, list[len(list)-1].DeadKey)
 	if err == nil && result.Jobs != len(list) {

@@ -88,6 +88,9 @@ func EditMany(ctx context.Context, db *pgdb.DB, spec EditSpec, by jobsql.By) (*E
 		if err := PrepareUntilNow(ctx, db, &e.Filter); err != nil {
 			return &Edited{}, err
 		}
+		if spec.Retry != nil {
+			spec.Retry = new(FoundBy(&spec.Filter, *spec.Retry))
+		}
 	}
 	out, ids, err := e.pass(ctx, false)
 	if err == nil {

@@ -44,7 +44,8 @@ type planner struct {
 	o    RestoreOptions
 	plan *RestorePlan
 
-	// Groups, schedules and dedup keys span trees, so they are remembered between batches.
+	// Failure jobs, groups, schedules and dedup keys span trees, so they are remembered between batches.
+	states *stateCheck
 	groups map[string]bool
 	turns  overlap.Turns
 	shared map[uint64]int // restored jobs by the hash of their key, only for keys that several dead letters had
@@ -54,7 +55,7 @@ type planner struct {
 func newPlanner(db *pgdb.DB, tx pgdb.Tx, o RestoreOptions) *planner {
 	plan := &RestorePlan{RefusedBy: map[RefusedBecause]int{}}
 	return &planner{
-		db: db, tx: tx, o: o, plan: plan,
+		db: db, tx: tx, o: o, plan: plan, states: newStateCheck(db, tx, o),
 		groups: map[string]bool{}, turns: overlap.Turns{}, shared: map[uint64]int{}, seed: maphash.MakeSeed(),
 	}
 }
@@ -72,8 +73,8 @@ func (p *planner) add(ctx context.Context, batch planBatch) error {
 	if err != nil {
 		return err
 	}
-	var undone []Refusal
-	if e.roots, undone, err = refuseUndone(ctx, p.db, p.tx, e, e.roots, p.o); err != nil {
+	var byState []Refusal
+	if e.roots, byState, err = p.states.refuse(ctx, e, e.roots); err != nil {
 		return err
 	}
 	rs, out := &readSet{}, &Restored{}
@@ -85,7 +86,8 @@ func (p *planner) add(ctx context.Context, batch planBatch) error {
 			return err
 		}
 	}
-	out.Refused, out.Skipped, out.Released = slices.Concat(refused, undone, rs.refused), len(rs.skip.jobs), len(rs.released)
+	out.Refused, out.Skipped, out.Released = slices.Concat(refused, byState, rs.refused), len(rs.skip.jobs), len(rs.released)
+	p.states.record(rs.changedTrees(), out)
 	sortRefusals(out.Refused, e.order)
 	p.addRefusals(out.Refused, &e, batch.alike)
 	p.plan.Superseded = slices.AppendSeq(p.plan.Superseded, maps.Values(rs.skip.superseded))

@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/endstate"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -100,11 +101,11 @@ func (p *planner) plainLeaf(withKey bool) string {
 }
 
 // addByTree plans any number of matches. The server sorts them by tree, and a cursor returns them in batches that end
-// with a tree. Once a batch is full, one plain leaf stands for its siblings. Plain leaves without a parent are never
-// refused, so they are only counted.
+// with a tree. Once a batch is full, one plain leaf stands for its siblings. Plain leaves without a parent, a rerun
+// or a failure job are never refused, so they are only counted.
 func (p *planner) addByTree(ctx context.Context, matched, size int) error {
 	f := p.o.filter
-	single := fmt.Sprintf(`(%s AND d.parent_id IS NULL AND d.restores < %d)`, p.plainLeaf(false), MaxRestores)
+	single := fmt.Sprintf(`(%s AND d.parent_id IS NULL AND d.restores < %d AND NOT %s)`, p.plainLeaf(false), MaxRestores, endstate.HasStates("d.id"))
 	withTree := !p.o.Only && !p.o.Detach && !p.o.SkipSuperseded // then planSQL finds the siblings, and their keys
 	q := f.selectFrom("d.id", entryColumns, `CASE WHEN `+p.plainLeaf(withTree)+` THEN coalesce(d.parent_id, 0) ELSE 0 END`)
 	q = f.withQueueAndTimes(q).Where("NOT "+single).OrderBy("d.root_id + 0", "d.id").Prefix("DECLARE plan_entries NO SCROLL CURSOR FOR")

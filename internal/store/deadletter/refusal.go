@@ -61,6 +61,10 @@ const (
 
 	// Package dlq documents these.
 
+	RefusedUndoFailed   RefusedBecause = "undo_failed"
+	RefusedRerun        RefusedBecause = "rerun"
+	RefusedRelatedRun   RefusedBecause = "related_run"
+	RefusedFailureJob   RefusedBecause = "failure_job"
 	RefusedRejected     RefusedBecause = "rejected"
 	RefusedWithRejected RefusedBecause = "with_rejected"
 	RefusedNotDismissed RefusedBecause = "not_dismissed"
@@ -128,6 +132,15 @@ func (r Refusal) String() string {
 	case RefusedUndoing:
 		why = fmt.Sprintf("has to wait: failure job %d has not finished undoing its tree's work; "+
 			"try again when that job has completed, or was cancelled or deleted", r.Ancestor)
+	case RefusedUndoFailed:
+		why = "is in a tree whose undo did not complete; check what is left of the work, and then retry or rerun with the option allow_undone"
+	case RefusedRerun:
+		why = fmt.Sprintf("is superseded by a rerun: tree %d has run since; dismiss or delete it, or retry it by id to run it anyway", r.Ancestor)
+	case RefusedRelatedRun:
+		why = fmt.Sprintf("has to wait: tree %d is running again, and a failure job of the same work must not run beside it; "+
+			"try again when that tree has ended", r.Ancestor)
+	case RefusedFailureJob:
+		why = fmt.Sprintf("has to wait: failure job %d was retried, and its tree must not run beside it; try again when it has ended", r.Ancestor)
 	case RefusedNotDismissed:
 		return fmt.Sprintf("job %d is not dismissed", r.ID)
 	case RefusedRejected:

@@ -49,7 +49,7 @@ type RestoreOptions struct {
 	SkipSuperseded bool `json:"skip_superseded,omitempty"`
 	// Release lifts the hold of each branch or tree into which jobs are restored. Otherwise these jobs are held too.
 	Release bool `json:"release,omitempty"`
-	// AllowUndone also accepts trees whose work a failure job has undone (tree.UndoOnFailure), once that job has ended.
+	// AllowUndone also accepts trees whose undo job (tree.UndoOnFailure) has ended, whether or not it completed.
 	AllowUndone bool `json:"allow_undone,omitempty"`
 	// Delay postpones jobs that could run immediately. It ranges from zero (no delay) to tree.MaxDuration. A delayed
 	// job keeps its position in its group, which is ordered by id, and blocks the group's later jobs.
@@ -63,6 +63,7 @@ type RestoreOptions struct {
 	monitored bool        // the bulk's canary or stop condition counts the restored jobs
 	edit      *edits.Edit // applied to the single entry after its restore; nil: none
 	filter    *DeadFilter // the request that the entries are part of; nil: they are the whole request
+	unnamed   bool        // a filter found the entries, although they are given by id
 }
 
 // CheckOptions reports what is wrong with the options, or nil.
@@ -96,6 +97,10 @@ type Restored struct {
 	// Left counts the dead letters that remain in these trees: orphans, descendants of terminating jobs, and those
 	// excluded by Only.
 	Left int `json:"left"`
+	// AlreadyRerun counts the trees that were restored by id although a later run supersedes them, so their work may be done twice.
+	AlreadyRerun int `json:"already_rerun,omitempty"`
+	// BesideFailureJob counts the trees that were restored while a failure job of theirs was in progress for the first time.
+	BesideFailureJob int `json:"beside_failure_job,omitempty"`
 	// Refused lists the entries that were not restored, with reasons, in request order.
 	Refused []Refusal `json:"refused"`
 	// Roots lists the restored trees, in ascending order.
@@ -129,6 +134,8 @@ func (r *Restored) Add(more *Restored) {
 	r.Cancelled += more.Cancelled
 	r.cancelling = append(r.cancelling, more.cancelling...)
 	r.Left += more.Left
+	r.AlreadyRerun += more.AlreadyRerun
+	r.BesideFailureJob += more.BesideFailureJob
 	r.editApplied = r.editApplied || more.editApplied
 	r.Refused = append(r.Refused, more.Refused...)
 	r.Roots = pgdb.Union(r.Roots, more.Roots)
@@ -162,7 +169,7 @@ func (r *Restored) Add(more *Restored) {
 // is safe to repeat.
 //
 // Locks: the schedules of scheduled runs; then, each set by ascending id, live jobs that may regain children, dead parents,
-// ended ancestors in the history, and finally the dead letters to restore.
+// ended ancestors in the history, the dead letters to restore, and finally the records of failures and reruns.
 func Restore(ctx context.Context, db *pgdb.DB, ids []tree.ID, o RestoreOptions, by jobsql.By) (*Restored, error) {
 	var skipped Skipped
 	out, err := restore(ctx, db, ids, o, by, &skipped)
@@ -317,13 +324,18 @@ func restoreJoined(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 		}
 		roots = e.roots
 	}
-	roots, undone, err := refuseUndone(ctx, db, tx, e, roots, o)
-	refused := append(slices.DeleteFunc(undone, func(r Refusal) bool { return added[int64(r.ID)] }), overLimit...)
+	states := newStateCheck(db, tx, o)
+	roots, refused, err := states.refuse(ctx, e, roots)
+	refused = append(slices.DeleteFunc(refused, func(r Refusal) bool { return added[int64(r.ID)] }), overLimit...)
 	if err != nil || len(roots) == 0 {
 		return &Restored{Refused: refused}, err
 	}
 	if e.allSingle(roots) && o.allowsSingles() {
-		return restoreSingles(ctx, db, tx, e, roots, o, by, &Restored{Refused: refused})
+		out, err := restoreSingles(ctx, db, tx, e, roots, o, by, &Restored{Refused: refused})
+		if err != nil {
+			return nil, err
+		}
+		return out, states.confirm(ctx, roots, out)
 	}
 	if err := decideEntries(ctx, db, tx, rs, e, roots, o); err != nil {
 		return nil, err
@@ -334,35 +346,46 @@ func restoreJoined(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 	}
 	out := &Restored{Refused: slices.Concat(refused, rs.refused, vanished)}
 	out.Refused = slices.DeleteFunc(out.Refused, func(r Refusal) bool { return added[int64(r.ID)] })
-	if err := release(ctx, db, tx, rs, by, out); err != nil {
+	changed := rs.changedTrees()
+	if err := applyRestore(ctx, db, tx, rs, e, roots, o, by, out); err != nil {
 		return nil, err
 	}
+	return out, states.confirm(ctx, changed, out)
+}
+
+// applyRestore carries out the decisions in the read set.
+func applyRestore(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
+	rs *readSet, e entrySet, roots []int64, o RestoreOptions, by jobsql.By, out *Restored,
+) error {
+	if err := release(ctx, db, tx, rs, by, out); err != nil {
+		return err
+	}
 	if err := cancelSkipped(ctx, db, tx, rs, o, by, out); err != nil || len(rs.chosen) == 0 {
-		return out, err
+		return err
 	}
 	if out.Skipped > 0 {
 		e.roots, e.byTree = e.filter(roots, func(id int64) bool { return !rs.skip.has(id) })
 	}
 	if err := detach(ctx, db, tx, rs, by, out); err != nil {
-		return nil, err
+		return err
 	}
 	if err := reopen(ctx, db, tx, rs, o, by, out); err != nil {
-		return nil, err
+		return err
 	}
 	if err := moveToJobs(ctx, db, tx, rs, e, o, by, out); err != nil {
-		return nil, err
+		return err
 	}
 	if err := limitReopened(ctx, db, tx, rs); err != nil {
-		return nil, err
+		return err
 	}
 	if o.edit != nil && len(e.roots) > 0 { // unless the entry was skipped
 		entries, _ := e.entriesOf(roots)
 		if err := edits.Apply(ctx, db, tx, liveTable, tree.ID(entries[0]), *o.edit, by); err != nil {
-			return nil, err
+			return err
 		}
 		out.editApplied, out.Woken = true, pgdb.Union(out.Woken, pgdb.SliceOf(o.edit.Move.Queue))
 	}
-	return out, nil
+	return nil
 }
 
 // checkRequest validates the actor and the number of named entries.

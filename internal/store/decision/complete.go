@@ -8,8 +8,8 @@ import (
 	"fmt"
 
 	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/endstate"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
-	"github.com/coppicehq/coppice/internal/store/onfailure"
 	"github.com/coppicehq/coppice/internal/store/payload"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -66,14 +66,9 @@ func Complete(ctx context.Context, db *pgdb.DB, r Request, result []byte, by job
 }
 
 func decideComplete(ctx context.Context, b *batch, plaintext bool) error {
-	failures, err := onfailure.Read(ctx, b.db, b.tx, pgdb.SortedUnique(pgdb.Column(b.entries, func(e entry) int64 { return e.root })))
-	undoneBy := map[int64]int64{}
-	for _, f := range failures {
-		if f.Undoes && !f.Retried {
-			undoneBy[int64(f.Root)] = int64(f.Job)
-		}
-	}
+	trees, err := endstate.OfTrees(ctx, b.db, b.tx, pgdb.SortedUnique(pgdb.Column(b.entries, func(e entry) int64 { return e.root })))
 	b.refuse(func(e entry) (deadletter.RefusedBecause, int64) {
+		obstacle := trees[e.root].Obstacle(endstate.Complete, false)
 		switch {
 		case e.pending > 0:
 			return deadletter.RefusedLiveChildren, 0
@@ -83,8 +78,9 @@ func decideComplete(ctx context.Context, b *batch, plaintext bool) error {
 			return deadletter.RefusedMustRun, 0
 		case e.parent != 0 && (e.parentState == "" || e.parentState == tree.Running):
 			return deadletter.RefusedUnread, e.parent
-		case undoneBy[e.root] != 0:
-			return deadletter.RefusedUndone, undoneBy[e.root]
+		case obstacle != nil:
+			r := deadletter.RefusalFor(tree.ID(e.id), obstacle, false)
+			return r.Because, int64(r.Ancestor)
 		case e.encrypted && plaintext:
 			return deadletter.RefusedEncrypted, 0
 		}

@@ -1,4 +1,4 @@
-// Package onfailure reads and maintains the table failures, in which triggers record the failure jobs that they insert
+// Package onfailure reads the table failures, in which triggers record the failure jobs that they insert
 // (docs/internals/failure-jobs.md).
 package onfailure
 
@@ -45,24 +45,4 @@ func Of(ctx context.Context, db *pgdb.DB, root tree.ID) (*Record, error) {
 		return nil, fmt.Errorf("read the failure job of tree %d: %w", root, err)
 	}
 	return r, nil
-}
-
-// purgeSQL locks the records that are due (failures_due, SKIP LOCKED). It deletes those whose tree is gone, and postpones the
-// others. It looks for the tree with jobs_pkey, dead_jobs_tree and history_id.
-const purgeSQL = `WITH due AS MATERIALIZED (
-		SELECT root_id, coalesce((SELECT true FROM {s}.jobs WHERE id = f.root_id),
-			(SELECT true FROM {s}.dead_jobs WHERE root_id = f.root_id LIMIT 1),
-			(SELECT true FROM {s}.history WHERE id = f.root_id LIMIT 1)) IS NULL AS gone
-		FROM {s}.failures f WHERE due_at <= now() ORDER BY due_at LIMIT 10000 FOR UPDATE SKIP LOCKED
-	), kept AS (
-		UPDATE {s}.failures f SET due_at = DEFAULT FROM due d WHERE f.root_id = ANY (ARRAY[d.root_id]) AND NOT d.gone
-	)
-	DELETE FROM {s}.failures f USING due d WHERE f.root_id = ANY (ARRAY[d.root_id]) AND d.gone`
-
-// Purge deletes a batch of the records whose trees are gone. It examines each record once a day.
-func Purge(ctx context.Context, db *pgdb.DB) error {
-	if err := db.Batch(ctx, pgdb.TxOptions{}, pgdb.Step{SQL: db.SQL(purgeSQL)}); err != nil {
-		return fmt.Errorf("purge the records of failure jobs: %w", err)
-	}
-	return nil
 }

@@ -129,7 +129,7 @@ func insert(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job) (tree.ID,
 		} else {
 			reused = append(reused, j)
 		}
-		if j.next.blocked && j.parent.next.action == resume {
+		if j.next.blocked && (j.parent.next.action == resume || j.parent.next.keepsResults) {
 			blocked = append(blocked, ids[i])
 		}
 	}
@@ -185,7 +185,10 @@ func (j *job) row() row {
 	}
 	switch {
 	case n.action == reuse:
-		r.Meta[metaReused], r.Removed = cmp.Or(j.dismissed, j.ID).String(), min(j.removed, j.missing())
+		r.Meta[metaReused], r.Removed = j.ID.String(), min(j.removed, j.missing())
+		if j.mustNotRun() { // every copy names the job that was dismissed
+			r.Meta[metaReused] = cmp.Or(j.copyOf, j.ID).String()
+		}
 		if j.wasBlocked {
 			r.SealMillis = jobsql.BlockedFor.Milliseconds()
 		} else if !j.sealed {

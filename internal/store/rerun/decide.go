@@ -26,6 +26,7 @@ type successor struct {
 
 	blocked, keepsCheckpoint bool
 	startsAsFinalizer        bool
+	keepsResults             bool // it is repeated, but reuses children that an operator completed
 	unrequested              bool // it runs only because it did not complete
 }
 
@@ -54,28 +55,48 @@ func decide(jobs []*job, from *job, fansOut map[string]bool) error {
 		if err != nil {
 			return err
 		}
-		if j.dismissed != 0 && j.next.action != reuse {
+		if j.mustNotRun() && j.next.action != reuse {
 			return j.needsDismissed()
 		}
 		j.leaveOutDismissed(towards[j])
+		if !jobs[0].hasUndo { // which reverses an operator's work with the rest
+			j.keepOperatorResults(towards[j])
+		}
 	}
 	return nil
 }
 
 // leaveOutDismissed keeps those dismissed children cancelled that neither the job nor a sibling needs. via is as for resume.
 func (j *job) leaveOutDismissed(via *job) {
-	if j.requiresChildren || !slices.ContainsFunc(j.children, func(c *job) bool { return c.dismissed != 0 }) {
+	if j.requiresChildren || !slices.ContainsFunc(j.children, func(c *job) bool { return c.mustNotRun() }) {
 		return
 	}
 	needed := map[string]bool{}
 	for _, c := range j.children {
 		for _, key := range c.after {
-			needed[key] = needed[key] || c.runs() && c.dismissed == 0
+			needed[key] = needed[key] || c.runs() && !c.mustNotRun()
 		}
 	}
 	for _, c := range j.children {
-		if c.dismissed != 0 && c.runs() && c != via && !needed[c.Key] && !c.producer && c.Kind != tree.SignalKind {
+		if c.mustNotRun() && c.runs() && c != via && !needed[c.Key] && !c.producer && c.Kind != tree.SignalKind {
 			c.next = successor{action: reuse}
+		}
+	}
+}
+
+// keepOperatorResults reuses those children of a repeated job that an operator completed. One whose inputs are computed again has to
+// run, because its result would not match them. via is as for resume.
+func (j *job) keepOperatorResults(via *job) {
+	if j.next.action != repeat || j.next.blocked {
+		return
+	}
+	kept := map[string]bool{}
+	for more := true; more; { // dependencies are in any order
+		more = false
+		for _, c := range j.children {
+			if c.runs() && c != via && c.runsOnRequest() && len(c.children) == 0 && !slices.ContainsFunc(c.after, func(key string) bool { return !kept[key] }) {
+				c.next, kept[c.Key], j.next.keepsResults, more = successor{action: reuse}, true, true, true
+			}
 		}
 	}
 }
@@ -211,7 +232,7 @@ func (j *job) selectChildren(via, from *job) error {
 	raise := func(c *job, a action) {
 		if c.next.action == reuse {
 			changed = append(changed, c)
-			c.next.unrequested = c != via && c.state != tree.Completed
+			c.next.unrequested = c != via && !c.hasResult()
 		}
 		c.next.action = max(c.next.action, a)
 	}
@@ -225,7 +246,7 @@ func (j *job) selectChildren(via, from *job) error {
 		}
 		// A cancellation stands if the parent went on without the child.
 		wentOn := !j.requiresChildren && (j.state == tree.Completed || max(c.parentRound, 1) < j.round)
-		if c == via || c.state == tree.Dead || c.state == tree.Cancelled && !wentOn {
+		if c == via || !c.hasResult() && (c.state != tree.Cancelled || !wentOn) {
 			raise(c, continuing(c, from))
 		}
 	}
@@ -238,7 +259,7 @@ func (j *job) selectChildren(via, from *job) error {
 			switch needed := byKey[key]; {
 			case needed == nil:
 				return refuse("%v depends on %q, which is no longer stored; insert the tree again", c, key)
-			case needed.state != tree.Completed && c.wasBlocked:
+			case !needed.hasResult() && c.wasBlocked:
 				raise(needed, continuing(needed, from))
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/coppicehq/coppice/internal/store/endstate"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -18,7 +19,8 @@ const maxJobs = 2 * tree.MaxNodes
 type job struct {
 	Job
 	parentID         tree.ID
-	dismissed        tree.ID // the dismissed job that it is, or is a copy of; 0: none
+	copyOf           tree.ID // the job of an earlier run whose outcome it has; 0: none
+	end              endstate.State
 	claimSeq         int64
 	queue            string
 	state            tree.State
@@ -32,6 +34,7 @@ type job struct {
 	sealed, wasBlocked, hasInputs, olderWorker      bool
 	fannedOut, neverRan, hasCheckpoint, hasDedupKey bool
 	requiresChildren, producer, mayListStages       bool
+	hasUndo                                         bool
 
 	parent   *job // nil for the root
 	children []*job
@@ -42,9 +45,12 @@ type job struct {
 
 func (j *job) String() string { return fmt.Sprintf("job %d (%s)", j.ID, cmp.Or(j.Key, j.Kind)) }
 
+// stepNames lists the once-only steps that a row has completed or begun.
+const stepNames = `concat_ws(', ', (SELECT string_agg(name, ', ') FROM json_object_keys(steps) AS name), effect)`
+
 // shapeColumns are the columns that read scans. The claim of an attempt that cannot be repeated may clear started_at.
 var shapeColumns = `id, kind, coalesce(child_key, ''), coalesce(parent_id, 0), claim_seq, queue, state, ` + jobsql.After + `,
-	concat_ws(', ', (SELECT string_agg(name, ', ') FROM json_object_keys(steps) AS name), effect), ` + jobsql.ShownRound + `,
+	` + stepNames + `, ` + jobsql.ShownRound + `,
 	coalesce(parent_round, 0), pending + completed + cancelled + removed + dead, removed,
 	coalesce(CASE WHEN ` + jobsql.HasInputs + ` THEN (meta ->> 'coppice.open_ms')::bigint
 		WHEN NOT sealed AND isfinite(seal_by) THEN (1000 * extract(epoch FROM ` + jobsql.TimeToSeal + `))::bigint END, -1),
@@ -53,17 +59,17 @@ var shapeColumns = `id, kind, coalesce(child_key, ''), coalesce(parent_id, 0), c
 	round_checkpoint IS NOT NULL, dedup_key IS NOT NULL,
 	` + jobsql.RequiresChildren("meta") + `, (strpos(meta::text, '"coppice.producer":') > 0) IS TRUE,
 	(starts_with(round_checkpoint::text, '{"stages":[') OR ` + jobsql.KeyOf("round_checkpoint") + ` IS NOT NULL) IS TRUE,
-	coalesce(CASE WHEN state = 'cancelled' THEN (SELECT d.id FROM {s}.dismissed_jobs d
-		WHERE d.id = ANY (ARRAY[j.id, substring(j.meta ->> '` + metaReused + `' FROM '^[0-9]{1,18}$')::bigint]) LIMIT 1) END, 0)`
+	(` + jobsql.HasUndoJob + `) IS TRUE, coalesce(` + endstate.ReusedFrom + `, 0), end_state`
 
 // shapeSQL reads a tree in one snapshot, live jobs first. It uses the primary keys, history_id and the three indexes of trees,
 // without locks.
 var shapeSQL = `SELECT ` + shapeColumns + ` FROM (
-	SELECT ` + jobsql.JobColumns + `, state, dedup_key FROM {s}.jobs WHERE id = $1::bigint
-	UNION ALL (SELECT ` + jobsql.JobColumns + `, state, dedup_key FROM {s}.jobs WHERE root_id = $1::bigint AND parent_id IS NOT NULL LIMIT 1)
-	UNION ALL SELECT ` + jobsql.JobColumns + `, state, dropped_key FROM {s}.dead_jobs WHERE root_id = $1::bigint
-	UNION ALL SELECT ` + jobsql.JobColumns + `, state, dedup_key FROM {s}.history WHERE id = $1::bigint
-	UNION ALL SELECT ` + jobsql.JobColumns + `, state, dedup_key FROM {s}.history WHERE root_id = $1::bigint AND parent_id IS NOT NULL
+	SELECT ` + jobsql.JobColumns + `, state, dedup_key, 'live' AS end_state FROM {s}.jobs WHERE id = $1::bigint
+	UNION ALL (SELECT ` + jobsql.JobColumns + `, state, dedup_key, 'live' FROM {s}.jobs WHERE root_id = $1::bigint AND parent_id IS NOT NULL LIMIT 1)
+	UNION ALL SELECT ` + jobsql.JobColumns + `, state, dropped_key, ` + endstate.OfDeadRow + ` FROM {s}.dead_jobs WHERE root_id = $1::bigint
+	UNION ALL SELECT ` + jobsql.JobColumns + `, state, dedup_key, ` + endstate.OfHistoryRow + ` FROM {s}.history j WHERE id = $1::bigint
+	UNION ALL SELECT ` + jobsql.JobColumns + `, state, dedup_key, ` + endstate.OfHistoryRow + `
+		FROM {s}.history j WHERE root_id = $1::bigint AND parent_id IS NOT NULL
 ) j LIMIT $2::integer + 1`
 
 // read returns the jobs of a tree whose ancestors are all stored, by id and so with the root first.
@@ -74,7 +80,8 @@ func read(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID) ([]*job, e
 		jobs = append(jobs, j)
 		err := row.Scan(&j.ID, &j.Kind, &j.Key, &j.parentID, &j.claimSeq, &j.queue, &j.state, &j.after, &j.steps, &j.round,
 			&j.parentRound, &j.counted, &j.removed, &j.openMillis, &j.sealed, &j.wasBlocked, &j.hasInputs, &j.olderWorker,
-			&j.fannedOut, &j.neverRan, &j.hasCheckpoint, &j.hasDedupKey, &j.requiresChildren, &j.producer, &j.mayListStages, &j.dismissed)
+			&j.fannedOut, &j.neverRan, &j.hasCheckpoint, &j.hasDedupKey, &j.requiresChildren, &j.producer, &j.mayListStages,
+			&j.hasUndo, &j.copyOf, &j.end)
 		if err == nil && j.state.Live() {
 			return refuse("the tree has not ended: %v is %s; wait for it, retry its dead letters, or cancel it first", j, j.state)
 		}

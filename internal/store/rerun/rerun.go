@@ -2,7 +2,7 @@
 //
 //   - read.go: the shape of the old tree
 //   - decide.go: which of its jobs run again, are reused or are left out
-//   - undone.go: work that a failure job has undone
+//   - states.go: what the table of end states, and the tree's other runs, mean for the rerun
 //   - describe.go: the counts and warnings
 //   - copy.go: the new rows
 package rerun
@@ -16,6 +16,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/backlog"
+	"github.com/coppicehq/coppice/internal/store/endstate"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/overlap"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
@@ -35,6 +36,8 @@ type Options struct {
 	FromKey string          // "": none
 	FansOut map[string]bool // by kind
 	DryRun  bool            // nothing is written
+
+	AllowUndone, UndoReused bool
 }
 
 // Job is a job of the old tree.
@@ -52,7 +55,7 @@ type Result struct {
 }
 
 // Run repeats the tree of job id, in one transaction. After a broken connection, the old tree's audit log tells whether it
-// committed. Locks: the row of the tree's schedule, if that allows no overlap; then only new rows.
+// committed. Locks: the row of the tree's schedule, if that allows no overlap; the old dead letters; then as [endstate.Recheck].
 func Run(ctx context.Context, db *pgdb.DB, id tree.ID, o Options, by jobsql.By) (out Result, err error) {
 	if err := by.Check(); err != nil && !o.DryRun {
 		return out, err
@@ -90,7 +93,18 @@ func run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Options, 
 	if err := decide(jobs, from, o.FansOut); err != nil {
 		return out, err
 	}
-	if err := checkNotUndone(ctx, db, tx, jobs[0]); err != nil {
+	state, err := endstate.OfTree(ctx, db, tx, root)
+	if err != nil {
+		return out, err
+	}
+	if f := state.Obstacle(jobs[0].operation(), o.AllowUndone); f != nil {
+		return out, refuseFor(f)
+	}
+	if err := checkLaterRuns(ctx, db, tx, jobs, state); err != nil {
+		return out, err
+	}
+	elsewhere, err := stepsOfOtherRuns(ctx, db, tx, jobs, state)
+	if err != nil {
 		return out, err
 	}
 	runs, err := overlap.Find(ctx, db, tx, []int64{int64(root)}, !o.DryRun)
@@ -98,16 +112,24 @@ func run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Options, 
 		return out, err
 	}
 	runs = overlap.Turns{}.Assign(runs, []tree.ID{root})
-	out = describe(jobs, from, runs)
+	out = describe(jobs, elsewhere, from, runs)
+	out.Warnings = append(out.Warnings, stateWarnings(jobs[0], state, out, o)...)
 	if o.DryRun {
 		return out, nil
+	}
+	if err := lockDeadLetters(ctx, db, tx, jobs); err != nil {
+		return out, err
 	}
 	if out.Tree, err = insert(ctx, db, tx, jobs); err != nil {
 		return out, err
 	}
-	err = db.ExecTx(ctx, tx, auditSQL, int64(root), int64(out.Tree), int64(from.ID), jobs[0].queue, by.Actor, pgdb.OrNull(by.Reason),
-		int32(out.Repeated), int32(out.Reused))
-	if err != nil {
+	replacement := endstate.Replacement{
+		Old: root, New: out.Tree, Queue: jobs[0].queue, From: from.ID, Repeated: out.Repeated, Reused: out.Reused, UndoReused: o.UndoReused,
+	}
+	if err := endstate.Supersede(ctx, db, tx, replacement, by); err != nil {
+		return out, err
+	}
+	if err := confirm(ctx, db, tx, jobs[0]); err != nil {
 		return out, err
 	}
 	for i := range runs {
@@ -115,8 +137,3 @@ func run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Options, 
 	}
 	return out, overlap.Record(ctx, db, tx, runs)
 }
-
-// auditSQL records the rerun of tree $1 from job $3 as tree $2, for both trees.
-const auditSQL = `INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason, detail)
-	SELECT root, job, 'rerun', $4::text, $5::text, $6::text, json_build_object(link, other, 'jobs', $7::integer, 'reused', $8::integer)
-	FROM (VALUES ($1::bigint, $3::bigint, 'to', $2::bigint), ($2::bigint, $2::bigint, 'from', $1::bigint)) AS r(root, job, link, other)`

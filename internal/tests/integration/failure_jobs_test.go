@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/control"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/endstate"
 	"github.com/coppicehq/coppice/internal/store/enqueue"
 	"github.com/coppicehq/coppice/internal/store/onfailure"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
@@ -191,7 +192,7 @@ func TestARejectedFailureJobDoesNotPreventTheOutcome(t *testing.T) {
 	ids := k.InsertDead(k.Worker(), 2, tree.OnFailure(failureJob()))
 	k.MustDeleteDead(ids[0])
 	k.Exec(`UPDATE coppice.failures SET due_at = now()`)
-	require.NoError(t, onfailure.Purge(t.Context(), db))
+	require.NoError(t, endstate.PurgeRecords(t.Context(), db))
 	records, err := onfailure.Read(t.Context(), db, db.Autocommit(), pgdb.Bigints(ids))
 	require.NoError(t, err)
 	require.Len(t, records, 1, "the record of the deleted tree is purged")

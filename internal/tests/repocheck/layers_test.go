@@ -25,6 +25,7 @@ migrations  internal/pglocal  ! tree
 internal/store/pgdb
 internal/store/cluster  internal/store/span
 internal/store/jobsql  internal/store/notify  internal/store/changes  internal/store/idempotency  internal/store/probe
+internal/store/endstate
 internal/store/queues  internal/store/overlap  internal/store/backlog  internal/store/credentials  internal/store/impact
 internal/store/claim  internal/store/rerun  internal/store/onfailure  internal/store/retention  internal/store/joblog  internal/store/move
 internal/store/settle  internal/store/tallies  internal/store/edits  internal/store/errorsql  internal/store/fair
