@@ -98,3 +98,32 @@ func FuzzConfig(f *testing.F) {
 		}
 	})
 }
+
+func TestTextThatYAMLWouldDropIsRefused(t *testing.T) {
+	t.Parallel()
+	const k, item = "kinds:\n  k:\n    command: ", "\n    - "
+	for _, command := range []string{
+		`[find, ., -type, f, !, -name, "*.keep", -delete]`, `[find, ., !, "-name", a]`, "[find, ! -name, a]", "[echo, !]", "[test, a, !=, b]",
+		"[echo, !!]", "[echo, &more]", "[echo, out/{}]", "[sh]\n    env: {A: !env B}", item + "find" + item + "!" + item + "-name",
+		item + "sh" + item + "-c" + item + "! grep a b", item + "echo" + item + "#general", item + "echo" + item + "!",
+	} {
+		_, _, err := loadText(t, "c.yaml", k+command)
+		assert.ErrorContains(t, err, "in quotes", command)
+	}
+	config, _, err := loadText(t, "c.yaml", k+`[echo, "!", a!, !!str 1, &x b, *x, a#b, '&c'] #!`)
+	require.NoError(t, err)
+	assert.Equal(t, []string{"echo", "!", "a!", "1", "b", "b", "a#b", "&c"}, config.Kinds[0].Command.Work.Args)
+}
+
+func TestEachWithoutAValueIsRefused(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "p.yaml")
+	for each, want := range map[string]string{
+		"": "line 4: steps.a.each: has no value", `""`: "each: has no value", "[a, ~]": "each[1]: is empty",
+		"\n    - a\n    -\n    - b": "line 6: steps.a.each[1]: is empty",
+	} {
+		require.NoError(t, os.WriteFile(path, []byte("steps:\n  a:\n    command: [echo, 'out/{}']\n    each: "+each), 0o600))
+		_, err := LoadPipeline(path, os.Getenv)
+		assert.ErrorContains(t, err, want, each)
+	}
+}

@@ -1,6 +1,7 @@
 package workconfig
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -159,7 +160,7 @@ func (l *pipelineLoader) step(s *Step, v value) error {
 		known["allow_options"] = parsed(&s.AllowOptions, boolean)
 		known["wait_for"] = s.readSignal
 	}
-	if err := v.object(known); err != nil {
+	if err := cmp.Or(v.object(known), v.entries(refuseEmptyEach)); err != nil {
 		return err
 	}
 	if s.Each != nil && s.Each.Step != "" && !slices.Contains(s.Job.After, s.Each.Step) {
@@ -206,6 +207,23 @@ func (l *pipelineLoader) stepCommand(s *Step, values *commandValues) error {
 		s.Args, s.Definition = s.Definition[0], append(s.Definition, slices.Sorted(slices.Values(set.Env)))
 	}
 	return err
+}
+
+// refuseEmptyEach checks a field of a step. Other fields without a value count as absent, but a command that was written for rows
+// must not run without one.
+func refuseEmptyEach(name, entry value) error {
+	switch {
+	case name.node.Value != "each":
+		return nil
+	case entry.isNull(), entry.node.Kind == yaml.ScalarNode && entry.node.Value == "":
+		return name.errorf("has no value; expected a list, a step or a file")
+	}
+	return entry.oneOrMore(func(item value) error {
+		if item.isNull() {
+			return item.errorf("is empty; remove the item, or put its text in quotes")
+		}
+		return nil
+	})
 }
 
 // each reads a list of values, the name of a step or file, or an object with a file and its format.

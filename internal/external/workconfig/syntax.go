@@ -4,12 +4,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/treedoc/yamldoc"
 )
 
 // parseSyntax reads JSON or YAML. JSON gets its own parser, because the YAML parser rejects some of its escapes.
@@ -22,37 +23,17 @@ func parseSyntax(text string, mustBeJSON bool, requiredField string) (*yaml.Node
 	} else if mustBeJSON {
 		return nil, err
 	}
-	var root *yaml.Node
-	for decoder := yaml.NewDecoder(strings.NewReader(text)); ; {
-		var document yaml.Node
-		switch err := decoder.Decode(&document); {
-		case errors.Is(err, io.EOF) && root == nil:
-			return nil, errors.New("the file is empty; expected an object with " + requiredField)
-		case errors.Is(err, io.EOF):
-			return root, nil
-		case err != nil:
-			return nil, yamlError(text, err)
-		case len(document.Content) == 0 || value{node: document.Content[0]}.isNull():
-		case root != nil:
-			return nil, fmt.Errorf("line %d: a second document; the file must have one", document.Content[0].Line)
-		default:
-			root = document.Content[0]
-		}
-	}
-}
-
-// yamlError adds the usual causes, which are hard to see, to an error of the parser.
-func yamlError(text string, err error) error {
-	message := strings.TrimPrefix(err.Error(), "yaml: ")
+	documents, err := yamldoc.Parse(text)
+	documents = slices.DeleteFunc(documents, func(n *yaml.Node) bool { return value{node: n}.isNull() })
 	switch {
-	case strings.Contains("\n"+text, "\n```"):
-		message += "; remove the Markdown code fence"
-	case strings.Contains("\n"+text, "\n\t"):
-		message += "; indent YAML with spaces, not tabs"
-	case strings.Contains(text, "\u00a0"):
-		message += "; replace the non-breaking spaces (U+00A0) with plain ones"
+	case err != nil:
+		return nil, err
+	case len(documents) == 0:
+		return nil, errors.New("the file is empty; expected an object with " + requiredField)
+	case len(documents) > 1:
+		return nil, fmt.Errorf("line %d: a second document; the file must have one", documents[1].Line)
 	}
-	return errors.New(message)
+	return documents[0], nil
 }
 
 // jsonReader converts valid JSON to YAML nodes.

@@ -10,8 +10,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// parse returns the documents of a text, except for empty ones.
-func parse(text string) (documents []*yaml.Node, _ error) {
+// decode returns the documents of a text, except for empty ones.
+func decode(text string) (documents []*yaml.Node, _ error) {
 	for decoder := yaml.NewDecoder(strings.NewReader(text)); ; {
 		var document yaml.Node
 		if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
@@ -36,7 +36,7 @@ var errorPrefix = regexp.MustCompile(`^yaml: (line \d+: )?`)
 func syntaxError(text string) *Error {
 	failure := func(lines []string) string {
 		// For a block on the first line, the parser would name another line, which depends on where the text ends.
-		if _, err := parse("\n" + strings.Join(lines, "")); err != nil {
+		if _, err := decode("\n" + strings.Join(lines, "")); err != nil {
 			return err.Error()
 		}
 		return ""
@@ -67,6 +67,10 @@ func syntaxCause(problem, previous, line string) string {
 		return `unexpected colon; check the indentation and the colon of the line above, and put text that contains ": " in quotes`
 	case has("expected key"), has("expected '-' indicator"):
 		return problem + "; check the indentation and the quotes"
+	case has("tag"), strings.Contains(line, "!") && (has("expected ',' or") || has("expected whitespace")):
+		return problem + "; put text that begins with ! in quotes"
+	case has("expected ',' or"):
+		return problem + "; within [ ] and { }, put text that has brackets, braces or a question mark in quotes"
 	case has("cannot start any token"), has("unknown anchor"), has("alphabetic or numeric"):
 		return problem + "; put text that begins with one of * & @ % ` in quotes"
 	}

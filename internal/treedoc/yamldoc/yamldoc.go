@@ -1,13 +1,14 @@
-// Package yamldoc converts a document from YAML to the JSON that package treedoc reads. It is a separate package so that
-// programs that only run schedules link no YAML parser.
+// Package yamldoc is the only reader of YAML. [Parse] reads any file, and [ToJSON] converts a document to the JSON that package
+// treedoc reads. It is a separate package so that programs that only run schedules link no YAML parser.
 //
-// Every key and value is written on the line that it has in the YAML, so the line of an error is the same in both. What an
+// ToJSON writes every key and value on the line that it has in the YAML, so the line of an error is the same in both. What an
 // alias stands for is on the alias's line.
 package yamldoc
 
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -48,26 +49,17 @@ type anyDocument struct {
 
 // ToJSON converts YAML to at most limit bytes of JSON. Several documents become a list. Errors: [*Error].
 func ToJSON(text string, limit int) ([]byte, error) {
-	if len(text) > MaxBytes {
-		return nil, &Error{Line: 1, Problem: fmt.Sprintf("the YAML is larger than %d MiB; use JSON for a tree of this size", MaxBytes>>20)}
+	documents, err := Parse(text)
+	if invalid, ok := errors.AsType[*Error](err); ok && strings.HasPrefix(invalid.Path, "[") {
+		invalid.Path = "jobs" + invalid.Path
 	}
-	text = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text)
-	if estimateNodes(text) > maxNodes {
-		return nil, &Error{Line: 1, Problem: fmt.Sprintf("the YAML has more than %d keys and values; use JSON for a tree of this size", maxNodes)}
-	}
-	documents, err := parse(text)
 	switch {
-	case err != nil && strings.Contains(err.Error(), "exceeded max depth"):
-		return nil, tooDeep(1)
 	case err != nil:
-		return nil, syntaxError(text)
+		return nil, err
 	case len(documents) == 0:
 		return nil, &Error{Line: 1, Problem: "the document is empty"}
 	}
-	root := documents[0]
-	if len(documents) > 1 {
-		root = &yaml.Node{Kind: yaml.SequenceNode, Content: documents}
-	}
+	root := rootOf(documents)
 	c := &converter{limit: limit, line: 1, open: map[*yaml.Node]bool{}, fields: map[reflect.Type]map[string]reflect.Type{}}
 	c.encoder = json.NewEncoder(&c.out)
 	c.encoder.SetEscapeHTML(false)
@@ -108,11 +100,11 @@ func estimateNodes(text string) (nodes int) {
 }
 
 type converter struct {
+	location
 	out     bytes.Buffer
 	encoder *json.Encoder // writes to out
 	limit   int
-	line    int      // of the end of out
-	path    []string // such as ".children" and "[2]"
+	line    int // of the end of out
 	steps   int
 	// mergeLine is the line of the last merge, to which the output moves only if an entry comes of it.
 	mergeLine int
@@ -120,8 +112,13 @@ type converter struct {
 	fields    map[reflect.Type]map[string]reflect.Type
 }
 
-func (c *converter) errorf(line int, format string, args ...any) error {
-	path := c.path
+// location is the way from the root to a node.
+type location struct {
+	path []string // such as ".children" and "[2]"
+}
+
+func (l *location) errorf(line int, format string, args ...any) error {
+	path := l.path
 	if n := len(path); n > 24 {
 		path = slices.Concat(path[:12], []string{".*"}, path[n-10:])
 	}
@@ -169,9 +166,6 @@ func (c *converter) value(n *yaml.Node, t reflect.Type) error {
 		t = t.Elem()
 	}
 	return c.resolve(n, func(n *yaml.Node) error {
-		if n.Style&yaml.TaggedStyle != 0 && !slices.Contains(jsonTags[n.Kind], n.Tag) {
-			return c.errorf(n.Line, "the tag %s is not supported; if it is part of a text, put the value in quotes", tree.Clip(n.Tag, 60))
-		}
 		switch n.Kind {
 		case yaml.MappingNode:
 			return c.mapping(n, t)
@@ -180,13 +174,6 @@ func (c *converter) value(n *yaml.Node, t reflect.Type) error {
 		}
 		return c.scalar(n, t != nil && t.Kind() == reflect.String && t != reflect.TypeFor[treedoc.Duration]())
 	})
-}
-
-// jsonTags are the tags of the types that JSON has.
-//
-//nolint:gochecknoglobals // a table that is never changed
-var jsonTags = map[yaml.Kind][]string{
-	yaml.MappingNode: {"!!map"}, yaml.SequenceNode: {"!!seq"}, yaml.ScalarNode: {"!!str", "!!int", "!!float", "!!bool", "!!null"},
 }
 
 func (c *converter) sequence(n *yaml.Node, element reflect.Type) error {
