@@ -6,12 +6,17 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
+
+	"golang.org/x/text/unicode/norm"
 
 	"github.com/coppicehq/coppice/internal/external/workconfig"
+	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -20,6 +25,8 @@ var (
 	braces = regexp.MustCompile(`\{\{[^{}]*\}\}|\$?\{[^{}]*\}`)
 	// placeholderName matches what is meant as a placeholder even if no column has that name. Other braces are text.
 	placeholderName = regexp.MustCompile(`^(|\.|/|//|/\.|#|%|[\pL_][\pL\d_-]*)$`)
+	wordSeparators  = regexp.MustCompile(`[\s\pZ_-]+`)
+	wordCharacters  = regexp.MustCompile(`[\pL\pM\pN]+`)
 )
 
 // fields are the values of a row, by column.
@@ -37,15 +44,14 @@ func Fill(s *workconfig.Step, row json.RawMessage) ([]string, error) {
 	args := make([]string, len(s.Args))
 	operands := false // the argument follows "--"
 	for i, template := range s.Args {
-		var failure error
+		if err := f.checkArgument(s.Args, i); err != nil {
+			return nil, err
+		}
 		args[i] = f.replace(template, func(name string) string {
-			value, err := f.value(name)
-			failure = cmp.Or(failure, err)
+			value, _ := f.value(name) // it has been checked
 			return value
 		})
 		switch {
-		case failure != nil:
-			return nil, failure
 		case !f.hasPlaceholder(template): // after a script, "--" is only its $0
 			operands = template == "--" && !isCode(s.Args, i-1)
 		case strings.ContainsRune(args[i], 0):
@@ -82,14 +88,16 @@ func (f fields) value(name string) (string, error) {
 		return Text(raw), nil
 	}
 	columns := slices.Sorted(maps.Keys(f))
-	known := human.OneLine("{"+strings.Join(columns, "}, {")+"}", 300)
 	switch {
 	case strings.Trim(name, "./") != "":
-		return "", fmt.Errorf("{%s} is not a column; the row has %s; for the text itself, write {{%[1]s}}", name, known)
+		return "", fmt.Errorf("{%s} is not a column; the row has %s; for the text itself, write {{%[1]s}}", name, f.placeholders())
 	case len(columns) != 1:
-		return "", fmt.Errorf("{%s} needs a row with one column; name one of %s", name, known)
+		return "", fmt.Errorf("{%s} needs a row with one column; name one of %s", name, f.placeholders())
 	}
 	path := Text(f[columns[0]])
+	if path == "" { // its base and its directory would be "."
+		return "", nil
+	}
 	if name == "//" {
 		return filepath.Dir(path), nil
 	}
@@ -125,19 +133,76 @@ func checkPlaces(args []string, f fields) error {
 	return nil
 }
 
-// beforeCode matches the arguments that precede a script, with a NUL before and after each. The interpreter may follow a
-// wrapper such as env, sudo or timeout.
-var beforeCode = regexp.MustCompile(strings.NewReplacer(" ", `\x00`, "WORD", `[^\x00]*`, "NAME", `\x00([^\x00]*[/\\])?`, "EXE", `[\d.]*(\.exe)?`).
-	Replace(`(NAME(a|ba|da|k|mk|z|c|tc|fi)?shEXE ` + shellOptions + `(-[a-zA-Z]*c[a-zA-Z]*|-[a-z]*c[a-z]*o WORD|--command) ` + shellOptions +
-		`|NAME(python|pypy)EXE (-[WX] WORD |-WORD )*-[a-zA-Z]*c ` +
-		`|NAME(perl|ruby|node|php|Rscript)EXE (-[eEI] WORD |-WORD )*(-\w*[eE]|--eval) |NAMEnodeEXE -p |NAMEphpEXE -r ` +
-		`|NAME(su|runuser|flock) (WORD )*(-c|--command) |NAMEenv -S ` +
-		`|NAME(?i:(cmd|powershell|pwsh)EXE (WORD )*[-/](c|k|command)) (WORD )*` +
-		`|^NAMEsshEXE (-[a-zA-Z]*[BbcDEeFIiJLlmOoPpQRSWw] WORD |-[46AaCfGgKkMNnqsTtVvXxYy-]+ |-[Filop][^\x00]+ )*[^-\x00]WORD (WORD )*)$`))
+// checkArgument refuses a row that would change what argument i means.
+func (f fields) checkArgument(args []string, i int) error {
+	template := args[i]
+	if !strings.Contains(template, "{") {
+		return nil
+	}
+	script := languageOf(args, i)
+	for _, at := range braces.FindAllStringIndex(template, -1) {
+		before, match, after := template[:at[0]], template[at[0]:at[1]], template[at[1]:]
+		if match[0] == '$' || strings.HasPrefix(match, "{{") {
+			continue
+		}
+		name := strings.Trim(match, "{}")
+		if !f.hasPlaceholder(match) {
+			if err := f.refuseMisspelled(name, script != notScript); err != nil {
+				return err
+			}
+			continue
+		}
+		switch value, err := f.value(name); {
+		case err != nil:
+			return err
+		case !script.isData(before, value, after):
+			return fmt.Errorf("%q would run as code in the script %q; %s", tree.Clip(value, 100), tree.Clip(template, 100), script.remedy())
+		case value == "" && script == notScript && isPathElement(before, after):
+			return fmt.Errorf("%s is empty, so %s would name another path; remove the row, or give it a value", match, tree.Clip(template, 100))
+		}
+	}
+	return nil
+}
 
-const shellOptions = `([-+][a-z]*[oO] WORD |[-+]WORD )*`
+// isPathElement reports whether what stands between two texts is a whole element of a path.
+func isPathElement(before, after string) bool {
+	begins := before == "" || os.IsPathSeparator(before[len(before)-1])
+	if after == "" {
+		return begins && before != ""
+	}
+	return os.IsPathSeparator(after[0]) && (begins || strings.HasSuffix(before, "="))
+}
 
-// isCode reports whether a well-known shell or interpreter would run an argument.
-func isCode(args []string, i int) bool {
-	return i > 0 && beforeCode.MatchString("\x00"+strings.Join(args[:i], "\x00")+"\x00")
+// refuseMisspelled refuses text in braces that was probably meant to name a column. Scripts have braces of their own, such as
+// { name } in jq.
+func (f fields) refuseMisspelled(text string, inScript bool) error {
+	if inScript && text != strings.TrimSpace(text) {
+		return nil
+	}
+	fold := func(name string) string {
+		return strings.ToLower(norm.NFC.String(wordSeparators.ReplaceAllString(name, "")))
+	}
+	punctuation := func(name string) string { return wordCharacters.ReplaceAllString(fold(name), "") }
+	var meant string
+	var similar []string // in their form, such as several words
+	for _, column := range slices.Sorted(maps.Keys(f)) {
+		if fold(column) == fold(text) {
+			meant = column
+		}
+		if !placeholderName.MatchString(column) && punctuation(column) == punctuation(text) && strings.ContainsFunc(text, unicode.IsLetter) {
+			similar = append(similar, column)
+		}
+	}
+	switch meant = cmp.Or(meant, input.Nearest(text, similar)); {
+	case meant != "":
+		return fmt.Errorf("{%s} is not a column; did you mean {%s}?", text, meant)
+	case len(similar) > 0 && !inScript && punctuation(text) == "":
+		return fmt.Errorf("{%s} is not a column; the row has %s", text, f.placeholders())
+	}
+	return nil
+}
+
+// placeholders lists the columns for an error.
+func (f fields) placeholders() string {
+	return human.OneLine("{"+strings.Join(slices.Sorted(maps.Keys(f)), "}, {")+"}", 300)
 }
