@@ -67,6 +67,20 @@ func TestAListLosesNoLineToAHeader(t *testing.T) {
 	assert.Equal(t, []string{`line 1 is taken as the header: "alice"; if it is a row, use --lines`}, table.Notes)
 }
 
+func TestAColumnOfACSVFileMayBeNamedLikeAPath(t *testing.T) {
+	for _, o := range []Options{{Name: "repos.csv"}, {Name: "REPOS.TSV"}, {Format: CSV}} {
+		for name, cell := range map[string]string{
+			"owner/repo": "acme/site.js", "City/State": "Austin/TX", "repo.slug": "site", "images": "images/a.png", ".id": "a.b",
+		} {
+			assertRows(t, sample{name + "\n" + cell + "\n", `{"` + name + `":"` + cell + `"}`, o})
+		}
+		for _, text := range []string{"docs/a.pdf\ndocs/b.txt\n", ".\n./a\n", "a.com\nb.org\n"} {
+			assertRefused(t, sample{text, "looks like data", o})
+		}
+	}
+	assertRows(t, sample{text: "owner/repo\nacme/site\n", want: `{"owner/repo":"acme/site"}`})
+}
+
 func TestLinesAreTakenAsTheyAre(t *testing.T) {
 	assertRows(t,
 		sample{"\xff\xfea\x00c\x00", `{"line":"ac"}`, Options{Format: Lines}},

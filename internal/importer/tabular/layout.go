@@ -41,6 +41,8 @@ type reading struct {
 	single  bool      // the delimiter does not divide the file into columns
 	doubt   error     // why the header is not certain
 	unused  byte      // a delimiter in the cells of a single column
+
+	declared bool // see [Options.declaresTable]
 }
 
 type sampled struct {
@@ -171,7 +173,7 @@ func (t *Table) sampleAs(ctx context.Context, d dialect, start int) (*reading, e
 	if err != nil {
 		return nil, err
 	}
-	r, s := &reading{dialect: d}, scanner{text: text}
+	r, s := &reading{dialect: d, declared: t.options.declaresTable()}, scanner{text: text}
 	err = s.skipTo(start, func(int, []byte) {})
 	for size, blank := 0, false; err == nil && len(r.records) < sampleRecords && (size < sampleBytes || len(r.records) < 3); {
 		var next record

@@ -20,7 +20,17 @@ var (
 	nestedFile = regexp.MustCompile(`\S[/\\].*\.\w{1,10}$`)
 	// qualifiedName splits a name such as user.email.
 	qualifiedName = regexp.MustCompile(`^\w+[./](\w+)$`)
+	// pathPattern matches a header that describes the paths below it, such as owner/repo.
+	pathPattern = regexp.MustCompile(`(?i)^(owner|org|organi[sz]ation|user(name)?|namespace|group)/(repo(sitory)?|image|package|project)$`)
+	// certainPath matches what no column is named: a path from a root, a directory, a file with its directory or of a usual type, or a host.
+	certainPath = regexp.MustCompile(`^(\.*|~|[A-Za-z]:)[/\\]|^\.+$|[/\\]$|^\S+[/\\].*\.\w{1,4}$|` +
+		`\.(csv|docx?|gz|html?|jpe?g|json|log|md|mp[34]|pdf|png|txt|xlsx?|xml|com|net|org)$`)
 )
+
+// declaresTable reports whether the file's name or the options say that the input is a table, which normally has a header.
+func (o Options) declaresTable() bool {
+	return o.Format != "" || o.Delimiter != 0 || o.Key != "" || slices.Contains([]string{".csv", ".tsv", ".tab"}, strings.ToLower(path.Ext(o.Name)))
+}
 
 // listsPaths reports whether the header of a single column is one of its paths, or the directory that find prints above them.
 func (r *reading) listsPaths() bool {
@@ -29,6 +39,9 @@ func (r *reading) listsPaths() bool {
 		return false
 	}
 	name := header.first()
+	if pathPattern.MatchString(name) || r.declared && !certainPath.MatchString(name) {
+		return false
+	}
 	isPath := pathLike.MatchString(name) && !commonName.MatchString(qualifiedName.ReplaceAllString(name, "$1")) && !r.standsOut(r.header)
 	isFile := fileType.MatchString(name) && path.Ext(name) == strings.ToLower(path.Ext(name))
 	return isPath && (isFile || len(rows) == 0) || slices.ContainsFunc(rows, func(row sampled) bool {
