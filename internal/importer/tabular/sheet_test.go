@@ -88,6 +88,23 @@ func TestCellsOfASheetKeepTheirValues(t *testing.T) {
 		{45352.75, 22, "2024-03-01 18:00:00"},
 		{0.75, "h:mm AM/PM", "18:00:00"},
 		{1.5, "[h]:mm", "36:00:00"},
+		{1234567890123456, 0, "1234567890123456"},
+		{int64(9007199254740993), 1, "9007199254740993"},
+		{7.5, "00", "7.5"},
+		{1234567, `000\.000\-00`, "012.345-67"},
+		{123456, `00\-00`, "1234-56"},
+		{42, `"INV-"0000;@`, "INV-0042"},
+		{612345678, `0#" "##" "##" "##" "##`, "06 12 34 56 78"},
+		{5011234, `[<=99999]00000;00000\-0000`, "00501-1234"},
+		{7, `00" kg"`, "7"},
+		{7, "00.00", "7"},
+		{7, "0 days", "7"},
+		{45352.75, 14, "2024-03-01 18:00:00"},
+		{45352.75, "h:mm", "2024-03-01 18:00:00"},
+		{1.5, "h:mm", "36:00:00"},
+		{61.25 / 86400, "mm:ss.00", "00:01:01.25"},
+		{1, 14, "1900-01-01"},
+		{20240301, 14, "20240301"},
 	} {
 		book, style := newWorkbook(t, []any{"value"}, []any{c.value}), &excelize.Style{Font: &excelize.Font{Bold: true}}
 		if code, custom := c.format.(string); custom {
@@ -99,6 +116,50 @@ func TestCellsOfASheetKeepTheirValues(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, book.SetCellStyle(firstSheet, "A2", "A2", id))
 		assertRows(t, sample{text: saved(t, book), want: `{"value":"` + c.want + `"}`})
+	}
+}
+
+func TestAChartTabIsSkipped(t *testing.T) {
+	book := newWorkbook(t, []any{"id"}, []any{7})
+	require.NoError(t, book.AddChartSheet("Chart", &excelize.Chart{Type: excelize.Col, Series: []excelize.ChartSeries{{Values: "Sheet1!$A$2:$A$2"}}}))
+	assertRows(t, sample{text: saved(t, book), want: `{"id":"7"}`})
+	assertRefused(t, sample{saved(t, book), `no sheet "Chart" with cells`, Options{Sheet: "Chart"}})
+}
+
+func TestCellsAreReadAsOtherProgramsWriteThem(t *testing.T) {
+	const header = `<row><c s="" t="inlineStr"><is><t>id</t></is></c><c s="" t="str"><v>name</v></c></row>`
+	for cells, want := range map[string]string{
+		`<c r="A2" s="" t=""><v>7</v></c><c s="99"><v> 8.0 </v></c>`:          `{"id":"7","name":"8"}`,
+		`<c r="B2"><v>2</v></c><c r="A2"><v>1.234567890123456E+15</v></c>`:    `{"id":"1234567890123456","name":"2"}`,
+		`<c><v>1700000000.000001</v></c><c><v>3.1415926535897931</v></c>`:     `{"id":"1700000000.000001","name":"3.141592653589793"}`,
+		`<c><v>0.30000000000000004</v></c><c><v>1.2E-25</v></c>`:              `{"id":"0.3","name":"1.2E-25"}`,
+		`<c t="e"><v>#N/A</v></c><c t="str"><v>a_x000A__x005F_x0041_</v></c>`: `{"id":"#N/A","name":"a\n_x0041_"}`,
+		`<c><is><r><t>a </t></r><r><t>b</t></r><rPh><t>c</t></rPh></is></c>`:  `{"id":"a b","name":""}`,
+	} {
+		assertRows(t, sample{text: withRows(t, header+`<row r="">`+cells+"</row>"), want: want})
+	}
+}
+
+func TestDatesMayCountFrom1904(t *testing.T) {
+	book := newWorkbook(t, []any{"date"}, []any{43890})
+	require.NoError(t, book.SetWorkbookProps(&excelize.WorkbookPropsOptions{Date1904: new(true)}))
+	style, err := book.NewStyle(&excelize.Style{NumFmt: 14})
+	require.NoError(t, err)
+	require.NoError(t, book.SetCellStyle(firstSheet, "A2", "A2", style))
+	assertRows(t, sample{text: saved(t, book), want: `{"date":"2024-03-01"}`})
+}
+
+func TestTextsBeyondTheMemoryLimitAreRead(t *testing.T) {
+	testspeed.Slow(t)
+	cells := [][]any{{"text"}}
+	for i := range 40 {
+		cells = append(cells, []any{fmt.Sprint(strings.Repeat("x", 30_000), i)})
+	}
+	_, rows, err := check(t, saved(t, newWorkbook(t, cells...)), Options{HeaderLine: 1})
+	require.NoError(t, err)
+	require.Len(t, rows, 40)
+	for i, row := range rows {
+		require.JSONEq(t, fmt.Sprintf(`{"text":%q}`, cells[i+1][0]), string(row.Args))
 	}
 }
 

@@ -1,95 +1,117 @@
 package xlsx
 
 import (
-	"encoding/xml"
-	"fmt"
 	"regexp"
+	"strconv"
 	"strings"
-
-	"github.com/xuri/excelize/v2"
 )
 
-// The number formats in which dates and times are read.
+// format is what a number format says about the meaning of a number. How it rounds or decorates the number is ignored.
+type format struct {
+	date, time bool
+	elapsed    bool // the time is a duration
+	fraction   bool // the time has fractions of a second
+	masks      []mask
+}
+
+// mask is a section of a format that may pad an identifier, such as a postal code, with zeros.
+type mask struct {
+	operator string // of the section's condition, such as "<="; empty: it always applies
+	bound    float64
+	pattern  string // with digitMark for each digit; empty: the section pads nothing
+}
+
 const (
-	dateFormat     = "yyyy-mm-dd"
-	timeFormat     = "hh:mm:ss"
-	dateTimeFormat = dateFormat + " " + timeFormat
-	elapsedFormat  = "[h]:mm:ss"
+	digitMark = "\x00"
+	// maxFormatBytes bounds what a mask adds to each cell. Excel's limit is 255 characters.
+	maxFormatBytes = 255
 )
 
 var (
 	// decoration matches the parts of a number format that show nothing of the value: text, padding, colors and locales.
-	decoration = regexp.MustCompile(`"[^"]*"|[\\_*].|\[[^\]]*\]|general|am/pm`)
-	elapsed    = regexp.MustCompile(`\[(h+|m+|s+)\]`)
-	// zeroPadded matches the formats of identifiers, such as postal codes.
-	zeroPadded = regexp.MustCompile(`^00[0\\ -]*$`)
+	decoration  = regexp.MustCompile(`"[^"]*"|[\\_*].|\[[^\]]*\]|general|am/pm`)
+	elapsed     = regexp.MustCompile(`\[(h+|m+|s+)\]`)
+	formatToken = regexp.MustCompile(`"[^"]*"|[\\_*].|\[[^\]]*\]|.`)
+	condition   = regexp.MustCompile(`^\[([<>=]+)(\d+)\]$`)
+	// identifier matches a pattern with several digits, and with neither a currency before them nor a unit after them.
+	identifier = regexp.MustCompile(`^[^\p{Sc}]*\x00.*\x00[ )-]*$`)
 )
 
-// normalizeFormats makes cells read as their values. As they are displayed, numbers are rounded and dates are ambiguous.
-func normalizeFormats(book *excelize.File) error {
-	if book.Styles.CellXfs == nil {
-		return nil
+func parseFormat(code string) format {
+	lower := strings.ToLower(code)
+	shown := decoration.ReplaceAllString(lower, "")
+	f := format{
+		date: strings.ContainsAny(shown, "yd") || strings.Contains(shown, "mmm"), time: strings.ContainsAny(shown, "hs"),
+		elapsed: elapsed.MatchString(lower), fraction: strings.Contains(shown, ".0"),
 	}
-	codes := map[int]string{}
-	if book.Styles.NumFmts != nil {
-		for _, format := range book.Styles.NumFmts.NumFmt {
-			codes[format.NumFmtID] = format.FormatCode
-		}
-	}
-	plain := make([]string, len(book.Styles.CellXfs.Xf))
-	for i, style := range book.Styles.CellXfs.Xf {
-		if style.NumFmtID != nil {
-			plain[i] = plainFormat(*style.NumFmtID, strings.ToLower(codes[*style.NumFmtID]))
-		}
-	}
-	// The library exports no type for a list of formats, but it can decode one.
-	ids, list := map[string]int{"": -1}, "<numFmts>" // it leaves a value alone if the format is unknown
-	for i, code := range plain {
-		if ids[code] == 0 {
-			ids[code] = firstCustomID + len(ids)
-			list += fmt.Sprintf(`<numFmt numFmtId="%d" formatCode="%s"/>`, ids[code], code)
-		}
-		book.Styles.CellXfs.Xf[i].NumFmtID = new(ids[code])
-	}
-	book.Styles.NumFmts = nil
-	return xml.Unmarshal([]byte(list+"</numFmts>"), &book.Styles.NumFmts)
-}
-
-// firstCustomID follows the number formats that ECMA-376 predefines.
-const firstCustomID = 164
-
-// plainFormat returns the format that replaces one, or "" for the bare number. A predefined format has no code.
-func plainFormat(id int, code string) string {
-	shown := decoration.ReplaceAllString(code, "")
-	hasDate, hasTime := strings.ContainsAny(shown, "yd"), strings.ContainsAny(shown, "hs")
+	// In a format such as "0 days", the letters are a unit that is not in quotes.
+	isNumber := strings.Contains(shown, "#") || strings.HasPrefix(strings.TrimSpace(shown), "0")
 	switch {
-	case code == "":
-		return predefinedFormat(id)
-	case zeroPadded.MatchString(code):
-		return code
-	case elapsed.MatchString(code):
-		return elapsedFormat
-	case strings.Contains(shown, "#"): // a number, with a unit that is not in quotes
-	case hasDate && hasTime:
-		return dateTimeFormat
-	case hasTime:
-		return timeFormat
-	case hasDate, strings.Contains(shown, "mmm"):
-		return dateFormat
+	case f.elapsed, (f.date || f.time) && !isNumber:
+		return f
+	case len(code) > maxFormatBytes:
+		return format{}
 	}
-	return ""
+	return format{masks: parseMasks(code)}
 }
 
-func predefinedFormat(id int) string {
+func parseMasks(code string) (masks []mask) {
+	m, isQuantity := mask{}, false
+	for _, token := range formatToken.FindAllString(code+";", -1) {
+		switch parts := condition.FindStringSubmatch(token); {
+		case token == ";":
+			if isQuantity || !identifier.MatchString(m.pattern) {
+				m.pattern = ""
+			}
+			masks, m, isQuantity = append(masks, m), mask{}, false
+		case parts != nil:
+			m.operator = parts[1]
+			m.bound, _ = strconv.ParseFloat(parts[2], 64) // digits
+		case token == "0", token == "#" && strings.Contains(m.pattern, digitMark):
+			m.pattern += digitMark
+		case strings.Contains("#?.,%Ee@", token), strings.HasPrefix(token, "[$") && !strings.HasPrefix(token, "[$-"):
+			isQuantity = true
+		case token[0] == '\\':
+			m.pattern += token[1:]
+		case !strings.Contains("[_*", token[:1]):
+			m.pattern += strings.Trim(token, `"`)
+		}
+	}
+	return masks
+}
+
+func (m mask) appliesTo(n float64) bool {
+	has := func(sign string) bool { return strings.Contains(m.operator, sign) }
+	return m.operator == "" || n < m.bound && has("<") || n == m.bound && has("=") || n > m.bound && has(">")
+}
+
+// fill writes digits into the pattern. The first place takes those that do not fit.
+func (m mask) fill(digits string) string {
+	if m.pattern == "" {
+		return digits
+	}
+	texts := strings.Split(m.pattern, digitMark)
+	places := len(texts) - 1
+	digits = strings.Repeat("0", max(0, places-len(digits))) + digits
+	extra := len(digits) - places
+	texts[0] += digits[:extra]
+	for i := range places {
+		texts[i] += digits[extra+i : extra+i+1]
+	}
+	return strings.Join(texts, "")
+}
+
+// predefinedFormat returns one of the formats that ECMA-376 defines by number.
+func predefinedFormat(id int) format {
 	switch {
 	case id == 22:
-		return dateTimeFormat
+		return format{date: true, time: true}
 	case id == 46:
-		return elapsedFormat
+		return format{elapsed: true}
 	case id >= 18 && id <= 21, id == 32, id == 33, id == 45, id == 47:
-		return timeFormat
+		return format{time: true, fraction: id == 47}
 	case id >= 14 && id <= 17, id >= 27 && id <= 36, id >= 50 && id <= 58:
-		return dateFormat
+		return format{date: true}
 	}
-	return ""
+	return format{}
 }

@@ -8,168 +8,165 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
-	"slices"
-	"strconv"
+	"path"
 	"strings"
+
+	"golang.org/x/text/encoding/htmlindex"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 
 	"github.com/coppicehq/coppice/internal/util/bounded"
 	"github.com/coppicehq/coppice/internal/util/human"
 )
 
-// The library holds most parts of a workbook in memory, and takes invalid XML for the end of a sheet. So it gets only the
-// parts that it needs, after they were checked.
-
 const (
 	maxExpandedBytes = 512 << 20
-	maxSettingsBytes = 8 << 20 // of the parts without cells, together
-	maxStrings       = 4_000_000
-	maxDepth         = 100 // of XML elements
+	maxSettingsBytes = 8 << 20 // of a part without cells
+	maxDepth         = 100     // of XML elements
 )
 
-var (
-	settingsPart = regexp.MustCompile(`^(\[content_types\]\.xml|(xl/)?_rels/[^/]*\.rels|xl/(workbook\d*|styles)\.xml)$`)
-	sheetPart    = regexp.MustCompile(`^xl/worksheets/[^/]+\.xml$`)
-)
-
-const stringsPart = "xl/sharedstrings.xml"
-
-func nameOf(part *zip.File) string { return strings.ToLower(strings.ReplaceAll(part.Name, `\`, "/")) }
-
-// checker checks the parts of one workbook.
-type checker struct {
-	limits     Limits
-	expanded   int64   // the parts, and each use of a shared string
-	strings    []int32 // the size of each shared string
-	uncomputed bool    // a formula has no value
+// archive is the ZIP file of a workbook. Its files are called parts.
+type archive struct {
+	parts    map[string]*zip.File // by partName
+	limits   Limits
+	expanded int64 // the parts in use, and each use of a shared string
 }
 
-// extract returns a workbook with only the parts that cells are read from.
-func (c *checker) extract(ctx context.Context, data []byte) ([]byte, error) {
-	archive, err := zip.NewReader(bytes.NewReader(data), int64(len(data)))
+// partName returns the form in which names are compared, since writers differ in case and slashes.
+func partName(name string) string {
+	return path.Clean("/" + strings.ToLower(strings.ReplaceAll(name, `\`, "/")))[1:]
+}
+
+func openArchive(data []byte, limits Limits) (*archive, error) {
+	files, err := zip.NewReader(bytes.NewReader(data), int64(len(data)))
 	if err != nil {
 		return nil, fmt.Errorf("the .xlsx workbook or ZIP archive is cut short or damaged: %w", err)
 	}
-	var shared, sheets []*zip.File
-	var settings int64
-	out := bytes.NewBuffer(make([]byte, 0, len(data)))
-	w := zip.NewWriter(out)
-	for _, part := range archive.File {
-		name, size := nameOf(part), int64(min(part.UncompressedSize64, maxExpandedBytes+1)) // package zip reads no more than this
-		switch {
-		case name == stringsPart:
-			shared = append(shared, part)
-		case sheetPart.MatchString(name):
-			sheets = append(sheets, part)
-		case settingsPart.MatchString(name):
-			settings += size
-		default:
-			continue
-		}
-		if err := errors.Join(c.expand(size), w.Copy(part)); err != nil {
-			return nil, err
-		}
+	a := &archive{parts: map[string]*zip.File{}, limits: limits}
+	for _, part := range files.File {
+		a.parts[partName(part.Name)] = part
 	}
-	switch {
-	case len(sheets) == 0 || len(shared) > 1:
-		return nil, errors.New("the input is a ZIP archive, or a spreadsheet other than .xlsx")
-	case settings > maxSettingsBytes:
-		return nil, fmt.Errorf("the workbook has more than %s of styles and settings", human.Bytes(maxSettingsBytes))
-	}
-	for _, part := range slices.Concat(shared, sheets) {
-		if err := c.check(ctx, part); errors.As(err, new(*bounded.Error)) {
-			return nil, fmt.Errorf("the workbook has a row of more than %s", human.Bytes(c.limits.Row))
-		} else if err != nil {
-			return nil, fmt.Errorf("%s in the workbook: %w", part.Name, err)
-		}
-	}
-	err = w.Close()
-	return out.Bytes(), err
+	return a, nil
 }
 
-func (c *checker) expand(size int64) error {
-	c.expanded += size
-	if limit := min(c.limits.Expanded, maxExpandedBytes); c.expanded > limit {
+// size returns the size of a part, or 0 if it is missing. Package zip reads no more than this.
+func (a *archive) size(name string) int64 {
+	if a.parts[name] == nil {
+		return 0
+	}
+	return int64(min(a.parts[name].UncompressedSize64, maxExpandedBytes+1))
+}
+
+func (a *archive) expand(size int64) error {
+	a.expanded += size
+	if limit := min(a.limits.Expanded, maxExpandedBytes); a.expanded > limit {
 		return fmt.Errorf("the workbook expands to more than %s, the limit for a file of its size", human.Bytes(limit))
 	}
 	return nil
 }
 
-// check reads a sheet or the shared strings.
-func (c *checker) check(ctx context.Context, part *zip.File) error {
-	content, err := part.Open()
-	if err != nil {
-		return err
+// read calls f with the text of a part, which is in UTF-8 unless it declares another encoding.
+func (a *archive) read(name string, f func(io.Reader) error) error {
+	if a.parts[name] == nil {
+		return fmt.Errorf("the workbook is damaged: %q is missing", name)
 	}
-	defer func() { _ = content.Close() }() // it was only read
-	var limited struct{ io.Reader }        // anew for each row, string or other token
-	decoder := xml.NewDecoder(&limited)
-	for depth, previous := 0, 0; err == nil && ctx.Err() == nil; {
-		limited.Reader = bounded.NewReader(content, bounded.Limits{Bytes: c.limits.Row})
-		var token xml.Token
-		token, err = decoder.Token()
-		switch element := token.(type) {
-		case xml.EndElement:
-			depth--
-		case xml.StartElement:
-			switch {
-			case element.Name.Local == "si":
-				err = c.addString(decoder)
-			case element.Name.Local == "row" && depth == 2:
-				previous, err = c.checkRow(decoder, &element, previous)
-			case depth == maxDepth:
-				err = errors.New("its elements are nested too deeply")
-			default:
-				depth++
+	content, err := a.parts[name].Open()
+	if err == nil {
+		err = errors.Join(f(transform.NewReader(content, unicode.BOMOverride(transform.Nop))), content.Close())
+	}
+	if errors.As(err, new(*bounded.Error)) {
+		return fmt.Errorf("the workbook has a row of more than %s", human.Bytes(a.limits.Row))
+	} else if err != nil {
+		return fmt.Errorf("%s in the workbook: %w", name, err)
+	}
+	return nil
+}
+
+func newDecoder(r io.Reader) *xml.Decoder {
+	decoder := xml.NewDecoder(r)
+	decoder.CharsetReader = func(name string, r io.Reader) (io.Reader, error) {
+		encoding, err := htmlindex.Get(name)
+		if err != nil || strings.HasPrefix(strings.ToLower(name), "utf-16") { // which has been converted
+			return r, err
+		}
+		return encoding.NewDecoder().Reader(r), nil
+	}
+	return decoder
+}
+
+// settings decodes a whole part. A missing or empty one leaves into as it is.
+func (a *archive) settings(name string, into any) error {
+	switch size := a.size(name); {
+	case size == 0:
+		return nil
+	case size > maxSettingsBytes:
+		return fmt.Errorf("the workbook has more than %s of styles and settings", human.Bytes(maxSettingsBytes))
+	}
+	return a.read(name, func(r io.Reader) error { return newDecoder(r).Decode(into) })
+}
+
+// eachElement decodes the elements of a part that have a name and a depth, one at a time.
+func eachElement[T any](ctx context.Context, a *archive, part, name string, depth int, visit func(*T) error) error {
+	return a.read(part, func(content io.Reader) (err error) {
+		var limited struct{ io.Reader } // anew for each element or other token
+		decoder := newDecoder(&limited)
+		for open := 0; err == nil && ctx.Err() == nil; {
+			limited.Reader = bounded.NewReader(content, bounded.Limits{Bytes: a.limits.Row})
+			var token xml.Token
+			if token, err = decoder.Token(); errors.Is(err, io.EOF) {
+				return nil
+			}
+			switch element := token.(type) {
+			case xml.EndElement:
+				open--
+			case xml.StartElement:
+				switch {
+				case element.Name.Local == name && open == depth:
+					var value T
+					if err = decoder.DecodeElement(&value, &element); err == nil {
+						err = visit(&value)
+					}
+				case open == maxDepth:
+					err = errors.New("its elements are nested too deeply")
+				default:
+					open++
+				}
 			}
 		}
-	}
-	if err == nil || errors.Is(err, io.EOF) {
-		return ctx.Err()
-	}
-	return err
+		return errors.Join(err, ctx.Err())
+	})
 }
 
-func (c *checker) addString(decoder *xml.Decoder) error {
-	if len(c.strings) == maxStrings {
-		return fmt.Errorf("it has more than %s different texts", human.Count(maxStrings))
-	}
-	from := decoder.InputOffset()
-	err := decoder.Skip()
-	c.strings = append(c.strings, int32(decoder.InputOffset()-from))
-	return err
+// link is a relationship between two parts.
+type link struct {
+	ID     string `xml:"Id,attr"`
+	Type   string `xml:"Type,attr"`   // the last word of its URL, such as "worksheet"
+	Target string `xml:"Target,attr"` // as partName returns it
 }
 
-// checkRow returns the number of a row.
-func (c *checker) checkRow(decoder *xml.Decoder, start *xml.StartElement, previous int) (int, error) {
-	row := struct {
-		Number int `xml:"r,attr"`
-		Cells  []struct {
-			Type    string    `xml:"t,attr"`
-			Value   string    `xml:"v"`
-			Formula *struct{} `xml:"f"`
-		} `xml:"c"`
-	}{Number: previous + 1}
-	if err := decoder.DecodeElement(&row, start); err != nil {
-		return 0, err
+// links returns the relationships of a part, or for "" those of the archive.
+func (a *archive) links(part string) ([]link, error) {
+	var list struct {
+		Links []link `xml:"Relationship"`
 	}
-	if row.Number <= previous {
-		return 0, fmt.Errorf("row %d follows row %d", row.Number, previous)
-	}
-	var size int64
-	for _, cell := range row.Cells {
-		c.uncomputed = c.uncomputed || cell.Formula != nil && cell.Value == "" && cell.Type != "str"
-		if cell.Type != "s" || cell.Value == "" {
-			continue
+	dir, file := path.Split(part)
+	err := a.settings(dir+"_rels/"+file+".rels", &list)
+	for i, l := range list.Links {
+		target := partName(dir + l.Target)
+		if path.IsAbs(l.Target) || a.parts[target] == nil && a.parts[partName(l.Target)] != nil {
+			target = partName(l.Target)
 		}
-		i, err := strconv.Atoi(strings.TrimSpace(cell.Value))
-		if err != nil || i < 0 || i >= len(c.strings) {
-			return 0, fmt.Errorf("the text of a cell in row %d is missing", row.Number)
+		list.Links[i] = link{l.ID, path.Base(l.Type), target}
+	}
+	return list.Links, err
+}
+
+// target returns the part that a type of link leads to, or else the usual name of that part.
+func (a *archive) target(links []link, linkType, usual string) string {
+	for _, l := range links {
+		if l.Type == linkType && a.parts[l.Target] != nil {
+			return l.Target
 		}
-		size += int64(c.strings[i])
 	}
-	if size > c.limits.Row {
-		return 0, &bounded.Error{Unit: bounded.Bytes, Max: c.limits.Row}
-	}
-	return row.Number, c.expand(size)
+	return usual
 }

@@ -1,18 +1,15 @@
-// Package xlsx reads one sheet of an Excel workbook as text. Only the command may import it, since its library is large.
+// Package xlsx reads the values of one sheet of an Excel workbook (ECMA-376) as text.
 //
-// parts.go checks a workbook before the library sees it, and formats.go decides how numbers and dates are written.
+// parts.go reads the archive within limits, workbook.go its sheets and styles, strings.go its texts, and rows.go the cells.
+// formats.go and numbers.go decide how a number is written.
 package xlsx
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
-
-	"github.com/xuri/excelize/v2"
 
 	"github.com/coppicehq/coppice/internal/util/human"
 )
@@ -23,97 +20,79 @@ type Limits struct {
 	Row      int64
 }
 
-// inMemoryBytes is the size from which the library keeps a sheet, or the shared strings, in a temporary file.
-const inMemoryBytes = 1 << 20
-
-// Read passes each row of a sheet to visit, from row 1 and including empty ones, and returns notes for the user. If sheet
+// Read passes each row of a sheet to visit, from row 1 and including empty ones, and returns notes for the user. If name
 // is empty, only one visible sheet may have cells.
-func Read(ctx context.Context, data []byte, sheet string, limits Limits, visit func(cells []string) error) (notes []string, err error) {
-	c := &checker{limits: limits}
-	if data, err = c.extract(ctx, data); err != nil {
+func Read(ctx context.Context, data []byte, name string, limits Limits, visit func(cells []string) error) (notes []string, err error) {
+	book := &workbook{}
+	defer func() { err = errors.Join(err, book.strings.close()) }()
+	if err := book.open(ctx, data, limits); err != nil {
 		return nil, fmt.Errorf("%w; save or export it as CSV", err)
 	}
-	dir, err := os.MkdirTemp("", "coppice-xlsx-")
+	chosen, err := book.chooseSheet(ctx, name)
 	if err != nil {
-		return nil, fmt.Errorf("%w; set TMPDIR to a writable directory", err)
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	book, err := excelize.OpenReader(bytes.NewReader(data), excelize.Options{TmpDir: dir, UnzipXMLSizeLimit: inMemoryBytes})
-	if err != nil {
-		return nil, fmt.Errorf("the workbook is damaged: %w", err)
-	}
-	defer func() { err = errors.Join(err, book.Close()) }()
-	if err := normalizeFormats(book); err != nil {
-		return nil, fmt.Errorf("the workbook's styles are damaged: %w", err)
-	}
-	if sheet, err = chooseSheet(ctx, book, sheet); err != nil {
 		return nil, err
 	}
-	hidden, err := readRows(ctx, book, sheet, visit)
-	if n := len(book.GetSheetList()); n > 1 {
-		notes = append(notes, fmt.Sprintf("read only the sheet %q, of %d", sheet, n))
+	found, err := book.readRows(ctx, chosen, visit)
+	if n := len(book.sheets); n > 1 {
+		notes = append(notes, fmt.Sprintf("read only the sheet %q, of %d", chosen.name, n))
 	}
-	if hidden > 0 {
-		notes = append(notes, "included "+human.Plural(hidden, "hidden or filtered row"))
+	if found.hidden > 0 {
+		notes = append(notes, "included "+human.Plural(found.hidden, "hidden or filtered row"))
 	}
-	if c.uncomputed {
+	if found.uncomputed {
 		notes = append(notes, "formulas that were saved without their values are empty; a spreadsheet program saves the values")
 	}
 	return notes, err
 }
 
-func chooseSheet(ctx context.Context, book *excelize.File, wanted string) (string, error) {
-	names := book.GetSheetList()
-	switch at := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, wanted) }); {
-	case len(names) == 0:
-		return "", errors.New("the workbook has no sheets")
+func (b *workbook) chooseSheet(ctx context.Context, wanted string) (sheet, error) {
+	switch at := slices.IndexFunc(b.sheets, func(s sheet) bool { return strings.EqualFold(s.name, wanted) }); {
+	case len(b.sheets) == 0:
+		return sheet{}, errors.New("the workbook has no sheets with cells")
 	case at >= 0:
-		return names[at], nil
+		return b.sheets[at], nil
 	case wanted != "":
-		return "", fmt.Errorf("--sheet: there is no sheet %q; the sheets are %q", wanted, names)
+		return sheet{}, fmt.Errorf("--sheet: there is no sheet %q with cells; the sheets are %q", wanted, namesOf(b.sheets))
 	}
-	var filled []string
+	for _, hidden := range []bool{false, true} {
+		switch filled, err := b.filledSheets(ctx, hidden); {
+		case err != nil:
+			return sheet{}, err
+		case len(filled) == 0:
+		case !hidden && len(filled) == 1, hidden && filled[0] == b.sheets[0]:
+			return filled[0], nil
+		default:
+			return sheet{}, fmt.Errorf("the workbook has the sheets %q; choose one with --sheet", namesOf(filled))
+		}
+	}
+	return b.sheets[0], nil
+}
+
+// filledSheets returns the visible or the hidden sheets that have a cell.
+func (b *workbook) filledSheets(ctx context.Context, hidden bool) (filled []sheet, _ error) {
 	errFilled := errors.New("the sheet has a cell")
-	for _, name := range names {
-		if visible, _ := book.GetSheetVisible(name); !visible { // the name is the workbook's own
+	for _, s := range b.sheets {
+		if s.hidden != hidden {
 			continue
 		}
-		_, err := readRows(ctx, book, name, func(cells []string) error {
+		_, err := b.readRows(ctx, s, func(cells []string) error {
 			if len(cells) > 0 {
 				return errFilled
 			}
 			return nil
 		})
 		if errors.Is(err, errFilled) {
-			filled = append(filled, name)
+			filled = append(filled, s)
 		} else if err != nil {
-			return "", err
+			return nil, err
 		}
 	}
-	if len(filled) > 1 {
-		return "", fmt.Errorf("the workbook has the sheets %q; choose one with --sheet", filled)
-	}
-	return slices.Concat(filled, names)[0], nil
+	return filled, nil
 }
 
-// readRows returns how many of the rows with cells are hidden.
-func readRows(ctx context.Context, book *excelize.File, sheet string, visit func([]string) error) (hidden int, err error) {
-	rows, err := book.Rows(sheet)
-	if err != nil {
-		return 0, err
+func namesOf(sheets []sheet) (names []string) {
+	for _, s := range sheets {
+		names = append(names, s.name)
 	}
-	defer func() { _ = rows.Close() }() // it only reads
-	for rows.Next() && ctx.Err() == nil {
-		cells, err := rows.Columns()
-		if err == nil {
-			err = visit(cells)
-		}
-		if err != nil {
-			return 0, err
-		}
-		if len(cells) > 0 && rows.GetRowOpts().Hidden {
-			hidden++
-		}
-	}
-	return hidden, errors.Join(rows.Error(), ctx.Err())
+	return names
 }
