@@ -3,11 +3,9 @@ package export
 
 import (
 	"bytes"
-	"encoding/csv"
 	"encoding/json"
 	"fmt"
 	"io"
-	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -41,8 +39,8 @@ type Writer struct {
 	out     io.Writer
 	columns []string
 	buffer  bytes.Buffer
-	csv     *csv.Writer // nil for JSON Lines
-	started bool        // something was written to out
+	format  Format
+	started bool // something was written to out
 
 	scratch bytes.Buffer
 	encoder *json.Encoder // to scratch
@@ -50,11 +48,10 @@ type Writer struct {
 
 // NewWriter returns a writer of rows with the given columns, whose names must need no escaping. Call [Writer.Finish] at the end.
 func NewWriter(out io.Writer, format Format, columns ...string) *Writer {
-	w := &Writer{out: out, columns: columns}
+	w := &Writer{out: out, columns: columns, format: format}
 	w.encoder = json.NewEncoder(&w.scratch)
 	w.encoder.SetEscapeHTML(false)
 	if format == CSV {
-		w.csv = csv.NewWriter(&w.buffer)
 		w.writeCSV(columns)
 	}
 	return w
@@ -69,13 +66,13 @@ func (w *Writer) Write(values ...any) error {
 			return fmt.Errorf("encode the column %s: %w", w.columns[i], err)
 		}
 		encoded := bytes.TrimSpace(w.scratch.Bytes())
-		if w.csv != nil {
+		if w.format == CSV {
 			cells[i] = cell(encoded)
 		} else {
 			cells[i] = `"` + w.columns[i] + `":` + escapeControls(string(encoded))
 		}
 	}
-	if w.csv != nil {
+	if w.format == CSV {
 		w.writeCSV(cells)
 	} else {
 		w.buffer.WriteString("{" + strings.Join(cells, ",") + "}\n")
@@ -113,47 +110,17 @@ func (w *Writer) Finish(failure error) error {
 }
 
 func (w *Writer) writeCSV(cells []string) {
-	_ = w.csv.Write(cells) // a buffer does not fail
-	w.csv.Flush()
+	for i, text := range cells {
+		if i > 0 {
+			w.buffer.WriteByte(',')
+		}
+		w.buffer.WriteString(quoted(text))
+	}
+	w.buffer.WriteByte('\n')
 }
 
 func (w *Writer) flush() error {
 	w.started = true
 	_, err := w.buffer.WriteTo(w.out)
 	return err
-}
-
-const month = `(jan(uary)?|feb(ruary)?|mar(ch)?|apr(il)?|may|june?|july?|aug(ust)?|sep(t|tember)?|oct(ober)?|(nov|dec)(ember)?)`
-
-var (
-	// converted matches text that a spreadsheet may take for a number, an amount, a date, a time, a boolean or an error value.
-	converted = regexp.MustCompile(`(?i)^\s*(true|false|#(n/a|name\?|[a-z/0]+!)|([\s(.,\p{Sc}-]*|` + month + `[\s./-]*)` +
-		`\p{Nd}([\p{Nd}\p{Sc}\p{Zs}.,:/%)+-]|[et][+-]?\d|` + month + `)*(z|[ap]m| [ap])?)\s*$`)
-	// shortInteger matches the numbers that it shows as they are written, and longInteger those of which it loses digits.
-	shortInteger = regexp.MustCompile(`^(0|[1-9]\d{0,10})$`)
-	longInteger  = regexp.MustCompile(`^-?\d{16,}$`)
-)
-
-// maxConverted bounds the text that is matched against converted, which takes time.
-const maxConverted = 1024
-
-// cell converts JSON for CSV. What a spreadsheet would evaluate or alter gets an apostrophe in front. So does text that begins
-// with one, so that a reader can always remove it.
-func cell(encoded []byte) string {
-	if string(encoded) == "null" {
-		return ""
-	}
-	if longInteger.Match(encoded) {
-		return "'" + string(encoded)
-	}
-	var text string
-	if encoded[0] != '"' || json.Unmarshal(encoded, &text) != nil {
-		return string(encoded)
-	}
-	first, _ := utf8.DecodeRuneInString(strings.TrimLeftFunc(text, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }))
-	if strings.ContainsRune("'=+-@＝＋－＠", first) || strings.IndexAny(text, "\t\r") == 0 ||
-		len(text) <= maxConverted && !shortInteger.MatchString(text) && converted.MatchString(text) {
-		return "'" + text
-	}
-	return text
 }
