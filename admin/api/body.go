@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"mime"
 	"net/http"
 	"os"
@@ -270,14 +271,25 @@ const validatedDepth = 8
 // with its whole path, so the copy is cut short.
 func unmarshalBody(data []byte, into any) error {
 	err := json.Unmarshal(data, into)
-	if untyped, ok := into.(*any); ok {
-		*untyped = cutLists(*untyped, validatedDepth)
+	untyped, ok := into.(*any)
+	if !ok {
+		return err
 	}
+	if isType[*json.UnmarshalTypeError](err) { // a number such as 1e309, which args and payloads may have
+		decoder := json.NewDecoder(bytes.NewReader(data))
+		decoder.UseNumber()
+		*untyped = nil
+		err = decoder.Decode(untyped)
+	}
+	*untyped = cutLists(*untyped, validatedDepth)
 	return err
 }
 
 func cutLists(value any, levels int) any {
 	switch v := value.(type) {
+	case json.Number:
+		n, _ := v.Float64() // infinite if it is out of range
+		return max(-math.MaxFloat64, min(n, math.MaxFloat64))
 	case []any:
 		if levels <= 0 {
 			return []any{}
