@@ -38,8 +38,9 @@ func New(t testing.TB) *Fixture {
 	})
 	k := &Fixture{Store: s, T: t, DB: db}
 	// Operations on dead letters use the session's lock timeout, and on a busy machine a lock holder may be slow to commit.
-	k.Exec(fmt.Sprintf(`ALTER DATABASE %s SET lock_timeout = %d`, pgx.Identifier{db.Name}.Sanitize(), Timeout.Milliseconds()))
-	db.Pool.Reset()
+	// The second statement covers the pool's only connection so far.
+	k.Exec(fmt.Sprintf(`ALTER DATABASE %s SET lock_timeout = %d; SET lock_timeout = %[2]d`,
+		pgx.Identifier{db.Name}.Sanitize(), Timeout.Milliseconds()))
 	return k
 }
 

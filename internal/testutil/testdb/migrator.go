@@ -34,7 +34,7 @@ func (Empty) Migrate(context.Context, string) error { return nil }
 type tables struct{}
 
 // Hash identifies this build's migrations and the change that Migrate makes to them.
-func (tables) Hash() (string, error) { return migrations.Hash() + " from 0", nil }
+func (tables) Hash() (string, error) { return migrations.Hash() + " from 0, compact", nil }
 
 // Migrate creates the schema and its tables. Fences start at 0 instead of a random number, so that tests can predict
 // them and compare databases.
@@ -51,5 +51,19 @@ func (tables) Migrate(ctx context.Context, url string) error {
 		return err
 	}
 	_, err = conn.Exec(ctx, `ALTER TABLE `+Schema+`.jobs ALTER claim_seq SET DEFAULT 0`)
-	return errors.Join(err, conn.Close(ctx))
+	return errors.Join(err, compactCatalog(ctx, conn), conn.Close(ctx))
+}
+
+// compactCatalog removes the dead rows that migrations leave in the catalog, which every test would copy and read. It leaves
+// Coppice's tables alone, because some tests need tables that have never been vacuumed.
+func compactCatalog(ctx context.Context, conn *pgx.Conn) error {
+	var names string
+	// Scans pg_class; no locks.
+	err := conn.QueryRow(ctx, `SELECT string_agg(oid::regclass::text, ', ') FROM pg_class
+		WHERE relnamespace = 'pg_catalog'::regnamespace AND relkind = 'r' AND NOT relisshared`).Scan(&names)
+	if err != nil {
+		return err
+	}
+	_, err = conn.Exec(ctx, `VACUUM (FULL, FREEZE) `+names)
+	return err
 }
