@@ -1,12 +1,63 @@
-// Package testspeed keeps make test quick, by leaving slow tests to make test-full.
+// Package testspeed divides the tests by their cost. make test runs the quick ones, .ci/run adds the slow ones, and
+// make check-all adds the long ones.
+//
+// If $COPPICE_SKIPPED names a file, each test that is skipped or shortened adds its folder and name to it. .ci/run uses
+// that list to run these tests without repeating the others.
 package testspeed
 
-import "testing"
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+)
 
-// Slow skips the test under go test -short. It is for tests that take more than about half a second on an idle machine.
+// Slow skips the test under go test -short. It is for tests that take more than about half a second of CPU time,
+// including the database's, or that wait for several seconds.
 func Slow(t testing.TB) {
 	t.Helper()
+	if Short(t) {
+		t.Skip("slow: runs without -short")
+	}
+}
+
+// Short reports whether the test should run in a smaller form. Tests call it instead of [testing.Short].
+func Short(t testing.TB) bool {
+	t.Helper()
 	if testing.Short() {
-		t.Skip("slow: make test-full runs it")
+		record(t)
+	}
+	return testing.Short()
+}
+
+// Long skips the test unless $COPPICE_ALL is set. It is for long runs with injected faults, clusters or a large load.
+func Long(t testing.TB) {
+	t.Helper()
+	if os.Getenv("COPPICE_ALL") == "" {
+		record(t)
+		t.Skip("long: make check-all runs it, or set COPPICE_ALL=1")
+	}
+}
+
+// record lists a subtest under the name of its test, because it may depend on the subtests before it.
+func record(t testing.TB) {
+	t.Helper()
+	list := os.Getenv("COPPICE_SKIPPED")
+	if list == "" {
+		return
+	}
+	folder, err := os.Getwd()
+	if err != nil {
+		t.Fatalf("find the folder of a skipped test: %v", err)
+	}
+	file, err := os.OpenFile(list, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600) //nolint:gosec // whoever runs the tests names the file
+	if err != nil {
+		t.Fatalf("open the list of skipped tests: %v", err)
+	}
+	name, _, _ := strings.Cut(t.Name(), "/")
+	_, err = fmt.Fprintf(file, "%s\t%s\n", folder, name)
+	if err = errors.Join(err, file.Close()); err != nil {
+		t.Fatalf("add to the list of skipped tests: %v", err)
 	}
 }
