@@ -33,7 +33,8 @@ END $$;
 CREATE FUNCTION coppice._holder(key text, OUT id bigint, OUT replaceable boolean)
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_indexscan = on AS
 $$ BEGIN
-  SELECT j.id, j.state IN ('ready', 'scheduled') AND j.round = 0 AND j.closing IS NULL INTO id, replaceable
+  SELECT j.id, (j.closing IS NULL AND (j.state IN ('ready', 'scheduled') AND j.round = 0
+    OR NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND strpos(j.meta::text, '"coppice.open_ms"') = 0)) IS TRUE INTO id, replaceable
   FROM jobs j WHERE j.dedup_key = key COLLATE "C";
   IF FOUND AND current_setting('synchronous_standby_names') <> '' THEN
     IF has_function_privilege(coalesce(to_regprocedure('pg_catalog.pg_logical_emit_message(boolean, text, text, boolean)'),
@@ -47,14 +48,21 @@ END $$;
 -- Locks the holder of a job's key (jobs_pkey) and, if it may still be replaced, overwrites it. Jobs that were parked behind
 -- it get an unpark request in its new queue, which is the one that is woken.
 -- A child keeps its tree's limit, and what it inherited unless the duplicate has its own. A scheduled run keeps its tick.
+-- A blocked job stays blocked, and its parents are locked first, for the reason that enqueue.lockReplacedSQL gives.
 CREATE FUNCTION coppice._replace(holder bigint, job coppice.jobs) RETURNS boolean
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_indexscan = on AS
 $$ DECLARE
   held record;
   kept text[] := '{coppice.schedule,coppice.scheduled_at,coppice.schedule_cause}';
 BEGIN
-  SELECT j.group_key, j.limit_key, j.root_id, j.tree_limit, j.tree_level, j.parent_id, j.meta INTO held FROM jobs j
-  WHERE j.id = holder AND (j.state IN ('ready', 'scheduled') AND j.round = 0 AND j.closing IS NULL) IS TRUE FOR UPDATE;
+  PERFORM FROM jobs WHERE id = ANY (ARRAY(WITH RECURSIVE above (id) AS (
+    SELECT holder UNION ALL SELECT j.parent_id FROM above a
+    CROSS JOIN LATERAL (SELECT parent_id, sealed, seal_by FROM jobs WHERE id = a.id OFFSET 0) j
+    WHERE NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z'
+  ) SELECT id FROM above WHERE id <> holder)) ORDER BY id FOR UPDATE;
+  SELECT j.group_key, j.limit_key, j.root_id, j.tree_limit, j.tree_level, j.parent_id, j.meta, j.sealed INTO held FROM jobs j
+  WHERE j.id = holder AND (j.closing IS NULL AND (j.state IN ('ready', 'scheduled') AND j.round = 0
+    OR NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND strpos(j.meta::text, '"coppice.open_ms"') = 0)) IS TRUE FOR UPDATE;
   IF NOT FOUND THEN
     RETURN false;
   END IF;
@@ -62,12 +70,13 @@ BEGIN
     job.tree_limit := held.tree_limit;
     job.tree_level := held.tree_level;
     job.limit_key := CASE WHEN held.tree_limit IS NULL THEN nullif(job.limit_key, ' ') ELSE coalesce(job.limit_key, ' ') END;
-    kept := '{coppice.subject,coppice.origin,coppice.share,coppice.after}';
+    kept := '{coppice.subject,coppice.origin,coppice.share,coppice.after}'::text[]
+      || CASE WHEN NOT held.sealed THEN '{coppice.on_missing}'::text[] END;
   END IF;
   IF held.meta::text ~ array_to_string(kept, '|') THEN
     job.meta := (SELECT jsonb_strip_nulls(jsonb_object_agg(k, held.meta -> k)) FROM unnest(kept) k) || coalesce(job.meta::jsonb, '{}');
   END IF;
-  UPDATE jobs j SET state = CASE WHEN job.run_at > now() THEN 'scheduled' ELSE 'ready' END, run_at = job.run_at,
+  UPDATE jobs j SET state = CASE WHEN j.state = 'waiting' THEN j.state WHEN job.run_at > now() THEN 'scheduled' ELSE 'ready' END, run_at = job.run_at,
     kind = job.kind, args = job.args, queue = job.queue, priority = job.priority, max_attempts = job.max_attempts,
     timeout_ms = job.timeout_ms, max_age_ms = job.max_age_ms, backoff_base_ms = job.backoff_base_ms, backoff_cap_ms = job.backoff_cap_ms,
     backoff_factor = job.backoff_factor, backoff_jitter = job.backoff_jitter, tags = job.tags, meta = job.meta, keep_ms = job.keep_ms,

@@ -1,0 +1,70 @@
+-- Keeps the place of a blocked step in its group (docs/internals/dependencies.md, Order in a group). The functions take no locks.
+--
+-- The statements are generated from the migrations. To change one, see "Changing a function" in ../doc.go.
+
+-- Returns the ids from a job's highest live ancestor down to the job, using jobs_pkey. Paths sort in the order of the tree.
+CREATE FUNCTION coppice.job_path(schema_name text, job bigint) RETURNS bigint[]
+STABLE LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
+$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+BEGIN
+  RETURN ARRAY(WITH RECURSIVE up AS (
+    SELECT id, parent_id FROM jobs WHERE id = job
+    UNION ALL SELECT p.* FROM up CROSS JOIN LATERAL (SELECT id, parent_id FROM jobs WHERE id = up.parent_id OFFSET 0) p
+  ) SELECT id FROM up ORDER BY id);
+END $$;
+
+-- Lists the live jobs that a step or one of its ancestors depends on, directly or not, and whether each comes after the step in
+-- the tree. It uses jobs_pkey and jobs_child.
+CREATE FUNCTION coppice.live_dependencies(schema_name text, step bigint) RETURNS TABLE (job bigint, later boolean) ROWS 1
+STABLE LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
+$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+BEGIN
+  RETURN QUERY WITH RECURSIVE needed AS (
+    SELECT id AS dependent, id, parent_id, meta ->> 'coppice.after' AS keys FROM jobs
+    WHERE id = ANY (ARRAY(SELECT unnest(job_path(schema_name, step)))) AND (NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z') IS TRUE
+    UNION
+    SELECT n.dependent, d.* FROM needed n, json_array_elements_text(n.keys::json) AS k(key) CROSS JOIN LATERAL (
+      SELECT id, parent_id, meta ->> 'coppice.after' FROM jobs
+      WHERE parent_id = n.parent_id AND child_key BETWEEN k.key AND k.key ORDER BY child_key LIMIT 1) d
+  ) SELECT id, id > dependent FROM needed WHERE id <> dependent;
+END $$;
+
+-- Returns the job that goes next in a group in which a blocked step is first. That is the step itself, unless it might be waiting
+-- for a job behind it. It uses jobs_group_trees, in which failure jobs count as the oldest tree.
+CREATE FUNCTION coppice.next_in_group(schema_name text, blocked bigint) RETURNS bigint
+STABLE LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
+$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+  most CONSTANT integer := 32; -- of the step's own tree: a claim calls this function for every job that it examines
+  step record;
+  behind bigint[];
+  older boolean;
+  step_path bigint[];
+  path bigint[];
+  job bigint;
+BEGIN
+  SELECT root_id, group_key INTO step FROM jobs WHERE id = blocked;
+  SELECT array_agg(id ORDER BY tree, id), min(tree) < step.root_id INTO behind, older FROM (
+    SELECT id, CASE WHEN strpos(meta::text, '"coppice.failed_tree":') > 0 THEN 0 ELSE root_id END AS tree FROM jobs
+    WHERE group_key = step.group_key AND (state <> 'waiting' AND (parent_id IS NOT NULL OR strpos(meta::text, '"coppice.failed_tree":') > 0)) IS TRUE
+      AND CASE WHEN strpos(meta::text, '"coppice.failed_tree":') > 0 THEN 0 ELSE root_id END <= step.root_id
+    ORDER BY 2, 1 LIMIT most + 1) j;
+  IF behind IS NULL THEN
+    RETURN blocked;
+  ELSIF older OR cardinality(behind) > most OR EXISTS (SELECT FROM live_dependencies(schema_name, blocked) WHERE later) THEN
+    RETURN behind[1];
+  END IF;
+  step_path := job_path(schema_name, blocked);
+  FOREACH job IN ARRAY behind LOOP
+    path := job_path(schema_name, job);
+    IF path < step_path OR path[1] <> step_path[1] THEN
+      RETURN job;
+    END IF;
+  END LOOP;
+  RETURN blocked;
+END $$;
