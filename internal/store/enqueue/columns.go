@@ -31,15 +31,15 @@ var jobColumns = []column{ // never assigned, and too costly to build for each i
 		sparse("tags", "text", func(j *newJob) *string { return arrayLiteral(j.Tags) })),
 	computed("meta", `n.meta::json`, unless(nil, (*newJob).meta), sparse("meta", "text", (*newJob).meta)).
 		replacedBy(metaKeeping(jobsql.MetaSchedule, jobsql.MetaTick, jobsql.MetaCause)).
-		inChild(metaKeeping(tree.MetaSubject, tree.MetaOrigin, tree.MetaShare, jobsql.MetaAfter)),
+		inChild(childMeta()),
 	nullable("dedup_key", "text", func(j *newJob) *string { return pgdb.OrNull(j.DedupKey) }).notReplaced(),
 
-	// When it runs. A replaced child keeps its tree's limit.
+	// When it runs. A replaced child keeps its tree's limit, and stays blocked if it was.
 	mandatory("queue", "text", func(j *newJob) string { return j.Queue }),
 	computed("priority", `n.priority`, unless(0, func(j *newJob) int16 { return int16(j.Priority) }),
 		dense("priority", "integer", func(j *newJob) int32 { return int32(j.Priority) })),
 	computed("state", `CASE WHEN n.pending > 0 OR n.seal_ms IS NOT NULL THEN 'waiting' `+readyOrScheduled,
-		always(func(j *newJob) string { return string(j.state()) })).replacedBy(`CASE ` + readyOrScheduled),
+		always(func(j *newJob) string { return string(j.state()) })).replacedBy(`CASE WHEN j.state = 'waiting' THEN j.state ` + readyOrScheduled),
 	computed("run_at", `greatest(n.due_at, `+millisLater("delay_ms")+`, now())`,
 		copier{needed: (*newJob).isDelayed, value: func(j *newJob) any { return j.runAt() }}, sparse("due_at", "timestamptz", (*newJob).dueAt),
 		sparse("delay_ms", "bigint", func(j *newJob) *int64 { return orNullMillis(j.Delay) })),

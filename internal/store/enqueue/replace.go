@@ -12,7 +12,7 @@ import (
 )
 
 // replaceable matches live jobs that may be replaced: they are not running or terminating, and have never been parents.
-const replaceable = `state IN ('ready', 'scheduled') AND round = 0 AND closing IS NULL`
+const replaceable = `((state IN ('ready', 'scheduled') AND round = 0 OR ` + jobsql.BlockedLeaf + `) AND closing IS NULL) IS TRUE`
 
 // replaceableSQL finds the replaceable holders of the keys $1, using jobs_dedup. It takes no locks.
 const replaceableSQL = `SELECT id FROM {s}.jobs WHERE dedup_key = ANY ($1::text[]) AND ` + replaceable
@@ -21,10 +21,17 @@ const replaceableSQL = `SELECT id FROM {s}.jobs WHERE dedup_key = ANY ($1::text[
 // whether each was still replaceable once locked. It runs before the insert takes any key, because a fan-out also locks
 // its job first and then takes keys. Other holders are not locked, so that no settle waits for a caller's transaction.
 // OFFSET 0 forces the sort to follow the lookup; otherwise the planner could scan all jobs in id order.
-const lockReplacedSQL = `
-SELECT u.id, l.id IS NOT NULL FROM (SELECT id FROM (
-	` + replaceableSQL + ` UNION ALL SELECT unnest($2::bigint[]) OFFSET 0) h ORDER BY id) u
-LEFT JOIN LATERAL (SELECT id FROM {s}.jobs j WHERE j.id = u.id AND ` + replaceable + ` FOR UPDATE) l ON true`
+//
+// It also locks the parent of each blocked job. The settle of a dependency has to wait for the replacement in any case. If it
+// finds its parent locked, the worker sets that outcome aside and writes its others.
+const lockReplacedSQL = `WITH RECURSIVE wanted AS (
+	SELECT id, false AS is_parent FROM (` + replaceableSQL + ` UNION ALL SELECT unnest($2::bigint[]) OFFSET 0) h
+	UNION
+	SELECT j.parent_id, true FROM wanted w
+	CROSS JOIN LATERAL (SELECT parent_id, sealed, seal_by FROM {s}.jobs WHERE id = w.id OFFSET 0) j WHERE ` + jobsql.Blocked + `
+)
+SELECT u.id, l.id IS NOT NULL FROM (SELECT * FROM wanted ORDER BY id) u
+LEFT JOIN LATERAL (SELECT id FROM {s}.jobs j WHERE j.id = u.id AND (u.is_parent OR ` + replaceable + `) FOR UPDATE) l ON true`
 
 // lockReplaced locks the jobs that the plan may replace and returns their ids. A job that starts running during the
 // lock wait is locked anyway. lockReplaced then returns errKeyFreed to force a rollback, so that the job's settle does
@@ -96,6 +103,12 @@ const childLimitKey = `CASE WHEN j.tree_limit IS NULL THEN nullif(n.limit_key, '
 func metaKeeping(keys ...string) string {
 	return `CASE WHEN j.meta::text ~ '` + strings.Join(keys, "|") + `' THEN ((SELECT jsonb_strip_nulls(jsonb_object_agg(k, j.meta -> k))
 		FROM unnest('{` + strings.Join(keys, ",") + `}'::text[]) k) || coalesce(n.meta::jsonb, '{}'))::json ELSE n.meta::json END`
+}
+
+// childMeta returns the metadata of a replaced child j. A blocked one also keeps its policy for missing dependencies.
+func childMeta() string {
+	kept := []string{tree.MetaSubject, tree.MetaOrigin, tree.MetaShare, jobsql.MetaAfter}
+	return `CASE WHEN j.sealed THEN ` + metaKeeping(kept...) + ` ELSE ` + metaKeeping(append(kept, "coppice.on_missing")...) + ` END`
 }
 
 // replaceJobs overwrites key holders with specs of a plan, given the index of a spec for each holder's id. The holders must

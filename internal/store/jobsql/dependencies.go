@@ -22,8 +22,10 @@ const (
 	// BlockedBelow selects the blocked children, unless they are ending, of the id that follows it. It matches jobs_blocked and no other
 	// index, which the planner might prefer after an analysis that found no blocked jobs.
 	BlockedBelow = Blocked + ` AND num_nulls(closing) = 1 AND coalesce(parent_id, 0) = `
+	// BlockedLeaf is true of a blocked job that will not start as a finalizer.
+	BlockedLeaf = Blocked + ` AND strpos(meta::text, '"coppice.open_ms"') = 0`
 	// ShownRound is the round as users see it: 0 for a blocked job that will not start as a finalizer.
-	ShownRound = `CASE WHEN ` + Blocked + ` AND strpos(meta::text, '"coppice.open_ms"') = 0 THEN 0 ELSE round END`
+	ShownRound = `CASE WHEN ` + BlockedLeaf + ` THEN 0 ELSE round END`
 	// Open is true of a live job that takes more children, or a signal. It is a range of jobs_unsealed.
 	Open = `(NOT sealed AND closing IS NULL AND seal_by <= '2200-01-01Z')`
 	// AwaitsUpgrade is true of a blocked job that waits only for the workers of older releases to stop. It is a range of jobs_unsealed.

@@ -8,11 +8,12 @@ WITH held AS MATERIALIZED (
 		args = n.args::json,
 		tags = n.tags::text[],
 		meta = CASE WHEN j.parent_id IS NULL THEN CASE WHEN j.meta::text ~ 'coppice.schedule|coppice.scheduled_at|coppice.schedule_cause' THEN ((SELECT jsonb_strip_nulls(jsonb_object_agg(k, j.meta -> k))
-		FROM unnest('{coppice.schedule,coppice.scheduled_at,coppice.schedule_cause}'::text[]) k) || coalesce(n.meta::jsonb, '{}'))::json ELSE n.meta::json END ELSE CASE WHEN j.meta::text ~ 'coppice.subject|coppice.origin|coppice.share|coppice.after' THEN ((SELECT jsonb_strip_nulls(jsonb_object_agg(k, j.meta -> k))
-		FROM unnest('{coppice.subject,coppice.origin,coppice.share,coppice.after}'::text[]) k) || coalesce(n.meta::jsonb, '{}'))::json ELSE n.meta::json END END,
+		FROM unnest('{coppice.schedule,coppice.scheduled_at,coppice.schedule_cause}'::text[]) k) || coalesce(n.meta::jsonb, '{}'))::json ELSE n.meta::json END ELSE CASE WHEN j.sealed THEN CASE WHEN j.meta::text ~ 'coppice.subject|coppice.origin|coppice.share|coppice.after' THEN ((SELECT jsonb_strip_nulls(jsonb_object_agg(k, j.meta -> k))
+		FROM unnest('{coppice.subject,coppice.origin,coppice.share,coppice.after}'::text[]) k) || coalesce(n.meta::jsonb, '{}'))::json ELSE n.meta::json END ELSE CASE WHEN j.meta::text ~ 'coppice.subject|coppice.origin|coppice.share|coppice.after|coppice.on_missing' THEN ((SELECT jsonb_strip_nulls(jsonb_object_agg(k, j.meta -> k))
+		FROM unnest('{coppice.subject,coppice.origin,coppice.share,coppice.after,coppice.on_missing}'::text[]) k) || coalesce(n.meta::jsonb, '{}'))::json ELSE n.meta::json END END END,
 		queue = n.queue,
 		priority = n.priority,
-		state = CASE WHEN coalesce(n.delay_ms, 0) > 0 OR n.due_at > now() THEN 'scheduled' ELSE 'ready' END,
+		state = CASE WHEN j.state = 'waiting' THEN j.state WHEN coalesce(n.delay_ms, 0) > 0 OR n.due_at > now() THEN 'scheduled' ELSE 'ready' END,
 		run_at = greatest(n.due_at, statement_timestamp() + n.delay_ms * interval '1 millisecond', now()),
 		deadline_at = statement_timestamp() + n.deadline_ms * interval '1 millisecond',
 		group_key = n.group_key,
