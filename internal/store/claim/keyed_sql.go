@@ -4,7 +4,8 @@ import "github.com/coppicehq/coppice/internal/store/jobsql"
 
 // Both forms of keyed claim have a CTE, examined, that pairs each job j with the first job in its group.
 const (
-	joinFirst = `LEFT JOIN LATERAL (SELECT f.id, f.state = 'running' AS running, f.followed ` + jobsql.FromGroupHead + `) f ON true`
+	joinFirst = `LEFT JOIN LATERAL (SELECT f.id, f.state = 'running' AS running, f.followed,
+		f.parked AND f.tree_parked IS NULL AND (f.limit_key IS NULL OR f.followed) AS parked_for_group ` + jobsql.FromGroupHead + `) f ON true`
 	// flagWaiters sets followed ("has waiters") on the running jobs that block an examined job, skipping locked rows.
 	flagWaiters = `flagged AS (
 	UPDATE {s}.jobs j SET followed = true
@@ -12,6 +13,13 @@ const (
 	CROSS JOIN LATERAL (SELECT l.id FROM {s}.jobs l WHERE l.id = r.first FOR UPDATE SKIP LOCKED) l
 	WHERE j.id = ANY (ARRAY[l.id])
 	RETURNING j.id
+)`
+	// requestParkedHeads writes an unpark request for the groups whose first job is parked. Beside a step that waits for its
+	// dependencies, a job can become first although no other has left.
+	requestParkedHeads = `parked_heads AS (
+	INSERT INTO {s}.marks (queue, group_keys, limit_keys)
+	SELECT $1::text, array_agg(DISTINCT j.group_key), '{}' FROM examined j
+	WHERE CASE WHEN j.parked_for_group THEN (SELECT true ` + jobsql.FromBlockedInGroup + ` LIMIT 1) END HAVING count(*) > 0
 )`
 )
 
@@ -67,11 +75,11 @@ func admitSQL(ranges int) string {
 	SELECT t.root_id, n.id, n.parked
 	FROM (SELECT DISTINCT root_id FROM keyed WHERE tree_limit IS NOT NULL) t CROSS JOIN LATERAL (` + nextOfTree + `) n
 ), examined AS MATERIALIZED (
-	SELECT j.*, f.id AS first, f.running, f.followed, f.id IS NULL OR f.id = j.id AS is_head,
+	SELECT j.*, f.id AS first, f.running, f.followed, f.parked_for_group, f.id IS NULL OR f.id = j.id AS is_head,
 		(f.id IS NULL OR f.id = j.id) AND (j.tree_limit IS NULL OR j.id IN (SELECT id FROM tree_next)) AS is_first
 	FROM keyed j
 	` + joinFirst + `
-), ` + flagWaiters + `, limited AS MATERIALIZED (
+), ` + flagWaiters + `, ` + requestParkedHeads + `, limited AS MATERIALIZED (
 	SELECT l.key, l.rate, $8::boolean AND ` + needsSlot + ` AS needs_slot, ` + jobsql.LimitCapacity + ` AS capacity
 	FROM (SELECT DISTINCT limit_key FROM keyed WHERE limit_key IS NOT NULL) k
 	CROSS JOIN LATERAL (SELECT * FROM {s}.limits l WHERE l.key = k.limit_key OFFSET 0) l
@@ -144,9 +152,9 @@ func saturatedSQL(ranges int) string {
 		AND NOT ` + search{}.exists(ranges),
 	}
 	return `WITH examined AS MATERIALIZED (
-	SELECT j.*, f.id AS first, f.running, f.followed
+	SELECT j.*, f.id AS first, f.running, f.followed, f.parked_for_group
 	FROM (` + keyed.text(ranges) + `) j ` + joinFirst + `
-), ` + flagWaiters + `, parked AS (
+), ` + flagWaiters + `, ` + requestParkedHeads + `, parked AS (
 	UPDATE {s}.jobs j SET parked = true
 	FROM examined
 	WHERE j.ctid = examined.place AND examined.limit_key IS NULL AND examined.first <> examined.id

@@ -98,9 +98,9 @@ const (
 	// noUnparkRequest is true if no unpark request names job j's group or limit. The claim that consumes one unparks the next jobs.
 	noUnparkRequest = `NOT EXISTS (SELECT FROM {s}.marks m WHERE j.group_key = ANY (m.group_keys) OR j.limit_key = ANY (m.limit_keys))`
 	// StrandedJob is true if job j is parked and nothing will unpark it: no request, no rate token, and not the end of its
-	// group's running job or of a job of its tree.
+	// group's running job or of a job of its tree. It leaves out groups with a blocked step, whose request a later claim may write.
 	StrandedJob = `(` + strandedInTree + ` OR (` + couldStart + ` OR j.parked AND (SELECT f.state = 'running' AND NOT f.followed ` + jobsql.FromGroupHead + `))
-		AND ` + noUnparkRequest + `
+		AND ` + noUnparkRequest + ` AND (SELECT true ` + jobsql.FromBlockedInGroup + ` LIMIT 1) IS NULL
 		AND NOT EXISTS (SELECT FROM {s}.limits l WHERE l.key = j.limit_key AND l.retry_at IS NOT NULL))`
 )
 

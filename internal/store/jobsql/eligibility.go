@@ -40,9 +40,17 @@ const LimitCapacity = `greatest(0, least(
 		CASE WHEN l.rate IS NULL THEN 2147483647 ELSE floor(` + BucketTokens + ` + 1e-9) END))::bigint`
 
 // FromGroupHead selects the head f of the group of a row j: the job that runs, or else the one
-// with the lowest id (jobs_group).
-const FromGroupHead = `FROM {s}.jobs f WHERE f.group_key = j.group_key AND f.state <> 'waiting'
-			ORDER BY CASE WHEN f.state = 'running' THEN 0 ELSE f.id END LIMIT 1`
+// with the lowest id (jobs_group). If a step that waits for its dependencies precedes that job, the function next_in_group
+// decides, and the head may be the step (docs/internals/dependencies.md, Order in a group).
+const FromGroupHead = `FROM {s}.jobs f WHERE f.id = (
+			SELECT coalesce((SELECT {s}.next_in_group({name}, id) ` + FromBlockedInGroup + `
+				AND h.state <> 'running' AND (root_id, id) < (h.root_id, h.id) AND id + 0 < h.id ORDER BY root_id, id LIMIT 1), h.id)
+			FROM {s}.jobs h WHERE h.group_key = j.group_key AND h.state <> 'waiting'
+			ORDER BY CASE WHEN h.state = 'running' THEN 0 ELSE h.id END LIMIT 1) LIMIT 1`
+
+// FromBlockedInGroup selects the steps that keep a place in the group of a row j while they wait for their dependencies
+// (jobs_group_blocked).
+const FromBlockedInGroup = `FROM {s}.jobs WHERE group_key = j.group_key AND ` + BlockedLeaf
 
 // IsGroupHead is true for a ready row j of jobs if its group, if any, lets it start.
 const IsGroupHead = `(j.group_key IS NULL OR j.id = (SELECT f.id ` + FromGroupHead + `))`

@@ -4,8 +4,11 @@ WITH vacated AS MATERIALIZED (
 	WHERE starts_with(entry, quote_literal($1::text) || 'group ') GROUP BY entry
 ), next AS MATERIALIZED (
 	SELECT v.*, ARRAY(
-		SELECT j.id FROM (SELECT f.id FROM (SELECT v.key AS group_key) j CROSS JOIN LATERAL (SELECT f.id FROM "coppice".jobs f WHERE f.group_key = j.group_key AND f.state <> 'waiting'
-			ORDER BY CASE WHEN f.state = 'running' THEN 0 ELSE f.id END LIMIT 1) f OFFSET 0) n
+		SELECT j.id FROM (SELECT f.id FROM (SELECT v.key AS group_key) j CROSS JOIN LATERAL (SELECT f.id FROM "coppice".jobs f WHERE f.id = (
+			SELECT coalesce((SELECT "coppice".next_in_group('coppice', id) FROM "coppice".jobs WHERE group_key = j.group_key AND (NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z') AND strpos(meta::text, '"coppice.open_ms"') = 0
+				AND h.state <> 'running' AND (root_id, id) < (h.root_id, h.id) AND id + 0 < h.id ORDER BY root_id, id LIMIT 1), h.id)
+			FROM "coppice".jobs h WHERE h.group_key = j.group_key AND h.state <> 'waiting'
+			ORDER BY CASE WHEN h.state = 'running' THEN 0 ELSE h.id END LIMIT 1) LIMIT 1) f OFFSET 0) n
 		CROSS JOIN LATERAL (
 			SELECT j.id FROM "coppice".jobs j WHERE j.id = ANY (ARRAY[n.id]) AND (j.state = 'ready' AND j.queue = $1::text AND NOT j.held
 			AND ((j.round = 0 AND j.kind = ANY ($2::text[])) OR (j.round > 0 AND j.kind = ANY ($3::text[])))

@@ -13,8 +13,11 @@ WITH taken AS MATERIALIZED (
 	SELECT h.id
 	FROM (SELECT DISTINCT group_key FROM taken, unnest(group_keys) AS group_key WHERE group_key IS NOT NULL) g
 	CROSS JOIN LATERAL (
-		SELECT f.id, f.parked FROM (SELECT g.group_key) j CROSS JOIN LATERAL (SELECT f.id, f.parked FROM "coppice".jobs f WHERE f.group_key = j.group_key AND f.state <> 'waiting'
-			ORDER BY CASE WHEN f.state = 'running' THEN 0 ELSE f.id END LIMIT 1) f) h
+		SELECT f.id, f.parked FROM (SELECT g.group_key) j CROSS JOIN LATERAL (SELECT f.id, f.parked FROM "coppice".jobs f WHERE f.id = (
+			SELECT coalesce((SELECT "coppice".next_in_group('coppice', id) FROM "coppice".jobs WHERE group_key = j.group_key AND (NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z') AND strpos(meta::text, '"coppice.open_ms"') = 0
+				AND h.state <> 'running' AND (root_id, id) < (h.root_id, h.id) AND id + 0 < h.id ORDER BY root_id, id LIMIT 1), h.id)
+			FROM "coppice".jobs h WHERE h.group_key = j.group_key AND h.state <> 'waiting'
+			ORDER BY CASE WHEN h.state = 'running' THEN 0 ELSE h.id END LIMIT 1) LIMIT 1) f) h
 	WHERE h.parked
 	UNION
 	SELECT p.id
@@ -29,8 +32,11 @@ WITH taken AS MATERIALIZED (
 		) SELECT queue FROM queues WHERE queue IS NOT NULL) q
 	CROSS JOIN LATERAL (
 		SELECT j.id FROM "coppice".jobs j WHERE j.limit_key = k.limit_key AND j.queue = q.queue
-			AND j.parked AND NOT j.held AND NOT j.followed AND (j.group_key IS NULL OR j.id = (SELECT f.id FROM "coppice".jobs f WHERE f.group_key = j.group_key AND f.state <> 'waiting'
-			ORDER BY CASE WHEN f.state = 'running' THEN 0 ELSE f.id END LIMIT 1))
+			AND j.parked AND NOT j.held AND NOT j.followed AND (j.group_key IS NULL OR j.id = (SELECT f.id FROM "coppice".jobs f WHERE f.id = (
+			SELECT coalesce((SELECT "coppice".next_in_group('coppice', id) FROM "coppice".jobs WHERE group_key = j.group_key AND (NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z') AND strpos(meta::text, '"coppice.open_ms"') = 0
+				AND h.state <> 'running' AND (root_id, id) < (h.root_id, h.id) AND id + 0 < h.id ORDER BY root_id, id LIMIT 1), h.id)
+			FROM "coppice".jobs h WHERE h.group_key = j.group_key AND h.state <> 'waiting'
+			ORDER BY CASE WHEN h.state = 'running' THEN 0 ELSE h.id END LIMIT 1) LIMIT 1))
 		ORDER BY j.priority, j.run_at, j.id LIMIT least(greatest(coalesce((
 			SELECT greatest(0, least(
 		CASE WHEN l.max_running IS NULL THEN 2147483647

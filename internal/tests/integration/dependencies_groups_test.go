@@ -1,0 +1,96 @@
+package integration_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/claim"
+	"github.com/coppicehq/coppice/internal/store/enqueue"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+func TestABlockedStepKeepsItsPlaceInItsGroup(t *testing.T) { //nolint:tparallel // the subtests share a database, in order
+	t.Parallel()
+	k := storetest.New(t)
+	w, db, g, h := k.Worker(), pgdb.Of(k.Store), tree.Group("g"), tree.Group("h")
+	// run completes a job of each queue in turn. A queue with a minus sign must have none that can start.
+	run := func(t *testing.T, queues string) {
+		t.Helper()
+		for queue := range strings.FieldsSeq(queues) {
+			for _, freed := range strings.Fields(k.QueryText(`SELECT coalesce(string_agg(queue, ' '), '') FROM coppice.marks`)) {
+				require.NoError(t, storetest.ErrorOf(claim.PassOnCapacity(t.Context(), db, freed)))
+			}
+			name, waits := strings.CutPrefix(queue, "-")
+			jobs := k.MustClaim(w, name, 1)
+			require.Equal(t, waits, len(jobs) == 0, "%s in %s", queue, queues)
+			if !waits {
+				k.MustSettle(w, storetest.Completed(&jobs[0]))
+			}
+		}
+	}
+	fanOut := func(queue string, child *tree.Node) {
+		require.NoError(t, storetest.ErrorOf(k.FanOut(t.Context(), w, k.MustClaim(w, queue, 1)[0].Fence, k.MustFanOut(child))))
+	}
+	night := func() []tree.ID { return k.MustInsert(storetest.Tree(keyed("fetch"), keyed("publish fetch", g))) }
+
+	t.Run("a later tree waits, also while the dependency is dead", func(t *testing.T) {
+		first, second := night(), k.MustInsert(storetest.Tree(keyed("a"), keyed("b a", g)))
+		k.Kill(w, "fetch", 1)
+		run(t, "a -b")
+		require.Equal(t, first[2], k.Obstacle(second[2], store.BecauseGroup).Jobs[0].ID)
+		k.MustRestore(store.RestoreOptions{}, first[1])
+		run(t, "fetch -b publish b")
+	})
+	t.Run("a cancelled step frees its place", func(t *testing.T) {
+		ids := night()
+		k.MustInsert(storetest.Grouped("g", tree.Queue("b")))
+		run(t, "-b")
+		k.MustCancel(ids[1], store.ScopeJob)
+		run(t, "b")
+	})
+	t.Run("a later job of its own tree waits, but the child of its dependency does not", func(t *testing.T) {
+		k.MustInsert(storetest.Tree(keyed("a"), keyed("b a", g), keyed("c", g)))
+		fanOut("a", keyed("x", g))
+		run(t, "-c x -c a -c b c")
+	})
+	t.Run("dependencies that are listed after it go first", func(t *testing.T) {
+		k.MustInsert(storetest.Tree(keyed("b a"), keyed("p b").Add(keyed("c", g)), keyed("a", g)), storetest.Grouped("g", tree.Queue("z")))
+		run(t, "-z a -z b c z p")
+	})
+	t.Run("two trees that need each other's groups", func(t *testing.T) {
+		k.MustInsert(storetest.Tree(keyed("a"), keyed("b a", g)), storetest.Tree(keyed("c"), keyed("d c", h)))
+		fanOut("c", keyed("y", g))
+		fanOut("a", keyed("x", h))
+		run(t, "-y x a b y c d")
+	})
+	t.Run("a parked job is started if a restored step needs it", func(t *testing.T) {
+		ids := night()
+		deadLetterJob(t, k, ids[2])
+		k.MustInsert(storetest.Grouped("g", tree.Queue("z")))
+		fanOut("fetch", keyed("x", g))
+		run(t, "-x")
+		k.MustRestore(store.RestoreOptions{}, ids[2])
+		run(t, "-z x fetch publish z")
+	})
+	t.Run("a failure job does not wait for the stalled tree", func(t *testing.T) {
+		cleanup := storetest.Grouped("g", tree.Queue("cleanup"))
+		ids := k.MustInsert(storetest.Tree(keyed("a"), keyed("b a", g)).With(tree.OnFailure(cleanup)))
+		k.Kill(w, "a", 1)
+		run(t, "cleanup")
+		k.MustCancel(ids[2], store.ScopeJob)
+	})
+	t.Run("a dependency cannot wait for the step or the jobs behind it", func(t *testing.T) {
+		ids, later := night(), k.MustInsert(storetest.Grouped("g"), storetest.Grouped("h"))
+		fetch := k.MustClaim(w, "fetch", 1)[0]
+		for id, want := range map[tree.ID]bool{ids[2]: true, later[0]: true, later[1]: false} {
+			got, err := enqueue.WaitsFor(t.Context(), db, id, fetch.Fence)
+			require.NoError(t, err)
+			require.Equal(t, want, got)
+		}
+	})
+}
