@@ -37,10 +37,10 @@ type Bulk = bulk.Bulk
 // BulkOutcomes counts what became of the jobs that a bulk retry restored or reopened. Reapers recount it until it is final.
 // Fields:
 //
-//   - Completed, Died, Cancelled, Live (int64): these add up to the jobs restored so far. Died includes those that have been
-//     retried or deleted since.
-//   - Held (int64): live jobs on hold.
-//   - Stalled (int64): live finalizers, not on hold, that wait in a stalled tree.
+//   - Completed, Died, Cancelled, Live (int64): these add up to the jobs restored so far and the steps that waited for
+//     them (tree.After). Died includes those that have been retried or deleted since.
+//   - Held (int64): live jobs on hold, and those that wait in a tree of steps with a held job.
+//   - Stalled (int64): live finalizers and steps, not on hold, that wait in a stalled tree.
 //   - Awaiting (int64): other live jobs that cannot end before a signal, such as an approval.
 //   - Signals (string): names the first few of these signals and their steps, for people.
 //   - Final (bool): the operation and all these jobs have ended. Otherwise the counts are provisional.

@@ -5,6 +5,7 @@
 //
 //   - monitor.go evaluates the stop condition and the canary.
 //   - batch.go reads the next entries and deletes or, with restore.go, restores them.
+//   - unblocked.go adds the steps that wait for restored jobs to the operation.
 //   - deferred.go defers locked entries, and refusals.go counts those that were refused or rejected.
 //   - jobs_step.go does the work of an operation on live jobs, which jobs.go starts, with package control.
 //

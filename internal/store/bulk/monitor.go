@@ -41,6 +41,9 @@ const countDeathsSQL = `WITH deaths AS (
 // checkStopCondition counts the jobs that died again, every stopCheckInterval, and stops the operation if their share
 // is too high. It reports whether the row changed. The share is relative to ended jobs: restored jobs plus their new
 // children, minus live ones. At most 100,000 live jobs are subtracted, so the share is never overestimated.
+//
+// The steps that waited for restored jobs count only if they die. Otherwise a chain of ten whose last step always dies would stay
+// below any limit over 10%.
 func checkStopCondition(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow) (bool, error) {
 	if b.Kind != KindRetry || b.Jobs == 0 || b.checkedAt != nil && b.now.Sub(*b.checkedAt) < stopCheckInterval {
 		return false, nil
@@ -53,7 +56,7 @@ func checkStopCondition(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow)
 	if b.Stop == nil {
 		return children > 0, nil
 	}
-	died, ended := b.Died+b.others.died, b.Jobs+b.Sums.Reopened+b.carried.Children-live+b.others.ended
+	died, ended := b.Died+b.others.died, max(b.Died, b.Jobs+b.Sums.Reopened+b.carried.Children-live)+b.others.ended
 	if ended < int64(b.Stop.After) || float64(died) <= b.Stop.Share*float64(ended) {
 		return children > 0, nil
 	}

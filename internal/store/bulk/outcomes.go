@@ -10,8 +10,8 @@ import (
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 )
 
-// Outcomes counts what became of the jobs that a bulk retry restored or reopened. The first four fields add up to
-// their number at CountedAt.
+// Outcomes counts what became of the jobs that a bulk retry restored or reopened, and of the steps that waited for them.
+// The first four fields add up to their number at CountedAt.
 type Outcomes struct {
 	Completed int64  `json:"completed"`
 	Died      int64  `json:"died"` // died again, even if they have been retried or deleted since
@@ -40,24 +40,30 @@ const (
 	trackOutcomesSQL = `INSERT INTO {s}.bulk_outcomes (bulk_id, created_before)
 		VALUES ($1::bigint, CASE WHEN $2::boolean OR EXISTS (SELECT FROM {s}.queues WHERE fair) THEN now() ELSE 'infinity' END)`
 
+	// onHold is true if job j is held, or waits in a tree that has both blocked steps and a held job. Otherwise a wait would not
+	// end while a dependency is held.
+	onHold = `(j.held OR j.state = 'waiting' AND j.root_id IN (SELECT root_id FROM {s}.jobs WHERE ` + jobsql.Blocked + ` AND closing IS NULL)
+		AND j.root_id IN (SELECT root_id FROM {s}.jobs WHERE held AND parent_id IS NOT NULL))`
+
 	// countOutcomesSQL counts the outcomes, unless they are final, in one snapshot and without locks. It uses dead_jobs_bulk,
 	// bulk_deaths_bulk and jobs_stalled. It scans jobs and, if more jobs have finished, the history since the start: indexes on
 	// their bulk_id would slow claims and settles. Completed jobs are the remainder, since their history may not be kept.
 	// A dead letter that was skipped as superseded (audit_tree) is cancelled in the history, but already counts as died.
 	// Cancelled jobs without history are in the audit log.
 	countOutcomesSQL = `WITH tracked AS MATERIALIZED (
-			SELECT o.*, b.started_at, b.finished_at, b.jobs + coalesce((b.sums ->> 'reopened')::bigint, 0) AS restored
+			SELECT o.*, b.started_at, b.finished_at, b.jobs + coalesce((b.sums ->> 'reopened')::bigint, 0) + o.followed AS restored
 			FROM {s}.bulk_outcomes o JOIN {s}.bulks b ON b.id = o.bulk_id WHERE o.bulk_id = $1::bigint AND NOT o.final
 		), ` + awaitingSQL + `, counted AS MATERIALIZED (
 			SELECT t.*, j.*, (SELECT count(*) FROM {s}.dead_jobs d WHERE d.bulk_id = $1::bigint AND d.created_at < t.created_before)
 				+ (SELECT coalesce(sum(jobs), 0)::bigint FROM {s}.bulk_deaths WHERE bulk_id = $1::bigint) AS now_died
 			FROM tracked t CROSS JOIN LATERAL (
-				SELECT count(*) AS now_live, count(*) FILTER (WHERE j.held AND j.root_id NOT IN (` + overlap.AdvancingSQL + `))
-					AS now_held, count(*) FILTER (WHERE NOT j.held
+				SELECT count(*) AS now_live, count(*) FILTER (WHERE j.on_hold AND j.root_id NOT IN (` + overlap.AdvancingSQL + `))
+					AS now_held, count(*) FILTER (WHERE NOT j.on_hold
 					AND j.state = 'waiting' AND j.root_id IN (SELECT root_id FROM {s}.jobs WHERE ` + jobsql.Stalled + `)) AS now_stalled,
-					count(*) FILTER (WHERE NOT j.held AND j.id IN (SELECT id FROM awaiting)
+					count(*) FILTER (WHERE NOT j.on_hold AND j.id IN (SELECT id FROM awaiting)
 						AND j.root_id NOT IN (SELECT root_id FROM {s}.jobs WHERE ` + jobsql.Stalled + `)) AS now_awaiting
-				FROM {s}.jobs j WHERE j.bulk_id = $1::bigint AND j.created_at < t.created_before) j
+				FROM (SELECT id, root_id, state, ` + onHold + ` AS on_hold FROM {s}.jobs j
+					WHERE j.bulk_id = $1::bigint AND j.created_at < t.created_before OFFSET 0) j) j
 		)
 		SELECT restored - now_live - now_died, now_died,
 			CASE WHEN restored - now_live - now_died = completed + cancelled THEN cancelled ELSE greatest(cancelled, (

@@ -36,6 +36,9 @@ func restoreEntries(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, b *bulkRow, ba
 	if err == nil && b.State == StateCanary {
 		err = extendCanary(ctx, db, tx, b, result.Restored)
 	}
+	if err == nil {
+		err = followDependents(ctx, db, tx, b, batch, result.Restored)
+	}
 	if err != nil {
 		return err
 	}
