@@ -10,6 +10,7 @@ import (
 	"iter"
 
 	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/payload"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/span"
@@ -21,7 +22,7 @@ type Options struct {
 	Format    export.Format            // required
 	Dismissed bool                     // select among dismissed entries instead
 	Decrypt   bool                     // otherwise payloads are written as they are stored
-	Include   func(queue string) bool  // called for each entry, which may have moved since it matched; nil: all
+	Include   func(queue string) bool  // called for each entry, which may have moved since it matched, and input; nil: all
 	Conceal   func(text string) string // rewrites each error; nil: none
 }
 
@@ -32,6 +33,11 @@ func Export(ctx context.Context, db *pgdb.DB, out io.Writer, f deadletter.DeadFi
 	err = w.Finish(eachOfNodes(ctx, db, f, o.Dismissed, func(r *record) error {
 		if o.Include != nil && !o.Include(r.queue) {
 			return nil
+		}
+		for i, in := range r.inputs {
+			if o.Include != nil && in.Value != nil && !o.Include(in.Queue) {
+				r.inputs[i] = input{Key: in.Key, Outcome: in.Outcome, Value: json.RawMessage(jobsql.HiddenJSON)}
+			}
 		}
 		if o.Conceal != nil {
 			r.lastError = o.Conceal(r.lastError)
@@ -45,7 +51,7 @@ func Export(ctx context.Context, db *pgdb.DB, out io.Writer, f deadletter.DeadFi
 			}
 		}
 		n++
-		return w.Write(r.values()...)
+		return w.Write(r.valuesIn(o.Format)...)
 	}))
 	if err != nil {
 		return 0, fmt.Errorf("export dead letters: %w", err)
@@ -129,7 +135,7 @@ func each(ctx context.Context, db *pgdb.DB, f deadletter.DeadFilter, dismissed b
 func Decrypt(cipher payload.Cipher, out io.Writer, in io.Reader) error {
 	w, decoder := newWriter(out, export.JSONLines), json.NewDecoder(in)
 	for line := 1; ; line++ {
-		var fields map[string]json.RawMessage
+		fields := map[string]json.RawMessage{"inputs": json.RawMessage(`[]`)} // the records of 0.3.0 have none
 		err := decoder.Decode(&fields)
 		if errors.Is(err, io.EOF) {
 			return w.Finish(nil)

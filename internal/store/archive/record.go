@@ -1,4 +1,4 @@
-// Package archive writes dead letters with their attempts and logs, for an export or before a purge.
+// Package archive writes dead letters with their inputs, attempts and logs, for an export or before a purge.
 package archive
 
 import (
@@ -36,6 +36,7 @@ type record struct {
 	logs                             []log
 	dismissedAt                      *time.Time
 	dismissedBy, dismissedWhy        *string
+	inputs                           []input
 	version                          string // see versionExpr
 }
 
@@ -66,7 +67,7 @@ type column struct {
 	value any // a pointer
 }
 
-// columns lists the fields of r in the order of the output, and of recordsSQL.
+// columns lists the fields of r in the order of JSON Lines, and of recordsSQL.
 func (r *record) columns() []column {
 	return []column{
 		{"id", &r.id},
@@ -81,6 +82,7 @@ func (r *record) columns() []column {
 		{"fingerprint", &r.fingerprint},
 		{"error", &r.lastError},
 		{"args", &r.args},
+		{"inputs", &r.inputs},
 		{"attempts", &r.attempts},
 		{"logs", &r.logs},
 		{"checkpoint", &r.checkpoint},
@@ -97,12 +99,24 @@ func (r *record) columns() []column {
 	}
 }
 
-func (r *record) values() []any {
-	return pgdb.Column(r.columns(), func(c column) any { return c.value })
+// columnsIn lists them in the order of a format. CSV has the inputs last, because programs may read the other columns by position.
+func (r *record) columnsIn(format export.Format) []column {
+	all := r.columns()
+	if format != export.CSV {
+		return all
+	}
+	i := slices.IndexFunc(all, func(c column) bool { return c.name == "inputs" })
+	return slices.Concat(all[:i], all[i+1:], all[i:i+1])
+}
+
+func (r *record) values() []any { return r.valuesIn(export.JSONLines) }
+
+func (r *record) valuesIn(format export.Format) []any {
+	return pgdb.Column(r.columnsIn(format), func(c column) any { return c.value })
 }
 
 func newWriter(out io.Writer, format export.Format) *export.Writer {
-	return export.NewWriter(out, format, pgdb.Column(new(record).columns(), func(c column) string { return c.name })...)
+	return export.NewWriter(out, format, pgdb.Column(new(record).columnsIn(format), func(c column) string { return c.name })...)
 }
 
 // versionExpr changes with dead letter d, its errors or its logs. It uses job_errors_job and job_logs_pkey.
@@ -118,7 +132,7 @@ func recordsSQL(dismissed bool) string {
 	text := func(value string) string { return jobsql.RedactText(value, "d.queue") }
 	data := func(value string) string { return jobsql.RedactJSON(value, "d.queue") }
 	return `SELECT d.id, root_id, parent_id, child_key, kind, queue, created_at, failed_at, reason, fingerprint,
-		coalesce(` + text("d.error") + `, '') AS error, ` + data("args") + ` AS args,
+		coalesce(` + text("d.error") + `, '') AS error, ` + data("args") + ` AS args, ` + inputsExpr() + `,
 		(SELECT coalesce(json_agg(json_build_object('at', e.at, 'attempt', e.attempt, 'round', e.round, 'outcome', e.outcome, 'worker', e.worker_id,
 			'error', ` + text("e.error") + `, 'stack', ` + text("e.stack") + `) ORDER BY e.at, e.round, e.attempt), '[]')
 			FROM {s}.job_errors e WHERE e.job_id = d.id),
@@ -220,6 +234,9 @@ func (r *record) decrypt(cipher payload.Cipher) (failed error) {
 	if bytes.HasPrefix(r.steps, []byte("{")) {
 		steps, err := payload.MapSteps(r.kind, r.steps, decrypt)
 		r.steps, failed = steps, cmp.Or(failed, err)
+	}
+	for i, in := range r.inputs {
+		r.inputs[i].Value = decrypt(payload.Result(in.Kind), in.Value)
 	}
 	for i := range r.logs {
 		failed = cmp.Or(failed, r.logs[i].decode(cipher))

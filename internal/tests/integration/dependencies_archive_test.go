@@ -1,0 +1,60 @@
+package integration_test
+
+import (
+	"bytes"
+	"context"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/archive"
+	"github.com/coppicehq/coppice/internal/store/payload"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/util/export"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+func TestADeadStepIsArchivedWithItsInputs(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w, db := k.Worker(), pgdb.Of(k.Store)
+	k.MustInsert(storetest.Tree(keyed("a", tree.KeepFor(0)), keyed("load a")))
+	orphaned := k.MustInsert(storetest.Tree(keyed("a"), keyed("p a").Add(keyed("load"))))
+	for _, c := range k.MustClaim(w, "a", 2) {
+		done := storetest.Completed(&c)
+		done.Result, done.Keep = []byte(`{"z":1e309,"a":2}`), c.KeepFor == nil
+		k.MustSettle(w, done)
+	}
+	k.Kill(w, "load", 2)
+	k.MustCancel(orphaned[0], store.ScopeTree)
+	const shown, hidden = `"outcome":"completed","value":{"z":1e309,"a":2}}]`, `"value":"(hidden)"`
+	exported := func(db *pgdb.DB, include func(string) bool) string {
+		var out bytes.Buffer
+		_, err := archive.Export(t.Context(), db, &out, store.DeadFilter{All: true}, archive.Options{Format: export.JSONLines, Include: include})
+		require.NoError(t, err)
+		return out.String()
+	}
+	require.Equal(t, 2, strings.Count(exported(db.Redacted(), nil), shown))
+	require.Equal(t, 2, strings.Count(exported(db, func(queue string) bool { return queue == "load" }), hidden))
+	k.Exec(`INSERT INTO coppice.queues (name, hidden) VALUES ('a', true) ON CONFLICT (name) DO UPDATE SET hidden = true`)
+	require.Equal(t, 2, strings.Count(exported(db.Redacted(), nil), hidden))
+
+	k.MustSetDeadRetention("load", time.Hour)
+	require.NoError(t, storetest.ErrorOf(archive.Require(t.Context(), db, "load", true, storetest.Actor())))
+	k.AgeDead("2 hours")
+	var archived string
+	_, err := archive.Purge(t.Context(), db.Redacted(), "load", func(_ context.Context, _ string, _ []tree.ID, records []byte) error {
+		archived += string(records)
+		return nil
+	})
+	require.NoError(t, err)
+	require.Equal(t, 2, strings.Count(archived, shown))
+
+	withoutInputs := regexp.MustCompile(`,"inputs":\[.*?]`).ReplaceAllString(archived, "") // as 0.3.0 writes it
+	require.NoError(t, archive.Decrypt(payload.Cipher{}, new(bytes.Buffer), strings.NewReader(withoutInputs)))
+}
