@@ -5,10 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/internal/bridge"
+	"github.com/coppicehq/coppice/internal/store/enqueue"
 	"github.com/coppicehq/coppice/internal/store/payload"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -221,7 +223,7 @@ func list[A tree.Args, In, Item any](f func(context.Context, *engine.Job[A], In,
 			return nil, err
 		}
 		var failed, skipped error // the handler's
-		_, err = job.Client().ContinueStream(ctx, job.ParentID, func(yield func(*tree.Node, error) bool) {
+		_, err = job.Client().AddStream(ctx, job.ParentID, func(yield func(*tree.Node, error) bool) {
 			open := true
 			err := f(bridge.RefuseCompletion(ctx, engine.Fatal(errStreamCompletes)), job, in, func(key string, item Item) error {
 				if open {
@@ -242,17 +244,34 @@ func list[A tree.Args, In, Item any](f func(context.Context, *engine.Job[A], In,
 		if failed != nil {
 			return nil, abandon(ctx, job.JobInfo, failed)
 		}
+		if err == nil {
+			err = sealMerge(ctx, c)
+		} else {
+			err = errors.Unwrap(err) // without the advice to call ContinueStream
+		}
 		notOpen, closed := errors.AsType[*engine.NotOpenError](err)
 		switch {
 		case closed && notOpen.Sealed && notOpen.Closing == "":
 			return nil, nil // an earlier attempt ended the list, and the source has grown since
 		case errors.Is(err, tree.ErrInvalid):
-			return nil, engine.Fatal(fmt.Errorf("add an item: %w", errors.Unwrap(err)))
+			return nil, engine.Fatal(fmt.Errorf("add an item: %w", err))
 		case err != nil:
-			return nil, fmt.Errorf("add items: %w", errors.Unwrap(err)) // without the advice to call ContinueStream
+			return nil, fmt.Errorf("add items: %w", err)
 		}
 		return nil, skipped
 	}
+}
+
+// sealMerge ends the list of a Stream. Its job is a child of the merge, but does not count as an item in a tolerated ratio.
+func sealMerge(ctx context.Context, c call) error {
+	client, stages := c.job.Client(), c.version.stages
+	policy := stage{options: slices.Concat(stages[c.index+1].options, stages[c.index+2].options)}.spec()
+	if policy.OnDead != tree.Proceed && policy.TolerateRatio > 0 && policy.TolerateRatio < 1 {
+		if err := enqueue.ExcludeProducer(ctx, pgdb.Of(client.Store()), c.job.ParentID, policy.TolerateRatio); err != nil {
+			return err
+		}
+	}
+	return client.Seal(ctx, c.job.ParentID)
 }
 
 // controlError is an error of package engine that says what becomes of the job.

@@ -2,6 +2,7 @@ package pipeline_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"testing"
 
@@ -98,4 +99,25 @@ func TestAMissingStreamCancelsItsRun(t *testing.T) {
 			require.Zero(t, k.takeCalls()["sum"])
 		})
 	}
+}
+
+func TestAStreamIsNoItemInAToleratedRatio(t *testing.T) {
+	t.Parallel()
+	k := newFixture(t)
+	list := func(_ context.Context, _ *job, _ engine.None, emit func(string, string) error) error {
+		return errors.Join(emit("a", "a"), emit("b", "b"), emit("c", "c"))
+	}
+	items := pipeline.Stream(pipeline.New[Report](), "list", list)
+	p := pipeline.Merge(pipeline.Each(items, "count", counted(k, "count", countWords), tree.TolerateRatio(0.5)), "sum", sum)
+	k.work(registered(p))
+
+	k.setBroken("count a", "count b")
+	k.dead(k.insert(p.Node(Report{}, tree.OnDead(tree.Fail))), "report")
+	id := k.insert(p.Node(Report{}))
+	k.live(id, `state = 'waiting' AND stalled_at IS NOT NULL AND pending = 0 AND dead = 2`)
+
+	k.setBroken("count a")
+	item, _ := k.dead(id, "report.count")
+	k.retry(item)
+	requireOutput(k, p, id, 2)
 }
