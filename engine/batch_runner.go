@@ -6,6 +6,7 @@ import (
 	"errors"
 	"runtime/debug"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/coppicehq/coppice/engine/internal/bridge"
@@ -27,10 +28,12 @@ type batchRunner struct {
 	// those that only wait for one of the Calls. It is not the limit on calls itself, because an attempt that held one of those
 	// could wait in middleware for an attempt that needs it.
 	starts chan struct{}
+	// withinLimitsAt is when none of the worker's jobs was last found to exceed a limit.
+	withinLimitsAt atomic.Pointer[time.Time]
 }
 
 func newBatchRunners(handlers handlerSet, fetchers *fetcherSet) map[*handler]*batchRunner {
-	runners := map[*handler]*batchRunner{}
+	runners, neighbors := map[*handler]*batchRunner{}, new(collector.Neighbors[*batchMember])
 	for _, h := range handlers.work {
 		if h.options.batch == nil {
 			continue
@@ -38,6 +41,7 @@ func newBatchRunners(handlers handlerSet, fetchers *fetcherSet) map[*handler]*ba
 		b := &batchRunner{batchHandler: h.options.batch}
 		b.collector = collector.New(collector.Config[*batchMember]{
 			Wait: cmp.Or(b.Wait, DefaultBatchWait), Calls: b.Calls, Supply: fetchers.supply, Admit: (*batchMember).admit, Call: b.run,
+			OverLimit: b.overLimit, Neighbors: neighbors,
 		})
 		if b.Calls > 0 {
 			b.starts = make(chan struct{}, b.Calls)

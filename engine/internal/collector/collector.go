@@ -38,7 +38,7 @@ type Key struct {
 }
 
 // Job is a job that waits for a call.
-type Job[T any] struct {
+type Job[T comparable] struct {
 	Key
 	Value   T
 	Bytes   int
@@ -48,42 +48,61 @@ type Job[T any] struct {
 }
 
 // Config configures a collector.
-type Config[T any] struct {
+type Config[T comparable] struct {
 	Wait   time.Duration             // the longest wait for a batch to fill
 	Calls  int                       // 0: no limit
 	Supply func(queue string) Supply // called with the collector locked
 	Admit  func(T) bool              // asked just before a call; false leaves the job out
 	Call   func([]T)                 // runs in a goroutine of its own, which it may end
+
+	OverLimit func([]T) []T // asked before Admit; returns jobs to leave out, and may block; nil: none
+	Neighbors *Neighbors[T] // nil: the worker has no other batch handler
 }
 
 // Collector holds the batches of one handler on one worker.
-type Collector[T any] struct {
+type Collector[T comparable] struct {
 	config   Config[T]
 	attempts atomic.Int64 // between Enter and Exit
 
-	mu       sync.Mutex        // protects following fields
-	open     map[Key]*batch[T] // those that take more jobs, even if due
-	filling  []*batch[T]       // oldest first; check removes those that have become due or empty
-	due      []*batch[T]       // waiting for a call
-	joined   map[string]int    // jobs in batches or calls, by queue
-	calls    int
-	callTime time.Duration // of a recent call
-	timer    *time.Timer   // calls check
-	soon     bool          // the timer fires within minCheck
+	mu       *sync.Mutex             // that of the neighbors; protects following fields
+	open     map[Key]*batch[T]       // those that take more jobs, even if due
+	filling  []*batch[T]             // oldest first; check removes those that have become due or empty
+	due      []*batch[T]             // waiting for a call
+	joined   map[string]int          // jobs in batches or calls, by queue
+	arrived  map[string]int          // all jobs that have joined, by queue
+	running  map[*batch[T]]time.Time // the calls in progress, and when they began
+	lastCall time.Time               // when a call last began or ended
+	callTime time.Duration           // of a recent call
+	timer    *time.Timer             // calls check
+	soon     bool                    // the timer fires within minCheck
 }
 
-type batch[T any] struct {
+type batch[T comparable] struct {
 	key          Key
 	jobs         []*Job[T]
 	bytes        int
 	limited      bool
 	first, last  time.Time // when jobs joined
 	due, started bool
+
+	othersAtLast int       // how many jobs had joined the neighbors in its queue when its last job joined
+	awaitsSlots  bool      // at the last check
+	notBefore    time.Time // the end of the wait for the claim that fills those slots
 }
 
 // New returns a collector. It has no goroutine while it has no jobs.
-func New[T any](config Config[T]) *Collector[T] {
-	return &Collector[T]{config: config, open: map[Key]*batch[T]{}, joined: map[string]int{}}
+func New[T comparable](config Config[T]) *Collector[T] {
+	if config.Neighbors == nil {
+		config.Neighbors = new(Neighbors[T])
+	}
+	c := &Collector[T]{
+		config: config, mu: &config.Neighbors.mu,
+		open: map[Key]*batch[T]{}, joined: map[string]int{}, arrived: map[string]int{}, running: map[*batch[T]]time.Time{},
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	config.Neighbors.all = append(config.Neighbors.all, c)
+	return c
 }
 
 // Enter announces an attempt that will probably call Join.
@@ -119,6 +138,8 @@ func (c *Collector[T]) add(job *Job[T]) *batch[T] {
 	}
 	b.jobs, b.bytes, b.limited, b.last = append(b.jobs, job), b.bytes+job.Bytes, b.limited || job.Limited, now
 	c.joined[job.Queue]++
+	c.arrived[job.Queue]++
+	_, b.othersAtLast = c.othersLocked(job.Queue)
 	if len(b.jobs) >= job.Size {
 		c.closeLocked(b)
 		c.flushLocked(b)
@@ -160,12 +181,13 @@ func (c *Collector[T]) flushLocked(b *batch[T]) {
 
 // startLocked starts as many due batches as the limit allows.
 func (c *Collector[T]) startLocked() {
-	for len(c.due) > 0 && (c.config.Calls == 0 || c.calls < c.config.Calls) {
+	for len(c.due) > 0 && (c.config.Calls == 0 || len(c.running) < c.config.Calls) {
 		b := c.due[0]
 		c.due[0], c.due = nil, c.due[1:]
 		c.closeLocked(b)
 		b.started = true
-		c.calls++
+		c.lastCall = time.Now()
+		c.running[b] = c.lastCall
 		go c.call(b)
 	}
 }
@@ -173,8 +195,9 @@ func (c *Collector[T]) startLocked() {
 func (c *Collector[T]) call(b *batch[T]) {
 	var admitted, refused []*Job[T]
 	var values []T
+	over := c.overLimit(b)
 	for _, job := range b.jobs {
-		if c.config.Admit(job.Value) {
+		if !over[job.Value] && c.config.Admit(job.Value) {
 			admitted, values = append(admitted, job), append(values, job.Value)
 		} else {
 			refused = append(refused, job)
@@ -184,7 +207,8 @@ func (c *Collector[T]) call(b *batch[T]) {
 	began := time.Now()
 	defer func() {
 		c.mu.Lock()
-		c.calls--
+		delete(c.running, b)
+		c.lastCall = time.Now()
 		// A slower call counts gradually, so that one timeout does not delay the next batches.
 		c.callTime = min(time.Since(began), 2*c.callTime+arrivalWait)
 		c.startLocked()
@@ -194,6 +218,20 @@ func (c *Collector[T]) call(b *batch[T]) {
 	if len(values) > 0 {
 		c.config.Call(values)
 	}
+}
+
+func (c *Collector[T]) overLimit(b *batch[T]) map[T]bool {
+	if c.config.OverLimit == nil {
+		return nil
+	}
+	values, over := make([]T, len(b.jobs)), map[T]bool{}
+	for i, job := range b.jobs {
+		values[i] = job.Value
+	}
+	for _, value := range c.config.OverLimit(values) {
+		over[value] = true
+	}
+	return over
 }
 
 // release makes Join return.
@@ -248,6 +286,7 @@ func (c *Collector[T]) check() {
 			}
 			left = min(left, pause-idle)
 		}
+		left = max(left, c.waitForSlotsLocked(b, supply, waiting[queue], now))
 		if left <= 0 || supply.Stopped {
 			waiting[queue] -= len(b.jobs)
 			c.flushLocked(b)

@@ -74,10 +74,12 @@ func SetLimit(ctx context.Context, db *pgdb.DB, key string, limit Limit, by jobs
 		capacity = min(capacity, int(limit.Burst))
 	}
 	changed, err := changeLimit(ctx, db, key, capacity, by, "limit_set", `
-		INSERT INTO {s}.limits AS l (key, max_running, rate, burst, tokens)
-		VALUES ($1::text, $2::integer, $3::double precision, $4::double precision, $4::double precision)
+		INSERT INTO {s}.limits AS l (key, max_running, rate, burst, tokens, rate_lowered_at)
+		VALUES ($1::text, $2::integer, $3::double precision, $4::double precision, $4::double precision, clock_timestamp())
 		ON CONFLICT (key) DO UPDATE SET max_running = $2::integer, rate = $3::double precision, burst = $4::double precision,
 			tokens = CASE WHEN l.rate IS NULL THEN $4::double precision ELSE least($4::double precision, `+jobsql.BucketTokens+`) END,
+			rate_lowered_at = CASE WHEN l.rate <= $3::double precision AND l.burst <= $4::double precision
+				THEN l.rate_lowered_at ELSE clock_timestamp() END,
 			refilled_at = clock_timestamp(), retry_at = NULL, retry_queue = NULL
 		WHERE (l.max_running, l.rate, l.burst) IS DISTINCT FROM ($2::integer, $3::double precision, $4::double precision)`,
 		pgdb.OrNull(int32(limit.MaxRunning)), pgdb.OrNull(limit.Rate), limit.Burst)

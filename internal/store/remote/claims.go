@@ -161,7 +161,8 @@ const startableSQL = `SELECT u.id, u.seq, j.unstarted FROM unnest($1::bigint[], 
 	FROM {s}.jobs j WHERE j.id = u.id OFFSET 0) j WHERE j.startable`
 
 // Start returns the jobs that the worker may run now, and durably records the starts that their claims left out. It omits jobs
-// that are stale, asked to stop, held or paused, and those whose start cannot be recorded without waiting. Locks: as [claim.Start].
+// that are stale, asked to stop, held, paused or over a limit, and those whose start cannot be recorded without waiting.
+// Locks: as [claim.Start].
 func Start(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, jobs []jobsql.Fence) ([]jobsql.Fence, error) {
 	type row struct {
 		jobsql.Fence
@@ -173,8 +174,12 @@ func Start(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, jobs []jobsql
 	if err != nil {
 		return nil, fmt.Errorf("check whether %d jobs may start: %w", len(jobs), err)
 	}
+	over, err := claim.OverLimit(ctx, db, jobs, 0)
+	if err != nil {
+		return nil, err
+	}
 	var started, pending []jobsql.Fence
-	for _, r := range rows {
+	for _, r := range slices.DeleteFunc(rows, func(r row) bool { return over[r.Fence] }) {
 		if r.Unstarted {
 			pending = append(pending, r.Fence)
 		} else {
