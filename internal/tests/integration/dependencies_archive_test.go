@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/engine/encryption"
 	"github.com/coppicehq/coppice/internal/store/archive"
 	"github.com/coppicehq/coppice/internal/store/payload"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
@@ -54,6 +55,15 @@ func TestADeadStepIsArchivedWithItsInputs(t *testing.T) {
 	})
 	require.NoError(t, err)
 	require.Equal(t, 2, strings.Count(archived, shown))
+
+	keys, err := encryption.NewKeyring(encryption.Key{ID: "k", Secret: bytes.Repeat([]byte("0123456789abcdef"), 2)})
+	require.NoError(t, err)
+	const value = `{"z":1e309,"a":2}`
+	encrypted, err := payload.NewCipher(keys).Encrypt(payload.Result("task"), []byte(value))
+	require.NoError(t, err)
+	var plain bytes.Buffer
+	require.NoError(t, archive.Decrypt(payload.NewCipher(keys), &plain, strings.NewReader(strings.ReplaceAll(archived, value, string(encrypted)))))
+	require.Equal(t, archived, plain.String())
 
 	withoutInputs := regexp.MustCompile(`,"inputs":\[.*?]`).ReplaceAllString(archived, "") // as 0.3.0 writes it
 	require.NoError(t, archive.Decrypt(payload.Cipher{}, new(bytes.Buffer), strings.NewReader(withoutInputs)))

@@ -1,6 +1,8 @@
 package integration_test
 
 import (
+	"math/rand/v2"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -10,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/enqueue"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -93,4 +96,53 @@ func TestABlockedStepKeepsItsPlaceInItsGroup(t *testing.T) { //nolint:tparallel 
 			require.Equal(t, want, got)
 		}
 	})
+}
+
+// randomSteps returns siblings that have random groups, children and dependencies, which may be listed after them.
+func randomSteps(r *rand.Rand, depth int) []*tree.Node {
+	steps := make([]*tree.Node, 2+r.IntN(2))
+	for i := range steps {
+		steps[i] = tree.New(storetest.Task{}, tree.Key(strconv.Itoa(i)))
+		if r.IntN(4) > 0 {
+			steps[i] = steps[i].With(tree.Group(strconv.Itoa(r.IntN(2))))
+		}
+		if i > 0 && r.IntN(3) > 0 {
+			steps[i] = steps[i].With(tree.After(strconv.Itoa(r.IntN(i))))
+		}
+		if depth > 0 && r.IntN(3) == 0 {
+			steps[i] = steps[i].Add(randomSteps(r, depth-1)...)
+		}
+	}
+	if r.IntN(3) == 0 {
+		r.Shuffle(len(steps), func(i, j int) { steps[i], steps[j] = steps[j], steps[i] })
+	}
+	return steps
+}
+
+func TestStepsInGroupsFinishWithoutAReaper(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	for seed := range uint64(5) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		for range 3 {
+			k.MustInsert(storetest.Tree(randomSteps(r, 1)...))
+		}
+		var running []store.Claim
+		for {
+			if running = append(running, k.MustClaim(w, tree.DefaultQueue, 10)...); len(running) == 0 {
+				break
+			}
+			r.Shuffle(len(running), func(i, j int) { running[i], running[j] = running[j], running[i] })
+			if c := &running[0]; c.Round == 0 && r.IntN(5) == 0 {
+				require.NoError(t, storetest.ErrorOf(k.FanOut(t.Context(), w, c.Fence, k.MustFanOut(randomSteps(r, 0)...))))
+			} else {
+				k.MustSettle(w, storetest.Completed(c))
+			}
+			running = running[1:]
+		}
+		require.Empty(t, k.QueryText(`SELECT coalesce(string_agg(concat_ws(' ', id, parent_id, child_key, state, group_key, parked, meta),
+			chr(10) ORDER BY id), '') FROM coppice.jobs`), "seed %d", seed)
+	}
 }
