@@ -14,6 +14,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/importer/tabular"
+	"github.com/coppicehq/coppice/internal/store/endstate"
 	"github.com/coppicehq/coppice/internal/store/enqueue"
 	"github.com/coppicehq/coppice/internal/store/idempotency"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
@@ -85,6 +86,10 @@ type Import struct {
 	Found *store.JobRow
 	// Replaces is an earlier tree of the import that was cancelled or deleted, and Unfinished is one that New left behind.
 	Replaces, Unfinished tree.ID
+	// Decision says what an operator has done to the tree that keeps its rows from running again, or is empty.
+	Decision string
+	// Rerun is the latest rerun of the tree, or zero.
+	Rerun tree.ID
 
 	Request
 	client *engine.Client
@@ -172,7 +177,15 @@ func (im *Import) begin(ctx context.Context) error {
 		own.record, own.job, own.stage = twin.record, twin.job, twin.stage
 	}
 	im.ID, im.Found, im.Replaces, im.Unfinished = own.Tree, own.job, 0, 0
+	im.Decision, im.Rerun = "", 0
+	if own.Tree != 0 && !im.New && (own.stage == absent || own.stage == sealed) {
+		if err := im.findDecision(ctx, own.Tree); err != nil {
+			return err
+		}
+	}
 	switch {
+	case im.Decision != "":
+		return im.respect(ctx, own)
 	case own.stage == open:
 		im.Status = Resumed
 		_, err := idempotency.Swap(ctx, im.db, im.db.Autocommit(), im.name, own.stored, own.stored, im.Open+Memory)
@@ -221,7 +234,7 @@ func (im *Import) inspect(ctx context.Context, f *found) error {
 		f.stage = absent
 	case err != nil:
 		return err
-	case job.State == tree.Cancelled || job.Closing == string(tree.Cancelled):
+	case isReplaceable(job):
 		f.stage = absent
 	case job.Sealed && (f.Inserted || Children(job) >= im.Table.Count):
 		f.stage = sealed
@@ -233,6 +246,15 @@ func (im *Import) inspect(ctx context.Context, f *found) error {
 		f.stage = open
 	}
 	return nil
+}
+
+// isReplaceable reports whether a parent has ended, or is ending, in a way that lets the same rows go into a new tree.
+func isReplaceable(job *store.JobRow) bool {
+	state := job.State
+	if job.Closing == string(tree.Cancelled) {
+		state = tree.Cancelled
+	}
+	return !state.Live() && endstate.Decide(endstate.State(state), endstate.Import).Allows()
 }
 
 // stageOfPurged returns the stage of a tree that had all rows and is no longer stored. That the audit log does not mention
@@ -281,7 +303,7 @@ func (im *Import) insertParent(ctx context.Context, own found, others []found) e
 				return cmp.Or(err, errRaced)
 			}
 		}
-		return nil
+		return im.supersede(ctx, pgdb.PgxTx(tx), parent.Specs[0].Queue)
 	})
 }
 

@@ -1,6 +1,7 @@
 package jobcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -192,7 +193,7 @@ func importRows(ctx context.Context, a *app.App, r importer.Request, f *insertFl
 		})
 	}
 	if f.wait.enabled {
-		return waitForTree(ctx, a, st, &f.wait, im.ID)
+		return waitForTree(ctx, a, st, &f.wait, cmp.Or(im.Rerun, im.ID))
 	}
 	return a.WriteResult(view.Import{ID: im.ID, Status: string(im.Status), Rows: r.Table.Count, Inserted: inserted}, "%d", im.ID)
 }
@@ -208,8 +209,8 @@ func describeImport(a *app.App, im *importer.Import) {
 		if im.Found != nil {
 			state = string(im.Found.State)
 		}
-		a.Hint("nothing to insert: tree %d (%s) was inserted from the same %s; to run them again in a new tree, add --new",
-			im.ID, state, rows)
+		a.Hint("nothing to insert: tree %d (%s) was inserted from the same %s%s; to run them again in a new tree, add --new",
+			im.ID, state, rows, app.TextIf(im.Decision != "", ", and "+im.Decision))
 	case im.Replaces != 0:
 		a.Hint("note: tree %d had these rows, but was cancelled or deleted, so all of them go into a new tree", im.Replaces)
 	}

@@ -1,0 +1,63 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/coppicehq/coppice/internal/store/endstate"
+	"github.com/coppicehq/coppice/internal/store/idempotency"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// findDecision sets Decision and Rerun, if an operator has done something to a tree that a new one would override.
+func (im *Import) findDecision(ctx context.Context, root tree.ID) error {
+	states, err := endstate.OfTree(ctx, im.db, im.db.Autocommit(), root)
+	if err != nil {
+		return err
+	}
+	if fact := states.Obstacle(endstate.Import, false); fact != nil {
+		im.Decision = fact.String()
+		if fact.State == endstate.Superseded {
+			im.Rerun = fact.Tree
+		}
+		return nil
+	}
+	decisions, err := endstate.DecisionsIn(ctx, im.db, im.db.Autocommit(), root)
+	for _, state := range decisions {
+		if !endstate.Decide(state, endstate.Import).Allows() {
+			im.Decision = "it has work that is " + strings.ReplaceAll(string(state), "_by_", " by an ")
+		}
+	}
+	return err
+}
+
+// respect ends the import because of a decision. It renews the record, so that a command which cron repeats does not outlast it.
+func (im *Import) respect(ctx context.Context, own found) error {
+	swapped, err := idempotency.Swap(ctx, im.db, im.db.Autocommit(), im.name, own.stored, own.String(), im.Open+Memory)
+	if err != nil || !swapped { // a concurrent run of the import may be what superseded the tree
+		return cmp.Or(err, errRaced)
+	}
+	hasAllRows := own.Inserted || own.stage == sealed
+	if !hasAllRows || im.Wait && own.job == nil && im.Rerun == 0 {
+		return stopped("tree %d cannot continue, and is not replaced because %s; to insert all rows into a new tree, add --new", own.Tree, im.Decision)
+	}
+	im.Status = Done
+	return nil
+}
+
+// supersede keeps a retry by filter from running the dead letters of the replaced tree, whose rows the new one has too.
+func (im *Import) supersede(ctx context.Context, tx pgdb.Tx, queue string) error {
+	if im.Replaces == 0 {
+		return nil
+	}
+	dead, err := endstate.JobsIn(ctx, im.db, tx, im.Replaces, endstate.Dead, endstate.Kept)
+	if err != nil || len(dead) == 0 {
+		return err
+	}
+	by := jobsql.By{Actor: "coppice tree insert", Reason: fmt.Sprintf("tree %d imports the same rows", im.ID)}
+	return endstate.Supersede(ctx, im.db, tx, endstate.Replacement{Old: im.Replaces, New: im.ID, Queue: queue}, by)
+}

@@ -1,0 +1,34 @@
+package endstate
+
+import (
+	"context"
+	"slices"
+
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// IsDecision reports whether an operator has said that a job in this state is not to run.
+func (s State) IsDecision() bool { return s == CompletedByOperator || s == Dismissed }
+
+// JobStatesWith returns the states of a job for which the table gives an operation a verdict.
+func JobStatesWith(op Operation, verdict Verdict) []State {
+	states := States()
+	states = states[:slices.Index(states, Purged)+1] // the states of trees follow
+	return slices.DeleteFunc(states, func(s State) bool { return Decide(s, op) != verdict })
+}
+
+// decisionsSQL also reads the audit log, which outlasts the history and the records of reruns. It uses audit_tree,
+// dismissed_jobs_tree and history_tree, without locks.
+const decisionsSQL = `SELECT CASE action WHEN 'rerun' THEN 'superseded' ELSE 'completed_by_operator' END FROM {s}.audit
+		WHERE root_id = $1::bigint AND CASE action WHEN 'rerun' THEN detail -> 'to' IS NOT NULL ELSE action = 'complete' END
+	UNION SELECT 'dismissed' FROM {s}.dismissed_jobs WHERE root_id = $1::bigint
+	UNION SELECT state FROM ` + endedJobs + ` WHERE state = 'completed_by_operator' ORDER BY 1`
+
+// DecisionsIn returns which of [CompletedByOperator], [Dismissed] and [Superseded] operators have caused in a tree, even if the
+// tree has expired.
+func DecisionsIn(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID) (states []State, err error) {
+	var state State
+	err = pgdb.QueryTx(ctx, tx, db.SQL(decisionsSQL), []any{int64(root)}, pgdb.ScanEach([]any{&state}, func() { states = append(states, state) }))
+	return states, err
+}
