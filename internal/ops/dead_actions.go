@@ -97,6 +97,11 @@ func (s *Session) planRetry(ctx context.Context, sel DeadSelection, spec dlq.Bul
 		return nil, err
 	}
 	p.Result.SetUnselected(plan, others, spec.Options)
+	commands, err := s.localRunCommands(ctx, plan, sel.Filter)
+	if err != nil {
+		return nil, err
+	}
+	p.Result.SetLocalRuns(commands)
 	p.Empty = count == 0 || plan.Jobs+plan.Skipped+plan.Reopened == 0 && len(p.Result.Refused) > 0
 	p.InBulk = !sel.ByID || spec.Pace != 0 || spec.Canary != nil || spec.Stop != nil
 	p.parts = func() []bulk.Part { return p.asParts(s.selecting(spec, sel), nil) }

@@ -91,9 +91,15 @@ func (s *Session) planEdit(ctx context.Context, sel DeadSelection, e Edit) (_ *P
 		}
 		p.Result.Retry.SetUnselected(preview.Plan, others, *e.Retry)
 	}
+	commands, err := s.localRunCommands(ctx, preview.Plan, sel.Filter)
+	if err != nil {
+		return nil, err
+	}
+	p.Result.Retry.SetLocalRuns(commands)
 	p.change = func(ctx context.Context) error {
 		got, err := run(ctx, false)
 		p.Result = view.NewEdit(spec, got, preview.Plan)
+		p.Result.Retry.SetLocalRuns(commands)
 		return err
 	}
 	p.partly = func(r view.Edit, err error) error { return partly(err, r.Written, "dead letter", "edited") }

@@ -74,6 +74,8 @@ type Retry struct {
 	Warnings []Warning `json:"warnings"` // the lines of the plan, each with its options
 
 	Bulk *Bulk `json:"bulk,omitempty"` // the bulk operation, if one was started
+
+	localRuns []string
 }
 
 // NewRetry returns the plan of a retry. matched is the number of dead letters that match its filter, or nil if they

@@ -21,6 +21,7 @@ const (
 	WarnKeysShared    = "keys_shared"
 	WarnFinalizers    = "finalizers" // examples: finalizers
 	WarnInFlight      = "in_flight"  // examples: half_done
+	WarnLocalRun      = "local_run"  // one for each of the first few runs of "coppice run"
 	WarnGroups        = "groups"
 	WarnOverlap       = "overlap" // examples: waiting_runs
 	WarnCanary        = "canary"  // examples: canary
@@ -42,6 +43,14 @@ type CanaryPlan struct {
 	Causes      int         `json:"causes"`        // in the selection
 	Missed      []DeadCause `json:"missed_causes"` // largest first
 	MissedKinds []string    `json:"missed_kinds"`
+}
+
+// SetLocalRuns adds the commands that must be repeated for the restored jobs of "coppice run" to run.
+func (r *Retry) SetLocalRuns(commands []string) {
+	if r != nil && r.Jobs > 0 {
+		r.localRuns = commands
+		r.summarize()
+	}
 }
 
 // SetCanary adds the plan of the retry's canary.
@@ -85,6 +94,10 @@ func (r *Retry) warnings() []Warning {
 	}
 	in := counted("in", r.TreesHeld, "tree")
 	add(WarnHeld, r.Held, "job"+in+" stays held and will not run", "jobs"+in+" stay held and will not run", "release")
+	for _, command := range r.localRuns {
+		text := "no worker serves a local run; to run its restored jobs, repeat its command: " + command
+		out = append(out, Warning{Type: WarnLocalRun, Count: 1, Text: text, Options: []string{}})
+	}
 	of, options := counted("of", r.OrphanParents, "finished parent"), []string{"detach"}
 	if r.Refused[dlq.RefusedOrphan] > 0 {
 		options = []string{"reopen", "detach"}

@@ -55,6 +55,7 @@ func (r *Retry) Add(o Retry) {
 	r.Skipped, r.Superseded = r.Skipped+o.Skipped, firstOf(manyExamples, r.Superseded, o.Superseded)
 	r.KeysCompleted, r.CompletedKeys = r.KeysCompleted+o.KeysCompleted, firstOf(manyExamples, r.CompletedKeys, o.CompletedKeys)
 	r.KeysHeld, r.HeldKeys = r.KeysHeld+o.KeysHeld, firstOf(manyExamples, r.HeldKeys, o.HeldKeys)
+	r.localRuns = firstOf(fewExamples, r.localRuns, o.localRuns)
 	r.InFlight, r.HalfDone = r.InFlight+o.InFlight, firstOf(fewExamples, r.HalfDone, o.HalfDone)
 	r.Finalizers, r.Sample = firstOf(fewExamples, r.Finalizers, o.Finalizers), firstOf(fewExamples, r.Sample, o.Sample)
 	r.addRefusals(o.RefusalSummary)

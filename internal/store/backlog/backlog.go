@@ -18,6 +18,9 @@ import (
 // LocalRunPrefix begins the queues of "coppice run", whose programs only that command knows.
 const LocalRunPrefix = "coppice.run-"
 
+// LocalRunCommand is the metadata in which the root of such a run tells operators how to continue it.
+const LocalRunCommand = "run.command"
+
 // shared is true of a job that is not part of such a run.
 const shared = `NOT starts_with(queue, '` + LocalRunPrefix + `')`
 
@@ -153,4 +156,11 @@ func FindLeft(ctx context.Context, db *pgdb.DB, scope Scope) ([]Left, error) {
 		return nil, fmt.Errorf("list the remaining jobs: %w", err)
 	}
 	return left, nil
+}
+
+// LocalRunQueues returns up to 10,000 queues of "coppice run", among the given ones unless those are nil. It scans all of queues,
+// without locks.
+func LocalRunQueues(ctx context.Context, db *pgdb.DB, among []string) ([]string, error) {
+	return pgdb.QueryAll(ctx, db, pgdb.AdHoc(), pgx.RowTo[string], `SELECT name FROM {s}.queues
+		WHERE starts_with(name, '`+LocalRunPrefix+`') AND ($1::text[] IS NULL OR name = ANY ($1::text[])) LIMIT 10000`, among)
 }

@@ -1,0 +1,45 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/backlog"
+	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/store"
+)
+
+// maxLocalRuns is how many runs of "coppice run" the plan of a retry names.
+const maxLocalRuns = 10
+
+// localRunCommands returns the commands of the runs of "coppice run" that have a dead letter among those of a retry.
+func (s *Session) localRunCommands(ctx context.Context, plan *dlq.Plan, f dlq.Filter) (commands []string, err error) {
+	if plan == nil || plan.Jobs == 0 {
+		return nil, nil
+	}
+	if f.Queues, err = backlog.LocalRunQueues(ctx, s.db(), f.Queues); err != nil {
+		return nil, err
+	}
+	for len(f.Queues) > 0 && len(commands) < maxLocalRuns {
+		entries, _, err := s.letters().List(ctx, f, dlq.Page{Limit: 1})
+		if err != nil || len(entries) == 0 {
+			return commands, err
+		}
+		f.Queues = slices.DeleteFunc(f.Queues, func(queue string) bool { return queue == entries[0].Queue })
+		switch root, err := s.Store.Job(ctx, entries[0].RootID); {
+		case errors.Is(err, store.ErrNotFound):
+		case err != nil:
+			return nil, err
+		case root.Place != store.PlaceHistory: // otherwise no command continues this tree
+			var meta map[string]string
+			_ = json.Unmarshal(root.Meta, &meta) // it may be hidden, and release 0.3.0 stored none
+			command := cmp.Or(meta[backlog.LocalRunCommand], `the "coppice run" that started tree `+root.ID.String())
+			commands = append(commands, human.Sanitize(command))
+		}
+	}
+	return commands, nil
+}
