@@ -68,7 +68,9 @@ func newProgress(s *session) *progress {
 
 func (p *progress) count(o engine.Outcome) {
 	if localrun.Reuses(o.Job) {
-		p.reused.Add(1)
+		if o.Status == engine.StatusCompleted || o.Status == engine.StatusSkipped {
+			p.reused.Add(1)
+		}
 	} else if o.Status == engine.StatusCompleted || o.Status == engine.StatusSkipped || o.Status == engine.StatusDead {
 		p.lastEnd.Store(int64(time.Since(p.began)))
 		p.ran.Add(1)

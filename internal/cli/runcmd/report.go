@@ -78,7 +78,7 @@ func (s *session) reportFailure(ctx context.Context) error {
 		what = fmt.Sprintf("tree %d did not complete: %s", s.run.ID, headline.Line(cmp.Or(s.root.Error, string(s.root.State)), 400))
 	}
 	return fmt.Errorf("%s; to continue, run the command again%s", what,
-		app.TextIf(s.run.New, " without --new")+app.TextIf(len(s.run.From) > 0, " without --from"))
+		app.TextIf(s.run.New, " without --new")+app.TextIf(s.run.Continue != 0, " without --continue")+app.TextIf(len(s.run.From) > 0, " without --from"))
 }
 
 // printDead prints the first dead letters of a tree, with the ends of their logs.

@@ -20,6 +20,7 @@ import (
 	"github.com/coppicehq/coppice/internal/external/program"
 	"github.com/coppicehq/coppice/internal/external/workconfig"
 	"github.com/coppicehq/coppice/internal/importer/tabular"
+	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/util/shell"
 	"github.com/coppicehq/coppice/internal/view"
@@ -30,7 +31,7 @@ const formatFlags = "format lines null sheet delimiter encoding quotes header-ro
 
 type runFlags struct {
 	each, env, from                          []string
-	timeout                                  string
+	timeout, continued                       string
 	concurrency, attempts                    int
 	newRun, dryRun, allowOptions, showStderr bool
 	tenant                                   app.Tenant
@@ -50,7 +51,8 @@ func Command(a *app.App) *cobra.Command {
     size: {after: [zip], command: [du, -sh]}
 
 After a failure or Ctrl-C, the same command continues, and repeats nothing that completed. After a
-success it starts over. The exit code is 1 if a step failed. See docs/run.md.
+success it starts over. Another value of --env is a separate run. The exit code is 1 if a step
+failed. See docs/run.md.
 
 In arguments, {} is the row, {NAME} one of its columns, {.} the row without its extension, {/} its
 base name, {/.} both, and {//} its directory. Programs run as in "coppice work", without a shell.`,
@@ -64,13 +66,17 @@ base name, {/.} both, and {//} its directory. Programs run as in "coppice work",
 			if err == nil {
 				err = r.Check(cmd.Context())
 			}
+			s := &session{App: a, run: r, screen: screen}
+			if bad, ok := errors.AsType[*localrun.InputError](err); ok && r.OnFailure != nil && !f.dryRun && cmd.Context().Err() == nil {
+				s.announce(cmd.Context(), bad, &f.tenant, f.showStderr)
+			}
 			switch {
 			case err != nil:
 				return app.Usage(cmd, "%v", err)
 			case f.dryRun:
 				return preview(a, r)
 			}
-			return (&session{App: a, run: r, screen: screen}).execute(cmd.Context(), &f.tenant, f.showStderr)
+			return s.execute(cmd.Context(), &f.tenant, f.showStderr, s.report)
 		},
 	}
 	flags := cmd.Flags()
@@ -81,6 +87,7 @@ base name, {/.} both, and {//} its directory. Programs run as in "coppice work",
 	flags.StringVar(&f.timeout, "timeout", "", "time limit of each program (default none)")
 	app.Repeatable(cmd, &f.env, "env", "string", "NAME=VALUE to set, or NAME to pass to programs (repeatable)")
 	flags.BoolVar(&f.newRun, "new", false, "start over instead of continuing")
+	flags.StringVar(&f.continued, "continue", "", "continue the run of this `tree`, although --env has other values")
 	app.Repeatable(cmd, &f.from, "from", "step", "repeat this step and those after it (repeatable)")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "check the input and print all commands, without a database")
 	flags.BoolVar(&f.showStderr, "show-stderr", false, "print the programs' standard error")
@@ -96,6 +103,16 @@ func (f *runFlags) define(a *app.App, cmd *cobra.Command, args []string) (r *loc
 	r.ReadFile = func(ctx context.Context, e *workconfig.Each) ([]tabular.Row, error) {
 		return readFile(ctx, a, e, !r.ByRows)
 	}
+	if a.InTerminal && a.ErrTerminal {
+		r.Ask = a.Ask
+	}
+	if cmd.Flags().Changed("continue") {
+		id, err := input.ID(f.continued)
+		if err != nil {
+			return nil, fmt.Errorf("--continue: %w", err)
+		}
+		r.Continue = tree.ID(id)
+	}
 	for _, text := range f.env {
 		variable, err := program.Variable(text, a.Env)
 		if err != nil {
@@ -106,6 +123,8 @@ func (f *runFlags) define(a *app.App, cmd *cobra.Command, args []string) (r *loc
 	switch {
 	case f.newRun && len(f.from) > 0:
 		err = errors.New("give --new or --from, not both")
+	case f.newRun && r.Continue != 0:
+		err = errors.New("give --new or --continue, not both")
 	case f.dryRun && a.Flags.JSON:
 		err = errors.New("give --dry-run or --json, not both")
 	case len(f.each) > 0:
@@ -131,7 +150,30 @@ func (f *runFlags) define(a *app.App, cmd *cobra.Command, args []string) (r *loc
 	}
 	r.Timeout, r.Concurrency = cmp.Or(r.Timeout, tree.NoTimeout), cmp.Or(f.concurrency, r.Concurrency, runtime.GOMAXPROCS(0))
 	r.Grace, r.KillAfter = cmp.Or(r.Grace, new(engine.DefaultGrace)), cmp.Or(r.KillAfter, new(program.DefaultKillAfter))
-	return r, nil
+	r.Repeat, err = f.describe(r, args[0])
+	return r, err
+}
+
+// describe says which command continues the run of a file or program. It leaves out the values of variables and the program's
+// arguments, which may be secrets.
+func (f *runFlags) describe(r *localrun.Run, target string) (string, error) {
+	var flags string
+	for _, variable := range f.env {
+		name, _, hasValue := strings.Cut(variable, "=")
+		flags += " --env " + shell.Quote(name) + app.TextIf(hasValue, "=...")
+	}
+	flags = tree.Clip(flags, 1000) + app.TextIf(f.tenant.Name != "", " --tenant "+shell.Quote(f.tenant.Name))
+	host, err := os.Hostname()
+	if err != nil {
+		return "", err
+	}
+	if r.ByRows {
+		dir, err := os.Getwd()
+		text := fmt.Sprintf("coppice run --each %s%s ... -- %s ... (in %s on %s)", shell.Quote(f.each[0]), flags, shell.Quote(target), dir, host)
+		return strings.ToValidUTF8(text, "?"), err
+	}
+	path, err := filepath.Abs(target)
+	return strings.ToValidUTF8(fmt.Sprintf("coppice run %s%s (on %s)", shell.Quote(path), flags, host), "?"), err
 }
 
 func defineFile(a *app.App, r *localrun.Run, cmd *cobra.Command, args []string) (err error) {

@@ -43,7 +43,8 @@ type session struct {
 	failure *store.JobRow // the job of on_failure, once it has ended
 }
 
-func (s *session) execute(ctx context.Context, tenant *app.Tenant, showStderr bool) error {
+// execute works on the run until it ends, and then calls report.
+func (s *session) execute(ctx context.Context, tenant *app.Tenant, showStderr bool, report func(context.Context) error) error {
 	config := s.run.Config
 	config.Kinds = append(slices.Clone(config.Kinds), &workconfig.Kind{Command: &program.Command{Env: s.run.Env}})
 	for _, step := range s.run.Steps { // so that no variable that a step is passed is reported as withheld
@@ -78,10 +79,24 @@ func (s *session) execute(ctx context.Context, tenant *app.Tenant, showStderr bo
 		s.HintRerun(ctx, ctx.Err())
 		return cmp.Or(err, ctx.Err())
 	}
+	return report(ctx)
+}
+
+// report prints the results of the run, or its failures.
+func (s *session) report(ctx context.Context) error {
 	if s.root.State != tree.Completed {
 		return s.reportFailure(ctx)
 	}
 	return s.reportSuccess(ctx)
+}
+
+// announce runs on_failure because of a file of rows. It only prints its own errors, so that the command ends with that of the file.
+func (s *session) announce(ctx context.Context, bad *localrun.InputError, tenant *app.Tenant, showStderr bool) {
+	s.run = s.run.Reporting(bad)
+	err := s.execute(ctx, tenant, showStderr, func(ctx context.Context) error { return s.printDead(ctx, s.failure.ID) })
+	if err != nil {
+		s.Hint("warning: on_failure did not finish: %v", err)
+	}
 }
 
 // open calls [localrun.Run.Open] with a store that hides nothing, since the run compares and copies payloads.

@@ -12,8 +12,11 @@ import (
 const maxAnswerBytes = 4 << 10
 
 // Confirm prompts on Err and reports whether the answer is "y" or "yes". It fails only if ctx ends first.
-func (s *Streams) Confirm(ctx context.Context) (bool, error) {
-	fmt.Fprint(s.Err, "Continue? [y/N] ")
+func (s *Streams) Confirm(ctx context.Context) (bool, error) { return s.Ask(ctx, "Continue?") }
+
+// Ask is [Streams.Confirm] with another question.
+func (s *Streams) Ask(ctx context.Context, question string) (bool, error) {
+	fmt.Fprint(s.Err, question, " [y/N] ")
 	answer, err := Interruptible(ctx, func() (string, error) {
 		line, _ := bufio.NewReader(io.LimitReader(s.In, maxAnswerBytes)).ReadString('\n') // the end of input ends the answer
 		return line, nil

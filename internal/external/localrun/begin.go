@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/external/workconfig"
 	"github.com/coppicehq/coppice/internal/store/backlog"
+	"github.com/coppicehq/coppice/internal/store/endstate"
 	"github.com/coppicehq/coppice/internal/store/enqueue"
 	"github.com/coppicehq/coppice/internal/store/lease"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
@@ -29,11 +30,22 @@ func by(reason string) store.By { return store.By{Actor: Actor, Reason: reason} 
 // Open locks the run, and takes over the tree of the last invocation. It reports whether that failed without finishing
 // on_failure, which must then run before [Run.Begin]. Call [Run.Close] even after an error.
 func (r *Run) Open(ctx context.Context, st *store.Store) (unhandled bool, err error) {
-	r.store, r.db = st, pgdb.Of(st)
-	if r.record, err = r.find(ctx); err != nil {
+	r.store, r.db, r.hashes = st, pgdb.Of(st), map[string]string{}
+	if r.env, err = r.hash(r.Env...); err != nil {
 		return false, err
 	}
-	r.ID, r.Queue = r.record.Tree, backlog.LocalRunPrefix+digest(r.record.name)[:12]
+	if err = r.find(ctx); err == nil && r.continues {
+		err = r.checkKeys(ctx)
+	}
+	if err != nil {
+		return false, err
+	}
+	r.ID, r.Queue = r.record.Tree, queueOf(r.record.name)
+	if first := queueOf(r.recordName(0)); first != r.Queue && !r.continues { // operators have set that one for the command
+		if err := queues.Inherit(ctx, r.db, r.Queue, first); err != nil {
+			return false, err
+		}
+	}
 	if settings, err := queues.ReadSettings(ctx, r.db, []string{r.Queue}); err != nil {
 		return false, err
 	} else if settings[r.Queue].KeepHistory == 0 {
@@ -45,8 +57,11 @@ func (r *Run) Open(ctx context.Context, st *store.Store) (unhandled bool, err er
 	if err := r.rescue(ctx); err != nil {
 		return false, err
 	}
-	return unhandled, r.abandon(ctx, r.record.Failure)
+	_, err = r.abandon(ctx, r.record.Failure)
+	return unhandled, err
 }
+
+func queueOf(record string) string { return backlog.LocalRunPrefix + digest(record)[:12] }
 
 // Poll returns the root of a tree, and whether the tree has ended or can go no further.
 func (r *Run) Poll(ctx context.Context, id tree.ID) (root *store.JobRow, over bool, err error) {
@@ -66,24 +81,28 @@ func (r *Run) Poll(ctx context.Context, id tree.ID) (root *store.JobRow, over bo
 func (r *Run) Begin(ctx context.Context) error {
 	rec := r.record
 	earlier := rec.Tree
-	if r.New || rec.Finished && len(r.From) == 0 {
-		earlier, rec.Steps = 0, nil
+	if !r.continues {
+		earlier, *rec = 0, record{Tree: rec.Tree, name: rec.name, stored: rec.stored}
+	}
+	if err := r.recordEnv(); err != nil {
+		return err
 	}
 	fits, err := r.compare(ctx, earlier)
 	if err == nil && fits {
 		fits, err = r.retry(ctx, earlier)
 	}
 	if err == nil && !fits && earlier != 0 {
-		err = r.refuseDismissed(ctx, earlier)
+		err = r.checkRefused(ctx)
 	}
 	if err != nil {
-		return err
+		return explainKeys(earlier, err)
 	}
+	rec.Encrypted = r.db.Cipher().Encrypts()
 	rec.Finished, rec.Failure, rec.FailurePending = false, 0, r.OnFailure != nil
 	if fits {
 		err = r.commit(ctx)
-	} else if err = r.abandon(ctx, rec.Tree); err == nil {
-		err = r.insert(ctx)
+	} else {
+		err = r.replace(ctx)
 	}
 	if err != nil {
 		return err
@@ -135,39 +154,17 @@ func (r *Run) retry(ctx context.Context, id tree.ID) (bool, error) {
 	}
 }
 
-// refuseDismissed fails if a new tree would repeat a step that has a dismissed job in the earlier one.
-func (r *Run) refuseDismissed(ctx context.Context, earlier tree.ID) error {
-	for _, s := range r.Steps {
-		if r.record.Steps[s.Name].Done != 0 {
-			continue
-		}
-		found, _, err := dlq.New(r.store).Dismissed(ctx, dlq.Filter{RootID: earlier, Kind: s.Kind.Name}, dlq.Page{Limit: 1})
-		if err != nil {
-			return err
-		}
-		if len(found) > 0 {
-			return fmt.Errorf("job %d of step %s is dismissed, and continuing could run it again; remove the step, "+
-				"or remove the job's row and run coppice dlq delete --dismissed --tree %d", found[0].Entry.ID, s.Name, earlier)
-		}
+// replace ends the record's tree, if there is one, and inserts a new one.
+func (r *Run) replace(ctx context.Context) error {
+	left, err := r.abandon(ctx, r.record.Tree)
+	if err != nil {
+		return err
 	}
-	return nil
-}
-
-// abandon ends a tree that will not continue. Its completed jobs stay in the history.
-func (r *Run) abandon(ctx context.Context, id tree.ID) error {
-	if id == 0 {
-		return nil
+	var superseded tree.ID
+	if left > 0 {
+		superseded = r.record.Tree
 	}
-	replaced := by("a later run replaces it")
-	_, err := r.store.Cancel(ctx, id, store.ScopeTree, replaced)
-	if err == nil || errors.As(err, new(*store.NotLiveError)) || errors.Is(err, store.ErrNotFound) {
-		_, err = dlq.New(r.store).DeleteMatching(ctx, replaced, dlq.Filter{RootID: id}, nil)
-	}
-	return err
-}
-
-func (r *Run) insert(ctx context.Context) error {
-	root := treedoc.Job{Kind: tree.GroupKind, Queue: &r.Queue, OnMissing: tree.MissingCancel}
+	root := treedoc.Job{Kind: tree.GroupKind, Queue: &r.Queue, OnMissing: tree.MissingCancel, Meta: map[string]string{backlog.LocalRunCommand: r.Repeat}}
 	for _, s := range r.Steps {
 		job := s.Job
 		job.Queue, job.After = &r.Queue, r.inputsOf(s)
@@ -175,15 +172,17 @@ func (r *Run) insert(ctx context.Context) error {
 			job.OnMissing = tree.MissingCancel
 		}
 		if done := r.record.Steps[s.Name].Done; done != 0 {
-			job.Kind, job.WaitFor, job.Meta = s.Kind.Name, nil, map[string]string{reusesKey: fmt.Sprintf("%d", done)}
+			job.Kind, job.WaitFor = s.Kind.Name, nil
+			reuse(&job, done)
 		}
 		root.Children = append(root.Children, &job)
 	}
-	return r.insertRecorded(ctx, &root, &r.record.Tree)
+	return r.insertRecorded(ctx, &root, &r.record.Tree, superseded)
 }
 
-// insertRecorded commits a tree together with the record, which has its ID in a field.
-func (r *Run) insertRecorded(ctx context.Context, root *treedoc.Job, field *tree.ID) error {
+// insertRecorded commits a tree together with the record, which has its ID in a field. superseded is a tree whose dead
+// letters the new one replaces, or zero.
+func (r *Run) insertRecorded(ctx context.Context, root *treedoc.Job, field *tree.ID, superseded tree.ID) error {
 	plan, err := root.Plan()
 	if err != nil {
 		return err
@@ -194,6 +193,12 @@ func (r *Run) insertRecorded(ctx context.Context, root *treedoc.Job, field *tree
 			return err
 		}
 		*field = rows[0].ID
+		if superseded != 0 {
+			replacement := endstate.Replacement{Old: superseded, New: *field, Queue: r.Queue}
+			if err := endstate.Supersede(ctx, r.db, pgdb.PgxTx(tx), replacement, by("a later run replaces it")); err != nil {
+				return err
+			}
+		}
 		return r.save(ctx, pgdb.PgxTx(tx))
 	})
 	if err == nil {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strconv"
 
@@ -26,10 +27,13 @@ func (r *Run) Handlers(programs *program.Runner) (*engine.Registry, error) {
 	handlers := engine.NewRegistry()
 	var errs []error
 	register := func(kind *workconfig.Kind, h external.Handler) {
-		errs = append(errs, external.Register(handlers, kind.Name, r.reusing(h), kind.Options()...))
+		errs = append(errs, external.Register(handlers, kind.Name, r.ownJobsOnly(r.reusing(h)), kind.Options()...))
 	}
 	start := func(c program.Command) external.Handler {
-		c.Env = slices.Concat(r.Env, c.Env)
+		if len(named(c.Env, "PATH")) > 0 && len(named(r.Env, "PATH")) > 0 {
+			c.Work, c.Finalize = r.inOwnPath(c.Work, c.Dir), r.inOwnPath(c.Finalize, c.Dir)
+		}
+		c.Env = slices.Concat(c.Env, r.Env) // the last value of a name wins
 		return programs.Handler(&c)
 	}
 	for _, kind := range r.Kinds {
@@ -47,12 +51,47 @@ func (r *Run) Handlers(programs *program.Runner) (*engine.Registry, error) {
 	return handlers, errors.Join(errs...)
 }
 
+// inOwnPath returns the program of the same name in the PATH of --env, if there is one, and otherwise p.
+func (r *Run) inOwnPath(p *program.Program, dir string) *program.Program {
+	if p != nil && filepath.Base(p.Args[0]) == p.Args[0] {
+		if found, err := program.Find(p.Args, dir, r.Env); err == nil {
+			return found
+		}
+	}
+	return p
+}
+
+// ownJobsOnly refuses a job that an operator has retried after its run was replaced. It is in the same queue, but would get
+// the variables of another run.
+func (r *Run) ownJobsOnly(h external.Handler) external.Handler {
+	return func(ctx context.Context, job *external.Job, kids *engine.Children) (json.RawMessage, error) {
+		if job.RootID == r.ID {
+			return h(ctx, job, kids)
+		}
+		rec, err := load(ctx, r.db, r.record.name) // the copy in memory may be changing
+		if err != nil {
+			return nil, err
+		}
+		if job.RootID != rec.Failure {
+			return nil, engine.Fatal(fmt.Errorf("it belongs to an earlier run, which tree %d has replaced", r.ID))
+		}
+		return h(ctx, job, kids)
+	}
+}
+
 // reusing calls h only for jobs without an earlier result.
 func (r *Run) reusing(h external.Handler) external.Handler {
 	return func(ctx context.Context, job *external.Job, kids *engine.Children) (json.RawMessage, error) {
 		id, _ := strconv.ParseInt(job.Meta()[reusesKey], 10, 64)
 		if id == 0 {
 			return h(ctx, job, kids)
+		}
+		if s := r.StepOf(job.Kind); s != nil && job.ParentID == job.RootID && kids == nil {
+			if copies, stored, err := r.copyRows(ctx, s); err != nil {
+				return nil, err
+			} else if stored {
+				return nil, engine.FanOut(copies...)
+			}
 		}
 		switch earlier, err := r.store.Job(ctx, tree.ID(id)); {
 		case errors.Is(err, store.ErrNotFound):
@@ -72,8 +111,10 @@ func (r *Run) stepHandler(s *workconfig.Step, start func(program.Command) extern
 	return func(ctx context.Context, job *external.Job, kids *engine.Children) (json.RawMessage, error) {
 		hasRows := s.Each != nil && job.ParentID == job.RootID
 		switch {
+		case hasRows && r.badInput != nil:
+			return nil, engine.Cancel(r.badInput.summary())
 		case hasRows && kids == nil:
-			return nil, r.fanOut(ctx, s)
+			return nil, r.addRows(ctx, job, s)
 		case hasRows && !s.HasFinalizer:
 			return r.collect(ctx, s, kids)
 		}
@@ -85,7 +126,7 @@ func (r *Run) stepHandler(s *workconfig.Step, start func(program.Command) extern
 		if s.Each != nil && !hasRows {
 			args, err := Fill(s, job.Args.RawMessage)
 			if err != nil {
-				return nil, engine.Fatal(err)
+				return nil, engine.Fatal(r.rowError(job, err))
 			}
 			command.Work, command.Finalize = &program.Program{Path: command.Work.Path, Args: args}, nil
 		}
@@ -93,15 +134,16 @@ func (r *Run) stepHandler(s *workconfig.Step, start func(program.Command) extern
 	}
 }
 
-func (r *Run) fanOut(ctx context.Context, s *workconfig.Step) error {
+// addRows fans out to the rows of a step.
+func (r *Run) addRows(ctx context.Context, parent *external.Job, s *workconfig.Step) error {
 	rows, err := r.readRows(ctx, s)
 	if err != nil {
-		return err
+		return r.rowError(parent, err)
 	}
 	children := make([]*tree.Node, len(rows))
 	for i, row := range rows {
 		if children[i], err = (&treedoc.Job{Kind: s.Kind.Name, Key: &row.Key, Args: row.Args}).Node(); err != nil {
-			return err
+			return r.rowError(parent, err)
 		}
 	}
 	return engine.FanOut(children...)
@@ -136,6 +178,11 @@ func (r *Run) StepOf(kind string) *workconfig.Step {
 	return nil
 }
 
+// runsKind reports whether a program may fan out to a kind.
+func (r *Run) runsKind(kind string) bool {
+	return kind == tree.GroupKind || kind == tree.SignalKind || slices.ContainsFunc(r.Kinds, func(k *workconfig.Kind) bool { return k.Name == kind })
+}
+
 // BeforeInsert keeps the children of a fan-out in the run's queue, gives them their parent's attempts in place of the default,
 // and marks those that have completed in an earlier tree.
 func (r *Run) BeforeInsert(ctx context.Context, in *engine.Insertion) (_ context.Context, err error) {
@@ -145,15 +192,14 @@ func (r *Run) BeforeInsert(ctx context.Context, in *engine.Insertion) (_ context
 	var earlier map[fingerprint]tree.ID
 	s := r.StepOf(in.From.Kind)
 	first := s != nil && in.From.ParentID == r.ID && in.From.Round == 0
-	if first {
+	if first && !Reuses(in.From) {
 		if earlier, err = r.childrenOf(ctx, r.record.Steps[s.Name].Parents); err != nil {
 			return ctx, err
 		}
 	}
 	seen := siblings{}
 	for i, job := range in.Jobs() {
-		known := first && s.Each != nil || job.Kind == tree.GroupKind || job.Kind == tree.SignalKind ||
-			slices.ContainsFunc(r.Kinds, func(k *workconfig.Kind) bool { return k.Name == job.Kind })
+		known := first && s.Each != nil || r.runsKind(job.Kind)
 		if !known {
 			return ctx, fmt.Errorf(`nothing would run the child of kind %q; add it to the pipeline's "kinds"`, job.Kind)
 		}
@@ -163,7 +209,7 @@ func (r *Run) BeforeInsert(ctx context.Context, in *engine.Insertion) (_ context
 		}
 		if len(earlier) > 0 && job.Parent < 0 {
 			if id := earlier[seen.next(job.Kind, job.Args)]; id != 0 && !job.Finalizes && len(job.After()) == 0 {
-				options = append(options, tree.Meta(reusesKey, fmt.Sprintf("%d", id)))
+				options = append(options, tree.Meta(reusesKey, id.String()), tree.Priority(reusePriority))
 			}
 		}
 		if err := in.Apply(i, options...); err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/idempotency"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -30,6 +31,13 @@ type record struct {
 	// FailurePending is set while the last invocation has an on_failure that has not ended.
 	FailurePending bool `json:"failure_pending,omitempty"`
 
+	// Release 0.3.0 does not store the following.
+	Env        variables         `json:"env"`                  // of --env, in any invocation
+	Passed     variables         `json:"passed,omitempty"`     // of pass_env, in the last invocation
+	Commands   map[string]string `json:"commands"`             // digests, by kind
+	Encrypted  bool              `json:"encrypted,omitempty"`  // an invocation had keys
+	Restricted []tree.ID         `json:"restricted,omitempty"` // replaced trees with jobs that must not run again
+
 	name, stored string
 }
 
@@ -37,13 +45,26 @@ type stepRecord struct {
 	Digest  string    `json:"digest"`            // of its definition when the run was last started
 	Done    tree.ID   `json:"done,omitempty"`    // a completed job with its result
 	Parents []tree.ID `json:"parents,omitempty"` // its jobs that fanned out, oldest first
+	Source  *string   `json:"source,omitempty"`  // the step that lists its rows; "": a file or list does; nil: not known
+	Decided bool      `json:"decided,omitempty"` // an operator gave its result
+	Mixed   bool      `json:"mixed,omitempty"`   // it has rows that completed before an edit
 }
+
+// withParent adds a job of the step, if that has fanned out.
+func (s stepRecord) withParent(job store.ChildRow) stepRecord {
+	if job.Round > 0 && !job.Blocked && job.Kind != tree.SignalKind && !slices.Contains(s.Parents, job.ID) {
+		s.Parents = append(slices.Clone(s.Parents), job.ID)
+	}
+	return s
+}
+
+func (s stepRecord) lastParent() tree.ID { return s.Parents[len(s.Parents)-1] }
 
 func digest(values ...any) string { return fmt.Sprintf("%.12x", sha256.Sum256(encode(values))) }
 
-func (r *Run) load(ctx context.Context, name string) (rec *record, err error) {
+func load(ctx context.Context, db *pgdb.DB, name string) (rec *record, err error) {
 	rec = &record{name: name}
-	if rec.stored, err = idempotency.Load(ctx, r.db, name); err != nil || rec.stored == "" {
+	if rec.stored, err = idempotency.Load(ctx, db, name); err != nil || rec.stored == "" {
 		return rec, err
 	}
 	return rec, json.Unmarshal([]byte(rec.stored), rec)
@@ -80,83 +101,13 @@ func (r *Run) Close() {
 	}
 }
 
-// lock locks and then reads a record.
-func (r *Run) lock(ctx context.Context, name string) (*record, error) {
+// lock excludes other processes from a name until [Run.Close].
+func (r *Run) lock(ctx context.Context, name string) error {
 	unlock, err := idempotency.Lock(ctx, r.db, name)
 	if errors.Is(err, idempotency.ErrInUse) {
-		return nil, errRunning
-	} else if err != nil {
-		return nil, err
+		return errRunning
+	} else if err == nil {
+		r.unlock = append(r.unlock, unlock)
 	}
-	r.unlock = append(r.unlock, unlock)
-	return r.load(ctx, name)
-}
-
-// recordName returns the name of the run's record, or with ByRows, of its nth.
-func (r *Run) recordName(n int) string {
-	if r.ByRows {
-		return fmt.Sprintf("run %d %s", n, r.Name)
-	}
-	return "run " + r.Name
-}
-
-// BeganOn reports whether a node of a cluster has a run to continue, or with orFinished, any run of this name.
-func (r *Run) BeganOn(ctx context.Context, node *pgdb.DB, orFinished bool) (bool, error) {
-	for n := 0; !r.New && (n == 0 || r.ByRows); n++ {
-		rec, err := (&Run{db: node}).load(ctx, r.recordName(n))
-		if err != nil || rec.stored == "" {
-			return false, err
-		}
-		if !rec.Finished || orFinished || len(r.From) > 0 {
-			return true, nil
-		}
-	}
-	return false, nil
-}
-
-// find locks the record of the run. One command may have several unfinished runs over unrelated rows, so those are numbered.
-func (r *Run) find(ctx context.Context) (*record, error) {
-	if !r.ByRows {
-		return r.lock(ctx, r.recordName(0))
-	}
-	s := r.Steps[0]
-	prints := fingerprintsOf(s, r.rows[s])
-	if _, err := r.lock(ctx, "run rows "+digest(r.Name, prints)); err != nil { // a twin may not have inserted its rows yet
-		return nil, err
-	}
-	taken, best, most := map[int]bool{}, 0, 0
-	for n := 0; ; n++ {
-		rec, err := r.load(ctx, r.recordName(n))
-		if err != nil {
-			return nil, err
-		} else if rec.stored == "" {
-			break
-		} else if rec.Finished {
-			continue
-		}
-		jobs, err := r.jobsOf(ctx, rec.Tree)
-		if err != nil {
-			return nil, err
-		}
-		earlier, err := r.childrenOf(ctx, rec.Steps[s.Name].with(jobs[s.Name]).Parents)
-		if err != nil {
-			return nil, err
-		}
-		taken[n] = len(earlier) > 0
-		common := slices.DeleteFunc(slices.Clone(prints), func(p fingerprint) bool { _, ok := earlier[p]; return !ok })
-		if len(common) > most {
-			best, most = n, len(common)
-		}
-	}
-	if most > 0 {
-		return r.lock(ctx, r.recordName(best))
-	}
-	for n := 0; ; n++ {
-		if taken[n] {
-			continue
-		}
-		if rec, err := r.lock(ctx, r.recordName(n)); !errors.Is(err, errRunning) {
-			return rec, err
-		}
-	}
+	return err
 }

@@ -4,12 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"slices"
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/external/workconfig"
 	"github.com/coppicehq/coppice/internal/importer/tabular"
+	"github.com/coppicehq/coppice/internal/store/endstate"
 	"github.com/coppicehq/coppice/internal/store/payload"
+	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -23,95 +24,17 @@ func Reuses(job *engine.JobInfo) bool { return job.Meta()[reusesKey] != "" }
 // CompletedEarlier reports whether a step had completed before this invocation.
 func (r *Run) CompletedEarlier(s *workconfig.Step) bool { return r.record.Steps[s.Name].Done != 0 }
 
-// with adds what a step's job has done.
-func (s stepRecord) with(job store.ChildRow) stepRecord {
-	if job.State == tree.Completed {
-		s.Done = job.ID
-	}
-	if job.Round > 0 && !job.Blocked && job.Kind != tree.SignalKind && !slices.Contains(s.Parents, job.ID) {
-		s.Parents = append(slices.Clone(s.Parents), job.ID)
-	}
-	return s
+// reusePriority lets those jobs run first, so that a tree soon stops depending on the one that it replaces, which will expire.
+const reusePriority = -100
+
+// reuse makes a job return the result of an earlier one.
+func reuse(job *treedoc.Job, earlier tree.ID) {
+	job.Priority, job.Meta = reusePriority, map[string]string{reusesKey: earlier.String()}
 }
 
-// compare leaves in the record the work that is still valid, and reports whether the earlier tree fits the pipeline.
-func (r *Run) compare(ctx context.Context, earlier tree.ID) (fits bool, err error) {
-	jobs, err := r.jobsOf(ctx, earlier)
-	if err != nil {
-		return false, err
-	}
-	shape := map[string]any{}
-	for _, s := range r.Steps {
-		shape[s.Kind.Name] = []any{s.Job, s.Each != nil}
-	}
-	for _, kind := range r.Kinds {
-		shape[kind.Name] = nil
-	}
-	fits = len(jobs) > 0 && r.record.Shape == digest(shape)
-	steps := map[string]stepRecord{}
-	for _, s := range r.Ordered() {
-		step := r.record.Steps[s.Name].with(jobs[s.Name])
-		now := stepRecord{Digest: digest(s.Definition, r.inputsOf(s), s.Each != nil)}
-		switch {
-		case slices.Contains(r.From, s.Name):
-			fits = false
-		case step.Done != 0 && step.Digest != now.Digest:
-			r.Note("%s has changed, so it and the steps after it run again", s.Name)
-			fits = false
-		case slices.ContainsFunc(s.Job.After, func(name string) bool { return steps[name].Done == 0 }):
-		default:
-			now.Done, now.Parents = step.Done, step.Parents
-			changed, err := r.rowsChanged(ctx, s, step)
-			if err != nil {
-				return false, err
-			}
-			if changed {
-				r.Note("the rows of %s have changed; those that have completed do not run again", s.Name)
-				now.Done, fits = 0, false
-			}
-		}
-		steps[s.Name] = now
-	}
-	r.record.Shape, r.record.Steps = digest(shape), steps
-	return fits, nil
-}
-
-// Ordered returns the steps, each after its dependencies.
-func (r *Run) Ordered() (steps []*workconfig.Step) {
-	seen := map[*workconfig.Step]bool{}
-	var add func(*workconfig.Step)
-	add = func(s *workconfig.Step) {
-		if !seen[s] {
-			seen[s] = true
-			for _, name := range s.Job.After {
-				add(r.Step(name))
-			}
-			steps = append(steps, s)
-		}
-	}
-	for _, s := range r.Steps {
-		add(s)
-	}
-	return steps
-}
-
-// rowsChanged reports whether a step has other rows than it last fanned out to.
-func (r *Run) rowsChanged(ctx context.Context, s *workconfig.Step, step stepRecord) (bool, error) {
-	if s.Each == nil || s.Each.Step != "" || len(step.Parents) == 0 {
-		return false, nil
-	}
-	rows, err := r.readRows(ctx, s)
-	if err != nil { // a later step may have removed the file; an unfinished step reports the error when it reads it again
-		return step.Done == 0, ctx.Err()
-	}
-	var had []fingerprint
-	err = r.eachChild(ctx, step.Parents[len(step.Parents)-1], func(p fingerprint, child store.ChildResult) {
-		if child.Kind == s.Kind.Name {
-			had = append(had, p)
-		}
-	})
-	purged := len(had) == 0 && step.Done != 0 && !slices.Contains(step.Parents, step.Done)
-	return !purged && !slices.Equal(had, fingerprintsOf(s, rows)), err
+// isReusable reports whether a continuation takes a child's result instead of running it.
+func isReusable(child store.ChildResult) bool {
+	return !child.State.Live() && endstate.Decide(endstate.State(child.State), endstate.Continue) == endstate.Reuse
 }
 
 // fingerprint identifies a child in any tree: by its kind and args, and by how many earlier siblings have the same.
@@ -137,26 +60,58 @@ func fingerprintsOf(s *workconfig.Step, rows []tabular.Row) (prints []fingerprin
 	return prints
 }
 
-// eachChild visits those children of a job that are still stored.
-func (r *Run) eachChild(ctx context.Context, parent tree.ID, visit func(fingerprint, store.ChildResult)) error {
+// fingerprintOf returns the fingerprint of the first child with a job's kind and args.
+func (r *Run) fingerprintOf(job *store.JobRow) (fingerprint, error) {
+	args, err := r.db.Cipher().Decrypt(payload.Args(job.Kind), job.Args)
+	return siblings{}.next(job.Kind, args), err
+}
+
+// eachChild visits those children of a job that are still stored, and reports whether all are.
+func (r *Run) eachChild(ctx context.Context, parent tree.ID, visit func(fingerprint, store.ChildResult)) (whole bool, err error) {
 	seen := siblings{}
 	for child, err := range r.store.ChildResults(ctx, parent) {
+		if err == nil && !r.db.Cipher().HasCodec() { // such a store returns ciphertext, which would match no row
+			_, err = r.db.Cipher().Decrypt(payload.Args(child.Kind), child.Args)
+		}
 		if errors.Is(err, store.ErrIncomplete) || errors.Is(err, store.ErrNotFound) {
-			break
+			return false, nil
 		} else if err != nil {
-			return err
+			return false, err
 		}
 		visit(seen.next(child.Kind, child.Args), child)
 	}
-	return nil
+	return true, nil
+}
+
+// copyRows returns a job for each row of a reused step, which returns that row's result. The history keeps an unfinished tree,
+// so the run then has its rows for as long as it rests. There are none if the rows have already expired.
+func (r *Run) copyRows(ctx context.Context, s *workconfig.Step) (copies []*tree.Node, stored bool, err error) {
+	step := r.record.Steps[s.Name]
+	if s.Each == nil || len(step.Parents) == 0 {
+		return nil, false, nil
+	}
+	done, err := r.childrenOf(ctx, step.Parents)
+	if err != nil {
+		return nil, false, err
+	}
+	stored = true
+	whole, err := r.eachChild(ctx, step.lastParent(), func(p fingerprint, child store.ChildResult) {
+		if child.Kind == s.Kind.Name {
+			job := &treedoc.Job{Kind: child.Kind, Key: &child.Key, Args: child.Args}
+			reuse(job, done[p])
+			node, err := job.Node()
+			copies, stored = append(copies, node), stored && done[p] != 0 && err == nil
+		}
+	})
+	return copies, stored && whole, err
 }
 
 // childrenOf returns the children of a step's earlier jobs. The ID is zero unless one of them completed.
 func (r *Run) childrenOf(ctx context.Context, parents []tree.ID) (map[fingerprint]tree.ID, error) {
 	children := map[fingerprint]tree.ID{}
 	for _, parent := range parents {
-		err := r.eachChild(ctx, parent, func(p fingerprint, child store.ChildResult) {
-			if child.State != tree.Completed {
+		_, err := r.eachChild(ctx, parent, func(p fingerprint, child store.ChildResult) {
+			if !isReusable(child) {
 				child.ID = children[p]
 			}
 			children[p] = child.ID
@@ -181,15 +136,16 @@ func (r *Run) Results(ctx context.Context, visit func(json.RawMessage) error) er
 	jobs, err := r.Jobs(ctx)
 	for _, s := range r.Steps {
 		if err == nil && r.IsLast(s) {
-			err = r.stepResults(ctx, s, r.record.Steps[s.Name].with(jobs[s.Name]), visit)
+			err = r.stepResults(ctx, s, jobs[s.Name], visit)
 		}
 	}
 	return err
 }
 
-func (r *Run) stepResults(ctx context.Context, s *workconfig.Step, step stepRecord, visit func(json.RawMessage) error) error {
-	if s.Each != nil && !s.HasFinalizer && len(step.Parents) > 0 {
-		for child, err := range r.store.ChildResults(ctx, step.Parents[len(step.Parents)-1]) {
+func (r *Run) stepResults(ctx context.Context, s *workconfig.Step, own store.ChildRow, visit func(json.RawMessage) error) error {
+	byRow := s.Each != nil && !s.HasFinalizer
+	if byRow && own.Completed > 0 {
+		for child, err := range r.store.ChildResults(ctx, own.ID) {
 			if err == nil {
 				err = visit(child.Result)
 			}
@@ -199,7 +155,7 @@ func (r *Run) stepResults(ctx context.Context, s *workconfig.Step, step stepReco
 		}
 		return nil
 	}
-	job, err := r.store.Job(ctx, step.Done)
+	job, err := r.store.Job(ctx, own.ID)
 	if err != nil {
 		return err
 	}
@@ -207,5 +163,14 @@ func (r *Run) stepResults(ctx context.Context, s *workconfig.Step, step stepReco
 	if err != nil {
 		return err
 	}
-	return visit(result)
+	var rows []json.RawMessage // the step's result lists them, even if their jobs have expired
+	if !byRow || json.Unmarshal(result, &rows) != nil {
+		return visit(result)
+	}
+	for _, row := range rows {
+		if err := visit(row); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -24,7 +24,13 @@ type Run struct {
 	ByRows bool     // but only if their one step has a row in common
 	New    bool     // nothing of an earlier run is reused
 	From   []string // steps that run again although they have completed
-	Env    []string // NAME=VALUE for every program
+	Env    []string // NAME=VALUE for every program; another value makes it another run
+	// Continue is the tree of the run to continue, whatever its variables. Zero leaves the choice to [Run.Open].
+	Continue tree.ID
+	// Repeat tells an operator which command continues the run. It is stored as plaintext.
+	Repeat string
+	// Ask puts a question to the user. It is nil if nobody can answer.
+	Ask func(ctx context.Context, question string) (yes bool, err error)
 	// ReadFile returns the rows of a step that takes them from a file.
 	ReadFile func(context.Context, *workconfig.Each) ([]tabular.Row, error)
 	// Note tells the user something.
@@ -38,6 +44,11 @@ type Run struct {
 	rows   map[*workconfig.Step][]tabular.Row // of the steps whose rows no other step produces
 	record *record
 	unlock []func()
+
+	continues bool              // the record is that of an earlier invocation of this run
+	env       variables         // of Env
+	hashes    map[string]string // by NAME=VALUE
+	badInput  *InputError       // set if the run exists only to report this
 }
 
 // Check reads the rows that exist before the run, and checks the commands with them. It needs no database.
@@ -50,6 +61,9 @@ func (r *Run) Check(ctx context.Context) error {
 		err := checkPlaces(s.Args, nil)
 		if err == nil && s.Each.Step == "" && (s.Each.File == "" || len(s.Job.After) == 0) {
 			r.rows[s], err = r.readRows(ctx, s)
+			if err != nil && s.Each.File != "" {
+				err = &InputError{s, err}
+			}
 		}
 		if err != nil && s.Position != "" {
 			return fmt.Errorf("%s: %w", s.Position, err)
@@ -63,6 +77,25 @@ func (r *Run) Check(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// Ordered returns the steps, each after its dependencies.
+func (r *Run) Ordered() (steps []*workconfig.Step) {
+	seen := map[*workconfig.Step]bool{}
+	var add func(*workconfig.Step)
+	add = func(s *workconfig.Step) {
+		if !seen[s] {
+			seen[s] = true
+			for _, name := range s.Job.After {
+				add(r.Step(name))
+			}
+			steps = append(steps, s)
+		}
+	}
+	for _, s := range r.Steps {
+		add(s)
+	}
+	return steps
 }
 
 // Rows returns the rows of a step, if [Run.Check] has read them.

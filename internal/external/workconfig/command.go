@@ -2,6 +2,7 @@ package workconfig
 
 import (
 	"os"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -88,6 +89,9 @@ func (l *loader) passVariable(c *program.Command, v value) error {
 	}
 	variable, err := program.Variable(name, l.getenv)
 	c.Env = append(c.Env, variable)
+	if !slices.Contains(l.config.Passed, variable) { // running steps read their commands again, and must not write here
+		l.config.Passed = append(l.config.Passed, variable)
+	}
 	return v.wrap(err)
 }
 

@@ -36,6 +36,8 @@ type Config struct {
 	// Secrets are values that the worker has read, such as the secrets of webhooks. No program inherits a variable that
 	// contains one.
 	Secrets []string
+	// Passed has NAME=VALUE for each variable that a pass_env names.
+	Passed []string
 }
 
 // Kind says how the jobs of one kind run. Either Command or Webhook is set.

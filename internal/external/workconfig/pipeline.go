@@ -45,6 +45,15 @@ type Step struct {
 	Command func() (*program.Command, error)
 }
 
+// WorkDefinition returns the step's Definition without the finalizer, on which the results of its rows do not depend.
+func (s *Step) WorkDefinition() [][]string {
+	if s.Definition == nil {
+		return nil
+	}
+	const finalizer = 1
+	return slices.Delete(slices.Clone(s.Definition), finalizer, finalizer+1)
+}
+
 // Each says where the rows of a step come from: a step's result, a file, or else a list.
 type Each struct {
 	Step   string
