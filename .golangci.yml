@@ -78,6 +78,8 @@ linters:
           msg: write to the writer that was passed in
         - pattern: ^slog\.(Debug|Info|Warn|Error|Log)(Context)?$
           msg: use the logger that was passed in
+        - pattern: ^testing\.Short$
+          msg: use testspeed.Short, or .ci/run never runs the test's full form
     godot:
       scope: declarations
     gosec:
@@ -165,6 +167,10 @@ linters:
       - path: ^internal/store/
         linters: [gosec]
         text: G101
+      # testspeed wraps testing.Short, and .ci/run runs the other packages whole.
+      - path: ^(internal/testutil/testspeed|internal/tests/chaos|bench|admin/console/web)/
+        linters: [forbidigo]
+        text: testing\.Short
       # Examples print to the terminal.
       - path: ^examples/
         linters: [forbidigo]

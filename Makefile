@@ -15,12 +15,14 @@ TESTS ?= 4
 SEED ?= 1
 
 # go test under the race detector, without costs that find nothing here: the second that each process sleeps when it exits,
-# debugging symbols, checks of unsafe pointers (Coppice has none), and go vet (make vet runs it).
-RACE_TEST := GORACE="atexit_sleep_ms=0 $$GORACE" go test -race -vet=off -gcflags='all=-dwarf=false -d=checkptr=0'
+# debugging symbols, inlining, checks of unsafe pointers (Coppice has none), and go vet (make lint runs it).
+RACE_TEST := CGO_ENABLED=1 GORACE="atexit_sleep_ms=0 $$GORACE" go test -race -vet=off -gcflags='all=-dwarf=false -l -d=checkptr=0'
 
-# The slowest packages come first, so that none is left running alone at the end. Those that mostly wait come next, to
-# run beside the first two, which keep the cores busy.
-PACKAGES := ./internal/tests/integration ./internal/store/deadletter ./engine ./internal/tests/chaos ./internal/testutil/testdb ./reaper ./internal/cli ./...
+# The slowest packages come first, so that none is left running alone at the end.
+PACKAGES := ./engine ./internal/cli ./internal/tests/product ./internal/tests/integration ./internal/store/deadletter/... ./reaper ./...
+
+# Packages that have no quick test, and which make test therefore does not compile. Other targets run them.
+NOT_QUICK := /internal/tests/(chaos|citus|conformance)$$
 
 # The PostgreSQL versions and the test target of make test-versions.
 VERSIONS ?= 14 15 16 17 18
@@ -50,17 +52,24 @@ PGBOUNCER ?= $(shell command -v pgbouncer || echo /usr/sbin/pgbouncer)
 help: ## list these targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "%-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-# With an empty build cache, half of the time is compilation, which is faster without debugging symbols and inlining, and with fewer
-# garbage collections. Tests that run the go command inherit these settings.
-test: export GOFLAGS := $(shell go env GOFLAGS) '-gcflags=all=-dwarf=false -l'
-test test-full vet lint: export GOGC ?= 400
-test: PARALLEL = 3
+# With an empty build cache, half of the time is compilation, which is faster without cgo, debugging symbols and inlining, and with
+# fewer garbage collections. Tests that run the go command inherit these settings.
+test test-plain: export GOFLAGS := $(shell go env GOFLAGS) '-gcflags=all=-dwarf=false -l'
+test test-plain: export CGO_ENABLED := 0
+test test-plain test-full vet lint: export GOGC ?= 400
+test test-plain test-full: export COPPICE_CACHE_DIR ?= $(shell .ci/database-folder)
+test test-plain: PARALLEL = 3
 test: ## run the tests against a real PostgreSQL, except the slow ones
-	COPPICE_SEED=$(SEED) go test -short -vet=off -timeout 15m -p $(PARALLEL) -parallel $(TESTS) $(PACKAGES)
+	COPPICE_SEED=$(SEED) go test -short -vet=off -timeout 15m -p $(PARALLEL) -parallel $(TESTS) $$(go list -e $(PACKAGES) | grep -vE '$(NOT_QUICK)')
 
-test-full: TESTS = 3
-test-full: ## run every test under the race detector, with fault injection, all interleavings and the upgrade from the release
-	COPPICE_SEED=$(SEED) $(RACE_TEST) -timeout 40m -p $(PARALLEL) -parallel $(TESTS) $(PACKAGES)
+test-plain: ## run the tests, including the slow ones; PACKAGES and RUN select some
+	COPPICE_SEED=$(SEED) go test -vet=off -timeout 40m -p $(PARALLEL) -parallel $(TESTS) -run '$(RUN)' $(PACKAGES)
+
+test-full: ## the same under the race detector
+	COPPICE_SEED=$(SEED) $(RACE_TEST) -timeout 40m -p $(PARALLEL) -parallel $(TESTS) -run '$(RUN)' $(PACKAGES)
+
+check-all: ## run .ci/run, then the long checks: fault injection, clusters, memory, benchmarks, other systems and a release build
+	.ci/run all
 
 # Its scenarios mostly wait for other processes, so eight run in parallel on two cores.
 test-conformance: build $(TYPESCRIPT_BUILD) ## run the same scenarios in every language, and kill each kind of worker; needs npm and python3
@@ -80,10 +89,10 @@ test-cluster: ## fail over a Patroni cluster under load, in network namespaces: 
 test-citus: ## run the cluster tests on real Citus; needs npm, and COPPICE_CITUS_BIN: the folder of its PostgreSQL programs
 ifdef COPPICE_CITUS_BIN
 	$(MAKE) --no-print-directory build $(CLIENT_TOOLS) $(TYPESCRIPT_BUILD)
-	COPPICE_CLIENTS_PYTHON=$(PYTHON) go test -count 1 -v -vet=off -timeout 30m -p 1 -parallel 2 -run '^TestCluster' \
+	COPPICE_ALL=1 COPPICE_CLIENTS_PYTHON=$(PYTHON) go test -count 1 -v -vet=off -timeout 30m -p 1 -parallel 2 -run '^TestCluster' \
 		$$(git grep --untracked -l testutil/testcluster -- '*_test.go' ':!$(WEB)' | sed 's|^|./|; s|/[^/]*$$||' | sort -u)
 else
-	@echo "SKIPPED: COPPICE_CITUS_BIN is not set, so Citus itself is not tested; make test-full runs these tests on plain servers"
+	@echo "SKIPPED: COPPICE_CITUS_BIN is not set, so Citus itself is not tested; make check-all runs these tests on plain servers"
 endif
 
 soak: $(WEB_PACKAGES) ## run the largest tests (a million jobs, ten million dead letters, a 30-minute outage) and repeat the races: hours
@@ -137,13 +146,13 @@ test-pgbouncer: ## run the core tests behind PgBouncer in transaction mode; PGBO
 	COPPICE_PGBOUNCER=$(PGBOUNCER) $(RACE_TEST) -run BehindPgBouncer -count 1 -timeout 5m ./engine ./internal/cli
 
 readme-check: ## run the commands that the README shows
-	COPPICE_README_CHECK=1 go test -run TestReadmeCommandsRun -count 1 -v -timeout 30m ./internal/tests/repocheck
+	COPPICE_README_CHECK=1 go test -run TestReadmeCommandsRun -count 1 -v -vet=off -timeout 30m ./internal/tests/repocheck
 
 test-memory: ## check the peak memory of coppice serve at and past its limits; Linux only, without the race detector
-	go test -run '^TestServeMemory' -count 1 -v -vet=off -timeout 30m ./internal/cli
+	COPPICE_ALL=1 go test -run '^TestServeMemory' -count 1 -v -vet=off -timeout 30m ./internal/cli
 
-deploy-check: ## check examples/deploy: its commands, the Kubernetes manifests and, if their programs are installed, the units and nginx.conf
-	COPPICE_DEPLOY_CHECK=1 go test -run '^TestDeploy' -count 1 -vet=off -timeout 10m ./internal/tests/repocheck ./internal/cli
+deploy-check: ## check examples/deploy: the image's files, the Kubernetes manifests and, if systemd-analyze is installed, the units
+	COPPICE_DEPLOY_CHECK=1 go test -run '^TestDeploy' -count 1 -vet=off -timeout 10m ./internal/tests/repocheck
 
 console: $(WEB_PACKAGES) ## rebuild the console's committed bundle from its source; needs npm
 	cd $(WEB) && go run ./bundle
@@ -152,7 +161,7 @@ console-lint: $(WEB_PACKAGES) ## check the console's types against the OpenAPI d
 	cd $(WEB) && npm run --silent types && npm run --silent lint
 
 console-test: $(WEB_PACKAGES) ## check that the bundle matches its source, and test the console in Chromium
-	cd $(WEB) && go test -count 1 -timeout 15m ./...
+	cd $(WEB) && go test -count 1 -vet=off -timeout 15m ./...
 
 clients-lint: $(CLIENT_TOOLS) $(TYPESCRIPT_BUILD) ## run ruff on all Python, and mypy, tsc, ESLint and Prettier on the clients; needs npm
 	$(PYTHON_TOOLS)/bin/ruff check --no-cache .
@@ -182,12 +191,9 @@ build: ## build the coppice command into bin/
 fmt: $(GOLANGCI) ## format the code
 	$(GOLANGCI) fmt
 
-vet: ## run go vet, also for Windows and macOS
-	go vet ./...
+vet: ## run go vet for Windows and macOS; make lint runs it for this system
 	GOOS=windows go vet ./...
 	GOOS=darwin go vet ./...
-	cd bench && go vet ./...
-	cd $(WEB) && go vet ./...
 
 lint: $(GOLANGCI) ## run the linters of .golangci.yml
 	$(GOLANGCI) run ./...
@@ -216,4 +222,4 @@ $(GOLANGCI):
 	mv $(TOOLS)/install/golangci-lint $@
 	rmdir $(TOOLS)/install
 
-.PHONY: help test test-full test-conformance test-versions test-pgbouncer test-cluster test-citus bench-citus cover chaos soak fuzz model bench bench-short bench-clients bench-costs bench-page bench-console bench-go readme-check test-memory deploy-check console console-lint console-test clients-lint clients-test generate release vulncheck build fmt vet lint clean
+.PHONY: help test test-plain test-full check-all test-conformance test-versions test-pgbouncer test-cluster test-citus bench-citus cover chaos soak fuzz model bench bench-short bench-clients bench-costs bench-page bench-console bench-go readme-check test-memory deploy-check console console-lint console-test clients-lint clients-test generate release vulncheck build fmt vet lint clean

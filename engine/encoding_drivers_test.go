@@ -29,7 +29,7 @@ func TestTextReachesHandlersFromAnyDriver(t *testing.T) {
 	} {
 		t.Run(c.server+" with client "+c.client, func(t *testing.T) {
 			t.Parallel()
-			if testing.Short() && c.client != "LATIN1" {
+			if testspeed.Short(t) && c.client != "LATIN1" {
 				t.Skip("slow: migrates a database for each encoding")
 			}
 			db := testdb.NewEncoded(t, c.server)

@@ -53,7 +53,7 @@ func TestInsertsOfLargeJobsAreSentInBoundedMessages(t *testing.T) {
 	for _, driver := range []string{"pgx", "lib/pq", "own transaction"} {
 		t.Run(driver, func(t *testing.T) {
 			t.Parallel()
-			if testing.Short() && driver != "pgx" {
+			if testspeed.Short(t) && driver != "pgx" {
 				t.Skip("slow: writes 20 MB")
 			}
 			k, meter := newMeteredFixture(t)

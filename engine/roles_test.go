@@ -80,7 +80,7 @@ func TestInsertingRolesInsertOnEveryPath(t *testing.T) {
 			}
 			t.Run(name+", "+size, func(t *testing.T) {
 				t.Parallel()
-				if testing.Short() && size == "large" {
+				if testspeed.Short(t) && size == "large" {
 					t.Skip("slow: inserts 15,000 jobs")
 				}
 				k, url := newRoleFixture(t, c.grants)

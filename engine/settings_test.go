@@ -17,6 +17,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -121,7 +122,7 @@ func TestJobsWorkUnderEveryPairOfSettings(t *testing.T) {
 	for n, s := range setups() {
 		t.Run(fmt.Sprint(s), func(t *testing.T) {
 			t.Parallel()
-			if testing.Short() && n != 5 && n != 6 && n != 14 {
+			if testspeed.Short(t) && n != 5 && n != 6 && n != 14 {
 				t.Skip("slow: a database for each combination")
 			}
 			k, params := s.open(t)

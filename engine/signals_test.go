@@ -300,7 +300,7 @@ func TestSignals(t *testing.T) { //nolint:tparallel // the subtests share a work
 	})
 
 	t.Run("racing senders deliver one signal", func(t *testing.T) {
-		for n := range storetest.Rounds(10) {
+		for n := range storetest.Rounds(t, 10) {
 			root, start := k.later(n % 2)
 			var sent sync.Map
 			storetest.Concurrently(t, 4, func(i int) error {

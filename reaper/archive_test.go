@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
-	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -36,7 +35,6 @@ func passWith(t *testing.T, s *store.Store, f archiverFunc) error {
 const countDead = `SELECT count(*) FROM coppice.dead_jobs`
 
 func TestPurgeRemovesOnlyWhatTheArchiverAccepted(t *testing.T) {
-	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	var nodes []*tree.Node
@@ -62,7 +60,6 @@ func TestPurgeRemovesOnlyWhatTheArchiverAccepted(t *testing.T) {
 }
 
 func TestEntryThatChangesWhileItIsArchivedStaysWithItsParent(t *testing.T) {
-	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	for _, change := range []string{
@@ -85,7 +82,6 @@ func TestEntryThatChangesWhileItIsArchivedStaysWithItsParent(t *testing.T) {
 }
 
 func TestTreeAcrossQueuesIsArchivedOnceAndInBoundedBatches(t *testing.T) {
-	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	// A chain whose ends are in queue b.

@@ -82,7 +82,6 @@ func TestScheduleKeepsSteppingARateLimitedBulkOperationUntilStop(t *testing.T) {
 }
 
 func TestPassAdvancesEachBulkOperationByOneStep(t *testing.T) {
-	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	id := startBulk(t, s, db, 1500, 0)

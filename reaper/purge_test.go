@@ -137,7 +137,6 @@ func TestConcurrentReapersPurgeEachEntryAndResumeEachFinalizerOnce(t *testing.T)
 }
 
 func TestPassPurgesAThousandPerQueueAndDrainPurgesAll(t *testing.T) {
-	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	exec(t, db, `INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args, failed_at)
@@ -157,7 +156,6 @@ func TestPassPurgesAThousandPerQueueAndDrainPurgesAll(t *testing.T) {
 
 // That includes parents in other queues, and history rows added to a day that was already scanned.
 func TestDrainLeavesNoExpiredRows(t *testing.T) {
-	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	exec(t, db, `INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, args, round, dead, failed_at)
@@ -195,7 +193,6 @@ func TestDrainContinuesPastADeadLetterThatCannotBeRemoved(t *testing.T) {
 }
 
 func TestAResumedFinalizersQueueIsWoken(t *testing.T) {
-	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	insertAndFail(t, s, "default", tree.New(job{}, tree.Queue("parents")).Add(tree.New(job{})))
@@ -218,7 +215,6 @@ func TestAResumedFinalizersQueueIsWoken(t *testing.T) {
 }
 
 func TestPurgeErrorInOneQueueDoesNotStopOthers(t *testing.T) {
-	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	exec(t, db, `INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args, failed_at)

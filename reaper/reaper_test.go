@@ -71,7 +71,6 @@ func expire(t *testing.T, db *testdb.DB, w tree.WorkerID) {
 }
 
 func TestDeadWorkersJobsAreRetriedOrDeadLetteredByTheirOwnOptions(t *testing.T) {
-	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	w := claimAll(t, s, db,

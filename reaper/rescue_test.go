@@ -5,13 +5,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/tree"
 )
 
 func TestPassesPageThroughTerminatingTreesAndThenStartOver(t *testing.T) {
-	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	w := claimAll(t, s, db, tree.New(job{}))

@@ -14,7 +14,6 @@ import (
 )
 
 func TestErrorsOfPurgedJobsAreRemovedAfterKeepErrors(t *testing.T) {
-	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	// Of every three jobs, one is live, one is in the history and one is purged.
@@ -82,7 +81,6 @@ func TestDrainExaminesErrorsBeforeTheCursorToo(t *testing.T) {
 }
 
 func TestAuditLogIsKeptForFourHundredDays(t *testing.T) {
-	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	exec(t, db, `INSERT INTO coppice.audit (at, action, actor)

@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/reaper"
 )
 
@@ -22,7 +21,6 @@ const (
 )
 
 func TestReaperWithoutASettingAppliesAnothersRetention(t *testing.T) {
-	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	drain := func(keep *time.Duration) int {
@@ -39,7 +37,6 @@ func TestReaperWithoutASettingAppliesAnothersRetention(t *testing.T) {
 }
 
 func TestDefaultRetentionWaitsWhileReapersOfAnOlderReleaseRun(t *testing.T) {
-	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	exec(t, db, addOldRecords+`; INSERT INTO coppice.passes (name, host, pid) VALUES ('history', 'older', 1)`)

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -82,7 +83,7 @@ func TestExplainingStallsIsLinearInDepthAndWidth(t *testing.T) {
 	for _, analyzed := range []string{"never", "when empty", "when full"} {
 		t.Run(analyzed, func(t *testing.T) {
 			t.Parallel()
-			if testing.Short() && analyzed != "never" {
+			if testspeed.Short(t) && analyzed != "never" {
 				t.Skip("slow: builds the tree again")
 			}
 			testStallsAreLinear(t, analyzed)

@@ -12,12 +12,10 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/pipeline"
-	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
 func TestAwaitPassesOnItsInputAndThePayload(t *testing.T) {
-	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	approved := pipeline.Await[string](k.total(), "approve", time.Hour, tree.Prompt("Publish?"))
@@ -45,7 +43,6 @@ func TestAwaitPassesOnItsInputAndThePayload(t *testing.T) {
 }
 
 func TestStagesCompleteInTheirTransactions(t *testing.T) {
-	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	lines := pipeline.Then(pipeline.New[Report](), "list", inTx(k, listLines))

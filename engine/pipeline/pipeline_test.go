@@ -25,7 +25,6 @@ type parent struct{}
 func (parent) Kind() string { return "parent" }
 
 func TestRunIsAnOrdinaryTree(t *testing.T) {
-	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	p := pipeline.Then(k.total(tree.Queue("cpu"), tree.MaxAttempts(2)), "publish", publish, tree.Priority(1))
@@ -69,7 +68,6 @@ func TestRunIsAnOrdinaryTree(t *testing.T) {
 }
 
 func TestRetryContinuesAtTheFailedStage(t *testing.T) {
-	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	p := pipeline.Then(k.total(), "publish", counted(k, "publish", publish))
@@ -125,7 +123,6 @@ func tallyOf(ctx context.Context, j *job, results *pipeline.Results[int]) (out t
 }
 
 func TestMergeRunsWithNoItemsOrToleratedOnes(t *testing.T) {
-	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	words := pipeline.Then(pipeline.New[Report](), "list", func(_ context.Context, j *job, _ engine.None) (words []string, _ error) {
@@ -139,7 +136,6 @@ func TestMergeRunsWithNoItemsOrToleratedOnes(t *testing.T) {
 }
 
 func TestStreamRepeatsNoItem(t *testing.T) {
-	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	item := strings.Repeat("x", 300) // the list is larger than a result may be

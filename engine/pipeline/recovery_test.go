@@ -12,7 +12,6 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/pipeline"
-	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -49,7 +48,6 @@ func (k *fixture) reopen(ids ...tree.ID) error {
 }
 
 func TestAMergeIsNotReopenedOnceTheNextStageHasItsOutput(t *testing.T) {
-	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	p := pipeline.Then(k.total(tree.Tolerate(1)), "publish", counted(k, "publish", publish))
@@ -66,7 +64,6 @@ func TestAMergeIsNotReopenedOnceTheNextStageHasItsOutput(t *testing.T) {
 }
 
 func TestAMergeIsReopenedOnlyBeforeItsApproval(t *testing.T) {
-	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	p := k.approved(tree.Tolerate(1))
@@ -95,7 +92,6 @@ func TestAMergeIsReopenedOnlyBeforeItsApproval(t *testing.T) {
 }
 
 func TestTheArgsOfARunCannotBeEditedOnceAStageHasThem(t *testing.T) {
-	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	p := k.total()
@@ -121,7 +117,6 @@ func TestTheArgsOfARunCannotBeEditedOnceAStageHasThem(t *testing.T) {
 }
 
 func TestARunThatFailsFastDiesWithAnItemThatIsNotTolerated(t *testing.T) {
-	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	p := k.total(tree.Tolerate(1))
@@ -136,7 +131,6 @@ func TestARunThatFailsFastDiesWithAnItemThatIsNotTolerated(t *testing.T) {
 }
 
 func TestAPayloadOfTheWrongTypeIsCorrectedByANewSignal(t *testing.T) {
-	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	p := k.approved()
@@ -152,7 +146,6 @@ func TestAPayloadOfTheWrongTypeIsCorrectedByANewSignal(t *testing.T) {
 }
 
 func TestAPayloadIsCorrectedWhileItsParentBacksOff(t *testing.T) {
-	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	reg := engine.NewRegistry()

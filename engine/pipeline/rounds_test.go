@@ -9,7 +9,6 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/pipeline"
-	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -22,7 +21,6 @@ func (k *fixture) rounds(id tree.ID) (rounds []int) {
 }
 
 func TestStagesAreInsertedTogetherWhereThatChangesNothing(t *testing.T) {
-	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	again := pipeline.Stream(k.total(), "again", func(_ context.Context, _ *job, n int, emit func(string, string) error) error {
@@ -44,7 +42,6 @@ func TestStagesAreInsertedTogetherWhereThatChangesNothing(t *testing.T) {
 }
 
 func TestAStageAfterASkippedOneGetsTheZeroValue(t *testing.T) {
-	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	skipped := pipeline.Then(k.total(), "check", func(context.Context, *job, int) (int, error) { return 0, engine.Skip("not today") })

@@ -11,7 +11,6 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/pipeline"
-	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -35,7 +34,6 @@ func (k *fixture) brokenStream(options ...tree.Option) (p *pipeline.Pipeline[Rep
 }
 
 func TestADeadStreamStallsItsRunWhateverItsItemsTolerate(t *testing.T) {
-	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	p, id, stream := k.brokenStream()
@@ -52,7 +50,6 @@ func TestADeadStreamStallsItsRunWhateverItsItemsTolerate(t *testing.T) {
 }
 
 func TestADeadStreamFailsARunThatFailsFast(t *testing.T) {
-	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	p, id, _ := k.brokenStream(tree.OnDead(tree.Fail))
@@ -63,7 +60,6 @@ func TestADeadStreamFailsARunThatFailsFast(t *testing.T) {
 }
 
 func TestADeadStreamIsNoItemOfASealedMerge(t *testing.T) {
-	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	p, id, stream := k.brokenStream()

@@ -91,7 +91,7 @@ func jsonList(item string, n int) string { return "[" + strings.Repeat(item+",",
 const smallestJob = `{"kind":"a"}`
 
 func TestServeMemoryWithInputPastTheLimits(t *testing.T) {
-	testspeed.Slow(t)
+	testspeed.Long(t)
 	s := startServerProcess(t, newFixture(t))
 	zeros := jsonList("0", 8_000_000)
 	deepErrors := strings.Repeat(`{"kind":"a","children":[`, 4_000) + `{"tags":` + jsonList("0", 500_000) + "}" + strings.Repeat("]}", 4_000)
@@ -114,7 +114,7 @@ func TestServeMemoryWithInputPastTheLimits(t *testing.T) {
 }
 
 func TestServeMemoryWithEightRequestsAtTheLimits(t *testing.T) {
-	testspeed.Slow(t)
+	testspeed.Long(t)
 	f := newFixture(t)
 	s := startServerProcess(t, f)
 	defer f.discardInserts()()
@@ -132,7 +132,7 @@ func TestServeMemoryWithEightRequestsAtTheLimits(t *testing.T) {
 }
 
 func TestServeMemoryWithTheLargestBatch(t *testing.T) {
-	testspeed.Slow(t)
+	testspeed.Long(t)
 	f := newFixture(t)
 	s := startServerProcess(t, f, "COPPICE_ENCRYPTION_KEYS="+strings.TrimSpace(f.run("encryption", "keygen", "k").ok()))
 	s.postTogether(largeRequest{"batch", "/jobs/batch", jsonList(smallestJob, 999_999), 200, `"inserted":999999`})
@@ -143,7 +143,7 @@ func TestServeMemoryWithTheLargestBatch(t *testing.T) {
 }
 
 func TestServeMemoryWithTheLargestFanOut(t *testing.T) {
-	testspeed.Slow(t)
+	testspeed.Long(t)
 	f := newFixture(t)
 	s := startServerProcess(t, f)
 	s.post(largeRequest{"insert", "/jobs", `{"kind":"a","subject":"s"}`, 200, `"id":1,`})

@@ -211,7 +211,7 @@ func TestAnEndlessBodyIsNotReadToItsEnd(t *testing.T) {
 	assert.Equal(t, tree.ReasonBadResult, endless(200, false, "").Reason)
 	assert.Equal(t, tree.ReasonBadResult, endless(200, true, "").Reason)
 	assert.Less(t, len(endless(400, false, "").Message), 2*excerptBytes)
-	if !testing.Short() {
+	if !testspeed.Short(t) {
 		assert.Contains(t, endless(200, false, outcomeFanOut).Message, "fan-out refused: the response is larger than 64")
 	}
 }

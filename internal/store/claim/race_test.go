@@ -73,7 +73,7 @@ func TestJobIsNeverHeldByTwoWorkers(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	const workers, jobs = 8, 30
-	turns := storetest.Rounds(100)
+	turns := storetest.Rounds(t, 100)
 	k := storetest.New(t)
 	s := k.WithPoolSize(workers)
 	k.MustInsert(storetest.Tasks(jobs)...)

@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -35,7 +36,7 @@ func TestTextFilterMatchesCharactersInEveryEncoding(t *testing.T) {
 	} {
 		t.Run(c.server+" with client "+c.client, func(t *testing.T) {
 			t.Parallel()
-			if testing.Short() && c.client != "LATIN1" {
+			if testspeed.Short(t) && c.client != "LATIN1" {
 				t.Skip("slow: migrates a database for each encoding")
 			}
 			db := testdb.NewEncoded(t, c.server)

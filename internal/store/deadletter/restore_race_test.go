@@ -64,7 +64,7 @@ func TestConcurrentRestoresAndWorkersLoseNoJob(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*storetest.Timeout)
 	defer cancel()
 	g, ctx := errgroup.WithContext(ctx)
-	n := storetest.Rounds(300)
+	n := storetest.Rounds(t, 300)
 	spawn := func(seed uint64, rounds int, f func(*rand.Rand) error) {
 		g.Go(func() error {
 			r := rand.New(rand.NewPCG(seed, 1))

@@ -42,7 +42,7 @@ func TestRacingPurgeAndRestoreHaveOneWinner(t *testing.T) {
 	w := k.Worker()
 	k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
 	wins := map[string]int{}
-	for range storetest.Rounds(150) {
+	for range storetest.Rounds(t, 150) {
 		ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{})))
 		k.Kill(w, tree.DefaultQueue, 1)
 		k.AgeDead("2 hours")
@@ -70,7 +70,7 @@ func TestRacingPurgeAndRestoreBelowDeadParentHaveOneWinner(t *testing.T) {
 	w := k.Worker()
 	k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
 	wins := map[string]int{}
-	for range storetest.Rounds(150) {
+	for range storetest.Rounds(t, 150) {
 		ids := k.InsertDeadTree(w, 1)
 		k.Exec(`UPDATE coppice.dead_jobs SET failed_at = failed_at - interval '2 hours' WHERE id = $1`, int64(ids[1]))
 		purged, restored := racePurge(k, ids[1])
@@ -95,7 +95,7 @@ func TestHistoryPurgeTakesNothingFromRacingReopen(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	for range storetest.Rounds(60) {
+	for range storetest.Rounds(t, 60) {
 		ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(
 			tree.New(storetest.Task{}), tree.New(storetest.Task{}), tree.New(storetest.Task{})))
 		k.CompleteNext(w, tree.DefaultQueue, 2)

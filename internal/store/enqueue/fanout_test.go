@@ -87,7 +87,7 @@ func TestChildrenSettledRightAfterFanOutWakeParentOnce(t *testing.T) {
 	k.WatchReadiness()
 	s := k.WithPoolSize(6)
 	w := k.Worker()
-	n := storetest.Rounds(300)
+	n := storetest.Rounds(t, 300)
 	ctx, stop := context.WithCancel(t.Context())
 	var consumers sync.WaitGroup
 	for range 2 {

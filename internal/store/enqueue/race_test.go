@@ -48,7 +48,7 @@ func TestInsertsRacingHolderCompletionAllSucceed(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	const callers = 6
-	times := storetest.Rounds(80)
+	times := storetest.Rounds(t, 80)
 	s := in.Configured(func(c *pgxpool.Config) { c.MaxConns = callers + 1 })
 	single, whole := storetest.PlanOf(t, storetest.Deduped("a")), storetest.PlanOf(t,
 		tree.New(storetest.Item{}).Add(storetest.Deduped("a"), tree.New(storetest.Item{})))

@@ -46,7 +46,7 @@ func TestClaimCommittedAfterRescueIsRescuedByNext(t *testing.T) {
 func TestConcurrentRescueAndSettleEndEachAttemptOnce(t *testing.T) {
 	t.Parallel()
 	const rescuers = 3
-	times := storetest.Rounds(20)
+	times := storetest.Rounds(t, 20)
 	k := storetest.New(t)
 	s, other := k.WithPoolSize(rescuers+2), k.Worker()
 	k.WatchReadiness()

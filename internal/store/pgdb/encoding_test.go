@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -82,7 +83,7 @@ func TestTextConversionMatchesServer(t *testing.T) {
 			UNION ALL SELECT b FROM pair WHERE name IN ('EUC_JP', 'EUC_KR', 'EUC_CN') AND NOT $1
 			UNION ALL SELECT decode('8f', 'hex') || b FROM pair WHERE name = 'EUC_JP' AND NOT $1
 			UNION ALL SELECT decode('8e', 'hex') || b FROM high WHERE name = 'EUC_JP') c, decoded(b, name)
-		WHERE name <> 'SQL_ASCII' AND decoded IS NOT NULL`, testing.Short())
+		WHERE name <> 'SQL_ASCII' AND decoded IS NOT NULL`, testspeed.Short(t))
 	require.NoError(t, err)
 	defer rows.Close()
 	converted := 0

@@ -56,7 +56,7 @@ func TestPartitionMergeLosesNothingToRacingReopen(t *testing.T) {
 	k.DB.PastMidnight(t)
 	w := k.Worker()
 	merged := 0
-	for n := range storetest.Rounds(15) {
+	for n := range storetest.Rounds(t, 15) {
 		ids := treeWithOrphan(k, w, k.SeedHistory(40+n, 100_000+n*10, 10, "a"))
 		var wg sync.WaitGroup
 		var purged [2]*store.HistoryPurged

@@ -40,7 +40,7 @@ func TestBatchesSharingParentsNeverDeadlock(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	const conns, parents, children = 6, 8, 12
-	times := storetest.Rounds(40)
+	times := storetest.Rounds(t, 40)
 	k := storetest.New(t)
 	stores, w := []*store.Store{k.WithPoolSize(conns / 2), storetest.SettlingByLocation(k.WithPoolSize(conns / 2))}, k.Worker()
 	k.WatchReadiness()
@@ -80,7 +80,7 @@ func TestBatchesSharingParentsNeverDeadlock(t *testing.T) {
 // A worker does this when it resends a settle that is in fact still running.
 func TestConcurrentSettlesOfOneBatchEndEachJobOnce(t *testing.T) {
 	t.Parallel()
-	times := storetest.Rounds(30)
+	times := storetest.Rounds(t, 30)
 	k := storetest.New(t)
 	s, w := k.WithPoolSize(2), k.Worker()
 	k.WatchReadiness()

@@ -29,7 +29,7 @@ func race(t testing.TB, s *store.Store, worker tree.WorkerID, outcomes ...store.
 func TestLastTwoChildrenSettledConcurrentlyWakeParentOnce(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	parents := storetest.Rounds(1_000)
+	parents := storetest.Rounds(t, 1_000)
 	k := storetest.New(t)
 	s, w := k.WithPoolSize(2), k.Worker()
 	k.MustInsert(storetest.ParentsOfTwo(parents)...)
@@ -51,7 +51,7 @@ func TestLastTwoChildrenSettleConcurrentlyWithAnyOutcomes(t *testing.T) {
 		"completed": storetest.Completed, "dead": storetest.Dead,
 		"cancelled": func(c *store.Claim) store.Ending { return storetest.Outcome(c, store.EndCancelled) },
 	}
-	each := storetest.Rounds(20)
+	each := storetest.Rounds(t, 20)
 	k := storetest.New(t)
 	s, w := k.WithPoolSize(2), k.Worker()
 	k.WatchReadiness()
@@ -79,7 +79,7 @@ func TestLastTwoChildrenSettleConcurrentlyWithAnyOutcomes(t *testing.T) {
 
 func TestConcurrentFinalizersWakeTheirParentOnce(t *testing.T) {
 	t.Parallel()
-	trees := storetest.Rounds(80)
+	trees := storetest.Rounds(t, 80)
 	k := storetest.New(t)
 	s, w := k.WithPoolSize(4), k.Worker()
 	roots := make([]*tree.Node, trees)
@@ -112,7 +112,7 @@ func TestConcurrentFinalizersWakeTheirParentOnce(t *testing.T) {
 // A finalizer and its sibling's last leaf settle concurrently, so that both update the same tree at different levels.
 func TestFinalizersRaceLeavesOfTheirSiblings(t *testing.T) {
 	t.Parallel()
-	trees := storetest.Rounds(80)
+	trees := storetest.Rounds(t, 80)
 	k := storetest.New(t)
 	s, w := k.WithPoolSize(3), k.Worker()
 	roots := make([]*tree.Node, trees)
@@ -156,7 +156,7 @@ func TestConcurrentDeathsStallParentOnce(t *testing.T) {
 		CREATE FUNCTION note_stall() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO stalls VALUES (new.id); RETURN NULL; END $$;
 		CREATE TRIGGER note_stall AFTER UPDATE ON coppice.jobs FOR EACH ROW
 			WHEN (old.stalled_at IS DISTINCT FROM new.stalled_at) EXECUTE FUNCTION note_stall()`)
-	times := storetest.Rounds(30)
+	times := storetest.Rounds(t, 30)
 	for range times {
 		root := tree.New(storetest.Task{}).Add()
 		for range children {
@@ -178,7 +178,7 @@ func TestSixtyFourChildrenSettleConcurrently(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	const children = 64
-	times := storetest.Rounds(25)
+	times := storetest.Rounds(t, 25)
 	ends := []func(*store.Claim) store.Ending{
 		storetest.Completed, storetest.Completed, storetest.Dead, func(c *store.Claim) store.Ending {
 			return storetest.Outcome(c, store.EndCancelled)

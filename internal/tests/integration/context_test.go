@@ -50,7 +50,7 @@ func TestCancelledContextLeavesNoTransactionOpen(t *testing.T) {
 		func(ctx context.Context, _ tree.ID) { _, _ = k.Repair(ctx, storetest.Actor()) },
 		func(ctx context.Context, id tree.ID) { _, _ = k.ExplainTree(ctx, id, 10) },
 	}
-	for n := range storetest.Rounds(600) {
+	for n := range storetest.Rounds(t, 600) {
 		if n%20 == 0 {
 			var err error
 			ids, err = k.QueryIDs(`SELECT id FROM (SELECT id FROM coppice.jobs UNION ALL SELECT id FROM coppice.dead_jobs) a ORDER BY random() LIMIT 20`)

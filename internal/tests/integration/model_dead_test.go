@@ -455,7 +455,7 @@ func TestDeadLettersMatchModel(t *testing.T) {
 			k := newMachine(t, n)
 			k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
 			c := &deadModel{Fixture: k}
-			takeSteps(t, n, modelSteps()/2/machines, &c.steps, c.walk)
+			takeSteps(t, n, modelSteps(t)/2/machines, &c.steps, c.walk)
 		})
 	}
 }

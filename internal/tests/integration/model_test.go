@@ -21,11 +21,12 @@ import (
 )
 
 // modelSteps returns the number of steps of the model test: COPPICE_MODEL_STEPS, or as many as fit into the suite.
-func modelSteps() int {
+func modelSteps(t *testing.T) int {
+	t.Helper()
 	if steps, err := strconv.Atoi(os.Getenv("COPPICE_MODEL_STEPS")); err == nil {
 		return steps
 	}
-	if testing.Short() {
+	if testspeed.Short(t) {
 		return 2_000
 	}
 	return 13_400 // plus half as many in the model of dead letters: 20,000 together
@@ -80,7 +81,7 @@ func TestStoreMatchesModel(t *testing.T) {
 			t.Parallel()
 			k := newMachine(t, n)
 			steps := 0
-			takeSteps(t, n, modelSteps()/machines, &steps, func(rt *rapid.T) { walk(k, rt, &steps) })
+			takeSteps(t, n, modelSteps(t)/machines, &steps, func(rt *rapid.T) { walk(k, rt, &steps) })
 		})
 	}
 }

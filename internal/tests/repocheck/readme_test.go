@@ -16,7 +16,7 @@ import (
 )
 
 // recursive matches the commands that would run this test again.
-var recursive = regexp.MustCompile(`^(make (test|test-full|cover|readme-check)|go test .*\./\.\.\.)\b`)
+var recursive = regexp.MustCompile(`^(make (test|test-plain|test-full|check-all|cover|readme-check)|go test .*\./\.\.\.)\b`)
 
 // runnable returns the scripts of a Markdown text: its code blocks that begin with
 // ```sh run. GitHub shows them as any other sh block.

@@ -175,7 +175,7 @@ func TestRandomTreesAreTreatedAsInGo(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	c, g := withHolders(t), newGenerator(seeded(t))
-	for range storetest.Rounds(600) {
+	for range storetest.Rounds(t, 600) {
 		c.compareTree(g.document())
 	}
 	t.Log(c.outcomes)
@@ -272,7 +272,7 @@ func TestInsertJobTreatsItsOptionsAsGoDoes(t *testing.T) {
 	t.Parallel()
 	c, r, all := withHolders(t), seeded(t), options()
 	order := slices.Sorted(maps.Keys(all))
-	if !testing.Short() {
+	if !testspeed.Short(t) {
 		for _, name := range order {
 			for _, value := range all[name] {
 				c.compareJob(map[string]option{name: value})
@@ -281,7 +281,7 @@ func TestInsertJobTreatsItsOptionsAsGoDoes(t *testing.T) {
 	}
 	c.compareJob(map[string]option{"kind": all["kind"][0], "wait_for": all["wait_for"][0]})
 	common := list("args | queue | priority | delay | run_at | group | limit | max_attempts | dedup_key | dedup_key | on_duplicate | tags")
-	for i := range storetest.Rounds(200) {
+	for i := range storetest.Rounds(t, 200) {
 		from := [][]string{order, common}[i%2]
 		chosen, members := map[string]option{}, map[string]json.RawMessage{"kind": []byte(`"a"`)}
 		for range 8 {

@@ -16,12 +16,14 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 )
 
 // Rounds returns how often to run a race: n, or a tenth of that with -short. Use -count for more.
-func Rounds(n int) int {
-	if testing.Short() {
+func Rounds(t testing.TB, n int) int {
+	t.Helper()
+	if testspeed.Short(t) {
 		return n / 10
 	}
 	return n

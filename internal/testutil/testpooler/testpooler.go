@@ -15,12 +15,15 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
 // Start runs a PgBouncer in transaction mode with the additional settings until the test ends, and returns its loopback
 // port. It serves all databases of the server at url. The test is skipped unless COPPICE_PGBOUNCER names the program.
 func Start(t *testing.T, url, settings string) uint16 {
 	t.Helper()
+	testspeed.Slow(t)
 	program := os.Getenv("COPPICE_PGBOUNCER")
 	if program == "" {
 		t.Skip("COPPICE_PGBOUNCER does not name a pgbouncer")
