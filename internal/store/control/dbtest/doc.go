@@ -1,0 +1,3 @@
+// Package dbtest tests package control on PostgreSQL. In one folder with that package's internal tests, these would make go test
+// compile everything that imports it a second time.
+package dbtest

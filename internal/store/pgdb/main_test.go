@@ -1,9 +1,0 @@
-package pgdb_test
-
-import (
-	"testing"
-
-	"github.com/coppicehq/coppice/internal/testutil/testdb"
-)
-
-func TestMain(m *testing.M) { testdb.Main(m) }
