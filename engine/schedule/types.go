@@ -131,6 +131,7 @@ type SkipReason = rows.SkipReason
 // The reasons for skipping a tick.
 const (
 	SkipMissed    = rows.SkipMissed    // "missed": see MissedPolicy
+	SkipWithheld  = rows.SkipWithheld  // "withheld": a backfill found a dismissed job in the tick's earlier run, or an undo that did not complete
 	SkipOverlap   = rows.SkipOverlap   // "overlap": see OverlapPolicy
 	SkipPaused    = rows.SkipPaused    // "paused": the schedule was paused
 	SkipDuplicate = rows.SkipDuplicate // "duplicate": a live job held a dedup key of the job
@@ -158,6 +159,7 @@ type BackfillOptions = rows.BackfillOptions
 //	Rerun      bool
 //	Ticks      int64     // to run, when it began
 //	AlreadyRun int64     // ticks of the range that were left out, when it began
+//	Withheld   int64     // ticks that were left out despite Rerun, when it began; see SkipWithheld
 //	Done       int64     // ticks handled so far
 //	Actor      string
 //	StartedAt  time.Time // zero in a dry run

@@ -73,9 +73,10 @@ type ScheduleBackfill struct {
 	To         time.Time  `json:"to"`
 	Pace       float64    `json:"pace"` // ticks started per second
 	Rerun      bool       `json:"rerun"`
-	Ticks      int64      `json:"ticks"`       // to run
-	AlreadyRun int64      `json:"already_run"` // ticks of the range that are left out
-	Done       int64      `json:"done"`        // ticks handled so far
+	Ticks      int64      `json:"ticks"`              // to run
+	AlreadyRun int64      `json:"already_run"`        // ticks of the range that are left out
+	Withheld   int64      `json:"withheld,omitempty"` // ticks that are left out despite rerun, for a dismissed job or an undo that did not complete
+	Done       int64      `json:"done"`               // ticks handled so far
 	Actor      string     `json:"actor,omitempty"`
 	StartedAt  *time.Time `json:"started_at"`
 	FinishedAt *time.Time `json:"finished_at"`
@@ -160,7 +161,8 @@ func explainRun(r schedule.Run) string {
 	}
 	reason := map[schedule.SkipReason]string{
 		schedule.SkipMissed: "no scheduler handled it in time", schedule.SkipOverlap: "an earlier run was in progress",
-		schedule.SkipPaused: "the schedule was paused", schedule.SkipDuplicate: "a live job held its dedup key",
+		schedule.SkipWithheld: "its earlier run has a dismissed job, or an undo that did not complete",
+		schedule.SkipPaused:   "the schedule was paused", schedule.SkipDuplicate: "a live job held its dedup key",
 	}[r.Reason]
 	switch {
 	case r.Ticks <= 1:
@@ -185,7 +187,7 @@ func NewScheduleBackfill(b schedule.Backfill) ScheduleBackfill {
 		state = "paused"
 	}
 	return ScheduleBackfill{
-		state, b.From, b.To, b.Pace, b.Rerun, b.Ticks, b.AlreadyRun, b.Done, b.Actor, orNil(b.StartedAt), orNil(b.FinishedAt),
+		state, b.From, b.To, b.Pace, b.Rerun, b.Ticks, b.AlreadyRun, b.Withheld, b.Done, b.Actor, orNil(b.StartedAt), orNil(b.FinishedAt),
 	}
 }
 

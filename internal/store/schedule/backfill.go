@@ -12,8 +12,9 @@ import (
 // backfillState is schedules.backfill. Its methods accept nil, which means that there never was one.
 type backfillState struct {
 	Backfill
-	Cursor  time.Time `json:"cursor"`   // every tick of the range up to this time has been handled
-	PacedAt time.Time `json:"paced_at"` // the next does not start before
+	Cursor  time.Time   `json:"cursor"`            // every tick of the range up to this time has been handled
+	PacedAt time.Time   `json:"paced_at"`          // the next does not start before
+	Earlier earlierRuns `json:"earlier,omitempty"` // with Rerun, the trees of the remaining ticks
 }
 
 func (b *backfillState) open() bool { return b != nil && b.FinishedAt.IsZero() }
@@ -28,8 +29,12 @@ func (b *backfillState) setPaused(paused bool) {
 
 // StartBackfill counts the ticks of a range and, unless it is a dry run or there are none, leaves them to schedulers.
 func StartBackfill(ctx context.Context, db *pgdb.DB, name string, o BackfillOptions, by jobsql.By) (b Backfill, err error) {
+	earlier, withheld, err := findEarlierRuns(ctx, db, name, o)
+	if err != nil {
+		return b, wrap(db, "backfill", name, err)
+	}
 	err = modify(ctx, db, "backfill", name, func(s *locked) (err error) {
-		if b, err = s.countBackfill(o); err != nil {
+		if b, err = s.countBackfill(o, withheld); err != nil {
 			return err
 		}
 		if b.Actor = by.Actor; o.DryRun {
@@ -42,7 +47,7 @@ func StartBackfill(ctx context.Context, db *pgdb.DB, name string, o BackfillOpti
 			b.FinishedAt = s.now
 			return pgdb.ErrRollback
 		}
-		s.backfill = &backfillState{Backfill: b, Cursor: b.From.Add(-time.Nanosecond), PacedAt: s.now}
+		s.backfill = &backfillState{Backfill: b, Cursor: b.From.Add(-time.Nanosecond), PacedAt: s.now, Earlier: earlier}
 		return s.audit(ctx, by, "schedule_backfill", "from", b.From, "to", b.To, "ticks", b.Ticks, "pace", b.Pace, "rerun", b.Rerun)
 	})
 	if err != nil {
@@ -51,7 +56,7 @@ func StartBackfill(ctx context.Context, db *pgdb.DB, name string, o BackfillOpti
 	return b, nil
 }
 
-func (s *locked) countBackfill(o BackfillOptions) (Backfill, error) {
+func (s *locked) countBackfill(o BackfillOptions, withheld map[int64]bool) (Backfill, error) {
 	b := Backfill{From: o.From.UTC(), To: o.To.UTC(), Pace: cmp.Or(o.Pace, s.Pace), Rerun: o.Rerun}
 	switch err := cmp.Or(checkPace(b.Pace), checkTime("start", b.From), checkTime("end", b.To), s.timingErr); {
 	case err != nil:
@@ -72,10 +77,12 @@ func (s *locked) countBackfill(o BackfillOptions) (Backfill, error) {
 	}
 	for tick := s.timing.next(b.From.Add(-time.Nanosecond)); !tick.IsZero() && !tick.After(b.To); tick = s.timing.next(tick) {
 		switch {
-		case b.Ticks+b.AlreadyRun == maxTicks:
+		case b.Ticks+b.AlreadyRun+b.Withheld == maxTicks:
 			return b, invalidf("the range has more than %d ticks; end it before %s", maxTicks, tick.Format(time.RFC3339))
 		case !b.Rerun && s.covered.contains(tick):
 			b.AlreadyRun++
+		case withheld[tick.UnixMicro()]:
+			b.Withheld++
 		default:
 			b.Ticks++
 		}
@@ -93,7 +100,7 @@ func CancelBackfill(ctx context.Context, db *pgdb.DB, name string, by jobsql.By)
 			return conflictf("no backfill is in progress")
 		}
 		s.backfill.FinishedAt, s.backfill.Cancelled, s.backfill.Paused = s.now, true, false
-		b = s.backfill.Backfill
+		b, s.backfill.Earlier = s.backfill.Backfill, nil
 		return s.audit(ctx, by, "schedule_backfill_cancel", "ticks", b.Ticks, "done", b.Done)
 	})
 	return b, err
@@ -105,7 +112,7 @@ func (s *step) startBackfill(ctx context.Context) error {
 		tick := s.timing.next(b.Cursor)
 		switch {
 		case tick.IsZero() || tick.After(b.To):
-			b.FinishedAt = s.now
+			b.FinishedAt, b.Earlier = s.now, nil
 		case !b.Rerun && s.covered.contains(tick):
 			b.Cursor = tick
 		case s.find(RunQueued) != nil || s.Overlap != OverlapAllow && len(s.inProgress()) > 0:
@@ -114,10 +121,9 @@ func (s *step) startBackfill(ctx context.Context) error {
 		case b.PacedAt.After(s.now) || !s.hasBudget():
 			return nil
 		default:
-			if err := s.start(ctx, newRun(tick, CauseBackfill, "")); err != nil {
+			if err := s.backfillTick(ctx, tick); err != nil || s.backfillBlocked {
 				return err
 			}
-			b.Cursor, b.Done, b.PacedAt = tick, b.Done+1, paced(b.PacedAt, s.now, b.Pace)
 		}
 	}
 	return nil

@@ -134,6 +134,7 @@ type SkipReason string
 // The reasons for skipping a tick.
 const (
 	SkipMissed    SkipReason = "missed"
+	SkipWithheld  SkipReason = "withheld"
 	SkipOverlap   SkipReason = "overlap"
 	SkipPaused    SkipReason = "paused"
 	SkipDuplicate SkipReason = "duplicate"
@@ -162,6 +163,7 @@ type Backfill struct {
 	Rerun      bool      `json:"rerun"`
 	Ticks      int64     `json:"ticks"`
 	AlreadyRun int64     `json:"already_run"`
+	Withheld   int64     `json:"withheld,omitempty"`
 	Done       int64     `json:"done"`
 	Actor      string    `json:"actor"`
 	StartedAt  time.Time `json:"started_at"`

@@ -1,0 +1,129 @@
+package schedule
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/store/endstate"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// earlierRuns lists trees by their tick, in microseconds since 1970.
+type earlierRuns map[int64][]tree.ID
+
+// earlierRunsSQL lists the runs of schedule $1 that it remembers, or that have dead letters, dismissed jobs or an undo job. Failure
+// jobs and detached orphans have a tick too, but are no runs. It scans dead_jobs, dismissed_jobs and failures, and uses the primary
+// keys, history_id and audit_tree. It takes no locks.
+const earlierRunsSQL = `SELECT c.root, coalesce(r.meta ->> '` + jobsql.MetaTick + `', '') FROM (
+		SELECT job_id FROM {s}.schedule_runs WHERE schedule = $1::text AND started_at IS NOT NULL
+		UNION SELECT root_id FROM {s}.dead_jobs WHERE parent_id IS NOT NULL OR strpos(meta::text, '` + jobsql.MetaSchedule + `') > 0
+		UNION SELECT root_id FROM {s}.dismissed_jobs
+		UNION SELECT root_id FROM {s}.failures WHERE undoes) c(root)
+	CROSS JOIN LATERAL (SELECT meta, queue FROM {s}.dead_jobs WHERE id = c.root UNION ALL SELECT meta, queue FROM {s}.jobs WHERE id = c.root
+		UNION ALL SELECT meta, queue FROM {s}.history WHERE id = c.root LIMIT 1) r
+	WHERE CASE WHEN strpos(r.meta::text, '` + jobsql.MetaSchedule + `') > 0 THEN r.meta ->> '` + jobsql.MetaSchedule + `' = $1::text END
+		AND r.queue IN (SELECT unnest(queues) FROM {s}.schedules WHERE name = $1::text) AND strpos(r.meta::text, '"coppice.failed_tree":') = 0
+		AND (SELECT true FROM {s}.audit a WHERE a.root_id = c.root AND a.job_id = c.root AND a.action = 'detach' LIMIT 1) IS NULL`
+
+// findEarlierRuns returns the trees that a backfill with the option Rerun would repeat, and the ticks that it must leave out. It
+// may take long, so it runs once for a backfill, and without the schedule's lock.
+func findEarlierRuns(ctx context.Context, db *pgdb.DB, name string, o BackfillOptions) (runs earlierRuns, withheld map[int64]bool, err error) {
+	if !o.Rerun {
+		return nil, nil, nil
+	}
+	runs, withheld = earlierRuns{}, map[int64]bool{}
+	var root tree.ID
+	var text string
+	err = pgdb.QueryTx(ctx, db.Autocommit(), db.SQL(earlierRunsSQL), []any{name}, pgdb.ScanEach([]any{&root, &text}, func() {
+		if tick, err := time.Parse(time.RFC3339Nano, text); err == nil && !tick.Before(o.From) && !tick.After(o.To) {
+			runs[tick.UnixMicro()] = append(runs[tick.UnixMicro()], root)
+		}
+	}))
+	if err != nil {
+		return nil, nil, err
+	}
+	for tick, roots := range runs {
+		verdict, _, err := mayRepeat(ctx, db, db.Autocommit(), roots)
+		if err != nil {
+			return nil, nil, err
+		}
+		withheld[tick] = verdict == endstate.No
+	}
+	return runs, withheld, nil
+}
+
+// liveSagaSQL uses jobs_pkey, without locks.
+const liveSagaSQL = `SELECT (SELECT ` + jobsql.HasUndoJob + ` FROM {s}.jobs WHERE id = $1::bigint) IS TRUE`
+
+// mayRepeat asks the table of end states about the latest of a tick's trees, which it also returns. It answers yes, wait or no.
+func mayRepeat(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []tree.ID) (verdict endstate.Verdict, last tree.ID, err error) {
+	if len(roots) == 0 {
+		return endstate.Yes, 0, nil
+	}
+	last = slices.Max(roots)
+	state, err := endstate.OfTree(ctx, db, tx, last)
+	if err != nil {
+		return "", 0, err
+	}
+	if f := state.Find(endstate.Superseded); f != nil && f.Tree > last {
+		return mayRepeat(ctx, db, tx, []tree.ID{f.Tree})
+	}
+	if f := state.Obstacle(endstate.Backfill, false); f != nil {
+		verdict = endstate.Decide(f.State, endstate.Backfill)
+		job, err := endstate.OfJob(ctx, db, tx, f.Job)
+		if job == endstate.Dead || job == endstate.Kept { // only an operator ends this wait, which would hold up all later ticks
+			verdict = endstate.No
+		}
+		return verdict, last, err
+	}
+	ended, err := endstate.InTree(ctx, db, tx, last)
+	if err != nil {
+		return "", 0, err
+	}
+	for job := range ended {
+		if !endstate.Decide(job, endstate.Backfill).Allows() {
+			return endstate.No, last, nil
+		}
+	}
+	var liveSaga bool
+	if err := pgdb.QueryTx(ctx, tx, db.SQL(liveSagaSQL), []any{int64(last)}, pgdb.ScanTxRow(&liveSaga)); err != nil || liveSaga {
+		return endstate.Decide(endstate.RelatedRunLive, endstate.Backfill), last, err
+	}
+	return endstate.Yes, last, nil
+}
+
+// backfillTick starts or skips one tick of the backfill, or sets backfillBlocked. A new tree supersedes the tick's earlier ones.
+func (s *step) backfillTick(ctx context.Context, tick time.Time) error {
+	b, r := s.backfill, newRun(tick, CauseBackfill, "")
+	earlier := b.Earlier[tick.UnixMicro()]
+	switch verdict, last, err := mayRepeat(ctx, s.db, s.tx, earlier); {
+	case err != nil:
+		return err
+	case verdict == endstate.Wait:
+		s.backfillBlocked = true
+		return nil
+	case verdict == endstate.No:
+		s.skip(r, SkipWithheld, last)
+	default:
+		if err := s.start(ctx, r); err != nil {
+			return err
+		}
+		b.Done, b.PacedAt = b.Done+1, paced(b.PacedAt, s.now, b.Pace)
+	}
+	b.Cursor = tick
+	delete(b.Earlier, tick.UnixMicro())
+	if r.State == RunSkipped {
+		return nil
+	}
+	by := jobsql.By{Actor: b.Actor, Reason: fmt.Sprintf("a backfill of schedule %s repeats the tick", s.Name)}
+	for _, old := range earlier {
+		if err := endstate.Supersede(ctx, s.db, s.tx, endstate.Replacement{Old: old, New: r.JobID, Queue: s.Queues[0]}, by); err != nil {
+			return err
+		}
+	}
+	return nil
+}
