@@ -32,3 +32,23 @@ func TestUntilIdleRunsTheUndoJobOfAnImport(t *testing.T) {
 	f.run("dlq", "retry", "2", "--allow-undone").ok()
 	assert.EqualValues(t, "ready", f.shownJob("2").State)
 }
+
+func TestCommandsAndTheAPIExplainEndStates(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	f := newFixture(t)
+	f.run("job", "insert", "--kind", "k", "--on-failure", `{"kind": "refund"}`, "--on-failure-undoes").ok()
+	f.run("job", "dead-letter", "1", "--yes").ok()
+	f.run("job", "cancel", "2", "--yes").ok()
+	assert.Contains(t, f.run("tree", "show", "1").ok(), "the undo did not complete")
+	assert.Contains(t, f.run("dlq", "retry", "1").out, "the undo did not complete")
+	assert.Contains(t, f.run("tree", "rerun", "1").err, "allow-undone")
+	assert.Regexp(t, "the undo did not complete", f.callAPI("/trees/1/rerun", `{"allow_undone": true, "dry_run": true}`)["warnings"])
+
+	f.run("tree", "rerun", "1", "--allow-undone").ok()
+	f.run("work", "--kind", "k", "--until-idle", "--", "true").ok()
+	assert.Contains(t, f.run("dlq", "retry", "--all", "--allow-undone", "--yes").ok(), "superseded by a rerun: tree 3")
+	assert.Contains(t, f.run("dlq", "edit", "--kind", "k", "--set", "a=1", "--retry", "--allow-undone", "--yes").out, "superseded by a rerun: tree 3")
+	assert.EqualValues(t, "dead", f.shownJob("1").State)
+	assert.Contains(t, f.run("dlq", "retry", "1", "--allow-undone").ok(), "may be done twice")
+}

@@ -17,10 +17,12 @@ type Rerun struct {
 	Tree    tree.ID
 	From    *string         // a job's id or key, which "id:" or "key:" may precede; nil: the whole tree
 	FansOut map[string]bool // see store.RerunOptions
+
+	AllowUndone, UndoReused bool // likewise
 }
 
 func (r Rerun) options() (store.RerunOptions, error) {
-	o := store.RerunOptions{FansOut: r.FansOut}
+	o := store.RerunOptions{FansOut: r.FansOut, AllowUndone: r.AllowUndone, UndoReused: r.UndoReused}
 	if r.From == nil {
 		return o, nil
 	}

@@ -39,8 +39,10 @@ type Retry struct {
 	TreesHeld int            `json:"trees_held"`
 	HeldTrees []dlq.HeldTree `json:"held_trees"` // the largest few
 
-	RunsWaiting int       `json:"runs_waiting"` // scheduled runs that wait for another run of their schedule
-	WaitingRuns []tree.ID `json:"waiting_runs"` // the first few
+	RunsWaiting      int       `json:"runs_waiting"`                 // scheduled runs that wait for another run of their schedule
+	AlreadyRerun     int       `json:"already_rerun,omitempty"`      // trees that are restored by id although a later run supersedes them
+	BesideFailureJob int       `json:"beside_failure_job,omitempty"` // trees that are restored while their failure job is in progress
+	WaitingRuns      []tree.ID `json:"waiting_runs"`                 // the first few
 
 	Orphans       int               `json:"orphans"` // entries refused because an ancestor has ended
 	OrphanParents int               `json:"orphan_parents"`
@@ -101,6 +103,7 @@ func (r *Retry) SetResult(got *dlq.Retried) {
 	r.Entries, r.Trees, r.Jobs, r.Waiting, r.Again, r.Stopped = got.Entries, got.Trees, got.Jobs, got.Waiting, got.Again, got.Stopped
 	r.Reopened, r.Detached, r.Keys, r.Left = got.Reopened, got.Detached, got.Keys, got.Left
 	r.Held, r.Released, r.Skipped, r.Cancelled = got.Held, got.Released, got.Skipped, got.Cancelled
+	r.AlreadyRerun, r.BesideFailureJob = got.AlreadyRerun, got.BesideFailureJob
 	r.RefusalSummary = summarizeRefusals(got.Refused)
 	r.summarize()
 }

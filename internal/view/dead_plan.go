@@ -23,6 +23,8 @@ const (
 	WarnInFlight      = "in_flight"  // examples: half_done
 	WarnLocalRun      = "local_run"  // one for each of the first few runs of "coppice run"
 	WarnGroups        = "groups"
+	WarnAlreadyRerun  = "already_rerun"
+	WarnBesideFailure = "beside_failure_job"
 	WarnOverlap       = "overlap" // examples: waiting_runs
 	WarnCanary        = "canary"  // examples: canary
 	WarnRefused       = "refused" // one for each reason other than being an orphan; examples: refusals
@@ -112,6 +114,10 @@ func (r *Retry) warnings() []Warning {
 		"finalizers have already started or completed and will run again")
 	add(WarnInFlight, r.InFlight, "job would repeat an interrupted step that must not run twice",
 		"jobs would repeat an interrupted step that must not run twice")
+	add(WarnAlreadyRerun, r.AlreadyRerun, "tree is superseded by a rerun; its work, including once-only steps, may be done twice",
+		"trees are superseded by reruns; their work, including once-only steps, may be done twice")
+	add(WarnBesideFailure, r.BesideFailureJob, "tree has a failure job in progress, and does not wait for it",
+		"trees have failure jobs in progress, and do not wait for them")
 	add(WarnOverlap, r.RunsWaiting, "scheduled run waits for its turn, because its schedule allows no overlap",
 		"scheduled runs wait for their turn, because their schedules allow no overlap")
 	add(WarnGroups, r.Groups, "group has live jobs that will wait for the delayed jobs",
@@ -124,6 +130,10 @@ func (r *Retry) warnings() []Warning {
 		{dlq.RefusedOften, fmt.Sprintf("died again after %d retries", dlq.MaxRestores), []string{"again"}},
 		{dlq.RefusedUndone, "a failure job undoes the tree's work, which a retry would not repeat", []string{"allow_undone"}},
 		{dlq.RefusedUndoing, "the failure job has not finished undoing the tree's work", nil},
+		{dlq.RefusedUndoFailed, "the undo did not complete, so any part of the tree's work may be left", []string{"allow_undone"}},
+		{dlq.RefusedRerun, "superseded by a rerun, and retried only if selected by ID", nil},
+		{dlq.RefusedRelatedRun, "a failure job must not run beside a run of its tree; retry again when that run has ended", nil},
+		{dlq.RefusedFailureJob, "the tree's failure job was retried, and has not ended", nil},
 		{dlq.RefusedInFlight, "another job of the tree died in a step that must not run twice", nil},
 		{dlq.RefusedSuperseded, "a superseded job of the tree has live or reopened descendants", nil},
 		{dlq.RefusedRejected, "rejected, and asked again only if selected by ID or by reason", nil},

@@ -52,6 +52,7 @@ func (r *Retry) Add(o Retry) {
 	r.HeldTrees = largestOf(r.HeldTrees, o.HeldTrees, func(t dlq.HeldTree) int { return t.Jobs })
 	r.OrphanGroups = largestOf(r.OrphanGroups, o.OrphanGroups, func(g dlq.OrphanGroup) int { return g.Entries })
 	r.RunsWaiting, r.WaitingRuns = r.RunsWaiting+o.RunsWaiting, firstOf(manyExamples, r.WaitingRuns, o.WaitingRuns)
+	r.AlreadyRerun, r.BesideFailureJob = r.AlreadyRerun+o.AlreadyRerun, r.BesideFailureJob+o.BesideFailureJob
 	r.Skipped, r.Superseded = r.Skipped+o.Skipped, firstOf(manyExamples, r.Superseded, o.Superseded)
 	r.KeysCompleted, r.CompletedKeys = r.KeysCompleted+o.KeysCompleted, firstOf(manyExamples, r.CompletedKeys, o.CompletedKeys)
 	r.KeysHeld, r.HeldKeys = r.KeysHeld+o.KeysHeld, firstOf(manyExamples, r.HeldKeys, o.HeldKeys)

@@ -24,6 +24,8 @@ type TreeDetail struct {
 	BlockingPath []tree.ID `json:"blocking_path,omitempty"`
 	// FailureJob was inserted when the tree last failed.
 	FailureJob *FailureJob `json:"failure_job,omitempty"`
+	// EndStates are what a retry or rerun of the tree has to respect.
+	EndStates []EndState `json:"end_states,omitempty"`
 	// Failure is what Job was inserted for, if it is a failure job.
 	Failure *tree.Failure `json:"failure,omitempty"`
 }

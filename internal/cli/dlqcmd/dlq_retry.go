@@ -41,6 +41,8 @@ Delayed jobs keep their place in their groups, so later jobs of those groups wai
   - Jobs restored into a held tree or branch are held too, and do not run. --release lifts the hold.
   - An orphan (a dead letter whose parent has finished) is refused without --reopen or --detach.
   - A tree whose failure job undoes its work is refused without --allow-undone.
+  - A filter leaves the dead letters of a tree that was rerun. To run them anyway, pass their IDs.
+  - A dead failure job stays dead while its tree runs again.
   - If a newer job has taken a dead letter's dedup key, both run. --skip-superseded cancels the dead
     letter and its descendants instead, and its finalizer runs without it.
 
@@ -102,9 +104,11 @@ It also asks before it repeats an interrupted once-only step: see "coppice dlq e
 		if s.DryRun || p.Empty {
 			return errors.Join(WriteRetry(a, p.Result), retryExitError(sel, p.Result, strict))
 		}
-		// A list of IDs needs no confirmation, unless a step would be repeated, or a person can still spare a kept or rejected job.
+		// A list of IDs needs no confirmation, unless a step would be repeated, or a person can still spare a kept, rejected or
+		// superseded job.
 		others := p.Result.Unselected
-		if !sel.ByID && p.Result.Jobs+p.Result.Skipped > 0 || p.Result.InFlight > 0 || a.InTerminal && others != nil && others.Kept+others.Rejected > 0 {
+		maySpare := others != nil && others.Kept+others.Rejected > 0 || p.Result.AlreadyRerun > 0
+		if !sel.ByID && p.Result.Jobs+p.Result.Skipped > 0 || p.Result.InFlight > 0 || a.InTerminal && maySpare {
 			if err := a.Confirm(cmd, describePlan(a, sel.Filter.IDs, p.Result)); err != nil {
 				return err
 			}
@@ -129,7 +133,7 @@ func addRestoreFlags(flags *pflag.FlagSet, o *dlq.Options) []string {
 	flags.BoolVar(&o.Reopen, "reopen", false, "restore the completed ancestors of orphans and run them again")
 	flags.BoolVar(&o.SkipSuperseded, "skip-superseded", false, "cancel dead letters whose dedup key a newer job has taken")
 	flags.BoolVar(&o.Release, "release", false, "lift the holds of the trees and branches that jobs are restored into")
-	flags.BoolVar(&o.AllowUndone, "allow-undone", false, "include trees whose work a failure job has undone")
+	flags.BoolVar(&o.AllowUndone, "allow-undone", false, "include trees whose undo job has ended, completed or not")
 	flags.DurationVar(&o.Delay, "delay", 0, "delay jobs that could run immediately, e.g. 30m or 1d")
 	names := []string{"only", "detach", "reopen", "skip-superseded", "release", "allow-undone", "delay"}
 	app.GroupFlags(flags, app.RetryGroup, names...)
@@ -162,11 +166,11 @@ func retryInBulk(ctx context.Context, a *app.App, st *store.Store, p *ops.Plan[v
 	return nil
 }
 
-// retryExitError fails a retry that restored nothing, unless its filter matched nothing or it left rejections alone,
-// which is no failure. If strict is set, any refusal fails it.
+// retryExitError fails a retry that restored nothing, unless its filter matched nothing or it left rejections or
+// the dead letters of rerun trees alone, which is no failure. If strict is set, any refusal fails it.
 func retryExitError(sel ops.DeadSelection, r view.Retry, strict bool) error {
-	rejections := r.Refused[dlq.RefusedRejected] + r.Refused[dlq.RefusedWithRejected]
-	if strict && r.Total() > 0 || r.Jobs+r.Skipped == 0 && (sel.ByID || len(r.Refused) > 0 && rejections == 0 && !r.DryRun) {
+	decided := r.Refused[dlq.RefusedRejected] + r.Refused[dlq.RefusedWithRejected] + r.Refused[dlq.RefusedRerun]
+	if strict && r.Total() > 0 || r.Jobs+r.Skipped == 0 && (sel.ByID || len(r.Refused) > 0 && decided == 0 && !r.DryRun) {
 		return app.ErrReported
 	}
 	return nil

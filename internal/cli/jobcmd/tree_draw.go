@@ -35,7 +35,7 @@ func (d TreeDrawer) Draw(t *view.TreeDetail) []string {
 	return append(lines, d.failureLinks(t)...)
 }
 
-// failureLinks names the tree's failure job, or the tree whose failure job it is.
+// failureLinks names the tree's failure job, or the tree whose failure job it is, and its end states.
 func (d TreeDrawer) failureLinks(t *view.TreeDetail) (lines []string) {
 	const show = ": coppice tree show %d"
 	if f := t.Failure; f != nil {
@@ -48,6 +48,9 @@ func (d TreeDrawer) failureLinks(t *view.TreeDetail) (lines []string) {
 	default:
 		lines = append(lines, fmt.Sprintf("failure job %d was inserted%s when the tree was %s%s", f.ID, app.TextIf(f.Undoes, " to undo the work"),
 			f.Reason, app.TextIf(f.Retried, ", before its retry"))+d.suggest(show, f.ID))
+	}
+	for _, state := range t.EndStates {
+		lines = append(lines, state.Text)
 	}
 	return lines
 }

@@ -15,7 +15,7 @@ import (
 
 func treeRerun(a *app.App) *cobra.Command {
 	var from, fansOut []string
-	var dryRun bool
+	var dryRun, allowUndone, undoReused bool
 	cmd := &cobra.Command{
 		Use:   "rerun ID",
 		Short: "Run a tree again, whole or from one job",
@@ -25,12 +25,15 @@ With --from, it repeats that job, its descendants, its dependents and its ancest
 and any work that the old tree left unfinished. The other results are reused. If a number is both
 an ID and a key, write id:7 or key:7.
 
-The old tree is unchanged. Repeating once-only steps needs confirmation.`,
+The old tree is unchanged, but a retry by filter leaves its dead letters from then on. Repeating
+once-only steps, or jobs that an operator completed, needs confirmation.
+
+If the new tree reuses results and then fails, its undo job starts only with --undo-reused.`,
 		Example: `  coppice tree rerun 4711
   coppice tree rerun 4711 --from transform --dry-run`,
 		Args: app.Operands("ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			request := ops.Rerun{FansOut: map[string]bool{}}
+			request := ops.Rerun{FansOut: map[string]bool{}, AllowUndone: allowUndone, UndoReused: undoReused}
 			if len(from) > 1 {
 				return app.Usage(cmd, "--from takes one job")
 			} else if len(from) == 1 {
@@ -70,6 +73,8 @@ The old tree is unchanged. Repeating once-only steps needs confirmation.`,
 	}
 	cmd.Flags().StringArrayVar(&from, "from", nil, "start from this `job`, by ID or key")
 	cmd.Flags().StringArrayVar(&fansOut, "fans-out", nil, "KIND=true or KIND=false, if a refusal asks whether a `kind` fanned out")
+	cmd.Flags().BoolVar(&allowUndone, "allow-undone", false, "accept a tree whose undo job did not complete")
+	cmd.Flags().BoolVar(&undoReused, "undo-reused", false, "if the new tree fails, undo the reused work too")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "list the jobs that would run again")
 	a.AddChangeFlags(cmd)
 	return cmd

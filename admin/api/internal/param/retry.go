@@ -15,7 +15,7 @@ type RetryOptions struct {
 	// Release sets dlq.Options.Release.
 	Release bool `json:"release,omitempty" doc:"Release the held trees into which jobs are restored."`
 	// AllowUndone sets dlq.Options.AllowUndone.
-	AllowUndone bool `json:"allow_undone,omitempty" doc:"Include trees whose work a failure job has undone. Completed jobs do not run again."`
+	AllowUndone bool `json:"allow_undone,omitempty" doc:"Include trees whose undo job has ended, completed or not. Completed jobs do not run again."`
 	// Delay sets dlq.Options.Delay.
 	Delay Quantity `json:"delay,omitempty" doc:"Delay jobs that could run immediately: seconds, or a duration such as 30m."`
 	// Spread sets dlq.Options.Spread.

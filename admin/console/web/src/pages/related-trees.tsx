@@ -1,4 +1,5 @@
 import type { Schema } from "../data/api";
+import { capitalize } from "../data/format";
 import { useQuery } from "../data/query";
 import { href } from "../data/route";
 import { Notice } from "../ui/layout";
@@ -30,11 +31,21 @@ export function RelatedTrees({ job, detail }: { job: Schema["Job"]; detail?: Sch
   const meta = (job.meta ?? {}) as Record<string, string>;
   const linked = job.place === "dead" || meta["coppice.on_failure_when"] || meta["coppice.failed_tree"];
   const read = useQuery("/trees/{id}", !detail && linked ? { id: job.id, depth: 0 } : null, { every: 10 }).data;
-  const { failure, failure_job } = detail ?? read ?? {};
+  const { failure, failure_job, end_states } = detail ?? read ?? {};
   const source = meta["coppice.rerun_of"];
   return (
     <>
       {failure_job && <FailureJob of={failure_job} />}
+      {end_states
+        ?.filter(({ state }) => state !== "failure_job_live")
+        .map(({ state, tree, text }) => (
+          <Notice key={state} tone={state === "undo_failed" ? "bad" : "neutral"}>
+            <p>
+              {`${capitalize(text)}. `}
+              {String(tree) !== String(job.tree) && <a href={href(`/trees/${tree}`)}>Open that tree</a>}
+            </p>
+          </Notice>
+        ))}
       {failure && (
         <Notice tone="neutral">
           <p>

@@ -1,5 +1,5 @@
 import { Repeat } from "lucide";
-import { send, type Schema } from "../data/api";
+import { get, send, type Schema } from "../data/api";
 import { capitalize, count, plural } from "../data/format";
 import { useQuery } from "../data/query";
 import { href } from "../data/route";
@@ -7,6 +7,7 @@ import { useCan } from "../data/session";
 import { ActionDialog, Previewed, usePreview } from "../ui/action";
 import { Button } from "../ui/button";
 import { openDialog } from "../ui/dialog";
+import { Check, useForm } from "../ui/form";
 import { Figure, Figures, Notice } from "../ui/layout";
 
 type Job = Schema["Job"];
@@ -16,9 +17,13 @@ const maxNamed = 20;
 function RerunDialog({ job }: { job: Job }) {
   const from = job.parent ? `id:${job.id}` : undefined;
   const params = { id: job.tree };
-  const preview = usePreview(null, (signal) => send("post", "/trees/{id}/rerun", { from, dry_run: true }, { params, signal }));
+  const [form, bind] = useForm({ allow_undone: false, undo_reused: false });
+  const states = usePreview(null, (signal) => get("/trees/{id}", { ...params, depth: 0 }, signal)).data?.end_states;
+  const root = usePreview(null, (signal) => get("/jobs/{id}", { ...params, failures: 0 }, signal)).data;
+  const hasUndo = "coppice.on_failure_undoes" in ((root?.meta ?? {}) as Record<string, string>);
+  const preview = usePreview(form, (signal) => send("post", "/trees/{id}/rerun", { ...form, from, dry_run: true }, { params, signal }));
   const run = async (reason?: string) => {
-    const { tree } = await send("post", "/trees/{id}/rerun", { from, reason }, { params });
+    const { tree } = await send("post", "/trees/{id}/rerun", { ...form, from, reason }, { params });
     return { message: `Inserted tree #${tree}.`, next: href(`/trees/${tree}`) };
   };
   return (
@@ -29,6 +34,12 @@ function RerunDialog({ job }: { job: Job }) {
       run={run}
     >
       <p class="muted">{`A new tree repeats ${from ? "this job and all that depends on it" : "every job"}. Tree #${job.tree} stays as it is.`}</p>
+      {states?.some(({ state }) => state === "undo_failed") && (
+        <Check label="Rerun although the undo did not complete" hint="Work that was not undone is done twice." {...bind("allow_undone")} />
+      )}
+      {from && hasUndo && (
+        <Check label="Undo everything if the new tree fails" hint="This includes the work that it reuses." {...bind("undo_reused")} />
+      )}
       <Previewed preview={preview}>
         {({ repeated, reused, jobs, warnings }) => (
           <>
