@@ -35,6 +35,8 @@ const (
 	RefusedResultsGone RefusedBecause = deadletter.RefusedResultsGone
 	// RefusedHalfDone means that the parent cannot be reopened because it completed with a once-only step in flight.
 	RefusedHalfDone RefusedBecause = deadletter.RefusedHalfDone
+	// RefusedOperatorResult means that an ancestor cannot be reopened because an operator completed it. The entry can be detached.
+	RefusedOperatorResult RefusedBecause = deadletter.RefusedOperatorResult
 	// RefusedResultUsed means that reopening would change a result that an ancestor has passed on to a later round, or after
 	// which it has received a signal, such as an approval. The entry can be detached.
 	RefusedResultUsed RefusedBecause = deadletter.RefusedResultUsed

@@ -112,7 +112,7 @@ func (r *Retry) SetResult(got *dlq.Retried) {
 func (r *Retry) summarize() {
 	by := r.Refused
 	r.Orphans = by[dlq.RefusedOrphan] + by[dlq.RefusedCancelled] + by[dlq.RefusedGone] + by[dlq.RefusedResultsGone] + by[dlq.RefusedHalfDone] +
-		by[dlq.RefusedResultUsed]
+		by[dlq.RefusedResultUsed] + by[dlq.RefusedOperatorResult]
 	r.Warnings = r.warnings()
 }
 

@@ -61,24 +61,27 @@ const (
 
 	// Package dlq documents these.
 
-	RefusedUndoFailed   RefusedBecause = "undo_failed"
-	RefusedRerun        RefusedBecause = "rerun"
-	RefusedRelatedRun   RefusedBecause = "related_run"
-	RefusedFailureJob   RefusedBecause = "failure_job"
-	RefusedRejected     RefusedBecause = "rejected"
-	RefusedWithRejected RefusedBecause = "with_rejected"
-	RefusedNotDismissed RefusedBecause = "not_dismissed"
-	RefusedActedOn      RefusedBecause = "acted_on"
-	RefusedRelatives    RefusedBecause = "relatives"
-	RefusedDeadChildren RefusedBecause = "dead_children"
-	RefusedMustRun      RefusedBecause = "must_run"
-	RefusedUnread       RefusedBecause = "result_unread"
-	RefusedEncrypted    RefusedBecause = "encrypted"
+	RefusedOperatorResult RefusedBecause = "operator_result"
+	RefusedUndoFailed     RefusedBecause = "undo_failed"
+	RefusedRerun          RefusedBecause = "rerun"
+	RefusedRelatedRun     RefusedBecause = "related_run"
+	RefusedFailureJob     RefusedBecause = "failure_job"
+	RefusedRejected       RefusedBecause = "rejected"
+	RefusedWithRejected   RefusedBecause = "with_rejected"
+	RefusedNotDismissed   RefusedBecause = "not_dismissed"
+	RefusedActedOn        RefusedBecause = "acted_on"
+	RefusedRelatives      RefusedBecause = "relatives"
+	RefusedDeadChildren   RefusedBecause = "dead_children"
+	RefusedMustRun        RefusedBecause = "must_run"
+	RefusedUnread         RefusedBecause = "result_unread"
+	RefusedEncrypted      RefusedBecause = "encrypted"
 )
 
 // orphaned reports whether the reason is that an ancestor has ended.
 func (b RefusedBecause) orphaned() bool {
-	return slices.Contains([]RefusedBecause{RefusedOrphan, RefusedCancelled, RefusedGone, RefusedResultsGone, RefusedHalfDone, RefusedResultUsed}, b)
+	return slices.Contains([]RefusedBecause{
+		RefusedOrphan, RefusedCancelled, RefusedGone, RefusedResultsGone, RefusedHalfDone, RefusedResultUsed, RefusedOperatorResult,
+	}, b)
 }
 
 // Refusal describes an entry that was refused.
@@ -121,6 +124,8 @@ func (r Refusal) String() string {
 	case RefusedHalfDone:
 		why = fmt.Sprintf("is an orphan, and its ancestor %d cannot be reopened: "+
 			"it completed in the middle of a step that must not be repeated"+detachOnly, r.Ancestor)
+	case RefusedOperatorResult:
+		why = fmt.Sprintf("is an orphan, and its ancestor %d cannot be reopened: an operator has completed it"+detachOnly, r.Ancestor)
 	case RefusedInputsGone:
 		why = "is an orphan, and cannot be detached: it would run without the results of its dependencies"
 	case RefusedResultUsed:

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/coppicehq/coppice/internal/store/endstate"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -163,6 +164,8 @@ func (p *endedJob) refusal(o RestoreOptions) RefusedBecause {
 		return RefusedGone
 	case !o.Reopen:
 		return RefusedOrphan
+	case !endstate.Decide(p.end, endstate.Reopen).Allows():
+		return RefusedOperatorResult
 	case p.interrupted:
 		return RefusedHalfDone
 	case p.inHistory < p.completed:

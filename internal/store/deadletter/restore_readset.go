@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/coppicehq/coppice/internal/store/endstate"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -63,9 +64,10 @@ type liveParent struct {
 type endedJob struct {
 	id, parent, root     int64
 	state                tree.State // "": there is no record of it
-	completed, inHistory int        // completed children, and how many of them are in the history
-	dead                 int        // children in the dead-letter queue
-	interrupted          bool       // it completed in the middle of a once-only step
+	end                  endstate.State
+	completed, inHistory int  // completed children, and how many of them are in the history
+	dead                 int  // children in the dead-letter queue
+	interrupted          bool // it completed in the middle of a once-only step
 }
 
 const (
@@ -124,9 +126,9 @@ var nonDeadSQL = `SELECT u.id, EXISTS (SELECT FROM {s}.jobs j WHERE j.id = u.id 
 			OR ` + jobsql.RequiresChildren("h.meta") + ` AND d.n < h.dead)::integer,
 		CASE WHEN $2::boolean AND h.state = 'completed' THEN (
 			SELECT count(*) FROM {s}.history c WHERE c.root_id = h.root_id AND c.parent_id = h.id AND c.state = 'completed')
-		ELSE 0 END, h.effect IS NOT NULL
+		ELSE 0 END, h.effect IS NOT NULL, coalesce(h.end_state, 'purged')
 	FROM unnest($1::bigint[]) AS u(id)
-	LEFT JOIN LATERAL (SELECT * FROM {s}.history h WHERE h.id = u.id LIMIT 1) h ON true
+	LEFT JOIN LATERAL (SELECT *, ` + endstate.OfHistoryRow + ` AS end_state FROM {s}.history j WHERE j.id = u.id LIMIT 1) h ON true
 	CROSS JOIN LATERAL (SELECT count(*) AS n FROM {s}.dead_jobs c
 		WHERE $2::boolean AND h.state = 'completed' AND c.root_id = h.root_id AND c.parent_id = h.id) d`
 
@@ -242,7 +244,7 @@ func readAncestors(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, en
 		climb = nil
 		var p endedJob
 		var live bool
-		targets := []any{&p.id, &live, &p.state, &p.parent, &p.root, &p.dead, &p.completed, &p.inHistory, &p.interrupted}
+		targets := []any{&p.id, &live, &p.state, &p.parent, &p.root, &p.dead, &p.completed, &p.inHistory, &p.interrupted, &p.end}
 		err := pgdb.QueryTx(ctx, tx, db.SQL(nonDeadSQL), []any{pgdb.SortedUnique(unknown), reopen}, pgdb.ScanEach(targets, func() {
 			notDead[p.id] = true
 			if live {

@@ -3,6 +3,7 @@ package deadletter
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strconv"
 
@@ -105,11 +106,16 @@ func (c *stateCheck) refuse(ctx context.Context, e entrySet, roots []int64) (res
 
 // separate adds the obstacles that the restore itself would create. If it selects both a tree and its failure job, the tree runs
 // and the failure job stays dead. If it selects several runs of a tree with an undo job, only the latest is restored.
-func (c *stateCheck) separate(ctx context.Context, e entrySet, obstacles map[int64]*endstate.Fact) error {
+func (c *stateCheck) separate(ctx context.Context, e entrySet, obstacles map[int64]*endstate.Fact) (err error) {
 	candidates := pgdb.Without(pgdb.SortedKeys(c.trees), func(root int64) bool { return obstacles[root] != nil })
 	related := map[tree.ID]int{} // candidates by original
 	for _, root := range candidates {
 		related[cmp.Or(c.trees[root].FailureJobOf, c.trees[root].Runs[0])]++
+	}
+	if c.o.bulk != 0 { // its earlier steps count too, as in its plan
+		if c.started, err = endstate.RestoredBy(ctx, c.db, c.tx, c.o.bulk, slices.Collect(maps.Keys(related))); err != nil {
+			return err
+		}
 	}
 	runs, err := c.restorable(ctx, e, pgdb.Without(candidates, func(root int64) bool { return related[c.trees[root].Runs[0]] < 2 }))
 	for _, root := range slices.Backward(runs) {

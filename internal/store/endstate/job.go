@@ -11,10 +11,13 @@ import (
 const (
 	// OfDeadRow is for an unqualified row of dead_jobs.
 	OfDeadRow = `CASE WHEN kept THEN 'kept' ELSE 'dead' END`
-	// OfHistoryRow is for the row j of history. A rerun's copy of a dismissed job is dismissed too. Of completed jobs, only those
-	// that an operator completed and signal steps have an actor. It uses dismissed_jobs_pkey.
+	// OfHistoryRow is for the row j of history. A rerun's copy of a dismissed job is dismissed too, even once that job is
+	// deleted. Only jobs that an operator completed, and signal steps, complete with an actor. It uses the primary keys and history_id.
 	OfHistoryRow = `CASE WHEN j.state = 'cancelled' THEN coalesce((SELECT 'dismissed' FROM {s}.dismissed_jobs d
-			WHERE d.id = ANY (ARRAY[j.id, ` + ReusedFrom + `]) LIMIT 1), 'cancelled')
+			WHERE d.id = ANY (ARRAY[j.id, ` + ReusedFrom + `]) LIMIT 1),
+			(SELECT 'dismissed' FROM (SELECT ` + ReusedFrom + ` AS id) o WHERE starts_with(j.error, 'dismissed: ') AND o.id IS NOT NULL
+				AND coalesce((SELECT true FROM {s}.jobs WHERE id = o.id), (SELECT true FROM {s}.dead_jobs WHERE id = o.id),
+					(SELECT true FROM {s}.history WHERE id = o.id LIMIT 1)) IS NULL), 'cancelled')
 		WHEN j.skipped THEN 'skipped'
 		WHEN j.actor IS NOT NULL AND j.kind <> '` + tree.SignalKind + `' THEN 'completed_by_operator' ELSE 'completed' END`
 )

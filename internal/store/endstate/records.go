@@ -130,6 +130,18 @@ func readRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, links []link, lock b
 	return runs, pgdb.QueryTx(ctx, tx, db.SQL(runsSQL), args, pgdb.ScanEach(targets, func() { runs[original] = append(runs[original], r) }))
 }
 
+// restoredSQL also uses audit_tree, without locks.
+const restoredSQL = `SELECT u.original, r.root` + eachRun + `WHERE (SELECT true FROM {s}.audit WHERE root_id = r.root
+	AND CASE WHEN action = 'restore' THEN detail ->> 'bulk' = $2::bigint::text END LIMIT 1)`
+
+// RestoredBy returns a run that a bulk operation has restored, for each of the originals that has one.
+func RestoredBy(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, bulk int64, originals []tree.ID) (map[tree.ID]tree.ID, error) {
+	found := map[tree.ID]tree.ID{}
+	var original, root tree.ID
+	return found, pgdb.QueryTx(ctx, tx, db.SQL(restoredSQL), []any{pgdb.Bigints(originals), bulk},
+		pgdb.ScanEach([]any{&original, &root}, func() { found[original] = root }))
+}
+
 // Replacement says that a new tree repeats the work of an old one.
 type Replacement struct {
 	Old, New         tree.ID

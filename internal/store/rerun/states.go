@@ -68,12 +68,19 @@ const stepsSQL = `SELECT id, kind, coalesce(child_key, ''), ` + stepNames + ` FR
 	UNION ALL SELECT id, kind, child_key, steps, effect FROM {s}.history WHERE root_id = u.root AND parent_id IS NOT NULL OFFSET 0) j
 	WHERE steps IS NOT NULL OR effect IS NOT NULL ORDER BY id DESC`
 
-// stepsOfOtherRuns returns the jobs of the tree's other runs whose once-only steps the rerun may repeat, although the old tree never
-// reached them. Jobs correspond if they have the same kind and key. One that corresponds to none may be added by a fan-out.
+// detachedSQL lists the trees that were detached from the trees $1. It uses audit_tree, without locks.
+const detachedSQL = `SELECT job_id FROM {s}.audit WHERE root_id = ANY ($1::bigint[]) AND action = 'detach' AND job_id <> root_id`
+
+// stepsOfOtherRuns returns the jobs of the tree's other runs and detached parts whose once-only steps the rerun may repeat, although
+// the old tree never reached them. Jobs correspond if they have the same kind and key. One that
+// corresponds to none may be added by a fan-out.
 func stepsOfOtherRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job, state endstate.Tree) (found []*job, err error) {
-	others := slices.DeleteFunc(slices.Clone(state.Runs), func(id tree.ID) bool { return id == jobs[0].ID })
-	if len(others) == 0 {
-		return nil, nil
+	root := int64(jobs[0].ID)
+	runs := pgdb.Union(pgdb.Bigints(state.Runs), []int64{root})
+	others, err := db.QueryIDsTx(ctx, tx, detachedSQL, runs)
+	others = append(others, pgdb.Without(runs, func(id int64) bool { return id == root })...)
+	if err != nil || len(others) == 0 {
+		return nil, err
 	}
 	uncounted := map[Job]int{} // the jobs that run again, and have no steps in the old tree
 	for _, j := range jobs {
@@ -90,7 +97,7 @@ func stepsOfOtherRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job,
 			found, uncounted[name] = append(found, new(other)), n-1
 		}
 	})
-	err = pgdb.QueryTx(ctx, tx, db.SQL(stepsSQL), []any{pgdb.Bigints(others)}, read)
+	err = pgdb.QueryTx(ctx, tx, db.SQL(stepsSQL), []any{others}, read)
 	return found, err
 }
 

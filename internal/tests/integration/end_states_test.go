@@ -291,6 +291,18 @@ func TestARetriedCleanupNeverRunsBesideItsTree(t *testing.T) {
 	e.retryAll(dlq.Options{}, 2, dlq.RefusedFailureJob)
 	e.rerunRefused(root, store.RerunOptions{}, "still in progress")
 
+	e.next("a bulk retry keeps to its plan, although the tree ends between its steps")
+	e.InsertDead(e.w, 1, tree.OnFailure(failureJob()))
+	cleanup = e.run("!failure")
+	spec := storetest.RetryAll()
+	spec.Pace = 1
+	paced := e.MustStartBulk(spec).ID
+	require.Equal(t, 1, e.MustStepBulk(paced).Taken)
+	e.run("default")
+	e.Exec(`UPDATE coppice.bulks SET paced_at = paced_at - interval '1 hour'`)
+	require.Equal(t, 1, e.MustStepBulk(paced).Taken)
+	e.RequireState(tree.Dead, cleanup)
+
 	e.next("a tree that cannot be retried does not keep its cleanup back")
 	root = e.order(tree.OnFailure(failureJob()))
 	e.run("!charge !failure")
@@ -348,6 +360,20 @@ func TestARerunKeepsWhatAnOperatorDecided(t *testing.T) {
 	e.dismiss(e.run("charge !ship"))
 	e.run("default")
 	e.rerunRefused(first, store.RerunOptions{}, "rerun that tree instead")
+
+	without := e.rerun(named.Tree, store.RerunOptions{}).Tree
+	e.run("charge default")
+	e.changed(e.letters.DeleteDismissed(t.Context(), storetest.Actor(), decisionOn(named.Tree+2)))
+	require.Regexp(t, "dismissed jobs do not run", e.rerun(without, store.RerunOptions{}).Warnings)
+}
+
+func TestAnOperatorsResultIsNotReopened(t *testing.T) {
+	t.Parallel()
+	e := newEndings(t)
+	e.MustInsert(storetest.Tree(keyed("optional", tree.OnDead(tree.Proceed)).Add(keyed("a"))))
+	orphan := e.run("!a")
+	e.complete(e.run("optional !default"))
+	e.retryRefused(orphan, dlq.Options{Reopen: true}, dlq.RefusedOperatorResult)
 }
 
 func TestARerunCountsOnceOnlyStepsOfOtherRuns(t *testing.T) {
