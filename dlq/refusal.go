@@ -70,6 +70,8 @@ const (
 	// RefusedSuperseded means that SkipSuperseded cannot cancel a superseded dead letter of the tree, because it has
 	// live descendants, or Reopen would give it some. Cancel them or wait for them first, or use Detach.
 	RefusedSuperseded RefusedBecause = deadletter.RefusedSuperseded
+	// RefusedKept means that the option SkipSuperseded would cancel the dead letter in Ancestor, which is kept as evidence.
+	RefusedKept RefusedBecause = deadletter.RefusedKept
 	// RefusedLiveChildren means that the entry cannot be deleted, dismissed or completed because it has live children.
 	RefusedLiveChildren RefusedBecause = deadletter.RefusedLiveChildren
 	// RefusedRejected means that the entry is a rejected signal step, which a retry of everything leaves dead.

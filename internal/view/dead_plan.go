@@ -136,6 +136,7 @@ func (r *Retry) warnings() []Warning {
 		{dlq.RefusedFailureJob, "the tree's failure job was retried, and has not ended", nil},
 		{dlq.RefusedInFlight, "another job of the tree died in a step that must not run twice", nil},
 		{dlq.RefusedSuperseded, "a superseded job of the tree has live or reopened descendants", nil},
+		{dlq.RefusedKept, "a superseded job of the tree is kept as evidence, and would be cancelled", nil},
 		{dlq.RefusedRejected, "rejected, and asked again only if selected by ID or by reason", nil},
 		{dlq.RefusedWithRejected, "a rejected step of the tree would be asked again", []string{"only"}},
 		{dlq.RefusedClosing, "an ancestor is being cancelled or stopped", nil},

@@ -166,10 +166,10 @@ func retryInBulk(ctx context.Context, a *app.App, st *store.Store, p *ops.Plan[v
 	return nil
 }
 
-// retryExitError fails a retry that restored nothing, unless its filter matched nothing or it left rejections or
-// the dead letters of rerun trees alone, which is no failure. If strict is set, any refusal fails it.
+// retryExitError fails a retry that restored nothing, unless its filter matched nothing or it left rejected, kept or
+// rerun jobs alone, which is no failure. If strict is set, any refusal fails it.
 func retryExitError(sel ops.DeadSelection, r view.Retry, strict bool) error {
-	decided := r.Refused[dlq.RefusedRejected] + r.Refused[dlq.RefusedWithRejected] + r.Refused[dlq.RefusedRerun]
+	decided := r.Refused[dlq.RefusedRejected] + r.Refused[dlq.RefusedWithRejected] + r.Refused[dlq.RefusedRerun] + r.Refused[dlq.RefusedKept]
 	if strict && r.Total() > 0 || r.Jobs+r.Skipped == 0 && (sel.ByID || len(r.Refused) > 0 && decided == 0 && !r.DryRun) {
 		return app.ErrReported
 	}

@@ -62,6 +62,7 @@ const (
 	// Package dlq documents these.
 
 	RefusedOperatorResult RefusedBecause = "operator_result"
+	RefusedKept           RefusedBecause = "kept"
 	RefusedUndoFailed     RefusedBecause = "undo_failed"
 	RefusedRerun          RefusedBecause = "rerun"
 	RefusedRelatedRun     RefusedBecause = "related_run"
@@ -169,6 +170,8 @@ func (r Refusal) String() string {
 	case RefusedSuperseded:
 		why = fmt.Sprintf("has to wait: job %d of its tree is superseded but has live or reopened descendants; "+
 			"cancel them, wait for them, or detach instead of reopening", r.Ancestor)
+	case RefusedKept:
+		why = fmt.Sprintf("stays: job %d of its tree is superseded, but is kept as evidence; unkeep or dismiss that job first", r.Ancestor)
 	case RefusedClosing:
 		why = fmt.Sprintf("has to wait: its ancestor %d is being cancelled or stopped; try again when that has ended", r.Ancestor)
 	case RefusedBusy:

@@ -37,6 +37,9 @@ func (o *RestoreOptions) operations() []endstate.Operation {
 	if o.Detach {
 		ops = append(ops, endstate.Detach)
 	}
+	if o.SkipSuperseded {
+		ops = append(ops, endstate.Skip)
+	}
 	return ops
 }
 

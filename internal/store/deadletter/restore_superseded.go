@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/coppicehq/coppice/internal/store/endstate"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -114,6 +115,7 @@ type skipSet struct {
 type skippedJob struct {
 	parent, root, seq int64
 	pending, dead     int
+	state             endstate.State
 }
 
 func (s *skipSet) has(id int64) bool {
@@ -124,18 +126,18 @@ func (s *skipSet) has(id int64) bool {
 const (
 	// skippedJobsSQL lists dead letters and their dead descendants, using dead_jobs_pkey and dead_jobs_tree.
 	skippedJobsSQL = `WITH RECURSIVE subtree AS (
-			SELECT d.id, d.parent_id, d.root_id, d.claim_seq, d.pending, d.dead FROM unnest($1::bigint[]) AS u(id)
+			SELECT d.id, d.parent_id, d.root_id, d.claim_seq, d.pending, d.dead, d.kept FROM unnest($1::bigint[]) AS u(id)
 			CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d
 			UNION
-			SELECT c.id, c.parent_id, c.root_id, c.claim_seq, c.pending, c.dead FROM subtree b
+			SELECT c.id, c.parent_id, c.root_id, c.claim_seq, c.pending, c.dead, c.kept FROM subtree b
 			CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs c WHERE c.root_id = b.root_id AND c.parent_id = b.id OFFSET 0) c WHERE b.dead > 0
-		) SELECT id, coalesce(parent_id, 0), root_id, claim_seq, pending, dead FROM subtree`
+		) SELECT id, coalesce(parent_id, 0), root_id, claim_seq, pending, dead, ` + endstate.OfDeadRow + ` FROM subtree`
 	// remainingTreesSQL lists the trees that have picked dead letters other than $9, which includes its descendants.
 	remainingTreesSQL = `WITH RECURSIVE ` + pickedSQL + ` SELECT DISTINCT root_id FROM picked WHERE id NOT IN (SELECT unnest($9::bigint[]))`
 )
 
 // decideSkipping is decideRestorable with SkipSuperseded. It fills in rs.skip, and leaves the read set as if those dead
-// letters were gone. It refuses the entries of a tree in which one of them has live or reopened children, which need it.
+// letters were gone. It refuses the entries of a tree in which one of them is kept, or has live or reopened children.
 func decideSkipping(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, e entrySet, roots []int64, o RestoreOptions) error {
 	var refused []Refusal
 	for {
@@ -152,10 +154,10 @@ func decideSkipping(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, e
 				return pgdb.ErrTreeChanged
 			}
 			for _, id := range e.byTree[root] {
-				refused = append(refused, Refusal{ID: tree.ID(id), Because: RefusedSuperseded, Ancestor: tree.ID(blocked[root])})
+				refused = append(refused, Refusal{ID: tree.ID(id), Because: blocked[root].Because, Ancestor: blocked[root].Ancestor})
 			}
 		}
-		roots = pgdb.Without(roots, func(root int64) bool { return blocked[root] != 0 })
+		roots = pgdb.Without(roots, func(root int64) bool { return blocked[root] != nil })
 		rs.chosen, rs.refused, rs.vanished = nil, nil, nil
 	}
 }
@@ -189,7 +191,7 @@ func findSkipped(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, e en
 	}
 	var id int64
 	var job skippedJob
-	read := pgdb.ScanEach([]any{&id, &job.parent, &job.root, &job.seq, &job.pending, &job.dead}, func() { rs.skip.jobs[id] = job })
+	read := pgdb.ScanEach([]any{&id, &job.parent, &job.root, &job.seq, &job.pending, &job.dead, &job.state}, func() { rs.skip.jobs[id] = job })
 	if err := pgdb.QueryTx(ctx, tx, db.SQL(skippedJobsSQL), []any{pgdb.SortedKeys(superseded)}, read); err != nil {
 		return err
 	}
@@ -219,16 +221,21 @@ func (s *skipSet) successorOf() func(int64) HeldKey {
 	})
 }
 
-// blockedTrees returns, by tree, the first superseded job that has live descendants, or would once they are reopened.
-func (rs *readSet) blockedTrees() map[int64]int64 {
+// blockedTrees returns, by tree, the first reason why a job cannot be skipped: it is kept as evidence, or it has live descendants, or
+// would once they are reopened.
+func (rs *readSet) blockedTrees() map[int64]*Refusal {
 	regains := map[int64]bool{}
 	for id := range rs.reopened {
 		regains[rs.parentOf(id)] = true
 	}
-	blocked, above := map[int64]int64{}, rs.skip.successorOf()
+	blocked, above := map[int64]*Refusal{}, rs.skip.successorOf()
 	for _, id := range pgdb.SortedKeys(rs.skip.jobs) {
-		if job := rs.skip.jobs[id]; (job.pending > 0 || regains[id]) && blocked[job.root] == 0 {
-			blocked[job.root] = int64(above(id).ID)
+		switch job := rs.skip.jobs[id]; {
+		case blocked[job.root] != nil:
+		case job.pending > 0 || regains[id]:
+			blocked[job.root] = &Refusal{Because: RefusedSuperseded, Ancestor: above(id).ID}
+		case !endstate.Decide(job.state, endstate.Skip).Allows():
+			blocked[job.root] = &Refusal{Because: RefusedKept, Ancestor: tree.ID(id)}
 		}
 	}
 	return blocked
@@ -285,7 +292,8 @@ var cancelSkippedSQL = `WITH removed AS (
 		DELETE FROM {s}.dead_jobs d
 		USING (SELECT unnest($1::bigint[]) AS id, unnest($2::bigint[]) AS seq, unnest($3::integer[]) AS dead, unnest($4::text[]) AS note,
 			unnest($9::bigint[]) AS successor) u
-		WHERE d.id = ANY (ARRAY[u.id]) AND d.claim_seq = u.seq AND d.dead = u.dead AND d.pending = 0 RETURNING d.*, u.note, u.successor
+		WHERE d.id = ANY (ARRAY[u.id]) AND d.claim_seq = u.seq AND d.dead = u.dead AND d.pending = 0 AND NOT d.kept
+		RETURNING d.*, u.note, u.successor
 	), archived AS (
 		INSERT INTO {s}.history (` + jobsql.JobColumns + `, worker_id, state, dedup_key, error, actor)
 		SELECT ` + jobsql.JobColumnsWith(map[string]string{"dead": `0`, "cancelled": `p.cancelled + p.dead`, "meta": jobsql.EndedMeta}) + `,

@@ -17,23 +17,23 @@ import (
 // table has a row for each state and a column for each operation. An operation on a job needs the consent of the job's state, and
 // of every state of its tree. If several of those object, the first row gives the reason.
 const table = `
-                       retry  filter  reopen  detach  rerun  from   backfill  import  continue  new   complete  dismiss  undismiss  delete  purge
-completed              no     no      yes     no      yes    reuse  yes       no      reuse     no    no        no       no         no      yes
-completed_by_operator  no     no      no      no      ask    reuse  yes       no      reuse     no    no        no       no         no      yes
-skipped                no     no      yes     no      yes    reuse  yes       no      reuse     no    no        no       no         no      yes
-dead                   yes    yes     yes     yes     yes    yes    yes       no      yes       yes   yes       yes      no         yes     yes
-kept                   yes    yes     yes     yes     yes    yes    yes       no      yes       no    yes       yes      no         yes     no
-dismissed              no     no      no      no      no     no     no        no      no        no    no        no       yes        ask     no
-cancelled              no     no      no      no      yes    yes    yes       yes     yes       no    no        no       no         no      yes
-purged                 no     no      no      no      no     no     yes       no      yes       no    no        no       no         no      no
+                       retry  filter  reopen  detach  skip  rerun  from   backfill  import  continue  new   complete  dismiss  undismiss  delete  purge
+completed              no     no      yes     no      no    yes    reuse  yes       no      reuse     no    no        no       no         no      yes
+completed_by_operator  no     no      no      no      no    ask    reuse  yes       no      reuse     no    no        no       no         no      yes
+skipped                no     no      yes     no      no    yes    reuse  yes       no      reuse     no    no        no       no         no      yes
+dead                   yes    yes     yes     yes     yes   yes    yes    yes       no      yes       yes   yes       yes      no         yes     yes
+kept                   yes    yes     yes     yes     no    yes    yes    yes       no      yes       no    yes       yes      no         yes     no
+dismissed              no     no      no      no      no    no     no     no        no      no        no    no        no       yes        ask     no
+cancelled              no     no      no      no      no    yes    yes    yes       yes     yes       no    no        no       no         no      yes
+purged                 no     no      no      no      no    no     no     yes       no      yes       no    no        no       no         no      no
 
-undoing                wait   wait    wait    wait    wait   wait   wait      wait    wait      yes   wait      yes      yes        yes     yes
-superseded             warn   no      warn    warn    warn   warn   yes       no      no        yes   yes       yes      yes        yes     yes
-related_run_live       wait   wait    wait    wait    wait   wait   wait      wait    wait      yes   wait      yes      yes        yes     yes
-failure_job_retried    wait   wait    wait    wait    wait   wait   wait      wait    wait      yes   wait      yes      yes        yes     yes
-undo_failed            ask    ask     ask     ask     ask    ask    no        no      no        yes   no        yes      yes        yes     yes
-undone                 ask    ask     ask     ask     yes    no     yes       yes     no        yes   no        yes      yes        yes     yes
-failure_job_live       warn   warn    warn    warn    warn   warn   yes       yes     yes       yes   yes       yes      yes        yes     yes
+undoing                wait   wait    wait    wait    wait  wait   wait   wait      wait    wait      yes   wait      yes      yes        yes     yes
+superseded             warn   no      warn    warn    warn  warn   warn   yes       no      no        yes   yes       yes      yes        yes     yes
+related_run_live       wait   wait    wait    wait    wait  wait   wait   wait      wait    wait      yes   wait      yes      yes        yes     yes
+failure_job_retried    wait   wait    wait    wait    wait  wait   wait   wait      wait    wait      yes   wait      yes      yes        yes     yes
+undo_failed            ask    ask     ask     ask     ask   ask    ask    no        no      no        yes   no        yes      yes        yes     yes
+undone                 ask    ask     ask     ask     ask   yes    no     yes       yes     no        yes   no        yes      yes        yes     yes
+failure_job_live       warn   warn    warn    warn    warn  warn   warn   yes       yes     yes       yes   yes       yes      yes        yes     yes
 `
 
 // State is how a job has ended, or something that has happened to its tree since.
@@ -72,6 +72,7 @@ const (
 	RetryByFilter Operation = "filter"
 	Reopen        Operation = "reopen" // the job is the ancestor of a dead letter
 	Detach        Operation = "detach"
+	Skip          Operation = "skip" // a retry cancels the job, because a newer one has taken its dedup key
 	Rerun         Operation = "rerun"
 	RerunFrom     Operation = "from"     // the job does not depend on the one from which the rerun starts
 	Backfill      Operation = "backfill" // with the option Rerun

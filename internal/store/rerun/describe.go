@@ -15,7 +15,7 @@ const (
 	maxExamples = 5   // jobs in a warning
 )
 
-// describe counts the decisions, and warns of those that may surprise. elsewhere is the result of stepsOfOtherRuns.
+// describe counts the decisions, and warns of those that may surprise. elsewhere is what the tree's other runs have done.
 func describe(jobs, elsewhere []*job, from *job, runs []overlap.Run) Result {
 	out := Result{Source: jobs[0].ID}
 	if from != jobs[0] {

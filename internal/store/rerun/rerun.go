@@ -2,7 +2,8 @@
 //
 //   - read.go: the shape of the old tree
 //   - decide.go: which of its jobs run again, are reused or are left out
-//   - states.go: what the table of end states, and the tree's other runs, mean for the rerun
+//   - states.go: what the table of end states means for the rerun
+//   - other_runs.go: once-only steps in the tree's other runs
 //   - describe.go: the counts and warnings
 //   - copy.go: the new rows
 package rerun
@@ -11,6 +12,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
@@ -103,7 +105,7 @@ func run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Options, 
 	if err := checkLaterRuns(ctx, db, tx, jobs, state); err != nil {
 		return out, err
 	}
-	elsewhere, err := stepsOfOtherRuns(ctx, db, tx, jobs, state)
+	others, err := readOtherRuns(ctx, db, tx, jobs, state)
 	if err != nil {
 		return out, err
 	}
@@ -112,8 +114,8 @@ func run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Options, 
 		return out, err
 	}
 	runs = overlap.Turns{}.Assign(runs, []tree.ID{root})
-	out = describe(jobs, elsewhere, from, runs)
-	out.Warnings = append(out.Warnings, stateWarnings(jobs[0], state, out, o)...)
+	out = describe(jobs, others.done, from, runs)
+	out.Warnings = slices.Concat(out.Warnings, others.warnings(jobs), stateWarnings(jobs[0], state, out, o))
 	if o.DryRun {
 		return out, nil
 	}

@@ -58,49 +58,6 @@ func checkLaterRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job, s
 	return nil
 }
 
-// stepsSQL lists the jobs of the trees $1 that have once-only steps, latest first. It uses the primary keys, history_id and the
-// three indexes of trees, without locks.
-const stepsSQL = `SELECT id, kind, coalesce(child_key, ''), ` + stepNames + ` FROM unnest($1::bigint[]) AS u(root) CROSS JOIN LATERAL (
-	SELECT id, kind, child_key, steps, effect FROM {s}.jobs WHERE id = u.root
-	UNION ALL SELECT id, kind, child_key, steps, effect FROM {s}.jobs WHERE root_id = u.root AND parent_id IS NOT NULL
-	UNION ALL SELECT id, kind, child_key, steps, effect FROM {s}.dead_jobs WHERE root_id = u.root
-	UNION ALL SELECT id, kind, child_key, steps, effect FROM {s}.history WHERE id = u.root
-	UNION ALL SELECT id, kind, child_key, steps, effect FROM {s}.history WHERE root_id = u.root AND parent_id IS NOT NULL OFFSET 0) j
-	WHERE steps IS NOT NULL OR effect IS NOT NULL ORDER BY id DESC`
-
-// detachedSQL lists the trees that were detached from the trees $1. It uses audit_tree, without locks.
-const detachedSQL = `SELECT job_id FROM {s}.audit WHERE root_id = ANY ($1::bigint[]) AND action = 'detach' AND job_id <> root_id`
-
-// stepsOfOtherRuns returns the jobs of the tree's other runs and detached parts whose once-only steps the rerun may repeat, although
-// the old tree never reached them. Jobs correspond if they have the same kind and key. One that
-// corresponds to none may be added by a fan-out.
-func stepsOfOtherRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job, state endstate.Tree) (found []*job, err error) {
-	root := int64(jobs[0].ID)
-	runs := pgdb.Union(pgdb.Bigints(state.Runs), []int64{root})
-	others, err := db.QueryIDsTx(ctx, tx, detachedSQL, runs)
-	others = append(others, pgdb.Without(runs, func(id int64) bool { return id == root })...)
-	if err != nil || len(others) == 0 {
-		return nil, err
-	}
-	uncounted := map[Job]int{} // the jobs that run again, and have no steps in the old tree
-	for _, j := range jobs {
-		n := uncounted[Job{Kind: j.Kind, Key: j.Key}]
-		if j.steps == "" && j.next.action != reuse {
-			n++
-		}
-		uncounted[Job{Kind: j.Kind, Key: j.Key}] = n
-	}
-	var other job
-	read := pgdb.ScanEach([]any{&other.ID, &other.Kind, &other.Key, &other.steps}, func() {
-		name := Job{Kind: other.Kind, Key: other.Key}
-		if n, known := uncounted[name]; n > 0 || !known {
-			found, uncounted[name] = append(found, new(other)), n-1
-		}
-	})
-	err = pgdb.QueryTx(ctx, tx, db.SQL(stepsSQL), []any{others}, read)
-	return found, err
-}
-
 // stateWarnings describes the states of the old tree that do not prevent the rerun, and what becomes of its undo job.
 func stateWarnings(root *job, state endstate.Tree, out Result, o Options) (warnings []string) {
 	for _, f := range slices.Concat(state.With(root.operation(), endstate.Warn), state.With(root.operation(), endstate.Ask)) {

@@ -169,6 +169,13 @@ func (c *tableCase) try(ctx context.Context, op endstate.Operation, insist bool)
 		o.Detach = true
 		c.must(c.letters.Delete(ctx, by, c.root))
 		return c.retried(c.letters.Retry(ctx, by, o, c.job))
+	case endstate.Skip:
+		o.SkipSuperseded = true
+		c.Exec(`UPDATE coppice.dead_jobs SET dropped_key = 'k' WHERE id = $1`, c.job)
+		c.MustInsert(storetest.Deduped("k"))
+		r, err := c.letters.Retry(ctx, by, o, c.job)
+		require.NoError(c.T, err)
+		return verdictOf(c.state() != before, r.AlreadyRerun+r.BesideFailureJob > 0)
 	case endstate.Rerun:
 		if insist && !c.ofTree {
 			return c.repeated(store.RerunOptions{From: c.job})

@@ -382,8 +382,21 @@ func TestARerunCountsOnceOnlyStepsOfOtherRuns(t *testing.T) {
 	first := e.order(tree.OnDead(tree.Fail))
 	e.run("!charge")
 	require.Zero(t, e.rerun(first, store.RerunOptions{}).OnceOnly)
+	dryRun := store.RerunOptions{DryRun: true}
+	require.Regexp(t, "once-only steps may run again", e.rerun(first, dryRun).Warnings)
 	e.MustBeginStep(e.w, &e.MustClaim(e.w, "charge", 1)[0], "pay")
-	require.Equal(t, 1, e.rerun(first, store.RerunOptions{DryRun: true}).OnceOnly)
+	require.Equal(t, 1, e.rerun(first, dryRun).OnceOnly)
+
+	e.next("an operator completes a job of the earlier run")
+	first = e.order(tree.OnDead(tree.Fail))
+	dead := e.run("!charge")
+	second := e.rerun(first, store.RerunOptions{}).Tree
+	e.MustCancel(second, store.ScopeTree)
+	e.complete(dead)
+	require.Equal(t, 1, e.rerun(second, dryRun).OnceOnly)
+	require.NotRegexp(t, "may run again", e.rerun(first, dryRun).Warnings)
+	e.expire(second)
+	require.Regexp(t, "may run again", e.rerun(first, dryRun).Warnings)
 }
 
 // pausedAtAudit starts two operations, each when the one before waits to write its audit row, and then lets both go on.

@@ -2,7 +2,8 @@ WITH removed AS (
 		DELETE FROM "coppice".dead_jobs d
 		USING (SELECT unnest($1::bigint[]) AS id, unnest($2::bigint[]) AS seq, unnest($3::integer[]) AS dead, unnest($4::text[]) AS note,
 			unnest($9::bigint[]) AS successor) u
-		WHERE d.id = ANY (ARRAY[u.id]) AND d.claim_seq = u.seq AND d.dead = u.dead AND d.pending = 0 RETURNING d.*, u.note, u.successor
+		WHERE d.id = ANY (ARRAY[u.id]) AND d.claim_seq = u.seq AND d.dead = u.dead AND d.pending = 0 AND NOT d.kept
+		RETURNING d.*, u.note, u.successor
 	), archived AS (
 		INSERT INTO "coppice".history (id, root_id, parent_id, claim_seq, run_at, created_at, started_at, age_from, stalled_at,
 	deadline_at, seal_by, timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, keep_ms, bulk_id,
