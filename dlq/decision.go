@@ -41,6 +41,9 @@ type Decided struct {
 	DeadParents int       // parents that are dead letters, and go on only after a retry
 	Orphans     int       // dead letters whose parents are dismissed without them
 	Refused     []Refusal // the entries that stay as they are
+
+	Expired     int                  // for Undismiss, the entries past their retention, which the next purge removes
+	FailureJobs *tree.FailurePreview // for Dismiss, the failure jobs of the trees that are cancelled; nil: none
 }
 
 func decided(r decision.Result, err error) (*Decided, error) { return new(Decided(r)), err }

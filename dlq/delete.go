@@ -39,6 +39,7 @@ func (l *Letters) Delete(ctx context.Context, by By, ids ...tree.ID) (*Deleted, 
 //   - Kept (int64): matches that would be deleted although they are exempt from retention.
 //   - Orphans (int64): remaining dead letters whose parents would be deleted.
 //   - AtLeast (bool): only [DeletePlanEntries] matches were examined, so the counts may be higher, and Orphans also lower.
+//   - FailureJobs (*tree.FailurePreview): the failure jobs of the trees that would be cancelled, or nil.
 type DeletePlan = deadletter.DeletePlan
 
 // DeletePlanEntries is the maximum number of matches that a [DeletePlan] examines.

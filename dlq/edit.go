@@ -57,6 +57,7 @@ type EditSpec = deadletter.EditSpec
 //   - Diffs ([]EditDiff): the changes to the first 100.
 //   - Plan (*Plan): the plan of the retry, in a dry run.
 //   - Retried (*Retried): the result of the retry, if it was tried.
+//   - FailureJobsLeft (*tree.FailurePreview): the failure jobs that a move leaves in other queues, or nil.
 type Edited = deadletter.Edited
 
 // EditDiff shows what an edit changes in one dead letter. Fields:

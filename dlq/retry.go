@@ -76,6 +76,7 @@ type Retried = deadletter.Restored
 //   - TreesHeld (int): the total number of such trees.
 //   - WaitingRuns ([]tree.ID): the first 100 scheduled runs that would wait for another run of their schedule to end.
 //   - RunsWaiting (int): the total number of such runs.
+//   - FailureJobs (*tree.FailurePreview): the failure jobs of the trees that would be cancelled for a missing child, or nil.
 //   - OrphanGroups ([]OrphanGroup): the 100 parents with the most entries that would be refused as orphans.
 //   - OrphanParents (int): the total number of such parents.
 //   - Finalizers ([]RepeatedFinalizer): up to 10 of those counted in Stopped and Reopened, which would run a second time.

@@ -75,6 +75,8 @@ type JobBulk = bulk.JobBulk
 //   - NotLive ([]NotLiveError): named jobs or trees that are not live.
 //   - Above ([FinalizersAbove]): only for a cancellation of jobs or branches.
 //   - Childless (int64): roots that a filter for trees leaves out, because it names no kind and they have had no children.
+//   - FailureJobs (*tree.FailurePreview): the failure jobs that a cancellation would start, or nil.
+//   - FailureJobsLeft (*tree.FailurePreview): the failure jobs that a move leaves in other queues, or nil.
 type JobBulkCounts = control.SelectionCounts
 
 // FinalizersAbove describes the finalizers that would lose a child to a cancellation, and are not selected themselves. Fields:

@@ -66,6 +66,22 @@ type Failure struct {
 	Job    ID            `json:"job"`    // the dead letter with which the failure began, or else the root
 }
 
+// FailurePreview names the failure jobs that an operation concerns. Plans have a pointer to one, which is nil if there are none.
+type FailurePreview struct {
+	Jobs  int              `json:"jobs"`  // failure jobs, without their descendants
+	Undos int              `json:"undos"` // those that undo their tree's work
+	First []PlannedFailure `json:"first"` // up to 100
+}
+
+// PlannedFailure is one job of a [FailurePreview].
+type PlannedFailure struct {
+	Tree   ID     `json:"tree"`          // the root that it belongs to
+	Job    ID     `json:"job,omitempty"` // its id, if it has already been inserted
+	Kind   string `json:"kind"`          // the job's kind
+	Queue  string `json:"queue"`         // the job's queue
+	Undoes bool   `json:"undoes"`        // it undoes the tree's work
+}
+
 // FailureOf reads the metadata of a failure job, or of a descendant that was inserted with it. For other jobs it returns nil.
 func FailureOf(meta map[string]string) *Failure {
 	reason := meta["coppice.failure_reason"]

@@ -24,6 +24,8 @@ type Options struct {
 	Decrypt   bool                     // otherwise payloads are written as they are stored
 	Include   func(queue string) bool  // called for each entry, which may have moved since it matched, and input; nil: all
 	Conceal   func(text string) string // rewrites each error; nil: none
+
+	ConcealMeta func(json.RawMessage) json.RawMessage // rewrites the metadata of each entry; nil: none
 }
 
 // Export writes the entries that match f and died before the call, oldest first, and returns their number. After an error, the
@@ -44,6 +46,9 @@ func Export(ctx context.Context, db *pgdb.DB, out io.Writer, f deadletter.DeadFi
 			for i, a := range r.attempts {
 				r.attempts[i].Error = o.Conceal(a.Error)
 			}
+		}
+		if o.ConcealMeta != nil {
+			r.meta = o.ConcealMeta(r.meta)
 		}
 		if o.Decrypt {
 			if err := r.decrypt(db.Cipher()); err != nil {

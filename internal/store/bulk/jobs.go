@@ -92,7 +92,10 @@ func CountJobBulk(ctx context.Context, db *pgdb.DB, p JobBulkSpec) (n control.Se
 			n, err = selection.Count(ctx, db, tx)
 		}
 		if err == nil && p.Kind == KindMove {
-			err = selection.CheckMove(ctx, db, tx, p.To)
+			n.FailureJobsLeft, err = selection.CheckMove(ctx, db, tx, p.To)
+		}
+		if err == nil && p.Kind == KindCancel {
+			n.FailureJobs, err = selection.FailureJobs(ctx, db, tx)
 		}
 		if err == nil && p.Kind == KindCancel && p.Scope != control.ScopeTree {
 			n.Above, err = selection.FinalizersAbove(ctx, db, tx)
@@ -157,7 +160,7 @@ func startJobBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p JobBulkSpec, by
 	}
 	selection, err := control.Select(ctx, db, tx, p.Scope, p.Filter, p.IDs)
 	if err == nil && p.Kind == KindMove {
-		err = selection.CheckMove(ctx, db, tx, p.To)
+		_, err = selection.CheckMove(ctx, db, tx, p.To)
 	}
 	if err != nil {
 		return 0, err

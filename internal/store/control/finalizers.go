@@ -6,6 +6,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/onfailure"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -43,4 +44,18 @@ var finalizersAboveSQL = `, links AS MATERIALIZED (
 func (s Selection) FinalizersAbove(ctx context.Context, db *pgdb.DB, tx pgx.Tx) (f FinalizersAbove, err error) {
 	err = s.Scan(ctx, db, tx, finalizersAboveSQL, nil, &f.Run, &f.Cancelled, &f.First)
 	return f, err
+}
+
+// FailureJobs names the failure jobs that cancelling the selection would start. It takes no locks.
+func (s Selection) FailureJobs(ctx context.Context, db *pgdb.DB, tx pgx.Tx) (p *tree.FailurePreview, err error) {
+	concerned := ` SELECT ARRAY(SELECT m.id FROM matched m WHERE ` + onfailure.DefinedFor("m.root_id") + `)`
+	var ids []int64
+	if err := s.Scan(ctx, db, tx, concerned, nil, &ids); err != nil || len(ids) == 0 {
+		return nil, err
+	}
+	err = pgdb.ReadWithFixedPlan(ctx, pgdb.PgxTx(tx), func(tx pgdb.Tx) (err error) {
+		p, err = onfailure.AfterRemoval(ctx, db, tx, ids)
+		return err
+	})
+	return p, err
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/move"
+	"github.com/coppicehq/coppice/internal/store/onfailure"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/tree"
@@ -24,7 +25,8 @@ func Move(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, to move.Tar
 		if err != nil {
 			return err
 		}
-		return s.CheckMove(ctx, db, tx, to)
+		_, err = s.CheckMove(ctx, db, tx, to)
+		return err
 	})
 	if err != nil {
 		return UpdateResult{}, err
@@ -44,24 +46,27 @@ func moveUpdate(to move.Target) update {
 	return update{action: ActionMove, where: `state <> 'running'`, to: &to}
 }
 
-// CheckMove tries a move on every job that the selection reaches. It takes no locks. Errors: [move.ErrRefused].
-func (s Selection) CheckMove(ctx context.Context, db *pgdb.DB, tx pgx.Tx, to move.Target) error {
+// CheckMove tries a move on every job that the selection reaches, and names the failure jobs that it leaves behind.
+// It takes no locks. Errors: [move.ErrRefused].
+func (s Selection) CheckMove(ctx context.Context, db *pgdb.DB, tx pgx.Tx, to move.Target) (left *tree.FailurePreview, err error) {
 	others := `SELECT id FROM below`
 	if s.scope == ScopeTree {
 		others = `SELECT id FROM {s}.jobs WHERE parent_id IS NOT NULL AND root_id IN (SELECT id FROM matched)`
 	}
 	var ids []int64
 	if err := s.Scan(ctx, db, tx, ` SELECT ARRAY(SELECT id FROM matched UNION ALL `+others+`)`, nil, &ids); err != nil {
-		return err
+		return nil, err
 	}
-	return pgdb.ReadWithFixedPlan(ctx, pgdb.PgxTx(tx), func(tx pgdb.Tx) error {
+	err = pgdb.ReadWithFixedPlan(ctx, pgdb.PgxTx(tx), func(tx pgdb.Tx) (err error) {
 		for chunk := range slices.Chunk(ids, jobsql.UpdateChunk) {
 			if err := (move.Request{To: to, Table: "jobs", IDs: chunk}).Check(ctx, db, tx); err != nil {
 				return err
 			}
 		}
-		return nil
+		left, err = onfailure.LeftBehind(ctx, db, tx, ids, to.Queue)
+		return err
 	})
+	return left, err
 }
 
 // move locks one batch by ascending id, and moves it.

@@ -118,6 +118,9 @@ type SelectionCounts struct {
 	Above                                    FinalizersAbove // only for a cancellation of jobs or branches
 	// Childless counts the roots that a filter for trees leaves out, because it names no kind and they have had no children.
 	Childless int64
+
+	FailureJobs     *tree.FailurePreview // those that a cancellation would start
+	FailureJobsLeft *tree.FailurePreview // those that a move would leave in other queues
 }
 
 // Count counts the selection. For branches and trees it reads each of their live jobs.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/control"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/onfailure"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/tree"
@@ -52,6 +53,8 @@ type DeletePlan struct {
 	Kept         int64 // matches that would be deleted although exempt from retention
 	Orphans      int64 // remaining dead letters whose parents would be deleted
 	AtLeast      bool  // only DeletePlanEntries matches were examined: counts may be higher, and Orphans also lower
+
+	FailureJobs *tree.FailurePreview // of the trees that would be cancelled
 }
 
 // DeletePlanEntries is the maximum number of dead letters whose relatives a [DeletePlan] examines.
@@ -73,14 +76,21 @@ func PlanDelete(ctx context.Context, db *pgdb.DB, f DeadFilter) (plan DeletePlan
 		return plan, err
 	}
 	var examined int64
+	var mayFail []int64 // the matches in live trees with failure jobs
 	err = readDead(ctx, db, &f, true, func() sq.Sqlizer {
 		// Ask for no more than match, or the scan would read all other rows in search of one more.
-		sample := f.selectSample(int(min(plan.Matched, DeletePlanEntries)), "d.id, d.parent_id, d.pending, d.dead, d.kept, d.kind, d.child_key, d.state")
+		sample := f.selectSample(int(min(plan.Matched, DeletePlanEntries)),
+			"d.id, d.root_id, d.parent_id, d.pending, d.dead, d.kept, d.kind, d.child_key, d.state")
 		return sq.Select("count(*)", "count(*) FILTER (WHERE d.pending > 0)",
 			"(SELECT count(*) FROM f WHERE blocked AND NOT cancelled)", "(SELECT count(*) FROM f WHERE cancelled)",
-			"count(*) FILTER (WHERE d.kept AND d.pending = 0)", orphansLeftExpr).From("d").PlaceholderFormat(sq.Dollar).
+			"count(*) FILTER (WHERE d.kept AND d.pending = 0)", orphansLeftExpr,
+			"array_agg(d.id) FILTER (WHERE d.pending = 0 AND d.parent_id IS NOT NULL AND "+onfailure.DefinedFor("d.root_id")+")").
+			From("d").PlaceholderFormat(sq.Dollar).
 			PrefixExpr(sq.ConcatExpr("WITH d AS MATERIALIZED (", sample.PlaceholderFormat(sq.Question), "), "+finalizersAboveSQL))
-	}, pgdb.ScanRow(&examined, &plan.LiveChildren, &plan.Finalizers, &plan.Cancelled, &plan.Kept, &plan.Orphans))
+	}, pgdb.ScanRow(&examined, &plan.LiveChildren, &plan.Finalizers, &plan.Cancelled, &plan.Kept, &plan.Orphans, &mayFail))
+	if err == nil {
+		plan.FailureJobs, err = onfailure.AfterRemoval(ctx, db, db.Autocommit(), mayFail)
+	}
 	if err != nil {
 		return plan, fmt.Errorf("plan a delete of dead letters: %w", err)
 	}

@@ -68,6 +68,8 @@ type Edited struct {
 	Diffs   []edits.EditDiff // of the first 100 changed ones
 	Plan    *RestorePlan     // of the retry, in a dry run
 	Retried *Restored        // the result of the retry, if it was tried
+
+	FailureJobsLeft *tree.FailurePreview // those that a move leaves in other queues
 }
 
 // EditMany edits dead letters, and optionally restores them. It first tries the edit on all of them without writing, so
@@ -80,7 +82,7 @@ type Edited struct {
 // Errors: as [EditDead] and [Restore]; [ErrAll], [edits.ErrBadPatch], [ErrTooManyToRetry]. Locks: the dead letters that have
 // children, then the others, each by ascending id.
 func EditMany(ctx context.Context, db *pgdb.DB, spec EditSpec, by jobsql.By) (*Edited, error) {
-	e := &editor{EditSpec: spec, db: db, by: by}
+	e := &editor{EditSpec: spec, db: db, by: by, moving: map[string][]int64{}}
 	if err := cmp.Or(spec.Check(), by.Check()); err != nil {
 		return &Edited{}, err
 	}
@@ -95,6 +97,10 @@ func EditMany(ctx context.Context, db *pgdb.DB, spec EditSpec, by jobsql.By) (*E
 	out, ids, err := e.pass(ctx, false)
 	if err == nil {
 		err = CheckMatched(int64(out.Matched), spec.MaxMatched)
+	}
+	var left *tree.FailurePreview
+	if err == nil {
+		left, err = e.failureJobsLeft(ctx)
 	}
 	switch {
 	case err != nil:
@@ -115,6 +121,7 @@ func EditMany(ctx context.Context, db *pgdb.DB, spec EditSpec, by jobsql.By) (*E
 			out.Retried.Refused = PermanentRefusals(out.Retried.Refused)
 		}
 	}
+	out.FailureJobsLeft = left
 	return out, err
 }
 
@@ -123,6 +130,8 @@ type editor struct {
 	EditSpec
 	db *pgdb.DB
 	by jobsql.By
+
+	moving map[string][]int64 // the dead letters whose moves were tried, by their new queue
 }
 
 // pass edits the whole selection, or only tries to. If a retry follows, it returns the dead letters.

@@ -2,8 +2,11 @@ package deadletter
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/move"
+	"github.com/coppicehq/coppice/internal/store/onfailure"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -24,6 +27,7 @@ func (e *editor) move(ctx context.Context, tx pgdb.Tx, ids []int64, write bool) 
 		if write {
 			_, _, err = r.Apply(ctx, e.db, tx, e.by, 0)
 		} else {
+			e.moving[to.Queue] = append(e.moving[to.Queue], ids...)
 			err = r.Check(ctx, e.db, tx)
 		}
 		if err != nil {
@@ -31,4 +35,16 @@ func (e *editor) move(ctx context.Context, tx pgdb.Tx, ids []int64, write bool) 
 		}
 	}
 	return nil
+}
+
+// failureJobsLeft names the failure jobs that the tried moves would leave in other queues.
+func (e *editor) failureJobsLeft(ctx context.Context) (all *tree.FailurePreview, _ error) {
+	for _, queue := range slices.Sorted(maps.Keys(e.moving)) {
+		left, err := onfailure.LeftBehind(ctx, e.db, e.db.Autocommit(), e.moving[queue], queue)
+		if err != nil {
+			return nil, err
+		}
+		all = onfailure.Sum(all, left)
+	}
+	return all, nil
 }

@@ -170,7 +170,7 @@ func (f *DeadFilter) conditions() (all sq.And) {
 	addIf(len(f.excludedTrees) > 0, "d.root_id <> ALL (?::bigint[])", f.excludedTrees)
 	addIf(f.namedByBulk != 0, "d.id = ANY (ARRAY(SELECT unnest(ids) FROM {s}.bulks WHERE id = ?))", int64(f.namedByBulk))
 	addIf(f.Kept != nil, "d.kept = ?", f.Kept != nil && *f.Kept)
-	addIf(f.overdue, "d.kept AND d.failed_at < now() - (SELECT "+DeadRetention+" FROM {s}.queues q WHERE q.name = d.queue)")
+	addIf(f.overdue, "d.kept AND "+PastRetention)
 	return all
 }
 

@@ -50,6 +50,8 @@ type RestorePlan struct {
 	// is their total number.
 	WaitingRuns []tree.ID `json:"waiting_runs"`
 	RunsWaiting int       `json:"runs_waiting"`
+	// FailureJobs names the failure jobs of the trees that would be cancelled for a missing child. Nil means none.
+	FailureJobs *tree.FailurePreview `json:"failure_jobs,omitempty"`
 	// OrphanGroups lists the 100 parents with the most entries that would be refused as orphans. OrphanParents is their
 	// total number.
 	OrphanGroups  []OrphanGroup `json:"orphan_groups"`

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/onfailure"
 	"github.com/coppicehq/coppice/internal/store/overlap"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -30,12 +31,12 @@ var planSQL = `WITH RECURSIVE ` + pickedSQL + `, planned AS MATERIALIZED (
 	CROSS JOIN LATERAL (SELECT -b.regained AS n, -b.regained AS dead) m
 	WHERE b.id NOT IN (SELECT unnest($11::bigint[]))
 )
-SELECT 1, (SELECT count(*) FROM (` + cancelledOnRestore("planned", "$11") + `) c),
-	count(*), count(*) FILTER (WHERE NOT open), count(dropped_key), count(effect), '' FROM planned
+SELECT 1, 0::bigint, count(*), count(*) FILTER (WHERE NOT open), count(dropped_key), count(effect), '' FROM planned
 UNION ALL (SELECT 2, id, 0, 0, 0, 0, '' FROM planned ORDER BY id LIMIT ` + fmt.Sprint(planSample) + `)
 UNION ALL (SELECT 3, id, 0, 0, 0, 0, effect FROM planned WHERE effect IS NOT NULL ORDER BY id LIMIT ` + fmt.Sprint(planSample) + `)
 UNION ALL SELECT 4, root_id, count(*), 0, 0, 0, '' FROM planned WHERE held GROUP BY root_id
-UNION ALL SELECT DISTINCT 5, 0, 0, 0, 0, 0, blocked_group FROM planned WHERE open AND blocked_group IS NOT NULL`
+UNION ALL SELECT DISTINCT 5, 0, 0, 0, 0, 0, blocked_group FROM planned WHERE open AND blocked_group IS NOT NULL
+UNION ALL SELECT 6, id, 0, 0, 0, 0, '' FROM (` + cancelledOnRestore("planned", "$11") + `) c`
 
 // planner builds a plan from batches of whole trees, all read from one snapshot.
 type planner struct {
@@ -43,6 +44,8 @@ type planner struct {
 	tx   pgdb.Tx
 	o    RestoreOptions
 	plan *RestorePlan
+
+	leaving []int64 // the jobs of the current batch that would be skipped or cancelled
 
 	// Failure jobs, groups, schedules and dedup keys span trees, so they are remembered between batches.
 	states *stateCheck
@@ -91,7 +94,8 @@ func (p *planner) add(ctx context.Context, batch planBatch) error {
 	sortRefusals(out.Refused, e.order)
 	p.addRefusals(out.Refused, &e, batch.alike)
 	p.plan.Superseded = slices.AppendSeq(p.plan.Superseded, maps.Values(rs.skip.superseded))
-	if out.Cancelled, err = countCancelledWithout(ctx, p.db, p.tx, pgdb.SortedKeys(rs.skip.jobs)); err != nil {
+	p.leaving = pgdb.SortedKeys(rs.skip.jobs)
+	if out.Cancelled, err = countCancelledWithout(ctx, p.db, p.tx, p.leaving); err != nil {
 		return err
 	}
 	if len(rs.chosen) > 0 {
@@ -99,6 +103,11 @@ func (p *planner) add(ctx context.Context, batch planBatch) error {
 			return err
 		}
 	}
+	starting, err := onfailure.AfterRetry(ctx, p.db, p.tx, rs.chosen, p.leaving)
+	if err != nil {
+		return err
+	}
+	p.plan.FailureJobs = onfailure.Sum(p.plan.FailureJobs, starting)
 	selected := len(e.info)
 	for _, n := range batch.alike {
 		selected += n
@@ -149,7 +158,6 @@ func (p *planner) addRestored(ctx context.Context, rs *readSet, alike map[int64]
 	err = pgdb.QueryTx(ctx, p.tx, p.db.SQL(planSQL), args, pgdb.ScanEach([]any{&kind, &id, &n, &waiting, &keys, &interrupted, &text}, func() {
 		switch kind {
 		case 1:
-			out.Cancelled += int(id)
 			out.Jobs, out.Waiting, out.Keys = out.Jobs+n, waiting, keys
 			p.plan.InFlight += interrupted
 		case 2:
@@ -160,6 +168,9 @@ func (p *planner) addRestored(ctx context.Context, rs *readSet, alike map[int64]
 			held[id] += n
 		case 5:
 			p.groups[text] = true
+		case 6:
+			out.Cancelled++
+			p.leaving = append(p.leaving, id)
 		}
 	}))
 	if err != nil {

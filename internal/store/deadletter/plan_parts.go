@@ -11,6 +11,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/onfailure"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -176,6 +177,7 @@ func (p *RestorePlan) merge(more *RestorePlan) {
 	p.HalfDone, p.InFlight = slices.Concat(p.HalfDone, more.HalfDone), p.InFlight+more.InFlight
 	p.HeldTrees, p.TreesHeld = slices.Concat(p.HeldTrees, more.HeldTrees), p.TreesHeld+more.TreesHeld
 	p.OrphanGroups, p.OrphanParents = slices.Concat(p.OrphanGroups, more.OrphanGroups), p.OrphanParents+more.OrphanParents
+	p.FailureJobs = onfailure.Sum(p.FailureJobs, more.FailureJobs)
 	p.WaitingRuns, p.RunsWaiting = slices.Concat(p.WaitingRuns, more.WaitingRuns), p.RunsWaiting+more.RunsWaiting
 	p.Groups, p.KeysUnknown = max(p.Groups, more.Groups), p.KeysUnknown+more.KeysUnknown
 	if p.RefusedBy == nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/onfailure"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/queues"
 	"github.com/coppicehq/coppice/tree"
@@ -17,6 +18,9 @@ import (
 // DeadRetention is how long queue q keeps its dead letters; NULL means forever. If it requires archiving, a trigger moves
 // the setting to archive_after.
 const DeadRetention = `CASE WHEN q.dead_retention IS NOT NULL THEN greatest(coalesce(q.archive_after, q.dead_retention), q.dead_floor) END`
+
+// PastRetention is true if job d died longer ago than its queue keeps dead letters. It uses queues_pkey.
+const PastRetention = `d.failed_at < now() - (SELECT ` + DeadRetention + ` FROM {s}.queues q WHERE q.name = d.queue)`
 
 // Bounds of the retention of dead letters.
 const (
@@ -243,4 +247,16 @@ func CountExpired(ctx context.Context, db *pgdb.DB) (int64, error) {
 		return 0, fmt.Errorf("count dead letters past their retention: %w", err)
 	}
 	return n[0], nil
+}
+
+// FailureJobsOfPurge names the failure jobs that start when the dead letters of [CountExpired] are purged. It also uses jobs_pkey.
+func FailureJobsOfPurge(ctx context.Context, db *pgdb.DB) (*tree.FailurePreview, error) {
+	ids, err := db.QueryIDs(ctx, `SELECT d.id FROM {s}.queues q CROSS JOIN LATERAL (
+		SELECT id FROM {s}.dead_jobs d WHERE d.queue = q.name AND d.failed_at < now() - (`+DeadRetention+`) AND NOT d.kept
+			AND d.pending = 0 AND d.parent_id IS NOT NULL AND `+onfailure.DefinedFor("d.root_id")+` OFFSET 0) d
+		WHERE q.dead_retention IS NOT NULL`)
+	if err != nil {
+		return nil, fmt.Errorf("list dead letters past their retention: %w", err)
+	}
+	return onfailure.AfterRemoval(ctx, db, db.Autocommit(), ids)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/notify"
+	"github.com/coppicehq/coppice/internal/store/onfailure"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -32,6 +33,9 @@ type Request struct {
 type Result struct {
 	Matched, Changed, Finalizers, Cancelled, DeadParents, Orphans int
 	Refused                                                       []deadletter.Refusal
+
+	Expired     int
+	FailureJobs *tree.FailurePreview
 }
 
 func (r *Result) add(more Result) {
@@ -40,6 +44,8 @@ func (r *Result) add(more Result) {
 	r.Cancelled += more.Cancelled
 	r.DeadParents += more.DeadParents
 	r.Orphans += more.Orphans
+	r.Expired += more.Expired
+	r.FailureJobs = onfailure.Sum(r.FailureJobs, more.FailureJobs)
 	r.Refused = append(r.Refused, more.Refused...)
 }
 

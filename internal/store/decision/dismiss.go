@@ -11,6 +11,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/onfailure"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -76,7 +77,7 @@ func Dismiss(ctx context.Context, db *pgdb.DB, r Request, by jobsql.By) (Result,
 	return operation{action: "dismiss", table: deadTable, decide: decideDismiss, apply: apply}.run(ctx, db, r, by)
 }
 
-func decideDismiss(ctx context.Context, b *batch) error {
+func decideDismiss(ctx context.Context, b *batch) (err error) {
 	b.refuse(func(e entry) (deadletter.RefusedBecause, int64) {
 		if e.pending > 0 {
 			return deadletter.RefusedLiveChildren, 0
@@ -91,6 +92,9 @@ func decideDismiss(ctx context.Context, b *batch) error {
 		}
 	}
 	b.countParents(func(e entry) bool { return e.parentState != "" && !leaving[e.parent] })
+	if b.FailureJobs, err = onfailure.AfterRemoval(ctx, b.db, b.tx, b.ids()); err != nil {
+		return err
+	}
 	return b.query(ctx, withoutSQL, pgdb.ScanTxRow(&b.Finalizers, &b.Cancelled), b.ids())
 }
 

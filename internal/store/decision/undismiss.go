@@ -64,6 +64,9 @@ const suspendSQL = `UPDATE {s}.jobs p SET ` + deadletter.SuspendFinalizer + ` FR
 	WHERE p.id = ANY (ARRAY[m.id]) AND (p.state <> 'waiting' AND NOT ` + jobsql.Tolerated + `) IS TRUE
 	RETURNING p.id, p.queue, coalesce(p.group_key, ''), coalesce(p.limit_key, '')`
 
+// expiredSQL counts the dismissed jobs $1 that a purge may remove as soon as they are dead letters again. It takes no locks.
+var expiredSQL = `SELECT count(*)` + each(dismissedTable) + `WHERE NOT d.kept AND ` + deadletter.PastRetention
+
 // Undismiss returns dismissed jobs to the dead-letter queue, unless their trees have acted on the dismissal.
 func Undismiss(ctx context.Context, db *pgdb.DB, r Request, by jobsql.By) (Result, error) {
 	return operation{action: "undismiss", table: dismissedTable, decide: decideUndismiss, apply: applyUndismiss}.run(ctx, db, r, by)
@@ -100,7 +103,7 @@ func decideUndismiss(ctx context.Context, b *batch) error {
 		return "", 0
 	})
 	b.countParents(func(e entry) bool { return counted[e.id] })
-	return nil
+	return b.query(ctx, expiredSQL, pgdb.ScanTxRow(&b.Expired), b.ids())
 }
 
 func applyUndismiss(ctx context.Context, b *batch) error {

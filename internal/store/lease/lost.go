@@ -153,3 +153,13 @@ func writeLost(ctx context.Context, db *pgdb.DB, tx pgx.Tx, l *loss, outcomes []
 func idsOf(outcomes []*settle.Outcome) []int64 {
 	return pgdb.Column(outcomes, func(o *settle.Outcome) int64 { return int64(o.ID) })
 }
+
+// DiesIfRescued reports whether [RescueJob] would make a job a dead letter now. It uses jobs_pkey, without locks.
+func DiesIfRescued(ctx context.Context, db *pgdb.DB, id tree.ID) (bool, error) {
+	jobs, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, rowToLostJob,
+		`SELECT `+lostColumns+` FROM {s}.jobs WHERE id = $1::bigint AND (state = 'running') IS TRUE`, int64(id))
+	if err != nil {
+		return false, fmt.Errorf("read job %d: %w", id, err)
+	}
+	return len(jobs) > 0 && (&loss{knownStarted: true}).outcomes(jobs)[0].End == settle.Dead, nil
+}

@@ -128,6 +128,9 @@ func (r Request) Apply(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, by jobsql.B
 	if err = r.refuse(ctx, db, tx); err == nil {
 		err = r.reencrypt(ctx, db, tx, true)
 	}
+	if err == nil {
+		err = r.moveFailureJobs(ctx, db, tx)
+	}
 	if err != nil {
 		return nil, nil, err
 	}

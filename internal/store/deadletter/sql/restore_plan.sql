@@ -34,7 +34,12 @@ WITH RECURSIVE picked AS (
 	CROSS JOIN LATERAL (SELECT -b.regained AS n, -b.regained AS dead) m
 	WHERE b.id NOT IN (SELECT unnest($11::bigint[]))
 )
-SELECT 1, (SELECT count(*) FROM (SELECT root_id, id FROM planned WHERE missing IS NOT NULL
+SELECT 1, 0::bigint, count(*), count(*) FILTER (WHERE NOT open), count(dropped_key), count(effect), '' FROM planned
+UNION ALL (SELECT 2, id, 0, 0, 0, 0, '' FROM planned ORDER BY id LIMIT 10)
+UNION ALL (SELECT 3, id, 0, 0, 0, 0, effect FROM planned WHERE effect IS NOT NULL ORDER BY id LIMIT 10)
+UNION ALL SELECT 4, root_id, count(*), 0, 0, 0, '' FROM planned WHERE held GROUP BY root_id
+UNION ALL SELECT DISTINCT 5, 0, 0, 0, 0, 0, blocked_group FROM planned WHERE open AND blocked_group IS NOT NULL
+UNION ALL SELECT 6, id, 0, 0, 0, 0, '' FROM (SELECT root_id, id FROM planned WHERE missing IS NOT NULL
 		UNION SELECT g.root_id, d.job FROM (
 			SELECT root_id, parent_id, array_agg(id) FILTER (WHERE key IS NULL) AS ids,
 				array_agg(key) FILTER (WHERE key IS NOT NULL) AS keys, array_agg(kind) FILTER (WHERE key IS NOT NULL) AS kinds
@@ -43,9 +48,4 @@ SELECT 1, (SELECT count(*) FROM (SELECT root_id, id FROM planned WHERE missing I
 					SELECT root_id, parent_id, id, child_key, kind FROM "coppice".dead_jobs WHERE id = u.id OFFSET 0) s WHERE child_key IS NOT NULL
 			) c GROUP BY 1, 2 HAVING bool_or(key IS NULL)
 		) g CROSS JOIN LATERAL (SELECT job FROM "coppice".unmet_dependents('coppice', g.parent_id, g.keys, g.kinds, g.ids)
-			EXCEPT SELECT job FROM "coppice".unmet_dependents('coppice', g.parent_id, g.keys, g.kinds, NULL) WHERE g.keys IS NOT NULL) d) c),
-	count(*), count(*) FILTER (WHERE NOT open), count(dropped_key), count(effect), '' FROM planned
-UNION ALL (SELECT 2, id, 0, 0, 0, 0, '' FROM planned ORDER BY id LIMIT 10)
-UNION ALL (SELECT 3, id, 0, 0, 0, 0, effect FROM planned WHERE effect IS NOT NULL ORDER BY id LIMIT 10)
-UNION ALL SELECT 4, root_id, count(*), 0, 0, 0, '' FROM planned WHERE held GROUP BY root_id
-UNION ALL SELECT DISTINCT 5, 0, 0, 0, 0, 0, blocked_group FROM planned WHERE open AND blocked_group IS NOT NULL
+			EXCEPT SELECT job FROM "coppice".unmet_dependents('coppice', g.parent_id, g.keys, g.kinds, NULL) WHERE g.keys IS NOT NULL) d) c
