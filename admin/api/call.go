@@ -22,6 +22,8 @@ type call struct {
 
 	evaluation view.Evaluation // of an action's filter
 
+	cannotFailTrees bool // the action neither ends, revives nor moves jobs, so the queues of failure jobs do not matter
+
 	server  *server
 	request *http.Request
 	body    *body

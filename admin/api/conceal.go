@@ -7,15 +7,18 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/onfailure"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // quotedFailure matches the error of a job that was stopped because another died, up to the other's error.
 var quotedFailure = regexp.MustCompile(`job \d+ died in queue ("(?:[^"\\]|\\.)*"): `)
 
-// conceal removes from a response what the redacted store leaves in: errors quoted from queues that the caller may not
-// use, and the search terms of stored filters that cover a hidden queue. response is a pointer.
+// conceal removes from a response what the redacted store leaves in: the errors and failure jobs of queues that the caller may
+// not use, and the search terms of stored filters that cover a hidden queue. response is a pointer.
 func (c *call) conceal(ctx context.Context, response any) error {
 	var searches []func(hidden []string) // nearly always empty, which saves a query
 	var walk func(v reflect.Value)
@@ -34,6 +37,9 @@ func (c *call) conceal(ctx context.Context, response any) error {
 		case reflect.Struct:
 			if !v.CanSet() {
 				return
+			}
+			if c.limited() {
+				c.concealFailureJobs(v.Addr().Interface())
 			}
 			if row, ok := v.Addr().Interface().(*view.AuditRow); ok && row.Action == "bulk_start" {
 				searches = append(searches, func(hidden []string) {
@@ -57,6 +63,26 @@ func (c *call) conceal(ctx context.Context, response any) error {
 		searches[i](hidden)
 	}
 	return err
+}
+
+// concealFailureJobs hides the failure jobs of other queues in one struct of a response.
+func (c *call) concealFailureJobs(part any) {
+	switch part := part.(type) {
+	case *view.Job:
+		part.Meta = c.withoutForeignJob(part.Meta)
+	case *view.FailureJob:
+		if part.Error != "" { // the database may quote the row that it rejected
+			part.Error = jobsql.Hidden
+		}
+	case *tree.PlannedFailure:
+		if !c.allows(part.Queue) {
+			part.Kind, part.Queue = jobsql.Hidden, jobsql.Hidden
+		}
+	}
+}
+
+func (c *call) withoutForeignJob(meta json.RawMessage) json.RawMessage {
+	return onfailure.Conceal(meta, c.Queues)
 }
 
 func (c *call) withoutForeignError(text string) string {

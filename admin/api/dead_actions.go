@@ -167,6 +167,7 @@ type keepRequest struct {
 
 func keepDeadLetters(keep bool) func(context.Context, *call, *struct{ Body keepRequest }) (view.Keep, error) {
 	return func(ctx context.Context, c *call, in *struct{ Body keepRequest }) (out view.Keep, err error) {
+		c.cannotFailTrees = keep
 		sel, err := c.selectDead(ctx, in.Body.DeadSelection, in.Body.Action)
 		if err != nil {
 			return out, err

@@ -39,7 +39,7 @@ func (s *server) deadExportRoutes() {
 		}
 		o := archive.Options{Format: in.Format, Dismissed: in.Dismissed}
 		if c.limited() {
-			o.Include, o.Conceal = c.allows, c.withoutForeignError
+			o.Include, o.Conceal, o.ConcealMeta = c.allows, c.withoutForeignError, c.withoutForeignJob
 		}
 		return func(huma.Context) {
 			c.sendExport(ctx, op, "dead-letters", in.Format, func(out io.Writer) error {

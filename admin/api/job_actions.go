@@ -131,6 +131,7 @@ func jobScope(below bool) store.Scope {
 }
 
 func (c *call) changeJob(ctx context.Context, r ops.JobChange, id tree.ID, in param.Action) (out view.JobAction, err error) {
+	c.cannotFailTrees = !r.Destructive && r.Bulk != store.BulkMove
 	if err := cmp.Or(c.begin(in), c.checkTarget(r.To), c.checkTrees(ctx, id)); err != nil {
 		return out, err
 	}
@@ -143,6 +144,7 @@ func (c *call) changeJob(ctx context.Context, r ops.JobChange, id tree.ID, in pa
 }
 
 func (c *call) changeJobs(ctx context.Context, r ops.JobChange, in param.JobsAction) (out view.JobBulk, err error) {
+	c.cannotFailTrees = !r.Destructive && r.Bulk != store.BulkMove
 	r.Pace, err = parseRate(in.Rate)
 	if err := cmp.Or(c.begin(in.Action), c.checkTarget(r.To), err); err != nil {
 		return out, err

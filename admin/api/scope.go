@@ -2,12 +2,14 @@ package api
 
 import (
 	"context"
+	"net/http"
 	"slices"
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/store/lookup"
+	"github.com/coppicehq/coppice/internal/store/onfailure"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -39,6 +41,8 @@ func (c *call) queueFilter(requested []string) ([]string, error) {
 
 // checkTrees refuses unless the whole trees of the given jobs are in the caller's queues. Every action on a job needs
 // it, because actions reach parents and children. Unknown jobs pass.
+//
+// A tree's failure job counts as part of it for every action that could lead to its insert, now or after a retry or rerun.
 func (c *call) checkTrees(ctx context.Context, ids ...tree.ID) error {
 	if !c.limited() {
 		return nil
@@ -56,8 +60,14 @@ func (c *call) checkTreesOnNode(ctx context.Context, ids []tree.ID) error {
 	case span.Partial:
 		return problemScope.errorf("the selected trees have more than %d jobs, too many to check against the queues of these credentials",
 			lookup.MaxTreeRows)
+	case c.cannotFailTrees || c.request.Method == http.MethodGet || c.request.Method == http.MethodHead:
+		return nil
 	}
-	return nil
+	outside, err := onfailure.Outside(ctx, c.db, ids, c.Queues)
+	if outside {
+		return problemScope.errorf("the failure job of a selected tree is in a queue that these credentials do not cover")
+	}
+	return err
 }
 
 // searchableQueues narrows the result of queueFilter for a search in args or errors, whose matches would reveal the data
@@ -151,6 +161,7 @@ func (c *call) checkBulkTrees(ctx context.Context, id store.BulkID) error {
 	case b.Live == nil:
 		return c.checkTrees(ctx, b.Filter.IDs...)
 	}
+	c.cannotFailTrees = b.Kind != store.BulkCancel && b.Kind != store.BulkMove
 	ids, err := ops.Each(ctx, c.ops, func(node *ops.Session) ([]tree.ID, error) { return lookup.BulkEntries(ctx, c.on(node).db, id) })
 	if err != nil {
 		return err

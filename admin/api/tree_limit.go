@@ -26,6 +26,7 @@ func limitTree(ctx context.Context, c *call, in *jobActionInput[treeLimitRequest
 	if err != nil {
 		return out, err
 	}
+	c.cannotFailTrees = true
 	if err := c.checkTrees(ctx, in.ID); err != nil {
 		return out, err
 	}
