@@ -8,6 +8,7 @@ import (
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
 	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/ops/scheduleform"
 	"github.com/coppicehq/coppice/internal/view"
 )
@@ -78,8 +79,7 @@ func triggerSchedule(ctx context.Context, c *call, in *scheduleInput[triggerRequ
 	if err := c.checkRuns(ctx, in.Name, cmp.Or(overlap, s.Overlap)); err != nil {
 		return out, err
 	}
-	runs, err := c.scheduler().Runs(ctx, in.Name, 0)
-	if out = view.NewScheduleTrigger(s, runs, overlap); err != nil || in.Body.DryRun {
+	if out, err = ops.PlanTrigger(ctx, c.store, s, overlap); err != nil || in.Body.DryRun {
 		return out, err
 	}
 	run, err := c.scheduler().Trigger(ctx, in.Name, overlap, by)

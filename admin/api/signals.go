@@ -8,6 +8,7 @@ import (
 	"net/http"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -78,6 +79,7 @@ func sendSignal(ctx context.Context, c *call, in *jobActionInput[signalRequest])
 	if err != nil {
 		return out, err
 	}
+	c.cannotFailTrees = !in.Body.Reject
 	if err := c.checkTrees(ctx, in.ID); err != nil {
 		return out, err
 	}
@@ -98,7 +100,11 @@ func sendSignal(ctx context.Context, c *call, in *jobActionInput[signalRequest])
 	case errors.Is(err, store.ErrSignalRefused):
 		return out, problemSignalRefused.errorf("%v", err)
 	}
-	return view.NewSentSignal(receipt, d.Reject, in.Body.DryRun), err
+	out = view.NewSentSignal(receipt, d.Reject, in.Body.DryRun)
+	if err == nil && in.Body.DryRun {
+		out.FailureJobs, err = ops.FailureJobsOfSignal(ctx, c.store, d, receipt)
+	}
+	return out, err
 }
 
 type signalsRequest struct {
@@ -112,6 +118,7 @@ type signalsRequest struct {
 
 func sendSignals(reject bool) func(context.Context, *call, *struct{ Body signalsRequest }) (view.SentSignals, error) {
 	return func(ctx context.Context, c *call, in *struct{ Body signalsRequest }) (out view.SentSignals, err error) {
+		c.cannotFailTrees = !reject
 		f := store.SignalFilter{Name: in.Body.Name, RootID: in.Body.Tree}
 		f.Queues, err = c.queueFilter(in.Body.Queues)
 		if err := cmp.Or(err, c.begin(in.Body.Action), c.setBounds(ctx, in.Body.Confirmed)); err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/coppicehq/coppice/internal/store/onfailure"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -23,7 +24,8 @@ type JobAction struct {
 	JobOnly       bool           // it has no scope
 	TakesPriority bool
 
-	apply applyFunc
+	apply       applyFunc
+	failureJobs failureJobsFunc // nil: it cannot make a tree fail
 }
 
 // applyFunc applies an action to the job in the plan's result, and records the outcome there.
@@ -34,7 +36,7 @@ func JobActions() []JobAction {
 	return []JobAction{
 		{
 			Name: "cancel", OperationID: "cancel%s", Summary: "Cancel %s", Done: "cancelled",
-			Bulk: store.BulkCancel, Destructive: true, apply: terminate((*store.Store).CancelWithProgress),
+			Bulk: store.BulkCancel, Destructive: true, apply: terminate((*store.Store).CancelWithProgress), failureJobs: afterCancel,
 			Description: "Running jobs are asked to stop. This cannot be undone. Reapers finish a cancellation that times out.",
 			Help: `Jobs that are not running are cancelled immediately and move to the history. Running jobs are asked
 to stop, and are cancelled when their handler returns, unless they complete. Dead letters are not
@@ -45,7 +47,7 @@ what it started.`,
 		},
 		{
 			Name: "dead-letter", OperationID: "deadLetter%s", Summary: "Move %s to the dead-letter queue", Done: "in the dead-letter queue",
-			Destructive: true, apply: terminate((*store.Store).DeadLetter),
+			Destructive: true, apply: terminate((*store.Store).DeadLetter), failureJobs: afterDeath,
 			Description: "The request's reason becomes the error of the jobs.",
 			Help: `Jobs that are not running move immediately, with the reason by_hand and --why as their error.
 Running jobs are asked to stop, and move when their handler returns, unless they complete.
@@ -75,7 +77,7 @@ failure. Holds, pauses and limits still apply.`,
 		},
 		{
 			Name: "rescue", OperationID: "rescue%s", Summary: "Rescue %s from a stuck worker", Done: "rescued",
-			JobOnly: true, Destructive: true, apply: rescue,
+			JobOnly: true, Destructive: true, apply: rescue, failureJobs: afterRescue,
 			Description: "The job is treated as if its worker had died.",
 			Help: `Use this when a handler never returns. The job is treated as if its worker had died: it runs again
 if it has attempts left, and otherwise becomes a dead letter with the reason lost. A pending
@@ -84,7 +86,7 @@ or its process exits; its outcome is ignored.`,
 		},
 		{
 			Name: "seal", OperationID: "seal%s", Summary: "Seal %s so that no more children can be added", Done: "sealed",
-			JobOnly: true, Destructive: true, apply: seal,
+			JobOnly: true, Destructive: true, apply: seal, failureJobs: onfailure.AfterSeal,
 			Help: `Use this for an open job whose producer is gone. The job runs once its existing children have
 settled. If its policy is tree.Fail and too many children are dead, it fails with its descendants. A
 job that is never sealed becomes a dead letter at its seal deadline.`,
@@ -100,7 +102,9 @@ job that is never sealed becomes a dead letter at its seal deadline.`,
 			Bulk: store.BulkMove, apply: moveJobs,
 			Description: "A job without its descendants can also get another kind. Running jobs stay. Only an admin may set force.",
 			Help: `Running jobs stay where they are. The others keep their ID, tree, due time, hold, keys and limits.
-"coppice job move" can also change their kind. For dead letters, see "coppice dlq move".`,
+"coppice job move" can also change their kind. For dead letters, see "coppice dlq move".
+
+A failure job in the queue of its root follows the root. The command names those that stay behind.`,
 		},
 	}
 }

@@ -59,7 +59,15 @@ func (s *Session) planJob(ctx context.Context, r JobChange, id tree.ID) (*Plan[v
 		if err != nil {
 			return nil, err
 		}
-		p.Result.Above = counts.Above
+		p.Result.Above, p.Result.FailureJobsLeft = counts.Above, counts.FailureJobsLeft
+	}
+	if r.failureJobs != nil {
+		if r.Scope == store.ScopeTree {
+			id = reach.RootID
+		}
+		if p.Result.FailureJobs, err = r.failureJobs(ctx, s.db(), id); err != nil {
+			return nil, err
+		}
 	}
 	p.change = func(ctx context.Context) error { return r.apply(ctx, s, r, p) }
 	p.partly = func(r view.JobAction, err error) error { return partly(err, r.Changed, "job", "changed") }

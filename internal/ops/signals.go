@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/onfailure"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/signals"
 	"github.com/coppicehq/coppice/internal/view"
@@ -65,5 +66,9 @@ func (s *Session) planSignals(ctx context.Context, f store.SignalFilter, d store
 		return err
 	}
 	p.partly = func(r view.SentSignals, err error) error { return partly(err, r.Delivered, "step", "answered") }
-	return p, ids, nil
+	var err error
+	if d.Reject {
+		p.Result.FailureJobs, err = onfailure.AfterDeaths(ctx, s.db(), ids...)
+	}
+	return p, ids, err
 }

@@ -166,6 +166,8 @@ func TestResponseTypesOfTheClientsAreCurrent(t *testing.T) {
 		{schema: "Dismissal", doc: "When, by whom and why a dead letter was dismissed."},
 		{schema: "Job", name: "JobInfo", doc: "A job that is live, dead or in the history."},
 		{schema: "AttemptLog", doc: "The log of one attempt."},
+		{schema: "PlannedFailure", doc: "A failure job that an action would start."},
+		{schema: "FailurePreview", doc: "The failure jobs that an action would start."},
 		{schema: "SentSignal", doc: "What a signal did."},
 		{schema: "Insert", name: "Inserted", doc: "What an insert did.", typeScriptOnly: true},
 		{schema: "JobOutcome", doc: "How a job ended, or that it has not.", typeScriptOnly: true},

@@ -71,6 +71,9 @@ type JobBulk struct {
 
 	Above store.FinalizersAbove `json:"finalizers,omitzero"` // for a cancellation of jobs or branches: those that lose a child
 
+	FailureJobs     *tree.FailurePreview `json:"failure_jobs,omitempty"`      // those that it starts
+	FailureJobsLeft *tree.FailurePreview `json:"failure_jobs_left,omitempty"` // those that a move leaves in other queues
+
 	NotLiveErrors []string `json:"-"` // what became of each in NotLive
 }
 
@@ -82,7 +85,7 @@ func NewJobBulk(spec store.JobBulkSpec, n store.JobBulkCounts, dryRun bool) JobB
 	out := JobBulk{
 		Action: spec.Kind, Scope: spec.Scope, DryRun: dryRun, Matched: n.Matched, Parents: n.Parents, NotLive: []tree.ID{},
 		Reached: Reach{int(n.Jobs), int(n.Ready), int(n.Scheduled), int(n.Running), int(n.Waiting), int(n.Held)}, Above: n.Above,
-		Childless: n.Childless,
+		Childless: n.Childless, FailureJobs: n.FailureJobs, FailureJobsLeft: n.FailureJobsLeft,
 	}
 	for _, e := range n.NotLive {
 		out.NotLive, out.NotLiveErrors = append(out.NotLive, e.ID), append(out.NotLiveErrors, e.Error())

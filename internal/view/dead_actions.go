@@ -69,6 +69,8 @@ type Retry struct {
 
 	Unselected *Unselected `json:"unselected,omitempty"` // in a plan that restores more than is selected
 
+	FailureJobs *tree.FailurePreview `json:"failure_jobs,omitempty"` // of the trees that are cancelled for a missing child
+
 	Canary *CanaryPlan `json:"canary,omitempty"` // in the plan of a retry with a canary
 
 	RefusalSummary
@@ -90,7 +92,7 @@ func NewRetry(plan *dlq.Plan, matched *int64, dryRun bool) Retry {
 		KeysCompleted: plan.KeysCompleted, CompletedKeys: orEmpty(plan.CompletedKeys), KeysUnknown: plan.KeysUnknown,
 		KeysHeld: plan.KeysHeld, HeldKeys: orEmpty(plan.HeldKeys), KeysShared: plan.KeysShared, Sample: orEmpty(plan.Sample),
 		RunsWaiting: plan.RunsWaiting, WaitingRuns: orEmpty(plan.WaitingRuns),
-		Groups: plan.Groups, InFlight: plan.InFlight, HalfDone: orEmpty(plan.HalfDone),
+		Groups: plan.Groups, InFlight: plan.InFlight, HalfDone: orEmpty(plan.HalfDone), FailureJobs: plan.FailureJobs,
 	}
 	r.SetResult(&plan.Restored)
 	maps.Copy(r.Refused, plan.RefusedBy)
@@ -143,6 +145,8 @@ type Delete struct {
 	Requiring int64 `json:"requiring"` // jobs that require the matches, directly or not, and would be cancelled
 	Cancelled int   `json:"cancelled"` // parents that were cancelled
 
+	FailureJobs *tree.FailurePreview `json:"failure_jobs,omitempty"` // those that it starts
+
 	Partial bool `json:"partial,omitempty"` // in a quick plan: matched is a lower bound
 
 	RefusalSummary
@@ -156,6 +160,7 @@ func NewDelete(plan store.DeletePlan, refused []store.Refusal, dryRun bool) Dele
 	return Delete{
 		DryRun: dryRun, Matched: plan.Matched, Children: plan.LiveChildren, Stalled: plan.Finalizers, Kept: plan.Kept,
 		Requiring: plan.Cancelled, Orphans: plan.Orphans, AtLeast: plan.AtLeast, RefusalSummary: summarizeRefusals(refused),
+		FailureJobs: plan.FailureJobs,
 	}
 }
 
@@ -192,11 +197,13 @@ type Expiry struct {
 	Stalled   int64 `json:"stalled"`            // finalizers that wait for them, and would run without them
 	Requiring int64 `json:"requiring"`          // jobs that cannot run without them, and would be cancelled
 	AtLeast   bool  `json:"at_least,omitempty"` // the counts of finalizers are lower bounds
+
+	FailureJobs *tree.FailurePreview `json:"failure_jobs,omitempty"` // those that the purge starts
 }
 
 // NewExpiry returns the view of a planned purge.
 func NewExpiry(p store.DeletePlan) Expiry {
-	return Expiry{p.Matched, p.Finalizers, p.Cancelled, p.AtLeast}
+	return Expiry{p.Matched, p.Finalizers, p.Cancelled, p.AtLeast, p.FailureJobs}
 }
 
 // RefusalSummary describes the dead letters that an action was not applied to.

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // Decision is the result of dismissing, undismissing or completing dead letters, or its plan in a dry run.
@@ -12,11 +13,14 @@ type Decision struct {
 
 	DryRun      bool `json:"dry_run"`
 	Matched     int  `json:"matched"`
-	Changed     int  `json:"changed"`      // matches that are not refused
-	Finalizers  int  `json:"finalizers"`   // live finalizers that go on without them or with their results, or that regain them
-	Cancelled   int  `json:"cancelled"`    // jobs that are cancelled because they require a dismissed one
-	DeadParents int  `json:"dead_parents"` // parents that go on only after a retry
-	Orphans     int  `json:"orphans"`      // dead letters whose parents are dismissed without them
+	Changed     int  `json:"changed"`           // matches that are not refused
+	Finalizers  int  `json:"finalizers"`        // live finalizers that go on without them or with their results, or that regain them
+	Cancelled   int  `json:"cancelled"`         // jobs that are cancelled because they require a dismissed one
+	DeadParents int  `json:"dead_parents"`      // parents that go on only after a retry
+	Orphans     int  `json:"orphans"`           // dead letters whose parents are dismissed without them
+	Expired     int  `json:"expired,omitempty"` // undismissed entries past their retention, which the next purge removes
+
+	FailureJobs *tree.FailurePreview `json:"failure_jobs,omitempty"` // those that it starts
 
 	RefusalSummary
 }
@@ -26,6 +30,7 @@ func NewDecision(d *dlq.Decided, dryRun bool) Decision {
 	return Decision{
 		DryRun: dryRun, Matched: d.Matched, Changed: d.Changed, Finalizers: d.Finalizers, Cancelled: d.Cancelled,
 		DeadParents: d.DeadParents, Orphans: d.Orphans, RefusalSummary: summarizeRefusals(d.Refused),
+		Expired: d.Expired, FailureJobs: d.FailureJobs,
 	}
 }
 

@@ -20,13 +20,15 @@ type Edit struct {
 	Retried  int       `json:"retried"` // jobs restored
 	Refusals []Refusal `json:"refusals"`
 	Retry    *Retry    `json:"retry,omitempty"` // the result of the retry, or its plan in a dry run
+
+	FailureJobsLeft *tree.FailurePreview `json:"failure_jobs_left,omitempty"` // those that a move leaves in other queues
 }
 
 // NewEdit returns the result of an edit. plan is that of its retry, from an earlier dry run, or nil.
 func NewEdit(spec dlq.EditSpec, got *dlq.Edited, plan *dlq.Plan) Edit {
 	out := Edit{
 		DryRun: spec.DryRun, Edited: got.Written > 0, Matched: got.Matched, Changed: got.Changed, Written: got.Written,
-		Diffs: orEmpty(got.Diffs), Refusals: []Refusal{},
+		Diffs: orEmpty(got.Diffs), Refusals: []Refusal{}, FailureJobsLeft: got.FailureJobsLeft,
 	}
 	if len(spec.Edits) == 1 {
 		for out.ID = range spec.Edits {

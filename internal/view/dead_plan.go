@@ -17,6 +17,7 @@ const (
 	WarnOrphans       = "orphans"        // examples: orphan_groups
 	WarnKeysHeld      = "keys_held"      // examples: held_keys
 	WarnKeysCompleted = "keys_completed" // examples: completed_keys
+	WarnFailureJobs   = "failure_jobs"
 	WarnKeysUnknown   = "keys_unknown"
 	WarnKeysShared    = "keys_shared"
 	WarnFinalizers    = "finalizers" // examples: finalizers
@@ -93,6 +94,10 @@ func (r *Retry) warnings() []Warning {
 			"dead letters that are not selected return with their trees", u.options...)
 		add(WarnKept, u.Kept, "of them is kept as evidence", "of them are kept as evidence", u.options...)
 		add(WarnRejected, u.Rejected, "of them was rejected and will be asked again", "of them were rejected and will be asked again", u.options...)
+	}
+	if f := r.FailureJobs; f != nil {
+		text := "a cancellation for a missing child starts " + DescribeFailureJobs(f)
+		out = append(out, Warning{Type: WarnFailureJobs, Count: f.Jobs, Text: text, Options: []string{}})
 	}
 	in := counted("in", r.TreesHeld, "tree")
 	add(WarnHeld, r.Held, "job"+in+" stays held and will not run", "jobs"+in+" stay held and will not run", "release")

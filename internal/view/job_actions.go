@@ -19,6 +19,9 @@ type JobAction struct {
 	GivesUp  bool        `json:"gives_up"` // the sealed job fails, because too many of its children are dead
 
 	Above store.FinalizersAbove `json:"finalizers,omitzero"` // for a cancellation of a job or branch: those that lose a child
+
+	FailureJobs     *tree.FailurePreview `json:"failure_jobs,omitempty"`      // those that it starts
+	FailureJobsLeft *tree.FailurePreview `json:"failure_jobs_left,omitempty"` // those that a move leaves in other queues
 }
 
 // Reach counts the live jobs that an action selects, by state.

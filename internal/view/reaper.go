@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // Pass is one run of a maintenance pass.
@@ -28,10 +29,14 @@ type ReaperRun struct {
 	DryRun  bool   `json:"dry_run"`
 	Expired int64  `json:"expired"` // dead letters that were past their retention before the run
 	Passes  []Pass `json:"passes"`
+
+	FailureJobs *tree.FailurePreview `json:"failure_jobs,omitempty"` // in a dry run, those that the purge would start
 }
 
 // NewReaperRun returns the plan of a run.
-func NewReaperRun(expired int64, dryRun bool) ReaperRun { return ReaperRun{dryRun, expired, []Pass{}} }
+func NewReaperRun(expired int64, dryRun bool) ReaperRun {
+	return ReaperRun{DryRun: dryRun, Expired: expired, Passes: []Pass{}}
+}
 
 // ReaperRetention is how long reapers keep the audit log, errors or unused queues.
 type ReaperRetention struct {

@@ -101,6 +101,8 @@ type ScheduleTrigger struct {
 	Overlap    string       `json:"overlap"`       // the policy that applies
 	InProgress int          `json:"in_progress"`   // earlier runs that had not ended
 	Run        *ScheduleRun `json:"run,omitempty"` // omitted in a dry run
+
+	FailureJobs *tree.FailurePreview `json:"failure_jobs,omitempty"` // those of the runs that it cancels
 }
 
 // SchedulePass is the result of handling the ticks that are due.

@@ -38,11 +38,13 @@ type SentSignal struct {
 	DryRun   bool               `json:"dry_run"`
 
 	Corrected bool `json:"corrected,omitempty"` // it replaced a payload that the step's parent had failed on
+
+	FailureJobs *tree.FailurePreview `json:"failure_jobs,omitempty"` // in a dry run, the one that a rejection would start
 }
 
 // NewSentSignal returns the view of a signal's receipt.
 func NewSentSignal(r store.SignalReceipt, rejected, dryRun bool) SentSignal {
-	return SentSignal{r.Status, r.Name, rejected, r.JobID, r.RootID, r.Actor, r.SentAt, dryRun, r.Corrected}
+	return SentSignal{r.Status, r.Name, rejected, r.JobID, r.RootID, r.Actor, r.SentAt, dryRun, r.Corrected, nil}
 }
 
 // SignalOf returns the name and prompt of a job that is a step for a signal. They are empty if its queue is hidden.

@@ -1,5 +1,7 @@
 package view
 
+import "github.com/coppicehq/coppice/tree"
+
 // SentSignals is the result of answering many steps, or its plan in a dry run.
 type SentSignals struct {
 	Evaluation
@@ -8,4 +10,6 @@ type SentSignals struct {
 	Matched   int  `json:"matched"`   // waiting steps
 	Delivered int  `json:"delivered"` // those that were completed or rejected
 	Skipped   int  `json:"skipped"`   // those that had stopped waiting when their turn came
+
+	FailureJobs *tree.FailurePreview `json:"failure_jobs,omitempty"` // those that a rejection starts
 }

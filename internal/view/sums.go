@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/onfailure"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -43,6 +44,7 @@ func addCount(sum *int64, n int64) { *sum += n }
 
 // Add adds the retry of another node, except for its canary.
 func (r *Retry) Add(o Retry) {
+	r.FailureJobs = onfailure.Sum(r.FailureJobs, o.FailureJobs)
 	r.Matched, r.Unselected = sumOf(r.Matched, o.Matched, addCount), sumOf(r.Unselected, o.Unselected, (*Unselected).add)
 	r.Entries, r.Trees, r.Jobs, r.Waiting = r.Entries+o.Entries, r.Trees+o.Trees, r.Jobs+o.Jobs, r.Waiting+o.Waiting
 	r.Again, r.Stopped, r.Reopened, r.Detached = r.Again+o.Again, r.Stopped+o.Stopped, r.Reopened+o.Reopened, r.Detached+o.Detached
@@ -88,6 +90,7 @@ func (s *RefusalSummary) addRefusals(o RefusalSummary) {
 
 // Add adds the delete of another node.
 func (d *Delete) Add(o Delete) {
+	d.FailureJobs = onfailure.Sum(d.FailureJobs, o.FailureJobs)
 	d.Matched, d.Children, d.Stalled, d.Kept = d.Matched+o.Matched, d.Children+o.Children, d.Stalled+o.Stalled, d.Kept+o.Kept
 	d.Orphans, d.Deleted, d.Resumed, d.Requiring = d.Orphans+o.Orphans, d.Deleted+o.Deleted, d.Resumed+o.Resumed, d.Requiring+o.Requiring
 	d.Cancelled, d.AtLeast, d.Partial = d.Cancelled+o.Cancelled, d.AtLeast || o.AtLeast, d.Partial || o.Partial
@@ -103,11 +106,14 @@ func (k *Keep) Add(o Keep) {
 
 // Add adds what expires on another node.
 func (e *Expiry) Add(o Expiry) {
-	*e = Expiry{e.Expired + o.Expired, e.Stalled + o.Stalled, e.Requiring + o.Requiring, e.AtLeast || o.AtLeast}
+	e.FailureJobs = onfailure.Sum(e.FailureJobs, o.FailureJobs)
+	*e = Expiry{e.Expired + o.Expired, e.Stalled + o.Stalled, e.Requiring + o.Requiring, e.AtLeast || o.AtLeast, e.FailureJobs}
 }
 
 // Add adds the decision of another node.
 func (d *Decision) Add(o Decision) {
+	d.FailureJobs = onfailure.Sum(d.FailureJobs, o.FailureJobs)
+	d.Expired += o.Expired
 	d.Matched, d.Changed, d.Finalizers = d.Matched+o.Matched, d.Changed+o.Changed, d.Finalizers+o.Finalizers
 	d.Cancelled, d.DeadParents, d.Orphans = d.Cancelled+o.Cancelled, d.DeadParents+o.DeadParents, d.Orphans+o.Orphans
 	d.addRefusals(o.RefusalSummary)
@@ -115,6 +121,7 @@ func (d *Decision) Add(o Decision) {
 
 // Add adds the edit of another node.
 func (e *Edit) Add(o Edit) {
+	e.FailureJobsLeft = onfailure.Sum(e.FailureJobsLeft, o.FailureJobsLeft)
 	e.ID, e.Edited, e.Retry = 0, e.Edited || o.Edited, sumOf(e.Retry, o.Retry, (*Retry).Add)
 	e.Matched, e.Changed, e.Written, e.Retried = e.Matched+o.Matched, e.Changed+o.Changed, e.Written+o.Written, e.Retried+o.Retried
 	e.Diffs, e.Refusals = firstOf(fewExamples, e.Diffs, o.Diffs), firstOf(maxRefusals, e.Refusals, o.Refusals)
@@ -122,6 +129,8 @@ func (e *Edit) Add(o Edit) {
 
 // Add adds the plan of another node.
 func (j *JobBulk) Add(o JobBulk) {
+	j.FailureJobs = onfailure.Sum(j.FailureJobs, o.FailureJobs)
+	j.FailureJobsLeft = onfailure.Sum(j.FailureJobsLeft, o.FailureJobsLeft)
 	j.Matched, j.Parents, j.Childless = j.Matched+o.Matched, j.Parents+o.Parents, j.Childless+o.Childless
 	j.NotLive, j.NotLiveErrors = orEmpty(slices.Concat(j.NotLive, o.NotLive)), slices.Concat(j.NotLiveErrors, o.NotLiveErrors)
 	a, b := j.Reached, o.Reached
@@ -134,5 +143,6 @@ func (j *JobBulk) Add(o JobBulk) {
 
 // Add adds the signals of another node.
 func (s *SentSignals) Add(o SentSignals) {
+	s.FailureJobs = onfailure.Sum(s.FailureJobs, o.FailureJobs)
 	s.Matched, s.Delivered, s.Skipped = s.Matched+o.Matched, s.Delivered+o.Delivered, s.Skipped+o.Skipped
 }

@@ -58,7 +58,7 @@ export interface JobDocument {
   max_attempts?: number;
   /** Of a root: how many jobs of its tree may run at once. */
   max_running?: number;
-  /** Stored, and not interpreted. */
+  /** Stored with the job. Keys with the prefix coppice. are reserved. */
   meta?: Readonly<Record<string, string>>;
   /** What a finalizer does if a child dies. */
   on_dead?: "wait" | "proceed" | "fail";

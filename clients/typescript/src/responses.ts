@@ -134,6 +134,22 @@ export interface AttemptLog {
   updated_at: string;
 }
 
+/** A failure job that an action would start. */
+export interface PlannedFailure {
+  kind: string;
+  queue: string;
+  tree: number;
+  undoes: boolean;
+  job?: number;
+}
+
+/** The failure jobs that an action would start. */
+export interface FailurePreview {
+  first: PlannedFailure[];
+  jobs: number;
+  undos: number;
+}
+
 /** What a signal did. */
 export interface SentSignal {
   /** of a repeated signal, its first sender */
@@ -147,6 +163,8 @@ export interface SentSignal {
   tree: number;
   /** it replaced a payload that the step's parent had failed on */
   corrected?: boolean;
+  /** in a dry run, the one that a rejection would start */
+  failure_jobs?: FailurePreview;
   /** likewise; absent if a dry run would send it */
   sent_at?: string;
 }

@@ -125,6 +125,22 @@ func DescribeRequiring(jobs int64) string {
 	return TextIf(jobs > 0, "; "+human.Plural(jobs, "other job")+" cannot run without them and would be cancelled")
 }
 
+// DescribeFailureJobs returns a clause about the failure jobs that a change starts.
+func DescribeFailureJobs(p *tree.FailurePreview) string {
+	if p == nil {
+		return ""
+	}
+	return "; this starts " + view.DescribeFailureJobs(p)
+}
+
+// DescribeLeftBehind returns a clause about the failure jobs that a move leaves in other queues.
+func DescribeLeftBehind(p *tree.FailurePreview) string {
+	if p == nil {
+		return ""
+	}
+	return "; this does not move " + view.DescribeFailureJobs(p)
+}
+
 // maxJSONBytes truncates args and results in text output. --json prints them in full.
 const maxJSONBytes = 4000
 

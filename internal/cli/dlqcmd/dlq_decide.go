@@ -50,7 +50,8 @@ func dlqUndismiss(a *app.App) *cobra.Command {
 		Long: `Make dismissed entries dead letters again, selected by ID or by any filter except a cause.
 
 An entry is refused once its parent or a dependent has started without it or was cancelled.
-Retention applies again, counted from the job's death.`,
+Retention applies again, counted from the job's death. The command warns if that time has passed, because
+the next reaper pass then deletes the entry.`,
 		Example: "  coppice dlq undismiss 4711\n  coppice dlq undismiss --tree 4700 --dry-run",
 	}
 	selection := newDecisionFlags(a, cmd)
@@ -137,6 +138,9 @@ func (d decision) describe(r view.Decision, verb string) string {
 	return human.Plural(r.Changed, "dead letter") + verb +
 		app.TextIf(r.Finalizers > 0, "; "+human.Plural(r.Finalizers, "finalizer")+" will "+d.finalizers) +
 		app.TextIf(r.Cancelled > 0, "; this cancels "+human.Inflect(r.Cancelled, "job that requires them", "jobs that require them")) +
+		app.DescribeFailureJobs(r.FailureJobs) +
+		app.TextIf(r.Expired > 0, "; "+human.Inflect(r.Expired, "dead letter is past its queue's", "dead letters are past their queues'")+
+			" retention, and will be permanently deleted, starting with the next reaper pass") +
 		app.TextIf(r.DeadParents > 0, "; "+human.Inflect(r.DeadParents, "parent stays", "parents stay")+" dead until retried") +
 		app.TextIf(r.Orphans > 0, "; "+human.Inflect(r.Orphans, "dead letter below them becomes an orphan", "dead letters below them become orphans"))
 }

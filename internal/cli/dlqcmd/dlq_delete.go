@@ -105,7 +105,7 @@ func describeDelete(r view.Delete, verb string) string {
 	case r.Orphans > 0:
 		text += "; " + human.Inflect(r.Orphans, "dead letter below them becomes an orphan", "dead letters below them become orphans")
 	}
-	text += app.DescribeUnblocked(r.Stalled, r.AtLeast) + app.DescribeRequiring(r.Requiring)
+	text += app.DescribeUnblocked(r.Stalled, r.AtLeast) + app.DescribeRequiring(r.Requiring) + app.DescribeFailureJobs(r.FailureJobs)
 	if r.Children > 0 {
 		text += fmt.Sprintf("; %s%s refused because of live children", atLeast, human.Count(r.Children))
 	}

@@ -152,6 +152,7 @@ func editSummary(a *app.App, result view.Edit) []string {
 	if result.ID != 0 {
 		text = "dead letter " + result.ID.String() + verb + app.TextIf(unchanged > 0, "; no value changes")
 	}
+	text += app.DescribeLeftBehind(result.FailureJobsLeft)
 	if result.Retry == nil {
 		return []string{text}
 	}

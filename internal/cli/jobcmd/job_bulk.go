@@ -93,7 +93,8 @@ func describeJobBulk(change ops.JobChange, r view.JobBulk) string {
 	case store.ScopeBranch:
 		selection += " and " + human.Plural(int64(r.Reached.Jobs)-r.Matched, "descendant")
 	}
-	text := describeChange(change, selection) + ": " + describeStates(r.Reached) + describeAbove(r.Above)
+	text := describeChange(change, selection) + ": " + describeStates(r.Reached) + describeAbove(r.Above) +
+		app.DescribeFailureJobs(r.FailureJobs) + app.DescribeLeftBehind(r.FailureJobsLeft)
 	return text + app.TextIf(len(r.NotLive) > 0, "; "+human.Inflect(len(r.NotLive), "ID is", "IDs are")+" not live")
 }
 

@@ -144,12 +144,16 @@ func sendSignal(a *app.App, cmd *cobra.Command, args []string, f store.SignalFil
 	if errors.Is(err, store.ErrInvalidSignal) {
 		return app.Usage(cmd, "%v", err)
 	}
+	var failureJobs *tree.FailurePreview
+	if err == nil {
+		failureJobs, err = ops.FailureJobsOfSignal(cmd.Context(), st, d, receipt)
+	}
 	if err == nil && !dryRun && receipt.Status != store.SignalRepeated {
 		if d.Payload != nil {
 			a.WarnOfPlaintext(cmd.Context(), st)
 		}
 		if a.Asks() { // otherwise the result says the same
-			err = a.Confirm(cmd, describeSignal(receipt, d.Reject, true))
+			err = a.Confirm(cmd, describeSignal(receipt, d.Reject, true)+app.DescribeFailureJobs(failureJobs))
 		}
 		if err == nil {
 			receipt, err = st.SendSignal(cmd.Context(), id, d)
@@ -158,7 +162,9 @@ func sendSignal(a *app.App, cmd *cobra.Command, args []string, f store.SignalFil
 	if err != nil {
 		return app.NotFound(err, "job", id)
 	}
-	return a.WriteResult(view.NewSentSignal(receipt, d.Reject, dryRun), "%s", describeSignal(receipt, d.Reject, dryRun))
+	result := view.NewSentSignal(receipt, d.Reject, dryRun)
+	result.FailureJobs = failureJobs
+	return a.WriteResult(result, "%s", describeSignal(receipt, d.Reject, dryRun)+app.DescribeFailureJobs(failureJobs))
 }
 
 // describeSignal says what a signal did, or what it would do if it is only planned.

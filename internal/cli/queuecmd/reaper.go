@@ -71,11 +71,7 @@ flags set it for all reapers, as "coppice reaper retention" does.`,
 			}
 			st := s.Store
 			if dryRun {
-				due, err := s.DueDead(cmd.Context())
-				if err != nil {
-					return err
-				}
-				return a.WriteResult(view.NewReaperRun(due, true), "%s past retention; no changes made", human.Plural(due, "dead letter"))
+				return previewPurge(cmd.Context(), a, s)
 			}
 			s.By.Actor = app.DefaultActor()
 			if len(periods) > 0 { // which needs every node
@@ -121,6 +117,18 @@ flags set it for all reapers, as "coppice reaper retention" does.`,
 	a.AddArchiveFlag(cmd)
 	a.AddJSONFlag(cmd)
 	return cmd
+}
+
+func previewPurge(ctx context.Context, a *app.App, s *ops.Session) error {
+	due, err := s.DueDead(ctx)
+	if err != nil {
+		return err
+	}
+	plan := view.NewReaperRun(due, true)
+	if plan.FailureJobs, err = s.FailureJobsOfPurge(ctx); err != nil {
+		return err
+	}
+	return a.WriteResult(plan, "%s past retention%s; no changes made", human.Plural(due, "dead letter"), app.DescribeFailureJobs(plan.FailureJobs))
 }
 
 func warnOfArchives(ctx context.Context, a *app.App, s *ops.Session) error {

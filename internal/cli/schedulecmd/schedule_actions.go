@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/ops/scheduleform"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
@@ -100,13 +101,13 @@ code is 1. A schedule that is declared in code is run by its program, usually wi
 			return nil
 		},
 		RunE: withSchedule(a, func(cmd *cobra.Command, target scheduleTarget) error {
-			runs, err := target.scheduler.Runs(cmd.Context(), target.Name, 0)
+			result, err := ops.PlanTrigger(cmd.Context(), target.store, target.Schedule, overlap)
 			if err != nil {
 				return err
 			}
-			result := view.NewScheduleTrigger(target.Schedule, runs, overlap)
 			if result.InProgress > 0 && result.Overlap == string(schedule.OverlapCancel) {
-				if err := a.Confirm(cmd, "This cancels "+human.Plural(result.InProgress, "run")+" in progress."); err != nil {
+				change := "This cancels " + human.Plural(result.InProgress, "run") + " in progress" + app.DescribeFailureJobs(result.FailureJobs)
+				if err := a.Confirm(cmd, change+"."); err != nil {
 					return err
 				}
 			}

@@ -127,6 +127,27 @@ class AttemptLog(TypedDict):
     updated_at: str
 
 
+class _PlannedFailure(TypedDict):
+    kind: str
+    queue: str
+    tree: int
+    undoes: bool
+
+
+class PlannedFailure(_PlannedFailure, total=False):
+    """A failure job that an action would start."""
+
+    job: int
+
+
+class FailurePreview(TypedDict):
+    """The failure jobs that an action would start."""
+
+    first: Sequence[PlannedFailure]
+    jobs: int
+    undos: int
+
+
 class _SentSignal(TypedDict):
     actor: str
     dry_run: bool
@@ -141,4 +162,5 @@ class SentSignal(_SentSignal, total=False):
     """What a signal did."""
 
     corrected: bool
+    failure_jobs: FailurePreview
     sent_at: str

@@ -5,6 +5,7 @@ import { ActionDialog, Previewed, usePreview, type Outcome } from "../ui/action"
 import { Figure, Figures, Notice } from "../ui/layout";
 import { confirmed } from "./confirmed";
 import { Scope, type DeadSelection } from "./dead-selection";
+import { FailureJobsNotice } from "./failure-jobs";
 
 /** Returns the outcome of an action, and the first refusal if there was one. */
 export function withRefusals(message: string, result: { refused: Record<string, number>; refusals: Schema["Refusal"][] }): Outcome {
@@ -62,6 +63,7 @@ export function DeleteDialog({ selection }: { selection: DeadSelection }) {
           </>
         )}
       </Previewed>
+      <FailureJobsNotice plan={preview.data} />
     </ActionDialog>
   );
 }
@@ -89,6 +91,7 @@ export function KeepDialog({ selection, keep }: { selection: DeadSelection; keep
           </Figures>
         )}
       </Previewed>
+      <FailureJobsNotice plan={preview.data} />
     </ActionDialog>
   );
 }

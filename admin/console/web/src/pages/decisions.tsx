@@ -7,6 +7,7 @@ import { Figure, Figures, Notice } from "../ui/layout";
 import { confirmed } from "./confirmed";
 import { withRefusals } from "./dead-dialogs";
 import { Scope, type DeadSelection } from "./dead-selection";
+import { FailureJobsNotice } from "./failure-jobs";
 
 const decisions = {
   dismiss: {
@@ -32,8 +33,10 @@ const decisions = {
 
 function Consequences({ plan }: { plan: Schema["Decision"] }) {
   const refused = sum(Object.values(plan.refused));
+  const expired = plan.expired ?? 0;
   return [
     plan.cancelled > 0 && `${plural(plan.cancelled, "other job")} cannot run without them, and will be cancelled.`,
+    expired > 0 && `${plural(expired, "dead letter is", "dead letters are")} past retention, and will be deleted by the next purge.`,
     plan.dead_parents > 0 && `${plural(plan.dead_parents, "dead parent")} will still need a retry.`,
     plan.orphans > 0 && `${plural(plan.orphans, "dead letter")} below them will lose their parent.`,
     refused > 0 && `${count(refused)} refused. ${capitalize(plan.refusals[0]?.sentence ?? "")}`,
@@ -66,7 +69,7 @@ export function DecisionDialog({ action, selection }: { action: keyof typeof dec
     <ActionDialog
       title={`${verb} dead letters`}
       confirm={preview.data ? `${verb} ${plural(preview.data.changed, "dead letter")}` : verb}
-      danger={action === "dismissed/delete" || Boolean(preview.data?.cancelled)}
+      danger={action === "dismissed/delete" || Boolean(preview.data?.cancelled) || Boolean(preview.data?.expired)}
       disabled={!preview.current || !preview.data?.changed}
       noReason={action === "dismiss"}
       run={run}
@@ -83,6 +86,7 @@ export function DecisionDialog({ action, selection }: { action: keyof typeof dec
           </>
         )}
       </Previewed>
+      <FailureJobsNotice plan={preview.data} />
       <Notice tone="info">{effect}</Notice>
       {action === "complete" && <Field label="Result" hint="JSON, or null." rows={4} required autofocus {...bind("result")} />}
       {action === "dismiss" && <Field label="Reason" hint="Kept with each entry." required autofocus {...bind("why")} />}

@@ -1,13 +1,14 @@
 import { CopyPlus, LifeBuoy, Lock, Pin, PinOff, Undo2 } from "lucide";
 import { send, type Schema } from "../data/api";
 import { useCan } from "../data/session";
-import { ActionDialog } from "../ui/action";
+import { ActionDialog, Previewed, usePreview } from "../ui/action";
 import { Button } from "../ui/button";
 import { openDialog } from "../ui/dialog";
 import { KeepDialog } from "./dead-dialogs";
 import { DeadActions } from "./dead-actions";
 import { byIDs } from "./dead-selection";
 import { DecisionDialog } from "./decisions";
+import { FailureJobsNotice } from "./failure-jobs";
 import { InsertDialog } from "./insert-dialog";
 import { LiveActions } from "./live-dialog";
 import { RerunButton, useFinished } from "./rerun";
@@ -26,13 +27,15 @@ const repairs = {
 
 function RepairDialog({ id, action }: { id: number; action: keyof typeof repairs }) {
   const { verb, done, effect } = repairs[action];
+  const preview = usePreview(null, (signal) => send("post", `/jobs/{id}/${action}`, { dry_run: true }, { params: { id }, signal }));
   const run = async (reason?: string) => {
     await send("post", `/jobs/{id}/${action}`, { reason }, { params: { id } });
     return { message: `${done} job #${id}.` };
   };
   return (
-    <ActionDialog title={`${verb} job #${id}`} confirm={verb} run={run}>
+    <ActionDialog title={`${verb} job #${id}`} confirm={verb} disabled={!preview.current} run={run}>
       <p>{effect}</p>
+      <Previewed preview={preview}>{(plan) => <FailureJobsNotice plan={plan} />}</Previewed>
     </ActionDialog>
   );
 }

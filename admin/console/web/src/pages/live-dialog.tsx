@@ -8,6 +8,7 @@ import { openDialog } from "../ui/dialog";
 import { Field, useForm } from "../ui/form";
 import { Figure, Figures, Notice } from "../ui/layout";
 import { confirmed } from "./confirmed";
+import { FailureJobsNotice, type FailurePlan } from "./failure-jobs";
 import { useDestination } from "./move";
 
 const actions = {
@@ -32,7 +33,7 @@ export interface Target {
   filter?: Schema["TreeFilter"];
 }
 
-interface Result {
+interface Result extends FailurePlan {
   reached: Schema["Reach"];
   /** The number of selected jobs or trees. */
   matched: number;
@@ -58,17 +59,14 @@ async function apply(action: LiveAction, target: Target, request: Request, signa
   const { of, id } = target;
   if (id !== undefined || action === "dead-letter") {
     const body = { ...request, below: (of === "jobs" && !request.to_kind) || undefined };
-    const { reached, changed, stopping, finalizers } = await send("post", `/${of}/{id}/${action}`, body, { params: { id }, signal });
+    const { reached, changed, stopping, ...plan } = await send("post", `/${of}/{id}/${action}`, body, { params: { id }, signal });
     const message = `Changed ${plural(changed, "job")}${stopping > 0 ? `; ${count(stopping)} running asked to stop` : ""}.`;
-    return { reached, matched: 1, parents: 0, finalizers, outcome: { message } };
+    return { ...plan, reached, matched: 1, parents: 0, outcome: { message } };
   }
   const body = { ...request, ids: target.ids, filter: target.filter, below: (of === "jobs" && action === "cancel") || undefined };
-  const { reached, matched, parents, finalizers, as_of, bulk } = await send("post", `/${of}/${action}`, body, { signal });
+  const { parents, bulk, ...plan } = await send("post", `/${of}/${action}`, body, { signal });
   return {
-    reached,
-    matched,
-    finalizers,
-    as_of,
+    ...plan,
     parents: body.below ? parents : 0,
     outcome: bulk ? { next: href(`/bulks/${bulk.id}`) } : { message: "Nothing matches any more.", tone: "warn" },
   };
@@ -121,6 +119,7 @@ export function LiveDialog({ action, target }: { action: LiveAction; target: Tar
           )
         }
       </Previewed>
+      <FailureJobsNotice plan={preview.data} />
       {parents > 0 && <Notice tone="warn">{`${count(parents)} of the selected jobs have live descendants, which are included.`}</Notice>}
       <FinalizersNotice above={finalizers} cancelled={false} />
       <FinalizersNotice above={finalizers} cancelled />

@@ -5,6 +5,7 @@ import { Check, Field, useForm } from "../ui/form";
 import { Figure, Figures } from "../ui/layout";
 import { confirmed } from "./confirmed";
 import { Scope, type DeadSelection } from "./dead-selection";
+import { FailureJobsNotice } from "./failure-jobs";
 
 /** Returns where jobs move to, once that is entered, and the fields for it. They take the error of the dry run. */
 export function useDestination(withKind: boolean) {
@@ -60,6 +61,7 @@ export function MoveDeadDialog({ selection }: { selection: DeadSelection }) {
           )
         }
       </Previewed>
+      <FailureJobsNotice plan={preview.data} />
     </ActionDialog>
   );
 }

@@ -14,6 +14,7 @@ import { List } from "../ui/loaded";
 import { State } from "../ui/state";
 import type { Column } from "../ui/table";
 import { Count } from "../ui/values";
+import { FailureJobsNotice } from "./failure-jobs";
 import { describeOrder, FairDialog, SharesPage } from "./shares";
 
 type Queue = Schema["Queue"];
@@ -115,6 +116,7 @@ export function RetentionDialog({ queue: { name } }: { queue: Pick<Queue, "name"
           )
         }
       </Previewed>
+      <FailureJobsNotice plan={preview.data} />
     </ActionDialog>
   );
 }

@@ -9,6 +9,7 @@ import { openDialog } from "../ui/dialog";
 import { Check, Field, useForm } from "../ui/form";
 import { Facts, Figure, Figures, Notice } from "../ui/layout";
 import { Time } from "../ui/values";
+import { FailureJobsNotice } from "./failure-jobs";
 import { overlapPolicies, ScheduleDialog } from "./schedule-dialog";
 
 interface Props {
@@ -46,7 +47,7 @@ function TriggerDialog({ schedule: { name, overlap } }: Props) {
   const [form, bind] = useForm({ overlap });
   const trigger = (body: { dry_run?: boolean; reason?: string }, signal?: AbortSignal) =>
     send("post", "/schedules/{name}/trigger", { ...body, overlap: form.overlap }, { params: { name }, signal });
-  const preview = usePreview(null, (signal) => trigger({ dry_run: true }, signal));
+  const preview = usePreview(form.overlap, (signal) => trigger({ dry_run: true }, signal));
   const run = async (reason?: string): Promise<Outcome> => {
     const { run } = await trigger({ reason });
     if (run?.job) return { message: `Started job #${run.job}.` };
@@ -66,6 +67,7 @@ function TriggerDialog({ schedule: { name, overlap } }: Props) {
       <Previewed preview={preview}>
         {() => busy > 0 && <Notice tone="warn">{`${plural(busy, "earlier run is", "earlier runs are")} still in progress.`}</Notice>}
       </Previewed>
+      <FailureJobsNotice plan={preview.data} />
       {busy > 0 && <Field label="For this run" options={Object.entries(overlapPolicies)} {...bind("overlap")} />}
     </ActionDialog>
   );

@@ -15,6 +15,7 @@ import { Card, Empty, Figure, Figures, Notice, Page } from "../ui/layout";
 import { List } from "../ui/loaded";
 import { JobLink, Time, TreeLink } from "../ui/values";
 import { confirmed } from "./confirmed";
+import { FailureJobsNotice } from "./failure-jobs";
 
 type Step = Schema["WaitingSignal"];
 
@@ -26,6 +27,9 @@ const shownSteps = 3;
 function SignalDialog({ step, reject }: { step: Step; reject: boolean }) {
   const [{ payload, note }, bind] = useForm({ payload: "", note: "" });
   const verb = reject ? "Reject" : "Approve";
+  const preview = usePreview(null, async (signal) =>
+    reject ? send("post", "/jobs/{id}/signal", { reject, dry_run: true }, { params: { id: step.job }, signal }) : null,
+  );
   const run = async () => {
     const body = { reject, reason: note.trim() || undefined, payload: payload.trim() ? parseField("Payload", payload) : undefined };
     const sent = await send("post", "/jobs/{id}/signal", body, { params: { id: step.job } });
@@ -35,8 +39,16 @@ function SignalDialog({ step, reject }: { step: Step; reject: boolean }) {
       : { message: `You ${done} job #${step.job}.` };
   };
   return (
-    <ActionDialog noReason title={`${verb} job #${step.job}`} confirm={verb} danger={reject} run={run}>
+    <ActionDialog
+      noReason
+      title={`${verb} job #${step.job}`}
+      confirm={verb}
+      danger={reject}
+      disabled={reject && !preview.current}
+      run={run}
+    >
       <Subject step={step} />
+      {reject && <Previewed preview={preview}>{(plan) => <FailureJobsNotice plan={plan} />}</Previewed>}
       <p>{reject ? "The step becomes a dead letter. If it is retried, it waits again." : "The step completes. This cannot be undone."}</p>
       {!reject && <Field label="Payload" rows={4} hint="Optional JSON, which becomes the step's result." {...bind("payload")} />}
       <Field label="Note" placeholder="Optional; recorded in the audit log" {...bind("note")} />
@@ -73,6 +85,7 @@ function AnswerAllDialog({ names, queue, reject }: { names: string[]; queue?: st
           </Figures>
         )}
       </Previewed>
+      <FailureJobsNotice plan={preview.data} />
       <p>{reject ? "The steps become dead letters." : "The steps complete. This cannot be undone."}</p>
       {!reject && <Field label="Payload" rows={4} hint="Optional JSON, which becomes each step's result." {...bind("payload")} />}
     </ActionDialog>

@@ -1,0 +1,30 @@
+import type { Schema } from "../data/api";
+import { plural } from "../data/format";
+import { Notice } from "../ui/layout";
+
+type Preview = Schema["FailurePreview"];
+
+/** The part of a dry run that is about failure jobs. */
+export interface FailurePlan {
+  failure_jobs?: Preview;
+  failure_jobs_left?: Preview;
+}
+
+/** The most jobs that a notice names. */
+const shown = 10;
+
+function describe({ jobs, undos, first }: Preview) {
+  const counts = [undos > 0 && plural(undos, "undo job"), jobs > undos && plural(jobs - undos, "failure job")].filter(Boolean);
+  const names = first.slice(0, shown).map((f) => `${f.kind}${f.job ? ` #${f.job}` : ""} in queue ${f.queue} for tree #${f.tree}`);
+  return `${counts.join(" and ")}: ${names.join(", ")}${jobs > names.length ? ", …" : "."}`;
+}
+
+/** Names the failure jobs that an action starts, or that a move leaves in other queues. */
+export function FailureJobsNotice({ plan }: { plan: FailurePlan | null | undefined }) {
+  return (
+    <>
+      {plan?.failure_jobs && <Notice tone="warn">{`This starts ${describe(plan.failure_jobs)}`}</Notice>}
+      {plan?.failure_jobs_left && <Notice tone="warn">{`This does not move ${describe(plan.failure_jobs_left)}`}</Notice>}
+    </>
+  );
+}

@@ -1,0 +1,66 @@
+package ops
+
+import (
+	"context"
+	"slices"
+
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/lease"
+	"github.com/coppicehq/coppice/internal/store/onfailure"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/schedule"
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// failureJobsFunc names the failure job that an action on a job and its descendants would start.
+type failureJobsFunc func(ctx context.Context, db *pgdb.DB, id tree.ID) (*tree.FailurePreview, error)
+
+func afterCancel(ctx context.Context, db *pgdb.DB, id tree.ID) (*tree.FailurePreview, error) {
+	return onfailure.AfterRemoval(ctx, db, db.Autocommit(), []int64{int64(id)})
+}
+
+func afterDeath(ctx context.Context, db *pgdb.DB, id tree.ID) (*tree.FailurePreview, error) {
+	return onfailure.AfterDeaths(ctx, db, id)
+}
+
+func afterRescue(ctx context.Context, db *pgdb.DB, id tree.ID) (*tree.FailurePreview, error) {
+	if dies, err := lease.DiesIfRescued(ctx, db, id); err != nil || !dies {
+		return nil, err
+	}
+	return afterDeath(ctx, db, id)
+}
+
+// FailureJobsOfSignal names the failure job that a planned signal would start. st is the store of the step's node.
+func FailureJobsOfSignal(ctx context.Context, st *store.Store, d store.Delivery, plan store.SignalReceipt) (*tree.FailurePreview, error) {
+	if !d.Reject || plan.Status != store.SignalDelivered {
+		return nil, nil
+	}
+	return afterDeath(ctx, pgdb.Of(st), plan.JobID)
+}
+
+// PlanTrigger returns the dry run of a trigger. st is the store of the schedule's node. An empty overlap means the schedule's.
+func PlanTrigger(ctx context.Context, st *store.Store, s schedule.Schedule, overlap schedule.OverlapPolicy) (view.ScheduleTrigger, error) {
+	db := pgdb.Of(st)
+	runs, err := schedule.Runs(ctx, db, s.Name, 0)
+	plan := view.NewScheduleTrigger(s, runs, overlap)
+	if err != nil || plan.Overlap != string(schedule.OverlapCancel) {
+		return plan, err
+	}
+	runs = slices.DeleteFunc(runs, func(r schedule.Run) bool { return r.StartedAt.IsZero() })
+	roots := pgdb.Column(runs, func(r schedule.Run) int64 { return int64(r.JobID) })
+	plan.FailureJobs, err = onfailure.AfterRemoval(ctx, db, db.Autocommit(), roots)
+	return plan, err
+}
+
+// FailureJobsOfPurge names the failure jobs that start when the dead letters of [Session.DueDead] are purged.
+func (s *Session) FailureJobsOfPurge(ctx context.Context) (all *tree.FailurePreview, err error) {
+	byNode, err := Each(ctx, s, func(node *Session) (*tree.FailurePreview, error) {
+		return deadletter.FailureJobsOfPurge(ctx, node.db())
+	})
+	for _, p := range byNode {
+		all = onfailure.Sum(all, p)
+	}
+	return all, err
+}
