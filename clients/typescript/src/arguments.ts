@@ -20,6 +20,10 @@ const logger = {
   get(this: Owned) {
     return this[owner]().logger;
   },
+  // A program may attach a logger of its own to a job.
+  set(this: Owned, value: unknown) {
+    Object.defineProperty(this, "logger", { value, writable: true, enumerable: true, configurable: true });
+  },
 };
 
 export function createJob(attempt: Attempt, inputs: Job["inputs"]): Job {

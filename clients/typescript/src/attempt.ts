@@ -10,6 +10,7 @@ import type { Children, Finalizer, Job, JobLogger } from "./job.js";
 import { encode } from "./json.js";
 import { createLogger, Log, type LogStatus } from "./logs.js";
 import { Cancel, FanOut, Fatal, Interrupted, RetryAfter, Skip, Snooze } from "./outcomes.js";
+import { compatibilityOption, type Policy } from "./policy.js";
 import type { AnyHandler } from "./settings.js";
 import { endSpan, inSpan, type Span } from "./spans.js";
 import { Steps } from "./steps.js";
@@ -95,16 +96,20 @@ export class Attempt {
     readonly transport: Pick<Transport, "request" | "logger">,
     readonly worker: string,
     readonly facts: Facts,
-    defaultTimeout: number,
+    readonly policy: Policy,
   ) {
     this.fence = { id: facts.id, claim: facts.claim };
-    this.timeout = (facts.timeout ?? defaultTimeout) || Infinity;
+    this.timeout = policy.timeoutOf(facts);
     this.retryBy = facts.retry_within === undefined ? Infinity : now() + facts.retry_within - 1; // the outcome takes time to arrive
   }
 
   /** The jobs that the call of the handler is for. */
   get members(): readonly Attempt[] {
     return [this];
+  }
+
+  get enforcesTimeout(): boolean {
+    return this.policy.enforcesTimeout(this.facts);
   }
 
   get hasInputs(): boolean {
@@ -165,7 +170,8 @@ export class Attempt {
     if (this.outcome !== undefined) return;
     this.reason ??= reason;
     if (this.onInterrupt) return this.onInterrupt();
-    if (reason === "timeout") this.#abandonSoon();
+    if (reason === "timeout" && this.enforcesTimeout) this.#abandonSoon();
+    else if (reason === "timeout") setTimeout(() => this.#warnIfRunning(), cleanupTime * 1000).unref();
     this.#signal(new Interrupted(this.reason));
   }
 
@@ -260,12 +266,18 @@ export class Attempt {
     const abandon = () => {
       if (this.outcome !== undefined) return;
       this.abandoned = true;
-      if (!this.mayAbandon()) return this.#warn("ignores its aborted signal, and holds up its group until its handler returns");
-      this.#warn("ignores its aborted signal, so the attempt ends without its handler");
+      const hint = this.#crash || this.policy.mode !== "shared" ? "" : `; ${compatibilityOption} lets handlers finish`;
+      if (!this.mayAbandon()) return this.#warn(`ignores its aborted signal, and holds up its group until its handler returns${hint}`);
+      this.#warn(`ignores its aborted signal, so the attempt ends without its handler${hint}`);
       this.#end(this.signal.reason, true);
     };
     // If the event loop was blocked meanwhile, the handler first gets the input that has arrived.
     this.#cleanup ??= setTimeout(() => setImmediate(abandon), cleanupTime * 1000);
+  }
+
+  #warnIfRunning(): void {
+    const hint = this.policy.mode === "legacy" ? "" : "; set a timeout on the job or the worker to have such a handler abandoned";
+    if (this.outcome === undefined) this.#warn(`has timed out, but keeps its slot until its handler returns${hint}`);
   }
 
   #controller(): AbortController {
@@ -283,9 +295,10 @@ export class Attempt {
   }
 
   #failure(thrown: unknown, failure?: "panic"): Fields {
-    const error = unwrap(thrown);
+    const error = this.policy.mode === "legacy" ? thrown : unwrap(thrown);
     if (error instanceof Skip) return { outcome: "skip", error: clean(error.message) };
     if (this.reason === "cancelled") return { outcome: "release" };
+    if (error !== thrown && error instanceof Error) this.policy.noteUnwrapped(this.transport.logger, this.label, error);
     if (error instanceof FanOut) {
       const trace = this.#span && activeSpan(); // otherwise the server passes on the job's own context
       return { outcome: "fan_out", children: trace ? traced(error.children, trace) : error.children };

@@ -16,8 +16,8 @@ export class Batch extends Attempt {
   readonly #wanted: Set<Attempt>;
 
   constructor(members: readonly Attempt[]) {
-    const { transport, worker, facts, timeout } = members[0]!;
-    super(transport, worker, facts, timeout);
+    const { transport, worker, facts, policy } = members[0]!;
+    super(transport, worker, facts, policy);
     [this.#members, this.#passed, this.#wanted] = [members, new Set(members), new Set(members)];
     for (const member of members) {
       member.batch = this;

@@ -12,7 +12,7 @@ export const parentVariable = "COPPICE_WORKER_PARENT";
 
 export type Command =
   /** `facts` lists the jobs, serialized by V8, in Base64, because JSON would not bring back every value that was read. */
-  | { type: "run"; worker: string; facts: string; timeout: number; batch: boolean }
+  | { type: "run"; worker: string; facts: string; timeout?: number; batch: boolean }
   | { type: "interrupt"; reason: NonNullable<Attempt["reason"]>; stale: boolean };
 
 /** `member` is a position in that list. */

@@ -8,6 +8,7 @@ import { Batch } from "./batch.js";
 import { type Command, commandPipe, type Event, eventPipe, killGroup, receive } from "./channel.js";
 import { catchStrayErrors, context, strayErrorsReported } from "./context.js";
 import type { Transport } from "./http.js";
+import { Policy } from "./policy.js";
 import { handlerOf, type Settings } from "./settings.js";
 import { dieWith } from "./threads.js";
 
@@ -49,6 +50,11 @@ function sendEnd(attempt: Attempt): void {
 export function serve(transport: Transport, settings: Settings, parent: number): void {
   let attempt: Attempt | undefined;
   dieWith(parent);
+  // A job's callback may run on a socket or timer that an earlier job created, so every error fails the job that is running.
+  catchStrayErrors((origin, what, error) => {
+    if (!attempt || attempt.sent || attempt === origin) origin.crash(what, error);
+    else attempt.crash(`${what} in something that ${origin.label} started`, error);
+  });
   // A service manager signals every process, but the parent conducts the shutdown.
   setImmediate(() => {
     for (const name of ["SIGINT", "SIGTERM"]) process.removeAllListeners(name).on(name, () => {});
@@ -65,10 +71,8 @@ export function serve(transport: Transport, settings: Settings, parent: number):
   receive<Command>(commands, (command) => {
     if (command.type === "interrupt") return attempt?.interrupt(command.reason, command.stale);
     const jobs = deserialize(Buffer.from(command.facts, "base64")) as Facts[];
-    catchStrayErrors();
-    const members = jobs.map((facts, position) =>
-      Object.assign(new ChildAttempt(transport, command.worker, facts, command.timeout), { position }),
-    );
+    const policy = new Policy(command.timeout, "isolated");
+    const members = jobs.map((facts, position) => Object.assign(new ChildAttempt(transport, command.worker, facts, policy), { position }));
     attempt = command.batch ? new Batch(members) : members[0]!;
     attempt.start(handlerOf(settings, attempt.facts), () => void strayErrorsReported().then(() => sendEnd(attempt!)));
   });

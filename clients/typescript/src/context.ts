@@ -10,19 +10,30 @@ export const context = new AsyncLocalStorage<Attempt>();
 /** Returns the job on whose behalf the caller runs. */
 export const currentJob = (): Job | undefined => context.getStore()?.job;
 
+/** Fails a job for an error in a promise, timer or socket that the handler of `origin` created. */
+type Blame = (origin: Attempt, what: string, error: unknown) => void;
+
+let [catching, warned] = [false, false];
+
 /**
- * Makes uncaught errors fail their job instead of the process. The listeners stay, because a handler's timers can outlive
- * the worker. It is called again from time to time, to follow the application's listeners.
+ * Makes an error that would end the process fail a job instead. An error that the program handles with its own listener is left
+ * to it. This stays in effect, because a handler's timers can outlive the worker.
  */
-export function catchStrayErrors(): void {
-  if (!process.listenerCount("uncaughtExceptionMonitor", onException)) {
-    process.on("uncaughtExceptionMonitor", onException);
-    traceMicrotasks();
-  }
-  // Without a listener, a rejection becomes an exception. A listener of ours alone would hide those from outside jobs.
-  const [all, own] = [process.listenerCount("unhandledRejection"), process.listenerCount("unhandledRejection", onRejection)];
-  if (all > 0 && own === 0) process.prependListener("unhandledRejection", onRejection);
-  else if (all === 1 && own === 1) process.off("unhandledRejection", onRejection);
+export function catchStrayErrors(blame: Blame = blameOrigin): void {
+  if (catching) return;
+  catching = true;
+  process.on("uncaughtExceptionMonitor", (error, source) => onException(error, source, blame));
+  traceMicrotasks();
+}
+
+function blameOrigin(origin: Attempt, what: string, error: unknown): void {
+  origin.crash(what, error);
+  if (warned) return;
+  warned = true;
+  origin.transport.logger.warn(
+    `coppice: an ${what} was traced to ${origin.label}. If jobs share a connection, it may come from another job, ` +
+      "which can still complete; the worker option processes rules that out",
+  );
 }
 
 /** Node.js leaves a microtask's context before it reports the exception, so a job's is thrown again where it can be traced. */
@@ -52,18 +63,15 @@ export async function strayErrorsReported(): Promise<void> {
   while (recovering > 0 && ++turns < 100);
 }
 
-/** Node.js calls monitors first, and then ends the process unless the exception has a listener. */
-function onException(error: unknown, origin: string): void {
+/**
+ * Node.js calls monitors first, and then ends the process unless the exception has a listener. A rejection becomes an exception
+ * only if the program has no listener for rejections.
+ */
+function onException(error: unknown, source: string, blame: Blame): void {
   recovering++;
   setImmediate(() => setImmediate(() => recovering--));
-  const attempt = context.getStore();
-  if (!attempt) return;
-  if (process.listenerCount("uncaughtException") === 0) process.once("uncaughtException", () => {});
-  attempt.crash(origin === "unhandledRejection" ? "unhandled rejection" : "uncaught exception", error);
-}
-
-function onRejection(reason: unknown): void {
-  const attempt = context.getStore();
-  if (attempt) attempt.crash("unhandled rejection", reason);
-  else if (process.listenerCount("unhandledRejection") === 1) throw reason;
+  const origin = context.getStore();
+  if (!origin || process.listenerCount("uncaughtException") > 0 || process.hasUncaughtExceptionCaptureCallback()) return;
+  process.once("uncaughtException", () => {});
+  blame(origin, source === "unhandledRejection" ? "unhandled rejection" : "uncaught exception", error);
 }

@@ -30,12 +30,23 @@ function flatten(error: unknown, isLeaf?: (error: unknown) => boolean): unknown[
   return [...found];
 }
 
+/** Reports whether an error comes from Promise.any. Only its message tells it from a group of errors that a program has collected. */
+const isFromAny = (error: unknown) => isError(error) && error.name === "AggregateError" && error.message === "All promises were rejected";
+
+/** Reports whether an error is or wraps a Fatal. Promise.any needs only one success, so it is fatal only if every alternative is. */
+function isFatal(error: unknown): boolean {
+  const parts = flatten(error, (one) => isOutcome(one) || isFromAny(one));
+  return parts.some((one) => one instanceof Fatal || (isFromAny(one) && inner(one).length > 0 && inner(one).every(isFatal)));
+}
+
 /** Returns the Fatal, Skip or the like that an error is or wraps. One that records no failure must not hide another error. */
 export function unwrap(error: unknown): unknown {
   try {
     const leaves = flatten(error, isOutcome).filter((one) => isOutcome(one) || inner(one).length === 0);
-    const clear = leaves.every(isOutcome) && leaves.filter((one) => one instanceof FanOut).length < 2;
-    const allowed = clear ? outcomes : [Fatal, RetryAfter];
+    const fatal = leaves.find((one) => one instanceof Fatal);
+    if (fatal && isFatal(error)) return fatal;
+    const clear = !fatal && leaves.every(isOutcome) && leaves.filter((one) => one instanceof FanOut).length < 2;
+    const allowed = clear ? outcomes : [RetryAfter];
     return allowed.map((type) => leaves.find((one) => one instanceof type)).find(Boolean);
   } catch {
     return undefined;

@@ -76,7 +76,7 @@ export class Pool {
       killAfter(child, attempt.reason === "timeout" ? cleanupTime : stopTime);
     };
     const facts = serialize(attempt.members.map((member) => member.facts)).toString("base64");
-    send({ type: "run", worker: attempt.worker, facts, timeout: this.settings.timeout, batch: attempt instanceof Batch });
+    send({ type: "run", worker: attempt.worker, facts, timeout: this.settings.policy.timeout, batch: attempt instanceof Batch });
   }
 
   /** Runs one child to its end. If it never became ready, it returns how it ended. */

@@ -33,7 +33,7 @@ const idleWait = 0.25;
 const lastWait = 5;
 /** How long handlers are started without a turn of the event loop. */
 const startSlice = 0.005;
-/** For how long a job without a timeout may block the event loop. */
+/** For how long a job without an enforced timeout may block the event loop. */
 const maxBlock = 3600;
 /** For how long hung handlers may fill every slot before the run fails. */
 const maxStuck = 60;
@@ -98,6 +98,7 @@ export class Runner {
   }
 
   async run(): Promise<void> {
+    catchStrayErrors();
     await this.#keeper.start(this.settings.lease, this.settings.health);
     await this.#work().finally(() => this.#keeper.close());
   }
@@ -161,7 +162,6 @@ export class Runner {
   async #supervise(seconds: number, done: () => boolean): Promise<void> {
     let lastLive = now();
     for (const deadline = now() + seconds; !done() && !this.#error && now() < deadline; await sleep(tick)) {
-      catchStrayErrors();
       if (this.#prefetched.length > 0) this.#startNow.fire();
       this.#batcher?.prune(this.#pool?.idle === 0, this.#stopping.signal.aborted && this.#pool?.size === 0);
       if (this.#batcher?.size) this.#batchNow.fire();
@@ -336,7 +336,7 @@ export class Runner {
   }
 
   async #accept(registration: Registration, jobs: Facts[]): Promise<void> {
-    const attempts = jobs.map((facts) => new Attempt(this.transport, registration.path, facts, this.settings.timeout));
+    const attempts = jobs.map((facts) => new Attempt(this.transport, registration.path, facts, this.settings.policy));
     for (const attempt of attempts) this.#held.add(attempt);
     if (!this.settings.prefetch || registration.gone) return this.#admit(attempts);
     if (jobs.some((job) => job.max_attempts === 1 || job.on_lost === "dead_letter")) this.#prefetchFrom = now() + prefetchPause;
@@ -467,6 +467,8 @@ export class Runner {
 
 const key = ({ id, claim }: Fence) => `${id}/${claim}`;
 
-function mayBlockUntil({ deadline = 0 }: Attempt, time: number): number {
-  return deadline === Infinity ? time + maxBlock : deadline;
+function mayBlockUntil({ deadline, reason, enforcesTimeout }: Attempt, time: number): number {
+  if (deadline === Infinity) return time + maxBlock;
+  const started = deadline !== undefined || reason === "timeout";
+  return Math.max(deadline ?? 0, started && !enforcesTimeout ? time + maxBlock : 0);
 }

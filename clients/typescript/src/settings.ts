@@ -5,6 +5,7 @@ import { fileURLToPath } from "node:url";
 
 import type { Facts } from "./attempt.js";
 import type { BatchHandler, BatchOptions, Finalizer } from "./job.js";
+import { Policy } from "./policy.js";
 import { parseAddress } from "./threads.js";
 import type { WorkerOptions } from "./worker.js";
 
@@ -22,6 +23,7 @@ const names = [
   "name",
   "nodes",
   "health",
+  "compatibility",
   "processes",
   ...processOptions,
 ];
@@ -35,7 +37,7 @@ export function readOptions(options: WorkerOptions) {
   const unknown = Object.keys(options).find((key) => !names.includes(key));
   if (unknown) throw new TypeError(`unknown option ${unknown}; expected one of ${names.join(", ")}`);
   const processes = options.processes === true ? availableParallelism() : options.processes === false ? 0 : (options.processes ?? 0);
-  const { queues = "default", concurrency = 10, prefetch = 0, lease = 30, timeout = 600, grace = 10, name, health } = options;
+  const { queues = "default", concurrency = 10, prefetch = 0, lease = 30, timeout, grace = 10, name, health, compatibility } = options;
   const { maxJobsPerProcess = Infinity, maxMemoryPerProcess = Infinity, program } = options;
   const listed = typeof queues === "string" ? [queues] : [...queues];
   if (listed.length === 0) throw new RangeError("queues is empty");
@@ -49,12 +51,14 @@ export function readOptions(options: WorkerOptions) {
     throw new RangeError(`prefetch is a whole number from 0 to 1,000, not ${prefetch}`);
   }
   if (prefetch && processes) throw new TypeError("prefetch cannot be combined with processes");
+  if (![undefined, "0.2"].includes(compatibility)) throw new RangeError(`compatibility is the string "0.2", not ${compatibility}`);
+  if (compatibility && processes) throw new TypeError("compatibility cannot be combined with processes, which 0.2.0 did not have");
   const needless = processOptions.find((key) => !processes && options[key] !== undefined);
   if (needless) throw new TypeError(`${needless} needs processes`);
   if (!(maxJobsPerProcess >= 1 && maxMemoryPerProcess >= 1))
     throw new RangeError("maxJobsPerProcess and maxMemoryPerProcess are at least 1");
   if (!(lease >= 1 && lease <= 3600)) throw new RangeError(`lease is from 1 to 3,600 seconds, not ${lease}`);
-  if (![grace, timeout].every((seconds) => typeof seconds === "number" && seconds >= 0)) {
+  if (![grace, timeout === undefined ? 0 : timeout].every((seconds) => typeof seconds === "number" && seconds >= 0)) {
     throw new RangeError("grace and timeout are numbers of seconds, and not negative");
   }
   return {
@@ -62,7 +66,7 @@ export function readOptions(options: WorkerOptions) {
     concurrency: processes || concurrency,
     prefetch,
     lease,
-    timeout,
+    policy: new Policy(timeout, processes ? "isolated" : compatibility ? "legacy" : "shared"),
     grace,
     name,
     nodes: options.nodes && [...options.nodes],

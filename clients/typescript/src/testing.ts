@@ -6,6 +6,7 @@ import type { Duration, JobDocument } from "./document.js";
 import type { RequestOptions } from "./http.js";
 import type { BatchHandler, Children, DeadChild, Finalizer, Handler, Job, Result } from "./job.js";
 import { decode, encode } from "./json.js";
+import { Policy } from "./policy.js";
 
 /** NoInfer, for compilers before 5.4. */
 type Fixed<T> = [T][T extends unknown ? 0 : never];
@@ -94,7 +95,7 @@ function prepare(given: HandlerOptions & Partial<Facts>, pages: Record<string, u
   if (results.length > 0) facts.meta = { ...facts.meta, "coppice.after": encode(Object.keys(inputs)) };
 
   const server = new Server(copy({ ...pages, inputs: { results } }), new Map(Object.entries(steps)), given.checkpoint);
-  return new Attempt(server, "", facts, 0);
+  return new Attempt(server, "", facts, new Policy(0, "isolated"));
 }
 
 function outcomeOf(attempt: Attempt): Outcome {

@@ -19,7 +19,10 @@ export interface WorkerOptions {
   prefetch?: number;
   /** Its jobs run again if the worker is silent for this long. By default, 30. */
   lease?: number;
-  /** The limit of jobs that have none of their own; 0 means none. By default, 600. */
+  /**
+   * The limit of jobs that have none of their own; 0 means none. By default, 600. Without `processes`, a handler that ignores its
+   * timeout is abandoned only if the job or the worker has set one.
+   */
   timeout?: number;
   /** How long handlers have to finish at shutdown. By default, 10. */
   grace?: number;
@@ -29,6 +32,8 @@ export interface WorkerOptions {
   nodes?: Iterable<number>;
   /** Serves /healthz and /readyz on this port of 127.0.0.1, or at "host:port". */
   health?: number | string;
+  /** Runs handlers as 0.2.0 did: none is abandoned at its timeout, and a `Fatal` or the like inside another error has no effect. */
+  compatibility?: "0.2";
   /**
    * Runs handlers in this many child processes, one job at a time in each; true means one for each core. A child is killed
    * when its job times out. Each runs the program again as far as `run`: see `Worker.isChild`.

@@ -28,10 +28,9 @@ async function startProxy(t: TestContext, intercept: (route: string, response: S
   return { port: (server.address() as AddressInfo).port, url: `http://127.0.0.1:${(server.address() as AddressInfo).port}` };
 }
 
-for (const [mode, options, prelude] of [
-  ["on the loop", { concurrency: 20 }, ""],
-  ["beside a listener", { concurrency: 20 }, `process.on("unhandledRejection", () => {});`],
-  ["in processes", { processes: 2 }, ""],
+for (const [mode, options] of [
+  ["on the loop", { concurrency: 20 }],
+  ["in processes", { processes: 2 }],
 ] as const) {
   test(`an uncaught error fails only its job ${mode}`, async (t) => {
     const { insert, launch, open, wait } = setUpProgram(t);
@@ -54,8 +53,7 @@ for (const [mode, options, prelude] of [
     );
     const program = launch(
       options,
-      `${prelude}
-      const boom = () => { throw new Error("boom"); };
+      `const boom = () => { throw new Error("boom"); };
       worker.handler("healthy", async () => { while (!isOpen("end")) await sleep(20); return "fine"; });
       await worker.handler("task", (job) => [${cases.map(([code]) => `() => ${code}`).join()}][job.args]()).run({ untilIdle: true });`,
     );

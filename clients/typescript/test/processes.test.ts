@@ -160,3 +160,26 @@ test("a crash does not repeat what must run at most once", async (t) => {
   await rejects(wait(step), { reason: "effect_in_flight" });
   await rejects(wait(whole), { reason: "fatal" });
 });
+
+test("a callback that throws on another job's socket fails its own job in a process", async (t) => {
+  for (const processes of [1, 0]) {
+    const { insert, launch, wait } = setUpProgram(t);
+    const kind = `task${processes}`;
+    const program = launch(
+      { processes },
+      `import net from "node:net";
+      const echo = net.createServer((peer) => peer.pipe(peer)).listen(0, "127.0.0.1");
+      await once(echo, "listening");
+      let socket;
+      worker.handler("${kind}", () => new Promise((resolve) => {
+        if (!socket) socket = net.connect(echo.address().port, "127.0.0.1", resolve);
+        else socket.once("data", () => { resolve(); throw new Error("boom"); }).write("x");
+      })).run();`,
+    );
+    const opener = await insert({ kind });
+    await wait(opener);
+    const id = await insert({ kind, max_attempts: 1 });
+    if (processes) await rejects(wait(id), { error: `uncaught exception in something that job ${opener} (${kind}) started: boom` });
+    else await program.says(/may come from another job.*option processes/);
+  }
+});

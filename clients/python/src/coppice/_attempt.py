@@ -22,6 +22,7 @@ from ._http import Abort, Aborted, Transport, log
 from ._job import Children, Job
 from ._logs import Log, current
 from ._outcomes import Cancel, FanOut, Fatal, Interrupted, Reason, RetryAfter, Skip, Snooze
+from ._policy import Policy
 from ._spans import end_span, start_span
 from ._typed import BadArgs
 
@@ -63,10 +64,10 @@ class Attempt:
     _abort: Abort | None = None
     _span: Any = None
 
-    def __init__(self, transport: Transport, worker: str, facts: dict[str, Any], default_timeout: float | None) -> None:
-        self.transport, self.worker, self.facts = transport, worker, facts
+    def __init__(self, transport: Transport, worker: str, facts: dict[str, Any], policy: Policy) -> None:
+        self.transport, self.worker, self.facts, self.policy = transport, worker, facts, policy
         self.handler_key: tuple[str, bool] = facts["kind"], facts.get("finalizer", False)
-        self.timeout: float = facts.get("timeout", default_timeout) or math.inf
+        self.timeout: float = facts.get("timeout", policy.timeout) or math.inf
         self.steps: dict[str, object] = {}  # the once-only steps that have begun and not ended
         if "retry_within" in facts:
             self.retry_by = time.monotonic() + facts["retry_within"] - 1  # the outcome takes time to arrive
@@ -74,6 +75,15 @@ class Attempt:
     @property
     def fence(self) -> dict[str, int]:
         return {"id": self.facts["id"], "claim": self.facts["claim"]}
+
+    @property
+    def enforces_timeout(self) -> bool:
+        return self.policy.enforces_timeout(self.members[0].facts)
+
+    @property
+    def must_stop(self) -> bool:
+        """It has been interrupted, and not just by a timeout that its handler may ignore."""
+        return self.reason is not None and (self.reason != "timeout" or self.enforces_timeout)
 
     @property
     def members(self) -> Sequence[Attempt]:
@@ -92,15 +102,15 @@ class Attempt:
 
     def interrupt(self, reason: Reason, *, stale: bool = False) -> None:
         self.stale = self.stale or stale
-        if self.reason is not None:  # a second cancellation would cut the handler's cleanup short
+        if self.must_stop or self.reason == reason:  # a second cancellation would cut the handler's cleanup short
             return
         self.interrupted_at, self.reason = time.monotonic(), reason
-        if (task := self.task) is not None:
+        if (task := self.task) is not None and self.must_stop and not self.policy.legacy:
             loop, notice = task.get_loop(), TIMEOUT_GRACE / 2 if reason == "timeout" else _NOTICE
             with contextlib.suppress(RuntimeError):  # the loop is closed
                 loop.call_soon_threadsafe(lambda: loop.call_later(notice, task.cancel) if self.checks else task.cancel())
         self.abort.set()
-        if batch := self.batch:
+        if (batch := self.batch) and self.must_stop:
             batch.note_interrupted(self, reason)
 
     def note_blocking(self, awaited: int | None = None) -> None:
@@ -199,7 +209,7 @@ class Attempt:
     async def _await(self, awaitable: Awaitable[object]) -> bytes:
         self.task, self._thread = asyncio.current_task(), threading.get_ident()
         try:
-            if self.reason is not None:  # before there was a task to cancel
+            if self.reason and self.must_stop and not self.policy.legacy:  # before there was a task to cancel
                 asyncio.ensure_future(awaitable).cancel()
                 raise Interrupted(self.reason)
             value = await awaitable
@@ -207,6 +217,8 @@ class Attempt:
             with contextlib.suppress(asyncio.CancelledError):
                 await asyncio.sleep(0)  # if the application is cancelling every task, the worker now learns that it must stop
             self.cancelled = True
+            if self.reason == "timeout" and self.enforces_timeout:
+                self.policy.suggest(f"the coroutine of {self} was cancelled at its timeout", "coroutines are never cancelled")
             return self._end(error)
         except BaseException as error:
             return self._end(error)
@@ -267,8 +279,10 @@ class Attempt:
         return self.item(outcome="fatal", error=clean(error), failure=self.if_unsent or "error")
 
     def _failure(self, raised: BaseException) -> dict[str, Any]:
-        errors = unwrap(raised)
+        errors = [raised] if self.policy.legacy else unwrap(raised)
         error = errors[0]
+        if error is not raised and isinstance(error, (Cancel, FanOut, Fatal, RetryAfter, Snooze)):
+            self.policy.suggest(f"a {type(error).__name__} in a group of errors decides the outcome of {self}", "a group is retried")
         if isinstance(error, Skip):
             return {"outcome": "skip", "error": describe(error) if error.args and error.args[0] else ""}
         if self.reason == "cancelled":

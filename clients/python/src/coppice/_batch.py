@@ -19,7 +19,8 @@ class Batch(Attempt):
     def __init__(self, members: Sequence[Attempt]) -> None:
         first = members[0]
         facts = {name: first.facts[name] for name in ("id", "kind", "queue")}
-        super().__init__(first.transport, first.worker, {**facts, "group": any(m.facts.get("group") for m in members)}, first.timeout)
+        super().__init__(first.transport, first.worker, {**facts, "group": any(m.facts.get("group") for m in members)}, first.policy)
+        self.timeout = first.timeout
         self._members, self._wanted = members, set(members)
         self._left_out: dict[Attempt, bytes] = {}  # the items of members whose args or inputs could not be read
         for member in members:

@@ -20,11 +20,13 @@ import threading
 from dataclasses import dataclass
 from typing import Any
 
+from . import _main_module
 from ._attempt import Attempt
 from ._batch import Batch
 from ._failures import describe
 from ._logs import capture
 from ._loop import EventLoop
+from ._policy import Policy
 from ._registered import RegisteredTransport
 from ._settings import Handlers
 from ._signals import on_stop_signals
@@ -66,14 +68,17 @@ class Setup:
 
     url: str
     token: str
-    timeout: float | None
+    policy: Policy
     max_memory: float | None
     variables: list[tuple[str, str]]  # the modules that hold the worker, with its name there
     handlers: bytes | None  # pickled by name; if that is impossible, they are read from the worker
+    main_module: str | None  # a __main__.py that the handlers need
     log_level: int
     start_method: str | None
 
     def load_handlers(self) -> Handlers:
+        if self.main_module:
+            _main_module.load(self.main_module)
         workers = [getattr(importlib.import_module(module), name, None) for module, name in self.variables]
         if self.handlers is not None:
             return dict(pickle.loads(self.handlers))
@@ -157,7 +162,7 @@ def _listen(channel: Channel, setup: Setup, attempts: queue.SimpleQueue[Attempt 
         name, *values = channel.receive()
         if name == "run":
             worker, jobs, batched = values
-            members = [_ChildAttempt(transport, worker, facts, setup.timeout) for facts in jobs]
+            members = [_ChildAttempt(transport, worker, facts, setup.policy) for facts in jobs]
             for member in members:
                 member.channel = channel
             attempt = Batch(members) if batched else members[0]

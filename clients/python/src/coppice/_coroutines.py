@@ -10,6 +10,7 @@ from collections.abc import Awaitable, Callable
 from ._attempt import Attempt
 from ._http import log
 from ._loop import EventLoop
+from ._policy import OPTION
 
 
 class Coroutines:
@@ -46,14 +47,15 @@ class Coroutines:
 
     def release(self, attempt: Attempt) -> None:
         """Gives back a job that cannot go on while the loop is blocked."""
-        if attempt.reason is None:
+        if not attempt.must_stop:
             attempt.interrupt("shutdown")
             self._finish(attempt, attempt.given_up())
 
     def _note(self, attempt: Attempt) -> None:
         if self._loop.owned and attempt.handler_key not in self._blocking:
             self._blocking.add(attempt.handler_key)
-            log.warning("coppice: %s blocks the event loop, so its kind no longer shares it; use asyncio.sleep and AsyncClient", attempt)
+            hint = f"use asyncio.sleep and AsyncClient, or {OPTION}"
+            log.warning("coppice: %s blocks the event loop, so its kind no longer shares it; %s", attempt, hint)
 
     async def _run_shared(self, attempt: Attempt) -> None:
         if attempt.handler_key in self._blocking:

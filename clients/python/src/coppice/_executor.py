@@ -7,7 +7,7 @@ import contextvars
 import inspect
 import math
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Coroutine
 from typing import Protocol
 
 from ._attempt import TIMEOUT_GRACE, Attempt
@@ -15,6 +15,7 @@ from ._coroutines import Coroutines
 from ._errors import CoppiceError
 from ._http import log
 from ._loop import EventLoop
+from ._policy import OPTION, find_thread_local
 from ._settings import Settings
 from ._threads import Threads
 from ._typed import adapt
@@ -22,6 +23,7 @@ from ._typed import adapt
 _MIN_ABANDONED = 100  # handlers that may run on after their timeout, or `concurrency` if that is more
 _MAX_STUCK = 60  # seconds, after which a worker that cannot run jobs gives up
 _BLOCKED = 0.25  # seconds without a response, after which the event loop counts as blocked
+_OWN_THREADS = f"or give each coroutine its own thread with {OPTION}"
 
 Finish = Callable[[Attempt, bytes], None]
 """Takes the item to settle. Only the first call for an attempt counts."""
@@ -49,7 +51,7 @@ class Executor(Protocol):
 
 
 class LocalExecutor:
-    """It cannot kill a handler, so it abandons one that ignores its timeout: the attempt fails, and the handler runs on."""
+    """It cannot kill a handler, so it abandons one that ignores an enforced timeout: the attempt fails, and the handler runs on."""
 
     def __init__(self, settings: Settings, loop: EventLoop) -> None:
         self.slots, self.ready = settings.concurrency, True
@@ -57,11 +59,20 @@ class LocalExecutor:
         self.error: Exception | None = None
         self._stuck_since = 0.0
         self._handlers = {key: adapt(function) for key, function in settings.handlers.items()}
-        self._asynchronous = {key for key, function in self._handlers.items() if inspect.iscoroutinefunction(function)}
+        self._legacy = settings.policy().legacy
+        self._asynchronous = {
+            key for key, function in self._handlers.items() if inspect.iscoroutinefunction(function) and not self._legacy
+        }
+        for key in self._asynchronous:
+            if self.slots > 1 and (name := find_thread_local(settings.handlers[key])):
+                log.warning(
+                    "coppice: async jobs of kind %r share the threading.local %r; use a ContextVar, %s", key[0], name, _OWN_THREADS
+                )
         self._loop, self._context = loop, contextvars.copy_context()
         self._max_abandoned = max(self.slots, _MIN_ABANDONED)
         self._threads: Threads[Attempt] = Threads(lambda a: self._context.copy().run(self._call, a), self.slots + self._max_abandoned)
-        self._overdue: set[Attempt] = set()  # whose handlers have ignored their timeout
+        self._overdue: set[Attempt] = set()  # whose handlers have ignored an enforced timeout
+        self._late: set[Attempt] = set()  # whose handlers have ignored another timeout, and may finish
         self._supervised, self._warned = time.monotonic(), -math.inf
 
     def start(self, finish: Finish) -> None:
@@ -79,17 +90,25 @@ class LocalExecutor:
         item = attempt.call(self._handlers[attempt.handler_key])
         if isinstance(item, bytes):
             self._finish(attempt, item)
+        elif self._legacy:
+            self._finish(attempt, _run_on_own_loop(attempt, item))
         else:  # a plain function that wraps an async one
             self._coroutines.start({attempt: item})
 
     def supervise(self, running: list[Attempt]) -> None:
         now = time.monotonic()
         self._overdue = {attempt for attempt in self._overdue if not attempt.returned}
+        self._late.intersection_update(running)
         self._coroutines.supervise()
         stuck = self._check_loop(now)
         for attempt in running:
             if attempt.reason is not None and now > max(attempt.deadline, attempt.interrupted_at) + TIMEOUT_GRACE:
-                self._abandon(attempt)
+                if attempt.enforces_timeout:
+                    self._abandon(attempt)
+                elif attempt not in self._late:
+                    self._late.add(attempt)
+                    hint = "" if self._legacy else "; set a timeout on the job or the worker to have such a handler abandoned"
+                    log.warning("coppice: %s has timed out, but keeps its slot until its handler returns%s", attempt, hint)
         if len(self._overdue) >= self._max_abandoned or sum(a.weight for a in self._overdue if a.outcome is None) >= self.slots:
             stuck = f"{len(self._overdue)} handlers still run after their timeout"
         if stuck and not self.stuck:
@@ -103,10 +122,11 @@ class LocalExecutor:
         if attempt in self._overdue:
             return
         self._overdue.add(attempt)
+        hint = f"processes can be killed, and {OPTION} lets handlers finish"
         if attempt.facts.get("group"):  # the group's next job would run beside it
-            log.warning("coppice: %s has timed out, but holds its group until its handler returns; processes can be killed", attempt)
+            log.warning("coppice: %s has timed out, but holds its group until its handler returns; %s", attempt, hint)
         else:
-            log.warning("coppice: the handler of %s ignores its timeout, and is left running; processes can be killed", attempt)
+            log.warning("coppice: the handler of %s ignores its timeout, and is left running; %s", attempt, hint)
             self._finish(attempt, attempt.given_up())
 
     def _check_loop(self, now: float) -> str | None:
@@ -117,8 +137,8 @@ class LocalExecutor:
         task, attempts = asyncio.current_task(self._loop.loop), self._coroutines.on_loop.copy()
         culprit = next((attempt for attempt in attempts if task is not None and attempt.task is task), None)
         problem = f"{culprit or 'a task or callback'} blocks the event loop"
-        if blocked > 1 and now - self._warned > 60:
-            log.warning("coppice: %s; move blocking calls to asyncio.to_thread or a plain def handler", problem)
+        if (blocked > 1 or (culprit and len(attempts) > 1)) and now - self._warned > 60:
+            log.warning("coppice: %s; move blocking calls to asyncio.to_thread or a plain def handler, %s", problem, _OWN_THREADS)
             self._warned = now
         if culprit is None:
             return problem if attempts & self._overdue else None
@@ -127,3 +147,10 @@ class LocalExecutor:
             if culprit in self._overdue:
                 self._coroutines.release(attempt)
         return problem if culprit in self._overdue else None
+
+
+def _run_on_own_loop(attempt: Attempt, item: Coroutine[None, None, bytes]) -> bytes:
+    try:
+        return asyncio.run(item)
+    except BaseException as error:  # the handler has stopped the loop, or one of its tasks has raised SystemExit
+        return attempt._encode(error)

@@ -17,7 +17,7 @@ import time
 from pathlib import Path
 from types import ModuleType
 
-from . import _child
+from . import _child, _main_module
 from ._attempt import TIMEOUT_GRACE, Attempt
 from ._batch import Batch
 from ._errors import CoppiceError
@@ -88,6 +88,8 @@ class ProcessExecutor:
     def __init__(self, settings: Settings, transport: Transport, worker: object) -> None:
         if os.name != "posix":
             raise ValueError("processes are not supported on Windows")
+        if _main_module.importing.get():
+            raise CoppiceError("importing __main__.py runs the worker again")
         self.slots = _cores() if settings.processes is True else settings.processes
         self.ready = False
         self.stuck: str | None = None
@@ -208,17 +210,21 @@ def _setup(settings: Settings, transport: Transport, worker: object) -> _child.S
     variables = [(name, variable) for name, module in modules for variable, value in vars(module).copy().items() if value is worker]
     try:
         handlers = pickle.dumps(settings.handlers)
+        needs_main = b"__main__" in handlers
     except Exception as error:
         if not variables:
             raise ValueError(f"a new process cannot import the handlers: {error}; {_RULES}") from None
         handlers = None
+        defined_there = any(getattr(handler, "__module__", None) == "__main__" for handler in settings.handlers.values())
+        needs_main = defined_there or all(module in _main_module.NAMES for module, _ in variables)
     return _child.Setup(
         url=transport.url,
         token=transport._token,
-        timeout=settings.timeout,
+        policy=settings.policy(),
         max_memory=settings.max_memory_per_process,
         variables=variables,
         handlers=handlers,
+        main_module=_main_module.skipped_name() if needs_main else None,  # otherwise it may have no guard
         log_level=logging.root.level,
         start_method=multiprocessing.get_start_method(allow_none=True),
     )

@@ -59,7 +59,7 @@ class Runner:
         wait_for_retries: bool,
     ) -> None:
         self._unregistered, self._transport = transport, RegisteredTransport(transport.url, transport._token)
-        self._settings, self._executor = settings, executor
+        self._settings, self._executor, self._policy = settings, executor, settings.policy()
         self._until_idle, self._wait_for_retries = until_idle, wait_for_retries
         self._stops = stops  # how often a stop was requested
         self._stopping, self._ended = Abort(), Abort()
@@ -190,7 +190,7 @@ class Runner:
         for attempt in running:
             if now > attempt.deadline:
                 attempt.interrupt("timeout")
-            elif expired or now > (attempt.lease_end or math.inf):
+            if expired or now > (attempt.lease_end or math.inf):
                 attempt.interrupt("lost")
 
     def _stop_claims(self) -> None:
@@ -211,7 +211,7 @@ class Runner:
             attempt.interrupt("shutdown")
         self._drain(_LAST_WAIT, lambda: self._stops() > 2)
         self._executor.close()
-        timed_out = [attempt for attempt in self._running.copy() if attempt.reason == "timeout"]
+        timed_out = [attempt for attempt in self._running.copy() if attempt.reason == "timeout" and attempt.enforces_timeout]
         for attempt in timed_out:  # released, it would hang in one worker after another
             self._finish(attempt, attempt.given_up())
         self._drain(_LAST_WAIT, lambda: self._stops() > 2 or self._held.isdisjoint(timed_out))
@@ -317,7 +317,7 @@ class Runner:
                 log.warning("coppice: %s", warning)
 
     def _accept(self, registration: _Registration, response: dict[str, Any]) -> None:
-        attempts = [Attempt(self._transport, registration.path, facts, self._settings.timeout) for facts in response["jobs"]]
+        attempts = [Attempt(self._transport, registration.path, facts, self._policy) for facts in response["jobs"]]
         with self._lock:
             registration.cursor = response["cursor"]
             unwanted = not self._may_start()

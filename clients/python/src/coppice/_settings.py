@@ -6,6 +6,8 @@ import inspect
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field
 
+from ._policy import Policy
+
 Handlers = dict[tuple[str, bool], Callable[..., object]]
 """By kind, and by whether it is the finalizer."""
 
@@ -42,6 +44,7 @@ class Settings:
     health: int | str | None
     prefetch: int = 0
     nodes: list[int] | None = None
+    compatibility: str | None = None
     handlers: Handlers = field(default_factory=dict)
     batches: dict[tuple[str, bool], BatchOptions] = field(default_factory=dict)  # of the handlers that take batches
 
@@ -60,6 +63,10 @@ class Settings:
             raise ValueError(f"prefetch is from 0 to 1,000, not {self.prefetch!r}")
         if self.prefetch and self.processes:
             raise ValueError("prefetch cannot be combined with processes")
+        if self.compatibility not in (None, "0.2"):
+            raise ValueError(f'compatibility is the string "0.2" or None, not {self.compatibility!r}')
+        if self.compatibility and self.processes:
+            raise ValueError("compatibility cannot be combined with processes, which 0.2.0 did not have")
         for name in ("max_jobs_per_process", "max_memory_per_process"):
             limit = getattr(self, name)
             if limit is not None and not limit > 0:
@@ -70,6 +77,9 @@ class Settings:
             self.health_address()
         for (kind, _), options in self.batches.items():
             self.check_fit(kind, options)
+
+    def policy(self) -> Policy:
+        return Policy(self.timeout, isolated=bool(self.processes), legacy=self.compatibility is not None)
 
     def check_fit(self, kind: str, options: BatchOptions) -> None:
         if options.size > self.concurrency and not self.processes:

@@ -7,7 +7,7 @@ import contextlib
 import threading
 import time
 from collections.abc import Awaitable, Callable, Hashable, Iterable, Iterator, Mapping
-from typing import TypeVar, Union
+from typing import Literal, TypeVar, Union
 
 from ._async_client import AsyncClient
 from ._batcher import Batcher
@@ -15,6 +15,7 @@ from ._client import Client
 from ._executor import Executor, LocalExecutor
 from ._job import Children, Job
 from ._loop import EventLoop
+from ._policy import DEFAULT_TIMEOUT
 from ._processes import ProcessExecutor
 from ._runner import Runner
 from ._settings import BatchOptions, Settings
@@ -40,6 +41,10 @@ class Worker:
 
     With `processes` (a number, or True for one on each core) every job runs alone in a child process, and `concurrency` does not
     apply. A process is replaced after `max_jobs_per_process`, or when a job leaves it above `max_memory_per_process` MiB.
+
+    Without processes, a handler that ignores its timeout is abandoned only if the job or the worker has set one.
+    `compatibility="0.2"` runs handlers as 0.2.0 did: none is abandoned or cancelled, each coroutine has a thread and an event loop
+    of its own, and a group of errors is an ordinary failure.
     """
 
     def __init__(
@@ -50,7 +55,7 @@ class Worker:
         concurrency: int = 10,
         prefetch: int = 0,
         lease: float = 30,
-        timeout: float | None = 600,
+        timeout: float | None = DEFAULT_TIMEOUT,
         grace: float = 10,
         name: str | None = None,
         processes: int = 0,
@@ -58,13 +63,25 @@ class Worker:
         max_memory_per_process: float | None = None,
         health: int | str | None = None,
         nodes: Iterable[int] = (),
+        compatibility: Literal["0.2"] | None = None,
     ) -> None:
         listed = [queues] if isinstance(queues, str) else list(queues)
         self._client = client
         self._settings = Settings(
-            listed, concurrency, lease, timeout, grace, name, processes, max_jobs_per_process, max_memory_per_process, health, prefetch
+            listed,
+            concurrency,
+            lease,
+            timeout,
+            grace,
+            name,
+            processes,
+            max_jobs_per_process,
+            max_memory_per_process,
+            health,
+            prefetch,
+            list(nodes),
+            compatibility,
         )
-        self._settings.nodes = list(nodes)
         self._loop: EventLoop | None = None  # kept between runs, since what handlers share is bound to it
         self._running = threading.Lock()
         self._stops = 0  # signal handlers change it, so it must need no lock

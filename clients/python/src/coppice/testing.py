@@ -15,6 +15,7 @@ from ._attempt import Attempt
 from ._batch import Batch
 from ._document import Duration, JobDocument
 from ._job import DeadChild, Result
+from ._policy import Policy
 
 __all__ = [
     "Outcome",
@@ -128,7 +129,7 @@ class _Server:
         return self
 
     def attempt(self) -> Attempt:
-        return Attempt(cast(Any, self), "", self._facts, None)
+        return Attempt(cast(Any, self), "", self._facts, Policy(isolated=True))
 
     def run(self, function: Callable[..., object]) -> Outcome:
         attempt = self.attempt()
