@@ -138,6 +138,17 @@ class BatchesTest(Case):
         gate.set()
         self.assertEqual(self.results(ids), [1, 3, 3, 3])
 
+    def test_batches_stay_full_beside_a_slower_kind(self):
+        def slow(jobs):
+            time.sleep(0.3)  # longer than the other kind's wait
+            return sizes(jobs)
+
+        jobs, worker = self.client.insert_many([self.job(), self.job("slow")] * 80), self.worker(concurrency=40)
+        worker.handler_batch("task", size=20)(sizes)
+        worker.handler_batch("slow", size=20, calls=1)(slow)
+        self.start(worker)
+        self.assertEqual(self.results(jobs[::2]), [20] * 80)
+
     def test_prefetched_jobs_make_full_batches(self):
         ids = self.many(range(40))
         self.start(self.batching(sizes, concurrency=4, prefetch=7))

@@ -9,8 +9,10 @@ import { now } from "./time.js";
 const maxBytes = 16 << 20;
 /** For how many seconds the job of an ordinary handler may wait for a process. */
 const maxSingleWait = 1;
-/** After these seconds, the server is asked whether a job has been held or paused. */
-const maxUncheckedWait = 1;
+/** After these seconds, the server is asked whether a hold, a pause or a limit keeps a job from starting. */
+const maxUncheckedWait = 0.1;
+/** For how many seconds a partial batch may wait for slots that batch handlers compete for, and then for the claim that fills them. */
+const [maxSlotWait, refillWait] = [5, 0.5];
 
 /** A batch handler's settings and counts. */
 interface Collector extends BatchSettings {
@@ -18,6 +20,10 @@ interface Collector extends BatchSettings {
   running: number;
   /** Its jobs that wait, less those in calls. */
   surplus: number;
+  /** When its last call began. */
+  calledAt: number;
+  /** The batcher's count of arrivals at its last job. */
+  lastArrival: number;
 }
 
 /** The jobs of a call that has not begun. An ordinary handler has no collector. */
@@ -46,12 +52,18 @@ export class Batcher {
   readonly #open = new Map<string, Waiting>();
   /** By kind. */
   readonly #collectors = new Map<string, Collector>();
+  /** Counts the jobs of batch handlers. */
+  #arrivals = 0;
+  /** Until then, a free slot may only mean that a claim is under way. */
+  #refilledBy = 0;
 
   constructor(
     readonly settings: Settings,
     readonly ended: (attempt: Attempt) => void,
   ) {
-    for (const [kind, batch] of settings.batches) this.#collectors.set(kind, { ...batch, running: 0, surplus: 0 });
+    for (const [kind, batch] of settings.batches) {
+      this.#collectors.set(kind, { ...batch, running: 0, surplus: 0, calledAt: -Infinity, lastArrival: 0 });
+    }
   }
 
   add(attempts: Attempt[]): void {
@@ -75,12 +87,16 @@ export class Batcher {
     const due: Waiting[] = [];
     const planned = new Map([...this.#collectors.values()].map((collector) => [collector, { ...collector }]));
     const queued = this.settings.isolated && this.#waiting.size > this.#open.size; // a call that is due can use the process
+    if (full) this.#refilledBy = now() + refillWait;
+    const crowded = now() < this.#refilledBy ? this.#crowdedOut(full) : [];
     for (const waiting of this.#waiting) {
       if (due.length >= room) break;
+      const deferred = crowded.some((one) => one === waiting.collector) && waiting.due > 0 && now() < waiting.since + maxSlotWait;
+      if (deferred) waiting.due = Math.max(waiting.due, this.#refilledBy);
       const collector = waiting.collector && planned.get(waiting.collector);
       if (collector && collector.running >= collector.calls) continue;
       // Without a free slot, half of the jobs start. If all did, batches with many keys would shrink to one job.
-      const flush = stopping || (full && !queued && collector && collector.surplus > 0);
+      const flush = stopping || (full && !queued && !deferred && collector && collector.surplus > 0);
       if (waiting.due > now() && !flush) this.nextDue = Math.min(this.nextDue, waiting.due);
       else {
         due.push(waiting);
@@ -119,6 +135,21 @@ export class Batcher {
     for (const waiting of this.#waiting) this.#prune(waiting, gone || (busy && !waiting.collector && now() > waiting.due + maxSingleWait));
   }
 
+  /**
+   * Returns the handlers whose partial batches should wait for more jobs, given that slots are scarce.
+   *
+   * A claim cannot choose kinds. If a fast handler started a partial batch, a slow one would get some of the freed slots, and each
+   * batch would be smaller than the last. A handler waits only while its own jobs and another's keep arriving.
+   */
+  #crowdedOut(full: boolean): Collector[] {
+    const recent = [...this.#collectors.values()].filter(({ calledAt }) => now() < calledAt + maxSlotWait);
+    const active = recent.filter(({ lastArrival, size }) => this.#arrivals - lastArrival < 4 * size);
+    const canGrow = !full || this.calls.size > 0 || this.#waiting.size > this.#open.size;
+    if (active.length < 2 || !canGrow) return [];
+    const open = [...this.#open.values()];
+    return active.filter((one) => open.flatMap(({ collector, members }) => (collector === one ? members : [])).length < one.size);
+  }
+
   #join(attempt: Attempt, collector: Collector): void {
     const { facts } = attempt;
     const own: unknown = collector.key?.(createJob(attempt, {}));
@@ -126,7 +157,9 @@ export class Batcher {
     const last = facts.attempt >= facts.max_attempts || now() >= attempt.retryBy;
     const alone = last || facts.on_lost === "dead_letter"; // or another's fault could kill it
     const limit = alone ? 1 : Math.max(1, Math.floor(collector.size / 2 ** Math.max(0, facts.attempt - 1)));
-    const key = [facts.kind, facts.queue, attempt.worker, attempt.timeout, limit, typeof own, String(own)].join("\0");
+    const key = [facts.kind, facts.queue, attempt.worker, attempt.timeout, attempt.enforcesTimeout, limit, typeof own, String(own)].join(
+      "\0",
+    );
     const bytes = sizeOf(facts.args);
     let waiting = this.#open.get(key);
     if (!waiting || waiting.bytes + bytes > maxBytes) {
@@ -136,6 +169,7 @@ export class Batcher {
       this.#waiting.add(waiting);
     }
     collector.surplus++;
+    collector.lastArrival = ++this.#arrivals;
     waiting.bytes += bytes;
     if (waiting.members.push(attempt) >= limit) this.#seal(waiting);
     else if (facts.group || facts.limited) waiting.due = 0; // it may be what keeps further jobs out
@@ -181,6 +215,7 @@ export class Batcher {
 
 function countCall(collector: Collector, { members }: Waiting): void {
   collector.running++;
+  collector.calledAt = now();
   collector.surplus -= 2 * members.length;
 }
 

@@ -114,6 +114,14 @@ test("a batch keeps filling while it waits for a call", async (t) => {
   deepEqual(await results(ids), [1, 3, 3, 3]);
 });
 
+test("batches stay full beside a slower kind", async (t) => {
+  const { batching, client, job, start, wait } = setUp(t);
+  const jobs = await client.insertMany(Array.from({ length: 160 }, (_, i) => job({ kind: i % 2 ? "slow" : "task" })));
+  const slow = (batch: Job[]) => setTimeout(300, sizes(batch)); // longer than the other kind's wait
+  start(batching(sizes, { size: 20, wait: 0.05 }, { concurrency: 40 }).handlerBatch("slow", { size: 20, calls: 1 }, slow));
+  for (const { id } of jobs.filter((_, i) => i % 2 === 0)) equal(await wait(id), 20);
+});
+
 test("prefetched jobs make full batches", async (t) => {
   const { batching, many, results, start } = setUp(t);
   const ids = await many(Array(40).fill(0));

@@ -52,10 +52,11 @@ func handleBatch(ctx context.Context, jobs []*engine.Job[script]) (engine.BatchR
 	return results, nil
 }
 
-func TestRunInBatches(t *testing.T) { //nolint:tparallel // the modes run in order, since each starts many processes
+func TestRunInBatches(t *testing.T) {
 	begin(t)
 	for _, mode := range []string{"plain", "encrypted", inProcesses} {
 		t.Run(mode, func(t *testing.T) {
+			t.Parallel()
 			c, paths := newCluster(t, mode == "encrypted"), []path{inGo, python, typescript}
 			c.modes = []string{inBatches, mode}
 			c.serve(t, 1)
@@ -67,6 +68,7 @@ func TestRunInBatches(t *testing.T) { //nolint:tparallel // the modes run in ord
 				{"cancellation", cancellationInBatch},
 				{"hold", holdInBatch},
 				{"hold before the call", holdBeforeCall},
+				{"limit lowered before the call", limitLoweredBeforeCall},
 				{"killed before the call", killedBeforeCall},
 				{"shutdown", shutdownOfBatch},
 				{"groups and limits", limitedBatches},
@@ -194,13 +196,33 @@ func (r *trial) busyBatchWorker(queue string) (*process, tree.ID) {
 	return worker, id
 }
 
+// uncheckedWait is how long a job may wait for its call before a remote worker asks the server whether it may start.
+const uncheckedWait = 100 * time.Millisecond
+
+func limitLoweredBeforeCall(r *trial) {
+	queue, key := rand.Text(), rand.Text()
+	r.coppice(r.t, "limit", "set", key, "--max", "2")
+	r.busyBatchWorker(queue)
+	ids := []tree.ID{r.begin(r.job().inQueue(queue), tree.Limit(key)), r.begin(r.job().inQueue(queue), tree.Limit(key))}
+	for _, id := range ids {
+		r.reaches(id, tree.Running)
+	}
+	r.awaitArrivals(queue)
+	r.coppice(r.t, "limit", "set", key, "--max", "1")
+	r.open("busy")
+	for _, id := range ids {
+		assert.Equal(r.t, 1, r.reaches(id, tree.Completed).Attempt)
+		assert.Equal(r.t, []int{1}, r.batchSizes(id))
+	}
+}
+
 func holdBeforeCall(r *trial) {
 	queue := rand.Text()
 	r.busyBatchWorker(queue)
 	held, other := r.begin(r.job().inQueue(queue)), r.begin(r.job().inQueue(queue))
 	r.awaitArrivals(queue)
 	r.coppice(r.t, "job", "hold", fmt.Sprint(held), "--yes")
-	time.Sleep(time.Second) // a worker asks only about jobs that have waited this long
+	time.Sleep(uncheckedWait) // a worker asks only about jobs that have waited this long
 	r.open("busy")
 	r.result(other)
 	assert.Zero(r.t, r.reaches(held, tree.Ready).Attempt)

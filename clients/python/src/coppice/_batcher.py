@@ -24,7 +24,9 @@ from ._typed import args_type, read_args
 
 _MAX_BYTES = 16 << 20  # of the args of one call
 _MAX_SINGLE_WAIT = 1  # seconds for which the job of an ordinary handler may wait for a process
-_MAX_UNCHECKED_WAIT = 1  # seconds, after which the server is asked whether a job has been held or paused
+_MAX_UNCHECKED_WAIT = 0.1  # seconds, after which the server is asked whether a hold, a pause or a limit keeps a job from starting
+_MAX_SLOT_WAIT = 5  # seconds for which a partial batch may wait for slots, if batch handlers compete for them
+_REFILL_WAIT = 0.5  # seconds for the claim that fills those slots
 
 
 @dataclass(eq=False)
@@ -56,6 +58,10 @@ class Batcher:
         self._jobs = self._jobs_in_calls = 0
         self._surplus: Counter[BatchOptions | None] = Counter()  # the jobs that wait, less those in calls
         self._width = 1  # the expected size of the next calls
+        self._called_at: dict[BatchOptions, float] = {}  # when each handler's last call began
+        self._refilled_by = 0.0  # until then, a free slot may only mean that a claim is under way
+        self._arrivals = 0  # counts the jobs of batch handlers
+        self._last_arrival: dict[BatchOptions, int] = {}  # that count at each handler's last job
 
     @property
     def slots(self) -> int:
@@ -122,7 +128,7 @@ class Batcher:
         limit, size = self._limit(attempt), _size(attempt)
         try:
             own = options.key and options.key(read_args(Job(attempt), self._types[attempt.handler_key]))
-            key = options, attempt.worker, attempt.facts["queue"], attempt.timeout, limit, own
+            key = options, attempt.worker, attempt.facts["queue"], attempt.timeout, attempt.enforces_timeout, limit, own
             waiting = self._open.get(key)
         except BaseException as error:
             self._settle(attempt, attempt._encode(error))
@@ -136,6 +142,7 @@ class Batcher:
         waiting.members.append(attempt)
         waiting.size += size
         self._surplus[options] += 1
+        self._last_arrival[options] = self._arrivals = self._arrivals + 1
         if len(waiting.members) >= limit:
             self._seal(waiting)
         elif attempt.facts.get("group") or attempt.facts.get("limited"):  # it may be what keeps further jobs out
@@ -175,14 +182,20 @@ class Batcher:
         due: list[_Waiting] = []
         queued = self._settings.processes and len(self._waiting) > len(self._open)  # a call that is due can use the process
         full = self._jobs >= self.slots and not queued
+        if self._jobs >= self.slots:
+            self._refilled_by = now + _REFILL_WAIT
+        crowded = self._crowded_out(now) if now < self._refilled_by else set()
         for waiting in list(self._waiting):
             options = waiting.options
             if len(self._calls) + len(due) >= self._inner.slots:
                 break
+            deferred = options in crowded and waiting.due > 0 and now < waiting.since + _MAX_SLOT_WAIT
+            if deferred:
+                waiting.due = max(waiting.due, self._refilled_by)
             if options and options.calls and counts[options] >= options.calls:
                 continue
             # Without a free slot, half of the jobs start. If all did, batches with many keys would shrink to one job.
-            if waiting.due > now and not self._stops() and not (full and surplus[options] > 0):
+            if waiting.due > now and not self._stops() and not (full and not deferred and surplus[options] > 0):
                 pause = min(pause, waiting.due - now)
             elif self._prune(waiting):
                 due.append(waiting)
@@ -194,11 +207,24 @@ class Batcher:
         self._inner.submit([self._begin(waiting) for waiting in due])
         return pause
 
+    def _crowded_out(self, now: float) -> set[BatchOptions]:
+        """Returns the handlers whose partial batches should wait for more jobs, given that slots are scarce.
+
+        A claim cannot choose kinds. If a fast handler started a partial batch, a slow one would get some of the freed slots,
+        and each batch would be smaller than the last. A handler waits only while its own jobs and another's keep arriving.
+        """
+        recent = [options for options, at in self._called_at.items() if now < at + _MAX_SLOT_WAIT]
+        active = [options for options in recent if self._arrivals - self._last_arrival[options] < 4 * options.size]
+        can_grow = self._jobs < self.slots or self._calls or len(self._waiting) > len(self._open)
+        if len(active) < 2 or not can_grow:
+            return set()
+        return {one for one in active if sum(len(w.members) for w in self._open.values() if w.options is one) < one.size}
+
     def _begin(self, waiting: _Waiting) -> Attempt:
         self._remove(waiting)
         options, call = waiting.options, waiting.members[0]
         if options:
-            call = Batch(waiting.members)
+            call, self._called_at[options] = Batch(waiting.members), time.monotonic()
             call.weight = max(len(waiting.members), math.ceil(self._inner.slots / (options.calls or math.inf)))
         self._calls.add(call)
         self._counts[options] += 1
