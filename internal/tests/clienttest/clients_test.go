@@ -4,6 +4,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -42,24 +44,41 @@ func run(t *testing.T, env []string, dir, program string, args ...string) string
 // exampleOutput is what both examples print.
 const exampleOutput = "9 words\n"
 
-func TestClients(t *testing.T) {
-	t.Parallel()
-	python := os.Getenv("COPPICE_CLIENTS_PYTHON")
-	if python == "" {
+// pythonEnv names the interpreter. It is set by make clients-test, which also builds bin/coppice and the TypeScript client.
+const pythonEnv = "COPPICE_CLIENTS_PYTHON"
+
+func skipUnlessAsked(t *testing.T) {
+	t.Helper()
+	if os.Getenv(pythonEnv) == "" {
 		t.Skip("needs Python and Node.js: run make clients-test")
 	}
-	binary := filepath.Join(t.TempDir(), "coppice")
-	run(t, nil, inRepository(t, "."), "go", "build", "-buildvcs=false", "-o", binary, "./cmd/coppice")
+}
 
-	t.Run("Python", func(t *testing.T) {
-		t.Parallel()
-		testPython(t, python, startServer(t, binary))
-	})
+// filesAtOnce exceeds the number of cores, because the tests mostly wait for timeouts, leases and other processes.
+const filesAtOnce = 6
 
-	t.Run("TypeScript", func(t *testing.T) {
-		t.Parallel()
-		testTypeScript(t, startServer(t, binary))
-	})
+func TestClients(t *testing.T) {
+	t.Parallel()
+	skipUnlessAsked(t)
+	files := slices.Concat(preparePython(t), prepareTypeScript(t))
+	for _, r := range releases() {
+		for name := range r.exceptions {
+			runs := slices.ContainsFunc(files, func(f testFile) bool { return f.version == r.version && f.name == name })
+			assert.True(t, runs, "%s of %s has no test to run, so remove its exceptions", name, r.version)
+		}
+	}
+	// The longest files start first, so that none is left running alone at the end. t.Parallel would not keep this order.
+	slices.SortFunc(files, func(a, b testFile) int { return len(b.text) - len(a.text) })
+	var running sync.WaitGroup
+	slots := make(chan struct{}, filesAtOnce)
+	for _, f := range files {
+		slots <- struct{}{}
+		running.Go(func() {
+			defer func() { <-slots }()
+			t.Run(f.version+"/"+f.name, f.run)
+		})
+	}
+	running.Wait()
 }
 
 const typeScriptExample = "clients/typescript/examples/count-words.ts"

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -16,19 +15,18 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcluster"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
 // Each program has one slot and a job on each of three nodes. The first two jobs kill their nodes, and the third starts them.
 func TestClusterClientsWorkWhileNodesAreDown(t *testing.T) {
 	t.Parallel()
-	python := os.Getenv("COPPICE_CLIENTS_PYTHON")
-	if python == "" {
-		t.Skip("needs Python and Node.js: run make clients-test")
+	skipUnlessAsked(t)
+	if !testcluster.IsCitus() {
+		testspeed.Long(t)
 	}
-	binary := filepath.Join(t.TempDir(), "coppice")
-	run(t, nil, inRepository(t, "."), "go", "build", "-buildvcs=false", "-o", binary, "./cmd/coppice")
 	c := testcluster.New(t, 3)
-	s := &server{Fixture: &storetest.Fixture{T: t, DB: &testdb.DB{URL: c.URL, Schema: "coppice"}}, binary: binary}
+	s := &server{Fixture: &storetest.Fixture{T: t, DB: &testdb.DB{URL: c.URL, Schema: "coppice"}}}
 	token, err := s.command("token", "create", "client", "--role", "worker,producer").Output()
 	require.NoError(t, err)
 	require.NoError(t, s.start())
@@ -51,6 +49,6 @@ func TestClusterClientsWorkWhileNodesAreDown(t *testing.T) {
 	if testcluster.IsCitus() { // the stand-ins delegate no calls
 		env = append(env, "TEST_COORDINATOR="+c.URL)
 	}
-	run(t, env, inRepository(t, "clients/python"), python, "-B", "tests/cluster.py")
+	run(t, env, inRepository(t, "clients/python"), os.Getenv(pythonEnv), "-B", "tests/cluster.py")
 	run(t, env, inRepository(t, "clients/typescript"), "node", "test/build/test/cluster.js")
 }

@@ -1,8 +1,11 @@
 package clienttest_test
 
 import (
+	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"testing"
 
@@ -10,9 +13,35 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// testPython installs the client from a git URL and from a wheel, runs a tree with each, and runs its tests on the second.
-func testPython(t *testing.T, python string, env []string) {
+func python() language {
+	return language{
+		folder: "clients/python/tests", extension: ".py", filler: "    pass",
+		testFile: regexp.MustCompile(`^test_`),
+		test:     regexp.MustCompile(`(?m)^( {4}@.*\n)* {4}(async )?def test_.*:\n(\n* {8}.*\n)+`),
+		imports:  regexp.MustCompile(`(?m)^ *(?:from|import) (\w+)`),
+		summary:  regexp.MustCompile(`(?m)^Ran [1-9]`),
+		failure:  regexp.MustCompile(`(?m)^={70}\n(?:FAIL|ERROR): (\w+)`),
+		command: func(t *testing.T, workspace, version, file string) *exec.Cmd {
+			t.Helper()
+			cmd := exec.CommandContext(t.Context(), os.Getenv(pythonEnv), "-m", "unittest", "discover", "-v", "-s", version, "-p", file)
+			cmd.Dir, cmd.Env = workspace, []string{"PYTHONPATH=" + workspace}
+			return cmd
+		},
+	}
+}
+
+// preparePython copies the client beside its tests, where Python may keep the compiled modules for the next process.
+func preparePython(t *testing.T) []testFile {
 	t.Helper()
+	workspace := t.TempDir()
+	require.NoError(t, os.CopyFS(workspace, os.DirFS(inRepository(t, "clients/python/src"))))
+	return python().prepare(t, workspace)
+}
+
+func TestThePythonClientInstallsFromGitAndFromAWheel(t *testing.T) {
+	t.Parallel()
+	skipUnlessAsked(t)
+	interpreter, env := os.Getenv(pythonEnv), startServer(t, "")
 	// A repository of its own has the uncommitted changes too, and pip may build in it.
 	repository, wheels := t.TempDir(), t.TempDir()
 	source := filepath.Join(repository, "clients/python")
@@ -20,22 +49,22 @@ func testPython(t *testing.T, python string, env []string) {
 	for _, args := range [][]string{{"init"}, {"add", "."}, {"commit", "-m", "Add the client"}, {"clean", "-fdx"}} {
 		git(t, repository, args...)
 	}
-	run(t, nil, source, python, "-m", "pip", "wheel", "--no-index", "--no-build-isolation", "--wheel-dir", wheels, ".")
+	run(t, nil, source, interpreter, "-m", "pip", "wheel", "--no-index", "--no-build-isolation", "--wheel-dir", wheels, ".")
 	built, err := filepath.Glob(filepath.Join(wheels, "*.whl"))
 	require.NoError(t, err)
 	require.Len(t, built, 1)
 
-	install := func(from string) []string {
+	modules, err := fs.Glob(os.DirFS(filepath.Join(source, "src")), "coppice/*")
+	require.NoError(t, err)
+	require.Contains(t, modules, "coppice/py.typed")
+	for _, from := range []string{"git+file://" + repository + "#subdirectory=clients/python", built[0]} {
 		folder := t.TempDir()
-		run(t, nil, folder, python, "-m", "pip", "install", "--no-index", "--no-build-isolation", "--target", folder, from)
-		require.FileExists(t, filepath.Join(folder, "coppice/py.typed"))
+		run(t, nil, folder, interpreter, "-m", "pip", "install", "--no-index", "--no-build-isolation", "--target", folder, from)
+		for _, name := range modules {
+			require.FileExists(t, filepath.Join(folder, name))
+		}
 		installed := append(slices.Clone(env), "PYTHONPATH="+folder)
 		// -S hides all other packages: the client must need none.
-		assert.Equal(t, exampleOutput, run(t, installed, source, python, "-S", "examples/count_words.py"), from)
-		return installed
+		assert.Equal(t, exampleOutput, run(t, installed, source, interpreter, "-S", "examples/count_words.py"), from)
 	}
-	install("git+file://" + repository + "#subdirectory=clients/python")
-	out := run(t, install(built[0]), source, python, "-m", "unittest", "discover", "-v", "-s", "tests")
-	assert.Regexp(t, `Ran [1-9]\d+ tests`, out)
-	t.Log(out)
 }

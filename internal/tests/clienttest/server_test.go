@@ -33,8 +33,7 @@ import (
 //	/control/...   kill and start the server, or expire the leases of all workers and rescue their jobs
 type server struct {
 	*storetest.Fixture
-	binary string
-	keys   string // for encryption
+	keys string // for encryption
 
 	mu      sync.Mutex
 	process *exec.Cmd // nil while it is killed
@@ -45,25 +44,30 @@ type server struct {
 // otherSchema is a second installation in the database, without a server. Its name needs quoting.
 const otherSchema = `Other "jobs" %s :a!`
 
-// startServer returns the environment in which a client's tests find the proxy, their tokens, the database, and a second
-// server that encrypts.
-func startServer(t *testing.T, binary string) []string {
+// startServer returns the environment in which a client's tests find the proxy, their tokens, and the database. The second
+// schema and the server that encrypts are set up only if the tests' source names their variables.
+func startServer(t *testing.T, source string) []string {
 	t.Helper()
-	s := &server{Fixture: storetest.New(t), binary: binary, counts: map[string]int{}}
+	s := &server{Fixture: storetest.New(t), counts: map[string]int{}}
 	token := func(name, role string) string {
 		out, err := s.command("token", "create", name, "--role", role).Output()
 		require.NoError(t, err)
 		return strings.TrimSpace(string(out))
 	}
 	env := append(os.Environ(), "COPPICE_API_TOKEN="+token("client", "worker,producer"), "TEST_ADMIN_TOKEN="+token("admin", "admin"),
-		"TEST_VIEWER_TOKEN="+token("viewer", "viewer"))
-	keys, err := s.command("encryption", "keygen", "test").Output()
-	require.NoError(t, err)
-	encrypting := &server{Fixture: s.Fixture, binary: binary, keys: strings.TrimSpace(string(keys))}
-	require.NoError(t, encrypting.start())
-	t.Cleanup(encrypting.kill)
-	require.NoError(t, s.command("migrate", "up", "--schema", otherSchema).Run())
-	env = append(env, "TEST_ENCRYPTING_URL="+encrypting.address.String(), "TEST_DATABASE_URL="+s.DB.URL, "TEST_SCHEMA="+otherSchema)
+		"TEST_VIEWER_TOKEN="+token("viewer", "viewer"), "TEST_DATABASE_URL="+s.DB.URL)
+	if strings.Contains(source, "TEST_ENCRYPTING_URL") {
+		keys, err := s.command("encryption", "keygen", "test").Output()
+		require.NoError(t, err)
+		encrypting := &server{Fixture: s.Fixture, keys: strings.TrimSpace(string(keys))}
+		require.NoError(t, encrypting.start())
+		t.Cleanup(encrypting.kill)
+		env = append(env, "TEST_ENCRYPTING_URL="+encrypting.address.String())
+	}
+	if strings.Contains(source, "TEST_SCHEMA") {
+		require.NoError(t, s.command("migrate", "up", "--schema", otherSchema).Run())
+		env = append(env, "TEST_SCHEMA="+otherSchema)
+	}
 	require.NoError(t, s.start())
 	proxy := httptest.NewServer(s)
 	t.Cleanup(func() {
@@ -74,7 +78,7 @@ func startServer(t *testing.T, binary string) []string {
 }
 
 func (s *server) command(args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(s.T.Context(), s.binary, args...)
+	cmd := exec.CommandContext(s.T.Context(), "../../../bin/coppice", args...)
 	cmd.Env = append(os.Environ(), "COPPICE_DATABASE_URL="+s.DB.URL, "COPPICE_SCHEMA="+s.DB.Schema, "COPPICE_ENCRYPTION_KEYS="+s.keys)
 	return cmd
 }

@@ -3,7 +3,9 @@ package clienttest_test
 import (
 	"encoding/json"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -11,10 +13,56 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// testTypeScript installs the client from a package and from a git URL, runs a tree with each, and runs its tests.
-func testTypeScript(t *testing.T, env []string) {
+func typeScript() language {
+	return language{
+		folder: "clients/typescript/test", extension: ".ts",
+		testFile: regexp.MustCompile(`\.test\.ts$`),
+		test:     regexp.MustCompile(`(?m)^(test\(|for \(.*\n([ \]].*\n)* +test\().*\n(\n* .*\n)*\}(\);)?\n`),
+		imports:  regexp.MustCompile(`"\./([\w.-]+)\.js"`),
+		summary:  regexp.MustCompile(`(?m)^# tests [1-9]`),
+		failure:  regexp.MustCompile(`(?m)^not ok \d+ - (.*)`),
+		command: func(t *testing.T, workspace, version, file string) *exec.Cmd {
+			t.Helper()
+			folder := filepath.Join(workspace, version)
+			if version == current {
+				folder = inRepository(t, "clients/typescript/test/build/test")
+			}
+			cmd := exec.CommandContext(t.Context(), "node", "--test", "--test-reporter=tap", strings.TrimSuffix(file, ".ts")+".js")
+			cmd.Dir = folder
+			return cmd
+		},
+	}
+}
+
+// linkedPackage returns a new folder with the client's package.json, and links to the named parts of the client.
+func linkedPackage(t *testing.T, names ...string) string {
 	t.Helper()
-	source, packages, repository := inRepository(t, "clients/typescript"), t.TempDir(), t.TempDir()
+	folder := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(folder, "package.json"), []byte(read(t, "clients/typescript/package.json")), 0o600))
+	for _, name := range names {
+		require.NoError(t, os.Symlink(inRepository(t, "clients/typescript/"+name), filepath.Join(folder, name)))
+	}
+	return folder
+}
+
+// prepareTypeScript compiles the releases' tests, which also checks them against the current types. Make has compiled the
+// current ones. The conformance worker is left out, because it imports private modules.
+func prepareTypeScript(t *testing.T) []testFile {
+	t.Helper()
+	workspace := linkedPackage(t, "dist", "node_modules", "tsconfig.json")
+	files := typeScript().prepare(t, workspace)
+	const config = `{"extends": "./tsconfig.json", "compilerOptions": {"declaration": false, "rootDir": ".", "outDir": null},
+		"include": ["*.*.*/*.ts"], "exclude": ["*/conformance.ts"]}`
+	require.NoError(t, os.WriteFile(filepath.Join(workspace, "releases.json"), []byte(config), 0o600))
+	run(t, nil, workspace, "node_modules/.bin/tsc", "-p", "releases.json")
+	return files
+}
+
+func TestTheTypeScriptClientInstallsFromGitAndFromAPackage(t *testing.T) {
+	t.Parallel()
+	skipUnlessAsked(t)
+	env, packages, repository := startServer(t, ""), t.TempDir(), t.TempDir()
+	source := linkedPackage(t, "src", "node_modules", "tsconfig.json") // packing rewrites dist, which other tests are using
 	run(t, nil, source, "npm", "pack", "--pack-destination", packages)
 	packed, err := filepath.Glob(filepath.Join(packages, "*.tgz"))
 	require.NoError(t, err)
@@ -26,16 +74,6 @@ func testTypeScript(t *testing.T, env []string) {
 	git(t, inRepository(t, "."), "--git-dir", filepath.Join(repository, ".git"), "add", "package.json", ".gitignore", "go.mod", "clients")
 	git(t, repository, "commit", "-m", "Add the client")
 	runInstalledPackage(t, env, "git+file://"+repository)
-
-	suites, err := filepath.Glob(filepath.Join(source, "test/*.test.ts"))
-	require.NoError(t, err)
-	args := []string{"--test", "--test-concurrency=1", "--test-reporter=tap"}
-	for _, suite := range suites {
-		args = append(args, "test/build/test/"+strings.TrimSuffix(filepath.Base(suite), ".ts")+".js")
-	}
-	out := run(t, env, source, "node", args...)
-	assert.Regexp(t, `# pass [1-9]\d+`, out)
-	t.Log(out)
 }
 
 // runInstalledPackage compiles and runs the example and a unit test in a new project, which has no other package.
@@ -51,7 +89,8 @@ func runInstalledPackage(t *testing.T, env []string, from string) {
 	}
 	run(t, append(os.Environ(), "NODE_ENV=production"), project, "npm", "install", "--prefer-offline", "--no-audit", from)
 	assert.NoFileExists(t, filepath.Join(project, "node_modules/@coppicehq/client/go.mod"))
-	run(t, nil, project, inRepository(t, "clients/typescript/node_modules/.bin/tsc"), "--strict", "--module", "nodenext", "main.ts", "unit.ts")
+	run(t, nil, project, inRepository(t, "clients/typescript/node_modules/.bin/tsc"),
+		"--strict", "--skipDefaultLibCheck", "--module", "nodenext", "main.ts", "unit.ts")
 	assert.Equal(t, exampleOutput, run(t, env, project, "node", "main.js"), from)
 	assert.Equal(t, "complete\n", run(t, nil, project, "node", "unit.js"), from)
 }

@@ -83,7 +83,7 @@ func clientProgram(t *testing.T, p path, args ...string) (line, env []string) {
 	t.Helper()
 	line = []string{"node", inRepository(t, "clients/typescript/test/build/test/conformance.js")}
 	if p == python {
-		line = []string{"python3", "-B", inRepository(t, "clients/python/tests/conformance.py")}
+		line = []string{"python3", inRepository(t, "clients/python/tests/conformance.py")}
 		env = []string{"PYTHONPATH=" + inRepository(t, "clients/python/src")}
 	}
 	_, err := exec.LookPath(line[0])

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -115,6 +116,7 @@ func (s *supervised) addMix() (healthy, culprits []tree.ID) {
 // It is not parallel, because its handlers keep four cores busy.
 func TestOnlyTheCulpritsDieBehindNginx(t *testing.T) {
 	skipUnlessAsked(t)
+	testspeed.Long(t)
 	c, upstream := newCluster(t, false), reserveAddress(t)
 	serve := func() *process { return start(t, c.connected("", coppiceLine("serve", "--listen", upstream))) }
 	c.token = strings.TrimSpace(c.coppice(t, "token", "create", "suite", "--role", "worker"))
