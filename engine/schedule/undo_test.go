@@ -21,6 +21,11 @@ func (f *fixture) undoOf(run tree.ID) tree.ID {
 	return column[tree.ID](f, `SELECT job_id FROM coppice.failures WHERE root_id = $1`, int64(run))[0]
 }
 
+// requireWaits checks that a tree has a wait under its own id, by which older releases find it.
+func (f *fixture) requireWaits(root tree.ID) {
+	require.Contains(f.t, column[tree.ID](f, `SELECT root_id FROM coppice.schedule_waits`), root)
+}
+
 // failRun starts the run of a day and kills it. It returns the run and its undo job.
 func (f *fixture) failRun(day int) (run, undo tree.ID) {
 	require.Equal(f.t, 1, f.at(f.on(day)))
@@ -66,6 +71,7 @@ func TestAnUndoJobIsPartOfItsRun(t *testing.T) { //nolint:tparallel // the scena
 			f.retry(dlq.Options{}, first)
 			f.reap()
 			f.requireRunnable(second)
+			f.requireWaits(first)
 			f.kill(second)
 			require.Zero(f.t, f.at(f.on(3)))
 			f.requireRunnable(first)
@@ -80,6 +86,7 @@ func TestAnUndoJobIsPartOfItsRun(t *testing.T) { //nolint:tparallel // the scena
 			second := f.get().Last.JobID
 			f.retry(dlq.Options{AllowUndone: true}, first)
 			require.Zero(f.t, f.at(f.on(3)))
+			f.requireWaits(f.undoOf(first))
 			for i, run := range []tree.ID{second, first} {
 				require.Zero(f.t, f.at(f.on(3).Add(time.Duration(i+1)*time.Minute)))
 				f.requireRunnable(f.undoOf(run))

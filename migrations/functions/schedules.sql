@@ -2,13 +2,17 @@
 --
 -- The statements are generated from the migrations. To change one, see "Changing a function" in ../doc.go.
 
--- Holds the new undo job of a run that was ended while it waited for its turn. The lock on the wait makes a later release see the
--- job, and a wait that is already locked is being released. It reads schedule_waits_pkey, and uses jobs_pkey and jobs_tree.
+-- Holds the new undo job of a run that was ended while it waited for its turn. The wait passes to that job.
+-- A wait that is already locked is being released. It reads schedule_waits_pkey, and uses jobs_pkey and jobs_tree.
 CREATE FUNCTION coppice.hold_undo_job() RETURNS trigger LANGUAGE plpgsql SET enable_seqscan = off SET jit = off AS
 $$ BEGIN
-  EXECUTE format($q$UPDATE %1$I.jobs SET held = true
+  EXECUTE format($q$WITH passed AS (
+      UPDATE %1$I.schedule_waits SET root_id = $2
+      WHERE ctid = ANY (ARRAY(SELECT ctid FROM %1$I.schedule_waits WHERE schedule > '' AND root_id = $1 FOR UPDATE SKIP LOCKED)) RETURNING 1
+    )
+    UPDATE %1$I.jobs SET held = true
     WHERE id = ANY ($2 || ARRAY(SELECT id FROM %1$I.jobs WHERE root_id = $2 AND parent_id IS NOT NULL))
-      AND EXISTS (SELECT FROM %1$I.schedule_waits WHERE schedule > '' AND root_id = $1 FOR UPDATE SKIP LOCKED)$q$, TG_TABLE_SCHEMA)
+      AND EXISTS (SELECT FROM passed)$q$, TG_TABLE_SCHEMA)
   USING NEW.root_id, NEW.job_id;
   RETURN NULL;
 END $$;

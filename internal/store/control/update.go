@@ -10,7 +10,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/move"
 	"github.com/coppicehq/coppice/internal/store/notify"
-	"github.com/coppicehq/coppice/internal/store/overlap"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/tree"
@@ -49,7 +48,7 @@ func Hold(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsql.B
 }
 
 // awaitsTurn is true for the jobs of a retried run that its schedule holds. Only hold_below tells an operator's hold from that one.
-const awaitsTurn = `(root_id IN (` + overlap.WaitingSQL + `))`
+const awaitsTurn = `(root_id IN (SELECT w.root_id FROM {s}.schedule_waits w WHERE w.schedule > ''))`
 
 func holdUpdate(scope Scope) update {
 	if scope == ScopeJob {

@@ -72,7 +72,8 @@ var statesSQL = `WITH busy AS MATERIALIZED (
 		SELECT DISTINCT r.schedule FROM {s}.schedule_runs r
 		WHERE r.schedule = ANY ($2::text[]) AND r.started_at IS NOT NULL AND ` + hasJob("r.job_id", "true") + `)
 	SELECT ` + hasJob("u.root", "true") + ` AND NOT EXISTS (
-			SELECT FROM {s}.schedule_waits w WHERE w.schedule = u.name AND w.root_id = u.root AND ` + hasJob("u.root", "j.held") + `),
+			SELECT FROM {s}.schedule_waits w WHERE w.schedule = u.name AND w.root_id = ANY (` + jobsql.TreesOfRun("u.root") + `)
+				AND ` + hasJob("u.root", "j.held") + `),
 		u.name IN (SELECT schedule FROM busy)
 	FROM unnest($1::bigint[], $2::text[]) WITH ORDINALITY AS u(root, name, n) ORDER BY u.n`
 
@@ -127,9 +128,11 @@ func (t Turns) Assign(runs []Run, restored []tree.ID) (out []Run) {
 
 // recordSQL gives schedules the runs that they have forgotten, and holds those that wait ($3). A tick that the schedule has
 // handled otherwise, as one of an earlier schedule of its name, is recorded as a trigger. It uses the primary keys and
-// jobs_tree. The schedules are locked, and the transaction has itself inserted the jobs that it holds.
+// jobs_tree. The schedules are locked, and the transaction has itself inserted the jobs that it holds. A wait names the restored
+// tree ($6), which is the run ($1) or its undo job.
 var recordSQL = `WITH u AS (
-		SELECT * FROM unnest($1::bigint[], $2::text[], $3::boolean[], $4::timestamptz[], $5::text[]) AS u(root, name, waits, tick, cause)
+		SELECT * FROM unnest($1::bigint[], $2::text[], $3::boolean[], $4::timestamptz[], $5::text[], $6::bigint[])
+			AS u(root, name, waits, tick, cause, tree)
 	), known AS MATERIALIZED (
 		SELECT * FROM {s}.schedule_runs WHERE schedule = ANY ($2::text[])
 	), recorded AS (
@@ -139,17 +142,17 @@ var recordSQL = `WITH u AS (
 				AND (u.name, u.tick) NOT IN (SELECT schedule, scheduled_at FROM known WHERE cause = 'tick') THEN u.cause ELSE 'trigger' END
 		FROM u JOIN {s}.schedules s ON s.name = u.name WHERE u.root NOT IN (SELECT job_id FROM known WHERE started_at IS NOT NULL) ORDER BY u.root
 	), started AS (
-		DELETE FROM {s}.schedule_waits w USING u WHERE w.schedule = u.name AND w.root_id = u.root AND NOT u.waits
+		DELETE FROM {s}.schedule_waits w USING u WHERE w.schedule = u.name AND w.root_id = u.tree AND NOT u.waits
 	), waiting AS (
-		INSERT INTO {s}.schedule_waits (schedule, root_id) SELECT name, root FROM u WHERE waits ON CONFLICT DO NOTHING
+		INSERT INTO {s}.schedule_waits (schedule, root_id) SELECT name, tree FROM u WHERE waits ON CONFLICT DO NOTHING
 	), held AS (
 		UPDATE {s}.jobs SET held = true
 		WHERE id = ANY (ARRAY(SELECT j.id FROM u CROSS JOIN LATERAL ` + members("u.root") + ` WHERE u.waits AND NOT j.held))
 	), audited AS (
 		INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason, detail)
-		SELECT j.root_id, j.root_id, 'hold', j.queue, 'coppice',
+		SELECT tree, tree, 'hold', (SELECT queue FROM {s}.jobs WHERE id = u.tree), 'coppice',
 			format('runs of schedule %s do not overlap; this one is released when its turn comes', name), '{"scope": "tree"}'
-		FROM u CROSS JOIN LATERAL (SELECT j.root_id, j.queue FROM ` + members("u.root") + ` LIMIT 1) j WHERE waits
+		FROM u WHERE waits
 	)
 	UPDATE {s}.schedules SET due_at = least(due_at, now()), watching = true
 	WHERE name = ANY (ARRAY(SELECT name FROM u WHERE waits)) AND removed_at IS NULL`
@@ -161,5 +164,6 @@ func Record(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, runs []Run) error {
 	}
 	roots, names := keys(runs)
 	return db.ExecTx(ctx, tx, recordSQL, roots, names, pgdb.Column(runs, func(r Run) bool { return r.Waits }),
-		pgdb.Column(runs, func(r Run) time.Time { return r.tick }), pgdb.Column(runs, func(r Run) string { return r.cause }))
+		pgdb.Column(runs, func(r Run) time.Time { return r.tick }), pgdb.Column(runs, func(r Run) string { return r.cause }),
+		pgdb.Column(runs, func(r Run) int64 { return int64(r.RootID) }))
 }

@@ -12,23 +12,20 @@ import (
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 )
 
-// WaitingSQL lists the trees that wait for their run's turn. It uses the primary keys, without locks.
-const WaitingSQL = `SELECT t.root_id FROM {s}.schedule_waits w,
-		unnest(ARRAY[w.root_id, (SELECT job_id FROM {s}.failures WHERE root_id = w.root_id AND undoes)]) AS t(root_id)
-	WHERE w.schedule > '' AND t.root_id IS NOT NULL`
-
 // AdvancingSQL lists the waiting runs whose turn will come without an operator, because no run in progress of their schedule is
 // stalled, held or open, as a signal step is. It uses the primary keys, jobs_stalled and jobs_unsealed, without locks.
-const AdvancingSQL = WaitingSQL + ` AND w.schedule NOT IN (
+const AdvancingSQL = `SELECT w.root_id FROM {s}.schedule_waits w WHERE w.schedule NOT IN (
 	SELECT r.schedule FROM {s}.schedule_runs r,
 		unnest(ARRAY[r.job_id, (SELECT job_id FROM {s}.failures WHERE root_id = r.job_id AND undoes)]) AS t(root)
 	WHERE r.schedule IN (SELECT schedule FROM {s}.schedule_waits) AND r.started_at IS NOT NULL
-		AND r.job_id NOT IN (SELECT root_id FROM {s}.schedule_waits) AND ((SELECT held FROM {s}.jobs WHERE id = t.root)
+		AND t.root NOT IN (SELECT root_id FROM {s}.schedule_waits) AND ((SELECT held FROM {s}.jobs WHERE id = t.root)
 			OR t.root IN (SELECT root_id FROM {s}.jobs WHERE ` + jobsql.Stalled + ` OR ` + jobsql.Open + `)))`
 
 var (
-	// forgetSQL deletes the waits of runs that have ended, or that an operator has released. It uses schedule_waits_pkey.
-	forgetSQL = `DELETE FROM {s}.schedule_waits w WHERE w.schedule = $1::text AND NOT ` + hasJob("w.root_id", "j.held")
+	// forgetSQL deletes the waits of runs that have ended, or that an operator has released. It uses schedule_waits_pkey. It lists
+	// them first, so that it spares a wait that passes to an undo job meanwhile.
+	forgetSQL = `DELETE FROM {s}.schedule_waits WHERE schedule = $1::text AND root_id = ANY (ARRAY(
+		SELECT root_id FROM {s}.schedule_waits w WHERE w.schedule = $1::text AND NOT ` + hasJob("w.root_id", "j.held") + `))`
 
 	// nextSQL ends the wait of the oldest run if none is in progress, and of all if the schedule allows overlap or is gone. A held
 	// job keeps its place in its group, so a run must also start if the one in progress waits behind it there. It uses the
@@ -37,13 +34,12 @@ var (
 			SELECT root_id FROM {s}.schedule_waits WHERE schedule = $1::text
 		), active AS MATERIALIZED (
 			SELECT r.job_id FROM {s}.schedule_runs r WHERE r.schedule = $1::text AND r.started_at IS NOT NULL
-				AND r.job_id NOT IN (SELECT root_id FROM waits) AND ` + hasJob("r.job_id", "true") + `
+				AND NOT ` + jobsql.TreesOfRun("r.job_id") + ` && ARRAY(SELECT root_id FROM waits) AND ` + hasJob("r.job_id", "true") + `
 		)
 		DELETE FROM {s}.schedule_waits w WHERE w.schedule = $1::text AND (
 			NOT EXISTS (SELECT FROM {s}.schedules WHERE name = $1::text AND on_overlap <> 'allow')
 			OR NOT EXISTS (SELECT FROM active) AND w.root_id = (SELECT min(root_id) FROM waits)
-			OR NOT EXISTS (SELECT FROM active a WHERE ` + hasJob("a.job_id", "j.state = 'running'") + `)
-				AND ` + jobsql.TreesOfRun("w.root_id") + ` && ARRAY(
+			OR NOT EXISTS (SELECT FROM active a WHERE ` + hasJob("a.job_id", "j.state = 'running'") + `) AND w.root_id IN (
 				SELECT (SELECT f.root_id ` + jobsql.FromGroupHead + `) FROM active a CROSS JOIN LATERAL ` + members("a.job_id") + `
 				WHERE j.group_key IS NOT NULL AND j.state = 'ready'))
 		RETURNING w.root_id`

@@ -45,7 +45,8 @@ var runColumns = `r.id, r.scheduled_at, r.through_at, r.ticks, r.cause, r.state,
 		(SELECT h.state FROM {s}.history h WHERE h.id = r.job_id LIMIT 1),
 		'ended') END,
 	coalesce((SELECT j.closing IS NOT NULL FROM {s}.jobs j WHERE j.id = r.job_id), false),
-	coalesce((SELECT true FROM {s}.schedule_waits w WHERE w.schedule = r.schedule AND w.root_id = r.job_id), false),
+	coalesce((SELECT true FROM {s}.schedule_waits w WHERE w.schedule = r.schedule
+		AND w.root_id = ANY (` + jobsql.TreesOfRun("r.job_id") + `) LIMIT 1), false),
 	r.started_at IS NOT NULL AND ` + overlap.IsUndoing("r.job_id")
 
 // scanRun reads runColumns, followed by more.
