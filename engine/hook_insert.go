@@ -28,7 +28,7 @@ type Insertion struct {
 	plan   *tree.Plan
 	frozen atomic.Bool // the BeforeInsert hooks have returned
 
-	planned []map[string]string // the metadata of each job before the first Apply
+	planned *[]map[string]string // each job's metadata before the first Apply; a pointer keeps the type comparable
 }
 
 // Len returns the number of jobs, including descendants.
@@ -52,23 +52,27 @@ func (in *Insertion) Apply(i int, options ...tree.Option) error {
 		return fmt.Errorf("coppice: the insert has no job at index %d; it has %d jobs", i, in.Len())
 	}
 	if in.planned == nil && in.Len() > 1 {
-		in.planned = make([]map[string]string, in.Len())
-		for j := range in.planned {
-			in.planned[j] = in.plan.Specs[j].Meta
+		metas := make([]map[string]string, in.Len())
+		for j := range metas {
+			metas[j] = in.plan.Specs[j].Meta
 		}
+		in.planned = &metas
 	}
 	return in.client.db.Cipher().RedactPlanError(in.plan.Apply(i, options...))
 }
 
 // inheritChanges gives each job the new subject and origin of its parent, unless its node or a hook gave it others.
 func (in *Insertion) inheritChanges() {
-	for i, planned := range in.planned {
+	if in.planned == nil {
+		return
+	}
+	for i, planned := range *in.planned {
 		s := &in.plan.Specs[i]
 		if s.Parent < 0 {
 			continue
 		}
 		for _, key := range [...]string{tree.MetaSubject, tree.MetaOrigin} {
-			before, after := in.planned[s.Parent][key], in.plan.Specs[s.Parent].Meta[key]
+			before, after := (*in.planned)[s.Parent][key], in.plan.Specs[s.Parent].Meta[key]
 			if after != before && after != "" && planned[key] == before && s.Meta[key] == before {
 				tree.Meta(key, after)(s)
 			}
