@@ -38,7 +38,12 @@ func (d *pipelineDir) addStep(name string) {
 
 // expireHistory purges what the history would lose in a month.
 func (f *fixture) expireHistory() {
-	f.exec(`UPDATE {s}.history SET finished_at = finished_at - interval '30 days'; UPDATE {s}.history_parts SET due_at = '-infinity'`)
+	f.exec(`UPDATE {s}.history SET finished_at = finished_at - interval '30 days'`)
+	f.purgeHistory()
+}
+
+func (f *fixture) purgeHistory() {
+	f.exec(`UPDATE {s}.history_parts SET due_at = '-infinity'`)
 	_, err := retention.PurgeHistory(f.t.Context(), pgdb.Of(f.store), retention.DefaultPurgePages)
 	require.NoError(f.t, err)
 }
@@ -92,6 +97,35 @@ func TestRunOutlivesItsFirstTree(t *testing.T) {
 		assert.Equal(t, c.out, d.start().ok())
 		d.ran(c.ran)
 	}
+}
+
+func TestRunKeepsItsRowsWhileTheirFileIsMissing(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	d := newPipelineDir(t, `steps: {a: {command: ["true"]}, rows: {after: a, each: {file: list, lines: true}, command: [sh, do, "{}"]}}`)
+	d.write("list", "x\ny\n")
+	d.write("broken", "x\n")
+	d.start().fails(exitFailed, "rows failed")
+	require.NoError(t, os.Remove(d.path("list")))
+	d.start().fails(exitFailed, "no such file")
+	d.expireHistory()
+	d.write("list", "x\ny\n")
+	d.write("broken", "")
+	assert.Equal(t, "x\ny\n", d.start().ok())
+	d.ran("x x y")
+}
+
+func TestRunHasTimeToCopyTheResultsOfAnOldTree(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	d := failInRow(t)
+	d.expireHistory() // only the stalled tree now keeps the row x
+	d.addStep("more")
+	d.start().fails(exitFailed, "rows failed")
+	d.purgeHistory()
+	assert.Equal(t, "1", d.text(`SELECT count(*)::text FROM {s}.history WHERE id = 3`))
+	d.expireHistory()
+	assert.Equal(t, "0", d.text(`SELECT count(*)::text FROM {s}.history WHERE id = 3`))
 }
 
 func TestRunWarnsOfRowsFromBeforeAnEdit(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/lease"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/queues"
+	"github.com/coppicehq/coppice/internal/store/retention"
 	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -156,6 +157,11 @@ func (r *Run) retry(ctx context.Context, id tree.ID) (bool, error) {
 
 // replace ends the record's tree, if there is one, and inserts a new one.
 func (r *Run) replace(ctx context.Context) error {
+	if r.continues {
+		if err := retention.Renew(ctx, r.db, r.record.Tree, r.Queue); err != nil {
+			return err
+		}
+	}
 	left, err := r.abandon(ctx, r.record.Tree)
 	if err != nil {
 		return err

@@ -18,8 +18,8 @@ func (r *Run) compare(ctx context.Context, earlier tree.ID) (fits bool, err erro
 	if err != nil {
 		return false, err
 	}
-	if earlier != 0 && len(jobs) == 0 {
-		r.Note("warning: tree %d is no longer in the history, so its results cannot be reused", earlier)
+	if len(jobs) < len(r.record.Steps) {
+		r.Note("warning: some steps of tree %d were deleted or have expired, so they may run again", earlier)
 	}
 	shape, commands := r.shape(), r.commands()
 	fits = len(jobs) > 0 && r.record.Shape == shape
@@ -120,8 +120,8 @@ func (r *Run) compareRows(ctx context.Context, s *workconfig.Step, step stepReco
 		}
 	}
 	switch {
-	case !whole && len(had) == 0:
-		r.Note("warning: the earlier rows of %s are no longer stored, so all of its rows run", s.Name)
+	case !whole:
+		r.Note("warning: some rows of %s were deleted or have expired, so they may run again", s.Name)
 	case changed:
 		r.Note("the rows of %s have changed; those that have completed do not run again", s.Name)
 	}

@@ -87,9 +87,9 @@ func (r *Run) reusing(h external.Handler) external.Handler {
 			return h(ctx, job, kids)
 		}
 		if s := r.StepOf(job.Kind); s != nil && job.ParentID == job.RootID && kids == nil {
-			if copies, stored, err := r.copyRows(ctx, s); err != nil {
+			if copies, all, err := r.copyRows(ctx, s); err != nil {
 				return nil, err
-			} else if stored {
+			} else if all {
 				return nil, engine.FanOut(copies...)
 			}
 		}
@@ -110,7 +110,10 @@ func (r *Run) reusing(h external.Handler) external.Handler {
 func (r *Run) stepHandler(s *workconfig.Step, start func(program.Command) external.Handler) external.Handler {
 	return func(ctx context.Context, job *external.Job, kids *engine.Children) (json.RawMessage, error) {
 		hasRows := s.Each != nil && job.ParentID == job.RootID
+		problem, unreadable := r.unreadable.Load(job.ID)
 		switch {
+		case unreadable:
+			return nil, engine.Fatal(r.rowError(job, problem.(error)))
 		case hasRows && r.badInput != nil:
 			return nil, engine.Cancel(r.badInput.summary())
 		case hasRows && kids == nil:
@@ -138,7 +141,7 @@ func (r *Run) stepHandler(s *workconfig.Step, start func(program.Command) extern
 func (r *Run) addRows(ctx context.Context, parent *external.Job, s *workconfig.Step) error {
 	rows, err := r.readRows(ctx, s)
 	if err != nil {
-		return r.rowError(parent, err)
+		return r.failWithoutRows(ctx, parent, s, err)
 	}
 	children := make([]*tree.Node, len(rows))
 	for i, row := range rows {
@@ -147,6 +150,18 @@ func (r *Run) addRows(ctx context.Context, parent *external.Job, s *workconfig.S
 		}
 	}
 	return engine.FanOut(children...)
+}
+
+// failWithoutRows fails a step whose file cannot be read. Its last attempt first copies the rows that completed in an earlier tree,
+// which may expire before the file is repaired. The next invocation compares the copies with the file, like any other rows.
+func (r *Run) failWithoutRows(ctx context.Context, job *external.Job, s *workconfig.Step, problem error) error {
+	if s.Each.File != "" && job.Attempt >= job.MaxAttempts {
+		if copies, _, err := r.copyRows(ctx, s); err == nil && len(copies) > 0 {
+			r.unreadable.Store(job.ID, problem)
+			return engine.FanOut(copies...)
+		}
+	}
+	return r.rowError(job, problem)
 }
 
 // collect returns the results of a step's rows as an array, with null for those without one. A row's key is its number.

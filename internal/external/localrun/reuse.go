@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"strconv"
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/external/workconfig"
@@ -83,9 +84,9 @@ func (r *Run) eachChild(ctx context.Context, parent tree.ID, visit func(fingerpr
 	return true, nil
 }
 
-// copyRows returns a job for each row of a reused step, which returns that row's result. The history keeps an unfinished tree,
-// so the run then has its rows for as long as it rests. There are none if the rows have already expired.
-func (r *Run) copyRows(ctx context.Context, s *workconfig.Step) (copies []*tree.Node, stored bool, err error) {
+// copyRows returns a job for each completed row of a step, which returns that row's result, and reports whether those are all of
+// its rows. The history keeps an unfinished tree, so with these jobs the run has its rows for as long as it rests.
+func (r *Run) copyRows(ctx context.Context, s *workconfig.Step) (copies []*tree.Node, all bool, err error) {
 	step := r.record.Steps[s.Name]
 	if s.Each == nil || len(step.Parents) == 0 {
 		return nil, false, nil
@@ -94,16 +95,20 @@ func (r *Run) copyRows(ctx context.Context, s *workconfig.Step) (copies []*tree.
 	if err != nil {
 		return nil, false, err
 	}
-	stored = true
+	all = true
 	whole, err := r.eachChild(ctx, step.lastParent(), func(p fingerprint, child store.ChildResult) {
 		if child.Kind == s.Kind.Name {
-			job := &treedoc.Job{Kind: child.Kind, Key: &child.Key, Args: child.Args}
+			job := &treedoc.Job{Kind: child.Kind, Key: new(strconv.Itoa(len(copies) + 1)), Args: child.Args}
 			reuse(job, done[p])
 			node, err := job.Node()
-			copies, stored = append(copies, node), stored && done[p] != 0 && err == nil
+			if done[p] != 0 && err == nil {
+				copies = append(copies, node)
+			} else {
+				all = false
+			}
 		}
 	})
-	return copies, stored && whole, err
+	return copies, all && whole, err
 }
 
 // childrenOf returns the children of a step's earlier jobs. The ID is zero unless one of them completed.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/external/workconfig"
@@ -45,10 +46,11 @@ type Run struct {
 	record *record
 	unlock []func()
 
-	continues bool              // the record is that of an earlier invocation of this run
-	env       variables         // of Env
-	hashes    map[string]string // by NAME=VALUE
-	badInput  *InputError       // set if the run exists only to report this
+	continues  bool              // the record is that of an earlier invocation of this run
+	env        variables         // of Env
+	hashes     map[string]string // by NAME=VALUE
+	badInput   *InputError       // set if the run exists only to report this
+	unreadable sync.Map          // the error of each step job that has fanned out without its file, by ID
 }
 
 // Check reads the rows that exist before the run, and checks the commands with them. It needs no database.
