@@ -115,6 +115,20 @@ func TestRunKeepsItsRowsWhileTheirFileIsMissing(t *testing.T) {
 	d.ran("x x y")
 }
 
+func TestRunKeepsTheRowsOfADeadFinalizer(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	d := newPipelineDir(t, rowsPipeline)
+	d.edit("command:", "finalizer: ['false'], command:")
+	d.start().fails(exitFailed, "rows failed")
+	d.operate("dlq delete ID", 2)
+	d.start().fails(exitFailed, "rows failed")
+	d.expireHistory()
+	d.addStep("more")
+	d.start().fails(exitFailed, "rows failed")
+	d.ran("x y")
+}
+
 func TestRunHasTimeToCopyTheResultsOfAnOldTree(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()

@@ -42,7 +42,7 @@ func (r *Run) compare(ctx context.Context, earlier tree.ID) (fits bool, err erro
 		case err != nil:
 			return false, err
 		default:
-			now.Done, now.Parents, now.Decided = step.Done, step.Parents, step.Decided
+			now.Done, now.Parents, now.Trees, now.Decided = step.Done, step.Parents, step.Trees, step.Decided
 			same, err := r.compareRows(ctx, s, step, &now)
 			if err == nil {
 				err = r.warnOfEdit(ctx, s, step, &now, commands)
@@ -99,7 +99,7 @@ func (r *Run) compareRows(ctx context.Context, s *workconfig.Step, step stepReco
 		return true, nil
 	}
 	var had []fingerprint
-	whole, err := r.eachChild(ctx, step.lastParent(), func(p fingerprint, child store.ChildResult) {
+	whole, err := r.eachChild(ctx, step, step.lastParent(), func(p fingerprint, child store.ChildResult) {
 		if child.Kind == s.Kind.Name {
 			had = append(had, p)
 		}
@@ -121,7 +121,7 @@ func (r *Run) compareRows(ctx context.Context, s *workconfig.Step, step stepReco
 	}
 	switch {
 	case !whole:
-		r.Note("warning: some rows of %s were deleted or have expired, so they may run again", s.Name)
+		r.Note("warning: %s has jobs that were deleted or have expired, so those may run again", s.Name)
 	case changed:
 		r.Note("the rows of %s have changed; those that have completed do not run again", s.Name)
 	}
@@ -140,7 +140,7 @@ func (r *Run) warnOfEdit(ctx context.Context, s *workconfig.Step, step stepRecor
 	now.Mixed = step.Mixed
 	if !now.Mixed && (own || slices.ContainsFunc(r.Kinds, func(k *workconfig.Kind) bool { return edited(k.Name) })) {
 		for _, parent := range step.Parents {
-			_, err := r.eachChild(ctx, parent, func(_ fingerprint, child store.ChildResult) {
+			_, err := r.eachChild(ctx, step, parent, func(_ fingerprint, child store.ChildResult) {
 				now.Mixed = now.Mixed || isReusable(child) && (own || edited(child.Kind))
 			})
 			if err != nil {

@@ -97,7 +97,10 @@ func (r *Run) couldRepeat(ctx context.Context, job *store.JobRow, rows map[finge
 
 // withOutcome adds what a step's job has done, and forgets a result that can no longer be reused.
 func (r *Run) withOutcome(ctx context.Context, s *workconfig.Step, job store.ChildRow) (stepRecord, error) {
-	step := r.record.Steps[s.Name].withParent(job)
+	step, err := r.withParent(ctx, r.record, s, job)
+	if err != nil {
+		return step, err
+	}
 	for _, id := range []tree.ID{job.ID, step.Done} {
 		if id == 0 {
 			continue

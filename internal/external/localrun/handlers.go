@@ -208,7 +208,7 @@ func (r *Run) BeforeInsert(ctx context.Context, in *engine.Insertion) (_ context
 	s := r.StepOf(in.From.Kind)
 	first := s != nil && in.From.ParentID == r.ID && in.From.Round == 0
 	if first && !Reuses(in.From) {
-		if earlier, err = r.childrenOf(ctx, r.record.Steps[s.Name].Parents); err != nil {
+		if earlier, err = r.childrenOf(ctx, r.record.Steps[s.Name]); err != nil {
 			return ctx, err
 		}
 	}

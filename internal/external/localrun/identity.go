@@ -128,7 +128,11 @@ func (r *Run) countCommonRows(ctx context.Context, c *candidate, refused []refus
 	if err != nil {
 		return err
 	}
-	earlier, err := r.childrenOf(ctx, c.Steps[s.Name].withParent(jobs[s.Name]).Parents)
+	step, err := r.withParent(ctx, c.record, s, jobs[s.Name])
+	if err != nil {
+		return err
+	}
+	earlier, err := r.childrenOf(ctx, step)
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/external/workconfig"
+	"github.com/coppicehq/coppice/internal/store/browse"
 	"github.com/coppicehq/coppice/internal/store/idempotency"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
@@ -45,17 +47,34 @@ type stepRecord struct {
 	Digest  string    `json:"digest"`            // of its definition when the run was last started
 	Done    tree.ID   `json:"done,omitempty"`    // a completed job with its result
 	Parents []tree.ID `json:"parents,omitempty"` // its jobs that fanned out, oldest first
+	Trees   []tree.ID `json:"trees,omitempty"`   // the roots of those jobs
 	Source  *string   `json:"source,omitempty"`  // the step that lists its rows; "": a file or list does; nil: not known
 	Decided bool      `json:"decided,omitempty"` // an operator gave its result
 	Mixed   bool      `json:"mixed,omitempty"`   // it has rows that completed before an edit
 }
 
-// withParent adds a job of the step, if that has fanned out.
-func (s stepRecord) withParent(job store.ChildRow) stepRecord {
-	if job.Round > 0 && !job.Blocked && job.Kind != tree.SignalKind && !slices.Contains(s.Parents, job.ID) {
-		s.Parents = append(slices.Clone(s.Parents), job.ID)
+// withParent returns the record of a step with its job in the run's current tree, if that has fanned out.
+func (r *Run) withParent(ctx context.Context, rec *record, s *workconfig.Step, job store.ChildRow) (step stepRecord, err error) {
+	step, known := rec.Steps[s.Name]
+	var parent tree.ID
+	if job.Round > 0 && !job.Blocked && job.Kind != tree.SignalKind {
+		parent = job.ID
+	} else if known && job.ID == 0 && s.Each != nil { // its dead letter may have been deleted
+		parent, err = browse.ParentOfKind(ctx, r.db, rec.Tree, s.Kind.Name)
 	}
-	return s
+	if parent != 0 {
+		step.Parents = slices.Compact(append(slices.Clone(step.Parents), parent))
+		step.Trees = slices.Compact(append(slices.Clone(step.Trees), rec.Tree))
+	}
+	return step, err
+}
+
+// treeOf returns the root of one of the step's parents, or zero if it is not recorded. A root has a lower ID than its jobs.
+func (s stepRecord) treeOf(parent tree.ID) tree.ID {
+	if i, _ := slices.BinarySearch(s.Trees, parent); i > 0 {
+		return s.Trees[i-1]
+	}
+	return 0
 }
 
 func (s stepRecord) lastParent() tree.ID { return s.Parents[len(s.Parents)-1] }

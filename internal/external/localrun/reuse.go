@@ -9,6 +9,7 @@ import (
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/external/workconfig"
 	"github.com/coppicehq/coppice/internal/importer/tabular"
+	"github.com/coppicehq/coppice/internal/store/browse"
 	"github.com/coppicehq/coppice/internal/store/endstate"
 	"github.com/coppicehq/coppice/internal/store/payload"
 	"github.com/coppicehq/coppice/internal/treedoc"
@@ -67,21 +68,27 @@ func (r *Run) fingerprintOf(job *store.JobRow) (fingerprint, error) {
 	return siblings{}.next(job.Kind, args), err
 }
 
-// eachChild visits those children of a job that are still stored, and reports whether all are.
-func (r *Run) eachChild(ctx context.Context, parent tree.ID, visit func(fingerprint, store.ChildResult)) (whole bool, err error) {
+// eachChild visits those children of a step's job that are still stored, and reports whether all are known to be. They outlive
+// the job if it died as a finalizer and was deleted. It fails on ciphertext that it cannot read, which would match no row.
+func (r *Run) eachChild(ctx context.Context, step stepRecord, parent tree.ID, visit func(fingerprint, store.ChildResult)) (whole bool, err error) {
+	children, err := browse.OpenResults(ctx, r.db, parent)
+	whole = err == nil && children.Missing() == 0
+	if errors.Is(err, store.ErrNotFound) {
+		children = browse.ResultsOfDeleted(r.db, step.treeOf(parent), parent)
+	} else if err != nil {
+		return false, err
+	}
+	children.Decrypt = true
 	seen := siblings{}
-	for child, err := range r.store.ChildResults(ctx, parent) {
-		if err == nil && !r.db.Cipher().HasCodec() { // such a store returns ciphertext, which would match no row
-			_, err = r.db.Cipher().Decrypt(payload.Args(child.Kind), child.Args)
-		}
-		if errors.Is(err, store.ErrIncomplete) || errors.Is(err, store.ErrNotFound) {
+	for child, err := range children.All(ctx) {
+		if errors.Is(err, store.ErrIncomplete) {
 			return false, nil
 		} else if err != nil {
 			return false, err
 		}
-		visit(seen.next(child.Kind, child.Args), child)
+		visit(seen.next(child.Kind, child.Args), store.ChildResult(child))
 	}
-	return true, nil
+	return whole, nil
 }
 
 // copyRows returns a job for each completed row of a step, which returns that row's result, and reports whether those are all of
@@ -91,12 +98,12 @@ func (r *Run) copyRows(ctx context.Context, s *workconfig.Step) (copies []*tree.
 	if s.Each == nil || len(step.Parents) == 0 {
 		return nil, false, nil
 	}
-	done, err := r.childrenOf(ctx, step.Parents)
+	done, err := r.childrenOf(ctx, step)
 	if err != nil {
 		return nil, false, err
 	}
 	all = true
-	whole, err := r.eachChild(ctx, step.lastParent(), func(p fingerprint, child store.ChildResult) {
+	whole, err := r.eachChild(ctx, step, step.lastParent(), func(p fingerprint, child store.ChildResult) {
 		if child.Kind == s.Kind.Name {
 			job := &treedoc.Job{Kind: child.Kind, Key: new(strconv.Itoa(len(copies) + 1)), Args: child.Args}
 			reuse(job, done[p])
@@ -112,10 +119,10 @@ func (r *Run) copyRows(ctx context.Context, s *workconfig.Step) (copies []*tree.
 }
 
 // childrenOf returns the children of a step's earlier jobs. The ID is zero unless one of them completed.
-func (r *Run) childrenOf(ctx context.Context, parents []tree.ID) (map[fingerprint]tree.ID, error) {
+func (r *Run) childrenOf(ctx context.Context, step stepRecord) (map[fingerprint]tree.ID, error) {
 	children := map[fingerprint]tree.ID{}
-	for _, parent := range parents {
-		_, err := r.eachChild(ctx, parent, func(p fingerprint, child store.ChildResult) {
+	for _, parent := range step.Parents {
+		_, err := r.eachChild(ctx, step, parent, func(p fingerprint, child store.ChildResult) {
 			if !isReusable(child) {
 				child.ID = children[p]
 			}
