@@ -16,15 +16,16 @@ import (
 )
 
 // planSQL counts the rows of pickedSQL except the skipped ones ($11), using dead_jobs_pkey, dead_jobs_tree and
-// jobs_group. $9 lists the parents that would wait for a reopened child, $10 is whether jobs are postponed, and $12 maps
+// the indexes of groups. $9 lists the parents that would wait for a reopened child, $10 is whether jobs are postponed, and $12 maps
 // parents to their number of skipped children. It takes no locks.
 var planSQL = `WITH RECURSIVE ` + pickedSQL + `, planned AS MATERIALIZED (
 	SELECT p.id, p.root_id, p.dropped_key, p.effect, b.inherited_hold AS held, ` + jobsql.MissingChild("p") + ` AS missing,
-		p.parent_id, ` + jobsql.Blocked + ` AS blocked,
+		p.parent_id, ` + jobsql.Blocked + ` AS blocked, ` + jobsql.BlockedLeaf + ` AS blocked_leaf,
 		p.round = 0 OR (p.sealed AND ` + jobsql.PendingAfter + ` = coalesce(((SELECT $12::text::jsonb) ->> p.id::text)::integer, 0)
 			AND ` + jobsql.Tolerated + ` AND p.id NOT IN (SELECT unnest($9::bigint[]))) AS open,
 		CASE WHEN $10::boolean AND (SELECT true FROM {s}.jobs g
-			WHERE g.group_key = p.group_key AND g.state <> 'waiting' AND CASE WHEN g.state = 'running' THEN 0 ELSE g.id END > p.id LIMIT 1)
+			WHERE g.group_key = p.group_key AND g.state <> 'waiting' AND CASE WHEN g.state = 'running' THEN 0 ELSE g.id END > p.id
+			UNION ALL SELECT true FROM {s}.jobs WHERE group_key = p.group_key AND ` + jobsql.BlockedLeaf + ` AND id + 0 > p.id LIMIT 1)
 				THEN p.group_key END AS blocked_group
 	FROM subtree b
 	CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = b.id OFFSET 0) p
@@ -35,7 +36,7 @@ SELECT 1, 0::bigint, count(*), count(*) FILTER (WHERE NOT open), count(dropped_k
 UNION ALL (SELECT 2, id, 0, 0, 0, 0, '' FROM planned ORDER BY id LIMIT ` + fmt.Sprint(planSample) + `)
 UNION ALL (SELECT 3, id, 0, 0, 0, 0, effect FROM planned WHERE effect IS NOT NULL ORDER BY id LIMIT ` + fmt.Sprint(planSample) + `)
 UNION ALL SELECT 4, root_id, count(*), 0, 0, 0, '' FROM planned WHERE held GROUP BY root_id
-UNION ALL SELECT DISTINCT 5, 0, 0, 0, 0, 0, blocked_group FROM planned WHERE open AND blocked_group IS NOT NULL
+UNION ALL SELECT DISTINCT 5, 0, 0, 0, 0, 0, blocked_group FROM planned WHERE (open OR blocked_leaf) AND blocked_group IS NOT NULL
 UNION ALL SELECT 6, id, 0, 0, 0, 0, '' FROM (` + cancelledOnRestore("planned", "$11") + `) c`
 
 // planner builds a plan from batches of whole trees, all read from one snapshot.

@@ -5,10 +5,12 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/store/claim"
+	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/enqueue"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
@@ -79,6 +81,15 @@ func TestABlockedStepKeepsItsPlaceInItsGroup(t *testing.T) { //nolint:tparallel 
 		run(t, "-x")
 		k.MustRestore(store.RestoreOptions{}, ids[2])
 		run(t, "-z x fetch publish z")
+	})
+	t.Run("the plan of a delayed retry counts the group that it holds up", func(t *testing.T) {
+		first, second := night(), night()
+		deadLetterJob(t, k, first[1])
+		deadLetterJob(t, k, first[2])
+		plan, err := deadletter.PlanRestore(t.Context(), db, first[1:2], store.RestoreOptions{Delay: time.Hour})
+		require.NoError(t, err)
+		require.Equal(t, 1, plan.Groups)
+		k.MustCancel(second[0], store.ScopeTree)
 	})
 	t.Run("a failure job does not wait for the stalled tree", func(t *testing.T) {
 		cleanup := storetest.Grouped("g", tree.Queue("cleanup"))

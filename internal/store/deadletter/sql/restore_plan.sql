@@ -22,12 +22,13 @@ WITH RECURSIVE picked AS (
 ), planned AS MATERIALIZED (
 	SELECT p.id, p.root_id, p.dropped_key, p.effect, b.inherited_hold AS held, CASE WHEN p.cancelled + p.removed > 0 THEN coalesce(nullif(coalesce(CASE WHEN strpos(p.meta::text, 'coppice.missing') > 0 THEN p.meta ->> 'coppice.missing' END, '') COLLATE "C", ''),
 		CASE WHEN p.cancelled > 0 AND (p.meta::text ~ '[{,] *"coppice[.]on_missing": *"cancel"') IS TRUE THEN 'a child that it requires was cancelled' END) END AS missing,
-		p.parent_id, (NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z') AS blocked,
+		p.parent_id, (NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z') AS blocked, (NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z') AND strpos(meta::text, '"coppice.open_ms"') = 0 AS blocked_leaf,
 		p.round = 0 OR (p.sealed AND (p.pending - m.n) = coalesce(((SELECT $12::text::jsonb) ->> p.id::text)::integer, 0)
 			AND ((p.dead + m.dead) = 0 OR p.on_dead = 'proceed' OR (p.dead + m.dead) <= p.tolerate_count
 			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio) AND p.id NOT IN (SELECT unnest($9::bigint[]))) AS open,
 		CASE WHEN $10::boolean AND (SELECT true FROM "coppice".jobs g
-			WHERE g.group_key = p.group_key AND g.state <> 'waiting' AND CASE WHEN g.state = 'running' THEN 0 ELSE g.id END > p.id LIMIT 1)
+			WHERE g.group_key = p.group_key AND g.state <> 'waiting' AND CASE WHEN g.state = 'running' THEN 0 ELSE g.id END > p.id
+			UNION ALL SELECT true FROM "coppice".jobs WHERE group_key = p.group_key AND (NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z') AND strpos(meta::text, '"coppice.open_ms"') = 0 AND id + 0 > p.id LIMIT 1)
 				THEN p.group_key END AS blocked_group
 	FROM subtree b
 	CROSS JOIN LATERAL (SELECT * FROM "coppice".dead_jobs d WHERE d.id = b.id OFFSET 0) p
@@ -38,7 +39,7 @@ SELECT 1, 0::bigint, count(*), count(*) FILTER (WHERE NOT open), count(dropped_k
 UNION ALL (SELECT 2, id, 0, 0, 0, 0, '' FROM planned ORDER BY id LIMIT 10)
 UNION ALL (SELECT 3, id, 0, 0, 0, 0, effect FROM planned WHERE effect IS NOT NULL ORDER BY id LIMIT 10)
 UNION ALL SELECT 4, root_id, count(*), 0, 0, 0, '' FROM planned WHERE held GROUP BY root_id
-UNION ALL SELECT DISTINCT 5, 0, 0, 0, 0, 0, blocked_group FROM planned WHERE open AND blocked_group IS NOT NULL
+UNION ALL SELECT DISTINCT 5, 0, 0, 0, 0, 0, blocked_group FROM planned WHERE (open OR blocked_leaf) AND blocked_group IS NOT NULL
 UNION ALL SELECT 6, id, 0, 0, 0, 0, '' FROM (SELECT root_id, id FROM planned WHERE missing IS NOT NULL
 		UNION SELECT g.root_id, d.job FROM (
 			SELECT root_id, parent_id, array_agg(id) FILTER (WHERE key IS NULL) AS ids,
