@@ -164,3 +164,17 @@ func TestAPlanPredictsTheRestoreWhateverItsBatches(t *testing.T) {
 		require.Equal(rt, []int{held, skipped, keysHeld, keysCompleted}, []int{got.Held, got.Skipped, plan.KeysHeld, plan.KeysCompleted})
 	})
 }
+
+func TestAPlanInBatchesAppliesEndStatesToSingleJobs(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.InsertDead(w, 3, tree.OnFailure(tree.New(storetest.Task{}, tree.Queue("cleanup"))))
+	k.Kill(w, "cleanup", 3)
+	_, err := k.RerunTree(t.Context(), ids[0], store.RerunOptions{}, storetest.Actor())
+	require.NoError(t, err)
+	plan, _, err := deadletter.PlanInBatches(t.Context(), pgdb.Of(k.Store), store.DeadFilter{All: true}, store.RestoreOptions{}, 1)
+	require.NoError(t, err)
+	require.Equal(t, map[store.RefusedBecause]int{deadletter.RefusedRerun: 1, deadletter.RefusedRelatedRun: 3}, plan.RefusedBy)
+	require.Equal(t, 2, plan.Jobs)
+}

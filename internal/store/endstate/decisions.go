@@ -32,3 +32,10 @@ func DecisionsIn(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID) (st
 	err = pgdb.QueryTx(ctx, tx, db.SQL(decisionsSQL), []any{int64(root)}, pgdb.ScanEach([]any{&state}, func() { states = append(states, state) }))
 	return states, err
 }
+
+// FirstDecided returns the first job of a tree that an operator has dismissed or completed, or 0. Copies from earlier runs do not count.
+func FirstDecided(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID) (id tree.ID, err error) {
+	const text = `SELECT coalesce(min(id), 0) FROM ` + endedJobs + ` WHERE state IN ('dismissed', 'completed_by_operator') AND ` + ReusedFrom + ` IS NULL`
+	err = pgdb.QueryTx(ctx, tx, db.SQL(text), []any{int64(root)}, pgdb.ScanTxRow(&id))
+	return id, err
+}

@@ -58,10 +58,3 @@ func JobsIn(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, states .
 		pgdb.ScanEach([]any{&id}, func() { ids = append(ids, id) }))
 	return ids, err
 }
-
-// FirstDecided returns the first job of a tree that an operator has dismissed or completed, or 0. Copies from earlier runs do not count.
-func FirstDecided(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID) (id tree.ID, err error) {
-	const text = `SELECT coalesce(min(id), 0) FROM ` + endedJobs + ` WHERE state IN ('dismissed', 'completed_by_operator') AND ` + ReusedFrom + ` IS NULL`
-	err = pgdb.QueryTx(ctx, tx, db.SQL(text), []any{int64(root)}, pgdb.ScanTxRow(&id))
-	return id, err
-}

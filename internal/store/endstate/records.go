@@ -14,7 +14,6 @@ import (
 type link struct {
 	root, original tree.ID
 	work           tree.ID // trees that share results have the same value
-	skipsUndo      bool
 
 	// These are set for a failure job.
 	failedTree, failedOriginal tree.ID
@@ -32,7 +31,7 @@ func HasStates(root string) string {
 }
 
 // linksSQL uses the primary keys, without locks.
-var linksSQL = `SELECT u.root, coalesce(r.original_id, u.root), coalesce(r.work_id, u.root), r.skips_undo IS TRUE,
+var linksSQL = `SELECT u.root, coalesce(r.original_id, u.root), coalesce(r.work_id, u.root),
 		coalesce(j.root_id, 0), coalesce((SELECT original_id FROM {s}.reruns WHERE root_id = j.root_id), j.root_id, 0), j.undoes IS TRUE
 	FROM (SELECT root FROM unnest($1::bigint[]) AS u(root) WHERE ` + HasStates("u.root") + ` OFFSET 0) u
 	LEFT JOIN LATERAL (SELECT * FROM {s}.reruns WHERE root_id = u.root OFFSET 0) r ON true
@@ -40,7 +39,7 @@ var linksSQL = `SELECT u.root, coalesce(r.original_id, u.root), coalesce(r.work_
 
 func readLinks(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int64) (links []link, err error) {
 	var l link
-	targets := []any{&l.root, &l.original, &l.work, &l.skipsUndo, &l.failedTree, &l.failedOriginal, &l.undoes}
+	targets := []any{&l.root, &l.original, &l.work, &l.failedTree, &l.failedOriginal, &l.undoes}
 	err = pgdb.QueryTx(ctx, tx, db.SQL(linksSQL), []any{roots}, pgdb.ScanEach(targets, func() { links = append(links, l) }))
 	return links, err
 }

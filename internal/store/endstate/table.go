@@ -3,6 +3,7 @@
 //
 //   - table.go: the states, the operations and the table
 //   - job.go: the state of a job
+//   - decisions.go: what operators have decided in a tree
 //   - tree.go: the states of a tree, which follow from its reruns and failure jobs
 //   - records.go: the queries for those reruns and failure jobs
 package endstate
@@ -109,7 +110,7 @@ type grid struct {
 	cells      map[State]map[Operation]Verdict
 }
 
-var parsed = sync.OnceValue(func() grid {
+var parsed = sync.OnceValue(func() grid { //nolint:gochecknoglobals // it is derived from a constant, and never modified
 	g := grid{cells: map[State]map[Operation]Verdict{}}
 	header, body, _ := strings.Cut(strings.TrimSpace(table), "\n")
 	for name := range strings.FieldsSeq(header) {

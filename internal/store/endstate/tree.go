@@ -45,7 +45,6 @@ type Tree struct {
 	Runs         []tree.ID // the original and its reruns, ascending; they include this tree
 	FailureJobOf tree.ID   // if this tree is a failure job, the original of the tree that failed
 	HasUndo      bool      // its root defines an undo job
-	SkipsUndo    bool      // a failure does not start that job, because the tree reuses the work of another
 
 	facts map[State]*Fact
 }
@@ -104,7 +103,7 @@ func read(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int64, lock bool
 	runs, err := readRuns(ctx, db, tx, links, lock)
 	trees := make(map[int64]Tree, len(links))
 	for _, l := range links {
-		t := Tree{FailureJobOf: l.failedOriginal, SkipsUndo: l.skipsUndo, facts: map[State]*Fact{}}
+		t := Tree{FailureJobOf: l.failedOriginal, facts: map[State]*Fact{}}
 		for _, r := range runs[l.failedOriginal] {
 			t.addFailedRun(l, r)
 		}

@@ -39,7 +39,8 @@ type Options struct {
 	FansOut map[string]bool // by kind
 	DryRun  bool            // nothing is written
 
-	AllowUndone, UndoReused bool
+	AllowUndone bool // accept an undo that did not complete
+	UndoReused  bool // start the undo job even if work is reused
 }
 
 // Job is a job of the old tree.
