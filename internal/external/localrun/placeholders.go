@@ -69,6 +69,8 @@ func (f fields) replace(template string, value func(name string) string) string 
 	return braces.ReplaceAllStringFunc(template, func(match string) string {
 		name := strings.Trim(match, "{}")
 		switch {
+		case strings.HasPrefix(match, "{{") && name == strings.TrimSpace(name) && f.refuseMisspelled(name, false) != nil:
+			return "{" + name + "}"
 		case match[0] == '$', f[name] == nil && !placeholderName.MatchString(name):
 			return match
 		case strings.HasPrefix(match, "{{"):
@@ -176,7 +178,8 @@ func isPathElement(before, after string) bool {
 // refuseMisspelled refuses text in braces that was probably meant to name a column. Scripts have braces of their own, such as
 // { name } in jq.
 func (f fields) refuseMisspelled(text string, inScript bool) error {
-	if inScript && text != strings.TrimSpace(text) {
+	padded := text != strings.TrimSpace(text)
+	if inScript && padded {
 		return nil
 	}
 	fold := func(name string) string {
@@ -196,8 +199,8 @@ func (f fields) refuseMisspelled(text string, inScript bool) error {
 	switch meant = cmp.Or(meant, input.Nearest(text, similar)); {
 	case meant != "":
 		return fmt.Errorf("{%s} is not a column; did you mean {%s}?", text, meant)
-	case len(similar) > 0 && !inScript && punctuation(text) == "":
-		return fmt.Errorf("{%s} is not a column; the row has %s", text, f.placeholders())
+	case !inScript && !padded && punctuation(text) == "" && (len(similar) > 0 || strings.IndexFunc(text, unicode.IsUpper) == 0):
+		return fmt.Errorf("{%s} is not a column; the row has %s; for the text itself, write {{%[1]s}}", text, f.placeholders())
 	}
 	return nil
 }

@@ -61,11 +61,14 @@ func TestAMisspelledColumnIsRefused(t *testing.T) {
 	t.Parallel()
 	for text, column := range map[string]string{
 		"First name": "First Name", "Frist Name": "First Name", "first name": "first_name", " id ": "id", "price (eur)": "Price (EUR)",
-		"user.emial": "user.email", "a b": "a\u00a0b", "Cafe\u0301": "Café", "first_name": "First Name", "Home Address": "First Name",
+		"user.emial": "user.email", "a b": "a\u00a0b", "Cafe\u0301": "Café", "first_name": "First Name",
+		"home address": "First Name", "Last Name": "id",
 	} {
 		_, err := fillOne("echo  {"+text+"}", column, "x")
 		assert.ErrorContains(t, err, "{"+column+"}", text)
 	}
+	escaped, _ := fillOne("echo  {{Last Name}}", "id", "x")
+	assert.Equal(t, "echo  {Last Name}", escaped)
 	for _, command := range []string{"awk  {print line}", "jq  { line }", `echo  {.line}  {"line":1}  {{ line }}  ${LINE}  a{1,3}`} {
 		assertFilled(t, command, "x")
 	}
