@@ -1,11 +1,16 @@
 // Package upgrade tests that what a release stored opens under this code, and that a release's processes keep working
 // while the schema is migrated. See docs/compatibility.md.
 //
-// testdata/VERSION.sql has jobs in every state. testdata/features/VERSION.sql has what later releases than 0.1.0 also
-// store, such as pipelines, signals, schedules and tokens. Neither is ever edited. To record them, with pg_dump installed,
-// add the release's new state to seedFeatures, and run this in this folder:
+// The dumps in testdata are never edited:
 //
-//	COPPICE_RECORD=0.3.0 go test -count 1 -run TestRecordDumps
+//	VERSION.sql            jobs in every state
+//	features/VERSION.sql   what 0.2.0 added, such as pipelines, signals, schedules and tokens
+//	recovery/VERSION.sql   what 0.3.0 added, such as dependencies, failure jobs, reruns, dismissals and a failed "coppice run"
 //
-// COPPICE_RECORD_COMMIT names another commit than HEAD.
+// To record them, with pg_dump installed, add the release's new state to seedFeatures or seedRecovery, and run this in this folder:
+//
+//	COPPICE_RECORD=0.4.0 go test -count 1 -run TestRecordDumps
+//
+// COPPICE_RECORD_COMMIT names another commit than HEAD. Afterwards, set lastVersion and add the release to TestUpgrades. That runs
+// the programs of the last release beside the current ones, and with COPPICE_ALL set, those of every release.
 package upgrade

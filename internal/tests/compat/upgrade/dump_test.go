@@ -27,12 +27,12 @@ func TestMain(m *testing.M) { testdb.Main(m) }
 
 func TestWhatAReleaseStoredSurvivesMigrationAndRunsToTheEnd(t *testing.T) {
 	t.Parallel()
-	dumps, err := filepath.Glob("testdata/*.sql")
-	require.NoError(t, err)
+	dumps := dumpsIn(t, ".")
 	require.Subset(t, dumps, []string{filepath.Join("testdata", "0.1.0.sql"), filepath.Join("testdata", "0.2.0.sql")})
 	for _, dump := range dumps {
 		t.Run(filepath.Base(dump), func(t *testing.T) {
 			t.Parallel()
+			slowUnlessLast(t, dump)
 			db := testdb.NewWith(t, testdb.Empty{})
 			restore(t, db, dump)
 			requireEveryState(t, db.Pool)

@@ -104,9 +104,9 @@ func seedFeatures(s site) seeded {
 	k.ReleaseBulk = list[string](s.t, s.db.Pool, `SELECT id::text FROM coppice.job_bulks`)[0]
 	s.coppice("bulk pause", k.ReleaseBulk)
 
-	// A dump must stay valid for years.
+	// A dump must stay valid for years. A later seal_by marks a blocked job, and must stay.
 	s.exec(`UPDATE coppice.idempotency_keys SET expires_at = '2100-01-01'; UPDATE coppice.api_sessions SET expires_at = '2100-01-01';
-		UPDATE coppice.workers SET expires_at = '2100-01-01'; UPDATE coppice.jobs SET seal_by = '2100-01-01' WHERE seal_by IS NOT NULL`)
+		UPDATE coppice.workers SET expires_at = '2100-01-01'; UPDATE coppice.jobs SET seal_by = '2100-01-01' WHERE seal_by < '2100-01-01'`)
 	return k
 }
 

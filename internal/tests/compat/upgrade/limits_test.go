@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// sharedLimits has 0.2.0 claim the jobs of a limit and of a limited tree while a newer worker hands them over.
+// sharedLimits has a release claim the jobs of a limit and of a limited tree while a newer worker hands them over.
 func sharedLimits(old, current site) {
 	t := old.t
 	current.coppice("migrate up")

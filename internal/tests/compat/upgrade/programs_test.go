@@ -15,9 +15,12 @@ import (
 
 // The commits of the releases.
 const (
-	firstRelease  = "d7cabd3" // 0.1.0
-	secondRelease = "74cbaa4" // 0.2.0
+	firstRelease  = "d7cabd3"  // 0.1.0
+	secondRelease = "74cbaa4"  // 0.2.0
+	thirdRelease  = "efe0751b" // 0.3.0
 )
+
+const lastVersion = "0.3.0"
 
 // programs are the coppice command and the tests' applications, built from the version of the code in source.
 type programs struct{ source, coppice, pipeline, reports string }
@@ -32,12 +35,12 @@ func packagePath(t *testing.T) string {
 	return path
 }
 
-// build builds the command, the pipeline and the applications in the folders more, from the module in source.
+// build builds the command and the applications in the folders more, from the module in source.
 func build(t *testing.T, source string, more ...string) programs {
 	t.Helper()
 	bin := t.TempDir()
 	cmd := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", bin, "./cmd/coppice")
-	for _, dir := range append(more, "pipeline/cmd") {
+	for _, dir := range more {
 		cmd.Args = append(cmd.Args, "./"+filepath.Join(packagePath(t), dir))
 	}
 	cmd.Dir = source

@@ -23,13 +23,17 @@ func TestRecordDumps(t *testing.T) {
 		t.Skip("set COPPICE_RECORD to the version to record")
 	}
 	require.NoFileExists(t, filepath.Join("testdata", version+".sql"), "a release is recorded once")
-	bin := buildRelease(t, cmp.Or(os.Getenv("COPPICE_RECORD_COMMIT"), "HEAD"), "reports")
+	bin := buildRelease(t, cmp.Or(os.Getenv("COPPICE_RECORD_COMMIT"), "HEAD"), "reports", "pipeline/cmd")
 	newSite := func() site {
 		s := site{t, testdb.NewWith(t, testdb.Empty{}), bin, plain}
 		s.coppice("migrate up")
 		s.coppice("reaper run")
 		return s
 	}
+	recovery := newSite()
+	roots, err := json.MarshalIndent(seedRecovery(recovery, t.TempDir()), "", "  ")
+	require.NoError(t, err)
+	requireEveryRecovery(t, recovery.db.Pool)
 	jobs, features := newSite(), newSite()
 	jobs.output("", bin.pipeline, "seed")
 	requireEveryState(t, jobs.db.Pool)
@@ -39,6 +43,7 @@ func TestRecordDumps(t *testing.T) {
 	require.False(t, t.Failed())
 	for name, text := range map[string]string{
 		version + ".sql": jobs.dump(), "features/" + version + ".sql": features.dump(), "features/" + version + ".json": string(known) + "\n",
+		"recovery/" + version + ".sql": recovery.dump(), "recovery/" + version + ".json": string(roots) + "\n",
 	} {
 		require.NoError(t, os.WriteFile(filepath.Join("testdata", name), []byte(text), 0o644))
 	}

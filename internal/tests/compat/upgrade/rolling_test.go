@@ -12,17 +12,14 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/internal/tests/compat"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
-	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 )
 
-func TestUpgradeFromTheRelease(t *testing.T) {
-	testspeed.Slow(t)
-	t.Parallel()
-	old, current := buildRelease(t, firstRelease), build(t, compat.Root(t))
+func besideTheFirstRelease(t *testing.T, current programs) {
+	t.Helper()
+	old := buildRelease(t, firstRelease, "pipeline/cmd")
 	for name, run := range map[string]func(*testing.T, *testdb.DB, programs, programs){
 		"its workers keep running through up, down and up": rollingUpgrade,
 		"a demo that it started is finished":               resumedDemo,

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -19,40 +20,93 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-func TestUpgradeFromTheSecondRelease(t *testing.T) { //nolint:tparallel // see the loop
+// TestUpgrades builds the current programs once, for all cases that run processes.
+func TestUpgrades(t *testing.T) { //nolint:tparallel // in parallel, the cases would use up the connections of the server
 	testspeed.Slow(t)
 	t.Parallel()
-	old, current := buildRelease(t, secondRelease, "reports"), build(t, compat.Root(t), "reports")
-	cases := map[string]func(old, current site){
-		"its programs start and use every feature on the newest schema": func(old, current site) {
+	applications := []string{"reports"}
+	if os.Getenv("COPPICE_ALL") != "" { // only the cases of older releases need it
+		applications = append(applications, "pipeline/cmd")
+	}
+	current := build(t, compat.Root(t), applications...)
+	t.Run("stored work", func(t *testing.T) { finishStoredWork(t, current) })
+	t.Run("0.3.0", func(t *testing.T) { besideTheThirdRelease(t, current) })
+	for version, run := range map[string]func(*testing.T, programs){"0.1.0": besideTheFirstRelease, "0.2.0": besideTheSecondRelease} {
+		t.Run(version, func(t *testing.T) {
+			testspeed.Long(t)
+			run(t, current)
+		})
+	}
+}
+
+func besideTheThirdRelease(t *testing.T, current programs) {
+	t.Helper()
+	runCases(t, buildRelease(t, thirdRelease, "reports"), current, cases{
+		"its programs start and use every feature on the newest schema": sharedFeatures,
+		"its programs keep running through the migration":               sharedPipelines,
+		"its worker undoes trees through the migration":                 sharedSagas,
+		"it keeps to limits beside handovers":                           sharedLimits,
+		"its failures on the newest schema are recovered": func(old, current site) {
 			current.coppice("migrate up")
-			old.coppice("migrate up")
-			finishFeatures(old, seedFeatures(old), old.bin, current.bin)
+			dir := old.t.TempDir()
+			finishRecovery(current, seedRecovery(old, dir), dir, old.bin, current.bin)
 		},
-		"its programs keep running through the migration": sharedPipelines,
-		"it leaves newer bulk operations alone":           reservedBulks,
-		"it sets the retention of an archived queue":      archivedRetention,
-		"it works on fair queues":                         fairQueues,
-		"it runs a schedule whose job has a share":        scheduledShares,
-		"it works beside CompleteTx":                      transactionalCompletions,
-		"it keeps to limits beside handovers":             sharedLimits,
-		"its examples work with the new command":          releasedExamples,
+	})
+}
+
+func besideTheSecondRelease(t *testing.T, current programs) {
+	t.Helper()
+	runCases(t, buildRelease(t, secondRelease, "reports", "pipeline/cmd"), current, cases{
+		"its programs start and use every feature on the newest schema": sharedFeatures,
+		"its programs keep running through the migration":               sharedPipelines,
+		"it leaves newer bulk operations alone":                         reservedBulks,
+		"it sets the retention of an archived queue":                    archivedRetention,
+		"it works on fair queues":                                       fairQueues,
+		"it runs a schedule whose job has a share":                      scheduledShares,
+		"it works beside CompleteTx":                                    transactionalCompletions,
+		"it keeps to limits beside handovers":                           sharedLimits,
+		"its examples work with the new command":                        releasedExamples,
 		"its reaper purges no queue that requires archiving": func(old, current site) {
 			archivedQueues(old.t, old.db, old.bin, current.bin)
 		},
+	})
+}
+
+func finishStoredWork(t *testing.T, current programs) {
+	t.Helper()
+	load := func(s site, dump string, known any) {
+		text, err := os.ReadFile(strings.TrimSuffix(dump, ".sql") + ".json")
+		require.NoError(s.t, err)
+		require.NoError(s.t, json.Unmarshal(text, known))
+		restore(s.t, s.db, dump)
 	}
-	for _, dump := range featureDumps(t) {
-		cases["the work in "+filepath.Base(dump)+" is finished"] = func(_, current site) {
+	all := cases{}
+	for _, dump := range dumpsIn(t, "features") {
+		all["features of "+filepath.Base(dump)] = func(_, s site) {
 			var k seeded
-			text, err := os.ReadFile(strings.TrimSuffix(dump, ".sql") + ".json")
-			require.NoError(current.t, err)
-			require.NoError(current.t, json.Unmarshal(text, &k))
-			restore(current.t, current.db, dump)
-			current.coppice("migrate up")
-			finishFeatures(current, k, current.bin)
+			load(s, dump, &k)
+			s.coppice("migrate up")
+			finishFeatures(s, k, s.bin)
 		}
 	}
-	for name, run := range cases { // in parallel, they would use up the connections of the server
+	for _, dump := range dumpsIn(t, "recovery") {
+		all["recovery of "+filepath.Base(dump)] = func(_, s site) {
+			k, dir := trees{}, s.t.TempDir()
+			load(s, dump, &k)
+			moveRun(s, dir)
+			s.coppice("migrate up")
+			finishRecovery(s, k, dir, s.bin)
+		}
+	}
+	runCases(t, programs{}, current, all)
+}
+
+// cases are tests, by name, in which two versions share an empty database.
+type cases map[string]func(old, current site)
+
+func runCases(t *testing.T, old, current programs, all cases) {
+	t.Helper()
+	for name, run := range all {
 		t.Run(name, func(t *testing.T) {
 			db := testdb.NewWith(t, testdb.Empty{})
 			run(site{t, db, old, plain}, site{t, db, current, plain})
@@ -62,6 +116,12 @@ func TestUpgradeFromTheSecondRelease(t *testing.T) { //nolint:tparallel // see t
 			db.AssertNoDeadlocks(t)
 		})
 	}
+}
+
+func sharedFeatures(old, current site) {
+	current.coppice("migrate up")
+	old.coppice("migrate up")
+	finishFeatures(old, seedFeatures(old), old.bin, current.bin)
 }
 
 // sharedPipelines has both versions insert, run and approve pipelines.
@@ -114,20 +174,35 @@ func releasedExamples(old, current site) {
 	api.stop()
 }
 
-func featureDumps(t *testing.T) []string {
+// dumpsIn returns the dumps in a folder of testdata.
+func dumpsIn(t *testing.T, folder string) []string {
 	t.Helper()
-	dumps, err := filepath.Glob("testdata/features/*.sql")
+	dumps, err := filepath.Glob(filepath.Join("testdata", folder, "*.sql"))
 	require.NoError(t, err)
-	require.Contains(t, dumps, filepath.Join("testdata", "features", "0.2.0.sql"))
+	require.Contains(t, dumps, filepath.Join("testdata", folder, lastVersion+".sql"))
 	return dumps
+}
+
+// slowUnlessLast skips the dump of an older release under -short.
+func slowUnlessLast(t *testing.T, dump string) {
+	t.Helper()
+	if filepath.Base(dump) != lastVersion+".sql" {
+		testspeed.Slow(t)
+	}
 }
 
 func TestEveryFeatureThatAReleaseStoredSurvivesMigration(t *testing.T) {
 	t.Parallel()
-	for _, dump := range featureDumps(t) {
-		db := testdb.NewWith(t, testdb.Empty{})
-		restore(t, db, dump)
-		requireEveryFeature(t, db.Pool)
-		migrateWithoutLoss(t, db)
+	for folder, check := range map[string]func(*testing.T, *pgxpool.Pool){"features": requireEveryFeature, "recovery": requireEveryRecovery} {
+		for _, dump := range dumpsIn(t, folder) {
+			t.Run(folder+" of "+filepath.Base(dump), func(t *testing.T) {
+				t.Parallel()
+				slowUnlessLast(t, dump)
+				db := testdb.NewWith(t, testdb.Empty{})
+				restore(t, db, dump)
+				check(t, db.Pool)
+				migrateWithoutLoss(t, db)
+			})
+		}
 	}
 }

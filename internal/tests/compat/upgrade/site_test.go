@@ -60,6 +60,21 @@ func (s site) coppice(line string, args ...string) string {
 	return s.output("", s.bin.coppice, append(strings.Fields(line), args...)...)
 }
 
+// fails runs the command, which must exit with 1 and print a text.
+func (s site) fails(text string, args ...string) {
+	s.t.Helper()
+	cmd := s.command(s.bin.coppice, args...)
+	out, err := cmd.CombinedOutput()
+	require.Equal(s.t, 1, cmd.ProcessState.ExitCode(), "%s: %v\n%s", cmd, err, out)
+	require.Contains(s.t, string(out), text)
+}
+
+// value returns the one value of "SELECT query" as text.
+func (s site) value(query string) string {
+	s.t.Helper()
+	return list[string](s.t, s.db.Pool, `SELECT (SELECT `+query+`)::text`)[0]
+}
+
 func (s site) insert(document string) string {
 	s.t.Helper()
 	return s.output(document, s.bin.coppice, "tree", "insert", "-")
