@@ -10,6 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
 // The facts of a command line, as in commands.txt:
@@ -58,7 +60,7 @@ func describeCommands(t testing.TB, run runner) facts {
 			}
 			f[command+" "+m[2]] = fact + defaultOf(m[2], m[4])
 		}
-		if strings.Contains(section("Usage"), "\n  "+command+" [command]") {
+		if command == "coppice" || strings.Contains(section("Usage"), "\n  "+command+" [command]") {
 			for line := range strings.Lines(probe(t, run, "coppice __complete"+strings.TrimPrefix(command, "coppice")+" ''").stdout) {
 				if name, _, ok := strings.Cut(line, "\t"); ok {
 					visit(command + " " + name)
@@ -151,12 +153,20 @@ func probeCommands(t testing.TB, run runner, released facts) facts {
 
 func TestReleasedCommandsAndFlagsAreKept(t *testing.T) {
 	t.Parallel()
-	eachRelease(t, func(t *testing.T, r release) {
+	testspeed.Slow(t)
+	results := map[string]result{} // releases share most of their flags
+	once := func(t testing.TB, in invocation) result {
 		t.Helper()
-		r.slowUnlessNewest(t)
+		line := strings.Join(in.args, " ")
+		if _, ok := results[line]; !ok {
+			results[line] = inProcess(t, in)
+		}
+		return results[line]
+	}
+	for _, r := range releasesIn(t, "testdata") {
 		released := parseFacts(r.read(t, "commands.txt"))
-		report(t, "the command line of "+r.version()+" is broken", breaks(released, probeCommands(t, inProcess, released), nil))
-	})
+		report(t, "the command line of "+r.version()+" is broken", breaks(released, probeCommands(t, once, released), nil))
+	}
 }
 
 // sampleCommand runs a small command line, after edit has changed its only subcommand.

@@ -9,10 +9,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
 // uncovered lists what a release has and its scripts do not use: commands, aliases, flags, environment variables, exit
-// codes, programs, and the JSON fields that scripts/unreachable.txt does not excuse.
+// codes, programs and JSON fields, unless scripts/unreachable.txt excuses them.
 func uncovered(t testing.TB, r release) (problems []string) {
 	t.Helper()
 	commands, answers := parseFacts(r.read(t, "commands.txt")), parseJSONTypes(r.read(t, "json.txt"))
@@ -48,17 +50,15 @@ func uncovered(t testing.TB, r release) (problems []string) {
 	for _, name := range slices.Sorted(maps.Keys(answers.structs)) {
 		for _, field := range answers.structs[name].names() {
 			fields++
-			if field = name + "." + field; unreachable[field] == "" {
-				wanted = append(wanted, field)
-			}
+			wanted = append(wanted, name+"."+field)
 		}
 	}
 	for _, name := range wanted {
-		if !used[name] {
+		if !used[name] && unreachable[name] == "" {
 			problems = append(problems, name)
 		}
 	}
-	t.Logf("%d JSON fields, of which %d are listed as unreachable", fields, len(unreachable))
+	t.Logf("%d JSON fields; %d fields and flags are listed as unreachable", fields, len(unreachable))
 	return problems
 }
 
@@ -123,6 +123,7 @@ func markFields(used map[string]bool, j *jsonTypes, answer facts) {
 
 func TestScriptsCoverTheirRelease(t *testing.T) {
 	t.Parallel()
+	testspeed.Long(t) // recording checks the same, and the checksums keep it true
 	eachRelease(t, func(t *testing.T, r release) {
 		t.Helper()
 		report(t, "no script of "+r.version()+" covers", uncovered(t, r))

@@ -14,11 +14,12 @@
 //	programs/          the README's program and the examples
 //	SHA256SUMS         the checksums of all these files
 //
-// Additions pass. A removal or a change fails.
+// Additions pass. A removal or a change fails. A script that a later release repeats, with the same results or more, runs only
+// for that release.
 //
 // To record a release, run "npm ci" in clients/typescript, and then this in a checkout of it:
 //
-//	COPPICE_RECORD=0.3.0 go test -count 1 -run TestRecordRelease ./internal/tests/compat
+//	COPPICE_ALL=1 COPPICE_RECORD=0.4.0 go test -count 1 -run TestRecordRelease ./internal/tests/compat
 //
 // COPPICE_RECORD_SOURCE names another checkout to record. Recording refuses a version that has a folder. It runs the
 // scripts of the newest release, and the files in testdata/next/scripts, which add to them or replace them by name.

@@ -65,8 +65,10 @@ func TestRecordRelease(t *testing.T) {
 	for _, language := range clientLanguages() {
 		writeFile(t, r.path(language+".txt"), describeClient(t, source, language).String())
 	}
-	run := build(t, source, r)
-	writeFile(t, r.path("commands.txt"), describeCommands(t, run).String())
+	run := binaries(buildCommand(t, source), buildPrograms(t, source, r))
+	commands := describeCommands(t, run)
+	require.Contains(t, commands, "coppice dlq retry --all", "the layout of the help has changed")
+	writeFile(t, r.path("commands.txt"), commands.String())
 	var scripts sync.WaitGroup
 	slots := make(chan struct{}, 4)
 	for _, name := range r.scripts(t) {

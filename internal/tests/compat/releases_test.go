@@ -16,7 +16,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
-	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
 const (
@@ -82,14 +81,6 @@ func eachReleaseSince(t *testing.T, first string, check func(*testing.T, release
 			t.Parallel()
 			check(t, r)
 		})
-	}
-}
-
-// slowUnlessNewest leaves an older release to make test-full. The newest has the same scripts and flags, and more.
-func (r release) slowUnlessNewest(t *testing.T) {
-	t.Helper()
-	if all := releasesIn(t, "testdata"); r != all[len(all)-1] {
-		testspeed.Slow(t)
 	}
 }
 

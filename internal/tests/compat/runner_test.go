@@ -74,14 +74,18 @@ func inProcess(t testing.TB, in invocation) result {
 	return result{code: code, stdout: stdout.text.String(), stderr: stderr.text.String()}
 }
 
-// binaries runs the programs in dir.
-func binaries(dir string) runner {
+// binaries runs the coppice command in one file, and the other programs in a folder.
+func binaries(command, programs string) runner {
 	return func(t testing.TB, in invocation) result {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(t.Context(), commandTimeout)
 		t.Cleanup(cancel)
 		var stdout, stderr lineWatcher
-		cmd := exec.CommandContext(ctx, filepath.Join(dir, in.args[0]), in.args[1:]...)
+		path := command
+		if in.args[0] != "coppice" {
+			path = filepath.Join(programs, in.args[0])
+		}
+		cmd := exec.CommandContext(ctx, path, in.args[1:]...)
 		cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(in.stdin), &stdout, &stderr
 		for _, name := range []string{"PATH", "HOME", "TMPDIR", "LD_LIBRARY_PATH", "COPPICE_POSTGRES"} {
 			if value, ok := os.LookupEnv(name); ok {
@@ -116,17 +120,26 @@ func startServer(t testing.TB, cmd *exec.Cmd) result {
 	}}
 }
 
-// build compiles the coppice command of the checkout in source, and the programs of r against that checkout's library.
+func goBuild(t testing.TB, source, output string, args ...string) {
+	t.Helper()
+	goCommand(t, source, append([]string{"build", "-buildvcs=false", "-ldflags=-s -w", "-o", output}, args...)...)
+}
+
+// buildCommand compiles the coppice command of the checkout in source, and returns its file.
+func buildCommand(t testing.TB, source string) string {
+	t.Helper()
+	command := filepath.Join(t.TempDir(), "coppice")
+	goBuild(t, source, command, "./cmd/coppice")
+	return command
+}
+
+// buildPrograms compiles the programs of r against the library of the checkout in source, and returns their folder.
 // A program is named after its folder in examples.
-func build(t testing.TB, source string, r release) runner {
+func buildPrograms(t testing.TB, source string, r release) string {
 	t.Helper()
 	source, err := filepath.Abs(source)
 	require.NoError(t, err)
 	bin := t.TempDir()
-	goBuild := func(name string, args ...string) {
-		goCommand(t, source, append([]string{"build", "-buildvcs=false", "-ldflags=-s -w", "-o", filepath.Join(bin, name)}, args...)...)
-	}
-	goBuild("coppice", "./cmd/coppice")
 
 	// The overlay puts the released programs in the place of the current examples, so that their imports resolve unchanged.
 	replace := map[string]string{}
@@ -145,10 +158,10 @@ func build(t testing.TB, source string, r release) runner {
 	writeFile(t, overlayFile, string(overlay))
 	for _, name := range programs {
 		if dir, ok := strings.CutSuffix(name, "/main.go"); ok {
-			goBuild(programName(name), "-overlay", overlayFile, module+"/examples/"+dir)
+			goBuild(t, source, filepath.Join(bin, programName(name)), "-overlay", overlayFile, module+"/examples/"+dir)
 		}
 	}
-	return binaries(bin)
+	return bin
 }
 
 // programName returns the program that a file below programs belongs to.

@@ -15,15 +15,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/pglocal"
-	"github.com/coppicehq/coppice/internal/tests/compat"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
-	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/migrations"
 	"github.com/coppicehq/coppice/store"
 )
 
 // A script is a file NAME.script with steps that run in order, on an empty database of their own. One whose name begins
-// with "slow-" runs built programs and is skipped under -short. These lines begin a step:
+// with "slow-" runs built programs, and the others run the command in the test's process. These lines begin a step:
 //
 //	$ [NAME=VALUE ...] PROGRAM ARGS   run a program; single quotes group words
 //	sql STATEMENT                     run SQL
@@ -34,6 +32,8 @@ import (
 //	metrics PATH [HEADER:VALUE]       record the names, types and labels of the server's metrics
 //	certificate                       write cert.pem and key.pem, which requests trust, to $DIR
 //	stop                              press Ctrl-C in the server
+//	cluster                           continue on a coordinator with two empty nodes; $ADMIN_URL is its superuser's
+//	kill-node                         kill the second node
 //
 // $URL is the database, which COPPICE_DATABASE_URL also names, $DIR is an empty folder, and $SCRIPTS is the script's own.
 // $WEBHOOK and $SECRET belong to [echoWebhook]. These lines follow a step that has a result:
@@ -68,7 +68,7 @@ func parseScript(t testing.TB, name string) []*step {
 		switch verb {
 		case "", "#":
 			comments += line + "\n"
-		case "$", "sql", "load", "write", "query", "http", "metrics", "certificate", "stop":
+		case "$", "sql", "load", "write", "query", "http", "metrics", "certificate", "stop", "cluster", "kill-node":
 			steps = append(steps, &step{i + 1, comments + line + "\n", verb, rest, map[string]string{}, facts{}})
 			comments = ""
 		case "exit", "stdin", "interrupt", "server", "eventually", "match", "stdout", "pin", "set":
@@ -201,35 +201,4 @@ func (r release) scripts(t testing.TB) []string {
 	require.NoError(t, err)
 	require.NotEmpty(t, names)
 	return names
-}
-
-// replay runs the slow scripts of a release, or the others, as parallel subtests.
-func replay(t *testing.T, r release, run runner, slow bool) {
-	t.Helper()
-	for _, name := range r.scripts(t) {
-		if strings.HasPrefix(filepath.Base(name), "slow-") == slow {
-			t.Run(filepath.Base(name), func(t *testing.T) {
-				t.Parallel()
-				runScript(t, name, run, false)
-			})
-		}
-	}
-}
-
-func TestReleasedScriptsGetTheSameAnswers(t *testing.T) {
-	t.Parallel()
-	eachRelease(t, func(t *testing.T, r release) {
-		t.Helper()
-		r.slowUnlessNewest(t)
-		replay(t, r, inProcess, false)
-	})
-}
-
-func TestReleasedProgramsAndSlowScriptsRun(t *testing.T) {
-	t.Parallel()
-	testspeed.Slow(t)
-	eachRelease(t, func(t *testing.T, r release) {
-		t.Helper()
-		replay(t, r, build(t, compat.Root(t), r), true)
-	})
 }

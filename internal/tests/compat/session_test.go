@@ -21,6 +21,7 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/pglocal"
@@ -35,6 +36,9 @@ type session struct {
 	run    runner
 	server result
 	client *http.Client
+
+	pool     *pgxpool.Pool // of db, or of a cluster's coordinator
+	killNode func()
 }
 
 func newSession(t testing.TB, script string, run runner) *session {
@@ -44,7 +48,7 @@ func newSession(t testing.TB, script string, run runner) *session {
 	webhook := httptest.NewServer(http.HandlerFunc(echoWebhook))
 	t.Cleanup(webhook.Close)
 	db, dir := testdb.NewWith(t, testdb.Empty{}), scriptFolder(t)
-	return &session{db: db, dir: dir, run: run, client: webhook.Client(), vars: map[string]string{
+	return &session{db: db, pool: db.Pool, dir: dir, run: run, client: webhook.Client(), vars: map[string]string{
 		"URL": db.URL, "DIR": dir, "SCRIPTS": scripts,
 		"WEBHOOK": webhook.URL, "SECRET": "whsec_" + base64.StdEncoding.EncodeToString([]byte(webhookKey)),
 	}}
@@ -59,11 +63,11 @@ func (e *session) do(t testing.TB, s *step) (got result) {
 		if s.verb == "load" {
 			sql = readFile(t, filepath.Join(e.vars["SCRIPTS"], s.rest))
 		}
-		_, err := e.db.Pool.Exec(t.Context(), sql)
+		_, err := e.pool.Exec(t.Context(), sql)
 		require.NoError(t, err, "line %d", s.line)
 	case "query":
 		var refusal *pgconn.PgError
-		if err := e.db.Pool.QueryRow(t.Context(), s.rest).Scan(&got.stdout); errors.As(err, &refusal) {
+		if err := e.pool.QueryRow(t.Context(), s.rest).Scan(&got.stdout); errors.As(err, &refusal) {
 			got.stdout = fmt.Sprintf(`{"sqlstate": %q, "column": %q}`, refusal.Code, refusal.ColumnName)
 			got.code, got.stderr = 1, err.Error()
 		} else {
@@ -82,10 +86,14 @@ func (e *session) do(t testing.TB, s *step) (got result) {
 		got.stdout = fmt.Sprintf("{\"status\": %d,\n\"body\": %s}", status, body)
 	case "metrics":
 		_, got.stdout = e.request(t, "GET "+s.rest, "")
+	case "cluster":
+		e.killNode = e.startCluster(t)
+	case "kill-node":
+		e.killNode()
 	case "stop":
 		got = e.server.stop()
 	case "$":
-		env := map[string]string{"COPPICE_DATABASE_URL": e.db.URL, pglocal.CacheDirEnv: filepath.Join(e.dir, "cache")}
+		env := map[string]string{"COPPICE_DATABASE_URL": e.vars["URL"], pglocal.CacheDirEnv: filepath.Join(e.dir, "cache")}
 		own, args := s.command(e.vars)
 		maps.Copy(env, own)
 		got = e.run(t, invocation{args, env, s.options["stdin"], s.has("interrupt"), s.has("server")})
