@@ -191,3 +191,22 @@ func TestImportRespectsDecisionsInACancelledTree(t *testing.T) {
 		assert.Equal(t, "inserted", c.insertRows("--new").Status, state)
 	}
 }
+
+func TestImportRepeatsOnceOnlyStepsOnlyIfAnOperatorCancelledIt(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	c := newImportCase(t, newFixture(t), "pay", numberedRows(2))
+	insertAndPay := func(flags ...string) tree.ID {
+		got := c.insertRows(append(flags, "--on-missing", "cancel")...)
+		require.Equal(t, "inserted", got.Status)
+		c.exec(`UPDATE {s}.jobs SET steps = '{"pay": 1}' WHERE child_key = '1'`)
+		return got.ID
+	}
+	c.operate("tree cancel ID", insertAndPay())
+	c.operate("job cancel ID", insertAndPay()+2)
+	c.run(c.args("--on-missing", "cancel")...).fails(exitFailed, "would repeat its once-only steps")
+	c.expireHistory()
+	c.run(c.args("--on-missing", "cancel")...)
+	assert.Empty(t, c.parent())
+	insertAndPay("--new")
+}

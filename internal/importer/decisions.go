@@ -35,11 +35,33 @@ func (im *Import) findDecision(ctx context.Context, root tree.ID) error {
 	return err
 }
 
-// respect ends the import because of a decision. It renews the record, so that a command which cron repeats does not outlast it.
-func (im *Import) respect(ctx context.Context, own found) error {
+// renew saves the import's record for another period, so that a command which cron repeats does not outlast it.
+func (im *Import) renew(ctx context.Context, own found) error {
 	swapped, err := idempotency.Swap(ctx, im.db, im.db.Autocommit(), im.name, own.stored, own.String(), im.Open+Memory)
 	if err != nil || !swapped { // a concurrent run of the import may be what superseded the tree
 		return cmp.Or(err, errRaced)
+	}
+	return nil
+}
+
+// checkOnceOnly fails if a new tree would repeat once-only steps without anyone having asked for that.
+func (im *Import) checkOnceOnly(ctx context.Context, own found) (err error) {
+	if own.Tree == 0 || im.New {
+		return nil
+	}
+	if !own.OnceOnly {
+		if own.OnceOnly, err = endstate.RepeatNeedsDecision(ctx, im.db, im.db.Autocommit(), own.Tree); err != nil || !own.OnceOnly {
+			return err
+		}
+	}
+	return cmp.Or(im.renew(ctx, own), stopped("tree %d did not complete, and a new tree would repeat its once-only steps; "+
+		"see coppice tree results %[1]d; to run all rows again, add --new", own.Tree))
+}
+
+// respect ends the import because of a decision.
+func (im *Import) respect(ctx context.Context, own found) error {
+	if err := im.renew(ctx, own); err != nil {
+		return err
 	}
 	hasAllRows := own.Inserted || own.stage == sealed
 	if !hasAllRows || im.Wait && own.job == nil && im.Rerun == 0 {

@@ -102,7 +102,8 @@ type Import struct {
 // record is what the database remembers of an import.
 type record struct {
 	Tree     tree.ID `json:"tree"`
-	Inserted bool    `json:"inserted,omitempty"` // all of its rows are
+	Inserted bool    `json:"inserted,omitempty"`  // all of its rows are
+	OnceOnly bool    `json:"once_only,omitempty"` // it was not replaced, because of its once-only steps
 }
 
 func (r record) String() string {
@@ -190,7 +191,10 @@ func (im *Import) begin(ctx context.Context) error {
 		im.Status = Resumed
 		_, err := idempotency.Swap(ctx, im.db, im.db.Autocommit(), im.name, own.stored, own.stored, im.Open+Memory)
 		return err
-	case own.stage == absent:
+	case own.stage == absent, own.OnceOnly:
+		if err := im.checkOnceOnly(ctx, own); err != nil {
+			return err
+		}
 		im.Replaces = own.Tree
 	case im.New:
 	case own.stage == sealed && (own.job != nil || !im.Wait):
@@ -335,7 +339,7 @@ func (im *Import) Run(ctx context.Context, progress func(rows int)) (inserted in
 	if err == nil {
 		// Before the seal, because the tree may end and leave no history at any time after it.
 		_, err = idempotency.Swap(ctx, im.db, im.db.Autocommit(), im.name,
-			record{Tree: im.ID}.String(), record{im.ID, true}.String(), im.Open+Memory)
+			record{Tree: im.ID}.String(), record{Tree: im.ID, Inserted: true}.String(), im.Open+Memory)
 	}
 	if err == nil {
 		err = im.client.Seal(ctx, im.ID)

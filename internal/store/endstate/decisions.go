@@ -39,3 +39,21 @@ func FirstDecided(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID) (i
 	err = pgdb.QueryTx(ctx, tx, db.SQL(text), []any{int64(root)}, pgdb.ScanTxRow(&id))
 	return id, err
 }
+
+// onceOnlySQL uses audit_tree, the primary keys, history_id and the three indexes of trees, without locks.
+const onceOnlySQL = `SELECT NOT EXISTS (SELECT FROM {s}.audit WHERE root_id = $1::bigint AND CASE action
+		WHEN 'cancel' THEN job_id = $1::bigint AND actor <> 'coppice' WHEN 'delete' THEN (detail -> 'jobs')::jsonb @> to_jsonb($1::bigint) END)
+	AND EXISTS (SELECT FROM (
+		SELECT steps, effect FROM {s}.jobs WHERE id = $1::bigint
+		UNION ALL SELECT steps, effect FROM {s}.jobs WHERE root_id = $1::bigint AND parent_id IS NOT NULL
+		UNION ALL SELECT steps, effect FROM {s}.dead_jobs WHERE root_id = $1::bigint
+		UNION ALL SELECT steps, effect FROM {s}.history WHERE id = $1::bigint
+		UNION ALL SELECT steps, effect FROM {s}.history WHERE root_id = $1::bigint AND parent_id IS NOT NULL
+	) j WHERE steps IS NOT NULL OR effect IS NOT NULL)`
+
+// RepeatNeedsDecision reports whether a tree has begun once-only steps, and no operator has given it up by cancelling or deleting
+// its root. A deadline or a missing child is no decision to run those steps again.
+func RepeatNeedsDecision(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID) (needs bool, err error) {
+	err = pgdb.QueryTx(ctx, tx, db.SQL(onceOnlySQL), []any{int64(root)}, pgdb.ScanTxRow(&needs))
+	return needs, err
+}
