@@ -28,7 +28,8 @@ internal/store/jobsql  internal/store/notify  internal/store/changes  internal/s
 internal/store/endstate
 internal/store/queues  internal/store/overlap  internal/store/backlog  internal/store/credentials  internal/store/impact
 internal/store/claim/...  internal/store/rerun  internal/store/onfailure  internal/store/retention  internal/store/joblog
-internal/store/settle/...  internal/store/tallies  internal/store/edits  internal/store/errorsql  internal/store/move  internal/store/fair
+internal/store/move
+internal/store/settle/...  internal/store/tallies  internal/store/edits  internal/store/errorsql  internal/store/fair
 internal/store/control/...  internal/store/stats
 internal/store/attempt  internal/store/browse  internal/store/lease  internal/store/signals  internal/store/schedule
 internal/store/enqueue  internal/store/deadletter  internal/store/rekey  internal/store/remote
