@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/coppicehq/coppice/internal/store/endstate"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -62,11 +63,11 @@ func lockParentsSQL(lock string) string {
 	CROSS JOIN LATERAL (SELECT id, state FROM {s}.jobs j WHERE j.id = u.id` + lock + `) AS l`
 }
 
-// lockRemovedSQL locks dead letters in array order and returns whether each has expired in queue $2, or true if that is
-// NULL. It uses dead_jobs_pkey and queues_pkey.
+// lockRemovedSQL locks dead letters in array order and returns their end states and whether each has expired in queue $2, or
+// true if that is NULL. It uses dead_jobs_pkey and queues_pkey.
 func lockRemovedSQL(lock string) string {
-	return `SELECT d.id, coalesce(d.parent_id, 0), d.pending, d.dead,
-		$2::text IS NULL OR (d.queue = $2::text AND NOT d.kept AND d.failed_at < now() - (
+	return `SELECT d.id, coalesce(d.parent_id, 0), d.pending, d.dead, ` + endstate.OfDeadRow + `,
+		$2::text IS NULL OR (d.queue = $2::text AND d.failed_at < now() - (
 			SELECT ` + DeadRetention + ` FROM {s}.queues q WHERE q.name = $2::text))
 	FROM unnest($1::bigint[]) AS u(id)
 	CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id` + lock + `) AS d`
@@ -118,18 +119,19 @@ func (r *removalSet) lock(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, removal 
 		return err
 	}
 	r.parents = pgdb.SortedUnique(r.parents)
-	skip := ""
+	operation, skip := endstate.Delete, ""
 	if removal.Queue != "" {
-		skip = skipLocked
+		operation, skip = endstate.Purge, skipLocked
 	}
 	lockDead := func(ids []int64) error {
 		if len(ids) == 0 {
 			return nil
 		}
 		var d lockedDead
+		var state endstate.State
 		var expired *bool
-		read := pgdb.ScanEach([]any{&d.id, &d.parent, &d.pending, &d.dead, &expired}, func() {
-			d.eligible = expired != nil && *expired
+		read := pgdb.ScanEach([]any{&d.id, &d.parent, &d.pending, &d.dead, &state, &expired}, func() {
+			d.eligible = expired != nil && *expired && endstate.Decide(state, operation).Allows()
 			r.locked[d.id] = d
 		})
 		return pgdb.QueryTx(ctx, tx, db.SQL(lockRemovedSQL(forUpdate+skip)), []any{ids, pgdb.OrNull(removal.Queue)}, read)
@@ -153,7 +155,7 @@ func (r *removalSet) lock(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, removal 
 			return err
 		}
 		for id, d := range r.locked {
-			d.eligible = match[id]
+			d.eligible = d.eligible && match[id]
 			r.locked[id] = d
 		}
 	}

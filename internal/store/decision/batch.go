@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/endstate"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -28,6 +29,9 @@ type batch struct {
 	by      jobsql.By
 	entries []entry // by ascending id, without the refused ones
 
+	action endstate.Operation
+	trees  map[int64]endstate.Tree // of the entries, by root
+
 	parents []int64 // whose counters change, ascending
 	counts  []int32 // by how much
 
@@ -45,6 +49,10 @@ func (b *batch) query(ctx context.Context, text string, read func(pgdb.RowScanne
 }
 
 func (b *batch) ids() []int64 { return pgdb.Column(b.entries, func(e entry) int64 { return e.id }) }
+
+func (b *batch) roots() []int64 {
+	return pgdb.SortedUnique(pgdb.Column(b.entries, func(e entry) int64 { return e.root }))
+}
 
 // read sets the entries. It uses the primary keys and takes no locks.
 func (b *batch) read(ctx context.Context, table string, ids []int64) error {
@@ -97,15 +105,31 @@ func (b *batch) lock(ctx context.Context, table string, f *deadletter.DeadFilter
 	return err
 }
 
-// refuse removes the entries for which why returns a reason, with the job that causes it or zero.
+// refuse removes the entries for which why returns a reason, with the job that causes it or zero, and those whose tree is in a state
+// that forbids the decision.
 func (b *batch) refuse(why func(entry) (deadletter.RefusedBecause, int64)) {
 	b.entries = slices.DeleteFunc(b.entries, func(e entry) bool {
 		because, other := why(e)
+		if obstacle := b.trees[e.root].Obstacle(b.action, false); because == "" && obstacle != nil {
+			r := deadletter.RefusalFor(tree.ID(e.id), obstacle, false)
+			because, other = r.Because, int64(r.Ancestor)
+		}
 		if because != "" {
 			b.Refused = append(b.Refused, deadletter.Refusal{ID: tree.ID(e.id), Because: because, Ancestor: tree.ID(other)})
 		}
 		return because != ""
 	})
+}
+
+// recheck returns [pgdb.ErrTreeChanged] if a concurrent operation has started related work for which the decision must wait.
+func (b *batch) recheck(ctx context.Context) error {
+	trees, err := endstate.Recheck(ctx, b.db, b.tx, b.roots())
+	for _, t := range trees {
+		if err == nil && len(t.With(b.action, endstate.Wait)) > 0 {
+			return pgdb.ErrTreeChanged
+		}
+	}
+	return err
 }
 
 // countParents finds the parents whose counters change for the entries that counted accepts.
@@ -132,7 +156,7 @@ func (b *batch) countParents(counted func(entry) bool) {
 func (b *batch) audit(ctx context.Context, o operation) error {
 	return b.db.ExecTx(ctx, b.tx, `INSERT INTO {s}.audit (root_id, action, queue, actor, reason, detail)
 		SELECT root_id, $2::text, queue, $3::text, $4::text, json_build_object('jobs', json_agg(d.id ORDER BY d.id))`+
-		each(o.table)+`GROUP BY root_id, queue`, b.ids(), o.action, b.by.Actor, pgdb.OrNull(b.by.Reason))
+		each(o.table)+`GROUP BY root_id, queue`, b.ids(), string(o.action), b.by.Actor, pgdb.OrNull(b.by.Reason))
 }
 
 // readFollowUps finds the queues of the live parents, and the trees in which triggers have cancelled jobs (jobs_closing).

@@ -60,15 +60,16 @@ func Complete(ctx context.Context, db *pgdb.DB, r Request, result []byte, by job
 		return Result{}, fmt.Errorf("%w: %w", ErrBadResult, err)
 	}
 	plaintext := !db.Cipher().Encrypts() && string(result) != "null"
-	decide := func(ctx context.Context, b *batch) error { return decideComplete(ctx, b, plaintext) }
+	decide := func(_ context.Context, b *batch) error {
+		decideComplete(b, plaintext)
+		return nil
+	}
 	apply := func(ctx context.Context, b *batch) error { return applyComplete(ctx, b, result) }
-	return operation{action: "complete", table: deadTable, decide: decide, apply: apply}.run(ctx, db, r, by)
+	return operation{action: endstate.Complete, table: deadTable, decide: decide, apply: apply}.run(ctx, db, r, by)
 }
 
-func decideComplete(ctx context.Context, b *batch, plaintext bool) error {
-	trees, err := endstate.OfTrees(ctx, b.db, b.tx, pgdb.SortedUnique(pgdb.Column(b.entries, func(e entry) int64 { return e.root })))
+func decideComplete(b *batch, plaintext bool) {
 	b.refuse(func(e entry) (deadletter.RefusedBecause, int64) {
-		obstacle := trees[e.root].Obstacle(endstate.Complete, false)
 		switch {
 		case e.pending > 0:
 			return deadletter.RefusedLiveChildren, 0
@@ -78,16 +79,12 @@ func decideComplete(ctx context.Context, b *batch, plaintext bool) error {
 			return deadletter.RefusedMustRun, 0
 		case e.parent != 0 && (e.parentState == "" || e.parentState == tree.Running):
 			return deadletter.RefusedUnread, e.parent
-		case obstacle != nil:
-			r := deadletter.RefusalFor(tree.ID(e.id), obstacle, false)
-			return r.Because, int64(r.Ancestor)
 		case e.encrypted && plaintext:
 			return deadletter.RefusedEncrypted, 0
 		}
 		return "", 0
 	})
 	b.countParents(func(e entry) bool { return e.parent != 0 })
-	return err
 }
 
 func applyComplete(ctx context.Context, b *batch, result []byte) error {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/control"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/endstate"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/notify"
 	"github.com/coppicehq/coppice/internal/store/onfailure"
@@ -51,8 +52,8 @@ func (r *Result) add(more Result) {
 
 // operation is one kind of decision.
 type operation struct {
-	action string // in the audit log
-	table  string // that holds the entries
+	action endstate.Operation // also its name in the audit log
+	table  string             // that holds the entries
 	decide func(context.Context, *batch) error
 	apply  func(context.Context, *batch) error
 }
@@ -127,13 +128,16 @@ func (o operation) runBatch(ctx context.Context, db *pgdb.DB, r Request, by jobs
 	slices.Sort(ids)
 	var b *batch
 	attempt := func(tx pgx.Tx) error {
-		b = &batch{db: db, tx: pgdb.PgxTx(tx), by: by}
+		b = &batch{db: db, tx: pgdb.PgxTx(tx), by: by, action: o.action}
 		err := b.read(ctx, o.table, ids)
 		if err == nil && !r.DryRun {
 			err = b.lock(ctx, o.table, &r.Filter)
 		}
 		if err == nil && len(b.entries) < len(ids) {
 			b.Refused, err = o.refuseAbsent(ctx, db, b.tx, ids)
+		}
+		if err == nil {
+			b.trees, err = endstate.OfTrees(ctx, db, b.tx, b.roots())
 		}
 		if err == nil {
 			err = o.decide(ctx, b)
@@ -145,6 +149,9 @@ func (o operation) runBatch(ctx context.Context, db *pgdb.DB, r Request, by jobs
 			return err
 		}
 		if err := o.apply(ctx, b); err != nil {
+			return err
+		}
+		if err := b.recheck(ctx); err != nil {
 			return err
 		}
 		return b.readFollowUps(ctx)

@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/endstate"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/onfailure"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
@@ -74,7 +75,7 @@ func Dismiss(ctx context.Context, db *pgdb.DB, r Request, by jobsql.By) (Result,
 	apply := func(ctx context.Context, b *batch) error {
 		return db.ExecTx(ctx, b.tx, dismissSQL, b.ids(), b.parents, b.counts, by.Actor, by.Reason)
 	}
-	return operation{action: "dismiss", table: deadTable, decide: decideDismiss, apply: apply}.run(ctx, db, r, by)
+	return operation{action: endstate.Dismiss, table: deadTable, decide: decideDismiss, apply: apply}.run(ctx, db, r, by)
 }
 
 func decideDismiss(ctx context.Context, b *batch) (err error) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/endstate"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/settle"
@@ -69,7 +70,7 @@ var expiredSQL = `SELECT count(*)` + each(dismissedTable) + `WHERE NOT d.kept AN
 
 // Undismiss returns dismissed jobs to the dead-letter queue, unless their trees have acted on the dismissal.
 func Undismiss(ctx context.Context, db *pgdb.DB, r Request, by jobsql.By) (Result, error) {
-	return operation{action: "undismiss", table: dismissedTable, decide: decideUndismiss, apply: applyUndismiss}.run(ctx, db, r, by)
+	return operation{action: endstate.Undismiss, table: dismissedTable, decide: decideUndismiss, apply: applyUndismiss}.run(ctx, db, r, by)
 }
 
 // decideUndismiss accepts the entries with which every counter is right again.

@@ -442,6 +442,13 @@ func TestOfTwoConcurrentSecondChancesOneWins(t *testing.T) {
 	root = e.InsertDead(e.w, 1, tree.OnFailure(failureJob()))[0]
 	e.pausedAtAudit(retry(root), retry(e.run("!failure")))
 	require.Equal(t, 1, e.QueryInt(`SELECT count(*) FROM coppice.jobs`))
+
+	e.next("a completion that unblocks a step, and the tree's cleanup")
+	e.order(tree.OnFailure(failureJob()))
+	charge := e.run("!charge")
+	complete := func() { _, _ = e.letters.Complete(t.Context(), storetest.Actor(), decisionOn(charge), []byte(`1`)) }
+	e.pausedAtAudit(complete, retry(e.run("!failure")))
+	require.Equal(t, 1, e.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE state = 'ready'`))
 }
 
 func TestEndStatesFromBeforeTheUpgradeAreFound(t *testing.T) {
