@@ -1,7 +1,9 @@
 package product
 
 import (
+	"fmt"
 	"maps"
+	"slices"
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/store"
@@ -13,16 +15,47 @@ func ended(j *job, _ bool) bool { return !j.live() }
 // Cancellations cancels and dead-letters live jobs, which must not start again.
 func (s features) Cancellations() feature {
 	stopped := map[*job]bool{}
-	stop := func(verb string, j *job) engine.Scope {
-		scope := oneOf(s.scenario, engine.ScopeBranch, engine.ScopeBranch, engine.ScopeBranch, engine.ScopeTree)
-		s.logf("%s the %v of %v", verb, scope, j)
-		for _, reached := range j.reach(scope) {
-			stopped[reached] = true
+	stopping := func(verb string, jobs []*job) {
+		for _, j := range jobs {
+			stopped[j], j.cancelled = true, j.cancelled || verb == "cancel"
 		}
 		for _, c := range s.worker.claims {
 			c.cancelled = c.cancelled || stopped[c.job]
 		}
-		return scope
+	}
+	check := func(verb string, d dryRun, reached []*job) bool {
+		s.observe()
+		if d.Reached.Jobs != len(reached) {
+			s.breachf(dryRunsTell, "%s reaches %v, and its dry run counted %d", verb, reached, d.Reached.Jobs)
+		}
+		s.checkFailureJobsNamed(verb, d)
+		return true
+	}
+	stop := func(verb string, j *job) bool {
+		scope, path, body := engine.ScopeBranch, fmt.Sprintf("/jobs/%d/%s", j.id, verb), object{"below": true}
+		if s.chance(0.25) {
+			scope, path, body = engine.ScopeTree, fmt.Sprintf("/trees/%d/%s", j.root().id, verb), nil
+		}
+		s.logf("%s the %v of %v", verb, scope, j)
+		d, reached := s.dryRun(path, body), j.reach(scope)
+		stopping(verb, reached)
+		if verb == "cancel" {
+			s.check(s.client.Cancel(s.ctx(), j.id, scope, operator()))
+		} else {
+			s.check(s.client.DeadLetter(s.ctx(), j.id, scope, operator()))
+		}
+		return check(verb, d, reached)
+	}
+	cancelTrees := func(j *job) bool {
+		roots := s.where(func(root *job) bool { return root == j.root() || root.parent == nil && root.live() && s.chance(0.3) })
+		s.logf("cancel the trees %v", roots)
+		d := s.dryRun("/trees/cancel", object{"ids": idsOf(roots)})
+		reached := s.where(func(j *job) bool { return j.live() && slices.Contains(roots, j.root()) })
+		stopping("cancel", reached)
+		bulk, err := s.store.StartJobBulk(s.ctx(), store.JobBulkSpec{Kind: store.BulkCancel, Scope: store.ScopeTree, IDs: idsOf(roots)}, operator())
+		s.check(nil, err)
+		s.check(s.store.RunBulk(s.ctx(), bulk.ID, nil))
+		return check("a bulk cancel", d, reached)
 	}
 	return feature{
 		decorate: func(p *plan) {
@@ -31,14 +64,9 @@ func (s features) Cancellations() feature {
 			}
 		},
 		actions: []action{
-			{"cancel", 3, s.onAny((*job).live, atMost(3, func(j *job) bool {
-				s.check(s.client.Cancel(s.ctx(), j.id, stop("cancel", j), operator()))
-				return true
-			}))},
-			{"dead-letter", 2, s.onAny((*job).live, atMost(3, func(j *job) bool {
-				s.check(s.client.DeadLetter(s.ctx(), j.id, stop("dead-letter", j), operator()))
-				return true
-			}))},
+			{"cancel", 3, s.onAny((*job).live, atMost(3, func(j *job) bool { return stop("cancel", j) }))},
+			{"dead-letter", 2, s.onAny((*job).live, atMost(3, func(j *job) bool { return stop("dead-letter", j) }))},
+			{"bulk cancel", 1, s.onAny((*job).live, atMost(1, cancelTrees))},
 		},
 		afterAction: func() { maps.DeleteFunc(stopped, ended) },
 		onStart: func(a *attempt) {

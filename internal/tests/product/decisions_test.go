@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/tree"
@@ -18,15 +19,28 @@ func (s features) Decisions() feature {
 	selection := func(j *job, match func(*job) bool) []*job {
 		return filter(j.root().branch(), func(other *job) bool { return other == j || match(other) && s.chance(0.4) })
 	}
-	undismiss := func(j *job) bool {
-		changed := s.decide("undismiss", selection(j, isDismissed), tree.Dead, s.letters.Undismiss)
+	undismiss := func(jobs ...*job) bool {
+		changed := s.decide("undismiss", jobs, tree.Dead, s.letters.Undismiss)
 		for _, j := range changed {
 			if final[j] {
 				s.violatef("%v returns after a dependent has started without it", j)
 			}
-			j.dismissed, j.restored = false, true
+			j.dismissed, j.restored, j.root().stallRemains = false, true, true
 		}
 		return len(changed) > 0
+	}
+	undismissLate := func(j *job) bool {
+		s.skip(time.Hour)
+		s.logf("dead letters expire in the queue %s", j.queue())
+		s.check(s.letters.SetRetention(s.ctx(), operator(), j.queue(), retention))
+		d := s.dryRun("/dead-letters/undismiss", object{"ids": []tree.ID{j.id}})
+		returned := s.act(func() bool { return undismiss(j) })
+		s.skip(0, tree.Dead)
+		s.check(s.letters.KeepForEver(s.ctx(), operator(), j.queue()))
+		if j.state == gone && d.Expired == 0 {
+			s.breachf(dryRunsTell, "%v is purged as soon as it is undismissed, without a warning", j)
+		}
+		return returned
 	}
 	dismiss := func(j *job) bool {
 		changed := s.decide("dismiss", selection(j, (*job).dead), tree.Cancelled, s.letters.Dismiss)
@@ -41,14 +55,19 @@ func (s features) Decisions() feature {
 			return s.letters.Complete(ctx, by, d, json.RawMessage(strconv.Quote(value)))
 		})
 		if len(changed) > 0 {
-			j.value = value
+			j.value, j.kept = value, false
+			if j.plan.pays { // the operator has paid in some other way
+				j.ledger.paid[j.plan] = j
+			}
 		}
 		return len(changed) > 0
 	}
 	return feature{
+		recovery: true,
 		actions: []action{
 			{"dismiss", 5, s.onAny((*job).dead, atMost(4, dismiss))},
-			{"undismiss", 15, s.onAny(isDismissed, atMost(3, undismiss))},
+			{"undismiss", 8, s.onAny(isDismissed, atMost(2, func(j *job) bool { return undismiss(selection(j, isDismissed)...) }))},
+			{"undismiss after the retention", 2, s.onAny(isDismissed, atMost(1, undismissLate))},
 			{"complete", 5, s.onAny(func(j *job) bool { return j.dead() && j.kind == taskKind }, atMost(3, complete))},
 		},
 		onStart: func(a *attempt) {
@@ -67,11 +86,11 @@ func (s features) Decisions() feature {
 
 // decide applies a decision, compares it with its dry run, and returns the jobs that it has moved to the given state.
 func (s *scenario) decide(name string, jobs []*job, to tree.State, do func(context.Context, dlq.By, dlq.Decision) (*dlq.Decided, error)) []*job {
-	var f dlq.Filter
-	for _, j := range jobs {
-		f.IDs = append(f.IDs, j.id)
+	f, by, body := dlq.Filter{IDs: idsOf(jobs)}, decider(), object{"ids": idsOf(jobs)}
+	if to == tree.Completed {
+		body["result"] = nil
 	}
-	by := dlq.By{Actor: operator().Actor, Reason: "decided"}
+	d := s.dryRun("/dead-letters/"+name, body)
 	planned, err := do(s.ctx(), by, dlq.Decision{Filter: f, DryRun: true})
 	s.check(nil, err)
 	got, err := do(s.ctx(), by, dlq.Decision{Filter: f})
@@ -84,8 +103,9 @@ func (s *scenario) decide(name string, jobs []*job, to tree.State, do func(conte
 		return !slices.ContainsFunc(got.Refused, func(r dlq.Refusal) bool { return r.ID == j.id })
 	})
 	for _, j := range changed {
-		j.state = to
+		j.state, j.root().resolved = to, true
 	}
 	s.observe()
+	s.checkFailureJobsNamed(name, d)
 	return changed
 }

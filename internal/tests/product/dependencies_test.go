@@ -13,8 +13,9 @@ import (
 func (s features) Dependencies() feature {
 	read := map[*job]string{} // the results that have served as inputs
 	return feature{
-		events: []string{"input"},
-		link:   s.linkChildren,
+		recovery: true,
+		events:   []string{"input"},
+		link:     s.linkChildren,
 		onStart: func(a *attempt) {
 			want := map[string]string{}
 			for j := a.job; j.parent != nil; j = j.parent {

@@ -8,6 +8,22 @@
 // Attempts overlap, with each other and with the operator, because the remote worker keeps its claims between actions.
 // Races between transactions are left to the tests of the protocols and to package chaos.
 //
+// A ledger outside Coppice records what handlers have done and what the operator has decided. It does not consult the table
+// of end states. Across a tree, its reruns and its repeated imports, it requires that:
+//
+//   - no once-only effect happens twice without an explicit decision;
+//   - nothing dismissed runs, and nothing kept disappears;
+//   - no result mixes the inputs of two runs;
+//   - every failure is announced once;
+//   - a dry run names everything that the real operation then starts or removes.
+//
+// Odd seeds prefer small trees and the features that run work again, because these faults need a long sequence of actions on
+// one tree. The scenarios in local_*_test.go hold "coppice run" to the same properties, with real programs that write their
+// ledger to a file.
+//
+// COPPICE_SEED sets the first seed, and COPPICE_SCENARIOS the number of scenarios. From 100 on, a search continues until every
+// action and event has occurred.
+//
 // To add a feature, add an exported method to the type features, in any file. It returns the feature's job options,
 // actions and checks.
 package product

@@ -3,6 +3,7 @@ package product
 import (
 	"bytes"
 	"crypto/sha256"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"regexp"
@@ -20,15 +21,23 @@ type rotatingKeys struct {
 // use installs the keys with these numbers. The first encrypts.
 func (k *rotatingKeys) use(numbers ...int) (err error) {
 	k.newest = numbers[0]
-	k.Keyring, err = encryption.NewKeyring(mapped(numbers, func(n int) encryption.Key {
-		id := fmt.Sprint("key-", n)
-		secret := sha256.Sum256([]byte(id))
-		return encryption.Key{ID: id, Secret: secret[:]}
-	})...)
+	k.Keyring, err = encryption.NewKeyring(mapped(numbers, numberedKey)...)
 	return err
 }
 
-// Encryption applies to even seeds. No value is stored as plaintext, and none needs the old key after a rotation.
+func numberedKey(n int) encryption.Key {
+	id := fmt.Sprint("key-", n)
+	secret := sha256.Sum256([]byte(id))
+	return encryption.Key{ID: id, Secret: secret[:]}
+}
+
+// variable returns the newest key as the command reads it from its environment.
+func (k *rotatingKeys) variable() string {
+	key := numberedKey(k.newest)
+	return key.ID + ":" + base64.StdEncoding.EncodeToString(key.Secret)
+}
+
+// Encryption applies to half of the systems. No value is stored as plaintext, and none needs the old key after a rotation.
 func (s features) Encryption() feature {
 	encrypted := func(*job) bool { return s.keys != nil }
 	plaintext := regexp.MustCompile(`"v[0-9]+[ab]?\\?"`)

@@ -39,17 +39,12 @@ func (s features) FairQueues() feature {
 
 // checkShares compares each job's share with its first one, which is added to known.
 func (s *scenario) checkShares(known map[tree.ID]string) {
-	stored := map[tree.ID]map[string]string{}
-	for _, row := range s.env.Jobs(s.t).All() {
-		stored[row.ID] = row.Options.Meta
-	}
 	for _, j := range s.jobs {
-		meta, exists := stored[j.id]
 		if _, seen := known[j.id]; !seen {
-			known[j.id] = s.firstShare(j, meta, known)
+			known[j.id] = s.firstShare(j, j.meta, known)
 		}
-		if exists && meta[tree.MetaShare] != known[j.id] {
-			s.violatef("%v has the share %q instead of %q", j, meta[tree.MetaShare], known[j.id])
+		if j.stored && j.meta[tree.MetaShare] != known[j.id] {
+			s.violatef("%v has the share %q instead of %q", j, j.meta[tree.MetaShare], known[j.id])
 		}
 	}
 }

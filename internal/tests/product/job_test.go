@@ -14,24 +14,38 @@ import (
 // gone is the state of a job that has disappeared without completing.
 const gone tree.State = "gone"
 
-// job is what the user knows about a job. Only its state and its place in a tree are read from Coppice. Its options come
+// job is what the user knows about a job. Only its state, metadata and place in a tree are read from Coppice. Its options come
 // from its plan, and its values from what handlers returned and operators sent.
 type job struct {
 	id       tree.ID
 	kind     string
+	key      string
 	plan     *plan // empty for a pipeline's stage
 	parent   *job
 	children []*job
 	origin   *job // the root of the tree that it was inserted in
 	state    tree.State
+	meta     map[string]string
+	stored   bool // Coppice still has it
 	detached bool
 	released bool // of a root: an operator has released its tree
 	restored bool // it has been retried or reopened, or is a copy in a rerun
 
-	dismissed bool // it is cancelled because its dead letter was dismissed
+	ledger *ledger
+	source *job // the job that a rerun has copied
+	reused bool // the rerun has copied its outcome too
 
-	limit      *int // of a root: the limit that an operator gave its tree
-	failureJob *job // of a root: the one since its last retry
+	dismissed   bool // it is cancelled because its dead letter was dismissed
+	cancelled   bool // the operator has cancelled it
+	kept        bool // the operator has exempted its dead letter from retention
+	interrupted bool // it has died during its payment
+
+	limit        *int // of a root: the limit that an operator gave its tree
+	failureJob   *job // of a root: the one since it last recovered
+	resolved     bool // of a root: a dead letter has left since then, which may have ended the failure
+	stallRemains bool // of a root: a partial retry or an undismissal may have left a stall that was announced
+	undoesReused bool // of a rerun's root: the operator wants its undo job to cover the reused work
+	failed       *job // of a failure job: the root of the tree that has failed
 
 	revision string // of its args
 	value    string // its latest result
@@ -98,11 +112,13 @@ func (s *scenario) job(id tree.ID) *job {
 func (s *scenario) observe(mayLeave ...tree.State) {
 	rows := s.env.Jobs(s.t).All()
 	slices.SortFunc(rows, func(a, b *enginetest.Job) int { return cmp.Compare(a.ID, b.ID) })
+	var added []*enginetest.Job
 	stored := map[tree.ID]*enginetest.Job{}
 	for _, row := range rows {
 		stored[row.ID] = row
 		if j := s.job(row.ID); j == nil {
 			s.add(row)
+			added = append(added, row)
 		} else if row.ParentID == 0 && j.parent != nil {
 			j.parent.children = filter(j.parent.children, func(child *job) bool { return child != j })
 			j.parent, j.detached = nil, true
@@ -111,6 +127,7 @@ func (s *scenario) observe(mayLeave ...tree.State) {
 	var changes []string
 	for _, j := range s.jobs {
 		row := cmp.Or(stored[j.id], &enginetest.Job{State: gone})
+		j.meta, j.stored = row.Options.Meta, row.State != gone
 		if row.State == j.state || row.State == gone && !j.live() && !j.dead() {
 			continue
 		}
@@ -120,6 +137,9 @@ func (s *scenario) observe(mayLeave ...tree.State) {
 		if slices.Contains([]tree.Reason{tree.ReasonUndecodable, tree.ReasonBadResult, tree.ReasonBadFanOut}, row.Reason) {
 			s.violatef("%v is valid, but died as %s: %s", j, row.Reason, row.Error)
 		}
+		if j.dead() {
+			s.leaveDeadLetters(j, row.State)
+		}
 		j.restored = j.restored || j.dead() || j.completed()
 		j.state = row.State
 		changes = append(changes, strings.TrimSpace(fmt.Sprint(j, " ", j.state, " ", row.Reason)))
@@ -127,22 +147,31 @@ func (s *scenario) observe(mayLeave ...tree.State) {
 	if len(changes) > 0 {
 		s.logf("    => %s", strings.Join(changes, ", "))
 	}
+	for _, row := range added {
+		if f := tree.FailureOf(row.Options.Meta); f != nil {
+			s.addFailureJob(s.job(row.ID), f)
+		}
+	}
+	s.observedAt, s.mayRemove, s.copies = len(s.history), nil, nil
 	for _, c := range s.worker.claims {
 		c.void = c.void || c.job.state != tree.Running
 	}
 }
 
 func (s *scenario) add(row *enginetest.Job) {
-	j := &job{id: row.ID, kind: row.Kind, plan: &plan{}, parent: s.job(row.ParentID), revision: firstRevision}
+	j := &job{id: row.ID, kind: row.Kind, key: row.Key, plan: &plan{}, parent: s.job(row.ParentID), revision: firstRevision}
 	if len(row.Options.Tags) > 0 {
 		j.plan = s.plans[row.Options.Tags[0]]
-	}
-	if f := tree.FailureOf(row.Options.Meta); f != nil {
-		s.addFailureJob(j, f)
+	} else if imported := s.plans[row.Key]; imported != nil {
+		j.plan = imported
 	}
 	j.origin = j
 	if j.parent != nil {
-		j.origin, j.parent.children = j.parent.origin, append(j.parent.children, j)
+		j.origin, j.ledger, j.parent.children = j.parent.origin, j.parent.ledger, append(j.parent.children, j)
+	}
+	s.addCopy(j, row)
+	if j.parent == nil {
+		j.openLedger()
 	}
 	s.jobs = append(s.jobs, j)
 }

@@ -42,9 +42,10 @@ func (s *scenario) retryOrDelete(match func(*job) bool) func() {
 
 // retry restores a dead letter, and compares the result with the plan and with what came back.
 func (s *scenario) retry(j *job, options dlq.Options) *dlq.Retried {
-	options.AllowUndone = j.root().failureJob != nil && s.chance(0.7)
+	options.AllowUndone = j.root().plan.onFailure != nil && s.chance(0.7)
 	planned, err := s.letters.Plan(s.ctx(), options, j.id)
 	s.check(nil, err)
+	d := s.planRetry(options, j)
 	retried, err := s.letters.Retry(s.ctx(), operator(), options, j.id)
 	s.check(nil, err)
 	text, _ := json.Marshal(options)
@@ -52,7 +53,14 @@ func (s *scenario) retry(j *job, options dlq.Options) *dlq.Retried {
 	if planned.Jobs != retried.Jobs || planned.Reopened != retried.Reopened || planned.Cancelled != retried.Cancelled {
 		s.violatef("the plan was to restore %d, reopen %d and cancel %d", planned.Jobs, planned.Reopened, planned.Cancelled)
 	}
-	s.checkRetryAfterFailure(j.root(), options, retried)
+	s.checkUndoRefusal(j, options, retried)
+	if slices.Contains(retried.Roots, j.root().id) {
+		s.enterRetry(j.root(), options)
+	}
+	if l := j.ledger; retried.Jobs > 0 && j.origin != l.latest() { // naming a job of a replaced tree is a decision to run both
+		l.allowAll(l.trees...)
+	}
+	s.acceptPlan(planned, j)
 	switch {
 	case len(retried.Refused) > 0:
 		s.observe()
@@ -61,7 +69,30 @@ func (s *scenario) retry(j *job, options dlq.Options) *dlq.Retried {
 	default:
 		s.observe(tree.Dead)
 	}
+	s.checkFailureJobsNamed("a retry", d)
 	return retried
+}
+
+func (s *scenario) planRetry(o dlq.Options, j *job) dryRun {
+	return s.dryRun("/dead-letters/retry", object{
+		"ids": []tree.ID{j.id}, "only": o.Only, "reopen": o.Reopen, "detach": o.Detach, "again": o.Again,
+		"skip_superseded": o.SkipSuperseded, "allow_undone": o.AllowUndone,
+	})
+}
+
+// acceptPlan records what the operator has agreed to by carrying out the plan of a retry: that the selected jobs repeat their
+// interrupted payments, and that restored jobs are cancelled at once if they lack a required child.
+func (s *scenario) acceptPlan(planned *dlq.Plan, selected ...*job) {
+	if planned.Cancelled > 0 {
+		s.mayRemove = s.where(func(j *job) bool {
+			return slices.Contains(planned.Roots, j.root().id) && !slices.ContainsFunc(planned.Superseded, func(k dlq.HeldKey) bool { return k.ID == j.id })
+		})
+	}
+	for _, j := range selected {
+		if j.interrupted && planned.InFlight > 0 {
+			j.ledger.allowed[j.work()] = true
+		}
+	}
 }
 
 // Edits changes the args of dead letters. Trees and Pipelines check that handlers get the new ones.
@@ -89,14 +120,50 @@ func (s features) Deletes() feature {
 
 func (s *scenario) deleteLetter(j *job) bool {
 	s.logf("delete %v", j)
-	others := s.where(func(other *job) bool { return other.dead() && other != j })
+	d := s.planDelete([]*job{j})
 	deleted, err := s.letters.Delete(s.ctx(), operator(), j.id)
 	s.check(nil, err)
-	s.observe(tree.Dead)
-	if (deleted.Entries == 1) != (j.state == gone) || slices.ContainsFunc(others, func(other *job) bool { return other.state == gone }) {
-		s.violatef("the delete reports %+v", *deleted)
+	return s.checkDelete(d, []*job{j}, deleted.Entries)
+}
+
+// planDelete returns the dry run of a delete. That removes kept dead letters too, so it must warn of them.
+func (s *scenario) planDelete(selected []*job) dryRun {
+	d := s.dryRun("/dead-letters/delete", object{"ids": idsOf(selected)})
+	if kept := filter(selected, func(j *job) bool { return j.kept }); d.Kept != len(kept) || d.Matched != len(selected) {
+		s.breachf(dryRunsTell, "a delete selects %v, of which %v are kept, and its dry run counts %d and %d", selected, kept, d.Matched, d.Kept)
 	}
-	return deleted.Entries == 1
+	return d
+}
+
+// checkDelete compares a delete with its dry run and its count, and reports whether it has removed anything.
+func (s *scenario) checkDelete(d dryRun, selected []*job, count int) bool {
+	s.mayRemove = selected
+	s.observe(tree.Dead)
+	removed := s.removedSince(d)
+	if len(removed) != count || first(removed, func(j *job) bool { return !slices.Contains(selected, j) }) != nil {
+		s.violatef("the delete counts %d, and has removed %v", count, removed)
+	}
+	s.checkFailureJobsNamed("delete", d)
+	return count > 0
+}
+
+// Keeping exempts dead letters from retention, and takes that back.
+func (s features) Keeping() feature {
+	keep := func(j *job) bool {
+		j.kept = !j.kept
+		s.logf("keep %v: %t", j, j.kept)
+		s.check(s.letters.KeepMatching(s.ctx(), operator(), j.kept, dlq.Filter{IDs: []tree.ID{j.id}}, nil))
+		return true
+	}
+	return feature{recovery: true, actions: []action{{"keep or unkeep", 3, s.onAny((*job).dead, atMost(3, keep))}}}
+}
+
+// leaveDeadLetters checks a job that is no longer dead. A kept one may only be restored, or removed after a warning.
+func (s *scenario) leaveDeadLetters(j *job, to tree.State) {
+	if j.kept && !to.Live() && !slices.Contains(s.mayRemove, j) {
+		s.breachf(decisionsStand, "%v was kept, and is %s", j, to)
+	}
+	j.kept, j.root().resolved = false, true
 }
 
 // Retention has the reaper purge dead letters and the history, and keeps no history of some jobs.
@@ -104,8 +171,14 @@ func (s features) Retention() feature {
 	purgeLetters := func(j *job) bool {
 		s.logf("dead letters expire in the queue %s", j.queue())
 		others := s.where(func(other *job) bool { return other.dead() && other.queue() != j.queue() })
+		s.act(func() bool { s.skip(time.Hour); return true })
+		d := s.dryRun("/queues/"+j.queue()+"/retention", object{"dead": retention.String()})
 		s.check(s.letters.SetRetention(s.ctx(), operator(), j.queue(), retention))
-		s.skip(time.Hour, tree.Dead)
+		s.skip(0, tree.Dead)
+		if removed := s.removedSince(d); len(removed) > d.Expired {
+			s.breachf(dryRunsTell, "%v are purged, and the dry run counted %d", removed, d.Expired)
+		}
+		s.checkFailureJobsNamed("a shorter retention", d)
 		s.check(s.letters.KeepForEver(s.ctx(), operator(), j.queue()))
 		if purged := first(others, func(other *job) bool { return other.state == gone }); purged != nil {
 			s.violatef("%v is purged from another queue", purged)
@@ -121,8 +194,9 @@ func (s features) Retention() feature {
 		return len(s.env.Jobs(s.t).All()) < before
 	}
 	return feature{
+		recovery: true,
 		decorate: func(p *plan) {
-			if p.kind == taskKind && s.chance(0.1) {
+			if p.kind == taskKind && s.chance(0.1) && (!s.recovers || s.chance(0.2)) {
 				p.set("keep_for", 0, tree.KeepFor(0))
 			}
 		},

@@ -89,6 +89,9 @@ func (s features) Groups() feature {
 			return member(other) && other.id < j.id && other.live() && other.state != tree.Waiting
 		})
 	}
+	blockedBefore := func(step, j *job) bool {
+		return member(step) && step.id < j.id && step.live() && step.blocked() && len(step.children) == 0
+	}
 	return feature{
 		events: []string{"full group"},
 		decorate: func(p *plan) {
@@ -101,9 +104,16 @@ func (s features) Groups() feature {
 			if member(a.job) && ahead(a.job) != nil {
 				s.violatef("%v overtakes %v in its group", a.job, ahead(a.job))
 			}
+			step := first(s.jobs, func(step *job) bool { return blockedBefore(step, a.job) && step.root().id < a.job.root().id })
+			if member(a.job) && step != nil {
+				s.breachf(noMixing, "%v overtakes the blocked step %v of an older tree in its group", a.job, step)
+			}
 		},
 		reasons: map[store.Because]func(*job, store.Obstacle) bool{
-			store.BecauseGroup: func(j *job, o store.Obstacle) bool { return member(j) && ahead(j) == s.job(o.Jobs[0].ID) },
+			store.BecauseGroup: func(j *job, o store.Obstacle) bool {
+				named := s.job(o.Jobs[0].ID)
+				return member(j) && (named == ahead(j) || blockedBefore(named, j))
+			},
 		},
 	}
 }
@@ -140,6 +150,8 @@ func (s features) DedupKeys() feature {
 			}
 			if receipt.Replaced {
 				j.revision = revision
+			} else if j.blocked() {
+				s.breachf(noMixing, "%v has not started, and keeps the args of the earlier insert", j)
 			}
 			return receipt.Replaced
 		}))}},

@@ -28,6 +28,7 @@ type plan struct {
 	parent   *plan
 	children []*plan
 	fansOut  bool // its handler adds the children
+	pays     bool // its handler has a once-only effect
 	policy   policy
 	after    []*plan // its dependencies
 
@@ -94,16 +95,25 @@ func (s *scenario) newTree() *plan {
 	return root
 }
 
-func (s *scenario) newNode(parent *plan, depth int) *plan {
+func (s *scenario) newTask(parent *plan) *plan {
 	p := &plan{name: fmt.Sprint("n", len(s.plans)), kind: taskKind, parent: parent, fields: map[string]any{}}
 	p.build = func(options ...tree.Option) *tree.Node { return tree.New(task{firstRevision}, options...) }
 	s.plans[p.name] = p
+	return p
+}
+
+func (s *scenario) newNode(parent *plan, depth int) *plan {
+	p := s.newTask(parent)
 	for _, f := range s.features {
 		if f.shape != nil && p.kind == taskKind {
 			f.shape(p)
 		}
 	}
-	if p.kind == taskKind && s.chance([]float64{0.9, 0.35, 0}[depth]) {
+	parents := []float64{0.9, 0.35, 0} // by depth
+	if s.recovers {                    // a small tree ends in time to be run again
+		parents[1] = 0.1
+	}
+	if p.kind == taskKind && s.chance(parents[depth]) {
 		p.fansOut = s.chance(0.3)
 		for range 1 + s.rand.IntN(3) {
 			p.children = append(p.children, s.newNode(p, depth+1))
@@ -137,6 +147,9 @@ func (p *plan) String() string {
 	text := "\n    " + p.name + " " + p.kind
 	for _, field := range slices.Sorted(maps.Keys(p.fields)) {
 		text += fmt.Sprintf(" %s=%v", field, p.fields[field])
+	}
+	if p.pays {
+		text += ", pays"
 	}
 	if p.fansOut {
 		text += ", fans out:"

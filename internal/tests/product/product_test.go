@@ -13,41 +13,61 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
 const (
 	// scenariosEnv names the variable with the number of scenarios, which have consecutive seeds.
-	scenariosEnv     = "COPPICE_SCENARIOS"
-	defaultScenarios = 10
+	scenariosEnv = "COPPICE_SCENARIOS"
+	// thoroughScenarios is the length of a search from which every action and event must occur.
+	thoroughScenarios = 100
 	// maxExtraScenarios bounds the search for events that have not yet occurred.
 	maxExtraScenarios = 2_000
 	// scenariosPerSystem share their schemas, because a new one costs more than a scenario.
 	scenariosPerSystem = 100
-	maxFailures        = 50
+	// seedsPerVariant consecutive seeds have the same variant, so that a short run needs only one or two schemas.
+	seedsPerVariant = 8
+	maxFailures     = 50
 )
 
 func TestMain(m *testing.M) { testdb.Main(m) }
 
 func TestFeaturesWorkTogether(t *testing.T) {
-	first, count := fromEnv(t, testdb.SeedEnv, uint64(rand.Uint32())), fromEnv(t, scenariosEnv, defaultScenarios)
+	search{short: 4, usual: 18, run: (*scenario).combineFeatures}.start(t)
+}
+
+// search runs the scenarios of consecutive seeds.
+type search struct {
+	short, usual uint64 // the numbers of scenarios with and without -short
+	run          func(*scenario)
+}
+
+func (c search) start(t *testing.T) {
+	t.Helper()
+	count := c.usual
+	if testspeed.Short(t) {
+		count = c.short
+	}
+	first, count := fromEnv(t, testdb.SeedEnv, uint64(rand.Uint32())), fromEnv(t, scenariosEnv, count)
 	db, events := testdb.New(t), coverage{}
 	seed, failures := first, 0
 	// Running on until every event has occurred keeps the check of coverage independent of the first seed.
+	incomplete := func() bool { return count >= thoroughScenarios && !t.Failed() && len(events.missing()) > 0 }
 	more := func() bool {
-		searching := count >= defaultScenarios && failures == 0 && len(events.missing()) > 0
-		return failures < maxFailures && (seed < first+count || searching && seed < first+count+maxExtraScenarios)
+		return failures < maxFailures && (seed < first+count || incomplete() && seed < first+count+maxExtraScenarios)
 	}
-	for more() {
+	for test := t; more(); {
 		from := seed
 		passed := t.Run(fmt.Sprint("from seed ", from), func(t *testing.T) {
 			systems := map[variant]*system{}
 			for more() && seed < from+scenariosPerSystem {
-				v := variant{encrypted: seed%2 == 0, batched: seed%4 >= 2}
+				n := seed / seedsPerVariant
+				v := variant{encrypted: n%2 == 0, batched: n%4 >= 2}
 				if systems[v] == nil {
 					systems[v] = newSystem(t, db.URL, v)
 				}
 				seed++ // first, because a failure does not return
-				newScenario(t, systems[v], seed-1, events).run()
+				newScenario(t, systems[v], seed-1, events).run(test, c.run)
 			}
 		})
 		require.NotEqual(t, from, seed, "no scenario ran")
@@ -56,9 +76,7 @@ func TestFeaturesWorkTogether(t *testing.T) {
 		}
 	}
 	t.Logf("seeds %d to %d: %v", first, seed-1, events)
-	if count >= defaultScenarios && failures == 0 {
-		require.Empty(t, events.missing(), "these never occurred")
-	}
+	require.False(t, incomplete(), "these never occurred: %q", events.missing())
 	db.AssertNoDeadlocks(t)
 }
 

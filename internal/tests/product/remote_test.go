@@ -1,11 +1,8 @@
 package product
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"slices"
 
 	"github.com/coppicehq/coppice/tree"
@@ -26,8 +23,6 @@ type claim struct {
 	cancelled bool
 }
 
-type object = map[string]any
-
 // Remote runs some tasks over the HTTP API, where other actions happen between a claim and its outcome.
 func (s features) Remote() feature {
 	share := oneOf(s.scenario, 0.2, 0.5, 0.9)
@@ -36,7 +31,7 @@ func (s features) Remote() feature {
 		events: []string{"remote finalizer", "remote fan_out", "repeated claim"},
 		setUp: func() {
 			var registered struct{ Worker string }
-			s.worker.path = "/api/v1/workers"
+			s.worker.path = "/workers"
 			kinds := []string{taskKind}
 			request := object{"queues": []string{remoteQueue}, "kinds": kinds, "finalizer_kinds": kinds, "lease": "1h"}
 			s.call(http.MethodPost, "", request, &registered)
@@ -57,19 +52,8 @@ func (s features) Remote() feature {
 
 // call sends a request for the worker, and decodes the response.
 func (s *scenario) call(method, path string, body, into any) {
-	var text bytes.Buffer
-	if body != nil {
-		s.check(nil, json.NewEncoder(&text).Encode(body))
-	}
-	request, response := httptest.NewRequestWithContext(s.ctx(), method, s.worker.path+path, &text), httptest.NewRecorder()
-	request.Header.Set("Content-Type", "application/json")
-	s.api.ServeHTTP(response, request)
-	stale := path == "/settle" && response.Code == http.StatusConflict
-	if response.Code >= http.StatusMultipleChoices && !stale {
-		s.check(nil, fmt.Errorf("%s %s: %s", method, path, response.Body))
-	}
-	if into != nil {
-		s.check(nil, json.Unmarshal(response.Body.Bytes(), into))
+	if refusal := s.request(method, s.worker.path+path, body, into); refusal != "" && path != "/settle" { // a claim may be stale
+		s.check(nil, fmt.Errorf("%s %s: %s", method, path, refusal))
 	}
 }
 
@@ -143,6 +127,9 @@ func (s *scenario) settleRemote() bool {
 	c := oneOf(s, received...)
 	s.worker.claims = slices.DeleteFunc(s.worker.claims, func(other *claim) bool { return other == c })
 	outcome, value := s.outcome(c.attempt), ""
+	if s.reachesPayment(c.attempt, outcome) {
+		s.payRemotely(c)
+	}
 	item := object{"id": c.job.id, "claim": c.token, "outcome": outcome}
 	switch outcome {
 	case "complete":

@@ -1,35 +1,149 @@
 package product
 
 import (
-	"errors"
+	"cmp"
+	"fmt"
+	"net/http"
+	"reflect"
+	"slices"
 	"strings"
 
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/engine/enginetest"
+	"github.com/coppicehq/coppice/tree"
 )
 
-// Reruns repeats whole trees that have ended. The copies have the same plans, so the other features check their options.
+// rerunPlan is what a rerun and its dry run both report.
+type rerunPlan struct {
+	Repeated, Reused int
+	OnceOnly         int `json:"once_only"`
+	Jobs             []struct{ ID tree.ID }
+	Warnings         []string
+}
+
+// Reruns repeats trees that have ended, whole or from one of their jobs. The copies have the same plans, so the other features
+// check their options.
 func (s features) Reruns() feature {
 	ended := func(j *job) bool {
-		isFailureJob := strings.HasSuffix(j.plan.name, "-failure") // its copy would pass for a second one
-		return j.parent == nil && !isFailureJob && j.kind == taskKind && !j.detached && first(j.branch(), (*job).live) == nil
+		root := j.root()
+		return root.failed == nil && !root.detached && first(root.branch(), (*job).live) == nil &&
+			(!root.completed() || s.chance(0.2)) // or the trees that have succeeded would use up the reruns
 	}
-	return feature{actions: []action{{"rerun", 5, s.onAny(ended, atMost(2, func(j *job) bool {
-		planned, planErr := s.store.RerunTree(s.ctx(), j.id, store.RerunOptions{DryRun: true}, operator())
-		got, err := s.store.RerunTree(s.ctx(), j.id, store.RerunOptions{}, operator())
-		s.logf("rerun %v: %d repeated, error %v", j, got.Repeated, err)
-		if planned.Repeated != got.Repeated || (planErr == nil) != (err == nil) {
-			s.violatef("the plan was %+v, error %v", planned, planErr)
-		}
-		if errors.Is(err, store.ErrRerunRefused) || errors.Is(err, store.ErrNotFound) {
+	return feature{
+		recovery: true,
+		events:   []string{"reused job"},
+		actions: []action{
+			{"rerun", 5, s.onAny(func(j *job) bool { return j.parent == nil && ended(j) }, atMost(4, s.rerun))},
+			{"rerun from a job", 7, s.onAny(func(j *job) bool { return j.parent != nil && ended(j) }, atMost(5, s.rerun))},
+		},
+	}
+}
+
+func (s *scenario) rerun(from *job) bool {
+	old, body := from.root(), object{"dry_run": true}
+	if from != old {
+		body["from"] = from.id.String()
+	}
+	path := fmt.Sprintf("/trees/%d/rerun", old.id)
+	var planned rerunPlan
+	refusal := s.request(http.MethodPost, path, body, &planned)
+	// choose sometimes adds an option that the dry run has suggested.
+	choose := func(option string) bool {
+		if !strings.Contains(refusal+strings.Join(planned.Warnings, "\n"), option) || s.chance(0.5) {
 			return false
 		}
-		s.check(nil, err)
-		s.observe()
-		for _, repeated := range s.job(got.Tree).branch() {
-			if source := first(j.branch(), func(old *job) bool { return old.plan == repeated.plan }); source != nil {
-				repeated.revision, repeated.limit, repeated.restored = source.revision, source.limit, true
-			}
-		}
+		body[strings.ReplaceAll(option, "-", "_")], planned = true, rerunPlan{}
+		refusal = s.request(http.MethodPost, path, body, &planned)
 		return true
-	}))}}}
+	}
+	insists, undoesReused := choose("allow-undone"), choose("undo-reused")
+	var got struct {
+		rerunPlan
+		Tree tree.ID
+	}
+	delete(body, "dry_run")
+	refused := s.request(http.MethodPost, path, body, &got)
+	s.logf("rerun %v %v: %s", old, body, cmp.Or(refused, fmt.Sprintf("%+v", got.rerunPlan)))
+	if (refusal == "") != (refused == "") || !reflect.DeepEqual(planned, got.rerunPlan) {
+		s.breachf(dryRunsTell, "the plan of the rerun was %+v %s", planned, refusal)
+	}
+	if refused != "" {
+		return false
+	}
+	s.checkUndoCompleted("a rerun", old, insists)
+	s.copies = map[tree.ID]*job{got.Tree: old}
+	s.observe()
+	s.job(got.Tree).undoesReused = undoesReused
+	s.checkCopies(s.job(got.Tree), planned)
+	s.enterRerun(s.job(got.Tree), planned)
+	return true
+}
+
+// addCopy gives a job what it inherits, if a rerun has just inserted it.
+func (s *scenario) addCopy(j *job, row *enginetest.Job) {
+	if s.copies[j.origin.id] == nil {
+		return
+	}
+	j.source = s.copies[j.id]
+	if j.parent != nil {
+		j.source = first(j.parent.source.children, func(old *job) bool {
+			return old.plan.name == j.plan.name && old.kind == j.kind && old.key == j.key
+		})
+	}
+	if j.source == nil {
+		s.check(nil, fmt.Errorf("%v is no copy of a child of %v", j, j.parent.source))
+	}
+	j.revision, j.limit, j.restored, j.reused = j.source.revision, j.source.limit, true, !row.State.Live()
+	if j.reused {
+		j.value = j.source.value
+	} else if j.plan.fields["deadline"] != nil && row.Options.Deadline == 0 {
+		s.breachf(decisionsStand, "%v has lost the deadline of %v", j, j.source)
+	}
+}
+
+// doer returns the job whose outcome j has: itself, or the one that reruns have reused.
+func (j *job) doer() *job {
+	if j.reused {
+		return j.source.doer()
+	}
+	return j
+}
+
+func (j *job) reusesResult() bool { return j.reused && j.completed() }
+
+// checkCopies checks which jobs a rerun repeats, and which it reuses.
+func (s *scenario) checkCopies(root *job, planned rerunPlan) {
+	for _, j := range root.branch() {
+		if listed := slices.Contains(planned.Jobs, struct{ ID tree.ID }{j.source.id}); listed == j.reused {
+			s.breachf(dryRunsTell, "the copy of %v is %s; the dry run listed it: %t", j.source, j.state, listed)
+		}
+		if !j.reusesResult() {
+			continue
+		}
+		s.count("reused job")
+		if !j.source.completed() {
+			s.breachf(noMixing, "%v counts as completed, and %v is %s", j, j.source, j.source.state)
+		}
+		if input := first(slices.Concat(j.children, j.dependencies()), (*job).live); input != nil {
+			s.breachf(noMixing, "%v keeps its result, although its input %v runs again", j, input)
+		}
+		if undo := j.doer().origin.undoJob(); undo != nil && undo.completed() {
+			s.breachf(noMixing, "%v reuses work that %v has undone", j, undo)
+		}
+	}
+}
+
+// enterRerun records the operator's decision. It covers repeated payments only if the dry run has warned of them.
+func (s *scenario) enterRerun(root *job, planned rerunPlan) {
+	l := root.ledger
+	// Coppice cannot count the effects of jobs that are still live or no longer stored, and says so.
+	unknowable := first(s.jobs, func(j *job) bool { return j.ledger == l && j.origin != root && (j.live() || !j.stored || j.detached) }) != nil
+	if unknowable && strings.Contains(strings.Join(planned.Warnings, "\n"), "once-only steps may run again") {
+		l.allowAll(filter(l.trees, (*job).live)...)
+	}
+	s.banDismissed(root, root.source)
+	for _, p := range root.plan.branch() {
+		if l.allowed[work{root.source, p}] || planned.OnceOnly > 0 && l.paid[p] != nil {
+			l.allowed[work{root, p}] = true
+		}
+	}
 }

@@ -20,8 +20,9 @@ type features struct{ *scenario }
 
 // feature is a part of the product. Every field is optional.
 type feature struct {
-	always bool     // otherwise half of the scenarios have it
-	events []string // what it must count in some scenario, besides its actions
+	always   bool     // otherwise it is selected at random
+	recovery bool     // it gives work a second chance, or bears on one
+	events   []string // what it must count in some scenario, besides its actions
 
 	setUp    func()
 	shape    func(*plan) // may turn a node into something other than a task
@@ -57,60 +58,97 @@ type scenario struct {
 	features []feature
 
 	plans       map[string]*plan
-	jobs        []*job // all that were ever seen, by id
+	jobs        []*job           // all that were ever seen, by id
+	copies      map[tree.ID]*job // until the jobs are next read: the root that a rerun has copied, by the id of the new one
+	mayRemove   []*job           // until the jobs are next read: the dead letters whose removal the operator has accepted
+	recovers    bool             // the scenario concentrates on second chances
 	worker      remoteWorker
 	usualPolicy policy  // of half of the parents, and of the items of pipelines
 	failureRate float64 // of attempts
 	serial      int     // makes values unique
 
 	history    []string
+	observedAt int // the length of the history when the jobs were last read
 	violations []string
+	breaches   []string // of the ledger's properties
 }
 
 func newScenario(t *testing.T, sys *system, seed uint64, events coverage) *scenario {
 	t.Helper()
 	s := &scenario{system: sys, t: t, seed: seed, rand: rand.New(rand.NewPCG(seed, 0)), events: events, plans: map[string]*plan{}}
-	sys.current, s.failureRate = s, oneOf(s, 0.15, 0.3, 0.45)
-	s.usualPolicy = oneOf(s, policy{tree.Wait, 1}, s.randomPolicy())
-	var names []string
-	for method, value := range reflect.ValueOf(features{s}).Methods() {
-		f := value.Interface().(func() feature)()
-		for _, event := range f.events {
-			events.expect(event)
-		}
-		for _, a := range f.actions {
-			events.expect(a.name)
-		}
-		// With all features at once, cancellations and deletes would end most trees before they got far.
-		if f.always || s.chance(0.5) {
-			s.features, names = append(s.features, f), append(names, method.Name)
-		}
-	}
-	s.logf("features: %s; encrypted: %v", strings.Join(names, ", "), sys.keys != nil)
+	sys.current = s
 	return s
 }
 
-func (s *scenario) run() {
-	defer s.report()
-	s.each(func(f feature) func() { return f.setUp })
-	var actions []action
-	for _, f := range s.features {
-		for _, a := range f.actions {
-			actions = append(actions, slices.Repeat([]action{a}, a.weight)...)
+// run runs the scenario. A breach fails only the whole test, so that the next scenario can use the same system.
+func (s *scenario) run(test *testing.T, body func(*scenario)) { //nolint:thelper // s.t is the scenario's own test
+	defer func() {
+		if s.t.Failed() || len(s.breaches) > 0 {
+			test.Errorf("seed %d: %s\nrepeat it with: %s=%[1]d %[4]s=1 go test -run %s ./internal/tests/product\n%s", s.seed,
+				strings.Join(slices.Concat(s.breaches, s.violations), "; "), testdb.SeedEnv, scenariosEnv, test.Name(), strings.Join(s.history, "\n"))
 		}
-	}
-	length := oneOf(s, 12, 30, 50) // a short scenario leaves more trees blocked
-	for done, tries := 0, 0; done < length && tries < 20*length; tries++ {
-		if a := oneOf(s, actions...); s.act(a.do) {
-			s.count(a.name)
-			done++
-		}
-	}
-	s.finish()
+	}()
+	body(s)
 	testcheck.AssertInvariants(s.t, s.store)
 	s.stopIfFailed()
 	s.each(func(f feature) func() { return f.tearDown })
 	s.clear()
+}
+
+func (s *scenario) selectFeatures() {
+	s.recovers, s.failureRate = s.seed%2 == 1, oneOf(s, 0.15, 0.3, 0.45)
+	s.usualPolicy = oneOf(s, policy{tree.Wait, 1}, s.randomPolicy())
+	if s.recovers {
+		s.failureRate, s.usualPolicy = oneOf(s, 0.3, 0.45), oneOf(s, policy{tree.Wait, 0}, policy{tree.Fail, 0})
+	}
+	var names []string
+	for method, value := range reflect.ValueOf(features{s}).Methods() {
+		f := value.Interface().(func() feature)()
+		for _, event := range f.events {
+			s.events.expect(event)
+		}
+		for _, a := range f.actions {
+			s.events.expect(a.name)
+		}
+		// With all features at once, cancellations and deletes would end most trees before they got far.
+		share := 0.5
+		if s.recovers {
+			share = map[bool]float64{true: 0.8, false: 0.25}[f.recovery]
+		}
+		if f.always || s.chance(share) {
+			s.features, names = append(s.features, f), append(names, method.Name)
+		}
+	}
+	s.logf("features: %s; encrypted: %v", strings.Join(names, ", "), s.keys != nil)
+}
+
+func (s *scenario) combineFeatures() {
+	s.selectFeatures()
+	s.each(func(f feature) func() { return f.setUp })
+	var actions []action
+	for _, f := range s.features {
+		actions = append(actions, f.actions...)
+	}
+	length := oneOf(s, 12, 30, 50) // a short scenario leaves more trees blocked
+	if s.recovers {
+		length = 50
+	}
+	s.perform(actions, length, s.act)
+	s.finish()
+}
+
+// perform passes random actions to act, until n have taken effect or none seems possible.
+func (s *scenario) perform(actions []action, n int, act func(func() bool) bool) {
+	var weighted []action
+	for _, a := range actions {
+		weighted = append(weighted, slices.Repeat([]action{a}, a.weight)...)
+	}
+	for done, tries := 0, 0; done < n && tries < 20*n; tries++ {
+		if a := oneOf(s, weighted...); act(a.do) {
+			s.count(a.name)
+			done++
+		}
+	}
 }
 
 // each calls one hook of every feature.
@@ -127,7 +165,9 @@ func (s *scenario) act(do func() bool) bool {
 	before := len(s.history)
 	done := do()
 	if len(s.history) > before {
-		s.observe()
+		if len(s.history) > s.observedAt {
+			s.observe()
+		}
 		s.each(func(f feature) func() { return f.afterAction })
 	}
 	s.stopIfFailed()
@@ -167,13 +207,6 @@ func (s *scenario) check(_ any, err error) {
 	if err != nil {
 		s.violatef("unexpected error: %v", err)
 		s.t.FailNow()
-	}
-}
-
-func (s *scenario) report() {
-	if s.t.Failed() {
-		s.t.Logf("seed %d: %s\nrepeat it with: %s=%[1]d %[4]s=1 go test ./internal/tests/product\n%s",
-			s.seed, strings.Join(s.violations, "; "), testdb.SeedEnv, scenariosEnv, strings.Join(s.history, "\n"))
 	}
 }
 

@@ -56,6 +56,12 @@ func (s features) Schedules() feature {
 			if len(others) > 0 && overlap != schedule.OverlapAllow && !mayStartEarly(j) {
 				s.violatef("%v overlaps %v of another run", j, others)
 			}
+			undo := first(s.jobs, func(u *job) bool {
+				return u.live() && !u.restored && u.failed != nil && u.failed.undoJob() == u && inOtherRun(j)(u.failed)
+			})
+			if undo != nil && overlap != schedule.OverlapAllow && !mayStartEarly(j) && !mayStartEarly(undo.failed) {
+				s.breachf(noMixing, "%v runs beside %v, which undoes another run of its schedule", j, undo)
+			}
 			if a.info == nil {
 				return
 			}

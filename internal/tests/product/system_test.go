@@ -3,6 +3,7 @@ package product
 import (
 	"log/slog"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -30,6 +31,7 @@ const (
 
 // system is an installation of Coppice, which runs one scenario after another.
 type system struct {
+	variant
 	env     *enginetest.Env
 	client  *engine.Client
 	store   *store.Store
@@ -45,7 +47,7 @@ type variant struct{ encrypted, batched bool }
 
 func newSystem(t *testing.T, url string, v variant) *system {
 	t.Helper()
-	sys, handlers, quiet := &system{}, engine.NewRegistry(), slog.New(slog.DiscardHandler)
+	sys, handlers, quiet := &system{variant: v}, engine.NewRegistry(), slog.New(slog.DiscardHandler)
 	config := enginetest.Config{
 		DatabaseURL: url,
 		Client:      engine.ClientConfig{Logger: quiet},
@@ -67,7 +69,10 @@ func newSystem(t *testing.T, url string, v variant) *system {
 	var err error
 	sys.api, err = api.New(api.Config{
 		Store: sys.store, Context: t.Context(), Logger: quiet,
-		Authenticator: api.AuthenticatorFunc(func(*http.Request) (api.Identity, error) {
+		Authenticator: api.AuthenticatorFunc(func(r *http.Request) (api.Identity, error) {
+			if !strings.Contains(r.URL.Path, "/workers") {
+				return api.Identity{Actor: operator().Actor, Role: api.RoleAdmin}, nil
+			}
 			return api.Identity{Actor: "remote", Role: api.RoleWorker}, nil
 		}),
 	})
@@ -76,3 +81,6 @@ func newSystem(t *testing.T, url string, v variant) *system {
 }
 
 func operator() store.By { return store.By{Actor: "operator"} }
+
+// decider is the operator, with the reason that a dismissal requires.
+func decider() store.By { return store.By{Actor: operator().Actor, Reason: "decided"} }

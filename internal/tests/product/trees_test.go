@@ -16,7 +16,7 @@ const treesPerScenario = 3
 func (s features) Trees() feature {
 	inserted := 0
 	insert := func() bool {
-		if inserted == treesPerScenario {
+		if inserted == treesPerScenario || s.recovers && inserted == treesPerScenario-1 {
 			return false
 		}
 		inserted++

@@ -93,8 +93,15 @@ func (s *scenario) handle(ctx context.Context, a *attempt, kids *engine.Children
 		}
 	}
 	s.start("Go", a)
+	outcome := s.outcome(a)
+	inBatch := s.batched && kids == nil // a batch handler has no once-only effects
+	if !inBatch && s.reachesPayment(a, outcome) {
+		if err := s.payLocally(ctx, a.job, outcome); err != nil {
+			return "", err
+		}
+	}
 	err := errors.New("planned")
-	switch s.outcome(a) {
+	switch outcome {
 	case "fatal":
 		return "", engine.Fatal(err)
 	case "retry":

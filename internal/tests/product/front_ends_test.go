@@ -1,0 +1,81 @@
+package product
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/cli"
+	"github.com/coppicehq/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/cli/term"
+)
+
+type object = map[string]any
+
+// request calls the API, and decodes its response. It returns the text of a conflict or of a missing job, and stops the
+// scenario after any other error.
+func (s *scenario) request(method, path string, body, into any) (refusal string) {
+	var text bytes.Buffer
+	if body != nil {
+		s.check(nil, json.NewEncoder(&text).Encode(body))
+	}
+	request, response := httptest.NewRequestWithContext(s.ctx(), method, "/api/v1"+path, &text), httptest.NewRecorder()
+	request.Header.Set("Content-Type", "application/json")
+	s.api.ServeHTTP(response, request)
+	if response.Code == http.StatusConflict || response.Code == http.StatusNotFound {
+		var problem struct{ Detail string }
+		s.check(nil, json.Unmarshal(response.Body.Bytes(), &problem))
+		refusal = "refused: " + problem.Detail
+	} else if response.Code >= http.StatusMultipleChoices {
+		s.check(nil, fmt.Errorf("%s %s: %s", method, path, response.Body))
+	}
+	if into != nil {
+		s.check(nil, json.Unmarshal(response.Body.Bytes(), into))
+	}
+	return refusal
+}
+
+// output is the result of a command.
+type output struct {
+	code           int
+	stdout, stderr string
+}
+
+// command runs the coppice command in this process.
+func (s *scenario) command(args ...string) output {
+	if s.keys == nil {
+		return s.commandWithKeys("", args...)
+	}
+	return s.commandWithKeys(s.keys.variable(), args...)
+}
+
+func (s *scenario) commandWithKeys(keys string, args ...string) output {
+	env := map[string]string{
+		"COPPICE_DATABASE_URL": s.env.URL(), "COPPICE_SCHEMA": s.env.Schema(), "COPPICE_ENCRYPTION_KEYS": keys, "PATH": os.Getenv("PATH"),
+	}
+	var stdout, stderr sharedText
+	streams := term.Streams{In: strings.NewReader(""), Out: &stdout, Err: &stderr, Env: func(name string) string { return env[name] }}
+	code := (&cli.App{App: app.App{Streams: streams, After: time.After}}).Run(s.ctx(), args)
+	out := output{code, stdout.text.String(), stderr.text.String()}
+	s.logf("coppice %s: exit code %d\n    | %s", strings.Join(args, " "), code,
+		strings.ReplaceAll(strings.TrimSpace(out.stderr+out.stdout), "\n", "\n    | "))
+	return out
+}
+
+// sharedText collects what several goroutines write.
+type sharedText struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (w *sharedText) Write(p []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.text.Write(p)
+}
