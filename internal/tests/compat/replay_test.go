@@ -41,14 +41,18 @@ func TestReleasedScriptsGetTheSameAnswers(t *testing.T) {
 func TestReleasedProgramsAndSlowScriptsRun(t *testing.T) {
 	t.Parallel()
 	testspeed.Slow(t)
-	command := buildCommand(t, compat.Root(t))
+	command, programs := buildCommand(t, compat.Root(t)), map[release]string{}
+	all := releasesIn(t, "testdata")
+	for i, r := range all {
+		if i > 0 && maps.Equal(r.programSources(t), all[i-1].programSources(t)) {
+			programs[r] = programs[all[i-1]]
+		} else {
+			programs[r] = buildPrograms(t, compat.Root(t), r)
+		}
+	}
 	eachRelease(t, func(t *testing.T, r release) {
 		t.Helper()
-		scripts, programs := r.scriptsToReplay(t, true), ""
-		if slices.ContainsFunc(scripts, func(name string) bool { return runsPrograms(parseScript(t, name)) }) {
-			programs = buildPrograms(t, compat.Root(t), r)
-		}
-		replay(t, scripts, binaries(command, programs))
+		replay(t, r.scriptsToReplay(t, true), binaries(command, programs[r]))
 	})
 }
 
