@@ -27,6 +27,7 @@ var (
 	placeholderName = regexp.MustCompile(`^(|\.|/|//|/\.|#|%|[\pL_][\pL\d_-]*)$`)
 	wordSeparators  = regexp.MustCompile(`[\s\pZ_-]+`)
 	wordCharacters  = regexp.MustCompile(`[\pL\pM\pN]+`)
+	texCommand      = regexp.MustCompile(`\\[a-zA-Z]{2,}$`)
 )
 
 // fields are the values of a row, by column.
@@ -149,7 +150,7 @@ func (f fields) checkArgument(args []string, i int) error {
 		}
 		name := strings.Trim(match, "{}")
 		if !f.hasPlaceholder(match) {
-			if err := f.refuseMisspelled(name, script != notScript); err != nil {
+			if err := f.refuseMisspelled(name, script != notScript || hasOwnBraces(before)); err != nil {
 				return err
 			}
 			continue
@@ -164,6 +165,11 @@ func (f fields) checkArgument(args []string, i int) error {
 		}
 	}
 	return nil
+}
+
+// hasOwnBraces reports whether a brace after a text may be syntax, as within a GraphQL query or after a command of TeX.
+func hasOwnBraces(before string) bool {
+	return strings.Count(before, "{") > strings.Count(before, "}") && !strings.HasSuffix(before, `"`) || texCommand.MatchString(before)
 }
 
 // isPathElement reports whether what stands between two texts is a whole element of a path.

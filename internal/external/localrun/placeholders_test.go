@@ -72,6 +72,9 @@ func TestAMisspelledColumnIsRefused(t *testing.T) {
 	for _, command := range []string{"awk  {print line}", "jq  { line }", `echo  {.line}  {"line":1}  {{ line }}  ${LINE}  a{1,3}`} {
 		assertFilled(t, command, "x")
 	}
+	assertFilled(t, `echo  { stop(id: "{}") { line } }  \def\title{Annual Report}`, "x")
+	_, err := fillOne(`echo  {"to": "{ line }"}`, "line", "x")
+	assert.ErrorContains(t, err, "did you mean {line}?")
 }
 
 func TestAnEmptyValueCannotShortenAPath(t *testing.T) {

@@ -37,6 +37,7 @@ const (
 	sedScript
 	jqScript
 	sqlScript
+	mysqlScript // SQL in which a backslash is an escape
 )
 
 // interpreter says where a program takes its script. Options are separated by spaces.
@@ -84,7 +85,7 @@ func interpreterNamed(name string) interpreter {
 	case "psql":
 		return interpreter{language: sqlScript, script: "-c --command", value: "-d -h -U -v -f -o"}
 	case "mysql", "mariadb":
-		return interpreter{language: sqlScript, script: "-e --execute", value: "-D -h -u"}
+		return interpreter{language: mysqlScript, script: "-e --execute", value: "-D -h -u"}
 	case "sqlite", "duckdb":
 		return interpreter{language: sqlScript, script: "-c", value: "-cmd -init -separator -nullvalue", operand: 2, rest: true}
 	}
@@ -171,8 +172,14 @@ var (
 	shellWord     = regexp.MustCompile(`^[\pL\pM\pN_.,:/@%+=-]+$`)
 	patternText   = regexp.MustCompile(`^[\pL\pM\pN_ .,:@%=-]*$`)
 	qualifiedName = regexp.MustCompile(`^[\pL\pN_.]+$`)
-	// runsText matches a script that may run its own strings.
-	runsText = regexp.MustCompile(`(^|[^\w-])(system|exec\w*|eval|popen|spawn\w*|getline|(ba|s)?sh)\b|\|\s*"`)
+	stringLiteral = regexp.MustCompile(`"(\\.|[^"\\])*"|'(\\.|[^'\\])*'`)
+	// programRunsText and shellRunsText match code that may run its own strings.
+	programRunsText = regexp.MustCompile(`(^|[^\w-])(system|exec\w*|eval|popen|spawn\w*)\b|[^|]\|&?\s*("|getline)`)
+	shellRunsText   = regexp.MustCompile(`(^|[^\w.-])(eval|(ba|s)?sh)(\s|$)`)
+	// clientCommand matches the start of a command that an SQL client runs itself, such as .import, outside any query in parentheses.
+	clientCommand = regexp.MustCompile(`(^|\n)\s*([.\\]\w+|source) ([^(\n]|\([^)]*\))*$`)
+	// sedText matches the start of a command that takes the rest of its line as text, or as the name of a file.
+	sedText = regexp.MustCompile(`(^|[;\n])\s*(\d+|\$|/[^/]*/)?\s*[aicrw](\\\n)?[^\n]*$`)
 	// sedDelimiter finds the character that ends the parts of a substitution.
 	sedDelimiter = regexp.MustCompile(`(?:^|[^\pL])[sy]([[:punct:]])`)
 )
@@ -186,14 +193,13 @@ func (l language) isData(before, value, after string) bool {
 	case before+after == "" && l != shellScript && l != programScript: // the rows are meant as queries or edits
 		return true
 	case l == sedScript:
-		delimiter := "/"
-		if all := sedDelimiter.FindStringSubmatch(before); all != nil {
-			delimiter = all[1]
-		}
-		return !strings.ContainsAny(value, delimiter+"\\&*[^$;\n")
+		return !strings.ContainsAny(value, sedSyntax(before)+"\\\n")
 	case quote != 0 && l == sqlScript:
+		return !strings.ContainsRune(value, rune(quote))
+	case quote != 0 && (l == mysqlScript || l == jqScript):
 		return !strings.ContainsAny(value, string(quote)+`\`)
-	case quote == '`', quote != 0 && runsText.MatchString(before+" "+after), quote == 0 && l == shellScript:
+	case quote == '`', quote != 0 && l.runsText(before+" "+after), quote == 0 && l == shellScript,
+		(l == sqlScript || l == mysqlScript) && clientCommand.MatchString(before):
 		return shellWord.MatchString(value)
 	case quote == '"' && l == shellScript:
 		return !strings.ContainsAny(value, "\"\\$`")
@@ -203,6 +209,37 @@ func (l language) isData(before, value, after string) bool {
 		return patternText.MatchString(value)
 	}
 	return l != programScript && qualifiedName.MatchString(value)
+}
+
+// runsText reports whether a script may run its own strings.
+func (l language) runsText(script string) bool {
+	code := stringLiteral.ReplaceAllString(script, `""`)
+	if l == shellScript {
+		return shellRunsText.MatchString(code)
+	}
+	return programRunsText.MatchString(code)
+}
+
+// sedSyntax returns the characters that have a meaning after the start of a sed script, besides the backslash and the line break.
+func sedSyntax(before string) string {
+	const inPattern = "*[^$"
+	for rest := before; ; {
+		at := sedDelimiter.FindStringSubmatchIndex(rest)
+		if at == nil && sedText.MatchString(rest) {
+			return ""
+		} else if at == nil {
+			return inPattern + "/;"
+		}
+		delimiter := rest[at[2]:at[3]]
+		parts := strings.SplitN(strings.NewReplacer(`\\`, "", `\`+delimiter, "").Replace(rest[at[1]:]), delimiter, 3)
+		switch len(parts) {
+		case 1:
+			return delimiter + inPattern
+		case 2: // the replacement
+			return delimiter + "&"
+		}
+		rest = delimiter + parts[2] // the delimiter keeps a flag from looking like a command
+	}
 }
 
 // openQuote returns the quote that is open at the end of a text, or 0.
