@@ -106,6 +106,7 @@ func TestTextThatYAMLWouldDropIsRefused(t *testing.T) {
 		`[find, ., -type, f, !, -name, "*.keep", -delete]`, `[find, ., !, "-name", a]`, "[find, ! -name, a]", "[echo, !]", "[test, a, !=, b]",
 		"[echo, !!]", "[echo, &more]", "[echo, out/{}]", "[sh]\n    env: {A: !env B}", item + "find" + item + "!" + item + "-name",
 		item + "sh" + item + "-c" + item + "! grep a b", item + "echo" + item + "#general", item + "echo" + item + "!",
+		item + "cut" + item + "-d" + item + "|" + item + "-f1", item + "expr" + item + "2" + item + ">" + item + "1", `[find, ., ! "-name", a]`,
 	} {
 		_, _, err := loadText(t, "c.yaml", k+command)
 		assert.ErrorContains(t, err, "in quotes", command)
@@ -126,4 +127,7 @@ func TestEachWithoutAValueIsRefused(t *testing.T) {
 		_, err := LoadPipeline(path, os.Getenv)
 		assert.ErrorContains(t, err, want, each)
 	}
+	require.NoError(t, os.WriteFile(path, []byte("steps: {a: {command: [echo], each: [true, null, NULL]}}"), 0o600))
+	_, err := LoadPipeline(path, os.Getenv)
+	assert.NoError(t, err, "words are text")
 }

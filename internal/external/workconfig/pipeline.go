@@ -228,7 +228,7 @@ func refuseEmptyEach(name, entry value) error {
 		return name.errorf("has no value; expected a list, a step or a file")
 	}
 	return entry.oneOrMore(func(item value) error {
-		if item.isNull() {
+		if item.isNull() && !strings.EqualFold(item.node.Value, "null") { // the word is text, like true and no
 			return item.errorf("is empty; remove the item, or put its text in quotes")
 		}
 		return nil

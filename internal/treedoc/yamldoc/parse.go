@@ -13,7 +13,7 @@ import (
 )
 
 // Parse returns the documents of a text, except for empty ones. It refuses unquoted text that YAML would drop as a tag, an
-// anchor or a comment. Errors: [*Error].
+// anchor, a comment or the start of a block. Errors: [*Error].
 func Parse(text string) ([]*yaml.Node, error) {
 	if len(text) > MaxBytes {
 		return nil, &Error{Line: 1, Problem: fmt.Sprintf("the YAML is larger than %d MiB; use JSON for a tree of this size", MaxBytes>>20)}
@@ -110,12 +110,14 @@ func (c *checker) checkText(n *yaml.Node, inList bool) error {
 	case n.Style&yaml.TaggedStyle != 0 && !hasJSONTag(n) && !isMerge(n):
 		return c.errorf(n.Line, "the tag %s is not supported; if it is part of a text, put the value in quotes",
 			tree.Clip(strings.TrimSuffix(n.Tag, ","), 60))
-	case (isPlain || n.Style == yaml.FlowStyle) && bareTag.MatchString(source):
+	case (isPlain || n.Style == yaml.FlowStyle || inList) && bareTag.MatchString(source):
 		return c.errorf(n.Line, "YAML takes ! for a tag, and drops it; put the value in quotes")
 	case isPlain && isEmpty && n.Anchor != "" && !c.aliased[n]:
 		return c.errorf(n.Line, "has no value, since & begins an anchor; put &%s in quotes", tree.Clip(n.Anchor, 60))
 	case isPlain && isEmpty && inList && hashWord.MatchString(source):
 		return c.errorf(n.Line, "has no value, since # begins a comment; put %s in quotes", tree.Clip(hashWord.FindStringSubmatch(source)[1], 60))
+	case isEmpty && inList && n.Style&(yaml.LiteralStyle|yaml.FoldedStyle) != 0:
+		return c.errorf(n.Line, "has no value, since | and > begin a block of text; put the item in quotes")
 	}
 	return nil
 }
