@@ -35,6 +35,8 @@ var (
 	condition   = regexp.MustCompile(`^\[([<>=]+)(\d+)\]$`)
 	// identifier matches a pattern with several digits, and with neither a currency before them nor a unit after them.
 	identifier = regexp.MustCompile(`^[^\p{Sc}]*\x00.*\x00[ )-]*$`)
+	// amount matches a pattern that only draws a decimal point or separates thousands. It shows 1250 cents as 12.50, another value.
+	amount = regexp.MustCompile(`^[^\x00]*\x00([.,'\pZ]\x00+)+[^\x00]*$`)
 )
 
 func parseFormat(code string) format {
@@ -60,7 +62,7 @@ func parseMasks(code string) (masks []mask) {
 	for _, token := range formatToken.FindAllString(code+";", -1) {
 		switch parts := condition.FindStringSubmatch(token); {
 		case token == ";":
-			if isQuantity || !identifier.MatchString(m.pattern) {
+			if isQuantity || !identifier.MatchString(m.pattern) || amount.MatchString(m.pattern) {
 				m.pattern = ""
 			}
 			masks, m, isQuantity = append(masks, m), mask{}, false
