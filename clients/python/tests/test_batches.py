@@ -8,6 +8,7 @@ import os
 import threading
 import time
 import types
+from unittest import mock
 
 from support import TIMEOUT, Case, admin, control, eventually
 
@@ -139,15 +140,22 @@ class BatchesTest(Case):
         self.assertEqual(self.results(ids), [1, 3, 3, 3])
 
     def test_batches_stay_full_beside_a_slower_kind(self):
+        # Only the slow calls advance the clock, so a claim takes no time on any machine.
+        clock = types.SimpleNamespace(now=time.monotonic(), monotonic=lambda: clock.now)
+
         def slow(jobs):
-            time.sleep(0.3)  # longer than the other kind's wait
+            time.sleep(0.1)  # the other kind gets a partial batch
+            clock.now += 0.1  # longer than its wait
+            time.sleep(0.1)  # it has time to start
             return sizes(jobs)
 
         jobs, worker = self.client.insert_many([self.job(), self.job("slow")] * 80), self.worker(concurrency=40)
         worker.handler_batch("task", size=20)(sizes)
         worker.handler_batch("slow", size=20, calls=1)(slow)
-        self.start(worker)
-        self.assertEqual(self.results(jobs[::2]), [20] * 80)
+        with mock.patch("coppice._batcher.time", clock):
+            self.start(worker)
+            for job in jobs[::2]:
+                self.assertEqual(self.wait(job), 20)
 
     def test_prefetched_jobs_make_full_batches(self):
         ids = self.many(range(40))

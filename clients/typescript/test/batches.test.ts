@@ -117,7 +117,14 @@ test("a batch keeps filling while it waits for a call", async (t) => {
 test("batches stay full beside a slower kind", async (t) => {
   const { batching, client, job, start, wait } = setUp(t);
   const jobs = await client.insertMany(Array.from({ length: 160 }, (_, i) => job({ kind: i % 2 ? "slow" : "task" })));
-  const slow = (batch: Job[]) => setTimeout(300, sizes(batch)); // longer than the other kind's wait
+  // Only the slow calls advance the clock, so a claim takes no time on any machine.
+  let clock = performance.now();
+  t.mock.method(performance, "now", () => clock);
+  const slow = async (batch: Job[]) => {
+    await setTimeout(100); // the other kind gets a partial batch
+    clock += 100; // longer than its wait
+    return setTimeout(100, sizes(batch)); // it has time to start
+  };
   start(batching(sizes, { size: 20, wait: 0.05 }, { concurrency: 40 }).handlerBatch("slow", { size: 20, calls: 1 }, slow));
   for (const { id } of jobs.filter((_, i) => i % 2 === 0)) equal(await wait(id), 20);
 });
