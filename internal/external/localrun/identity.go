@@ -170,6 +170,8 @@ func (r *Run) choose(ctx context.Context, candidates []*candidate) (*record, err
 		}
 	}
 	switch {
+	case r.Continue != 0 && len(candidates) == 0:
+		return nil, fmt.Errorf("tree %d is not an unfinished run of this command; leave out --continue to start a new run", r.Continue)
 	case r.Continue != 0:
 		return nil, fmt.Errorf("tree %d is not an unfinished run of this command; it can continue %s", r.Continue, treesOf(candidates))
 	case len(compatible) == 1:
@@ -210,7 +212,7 @@ func (r *Run) offer(ctx context.Context, others []*candidate) (*record, error) {
 
 func treesOf(candidates []*candidate) string {
 	names := pgdb.Column(candidates, func(c *candidate) string { return "tree " + c.Tree.String() })
-	return cmp.Or(human.OneLine(strings.Join(names, ", "), 200), "none")
+	return human.OneLine(strings.Join(names, ", "), 200)
 }
 
 // takeFree takes the first record that no other run needs, which may be a new one.

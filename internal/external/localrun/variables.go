@@ -130,7 +130,7 @@ func (r *Run) recordEnv() error {
 	} else {
 		warn("ran without", d.added)
 	}
-	warn("had a value that is no longer given for", d.dropped)
+	warn("ran with variables that this command does not set:", d.dropped)
 	warn("ran with another value of", slices.Concat(d.changed, rec.Passed.compare(passed).changed))
 	for _, name := range d.changed { // the user has accepted the new value, which may be that of the file
 		delete(rec.Env, name)
