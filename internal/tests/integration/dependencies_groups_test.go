@@ -67,6 +67,23 @@ func TestABlockedStepKeepsItsPlaceInItsGroup(t *testing.T) { //nolint:tparallel 
 		k.MustInsert(storetest.Tree(keyed("b a"), keyed("p b").Add(keyed("c", g)), keyed("a", g)), storetest.Grouped("g", tree.Queue("z")))
 		run(t, "-z a -z b c z p")
 	})
+	t.Run("the jobs after such a dependency wait", func(t *testing.T) {
+		k.MustInsert(storetest.Tree(keyed("b a", g), keyed("a"), keyed("c", g)))
+		fanOut("a", keyed("x", g))
+		run(t, "-c x -c a -c b c")
+	})
+	t.Run("many later jobs of its own tree wait", func(t *testing.T) {
+		ids := k.MustInsert(storetest.Tree(keyed("p").Add(keyed("a"), keyed("b a", g))).Add(storetest.Tasks(40, g, tree.Queue("c"))...))
+		run(t, "-c")
+		fanOut("a", keyed("x", g))
+		run(t, "-c x -c a -c b c")
+		k.MustCancel(ids[0], store.ScopeTree)
+	})
+	t.Run("the steps of a failure job keep their order", func(t *testing.T) {
+		cleanup := storetest.Tree(keyed("a"), keyed("b a", g), keyed("c", g))
+		k.MustCancel(k.MustInsert(storetest.Tree().With(tree.OnFailure(cleanup)))[0], store.ScopeTree)
+		run(t, "-c a -c b c")
+	})
 	t.Run("two trees that need each other's groups", func(t *testing.T) {
 		k.MustInsert(storetest.Tree(keyed("a"), keyed("b a", g)), storetest.Tree(keyed("c"), keyed("d c", h)))
 		fanOut("c", keyed("y", g))
