@@ -38,7 +38,8 @@ type Bulk = bulk.Bulk
 // Fields:
 //
 //   - Completed, Died, Cancelled, Live (int64): these add up to the jobs restored so far and the steps that waited for
-//     them (tree.After). Died includes those that have been retried or deleted since.
+//     them (tree.After). Died includes those that have been retried or deleted since. A finalizer that stayed live above them counts
+//     as live once it can run, and then only if it dies.
 //   - Held (int64): live jobs on hold, and those that wait in a tree of steps with a held job.
 //   - Stalled (int64): live finalizers and steps, not on hold, that wait in a stalled tree.
 //   - Awaiting (int64): other live jobs that cannot end before a signal, such as an approval.

@@ -104,6 +104,15 @@ func TestDeleteCanBeABulkOperation(t *testing.T) {
 	f.run("dlq", "delete", "--all", "--rate", "-1").fails(exitUsage, "a pace of -1")
 }
 
+func TestBulkRetryWarnsOfAStopThatCannotApply(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.addDeadTrees()
+	const warning = "--stop applies only after"
+	require.Contains(t, f.run("dlq", "retry", "--all", "--stop", "20%", "--dry-run").err, warning+" 100 jobs have ended")
+	require.NotContains(t, f.run("dlq", "retry", "--all", "--stop", "20%", "--stop-after", "1", "--dry-run").err, warning)
+}
+
 // A trigger rejects every restore.
 func TestBulkRetryFailsIfNothingIsRestored(t *testing.T) {
 	t.Parallel()

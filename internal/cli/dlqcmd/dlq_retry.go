@@ -101,6 +101,7 @@ It also asks before it repeats an interrupted once-only step: see "coppice dlq e
 		if !sel.ByID && !p.Empty && !a.Flags.JSON && (s.DryRun || !a.Flags.Yes) { // a person reads the plan
 			warnOfUnusual(ctx, a, s, sel.Filter)
 		}
+		bulk.WarnOfUnreachableStop(a, p.Result.Jobs+p.Result.Reopened)
 		if s.DryRun || p.Empty {
 			return errors.Join(WriteRetry(a, p.Result), retryExitError(sel, p.Result, strict))
 		}

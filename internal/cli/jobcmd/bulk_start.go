@@ -96,6 +96,14 @@ func (b *BulkFlags) Check(cmd *cobra.Command, o dlq.Options) error {
 	return app.AsUsage(cmd, ops.CheckBulk(b.Spec(o)))
 }
 
+// WarnOfUnreachableStop warns if a retry has too few jobs for its stop condition to apply.
+func (b *BulkFlags) WarnOfUnreachableStop(a *app.App, jobs int) {
+	if b.stopSet && jobs > 0 && jobs <= b.stop.After && !a.Flags.JSON {
+		a.Hint("warning: --stop applies only after %s ended, and this retry restores %d; lower --stop-after and set --rate, or use --canary",
+			human.Inflect(b.stop.After, "job has", "jobs have"), jobs)
+	}
+}
+
 // RunBulk applies a plan that is not empty as a bulk operation, and watches it unless --no-wait is set. With --json it prints
 // no progress, and calls writeJSON with the operation's last state.
 func RunBulk[R any](

@@ -21,12 +21,17 @@ const stopCheckInterval = time.Second
 // countDeathsSQL counts the restored jobs that died again (bulks_pkey, dead_jobs_bulk) and up to 100,000 that are live
 // (jobs_bulk). Deaths older than a minute are added to died_before once. Newer ones are recounted each time, because a
 // transaction that began in the last minute may not have committed yet. It consumes the counts of new children
-// (bulk_children_pkey) in the same snapshot. The operation's row is already locked.
+// (bulk_children_pkey) in the same snapshot. The operation's row is already locked. With a stop condition ($2), the deaths include
+// those of the finalizers that it follows (dead_jobs_failed).
 const countDeathsSQL = `WITH deaths AS (
 		SELECT b.id, c.cutoff,
-			(SELECT count(*) FROM {s}.dead_jobs d WHERE d.bulk_id = b.id AND d.failed_at >= b.died_from AND d.failed_at < c.cutoff) AS old,
-			(SELECT count(*) FROM {s}.dead_jobs d WHERE d.bulk_id = b.id AND d.failed_at >= c.cutoff) AS recent
-		FROM {s}.bulks b CROSS JOIN LATERAL (SELECT greatest(b.died_from, now() - interval '1 minute') AS cutoff) c WHERE b.id = $1::bigint
+			(SELECT count(*) FROM {s}.dead_jobs d WHERE d.bulk_id = b.id AND d.failed_at >= b.died_from AND d.failed_at < c.cutoff) + f.old AS old,
+			(SELECT count(*) FROM {s}.dead_jobs d WHERE d.bulk_id = b.id AND d.failed_at >= c.cutoff) + f.recent AS recent
+		FROM {s}.bulks b CROSS JOIN LATERAL (SELECT greatest(b.died_from, now() - interval '1 minute') AS cutoff) c
+		CROSS JOIN LATERAL (SELECT count(*) FILTER (WHERE d.failed_at < c.cutoff) AS old, count(*) FILTER (WHERE d.failed_at >= c.cutoff) AS recent
+			FROM {s}.dead_jobs d WHERE $2::boolean AND ` + followsFinalizers + ` AND d.failed_at >= greatest(b.died_from, b.started_at)
+				AND ` + isDeadFinalizer + `) f
+		WHERE b.id = $1::bigint
 	), counted AS (
 		UPDATE {s}.bulks b SET died_before = b.died_before + s.old, died_from = s.cutoff,
 			died = greatest(b.died, b.died_before + s.old + s.recent),
@@ -42,8 +47,8 @@ const countDeathsSQL = `WITH deaths AS (
 // is too high. It reports whether the row changed. The share is relative to ended jobs: restored jobs plus their new
 // children, minus live ones. At most 100,000 live jobs are subtracted, so the share is never overestimated.
 //
-// The steps that waited for restored jobs count only if they die. Otherwise a chain of ten whose last step always dies would stay
-// below any limit over 10%.
+// The steps and finalizers that waited for restored jobs count only if they die. Otherwise a chain of ten whose last step always dies
+// would stay below any limit over 10%.
 func checkStopCondition(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow) (bool, error) {
 	if b.Kind != KindRetry || b.Jobs == 0 || b.checkedAt != nil && b.now.Sub(*b.checkedAt) < stopCheckInterval {
 		return false, nil

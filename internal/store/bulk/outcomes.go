@@ -11,7 +11,8 @@ import (
 )
 
 // Outcomes counts what became of the jobs that a bulk retry restored or reopened, and of the steps that waited for them.
-// The first four fields add up to their number at CountedAt.
+// The first four fields add up to their number at CountedAt. A finalizer that stayed live above them counts while it can run, and
+// if it dies.
 type Outcomes struct {
 	Completed int64  `json:"completed"`
 	Died      int64  `json:"died"` // died again, even if they have been retried or deleted since
@@ -49,30 +50,35 @@ const (
 	// bulk_deaths_bulk and jobs_stalled. It scans jobs and, if more jobs have finished, the history since the start: indexes on
 	// their bulk_id would slow claims and settles. Completed jobs are the remainder, since their history may not be kept.
 	// A dead letter that was skipped as superseded (audit_tree) is cancelled in the history, but already counts as died.
-	// Cancelled jobs without history are in the audit log.
+	// Cancelled jobs without history are in the audit log. The deaths of finalizers that stayed live are found by dead_jobs_failed.
+	// No trigger records their removal, so the stored number of deaths is a lower bound.
 	countOutcomesSQL = `WITH tracked AS MATERIALIZED (
 			SELECT o.*, b.started_at, b.finished_at, b.jobs + coalesce((b.sums ->> 'reopened')::bigint, 0) + o.followed AS restored
 			FROM {s}.bulk_outcomes o JOIN {s}.bulks b ON b.id = o.bulk_id WHERE o.bulk_id = $1::bigint AND NOT o.final
 		), ` + awaitingSQL + `, counted AS MATERIALIZED (
 			SELECT t.*, j.*, (SELECT count(*) FROM {s}.dead_jobs d WHERE d.bulk_id = $1::bigint AND d.created_at < t.created_before)
-				+ (SELECT coalesce(sum(jobs), 0)::bigint FROM {s}.bulk_deaths WHERE bulk_id = $1::bigint) AS now_died
+				+ (SELECT coalesce(sum(jobs), 0)::bigint FROM {s}.bulk_deaths WHERE bulk_id = $1::bigint) AS now_died,
+				(SELECT count(*) FROM {s}.dead_jobs d WHERE ` + followsFinalizers + ` AND d.failed_at >= t.started_at
+					AND ` + isDeadFinalizer + `) AS finalizers_died
 			FROM tracked t CROSS JOIN LATERAL (
-				SELECT count(*) AS now_live, count(*) FILTER (WHERE j.on_hold AND j.root_id NOT IN (` + overlap.AdvancingSQL + `))
+				SELECT count(*) FILTER (WHERE j.own) AS now_live, count(*) AS all_live,
+					count(*) FILTER (WHERE j.on_hold AND j.root_id NOT IN (` + overlap.AdvancingSQL + `))
 					AS now_held, count(*) FILTER (WHERE NOT j.on_hold
 					AND j.state = 'waiting' AND j.root_id IN (SELECT root_id FROM {s}.jobs WHERE ` + jobsql.Stalled + `)) AS now_stalled,
 					count(*) FILTER (WHERE NOT j.on_hold AND j.id IN (SELECT id FROM awaiting)
 						AND j.root_id NOT IN (SELECT root_id FROM {s}.jobs WHERE ` + jobsql.Stalled + `)) AS now_awaiting
-				FROM (SELECT id, root_id, state, ` + onHold + ` AS on_hold FROM {s}.jobs j
-					WHERE j.bulk_id = $1::bigint AND j.created_at < t.created_before OFFSET 0) j) j
+				FROM (SELECT id, root_id, state, ` + onHold + ` AS on_hold, true AS own FROM {s}.jobs j
+					WHERE j.bulk_id = $1::bigint AND j.created_at < t.created_before
+					UNION ALL SELECT id, root_id, state, ` + onHold + `, false ` + fromLiveFinalizers + ` OFFSET 0) j) j
 		)
-		SELECT restored - now_live - now_died, now_died,
+		SELECT restored - now_live - now_died, greatest(died, now_died + finalizers_died),
 			CASE WHEN restored - now_live - now_died = completed + cancelled THEN cancelled ELSE greatest(cancelled, (
 				SELECT count(*) FROM {s}.history h WHERE h.finished_at >= c.started_at AND h.bulk_id = $1::bigint AND h.state = 'cancelled'
 					AND h.created_at < c.created_before AND NOT EXISTS (SELECT FROM {s}.audit a
 						WHERE a.root_id = h.root_id AND a.action = 'skip_superseded' AND a.at = h.finished_at)) + (
 				SELECT count(*) FROM {s}.audit a WHERE a.at >= c.started_at AND CASE WHEN a.action = 'discard' THEN
 					(a.detail ->> 'bulk')::bigint = $1::bigint AND (a.detail ->> 'created_at')::timestamptz < c.created_before END)) END,
-			now_live, now_held, now_stalled, finished_at IS NOT NULL AND now_live = 0, statement_timestamp(), now_awaiting, steps.*
+			all_live, now_held, now_stalled, finished_at IS NOT NULL AND all_live = 0, statement_timestamp(), now_awaiting, steps.*
 		FROM counted c, (SELECT ` + awaitedColumns + ` FROM (SELECT DISTINCT step, name FROM awaiting) a) steps`
 
 	// saveOutcomesSQL stores the counts (bulk_outcomes_pkey), unless they are final or newer ones were stored meanwhile. The
@@ -88,6 +94,8 @@ const (
 			WHERE o.bulk_id = $1::bigint AND NOT o.final
 				AND ($8::boolean OR o.counted_at BETWEEN $9::timestamptz AND clock_timestamp() IS NOT TRUE)
 			RETURNING o.final
+		), finalizers AS (
+			DELETE FROM {s}.bulk_finalizers WHERE bulk_id = $1::bigint AND (SELECT final FROM saved)
 		)
 		DELETE FROM {s}.bulk_deaths WHERE bulk_id = $1::bigint AND (SELECT final FROM saved)`
 
@@ -98,9 +106,11 @@ const (
 			ORDER BY due_at LIMIT 1 FOR UPDATE SKIP LOCKED)
 		RETURNING bulk_id, coalesce($1::timestamptz, now())`
 
-	// purgeOutcomesSQL deletes what is left of purged operations, whichever release purged them. It reads both tables.
+	// purgeOutcomesSQL deletes what is left of purged operations, whichever release purged them. It reads all three tables.
 	purgeOutcomesSQL = `WITH deaths AS (
 			DELETE FROM {s}.bulk_deaths d WHERE d.bulk_id > 0 AND NOT EXISTS (SELECT FROM {s}.bulks b WHERE b.id = d.bulk_id)
+		), finalizers AS (
+			DELETE FROM {s}.bulk_finalizers f WHERE f.bulk_id > 0 AND NOT EXISTS (SELECT FROM {s}.bulks b WHERE b.id = f.bulk_id)
 		)
 		DELETE FROM {s}.bulk_outcomes o WHERE o.bulk_id > 0 AND NOT EXISTS (SELECT FROM {s}.bulks b WHERE b.id = o.bulk_id)`
 )

@@ -39,6 +39,9 @@ func restoreEntries(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, b *bulkRow, ba
 	if err == nil {
 		err = followDependents(ctx, db, tx, b, batch, result.Restored)
 	}
+	if err == nil {
+		err = followFinalizers(ctx, db, tx, b, result.Restored)
+	}
 	if err != nil {
 		return err
 	}

@@ -102,3 +102,44 @@ func followDependents(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, b *bulkRow, 
 	}
 	return db.ExecTx(ctx, tx, followSQL, int64(b.ID), steps, finalizers)
 }
+
+// A retry also follows the finalizers that stayed live above its jobs. They do not get its bulk_id, because they may wait for
+// other children for any length of time, and because the outcomes do not count those that complete.
+const (
+	// followFinalizersSQL records the jobs $2 and their ancestors for bulk operation $1. It uses the primary keys, and locks no job.
+	followFinalizersSQL = `WITH RECURSIVE path AS (
+			SELECT j.* FROM unnest($2::bigint[]) AS u(id) CROSS JOIN LATERAL (SELECT id, parent_id, bulk_id FROM {s}.jobs WHERE id = u.id OFFSET 0) j
+			UNION
+			SELECT p.* FROM path CROSS JOIN LATERAL (SELECT id, parent_id, bulk_id FROM {s}.jobs WHERE id = path.parent_id OFFSET 0) p
+		)
+		INSERT INTO {s}.bulk_finalizers (bulk_id, job_id) SELECT $1::bigint, id FROM path WHERE bulk_id IS DISTINCT FROM $1::bigint
+		ON CONFLICT DO NOTHING`
+
+	// fromLiveFinalizers selects the finalizers j that operation $1 follows, and that can run or have started since the restore.
+	// One that no worker serves is left out, because a script may start that worker only after its wait. It uses the primary keys,
+	// and scans workers.
+	fromLiveFinalizers = `FROM {s}.bulk_finalizers f CROSS JOIN LATERAL (
+			SELECT id, root_id, queue, kind, state, held, bulk_id, started_at FROM {s}.jobs WHERE id = f.job_id OFFSET 0) j
+		WHERE f.bulk_id = $1::bigint AND j.bulk_id IS DISTINCT FROM $1::bigint
+			AND (j.state = 'running' OR j.started_at >= f.restored_at OR j.state = 'ready' AND NOT j.held
+				AND (SELECT paused_at FROM {s}.queues WHERE name = j.queue) IS NULL
+				AND EXISTS (SELECT FROM {s}.workers w WHERE w.expires_at > now()
+					AND (j.queue = ANY (w.queues) AND j.kind = ANY (w.kinds || w.finalizes) OR j.id <> j.root_id AND j.` + jobsql.IsGroup + `)))`
+
+	// isDeadFinalizer is true of a dead letter d that operation $1 follows, and that has run since the restore. One that only died
+	// with its child does not count. It uses bulk_finalizers_pkey.
+	isDeadFinalizer = `CASE WHEN d.round > 0 AND d.bulk_id IS DISTINCT FROM $1::bigint
+		THEN d.started_at >= (SELECT restored_at FROM {s}.bulk_finalizers WHERE bulk_id = $1::bigint AND job_id = d.id) END`
+
+	// followsFinalizers is true if operation $1 follows any. It spares the other operations a search.
+	followsFinalizers = `(SELECT true FROM {s}.bulk_finalizers WHERE bulk_id = $1::bigint LIMIT 1)`
+)
+
+// followFinalizers makes the operation's stop condition and outcomes count the deaths of the live finalizers above the restored jobs.
+func followFinalizers(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, b *bulkRow, result *deadletter.Restored) error {
+	parents := deadletter.LiveParents(result)
+	if len(parents) == 0 {
+		return nil
+	}
+	return db.ExecTx(ctx, tx, followFinalizersSQL, int64(b.ID), parents)
+}

@@ -25,7 +25,7 @@ const awaitingSQL = `awaiting AS MATERIALIZED (
 			UNION
 			SELECT c.step, c.name, p.* FROM path c
 			CROSS JOIN LATERAL (SELECT id, parent_id, bulk_id FROM {s}.jobs p WHERE p.id = c.parent_id OFFSET 0) p
-		) SELECT step, name, id FROM path WHERE bulk_id = $1::bigint
+		) SELECT step, name, id FROM path WHERE bulk_id = $1::bigint OR id IN (SELECT j.id ` + fromLiveFinalizers + `)
 	)`
 
 // awaitedColumns aggregate rows of steps into the fields of [awaited].

@@ -115,10 +115,15 @@ type Restored struct {
 	editApplied   bool          // the entry was restored with RestoreOptions.edit
 	detachedTrees []int64       // trees of detached orphans that still have dead letters
 	leftByTree    map[int64]int // dead letters left per tree; set with Only, which may restore a tree in parts
+	liveParents   []int64       // see LiveParents
 }
+
+// LiveParents returns the live and reopened jobs that regained children in a step of a bulk retry.
+func LiveParents(r *Restored) []int64 { return r.liveParents }
 
 // Add merges the result of a later restore into r.
 func (r *Restored) Add(more *Restored) {
+	r.liveParents = append(r.liveParents, more.liveParents...)
 	r.Entries += more.Entries
 	r.Trees += more.Trees
 	r.Jobs += more.Jobs

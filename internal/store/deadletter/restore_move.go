@@ -166,6 +166,9 @@ func moveToJobs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 		ids[i], counts[i] = p.id, int32(p.dead)
 		regained += p.dead
 	}
+	if o.bulk != 0 {
+		out.liveParents = slices.AppendSeq(slices.Clone(ids), maps.Keys(rs.reopened))
+	}
 	args = append(args, ids, counts, o.Delay.Microseconds(), o.Spread.Microseconds(), o.Priority,
 		by.Actor, pgdb.OrNull(by.Reason), pgdb.OrNull(o.bulk), o.edit != nil && o.edit.StepDone != "")
 	var entries, rootOf []int64 // to verify; entries already checked individually are known to exist

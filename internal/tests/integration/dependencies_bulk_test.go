@@ -45,6 +45,34 @@ func TestABulkRetryFollowsTheStepsThatItUnblocks(t *testing.T) { //nolint:tparal
 		require.Equal(t, store.BulkOutcomes{Completed: 2, Died: 1, Final: true}, count(id))
 	})
 
+	t.Run("it stops if a finalizer dies, and counts none that completes", func(t *testing.T) {
+		for range 3 {
+			k.MustInsert(storetest.Tree(keyed("sum").Add(keyed("part"))).With(tree.Queue("report")))
+		}
+		k.Kill(w, "part", 3)
+		spec := retryOf("part")
+		spec.Pace, spec.Stop = 0.001, &store.BulkStop{Share: 0.5, After: 1}
+		id := k.MustStartBulk(spec).ID
+		require.EqualValues(t, 1, k.MustStepBulk(id).Jobs)
+		require.Equal(t, store.BulkOutcomes{Live: 1}, count(id))
+		k.CompleteNext(w, "part", 1)
+		require.Equal(t, store.BulkOutcomes{Completed: 1}, count(id), "no worker serves the finalizer")
+		k.Exec(`UPDATE coppice.workers SET queues = '{sum,report}', kinds = ARRAY(SELECT DISTINCT kind FROM coppice.jobs)`)
+		k.CompleteNext(w, "sum", 1)
+		require.Equal(t, store.BulkOutcomes{Completed: 1, Live: 1}, count(id))
+		k.Kill(w, "report", 1)
+		require.Equal(t, store.BulkStopped, k.MustStepBulk(id).State)
+		require.Equal(t, store.BulkOutcomes{Completed: 1, Died: 1, Final: true}, count(id))
+
+		id = k.RunBulk(k.MustStartBulk(retryOf("part")).ID).ID
+		for _, queue := range []string{"part", "sum", "report"} {
+			require.False(t, count(id).Final, queue)
+			k.CompleteNext(w, queue, 2)
+		}
+		require.Equal(t, store.BulkOutcomes{Completed: 2, Final: true}, count(id))
+		require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.bulk_finalizers`))
+	})
+
 	t.Run("they run in its share, and other steps do not", func(t *testing.T) {
 		for _, only := range []bool{false, true} {
 			k.MustInsert(storetest.Tree(keyed("map").Add(keyed("item")), keyed("p map").Add(keyed("q")), keyed("x"), keyed("y x")))
