@@ -134,7 +134,7 @@ func (r Refusal) String() string {
 			"relies on the result without it"+detachOnly, r.Ancestor)
 	case RefusedUndone:
 		why = fmt.Sprintf("is in a tree whose work failure job %d undoes, and a retry would not repeat the completed jobs; "+
-			"rerun the tree, or retry with the option allow_undone", r.Ancestor)
+			"once that job has completed, rerun the tree, or retry with the option allow_undone", r.Ancestor)
 	case RefusedUndoing:
 		why = fmt.Sprintf("has to wait: failure job %d has not finished undoing its tree's work; "+
 			"try again when that job has completed, or was cancelled or deleted", r.Ancestor)

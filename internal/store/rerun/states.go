@@ -69,7 +69,7 @@ func stateWarnings(root *job, state endstate.Tree, out Result, o Options) (warni
 	case o.UndoReused:
 		return append(warnings, fmt.Sprintf("if the new tree fails, its undo job starts, and also undoes the work reused from tree %d", root.ID))
 	}
-	return append(warnings, "if the new tree fails, its undo job does not start, because that would also undo the reused work; "+
+	return append(warnings, "if the new tree fails, its undo job does not start, so that the reused work is not undone; "+
 		"the option undo-reused starts it")
 }
 
