@@ -131,7 +131,7 @@ type SkipReason = rows.SkipReason
 // The reasons for skipping a tick.
 const (
 	SkipMissed    = rows.SkipMissed    // "missed": see MissedPolicy
-	SkipWithheld  = rows.SkipWithheld  // "withheld": a backfill found a dismissed job in the tick's earlier run, or an undo that did not complete
+	SkipWithheld  = rows.SkipWithheld  // "withheld": an operator dismissed or completed a job of the tick's earlier run, or its undo did not complete
 	SkipOverlap   = rows.SkipOverlap   // "overlap": see OverlapPolicy
 	SkipPaused    = rows.SkipPaused    // "paused": the schedule was paused
 	SkipDuplicate = rows.SkipDuplicate // "duplicate": a live job held a dedup key of the job

@@ -75,7 +75,7 @@ type ScheduleBackfill struct {
 	Rerun      bool       `json:"rerun"`
 	Ticks      int64      `json:"ticks"`              // to run
 	AlreadyRun int64      `json:"already_run"`        // ticks of the range that are left out
-	Withheld   int64      `json:"withheld,omitempty"` // ticks that are left out despite rerun, for a dismissed job or an undo that did not complete
+	Withheld   int64      `json:"withheld,omitempty"` // ticks that are left out despite rerun, for an operator's decision or an incomplete undo
 	Done       int64      `json:"done"`               // ticks handled so far
 	Actor      string     `json:"actor,omitempty"`
 	StartedAt  *time.Time `json:"started_at"`
@@ -163,7 +163,7 @@ func explainRun(r schedule.Run) string {
 	}
 	reason := map[schedule.SkipReason]string{
 		schedule.SkipMissed: "no scheduler handled it in time", schedule.SkipOverlap: "an earlier run was in progress",
-		schedule.SkipWithheld: "its earlier run has a dismissed job, or an undo that did not complete",
+		schedule.SkipWithheld: "its earlier run has a job that an operator dismissed or completed, or an undo that did not complete",
 		schedule.SkipPaused:   "the schedule was paused", schedule.SkipDuplicate: "a live job held its dedup key",
 	}[r.Reason]
 	switch {

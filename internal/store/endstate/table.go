@@ -20,7 +20,7 @@ import (
 const table = `
                        retry  filter  reopen  detach  skip  rerun  from   backfill  import  continue  new   complete  dismiss  undismiss  delete  purge
 completed              no     no      yes     no      no    yes    reuse  yes       no      reuse     no    no        no       no         no      yes
-completed_by_operator  no     no      no      no      no    ask    reuse  yes       no      reuse     no    no        no       no         no      yes
+completed_by_operator  no     no      no      no      no    ask    reuse  no        no      reuse     no    no        no       no         no      yes
 skipped                no     no      yes     no      no    yes    reuse  yes       no      reuse     no    no        no       no         no      yes
 dead                   yes    yes     yes     yes     yes   yes    yes    yes       no      yes       yes   yes       yes      no         yes     yes
 kept                   yes    yes     yes     yes     no    yes    yes    yes       no      yes       no    yes       yes      no         yes     no

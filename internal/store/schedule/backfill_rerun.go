@@ -15,13 +15,14 @@ import (
 // earlierRuns lists trees by their tick, in microseconds since 1970.
 type earlierRuns map[int64][]tree.ID
 
-// earlierRunsSQL lists the runs of schedule $1 that it remembers, or that have dead letters, dismissed jobs or an undo job. Failure
-// jobs and detached orphans have a tick too, but are no runs. It scans dead_jobs, dismissed_jobs and failures, and uses the primary
-// keys, history_id and audit_tree. It takes no locks.
+// earlierRunsSQL lists the runs of schedule $1 that it remembers, or that have dead letters, an operator's decision or an undo job.
+// Failure jobs and detached orphans have a tick too, but are no runs. It scans dead_jobs, dismissed_jobs, failures and the audit log
+// since the first tick ($2), and uses the primary keys, history_id and audit_tree. It takes no locks.
 const earlierRunsSQL = `SELECT c.root, coalesce(r.meta ->> '` + jobsql.MetaTick + `', '') FROM (
 		SELECT job_id FROM {s}.schedule_runs WHERE schedule = $1::text AND started_at IS NOT NULL
 		UNION SELECT root_id FROM {s}.dead_jobs WHERE parent_id IS NOT NULL OR strpos(meta::text, '` + jobsql.MetaSchedule + `') > 0
 		UNION SELECT root_id FROM {s}.dismissed_jobs
+		UNION SELECT root_id FROM {s}.audit WHERE at >= $2::timestamptz AND action = 'complete'
 		UNION SELECT root_id FROM {s}.failures WHERE undoes) c(root)
 	CROSS JOIN LATERAL (SELECT meta, queue FROM {s}.dead_jobs WHERE id = c.root UNION ALL SELECT meta, queue FROM {s}.jobs WHERE id = c.root
 		UNION ALL SELECT meta, queue FROM {s}.history WHERE id = c.root LIMIT 1) r
@@ -38,7 +39,7 @@ func findEarlierRuns(ctx context.Context, db *pgdb.DB, name string, o BackfillOp
 	runs, withheld = earlierRuns{}, map[int64]bool{}
 	var root tree.ID
 	var text string
-	err = pgdb.QueryTx(ctx, db.Autocommit(), db.SQL(earlierRunsSQL), []any{name}, pgdb.ScanEach([]any{&root, &text}, func() {
+	err = pgdb.QueryTx(ctx, db.Autocommit(), db.SQL(earlierRunsSQL), []any{name, o.From}, pgdb.ScanEach([]any{&root, &text}, func() {
 		if tick, err := time.Parse(time.RFC3339Nano, text); err == nil && !tick.Before(o.From) && !tick.After(o.To) {
 			runs[tick.UnixMicro()] = append(runs[tick.UnixMicro()], root)
 		}

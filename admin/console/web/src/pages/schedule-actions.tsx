@@ -111,7 +111,7 @@ export function BackfillDialog({ schedule: { name, zone, overlap }, from = "", t
                   note={b.ticks > b.pace ? `at least ${duration((b.ticks - 1) / b.pace)}` : ""}
                 />
                 <Figure name="Already run" value={count(b.already_run)} />
-                {!!b.withheld && <Figure name="Left out" value={count(b.withheld)} note="dismissed, or not fully undone" />}
+                {!!b.withheld && <Figure name="Left out" value={count(b.withheld)} note="resolved by hand, or not undone" />}
               </Figures>
               <Facts of={{ From: <Time exact at={b.from} />, To: <Time exact at={b.to} /> }} />
               {b.ticks > 1 && overlap !== "allow" && <p class="muted">Each run waits for the one before it to end.</p>}
