@@ -124,7 +124,7 @@ const (
 			AND (j.state = 'running' OR j.started_at >= f.restored_at OR j.state = 'ready' AND NOT j.held
 				AND (SELECT paused_at FROM {s}.queues WHERE name = j.queue) IS NULL
 				AND EXISTS (SELECT FROM {s}.workers w WHERE w.expires_at > now()
-					AND (j.queue = ANY (w.queues) AND j.kind = ANY (w.kinds || w.finalizes) OR j.id <> j.root_id AND j.` + jobsql.IsGroup + `)))`
+					AND (j.queue = ANY (w.queues) AND j.kind = ANY (w.finalizes) OR j.id <> j.root_id AND j.` + jobsql.IsGroup + `)))`
 
 	// isDeadFinalizer is true of a dead letter d that operation $1 follows, and that has run since the restore. One that only died
 	// with its child does not count. It uses bulk_finalizers_pkey.

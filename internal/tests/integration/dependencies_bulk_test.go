@@ -57,7 +57,7 @@ func TestABulkRetryFollowsTheStepsThatItUnblocks(t *testing.T) { //nolint:tparal
 		require.Equal(t, store.BulkOutcomes{Live: 1}, count(id))
 		k.CompleteNext(w, "part", 1)
 		require.Equal(t, store.BulkOutcomes{Completed: 1}, count(id), "no worker serves the finalizer")
-		k.Exec(`UPDATE coppice.workers SET queues = '{sum,report}', kinds = ARRAY(SELECT DISTINCT kind FROM coppice.jobs)`)
+		k.Exec(`UPDATE coppice.workers SET queues = '{sum,report}', finalizes = ARRAY(SELECT DISTINCT kind FROM coppice.jobs)`)
 		k.CompleteNext(w, "sum", 1)
 		require.Equal(t, store.BulkOutcomes{Completed: 1, Live: 1}, count(id))
 		k.Kill(w, "report", 1)
