@@ -114,7 +114,7 @@ func Tags(tags ...string) Option {
 // Meta adds a piece of metadata, which Coppice stores with the job: at most [MaxMetaBytes] in all, as JSON.
 //
 // Keys that begin with "coppice." are reserved. Options such as [Subject] and [OnMissing] are stored under them, so setting or
-// copying such a key can change how a job runs. No other key is interpreted.
+// copying such a key can change how a job runs. Tracing uses "traceparent" and "tracestate".
 func Meta(key, value string) Option {
 	return func(s *Spec) {
 		if len(s.Meta) > MaxMetaBytes/len(`"":"",`) {
