@@ -12,9 +12,10 @@ import (
 // Bulks retries and deletes dead letters by filter, as after an outage. A filter is no decision about any one job.
 func (s features) Bulks() feature {
 	var retries []*bulkRetry
+	var started []dlq.BulkID
 	retry := func(j *job) bool {
 		r := s.retryMatching(j)
-		retries = append(retries, r)
+		retries, started = append(retries, r), append(started, r.id)
 		return len(r.restored) > 0
 	}
 	return feature{
@@ -25,6 +26,15 @@ func (s features) Bulks() feature {
 			{"bulk delete", 1, s.onAny((*job).dead, atMost(1, s.deleteMatching))},
 		},
 		afterAction: func() { retries = slices.DeleteFunc(retries, s.checkOutcomes) },
+		tearDown: func() { // the history keeps a retry's cancelled jobs until they have been counted
+			for _, id := range started {
+				bulk, err := s.letters.CountOutcomes(s.ctx(), id)
+				s.check(nil, err)
+				if o := bulk.Outcomes; o != nil && !o.Final {
+					s.violatef("all jobs have ended, and the bulk retry %d has the outcomes %+v", id, *o)
+				}
+			}
+		},
 	}
 }
 
