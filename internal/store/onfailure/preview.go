@@ -88,15 +88,25 @@ func AfterRemoval(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []int64) (*t
 	})
 }
 
-// requiringSQL lists the jobs $1 with the live or dead ancestors that are cancelled because they require one of them. It
-// uses the primary keys.
-var requiringSQL = `WITH RECURSIVE lost (id) AS (
-		SELECT unnest($1::bigint[])
-		UNION SELECT p.id FROM lost l CROSS JOIN LATERAL (SELECT parent_id FROM {s}.jobs WHERE id = l.id
-			UNION ALL SELECT parent_id FROM {s}.dead_jobs WHERE id = l.id LIMIT 1) c
-		CROSS JOIN LATERAL (SELECT id, meta FROM {s}.jobs WHERE id = c.parent_id
-			UNION ALL SELECT id, meta FROM {s}.dead_jobs WHERE id = c.parent_id LIMIT 1) p WHERE ` + jobsql.RequiresChildren("p.meta") + `
-	) SELECT id FROM lost`
+// liveOrDead returns a subquery for the job with the given id. It uses the primary keys.
+func liveOrDead(id string) string {
+	const columns = `id, parent_id, kind, meta, sealed, on_dead, tolerate_count, tolerate_ratio, ` + jobsql.ChildCount + ` AS children`
+	return `(SELECT ` + columns + ` FROM {s}.jobs p WHERE p.id = ` + id + `
+		UNION ALL SELECT ` + columns + ` FROM {s}.dead_jobs p WHERE p.id = ` + id + ` LIMIT 1)`
+}
+
+// requiringSQL lists the jobs $1 with the live or dead ancestors that are cancelled because they require one of them. A parent also
+// requires the signal steps that it would not tolerate as dead children, and an only child that is cancelled for such a step.
+// In lost, signals counts the signal steps that the job's parent loses. It uses the primary keys.
+var requiringSQL = `WITH RECURSIVE lost (id, parent_id, signals, for_signal) AS (
+		SELECT j.id, j.parent_id, count(*) FILTER (WHERE j.kind = '` + tree.SignalKind + `') OVER (PARTITION BY j.parent_id),
+			(strpos(j.meta::text, '"coppice.missing_step":') > 0) IS TRUE
+		FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL ` + liveOrDead("u.id") + ` j
+		UNION SELECT p.id, p.parent_id, 0, m.signals > 0 FROM lost l CROSS JOIN LATERAL ` + liveOrDead("l.parent_id") + ` p
+		CROSS JOIN LATERAL (SELECT CASE WHEN l.for_signal AND p.sealed AND p.children = 1 THEN 1 ELSE l.signals END AS signals) m
+		WHERE ` + jobsql.RequiresChildren("p.meta") + ` OR p.on_dead <> 'proceed' AND m.signals > p.tolerate_count
+			AND (m.signals::float8 / greatest(p.children, 1))::real > p.tolerate_ratio
+	) SELECT DISTINCT id FROM lost`
 
 // AfterRetry names the failure jobs that start because a retry of some trees skips or cancels the given dead letters. A retry lets a
 // tree fail anew.

@@ -136,3 +136,26 @@ func TestThePlanOfARetryNamesTheFailureJobOfATreeThatMissesAChild(t *testing.T) 
 	require.NotNil(t, applyPlanned(k, "retry", ids[0]))
 	requireFailures(k, k.Worker(), tree.Failure{Tree: ids[0], Reason: tree.FailureCancelled, Job: ids[0]})
 }
+
+func TestThePlanOfARetryNamesTheFailureJobOfATreeThatLosesASignalStep(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	steps := func() *tree.Node {
+		return storetest.Tree(keyed("build"), tree.WaitFor("ok", time.Hour, tree.After("build")))
+	}
+	for name, c := range map[string]struct {
+		root  *tree.Node
+		fails bool
+	}{
+		"the parent":        {steps(), true},
+		"a chain":           {storetest.Tree(steps()), true},
+		"a tolerant parent": {storetest.Tree(steps()).With(tree.Tolerate(1)), false},
+		"a batch":           {storetest.Tree(keyed("other"), steps()), false},
+	} {
+		ids := k.MustInsert(c.root.With(tree.OnFailure(failureJob(), tree.FailureCancelled)))
+		require.Nil(t, applyPlanned(k, "dead-letter", ids[0]), name)
+		require.Nil(t, applyPlanned(k, "delete", ids[len(ids)-2]), name) // build
+		require.Equal(t, c.fails, applyPlanned(k, "retry", ids[0]) != nil, name)
+		require.Equal(t, c.fails, k.QueryInt(`SELECT count(*) FROM coppice.failures WHERE root_id = $1`, int64(ids[0])) > 0, name)
+	}
+}
