@@ -116,6 +116,7 @@ func (u *localUser) actions() []action {
 			result := l.unit + byOperator + u.newValue()
 			u.check(u.letters.Complete(u.ctx(), decider(), u.resolve(l), json.RawMessage(strconv.Quote(result))))
 			l.run.results[l.unit], l.run.completed[l.unit] = result, true
+			u.ended = u.ended || !slices.Contains(slices.Collect(maps.Values(l.run.completed)), false) // it was the last step
 		}),
 		onLetter("retry", 1, func(l *localLetter) {
 			u.resolve(l)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // Schedules inserts a tree every hour and on request. Its jobs know their tick, and its runs overlap only if allowed.
@@ -31,6 +32,12 @@ func (s features) Schedules() feature {
 	mayStartEarly := func(j *job) bool {
 		grouped := slices.ContainsFunc(root.branch(), func(p *plan) bool { return p.fields["group"] != nil })
 		return retried(j) && (j.root().released || grouped)
+	}
+	// The undo job of a retried run may itself be held until the current run has ended.
+	waitsForTurn := func(undo *job) bool {
+		row, err := s.store.Job(s.ctx(), undo.id)
+		s.check(nil, err)
+		return row.Held && row.State != tree.Running && (undo.restored || retried(undo.failed))
 	}
 	return feature{
 		events: []string{"scheduled by " + string(schedule.CauseTick)},
@@ -57,9 +64,9 @@ func (s features) Schedules() feature {
 				s.violatef("%v overlaps %v of another run", j, others)
 			}
 			undo := first(s.jobs, func(u *job) bool {
-				return u.live() && !u.restored && u.failed != nil && u.failed.undoJob() == u && inOtherRun(j)(u.failed)
+				return u.live() && u.failed != nil && u.failed.undoJob() == u && inOtherRun(j)(u.failed) && !waitsForTurn(u)
 			})
-			if undo != nil && overlap != schedule.OverlapAllow && !mayStartEarly(j) && !mayStartEarly(undo.failed) {
+			if undo != nil && overlap != schedule.OverlapAllow && !mayStartEarly(j) && !mayStartEarly(undo.failed) && !undo.released {
 				s.breachf(noMixing, "%v runs beside %v, which undoes another run of its schedule", j, undo)
 			}
 			if a.info == nil {
