@@ -85,12 +85,12 @@ func numberText(stored string, n float64) string {
 	return text
 }
 
-// withoutBinaryError returns 0.3 for 0.30000000000000004, which is how 0.1+0.2 is stored. Such an error shows as a run of zeros or
-// nines up to the fifteenth digit. In a large number, such as a timestamp, the sixteenth digit may be meant.
+// withoutBinaryError returns 0.3 for 0.30000000000000004, which is how 0.1+0.2 is stored. Like a spreadsheet, it keeps fifteen
+// digits. In a large number, such as a timestamp, the sixteenth may be meant, so that is rounded only after a run of zeros or nines.
 func withoutBinaryError(n float64) float64 {
 	digits := func(x float64) int { return strings.IndexByte(strconv.FormatFloat(math.Abs(x), 'e', -1, 64), 'e') - 1 }
 	rounded, err := strconv.ParseFloat(strconv.FormatFloat(n, 'g', 15, 64), 64)
-	if size := math.Abs(n); err == nil && digits(rounded) <= 13 && (size < 1e9 || size < 1e13 && digits(n) > 16) {
+	if size := math.Abs(n); err == nil && (size < 1e9 || size < 1e13 && digits(rounded) <= 13 && digits(n) > 16) {
 		return rounded
 	}
 	return n
