@@ -144,14 +144,14 @@ func TestLicenseIsApache2(t *testing.T) {
 func TestAuditActionsAreListedAndDocumented(t *testing.T) {
 	t.Parallel()
 	literal := regexp.MustCompile(`\b(?:[aA]ction(?::| :?=)|Action[A-Z]\w+ +=|by,) "([a-z_]*[a-z])"` +
-		`|INSERT INTO \{s\}\.audit \([a-z_, ]+\)\s+(?:SELECT|VALUES \()\s*(?:[\w.$:]+, )*'([a-z_]+)'`)
+		`|INSERT INTO \{s\}\.audit \([a-z_, ]+\)\s+(?:SELECT|VALUES \()\s*(?:[\w.$:]+, )*'([a-z_]+)'|action: endstate\.(\w+)`)
 	written := map[string]bool{"bulk_done": true, "audit_retention": true, "errors_retention": true, "idle_retention": true} // built from names
 	for _, f := range goFiles(t) {
 		if !f.under("store", "internal/store", "engine/internal") || f.isTest() {
 			continue
 		}
 		for _, match := range literal.FindAllStringSubmatch(f.text, -1) {
-			written[match[1]+match[2]] = true
+			written[match[1]+match[2]+strings.ToLower(match[3])] = true
 		}
 	}
 	delete(written, "coppice") // an actor
