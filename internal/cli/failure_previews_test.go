@@ -40,6 +40,10 @@ func TestEveryDryRunNamesTheUndoJobThatWouldStart(t *testing.T) {
 		require.Contains(t, dryRun(command+" --json"), `"failure_jobs"`, command)
 	}
 	require.Contains(t, dryRun("tree cancel --all"), "2 undo jobs")
+	f.exec(`UPDATE coppice.jobs SET deadline_at = now() WHERE id = 1`)
+	require.Contains(t, dryRun("reaper run"), "2 undo jobs", "one for the purge, and one for the deadline")
+	f.exec(`UPDATE coppice.jobs SET deadline_at = NULL WHERE id = 1; UPDATE coppice.jobs SET seal_by = now() WHERE id = 3`)
+	require.Contains(t, dryRun("reaper run"), "2 undo jobs", "one for the purge, and one for the signal's timeout")
 	require.Contains(t, f.callAPI("/jobs/3/signal", `{"reject": true, "dry_run": true}`), "failure_jobs")
 
 	f.callAPI("/schedules", `{"name": "s", "cron": "@yearly", "job": {"kind": "k", "max_attempts": 1, "on_failure": {"kind": "notify"}}}`)

@@ -54,10 +54,10 @@ func PlanTrigger(ctx context.Context, st *store.Store, s schedule.Schedule, over
 	return plan, err
 }
 
-// FailureJobsOfPurge names the failure jobs that start when the dead letters of [Session.DueDead] are purged.
-func (s *Session) FailureJobsOfPurge(ctx context.Context) (all *tree.FailurePreview, err error) {
+// FailureJobsOfReaper names the failure jobs that start when a reaper purges dead letters and ends overdue jobs.
+func (s *Session) FailureJobsOfReaper(ctx context.Context) (all *tree.FailurePreview, err error) {
 	byNode, err := Each(ctx, s, func(node *Session) (*tree.FailurePreview, error) {
-		return deadletter.FailureJobsOfPurge(ctx, node.db())
+		return deadletter.FailureJobsOfReaper(ctx, node.db())
 	})
 	for _, p := range byNode {
 		all = onfailure.Sum(all, p)

@@ -125,7 +125,7 @@ func previewPurge(ctx context.Context, a *app.App, s *ops.Session) error {
 		return err
 	}
 	plan := view.NewReaperRun(due, true)
-	if plan.FailureJobs, err = s.FailureJobsOfPurge(ctx); err != nil {
+	if plan.FailureJobs, err = s.FailureJobsOfReaper(ctx); err != nil {
 		return err
 	}
 	return a.WriteResult(plan, "%s past retention%s; no changes made", human.Plural(due, "dead letter"), app.DescribeFailureJobs(plan.FailureJobs))

@@ -39,6 +39,15 @@ func TerminateOverdue(ctx context.Context, db *pgdb.DB, limit int) (Swept, error
 	return t.total, t.finish(ctx, errors.Join(deadlineErr, sealErr, signalErr))
 }
 
+// Overdue lists up to limit jobs that [TerminateOverdue] would cancel, and as many that it would dead-letter. It takes no locks.
+func Overdue(ctx context.Context, db *pgdb.DB, limit int) (cancelled, dying []int64, err error) {
+	if cancelled, err = db.QueryIDs(ctx, overdueSQL, limit); err != nil {
+		return nil, nil, err
+	}
+	dying, err = db.QueryIDs(ctx, openTooLong+` AND (deadline_at <= now()) IS NOT TRUE ORDER BY seal_by LIMIT $1::integer`, limit)
+	return cancelled, dying, err
+}
+
 // terminateListed terminates the jobs that a query lists, limit at a time. It needs no cursor, since terminating jobs no
 // longer match.
 func (t *terminator) terminateListed(ctx context.Context, query string, limit int, req *termination) error {

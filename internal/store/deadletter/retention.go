@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/control"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/onfailure"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
@@ -249,8 +250,9 @@ func CountExpired(ctx context.Context, db *pgdb.DB) (int64, error) {
 	return n[0], nil
 }
 
-// FailureJobsOfPurge names the failure jobs that start when the dead letters of [CountExpired] are purged. It also uses jobs_pkey.
-func FailureJobsOfPurge(ctx context.Context, db *pgdb.DB) (*tree.FailurePreview, error) {
+// FailureJobsOfReaper names the failure jobs that start when the dead letters of [CountExpired] are purged, and the jobs of
+// [control.Overdue] are ended. It also uses jobs_pkey.
+func FailureJobsOfReaper(ctx context.Context, db *pgdb.DB) (*tree.FailurePreview, error) {
 	ids, err := db.QueryIDs(ctx, `SELECT d.id FROM {s}.queues q CROSS JOIN LATERAL (
 		SELECT id FROM {s}.dead_jobs d WHERE d.queue = q.name AND d.failed_at < now() - (`+DeadRetention+`) AND NOT d.kept
 			AND d.pending = 0 AND d.parent_id IS NOT NULL AND `+onfailure.DefinedFor("d.root_id")+` OFFSET 0) d
@@ -258,5 +260,14 @@ func FailureJobsOfPurge(ctx context.Context, db *pgdb.DB) (*tree.FailurePreview,
 	if err != nil {
 		return nil, fmt.Errorf("list dead letters past their retention: %w", err)
 	}
-	return onfailure.AfterRemoval(ctx, db, db.Autocommit(), ids)
+	cancelled, dying, err := control.Overdue(ctx, db, DeletePlanEntries)
+	if err != nil {
+		return nil, fmt.Errorf("list overdue jobs: %w", err)
+	}
+	ofRemovals, err := onfailure.AfterRemoval(ctx, db, db.Autocommit(), append(ids, cancelled...))
+	if err != nil {
+		return nil, err
+	}
+	ofDeaths, err := onfailure.AfterDeaths(ctx, db, pgdb.Column(dying, func(id int64) tree.ID { return tree.ID(id) })...)
+	return onfailure.Sum(ofRemovals, ofDeaths), err
 }
