@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/endstate"
@@ -60,15 +62,40 @@ func Complete(ctx context.Context, db *pgdb.DB, r Request, result []byte, by job
 		return Result{}, fmt.Errorf("%w: %w", ErrBadResult, err)
 	}
 	plaintext := !db.Cipher().Encrypts() && string(result) != "null"
-	decide := func(_ context.Context, b *batch) error {
-		decideComplete(b, plaintext)
-		return nil
+	decide := func(ctx context.Context, b *batch) error {
+		reruns, err := unfinishedReruns(ctx, b)
+		if err == nil {
+			decideComplete(b, plaintext, reruns)
+		}
+		return err
 	}
 	apply := func(ctx context.Context, b *batch) error { return applyComplete(ctx, b, result) }
 	return operation{action: endstate.Complete, table: deadTable, decide: decide, apply: apply}.run(ctx, db, r, by)
 }
 
-func decideComplete(b *batch, plaintext bool) {
+// unfinishedSQL lists those of the trees $1 that are live or have dead letters. It uses jobs_pkey and dead_jobs_tree, without locks.
+const unfinishedSQL = `SELECT u.root FROM unnest($1::bigint[]) AS u(root) WHERE (SELECT true FROM {s}.jobs WHERE id = u.root
+	UNION ALL SELECT true FROM {s}.dead_jobs WHERE root_id = u.root LIMIT 1)`
+
+// unfinishedReruns maps the batch's superseded trees to their latest runs, if those can still do the work. Such a run would not
+// learn that an operator has done it in the old tree.
+func unfinishedReruns(ctx context.Context, b *batch) (map[int64]int64, error) {
+	latest := map[int64]int64{}
+	for root, t := range b.trees {
+		if f := t.Find(endstate.Superseded); f != nil && t.FailureJobOf == 0 {
+			latest[root] = int64(f.Tree)
+		}
+	}
+	if len(latest) == 0 {
+		return latest, nil
+	}
+	ids, err := b.db.QueryIDsTx(ctx, b.tx, unfinishedSQL, slices.Collect(maps.Values(latest)))
+	unfinished := pgdb.SetOf(ids)
+	maps.DeleteFunc(latest, func(_, rerun int64) bool { return !unfinished[rerun] })
+	return latest, err
+}
+
+func decideComplete(b *batch, plaintext bool, reruns map[int64]int64) {
 	b.refuse(func(e entry) (deadletter.RefusedBecause, int64) {
 		switch {
 		case e.pending > 0:
@@ -81,6 +108,8 @@ func decideComplete(b *batch, plaintext bool) {
 			return deadletter.RefusedUnread, e.parent
 		case e.encrypted && plaintext:
 			return deadletter.RefusedEncrypted, 0
+		case reruns[e.root] != 0 && !e.parentState.Live(): // a live parent means that the operator has chosen to run both
+			return deadletter.RefusedRerun, reruns[e.root]
 		}
 		return "", 0
 	})

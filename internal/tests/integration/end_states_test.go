@@ -367,6 +367,26 @@ func TestARerunKeepsWhatAnOperatorDecided(t *testing.T) {
 	require.Regexp(t, "dismissed jobs do not run", e.rerun(without, store.RerunOptions{}).Warnings)
 }
 
+func TestASupersededJobIsNotCompletedWhileItsCopyCanRun(t *testing.T) {
+	t.Parallel()
+	e := newEndings(t)
+	first := e.order(tree.OnDead(tree.Fail))
+	old := e.run("!charge")
+	second := e.rerun(first, store.RerunOptions{}).Tree
+	requireRefused := func() {
+		d, err := e.letters.Complete(t.Context(), storetest.Actor(), decisionOn(old), []byte(`1`))
+		require.NoError(t, err)
+		require.Equal(t, []dlq.Refusal{{ID: old, Because: dlq.RefusedRerun, Ancestor: second}}, d.Refused)
+	}
+	requireRefused()
+	dead := e.run("!charge")
+	requireRefused()
+	e.complete(dead)
+	e.MustRestore(dlq.Options{}, second)
+	e.run("ship default")
+	e.complete(old)
+}
+
 func TestAnOperatorsResultIsNotReopened(t *testing.T) {
 	t.Parallel()
 	e := newEndings(t)
