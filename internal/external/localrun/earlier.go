@@ -10,7 +10,6 @@ import (
 	"github.com/coppicehq/coppice/internal/external/workconfig"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/endstate"
-	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -137,7 +136,7 @@ func (r *Run) abandon(ctx context.Context, id tree.ID) (left int64, err error) {
 	if err != nil && !errors.As(err, new(*store.NotLiveError)) && !errors.Is(err, store.ErrNotFound) {
 		return 0, err
 	}
-	if left, err = deadletter.DeleteReplaced(ctx, r.db, id, r.Queue, jobsql.By(replaced)); left > 0 {
+	if left, err = deadletter.DeleteReplaced(ctx, r.db, id, r.Queue, replaced); left > 0 {
 		r.Note("%s as evidence; see coppice dlq list --tree %d", human.Inflect(left, "dead letter stays", "dead letters stay"), id)
 	}
 	return left, err
