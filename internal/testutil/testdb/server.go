@@ -22,6 +22,7 @@ type server struct {
 	err   error
 	url   string
 	local *pglocal.Server // nil for an external server, and before start
+	idle  idleConns
 
 	mu sync.Mutex
 	// kept is set once a failed test's database is kept for debugging. mu guards it.
@@ -54,6 +55,7 @@ func (s *server) release() error {
 	if s.local == nil {
 		return nil
 	}
+	s.idle.close()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	s.mu.Lock()
