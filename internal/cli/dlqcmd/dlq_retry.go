@@ -42,19 +42,17 @@ Delayed jobs keep their place in their groups, so later jobs of those groups wai
   - An orphan (a dead letter whose parent has finished) is refused without --reopen or --detach.
   - A tree whose failure job undoes its work is refused without --allow-undone.
   - A filter leaves the dead letters of a tree that was rerun. To run them anyway, pass their IDs.
-  - A dead failure job stays dead while its tree runs again.
   - If a newer job has taken a dead letter's dedup key, both run. --skip-superseded cancels the dead
     letter and its descendants instead, and its finalizer runs without it.
 
 With a filter, the command shows the plan, asks for confirmation, then starts and watches a bulk
 operation. This retries the dead letters that existed when it started, oldest first and once each.
 After Ctrl-C, any reaper continues it: see "coppice bulk". --rate never splits a tree.
+It also asks before it repeats an interrupted once-only step: see "coppice dlq edit --step-done".
 
 --canary retries a few trees first (dead letters, with --only) and continues if enough succeed in
 time. It takes the oldest; the plan names the causes that it misses. Leave out hopeless jobs with
---only and --exclude-cause. Those that a finalizer would otherwise run without return together.
-
-It also asks before it repeats an interrupted once-only step: see "coppice dlq edit --step-done".`,
+--only and --exclude-cause. Those that a finalizer would otherwise run without return together.`,
 		Example: `  coppice dlq retry 4711
   coppice dlq retry --cause 37f06acd --only --rate 500 --canary 20
   coppice dlq retry --text "connection refused" --dry-run
