@@ -79,9 +79,11 @@ func (k *prefetchFixture) requireRestored(b *store.Bulk, n int64) {
 }
 
 const (
-	liveJobs       = `SELECT count(*) FROM coppice.jobs`
-	waitingForTurn = `SELECT count(*) FROM pg_stat_activity
-		WHERE datname = current_database() AND state = 'idle in transaction' AND query LIKE 'WITH deleted%' AND backend_xid IS NOT NULL`
+	liveJobs = `SELECT count(*) FROM coppice.jobs`
+	// A step has moved its rows, and its last statement has checked the states of their trees.
+	waitingForTurn = `SELECT count(*) FROM pg_stat_activity JOIN pg_locks USING (pid)
+		WHERE datname = current_database() AND state = 'idle in transaction' AND query LIKE 'SELECT u.root,%'
+			AND relation = 'coppice.jobs'::regclass AND mode = 'RowExclusiveLock'`
 )
 
 func TestPrefetchedStepCommitsAfterTheCurrentStep(t *testing.T) {
