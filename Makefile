@@ -21,8 +21,10 @@ RACE_TEST := CGO_ENABLED=1 GORACE="atexit_sleep_ms=0 $$GORACE" go test -race -ve
 # The slowest packages come first, so that none is left running alone at the end.
 PACKAGES := ./engine ./internal/cli ./internal/tests/product ./internal/tests/integration ./internal/store/deadletter/... ./reaper ./...
 
-# Packages that have no quick test, and which make test therefore does not compile. Other targets run them.
-NOT_QUICK := /internal/tests/(chaos|citus|conformance)$$
+# make test does not compile these packages, because nearly all of their tests are slow. .ci/run runs the first ones whole, and the
+# others have targets of their own.
+SLOW_PACKAGES := $(addprefix ./internal/tests/,compat compat/upgrade tenants consolebench) ./internal/cli/clustercmd ./internal/store/cluster ./cmd/coppice
+NOT_QUICK := $(SLOW_PACKAGES) $(addprefix ./internal/tests/,chaos citus clienttest conformance)
 
 # The PostgreSQL versions and the test target of make test-versions.
 VERSIONS ?= 14 15 16 17 18
@@ -60,7 +62,8 @@ test test-plain test-full vet lint: export GOGC ?= 400
 test test-plain test-full: export COPPICE_CACHE_DIR ?= $(shell .ci/database-folder)
 test test-plain: PARALLEL = 3
 test: ## run the tests against a real PostgreSQL, except the slow ones
-	COPPICE_SEED=$(SEED) go test -short -vet=off -timeout 15m -p $(PARALLEL) -parallel $(TESTS) $$(go list -e $(PACKAGES) | grep -vE '$(NOT_QUICK)')
+	COPPICE_SEED=$(SEED) go test -short -vet=off -timeout 15m -p $(PARALLEL) -parallel $(TESTS) \
+		$$(go list -find $(PACKAGES) | grep -vxF "$$(go list -find $(NOT_QUICK))")
 
 test-plain: ## run the tests, including the slow ones; PACKAGES and RUN select some
 	COPPICE_SEED=$(SEED) go test -vet=off -timeout 40m -p $(PARALLEL) -parallel $(TESTS) -run '$(RUN)' $(PACKAGES)
@@ -95,6 +98,7 @@ else
 	@echo "SKIPPED: COPPICE_CITUS_BIN is not set, so Citus itself is not tested; make check-all runs these tests on plain servers"
 endif
 
+soak: export COPPICE_ALL := 1
 soak: $(WEB_PACKAGES) ## run the largest tests (a million jobs, ten million dead letters, a 30-minute outage) and repeat the races: hours
 	COPPICE_MODEL_STEPS=1000000 go test -count 1 -timeout 90m -run 'TestStoreMatchesModel' ./internal/tests/integration
 	COPPICE_SCENARIOS=1500 go test -count 1 -timeout 90m ./internal/tests/product
@@ -127,10 +131,10 @@ bench-page: ## write the results of make bench into bench/RESULTS.md, docs/perfo
 	cd bench && go run . page $(RESULTS)
 
 bench-console: ## time the console's pages at ROWS (ten million), and drains beside 50 consoles: 20 minutes and 15 GB of disk
-	COPPICE_CONSOLE_ROWS=$(or $(ROWS),10000000) go test -count 1 -v -timeout 90m ./internal/tests/consolebench
+	COPPICE_ALL=1 COPPICE_CONSOLE_ROWS=$(or $(ROWS),10000000) go test -count 1 -v -timeout 90m ./internal/tests/consolebench
 
 bench-citus: ## measure the CPU time per job with one, two and three nodes: a minute; needs COPPICE_CITUS_BIN and Linux
-	go test -v -run '^$$' -bench CPUPerJob -benchtime 45x ./internal/tests/citus
+	COPPICE_ALL=1 go test -v -run '^$$' -bench CPUPerJob -benchtime 45x ./internal/tests/citus
 
 bench-go: ## run the Go benchmarks of single functions, with allocations
 	go test -run '^$$' -bench . -benchmem -timeout 30m -p 1 ./...
@@ -161,7 +165,7 @@ console-lint: $(WEB_PACKAGES) ## check the console's types against the OpenAPI d
 	cd $(WEB) && npm run --silent types && npm run --silent lint
 
 console-test: $(WEB_PACKAGES) ## check that the bundle matches its source, and test the console in Chromium
-	cd $(WEB) && go test -count 1 -vet=off -timeout 15m ./...
+	cd $(WEB) && go test -count 1 -vet=off -timeout 15m -run '$(RUN)' ./...
 
 clients-lint: $(CLIENT_TOOLS) $(TYPESCRIPT_BUILD) ## run ruff on all Python, and mypy, tsc, ESLint and Prettier on the clients; needs npm
 	$(PYTHON_TOOLS)/bin/ruff check --no-cache .

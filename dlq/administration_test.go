@@ -108,6 +108,7 @@ func TestOperationsWorkInARenamedSchema(t *testing.T) {
 }
 
 func TestOperationsWorkWhenAllTablesArePublished(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for name, setUp := range map[string]string{
 		"partitions created by a worker": ``,

@@ -198,6 +198,7 @@ func TestADeadTreeReturnsWholeFromItsDismissals(t *testing.T) {
 }
 
 func TestCompleteGivesAnEncryptedResultToTheParentAndDependents(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	keys, err := encryption.NewKeyring(encryption.Key{ID: "k", Secret: make([]byte, encryption.KeySize)})
 	require.NoError(t, err)

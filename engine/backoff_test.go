@@ -17,6 +17,7 @@ import (
 // TestStoredRetryDelayGrowsFromBaseToCap checks the stored delay: the due time minus the time of the failure, both by
 // the database's clock.
 func TestStoredRetryDelayGrowsFromBaseToCap(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	b := tree.Backoff{Base: time.Minute, Factor: 3, Cap: 20 * time.Minute, Jitter: 0.5}

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -34,6 +35,7 @@ func TestTheNextBatchCallMayReuseTheMemoryOfResults(t *testing.T) {
 }
 
 func TestTheNextBatchCallMayReuseTheArgsOfFanOuts(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, wholeCall := range []bool{false, true} {
 		k := newFixture(t)

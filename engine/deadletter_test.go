@@ -10,12 +10,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // TestDeadLetterKeepsEveryColumn compares every column of the live row during its last attempt with the dead letter or
 // history row. It fails if a new column is left out of the move.
 func TestDeadLetterKeepsEveryColumn(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for table, c := range map[string]struct {
 		err     error

@@ -18,6 +18,7 @@ import (
 // TestTextReachesHandlersFromAnyDriver has a worker with a plain URL. The server converts what lib/pq and a URL with
 // client_encoding=UTF8 send, and stores the UTF-8 of a plain URL as if it were the client's encoding.
 func TestTextReachesHandlersFromAnyDriver(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, c := range []struct{ server, client, text string }{
 		{"LATIN1", "LATIN1", "Müller"},
@@ -29,9 +30,6 @@ func TestTextReachesHandlersFromAnyDriver(t *testing.T) {
 	} {
 		t.Run(c.server+" with client "+c.client, func(t *testing.T) {
 			t.Parallel()
-			if testspeed.Short(t) && c.client != "LATIN1" {
-				t.Skip("slow: migrates a database for each encoding")
-			}
 			db := testdb.NewEncoded(t, c.server)
 			db.Set(t, "client_encoding = "+c.client)
 			k, converting := newFixtureOn(t, db, db.Pool), newFixtureOn(t, db, db.NewPool(t, "&client_encoding=UTF8"))

@@ -66,6 +66,7 @@ func TestBusyGroupIsHandedOverAndCounted(t *testing.T) {
 }
 
 func TestRefusedHandoverDelaysNoOutcome(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for name, refusal := range map[string]string{"rejected": `RAISE 'no'`, "cancelled": `RAISE query_canceled`} {
 		t.Run(name, func(t *testing.T) {
@@ -84,6 +85,7 @@ func TestRefusedHandoverDelaysNoOutcome(t *testing.T) {
 
 // Each of the newcomers is inserted by a job of a busy group, and has a better priority than the group's next one.
 func TestBusyGroupsStarveNoOtherJobs(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	const groups, each, newcomer = 2, 200, -1
 	for _, slots := range []int{1, groups, groups + 1} {

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -181,6 +182,7 @@ func TestBeforeInsertRefusesByErrorOrPanic(t *testing.T) {
 }
 
 func TestOutcomeHookReportsWhatTheDatabaseRecorded(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	o := observe(k.Client)

@@ -49,13 +49,11 @@ func newMeteredFixture(t *testing.T) (*fixture, *writeMeter) {
 }
 
 func TestInsertsOfLargeJobsAreSentInBoundedMessages(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, driver := range []string{"pgx", "lib/pq", "own transaction"} {
 		t.Run(driver, func(t *testing.T) {
 			t.Parallel()
-			if testspeed.Short(t) && driver != "pgx" {
-				t.Skip("slow: writes 20 MB")
-			}
 			k, meter := newMeteredFixture(t)
 			ctx, open := t.Context(), k.insert(tree.New(roll{}, tree.Open(0))).ID
 			in, commit := k.Inserter, func() {}

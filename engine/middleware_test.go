@@ -91,6 +91,7 @@ func TestMiddlewareSeesTheJobAndMayChangeTheContext(t *testing.T) {
 }
 
 func TestMiddlewareMayReplaceTheOutcome(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		returns error
@@ -128,6 +129,7 @@ func TestMiddlewareThatDoesNotCallTheHandlerSkipsIt(t *testing.T) {
 }
 
 func TestPanicInMiddlewareFailsTheAttempt(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for name, m := range map[string]engine.Middleware{
 		"before": func(engine.Next) engine.Next {

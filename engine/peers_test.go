@@ -98,6 +98,7 @@ func (f *fleet) announce(nextDue time.Duration) {
 }
 
 func TestOneWorkerOfManyClaimsAfterAnInsert(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFleet(t, 1_000)
 	f.Wake(tree.DefaultQueue)

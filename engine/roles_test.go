@@ -46,6 +46,7 @@ func numberedTasks(n int, options func(i int) []tree.Option) []*tree.Node {
 }
 
 func TestInsertingRolesInsertOnEveryPath(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	none := func(int) []tree.Option { return nil }
 	keyed := func(policy tree.DuplicatePolicy) func(int) []tree.Option {
@@ -80,9 +81,6 @@ func TestInsertingRolesInsertOnEveryPath(t *testing.T) {
 			}
 			t.Run(name+", "+size, func(t *testing.T) {
 				t.Parallel()
-				if testspeed.Short(t) && size == "large" {
-					t.Skip("slow: inserts 15,000 jobs")
-				}
 				k, url := newRoleFixture(t, c.grants)
 				for what, nodes := range plans {
 					_, err := k.InsertMany(t.Context(), nodes...)

@@ -118,13 +118,11 @@ func (letter) Kind() string { return "letter" }
 const addressee = `Müller \ "Größe"`
 
 func TestJobsWorkUnderEveryPairOfSettings(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for n, s := range setups() {
 		t.Run(fmt.Sprint(s), func(t *testing.T) {
 			t.Parallel()
-			if testspeed.Short(t) && n != 5 && n != 6 && n != 14 {
-				t.Skip("slow: a database for each combination")
-			}
 			k, params := s.open(t)
 			ctx, st, by := t.Context(), k.Store(), engine.By{Actor: "ann"}
 			var restored atomic.Bool

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -197,6 +198,7 @@ func TestJobExistsWhenTheCallersTransactionCommits(t *testing.T) {
 }
 
 func TestWakeAfterACommitAvoidsThePollInterval(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	started := k.starts()
@@ -211,6 +213,7 @@ func TestWakeAfterACommitAvoidsThePollInterval(t *testing.T) {
 }
 
 func TestScheduledJobOfTheWorkersOwnClientRunsWhenItIsDue(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	started := k.starts()

@@ -17,6 +17,7 @@ import (
 )
 
 func TestCheckErrorsIncludeTheRemedy(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	ctx, pool := t.Context(), database(t)
 	const schema = migrations.DefaultSchema

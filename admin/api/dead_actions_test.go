@@ -38,6 +38,7 @@ func (f *fixture) awaitBulkDone(id store.BulkID) view.Bulk {
 }
 
 func TestRetryRequeuesOnceAndSaysSo(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t).as(api.RoleOperator)
 	ids := f.InsertDead(f.Worker(), 4)
@@ -121,6 +122,7 @@ func TestBulkOperationsRunWithoutAReaper(t *testing.T) {
 }
 
 func TestKeepAndDeleteDeadLetters(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t).as(api.RoleOperator)
 	ids := f.InsertDead(f.Worker(), 3)

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/admin/api"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/view"
 )
 
@@ -27,6 +28,7 @@ func TestALimitedCallerReachesOnlyTheDismissalsOfItsQueues(t *testing.T) {
 }
 
 func TestAnActionWarnsOfAVariantThatNoDeadLetterHas(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, queue, kind, args, reason, fingerprint, error)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/admin/api"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -28,6 +29,7 @@ func (f *fixture) listedDead(query string) []tree.ID {
 }
 
 func TestListDeadLettersFiltersPagesAndCounts(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	a, b := f.deadIn("mail", `{"to":"a"}`, "connection refused"), f.deadIn("mail", `{"to":"b"}`, "status 503")

@@ -10,11 +10,13 @@ import (
 	"github.com/coppicehq/coppice/admin/api"
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/tree"
 )
 
 func TestPlanAndEditDeadLetters(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	mail := func(queue, key string) *tree.Node {

@@ -13,11 +13,13 @@ import (
 
 	"github.com/coppicehq/coppice/admin/api"
 	"github.com/coppicehq/coppice/engine/encryption"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/tree"
 )
 
 func TestEncryptedPayloads(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	keyring, err := encryption.NewKeyring(encryption.Key{ID: "k", Secret: make([]byte, encryption.KeySize)})
 	require.NoError(t, err)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/admin/api"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -24,6 +25,7 @@ func TestARemoteWorkerLearnsWhatFailed(t *testing.T) {
 }
 
 func TestAFailureJobInAnotherQueueIsOutsideATokensScope(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	secret := tree.New(storetest.Raw(`"s3cret"`), tree.Queue("b"))

@@ -7,10 +7,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
 func TestATraceContextReachesJobsAndTheirChildren(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	const first, second = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01", "00-0af7651916cd43dd8448eb211c80319c-00f067aa0ba902b7-01"
 	f := newFixture(t)

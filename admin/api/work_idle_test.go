@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/view"
 )
 
@@ -15,6 +16,7 @@ func (w *remoteWorker) idle(query string) view.Idleness {
 }
 
 func TestARemoteWorkerIsNotIdleBeforeARetry(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	w := newRemoteWorker(t, "q", f)
@@ -33,6 +35,7 @@ func TestARemoteWorkerIsNotIdleBeforeARetry(t *testing.T) {
 }
 
 func TestARemoteWorkerIsToldOfDeferredSuspects(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	w := newRemoteWorker(t, "q", f)

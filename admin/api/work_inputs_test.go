@@ -14,6 +14,7 @@ import (
 )
 
 func TestRemoteClaimsCompleteGroupsAndInputsNeedTheClaim(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	w, other := newRemoteWorker(t, "default", f), newRemoteWorker(t, "other", f)

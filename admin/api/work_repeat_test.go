@@ -14,6 +14,7 @@ import (
 )
 
 func TestARepeatedClaimWithholdsJobsThatMustNoLongerStart(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	for action, want := range map[string]tree.State{"cancel": tree.Cancelled, "dead-letter": tree.Dead, "hold": tree.Ready} {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/view"
 )
 
@@ -24,6 +25,7 @@ func (w *remoteWorker) start(jobs ...view.ClaimRef) []view.ClaimRef {
 }
 
 func TestARemoteWorkerCanDeferStarts(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	w := newRemoteWorker(t, "q", f)

@@ -28,6 +28,7 @@ func (w *remoteWorker) endStep(job view.ClaimedJob, name string, done, result an
 }
 
 func TestRemoteStepsSurviveRepeatedAndLateRequests(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	w, id := newRemoteWorker(t, "q", f), f.insertTask("q")
@@ -112,6 +113,7 @@ func TestRemoteStepsRefuseBadInput(t *testing.T) {
 }
 
 func TestRemoteStepResultsAreEncrypted(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	keyring, err := encryption.NewKeyring(encryption.Key{ID: "k", Secret: make([]byte, encryption.KeySize)})

@@ -12,6 +12,7 @@ import (
 )
 
 func TestRemoteWorkerGetsSuspectsApart(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	w := newRemoteWorker(t, "q", f)

@@ -83,6 +83,7 @@ func TestRemoteOutcomesAreRecordedOnce(t *testing.T) {
 }
 
 func TestRemoteWorkers(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	run := newWorkCases(t)
 

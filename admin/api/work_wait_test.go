@@ -55,6 +55,7 @@ func (w *remoteWorker) startClaim(ctx context.Context) (answer func() []view.Cla
 }
 
 func TestClaimsWait(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	other := newFixture(t)
 	life, shutDown := context.WithCancel(t.Context())

@@ -112,6 +112,7 @@ func TestPayloadsAreDecrypted(t *testing.T) {
 }
 
 func TestTheEndOfATestReportsWhatItLeftAndDropsItsSchemas(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	other := enginetest.New(t, nil, enginetest.Config{})
 	stale := "enginetest_stale" + other.Schema()[len(other.Schema())-11:]

@@ -84,6 +84,7 @@ func newStepsEnv(t *testing.T) *enginetest.Env {
 }
 
 func TestOneRetryFinishesEachShapeOfSteps(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	env := newStepsEnv(t)
 

@@ -164,6 +164,7 @@ func (r *reruns) approve(id tree.ID) {
 }
 
 func TestRerunRepeatsAStepAndWhatDependsOnIt(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	r := newReruns(t)
 	first := r.start(stamps(stamp("d", "b", "c"), stamp("a"), stamp("b", "a"), stamp("c", "a")))

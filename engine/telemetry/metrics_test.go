@@ -29,6 +29,7 @@ func (f *fixture) reap() {
 }
 
 func TestAttemptsAreCountedByWhatTheDatabaseRecorded(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t, telemetry.Config{})
 	later := tree.WithBackoff(tree.Backoff{Base: time.Hour, Cap: time.Hour})
@@ -71,6 +72,7 @@ func TestAttemptsAreCountedByWhatTheDatabaseRecorded(t *testing.T) {
 }
 
 func TestALostLeaseIsCountedOnce(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t, telemetry.Config{})
 	id := f.insert(tree.New(step{"block"}, tree.MaxAttempts(1)))[0].ID
@@ -86,6 +88,7 @@ func TestALostLeaseIsCountedOnce(t *testing.T) {
 }
 
 func TestAJobThatKeepsLosingWorkersHasItsOwnGauge(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t, telemetry.Config{})
 	f.MustInsert(storetest.Tasks(1)...)
@@ -103,6 +106,7 @@ func TestAJobThatKeepsLosingWorkersHasItsOwnGauge(t *testing.T) {
 }
 
 func TestLabelsAreBounded(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t, telemetry.Config{MaxQueues: 3, MaxKinds: 2})
 	queues := map[string]engine.QueueConfig{}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/enginetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -75,6 +76,7 @@ func TestAlbumRemainsIfItsJobCannotBeInserted(t *testing.T) {
 }
 
 func TestObsoleteCleanupIsSkippedAndRecorded(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.add("summer")
@@ -108,6 +110,7 @@ func TestInterruptedCleanupCanBeRepeated(t *testing.T) {
 }
 
 func TestFailedCleanupIsRetriedUntilItSucceeds(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.add("summer")
@@ -126,6 +129,7 @@ func TestFailedCleanupIsRetriedUntilItSucceeds(t *testing.T) {
 }
 
 func TestEitherTheAlbumOrItsJobExistsAfterACrash(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.add("summer")

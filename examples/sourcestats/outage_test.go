@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/examples/sourcestats"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -60,6 +61,7 @@ func TestTreeMatchesTheWalkAfterAnOutageIsRepaired(t *testing.T) {
 }
 
 func TestATreeThatIsTooSmallHasNoOutage(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	client, root := newClient(t), halves(t)
 	for _, files := range []int{1, 7, 12} { // at most five files of the second folder, and not its subfolder
@@ -75,6 +77,7 @@ func TestATreeThatIsTooSmallHasNoOutage(t *testing.T) {
 }
 
 func TestJobsThatAreNotRestoredEndTheRun(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	client, root := newClient(t), halves(t)
 	_, err := sourcestats.Run(t.Context(), client, sourcestats.RunConfig{

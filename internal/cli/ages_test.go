@@ -7,10 +7,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
 // A reader sees rows whose transaction began after its own. Times in the future stand in for them.
 func TestNoCommandPrintsANegativeAge(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.addAlbumTree()

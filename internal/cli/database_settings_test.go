@@ -47,6 +47,7 @@ func TestCommandsWorkWithAnotherDateStyle(t *testing.T) {
 }
 
 func TestDeleteByTextMatchesCharactersInLatin1(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := fixtureOn(t, testdb.NewEncoded(t, "LATIN1"))
 	f.exec(`ALTER SEQUENCE {s}.job_ids RESTART WITH 100`)

@@ -73,6 +73,7 @@ func TestDemoPrintsOneJSONObject(t *testing.T) {
 }
 
 func TestDemoDrawsABarOnATerminal(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.terminal, f.columns = true, 100
@@ -100,6 +101,7 @@ func TestDemoRejectsInvalidFoldersAndFlags(t *testing.T) {
 }
 
 func TestDemoNamesTheFileThatNoJobCanRead(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	path := sourceFolder(t, 40)
@@ -266,6 +268,7 @@ func TestAKilledDemoDoesNotDisturbTheNextAndCanBeResumed(t *testing.T) {
 }
 
 func TestConcurrentDemosAreIndependent(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	path := sourceFolder(t, 200)

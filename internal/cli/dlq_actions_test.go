@@ -80,6 +80,7 @@ func TestRetryWarnsAboutSharedDedupKeys(t *testing.T) {
 }
 
 func TestRetryByIDListsRefusals(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.addDeadTrees()
@@ -335,6 +336,7 @@ func TestDeadLetterActionsReportIDsThatAreNotDeadLetters(t *testing.T) {
 }
 
 func TestEditChangesADeadLetterAndCanRetryIt(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.addDeadTrees()

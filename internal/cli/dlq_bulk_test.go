@@ -25,6 +25,7 @@ func (f *fixture) startBulk(n int, spec store.BulkSpec) store.BulkID {
 }
 
 func TestBulkOperationsAreListedPausedResumedAndCancelled(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	require.Contains(t, f.run("dlq", "bulk", "list").err, "no bulk operations found")
@@ -115,6 +116,7 @@ func TestBulkRetryWarnsOfAStopThatCannotApply(t *testing.T) {
 
 // A trigger rejects every restore.
 func TestBulkRetryFailsIfNothingIsRestored(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.addDeadTrees()

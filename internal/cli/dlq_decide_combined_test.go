@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -23,6 +24,7 @@ func eachDecision(t *testing.T, test func(t *testing.T, k *storetest.Fixture, de
 }
 
 func TestADecisionResumesAFinalizerOnlyAfterItsHoldAndGroup(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	eachDecision(t, func(t *testing.T, k *storetest.Fixture, decide func(tree.ID)) { //nolint:thelper // it is the test
 		w := k.Worker()
@@ -44,6 +46,7 @@ func TestADecisionResumesAFinalizerOnlyAfterItsHoldAndGroup(t *testing.T) {
 }
 
 func TestDecisionsAndMovesDoNotStopACancellation(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	eachDecision(t, func(t *testing.T, k *storetest.Fixture, decide func(tree.ID)) { //nolint:thelper // it is the test
 		w, ids := k.Worker(), k.MustInsert(storetest.Tree(storetest.Tasks(2)...))

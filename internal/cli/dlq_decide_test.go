@@ -24,6 +24,7 @@ func newRefusalsFixture(t *testing.T, n int) *fixture {
 }
 
 func TestThePlanNamesWhatElseReturnsUntilItIsDismissed(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newRefusalsFixture(t, 50)
 	plan := f.run("dlq", "retry", "--text", "offline", "--dry-run").ok()

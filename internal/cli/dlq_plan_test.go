@@ -5,9 +5,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
 func TestRetryPrintsEachLineOfThePlanWithItsOption(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.exec(`INSERT INTO {s}.jobs (id, root_id, state, kind, queue, args, round, dead, stalled_at, held, hold_below, dedup_key) VALUES
@@ -32,6 +35,7 @@ func TestRetryPrintsEachLineOfThePlanWithItsOption(t *testing.T) {
 }
 
 func TestEditPatchesFieldsOfSeveralDeadLetters(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	const args = `{"z": 12345678901234567890,  "to": "x", "zip": "1"}`
@@ -58,6 +62,7 @@ dead letter 2:
 }
 
 func TestThePlanSaysWhatACanaryMisses(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.exec(`INSERT INTO {s}.jobs (id, root_id, state, kind, queue, args, round, dead, stalled_at) VALUES

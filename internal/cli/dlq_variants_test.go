@@ -7,11 +7,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/tree"
 )
 
 func TestRelatedCausesShareARowThatShowsTheirMinority(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	const offline, closed = `{"code":"refused","detail":"bank_offline"}`, `{"code":"refused","detail":"account_closed"}`

@@ -235,6 +235,7 @@ func TestDoctorNamesAMissingTable(t *testing.T) {
 }
 
 func TestDoctorNotesRisksThatDoNotStopJobs(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.exec(`ALTER TABLE {s}.jobs SET (autovacuum_enabled = off), ENABLE ROW LEVEL SECURITY;

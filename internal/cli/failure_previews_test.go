@@ -53,6 +53,7 @@ func TestEveryDryRunNamesTheUndoJobThatWouldStart(t *testing.T) {
 }
 
 func TestAFailureJobFollowsAMoveOrIsNamed(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.insertSaga(t, `"queue": "old", "on_failure": {"kind": "clean", "queue": "old", "args": [1e309, "<é>"],
@@ -69,6 +70,7 @@ func TestAFailureJobFollowsAMoveOrIsNamed(t *testing.T) {
 }
 
 func TestUndismissWarnsOfThePurgeThatFollows(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args, kept, failed_at)

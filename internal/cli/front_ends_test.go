@@ -150,6 +150,7 @@ func (f *fixture) effects() (state, audit []string) {
 }
 
 func TestFrontEndsAgreeWithoutChanges(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFrontEndFixture(t)
 	before, _ := f.effects()

@@ -5,11 +5,13 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/tree"
 )
 
 func TestImpactCommands(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.insert("dead_jobs", row{"id": 1, "meta": `{"coppice.subject": "user:1", "coppice.origin": "checkout"}`})

@@ -151,6 +151,7 @@ func (f *insertFixture) last() string {
 }
 
 func TestInsertStoresJobsAndReportsDuplicates(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newInsertFixture(t)
 	f.Exec(`UPDATE coppice.workers SET queues = '{mail}', kinds = '{send}'`)

@@ -51,6 +51,7 @@ func TestSuggestedCommandsKeepTheDatabaseAndSchemaOfTheCommandLine(t *testing.T)
 }
 
 func TestSuggestedCommandsKeepNamesLiteral(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	if _, err := exec.LookPath("sh"); err != nil {
 		t.Skip("no sh")

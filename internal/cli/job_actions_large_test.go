@@ -89,6 +89,7 @@ func TestInterruptedCancellationIsReportedAndFinishedByAReaper(t *testing.T) {
 }
 
 func TestCancellationInterruptedBeforeItStartsChangesNothing(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	root, _ := f.addLargeTree()

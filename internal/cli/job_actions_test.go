@@ -49,6 +49,7 @@ func TestJobActionsOnADeadLetterSuggestDLQShow(t *testing.T) {
 }
 
 func TestCancelShowsACountAndAsksFirst(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	ids := f.addSmallTree()
@@ -84,6 +85,7 @@ func TestCancelShowsACountAndAsksFirst(t *testing.T) {
 }
 
 func TestActionsReportAJobThatIsAlreadyTerminating(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.addAlbumTree()
@@ -139,6 +141,7 @@ func TestSealFailsAJobWithTooManyDeadChildren(t *testing.T) {
 }
 
 func TestATreeThatIsBeingCancelledIsNotStalled(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.addAlbumTree() // stalled at 7, a finalizer with no live child

@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/engine/encryption"
 	"github.com/coppicehq/coppice/internal/store/payload"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -42,6 +43,7 @@ func TestMoveLeavesRunningJobsAndKeepsHoldsAndKeys(t *testing.T) {
 }
 
 func TestMovedJobsKeepTheirGroupAndLimits(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for name, nodes := range map[string][]*tree.Node{
 		"group": {storetest.Grouped("g"), storetest.Grouped("g"), storetest.Grouped("g")},

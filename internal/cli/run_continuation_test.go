@@ -190,6 +190,7 @@ func TestAnEncryptedRunNeedsItsKeys(t *testing.T) {
 }
 
 func TestAnEncryptedRunDoesNotStoreARefusedRow(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	d := newPipelineDir(t, `steps: {list: {command: [echo, -confidential]}, rows: {each: list, command: [echo, "{}"]}}`)
 	d.env[app.KeysEnv] = runKeys

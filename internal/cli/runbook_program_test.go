@@ -17,7 +17,7 @@ import (
 )
 
 func TestRunbookCleansUpTheFullIncidentWithTheBuiltProgram(t *testing.T) {
-	testspeed.Slow(t)
+	testspeed.Long(t)
 	t.Parallel()
 	f, bin := newFixture(t), t.TempDir()
 	sh(t, "../..", append(os.Environ(), "OUT="+bin), `go build -ldflags=-w -o "$OUT/coppice" ./cmd/coppice`)

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -26,6 +27,7 @@ func TestManySignalsAreCountedAndAnswered(t *testing.T) {
 }
 
 func TestConfirmedCommandsDoNotReadLikeDryRuns(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	run, k := newStoreFixture(t)
 	k.InsertDeadTree(k.Worker(), 3)

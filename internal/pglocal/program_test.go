@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
 // writeProgram writes an executable file. It blocks forks meanwhile: a child would inherit the open file until it
@@ -20,6 +22,7 @@ func writeProgram(t *testing.T, path, content string) {
 }
 
 func TestAProgramCanBeRunAsSoonAsItIsWritten(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	folder := t.TempDir()
 	for range 8 {

@@ -50,8 +50,8 @@ func dlqUndismiss(a *app.App) *cobra.Command {
 		Long: `Make dismissed entries dead letters again, selected by ID or by any filter except a cause.
 
 An entry is refused once its parent or a dependent has started without it or was cancelled.
-Retention applies again, counted from the job's death. The command warns if that time has passed, because
-the next reaper pass then deletes the entry.`,
+Retention applies again, counted from the job's death. The command warns if that time has
+passed, because the next reaper pass then deletes the entry.`,
 		Example: "  coppice dlq undismiss 4711\n  coppice dlq undismiss --tree 4700 --dry-run",
 	}
 	selection := newDecisionFlags(a, cmd)

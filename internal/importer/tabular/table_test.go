@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/text/encoding/unicode"
 
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -134,6 +135,7 @@ func TestRowsOfFilesAsProgramsSaveThem(t *testing.T) {
 }
 
 func TestRefusalsNameTheCause(t *testing.T) {
+	testspeed.Slow(t)
 	long := strings.Repeat("x", tree.MaxArgsBytes)
 	for _, c := range []sample{
 		{text: "", want: "is empty"},

@@ -304,6 +304,7 @@ func TestTreeRestoredEntryByEntryCountsOnce(t *testing.T) {
 
 // The entries may be taken in different steps of the bulk.
 func TestBulkRetryRepeatsOnceOnlyStepsOfAllSelectedEntries(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for name, in := range map[string]struct {
 		spec func(ids []tree.ID) store.BulkSpec

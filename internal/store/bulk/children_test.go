@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -75,6 +76,7 @@ func TestCanaryFailsWhenChildAddedToRestoredJobDies(t *testing.T) {
 }
 
 func TestCanaryWaitsForLiveFinalizersItUnblocks(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()

@@ -19,6 +19,7 @@ import (
 
 // When only locked entries remain, a step returns without waiting, so that its caller can step other bulks.
 func TestBulkDefersLockedEntries(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for name, spec := range map[string]func(ids []tree.ID) store.BulkSpec{
 		"filter": func([]tree.ID) store.BulkSpec { return storetest.RetryAll() },

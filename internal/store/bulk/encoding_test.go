@@ -9,11 +9,13 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 )
 
 // Outside UTF-8, release 0.1.0 matches single bytes of such a text, and would delete other dead letters.
 func TestFirstReleaseCannotContinueBulkWithTextItWouldMisread(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, encoding := range []string{"LATIN1", "UTF8"} {
 		db := testdb.NewEncoded(t, encoding)

@@ -87,6 +87,7 @@ const (
 )
 
 func TestPrefetchedStepCommitsAfterTheCurrentStep(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newPrefetchFixture(t)
 	open := k.gate(1000)

@@ -381,6 +381,7 @@ func TestDeleteMatchingRechecksFilterAfterLock(t *testing.T) {
 // An operator who edits a dead letter may not want it restored. A tree's row is locked before anything is decided, and a single
 // job's when it is moved.
 func TestRetryMatchingRechecksFilterAfterLock(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := store.DeadFilter{Tags: []string{"a"}}
 	for name, act := range map[string]func(k *storetest.Fixture, ids []tree.ID) int{
@@ -421,6 +422,7 @@ func TestRetryMatchingRechecksFilterAfterLock(t *testing.T) {
 
 // The retries name one dead letter, members of one tree, and branches of one live parent.
 func TestManyConcurrentRetriesRestoreEachJobOnce(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()

@@ -122,6 +122,7 @@ func TestEqualFailureTimesAreOrderedByID(t *testing.T) {
 
 // Each step takes one entry, and everything that can run does so between steps.
 func TestBulkWithOnlyOrphansNoSelectedEntry(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()

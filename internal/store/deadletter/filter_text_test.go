@@ -17,6 +17,7 @@ import (
 
 // Each error is stored twice: through a plain URL, which may leave UTF-8 unconverted, and with client_encoding=UTF8.
 func TestTextFilterMatchesCharactersInEveryEncoding(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	western := []string{"Größe überschritten", "AÑO (1)", "não", "5 µs", "plain"}
 	westernFinds := map[string][]int{
@@ -36,9 +37,6 @@ func TestTextFilterMatchesCharactersInEveryEncoding(t *testing.T) {
 	} {
 		t.Run(c.server+" with client "+c.client, func(t *testing.T) {
 			t.Parallel()
-			if testspeed.Short(t) && c.client != "LATIN1" {
-				t.Skip("slow: migrates a database for each encoding")
-			}
 			db := testdb.NewEncoded(t, c.server)
 			db.Set(t, "client_encoding = "+c.client)
 			plain, err := store.New(db.Pool, db.Schema)

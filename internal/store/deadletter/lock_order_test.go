@@ -15,6 +15,7 @@ import (
 // A restore blocks halfway through its rows, and another operation then locks the first and the last of them. A deadlock in the
 // server's log fails the test.
 func TestOperationsLockDeadLettersInOneOrder(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	operations := map[string]func(*storetest.Fixture, []tree.ID) error{
 		"keep": func(k *storetest.Fixture, ids []tree.ID) error {

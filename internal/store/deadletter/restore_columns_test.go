@@ -184,6 +184,7 @@ func TestDeadLettersWithSameKeyAreBothRestored(t *testing.T) {
 }
 
 func TestAuditNamesEveryDroppedKeyHoweverMany(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()

@@ -75,6 +75,7 @@ func TestPriorityComesBeforeShares(t *testing.T) {
 }
 
 func TestQuickJobsKeepTheirSlotsBesideSlowOnes(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	inBothStates(t, func(r *require.Assertions, w *worker) {
 		w.scheduler.Slots = 10
@@ -108,6 +109,7 @@ func TestPrefetchedJobsAreOvertakenAndTakenBack(t *testing.T) {
 }
 
 func TestOneSlotIsDividedByTime(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	inBothStates(t, func(r *require.Assertions, w *worker) {
 		w.MustInsert(slices.Concat(jobsOf("slow", 50), jobsOf("quick", 50))...)
@@ -168,6 +170,7 @@ func TestBulkRetryIsOneShare(t *testing.T) {
 }
 
 func TestShareAtItsLimitDelaysNoOther(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	inBothStates(t, func(r *require.Assertions, w *worker) {
 		w.Exec(`INSERT INTO coppice.limits (key, max_running) VALUES ('api', 2)`)
@@ -205,6 +208,7 @@ func TestLimitOfTheQueueIsDivided(t *testing.T) {
 }
 
 func TestJobsThatCannotBeClaimedHideNoOthers(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	inBothStates(t, func(r *require.Assertions, w *worker) {
 		a, b := w.tree(20), w.tree(20)

@@ -8,10 +8,12 @@ import (
 	"github.com/coppicehq/coppice/internal/store/bulk"
 	"github.com/coppicehq/coppice/internal/store/control"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
 func TestOutcomesOfARetryOmitNewChildren(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, fairAtStart := range []bool{true, false} {
 		w := newWorker(t, false)
@@ -33,6 +35,7 @@ func TestOutcomesOfARetryOmitNewChildren(t *testing.T) {
 
 // One new child dies, which terminates its siblings and the restored parent.
 func TestRetryCountsDeadChildrenOnlyWhileItMonitors(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		canary *bulk.Canary

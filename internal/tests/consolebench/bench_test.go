@@ -39,7 +39,7 @@ type bench struct {
 }
 
 func TestConsoleAtScale(t *testing.T) {
-	testspeed.Slow(t)
+	testspeed.Long(t)
 	b := &bench{rows: consolebench.MinRows, pairs: 1, url: os.Getenv("COPPICE_CONSOLE_DATABASE")}
 	b.random = rand.New(rand.NewPCG(1, 1))
 	if rows := os.Getenv("COPPICE_CONSOLE_ROWS"); rows != "" {

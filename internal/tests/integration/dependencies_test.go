@@ -85,6 +85,7 @@ func TestDescendantsAreBlockedWithTheirAncestor(t *testing.T) {
 }
 
 func TestAMissingDependencyCancelsWhatNeedsIt(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for name, leave := range departures() {
 		t.Run(name, func(t *testing.T) {

@@ -176,6 +176,7 @@ func TestAnUndoThatDidNotCompleteNeedsADecision(t *testing.T) {
 }
 
 func TestACompletedUndoOutlastsItsHistory(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	e := newEndings(t)
 	for name, end := range map[string]func(){
@@ -221,6 +222,7 @@ func TestAPartialRerunDoesNotUndoReusedWork(t *testing.T) {
 }
 
 func TestNoRunOfASagaWorksBesideAnUndo(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	e := newEndings(t)
 	allow := dlq.Options{AllowUndone: true}
@@ -248,6 +250,7 @@ func TestNoRunOfASagaWorksBesideAnUndo(t *testing.T) {
 }
 
 func TestEveryFailureAfterARecoveryIsAnnounced(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	e := newEndings(t)
 	for name, resolve := range map[string]func(dead tree.ID){
@@ -276,6 +279,7 @@ func TestEveryFailureAfterARecoveryIsAnnounced(t *testing.T) {
 }
 
 func TestARetriedCleanupNeverRunsBesideItsTree(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	e := newEndings(t)
 	root := e.order(tree.OnDead(tree.Fail), tree.OnFailure(failureJob()))

@@ -138,6 +138,7 @@ func TestThePlanOfARetryNamesTheFailureJobOfATreeThatMissesAChild(t *testing.T) 
 }
 
 func TestThePlanOfARetryNamesTheFailureJobOfATreeThatLosesASignalStep(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
 	steps := func() *tree.Node {

@@ -201,7 +201,7 @@ func (g *sampleTree) finalState() string {
 // that of one of the two serial orders. Each run tries all pairs of the twelve main operations, the pairs that once found a bug, and
 // a seeded sample of the rest; make soak tries all.
 func TestEveryPairOfOperationsIsSerializable(t *testing.T) {
-	testspeed.Slow(t)
+	testspeed.Long(t)
 	t.Parallel()
 	all := operations()
 	var known sync.Map // the final state of each serial order, which is the same on every database

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -25,6 +26,7 @@ func previewCancelled(t *testing.T, k *storetest.Fixture, ids ...tree.ID) int {
 }
 
 func TestAMissingStepUsesUpTheTolerance(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for name, leave := range departures() {
 		t.Run(name, func(t *testing.T) {
@@ -46,6 +48,7 @@ func TestAMissingStepUsesUpTheTolerance(t *testing.T) {
 }
 
 func TestAMissingStepCancelsAChainButNotABatch(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	guarded := tree.New(storetest.Task{}, tree.KeepFor(0)).Add(approval(tree.Dedup("key")))
 	for name, leave := range departures() {

@@ -73,6 +73,7 @@ func departures() map[string]func(*testing.T, *storetest.Fixture, tree.ID) {
 }
 
 func TestOneRuleAppliesHoweverAChildLeaves(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	options := []tree.Option{tree.Queue("child"), tree.Dedup("key")}
 	job, step := tree.New(storetest.Task{}, options...), tree.WaitFor("approve", time.Hour, options...)

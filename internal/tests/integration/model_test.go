@@ -26,7 +26,7 @@ func modelSteps(t *testing.T) int {
 	if steps, err := strconv.Atoi(os.Getenv("COPPICE_MODEL_STEPS")); err == nil {
 		return steps
 	}
-	if testspeed.Short(t) {
+	if !testspeed.All(t) {
 		return 2_000
 	}
 	return 13_400 // plus half as many in the model of dead letters: 20,000 together

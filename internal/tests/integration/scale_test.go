@@ -15,8 +15,8 @@ import (
 )
 
 func TestServerWorkIsLinearInTreeSize(t *testing.T) {
+	testspeed.Long(t)
 	t.Parallel()
-	testspeed.Slow(t)
 	const small, factor = 25, 4
 	for _, c := range []struct {
 		shape    storetest.TreeShape

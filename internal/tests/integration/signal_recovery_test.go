@@ -11,6 +11,7 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -23,6 +24,7 @@ func approve(t *testing.T, k *storetest.Fixture, id tree.ID, payload any) store.
 }
 
 func TestAResultThatWasUsedIsNotReopened(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, use := range []string{"signal before", "signal after", "fan-out"} {
 		t.Run(use, func(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 )
 
 func TestAReplacedJobKeepsWhatItInherited(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for name, replace := range map[string]func(*storetest.Fixture){
 		"Go": func(k *storetest.Fixture) {

@@ -47,7 +47,7 @@ func NeedCitus(t testing.TB) {
 	}
 }
 
-// New returns a cluster that is set up, with tenants of type text. It marks the test as slow, and ends it with the invariant
+// New returns a cluster that is set up, with tenants of type text. It marks the test as long, and ends it with the invariant
 // check on every node.
 func New(t testing.TB, nodes int) *Cluster {
 	t.Helper()
@@ -64,7 +64,7 @@ func NewEmpty(t testing.TB, nodes int) *Cluster {
 
 func start(t testing.TB, nodes int, migrated bool) *Cluster {
 	t.Helper()
-	testspeed.Slow(t)
+	testspeed.Long(t)
 	c := &Cluster{t: t, bin: os.Getenv(BinEnv), folder: testdb.ServerFolder(t)}
 	if !IsCitus() {
 		c.bin = programsOfTestServer(t)

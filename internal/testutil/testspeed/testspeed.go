@@ -1,14 +1,15 @@
 // Package testspeed divides the tests by their cost. make test runs the quick ones, .ci/run adds the slow ones, and
 // make check-all adds the long ones.
 //
-// If $COPPICE_SKIPPED names a file, each test that is skipped or shortened adds its folder and name to it. .ci/run uses
-// that list to run these tests without repeating the others.
+// If $COPPICE_SKIPPED names a folder, each test that is skipped or shortened adds its own folder and name to the file "slow" or
+// "long" there. .ci/run uses these lists to run these tests without repeating the others.
 package testspeed
 
 import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -26,7 +27,7 @@ func Slow(t testing.TB) {
 func Short(t testing.TB) bool {
 	t.Helper()
 	if testing.Short() {
-		record(t)
+		record(t, "slow")
 	}
 	return testing.Short()
 }
@@ -34,24 +35,33 @@ func Short(t testing.TB) bool {
 // Long skips the test unless $COPPICE_ALL is set. It is for long runs with injected faults, clusters or a large load.
 func Long(t testing.TB) {
 	t.Helper()
-	if os.Getenv("COPPICE_ALL") == "" {
-		record(t)
+	if !All(t) {
 		t.Skip("long: make check-all runs it, or set COPPICE_ALL=1")
 	}
 }
 
-// record lists a subtest under the name of its test, because it may depend on the subtests before it.
-func record(t testing.TB) {
+// All reports whether the test should run in its largest form, as it does in make check-all.
+func All(t testing.TB) bool {
 	t.Helper()
-	list := os.Getenv("COPPICE_SKIPPED")
-	if list == "" {
+	all := os.Getenv("COPPICE_ALL") != ""
+	if !all {
+		record(t, "long")
+	}
+	return all
+}
+
+// record lists a subtest under the name of its test, because it may depend on the subtests before it.
+func record(t testing.TB, list string) {
+	t.Helper()
+	lists := os.Getenv("COPPICE_SKIPPED")
+	if lists == "" {
 		return
 	}
 	folder, err := os.Getwd()
 	if err != nil {
 		t.Fatalf("find the folder of a skipped test: %v", err)
 	}
-	file, err := os.OpenFile(list, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600) //nolint:gosec // whoever runs the tests names the file
+	file, err := os.OpenFile(filepath.Join(lists, list), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600) //nolint:gosec // whoever runs the tests names the file
 	if err != nil {
 		t.Fatalf("open the list of skipped tests: %v", err)
 	}

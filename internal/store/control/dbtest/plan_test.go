@@ -129,6 +129,7 @@ func TestNoOperationScansWholeIndex(t *testing.T) {
 
 // The rejected job is the first one due, and is tried both alone and in a transaction with the others.
 func TestRejectedOverdueJobDoesNotBlockOthers(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, limit := range []int{1, 10} {
 		for _, code := range []string{"raise_exception", "query_canceled"} { // the latter simulates a timeout
