@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -30,7 +31,12 @@ func describeClient(t testing.TB, source, language string) facts {
 	cmd := exec.CommandContext(t.Context(), args[0], append(args[1:], filepath.Join(source, "clients", language, "src"))...)
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s", out)
-	return parseFacts(string(out))
+	return parseClientFacts(string(out))
+}
+
+// parseClientFacts removes the number that the TypeScript compiler appends to a symbol's name, which changes with unrelated code.
+func parseClientFacts(text string) facts {
+	return parseFacts(regexp.MustCompile(`(__@\w+)@\d+`).ReplaceAllString(text, "$1"))
 }
 
 // fewerRequired reports whether two facts list what is required, and the second adds nothing.
@@ -52,7 +58,7 @@ func TestReleasedClientsAreKept(t *testing.T) {
 	eachReleaseSince(t, "0.2.0", func(t *testing.T, r release) {
 		t.Helper()
 		for _, language := range clientLanguages() {
-			released := parseFacts(r.read(t, language+".txt"))
+			released := parseClientFacts(r.read(t, language+".txt"))
 			require.Contains(t, released, "Worker.run")
 			problems := breaks(released, describeClient(t, compat.Root(t), language), fewerRequired)
 			report(t, "the "+language+" client of "+r.version()+" is broken", problems)
