@@ -9,7 +9,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
+	"github.com/coppicehq/coppice/internal/view"
 )
+
+func (f *fixture) shownJob(id string) view.Job {
+	f.t.Helper()
+	return readJSON[view.Job](f.run("job", "show", id, "--json"))
+}
 
 // insertSaga inserts a root with the given fields of a document.
 func (f *fixture) insertSaga(t *testing.T, fields string) {

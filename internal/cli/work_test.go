@@ -27,11 +27,6 @@ func (f *fixture) insertDocument(document string) string {
 	return strings.TrimSpace(c.run("tree", "insert", "-").ok())
 }
 
-func (f *fixture) shownJob(id string) view.Job {
-	f.t.Helper()
-	return readJSON[view.Job](f.run("job", "show", id, "--json"))
-}
-
 // workUntilIdle runs a shell script as the program, and returns the summary.
 func (f *fixture) workUntilIdle(script string, flags ...string) view.WorkSummary {
 	f.t.Helper()
