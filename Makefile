@@ -21,9 +21,10 @@ RACE_TEST := CGO_ENABLED=1 GORACE="atexit_sleep_ms=0 $$GORACE" go test -race -ve
 # The slowest packages come first, so that none is left running alone at the end.
 PACKAGES := ./engine ./internal/cli ./internal/tests/product ./internal/tests/integration ./internal/store/deadletter/... ./reaper ./...
 
-# make test does not compile these packages, because nearly all of their tests are slow. .ci/run runs the first ones whole, and the
+# make test does not compile the tests of these packages. Nearly all of them are slow, except in internal/store, which make test
+# covers through the public packages and internal/tests/integration. .ci/run runs the first list whole, and the
 # others have targets of their own.
-SLOW_PACKAGES := $(addprefix ./internal/tests/,compat compat/upgrade tenants consolebench) ./internal/cli/clustercmd ./internal/store/cluster ./cmd/coppice
+SLOW_PACKAGES := $(addprefix ./internal/tests/,compat compat/upgrade tenants consolebench) ./internal/store/... ./internal/cli/clustercmd ./cmd/coppice
 NOT_QUICK := $(SLOW_PACKAGES) $(addprefix ./internal/tests/,chaos citus clienttest conformance)
 
 # The PostgreSQL versions and the test target of make test-versions.
@@ -62,7 +63,7 @@ test test-plain test-full vet lint: export GOGC ?= 400
 test test-plain test-full: export COPPICE_CACHE_DIR ?= $(shell .ci/database-folder)
 test test-plain: PARALLEL = 3
 test: ## run the tests against a real PostgreSQL, except the slow ones
-	COPPICE_SEED=$(SEED) go test -short -vet=off -timeout 15m -p $(PARALLEL) -parallel $(TESTS) \
+	@COPPICE_SEED=$(SEED) go test -short -vet=off -timeout 15m -p $(PARALLEL) -parallel $(TESTS) \
 		$$(go list -find $(PACKAGES) | grep -vxF "$$(go list -find $(NOT_QUICK))")
 
 test-plain: ## run the tests, including the slow ones; PACKAGES and RUN select some

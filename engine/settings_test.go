@@ -120,7 +120,7 @@ const addressee = `Müller \ "Größe"`
 func TestJobsWorkUnderEveryPairOfSettings(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	for n, s := range setups() {
+	for _, s := range setups() {
 		t.Run(fmt.Sprint(s), func(t *testing.T) {
 			t.Parallel()
 			k, params := s.open(t)

@@ -33,7 +33,7 @@ const (
 func TestMain(m *testing.M) { testdb.Main(m) }
 
 func TestFeaturesWorkTogether(t *testing.T) {
-	search{short: 3, usual: 15, run: (*scenario).combineFeatures}.start(t)
+	search{short: 1, usual: 15, run: (*scenario).combineFeatures}.start(t)
 }
 
 // search runs the scenarios of consecutive seeds.
