@@ -39,9 +39,13 @@ func (r *Reaper) newAdaptiveRescue(t task) *adaptiveRescue {
 func (r *Reaper) readLeases(within time.Duration) (shortest time.Duration, idlePasses int, err error) {
 	ctx, cancel := context.WithTimeout(r.ctx, minRescueInterval)
 	defer cancel()
+	var recent retention.RecentPasses
 	began := time.Now()
-	shortest, err = lease.ShortestLease(ctx, r.db, retention.CountIdlePasses(r.db, PassRescue, within, &idlePasses))
+	shortest, err = lease.ShortestLease(ctx, r.db, retention.CountRecentPasses(r.db, PassRescue, within, &recent))
 	took := time.Since(began)
+	if within > 0 {
+		r.starting.Store(false)
+	}
 	r.rescueMu.Lock()
 	defer r.rescueMu.Unlock()
 	if within > 0 && took >= faultlog.LongWait { // a quick read does not show that writes are quick
@@ -50,10 +54,10 @@ func (r *Reaper) readLeases(within time.Duration) (shortest time.Duration, idleP
 	if err != nil || r.outage.Duration() > 0 {
 		return shortest, 0, err
 	}
-	if idlePasses >= enoughPasses {
+	if recent.Idle >= enoughPasses {
 		r.outage.Record(true)
 	}
-	return shortest, idlePasses, nil
+	return shortest, recent.Idle, nil
 }
 
 // Run runs the pass if it is due.

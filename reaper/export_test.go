@@ -26,7 +26,7 @@ func (r *Reaper) Rescue(ctx context.Context) error {
 // Tick returns a function that acts as if the rescue pass of the default schedule were due, and then the purge pass.
 func (r *Reaper) Tick() func() {
 	tasks := r.tasks()
-	rescue, purge := r.newAdaptiveRescue(tasks[0]), r.sharedPass(tasks[2], 1)
+	rescue, purge := r.newAdaptiveRescue(tasks[0]), r.sharedPass(tasks[2], func() {})
 	readLeases := rescue.readLeases
 	rescue.readLeases = func(time.Duration) (time.Duration, int, error) { return readLeases(time.Hour) }
 	return func() {
@@ -39,5 +39,8 @@ func (r *Reaper) Tick() func() {
 // StandbyHistoryTick makes the reaper a standby, and returns a function that acts as if its history pass were due.
 func (r *Reaper) StandbyHistoryTick() func() {
 	r.standby.Store(true)
-	return r.sharedPass(r.tasks()[3], 1)
+	return r.sharedPass(r.tasks()[3], func() {})
 }
+
+// PurgeTick returns a function that acts as if the purge pass were due. The reaper calls pause instead of waiting.
+func (r *Reaper) PurgeTick(pause func()) func() { return r.sharedPass(r.tasks()[2], pause) }

@@ -23,6 +23,9 @@ const (
 	// standbyWindow.
 	standbyDelay  = 6 * time.Second
 	standbyWindow = 30 * time.Second
+	// maxPauses bounds how often a standby waits for running passes, whose reapers may be dead or need help. All pauses fit
+	// into standbyWindow.
+	maxPauses = 4
 )
 
 // skips counts the consecutive passes of one kind that a reaper has skipped.
@@ -57,7 +60,7 @@ func (r *Reaper) unlessStandby(run func()) cron.FuncJob {
 }
 
 // sharedPass returns the job for a pass on the default schedule of once a minute. It must be run one call at a time.
-func (r *Reaper) sharedPass(t task, maxDelay time.Duration) cron.FuncJob {
+func (r *Reaper) sharedPass(t task, pause func()) cron.FuncJob {
 	skipped := skips(rand.N(maxSkips + 1)) // so that a process that often restarts also gets its turn
 	// Others may retain what this reaper purges, so their idle passes count only if its own last one was idle too.
 	do, hadWork := t.do, false
@@ -68,18 +71,33 @@ func (r *Reaper) sharedPass(t task, maxDelay time.Duration) cron.FuncJob {
 	}
 	return func() {
 		idle := 0
-		if r.standby.Load() && !hadWork {
-			if backoff.Sleep(r.ctx, randomDelay(maxDelay)) != nil {
-				return
-			}
-			ctx, cancel := context.WithTimeout(r.ctx, rescueTxTimeout)
-			defer cancel()
-			if r.db.Batch(ctx, pgdb.TxOptions{}, retention.CountIdlePasses(r.db, t.name, standbyWindow, &idle)) != nil {
-				idle = 0 // the pass reports the failure
-			}
+		if (r.standby.Load() || r.starting.Load()) && !hadWork {
+			idle = r.awaitOtherPasses(t.name, pause)
 		}
-		if !skipped.skip(idle) {
+		if r.ctx.Err() == nil && !skipped.skip(idle) {
 			r.runScheduled(t)
 		}
 	}
 }
+
+// awaitOtherPasses returns the number of recent idle passes with a name. It pauses before each count, and counts again while
+// enough passes are running to settle the question. Joining them would slow them down, so that still more reapers would join.
+func (r *Reaper) awaitOtherPasses(name string, pause func()) (idle int) {
+	var recent retention.RecentPasses
+	for range maxPauses {
+		pause()
+		ctx, cancel := context.WithTimeout(r.ctx, rescueTxTimeout)
+		err := r.db.Batch(ctx, pgdb.TxOptions{}, retention.CountRecentPasses(r.db, name, standbyWindow, &recent))
+		cancel()
+		if err != nil {
+			return 0 // the pass reports the failure
+		}
+		if recent.Idle >= enoughPasses || recent.Idle+recent.Running < enoughPasses {
+			break
+		}
+	}
+	return recent.Idle
+}
+
+// pauseStandby waits for a random time, or until the reaper stops.
+func (r *Reaper) pauseStandby() { _ = backoff.Sleep(r.ctx, randomDelay(standbyDelay)) }

@@ -64,3 +64,48 @@ func TestStandbyKeepsPurgingWhatOthersRetain(t *testing.T) {
 	tick()
 	require.Zero(t, left(), "its own last pass found work")
 }
+
+// A reaper acts as a standby until its first rescue pass is due.
+func TestStandbyWaitsForRunningPassesInsteadOfJoiningThem(t *testing.T) {
+	t.Parallel()
+	s, db := newStore(t)
+	for name, c := range map[string]struct {
+		running int
+		outcome string // of the running passes, during the second pause
+		pauses  int
+		skips   bool
+	}{
+		"they find nothing":     {running: 4, outcome: `ended_at = now()`, pauses: 2, skips: true},
+		"they find work":        {running: 4, outcome: `ended_at = now(), rows = 1`, pauses: 2},
+		"they fail":             {running: 4, outcome: `ended_at = now(), error = 'no'`, pauses: 2},
+		"their reapers died":    {running: 4, outcome: `ended_at = NULL`, pauses: 4},
+		"too few are under way": {running: 3, pauses: 1},
+	} {
+		var pauses, passes int
+		tick := newReaper(t, s, reaper.Config{}).PurgeTick(func() {
+			if pauses++; pauses == 2 {
+				exec(t, db, `UPDATE coppice.passes SET `+c.outcome)
+			}
+		})
+		for range 2 {
+			pauses = 0
+			exec(t, db, `DELETE FROM coppice.passes`)
+			for range c.running {
+				exec(t, db, `INSERT INTO coppice.passes (name, host, pid) VALUES ('purge', 'other', 0)`)
+			}
+			tick()
+			require.Equal(t, c.pauses, pauses, name)
+			passes += queryInt(t, db, `SELECT count(*) FROM coppice.passes WHERE pid <> 0`)
+		}
+		require.Equal(t, c.skips, passes < 2, name) // one of the two may be the pass that a standby runs now and then
+	}
+}
+
+func TestALoneReaperDoesNotWaitForOthers(t *testing.T) {
+	t.Parallel()
+	s, db := newStore(t)
+	r := newReaper(t, s, reaper.Config{})
+	r.Tick()()
+	r.PurgeTick(func() { t.Error("the reaper paused") })()
+	require.Equal(t, 2, queryInt(t, db, `SELECT count(*) FROM coppice.passes WHERE name = 'purge'`))
+}

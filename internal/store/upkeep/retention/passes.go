@@ -86,14 +86,23 @@ func EndPass(ctx context.Context, db *pgdb.DB, id, rows int64, queues []string, 
 	return p, nil
 }
 
-// idlePassesSQL examines the newest passes with the name $1, using passes_name. It takes no locks.
-const idlePassesSQL = `SELECT count(*) FROM (SELECT * FROM {s}.passes WHERE name = $1::text ORDER BY id DESC LIMIT 20) p
-WHERE started_at > now() - $2::bigint * interval '1 millisecond' AND ended_at <= now() AND rows = 0 AND error IS NULL`
+// recentPassesSQL examines the newest passes with the name $1, using passes_name. It takes no locks.
+const recentPassesSQL = `SELECT count(*) FILTER (WHERE ended_at <= now() AND rows = 0 AND error IS NULL), count(*) - count(ended_at)
+FROM (SELECT * FROM {s}.passes WHERE name = $1::text ORDER BY id DESC LIMIT 20) p
+WHERE started_at > now() - $2::bigint * interval '1 millisecond'`
 
-// CountIdlePasses returns a step that stores in n how many of the 20 newest passes with a name began within the given
-// time, and succeeded without finding anything to do.
-func CountIdlePasses(db *pgdb.DB, name string, within time.Duration, n *int) pgdb.Step {
-	return pgdb.Step{SQL: db.SQL(idlePassesSQL), Args: []any{name, pgdb.Millis(within)}, Rows: pgdb.ScanValue(n)}
+// RecentPasses counts passes by their outcome.
+type RecentPasses struct {
+	Idle    int // succeeded without finding anything to do
+	Running int // have not ended, perhaps because their process died
+}
+
+// CountRecentPasses returns a step that counts those of the 20 newest passes with a name that began within the given time.
+func CountRecentPasses(db *pgdb.DB, name string, within time.Duration, n *RecentPasses) pgdb.Step {
+	return pgdb.Step{SQL: db.SQL(recentPassesSQL), Args: []any{name, pgdb.Millis(within)}, Rows: func(rows pgx.Rows) (err error) {
+		*n, err = pgx.CollectExactlyOneRow(rows, pgx.RowToStructByPos[RecentPasses])
+		return err
+	}}
 }
 
 // ListPasses lists the latest passes with a name, or with any name if it is "", newest first. limit is 1 to
