@@ -96,7 +96,7 @@ func ReadPeriods(ctx context.Context, db *pgdb.DB) (map[Records]Period, error) {
 		Stored                    Periods
 		Older, Applied, Unapplied bool
 	}
-	found, err := pgdb.QueryOne(ctx, db, pgdb.AdHoc(), pgx.RowToStructByPos[row], periodsSQL)
+	found, err := pgdb.QueryOne(ctx, db, pgdb.TxOptions{Plan: pgdb.FreePlan}, pgx.RowToStructByPos[row], periodsSQL)
 	if err != nil {
 		return nil, fmt.Errorf("read the retentions: %w", err)
 	}
