@@ -43,9 +43,6 @@ func (r *Reaper) readLeases(within time.Duration) (shortest time.Duration, idleP
 	began := time.Now()
 	shortest, err = lease.ShortestLease(ctx, r.db, retention.CountRecentPasses(r.db, PassRescue, within, &recent))
 	took := time.Since(began)
-	if within > 0 {
-		r.starting.Store(false)
-	}
 	r.rescueMu.Lock()
 	defer r.rescueMu.Unlock()
 	if within > 0 && took >= faultlog.LongWait { // a quick read does not show that writes are quick

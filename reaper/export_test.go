@@ -44,3 +44,6 @@ func (r *Reaper) StandbyHistoryTick() func() {
 
 // PurgeTick returns a function that acts as if the purge pass were due. The reaper calls pause instead of waiting.
 func (r *Reaper) PurgeTick(pause func()) func() { return r.sharedPass(r.tasks()[2], pause) }
+
+// StandBy makes the reaper a standby.
+func (r *Reaper) StandBy() { r.standby.Store(true) }

@@ -53,8 +53,7 @@ type Reaper struct {
 
 	schemaErr atomic.Pointer[error] // the last answer of checkSchema; nil: none yet
 
-	standby  atomic.Bool // the last rescue pass was left to other reapers
-	starting atomic.Bool // set until the first rescue pass is due, which shows whether the reaper is a standby
+	standby atomic.Bool // the last rescue pass was left to other reapers
 
 	rescueTimeouts int // consecutive scheduled rescue passes that timed out; they never overlap
 
@@ -127,7 +126,6 @@ func newReaper(db *pgdb.DB, config Config) (*Reaper, error) {
 		case !isDefault[t.name]:
 			r.cron.Schedule(schedule, cron.FuncJob(func() { r.runScheduled(t) }))
 		case t.name == PassRescue:
-			r.starting.Store(true)
 			r.cron.Schedule(shifted{cron.Every(minRescueInterval), randomDelay(minRescueInterval)}, r.newAdaptiveRescue(t))
 		default:
 			r.cron.Schedule(schedule, r.sharedPass(t, r.pauseStandby))

@@ -71,7 +71,7 @@ func (r *Reaper) sharedPass(t task, pause func()) cron.FuncJob {
 	}
 	return func() {
 		idle := 0
-		if (r.standby.Load() || r.starting.Load()) && !hadWork {
+		if r.standby.Load() && !hadWork {
 			idle = r.awaitOtherPasses(t.name, pause)
 		}
 		if r.ctx.Err() == nil && !skipped.skip(idle) {

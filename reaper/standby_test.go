@@ -65,7 +65,6 @@ func TestStandbyKeepsPurgingWhatOthersRetain(t *testing.T) {
 	require.Zero(t, left(), "its own last pass found work")
 }
 
-// A reaper acts as a standby until its first rescue pass is due.
 func TestStandbyWaitsForRunningPassesInsteadOfJoiningThem(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)
@@ -82,7 +81,9 @@ func TestStandbyWaitsForRunningPassesInsteadOfJoiningThem(t *testing.T) {
 		"too few are under way": {running: 3, pauses: 1},
 	} {
 		var pauses, passes int
-		tick := newReaper(t, s, reaper.Config{}).PurgeTick(func() {
+		r := newReaper(t, s, reaper.Config{})
+		r.StandBy()
+		tick := r.PurgeTick(func() {
 			if pauses++; pauses == 2 {
 				exec(t, db, `UPDATE coppice.passes SET `+c.outcome)
 			}
@@ -105,7 +106,6 @@ func TestALoneReaperDoesNotWaitForOthers(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)
 	r := newReaper(t, s, reaper.Config{})
-	r.Tick()()
 	r.PurgeTick(func() { t.Error("the reaper paused") })()
-	require.Equal(t, 2, queryInt(t, db, `SELECT count(*) FROM coppice.passes WHERE name = 'purge'`))
+	require.Equal(t, 1, queryInt(t, db, `SELECT count(*) FROM coppice.passes WHERE name = 'purge'`))
 }
