@@ -81,7 +81,7 @@ func ExampleJobInfo_SetProgress() {
 		_, err := job.Checkpoint(&page)
 		for ; err == nil && page < pages; page++ {
 			if err = export(page); err == nil {
-				err = job.SetProgress(ctx, float64(page+1)/pages, page+1)
+				err = job.SetProgress(ctx, float64(page+1)/float64(pages), page+1)
 			}
 		}
 		return page, err
