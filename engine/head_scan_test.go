@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
@@ -54,6 +55,8 @@ func TestWorkerFindsEveryJobWhileClaimsFromTheFrontTimeOut(t *testing.T) {
 	var vacuumed, atFront atomic.Bool
 	k := newFixture(t).intercepted(1, func(_ context.Context, sql string, _ []any) string {
 		switch {
+		case vacuumed.Load() && sql == pgdb.AddTime(nil).SQL:
+			return `SELECT 0::bigint` // on a busy machine, no real scan is fast enough to reset the cursor
 		case vacuumed.Load():
 			atFront.CompareAndSwap(false, isFrontClaim(sql))
 		case isFrontClaim(sql):
