@@ -74,6 +74,10 @@ func (r Report) String() string {
 // jobs. It disables JIT, which costs more than it saves on such simple statements. Both end with the transaction.
 const checkSettingsSQL = `SELECT now() FROM (SELECT set_config('work_mem', '64MB', true), set_config('jit', 'off', true)) s`
 
+// avoidNestedLoopsSQL keeps a check linear when the statistics are stale. After a burst into a table that was analyzed while
+// empty, the planner expects one row, and would scan the table once for each job. Lateral lookups still use nested loops.
+const avoidNestedLoopsSQL = `SET LOCAL enable_nestloop = off`
+
 // Check searches the whole schema for rows that violate an invariant in docs/internals/README.md. It reads one snapshot
 // (REPEATABLE READ, READ ONLY), so concurrent work is neither blocked nor seen half done. It changes nothing, and its
 // locks conflict only with DDL.
@@ -85,7 +89,7 @@ func Check(ctx context.Context, db *pgdb.DB, opts CheckOptions) (Report, error) 
 	limit := min(cmp.Or(max(opts.Rows, 0), DefaultCheckRows), MaxCheckRows)
 	var r Report
 	all := rules(opts.History)
-	steps := []pgdb.Step{{SQL: checkSettingsSQL, Rows: pgdb.ScanRow(&r.At)}, {SQL: pgdb.NoTimeoutsSQL}}
+	steps := []pgdb.Step{{SQL: checkSettingsSQL, Rows: pgdb.ScanRow(&r.At)}, {SQL: pgdb.NoTimeoutsSQL}, {SQL: avoidNestedLoopsSQL}}
 	for _, rule := range all {
 		steps = append(steps, pgdb.Step{SQL: db.SQL(fmt.Sprintf(offendersSQL, rule.sql)), Args: []any{limit}, Rows: readFinding(&r, rule)})
 	}

@@ -9,9 +9,10 @@ const (
 			FROM {s}.jobs WHERE ` + jobsql.Blocked + ` AND closing IS NULL OFFSET 0) c
 		CROSS JOIN LATERAL (SELECT ` + jobsql.Blocked + ` AS blocked FROM {s}.jobs WHERE id = c.parent_id AND closing IS NULL OFFSET 0) p)`
 
-	// unfinishedSibling is true if the sibling of c with the key k.key is live or dead.
-	unfinishedSibling = `(EXISTS (SELECT FROM {s}.jobs WHERE parent_id = c.parent_id AND child_key = k.key OFFSET 0)
-		OR EXISTS (SELECT FROM {s}.dead_jobs WHERE parent_id = c.parent_id AND child_key = k.key OFFSET 0))`
+	// unfinishedSibling is true if the sibling of c with the key k.key is live or dead. It is a single EXISTS so that it can become
+	// a hash join: with stale statistics, a lookup for each job may read all its siblings.
+	unfinishedSibling = `EXISTS (SELECT FROM (SELECT parent_id, child_key FROM {s}.jobs UNION ALL SELECT parent_id, child_key FROM {s}.dead_jobs) s
+		WHERE s.child_key IS NOT NULL AND s.parent_id = c.parent_id AND s.child_key = k.key)`
 
 	// stuckDependentRule finds the blocked jobs that no trigger will look at again.
 	stuckDependentRule = `SELECT id AS job, root_id AS root, 'it is blocked, and waits for no live or dead job' AS detail

@@ -97,8 +97,15 @@ func lockJobTables(ctx context.Context, db *pgdb.DB, tx pgx.Tx) error {
 	return nil
 }
 
+// analyzeSQL updates the statistics, because stale ones make the fixes quadratic. A repair cannot avoid nested loops as a check
+// does, since the triggers that it fires rely on them. PostgreSQL skips the tables that the role may not analyze.
+const analyzeSQL = `ANALYZE (SKIP_LOCKED) {s}.jobs, {s}.dead_jobs, {s}.results`
+
 // applyFixes repairs the locked tables and writes the audit row.
 func applyFixes(ctx context.Context, db *pgdb.DB, tx pgx.Tx, by jobsql.By) ([]Repaired, error) {
+	if _, err := tx.Exec(ctx, db.SQL(analyzeSQL)); err != nil {
+		return nil, fmt.Errorf("analyze: %w", err)
+	}
 	var done []Repaired
 	for _, f := range fixes() {
 		tag, err := tx.Exec(ctx, db.SQL(f.sql))
