@@ -5,10 +5,12 @@ import "github.com/coppicehq/coppice/internal/store/base/jobsql"
 // dependencies explains a blocked job by its unfinished dependencies (jobs_child, dead_jobs_child), dead ones first, or else by its
 // blocked parent or the older workers.
 func (x *explainer) dependencies() {
+	// The ordered range rules out the other indexes with parent_id.
+	const byKey = `WHERE parent_id = $1::bigint AND child_key BETWEEN k.key AND k.key ORDER BY child_key LIMIT 1`
 	j := x.job
 	jobs := collect[ObstacleJob](x, `SELECT d.* FROM unnest($2::text[]) AS k(key) CROSS JOIN LATERAL (
-			SELECT id, kind, state FROM {s}.jobs WHERE parent_id = $1::bigint AND child_key = k.key
-			UNION ALL SELECT id, kind, state FROM {s}.dead_jobs WHERE parent_id = $1::bigint AND child_key = k.key LIMIT 1) d
+			(SELECT id, kind, state FROM {s}.jobs `+byKey+`)
+			UNION ALL (SELECT id, kind, state FROM {s}.dead_jobs `+byKey+`) LIMIT 1) d
 		ORDER BY state <> 'dead', id`, int64(j.ParentID), j.After)
 	o := Obstacle{Because: BecauseDependencies, Count: len(jobs), Most: len(j.After), Jobs: jobs[:min(len(jobs), maxObstacleJobs)]}
 	switch {

@@ -63,12 +63,16 @@ func (in *insertion) children() signals.Children {
 
 // existingChildrenSQL looks up children by parent and key: live (jobs_child), ended (results_child) and dead
 // (dead_jobs_child). It costs one lookup per key and index, even with a million children, and takes no locks.
+// The ordered range rules out the other indexes with parent_id, which stale statistics can make look as cheap.
 const existingChildrenSQL = `
 SELECT u.n::integer, coalesce(d.id, l.id, e.child_id), d.id IS NOT NULL
 FROM unnest($1::bigint[], $2::text[]) WITH ORDINALITY AS u(parent, key, n)
-LEFT JOIN LATERAL (SELECT c.id FROM {s}.jobs c WHERE c.parent_id = u.parent AND c.child_key = u.key LIMIT 1) l ON true
-LEFT JOIN LATERAL (SELECT c.child_id FROM {s}.results c WHERE c.parent_id = u.parent AND c.child_key = u.key LIMIT 1) e ON true
-LEFT JOIN LATERAL (SELECT c.id FROM {s}.dead_jobs c WHERE c.parent_id = u.parent AND c.child_key = u.key LIMIT 1) d ON true
+LEFT JOIN LATERAL (SELECT c.id FROM {s}.jobs c
+	WHERE c.parent_id = u.parent AND c.child_key BETWEEN u.key AND u.key ORDER BY c.child_key LIMIT 1) l ON true
+LEFT JOIN LATERAL (SELECT c.child_id FROM {s}.results c
+	WHERE c.parent_id = u.parent AND c.child_key BETWEEN u.key AND u.key ORDER BY c.child_key LIMIT 1) e ON true
+LEFT JOIN LATERAL (SELECT c.id FROM {s}.dead_jobs c
+	WHERE c.parent_id = u.parent AND c.child_key BETWEEN u.key AND u.key ORDER BY c.child_key LIMIT 1) d ON true
 WHERE l.id IS NOT NULL OR e.child_id IS NOT NULL OR d.id IS NOT NULL`
 
 // omitExisting removes from each plan the children whose keys the parent already has, and refuses it if one of them is dead.
