@@ -31,14 +31,14 @@ func TestCheckPlanDoesNotDependOnRowLimit(t *testing.T) {
 	require.Equal(t, shapes[store.MaxCheckRows], shapes[1])
 }
 
-// explainEach returns the custom plan of each statement that has parameters.
+// explainEach returns the custom plan of each statement that has parameters, with the join methods of a check.
 func explainEach(k *storetest.Fixture, sent []storetest.Statement) map[string]*storetest.Node {
 	k.T.Helper()
 	plans := map[string]*storetest.Node{}
 	tx, err := k.DB.Pool.Begin(k.T.Context())
 	require.NoError(k.T, err)
 	defer func() { require.NoError(k.T, tx.Rollback(k.T.Context())) }()
-	_, err = tx.Exec(k.T.Context(), "SET LOCAL plan_cache_mode = force_custom_plan")
+	_, err = tx.Exec(k.T.Context(), "SET LOCAL plan_cache_mode = force_custom_plan; SET LOCAL enable_nestloop = off")
 	require.NoError(k.T, err)
 	for _, st := range sent {
 		if len(st.Args) > 0 {
