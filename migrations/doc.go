@@ -21,6 +21,11 @@
 // different versions. Do not use a schema in which your program keeps its own goose versions, as many do in public:
 // each would mistake the other's migrations for its own.
 //
+// # A new database
+//
+// A [Migrator] fills an empty schema from the baseline, baseline/schema.sql, in one transaction and without concurrent index
+// builds. The catalog, rows and privileges are those that the migrations give, so it can be migrated up and down as usual.
+//
 // # Concurrent migrations
 //
 // Up, UpTo, Down and DownTo hold a transaction-level advisory lock named after the schema. A second caller waits,
@@ -51,6 +56,8 @@
 // variables there, a dollar sign meant for the server is doubled: a function's body goes between $$$$ and $$$$. In a
 // string literal the placeholder must come first, as in nextval('"${COPPICE_SCHEMA:-coppice}".job_id'). A file
 // neither creates nor drops the schema, because the version table is in it.
+//
+// After adding a file, run make generate to rewrite the baseline.
 //
 // The tests of this package enforce these rules for every file:
 //

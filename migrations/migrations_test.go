@@ -192,6 +192,11 @@ func TestAnySchemaNameIsTakenLiterally(t *testing.T) {
 			again, err := m.Up(ctx)
 			require.NoError(t, err)
 			assert.Empty(t, again)
+			if testspeed.All(t) || strings.ContainsAny(schema, `'$;`) { // the first Up ran only the baseline
+				require.NoError(t, second(m.DownTo(ctx, 0)))
+				require.NoError(t, second(m.UpTo(ctx, 1)))
+				require.NoError(t, second(m.Up(ctx)))
+			}
 			_, err = m.DownTo(ctx, 0)
 			require.NoError(t, err)
 			assert.Empty(t, tables(t, pool, schema))
@@ -255,6 +260,7 @@ func TestUpWorksUnderSerializableIsolation(t *testing.T) {
 	pool := database(t)
 	name := pgx.Identifier{pool.Config().ConnConfig.Database}.Sanitize()
 	exec(t, pool, "ALTER DATABASE "+name+" SET default_transaction_isolation = serializable")
+	require.NoError(t, second(migrator(t, pool, migrations.DefaultSchema).UpTo(t.Context(), 1))) // so that indexes are built concurrently
 
 	group, ctx := errgroup.WithContext(t.Context())
 	for range 4 {

@@ -38,7 +38,7 @@ type Applied struct {
 	Version int64
 	// Name is its file's name.
 	Name string
-	// Took is how long it ran.
+	// Took is how long it ran. An empty schema gets all migrations at once: the first has the whole time, and the others zero.
 	Took time.Duration
 }
 
@@ -96,6 +96,8 @@ func (m *Migrator) Schema() string { return m.schema }
 // before it are returned along with the error. The schema is created if it does not
 // exist. A newer schema that the program can use is left unchanged.
 //
+// An empty schema instead gets the result of all migrations in one transaction, which does not wait for other transactions.
+//
 // Errors: *[NewerError], *[TakenError] or *[LostError], and nothing is changed, if the schema is
 // too new for the program, or its version table belongs to another application or is lost.
 // *[CoordinatorError] on a Citus coordinator whose nodes have the schema. Any other error comes from the server.
@@ -118,22 +120,30 @@ func (m *Migrator) up(ctx context.Context, last int64) ([]Applied, error) {
 	if err := m.Check(ctx); err == nil || isBadVersionTable(err) {
 		return nil, err
 	}
-	var results []*goose.MigrationResult
+	done := []Applied{}
 	err := m.withLock(ctx, func(db *sql.DB, provider *goose.Provider) (err error) {
 		if err := ensureSchema(ctx, db, m.schema); err != nil {
 			return err
 		}
 		// A newer program may have held the lock meanwhile.
-		if err := m.check(ctx, db); err == nil || errors.As(err, new(*NewerError)) {
-			return err
+		checkErr := m.check(ctx, db)
+		if checkErr == nil || errors.As(checkErr, new(*NewerError)) {
+			return checkErr
 		}
 		if err := m.advanceVersionIDs(ctx, db); err != nil {
 			return err
 		}
-		results, err = retryOnLockFailure(ctx, func() ([]*goose.MigrationResult, error) { return provider.UpTo(ctx, last) })
+		if isEmpty(checkErr) {
+			done, err = retryOnLockFailure(ctx, func() ([]Applied, error) { return m.installBaseline(ctx, db, last) })
+			if err != nil {
+				return err
+			}
+		}
+		later, err := retryOnLockFailure(ctx, func() ([]Applied, error) { return applied(provider.UpTo(ctx, last)) })
+		done = append(done, later...)
 		return err
 	})
-	return applied(results), m.wrap("migrate up", err)
+	return done, m.wrap("migrate up", err)
 }
 
 // Down reverts the last applied migration and returns it. Data in the objects that
@@ -177,7 +187,7 @@ func (m *Migrator) down(
 	if err := m.Check(ctx); isBadVersionTable(err) {
 		return nil, err
 	}
-	var results []*goose.MigrationResult
+	done := []Applied{}
 	err := m.withLock(ctx, func(db *sql.DB, provider *goose.Provider) error {
 		// goose would create the version table, or fail where there is no schema.
 		exists, err := m.hasVersionTable(ctx, db)
@@ -187,10 +197,10 @@ func (m *Migrator) down(
 		if err := m.rejectNewer(ctx, provider); err != nil {
 			return err
 		}
-		results, err = retryOnLockFailure(ctx, func() ([]*goose.MigrationResult, error) { return revert(provider) })
+		done, err = retryOnLockFailure(ctx, func() ([]Applied, error) { return applied(revert(provider)) })
 		return err
 	})
-	return applied(results), m.wrap("migrate down", err)
+	return done, m.wrap("migrate down", err)
 }
 
 // isBadVersionTable reports whether err means that the version table does not describe Coppice's tables.
@@ -283,13 +293,17 @@ func (m *Migrator) wrap(operation string, err error) error {
 	return fmt.Errorf("%s schema %q: %w", operation, m.schema, err)
 }
 
-// applied converts goose's results.
-func applied(results []*goose.MigrationResult) []Applied {
+// applied converts goose's results, including those before a migration that failed.
+func applied(results []*goose.MigrationResult, err error) ([]Applied, error) {
+	var partial *goose.PartialError
+	if errors.As(err, &partial) {
+		results = partial.Applied
+	}
 	done := make([]Applied, 0, len(results))
 	for _, r := range results {
 		done = append(done, Applied{Version: r.Source.Version, Name: path.Base(r.Source.Path), Took: r.Duration})
 	}
-	return done
+	return done, err
 }
 
 // checkKnown returns [ErrUnknownVersion] if the program has no migration of that version.

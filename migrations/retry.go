@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/pressly/goose/v3"
 
 	"github.com/coppicehq/coppice/internal/util/backoff"
 )
@@ -25,16 +24,12 @@ const (
 
 // retryOnLockFailure calls migrate again after each lock timeout or deadlock, until
 // ctx ends. It returns what all calls applied, even with an error.
-func retryOnLockFailure(ctx context.Context, migrate func() ([]*goose.MigrationResult, error)) ([]*goose.MigrationResult, error) {
-	var done []*goose.MigrationResult
+func retryOnLockFailure(ctx context.Context, migrate func() ([]Applied, error)) ([]Applied, error) {
+	done := []Applied{}
 	for try := 0; ; try++ {
 		results, err := migrate()
-		var partial *goose.PartialError
-		if !errors.As(err, &partial) {
-			return append(done, results...), err
-		}
-		done = append(done, partial.Applied...)
-		if !isLockFailure(partial) {
+		done = append(done, results...)
+		if !isLockFailure(err) {
 			return done, err
 		}
 		if ctxErr := backoff.Sleep(ctx, backoff.Delay(minRetryBackoff, maxRetryBackoff, try)); ctxErr != nil {
@@ -45,8 +40,8 @@ func retryOnLockFailure(ctx context.Context, migrate func() ([]*goose.MigrationR
 
 // isLockFailure reports whether a migration failed to get a lock. One in a transaction
 // was rolled back; one outside a transaction is written so that it can run again.
-func isLockFailure(failure *goose.PartialError) bool {
+func isLockFailure(err error) bool {
 	const lockNotAvailable, deadlockDetected = "55P03", "40P01"
 	var pg *pgconn.PgError
-	return errors.As(failure.Err, &pg) && (pg.Code == lockNotAvailable || pg.Code == deadlockDetected)
+	return errors.As(err, &pg) && (pg.Code == lockNotAvailable || pg.Code == deadlockDetected)
 }

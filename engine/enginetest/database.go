@@ -140,22 +140,19 @@ func testURL(serverURL, schema string) (string, error) {
 
 // createSQL creates both schemas, and records the time in a comment, in seconds since 1970.
 const createSQL = `CREATE SCHEMA %[1]s; CREATE SCHEMA %[1]s%[2]s;
-	DO $$ BEGIN EXECUTE format('COMMENT ON SCHEMA %[1]s IS %%L', 'created ' || extract(epoch FROM now())::bigint); END $$; COMMIT;
-`
+	DO $$ BEGIN EXECUTE format('COMMENT ON SCHEMA %[1]s IS %%L', 'created ' || extract(epoch FROM now())::bigint); END $$`
 
-// create runs the migrations as one script. Indexes are not built concurrently, which would wait for the transactions of
-// other tests.
+// create creates both schemas, and Coppice's tables.
 func (d *database) create(ctx context.Context) error {
-	var script strings.Builder
-	if err := migrations.Print(&script, d.schema); err != nil {
-		return err
-	}
-	text := strings.ReplaceAll(script.String(), "INDEX CONCURRENTLY", "INDEX")
-	text = fmt.Sprintf(createSQL, d.schema, appSuffix) + text
-	if _, err := d.pool.Exec(ctx, text); err != nil {
+	if _, err := d.pool.Exec(ctx, fmt.Sprintf(createSQL, d.schema, appSuffix)); err != nil {
 		return fmt.Errorf("create the schema %s: %w", d.schema, err)
 	}
-	return nil
+	migrator, err := migrations.ForPool(d.pool, d.schema)
+	if err != nil {
+		return err
+	}
+	_, err = migrator.Up(ctx)
+	return err
 }
 
 // dropStale drops a few schemas that killed tests left over a day ago. It reads the catalog. Errors are ignored, since

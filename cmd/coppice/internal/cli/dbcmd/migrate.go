@@ -58,7 +58,11 @@ func migrator(ctx context.Context, a *app.App) (*migrations.Migrator, error) {
 // reportMigration prints the migrations that ran, or why none did. This is progress, so it goes to stderr.
 func reportMigration(a *app.App, cmd *cobra.Command, verb, whyNone string, done []migrations.Applied, err error) error {
 	for _, m := range done {
-		fmt.Fprintf(a.Err, "%s %d, %s, in %s\n", verb, m.Version, m.Name, human.Duration(m.Took))
+		took := "the same transaction"
+		if m.Took > 0 {
+			took = human.Duration(m.Took)
+		}
+		fmt.Fprintf(a.Err, "%s %d, %s, in %s\n", verb, m.Version, m.Name, took)
 	}
 	if errors.Is(err, migrations.ErrUnknownVersion) {
 		return app.Usage(cmd, "--to: %v", err)
@@ -76,8 +80,9 @@ func migrateUp(a *app.App) *cobra.Command {
 		Short: "Apply pending migrations",
 		Long: `Apply pending migrations in order, creating the schema if necessary.
 
-Each migration runs in its own transaction. If one fails, the earlier ones stay applied; fix the
-cause and run the command again. It succeeds if there is nothing to apply.
+A new schema gets all its tables in one transaction. In an upgrade, each migration has its own. If
+one fails, the earlier ones stay applied; fix the cause and run the command again. It succeeds if
+there is nothing to apply.
 
 A migration waits for transactions that use its tables, such as that of pg_dump. Meanwhile the
 command prints the version that it has reached and the session that it waits for.`,
