@@ -73,7 +73,11 @@ test-plain: ## run the tests, including the slow ones; PACKAGES and RUN select s
 test-full: ## the same under the race detector
 	COPPICE_SEED=$(SEED) $(RACE_TEST) -timeout 40m -p $(PARALLEL) -parallel $(TESTS) -run '$(RUN)' $(PACKAGES)
 
-check-all: ## run .ci/run, then the long checks: fault injection, clusters, memory, benchmarks, other systems and a release build
+# For .ci/run: the folders that have tests, among the packages in the variable that LIST names.
+list-packages:
+	@go list -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $($(LIST)) | sed "s|^$$(go list -m)|.|"
+
+check-all: ## run .ci/run, then the long checks: all tests under the race detector, fault injection, clusters, memory, benchmarks, other systems and a release build
 	.ci/run all
 
 # Its scenarios mostly wait for other processes, so eight run in parallel on two cores.
@@ -233,4 +237,4 @@ $(GOLANGCI):
 	mv $(TOOLS)/install/bin/golangci-lint $@
 	rm -rf $(TOOLS)/install
 
-.PHONY: help test test-plain test-full check-all test-conformance test-versions test-pgbouncer test-cluster test-citus bench-citus cover chaos soak fuzz model bench bench-short bench-clients bench-costs bench-page bench-console bench-go readme-check test-memory deploy-check console console-lint console-test clients-lint clients-test generate release vulncheck build fmt vet lint clean
+.PHONY: help list-packages test test-plain test-full check-all test-conformance test-versions test-pgbouncer test-cluster test-citus bench-citus cover chaos soak fuzz model bench bench-short bench-clients bench-costs bench-page bench-console bench-go readme-check test-memory deploy-check console console-lint console-test clients-lint clients-test generate release vulncheck build fmt vet lint clean
