@@ -93,7 +93,8 @@ type ChildlessKind = control.ChildlessKind
 // FinalizersAbove describes the finalizers that would lose a child to a cancellation, and are not selected themselves. Fields:
 //
 //   - Run (int64): would run without the child, once nothing else blocks them.
-//   - Cancelled (int64): require the child ([tree.OnMissing]), and would be cancelled with their other descendants.
+//   - Cancelled (int64): all other jobs that would be cancelled: those that require the child ([tree.OnMissing]) or depend on
+//     it, and their descendants.
 //   - First ([]FinalizerAbove): up to ten of each sort.
 type FinalizersAbove = control.FinalizersAbove
 

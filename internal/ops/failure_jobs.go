@@ -31,6 +31,16 @@ func afterRescue(ctx context.Context, db *pgdb.DB, id tree.ID) (*tree.FailurePre
 	return afterDeath(ctx, db, id)
 }
 
+// failingFunc counts the other jobs that fail because of an action on a job.
+type failingFunc func(ctx context.Context, db *pgdb.DB, id tree.ID) (int64, error)
+
+func failingWithRescue(ctx context.Context, db *pgdb.DB, id tree.ID) (int64, error) {
+	if dies, err := lease.DiesIfRescued(ctx, db, id); err != nil || !dies {
+		return 0, err
+	}
+	return onfailure.FailingWithDeath(ctx, db, id)
+}
+
 // FailureJobsOfSignal names the failure job that a planned signal would start. st is the store of the step's node.
 func FailureJobsOfSignal(ctx context.Context, st *store.Store, d store.Delivery, plan store.SignalReceipt) (*tree.FailurePreview, error) {
 	if !d.Reject || plan.Status != store.SignalDelivered {

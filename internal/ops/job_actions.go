@@ -26,6 +26,7 @@ type JobAction struct {
 
 	apply       applyFunc
 	failureJobs failureJobsFunc // nil: it cannot make a tree fail
+	failing     failingFunc     // nil: it makes no dead letters
 }
 
 // applyFunc applies an action to the job in the plan's result, and records the outcome there.
@@ -47,7 +48,7 @@ what it started.`,
 		},
 		{
 			Name: "dead-letter", OperationID: "deadLetter%s", Summary: "Move %s to the dead-letter queue", Done: "in the dead-letter queue",
-			Destructive: true, apply: terminate((*store.Store).DeadLetter), failureJobs: afterDeath,
+			Destructive: true, apply: terminate((*store.Store).DeadLetter), failureJobs: afterDeath, failing: onfailure.FailingWithDeath,
 			Description: "The request's reason becomes the error of the jobs.",
 			Help: `Jobs that are not running move immediately, with the reason by_hand and --why as their error.
 Running jobs are asked to stop, and move when their handler returns, unless they complete.
@@ -77,7 +78,7 @@ failure. Holds, pauses and limits still apply.`,
 		},
 		{
 			Name: "rescue", OperationID: "rescue%s", Summary: "Rescue %s from a stuck worker", Done: "rescued",
-			JobOnly: true, Destructive: true, apply: rescue, failureJobs: afterRescue,
+			JobOnly: true, Destructive: true, apply: rescue, failureJobs: afterRescue, failing: failingWithRescue,
 			Description: "The job is treated as if its worker had died.",
 			Help: `Use this when a handler never returns. The job is treated as if its worker had died: it runs again
 if it has attempts left, and otherwise becomes a dead letter with the reason lost. A pending
@@ -86,7 +87,7 @@ or its process exits; its outcome is ignored.`,
 		},
 		{
 			Name: "seal", OperationID: "seal%s", Summary: "Seal %s so that no more children can be added", Done: "sealed",
-			JobOnly: true, Destructive: true, apply: seal, failureJobs: onfailure.AfterSeal,
+			JobOnly: true, Destructive: true, apply: seal, failureJobs: onfailure.AfterSeal, failing: onfailure.FailingWithSeal,
 			Help: `Use this for an open job whose producer is gone. The job runs once its existing children have
 settled. If its policy is tree.Fail and too many children are dead, it fails with its descendants. A
 job that is never sealed becomes a dead letter at its seal deadline.`,

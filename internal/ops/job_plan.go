@@ -61,6 +61,11 @@ func (s *Session) planJob(ctx context.Context, r JobChange, id tree.ID) (*Plan[v
 		}
 		p.Result.Above, p.Result.FailureJobsLeft, p.Result.Lifts = counts.Above, counts.FailureJobsLeft, counts.Lifts
 	}
+	if r.failing != nil && r.Scope != store.ScopeTree {
+		if p.Result.Failing, err = r.failing(ctx, s.db(), id); err != nil {
+			return nil, err
+		}
+	}
 	if r.failureJobs != nil {
 		if r.Scope == store.ScopeTree {
 			id = reach.RootID

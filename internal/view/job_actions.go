@@ -20,6 +20,8 @@ type JobAction struct {
 
 	Above store.FinalizersAbove `json:"finalizers,omitzero"` // for a cancellation of a job or branch: those that lose a child
 
+	Failing int64 `json:"failing,omitempty"` // other jobs that become dead letters, because a finalizer above them fails
+
 	FailureJobs     *tree.FailurePreview `json:"failure_jobs,omitempty"`      // those that it starts
 	FailureJobsLeft *tree.FailurePreview `json:"failure_jobs_left,omitempty"` // those that a move leaves in other queues
 

@@ -14,7 +14,7 @@ import (
 // FinalizersAbove describes the finalizers that would lose a child to a cancellation, and are not selected themselves.
 type FinalizersAbove struct {
 	Run       int64            `json:"run"`       // would run without the child, once nothing else blocks them
-	Cancelled int64            `json:"cancelled"` // require the child, and would be cancelled with their other descendants
+	Cancelled int64            `json:"cancelled"` // all other jobs that would be cancelled: finalizers, dependents and their descendants
 	First     []FinalizerAbove `json:"first"`     // up to ten of each sort
 }
 
@@ -28,11 +28,11 @@ type FinalizerAbove struct {
 // finalizersAboveSQL continues a [Selection]. It removes the selected jobs by grouping, because a join of two CTEs could
 // be quadratic.
 var finalizersAboveSQL = `, links AS MATERIALIZED (
-		SELECT j.* FROM matched m CROSS JOIN LATERAL (SELECT parent_id, kind, child_key, state FROM {s}.jobs j WHERE j.id = m.id OFFSET 0) j
+		SELECT j.* FROM matched m CROSS JOIN LATERAL (SELECT ` + jobsql.LeavingColumns + ` FROM {s}.jobs j WHERE j.id = m.id OFFSET 0) j
 		WHERE m.root_id <> m.id
 	), outside AS (
 		SELECT id, min(kind) AS kind, bool_or(cancelled) AS cancelled, row_number() OVER (PARTITION BY bool_or(cancelled) ORDER BY id) AS n
-		FROM ((` + jobsql.FinalizersAbove(`SELECT * FROM links`) + `)
+		FROM ((` + jobsql.AffectedWithout(`SELECT * FROM links`) + `)
 			UNION ALL SELECT id, NULL, NULL, false FROM matched UNION ALL SELECT id, NULL, NULL, false FROM below) f
 		GROUP BY id HAVING bool_and(blocked)
 	)

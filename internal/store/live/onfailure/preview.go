@@ -55,19 +55,15 @@ func DefinedFor(rootID string) string {
 	return `(SELECT ` + jobsql.HasFailureJob + ` FROM {s}.jobs WHERE id = ` + rootID + `)`
 }
 
-// cancelledWithSQL lists the live jobs that are cancelled if the jobs $1 leave their trees, as far as these have failure jobs. A
-// producer always takes its parent with it. It uses the primary keys.
+// cancelledWithSQL lists the live jobs that are cancelled if the jobs $1 leave their trees, as far as these have failure jobs. It
+// uses the primary keys.
 var cancelledWithSQL = `WITH leaving AS MATERIALIZED (
 		SELECT j.* FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (
-			SELECT root_id, parent_id, kind, child_key, state, ` + jobsql.IsProducer + ` AS producer FROM {s}.jobs WHERE id = u.id
-			UNION ALL SELECT root_id, parent_id, kind, child_key, state, ` + jobsql.IsProducer + ` FROM {s}.dead_jobs WHERE id = u.id LIMIT 1) j
+			SELECT root_id, ` + jobsql.LeavingColumns + ` FROM {s}.jobs WHERE id = u.id
+			UNION ALL SELECT root_id, ` + jobsql.LeavingColumns + ` FROM {s}.dead_jobs WHERE id = u.id LIMIT 1) j
 		WHERE j.parent_id IS NOT NULL AND ` + DefinedFor("j.root_id") + `
-	), fed AS MATERIALIZED (
-		SELECT p.* FROM leaving l CROSS JOIN LATERAL (
-			SELECT id, parent_id, kind, child_key, state FROM {s}.jobs WHERE id = l.parent_id OFFSET 0) p WHERE l.producer
 	)
-	SELECT id FROM fed UNION ALL SELECT id FROM (` + jobsql.FinalizersAbove(`SELECT parent_id, kind, child_key, state FROM leaving
-		UNION ALL SELECT parent_id, kind, child_key, state FROM fed`) + `) f WHERE cancelled`
+	SELECT id FROM (` + jobsql.FinalizersAbove(`SELECT * FROM leaving`) + `) f WHERE cancelled`
 
 // AfterRemoval names the failure jobs that start if live jobs are cancelled with their descendants, or dead letters are deleted,
 // purged or dismissed.
@@ -128,14 +124,14 @@ func AfterRetry(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, retried, ids []int
 
 // intolerantSQL lists the waiting parents that do not tolerate the deaths of the jobs $1, and job $2 if it does not tolerate its dead
 // children once it is sealed. For each it has the tree, and whether it fails instead of stalling, as it also does for an
-// undo job. It uses jobs_pkey.
+// undo job. Unless $3 is true, it looks only at trees with failure jobs. It uses jobs_pkey.
 var intolerantSQL = `SELECT p.id, p.root_id, p.on_dead = 'fail' OR (SELECT ` + jobsql.HasUndoJob + `
-		AND ` + jobsql.FailsOnStall + ` FROM {s}.jobs WHERE id = p.root_id)
+		AND ` + jobsql.FailsOnStall + ` FROM {s}.jobs WHERE id = p.root_id) IS TRUE
 	FROM (SELECT c.parent_id, count(*) AS dead, bool_or(` + jobsql.IsProducer + `) AS producer FROM unnest($1::bigint[]) AS u(id)
 			CROSS JOIN LATERAL (SELECT parent_id, meta FROM {s}.jobs WHERE id = u.id AND closing IS NULL OFFSET 0) c GROUP BY c.parent_id
 		UNION ALL SELECT id, 0, false FROM {s}.jobs WHERE id = $2::bigint AND sealed IS NOT TRUE) m
 	CROSS JOIN LATERAL (SELECT * FROM {s}.jobs WHERE id = m.parent_id OFFSET 0) p
-	WHERE p.state = 'waiting' AND p.closing IS NULL AND ` + DefinedFor("p.root_id") + `
+	WHERE p.state = 'waiting' AND p.closing IS NULL AND ($3::boolean OR ` + DefinedFor("p.root_id") + `)
 		AND (m.producer AND NOT p.sealed OR (p.sealed OR p.id = $2::bigint OR p.tolerate_ratio = 0) AND NOT ` + jobsql.Tolerated + `)`
 
 // AfterDeaths names the failure jobs that start if live jobs become dead letters with their descendants.
@@ -148,10 +144,38 @@ func AfterSeal(ctx context.Context, db *pgdb.DB, id tree.ID) (*tree.FailurePrevi
 	return afterDeaths(ctx, db, nil, int64(id))
 }
 
-// afterDeaths follows the deaths up their trees, one level at a time, until no further parent fails.
-func afterDeaths(ctx context.Context, db *pgdb.DB, ids []int64, sealed int64) (*tree.FailurePreview, error) {
-	named, dying, stalled := pgdb.SetOf(ids), map[int64]bool{}, map[int64]bool{}
-	maps.Copy(dying, named)
+// FailingWithDeath counts the other live jobs that fail if a job becomes a dead letter with its descendants.
+func FailingWithDeath(ctx context.Context, db *pgdb.DB, id tree.ID) (int64, error) {
+	return countFailing(ctx, db, []int64{int64(id)}, 0)
+}
+
+// FailingWithSeal counts the other live jobs that fail if an open job is sealed with the dead children that it has.
+func FailingWithSeal(ctx context.Context, db *pgdb.DB, id tree.ID) (int64, error) {
+	return countFailing(ctx, db, nil, int64(id))
+}
+
+// failingSQL counts the jobs $1 and their descendants, without the jobs $2 and their descendants, and without job $3.
+var failingSQL = `SELECT (WITH RECURSIVE ` + jobsql.EndingWith(`SELECT unnest($1::bigint[])`) + ` SELECT count(*) FROM ending WHERE id <> $3::bigint)
+	- (WITH RECURSIVE ` + jobsql.EndingWith(`SELECT unnest($2::bigint[])`) + ` SELECT count(*) FROM ending)`
+
+func countFailing(ctx context.Context, db *pgdb.DB, ids []int64, sealed int64) (n int64, err error) {
+	dying, _, err := followDeaths(ctx, db, ids, sealed, true)
+	if err != nil || len(dying) == len(ids) {
+		return 0, err
+	}
+	err = pgdb.QueryTx(ctx, db.Autocommit(), db.SQL(failingSQL), []any{pgdb.SortedKeys(dying), ids, sealed}, pgdb.ScanTxRow(&n))
+	if err != nil {
+		return 0, fmt.Errorf("count the jobs that would fail: %w", err)
+	}
+	return n, nil
+}
+
+// followDeaths follows deaths up their trees, one level at a time, until no further parent fails. It returns the jobs that die, without
+// their descendants, and the trees that stall.
+func followDeaths(ctx context.Context, db *pgdb.DB, ids []int64, sealed int64, inAllTrees bool) (dying, stalled map[int64]bool, err error) {
+	dying = map[int64]bool{}
+	stalled = map[int64]bool{}
+	maps.Copy(dying, pgdb.SetOf(ids))
 	var id, rootID int64
 	var fails bool
 	read := pgdb.ScanEach([]any{&id, &rootID, &fails}, func() {
@@ -163,10 +187,19 @@ func afterDeaths(ctx context.Context, db *pgdb.DB, ids []int64, sealed int64) (*
 	})
 	for known := -1; known < len(dying); {
 		known = len(dying)
-		if err := pgdb.QueryTx(ctx, db.Autocommit(), db.SQL(intolerantSQL), []any{pgdb.SortedKeys(dying), sealed}, read); err != nil {
-			return nil, fmt.Errorf("find the trees that would fail: %w", err)
+		if err := pgdb.QueryTx(ctx, db.Autocommit(), db.SQL(intolerantSQL), []any{pgdb.SortedKeys(dying), sealed, inAllTrees}, read); err != nil {
+			return nil, nil, fmt.Errorf("find the trees that would fail: %w", err)
 		}
 	}
+	return dying, stalled, nil
+}
+
+func afterDeaths(ctx context.Context, db *pgdb.DB, ids []int64, sealed int64) (*tree.FailurePreview, error) {
+	dying, stalled, err := followDeaths(ctx, db, ids, sealed, false)
+	if err != nil {
+		return nil, err
+	}
+	named := pgdb.SetOf(ids)
 	return predict(ctx, db, db.Autocommit(), slices.Concat(ids, pgdb.SliceOf(sealed)), func(r root) bool {
 		// With an undo job, the death of the root takes the place of a stall.
 		stalls := stalled[r.id] || r.undoes() && dying[r.id] && !named[r.id]

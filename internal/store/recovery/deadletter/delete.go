@@ -71,8 +71,8 @@ const orphansLeftExpr = `(SELECT coalesce(sum(o.n), 0)::bigint FROM (SELECT sum(
 const undosExpr = `count(DISTINCT d.root_id) FILTER (WHERE d.pending = 0 AND (SELECT j.undoes
 	AND (SELECT job_id = j.job_id AND NOT retried FROM {s}.failures WHERE root_id = j.root_id) FROM {s}.failure_jobs j WHERE j.job_id = d.root_id))`
 
-// finalizersAboveSQL defines f as the finalizers above the deletable dead letters in d.
-var finalizersAboveSQL = `f AS MATERIALIZED (` + jobsql.FinalizersAbove(`SELECT parent_id, kind, child_key, state FROM d WHERE d.pending = 0`) + `)`
+// finalizersAboveSQL defines f as the live jobs that are affected if the deletable dead letters in d leave.
+var finalizersAboveSQL = `f AS MATERIALIZED (` + jobsql.AffectedWithout(`SELECT * FROM d WHERE d.pending = 0`) + `)`
 
 // PlanDelete reports what deleting the dead letters that match f would do. It counts them like [CountDead],
 // samples the newest like [DeadLetters], and looks up their parents in jobs_pkey regardless of statistics. It
@@ -86,7 +86,7 @@ func PlanDelete(ctx context.Context, db *pgdb.DB, f DeadFilter) (plan DeletePlan
 	err = readDead(ctx, db, &f, true, func() sq.Sqlizer {
 		// Ask for no more than match, or the scan would read all other rows in search of one more.
 		sample := f.selectSample(int(min(plan.Matched, DeletePlanEntries)),
-			"d.id, d.root_id, d.parent_id, d.pending, d.dead, d.kept, d.kind, d.child_key, d.state")
+			"d.id, d.root_id, d.pending, d.dead, d.kept, "+jobsql.LeavingColumns)
 		return sq.Select("count(*)", "count(*) FILTER (WHERE d.pending > 0)",
 			"(SELECT count(*) FROM f WHERE blocked AND NOT cancelled)", "(SELECT count(*) FROM f WHERE cancelled)",
 			"count(*) FILTER (WHERE d.kept AND d.pending = 0)", orphansLeftExpr, undosExpr,

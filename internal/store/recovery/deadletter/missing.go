@@ -36,11 +36,11 @@ func eachLeftParent(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parents []int6
 }
 
 // cancelledWithoutSQL uses dead_jobs_pkey.
-var cancelledWithoutSQL = `SELECT count(*) FROM (` + jobsql.FinalizersAbove(`SELECT d.* FROM unnest($1::bigint[]) AS u(id)
-	CROSS JOIN LATERAL (SELECT parent_id, kind, child_key, state FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d`) + `) f
+var cancelledWithoutSQL = `SELECT count(*) FROM (` + jobsql.AffectedWithout(`SELECT d.* FROM unnest($1::bigint[]) AS u(id)
+	CROSS JOIN LATERAL (SELECT `+jobsql.LeavingColumns+` FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d`) + `) f
 	WHERE cancelled`
 
-// countCancelledWithout counts the live ancestors and dependents that some dead letters take with them if they leave.
+// countCancelledWithout counts the live jobs that some dead letters take with them if they leave.
 func countCancelledWithout(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []int64) (n int, err error) {
 	if len(ids) > 0 {
 		err = pgdb.QueryTx(ctx, tx, db.SQL(cancelledWithoutSQL), []any{ids}, pgdb.ScanTxRow(&n))

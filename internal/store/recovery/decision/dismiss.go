@@ -65,7 +65,7 @@ var dismissSQL = `WITH entries AS (
 
 // withoutSQL counts the live jobs that go on without the dead letters $1, and those that are cancelled. It takes no locks.
 var withoutSQL = `SELECT count(*) FILTER (WHERE NOT cancelled), count(*) FILTER (WHERE cancelled)
-	FROM (` + jobsql.FinalizersAbove(`SELECT parent_id, kind, child_key, state`+each(deadTable)) + `) f`
+	FROM (` + jobsql.AffectedWithout(`SELECT `+jobsql.LeavingColumns+each(deadTable)) + `) f`
 
 // Dismiss takes dead letters out of the dead-letter queue, and keeps them as evidence. Errors: [ErrNoReason].
 func Dismiss(ctx context.Context, db *pgdb.DB, r Request, by jobsql.By) (Result, error) {

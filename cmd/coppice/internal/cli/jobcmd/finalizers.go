@@ -14,6 +14,11 @@ func DescribeCancelled(jobs int64) string {
 	return app.TextIf(jobs > 0, "; "+human.Plural(jobs, "job")+" cancelled because a child or dependency is missing")
 }
 
+// describeFailing returns a clause about the jobs that fail along with the selected ones.
+func describeFailing(jobs int64) string {
+	return app.TextIf(jobs > 0, "; "+human.Plural(jobs, "other job")+" would fail too, and move to the dead-letter queue")
+}
+
 // describeAbove returns clauses that name the finalizers that would lose a child to a cancellation.
 func describeAbove(above store.FinalizersAbove) string {
 	list := func(cancelled bool, total int64) string {

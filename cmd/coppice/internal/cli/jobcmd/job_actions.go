@@ -198,7 +198,8 @@ func describeSelection(change ops.JobChange, r view.JobAction) string {
 		selection = "job " + r.Job.String() + " and its descendants"
 	}
 	return fmt.Sprintf("%s: %s: %s", describeChange(change, selection), human.Plural(r.Reached.Jobs, "live job"),
-		describeStates(r.Reached)+describeAbove(r.Above)+app.DescribeFailureJobs(r.FailureJobs)+app.DescribeLeftBehind(r.FailureJobsLeft))
+		describeStates(r.Reached)+describeAbove(r.Above)+describeFailing(r.Failing)+
+			app.DescribeFailureJobs(r.FailureJobs)+app.DescribeLeftBehind(r.FailureJobsLeft))
 }
 
 // describeChange says what an action would do to a selection.
