@@ -46,7 +46,7 @@ type Status = summary.Status
 //   - Queue, Kind, Limit, Schedule (string): what it concerns.
 //   - Job, Tree (tree.ID): one of its jobs, or the run that blocks a schedule.
 //   - Count ([StatusCount]): its jobs, dead letters or ticks.
-//   - Cause (string): of a backlog: limit, queue_limit, tree_limit, group, circuit or workers.
+//   - Cause (string): of a backlog: limit, queue_limit, tree_limit, group, circuit, start or workers.
 //   - Wait (time.Duration): the longest so far.
 //   - Drain (time.Duration): the estimated time that a backlog needs without new jobs, or 0 if unknown.
 //   - PurgeAt (*time.Time): when the first dead letter expires.

@@ -36,6 +36,9 @@ type jobAttempt struct {
 	ctx      context.Context //nolint:containedctx // the handler's, whose values the hooks of a fan-out get
 
 	batch *batchMember // nil: not that of a batch handler
+
+	gate        *startGate // nil: its handler has no gate, or the job has several attempts
+	interrupted bool       // the worker stopped it after the gate, which uses the attempt
 }
 
 // finished reports whether a handler whose context has ended still reached a result or a decision of its own. Any other

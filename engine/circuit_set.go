@@ -56,7 +56,7 @@ func (s *circuitSet) enter(a *jobAttempt) error {
 func (a *jobAttempt) verdict(counts func(error) bool) (failed error) {
 	c := find[controlError](a.err)
 	switch {
-	case a.declined != holding.Ignore, a.skipped != "", c != nil && c.action == actRelease:
+	case a.declined != holding.Ignore, a.skipped != "", c != nil && (c.action == actRelease || c.action == actPostpone):
 		return circuit.ErrNoVerdict
 	case a.err == nil:
 		return nil

@@ -23,6 +23,8 @@ func classify(a *jobAttempt) settle.Outcome {
 	case a.inFlight != "":
 		f.Cause, f.Error = failure.InStep, fmt.Sprintf("it ended in the middle of the step %q: %s", a.inFlight, f.Error)
 	case a.panicked:
+	case a.interrupted:
+		f.Cause = failure.Interrupted
 	case c != nil && c.action == actSnooze:
 		f.Cause, f.Delay = failure.Snooze, c.delay
 	case c != nil && c.action == actPostpone:
@@ -37,7 +39,7 @@ func classify(a *jobAttempt) settle.Outcome {
 		f.Cause = failure.BadResult
 	case find[badFanOutError](a.err) != nil:
 		f.Cause = failure.BadFanOut
-	case errors.Is(a.cause, ErrShutdown), c != nil && c.action == actRelease:
+	case errors.Is(a.cause, ErrShutdown) && !a.gate.spentByShutdown(), c != nil && c.action == actRelease:
 		f.Cause = failure.Shutdown
 	case c != nil && c.action == actRetryAfter:
 		f.Cause, f.Delay = failure.RetryAfter, c.delay

@@ -33,6 +33,7 @@ type fetcher struct {
 
 	settings  queueSettings
 	lastClaim claimSummary
+	avoided   avoidedJobs
 
 	// Five mechanisms decide when the fetcher claims, and what.
 	search   searchState   // where in the queue a claim searches: fetcher_cursor.go

@@ -162,8 +162,9 @@ func (c *claimer) request(want int, now time.Duration) claim.Request {
 	mean := time.Duration(c.prefetch.meanRun.Load())
 	return claim.Request{
 		WorkerID: c.set.ID(), Queue: c.queue, WorkKinds: c.set.claimWork, FinalizeKinds: c.set.claimFinalize, KindsOf: c.set.kindsOf(),
-		Limit: limit, MaxRows: maxRows, Promote: c.promote, Ranges: c.search.cursor.Ranges(), Exclude: c.excluded.ids,
-		Brief: mean > 0 && mean <= briefJob && !c.pool.Fair.Load(), InWindow: c.windowLeft(now) > 0,
+		Limit: limit, MaxRows: maxRows, Promote: c.promote, Ranges: c.search.cursor.Ranges(),
+		Exclude: c.avoided.appendTo(c.excluded.ids, now),
+		Brief:   mean > 0 && mean <= briefJob && !c.pool.Fair.Load(), InWindow: c.windowLeft(now) > 0,
 		MaxBytes: maxPrefetchBytes + c.slots*tree.MaxArgsBytes, // the number to prefetch assumes jobs as small as the last ones
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -16,6 +18,8 @@ const (
 	maxPreview = 100
 	// maxUnreadable bounds the unreadable jobs that claims skip. With more, the fetcher does not claim.
 	maxUnreadable = 1_000
+	// maxAvoided bounds the jobs that claims leave to other workers.
+	maxAvoided = 1_000
 )
 
 // exclusions are the jobs that a fetcher's claims skip for a while, because they cannot be claimed or read. One such job
@@ -48,6 +52,41 @@ func (e *exclusions) expire(now time.Duration) {
 	if now >= e.until {
 		*e = exclusions{preview: e.preview || e.unreadable}
 	}
+}
+
+// avoidedJobs are the jobs that a fetcher has put back, and that its claims skip for a while so that another worker can take them.
+type avoidedJobs struct {
+	mu    sync.Mutex // protects until
+	until map[tree.ID]time.Duration
+}
+
+// add avoids a job until a time. It returns false if there are too many.
+func (a *avoidedJobs) add(id tree.ID, until time.Duration) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if len(a.until) >= maxAvoided {
+		return false
+	}
+	if a.until == nil {
+		a.until = map[tree.ID]time.Duration{}
+	}
+	a.until[id] = until
+	return true
+}
+
+// appendTo returns ids and the jobs that are still avoided. It forgets the others.
+func (a *avoidedJobs) appendTo(ids []tree.ID, now time.Duration) []tree.ID {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	ids = slices.Clip(ids)
+	for id, until := range a.until {
+		if now < until {
+			ids = append(ids, id)
+		} else {
+			delete(a.until, id)
+		}
+	}
+	return ids
 }
 
 // send makes a claim. A claim that cannot be read still commits and keeps its jobs from other workers, so after one the

@@ -6,10 +6,13 @@ import (
 	"reflect"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/startgate"
 	"github.com/coppicehq/coppice/tree"
 )
 
 type handlerOptions struct {
+	startgate.Options
+
 	kind    *string // nil: that of the args type
 	aliases []string
 	timeout time.Duration

@@ -58,6 +58,9 @@ func (w *Worker) Health() Health {
 		Listening: w.fetchers.listening.Load(), Stuck: w.fetchers.stuck(),
 		Running: len(held.Running()), Unwritten: held.Unwritten(), ClaimErr: held.Health.Err(),
 	}
+	if h.ClaimErr == nil {
+		h.ClaimErr = w.runner.circuits.StartErr()
+	}
 	if expiry := time.Duration(w.lease.expiresAt.Load()); expiry != 0 {
 		h.Working, h.LeaseLeft = !w.env.stopping.Load(), expiry-w.env.sinceStart()
 	}

@@ -16,7 +16,8 @@ import (
 // goroutine at a time uses it. Times are relative to the worker's start.
 type reconciler struct {
 	*workerEnv
-	fetchers *fetcherSet
+	fetchers   *fetcherSet
+	gatedKinds []string
 
 	began, ended time.Duration // of the latest scan
 	cleanAt      time.Duration // when the latest scan began that left nothing to release
@@ -58,6 +59,9 @@ func (r *reconciler) reconcile(ctx context.Context) error {
 	}
 	r.requestReconcile() // some may be locked or rejected
 	unknown := releasesOf(suspects)
+	if err := r.deadLetterStarted(ctx, unknown); err != nil {
+		return err
+	}
 	locks, err := settle.BlockingLocks(ctx, r.client.db, unknown) // fetchers are blocked, so do not wait for locked rows
 	if err != nil {
 		return err
@@ -87,6 +91,25 @@ func releasesOf(claims []lease.Claim) []settle.Outcome {
 		}
 	}
 	return outcomes
+}
+
+// deadLetterStarted changes the releases of jobs that have passed their [startGate]. Such a claim is unknown because its outcome was
+// lost, as in a failover, and a release would run its program again.
+func (r *reconciler) deadLetterStarted(ctx context.Context, releases []settle.Outcome) error {
+	if len(r.gatedKinds) == 0 {
+		return nil
+	}
+	ids := pgdb.Column(releases, func(o settle.Outcome) tree.ID { return o.ID })
+	started, err := lease.OnlyAttemptStarted(ctx, r.client.db, ids, r.gatedKinds)
+	for i := range releases {
+		if o := &releases[i]; o.End == settle.Released && slices.Contains(started, o.ID) {
+			o.End = settle.Dead
+			o.Reason = tree.ReasonLost
+			o.Outcome = tree.OutcomeLost
+			o.Error = "it has run, but its outcome was lost in an outage of the database"
+		}
+	}
+	return err
 }
 
 // release releases jobs, splitting the batch in half if the server rejects or cancels it.

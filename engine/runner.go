@@ -77,6 +77,9 @@ func (r *runner) run(f *fetcher, claimed *claim.Claim) (ran bool) {
 	if h.options.batch != nil {
 		return r.batches[h].attempt(ctx, cancel, &a, timeout)
 	}
+	if h.options.Gate != nil && claimed.MaxAttempts == 1 {
+		ctx = r.addGate(ctx, &a)
+	}
 	if !r.admit(ctx, &a) {
 		return false
 	}
@@ -95,6 +98,9 @@ func (r *runner) begin(ctx context.Context, a *jobAttempt) (ran bool) {
 		return false
 	}
 	r.try(ctx, a)
+	if a.handler.options.Gate != nil {
+		r.concludeGated(ctx, a)
+	}
 	return true
 }
 
@@ -140,7 +146,7 @@ func (r *runner) conclude(a *jobAttempt) {
 		return
 	}
 	updateMean(&a.fetcher.prefetch.resultSize, int64(len(a.result)))
-	if errors.Is(a.cause, ErrClaimLost) && (!errors.Is(a.cause, errLeaseExpired) || !a.finished()) {
+	if errors.Is(a.cause, ErrClaimLost) && !a.interrupted && (!errors.Is(a.cause, errLeaseExpired) || !a.finished()) {
 		a.endLog()
 		r.held.Forget(a.claim.Fence)
 		r.requestReconcile()
@@ -192,7 +198,7 @@ func (r *runner) admit(ctx context.Context, a *jobAttempt) bool {
 	returned := false
 	defer a.catch(ctx, &returned)
 	a.err = r.circuits.enter(a)
-	if a.err == nil && a.claim.MustBegin {
+	if a.err == nil && a.claim.MustBegin && !a.gate.defersStart(ctx) {
 		how, delay := r.starts.record(ctx, a.fetcher, a.claim.Fence)
 		if a.err = context.Cause(ctx); a.err == nil && how != holding.Run {
 			a.declined, a.delay = how, delay

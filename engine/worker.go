@@ -87,7 +87,7 @@ func newWorker(client *Client, handlers handlerSet, handle Next, config WorkerCo
 	w.fetchers = newFetcherSet(env, handlers, w.settler, w.runner.run)
 	w.runner.batches = newBatchRunners(handlers, w.fetchers)
 	w.settler.Receiver = w.fetchers
-	w.reconciler = &reconciler{workerEnv: env, fetchers: w.fetchers}
+	w.reconciler = &reconciler{workerEnv: env, fetchers: w.fetchers, gatedKinds: handlers.gatedKinds()}
 	w.listener = &listener{workerEnv: env, fetchers: w.fetchers}
 	w.lease = &leaseKeeper{
 		registration: registration{workerEnv: env, fetchers: w.fetchers, cascader: w.cascader},

@@ -28,6 +28,7 @@ type workerLogs struct {
 	leaseFailures  *faultlog.Log
 	fanOutFailures *faultlog.Log
 	stepFailures   *faultlog.Log
+	startFailures  *faultlog.Log
 	deadJobs       *faultlog.Log
 	failedAttempts *faultlog.Log
 	panics         *faultlog.Log
@@ -52,6 +53,7 @@ func newWorkerLogs(logger *slog.Logger) *workerLogs {
 		fanOutFailures: warn("coppice: fan-out not written yet; trying again", "coppice: fan-outs are written again"),
 		stepFailures: warn("coppice: could not record the start of a once-only step, so it has not run; trying again",
 			"coppice: once-only steps can be recorded again"),
+		startFailures:  faultlog.Events(logger, slog.LevelWarn, "coppice: could not start a job; it keeps its attempt and will be tried again", 1),
 		deadJobs:       faultlog.Events(logger, slog.LevelWarn, "coppice: job is dead", maxDeadLines),
 		failedAttempts: faultlog.Events(logger, slog.LevelInfo, "coppice: an attempt failed and will be tried again", 1),
 		panics: faultlog.Events(logger, slog.LevelWarn,
@@ -69,6 +71,7 @@ func newWorkerLogs(logger *slog.Logger) *workerLogs {
 
 // flush writes the lines about jobs that rate limits have delayed.
 func (l *workerLogs) flush() {
+	l.startFailures.Flush()
 	l.deadJobs.Flush()
 	l.failedAttempts.Flush()
 	l.panics.Flush()

@@ -63,7 +63,7 @@ type StatusProblem struct {
 	Tree     tree.ID `json:"tree,omitempty"` // of that job
 
 	Count        StatusCount `json:"count"`                   // jobs, dead letters or ticks
-	Cause        string      `json:"cause,omitempty"`         // of a backlog: limit, queue_limit, tree_limit, group, circuit or workers
+	Cause        string      `json:"cause,omitempty"`         // of a backlog: limit, queue_limit, tree_limit, group, circuit, start or workers
 	WaitSeconds  float64     `json:"wait_seconds,omitempty"`  // the longest so far
 	DrainSeconds float64     `json:"drain_seconds,omitempty"` // estimated, without new jobs
 	PurgeAt      *time.Time  `json:"purge_at,omitempty"`      // when the first dead letter expires

@@ -17,13 +17,16 @@ const maxOpenCircuits = 100
 // Set holds the circuits of all of a worker's handlers.
 type Set struct {
 	all       []*Circuits
+	starts    startFaults
 	logger    *slog.Logger
 	publish   func()
 	scheduled atomic.Bool // publish will be called
 }
 
 // NewSet returns an empty set. publish requests an early heartbeat.
-func NewSet(logger *slog.Logger, publish func()) *Set { return &Set{logger: logger, publish: publish} }
+func NewSet(logger *slog.Logger, publish func()) *Set {
+	return &Set{logger: logger, publish: publish, starts: startFaults{byKind: map[string]*startFault{}}}
+}
 
 // Add creates the circuits of a handler. It must be called before the set is used.
 func (s *Set) Add(name string, config Settings) *Circuits {
@@ -45,7 +48,7 @@ func (s *Set) changed() {
 
 // Open returns the circuits that are not closed. They are published with every heartbeat.
 func (s *Set) Open() []lease.CircuitReport {
-	var out []lease.CircuitReport
+	out := s.starts.reports()
 	for _, c := range s.all {
 		out = append(out, c.open()...)
 	}

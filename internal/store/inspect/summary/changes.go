@@ -48,6 +48,7 @@ func (p *Problem) related() (name string, actions []string) {
 		actions = []string{"tree_limit"}
 	case p.Cause == causeQueueLimit:
 		actions = []string{"queue_limit"}
+	case p.Cause == causeStart: // the fault is on a worker
 	case p.Type == Backlog:
 		actions = []string{"queue_resume", "move", "release", "restore", "priority"}
 	case p.Type == HeldJobs:

@@ -58,6 +58,7 @@ type Problem struct {
 // findings holds the rows from which problems are derived.
 type findings struct {
 	jobs      []jobGroup
+	starts    []startFault
 	schedules []lateSchedule
 	expiring  []expiring
 }
@@ -67,6 +68,7 @@ func (f *findings) steps(db *pgdb.DB, queues []string, limit int) []pgdb.Step {
 	args := []any{queues, int32(limit)}
 	return []pgdb.Step{
 		{SQL: db.SQL(jobGroupsSQL), Args: args, Rows: pgdb.ScanRows(&f.jobs, pgx.RowToStructByPos[jobGroup])},
+		{SQL: db.SQL(startFaultsSQL), Args: args, Rows: pgdb.ScanRows(&f.starts, pgx.RowToStructByPos[startFault])},
 		{SQL: db.SQL(lateSchedulesSQL), Args: args, Rows: pgdb.ScanRows(&f.schedules, pgx.RowToStructByPos[lateSchedule])},
 		{SQL: db.SQL(expiringSQL), Args: args, Rows: pgdb.ScanRows(&f.expiring, pgx.RowToStructByPos[expiring])},
 	}
@@ -74,7 +76,8 @@ func (f *findings) steps(db *pgdb.DB, queues []string, limit int) []pgdb.Step {
 
 // problems returns all problems, without their changes: by type, then those that need attention, then the largest.
 func (f *findings) problems() []Problem {
-	all := slices.Concat(jobProblems(f.jobs), scheduleProblems(f.schedules), pgdb.Column(f.expiring, expiring.problem))
+	all := slices.Concat(jobProblems(f.jobs), pgdb.Column(f.starts, startFault.problem),
+		scheduleProblems(f.schedules), pgdb.Column(f.expiring, expiring.problem))
 	types := ProblemTypes()
 	rank := func(p Problem) int {
 		if p.NeedsAttention {

@@ -105,8 +105,8 @@ func lockParents(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, text string, work
 }
 
 // suspendParentsSQL starts a new round of locked jobs, using jobs_pkey. A running job has no unsettled children, so only the
-// new ones are pending.
-const suspendParentsSQL = `UPDATE {s}.jobs j SET worker_id = NULL, round = j.round + 1,
+// new ones are pending. A step that only adds its rows has recorded no start, so that a crash does not use its attempt.
+const suspendParentsSQL = `UPDATE {s}.jobs j SET worker_id = NULL, round = j.round + 1, started_at = coalesce(j.started_at, now()),
 	attempt = CASE WHEN b.no_progress THEN j.attempt ELSE 0 END, restores = CASE WHEN b.no_progress THEN j.restores ELSE 0 END,
 	meta = ` + jobsql.MetaAfterFanOut + `,
 	steps = NULL, max_suspects = NULL, pending = j.pending + b.children, progress = coalesce(b.progress, j.progress),

@@ -27,6 +27,7 @@ const (
 	Undecodable              // the args or another payload cannot be read
 	BadResult                // the result cannot be stored
 	BadFanOut                // the children cannot be inserted
+	Interrupted              // the worker stopped a program that must not start twice
 )
 
 // Attempt describes an attempt that did not complete.
@@ -71,6 +72,8 @@ func Classify(c *claim.Claim, a *Attempt) settle.Outcome {
 		return deadLetter(e, tree.ReasonBadResult, tree.OutcomeBadResult)
 	case BadFanOut:
 		return deadLetter(e, tree.ReasonBadFanOut, tree.OutcomeBadFanOut)
+	case Interrupted:
+		return deadLetter(e, tree.ReasonLost, tree.OutcomeLost)
 	case Shutdown:
 		e.End, e.Error = settle.Released, ""
 		return e

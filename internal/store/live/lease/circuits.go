@@ -27,6 +27,8 @@ type CircuitReport struct {
 	For    time.Duration // CircuitOpen: time until a probe may run
 	Queues []string      // the affected queues
 	Error  string        // of the newest failure
+
+	CannotStart string // the kind whose programs the worker fails to start; "": it is the circuit of a handler
 }
 
 // circuitJSON is a circuit in workers.circuits.
@@ -36,6 +38,8 @@ type circuitJSON struct {
 	ForMS  int64        `json:"for_ms"` // since beat_at
 	Queues []string     `json:"queues"`
 	Error  string       `json:"error"`
+
+	CannotStart string `json:"cannot_start,omitempty"`
 }
 
 // encodeCircuits returns the value of workers.circuits.
@@ -45,7 +49,7 @@ func encodeCircuits(all []CircuitReport) *string {
 	}
 	out := make([]circuitJSON, len(all))
 	for i, c := range all {
-		out[i] = circuitJSON{c.Name, c.State, pgdb.Millis(c.For), c.Queues, c.Error}
+		out[i] = circuitJSON{c.Name, c.State, pgdb.Millis(c.For), c.Queues, c.Error, c.CannotStart}
 	}
 	raw, err := json.Marshal(out)
 	if err != nil {
@@ -71,9 +75,9 @@ var CircuitsSQL = `
 		coalesce(min(greatest((c.for_ms * 1000000 - extract(epoch FROM now() - w.beat_at) * 1000000000)::bigint, 0))
 			FILTER (WHERE c.state = 'open'), 0) AS in_ns,
 		count(*) AS workers, max(CASE WHEN {redact} AND EXISTS (SELECT FROM {s}.queues h WHERE h.hidden AND h.name = ANY (c.queues))
-			THEN '` + jobsql.Hidden + `' ELSE c.error END) AS error
+			THEN '` + jobsql.Hidden + `' ELSE c.error END) AS error, max(c.cannot_start) AS cannot_start
 	FROM {s}.workers w
-	CROSS JOIN LATERAL json_to_recordset(w.circuits) AS c(name text, state text, for_ms bigint, queues text[], error text)
+	CROSS JOIN LATERAL json_to_recordset(w.circuits) AS c(name text, state text, for_ms bigint, queues text[], error text, cannot_start text)
 	CROSS JOIN LATERAL unnest(c.queues) AS u(queue)
 	WHERE w.expires_at > now()
 	GROUP BY u.queue, c.name`
@@ -85,7 +89,7 @@ func OpenCircuits(ctx context.Context, db *pgdb.DB) (map[string][]CircuitRow, er
 	err := db.Batch(ctx, pgdb.AdHoc(), pgdb.Step{SQL: db.SQL(CircuitsSQL + ` ORDER BY 1, 2`), Rows: func(rows pgx.Rows) error {
 		var queue string
 		var c CircuitRow
-		return pgdb.ScanEach([]any{&queue, &c.Name, &c.State, &c.In, &c.Workers, &c.Error}, func() {
+		return pgdb.ScanEach([]any{&queue, &c.Name, &c.State, &c.In, &c.Workers, &c.Error, nil}, func() {
 			out[queue] = append(out[queue], c)
 		})(rows)
 	}})

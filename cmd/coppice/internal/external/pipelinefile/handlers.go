@@ -9,12 +9,14 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external/program"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external/webhook"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external/workconfig"
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/startgate"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -34,6 +36,13 @@ func (f *File) Register(handlers *engine.Registry, programs *program.Runner) err
 type Handler struct {
 	workconfig.Kind
 	Run external.Handler
+
+	gate startgate.Settings
+}
+
+// Options returns the options of the handler's registration.
+func (h *Handler) Options() []engine.HandlerOption {
+	return append(h.Kind.Options(), startgate.Option[engine.HandlerOption](h.gate))
 }
 
 // Handlers returns what [File.Register] adds.
@@ -43,7 +52,7 @@ func (f *File) Handlers(programs *program.Runner) (handlers []Handler) {
 			h = f.Local.Wrap(h)
 		}
 		kind.Timeout = cmp.Or(kind.Timeout, f.Timeout, tree.NoTimeout)
-		handlers = append(handlers, Handler{kind, h})
+		handlers = append(handlers, Handler{kind, h, startgate.Settings{Local: f.Local != nil}})
 	}
 	if f.Name != "" {
 		add(workconfig.Kind{Name: f.RootKind()}, f.finishRun)
@@ -73,7 +82,7 @@ func (f *File) stepHandler(s *workconfig.Step, programs *program.Runner) externa
 		case s.Each == nil && isRow(job):
 			return nil, f.changed(s, `had rows, and now has no "each"`)
 		case hasRows && kids == nil:
-			return nil, f.addRows(ctx, job, s, values)
+			return nil, blameRows(f.addRows(ctx, job, s, values))
 		case hasRows && !s.HasFinalizer:
 			return f.collectRows(ctx, s, kids)
 		}
@@ -92,6 +101,14 @@ func (f *File) stepHandler(s *workconfig.Step, programs *program.Runner) externa
 		}
 		return programs.Handler(f.withFlags(*command))(ctx, job, kids)
 	}
+}
+
+// blameRows makes rows that are missing or invalid use their step's attempt, since waiting would not repair them.
+func blameRows(err error) error {
+	if !engine.Failed(err) || program.IsMachineFault(err) || errors.Is(err, context.Canceled) {
+		return err
+	}
+	return &startgate.JobError{Err: err}
 }
 
 // isRow reports whether a job of a step's kind is one of its rows.
@@ -163,6 +180,9 @@ func confidential(job *external.Job, problem error) error {
 		return problem
 	}
 	fmt.Fprintln(job.LogWriter(), problem)
+	if errno, ok := errors.AsType[syscall.Errno](problem); ok && program.IsMachineFault(errno) {
+		return errno // without the file's name
+	}
 	return errors.New("the command or its rows cannot be used; the reason is in the job's log, because it may quote an encrypted row or param")
 }
 

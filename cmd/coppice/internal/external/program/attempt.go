@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external"
+	"github.com/coppicehq/coppice/internal/startgate"
 	"github.com/coppicehq/coppice/internal/store/base/joblog"
 	"github.com/coppicehq/coppice/internal/util/bounded"
 )
@@ -73,9 +74,16 @@ func (a *attempt) run(ctx context.Context, req *request) (exit, error) {
 	if err := errors.Join(append(errs[:], ctx.Err())...); err != nil {
 		return exit{}, err
 	}
+	if err := startgate.Pass(ctx); err != nil {
+		return exit{}, err
+	}
 	if err := a.slot.launcher.start(req, theirs); err != nil {
+		if IsMachineFault(err) {
+			err = &startgate.WorkerError{Err: err}
+		}
 		return exit{}, fmt.Errorf("start %s: %w", req.Path, err)
 	}
+	startgate.Started(ctx)
 	closeAll(&theirs)
 
 	running, stop := context.WithCancel(ctx)

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external/supervisor"
+	"github.com/coppicehq/coppice/internal/startgate"
 )
 
 var errSupervisorEnded = errors.New("the program's supervisor process has ended")
@@ -28,6 +29,7 @@ type launcher struct {
 	ended   chan struct{}         // closed when it has exited
 	pid     int                   // of the current program
 	retired bool
+	unread  bool   // the supervisor ended without reading its last request; set before replies is closed
 	message []byte // reused for each request
 
 	killAfter time.Duration // of the current program
@@ -71,6 +73,7 @@ func newLauncher(dir string) (*launcher, error) {
 		if !errors.Is(err, net.ErrClosed) { // the worker did not close the connection, so the supervisor has died
 			supervisor.KillSession(cmd.Process.Pid)
 		}
+		l.unread = errors.Is(err, syscall.ECONNRESET)
 		close(l.replies)
 		_ = cmd.Wait()
 		close(l.ended)
@@ -112,11 +115,14 @@ func (l *launcher) start(req *request, streams [3]*os.File) error {
 	}
 	if err != nil {
 		l.retired = true
-		return fmt.Errorf("%w: %w", errSupervisorEnded, err)
+		return &startgate.WorkerError{Err: fmt.Errorf("%w: %w", errSupervisorEnded, err)}
 	}
 	switch r, ok := <-l.replies; {
 	case !ok:
 		l.retired = true
+		if l.unread {
+			return &startgate.WorkerError{Err: errSupervisorEnded}
+		}
 		return errSupervisorEnded
 	case r.Errno != 0:
 		return syscall.Errno(r.Errno)

@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/startgate"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/util/jsonedit"
 	"github.com/coppicehq/coppice/internal/view"
@@ -156,6 +157,10 @@ func (e *Endpoint) send(ctx context.Context, m *message) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := startgate.Pass(ctx); err != nil {
+		return nil, err
+	}
+	startgate.Started(ctx)
 	return e.post(ctx, id, body)
 }
 

@@ -1,4 +1,4 @@
-UPDATE "coppice".jobs j SET worker_id = NULL, round = j.round + 1,
+UPDATE "coppice".jobs j SET worker_id = NULL, round = j.round + 1, started_at = coalesce(j.started_at, now()),
 	attempt = CASE WHEN b.no_progress THEN j.attempt ELSE 0 END, restores = CASE WHEN b.no_progress THEN j.restores ELSE 0 END,
 	meta = CASE WHEN j.round > 0 THEN j.meta
 		WHEN j.meta IS NULL OR strpos(j.meta::text, ':') = 0 THEN ('{' || '"coppice.fanned_out":"' || j.id || '"' || '}')::json
