@@ -47,14 +47,15 @@ func (f Values) Fill(command []string, allowOptions bool) ([]string, error) {
 	if f.Row == nil && len(f.Params) == 0 {
 		return command, nil
 	}
-	if err := f.CheckPlaces(command); err != nil {
+	places := placesOf(command)
+	if err := f.checkPlaces(command, places); err != nil {
 		return nil, err
 	}
 	args := make([]string, len(command))
 	operands := false // the argument follows "--"
 	for i, template := range command {
-		f := f.forArgument(command, i)
-		if err := f.checkArgument(command, i); err != nil {
+		f := f.forArgument(template, places[i])
+		if err := f.checkArgument(template, places[i].language); err != nil {
 			return nil, err
 		}
 		args[i] = f.replace(template, func(name string) string {
@@ -63,7 +64,7 @@ func (f Values) Fill(command []string, allowOptions bool) ([]string, error) {
 		})
 		switch {
 		case !f.hasPlaceholder(template): // after a script, "--" is only its $0
-			operands = template == "--" && !isCode(command, i-1)
+			operands = template == "--" && (i == 0 || !places[i-1].isCode)
 		case strings.ContainsRune(args[i], 0):
 			return nil, errors.New("an argument cannot have a NUL character")
 		case strings.HasPrefix(args[i], "-") && template[0] != '-' && !operands && !allowOptions:
@@ -74,10 +75,11 @@ func (f Values) Fill(command []string, allowOptions bool) ([]string, error) {
 	return args, nil
 }
 
-// forArgument returns the values for argument i. In a command without a row, a script keeps its own braces, as in awk '{print}'.
-func (f Values) forArgument(args []string, i int) Values {
-	f.paramsOnly = f.paramsOnly || f.Row == nil && strings.Contains(args[i], "{") &&
-		(strings.Contains(args[i], "%{") || isCode(args, i) || languageOf(args, i) != notScript) // curl has %{http_code}
+// forArgument returns the values for an argument. In a command without a row, a script keeps its own braces, as in awk '{print}'.
+func (f Values) forArgument(arg string, at place) Values {
+	if f.Row == nil && (at.isScript() || strings.Contains(arg, "%{")) { // curl has %{http_code}
+		f.paramsOnly = true
+	}
 	return f
 }
 
@@ -105,6 +107,25 @@ func FillPath(path string, params map[string]string) (string, error) {
 func (f Values) Names(text string) (names []string) {
 	f.replace(text, func(name string) string { names = append(names, name); return "" })
 	return names
+}
+
+// Undoubled returns a text such as {{First Name}} that loses a pair of braces although it names no value, or "" if a command has none.
+// It may belong to the template of another program.
+func (f Values) Undoubled(args []string) string {
+	if (f.Row == nil && len(f.Params) == 0) || !slices.ContainsFunc(args, func(arg string) bool { return strings.Contains(arg, "{{") }) {
+		return ""
+	}
+	for i, at := range placesOf(args) {
+		f := f.forArgument(args[i], at)
+		for _, span := range braces.FindAllStringIndex(args[i], -1) {
+			match := args[i][span[0]:span[1]]
+			tripled := strings.HasSuffix(args[i][:span[0]], "{")
+			if !tripled && !f.isPlaceholder(strings.Trim(match, "{}")) && f.replace(match, nil) != match {
+				return match
+			}
+		}
+	}
+	return ""
 }
 
 // isPlaceholder reports whether a text in braces is meant as a placeholder, even if it has no value.
@@ -175,16 +196,18 @@ func Text(value json.RawMessage) (text string) {
 }
 
 // CheckPlaces refuses a placeholder whose value would be run. The row may be empty if its columns are not known yet.
-func (f Values) CheckPlaces(args []string) error {
+func (f Values) CheckPlaces(args []string) error { return f.checkPlaces(args, placesOf(args)) }
+
+func (f Values) checkPlaces(args []string, places []place) error {
 	for i, arg := range args {
 		switch {
-		case !f.forArgument(args, i).hasPlaceholder(arg):
+		case !f.forArgument(arg, places[i]).hasPlaceholder(arg):
 		case i == 0:
 			return errors.New("the program's name cannot have a placeholder")
-		case isCode(args, i) && FillText(arg, f.Params) != arg:
+		case places[i].isCode && FillText(arg, f.Params) != arg:
 			return fmt.Errorf(`a placeholder in the script %q would run its value as code; `+
 				`each param is also an environment variable, so read that instead`, tree.Clip(arg, 100))
-		case isCode(args, i):
+		case places[i].isCode:
 			return fmt.Errorf(`a placeholder in the script %q would run its value as code; pass it as an argument, `+
 				`as in sh -c 'gzip "$1"' sh {}; for the braces themselves, double them`, tree.Clip(arg, 100))
 		}
@@ -192,13 +215,12 @@ func (f Values) CheckPlaces(args []string) error {
 	return nil
 }
 
-// checkArgument refuses a value that would change what argument i means.
-func (f Values) checkArgument(args []string, i int) error {
-	template := args[i]
+// checkArgument refuses a value that would change what an argument means.
+func (f Values) checkArgument(template string, script language) error {
 	if !strings.Contains(template, "{") {
 		return nil
 	}
-	script := languageOf(args, i)
+	reader := newScriptReader(script, template)
 	for _, at := range braces.FindAllStringIndex(template, -1) {
 		before, match, after := template[:at[0]], template[at[0]:at[1]], template[at[1]:]
 		name := strings.Trim(match, "{}")
@@ -217,7 +239,7 @@ func (f Values) checkArgument(args []string, i int) error {
 		switch value, err := f.value(name); {
 		case err != nil:
 			return err
-		case !script.isData(before, value, after):
+		case !reader.isData(before, value, after):
 			return fmt.Errorf("%q would run as code in the script %q; %s", tree.Clip(value, 100), tree.Clip(template, 100), script.remedy())
 		case value == "" && script == notScript && isPathElement(before, after):
 			remedy := "remove the row, or give it a value"

@@ -1,9 +1,11 @@
 package placeholder
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"unicode"
 )
 
@@ -11,21 +13,65 @@ import (
 
 // beforeCode matches the arguments that precede a script, with a NUL before and after each. The interpreter may follow a
 // wrapper such as env, sudo or timeout.
-var beforeCode = regexp.MustCompile(strings.NewReplacer(" ", `\x00`, "WORD", `[^\x00]*`, "NAME", `\x00([^\x00]*[/\\])?`, "EXE", `[\d.]*(\.exe)?`).
+//
+//nolint:gochecknoglobals // never modified
+var beforeCode = mustCompilePrefix(strings.NewReplacer(" ", `\x00`, "WORD", `[^\x00]*`, "NAME", `\x00([^\x00]*[/\\])?`, "EXE", `[\d.]*(\.exe)?`).
 	Replace(`(NAME(a|ba|da|k|mk|z|c|tc|fi)?shEXE ` + shellOptions + `(-[a-zA-Z]*c[a-zA-Z]*|-[a-z]*c[a-z]*o WORD|--command) ` + shellOptions +
 		`|NAME(python|pypy)EXE (-[WX] WORD |-WORD )*-[a-zA-Z]*c ` +
 		`|NAME(perl|ruby|node|php|Rscript)EXE (-[eEI] WORD |-WORD )*(-\w*[eE]|--eval) |NAMEnodeEXE -p |NAMEphpEXE -r ` +
 		`|NAME(su|runuser|flock) (WORD )*(-c|--command) |NAMEenv -S ` +
 		`|NAME(?i:(cmd|powershell|pwsh)EXE (WORD )*[-/](c|k|command)) (WORD )*` +
-		`|^NAMEsshEXE (-[a-zA-Z]*[BbcDEeFIiJLlmOoPpQRSWw] WORD |-[46AaCfGgKkMNnqsTtVvXxYy-]+ |-[Filop][^\x00]+ )*[^-\x00]WORD (WORD )*)$`))
+		`|^NAMEsshEXE (-[a-zA-Z]*[BbcDEeFIiJLlmOoPpQRSWw] WORD |-[46AaCfGgKkMNnqsTtVvXxYy-]+ |-[Filop][^\x00]+ )*[^-\x00]WORD (WORD )*)`))
 
 const shellOptions = `([-+][a-z]*[oO] WORD |[-+]WORD )*`
 
-// isCode reports whether an argument is a script that may have no placeholder at all. In the scripts that only [languageOf]
-// finds, each value is checked instead.
-func isCode(args []string, i int) bool {
-	return i > 0 && beforeCode.MatchString("\x00"+strings.Join(args[:i], "\x00")+"\x00")
+// place says how a program reads one of its arguments.
+type place struct {
+	isCode   bool     // it is a script that may have no placeholder at all
+	language language // in any other script, each value is checked
 }
+
+func (p place) isScript() bool { return p.isCode || p.language != notScript }
+
+// placesOf returns the place of each argument. The interpreter may follow a wrapper, such as timeout.
+func placesOf(args []string) []place {
+	places := make([]place, len(args))
+	for i, isCode := range beforeCode.endsBefore(args) {
+		places[i].isCode = isCode
+	}
+	if len(args) == 0 || hasWord("echo printf grep rg cp mv ls rsync git", programName(args[0])) { // these wrap nothing: "grep awk {}"
+		return places
+	}
+	for at, arg := range args {
+		if arg == "eval" && (at == 0 || !hasWord("deno yq", programName(args[at-1]))) {
+			continue
+		}
+		if p := interpreterNamed(programName(arg)); p.language != notScript {
+			p.markScripts(args[at+1:], places[at+1:])
+		}
+	}
+	return places
+}
+
+// IsShell reports whether a program is a shell with the syntax of sh.
+func IsShell(path string) bool { return hasWord("sh ash bash dash ksh mksh zsh", programName(path)) }
+
+// ShellScripts returns the indexes of the arguments that a shell runs, as in sh -c SCRIPT.
+func ShellScripts(args []string) (indexes []int) {
+	shell := slices.IndexFunc(args, func(arg string) bool { return IsShell(arg) || hasWord("su runuser flock", programName(arg)) })
+	if shell < 0 {
+		return nil
+	}
+	for i, at := range placesOf(args) {
+		if i > shell && at.isCode && (at.language == shellScript || at.language == notScript) && !strings.HasPrefix(args[i], "-") {
+			indexes = append(indexes, i)
+		}
+	}
+	return indexes
+}
+
+// HasScript reports whether a command passes code to a well-known program, which may give dollar signs a meaning.
+func HasScript(args []string) bool { return slices.ContainsFunc(placesOf(args), place.isScript) }
 
 // language is the syntax of a script, as far as it decides which values are data.
 type language int
@@ -97,48 +143,43 @@ func programName(path string) string {
 	return strings.TrimRight(strings.TrimSuffix(path[strings.LastIndexAny(path, `/\`)+1:], ".exe"), "0123456789.")
 }
 
-// languageOf returns the language in which argument i is run. The interpreter may follow a wrapper, such as timeout.
-func languageOf(args []string, i int) language {
-	if hasWord("echo printf grep rg cp mv ls rsync git", programName(args[0])) { // these wrap nothing: "grep awk {}"
-		return notScript
-	}
-	for at, arg := range args[:i] {
-		if arg == "eval" && (at == 0 || !hasWord("deno yq", programName(args[at-1]))) {
-			continue
-		}
-		if p := interpreterNamed(programName(arg)); p.language != notScript && p.runsLast(args[at+1:i+1]) {
-			return p.language
+func hasWord(words, word string) bool {
+	for known := range strings.FieldsSeq(words) {
+		if known == word {
+			return true
 		}
 	}
-	return notScript
+	return false
 }
 
-func hasWord(words, word string) bool { return slices.Contains(strings.Fields(words), word) }
-
-// runsLast reports whether the last of a program's arguments is a script, or an option with a script attached.
-func (p interpreter) runsLast(args []string) bool {
-	last, operands := len(args)-1, 0
-	for i := 0; i <= last; i++ {
+// markScripts sets the language of those of a program's arguments that are a script, or an option with a script attached.
+func (p interpreter) markScripts(args []string, places []place) {
+	mark := func(i int) { places[i].language = cmp.Or(places[i].language, p.language) }
+	operands := 0
+	for i := 0; i < len(args); i++ {
 		switch {
 		case args[i] == "": // as in sed -i ''
 		case args[i][0] == '-':
 			option, values := p.option(args[i])
 			i += values
-			if hasWord(p.script, option) && i == last {
-				return true
+			if hasWord(p.script, option) && i < len(args) {
+				mark(i)
 			}
 			if hasWord(p.script+" "+p.file, option) {
 				p.operand = 0
 			}
 		case p.runsFile:
-			return false
+			return
 		case operands+1 == p.operand:
-			return i == last || p.rest
+			mark(i)
+			for ; p.rest && i < len(args); i++ {
+				mark(i)
+			}
+			return
 		default:
 			operands++
 		}
 	}
-	return false
 }
 
 // option returns the option with a value that an argument has, if any, and how many of the next arguments belong to it.
@@ -184,21 +225,35 @@ var (
 	sedDelimiter = regexp.MustCompile(`(?:^|[^\pL])[sy]([[:punct:]])`)
 )
 
-// isData reports whether a value stays one word, number or piece of a string between two parts of a script.
-func (l language) isData(before, value, after string) bool {
+// scriptReader follows an argument from one placeholder to the next, so that a long script is not analyzed again for each.
+type scriptReader struct {
+	language language
+	runsText func() bool // see [language.runsText]
+	sedRead  int         // how many bytes of a sed script have been read
+	sedRest  string      // what follows the last complete substitution in them
+}
+
+func newScriptReader(l language, script string) *scriptReader {
+	return &scriptReader{language: l, runsText: sync.OnceValue(func() bool { return l.runsText(script) })}
+}
+
+// isData reports whether a value stays one word, number or piece of a string between two parts of the script. Calls go from left to right.
+func (r *scriptReader) isData(before, value, after string) bool {
+	l := r.language
+	if l == notScript || plainWord.MatchString(value) {
+		return true
+	}
 	quote := openQuote(before)
 	switch {
-	case l == notScript, plainWord.MatchString(value):
-		return true
 	case before+after == "" && l != shellScript && l != programScript: // the rows are meant as queries or edits
 		return true
 	case l == sedScript:
-		return !strings.ContainsAny(value, sedSyntax(before)+"\\\n")
+		return !strings.ContainsAny(value, r.sedSyntax(before)+"\\\n")
 	case quote != 0 && l == sqlScript:
 		return !strings.ContainsRune(value, rune(quote))
 	case quote != 0 && (l == mysqlScript || l == jqScript):
 		return !strings.ContainsAny(value, string(quote)+`\`)
-	case quote == '`', quote != 0 && l.runsText(before+" "+after), quote == 0 && l == shellScript,
+	case quote == '`', quote != 0 && r.runsText(), quote == 0 && l == shellScript,
 		(l == sqlScript || l == mysqlScript) && clientCommand.MatchString(before):
 		return shellWord.MatchString(value)
 	case quote == '"' && l == shellScript:
@@ -221,9 +276,12 @@ func (l language) runsText(script string) bool {
 }
 
 // sedSyntax returns the characters that have a meaning after the start of a sed script, besides the backslash and the line break.
-func sedSyntax(before string) string {
+func (r *scriptReader) sedSyntax(before string) string {
 	const inPattern = "*[^$"
-	for rest := before; ; {
+	r.sedRest += before[r.sedRead:]
+	r.sedRead = len(before)
+	for {
+		rest := r.sedRest
 		at := sedDelimiter.FindStringSubmatchIndex(rest)
 		if at == nil && sedText.MatchString(rest) {
 			return ""
@@ -238,7 +296,7 @@ func sedSyntax(before string) string {
 		case 2: // the replacement
 			return delimiter + "&"
 		}
-		rest = delimiter + parts[2] // the delimiter keeps a flag from looking like a command
+		r.sedRest = delimiter + parts[2] // the delimiter keeps a flag from looking like a command
 	}
 }
 
