@@ -81,4 +81,6 @@ type InsertDryRun struct {
 	DryRun   bool            `json:"dry_run"`
 	Jobs     int             `json:"jobs"`
 	Document json.RawMessage `json:"document"` // as JSON, whatever its format was
+
+	Warnings []string `json:"warnings,omitempty"` // about a pipeline file; their wording may change
 }

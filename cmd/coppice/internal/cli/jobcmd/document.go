@@ -31,6 +31,8 @@ type Document struct {
 	JSON   json.RawMessage // every part is on the line that it has in the source
 	IsList bool
 	plan   *tree.Plan
+
+	warnings []string // about a pipeline file
 }
 
 // readDocument reads and validates a file, or standard input if the name is "-". A pipeline file becomes one run, with the params.

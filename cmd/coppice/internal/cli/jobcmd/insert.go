@@ -44,6 +44,9 @@ func insertFile(a *app.App, cmd *cobra.Command, name string, f *insertFlags) err
 	if err != nil {
 		return app.Usage(cmd, "%v", err)
 	}
+	if err := a.ConfirmFile(cmd, doc.warnings, f.dryRun); err != nil {
+		return err
+	}
 	return insertDocument(a, cmd, doc, f)
 }
 
@@ -51,7 +54,7 @@ func insertDocument(a *app.App, cmd *cobra.Command, doc *Document, f *insertFlag
 	ctx := cmd.Context()
 	if f.dryRun {
 		if a.Flags.JSON {
-			return a.WriteJSON(view.InsertDryRun{DryRun: true, Jobs: len(doc.plan.Specs), Document: doc.JSON})
+			return a.WriteJSON(view.InsertDryRun{DryRun: true, Jobs: len(doc.plan.Specs), Document: doc.JSON, Warnings: doc.warnings})
 		}
 		defer fmt.Fprintf(a.Err, "dry run: %s would be inserted\n", human.Plural(len(doc.plan.Specs), "job"))
 		return a.WriteJSON(doc.JSON)

@@ -24,14 +24,16 @@ func readRun(path string, flags []string) (*Document, error) {
 	if err != nil {
 		return nil, err
 	}
-	values, err := file.Resolve(given, time.Now())
+	now := time.Now()
+	file.NoteDates(given, now)
+	values, err := file.Resolve(given, now)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	if err := file.CheckValues(values); err != nil {
 		return nil, err
 	}
-	d := &Document{Source: path}
+	d := &Document{Source: path, warnings: file.WarningsWith(nil)}
 	if d.JSON, err = EncodeJob(file.Tree(values)); err != nil {
 		return nil, err
 	}

@@ -49,6 +49,7 @@ are in, it only prints that tree's ID or waits for it. To run the same rows agai
 	each.declare(cmd)
 	app.Repeatable(cmd, &insert.params, "param", "string", "NAME=VALUE for a param of a pipeline file (repeatable)")
 	addInsertFlags(a, cmd, &insert)
+	a.AddYesFlag(cmd)
 	cmd.Flags().Lookup("dry-run").Usage = "check the input and show how it is read, without connecting"
 	app.UsualFlags(cmd, "param", "wait", "dry-run", "each", "kind", "parent-kind")
 	return cmd

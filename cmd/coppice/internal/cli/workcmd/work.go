@@ -163,7 +163,12 @@ func workFromFiles(a *app.App, cmd *cobra.Command, f *workFlags, names []string)
 	if err != nil {
 		return nil, err
 	}
+	// A worker asks no question, because it may restart unattended in a container that has a terminal.
+	for _, file := range config.configs {
+		a.WarnOfFile(file.WarningsWith(shared.Env))
+	}
 	for _, file := range config.pipelines {
+		a.WarnOfFile(file.WarningsWith(shared.Env))
 		file.Env, file.FatalCodes = shared.Env, shared.FatalCodes
 		file.ReadFile = func(ctx context.Context, e *workconfig.Each) ([]tabular.Row, error) {
 			return jobcmd.ReadEach(ctx, a, e, true)

@@ -19,8 +19,9 @@ import (
 type setup struct {
 	*workconfig.Config
 	pipelines []*pipelinefile.File
-	slots     map[string]int // the concurrency that pipelines give their queues
-	only      []string       // the kinds that --kind selects; nil: all
+	configs   []*workconfig.Config // of the other files
+	slots     map[string]int       // the concurrency that pipelines give their queues
+	only      []string             // the kinds that --kind selects; nil: all
 }
 
 // kindNames returns the kinds that the worker runs.
@@ -155,6 +156,7 @@ func (m *merger) addConfig(a *app.App) error {
 	if err != nil {
 		return err
 	}
+	m.configs = append(m.configs, c)
 	// A worker runs all its kinds in all its queues, so one file cannot have queues of its own.
 	errs := []error{m.agree("queue", `"queues"`, fmt.Sprint(slices.Sorted(maps.Keys(c.Queues))))}
 	if c.Concurrency > 0 {
@@ -185,9 +187,6 @@ func (m *merger) addPipeline(a *app.App) error {
 	file, err := pipelinefile.ForWorkers(m.path, p)
 	if err != nil {
 		return err
-	}
-	for _, warning := range p.Warnings {
-		a.Hint("warning: %s", warning)
 	}
 	m.pipelines = append(m.pipelines, file)
 	errs := []error{m.define("pipeline", p.Name)}

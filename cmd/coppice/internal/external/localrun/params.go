@@ -25,6 +25,7 @@ const maxNamedRuns = 3
 func (r *Run) Resolve(flags []string, now time.Time) error {
 	given, err := params.ParseFlags(flags)
 	if err == nil {
+		r.NoteDates(given, now)
 		r.Values, err = (&pipelinefile.File{Pipeline: r.Pipeline}).Resolve(given, now)
 	}
 	return err

@@ -33,7 +33,7 @@ func Read(path string) (*File, error) {
 
 // Definition returns the pipeline's schedule. If the file has none, it is one without ticks, which can only be triggered.
 func (f *File) Definition() schedule.Definition {
-	def := schedule.Definition{Cron: schedule.Manual, Overlap: schedule.OverlapAllow, ContinueOnFailure: true}
+	def := schedule.Definition{Cron: schedule.Manual, Zone: f.Zone, Overlap: schedule.OverlapAllow, ContinueOnFailure: true}
 	if f.Schedule != nil {
 		def = *f.Schedule
 	}

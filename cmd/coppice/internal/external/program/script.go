@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -18,6 +19,14 @@ const MaxArgumentBytes = 64 << 10
 
 // shellLine matches a first line that names a shell, and gives it no option that a script would miss.
 var shellLine = regexp.MustCompile(`^#!.*[/ ](ba|da|a)?sh( -e)?\s*(\n|$)`)
+
+// plainShellLine matches those that ask for nothing but a shell in a usual place.
+var plainShellLine = regexp.MustCompile(`^#! *(\S*/env +(-S +)?)?((/usr|/usr/local|/opt/homebrew)?/bin/)?(ba|da|a)?sh( -e)?\s*(\n|$)`)
+
+// IgnoresFirstLine reports whether a script's #! line asks for something that [Script] does not do, such as setting a variable.
+func IgnoresFirstLine(text string) bool {
+	return strings.HasPrefix(text, "#!") && !plainShellLine.MatchString(text)
+}
 
 // CheckScript refuses a text that cannot be run as a shell script.
 func CheckScript(text string) error {
@@ -44,11 +53,29 @@ func Script(text string) (*Program, error) {
 	if err != nil {
 		return nil, err
 	}
-	if filepath.Base(start[0]) == "bash" && strings.Contains(strings.TrimSpace(text), "\n") {
+	return scriptIn(start, text), nil
+}
+
+// mayReadPipeStatus matches a script that reads PIPESTATUS, or that includes a file which might.
+var mayReadPipeStatus = regexp.MustCompile(`PIPESTATUS|(^|[\n;&|({]|\b(then|else|do)\s)\s*(\.|source|eval)\s`)
+
+func scriptIn(start []string, text string) *Program {
+	trapIsSafe := isNewBash(start) || !mayReadPipeStatus.MatchString(text) // in bash 3.2, a trap's commands overwrite that variable
+	if filepath.Base(start[0]) == "bash" && trapIsSafe && strings.Contains(strings.TrimSpace(text), "\n") {
 		text = recordLine + text
 	}
-	return &Program{Path: start[0], Args: slices.Concat(start, ScriptArgs(text)[1:])}, nil
+	return &Program{Path: start[0], Args: slices.Concat(start, ScriptArgs(text)[1:])}
 }
+
+// OldShell returns the path of the shell that runs scripts, unless it is bash 4.4 or newer. Other shells miss some failures.
+func OldShell() string {
+	if start, err := shell(); err == nil && !isNewBash(start) {
+		return start[0]
+	}
+	return ""
+}
+
+func isNewBash(start []string) bool { return slices.Contains(start, "inherit_errexit") }
 
 // lineSuffix turns the name of the outcome file into that of the file with the line at which a script stopped.
 const lineSuffix = ".line"
@@ -76,20 +103,22 @@ var shell = sync.OnceValues(func() ([]string, error) { return findShell(exec.Loo
 // findShell returns the path and the first options of a shell that has pipefail. Each candidate is tried, because the sh of Debian 12
 // lacks pipefail, and the bash of macOS lacks inherit_errexit, without which an error within $(...) does not stop a script.
 func findShell(lookPath func(string) (string, error)) ([]string, error) {
+	// A newer bash may follow the old one in PATH. The PATH of cron and launchd also lacks the directories of Homebrew and MacPorts.
+	dirs := slices.DeleteFunc(filepath.SplitList(os.Getenv("PATH")), func(dir string) bool { return !filepath.IsAbs(dir) })
+	dirs = slices.Concat([]string{""}, dirs, []string{"/bin", "/opt/homebrew/bin", "/usr/local/bin", "/opt/local/bin"})
 	for _, candidate := range []string{"bash --norc -O inherit_errexit", "bash --norc", "sh"} {
-		args := strings.Fields(candidate)
-		path, err := lookPath(args[0])
-		if err != nil {
-			path, err = lookPath("/bin/" + args[0])
-		}
-		if err != nil {
-			continue
-		}
-		args[0] = path
-		probe := exec.CommandContext(context.Background(), path, slices.Concat(args[1:], ScriptArgs(":")[1:])...) //nolint:gosec // G204: a shell
-		probe.Env = []string{}
-		if probe.Run() == nil {
-			return args, nil
+		for _, dir := range dirs {
+			args := strings.Fields(candidate)
+			path, err := lookPath(filepath.Join(dir, args[0]))
+			if err != nil {
+				continue
+			}
+			args[0] = path
+			probe := exec.CommandContext(context.Background(), path, slices.Concat(args[1:], ScriptArgs(":")[1:])...) //nolint:gosec // G204: a shell
+			probe.Env = []string{}
+			if probe.Run() == nil {
+				return args, nil
+			}
 		}
 	}
 	return nil, errors.New(`needs bash, or an sh with "set -o pipefail", to stop at an error within a pipe; install bash, or use "command"`)

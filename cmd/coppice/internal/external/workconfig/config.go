@@ -11,6 +11,7 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external/program"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/external/shellscript"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/params"
@@ -21,7 +22,7 @@ import (
 // Limits of the file and its settings.
 const (
 	MaxFileBytes   = yamldoc.MaxBytes
-	MaxSteps       = 20_000
+	MaxSteps       = 20_000 // in a file of more than 1 MiB
 	MaxConcurrency = 10_000
 	MaxGrace       = 24 * time.Hour
 )
@@ -41,6 +42,10 @@ type Config struct {
 	Secrets []string
 	// Passed has NAME=VALUE for each variable that a pass_env names.
 	Passed []string
+
+	// Warnings are about what is valid, but probably a mistake. Commands show them through [Config.WarningsWith].
+	Warnings []string
+	warningState
 }
 
 // Kind says how the jobs of one kind run. Either Command or Webhook is set.
@@ -71,6 +76,7 @@ func (k *Kind) Options() []engine.HandlerOption {
 // loader holds what the parts of a file need besides their own values.
 type loader struct {
 	config *Config
+	path   string
 	dir    string                   // of the file, absolute
 	getenv func(name string) string // nil: the file runs on other machines, so programs and secrets are not looked up
 
@@ -78,11 +84,22 @@ type loader struct {
 	sampleParams map[string]string // a harmless value for each param, with which placeholders are checked
 	// found has the path of each program by its name and PATH. It is nil once a pipeline is loaded, since a step may install programs.
 	found map[[2]string]string
+
+	reading
+}
+
+// reading is what a loader needs only until the file has been read.
+type reading struct {
+	lines      []string
+	isSmall    bool                // see [smallFileBytes]
+	byVariable map[string][]string // the names of the steps, by their [resultVariable]
+	facts      map[*yaml.Node]*shellscript.Facts
+	words      map[string]scriptWords
 }
 
 // Load reads and checks a file in YAML or JSON. Its errors name the file, the line and the field.
 func Load(path string, getenv func(name string) string) (*Config, error) {
-	l := &loader{config: &Config{}, getenv: getenv}
+	l := &loader{config: &Config{}, path: path, getenv: getenv}
 	if err := l.load(path, l.parse); err != nil {
 		return nil, err
 	}
@@ -104,7 +121,7 @@ func (l *loader) load(path string, parse func(text string, mustBeJSON bool) erro
 }
 
 func (l *loader) parse(text string, mustBeJSON bool) error {
-	node, err := parseSyntax(text, mustBeJSON, "kinds")
+	node, err := l.parseSyntax(text, mustBeJSON, "kinds")
 	if err != nil {
 		return err
 	}
@@ -131,7 +148,7 @@ func (l *loader) settings() fields {
 		"lease":       duration(&c.Lease, time.Second, time.Hour),
 		"grace":       grace(&c.Grace),
 		"kill_after":  grace(&c.KillAfter),
-		"kinds":       func(v value) error { return v.entries(l.kind) },
+		"kinds":       l.kinds,
 	}
 }
 
@@ -161,6 +178,13 @@ func (l *loader) queues(v value) error {
 		}
 		return add(name, concurrency)
 	})
+}
+
+func (l *loader) kinds(v value) error {
+	if err := checkExpansion(v); err != nil {
+		return err
+	}
+	return v.entries(l.kind)
 }
 
 func (l *loader) kind(name, v value) error {
@@ -197,6 +221,9 @@ func (l *loader) kind(name, v value) error {
 	default:
 		if k.Command, err = l.command(&command); err == nil {
 			err = l.readTemplate(&k.template, &command, false)
+		}
+		if err == nil {
+			review{loader: l, template: &k.template, owner: v}.check(&command)
 		}
 	}
 	l.config.Kinds = append(l.config.Kinds, k)

@@ -30,6 +30,7 @@ func (l *pipelineLoader) addParam(name, v value) error {
 	if err != nil {
 		return err
 	}
+	l.noteSetting(p.Name, setting{at: l.positionOf(name)})
 	l.Params = append(l.Params, p)
 	l.params, l.sampleParams[p.Name] = l.Params, "x"
 	return name.wrap(params.Check(l.Params))

@@ -1,6 +1,7 @@
 package workconfig
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -26,11 +27,11 @@ type Pipeline struct {
 	Config
 	Name      string         // may be empty
 	Params    []params.Param // in the order of the file
+	Zone      string         // of dates and of the schedule; may be empty
 	Schedule  *Schedule      // may be nil
 	Deadline  time.Duration  // of a run; 0: none
 	Steps     []*Step        // in the order of the file
 	OnFailure *Step          // may be nil
-	Warnings  []string       // about what is valid, but probably a mistake
 
 	byName map[string]*Step // the steps that were read from the file
 }
@@ -67,16 +68,14 @@ func (p *Pipeline) IsLast(s *Step) bool { return !s.needed }
 type pipelineLoader struct {
 	*loader
 	*Pipeline
-	path       string
-	values     map[*Step]value
-	byVariable map[string][]string // the names of the steps, by their [resultVariable]
+	values map[*Step]value
 }
 
 func newPipelineLoader(path string, getenv func(name string) string) *pipelineLoader {
 	p := &Pipeline{byName: map[string]*Step{}}
 	return &pipelineLoader{
-		loader:   &loader{config: &p.Config, getenv: getenv, sampleParams: map[string]string{}, found: map[[2]string]string{}},
-		Pipeline: p, path: path, values: map[*Step]value{}, byVariable: map[string][]string{},
+		loader:   &loader{config: &p.Config, path: path, getenv: getenv, sampleParams: map[string]string{}, found: map[[2]string]string{}},
+		Pipeline: p, values: map[*Step]value{},
 	}
 }
 
@@ -84,7 +83,9 @@ func newPipelineLoader(path string, getenv func(name string) string) *pipelineLo
 func LoadPipeline(path string, getenv func(name string) string) (*Pipeline, error) {
 	l := newPipelineLoader(path, getenv)
 	err := l.load(path, l.parse)
-	l.found, l.values = nil, nil
+	l.found = nil
+	l.values = nil
+	l.reading = reading{}
 	return l.Pipeline, err
 }
 
@@ -117,7 +118,7 @@ func IsPipeline(path string) (is bool) {
 }
 
 func (l *pipelineLoader) parse(text string, mustBeJSON bool) error {
-	node, err := parseSyntax(text, mustBeJSON, "steps")
+	node, err := l.parseSyntax(text, mustBeJSON, "steps")
 	if err != nil {
 		return err
 	}
@@ -125,6 +126,7 @@ func (l *pipelineLoader) parse(text string, mustBeJSON bool) error {
 	delete(known, "queues")                          // the steps name them
 	known["$schema"] = parsed(new(string), verbatim) // for editors
 	known["name"] = parsed(&l.Name, pipelineName)
+	known["zone"] = parsed(&l.Zone, zoneName)
 	known["params"] = func(v value) error { return v.entries(l.addParam) }
 	known["deadline"] = duration(&l.Deadline, time.Millisecond, tree.MaxDuration)
 	// These need the name and the params, wherever the file has them.
@@ -170,7 +172,7 @@ func pipelineName(name string) (string, error) {
 const maxDependencies = 100 * MaxSteps
 
 func (l *pipelineLoader) readSteps(v value) error {
-	if err := v.entries(l.addStep); err != nil {
+	if err := cmp.Or(v.entries(l.addStep), checkExpansion(v)); err != nil {
 		return err
 	}
 	dependencies := 0

@@ -21,12 +21,12 @@ func (l *pipelineLoader) readSchedule(v value) error {
 	if v.node.Kind == yaml.SequenceNode {
 		return v.errorf(`a file has one schedule, not a list; add others with "coppice schedule create NAME --cron EXPR --job FILE"`)
 	}
-	s := &Schedule{ContinueOnFailure: true}
+	s := &Schedule{Zone: l.Zone, ContinueOnFailure: true}
 	l.Schedule = s
 	var start, end *value
 	known := fields{
 		"cron":                parsed(&s.Cron, verbatim),
-		"zone":                parsed(&s.Zone, func(name string) (string, error) { _, err := cron.LoadZone(name); return name, err }),
+		"zone":                parsed(&s.Zone, zoneName),
 		"start":               kept(&start),
 		"end":                 kept(&end),
 		"jitter":              duration(&s.Jitter, 0, tree.MaxDuration),
@@ -48,6 +48,9 @@ func (l *pipelineLoader) readSchedule(v value) error {
 		return err
 	case l.Name == "":
 		return v.errorf(`needs "name" at the top of the file, which also names the schedule`)
+	case l.Zone != "" && s.Zone != l.Zone:
+		at, _ := v.field("zone")
+		return at.errorf(`differs from the "zone" at the top of the file; remove one of them`)
 	case strings.TrimSpace(s.Cron) == "":
 		return v.errorf(`needs "cron", such as "30 2 * * *"`)
 	}

@@ -110,8 +110,9 @@ func TestTheSchemaAndTheParserAcceptTheExamples(t *testing.T) {
 	examples = slices.DeleteFunc(examples, func(text string) bool { return !stepsField.MatchString(text) })
 	require.Greater(t, len(examples), 5)
 	for _, text := range examples {
-		_, err := parsePipeline(text)
+		p, err := parsePipeline(text)
 		assert.NoError(t, err, text)
 		assert.NoError(t, validate(t, schema, text), text)
+		assert.Empty(t, p.Warnings, text)
 	}
 }

@@ -3,7 +3,6 @@ package workconfig
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"math"
 	"path/filepath"
 	"slices"
@@ -36,6 +35,7 @@ type Step struct {
 	// Command locates the programs, which an earlier step may have to build.
 	Command func() (*program.Command, error)
 
+	at      position
 	needed  bool              // another step depends on it
 	results map[string]result // the dependencies that its script names, by variable
 }
@@ -72,12 +72,12 @@ func (l *pipelineLoader) addStep(name, v value) error {
 	if s.Name == failureStep {
 		return name.errorf(`belongs beside "steps", not in it`)
 	}
-	if len(l.Steps) == MaxSteps {
-		return name.errorf(`a file can have at most %d steps; use "each" to run one command for many rows`, MaxSteps)
+	if len(l.Steps) == MaxSteps && !l.isSmall {
+		return name.errorf(`a file can have at most %d steps if it is larger than 1 MiB; use "each" to run one command for many rows`, MaxSteps)
 	}
 	l.Steps, l.values[s], l.byName[s.Name] = append(l.Steps, s), v, s
 	variable := resultVariable(s.Name)
-	l.byVariable[variable] = append(l.byVariable[variable], s.Name)
+	put(&l.byVariable, variable, append(l.byVariable[variable], s.Name))
 	return name.wrap(errors.Join(tree.CheckKey(s.Name), tree.CheckKind(s.Kind.Name)))
 }
 
@@ -124,11 +124,17 @@ func (l *pipelineLoader) step(s *Step, v value) error {
 	if err := l.readTemplate(&s.Kind.template, &command, s.Each != nil); err != nil {
 		return err
 	}
-	s.Position = fmt.Sprintf("%s: line %d: %s", l.path, command.work().node.Line, v.path)
+	s.at = position{l.path, command.work().node.Line, v.path}
+	s.Position = s.at.String()
 	if err := l.stepCommand(s, &command); err != nil {
 		return err
 	}
-	l.notePlaceholders(s)
+	r := review{loader: l.loader, template: &s.Kind.template, owner: v, after: s.Job.After, hasRows: s.Each != nil}
+	r.check(&command)
+	if s.Each != nil && len(s.Job.After) > 0 {
+		at, _ := v.field("each")
+		r.resultsInBraces(at, s.Each.name+strings.Join(s.Each.List, " "))
+	}
 	return command.work().wrap(l.findResults(s))
 }
 

@@ -1,6 +1,7 @@
 package workconfig
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,6 +13,14 @@ import (
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/treedoc/yamldoc"
 )
+
+// parseSyntax also keeps what later checks need of the text.
+func (l *loader) parseSyntax(text string, mustBeJSON bool, requiredField string) (*yaml.Node, error) {
+	// YAML counts all of these as line breaks.
+	l.lines = strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n", "\u0085", "\n", "\u2028", "\n", "\u2029", "\n").Replace(text), "\n")
+	l.isSmall = len(text) <= smallFileBytes
+	return parseSyntax(text, mustBeJSON, requiredField)
+}
 
 // parseSyntax reads JSON or YAML. JSON gets its own parser, because the YAML parser rejects some of its escapes.
 func parseSyntax(text string, mustBeJSON bool, requiredField string) (*yaml.Node, error) {
@@ -42,15 +51,37 @@ func parseSyntax(text string, mustBeJSON bool, requiredField string) (*yaml.Node
 // maxExpandedSize limits the work of reading a file. A file of [MaxFileBytes] reaches it only through aliases.
 const maxExpandedSize = 10_000_000
 
-// smallFileBytes is the size up to which [maxExpandedSize] does not apply, because release 0.3.0 reads such files whatever their aliases.
+// smallFileBytes is the largest file of release 0.3.0. Such files may have any number of steps, and merges that repeat each other.
 const smallFileBytes = 1 << 20
+
+// checkExpansion refuses steps or kinds whose fields have too many values in all, before any is read. Unlike [expandedSize], it does
+// not count the fields that a merge overrides.
+func checkExpansion(v value) error {
+	size := 0
+	return v.entries(func(name, entry value) error {
+		_ = entry.entries(func(_, field value) error { // whoever reads the entry reports its errors
+			size += len(field.node.Value) / bytesPerValue
+			for _, item := range field.node.Content {
+				size += 1 + len(cmp.Or(item.Alias, item).Value)/bytesPerValue
+			}
+			return nil
+		})
+		if size > maxExpandedSize {
+			return name.errorf("the file's aliases repeat too much; it would have more than %d values", maxExpandedSize)
+		}
+		return nil
+	})
+}
+
+// bytesPerValue is how much of a long text counts as one value.
+const bytesPerValue = 32
 
 // expandedSize counts the values of a node with its aliases replaced. A long text counts as several.
 func expandedSize(n *yaml.Node, anchors map[*yaml.Node]int) int {
 	if n.Kind == yaml.AliasNode {
 		return anchors[n.Alias]
 	}
-	size := 1 + len(n.Value)/32
+	size := 1 + len(n.Value)/bytesPerValue
 	for _, child := range n.Content {
 		size = min(size+expandedSize(child, anchors), maxExpandedSize+1)
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -18,17 +19,27 @@ type Values struct {
 	Params map[string]string          // of the run; those that the file does not declare are ignored
 	Row    json.RawMessage            // nil unless the job is a row
 	Inputs map[string]json.RawMessage // the results of the step's dependencies, nil for a skipped one; see [Step.NeedsInputs]
+
+	// Results replaces Inputs in [Step.CommandFor], so that the rows of a step convert them only once. It may be nil.
+	Results *Results
 }
 
 // template is a command as the file has it, before it gets the values of a job.
 type template struct {
 	params          []params.Param
 	args, finalizer []string
-	script          string   // if it is set, args run it, and have no placeholders
-	env             []string // NAME=VALUE, from "env"
-	variables       []string // the names in "env" and "pass_env"
+	script          string    // if it is set, args run it, and have no placeholders
+	env             []string  // NAME=VALUE, from "env"
+	variables       []string  // the names in "env" and "pass_env"
+	dirs            [2]string // the file's directory and the working directory
 	allowOptions    bool
 	hasRows         bool // args are run only with a row
+}
+
+// isTaken reports whether a variable is a param, is set by the command's own fields, or is reserved.
+func (t *template) isTaken(name string) bool {
+	isParam := slices.ContainsFunc(t.params, func(p params.Param) bool { return p.Name == name })
+	return isParam || slices.Contains(t.variables, name) || isReservedVariable(name)
 }
 
 // readTemplate reads the parts of a command that take values, and refuses placeholders that no value could make valid.
@@ -41,6 +52,7 @@ func (l *loader) readTemplate(t *template, values *commandValues, hasRows bool) 
 		return err
 	}
 	t.params, t.args, t.env = l.params, written.Work.Args, written.Env
+	t.dirs = [2]string{l.dir, l.resolve(written.Dir)}
 	if written.Finalize != nil {
 		t.finalizer = written.Finalize.Args
 	}
@@ -93,8 +105,7 @@ func (t *template) paramValues(given map[string]string, more ...string) (map[str
 			text, ok = *p.Default, true
 		}
 		mentions := func(text string) bool {
-			expanded, _ := scriptWords(text)
-			return expanded[p.Name] || strings.Contains(text, "{"+p.Name+"}")
+			return wordsOf(text).expanded[p.Name] || strings.Contains(text, "{"+p.Name+"}")
 		}
 		switch err := t.checkScriptValue(text); {
 		case err != nil:
@@ -126,11 +137,11 @@ func (t *template) fill(c program.Command, v Values) (*program.Command, error) {
 	case t.script != "" && v.Row != nil:
 		c.Work.Args, err = t.withRow(c.Work.Args, with.Row, v.Row)
 	case t.script == "" && (v.Row != nil || !t.hasRows):
-		c.Work.Args, err = with.Fill(c.Work.Args, t.allowOptions)
+		err = t.fillArguments(c.Work, with)
 	}
 	if err == nil && c.Finalize != nil {
 		c.Finalize = new(*c.Finalize)
-		c.Finalize.Args, err = with.Fill(c.Finalize.Args, t.allowOptions)
+		err = t.fillArguments(c.Finalize, with)
 	}
 	if err != nil {
 		return nil, err
@@ -139,6 +150,9 @@ func (t *template) fill(c program.Command, v Values) (*program.Command, error) {
 	for _, variable := range t.env {
 		name, text, _ := strings.Cut(variable, "=")
 		if filled := placeholder.FillText(text, values); filled != text {
+			if err := t.checkFilled(text, filled); err != nil {
+				return nil, err
+			}
 			c.Env = append(c.Env, name+"="+filled) // the last value of a name wins
 		}
 	}
@@ -146,6 +160,23 @@ func (t *template) fill(c program.Command, v Values) (*program.Command, error) {
 		c.Env = append(c.Env, name+"="+text)
 	}
 	return &c, nil
+}
+
+// fillArguments replaces the placeholders of a program, and refuses the values that a shell behind it would run.
+func (t *template) fillArguments(p *program.Program, with placeholder.Values) (err error) {
+	written := p.Args
+	if p.Args, err = with.Fill(written, t.allowOptions); err != nil {
+		return err
+	}
+	for i, arg := range p.Args {
+		if err := t.checkFilled(written[i], arg); err != nil {
+			return err
+		}
+	}
+	if runtime.GOOS == "windows" {
+		return program.CheckBatchArguments(p, written)
+	}
+	return nil
 }
 
 // CommandFor returns the command of one job of a kind that is not a webhook. Another attempt would get the same error.
@@ -170,9 +201,11 @@ func (s *Step) CommandFor(v Values) (*program.Command, error) {
 	if c, err = s.template().fill(*c, v); err != nil {
 		return nil, err
 	}
-	results, err := s.resultVariables(v.Inputs)
-	c.Env = append(c.Env, results...)
-	return c, err
+	if v.Results == nil {
+		v.Results = s.Results(v.Inputs)
+	}
+	c.Env = slices.Concat(v.Results.env, c.Env)
+	return c, v.Results.err
 }
 
 // Fill returns the arguments of a step's command, and locates no program. Without a row, a step with rows keeps its placeholders.

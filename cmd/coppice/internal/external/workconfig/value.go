@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -142,7 +143,7 @@ func (v value) oneOrMore(f func(value) error) error {
 		return f(v)
 	}
 	for i, node := range v.node.Content {
-		if err := f(v.child(node, fmt.Sprintf("[%d]", i))); err != nil {
+		if err := f(v.child(node, "["+strconv.Itoa(i)+"]")); err != nil {
 			return err
 		}
 	}
