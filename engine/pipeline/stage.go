@@ -105,16 +105,34 @@ func (a *stageArgs) readInput(ctx context.Context) (err error) {
 }
 
 // itemsRun returns the run of a stage that inserts items.
-func (c call) itemsRun() (run, error) {
+func (c call) itemsRun(ctx context.Context) (run, error) {
 	if c.job.Args.Items == nil || c.job.ParentID == 0 {
 		return run{}, engine.Fatal(errors.New("the stage's job is not part of a run of its pipeline"))
 	}
-	return run{version: c.version, cipher: cipherOf(c.job.JobInfo), args: c.job.Args.Args, defaults: *c.job.Args.Items}, nil
+	current, err := c.currentDefaults(ctx)
+	return run{version: c.version, cipher: cipherOf(c.job.JobInfo), args: c.job.Args.Args, defaults: current}, err
+}
+
+// currentDefaults returns the defaults for a stage's items. Its args have those of the time when it was inserted. If its own job differs
+// from them, an operator may have moved the run or changed its priority, so the pipeline's job decides.
+func (c call) currentDefaults(ctx context.Context) (defaults, error) {
+	stored := *c.job.Args.Items
+	if stored == (defaults{c.job.Queue, c.job.Priority}) || c.job.Client() == nil {
+		return stored, nil
+	}
+	above, err := c.job.Client().Store().Job(ctx, c.job.ParentID)
+	if err == nil && c.version.stages[c.index].form == stream && above.ParentID != 0 { // its parent is the merge
+		above, err = c.job.Client().Store().Job(ctx, above.ParentID)
+	}
+	if err != nil {
+		return stored, fmt.Errorf("read the pipeline's job: %w", err)
+	}
+	return defaults{above.Queue, above.Priority}, nil
 }
 
 // scatter is the Work handler of a merge that was inserted before its items were known.
-func scatter(c call) error {
-	r, err := c.itemsRun()
+func scatter(ctx context.Context, c call) error {
+	r, err := c.itemsRun(ctx)
 	if err != nil {
 		return err
 	}
@@ -168,7 +186,7 @@ func gather[A tree.Args, In, Out any](f func(context.Context, *engine.Job[A], *R
 	}
 	return func(ctx context.Context, c call) (any, error) {
 		if c.kids == nil {
-			return nil, scatter(c)
+			return nil, scatter(ctx, c)
 		}
 		job, _, err := decode[A, json.RawMessage](c)
 		if err != nil {
@@ -217,7 +235,7 @@ func list[A tree.Args, In, Item any](f func(context.Context, *engine.Job[A], In,
 		if err != nil {
 			return nil, err
 		}
-		r, err := c.itemsRun()
+		r, err := c.itemsRun(ctx)
 		if err != nil {
 			return nil, err
 		}
