@@ -110,7 +110,8 @@ func (l *Letters) EditAndRetry(ctx context.Context, by By, id tree.ID, edit Edit
 // A single named dead letter is edited and retried atomically, as by [Letters.EditAndRetry]. Several are all edited
 // before the first is retried, and stay edited if their retry is refused.
 //
-// Errors: [ErrAll], [ErrBadFilter], [ErrBadPatch], [ErrNotFound], [ErrNotInStep], [ErrTooManyMatches], [ErrTooManyToRetry].
+// Errors: [ErrAll], [ErrBadFilter], [ErrBadPatch], [ErrNotFound], [ErrNotInStep], [ErrTooManyMatches], [ErrTooManyToRetry], and
+// store.ErrEditRefused for args that no handler would read.
 func (l *Letters) EditMany(ctx context.Context, by By, spec EditSpec) (*Edited, error) {
 	out, err := deadletter.EditMany(ctx, l.db, spec, by)
 	if out.Retried != nil {

@@ -109,6 +109,8 @@ type ScheduleChange struct {
 	Schedule Schedule `json:"schedule"` // as it now is, or as it was if it is deleted
 
 	Lifts []store.Pause `json:"lifts,omitempty"` // the pauses that a resume lifts, oldest first
+
+	Warnings []string `json:"warnings,omitempty"` // the settings that a pipeline file replaces, for people
 }
 
 // ScheduleTrigger is the result of running a schedule at once.

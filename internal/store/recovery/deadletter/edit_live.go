@@ -23,7 +23,7 @@ import (
 // ErrRunning is wrapped by the error returned for an edit that names a job which a worker has claimed.
 var ErrRunning = errors.New("a worker has claimed the job; hold it, and edit it once it is no longer running")
 
-// ErrEditRefused is wrapped by the error returned for an edit that a live job could not follow.
+// ErrEditRefused is wrapped by the error returned for an edit that a job could not follow.
 var ErrEditRefused = errors.New("edit refused")
 
 // LiveEditSpec describes an edit of live jobs. Package store documents it.
@@ -229,12 +229,10 @@ func (e *Edit) liveObstacle(job editedJob) string {
 	case e.MaxAttempts != nil && *e.MaxAttempts != job.maxAttempts && *e.MaxAttempts <= job.attempts:
 		return fmt.Sprintf("max attempts must exceed the %d that the job has used", job.attempts)
 	case !e.changesArgs(job):
-	case local && (job.fileStep || job.root == tree.ID(job.id)):
+	case local && (job.isFileStep() || job.root == tree.ID(job.id)):
 		return `"coppice run" takes the params from its command line; run it with another --param`
 	case job.kind == tree.GroupKind || job.kind == tree.SignalKind:
 		return "its kind is built in, so no handler reads its args"
-	case job.fileStep:
-		return fmt.Sprintf("a step of a pipeline file does not read its args; the params are the args of its root, job %d", job.root)
 	}
 	return ""
 }

@@ -98,9 +98,6 @@ const (
 		SELECT true FROM {s}.jobs` + begunSteps + ` UNION ALL SELECT true FROM {s}.dead_jobs` + begunSteps + ` LIMIT 1) IS TRUE))`
 	begunSteps = ` WHERE root_id = p.id AND parent_id = p.id AND (state = 'running' OR num_nonnulls(checkpoint, steps) > 0
 		OR pending + completed + cancelled + removed + dead > 0 OR round > 0 AND sealed) IS TRUE`
-	// isFileStep uses jobs_pkey.
-	isFileStep = `(p.parent_id = p.root_id
-		AND starts_with((SELECT kind FROM {s}.jobs WHERE id = p.root_id), '` + runparams.RootKindPrefix + `')) IS TRUE`
 )
 
 // editedJob is a job as an edit reads it.
@@ -109,11 +106,11 @@ type editedJob struct {
 	queue, kind, args     string
 	tags                  []string
 	priority, maxAttempts int
-	steps                 string // in flight
-	hidden                bool   // its args must not reach the caller
-	begunRun              bool   // it is a pipeline's run, and stages have copies of its args
-	begunFileRun          bool   // it is the run of a pipeline file, and a step has used its params
-	fileStep              bool   // it is a step of such a run
+	steps                 string   // in flight
+	hidden                bool     // its args must not reach the caller
+	begunRun              bool     // it is a pipeline's run, and stages have copies of its args
+	run                   *fileRun // the run of a pipeline file to which it belongs; nil: none
+	parent                tree.ID
 	state                 tree.State
 	root                  tree.ID
 	attempts              int
@@ -125,13 +122,13 @@ func readEditedJobs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, table, lock st
 	jobs = make(map[int64]editedJob, len(ids))
 	text := `SELECT p.id, p.queue, p.kind, p.args::text, coalesce(array_to_json(p.tags), '[]')::text, p.priority, p.max_attempts,
 			coalesce(p.effect, ''), (` + jobsql.RedactJSON(`'0'::json`, "p.queue") + `)::text <> '0', ` + jobsql.IsBegunRun + `,
-			` + isBegunFileRun + `, ` + isFileStep + `, p.state, p.root_id, p.attempt, p.dedup_key IS NOT NULL
+			coalesce(p.parent_id, 0), p.state, p.root_id, p.attempt, p.dedup_key IS NOT NULL
 		FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (SELECT * FROM {s}.` + table + ` p WHERE p.id = u.id OFFSET 0` + lock + `) p`
 	err = pgdb.QueryTx(ctx, tx, db.SQL(text), []any{ids}, pgdb.EachRow(func(row pgdb.RowScanner) error {
 		var j editedJob
 		var tags []byte
 		err := row.Scan(&j.id, &j.queue, &j.kind, &j.args, &tags, &j.priority, &j.maxAttempts, &j.steps, &j.hidden, &j.begunRun,
-			&j.begunFileRun, &j.fileStep, &j.state, &j.root, &j.attempts, &j.hasDedupKey)
+			&j.parent, &j.state, &j.root, &j.attempts, &j.hasDedupKey)
 		if err != nil {
 			return err
 		}
@@ -139,19 +136,21 @@ func readEditedJobs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, table, lock st
 		jobs[j.id] = j
 		return err
 	}))
-	return jobs, err
+	if err != nil {
+		return nil, err
+	}
+	return jobs, addFileRuns(ctx, db, tx, jobs)
 }
 
 // resolve returns the edit with the args that the job is to have, if it may have them.
 func (e Edit) resolve(c payload.Cipher, job editedJob) (Edit, error) {
 	e, err := e.patched(c, job)
 	switch {
-	case err != nil:
-	case job.begunRun && e.changesArgs(job):
+	case err != nil, !e.changesArgs(job):
+	case job.begunRun:
 		err = fmt.Errorf("%w: stages of this pipeline run already have the old ones; insert a new run instead", ErrBadPatch)
-	case job.begunFileRun && e.changesArgs(job):
-		err = fmt.Errorf("%w: they are the params of a run, and a step is running or has made progress with the old ones; start a new run instead",
-			ErrBadPatch)
+	default:
+		err = newArgsChange(c, job, e.Args).check()
 	}
 	return e, err
 }

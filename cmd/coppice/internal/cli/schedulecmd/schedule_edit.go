@@ -245,7 +245,8 @@ Settings that you do not pass stay as they are. A new expression or zone applies
 --start, --end, --window and --pace.
 
 A pipeline file in --job replaces the tree and the params, so pass again any --param that you want
-to keep. If the file has a schedule, it replaces the other settings too.
+to keep. If the file has a schedule, it replaces the other settings too. The command warns of each
+setting that the file changes, and asks first in a terminal.
 
 ` + schedulePoliciesHelp,
 		Example: `  coppice schedule update digest --cron "0 8 * * MON-FRI" --dry-run
@@ -264,6 +265,10 @@ to keep. If the file has a schedule, it replaces the other settings too.
 			}
 			a.WarnOfPlaintext(cmd.Context(), target.store)
 			edit := func(def *schedule.Definition) error { return f.apply(def, now) }
+			warnings, err := f.confirmReplaced(a, cmd, target, edit)
+			if err != nil {
+				return err
+			}
 			var s schedule.Schedule
 			if f.dryRun {
 				s, err = schedules.PreviewUpdate(cmd.Context(), pgdb.Of(target.store), target.Name, edit, a.Flags.By)
@@ -274,6 +279,7 @@ to keep. If the file has a schedule, it replaces the other settings too.
 				return err
 			}
 			result := view.ScheduleChange{DryRun: f.dryRun, Changed: !s.UpdatedAt.Equal(target.UpdatedAt), Schedule: view.NewSchedule(s)}
+			result.Warnings = warnings
 			return writeScheduleEdit(a, result, map[bool]string{true: "updated", false: "already had these settings"}[result.Changed])
 		}),
 	}
