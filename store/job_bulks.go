@@ -79,6 +79,9 @@ type JobBulk = bulk.JobBulk
 //   - ChildlessKinds ([]ChildlessKind): the same by kind, most frequent first.
 //   - Lifts ([]Pause): the holds that a release would lift, by actor and reason, oldest first.
 //   - Unevaluated (int64): jobs or trees that are left out because the filter's Where cannot be evaluated for them.
+//   - Runs ([]tree.ID): the first ten runs of pipeline files to which the matches belong.
+//   - Pipelines (int64): for a move to another queue, the runs of Go pipelines that have begun. The jobs that these add later follow
+//     them, unless a stage names its queue or is running.
 //   - FailureJobs (*tree.FailurePreview): the failure jobs that a cancellation would start, or nil.
 //   - FailureJobsLeft (*tree.FailurePreview): the failure jobs that a move leaves in other queues, or nil.
 type JobBulkCounts = control.SelectionCounts

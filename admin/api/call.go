@@ -35,6 +35,9 @@ func (s *server) newCall(identity Identity, w http.ResponseWriter, r *http.Reque
 	c := &call{Identity: identity, store: st, letters: dlq.New(st), db: pgdb.Of(st), server: s, request: r, writer: w}
 	// Completing a prefix would reveal the fingerprints of other queues. Remote workers are woken also without notifications.
 	c.ops = &ops.Session{Store: st, ExactFingerprints: c.limited(), OnWake: s.work.Wake}
+	if c.limited() {
+		c.ops.Scope = c.Queues
+	}
 	return c
 }
 
@@ -46,9 +49,6 @@ func (c *call) by(reason string) (store.By, error) {
 
 // begin prepares c.ops for an action.
 func (c *call) begin(in param.Action) (err error) {
-	if c.limited() {
-		c.ops.Scope = c.Queues
-	}
 	c.ops.Owner, c.ops.DryRun, c.ops.SkipPreview = c.owner(), in.DryRun, !in.DryRun
 	c.ops.AcceptsPartial = c.request.Header.Get(acceptPartialHeader) == "true"
 	c.ops.By, err = c.by(in.Reason)

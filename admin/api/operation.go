@@ -78,6 +78,7 @@ func register[I, O any](s *server, op operation, handle func(context.Context, *c
 		var partial *output // it counts as a failure, so that it is never shared
 		respond := func() (any, error) {
 			body, err := handle(ctx, c, in)
+			view.WithFilterWarnings(&body, c.ops.Warnings())
 			if labeled, ok := any(&body).(view.Labeled); ok && err == nil {
 				err = c.ops.LabelRuns(ctx, labeled, c.Queues)
 			}

@@ -72,9 +72,9 @@ func checkSelection[In any, F interface{ IsZero() bool }](
 	if f, err := parse(values, c.evaluation.AsOf); err == nil && f.IsZero() { // before the caller's queues are added
 		return dlq.ErrAll
 	}
-	c.evaluation.FilterWarnings = view.List(values.Ignored(fields), func(name string) string {
-		return fmt.Sprintf("%q: false is no condition, so the selection includes what %[1]q: true matches", name)
-	})
+	for _, name := range values.Ignored(fields) {
+		c.ops.Warn(fmt.Sprintf("%q: false is no condition, so the selection includes what %[1]q: true matches", name))
+	}
 	return nil
 }
 
@@ -99,7 +99,7 @@ func (c *call) setBounds(ctx context.Context, bounds param.Confirmed) error {
 func (c *call) selectDead(ctx context.Context, in param.DeadSelection, action param.Action) (ops.DeadSelection, error) {
 	if !c.limited() { // otherwise the warnings would reveal the errors of other queues
 		c.ops.OnUnknown = func(field, value string) {
-			c.evaluation.FilterWarnings = append(c.evaluation.FilterWarnings, fmt.Sprintf("no dead letter has the %s %q", field, value))
+			c.ops.Warn(fmt.Sprintf("no dead letter has the %s %q", field, value))
 		}
 	}
 	sel, err := c.resolveDead(ctx, in, action, false)

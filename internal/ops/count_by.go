@@ -65,7 +65,8 @@ func jobSource(f store.JobFilter, also sq.And, tables ...where.Table) Source {
 // nodeScan is a scan on one node.
 type nodeScan struct {
 	*idscan.Scan
-	node *Session
+	node  *Session
+	where where.Selection
 }
 
 // cursorKey returns the session's key in [positions], in which a single server counts as the first node.
@@ -81,7 +82,7 @@ func (s *Session) startScans(ctx context.Context, source Source, at positions) (
 			q.Tables = nil
 		}
 		scan, err := idscan.Start(ctx, node.db(), q)
-		return nodeScan{scan, node}, err
+		return nodeScan{scan, node, q.Where}, err
 	})
 }
 
@@ -111,6 +112,9 @@ func (s *Session) CountBy(ctx context.Context, r CountRequest) (out view.FieldCo
 		return out, err
 	}
 	scans, err := s.startScans(ctx, r.Source, at)
+	if err == nil && r.Cursor == "" {
+		err = s.review(ctx, scans[0].where, r.Source, true)
+	}
 	if err != nil {
 		return out, err
 	}

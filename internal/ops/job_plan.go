@@ -60,6 +60,7 @@ func (s *Session) planJob(ctx context.Context, r JobChange, id tree.ID) (*Plan[v
 			return nil, err
 		}
 		p.Result.Above, p.Result.FailureJobsLeft, p.Result.Lifts = counts.Above, counts.FailureJobsLeft, counts.Lifts
+		p.Result.Pipelines = counts.Pipelines
 	}
 	if r.failing != nil && r.Scope != store.ScopeTree {
 		if p.Result.Failing, err = r.failing(ctx, s.db(), id); err != nil {
@@ -103,6 +104,9 @@ func (s *Session) PlanJobs(ctx context.Context, r JobChange, ids []tree.ID, f st
 		}
 		return node.planJobs(ctx, spec, own)
 	})
+	if err == nil {
+		err = s.reviewLive(ctx, f, r.Scope)
+	}
 	if err == nil && r.refusesParents() && p.Result.Parents > 0 {
 		return nil, &ParentsError{p.Result.Parents}
 	}

@@ -20,6 +20,10 @@ func (s *Session) LiveJobs(ctx context.Context, f store.LiveFilter, cursor strin
 	if err != nil || f.After != 0 || cursor != "" {
 		return page, err
 	}
+	listed := store.JobFilter{Queues: f.Queues, Kinds: f.Kinds, States: f.States, Tags: f.Tags, RootID: f.RootID}
+	if err := s.ReviewWhere(ctx, f.Where, LiveSource(listed), true); err != nil {
+		return page, err
+	}
 	page.LeftOut, err = s.countUnevaluated(ctx, f.Where, func(node *Session) (int64, bool, error) {
 		n, err := node.Store.UnevaluatedJobs(ctx, f)
 		return n, false, err
@@ -37,6 +41,10 @@ func (s *Session) Trees(ctx context.Context, f store.TreeFilter, cursor string) 
 	if err != nil || f.After != 0 || cursor != "" || f.OneOf == nil {
 		return page, err
 	}
+	roots := store.JobFilter{Queues: f.OneOf.Queues, Kinds: f.OneOf.Kinds, Tags: f.OneOf.Tags, Stalled: f.StalledOnly}
+	if err := s.ReviewWhere(ctx, f.OneOf.Where, TreeSource(roots, f.Finished, f.Incomplete), true); err != nil {
+		return page, err
+	}
 	f.Quick = page.Next != 0 // the list has not read all roots either
 	page.LeftOut, err = s.countUnevaluated(ctx, f.OneOf.Where, func(node *Session) (int64, bool, error) {
 		return node.Store.UnevaluatedTrees(ctx, f)
@@ -52,6 +60,9 @@ func (s *Session) WaitingSignals(ctx context.Context, f store.SignalFilter, curs
 		key:  func(r store.WaitingSignal) (tree.ID, time.Time) { return r.ID, r.Since },
 	}.page(ctx, s, f, cursor)
 	if err != nil || f.After != 0 || cursor != "" {
+		return page, err
+	}
+	if err := s.ReviewWhere(ctx, f.Where, signalSource(f), true); err != nil {
 		return page, err
 	}
 	page.LeftOut, err = s.countUnevaluated(ctx, f.Where, func(node *Session) (int64, bool, error) {

@@ -67,7 +67,7 @@ func (p *Plan[R]) Apply(ctx context.Context) (err error) {
 
 // reportLeftOut adds the count of unevaluated dead letters to the result.
 func (p *Plan[R]) reportLeftOut() {
-	if result, ok := any(&p.Result).(interface{ SetLeftOut(to view.LeftOut) }); ok && p.leftOut != (view.LeftOut{}) {
+	if result, ok := any(&p.Result).(interface{ SetLeftOut(to view.LeftOut) }); ok && (p.leftOut.Unevaluated > 0 || p.leftOut.UnevaluatedAtLeast) {
 		result.SetLeftOut(p.leftOut)
 	}
 }

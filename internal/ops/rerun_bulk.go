@@ -60,6 +60,9 @@ func (s *Session) PlanReruns(ctx context.Context, r Reruns) (*Plan[view.Reruns],
 	if err != nil {
 		return nil, err
 	}
+	if err := s.ReviewWhere(ctx, spec.Where, SearchSource(store.JobSearch{Queues: spec.Queues}), false); err != nil {
+		return nil, err
+	}
 	ownParts := p.parts
 	p.parts = func() []bulk.Part { // a node with nothing to rerun gets no part, so the first part records what it left out
 		parts := ownParts()

@@ -37,6 +37,9 @@ func (s *Session) SearchJobs(ctx context.Context, f store.JobSearch, cursor stri
 		from: func(f *store.JobSearch) *tree.ID { return &f.Before },
 		key:  func(r store.JobSummary) (tree.ID, time.Time) { return r.ID, r.CreatedAt },
 	}.page(ctx, s, f, cursor)
+	if err == nil && f.Before == 0 && cursor == "" {
+		err = s.ReviewWhere(ctx, f.Where, SearchSource(f), true)
+	}
 	out := store.SearchResult{Jobs: page.Rows, Next: page.Next}
 	for _, found := range parts {
 		if page.Cursor != "" {
@@ -99,6 +102,9 @@ func (s *Session) ExportJobs(ctx context.Context, out io.Writer, r JobExport) (r
 	scans, err := s.startScans(ctx, SearchSource(r.Search), nil)
 	if err == nil {
 		err = s.RequireAll(ctx)
+	}
+	if err == nil {
+		err = s.ReviewWhere(ctx, r.Search.Where, SearchSource(r.Search), true)
 	}
 	if err != nil {
 		return 0, left, err

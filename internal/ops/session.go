@@ -21,7 +21,7 @@ type Session struct {
 	By    store.By
 	Owner string // stored with bulk operations
 
-	Scope []string // the only queues whose jobs may supersede the caller's dead letters; nil: all
+	Scope []string // the only queues whose jobs may supersede the caller's dead letters, or appear in warnings; nil: all
 
 	DryRun            bool // [Plan.Apply] changes nothing
 	SkipPreview       bool // plans omit what Apply does not need, so that a large operation starts at once
@@ -35,6 +35,7 @@ type Session struct {
 
 	OnWake    func(queues []string)     // called with queues that have new work
 	OnUnknown func(field, value string) // called with each fingerprint or cause of a filter that no dead letter has
+	OnWarning func(text string)         // called with each of [Session.Warnings]
 
 	Node cluster.Node // set by [Session.On]
 
@@ -43,6 +44,9 @@ type Session struct {
 	down    *cluster.DownError  // nil: every node has answered
 	only    []int               // the numbers of the nodes that a change by ID or tree concerns; nil: all
 	partial bool                // the change may leave out nodes
+
+	reviewed bool // the conditions have been checked for likely mistakes
+	warnings []string
 }
 
 // Now returns the time from which ages count: AsOf, or else the database's time at the first call.

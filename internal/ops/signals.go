@@ -33,6 +33,9 @@ func (s *Session) PlanSignals(ctx context.Context, f store.SignalFilter, d store
 		return p, err
 	}
 	p, err := planNodes(ctx, s, pgdb.SliceOf(f.RootID), (*view.SentSignals).Add, plan)
+	if err == nil {
+		err = s.ReviewWhere(ctx, f.Where, signalSource(f), false)
+	}
 	if err != nil {
 		return nil, nil, err
 	}

@@ -38,8 +38,11 @@ func (s *Session) ResolveWhere(ctx context.Context, texts []string) ([]string, e
 }
 
 // UnevaluatedDead counts, on all nodes, the dead letters for which the Where of f cannot be evaluated. With quick it examines a
-// bounded number. That suits a list with further pages, which has not read all dead letters either.
+// bounded number. That suits a list with further pages, which has not read all dead letters either. It also reviews the conditions.
 func (s *Session) UnevaluatedDead(ctx context.Context, f dlq.Filter, quick bool) (view.LeftOut, error) {
+	if err := s.ReviewWhere(ctx, f.Where, DeadSource(f, s.Dismissed), quick); err != nil {
+		return view.LeftOut{}, err
+	}
 	return s.countUnevaluated(ctx, f.Where, func(node *Session) (int64, bool, error) {
 		return deadletter.CountUnevaluated(ctx, node.db(), f, quick)
 	})
@@ -55,6 +58,9 @@ func (s *Session) UnevaluatedOnPage(ctx context.Context, f dlq.Filter, p dlq.Pag
 
 // UnevaluatedLive is [Session.UnevaluatedDead] for the selection of an action on live jobs or trees.
 func (s *Session) UnevaluatedLive(ctx context.Context, f store.JobFilter, scope store.Scope) (view.LeftOut, error) {
+	if err := s.reviewLive(ctx, f, scope); err != nil {
+		return view.LeftOut{}, err
+	}
 	return s.countUnevaluated(ctx, f.Where, func(node *Session) (int64, bool, error) {
 		counts, err := node.Store.CountJobBulk(ctx, store.JobBulkSpec{Kind: store.BulkHold, Scope: scope, Filter: f}) // any kind would do
 		return counts.Unevaluated, false, err

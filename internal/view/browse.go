@@ -40,6 +40,8 @@ type Path struct {
 
 // SearchResult is a page of a search.
 type SearchResult struct {
+	FilterCheck
+
 	Jobs     []JobSummary `json:"jobs"`
 	Next     tree.ID      `json:"next"`     // cursor of the next page, and the ID down to which it searched; 0 on the last page
 	Examined int          `json:"examined"` // jobs read for this page

@@ -78,6 +78,9 @@ type JobBulk struct {
 	FailureJobs     *tree.FailurePreview `json:"failure_jobs,omitempty"`      // those that it starts
 	FailureJobsLeft *tree.FailurePreview `json:"failure_jobs_left,omitempty"` // those that a move leaves in other queues
 
+	Pipelines int64      `json:"pipelines,omitempty"` // moved runs of Go pipelines, whose stages do not follow if they are running or name a queue
+	Runs      []NamedRun `json:"runs,omitempty"`      // the first runs of pipeline files to which the matches belong
+
 	NotLiveErrors []string `json:"-"` // what became of each in NotLive
 
 	Lifts []store.Pause `json:"lifts,omitempty"` // the holds that a release lifts, by actor and reason, oldest first
@@ -95,6 +98,10 @@ func NewJobBulk(spec store.JobBulkSpec, n store.JobBulkCounts, dryRun bool) JobB
 		FailureJobs: n.FailureJobs, FailureJobsLeft: n.FailureJobsLeft,
 	}
 	out.Unevaluated = n.Unevaluated
+	out.Pipelines = n.Pipelines
+	for _, root := range n.Runs {
+		out.Runs = append(out.Runs, NamedRun{Tree: root})
+	}
 	for _, e := range n.NotLive {
 		out.NotLive, out.NotLiveErrors = append(out.NotLive, e.ID), append(out.NotLiveErrors, e.Error())
 	}

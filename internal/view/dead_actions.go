@@ -13,8 +13,7 @@ import (
 type Evaluation struct {
 	LeftOut
 
-	AsOf           time.Time `json:"as_of,omitzero"`            // in the API, when the filter was evaluated
-	FilterWarnings []string  `json:"filter_warnings,omitempty"` // likely mistakes, such as "held": false or an unknown cause
+	AsOf time.Time `json:"as_of,omitzero"` // in the API, when the filter was evaluated
 }
 
 // Retry is the result of retrying dead letters, or its plan in a dry run.

@@ -25,6 +25,8 @@ type JobAction struct {
 	FailureJobs     *tree.FailurePreview `json:"failure_jobs,omitempty"`      // those that it starts
 	FailureJobsLeft *tree.FailurePreview `json:"failure_jobs_left,omitempty"` // those that a move leaves in other queues
 
+	Pipelines int64 `json:"pipelines,omitempty"` // moved runs of Go pipelines, whose stages do not follow if they are running or name a queue
+
 	Lifts []store.Pause `json:"lifts,omitempty"` // the holds that a release lifts, by actor and reason, oldest first
 }
 

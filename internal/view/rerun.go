@@ -7,6 +7,8 @@ import (
 
 // Rerun is the result of running a tree again.
 type Rerun struct {
+	RunLabel
+
 	Tree     tree.ID    `json:"tree,omitempty" doc:"The new tree; absent in a dry run."`
 	Source   tree.ID    `json:"source" doc:"The old tree."`
 	From     tree.ID    `json:"from,omitempty" doc:"The job of the old tree that the rerun starts from; absent for the whole tree."`

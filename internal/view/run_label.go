@@ -63,3 +63,40 @@ func (p *Trees) CollectLabels(into Labels) {
 		into.add(&p.Trees[i].RunLabel, t.ID, t.ID, t.Kind, t.Queue)
 	}
 }
+
+// NamedRun is a tree that a plan or a warning names.
+type NamedRun struct {
+	RunLabel
+
+	Tree tree.ID `json:"tree"`
+}
+
+func (r NamedRun) String() string {
+	if r.Run == "" {
+		return "tree " + r.Tree.String()
+	}
+	return "tree " + r.Tree.String() + " (" + r.Run + ")"
+}
+
+// NamedRuns is a list of trees.
+type NamedRuns []NamedRun
+
+// CollectLabels implements [Labeled].
+func (n NamedRuns) CollectLabels(into Labels) {
+	for i, r := range n {
+		into[r.Tree] = append(into[r.Tree], &n[i].RunLabel)
+	}
+}
+
+// CollectLabels implements [Labeled].
+func (r *Rerun) CollectLabels(into Labels) { into[r.Source] = append(into[r.Source], &r.RunLabel) }
+
+// CollectLabels implements [Labeled].
+func (r *Reruns) CollectLabels(into Labels) {
+	for i := range r.Trees {
+		r.Trees[i].CollectLabels(into)
+	}
+}
+
+// CollectLabels implements [Labeled].
+func (j *JobBulk) CollectLabels(into Labels) { NamedRuns(j.Runs).CollectLabels(into) }

@@ -136,6 +136,8 @@ func (e *Edit) Add(o Edit) {
 func (j *JobBulk) Add(o JobBulk) {
 	j.Lifts, j.ChildlessKinds = pauses.Merge(j.Lifts, o.Lifts), sumChildless(j.ChildlessKinds, o.ChildlessKinds)
 	j.Unevaluated += o.Unevaluated
+	j.Pipelines += o.Pipelines
+	j.Runs = slices.Concat(j.Runs, o.Runs)
 	j.FailureJobs = onfailure.Sum(j.FailureJobs, o.FailureJobs)
 	j.FailureJobsLeft = onfailure.Sum(j.FailureJobsLeft, o.FailureJobsLeft)
 	j.Matched, j.Parents, j.Childless = j.Matched+o.Matched, j.Parents+o.Parents, j.Childless+o.Childless

@@ -3,6 +3,7 @@ package where
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	sq "github.com/Masterminds/squirrel"
@@ -56,7 +57,7 @@ func (c Condition) test(r row) (test, unknown sq.Sqlizer) {
 	}
 	value, unknown := f.sql(r), f.unknownOn(r)
 	_, isNull := c.operand.(missing)
-	_, isRelease := c.operand.(release)
+	bound, isRelease := c.operand.(release)
 	switch {
 	case value == "":
 		return constant(isNull), nil
@@ -67,7 +68,7 @@ func (c Condition) test(r row) (test, unknown sq.Sqlizer) {
 	case f.typ == tagsType:
 		return c.testTags(value), nil
 	case isRelease:
-		unknown = sq.Expr(`(` + value + ` !~ ` + releasePattern + `) IS TRUE`)
+		unknown = sq.Expr(`(`+value+` !~ `+releasePattern+` OR `+value+` ~ ?::text) IS TRUE`, bound.incomparable())
 	case f.name == "state" && slices.Contains(c.texts(), dismissed):
 		return sq.Or{c.compare(value), isDismissed(r)}, nil
 	}
@@ -123,6 +124,22 @@ func (c Condition) compare(value string) sq.Sqlizer {
 
 // releasePattern matches a version that has an order. Its first group is the numbers.
 const releasePattern = `'^[vV]{0,1}([0-9]{1,30}([.][0-9]{1,30})*)([-+]|$)'`
+
+// incomparable returns a pattern for the versions that consist of numbers, but of another sort than r. The commit 4821907 is not after
+// the release 7.31, whereas two build numbers have an order.
+func (r release) incomparable() string {
+	const shortestHash, usualHash = 4, 7 // digits
+	first, _, dotted := strings.Cut(strings.TrimLeft(string(r), "vV"), ".")
+	digits := usualHash
+	if dotted {
+		digits = shortestHash
+	}
+	pattern := fmt.Sprintf(`^[0-9]{%d,}([-+]|$)`, max(digits, len(first)+2))
+	if !dotted && len(first) >= usualHash {
+		pattern += fmt.Sprintf(`|^[vV]?[0-9]{1,%d}[.]`, usualHash-1)
+	}
+	return pattern
+}
 
 // releaseNumbers returns a version's numbers without trailing zeros, so that 7.0 is not after 7.
 func releaseNumbers(version string) string {

@@ -12,7 +12,7 @@ import (
 
 var plainValue = regexp.MustCompile(`^[\pL\pN_.:/@+-]+$`)
 
-func quote(text string) string { return string(jsonedit.Quote(text)) }
+func quote(text string) string { return unambiguous(string(jsonedit.Quote(text))) }
 
 // Format returns a condition, with the value in quotes unless it is a simple word, number or time. The value "null" is that text;
 // [Field.Is] writes the condition for a missing value.
@@ -62,7 +62,7 @@ func (f Field) Is(value json.RawMessage) string {
 	case json.Unmarshal(value, &text) == nil && (f.typ != jsonType || !json.Valid([]byte(strings.ToLower(text)))):
 		operand = Format("", "", text) // in JSON, "7" and "true" keep their quotes
 	}
-	condition := f.String() + string(Equal) + operand
+	condition := f.String() + string(Equal) + unambiguous(operand)
 	if _, err := parseCondition(condition); err != nil {
 		return ""
 	}

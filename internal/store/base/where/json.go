@@ -83,13 +83,18 @@ func (c Condition) prefilter(document string) sq.Sqlizer {
 
 func (c Condition) testJSON(document string) sq.Sqlizer {
 	f := c.field
-	switch c.operand.(type) {
+	switch operand := c.operand.(type) {
 	case missing:
 		return sq.Expr(`? IS NULL`, f.extract(document, ">>"))
 	case substring:
 		// Encoders escape different characters. The conversion to jsonb decodes those within an object or array.
+		normal := `(` + asJSONB("w_value") + `)::text`
+		within := sq.Or{c.compare(normal)}
+		if strings.ContainsFunc(string(operand), func(r rune) bool { return r < ' ' || r == '"' || r == '\\' }) {
+			within = append(within, c.compare(unescaped(normal))) // jsonb escapes these too
+		}
 		test := sq.Expr(`? OR NOT `+isString("w_value")+` AND strpos(w_value, E'\\') > 0 AND ?`,
-			c.compare(decoded("w_value")), c.compare(`(`+asJSONB("w_value")+`)::text`))
+			c.compare(decoded("w_value")), within)
 		return f.withValue(document, test)
 	}
 	test := sq.Expr(`? OR CASE WHEN ascii(w_value) = ascii('[')
@@ -120,6 +125,11 @@ func isString(value string) string { return `ascii(` + value + `) = ascii('"')` 
 func decoded(value string) string {
 	return `CASE WHEN NOT ` + isString(value) + ` THEN ` + value + `
 		WHEN ` + value + ` NOT LIKE E'%\\\\%' THEN replace(` + value + `, '"', '') ELSE ` + value + `::json #>> '{}' END`
+}
+
+// unescaped decodes the escapes in the text of a jsonb value, by making one JSON string of all of it.
+func unescaped(text string) string {
+	return `(('"' || replace(replace(replace(` + text + `, E'\\\\', E'\\u005c'), E'\\"', '"'), '"', E'\\"') || '"')::json #>> '{}')`
 }
 
 // numberIn returns the number that a text spells, or NULL.

@@ -5,6 +5,7 @@ import (
 
 	sq "github.com/Masterminds/squirrel"
 
+	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/joblog"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 )
@@ -14,8 +15,14 @@ import (
 func searchLogs(r row, text string) (found, unknown sq.Sqlizer) {
 	// An encrypted log is an array, which has neither key. OFFSET 0 keeps the planner from searching the logs of all jobs at once.
 	found = sq.Expr(`EXISTS (SELECT `+logsOf(r)+` AND CASE WHEN NOT `+undecodable("w_log.log")+` THEN ? OR ? END OFFSET 0)`,
-		contains(`(w_log.log ->> 'text')`, text), contains(`(w_log.log ->> 'tail')`, text))
+		logContains(`(w_log.log ->> 'text')`, text), logContains(`(w_log.log ->> 'tail')`, text))
 	return found, sq.Expr(`(`+inHiddenQueue(r)+` OR `+logsIncomplete(r)+` AND NOT ?)`, found)
+}
+
+// logContains searches a part of a log as it is stored, and also without its colors, which readers do not see.
+func logContains(part, text string) sq.Sqlizer {
+	return sq.Expr(`? OR (strpos(w_log.log::text, E'\\u001b') > 0 AND ?)`, contains(part, text),
+		contains(`regexp_replace(`+part+`, E'\x1b\\[[0-9;]*[A-Za-z]', '', 'g')`, text))
 }
 
 func logsOf(r row) string {
@@ -32,11 +39,16 @@ func logsIncomplete(r row) string {
 	since := `CASE WHEN ` + counted + ` AND ` + c("attempt") + ` = 1 THEN coalesce(` + c("started_at") + `, ` + c("created_at") + `)
 		ELSE ` + c("created_at") + ` END`
 	ran := `(` + c("started_at") + ` IS NOT NULL OR ` + c("age_from") + ` IS NOT NULL OR ` + c("attempt") + ` > 0)`
-	succeeded := `(` + c("state") + ` = 'completed' OR ` + c("snoozes") + ` > 0 OR ` + c("round") + ` > 1
+	// A handler that cancels its job has not failed, so its log is kept like that of a success.
+	cancelledItself := `(` + c("state") + ` = 'cancelled' AND ` + c("worker_id") + ` IS NOT NULL AND ` + c("attempt") + ` > count(*)
+		AND ` + c("attempt") + ` > (SELECT count(*) FROM {s}.job_errors w_error WHERE w_error.job_id = ` + c("id") + `))`
+	// The logs of a job that a rerun has reused stay with the original.
+	reused := `(strpos(` + c("meta") + `::text, '"` + reserved.ReusedFrom + `":') > 0) IS TRUE`
+	succeeded := `(` + c("state") + ` = 'completed' OR ` + cancelledItself + ` OR ` + c("snoozes") + ` > 0 OR ` + c("round") + ` > 1
 		OR ` + c("round") + ` = 1 AND (SELECT ` + jobsql.FannedOut + ` FROM (SELECT ` + c("id") + `, ` + c("meta") + `) j))`
-	return `(` + c("state") + ` = 'running' OR ` + c("lost") + ` > 0 OR ` + jobsql.FailedWithoutLog(c("id")) + ` OR (
+	return `(` + c("state") + ` = 'running' OR ` + c("lost") + ` > 0 OR ` + reused + ` OR ` + jobsql.FailedWithoutLog(c("id")) + ` OR (
 		SELECT count(*) >= ` + strconv.Itoa(joblog.MaxAttempts) + ` OR bool_or(` + partial + `) IS TRUE
-			OR NOT (` + counted + ` AND count(*) >= ` + c("attempt") + `) AND ` + ran + `
+			OR NOT (` + counted + ` AND count(*) FILTER (WHERE w_log.status <> 'interrupted') >= ` + c("attempt") + `) AND ` + ran + `
 				AND (` + succeeded + ` AND ` + hadLogSetting(r, `<> 'all'`, since) + ` OR ` + hadLogSetting(r, `= 'none'`, since) + `)
 		` + logsOf(r) + `))`
 }

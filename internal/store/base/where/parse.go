@@ -121,6 +121,8 @@ func cutOperator(text string) (op Op, value string, err error) {
 var errCombined = errors.New(`conditions cannot be joined: give each one separately, and all must hold; ` +
 	`for one of several values write FIELD=["a","b"]; if this is one value, put all of it in double quotes`)
 
+var errWildcard = errors.New("there are no wildcards or regular expressions: ~ finds text anywhere; if this is the text, put it in double quotes")
+
 // parseLiterals parses what follows the operator. Only = and != take a list.
 func parseLiterals(op Op, value string) ([]literal, error) {
 	switch {
@@ -180,7 +182,7 @@ func checkUnquoted(op Op, value string) error {
 	case conjunction.MatchString(value):
 		return errCombined
 	case wildcard.MatchString(value), op.searches() && (first == '^' || strings.Contains(value, "|")):
-		return errors.New("there are no wildcards or regular expressions: ~ finds text anywhere; if this is the text, put it in double quotes")
+		return errWildcard
 	}
 	for _, m := range laterCondition.FindAllStringSubmatch(value, -1) {
 		if lookUp(input.Canonical(m[1])) != nil {

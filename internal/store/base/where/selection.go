@@ -38,6 +38,9 @@ func Parse(texts []string) (s Selection, err error) {
 	}
 	for _, text := range texts {
 		c, err := parseCondition(text)
+		if err == nil {
+			err = c.checkMeaning()
+		}
 		if err != nil {
 			return nil, fmt.Errorf("%w: condition %q: %w", jobsql.ErrBadFilter, tree.Clip(text, quotedBytes), err)
 		}

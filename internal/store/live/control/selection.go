@@ -7,6 +7,8 @@ import (
 	sq "github.com/Masterminds/squirrel"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/params"
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pauses"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -125,6 +127,9 @@ type SelectionCounts struct {
 	// Unevaluated counts the jobs or trees that are left out because the filter's Where cannot be evaluated for them.
 	Unevaluated int64
 
+	Runs      []tree.ID // the first ten runs of pipeline files to which the matches belong
+	Pipelines int64     // only for a move to another queue: the runs of Go pipelines that have begun
+
 	FailureJobs     *tree.FailurePreview // those that a cancellation would start
 	FailureJobsLeft *tree.FailurePreview // those that a move would leave in other queues
 }
@@ -177,13 +182,25 @@ func (s Selection) childlessKinds(ctx context.Context, db *pgdb.DB, tx pgx.Tx) (
 	return pgx.AppendRows([]ChildlessKind(nil), rows, pgx.RowToStructByPos[ChildlessKind])
 }
 
+// runsSQL lists the first runs of pipeline files to which matches belong, or is NULL. It uses jobs_pkey, except for plain jobs.
+const runsSQL = `(SELECT array_agg(root_id) FROM (
+	SELECT root_id FROM (SELECT DISTINCT root_id FROM matched WHERE root_id <> id OR state = 'waiting' ORDER BY 1 LIMIT 1000) t
+	WHERE starts_with((SELECT kind FROM {s}.jobs WHERE id = t.root_id), '` + params.RootKindPrefix + `') ORDER BY 1 LIMIT 10) r)`
+
+// Pipelines counts the runs of Go pipelines that the selection reaches, and that have begun. It also uses jobs_pkey, and takes no locks.
+func (s Selection) Pipelines(ctx context.Context, db *pgdb.DB, tx pgx.Tx) (n int64, err error) {
+	err = s.Scan(ctx, db, tx, ` SELECT count(*) FROM (`+s.jobsSQL()+`) j
+		WHERE j.state = 'waiting' AND (SELECT `+jobsql.IsBegunRun+` FROM {s}.jobs p WHERE p.id = j.id)`, nil, &n)
+	return n, err
+}
+
 // Count counts the selection. For branches and trees it reads each of their live jobs.
 func (s Selection) Count(ctx context.Context, db *pgdb.DB, tx pgx.Tx) (SelectionCounts, error) {
 	n := SelectionCounts{NotLive: s.NotLive}
 	err := s.Scan(ctx, db, tx, ` SELECT (SELECT count(*) FROM matched), (SELECT count(*) FROM matched WHERE pending > 0), count(*),
 			count(*) FILTER (WHERE state = 'ready'), count(*) FILTER (WHERE state = 'scheduled'), count(*) FILTER (WHERE state = 'running'),
-			count(*) FILTER (WHERE state = 'waiting'), count(*) FILTER (WHERE held)
-		FROM (`+s.jobsSQL()+`) j`, nil, &n.Matched, &n.Parents, &n.Jobs, &n.Ready, &n.Scheduled, &n.Running, &n.Waiting, &n.Held)
+			count(*) FILTER (WHERE state = 'waiting'), count(*) FILTER (WHERE held), `+runsSQL+`
+		FROM (`+s.jobsSQL()+`) j`, nil, &n.Matched, &n.Parents, &n.Jobs, &n.Ready, &n.Scheduled, &n.Running, &n.Waiting, &n.Held, &n.Runs)
 	if err == nil && s.childless != nil {
 		n.ChildlessKinds, err = s.childlessKinds(ctx, db, tx)
 		for _, kind := range n.ChildlessKinds {

@@ -90,6 +90,9 @@ func CountJobBulk(ctx context.Context, db *pgdb.DB, p JobBulkSpec) (n control.Se
 		if err == nil && p.Kind == KindMove {
 			n.FailureJobsLeft, err = selection.CheckMove(ctx, db, tx, p.To)
 		}
+		if err == nil && p.To.Queue != "" {
+			n.Pipelines, err = selection.Pipelines(ctx, db, tx)
+		}
 		if err == nil && p.Kind == KindRelease {
 			n.Lifts, err = selection.Holds(ctx, db, tx, len(p.IDs) == 0)
 		}

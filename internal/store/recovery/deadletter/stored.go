@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/where"
 )
 
 // guardedFilter is how an unfinished bulk operation stores a filter that release 0.1.0 cannot apply. That release
@@ -67,6 +68,9 @@ func DecodeFilter(stored []byte) (f *DeadFilter, err error) {
 	f = &DeadFilter{causes: guarded.Causes, excludedCauses: guarded.Excluded, pinned: guarded.Pinned}
 	if guarded.Filter == nil {
 		err = json.Unmarshal(stored, &f)
+		if f != nil {
+			f.Where = where.FromStored(f.Where)
+		}
 		return f, err
 	}
 	return f, decodeGuarded(guarded.Filter, &struct {

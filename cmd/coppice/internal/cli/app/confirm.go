@@ -41,7 +41,7 @@ func (a *App) Confirm(cmd *cobra.Command, change string) error {
 func (a *App) Asks() bool { return !a.Flags.Yes && a.InTerminal }
 
 // conditional matches quoted text, or "would" before a word that plans use. Errors have others, as in "operation would block".
-var conditional = regexp.MustCompile(`"(?:[^"\\\n]|\\.)*"|\bwould (?:also|be|become|go|not|repeat|restore|return|run|wait)\b`)
+var conditional = regexp.MustCompile(`"(?:[^"\\\n]|\\.)*"|\bwould (?:also|be|become|fail|go|not|repeat|restore|return|run|wait)\b`)
 
 // Decided rewords a plan that is being carried out, so that its counts and warnings do not read like a dry run.
 func Decided(plan string) string {

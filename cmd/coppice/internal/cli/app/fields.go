@@ -27,7 +27,7 @@ func (a *App) Session(cmd *cobra.Command) (*ops.Session, error) {
 
 func (a *App) newSession(cmd *cobra.Command, st *store.Store) *ops.Session {
 	dryRun, _ := cmd.Flags().GetBool("dry-run") // false without such a flag
-	return &ops.Session{Store: st, By: a.Flags.By, DryRun: dryRun, AcceptsPartial: true}
+	return &ops.Session{Store: st, By: a.Flags.By, DryRun: dryRun, AcceptsPartial: true, OnWarning: a.WarnOfFilter}
 }
 
 // AsUsage returns a usage error if err says that a request is invalid, and otherwise err.

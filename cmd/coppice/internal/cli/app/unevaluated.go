@@ -12,3 +12,14 @@ func (a *App) WarnOfUnevaluated(l view.LeftOut, noun string) {
 			TextIf(l.UnevaluatedAtLeast, "at least "), human.Plural(l.Unevaluated, noun))
 	}
 }
+
+// WarnOfFilter prints one of a session's warnings.
+func (a *App) WarnOfFilter(text string) { a.Hint("warning: %s", human.Sanitize(text)) }
+
+// WriteJSON writes a result to Out, with the warnings about the command's filter.
+func (a *App) WriteJSON(v any) error {
+	if a.spanning != nil {
+		v = view.WithFilterWarnings(v, a.spanning.Warnings())
+	}
+	return a.Streams.WriteJSON(v)
+}

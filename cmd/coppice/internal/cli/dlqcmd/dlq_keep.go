@@ -49,6 +49,11 @@ the dead letters below it; use --tree to select a whole tree.` + prompts,
 				return err
 			}
 			a.Bind(p)
+		} else if len(s.Warnings()) > 0 && a.Asks() && !s.DryRun && !p.Empty {
+			if err := a.Confirm(cmd, name+" "+human.Plural(*r.Matched, "dead letter")+"."); err != nil {
+				return err
+			}
+			a.Bind(p)
 		}
 		text := " would be " + done + "; no changes made"
 		if !s.DryRun {

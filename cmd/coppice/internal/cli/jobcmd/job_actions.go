@@ -154,6 +154,7 @@ func runAction(a *app.App, cmd *cobra.Command, r ops.JobChange, id tree.ID) erro
 	if err != nil {
 		return app.AsUsage(cmd, err)
 	}
+	noteMovedPipelines(a, p.Result.Pipelines)
 	a.WriteLifts("hold", p.Result.Lifts)
 	if s.DryRun {
 		return a.WriteResult(p.Result, "%s; no changes made", describeSelection(r, p.Result))

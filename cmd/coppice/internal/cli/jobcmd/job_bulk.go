@@ -39,6 +39,9 @@ func runJobBulk(a *app.App, cmd *cobra.Command, r ops.JobChange, f jobBulkFlags,
 	WarnOfUnknownTarget(cmd, s.Store, r.To)
 	r.Pace = f.bulk.Rate
 	p, err := s.PlanJobs(cmd.Context(), r, ids, filter)
+	if err == nil {
+		err = s.LabelRuns(cmd.Context(), &p.Result, nil)
+	}
 	switch {
 	case errors.Is(err, store.ErrAllJobs):
 		return app.Usage(cmd, "nothing selected: pass IDs, a filter such as --queue, or --all")
@@ -53,6 +56,8 @@ func runJobBulk(a *app.App, cmd *cobra.Command, r ops.JobChange, f jobBulkFlags,
 		app.Warn(cmd, "%s", strings.TrimPrefix(text, "coppice: "))
 	}
 	warnOfChildless(cmd, r, p.Result)
+	writeRuns(a, p.Result.Runs)
+	noteMovedPipelines(a, p.Result.Pipelines)
 	a.WriteLifts("hold", p.Result.Lifts)
 	switch {
 	case p.Empty:

@@ -1,8 +1,10 @@
 package jobcmd
 
 import (
+	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/internal/store/inspect/runs"
 	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/internal/view"
 )
 
 // maxRunLabel is the width of a run's name and params in a list.
@@ -26,4 +28,13 @@ func ListedQueue(queue string, width int) string {
 		return "(local)"
 	}
 	return human.OneLine(queue, width)
+}
+
+// writeRuns names the runs of pipeline files among the first trees of a plan.
+func writeRuns(a *app.App, trees view.NamedRuns) {
+	for _, t := range trees {
+		if t.Run != "" && !a.Flags.JSON {
+			a.Hint("the selection includes %s", human.Sanitize(t.String()))
+		}
+	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
@@ -47,7 +48,8 @@ func listChildren(ctx context.Context, a *app.App, st *store.Store, id, after tr
 		}
 	}
 	a.WarnOfUnevaluated(filter.leftOut, "job")
-	return nil
+	s := &ops.Session{Store: st, OnWarning: a.WarnOfFilter}
+	return s.ReviewWhere(ctx, append(conditions, "parent="+id.String()), ops.SearchSource(store.JobSearch{}), true)
 }
 
 // childConditions applies --where to the pages of a job's children.

@@ -59,7 +59,11 @@ repeating the command is safe. To repeat once-only effects, it needs --repeat-on
 				return err
 			}
 			request.Tree = id
-			plan, err := (&ops.Session{Store: st, By: a.Flags.By}).PlanRerun(cmd.Context(), request)
+			s := &ops.Session{Store: st, By: a.Flags.By}
+			plan, err := s.PlanRerun(cmd.Context(), request)
+			if err == nil {
+				err = s.LabelRuns(cmd.Context(), &plan.Result, nil)
+			}
 			switch {
 			case app.HasType[*ops.InvalidError](err):
 				return app.Usage(cmd, "%v", err)
@@ -68,6 +72,7 @@ repeating the command is safe. To repeat once-only effects, it needs --repeat-on
 			case dryRun:
 				return writeRerunPlan(a, plan.Result)
 			}
+			writeRuns(a, view.NamedRuns{{RunLabel: plan.Result.RunLabel, Tree: plan.Result.Source}})
 			confirm := a.ConfirmReversible
 			if plan.Result.OnceOnly > 0 {
 				confirm = a.Confirm
@@ -105,6 +110,7 @@ func writeRerunPlan(a *app.App, r view.Rerun) error {
 	if a.Flags.JSON {
 		return a.WriteJSON(r)
 	}
+	writeRuns(a, view.NamedRuns{{RunLabel: r.RunLabel, Tree: r.Source}})
 	t := term.NewTable("job>", "kind~", "key~")
 	for _, j := range r.Jobs {
 		t.AddRow(j.ID, human.OneLine(j.Kind, 40), human.OneLine(j.Key, 60))

@@ -64,6 +64,9 @@ func (f *rerunBulkFlags) run(a *app.App, cmd *cobra.Command, each ops.Rerun) err
 		return err
 	}
 	p, err := s.PlanReruns(cmd.Context(), request)
+	if err == nil {
+		err = s.LabelRuns(cmd.Context(), &p.Result, nil)
+	}
 	if err != nil {
 		return app.AsUsage(cmd, err)
 	}
@@ -71,6 +74,8 @@ func (f *rerunBulkFlags) run(a *app.App, cmd *cobra.Command, each ops.Rerun) err
 	if p.Empty || s.DryRun {
 		return writeRerunsPlan(a, p.Result)
 	}
+	runs := view.List(p.Result.Trees, func(r view.Rerun) view.NamedRun { return view.NamedRun{RunLabel: r.RunLabel, Tree: r.Source} })
+	writeRuns(a, runs)
 	if err := a.Confirm(cmd, describeReruns(p.Result)); err != nil {
 		return err
 	}
@@ -101,7 +106,7 @@ func writeRerunsPlan(a *app.App, r view.Reruns) error {
 	if !a.Flags.JSON && len(r.Trees) > 0 {
 		t := term.NewTable("tree>", "kind~", "repeated>", "reused>")
 		for _, planned := range r.Trees {
-			t.AddRow(planned.Source, human.OneLine(planned.Jobs[0].Kind, 40), planned.Repeated, planned.Reused) // the root always runs
+			t.AddRow(planned.Source, ListedKind(planned.Jobs[0].Kind, planned.Run, true), planned.Repeated, planned.Reused) // the root always runs
 		}
 		if err := a.WriteTable(t); err != nil {
 			return err

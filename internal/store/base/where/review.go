@@ -1,0 +1,204 @@
+package where
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Candidates are the jobs that a list or an action would select without its conditions.
+type Candidates interface {
+	// Sample reads a field of those that match, newest first. It may stop once enough is true.
+	Sample(ctx context.Context, f Field, matching Selection, enough func(Sample) bool) (Sample, error)
+	// Trees names a few of the trees of those that match, or returns "" if none does.
+	Trees(ctx context.Context, matching Selection) (string, error)
+}
+
+// Sample describes the values that some jobs have in a field.
+type Sample struct {
+	Texts   []string // the distinct values: strings as they are, and others as JSON
+	Other   bool     // some values are too long or too rare to be listed
+	Missing bool     // some jobs have no value
+	Partial bool     // older jobs were not read
+}
+
+// HasValues reports whether a job has a value that can be read.
+func (s Sample) HasValues() bool { return len(s.Texts) > 0 || s.Other }
+
+// Review returns a warning for each condition that, judging by the jobs, does not mean what it seems to.
+func (s Selection) Review(ctx context.Context, jobs Candidates) (warnings []string, _ error) {
+	for i, c := range s {
+		r := review{Condition: c, jobs: jobs, others: slices.Delete(slices.Clone(s), i, i+1)}
+		problem, err := r.problem(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if problem != "" {
+			warnings = append(warnings, tree.Clip(c.String(), quotedBytes)+": "+problem)
+		}
+	}
+	return warnings, nil
+}
+
+// review examines one condition of a selection. Its methods return a problem with its remedy, or "".
+type review struct {
+	Condition
+
+	others Selection
+	jobs   Candidates
+}
+
+// among returns the other conditions that are cheap and on another field. They say which jobs this condition is about.
+func (r review) among() Selection {
+	return slices.DeleteFunc(slices.Clone(r.others), func(c Condition) bool {
+		return c.field.typ == jsonType || c.field.typ == logType || c.field.name == r.field.name
+	})
+}
+
+func (r review) problem(ctx context.Context) (string, error) {
+	if d, isDay := r.operand.(day); isDay && r.field.name == "tick" {
+		return r.otherDay(ctx, d)
+	}
+	hasKey := len(r.field.path) > 0
+	if !hasKey && len(r.absentWords(Sample{})) == 0 {
+		return "", nil
+	}
+	sample, err := r.jobs.Sample(ctx, r.field, r.among(), func(s Sample) bool { return s.HasValues() && len(r.absentWords(s)) == 0 })
+	if err != nil {
+		return "", err
+	}
+	if hasKey && sample.Missing && !sample.HasValues() {
+		return r.unknownKey(ctx, sample)
+	}
+	for _, problem := range []string{r.unlikeDates(sample), r.misspelledValue(sample)} {
+		if problem != "" {
+			return problem, nil
+		}
+	}
+	if hasKey && (sample.Missing || sample.Partial) {
+		return r.selectsThroughSteps(ctx)
+	}
+	return "", nil
+}
+
+// onRoot returns a condition on args as one on the root's args.
+func (r review) onRoot() Condition {
+	c := r.Condition
+	c.field.definition = lookUp("root.args")
+	return c
+}
+
+func (r review) unknownKey(ctx context.Context, sample Sample) (string, error) {
+	_, isNull := r.operand.(missing)
+	holds := isNull != r.op.negated()
+	subject, effect := "no job", "none"
+	if holds {
+		effect = "all"
+	}
+	if sample.Partial {
+		if !holds { // a search may yet find older jobs that have it
+			return "", nil
+		}
+		subject = "no recent job"
+	}
+	problem := fmt.Sprintf("%s has the key %s among those that the condition applies to, so it selects %s of them; ", subject, r.field, effect)
+	if r.field.name == "args" {
+		roots, err := r.jobs.Sample(ctx, r.onRoot().field, append(r.among(), belowRoot()), Sample.HasValues)
+		if err != nil || roots.HasValues() {
+			return problem + fmt.Sprintf("their roots have it, so write %s", r.onRoot()), err
+		}
+	}
+	return problem + "check its spelling", nil
+}
+
+func belowRoot() Condition { return Compare("parent", Greater, int64(0)) }
+
+// selectsThroughSteps is for a negation that is meant to spare a tree by its root's args. It holds for all other jobs of that tree,
+// because they lack the key.
+func (r review) selectsThroughSteps(ctx context.Context) (string, error) {
+	if _, isNull := r.operand.(missing); isNull || r.field.name != "args" || !r.op.negated() {
+		return "", nil
+	}
+	spared := r.onRoot()
+	spared.op = Op(strings.TrimPrefix(string(r.op), "!"))
+	lacksKey := Condition{field: r.field, op: Equal, operand: missing{}}
+	trees, err := r.jobs.Trees(ctx, slices.Concat(Selection{belowRoot(), lacksKey}, r.others, Selection{spared}))
+	if trees == "" {
+		return "", err
+	}
+	return fmt.Sprintf("it also selects jobs of %s, which lack the key although their root has that value; "+
+		"to test the root, as for the params of a run, write %s", trees, r.onRoot()), nil
+}
+
+// typedValues returns the texts with which the condition compares.
+func (r review) typedValues() []string {
+	switch operand := r.operand.(type) {
+	case jsonValues:
+		return operand.strings
+	case number:
+		return []string{string(operand)}
+	}
+	return r.texts()
+}
+
+// absentWords returns the values of a negation that no job has. Values with digits are left out, because they often differ by one
+// character on purpose.
+func (r review) absentWords(s Sample) []string {
+	if r.op != NotEqual || r.field.values != nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(r.typedValues()), func(text string) bool {
+		isBoolean := strings.EqualFold(text, "true") || strings.EqualFold(text, "false")
+		return isBoolean || strings.ContainsFunc(text, unicode.IsDigit) || slices.Contains(s.Texts, text)
+	})
+}
+
+func (r review) misspelledValue(s Sample) string {
+	const minLength = 3 // of a word in which one different letter is more likely a mistake than another word
+	if s.Partial || s.Other {
+		return ""
+	}
+	for _, word := range r.absentWords(s) {
+		near := input.Nearest(word, s.Texts)
+		if near != "" && !slices.Contains(r.typedValues(), near) && (len(word) >= minLength || strings.EqualFold(word, near)) {
+			return fmt.Sprintf("no job has exactly the value %q, so that leaves nothing out; did you mean %q?",
+				tree.Clip(word, quotedBytes), tree.Clip(near, quotedBytes))
+		}
+	}
+	return ""
+}
+
+var yearOrMonth = regexp.MustCompile(`^\d{4}(-\d\d)?$`)
+
+// unlikeDates is for a field that holds dates as text.
+func (r review) unlikeDates(s Sample) string {
+	all := func(test func(string) bool) bool {
+		return len(s.Texts) > 0 && !slices.ContainsFunc(s.Texts, func(text string) bool { return !test(text) })
+	}
+	hasTime := func(text string) bool { return strings.ContainsAny(text, "T ") }
+	if r.op.orders() && all(unsortedDate.MatchString) {
+		return fmt.Sprintf("the jobs have dates such as %q, whose order as text is not their order in time; list the dates after =",
+			tree.Clip(s.Texts[0], quotedBytes))
+	}
+	if !all(isoDate.MatchString) {
+		return ""
+	}
+	example := tree.Clip(s.Texts[0], quotedBytes)
+	_, isBound := r.operand.(string)
+	for _, text := range r.typedValues() {
+		switch {
+		case text == "", isBound && yearOrMonth.MatchString(text):
+		case !isoDate.MatchString(text):
+			return fmt.Sprintf("the jobs have dates such as %q, which are compared as text; write the value as YYYY-MM-DD", example)
+		case all(hasTime) && !hasTime(text) && r.op != Less && r.op != GreaterOrEqual:
+			return fmt.Sprintf("the jobs have times such as %q, which as text come after their date; use >= with a day, and < with the next", example)
+		}
+	}
+	return ""
+}
