@@ -23,6 +23,7 @@ type App struct {
 
 	OwnsProcess bool          // it may change the settings of the runtime
 	OldSnapshot time.Duration // overrides the constant in tests
+	Host        string        // overrides the name of the machine in tests
 
 	// The state of one command. Execute works on a copy of the App.
 	Flags      CommonFlags

@@ -97,7 +97,7 @@ Programs run as in "coppice work", without a shell. Their arguments can have pla
 	app.Repeatable(cmd, &f.env, "env", "string", "NAME=VALUE to set, or NAME to pass to programs (repeatable)")
 	app.Repeatable(cmd, &f.params, "param", "string", "NAME=VALUE for a param of the file (repeatable)")
 	flags.BoolVar(&f.newRun, "new", false, "start over instead of continuing")
-	flags.StringVar(&f.continued, "continue", "", "continue the run of this `tree`, although --env has other values")
+	flags.StringVar(&f.continued, "continue", "", "continue the run of this `tree`, although the host or --env differs")
 	app.Repeatable(cmd, &f.from, "from", "step", "repeat this step and those after it (repeatable)")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "check the input and print all commands, without a database")
 	flags.BoolVar(&f.showStderr, "show-stderr", false, "print the programs' standard error")
@@ -112,6 +112,11 @@ Programs run as in "coppice work", without a shell. Their arguments can have pla
 // define returns the run that the command line describes.
 func (f *runFlags) define(a *app.App, cmd *cobra.Command, args []string) (r *localrun.Run, err error) {
 	r = &localrun.Run{New: f.newRun, From: f.from, Note: a.Hint}
+	host, err := os.Hostname()
+	if err != nil {
+		return nil, err
+	}
+	r.Host = cmp.Or(a.Host, host)
 	r.ReadFile = func(ctx context.Context, e *workconfig.Each) ([]tabular.Row, error) {
 		return jobcmd.ReadEach(ctx, a, e, !r.ByRows)
 	}
@@ -211,17 +216,13 @@ func (f *runFlags) describe(r *localrun.Run, target string) (string, error) {
 		flags += " --env " + shell.Quote(name) + app.TextIf(hasValue, "=...")
 	}
 	flags = tree.Clip(flags, 1000) + app.TextIf(f.tenant.Name != "", " --tenant "+shell.Quote(f.tenant.Name))
-	host, err := os.Hostname()
-	if err != nil {
-		return "", err
-	}
 	if r.ByRows {
 		dir, err := os.Getwd()
-		text := fmt.Sprintf("coppice run --each %s%s ... -- %s ... (in %s on %s)", shell.Quote(f.each[0]), flags, shell.Quote(target), dir, host)
+		text := fmt.Sprintf("coppice run --each %s%s ... -- %s ... (in %s on %s)", shell.Quote(f.each[0]), flags, shell.Quote(target), dir, r.Host)
 		return strings.ToValidUTF8(text, "?"), err
 	}
 	path, err := filepath.Abs(target)
-	return strings.ToValidUTF8(fmt.Sprintf("coppice run %s%s (on %s)", shell.Quote(path), flags, host), "?"), err
+	return strings.ToValidUTF8(fmt.Sprintf("coppice run %s%s (on %s)", shell.Quote(path), flags, r.Host), "?"), err
 }
 
 func defineFile(a *app.App, r *localrun.Run, cmd *cobra.Command, args []string) (err error) {
@@ -268,14 +269,11 @@ func (f *runFlags) defineEach(r *localrun.Run, cmd *cobra.Command, args []string
 	return err
 }
 
-// runName includes the host and the directory, because what has completed has usually left files there.
+// runName includes the directory, because what has completed has usually left files there.
 func runName(dir, form string, words ...string) (string, error) {
-	host, err := os.Hostname()
-	if err == nil {
-		dir, err = filepath.Abs(dir)
-	}
+	dir, err := filepath.Abs(dir)
 	if err == nil {
 		dir, err = filepath.EvalSymlinks(dir)
 	}
-	return fmt.Sprintf("%q %q %s %q", host, dir, form, words), err
+	return fmt.Sprintf("%q %s %q", dir, form, words), err
 }

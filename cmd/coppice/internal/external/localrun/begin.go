@@ -30,11 +30,10 @@ func by(reason string) store.By { return store.By{Actor: Actor, Reason: reason} 
 // Open locks the run, and takes over the tree of the last invocation. It reports whether that failed without finishing
 // on_failure, which must then run before [Run.Begin]. Call [Run.Close] even after an error.
 func (r *Run) Open(ctx context.Context, st *store.Store) (unhandled bool, err error) {
-	r.store, r.db, r.hashes, r.unlock = st, pgdb.Of(st), map[string]string{}, map[string]func(){}
-	if r.params, err = r.hash(assignments(r.Values)...); err != nil {
-		return false, err
-	}
-	if r.env, err = r.hash(r.Env...); err != nil {
+	r.store = st
+	r.db = pgdb.Of(st)
+	r.unlock = map[string]func(){}
+	if err := r.setOrigin(""); err != nil {
 		return false, err
 	}
 	if err = r.find(ctx); err == nil && r.continues {
@@ -92,6 +91,7 @@ func (r *Run) Begin(ctx context.Context) error {
 		}
 		earlier, *rec = 0, record{Tree: rec.Tree, name: rec.name, stored: rec.stored}
 	}
+	r.recordHost()
 	r.recordParams()
 	if err := r.recordEnv(); err != nil {
 		return err

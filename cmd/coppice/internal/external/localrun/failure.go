@@ -85,7 +85,7 @@ func (r *Run) Reporting(e *InputError) *Run {
 	pipeline := *r.Pipeline
 	pipeline.Steps = []*workconfig.Step{e.step}
 	report := &Run{
-		Values: r.Values, FileName: r.FileName,
+		Values: r.Values, FileName: r.FileName, Host: r.Host,
 		Pipeline: &pipeline, Identity: r.Identity + " input", New: true, Env: r.Env, Repeat: r.Repeat, Note: r.Note, badInput: e,
 	}
 	report.translate()

@@ -21,9 +21,9 @@ import (
 // or unrelated rows, so its records are numbered.
 func (r *Run) recordName(n int) string {
 	if r.ByRows || n > 0 {
-		return fmt.Sprintf("run %d %s", n, r.Identity)
+		return fmt.Sprintf("run %d %s", n, r.identity())
 	}
-	return "run " + r.Identity
+	return "run " + r.identity()
 }
 
 // records returns the command's records in a database, by number.
@@ -47,6 +47,13 @@ func (r *Run) BeganOn(ctx context.Context, node *pgdb.DB, orFinished bool) (bool
 	if r.New {
 		return false, nil
 	}
+	if r.Continue != 0 { // it may have begun on another host
+		found, err := r.searchContinued(ctx, node)
+		if len(found) > 0 || err != nil {
+			return true, err
+		}
+		orFinished = false
+	}
 	all, err := r.records(ctx, node)
 	return slices.ContainsFunc(all, func(rec *record) bool { return orFinished || !r.isOver(rec) }), err
 }
@@ -69,28 +76,23 @@ func (r *Run) find(ctx context.Context) error {
 	// rows may not have inserted them yet.
 	name := r.recordName(0)
 	if r.ByRows {
-		name = "run rows " + digest(r.Identity, fingerprintsOf(r.Steps[0], r.rows[r.Steps[0]]))
+		name = "run rows " + digest(r.identity(), fingerprintsOf(r.Steps[0], r.rows[r.Steps[0]]))
 	} else if len(r.params) > 0 {
-		name = "run params " + digest(r.Identity, r.params)
+		name = "run params " + digest(r.identity(), r.params)
 	}
 	if err := r.lock(ctx, name); err != nil {
 		return err
 	}
-	all, err := r.records(ctx, r.db)
+	all, candidates, err := r.survey(ctx)
 	if err != nil {
 		return err
 	}
-	var candidates []*candidate
-	for _, rec := range slices.DeleteFunc(slices.Clone(all), r.isOver) {
-		follows := func(other *record) bool { return other.Tree > rec.Tree && (r.isOtherRun(rec) || !r.isOtherRun(other)) }
-		c := &candidate{record: rec, isLatest: !slices.ContainsFunc(all, follows)}
-		if err := r.examine(ctx, c); err != nil {
+	chosen, err := r.choose(ctx, candidates)
+	if chosen == nil && !r.New && r.origin == "" && (err == nil || r.Continue != 0) {
+		if found, err := r.findElsewhere(ctx); found || err != nil {
 			return err
 		}
-		candidates = append(candidates, c)
 	}
-	slices.SortFunc(candidates, func(a, b *candidate) int { return cmp.Or(b.common-a.common, cmp.Compare(b.Tree, a.Tree)) })
-	chosen, err := r.choose(ctx, candidates)
 	if err != nil {
 		return err
 	}
@@ -105,6 +107,23 @@ func (r *Run) find(ctx context.Context) error {
 		_, err = idempotency.Swap(ctx, r.db, r.db.Autocommit(), all[n].name, all[n].stored, all[n].stored, memory)
 	}
 	return err
+}
+
+// survey returns the command's records, and the runs among them that are not over, with the best match first.
+func (r *Run) survey(ctx context.Context) (all []*record, candidates []*candidate, err error) {
+	if all, err = r.records(ctx, r.db); err != nil {
+		return nil, nil, err
+	}
+	for _, rec := range slices.DeleteFunc(slices.Clone(all), r.isOver) {
+		follows := func(other *record) bool { return other.Tree > rec.Tree && (r.isOtherRun(rec) || !r.isOtherRun(other)) }
+		c := &candidate{record: rec, isLatest: !slices.ContainsFunc(all, follows)}
+		if err := r.examine(ctx, c); err != nil {
+			return nil, nil, err
+		}
+		candidates = append(candidates, c)
+	}
+	slices.SortFunc(candidates, func(a, b *candidate) int { return cmp.Or(b.common-a.common, cmp.Compare(b.Tree, a.Tree)) })
+	return all, candidates, nil
 }
 
 // examine compares a run with the invocation.

@@ -41,6 +41,11 @@ type record struct {
 	Encrypted  bool              `json:"encrypted,omitempty"`  // an invocation had keys
 	Restricted []tree.ID         `json:"restricted,omitempty"` // replaced trees with jobs that must not run again
 
+	// Release 0.4.0 does not store the following.
+	Identity string `json:"identity,omitempty"`  // a digest of [Run.Identity]
+	Origin   string `json:"origin,omitempty"`    // the host on which the run began
+	LastHost string `json:"last_host,omitempty"` // the host of the last invocation
+
 	name, stored string
 }
 

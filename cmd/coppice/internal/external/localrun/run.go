@@ -20,7 +20,8 @@ import (
 // Run is one invocation of a pipeline. Set the fields of the first group, and call [Run.Check], [Run.Open] and [Run.Begin].
 type Run struct {
 	*workconfig.Pipeline
-	Identity string            // invocations with the same identity continue each other
+	Host     string            // the name of this machine
+	Identity string            // invocations with the same identity and host continue each other
 	ByRows   bool              // but only if their one step has a row in common
 	New      bool              // nothing of an earlier run is reused
 	From     []string          // steps that run again although they have completed
@@ -48,6 +49,7 @@ type Run struct {
 	record *record
 	unlock map[string]func() // by the names that it has locked
 
+	origin     string            // the host on which the run began, if that is not Host
 	continues  bool              // the record is that of an earlier invocation of this run
 	env        variables         // of Env
 	params     variables         // of Values

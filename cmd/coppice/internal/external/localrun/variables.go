@@ -25,7 +25,7 @@ func (r *Run) hash(env ...string) (variables, error) {
 	hashes := variables{}
 	for _, variable := range env {
 		if r.hashes[variable] == "" {
-			sum, err := pbkdf2.Key(sha256.New, variable, []byte(digest(r.Identity)), hashRounds, hashBytes)
+			sum, err := pbkdf2.Key(sha256.New, variable, []byte(digest(r.identity())), hashRounds, hashBytes)
 			if err != nil {
 				return nil, err
 			}
