@@ -72,6 +72,7 @@ func (c *Config) openPool() (*pgxpool.Pool, error) {
 		config.MaxConns = max(int32(sharedConns+max(len(c.Worker.Queues), 1)), config.MinConns, config.MinIdleConns)
 	}
 	pgdb.ConfigurePool(config)
+	pgdb.RereadCredentials(config, c.URL)
 	return pgxpool.NewWithConfig(context.Background(), config)
 }
 

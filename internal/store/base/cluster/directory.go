@@ -199,7 +199,7 @@ func Close(db *pgdb.DB) {
 // catalogRead returns options that do not wait long for the pool: callers' transactions may hold every connection.
 func catalogRead(db *pgdb.DB) pgdb.TxOptions {
 	if directoryOf(db).current.Load() == nil && db.PoolExhausted() { // the first insert of such a transaction is waiting
-		return pgdb.TxOptions{Retry: pgdb.NoRetry, PoolWait: pgdb.NoPoolWait}
+		return pgdb.TxOptions{Retry: pgdb.NoRetry, PoolWait: time.Nanosecond}
 	}
 	return pgdb.TxOptions{Retry: pgdb.NoRetry, PoolWait: pgdb.ShortPoolWait}
 }

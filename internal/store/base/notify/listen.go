@@ -100,10 +100,16 @@ func listen(ctx context.Context, db *pgdb.DB, interval time.Duration, ready func
 	if err != nil {
 		return fmt.Errorf("listen: %w", err)
 	}
+	affordable, giveWay := context.WithCancel(ctx)
+	defer giveWay()
+	defer pgdb.WhenStarved(db, giveWay)()
 	for {
-		waitCtx, cancel := context.WithTimeout(ctx, interval)
+		waitCtx, cancel := context.WithTimeout(affordable, interval)
 		n, err := conn.WaitForNotification(waitCtx)
 		cancel()
+		if affordable.Err() != nil && ctx.Err() == nil {
+			return errGaveWay
+		}
 		if err != nil && ctx.Err() == nil && pgconn.Timeout(err) {
 			if !confirmed {
 				return errNotDelivered
@@ -124,6 +130,8 @@ func listen(ctx context.Context, db *pgdb.DB, interval time.Duration, ready func
 		}
 	}
 }
+
+var errGaveWay = errors.New("listen: the server has too many connections, and the pool needs this one")
 
 var errNotDelivered = errors.New("listen: no notifications arrive, which is typical behind a pooler in transaction mode")
 

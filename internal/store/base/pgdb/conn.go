@@ -96,8 +96,17 @@ func (db *DB) fromPool(ctx context.Context) (*pgxpool.Conn, error) {
 // heldConn is a connection in use.
 type heldConn struct {
 	*pgx.Conn
-	pooled *pgxpool.Conn // nil: it is outside the pool
-	spares *spares       // nil: it is not a spare
+	pooled   *pgxpool.Conn // nil: it is outside the pool
+	shortage *shortage     // set if it is from acquireInTurn
+	place    places        // which it occupies, if it is outside the pool
+	spares   *spares       // nil: it is not a spare
+}
+
+func pooled(conn *pgxpool.Conn, err error) (heldConn, error) {
+	if err != nil {
+		return heldConn{}, err
+	}
+	return heldConn{Conn: conn.Conn(), pooled: conn}, nil
 }
 
 func (c heldConn) release(ok bool) {
@@ -109,37 +118,63 @@ func (c heldConn) release(ok bool) {
 	default:
 		closeConn(c.Conn)
 	}
+	if c.place != nil {
+		<-c.place
+	}
+	if c.shortage != nil {
+		c.shortage.put()
+	}
 }
 
-// acquire gets a connection from the pool, or a spare if the pool is blocked. If wait is not zero and there is none by then,
-// it opens one outside the pool. If the server allows no more connections, it waits for the pool after all.
-func (db *DB) acquire(ctx context.Context, wait time.Duration) (c heldConn, err error) {
-	limited := ctx
+// acquire gets a connection. If the server allows no more, it waits for one that the pool already has.
+func (db *DB) acquire(ctx context.Context, wait time.Duration) (heldConn, error) {
 	if wait == 0 {
 		restartTimeout(ctx)
-	} else {
+	}
+	for {
+		last := db.shortage.current()
+		if last == nil {
+			if c, err := db.acquireOrOpen(ctx, wait); !db.shortage.refused(err) {
+				return c, err
+			}
+			continue
+		}
+		switch c, err := db.acquireInTurn(ctx); {
+		case err == nil:
+			return c, nil
+		case errors.Is(err, context.DeadlineExceeded):
+			return c, fmt.Errorf("get a connection: the server allows no more (%s): %w", serverError(last.err).Message, err)
+		case !errors.Is(err, errShortageOver):
+			return c, fmt.Errorf("get a connection: %w", err)
+		}
+	}
+}
+
+// acquireOrOpen gets a connection from the pool, or a spare if the pool is blocked. If wait is not zero and there is none by then,
+// it gets one outside the pool.
+func (db *DB) acquireOrOpen(ctx context.Context, wait time.Duration) (c heldConn, err error) {
+	limited := ctx
+	if wait != 0 {
 		var cancel context.CancelFunc
 		limited, cancel = context.WithTimeout(ctx, wait)
 		defer cancel()
 	}
 	var outside bool
 	for err = errPoolBlocked; errors.Is(err, errPoolBlocked); {
-		c.pooled, err = db.fromPoolUnlessFull(limited)
+		c, err = pooled(db.fromPoolUnlessFull(limited))
 		if outside = errors.Is(err, errPoolBlocked); outside {
-			c.spares = db.spares
-			c.Conn, err = db.spares.get(limited, db)
+			c, err = db.spares.get(limited, db)
 		}
 	}
 	if wait != 0 && ctx.Err() == nil && errors.Is(err, context.DeadlineExceeded) {
-		outside, c.spares = true, nil
-		c.Conn, err = db.Connect(ctx)
+		outside = true
+		c, err = db.acquireOutside(ctx, wait)
 	}
-	if outside && serverError(err) != nil && !HasCode(err, "57P03") { // a server that is starting or stopping refuses the pool too
-		c.pooled, err = db.pool.Acquire(ctx)
+	// The pool's connections outlast a change of password, for example. A server that is starting or stopping refuses those too.
+	if outside && serverError(err) != nil && !HasCode(err, "57P03") && !IsTooManyConnections(err) {
+		c, err = pooled(db.pool.Acquire(ctx))
 	}
 	switch {
-	case err == nil && c.pooled != nil:
-		c.Conn = c.pooled.Conn()
 	case errors.Is(err, context.DeadlineExceeded) && !outside && db.PoolExhausted():
 		err = fmt.Errorf("get a connection: all %d of the pool are taken: %w", db.pool.Stat().MaxConns(), err)
 	case err != nil:

@@ -30,11 +30,12 @@ type DB struct {
 
 	// Redacted copies share the following fields.
 
-	resets *resetLimiter
-	spares *spares
-	calls  *callWatch // nil unless the pool looks for the primary among several hosts
-	states *sync.Map  // see StateOf
-	shared *sync.Map  // see SharedStateOf
+	resets   *resetLimiter
+	spares   *spares
+	shortage *shortage
+	calls    *callWatch // nil unless the pool looks for the primary among several hosts
+	states   *sync.Map  // see StateOf
+	shared   *sync.Map  // see SharedStateOf
 }
 
 // New returns a DB that uses pool. An empty schema means [DefaultSchema]; an invalid schema name is an error.
@@ -53,7 +54,7 @@ func New(pool *pgxpool.Pool, schema string) (*DB, error) {
 	db := &DB{
 		pool: pool, schema: schema, quoted: quoted, textParams: SendsText(config.ConnConfig),
 		statements: newStatementCache(quoted, false), resets: new(resetLimiter), spares: newSpares(config), states: new(sync.Map),
-		shared: new(sync.Map),
+		shared: new(sync.Map), shortage: newShortage(),
 	}
 	if candidateHosts(&config.ConnConfig.Config) != nil {
 		db.calls = &callWatch{slow: map[*net.Conn]bool{}}

@@ -7,6 +7,8 @@
 //   - pipeline.go: a [Tx] that sends several statements in each round trip.
 //   - poll.go: reads without BEGIN and COMMIT.
 //   - conn.go, reset.go, spare.go, timeout.go: acquiring connections, and replacing those that no longer work.
+//   - outside.go, shortage.go: limiting the connections outside the pool, and sharing the pool's when the server allows no more.
+//   - credentials.go: passwords and certificates that change.
 //   - hosts.go, failover.go: finding the primary among several hosts, and leaving a former one.
 //   - errors.go, retry.go, batch_size.go: error classes, retries, and batches that shrink after a timeout.
 //   - params.go, rows.go, encoding.go: writing parameters and reading rows.

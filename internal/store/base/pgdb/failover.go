@@ -144,7 +144,7 @@ func (db *DB) wasReplaced(address string) bool {
 		}
 		return dial(ctx, network, to)
 	}
-	if _, err := reach(only, stallTimeout); err == nil || HasCode(err, "53300") { // too many connections
+	if _, err := reach(only, stallTimeout); err == nil || IsTooManyConnections(err) {
 		return false
 	}
 	primary, err := reach(db.pool.Config(), hostTimeout)

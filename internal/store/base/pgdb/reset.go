@@ -57,8 +57,8 @@ func (l *resetLimiter) resetBackoff() {
 // recently. If one connection was silently dropped, the others were too, and each would take another timeout to detect.
 func (db *DB) ResetAfterTimeout(err error) {
 	// An unanswered ping of an idle connection gives the same error as a long wait for a free one. The latter is
-	// possible only if the pool is exhausted.
-	if pgconn.Timeout(err) || errors.Is(err, context.DeadlineExceeded) && !db.PoolExhausted() {
+	// possible only if the pool is exhausted, or the server keeps it from growing.
+	if pgconn.Timeout(err) || (errors.Is(err, context.DeadlineExceeded) && !db.PoolExhausted() && db.shortage.current() == nil) {
 		db.resetUnresponsive()
 	}
 }

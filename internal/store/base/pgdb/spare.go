@@ -21,8 +21,9 @@ const (
 // spares stands in for a pool that is blocked by connections that pgx is slow to close or to open. The pool is the
 // caller's, so those timeouts cannot be changed.
 type spares struct {
-	inUse chan struct{} // as many places as the pool has
-	reuse bool          // the pool has no hooks that must run between two uses of a connection
+	urgent                  places // as many as the pool has
+	ordinary, scans, leases places // see maxSpares
+	reuse                   bool   // the pool has no hooks that must run between two uses of a connection
 
 	mu      sync.Mutex // protects following fields
 	idle    []*spare
@@ -39,7 +40,10 @@ type spare struct {
 }
 
 func newSpares(config *pgxpool.Config) *spares {
-	s := &spares{inUse: make(chan struct{}, config.MaxConns), reuse: prepareHook(config) == nil && config.AfterRelease == nil}
+	s := &spares{
+		urgent: make(places, config.MaxConns), ordinary: make(places, maxSpares), scans: make(places, maxScanConns),
+		leases: make(places, maxLeaseConns), reuse: prepareHook(config) == nil && config.AfterRelease == nil,
+	}
 	s.changed, s.signal = context.WithCancel(context.Background())
 	return s
 }
@@ -88,24 +92,32 @@ func (s *spares) reset() {
 	s.idle = nil
 }
 
-// get returns an idle or new connection, which must be passed to put. It returns errPoolBlocked if all stay in use, so that
-// the caller looks at the pool again.
-func (s *spares) get(ctx context.Context, db *DB) (*pgx.Conn, error) {
+// get returns an idle or new connection. It returns errPoolBlocked if all stay in use, so that the caller looks at the pool again.
+func (s *spares) get(ctx context.Context, db *DB) (heldConn, error) {
+	from := s.ordinary
+	if ctx.Value(urgentKey{}) != nil || cap(s.urgent) < maxSpares { // a small pool is at most doubled
+		from = s.urgent
+	}
 	select {
-	case s.inUse <- struct{}{}:
+	case from <- struct{}{}:
+		return s.open(ctx, db, from)
 	case <-time.After(stallTimeout):
-		return nil, errPoolBlocked
+		return heldConn{}, errPoolBlocked
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		return heldConn{}, ctx.Err()
 	}
-	if conn := s.takeIdle(); conn != nil {
-		return conn, nil
+}
+
+// open returns an idle or new connection for a place that the caller has taken. After an error, the place is free.
+func (s *spares) open(ctx context.Context, db *DB, taken places) (c heldConn, err error) {
+	c = heldConn{Conn: s.takeIdle(), place: taken, spares: s}
+	if c.Conn == nil {
+		c.Conn, err = db.Connect(ctx)
 	}
-	conn, err := db.Connect(ctx)
 	if err != nil {
-		<-s.inUse
+		<-taken
 	}
-	return conn, err
+	return c, err
 }
 
 func (s *spares) takeIdle() *pgx.Conn {
@@ -122,7 +134,6 @@ func (s *spares) takeIdle() *pgx.Conn {
 
 // put keeps a connection for the next call if that call ended well, and otherwise closes it.
 func (s *spares) put(conn *pgx.Conn, ok bool) {
-	defer func() { <-s.inUse }()
 	if !ok || !s.reuse || conn.IsClosed() || conn.PgConn().IsBusy() || conn.PgConn().TxStatus() != 'I' {
 		closeConn(conn)
 		return

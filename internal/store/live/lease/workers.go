@@ -74,7 +74,7 @@ func Heartbeat(
 ) (bool, error) {
 	var tag pgconn.CommandTag
 	renew := func() error {
-		return db.WithConn(ctx, pgdb.TxOptions{PoolWait: max(lease/9, 1)}, func(conn *pgx.Conn) (err error) {
+		return db.WithConn(pgdb.ForLease(ctx), pgdb.TxOptions{PoolWait: max(lease/9, 1)}, func(conn *pgx.Conn) (err error) {
 			tag, err = conn.Exec(ctx, db.SQL(HeartbeatSQL), int64(id), pgdb.Millis(lease), stopping, encodeCircuits(circuits), createdAt)
 			return err
 		})

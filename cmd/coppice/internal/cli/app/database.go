@@ -18,6 +18,7 @@ import (
 	"github.com/coppicehq/coppice/internal/pglocal"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/util/backoff"
 	"github.com/coppicehq/coppice/migrations"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -212,7 +213,11 @@ func ConnectPool(ctx context.Context, url string, prepare bool) (*pgxpool.Pool, 
 	conn := config.ConnConfig
 	conn.RuntimeParams["application_name"] = cmp.Or(conn.RuntimeParams["application_name"], "coppice")
 	conn.ConnectTimeout = cmp.Or(conn.ConnectTimeout, connectTimeout)
+	if !setsPoolSize(url) {
+		config.MaxConns = max(min(config.MaxConns, maxPoolSize), config.MinConns, config.MinIdleConns)
+	}
 	pgdb.ConfigurePool(config)
+	pgdb.RereadCredentials(config, url)
 	if strings.Contains(url, "default_query_exec_mode") {
 		return OpenPool(ctx, config)
 	}
@@ -241,7 +246,10 @@ func OpenPool(ctx context.Context, config *pgxpool.Config) (*pgxpool.Pool, error
 	if err != nil {
 		return nil, &DatabaseError{Err: err}
 	}
-	if err := pool.Ping(ctx); err != nil {
+	// The server may still count the connection of a pool that this one replaces.
+	began := time.Now()
+	mayPass := func(err error) bool { return pgdb.IsTooManyConnections(err) && time.Since(began) < time.Second }
+	if err := backoff.Retry(ctx, 10*time.Millisecond, 200*time.Millisecond, mayPass, func() error { return pool.Ping(ctx) }); err != nil {
 		pool.Close()
 		return nil, &DatabaseError{connectError{err}, "check --database-url or " + DatabaseEnv}
 	}

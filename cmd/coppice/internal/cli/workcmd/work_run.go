@@ -14,8 +14,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgconn"
-
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external/pipelinefile"
@@ -142,14 +140,7 @@ func (r *workRun) connectForJobs(ctx context.Context) error {
 		return err
 	}
 	db.Codec = codec
-	if url, err := pgconn.ParseConfig(r.DatabaseURL()); err != nil || url.RuntimeParams["pool_max_conns"] == "" {
-		config := db.Pool.Config()
-		config.MaxConns = max(int32(15+max(len(r.config.Queues), len(r.config.pipelines), 1)), config.MaxConns)
-		db.Pool.Close()
-		db.Pool, err = app.OpenPool(ctx, config)
-		return err
-	}
-	return nil
+	return r.SizePoolForWorker(ctx)
 }
 
 // newPrograms returns the runner of programs, and says which of the user's variables they do not inherit.
