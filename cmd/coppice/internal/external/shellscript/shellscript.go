@@ -179,8 +179,14 @@ func (f *Facts) findMissedFailures(statements []*syntax.Stmt, lastCounts bool) {
 			continue
 		}
 		counts := lastCounts && i == len(statements)-1
+		mayBeMissed := false
 		switch s.Cmd.(type) {
 		case *syntax.TestClause, *syntax.ArithmCmd, *syntax.Subshell:
+			mayBeMissed = true
+		case *syntax.WhileClause, *syntax.ForClause, *syntax.Block, *syntax.IfClause:
+			mayBeMissed = slices.ContainsFunc(s.Redirs, opensFile) // as in "done < missing"
+		}
+		if mayBeMissed && !counts {
 			f.NeedsNewBash = cmp.Or(f.NeedsNewBash, lineOf(s))
 		}
 		switch c := s.Cmd.(type) {
@@ -188,7 +194,7 @@ func (f *Facts) findMissedFailures(statements []*syntax.Stmt, lastCounts bool) {
 			if c.Op == syntax.AndStmt && !counts && !isCondition(c.X) && !isCondition(c.Y) {
 				f.UncheckedAnd = cmp.Or(f.UncheckedAnd, lineOf(s))
 			}
-			f.findMissedFailures([]*syntax.Stmt{c.Y}, true)
+			f.findMissedFailures([]*syntax.Stmt{c.Y}, counts)
 		case *syntax.Subshell:
 			f.findMissedFailures(c.Stmts, true)
 		case *syntax.FuncDecl:
@@ -209,6 +215,10 @@ func (f *Facts) findMissedFailures(statements []*syntax.Stmt, lastCounts bool) {
 			}
 		}
 	}
+}
+
+func opensFile(r *syntax.Redirect) bool {
+	return r.Op == syntax.RdrIn || r.Op == syntax.RdrOut || r.Op == syntax.AppOut
 }
 
 // isCondition reports whether one side of && shows that the list is meant as an "if".

@@ -67,7 +67,7 @@ func (r review) scriptField(v value) {
 			`the script continues if the command before && fails; put the commands on separate lines, or use "if"`)
 	}
 	if facts.NeedsNewBash > 0 && r.getenv != nil && program.OldShell() != "" {
-		r.config.warnf(r.positionIn(v, facts.NeedsNewBash), "%s may continue after a failure in [[ ]], (( )), ( ) or $( ); "+
+		r.config.warnf(r.positionIn(v, facts.NeedsNewBash), "%s is old, and may continue after a failure in this line; "+
 			"install bash 4.4 or newer (on macOS: brew install bash), which is then used", program.OldShell())
 	}
 	// Braces are no error, since they may belong to jq or find.
