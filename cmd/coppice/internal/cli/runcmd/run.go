@@ -76,7 +76,13 @@ Programs run as in "coppice work", without a shell. Their arguments can have pla
 			if err == nil {
 				s.dates = f.datesOf(r)
 			}
-			if bad, ok := errors.AsType[*localrun.InputError](err); ok && r.OnFailure != nil && !f.dryRun && cmd.Context().Err() == nil {
+			bad, isBadInput := errors.AsType[*localrun.InputError](err)
+			announces := isBadInput && r.OnFailure != nil && !f.dryRun && cmd.Context().Err() == nil
+			runsNothing := f.dryRun || (err != nil && !announces)
+			if err := a.ConfirmFile(cmd, warningsOf(r), runsNothing); err != nil {
+				return err
+			}
+			if announces {
 				s.announce(cmd.Context(), bad, &f.tenant, f.showStderr)
 			}
 			switch {
@@ -105,8 +111,22 @@ Programs run as in "coppice work", without a shell. Their arguments can have pla
 	f.tenant.Declare(cmd)
 	jobcmd.AddImportFlags(cmd, strings.Fields(formatFlags)...)
 	a.AddJSONFlag(cmd)
+	a.AddYesFlag(cmd)
 	app.UsualFlags(cmd, "param", "dry-run", "from", "new", "each", "concurrency")
 	return cmd
+}
+
+// warningsOf returns the warnings about a run, which may be nil, and about the rows that have been read.
+func warningsOf(r *localrun.Run) []string {
+	if r == nil {
+		return nil
+	}
+	for _, s := range r.Steps {
+		if rows, _ := r.Rows(s); len(rows) > 0 {
+			r.NoteRow(s, rows[0].Args, r.Values)
+		}
+	}
+	return r.WarningsWith(r.Env)
 }
 
 // define returns the run that the command line describes.
@@ -156,9 +176,6 @@ func (f *runFlags) define(a *app.App, cmd *cobra.Command, args []string) (r *loc
 	}
 	if err != nil {
 		return nil, err
-	}
-	for _, warning := range r.Warnings {
-		a.Hint("warning: %s", warning)
 	}
 	for _, name := range f.from {
 		if r.Step(name) == nil {

@@ -46,6 +46,7 @@ type scheduleFlags struct {
 	job, kind, queue, args string
 	rootArgs               json.RawMessage    // args, once read
 	pipeline               *pipelinefile.File // job, if it names such a file
+	fileWarnings           []string
 	paramFlags             []string
 	defaults               map[string]string // paramFlags, once read
 	pauseOnFailure, dryRun bool
@@ -83,7 +84,7 @@ func (f *scheduleFlags) declare(cmd *cobra.Command) {
 }
 
 // read checks the flags as far as it can without a database, and reads the files that they name.
-func (f *scheduleFlags) read(cmd *cobra.Command) (err error) {
+func (f *scheduleFlags) read(a *app.App, cmd *cobra.Command) (err error) {
 	f.form.Duration = input.Duration
 	for _, name := range f.names {
 		if flag := cmd.Flags().Lookup(name); flag.Changed {
@@ -103,7 +104,7 @@ func (f *scheduleFlags) read(cmd *cobra.Command) (err error) {
 	}
 	f.given += len(f.defaults)
 	if path := strings.TrimPrefix(f.job, "@"); workconfig.IsPipeline(path) {
-		if err := f.readPipeline(cmd, path); err != nil {
+		if err := f.readPipeline(a, cmd, path); err != nil {
 			return err
 		}
 	} else if f.job != "" {
@@ -190,7 +191,7 @@ replaces the default of a param. For a date, it takes an offset from the tick, s
   coppice schedule create sales-weekly --cron @weekly --job sales.yaml --param region=us`,
 		Args: app.Operands("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			switch err := f.read(cmd); {
+			switch err := f.read(a, cmd); {
 			case err != nil:
 				return err
 			case f.form.Cron == "" && !f.fileHasSchedule():
@@ -223,7 +224,8 @@ replaces the default of a param. For a date, it takes an offset from the tick, s
 				return scheduleUsage(cmd, err)
 			}
 			f.noteDeclaration(a, s.Name)
-			return writeScheduleEdit(a, view.ScheduleChange{DryRun: f.dryRun, Changed: true, Schedule: view.NewSchedule(s)}, "created")
+			result := view.ScheduleChange{DryRun: f.dryRun, Changed: true, Schedule: view.NewSchedule(s), Warnings: f.fileWarnings}
+			return writeScheduleEdit(a, result, "created")
 		},
 	}
 	f.declare(cmd)
@@ -253,7 +255,7 @@ setting that the file changes, and asks first in a terminal.
   coppice schedule update digest --end none --pause-on-failure=false`,
 		Args: app.Operands("NAME"),
 		PreRunE: func(cmd *cobra.Command, _ []string) error {
-			if err := f.read(cmd); err != nil || f.given > 0 {
+			if err := f.read(a, cmd); err != nil || f.given > 0 {
 				return err
 			}
 			return app.Usage(cmd, "nothing to change; pass a setting such as --cron")
@@ -279,7 +281,7 @@ setting that the file changes, and asks first in a terminal.
 				return err
 			}
 			result := view.ScheduleChange{DryRun: f.dryRun, Changed: !s.UpdatedAt.Equal(target.UpdatedAt), Schedule: view.NewSchedule(s)}
-			result.Warnings = warnings
+			result.Warnings = append(warnings, f.fileWarnings...)
 			return writeScheduleEdit(a, result, map[bool]string{true: "updated", false: "already had these settings"}[result.Changed])
 		}),
 	}

@@ -17,14 +17,15 @@ import (
 )
 
 // readPipeline reads the pipeline file that --job names.
-func (f *scheduleFlags) readPipeline(cmd *cobra.Command, path string) (err error) {
+func (f *scheduleFlags) readPipeline(a *app.App, cmd *cobra.Command, path string) (err error) {
 	if f.kind+f.queue+f.args != "" {
 		return app.Usage(cmd, "--kind, --queue and --args cannot change a pipeline; edit %s instead", path)
 	}
 	if f.pipeline, err = pipelinefile.Read(path); err != nil {
 		return app.Usage(cmd, "--job: %v", err)
 	}
-	return nil
+	f.fileWarnings = f.pipeline.WarningsWith(nil)
+	return a.ConfirmFile(cmd, f.fileWarnings, f.dryRun)
 }
 
 // fileHasSchedule reports whether --job names a pipeline file that says when it runs.
@@ -48,6 +49,9 @@ func (f *scheduleFlags) applyPipeline(def *schedule.Definition) {
 		*def = inFile
 	case def.Document == nil: // the schedule is new
 		def.ContinueOnFailure = inFile.ContinueOnFailure
+	}
+	if f.pipeline.Zone != "" {
+		def.Zone = f.pipeline.Zone
 	}
 	def.Document, def.Params = inFile.Document, inFile.Params
 }
