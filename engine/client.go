@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/coppicehq/coppice/engine/internal/bridge"
+	"github.com/coppicehq/coppice/engine/internal/budget"
 	"github.com/coppicehq/coppice/engine/internal/hookqueue"
 	"github.com/coppicehq/coppice/engine/internal/notifier"
 	"github.com/coppicehq/coppice/engine/internal/waiters"
@@ -35,6 +36,9 @@ type ClientConfig struct {
 	// those that they read. Payloads that were stored as plaintext stay readable. Nil stores plaintext. See package
 	// engine/encryption.
 	Codec Codec
+	// MaxRunning is how many jobs the client's workers run at once, in all their queues together. Queues with work take turns, and
+	// no job is claimed before it can start, which slows very short jobs. Zero or less means no limit but those of the queues.
+	MaxRunning int
 }
 
 // Client inserts jobs, waits for them ([Wait]), and changes them. It needs no handlers and no worker, is
@@ -52,9 +56,10 @@ type Client struct {
 	keyedInserts *keyedInserter
 	hooks        *clientHooks
 
-	root  *Client  // the one from NewClient
-	node  int      // its number in a cluster; 0: this is root
-	nodes sync.Map // only of root: the *Client for each node's pool
+	root  *Client       // the one from NewClient
+	node  int           // its number in a cluster; 0: this is root
+	nodes sync.Map      // only of root: the *Client for each node's pool
+	total *budget.Total // see ClientConfig.MaxRunning; shared with the nodes; nil: no limit
 
 	fakeInsert func(*tree.Plan) []enqueue.Inserted // replaces the database in enginetest.Call; otherwise nil
 
@@ -77,6 +82,9 @@ func NewClient(pool *pgxpool.Pool, config ClientConfig) (*Client, error) {
 	}
 	c := newClient(st.WithCodec(config.Codec), faultlog.Guard(config.Logger), new(clientHooks))
 	c.hooks.attempts = attemptFeed{state: probe.Of(c.db), queue: hookqueue.New(c.logger, probe.Of(c.db))}
+	if config.MaxRunning > 0 {
+		c.total = budget.NewTotal(config.MaxRunning)
+	}
 	return c, nil
 }
 

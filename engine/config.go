@@ -102,6 +102,12 @@ func (c WorkerConfig) withDefaults(client *Client) (WorkerConfig, error) {
 	if len(queues) == 0 {
 		queues[tree.DefaultQueue] = QueueConfig{MaxRunning: DefaultMaxRunning}
 	}
+	if total := client.total; total != nil {
+		for name, q := range queues {
+			q.MaxRunning = min(q.MaxRunning, total.Slots())
+			queues[name] = q
+		}
+	}
 	c.Queues, c.Nodes = queues, slices.Clone(c.Nodes)
 	for _, number := range c.Nodes {
 		if number < 1 || number > cluster.MaxNumber {

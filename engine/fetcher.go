@@ -30,6 +30,7 @@ type fetcher struct {
 	slots int            // the most jobs that run at a time
 	pool  *slotpool.Pool // the slots and the jobs that wait for them; the claimer closes it
 	part  *budget.Part   // in a cluster, its part of the slots, which it shares with the fetchers of other nodes; otherwise nil
+	total *budget.Member // its use of [ClientConfig.MaxRunning]; nil: there is no such limit
 
 	settings  queueSettings
 	lastClaim claimSummary
@@ -129,7 +130,7 @@ func (f *fetcher) runOne(job *claim.Claim) {
 		}
 		f.pool.Shares.End(job)
 		// The claimer sleeps while the fetcher is full. Wake it when the fetcher is about half empty or a slot is free.
-		if held := f.held.Add(-1); held <= int64(f.lowWater(f.prefetchLimit())) {
+		if held := f.dropHeld(); held <= int64(f.lowWater(f.prefetchLimit())) {
 			f.nudge()
 		}
 	}()
@@ -161,6 +162,14 @@ func (f *fetcher) keepSlot(job *claim.Claim) {
 		f.wakeForReady()
 		f.part.Reserve()
 	}
+}
+
+// dropHeld stops counting a job that has ended or was released, and returns the new value of [fetcher.held].
+func (f *fetcher) dropHeld() int64 {
+	if f.total != nil {
+		f.total.Release()
+	}
+	return f.held.Add(-1)
 }
 
 // release returns an unstarted job to its queue.

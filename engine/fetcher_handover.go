@@ -90,6 +90,9 @@ func (f *fetcher) reserveAfter(n int) int {
 
 // reserveSlots implements reserve and reserveAfter. short selects the rule for very short jobs.
 func (f *fetcher) reserveSlots(n int, short bool) int {
+	if f.total != nil { // it may be another queue's turn
+		return 0
+	}
 	h := &f.handover
 	h.mu.Lock()
 	defer h.mu.Unlock()

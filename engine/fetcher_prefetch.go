@@ -56,7 +56,7 @@ func updateMean(mean *atomic.Int64, n int64) {
 // prefetchLimit returns how many jobs the fetcher may hold beyond its slots.
 func (f *fetcher) prefetchLimit() int {
 	mean := time.Duration(f.prefetch.meanRun.Load())
-	if mean == 0 || f.lastClaim.contended.Load() || f.pool.Fair.Load() && f.pool.Shares.KeepsSlots() {
+	if mean == 0 || f.total != nil || f.lastClaim.contended.Load() || (f.pool.Fair.Load() && f.pool.Shares.KeepsSlots()) {
 		return 0
 	}
 	work := prefetchWork
@@ -103,7 +103,7 @@ func (f *fetcher) releasePrefetched() { f.releaseHeld(f.pool.TakePrefetched()) }
 func (f *fetcher) releaseHeld(jobs []*claim.Claim) {
 	for _, job := range jobs {
 		f.release(job)
-		f.held.Add(-1)
+		f.dropHeld()
 	}
 }
 
@@ -143,6 +143,13 @@ func (c *claimer) dispatch(jobs []claim.Claim) {
 		job.TakenAt = now
 		size += len(job.Args)
 		copies = append(copies, &job)
+	}
+	if c.total != nil {
+		admitted := c.total.Admit(len(copies))
+		for _, job := range copies[admitted:] {
+			c.release(job)
+		}
+		copies = copies[:admitted]
 	}
 	c.held.Add(int64(len(copies)))
 	c.prefetch.argSize.Store(int64(size / max(len(copies), 1)))

@@ -61,7 +61,11 @@ func newFetcherSet(env *workerEnv, handlers handlerSet, outcomes *settler.Settle
 	s.claimWork, s.claimFinalize = claim.WithGroup(s.workKinds), claim.WithGroup(s.finalizeKinds)
 	s.handlersKey = notify.HandlersKey(s.workKinds, s.finalizeKinds)
 	for name, q := range env.config.Queues {
-		s.byQueue[name] = newFetcher(s, name, q.MaxRunning)
+		f := newFetcher(s, name, q.MaxRunning)
+		if total := env.client.total; total != nil {
+			f.total = total.Join(f.nudge)
+		}
+		s.byQueue[name] = f
 	}
 	return s
 }

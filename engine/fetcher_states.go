@@ -19,6 +19,7 @@ const (
 	// fetcherPaused means that the queue is paused.
 	fetcherPaused
 	// fetcherFull means that the fetcher holds more jobs than [fetcher.lowWater], or that too many outcomes are unwritten.
+	// It also replaces fetcherClaiming while the fetcher waits for its turn under [ClientConfig.MaxRunning].
 	fetcherFull
 	// fetcherDelayed means that it backs off after a failed claim, or lingers for a larger batch. Wake-ups do not shorten that.
 	fetcherDelayed
@@ -37,6 +38,7 @@ func (f *fetcher) loop(ctx context.Context) {
 	if f.part != nil {
 		defer f.part.Stop()
 	}
+	defer f.yieldTotal()
 	defer f.leavePeers()
 	defer f.releasePrefetched() // all slots may stay busy for hours
 	defer f.closeHandovers()
@@ -58,6 +60,11 @@ func (c *claimer) step(ctx context.Context) {
 	}
 	now := c.set.sinceStart()
 	state, want := c.chooseState(now, reserved, paused)
+	if c.total != nil {
+		if want = c.total.Ask(want); want == 0 && state == fetcherClaiming {
+			state = fetcherFull
+		}
+	}
 	switch state {
 	case fetcherReserved:
 		c.set.checkReservation(ctx)
@@ -74,6 +81,14 @@ func (c *claimer) step(ctx context.Context) {
 		c.wait(ctx, c.windowLeft(now))
 	case fetcherClaiming:
 		c.claim(ctx, want)
+		c.yieldTotal()
+	}
+}
+
+// yieldTotal leaves the client's free slots to other queues.
+func (f *fetcher) yieldTotal() {
+	if f.total != nil {
+		f.total.Ask(0)
 	}
 }
 

@@ -70,6 +70,7 @@ func (c *Client) on(node cluster.Node) *Client {
 	if !ok {
 		on := newClient(pgdb.With(c.store, pgdb.Like(node.DB, c.db)), c.logger, c.hooks)
 		on.root, on.node = c.root, node.Number
+		on.total = c.total
 		found, _ = c.root.nodes.LoadOrStore(node.DB.Pool(), on)
 	}
 	return found.(*Client)

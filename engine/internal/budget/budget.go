@@ -2,6 +2,8 @@
 //
 // Before it claims, a fetcher asks how many slots it may fill. Those that have work get equal parts of what the others do not
 // use. That is an estimate, since a claim may return late and a job may outlast its predecessors, so a semaphore enforces the limit.
+//
+// A [Total] also limits all queues together.
 package budget
 
 import (

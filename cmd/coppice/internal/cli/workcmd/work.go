@@ -32,7 +32,7 @@ type workFlags struct {
 	nodeLists                          []string
 	nodes                              []int // parsed from nodeLists
 	appVersion                         string
-	concurrency                        int
+	concurrency, totalConcurrency      int
 	grace, killAfter, lease, dueWithin time.Duration
 	untilIdle, showStderr              bool
 }
@@ -86,6 +86,8 @@ stalled trees or other kinds. It prints a summary, and exits with 1 if a job die
 	app.Repeatable(cmd, &f.queues, "queue", "string", "queue to serve (repeatable; default: all with jobs of the kinds)")
 	app.Repeatable(cmd, &f.nodeLists, "nodes", "ints", "nodes of a cluster to serve, such as 1,3 (default: all)")
 	app.BoundedInt(cmd, &f.concurrency, "concurrency", 0, 1, workconfig.MaxConcurrency, "jobs at once in each queue (default: the number of CPUs)")
+	app.BoundedInt(cmd, &f.totalConcurrency, "total-concurrency", 0, 1, workconfig.MaxConcurrency,
+		"jobs at once in all queues, which take turns (default: no limit)")
 	flags.StringVar(&f.timeout, "timeout", "", `time limit of an attempt, or "none" (default 10m)`)
 	flags.DurationVar(&f.grace, "grace", engine.DefaultGrace, "time for running jobs to finish at shutdown")
 	flags.DurationVar(&f.killAfter, "kill-after", program.DefaultKillAfter, "time between SIGTERM and SIGKILL")

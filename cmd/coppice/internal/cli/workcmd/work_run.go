@@ -77,7 +77,7 @@ func work(ctx context.Context, a *app.App, config *setup, f *workFlags) error {
 	if err := r.register(programs); err != nil {
 		return err
 	}
-	if err := r.newService(ctx); err != nil {
+	if err := r.newService(ctx, f.totalConcurrency); err != nil {
 		return err
 	}
 	r.service.Client().AddHooks(engine.Hooks{BeforeInsert: passOnTrace})
@@ -165,7 +165,7 @@ func (r *workRun) newPrograms(showStderr bool) (*program.Runner, error) {
 	return program.NewRunner(config)
 }
 
-func (r *workRun) newService(ctx context.Context) error {
+func (r *workRun) newService(ctx context.Context, maxRunning int) error {
 	st, err := r.DB.StoreOfAll(ctx)
 	if err != nil {
 		return err
@@ -193,7 +193,7 @@ func (r *workRun) newService(ctx context.Context) error {
 		Pool: r.DB.Pool, Handlers: r.handlers, Worker: r.worker,
 		Reaper:   reaper.Config{Archiver: r.Archiver, Rescue: pipelinefile.RescueSchedule(r.config.pipelines...)},
 		Schedule: schedule.Config{Schedules: declared, Owner: actor},
-		Client:   engine.ClientConfig{Schema: r.DB.Schema, Codec: r.DB.Codec, Logger: r.logger},
+		Client:   engine.ClientConfig{Schema: r.DB.Schema, Codec: r.DB.Codec, Logger: r.logger, MaxRunning: maxRunning},
 	})
 	return err
 }
