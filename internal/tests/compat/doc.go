@@ -5,8 +5,8 @@
 //	api.txt            every exported name of the public packages, with its type
 //	commands.txt       the commands, aliases, flags and environment variables of the command line
 //	json.txt           the fields of everything that --json prints
-//	openapi.json       the HTTP API
-//	tree.schema.json   the schema of tree documents
+//	openapi.json       the HTTP API, with the names of its schemas
+//	*.schema.json      the schemas of tree documents and pipeline files
 //	python.txt         the public names of the Python client
 //	typescript.txt     the public names of the TypeScript client
 //	scripts/           commands, programs, SQL and requests to run, with the release's results. These include the SQL
@@ -19,7 +19,7 @@
 //
 // To record a release, run "npm ci" in clients/typescript, and then this in a checkout of it:
 //
-//	COPPICE_ALL=1 COPPICE_RECORD=0.4.0 go test -count 1 -run TestRecordRelease ./internal/tests/compat
+//	COPPICE_ALL=1 COPPICE_RECORD=0.5.0 go test -count 1 -run TestRecordRelease ./internal/tests/compat
 //
 // COPPICE_RECORD_SOURCE names another checkout to record. Recording refuses a version that has a folder. It runs the
 // scripts of the newest release, and the files in testdata/next/scripts, which add to them or replace them by name.

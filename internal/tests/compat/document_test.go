@@ -4,12 +4,15 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/tests/compat"
 )
 
 // documentBreaks lists where the current JSON Schema may refuse a document that the released one accepts. A change that
@@ -63,9 +66,9 @@ func (c schemaComparer) narrowed(path string, released, current any) (problems [
 			kept = was != nil && isSubset(was, is)
 		case "required":
 			kept = isSubset(is, was)
-		case "maximum", "maxLength", "maxItems":
+		case "maximum", "maxLength", "maxItems", "maxProperties":
 			kept = was != nil && is.(float64) >= was.(float64)
-		case "minimum", "minLength", "minItems":
+		case "minimum", "minLength", "minItems", "minProperties":
 			kept = was != nil && is.(float64) <= was.(float64)
 		case "items", "then", "else", "additionalProperties", "propertyNames":
 			problems = append(problems, c.narrowed(at, was, is)...)
@@ -106,6 +109,15 @@ func TestReleasedDocumentSchemaIsKept(t *testing.T) {
 	eachReleaseSince(t, "0.2.0", func(t *testing.T, r release) {
 		t.Helper()
 		report(t, "the documents of "+r.version()+" are broken", documentBreaks(t, r.read(t, "tree.schema.json"), current))
+	})
+}
+
+func TestReleasedPipelineSchemaIsKept(t *testing.T) {
+	t.Parallel()
+	current := readFile(t, filepath.Join(compat.Root(t), "docs", "pipeline.schema.json"))
+	eachReleaseSince(t, "0.4.0", func(t *testing.T, r release) {
+		t.Helper()
+		report(t, "the pipeline files of "+r.version()+" are broken", documentBreaks(t, r.read(t, "pipeline.schema.json"), current))
 	})
 }
 

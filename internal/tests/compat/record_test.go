@@ -59,7 +59,7 @@ func TestRecordRelease(t *testing.T) {
 	c := loadCheckout(t, source)
 	writeFile(t, r.path("api.txt"), describeAPI(c.publicPackages(t), previousAPI).String())
 	writeFile(t, r.path("json.txt"), printedTypes(c.commandSources(t)).String())
-	for _, name := range []string{"openapi.json", "tree.schema.json"} {
+	for _, name := range []string{"openapi.json", "tree.schema.json", "pipeline.schema.json"} {
 		writeFile(t, r.path(name), readFile(t, filepath.Join(source, "docs", name)))
 	}
 	for _, language := range clientLanguages() {

@@ -105,12 +105,13 @@ func runsPrograms(steps []*step) bool {
 	})
 }
 
-// programSources returns the set of the programs' texts. It ignores the paths of their internal packages, which may move.
+// programSources returns the set of the programs' texts. It ignores comments, and the paths of their internal packages, which may move.
 func (r release) programSources(t testing.TB) map[string]bool {
 	t.Helper()
-	internalImport, texts := regexp.MustCompile(`(?m)^\t"\S+/examples/internal/\S+"\n`), map[string]bool{}
+	ignored := regexp.MustCompile(`(?m)^(\t"\S+/examples/internal/\S+"|\t*//( .*)?)\n`)
+	texts := map[string]bool{}
 	for _, name := range filesIn(t, r.path("programs")) {
-		texts[internalImport.ReplaceAllString(r.read(t, "programs", name), "")] = true
+		texts[ignored.ReplaceAllString(r.read(t, "programs", name), "")] = true
 	}
 	return texts
 }
@@ -127,6 +128,7 @@ func TestAScriptIsSkippedOnlyIfALaterReleaseRepeatsIt(t *testing.T) {
 		{"scripts/a.script", script + "exit 1\n", 1},
 		{"scripts/state.sql", "changed", 1},
 		{"programs/readme/main.go", "changed", 1},
+		{"programs/readme/main.go", "// A comment.\n" + script, 0},
 	} {
 		dir := t.TempDir()
 		earlier, later := release(filepath.Join(dir, "0.1.0")), release(filepath.Join(dir, "0.2.0"))

@@ -18,9 +18,10 @@ const (
 	firstRelease  = "d7cabd3"  // 0.1.0
 	secondRelease = "74cbaa4"  // 0.2.0
 	thirdRelease  = "efe0751b" // 0.3.0
+	fourthRelease = "2b108a08" // 0.4.0
 )
 
-const lastVersion = "0.3.0"
+const lastVersion = "0.4.0"
 
 // programs are the coppice command and the tests' applications, built from the version of the code in source.
 type programs struct{ source, coppice, pipeline, reports string }

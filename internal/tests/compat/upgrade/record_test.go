@@ -30,6 +30,10 @@ func TestRecordDumps(t *testing.T) {
 		s.coppice("reaper run")
 		return s
 	}
+	pipelines := newSite()
+	runs, err := json.MarshalIndent(seedPipelines(pipelines, newPipelineFolder(t)), "", "  ")
+	require.NoError(t, err)
+	requireEveryPipeline(t, pipelines.db.Pool)
 	recovery := newSite()
 	roots, err := json.MarshalIndent(seedRecovery(recovery, t.TempDir()), "", "  ")
 	require.NoError(t, err)
@@ -44,6 +48,7 @@ func TestRecordDumps(t *testing.T) {
 	for name, text := range map[string]string{
 		version + ".sql": jobs.dump(), "features/" + version + ".sql": features.dump(), "features/" + version + ".json": string(known) + "\n",
 		"recovery/" + version + ".sql": recovery.dump(), "recovery/" + version + ".json": string(roots) + "\n",
+		"pipelines/" + version + ".sql": pipelines.dump(), "pipelines/" + version + ".json": string(runs) + "\n",
 	} {
 		require.NoError(t, os.WriteFile(filepath.Join("testdata", name), []byte(text), 0o644))
 	}
@@ -56,6 +61,7 @@ func (s site) dump() string {
 	require.NoError(s.t, err)
 	sql := succeed(s.t, exec.Command("pg_dump", "--schema", "coppice", "--inserts", "--no-owner", "--no-privileges", s.db.URL))
 	sql = regexp.MustCompile(`(?m)^(\\(un)?restrict|SET transaction_timeout).*\n`).ReplaceAllString(sql, "") // only for psql, or for new servers
-	sql = regexp.MustCompile(`(['@])`+regexp.QuoteMeta(host)+`\b`).ReplaceAllString(sql, "${1}app-1")
+	sql = regexp.MustCompile(`(['@]|\(on )`+regexp.QuoteMeta(host)+`\b`).ReplaceAllString(sql, "${1}app-1")
+	sql = regexp.MustCompile(`coppice run \S+/pipeline\.yaml`).ReplaceAllString(sql, "coppice run /app/pipeline.yaml")
 	return strings.ReplaceAll(sql, s.bin.source+"/", "")
 }

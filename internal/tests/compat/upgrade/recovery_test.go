@@ -1,6 +1,7 @@
 package upgrade_test
 
 import (
+	"crypto/pbkdf2"
 	"crypto/sha256"
 	"fmt"
 	"os"
@@ -141,7 +142,8 @@ func seedRun(s site, dir string) {
 }
 
 // moveRun makes a stored "coppice run" that of this host and dir, by giving it the key and the queue that 0.3.0 derives from them.
-func moveRun(s site, dir string) {
+// Since 0.4.0, a field of the run's record has hashes of its variables, whose salt depends on them too.
+func moveRun(s site, dir, field string, variables ...string) {
 	host, err := os.Hostname()
 	require.NoError(s.t, err)
 	dir, err = filepath.EvalSymlinks(dir)
@@ -149,6 +151,14 @@ func moveRun(s site, dir string) {
 	name := fmt.Sprintf(`run %q %q file ["pipeline.yaml"]`, host, dir)
 	s.exec(fmt.Sprintf(`UPDATE coppice.idempotency_keys SET key = '\x%x', request = '\x%[1]x' WHERE answer ->> 'shape' IS NOT NULL`,
 		sha256.Sum256([]byte("\x00record\x00"+name))))
+	salt := fmt.Appendf(nil, "%.12x", sha256.Sum256(fmt.Appendf(nil, "[%q]", strings.TrimPrefix(name, "run "))))
+	for _, variable := range variables {
+		hash, err := pbkdf2.Key(sha256.New, variable, salt, 20_000, 16)
+		require.NoError(s.t, err)
+		key, _, _ := strings.Cut(variable, "=")
+		s.exec(fmt.Sprintf(`UPDATE coppice.idempotency_keys SET answer = replace(answer::text, answer #>> '{%s,%s}', '%x')::json
+			WHERE answer #>> '{%[1]s,%[2]s}' IS NOT NULL`, field, key, hash))
+	}
 	for table, column := range map[string]string{"queues": "name", "jobs": "queue", "dead_jobs": "queue", "history": "queue"} {
 		s.exec(fmt.Sprintf(`UPDATE coppice.%s SET %s = 'coppice.run-%.6x' WHERE %[2]s LIKE 'coppice.run-%%'`,
 			table, column, sha256.Sum256(fmt.Appendf(nil, "[%q]", name))))

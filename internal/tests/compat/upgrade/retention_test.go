@@ -21,9 +21,9 @@ END $$`
 
 // keptByTheRelease lets the release purge all that it will of its own stored data, years later. Current reapers must then delete
 // nothing: neither the command, nor one that applies the default retentions.
-func keptByTheRelease(old, current site) {
+func keptByTheRelease(old, current site, version string) {
 	t, pool := old.t, old.db.Pool
-	restore(t, old.db, filepath.Join("testdata", "recovery", "0.3.0.sql"))
+	restore(t, old.db, filepath.Join("testdata", "recovery", version+".sql"))
 	old.coppice("token create revoked --role viewer")
 	old.coppice("token revoke revoked")
 	// The tree has completed, and only a tolerated dead letter holds its history.

@@ -30,13 +30,34 @@ func TestUpgrades(t *testing.T) { //nolint:tparallel // in parallel, the cases w
 	}
 	current := build(t, compat.Root(t), applications...)
 	t.Run("stored work", func(t *testing.T) { finishStoredWork(t, current) })
-	t.Run("0.3.0", func(t *testing.T) { besideTheThirdRelease(t, current) })
-	for version, run := range map[string]func(*testing.T, programs){"0.1.0": besideTheFirstRelease, "0.2.0": besideTheSecondRelease} {
+	t.Run("0.4.0", func(t *testing.T) { besideTheFourthRelease(t, current) })
+	for version, run := range map[string]func(*testing.T, programs){
+		"0.1.0": besideTheFirstRelease, "0.2.0": besideTheSecondRelease, "0.3.0": besideTheThirdRelease,
+	} {
 		t.Run(version, func(t *testing.T) {
 			testspeed.Long(t)
 			run(t, current)
 		})
 	}
+}
+
+func besideTheFourthRelease(t *testing.T, current programs) {
+	t.Helper()
+	runCases(t, buildRelease(t, fourthRelease, "reports"), current, cases{
+		"its programs start and use every feature on the newest schema": sharedFeatures,
+		"its programs keep running through the migration":               sharedPipelines,
+		"its worker undoes trees through the migration":                 sharedSagas,
+		"its worker serves a pipeline file through the migration":       sharedPipelineFiles,
+		"it keeps to limits beside handovers":                           sharedLimits,
+		"what its reaper keeps is kept after the upgrade":               func(old, current site) { keptByTheRelease(old, current, "0.4.0") },
+		"its failures on the newest schema are recovered":               sharedRecovery,
+		"its runs on the newest schema are finished": func(old, current site) {
+			testspeed.Long(old.t)
+			current.coppice("migrate up")
+			f := newPipelineFolder(old.t)
+			finishPipelines(current, seedPipelines(old, f), f)
+		},
+	})
 }
 
 func besideTheThirdRelease(t *testing.T, current programs) {
@@ -49,12 +70,8 @@ func besideTheThirdRelease(t *testing.T, current programs) {
 		"it keeps to limits beside handovers":                           sharedLimits,
 		"it refuses bulk operations with conditions":                    storedConditions,
 		"it leaves schedules with params alone":                         scheduleParams,
-		"what its reaper keeps is kept after the upgrade":               keptByTheRelease,
-		"its failures on the newest schema are recovered": func(old, current site) {
-			current.coppice("migrate up")
-			dir := old.t.TempDir()
-			finishRecovery(current, seedRecovery(old, dir), dir, old.bin, current.bin)
-		},
+		"what its reaper keeps is kept after the upgrade":               func(old, current site) { keptByTheRelease(old, current, "0.3.0") },
+		"its failures on the newest schema are recovered":               sharedRecovery,
 	})
 }
 
@@ -80,6 +97,9 @@ func besideTheSecondRelease(t *testing.T, current programs) {
 func finishStoredWork(t *testing.T, current programs) {
 	t.Helper()
 	load := func(s site, dump string, known any) {
+		if filepath.Base(dump) != lastVersion+".sql" {
+			testspeed.Long(s.t)
+		}
 		text, err := os.ReadFile(strings.TrimSuffix(dump, ".sql") + ".json")
 		require.NoError(s.t, err)
 		require.NoError(s.t, json.Unmarshal(text, known))
@@ -98,9 +118,19 @@ func finishStoredWork(t *testing.T, current programs) {
 		all["recovery of "+filepath.Base(dump)] = func(_, s site) {
 			k, dir := trees{}, s.t.TempDir()
 			load(s, dump, &k)
-			moveRun(s, dir)
+			moveRun(s, dir, "env", "DAY=mon")
 			s.coppice("migrate up")
 			finishRecovery(s, k, dir, s.bin)
+		}
+	}
+	for _, dump := range dumpsIn(t, "pipelines") {
+		all["pipelines of "+filepath.Base(dump)] = func(_, s site) {
+			k := trees{}
+			f := newPipelineFolder(s.t)
+			load(s, dump, &k)
+			moveRun(s, f.dir, "params", "day="+someDay, "region=local")
+			s.coppice("migrate up")
+			finishPipelines(s, k, f)
 		}
 	}
 	runCases(t, programs{}, current, all)
@@ -127,6 +157,12 @@ func sharedFeatures(old, current site) {
 	current.coppice("migrate up")
 	old.coppice("migrate up")
 	finishFeatures(old, seedFeatures(old), old.bin, current.bin)
+}
+
+func sharedRecovery(old, current site) {
+	current.coppice("migrate up")
+	dir := old.t.TempDir()
+	finishRecovery(current, seedRecovery(old, dir), dir, old.bin, current.bin)
 }
 
 // sharedPipelines has both versions insert, run and approve pipelines.
@@ -198,7 +234,9 @@ func slowUnlessLast(t *testing.T, dump string) {
 
 func TestEveryFeatureThatAReleaseStoredSurvivesMigration(t *testing.T) {
 	t.Parallel()
-	for folder, check := range map[string]func(*testing.T, *pgxpool.Pool){"features": requireEveryFeature, "recovery": requireEveryRecovery} {
+	for folder, check := range map[string]func(*testing.T, *pgxpool.Pool){
+		"features": requireEveryFeature, "recovery": requireEveryRecovery, "pipelines": requireEveryPipeline,
+	} {
 		for _, dump := range dumpsIn(t, folder) {
 			t.Run(folder+" of "+filepath.Base(dump), func(t *testing.T) {
 				t.Parallel()
