@@ -136,6 +136,10 @@ func describe(comments map[string]string) ([]byte, error) {
 		addComments(schema, t, comments)
 		correctNulls(schema, t)
 	}
+	// Generated clients name their types after the schemas, so a name that a release has served must stay.
+	target := *schemas.Map()["MoveTarget"]
+	target.Description = "The former name of MoveTarget."
+	schemas.Map()["Target"] = &target
 	out, err := json.MarshalIndent(doc, "", "  ")
 	return append(out, '\n'), err
 }

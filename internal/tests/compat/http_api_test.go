@@ -29,7 +29,7 @@ type httpContent struct {
 	Content map[string]struct{ Schema *httpSchema }
 }
 
-// httpAPI is an OpenAPI document as facts. Schemas are expanded, so their names may change.
+// httpAPI is an OpenAPI document as facts. They include the names of schemas, which become types in generated clients.
 type httpAPI struct {
 	schemas  map[string]*httpSchema
 	promises facts // what later releases must keep
@@ -56,6 +56,12 @@ func describeHTTP(t testing.TB, text string) *httpAPI {
 	require.NoError(t, json.Unmarshal([]byte(text), &document))
 	require.NotEmpty(t, document.Paths, "the OpenAPI document has no routes")
 	h := &httpAPI{document.Components.Schemas, facts{}, facts{}}
+	for name, schema := range h.schemas {
+		h.promises["schema "+name] = "defined"
+		for field := range schema.Properties {
+			h.promises["schema "+name+"."+field] = "defined"
+		}
+	}
 	for path, methods := range document.Paths {
 		for method, op := range methods {
 			route := strings.ToUpper(method) + " " + path
@@ -173,9 +179,9 @@ func TestHTTPComparerTellsBreaksFromAdditions(t *testing.T) {
 		{`"required":["kind"]`, `"required":["kind","queue"]`, "POST /api/v1/jobs body.queue: now required"},
 		{`"urn:coppice:problem:locked",`, ``, "value urn:coppice:problem:locked: removed"},
 		{`"admin","producer"]`, `"admin"]`, "POST /api/v1/jobs role producer: removed"},
+		{`JobDefinition`, `NewJob`, "schema JobDefinition: removed"},
 		{`"letters":{`, `"more":{"type":"string"},"letters":{`, ""},
 		{`"required":["kind"]`, `"required":[]`, ""},
-		{`JobDefinition`, `NewJob`, ""},
 	} {
 		require.True(t, strings.Contains(source, c.from), c.from) //nolint:testifylint // Contains would print the document
 		problems := httpBreaks(released, describeHTTP(t, strings.ReplaceAll(source, c.from, c.to)))
