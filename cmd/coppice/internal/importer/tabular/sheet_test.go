@@ -71,6 +71,23 @@ func TestASheetIsReadLikeCSV(t *testing.T) {
 	assertRows(t, sample{saved(t, book), `{"a;b":"x"}`, Options{Sheet: "other"}})
 }
 
+func TestAHiddenSheetIsCalledHidden(t *testing.T) {
+	book := newWorkbook(t, []any{"id", "name"}, []any{7, "Ann"})
+	empty, err := book.NewSheet("Empty")
+	require.NoError(t, err)
+	book.SetActiveSheet(empty)
+	require.NoError(t, book.SetSheetVisible(firstSheet, false))
+	for _, sheet := range []string{"", firstSheet} {
+		table, rows, err := check(t, saved(t, book), Options{Sheet: sheet})
+		require.NoError(t, err)
+		assert.Len(t, rows, 1)
+		assert.Contains(t, strings.Join(table.Notes, " "), `the sheet "Sheet1" is hidden`)
+	}
+
+	require.NoError(t, book.MoveSheet("Empty", firstSheet))
+	assertRefused(t, sample{text: saved(t, book), want: "only the hidden sheets"})
+}
+
 func TestCellsOfASheetKeepTheirValues(t *testing.T) {
 	for _, c := range []struct {
 		value, format any

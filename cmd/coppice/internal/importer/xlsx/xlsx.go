@@ -36,6 +36,9 @@ func Read(ctx context.Context, data []byte, name string, limits Limits, visit fu
 	if n := len(book.sheets); n > 1 {
 		notes = append(notes, fmt.Sprintf("read only the sheet %q, of %d", chosen.name, n))
 	}
+	if chosen.hidden {
+		notes = append(notes, fmt.Sprintf("the sheet %q is hidden, so a spreadsheet program does not show these rows", chosen.name))
+	}
 	if found.hidden > 0 {
 		notes = append(notes, "included "+human.Plural(found.hidden, "hidden or filtered row"))
 	}
@@ -61,6 +64,8 @@ func (b *workbook) chooseSheet(ctx context.Context, wanted string) (sheet, error
 		case len(filled) == 0:
 		case !hidden && len(filled) == 1, hidden && filled[0] == b.sheets[0]:
 			return filled[0], nil
+		case hidden:
+			return sheet{}, fmt.Errorf("only the hidden sheets %q have cells; choose one with --sheet", namesOf(filled))
 		default:
 			return sheet{}, fmt.Errorf("the workbook has the sheets %q; choose one with --sheet", namesOf(filled))
 		}
