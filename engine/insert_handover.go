@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/store/live/failure"
@@ -62,6 +63,7 @@ func (c *Client) insertOrHandOver(ctx context.Context, plan *tree.Plan) ([]enque
 			case !errors.Is(err, enqueue.ErrNotInserted):
 				return nil, nil, err
 			}
+			ctx = pgdb.AfterFirstTry(ctx)
 		}
 	}
 	rows, err := c.insert(ctx, plan)

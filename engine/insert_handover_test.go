@@ -96,6 +96,20 @@ func TestIdleWorkerTakesAJobInItsInsert(t *testing.T) {
 	require.Equal(t, 1, one[int](k, `SELECT max(claimed)::integer FROM coppice.queue_stats`))
 }
 
+func TestAHandoverCountsAsOneOfAnInsertsEightTries(t *testing.T) {
+	t.Parallel()
+	k := newFixture(t)
+	k.exec(`CREATE SEQUENCE tries;
+		CREATE FUNCTION lose() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM nextval('tries'); RAISE 'lost' USING ERRCODE = '40P01'; END $$;
+		CREATE TRIGGER lose BEFORE INSERT ON coppice.jobs FOR EACH ROW EXECUTE FUNCTION lose()`)
+	k.starts()
+	w := k.work(onlyWokenLocally(2))
+	k.eventually(w.AwaitsInsert, "the worker is not idle")
+	_, err := k.Insert(t.Context(), tree.New(task{}))
+	require.ErrorContains(t, err, "40P01")
+	require.Equal(t, 8, one[int](k, `SELECT last_value FROM tries`))
+}
+
 func TestInsertHandsOverOnlyPlainJobsToFreeSlots(t *testing.T) {
 	t.Parallel()
 	k := newHandoverFixture(t)

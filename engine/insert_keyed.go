@@ -38,6 +38,7 @@ func (k *keyedInserter) insert(ctx context.Context, plan *tree.Plan) ([]enqueue.
 		if out, err := k.batcher.Do(ctx, plan); out != nil || err != nil {
 			return out, err
 		}
+		ctx = pgdb.AfterFirstTry(ctx)
 	}
 	k.countAlone(key, 1)
 	defer k.countAlone(key, -1)

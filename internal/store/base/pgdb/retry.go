@@ -56,6 +56,22 @@ func (db *DB) Retry(ctx context.Context, policy retryPolicy, f func() error) err
 	return backoff.Retry(ctx, minRetryDelay, maxRetryDelay, retryable, func() error { return db.retryOnConflict(ctx, f) })
 }
 
+type firstTryKey struct{}
+
+// AfterFirstTry returns the context for a transaction whose work was already tried once in another form, such as a batch.
+// That try counts toward the limit of [RetryConflicts].
+func AfterFirstTry(ctx context.Context) context.Context {
+	return context.WithValue(ctx, firstTryKey{}, true)
+}
+
+// isLastTry reports whether a try, counted from 1, is the last that is allowed.
+func isLastTry(ctx context.Context, try int) bool {
+	if ctx.Value(firstTryKey{}) != nil {
+		try++
+	}
+	return try >= maxTries
+}
+
 func (db *DB) retryOnConflict(ctx context.Context, f func() error) error {
 	for try := 1; ; try++ {
 		err := f()
@@ -64,11 +80,15 @@ func (db *DB) retryOnConflict(ctx context.Context, f func() error) error {
 			// the writable server, if there is one.
 			db.resets.do(db.pool.Reset, true)
 			db.spares.reset()
+			if isLastTry(ctx, try) {
+				return err
+			}
+			try++
 			if err = f(); err == nil {
 				db.resets.resetBackoff()
 			}
 		}
-		if err == nil || try >= maxTries || !IsRetryable(err) {
+		if err == nil || !IsRetryable(err) || isLastTry(ctx, try) {
 			return err
 		}
 		if err := WaitToRetry(ctx, try); err != nil {

@@ -24,7 +24,7 @@ FROM n
 ` + claim.ReturningNew
 
 // ErrNotInserted means that [AndHandOver] wrote nothing, but that [Insert] may succeed. The server may have refused only
-// the claim.
+// the claim, and retries are left to Insert.
 var ErrNotInserted = errors.New("the job was not inserted")
 
 // MayHandOver reports whether [AndHandOver] supports a plan.
@@ -50,7 +50,7 @@ func AndHandOver(ctx context.Context, db *pgdb.DB, plan *tree.Plan, r claim.Requ
 	r.Queue = s.Queue
 	text, args := r.Bind(insertClaimedSQL,
 		s.Kind, int64(r.WorkerID), string(s.Args), int32(s.Priority), int32(s.MaxAttempts), arrayLiteral(s.Tags), metaJSON(s.Meta))
-	err = db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan}, pgdb.Step{
+	err = db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, Retry: pgdb.NoRetry}, pgdb.Step{
 		SQL: db.SQL(text), Args: args,
 		Rows: func(rows pgx.Rows) (err error) {
 			out, err = scanHandedOver(rows, s)
@@ -58,7 +58,7 @@ func AndHandOver(ctx context.Context, db *pgdb.DB, plan *tree.Plan, r claim.Requ
 		},
 	})
 	switch {
-	case pgdb.IsServerResponse(err), err == nil && out.ID == 0: // a trigger may skip the row
+	case pgdb.IsServerResponse(err), pgdb.IsReadOnly(err), err == nil && out.ID == 0: // a trigger may skip the row
 		return HandedOver{}, ErrNotInserted
 	case err != nil:
 		return HandedOver{}, wrapInsert(db, err)
