@@ -8,7 +8,7 @@ import { href, hrefWith } from "../data/route";
 import { jobName } from "../data/runs";
 import { cursorOf, useScan } from "../data/scan";
 import { withChosen } from "../search/columns";
-import { ScanProgress, Unevaluated } from "../search/coverage";
+import { FilterWarnings, ScanProgress, Unevaluated } from "../search/coverage";
 import { SearchBar } from "../search/search-bar";
 import { Button } from "../ui/button";
 import { openDialog } from "../ui/dialog";
@@ -92,6 +92,7 @@ function Matches({ params }: { params: ReturnType<typeof searchFilter> & { show:
   return (
     <>
       <ScanProgress scan={scan} />
+      <FilterWarnings of={scan.data?.[0]} />
       {unevaluated > 0 && <Unevaluated of={{ unevaluated, unevaluated_at_least: !complete }} />}
       <Card flush>
         <Loaded query={scan}>

@@ -42,6 +42,9 @@ interface Result extends FailurePlan, LeftOut, Lifting {
   /** The selected jobs whose descendants are affected too. */
   parents: number;
   finalizers?: Schema["FinalizersAbove"];
+  failing?: number;
+  pipelines?: number;
+  runs?: Schema["NamedRun"][];
   as_of?: string;
   childless_kinds?: Answer<"/trees/cancel", "post">["childless_kinds"];
   outcome: Outcome;
@@ -83,6 +86,23 @@ function FinalizersNotice({ above, cancelled }: { above: Schema["FinalizersAbove
   const effect = cancelled ? "cannot run without them, and will be cancelled" : "will run without them";
   return (
     <Notice tone="warn">{`${plural(total, cancelled ? "other job" : "finalizer")} ${effect}: ${names.join(", ")}${total > names.length ? ", …" : "."}`}</Notice>
+  );
+}
+
+/** Names the runs that a plan reaches, and what it does to jobs that are not selected. */
+function OtherEffects({ plan: { failing = 0, pipelines = 0, runs = [] } }: { plan: Result }) {
+  const names = runs.flatMap(({ run }) => run ?? []);
+  return (
+    <>
+      {names.length > 0 && <p class="muted wrap">{`Includes jobs of ${names.join("; ")}`}</p>}
+      {failing > 0 && <Notice tone="warn">{`${plural(failing, "other job")} will fail too, and move to the dead-letter queue.`}</Notice>}
+      {pipelines > 0 && (
+        <Notice tone="info">
+          The jobs that a Go pipeline adds later follow it, except those of a stage that names its queue, is running now, or runs on a
+          worker of release 0.4.0 or older. Repeat the move for those.
+        </Notice>
+      )}
+    </>
   );
 }
 
@@ -146,6 +166,7 @@ export function LiveDialog({ action, target }: { action: LiveAction; target: Tar
       {parents > 0 && <Notice tone="warn">{`${count(parents)} of the selected jobs have live descendants, which are included.`}</Notice>}
       <FinalizersNotice above={finalizers} cancelled={false} />
       <FinalizersNotice above={finalizers} cancelled />
+      {preview.data && <OtherEffects plan={preview.data} />}
       <Notice tone={danger ? "warn" : "info"}>{effect}</Notice>
       {action === "priority" && <Field label="Priority" required autofocus {...bind("priority")} />}
     </ActionDialog>

@@ -47,8 +47,11 @@ function PlanSummary({ plan }: { plan: Plan }) {
       {plan.trees.length > 0 && (
         <p class="row small">
           <span class="muted">Reruns</span>
-          {plan.trees.map(({ source }) => (
-            <TreeLink key={String(source)} id={source} />
+          {plan.trees.map(({ source, run }) => (
+            <span key={String(source)} class="wrap">
+              <TreeLink id={source} />
+              {run && ` ${run}`}
+            </span>
           ))}
           {plan.matched > plan.trees.length && <span class="muted">{`and ${count(plan.matched - plan.trees.length)} more`}</span>}
         </p>

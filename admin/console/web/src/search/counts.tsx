@@ -10,7 +10,7 @@ import { Card } from "../ui/layout";
 import { Loaded } from "../ui/loaded";
 import { Bar } from "../ui/state";
 import { FieldValue } from "./columns";
-import { ScanProgress } from "./coverage";
+import { FilterWarnings, ScanProgress } from "./coverage";
 import type { Source } from "./source";
 
 type Part = Schema["FieldCounts"];
@@ -78,6 +78,7 @@ export function Counts({ source, by }: { source: Required<Source>; by: string })
   return (
     <Card title={`By ${by}`} actions={<Button kind="quiet" icon={X} label={`Remove the counts by ${by}`} href={hrefWithout("by", by)} />}>
       <ScanProgress scan={scan} />
+      <FilterWarnings of={scan.data?.[0]} />
       <Loaded query={scan} lines={3}>
         {(parts) => <Values parts={parts} partial={scan.state !== "complete"} noun={source.noun} />}
       </Loaded>

@@ -7,18 +7,31 @@ import { Bar } from "../ui/state";
 export interface LeftOut {
   unevaluated?: number;
   unevaluated_at_least?: boolean;
+  filter_warnings?: string[];
 }
 
-/** Counts the jobs that a list or a plan leaves out because it is not known whether they match. */
+/** Names the likely mistakes in a filter. */
+export function FilterWarnings({ of }: { of: LeftOut | null | undefined }) {
+  return (of?.filter_warnings ?? []).map((text) => (
+    <Notice key={text} tone="warn">
+      <span class="wrap">{text}</span>
+    </Notice>
+  ));
+}
+
+/** Counts the jobs that a list or a plan leaves out because it is not known whether they match, after the filter's warnings. */
 export function Unevaluated({ of, noun = "job" }: { of: LeftOut | null | undefined; noun?: string }) {
-  if (!of?.unevaluated && !of?.unevaluated_at_least) return null;
+  if (!of?.unevaluated && !of?.unevaluated_at_least) return <FilterWarnings of={of} />;
   const jobs = of.unevaluated
     ? `${plural(of.unevaluated, noun, undefined, of.unevaluated_at_least)} could not be`
     : `Some ${noun}s may not have been`;
   return (
-    <Notice tone="warn">
-      {`${jobs} evaluated. A condition never selects a ${noun} if the data that it needs is hidden, encrypted or was not kept.`}
-    </Notice>
+    <>
+      <FilterWarnings of={of} />
+      <Notice tone="warn">
+        {`${jobs} evaluated. A condition never selects a ${noun} if the data that it needs is hidden, encrypted or was not kept.`}
+      </Notice>
+    </>
   );
 }
 
