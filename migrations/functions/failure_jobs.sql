@@ -55,8 +55,31 @@ BEGIN
   END IF;
 END $$;
 
+-- Copies the params of a pipeline file's run to the record of its failure, unless that has them. Encrypted args are bound to their
+-- kind, so they stay readable. It locks the tree's row of failures, by the primary key.
+CREATE FUNCTION coppice._keep_params(root bigint, root_kind text, root_args json, root_created_at timestamptz) RETURNS void
+LANGUAGE plpgsql AS
+$$ BEGIN
+  UPDATE failures SET kind = root_kind, args = root_args, created_at = root_created_at
+  WHERE root_id = root AND kind IS NULL AND starts_with(root_kind, 'pipeline:');
+END $$;
+
+-- Records that a tree has completed, in its own failure and in those of its other runs. It locks their rows of failures in ascending
+-- order, and uses the primary keys and reruns_original.
+CREATE FUNCTION coppice._repair_failures(root bigint) RETURNS void
+LANGUAGE plpgsql AS
+$$ DECLARE
+  run bigint;
+BEGIN
+  FOR run IN
+    SELECT root UNION SELECT root_id FROM reruns WHERE original_id = (SELECT original_id FROM reruns WHERE root_id = root) ORDER BY 1
+  LOOP
+    UPDATE failures SET repaired_by = root WHERE root_id = run AND repaired_by IS NULL;
+  END LOOP;
+END $$;
+
 -- Inserts the failure job in a root's metadata if it applies, and none was inserted since the tree last recovered. It locks the
--- tree's row of failures, and otherwise only new rows (jobs_pkey, jobs_tree). An undo job that applies to stalls also applies to
+-- tree's row of failures, and otherwise only new rows (primary keys, jobs_tree). An undo job that applies to stalls also applies to
 -- the death that takes their place. A job that the database rejects must not prevent the outcome, so its error is recorded.
 CREATE FUNCTION coppice._fail_tree(schema_name text, root bigint, root_meta json, how text, cause bigint) RETURNS void
 LANGUAGE plpgsql AS
@@ -72,11 +95,14 @@ BEGIN
   END IF;
   -- If a tree is cancelled because its dead job was removed, it never recovered, and this is still the same failure.
   INSERT INTO failures AS f (root_id, reason, undoes) VALUES (root, how, undo) ON CONFLICT (root_id)
-  DO UPDATE SET reason = how, retried = false, recovery = NULL, undoes = undo, job_id = NULL, error = NULL
+  DO UPDATE SET reason = how, retried = false, recovery = NULL, undoes = undo, job_id = NULL, error = NULL,
+    repaired_by = NULL, kind = NULL, args = NULL, created_at = NULL
   WHERE f.retried OR f.recovery = 'completed' OR f.recovery = 'removed' AND strpos(root_meta::text, '"coppice.missing":') = 0;
   IF NOT FOUND THEN
     RETURN;
   END IF;
+  PERFORM _keep_params(root, kind, args, created_at) FROM (SELECT kind, args, created_at FROM jobs WHERE id = root
+    UNION ALL SELECT kind, args, created_at FROM dead_jobs WHERE id = root LIMIT 1) r;
   BEGIN
     IF root_meta ->> '' IS NULL THEN
       RAISE 'it was given as metadata to an older release, which did not check its queues';
@@ -246,6 +272,9 @@ BEGIN
       PERFORM _end_undo(OLD.id, ended = 'completed' AND OLD.cancelled + OLD.removed = 0);
     ELSIF ended = 'cancelled' THEN
       PERFORM _fail_tree(schema_name, OLD.id, OLD.meta, 'cancelled', OLD.id);
+      PERFORM _keep_params(OLD.id, OLD.kind, OLD.args, OLD.created_at);
+    ELSIF ended = 'completed' THEN
+      PERFORM _repair_failures(OLD.id);
     END IF;
   WHEN 'recovered' THEN
     IF NEW.completed > OLD.completed THEN
@@ -262,6 +291,8 @@ BEGIN
     IF current_setting('coppice.completing', true) = 'true' THEN
       PERFORM _end_undo(id, cancelled + removed = 0)
       FROM (SELECT * FROM changed WHERE parent_id IS NULL AND strpos(meta::text, '"coppice.failed_tree":') > 0 ORDER BY id) c;
+      PERFORM _repair_failures(id)
+      FROM (SELECT id FROM changed WHERE parent_id IS NULL AND strpos(meta::text, '"coppice.on_failure":') > 0 ORDER BY id) c;
     END IF;
     FOR t IN
       SELECT c.root_id, f.undoes FROM (SELECT DISTINCT root_id FROM changed) c

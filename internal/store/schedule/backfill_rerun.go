@@ -17,6 +17,7 @@ import (
 type earlierRuns map[int64][]tree.ID
 
 // earlierRunsSQL lists the runs of schedule $1 that it remembers, or that have dead letters, an operator's decision or an undo job.
+// It also finds a run through its failure job, which the new run must supersede even if the old one has left no history.
 // Failure jobs and detached orphans have a tick too, but are no runs. It scans dead_jobs, dismissed_jobs, failures and the audit log
 // since the first tick ($2), and uses the primary keys, history_id and audit_tree. It takes no locks.
 const earlierRunsSQL = `SELECT c.root, coalesce(r.meta ->> '` + reserved.ScheduledAt + `', '') FROM (
@@ -29,7 +30,12 @@ const earlierRunsSQL = `SELECT c.root, coalesce(r.meta ->> '` + reserved.Schedul
 		UNION ALL SELECT meta, queue FROM {s}.history WHERE id = c.root LIMIT 1) r
 	WHERE CASE WHEN ` + jobsql.RootMayHaveSchedule + ` THEN r.meta ->> '` + reserved.Schedule + `' = $1::text END
 		AND r.queue IN (SELECT unnest(queues) FROM {s}.schedules WHERE name = $1::text) AND ` + jobsql.RootIsNoFailureJob + `
-		AND (SELECT true FROM {s}.audit a WHERE a.root_id = c.root AND a.job_id = c.root AND a.action = 'detach' LIMIT 1) IS NULL`
+		AND (SELECT true FROM {s}.audit a WHERE a.root_id = c.root AND a.job_id = c.root AND a.action = 'detach' LIMIT 1) IS NULL
+	UNION SELECT f.root_id, coalesce(r.meta ->> '` + reserved.ScheduledAt + `', '') FROM {s}.failures f
+	CROSS JOIN LATERAL (SELECT meta, queue FROM {s}.dead_jobs WHERE id = f.job_id UNION ALL SELECT meta, queue FROM {s}.jobs WHERE id = f.job_id
+		UNION ALL SELECT meta, queue FROM {s}.history WHERE id = f.job_id LIMIT 1) r
+	WHERE NOT f.undoes AND CASE WHEN ` + jobsql.RootMayHaveSchedule + ` THEN r.meta ->> '` + reserved.Schedule + `' = $1::text END
+		AND r.queue IN (SELECT unnest(queues) FROM {s}.schedules WHERE name = $1::text)`
 
 // findEarlierRuns returns the trees that a backfill with the option Rerun would repeat, and the ticks that it must leave out. It
 // may take long, so it runs once for a backfill, and without the schedule's lock.

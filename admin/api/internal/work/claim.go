@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/live/failure"
 	"github.com/coppicehq/coppice/internal/store/live/groups"
+	"github.com/coppicehq/coppice/internal/store/live/onfailure"
 	"github.com/coppicehq/coppice/internal/store/live/remote"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/view"
@@ -226,7 +227,7 @@ func (p *poll) culprits(ctx context.Context, r claim.Request, cause error) (ids 
 }
 
 // prepare returns claimed jobs as they are sent. It leaves out those that cannot be decrypted, which become dead letters,
-// and groups, which it completes.
+// groups, which it completes, and outdated failure jobs, which it skips.
 func (p *poll) prepare(ctx context.Context, jobs []claim.Claim) ([]view.ClaimedJob, error) {
 	details, err := remote.Details(ctx, p.db, jobs, p.cursor == p.worker.Cursor)
 	if err != nil {
@@ -240,6 +241,17 @@ func (p *poll) prepare(ctx context.Context, jobs []claim.Claim) ([]view.ClaimedJ
 		c := &jobs[i]
 		if c.Kind == tree.GroupKind {
 			unsent, p.advanced = append(unsent, groups.Outcome(c, p.worker.KeepsHistory(c))), true
+			continue
+		}
+		why, err := onfailure.WhySkipped(ctx, p.db, c)
+		if err != nil {
+			return nil, err
+		}
+		if why != "" {
+			skipped := failure.OutcomeOf(c, settle.Completed)
+			skipped.Error = why
+			skipped.Keep = p.worker.KeepsHistory(c)
+			unsent = append(unsent, skipped)
 			continue
 		}
 		job, err := newJob(p.db.Cipher(), c)

@@ -62,6 +62,11 @@ type run struct {
 	job                           tree.ID
 	undoes, jobDead, jobCompleted bool
 
+	jobOriginal tree.ID // job, or the failure job that it is a rerun of
+	repairedBy  tree.ID // the run that has completed since; 0: none
+	cancelled   bool    // the failure is a cancellation
+	resumed     bool    // a retry or an operator's result has ended the failure, and left no branch stalled
+
 	// These are examples among all of its failure jobs, or 0.
 	liveUndo, activeJob, retriedJob tree.ID
 }
@@ -74,9 +79,11 @@ func hasJob(root, condition string) string {
 
 func isLive(root string) string { return hasJob(root, "true") }
 
+func hasStall(root string) string { return hasJob(root, "num_nulls(stalled_at) = 0") }
+
 // isActive is true of a live tree, unless it is stalled and all of its jobs are waiting.
 func isActive(root string) string {
-	return `(` + hasJob(root, "state || '' <> 'waiting'") + ` OR ` + isLive(root) + ` AND NOT ` + hasJob(root, "num_nulls(stalled_at) = 0") + `)`
+	return `(` + hasJob(root, "state || '' <> 'waiting'") + ` OR ` + isLive(root) + ` AND NOT ` + hasStall(root) + `)`
 }
 
 // isStored is true if anything is left of a tree that could run. It uses jobs_pkey, dead_jobs_tree, dismissed_jobs_tree and history_id.
@@ -90,12 +97,16 @@ func isStored(root string) string {
 const eachRun = ` FROM unnest($1::bigint[]) AS u(original) CROSS JOIN LATERAL (
 	SELECT u.original AS root, u.original AS work UNION SELECT root_id, work_id FROM {s}.reruns WHERE original_id = u.original) r `
 
-// runsSQL also uses the primary keys, history_id, failure_jobs_tree and audit_tree, without locks.
+// runsSQL also uses the primary keys, history_id, failure_jobs_tree and audit_tree, without locks. A failure from before
+// the column repaired_by existed has only the history to show that its tree completed.
 var runsSQL = `SELECT u.original, r.root, r.work, ` + isLive("r.root") + `, ` + isActive("r.root") + `,
 		(SELECT ` + jobsql.HasUndoJob + ` FROM (SELECT meta FROM {s}.jobs WHERE id = r.root UNION ALL SELECT meta FROM {s}.dead_jobs WHERE id = r.root
 			UNION ALL SELECT meta FROM {s}.history WHERE id = r.root LIMIT 1) m) IS TRUE,
 		(NOT f.retried AND f.recovery IS NULL) IS TRUE, coalesce(f.job_id, 0), f.undoes IS TRUE,
 		(SELECT true FROM {s}.dead_jobs WHERE id = f.job_id) IS TRUE, (SELECT completed FROM {s}.failure_jobs WHERE job_id = f.job_id) IS TRUE,
+		coalesce((SELECT original_id FROM {s}.reruns WHERE root_id = f.job_id), f.job_id, 0),
+		coalesce(f.repaired_by, (SELECT id FROM {s}.history WHERE id = f.root_id AND state = 'completed' LIMIT 1), 0),
+		CASE WHEN f.retried OR f.recovery = 'completed' THEN NOT ` + hasStall("r.root") + ` ELSE false END, (f.reason = 'cancelled') IS TRUE,
 		coalesce(j.live_undo, 0), coalesce(j.active, 0), coalesce(j.retried, 0)` + eachRun + `
 	LEFT JOIN LATERAL (SELECT * FROM {s}.failures WHERE root_id = r.root OFFSET 0) f ON true
 	CROSS JOIN LATERAL (
@@ -132,7 +143,7 @@ func readRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, links []link, lock b
 	var r run
 	targets := []any{
 		&original, &r.root, &r.work, &r.live, &r.active, &r.hasUndo, &r.failed, &r.job, &r.undoes, &r.jobDead, &r.jobCompleted,
-		&r.liveUndo, &r.activeJob, &r.retriedJob,
+		&r.jobOriginal, &r.repairedBy, &r.resumed, &r.cancelled, &r.liveUndo, &r.activeJob, &r.retriedJob,
 	}
 	return runs, pgdb.QueryTx(ctx, tx, db.SQL(runsSQL), args, pgdb.ScanEach(targets, func() { runs[original] = append(runs[original], r) }))
 }

@@ -56,7 +56,7 @@ const (
 // A tree is in any number of these states. The runs of a tree are the tree itself and all reruns that go back to the same original.
 const (
 	Undoing           State = "undoing"             // the undo job of a run is live, or is dead and can be retried
-	Superseded        State = "superseded"          // a later run has taken its place
+	Superseded        State = "superseded"          // a later run has taken its place; for a failure job, any later outcome of the work
 	RelatedRunLive    State = "related_run_live"    // it has an undo job or is a failure job, and another run is in progress
 	FailureJobRetried State = "failure_job_retried" // the failure job of a run is in progress, after a retry
 	UndoFailed        State = "undo_failed"         // an undo job has ended without completing all of its work

@@ -1,6 +1,7 @@
 package endstate
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -12,7 +13,7 @@ import (
 type Fact struct {
 	State State
 	Tree  tree.ID // the run that has failed, is in progress, or supersedes the tree
-	Job   tree.ID // the failure job of that run; 0: none is involved, or the database rejected it
+	Job   tree.ID // the failure job of that run, or the one that it supersedes; 0: none is involved, or the database rejected it
 }
 
 // String describes the fact in a clause.
@@ -21,6 +22,9 @@ func (f Fact) String() string {
 	case Undoing:
 		return fmt.Sprintf("failure job %d has not finished undoing the work of tree %d", f.Job, f.Tree)
 	case Superseded:
+		if f.Job != 0 {
+			return fmt.Sprintf("failure job %d belongs to an earlier failure, and is superseded by tree %d, which has run since", f.Job, f.Tree)
+		}
 		return fmt.Sprintf("it is superseded by tree %d, which has run since", f.Tree)
 	case RelatedRunLive:
 		return fmt.Sprintf("tree %d is in progress, and an undo or cleanup of the same work must not run beside it", f.Tree)
@@ -45,6 +49,10 @@ type Tree struct {
 	Runs         []tree.ID // the original and its reruns, ascending; they include this tree
 	FailureJobOf tree.ID   // if this tree is a failure job, the original of the tree that failed
 	HasUndo      bool      // its root defines an undo job
+
+	// These are for a failure job.
+	Outdated   *Fact // why its failure is no longer the latest outcome of the work; nil: it still is
+	MustFinish bool  // it is an undo job, or an operator has retried it
 
 	facts map[State]*Fact
 }
@@ -115,6 +123,11 @@ func read(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int64, lock bool
 		for _, r := range runs[l.failedOriginal] {
 			t.addFailedRun(l, r)
 		}
+		t.addLaterOutcomes(l, runs[l.failedOriginal])
+		// While the work is in progress, an operation on its failure job is told to wait instead.
+		if t.Outdated != nil && !l.undoes && t.facts[RelatedRunLive] == nil {
+			t.facts[Superseded] = t.Outdated
+		}
 		for _, r := range runs[l.original] {
 			t.addRun(l, r)
 		}
@@ -146,6 +159,24 @@ func (t *Tree) addRun(l link, r run) {
 	t.set(Undoing, open && r.jobDead, r.root, r.job)
 	t.set(UndoFailed, open && !r.jobDead, r.root, r.job)
 	t.set(Undone, r.jobCompleted && r.work == l.work, r.root, r.job)
+}
+
+// addLaterOutcomes records whether the runs of the tree that failed have outdated the failure job l. Ids tell the order of events.
+func (t *Tree) addLaterOutcomes(l link, runs []run) {
+	cancelled := false // cancelling a run that has already been replaced is no new outcome of the work
+	for _, r := range runs {
+		by := r.root
+		outdated := r.root > l.original || cancelled
+		if r.root == l.failedTree {
+			by = cmp.Or(r.repairedBy, r.root)
+			outdated = r.repairedBy != 0 || r.resumed || r.jobOriginal > l.original
+			cancelled = r.cancelled && !l.undoes
+			t.MustFinish = l.undoes || r.retriedJob != 0
+		}
+		if outdated {
+			t.Outdated = &Fact{State: Superseded, Tree: by, Job: l.root}
+		}
+	}
 }
 
 // addFailedRun records what follows for the failure job l from a run of the tree that failed.

@@ -46,22 +46,6 @@ func LineageOf(ctx context.Context, db *pgdb.DB, id tree.ID) (Lineage, error) {
 	return found, nil
 }
 
-// FailedTreeOf returns the tree whose failure inserted the tree of a root, or zero, and whether a later failure has inserted another.
-// Unlike the job's metadata, this record cannot be written by an insert. It uses the primary keys and takes no locks.
-func FailedTreeOf(ctx context.Context, db *pgdb.DB, root tree.ID) (failed tree.ID, replaced bool, err error) {
-	scan := func(row pgx.CollectableRow) (id tree.ID, err error) {
-		err = row.Scan(&id, &replaced)
-		return id, err
-	}
-	failed, err = pgdb.QueryOne(ctx, db, pgdb.TxOptions{}, scan, `SELECT j.root_id,
-		(SELECT f.job_id > j.job_id FROM {s}.failures f WHERE f.root_id = j.root_id) IS TRUE
-		FROM {s}.failure_jobs j WHERE j.job_id = $1::bigint`, int64(root))
-	if err != nil && !errors.Is(err, pgx.ErrNoRows) {
-		return 0, false, fmt.Errorf("find the failed tree of job %d: %w", root, err)
-	}
-	return failed, replaced, nil
-}
-
 // OriginalInsertedAt returns when the first tree that a rerun repeats was inserted. It is nil if the tree is not a rerun, or the
 // original is no longer stored. It uses the primary keys and history_id, and takes no locks.
 func OriginalInsertedAt(ctx context.Context, db *pgdb.DB, root tree.ID) (*time.Time, error) {

@@ -3,6 +3,7 @@ package deadletter
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -63,6 +64,9 @@ func RefusalFor(id tree.ID, f *endstate.Fact, allowUndone bool) Refusal {
 		r.Because = RefusedFailureJob
 	case f.State == endstate.Superseded:
 		r.Because, r.Ancestor = RefusedRerun, f.Tree
+		if f.Job != 0 {
+			r.Detail = fmt.Sprintf("dead letter %d stays: %v; dismiss or delete it", id, f)
+		}
 	case f.State == endstate.RelatedRunLive:
 		r.Because, r.Ancestor = RefusedRelatedRun, f.Tree
 	}

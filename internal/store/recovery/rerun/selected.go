@@ -65,10 +65,10 @@ func (s Selected) Candidates(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots
 		state := states[root]
 		c := Candidate{Root: tree.ID(root), Runs: pgdb.Union(state.Runs, []tree.ID{tree.ID(root)})}
 		switch superseded := state.Find(endstate.Superseded); {
+		case state.FailureJobOf != 0: // only the plans of older releases select one
+			c.Refused = refuse("it is a failure job, which belongs to one failure of tree %d", state.FailureJobOf)
 		case bulks[root] != 0 && !s.Again:
 			c.Refused = refuseAs(deadletter.RefusedRerunBefore, "bulk operation %d has already rerun this work"+remedy, bulks[root])
-		case superseded != nil && state.FailureJobOf != 0:
-			c.Refused = refuse("%v, and as a failure job it could undo newer work; to run it anyway, rerun it by its id", superseded)
 		case superseded != nil && !s.Again:
 			c.Refused = refuseAs(deadletter.RefusedRerun, "%v"+remedy, superseded)
 		case superseded != nil && superseded.Tree > s.NewestRun:

@@ -56,6 +56,7 @@ func places() []place {
 		{"dismissed_jobs", id, job()},
 		{"dismissed_results", []string{"parent_id", "child_id"}, []column{single("value", payload.Result)}},
 		{"history", id, job(single("result", payload.Result))},
+		{"failures", []string{"root_id"}, []column{single("args", payload.Args)}},
 		{"job_logs", []string{"job_id", "claim_seq"}, []column{single("log", joblog.Field)}},
 	}
 }

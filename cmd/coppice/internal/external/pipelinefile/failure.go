@@ -9,8 +9,8 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external"
 	"github.com/coppicehq/coppice/engine"
-	"github.com/coppicehq/coppice/internal/store/inspect/browse"
 	"github.com/coppicehq/coppice/internal/store/live/backlog"
+	"github.com/coppicehq/coppice/internal/store/live/onfailure"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -49,29 +49,27 @@ func FailureInput(root tree.ID, failed []string, values map[string]string) json.
 // failed steps, and a cleanup removes nothing that is in use. If an operator has repaired the run by then, there is nothing to report.
 func describeFailure(ctx context.Context, job *external.Job, values map[string]string) (json.RawMessage, error) {
 	st := job.Client().Store()
-	id, replaced, err := browse.FailedTreeOf(ctx, dbOf(job), job.RootID)
+	run, err := onfailure.FailedRunOf(ctx, dbOf(job), job.RootID)
 	if err != nil {
 		return nil, err
 	}
-	active, err := backlog.TreeIsActive(ctx, dbOf(job), id)
+	active, err := backlog.TreeIsActive(ctx, dbOf(job), run.ID)
 	if err != nil {
 		return nil, err
 	}
-	failed, err := FailedSteps(ctx, st, id)
+	failed, err := FailedSteps(ctx, st, run.ID)
 	if err != nil {
 		return nil, err
 	}
-	switch root, err := st.Job(ctx, id); {
+	switch root, err := st.Job(ctx, run.ID); {
 	case errors.Is(err, store.ErrNotFound), job.Round > 0: // a finalizer completes what the command has begun
 	case err != nil:
 		return nil, err
-	case replaced:
-		return nil, engine.Skip("the run has failed again, and a later job reports that")
 	case root.State == tree.Completed, root.State.Live() && root.Closing == "" && len(failed) == 0:
 		return nil, engine.Skip("the run has recovered")
 	case active:
 		now, err := st.Now(ctx)
 		return nil, cmp.Or(err, engine.Snooze(min(max(now.Sub(job.CreatedAt)/4, shortestWait), longestWait)))
 	}
-	return FailureInput(id, failed, values), nil
+	return FailureInput(run.ID, failed, values), nil
 }

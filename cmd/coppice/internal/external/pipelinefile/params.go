@@ -17,7 +17,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/inspect/browse"
 	"github.com/coppicehq/coppice/internal/util/cron"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -52,38 +51,6 @@ func (f *File) paramsOf(ctx context.Context, job *external.Job) (map[string]stri
 func (f *File) outsideRun() error {
 	return engine.Fatal(fmt.Errorf("the job is not part of a run of the pipeline %s as its file defines it; "+
 		"start a run with coppice tree insert FILE, or coppice schedule trigger %[1]s", f.Name))
-}
-
-// paramsOfFailure returns the params of the run that a failure job reports. The run may have failed because of a param, or its root
-// may have left no history. That must not prevent the alert, so a value that cannot be had is empty.
-func (f *File) paramsOfFailure(ctx context.Context, job *external.Job) (map[string]string, error) {
-	failed, _, err := browse.FailedTreeOf(ctx, dbOf(job), job.RootID)
-	if err != nil || failed == 0 {
-		return nil, cmp.Or(err, f.outsideRun())
-	}
-	if job.ParentID != 0 || job.Round > 0 {
-		if fannedOut, err := browse.FannedOut(ctx, dbOf(job), job.RootID); err != nil || !fannedOut {
-			return nil, cmp.Or(err, f.outsideRun())
-		}
-	}
-	values := map[string]string{}
-	for _, p := range f.Params {
-		values[p.Name] = ""
-	}
-	root, err := job.Client().Store().Job(ctx, failed)
-	if errors.Is(err, store.ErrNotFound) {
-		return values, nil
-	} else if err != nil || root.Kind != f.RootKind() {
-		return nil, cmp.Or(err, f.outsideRun())
-	}
-	for _, p := range f.Params {
-		one, err := f.storedParams(ctx, job, failed, root.Args, []params.Param{p})
-		if err != nil && !errors.Is(err, errBadParams) {
-			return nil, err
-		}
-		values[p.Name] = one[p.Name]
-	}
-	return values, nil
 }
 
 var errBadParams = errors.New("the run's params do not fit the file")
