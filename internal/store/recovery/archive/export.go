@@ -22,7 +22,7 @@ type Options struct {
 	Format    export.Format            // required
 	Dismissed bool                     // select among dismissed entries instead
 	Decrypt   bool                     // otherwise payloads are written as they are stored
-	Include   func(queue string) bool  // called for each entry, which may have moved since it matched, and input; nil: all
+	Include   func(queue string) bool  // called for each entry, which may have moved since it matched, input and run; nil: all
 	Conceal   func(text string) string // rewrites each error; nil: none
 
 	ConcealMeta func(json.RawMessage) json.RawMessage // rewrites the metadata of each entry; nil: none
@@ -40,6 +40,9 @@ func Export(ctx context.Context, db *pgdb.DB, out io.Writer, f deadletter.DeadFi
 			if o.Include != nil && in.Value != nil && !o.Include(in.Queue) {
 				r.inputs[i] = input{Key: in.Key, Outcome: in.Outcome, Value: json.RawMessage(jobsql.HiddenJSON)}
 			}
+		}
+		if o.Include != nil && r.run != nil && !o.Include(r.run.Queue) {
+			r.run = nil
 		}
 		if o.Conceal != nil {
 			r.lastError = o.Conceal(r.lastError)
@@ -140,7 +143,7 @@ func each(ctx context.Context, db *pgdb.DB, f deadletter.DeadFilter, dismissed b
 func Decrypt(cipher payload.Cipher, out io.Writer, in io.Reader) error {
 	w, decoder := newWriter(out, export.JSONLines), json.NewDecoder(in)
 	for line := 1; ; line++ {
-		fields := map[string]json.RawMessage{"inputs": []byte(`[]`), "version": []byte(`null`)} // the records of 0.3.0 have neither
+		fields := map[string]json.RawMessage{"inputs": []byte(`[]`), "version": []byte(`null`), "run": []byte(`null`)} // older records lack these
 		err := decoder.Decode(&fields)
 		if errors.Is(err, io.EOF) {
 			return w.Finish(nil)

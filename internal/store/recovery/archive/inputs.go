@@ -21,9 +21,7 @@ type input struct {
 // No index of the history has the keys, so it lists the siblings once, and only if a result is missing.
 // It uses the primary keys, results_child, history_id and history_tree.
 func inputsExpr() string {
-	// A value is hidden with either job's queue. If that of the dependency is unknown, it may be any hidden one.
-	value := jobsql.RedactJSON(jobsql.RedactJSON("i.value", "d.queue"),
-		`coalesce(i.queue, (SELECT min(name) FROM {s}.queues WHERE hidden), d.queue)`)
+	value := redactRelated("i.value", "i.queue")
 	return `CASE WHEN ` + jobsql.HasInputs + ` THEN (WITH RECURSIVE chain AS (
 		SELECT d.parent_id, d.parent_round, ` + jobsql.After + ` AS keys
 		UNION ALL

@@ -38,6 +38,7 @@ type record struct {
 	dismissedAt                      *time.Time
 	dismissedBy, dismissedWhy        *string
 	inputs                           []input
+	run                              *run
 	version                          string // see versionExpr
 }
 
@@ -100,17 +101,18 @@ func (r *record) columns() []column {
 		{"dismissed_at", &r.dismissedAt},
 		{"dismissed_by", &r.dismissedBy},
 		{"dismissed_why", &r.dismissedWhy},
+		{"run", &r.run},
 	}
 }
 
-// columnsIn lists them in the order of a format. CSV has the inputs and the version last, because programs may read the other
+// columnsIn lists them in the order of a format. CSV has the inputs, version and run last, because programs may read the other
 // columns by position.
 func (r *record) columnsIn(format export.Format) []column {
 	all := r.columns()
 	if format != export.CSV {
 		return all
 	}
-	for _, name := range []string{"inputs", "version"} {
+	for _, name := range []string{"inputs", "version", "run"} {
 		i := slices.IndexFunc(all, func(c column) bool { return c.name == name })
 		all = slices.Concat(all[:i], all[i+1:], all[i:i+1])
 	}
@@ -151,7 +153,7 @@ func recordsSQL(dismissed bool) string {
 			FROM {s}.job_logs l WHERE l.job_id = d.id AND NOT l.discarded),
 		` + data("checkpoint") + ` AS checkpoint, ` + data("steps") + ` AS steps, ` + jobsql.RedactedMeta + ` AS meta, coalesce(tags, '{}') AS tags,
 		nullif(` + jobsql.Subject("d.meta") + `, '') AS subject, nullif(` + jobsql.Origin("d.meta") + `, '') AS origin, dropped_key, kept,
-		d.app_version, ` + dismissal + `, ` + versionExpr + `
+		d.app_version, ` + dismissal + `, ` + runExpr() + `, ` + versionExpr + `
 	FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (SELECT xmin, * FROM {s}.` + table + ` WHERE id = u.id OFFSET 0) d
 	WHERE (d.failed_at > $2::timestamptz) IS NOT TRUE`
 }
@@ -244,6 +246,9 @@ func (r *record) decrypt(cipher payload.Cipher) (failed error) {
 	if bytes.HasPrefix(r.steps, []byte("{")) {
 		steps, err := payload.MapSteps(r.kind, r.steps, decrypt)
 		r.steps, failed = steps, cmp.Or(failed, err)
+	}
+	if r.run != nil {
+		r.run.Params = decrypt(payload.Args(r.run.Kind), r.run.Params)
 	}
 	for i, in := range r.inputs {
 		r.inputs[i].Value = decrypt(payload.Result(in.Kind), in.Value)
