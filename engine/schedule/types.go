@@ -193,6 +193,8 @@ type BackfillOptions = rows.BackfillOptions
 //	FinishedAt time.Time // zero: in progress
 //	Cancelled  bool
 //	Paused     bool      // the schedule was paused after the backfill began, and it waits for the resume
+//
+// In the result of [Scheduler.Backfill], the string Warning says if work that an operator cancelled or rejected runs again.
 type Backfill = rows.Backfill
 
 // Summary describes all schedules that are not removed. Its fields are:

@@ -33,6 +33,10 @@ func StartBackfill(ctx context.Context, db *pgdb.DB, name string, o BackfillOpti
 	if err != nil {
 		return b, wrap(db, "backfill", name, err)
 	}
+	warning, err := earlier.warnOfStopped(ctx, db, withheld)
+	if err != nil {
+		return b, wrap(db, "backfill", name, err)
+	}
 	err = modify(ctx, db, "backfill", name, func(s *locked) (err error) {
 		if b, err = s.countBackfill(o, withheld); err != nil {
 			return err
@@ -53,6 +57,7 @@ func StartBackfill(ctx context.Context, db *pgdb.DB, name string, o BackfillOpti
 	if err != nil {
 		return Backfill{}, err
 	}
+	b.Warning = warning
 	return b, nil
 }
 

@@ -3,6 +3,7 @@ package schedule
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -62,6 +63,22 @@ func findEarlierRuns(ctx context.Context, db *pgdb.DB, name string, o BackfillOp
 		withheld[tick] = verdict == endstate.No
 	}
 	return runs, withheld, nil
+}
+
+// warnOfStopped describes the ticks that run again although an operator stopped their latest run, or returns "".
+func (runs earlierRuns) warnOfStopped(ctx context.Context, db *pgdb.DB, withheld map[int64]bool) (string, error) {
+	ticks := map[tree.ID]int64{}
+	for tick, roots := range runs {
+		if !withheld[tick] {
+			ticks[slices.Max(roots)] = tick
+		}
+	}
+	stopped, err := endstate.FirstStopped(ctx, db, db.Autocommit(), slices.Collect(maps.Keys(ticks)), nil)
+	if err != nil || len(stopped) == 0 {
+		return "", err
+	}
+	return fmt.Sprintf("work that an operator stopped runs again in %d of the ticks, as in that of %s: %v; to leave a tick out, narrow the range",
+		len(stopped), time.UnixMicro(ticks[stopped[0].Tree]).UTC().Format(time.RFC3339), stopped[0]), nil
 }
 
 // liveSagaSQL uses jobs_pkey, without locks.

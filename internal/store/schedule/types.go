@@ -174,6 +174,7 @@ type Backfill struct {
 	FinishedAt time.Time `json:"finished_at,omitzero"`
 	Cancelled  bool      `json:"cancelled"`
 	Paused     bool      `json:"paused"`
+	Warning    string    `json:"-"`
 }
 
 // Summary describes all schedules that are not removed.

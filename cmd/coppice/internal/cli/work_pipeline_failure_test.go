@@ -65,7 +65,7 @@ func TestCleanupGetsTheParamsOfItsRunOrDoesNotRun(t *testing.T) {
 	oldKey := "k1:" + strings.Repeat("A", 43) + "="
 	newKey := "k2:" + strings.Repeat("E", 43) + "="
 	d.env[app.KeysEnv] = oldKey
-	d.run("queue", "retention", "p", "--history", "0", "--yes").ok()
+	d.run("queue", "retention", "p", "--history", "none", "--yes").ok()
 	d.run("tree", "cancel", d.insertRun("day=2020-01-01"), "--yes").ok()
 	older := d.insertRun("day=2021-01-01")
 	d.run("tree", "cancel", older, "--yes").ok()

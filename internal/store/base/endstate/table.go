@@ -4,6 +4,7 @@
 //   - table.go: the states, the operations and the table
 //   - job.go: the state of a job
 //   - decisions.go: what operators have decided in a tree
+//   - stopped.go: the jobs that they have cancelled or rejected
 //   - tree.go: the states of a tree, which follow from its reruns and failure jobs
 //   - records.go: the queries for those reruns and failure jobs
 package endstate

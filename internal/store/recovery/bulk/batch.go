@@ -62,7 +62,10 @@ func newStepBatch(list, todo []deadletter.Entry) *stepBatch {
 func processEntries(ctx context.Context, db *pgdb.DB, tx pgx.Tx,
 	b *bulkRow, list []deadletter.Entry, after *deadletter.Restored,
 ) (taken int, all bool, err error) {
-	var deferred []deferral
+	deferred, err := deferFailureJobs(ctx, db, tx, b, list)
+	if err != nil {
+		return 0, false, err
+	}
 	batch := newStepBatch(list, list)
 	for tries := 0; ; {
 		if err = applyBatch(ctx, db, tx, b, batch, after); !pgdb.IsLockTimeout(err) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/onfailure"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/tree"
@@ -32,6 +33,8 @@ type deferral struct {
 	Entry tree.ID             `json:"entry,omitempty"`
 	After *deadletter.DeadKey `json:"after,omitempty"`
 	Row   int64               `json:"row,omitempty"` // the job that was locked; 0: the lock was not on a job
+
+	FailureJob bool `json:"failure_job,omitempty"` // the tree is not locked, but waits for the canary
 }
 
 // deferredBatch is the deferred work now being processed: either entries or all matches in some trees. If both are
@@ -69,6 +72,22 @@ func findDeferrals(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, batc
 		_, err = tx.Exec(ctx, db.SQL(`LOCK TABLE {s}.jobs, {s}.dead_jobs IN ROW EXCLUSIVE MODE NOWAIT`))
 	}
 	return found, err
+}
+
+// deferFailureJobs keeps the failure jobs of a list out of a canary, because an alert that succeeds says nothing about the work. They
+// follow the other entries. If there are no others, or more failure jobs than can be deferred, the canary has to take them.
+func deferFailureJobs(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, list []deadletter.Entry) ([]deferral, error) {
+	if b.State != StateCanary || b.carried.Retrying != nil || len(b.carried.Deferred) >= maxDeferred {
+		return nil, nil
+	}
+	batch := newStepBatch(list, list)
+	roots, err := onfailure.Among(ctx, db, pgdb.PgxTx(tx), pgdb.SortedUnique(batch.trees))
+	found := pgdb.Column(roots, func(root int64) deferral { return deferral{Root: root, After: b.cursor, FailureJob: true} })
+	return batch.deferEntries(nil, found), err
+}
+
+func (b *bulkRow) defersLockedEntries() bool {
+	return slices.ContainsFunc(b.carried.Deferred, func(d deferral) bool { return !d.FailureJob })
 }
 
 // deferEntries excludes the found entries from the next try and adds them to deferred.
@@ -119,10 +138,13 @@ func nextDeferredBatch(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow) 
 	if err != nil {
 		return false, err
 	}
-	var free, locked []deferral
+	var free, locked, afterCanary []deferral
+	canaryNeedsOthers := b.State == StateCanary && b.defersLockedEntries()
 	for _, d := range deferred {
 		if _, ok := locks[tree.ID(d.Row)]; ok {
 			locked = append(locked, d)
+		} else if d.FailureJob && canaryNeedsOthers {
+			afterCanary = append(afterCanary, d)
 		} else {
 			free = append(free, d)
 		}
@@ -134,7 +156,8 @@ func nextDeferredBatch(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow) 
 		b.idle = true
 		return true, describeLock(ctx, db, tx, b, locked[0])
 	}
-	b.carried.Deferred, b.cursor = locked, free[0].After
+	b.carried.Deferred = slices.Concat(afterCanary, locked)
+	b.cursor = free[0].After
 	for _, d := range free {
 		switch {
 		case (d.Entry == 0) != (free[0].Entry == 0) || !sameKey(d.After, b.cursor):

@@ -153,6 +153,13 @@ const capStatementTimeoutSQL = `SELECT set_config('statement_timeout', coalesce(
 	nullif(current_setting('statement_timeout')::interval, '0'),
 		nullif(current_setting('transaction_timeout', true)::interval, '0') / 2)))::text, '0'), true)`
 
+// awaitCanary begins the wait for the outcome of the canary's trees. isAll means that no entries are left.
+func (b *bulkRow) awaitCanary(out *StepResult, isAll bool) {
+	b.canaryAt = &b.now
+	b.carried.CanaryIsAll = isAll
+	out.Wait = canaryWait
+}
+
 // evaluateCanary lets the operation continue if enough canary trees have completed, and stops it if that has become
 // impossible or time has run out. It returns the time until the next check, or zero once it has decided.
 func evaluateCanary(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow) (time.Duration, error) {

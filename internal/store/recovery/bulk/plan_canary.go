@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/onfailure"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -82,7 +83,10 @@ func markTried(ctx context.Context, db *pgdb.DB, spec Spec, causes, kinds map[st
 	if err != nil {
 		return nil, err
 	}
-	entries, roots, err := canaryMembers(ctx, db, spec)
+	entries, roots, err := canaryMembers(ctx, db, spec, false)
+	if err == nil && len(entries)+len(roots) == 0 {
+		entries, roots, err = canaryMembers(ctx, db, spec, true)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -108,7 +112,7 @@ func markTried(ctx context.Context, db *pgdb.DB, spec Spec, causes, kinds map[st
 
 // canaryMembers returns what the canary would restore: entries without the rest of their trees, and whole trees. As in a
 // step, entries that are refused or skipped do not count.
-func canaryMembers(ctx context.Context, db *pgdb.DB, spec Spec) (entries, roots []tree.ID, err error) {
+func canaryMembers(ctx context.Context, db *pgdb.DB, spec Spec, withFailureJobs bool) (entries, roots []tree.ID, err error) {
 	page := deadletter.DeadPage{OldestFirst: true, Limit: MaxCanaryTrees}
 	options := deadletter.FoundBy(&spec.Filter, spec.Options)
 	for range deadletter.MaxRestoreEntries / MaxCanaryTrees {
@@ -120,10 +124,15 @@ func canaryMembers(ctx context.Context, db *pgdb.DB, spec Spec) (entries, roots 
 		if err != nil {
 			return nil, nil, err
 		}
+		failureJobs, err := onfailure.Among(ctx, db, db.Autocommit(), pgdb.Bigints(plan.Roots))
+		if err != nil {
+			return nil, nil, err
+		}
 		restored, refused := pgdb.SetOf(plan.Roots), pgdb.SetOf(pgdb.Column(plan.Refused, func(r deadletter.Refusal) tree.ID { return r.ID }))
 		for _, d := range list {
 			switch {
 			case refused[d.ID] || !restored[d.ID] && !restored[d.RootID]:
+			case !withFailureJobs && slices.Contains(failureJobs, int64(d.RootID)):
 			case spec.Options.Only || restored[d.ID] && d.ID != d.RootID: // the latter is detached
 				entries = append(entries, d.ID)
 			case !slices.Contains(roots, d.RootID):

@@ -40,6 +40,7 @@ type RerunPlan struct {
 	Warnings                     []string
 
 	newestRun tree.ID
+	ownMatch  map[tree.ID]bool // the trees in which a job matches that is not a reused copy
 }
 
 func (p *RerunPlan) parameters() *RerunBulk {
@@ -82,10 +83,13 @@ func PlanRerun(ctx context.Context, db *pgdb.DB, spec RerunSpec, progress func(e
 	return p, nil
 }
 
-// rootsSQL returns the trees of the jobs $1, and whether the root is one of them. It uses history_id and the primary keys, without locks.
-const rootsSQL = `SELECT j.root_id, bool_or(j.root_id = u.id) FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (
-	SELECT root_id FROM {s}.history WHERE id = u.id UNION ALL SELECT root_id FROM {s}.dead_jobs WHERE id = u.id
-	UNION ALL SELECT root_id FROM {s}.jobs WHERE id = u.id UNION ALL SELECT root_id FROM {s}.dismissed_jobs WHERE id = u.id LIMIT 1) j
+// rootsSQL returns the trees of the jobs $1, whether the root is one of them, whether one of them is not a reused copy, and whether
+// the tree is a failure job. It uses history_id and the primary keys, without locks.
+const rootsSQL = `SELECT j.root_id, bool_or(j.root_id = u.id), bool_or(j.own), (SELECT true FROM {s}.failure_jobs WHERE job_id = j.root_id) IS TRUE
+	FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (
+		SELECT root_id, ` + jobsql.ReusedFrom + ` IS NULL AS own FROM {s}.history j WHERE id = u.id
+		UNION ALL SELECT root_id, true FROM {s}.dead_jobs WHERE id = u.id UNION ALL SELECT root_id, true FROM {s}.jobs WHERE id = u.id
+		UNION ALL SELECT root_id, true FROM {s}.dismissed_jobs WHERE id = u.id LIMIT 1) j
 	GROUP BY j.root_id`
 
 // selectTrees sets Selected, with the scan that a search uses.
@@ -105,9 +109,11 @@ func (p *RerunPlan) selectTrees(ctx context.Context, db *pgdb.DB, progress func(
 		return err
 	}
 	type matchingTree struct {
-		ID     tree.ID
-		ByRoot bool
+		ID                             tree.ID
+		ByRoot, ByOwnJob, IsFailureJob bool
 	}
+	failureJobs := map[tree.ID]bool{}
+	p.ownMatch = map[tree.ID]bool{}
 	roots := map[tree.ID]bool{} // true if the root itself matches
 	err = idscan.Each(ctx, db, query, func(m idscan.Matches) error {
 		p.Jobs, p.Unevaluated = p.Jobs+int64(len(m.IDs)), p.Unevaluated+int64(len(m.Unevaluated))
@@ -117,10 +123,15 @@ func (p *RerunPlan) selectTrees(ctx context.Context, db *pgdb.DB, progress func(
 				return err
 			}
 			for _, root := range found {
+				if root.IsFailureJob {
+					failureJobs[root.ID] = true
+					continue
+				}
+				p.ownMatch[root.ID] = p.ownMatch[root.ID] || root.ByOwnJob
 				roots[root.ID] = roots[root.ID] || root.ByRoot
 			}
 		}
-		if len(roots) > maxRerunTrees {
+		if len(roots)+len(failureJobs) > maxRerunTrees {
 			return fmt.Errorf("%w: more than %d trees match; add a condition, such as a range of times", jobsql.ErrBadFilter, maxRerunTrees)
 		}
 		if progress != nil {
@@ -129,6 +140,9 @@ func (p *RerunPlan) selectTrees(ctx context.Context, db *pgdb.DB, progress func(
 		return nil
 	})
 	p.Selected = slices.Sorted(maps.Keys(roots))
+	if len(failureJobs) > 0 {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("matching failure jobs are left out (%d), because each belongs to one failure", len(failureJobs)))
+	}
 	p.warnOfDescendants(roots)
 	return err
 }
@@ -159,6 +173,9 @@ func (p *RerunPlan) compareRuns(ctx context.Context, db *pgdb.DB) (err error) {
 			return err
 		}
 		for _, c := range candidates {
+			if c.Refused == nil && !p.ownMatch[c.Root] {
+				c.Refused = rules.RefuseRepaired()
+			}
 			if !p.selectsLaterRun(c) && !p.refuse(c.Root, c.Refused) {
 				p.Trees = append(p.Trees, c.Root)
 			}
@@ -209,6 +226,11 @@ func (p *RerunPlan) checkTrees(ctx context.Context, db *pgdb.DB) error {
 		warnings.Add(r)
 		if len(p.First) < maxListed {
 			p.First = append(p.First, r)
+		}
+	}
+	for roots := range slices.Chunk(p.Trees[checked:], entriesPerList) {
+		if err := warnings.AddUnchecked(ctx, db, roots); err != nil {
+			return err
 		}
 	}
 	p.Unchecked, p.Trees = int64(len(p.Trees)-checked), append(accepted, p.Trees[checked:]...)

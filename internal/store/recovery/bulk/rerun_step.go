@@ -54,10 +54,10 @@ func stepRerun(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, out *Ste
 	}
 	b.Done, b.Why, out.Taken = b.Done+1, "", 1
 	switch {
-	case b.Left() == 0 && (b.State != StateCanary || b.span == nil || b.Tried() == 0): // otherwise other nodes wait for its canary
+	case b.Left() == 0 && (b.State != StateCanary || b.Tried() == 0):
 		b.State = StateDone
 	case b.State == StateCanary && (b.Tried() >= b.Canary.Trees || b.Left() == 0):
-		b.canaryAt, out.Wait = &b.now, canaryWait
+		b.awaitCanary(out, b.Left() == 0)
 	default:
 		out.Wait = b.paceWait(1)
 	}

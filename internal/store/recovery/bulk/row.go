@@ -49,6 +49,8 @@ type stepState struct {
 	CanaryFailed    []int64 `json:"lost,omitempty"`
 	// CanaryAncestors lists the already live ancestors of the canary's jobs, by ascending id, at most maxCanaryAncestors.
 	CanaryAncestors []int64 `json:"above,omitempty"`
+	// CanaryIsAll means that the canary has taken the last entry, so the operation is done when it passes.
+	CanaryIsAll bool `json:"canary_is_all,omitempty"`
 	// Children counts the jobs that were added below restored ones, and are monitored with them.
 	Children int64 `json:"children,omitempty"`
 	// LimitRefusals lists recent entries refused with RefusedOften. The refusal is withdrawn if another entry restores the

@@ -172,7 +172,14 @@ func stepLocked(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, out *St
 		if out.Wait, err = evaluateCanary(ctx, db, tx, b); err != nil || out.Wait > 0 || b.State.Ended() {
 			return changed || out.Wait == 0 || b.Why != why || known != len(b.carried.CanarySucceeded)+len(b.carried.CanaryFailed), err
 		}
+		if b.carried.CanaryIsAll { // a step audits one change of state, so the next one ends the operation
+			return true, nil
+		}
 		changed = true // other parts wait for the pass, even if this one must now wait for its pace
+	}
+	if b.CanaryPassed && b.carried.CanaryIsAll {
+		b.State = StateDone
+		return true, nil
 	}
 	if b.CanaryPassed && b.others.canary != "" {
 		changed, b.Why, out.Wait = changed || b.Why != b.others.canary, b.others.canary, busyWait
@@ -223,6 +230,10 @@ func stepDeadLetters(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, wa
 	b.tokens -= max(float64(out.Taken), float64(b.Jobs-jobs))
 	b.Why = ""
 	exhausted, retrying := last && all, b.carried.Retrying != nil
+	if exhausted && b.State == StateCanary && b.Tried() > 0 && !b.defersLockedEntries() {
+		b.awaitCanary(out, len(b.carried.Deferred) == 0)
+		return true, nil
+	}
 	if exhausted {
 		b.carried.Retrying = &deferredBatch{}
 	}
@@ -233,7 +244,7 @@ func stepDeadLetters(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, wa
 		out.Locked, out.Wait = true, b.lockedWait()
 		return true, describeLock(ctx, db, tx, b, deferred[len(deferred)-1])
 	case b.State == StateCanary && b.Tried() >= b.Canary.Trees:
-		b.canaryAt, out.Wait = &b.now, canaryWait
+		b.awaitCanary(out, false)
 	default:
 		out.Wait = b.paceWait(b.batchSize())
 	}

@@ -212,7 +212,7 @@ func (j *job) resume(via, from *job) error {
 	rewinds := j.next.round < j.round
 	if rewinds && j.hasCheckpoint && !j.isPipeline() {
 		if finalizer, _ := j.startedAsFinalizer(); !finalizer || j.next.round > 1 {
-			return refuse("%v belongs to round %d of %v, which stores only the checkpoint of round %d; rerun from job %d instead",
+			return refuse("%v belongs to round %d of %v, which stores only the checkpoint of round %d; rerun from job %d instead, in this tree alone",
 				via, j.next.round, j, j.round, j.ID)
 		}
 		j.next.keepsCheckpoint = false

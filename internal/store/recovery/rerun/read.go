@@ -142,7 +142,8 @@ func find(jobs []*job, o Options) (*job, error) {
 	case named != nil && named != keyed[0]:
 		return nil, refuse("both job %d and, by its key, job %d are meant; write id:%[1]d or key:%[3]s", named.ID, keyed[0].ID, o.FromKey)
 	case len(keyed) > 1 && keyed[1].depth == keyed[0].depth:
-		return nil, refuse("several jobs have the key %q, such as %d and %d; name one by its id", o.FromKey, keyed[0].ID, keyed[1].ID)
+		return nil, refuse("several jobs have the key %q, such as %d and %d; name one by its id, in a rerun of this tree alone",
+			o.FromKey, keyed[0].ID, keyed[1].ID)
 	}
 	return keyed[0], nil
 }

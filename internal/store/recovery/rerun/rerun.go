@@ -4,6 +4,7 @@
 //   - decide.go: which of its jobs run again, are reused or are left out
 //   - states.go: what the table of end states means for the rerun
 //   - other_runs.go: once-only steps in the tree's other runs
+//   - stopped.go: the jobs that an operator cancelled or rejected
 //   - describe.go: the counts and warnings
 //   - copy.go: the new rows
 //   - selected.go, warning_summary.go: the further rules and the warnings of a bulk rerun
@@ -111,7 +112,7 @@ func run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Options, 
 	if f := state.Obstacle(jobs[0].operation(), o.AllowUndone); f != nil {
 		return out, refuseFor(f)
 	}
-	if err := checkLaterRuns(ctx, db, tx, jobs, state); err != nil {
+	if err := checkLaterRuns(ctx, db, tx, jobs, state, o); err != nil {
 		return out, err
 	}
 	others, err := readOtherRuns(ctx, db, tx, jobs, state)
@@ -123,8 +124,12 @@ func run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Options, 
 		return out, err
 	}
 	runs = schedule.Turns{}.Assign(runs, []tree.ID{root})
+	stopped, err := stoppedWarnings(ctx, db, tx, jobs)
+	if err != nil {
+		return out, err
+	}
 	out = describe(jobs, others.done, from, runs)
-	out.Warnings = slices.Concat(out.Warnings, others.warnings(jobs), stateWarnings(jobs[0], state, out, o))
+	out.Warnings = slices.Concat(out.Warnings, stopped, others.warnings(jobs), stateWarnings(jobs[0], state, out, o))
 	if o.DryRun {
 		return out, nil
 	}

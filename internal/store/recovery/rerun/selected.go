@@ -2,6 +2,7 @@ package rerun
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
@@ -48,6 +49,17 @@ type Candidate struct {
 	Refused error     // why its other runs rule it out; nil: they do not
 }
 
+const againRemedy = "the option again repeats it all the same"
+
+// RefuseRepaired returns the refusal of a tree that matches only through the copies that it reused, or nil. Those keep the version
+// and the result of the old run, and say nothing about what the rerun did.
+func (s Selected) RefuseRepaired() error {
+	if s.Again {
+		return nil
+	}
+	return refuseAs(deadletter.RefusedRerun, "it is already a rerun, and only jobs that it reused match; "+againRemedy)
+}
+
 // Candidates compares trees with their other runs, which is much cheaper than a dry run of each. It takes no locks.
 func (s Selected) Candidates(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int64) ([]Candidate, error) {
 	states, err := endstate.OfTrees(ctx, db, tx, roots)
@@ -61,16 +73,19 @@ func (s Selected) Candidates(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots
 		return nil, err
 	}
 	return pgdb.Column(roots, func(root int64) Candidate {
-		const remedy = "; the option again repeats it all the same"
+		remedy := againRemedy
+		if live := liveRuns[root]; live != 0 {
+			remedy = fmt.Sprintf("tree %d does that work, and has not ended", live)
+		}
 		state := states[root]
 		c := Candidate{Root: tree.ID(root), Runs: pgdb.Union(state.Runs, []tree.ID{tree.ID(root)})}
 		switch superseded := state.Find(endstate.Superseded); {
 		case state.FailureJobOf != 0: // only the plans of older releases select one
 			c.Refused = refuse("it is a failure job, which belongs to one failure of tree %d", state.FailureJobOf)
 		case bulks[root] != 0 && !s.Again:
-			c.Refused = refuseAs(deadletter.RefusedRerunBefore, "bulk operation %d has already rerun this work"+remedy, bulks[root])
+			c.Refused = refuseAs(deadletter.RefusedRerunBefore, "bulk operation %d has already rerun this work; %s", bulks[root], remedy)
 		case superseded != nil && !s.Again:
-			c.Refused = refuseAs(deadletter.RefusedRerun, "%v"+remedy, superseded)
+			c.Refused = refuseAs(deadletter.RefusedRerun, "%v; %s", superseded, remedy)
 		case superseded != nil && superseded.Tree > s.NewestRun:
 			c.Refused = refuseAs(deadletter.RefusedRerun, "it has been rerun as tree %d since it was selected", superseded.Tree)
 		case liveRuns[root] != 0:

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/tree"
@@ -45,7 +46,7 @@ func refuseFor(f *endstate.Fact) error {
 }
 
 // checkLaterRuns refuses to go back behind a decision that an operator has made in a later run of the tree.
-func checkLaterRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job, state endstate.Tree) error {
+func checkLaterRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job, state endstate.Tree, o Options) error {
 	for _, later := range slices.Backward(state.Runs) {
 		if later <= jobs[0].ID {
 			break
@@ -54,10 +55,19 @@ func checkLaterRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job, s
 		if err != nil {
 			return err
 		}
-		if decided != 0 {
-			return refuseAs(deadletter.RefusedDismissed,
-				"an operator has dismissed or completed job %d in tree %d, which supersedes this one; rerun that tree instead", decided, later)
+		if decided == 0 {
+			continue
 		}
+		remedy := "rerun that tree instead"
+		if _, err := run(ctx, db, tx, later, Options{FansOut: o.FansOut, AllowUndone: o.AllowUndone, DryRun: true}, jobsql.By{}); err != nil {
+			refusal, refused := AsRefusal(later, err)
+			if !refused {
+				return err
+			}
+			remedy = refusal.Detail
+		}
+		return refuseAs(deadletter.RefusedDismissed,
+			"an operator has dismissed or completed job %d in tree %d, which supersedes this one; %s", decided, later, remedy)
 	}
 	return nil
 }

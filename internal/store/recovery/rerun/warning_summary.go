@@ -1,10 +1,14 @@
 package rerun
 
 import (
+	"context"
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 
+	"github.com/coppicehq/coppice/internal/store/base/endstate"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -13,8 +17,11 @@ var particulars = regexp.MustCompile(`(?s)\d+|".*"|: .*`)
 
 // WarningSummary collects the warnings of many reruns, and keeps one example of each sort. The zero value is empty.
 type WarningSummary struct {
-	sorts []warningSort
+	sorts   []warningSort
+	stopped []string // each of these trees needs its own decision, so the first maxStopped get a line each
 }
+
+const maxStopped = 20
 
 type warningSort struct {
 	pattern, example string
@@ -25,6 +32,10 @@ type warningSort struct {
 // Add counts the warnings of one rerun.
 func (s *WarningSummary) Add(r Result) {
 	for _, text := range r.Warnings {
+		if strings.HasPrefix(text, overrules) && len(s.stopped) < maxStopped {
+			s.stopped = append(s.stopped, fmt.Sprintf("tree %d: %s; to leave the tree out, add the condition root!=%[1]d", r.Source, text))
+			continue
+		}
 		pattern := particulars.ReplaceAllString(text, "")
 		if i := slices.IndexFunc(s.sorts, func(w warningSort) bool { return w.pattern == pattern }); i >= 0 {
 			s.sorts[i].trees++
@@ -34,8 +45,18 @@ func (s *WarningSummary) Add(r Result) {
 	}
 }
 
+// AddUnchecked adds the jobs that an operator stopped in trees that get no dry run. It takes no locks.
+func (s *WarningSummary) AddUnchecked(ctx context.Context, db *pgdb.DB, roots []tree.ID) error {
+	found, err := endstate.FirstStopped(ctx, db, db.Autocommit(), roots, nil)
+	for _, stopped := range found {
+		s.Add(Result{Source: stopped.Tree, Warnings: []string{warnOfStopped(stopped)}})
+	}
+	return err
+}
+
 // Lines returns a line for each sort of warning.
-func (s *WarningSummary) Lines() (lines []string) {
+func (s *WarningSummary) Lines() []string {
+	lines := slices.Clone(s.stopped)
 	for _, w := range s.sorts {
 		trees := fmt.Sprintf("tree %d", w.first)
 		if w.trees > 1 {

@@ -245,7 +245,10 @@ func startBackfill(a *app.App, cmd *cobra.Command, target scheduleTarget, f back
 	count := fmt.Sprintf("%s from %s to %s", human.Plural(b.Ticks, "tick"), human.Time(&b.From), human.Time(&b.To)) + dates +
 		app.TextIf(b.AlreadyRun > 0, ", leaving out "+human.Count(b.AlreadyRun)+" that already ran (see --rerun)") +
 		app.TextIf(b.Withheld > 0, ", leaving out "+human.Count(b.Withheld)+
-			` in which an operator dismissed or completed a job, or an undo did not complete (see "coppice tree rerun")`)
+			` in which an operator dismissed or completed a job, or an undo did not complete ("coppice tree rerun" repeats those that need no dismissed job)`)
+	if b.Warning != "" {
+		fmt.Fprintln(a.Err, "warning:", human.OneLine(b.Warning, 1000))
+	}
 	if f.dryRun || b.Ticks == 0 {
 		return a.WriteResult(view.NewScheduleBackfill(b), "would run %s; no changes made", count)
 	}
