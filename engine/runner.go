@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/engine/internal/settler"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/live/failure"
+	"github.com/coppicehq/coppice/internal/store/live/onfailure"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -213,7 +214,7 @@ func (r *runner) try(ctx context.Context, a *jobAttempt) {
 	returned := false
 	defer a.catch(ctx, &returned)
 	if a.claim.Kind != tree.GroupKind { // no middleware sees a group, since reapers complete groups too
-		a.err = r.client.hooks.first.run(ctx, a.info)
+		a.err = r.callHandler(ctx, a)
 	}
 	if a.err != nil {
 		if a.batch != nil {
@@ -229,6 +230,18 @@ func (r *runner) try(ctx context.Context, a *jobAttempt) {
 		a.err = err
 	}
 	returned = true
+}
+
+// callHandler runs the middleware and the handler, unless the job is a failure job whose failure is over.
+func (r *runner) callHandler(ctx context.Context, a *jobAttempt) error {
+	switch why, err := onfailure.WhySkipped(ctx, r.client.db, a.claim); {
+	case err != nil:
+		r.logs.job(slog.LevelWarn, "coppice: failure job postponed", a.claim, slog.Any("error", err))
+		return Snooze(time.Second)
+	case why != "":
+		return Skip(why)
+	}
+	return r.client.hooks.first.run(ctx, a.info)
 }
 
 // runHandler is the innermost [Next]: it calls the job's handler.

@@ -23,7 +23,8 @@ const (
 	RefusedNotRepeatable = deadletter.RefusedNotRepeatable // any other refusal of [Store.RerunTree], which Detail explains
 )
 
-// RerunBulkSpec defines a bulk rerun. It selects jobs in any state, as a search does, and reruns the tree of each once.
+// RerunBulkSpec defines a bulk rerun. It selects jobs in any state, as a search does, and reruns the tree of each once. It
+// leaves out failure jobs.
 type RerunBulkSpec struct {
 	Where         []string  // at least one condition, such as "result.rows=10000"; all must hold for the same job (docs/reference/selecting.md)
 	Queues        []string  // the job is in one of these; nil: any
@@ -87,7 +88,7 @@ func (s *Store) PlanRerunBulk(ctx context.Context, spec RerunBulkSpec) (RerunBul
 }
 
 // StartRerunBulk makes a plan, and starts a bulk operation that reruns its trees, each as [Store.RerunTree] does. Reapers or
-// [Store.RunBulk] do the work, so it outlives the caller. It is done once it has inserted the last new tree. Errors:
+// [Store.RunBulk] do the work, so it outlives the caller. It is done once it has inserted the last new tree, and its canary has passed. Errors:
 // [ErrBadFilter], [ErrTooManyMatches].
 func (s *Store) StartRerunBulk(ctx context.Context, spec RerunBulkSpec, by By) (*Bulk, error) {
 	p, err := bulk.PlanRerun(ctx, s.db, bulk.RerunSpec(spec), nil)

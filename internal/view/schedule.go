@@ -92,6 +92,8 @@ type ScheduleBackfill struct {
 	Actor      string     `json:"actor,omitempty"`
 	StartedAt  *time.Time `json:"started_at"`
 	FinishedAt *time.Time `json:"finished_at"`
+
+	Warning string `json:"warning,omitempty"` // at the start and in a dry run: work that an operator stopped runs again
 }
 
 // ScheduleDetail is a schedule with its recent runs.
@@ -214,6 +216,7 @@ func NewScheduleBackfill(b schedule.Backfill) ScheduleBackfill {
 	}
 	return ScheduleBackfill{
 		state, b.From, b.To, b.Pace, b.Rerun, b.Ticks, b.AlreadyRun, b.Withheld, b.Done, b.Actor, orNil(b.StartedAt), orNil(b.FinishedAt),
+		b.Warning,
 	}
 }
 

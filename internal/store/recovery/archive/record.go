@@ -86,6 +86,7 @@ func (r *record) columns() []column {
 		{"fingerprint", &r.fingerprint},
 		{"error", &r.lastError},
 		{"args", &r.args},
+		{"run", &r.run},
 		{"inputs", &r.inputs},
 		{"attempts", &r.attempts},
 		{"logs", &r.logs},
@@ -101,7 +102,6 @@ func (r *record) columns() []column {
 		{"dismissed_at", &r.dismissedAt},
 		{"dismissed_by", &r.dismissedBy},
 		{"dismissed_why", &r.dismissedWhy},
-		{"run", &r.run},
 	}
 }
 
@@ -142,7 +142,7 @@ func recordsSQL(dismissed bool) string {
 	text := func(value string) string { return jobsql.RedactText(value, "d.queue") }
 	data := func(value string) string { return jobsql.RedactJSON(value, "d.queue") }
 	return `SELECT d.id, root_id, parent_id, child_key, kind, queue, created_at, failed_at, reason, fingerprint,
-		coalesce(` + text("d.error") + `, '') AS error, ` + data("args") + ` AS args, ` + inputsExpr() + `,
+		coalesce(` + text("d.error") + `, '') AS error, ` + data("args") + ` AS args, ` + runExpr() + `, ` + inputsExpr() + `,
 		(SELECT coalesce(json_agg(json_build_object('at', e.at, 'attempt', e.attempt, 'round', e.round, 'outcome', e.outcome, 'worker', e.worker_id,
 			'version', e.app_version,
 			'error', ` + text("e.error") + `, 'stack', ` + text("e.stack") + `) ORDER BY e.at, e.round, e.attempt), '[]')
@@ -153,7 +153,7 @@ func recordsSQL(dismissed bool) string {
 			FROM {s}.job_logs l WHERE l.job_id = d.id AND NOT l.discarded),
 		` + data("checkpoint") + ` AS checkpoint, ` + data("steps") + ` AS steps, ` + jobsql.RedactedMeta + ` AS meta, coalesce(tags, '{}') AS tags,
 		nullif(` + jobsql.Subject("d.meta") + `, '') AS subject, nullif(` + jobsql.Origin("d.meta") + `, '') AS origin, dropped_key, kept,
-		d.app_version, ` + dismissal + `, ` + runExpr() + `, ` + versionExpr + `
+		d.app_version, ` + dismissal + `, ` + versionExpr + `
 	FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (SELECT xmin, * FROM {s}.` + table + ` WHERE id = u.id OFFSET 0) d
 	WHERE (d.failed_at > $2::timestamptz) IS NOT TRUE`
 }
