@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"time"
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
@@ -43,7 +42,6 @@ func ExampleLetters_Retry() {
 		Kind:   dlq.BulkRetry,
 		Filter: dlq.Filter{Kind: "charge"},
 		Pace:   500,
-		Canary: &dlq.Canary{Trees: 20, Within: 5 * time.Minute},
 		Stop:   &dlq.BulkStop{Share: 0.2},
 	})
 	orExit(err)

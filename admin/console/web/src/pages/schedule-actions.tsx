@@ -1,6 +1,6 @@
 import { History, Pause, Pencil, Play, Trash2, Zap } from "lucide";
 import { send, type Schema } from "../data/api";
-import { count, duration, plural } from "../data/format";
+import { capitalize, count, duration, plural } from "../data/format";
 import { href } from "../data/route";
 import { useCan } from "../data/session";
 import { ActionDialog, Previewed, usePreview, type Outcome } from "../ui/action";
@@ -134,6 +134,7 @@ export function BackfillDialog({ schedule: { name, zone, overlap }, from = "", t
                 {!!b.withheld && <Figure name="Left out" value={count(b.withheld)} note="resolved by hand, or not undone" />}
               </Figures>
               <Facts of={{ From: <Time exact at={b.from} />, To: <Time exact at={b.to} /> }} />
+              {b.warning && <Notice tone="warn">{capitalize(b.warning)}</Notice>}
               {b.ticks > 1 && overlap !== "allow" && <p class="muted">Each run waits for the one before it to end.</p>}
             </>
           )
