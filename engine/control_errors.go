@@ -38,7 +38,7 @@ const (
 	actSkip
 	actFanOut
 	actPostpone // postponed by the job's circuit, without running
-	actRelease  // left out of its batch, without running
+	actRelease  // left out of its batch or sent back for a limit, without running
 )
 
 // controlError is an error that tells the engine what to do.

@@ -59,6 +59,12 @@ func (a *jobAttempt) keepsLog(status string) bool {
 	return keep == queues.LogsAll || keep != queues.LogsNone && status != joblog.OK && status != joblog.Snoozed
 }
 
+// logged reports whether the attempt has written to its log.
+func (a *jobAttempt) logged() bool {
+	l := a.log.opened.Load()
+	return l != nil && !l.Empty()
+}
+
 // endLog ends the attempt's log, once its outcome is decided.
 func (a *jobAttempt) endLog() {
 	a.log.ended.Store(true)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine/internal/holding"
 	"github.com/coppicehq/coppice/engine/internal/settler"
+	"github.com/coppicehq/coppice/internal/startgate"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/live/failure"
 	"github.com/coppicehq/coppice/internal/store/live/onfailure"
@@ -98,8 +99,11 @@ func (r *runner) begin(ctx context.Context, a *jobAttempt) (ran bool) {
 		a.declined = holding.Release
 		return false
 	}
-	r.try(ctx, a)
 	if a.handler.options.Gate != nil {
+		ctx = startgate.WithKeys(ctx, startgate.Keys(a.claim.Keys))
+	}
+	r.try(ctx, a)
+	if a.handler.options.Gate != nil && !a.releaseForKeys() {
 		r.concludeGated(ctx, a)
 	}
 	return true
@@ -165,7 +169,9 @@ func (r *runner) queueOutcome(a *jobAttempt) {
 	a.endLog()
 	var stop *StopError
 	if a.err != nil && a.inFlight == "" && errors.As(a.cause, &stop) {
-		r.settler.Add(r.reports.observed(a, classifyStopped(a, stop)))
+		outcome := classifyStopped(a, stop)
+		settle.SetLogged(&outcome, a.logged())
+		r.settler.Add(r.reports.observed(a, outcome))
 		r.logs.job(slog.LevelDebug, "coppice: job stopped", a.claim, slog.String("closing", stop.Closing), slog.String("why", stop.Why))
 		return
 	}
@@ -173,6 +179,8 @@ func (r *runner) queueOutcome(a *jobAttempt) {
 	switch {
 	case a.err != nil:
 		outcome = classify(a)
+		settle.SetLogged(&outcome, a.logged())
+		a.setNewKeys(&outcome)
 	case a.skipped != "":
 		outcome.Error = tree.CleanText(a.skipped, tree.MaxErrorBytes)
 	default:

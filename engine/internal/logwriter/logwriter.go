@@ -85,6 +85,13 @@ func (l *Log) Write(p []byte) (int, error) {
 	return l.buffer.Write(p)
 }
 
+// Empty reports whether nothing was written.
+func (l *Log) Empty() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.buffer.Size() == 0
+}
+
 // String returns the log as readers get it.
 func (l *Log) String() string {
 	l.mu.Lock()

@@ -3,9 +3,10 @@ package jobsql
 // An attempt that logs nothing stores no log. To tell that from a log that was not kept, each failure records whether its queue kept
 // logs. The queue's current setting would not do, because settings change, jobs move, and workers of old releases store no logs.
 
-// KeepsLogs is the condition that the named queue keeps the logs of failed attempts. It uses queues_pkey.
-func KeepsLogs(queue string) string {
-	return `((SELECT lq.keep_logs FROM {s}.queues lq WHERE lq.name = ` + queue + `) IS DISTINCT FROM 'none')`
+// LogsKept returns that record, job_errors.logs_kept, for a row with the columns queue and logged. It is false if the worker says that
+// the attempt has logged something, because then only a stored log proves that nothing was lost. It uses queues_pkey.
+func LogsKept(row string) string {
+	return `(` + row + `.logged IS NOT TRUE AND (SELECT lq.keep_logs FROM {s}.queues lq WHERE lq.name = ` + row + `.queue) IS DISTINCT FROM 'none')`
 }
 
 // FailedWithoutLog is the condition that a failed attempt of the job with the given id has no log, although it may have written one.

@@ -41,7 +41,12 @@ type Outcome struct {
 	Stack    string // "": none
 
 	attached any
+	logged   bool
+	newKeys  *jobsql.Keys
 }
+
+// SetLogged records that the attempt has written a log. The log is saved apart from the outcome, and may never arrive.
+func SetLogged(o *Outcome, logged bool) { o.logged = logged }
 
 // Attach has an outcome carry a value of the caller's, which is not written. It is not a field or method, because package
 // store exports the type.

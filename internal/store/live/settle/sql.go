@@ -252,11 +252,11 @@ func deadBulkID(row string) string {
 // deadLetterSQL moves jobs to the dead-letter queue with the last attempt's error. Jobs that were asked to stop are
 // left to stopSQL. A once-only step in flight overrides any other reason.
 var deadLetterSQL = `WITH b AS (
-	SELECT * FROM unnest($1::bigint[], $2::bigint[], $4::text[], $5::text[], $6::text[], $7::text[], $8::text[])
-		AS b(id, seq, new_reason, new_outcome, new_error, new_stack, new_fingerprint)
+	SELECT * FROM unnest($1::bigint[], $2::bigint[], $4::text[], $5::text[], $6::text[], $7::text[], $8::text[], $9::boolean[])
+		AS b(id, seq, new_reason, new_outcome, new_error, new_stack, new_fingerprint, logged)
 ), removed AS (` + deleteFencedSQL + ` AND j.closing IS NULL
 	RETURNING j.*, 'dead'::text AS final_state, CASE WHEN j.effect IS NULL THEN b.new_reason ELSE 'effect_in_flight' END AS new_reason,
-		b.new_outcome, b.new_error, b.new_stack, b.new_fingerprint, ` + workerVersion + ` AS app_version
+		b.new_outcome, b.new_error, b.new_stack, b.new_fingerprint, b.logged, ` + workerVersion + ` AS app_version
 ), dead_lettered AS (
 	INSERT INTO {s}.dead_jobs (` + jobsql.JobColumns + `, worker_id, app_version, state, dedup_key, dropped_key, reason, error, fingerprint)
 	SELECT ` + jobsql.JobColumnsWith(map[string]string{
@@ -266,7 +266,7 @@ var deadLetterSQL = `WITH b AS (
 	FROM removed p
 ), recorded_errors AS (
 	INSERT INTO {s}.job_errors (job_id, root_id, worker_id, app_version, attempt, round, outcome, error, stack, logs_kept)
-	SELECT id, root_id, worker_id, app_version, attempt, round, new_outcome, new_error, new_stack, ` + jobsql.KeepsLogs("removed.queue") + `
+	SELECT id, root_id, worker_id, app_version, attempt, round, new_outcome, new_error, new_stack, ` + jobsql.LogsKept("removed") + `
 	FROM removed
 ), ` + unparkTreesOf("removed") + `, ` + updateParentsWhere(`true`, orStopsForUndo) + selectSettledAndParents
 
@@ -275,8 +275,8 @@ var deadLetterSQL = `WITH b AS (
 // snooze resets restores: the job is healthy, so a later death does not count as a repeat.
 var rescheduleSQL = `WITH b AS (
 	SELECT * FROM unnest($1::bigint[], $2::bigint[], $4::bigint[], $5::integer[], $6::integer[], $7::text[], $8::text[],
-		$9::text[], $10::text[])
-		AS b(id, seq, delay_us, refund, snoozed, new_outcome, new_error, new_stack, new_circuit)
+		$9::text[], $10::text[], $11::boolean[])
+		AS b(id, seq, delay_us, refund, snoozed, new_outcome, new_error, new_stack, new_circuit, logged)
 ), rescheduled AS (
 	UPDATE {s}.jobs j
 	SET state = CASE WHEN b.delay_us > 0 THEN 'scheduled' ELSE 'ready' END,
@@ -287,10 +287,10 @@ var rescheduleSQL = `WITH b AS (
 	FROM b
 	WHERE j.id = ANY (ARRAY[b.id]) AND j.claim_seq = b.seq AND j.worker_id + 0 = $3::bigint
 		AND j.closing IS NULL AND j.effect IS NULL
-	RETURNING j.id, j.claim_seq, j.root_id, j.attempt, j.round, j.queue, j.state, j.tree_limit, b.new_outcome, b.new_error, b.new_stack
+	RETURNING j.id, j.claim_seq, j.root_id, j.attempt, j.round, j.queue, j.state, j.tree_limit, b.new_outcome, b.new_error, b.new_stack, b.logged
 ), recorded_errors AS (
 	INSERT INTO {s}.job_errors (job_id, root_id, worker_id, app_version, attempt, round, outcome, error, stack, logs_kept)
-	SELECT id, root_id, $3::bigint, ` + workerVersion + `, attempt, round, new_outcome, new_error, new_stack, ` + jobsql.KeepsLogs("rescheduled.queue") + `
+	SELECT id, root_id, $3::bigint, ` + workerVersion + `, attempt, round, new_outcome, new_error, new_stack, ` + jobsql.LogsKept("rescheduled") + `
 	FROM rescheduled WHERE new_outcome IS NOT NULL
 ), ` + unparkTreesOf("rescheduled") + `
 SELECT array_agg(id), array_agg(claim_seq), NULL::bigint[], array_agg(DISTINCT queue) FILTER (WHERE state = 'ready'),

@@ -111,17 +111,17 @@ var TerminateSQL = `archived AS (
 // a once-only step in flight is always dead-lettered, whether or not it was asked to stop, because an operator must
 // check whether the step took effect.
 var stopSQL = `WITH b AS (
-	SELECT * FROM unnest($1::bigint[], $2::bigint[], $4::text[], $5::text[], $6::text[])
-		AS b(id, seq, new_outcome, new_error, new_stack)
+	SELECT * FROM unnest($1::bigint[], $2::bigint[], $4::text[], $5::text[], $6::text[], $7::boolean[])
+		AS b(id, seq, new_outcome, new_error, new_stack, logged)
 ), removed AS (` + deleteFencedSQL + ` AND (coalesce(j.closing, '') <> '' OR j.effect IS NOT NULL)
 	RETURNING j.*, CASE WHEN j.closing = 'cancelled' AND j.effect IS NULL THEN 'cancelled' ELSE 'dead' END AS final_state,
 		CASE WHEN j.effect IS NULL THEN j.closing ELSE 'effect_in_flight' END AS term_outcome, j.closing_by AS term_actor,
 		CASE WHEN j.effect IS NULL THEN j.closing_why ELSE ` + StepInFlightErrorSQL + ` END AS term_reason,
 		CASE WHEN j.effect IS NULL THEN b.new_outcome ELSE coalesce(b.new_outcome, 'lost') END AS new_outcome,
 		CASE WHEN j.effect IS NULL OR b.new_error <> '' THEN b.new_error ELSE ` + StepInFlightErrorSQL + ` END AS new_error,
-		b.new_stack, now() AS failed_at, ` + workerVersion + ` AS app_version
+		b.new_stack, b.logged, now() AS failed_at, ` + workerVersion + ` AS app_version
 ), recorded_errors AS (
 	INSERT INTO {s}.job_errors (job_id, root_id, worker_id, app_version, attempt, round, outcome, error, stack, logs_kept)
-	SELECT id, root_id, worker_id, app_version, attempt, round, new_outcome, new_error, new_stack, ` + jobsql.KeepsLogs("removed.queue") + `
+	SELECT id, root_id, worker_id, app_version, attempt, round, new_outcome, new_error, new_stack, ` + jobsql.LogsKept("removed") + `
 	FROM removed WHERE new_outcome IS NOT NULL AND final_state = 'dead'
 ), ` + TerminateSQL + selectSettledAndParents

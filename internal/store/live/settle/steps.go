@@ -49,6 +49,7 @@ func writeSteps(db *pgdb.DB, worker tree.WorkerID, batch []*Outcome, c *collecto
 	}
 	add(dead, deadLetterSQL, deadLetterArgs)
 	add(rescheduled, rescheduleSQL, rescheduleArgs)
+	steps = append(steps, newKeysSteps(db, rescheduled)...)
 	add(stopped, stopSQL, stopArgs)
 	if len(dead)+len(stopped) > 0 {
 		steps = c.deaths.Watch(db, sortedIDs(slices.Concat(dead, stopped)), steps...)
@@ -163,6 +164,7 @@ func deadLetterArgs(worker tree.WorkerID, outcomes []*Outcome) []any {
 		pgdb.Column(outcomes, func(o *Outcome) string { return o.Error }),
 		pgdb.SparseColumn(outcomes, func(o *Outcome) *string { return pgdb.OrNull(o.Stack) }),
 		pgdb.Column(outcomes, func(o *Outcome) string { return tree.Fingerprint(o.Error) }),
+		pgdb.SparseColumn(outcomes, func(o *Outcome) bool { return o.logged }),
 	}
 }
 
@@ -194,6 +196,7 @@ func rescheduleArgs(worker tree.WorkerID, outcomes []*Outcome) []any {
 		}),
 		pgdb.SparseColumn(outcomes, func(o *Outcome) *string { return pgdb.OrNull(o.Stack) }),
 		pgdb.SparseColumn(outcomes, func(o *Outcome) *string { return pgdb.OrNull(o.Circuit) }),
+		pgdb.SparseColumn(outcomes, func(o *Outcome) bool { return o.logged }),
 	}
 }
 
@@ -204,5 +207,6 @@ func stopArgs(worker tree.WorkerID, outcomes []*Outcome) []any {
 		pgdb.SparseColumn(outcomes, func(o *Outcome) *string { return pgdb.OrNull(string(o.Outcome)) }),
 		pgdb.Column(outcomes, func(o *Outcome) string { return o.Error }),
 		pgdb.SparseColumn(outcomes, func(o *Outcome) *string { return pgdb.OrNull(o.Stack) }),
+		pgdb.SparseColumn(outcomes, func(o *Outcome) bool { return o.logged }),
 	}
 }

@@ -1,11 +1,11 @@
 WITH b AS (
-	SELECT * FROM unnest($1::bigint[], $2::bigint[], $4::text[], $5::text[], $6::text[], $7::text[], $8::text[])
-		AS b(id, seq, new_reason, new_outcome, new_error, new_stack, new_fingerprint)
+	SELECT * FROM unnest($1::bigint[], $2::bigint[], $4::text[], $5::text[], $6::text[], $7::text[], $8::text[], $9::boolean[])
+		AS b(id, seq, new_reason, new_outcome, new_error, new_stack, new_fingerprint, logged)
 ), removed AS (
 	DELETE FROM "coppice".jobs j USING b
 	WHERE j.id = ANY (ARRAY[b.id]) AND j.claim_seq = b.seq AND j.worker_id + 0 = $3::bigint AND j.closing IS NULL
 	RETURNING j.*, 'dead'::text AS final_state, CASE WHEN j.effect IS NULL THEN b.new_reason ELSE 'effect_in_flight' END AS new_reason,
-		b.new_outcome, b.new_error, b.new_stack, b.new_fingerprint, (SELECT vw.app_version FROM "coppice".workers vw WHERE vw.id = $3::bigint) AS app_version
+		b.new_outcome, b.new_error, b.new_stack, b.new_fingerprint, b.logged, (SELECT vw.app_version FROM "coppice".workers vw WHERE vw.id = $3::bigint) AS app_version
 ), dead_lettered AS (
 	INSERT INTO "coppice".dead_jobs (id, root_id, parent_id, claim_seq, run_at, created_at, started_at, age_from, stalled_at,
 	deadline_at, seal_by, timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, keep_ms, bulk_id,
@@ -19,7 +19,7 @@ WITH b AS (
 	FROM removed p
 ), recorded_errors AS (
 	INSERT INTO "coppice".job_errors (job_id, root_id, worker_id, app_version, attempt, round, outcome, error, stack, logs_kept)
-	SELECT id, root_id, worker_id, app_version, attempt, round, new_outcome, new_error, new_stack, ((SELECT lq.keep_logs FROM "coppice".queues lq WHERE lq.name = removed.queue) IS DISTINCT FROM 'none')
+	SELECT id, root_id, worker_id, app_version, attempt, round, new_outcome, new_error, new_stack, (removed.logged IS NOT TRUE AND (SELECT lq.keep_logs FROM "coppice".queues lq WHERE lq.name = removed.queue) IS DISTINCT FROM 'none')
 	FROM removed
 ), tree_requests AS (
 	INSERT INTO "coppice".marks (queue, group_keys, limit_keys, tree_ids)

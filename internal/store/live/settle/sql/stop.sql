@@ -1,6 +1,6 @@
 WITH b AS (
-	SELECT * FROM unnest($1::bigint[], $2::bigint[], $4::text[], $5::text[], $6::text[])
-		AS b(id, seq, new_outcome, new_error, new_stack)
+	SELECT * FROM unnest($1::bigint[], $2::bigint[], $4::text[], $5::text[], $6::text[], $7::boolean[])
+		AS b(id, seq, new_outcome, new_error, new_stack, logged)
 ), removed AS (
 	DELETE FROM "coppice".jobs j USING b
 	WHERE j.id = ANY (ARRAY[b.id]) AND j.claim_seq = b.seq AND j.worker_id + 0 = $3::bigint AND (coalesce(j.closing, '') <> '' OR j.effect IS NOT NULL)
@@ -9,10 +9,10 @@ WITH b AS (
 		CASE WHEN j.effect IS NULL THEN j.closing_why ELSE 'it ended in the middle of the step "' || translate(j.effect, '"' || chr(92), '') || '"' END AS term_reason,
 		CASE WHEN j.effect IS NULL THEN b.new_outcome ELSE coalesce(b.new_outcome, 'lost') END AS new_outcome,
 		CASE WHEN j.effect IS NULL OR b.new_error <> '' THEN b.new_error ELSE 'it ended in the middle of the step "' || translate(j.effect, '"' || chr(92), '') || '"' END AS new_error,
-		b.new_stack, now() AS failed_at, (SELECT vw.app_version FROM "coppice".workers vw WHERE vw.id = $3::bigint) AS app_version
+		b.new_stack, b.logged, now() AS failed_at, (SELECT vw.app_version FROM "coppice".workers vw WHERE vw.id = $3::bigint) AS app_version
 ), recorded_errors AS (
 	INSERT INTO "coppice".job_errors (job_id, root_id, worker_id, app_version, attempt, round, outcome, error, stack, logs_kept)
-	SELECT id, root_id, worker_id, app_version, attempt, round, new_outcome, new_error, new_stack, ((SELECT lq.keep_logs FROM "coppice".queues lq WHERE lq.name = removed.queue) IS DISTINCT FROM 'none')
+	SELECT id, root_id, worker_id, app_version, attempt, round, new_outcome, new_error, new_stack, (removed.logged IS NOT TRUE AND (SELECT lq.keep_logs FROM "coppice".queues lq WHERE lq.name = removed.queue) IS DISTINCT FROM 'none')
 	FROM removed WHERE new_outcome IS NOT NULL AND final_state = 'dead'
 ), archived AS (
 	INSERT INTO "coppice".history (id, root_id, parent_id, claim_seq, run_at, created_at, started_at, age_from, stalled_at,
