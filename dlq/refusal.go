@@ -72,6 +72,9 @@ const (
 	// RefusedSuperseded means that SkipSuperseded cannot cancel a superseded dead letter of the tree, because it has
 	// live descendants, or Reopen would give it some. Cancel them or wait for them first, or use Detach.
 	RefusedSuperseded RefusedBecause = deadletter.RefusedSuperseded
+	// RefusedRequired means that a superseded dead letter stays dead, because its cancellation would cancel the job in Ancestor, and
+	// with it jobs that are retried. Once those have run, repeat the retry to cancel it, or complete it to let the tree go on.
+	RefusedRequired RefusedBecause = deadletter.RefusedRequired
 	// RefusedKept means that the option SkipSuperseded would cancel the dead letter in Ancestor, which is kept as evidence.
 	RefusedKept RefusedBecause = deadletter.RefusedKept
 	// RefusedUnreadable means that the field of the option SupersededBy is hidden or encrypted, in the dead letter itself or in the one

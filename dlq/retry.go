@@ -19,7 +19,7 @@ import (
 //   - AllowUndone (bool): accepts trees whose undo job has ended; see [RefusedUndone] and [RefusedUndoFailed].
 //   - SkipSuperseded (bool): cancels, instead of restoring, each dead letter whose dedup key a newer job has taken,
 //     along with its dead descendants. The newer job is live, completed after the dead letter died, or is a later dead
-//     letter. The rest of the tree is restored, and finalizers count the skipped jobs as cancelled.
+//     letter. The rest of the tree is restored, and finalizers count the skipped jobs as cancelled. See also [RefusedRequired].
 //   - SupersededBy (string): names a field, such as "args.sku". Each dead letter is cancelled as with SkipSuperseded if a newer
 //     job of its kind has the same value, and is live, completed or dead. Jobs are compared once, when the retry starts. Those
 //     without a value are restored, but it is an error if none has one. See also [RefusedUnreadable]. An edit cannot use it.
@@ -96,8 +96,8 @@ type Plan = deadletter.RestorePlan
 
 // Differences says which of the selected dead letters may need other treatment than the rest. Fields:
 //
-//   - LaterRuns ([]Split): for each schedule, the dead letters whose run was followed by one that completed. It is empty with the
-//     option SupersededBy, which finds the outdated ones.
+//   - LaterRuns ([]Split): for each schedule, the dead letters whose run was followed by a completed one with the same args. It is
+//     empty with the option SupersededBy, which finds the outdated ones.
 //   - Further ([]Split): dead letters that got further than others of their kind, by a checkpoint or a kind of log line.
 //   - Sampled (int): if not zero, only this many were examined, so a rare difference may have been missed.
 //   - Unreadable (int): the examined dead letters whose logs or checkpoints are hidden or encrypted, and were not compared.

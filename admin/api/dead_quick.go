@@ -26,6 +26,11 @@ func (c *call) planInParts(ctx context.Context, f dlq.Filter, o dlq.Options, cur
 	if out.More = part.Next != ""; out.More {
 		out.Planned = &part.Planned
 	}
+	advice, err := c.ops.AdviseOnOrphans(ctx, &part.RestorePlan)
+	if err != nil {
+		return out, err
+	}
+	out.SetOrphanAdvice(advice)
 	others, err := c.letters.Unselected(ctx, &part.RestorePlan)
 	out.SetUnselected(&part.RestorePlan, others, o)
 	return out, err

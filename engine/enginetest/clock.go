@@ -24,7 +24,7 @@ func movedColumns() map[string][]string {
 		"history":          slices.Concat(job, []string{"finished_at"}),
 		"history_parts":    {"due_at", "next_due"},
 		"failures":         {"due_at"},
-		"reruns":           {"due_at"},
+		"reruns":           {"due_at", "original_at"},
 		"lifted_deadlines": {"due_at"},
 		"job_errors":       {"at"},
 		"job_logs":         {"updated_at"},

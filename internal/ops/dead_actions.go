@@ -133,6 +133,11 @@ func (s *Session) planRetry(ctx context.Context, sel DeadSelection, spec dlq.Bul
 		return nil, err
 	}
 	p.Result.SetLocalRuns(commands)
+	advice, err := s.AdviseOnOrphans(ctx, plan)
+	if err != nil {
+		return nil, err
+	}
+	p.Result.SetOrphanAdvice(advice)
 	p.Empty = count == 0 || plan.Jobs+plan.Skipped+plan.Reopened == 0 && len(p.Result.Refused) > 0
 	p.InBulk = !sel.ByID || spec.Pace != 0 || spec.Canary != nil || spec.Stop != nil
 	p.parts = func() []bulk.Part { return p.asParts(s.selecting(spec, sel), nil) }

@@ -101,10 +101,16 @@ func (s *Session) planEdit(ctx context.Context, sel DeadSelection, e Edit) (_ *P
 		return nil, err
 	}
 	p.Result.Retry.SetLocalRuns(commands)
+	advice, err := s.AdviseOnOrphans(ctx, preview.Plan)
+	if err != nil {
+		return nil, err
+	}
+	p.Result.SetOrphanAdvice(advice)
 	p.change = func(ctx context.Context) error {
 		got, err := run(ctx, false)
 		p.Result = view.NewEdit(spec, got, preview.Plan)
 		p.Result.Retry.SetLocalRuns(commands)
+		p.Result.SetOrphanAdvice(advice)
 		return err
 	}
 	p.partly = func(r view.Edit, err error) error { return partly(err, r.Written, "dead letter", "edited") }

@@ -38,14 +38,19 @@ func (s *Session) localRunCommands(ctx context.Context, plan *dlq.Plan, f dlq.Fi
 		case err != nil:
 			return nil, err
 		case root.Place != store.PlaceHistory: // otherwise no command continues this tree
-			var meta map[string]string
-			_ = json.Unmarshal(root.Meta, &meta) // it may be hidden, and release 0.3.0 stored none
-			command := cmp.Or(meta[backlog.LocalRunCommand], `the "coppice run" that started tree `+root.ID.String())
-			for name, value := range params.FromArgs(root.Args) { // unless they are hidden or encrypted
-				command = strings.Replace(command, " --param "+name+"=...", " --param "+name+"="+shell.Quote(value), 1)
-			}
-			commands = append(commands, human.Sanitize(command))
+			commands = append(commands, localRunCommand(root))
 		}
 	}
 	return commands, nil
+}
+
+// localRunCommand returns the command that started a local run.
+func localRunCommand(root *store.JobRow) string {
+	var meta map[string]string
+	_ = json.Unmarshal(root.Meta, &meta) // it may be hidden, and release 0.3.0 stored none
+	command := cmp.Or(meta[backlog.LocalRunCommand], `the "coppice run" that started tree `+root.ID.String())
+	for name, value := range params.FromArgs(root.Args) { // unless they are hidden or encrypted
+		command = strings.Replace(command, " --param "+name+"=...", " --param "+name+"="+shell.Quote(value), 1)
+	}
+	return human.Sanitize(command)
 }

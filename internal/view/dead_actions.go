@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -87,8 +88,10 @@ type Retry struct {
 
 	Bulk *Bulk `json:"bulk,omitempty"` // the bulk operation, if one was started
 
-	localRuns   []string
-	differences dlq.Differences
+	localRuns    []string
+	differences  dlq.Differences
+	sideEffects  deadletter.SideEffects
+	orphanAdvice []OrphanAdvice
 
 	Lifts []store.Pause `json:"lifts,omitempty"` // the holds that a release lifts, by actor and reason, oldest first
 }
@@ -104,7 +107,7 @@ func NewRetry(plan *dlq.Plan, matched *int64, dryRun bool) Retry {
 		KeysHeld: plan.KeysHeld, HeldKeys: orEmpty(plan.HeldKeys), KeysShared: plan.KeysShared, Sample: orEmpty(plan.Sample),
 		RunsWaiting: plan.RunsWaiting, WaitingRuns: orEmpty(plan.WaitingRuns),
 		Groups: plan.Groups, InFlight: plan.InFlight, HalfDone: orEmpty(plan.HalfDone), FailureJobs: plan.FailureJobs,
-		ValuesMissing: plan.ValuesMissing, ValuesUnknown: plan.ValuesUnknown,
+		ValuesMissing: plan.ValuesMissing, ValuesUnknown: plan.ValuesUnknown, sideEffects: deadletter.SideEffectsOf(plan),
 	}
 	r.SetResult(&plan.Restored)
 	maps.Copy(r.Refused, plan.RefusedBy)
@@ -127,6 +130,7 @@ func (r *Retry) summarize() {
 	by := r.Refused
 	r.Orphans = by[dlq.RefusedOrphan] + by[dlq.RefusedCancelled] + by[dlq.RefusedGone] + by[dlq.RefusedResultsGone] + by[dlq.RefusedHalfDone] +
 		by[dlq.RefusedResultUsed] + by[dlq.RefusedOperatorResult]
+	r.correctRefusals(r.Refusals)
 	r.Warnings = r.warnings()
 }
 

@@ -33,6 +33,12 @@ const (
 	WarnOverlap       = "overlap" // examples: waiting_runs
 	WarnCanary        = "canary"  // examples: canary
 	WarnRefused       = "refused" // one for each reason other than being an orphan; examples: refusals
+
+	WarnUnselectedCancelled = "unselected_cancelled"
+	WarnRejectionLapses     = "rejection_lapses"
+	WarnStranded            = "stranded"
+	WarnDismissed           = "dismissed"
+	WarnNeedsRerun          = "needs_rerun" // one for each of the first few trees whose orphans no option restores
 )
 
 // Warning is one line of a retry's plan: something that the user may not want, and the options that change it.
@@ -85,7 +91,7 @@ func (c *CanaryPlan) warning() []Warning {
 
 // warnings derives the lines of a plan from its counts.
 func (r *Retry) warnings() []Warning {
-	out := r.splitWarnings()
+	out := append(r.splitWarnings(), r.SideEffectWarnings()...)
 	add := func(kind string, n int, one, many string, options ...string) {
 		if n > 0 {
 			out = append(out, Warning{Type: kind, Count: n, Text: human.Inflect(n, one, many), Options: orEmpty(options)})
@@ -113,11 +119,9 @@ func (r *Retry) warnings() []Warning {
 		text := "no worker serves a local run; to run its restored jobs, repeat its command: " + command
 		out = append(out, Warning{Type: WarnLocalRun, Count: 1, Text: text, Options: []string{}})
 	}
-	of, options := counted("of", r.OrphanParents, "finished parent"), []string{"detach"}
-	if r.Refused[dlq.RefusedOrphan] > 0 {
-		options = []string{"reopen", "detach"}
-	}
-	add(WarnOrphans, r.Orphans, "orphan"+of+" is refused", "orphans"+of+" are refused", options...)
+	of := counted("of", r.OrphanParents, "finished parent")
+	add(WarnOrphans, r.Orphans, "orphan"+of+" is refused", "orphans"+of+" are refused", r.orphanOptions()...)
+	out = append(out, r.rerunWarnings()...)
 	add(WarnKeysHeld, r.KeysHeld, "dedup key is held by a newer live job; both will run",
 		"dedup keys are held by newer live jobs; both will run", "skip_superseded")
 	add(WarnKeysCompleted, r.KeysCompleted, "job would repeat a newer job with its dedup key that has completed",
@@ -149,6 +153,8 @@ func (r *Retry) warnings() []Warning {
 		{dlq.RefusedFailureJob, "the tree's failure job was retried, and has not ended", nil},
 		{dlq.RefusedInFlight, "another job of the tree died in a step that must not run twice", nil},
 		{dlq.RefusedSuperseded, "a superseded job of the tree has live or reopened descendants", nil},
+		{dlq.RefusedRequired, "superseded, but left dead, because a cancellation would also end retried jobs of the tree", nil},
+		{dlq.RefusedInputsGone, "a detached job would lack the results of its dependencies", nil},
 		{dlq.RefusedKept, "a superseded job of the tree is kept as evidence, and would be cancelled", nil},
 		{dlq.RefusedUnreadable, "a hidden or encrypted value cannot be compared with newer jobs", nil},
 		{dlq.RefusedRejected, "rejected, and asked again only if selected by ID or by reason", nil},
@@ -167,7 +173,7 @@ func (r *Retry) warnings() []Warning {
 		"jobs may repeat newer jobs with their dedup keys: the history is purged or not kept")
 	add(WarnValuesMissing, r.ValuesMissing, "job has no value to compare with newer jobs, and is retried",
 		"jobs have no value to compare with newer jobs, and are retried")
-	add(WarnValuesUnknown, r.ValuesUnknown, "job is retried but may be out of date: newer jobs may be hidden, encrypted or purged",
-		"jobs are retried but may be out of date: newer jobs may be hidden, encrypted or purged")
+	add(WarnValuesUnknown, r.ValuesUnknown, "job is retried but may be out of date: newer jobs may be hidden, encrypted or purged, or an operator completed them",
+		"jobs are retried but may be out of date: newer jobs may be hidden, encrypted or purged, or an operator completed them")
 	return append(out, r.Canary.warning()...)
 }

@@ -61,6 +61,8 @@ func (r *Retry) Add(o Retry) {
 	r.KeysCompleted, r.CompletedKeys = r.KeysCompleted+o.KeysCompleted, firstOf(manyExamples, r.CompletedKeys, o.CompletedKeys)
 	r.KeysHeld, r.HeldKeys = r.KeysHeld+o.KeysHeld, firstOf(manyExamples, r.HeldKeys, o.HeldKeys)
 	r.ValuesMissing, r.ValuesUnknown = r.ValuesMissing+o.ValuesMissing, r.ValuesUnknown+o.ValuesUnknown
+	r.sideEffects.Add(o.sideEffects)
+	r.orphanAdvice = slices.Concat(r.orphanAdvice, o.orphanAdvice)
 	r.localRuns = firstOf(fewExamples, r.localRuns, o.localRuns)
 	r.InFlight, r.HalfDone = r.InFlight+o.InFlight, firstOf(fewExamples, r.HalfDone, o.HalfDone)
 	r.Finalizers, r.Sample = firstOf(fewExamples, r.Finalizers, o.Finalizers), firstOf(fewExamples, r.Sample, o.Sample)

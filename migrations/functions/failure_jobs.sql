@@ -190,6 +190,7 @@ $$ DECLARE
   reuses boolean := (from_job <> old_root AND detail ->> 'reused' <> '0') IS TRUE;
   source reruns;
   other bigint;
+  began timestamptz;
   failed bigint;
 BEGIN
   IF new_root IS NULL THEN -- the audit row of the new tree
@@ -205,6 +206,10 @@ BEGIN
   IF other <> source.original_id THEN
     UPDATE reruns SET original_id = least(other, source.original_id) WHERE original_id = greatest(other, source.original_id);
   END IF;
+  other := least(other, source.original_id);
+  began := coalesce((SELECT original_at FROM reruns WHERE root_id = other), (SELECT created_at FROM history WHERE id = other LIMIT 1),
+    (SELECT created_at FROM dead_jobs WHERE id = other), (SELECT created_at FROM jobs WHERE id = other));
+  UPDATE reruns SET original_at = began WHERE original_id = other AND original_at IS DISTINCT FROM began;
   INSERT INTO failure_jobs (job_id, root_id, undoes) SELECT new_root, root_id, undoes FROM failure_jobs WHERE job_id = old_root
   ON CONFLICT DO NOTHING RETURNING root_id INTO failed;
   UPDATE failures f SET job_id = new_root

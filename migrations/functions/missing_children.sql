@@ -5,6 +5,8 @@
 
 -- Each trigger lists the children that have left, whose parents its transaction has locked. A parent that requires one gets
 -- the reason in its metadata, which survives the dead-letter queue. The statements use the primary keys and history_tree.
+--
+-- A step of a pipeline file would run without the dead rows that it tolerates. If these leave, they only use up its tolerance.
 CREATE FUNCTION coppice.cancel_without_child() RETURNS trigger LANGUAGE plpgsql SET enable_seqscan = off SET jit = off AS
 $$ DECLARE
   gone text := 'SELECT $1, $2, $3'; -- a query for the parent, whether the child is a signal step, and what became of it
@@ -58,9 +60,9 @@ BEGIN
   END CASE;
 
   EXECUTE format($q$WITH gone (parent, step, child) AS (%2$s), decided AS MATERIALIZED (
-      SELECT p.id, r.why, greatest(p.tolerate_count - g.steps, 0) AS count_left,
+      SELECT p.id, r.why, greatest(p.tolerate_count - u.used, 0) AS count_left,
         CASE WHEN p.tolerate_ratio = 1 THEN 1
-          ELSE greatest(t.nearest - ((t.nearest / t.total)::real > p.tolerate_ratio)::integer - g.steps, 0) / t.total END AS ratio_left,
+          ELSE greatest(t.nearest - ((t.nearest / t.total)::real > p.tolerate_ratio)::integer - u.used, 0) / t.total END AS ratio_left,
         CASE WHEN k.known IS NOT NULL THEN p.meta ELSE ('{' || to_json('coppice.missing'::text)::text || ':' || to_json(r.why)::text
           || CASE WHEN g.steps > 0 THEN ',' || to_json('coppice.missing_step'::text)::text || ':"true"' ELSE '' END
           || CASE WHEN strpos(p.meta::text, ':') > 0 THEN ',' || substr(p.meta::text, strpos(p.meta::text, '{') + 1) ELSE '}' END)::json
@@ -68,18 +70,26 @@ BEGIN
       FROM (SELECT parent, count(*) AS n, min(child) AS child, min(child) FILTER (WHERE step) AS step,
         count(*) FILTER (WHERE step) AS steps FROM gone GROUP BY parent) g
       CROSS JOIN LATERAL (
-        SELECT id, meta, closing, on_dead, dead, tolerate_count, tolerate_ratio, pending + completed + cancelled + removed + dead AS children
+        SELECT id, root_id, parent_id, queue, meta, closing, on_dead, dead, tolerate_count, tolerate_ratio,
+          pending + completed + cancelled + removed + dead AS children
         FROM %1$I.jobs WHERE id = g.parent
         UNION ALL
-        SELECT id, meta, NULL, on_dead, dead, tolerate_count, tolerate_ratio, pending + completed + cancelled + removed + dead
+        SELECT id, root_id, parent_id, queue, meta, NULL, on_dead, dead, tolerate_count, tolerate_ratio,
+          pending + completed + cancelled + removed + dead
         FROM %1$I.dead_jobs WHERE id = g.parent LIMIT 1) p
       CROSS JOIN LATERAL (SELECT CASE WHEN strpos(p.meta::text, 'coppice.missing') > 0 THEN p.meta ->> 'coppice.missing' END AS known) k
+      CROSS JOIN LATERAL (SELECT CASE WHEN $4 AND p.parent_id = p.root_id AND p.meta::text ~ '[{,] *"coppice[.]on_missing": *"cancel"'
+          AND (p.dead + g.n <= p.tolerate_count OR ((p.dead + g.n)::float8 / greatest(p.children, 1))::real <= p.tolerate_ratio)
+        THEN starts_with(p.queue, 'coppice.run-') OR starts_with(coalesce((SELECT kind FROM %1$I.jobs WHERE id = p.root_id),
+          (SELECT kind FROM %1$I.dead_jobs WHERE id = p.root_id)), 'pipeline:') END AS tolerated OFFSET 0) f
+      CROSS JOIN LATERAL (SELECT CASE WHEN f.tolerated THEN g.n ELSE g.steps END AS used) u
       CROSS JOIN LATERAL (SELECT coalesce(k.known, 'job ' || p.id || ' cannot run without ' || CASE
+        WHEN f.tolerated THEN NULL
         WHEN p.meta::text ~ '[{,] *"coppice[.]on_missing": *"cancel"' THEN g.child
         WHEN p.on_dead <> 'proceed' AND p.dead + g.n > p.tolerate_count
           AND ((p.dead + g.n)::float8 / greatest(p.children, 1))::real > p.tolerate_ratio THEN g.step END) AS why OFFSET 0) r
       CROSS JOIN LATERAL (SELECT greatest(p.children, 1) AS total, round(p.tolerate_ratio::float8 * p.children) AS nearest) t
-      WHERE (r.why IS NOT NULL OR g.steps > 0 AND p.on_dead <> 'proceed') AND p.closing IS DISTINCT FROM 'cancelled'
+      WHERE (r.why IS NOT NULL OR (u.used > 0 AND p.on_dead <> 'proceed')) AND p.closing IS DISTINCT FROM 'cancelled'
     ), tolerant_dead AS (
       UPDATE %1$I.dead_jobs p SET tolerate_count = d.count_left, tolerate_ratio = d.ratio_left
       FROM decided d WHERE d.why IS NULL AND p.id = ANY (ARRAY[d.id])
@@ -96,7 +106,7 @@ BEGIN
     )
     INSERT INTO %1$I.audit (root_id, job_id, action, queue, actor, reason)
     SELECT root_id, id, 'cancel', queue, 'coppice', why FROM live WHERE closing = 'cancelled'$q$, TG_TABLE_SCHEMA, gone)
-  USING parent, step, child;
+  USING parent, step, child, restored IS FALSE;
   RETURN NULL;
 END $$;
 

@@ -33,10 +33,10 @@ func TestCompareShowsOnlyWhatDiffers(t *testing.T) {
 	require.Equal(t, `deploy: 100 dead letters compared with 100 completed jobs
   args.target is "test": 100% of dead, 0% of completed
     completed jobs have "eu" (50), "us" (50)
-    --args '{"target":"test"}'
+    --where 'args.target=test'
   tag v2: 100% of dead, 0% of completed
     completed jobs have v1 (100)
-    --tag v2
+    --where 'tags=v2'
   args.cents is a string: 80% of dead, 0% of completed
     completed jobs have a number (100)
   no args.user: 70% of dead, 0% of completed
@@ -48,6 +48,8 @@ func TestCompareShowsOnlyWhatDiffers(t *testing.T) {
 	narrowed := readJSON[dlq.Comparison](f.run("dlq", "compare", "--json", "--args", `{"items":[{"a.b":9007199254740993}]}`))
 	require.Equal(t, 30, narrowed.Kinds[0].Dead)
 	require.False(t, narrowed.Sampled)
+	edit := f.run("dlq", "edit", "--where", "args.target=test", "--where", "tags=v2", "--set", "target=eu", "--dry-run")
+	require.Contains(t, edit.ok(), "100 dead letters would be edited")
 }
 
 func TestCompareIsSilentAboutHiddenAndEncryptedData(t *testing.T) {

@@ -40,7 +40,7 @@ func EndingWith(ids string) string {
 // leaving is a query with the [LeavingColumns]. The result has id, kind,
 // cancelled, and blocked, which is false if the finalizer does not wait for these jobs. It uses jobs_pkey and takes no locks.
 func FinalizersAbove(leaving string) string {
-	columns := `p.id, p.parent_id, p.kind, p.child_key, m.step, ` + RequiresChildren("p.meta") + `
+	columns := `p.id, p.parent_id, p.kind, p.child_key, m.step, (` + RequiresChildren("p.meta") + ` AND (m.live OR NOT ` + ToleratesDeadRows() + `))
 		OR m.producer OR (m.step AND NOT ` + Tolerated + `) AS cancelled`
 	return `WITH RECURSIVE above AS (
 		SELECT f.* FROM (
@@ -55,7 +55,7 @@ func FinalizersAbove(leaving string) string {
 		SELECT f.* FROM (SELECT * FROM above WHERE cancelled) a CROSS JOIN LATERAL (
 			SELECT ` + columns + `, true FROM (SELECT * FROM {s}.jobs p WHERE p.id = a.parent_id OFFSET 0) p
 			CROSS JOIN LATERAL (SELECT a.` + isSignalStep + ` OR a.step AND p.sealed AND ` + ChildCount + ` = 1 AS step, 1 AS dead,
-				false AS producer) m
+				false AS producer, true AS live) m
 			WHERE p.closing IS NULL
 			UNION ALL ` + dependentsOf("a.parent_id", "ARRAY[a.child_key]", "ARRAY[a.kind]") + `) f
 	) SELECT id, kind, bool_or(cancelled) AS cancelled, bool_or(blocked) AS blocked FROM above GROUP BY id, kind`

@@ -47,9 +47,9 @@ func LineageOf(ctx context.Context, db *pgdb.DB, id tree.ID) (Lineage, error) {
 }
 
 // OriginalInsertedAt returns when the first tree that a rerun repeats was inserted. It is nil if the tree is not a rerun, or the
-// original is no longer stored. It uses the primary keys and history_id, and takes no locks.
+// time is no longer known. It uses the primary keys and history_id, and takes no locks.
 func OriginalInsertedAt(ctx context.Context, db *pgdb.DB, root tree.ID) (*time.Time, error) {
-	at, err := pgdb.QueryOne(ctx, db, pgdb.TxOptions{}, pgx.RowTo[*time.Time], `SELECT (SELECT coalesce(
+	at, err := pgdb.QueryOne(ctx, db, pgdb.TxOptions{}, pgx.RowTo[*time.Time], `SELECT (SELECT coalesce(r.original_at,
 		(SELECT created_at FROM {s}.history WHERE id = r.original_id LIMIT 1), (SELECT created_at FROM {s}.dead_jobs WHERE id = r.original_id))
 		FROM {s}.reruns r WHERE r.root_id = $1::bigint)`, int64(root))
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 )
 
 // LocalRunPrefix begins the queues of "coppice run", whose programs only that command knows.
-const LocalRunPrefix = "coppice.run-"
+const LocalRunPrefix = jobsql.LocalRunPrefix
 
 // LocalRunCommand is the metadata in which the root of such a run tells operators how to continue it.
 const LocalRunCommand = "run.command"

@@ -84,7 +84,8 @@ func AfterRemoval(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []int64) (*t
 
 // liveOrDead returns a subquery for the job with the given id. It uses the primary keys.
 func liveOrDead(id string) string {
-	const columns = `id, parent_id, kind, meta, sealed, on_dead, tolerate_count, tolerate_ratio, ` + jobsql.ChildCount + ` AS children`
+	const columns = `id, root_id, parent_id, queue, kind, meta, sealed, on_dead, tolerate_count, tolerate_ratio,
+		pending, completed, cancelled, removed, dead, ` + jobsql.ChildCount + ` AS children`
 	return `(SELECT ` + columns + ` FROM {s}.jobs p WHERE p.id = ` + id + `
 		UNION ALL SELECT ` + columns + ` FROM {s}.dead_jobs p WHERE p.id = ` + id + ` LIMIT 1)`
 }
@@ -98,8 +99,8 @@ var requiringSQL = `WITH RECURSIVE lost (id, parent_id, signals, for_signal) AS 
 		FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL ` + liveOrDead("u.id") + ` j
 		UNION SELECT p.id, p.parent_id, 0, m.signals > 0 FROM lost l CROSS JOIN LATERAL ` + liveOrDead("l.parent_id") + ` p
 		CROSS JOIN LATERAL (SELECT CASE WHEN l.for_signal AND p.sealed AND p.children = 1 THEN 1 ELSE l.signals END AS signals) m
-		WHERE ` + jobsql.RequiresChildren("p.meta") + ` OR p.on_dead <> 'proceed' AND m.signals > p.tolerate_count
-			AND (m.signals::float8 / greatest(p.children, 1))::real > p.tolerate_ratio
+		WHERE (` + jobsql.RequiresChildren("p.meta") + ` AND NOT ` + jobsql.ToleratesDeadRows() + `)
+			OR (p.on_dead <> 'proceed' AND m.signals > p.tolerate_count AND (m.signals::float8 / greatest(p.children, 1))::real > p.tolerate_ratio)
 	) SELECT DISTINCT id FROM lost`
 
 // AfterRetry names the failure jobs that start because a retry of some trees skips or cancels the given dead letters. A retry lets a

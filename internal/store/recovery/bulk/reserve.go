@@ -13,12 +13,14 @@ import (
 const (
 	// conditionsSchema is the first schema version whose programs apply Where and SupersededBy.
 	conditionsSchema = `76`
+	// sparingSchema is the first whose programs spare the superseded dead letters that a parent requires or a queue protects.
+	sparingSchema = `79`
 	// withheldTokens is what this release adds back to the tokens of operation b.
-	withheldTokens = `CASE WHEN b.needs_schema <= ` + conditionsSchema + ` THEN b.pace * ` + jobsql.WithheldSeconds + ` ELSE b.withheld_tokens END`
+	withheldTokens = `CASE WHEN b.needs_schema <= ` + sparingSchema + ` THEN b.pace * ` + jobsql.WithheldSeconds + ` ELSE b.withheld_tokens END`
 	// reservedNoPace replaces jobsql.NoPace if needs_schema is set. Release 0.3.0 knows that value, and would ignore the tokens.
 	reservedNoPace = jobsql.NoPace + ` + 1`
-	// needConditionsSQL precedes reserveSQL, and uses the primary key.
-	needConditionsSQL = `UPDATE {s}.bulks SET needs_schema = ` + conditionsSchema + ` WHERE id = $1::bigint`
+	// needSchemaSQL precedes reserveSQL, and uses the primary key.
+	needSchemaSQL = `UPDATE {s}.bulks SET needs_schema = $2::text::integer WHERE id = $1::bigint`
 )
 
 // reserveSQL reserves the new operation $1 for releases after 0.2.0, by withholding about thirty years of its tokens. Older programs
@@ -30,15 +32,25 @@ const reserveSQL = `UPDATE {s}.bulks SET (pace, withheld_tokens, tokens) = (
 	FROM coalesce(pace, CASE WHEN needs_schema IS NULL THEN ` + jobsql.NoPace + ` ELSE ` + reservedNoPace + ` END) p) WHERE id = $1::bigint`
 
 // reserveIfNeeded reserves an operation that release 0.2.0 would run wrongly: it takes a variant for its whole cause, ignores
-// AllowUndone, and restores rejected steps. Like release 0.3.0, it also ignores Where and SupersededBy.
+// AllowUndone, and restores rejected steps. Like release 0.3.0, it also ignores Where and SupersededBy. Release 0.4.0 cancels
+// every superseded dead letter.
 func reserveIfNeeded(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p Spec, id ID) (err error) {
-	hasConditions := len(p.Filter.Where) > 0 || p.Options.SupersededBy != ""
-	if hasConditions {
-		if _, err := tx.Exec(ctx, db.SQL(needConditionsSQL), int64(id)); err != nil {
+	spares, err := deadletter.MaySpare(ctx, db, pgdb.PgxTx(tx), p.Options)
+	if err != nil {
+		return err
+	}
+	var schema string
+	if spares {
+		schema = sparingSchema
+	} else if len(p.Filter.Where) > 0 || p.Options.SupersededBy != "" {
+		schema = conditionsSchema
+	}
+	if schema != "" {
+		if _, err := tx.Exec(ctx, db.SQL(needSchemaSQL), int64(id), schema); err != nil {
 			return err
 		}
 	}
-	needed := hasConditions || p.Options.AllowUndone || deadletter.NamesVariants(&p.Filter)
+	needed := schema != "" || p.Options.AllowUndone || deadletter.NamesVariants(&p.Filter)
 	if !needed && p.Kind == KindRetry && len(p.IDs) == 0 && deadletter.SkipsRejections(&p.Filter) {
 		const anySQL = `SELECT min(root_id) IS NOT NULL FROM {s}.dead_jobs WHERE reason = 'rejected'` // by dead_jobs_rejected
 		err = tx.QueryRow(ctx, db.SQL(anySQL)).Scan(&needed)

@@ -17,11 +17,13 @@
 //   - restore_states.go refuses trees because of their reruns, undo jobs and failure jobs.
 //   - restore_decide.go, restore_interrupted.go and restore_used.go accept or refuse each entry.
 //   - restore_release.go lifts holds. restore_superseded.go and restore_retried.go find and cancel superseded dead letters.
+//     superseded_*.go compare them by a field, and spare those that a parent requires.
 //   - restore_orphans.go detaches orphans or reopens their ancestors.
 //   - restore_move.go runs restoreSQL: it builds the parameters, checks the result and writes the audit. restore_singles.go is
 //     the fast path for trees of one job.
 //
-// plan_select.go reads a selection in batches, and plan_batch.go makes the same decisions without locks or writes.
+// plan_select.go reads a selection in batches, and plan_batch.go makes the same decisions without locks or writes. The other
+// plan_*.go find what the plan warns of.
 //
 // # Purge
 //
@@ -36,7 +38,7 @@
 //   - list*.go, search.go, entry.go and groups.go: pages and counts. tallies.go maintains the counts.
 //   - cause*.go: the causes of errors, and their counts.
 //   - edit*.go: [Edit], its patches, and edits of one or many dead letters.
-//   - missing.go: what happens to a parent when dead children leave it.
+//   - missing.go: what happens to a parent when dead children leave it. dismissed.go keeps them as evidence.
 //   - refusal.go and skipped.go: the entries that an operation refuses, and those that it skips after an error.
 //   - query.go and ids.go: named parameters, retries and lists of ids.
 package deadletter

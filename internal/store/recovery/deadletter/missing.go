@@ -49,16 +49,24 @@ func countCancelledWithout(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []i
 }
 
 // LeaveParentsSQL counts dead children in another counter of their locked parents. arrays has the parents and the numbers.
+// A cancelled child cancels every parent that requires it, so the rows that a step tolerates count as removed instead.
 func LeaveParentsSQL(counter, arrays string) string {
+	count := func(change string) string {
+		if counter != "cancelled" {
+			return counter + ` = p.` + counter + change
+		}
+		return `(cancelled, removed) = (SELECT p.cancelled` + change + ` * (NOT tolerated)::integer, p.removed` + change + ` * tolerated::integer
+				FROM (SELECT ` + jobsql.ToleratesDeadRows() + ` AS tolerated OFFSET 0) t)`
+	}
 	return `live_parents AS (
-			UPDATE {s}.jobs p SET dead = p.dead + m.dead, ` + counter + ` = p.` + counter + ` - m.dead,
+			UPDATE {s}.jobs p SET dead = p.dead + m.dead, ` + count(" - m.dead") + `,
 				stalled_at = CASE WHEN ` + jobsql.Tolerated + ` THEN NULL ELSE p.stalled_at END,
 				state = CASE WHEN p.state <> 'waiting' OR NOT ` + jobsql.CanFinalize + ` THEN p.state
 					WHEN p.run_at > now() THEN 'scheduled' ELSE 'ready' END
 			FROM (SELECT id, 0 AS n, -removed AS dead FROM unnest(` + arrays + `) AS u(id, removed)) m
 			WHERE p.id = ANY (ARRAY[m.id])
 		), dead_parents AS (
-			UPDATE {s}.dead_jobs p SET dead = p.dead - m.n, ` + counter + ` = p.` + counter + ` + m.n
+			UPDATE {s}.dead_jobs p SET dead = p.dead - m.n, ` + count(" + m.n") + `
 			FROM unnest(` + arrays + `) AS m(id, n) WHERE p.id = ANY (ARRAY[m.id])
 		)`
 }

@@ -77,6 +77,8 @@ type RestorePlan struct {
 	KeptIDs       []tree.ID `json:"kept_ids"`
 	Rejected      int       `json:"rejected"`
 	RejectedIDs   []tree.ID `json:"rejected_ids"`
+
+	sideEffects SideEffects
 }
 
 // InterruptedStep is a dead letter that died during one or more once-only steps.

@@ -110,6 +110,9 @@ func (p *planner) add(ctx context.Context, batch planBatch) error {
 			return err
 		}
 	}
+	if err := p.addSideEffects(ctx, rs, &e, batch.alike); err != nil {
+		return err
+	}
 	starting, err := onfailure.AfterRetry(ctx, p.db, p.tx, rs.chosen, p.leaving)
 	if err != nil {
 		return err

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	sq "github.com/Masterminds/squirrel"
 
@@ -97,24 +96,6 @@ func findDifferences(ctx context.Context, db *pgdb.DB, f DeadFilter, o RestoreOp
 // keysBySize returns the keys of groups, largest first.
 func keysBySize(groups map[string][]*examinedJob) []string {
 	return slices.SortedFunc(maps.Keys(groups), func(a, b string) int { return cmp.Or(len(groups[b])-len(groups[a]), cmp.Compare(a, b)) })
-}
-
-// laterRuns proposes a split for each schedule that has completed a run since that of some dead letter.
-func (e *evidence) laterRuns() (found []proposal) {
-	outdated := map[string][]*examinedJob{}
-	for _, job := range e.jobs {
-		if job.tick != nil && job.tick.Before(e.completed[job.schedule]) {
-			outdated[job.schedule] = append(outdated[job.schedule], job)
-		}
-	}
-	for _, name := range keysBySize(outdated) {
-		tick := e.completed[name].UTC().Format(time.RFC3339Nano)
-		found = append(found, proposal{
-			reason:   fmt.Sprintf("a later run of schedule %q has completed", name),
-			criteria: []criterion{equals("schedule", name), {where.Format("tick", where.Less, tick), where.Format("tick", where.GreaterOrEqual, tick)}},
-		})
-	}
-	return found
 }
 
 // further proposes splits by progress. It compares only jobs that have started, and only with their own kind.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"maps"
-	"slices"
 	"time"
 
 	sq "github.com/Masterminds/squirrel"
@@ -28,18 +27,19 @@ type evidenceLimits struct{ jobs, logBytes int }
 // evidence describes the selected dead letters, or a random sample of them.
 type evidence struct {
 	jobs      []*examinedJob
-	more      bool                 // it is a sample
-	completed map[string]time.Time // by schedule, the latest tick whose run has completed
+	more      bool                      // it is a sample
+	completed map[string][]completedRun // by schedule, latest first
 }
 
 // examinedJob is one of those dead letters.
 type examinedJob struct {
-	id       tree.ID
+	id, root tree.ID
 	kind     string
 	started  bool
 	isParent bool
 	schedule string
 	tick     *time.Time
+	input    runInput // of its scheduled run
 
 	hasCheckpoint, checkpointUnreadable bool
 	checkpoint                          string // as JSON; "": none, unreadable or too large
@@ -53,7 +53,7 @@ type examinedJob struct {
 
 // pool joins the evidence of several nodes. Those that failed are nil.
 func pool(nodes []*evidence) *evidence {
-	all := &evidence{completed: map[string]time.Time{}}
+	all := &evidence{completed: map[string][]completedRun{}}
 	for _, e := range nodes {
 		if e != nil {
 			all.jobs, all.more = append(all.jobs, e.jobs...), all.more || e.more
@@ -74,7 +74,7 @@ func readEvidence(ctx context.Context, db *pgdb.DB, f DeadFilter, limits evidenc
 	}
 	e := &evidence{}
 	return e, db.Read(ctx, func(tx pgx.Tx) error {
-		*e = evidence{more: len(ids) > limits.jobs, completed: map[string]time.Time{}}
+		*e = evidence{more: len(ids) > limits.jobs, completed: map[string][]completedRun{}}
 		_, err := tx.Exec(ctx, pgdb.TxOptions{Plan: pgdb.FixedPlan}.Settings())
 		if err == nil {
 			err = e.readJobs(ctx, db, pgdb.PgxTx(tx), ids[:min(len(ids), limits.jobs)])
@@ -93,7 +93,7 @@ func readEvidence(ctx context.Context, db *pgdb.DB, f DeadFilter, limits evidenc
 func (e *evidence) readJobs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []tree.ID) error {
 	value := func(field string) sq.Sqlizer { return knownField(field).Value(where.DeadJobs, "d") }
 	f := byIDs(ids)
-	q := f.selectFrom("d.id", "d.kind", "d.attempt > 0", "d.round > 0", "d.checkpoint IS NOT NULL").
+	q := f.selectFrom("d.id", "d.root_id", "d.kind", "d.attempt > 0", "d.round > 0", "d.checkpoint IS NOT NULL").
 		Column("d.lost = 0 AND NOT EXISTS (SELECT FROM {s}.queues WHERE name = d.queue AND (hidden OR keep_logs = 'none') OFFSET 0)"+
 			" AND NOT "+jobsql.FailedWithoutLog("d.id")).
 		Column("(SELECT coalesce(sum(least(size, ?)), 0)::bigint FROM {s}.job_logs WHERE job_id = d.id AND NOT discarded)", joblog.MaxBytes).
@@ -104,7 +104,7 @@ func (e *evidence) readJobs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []
 	return queryBuilt(ctx, db, tx, q, pgdb.EachRow(func(row pgdb.RowScanner) error {
 		j := &examinedJob{}
 		e.jobs = append(e.jobs, j)
-		return row.Scan(&j.id, &j.kind, &j.started, &j.isParent, &j.hasCheckpoint, &j.silent, &j.logBytes, &j.schedule, &j.tick,
+		return row.Scan(&j.id, &j.root, &j.kind, &j.started, &j.isParent, &j.hasCheckpoint, &j.silent, &j.logBytes, &j.schedule, &j.tick,
 			&j.checkpointUnreadable, &j.checkpoint)
 	}))
 }
@@ -135,21 +135,4 @@ func (e *evidence) readLogs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, budget
 			job.logsUnreadable = true
 		}
 	}))
-}
-
-// completedRunsSQL finds the latest completed run of each schedule, using schedule_runs_pkey and history_id. A scheduler may not have
-// seen a run end yet, and the history may not be kept, so either counts.
-const completedRunsSQL = `SELECT u.name, r.scheduled_at FROM unnest($1::text[]) AS u(name) CROSS JOIN LATERAL (
-	SELECT r.scheduled_at FROM {s}.schedule_runs r WHERE r.schedule = u.name AND r.started_at IS NOT NULL
-		AND (r.state = 'completed' OR (SELECT h.state FROM {s}.history h WHERE h.id = r.job_id LIMIT 1) = 'completed')
-	ORDER BY r.scheduled_at DESC LIMIT 1) r`
-
-func (e *evidence) readRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) error {
-	names := pgdb.SortedUnique(pgdb.Column(e.jobs, func(job *examinedJob) string { return job.schedule }))
-	if names = slices.DeleteFunc(names, func(name string) bool { return name == "" }); len(names) == 0 {
-		return nil
-	}
-	var name string
-	var tick time.Time
-	return pgdb.QueryTx(ctx, tx, db.SQL(completedRunsSQL), []any{names}, pgdb.ScanEach([]any{&name, &tick}, func() { e.completed[name] = tick }))
 }

@@ -31,6 +31,8 @@ type PartialPlan struct {
 type planCursor struct {
 	Root int64       `json:"root"`
 	Sum  PartialPlan `json:"sum"`
+
+	SideEffects SideEffects `json:"side_effects,omitzero"` // of Sum, whose JSON omits them
 }
 
 // partSizes bounds the work of one call of PlanInParts.
@@ -121,6 +123,8 @@ func planNextPart(ctx context.Context, db *pgdb.DB, f DeadFilter, o RestoreOptio
 	}
 	c.Root, c.Sum.Planned = last, c.Sum.Planned+planned
 	c.Sum.merge(plan)
+	c.SideEffects.Add(plan.sideEffects)
+	c.Sum.sideEffects = c.SideEffects
 	c.Sum.AtLeast = f.treeRange != nil && (c.Sum.Groups > 0 || c.Sum.Keys > 1)
 	if last < math.MaxInt64 {
 		c.Sum.Next, err = c.encode()

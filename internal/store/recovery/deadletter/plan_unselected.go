@@ -19,16 +19,8 @@ func (p *planner) addUnselected(ctx context.Context, rs *readSet, entries []tree
 	q := sq.Select("d.id, d.kept, d.reason = 'rejected'").PlaceholderFormat(sq.Dollar).
 		Prefix("WITH RECURSIVE "+pickedForBuilder, pickedIDsSQL.args(picked)...).
 		From("subtree b CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs WHERE id = b.id OFFSET 0) d").
-		Where("b.id NOT IN (SELECT unnest(?::bigint[]))", append(pgdb.Bigints(entries), pgdb.SortedKeys(rs.skip.jobs)...))
-	if p.o.filter != nil { // the entries may stand for other matches
-		f := *p.o.filter
-		f.RootID = 0
-		matches := f.withQueueAndTimes(sq.Select("1").Where(f.conditions()))
-		if f.IDs != nil {
-			matches = matches.Where("d.id = ANY (?::bigint[])", pgdb.Bigints(f.IDs))
-		}
-		q = q.Where(sq.ConcatExpr("NOT EXISTS (", matches, " OFFSET 0)"))
-	}
+		Where("b.id NOT IN (SELECT unnest(?::bigint[]))", append(pgdb.Bigints(entries), pgdb.SortedKeys(rs.skip.jobs)...)).
+		Where(p.unmatched())
 	var id tree.ID
 	var kept, rejected bool
 	plan := p.plan
@@ -44,6 +36,21 @@ func (p *planner) addUnselected(ctx context.Context, rs *readSet, entries []tree
 			plan.trim()
 		}
 	}))
+}
+
+// unmatched returns the condition that dead letter d does not match the request's filter, if it has one. The entries of a batch may
+// stand for other matches.
+func (p *planner) unmatched() sq.Sqlizer {
+	if p.o.filter == nil {
+		return sq.Expr("true")
+	}
+	f := *p.o.filter
+	f.RootID = 0
+	matches := f.withQueueAndTimes(sq.Select("1").Where(f.conditions()))
+	if f.IDs != nil {
+		matches = matches.Where("d.id = ANY (?::bigint[])", pgdb.Bigints(f.IDs))
+	}
+	return sq.ConcatExpr("NOT EXISTS (", matches, " OFFSET 0)")
 }
 
 // sampleOf returns the n ids with the lowest hashes, so that samples can be merged.

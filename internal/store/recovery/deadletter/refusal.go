@@ -62,6 +62,7 @@ const (
 	// Package dlq documents these.
 
 	RefusedOperatorResult RefusedBecause = "operator_result"
+	RefusedRequired       RefusedBecause = "required"
 	RefusedKept           RefusedBecause = "kept"
 	RefusedUnreadable     RefusedBecause = "unreadable"
 	RefusedUndoFailed     RefusedBecause = "undo_failed"
@@ -190,10 +191,14 @@ func (r Refusal) describeReason() string {
 		why = fmt.Sprintf("has to wait: job %d of its tree is superseded but has live or reopened descendants; "+
 			"cancel them, wait for them, or detach instead of reopening", r.Ancestor)
 	case RefusedUnreadable:
-		why = "stays: its value is hidden or encrypted, so it cannot be compared with newer jobs; compare by a field such as key"
+		why = "stays: its value is hidden or encrypted, so it cannot be compared with newer jobs; " +
+			"compare by a field that identifies the item and is not encrypted, such as one of its metadata"
 		if r.Ancestor != 0 {
 			why = fmt.Sprintf("would also restore %d, whose value is hidden or encrypted and cannot be compared with newer jobs", r.Ancestor)
 		}
+	case RefusedRequired:
+		why = fmt.Sprintf("stays: it is superseded, but job %d requires it, and has retried jobs below it; once those have run, "+
+			"repeat this retry to cancel job %[1]d, or complete the dead letter to let that job go on", r.Ancestor)
 	case RefusedKept:
 		why = fmt.Sprintf("stays: job %d of its tree is superseded, but is kept as evidence; unkeep or dismiss that job first", r.Ancestor)
 	case RefusedClosing:

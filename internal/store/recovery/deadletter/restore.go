@@ -216,6 +216,12 @@ func (r *restorer) write(ctx context.Context, roots []int64) error {
 	if err := r.cancelSkipped(ctx); err != nil || len(r.rs.chosen) == 0 {
 		return err
 	}
+	if required := r.rs.skip.required.jobs; len(required) > 0 {
+		r.entries.roots, r.entries.byTree = r.entries.filter(roots, func(id int64) bool { return required[id] == 0 })
+		if err := r.db.ExecTx(ctx, r.tx, declarePartialSQL); err != nil {
+			return err
+		}
+	}
 	if r.out.Skipped > 0 {
 		r.entries.roots, r.entries.byTree = r.entries.filter(roots, func(id int64) bool { return !r.rs.skip.has(id) })
 	}

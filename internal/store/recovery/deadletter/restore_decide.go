@@ -254,6 +254,7 @@ func (rs *readSet) regainingParents() []*liveParent {
 		if rs.only != nil {
 			p.regained = rs.only.regained[p.id]
 		}
+		p.regained -= rs.skip.required.perParent[p.id]
 		if chosen[p.root] && !p.terminating && !p.inStep && p.dead != 0 && p.regained != 0 {
 			out = append(out, p)
 		}

@@ -57,7 +57,12 @@ func (rs *readSet) pickedParams() (params, []*liveParent) {
 		deadIDs, withDescendants = append(deadIDs, id), append(withDescendants, all)
 		regained, held = append(regained, children), append(held, isHeld)
 	}
-	if rs.only != nil {
+	switch {
+	case rs.skip.required.rest != nil:
+		for id, job := range rs.skip.required.rest {
+			addDead(id, false, int32(job.regained), job.held)
+		}
+	case rs.only != nil:
 		isHeld := rs.inheritedHolds()
 		for id := range rs.only.whole {
 			addDead(id, true, 0, isHeld(id))
@@ -67,7 +72,7 @@ func (rs *readSet) pickedParams() (params, []*liveParent) {
 				addDead(id, false, int32(n), isHeld(id))
 			}
 		}
-	} else {
+	default:
 		alive := make(map[int64]bool, len(rs.live))
 		for _, p := range rs.live {
 			alive[p.root] = true

@@ -10,9 +10,10 @@ import (
 // retriedSQL lists the jobs that had one of the keys $1 until they were retried, with their states; "" means that no
 // table has the job. An audit row may name many of the keys, and is parsed once. It uses audit_dropped_keys, which needs a
 // bitmap scan, then audit_pkey, jobs_pkey, dead_jobs_pkey and history_id. It takes no locks.
-const retriedSQL = `SELECT r.key, r.job, coalesce(
+var retriedSQL = `SELECT r.key, r.job, coalesce(
 		(SELECT CASE WHEN closing IS NULL THEN state ELSE 'cancelled' END FROM {s}.jobs WHERE id = r.job),
-		(SELECT state FROM {s}.dead_jobs WHERE id = r.job), (SELECT state FROM {s}.history WHERE id = r.job LIMIT 1), '')
+		(SELECT state FROM {s}.dead_jobs WHERE id = r.job),
+		(SELECT CASE WHEN ` + stands("h") + ` THEN state ELSE 'cancelled' END FROM {s}.history h WHERE id = r.job LIMIT 1), '')
 	FROM (SELECT DISTINCT a.id FROM unnest($1::text[]) AS k(key) CROSS JOIN LATERAL (SELECT id FROM {s}.audit
 		WHERE action = 'drop_keys' AND {s}.dropped_keys(detail) COLLATE "C" && ARRAY[k.key] OFFSET 0) a) found
 	CROSS JOIN LATERAL (SELECT detail FROM {s}.audit WHERE id = found.id OFFSET 0) a

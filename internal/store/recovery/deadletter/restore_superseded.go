@@ -28,6 +28,7 @@ var successorsSQL = named(`WITH RECURSIVE ` + pickedSQL + `, keyed AS MATERIALIZ
 	SELECT DISTINCT ON (h.dedup_key) h.dedup_key AS key, h.id, h.finished_at FROM {s}.history h
 	WHERE EXISTS (SELECT FROM keyed) AND h.state = 'completed' AND h.finished_at >= (SELECT min(failed_at) FROM keyed)
 		AND h.dedup_key IS NOT NULL AND (h.dedup_key IN (SELECT key FROM keyed)) IS TRUE AND h.dedup_key = ANY (ARRAY(SELECT key FROM keyed))
+		AND ` + stands("h") + `
 	ORDER BY h.dedup_key, h.finished_at DESC
 ), merged AS (
 	SELECT id, key, failed_at, unknown, CASE WHEN max(finished_at) OVER w >= failed_at THEN max(completed_id) OVER w END AS completed_id
@@ -125,6 +126,7 @@ type skipSet struct {
 	jobs       map[int64]skippedJob // the superseded dead letters and their dead descendants
 	perParent  map[int64]int        // children in jobs, for each parent that is not in jobs itself
 	unreadable map[int64]int64      // see findSuperseded
+	required   requiredSet          // superseded, but not in jobs
 }
 
 // skippedJob is a dead letter to cancel.
@@ -161,13 +163,20 @@ func decideSkipping(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, e
 	}
 	roots = e.roots
 	for {
+		rs.skip = skipSet{}
 		if err := findSkipped(ctx, db, tx, rs, e, roots, o); err != nil {
+			return err
+		}
+		if err := findRequired(ctx, db, tx, rs, o); err != nil {
 			return err
 		}
 		blocked := rs.blockedTrees()
 		if len(blocked) == 0 {
 			rs.refused = append(rs.refused, refused...)
-			return rs.excludeSkipped(ctx, db, tx)
+			if err := rs.excludeSkipped(ctx, db, tx); err != nil {
+				return err
+			}
+			return rs.excludeRequired(ctx, db, tx, e, roots)
 		}
 		for _, root := range pgdb.SortedKeys(blocked) {
 			if !slices.Contains(roots, root) {
@@ -242,7 +251,8 @@ func (s *skipSet) successorOf() func(int64) HeldKey {
 }
 
 // blockedTrees returns, by tree, the first reason why a job cannot be skipped: it is kept as evidence, or it has live descendants, or
-// would once they are reopened. A tree is also blocked if it would restore a job that cannot be compared.
+// would once they are reopened. A tree is also blocked if it would restore a job that cannot be compared, or one that its bulk
+// operation has retried already.
 func (rs *readSet) blockedTrees() map[int64]*Refusal {
 	regains := map[int64]bool{}
 	for id := range rs.reopened {
@@ -263,16 +273,20 @@ func (rs *readSet) blockedTrees() map[int64]*Refusal {
 			blocked[root] = &Refusal{Because: RefusedUnreadable, Ancestor: tree.ID(id)}
 		}
 	}
+	for _, root := range pgdb.SortedKeys(rs.skip.required.revisited) {
+		blocked[root] = &Refusal{Because: RefusedRequired, Ancestor: tree.ID(rs.skip.required.revisited[root])}
+	}
 	return blocked
 }
 
 // excludeSkipped removes the skipped jobs from the decisions, and the trees that have nothing else to restore. The
 // counts of dead parents are left to cancelSkipped and planSQL.
 func (rs *readSet) excludeSkipped(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) error {
-	if len(rs.skip.jobs) == 0 {
+	if len(rs.skip.jobs)+len(rs.skip.required.jobs) == 0 {
 		return nil
 	}
-	excluded, topOf := pgdb.SortedKeys(rs.skip.jobs), rs.chainTops()
+	excluded := slices.Concat(pgdb.SortedKeys(rs.skip.jobs), pgdb.SortedKeys(rs.skip.required.jobs))
+	topOf := rs.chainTops()
 	for id := range rs.dead {
 		if rs.detached[topOf(id)] { // it does not count for its former tree
 			excluded = append(excluded, id)
@@ -311,19 +325,25 @@ func (rs *readSet) excludeSkipped(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) 
 
 // cancelSkippedSQL moves dead letters ($1, with the expected claim_seq $2 and dead count $3) to the history as cancelled,
 // with the note $4. Their remaining parents ($5) count $6 children each as cancelled, remember the child keys, and run
-// if they have nothing left to wait for. It audits each with the job that replaces it ($9). It uses the primary
-// keys; all rows are already locked. The caller must roll back unless every row was moved.
+// if they have nothing left to wait for. It audits each with the job that replaces it ($9). Those that their queues protect
+// are also kept as dismissed. It uses the primary keys; all rows are already locked. The caller must roll back unless
+// every row was moved.
 var cancelSkippedSQL = `WITH removed AS (
 		DELETE FROM {s}.dead_jobs d
 		USING (SELECT unnest($1::bigint[]) AS id, unnest($2::bigint[]) AS seq, unnest($3::integer[]) AS dead, unnest($4::text[]) AS note,
 			unnest($9::bigint[]) AS successor) u
 		WHERE d.id = ANY (ARRAY[u.id]) AND d.claim_seq = u.seq AND d.dead = u.dead AND d.pending = 0 AND NOT d.kept
-		RETURNING d.*, u.note, u.successor
-	), archived AS (
+		RETURNING d.*, u.note, u.successor, ` + isProtected + ` AS protected
+	), entries AS (
+		SELECT *, (parent_id IN (SELECT unnest($5::bigint[]))) IS TRUE AS counted FROM removed WHERE protected
+	), ` + StoreDismissedSQL(`$7::text`, `d.note`) + `, archived AS (
 		INSERT INTO {s}.history (` + jobsql.JobColumns + `, worker_id, app_version, state, dedup_key, error, actor)
-		SELECT ` + jobsql.JobColumnsWith(map[string]string{"dead": `0`, "cancelled": `p.cancelled + p.dead`, "meta": jobsql.EndedMeta}) + `,
-			worker_id, app_version, 'cancelled', dropped_key, note, $7::text
-		FROM removed p WHERE CASE WHEN keep_ms IS NULL
+		SELECT ` + jobsql.JobColumnsWith(map[string]string{
+	"dead": `0`, "cancelled": `p.cancelled + p.dead`, "meta": jobsql.EndedMeta,
+	"keep_ms": `CASE WHEN protected THEN ` + DismissedKeepExpr + ` ELSE p.keep_ms END`,
+}) + `,
+			worker_id, app_version, 'cancelled', dropped_key, CASE WHEN protected THEN ` + jobsql.DismissedPrefix + ` ELSE '' END || note, $7::text
+		FROM removed p WHERE protected OR CASE WHEN keep_ms IS NULL
 			THEN NOT EXISTS (SELECT FROM {s}.queues q WHERE q.name = p.queue AND q.history_retention <= interval '0') ELSE keep_ms > 0 END
 	), deleted_results AS (
 		DELETE FROM {s}.results r USING removed g WHERE g.round > 0 AND r.parent_id = ANY (ARRAY[g.id])
@@ -386,6 +406,9 @@ func (r *restorer) cancelSkipped(ctx context.Context) error {
 		}
 	})
 	for _, id := range parents {
+		if parent := r.rs.skip.required.rest[id]; parent != nil {
+			parent.regained -= r.rs.skip.perParent[id]
+		}
 		if r.rs.only != nil && r.rs.live[id] == nil && r.rs.only.regained[id] > 0 {
 			r.rs.only.regained[id] -= r.rs.skip.perParent[id]
 		}

@@ -24,6 +24,9 @@ import (
 // No index finds jobs by the value of a field. A retry with SupersededBy therefore compares its dead letters with all other jobs
 // once, before it changes anything. Its batches look up the outcome: see superseded_values.go.
 
+// keyField is the field of the key that names a job among its siblings.
+const keyField = "key"
+
 // valueHash identifies a kind together with a value of the field.
 type valueHash [16]byte
 
@@ -37,7 +40,7 @@ type verdict struct {
 	newer      tree.ID   // the job that supersedes it
 	hash       valueHash // what the two had in common
 	unreadable bool      // its value was hidden or encrypted
-	uncertain  bool      // a newer job may be unreadable, or gone from the history
+	uncertain  bool      // a newer job may be unreadable or gone from the history, or an operator has completed it
 }
 
 // comparison is the outcome of comparing the dead letters of a request. It does not change once it is made.
@@ -48,12 +51,15 @@ type comparison struct {
 
 // position orders jobs from old to new. Times are in microseconds.
 type position struct {
-	asOf        int64 // the tick of its scheduled run, so that a backfill is not newer than last night's run; otherwise created
-	created, id int64
+	asOf int64 // the tick of its scheduled run, so that a backfill is not newer than last night's run; otherwise firstCreated
+	// A rerun repeats old work, so all runs of a tree have these of the original's root. Other jobs have their own.
+	firstCreated, firstID int64
+	id                    int64
 }
 
 func (p position) after(o position) bool {
-	return cmp.Or(cmp.Compare(p.asOf, o.asOf), cmp.Compare(p.created, o.created), cmp.Compare(p.id, o.id)) > 0
+	return cmp.Or(cmp.Compare(p.asOf, o.asOf), cmp.Compare(p.firstCreated, o.firstCreated), cmp.Compare(p.firstID, o.firstID),
+		cmp.Compare(p.id, o.id)) > 0
 }
 
 // comparedJob is a job with a readable value.
@@ -72,9 +78,10 @@ type comparer struct {
 
 	dead       map[string][]comparedJob // by kind
 	newest     map[valueHash]comparedJob
-	unreadable map[string]position // the newest such job of each kind
-	since      time.Time           // of the oldest dead letter
-	missing    bool                // some dead letter has no value
+	byOperator map[valueHash]position // the newest job that an operator has completed, which may or may not have been done
+	unreadable map[string]position    // the newest such job of each kind
+	since      time.Time              // of the oldest dead letter
+	missing    bool                   // some dead letter has no value
 	verdicts   map[int64]verdict
 }
 
@@ -93,6 +100,9 @@ func compareTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, f DeadFilter, o Res
 	}
 	if o.compared, err = newComparison(ctx, db, tx, f, o.SupersededBy, queues); err == nil && o.compared.noValues {
 		err = fmt.Errorf("%w: none of the dead letters has a value for %s, so none can be superseded by it", jobsql.ErrBadFilter, o.SupersededBy)
+		if knownField(o.SupersededBy).String() == keyField {
+			err = fmt.Errorf("%w; the number of a row does not identify its item, so compare by a field of its args", err)
+		}
 	}
 	return o, err
 }
@@ -100,7 +110,7 @@ func compareTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, f DeadFilter, o Res
 func newComparison(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, f DeadFilter, field string, queues []string) (_ *comparison, err error) {
 	c := &comparer{
 		queues: queues, dead: map[string][]comparedJob{}, newest: map[valueHash]comparedJob{},
-		unreadable: map[string]position{}, verdicts: map[int64]verdict{},
+		byOperator: map[valueHash]position{}, unreadable: map[string]position{}, verdicts: map[int64]verdict{},
 	}
 	if c.field, err = where.ParseField(field); err != nil {
 		return nil, err
@@ -155,16 +165,27 @@ func (c *comparer) readOthers(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) erro
 }
 
 // valueColumns adds the id, kind, presence of children and value of job r, and whether the value is unreadable. The value is text, so
-// that 7 and "7" are the same. It is empty if it is missing.
+// that 7 and "7" are the same. It is empty if it is missing, or is a row's number, which another tree gives to another item.
 func valueColumns(q sq.SelectBuilder, field where.Field, table where.Table) sq.SelectBuilder {
+	value := field.Value(table, "r")
+	if field.String() == keyField {
+		value = sq.ConcatExpr("CASE WHEN NOT "+hasRowNumber+" THEN ", value, " END")
+	}
 	return q.Columns("r.id", "r.kind", "r.round > 0").
-		Column(sq.ConcatExpr("coalesce((", field.Value(table, "r"), ") #>> '{}', '')")).
+		Column(sq.ConcatExpr("coalesce((", value, ") #>> '{}', '')")).
 		Column(sq.ConcatExpr("(", field.Unknown(table, "r"), ") IS TRUE"))
 }
 
-// columns selects what scan reads.
+// firstCreatedExpr is the value of [position.firstCreated] for job r.
+const firstCreatedExpr = "least(r.created_at, original.at)"
+
+// columns selects what scan reads. The query must have originalJoin.
 func (c *comparer) columns(table where.Table, expired string) sq.SelectBuilder {
-	return valueColumns(sq.Select(), c.field, table).Columns("r.root_id", "r.created_at", expired).
+	byOperator := "false"
+	if table == where.History {
+		byOperator = "r.actor IS NOT NULL AND r.kind <> '" + tree.SignalKind + "'"
+	}
+	return valueColumns(sq.Select(), c.field, table).Columns("r.root_id", firstCreatedExpr, "coalesce(original.id, r.id)", expired, byOperator).
 		Column(sq.ConcatExpr("coalesce((", knownField("tick").Value(table, "r"), ")::text, '')"))
 }
 
@@ -179,25 +200,25 @@ func knownField(name string) where.Field {
 
 // selectDead selects all dead letters in the trees of f's matches, since any of them may return. It uses dead_jobs_tree.
 func (c *comparer) selectDead(f *DeadFilter) sq.Sqlizer {
-	return c.columns(where.DeadJobs, "r.created_at <= "+historyStart("r")).PlaceholderFormat(sq.Dollar).
+	return c.columns(where.DeadJobs, firstCreatedExpr+" <= "+historyStart("r")).PlaceholderFormat(sq.Dollar).
 		FromSelect(f.withQueueAndTimes(f.selectFrom("DISTINCT d.root_id")), "t").
-		JoinClause("CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs WHERE root_id = t.root_id OFFSET 0) r")
+		JoinClause("CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs WHERE root_id = t.root_id OFFSET 0) r").JoinClause(originalJoin)
 }
 
 // selectOthers scans jobs, dead_jobs, and the history's partitions since the oldest dead letter. It is one statement, so that a job
 // that ends meanwhile is found in one of the tables.
 func (c *comparer) selectOthers() sq.Sqlizer {
 	from := func(table where.Table) sq.SelectBuilder {
-		q := c.columns(table, "false").From("{s}."+string(table)+" r").
+		q := c.columns(table, "false").From("{s}."+string(table)+" r").JoinClause(originalJoin).
 			Where("r.kind = ANY (?::text[]) AND r.created_at >= ?", slices.Collect(maps.Keys(c.dead)), c.since)
 		if c.queues != nil {
 			q = q.Where("r.queue = ANY (?::text[])", c.queues)
 		}
 		return q
 	}
-	return from(where.DeadJobs).PlaceholderFormat(sq.Dollar).SuffixExpr(sq.ConcatExpr(
+	return from(where.DeadJobs).Where("NOT " + undone("r", "r.failed_at")).PlaceholderFormat(sq.Dollar).SuffixExpr(sq.ConcatExpr(
 		"UNION ALL ", from(where.Jobs).Where("r.closing IS NULL"),
-		" UNION ALL ", from(where.History).Where("r.state = 'completed' AND r.finished_at >= ?", c.since)))
+		" UNION ALL ", from(where.History).Where("r.state = 'completed' AND r.finished_at >= ?", c.since).Where(stands("r"))))
 }
 
 // comparedRow is a row of [comparer.columns].
@@ -205,14 +226,18 @@ type comparedRow struct {
 	comparedJob
 	kind, value string
 	unreadable  bool
+	byOperator  bool
 }
 
 func (c *comparer) scan(add func(*comparedRow)) rowReader {
 	var r comparedRow
 	var created, tick time.Time
 	var tickJSON string
-	return pgdb.ScanEach([]any{&r.id, &r.kind, &r.isParent, &r.value, &r.unreadable, &r.root, &created, &r.expired, &tickJSON}, func() {
-		r.asOf, r.created, r.hash = created.UnixMicro(), created.UnixMicro(), hashValue(r.kind, r.value)
+	targets := []any{&r.id, &r.kind, &r.isParent, &r.value, &r.unreadable, &r.root, &created, &r.firstID, &r.expired, &r.byOperator, &tickJSON}
+	return pgdb.ScanEach(targets, func() {
+		r.firstCreated = created.UnixMicro()
+		r.asOf = r.firstCreated
+		r.hash = hashValue(r.kind, r.value)
 		if tickJSON != "" && json.Unmarshal([]byte(tickJSON), &tick) == nil {
 			r.asOf = min(r.asOf, tick.UnixMicro())
 		}
@@ -238,7 +263,11 @@ func (c *comparer) addOther(r *comparedRow) {
 	if r.unreadable && r.after(c.unreadable[r.kind]) {
 		c.unreadable[r.kind] = r.position
 	}
-	if newest, wanted := c.newest[r.hash]; wanted && r.after(newest.position) {
+	switch newest, wanted := c.newest[r.hash]; {
+	case !wanted:
+	case r.byOperator && r.after(c.byOperator[r.hash]):
+		c.byOperator[r.hash] = r.position
+	case !r.byOperator && r.after(newest.position):
 		c.newest[r.hash] = r.comparedJob
 	}
 }
@@ -253,7 +282,7 @@ func (c *comparer) decide() {
 			switch newest := c.newest[job.hash]; {
 			case newest.after(job.position) && (newest.root != job.root || !job.isParent && !ofTree):
 				c.verdicts[job.id] = verdict{newer: tree.ID(newest.id), hash: job.hash}
-			case job.expired || c.unreadable[kind].after(job.position):
+			case job.expired || c.unreadable[kind].after(job.position) || c.byOperator[job.hash].after(job.position):
 				c.verdicts[job.id] = verdict{uncertain: true}
 			}
 		}

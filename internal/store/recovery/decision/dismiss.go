@@ -20,45 +20,18 @@ import (
 // ErrNoReason is returned for a dismissal without a reason.
 var ErrNoReason = errors.New("a dismissal needs a reason")
 
-// The columns of a dead letter besides jobsql.JobColumns, and those of a result.
-const (
-	deadColumns   = `worker_id, app_version, state, failed_at, kept, reason, fingerprint, dropped_key, error`
-	resultColumns = `parent_id, child_id, round, kind, child_key, value, outcome, used`
-)
-
-// dependentsSQL defines dependents, which counts the blocked children of the parents of the rows in entries, by the keys that they
-// depend on. It is one JSON object, because a join could become quadratic. It uses jobs_blocked, dead_jobs_tree and dismissed_jobs_tree.
-const dependentsSQL = `dependents AS MATERIALIZED (SELECT jsonb_object_agg(key, n) AS counts FROM (
-	SELECT p.parent || ' ' || k.key AS key, count(*) AS n
-	FROM (SELECT DISTINCT root_id, parent_id FROM entries WHERE child_key IS NOT NULL) p(root, parent) CROSS JOIN LATERAL (
-		SELECT meta FROM {s}.jobs WHERE ` + jobsql.BlockedBelow + `p.parent
-		UNION ALL SELECT meta FROM {s}.dead_jobs WHERE root_id = p.root AND parent_id = p.parent AND ` + jobsql.Blocked + `
-		UNION ALL SELECT meta FROM {s}.dismissed_jobs WHERE root_id = p.root AND parent_id = p.parent AND ` + jobsql.Blocked + ` OFFSET 0
-	) c, unnest(` + jobsql.After + `) AS k(key) GROUP BY 1) g)`
-
-// dependentsOfD looks up job d in dependents.
-const dependentsOfD = `coalesce(((SELECT counts FROM dependents) ->> (d.parent_id || ' ' || d.child_key))::integer, 0)`
-
 // dismissSQL moves the dead letters $1 to dismissed_jobs, and records them in the history as cancelled by $4 for the reason $5. The
 // parents $2 count $3 children each as cancelled, and triggers apply their policies. It uses the primary keys; all jobs are locked.
 var dismissSQL = `WITH entries AS (
 		DELETE FROM {s}.dead_jobs d USING (SELECT unnest($1::bigint[]) AS id) u WHERE d.id = ANY (ARRAY[u.id])
 		RETURNING d.*, (d.parent_id IN (SELECT unnest($2::bigint[]))) IS TRUE AS counted
-	), ` + dependentsSQL + `, dismissed AS (
-		INSERT INTO {s}.dismissed_jobs (` + jobsql.JobColumns + `, ` + deadColumns + `,
-			dismissed_by, dismissed_why, counted_in_round, parent_started_at, dependents)
-		SELECT ` + jobsql.JobColumns + `, ` + deadColumns + `, $4::text, $5::text, p.in_round, p.started, ` + dependentsOfD + `
-		FROM entries d LEFT JOIN LATERAL (SELECT round, started_at FROM {s}.jobs WHERE id = d.parent_id
-			UNION ALL SELECT round, started_at FROM {s}.dead_jobs WHERE id = d.parent_id LIMIT 1) p(in_round, started) ON d.counted
-	), ended AS (
+	), ` + deadletter.StoreDismissedSQL(`$4::text`, `$5::text`) + `, ended AS (
 		INSERT INTO {s}.history (` + jobsql.JobColumns + `, worker_id, app_version, state, dedup_key, actor, error)
 		SELECT ` + jobsql.JobColumnsWith(map[string]string{
-	"meta": jobsql.EndedMeta, "bulk_id": `NULL`, "keep_ms": fmt.Sprint(tree.MaxDuration.Milliseconds()),
+	"meta": jobsql.EndedMeta, "bulk_id": `NULL`, "keep_ms": deadletter.DismissedKeepExpr,
 }) + `, worker_id, app_version, 'cancelled', dropped_key, $4::text, ` + jobsql.DismissedPrefix + ` || $5::text FROM entries p
 	), deleted_results AS (
-		DELETE FROM {s}.results r USING entries g WHERE g.round > 0 AND r.parent_id = ANY (ARRAY[g.id]) RETURNING r.*
-	), saved_results AS (
-		INSERT INTO {s}.dismissed_results (` + resultColumns + `) SELECT ` + resultColumns + ` FROM deleted_results
+		DELETE FROM {s}.results r USING entries g WHERE g.round > 0 AND r.parent_id = ANY (ARRAY[g.id])
 	), ` + deadletter.LeaveParentsSQL("cancelled", `$2::bigint[], $3::integer[]`) + `
 	INSERT INTO {s}.results (parent_id, child_id, round, kind, child_key, outcome)
 	SELECT parent_id, id, coalesce(parent_round, 1), kind, child_key, 'cancelled' FROM entries WHERE counted AND child_key IS NOT NULL`

@@ -21,10 +21,10 @@ const currentRoot = `coalesce((SELECT root_id FROM {s}.history WHERE id = p.id L
 var sinceSQL = `WITH entries AS MATERIALIZED (
 		SELECT id, ` + currentRoot + ` AS root_id, parent_id, kind, child_key, counted_in_round, parent_started_at, dependents
 		FROM (SELECT d.*` + each(dismissedTable) + `) p
-	), ` + dependentsSQL + `
+	), ` + deadletter.DependentsSQL + `
 	SELECT d.id, d.counted_in_round IS NOT NULL,
 		(p.round = d.counted_in_round AND (p.started_at IS NULL OR p.started_at = d.parent_started_at)
-			AND (d.kind <> '` + tree.SignalKind + `' OR p.on_dead = 'proceed') AND d.dependents = ` + dependentsOfD + `) IS TRUE,
+			AND (d.kind <> '` + tree.SignalKind + `' OR p.on_dead = 'proceed') AND d.dependents = ` + deadletter.DependentsOfD + `) IS TRUE,
 		(SELECT count(*) FROM {s}.dead_jobs c WHERE c.root_id = d.root_id AND c.parent_id = d.id)
 	FROM entries d LEFT JOIN LATERAL (
 		SELECT round, started_at, on_dead FROM {s}.jobs WHERE id = d.parent_id AND (state <> 'running' AND closing IS NULL) IS TRUE
@@ -40,10 +40,10 @@ var returnSQL = `WITH entries AS (
 	), saved_results AS (
 		DELETE FROM {s}.dismissed_results r USING entries g WHERE r.parent_id = ANY (ARRAY[g.id]) RETURNING r.*
 	), returned_results AS (
-		INSERT INTO {s}.results (` + resultColumns + `) SELECT ` + resultColumns + ` FROM saved_results
+		INSERT INTO {s}.results (` + deadletter.ResultColumns + `) SELECT ` + deadletter.ResultColumns + ` FROM saved_results
 	)
-	INSERT INTO {s}.dead_jobs (` + jobsql.JobColumns + `, ` + deadColumns + `)
-	SELECT ` + jobsql.JobColumnsWith(map[string]string{"root_id": currentRoot, "bulk_id": `NULL`}) + `, ` + deadColumns + ` FROM entries p`
+	INSERT INTO {s}.dead_jobs (` + jobsql.JobColumns + `, ` + deadletter.DeadColumns + `)
+	SELECT ` + jobsql.JobColumnsWith(map[string]string{"root_id": currentRoot, "bulk_id": `NULL`}) + `, ` + deadletter.DeadColumns + ` FROM entries p`
 
 // recountSQL makes the parents $2 count $3 children each as dead again, and forget that the dead letters $1 had left. It uses the
 // primary keys; all jobs are locked.

@@ -197,6 +197,8 @@ func (j *job) row() row {
 			r.Pending++
 		case c.next.action == reuse && c.state == tree.Completed:
 			r.Completed++
+		case c.next.action == reuse && j.runs() && j.requiresChildren: // it has tolerated the child, but a cancelled one would cancel it
+			r.Removed++
 		case c.next.action == reuse:
 			r.Cancelled++
 		}

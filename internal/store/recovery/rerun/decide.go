@@ -71,7 +71,8 @@ func decide(jobs []*job, from *job, fansOut map[string]bool) error {
 
 // leaveOutDismissed keeps those dismissed children cancelled that neither the job nor a sibling needs. via is as for resume.
 func (j *job) leaveOutDismissed(via *job) {
-	if j.requiresChildren || !slices.ContainsFunc(j.children, func(c *job) bool { return c.mustNotRun() }) {
+	tolerated := j.state == tree.Completed && j.next.action == resume // it has run without them before
+	if (j.requiresChildren && !tolerated) || !slices.ContainsFunc(j.children, func(c *job) bool { return c.mustNotRun() }) {
 		return
 	}
 	needed := map[string]bool{}

@@ -13,7 +13,6 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/util/human"
-	"github.com/coppicehq/coppice/internal/util/shell"
 	"github.com/coppicehq/coppice/internal/view"
 )
 
@@ -79,12 +78,8 @@ func writeTraits(a *app.App, k dlq.KindComparison) {
 				return u.Value + " (" + human.Count(u.Completed) + ")"
 			}), ", "))
 		}
-		if t.Filter.Args != "" {
-			line("    --args %s", shell.Quote(t.Filter.Args))
-		} else if t.Filter.Tag != "" {
-			line("    --tag %s", shell.Quote(t.Filter.Tag))
-		} else if t.Filter.Where != "" {
-			line("    --where %s", shell.Quote(t.Filter.Where))
+		if flag := traitFlag(t.Filter); flag != "" {
+			line("    %s", flag)
 		}
 	}
 }

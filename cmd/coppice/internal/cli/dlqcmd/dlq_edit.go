@@ -88,7 +88,7 @@ func runEdit(a *app.App, cmd *cobra.Command, args []string, selection *filterFla
 		return writeEdited(a, p.Result, true)
 	}
 	question := repeatedSteps(edit, p.Result.Retry)
-	if !sel.ByID {
+	if !sel.ByID || (a.InTerminal && p.Result.Retry.HasSideEffects()) {
 		question = slices.Concat(jobcmd.DiffLines(p.Result, "dead letter"), editSummary(a, p.Result), question)
 	}
 	if len(question) > 0 {

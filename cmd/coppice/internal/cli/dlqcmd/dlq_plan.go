@@ -49,6 +49,9 @@ func planLines(a *app.App, r view.Retry) (lines []string) {
 		if !r.DryRun {
 			w.Text = app.Decided(w.Text)
 		}
+		if w.Type == view.WarnNeedsRerun {
+			w.Text = a.Invocation.Rewrite(w.Text)
+		}
 		add(w.Text+describeRemedy(w, r.DryRun), examples, total, all)
 	}
 	if r.ProgressSampled > 0 {
@@ -108,7 +111,8 @@ func warningExamples(a *app.App, r view.Retry, w view.Warning) (examples []strin
 		return examples, r.TreesHeld
 	case view.WarnOrphans:
 		for _, g := range r.OrphanGroups {
-			add("parent %d %s: %s", g.ParentID, describeEndedParent(g.Because), human.Plural(g.Entries, "orphan"))
+			add("parent %d %s%s: %s", g.ParentID, describeEndedParent(g.Because), describeOrphanOptions(r.AdviceOn(g.ParentID, g.Because)),
+				human.Plural(g.Entries, "orphan"))
 		}
 		return examples, r.OrphanParents
 	case view.WarnOverlap:
@@ -179,18 +183,33 @@ func keyExamples(keys []dlq.HeldKey, format string) (examples []string) {
 	return examples
 }
 
+// describeOrphanOptions says which of the two options for orphans work, unless both do.
+func describeOrphanOptions(a view.OrphanAdvice) string {
+	switch {
+	case a.Reopen && a.Detach:
+		return ""
+	case a.Reopen:
+		return " (--reopen only)"
+	case a.Detach:
+		return " (--detach only)"
+	}
+	return " (only a new tree can run them)"
+}
+
 func describeEndedParent(because dlq.RefusedBecause) string {
 	switch because {
 	case dlq.RefusedOrphan:
 		return "has completed"
 	case dlq.RefusedCancelled:
-		return "was cancelled (--detach only)"
+		return "was cancelled"
 	case dlq.RefusedGone:
-		return "no longer exists (--detach only)"
+		return "no longer exists"
 	case dlq.RefusedResultsGone:
-		return "has completed, and a required child or the history of its children is gone (--detach only)"
+		return "has completed, and a required child or the history of its children is gone"
+	case dlq.RefusedOperatorResult:
+		return "was completed by an operator"
 	case dlq.RefusedResultUsed:
-		return "has a later round or a signal that relies on the old result (--detach only)"
+		return "has a later round or a signal that relies on the old result"
 	}
-	return "completed in a step that must not run twice (--detach only)"
+	return "completed in a step that must not run twice"
 }

@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/view"
-	"github.com/coppicehq/coppice/store"
 )
 
 // addRefusalHints appends to each refusal of an existing job the command that shows it.
@@ -27,7 +27,7 @@ func writeWithRefusals(a *app.App, result any, refusals view.RefusalSummary, tex
 
 // refusalLines lists the refused dead letters, with hints.
 func refusalLines(a *app.App, s view.RefusalSummary) []string {
-	counts, total := s.Refused, s.Total()
+	total := s.Total()
 	if total == 0 {
 		return nil
 	}
@@ -38,18 +38,8 @@ func refusalLines(a *app.App, s view.RefusalSummary) []string {
 	if more := total - len(s.Refusals); more > 0 {
 		lines = append(lines, "  and "+human.Count(more)+" more")
 	}
-	if counts[store.RefusedOften] > 0 {
-		lines = append(lines, "hint: these jobs failed repeatedly; check the error and edit them, or force with --again")
-	}
-	if counts[store.RefusedUndone] > 0 {
-		lines = append(lines, "hint: start over with coppice tree rerun, or continue despite the undone work with --allow-undone")
-	}
-	switch {
-	case counts[store.RefusedOrphan] > 0:
-		lines = append(lines, "hint: use --reopen to restore completed ancestors too, or --detach to make each orphan a root")
-	case counts[store.RefusedCancelled]+counts[store.RefusedGone]+counts[store.RefusedResultsGone]+counts[store.RefusedHalfDone]+
-		counts[store.RefusedResultUsed] > 0:
-		lines = append(lines, "hint: use --detach to make each orphan a root")
+	if s.Refused[dlq.RefusedUndone]+s.Refused[dlq.RefusedUndoFailed]+s.Refused[dlq.RefusedUnread] > 0 {
+		lines = append(lines, `hint: "coppice dlq retry" with --dry-run shows how these jobs can still run`)
 	}
 	return lines
 }

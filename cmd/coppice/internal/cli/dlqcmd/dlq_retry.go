@@ -121,9 +121,10 @@ operation. After Ctrl-C, any reaper continues the operation: see "coppice bulk".
 			return errors.Join(WriteRetry(a, p.Result), retryExitError(sel, p.Result, strict))
 		}
 		// A list of IDs needs no confirmation, unless a step would be repeated, or a person can still spare a kept, rejected or
-		// superseded job, or one that got further than the rest.
+		// superseded job, or one that got further than the rest, or prevent a side effect.
 		others := p.Result.Unselected
-		maySpare := others != nil && others.Kept+others.Rejected > 0 || p.Result.AlreadyRerun > 0 || p.Result.SomeGotFurther()
+		maySpare := (others != nil && others.Kept+others.Rejected > 0) || p.Result.AlreadyRerun > 0 || p.Result.SomeGotFurther() ||
+			p.Result.HasSideEffects()
 		showsPlan := !sel.ByID && p.Result.Jobs+p.Result.Skipped > 0 || p.Result.InFlight > 0 || a.InTerminal && maySpare
 		if showsPlan {
 			if err := a.Confirm(cmd, describePlan(a, sel.Filter.IDs, p.Result)); err != nil {
@@ -136,6 +137,9 @@ operation. After Ctrl-C, any reaper continues the operation: see "coppice bulk".
 		if p.InBulk || jobcmd.AnyBulkFlagSet(flags) {
 			if !showsPlan {
 				a.WriteLifts("hold", p.Result.Lifts)
+				for _, w := range p.Result.SideEffectWarnings() {
+					a.Hint("warning: %s", w.Text)
+				}
 			}
 			return retryInBulk(ctx, a, s.Store, p, bulk, strict)
 		}
@@ -187,10 +191,11 @@ func retryInBulk(ctx context.Context, a *app.App, st *store.Store, p *ops.Plan[v
 	return nil
 }
 
-// retryExitError fails a retry that restored nothing, unless its filter matched nothing or it left rejected, kept or
+// retryExitError fails a retry that restored nothing, unless its filter matched nothing or it left rejected, kept, required or
 // rerun jobs alone, which is no failure. If strict is set, any refusal fails it.
 func retryExitError(sel ops.DeadSelection, r view.Retry, strict bool) error {
-	decided := r.Refused[dlq.RefusedRejected] + r.Refused[dlq.RefusedWithRejected] + r.Refused[dlq.RefusedRerun] + r.Refused[dlq.RefusedKept]
+	decided := r.Refused[dlq.RefusedRejected] + r.Refused[dlq.RefusedWithRejected] + r.Refused[dlq.RefusedRerun] + r.Refused[dlq.RefusedKept] +
+		r.Refused[dlq.RefusedRequired]
 	if strict && r.Total() > 0 || r.Jobs+r.Skipped == 0 && (sel.ByID || len(r.Refused) > 0 && decided == 0 && !r.DryRun) {
 		return app.ErrReported
 	}

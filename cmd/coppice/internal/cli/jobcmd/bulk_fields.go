@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
 )
@@ -130,7 +131,11 @@ func bulkFields(a *app.App, b *store.Bulk) []term.Field {
 		fields = append(fields, term.Field{"outcomes", describeOutcomes(o)})
 	}
 	for _, r := range b.Refusals {
-		fields = append(fields, term.Field{"refused", human.Sanitize(r.String())})
+		text := r.String()
+		if b.Kind == store.BulkRetry && deadletter.IsOrphaned(r.Because) { // only a plan knows which options work
+			text = fmt.Sprintf("dead letter %d is an orphan; for the ways to run it, see: coppice dlq retry --id %[1]d --dry-run", r.ID)
+		}
+		fields = append(fields, term.Field{"refused", human.Sanitize(text)})
 	}
 	for _, f := range b.Failures {
 		fields = append(fields, term.Field{"failed", fmt.Sprintf("%s %d: %s", bulkNoun(b), f.ID, human.OneLine(f.Error, 300))})

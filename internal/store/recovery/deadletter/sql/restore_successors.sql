@@ -29,6 +29,14 @@ WITH RECURSIVE picked AS (
 	SELECT DISTINCT ON (h.dedup_key) h.dedup_key AS key, h.id, h.finished_at FROM "coppice".history h
 	WHERE EXISTS (SELECT FROM keyed) AND h.state = 'completed' AND h.finished_at >= (SELECT min(failed_at) FROM keyed)
 		AND h.dedup_key IS NOT NULL AND (h.dedup_key IN (SELECT key FROM keyed)) IS TRUE AND h.dedup_key = ANY (ARRAY(SELECT key FROM keyed))
+		AND (h.skipped IS NOT TRUE AND (SELECT substring(j.meta::text FROM '[{,] *"coppice[.]reused_from": *"([0-9]{1,18})"')::bigint IS NULL FROM (SELECT h.meta) j)
+		AND NOT CASE WHEN (SELECT true FROM "coppice".failures ORDER BY root_id DESC LIMIT 1) THEN EXISTS (
+		SELECT FROM (SELECT h.root_id UNION ALL SELECT o.root_id FROM "coppice".reruns own CROSS JOIN LATERAL (
+			SELECT root_id FROM "coppice".reruns WHERE original_id = own.original_id AND work_id = own.work_id OFFSET 0) o
+			WHERE own.root_id = h.root_id) run
+		CROSS JOIN LATERAL (SELECT * FROM "coppice".failures WHERE root_id = run.root_id OFFSET 0) f
+		WHERE f.undoes AND f.job_id IS NOT NULL AND (NOT f.retried OR h.finished_at < (SELECT max(at) FROM "coppice".audit
+			WHERE root_id = run.root_id AND CASE WHEN action = 'restore' THEN detail -> 'allow_undone' IS NOT NULL END))) ELSE false END)
 	ORDER BY h.dedup_key, h.finished_at DESC
 ), merged AS (
 	SELECT id, key, failed_at, unknown, CASE WHEN max(finished_at) OVER w >= failed_at THEN max(completed_id) OVER w END AS completed_id

@@ -1,0 +1,94 @@
+package ops
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/base/endstate"
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
+	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/internal/util/shell"
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// maxSuggestedReruns bounds the trees for which the plan of a retry also plans a rerun.
+const maxSuggestedReruns = 5
+
+// AdviseOnOrphans finds out what would run the orphans that a plan refuses, so that it suggests only what works. plan may be nil.
+func (s *Session) AdviseOnOrphans(ctx context.Context, plan *dlq.Plan) (advice []view.OrphanAdvice, err error) {
+	if plan == nil {
+		return nil, nil
+	}
+	remedies, err := deadletter.FindOrphanRemedies(ctx, s.db(), plan)
+	if err != nil {
+		return nil, err
+	}
+	suggested := map[tree.ID]bool{}
+	for _, remedy := range remedies {
+		a := view.OrphanAdvice{OrphanRemedy: remedy}
+		needsRerun := a.ResultUsed || (!a.Reopen && !a.Detach)
+		if needsRerun && s.Scope == nil && !suggested[a.RootID] && len(suggested) < maxSuggestedReruns { // a tree may span queues
+			suggested[a.RootID] = true
+			if a.Rerun, err = s.suggestRerun(ctx, a.RootID, a.Entry); err != nil && !errors.Is(err, store.ErrNotFound) {
+				return nil, err
+			}
+		}
+		advice = append(advice, a)
+	}
+	return advice, nil
+}
+
+// suggestRerun says how to run an orphan in a new tree, or why that is not possible.
+func (s *Session) suggestRerun(ctx context.Context, rootID, orphan tree.ID) (string, error) {
+	state, err := endstate.OfTree(ctx, s.db(), s.db().Autocommit(), rootID)
+	if err != nil {
+		return "", err
+	}
+	if f := state.Find(endstate.Superseded); f != nil {
+		return fmt.Sprintf("tree %d has been rerun as tree %d; dismiss its orphans if that has done their work", rootID, f.Tree), nil
+	}
+	root, err := s.Store.Job(ctx, rootID)
+	if err != nil {
+		return "", err
+	}
+	purpose := fmt.Sprintf("to repeat job %d, its dead siblings and the work that follows them", orphan)
+	if strings.HasPrefix(root.Queue, jobsql.LocalRunPrefix) {
+		if root.State == tree.Cancelled {
+			return "the run was cancelled; to do its work, repeat its command: " + localRunCommand(root), nil
+		}
+		step, err := s.Store.Job(ctx, orphan)
+		for err == nil && step.ParentID != rootID {
+			step, err = s.Store.Job(ctx, step.ParentID)
+		}
+		if err != nil {
+			return "", err
+		}
+		const program = "coppice run "
+		command := localRunCommand(root)
+		from := "--from " + human.Sanitize(shell.Quote(step.ChildKey))
+		if rest, ok := strings.CutPrefix(command, program); ok {
+			command = program + from + " " + rest
+		} else {
+			command += ", with " + from
+		}
+		return fmt.Sprintf("to repeat the whole step of job %d and the steps after it, run: %s", orphan, command), nil
+	}
+	command := fmt.Sprintf("coppice tree rerun %d --from %d", rootID, orphan)
+	if root.State.Live() {
+		return fmt.Sprintf("%s, let tree %d end or cancel it, and then run: %s", purpose, rootID, command), nil
+	}
+	_, err = rerun.Run(ctx, s.db(), rootID, rerun.Options{From: orphan, DryRun: true}, s.By)
+	if refusal, refused := rerun.AsRefusal(rootID, err); refused {
+		return "a rerun is not possible either: " + human.Sanitize(refusal.Detail), nil
+	} else if err != nil {
+		return "", err
+	}
+	return purpose + ", run: " + command, nil
+}

@@ -1,0 +1,121 @@
+package deadletter
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	runparams "github.com/coppicehq/coppice/internal/params"
+	"github.com/coppicehq/coppice/internal/store/base/payload"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/where"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// A dead letter of a scheduled run may be out of date if a later run has done the same work. A run with other params, such as another
+// day, has done other work, and advice to skip the dead letter would lose its day.
+
+// runInput identifies what a run was given. The zero value means that its root is no longer stored.
+type runInput struct {
+	kind      string
+	args      [sha256.Size]byte
+	hasParams bool
+}
+
+func newRunInput(db *pgdb.DB, kind string, args []byte) runInput {
+	if plain, err := db.Cipher().Decrypt(payload.Args(kind), args); err == nil { // without the key, only the same ciphertext is equal
+		args = plain
+	}
+	return runInput{kind, sha256.Sum256(args), strings.HasPrefix(kind, runparams.RootKindPrefix) && string(args) != "{}"}
+}
+
+// sameWork compares two runs of a schedule. If their args cannot be compared, it relies on the fact that only params vary by tick.
+func (in runInput) sameWork(other runInput) bool {
+	if in.kind == other.kind {
+		return in.args == other.args
+	}
+	return !in.hasParams && !other.hasParams
+}
+
+// completedRun is a run of a schedule.
+type completedRun struct {
+	tick  time.Time
+	input runInput
+}
+
+// completedRunsSQL lists the latest 100 completed runs of each schedule, latest first, using schedule_runs_pkey and history_id. A
+// scheduler may not have seen a run end yet, and the history may not be kept, so either counts. A run that was skipped, or that an
+// operator completed, does not.
+const completedRunsSQL = `SELECT u.name, r.* FROM unnest($1::text[]) AS u(name) CROSS JOIN LATERAL (
+	SELECT r.scheduled_at, coalesce(h.kind, ''), h.args::text FROM {s}.schedule_runs r
+	LEFT JOIN LATERAL (SELECT * FROM {s}.history WHERE id = r.job_id LIMIT 1) h ON true
+	WHERE r.schedule = u.name AND r.started_at IS NOT NULL AND 'completed' IN (r.state, h.state) AND h.skipped IS NOT TRUE AND h.actor IS NULL
+	ORDER BY r.scheduled_at DESC LIMIT 100) r`
+
+// rootInputsSQL uses the primary keys and history_id.
+const rootInputsSQL = `SELECT u.id, r.kind, r.args::text FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (
+	SELECT kind, args FROM {s}.jobs WHERE id = u.id UNION ALL SELECT kind, args FROM {s}.dead_jobs WHERE id = u.id
+	UNION ALL SELECT kind, args FROM {s}.history WHERE id = u.id LIMIT 1) r`
+
+// readRuns reads the runs of the examined dead letters, and the completed runs of their schedules.
+func (e *evidence) readRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) error {
+	jobs := slices.DeleteFunc(slices.Clone(e.jobs), func(job *examinedJob) bool { return job.schedule == "" })
+	if len(jobs) == 0 {
+		return nil
+	}
+	inputs := map[tree.ID]runInput{}
+	var root tree.ID
+	var name, kind string
+	var args []byte
+	var tick time.Time
+	roots := pgdb.SortedUnique(pgdb.Column(jobs, func(job *examinedJob) int64 { return int64(job.root) }))
+	err := pgdb.QueryTx(ctx, tx, db.SQL(rootInputsSQL), []any{roots}, pgdb.ScanEach([]any{&root, &kind, &args}, func() {
+		inputs[root] = newRunInput(db, kind, args)
+	}))
+	if err != nil {
+		return err
+	}
+	for _, job := range jobs {
+		job.input = inputs[job.root]
+	}
+	names := pgdb.SortedUnique(pgdb.Column(jobs, func(job *examinedJob) string { return job.schedule }))
+	return pgdb.QueryTx(ctx, tx, db.SQL(completedRunsSQL), []any{names}, pgdb.ScanEach([]any{&name, &tick, &kind, &args}, func() {
+		e.completed[name] = append(e.completed[name], completedRun{tick, newRunInput(db, kind, args)})
+	}))
+}
+
+// maxListedRuns bounds the runs that a condition names.
+const maxListedRuns = 100
+
+// laterRuns proposes a split for each schedule that has completed the work of some dead letter's run since.
+func (e *evidence) laterRuns() (found []proposal) {
+	outdated := map[string][]*examinedJob{}
+	mixed := map[string]bool{} // schedules with earlier runs that are not outdated
+	for _, job := range e.jobs {
+		switch runs := e.completed[job.schedule]; {
+		case job.tick == nil || len(runs) == 0 || !job.tick.Before(runs[0].tick):
+		case slices.ContainsFunc(runs, func(r completedRun) bool { return job.tick.Before(r.tick) && job.input.sameWork(r.input) }):
+			outdated[job.schedule] = append(outdated[job.schedule], job)
+		default:
+			mixed[job.schedule] = true
+		}
+	}
+	for _, name := range keysBySize(outdated) {
+		tick := e.completed[name][0].tick.UTC().Format(time.RFC3339Nano)
+		p := proposal{
+			reason:   fmt.Sprintf("a later run of schedule %q has completed", name),
+			criteria: []criterion{equals("schedule", name), {where.Format("tick", where.Less, tick), where.Format("tick", where.GreaterOrEqual, tick)}},
+		}
+		if mixed[name] || (e.more && outdated[name][0].input.hasParams) {
+			roots := pgdb.SortedUnique(pgdb.Column(outdated[name], func(job *examinedJob) string { return job.root.String() }))
+			list := "[" + strings.Join(roots[:min(len(roots), maxListedRuns)], ",") + "]"
+			p.reason += " with the same params; the other runs may still be needed"
+			p.criteria = []criterion{{"root=" + list, "root!=" + list}}
+		}
+		found = append(found, p)
+	}
+	return found
+}

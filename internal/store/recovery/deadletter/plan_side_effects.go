@@ -1,0 +1,112 @@
+package deadletter
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	sq "github.com/Masterminds/squirrel"
+
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/base/where"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// SideEffects are consequences of a retry that its counts do not show, and that the operator may not intend.
+type SideEffects struct {
+	Cancelled      int      // dead letters that are cancelled as superseded, although they are not selected
+	CancelledKinds []string // their kinds, in order
+	OnlySpares     bool     // the option Only would spare some of them
+
+	Rejected   int         // rejected signal steps that are asked again, and are skipped if nobody answers
+	Rejections []Rejection // the first few
+
+	Stranded  int // jobs of pipeline files that are detached, and cannot run outside their runs
+	Dismissed int // superseded dead letters that are kept as dismissed, for their queues' archives or floors
+}
+
+// Rejection is a rejected signal step.
+type Rejection struct {
+	ID    tree.ID
+	Error string // says who rejected it, and why; "": it is hidden
+}
+
+// SideEffectsOf returns the side effects of a planned retry.
+func SideEffectsOf(p *RestorePlan) SideEffects { return p.sideEffects }
+
+// Add adds the side effects in other trees. It replaces the lists, which s may share.
+func (s *SideEffects) Add(more SideEffects) {
+	s.Cancelled += more.Cancelled
+	s.CancelledKinds = pgdb.SortedUnique(slices.Concat(s.CancelledKinds, more.CancelledKinds))
+	s.OnlySpares = s.OnlySpares || more.OnlySpares
+	s.Rejected += more.Rejected
+	s.Rejections = firstN(slices.Concat(s.Rejections, more.Rejections), planSample, func(a, b Rejection) int { return cmp.Compare(a.ID, b.ID) })
+	s.Stranded += more.Stranded
+	s.Dismissed += more.Dismissed
+}
+
+// eachDead reads the dead letters d with the given ids. It uses dead_jobs_pkey and takes no locks.
+func (p *planner) eachDead(ctx context.Context, ids []int64, q sq.SelectBuilder, read rowReader) error {
+	if len(ids) == 0 {
+		return nil
+	}
+	q = q.PlaceholderFormat(sq.Dollar).FromSelect(sq.Select().Column("unnest(?::bigint[]) AS wanted", ids), "u").
+		JoinClause("CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs WHERE id = u.wanted OFFSET 0) d")
+	return queryBuilt(ctx, p.db, p.tx, q, read)
+}
+
+// addSideEffects finds the side effects of a batch.
+func (p *planner) addSideEffects(ctx context.Context, rs *readSet, e *entrySet, alike map[int64]int) error {
+	var s SideEffects
+	var id int64
+	err := p.eachDead(ctx, pgdb.SortedKeys(rs.detached), sq.Select("d.id").Where(jobsql.InPipelineFile("d")),
+		pgdb.ScanEach([]any{&id}, func() { s.Stranded += 1 + alike[id] }))
+	if err == nil {
+		err = p.findCancelled(ctx, rs, e, &s)
+	}
+	if err == nil {
+		err = p.findOverruled(ctx, rs, e, &s)
+	}
+	p.plan.sideEffects.Add(s)
+	return err
+}
+
+// findCancelled examines the dead letters that are skipped.
+func (p *planner) findCancelled(ctx context.Context, rs *readSet, e *entrySet, s *SideEffects) error {
+	var id int64
+	var kind string
+	var protected, unmatched bool
+	q := sq.Select("d.id", "d.kind", isProtected).Column(p.unmatched())
+	return p.eachDead(ctx, pgdb.SortedKeys(rs.skip.jobs), q, pgdb.ScanEach([]any{&id, &kind, &protected, &unmatched}, func() {
+		if protected {
+			s.Dismissed++
+		}
+		if _, isEntry := e.info[id]; unmatched && !isEntry {
+			job := rs.skip.jobs[id]
+			s.Cancelled++
+			s.CancelledKinds = append(s.CancelledKinds, kind)
+			s.OnlySpares = s.OnlySpares || (!p.o.Only && job.dead == 0 && !rs.skip.has(job.parent))
+		}
+	}))
+}
+
+// findOverruled finds the rejected steps that would be restored, and whose trees then go on unless somebody rejects them again in time.
+func (p *planner) findOverruled(ctx context.Context, rs *readSet, e *entrySet, s *SideEffects) error {
+	trees := e.branched(e.roots)
+	if len(trees) == 0 || len(rs.chosen) == 0 {
+		return nil
+	}
+	var ids []int64
+	picked, _ := rs.pickedParams()
+	if err := rejectionsSQL.query(ctx, p.db, p.tx, scanIDs(&ids), picked, params{"trees": trees}); err != nil {
+		return err
+	}
+	var r Rejection
+	text := sq.ConcatExpr("left(coalesce((", knownField("error").Value(where.DeadJobs, "d"), ") #>> '{}', ''), 300)")
+	q := sq.Select("d.id").Column(text).Where("d.skip_on_timeout")
+	return p.eachDead(ctx, pgdb.Without(ids, rs.skip.has), q, pgdb.ScanEach([]any{&r.ID, &r.Error}, func() {
+		s.Rejected++
+		s.Rejections = append(s.Rejections, r)
+	}))
+}

@@ -1,0 +1,89 @@
+package view
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// OrphanAdvice says what would run the orphans of one ancestor.
+type OrphanAdvice struct {
+	deadletter.OrphanRemedy
+	Rerun string // a sentence about a rerun of their tree; "": none
+}
+
+// SetOrphanAdvice limits the suggestions for orphans to those that work.
+func (r *Retry) SetOrphanAdvice(advice []OrphanAdvice) {
+	r.orphanAdvice = advice
+	r.summarize()
+}
+
+// SetOrphanAdvice is [Retry.SetOrphanAdvice] for the edit's retry, if it has one.
+func (e *Edit) SetOrphanAdvice(advice []OrphanAdvice) {
+	if e.Retry != nil {
+		e.Retry.SetOrphanAdvice(advice)
+		e.Retry.correctRefusals(e.Refusals)
+	}
+}
+
+// AdviceOn returns the advice on the orphans of an ancestor. If they were not examined, it follows from the reason for their refusal.
+func (r *Retry) AdviceOn(ancestor tree.ID, because dlq.RefusedBecause) (a OrphanAdvice) {
+	if i := slices.IndexFunc(r.orphanAdvice, func(a OrphanAdvice) bool { return a.ParentID == ancestor }); i >= 0 {
+		return r.orphanAdvice[i]
+	}
+	a.Reopen = because == dlq.RefusedOrphan
+	a.Detach = true
+	return a
+}
+
+// orphanOptions returns the options that would restore some of the orphans.
+func (r *Retry) orphanOptions() (options []string) {
+	var reopen, detach bool
+	if len(r.orphanAdvice) == 0 {
+		reopen = r.Refused[dlq.RefusedOrphan] > 0
+		detach = true
+	}
+	for _, a := range r.orphanAdvice {
+		reopen = reopen || a.Reopen
+		detach = detach || a.Detach
+	}
+	if reopen {
+		options = append(options, "reopen")
+	}
+	if detach {
+		options = append(options, "detach")
+	}
+	return options
+}
+
+func (r *Retry) rerunWarnings() (out []Warning) {
+	for _, a := range r.orphanAdvice {
+		if a.Rerun != "" && r.Orphans > 0 {
+			out = append(out, Warning{Type: WarnNeedsRerun, Count: a.Entries, Text: a.Rerun, Options: []string{}})
+		}
+	}
+	return out
+}
+
+// correctRefusals replaces the sentences that suggest an option that does not work.
+func (r *Retry) correctRefusals(refusals []Refusal) {
+	for i, refusal := range refusals {
+		var remedy string
+		switch a := r.AdviceOn(refusal.Ancestor, refusal.Because); {
+		case !deadletter.IsOrphaned(refusal.Because), a.Detach && a.Reopen == (refusal.Because == dlq.RefusedOrphan):
+			continue
+		case a.Reopen:
+			remedy = "reopen its ancestors"
+		case a.Rerun != "":
+			remedy = a.Rerun
+		case a.Detach:
+			remedy = "it can only be detached"
+		default:
+			remedy = "it can run only in a new tree"
+		}
+		refusals[i].Sentence = fmt.Sprintf("dead letter %d is an orphan; %s", refusal.ID, remedy)
+	}
+}

@@ -1,0 +1,43 @@
+package view
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/coppicehq/coppice/internal/util/human"
+)
+
+// HasSideEffects reports whether the retry does something that the operator may not intend, and cannot take back.
+func (r *Retry) HasSideEffects() bool {
+	return r != nil && r.sideEffects.Cancelled+r.sideEffects.Rejected+r.sideEffects.Stranded > 0
+}
+
+// SideEffectWarnings returns those of the warnings that are about side effects.
+func (r *Retry) SideEffectWarnings() (out []Warning) {
+	add := func(kind string, n int, one, many, rest string, options ...string) {
+		if n > 0 {
+			out = append(out, Warning{Type: kind, Count: n, Text: human.Inflect(n, one, many) + rest, Options: orEmpty(options)})
+		}
+	}
+	s := r.sideEffects
+	var options []string
+	if s.OnlySpares {
+		options = []string{"only"}
+	}
+	add(WarnUnselectedCancelled, s.Cancelled, "dead letter that is not selected is", "dead letters that are not selected are",
+		" also cancelled as superseded, of kind "+human.OneLine(strings.Join(s.CancelledKinds, ", "), 200), options...)
+
+	var rejections []string
+	for _, step := range s.Rejections {
+		rejections = append(rejections, fmt.Sprintf("job %d: %s", step.ID, cmp.Or(human.OneLine(step.Error, 200), "the details are hidden")))
+	}
+	add(WarnRejectionLapses, s.Rejected, "rejected step has skip_on_timeout, so its tree goes on",
+		"rejected steps have skip_on_timeout, so their trees go on", " if nobody answers again ("+strings.Join(rejections, "; ")+
+			"); to uphold a rejection, dismiss the step before the retry, or reject it again afterwards")
+	add(WarnStranded, s.Stranded, "detached job belongs", "detached jobs belong",
+		" to a pipeline file, and cannot run outside its run; without the option detach, the plan shows what works")
+	add(WarnDismissed, s.Dismissed, "superseded job is kept as dismissed, because its queue has",
+		"superseded jobs are kept as dismissed, because their queues have", " a required archive or a floor")
+	return out
+}
