@@ -51,6 +51,7 @@ const (
 	// AllowUndone accepts that.
 	RefusedUndoFailed RefusedBecause = deadletter.RefusedUndoFailed
 	// RefusedRerun means that a later run, the tree in Ancestor, supersedes the entry. Only a retry by id restores it.
+	// A failure job is also superseded when its own tree has been retried or completed.
 	// It cannot be completed while that run is live or has dead letters.
 	RefusedRerun RefusedBecause = deadletter.RefusedRerun
 	// RefusedRelatedRun means that the entry's tree is a failure job or has an undo job, and that the tree in Ancestor is doing the

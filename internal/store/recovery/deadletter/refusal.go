@@ -105,7 +105,7 @@ type Refusal struct {
 	Ancestor tree.ID `json:"ancestor,omitempty"`
 	// State is the entry's state if it is not a dead letter, or "dismissed". It is empty if there is no record of the job.
 	State tree.State `json:"state,omitempty"`
-	// Detail is the whole description, for a tree that a bulk rerun refused. Its wording may change.
+	// Detail is the whole description, for a tree that a bulk rerun refused or a superseded failure job. Its wording may change.
 	Detail string `json:"detail,omitempty"`
 }
 
