@@ -204,7 +204,7 @@ export function RetryDialog({ selection: initial }: { selection: DeadSelection }
   );
   const offered = new Set(plan?.warnings.flatMap((warning) => warning.options));
   const offer = (option: "release" | "skip_superseded" | "again" | "allow_undone") => offered.has(option) || form[option];
-  const offerOrphans = offered.has("detach") || form.orphans !== "leave";
+  const offerOrphans = offered.has("detach") || offered.has("reopen") || form.orphans !== "leave";
   const changes = plan ? plan.jobs + plan.skipped : 0;
   const body = () => ({ ...selection.body(), ...restoreOptions(form), ...rolloutOptions(form) });
   const canary = usePreview([planned, form.canary.enabled, form.canary.trees], async (signal) =>
@@ -293,7 +293,7 @@ export function RetryDialog({ selection: initial }: { selection: DeadSelection }
           {plan?.warnings
             .filter((warning) => !warning.parts && !unselectedWarnings.includes(warning.type))
             .map((warning) => (
-              <Warning key={warning.type + warning.because} plan={plan} warning={warning} />
+              <Warning key={warning.text} plan={plan} warning={warning} />
             ))}
           <Lifts plan={plan} what="hold" />
           {plan && <Superseded plan={plan} />}
