@@ -38,14 +38,15 @@ func IsTooManyConnections(err error) bool {
 }
 
 // shortage shares the pool's open connections while the server refuses more. A pool that is below its size would instead try to
-// open one for each call, and fail the call.
+// open one for each call, and fail the call. Its times are values of elapsed.
 type shortage struct {
-	refusal  atomic.Pointer[refusal]   // the latest; nil: there is no shortage
-	servedAt atomic.Pointer[time.Time] // when a call last had its turn
-	turn     chan struct{}             // a lock that the next call holds; the others wait for it in order
-	released chan struct{}             // wakes that call
-	lent     atomic.Int32              // the connections that calls have got in turn, and still hold
-	renewals atomic.Int32              // the waiting calls of [ForLease]
+	elapsed  func() time.Duration    // since its creation
+	refusal  atomic.Pointer[refusal] // the latest; nil: there is no shortage
+	servedAt atomic.Int64            // when a call last had its turn
+	turn     chan struct{}           // a lock that the next call holds; the others wait for it in order
+	released chan struct{}           // wakes that call
+	lent     atomic.Int32            // the connections that calls have got in turn, and still hold
+	renewals atomic.Int32            // the waiting calls of [ForLease]
 
 	mu      sync.Mutex      // protects following fields
 	starved context.Context //nolint:containedctx // a signal: it ends when a pool without any connection is refused
@@ -54,19 +55,20 @@ type shortage struct {
 
 type refusal struct {
 	err error
-	at  time.Time
+	at  time.Duration
 }
 
 func newShortage() *shortage {
 	s := &shortage{turn: make(chan struct{}, 1), released: make(chan struct{}, 1)}
-	s.servedAt.Store(new(time.Time))
+	began := time.Now()
+	s.elapsed = func() time.Duration { return time.Since(began) }
 	s.starved, s.signal = context.WithCancel(context.Background())
 	return s
 }
 
 // current returns nil unless there is a shortage.
 func (s *shortage) current() *refusal {
-	if r := s.refusal.Load(); r != nil && time.Since(r.at) < shortagePeriod {
+	if r := s.refusal.Load(); r != nil && s.elapsed()-r.at < shortagePeriod {
 		return r
 	}
 	return nil
@@ -77,7 +79,7 @@ func (s *shortage) refused(err error) bool {
 	if err == nil || !IsTooManyConnections(err) {
 		return false
 	}
-	s.refusal.Store(&refusal{err, time.Now()})
+	s.refusal.Store(&refusal{err, s.elapsed()})
 	return true
 }
 
@@ -116,7 +118,7 @@ func WhenStarved(db *DB, f func()) (stop func() bool) {
 // acquireInTurn waits for one of the pool's open connections. Calls are served in order, but those of [ForLease] first.
 func (db *DB) acquireInTurn(ctx context.Context) (heldConn, error) {
 	s := db.shortage
-	began := time.Now()
+	began := s.elapsed()
 	if isForLease(ctx) {
 		s.renewals.Add(1)
 		defer s.renewals.Add(-1)
@@ -133,14 +135,14 @@ func (db *DB) acquireInTurn(ctx context.Context) (heldConn, error) {
 		return heldConn{}, err
 	}
 	if !isForLease(ctx) {
-		s.servedAt.Store(new(time.Now()))
+		s.servedAt.Store(int64(s.elapsed()))
 	}
 	s.lent.Add(1)
 	return heldConn{Conn: conn.Conn(), pooled: conn, shortage: s}, nil
 }
 
 // awaitIdle returns the server's refusal if the pool has no connection to wait for, or if none is released for a long time.
-func (db *DB) awaitIdle(ctx context.Context, began time.Time) (*pgxpool.Conn, error) {
+func (db *DB) awaitIdle(ctx context.Context, began time.Duration) (*pgxpool.Conn, error) {
 	s := db.shortage
 	for ctx.Err() == nil {
 		last := s.current()
@@ -159,9 +161,9 @@ func (db *DB) awaitIdle(ctx context.Context, began time.Time) (*pgxpool.Conn, er
 				s.announceStarvation()
 				return nil, err
 			}
-		case min(time.Since(began), time.Since(*s.servedAt.Load())) > shortagePatience && !db.PoolExhausted():
+		case s.elapsed()-max(began, time.Duration(s.servedAt.Load())) > shortagePatience && !db.PoolExhausted():
 			return nil, last.err
-		case time.Since(last.at) > probeInterval:
+		case s.elapsed()-last.at > probeInterval:
 			db.probe(ctx)
 		default:
 			select {
