@@ -137,9 +137,12 @@ func describe(comments map[string]string) ([]byte, error) {
 		correctNulls(schema, t)
 	}
 	// Generated clients name their types after the schemas, so a name that a release has served must stay.
-	target := *schemas.Map()["MoveTarget"]
+	// Huma omits a schema to which nothing refers, so the new name refers to the old one.
+	moveTarget := schemas.Map()["MoveTarget"]
+	target := *moveTarget
 	target.Description = "The former name of MoveTarget."
 	schemas.Map()["Target"] = &target
+	moveTarget.Extensions = map[string]any{"x-former-name": &huma.Schema{Ref: "#/components/schemas/Target"}}
 	out, err := json.MarshalIndent(doc, "", "  ")
 	return append(out, '\n'), err
 }
