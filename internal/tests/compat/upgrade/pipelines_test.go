@@ -244,7 +244,7 @@ func finishPipelines(s site, k trees, f pipelineFolder) {
 		start(t, s.command(s.bin.coppice, f.worker("", "sales", "review")...)),
 		start(t, keyed.command(s.bin.coppice, f.worker("", "secret")...)),
 	}
-	keyed.coppice("dlq retry --yes --wait", s.failureJob(k["dirty"]), s.failureJob(k["dirty-secret"]))
+	keyed.coppice("dlq retry --yes --wait --kind sales:on_failure --kind secret:on_failure") // must leave that of the repaired run
 	s.coppice("dlq retry --yes", s.deadRow(k["eu"]), s.deadRow(k["dirty"]), s.deadRow(k["dirty-secret"]))
 	s.coppice("schedule trigger sales-us --yes --param day=" + someDay)
 	s.exec(`UPDATE coppice.jobs SET seal_by = now() WHERE skip_on_timeout`)
