@@ -73,9 +73,8 @@ test-plain: ## run the tests, including the slow ones; PACKAGES and RUN select s
 test-full: ## the same under the race detector
 	COPPICE_SEED=$(SEED) $(RACE_TEST) -timeout 40m -p $(PARALLEL) -parallel $(TESTS) -run '$(RUN)' $(PACKAGES)
 
-# For .ci/run: the folders that have tests, among the packages in the variable that LIST names.
-list-packages:
-	@go list -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $($(LIST)) | sed "s|^$$(go list -m)|.|"
+list-packages: ## print the folders with tests among PACKAGES, or among the variable that LIST names
+	@go list -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $($(or $(LIST),PACKAGES)) | sed "s|^$$(go list -m)|.|"
 
 check-all: ## run .ci/run, then the long checks: all tests under the race detector, fault injection, clusters, memory, benchmarks, other systems and a release build
 	.ci/run all

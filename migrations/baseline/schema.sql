@@ -1,4 +1,4 @@
--- Coppice schema version 77, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 79, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -1947,9 +1947,9 @@ BEGIN
   END CASE;
 
   EXECUTE format($$q$$WITH gone (parent, step, child) AS (%2$$s), decided AS MATERIALIZED (
-      SELECT p.id, r.why, greatest(p.tolerate_count - g.steps, 0) AS count_left,
+      SELECT p.id, r.why, greatest(p.tolerate_count - u.used, 0) AS count_left,
         CASE WHEN p.tolerate_ratio = 1 THEN 1
-          ELSE greatest(t.nearest - ((t.nearest / t.total)::real > p.tolerate_ratio)::integer - g.steps, 0) / t.total END AS ratio_left,
+          ELSE greatest(t.nearest - ((t.nearest / t.total)::real > p.tolerate_ratio)::integer - u.used, 0) / t.total END AS ratio_left,
         CASE WHEN k.known IS NOT NULL THEN p.meta ELSE ('{' || to_json('coppice.missing'::text)::text || ':' || to_json(r.why)::text
           || CASE WHEN g.steps > 0 THEN ',' || to_json('coppice.missing_step'::text)::text || ':"true"' ELSE '' END
           || CASE WHEN strpos(p.meta::text, ':') > 0 THEN ',' || substr(p.meta::text, strpos(p.meta::text, '{') + 1) ELSE '}' END)::json
@@ -1957,18 +1957,26 @@ BEGIN
       FROM (SELECT parent, count(*) AS n, min(child) AS child, min(child) FILTER (WHERE step) AS step,
         count(*) FILTER (WHERE step) AS steps FROM gone GROUP BY parent) g
       CROSS JOIN LATERAL (
-        SELECT id, meta, closing, on_dead, dead, tolerate_count, tolerate_ratio, pending + completed + cancelled + removed + dead AS children
+        SELECT id, root_id, parent_id, queue, meta, closing, on_dead, dead, tolerate_count, tolerate_ratio,
+          pending + completed + cancelled + removed + dead AS children
         FROM %1$$I.jobs WHERE id = g.parent
         UNION ALL
-        SELECT id, meta, NULL, on_dead, dead, tolerate_count, tolerate_ratio, pending + completed + cancelled + removed + dead
+        SELECT id, root_id, parent_id, queue, meta, NULL, on_dead, dead, tolerate_count, tolerate_ratio,
+          pending + completed + cancelled + removed + dead
         FROM %1$$I.dead_jobs WHERE id = g.parent LIMIT 1) p
       CROSS JOIN LATERAL (SELECT CASE WHEN strpos(p.meta::text, 'coppice.missing') > 0 THEN p.meta ->> 'coppice.missing' END AS known) k
+      CROSS JOIN LATERAL (SELECT CASE WHEN $$4 AND p.parent_id = p.root_id AND p.meta::text ~ '[{,] *"coppice[.]on_missing": *"cancel"'
+          AND (p.dead + g.n <= p.tolerate_count OR ((p.dead + g.n)::float8 / greatest(p.children, 1))::real <= p.tolerate_ratio)
+        THEN starts_with(p.queue, 'coppice.run-') OR starts_with(coalesce((SELECT kind FROM %1$$I.jobs WHERE id = p.root_id),
+          (SELECT kind FROM %1$$I.dead_jobs WHERE id = p.root_id)), 'pipeline:') END AS tolerated OFFSET 0) f
+      CROSS JOIN LATERAL (SELECT CASE WHEN f.tolerated THEN g.n ELSE g.steps END AS used) u
       CROSS JOIN LATERAL (SELECT coalesce(k.known, 'job ' || p.id || ' cannot run without ' || CASE
+        WHEN f.tolerated THEN NULL
         WHEN p.meta::text ~ '[{,] *"coppice[.]on_missing": *"cancel"' THEN g.child
         WHEN p.on_dead <> 'proceed' AND p.dead + g.n > p.tolerate_count
           AND ((p.dead + g.n)::float8 / greatest(p.children, 1))::real > p.tolerate_ratio THEN g.step END) AS why OFFSET 0) r
       CROSS JOIN LATERAL (SELECT greatest(p.children, 1) AS total, round(p.tolerate_ratio::float8 * p.children) AS nearest) t
-      WHERE (r.why IS NOT NULL OR g.steps > 0 AND p.on_dead <> 'proceed') AND p.closing IS DISTINCT FROM 'cancelled'
+      WHERE (r.why IS NOT NULL OR (u.used > 0 AND p.on_dead <> 'proceed')) AND p.closing IS DISTINCT FROM 'cancelled'
     ), tolerant_dead AS (
       UPDATE %1$$I.dead_jobs p SET tolerate_count = d.count_left, tolerate_ratio = d.ratio_left
       FROM decided d WHERE d.why IS NULL AND p.id = ANY (ARRAY[d.id])
@@ -1985,7 +1993,7 @@ BEGIN
     )
     INSERT INTO %1$$I.audit (root_id, job_id, action, queue, actor, reason)
     SELECT root_id, id, 'cancel', queue, 'coppice', why FROM live WHERE closing = 'cancelled'$$q$$, TG_TABLE_SCHEMA, gone)
-  USING parent, step, child;
+  USING parent, step, child, restored IS FALSE;
   RETURN NULL;
 END $$$$;
 CREATE TRIGGER missing_step AFTER UPDATE OF closing_by ON "${COPPICE_SCHEMA:-coppice}".jobs FOR EACH ROW
@@ -2410,11 +2418,14 @@ BEGIN
   END IF;
   -- If a tree is cancelled because its dead job was removed, it never recovered, and this is still the same failure.
   INSERT INTO failures AS f (root_id, reason, undoes) VALUES (root, how, undo) ON CONFLICT (root_id)
-  DO UPDATE SET reason = how, retried = false, recovery = NULL, undoes = undo, job_id = NULL, error = NULL
+  DO UPDATE SET reason = how, retried = false, recovery = NULL, undoes = undo, job_id = NULL, error = NULL,
+    repaired_by = NULL, kind = NULL, args = NULL, created_at = NULL
   WHERE f.retried OR f.recovery = 'completed' OR f.recovery = 'removed' AND strpos(root_meta::text, '"coppice.missing":') = 0;
   IF NOT FOUND THEN
     RETURN;
   END IF;
+  PERFORM _keep_params(root, kind, args, created_at) FROM (SELECT kind, args, created_at FROM jobs WHERE id = root
+    UNION ALL SELECT kind, args, created_at FROM dead_jobs WHERE id = root LIMIT 1) r;
   BEGIN
     IF root_meta ->> '' IS NULL THEN
       RAISE 'it was given as metadata to an older release, which did not check its queues';
@@ -2511,6 +2522,9 @@ BEGIN
       PERFORM _end_undo(OLD.id, ended = 'completed' AND OLD.cancelled + OLD.removed = 0);
     ELSIF ended = 'cancelled' THEN
       PERFORM _fail_tree(schema_name, OLD.id, OLD.meta, 'cancelled', OLD.id);
+      PERFORM _keep_params(OLD.id, OLD.kind, OLD.args, OLD.created_at);
+    ELSIF ended = 'completed' THEN
+      PERFORM _repair_failures(OLD.id);
     END IF;
   WHEN 'recovered' THEN
     IF NEW.completed > OLD.completed THEN
@@ -2527,6 +2541,8 @@ BEGIN
     IF current_setting('coppice.completing', true) = 'true' THEN
       PERFORM _end_undo(id, cancelled + removed = 0)
       FROM (SELECT * FROM changed WHERE parent_id IS NULL AND strpos(meta::text, '"coppice.failed_tree":') > 0 ORDER BY id) c;
+      PERFORM _repair_failures(id)
+      FROM (SELECT id FROM changed WHERE parent_id IS NULL AND strpos(meta::text, '"coppice.on_failure":') > 0 ORDER BY id) c;
     END IF;
     FOR t IN
       SELECT c.root_id, f.undoes FROM (SELECT DISTINCT root_id FROM changed) c
@@ -2860,6 +2876,7 @@ $$$$ DECLARE
   reuses boolean := (from_job <> old_root AND detail ->> 'reused' <> '0') IS TRUE;
   source reruns;
   other bigint;
+  began timestamptz;
   failed bigint;
 BEGIN
   IF new_root IS NULL THEN -- the audit row of the new tree
@@ -2875,6 +2892,10 @@ BEGIN
   IF other <> source.original_id THEN
     UPDATE reruns SET original_id = least(other, source.original_id) WHERE original_id = greatest(other, source.original_id);
   END IF;
+  other := least(other, source.original_id);
+  began := coalesce((SELECT original_at FROM reruns WHERE root_id = other), (SELECT created_at FROM history WHERE id = other LIMIT 1),
+    (SELECT created_at FROM dead_jobs WHERE id = other), (SELECT created_at FROM jobs WHERE id = other));
+  UPDATE reruns SET original_at = began WHERE original_id = other AND original_at IS DISTINCT FROM began;
   INSERT INTO failure_jobs (job_id, root_id, undoes) SELECT new_root, root_id, undoes FROM failure_jobs WHERE job_id = old_root
   ON CONFLICT DO NOTHING RETURNING root_id INTO failed;
   UPDATE failures f SET job_id = new_root
@@ -3080,4 +3101,29 @@ ALTER TABLE "${COPPICE_SCHEMA:-coppice}".job_errors ADD COLUMN logs_kept boolean
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".bulks ADD COLUMN needs_schema integer;
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".job_bulks ADD COLUMN needs_schema integer;
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".rerun_bulks ADD COLUMN needs_schema integer;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 77; oldest program version 1';
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".failures
+  ADD COLUMN repaired_by bigint,
+  ADD COLUMN kind text COLLATE "C",
+  ADD COLUMN args json,
+  ADD COLUMN created_at timestamptz;
+CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}"._keep_params(root bigint, root_kind text, root_args json, root_created_at timestamptz) RETURNS void
+LANGUAGE plpgsql AS
+$$$$ BEGIN
+  UPDATE failures SET kind = root_kind, args = root_args, created_at = root_created_at
+  WHERE root_id = root AND kind IS NULL AND starts_with(root_kind, 'pipeline:');
+END $$$$;
+REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._keep_params FROM PUBLIC;
+CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}"._repair_failures(root bigint) RETURNS void
+LANGUAGE plpgsql AS
+$$$$ DECLARE
+  run bigint;
+BEGIN
+  FOR run IN
+    SELECT root UNION SELECT root_id FROM reruns WHERE original_id = (SELECT original_id FROM reruns WHERE root_id = root) ORDER BY 1
+  LOOP
+    UPDATE failures SET repaired_by = root WHERE root_id = run AND repaired_by IS NULL;
+  END LOOP;
+END $$$$;
+REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._repair_failures FROM PUBLIC;
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 79; oldest program version 1';
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".reruns ADD COLUMN original_at timestamptz;
