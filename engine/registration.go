@@ -19,6 +19,7 @@ type registration struct {
 	*workerEnv
 	fetchers *fetcherSet
 	cascader *cascader
+	params   map[string][]string // see lease.WorkerInfo
 
 	rowCreated int64         // creation time of the row, which distinguishes it from another with the same id
 	renewedAt  time.Duration // since the worker's start: when the current lease was requested
@@ -56,6 +57,7 @@ func (r *registration) register(ctx context.Context) error {
 	id, created, err := lease.Register(ctx, r.client.db, lease.WorkerInfo{
 		Name: r.config.Name, Host: tree.CleanText(host, tree.MaxKindBytes), PID: os.Getpid(), Queues: sortedKeys(r.config.Queues),
 		Kinds: r.fetchers.workKinds, Finalizes: r.fetchers.finalizeKinds, Lease: r.config.Lease, Version: r.config.Version,
+		Params: r.params,
 	})
 	if err != nil {
 		return err

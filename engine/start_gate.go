@@ -168,3 +168,14 @@ func (s handlerSet) gatedKinds() (kinds []string) {
 	}
 	return kinds
 }
+
+// pipelineParams returns the value of [lease.WorkerInfo.Params].
+func (s handlerSet) pipelineParams() map[string][]string {
+	params := map[string][]string{}
+	for _, h := range s.work {
+		if gate := h.options.Gate; gate != nil && !gate.Local && len(gate.Params) > 0 {
+			params[gate.Pipeline] = gate.Params
+		}
+	}
+	return params
+}

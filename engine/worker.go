@@ -90,7 +90,7 @@ func newWorker(client *Client, handlers handlerSet, handle Next, config WorkerCo
 	w.reconciler = &reconciler{workerEnv: env, fetchers: w.fetchers, gatedKinds: handlers.gatedKinds()}
 	w.listener = &listener{workerEnv: env, fetchers: w.fetchers}
 	w.lease = &leaseKeeper{
-		registration: registration{workerEnv: env, fetchers: w.fetchers, cascader: w.cascader},
+		registration: registration{workerEnv: env, fetchers: w.fetchers, cascader: w.cascader, params: handlers.pipelineParams()},
 		circuits:     circuits, reconciler: w.reconciler, monitor: &monitor{workerEnv: env},
 		abandonWrites: w.runner.fanOuts.abandon, renewed: newTrigger(),
 	}

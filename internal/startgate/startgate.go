@@ -15,6 +15,10 @@ type Settings struct {
 	// Local is set for "coppice run", for which somebody is waiting. A shutdown then returns the attempt, and a lasting fault
 	// of the machine fails the job.
 	Local bool
+
+	// The worker publishes these, so that one whose file lacks a param can leave a job to it.
+	Pipeline string
+	Params   []string // the names
 }
 
 // Options is embedded in the options of a handler.
@@ -75,9 +79,10 @@ func (e *WorkerError) Unwrap() error { return e.Err }
 
 // LastingError is part of a worker's health while it keeps failing to start the jobs of a kind.
 type LastingError struct {
-	Kind  string
-	For   time.Duration // from the first failure to the latest
-	Cause string
+	Kind     string
+	For      time.Duration // from the first failure to the latest
+	Cause    string
+	AllKinds []string // that have a lasting fault; the other fields describe the oldest
 }
 
 func (e *LastingError) Error() string {

@@ -84,15 +84,20 @@ func (s *Set) StartSucceeded(kind string) {
 }
 
 // StartErr returns a [*startgate.LastingError] for the fault that has lasted longest, or nil if none is lasting.
-func (s *Set) StartErr() (err error) {
-	var longest time.Duration
+func (s *Set) StartErr() error {
+	var err startgate.LastingError
 	s.starts.eachLasting(func(kind string, f *startFault) {
-		if f.age() > longest {
-			longest = f.age()
-			err = &startgate.LastingError{Kind: kind, For: longest, Cause: f.cause}
+		err.AllKinds = append(err.AllKinds, kind)
+		if f.age() > err.For {
+			err.Kind = kind
+			err.For = f.age()
+			err.Cause = f.cause
 		}
 	})
-	return err
+	if len(err.AllKinds) == 0 {
+		return nil
+	}
+	return &err
 }
 
 func (s *startFaults) reports() (out []lease.CircuitReport) {

@@ -4,12 +4,14 @@ package backlog
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -32,9 +34,28 @@ type Scope struct {
 	Kinds  []string
 	Queues []string // nil: all but those of local runs
 
+	// ChildKinds has those of Kinds that a pipeline fans out to, with the name of that pipeline. Others may use the same names, so
+	// such a job is in the scope only if it is in one of ChildQueues, and not in a tree of another pipeline.
+	ChildKinds  map[string]string
+	ChildQueues []string
+
+	// Unstartable has the kinds whose jobs are not waited for until they have started.
+	Unstartable []string
+
 	// Remote is set for a registered remote worker, which may have only the handler or the finalizer of a kind, and completes only
 	// the groups of its own queues.
 	Remote bool
+}
+
+// args returns the parameters of inScope, followed by more.
+func (s Scope) args(more ...any) []any {
+	childKinds, _ := json.Marshal(s.ChildKinds) // strings always encode
+	return append([]any{s.Kinds, s.Queues, string(childKinds), s.ChildQueues}, more...)
+}
+
+// activeArgs returns the parameters of active, followed by more.
+func (s Scope) activeArgs(horizon time.Duration, more ...any) []any {
+	return append(s.args(pgdb.Millis(horizon), s.Remote, s.Unstartable), more...)
 }
 
 // Queues lists the queues, other than the known ones and those of local runs, that have live jobs of the kinds.
@@ -48,23 +69,29 @@ func Queues(ctx context.Context, db *pgdb.DB, kinds, known []string) ([]string, 
 	return names, nil
 }
 
-// These are conditions on the innermost row of a job. $1 and $2 are the scope, $3 is the horizon in milliseconds, and $4 is Remote.
+// These are conditions on the innermost row of a job. $1 to $4 are the scope, $5 is the horizon in milliseconds, $6 is Remote,
+// and $7 is Unstartable.
 const (
-	inScope = `(kind = ANY ($1::text[]) AND ($2::text[] IS NULL AND ` + shared + ` OR queue = ANY ($2::text[])))`
-	paused  = `queue IN (SELECT name FROM {s}.queues WHERE paused_at IS NOT NULL)`
-	served  = `(` + jobsql.IsGroup + ` OR (queue, kind, round > 0) IN (
+	inScope = `(kind = ANY ($1::text[]) AND ($2::text[] IS NULL AND ` + shared + ` OR queue = ANY ($2::text[]))
+		AND (` + kindOwner + ` IS NULL OR queue = ANY ($4::text[]) AND (` + treeOwner + ` = ` + kindOwner + `) IS NOT FALSE))`
+	kindOwner = `((SELECT $3::text::jsonb) ->> kind)`
+	// treeOwner is [PipelineOf] for the job's root, or NULL. It uses jobs_pkey.
+	treeOwner = `(SELECT coalesce(substring(r.kind FROM '^` + params.RootKindPrefix + `(.+)'), substring(r.kind FROM '^(.+)` + failureSuffix + `$'))
+		FROM (SELECT id, kind FROM {s}.jobs) r WHERE r.id = root_id)`
+	paused = `queue IN (SELECT name FROM {s}.queues WHERE paused_at IS NOT NULL)`
+	served = `(` + jobsql.IsGroup + ` OR (queue, kind, round > 0) IN (
 		SELECT q, k.name, k.finalizes FROM {s}.workers w, unnest(w.queues) q,
 			LATERAL (SELECT unnest(w.kinds), false UNION ALL SELECT unnest(w.finalizes), true) k (name, finalizes)
 		WHERE w.expires_at > now() AND NOT w.stopping))`
 	// due includes retries, however far away. A job that has both failed and snoozed may be in either state, so it counts
 	// if its delay could be the default backoff.
-	due = `(state = 'ready' OR state = 'scheduled' AND (run_at <= now() + $3::bigint * interval '1 millisecond' OR circuit IS NOT NULL
+	due = `(state = 'ready' OR state = 'scheduled' AND (run_at <= now() + $5::bigint * interval '1 millisecond' OR circuit IS NOT NULL
 		OR attempt > 0 AND (snoozes = 0 OR run_at <= now() + interval '90 minutes')))`
 	// skippedSoon is true for a signal step that its timeout will skip within the horizon.
-	skippedSoon = `(skip_on_timeout AND NOT held AND seal_by <= now() + $3::bigint * interval '1 millisecond') IS TRUE`
+	skippedSoon = `(skip_on_timeout AND NOT held AND seal_by <= now() + $5::bigint * interval '1 millisecond') IS TRUE`
 	// moving is true for a job that will change without an operator, unless it is behind others of its group.
 	moving = `(state = 'running' OR closing IS NOT NULL OR ` + skippedSoon + ` OR NOT held AND ` + due + ` AND NOT ` + paused + `
-		AND (` + inScope + ` AND NOT $4::boolean OR ` + served + `))`
+		AND (kind = ANY ($7::text[])) IS NOT TRUE AND (` + inScope + ` AND NOT $6::boolean OR ` + served + `))`
 	// active is moving for a row j, with its group considered (jobs_group).
 	active = `(` + moving + ` AND (j.group_key IS NULL OR j.closing IS NOT NULL OR (SELECT ` + moving + ` ` + jobsql.FromGroupHead + `)))`
 
@@ -75,7 +102,7 @@ const (
 // else an open job (jobs_unsealed) whose tree has or had jobs in the scope (jobs_pkey, jobs_tree, history_tree). It is one
 // statement and so one snapshot, in which a child has either not settled, or has made its finalizer ready.
 const awaitedSQL = `(SELECT ` + awaitedColumns + ` FROM {s}.jobs j
-	WHERE (` + inScope + ` OR ` + jobsql.IsGroup + ` AND (NOT $4::boolean OR queue = ANY ($2::text[]))) AND ` + active + ` LIMIT 1)
+	WHERE (` + inScope + ` OR ` + jobsql.IsGroup + ` AND (NOT $6::boolean OR queue = ANY ($2::text[]))) AND ` + active + ` LIMIT 1)
 UNION ALL
 (SELECT ` + awaitedColumns + ` FROM {s}.jobs j WHERE j.root_id IN (
 	SELECT root_id FROM {s}.jobs WHERE state = 'waiting' AND ` + inScope + ` AND NOT held AND NOT ` + paused + `
@@ -104,7 +131,7 @@ type Awaited struct {
 // Delayed and snoozed jobs count if they are due within the horizon.
 func FindAwaited(ctx context.Context, db *pgdb.DB, scope Scope, horizon time.Duration) (*Awaited, error) {
 	job, err := pgdb.QueryOne(ctx, db, pgdb.AdHoc(), pgx.RowToAddrOfStructByPos[Awaited], awaitedSQL,
-		scope.Kinds, scope.Queues, pgdb.Millis(horizon), scope.Remote)
+		scope.activeArgs(horizon)...)
 	if err != nil && !errors.Is(err, pgx.ErrNoRows) {
 		return nil, fmt.Errorf("check for remaining jobs: %w", err)
 	}
@@ -117,7 +144,7 @@ const suspectsSQL = `SELECT EXISTS (SELECT FROM {s}.jobs j WHERE ` + jobsql.MaxS
 // HasSuspects reports whether jobs in the scope wait to be retried apart after crashes.
 func HasSuspects(ctx context.Context, db *pgdb.DB, scope Scope) (bool, error) {
 	found, err := pgdb.QueryOne(ctx, db, pgdb.AdHoc(), pgx.RowTo[bool], suspectsSQL,
-		scope.Kinds, scope.Queues, pgdb.Millis(time.Minute), scope.Remote)
+		scope.activeArgs(time.Minute)...)
 	if err != nil {
 		return false, fmt.Errorf("check for deferred suspects: %w", err)
 	}
@@ -152,11 +179,11 @@ const leftSQL = `SELECT reason, kind, queue, count(*), min(id) FROM (
 		ELSE '` + Waiting + `' END AS reason
 	FROM {s}.jobs WHERE ` + inScope + ` AND state <> 'running'
 		OR (state = 'ready' OR state = 'scheduled' AND run_at <= now()) AND NOT held AND NOT ` + served + `
-) j GROUP BY 1, 2, 3 ORDER BY reason <> '` + Stalled + `', reason <> '` + NoWorker + `', 4 DESC, 5 LIMIT $3::integer`
+) j GROUP BY 1, 2, 3 ORDER BY reason <> '` + Stalled + `', reason <> '` + NoWorker + `', 4 DESC, 5 LIMIT $5::integer`
 
 // FindLeft lists the live jobs in the scope, and the due ones outside it that no worker can run.
 func FindLeft(ctx context.Context, db *pgdb.DB, scope Scope) ([]Left, error) {
-	left, err := pgdb.QueryAll(ctx, db, pgdb.AdHoc(), pgx.RowToStructByPos[Left], leftSQL, scope.Kinds, scope.Queues, int32(MaxLeft))
+	left, err := pgdb.QueryAll(ctx, db, pgdb.AdHoc(), pgx.RowToStructByPos[Left], leftSQL, scope.args(int32(MaxLeft))...)
 	if err != nil {
 		return nil, fmt.Errorf("list the remaining jobs: %w", err)
 	}

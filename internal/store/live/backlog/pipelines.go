@@ -3,19 +3,35 @@ package backlog
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
+// failureSuffix follows a pipeline's name in the kind of its failure job.
+const failureSuffix = ":on_failure"
+
+// PipelineOf returns the pipeline whose runs or failure jobs have a kind as their root, or "".
+func PipelineOf(rootKind string) string {
+	if name, ok := strings.CutPrefix(rootKind, params.RootKindPrefix); ok {
+		return name
+	}
+	if name, ok := strings.CutSuffix(rootKind, failureSuffix); ok {
+		return name
+	}
+	return ""
+}
+
 // TreeIsActive reports whether a job below a root is running, or will run on a live worker without an operator. It uses jobs_tree.
 func TreeIsActive(ctx context.Context, db *pgdb.DB, root tree.ID) (bool, error) {
 	found, err := pgdb.QueryOne(ctx, db, pgdb.AdHoc(), pgx.RowTo[bool],
-		`SELECT EXISTS (SELECT FROM {s}.jobs j WHERE j.root_id = $5::bigint AND j.parent_id IS NOT NULL AND `+active+`)`,
-		[]string{}, []string{}, pgdb.Millis(time.Minute), false, int64(root))
+		`SELECT EXISTS (SELECT FROM {s}.jobs j WHERE j.root_id = $8::bigint AND j.parent_id IS NOT NULL AND `+active+`)`,
+		Scope{Kinds: []string{}}.activeArgs(time.Minute, int64(root))...)
 	if err != nil {
 		return false, fmt.Errorf("check for active jobs of tree %d: %w", root, err)
 	}

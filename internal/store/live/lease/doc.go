@@ -4,6 +4,7 @@
 //   - workers.go: registering, heartbeats and unregistering
 //   - peers.go: counting the workers that have the same handlers
 //   - only_attempt.go: what a worker reads about jobs that must not start twice
+//   - params.go: the params of the workers' pipeline files
 //   - circuits.go: the circuits that heartbeats report
 //   - unhandled.go: ready jobs that no live worker can run
 //   - claims.go: the claims that the database records for a worker

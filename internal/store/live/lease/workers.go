@@ -23,6 +23,8 @@ type WorkerInfo struct {
 	Finalizes []string      // kinds with a Finalize handler
 	Lease     time.Duration // how long it may go without a heartbeat
 	Version   string        // of the application; "": none
+
+	Params map[string][]string // the names that its pipeline files declare, by pipeline
 }
 
 // CreatedAtSQL is a worker row's creation time in microseconds since 1970. As text, it would depend on the session's
@@ -35,6 +37,9 @@ const CreatedAtSQL = `(extract(epoch FROM started_at) * 1000000)::bigint`
 func Register(ctx context.Context, db *pgdb.DB, w WorkerInfo) (id tree.WorkerID, createdAt int64, err error) {
 	err = db.Transact(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, func(tx pgx.Tx) (err error) {
 		id, createdAt, err = InsertWorker(ctx, db, tx, w)
+		if err == nil && len(w.Params) > 0 {
+			err = declareParams(ctx, db, tx, id, w.Params)
+		}
 		if err == nil && IndexesKinds(w.Kinds, w.Finalizes) {
 			err = indexKinds(ctx, db, tx, id)
 		}
@@ -46,7 +51,7 @@ func Register(ctx context.Context, db *pgdb.DB, w WorkerInfo) (id tree.WorkerID,
 	return id, createdAt, nil
 }
 
-// InsertWorker is [Register] in the caller's transaction, but never indexes the worker's kinds.
+// InsertWorker is [Register] in the caller's transaction, but never indexes the worker's kinds or stores its params.
 func InsertWorker(ctx context.Context, db *pgdb.DB, tx pgx.Tx, w WorkerInfo) (id tree.WorkerID, createdAt int64, err error) {
 	if err := queues.Ensure(ctx, db, tx, w.Queues); err != nil {
 		return 0, 0, err

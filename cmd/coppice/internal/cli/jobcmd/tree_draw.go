@@ -36,6 +36,9 @@ func (d TreeDrawer) Draw(t *view.TreeDetail) []string {
 		line := fmt.Sprintf("… %s below removed job %d", human.Plural(o.Dead, "dead letter"), o.ParentID)
 		lines = append(lines, d.Paint(term.Faint, line+d.suggest(": coppice dlq list --parent %d", o.ParentID)))
 	}
+	for _, warning := range t.Warnings {
+		lines = append(lines, "warning: "+human.OneLine(warning, 600))
+	}
 	return append(lines, d.failureLinks(t)...)
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/coppicehq/coppice/engine/service"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/inspect/browse"
+	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
@@ -170,7 +171,7 @@ func (s *session) work(ctx context.Context, programs *program.Runner) error {
 func (s *session) applySettings(ctx context.Context) error {
 	by := store.By{Actor: localrun.Actor}
 	for key, limit := range s.run.File().Limits() {
-		if err := s.store.SetLimit(ctx, key, limit, by); err != nil {
+		if err := claim.SetMaxRunning(ctx, pgdb.Of(s.store), key, limit.MaxRunning, by); err != nil {
 			return err
 		}
 	}
@@ -185,7 +186,7 @@ func (s *session) removeSettings(ctx context.Context) {
 	defer cancel()
 	_, _ = s.store.KeepLogs(ctx, s.run.Queue, store.LogsFailed, by)
 	for key := range limits {
-		_, _ = s.store.DeleteLimit(ctx, key, by)
+		_ = claim.LiftMaxRunning(ctx, pgdb.Of(s.store), key, by)
 	}
 }
 

@@ -2,6 +2,7 @@ package workcmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/startgate"
 )
 
 // probeTimeout bounds reading a probe's request, writing its response, and an idle connection.
@@ -39,6 +41,19 @@ func (p *probes) ready() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return len(p.workers) > 0 && !slices.ContainsFunc(p.workers, func(w *engine.Worker) bool { return w.Health().Err() != nil })
+}
+
+// cannotStart returns the kinds and the errors of the workers that have been failing to start jobs for at least a time.
+func (p *probes) cannotStart(atLeast time.Duration) (kinds []string, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, w := range p.workers {
+		if fault, ok := errors.AsType[*startgate.LastingError](w.Health().ClaimErr); ok && fault.For >= atLeast {
+			kinds = append(kinds, fault.AllKinds...)
+			err = errors.Join(err, fault)
+		}
+	}
+	return kinds, err
 }
 
 // serve announces the probes on log and serves them until stop is called, which may be long after ctx has ended.

@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/startgate"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/backlog"
 	"github.com/coppicehq/coppice/internal/store/live/groups"
@@ -75,7 +77,16 @@ func (r *workRun) runUntilIdle(ctx context.Context, horizon time.Duration) error
 	if _, err := r.service.Scheduler().RunDue(ctx); err != nil && ctx.Err() == nil { // or the worker could be idle before their runs exist
 		r.logger.Warn("coppice: could not start every scheduled run that is due", "error", err)
 	}
-	err := r.run(ctx, ", until idle", func(ctx context.Context) error { return r.waitUntilIdle(ctx, db, horizon, &counts.running) })
+	r.confineChildKinds()
+	var fault error
+	err := r.run(ctx, ", until idle", func(ctx context.Context) error {
+		err := r.waitUntilIdle(ctx, db, horizon, &counts.running)
+		if errors.As(err, new(*startgate.LastingError)) { // the summary must still say what is left
+			fault = err
+			return nil
+		}
+		return err
+	})
 	summary := view.WorkSummary{
 		Completed: counts.completed.Load(), Dead: counts.dead.Load(), Cancelled: counts.cancelled.Load(), Retries: counts.retries.Load(),
 		ElapsedSeconds: time.Since(began).Seconds(), Interrupted: ctx.Err() != nil, Left: []view.WorkLeft{},
@@ -90,10 +101,21 @@ func (r *workRun) runUntilIdle(ctx context.Context, horizon time.Duration) error
 			summary.Left = append(summary.Left, view.WorkLeft(group))
 		}
 	}
-	if err = errors.Join(err, r.writeWorkSummary(&summary)); err == nil && summary.Dead > 0 {
+	if err = errors.Join(err, fault, r.writeWorkSummary(&summary)); err == nil && summary.Dead > 0 {
 		return app.ErrReported
 	}
 	return err
+}
+
+// confineChildKinds leaves out of the scope the jobs that only share their name with a kind that a pipeline fans out to.
+func (r *workRun) confineChildKinds() {
+	r.scope.ChildQueues = slices.Collect(maps.Keys(r.worker.Queues))
+	r.scope.ChildKinds = map[string]string{}
+	for _, file := range r.config.pipelines {
+		for _, kind := range file.Kinds {
+			r.scope.ChildKinds[kind.Name] = file.Name
+		}
+	}
 }
 
 // reap runs the reaper's passes, since the process may end before the first is due, and no job should start past its deadline.
@@ -113,6 +135,7 @@ func (r *workRun) reap(ctx context.Context) error {
 }
 
 // waitUntilIdle returns when the database has nothing for the worker to run or wait for. It asks only while no handler runs.
+// It gives up with a [*startgate.LastingError] if only jobs are left that the worker cannot start.
 func (r *workRun) waitUntilIdle(ctx context.Context, db *pgdb.DB, horizon time.Duration, running *atomic.Int64) error {
 	failures := faultlog.New(r.logger, slog.LevelWarn, "coppice: could not check for remaining jobs; trying again", "")
 	var awaited, explained backlog.Awaited
@@ -140,6 +163,10 @@ func (r *workRun) waitUntilIdle(ctx context.Context, db *pgdb.DB, horizon time.D
 			if job == nil && err == nil {
 				expected, err = r.expectsRun(limited, &scheduled, horizon)
 			}
+			var fault error
+			if job != nil && err == nil {
+				fault = r.onlyObstacle(limited, db, horizon)
+			}
 			cancel()
 			switch {
 			case ctx.Err() != nil, expected:
@@ -149,6 +176,8 @@ func (r *workRun) waitUntilIdle(ctx context.Context, db *pgdb.DB, horizon time.D
 				return nil
 			case job == nil: // the run before them may have just ended
 				stuckRuns = waitingRuns
+			case fault != nil:
+				return fault
 			case *job != awaited:
 				awaited, since, stuckRuns = *job, began, 0
 			case awaited != explained && time.Since(since) > explainWaitAfter:
@@ -160,6 +189,23 @@ func (r *workRun) waitUntilIdle(ctx context.Context, db *pgdb.DB, horizon time.D
 			return err
 		}
 	}
+}
+
+// onlyObstacle returns the fault that has kept jobs from starting for as long as the horizon, if nothing else is left to wait for.
+func (r *workRun) onlyObstacle(ctx context.Context, db *pgdb.DB, horizon time.Duration) (fault error) {
+	scope := r.scope
+	scope.Unstartable, fault = r.probes.cannotStart(horizon)
+	if fault == nil {
+		return nil
+	}
+	others, err := gather(ctx, db, r.nodes, func(db *pgdb.DB) ([]*backlog.Awaited, error) {
+		job, err := backlog.FindAwaited(ctx, db, scope, horizon)
+		return []*backlog.Awaited{job}, err
+	})
+	if err == nil && cmp.Or(others...) == nil {
+		return fault
+	}
+	return nil
 }
 
 func (r *workRun) explainWait(job *backlog.Awaited) {

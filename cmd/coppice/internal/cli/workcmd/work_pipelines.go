@@ -103,7 +103,7 @@ func (r *workRun) watchPipelines(ctx context.Context) {
 }
 
 // setLimits sets the limits of max_running, and deletes those that an earlier version of a file has left. It deletes none that an
-// operator has set, or that a step names as its "limit".
+// operator has set, or that a step names as its "limit", and changes no rate.
 func (r *workRun) setLimits(ctx context.Context, db *pgdb.DB) error {
 	var used []string
 	for _, file := range r.config.pipelines {
@@ -111,7 +111,7 @@ func (r *workRun) setLimits(ctx context.Context, db *pgdb.DB) error {
 	}
 	for _, file := range r.config.pipelines {
 		for key, limit := range file.Limits() {
-			if err := claim.SetLimit(ctx, db, key, limit, onBehalfOf(file)); err != nil {
+			if err := claim.SetMaxRunning(ctx, db, key, limit.MaxRunning, onBehalfOf(file)); err != nil {
 				return err
 			}
 		}
@@ -120,7 +120,7 @@ func (r *workRun) setLimits(ctx context.Context, db *pgdb.DB) error {
 			return err
 		}
 		for _, key := range unused {
-			if _, err := claim.DeleteLimit(ctx, db, key, onBehalfOf(file)); err != nil {
+			if err := claim.LiftMaxRunning(ctx, db, key, onBehalfOf(file)); err != nil {
 				return err
 			}
 		}

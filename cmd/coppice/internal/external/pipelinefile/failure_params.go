@@ -37,7 +37,7 @@ func (f *File) paramsOfFailure(ctx context.Context, job *external.Job) (map[stri
 		return nil, err
 	case state.Outdated != nil:
 		return nil, engine.Skip(state.Outdated.String())
-	case len(f.Params) == 0:
+	case run.Kind == "" && len(f.Params) == 0:
 		return map[string]string{}, nil
 	case run.Kind == "":
 		return nil, engine.Fatal(fmt.Errorf("run %d has failed, but its params are no longer stored, and on_failure does not run without them; "+
@@ -59,6 +59,9 @@ func (f *File) resolveFailedRun(ctx context.Context, job *external.Job, run onfa
 	}
 	var stored map[string]string
 	readable := json.Unmarshal(args, &stored) == nil
+	if err := f.checkDeclared(ctx, job, stored); err != nil {
+		return nil, err
+	}
 	values := map[string]string{}
 	for _, p := range f.Params {
 		given := map[string]string{}

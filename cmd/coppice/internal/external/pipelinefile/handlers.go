@@ -47,12 +47,13 @@ func (h *Handler) Options() []engine.HandlerOption {
 
 // Handlers returns what [File.Register] adds.
 func (f *File) Handlers(programs *program.Runner) (handlers []Handler) {
+	gate := f.gateSettings()
 	add := func(kind workconfig.Kind, h external.Handler) {
 		if f.Local != nil && f.Local.Wrap != nil {
 			h = f.Local.Wrap(h)
 		}
 		kind.Timeout = cmp.Or(kind.Timeout, f.Timeout, tree.NoTimeout)
-		handlers = append(handlers, Handler{kind, h, startgate.Settings{Local: f.Local != nil}})
+		handlers = append(handlers, Handler{kind, h, gate})
 	}
 	if f.Name != "" {
 		add(workconfig.Kind{Name: f.RootKind()}, f.finishRun)

@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/reserved"
+	"github.com/coppicehq/coppice/internal/startgate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/inspect/browse"
@@ -36,6 +37,9 @@ func (f *File) paramsOf(ctx context.Context, job *external.Job) (map[string]stri
 	if err != nil {
 		return nil, err
 	}
+	if f.isOthersChild(job, at.RootKind) {
+		return nil, startgate.ErrOtherWorker
+	}
 	if f.OnFailure != nil && cmp.Or(at.RootKind, job.Kind) == f.OnFailure.Kind.Name {
 		return f.paramsOfFailure(ctx, job)
 	}
@@ -55,7 +59,7 @@ func (f *File) outsideRun() error {
 
 var errBadParams = errors.New("the run's params do not fit the file")
 
-// storedParams returns the declared params from the args of a root, and ignores others. If the file has gained one since the run
+// storedParams returns the declared params from the args of a root. If the file has gained one since the run
 // began, it has the default that it would have had then. Without a default it has no value, which fails only the commands that use it.
 func (f *File) storedParams(ctx context.Context, job *external.Job, root tree.ID, args []byte, declared []params.Param) (map[string]string, error) {
 	args, err := dbOf(job).Cipher().Decrypt(payload.Args(f.RootKind()), args)
@@ -65,6 +69,9 @@ func (f *File) storedParams(ctx context.Context, job *external.Job, root tree.ID
 	var stored map[string]string
 	if json.Unmarshal(args, &stored) != nil {
 		return nil, engine.Fatal(fmt.Errorf("%w: the args of its root must be an object of strings", errBadParams))
+	}
+	if err := f.checkDeclared(ctx, job, stored); err != nil {
+		return nil, err
 	}
 	given := map[string]string{}
 	var usable []params.Param
