@@ -31,11 +31,16 @@ export function RelatedTrees({ job, detail }: { job: Schema["Job"]; detail?: Sch
   const meta = (job.meta ?? {}) as Record<string, string>;
   const linked = job.place === "dead" || meta["coppice.on_failure_when"] || meta["coppice.failed_tree"];
   const read = useQuery("/trees/{id}", !detail && linked ? { id: job.id, depth: 0 } : null, { every: 10 }).data;
-  const { failure, failure_job, end_states } = detail ?? read ?? {};
+  const { failure, failure_job, end_states, warnings } = detail ?? read ?? {};
   const source = meta["coppice.rerun_of"];
   return (
     <>
       {failure_job && <FailureJob of={failure_job} />}
+      {warnings?.map((text) => (
+        <Notice key={text} tone="warn">
+          <p>{`${text}.`}</p>
+        </Notice>
+      ))}
       {end_states
         ?.filter(({ state }) => state !== "failure_job_live")
         .map(({ state, tree, text }) => (
