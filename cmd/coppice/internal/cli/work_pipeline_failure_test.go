@@ -102,3 +102,17 @@ func TestFailureJobThatBacksOffIsSkippedAfterARepair(t *testing.T) {
 	d.serveFile().ok()
 	d.ran("alert clean load load")
 }
+
+func TestCalledFileDoesNotRunWithoutARenamedParam(t *testing.T) {
+	t.Parallel()
+	const steps = "\nsteps: {a: {command: [sh, clean.sh]}}\non_failure: {script: sh clean.sh}\n"
+	d := newServedDir(t, "name: p\nparams: {region: {required: true}}"+steps)
+	d.write("clean.sh", `sh do "clean-$region"`)
+	d.insertDocument(`{"kind": "pipeline:p", "queue": "p", "args": {"area": "eu"},
+		"children": [{"kind": "p:a", "key": "a", "max_attempts": 1}], "on_failure": {"kind": "p:on_failure", "queue": "p"}}`)
+	d.serveFile()
+	d.ran("")
+	problems := d.column("SELECT error FROM {s}.dead_jobs")
+	assert.Contains(t, problems, `no value for the param "region"`)
+	assert.Contains(t, problems, `no valid value for the param "region"`)
+}

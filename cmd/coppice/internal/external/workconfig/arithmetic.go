@@ -2,13 +2,9 @@ package workconfig
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 
-	"github.com/coppicehq/coppice/cmd/coppice/internal/external/placeholder"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -23,9 +19,6 @@ var (
 	expansionInIndex = regexp.MustCompile("(?s)\\w\\[.*[$`]")
 	commandInIndex   = regexp.MustCompile("(?s)\\w\\[.*(\\$[({]|`).*\\]")
 	plainIndex       = regexp.MustCompile(`\[[\w ]*\]`)
-
-	fileWord     = regexp.MustCompile(`[\pL\pN_./+-]+`)
-	shellShebang = regexp.MustCompile(`^#!.*\b(ba|k|z)?sh\b`)
 )
 
 // checkArithmetic refuses a value that a shell of the command might run. Outside a "script" it refuses only an index with a
@@ -34,7 +27,7 @@ func (t *template) checkArithmetic(text string) error {
 	if !strings.Contains(text, "[") || !strings.ContainsAny(text, "$`") || !expansionInIndex.MatchString(text) {
 		return nil
 	}
-	if arithmetic.MatchString(t.script) || (commandInIndex.MatchString(plainIndex.ReplaceAllString(text, "")) && t.reachesArithmetic()) {
+	if arithmetic.MatchString(t.script) || (commandInIndex.MatchString(plainIndex.ReplaceAllString(text, "")) && t.anyShellCode(evaluatesValues)) {
 		return fmt.Errorf("the script does arithmetic, in which %q could run as code", tree.Clip(text, 100))
 	}
 	return nil
@@ -48,48 +41,6 @@ func (t *template) checkFilled(written, filled string) error {
 	return t.checkArithmetic(filled)
 }
 
-// reachesArithmetic searches the shell code in the command's arguments, and the shell files that they name, directly or through others.
-func (t *template) reachesArithmetic() bool {
-	var scripts []string
-	seen := map[string]bool{}
-	addFiles := func(words []string) {
-		for i, word := range words {
-			afterShell := i > 0 && (placeholder.IsShell(words[i-1]) || words[i-1] == "." || words[i-1] == "source")
-			for _, dir := range t.dirs {
-				if path := (&loader{dir: dir}).resolve(word); !seen[path] {
-					text := readShellFile(path, afterShell)
-					seen[path] = text != ""
-					scripts = append(scripts, text)
-				}
-			}
-		}
-	}
-	for _, args := range [][]string{t.args, t.finalizer} {
-		addFiles(args)
-		for _, i := range placeholder.ShellScripts(args) {
-			scripts = append(scripts, args[i])
-		}
-	}
-	for len(scripts) > 0 {
-		text := scripts[0]
-		scripts = scripts[1:]
-		if arithmetic.MatchString(text) || valueAsName.MatchString(text) {
-			return true
-		}
-		addFiles(fileWord.FindAllString(text, -1))
-	}
-	return false
-}
-
-// readShellFile returns "" unless a path names a shell script.
-func readShellFile(path string, afterShell bool) string {
-	const maxBytes = 1 << 20
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() == 0 || info.Size() > maxBytes {
-		return ""
-	}
-	text, _ := os.ReadFile(path) //nolint:gosec // G304: the user's command names it
-	if afterShell || slices.Contains([]string{".sh", ".bash"}, filepath.Ext(path)) || shellShebang.Match(text) {
-		return string(text)
-	}
-	return ""
+func evaluatesValues(script string) bool {
+	return arithmetic.MatchString(script) || valueAsName.MatchString(script)
 }

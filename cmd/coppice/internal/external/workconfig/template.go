@@ -96,7 +96,8 @@ func (l *loader) readVariableNames(t *template, values *commandValues) (err erro
 }
 
 // paramValues returns the value of each declared param. A run that began before the file declared a param gets its default. If it has
-// none, only the commands that mention the param fail. more are further texts with placeholders.
+// none, only the commands that mention the param fail, also if they do so in a shell file that they call.
+// more are further texts with placeholders.
 func (t *template) paramValues(given map[string]string, more ...string) (map[string]string, error) {
 	values := make(map[string]string, len(t.params))
 	for _, p := range t.params {
@@ -104,15 +105,14 @@ func (t *template) paramValues(given map[string]string, more ...string) (map[str
 		if !ok && p.Default != nil {
 			text, ok = *p.Default, true
 		}
-		mentions := func(text string) bool {
-			return wordsOf(text).expanded[p.Name] || strings.Contains(text, "{"+p.Name+"}")
-		}
+		expands := func(script string) bool { return wordsOf(script).expanded[p.Name] }
+		mentions := func(text string) bool { return expands(text) || strings.Contains(text, "{"+p.Name+"}") }
 		switch err := t.checkScriptValue(text); {
 		case err != nil:
 			return nil, fmt.Errorf("param %q: %w", p.Name, err)
 		case ok:
 			values[p.Name] = text
-		case slices.ContainsFunc(slices.Concat(t.args, t.finalizer, t.env, more), mentions):
+		case slices.ContainsFunc(slices.Concat(t.args, t.finalizer, t.env, more), mentions), t.anyShellCode(expands):
 			return nil, fmt.Errorf("the run has no value for the param %q; give it a default in the file, or start a new run", p.Name)
 		}
 	}
