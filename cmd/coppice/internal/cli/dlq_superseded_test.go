@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -217,10 +218,15 @@ on_failure: {command: [sh, do, alert]}
 	d.insertRun("skus=a")
 	d.serveFile()
 	d.ran("a a alert b last")
-	d.do("dlq retry --all --superseded-by args.line --yes")
+	retried := make(chan result)
+	go func() {
+		retried <- d.run("dlq", "retry", "--all", "--superseded-by", "args.line", "--canary", "1", "--wait", "--yes")
+	}()
+	require.Eventually(t, func() bool { return len(strings.Fields(d.deadIn(root))) == 1 }, storetest.Timeout, 20*time.Millisecond)
 	d.serveFile()
 	d.ran("b")
-	require.Contains(t, d.do("bulk show 1"), "1 completed")
+	(<-retried).fails(exitFailed, "stalled finalizers wait")
+	require.Equal(t, "true", d.column("SELECT needs_schema > 77 FROM {s}.bulks"), "release 0.4.0 would cancel the run")
 	d.do("dlq complete --result null --yes " + d.deadIn(root))
 	d.serveFile().ok()
 	d.ran("last")
