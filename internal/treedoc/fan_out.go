@@ -7,13 +7,17 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
+// Edit changes each job of a document before it is validated. hasPriority tells a priority of 0 from none.
+type Edit func(job *Job, hasPriority bool)
+
 // Child parses and validates the document of one child of a fan-out. What concerns several children, such as a repeated
 // key, is checked by [tree.NewFanOut]. Errors: [*Error].
-func Child(data []byte) (*tree.Node, error) {
+func Child(data []byte, edits ...Edit) (*tree.Node, error) {
 	p, err := newParser(data, true)
 	if err != nil {
 		return nil, err
 	}
+	p.edits = edits
 	if _, err := p.job(); err != nil {
 		return nil, err
 	}

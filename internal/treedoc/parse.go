@@ -70,6 +70,7 @@ type parser struct {
 
 	toNodes bool         // convert each job as soon as it is read, and keep only its node
 	nodes   []*tree.Node // those whose parent has not ended yet
+	edits   []Edit       // applied before that conversion
 }
 
 // position is the index among its siblings of each job on the way from the root.
@@ -95,6 +96,7 @@ func (p *parser) job() (*Job, error) {
 	}
 	job, firstChild := new(Job), len(p.nodes)
 	var seen uint64
+	hasPriority := false
 	for p.decoder.More() {
 		token, _ := p.decoder.Token()
 		name, _ := token.(string)
@@ -109,6 +111,12 @@ func (p *parser) job() (*Job, error) {
 			job.Children, err = p.children()
 		case name == "on_failure":
 			job.OnFailure, err = p.failureJob()
+		case name == "priority":
+			var priority *int
+			err = p.value(name, reflect.ValueOf(&priority).Elem())
+			if hasPriority = priority != nil; hasPriority {
+				job.Priority = *priority
+			}
 		default:
 			err = p.value(name, reflect.ValueOf(job).Elem().Field(i))
 		}
@@ -119,6 +127,9 @@ func (p *parser) job() (*Job, error) {
 	}
 	if _, err := p.decoder.Token(); err != nil || !p.toNodes {
 		return job, err
+	}
+	for _, edit := range p.edits {
+		edit(job, hasPriority)
 	}
 	node, err := job.node(p.path)
 	if err == nil && job.Children != nil {

@@ -20,7 +20,7 @@ import (
 
 // translate prepares the translation of the file. Its queue is set once the run is found.
 func (r *Run) translate() {
-	local := &pipelinefile.Local{Params: r.Values, Rows: r.rows, Wrap: r.wrap}
+	local := &pipelinefile.Local{Params: r.Values, Rows: r.rows, Wrap: r.wrap, Note: r.Note}
 	r.file = &pipelinefile.File{Pipeline: r.Pipeline, Env: r.Env, ReadFile: r.ReadFile, Local: local}
 }
 

@@ -2,13 +2,16 @@ package pipelinefile
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 
+	"github.com/coppicehq/coppice/cmd/coppice/internal/external"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external/workconfig"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/inspect/browse"
+	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -22,8 +25,41 @@ func (f *File) hasKind(kind string) bool {
 	return slices.ContainsFunc(f.Kinds, func(k *workconfig.Kind) bool { return k.Name == kind })
 }
 
-// BeforeInsert keeps the rows and other children of the file's jobs in their parent's queue. It gives them their parent's priority
-// and attempts in place of the defaults, and the limits of their step.
+// withInheritance gives the children of a handler's fan-out their parent's attempts and priority, unless they have their own. It
+// edits their documents, because a planned job does not show whether a default value was given.
+func (f *File) withInheritance(h external.Handler) external.Handler {
+	return func(ctx context.Context, job *external.Job, kids *engine.Children) (json.RawMessage, error) {
+		warned := false
+		inherit := func(child *treedoc.Job, hasPriority bool) {
+			if child.Queue != nil && *child.Queue != job.Queue && !warned {
+				warned = true
+				f.warnOfQueue(ctx, job, *child.Queue)
+			}
+			if child.Kind == tree.SignalKind {
+				return
+			}
+			if child.MaxAttempts == nil {
+				child.MaxAttempts = &job.MaxAttempts
+			}
+			if !hasPriority {
+				child.Priority = job.Priority
+			}
+		}
+		return h(external.WithChildEdits(ctx, inherit), job, kids)
+	}
+}
+
+// warnOfQueue reports that a child of a job does not get the queue that it names.
+func (f *File) warnOfQueue(ctx context.Context, job *external.Job, queue string) {
+	const problem = `a child names another queue, but in a pipeline it runs in its parent's; set "queue" on the step instead`
+	job.Logger().WarnContext(ctx, "coppice: "+problem, "child_queue", queue)
+	if f.Local != nil {
+		f.warnedOfQueue.Do(func() { f.Local.Note("warning: job %d: %s", job.ID, problem) })
+	}
+}
+
+// BeforeInsert keeps the rows and other children of the file's jobs in their parent's queue, and gives them the limits of their step.
+// Rows also get its priority and attempts.
 func (f *File) BeforeInsert(ctx context.Context, in *engine.Insertion) (context.Context, error) {
 	if !in.FanOut {
 		return ctx, nil
@@ -49,11 +85,8 @@ func (f *File) BeforeInsert(ctx context.Context, in *engine.Insertion) (context.
 			return ctx, fmt.Errorf(`nothing would run the child of kind %q; add it to the pipeline's "kinds"`, job.Kind)
 		}
 		options := []tree.Option{tree.Queue(from.Queue)}
-		if job.MaxAttempts == tree.DefaultMaxAttempts && job.Kind != tree.SignalKind {
-			options = append(options, tree.MaxAttempts(from.MaxAttempts))
-		}
-		if job.Priority == 0 && job.Kind != tree.SignalKind {
-			options = append(options, tree.Priority(from.Priority))
+		if addsRows {
+			options = append(options, tree.MaxAttempts(from.MaxAttempts), tree.Priority(from.Priority))
 		}
 		if s != nil && !isBuiltIn(job.Kind) {
 			options = append(options, f.limitOptions(s, &job, i)...)

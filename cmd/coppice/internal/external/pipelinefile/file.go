@@ -29,8 +29,9 @@ type File struct {
 	ReadFile func(context.Context, *workconfig.Each) ([]tabular.Row, error)
 	Local    *Local // nil: the runs are shared among workers
 
-	lastInputs sync.Map // the *inputs that the rows of a step have read last, by *workconfig.Step
-	signals    sync.Map // the results of signalsBefore, by *workconfig.Step
+	warnedOfQueue sync.Once
+	rowResults    resultCache
+	signals       sync.Map // the results of signalsBefore, by *workconfig.Step
 }
 
 // Local confines a [File] to the one run of "coppice run".
@@ -39,6 +40,7 @@ type Local struct {
 	Params map[string]string                       // resolved
 	Rows   map[*workconfig.Step][]tabular.Row      // that have been read before the run
 	Wrap   func(external.Handler) external.Handler // applies to every handler; may be nil
+	Note   func(format string, args ...any)        // tells the user, who does not see the worker's warnings
 }
 
 // RootKind returns the kind of a run's root.

@@ -49,6 +49,7 @@ func (h *Handler) Options() []engine.HandlerOption {
 func (f *File) Handlers(programs *program.Runner) (handlers []Handler) {
 	gate := f.gateSettings()
 	add := func(kind workconfig.Kind, h external.Handler) {
+		h = f.withInheritance(h)
 		if f.Local != nil && f.Local.Wrap != nil {
 			h = f.Local.Wrap(h)
 		}
@@ -123,7 +124,7 @@ func (f *File) valuesOf(ctx context.Context, s *workconfig.Step, job *external.J
 	if isRow(job) {
 		values.Row = job.Args.RawMessage
 	}
-	values.Inputs, err = f.inputsOf(ctx, s, job)
+	err = f.addInputs(ctx, s, job, &values)
 	return values, err
 }
 

@@ -3,7 +3,9 @@ package pipelinefile
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external/workconfig"
@@ -12,38 +14,73 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// inputs holds the results of the dependencies of a step's job. They cannot change once that job has started.
-type inputs struct {
-	job     tree.ID
-	results map[string]json.RawMessage
+// addInputs sets what a step's own job, or a row, needs of the results of the step's dependencies.
+func (f *File) addInputs(ctx context.Context, s *workconfig.Step, job *external.Job, values *workconfig.Values) (err error) {
+	switch {
+	case isRow(job) && s.NeedsInputs():
+		values.Results, err = f.rowResults.get(s, job.ParentID, func() (map[string]json.RawMessage, error) {
+			return f.readInputs(ctx, s, job, job.ParentID)
+		})
+		return err
+	case isRow(job), len(s.Job.After) == 0, f.Local != nil && s.Each == nil && !s.NeedsInputs():
+		return nil
+	}
+	if values.Inputs = external.KnownFrom(ctx).Inputs; values.Inputs == nil {
+		if values.Inputs, err = f.readInputs(ctx, s, job, job.ID); err != nil {
+			return err
+		}
+	}
+	values.Results = s.Results(values.Inputs)
+	for _, note := range values.Results.Omitted {
+		fmt.Fprintln(job.LogWriter(), "coppice:", note)
+	}
+	return nil
 }
 
-// inputsOf returns the results of a step's dependencies by name, for its own job or for a row. It may return nil if they are not needed.
-func (f *File) inputsOf(ctx context.Context, s *workconfig.Step, job *external.Job) (map[string]json.RawMessage, error) {
-	if len(s.Job.After) == 0 {
-		return nil, nil
-	}
-	if !isRow(job) {
-		if f.Local != nil && s.Each == nil && !s.NeedsInputs() {
-			return nil, nil
+// maxCachedSteps is the size of a [resultCache]. The rows of several steps and runs may take turns on a worker.
+const maxCachedSteps = 64
+
+// resultCache holds the variables that the rows of a step's job share, which cannot change once that job has started. One of the results
+// may list all the rows, so reading or converting it for each of them would take quadratic time.
+type resultCache struct {
+	mu    sync.Mutex
+	steps map[stepJob]*cachedResults
+}
+
+type stepJob struct {
+	step *workconfig.Step
+	job  tree.ID
+}
+
+type cachedResults struct {
+	mu      sync.Mutex // held while they are read
+	results *workconfig.Results
+}
+
+func (c *resultCache) get(s *workconfig.Step, job tree.ID, read func() (map[string]json.RawMessage, error)) (*workconfig.Results, error) {
+	entry := c.entry(stepJob{s, job})
+	entry.mu.Lock()
+	defer entry.mu.Unlock()
+	if entry.results == nil {
+		inputs, err := read()
+		if err != nil {
+			return nil, err
 		}
-		if known := external.KnownFrom(ctx).Inputs; known != nil {
-			return known, nil
+		entry.results = s.Results(inputs)
+	}
+	return entry.results, nil
+}
+
+func (c *resultCache) entry(key stepJob) *cachedResults {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.steps[key] == nil {
+		if c.steps == nil || len(c.steps) == maxCachedSteps {
+			c.steps = map[stepJob]*cachedResults{}
 		}
-		return f.readInputs(ctx, s, job, job.ID)
+		c.steps[key] = &cachedResults{}
 	}
-	if !s.NeedsInputs() {
-		return nil, nil
-	}
-	// One of the results may list all the rows, so reading it for each of them would take quadratic time.
-	if last, ok := f.lastInputs.Load(s); ok && last.(*inputs).job == job.ParentID {
-		return last.(*inputs).results, nil
-	}
-	results, err := f.readInputs(ctx, s, job, job.ParentID)
-	if err == nil {
-		f.lastInputs.Store(s, &inputs{job.ParentID, results})
-	}
-	return results, err
+	return c.steps[key]
 }
 
 // readInputs reads the results for the job of a step. It refuses those that no step of the pipeline has produced.

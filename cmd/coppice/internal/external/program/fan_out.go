@@ -1,6 +1,7 @@
 package program
 
 import (
+	"context"
 	"fmt"
 	"io"
 
@@ -14,10 +15,10 @@ const maxFanOutBytes = 256 << 20
 
 // fanOut returns the error with which the job fans out, or nil if the program did not ask for that. An empty file is a
 // fan-out without children, so that an empty input still reaches the finalizer. From a finalizer it is nothing.
-func (a *attempt) fanOut() error {
+func (a *attempt) fanOut(ctx context.Context) error {
 	var children []*tree.Node
 	exists, err := a.readFile(fanOutFile, maxFanOutBytes, func(text io.ReadSeeker) (err error) {
-		children, err = external.Children(text)
+		children, err = external.Children(text, external.ChildEdits(ctx)...)
 		return err
 	})
 	switch {

@@ -57,7 +57,7 @@ func (a *attempt) outcome(ctx context.Context, ended exit) (json.RawMessage, err
 	case ended.Code != 0:
 		return nil, a.failure(status)
 	}
-	if err := a.fanOut(); err != nil {
+	if err := a.fanOut(ctx); err != nil {
 		return nil, err
 	}
 	if a.stdout.cut {

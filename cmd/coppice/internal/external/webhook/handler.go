@@ -129,7 +129,7 @@ func (e *Endpoint) sendPage(ctx context.Context, m *message) error {
 		return err
 	}
 	if r.outcome == outcomeSnooze || r.outcome == outcomeCancel || r.outcome == outcomeSkip {
-		_, err = e.conclude(r)
+		_, err = e.conclude(ctx, r)
 		return err
 	}
 	if r.status != http.StatusAccepted || r.outcome != "" {
@@ -170,16 +170,16 @@ func (e *Endpoint) finish(ctx context.Context, m *message) (json.RawMessage, err
 	if err != nil {
 		return nil, err
 	}
-	return e.conclude(r)
+	return e.conclude(ctx, r)
 }
 
 // conclude returns the outcome that a 2xx response selects.
-func (e *Endpoint) conclude(r *reply) (json.RawMessage, error) {
+func (e *Endpoint) conclude(ctx context.Context, r *reply) (json.RawMessage, error) {
 	switch r.outcome {
 	case "", outcomeComplete:
 		return r.result()
 	case outcomeFanOut:
-		children, err := childrenOf(r)
+		children, err := childrenOf(ctx, r)
 		if err != nil {
 			return nil, external.BadFanOut(err)
 		}
@@ -201,7 +201,7 @@ func (e *Endpoint) conclude(r *reply) (json.RawMessage, error) {
 		outcomeHeader, e.quotable(r.outcome, false)))
 }
 
-func childrenOf(r *reply) ([]*tree.Node, error) {
+func childrenOf(ctx context.Context, r *reply) ([]*tree.Node, error) {
 	if r.tooLarge {
 		return nil, fmt.Errorf("the response is larger than %s; fan out in several rounds or levels", human.Bytes(maxFanOutBytes))
 	}
@@ -213,7 +213,7 @@ func childrenOf(r *reply) ([]*tree.Node, error) {
 		_, err := input.JSON(string(body)) // for the position of the mistake
 		return nil, fmt.Errorf("the response: %w", err)
 	}
-	children, err := external.Children(bytes.NewReader(body))
+	children, err := external.Children(bytes.NewReader(body), external.ChildEdits(ctx)...)
 	if invalid, ok := errors.AsType[*external.ChildError](err); ok {
 		err = fmt.Errorf("children[%d]: %w", invalid.Index, invalid.Err) // a response is usually one line
 	}
