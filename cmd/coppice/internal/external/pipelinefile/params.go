@@ -28,10 +28,10 @@ func (f *File) Resolve(given map[string]string, at time.Time) (map[string]string
 }
 
 // paramsOf returns the params of a job's run. It refuses a job that the file would not have put where it is, so that an insert
-// cannot choose the rows of a command.
+// cannot choose the rows of a command. It also sends back a job that lacks the limits of its step.
 func (f *File) paramsOf(ctx context.Context, job *external.Job) (map[string]string, error) {
 	if f.Local != nil {
-		return f.Local.Params, nil
+		return f.Local.Params, f.checkLocalLimits(ctx, job)
 	}
 	at, err := browse.LineageOf(ctx, dbOf(job), job.ID)
 	if err != nil {
@@ -47,6 +47,9 @@ func (f *File) paramsOf(ctx context.Context, job *external.Job) (map[string]stri
 	followsFanOut := job.ParentID != job.RootID || job.Round > 0
 	if at.RootKind != f.RootKind() || step == nil || followsFanOut && !at.BranchFannedOut {
 		return nil, f.outsideRun()
+	}
+	if err := f.checkLimits(ctx, step, job); err != nil {
+		return nil, err
 	}
 	return f.storedParams(ctx, job, job.RootID, at.RootArgs, f.Params)
 }
