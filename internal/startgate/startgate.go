@@ -35,7 +35,9 @@ func Option[O ~func(T), T interface{ options() *Options }](settings Settings) O 
 
 // Gate is the worker's side of [Pass] and [Started].
 type Gate interface {
+	// Pass records the start.
 	Pass(context.Context) error
+	// Started ends the fault of the job's kind.
 	Started()
 }
 
