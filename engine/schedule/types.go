@@ -195,6 +195,7 @@ type BackfillOptions = rows.BackfillOptions
 //	Paused     bool      // the schedule was paused after the backfill began, and it waits for the resume
 //
 // In the result of [Scheduler.Backfill], the string Warning says if work that an operator cancelled or rejected runs again.
+// It also says if stalled runs are replaced and therefore cancelled, and the int64 CancelsJobs counts their live jobs.
 type Backfill = rows.Backfill
 
 // Summary describes all schedules that are not removed. Its fields are:

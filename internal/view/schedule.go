@@ -93,7 +93,8 @@ type ScheduleBackfill struct {
 	StartedAt  *time.Time `json:"started_at"`
 	FinishedAt *time.Time `json:"finished_at"`
 
-	Warning string `json:"warning,omitempty"` // at the start and in a dry run: work that an operator stopped runs again
+	Warning     string `json:"warning,omitempty"`      // at the start and in a dry run: work that an operator stopped runs again, or runs are cancelled
+	CancelsJobs int64  `json:"cancels_jobs,omitempty"` // likewise: the live jobs of the stalled runs that it replaces
 }
 
 // ScheduleDetail is a schedule with its recent runs.
@@ -216,7 +217,7 @@ func NewScheduleBackfill(b schedule.Backfill) ScheduleBackfill {
 	}
 	return ScheduleBackfill{
 		state, b.From, b.To, b.Pace, b.Rerun, b.Ticks, b.AlreadyRun, b.Withheld, b.Done, b.Actor, orNil(b.StartedAt), orNil(b.FinishedAt),
-		b.Warning,
+		b.Warning, b.CancelsJobs,
 	}
 }
 

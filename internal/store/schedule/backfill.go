@@ -7,6 +7,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/util/human"
 )
 
 // backfillState is schedules.backfill. Its methods accept nil, which means that there never was one.
@@ -37,8 +38,12 @@ func StartBackfill(ctx context.Context, db *pgdb.DB, name string, o BackfillOpti
 	if err != nil {
 		return b, wrap(db, "backfill", name, err)
 	}
+	stalled, err := earlier.countStalledJobs(ctx, db)
+	if err != nil {
+		return b, wrap(db, "backfill", name, err)
+	}
 	err = modify(ctx, db, "backfill", name, func(s *locked) (err error) {
-		if b, err = s.countBackfill(o, withheld); err != nil {
+		if b, err = s.countBackfill(o, withheld, stalled); err != nil {
 			return err
 		}
 		if b.Actor = by.Actor; o.DryRun {
@@ -58,10 +63,17 @@ func StartBackfill(ctx context.Context, db *pgdb.DB, name string, o BackfillOpti
 		return Backfill{}, err
 	}
 	b.Warning = warning
+	if b.CancelsJobs > 0 {
+		b.Warning = "the stalled runs of these ticks are cancelled, with " + human.Plural(b.CancelsJobs, "waiting job") +
+			"; to finish them instead, retry their dead letters"
+		if warning != "" {
+			b.Warning += ". Also, " + warning
+		}
+	}
 	return b, nil
 }
 
-func (s *locked) countBackfill(o BackfillOptions, withheld map[int64]bool) (Backfill, error) {
+func (s *locked) countBackfill(o BackfillOptions, withheld map[int64]bool, stalled map[int64]int64) (Backfill, error) {
 	b := Backfill{From: o.From.UTC(), To: o.To.UTC(), Pace: cmp.Or(o.Pace, s.Pace), Rerun: o.Rerun}
 	switch err := cmp.Or(checkPace(b.Pace), checkTime("start", b.From), checkTime("end", b.To), s.timingErr); {
 	case err != nil:
@@ -92,6 +104,7 @@ func (s *locked) countBackfill(o BackfillOptions, withheld map[int64]bool) (Back
 			b.Withheld++
 		default:
 			b.Ticks++
+			b.CancelsJobs += stalled[tick.UnixMicro()]
 		}
 	}
 	return b, nil

@@ -11,14 +11,45 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
+// endsIfSuperseded returns the condition that the root r is cancelled once a later tree replaces it. A cancellation must not start an
+// undo job.
+func endsIfSuperseded() string {
+	return control.RootContinuesOnFailure + ` AND NOT ` + jobsql.HasUndoJob + ` AND ` + control.HasStopped("r.id")
+}
+
+// stalledJobsSQL counts the live jobs of such roots among $1, by their ticks $2. It uses jobs_pkey, jobs_stalled and jobs_tree, without locks.
+var stalledJobsSQL = `SELECT u.tick, 1 + (SELECT count(*) FROM {s}.jobs WHERE root_id = r.id AND parent_id IS NOT NULL)
+	FROM unnest($1::bigint[], $2::bigint[]) AS u(root, tick)
+	CROSS JOIN LATERAL (SELECT id, meta FROM {s}.jobs WHERE id = u.root OFFSET 0) r
+	WHERE ` + endsIfSuperseded()
+
+// countStalledJobs returns, by tick, how many jobs [CancelSupersededRuns] would cancel if the tick were repeated now.
+func (runs earlierRuns) countStalledJobs(ctx context.Context, db *pgdb.DB) (map[int64]int64, error) {
+	if len(runs) == 0 {
+		return nil, nil
+	}
+	var roots, ticks []int64
+	for tick, trees := range runs {
+		for _, root := range trees {
+			roots = append(roots, int64(root))
+			ticks = append(ticks, tick)
+		}
+	}
+	counts := map[int64]int64{}
+	var tick, jobs int64
+	add := func() { counts[tick] += jobs }
+	err := pgdb.QueryTx(ctx, db.Autocommit(), db.SQL(stalledJobsSQL), []any{roots, ticks}, pgdb.ScanEach([]any{&tick, &jobs}, add))
+	return counts, err
+}
+
 // supersededRunsSQL reads jobs_stalled, and uses the primary keys, reruns_original and audit_tree, without locks. It leaves out a run
-// that an operator has retried although it was superseded, and one whose cancellation would start an undo job.
+// that an operator has retried although it was superseded.
 var supersededRunsSQL = `SELECT r.id FROM (SELECT DISTINCT root_id FROM {s}.jobs WHERE ` + jobsql.Stalled + `) t
 	CROSS JOIN LATERAL (SELECT original_id FROM {s}.reruns WHERE root_id = t.root_id OFFSET 0) own
 	CROSS JOIN LATERAL (SELECT id, meta FROM {s}.jobs WHERE id = t.root_id OFFSET 0) r
 	WHERE EXISTS (SELECT FROM {s}.schedules WHERE name > '' AND continue_on_failure)
 		AND CASE WHEN (SELECT max(root_id) FROM {s}.reruns WHERE original_id = own.original_id) > r.id
-			THEN ` + control.RootContinuesOnFailure + ` AND NOT ` + jobsql.HasUndoJob + ` AND ` + control.HasStopped("r.id") + `
+			THEN ` + endsIfSuperseded() + `
 				AND (SELECT (array_agg(action ORDER BY id DESC))[1] FROM {s}.audit
 					WHERE root_id = r.id AND action IN ('rerun', 'restore')) = 'rerun' END
 	LIMIT 100`

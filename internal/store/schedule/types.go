@@ -175,6 +175,8 @@ type Backfill struct {
 	Cancelled  bool      `json:"cancelled"`
 	Paused     bool      `json:"paused"`
 	Warning    string    `json:"-"`
+
+	CancelsJobs int64 `json:"-"`
 }
 
 // Summary describes all schedules that are not removed.

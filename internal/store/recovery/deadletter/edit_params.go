@@ -260,6 +260,15 @@ func asEdit(given map[string]string) string {
 
 // newRun returns the command that starts a run with the given params, and with the others as they are.
 func (c argsChange) newRun(given map[string]string) string {
+	for _, name := range slices.Sorted(maps.Keys(given)) {
+		if !c.run.hasSchedule || c.declares(name) {
+			continue
+		}
+		if paramText(c.after[name]) != paramText(c.params[name]) {
+			return fmt.Sprintf("a new run cannot have %q either, because the pipeline's file no longer has that param", name)
+		}
+		delete(given, name) // a patch has copied it, and a trigger would refuse it
+	}
 	advice := "start a new run instead"
 	if c.confidential() {
 		advice += ", adding its other params"

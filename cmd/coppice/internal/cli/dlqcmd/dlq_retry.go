@@ -269,8 +269,12 @@ func suggestTrees(ctx context.Context, a *app.App, st *store.Store, refusals []v
 		if err != nil {
 			continue // the hint is optional
 		}
-		if dead, _, err := dlq.New(st).List(ctx, dlq.Filter{RootID: job.RootID}, dlq.Page{Limit: 1}); err == nil && len(dead) > 0 {
+		switch plan, matched, err := dlq.New(st).PlanMatching(ctx, dlq.Options{}, dlq.Filter{RootID: job.RootID}); {
+		case err != nil || matched == 0:
+		case plan.Jobs > 0:
 			a.Hint("hint: to retry the dead letters of its tree, run: coppice dlq retry --tree %d", job.RootID)
+		default:
+			a.Hint("hint: its tree has dead letters that a plain retry refuses; to see why, run: coppice dlq retry --tree %d --dry-run", job.RootID)
 		}
 	}
 }

@@ -1,0 +1,61 @@
+//go:build unix
+
+package cli
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
+	"github.com/coppicehq/coppice/internal/view"
+)
+
+const stallingPipeline = `name: sales
+schedule: {cron: '@daily', end: 2024-12-31, overlap: allow, pace: 1000/s}
+params:
+  region: eu
+  target: prod
+steps:
+  fetch: {script: 'true'}
+  load: {after: fetch, script: 'false'}
+  report: {after: load, script: 'true'}
+`
+
+func TestABackfillCountsTheJobsThatItCancels(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	d := newServedDir(t, stallingPipeline)
+	d.do("schedule create nights --job %s", d.path("p.yaml"))
+	const backfill = "schedule backfill nights --rerun --from 2024-03-01 --to "
+	require.NotContains(t, d.runWords(backfill+"2024-03-02 --yes").err, "warning")
+	d.serveFile()
+
+	plan := readJSON[view.ScheduleBackfill](d.runWords(backfill + "2024-03-03 --dry-run --json"))
+	require.EqualValues(t, 4, plan.CancelsJobs)
+	require.Contains(t, d.runWords(backfill+"2024-03-01 --yes").err, "are cancelled, with 2 waiting jobs")
+	d.serveFile()
+	require.Equal(t, "2", d.column(`SELECT count(*) FROM {s}.history WHERE state = 'cancelled'`))
+}
+
+func TestARefusedEditSuggestsOnlyParamsThatTheFileStillHas(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	d := newServedDir(t, stallingPipeline)
+	root := d.insertRun()
+	d.edit("  target: prod\n", "")
+	d.serveFile()
+	d.runWords("job edit --set target=staging "+root).fails(exitFailed, "no longer has that param")
+	d.followRefusal(d.runWords("job edit --set region=us "+root), "schedule trigger sales --param region=us")
+}
+
+func TestARetryOfATreeIsSuggestedOnlyIfItRestoresSomething(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	d := newServedDir(t, stallingPipeline)
+	root := d.insertRun()
+	d.serveFile()
+	d.runWords("dlq retry "+root).fails(exitFailed, "coppice dlq retry --tree "+root+"\n")
+	d.do("tree cancel --yes %s", root)
+	d.followRefusal(d.runWords("dlq retry "+root), "dlq retry --tree "+root+" --dry-run")
+}
