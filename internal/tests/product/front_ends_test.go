@@ -56,12 +56,20 @@ func (s *scenario) commandWithKeys(keys string, args ...string) output {
 	env := map[string]string{
 		"COPPICE_DATABASE_URL": s.env.URL(), "COPPICE_SCHEMA": s.env.Schema(), "COPPICE_ENCRYPTION_KEYS": keys, "PATH": os.Getenv("PATH"),
 	}
+	out := s.runInProcess(env, args)
+	s.logCommand(args, out)
+	return out
+}
+
+func (s *trial) runInProcess(env map[string]string, args []string) output {
 	var stdout, stderr sharedText
 	code := inprocess.Run(s.ctx(), args, env, "", &stdout, &stderr)
-	out := output{code, stdout.text.String(), stderr.text.String()}
-	s.logf("coppice %s: exit code %d\n    | %s", strings.Join(args, " "), code,
+	return output{code, stdout.String(), stderr.String()}
+}
+
+func (s *trial) logCommand(args []string, out output) {
+	s.logf("coppice %s: exit code %d\n    | %s", strings.Join(args, " "), out.code,
 		strings.ReplaceAll(strings.TrimSpace(out.stderr+out.stdout), "\n", "\n    | "))
-	return out
 }
 
 // sharedText collects what several goroutines write.
@@ -74,4 +82,10 @@ func (w *sharedText) Write(p []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.text.Write(p)
+}
+
+func (w *sharedText) String() string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.text.String()
 }

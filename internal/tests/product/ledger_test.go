@@ -1,10 +1,5 @@
 package product
 
-import (
-	"fmt"
-	"slices"
-)
-
 // property is a promise that holds across a tree and all its reruns.
 type property string
 
@@ -15,15 +10,6 @@ const (
 	announcedOnce  property = "every failure is announced once"
 	dryRunsTell    property = "a dry run names what is then started or removed"
 )
-
-// breachf fails the test. The scenario goes on, because it still knows the state of every job.
-func (s *scenario) breachf(p property, format string, a ...any) {
-	text := fmt.Sprintf("%s (%s)", fmt.Sprintf(format, a...), p)
-	if !slices.Contains(s.breaches, text) {
-		s.breaches = append(s.breaches, text)
-		s.logf("WRONG: %s", text)
-	}
-}
 
 // ledger is what the outside world knows about a tree and its reruns: what handlers did, and what the operator decided.
 // It never asks Coppice what has been done or what is allowed. A plan stands for the same work in all of the trees.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/cmd/coppice/testdata/inprocess"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
@@ -30,26 +31,53 @@ const (
 	maxFailures     = 50
 )
 
-func TestMain(m *testing.M) { testdb.Main(m) }
+// asCommandEnv names the variable that makes the test binary act as the coppice command, which saves building one.
+const asCommandEnv = "COPPICE_TEST_AS_COMMAND"
+
+func TestMain(m *testing.M) {
+	if os.Getenv(asCommandEnv) != "" {
+		inprocess.Main()
+	}
+	testdb.Main(m)
+}
 
 func TestFeaturesWorkTogether(t *testing.T) {
-	search{short: 1, usual: 15, run: (*scenario).combineFeatures}.start(t)
+	search{short: 1, usual: 15}.inTestKit(t, (*scenario).combineFeatures)
 }
 
 // search runs the scenarios of consecutive seeds.
 type search struct {
 	short, usual uint64 // the numbers of scenarios with and without -short
-	run          func(*scenario)
 }
 
-func (c search) start(t *testing.T) {
+// inTestKit runs scenarios on systems in the test kit.
+func (c search) inTestKit(t *testing.T, body func(*scenario)) {
+	t.Helper()
+	db := testdb.New(t)
+	c.start(t, scenariosPerSystem, func() func(*trial) {
+		systems := map[variant]*system{}
+		return func(tr *trial) {
+			n := tr.seed / seedsPerVariant
+			v := variant{encrypted: n%2 == 0, batched: n%4 >= 2}
+			if systems[v] == nil {
+				systems[v] = newSystem(tr.t, db.URL, v)
+			}
+			s := &scenario{system: systems[v], trial: tr, plans: map[string]*plan{}}
+			s.run(body)
+		}
+	})
+	db.AssertNoDeadlocks(t)
+}
+
+// start runs the seeds in subtests of up to groupSize. newGroup returns the function that runs the trials of one subtest.
+func (c search) start(t *testing.T, groupSize uint64, newGroup func() func(*trial)) {
 	t.Helper()
 	count := c.usual
 	if testspeed.Short(t) {
 		count = c.short
 	}
 	first, count := fromEnv(t, testdb.SeedEnv, uint64(rand.Uint32())), fromEnv(t, scenariosEnv, count)
-	db, events := testdb.New(t), coverage{}
+	events := coverage{}
 	seed, failures := first, 0
 	// Running on until every event has occurred keeps the check of coverage independent of the first seed.
 	incomplete := func() bool { return count >= thoroughScenarios && !t.Failed() && len(events.missing()) > 0 }
@@ -59,15 +87,11 @@ func (c search) start(t *testing.T) {
 	for test := t; more(); {
 		from := seed
 		passed := t.Run(fmt.Sprint("from seed ", from), func(t *testing.T) {
-			systems := map[variant]*system{}
-			for more() && seed < from+scenariosPerSystem {
-				n := seed / seedsPerVariant
-				v := variant{encrypted: n%2 == 0, batched: n%4 >= 2}
-				if systems[v] == nil {
-					systems[v] = newSystem(t, db.URL, v)
-				}
+			body := newGroup()
+			for more() && seed < from+groupSize {
+				tr := &trial{t: t, seed: seed, rand: rand.New(rand.NewPCG(seed, 0)), events: events}
 				seed++ // first, because a failure does not return
-				newScenario(t, systems[v], seed-1, events).run(test, c.run)
+				tr.report(test, body)
 			}
 		})
 		require.NotEqual(t, from, seed, "no scenario ran")
@@ -77,7 +101,6 @@ func (c search) start(t *testing.T) {
 	}
 	t.Logf("seeds %d to %d: %v", first, seed-1, events)
 	require.False(t, incomplete(), "these never occurred: %q", events.missing())
-	db.AssertNoDeadlocks(t)
 }
 
 func fromEnv(t *testing.T, name string, fallback uint64) uint64 {

@@ -1,16 +1,11 @@
 package product
 
 import (
-	"context"
-	"fmt"
-	"math/rand/v2"
 	"reflect"
 	"slices"
 	"strings"
-	"testing"
 
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
-	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -41,20 +36,10 @@ type feature struct {
 	tearDown func() // restores the system's settings
 }
 
-// action is something that a worker or an operator does.
-type action struct {
-	name   string
-	weight int
-	do     func() bool // reports whether it took effect
-}
-
-// scenario is the run of one seed.
+// scenario is a trial on a system in the test kit.
 type scenario struct {
 	*system
-	t        *testing.T
-	seed     uint64
-	rand     *rand.Rand
-	events   coverage
+	*trial
 	features []feature
 
 	plans       map[string]*plan
@@ -65,29 +50,13 @@ type scenario struct {
 	worker      remoteWorker
 	usualPolicy policy  // of half of the parents, and of the items of pipelines
 	failureRate float64 // of attempts
-	serial      int     // makes values unique
 
-	history    []string
 	observedAt int // the length of the history when the jobs were last read
-	violations []string
-	breaches   []string // of the ledger's properties
 }
 
-func newScenario(t *testing.T, sys *system, seed uint64, events coverage) *scenario {
-	t.Helper()
-	s := &scenario{system: sys, t: t, seed: seed, rand: rand.New(rand.NewPCG(seed, 0)), events: events, plans: map[string]*plan{}}
-	sys.current = s
-	return s
-}
-
-// run runs the scenario. A breach fails only the whole test, so that the next scenario can use the same system.
-func (s *scenario) run(test *testing.T, body func(*scenario)) { //nolint:thelper // s.t is the scenario's own test
-	defer func() {
-		if s.t.Failed() || len(s.breaches) > 0 {
-			test.Errorf("seed %d: %s\nrepeat it with: %s=%[1]d %[4]s=1 go test -run %s ./internal/tests/product\n%s", s.seed,
-				strings.Join(slices.Concat(s.breaches, s.violations), "; "), testdb.SeedEnv, scenariosEnv, test.Name(), strings.Join(s.history, "\n"))
-		}
-	}()
+// run runs the scenario, and leaves its system ready for the next one.
+func (s *scenario) run(body func(*scenario)) {
+	s.current = s
 	body(s)
 	testcheck.AssertInvariants(s.t, s.store)
 	s.stopIfFailed()
@@ -137,20 +106,6 @@ func (s *scenario) combineFeatures() {
 	s.finish()
 }
 
-// perform passes random actions to act, until n have taken effect or none seems possible.
-func (s *scenario) perform(actions []action, n int, act func(func() bool) bool) {
-	var weighted []action
-	for _, a := range actions {
-		weighted = append(weighted, slices.Repeat([]action{a}, a.weight)...)
-	}
-	for done, tries := 0, 0; done < n && tries < 20*n; tries++ {
-		if a := oneOf(s, weighted...); act(a.do) {
-			s.count(a.name)
-			done++
-		}
-	}
-}
-
 // each calls one hook of every feature.
 func (s *scenario) each(hook func(feature) func()) {
 	for _, f := range s.features {
@@ -185,43 +140,6 @@ func (s *scenario) clear() {
 	}
 	s.stopIfFailed()
 }
-
-func (s *scenario) logf(format string, a ...any) {
-	s.history = append(s.history, fmt.Sprintf(format, a...))
-}
-
-// violatef fails the scenario after the current action. Handlers may call it.
-func (s *scenario) violatef(format string, a ...any) {
-	s.violations = append(s.violations, fmt.Sprintf(format, a...))
-	s.logf("WRONG: "+format, a...)
-}
-
-func (s *scenario) stopIfFailed() {
-	if len(s.violations) > 0 || s.t.Failed() {
-		s.t.FailNow()
-	}
-}
-
-// check stops the scenario if a call has failed.
-func (s *scenario) check(_ any, err error) {
-	if err != nil {
-		s.violatef("unexpected error: %v", err)
-		s.t.FailNow()
-	}
-}
-
-func (s *scenario) ctx() context.Context { return s.t.Context() }
-
-func (s *scenario) count(event string) { s.events[event]++ }
-
-func (s *scenario) chance(p float64) bool { return s.rand.Float64() < p }
-
-func (s *scenario) newValue() string {
-	s.serial++
-	return fmt.Sprint("v", s.serial)
-}
-
-func oneOf[T any](s *scenario, choices ...T) T { return choices[s.rand.IntN(len(choices))] }
 
 // onAny returns the function of an action on a random job that matches.
 func (s *scenario) onAny(match, do func(*job) bool) func() bool {

@@ -6,9 +6,11 @@ package inprocess
 import (
 	"context"
 	"io"
+	"os"
 	"strings"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli"
+	"github.com/coppicehq/coppice/internal/util/interrupt"
 )
 
 // Run runs the command without a terminal, and returns its exit code.
@@ -20,3 +22,6 @@ func Run(ctx context.Context, args []string, env map[string]string, stdin string
 	app.Env = func(name string) string { return env[name] }
 	return app.Run(ctx, args)
 }
+
+// Main turns this process into the command, with its arguments, environment and signals. It does not return.
+func Main() { os.Exit(cli.System().Run(interrupt.Context(), os.Args[1:])) }
