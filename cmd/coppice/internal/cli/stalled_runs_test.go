@@ -58,4 +58,9 @@ func TestARetryOfATreeIsSuggestedOnlyIfItRestoresSomething(t *testing.T) {
 	d.runWords("dlq retry "+root).fails(exitFailed, "coppice dlq retry --tree "+root+"\n")
 	d.do("tree cancel --yes %s", root)
 	d.followRefusal(d.runWords("dlq retry "+root), "dlq retry --tree "+root+" --dry-run")
+
+	orphan := d.column(`SELECT id FROM {s}.dead_jobs`)
+	preview := "dlq retry --id " + orphan + " --dry-run"
+	require.Contains(t, d.runWords("dlq complete --result 1 --why done --yes "+orphan).out, "coppice "+preview)
+	require.Contains(t, d.runWords(preview).ok(), "coppice tree rerun "+root)
 }

@@ -38,8 +38,11 @@ func refusalLines(a *app.App, s view.RefusalSummary) []string {
 	if more := total - len(s.Refusals); more > 0 {
 		lines = append(lines, "  and "+human.Count(more)+" more")
 	}
-	if s.Refused[dlq.RefusedUndone]+s.Refused[dlq.RefusedUndoFailed]+s.Refused[dlq.RefusedUnread] > 0 {
-		lines = append(lines, `hint: "coppice dlq retry" with --dry-run shows how these jobs can still run`)
+	for _, r := range s.Refusals {
+		if r.Because == dlq.RefusedUndone || r.Because == dlq.RefusedUndoFailed || r.Because == dlq.RefusedUnread {
+			hint := fmt.Sprintf("hint: to see how such a job can still run, use coppice dlq retry --id %d --dry-run", r.ID)
+			return append(lines, a.Invocation.Rewrite(hint))
+		}
 	}
 	return lines
 }
