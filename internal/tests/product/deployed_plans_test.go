@@ -108,7 +108,7 @@ func (p printedPlan) part(name string) printedPlan {
 func (p printedPlan) promise(command string) (c changes, ok bool) {
 	switch command {
 	case "dlq retry":
-		c.Restored = p.count("jobs")
+		c.Restored = p.count("jobs") + p.count("reopened")
 		c.Cancelled = p.count("skipped") + p.count("cancelled")
 	case "dlq edit", "job edit":
 		c, _ = p.part("retry").promise("dlq retry")
