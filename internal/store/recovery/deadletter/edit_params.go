@@ -199,7 +199,7 @@ func (c argsChange) checkParam(name string) error {
 			known = append(known, runparams.Param{Name: own, Default: new("")})
 		}
 	}
-	_, err := runparams.Resolve(known, map[string]string{name: paramText(c.after[name])}, time.Now())
+	_, err := runparams.Resolve(known, map[string]string{name: paramText(c.after[name])}, time.Unix(0, 0)) // the defaults are not used
 	return err
 }
 
