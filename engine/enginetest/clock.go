@@ -23,7 +23,7 @@ func movedColumns() map[string][]string {
 		"dismissed_jobs":   slices.Concat(job, []string{"failed_at", "dismissed_at", "parent_started_at"}),
 		"history":          slices.Concat(job, []string{"finished_at"}),
 		"history_parts":    {"due_at", "next_due"},
-		"failures":         {"due_at"},
+		"failures":         {"due_at", "created_at"},
 		"reruns":           {"due_at", "original_at"},
 		"lifted_deadlines": {"due_at"},
 		"job_errors":       {"at"},

@@ -1,4 +1,4 @@
--- Coppice schema version 79, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 80, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -3125,5 +3125,6 @@ BEGIN
   END LOOP;
 END $$$$;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._repair_failures FROM PUBLIC;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 79; oldest program version 1';
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".reruns ADD COLUMN original_at timestamptz;
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 80; oldest program version 1';
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers ADD COLUMN params jsonb;
