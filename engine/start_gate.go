@@ -39,9 +39,6 @@ func (g *startGate) defersStart(ctx context.Context) bool {
 	if g == nil {
 		return false
 	}
-	if g.attempt.claim.Seq <= lease.SuspectAfter { // each loss takes a claim
-		return true
-	}
 	ctx, cancel := context.WithTimeout(ctx, g.runner.config.callTimeout(0))
 	defer cancel()
 	losses, err := lease.Losses(ctx, g.runner.client.db, g.attempt.claim.ID)
