@@ -85,8 +85,14 @@ func (d *deployment) work() {
 	d.skipDelays()
 }
 
+// oneFanOutSQL delays all but the first of the steps that are about to add their rows. Otherwise a race would decide whose rows are
+// newer, and supersede the others.
+const oneFanOutSQL = `UPDATE {s}.jobs SET state = 'scheduled' WHERE id IN (
+	SELECT id FROM {s}.jobs WHERE state = 'ready' AND round = 0 AND child_key = '` + rowsStep + `' ORDER BY id OFFSET 1)`
+
 // serve opens the queue until the deployment is at rest.
 func (d *deployment) serve() {
+	d.exec(oneFanOutSQL)
 	d.check(d.store.ResumeQueue(d.ctx(), pipelineName, operator()))
 	d.paused = false
 	d.observe(nil)
