@@ -227,7 +227,7 @@ on_failure: {command: [sh, do, alert]}
 	d.ran("b")
 	(<-retried).fails(exitFailed, "stalled finalizers wait")
 	require.Equal(t, "true", d.column("SELECT needs_schema > 77 FROM {s}.bulks"), "release 0.4.0 would cancel the run")
-	d.do("dlq complete --result null --yes " + d.deadIn(root))
+	d.do("dlq complete --result null --yes %s", d.deadIn(root))
 	d.serveFile().ok()
 	d.ran("last")
 }
@@ -273,7 +273,7 @@ func TestRetryWarnsOfARejectionThatATimeoutWouldOverrule(t *testing.T) {
 	f.insertDocument(`{"kind": "deploy", "children": [{"kind": "coppice.signal", "wait_for": {"name": "veto", "timeout": "1h", "skip_on_timeout": true}}]}`)
 	f.run("signal", "reject", "1", "veto", "--why", "the release is broken").ok()
 	for _, command := range []string{"dlq retry 2 --dry-run", "dlq retry --queue default --dry-run --json"} {
-		require.Regexp(t, `skip_on_timeout.*job 2: .*rejected by \S+: the release is broken`, f.do(command))
+		require.Regexp(t, `skip_on_timeout.*job 2: .*rejected by \S+: the release is broken`, f.do("%s", command))
 	}
 	require.NotContains(t, f.do("dlq retry --all --dry-run"), "skip_on_timeout", "it stays dead")
 	f.do("queue hide default")
@@ -285,7 +285,7 @@ func TestOnlyALaterRunWithTheSameParamsMakesANightOutOfDate(t *testing.T) {
 	d := newServedDir(t, "name: p\nparams: {day: {date: -1d}}\nsteps:\n  load: {command: [sh, do, '{day}']}\n")
 	d.serveFile()
 	night := func(day string) {
-		d.do("schedule trigger p --param day=" + day)
+		d.do("schedule trigger p --param day=%s", day)
 		d.serveFile()
 	}
 	d.write("broken", "2026-03-01\n2026-03-02\n")

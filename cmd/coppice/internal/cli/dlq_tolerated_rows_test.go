@@ -69,7 +69,7 @@ func TestARunGoesOnWhenAToleratedRowLeaves(t *testing.T) {
 		d.serveFile()
 		d.ran("a b c")
 		d.write("broken", "")
-		d.do("dlq retry --only --yes --where key!=1 --tree " + root)
+		d.do("dlq retry --only --yes --where key!=1 --tree %s", root)
 		return root, d.deadIn(root)
 	}
 	for _, leave := range []func(string){
@@ -91,13 +91,13 @@ func TestARunGoesOnWhenAToleratedRowLeaves(t *testing.T) {
 		require.Empty(t, d.deadIn(root))
 		d.serveFile().ok()
 		d.ran("b c last")
-		d.do("tree rerun --yes " + root + " --from " + d.column("SELECT id FROM {s}.history WHERE child_key = '2' AND root_id = "+root))
+		d.do("tree rerun --yes %s --from %s", root, d.column("SELECT id FROM {s}.history WHERE child_key = '2' AND root_id = "+root))
 		d.serveFile().ok()
 		d.ran("b last")
 	}
 
 	root, a := stall()
-	d.do("dlq dismiss --why test --yes " + a)
+	d.do("dlq dismiss --why test --yes %s", a)
 	d.write("broken", "b\nc\n")
 	d.serveFile()
 	d.ran("b c") // three rows have failed, which is one too many
