@@ -41,6 +41,34 @@ func TestACanaryAsLargeAsTheSelectionDecidesTheOutcome(t *testing.T) {
 	require.Equal(t, 4, f.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action = 'bulk_canary_passed'`))
 }
 
+func TestASkippedTreeDoesNotPassACanary(t *testing.T) {
+	t.Parallel()
+	f := newRerunFixture(t, 4)
+	retry := func(canary *store.Canary, only bool) store.BulkID {
+		f.InsertDead(f.worker, 4)
+		spec := storetest.RetryAll()
+		spec.Canary = canary
+		spec.Options.Only = only
+		return f.MustStartBulk(spec).ID
+	}
+	skipThenFail := func(id store.BulkID) {
+		t.Helper()
+		f.MustStepBulk(id)
+		f.CompleteNext(f.worker, tree.DefaultQueue, 1)
+		f.Exec(`UPDATE coppice.history SET skipped = true WHERE finished_at = (SELECT max(finished_at) FROM coppice.history)`)
+		for range 2 {
+			require.Equal(t, store.BulkCanary, f.MustStepBulk(id).State)
+		}
+		require.Equal(t, 1, f.liveJobs())
+		f.Kill(f.worker, tree.DefaultQueue, 1)
+		require.Equal(t, store.BulkStopped, f.RunBulk(id).State)
+	}
+	skipThenFail(f.start(store.RerunBulkSpec{Canary: &store.Canary{Trees: 1}}))
+	skipThenFail(retry(&store.Canary{Trees: 1}, false))
+	skipThenFail(retry(&store.Canary{Trees: 1}, true))
+	skipThenFail(retry(&store.Canary{Trees: 2, Share: 0.5}, false))
+}
+
 func TestFailureJobsWaitForTheCanaryOfARetry(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)

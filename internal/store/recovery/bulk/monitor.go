@@ -164,10 +164,10 @@ func (b *bulkRow) awaitCanary(out *StepResult, isAll bool) {
 // impossible or time has run out. It returns the time until the next check, or zero once it has decided.
 func evaluateCanary(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow) (time.Duration, error) {
 	trees := pgdb.Bigints(b.CanaryTrees)
-	var succeeded, failed []int64
+	var succeeded, failed, skipped []int64
 	var oneLive tree.ID
 	remaining := b.Canary.Within - b.now.Sub(*b.canaryAt)
-	err := pgdb.ReadWithFixedPlan(ctx, pgdb.PgxTx(tx), func(tx pgdb.Tx) error {
+	err := pgdb.ReadWithFixedPlan(ctx, pgdb.PgxTx(tx), func(tx pgdb.Tx) (err error) {
 		if err := pgdb.QueryTx(ctx, tx, capStatementTimeoutSQL, nil, pgdb.DiscardRows); err != nil {
 			return err
 		}
@@ -176,7 +176,11 @@ func evaluateCanary(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow) (ti
 		if b.Rerun != nil {
 			text, args = rerunCanarySQL, []any{trees, c.CanarySucceeded, c.CanaryFailed}
 		}
-		return pgdb.QueryTx(ctx, tx, db.SQL(text), args, pgdb.ScanTxRow(&succeeded, &failed, &oneLive))
+		if err := pgdb.QueryTx(ctx, tx, db.SQL(text), args, pgdb.ScanTxRow(&succeeded, &failed, &oneLive)); err != nil {
+			return err
+		}
+		skipped, err = findSkipped(ctx, db, tx, b, succeeded)
+		return err
 	})
 	if remaining <= 0 && pgdb.IsStatementCancelled(err) { // it might time out on every check
 		b.State, b.Why = StateStopped, fmt.Sprintf("canary timed out after %v; its result could not be read: %v", b.Canary.Within, err)
@@ -190,11 +194,19 @@ func evaluateCanary(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow) (ti
 		return 0, err
 	}
 	b.carried.CanarySucceeded, b.carried.CanaryFailed = succeeded, failed
+	b.carried.CanarySkipped = skipped
+	isSkipped := func(root int64) bool { return slices.Contains(skipped, root) }
+	trees = pgdb.Without(trees, isSkipped)
+	succeeded = pgdb.Without(succeeded, isSkipped)
 	need := int(math.Ceil(b.Canary.Share*float64(len(trees)) - 1e-9))
 	switch {
+	case len(skipped) > 0 && len(trees) == 0 && !b.carried.CanaryIsAll && b.carried.CanaryRepeats < maxCanaryRepeats:
+		b.repeatCanary()
+		return 0, nil
 	case len(succeeded) >= need:
-		b.State, b.CanaryPassed, b.Why = StateRunning, true, ""
-		b.carried.CanarySucceeded, b.carried.CanaryFailed, b.carried.CanaryAncestors = nil, nil, nil
+		b.State = StateRunning
+		b.CanaryPassed = true
+		b.forgetCanaryOutcomes()
 		return 0, nil
 	case len(failed) > len(trees)-need:
 		b.Why = fmt.Sprintf("canary failed: %d of %d trees succeeded (%d required); %d failed, including %d",

@@ -54,9 +54,9 @@ func stepRerun(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, out *Ste
 	}
 	b.Done, b.Why, out.Taken = b.Done+1, "", 1
 	switch {
-	case b.Left() == 0 && (b.State != StateCanary || b.Tried() == 0):
+	case b.Left() == 0 && (b.State != StateCanary || b.inCurrentCanary() == 0):
 		b.State = StateDone
-	case b.State == StateCanary && (b.Tried() >= b.Canary.Trees || b.Left() == 0):
+	case b.State == StateCanary && (b.inCurrentCanary() >= b.Canary.Trees || b.Left() == 0):
 		b.awaitCanary(out, b.Left() == 0)
 	default:
 		out.Wait = b.paceWait(1)

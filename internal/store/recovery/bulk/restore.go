@@ -88,5 +88,5 @@ func (b *bulkRow) capacity() (trees int, perEntry bool) {
 	if b.State != StateCanary {
 		return math.MaxInt, false
 	}
-	return max(1, b.Canary.Trees-b.Tried()), b.Options.Only || b.Options.Detach
+	return max(1, b.Canary.Trees-b.inCurrentCanary()), b.Options.Only || b.Options.Detach
 }

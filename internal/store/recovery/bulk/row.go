@@ -47,6 +47,11 @@ type stepState struct {
 	// CanarySucceeded and CanaryFailed are the canary trees that had passed and failed at the last check.
 	CanarySucceeded []int64 `json:"through,omitempty"`
 	CanaryFailed    []int64 `json:"lost,omitempty"`
+	// CanarySkipped are the trees of CanarySucceeded that did no work.
+	CanarySkipped []int64 `json:"canary_skipped,omitempty"`
+	// CanaryRepeats counts the canaries that had only such trees, and CanaryOffset is their part of [Bulk.Tried].
+	CanaryRepeats int `json:"canary_repeats,omitempty"`
+	CanaryOffset  int `json:"canary_offset,omitempty"`
 	// CanaryAncestors lists the already live ancestors of the canary's jobs, by ascending id, at most maxCanaryAncestors.
 	CanaryAncestors []int64 `json:"above,omitempty"`
 	// CanaryIsAll means that the canary has taken the last entry, so the operation is done when it passes.

@@ -230,7 +230,7 @@ func stepDeadLetters(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, wa
 	b.tokens -= max(float64(out.Taken), float64(b.Jobs-jobs))
 	b.Why = ""
 	exhausted, retrying := last && all, b.carried.Retrying != nil
-	if exhausted && b.State == StateCanary && b.Tried() > 0 && !b.defersLockedEntries() {
+	if exhausted && b.State == StateCanary && b.inCurrentCanary() > 0 && !b.defersLockedEntries() {
 		b.awaitCanary(out, len(b.carried.Deferred) == 0)
 		return true, nil
 	}
@@ -243,7 +243,7 @@ func stepDeadLetters(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, wa
 	case exhausted && retrying && b.idle && deferred[len(deferred)-1].Row == 0: // no row to watch for the lock's release
 		out.Locked, out.Wait = true, b.lockedWait()
 		return true, describeLock(ctx, db, tx, b, deferred[len(deferred)-1])
-	case b.State == StateCanary && b.Tried() >= b.Canary.Trees:
+	case b.State == StateCanary && b.inCurrentCanary() >= b.Canary.Trees:
 		b.awaitCanary(out, false)
 	default:
 		out.Wait = b.paceWait(b.batchSize())
