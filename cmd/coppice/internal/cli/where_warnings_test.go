@@ -16,7 +16,7 @@ func TestEveryCommandWarnsOfAConditionThatDoesNotFitTheJobs(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
-	const job = `"kind": "mail", "args": {"env": "prod", "day": "2026-03-02", "at": "2026-03-02T08:00:00Z", "local": "02.03.2026"}`
+	const job = `"kind": "mail", "args": {"env": "prod", "ok": true, "day": "2026-03-02", "at": "2026-03-02T08:00:00Z", "local": "02.03.2026"}`
 	root := f.insertDocument(`{` + job + `, "children": [{` + job + `}]}`)
 	f.do("job dead-letter --yes %s", f.insertDocument(`{`+job+`}`))
 	const warning = "no job has the key args.evn"
@@ -37,6 +37,7 @@ func TestEveryCommandWarnsOfAConditionThatDoesNotFitTheJobs(t *testing.T) {
 	for condition, want := range map[string]string{
 		`args.env!=Prod`: `did you mean "prod"`, `kind!=mial`: `did you mean "mail"`, `args.evn=null`: "selects all",
 		`args.day<"today"`: "YYYY-MM-DD", `args.day<2026/03/01`: "YYYY-MM-DD", `args.day!=today`: "YYYY-MM-DD",
+		`args.env!=production`: `did you mean "prod"`, `args.ok!=1`: "true or false", `args!~env=prod`: "write args.env!=prod",
 		`args.at!=2026-03-02`: "use >= with a day", `args.local<2026-01-01`: "not their order in time",
 	} {
 		assert.Contains(t, f.run("dlq", "delete", "--dry-run", "--where", condition).err, want, condition)

@@ -66,6 +66,9 @@ func (r review) problem(ctx context.Context) (string, error) {
 		return r.otherDay(ctx, d)
 	}
 	hasKey := len(r.field.path) > 0
+	if text, ok := r.operand.(substring); ok && !hasKey && strings.HasSuffix(r.field.name, "args") {
+		return r.searchesForPair(ctx, text)
+	}
 	if !hasKey && len(r.absentWords(Sample{})) == 0 {
 		return "", nil
 	}
@@ -76,7 +79,7 @@ func (r review) problem(ctx context.Context) (string, error) {
 	if hasKey && sample.Missing && !sample.HasValues() {
 		return r.unknownKey(ctx, sample)
 	}
-	for _, problem := range []string{r.unlikeDates(sample), r.misspelledValue(sample)} {
+	for _, problem := range []string{r.unlikeDates(sample), r.unlikeBooleans(sample), r.misspelledValue(sample)} {
 		if problem != "" {
 			return problem, nil
 		}
@@ -166,12 +169,47 @@ func (r review) misspelledValue(s Sample) string {
 	}
 	for _, word := range r.absentWords(s) {
 		near := input.Nearest(word, s.Texts)
+		for _, text := range s.Texts { // one may be short for the other, like prod for production
+			if near == "" && len(text) >= minLength && (strings.HasPrefix(word, text) || strings.HasPrefix(text, word)) {
+				near = text
+			}
+		}
 		if near != "" && !slices.Contains(r.typedValues(), near) && (len(word) >= minLength || strings.EqualFold(word, near)) {
 			return fmt.Sprintf("no job has exactly the value %q, so that leaves nothing out; did you mean %q?",
 				tree.Clip(word, quotedBytes), tree.Clip(near, quotedBytes))
 		}
 	}
 	return ""
+}
+
+// unlikeBooleans is for a field that holds only true and false.
+func (r review) unlikeBooleans(s Sample) string {
+	values, ok := r.operand.(jsonValues)
+	isOther := func(text string) bool { return text != "true" && text != "false" }
+	if !ok || len(values.booleans) > 0 || len(s.Texts) == 0 || slices.ContainsFunc(s.Texts, isOther) || !slices.ContainsFunc(values.strings, isOther) {
+		return ""
+	}
+	return "the jobs have true or false there, which equal no other value; write one of those"
+}
+
+var keyAndValue = regexp.MustCompile(`^([A-Za-z_]\w*)=([\w.@-]+)$`)
+
+// searchesForPair is for a search of the args for KEY=VALUE. Lists print args in that form, but they are stored as JSON.
+func (r review) searchesForPair(ctx context.Context, text substring) (string, error) {
+	pair := keyAndValue.FindStringSubmatch(string(text))
+	if pair == nil {
+		return "", nil
+	}
+	field, err := ParseField(r.field.name + "." + pair[1])
+	if err != nil {
+		return "", err
+	}
+	sample, err := r.jobs.Sample(ctx, field, r.among(), Sample.HasValues)
+	if !sample.HasValues() {
+		return "", err
+	}
+	op := strings.Replace(string(r.op), "~", "=", 1)
+	return fmt.Sprintf("this searches the JSON for that very text; to test the key, write %s%s%s", field, op, pair[2]), err
 }
 
 var yearOrMonth = regexp.MustCompile(`^\d{4}(-\d\d)?$`)

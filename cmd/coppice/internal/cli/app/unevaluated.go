@@ -8,7 +8,8 @@ import (
 // WarnOfUnevaluated says how many jobs --where has left out without deciding on them. noun is what the command calls them.
 func (a *App) WarnOfUnevaluated(l view.LeftOut, noun string) {
 	if l.Unevaluated > 0 {
-		a.Hint("warning: left out %s%s for which --where could not be evaluated: the data is encrypted, hidden or was not kept",
+		a.Hint("warning: left out %s%s for which --where could not be evaluated: "+
+			"the data is encrypted, hidden or was not kept, or a version has no order",
 			TextIf(l.UnevaluatedAtLeast, "at least "), human.Plural(l.Unevaluated, noun))
 	}
 }
