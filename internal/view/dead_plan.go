@@ -35,6 +35,7 @@ const (
 	WarnRefused       = "refused" // one for each reason other than being an orphan; examples: refusals
 
 	WarnUnselectedCancelled = "unselected_cancelled"
+	WarnOtherParams         = "other_params"
 	WarnRejectionLapses     = "rejection_lapses"
 	WarnStranded            = "stranded"
 	WarnDismissed           = "dismissed"
@@ -131,8 +132,9 @@ func (r *Retry) warnings() []Warning {
 		"finalizers have already started or completed and will run again")
 	add(WarnInFlight, r.InFlight, "job would repeat an interrupted step that must not run twice",
 		"jobs would repeat an interrupted step that must not run twice")
-	add(WarnAlreadyRerun, r.AlreadyRerun, "tree is superseded by a rerun or a repair; its work, including once-only steps, may be done twice",
-		"trees are superseded by reruns; their work, including once-only steps, may be done twice")
+	const doneTwice = " work, including once-only steps, may be done twice, except that workers skip a pipeline file's on_failure"
+	add(WarnAlreadyRerun, r.AlreadyRerun, "tree is superseded by a rerun or a repair; its"+doneTwice,
+		"trees are superseded by reruns or repairs; their"+doneTwice)
 	add(WarnBesideFailure, r.BesideFailureJob, "tree has a failure job in progress, and does not wait for it",
 		"trees have failure jobs in progress, and do not wait for them")
 	add(WarnOverlap, r.RunsWaiting, "scheduled run waits for its turn, because its schedule allows no overlap",
@@ -148,7 +150,7 @@ func (r *Retry) warnings() []Warning {
 		{dlq.RefusedUndone, "a failure job undoes the tree's work, which a retry would not repeat", []string{"allow_undone"}},
 		{dlq.RefusedUndoing, "the failure job has not finished undoing the tree's work", nil},
 		{dlq.RefusedUndoFailed, "the undo did not complete, so any part of the tree's work may be left", []string{"allow_undone"}},
-		{dlq.RefusedRerun, "superseded by a rerun or a repair, and retried only if selected by ID", nil},
+		{dlq.RefusedRerun, "superseded by a rerun or a repair", nil},
 		{dlq.RefusedRelatedRun, "a failure job must not run beside a run of its tree; retry again when that run has ended", nil},
 		{dlq.RefusedFailureJob, "the tree's failure job was retried, and has not ended", nil},
 		{dlq.RefusedInFlight, "another job of the tree died in a step that must not run twice", nil},

@@ -10,7 +10,7 @@ import (
 
 // HasSideEffects reports whether the retry does something that the operator may not intend, and cannot take back.
 func (r *Retry) HasSideEffects() bool {
-	return r != nil && r.sideEffects.Cancelled+r.sideEffects.Rejected+r.sideEffects.Stranded > 0
+	return r != nil && r.sideEffects.Cancelled+r.sideEffects.Rejected+r.sideEffects.Stranded+r.sideEffects.OtherParams > 0
 }
 
 // SideEffectWarnings returns those of the warnings that are about side effects.
@@ -27,6 +27,9 @@ func (r *Retry) SideEffectWarnings() (out []Warning) {
 	}
 	add(WarnUnselectedCancelled, s.Cancelled, "dead letter that is not selected is", "dead letters that are not selected are",
 		" also cancelled as superseded, of kind "+human.OneLine(strings.Join(s.CancelledKinds, ", "), 200), options...)
+
+	add(WarnOtherParams, s.OtherParams, "dead letter is", "dead letters are", " superseded by a run with other params, such as another day, "+
+		"whose work may not be the same; to supersede a step only by a run with its params, compare by the field root.args")
 
 	var rejections []string
 	for _, step := range s.Rejections {

@@ -40,6 +40,7 @@ func TestRetryOfAToleratedRowSuggestsTheRerunThatWorks(t *testing.T) {
 		require.Contains(t, got.out+got.err, "coppice tree rerun "+root, command)
 		require.NotRegexp(t, `(reopen|detach)\b|be detached`, got.out+got.err, command)
 	}
+	require.NotContains(t, d.do("dlq show %s", row), "--detach")
 	require.Contains(t, d.do("dlq retry --all --detach --dry-run"), "2 detached jobs belong to a pipeline file")
 
 	d.run(append(suggestion(t, d.run("dlq", "retry", row).out), "--yes")...).ok()

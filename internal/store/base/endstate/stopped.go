@@ -30,8 +30,9 @@ func (s Stopped) String() string {
 	return text
 }
 
-// stoppedSQL lists such jobs in the trees $1, by tree and id. Of those that ended together it takes the topmost. Dismissed jobs have
-// rules of their own. It uses history_id, history_tree, dead_jobs_tree and dismissed_jobs_pkey, without locks.
+// stoppedSQL lists such jobs in the trees $1, by tree. Rejections come first, because a rejected run must be cancelled before it can
+// be rerun. Of the jobs that ended together it takes the topmost. Dismissed jobs have rules of their own.
+// It uses history_id, history_tree, dead_jobs_tree and dismissed_jobs_pkey, without locks.
 var stoppedSQL = `SELECT u.root, j.id, coalesce(j.child_key, j.kind), j.actor IS NULL, coalesce(j.actor, ''),
 		coalesce(` + jobsql.RedactText("j.error", "j.queue") + `, '')
 	FROM unnest($1::bigint[]) AS u(root) CROSS JOIN LATERAL (
@@ -41,7 +42,7 @@ var stoppedSQL = `SELECT u.root, j.id, coalesce(j.child_key, j.kind), j.actor IS
 		WHERE state = 'cancelled' AND actor <> 'coppice' AND (SELECT true FROM {s}.dismissed_jobs WHERE id = h.id) IS NULL
 		ORDER BY actor, error, finished_at, id)
 		UNION ALL SELECT id, kind, child_key, queue, NULL, error FROM {s}.dead_jobs WHERE root_id = u.root AND reason = 'rejected') j
-	ORDER BY 1, 2`
+	ORDER BY 1, 4 DESC, 2`
 
 // FirstStopped returns, for each of the trees that has one, the first stopped job that runs again. With nil, all of them do.
 func FirstStopped(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []tree.ID, runs func(tree.ID) bool) (found []Stopped, err error) {

@@ -12,7 +12,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/where"
-	"github.com/coppicehq/coppice/tree"
 )
 
 // A dead letter of a scheduled run may be out of date if a later run has done the same work. A run with other params, such as another
@@ -60,27 +59,55 @@ const rootInputsSQL = `SELECT u.id, r.kind, r.args::text FROM unnest($1::bigint[
 	SELECT kind, args FROM {s}.jobs WHERE id = u.id UNION ALL SELECT kind, args FROM {s}.dead_jobs WHERE id = u.id
 	UNION ALL SELECT kind, args FROM {s}.history WHERE id = u.id LIMIT 1) r`
 
+func readInputs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int64) (map[int64]runInput, error) {
+	inputs := map[int64]runInput{}
+	var root int64
+	var kind string
+	var args []byte
+	return inputs, pgdb.QueryTx(ctx, tx, db.SQL(rootInputsSQL), []any{pgdb.SortedUnique(roots)}, pgdb.ScanEach([]any{&root, &kind, &args}, func() {
+		inputs[root] = newRunInput(db, kind, args)
+	}))
+}
+
+// countOtherParams counts the dead letters of a batch that are cancelled for a job whose run is not known to have their params.
+func (p *planner) countOtherParams(ctx context.Context, rs *readSet) (n int, _ error) {
+	if p.o.compared == nil {
+		return 0, nil
+	}
+	var pairs []int64 // the root of a dead letter, and that of the newer job
+	for id, job := range rs.skip.jobs {
+		if newer := p.o.compared.verdicts[id].newerRoot; newer != 0 && job.root != id {
+			pairs = append(pairs, job.root, newer)
+		}
+	}
+	if len(pairs) == 0 {
+		return 0, nil
+	}
+	inputs, err := readInputs(ctx, p.db, p.tx, slices.Clone(pairs))
+	for pair := range slices.Chunk(pairs, 2) {
+		if own := inputs[pair[0]]; own.hasParams && !own.sameWork(inputs[pair[1]]) {
+			n++
+		}
+	}
+	return n, err
+}
+
 // readRuns reads the runs of the examined dead letters, and the completed runs of their schedules.
 func (e *evidence) readRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) error {
 	jobs := slices.DeleteFunc(slices.Clone(e.jobs), func(job *examinedJob) bool { return job.schedule == "" })
 	if len(jobs) == 0 {
 		return nil
 	}
-	inputs := map[tree.ID]runInput{}
-	var root tree.ID
-	var name, kind string
-	var args []byte
-	var tick time.Time
-	roots := pgdb.SortedUnique(pgdb.Column(jobs, func(job *examinedJob) int64 { return int64(job.root) }))
-	err := pgdb.QueryTx(ctx, tx, db.SQL(rootInputsSQL), []any{roots}, pgdb.ScanEach([]any{&root, &kind, &args}, func() {
-		inputs[root] = newRunInput(db, kind, args)
-	}))
+	inputs, err := readInputs(ctx, db, tx, pgdb.Column(jobs, func(job *examinedJob) int64 { return int64(job.root) }))
 	if err != nil {
 		return err
 	}
 	for _, job := range jobs {
-		job.input = inputs[job.root]
+		job.input = inputs[int64(job.root)]
 	}
+	var name, kind string
+	var args []byte
+	var tick time.Time
 	names := pgdb.SortedUnique(pgdb.Column(jobs, func(job *examinedJob) string { return job.schedule }))
 	return pgdb.QueryTx(ctx, tx, db.SQL(completedRunsSQL), []any{names}, pgdb.ScanEach([]any{&name, &tick, &kind, &args}, func() {
 		e.completed[name] = append(e.completed[name], completedRun{tick, newRunInput(db, kind, args)})
@@ -112,7 +139,7 @@ func (e *evidence) laterRuns() (found []proposal) {
 		if mixed[name] || (e.more && outdated[name][0].input.hasParams) {
 			roots := pgdb.SortedUnique(pgdb.Column(outdated[name], func(job *examinedJob) string { return job.root.String() }))
 			list := "[" + strings.Join(roots[:min(len(roots), maxListedRuns)], ",") + "]"
-			p.reason += " with the same params; the other runs may still be needed"
+			p.reason += " with the same params; the other runs may still be needed, so compare by the field root.args"
 			p.criteria = []criterion{{"root=" + list, "root!=" + list}}
 		}
 		found = append(found, p)

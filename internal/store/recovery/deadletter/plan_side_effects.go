@@ -22,6 +22,8 @@ type SideEffects struct {
 	Rejected   int         // rejected signal steps that are asked again, and are skipped if nobody answers
 	Rejections []Rejection // the first few
 
+	OtherParams int // dead letters of pipeline files that are superseded by a run with other params
+
 	Stranded  int // jobs of pipeline files that are detached, and cannot run outside their runs
 	Dismissed int // superseded dead letters that are kept as dismissed, for their queues' archives or floors
 }
@@ -42,6 +44,7 @@ func (s *SideEffects) Add(more SideEffects) {
 	s.OnlySpares = s.OnlySpares || more.OnlySpares
 	s.Rejected += more.Rejected
 	s.Rejections = firstN(slices.Concat(s.Rejections, more.Rejections), planSample, func(a, b Rejection) int { return cmp.Compare(a.ID, b.ID) })
+	s.OtherParams += more.OtherParams
 	s.Stranded += more.Stranded
 	s.Dismissed += more.Dismissed
 }
@@ -67,6 +70,9 @@ func (p *planner) addSideEffects(ctx context.Context, rs *readSet, e *entrySet, 
 	}
 	if err == nil {
 		err = p.findOverruled(ctx, rs, e, &s)
+	}
+	if err == nil {
+		s.OtherParams, err = p.countOtherParams(ctx, rs)
 	}
 	p.plan.sideEffects.Add(s)
 	return err

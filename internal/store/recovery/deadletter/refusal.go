@@ -161,7 +161,8 @@ func (r Refusal) describeReason() string {
 	case RefusedUndoFailed:
 		why = "is in a tree whose undo did not complete; check what is left of the work, and then retry or rerun with the option allow_undone"
 	case RefusedRerun:
-		why = fmt.Sprintf("is superseded by a rerun: tree %d has run since; dismiss or delete it, or retry it by id to run it anyway", r.Ancestor)
+		why = fmt.Sprintf("is superseded by a rerun: tree %d has run since; "+
+			"dismiss or delete it, or, unless it is an orphan, retry it by id to run it anyway", r.Ancestor)
 	case RefusedRelatedRun:
 		why = fmt.Sprintf("has to wait: tree %d is running again, and a failure job of the same work must not run beside it; "+
 			"try again when that tree has ended", r.Ancestor)

@@ -38,6 +38,7 @@ func hashValue(kind, value string) valueHash {
 // verdict is what a comparison found for one dead letter. The zero value means that it is retried.
 type verdict struct {
 	newer      tree.ID   // the job that supersedes it
+	newerRoot  int64     // that job's tree; only a plan has it
 	hash       valueHash // what the two had in common
 	unreadable bool      // its value was hidden or encrypted
 	uncertain  bool      // a newer job may be unreadable or gone from the history, or an operator has completed it
@@ -281,7 +282,7 @@ func (c *comparer) decide() {
 		for _, job := range jobs {
 			switch newest := c.newest[job.hash]; {
 			case newest.after(job.position) && (newest.root != job.root || !job.isParent && !ofTree):
-				c.verdicts[job.id] = verdict{newer: tree.ID(newest.id), hash: job.hash}
+				c.verdicts[job.id] = verdict{newer: tree.ID(newest.id), newerRoot: newest.root, hash: job.hash}
 			case job.expired || c.unreadable[kind].after(job.position) || c.byOperator[job.hash].after(job.position):
 				c.verdicts[job.id] = verdict{uncertain: true}
 			}

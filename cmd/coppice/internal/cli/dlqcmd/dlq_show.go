@@ -91,5 +91,5 @@ func letterFields(a *app.App, l *dlq.Letter) []term.Field {
 	}
 	fields = slices.Insert(fields, after("died"), term.Field{"expires", expires})
 	return slices.Insert(fields, after("parent"),
-		term.Field{"orphan", app.TextIf(l.Orphan, "yes: an ancestor has ended, so a retry needs --reopen or --detach")})
+		term.Field{"orphan", app.TextIf(l.Orphan, "yes: an ancestor has ended; a retry with --dry-run shows how it can still run")})
 }
