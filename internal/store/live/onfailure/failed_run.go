@@ -20,13 +20,15 @@ type FailedRun struct {
 	CreatedAt time.Time
 }
 
-// failedRunSQL reads the root itself only if the failure has no copy, because it is older than those columns. It uses the primary
-// keys and history_id, without locks.
-const failedRunSQL = `SELECT j.root_id, coalesce(r.kind, ''), r.args, coalesce(r.created_at, now()) FROM {s}.failure_jobs j LEFT JOIN LATERAL (
-		SELECT kind, args, created_at FROM {s}.failures WHERE root_id = j.root_id AND kind IS NOT NULL
-		UNION ALL SELECT kind, args, created_at FROM {s}.jobs WHERE id = j.root_id
-		UNION ALL SELECT kind, args, created_at FROM {s}.dead_jobs WHERE id = j.root_id
-		UNION ALL SELECT kind, args, created_at FROM {s}.history WHERE id = j.root_id LIMIT 1) r ON true
+// failedRootSQL reads the root of the failure f itself only if f has no copy, because it is older than those columns.
+const failedRootSQL = `SELECT f.kind, f.args, f.created_at WHERE f.kind IS NOT NULL
+	UNION ALL SELECT kind, args, created_at FROM {s}.jobs WHERE id = f.root_id
+	UNION ALL SELECT kind, args, created_at FROM {s}.dead_jobs WHERE id = f.root_id
+	UNION ALL SELECT kind, args, created_at FROM {s}.history WHERE id = f.root_id LIMIT 1`
+
+// failedRunSQL uses the primary keys and history_id, without locks.
+const failedRunSQL = `SELECT j.root_id, coalesce(r.kind, ''), r.args, coalesce(r.created_at, now())
+	FROM {s}.failure_jobs j LEFT JOIN {s}.failures f USING (root_id) LEFT JOIN LATERAL (` + failedRootSQL + `) r ON true
 	WHERE j.job_id = $1::bigint`
 
 // FailedRunOf returns the zero value if a root is not a failure job. Unlike the job's metadata, this record cannot be written by an insert.

@@ -43,6 +43,9 @@ func (f *File) paramsOfFailure(ctx context.Context, job *external.Job) (map[stri
 		return nil, engine.Fatal(fmt.Errorf("run %d has failed, but its params are no longer stored, and on_failure does not run without them; "+
 			"do its work by hand, and dismiss this job", run.ID))
 	}
+	if err := f.skipIfRepaired(ctx, db, run.ID); err != nil {
+		return nil, err
+	}
 	return f.resolveFailedRun(ctx, job, run)
 }
 

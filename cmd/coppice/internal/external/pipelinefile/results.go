@@ -44,6 +44,9 @@ func (f *File) finishRun(ctx context.Context, job *external.Job, kids *engine.Ch
 	if kids == nil || job.ParentID != 0 {
 		return nil, f.outsideRun()
 	}
+	if err := f.recordRepairs(ctx, job); err != nil {
+		return nil, err
+	}
 	steps, err := stepJobs(ctx, job.Client().Store(), job.ID) // the file may have other steps by now
 	if err != nil {
 		return nil, err
