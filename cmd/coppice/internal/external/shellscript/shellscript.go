@@ -14,9 +14,15 @@ import (
 type Facts struct {
 	Reads   []Read // of the variables that the script never sets
 	Sources bool   // it runs other text in its own shell, which may set any variable
+	// Calls has the first two words of each command. A word with quotes or expansions is empty.
+	Calls [][]string
 
 	// UncheckedAnd is the first line such as "a && b" after which the script continues although a has failed.
 	UncheckedAnd int
+	// UncheckedNot is the first line such as "! grep ERROR log" whose status is ignored.
+	UncheckedNot int
+	// UncheckedWait is the first line with a "wait" for all background commands, which ignores their statuses.
+	UncheckedWait int
 	// NeedsNewBash is the first line whose failure "set -e" may miss in a bash before 4.4.
 	NeedsNewBash int
 
@@ -37,6 +43,7 @@ var (
 	leadingWord = regexp.MustCompile(`^[\w.-]+`)
 	leadingName = regexp.MustCompile(`^[A-Za-z_]\w*`)
 	checksCodes = regexp.MustCompile(`\$\?|\bset\s+\+(\w*e|o\s+errexit)`)
+	builtIn     = regexp.MustCompile(`^(HOSTNAME|SECONDS|RANDOM|E?UID|PPID|GROUPS|REPLY|LINES|COLUMNS|USER)$`)
 	// question matches the commands whose failure is an answer and not an error, and those that act on such an answer.
 	question = regexp.MustCompile(`^(\[|test|true|:|[efpz]?grep|rg|cmp|diff|command|which|type|hash|read|kill|break|continue|exit|return)$`)
 )
@@ -56,9 +63,19 @@ func Analyze(text string) *Facts {
 	f.findMissedFailures(file.Stmts, true)
 	if checksCodes.MatchString(text) {
 		f.UncheckedAnd = 0
+		f.UncheckedNot = 0
+	}
+	if checksCodes.MatchString(text) || strings.Contains(text, "$!") {
+		f.UncheckedWait = 0
 	}
 	return f
 }
+
+// IsBuiltIn reports whether a variable whose name is also a common word is set by the shell or the login.
+func IsBuiltIn(name string) bool { return builtIn.MatchString(name) }
+
+// Sets reports whether the script gives a variable a value.
+func (f *Facts) Sets(name string) bool { return f.set[name] }
 
 // IsQuoted reports whether the byte at an offset is within quotes.
 func (f *Facts) IsQuoted(offset int) bool { return within(f.quoted, uint(offset)) }
@@ -153,6 +170,11 @@ func nameOf(c *syntax.CallExpr) string {
 }
 
 func (f *Facts) call(c *syntax.CallExpr) {
+	words := []string{nameOf(c)}
+	if len(c.Args) > 1 {
+		words = append(words, c.Args[1].Lit())
+	}
+	f.Calls = append(f.Calls, words)
 	switch nameOf(c) {
 	case ".", "source", "eval":
 		f.Sources = true
@@ -175,10 +197,13 @@ func (f *Facts) call(c *syntax.CallExpr) {
 // as that of a script or function.
 func (f *Facts) findMissedFailures(statements []*syntax.Stmt, lastCounts bool) {
 	for i, s := range statements {
+		counts := lastCounts && i == len(statements)-1
+		if s.Negated && !counts {
+			f.UncheckedNot = cmp.Or(f.UncheckedNot, lineOf(s))
+		}
 		if s.Negated || s.Background {
 			continue
 		}
-		counts := lastCounts && i == len(statements)-1
 		mayBeMissed := false
 		switch s.Cmd.(type) {
 		case *syntax.TestClause, *syntax.ArithmCmd, *syntax.Subshell:
@@ -190,6 +215,10 @@ func (f *Facts) findMissedFailures(statements []*syntax.Stmt, lastCounts bool) {
 			f.NeedsNewBash = cmp.Or(f.NeedsNewBash, lineOf(s))
 		}
 		switch c := s.Cmd.(type) {
+		case *syntax.CallExpr:
+			if len(c.Args) == 1 && nameOf(c) == "wait" {
+				f.UncheckedWait = cmp.Or(f.UncheckedWait, lineOf(s))
+			}
 		case *syntax.BinaryCmd:
 			if c.Op == syntax.AndStmt && !counts && !isCondition(c.X) && !isCondition(c.Y) {
 				f.UncheckedAnd = cmp.Or(f.UncheckedAnd, lineOf(s))

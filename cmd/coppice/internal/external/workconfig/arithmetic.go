@@ -15,6 +15,8 @@ var (
 	arithmetic = regexp.MustCompile(`\(\(|\$\[|\[\[.*\s-(eq|ne|lt|le|gt|ge|v)\s|\blet\s|\b(declare|local|typeset)\s+-\w*i|\$\{(!|\w+(\[|:[^-=?+]))|\]\+?=`)
 	// valueAsName matches commands that take a value as the name of a variable, which may have an index too.
 	valueAsName = regexp.MustCompile(`((\[|\btest|\bprintf)\s+-v|\b(unset|read|declare|local)(\s+-[rv])?)\s+"?\$|\b(declare|local|typeset)\s+-\w*n`)
+	// argumentSlice matches ${@:n}, whose offset is an expression.
+	argumentSlice = regexp.MustCompile(`\$\{[@*]:[^-=?+]`)
 
 	expansionInIndex = regexp.MustCompile("(?s)\\w\\[.*[$`]")
 	commandInIndex   = regexp.MustCompile("(?s)\\w\\[.*(\\$[({]|`).*\\]")
@@ -42,5 +44,5 @@ func (t *template) checkFilled(written, filled string) error {
 }
 
 func evaluatesValues(script string) bool {
-	return arithmetic.MatchString(script) || valueAsName.MatchString(script)
+	return arithmetic.MatchString(script) || valueAsName.MatchString(script) || argumentSlice.MatchString(script)
 }

@@ -94,6 +94,7 @@ type reading struct {
 	isSmall    bool                // see [smallFileBytes]
 	byVariable map[string][]string // the names of the steps, by their [resultVariable]
 	facts      map[*yaml.Node]*shellscript.Facts
+	fileFacts  map[string]*shellscript.Facts // of the files that commands run, by path
 	words      map[string]scriptWords
 }
 

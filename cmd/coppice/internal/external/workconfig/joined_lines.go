@@ -15,9 +15,11 @@ var (
 	nodeProperties = regexp.MustCompile(`^([&!]\S*\s*)+(#.*)?`)
 	// endsOpen and beginsWithin match the ends of two lines that are meant as one.
 	endsOpen     = regexp.MustCompile(`([;&|({<>]|(^|;)\s*(do|then|else)|^(for|case)\s.*\sin)$`)
-	beginsWithin = regexp.MustCompile(`^([-;&|<>)]|\d>)`)
-	// beginsCommand matches the start of a command that is not in PATH.
-	beginsCommand = regexp.MustCompile(`^(\w+=|\./|(cd|export|set|source|exit|exec|if|for|while|\[\[?)(\s|$))`)
+	beginsWithin = regexp.MustCompile(`^([-;&|<>)]|\d>|["']?\w+://)`)
+	// beginsCommand matches the start of a command that may not be in PATH, such as a word with an argument.
+	beginsCommand = regexp.MustCompile(`^(\w+=|(\./\S*[^/\s]|cd|export|set|source|exit|exec|if|for|while|\[\[?)(\s|$)|("?\$\S+|[\w/-]+) +[\w./$"'])`)
+	// awaitsCommand matches a command that runs another one, and has been given at most its options and its image or host.
+	awaitsCommand = regexp.MustCompile(`^((docker|podman|kubectl)( compose)? (run|exec)|ssh)(\s+-\S*(\s+[^-\s]\S*)?)*(\s+\S+)?(\s+--)?$`)
 )
 
 // warnOfJoinedLines warns if YAML has joined two commands of a script, so that the second becomes arguments of the first. The parsed
@@ -46,9 +48,12 @@ func (l *loader) warnOfJoinedLines(v value, facts *shellscript.Facts) {
 			return
 		}
 		isJoined := !strings.Contains(after[:len(after)-len(rest)], "\n")
-		if isJoined && !facts.IsQuoted(len(n.Value)-len(after)) && needsLineBreak(line, rest, isFolded) {
+		before := n.Value[:len(n.Value)-len(after)]
+		isMeant := isFolded && len(before) < longestLine && awaitsCommand.MatchString(before)
+		if isJoined && !isMeant && !facts.IsQuoted(len(before)) && needsLineBreak(line, rest, isFolded) {
 			l.config.warnf(position{l.path, n.Line + i, v.path},
-				`YAML joins this line and the next into one command; to keep them apart, write "|" before the first line, as in "script: |"`)
+				`YAML joins this line and the next into one command; to keep them apart, write "|" before the first line, as in "script: |"; `+
+					`if they are one command, also end this line with \`)
 			return
 		}
 	}

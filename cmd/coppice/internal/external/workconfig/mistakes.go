@@ -2,6 +2,7 @@ package workconfig
 
 import (
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -21,6 +22,9 @@ var (
 	dollarName = regexp.MustCompile(`\$\{?(\w+)`)
 	// ownBraces matches the signs that a dependency's name in braces belongs to another language, as in jq '{total}'.
 	ownBraces = regexp.MustCompile(`COPPICE_INPUTS_FILE|\b(jq|yq|g?awk|python[\d.]*|node|ruby|perl)\b`)
+
+	shellOperator  = regexp.MustCompile(`^(&&|\|\|?|>>?|<)$`)
+	takesOperators = regexp.MustCompile(`(^|/)(tr|expr|test|\[|[ef]?grep|parallel|watch)$`)
 )
 
 // review looks for mistakes in the command of a step or a kind.
@@ -48,11 +52,44 @@ func (r review) check(values *commandValues) {
 	if values.env != nil {
 		_ = values.env.entries(func(name, entry value) error { // it has been read before
 			r.config.noteSetting(name.node.Value, setting{r.positionOf(name), &entry.node.Value})
-			r.resultsInBraces(entry, entry.node.Value)
-			r.variablesWithoutShell(entry, entry.node.Value)
+			r.filledText(entry, entry.node.Value)
 			return nil
 		})
 	}
+}
+
+// filledText checks a value of "env" or "each", in which only the placeholders of params are replaced.
+func (r review) filledText(v value, text string) {
+	r.resultsInBraces(v, text)
+	r.variablesWithoutShell(v, text)
+	for _, match := range bracedName.FindAllStringSubmatch(text, -1) {
+		name := match[2]
+		isMeant := r.isParam(name) && !strings.Contains(match[0], " ")
+		if isMeant || match[1][0] != '{' || r.stepNamed(name) != "" {
+			continue
+		}
+		if meant := resembling(name, r.paramNames()); meant != "" {
+			r.config.warnf(r.positionOf(v), "%s is not a placeholder, so it stays text; did you mean {%s}?", match[0], meant)
+		}
+	}
+}
+
+func (r review) paramNames() (names []string) {
+	for _, p := range r.params {
+		names = append(names, p.Name)
+	}
+	return names
+}
+
+// resembling returns the name that a word may have been meant as, or "".
+func resembling(word string, names []string) string {
+	if i := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, word) }); i >= 0 {
+		return names[i]
+	}
+	if len(word) <= 2 || word == strings.ToUpper(word) {
+		return ""
+	}
+	return input.Nearest(word, names)
 }
 
 func (r review) scriptField(v value) {
@@ -66,19 +103,31 @@ func (r review) scriptField(v value) {
 		r.config.warnf(r.positionIn(v, facts.UncheckedAnd),
 			`the script continues if the command before && fails; put the commands on separate lines, or use "if"`)
 	}
+	if facts.UncheckedNot > 0 {
+		r.config.warnf(r.positionIn(v, facts.UncheckedNot), `a command after ! never stops the script; add "|| exit 1", or "|| true" if that is meant`)
+	}
+	if facts.UncheckedWait > 0 {
+		r.config.warnf(r.positionIn(v, facts.UncheckedWait),
+			`"wait" succeeds even if a background command has failed; wait for each process ID, or make the commands separate steps`)
+	}
 	if facts.NeedsNewBash > 0 && r.getenv != nil && program.OldShell() != "" {
 		r.config.warnf(r.positionIn(v, facts.NeedsNewBash), "%s is old, and may continue after a failure in this line; "+
 			"install bash 4.4 or newer (on macOS: brew install bash), which is then used", program.OldShell())
 	}
 	// Braces are no error, since they may belong to jq or find.
-	const noPlaceholders = `a script has no placeholders, so {%s} stays text; for the value, write "$%s"`
+	const noPlaceholders = `a script has no placeholders, so %s stays text; for the value, write "$%s"`
 	if r.hasRows && strings.Contains(script, "{}") && !usesArgument.MatchString(script) {
-		r.config.warnf(r.positionOfText(v, "{}"), noPlaceholders, "", "1")
+		r.config.warnf(r.positionOfText(v, "{}"), noPlaceholders, "{}", "1")
 	}
 	for _, p := range r.params {
-		if strings.Contains(script, "{"+p.Name+"}") && !expands(script, p.Name) {
-			r.config.warnf(r.positionOfText(v, "{"+p.Name+"}"), noPlaceholders, p.Name, p.Name)
+		for _, text := range []string{"{" + p.Name + "}", "{{ " + p.Name + " }}", "{{ params." + p.Name + " }}"} {
+			if strings.Contains(script, text) && !expands(script, p.Name) {
+				r.config.warnf(r.positionOfText(v, text), noPlaceholders, text, p.Name)
+			}
 		}
+	}
+	for _, words := range facts.Calls {
+		r.calledFile(v, words, facts)
 	}
 	for _, read := range facts.Reads {
 		if read.Word == "1" && !read.HasDefault && !r.hasRows {
@@ -107,6 +156,44 @@ func (r review) arguments(v value, args []string, sample placeholder.Values) {
 	}
 	if strings.Contains(line, "$") && args[0] != "envsubst" && !placeholder.HasScript(args) {
 		r.variablesWithoutShell(v, line)
+	}
+	for i := 1; i < len(args)-1; i++ {
+		isOperand := strings.HasPrefix(args[i-1], "-") && len(args[i]) == 1 // as in cut -d '|'
+		if shellOperator.MatchString(args[i]) && !isOperand && !takesOperators.MatchString(args[0]) && !placeholder.HasScript(args) {
+			r.config.warnf(r.positionOf(v), `no shell reads this, so %s and what follows are arguments of the program; use "script" instead`, args[i])
+			break
+		}
+	}
+	r.calledFile(v, args, &shellscript.Facts{})
+}
+
+// calledFile warns if words run a shell file that reads the result of a step, but does not get it.
+func (r review) calledFile(v value, words []string, caller *shellscript.Facts) {
+	afterShell := len(words) > 1 && placeholder.IsShell(words[0])
+	name := words[0]
+	if afterShell {
+		name = words[1]
+	}
+	if caller.Sources || (!afterShell && !strings.Contains(name, "/")) {
+		return
+	}
+	dir := r.dir
+	if afterShell || r.template.script != "" {
+		dir = r.template.dirs[1]
+	}
+	path := (&loader{dir: dir}).resolve(name)
+	if r.fileFacts[path] == nil {
+		put(&r.fileFacts, path, shellscript.Analyze(readShellFile(path, afterShell)))
+	}
+	facts := r.fileFacts[path]
+	for _, read := range facts.Reads {
+		if facts.Sources || read.HasDefault || len(r.byVariable[read.Name]) == 0 || !isVariableName(read.Name) {
+			continue
+		}
+		if !caller.Sets(read.Name) && !r.isSet(read.Name) {
+			text := r.config.warnf(r.positionOf(v), "$%s is empty in %s; %s", read.Name, filepath.Base(path), r.howToRead(r.stepNamed(read.Name)))
+			put(&r.config.unset, text, read.Name)
+		}
 	}
 }
 
@@ -153,7 +240,7 @@ func (r review) shellCode(v value) *shellscript.Facts {
 			continue
 		}
 		seen[read.Word] = true
-		if problem := r.whyEmpty(read, facts.Sources); problem != "" {
+		if problem := r.whyEmpty(read, v.node.Value, facts.Sources); problem != "" {
 			put(&r.config.unset, r.config.warnf(r.positionIn(v, read.Line), "%s", problem), read.Name)
 		}
 	}
@@ -179,8 +266,8 @@ func (r review) stepNamed(name string) (step string) {
 	return step
 }
 
-// whyEmpty describes an unset variable that resembles a step or a param. Any other may come from the environment of a worker.
-func (r review) whyEmpty(read shellscript.Read, sources bool) string {
+// whyEmpty describes an unset variable that resembles a step, a param or a row. Any other may come from the environment of a worker.
+func (r review) whyEmpty(read shellscript.Read, script string, sources bool) string {
 	for word := read.Word; len(word) > len(read.Name); word = word[:max(0, strings.LastIndexAny(word, ".-"))] {
 		if step := r.stepNamed(word); step != "" {
 			return "the shell ends the name in $" + word + " after $" + read.Name + "; " + r.howToRead(step)
@@ -193,25 +280,26 @@ func (r review) whyEmpty(read shellscript.Read, sources bool) string {
 	if step := r.stepNamed(read.Name); step != "" {
 		return empty + r.howToRead(step)
 	}
-	if sources || read.Name == strings.ToUpper(read.Name) {
+	if sources || shellscript.IsBuiltIn(read.Name) {
 		return ""
 	}
-	var names []string
-	for _, p := range r.params {
-		names = append(names, p.Name)
-	}
+	isUpper := read.Name == strings.ToUpper(read.Name) // as the variables of a worker usually are
+	names := r.paramNames()
 	if r.template.script != "" {
 		for _, step := range r.after {
 			names = append(names, resultVariable(step))
 		}
 	}
 	for _, name := range names {
-		if rest, ok := strings.CutPrefix(read.Name, name+"_"); ok {
+		if rest, ok := strings.CutPrefix(read.Name, name+"_"); ok && !isUpper {
 			return empty + "did you mean ${" + name + "}_" + rest + "?"
 		}
 	}
-	if meant := input.Nearest(read.Name, names); isVariableName(meant) && len(read.Name) > 2 {
+	if meant := resembling(read.Name, names); isVariableName(meant) && (!isUpper || !expands(script, meant)) {
 		return empty + "did you mean $" + meant + "?"
+	}
+	if r.hasRows && script == r.template.script && !isUpper && !usesArgument.MatchString(script) {
+		return empty + `a script gets its row as "$1", which is a JSON object if the row has several columns`
 	}
 	return ""
 }

@@ -59,12 +59,20 @@ func TestNoShellOfACommandRunsAValueAsArithmetic(t *testing.T) {
 		`command: [date], finalizer: [bash, -c, 'let n++']`:         true,
 		`command: [bash, inner]`:                                    true,
 		`script: ./outer.sh`:                                        true,
+		`script: '"$PWD"/outer.sh'`:                                 true,
+		`script: $PWD/outer.sh`:                                     true,
+		`script: cd bin; ./lib.sh`:                                  true,
+		`command: [bin/main.sh]`:                                    true,
+		`script: 'echo "${@:n}"'`:                                   true,
 		`script: test -v "$n"`:                                      true,
 		`command: [bash, -c, 'echo "$n"']`:                          false,
 		`command: [python3, -c, 'print((1))', "{n}", inner]`:        false,
 	} {
 		path := writePipeline(t, "params: {n: 1}\nsteps: {s: {"+fields+"}}")
-		for name, text := range map[string]string{"outer.sh": ". ./inner; ./outer.sh", "inner": "echo $((n))"} {
+		require.NoError(t, os.Mkdir(filepath.Join(filepath.Dir(path), "bin"), 0o700))
+		for name, text := range map[string]string{
+			"outer.sh": ". ./inner; ./outer.sh", "inner": "echo $((n))", "bin/main.sh": `. "$(dirname "$0")/lib.sh"`, "bin/lib.sh": "let n++",
+		} {
 			require.NoError(t, os.WriteFile(filepath.Join(filepath.Dir(path), name), []byte(text), 0o600))
 		}
 		p, err := ReadPipeline(path)

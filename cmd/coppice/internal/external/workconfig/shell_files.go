@@ -5,46 +5,96 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external/placeholder"
 )
 
 var (
-	fileWord     = regexp.MustCompile(`[\pL\pN_./+-]+`)
+	fileWord     = regexp.MustCompile(`\$?[\pL\pN_./+-]+`)
 	shellShebang = regexp.MustCompile(`^#!.*\b(ba|k|z)?sh\b`)
 )
 
-// anyShellCode searches the shell code in the command's arguments, and the shell files that they name, directly or through others.
+// maxSearchDirs limits the directories in which the files of one command are looked for.
+const maxSearchDirs = 16
+
+// shellFile is a shell script that a command names.
+type shellFile struct{ path, text string }
+
+// anyShellCode searches the shell code in the command's arguments, and the shell files that they name.
 func (t *template) anyShellCode(matches func(script string) bool) bool {
-	var scripts []string
-	seen := map[string]bool{}
-	addFiles := func(words []string) {
-		for i, word := range words {
-			afterShell := i > 0 && (placeholder.IsShell(words[i-1]) || words[i-1] == "." || words[i-1] == "source")
-			for _, dir := range t.dirs {
-				if path := (&loader{dir: dir}).resolve(word); !seen[path] {
-					text := readShellFile(path, afterShell)
-					seen[path] = text != ""
-					scripts = append(scripts, text)
-				}
-			}
-		}
-	}
+	return slices.ContainsFunc(t.shellArguments(), matches) ||
+		slices.ContainsFunc(t.shellFiles(), func(f shellFile) bool { return matches(f.text) })
+}
+
+func (t *template) shellArguments() (scripts []string) {
 	for _, args := range [][]string{t.args, t.finalizer} {
-		addFiles(args)
 		for _, i := range placeholder.ShellScripts(args) {
 			scripts = append(scripts, args[i])
 		}
 	}
-	for len(scripts) > 0 {
-		text := scripts[0]
-		scripts = scripts[1:]
-		if matches(text) {
-			return true
-		}
-		addFiles(fileWord.FindAllString(text, -1))
+	return scripts
+}
+
+// shellFiles returns the shell files that the command names, directly or through others.
+func (t *template) shellFiles() []shellFile {
+	s := fileSearch{dirs: slices.Compact(slices.Clone(t.dirs[:]))}
+	s.addWords(t.args)
+	s.addWords(t.finalizer)
+	for _, script := range t.shellArguments() {
+		s.addWords(fileWord.FindAllString(script, -1))
 	}
-	return false
+	for i := 0; i < len(s.files); i++ { // the list grows
+		s.addWords(fileWord.FindAllString(s.files[i].text, -1))
+	}
+	return s.files
+}
+
+// fileSearch finds shell files without running anything, so it tries every directory that a path may be relative to.
+type fileSearch struct {
+	dirs  []string
+	files []shellFile
+}
+
+func (s *fileSearch) addWords(words []string) {
+	var previous string
+	for _, word := range words {
+		afterShell := placeholder.IsShell(previous) || previous == "." || previous == "source"
+		names := []string{word}
+		if start, rest, ok := strings.Cut(word, "/"); ok && (start == "" || start[0] == '$') { // as in "$(dirname "$0")/lib.sh"
+			names = append(names, rest)
+		}
+		for _, dir := range s.dirs {
+			for _, name := range names {
+				path := (&loader{dir: dir}).resolve(name)
+				if previous == "cd" {
+					s.addDir(path)
+				} else {
+					s.addFile(path, afterShell)
+				}
+			}
+		}
+		previous = word
+	}
+}
+
+func (s *fileSearch) addDir(path string) {
+	if len(s.dirs) == maxSearchDirs || slices.Contains(s.dirs, path) {
+		return
+	}
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		s.dirs = append(s.dirs, path)
+	}
+}
+
+func (s *fileSearch) addFile(path string, afterShell bool) {
+	if slices.ContainsFunc(s.files, func(f shellFile) bool { return f.path == path }) {
+		return
+	}
+	if text := readShellFile(path, afterShell); text != "" {
+		s.files = append(s.files, shellFile{path, text})
+		s.addDir(filepath.Dir(path))
+	}
 }
 
 // readShellFile returns "" unless a path names a shell script.

@@ -131,9 +131,9 @@ func (l *pipelineLoader) step(s *Step, v value) error {
 	}
 	r := review{loader: l.loader, template: &s.Kind.template, owner: v, after: s.Job.After, hasRows: s.Each != nil}
 	r.check(&command)
-	if s.Each != nil && len(s.Job.After) > 0 {
+	if s.Each != nil {
 		at, _ := v.field("each")
-		r.resultsInBraces(at, s.Each.name+strings.Join(s.Each.List, " "))
+		r.filledText(at, s.Each.name+strings.Join(s.Each.List, " "))
 	}
 	return command.work().wrap(l.findResults(s))
 }

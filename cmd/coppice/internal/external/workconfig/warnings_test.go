@@ -4,6 +4,7 @@ package workconfig
 
 import (
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -47,6 +48,19 @@ func TestLikelyMistakesGetOneWarningWithTheirLine(t *testing.T) {
 		{"script: echo $totl\nafter: total", "", "did you mean $total?"},
 		{"script: echo $regoin", region, "did you mean $region?"},
 		{"script: rm $region_old", region, "did you mean ${region}_old?"},
+		{"script: rm -r out/$REGION", region, "did you mean $region?"},
+		{"script: echo $TOTAL\nafter: total", "", "did you mean $total?"},
+		{"script: rm -r out/$shop\neach: total", "", `$shop is empty; a script gets its row as "$1"`},
+		{"script: echo {{ region }}", region, `write "$region"`},
+		{"script: x\neach: [$region]", region, "write {region}"},
+		{"script: x\nenv: {A: 'out/{regoin}'}", region, "did you mean {region}?"},
+		{"script: x\nenv: {A: '{{ region }}'}", region, "did you mean {region}?"},
+		{"command: [rm, out, '&&', cp, data, out]", "", "&& and what follows are arguments"},
+		{"script: >\n  rm out\n  uninstalled data", "", "YAML joins"},
+		{"script: >\n  rm out\n  $PYTHON load.py", "", "YAML joins"},
+		{"script: >\n  ssh host rm out\n  cp data out", "", "YAML joins"},
+		{"script: date; ! grep ERROR log; date", "", "after ! never stops"},
+		{"script: a & b & wait", "", `"wait" succeeds`},
 		{"script: rm -r out/$1", "", "$1 is empty"},
 		{"command: [sh, -c, echo $total]\nafter: total", "", `in a "script"`},
 		{"command: [echo, $region]", region, "write {region}"},
@@ -73,11 +87,33 @@ func TestCommonIdiomsGetNoWarning(t *testing.T) {
 		"script: ((total++)); echo $total", "script: jq --arg total 1 '$total'", "script: echo total ${total:-0} $TOKEN $other $$ $?",
 		"script: f() { echo $1; }; awk '{print $1}'", "script: . ./settings; echo $totals\nafter: total", "script: echo $total-1\nafter: total",
 		"script: jq '{total}' $COPPICE_INPUTS_FILE\nafter: total", "command: [jq, '{total}']\nafter: total", "script: echo 'unclosed",
+		"script: >\n  docker run --rm\n  -v a:b\n  image\n  sh load.sh", "script: >\n  rsync -a\n  ./a/\n  ./b/", "script: curl\n  https://example.com",
+		"command: [cut, -d, '|', a]", "command: [tr, '|', ',']", "command: [ssh, host, a, '&&', b]", "script: a & wait $!; ! b || exit 1; ! c",
+		"script: echo ${total:-$TOTAL}\nafter: total", "script: curl -x $proxy $1\neach: [a]",
 		"command: [mail, '{{First Name}}']", "command: [mail, '{{{First Name}}}', '{{}}', '{{name}}', '{{.Id}}']\neach: [a]",
 	} {
 		assert.Empty(t, warningsOf(t, fields, ""), fields)
 	}
 	assert.Empty(t, warningsOf(t, "script: echo total $total", "", "total=1"))
+}
+
+func TestAShellFileThatMissesAResultGetsAWarning(t *testing.T) {
+	t.Parallel()
+	for fields, want := range map[string]bool{
+		"command: [./show.sh], after: total":    true,
+		"command: [sh, show.sh], after: total":  true,
+		"script: ./show.sh":                     true,
+		"script: ./show.sh, after: total":       false,
+		"script: total=1 ./show.sh":             false,
+		"script: cat ./show.sh":                 false,
+		"command: [./show.sh], env: {total: 1}": false,
+	} {
+		path := writePipeline(t, "steps: {total: {script: x}, s: {"+fields+"}}")
+		require.NoError(t, os.WriteFile(filepath.Join(filepath.Dir(path), "show.sh"), []byte("echo $total"), 0o600))
+		p, err := ReadPipeline(path)
+		require.NoError(t, err)
+		assert.Equal(t, want, strings.Contains(strings.Join(p.Warnings, ""), "$total is empty in show.sh"), fields)
+	}
 }
 
 func TestAVariableOfBothTheFlagAndTheFileGetsAWarning(t *testing.T) {
