@@ -14,7 +14,7 @@ import (
 type Facts struct {
 	Reads   []Read // of the variables that the script never sets
 	Sources bool   // it runs other text in its own shell, which may set any variable
-	// Calls has the first two words of each command. A word with quotes or expansions is empty.
+	// Calls has the first two words of each command, without repeats. A word with quotes or expansions is empty.
 	Calls [][]string
 
 	// UncheckedAnd is the first line such as "a && b" after which the script continues although a has failed.
@@ -60,6 +60,8 @@ func Analyze(text string) *Facts {
 		return true
 	})
 	f.Reads = slices.DeleteFunc(f.Reads, func(r Read) bool { return f.set[r.Name] })
+	slices.SortFunc(f.Calls, slices.Compare)
+	f.Calls = slices.CompactFunc(f.Calls, slices.Equal)
 	f.findMissedFailures(file.Stmts, true)
 	if checksCodes.MatchString(text) {
 		f.UncheckedAnd = 0
