@@ -39,7 +39,8 @@ func (r *Run) markCompleted(ctx context.Context, in *engine.Insertion) (context.
 	if !in.FanOut || in.From.ParentID != r.ID || in.From.Round > 0 {
 		return ctx, nil
 	}
-	return ctx, r.record.Steps[r.StepOf(in.From.Kind).Name].MarkCompleted(ctx, r.db, in)
+	step := r.record.Steps[r.StepOf(in.From.Kind).Name]
+	return ctx, pipelinefile.RetryInOutage(ctx, func() error { return step.MarkCompleted(ctx, r.db, in) })
 }
 
 // wrap applies to every handler of the run.

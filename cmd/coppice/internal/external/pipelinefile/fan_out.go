@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external/workconfig"
@@ -12,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/inspect/browse"
 	"github.com/coppicehq/coppice/internal/treedoc"
+	"github.com/coppicehq/coppice/internal/util/backoff"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -72,12 +74,15 @@ func (f *File) BeforeInsert(ctx context.Context, in *engine.Insertion) (context.
 		s = f.OnFailure
 	case !f.hasKind(from.Kind):
 		return ctx, nil // it belongs to another of the worker's files
-	default:
-		at, err := browse.LineageOf(ctx, pgdb.Of(from.Client().Store()), from.ID)
+	case slices.ContainsFunc(f.Steps, isLimited): // a child's children take nothing else from their step
+		err := RetryInOutage(ctx, func() error {
+			at, err := browse.LineageOf(ctx, pgdb.Of(from.Client().Store()), from.ID)
+			s = f.StepOf(at.BranchKind)
+			return err
+		})
 		if err != nil {
 			return ctx, err
 		}
-		s = f.StepOf(at.BranchKind)
 	}
 	addsRows := s != nil && s.Each != nil && from.ParentID == from.RootID && from.Round == 0
 	for i, job := range in.Jobs() {
@@ -96,6 +101,15 @@ func (f *File) BeforeInsert(ctx context.Context, in *engine.Insertion) (context.
 		}
 	}
 	return ctx, nil
+}
+
+// RetryInOutage repeats a read in the hook of a fan-out while the database is away, until the hook's context ends with the lease. An
+// error there would fail a job whose work is done.
+func RetryInOutage(ctx context.Context, read func() error) error {
+	mayPass := func(err error) bool {
+		return pgdb.IsConnectionError(err) || pgdb.IsStatementCancelled(err) || pgdb.IsLockTimeout(err)
+	}
+	return backoff.Retry(ctx, 50*time.Millisecond, time.Second, mayPass, read)
 }
 
 // limitOptions applies the limit and max_running of a step to the nth job of a fan-out.
