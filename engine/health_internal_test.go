@@ -19,6 +19,7 @@ func TestQueueIsStuckIfItsFetcherMakesNoProgress(t *testing.T) {
 		set.byQueue[queue] = newFetcher(set, queue, 1)
 	}
 	w := &Worker{env: set.workerEnv, fetchers: set, lease: &leaseKeeper{}, listener: &listener{}}
+	w.runner = &runner{circuits: newCircuitSet(handlerSet{}, nil, nil)}
 	w.lease.expiresAt.Store(int64(2 * time.Hour))
 	set.byQueue["busy"].busySince.Store(int64(set.sinceStart()))
 	set.byQueue["stuck"].busySince.Store(int64(time.Minute))

@@ -113,7 +113,7 @@ type ScheduleChange struct {
 
 	Lifts []store.Pause `json:"lifts,omitempty"` // the pauses that a resume lifts, oldest first
 
-	Warnings []string `json:"warnings,omitempty"` // the settings that a pipeline file replaces, for people
+	Warnings []string `json:"warnings,omitempty"` // a pipeline file's likely mistakes and the settings that it replaces, for people
 }
 
 // ScheduleTrigger is the result of running a schedule at once.
