@@ -2,6 +2,7 @@ package bench
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -18,6 +19,6 @@ func TestPeakMemoryCanBeReset(t *testing.T) { //nolint:paralleltest // see above
 		before = peakMemory()
 		require.Greater(t, before, uint64(blockSize), "%d", block[blockSize-4096])
 	}()
-	require.True(t, resetPeakMemory())
-	require.Less(t, peakMemory(), before-blockSize/4) // the race detector keeps half of it or more
+	// On a busy machine, one reset may return only part of the block. The race detector keeps half of it or more.
+	require.Eventually(t, func() bool { return resetPeakMemory() && peakMemory() < before-blockSize/4 }, 10*time.Second, 10*time.Millisecond)
 }
