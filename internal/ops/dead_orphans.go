@@ -9,6 +9,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/live/onfailure"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/internal/util/human"
@@ -80,7 +81,7 @@ func (s *Session) suggestRerun(ctx context.Context, rootID, orphan tree.ID) (str
 		}
 		return fmt.Sprintf("to repeat the whole step of job %d and the steps after it, run: %s", orphan, command), nil
 	}
-	command := fmt.Sprintf("coppice tree rerun %d --from %d", rootID, orphan)
+	command := fmt.Sprintf("coppice tree rerun %d --from id:%d", rootID, orphan) // a bare number may also be the key of a row
 	if root.State.Live() {
 		return fmt.Sprintf("%s, let tree %d end or cancel it, and then run: %s", purpose, rootID, command), nil
 	}
@@ -89,6 +90,14 @@ func (s *Session) suggestRerun(ctx context.Context, rootID, orphan tree.ID) (str
 		return "a rerun is not possible either: " + human.Sanitize(refusal.Detail), nil
 	} else if err != nil {
 		return "", err
+	}
+	// The retry that is being planned may restore the tree's failure job, and a rerun is refused until that has ended.
+	failureJob, err := onfailure.DeadJobOf(ctx, s.db(), rootID)
+	if err != nil {
+		return "", err
+	}
+	if failureJob != 0 {
+		return fmt.Sprintf("%s, run: %s (if failure job %d is retried, first let tree %[3]d end or cancel it)", purpose, command, failureJob), nil
 	}
 	return purpose + ", run: " + command, nil
 }

@@ -121,6 +121,7 @@ func (d *deployment) newTree(root *storedJob, by *commandLine) *treeRecord {
 	}
 	if by == nil {
 		d.check(nil, fmt.Errorf("nobody asked for the tree %+v", *root))
+		return nil
 	}
 	d.runs++
 	return &treeRecord{name: fmt.Sprint("run", d.runs), params: d.paramsOfNewRun(root, *by)}

@@ -105,3 +105,19 @@ func TestARunGoesOnWhenAToleratedRowLeaves(t *testing.T) {
 	require.Equal(t, 3, readJSON[view.Decision](d.run("dlq", "dismiss", "--tree", root, "--why", "test", "--yes", "--json")).Cancelled)
 	require.Equal(t, "cancelled", d.column("SELECT state FROM {s}.history WHERE id = "+root))
 }
+
+func TestSuggestedRerunNamesTheRetriedFailureJobThatMustEndFirst(t *testing.T) {
+	t.Parallel()
+	d := newServedDir(t, tolerantPipeline+"on_failure: {command: [sh, do, clean]}\n")
+	d.write("broken", "last\nclean\n")
+	root := d.insertRun()
+	d.serveFile()
+	d.do("tree cancel --yes %s", root)
+	d.write("broken", "")
+	cleanup := d.column("SELECT id FROM {s}.dead_jobs WHERE kind = 'p:on_failure'")
+
+	plan := d.do("dlq retry --all --yes")
+	require.Contains(t, plan, "first let tree "+cleanup+" end")
+	d.serveFile()
+	d.run(append(suggestion(t, plan), "--yes")...).ok()
+}
