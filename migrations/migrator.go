@@ -236,7 +236,7 @@ func (m *Migrator) withProvider(do func(*sql.DB, *goose.Provider) error) error {
 	if err != nil {
 		return err
 	}
-	provider, err := goose.NewProvider(goose.DialectCustom, db, rendered{m.files, m.schema},
+	provider, err := goose.NewProvider("", db, rendered{m.files, m.schema},
 		goose.WithStore(store),
 		// Migrations that the program registered with goose for its own tables are not ours.
 		goose.WithDisableGlobalRegistry(true))
