@@ -22,6 +22,15 @@ func (d driver) Kinds() (work, finalize []string) {
 	return d.w.fetchers.workKinds, d.w.fetchers.finalizeKinds
 }
 
+// IsHandlerContext implements [bridge.Worker].
+func (d driver) IsHandlerContext(ctx context.Context) bool {
+	job := JobFrom(ctx)
+	if members, ok := ctx.Value(batchMembersKey{}).([]*batchMember); ok && job == nil {
+		job = members[0].attempt.info
+	}
+	return job != nil && (job.runner == d.w.runner || job.runner.siblings == d.w.env.nodes)
+}
+
 // SetStore implements [bridge.Worker].
 func (d driver) SetStore(s bridge.Store) { d.w.env.store = s }
 

@@ -19,6 +19,8 @@ type handlerOptions struct {
 	backoff *tree.Backoff
 	guard   any // the function passed to Guard; nil: none
 
+	inheritsValues bool
+
 	circuit    *CircuitConfig // nil: none
 	circuitKey any            // the function passed to CircuitKey; nil: none
 

@@ -12,7 +12,7 @@ type Next func(ctx context.Context, job *JobInfo) error
 // replace its error; [Failed] distinguishes failures from errors that only control the job. The Middleware itself is
 // called once, by [NewWorker], so state that it creates, such as a semaphore, is shared by all attempts. The
 // function that it returns must call next at most once. A panic in it fails the attempt, like one in the
-// handler.
+// handler. [JobInfo.RawArgs] returns the args.
 type Middleware func(next Next) Next
 
 // chain puts the middleware around f, the first one outermost.

@@ -1,6 +1,9 @@
 package engine
 
 import (
+	"bytes"
+	"encoding/json"
+	"errors"
 	"sync/atomic"
 
 	"github.com/coppicehq/coppice/internal/store/base/payload"
@@ -38,6 +41,18 @@ func (j *JobInfo) cipher() payload.Cipher {
 		return payload.Cipher{}
 	}
 	return j.client.db.Cipher()
+}
+
+// RawArgs returns a copy of the job's args as JSON, for [Middleware]. The args are decrypted, so take care where you log them.
+//
+// Errors: [ErrDecrypt], or that the JobInfo is not that of a handler or middleware.
+func (j *JobInfo) RawArgs() (json.RawMessage, error) {
+	if j == nil || j.attempt == nil {
+		return nil, errors.New("coppice: only handlers and middleware can read the args of a job")
+	}
+	claimed := j.attempt.claim
+	raw, err := j.cipher().Decrypt(payload.Args(claimed.Kind), claimed.Args)
+	return bytes.Clone(raw), j.noteDecryptFailure(err)
 }
 
 // decodePayload decodes a stored value that the job needs. If it cannot be decrypted, the job will be dead-lettered.

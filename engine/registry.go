@@ -34,11 +34,31 @@ type None struct{}
 // UnmarshalJSON accepts and discards any result, so that Wait[None] works for any job.
 func (*None) UnmarshalJSON([]byte) error { return nil }
 
+// NoResult adapts a function or method value that returns only an error, for [Work]:
+//
+//	engine.MustWork(handlers, engine.NoResult(mailer.Send))
+func NoResult[A tree.Args](f func(ctx context.Context, job *Job[A]) error) func(context.Context, *Job[A]) (None, error) {
+	if f == nil {
+		return nil // which Work refuses
+	}
+	return func(ctx context.Context, job *Job[A]) (None, error) { return None{}, f(ctx, job) }
+}
+
+// NoResultFinalizer is [NoResult] for [Finalize].
+func NoResultFinalizer[A tree.Args](
+	f func(ctx context.Context, job *Job[A], kids *Children) error,
+) func(context.Context, *Job[A], *Children) (None, error) {
+	if f == nil {
+		return nil // which Finalize refuses
+	}
+	return func(ctx context.Context, job *Job[A], kids *Children) (None, error) { return None{}, f(ctx, job, kids) }
+}
+
 // Work registers the handler for jobs of A's kind that have no children. If no worker of their queue has such a
 // handler, they stay ready, and "coppice job explain" and the workers' logs report this.
 //
 // The handler's result is encoded as JSON for the parent's Finalize handler and for [Wait]. Nothing is stored for
-// [None] or for a value that encodes as null, such as a nil pointer, slice or map.
+// [None] or for a value that encodes as null, such as a nil pointer, slice or map. For a function without a result, use [NoResult].
 //
 // Errors: [ErrRegistered], or an invalid kind or option.
 func Work[A tree.Args, R any](reg *Registry, f func(ctx context.Context, job *Job[A]) (R, error), options ...HandlerOption) error {

@@ -33,6 +33,8 @@ type runner struct {
 
 	ctx    context.Context //nolint:containedctx // the parent of all handlers' contexts; no call bounds a worker's life
 	cancel context.CancelCauseFunc
+
+	startValues func(key any) any // of the context that started the worker; nil before that
 }
 
 func newRunner(env *workerEnv, handlers handlerSet, handle Next, circuits *circuitSet, outcomes *settler.Settler) *runner {
@@ -61,7 +63,7 @@ func (r *runner) run(f *fetcher, claimed *claim.Claim) (ran bool) {
 	policy := cmp.Or(claimed.Backoff, h.options.backoff, r.config.Backoff).WithDefaults()
 	a := jobAttempt{claim: claimed, handler: h, fetcher: f, info: newJobInfo(claimed, r.client), backoff: policy}
 	a.info.runner, a.info.attempt = r, &a
-	ctx, cancel := context.WithCancelCause(r.ctx)
+	ctx, cancel := context.WithCancelCause(r.parentContext(h))
 	defer cancel(nil)
 	ctx = context.WithValue(ctx, jobKey{}, a.info)
 	if how := r.held.Start(ctx, claimed.Fence, cancel); how != holding.Run {

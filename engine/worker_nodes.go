@@ -107,6 +107,7 @@ func (w *Worker) addNode(node cluster.Node) *Worker {
 	on := newWorker(w.env.client.on(node), w.runner.handlers, w.runner.handle, config)
 	on.env.siblings, on.env.reservation = n, w.env.reservation
 	on.runner.batches, on.runner.circuits, on.lease.circuits = w.runner.batches, w.runner.circuits, w.runner.circuits
+	on.runner.startValues = w.runner.startValues
 	for name, f := range on.fetchers.byQueue {
 		f.part = n.budgets[name].Join(budget.Fetcher{Held: &f.held, MeanRun: &f.prefetch.meanRun, Nudge: f.nudge})
 	}

@@ -40,6 +40,7 @@ type Config struct {
 // Scheduler manages the schedules of a schema, and runs their ticks while [Scheduler.Run] is active. It is safe for
 // concurrent use. In a Citus cluster, schedules and their jobs are on the home node.
 type Scheduler struct {
+	startupHandle
 	db      *pgdb.DB
 	client  *engine.Client
 	runner  *rows.Runner
@@ -88,10 +89,12 @@ func ForStore(st *store.Store, logger *slog.Logger) *Scheduler {
 
 func newScheduler(client *engine.Client, st *store.Store, declared *rows.Declarations, config Config) *Scheduler {
 	db := pgdb.Of(st)
-	return &Scheduler{
+	s := &Scheduler{
 		db: db, client: client, runner: &rows.Runner{DB: db, Client: engineClient{client}, Declared: declared},
 		poll: cmp.Or(config.PollInterval, time.Second), logger: faultlog.Guard(config.Logger), wakeups: make(chan struct{}, 1),
 	}
+	s.startupHandle = bridge.NewSchedulerHandle(startup{s})
+	return s
 }
 
 // home returns the scheduler of the home node.

@@ -28,6 +28,10 @@ type By = store.By
 //
 //	Params            []Param // resolved once for each run, and added to the args of its root
 //	ContinueOnFailure bool    // a stalled run that has nothing left to do holds up no other run
+//	RunOnStart        bool    // also run when a process that has it in Config.Schedules starts; false when read
+//
+// With RunOnStart, a scheduler triggers the schedule once, when it first runs. The run has [CauseTrigger] and follows Overlap. There
+// is none if the schedule is paused or outside Start and End, or if another run is queued or began during the startup.
 //
 // A job is encoded once, when the schedule is defined. It may have up to 25,000 nodes and 32 MiB of JSON, and no fixed
 // due time (tree.At). If the client has a codec, its args are stored encrypted, and Document returns them as stored.

@@ -4,6 +4,8 @@
 //	svc, err := service.New(service.Config{URL: url, Migrate: true, Handlers: handlers})
 //	err = svc.Run(ctx) // until ctx ends
 //
+// A program that has its own lifecycle calls [Service.Start] and [Service.Stop] instead.
+//
 // Insert jobs with [Service.Client]. A program that only inserts jobs needs no service, only an [engine.Client].
 //
 // This package links no HTTP server and no telemetry library. For metrics and traces, pass the client to

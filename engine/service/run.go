@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/internal/bridge"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 )
@@ -18,8 +19,8 @@ const releaseTimeout = 5 * time.Second
 // Run starts the service, runs it, and shuts it down. Once it has started, it outlasts any outage of the database.
 //
 // Each task is called on its own goroutine when the service has started: an HTTP server that inserts jobs, for example,
-// or the whole work of a batch program. The service shuts down when ctx ends or any task returns, with or without an
-// error, in this order:
+// or the whole work of a batch program. The service shuts down when ctx ends, [Service.Stop] is called or any task returns,
+// with or without an error, in this order:
 //
 //  1. The tasks' context is cancelled and the scheduler stops, so that no new jobs are inserted. Jobs continue to run
 //     until the tasks have returned, for at most the worker's grace period.
@@ -30,20 +31,31 @@ const releaseTimeout = 5 * time.Second
 // Run returns after the last task and handler. It returns the errors of the start, of the tasks and of the shutdown,
 // or [ErrStarted]. The end of ctx is not an error in itself. But so that an unfinished batch does not look like a
 // success, it is one if it keeps tasks from beginning, or if a task returns it. A server's task should return nil.
-func (s *Service) Run(ctx context.Context, tasks ...func(context.Context) error) (err error) {
+func (s *Service) Run(ctx context.Context, tasks ...func(context.Context) error) error {
 	if slices.ContainsFunc(tasks, func(task func(context.Context) error) bool { return task == nil }) {
 		return errors.New("coppice: run the service: a task is nil")
 	}
 	if s.used.Swap(true) {
 		return ErrStarted
 	}
+	defer close(s.stopped)
+	s.err = s.run(ctx, tasks)
+	return s.err
+}
+
+// run is the life of a service, from its start to the end of its shutdown.
+func (s *Service) run(ctx context.Context, tasks []func(context.Context) error) (err error) {
+	schedules := bridge.OfScheduler(s.scheduler)
+	schedules.Begin()
 	caller := ctx
 	ctx, shutDown := context.WithCancel(ctx)
 	watched := make(chan struct{})
-	go func() { // the program may stop the worker itself
+	go func() {
 		defer close(watched)
 		select {
-		case <-s.worker.Done():
+		case <-s.stopRequested:
+			shutDown()
+		case <-s.worker.Done(): // the program may stop the worker itself
 			shutDown()
 		case <-ctx.Done():
 		}
@@ -57,7 +69,7 @@ func (s *Service) Run(ctx context.Context, tasks ...func(context.Context) error)
 
 	if err := s.start(ctx); err != nil {
 		switch {
-		case ctx.Err() == nil && !s.workerStopped():
+		case ctx.Err() == nil && !isClosed(s.worker.Done()):
 			return err
 		case len(tasks) > 0:
 			return fmt.Errorf("coppice: the service was stopped before its tasks began: %w", cmp.Or(ctx.Err(), context.Canceled))
@@ -69,22 +81,14 @@ func (s *Service) Run(ctx context.Context, tasks ...func(context.Context) error)
 			return err
 		}
 	}
+	_ = schedules.RunOnStart(ctx) // the running scheduler tries again, and logs the failure
 	close(s.started)
 	producers.start(ctx, shutDown, s.scheduler.Run)
 	for _, task := range tasks {
-		producers.start(ctx, shutDown, task)
+		producers.start(context.WithValue(ctx, taskKey{s}, true), shutDown, task)
 	}
 	<-ctx.Done()
 	return nil
-}
-
-func (s *Service) workerStopped() bool {
-	select {
-	case <-s.worker.Done():
-		return true
-	default:
-		return false
-	}
 }
 
 // shutdown stops the parts in the order that Run describes. The producers' context has ended, and ctx never does.

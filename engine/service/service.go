@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -18,7 +19,7 @@ import (
 	"github.com/coppicehq/coppice/reaper"
 )
 
-// ErrStarted is returned by [Service.Run] if the service has already been run or closed.
+// ErrStarted is returned by [Service.Run] and [Service.Start] if the service has already been started, stopped or closed.
 var ErrStarted = errors.New("coppice: the service was already run or closed; create a new one")
 
 // Service is a client, a worker, a reaper and a scheduler that start and stop together. It runs once.
@@ -35,8 +36,13 @@ type Service struct {
 	startTimeout time.Duration
 	grace        time.Duration
 
-	used    atomic.Bool // Run or Close was called
-	started chan struct{}
+	used          atomic.Bool // Run, Start, Stop or Close was called
+	background    bool        // Start runs it
+	started       chan struct{}
+	stopRequested chan struct{}
+	requestStop   func() // closes stopRequested
+	stopped       chan struct{}
+	err           error // of the run; written before stopped is closed
 }
 
 // New creates a service. It does not wait for the database. The error lists every problem in the configuration.
@@ -46,9 +52,10 @@ func New(config Config) (*Service, error) {
 	}
 	logger := config.Client.Logger
 	s := &Service{
-		logger: faultlog.Guard(logger), started: make(chan struct{}),
+		logger: faultlog.Guard(logger), started: make(chan struct{}), stopRequested: make(chan struct{}), stopped: make(chan struct{}),
 		startTimeout: cmp.Or(config.StartTimeout, DefaultStartTimeout), grace: cmp.Or(config.Worker.Grace, engine.DefaultGrace),
 	}
+	s.requestStop = sync.OnceFunc(func() { close(s.stopRequested) })
 	var poolErr, clientErr, workerErr, scheduleErr, reaperErr, migratorErr error
 	s.pool, poolErr = config.openPool()
 	if poolErr != nil {
@@ -81,7 +88,7 @@ func New(config Config) (*Service, error) {
 }
 
 // Client returns the client, to insert jobs and install hooks. With [Config.Migrate], the tables may not exist until the
-// service has started. With [Config.URL], the client is unusable after Run has returned.
+// service has started. With [Config.URL], the client is unusable once the service has stopped.
 func (s *Service) Client() *engine.Client { return s.client }
 
 // Scheduler returns the scheduler, to manage schedules at run time. [Service.Run] runs it.
@@ -91,14 +98,20 @@ func (s *Service) Scheduler() *schedule.Scheduler { return s.scheduler }
 // with a cancelled context cuts the handlers' grace period short.
 func (s *Service) Worker() *engine.Worker { return s.worker }
 
-// Started returns a channel that is closed when the schema is ready and the worker has started. It stays open if Run fails
-// before that.
+// Started returns a channel that is closed when the schema is ready, the declared schedules exist and the worker has started.
+// It stays open if the start fails.
 func (s *Service) Started() <-chan struct{} { return s.started }
 
 // Close releases a service that will not be run, including the pool that it opened for [Config.URL]. It does nothing once
-// Run has been called, so it is safe to defer.
+// Run or Start has been called, so it is safe to defer.
 func (s *Service) Close() {
 	if !s.used.Swap(true) {
-		_ = s.release() // it only reports hints and hooks, and the caller has no use for either
+		s.discard()
 	}
+}
+
+// discard releases a service that was never started.
+func (s *Service) discard() {
+	defer close(s.stopped)
+	_ = s.release() // it only reports hints and hooks, and the caller has no use for either
 }

@@ -23,7 +23,7 @@ const pingTimeout = 10 * time.Second
 
 var errNoResponse = errors.New("the database does not respond")
 
-// start migrates the schema and starts the worker, and tries again while the database is unavailable.
+// start migrates the schema, stores the schedules and starts the worker, and tries again while the database is unavailable.
 func (s *Service) start(ctx context.Context) error {
 	failures := faultlog.New(s.logger, slog.LevelWarn,
 		"coppice: the database is unavailable; the service waits for it", "coppice: the database is available")
@@ -64,6 +64,9 @@ func (s *Service) tryStart(ctx context.Context) error {
 		if applied > 0 {
 			s.logger.Info("coppice: migrated the schema", "schema", s.migrator.Schema(), "migrations", applied)
 		}
+	}
+	if err := s.declareSchedules(ctx); err != nil {
+		return err
 	}
 	return s.worker.Start(ctx)
 }

@@ -34,7 +34,8 @@ type Declarations struct {
 	Schedules []*Prepared
 
 	mu       sync.Mutex
-	accepted map[string]bool // the names whose ticks the process may run; guarded by mu
+	accepted map[string]bool          // the names whose ticks the process may run; guarded by mu
+	starts   map[string]*pendingStart // by name; nil before Begin; guarded by mu
 }
 
 func (d *Declarations) names() []string {
@@ -82,6 +83,7 @@ func (d *Declarations) Declare(ctx context.Context, db *pgdb.DB, trustExpiry boo
 	if d.Owner == "" {
 		return nil, nil
 	}
+	d.Begin()
 	names := pgdb.Column(d.Schedules, (*Prepared).Name)
 	versions := pgdb.Column(d.Schedules, func(p *Prepared) string { return p.version })
 	var renewed, undeclared []string

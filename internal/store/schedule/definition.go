@@ -55,7 +55,7 @@ func Prepare(def Definition, cipher payload.Cipher, declared bool) (*Prepared, e
 	if def.Missed == MissedAll {
 		def.Window = cmp.Or(def.Window, defaultWindow)
 	}
-	if err := checkSettings(def); err != nil {
+	if err := cmp.Or(checkSettings(def), checkRunOnStart(def, declared)); err != nil {
 		return nil, err
 	}
 	def.Start, def.End = def.Start.UTC().Truncate(time.Microsecond), def.End.UTC().Truncate(time.Microsecond)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -54,6 +55,10 @@ func (r *Runner) Pending(ctx context.Context, within time.Duration) ([]Pending, 
 	if err != nil {
 		return nil, fmt.Errorf("list due schedules: %w", r.DB.ExplainMissing(err))
 	}
+	for i, name := range r.Declared.PendingStarts() {
+		pending = slices.DeleteFunc(pending, func(p Pending) bool { return p.Name == name })
+		pending = slices.Insert(pending, i, Pending{Name: name})
+	}
 	return pending, nil
 }
 
@@ -86,15 +91,18 @@ type step struct {
 	stalled []*run
 	note    string // if a failure paused the schedule
 
-	superseded bool // a run that it started replaces an earlier tree
+	superseded   bool      // a run that it started replaces an earlier tree
+	processStart time.Time // zero unless the step handles RunOnStart
 }
 
 // Step does a schedule's pending work in one transaction: it records how runs ended, and starts or skips the ticks that
-// are due. Unless force is set, it does nothing if the schedule is not due or another process has it. A failure is also
-// stored in the schedule, and leaves its ticks pending.
+// are due. Unless force is set or RunOnStart is pending, it does nothing if the schedule is not due or another process has it.
+// A failure is also stored in the schedule, and leaves its ticks pending.
 func (r *Runner) Step(ctx context.Context, name string, force bool) (result Result, err error) {
+	// Measure the age before the database reads its clock, or a run from just before the start could seem to follow it.
+	start, age := r.Declared.pendingStartOf(name)
 	text := tryLockSQL
-	if force {
+	if force || start != nil {
 		text = lockSQL
 	}
 	limited, cancel := context.WithTimeout(ctx, stepTimeout)
@@ -109,9 +117,14 @@ func (r *Runner) Step(ctx context.Context, name string, force bool) (result Resu
 			return err
 		}
 		s, result.Missed = r.newStep(l), -l.TicksMissed
+		if start != nil {
+			start.once.Do(func() { start.since = s.now.Add(-age) })
+			s.processStart = start.since
+		}
 		return s.run(limited)
 	})
 	if err == nil {
+		r.Declared.finishStart(name)
 		result = Result{Handled: true, Missed: result.Missed + s.TicksMissed, Paused: s.note}
 		result.Started = pgdb.Column(s.started, (*run).public)
 		if !s.paused() && !s.ContinueOnFailure && (s.Overlap == OverlapSkip || s.Overlap == OverlapQueue) {
@@ -138,7 +151,7 @@ func (s *step) run(ctx context.Context) error {
 		return s.timingErr
 	}
 	missed := s.TicksMissed
-	for _, part := range []func(context.Context) error{s.observe, s.startWaiting, s.startTicks, s.startBackfill} {
+	for _, part := range []func(context.Context) error{s.observe, s.startWaiting, s.startTicks, s.runOnStart, s.startBackfill} {
 		if err := part(ctx); err != nil {
 			return err
 		}

@@ -28,6 +28,7 @@ type Definition struct {
 
 	Params            []params.Param
 	ContinueOnFailure bool
+	RunOnStart        bool
 }
 
 // MissedPolicy decides what happens to missed ticks.

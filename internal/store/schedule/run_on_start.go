@@ -1,0 +1,111 @@
+package schedule
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+)
+
+// pendingStart is the run that a process has yet to trigger for a schedule with RunOnStart.
+type pendingStart struct {
+	began time.Time // when the process's startup began, by its own clock
+
+	once  sync.Once
+	since time.Time // began, by the schedule's clock; fixed at the first try, so that later tries recognize its run
+}
+
+// checkRunOnStart refuses RunOnStart where it could have no effect.
+func checkRunOnStart(def Definition, declared bool) error {
+	if !def.RunOnStart {
+		return nil
+	}
+	if !declared {
+		return invalidf("RunOnStart applies only to a schedule that is declared in Config.Schedules; trigger this one instead")
+	}
+	for _, p := range def.Params {
+		if p.Required() {
+			return invalidf("the param %q is required, but RunOnStart has no value for it; give it a default", p.Name)
+		}
+	}
+	return nil
+}
+
+// Begin marks the beginning of the process's startup. Only the first call has an effect.
+func (d *Declarations) Begin() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.starts != nil {
+		return
+	}
+	d.starts = map[string]*pendingStart{}
+	for _, p := range d.Schedules {
+		if p.def.RunOnStart {
+			d.starts[p.Name()] = &pendingStart{began: time.Now()}
+		}
+	}
+}
+
+// PendingStarts returns the schedules with RunOnStart that the process may run and has yet to trigger, in the order of declaration.
+func (d *Declarations) PendingStarts() (names []string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, p := range d.Schedules {
+		if d.starts[p.Name()] != nil && d.accepted[p.Name()] {
+			names = append(names, p.Name())
+		}
+	}
+	return names
+}
+
+// pendingStartOf returns a schedule's pending start and its age, or nil.
+func (d *Declarations) pendingStartOf(name string) (*pendingStart, time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if start := d.starts[name]; start != nil {
+		return start, time.Since(start.began)
+	}
+	return nil, 0
+}
+
+func (d *Declarations) finishStart(name string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	delete(d.starts, name)
+}
+
+// runOnStart triggers the schedule if the process has just started. The run is recorded as a trigger, because older releases
+// would take any other cause for a tick.
+func (s *step) runOnStart(ctx context.Context) error {
+	if s.processStart.IsZero() || s.now.Before(s.Start) || (!s.End.IsZero() && s.now.After(s.End)) {
+		return nil
+	}
+	// A run of the current definition since the process started makes another unnecessary. It may be that of a due tick, of
+	// another replica, or of an earlier try whose reply was lost.
+	since := latest(s.processStart, s.UpdatedAt.Add(s.offset))
+	if slices.ContainsFunc(s.runs, func(r *run) bool { return r.standsInForStart(since) }) {
+		return nil
+	}
+	r := newRun(s.now, CauseTrigger, s.Overlap)
+	if s.paused() {
+		s.skip(r, SkipPaused, 0)
+		return nil
+	}
+	if err := s.audit(ctx, jobsql.By{Actor: s.Owner, Reason: "run on start"}, "schedule_trigger", "overlap", s.Overlap); err != nil {
+		return err
+	}
+	return s.offer(ctx, r)
+}
+
+// standsInForStart reports whether a process that started at a time needs no run besides r.
+func (r *run) standsInForStart(since time.Time) bool {
+	switch {
+	case r.Cause == CauseBackfill, r.given != nil: // it does other work
+		return false
+	case r.State == RunSkipped:
+		return r.Cause == CauseTrigger && !r.ScheduledAt.Before(since)
+	}
+	return r.State == RunQueued || !r.StartedAt.Before(since)
+}
