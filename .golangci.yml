@@ -7,10 +7,10 @@ run:
 formatters:
   enable:
     - gofumpt
-    - goimports
+    - gci # unlike goimports, it starts no go command for each file, which is slow and times out on a busy machine
   settings:
-    goimports:
-      local-prefixes: [github.com/coppicehq/coppice]
+    gci:
+      sections: [standard, default, prefix(github.com/coppicehq/coppice)]
 
 linters:
   default: none
