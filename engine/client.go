@@ -51,6 +51,7 @@ type Client struct {
 	db           *pgdb.DB // of store
 	logger       *slog.Logger
 	notifier     *notifier.Notifier
+	commits      *notifier.CommitWatcher
 	waiters      *waiters.Set
 	inserts      *insertBatcher
 	keyedInserts *keyedInserter
@@ -91,21 +92,22 @@ func NewClient(pool *pgxpool.Pool, config ClientConfig) (*Client, error) {
 func newClient(st *store.Store, logger *slog.Logger, hooks *clientHooks) *Client {
 	c := &Client{created: time.Now(), store: st, db: pgdb.Of(st), logger: logger, hooks: hooks, local: map[*fetcherSet]struct{}{}}
 	c.root, c.notifier = c, notifier.New(c.db, logger)
+	c.commits = notifier.NewCommitWatcher(c.notifier, func(queues []string) { c.wakeLocal(queues, (*fetcher).wake) })
 	c.waiters = waiters.New(c.db, c.logger, c.Wake)
 	c.inserts, c.keyedInserts = newInsertBatcher(c.db), newKeyedInserter(c.db)
 	c.Inserter = Inserter{client: c}
-	c.clientHandle = bridge.NewClientHandle(func(tx pgdb.Tx) Inserter { return Inserter{client: c, tx: tx} }, c.on)
+	c.clientHandle = bridge.NewClientHandle(func(tx pgdb.Tx) Inserter { return Inserter{client: c, tx: tx, ownTx: true} }, c.on)
 	return c
 }
 
 // Close waits until the wake-ups of earlier inserts have been sent and queued [Hooks] have been called, or ctx ends. Call
-// it before a short-lived program exits; the client can still be used.
+// it before a short-lived program exits; the client can still be used. It does not wait for transactions that are still open.
 func (c *Client) Close(ctx context.Context) error {
-	if err := c.notifier.Flush(ctx); err != nil {
+	if err := c.flushWakeups(ctx); err != nil {
 		return err
 	}
 	for _, on := range c.nodes.Range {
-		if err := on.(*Client).notifier.Flush(ctx); err != nil {
+		if err := on.(*Client).flushWakeups(ctx); err != nil {
 			return err
 		}
 	}
@@ -115,8 +117,9 @@ func (c *Client) Close(ctx context.Context) error {
 // Store returns the store that the client works on. In a cluster, use [Client.Stores] or [Client.StoreOf] to read jobs.
 func (c *Client) Store() *store.Store { return c.store }
 
-// InTx returns an inserter that uses the caller's transaction: inserts and seals take effect when it commits. Workers
-// find the jobs within their poll interval, or immediately if [Client.Wake] is called after the commit.
+// InTx returns an inserter that uses the caller's transaction: inserts and seals take effect when it commits. The client
+// watches for the commit through its pool, and then wakes the workers of all processes. The transaction itself sends no NOTIFY,
+// so it can be prepared.
 //
 // A rejected insert leaves the transaction usable; a database error may abort it, as with any statement. At isolation
 // levels above READ COMMITTED, a dedup key held by a job that the transaction cannot see causes a serialization failure

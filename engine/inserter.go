@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -18,11 +19,12 @@ type Inserter struct {
 	client *Client
 	tx     store.Tx // nil: uses its own transactions
 	noTx   bool     // the caller passed a nil transaction; nothing may be inserted without one
+	ownTx  bool     // tx belongs to another package of Coppice, which wakes the workers itself
 	tenant string   // "": none
 }
 
 func (i Inserter) in(tx store.Tx, isNil bool) Inserter {
-	return Inserter{i.client, tx, isNil, i.tenant}
+	return Inserter{client: i.client, tx: tx, noTx: isNil, tenant: i.tenant}
 }
 
 // usable returns an error if the inserter cannot write.
@@ -112,7 +114,11 @@ func (i Inserter) InsertMany(ctx context.Context, nodes ...*tree.Node) ([]Receip
 	var rows []enqueue.Inserted
 	var handover *insertHandover
 	if i.tx != nil {
-		rows, err = enqueue.InsertTx(ctx, i.client.db, i.tx, plan)
+		var txID pgdb.TxID
+		rows, txID, err = enqueue.InsertTxWithID(ctx, i.client.db, i.tx, plan)
+		if err == nil && !i.ownTx {
+			i.client.commits.Watch(txID, plan.Queues())
+		}
 	} else {
 		began := time.Now()
 		rows, handover, err = i.client.insertOrHandOver(ctx, plan)
@@ -181,10 +187,8 @@ func receipts(plan *tree.Plan, rows []enqueue.Inserted) []Receipt {
 // not sealed, in one transaction. A child with the key of a current or former child is not created again, so a
 // producer that uses keys can start over after a crash, even if the job has since been sealed.
 //
-// In the caller's transaction ([Client.InTx]), no worker is woken: call [Client.Wake] for the children's queues after
-// the commit, or let workers find them by polling. The parent stays locked until the commit, which delays the outcomes
-// of its other children, so commit soon, and add to several parents in id order.
-// Do not change the parent outside this
+// In the caller's transaction ([Client.InTx]), the parent stays locked until the commit, which delays the outcomes
+// of its other children, so commit soon, and add to several parents in id order. Do not change the parent outside this
 // transaction meanwhile, because that would wait for the commit. The transaction remains usable after any of the first
 // four errors below.
 //
@@ -205,8 +209,8 @@ func (i Inserter) AddChildren(ctx context.Context, parent tree.ID, children ...*
 	var added *enqueue.AddResult
 	if i.tx == nil {
 		added, err = i.client.addPlan(ctx, parent, plan)
-	} else {
-		added, err = enqueue.AddChildrenTx(ctx, i.client.db, i.tx, parent, plan)
+	} else if added, err = enqueue.AddChildrenTx(ctx, i.client.db, i.tx, parent, plan); err == nil {
+		i.wakeOnCommit(ctx, added.Woken)
 	}
 	if err == nil {
 		out.count(added)
@@ -218,14 +222,17 @@ func (i Inserter) AddChildren(ctx context.Context, parent tree.ID, children ...*
 
 // Seal declares that an open job gets no more children. The job runs when its children have
 // settled, or fails if too many of them have died. Seal may be repeated, even after the job has completed. In the
-// caller's transaction ([Client.InTx]), it takes effect at the commit, and the notes on wake-ups and locks in
+// caller's transaction ([Client.InTx]), it takes effect at the commit, and the notes on locks in
 // AddChildren apply. Errors: [*NotOpenError], or a database error.
 func (i Inserter) Seal(ctx context.Context, parent tree.ID) error {
 	if err := i.findJob(ctx, parent); err != nil {
 		return fmt.Errorf("coppice: seal job %d: %w", parent, err)
 	}
 	if i.tx != nil {
-		_, err := enqueue.SealTx(ctx, i.client.db, i.tx, parent)
+		woken, err := enqueue.SealTx(ctx, i.client.db, i.tx, parent)
+		if err == nil {
+			i.wakeOnCommit(ctx, woken)
+		}
 		return err
 	}
 	ctx, end := ignoreStopRequest(ctx) // a failing job stops its children, and the caller may be one of them

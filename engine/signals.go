@@ -35,7 +35,7 @@ type SignalReceipt = store.SignalReceipt
 // its tree. If the step does not exist yet, a job that expects the signal ([tree.Expect]) keeps it. It is safe to repeat.
 //
 // In the caller's transaction ([Client.InTx]), the signal takes effect at the commit. The step's parent stays locked until
-// then, so commit soon, and then pass the receipt's Woken to [Client.Wake]. The transaction remains usable after an error.
+// then, so commit soon. The transaction remains usable after an error.
 //
 // Errors: [store.ErrNotFound], [store.ErrUnknownSignal], [store.ErrSignalRefused], [store.ErrInvalidSignal], or a database
 // error.
@@ -44,7 +44,9 @@ func (i Inserter) SendSignal(ctx context.Context, to tree.ID, d Delivery) (Signa
 		return SignalReceipt{}, fmt.Errorf("coppice: send a signal to job %d: %w", to, err)
 	}
 	if i.tx != nil {
-		return signals.SendTx(ctx, i.client.db, i.tx, to, d)
+		receipt, err := signals.SendTx(ctx, i.client.db, i.tx, to, d)
+		i.wakeOnCommit(ctx, receipt.Woken)
+		return receipt, err
 	}
 	ctx, end := ignoreStopRequest(ctx) // a rejection may fail the caller's own tree
 	defer end()

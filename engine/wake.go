@@ -1,9 +1,11 @@
 package engine
 
 import (
+	"context"
 	"errors"
 
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -19,9 +21,8 @@ type Signal struct {
 }
 
 // ErrInTransaction is the Cause in the [Signal] of jobs inserted in the caller's transaction. It is not a failure:
-// workers cannot see the jobs before the commit. Call [Client.Wake] after committing, or let workers find them by
-// polling.
-var ErrInTransaction = errors.New("coppice: inserted in the caller's transaction; call Client.Wake after its commit")
+// workers cannot see the jobs before the commit. The client wakes them after it.
+var ErrInTransaction = errors.New("coppice: inserted in the caller's transaction; workers are woken after its commit")
 
 // signal wakes workers of the queues: those of this client directly, by calling wake on their fetchers, and others by
 // NOTIFY.
@@ -78,6 +79,24 @@ func (c *Client) Wake(queues ...string) {
 	if nodes == nil {
 		c.signal(queues, (*fetcher).wake)
 	}
+}
+
+// wakeOnCommit has the queues woken when the caller's transaction commits. If its id cannot be read, polling finds the jobs.
+func (i Inserter) wakeOnCommit(ctx context.Context, queues []string) {
+	if len(queues) == 0 || i.ownTx {
+		return
+	}
+	if id, err := pgdb.IDOf(ctx, i.tx); err == nil {
+		i.client.commits.Watch(id, queues)
+	}
+}
+
+// flushWakeups waits until the wake-ups of committed inserts have been sent, or ctx ends.
+func (c *Client) flushWakeups(ctx context.Context) error {
+	if err := c.commits.Flush(ctx); err != nil {
+		return err
+	}
+	return c.notifier.Flush(ctx)
 }
 
 // notify wakes the queues in which jobs became ready and the waiters for jobs that ended: directly in this client, and

@@ -236,7 +236,7 @@ func (w *Worker) shutdown() error {
 		env.config.Logger.Debug("coppice: could not compare claims with the database", "error", err)
 	}
 	w.lease.unregister(ctx, w.ID())
-	if err := env.client.notifier.Flush(ctx); err != nil { // or an exit would lose the wake-ups for released jobs
+	if err := env.client.flushWakeups(ctx); err != nil { // or an exit would lose the wake-ups for released jobs
 		env.config.Logger.Debug("coppice: wake-ups not sent; polling will find the jobs", "error", err)
 	}
 	if ctx.Err() == nil { // otherwise the database does not respond

@@ -73,6 +73,5 @@ func (l *Library) Remove(ctx context.Context, client *engine.Client, album strin
 	if err != nil {
 		return 0, fmt.Errorf("cleanupjournal: remove %s: %w", album, err)
 	}
-	client.Wake(tree.DefaultQueue) // workers could not see the job before the commit
 	return receipt.ID, nil
 }

@@ -66,6 +66,7 @@ func settings(f folder, a address, unsafe bool, memory uint64) string {
 
 	if unsafe {
 		set("max_connections", "300") // many tests at once, each with a pool
+		set("max_prepared_transactions", "10")
 		set("fsync", "off")
 		set("full_page_writes", "off")
 		set("synchronous_commit", "off")

@@ -91,24 +91,25 @@ func allocatingInsertText(first, suffix string) string {
 	), inserted AS (` + insertText(`d.ids[%s]`, `allocated d CROSS JOIN `) + suffix
 }
 
-// insertAllocatingSQL allocates ids, inserts the jobs and returns the ids.
-var insertAllocatingSQL = allocatingInsertText(``, ` RETURNING 1) SELECT d.ids FROM allocated d`)
+// insertAllocatingSQL allocates ids, inserts the jobs and returns the ids and the transaction's id.
+var insertAllocatingSQL = allocatingInsertText(``, ` RETURNING 1) SELECT d.ids, `+pgdb.TxIDExpr+` FROM allocated d`)
 
 // insertPreallocatedSQL inserts jobs with preallocated ids. It has no RETURNING, which would need the SELECT privilege.
 var insertPreallocatedSQL = insertText(`%s`, ``)
 
-// allocateIDsSQL allocates $1 ids.
-const allocateIDsSQL = `SELECT array(SELECT nextval({seq}) FROM generate_series(1, $1::integer))`
+// allocateIDsSQL allocates $1 ids, and returns them and the transaction's id.
+const allocateIDsSQL = `SELECT array(SELECT nextval({seq}) FROM generate_series(1, $1::integer)), ` + pgdb.TxIDExpr
 
 // insertOneStatement inserts a plan without dedup keys with one statement.
-func insertOneStatement(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan) ([]Inserted, error) {
-	if len(plan.Specs) < minCopyRows && isPlain(plan) {
-		ids, err := queryIDArray(ctx, db, tx, insertPlainSQL, plainArgs(plan)...)
-		return newResults(ids), err
+func insertOneStatement(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, in *insertion) (err error) {
+	if plan := in.plan; len(plan.Specs) < minCopyRows && isPlain(plan) {
+		in.ids, in.tx, err = queryIDArray(ctx, db, tx, insertPlainSQL, plainArgs(plan)...)
+	} else {
+		args := append(arrayArgs(appendJobs(nil, plan, ordinals(plan), nil)), int32(len(plan.Specs)))
+		in.ids, in.tx, err = queryIDArray(ctx, db, tx, insertAllocatingSQL, args...)
 	}
-	args := append(arrayArgs(appendJobs(nil, plan, ordinals(plan), nil)), int32(len(plan.Specs)))
-	ids, err := queryIDArray(ctx, db, tx, insertAllocatingSQL, args...)
-	return newResults(ids), err
+	in.out = newResults(in.ids)
+	return err
 }
 
 // ordinals returns what stands for a plan's ids in a statement of allocatingInsertText.
@@ -120,13 +121,13 @@ func ordinals(plan *tree.Plan) []int64 {
 	return all
 }
 
-// queryIDArray runs a statement that returns one bigint[].
-func queryIDArray(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, text string, args ...any) (ids []int64, err error) {
+// queryIDArray runs a statement that returns one bigint[] and the transaction's id.
+func queryIDArray(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, text string, args ...any) (ids []int64, txID pgdb.TxID, err error) {
 	err = pgdb.QueryTx(ctx, tx, db.SQL(text), args, pgdb.EachRow(func(row pgdb.RowScanner) error {
 		if _, ok := row.(*sql.Rows); ok { // database/sql returns arrays as text
-			return row.Scan(pgtype.NewMap().SQLScanner(&ids))
+			return row.Scan(pgtype.NewMap().SQLScanner(&ids), (*int64)(&txID))
 		}
-		return row.Scan((*pgtype.FlatArray[int64])(&ids))
+		return row.Scan((*pgtype.FlatArray[int64])(&ids), (*int64)(&txID))
 	}))
-	return ids, err
+	return ids, txID, err
 }

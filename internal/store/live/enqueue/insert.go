@@ -42,10 +42,7 @@ func Insert(ctx context.Context, db *pgdb.DB, plan *tree.Plan) (out []Inserted, 
 			return insertAll(ctx, db, tx, in)
 		})
 	default:
-		err = db.Retry(ctx, pgdb.RetryLockTimeouts, func() (err error) {
-			in.out, err = insertOneStatement(ctx, db, oneStatement(db, plan), plan)
-			return err
-		})
+		err = db.Retry(ctx, pgdb.RetryLockTimeouts, func() error { return insertOneStatement(ctx, db, oneStatement(db, plan), in) })
 	}
 	if err = cmp.Or(err, in.refusal); err != nil {
 		return nil, wrapInsert(db, err)
@@ -98,38 +95,45 @@ func leftToEach(err error) bool {
 
 // InsertTx is [Insert] in the caller's transaction. Workers see the jobs after its commit. After a
 // [*DuplicateError] the transaction can still be used.
-func InsertTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan) (out []Inserted, err error) {
+func InsertTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan) ([]Inserted, error) {
+	out, _, err := InsertTxWithID(ctx, db, tx, plan)
+	return out, err
+}
+
+// InsertTxWithID is [InsertTx] that also returns the transaction's id, unless the plan is empty. That takes no extra round trip.
+func InsertTxWithID(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan) (_ []Inserted, _ pgdb.TxID, err error) {
 	if plan, err = storedForm(db, plan); err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	if len(plan.Specs) == 0 {
-		return nil, nil
+		return nil, 0, nil
 	}
-	err = inCallerSession(ctx, db, tx, plan, func(tx pgdb.Tx, plan *tree.Plan) (err error) {
-		if out, err = insertTx(ctx, db, tx, plan); err != nil {
+	var in insertion
+	err = inCallerSession(ctx, db, tx, plan, func(tx pgdb.Tx, plan *tree.Plan) error {
+		in.plan = plan
+		if err := insertTx(ctx, db, tx, &in); err != nil {
 			return err
 		}
 		return wrapInsert(db, pgdb.Flush(ctx, tx))
 	})
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
-	return out, nil
+	return in.out, in.tx, nil
 }
 
-func insertTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan) (_ []Inserted, err error) {
-	in := &insertion{plan: plan}
+func insertTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, in *insertion) (err error) {
 	switch {
-	case hasDedupKeys(plan):
+	case hasDedupKeys(in.plan):
 		err = insertAll(ctx, db, tx, in)
-		return in.out, snapshotTooOld(wrapInsert(db, cmp.Or(err, in.refusal)))
-	case fitsOneChunk(plan):
-		in.out, err = insertOneStatement(ctx, db, tx, plan)
+		return snapshotTooOld(wrapInsert(db, cmp.Or(err, in.refusal)))
+	case fitsOneChunk(in.plan):
+		err = insertOneStatement(ctx, db, tx, in)
 	default:
 		// If one of several statements fails, undo the others, since the caller may still commit.
 		err = pgdb.WithSavepoint(ctx, tx, func(tx pgdb.Tx) error { return insertChunks(ctx, db, tx, in) })
 	}
-	return in.out, wrapInsert(db, err)
+	return wrapInsert(db, err)
 }
 
 // transact runs f in a transaction of its own.

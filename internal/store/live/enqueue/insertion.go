@@ -14,6 +14,7 @@ type insertion struct {
 	link     *parentLink
 	existing map[int]tree.ID // children that omitExisting has removed from plan, by their former indexes
 	ids      []int64         // one for each spec of plan, once allocated
+	tx       pgdb.TxID       // the transaction that allocated them
 
 	out     []Inserted // one for each spec of plan
 	made    *tree.Plan // plan without the skipped specs
@@ -85,13 +86,14 @@ func allocateIDs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, batch []*insertio
 	if total == 0 {
 		return nil
 	}
-	ids, err := queryIDArray(ctx, db, tx, allocateIDsSQL, int32(total))
+	ids, txID, err := queryIDArray(ctx, db, tx, allocateIDsSQL, int32(total))
 	if err != nil {
 		return err
 	}
 	for _, in := range batch {
 		if n := len(in.plan.Specs); len(in.ids) == 0 {
 			in.ids, ids = ids[:n], ids[n:]
+			in.tx = txID
 		}
 	}
 	return nil

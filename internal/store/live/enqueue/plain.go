@@ -16,7 +16,7 @@ const insertPlainSQL = `WITH n AS MATERIALIZED (
 	INSERT INTO {s}.jobs (id, root_id, state, kind, args, queue, priority, max_attempts, tags, meta)
 	SELECT id, id, 'ready', kind, args::json, queue, priority, max_attempts, tags::text[], meta::json FROM n
 )
-SELECT array(SELECT id FROM n)`
+SELECT array(SELECT id FROM n), ` + pgdb.TxIDExpr
 
 // isPlain reports whether insertPlainSQL supports every option that the plan uses.
 func isPlain(plan *tree.Plan) bool {

@@ -111,4 +111,4 @@ WITH allocated AS MATERIALIZED (
 		unnest($33::integer[]) AS tolerate_count,
 		unnest($34::real[]) AS tolerate_ratio,
 		unnest($35::boolean[]) AS skip_on_timeout,
-		unnest($36::bigint[]) AS keep_ms) AS n RETURNING 1) SELECT d.ids FROM allocated d
+		unnest($36::bigint[]) AS keep_ms) AS n RETURNING 1) SELECT d.ids, pg_current_xact_id()::text::bigint FROM allocated d

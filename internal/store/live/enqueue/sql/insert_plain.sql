@@ -6,4 +6,4 @@ WITH n AS MATERIALIZED (
 	INSERT INTO "coppice".jobs (id, root_id, state, kind, args, queue, priority, max_attempts, tags, meta)
 	SELECT id, id, 'ready', kind, args::json, queue, priority, max_attempts, tags::text[], meta::json FROM n
 )
-SELECT array(SELECT id FROM n)
+SELECT array(SELECT id FROM n), pg_current_xact_id()::text::bigint
