@@ -6,7 +6,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 )
 
-// MaxCauses is how many causes [Letters.Causes] returns at most.
+// MaxCauses is how many causes [Letters.Causes] returns at most: 1,000.
 const MaxCauses = deadletter.MaxDeadCauses
 
 // Cause summarizes the dead letters whose errors have the same cause, in any queue and of any kind. Fields:

@@ -24,7 +24,7 @@ func (l *Letters) UnevaluatedDismissed(ctx context.Context, f Filter) (int64, er
 	return l.Unevaluated(ctx, deadletter.OfDismissed(f))
 }
 
-// MaxGroups is the maximum number of groups that [Letters.Groups] returns.
+// MaxGroups is the maximum number of groups that [Letters.Groups] returns: 1,000.
 const MaxGroups = deadletter.MaxDeadGroups
 
 // Group summarizes the dead letters that share a queue, kind, reason and fingerprint. Fields:

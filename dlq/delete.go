@@ -43,7 +43,7 @@ func (l *Letters) Delete(ctx context.Context, by By, ids ...tree.ID) (*Deleted, 
 //   - Undos (int64): undo jobs that could no longer complete, because they or jobs below them would be deleted.
 type DeletePlan = deadletter.DeletePlan
 
-// DeletePlanEntries is the maximum number of matches that a [DeletePlan] examines.
+// DeletePlanEntries is the maximum number of matches that a [DeletePlan] examines: 100,000.
 const DeletePlanEntries = deadletter.DeletePlanEntries
 
 // PlanDelete reports the effects of deleting the dead letters that match f. It writes nothing.

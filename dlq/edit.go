@@ -25,7 +25,7 @@ import (
 //   - Move ([store.MoveTarget]): another queue or kind. It may fail with [store.ErrMoveRefused].
 type Edit = deadletter.Edit
 
-// MaxEditFields is how many fields of the args one [Edit] may patch.
+// MaxEditFields is how many fields of the args one [Edit] may patch: 1,000.
 const MaxEditFields = deadletter.MaxEditFields
 
 // FieldEdit sets or removes one field of the args. Fields:

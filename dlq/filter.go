@@ -42,11 +42,11 @@ type Filter = deadletter.DeadFilter
 
 // Limits of a [Filter].
 const (
-	MaxFilterIDs  = deadletter.MaxFilterIDs  // values in each list
-	MaxFilterText = deadletter.MaxFilterText // characters of Text
-	MaxFilterArgs = deadletter.MaxFilterArgs // bytes of Args
+	MaxFilterIDs  = deadletter.MaxFilterIDs  // 10,000 values in each list
+	MaxFilterText = deadletter.MaxFilterText // 512 characters of Text
+	MaxFilterArgs = deadletter.MaxFilterArgs // 8 KiB of Args
 
-	MaxFilterCauses = deadletter.MaxFilterCauses // values in Causes, and in ExcludeCauses
+	MaxFilterCauses = deadletter.MaxFilterCauses // 100 values in Causes, and in ExcludeCauses
 )
 
 // ErrBadFilter is wrapped by the error returned for an invalid [Filter]. The message gives the reason.

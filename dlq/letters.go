@@ -26,11 +26,11 @@ type By = jobsql.By
 
 // Limits of a [By], in bytes.
 const (
-	MaxActorBytes  = jobsql.MaxActorBytes
-	MaxReasonBytes = jobsql.MaxReasonBytes
+	MaxActorBytes  = jobsql.MaxActorBytes  // 256
+	MaxReasonBytes = jobsql.MaxReasonBytes // 2,048
 )
 
-// MaxEntries is the maximum number of dead letter ids per call.
+// MaxEntries is the maximum number of dead letter ids per call: 10,000.
 const MaxEntries = deadletter.MaxRestoreEntries
 
 // wake notifies workers. If the notification is lost, they find the jobs at their next poll.

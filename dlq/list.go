@@ -13,7 +13,7 @@ import (
 // Page sizes of [Letters.List].
 const (
 	DefaultPage = 50             // used when the limit is zero or less
-	MaxPage     = jobsql.MaxPage // larger limits are reduced to this
+	MaxPage     = jobsql.MaxPage // 1,000; larger limits are reduced to this
 )
 
 // ErrBadCursor is wrapped by the error returned for a cursor that is malformed or was issued for the opposite

@@ -115,7 +115,7 @@ func (l *Letters) KeepMatching(ctx context.Context, by By, keep bool, f Filter, 
 	return changed, errors.Join(err, locked)
 }
 
-// PlanEntries is the maximum number of refusals and roots that a [Plan] lists.
+// PlanEntries is the maximum number of refusals and roots that a [Plan] lists: 10,000.
 const PlanEntries = MaxEntries
 
 // PlanMatching reports what retrying all matches of f would do, and their number, from one snapshot. It writes nothing,

@@ -103,5 +103,5 @@ const (
 	RefusedEncrypted RefusedBecause = deadletter.RefusedEncrypted
 )
 
-// MaxRestores is the restore limit: a job that died again after this many restores is refused with [RefusedOften].
+// MaxRestores is the restore limit: a job that died again after 5 restores is refused with [RefusedOften].
 const MaxRestores = deadletter.MaxRestores

@@ -88,7 +88,7 @@ const (
 	MaxBulkPace         = bulk.MaxPace             // 1,000,000 dead letters per second
 	MaxCanaryTrees      = bulk.MaxCanaryTrees      // 1,000
 	MinCanaryWithin     = bulk.MinCanaryWithin     // one second
-	MaxCanaryWithin     = bulk.MaxCanaryWithin     // tree.MaxDuration
+	MaxCanaryWithin     = bulk.MaxCanaryWithin     // ten years
 	DefaultCanaryWithin = bulk.DefaultCanaryWithin // ten minutes
 	DefaultStopAfter    = bulk.DefaultStopAfter    // 100 jobs
 )

@@ -70,9 +70,9 @@ const (
 	EndReleased  = settle.Released
 	EndDead      = settle.Dead
 	EndStopped   = settle.Stopped
-	ErrorChunk   = retention.ErrorChunk
-	HistoryPages = retention.DefaultPurgePages
-	MaxDeadIDs   = deadletter.MaxDeadIDs
+	ErrorChunk   = retention.ErrorChunk        // 1,000
+	HistoryPages = retention.DefaultPurgePages // 8,192
+	MaxDeadIDs   = deadletter.MaxDeadIDs       // 10,000
 )
 
 // Errors of the deprecated methods.
