@@ -108,10 +108,16 @@ func TestMiddlewareMayReplaceTheOutcome(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			newFixture(t).runUnder(c.state, func(context.Context, *engine.Job[task]) (any, error) { return "result", c.returns },
-				func(next engine.Next) engine.Next {
-					return func(ctx context.Context, job *engine.JobInfo) error { return c.replace(next(ctx, job)) }
-				})
+			k := newFixture(t)
+			k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return "result", c.returns })
+			k.work(engine.WorkerConfig{Backoff: fast(), Middleware: []engine.Middleware{func(next engine.Next) engine.Next {
+				return func(ctx context.Context, job *engine.JobInfo) error { return c.replace(next(ctx, job)) }
+			}}})
+			id := k.insert(tree.New(task{}, tree.MaxAttempts(3))).ID
+			k.await(id, c.state)
+			if c.state == tree.Dead {
+				require.Len(t, k.failures(id), 1, "a fatal error is not retried")
+			}
 		})
 	}
 }

@@ -112,11 +112,14 @@ func (w *Worker) ID() tree.WorkerID {
 func (w *Worker) Done() <-chan struct{} { return w.lifecycle.done }
 
 // Start checks the schema version, registers the worker and begins to claim jobs. ctx applies only to the startup:
-// handlers inherit neither its cancellation nor its values. Use [Middleware] to pass values to them. Start may be
+// handlers inherit its values only with [InheritValues], and never its cancellation. Start may be
 // called again after any error other than [ErrStarted]. In a cluster it needs the coordinator and one node, and the others join
 // when they are up.
 func (w *Worker) Start(ctx context.Context) error {
 	return w.lifecycle.start(ctx, func(ctx context.Context) error {
+		if w.env.siblings == nil { // a node's worker has those of the coordinator's
+			w.runner.startValues = context.WithoutCancel(ctx).Value
+		}
 		err := w.lease.acquire(ctx)
 		if nodes.IsCoordinator(err) {
 			if err = w.startOnNodes(ctx); err == nil {

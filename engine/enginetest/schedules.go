@@ -2,15 +2,14 @@ package enginetest
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/engine/internal/bridge"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
-	rows "github.com/coppicehq/coppice/internal/store/schedule"
 )
 
 // scheduleOwner is the owner of the schedules that an Env declares.
@@ -24,7 +23,7 @@ func (e *Env) Scheduler() *schedule.Scheduler { return e.scheduler }
 const setClocksSQL = `UPDATE {s}.schedules SET cursor_at = $1::timestamptz, covered = '{}', due_at = now(),
 	clock_offset_us = extract(epoch FROM $1::timestamptz - now()) * 1000000`
 
-// declareSchedules creates the scheduler and stores the configured schedules.
+// declareSchedules creates the scheduler, stores the configured schedules, and triggers those with RunOnStart.
 func (e *Env) declareSchedules() (err error) {
 	e.scheduler, err = schedule.New(e.client, schedule.Config{
 		Schedules: e.config.Schedules, Owner: scheduleOwner, Logger: e.config.Client.Logger,
@@ -34,20 +33,17 @@ func (e *Env) declareSchedules() (err error) {
 	}
 	ctx, cancel := operation()
 	defer cancel()
-	declared := &rows.Declarations{Owner: scheduleOwner}
-	for _, definition := range e.config.Schedules {
-		prepared, err := rows.Prepare(definition, e.db.Cipher(), true)
-		if err != nil {
-			return err
-		}
-		declared.Schedules = append(declared.Schedules, prepared)
-	}
 	// Scheduler.RunDue would also start a tick that is due by the real clock.
-	refused, err := declared.Declare(ctx, e.db, false)
-	if err = errors.Join(append(refused, err)...); err != nil || e.config.SchedulesFrom.IsZero() {
+	startup := bridge.OfScheduler(e.scheduler)
+	if err := startup.Declare(ctx); err != nil {
 		return err
 	}
-	return e.db.ExecTx(ctx, e.db.Autocommit(), setClocksSQL, e.config.SchedulesFrom)
+	if !e.config.SchedulesFrom.IsZero() {
+		if err := e.db.ExecTx(ctx, e.db.Autocommit(), setClocksSQL, e.config.SchedulesFrom); err != nil {
+			return err
+		}
+	}
+	return startup.RunOnStart(ctx)
 }
 
 // pendingSchedule is a schedule that will have work.

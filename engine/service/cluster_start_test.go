@@ -1,0 +1,45 @@
+//go:build unix
+
+package service_test
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/engine/service"
+	"github.com/coppicehq/coppice/internal/testutil/testcluster"
+	"github.com/coppicehq/coppice/tree"
+)
+
+func TestClusterServiceRunsOnStartWhenTheHomeNodeIsUp(t *testing.T) {
+	t.Parallel()
+	c := testcluster.New(t, 2)
+	seen := make(recorder, 10)
+	services := make(chan *service.Service, 1)
+	handlers := engine.NewRegistry()
+	engine.MustWork(handlers, engine.NoResult(seen.Work), engine.InheritValues())
+	engine.MustWork(handlers, engine.NoResult(func(ctx context.Context, _ *engine.Job[Report]) error { return (<-services).Stop(ctx) }))
+	ctx := context.WithValue(t.Context(), regionKey{}, "eu")
+	config := service.Config{
+		Pool: c.Pool, Handlers: handlers, Client: engine.ClientConfig{Logger: new(logs).logger()},
+		Schedule: schedule.Config{Schedules: []schedule.Definition{
+			{Name: "warm", Cron: schedule.Manual, RunOnStart: true, Job: tree.New(CountWords{"warm"})},
+		}},
+	}
+	svc := start(ctx, t, config)
+	require.Equal(t, 1, countOn(t, "schedule_runs", c.Nodes[0]))
+	seen.require(t, "warm in eu")
+	services <- svc
+	insertOn(t, c.Nodes[1], 1, Report{})
+	receive(t, svc.Stopped())
+
+	c.Nodes[0].Exec(`CHECKPOINT`)
+	c.Nodes[0].Kill()
+	start(ctx, t, config)
+	c.Nodes[0].Start()
+	seen.require(t, "warm in eu")
+}
