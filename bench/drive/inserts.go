@@ -21,6 +21,12 @@ func inserts(ctx context.Context, r *run) (*wire.Figures, error) {
 	if !inserts || !counts {
 		return nil, errors.New("this system does not support single inserts and counts")
 	}
+	if r.task.InTx {
+		var err error
+		if single, err = r.newTxProducer(func(int) {}); err != nil {
+			return nil, err
+		}
+	}
 	first, err := r.produce(ctx, single, 0, time.Now().Add(insertWarmUp))
 	if err != nil {
 		return nil, err

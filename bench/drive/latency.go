@@ -24,12 +24,7 @@ func latency(ctx context.Context, r *run) (*wire.Figures, error) {
 		return nil, errors.New("this system does not support single inserts")
 	}
 	c := newStartTimes()
-	h := r.handler()
-	h.Run = func(n int) error {
-		c.start(n)
-		r.ledger.mark(n)
-		return nil
-	}
+	h := r.timedHandler(c)
 	var inserts map[int]time.Time
 	var took, scheduled float64
 	err := r.withWorker(ctx, h, func() (err error) {
@@ -58,6 +53,17 @@ func latency(ctx context.Context, r *run) (*wire.Figures, error) {
 		wire.P50: out[50], wire.P99: out[99], wire.Rate: float64(len(inserts)) / took,
 		wire.Kept: scheduled / took,
 	}}, nil
+}
+
+// timedHandler returns a handler that records when each job starts.
+func (r *run) timedHandler(c *startTimes) Handler {
+	h := r.handler()
+	h.Run = func(n int) error {
+		c.start(n)
+		r.ledger.mark(n)
+		return nil
+	}
+	return h
 }
 
 // warm runs the warm-up jobs.

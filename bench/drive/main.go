@@ -111,7 +111,7 @@ func (p Program) do(ctx context.Context, task wire.Task, s *session) (*wire.Figu
 func workloads() map[string]func(context.Context, *run) (*wire.Figures, error) {
 	return map[string]func(context.Context, *run) (*wire.Figures, error){
 		wire.Flat: flat, wire.Trees: trees, wire.Steady: steady, wire.Burst: burst, wire.Latency: latency,
-		wire.Restore: restore, wire.Outage: outage, wire.Last: last,
+		wire.Restore: restore, wire.Outage: outage, wire.Last: last, wire.Commit: commitLatency,
 		wire.Inserts: inserts, wire.Idle: idle, wire.Service: service, wire.Serve: serve, wire.Own: own,
 	}
 }

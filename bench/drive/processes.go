@@ -19,12 +19,17 @@ func serve(ctx context.Context, r *run) (*wire.Figures, error) {
 	if err := r.mark(ctx, wire.Begin); err != nil {
 		return nil, err
 	}
-	stop, err := r.system.Work(ctx, r.handler())
+	h := r.handler()
+	times := newStartTimes()
+	if r.task.InTx {
+		h = r.timedHandler(times)
+	}
+	stop, err := r.system.Work(ctx, h)
 	if err != nil {
 		return nil, err
 	}
 	err = errors.Join(r.mark(ctx, wire.End), stop(ctx))
-	return &wire.Figures{Jobs: int(r.ledger.ran.Load() + r.ledger.repeats.Load())}, err
+	return &wire.Figures{Jobs: int(r.ledger.ran.Load() + r.ledger.repeats.Load()), Starts: times.starts}, err
 }
 
 // drainInProcesses is drain with several workers, each in a process that is ready when the clock starts.
@@ -73,11 +78,11 @@ func (r *run) drainInProcesses(ctx context.Context, jobs int) (_ *wire.Figures, 
 	}
 	ran := 0
 	for _, s := range workers {
-		n, err := s.stop()
+		figures, err := s.stop()
 		if err != nil {
 			return nil, err
 		}
-		ran += n
+		ran += figures.Jobs
 	}
 	if ran != jobs {
 		return nil, fmt.Errorf("%d runs of %d jobs", ran, jobs)
@@ -149,19 +154,19 @@ func (s *workerProcess) answer() error {
 	return err
 }
 
-// stop stops the worker, and returns the number of jobs that it ran.
-func (s *workerProcess) stop() (int, error) {
+// stop stops the worker, and returns what it ran.
+func (s *workerProcess) stop() (*wire.Figures, error) {
 	if _, err := s.next(); err != nil { // the second mark
-		return 0, err
+		return nil, err
 	}
 	if err := s.answer(); err != nil {
-		return 0, err
+		return nil, err
 	}
 	m, err := s.next()
 	if err != nil || m.Figures == nil {
-		return 0, errors.Join(errors.New("a worker's process ended without a count"), err)
+		return nil, errors.Join(errors.New("a worker's process ended without a count"), err)
 	}
-	return m.Figures.Jobs, nil
+	return m.Figures, nil
 }
 
 // kill ends the process if it is still running.

@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/coppicehq/coppice/bench/wire"
@@ -68,6 +69,15 @@ type SingleInserter interface {
 	// InsertOne inserts job n.
 	InsertOne(ctx context.Context, n int) error
 }
+
+// TxInserter inserts jobs in the caller's transactions.
+type TxInserter interface {
+	// NewTxClient returns a function that inserts job n through a new client.
+	NewTxClient() (InsertTx, error)
+}
+
+// InsertTx inserts job n in tx.
+type InsertTx func(ctx context.Context, tx pgx.Tx, n int) error
 
 // TreeInserter inserts trees.
 type TreeInserter interface {

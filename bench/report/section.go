@@ -26,7 +26,7 @@ func title(workload string) string {
 		"fanout": "Fan-out at run time", "handlers": "Handlers that take time", "args": "Large args", "dedup": "Dedup keys",
 		"groups": "Busy groups", "idle": "Idle workers", "remote": "Remote workers", "sql": "Inserts from SQL", "import": "Imports",
 		"clients": "Python and TypeScript workers", "cores": "Python handlers that compute", "memory": "Memory of remote workers",
-		"chains": "Chains of steps", "service": "An idle service",
+		"chains": "Chains of steps", "service": "An idle service", "commit": "Inserts in the caller's transaction",
 	}[workload]
 }
 

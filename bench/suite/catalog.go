@@ -17,7 +17,7 @@ func coppiceAnd(more ...string) []string { return append([]string{"coppice"}, mo
 // allCases lists every case, at a size.
 func allCases(s size) []testCase {
 	return slices.Concat(
-		drains(s), production(s), bursts(s), latencies(s), restores(s), growth(s), workerCases(s), idleWorkers(s),
+		drains(s), production(s), bursts(s), latencies(s), commits(s), restores(s), growth(s), workerCases(s), idleWorkers(s),
 		idleServices(s), endurance(s), clients(s), withoutGo(s), commands(),
 	)
 }

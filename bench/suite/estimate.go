@@ -20,7 +20,7 @@ func (s step) estimate() time.Duration {
 		times = 3 // everything twice
 	case wire.Restore, wire.Outage:
 		times, pace = 4, max(pace, 10_000) // they die, are restored, and run
-	case wire.Steady, wire.Latency, wire.Last, wire.Inserts, wire.Idle, wire.Service, wire.Own:
+	case wire.Steady, wire.Latency, wire.Commit, wire.Last, wire.Inserts, wire.Idle, wire.Service, wire.Own:
 		jobs = 0
 	}
 	const rowsPerSecond = 50_000 // made beforehand

@@ -55,6 +55,28 @@ func production(s size) []testCase {
 	return list
 }
 
+// commits are the cases that insert in the caller's transaction.
+func commits(s size) []testCase {
+	const toStart = "From a commit to the start in another process, "
+	period := float64(s.pick(1, 5))
+	producers := wire.Task{Workload: wire.Inserts, Seconds: float64(s.pick(1, 3)), Producers: 100, Connections: 100}
+	separate := producers
+	separate.Clients = 100
+	list := []testCase{
+		add("commit/idle", "commit", toStart+"20 jobs a second", wire.P50, wire.Task{Workload: wire.Commit, Seconds: 1.5 * period, Rate: 20}),
+		add("commit/late", "commit", toStart+"20 jobs a second, committed up to 40 ms after the insert", wire.P50,
+			wire.Task{Workload: wire.Commit, Seconds: 1.5 * period, Rate: 20, Hold: 0.02}),
+		add("commit/300", "commit", toStart+"300 jobs a second", wire.P99, wire.Task{Workload: wire.Commit, Seconds: period, Rate: 300}),
+		add("commit/producers", "commit", "100 callers of one client each insert one job in a transaction", wire.Rate, producers),
+		add("commit/clients", "commit", "100 callers with a client each insert one job in a transaction", wire.Rate, separate),
+	}
+	for i := range list {
+		list[i].task.InTx = true
+		list[i].paces = map[string]int{"coppice": 1, "river-defaults": 1, "river-matched": 1}
+	}
+	return list
+}
+
 // idleWorkers are the cases with many workers and next to no jobs.
 func idleWorkers(s size) []testCase {
 	var list []testCase

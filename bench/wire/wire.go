@@ -9,9 +9,11 @@
 // the harness samples the servers' resource use. The program exits when standard input is closed.
 package wire
 
+import "time"
+
 // Protocol is the version of this protocol and of the workloads. Raise it when a task gains a field or is timed
 // differently, so that a program built before is refused rather than compared at other work.
-const Protocol = 3
+const Protocol = 4
 
 // Workloads, as programs know them.
 const (
@@ -20,6 +22,7 @@ const (
 	Steady  = "steady"  // producers and workers together
 	Burst   = "burst"   // a sudden load on idle workers, with tables that were analyzed while empty
 	Latency = "latency" // from the insert to the handler's start
+	Commit  = "commit"  // from the commit of the inserting transaction to the handler's start in another process
 	Restore = "restore" // dead jobs made runnable
 	Outage  = "outage"  // the same while others are inserted and run
 	Last    = "last"    // from the end of the last child to the start of its parent
@@ -107,6 +110,9 @@ type Task struct {
 	Memory      bool    `json:"memory"`      // report the memory of the worker's process
 	Dedup       bool    `json:"dedup"`       // each job has a dedup key of its own
 	SQL         bool    `json:"sql"`         // insert by calling an SQL function
+	InTx        bool    `json:"in_tx"`       // insert in a transaction of the caller
+	Hold        float64 `json:"hold"`        // seconds for which that transaction stays open after the insert, on average
+	Clients     int     `json:"clients"`     // among which such inserts are spread, as among processes; 0: one
 	Workers     int     `json:"workers"`     // idle ones, each with a client and a pool of its own
 	Queues      int     `json:"queues"`      // of an idle service, including the default one
 
@@ -144,6 +150,8 @@ type Figures struct {
 	// Percentiles of the latency from 0 to 100, in milliseconds: 101 of them, or none.
 	Percentiles []float64 `json:"percentiles,omitempty"`
 	PerSecond   []int     `json:"per_second,omitempty"` // jobs that ran in each second of the measured part
+	// Starts is when each job started. Only the worker process of a task with InTx reports it.
+	Starts map[int]time.Time `json:"starts,omitempty"`
 }
 
 // Names of values.

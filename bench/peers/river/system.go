@@ -35,14 +35,19 @@ func opener(config river.Config) func(context.Context, drive.Env) (drive.System,
 		if _, err := migrator.Migrate(ctx, rivermigrate.DirectionUp, nil); err != nil {
 			return nil, err
 		}
-		client, err := river.NewClient(riverpgxv5.New(env.Pool), &river.Config{
-			Logger: config.Logger, FetchCooldown: config.FetchCooldown, FetchPollInterval: config.FetchPollInterval,
-		})
+		client, err := newInsertClient(env, config)
 		if err != nil {
 			return nil, err
 		}
 		return &system{env: env, config: config, client: client, padding: drive.NewPadding(env.Task.ArgsBytes)}, nil
 	}
+}
+
+// newInsertClient returns a client without workers. FetchCooldown also limits how often it notifies them.
+func newInsertClient(env drive.Env, config river.Config) (*river.Client[pgx.Tx], error) {
+	return river.NewClient(riverpgxv5.New(env.Pool), &river.Config{
+		Logger: config.Logger, FetchCooldown: config.FetchCooldown, FetchPollInterval: config.FetchPollInterval,
+	})
 }
 
 // noop is a job that does nothing.
@@ -78,6 +83,14 @@ func (s *system) InsertOne(ctx context.Context, n int) error {
 	}
 	_, err := s.client.Insert(ctx, noop{N: n}, options)
 	return err
+}
+
+func (s *system) NewTxClient() (drive.InsertTx, error) {
+	client, err := newInsertClient(s.env, s.config)
+	return func(ctx context.Context, tx pgx.Tx, n int) error {
+		_, err := client.InsertTx(ctx, tx, noop{N: n}, nil)
+		return err
+	}, err
 }
 
 func (s *system) Work(ctx context.Context, h drive.Handler) (func(context.Context) error, error) {
