@@ -46,7 +46,7 @@ func Example_changes() {
 	var price atomic.Int64
 	begun, changed := make(chan struct{}, 2), make(chan struct{})
 	handlers := engine.NewRegistry()
-	engine.MustWork(handlers, func(_ context.Context, job *engine.Job[Index]) (engine.None, error) {
+	engine.MustWork(handlers, engine.NoResult(func(_ context.Context, job *engine.Job[Index]) error {
 		now := price.Load()
 		begun <- struct{}{}
 		<-changed
@@ -54,8 +54,8 @@ func Example_changes() {
 		if now == 100 {
 			stop()
 		}
-		return engine.None{}, nil
-	})
+		return nil
+	}))
 	client, err := engine.NewClient(pool, engine.ClientConfig{})
 	orExit(err)
 	worker, err := engine.NewWorker(client, handlers, engine.WorkerConfig{})

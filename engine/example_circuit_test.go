@@ -29,16 +29,16 @@ func ExampleCircuit() {
 
 	handlers := engine.NewRegistry()
 	var failed, sent atomic.Int32
-	engine.MustWork(handlers, func(context.Context, *engine.Job[Letter]) (engine.None, error) {
+	engine.MustWork(handlers, engine.NoResult(func(context.Context, *engine.Job[Letter]) error {
 		if failed.Load() < 3 {
 			failed.Add(1)
-			return engine.None{}, errors.New("smtp: connection refused")
+			return errors.New("smtp: connection refused")
 		}
 		if sent.Add(1) == 100 {
 			stop()
 		}
-		return engine.None{}, nil
-	}, engine.Circuit(engine.CircuitConfig{Failures: 3, Cooldown: 100 * time.Millisecond}),
+		return nil
+	}), engine.Circuit(engine.CircuitConfig{Failures: 3, Cooldown: 100 * time.Millisecond}),
 		engine.HandlerBackoff(tree.Backoff{Base: 50 * time.Millisecond, Factor: 1, Cap: 50 * time.Millisecond}))
 
 	client, err := engine.NewClient(pool, engine.ClientConfig{})

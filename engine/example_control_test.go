@@ -50,23 +50,23 @@ func Example_controlErrors() {
 		}
 		return fmt.Sprintf("%s: paid at attempt %d", job.Args.Card, job.Attempt), nil
 	})
-	engine.MustFinalize(handlers, func(ctx context.Context, _ *engine.Job[Bill], kids *engine.Children) (engine.None, error) {
+	engine.MustFinalize(handlers, engine.NoResultFinalizer(func(ctx context.Context, _ *engine.Job[Bill], kids *engine.Children) error {
 		for kid, err := range engine.Results[string](ctx, kids) {
 			if err != nil {
-				return engine.None{}, err
+				return err
 			}
 			fmt.Println(kid.Value)
 		}
 		for dead, err := range kids.DeadJobs(ctx) {
 			if err != nil {
-				return engine.None{}, err
+				return err
 			}
 			fmt.Printf("%s: dead, %s: %s\n", dead.Key, dead.Reason, dead.Error)
 		}
 		fmt.Println("cancelled:", kids.Cancelled)
 		stop()
-		return engine.None{}, nil
-	})
+		return nil
+	}))
 
 	client, err := engine.NewClient(pool, engine.ClientConfig{})
 	orExit(err)

@@ -33,23 +33,23 @@ func ExampleFanOut() {
 	engine.MustWork(handlers, func(_ context.Context, job *engine.Job[Page]) (string, error) {
 		return "read " + job.Args.Path, nil
 	})
-	engine.MustWork(handlers, func(_ context.Context, job *engine.Job[Crawl]) (engine.None, error) {
-		return engine.None{}, engine.FanOut(tree.New(Page{"/"}, tree.Key("/")), tree.New(Page{"/about"}, tree.Key("/about")))
-	})
-	engine.MustFinalize(handlers, func(ctx context.Context, job *engine.Job[Crawl], kids *engine.Children) (engine.None, error) {
+	engine.MustWork(handlers, engine.NoResult(func(_ context.Context, job *engine.Job[Crawl]) error {
+		return engine.FanOut(tree.New(Page{"/"}, tree.Key("/")), tree.New(Page{"/about"}, tree.Key("/about")))
+	}))
+	engine.MustFinalize(handlers, engine.NoResultFinalizer(func(ctx context.Context, job *engine.Job[Crawl], kids *engine.Children) error {
 		for kid, err := range engine.Results[string](ctx, kids.InRound(job.Round)) {
 			if err != nil {
-				return engine.None{}, err
+				return err
 			}
 			fmt.Printf("round %d: %s\n", job.Round, kid.Value)
 		}
 		if job.Round == 1 { // a link was found; what was read before is not read again
-			return engine.None{}, engine.FanOut(tree.New(Page{"/"}, tree.Key("/")), tree.New(Page{"/blog"}, tree.Key("/blog")))
+			return engine.FanOut(tree.New(Page{"/"}, tree.Key("/")), tree.New(Page{"/blog"}, tree.Key("/blog")))
 		}
 		fmt.Printf("%s: %d pages\n", job.Args.Site, kids.Completed)
 		stop()
-		return engine.None{}, nil
-	})
+		return nil
+	}))
 
 	client, err := engine.NewClient(pool, engine.ClientConfig{})
 	orExit(err)

@@ -37,12 +37,12 @@ func Example_gettingStarted() {
 	orExit(err)
 
 	handlers := engine.NewRegistry()
-	engine.MustWork(handlers, func(ctx context.Context, job *engine.Job[SendMail]) (engine.None, error) {
+	engine.MustWork(handlers, engine.NoResult(func(ctx context.Context, job *engine.Job[SendMail]) error {
 		if !strings.Contains(job.Args.To, "@") {
-			return engine.None{}, engine.Fatal(errors.New("invalid address")) // not retried
+			return engine.Fatal(errors.New("invalid address")) // not retried
 		}
-		return engine.None{}, send(ctx, job.Args.To) // any other error is retried
-	})
+		return send(ctx, job.Args.To) // any other error is retried
+	}))
 	worker, err := engine.NewWorker(client, handlers, engine.WorkerConfig{
 		Queues: map[string]engine.QueueConfig{"mail": {MaxRunning: 10}},
 	})
@@ -79,12 +79,12 @@ func (Thumbnail) Kind() string { return "thumbnail" }
 // A finalizer that tolerates a dead child runs without it, and can list what is missing.
 func ExampleChildren_DeadJobs() {
 	handlers := engine.NewRegistry()
-	engine.MustWork(handlers, func(_ context.Context, job *engine.Job[Thumbnail]) (engine.None, error) {
+	engine.MustWork(handlers, engine.NoResult(func(_ context.Context, job *engine.Job[Thumbnail]) error {
 		if !strings.HasSuffix(job.Args.Path, ".png") {
-			return engine.None{}, engine.Fatal(errors.New("not an image"))
+			return engine.Fatal(errors.New("not an image"))
 		}
-		return engine.None{}, nil
-	})
+		return nil
+	}))
 	engine.MustFinalize(handlers, func(ctx context.Context, _ *engine.Job[Gallery], kids *engine.Children) (int, error) {
 		for dead, err := range kids.DeadJobs(ctx) {
 			if err != nil {

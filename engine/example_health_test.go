@@ -21,7 +21,7 @@ func ExampleWorker_Health() {
 	orExit(err)
 	defer pool.Close()
 	handlers := engine.NewRegistry()
-	engine.MustWork(handlers, func(context.Context, *engine.Job[Greet]) (engine.None, error) { return engine.None{}, nil })
+	engine.MustWork(handlers, engine.NoResult(func(context.Context, *engine.Job[Greet]) error { return nil }))
 	client, err := engine.NewClient(pool, engine.ClientConfig{})
 	orExit(err)
 	worker, err := engine.NewWorker(client, handlers, engine.WorkerConfig{})

@@ -47,9 +47,9 @@ func ExampleHooks() {
 	orExit(err)
 
 	handlers := engine.NewRegistry()
-	engine.MustWork(handlers, func(context.Context, *engine.Job[Greet]) (engine.None, error) {
-		return engine.None{}, engine.Fatal(errors.New("nobody is there"))
-	})
+	engine.MustWork(handlers, engine.NoResult(func(context.Context, *engine.Job[Greet]) error {
+		return engine.Fatal(errors.New("nobody is there"))
+	}))
 	worker, err := engine.NewWorker(client, handlers, engine.WorkerConfig{})
 	orExit(err)
 	orExit(worker.Run(ctx))

@@ -40,11 +40,11 @@ func ExampleMiddleware() {
 	}
 
 	handlers := engine.NewRegistry()
-	engine.MustWork(handlers, func(ctx context.Context, job *engine.Job[Greet]) (engine.None, error) {
+	engine.MustWork(handlers, engine.NoResult(func(ctx context.Context, job *engine.Job[Greet]) error {
 		fmt.Printf("hello %s of %s\n", job.Args.Name, ctx.Value(tenantKey{}))
 		stop()
-		return engine.None{}, nil
-	})
+		return nil
+	}))
 	client, err := engine.NewClient(pool, engine.ClientConfig{})
 	orExit(err)
 	_, err = client.Insert(ctx, tree.New(Greet{"Ada"}, tree.Meta("tenant", "Acme")))

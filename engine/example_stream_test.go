@@ -84,17 +84,17 @@ func ExampleClient_Stream() {
 // A job stays open, and its first child streams the other children to it.
 func ExampleFanOutOpen() {
 	handlers := siteHandlers()
-	engine.MustWork(handlers, func(_ context.Context, job *engine.Job[Site]) (engine.None, error) {
-		return engine.None{}, engine.FanOutOpen(0, tree.New(ListPages{job.Args.URL}))
-	})
-	engine.MustWork(handlers, func(ctx context.Context, job *engine.Job[ListPages]) (engine.None, error) {
+	engine.MustWork(handlers, engine.NoResult(func(_ context.Context, job *engine.Job[Site]) error {
+		return engine.FanOutOpen(0, tree.New(ListPages{job.Args.URL}))
+	}))
+	engine.MustWork(handlers, engine.NoResult(func(ctx context.Context, job *engine.Job[ListPages]) error {
 		_, err := job.Client().ContinueStream(ctx, job.ParentID, sitePages(job.Args.URL)) // seals the parent
 		var closed *engine.NotOpenError
 		if errors.As(err, &closed) && closed.Sealed {
 			err = nil // an earlier attempt finished the stream; pages that are new since then are left out
 		}
-		return engine.None{}, err
-	})
+		return err
+	}))
 
 	fmt.Println(resultOfExample[int](handlers, tree.New(Site{"example.org"})), "pages")
 	// Output: 3 pages
@@ -103,17 +103,17 @@ func ExampleFanOutOpen() {
 // Several producers stream children to one job, and a finalizer above them seals it.
 func ExampleClient_AddStream() {
 	handlers := siteHandlers()
-	engine.MustWork(handlers, func(_ context.Context, job *engine.Job[Site]) (engine.None, error) {
-		return engine.None{}, engine.FanOutOpen(0, tree.New(ListAll{}).Add(
+	engine.MustWork(handlers, engine.NoResult(func(_ context.Context, job *engine.Job[Site]) error {
+		return engine.FanOutOpen(0, tree.New(ListAll{}).Add(
 			tree.New(ListPart{job.ID, "/blog"}), tree.New(ListPart{job.ID, "/shop"})))
-	})
-	engine.MustWork(handlers, func(ctx context.Context, job *engine.Job[ListPart]) (engine.None, error) {
+	}))
+	engine.MustWork(handlers, engine.NoResult(func(ctx context.Context, job *engine.Job[ListPart]) error {
 		_, err := job.Client().AddStream(ctx, job.Args.Site, sitePages(job.Args.Path)) // does not seal
-		return engine.None{}, err
-	})
-	engine.MustFinalize(handlers, func(ctx context.Context, job *engine.Job[ListAll], _ *engine.Children) (engine.None, error) {
-		return engine.None{}, job.Client().Seal(ctx, job.ParentID)
-	})
+		return err
+	}))
+	engine.MustFinalize(handlers, engine.NoResultFinalizer(func(ctx context.Context, job *engine.Job[ListAll], _ *engine.Children) error {
+		return job.Client().Seal(ctx, job.ParentID)
+	}))
 
 	fmt.Println(resultOfExample[int](handlers, tree.New(Site{"example.org"})), "pages")
 	// Output: 6 pages

@@ -28,20 +28,20 @@ func Example_maxRunning() {
 	defer pool.Close()
 
 	handlers := engine.NewRegistry()
-	engine.MustWork(handlers, func(_ context.Context, job *engine.Job[Level]) (engine.None, error) {
+	engine.MustWork(handlers, engine.NoResult(func(_ context.Context, job *engine.Job[Level]) error {
 		path, below := job.Args.Path, job.Args.Below
 		fmt.Print(path, " ")
 		if below == 0 {
-			return engine.None{}, nil
+			return nil
 		}
-		return engine.None{}, engine.FanOut(tree.New(Level{path + "a", below - 1}), tree.New(Level{path + "b", below - 1}))
-	})
-	engine.MustFinalize(handlers, func(_ context.Context, job *engine.Job[Level], _ *engine.Children) (engine.None, error) {
+		return engine.FanOut(tree.New(Level{path + "a", below - 1}), tree.New(Level{path + "b", below - 1}))
+	}))
+	engine.MustFinalize(handlers, engine.NoResultFinalizer(func(_ context.Context, job *engine.Job[Level], _ *engine.Children) error {
 		if job.ParentID == 0 {
 			stop()
 		}
-		return engine.None{}, nil
-	})
+		return nil
+	}))
 
 	client, err := engine.NewClient(pool, engine.ClientConfig{})
 	orExit(err)

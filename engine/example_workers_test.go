@@ -14,10 +14,10 @@ import (
 func ExampleNewWorker() {
 	ran := make(chan string, 2)
 	handlers := engine.NewRegistry()
-	engine.MustWork(handlers, func(_ context.Context, job *engine.Job[Report]) (engine.None, error) {
+	engine.MustWork(handlers, engine.NoResult(func(_ context.Context, job *engine.Job[Report]) error {
 		ran <- job.Args.Title
-		return engine.None{}, nil
-	})
+		return nil
+	}))
 	client, stop := workerOfExample(handlers)
 	defer stop()
 	ctx := context.Background()
@@ -45,10 +45,10 @@ func ExampleNewWorker() {
 func Example_groups() {
 	ran := make(chan int, 2)
 	handlers := engine.NewRegistry()
-	engine.MustWork(handlers, func(_ context.Context, job *engine.Job[Deposit]) (engine.None, error) {
+	engine.MustWork(handlers, engine.NoResult(func(_ context.Context, job *engine.Job[Deposit]) error {
 		ran <- job.Args.Cents
-		return engine.None{}, nil
-	})
+		return nil
+	}))
 	client, stop := workerOfExample(handlers)
 	defer stop()
 	ctx := context.Background()

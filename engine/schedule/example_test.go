@@ -29,11 +29,11 @@ func Example() {
 
 	handlers := engine.NewRegistry()
 	reported := make(chan schedule.Tick, 1)
-	engine.MustWork(handlers, func(ctx context.Context, job *engine.Job[Report]) (engine.None, error) {
+	engine.MustWork(handlers, engine.NoResult(func(ctx context.Context, job *engine.Job[Report]) error {
 		tick, err := schedule.TickOf(ctx, job.JobInfo)
 		reported <- tick
-		return engine.None{}, err
-	})
+		return err
+	}))
 	worker, err := engine.NewWorker(client, handlers, engine.WorkerConfig{})
 	orExit(err)
 

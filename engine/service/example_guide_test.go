@@ -34,12 +34,12 @@ func ExampleService_Run() {
 		return nil
 	}
 	handlers := engine.NewRegistry()
-	engine.MustWork(handlers, func(ctx context.Context, job *engine.Job[SendMail]) (engine.None, error) {
+	engine.MustWork(handlers, engine.NoResult(func(ctx context.Context, job *engine.Job[SendMail]) error {
 		if !strings.Contains(job.Args.To, "@") {
-			return engine.None{}, engine.Fatal(errors.New("invalid address")) // not retried
+			return engine.Fatal(errors.New("invalid address")) // not retried
 		}
-		return engine.None{}, send(ctx, job.Args.To) // any other error is retried
-	})
+		return send(ctx, job.Args.To) // any other error is retried
+	}))
 
 	svc, err := service.New(service.Config{
 		URL: os.Getenv("COPPICE_DATABASE_URL"), Migrate: true, Handlers: handlers,

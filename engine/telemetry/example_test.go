@@ -99,7 +99,7 @@ func connect() (client *engine.Client, stop func()) {
 // sendWelcome inserts a job and runs it.
 func sendWelcome(client *engine.Client) {
 	ctx, handlers := context.Background(), engine.NewRegistry()
-	engine.MustWork(handlers, func(context.Context, *engine.Job[Welcome]) (engine.None, error) { return engine.None{}, nil })
+	engine.MustWork(handlers, engine.NoResult(func(context.Context, *engine.Job[Welcome]) error { return nil }))
 	worker, err := engine.NewWorker(client, handlers, engine.WorkerConfig{})
 	orExit(err)
 	orExit(worker.Start(ctx))

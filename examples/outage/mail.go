@@ -47,9 +47,9 @@ func (s *Server) Send(to string) error {
 // Register registers the handlers.
 func (s *Server) Register(reg *engine.Registry) error {
 	return errors.Join(
-		engine.Work(reg, func(_ context.Context, job *engine.Job[Letter]) (engine.None, error) {
-			return engine.None{}, s.Send(job.Args.To)
-		}),
+		engine.Work(reg, engine.NoResult(func(_ context.Context, job *engine.Job[Letter]) error {
+			return s.Send(job.Args.To)
+		})),
 		engine.Finalize(reg, func(_ context.Context, _ *engine.Job[Mailing], children *engine.Children) (string, error) {
 			return fmt.Sprintf("%d letters sent", children.Completed), nil
 		}),

@@ -36,12 +36,12 @@ func (Issue) Kind() string { return "retention.issue" }
 // handlers returns the example's handlers. A letter to the address "nobody" can never be delivered.
 func handlers() *engine.Registry {
 	reg := engine.NewRegistry()
-	engine.MustWork(reg, func(_ context.Context, job *engine.Job[Letter]) (engine.None, error) {
+	engine.MustWork(reg, engine.NoResult(func(_ context.Context, job *engine.Job[Letter]) error {
 		if strings.HasPrefix(job.Args.To, "nobody") {
-			return engine.None{}, engine.Fatal(errors.New("no such address"))
+			return engine.Fatal(errors.New("no such address"))
 		}
-		return engine.None{}, nil
-	})
+		return nil
+	}))
 	engine.MustFinalize(reg, func(_ context.Context, _ *engine.Job[Issue], children *engine.Children) (string, error) {
 		return fmt.Sprintf("%d letters sent, %d given up", children.Completed, children.Removed), nil
 	})

@@ -103,12 +103,5 @@ func startService(ctx context.Context, config service.Config) (stop func(context
 	if err != nil {
 		return nil, err
 	}
-	ended := make(chan error, 1)
-	go func() { ended <- running.Run(ctx) }()
-	select {
-	case err := <-ended:
-		return nil, errors.Join(err, ctx.Err())
-	case <-running.Started():
-		return func(ctx context.Context) error { return errors.Join(running.Worker().Stop(ctx), <-ended) }, nil
-	}
+	return running.Stop, running.Start(ctx)
 }
