@@ -33,6 +33,7 @@ const (
 // it started. It suits tests and programs that are started periodically. Paced ticks may remain. A schedule that fails
 // does not stop the others, and the errors are joined.
 func (s *Scheduler) RunDue(ctx context.Context) (started int, err error) {
+	startup{s}.Begin()
 	home, err := s.home(ctx)
 	if err != nil {
 		return 0, err
@@ -80,6 +81,7 @@ func (s *Scheduler) step(ctx context.Context, name string, force bool) (rows.Res
 // outages and failing schedules, which it logs. It returns an error only if the pool is closed, or if the schema is not
 // at a usable version when it starts.
 func (s *Scheduler) Run(ctx context.Context) error {
+	startup{s}.Begin()
 	if err := s.run(ctx); !nodes.IsCoordinator(err) {
 		return err
 	}

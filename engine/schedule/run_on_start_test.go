@@ -166,14 +166,16 @@ func TestRunOnStartAddsOneRunAtMost(t *testing.T) {
 		"Run repeats an insert that failed": func(f *fixture) {
 			s := f.process("app", onStart(""))
 			f.exec(`ALTER TABLE coppice.jobs ADD CONSTRAINT refuse CHECK (false)`)
-			_, err := s.RunDue(f.t.Context())
-			f.exec(`ALTER TABLE coppice.jobs DROP CONSTRAINT refuse`)
-			require.Error(f.t, err)
 			var running sync.WaitGroup
 			defer running.Wait()
 			ctx, cancel := context.WithCancel(f.t.Context())
 			defer cancel()
 			running.Go(func() { assert.NoError(f.t, s.Run(ctx)) })
+			assert.Eventually(f.t, testdb.Paced(func() bool {
+				stored, _ := f.Get(ctx, "s") // it may not exist yet
+				return stored.Error != ""
+			}), time.Minute, time.Millisecond)
+			f.exec(`ALTER TABLE coppice.jobs DROP CONSTRAINT refuse`)
 			require.Eventually(f.t, testdb.Paced(func() bool { return f.get().RunsStarted == 1 }), time.Minute, time.Millisecond)
 		},
 		"the reply to the commit is lost": func(f *fixture) {

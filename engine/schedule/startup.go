@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/coppicehq/coppice/engine/internal/bridge"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
@@ -16,10 +17,11 @@ type startupHandle = bridge.SchedulerHandle
 type startup struct{ s *Scheduler }
 
 // Begin implements [bridge.Scheduler].
-func (u startup) Begin() { u.s.runner.Declared.Begin() }
+func (u startup) Begin() { u.s.runner.Declared.Begin(time.Now()) }
 
 // Declare implements [bridge.Scheduler].
 func (u startup) Declare(ctx context.Context) error {
+	u.Begin()
 	declared := u.s.runner.Declared
 	if len(declared.Schedules) == 0 {
 		return nil

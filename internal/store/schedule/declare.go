@@ -83,7 +83,6 @@ func (d *Declarations) Declare(ctx context.Context, db *pgdb.DB, trustExpiry boo
 	if d.Owner == "" {
 		return nil, nil
 	}
-	d.Begin()
 	names := pgdb.Column(d.Schedules, (*Prepared).Name)
 	versions := pgdb.Column(d.Schedules, func(p *Prepared) string { return p.version })
 	var renewed, undeclared []string

@@ -33,8 +33,8 @@ func checkRunOnStart(def Definition, declared bool) error {
 	return nil
 }
 
-// Begin marks the beginning of the process's startup. Only the first call has an effect.
-func (d *Declarations) Begin() {
+// Begin marks the beginning of the process's startup. now is used only to measure elapsed time. Only the first call has an effect.
+func (d *Declarations) Begin(now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.starts != nil {
@@ -43,7 +43,7 @@ func (d *Declarations) Begin() {
 	d.starts = map[string]*pendingStart{}
 	for _, p := range d.Schedules {
 		if p.def.RunOnStart {
-			d.starts[p.Name()] = &pendingStart{began: time.Now()}
+			d.starts[p.Name()] = &pendingStart{began: now}
 		}
 	}
 }
