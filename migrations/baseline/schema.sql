@@ -1,4 +1,4 @@
--- Coppice schema version 80, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 81, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -3126,5 +3126,20 @@ BEGIN
 END $$$$;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._repair_failures FROM PUBLIC;
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".reruns ADD COLUMN original_at timestamptz;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 80; oldest program version 1';
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers ADD COLUMN params jsonb;
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 81; oldest program version 1';
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers ADD COLUMN knows_run_leases boolean;
+CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}".refuse_leased_run() RETURNS trigger LANGUAGE plpgsql AS
+$$$$ DECLARE
+  separator bytea := decode('00', 'hex');
+  leased boolean;
+BEGIN
+  EXECUTE format('SELECT expires_at > now() FROM %I.idempotency_keys WHERE key = $$1', TG_TABLE_SCHEMA)
+  INTO leased USING sha256(separator || 'lease'::bytea || separator || convert_to(NEW.name, 'UTF8'));
+  IF leased THEN
+    RAISE EXCEPTION 'another process is running this pipeline; wait for it to end, or stop it' USING ERRCODE = 'exclusion_violation';
+  END IF;
+  RETURN NEW;
+END $$$$;
+CREATE TRIGGER refuse_leased_run BEFORE INSERT ON "${COPPICE_SCHEMA:-coppice}".workers FOR EACH ROW
+  WHEN (NEW.knows_run_leases IS NULL AND NEW.name LIKE 'coppice.run-%') EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".refuse_leased_run();
