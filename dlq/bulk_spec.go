@@ -31,8 +31,8 @@ const (
 	BulkDelete BulkKind = bulk.KindDelete // as [Letters.Delete]
 )
 
-// Canary makes a bulk retry restore its oldest trees first and continue only if enough of them succeed. The operation waits for
-// their outcome even if no other trees are left. Fields:
+// Canary makes a bulk retry restore its oldest trees first and continue only if enough of them succeed. If no other trees are
+// left, the operation waits for their outcome only while a worker can run their jobs. Fields:
 //
 //   - Trees (int): how many, from 1 to [MaxCanaryTrees]. With the option Only, it counts dead letters.
 //   - Share (float64): the fraction that must succeed, above 0 and at most 1. Zero means all. A tree succeeds if every

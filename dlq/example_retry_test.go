@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
@@ -42,6 +43,7 @@ func ExampleLetters_Retry() {
 		Kind:   dlq.BulkRetry,
 		Filter: dlq.Filter{Kind: "charge"},
 		Pace:   500,
+		Canary: &dlq.Canary{Trees: 20, Within: 5 * time.Minute},
 		Stop:   &dlq.BulkStop{Share: 0.2},
 	})
 	orExit(err)

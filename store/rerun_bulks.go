@@ -88,8 +88,8 @@ func (s *Store) PlanRerunBulk(ctx context.Context, spec RerunBulkSpec) (RerunBul
 }
 
 // StartRerunBulk makes a plan, and starts a bulk operation that reruns its trees, each as [Store.RerunTree] does. Reapers or
-// [Store.RunBulk] do the work, so it outlives the caller. It is done once it has inserted the last new tree, and its canary has passed. Errors:
-// [ErrBadFilter], [ErrTooManyMatches].
+// [Store.RunBulk] do the work, so it outlives the caller. It is done once it has inserted the last new tree.
+// It also waits for a canary that has taken every tree, while a worker can run its jobs. Errors: [ErrBadFilter], [ErrTooManyMatches].
 func (s *Store) StartRerunBulk(ctx context.Context, spec RerunBulkSpec, by By) (*Bulk, error) {
 	p, err := bulk.PlanRerun(ctx, s.db, bulk.RerunSpec(spec), nil)
 	if err != nil {

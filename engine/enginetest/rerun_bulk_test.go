@@ -8,25 +8,20 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine/schedule"
-	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/backlog"
-	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// rerunAll inserts the trees of a bulk rerun. Its canary is larger than the selection, so that it lists all new trees.
+// rerunAll runs a bulk rerun. Its canary is larger than the selection, so that it lists all new trees.
 func (r *reruns) rerunAll(spec store.RerunBulkSpec) *store.Bulk {
 	r.t.Helper()
 	spec.Canary = &store.Canary{Trees: 100}
 	b, err := r.store.StartRerunBulk(r.t.Context(), spec, r.by)
 	require.NoError(r.t, err)
-	for b.Left() > 0 {
-		step, err := bulk.Step(r.t.Context(), pgdb.Of(r.store), b.ID)
-		require.NoError(r.t, err)
-		b = &step.Bulk
-	}
+	b, err = r.store.RunBulk(r.t.Context(), b.ID, nil)
+	require.NoError(r.t, err)
 	r.run = 2
 	return b
 }

@@ -450,10 +450,7 @@ func TestRetryByFilterShowsASampleAndAcceptsRateAndCanary(t *testing.T) {
 	f.insert("dead_jobs", row{"id": 1})
 	f.insert("dead_jobs", row{"id": 2})
 	require.Contains(t, f.run("dlq", "retry", "--matching", "--queue", "q", "--dry-run").ok(), "\n  for example: 1 2\n")
-	retried := f.run("dlq", "retry", "--matching", "--queue", "q", "--rate", "500", "--canary", "20", "--canary-within", "1s", "--yes", "--json")
-	require.Equal(t, exitFailed, retried.code, "no worker runs the canary")
-	var got view.Retry
-	require.NoError(t, json.Unmarshal([]byte(retried.out), &got))
+	got := readJSON[view.Retry](f.run("dlq", "retry", "--matching", "--queue", "q", "--rate", "500", "--canary", "20", "--yes", "--json"))
 	require.Equal(t, 2, got.Jobs)
 	require.Len(t, got.Bulk.Canary.Restored, 2)
 }

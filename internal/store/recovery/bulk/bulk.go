@@ -196,7 +196,7 @@ type Bulk struct {
 	State State
 	By    jobsql.By // the actor that started it, and the reason
 	Owner string    // as in Spec
-	Why   string    // why it stopped, or which lock it is waiting for
+	Why   string    // why it stopped, which lock it is waiting for, or why its canary has no outcome
 
 	Filter  *deadletter.DeadFilter // nil: the entries were named
 	Options deadletter.RestoreOptions

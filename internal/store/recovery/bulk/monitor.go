@@ -1,6 +1,7 @@
 package bulk
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -154,10 +155,16 @@ const capStatementTimeoutSQL = `SELECT set_config('statement_timeout', coalesce(
 		nullif(current_setting('transaction_timeout', true)::interval, '0') / 2)))::text, '0'), true)`
 
 // awaitCanary begins the wait for the outcome of the canary's trees. isAll means that no entries are left.
-func (b *bulkRow) awaitCanary(out *StepResult, isAll bool) {
+// If there is nothing to wait for, it decides at once.
+func awaitCanary(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, out *StepResult, isAll bool) error {
 	b.canaryAt = &b.now
 	b.carried.CanaryIsAll = isAll
 	out.Wait = canaryWait
+	awaited, err := canaryIsAwaited(ctx, db, tx, b)
+	if err == nil && !awaited {
+		out.Wait, err = evaluateCanary(ctx, db, tx, b)
+	}
+	return err
 }
 
 // evaluateCanary lets the operation continue if enough canary trees have completed, and stops it if that has become
@@ -167,7 +174,11 @@ func evaluateCanary(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow) (ti
 	var succeeded, failed, skipped []int64
 	var oneLive tree.ID
 	remaining := b.Canary.Within - b.now.Sub(*b.canaryAt)
-	err := pgdb.ReadWithFixedPlan(ctx, pgdb.PgxTx(tx), func(tx pgdb.Tx) (err error) {
+	awaited, err := canaryIsAwaited(ctx, db, tx, b) // before the outcomes, so that they include a job that ends in between
+	if err != nil {
+		return 0, err
+	}
+	err = pgdb.ReadWithFixedPlan(ctx, pgdb.PgxTx(tx), func(tx pgdb.Tx) (err error) {
 		if err := pgdb.QueryTx(ctx, tx, capStatementTimeoutSQL, nil, pgdb.DiscardRows); err != nil {
 			return err
 		}
@@ -211,6 +222,10 @@ func evaluateCanary(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow) (ti
 	case len(failed) > len(trees)-need:
 		b.Why = fmt.Sprintf("canary failed: %d of %d trees succeeded (%d required); %d failed, including %d",
 			len(succeeded), len(trees), need, len(failed), failed[0])
+	case !awaited:
+		b.State = StateDone
+		b.Why = "the canary took the whole selection, and its outcome is not known: " + cmp.Or(waitsFor, "no worker can run its jobs now")
+		return 0, nil
 	case remaining <= 0:
 		b.Why = fmt.Sprintf("canary timed out after %v: %d of %d trees succeeded (%d required); %d unfinished, including %d",
 			b.Canary.Within, len(succeeded), len(trees), need, len(trees)-len(succeeded)-len(failed), oneLive)

@@ -57,7 +57,9 @@ func stepRerun(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, out *Ste
 	case b.Left() == 0 && (b.State != StateCanary || b.inCurrentCanary() == 0):
 		b.State = StateDone
 	case b.State == StateCanary && (b.inCurrentCanary() >= b.Canary.Trees || b.Left() == 0):
-		b.awaitCanary(out, b.Left() == 0)
+		if err := awaitCanary(ctx, db, tx, b, out, b.Left() == 0); err != nil {
+			return err
+		}
 	default:
 		out.Wait = b.paceWait(1)
 	}

@@ -231,8 +231,13 @@ func stepDeadLetters(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, wa
 	b.Why = ""
 	exhausted, retrying := last && all, b.carried.Retrying != nil
 	if exhausted && b.State == StateCanary && b.inCurrentCanary() > 0 && !b.defersLockedEntries() {
-		b.awaitCanary(out, len(b.carried.Deferred) == 0)
-		return true, nil
+		join, err := failureJobsJoinCanary(ctx, db, tx, b)
+		if err != nil {
+			return false, err
+		}
+		if !join {
+			return true, awaitCanary(ctx, db, tx, b, out, len(b.carried.Deferred) == 0)
+		}
 	}
 	if exhausted {
 		b.carried.Retrying = &deferredBatch{}
@@ -244,7 +249,7 @@ func stepDeadLetters(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, wa
 		out.Locked, out.Wait = true, b.lockedWait()
 		return true, describeLock(ctx, db, tx, b, deferred[len(deferred)-1])
 	case b.State == StateCanary && b.inCurrentCanary() >= b.Canary.Trees:
-		b.awaitCanary(out, false)
+		return true, awaitCanary(ctx, db, tx, b, out, false)
 	default:
 		out.Wait = b.paceWait(b.batchSize())
 	}

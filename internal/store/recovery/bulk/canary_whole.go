@@ -1,0 +1,48 @@
+package bulk
+
+import (
+	"context"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+)
+
+// A canary that has taken the whole selection holds nothing back. The operation waits for its outcome only while workers can run its
+// jobs, because the caller may start a worker, lift a hold or send a signal only after the operation has ended.
+
+// canaryCanRunSQL reports whether one of the trees $1 has a job that is running, or that a live worker will run or end without an
+// operator. It uses jobs_pkey, the index of a tree's jobs and queues_pkey, and scans workers, without locks.
+const canaryCanRunSQL = `SELECT EXISTS (SELECT FROM unnest($1::bigint[]) AS u(root) CROSS JOIN LATERAL (
+		SELECT * FROM {s}.jobs WHERE id = u.root UNION ALL SELECT * FROM {s}.jobs WHERE root_id = u.root AND parent_id IS NOT NULL OFFSET 0) j
+	WHERE j.state = 'running' OR ((j.state IN ('ready', 'scheduled') OR j.closing IS NOT NULL) AND j.held IS NOT TRUE
+		AND (SELECT paused_at FROM {s}.queues WHERE name = j.queue) IS NULL
+		AND EXISTS (SELECT FROM {s}.workers w WHERE w.expires_at > now() AND (j.` + jobsql.IsGroup + `
+			OR (j.queue = ANY (w.queues) AND j.kind = ANY (CASE WHEN j.round = 0 THEN w.kinds ELSE w.finalizes END))))))`
+
+func canaryCanRun(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow) (can bool, err error) {
+	err = pgdb.ReadWithFixedPlan(ctx, pgdb.PgxTx(tx), func(tx pgdb.Tx) error {
+		return pgdb.QueryTx(ctx, tx, db.SQL(canaryCanRunSQL), []any{pgdb.Bigints(b.CanaryTrees)}, pgdb.ScanTxRow(&can))
+	})
+	return can, err
+}
+
+// canaryIsAwaited reports whether the operation waits for the unfinished trees of its canary. A part of a rerun in a cluster always
+// does, because the other nodes wait for its outcome.
+func canaryIsAwaited(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow) (bool, error) {
+	if !b.carried.CanaryIsAll || (b.Rerun != nil && b.span != nil) {
+		return true, nil
+	}
+	return canaryCanRun(ctx, db, tx, b)
+}
+
+// failureJobsJoinCanary reports whether the deferred failure jobs are restored without waiting for the canary. They are if it has room
+// for the whole selection, and no worker can run it.
+func failureJobsJoinCanary(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow) (bool, error) {
+	if left := len(b.carried.Deferred); left == 0 || b.inCurrentCanary()+left > b.Canary.Trees {
+		return false, nil
+	}
+	can, err := canaryCanRun(ctx, db, tx, b)
+	return !can, err
+}
