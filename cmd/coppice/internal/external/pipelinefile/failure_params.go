@@ -49,8 +49,12 @@ func (f *File) paramsOfFailure(ctx context.Context, job *external.Job) (map[stri
 	return f.resolveFailedRun(ctx, job, run)
 }
 
+// invalidParam replaces a param that has no valid value. A compiled program may read any variable, and with an empty or unset one, a
+// path such as out/DAY would name the output of every day.
+const invalidParam = "coppice-invalid-param"
+
 // resolveFailedRun returns the declared params of a failed run. The run may have failed because one is invalid or missing. That must
-// not prevent the alert, so the value is empty, and only a command that mentions the param fails.
+// not prevent the alert, so only a command that mentions the param fails, and others get invalidParam.
 func (f *File) resolveFailedRun(ctx context.Context, job *external.Job, run onfailure.FailedRun) (map[string]string, error) {
 	args, err := dbOf(job).Cipher().Decrypt(payload.Args(run.Kind), run.Args)
 	if err != nil {
@@ -78,7 +82,7 @@ func (f *File) resolveFailedRun(ctx context.Context, job *external.Job, run onfa
 			return nil, engine.Fatal(fmt.Errorf("run %d has failed, and has no valid value for the param %q, which this command uses; "+
 				"do its work by hand, and dismiss this job", run.ID, p.Name))
 		default:
-			values[p.Name] = ""
+			values[p.Name] = invalidParam
 		}
 	}
 	return values, nil

@@ -37,7 +37,9 @@ func (t *template) shellArguments() (scripts []string) {
 }
 
 // shellFiles returns the shell files that the command names, directly or through others.
-func (t *template) shellFiles() []shellFile {
+func (t *template) shellFiles() []shellFile { return t.searchFiles().files }
+
+func (t *template) searchFiles() fileSearch {
 	s := fileSearch{dirs: slices.Compact(slices.Clone(t.dirs[:]))}
 	s.addWords(t.args)
 	s.addWords(t.finalizer)
@@ -47,13 +49,14 @@ func (t *template) shellFiles() []shellFile {
 	for i := 0; i < len(s.files); i++ { // the list grows
 		s.addWords(fileWord.FindAllString(s.files[i].text, -1))
 	}
-	return s.files
+	return s
 }
 
 // fileSearch finds shell files without running anything, so it tries every directory that a path may be relative to.
 type fileSearch struct {
-	dirs  []string
-	files []shellFile
+	dirs   []string
+	files  []shellFile
+	others []string // the paths of named files that are not shell scripts
 }
 
 func (s *fileSearch) addWords(words []string) {
@@ -91,21 +94,34 @@ func (s *fileSearch) addFile(path string, afterShell bool) {
 	if slices.ContainsFunc(s.files, func(f shellFile) bool { return f.path == path }) {
 		return
 	}
-	if text := readShellFile(path, afterShell); text != "" {
+	switch text := readSmallFile(path); {
+	case text == "":
+	case afterShell, isShellFile(path, text):
 		s.files = append(s.files, shellFile{path, text})
 		s.addDir(filepath.Dir(path))
+	default:
+		s.others = append(s.others, path)
 	}
+}
+
+func isShellFile(path, text string) bool {
+	return slices.Contains([]string{".sh", ".bash"}, filepath.Ext(path)) || shellShebang.MatchString(text)
 }
 
 // readShellFile returns "" unless a path names a shell script.
 func readShellFile(path string, afterShell bool) string {
+	if text := readSmallFile(path); afterShell || isShellFile(path, text) {
+		return text
+	}
+	return ""
+}
+
+// readSmallFile returns "" unless a path names a regular file that is small enough to be a script.
+func readSmallFile(path string) string {
 	const maxBytes = 1 << 20
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() == 0 || info.Size() > maxBytes {
 		return ""
 	}
 	text, _ := os.ReadFile(path) //nolint:gosec // G304: the user's command names it
-	if afterShell || slices.Contains([]string{".sh", ".bash"}, filepath.Ext(path)) || shellShebang.Match(text) {
-		return string(text)
-	}
-	return ""
+	return string(text)
 }
