@@ -32,7 +32,7 @@ type Member struct {
 	expiry  *time.Timer // of the grant; nil: it has none
 }
 
-// NewTotal returns a limit of so many jobs.
+// NewTotal returns a limit that lets at most slots jobs run at once.
 func NewTotal(slots int) *Total { return &Total{slots: slots} }
 
 // Slots returns the limit.

@@ -148,7 +148,8 @@ func findWorkBelow(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, to
 	return hasWork, err
 }
 
-// declarePartialSQL tells the trigger failed_tree_restored that a tree which is still stalled has not failed anew.
+// declarePartialSQL tells the trigger failed_tree_restored that this retry leaves some dead letters behind. If they keep a tree
+// stalled, that is still the same failure, so the tree must not get a second failure job.
 const declarePartialSQL = `SELECT set_config('coppice.whole_trees', 'false', true)`
 
 var pickedJobsSQL = named(`WITH RECURSIVE ` + pickedSQL + ` SELECT id, regained, inherited_hold FROM subtree`)
