@@ -122,7 +122,7 @@ func sendSignal(ctx context.Context, c *call, in *jobActionInput[signalRequest])
 	}
 	out = view.NewSentSignal(receipt, d.Reject, in.Body.DryRun)
 	if err == nil && in.Body.DryRun {
-		out.FailureJobs, err = ops.FailureJobsOfSignal(ctx, c.store, d, receipt)
+		out.Failing, out.FailureJobs, err = ops.EffectsOfSignal(ctx, c.store, d, receipt)
 	}
 	return out, err
 }

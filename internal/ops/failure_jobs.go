@@ -41,12 +41,21 @@ func failingWithRescue(ctx context.Context, db *pgdb.DB, id tree.ID) (int64, err
 	return onfailure.FailingWithDeath(ctx, db, id)
 }
 
-// FailureJobsOfSignal names the failure job that a planned signal would start. st is the store of the step's node.
-func FailureJobsOfSignal(ctx context.Context, st *store.Store, d store.Delivery, plan store.SignalReceipt) (*tree.FailurePreview, error) {
+// EffectsOfSignal counts the other jobs that a planned signal would make fail, and names the failure job that it would start. st is the
+// store of the step's node.
+func EffectsOfSignal(ctx context.Context, st *store.Store, d store.Delivery, plan store.SignalReceipt) (int64, *tree.FailurePreview, error) {
 	if !d.Reject || plan.Status != store.SignalDelivered {
-		return nil, nil
+		return 0, nil, nil
 	}
-	return afterDeath(ctx, pgdb.Of(st), plan.JobID)
+	return effectsOfRejection(ctx, pgdb.Of(st), plan.JobID)
+}
+
+func effectsOfRejection(ctx context.Context, db *pgdb.DB, steps ...tree.ID) (failing int64, started *tree.FailurePreview, err error) {
+	if failing, err = onfailure.FailingWithDeaths(ctx, db, steps); err != nil {
+		return 0, nil, err
+	}
+	started, err = onfailure.AfterDeaths(ctx, db, steps...)
+	return failing, started, err
 }
 
 // PlanTrigger returns the dry run of a trigger. st is the store of the schedule's node. An empty overlap means the schedule's.

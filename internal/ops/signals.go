@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
-	"github.com/coppicehq/coppice/internal/store/live/onfailure"
 	"github.com/coppicehq/coppice/internal/store/live/signals"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/view"
@@ -71,7 +70,7 @@ func (s *Session) planSignals(ctx context.Context, f store.SignalFilter, d store
 	p.partly = func(r view.SentSignals, err error) error { return partly(err, r.Delivered, "step", "answered") }
 	var err error
 	if p.Result.Unevaluated, err = s.Store.UnevaluatedSignals(ctx, f); err == nil && d.Reject {
-		p.Result.FailureJobs, err = onfailure.AfterDeaths(ctx, s.db(), ids...)
+		p.Result.Failing, p.Result.FailureJobs, err = effectsOfRejection(ctx, s.db(), ids...)
 	}
 	return p, ids, err
 }

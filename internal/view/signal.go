@@ -40,12 +40,14 @@ type SentSignal struct {
 
 	Corrected bool `json:"corrected,omitempty"` // it replaced a payload that the step's parent had failed on
 
+	Failing int64 `json:"failing,omitempty"` // in a dry run, the other jobs that a rejection would make dead letters
+
 	FailureJobs *tree.FailurePreview `json:"failure_jobs,omitempty"` // in a dry run, the one that a rejection would start
 }
 
 // NewSentSignal returns the view of a signal's receipt.
 func NewSentSignal(r store.SignalReceipt, rejected, dryRun bool) SentSignal {
-	return SentSignal{r.Status, r.Name, rejected, r.JobID, r.RootID, r.Actor, r.SentAt, dryRun, r.Corrected, nil}
+	return SentSignal{r.Status, r.Name, rejected, r.JobID, r.RootID, r.Actor, r.SentAt, dryRun, r.Corrected, 0, nil}
 }
 
 // SignalOf returns the name and prompt of a job that is a step for a signal. They are empty if its queue is hidden.

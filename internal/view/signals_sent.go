@@ -11,5 +11,7 @@ type SentSignals struct {
 	Delivered int  `json:"delivered"` // those that were completed or rejected
 	Skipped   int  `json:"skipped"`   // those that had stopped waiting when their turn came
 
+	Failing int64 `json:"failing,omitempty"` // other jobs that a rejection makes dead letters
+
 	FailureJobs *tree.FailurePreview `json:"failure_jobs,omitempty"` // those that a rejection starts
 }

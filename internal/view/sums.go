@@ -154,6 +154,7 @@ func (j *JobBulk) Add(o JobBulk) {
 
 // Add adds the signals of another node.
 func (s *SentSignals) Add(o SentSignals) {
+	s.Failing += o.Failing
 	s.Unevaluated += o.Unevaluated
 	s.FailureJobs = onfailure.Sum(s.FailureJobs, o.FailureJobs)
 	s.Matched, s.Delivered, s.Skipped = s.Matched+o.Matched, s.Delivered+o.Delivered, s.Skipped+o.Skipped

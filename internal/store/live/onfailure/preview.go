@@ -150,6 +150,11 @@ func FailingWithDeath(ctx context.Context, db *pgdb.DB, id tree.ID) (int64, erro
 	return countFailing(ctx, db, []int64{int64(id)}, 0)
 }
 
+// FailingWithDeaths is [FailingWithDeath] for several jobs. A job that would fail because of more than one counts once.
+func FailingWithDeaths(ctx context.Context, db *pgdb.DB, ids []tree.ID) (int64, error) {
+	return countFailing(ctx, db, pgdb.Bigints(ids), 0)
+}
+
 // FailingWithSeal counts the other live jobs that fail if an open job is sealed with the dead children that it has.
 func FailingWithSeal(ctx context.Context, db *pgdb.DB, id tree.ID) (int64, error) {
 	return countFailing(ctx, db, nil, int64(id))

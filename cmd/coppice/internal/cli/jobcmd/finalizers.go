@@ -19,6 +19,11 @@ func describeFailing(jobs int64) string {
 	return app.TextIf(jobs > 0, "; "+human.Plural(jobs, "other job")+" would fail too, and move to the dead-letter queue")
 }
 
+// describeFailed is describeFailing for an action that has been applied.
+func describeFailed(jobs int64) string {
+	return app.TextIf(jobs > 0, "; "+human.Inflect(jobs, "other job fails", "other jobs fail")+" too")
+}
+
 // describeAbove returns clauses that name the finalizers that would lose a child to a cancellation.
 func describeAbove(above store.FinalizersAbove) string {
 	list := func(cancelled bool, total int64) string {

@@ -152,16 +152,17 @@ func sendSignal(a *app.App, cmd *cobra.Command, args []string, f store.SignalFil
 	if errors.Is(err, store.ErrInvalidSignal) {
 		return app.Usage(cmd, "%v", err)
 	}
+	var failing int64
 	var failureJobs *tree.FailurePreview
 	if err == nil {
-		failureJobs, err = ops.FailureJobsOfSignal(cmd.Context(), st, d, receipt)
+		failing, failureJobs, err = ops.EffectsOfSignal(cmd.Context(), st, d, receipt)
 	}
 	if err == nil && !dryRun && receipt.Status != store.SignalRepeated {
 		if d.Payload != nil {
 			a.WarnOfPlaintext(cmd.Context(), st)
 		}
 		if a.Asks() { // otherwise the result says the same
-			err = a.Confirm(cmd, describeSignal(receipt, d.Reject, true)+app.DescribeFailureJobs(failureJobs))
+			err = a.Confirm(cmd, describeSignal(receipt, d.Reject, true)+describeFailing(failing)+app.DescribeFailureJobs(failureJobs))
 		}
 		if err == nil {
 			receipt, err = st.SendSignal(cmd.Context(), id, d)
@@ -171,8 +172,13 @@ func sendSignal(a *app.App, cmd *cobra.Command, args []string, f store.SignalFil
 		return app.NotFound(err, "job", id)
 	}
 	result := view.NewSentSignal(receipt, d.Reject, dryRun)
+	result.Failing = failing
 	result.FailureJobs = failureJobs
-	return a.WriteResult(result, "%s", describeSignal(receipt, d.Reject, dryRun)+app.DescribeFailureJobs(failureJobs))
+	others := describeFailing(failing)
+	if !dryRun {
+		others = describeFailed(failing)
+	}
+	return a.WriteResult(result, "%s", describeSignal(receipt, d.Reject, dryRun)+others+app.DescribeFailureJobs(failureJobs))
 }
 
 // describeSignal says what a signal did, or what it would do if it is only planned.

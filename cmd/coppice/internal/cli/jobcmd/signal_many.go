@@ -60,7 +60,7 @@ func sendSignals(a *app.App, cmd *cobra.Command, f store.SignalFilter, d store.D
 		verb, done = "reject", "rejected"
 	}
 	change := fmt.Sprintf("%s %s waiting for the signal %q", verb, human.Plural(p.Result.Matched, "step"), f.Name) +
-		app.DescribeFailureJobs(p.Result.FailureJobs)
+		describeFailing(p.Result.Failing) + app.DescribeFailureJobs(p.Result.FailureJobs)
 	switch {
 	case p.Empty:
 		return a.WriteResult(p.Result, "no waiting steps match; no changes made")
