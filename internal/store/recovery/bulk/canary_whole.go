@@ -13,12 +13,13 @@ import (
 // jobs, because the caller may start a worker, lift a hold or send a signal only after the operation has ended.
 
 // canaryCanRunSQL reports whether one of the trees $1 has a job that is running, or that a live worker will run or end without an
-// operator. It uses jobs_pkey, the index of a tree's jobs and queues_pkey, and scans workers, without locks.
+// operator. The worker of package enginetest does not count, because it runs jobs only when its test calls it.
+// The statement uses jobs_pkey, the index of a tree's jobs and queues_pkey, and scans workers, without locks.
 const canaryCanRunSQL = `SELECT EXISTS (SELECT FROM unnest($1::bigint[]) AS u(root) CROSS JOIN LATERAL (
 		SELECT * FROM {s}.jobs WHERE id = u.root UNION ALL SELECT * FROM {s}.jobs WHERE root_id = u.root AND parent_id IS NOT NULL OFFSET 0) j
 	WHERE j.state = 'running' OR ((j.state IN ('ready', 'scheduled') OR j.closing IS NOT NULL) AND j.held IS NOT TRUE
 		AND (SELECT paused_at FROM {s}.queues WHERE name = j.queue) IS NULL
-		AND EXISTS (SELECT FROM {s}.workers w WHERE w.expires_at > now() AND (j.` + jobsql.IsGroup + `
+		AND EXISTS (SELECT FROM {s}.workers w WHERE w.expires_at > now() AND w.name <> 'enginetest' AND (j.` + jobsql.IsGroup + `
 			OR (j.queue = ANY (w.queues) AND j.kind = ANY (CASE WHEN j.round = 0 THEN w.kinds ELSE w.finalizes END))))))`
 
 func canaryCanRun(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow) (can bool, err error) {
