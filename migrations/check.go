@@ -18,7 +18,7 @@ type Querier interface {
 
 // Check reports whether this program can use the tables in schema: they are at
 // [Latest], or at a later version that declares itself compatible with it. It is
-// cheap enough to run at every start, and writes nothing.
+// cheap enough to run at every start, and writes nothing. It accepts a database that was built from a schema dump.
 //
 // Errors: *[MissingError], *[OutdatedError], *[NewerError], *[TakenError], *[LostError] or *[CoordinatorError] if it cannot;
 // a wrapped [ErrSchemaName] if the name is invalid; any other error comes from
@@ -51,7 +51,8 @@ func version(ctx context.Context, db Querier, schema string) (int64, error) {
 	// leaves no prepared statement behind, which PgBouncer in transaction mode could not
 	// keep. The simple protocol would leave none either, but pgx rejects it where
 	// standard_conforming_strings is off.
-	sql := `SELECT coalesce(max(version_id), 0), to_regclass($1::text) IS NOT NULL FROM ` + versionTable(schema) + ` WHERE is_applied`
+	sql := `SELECT coalesce(max(version_id), (` + declaredVersionSQL(schema) + `), 0), to_regclass($1::text) IS NOT NULL
+		FROM ` + versionTable(schema) + ` WHERE is_applied`
 	var have int64
 	var installed bool
 	sequence := pgx.Identifier{schema, "job_ids"}.Sanitize() // every version has it

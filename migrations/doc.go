@@ -1,13 +1,15 @@
 // Package migrations contains Coppice's schema as goose SQL files, and applies them to a PostgreSQL database.
 //
-// All tables are in one schema, which is [DefaultSchema] unless the caller names another. There are four equivalent
+// All tables are in one schema, which is [DefaultSchema] unless the caller names another. There are five equivalent
 // ways to apply the files:
 //
 //   - From a program: [New] or [ForPool], then [Migrator.Up].
 //
 //   - From the command line: coppice migrate up, down, status.
 //
-//   - Manually: [Print] writes all migrations as SQL for psql or another migration tool, and [PrintUpgrade] writes
+//   - Among an application's own migrations: [WriteFiles] writes them for golang-migrate or goose.
+//
+//   - Manually: [Print] writes all migrations as SQL for psql, and [PrintUpgrade] writes
 //     those that an existing schema lacks.
 //
 //   - With plain goose, from this folder, once the schema exists:
@@ -35,6 +37,10 @@
 // They open and close two connections of their own, one for the lock and one for the work, so they do not depend on
 // the caller's pool. A PgBouncer needs two spare server connections. The role needs only CREATE on the database, or
 // an existing schema in which it may create tables.
+//
+// A caller may hold an advisory lock of its own, for which other replicas wait. A concurrent index build would wait for them
+// forever. Up detects that, and builds the index in a transaction, which blocks writes to the table. If a migration would index
+// more than 64 MiB that way, Up fails within seconds and names the lock. Call it again outside that lock.
 //
 // # Migrating under load
 //

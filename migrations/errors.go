@@ -51,7 +51,7 @@ func (e *TakenError) Error() string {
 }
 
 // LostError reports that a schema has Coppice's tables but no record of their version:
-// goose_db_version was dropped, emptied or left out of a dump.
+// goose_db_version was dropped or damaged, or a dump has neither its rows nor its comment.
 type LostError struct {
 	// Schema is the schema that was checked.
 	Schema string
@@ -60,7 +60,7 @@ type LostError struct {
 // Error includes the remedy.
 func (e *LostError) Error() string {
 	return fmt.Sprintf("schema %q has Coppice's tables, but their versions are lost: restore goose_db_version from a backup, "+
-		"or recreate it with the goose_db_version statements that `coppice migrate print` writes", e.Schema)
+		"or recreate it with the goose_db_version statements that `coppice migrate print` writes; a schema dump must keep that table and its comment", e.Schema)
 }
 
 // NewerError reports that a newer Coppice has migrated a schema to a version that this

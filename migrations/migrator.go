@@ -97,6 +97,7 @@ func (m *Migrator) Schema() string { return m.schema }
 // exist. A newer schema that the program can use is left unchanged.
 //
 // An empty schema instead gets the result of all migrations in one transaction, which does not wait for other transactions.
+// The package comment describes an upgrade under an advisory lock of the caller.
 //
 // Errors: *[NewerError], *[TakenError] or *[LostError], and nothing is changed, if the schema is
 // too new for the program, or its version table belongs to another application or is lost.
@@ -121,7 +122,7 @@ func (m *Migrator) up(ctx context.Context, last int64) ([]Applied, error) {
 		return nil, err
 	}
 	done := []Applied{}
-	err := m.withLock(ctx, func(db *sql.DB, provider *goose.Provider) (err error) {
+	err := m.withLock(ctx, func(db *sql.DB, _ *goose.Provider, held *sql.Tx) (err error) {
 		if err := ensureSchema(ctx, db, m.schema); err != nil {
 			return err
 		}
@@ -129,6 +130,11 @@ func (m *Migrator) up(ctx context.Context, last int64) ([]Applied, error) {
 		checkErr := m.check(ctx, db)
 		if checkErr == nil || errors.As(checkErr, new(*NewerError)) {
 			return checkErr
+		}
+		if !isEmpty(checkErr) {
+			if err := m.recordDeclared(ctx, db); err != nil {
+				return err
+			}
 		}
 		if err := m.advanceVersionIDs(ctx, db); err != nil {
 			return err
@@ -139,7 +145,7 @@ func (m *Migrator) up(ctx context.Context, last int64) ([]Applied, error) {
 				return err
 			}
 		}
-		later, err := retryOnLockFailure(ctx, func() ([]Applied, error) { return applied(provider.UpTo(ctx, last)) })
+		later, err := m.upgrade(ctx, db, held, last)
 		done = append(done, later...)
 		return err
 	})
@@ -188,10 +194,13 @@ func (m *Migrator) down(
 		return nil, err
 	}
 	done := []Applied{}
-	err := m.withLock(ctx, func(db *sql.DB, provider *goose.Provider) error {
+	err := m.withLock(ctx, func(db *sql.DB, provider *goose.Provider, _ *sql.Tx) error {
 		// goose would create the version table, or fail where there is no schema.
 		exists, err := m.hasVersionTable(ctx, db)
 		if err != nil || !exists {
+			return err
+		}
+		if err := m.recordDeclared(ctx, db); err != nil {
 			return err
 		}
 		if err := m.rejectNewer(ctx, provider); err != nil {
@@ -209,21 +218,21 @@ func isBadVersionTable(err error) bool {
 }
 
 // withLock calls do with connections to the database and a goose provider on them,
-// while no other migration of the schema is running.
-func (m *Migrator) withLock(ctx context.Context, do func(*sql.DB, *goose.Provider) error) error {
+// while no other migration of the schema is running. The transaction holds the lock.
+func (m *Migrator) withLock(ctx context.Context, do func(*sql.DB, *goose.Provider, *sql.Tx) error) error {
 	local, err := m.forCitus(ctx)
 	if err != nil {
 		return err
 	}
 	return local.withProvider(func(db *sql.DB, provider *goose.Provider) error {
-		release, err := lock(ctx, db, m.schema, m.report)
+		held, err := lock(ctx, db, m.schema, m.report)
 		if err != nil {
 			return err
 		}
-		defer release()
+		defer held.Rollback() //nolint:errcheck // If it fails, the connection is gone, and the lock with it.
 		stop := m.watch(ctx)
 		defer stop()
-		return do(db, provider)
+		return do(db, provider, held)
 	})
 }
 
@@ -232,18 +241,23 @@ func (m *Migrator) withLock(ctx context.Context, do func(*sql.DB, *goose.Provide
 func (m *Migrator) withProvider(do func(*sql.DB, *goose.Provider) error) error {
 	db := stdlib.OpenDB(*m.config.Copy(), m.options...)
 	defer db.Close() //nolint:errcheck // The work is committed or not by now, and closing cannot change it.
-	store, err := newVersions(m.schema)
-	if err != nil {
-		return err
-	}
-	provider, err := goose.NewProvider("", db, rendered{m.files, m.schema},
-		goose.WithStore(store),
-		// Migrations that the program registered with goose for its own tables are not ours.
-		goose.WithDisableGlobalRegistry(true))
+	provider, err := newProvider(db, rendered{files: m.files, schema: m.schema})
 	if err != nil {
 		return err
 	}
 	return do(db, provider)
+}
+
+// newProvider returns a goose provider that applies files.
+func newProvider(db *sql.DB, files rendered) (*goose.Provider, error) {
+	store, err := newVersions(files.schema)
+	if err != nil {
+		return nil, err
+	}
+	return goose.NewProvider("", db, files,
+		goose.WithStore(store),
+		// Migrations that the program registered with goose for its own tables are not ours.
+		goose.WithDisableGlobalRegistry(true))
 }
 
 // hasVersionTable reports whether the schema has a version table.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"slices"
 	"strings"
 
 	"github.com/mfridman/interpolate"
@@ -71,6 +72,20 @@ func parse(text, schema string) (script, error) {
 	return parsed, nil
 }
 
+// script parses the migration for a schema.
+func (s source) script(schema string) (script, error) {
+	parsed, err := parse(s.text, schema)
+	if err != nil {
+		return script{}, fmt.Errorf("parse %s: %w", s.name, err)
+	}
+	if s.name == "00053_end_states.sql" {
+		// Its Down section replaces a trigger of jobs, and then needs a stronger lock to drop another. A worker that reads jobs
+		// and then writes to it would deadlock with that. Files are never edited, so the stronger lock is taken first here.
+		parsed.down = "LOCK TABLE " + quote(schema) + ".jobs;\n" + parsed.down
+	}
+	return parsed, nil
+}
+
 // annotation returns what follows "-- +goose" on line, in lower case, or the
 // empty string if line is not an annotation.
 func annotation(line string) string {
@@ -132,6 +147,8 @@ func withoutBlocks(section string) string {
 type rendered struct {
 	files  fs.FS
 	schema string
+	// inTransaction names the migrations whose indexes are not to be built concurrently.
+	inTransaction []string
 }
 
 // Open opens a migration as goose should read it, or a folder unchanged.
@@ -144,14 +161,12 @@ func (r rendered) Open(name string) (fs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	parsed, err := parse(string(text), r.schema)
+	parsed, err := source{name: name, text: string(text)}.script(r.schema)
 	if err != nil {
-		return nil, fmt.Errorf("parse %s: %w", name, err)
+		return nil, err
 	}
-	if name == "00053_end_states.sql" {
-		// Its Down section replaces a trigger of jobs, and then needs a stronger lock to drop another. A worker that reads jobs
-		// and then writes to it would deadlock with that. Files are never edited, so the stronger lock is taken first here.
-		parsed.down = "LOCK TABLE " + quote(r.schema) + ".jobs;\n" + parsed.down
+	if slices.Contains(r.inTransaction, name) {
+		parsed = script{up: inTransaction(parsed.up, r.schema), down: inTransaction(parsed.down, r.schema)}
 	}
 	return renderedFile{File: file, text: strings.NewReader(parsed.gooseFile())}, nil
 }

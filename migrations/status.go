@@ -18,7 +18,7 @@ type Status struct {
 	Name string
 	// AppliedAt is when it was applied, by the database's clock; zero if it was not.
 	// It is off by the session's UTC offset where psql or plain goose applied it,
-	// since goose keeps no time zone.
+	// since goose keeps no time zone. It is the Unix epoch in a database built from a schema dump, which has no times.
 	AppliedAt time.Time
 }
 
@@ -38,6 +38,14 @@ func (m *Migrator) Status(ctx context.Context) ([]Status, error) {
 		// goose would create the version table.
 		exists, err := m.hasVersionTable(ctx, db)
 		if err != nil || !exists {
+			return err
+		}
+		if declared, err := m.declaredVersion(ctx, db); err != nil || declared > 0 {
+			for i := range all {
+				if all[i].Version <= declared {
+					all[i].AppliedAt = time.Unix(0, 0).UTC()
+				}
+			}
 			return err
 		}
 		found, err := provider.Status(ctx)

@@ -97,10 +97,11 @@ func (n *Node) examine(ctx context.Context) (Condition, error) {
 		return Unusable, err
 	}
 	// Scans the version table; no locks. A role that may not read the sequence sees only where it starts.
-	const position = `SELECT (SELECT max(version_id) FROM {s}.goose_db_version WHERE is_applied), coalesce(last_value, start_value)
+	// The table is empty on a node that was built from a schema dump.
+	const position = `SELECT (SELECT coalesce(max(version_id), $2::bigint) FROM {s}.goose_db_version WHERE is_applied), coalesce(last_value, start_value)
 		FROM pg_sequences WHERE schemaname = $1::text AND sequencename = 'job_ids'`
 	var id int64
-	if err := n.DB.Pool().QueryRow(ctx, n.DB.SQL(position), n.DB.Schema()).Scan(&n.Version, &id); err != nil {
+	if err := n.DB.Pool().QueryRow(ctx, n.DB.SQL(position), n.DB.Schema(), migrations.Latest()).Scan(&n.Version, &id); err != nil {
 		return Unusable, err
 	}
 	if other := cluster.NumberOf(id); other != n.Number {

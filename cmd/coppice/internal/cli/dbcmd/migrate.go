@@ -35,6 +35,7 @@ For the nodes of a Citus cluster, use "coppice cluster init".`,
 		migrateDown(a),
 		migrateStatus(a),
 		migratePrint(a),
+		migrateFiles(a),
 	)
 }
 
@@ -249,8 +250,8 @@ func migratePrint(a *app.App) *cobra.Command {
 		Short: "Print the migration SQL",
 		Long: `Print the SQL that creates the tables, or with --from upgrades an existing schema.
 
-Review it, run it with psql, or add it to another migration tool. The SQL records versions as
-"migrate up" does. No database connection is needed.`,
+Review it, or run it with psql. For golang-migrate and goose, use "migrate files". The SQL records
+versions as "migrate up" does. No database connection is needed.`,
 		Example: `  coppice migrate print > coppice.sql
   coppice migrate print --schema jobs | psql -v ON_ERROR_STOP=1 app
   coppice migrate print --from 1 > upgrade.sql`,
