@@ -40,9 +40,9 @@ func (i Inserter) usable() error {
 
 // Receipt is the result of inserting one node.
 type Receipt struct {
-	// ID is the id of the job, or of the tree's root. For a duplicate, it is the id of the live job that holds the key.
+	// ID is the id of the job, or of the tree's root. For a duplicate, it is the id of the job that holds the key.
 	ID tree.ID
-	// Duplicate is true if a live job held the dedup key, so nothing was inserted.
+	// Duplicate is true if another job held the dedup key, so nothing was inserted.
 	Duplicate bool
 	// Closing is true if the key's holder is terminating: it is being cancelled or stopped and will not run again. To get
 	// the work done, insert the job again after the holder has ended ([Wait]).
@@ -54,34 +54,38 @@ type Receipt struct {
 	Replaced bool
 	// Signal reports whether workers were notified of the new jobs.
 	Signal Signal
-	// Skipped lists the nodes that were left out of the tree because live jobs hold their dedup keys (tree.Skip).
+	// Skipped lists the nodes that were left out of the tree because other jobs hold their dedup keys (tree.Skip).
 	Skipped []SkippedNode
 	// IDs lists the ids of the node and its descendants in preorder: each node before its children, and each branch
 	// before the next. Skipped nodes have id 0. For a duplicate, it contains only the holder's id.
 	IDs []tree.ID
+	// Completed is true if the key's holder has completed, and keeps the key for a period (tree.DedupFor). [Wait] returns its
+	// result while the history has it, and otherwise [ErrNotKept].
+	Completed bool
 }
 
 // SkippedNode is a node that was left out of its tree, along with its descendants.
 type SkippedNode struct {
 	Path string  // as returned by tree.Plan.Path
 	Key  string  // its dedup key
-	ID   tree.ID // the live job that holds the key
+	ID   tree.ID // the job that holds the key
 	// Closing and Stalled describe the key's holder, as in [Receipt].
 	Closing, Stalled bool
 }
 
-// DuplicateError is returned when a whole tree is rejected because a live job holds the dedup key of one of its nodes.
+// DuplicateError is returned when a whole tree is rejected because another job holds the dedup key of one of its nodes.
 // Its fields are:
 //
-//	Path   string  // the node, as returned by tree.Plan.Path
-//	Key    string  // its dedup key
-//	ID     tree.ID // the live job that holds the key
-//	Waits  bool    // the holder is the job that fans out or an ancestor, so retrying is pointless
-//	Behind bool    // the holder follows the job that fans out in its group, so retrying is pointless
+//	Path      string  // the node, as returned by tree.Plan.Path
+//	Key       string  // its dedup key
+//	ID        tree.ID // the job that holds the key
+//	Waits     bool    // the holder is the job that fans out or an ancestor, so retrying is pointless
+//	Behind    bool    // the holder follows the job that fans out in its group, so retrying is pointless
+//	Completed bool    // the holder has completed, and keeps the key for a period
 type DuplicateError = store.DuplicateError
 
 // Insert inserts a job, or a whole tree, in one transaction. All limits are checked before anything is
-// written. If a live job holds the dedup key of a single job, nothing is inserted and the [Receipt] names
+// written. If another job holds the dedup key of a single job, nothing is inserted and the [Receipt] names
 // that job; a tree with such a node is rejected (see [tree.OnDuplicate] for other policies).
 //
 // Errors: [*tree.InvalidError], [*DuplicateError], [ErrTenant], *migrations.MissingError, or a database error. If the connection
@@ -166,6 +170,7 @@ func receipts(plan *tree.Plan, rows []enqueue.Inserted) []Receipt {
 		}
 		root := rows[from]
 		r := Receipt{ID: root.ID, Duplicate: root.Duplicate, Closing: root.Closing, Stalled: root.Stalled, Replaced: root.Replaced}
+		r.Completed = root.Completed
 		for i := from + 1; i < to && !r.Duplicate; i++ {
 			if rows[i].Duplicate { // a duplicate below an inserted root was skipped
 				r.Skipped = append(r.Skipped, SkippedNode{

@@ -95,7 +95,7 @@ func (r *Reaper) purgeDead(ctx context.Context, queue string, archived bool) (*d
 	return &deadletter.Deleted{}, nil
 }
 
-// history removes expired history rows, audit rows and idempotency keys, and errors and logs of jobs that no longer exist.
+// history removes expired history rows, audit rows, dedup keys and idempotency keys, and errors and logs of jobs that no longer exist.
 func (r *Reaper) history(ctx context.Context, drain *DrainOptions) (result, error) {
 	var rows int64
 	var errs []error
@@ -105,7 +105,7 @@ func (r *Reaper) history(ctx context.Context, drain *DrainOptions) (result, erro
 	}
 	purgeFinished := func(ctx context.Context) (int64, bool, error) { return r.purgeFinished(ctx, drain != nil) }
 	for _, part := range []func(context.Context) (removed int64, more bool, err error){
-		purgeFinished, r.purgeErrors, r.purgeAudit, r.purgeIdempotencyKeys, r.purgeIfSet,
+		purgeFinished, r.purgeErrors, r.purgeAudit, r.purgeKeptKeys, r.purgeIdempotencyKeys, r.purgeIfSet,
 	} {
 		for more := true; more; {
 			removed, remaining, err := part(ctx)
@@ -189,6 +189,18 @@ func (r *Reaper) purgeAudit(ctx context.Context) (removed int64, more bool, err 
 		}
 	}
 	return removed, true, nil
+}
+
+// purgeKeptKeys is limited by time instead of rows, because keys expire as fast as jobs complete.
+func (r *Reaper) purgeKeptKeys(ctx context.Context) (removed int64, more bool, err error) {
+	began := time.Now()
+	for {
+		n, more, err := retention.PurgeKeptKeys(ctx, r.db)
+		removed += n
+		if !more || time.Since(began) > passTimeout/6 {
+			return removed, more, err
+		}
+	}
 }
 
 func (r *Reaper) purgeIdempotencyKeys(ctx context.Context) (removed int64, more bool, err error) {

@@ -13,15 +13,16 @@ import (
 
 // Inserted is the result for one job of a plan. Fields:
 //
-//   - ID (tree.ID): the new job or, if a live job holds its dedup key, that holder.
+//   - ID (tree.ID): the new job or, if another job holds its dedup key, that holder.
 //   - Duplicate (bool): there is a holder, and nothing was inserted for this job.
 //   - Closing (bool): the holder is terminating, and frees the key when it ends.
 //   - Stalled (bool): the holder waits in a stalled tree until the tree's dead letters are retried or deleted.
 //   - Replaced (bool): the job replaced the holder's definition ([tree.Replace]).
 //   - Skipped (bool): the job was omitted from its tree ([tree.Skip]). ID is zero if an ancestor was skipped.
+//   - Completed (bool): the holder has completed, and keeps the key for a period ([tree.DedupFor]).
 type Inserted = enqueue.Inserted
 
-// DuplicateError is returned when a whole tree is rejected because a live job holds the dedup key of one of its nodes.
+// DuplicateError is returned when a whole tree is rejected because another job holds the dedup key of one of its nodes.
 // For the fields, see [github.com/coppicehq/coppice/engine.DuplicateError].
 type DuplicateError = enqueue.DuplicateError
 

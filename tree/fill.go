@@ -38,6 +38,9 @@ func (n *Node) fill(s *Spec) error {
 	if err := n.fillArgs(s, pointer); err != nil {
 		return err
 	}
+	if err := s.deriveDedupKey(); err != nil {
+		return err
+	}
 	return s.check()
 }
 

@@ -47,17 +47,6 @@ func MaxAge(d time.Duration) Option { return func(s *Spec) { s.MaxAge = d } }
 // the worker's, then [DefaultBackoff].
 func WithBackoff(b Backoff) Option { return func(s *Spec) { s.Backoff = &b } }
 
-// Dedup gives the job a key, of 1 to [MaxKeyBytes] bytes, that only one live job of the schema can hold;
-// [OnDuplicate] says what happens to a second one. The key is free again when its job has ended or died. It
-// is not free while the job runs, so a handler cannot insert the next job under its own job's key.
-func Dedup(key string) Option {
-	return func(s *Spec) { s.DedupKey, s.hasDedup = key, true }
-}
-
-// OnDuplicate decides what happens to the node if a live job holds its dedup key. Default: [Ignore]. The
-// others need a [Dedup].
-func OnDuplicate(p DuplicatePolicy) Option { return func(s *Spec) { s.OnDuplicate = p } }
-
 // Key names a child among its siblings: 1 to [MaxKeyBytes] bytes, unique under its parent.
 func Key(key string) Option {
 	return func(s *Spec) { s.ChildKey, s.hasKey = key, true }

@@ -31,6 +31,9 @@ func (p *Plan) Apply(i int, options ...Option) error {
 func (s *Spec) checkChange(old *Spec) error {
 	s.Parent, s.Root, s.Children, s.Finalizes, s.Kind = old.Parent, old.Root, old.Children, old.Finalizes, old.Kind
 	s.ordinal, s.child = old.ordinal, old.child
+	if err := s.deriveDedupKey(); err != nil {
+		return err
+	}
 	switch {
 	case s.DedupKey != old.DedupKey:
 		return fieldErrorf("dedup key", "cannot be changed once the job is planned")

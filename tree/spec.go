@@ -40,8 +40,12 @@ type Spec struct {
 	MaxRunning    int               // of a root: how many jobs of its tree may run at once; 0: no limit
 	Depth         int               // number of its ancestors in the plan
 
-	expect           []string // until checkSignals moves them to Meta
-	after            []string // see After
+	// DedupFor is how long the job keeps its dedup key after it completes. Zero: not at all.
+	DedupFor time.Duration
+
+	dedupSource      *dedupSource // until deriveDedupKey sets DedupKey
+	expect           []string     // until checkSignals moves them to Meta
+	after            []string     // see After
 	failure          *FailureJob
 	ordinal          int // among its siblings, or among the plan's roots
 	hasDedup, hasKey bool

@@ -60,6 +60,9 @@ func (s *Spec) check() error {
 	if s.OnDuplicate == Replace && (s.child || s.Finalizes) {
 		return fieldErrorf("on duplicate", "%q is for jobs that stand alone; members of trees have %q", Replace, Skip)
 	}
+	if err := s.checkDedupFor(); err != nil {
+		return err
+	}
 	if !s.OnLost.valid() {
 		return fieldErrorf("on lost", "%q is no policy for lost jobs; there are %q and %q",
 			Clip(string(s.OnLost), 40), LostRetry, LostDeadLetter)

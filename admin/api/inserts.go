@@ -159,7 +159,7 @@ func insert[Out any](ctx context.Context, c *call, in *insertion, respond func(*
 		out, err = onNode()
 	}
 	if held, ok := errors.AsType[*store.DuplicateError](err); ok {
-		return out, problemDuplicate.at(bodyPath(in.path(held.Path))+".dedup_key", "live job "+held.ID.String()+" holds the key")
+		return out, problemDuplicate.at(bodyPath(in.path(held.Path))+".dedup_key", view.KeyHolder(held.ID, held.Completed)+" holds the key")
 	}
 	if err == nil {
 		c.ops.Wake(ctx, queues, nil)

@@ -44,6 +44,9 @@ func TestEveryFieldOfASpecIsReadFromTheStoredJob(t *testing.T) {
 		if field.Name == "ChildKey" {
 			node = tree.New(Album{}).Add(node)
 		}
+		if field.Name == "DedupFor" {
+			node = node.With(tree.DedupByArgs())
+		}
 		env.Insert(t, node)
 		env.Jobs(t).RequireOne(t, enginetest.Like(args, option))
 	}

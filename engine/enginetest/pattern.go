@@ -19,13 +19,14 @@ type Pattern struct {
 	kind    string
 	args    json.RawMessage // nil: any
 	options tree.Spec
-	named   []string // the fields of options that were set
+	named   []string    // the fields of options that were set
+	key     tree.Option // the last option that decides the dedup key
 	where   []func(*Job) bool
 	err     error
 }
 
 // Like matches the jobs that have these args and options. Options that are not given may have any value, and a job may
-// have more tags, dependencies and metadata. Due times and deadlines may be off by a second.
+// have more tags, dependencies and metadata. Due times and deadlines may be off by a second. Only a live job has a tree.DedupFor.
 func Like(args tree.Args, options ...tree.Option) Pattern {
 	kind, err := tree.KindOf(args)
 	if err != nil {
@@ -48,6 +49,9 @@ func OfKind(kind string, options ...tree.Option) Pattern {
 		}
 		option(&p.options)
 		option(&probe)
+		if setsDedupKey(option) {
+			p.key = option
+		}
 	}
 	want, before, after := reflect.ValueOf(p.options), reflect.ValueOf(nonZeroSpec()), reflect.ValueOf(probe)
 	for f := range want.Type().Fields() {
@@ -117,6 +121,9 @@ func (p Pattern) check() error {
 func (p Pattern) compare(j *Job) (differences []string, err error) {
 	if p.args != nil {
 		differences = diffJSON("args", j.Args, p.args)
+	}
+	if p.key != nil && p.options.DedupKey == "" { // the key is made from the kind, and perhaps the args
+		p.options.DedupKey = dedupKeyOf(j, p.key)
 	}
 	for _, name := range p.named {
 		if j.ID != 0 && !slices.Contains(storedOptions(), name) {

@@ -143,6 +143,7 @@ type row struct {
 	BackoffJitter float64           `json:"backoff_jitter"`
 	Keep          *int64            `json:"keep_ms"`
 	DedupKey      string            `json:"dedup_key"`
+	DedupFor      int64             `json:"dedup_ms"`
 	DroppedKey    string            `json:"dropped_key"`
 	ChildKey      string            `json:"child_key"`
 	GroupKey      string            `json:"group_key"`
@@ -162,7 +163,7 @@ func storedOptions() []string {
 	return []string{
 		"Queue", "Priority", "Delay", "DueAt", "MaxAttempts", "Timeout", "MaxAge", "Backoff", "DedupKey", "ChildKey", "Tags", "Meta",
 		"KeepFor", "OnDead", "Tolerate", "TolerateRatio", "OnLost", "GroupKey", "LimitKey", "Deadline", "SealBy", "MaxRunning", "After",
-		"SkipOnTimeout",
+		"SkipOnTimeout", "DedupFor",
 	}
 }
 
@@ -186,7 +187,7 @@ func (r *row) job(cipher payload.Cipher) *Job {
 		MaxAttempts: r.MaxAttempts, Timeout: max(millis(r.Timeout), tree.NoTimeout), MaxAge: millis(r.MaxAge),
 		DedupKey: cmp.Or(r.DedupKey, r.DroppedKey), ChildKey: r.ChildKey, Tags: r.Tags, Meta: r.Meta, OnDead: r.OnDead,
 		Tolerate: r.Tolerate, TolerateRatio: r.TolerateRatio, OnLost: r.OnLost, GroupKey: r.GroupKey, LimitKey: r.LimitKey,
-		Deadline: afterInsert(r.DeadlineAt), SealBy: afterInsert(r.SealBy), SkipOnTimeout: r.SkipOnTimeout,
+		Deadline: afterInsert(r.DeadlineAt), SealBy: afterInsert(r.SealBy), SkipOnTimeout: r.SkipOnTimeout, DedupFor: millis(r.DedupFor),
 	}
 	var after []string
 	if json.Unmarshal([]byte(r.Meta[reserved.After]), &after) == nil {

@@ -33,6 +33,7 @@ type Job struct {
 	OnLost      tree.LostPolicy `json:"on_lost,omitempty" enum:"retry,dead_letter" doc:"What happens if its worker dies."`
 
 	DedupKey    *string              `json:"dedup_key,omitempty" doc:"A key that only one live job can hold."`
+	DedupFor    Duration             `json:"dedup_for,omitempty" doc:"How long it keeps the key after it completes."`
 	OnDuplicate tree.DuplicatePolicy `json:"on_duplicate,omitempty" enum:"ignore,replace,skip" doc:"What happens if the key is held."`
 
 	OnDead        tree.DeadPolicy `json:"on_dead,omitempty" enum:"wait,proceed,fail" doc:"What a finalizer does if a child dies."`

@@ -69,7 +69,7 @@ func fromSpec(s *tree.Spec) *Job {
 		Queue: unless(s.Queue, tree.DefaultQueue), Priority: s.Priority, Delay: durationOf(s.Delay),
 		Group: unless(s.GroupKey, ""), Limit: unless(s.LimitKey, ""), MaxRunning: s.MaxRunning,
 		MaxAttempts: unless(s.MaxAttempts, tree.DefaultMaxAttempts), Timeout: durationOf(s.Timeout), MaxAge: durationOf(s.MaxAge),
-		DedupKey: unless(s.DedupKey, ""), Tolerate: s.Tolerate, TolerateRatio: s.TolerateRatio,
+		DedupKey: unless(s.DedupKey, ""), DedupFor: durationOf(s.DedupFor), Tolerate: s.Tolerate, TolerateRatio: s.TolerateRatio,
 		Deadline: durationOf(s.Deadline), Open: durationOf(s.SealBy), Tags: s.Tags, Meta: s.Meta,
 	}
 	if s.Finalizes {

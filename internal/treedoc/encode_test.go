@@ -22,7 +22,7 @@ func TestEveryOptionSurvivesADocument(t *testing.T) {
 		tree.KeepFor(0), tree.OnDead(tree.Fail), tree.Tolerate(1), tree.TolerateRatio(0.1), tree.OnLost(tree.LostDeadLetter),
 		tree.Deadline(90*time.Minute), tree.Open(0), tree.MaxRunning(2),
 	).Add(
-		tree.New(args, tree.Key("c"), tree.Dedup("d"), tree.OnDuplicate(tree.Skip), tree.Group("g"), tree.Limit("l")),
+		tree.New(args, tree.Key("c"), tree.DedupByArgs(), tree.DedupFor(time.Hour), tree.OnDuplicate(tree.Skip), tree.Group("g"), tree.Limit("l")),
 		tree.New(args, tree.Timeout(time.Second), tree.At(time.Date(2099, 1, 2, 3, 4, 5, 6000, time.FixedZone("", 3600)))).Add(),
 		tree.WaitFor("event", time.Minute, tree.Prompt("Now?"), tree.SkipOnTimeout()),
 	))

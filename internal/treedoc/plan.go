@@ -35,7 +35,8 @@ func planError(path func(inPlan string) string, err error) error {
 			"signal": "wait_for.name", "prompt": "wait_for.prompt", "signal_timeout": "wait_for.timeout",
 			"skip_on_timeout": "wait_for.skip_on_timeout",
 		}[field], field)
-		problem := strings.NewReplacer("tree.NoTimeout", `"none"`, "tree.Dedup", "dedup_key", "tree.WaitFor", "wait_for").
+		problem := strings.NewReplacer("tree.NoTimeout", `"none"`, "tree.Dedup, tree.DedupByArgs or tree.DedupBy", "dedup_key",
+			"tree.Dedup", "dedup_key", "tree.WaitFor", "wait_for").
 			Replace(invalid.Problem)
 		return &Error{strings.TrimPrefix(path(invalid.Path)+"."+field, "."), problem}
 	}
@@ -195,6 +196,7 @@ func (j *Job) timeOptions(path position) (options []tree.Option, err error) {
 		{"delay", j.Delay, tree.Delay},
 		{"timeout", j.Timeout, tree.Timeout},
 		{"max_age", j.MaxAge, tree.MaxAge},
+		{"dedup_for", j.DedupFor, tree.DedupFor},
 		{"deadline", j.Deadline, tree.Deadline},
 		{"open", j.Open, tree.Open},
 		{"keep_for", j.KeepFor, tree.KeepFor},

@@ -134,6 +134,10 @@ func jobRules() []schema {
 	return []schema{
 		{"if": is("on_failure_when", schema{"type": "array", "minItems": 1}), "then": given("on_failure")},
 		{"if": is("on_failure_undoes", schema{"const": true}), "then": given("on_failure")},
+		{
+			"if":   is("dedup_for", schema{"type": []string{"string", "number"}, "pattern": "[1-9]", "not": schema{"const": 0}}),
+			"then": schema{"allOf": []schema{given("dedup_key")}, "properties": absent("wait_for")},
+		},
 		{"if": given("run_at"), "then": schema{"properties": absent("delay")}},
 		{"if": is("on_duplicate", schema{"enum": []any{tree.Replace, tree.Skip}}), "then": given("dedup_key")},
 		{"if": is("on_duplicate", schema{"const": tree.Replace}), "then": schema{"properties": standsAlone}},

@@ -58,7 +58,7 @@ func samples() map[string][]string {
 		"priority": between(tree.MinPriority, tree.MaxPriority), "max_running": between(0, tree.MaxRunningLimit),
 		"max_attempts": between(1, tree.MaxAttemptLimit), "tolerate": between(0, tree.MaxNodes),
 		"tolerate_ratio": {"0", "0.5", "1", "1.01", "-0.1"},
-		"delay":          short, "max_age": long, "deadline": long, "open": duration("60", "315360000"), "keep_for": long,
+		"delay":          short, "max_age": long, "deadline": long, "open": duration("60", "315360000"), "keep_for": long, "dedup_for": long,
 		"timeout": slices.Concat(long, []string{"-1", "-0.5", "0.001", "0.0001"}),
 		"run_at":  {`"2020-01-31T15:04:05Z"`, `"soon"`},
 		"on_lost": {`"retry"`, `"dead_letter"`, `"x"`}, "on_dead": {`"wait"`, `"proceed"`, `"fail"`, `"Fail"`},

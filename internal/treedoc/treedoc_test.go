@@ -31,7 +31,7 @@ func (part) Kind() string { return "part" }
 
 const everyOption = `{"kind": "report", "args": {"N": 12345678901234567890.10}, "queue": "q", "priority": -3, "delay": "90s",
 	"group": "g", "limit": "l", "max_running": 4, "max_attempts": 3, "timeout": "none", "max_age": 7200, "on_lost": "dead_letter",
-	"backoff": {"base": 0.5, "factor": 3, "cap": "1 min", "jitter": 0.2}, "dedup_key": "d", "on_duplicate": "skip",
+	"backoff": {"base": 0.5, "factor": 3, "cap": "1 min", "jitter": 0.2}, "dedup_key": "d", "dedup_for": "1h", "on_duplicate": "skip",
 	"on_dead": "fail", "tolerate": 2, "tolerate_ratio": 0.5, "deadline": "1d", "open": "1h", "tags": ["a"], "meta": {"k": "v"},
 	"keep_for": 0, "children": [{"kind": "part", "key": "one", "run_at": "2030-01-02T03:04:05Z", "queue": null},
 		{"kind": "part", "children": []}]}`
@@ -41,7 +41,7 @@ func TestDocumentPlansLikeTheOptionsOfPackageTree(t *testing.T) {
 	want, err := tree.NewPlan(tree.New(report{"12345678901234567890.10"}, tree.Queue("q"), tree.Priority(-3), tree.Delay(90*time.Second),
 		tree.Group("g"), tree.Limit("l"), tree.MaxRunning(4), tree.MaxAttempts(3), tree.Timeout(tree.NoTimeout), tree.MaxAge(2*time.Hour),
 		tree.OnLost(tree.LostDeadLetter), tree.WithBackoff(tree.Backoff{Base: time.Second / 2, Factor: 3, Cap: time.Minute, Jitter: 0.2}),
-		tree.Dedup("d"), tree.OnDuplicate(tree.Skip), tree.OnDead(tree.Fail), tree.Tolerate(2), tree.TolerateRatio(0.5),
+		tree.Dedup("d"), tree.DedupFor(time.Hour), tree.OnDuplicate(tree.Skip), tree.OnDead(tree.Fail), tree.Tolerate(2), tree.TolerateRatio(0.5),
 		tree.Deadline(24*time.Hour), tree.Open(time.Hour), tree.Tags("a"), tree.Meta("k", "v"), tree.KeepFor(0),
 	).Add(tree.New(part{}, tree.Key("one"), tree.At(time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC))), tree.New(part{}).Add()))
 	require.NoError(t, err)

@@ -13,13 +13,15 @@ import (
 
 // Insert is the result of inserting a job or a tree.
 type Insert struct {
-	ID        tree.ID   `json:"id"`        // the job or root; for a duplicate, the live job that holds its dedup key
+	ID        tree.ID   `json:"id"`        // the job or root; for a duplicate, the job that holds its dedup key
 	Inserted  int       `json:"inserted"`  // new jobs
-	Duplicate bool      `json:"duplicate"` // a live job holds the dedup key
+	Duplicate bool      `json:"duplicate"` // another job holds the dedup key
 	Replaced  bool      `json:"replaced"`  // that job got the new definition
 	Closing   bool      `json:"closing"`   // that job is terminating
 	Stalled   bool      `json:"stalled"`   // that job waits in a stalled tree
 	IDs       []tree.ID `json:"ids"`       // in the order of the document; 0 for a job that was skipped
+
+	Completed bool `json:"completed,omitempty"` // the holder has completed, and keeps the key for a period
 }
 
 // NewInsert returns the result of inserting a plan with one root.
@@ -27,7 +29,7 @@ func NewInsert(jobs []store.Inserted) Insert {
 	root := jobs[0]
 	out := Insert{
 		ID: root.ID, Duplicate: root.Duplicate || root.Skipped || root.Replaced, Replaced: root.Replaced,
-		Closing: root.Closing, Stalled: root.Stalled, IDs: make([]tree.ID, len(jobs)),
+		Closing: root.Closing, Stalled: root.Stalled, Completed: root.Completed, IDs: make([]tree.ID, len(jobs)),
 	}
 	for i, j := range jobs {
 		if !j.Skipped {
@@ -38,6 +40,14 @@ func NewInsert(jobs []store.Inserted) Insert {
 		}
 	}
 	return out
+}
+
+// KeyHolder names the job that holds a dedup key.
+func KeyHolder(id tree.ID, completed bool) string {
+	if completed {
+		return "completed job " + id.String()
+	}
+	return "live job " + id.String()
 }
 
 // Inserts is the result of inserting several jobs or trees.

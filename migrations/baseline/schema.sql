@@ -1,4 +1,4 @@
--- Coppice schema version 81, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 82, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -1192,7 +1192,7 @@ CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}"._job_fields(object text) RETURNS js
 LANGUAGE plpgsql AS
 $$$$ DECLARE
   known CONSTANT text[] := '{kind,args,children,key,queue,priority,delay,run_at,group,limit,max_running,max_attempts,timeout,max_age,
-    backoff,on_lost,dedup_key,on_duplicate,on_dead,tolerate,tolerate_ratio,deadline,open,subject,origin,share,wait_for,expect,tags,meta,
+    backoff,on_lost,dedup_key,dedup_for,on_duplicate,on_dead,tolerate,tolerate_ratio,deadline,open,subject,origin,share,wait_for,expect,tags,meta,
     on_missing,on_failure,on_failure_when,on_failure_undoes,after,keep_for,$$schema}';
   name text;
   value text;
@@ -1310,6 +1310,14 @@ BEGIN
     END IF;
     job.dedup_key := _name('dedup_key', _string('dedup_key', coalesce(fields ->> 'dedup_key', 'null')), 512);
   END IF;
+  IF fields ? 'dedup_for' THEN
+    job.dedup_ms := nullif(_millis('dedup_for', _duration('dedup_for', _duration_text('dedup_for', fields ->> 'dedup_for'))), 0);
+    IF job.dedup_ms > 0 AND job.dedup_key IS NULL THEN
+      PERFORM _refuse('dedup_for', 'needs a key to keep; add dedup_key');
+    ELSIF job.dedup_ms > 0 AND job.kind = 'coppice.signal' THEN
+      PERFORM _refuse('dedup_for', 'does not apply to a step that waits for a signal; set it on the step''s parent');
+    END IF;
+  END IF;
   IF fields ? 'key' THEN
     IF NOT is_child THEN
       PERFORM _refuse('key', 'applies only to children, and this job is a root; to prevent duplicate jobs, use dedup_key');
@@ -1343,20 +1351,28 @@ CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}"._insert_rows(batch "${COPPICE_SCHEM
 LANGUAGE plpgsql SET plan_cache_mode = force_generic_plan AS
 $$$$ DECLARE
   ids bigint[];
+  keyed tid[];
 BEGIN
   WITH inserted AS (
     INSERT INTO jobs (id, parent_id, root_id, state, run_at, pending, round, kind, args, queue, priority, max_attempts, timeout_ms,
       max_age_ms, backoff_base_ms, backoff_cap_ms, backoff_factor, backoff_jitter, dedup_key, child_key, tags, meta, keep_ms, on_dead,
-      on_lost, tolerate_count, tolerate_ratio, group_key, limit_key, deadline_at, seal_by, sealed, tree_limit, tree_level, skip_on_timeout)
+      on_lost, tolerate_count, tolerate_ratio, group_key, limit_key, deadline_at, seal_by, sealed, tree_limit, tree_level, skip_on_timeout,
+      dedup_ms)
     SELECT id, parent_id, root_id,
       CASE WHEN pending > 0 OR seal_by IS NOT NULL THEN 'waiting' WHEN run_at > now() THEN 'scheduled' ELSE 'ready' END,
       run_at, pending, round, kind, args, queue, priority, max_attempts, timeout_ms,
       max_age_ms, backoff_base_ms, backoff_cap_ms, backoff_factor, backoff_jitter, dedup_key, child_key, tags, meta, keep_ms, on_dead,
-      on_lost, tolerate_count, tolerate_ratio, group_key, limit_key, deadline_at, seal_by, seal_by IS NULL, tree_limit, tree_level, skip_on_timeout
-    FROM unnest(batch) ORDER BY dedup_key COLLATE "C" NULLS FIRST, id
+      on_lost, tolerate_count, tolerate_ratio, group_key, limit_key, deadline_at, seal_by, seal_by IS NULL, tree_limit, tree_level, skip_on_timeout,
+      dedup_ms
+    FROM unnest(batch) AS n WHERE CASE WHEN dedup_ms IS NULL OR current_setting('transaction_isolation') = 'serializable' THEN true
+      ELSE NOT EXISTS (SELECT FROM completed_holders(ARRAY[n.dedup_key])) END
+    ORDER BY dedup_key COLLATE "C" NULLS FIRST, id
     ON CONFLICT (dedup_key) WHERE dedup_key IS NOT NULL DO NOTHING
-    RETURNING id)
-  SELECT coalesce(array_agg(id), '{}') INTO ids FROM inserted;
+    RETURNING id, dedup_key, ctid AS location)
+  SELECT coalesce(array_agg(id), '{}'), array_agg(location) FILTER (WHERE dedup_key IS NOT NULL) INTO ids, keyed FROM inserted;
+  IF keyed IS NOT NULL THEN
+    ids := ARRAY(SELECT unnest(ids) EXCEPT SELECT withdraw_duplicates(keyed));
+  END IF;
   RETURN ids;
 END $$$$;
 CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}"._holder(key text, OUT id bigint, OUT replaceable boolean)
@@ -1365,6 +1381,9 @@ $$$$ BEGIN
   SELECT j.id, (j.closing IS NULL AND (j.state IN ('ready', 'scheduled') AND j.round = 0
     OR NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND strpos(j.meta::text, '"coppice.open_ms"') = 0)) IS TRUE INTO id, replaceable
   FROM jobs j WHERE j.dedup_key = key COLLATE "C";
+  IF NOT FOUND THEN
+    SELECT h.job_id, false INTO id, replaceable FROM completed_holders(ARRAY[key]) h;
+  END IF;
   IF FOUND AND current_setting('synchronous_standby_names') <> '' THEN
     IF has_function_privilege(coalesce(to_regprocedure('pg_catalog.pg_logical_emit_message(boolean, text, text, boolean)'),
       to_regprocedure('pg_catalog.pg_logical_emit_message(boolean, text, text)')), 'EXECUTE')
@@ -1407,7 +1426,7 @@ BEGIN
     backoff_factor = job.backoff_factor, backoff_jitter = job.backoff_jitter, tags = job.tags, meta = job.meta, keep_ms = job.keep_ms,
     on_dead = job.on_dead, on_lost = job.on_lost, tolerate_count = job.tolerate_count, tolerate_ratio = job.tolerate_ratio,
     group_key = job.group_key, limit_key = job.limit_key, tree_limit = job.tree_limit, tree_level = job.tree_level,
-    skip_on_timeout = job.skip_on_timeout,
+    skip_on_timeout = job.skip_on_timeout, dedup_ms = job.dedup_ms,
     deadline_at = job.deadline_at, claim_seq = j.claim_seq + 1, attempt = 0, lost = 0, snoozes = 0, restores = 0,
     age_from = statement_timestamp(), parked = false, progress = NULL, checkpoint = NULL, steps = NULL, circuit = NULL
   WHERE j.id = holder;
@@ -1498,7 +1517,9 @@ BEGIN
       holder := (_holder(job.dedup_key)).id;
       path := _path(parents, ordinals, i, 'dedup_key');
       RAISE unique_violation USING COLUMN = path, CONSTRAINT = 'jobs_dedup',
-        MESSAGE = format('%s: %s is held by %s', path, _quote(job.dedup_key), coalesce('live job ' || holder, 'a job that has just ended')),
+        MESSAGE = format('%s: %s is held by %s', path, _quote(job.dedup_key), coalesce(
+          (SELECT 'completed job ' || h.job_id || ' until its period ends' FROM completed_holders(ARRAY[job.dedup_key]) h),
+          'live job ' || holder, 'a job that has just ended')),
         HINT = 'The tree was not inserted. Wait for that job, use another key, or set on_duplicate to skip.';
     ELSIF held[i] AND i = 1 THEN
       omitted[i] := true;
@@ -3127,7 +3148,6 @@ END $$$$;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._repair_failures FROM PUBLIC;
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".reruns ADD COLUMN original_at timestamptz;
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers ADD COLUMN params jsonb;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 81; oldest program version 1';
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".workers ADD COLUMN knows_run_leases boolean;
 CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}".refuse_leased_run() RETURNS trigger LANGUAGE plpgsql AS
 $$$$ DECLARE
@@ -3143,3 +3163,82 @@ BEGIN
 END $$$$;
 CREATE TRIGGER refuse_leased_run BEFORE INSERT ON "${COPPICE_SCHEMA:-coppice}".workers FOR EACH ROW
   WHEN (NEW.knows_run_leases IS NULL AND NEW.name LIKE 'coppice.run-%') EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".refuse_leased_run();
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 82; oldest program version 1';
+CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}".keep_key() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
+$$$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', TG_TABLE_SCHEMA), true); -- until this function returns
+  completed boolean;
+BEGIN
+  IF OLD.state <> 'running' OR OLD.dedup_key IS NULL OR TG_TABLE_SCHEMA = '$$user' THEN -- no search_path can hold that name
+    RETURN NULL;
+  END IF;
+  SELECT state = 'completed' INTO completed FROM history WHERE id = OLD.id AND finished_at IN (now(), statement_timestamp());
+  IF NOT FOUND THEN
+    completed := OLD.closing IS NULL AND NOT EXISTS (SELECT FROM dead_jobs WHERE id = OLD.id)
+      AND (SELECT bool_or(job_id = OLD.id AND action = 'discard') FROM audit WHERE root_id = OLD.root_id) IS NOT TRUE;
+  END IF;
+  IF completed THEN
+    INSERT INTO kept_keys (dedup_key, job_id, expires_at)
+    VALUES (OLD.dedup_key, OLD.id, clock_timestamp() + OLD.dedup_ms * interval '1 millisecond')
+    ON CONFLICT (dedup_key) DO UPDATE SET job_id = excluded.job_id, expires_at = excluded.expires_at;
+  END IF;
+  RETURN NULL;
+END $$$$;
+REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}".keep_key FROM PUBLIC;
+CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}".completed_holders(keys text[], in_schema "${COPPICE_SCHEMA:-coppice}".notify_flag DEFAULT true) RETURNS TABLE (dedup_key text, job_id bigint)
+LANGUAGE plpgsql STABLE ROWS 1 SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
+$$$$ DECLARE
+  schema_name text COLLATE "C" := (parse_ident(pg_typeof(in_schema)::text))[1];
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true);
+BEGIN
+  IF schema_name <> '$$user' THEN
+    RETURN QUERY SELECT k.dedup_key, k.job_id FROM kept_keys k WHERE k.dedup_key = ANY (keys COLLATE "C") AND k.expires_at > clock_timestamp();
+  END IF;
+END $$$$;
+GRANT EXECUTE ON FUNCTION "${COPPICE_SCHEMA:-coppice}".completed_holders TO PUBLIC;
+CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}".withdraw_duplicates(inserted tid[], in_schema "${COPPICE_SCHEMA:-coppice}".notify_flag DEFAULT true) RETURNS SETOF bigint
+LANGUAGE plpgsql ROWS 1 SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_indexscan = on SET enable_tidscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
+$$$$ DECLARE
+  schema_name text COLLATE "C" := (parse_ident(pg_typeof(in_schema)::text))[1];
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true);
+  one_snapshot boolean := current_setting('transaction_isolation') NOT LIKE 'read %';
+  job record;
+  trial tid;
+BEGIN
+  IF schema_name = '$$user' THEN
+    RETURN;
+  END IF;
+  FOR job IN
+    SELECT j.ctid AS location, j.id, j.dedup_key FROM jobs j WHERE j.ctid = ANY (inserted) AND CASE
+      WHEN j.dedup_key IS NULL OR j.created_at <> statement_timestamp() THEN false
+      WHEN one_snapshot THEN true
+      ELSE (SELECT true FROM kept_keys k WHERE k.dedup_key = j.dedup_key) END
+  LOOP
+    IF one_snapshot THEN
+      INSERT INTO kept_keys (dedup_key, job_id, expires_at) VALUES (job.dedup_key, job.id, now())
+      ON CONFLICT (dedup_key) DO NOTHING RETURNING ctid INTO trial;
+      IF FOUND THEN
+        DELETE FROM kept_keys WHERE ctid = trial;
+        CONTINUE;
+      END IF;
+    END IF;
+    IF (SELECT expires_at FROM kept_keys WHERE dedup_key = job.dedup_key) > clock_timestamp() THEN
+      DELETE FROM jobs WHERE ctid = job.location;
+      RETURN NEXT job.id;
+    END IF;
+  END LOOP;
+END $$$$;
+GRANT EXECUTE ON FUNCTION "${COPPICE_SCHEMA:-coppice}".withdraw_duplicates TO PUBLIC;
+CREATE TABLE "${COPPICE_SCHEMA:-coppice}".kept_keys (
+  job_id     bigint NOT NULL,
+  expires_at timestamptz NOT NULL,
+  dedup_key  text COLLATE "C" NOT NULL,
+  CONSTRAINT kept_keys_pkey PRIMARY KEY (dedup_key)
+);
+CREATE INDEX kept_keys_expiry ON "${COPPICE_SCHEMA:-coppice}".kept_keys (expires_at);
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".jobs ADD COLUMN dedup_ms bigint;
+CREATE TRIGGER keep_key AFTER DELETE ON "${COPPICE_SCHEMA:-coppice}".jobs FOR EACH ROW
+  WHEN (OLD.dedup_ms IS NOT NULL) EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".keep_key();

@@ -219,7 +219,7 @@ CREATE FUNCTION coppice._job_fields(object text) RETURNS jsonb
 LANGUAGE plpgsql AS
 $$ DECLARE
   known CONSTANT text[] := '{kind,args,children,key,queue,priority,delay,run_at,group,limit,max_running,max_attempts,timeout,max_age,
-    backoff,on_lost,dedup_key,on_duplicate,on_dead,tolerate,tolerate_ratio,deadline,open,subject,origin,share,wait_for,expect,tags,meta,
+    backoff,on_lost,dedup_key,dedup_for,on_duplicate,on_dead,tolerate,tolerate_ratio,deadline,open,subject,origin,share,wait_for,expect,tags,meta,
     on_missing,on_failure,on_failure_when,on_failure_undoes,after,keep_for,$schema}';
   name text;
   value text;
@@ -340,6 +340,14 @@ BEGIN
       on_duplicate := 'ignore';
     END IF;
     job.dedup_key := _name('dedup_key', _string('dedup_key', coalesce(fields ->> 'dedup_key', 'null')), 512);
+  END IF;
+  IF fields ? 'dedup_for' THEN
+    job.dedup_ms := nullif(_millis('dedup_for', _duration('dedup_for', _duration_text('dedup_for', fields ->> 'dedup_for'))), 0);
+    IF job.dedup_ms > 0 AND job.dedup_key IS NULL THEN
+      PERFORM _refuse('dedup_for', 'needs a key to keep; add dedup_key');
+    ELSIF job.dedup_ms > 0 AND job.kind = 'coppice.signal' THEN
+      PERFORM _refuse('dedup_for', 'does not apply to a step that waits for a signal; set it on the step''s parent');
+    END IF;
   END IF;
   IF fields ? 'key' THEN
     IF NOT is_child THEN

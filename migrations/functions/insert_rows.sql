@@ -9,24 +9,32 @@ CREATE FUNCTION coppice._insert_rows(batch coppice.jobs[]) RETURNS bigint[]
 LANGUAGE plpgsql SET plan_cache_mode = force_generic_plan AS
 $$ DECLARE
   ids bigint[];
+  keyed tid[];
 BEGIN
   WITH inserted AS (
     INSERT INTO jobs (id, parent_id, root_id, state, run_at, pending, round, kind, args, queue, priority, max_attempts, timeout_ms,
       max_age_ms, backoff_base_ms, backoff_cap_ms, backoff_factor, backoff_jitter, dedup_key, child_key, tags, meta, keep_ms, on_dead,
-      on_lost, tolerate_count, tolerate_ratio, group_key, limit_key, deadline_at, seal_by, sealed, tree_limit, tree_level, skip_on_timeout)
+      on_lost, tolerate_count, tolerate_ratio, group_key, limit_key, deadline_at, seal_by, sealed, tree_limit, tree_level, skip_on_timeout,
+      dedup_ms)
     SELECT id, parent_id, root_id,
       CASE WHEN pending > 0 OR seal_by IS NOT NULL THEN 'waiting' WHEN run_at > now() THEN 'scheduled' ELSE 'ready' END,
       run_at, pending, round, kind, args, queue, priority, max_attempts, timeout_ms,
       max_age_ms, backoff_base_ms, backoff_cap_ms, backoff_factor, backoff_jitter, dedup_key, child_key, tags, meta, keep_ms, on_dead,
-      on_lost, tolerate_count, tolerate_ratio, group_key, limit_key, deadline_at, seal_by, seal_by IS NULL, tree_limit, tree_level, skip_on_timeout
-    FROM unnest(batch) ORDER BY dedup_key COLLATE "C" NULLS FIRST, id
+      on_lost, tolerate_count, tolerate_ratio, group_key, limit_key, deadline_at, seal_by, seal_by IS NULL, tree_limit, tree_level, skip_on_timeout,
+      dedup_ms
+    FROM unnest(batch) AS n WHERE CASE WHEN dedup_ms IS NULL OR current_setting('transaction_isolation') = 'serializable' THEN true
+      ELSE NOT EXISTS (SELECT FROM completed_holders(ARRAY[n.dedup_key])) END
+    ORDER BY dedup_key COLLATE "C" NULLS FIRST, id
     ON CONFLICT (dedup_key) WHERE dedup_key IS NOT NULL DO NOTHING
-    RETURNING id)
-  SELECT coalesce(array_agg(id), '{}') INTO ids FROM inserted;
+    RETURNING id, dedup_key, ctid AS location)
+  SELECT coalesce(array_agg(id), '{}'), array_agg(location) FILTER (WHERE dedup_key IS NOT NULL) INTO ids, keyed FROM inserted;
+  IF keyed IS NOT NULL THEN
+    ids := ARRAY(SELECT unnest(ids) EXCEPT SELECT withdraw_duplicates(keyed));
+  END IF;
   RETURN ids;
 END $$;
 
--- Returns the live job that holds a dedup key (jobs_dedup), and whether it may be replaced. It takes no locks.
+-- Returns the job that holds a dedup key (jobs_dedup, kept_keys_pkey), and whether it may be replaced. It takes no locks.
 -- A transaction that finds one waits for the synchronous standby when it commits, so that a failover cannot lose the holder.
 -- A commit waits only if its transaction has written to the WAL. The message function has a fourth parameter since
 -- PostgreSQL 17. Catching the lack of its privilege would take a subtransaction id.
@@ -36,6 +44,9 @@ $$ BEGIN
   SELECT j.id, (j.closing IS NULL AND (j.state IN ('ready', 'scheduled') AND j.round = 0
     OR NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND strpos(j.meta::text, '"coppice.open_ms"') = 0)) IS TRUE INTO id, replaceable
   FROM jobs j WHERE j.dedup_key = key COLLATE "C";
+  IF NOT FOUND THEN
+    SELECT h.job_id, false INTO id, replaceable FROM completed_holders(ARRAY[key]) h;
+  END IF;
   IF FOUND AND current_setting('synchronous_standby_names') <> '' THEN
     IF has_function_privilege(coalesce(to_regprocedure('pg_catalog.pg_logical_emit_message(boolean, text, text, boolean)'),
       to_regprocedure('pg_catalog.pg_logical_emit_message(boolean, text, text)')), 'EXECUTE')
@@ -83,7 +94,7 @@ BEGIN
     backoff_factor = job.backoff_factor, backoff_jitter = job.backoff_jitter, tags = job.tags, meta = job.meta, keep_ms = job.keep_ms,
     on_dead = job.on_dead, on_lost = job.on_lost, tolerate_count = job.tolerate_count, tolerate_ratio = job.tolerate_ratio,
     group_key = job.group_key, limit_key = job.limit_key, tree_limit = job.tree_limit, tree_level = job.tree_level,
-    skip_on_timeout = job.skip_on_timeout,
+    skip_on_timeout = job.skip_on_timeout, dedup_ms = job.dedup_ms,
     deadline_at = job.deadline_at, claim_seq = j.claim_seq + 1, attempt = 0, lost = 0, snoozes = 0, restores = 0,
     age_from = statement_timestamp(), parked = false, progress = NULL, checkpoint = NULL, steps = NULL, circuit = NULL
   WHERE j.id = holder;
@@ -183,7 +194,9 @@ BEGIN
       holder := (_holder(job.dedup_key)).id;
       path := _path(parents, ordinals, i, 'dedup_key');
       RAISE unique_violation USING COLUMN = path, CONSTRAINT = 'jobs_dedup',
-        MESSAGE = format('%s: %s is held by %s', path, _quote(job.dedup_key), coalesce('live job ' || holder, 'a job that has just ended')),
+        MESSAGE = format('%s: %s is held by %s', path, _quote(job.dedup_key), coalesce(
+          (SELECT 'completed job ' || h.job_id || ' until its period ends' FROM completed_holders(ARRAY[job.dedup_key]) h),
+          'live job ' || holder, 'a job that has just ended')),
         HINT = 'The tree was not inserted. Wait for that job, use another key, or set on_duplicate to skip.';
     ELSIF held[i] AND i = 1 THEN
       omitted[i] := true;

@@ -40,6 +40,8 @@ export interface JobDocument {
   children?: readonly JobDocument[];
   /** How long after the insert it and its descendants are cancelled. */
   deadline?: Duration;
+  /** How long it keeps the key after it completes. */
+  dedup_for?: Duration;
   /** A key that only one live job can hold. */
   dedup_key?: string;
   /** The time until it is due. Durations are seconds, or strings such as 90m. */

@@ -118,13 +118,15 @@ func (s features) Groups() feature {
 	}
 }
 
-// DedupKeys lets trees compete for a few keys, and replaces their holders.
+// DedupKeys lets trees compete for a few keys, and replaces their holders. One key outlasts its job's completion.
 func (s features) DedupKeys() feature {
 	keyOf := func(p *plan) any { return p.fields["dedup_key"] }
 	holds := func(j *job) bool { return keyOf(j.plan) != nil && j.live() && !j.restored }
 	replaceable := func(j *job) bool { return holds(j) && j.kind == taskKind && len(j.plan.children) == 0 }
+	var keeper *job // the last holder of that key, if it is live or has completed
+	kept := false
 	return feature{
-		events: []string{"duplicate"},
+		events: []string{"duplicate", "kept key"},
 		decorate: func(p *plan) {
 			key := oneOf(s.scenario, "a", "b")
 			if s.chance(0.5) || slices.ContainsFunc(p.root().branch(), func(other *plan) bool { return keyOf(other) == key }) {
@@ -135,6 +137,9 @@ func (s features) DedupKeys() feature {
 				return
 			}
 			p.set("dedup_key", key, tree.Dedup(key))
+			if key == "b" && p.kind != tree.SignalKind {
+				p.set("dedup_for", tree.MaxDuration.String(), tree.DedupFor(tree.MaxDuration))
+			}
 			if p.parent != nil {
 				p.set("on_duplicate", tree.Skip, tree.OnDuplicate(tree.Skip))
 			}
@@ -162,6 +167,15 @@ func (s features) DedupKeys() feature {
 					s.violatef("%v and %v have the same dedup key", other, j)
 				}
 				holders[keyOf(j.plan)] = j
+			}
+			if !kept && keeper != nil && keeper.completed() && keeper.plan.fields["dedup_for"] != nil {
+				kept = true
+				s.count("kept key")
+			}
+			if !kept {
+				keeper = holders["b"]
+			} else if j := holders["b"]; j != nil {
+				s.violatef("%v has the dedup key that %v keeps", j, keeper)
 			}
 		},
 	}

@@ -68,7 +68,7 @@ func fields() map[string]values {
 		"priority": numbers(-32768, 32767), "max_running": numbers(0, 1e6), "max_attempts": numbers(1, 1e4), "tolerate": numbers(0, 1e6),
 		"tolerate_ratio": shares, "$schema": {quoted("tree.schema.json"), quoted("", "\x00")},
 		"delay": durations(`1 | "90s" | 0.25`), "timeout": durations(`"none" | 30 | "1m"`), "max_age": durations(`"1h" | 90`),
-		"deadline": durations(`"2h" | 90`), "open": durations(`0 | "1h"`), "keep_for": durations(`0 | "7d"`),
+		"deadline": durations(`"2h" | 90`), "open": durations(`0 | "1h"`), "keep_for": durations(`0 | "7d"`), "dedup_for": durations(`0 | "1h"`),
 		// Times are in the past, or further away than any delay.
 		"run_at": {quoted("2100-01-31T15:04:05Z", "2001-01-01"), quoted("", " ", "2100-01-31", "2100-1-2 3:04", "2100/01/31_15:04:05,1234567 +01:00",
 			"2100-02-29", "2104-02-29 UTC", "2100-13-01", "2100-01-00", "2100-01-01 24:00", "2100-01-01 23:60", "2100-01-01 23:59:60",

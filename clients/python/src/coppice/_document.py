@@ -42,6 +42,7 @@ class JobDocument(_JobDocument, total=False):
     backoff: Backoff
     children: Sequence[JobDocument]
     deadline: Duration
+    dedup_for: Duration
     dedup_key: str
     delay: Duration
     expect: Sequence[str]

@@ -33,6 +33,7 @@ var jobColumns = []column{ // never assigned, and too costly to build for each i
 		replacedBy(jobsql.MetaKeeping()).
 		inChild(childMeta()),
 	nullable("dedup_key", "text", func(j *newJob) *string { return pgdb.OrNull(j.DedupKey) }).notReplaced(),
+	nullable("dedup_ms", "bigint", func(j *newJob) *int64 { return orNullMillis(j.DedupFor) }),
 
 	// When it runs. A replaced child keeps its tree's limit, and stays blocked if it was.
 	mandatory("queue", "text", func(j *newJob) string { return j.Queue }),

@@ -16,18 +16,20 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// DuplicateError is returned when a tree cannot be inserted because a live job holds the dedup key of one of
+// DuplicateError is returned when a tree cannot be inserted because another job holds the dedup key of one of
 // its nodes. Nothing was inserted.
 type DuplicateError struct {
 	Path string  // the node, as tree.Plan.Path gives it
 	Key  string  // its dedup key
-	ID   tree.ID // the live job that holds the key
+	ID   tree.ID // the job that holds the key
 	// Waits is set if the holder is the job that fans out or one of its ancestors. It cannot end before the rejected
 	// children do, so retrying is pointless.
 	Waits bool
 	// Behind is set if the holder follows the job that fans out in their group, and so cannot start until that job
 	// ends. Retrying is pointless.
 	Behind bool
+	// Completed is set if the holder has completed, and keeps the key for a period (tree.DedupFor).
+	Completed bool
 }
 
 func (e *DuplicateError) Error() string {
@@ -38,24 +40,37 @@ func (e *DuplicateError) Error() string {
 		return fmt.Sprintf(children, held, e.ID, "waits for them")
 	case e.Behind:
 		return fmt.Sprintf(children, held, e.ID, "is behind their parent in its group")
+	case e.Completed:
+		return fmt.Sprintf("coppice: the tree was not inserted: %s completed job %d until its period ends; use another key, or tree.Skip", held, e.ID)
 	}
 	return fmt.Sprintf("coppice: the tree was not inserted: %s live job %d; wait for that job, or give the node another key", held, e.ID)
 }
 
-// unlessHeld ends an INSERT so that it skips the jobs whose dedup key is held (jobs_dedup). Keys are taken in the order of
-// the arrays.
-const unlessHeld = ` ON CONFLICT (dedup_key) WHERE dedup_key IS NOT NULL DO NOTHING RETURNING id`
+// unlessHeld ends a CTE named inserted, so that it skips the jobs whose dedup key is held (jobs_dedup). Keys are taken in the order of
+// the arrays. A job with a period is likely to find its key kept, so it looks first, which saves writing a row. A serializable
+// transaction does not, because that read would conflict with inserts of other keys.
+func unlessHeld() string {
+	return `
+	WHERE CASE WHEN n.dedup_ms IS NULL OR current_setting('transaction_isolation') = 'serializable' THEN true
+		ELSE n.dedup_key NOT IN (SELECT h.dedup_key FROM {s}.completed_holders(` + arrayParam("dedup_key") + `) h) END
+	ON CONFLICT (dedup_key) WHERE dedup_key IS NOT NULL DO NOTHING RETURNING id, ctid AS location)
+	`
+}
+
+// remainingSQL deletes the inserted jobs whose keys are kept by completed jobs, and selects the ids of the others
+// (docs/internals/settle.md, Kept keys).
+const remainingSQL = `SELECT id FROM inserted WHERE id NOT IN (SELECT {s}.withdraw_duplicates(array(SELECT location FROM inserted)))`
 
 // insertKeyedSQL inserts jobs with preallocated ids.
-var insertKeyedSQL = insertPreallocatedSQL + unlessHeld
+var insertKeyedSQL = `WITH inserted AS (` + insertPreallocatedSQL + unlessHeld() + remainingSQL
 
 // insertKeyedBatchSQL is insertKeyedSQL as a transaction of its own. It returns the allocated ids and those that it inserted.
 // Its last parameter, unless empty, limits the wait for a key that another transaction is taking or freeing. The timeout is
 // set once the table is locked, so a table lock does not break up every batch. It sets the keepalives itself, because the keys
 // stay locked until the client's last message, which a broken network may never deliver.
 var insertKeyedBatchSQL = allocatingInsertText(`,
-			CASE WHEN `+extraParam(2)+`::text <> '' THEN set_config('lock_timeout', `+extraParam(2)+`::text, true) END`, unlessHeld+`)
-	SELECT d.ids, array(SELECT id FROM inserted) FROM allocated d, (SELECT `+pgdb.Keepalives+`) AS settings`)
+			CASE WHEN `+extraParam(2)+`::text <> '' THEN set_config('lock_timeout', `+extraParam(2)+`::text, true) END`, unlessHeld()+
+	`SELECT d.ids, array(`+remainingSQL+`) FROM allocated d, (SELECT `+pgdb.Keepalives+`) AS settings`)
 
 // maxKeyTries bounds the tries of an insert whose keys keep changing holders.
 const maxKeyTries = 12
@@ -221,7 +236,7 @@ func (in *insertion) yield(held map[string]holder) {
 		case s.Parent >= 0 && in.out[s.Parent].Skipped:
 			in.out[i] = Inserted{Skipped: true}
 		case isHeld:
-			in.refusal = &DuplicateError{Path: in.plan.Path(i), Key: s.DedupKey, ID: h.id}
+			in.refusal = &DuplicateError{Path: in.plan.Path(i), Key: s.DedupKey, ID: h.id, Completed: h.completed}
 			return
 		}
 	}
@@ -297,25 +312,29 @@ func (in *insertion) maySkip(i int) bool {
 }
 
 // holdersSQL uses jobs_dedup, jobs_stalled for waiting holders, and jobs_pkey for live parents: an inserting role may not read dead
-// ones. It takes no locks.
-var holdersSQL = `SELECT dedup_key, id, closing IS NOT NULL, CASE WHEN state = 'waiting' AND closing IS NULL
+// ones. It looks for completed holders only if some key has no live one. It takes no locks.
+var holdersSQL = `WITH live AS (SELECT dedup_key, id, closing IS NOT NULL, CASE WHEN state = 'waiting' AND closing IS NULL
 		THEN (SELECT true FROM {s}.jobs s WHERE s.root_id = j.root_id AND ` + jobsql.Stalled + ` LIMIT 1) END IS TRUE, ` + replaceable + `,
 		CASE WHEN parent_id IS NOT NULL AND ` + jobsql.RequiresChildren(`(SELECT meta FROM {s}.jobs WHERE id = j.parent_id)`) + ` THEN kind ELSE '' END,
-		current_setting('synchronous_standby_names') <> ''
-	FROM {s}.jobs j WHERE dedup_key = ANY ($1::text[])`
+		current_setting('synchronous_standby_names') <> '', false
+	FROM {s}.jobs j WHERE dedup_key = ANY ($1::text[]))
+	SELECT dedup_key, job_id, false, false, false, '', current_setting('synchronous_standby_names') <> '', true
+	FROM {s}.completed_holders($1::text[]) WHERE (SELECT count(*) FROM live) < cardinality($1::text[])
+	UNION ALL SELECT * FROM live`
 
-// holder is a live job that holds a dedup key.
+// holder is a job that holds a dedup key.
 type holder struct {
 	id          tree.ID
 	terminating bool
 	stalled     bool
+	completed   bool
 	replaceable bool
 	onlyBy      string // its kind, if its parent requires it: no other kind replaces it
 }
 
 // duplicate is the result for a spec whose key it holds.
 func (h holder) duplicate() Inserted {
-	return Inserted{ID: h.id, Duplicate: true, Closing: h.terminating, Stalled: h.stalled}
+	return Inserted{ID: h.id, Duplicate: true, Closing: h.terminating, Stalled: h.stalled, Completed: h.completed}
 }
 
 // yieldsTo reports whether the spec replaces it.
@@ -323,14 +342,14 @@ func (h holder) yieldsTo(s *tree.Spec) bool {
 	return h.replaceable && s.OnDuplicate == tree.Replace && (h.onlyBy == "" || h.onlyBy == s.Kind)
 }
 
-// findHolders finds the live jobs that hold the keys, in a transaction whose commit waits until the standby has them. A new
+// findHolders finds the jobs that hold the keys, in a transaction whose commit waits until the standby has them. A new
 // statement sees what has committed since the insert waited for it.
 func (k *keyedInsert) findHolders(ctx context.Context, tx pgdb.Tx, keys []string) (found map[string]holder, err error) {
 	var key string
 	var h holder
 	var synchronous bool
 	found, known := make(map[string]holder, len(keys)), hasStandby(k.db)
-	read := pgdb.ScanEach([]any{&key, (*int64)(&h.id), &h.terminating, &h.stalled, &h.replaceable, &h.onlyBy, &synchronous},
+	read := pgdb.ScanEach([]any{&key, (*int64)(&h.id), &h.terminating, &h.stalled, &h.replaceable, &h.onlyBy, &synchronous, &h.completed},
 		func() { found[key] = h })
 	for part := range slices.Chunk(keys, chunkRows) {
 		lookUp := func(tx pgdb.Tx) error {
@@ -358,7 +377,7 @@ func snapshotTooOld(err error) error {
 	if !pgdb.HasCode(err, "40001") || strings.Contains(err.Error(), "coppice: tenant") { // a tenant's move has the same code
 		return err
 	}
-	return fmt.Errorf("a dedup key is held by a job that this transaction cannot see, because it began before that job was inserted; "+
+	return fmt.Errorf("a dedup key is held by a job that this transaction cannot see, because it began before that job was inserted or completed; "+
 		"run the transaction again, use READ COMMITTED, or insert outside of it: %w", err)
 }
 

@@ -13,11 +13,12 @@ import (
 // Inserted is the result for one spec of a plan.
 type Inserted struct {
 	ID        tree.ID
-	Duplicate bool // a live job held its dedup key: ID is that job's, and nothing was inserted for the spec
+	Duplicate bool // another job held its dedup key: ID is that job's, and nothing was inserted for the spec
 	Closing   bool // the holder is being cancelled or stopped, and frees the key when it ends
 	Stalled   bool // the holder waits in a stalled tree until the tree's dead letters are retried or deleted
 	Replaced  bool // the spec replaced the holder's definition (tree.Replace)
 	Skipped   bool // omitted from its tree (tree.Skip): job ID holds its key, or ID is 0 and an ancestor was skipped
+	Completed bool // the holder has completed, and keeps the key for a period (tree.DedupFor)
 }
 
 // Insert writes a plan in one transaction (docs/internals/settle.md, Inserts). If a live job holds the dedup key of

@@ -81,7 +81,8 @@ func TestEveryFieldOfASpecIsStoredAndReplaced(t *testing.T) {
 func TestEveryInsertedColumnMovesWithItsJob(t *testing.T) {
 	t.Parallel()
 	moved := append(captures(`(\w+)`, jobsql.JobColumns), "state", "dedup_key") // each move sets these two itself
-	assert.Subset(t, moved, enqueue.ColumnNames(), "add the column to jobsql.JobColumns")
+	// The period of a key matters only while the job has the key, so it stays behind.
+	assert.Subset(t, append([]string{"dedup_ms"}, moved...), enqueue.ColumnNames(), "add the column to jobsql.JobColumns")
 	in := storetest.NewInserter(t)
 	for _, table := range []string{"jobs", "dead_jobs", "history", "dismissed_jobs"} {
 		in.Exec(`SELECT ` + strings.Join(moved, ", ") + ` FROM coppice.` + table)

@@ -24,7 +24,7 @@ func isPlain(plan *tree.Plan) bool {
 		s := &plan.Specs[i]
 		inTree := s.Parent >= 0 || s.Children != 0 || s.Finalizes || s.SealBy != 0 || s.Tolerate != 0 || s.TolerateRatio != 0
 		timed := s.Delay != 0 || !s.DueAt.IsZero() || s.Timeout != 0 || s.MaxAge != 0 || s.Deadline != 0 ||
-			s.Backoff != nil || s.KeepFor != nil || s.SkipOnTimeout
+			s.Backoff != nil || s.KeepFor != nil || s.SkipOnTimeout || s.DedupFor != 0
 		keyed := s.DedupKey != "" || s.ChildKey != "" || s.GroupKey != "" || s.LimitKey != "" || s.MaxRunning != 0
 		if inTree || timed || keyed || s.OnDead != tree.Wait || s.OnLost != tree.LostRetry {
 			return false

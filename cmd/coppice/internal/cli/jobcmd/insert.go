@@ -66,7 +66,7 @@ func insertDocument(a *app.App, cmd *cobra.Command, doc *Document, f *insertFlag
 	a.WarnOfPlaintext(ctx, st)
 	jobs, err := st.Insert(ctx, doc.plan)
 	if held, ok := errors.AsType[*store.DuplicateError](err); ok {
-		return doc.errorAt(held.Path, "dedup_key", fmt.Sprintf("live job %d holds the key, so nothing was inserted", held.ID))
+		return doc.errorAt(held.Path, "dedup_key", view.KeyHolder(held.ID, held.Completed)+" holds the key, so nothing was inserted")
 	} else if err != nil {
 		if mayHaveCommitted(ctx, err) {
 			a.Hint("warning: the database did not answer, so the insert may or may not have been committed; "+
@@ -125,7 +125,7 @@ func describeInserts(a *app.App, inserts view.Inserts) {
 		if duplicates++; duplicates > maxInsertNotes {
 			continue
 		}
-		text := fmt.Sprintf("duplicate: live job %d holds the dedup key", in.ID)
+		text := fmt.Sprintf("duplicate: %s holds the dedup key", view.KeyHolder(in.ID, in.Completed))
 		switch {
 		case in.Replaced:
 			text += "; its definition was replaced"

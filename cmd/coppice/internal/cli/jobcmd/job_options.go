@@ -51,6 +51,7 @@ func jobOptions() (options []jobOption) {
 		"max_age":        {scope: ofChild, help: "how long the job may be retried"},
 		"on_lost":        {help: "if its worker dies: retry or dead_letter"},
 		"dedup_key":      {scope: ofJob, help: "key that only one live job can hold"},
+		"dedup_for":      {scope: ofJob, help: "how long it keeps the dedup key after it completes"},
 		"on_duplicate":   {scope: ofJob, help: "if the dedup key is taken: ignore or replace"},
 		"on_dead":        {scope: ofTree, help: "if a child dies: wait, proceed or fail"},
 		"tolerate":       {scope: ofTree},

@@ -1,6 +1,6 @@
 WITH held AS MATERIALIZED (
 	SELECT j.id, u.queue, j.group_key, j.limit_key, j.root_id, j.tree_limit
-	FROM unnest($1::bigint[], $15::text[]) AS u(id, queue)
+	FROM unnest($1::bigint[], $16::text[]) AS u(id, queue)
 	CROSS JOIN LATERAL (SELECT * FROM "coppice".jobs j WHERE j.id = u.id LIMIT 1) j
 ), replaced AS (
 	UPDATE "coppice".jobs j SET
@@ -14,6 +14,7 @@ WITH held AS MATERIALIZED (
 		WHERE k <> 'coppice.schedule_zone' OR n.meta::jsonb -> 'coppice.schedule' IS NULL) || coalesce(n.meta::jsonb, '{}'))::json ELSE n.meta::json END ELSE CASE WHEN j.meta::text ~ 'coppice.schedule|coppice.scheduled_at|coppice.schedule_cause|coppice.schedule_zone|coppice.subject|coppice.origin|coppice.share|coppice.after|coppice.on_missing' THEN ((SELECT jsonb_strip_nulls(jsonb_object_agg(k, j.meta -> k))
 		FROM unnest('{coppice.schedule,coppice.scheduled_at,coppice.schedule_cause,coppice.schedule_zone,coppice.subject,coppice.origin,coppice.share,coppice.after,coppice.on_missing}'::text[]) k
 		WHERE k <> 'coppice.schedule_zone' OR n.meta::jsonb -> 'coppice.schedule' IS NULL) || coalesce(n.meta::jsonb, '{}'))::json ELSE n.meta::json END END END,
+		dedup_ms = n.dedup_ms,
 		queue = n.queue,
 		priority = n.priority,
 		state = CASE WHEN j.state = 'waiting' THEN j.state WHEN coalesce(n.delay_ms, 0) > 0 OR n.due_at > now() THEN 'scheduled' ELSE 'ready' END,
@@ -53,28 +54,29 @@ WITH held AS MATERIALIZED (
 		unnest($12::text[]) AS tags,
 		unnest($13::text[]) AS meta,
 		unnest($14::text[]) AS dedup_key,
-		unnest($15::text[]) AS queue,
-		unnest($16::integer[]) AS priority,
-		unnest($17::timestamptz[]) AS due_at,
-		unnest($18::bigint[]) AS delay_ms,
-		unnest($19::bigint[]) AS deadline_ms,
-		unnest($20::text[]) AS group_key,
-		unnest($21::text[]) AS limit_key,
-		unnest($22::integer[]) AS tree_limit,
-		unnest($23::integer[]) AS tree_level,
-		unnest($24::integer[]) AS max_attempts,
-		unnest($25::bigint[]) AS timeout_ms,
-		unnest($26::bigint[]) AS max_age_ms,
-		unnest($27::bigint[]) AS backoff_base_ms,
-		unnest($28::bigint[]) AS backoff_cap_ms,
-		unnest($29::real[]) AS backoff_factor,
-		unnest($30::real[]) AS backoff_jitter,
-		unnest($31::text[]) AS on_dead,
-		unnest($32::text[]) AS on_lost,
-		unnest($33::integer[]) AS tolerate_count,
-		unnest($34::real[]) AS tolerate_ratio,
-		unnest($35::boolean[]) AS skip_on_timeout,
-		unnest($36::bigint[]) AS keep_ms) AS n
+		unnest($15::bigint[]) AS dedup_ms,
+		unnest($16::text[]) AS queue,
+		unnest($17::integer[]) AS priority,
+		unnest($18::timestamptz[]) AS due_at,
+		unnest($19::bigint[]) AS delay_ms,
+		unnest($20::bigint[]) AS deadline_ms,
+		unnest($21::text[]) AS group_key,
+		unnest($22::text[]) AS limit_key,
+		unnest($23::integer[]) AS tree_limit,
+		unnest($24::integer[]) AS tree_level,
+		unnest($25::integer[]) AS max_attempts,
+		unnest($26::bigint[]) AS timeout_ms,
+		unnest($27::bigint[]) AS max_age_ms,
+		unnest($28::bigint[]) AS backoff_base_ms,
+		unnest($29::bigint[]) AS backoff_cap_ms,
+		unnest($30::real[]) AS backoff_factor,
+		unnest($31::real[]) AS backoff_jitter,
+		unnest($32::text[]) AS on_dead,
+		unnest($33::text[]) AS on_lost,
+		unnest($34::integer[]) AS tolerate_count,
+		unnest($35::real[]) AS tolerate_ratio,
+		unnest($36::boolean[]) AS skip_on_timeout,
+		unnest($37::bigint[]) AS keep_ms) AS n
 	WHERE j.id = ANY (ARRAY[n.id])
 	RETURNING j.id
 ), unpark AS (

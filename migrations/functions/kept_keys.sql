@@ -1,0 +1,84 @@
+-- Keeps the dedup keys of completed jobs (docs/internals/settle.md, Kept keys). The functions run as the schema's owner, so that a
+-- role needs no privilege on kept_keys. As in insert_job, the type of a parameter tells them their schema.
+--
+-- The statements are generated from the migrations. To change one, see "Changing a function" in ../doc.go.
+
+-- Keeps the key of a running job that has left, if it has completed. Without history, a job that cancels itself is audited, and one
+-- that was asked to stop counts as stopped. It uses the primary keys, history_id and audit_tree, and locks the key's expired row.
+CREATE FUNCTION coppice.keep_key() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
+$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', TG_TABLE_SCHEMA), true); -- until this function returns
+  completed boolean;
+BEGIN
+  IF OLD.state <> 'running' OR OLD.dedup_key IS NULL OR TG_TABLE_SCHEMA = '$user' THEN -- no search_path can hold that name
+    RETURN NULL;
+  END IF;
+  SELECT state = 'completed' INTO completed FROM history WHERE id = OLD.id AND finished_at IN (now(), statement_timestamp());
+  IF NOT FOUND THEN
+    completed := OLD.closing IS NULL AND NOT EXISTS (SELECT FROM dead_jobs WHERE id = OLD.id)
+      AND (SELECT bool_or(job_id = OLD.id AND action = 'discard') FROM audit WHERE root_id = OLD.root_id) IS NOT TRUE;
+  END IF;
+  IF completed THEN
+    INSERT INTO kept_keys (dedup_key, job_id, expires_at)
+    VALUES (OLD.dedup_key, OLD.id, clock_timestamp() + OLD.dedup_ms * interval '1 millisecond')
+    ON CONFLICT (dedup_key) DO UPDATE SET job_id = excluded.job_id, expires_at = excluded.expires_at;
+  END IF;
+  RETURN NULL;
+END $$;
+
+CREATE TRIGGER keep_key AFTER DELETE ON coppice.jobs FOR EACH ROW
+  WHEN (OLD.dedup_ms IS NOT NULL) EXECUTE FUNCTION coppice.keep_key();
+
+-- Returns the completed jobs that still hold some of the keys (kept_keys_pkey). It takes no locks.
+CREATE FUNCTION coppice.completed_holders(keys text[], in_schema coppice.notify_flag DEFAULT true) RETURNS TABLE (dedup_key text, job_id bigint)
+LANGUAGE plpgsql STABLE ROWS 1 SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
+$$ DECLARE
+  schema_name text COLLATE "C" := (parse_ident(pg_typeof(in_schema)::text))[1];
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true);
+BEGIN
+  IF schema_name <> '$user' THEN
+    RETURN QUERY SELECT k.dedup_key, k.job_id FROM kept_keys k WHERE k.dedup_key = ANY (keys COLLATE "C") AND k.expires_at > clock_timestamp();
+  END IF;
+END $$;
+
+-- Takes the locations of jobs that the calling statement has inserted, deletes those whose keys are kept, and returns their ids. It
+-- ignores older jobs, so any role may call it. It uses kept_keys_pkey, and locks only new rows.
+--
+-- At READ COMMITTED it sees a completion that the insert has waited for. At other levels it cannot, so it inserts the key and deletes
+-- it again: a conflict with a row outside the snapshot is a serialization failure. It reads only after a conflict, because reads
+-- would make serializable inserts of different keys fail each other.
+CREATE FUNCTION coppice.withdraw_duplicates(inserted tid[], in_schema coppice.notify_flag DEFAULT true) RETURNS SETOF bigint
+LANGUAGE plpgsql ROWS 1 SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_indexscan = on SET enable_tidscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
+$$ DECLARE
+  schema_name text COLLATE "C" := (parse_ident(pg_typeof(in_schema)::text))[1];
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true);
+  one_snapshot boolean := current_setting('transaction_isolation') NOT LIKE 'read %';
+  job record;
+  trial tid;
+BEGIN
+  IF schema_name = '$user' THEN
+    RETURN;
+  END IF;
+  FOR job IN
+    SELECT j.ctid AS location, j.id, j.dedup_key FROM jobs j WHERE j.ctid = ANY (inserted) AND CASE
+      WHEN j.dedup_key IS NULL OR j.created_at <> statement_timestamp() THEN false
+      WHEN one_snapshot THEN true
+      ELSE (SELECT true FROM kept_keys k WHERE k.dedup_key = j.dedup_key) END
+  LOOP
+    IF one_snapshot THEN
+      INSERT INTO kept_keys (dedup_key, job_id, expires_at) VALUES (job.dedup_key, job.id, now())
+      ON CONFLICT (dedup_key) DO NOTHING RETURNING ctid INTO trial;
+      IF FOUND THEN
+        DELETE FROM kept_keys WHERE ctid = trial;
+        CONTINUE;
+      END IF;
+    END IF;
+    IF (SELECT expires_at FROM kept_keys WHERE dedup_key = job.dedup_key) > clock_timestamp() THEN
+      DELETE FROM jobs WHERE ctid = job.location;
+      RETURN NEXT job.id;
+    END IF;
+  END LOOP;
+END $$;
