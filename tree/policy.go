@@ -19,7 +19,7 @@ const (
 
 func (p DeadPolicy) valid() bool { return p == Wait || p == Proceed || p == Fail }
 
-// DuplicatePolicy decides what happens to a node whose dedup key is held by a live job.
+// DuplicatePolicy decides what happens to a node whose dedup key is held by another job.
 type DuplicatePolicy string
 
 // The policies for held dedup keys.
