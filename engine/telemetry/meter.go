@@ -49,8 +49,8 @@ type meter struct {
 	registrations []metric.Registration
 }
 
-func newMeter(provider metric.MeterProvider, schema string) *meter {
-	return &meter{otel: provider.Meter(scope, metric.WithSchemaURL(schemaURL)), schema: attribute.String("schema", schema)}
+func newMeter(otel metric.Meter, schema string) *meter {
+	return &meter{otel: otel, schema: attribute.String("schema", schema)}
 }
 
 // attributes returns the option that gives a point these attributes and the schema.

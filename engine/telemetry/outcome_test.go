@@ -54,12 +54,12 @@ func TestSpansMetricsAndHooksFollowTheStoredOutcome(t *testing.T) {
 	for do, failure := range map[string]string{
 		"commit and fail": "", "commit and panic": "", "roll back": "error", "invalid child": "bad_fan_out", "large result": "bad_result",
 	} {
-		recorder.Reset()
+		seen := len(recorder.Ended())
 		f.MustInsert(tree.New(step{do}, tree.MaxAttempts(1)))
 		f.client.Wake(tree.DefaultQueue)
 		f.await(1)
-		require.Len(t, recorder.Ended(), 1, do)
-		attempt := recorder.Ended()[0]
+		require.Len(t, recorder.Ended(), seen+1, do)
+		attempt := recorder.Ended()[seen]
 		assert.Equal(t, failure, attributesOf(attempt)["error.type"], do)
 		assert.Equal(t, failure != "", attempt.Status().Code == codes.Error, do)
 		assert.EqualValues(t, failure, (<-hooked).Failure, do)

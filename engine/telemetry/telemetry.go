@@ -10,12 +10,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
-	otelprom "go.opentelemetry.io/otel/exporters/prometheus"
 	"go.opentelemetry.io/otel/metric"
-	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
-	"go.opentelemetry.io/otel/sdk/metric/exemplar"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/engine/telemetry/internal/prommeter"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/probe"
 )
@@ -46,13 +44,7 @@ func New(client *engine.Client, config Config) (*Telemetry, error) {
 	db := pgdb.Of(client.Store())
 	t := &Telemetry{config: config, state: probe.Of(db), db: db, readings: new(sync.Map), registry: prometheus.NewRegistry()}
 	t.created = time.Now()
-	provider := config.MeterProvider
-	if provider == nil {
-		if provider, err = prometheusProvider(t.registry); err != nil {
-			return nil, fmt.Errorf("coppice: create the Prometheus exporter: %w", err)
-		}
-	}
-	t.meter = newMeter(provider, db.Schema())
+	t.meter = newMeter(t.destination(), db.Schema())
 	t.events = newEvents(t.meter, t.state, config)
 	observeProcess(t.meter, t.state)
 	if !config.SkipGauges {
@@ -70,14 +62,14 @@ func New(client *engine.Client, config Config) (*Telemetry, error) {
 	return t, nil
 }
 
-// prometheusProvider returns a provider whose metrics are gathered by registry. The labels are bounded before they reach it.
-func prometheusProvider(registry *prometheus.Registry) (metric.MeterProvider, error) {
-	exporter, err := otelprom.New(otelprom.WithRegisterer(registry), otelprom.WithoutScopeInfo(), otelprom.WithoutTargetInfo())
-	if err != nil {
-		return nil, err
+// destination returns a meter of the configured provider, or else one that the registry gathers.
+func (t *Telemetry) destination() metric.Meter {
+	if provider := t.config.MeterProvider; provider != nil {
+		return provider.Meter(scope, metric.WithSchemaURL(schemaURL))
 	}
-	return sdkmetric.NewMeterProvider(sdkmetric.WithReader(exporter), sdkmetric.WithCardinalityLimit(0),
-		sdkmetric.WithExemplarFilter(exemplar.AlwaysOffFilter)), nil
+	own := new(prommeter.Meter)
+	t.registry.MustRegister(own)
+	return own
 }
 
 // MetricsHandler serves the metrics in Prometheus's format. It checks no credentials, and shows the names of queues and kinds

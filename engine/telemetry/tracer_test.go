@@ -32,7 +32,7 @@ type span = sdktrace.ReadOnlySpan
 func attributesOf(s span) map[string]string {
 	all := map[string]string{}
 	for _, kv := range s.Attributes() {
-		all[string(kv.Key)] = kv.Value.String()
+		all[string(kv.Key)] = fmt.Sprint(kv.Value.AsInterface())
 	}
 	return all
 }
@@ -57,11 +57,12 @@ func TestTraces(t *testing.T) { //nolint:tparallel // the subtests share a worke
 	provider := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(recorder))
 	f := newFixture(t, telemetry.Config{TracerProvider: provider})
 	f.start(engine.WorkerConfig{})
+	seen := 0
 	// ended returns the spans since the last call, once n attempts have ended.
 	ended := func(n int) (sends, attempts []span) {
 		f.await(n)
-		defer recorder.Reset()
-		for _, s := range recorder.Ended() {
+		for _, s := range recorder.Ended()[seen:] {
+			seen++
 			if s.SpanKind() == trace.SpanKindProducer {
 				sends = append(sends, s)
 			} else {

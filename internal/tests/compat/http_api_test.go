@@ -197,7 +197,7 @@ func TestOnlyPackageTelemetryLinksItsLibraries(t *testing.T) {
 	t.Parallel()
 	with := string(goCommand(t, compat.Root(t), "list", "-deps", "./engine/telemetry"))
 	without := string(goCommand(t, compat.Root(t), "list", "-deps", "./engine", "./dlq", "./reaper", "./store", "./admin/api"))
-	for _, library := range []string{"go.opentelemetry.io/otel/sdk", "github.com/prometheus/"} {
+	for _, library := range []string{"go.opentelemetry.io/otel", "github.com/prometheus/"} {
 		require.Contains(t, with, library)
 		require.NotContains(t, without, library)
 	}

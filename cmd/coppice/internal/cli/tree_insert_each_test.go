@@ -13,7 +13,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"github.com/xuri/excelize/v2"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/engine"
@@ -271,9 +270,9 @@ func TestAWorkbookThatAnEarlierReleaseRoundedIsNotImportedTwice(t *testing.T) {
 	c := newImportCase(t, newFixture(t), "book", "")
 	c.path += ".xlsx"
 	save := func(account int64, age time.Duration) {
-		book := excelize.NewFile()
-		require.NoError(t, book.SetSheetCol("Sheet1", "A1", &[]any{"account", account}))
-		require.NoError(t, book.SaveAs(c.path))
+		book, err := os.ReadFile(fmt.Sprintf("testdata/account-%d.xlsx", account)) // from importer/tabular/testdata/writer
+		require.NoError(t, err)
+		require.NoError(t, os.WriteFile(c.path, book, 0o600))
 		require.NoError(t, os.Chtimes(c.path, time.Time{}, time.Now().Add(-age)))
 	}
 	const asOfEarlierRelease = `UPDATE {s}.idempotency_keys SET answer = (answer::jsonb - 'exact_cells')::json`

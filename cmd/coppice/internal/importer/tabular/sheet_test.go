@@ -3,40 +3,33 @@ package tabular
 import (
 	"archive/zip"
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"github.com/xuri/excelize/v2"
 
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
 const firstSheet = "Sheet1"
 
-func newWorkbook(t testing.TB, rows ...[]any) *excelize.File {
+// workbook returns a file that testdata/writer wrote.
+func workbook(t testing.TB, name string) string {
 	t.Helper()
-	book := excelize.NewFile()
-	for i, row := range rows {
-		require.NoError(t, book.SetSheetRow(firstSheet, fmt.Sprint("A", i+1), &row))
-	}
-	return book
-}
-
-func saved(t testing.TB, book *excelize.File) string {
-	t.Helper()
-	data, err := book.WriteToBuffer()
+	data, err := os.ReadFile("testdata/" + name + ".xlsx")
 	require.NoError(t, err)
-	return data.String()
+	return string(data)
 }
 
 // withRows returns a workbook whose sheet has this XML. Its one shared string is long.
 func withRows(t testing.TB, rows string) string {
 	t.Helper()
-	data := saved(t, newWorkbook(t, []any{strings.Repeat("x", 30_000)}))
+	data := workbook(t, "long-text")
 	archive, err := zip.NewReader(strings.NewReader(data), int64(len(data)))
 	require.NoError(t, err)
 	var out bytes.Buffer
@@ -55,95 +48,47 @@ func withRows(t testing.TB, rows string) string {
 }
 
 func TestASheetIsReadLikeCSV(t *testing.T) {
-	book := newWorkbook(t, []any{"All\npeople"}, nil, []any{"id", "name"}, []any{"007", "Zoë,\n\"Z\""}, []any{8})
-	require.NoError(t, book.SetRowVisible(firstSheet, 4, false))
-	_, err := book.NewSheet("Other")
-	require.NoError(t, err)
+	book := workbook(t, "people")
 	const want = `{"id":"007","name":"Zoë,\n\"Z\""} {"id":"8","name":""}`
-	assertRows(t, sample{text: saved(t, book), want: want}, sample{gzipped(saved(t, book)), want, Options{HeaderLine: 3}})
-	table, rows, err := check(t, saved(t, book), Options{})
+	assertRows(t, sample{text: book, want: want}, sample{gzipped(book), want, Options{HeaderLine: 3}})
+	table, rows, err := check(t, book, Options{})
 	require.NoError(t, err)
 	assert.Equal(t, 5, rows[1].Line)
 	assert.Regexp(t, `only the sheet "Sheet1".* 1 hidden .*skipped line 1.*All\\npeople`, strings.Join(table.Notes, " "))
 
-	require.NoError(t, book.SetSheetCol("Other", "A1", &[]any{"a;b", "x"}))
-	assertRefused(t, sample{text: saved(t, book), want: "choose one with --sheet"}, sample{saved(t, book), "no sheet", Options{Sheet: "x"}})
-	assertRows(t, sample{saved(t, book), `{"a;b":"x"}`, Options{Sheet: "other"}})
+	book = workbook(t, "two-sheets")
+	assertRefused(t, sample{text: book, want: "choose one with --sheet"}, sample{book, "no sheet", Options{Sheet: "x"}})
+	assertRows(t, sample{book, `{"a;b":"x"}`, Options{Sheet: "other"}})
 }
 
 func TestAHiddenSheetIsCalledHidden(t *testing.T) {
-	book := newWorkbook(t, []any{"id", "name"}, []any{7, "Ann"})
-	empty, err := book.NewSheet("Empty")
-	require.NoError(t, err)
-	book.SetActiveSheet(empty)
-	require.NoError(t, book.SetSheetVisible(firstSheet, false))
+	book := workbook(t, "hidden-first")
 	for _, sheet := range []string{"", firstSheet} {
-		table, rows, err := check(t, saved(t, book), Options{Sheet: sheet})
+		table, rows, err := check(t, book, Options{Sheet: sheet})
 		require.NoError(t, err)
 		assert.Len(t, rows, 1)
 		assert.Contains(t, strings.Join(table.Notes, " "), `the sheet "Sheet1" is hidden`)
 	}
 
-	require.NoError(t, book.MoveSheet("Empty", firstSheet))
-	assertRefused(t, sample{text: saved(t, book), want: "only the hidden sheets"})
+	book = workbook(t, "hidden-second")
+	assertRefused(t, sample{text: book, want: "only the hidden sheets"})
 }
 
 func TestCellsOfASheetKeepTheirValues(t *testing.T) {
-	for _, c := range []struct {
-		value, format any
-		want          string
-	}{
-		{123456789012345, 0, "123456789012345"},
-		{0.30000000000000004, 0, "0.3"},
-		{1234.567, `#,##0.00 "days";[Red]0`, "1234.567"},
-		{1.0 / 3, 0, "0.333333333333333"},
-		{0.125, 9, "0.125"},
-		{501, "00000", "00501"},
-		{"007", 14, "007"},
-		{true, 0, "TRUE"},
-		{45352, 14, "2024-03-01"},
-		{45352, "[$-407]DD.MM.YY", "2024-03-01"},
-		{45352.75, 22, "2024-03-01 18:00:00"},
-		{0.75, "h:mm AM/PM", "18:00:00"},
-		{1.5, "[h]:mm", "36:00:00"},
-		{1234567890123456, 0, "1234567890123456"},
-		{int64(9007199254740993), 1, "9007199254740993"},
-		{7.5, "00", "7.5"},
-		{1234567, `000\.000\-00`, "012.345-67"},
-		{123456, `00\-00`, "1234-56"},
-		{42, `"INV-"0000;@`, "INV-0042"},
-		{612345678, `0#" "##" "##" "##" "##`, "06 12 34 56 78"},
-		{5011234, `[<=99999]00000;00000\-0000`, "00501-1234"},
-		{7, `00" kg"`, "7"},
-		{7, "00.00", "7"},
-		{1250, `0\.00`, "1250"},
-		{1234567, `0" "000`, "1234567"},
-		{7, "0 days", "7"},
-		{45352.75, 14, "2024-03-01 18:00:00"},
-		{45352.75, "h:mm", "2024-03-01 18:00:00"},
-		{1.5, "h:mm", "36:00:00"},
-		{61.25 / 86400, "mm:ss.00", "00:01:01.25"},
-		{1, 14, "1900-01-01"},
-		{20240301, 14, "20240301"},
-	} {
-		book, style := newWorkbook(t, []any{"value"}, []any{c.value}), &excelize.Style{Font: &excelize.Font{Bold: true}}
-		if code, custom := c.format.(string); custom {
-			style.CustomNumFmt = &code
-		} else {
-			style.NumFmt = c.format.(int)
-		}
-		id, err := book.NewStyle(style)
-		require.NoError(t, err)
-		require.NoError(t, book.SetCellStyle(firstSheet, "A2", "A2", id))
-		assertRows(t, sample{text: saved(t, book), want: `{"value":"` + c.want + `"}`})
+	_, rows, err := check(t, workbook(t, "formats"), Options{})
+	require.NoError(t, err)
+	require.Len(t, rows, 32)
+	for _, row := range rows {
+		var cells map[string]string
+		require.NoError(t, json.Unmarshal(row.Args, &cells))
+		assert.Equal(t, cells["want"], "<"+cells["value"]+">", "line %d, with the format %s", row.Line, cells["format"])
 	}
 }
 
 func TestAChartTabIsSkipped(t *testing.T) {
-	book := newWorkbook(t, []any{"id"}, []any{7})
-	require.NoError(t, book.AddChartSheet("Chart", &excelize.Chart{Type: excelize.Col, Series: []excelize.ChartSeries{{Values: "Sheet1!$A$2:$A$2"}}}))
-	assertRows(t, sample{text: saved(t, book), want: `{"id":"7"}`})
-	assertRefused(t, sample{saved(t, book), `no sheet "Chart" with cells`, Options{Sheet: "Chart"}})
+	book := workbook(t, "chart")
+	assertRows(t, sample{text: book, want: `{"id":"7"}`})
+	assertRefused(t, sample{book, `no sheet "Chart" with cells`, Options{Sheet: "Chart"}})
 }
 
 func TestCellsAreReadAsOtherProgramsWriteThem(t *testing.T) {
@@ -161,25 +106,17 @@ func TestCellsAreReadAsOtherProgramsWriteThem(t *testing.T) {
 }
 
 func TestDatesMayCountFrom1904(t *testing.T) {
-	book := newWorkbook(t, []any{"date"}, []any{43890})
-	require.NoError(t, book.SetWorkbookProps(&excelize.WorkbookPropsOptions{Date1904: new(true)}))
-	style, err := book.NewStyle(&excelize.Style{NumFmt: 14})
-	require.NoError(t, err)
-	require.NoError(t, book.SetCellStyle(firstSheet, "A2", "A2", style))
-	assertRows(t, sample{text: saved(t, book), want: `{"date":"2024-03-01"}`})
+	book := workbook(t, "1904")
+	assertRows(t, sample{text: book, want: `{"date":"2024-03-01"}`})
 }
 
 func TestTextsBeyondTheMemoryLimitAreRead(t *testing.T) {
 	testspeed.Slow(t)
-	cells := [][]any{{"text"}}
-	for i := range 40 {
-		cells = append(cells, []any{fmt.Sprint(strings.Repeat("x", 30_000), i)})
-	}
-	_, rows, err := check(t, saved(t, newWorkbook(t, cells...)), Options{HeaderLine: 1})
+	_, rows, err := check(t, workbook(t, "long-texts"), Options{HeaderLine: 1})
 	require.NoError(t, err)
 	require.Len(t, rows, 40)
 	for i, row := range rows {
-		require.JSONEq(t, fmt.Sprintf(`{"text":%q}`, cells[i+1][0]), string(row.Args))
+		require.JSONEq(t, fmt.Sprintf(`{"text":"%s%d"}`, strings.Repeat("x", 30_000), i), string(row.Args))
 	}
 }
 
