@@ -151,6 +151,9 @@ linters:
       - path: ^(internal/)?store/
         linters: [gochecknoglobals]
         text: (SQL|Columns|Expr) is a global variable
+      # The linter allows regexp.MustCompile, and these variables are no more mutable.
+      - source: = lazyregexp\.New\(
+        linters: [gochecknoglobals]
       # Tests drive the protocols through their released forwarders, and so test those too.
       - path: _test\.go|^internal/testutil/storetest/
         linters: [staticcheck]

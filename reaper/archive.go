@@ -8,11 +8,11 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
 	"sync/atomic"
 
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/util/export"
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -54,7 +54,7 @@ func (d Directory) Archive(_ context.Context, batch Batch) error {
 	})
 }
 
-var unsafeInName = regexp.MustCompile(`[^\w.-]`)
+var unsafeInName = lazyregexp.New(`[^\w.-]`)
 
 // archiverState keeps the calls of an archiver apart. The reapers of a cluster's nodes share it.
 type archiverState struct {

@@ -12,8 +12,6 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding"
-	"golang.org/x/text/encoding/htmlindex"
-	"golang.org/x/text/encoding/ianaindex"
 	"golang.org/x/text/transform"
 )
 
@@ -41,45 +39,23 @@ func (e *EncodingError) Error() string {
 	return "invalid " + e.Encoding
 }
 
-// Encoding returns the standard name of a text encoding, such as utf8, UTF-16LE, cp1252, latin1, macintosh or cp850.
-func Encoding(name string) (string, error) {
-	switch strings.NewReplacer("-", "", "_", "", " ", "").Replace(strings.ToLower(name)) {
-	case "utf8", "utf8sig", "utf8bom":
-		return utf8Name, nil
-	case "utf16", "unicode":
-		return utf16Name, nil
-	case "utf16le":
-		return utf16LEName, nil
-	case "utf16be":
-		return utf16BEName, nil
-	case "latin1", "win1252", "windows1252":
-		return "windows-1252", nil
-	case "macroman":
-		return "macintosh", nil
-	}
-	if e, err := htmlindex.Get(name); err == nil && e != encoding.Replacement {
-		standard, err := htmlindex.Name(e)
-		if strings.HasPrefix(standard, "utf-") {
-			standard = strings.ToUpper(standard)
-		}
-		return standard, err
-	}
-	if e, err := ianaindex.IANA.Encoding(name); err == nil && e != nil {
-		return ianaindex.IANA.Name(e)
-	}
-	return "", fmt.Errorf("unknown encoding %q: expected a name such as utf-8, utf-16le, windows-1252, macintosh or shift_jis", name)
+// Encoding is a text encoding. Package charset finds one by its name.
+type Encoding struct {
+	Name  string            // the standard name
+	Table encoding.Encoding // not used for UTF-8 and UTF-16
 }
 
-// Decode returns the text of r as UTF-8 without a byte order mark, and the name of its encoding. If name is empty, the
+// Decode returns the text of r as UTF-8 without a byte order mark, and the name of its encoding. If chosen is zero, the
 // text is UTF-8 or UTF-16, with or without the mark. Nothing is replaced: the reader returns everything up to the first
 // invalid character, and then an [*EncodingError]. It uses constant memory.
-func Decode(r io.Reader, name string) (text io.Reader, found string, err error) {
+func Decode(r io.Reader, chosen Encoding) (text io.Reader, found string, err error) {
 	raw := bufio.NewReaderSize(r, sniffBytes)
 	head, err := raw.Peek(sniffBytes)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, "", err
 	}
-	if name, err = chooseEncoding(head, name); err != nil {
+	name, err := chooseEncoding(head, chosen.Name)
+	if err != nil {
 		return nil, "", err
 	}
 	var t transform.Transformer
@@ -91,13 +67,7 @@ func Decode(r io.Reader, name string) (text io.Reader, found string, err error) 
 	case utf16BEName:
 		t = fromUTF16{order: binary.BigEndian}
 	default:
-		e, err := htmlindex.Get(name)
-		if err != nil {
-			if e, err = ianaindex.IANA.Encoding(name); err != nil {
-				return nil, "", err
-			}
-		}
-		t = transform.Chain(e.NewDecoder(), checkUTF8{from: name})
+		t = transform.Chain(chosen.Table.NewDecoder(), checkUTF8{from: name})
 	}
 	decoded := bufio.NewReader(transform.NewReader(raw, t))
 	for { // some programs write the mark twice
@@ -122,12 +92,6 @@ func chooseEncoding(head []byte, name string) (string, error) {
 		marked = utf16BEName
 	case starts("\ufeff"):
 		marked = utf8Name
-	}
-	if name != "" {
-		var err error
-		if name, err = Encoding(name); err != nil {
-			return "", err
-		}
 	}
 	switch {
 	case marked != "" && !strings.HasPrefix(marked, name):

@@ -2,22 +2,23 @@ package input
 
 import (
 	"math/big"
-	"regexp"
 	"strings"
 	"time"
+
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 const day = 24 * time.Hour
 
 var (
-	durationTerm = regexp.MustCompile(`^(\d+(?:[.,]\d+)*|\.\d+)\s*(\pL+)(?:\s*,)?\s*(?:and\s+)?`)
+	durationTerm = lazyregexp.New(`^(\d+(?:[.,]\d+)*|\.\d+)\s*(\pL+)(?:\s*,)?\s*(?:and\s+)?`)
 	// clockForm is how psql prints the time part of an interval.
-	clockForm   = regexp.MustCompile(`(^|\s)(\d+):([0-5]\d):([0-5]\d(?:\.\d+)?)$`)
-	shortClock  = regexp.MustCompile(`^\d+:\d\d$`)
-	isoDuration = regexp.MustCompile(`^p((?:[\d.,]+[ymwd])*)(?:t((?:[\d.,]+[hms])+))?$`)
+	clockForm   = lazyregexp.New(`(^|\s)(\d+):([0-5]\d):([0-5]\d(?:\.\d+)?)$`)
+	shortClock  = lazyregexp.New(`^\d+:\d\d$`)
+	isoDuration = lazyregexp.New(`^p((?:[\d.,]+[ymwd])*)(?:t((?:[\d.,]+[hms])+))?$`)
 	// capitalM is minutes in some tools and months in others. Beside hours or seconds it can only be minutes.
-	capitalM      = regexp.MustCompile(`\d\s*M(\PL|$)`)
-	hourOrSeconds = regexp.MustCompile(`(?i)\d\s*[hs]`)
+	capitalM      = lazyregexp.New(`\d\s*M(\PL|$)`)
+	hourOrSeconds = lazyregexp.New(`(?i)\d\s*[hs]`)
 )
 
 // Duration parses a length of time: what Go accepts, days and weeks (1.5d, 1w), units in words (30 days, 1h 30min), ISO 8601 (P30D)

@@ -4,13 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode"
 
 	"github.com/coppicehq/coppice/internal/util/cause"
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -18,8 +18,8 @@ import (
 const maxIDBytes = 1 << 20
 
 var (
-	groupedID = regexp.MustCompile(`^#?[1-9]\d{0,2}(,\d{3})+$`)
-	emptyItem = regexp.MustCompile(`^\s*,|,\s*,`)
+	groupedID = lazyregexp.New(`^#?[1-9]\d{0,2}(,\d{3})+$`)
+	emptyItem = lazyregexp.New(`^\s*,|,\s*,`)
 )
 
 // ID parses the ID of a job or a bulk operation: a whole number from 1, with or without "#".

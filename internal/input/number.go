@@ -3,22 +3,23 @@ package input
 import (
 	"errors"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 var (
-	integerForm = regexp.MustCompile(`^[+-]?\d+(_\d+)*$`)
+	integerForm = lazyregexp.New(`^[+-]?\d+(_\d+)*$`)
 	// basedForm names its base, so it is as unambiguous as a decimal number.
-	basedForm   = regexp.MustCompile(`(?i)^[+-]?0(x[\da-f_]+|o[0-7_]+|b[01_]+)$`)
-	decimalForm = regexp.MustCompile(`^[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?$`)
+	basedForm   = lazyregexp.New(`(?i)^[+-]?0(x[\da-f_]+|o[0-7_]+|b[01_]+)$`)
+	decimalForm = lazyregexp.New(`^[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?$`)
 	// oneSeparator has a comma or point that may group thousands or begin a fraction.
-	oneSeparator = regexp.MustCompile(`^[+-]?[1-9]\d{0,2}[,.]\d{3}$`)
-	groupedForm  = regexp.MustCompile(`^[+-]?[1-9]\d{0,2}(,\d{3})+(\.\d+)?$`)
-	decimalComma = regexp.MustCompile(`^[+-]?\d+,\d+$`)
-	ratePeriod   = regexp.MustCompile(`(?i)\s*/\s*|\s+(?:per|an?)\s+`)
+	oneSeparator = lazyregexp.New(`^[+-]?[1-9]\d{0,2}[,.]\d{3}$`)
+	groupedForm  = lazyregexp.New(`^[+-]?[1-9]\d{0,2}(,\d{3})+(\.\d+)?$`)
+	decimalComma = lazyregexp.New(`^[+-]?\d+,\d+$`)
+	ratePeriod   = lazyregexp.New(`(?i)\s*/\s*|\s+(?:per|an?)\s+`)
 )
 
 // Int parses a whole number. It is decimal unless it begins with 0x, 0o or 0b: 010 is ten. Digits may be grouped by
@@ -102,7 +103,7 @@ func Share(text string) (float64, error) {
 // Rate parses a rate, such as 500, 500/s, 30/min or 5/10s, and returns it per second.
 func Rate(text string) (float64, error) {
 	const expected = "a number per second, or a rate such as 500/s or 30/min"
-	parts := ratePeriod.Split(strings.TrimSpace(text), 2)
+	parts := ratePeriod.Compiled().Split(strings.TrimSpace(text), 2)
 	if len(parts) == 0 || parts[len(parts)-1] == "" {
 		return 0, invalid("rate", text, "expected %s", expected)
 	}

@@ -16,7 +16,7 @@ func readText(r io.Reader, limit int) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	decoded, _, err := Decode(bytes.NewReader(raw), "")
+	decoded, _, err := Decode(bytes.NewReader(raw), Encoding{})
 	if err != nil {
 		return "", err
 	}

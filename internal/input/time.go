@@ -3,10 +3,11 @@ package input
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 const expectedTime = "a time such as 2026-01-31, 2026-01-31 15:04 or 2026-01-31T15:04+01:00, or an age such as 90m or 30d"
@@ -27,16 +28,16 @@ func (m Moment) From(now time.Time) time.Time {
 
 // The forms are matched against text in upper case, with single spaces.
 var (
-	relativeForm = regexp.MustCompile(`(?i)^(?:(.+) ago|now ?- ?(.+)|now ?\+ ?(.+)|in (.+))$`)
+	relativeForm = lazyregexp.New(`(?i)^(?:(.+) ago|now ?- ?(.+)|now ?\+ ?(.+)|in (.+))$`)
 	// timeForm has a date, and optionally hour, minute, second, fraction, AM or PM, and zone.
-	timeForm = regexp.MustCompile(`^(\d{1,4})[-/.](\d{1,2})[-/.](\d{1,4})` +
+	timeForm = lazyregexp.New(`^(\d{1,4})[-/.](\d{1,2})[-/.](\d{1,4})` +
 		`(?:(?:T|_|,? )(\d{1,2}):(\d\d)(?::(\d\d)(?:[.,](\d+))?)?(?: ?([AP])M\b)? ?(.*)| UTC)?$`)
-	compactForm = regexp.MustCompile(`^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)`)
-	weekday     = regexp.MustCompile(`^(MON|TUE|WED|THU|FRI|SAT|SUN)[A-Z]*,? `)
-	dayFirst    = regexp.MustCompile(`^(\d{1,2})[ -]([A-Z]{3,9})[ -](\d{4})\b`)
-	monthFirst  = regexp.MustCompile(`^([A-Z]{3,9}) (\d{1,2}),? (\d{4})\b`)
-	yearLast    = regexp.MustCompile(`^([A-Z]{3}) (\d{1,2}) (\d.*) (\d{4})( [+-]\d{4})?$`) // as date(1) and git print it
-	onlyClock   = regexp.MustCompile(`^\d{1,2}:\d\d(:\d\d)?$`)
+	compactForm = lazyregexp.New(`^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)`)
+	weekday     = lazyregexp.New(`^(MON|TUE|WED|THU|FRI|SAT|SUN)[A-Z]*,? `)
+	dayFirst    = lazyregexp.New(`^(\d{1,2})[ -]([A-Z]{3,9})[ -](\d{4})\b`)
+	monthFirst  = lazyregexp.New(`^([A-Z]{3,9}) (\d{1,2}),? (\d{4})\b`)
+	yearLast    = lazyregexp.New(`^([A-Z]{3}) (\d{1,2}) (\d.*) (\d{4})( [+-]\d{4})?$`) // as date(1) and git print it
+	onlyClock   = lazyregexp.New(`^\d{1,2}:\d\d(:\d\d)?$`)
 )
 
 // Time parses a date, a time or an age (2h, 2h ago, now-2h). A time without a zone is in UTC.

@@ -1,15 +1,16 @@
 package input
 
 import (
-	"regexp"
 	"time"
+
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 var (
 	// offsetForm may be followed by what Go and JavaScript print after an offset: the zone's name, and a monotonic clock reading.
-	offsetForm = regexp.MustCompile(`^(?:UTC|GMT)?([+-])(\d\d?)(?::?([0-5]\d))?(?::([0-5]\d))?` +
+	offsetForm = lazyregexp.New(`^(?:UTC|GMT)?([+-])(\d\d?)(?::?([0-5]\d))?(?::([0-5]\d))?` +
 		`(?: [A-Z]+| [+-]\d+| \(.*\))?(?: M=[+-][\d.]+)?$`)
-	zoneName = regexp.MustCompile(`^[A-Z]{2,5}$`)
+	zoneName = lazyregexp.New(`^[A-Z]{2,5}$`)
 )
 
 // zoneOffset returns how far a zone, in upper case, is ahead of UTC. text is for errors.

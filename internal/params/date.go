@@ -2,16 +2,17 @@ package params
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
 	"time"
+
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // offset is a distance in the calendar. At most one field is not zero.
 type offset struct{ months, days int }
 
 // validOffset has "mo" for months, because "m" means minutes in every duration.
-var validOffset = regexp.MustCompile(`^([+-]?\d{1,4})(d|w|mo)$`)
+var validOffset = lazyregexp.New(`^([+-]?\d{1,4})(d|w|mo)$`)
 
 func parseOffset(text string) (offset, error) {
 	if text == "0" {

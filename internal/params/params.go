@@ -7,13 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -36,7 +36,7 @@ type Param struct {
 func (p Param) Required() bool { return p.Default == nil && p.Date == "" }
 
 // validName accepts what a shell accepts as the name of a variable.
-var validName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]{0,63}$`)
+var validName = lazyregexp.New(`^[A-Za-z_][A-Za-z0-9_]{0,63}$`)
 
 // Check returns the first fault in a list of declarations.
 func Check(declared []Param) error {

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // Bounds of the patterns for a cluster.
@@ -72,9 +74,9 @@ func commonPattern(texts [][]string) *regexp.Regexp {
 	return regexp.MustCompile(`^` + anySpace + `*` + strings.Join(parts, anySpace+`+`) + anySpace + `*$`)
 }
 
-var notPrintableASCII = regexp.MustCompile(`[^!-~]+`)
+var notPrintableASCII = lazyregexp.New(`[^!-~]+`)
 
 // literal quotes a field. It leaves characters outside ASCII open, because their form depends on the database's encoding.
 func literal(field string) string {
-	return notPrintableASCII.ReplaceAllLiteralString(regexp.QuoteMeta(field), `[^ -~]+`)
+	return notPrintableASCII.Compiled().ReplaceAllLiteralString(regexp.QuoteMeta(field), `[^ -~]+`)
 }

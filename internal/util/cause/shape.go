@@ -7,10 +7,11 @@
 package cause
 
 import (
-	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // variable stands for a part of a text that varies, as in [tree.FoldError].
@@ -76,7 +77,7 @@ func parse(folded string) (s shape) {
 	return s
 }
 
-var bracketedAddress = regexp.MustCompile(`<[^<>]*@[^<>]*>`)
+var bracketedAddress = lazyregexp.New(`<[^<>]*@[^<>]*>`)
 
 // blankAddresses makes one word of each address in angle brackets, however malformed. It keeps the length of the text.
 func blankAddresses(text string) string {

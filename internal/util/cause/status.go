@@ -4,6 +4,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
+
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // The patterns in this file mean the same to PostgreSQL in any locale, and to Go when it prefers the longest match.
@@ -27,13 +30,15 @@ var (
 	statusContext = longest(StatusContext)
 	statusCode    = longest(StatusCode)
 	foldedStatus  = longest(beforeStatus + variable + `|` + variable + afterStatus + `|SQLSTATE ` + variable)
-	validID       = regexp.MustCompile(`^[0-9a-f]{8}(?:-(?:` + StatusCode + `))?$`)
+	validID       = lazyregexp.New(`^[0-9a-f]{8}(?:-(?:` + StatusCode + `))?$`)
 )
 
-func longest(pattern string) *regexp.Regexp {
-	re := regexp.MustCompile(pattern)
-	re.Longest()
-	return re
+func longest(pattern string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp {
+		re := regexp.MustCompile(pattern)
+		re.Longest()
+		return re
+	})
 }
 
 // Status returns the first status code in an error text, or "".
@@ -54,8 +59,8 @@ func Status(text string) string {
 					return text[i : i+3]
 				}
 			}
-			if end == len(text) || statusContext.MatchString(text[start:end]) {
-				return statusCode.FindString(statusContext.FindString(text[first:]))
+			if end == len(text) || statusContext().MatchString(text[start:end]) {
+				return statusCode().FindString(statusContext().FindString(text[first:]))
 			}
 		}
 	}
@@ -66,7 +71,7 @@ func Status(text string) string {
 // It examines a few members only, because they all have the same words.
 func (c *Cluster) HasStatus(texts []string) bool {
 	for _, m := range c.members[:min(len(c.members), 8)] {
-		if foldedStatus.MatchString(m.folded) || Status(texts[m.index]) != "" {
+		if foldedStatus().MatchString(m.folded) || Status(texts[m.index]) != "" {
 			return true
 		}
 	}
@@ -78,7 +83,7 @@ func WithStatus(template, status string) string {
 	if status == "" {
 		return template
 	}
-	at := foldedStatus.FindStringIndex(template)
+	at := foldedStatus().FindStringIndex(template)
 	if at == nil {
 		return template + " (" + status + ")"
 	}

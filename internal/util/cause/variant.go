@@ -2,9 +2,10 @@ package cause
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // A Place is a position in the errors of a cause. It is counted from a nearby word, so that text of varying length before that word
@@ -30,7 +31,7 @@ const (
 	quotedValue  = `^\\*["']?[ :=(]+\\*("[^"\n]*"|'[^'\n]*')`
 )
 
-var validVariant = regexp.MustCompile(`^(?:([A-Za-z_-]{1,40}):([1-9a-z][0-9a-z]?)|:0)([0-9a-z])([0-9a-f]{8})$`)
+var validVariant = lazyregexp.New(`^(?:([A-Za-z_-]{1,40}):([1-9a-z][0-9a-z]?)|:0)([0-9a-z])([0-9a-f]{8})$`)
 
 // AnchorPattern returns PostgreSQL's regular expression for the anchor as a whole word.
 func (p Place) AnchorPattern() string {

@@ -2,10 +2,11 @@ package cause
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // What counts as few values.
@@ -95,7 +96,7 @@ func (p Part) determines(q Part) bool {
 	return true
 }
 
-var timeWord = regexp.MustCompile(`^(?:\d{4}-\d\d-\d\d.*|\d+\.\d+|(?:[\d.]+(?:[nµum]?s|m|h))+|\d{10,})\.?$`)
+var timeWord = lazyregexp.New(`^(?:\d{4}-\d\d-\d\d.*|\d+\.\d+|(?:[\d.]+(?:[nµum]?s|m|h))+|\d{10,})\.?$`)
 
 // part reads the values at a place, and reports whether they are few.
 func (c *corpus) part(at place) (Part, bool) {
@@ -124,7 +125,7 @@ func (c *corpus) part(at place) (Part, bool) {
 }
 
 // pieceOfID matches text with a digit, and a group of an IPv6 address, which may have only letters.
-var pieceOfID = regexp.MustCompile(`\d|^[a-f]{1,4}$`)
+var pieceOfID = lazyregexp.New(`\d|^[a-f]{1,4}$`)
 
 // isShifted reports whether the frequent values of p are only the constant words after an id that splits into more or fewer words.
 func (c *corpus) isShifted(at place, p Part) bool {

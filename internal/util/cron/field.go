@@ -3,10 +3,11 @@ package cron
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // field describes one field of an expression.
@@ -34,10 +35,10 @@ func fields() []field {
 const sunday = 7
 
 var (
-	itemForm    = regexp.MustCompile(`^(?:([*?])|(\d+|[a-z]+)(?:-(\d+|[a-z]+))?)(?:/(\d+))?$`)
-	quartzLast  = regexp.MustCompile(`^(l|lw|l-\d+|(\d+|sun|mon|tue|wed|thu|fri|sat)l)$`)
-	quartzNear  = regexp.MustCompile(`^\d+w$`)
-	jenkinsHash = regexp.MustCompile(`^h($|[(/])`)
+	itemForm    = lazyregexp.New(`^(?:([*?])|(\d+|[a-z]+)(?:-(\d+|[a-z]+))?)(?:/(\d+))?$`)
+	quartzLast  = lazyregexp.New(`^(l|lw|l-\d+|(\d+|sun|mon|tue|wed|thu|fri|sat)l)$`)
+	quartzNear  = lazyregexp.New(`^\d+w$`)
+	jenkinsHash = lazyregexp.New(`^h($|[(/])`)
 )
 
 // normalize checks a field, and rewrites it in the numeric form that robfig's parser accepts.

@@ -3,16 +3,17 @@ package cron
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"time"
+
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // maxInterval is the longest interval.
 const maxInterval = 366 * 24 * time.Hour
 
 // intervalTerm matches a number and its unit. A word alone, as in "@every hour", counts once.
-var intervalTerm = regexp.MustCompile(`^(\d+(?:\.\d+)?)? ?(\pL+)[ ,]*`)
+var intervalTerm = lazyregexp.New(`^(\d+(?:\.\d+)?)? ?(\pL+)[ ,]*`)
 
 // parseInterval parses what follows @every, in lower case.
 func (s *Schedule) parseInterval(text string) error {

@@ -4,13 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"math/bits"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
 	robfig "github.com/robfig/cron/v3"
 
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -23,9 +23,9 @@ const Manual = "@manual"
 const expectedFields = "five fields (minute, hour, day of month, month, day of week), or six with the second first"
 
 var (
-	zonePrefix  = regexp.MustCompile(`(?i)^(?:CRON_)?TZ=(\S*) ?`)
-	comment     = regexp.MustCompile(`(^| )#.*`)
-	spacedComma = regexp.MustCompile(` ?, ?`)
+	zonePrefix  = lazyregexp.New(`(?i)^(?:CRON_)?TZ=(\S*) ?`)
+	comment     = lazyregexp.New(`(^| )#.*`)
+	spacedComma = lazyregexp.New(` ?, ?`)
 )
 
 // Parse parses an expression, whose times are in the named zone. An empty zone means that of the expression's CRON_TZ prefix, or else
@@ -181,10 +181,10 @@ func checkLayout(texts []string) error {
 }
 
 var (
-	yearForm      = regexp.MustCompile(`^(\*|\d{4})[-,/\d]*$`)
-	fullYear      = regexp.MustCompile(`^\d{4}`)
-	commandForm   = regexp.MustCompile(`^[./~$]`)
-	quartzWeekday = regexp.MustCompile(`^[1-7][-,/1-7]*$`)
+	yearForm      = lazyregexp.New(`^(\*|\d{4})[-,/\d]*$`)
+	fullYear      = lazyregexp.New(`^\d{4}`)
+	commandForm   = lazyregexp.New(`^[./~$]`)
+	quartzWeekday = lazyregexp.New(`^[1-7][-,/1-7]*$`)
 )
 
 // checkDays examines an expression that restricts both day fields, which are in numeric form.

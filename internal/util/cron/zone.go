@@ -3,17 +3,18 @@ package cron
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 	_ "time/tzdata" // containers often have no time zone database
+
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 var (
-	offsetForm = regexp.MustCompile(`^(?:UTC|GMT)? ?([+-])(\d\d?)(?::?([0-5]\d))?$`)
-	zoneForm   = regexp.MustCompile(`^[A-Za-z][\w+-]{0,30}(/[\w+-]{1,30}){0,2}$`)
-	zoneWord   = regexp.MustCompile(`[a-z]+`)
+	offsetForm = lazyregexp.New(`^(?:UTC|GMT)? ?([+-])(\d\d?)(?::?([0-5]\d))?$`)
+	zoneForm   = lazyregexp.New(`^[A-Za-z][\w+-]{0,30}(/[\w+-]{1,30}){0,2}$`)
+	zoneWord   = lazyregexp.New(`[a-z]+`)
 )
 
 // chooseZone loads the zone that an expression's prefix or its caller names. They must not disagree.

@@ -2,21 +2,22 @@ package export
 
 import (
 	"encoding/json"
-	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 const month = `(jan(uary)?|feb(ruary)?|mar(ch)?|apr(il)?|may|june?|july?|aug(ust)?|sep(t|tember)?|oct(ober)?|(nov|dec)(ember)?)`
 
 var (
 	// converted matches text that a spreadsheet may take for a number, an amount, a date, a time, a boolean or an error value.
-	converted = regexp.MustCompile(`(?i)^\s*(true|false|#(n/a|name\?|[a-z/0]+!)|([\s(.,\p{Sc}-]*|` + month + `[\s./-]*)` +
+	converted = lazyregexp.New(`(?i)^\s*(true|false|#(n/a|name\?|[a-z/0]+!)|([\s(.,\p{Sc}-]*|` + month + `[\s./-]*)` +
 		`\p{Nd}([\p{Nd}\p{Sc}\p{Zs}.,:/%)+-]|[et][+-]?\d|` + month + `)*(z|[ap]m| [ap])?)\s*$`)
 	// shortInteger matches the numbers that it shows as they are written, and longInteger those of which it loses digits.
-	shortInteger = regexp.MustCompile(`^(0|[1-9]\d{0,10})$`)
-	longInteger  = regexp.MustCompile(`^-?\d{16,}$`)
+	shortInteger = lazyregexp.New(`^(0|[1-9]\d{0,10})$`)
+	longInteger  = lazyregexp.New(`^-?\d{16,}$`)
 )
 
 // maxConverted bounds the text that is matched against converted, which takes time.
@@ -28,7 +29,7 @@ func cell(encoded []byte) string {
 	if string(encoded) == "null" {
 		return ""
 	}
-	if longInteger.Match(encoded) {
+	if longInteger.Compiled().Match(encoded) {
 		return "'" + string(encoded)
 	}
 	var text string
@@ -51,10 +52,10 @@ const otherSeparators = ";\t\r\n"
 var (
 	// innerFormula matches a separator with any spaces and quotes, and then the formula. Apostrophes before the formula count as
 	// part of it, so that a reader can always remove one.
-	innerFormula = regexp.MustCompile(`([;\t\r\n][ "]*)('*[=+@＝＋－＠-][^;\t\r\n]*)`)
+	innerFormula = lazyregexp.New(`([;\t\r\n][ "]*)('*[=+@＝＋－＠-][^;\t\r\n]*)`)
 	// prose matches the item of a list, a rule, a long option or a number. Without a call, these are harmless and stay as they are.
-	prose = regexp.MustCompile(`^([+-] +[^\d ]|--+(\D|$)|===|[+-][\d.]*$)`)
-	call  = regexp.MustCompile(`[\pL\d]\(|\|.*!`)
+	prose = lazyregexp.New(`^([+-] +[^\d ]|--+(\D|$)|===|[+-][\d.]*$)`)
+	call  = lazyregexp.New(`[\pL\d]\(|\|.*!`)
 )
 
 // guardText puts an apostrophe before each formula within a text.

@@ -3,10 +3,10 @@ package headline
 
 import (
 	"cmp"
-	"regexp"
 	"strings"
 
 	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -14,9 +14,9 @@ import (
 const MaxBytes = 500
 
 var (
-	color = regexp.MustCompile("\x1b\\[[0-9;]*m")
+	color = lazyregexp.New("\x1b\\[[0-9;]*m")
 	// failFast matches the error of a job that died because of another, whose error it quotes.
-	failFast = regexp.MustCompile("^(job \\d+ died in queue \".*\": `)([^`]*)`$")
+	failFast = lazyregexp.New("^(job \\d+ died in queue \".*\": `)([^`]*)`$")
 )
 
 // Of returns the exception and message of a stack trace, the code and message of a JSON, XML or cloud SDK error, or the title of

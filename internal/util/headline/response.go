@@ -4,19 +4,20 @@ import (
 	"cmp"
 	"encoding/json"
 	"html"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // Errors usually quote only the start of a response, so nothing here needs a complete document.
 
 var (
-	markup     = regexp.MustCompile(`<(?i:!doctype html|html[ >]|head>|\?xml |Error(?:Response)?[ >])`)
-	title      = regexp.MustCompile(`<(?i:title)[^>]*>([^<]*)`)
-	heading    = regexp.MustCompile(`<[hH]1[^>]*>(?:\s*<[^/>]*>)*([^<]*)`)
-	xmlCode    = regexp.MustCompile(`<(?:Code|faultcode)>([^<]*)`)
-	xmlMessage = regexp.MustCompile(`<(?:Message|faultstring)>([^<\n]*)`)
+	markup     = lazyregexp.New(`<(?i:!doctype html|html[ >]|head>|\?xml |Error(?:Response)?[ >])`)
+	title      = lazyregexp.New(`<(?i:title)[^>]*>([^<]*)`)
+	heading    = lazyregexp.New(`<[hH]1[^>]*>(?:\s*<[^/>]*>)*([^<]*)`)
+	xmlCode    = lazyregexp.New(`<(?:Code|faultcode)>([^<]*)`)
+	xmlMessage = lazyregexp.New(`<(?:Message|faultstring)>([^<\n]*)`)
 )
 
 // fromMarkup replaces an HTML page with its title, and an XML error with its code and message.
@@ -25,7 +26,7 @@ func fromMarkup(text string) string {
 	if at == nil {
 		return ""
 	}
-	find := func(re *regexp.Regexp) string {
+	find := func(re *lazyregexp.Regexp) string {
 		if m := re.FindStringSubmatch(text[at[0]:]); m != nil {
 			return oneLine(html.UnescapeString(m[1]))
 		}
@@ -47,17 +48,17 @@ func introduction(text string) string {
 }
 
 var (
-	awsGo     = regexp.MustCompile(`operation error (?P<op>[^,]+), .*RequestID: [^,]*, (?:HostID: [^,]*, )?(?:api error )?(?P<message>.*)`)
-	awsPython = regexp.MustCompile(`An error occurred \((?P<code>[^)]+)\) when calling the (?P<op>\w+) operation[^:]*: (?P<message>.*)`)
-	awsJava   = regexp.MustCompile(` \(Service: [^)]*?(?:Error Code: (\w+)[^)]*)?\)`)
-	azureCode = regexp.MustCompile(`(?:ERROR CODE|ErrorCode): ?(\w+)`)
+	awsGo     = lazyregexp.New(`operation error (?P<op>[^,]+), .*RequestID: [^,]*, (?:HostID: [^,]*, )?(?:api error )?(?P<message>.*)`)
+	awsPython = lazyregexp.New(`An error occurred \((?P<code>[^)]+)\) when calling the (?P<op>\w+) operation[^:]*: (?P<message>.*)`)
+	awsJava   = lazyregexp.New(` \(Service: [^)]*?(?:Error Code: (\w+)[^)]*)?\)`)
+	azureCode = lazyregexp.New(`(?:ERROR CODE|ErrorCode): ?(\w+)`)
 )
 
 // fromSDK puts the code and message of a cloud SDK's error first, and drops its request ids.
 func fromSDK(text string) string {
-	for _, re := range []*regexp.Regexp{awsGo, awsPython} {
-		if m := re.FindStringSubmatchIndex(text); m != nil {
-			expand := func(template string) string { return string(re.ExpandString(nil, template, text, m)) }
+	for _, re := range []*lazyregexp.Regexp{awsGo, awsPython} {
+		if m := re.Compiled().FindStringSubmatchIndex(text); m != nil {
+			expand := func(template string) string { return string(re.Compiled().ExpandString(nil, template, text, m)) }
 			return join(expand("$code"), expand("$message")) + " (" + expand("$op") + ")"
 		}
 	}
@@ -76,10 +77,10 @@ func fromSDK(text string) string {
 }
 
 var (
-	object  = regexp.MustCompile(`\{\s*\\?"`)
-	failure = regexp.MustCompile(`(?i)err|fail|fatal|"code"`)
+	object  = lazyregexp.New(`\{\s*\\?"`)
+	failure = lazyregexp.New(`(?i)err|fail|fatal|"code"`)
 	// member matches a key and its string or number, or the first string of its array.
-	member = regexp.MustCompile(`"(\w+)"\s*:[\s\[]*(?:"((?:[^"\\]|\\.)*)"?|(-?\d+))`)
+	member = lazyregexp.New(`"(\w+)"\s*:[\s\[]*(?:"((?:[^"\\]|\\.)*)"?|(-?\d+))`)
 )
 
 // telling lists the keys of a JSON error that a headline quotes, in lower case and without underscores.

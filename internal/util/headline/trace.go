@@ -2,9 +2,10 @@ package headline
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // fromTrace returns the exception and message of a Python, Node.js, Java or Go stack trace, followed by its root cause or the
@@ -31,10 +32,10 @@ func withCauses(exception string, causes ...string) string {
 }
 
 var (
-	groupMargin = regexp.MustCompile(`^ *\| ?`)
-	groupRule   = regexp.MustCompile(`^ *(?:\+-)?\+-{8}`)
-	modulePath  = regexp.MustCompile(`^(?:(?:[a-z_]\w*|<locals>)\.)+([A-Z][\w$]*(?::|$))`)
-	className   = regexp.MustCompile(`^[\pL_][\pL\w.$<>]*(?: \[\w+\])?(?::(?: |$)|$)`)
+	groupMargin = lazyregexp.New(`^ *\| ?`)
+	groupRule   = lazyregexp.New(`^ *(?:\+-)?\+-{8}`)
+	modulePath  = lazyregexp.New(`^(?:(?:[a-z_]\w*|<locals>)\.)+([A-Z][\w$]*(?::|$))`)
+	className   = lazyregexp.New(`^[\pL_][\pL\w.$<>]*(?: \[\w+\])?(?::(?: |$)|$)`)
 )
 
 func withoutModule(exception string) string { return modulePath.ReplaceAllString(exception, "$1") }
@@ -83,8 +84,8 @@ func fromPython(lines []string) string {
 }
 
 var (
-	goroutine = regexp.MustCompile(`^goroutine \d+ .*\]:$`)
-	goPanic   = regexp.MustCompile(`(?:panic|fatal error): .*`)
+	goroutine = lazyregexp.New(`^goroutine \d+ .*\]:$`)
+	goPanic   = lazyregexp.New(`(?:panic|fatal error): .*`)
 )
 
 func fromGo(lines []string) string {
@@ -99,12 +100,12 @@ func fromGo(lines []string) string {
 }
 
 var (
-	frame       = regexp.MustCompile(`^\s+at .*(?:\)|:\d+|\])(?: \{|,)?$`)
-	caret       = regexp.MustCompile(`^\s*\^+$`)
-	javaThread  = regexp.MustCompile(`^.*Exception in thread "[^"]*" `)
-	errorClass  = regexp.MustCompile(`^[\w.$]*(?:Error|Exception)\b`)
-	causedBy    = regexp.MustCompile(`^(?:Caused by|\s+\[?cause\]?): (.*[^ {])`)
-	nestedError = regexp.MustCompile(`^ {4}(\w*Error\b.*)`)
+	frame       = lazyregexp.New(`^\s+at .*(?:\)|:\d+|\])(?: \{|,)?$`)
+	caret       = lazyregexp.New(`^\s*\^+$`)
+	javaThread  = lazyregexp.New(`^.*Exception in thread "[^"]*" `)
+	errorClass  = lazyregexp.New(`^[\w.$]*(?:Error|Exception)\b`)
+	causedBy    = lazyregexp.New(`^(?:Caused by|\s+\[?cause\]?): (.*[^ {])`)
+	nestedError = lazyregexp.New(`^ {4}(\w*Error\b.*)`)
 )
 
 // fromFrames reads a trace of Java or Node.js, in which the exception precedes its frames.

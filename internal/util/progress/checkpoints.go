@@ -4,9 +4,10 @@ import (
 	"cmp"
 	"encoding/json"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // Bounds of what InCheckpoints compares.
@@ -16,8 +17,8 @@ const (
 )
 
 var (
-	simpleKey = regexp.MustCompile(`^[A-Za-z_]\w{0,63}$`)
-	stageName = regexp.MustCompile(`^"[\pL_ -]{1,64}"$`)
+	simpleKey = lazyregexp.New(`^[A-Za-z_]\w{0,63}$`)
+	stageName = lazyregexp.New(`^"[\pL_ -]{1,64}"$`)
 )
 
 // Mark describes the checkpoints of the jobs that got further.

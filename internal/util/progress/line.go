@@ -1,10 +1,11 @@
 package progress
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // maxLineBytes is how much of a line is read.
@@ -41,9 +42,9 @@ var (
 	messageKeys = wordSet(`msg message event level severity levelname`)
 	stageKeys   = wordSet(`step stage phase state status result outcome`)
 
-	attribute    = regexp.MustCompile(`([\w.]+)(?:=|": ?)("(?:[^"\\]|\\.)*"?|[^\s,}]*)`)
-	loggerName   = regexp.MustCompile(`^\PL*(?:info\PL+)?(\pL[\w./-]*)(?::|\]| - )`)
-	beforeStatus = regexp.MustCompile(`(?i)(status|code|http|http/[\d.]+|->|returned|responded|replied|answered)["=: ]+$`)
+	attribute    = lazyregexp.New(`([\w.]+)(?:=|": ?)("(?:[^"\\]|\\.)*"?|[^\s,}]*)`)
+	loggerName   = lazyregexp.New(`^\PL*(?:info\PL+)?(\pL[\w./-]*)(?::|\]| - )`)
+	beforeStatus = lazyregexp.New(`(?i)(status|code|http|http/[\d.]+|->|returned|responded|replied|answered)["=: ]+$`)
 )
 
 // line is what a log line says, without its ids, numbers and times.

@@ -9,6 +9,7 @@ import (
 	"io"
 
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/input/charset"
 	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/internal/util/bounded"
 	"github.com/coppicehq/coppice/internal/util/human"
@@ -72,7 +73,7 @@ func eachDocument(text io.ReadSeeker, visit func(document []byte) error) error {
 	if _, err := text.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
-	decoded, _, err := input.Decode(text, "")
+	decoded, _, err := charset.Decode(text, "")
 	if err != nil {
 		return err
 	}

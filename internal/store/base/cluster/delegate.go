@@ -5,12 +5,12 @@ import (
 	_ "embed"
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 //go:embed delegate.sql
@@ -55,7 +55,7 @@ func delegate(db *pgdb.DB, tx pgdb.Tx, tenant string, number int) pgdb.Tx {
 }
 
 // parameterOrQuoted matches a parameter, or text in which a dollar sign does not begin one.
-var parameterOrQuoted = regexp.MustCompile(`\$\d+|"[^"]*"|'[^']*'|--.*`)
+var parameterOrQuoted = lazyregexp.New(`\$\d+|"[^"]*"|'[^']*'|--.*`)
 
 // asTemplate returns a statement as a template for SQL's format function, which inserts the parameters as literals.
 func asTemplate(statement string) string {

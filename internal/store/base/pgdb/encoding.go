@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf16"
@@ -20,6 +19,8 @@ import (
 	"golang.org/x/text/encoding/japanese"
 	"golang.org/x/text/encoding/korean"
 	"golang.org/x/text/encoding/simplifiedchinese"
+
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // pgx neither sets client_encoding nor converts text. A connection with another encoding than UTF8 therefore reads what
@@ -188,7 +189,7 @@ const MaxLastErrorLength = 500
 const EncodingHint = "add client_encoding=UTF8 to the database URL (see docs/reference/database-settings.md, Encodings)"
 
 // encodingName finds an encoding in a message of the server, whatever its language.
-var encodingName = regexp.MustCompile(`[A-Z][A-Z0-9_]{2,}`)
+var encodingName = lazyregexp.New(`[A-Z][A-Z0-9_]{2,}`)
 
 // ExplainEncoding adds [EncodingHint], once, to an error that arose because the server took UTF-8 for another encoding. The
 // server names that encoding first.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"regexp"
 	"strings"
+	"sync"
 )
 
 // planMode selects the planner settings of a transaction. Like all settings here they are local to the transaction, so
@@ -71,7 +72,7 @@ const durableSQL = `SELECT set_config('synchronous_commit', 'on', true) WHERE cu
 // Settings returns the statement that applies the options for the rest of the current transaction, except for
 // DurableCommit.
 func (o TxOptions) Settings() string {
-	text := settingsSQL[o.Plan][o.LockWait][o.Commit]
+	text := settingsSQL()[o.Plan][o.LockWait][o.Commit]
 	if o.Set != "" {
 		return text + `, ` + o.Set
 	}
@@ -79,7 +80,7 @@ func (o TxOptions) Settings() string {
 }
 
 // settingsSQL holds the statement for each combination of options, so that no transaction has to build it.
-var settingsSQL = func() (all [FreePlan + 1][LongWait + 1][DurableCommit + 1]string) {
+var settingsSQL = sync.OnceValue(func() (all [FreePlan + 1][LongWait + 1][DurableCommit + 1]string) {
 	plans := map[planMode]string{
 		FixedPlan:  plannerSettings + `, ` + Keepalives,
 		CachedPlan: plannerSettings + `, ` + Keepalives + `, set_config('plan_cache_mode', 'force_generic_plan', true)`,
@@ -99,7 +100,7 @@ var settingsSQL = func() (all [FreePlan + 1][LongWait + 1][DurableCommit + 1]str
 		}
 	}
 	return all
-}()
+})
 
 // baseSettings begins every plan (docs/reference/database-settings.md). It fixes the text forms of values, which pgx uses in its exec and
 // simple modes and database/sql always, and calendar arithmetic. It also turns on the kinds of plan that statements rely on.
@@ -140,8 +141,10 @@ const NoTimeoutsSQL = `SELECT set_config(name, '0', true) FROM (VALUES ('stateme
 	WHERE current_setting(name, true) IS NOT NULL`
 
 // currentSettingsSQL returns the current values of plannerSettings as a JSON object.
-var currentSettingsSQL = regexp.MustCompile(`set_config\(('\w+'), '[^']*', true\)`).ReplaceAllString(
-	`SELECT json_build_object(`+strings.TrimPrefix(plannerSettings, `SELECT `)+`)::text`, `$1, current_setting($1)`)
+var currentSettingsSQL = sync.OnceValue(func() string {
+	return regexp.MustCompile(`set_config\(('\w+'), '[^']*', true\)`).ReplaceAllString(
+		`SELECT json_build_object(`+strings.TrimPrefix(plannerSettings, `SELECT `)+`)::text`, `$1, current_setting($1)`)
+})
 
 // WithFixedPlan runs f in the caller's transaction under the fixed plan, then restores the caller's settings.
 func WithFixedPlan(ctx context.Context, tx Tx, f func() error) error {
@@ -149,7 +152,7 @@ func WithFixedPlan(ctx context.Context, tx Tx, f func() error) error {
 		return f()
 	}
 	var saved string
-	if err := tx.query(ctx, currentSettingsSQL, nil, ScanTxRow(&saved)); err != nil {
+	if err := tx.query(ctx, currentSettingsSQL(), nil, ScanTxRow(&saved)); err != nil {
 		return err
 	}
 	if err := tx.query(ctx, plannerSettings, nil, DiscardRows); err != nil {

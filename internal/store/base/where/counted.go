@@ -3,13 +3,14 @@ package where
 import (
 	"bytes"
 	"encoding/json"
-	"regexp"
+
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 var (
-	stringOrFraction = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|\.\d+`)
+	stringOrFraction = lazyregexp.New(`"(?:[^"\\]|\\.)*"|\.\d+`)
 	// quotedLiteral matches a string that spells a boolean, or a number in its shortest form without an exponent.
-	quotedLiteral = regexp.MustCompile(`^"(true|false|0|-?[1-9]\d*|-?(0|[1-9]\d*)\.\d*[1-9])"$`)
+	quotedLiteral = lazyregexp.New(`^"(true|false|0|-?[1-9]\d*|-?(0|[1-9]\d*)\.\d*[1-9])"$`)
 )
 
 // CountedAs returns the conditions under which a job is counted, each with the value to show, given what [Field.Value] has returned
@@ -42,8 +43,8 @@ func (f Field) commonForm(value json.RawMessage) json.RawMessage {
 	switch {
 	case f.typ != jsonType:
 		return value
-	case quotedLiteral.Match(value):
+	case quotedLiteral.Compiled().Match(value):
 		return value[1 : len(value)-1]
 	}
-	return stringOrFraction.ReplaceAllFunc(value, func(token []byte) []byte { return bytes.TrimRight(token, ".0") })
+	return stringOrFraction.Compiled().ReplaceAllFunc(value, func(token []byte) []byte { return bytes.TrimRight(token, ".0") })
 }

@@ -3,7 +3,6 @@ package where
 import (
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/util/jsonedit"
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // This file builds the conditions for the typed fields of filters, such as Kinds and Text. The filters check their own values, so the
@@ -49,9 +49,9 @@ func ArgsContain(documents ...string) Condition {
 }
 
 var (
-	pathAndValue = regexp.MustCompile(`(?s)^\s*(?:\$\.|\.)?([\pL\pN_-]+(?:\.[\pL\pN_-]+)*)\s*=\s*(.*?)\s*$`)
+	pathAndValue = lazyregexp.New(`(?s)^\s*(?:\$\.|\.)?([\pL\pN_-]+(?:\.[\pL\pN_-]+)*)\s*=\s*(.*?)\s*$`)
 	// plainLiteral excludes exponents, with which a number can exceed the range of jsonb.
-	plainLiteral = regexp.MustCompile(`^(?:true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?)$`)
+	plainLiteral = lazyregexp.New(`^(?:true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?)$`)
 )
 
 // ArgsTerm returns the condition for "path=value", or else for a substring.

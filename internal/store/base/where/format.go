@@ -3,14 +3,14 @@ package where
 import (
 	"bytes"
 	"encoding/json"
-	"regexp"
 	"strings"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/util/jsonedit"
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
-var plainValue = regexp.MustCompile(`^[\pL\pN_.:/@+-]+$`)
+var plainValue = lazyregexp.New(`^[\pL\pN_.:/@+-]+$`)
 
 func quote(text string) string { return unambiguous(string(jsonedit.Quote(text))) }
 

@@ -3,10 +3,11 @@ package where
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // This file refuses values that are valid as text, but were typed as a date, a pattern or a path.
@@ -14,18 +15,18 @@ import (
 const monthName = `(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*\.?`
 
 var (
-	namedDay = regexp.MustCompile(`(?i)^((today|yesterday|tomorrow|tonight|midnight|noon|current_(date|timestamp)|sysdate)\b|` +
+	namedDay = lazyregexp.New(`(?i)^((today|yesterday|tomorrow|tonight|midnight|noon|current_(date|timestamp)|sysdate)\b|` +
 		`(last|next|this)[ _-](\d|hour|day|night|week|month|quarter|year|[a-z]+day)|(mon|tues|wednes|thurs|fri|satur|sun)day$|` +
 		`[-+]?\d+ ?(hour|day|week|month|year)s?$|\$[({a-z])`)
 	// unsortedDate matches a date whose text does not sort by time.
-	unsortedDate = regexp.MustCompile(`(?i)^(\d\d?[./ -] ?\d\d?[./ -] ?(19|20)\d\d\b|\d\d?/\d\d?/\d\d$|[0-3]\d\.[01]\d\.(\d\d)?$|` +
+	unsortedDate = lazyregexp.New(`(?i)^(\d\d?[./ -] ?\d\d?[./ -] ?(19|20)\d\d\b|\d\d?/\d\d?/\d\d$|[0-3]\d\.[01]\d\.(\d\d)?$|` +
 		`\d\d?(\.|st|nd|rd|th)?[ /-]?` + monthName + `[ ,/-]*\d*$|` + monthName + ` \d|(19|20)\d\d-(\d-\d\d?|\d\d-\d)($|[T ]))`)
-	isoDate = regexp.MustCompile(`^(19|20)\d\d-\d\d-\d\d($|[T ])`)
+	isoDate = lazyregexp.New(`^(19|20)\d\d-\d\d-\d\d($|[T ])`)
 
-	likePattern = regexp.MustCompile(`^%.|.%$`)
-	percentage  = regexp.MustCompile(`(^[-+]?|[\s=:(])\d{1,3}([.,]\d+)? ?%$`)
+	likePattern = lazyregexp.New(`^%.|.%$`)
+	percentage  = lazyregexp.New(`(^[-+]?|[\s=:(])\d{1,3}([.,]\d+)? ?%$`)
 	// escapedPath matches a Windows path in double quotes, in which JSON would read \t as a tab.
-	escapedPath = regexp.MustCompile(`(^|[\[, ])"[A-Za-z]:\\[bfnrt]\w`)
+	escapedPath = lazyregexp.New(`(^|[\[, ])"[A-Za-z]:\\[bfnrt]\w`)
 )
 
 // checkMeaning rejects a parsed condition whose value would be misread.

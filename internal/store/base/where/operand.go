@@ -4,12 +4,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // The types of a condition's operand, beside string, int64, lists of those two, time.Time and time.Duration.
@@ -32,10 +32,10 @@ type (
 
 var (
 	// numberForm has the bounds that numberIn applies to stored numbers.
-	numberForm   = regexp.MustCompile(`^-?(0|[1-9]\d*)(\.\d+)?([eE][-+]?\d{1,3})?$`)
-	almostNumber = regexp.MustCompile(`^[-+]?[\d,_ ]*\.?\d[\d,_]*\.?(?: ?[a-zA-Z%]{1,3}|[eE][-+]?\d+)?$`)
-	releaseForm  = regexp.MustCompile(`^[vV]?\d{1,30}(\.\d{1,30})*$`)
-	relativeTime = regexp.MustCompile(`(?i)^\s*(now|in\s)|\sago\s*$`)
+	numberForm   = lazyregexp.New(`^-?(0|[1-9]\d*)(\.\d+)?([eE][-+]?\d{1,3})?$`)
+	almostNumber = lazyregexp.New(`^[-+]?[\d,_ ]*\.?\d[\d,_]*\.?(?: ?[a-zA-Z%]{1,3}|[eE][-+]?\d+)?$`)
+	releaseForm  = lazyregexp.New(`^[vV]?\d{1,30}(\.\d{1,30})*$`)
+	relativeTime = lazyregexp.New(`(?i)^\s*(now|in\s)|\sago\s*$`)
 )
 
 // last returns the last time of the day that the database can store.
@@ -177,7 +177,7 @@ func parseJSONValues(values []literal) (out jsonValues, err error) {
 	return out, nil
 }
 
-var hugeNumber = regexp.MustCompile(hugeNumberPattern)
+var hugeNumber = lazyregexp.New(hugeNumberPattern)
 
 // storableDocument rewrites valid JSON so that jsonb accepts it.
 func storableDocument(text string) (string, error) {

@@ -4,11 +4,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // The limits of a selection.
@@ -93,7 +93,7 @@ func checkText(text string) error {
 }
 
 var (
-	operatorForm = regexp.MustCompile(`^(?:[=!<>~]+|[:≠≤≥]|(?i:not +|is +)?[A-Za-z]+)`)
+	operatorForm = lazyregexp.New(`^(?:[=!<>~]+|[:≠≤≥]|(?i:not +|is +)?[A-Za-z]+)`)
 	// foreignOperators are those of other languages, with what to write instead.
 	foreignOperators = map[string]string{ //nolint:gochecknoglobals // never modified
 		"==": "=", "===": "=", ":": "=", "eq": "=", "<>": "!=", "!==": "!=", "=!": "!=", "≠": "!=", "ne": "!=",
@@ -162,10 +162,10 @@ func parseList(value string) ([]literal, error) {
 }
 
 var (
-	conjunction    = regexp.MustCompile(`\s(AND|OR)(\s|$)|&&|\|\||(?i:\s(and|or)\s+[\w.]+\s*!?[=<>~])`)
-	laterCondition = regexp.MustCompile(`[\s,;&|](\w+)(?:\.[^\s=!<>~]+)?\s*!?[=<>~]`)
-	alternatives   = regexp.MustCompile(`^[^\s,|]+(?:(?:\s*[,|]\s*| or )[^\s,|]+)+$`)
-	wildcard       = regexp.MustCompile(`^\*|\*$|\.\*|^%.+%$`)
+	conjunction    = lazyregexp.New(`\s(AND|OR)(\s|$)|&&|\|\||(?i:\s(and|or)\s+[\w.]+\s*!?[=<>~])`)
+	laterCondition = lazyregexp.New(`[\s,;&|](\w+)(?:\.[^\s=!<>~]+)?\s*!?[=<>~]`)
+	alternatives   = lazyregexp.New(`^[^\s,|]+(?:(?:\s*[,|]\s*| or )[^\s,|]+)+$`)
+	wildcard       = lazyregexp.New(`^\*|\*$|\.\*|^%.+%$`)
 )
 
 // checkUnquoted rejects a value that was probably not meant literally. Taken literally it would match no job, and so its negation

@@ -3,7 +3,6 @@ package where
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -21,7 +21,7 @@ type Field struct {
 	path []string // the keys and indexes within JSON
 }
 
-var plainKey = regexp.MustCompile(`^[\pL\pN\pM_$@-]+`)
+var plainKey = lazyregexp.New(`^[\pL\pN\pM_$@-]+`)
 
 // ParseField parses a field whose value is wanted. Errors: [jobsql.ErrBadFilter].
 func ParseField(text string) (Field, error) {

@@ -3,12 +3,12 @@ package where
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -192,7 +192,7 @@ func (r review) unlikeBooleans(s Sample) string {
 	return "the jobs have true or false there, which equal no other value; write one of those"
 }
 
-var keyAndValue = regexp.MustCompile(`^([A-Za-z_]\w*)=([\w.@-]+)$`)
+var keyAndValue = lazyregexp.New(`^([A-Za-z_]\w*)=([\w.@-]+)$`)
 
 // searchesForPair is for a search of the args for KEY=VALUE. Lists print args in that form, but they are stored as JSON.
 func (r review) searchesForPair(ctx context.Context, text substring) (string, error) {
@@ -212,7 +212,7 @@ func (r review) searchesForPair(ctx context.Context, text substring) (string, er
 	return fmt.Sprintf("this searches the JSON for that very text; to test the key, write %s%s%s", field, op, pair[2]), err
 }
 
-var yearOrMonth = regexp.MustCompile(`^\d{4}(-\d\d)?$`)
+var yearOrMonth = lazyregexp.New(`^\d{4}(-\d\d)?$`)
 
 // unlikeDates is for a field that holds dates as text.
 func (r review) unlikeDates(s Sample) string {

@@ -1,15 +1,15 @@
 package claim
 
 import (
-	"regexp"
 	"strconv"
 	"strings"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 	"github.com/coppicehq/coppice/tree"
 )
 
-var notHeld = regexp.MustCompile(`NOT (\w)\.held`)
+var notHeld = lazyregexp.New(`NOT (\w)\.held`)
 
 // sql expands a statement of the claim, and rewrites it to skip the excluded jobs. If there are none, the text and
 // therefore the plan are unchanged.

@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 
 	sq "github.com/Masterminds/squirrel"
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 )
 
 // Lock clauses for the statements that take one.
@@ -34,7 +34,7 @@ type statement struct {
 // params holds the values of a statement's parameters, by name.
 type params map[string]any
 
-var paramPattern = regexp.MustCompile(`@[a-z_]+`)
+var paramPattern = lazyregexp.New(`@[a-z_]+`)
 
 // named numbers the parameters of a statement in order of appearance. Keep the result in a package variable, so that this
 // happens once; [pgx.NamedArgs] would parse the text on every call, and does not work with other drivers.

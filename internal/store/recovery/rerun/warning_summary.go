@@ -3,17 +3,17 @@ package rerun
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/util/lazyregexp"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // particulars matches what differs between two warnings of the same sort: ids, names, and the examples after a colon.
-var particulars = regexp.MustCompile(`(?s)\d+|".*"|: .*`)
+var particulars = lazyregexp.New(`(?s)\d+|".*"|: .*`)
 
 // WarningSummary collects the warnings of many reruns, and keeps one example of each sort. The zero value is empty.
 type WarningSummary struct {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/importer/tabular"
-	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/input/charset"
 	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -155,7 +155,7 @@ func (f *eachFlags) tableOptions(cmd *cobra.Command) (o tabular.Options, err err
 		return o, app.Usage(cmd, "invalid --delimiter %q: %v", f.delimiter, err)
 	}
 	if given("encoding") {
-		if _, err := input.Encoding(f.encoding); err != nil {
+		if _, err := charset.Lookup(f.encoding); err != nil {
 			return o, app.Usage(cmd, "--encoding: %v", err)
 		}
 	}

@@ -18,7 +18,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/input/charset"
 	"github.com/coppicehq/coppice/internal/util/bounded"
 )
 
@@ -52,8 +52,8 @@ func readBody(response *http.Response, limit int64) ([]byte, error) {
 	if err != nil {
 		return data, err
 	}
-	_, charset := contentType(response)
-	return toUTF8(data, charset), nil
+	_, encoding := contentType(response)
+	return toUTF8(data, encoding), nil
 }
 
 // codingsOf returns the compressions of a body. Like a browser, it ignores other words, such as "identity" and "UTF-8".
@@ -80,7 +80,7 @@ func decompress(body *bufio.Reader, coding string) (io.Reader, error) {
 	return nil, errCoding
 }
 
-func contentType(response *http.Response) (media, charset string) {
+func contentType(response *http.Response) (media, encoding string) {
 	media, parameters, _ := mime.ParseMediaType(response.Header.Get("Content-Type"))
 	return media, parameters["charset"]
 }
@@ -92,11 +92,11 @@ func isJSON(media string) bool {
 func isText(data []byte) bool { return utf8.Valid(data) && bytes.IndexByte(data, 0) < 0 }
 
 // toUTF8 converts data if it can. Valid UTF-8 is kept, because many servers declare ISO-8859-1 by default.
-func toUTF8(data []byte, charset string) []byte {
-	if charset == "" || isText(data) {
+func toUTF8(data []byte, encoding string) []byte {
+	if encoding == "" || isText(data) {
 		return data
 	}
-	decoded, _, err := input.Decode(bytes.NewReader(data), charset)
+	decoded, _, err := charset.Decode(bytes.NewReader(data), encoding)
 	if err != nil {
 		return data
 	}

@@ -12,7 +12,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/input/charset"
 )
 
 // Beginnings of JSON. A header may also begin with a bracket or a brace, as in "[id],[name]".
@@ -40,7 +40,7 @@ func (t *Table) findFormat(ctx context.Context) error {
 	case t.options.Format == Null, t.options.Format == Lines && (len(head) == 0 || head[0] < 0xfe): // no byte order mark of UTF-16
 		t.options.Encoding = cmp.Or(t.options.Encoding, "utf-8") // its NUL bytes are no sign of UTF-16
 	}
-	text, encoding, err := input.Decode(t.source.reader(ctx), t.options.Encoding)
+	text, encoding, err := charset.Decode(t.source.reader(ctx), t.options.Encoding)
 	if err != nil {
 		return err
 	}

@@ -19,7 +19,7 @@ import (
 	"iter"
 	"strconv"
 
-	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/input/charset"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -50,7 +50,7 @@ type Options struct {
 	Format     string   // one of the formats; JSONL also stands for JSON
 	Sheet      string   // of a workbook
 	AllowEmpty bool     // there may be no rows
-	Encoding   string   // a name that [input.Encoding] accepts
+	Encoding   string   // a name that [charset.Lookup] accepts
 	Delimiter  byte     // an ASCII character, or NoDelimiter
 	Quoting    *bool    // whether double quotes enclose cells
 	HeaderLine int      // counted from 1, or NoHeader
@@ -216,7 +216,7 @@ func (t *Table) count(ctx context.Context) (*Table, pass, error) {
 
 // open returns the text from its beginning.
 func (t *Table) open(ctx context.Context) (*bufio.Reader, error) {
-	text, _, err := input.Decode(t.source.reader(ctx), t.options.Encoding)
+	text, _, err := charset.Decode(t.source.reader(ctx), t.options.Encoding)
 	if err != nil {
 		return nil, err
 	}

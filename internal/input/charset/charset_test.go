@@ -1,4 +1,4 @@
-package input_test
+package charset_test
 
 import (
 	"io"
@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/text/encoding/unicode"
 
-	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/input/charset"
 )
 
 func TestDecodeReadsAcrossBufferBoundaries(t *testing.T) {
@@ -20,7 +20,7 @@ func TestDecodeReadsAcrossBufferBoundaries(t *testing.T) {
 			raw, err := unicode.UTF16(order, mark).NewEncoder().String(want)
 			require.NoError(t, err)
 			for _, raw := range []string{raw, want, "\ufeff" + want} {
-				text, _, err := input.Decode(iotest.OneByteReader(strings.NewReader(raw)), "")
+				text, _, err := charset.Decode(iotest.OneByteReader(strings.NewReader(raw)), "")
 				require.NoError(t, err)
 				got, err := io.ReadAll(text)
 				require.NoError(t, err)
@@ -42,7 +42,7 @@ func TestDecodeReplacesNothing(t *testing.T) {
 		{"latin1", "\ufeffa", "", "the input has the byte order mark of UTF-8, so it is not windows-1252"},
 	} {
 		var got []byte
-		text, _, err := input.Decode(strings.NewReader(c.raw), c.encoding)
+		text, _, err := charset.Decode(strings.NewReader(c.raw), c.encoding)
 		if err == nil {
 			got, err = io.ReadAll(text)
 		}
