@@ -49,11 +49,11 @@ type BulkStop = bulk.Stop
 
 // Limits and defaults of a [BulkSpec].
 const (
-	MaxBulkIDs          = bulk.MaxIDs
-	MaxBulkPace         = bulk.MaxPace // dead letters per second
-	MaxCanaryTrees      = bulk.MaxCanaryTrees
-	MinCanaryWithin     = bulk.MinCanaryWithin
-	MaxCanaryWithin     = bulk.MaxCanaryWithin
-	DefaultCanaryWithin = bulk.DefaultCanaryWithin
-	DefaultStopAfter    = bulk.DefaultStopAfter
+	MaxBulkIDs          = bulk.MaxIDs              // 10,000
+	MaxBulkPace         = bulk.MaxPace             // 1,000,000 dead letters per second
+	MaxCanaryTrees      = bulk.MaxCanaryTrees      // 1,000
+	MinCanaryWithin     = bulk.MinCanaryWithin     // one second
+	MaxCanaryWithin     = bulk.MaxCanaryWithin     // ten years
+	DefaultCanaryWithin = bulk.DefaultCanaryWithin // ten minutes
+	DefaultStopAfter    = bulk.DefaultStopAfter    // 100 jobs
 )

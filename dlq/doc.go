@@ -1,62 +1,74 @@
-// Package dlq inspects, retries, edits and deletes dead letters. A dead letter is a job that will not be retried
-// automatically; it is stored in full, with its errors. See docs/reference/dead-letters.md for the rules.
+// Package dlq finds out why jobs died, and retries or dismisses them. A dead letter is a job that will not be retried
+// automatically. It is stored in full, with its errors, and by default its parent waits for it. See
+// docs/reference/dead-letters.md for the rules.
 //
-// [New] returns the [Letters] of a store. Every change records its actor and reason ([By]) in the audit log.
+// [New] returns the [Letters] of a store. Every change records its actor and reason ([By]) in the audit log. The code
+// below is from the package's example, without its error checks.
+//
+// # Finding the cause
+//
+// Start with [Letters.Causes], which counts dead letters by their errors, ignoring the parts that vary, such as ids. The
+// ID of a [Cause] then selects its dead letters in a [Filter]:
 //
 //	letters := dlq.New(client.Store())
-//	by := dlq.By{Actor: "alice", Reason: "the mail server is back"}
+//	found, err := letters.Causes(ctx, dlq.Filter{Kind: "charge"}, 10)
+//	for _, cause := range found.Causes { // largest first
+//		fmt.Println(cause.Count, "died:", cause.Headline)
+//	}
+//	outage := dlq.Filter{Kind: "charge", Causes: []string{found.Causes[0].ID}}
 //
-// # Finding dead letters
+// A filter also selects by id, queue, reason, tree, error text, args, tags, time and attempts. [Letters.List] returns a
+// [Page] of matches, and [Letters.Get] one dead letter with its failed attempts. [Letters.Breakdown] shows what varies
+// within a cause, and [Letters.Compare] what distinguishes the dead jobs from those that completed.
 //
-// A [Filter] selects by id, queue, kind, reason, tree, error fingerprint or text, args, tags, time and attempts.
-// [Letters.Groups] counts the matches by cause, [Letters.Count] totals them, and [Letters.List] returns a [Page] of
-// them. [Letters.Get] returns one with its args and failed attempts.
+// # Dismissing
 //
-//	mail := dlq.Filter{Queue: "mail"}
-//	entries, next, err := letters.List(ctx, mail, dlq.Page{})
-//	letter, err := letters.Get(ctx, entries[0].ID)
+// If a job must never run, call [Letters.Dismiss] with a reason. The job ends as cancelled, so no retry restores it, but
+// it stays on record in [Letters.Dismissed]. Its parent goes on without it or, if it requires the job, is cancelled.
+//
+//	stolen := dlq.Decision{Filter: dlq.Filter{Args: json.RawMessage(`{"Card": "amex"}`)}}
+//	decided, err := letters.Dismiss(ctx, dlq.By{Actor: "ann", Reason: "the card was stolen"}, stolen)
+//
+// A [Decision] can be a dry run. [Letters.Undismiss] reverses a dismissal, unless other jobs have already acted on it. If
+// the work was done by hand, [Letters.Complete] ends the job with a result. Use [Letters.Delete] only to remove the job
+// and its errors for good.
 //
 // # Retrying
 //
-// [Letters.Retry] restores dead letters by id, and [Letters.RetryMatching] by filter. Each is restored atomically with
-// the other dead letters of its tree. An entry that cannot be restored is not an error, so check the result's Refused
-// field, which has a [Refusal] for each, or call its Err method for a [*RefusedError]. [Letters.Plan] and
-// [Letters.PlanMatching] are dry runs.
+// [Letters.Retry] restores dead letters by id, and [Letters.RetryMatching] by filter. Each is restored atomically with the
+// other dead letters of its tree, and completed children do not run again. [Letters.Plan] and [Letters.PlanMatching] are
+// dry runs. [Options] can restore only part of a tree, detach or reopen orphans, delay or spread the jobs, and set their
+// priority.
 //
-//	retried, err := letters.Retry(ctx, by, dlq.Options{}, letter.ID)
-//	if len(retried.Refused) > 0 && retried.Refused[0].Because == dlq.RefusedOrphan {
-//		retried, err = letters.Retry(ctx, by, dlq.Options{Reopen: true}, letter.ID)
-//	}
+// A dead letter that cannot be restored causes no error. Check the result's Refused field, which has a [Refusal] for each,
+// or call its Err method for a [*RefusedError]. An empty filter is rejected with [ErrAll] unless its All field is set.
 //
-// [Options] can restore only part of a tree, detach or reopen orphans, lift the limit on repeated restores, delay or
-// spread the jobs, and set their priority. An operation on all matches rejects an empty filter with
-// [ErrAll] unless its All field is set.
+// To correct the args first, use [Letters.EditAndRetry] or [Letters.EditMany]. To edit or retry in your own transaction,
+// use [Letters.InTx] or [Letters.InSQLTx], and call [Letters.Wake] after the commit.
 //
-// # Editing and deleting
+// # Retrying after an outage
 //
-// [Letters.Edit] applies an [Edit], such as corrected args, and [Letters.EditAndRetry] also retries the job in the same
-// transaction. [Letters.Delete] and [Letters.DeleteMatching] remove dead letters permanently, which may let their
-// finalizers run. [Letters.PlanDelete] previews that.
+// [Letters.Start] stores a bulk operation in the database, so that it outlives the caller. Its [BulkSpec] can limit the
+// rate, try a few trees first ([Canary]), and stop if too many jobs die again ([BulkStop]).
 //
-// To edit or retry in your own transaction, use [Letters.InTx] or [Letters.InSQLTx], and call [Letters.Wake] after
-// committing a retry.
+//	by := dlq.By{Actor: "ann", Reason: "the bank is back"}
+//	bulk, err := letters.Start(ctx, by, dlq.BulkSpec{Kind: dlq.BulkRetry, Filter: outage, Pace: 100})
+//	bulk, err = letters.Run(ctx, bulk.ID, nil) // or leave it to the reapers
 //
-// # Bulk operations
-//
-// [Letters.Start] stores a retry or delete in the database, so that it outlives the caller. Reapers execute it, as does
-// [Letters.Run]. A [BulkSpec] can limit its rate, try a few trees first ([Canary]), and stop if too many jobs die again
-// ([BulkStop]).
-//
-//	bulk, err := letters.Start(ctx, by, dlq.BulkSpec{Kind: dlq.BulkRetry, Filter: mail, Pace: 100})
-//	bulk, err = letters.Run(ctx, bulk.ID, nil)
-//	finished := bulk.State == dlq.BulkDone
-//
-// [Letters.Bulk] and [Letters.Bulks] report progress. [Letters.Pause], [Letters.Resume] and [Letters.Cancel] control it.
+// [Letters.Wait] also waits for the outcomes of the restored jobs. [Letters.Bulk] reports progress, and [Letters.Pause],
+// [Letters.Resume] and [Letters.Cancel] control the operation.
 //
 // # Retention
 //
 // Dead letters are kept forever by default. [Letters.SetRetention] makes reapers purge a queue's older ones,
-// [Letters.SetFloor] sets a minimum retention, and [Letters.KeepForEver] restores the default. [Letters.Keep] and
-// [Letters.KeepMatching] exempt individual dead letters. [Letters.Unkeep] removes the exemption, and [Letters.PlanUnkeep]
-// previews what would then be purged.
+// [Letters.RequireArchive] makes them archive those first, and [Letters.SetFloor] sets a minimum retention. [Letters.Keep]
+// exempts individual dead letters, and [Letters.Export] writes out a copy.
+//
+// # Limits
+//
+//   - [MaxEntries]: 10,000 ids in a call; use a filter for more
+//   - [MaxPage]: 1,000 dead letters in a page
+//   - [MaxCauses]: 1,000 causes in a result
+//   - [MaxRestores]: 5 retries of a job that keeps dying, unless [Options] lift the limit
+//   - [MaxCanaryTrees]: 1,000 trees in a canary
 package dlq

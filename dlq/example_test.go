@@ -2,6 +2,7 @@ package dlq_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log"
@@ -19,7 +20,7 @@ type Charge struct{ Card string }
 
 func (Charge) Kind() string { return "charge" }
 
-// Three charges die during an outage of the bank, and are retried after it.
+// Three charges die during an outage of the bank. One is dismissed, and the others are retried.
 func Example() {
 	defer testcheck.DatabaseOfExample()()
 	ctx := context.Background()
@@ -31,20 +32,28 @@ func Example() {
 	failCharges(ctx, client, Charge{"amex"}, Charge{"visa"}, Charge{"visa"})
 
 	letters := dlq.New(client.Store())
-	groups, _, err := letters.Groups(ctx, dlq.Filter{Kind: "charge"})
+	found, err := letters.Causes(ctx, dlq.Filter{Kind: "charge"}, 10)
 	orExit(err)
-	for _, g := range groups {
-		fmt.Println(g.Count, "of", g.Kind, "died:", g.Error)
+	for _, cause := range found.Causes { // largest first
+		fmt.Println(cause.Count, "died:", cause.Headline)
 	}
+	outage := dlq.Filter{Kind: "charge", Causes: []string{found.Causes[0].ID}}
+
+	stolen := dlq.Decision{Filter: dlq.Filter{Args: json.RawMessage(`{"Card": "amex"}`)}}
+	decided, err := letters.Dismiss(ctx, dlq.By{Actor: "ann", Reason: "the card was stolen"}, stolen)
+	orExit(err)
+	fmt.Println(decided.Changed, "dismissed")
+
 	by := dlq.By{Actor: "ann", Reason: "the bank is back"}
-	bulk, err := letters.Start(ctx, by, dlq.BulkSpec{Kind: dlq.BulkRetry, Filter: dlq.Filter{Fingerprint: groups[0].Fingerprint}})
+	bulk, err := letters.Start(ctx, by, dlq.BulkSpec{Kind: dlq.BulkRetry, Filter: outage, Pace: 100})
 	orExit(err)
 	bulk, err = letters.Run(ctx, bulk.ID, nil) // or leave it to the reapers
 	orExit(err)
 	fmt.Println(bulk.State, "with", bulk.Jobs, "jobs restored")
 	// Output:
-	// 3 of charge died: the bank is closed
-	// done with 3 jobs restored
+	// 3 died: the bank is closed
+	// 1 dismissed
+	// done with 2 jobs restored
 }
 
 // failCharges inserts charges and runs a worker that fails them permanently.

@@ -1,108 +1,150 @@
-// Package engine inserts and runs jobs and trees of jobs on PostgreSQL.
+// Package engine inserts and runs jobs on PostgreSQL. Jobs can form trees, in which a parent waits for its children and
+// then runs with their results.
+//
+// A job runs at least once: it runs again if its worker dies or cannot write the outcome before its lease expires. Its
+// outcome is recorded at most once.
 //
 // # Getting started
 //
-// Create the schema with "coppice migrate up" or package migrations. A job's args are a type that implements
-// [tree.Args] and is stored as JSON:
+// A job's args are a type that implements [tree.Args], and are stored as JSON:
 //
-//	type Resize struct{ Path string }
+//	type CountWords struct{ Text string }
 //
-//	func (Resize) Kind() string { return "resize" }
+//	func (CountWords) Kind() string { return "count_words" }
 //
-// A [Registry] maps kinds to handlers, a [Client] inserts jobs, and a [Worker] runs them. Package engine/service runs a
-// worker along with schedules and a reaper:
+// A [Registry] maps kinds to handlers, a [Worker] runs jobs, and a [Client] inserts them. Package engine/service sets up a
+// client and a worker, together with schedules and maintenance. This code is from the package's examples, without their
+// error checks:
 //
-//	reg := engine.NewRegistry()
-//	engine.MustWork(reg, func(ctx context.Context, job *engine.Job[Resize]) (Size, error) {
-//		return resize(ctx, job.Args.Path)
+//	handlers := engine.NewRegistry()
+//	engine.MustWork(handlers, func(_ context.Context, job *engine.Job[CountWords]) (int, error) {
+//		return len(strings.Fields(job.Args.Text)), nil
 //	})
 //
-//	svc, err := service.New(service.Config{Pool: pool, Handlers: reg})
+//	svc, err := service.New(service.Config{Pool: pool, Migrate: true, Handlers: handlers})
+//	err = svc.Start(ctx)
+//
 //	client := svc.Client()
-//	receipt, err := client.Insert(ctx, tree.New(Resize{Path: "a.png"}))
-//	err = svc.Run(ctx) // until ctx ends
+//	receipt, err := client.Insert(ctx, tree.New(CountWords{"dark and deep"}))
+//	words, err := engine.Wait[int](ctx, client, receipt.ID)
 //
-// A program that only inserts jobs calls [NewClient]. If you call [NewWorker] yourself, also run at least one reaper, from
-// package reaper or the command line. It rescues the jobs of dead workers, enforces deadlines and purges old rows.
+//	err = svc.Stop(ctx)
 //
-// A job runs at least once: it runs again if its worker dies or cannot write the outcome before its lease expires. An
-// outcome is recorded at most once.
+// Migrate creates or upgrades the tables. To use your own migration tool instead, see package migrations. A program that
+// only inserts jobs calls [NewClient], and [Client.Close] before it exits.
 //
 // # Inserting jobs
 //
-// [tree.New] describes a job. Its options choose the queue and order ([tree.Queue], [tree.Priority], [tree.Delay],
-// [tree.At]), prevent duplicates ([tree.Dedup]), restrict concurrency ([tree.Group], [tree.Limit]) and bound the work
-// ([tree.MaxAttempts], [tree.Timeout], [tree.Deadline]). See [tree.Option] for the rest, and [tree.Defaulter] for a kind's
-// defaults.
-//
-// A Client embeds an [Inserter], whose [Inserter.Insert] and [Inserter.InsertMany] are atomic. To insert in your own
-// transaction, use [Client.InTx] or [Client.InSQLTx], and call [Client.Wake] after the commit so that workers need not
-// wait for their next poll. A short-lived program calls [Client.Close] before it exits.
+// [tree.New] describes a job, and package tree lists the options and limits. A Client embeds an [Inserter], whose
+// [Inserter.Insert] and [Inserter.InsertMany] are atomic. [Client.InTx] and [Client.InSQLTx] insert in your own
+// transaction. The jobs then exist only if it commits, and the commit wakes the workers.
 //
 // [Wait] returns a job's result, in any process. It returns a [*DeadError] or [*CancelledError] if the job did not
 // complete.
 //
-//	size, err := engine.Wait[Size](ctx, client, receipt.ID)
-//
 // # Handlers
 //
-// [Work] and [MustWork] register a handler, and [WorkBatch] one that takes several jobs in a call.
+// [Work] and [MustWork] register a handler, and [WorkBatch] one that takes several jobs in a call. [NoResult] adapts a
+// function that returns only an error.
 //
-// A handler without a result returns [None]. An error or panic fails the attempt,
-// which is retried with backoff. After its last attempt the job becomes a dead letter; see package dlq. A handler can
-// also return:
+// An error or panic fails the attempt. By default a job gets 10 attempts of up to 10 minutes each, and then becomes a dead
+// letter; see package dlq. A handler can also return:
 //
-//   - [Fatal], to become a dead letter immediately
-//   - [RetryAfter], to choose the delay before the next attempt
+//   - [Fatal], to become a dead letter at once
+//   - [RetryAfter], to choose the next delay, up to the cap of the job's backoff (one hour by default)
 //   - [Snooze], to run later without using an attempt
+//   - [Skip], to complete without a result
 //   - [Cancel], to end as cancelled
 //
-// [JobInfo] describes the running job, and [JobFrom] finds it in a context. Long jobs save their position with
-// [JobInfo.SetProgress] and resume from [JobInfo.Checkpoint]. [Effect] protects a step that must not be repeated, such
-// as a payment, and [JobInfo.FencingToken] lets other systems reject a stale attempt.
+// [JobInfo] describes the running job, and [JobFrom] finds it in a context. [JobInfo.Logger] writes a log that is stored
+// with the job. A long job saves its position with [JobInfo.SetProgress], and resumes from [JobInfo.Checkpoint].
 //
-// Handler options set a kind's defaults ([HandlerTimeout], [HandlerBackoff]), accept its former names ([Alias]), skip
-// work that is no longer needed ([Guard]) and postpone jobs while a dependency is down ([Circuit], [CircuitKey]).
-// [Middleware] wraps every attempt, and can use [Failed] to recognize failures. [Hooks] change or refuse inserts, and
-// observe outcomes and dead letters.
+// A [HandlerOption] sets a kind's defaults ([HandlerTimeout], [HandlerBackoff]), accepts its former names ([Alias]),
+// passes it the values of the service's context ([InheritValues]), skips work that is no longer needed ([Guard]), or
+// postpones jobs while another system is down ([Circuit]). [Middleware] wraps every attempt, and can read
+// [JobInfo.RawArgs] and recognize failures with [Failed]. [Hooks] change or refuse inserts, and observe outcomes.
+//
+// # Work that must not be repeated
+//
+// If a handler writes to Coppice's database, it can call [CompleteTx] or [CompleteSQLTx] last in its transaction. The
+// writes then commit together with the job's completion, so a crash cannot repeat them.
+//
+// For a call to another system, such as a payment, use [Effect] with [Once]. Later attempts get the stored result, and a
+// job that is interrupted during the call becomes a dead letter for an operator to check. [JobInfo.FencingToken] lets
+// other systems reject a stale attempt.
 //
 // # Trees
 //
-// A job with children is a finalizer. It waits for them and then runs the handler registered with [Finalize] or
+// A job with children is a finalizer. It waits for them, and then runs the handler registered with [Finalize] or
 // [MustFinalize], which reads their [Results]:
 //
-//	engine.MustFinalize(reg, func(ctx context.Context, job *engine.Job[Album], kids *engine.Children) (int, error) {
+//	engine.MustFinalize(handlers, func(ctx context.Context, _ *engine.Job[Report], kids *engine.Children) (int, error) {
 //		total := 0
-//		for kid, err := range engine.Results[Size](ctx, kids) {
+//		for kid, err := range engine.Results[int](ctx, kids) {
 //			if err != nil {
 //				return 0, err
 //			}
-//			total += kid.Value.Bytes
+//			total += kid.Value
 //		}
 //		return total, nil
 //	})
 //
-//	receipt, err := client.Insert(ctx, tree.New(Album{ID: 7}).Add(tree.New(Resize{Path: "a.png"})))
+//	receipt, err = client.Insert(ctx, tree.New(Report{"Poems"}).Add(
+//		tree.New(CountWords{"the woods are lovely"}),
+//		tree.New(CountWords{"dark and deep"})))
 //
-// By default a dead child blocks its parent until it is retried or deleted. [tree.OnDead] and [tree.Tolerate] change
+// A handler adds children by returning [FanOut]. For more children than fit in memory, use [Client.Stream]. A job that has
+// [tree.Open], or returned [FanOutOpen], accepts [Inserter.AddChildren] and [Client.AddStream] until [Inserter.Seal].
+//
+// By default a dead child stalls its parent until an operator deals with it. [tree.OnDead] and [tree.Tolerate] change
 // that, and [Children.DeadJobs] lists such children.
 //
-// A handler adds children by returning [FanOut]. For more children than fit in memory, use [Client.Stream], and resume
-// with [Client.ContinueStream]. A job inserted with [tree.Open], or that returned [FanOutOpen], accepts children from
-// [Inserter.AddChildren] and [Client.AddStream] until [Inserter.Seal]. [Client.KeepOpen] extends its deadline.
+// # Dependencies and pipelines
+//
+// With [tree.After], a job waits for some of its siblings:
+//
+//	run := tree.NewGroup(tree.OnMissing(tree.MissingCancel)).Add(
+//		tree.New(Download{"/news"}, tree.Key("news")),
+//		tree.New(Download{"/weather"}, tree.Key("weather")),
+//		tree.New(Digest{}, tree.Key("digest"), tree.After("news", "weather")))
+//
+// Its handler reads their results with [Input]:
+//
+//	news, err := engine.Input[string](ctx, "news")
+//
+// Package engine/pipeline builds trees and their handlers from functions, so that the compiler checks the values that pass
+// between steps.
+//
+// # Signals
+//
+// [tree.WaitFor] describes a step that waits for an outside event, such as an approval, without occupying a worker.
+// [Inserter.SendSignal] completes the step with a payload, or rejects it.
+//
+// # Failure jobs
+//
+// [tree.OnFailure] names a job that is inserted when a tree fails, for example to alert its owner. [tree.UndoOnFailure]
+// names one that undoes the tree's work. Such a job has an ordinary handler, which passes [JobInfo.Meta] to
+// [tree.FailureOf] to learn what failed.
 //
 // # Workers
 //
-// [WorkerConfig] selects the queues, their concurrency, the lease and the shutdown grace period. [Worker.Start] and
-// [Worker.Stop] are the alternative to [Worker.Run], and [Worker.Health] serves liveness and readiness probes.
+// [WorkerConfig] selects the queues. By default a worker runs up to 100 jobs of the queue "default" at a time, holds a
+// lease of 30 seconds, and gives handlers 10 seconds to return at shutdown. [Worker.Health] serves liveness and readiness
+// probes.
+//
+// If you call [NewWorker] instead of using a service, also run at least one reaper, from package reaper or the command
+// line. It rescues the jobs of dead workers, enforces deadlines and purges old rows.
 //
 // # Managing jobs
 //
 // [Client.Cancel], [Client.DeadLetter], [Client.Hold], [Client.Release], [Client.RunNow] and [Client.SetPriority] act on a
-// job, its subtree or its tree ([Scope]), and record the actor ([By]) in the audit log. [Client.RescueJob]
-// takes a running job from its worker.
+// job, its branch or its tree ([Scope]), and record the actor ([By]) in the audit log. [Client.RescueJob] takes a running
+// job from its worker. To inspect jobs, pause queues or set limits, use [Client.Store].
 //
-//	result, err := client.Cancel(ctx, receipt.ID, engine.ScopeTree, engine.By{Actor: "ann", Reason: "wrong album"})
+// # Related packages
 //
-// To inspect jobs, pause queues or set limits, use [Client.Store].
+//   - engine/schedule inserts jobs at the times of a cron expression.
+//   - engine/enginetest tests handlers, and code that inserts jobs.
+//   - engine/telemetry reports metrics and traces.
+//   - engine/encryption encrypts args and results.
 package engine
