@@ -85,7 +85,7 @@ func Call(t testing.TB, reg *engine.Registry, job *tree.Node, in Input) *Attempt
 	store, err := newMemoryStore(&in, claimed)
 	check(t, err, operation)
 
-	pool, err := unconnectedPool()
+	pool, err := unconnectedPool(nil, bridge.ErrNoDatabase)
 	check(t, err, operation)
 	defer pool.Close()
 	// The schema's name explains the error of a statement that reaches a database through the handler's own transaction.
@@ -114,13 +114,16 @@ func Call(t testing.TB, reg *engine.Registry, job *tree.Node, in Input) *Attempt
 	return a
 }
 
-// unconnectedPool returns a pool that fails before it makes any connection.
-func unconnectedPool() (*pgxpool.Pool, error) {
+// unconnectedPool returns a pool that fails with reason before it makes any connection. It has the settings of like, if any.
+func unconnectedPool(like *pgx.ConnConfig, reason error) (*pgxpool.Pool, error) {
 	config, err := pgxpool.ParseConfig("host=unused sslmode=disable")
 	if err != nil {
 		return nil, err
 	}
-	config.BeforeConnect = func(context.Context, *pgx.ConnConfig) error { return bridge.ErrNoDatabase }
+	if like != nil {
+		config.ConnConfig = like
+	}
+	config.BeforeConnect = func(context.Context, *pgx.ConnConfig) error { return reason }
 	return pgxpool.NewWithConfig(context.Background(), config)
 }
 

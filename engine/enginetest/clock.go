@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	rows "github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/reaper"
@@ -47,15 +49,20 @@ func movedColumns() map[string][]string {
 
 // shiftSQL returns a script that moves all stored times back by d, in one transaction. It scans the tables and locks all
 // their rows, which only an open transaction of the test can prevent.
-func shiftSQL(schema string, d time.Duration) string {
+func shiftSQL(db *pgdb.DB, d time.Duration) string {
 	script := []string{"SET LOCAL lock_timeout = '5s'"}
 	moved := movedColumns()
+	if pgdb.InTestTx(db) { // parallel tests share these rows, whose times matter only to the reaper
+		delete(moved, "queues")
+		delete(moved, "passes")
+		delete(moved, "history_parts")
+	}
 	for _, table := range slices.Sorted(maps.Keys(moved)) {
 		var set []string
 		for _, column := range moved[table] {
 			set = append(set, fmt.Sprintf("%[1]s = %[1]s - %[2]d * interval '1 microsecond'", column, pgdb.MicrosUp(d)))
 		}
-		script = append(script, fmt.Sprintf("UPDATE %s.%s SET %s", schema, table, strings.Join(set, ", ")))
+		script = append(script, fmt.Sprintf("UPDATE %s.%s SET %s", db.QuotedSchema(), table, strings.Join(set, ", ")))
 	}
 	return strings.Join(script, ";\n")
 }
@@ -67,7 +74,11 @@ func (e *Env) Skipped() time.Duration { return time.Duration(e.skipped.Load()) }
 func (e *Env) skipTime(d time.Duration) error {
 	ctx, cancel := operation()
 	defer cancel()
-	if _, err := e.database.pool.Exec(ctx, shiftSQL(e.db.QuotedSchema(), d)); pgdb.IsLockTimeout(err) {
+	err := e.db.WithConn(ctx, pgdb.AdHoc(), func(conn *pgx.Conn) error {
+		_, err := conn.Exec(ctx, shiftSQL(e.db, d))
+		return err
+	})
+	if pgdb.IsLockTimeout(err) {
 		return fmt.Errorf("skip time: an open transaction has locked some jobs; end it first: %w", err)
 	} else if err != nil {
 		return fmt.Errorf("skip time: %w", err)
@@ -82,8 +93,11 @@ func (e *Env) skipTime(d time.Duration) error {
 	return nil
 }
 
-// reap runs all of the reaper's passes.
+// reap runs all of the reaper's passes. A test's transaction has none, because it would keep their table locks.
 func (e *Env) reap() error {
+	if e.tx != nil {
+		return nil
+	}
 	ctx, cancel := operation()
 	defer cancel()
 	if err := e.reaper.Drain(ctx, reaper.DrainOptions{}); err != nil {

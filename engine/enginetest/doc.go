@@ -16,5 +16,10 @@
 //   - [Env.Inject] makes attempts fail, loses their worker, or delivers a job twice.
 //   - [Env.Jobs] and [Env.Tree] return [Jobs], which have the assertions.
 //
+// # With the application's database
+//
+// With [Config.Pool], [Config.Tx] or [Config.SQLTx], the Env works on the application's own pool or transaction. [Env.Reset]
+// empties Coppice's tables between tests.
+//
 // Functions that take a testing.TB report to it and stop the test when they fail. Call them from the test's goroutine.
 package enginetest

@@ -3,6 +3,7 @@ package enginetest
 import (
 	"cmp"
 	"context"
+	"database/sql"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/coppicehq/coppice/engine"
@@ -26,7 +28,8 @@ const defaultMaxSteps = 1_000
 
 // Config configures an [Env]. The zero value is ready to use.
 type Config struct {
-	// Client configures [Env.Client]. Its Schema is ignored. Without a Logger, warnings go to the test's log.
+	// Client configures [Env.Client]. Its Schema applies only with Pool, Tx or SQLTx. Without a Logger, warnings
+	// go to the test's log.
 	Client engine.ClientConfig
 	// Worker supplies the middleware, and the default backoff and timeout. Without Queues, all queues are served.
 	Worker engine.WorkerConfig
@@ -38,20 +41,32 @@ type Config struct {
 	// runs. Zero means now.
 	SchedulesFrom time.Time
 	// DatabaseURL names a database in which the role may create schemas. Empty means the one that [URLEnv] names, or
-	// else the private server's.
+	// else a new one on the private server.
 	DatabaseURL string
 	// MaxSteps bounds the attempts that one call runs, and separately its skips of time. Zero means 1,000.
 	MaxSteps int
 	// Timeout bounds one attempt, and the wait for connections at the end of the test. Zero means a minute.
 	Timeout time.Duration
+
+	// Pool is the application's pool, to use instead of a new schema. Its database must have Coppice's tables. The Env reads, runs
+	// and ages all jobs there, so tests that share them call [Env.Reset] and do not run in parallel.
+	Pool *pgxpool.Pool
+	// Tx is like Pool, but the Env and its client do everything in this transaction, so that a rollback undoes it. The reaper does
+	// not run, and a running handler is not told that its job was cancelled.
+	Tx pgx.Tx
+	// SQLTx is like Tx, for database/sql. Assertions, [Env.Insert], [Env.Reset] and the client's InSQLTx work with any PostgreSQL
+	// driver. The rest, such as running jobs, needs that of pgx.
+	SQLTx *sql.Tx
 }
 
-// Env is a test's own schema, with a client and a worker that runs only on request. Subtests may share one if they do not
+// Env is a test's schema, with a client and a worker that runs only on request. Subtests may share one if they do not
 // run jobs at the same time.
 type Env struct {
 	config    Config
 	registry  *engine.Registry
-	database  *database
+	pool      *pgxpool.Pool
+	url       string
+	tx        pgdb.Tx // of Config.Tx or Config.SQLTx; otherwise nil
 	client    *engine.Client
 	db        *pgdb.DB
 	reaper    *reaper.Reaper
@@ -71,30 +86,24 @@ type Env struct {
 // may be nil if the test runs no jobs.
 //
 // When the test ends, it fails if Coppice's invariants do not hold, an injected fault has not happened, or a connection
-// is still in use. A failed test logs its attempts and jobs. The schema is dropped, and the private server stops unless
+// is still in use. A failed test logs its attempts and jobs. The schema is removed, and the private server stops unless
 // another test, in any package, is using it.
+//
+// With [Config.Pool], [Config.Tx] or [Config.SQLTx], New creates nothing. At the end only the faults are checked, and the jobs stay.
 func New(t testing.TB, reg *engine.Registry, config Config) *Env {
 	t.Helper()
 	if config.MaxSteps < 0 || config.Timeout < 0 {
 		t.Fatalf("enginetest: MaxSteps and Timeout must not be negative")
 	}
-	config.MaxSteps, config.Timeout = cmp.Or(config.MaxSteps, defaultMaxSteps), cmp.Or(config.Timeout, defaultTimeout)
-	database, err := openDatabase(config.DatabaseURL, defaultTimeout, func(step string) { t.Logf("enginetest: %s", step) })
+	config.MaxSteps = cmp.Or(config.MaxSteps, defaultMaxSteps)
+	config.Timeout = cmp.Or(config.Timeout, defaultTimeout)
 	log := &testLog{t: t}
-	t.Cleanup(func() {
-		defer log.close()
-		if err := database.close(min(graceTime, config.Timeout)); err != nil {
-			t.Errorf("enginetest: %v", err)
-		}
-	})
-	check(t, err, "set up the database")
-
-	config.Client.Schema, config.Client.Logger = database.schema, cmp.Or(config.Client.Logger, log.logger())
+	t.Cleanup(log.close)
+	config.Client.Logger = cmp.Or(config.Client.Logger, log.logger())
 	config.Reaper.Logger = cmp.Or(config.Reaper.Logger, config.Client.Logger)
-	e := &Env{config: config, registry: reg, database: database}
-	e.client, err = engine.NewClient(database.pool, config.Client)
-	check(t, err, "create the client")
-	e.db = pgdb.Of(e.client.Store())
+	e := &Env{config: config, registry: reg}
+	err := e.connect(t)
+	check(t, err, "set up the database")
 	e.reaper, err = reaper.New(e.client.Store(), config.Reaper)
 	check(t, err, "create the reaper")
 	t.Cleanup(func() { e.close(t) })
@@ -106,21 +115,28 @@ func New(t testing.TB, reg *engine.Registry, config Config) *Env {
 func (e *Env) Client() *engine.Client { return e.client }
 
 // Pool returns the client's pool. Its search path starts with an empty schema that is dropped with the test, so that
-// each test can create the application's tables.
-func (e *Env) Pool() *pgxpool.Pool { return e.database.pool }
+// each test can create the application's tables. A client, store or service that is built on it or on [Env.URL], and names
+// no schema, uses [Env.Schema].
+//
+// With [Config.Pool], it returns that pool unchanged. With a transaction, the pool refuses to connect, and the URL is empty.
+func (e *Env) Pool() *pgxpool.Pool { return e.pool }
 
 // URL returns the connection string of [Env.Pool], for database/sql or another process.
-func (e *Env) URL() string { return e.database.url }
+func (e *Env) URL() string { return e.url }
 
 // Schema returns the name of the schema that has Coppice's tables.
-func (e *Env) Schema() string { return e.database.schema }
+func (e *Env) Schema() string { return e.db.Schema() }
 
 // Insert inserts a job or a tree and returns its id, or that of the live job that has its dedup key.
 func (e *Env) Insert(t testing.TB, job *tree.Node) tree.ID {
 	t.Helper()
 	ctx, cancel := operation()
 	defer cancel()
-	receipt, err := e.client.Insert(ctx, job)
+	inserter := e.client.Inserter
+	if e.config.SQLTx != nil {
+		inserter = e.client.InSQLTx(e.config.SQLTx)
+	}
+	receipt, err := inserter.Insert(ctx, job)
 	check(t, err, "insert a job")
 	check(t, e.client.Close(ctx), "wait for hooks")
 	return receipt.ID
@@ -160,15 +176,30 @@ func (e *Env) close(t testing.TB) {
 	if !t.Failed() { // a test that stopped early has not had the chance
 		e.checkInjections(t)
 	}
+	switch {
+	case e.tx != nil: // it has usually ended
+		if t.Failed() {
+			t.Logf("enginetest: at the end of the test\n%s", describeAttempts(e.Attempts(), 20))
+		}
+		return
+	case e.config.Pool != nil:
+		e.leavePool(ctx)
+	default:
+		e.checkInvariants(ctx, t)
+	}
+	if t.Failed() {
+		jobs, _ := e.read(ctx, e.db.Autocommit(), 0)
+		t.Logf("enginetest: at the end of the test\n%s\njobs:\n%s", describeAttempts(e.Attempts(), 20), indent(jobs.String()))
+	}
+}
+
+func (e *Env) checkInvariants(ctx context.Context, t testing.TB) {
+	t.Helper()
 	switch report, err := e.client.Store().Check(ctx, store.CheckOptions{Rows: 20, History: true}); {
 	case err != nil:
 		t.Errorf("enginetest: check the invariants: %v", err)
 	case !report.OK():
 		t.Errorf("enginetest: the test left the tables inconsistent: %v", report)
-	}
-	if t.Failed() {
-		jobs, _ := e.read(ctx, e.db.Autocommit(), 0)
-		t.Logf("enginetest: at the end of the test\n%s\njobs:\n%s", describeAttempts(e.Attempts(), 20), indent(jobs.String()))
 	}
 }
 

@@ -1,12 +1,14 @@
 package enginetest
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/tree"
@@ -32,7 +34,8 @@ type Job struct {
 
 	Children Jobs // in the order of their ids
 
-	unreached bool // it belongs to a stage that its pipeline inserted in advance, and has not reached
+	unreached bool          // it belongs to a stage that its pipeline inserted in advance, and has not reached
+	txAge     time.Duration // of the transaction that read it
 }
 
 // Jobs is a list of jobs. Its methods also cover their descendants.
@@ -84,6 +87,36 @@ func (jobs Jobs) RequireOne(t testing.TB, p Pattern) *Job {
 func (jobs Jobs) RequireNone(t testing.TB, p Pattern) {
 	t.Helper()
 	jobs.RequireCount(t, 0, p)
+}
+
+// RequireMany stops the test unless the jobs of the patterns' kinds match the patterns one for one, in the order of their
+// inserts. It returns those jobs. Jobs of other kinds are ignored.
+func (jobs Jobs) RequireMany(t testing.TB, patterns ...Pattern) Jobs {
+	t.Helper()
+	if len(patterns) == 0 {
+		t.Fatalf("enginetest: RequireMany needs a pattern")
+	}
+	var want, got []string
+	for _, p := range patterns {
+		check(t, p.check(), "match jobs")
+		want = append(want, p.kind)
+	}
+	found := slices.DeleteFunc(jobs.All(), func(j *Job) bool { return !slices.Contains(want, j.Kind) })
+	slices.SortStableFunc(found, func(a, b *Job) int { return cmp.Compare(a.ID, b.ID) })
+	for _, j := range found {
+		got = append(got, j.Kind)
+	}
+	if !slices.Equal(got, want) {
+		t.Fatalf("enginetest: want jobs of the kinds %q, found %q", want, got)
+	}
+	for i, p := range patterns {
+		differences, err := p.compare(found[i])
+		check(t, err, "match jobs")
+		if len(differences) > 0 {
+			t.Fatalf("enginetest: %s differs from pattern %d, %v:\n%s", found[i].label(i), i+1, p, indent(strings.Join(differences, "\n")))
+		}
+	}
+	return found
 }
 
 // maxListed is how many jobs a message lists.

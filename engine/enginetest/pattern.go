@@ -129,7 +129,7 @@ func (p Pattern) compare(j *Job) (differences []string, err error) {
 		if j.ID != 0 && !slices.Contains(storedOptions(), name) {
 			return nil, fmt.Errorf("the option %s cannot be read from a stored job; remove it from the pattern", name)
 		}
-		if got, want := option(&j.Options, name), option(&p.options, name); !satisfies(name, got, want) {
+		if got, want := option(&j.Options, name), option(&p.options, name); !satisfies(name, j.withoutTxAge(name, got, want), want) {
 			differences = append(differences, fmt.Sprintf("%s: got %s, want %s", name, formatOption(got), formatOption(want)))
 		}
 	}
@@ -137,6 +137,19 @@ func (p Pattern) compare(j *Job) (differences []string, err error) {
 		differences = []string{"the condition is false for args " + clip(string(j.Args))}
 	}
 	return differences, nil
+}
+
+func countsFromInsert(name string) bool {
+	return name == "Delay" || name == "Deadline" || name == "SealBy"
+}
+
+// withoutTxAge corrects an option of a job that was read in a transaction. A delay counts from the insert, but the job records
+// only the start of the transaction, so the delay seems longer by up to the transaction's age.
+func (j *Job) withoutTxAge(name string, got, want any) any {
+	if !countsFromInsert(name) || got.(time.Duration) <= want.(time.Duration) {
+		return got
+	}
+	return max(got.(time.Duration)-j.txAge, want.(time.Duration))
 }
 
 // option returns a field of a spec, or what it points to. It returns nil for a nil pointer.
@@ -173,7 +186,7 @@ func satisfies(name string, got, want any) bool {
 	case time.Time:
 		return got.(time.Time).Sub(want).Abs() < time.Second
 	case time.Duration:
-		if name == "Delay" || name == "Deadline" || name == "SealBy" {
+		if countsFromInsert(name) {
 			return (got.(time.Duration) - want).Abs() < time.Second
 		}
 		return (got.(time.Duration)-want).Abs() < time.Millisecond && (got.(time.Duration) < 0) == (want < 0)

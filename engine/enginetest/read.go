@@ -21,10 +21,11 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Jobs returns all committed jobs, as trees: live ones, dead letters and the history.
+// Jobs returns all committed jobs, as trees: live ones, dead letters and the history. An Env in a transaction returns
+// the jobs that the transaction sees.
 func (e *Env) Jobs(t testing.TB) Jobs {
 	t.Helper()
-	return e.jobs(t, e.db.Autocommit())
+	return e.jobs(t, cmp.Or(e.tx, e.db.Autocommit()))
 }
 
 // JobsInTx is like [Env.Jobs], but returns the jobs that a transaction sees.
@@ -62,7 +63,7 @@ func (e *Env) Tree(t testing.TB, id tree.ID) *Job {
 
 // jobsSQL reads the job $1, or all jobs for 0, with each live job's last error. It scans the tables, which are small in a
 // test, without locks.
-const jobsSQL = `SELECT job, last_error FROM (
+const jobsSQL = `SELECT job, last_error, (extract(epoch FROM statement_timestamp() - transaction_timestamp()) * 1e9)::bigint FROM (
 	SELECT id, to_json(j)::text AS job,
 		coalesce((SELECT error FROM {s}.job_errors WHERE job_id = j.id ORDER BY at DESC LIMIT 1), '') AS last_error FROM {s}.jobs j
 	UNION ALL SELECT id, to_json(d)::text, '' FROM {s}.dead_jobs d
@@ -85,7 +86,8 @@ func (e *Env) read(ctx context.Context, tx pgdb.Tx, id tree.ID) (roots Jobs, err
 	byID := map[tree.ID]*Job{}
 	err = pgdb.QueryTx(ctx, tx, e.db.SQL(jobsSQL), []any{int64(id)}, pgdb.EachRow(func(scanner pgdb.RowScanner) error {
 		var text, lastError string
-		if err := scanner.Scan(&text, &lastError); err != nil {
+		var txAge int64
+		if err := scanner.Scan(&text, &lastError, &txAge); err != nil {
 			return err
 		}
 		var r row
@@ -94,6 +96,7 @@ func (e *Env) read(ctx context.Context, tx pgdb.Tx, id tree.ID) (roots Jobs, err
 		}
 		blocked := r.blocked()
 		j := r.job(e.db.Cipher())
+		j.txAge = time.Duration(txAge)
 		j.Error, byID[j.ID] = cmp.Or(j.Error, lastError), j
 		if parent := byID[j.ParentID]; parent == nil { // ancestors have lower ids
 			roots = append(roots, j)

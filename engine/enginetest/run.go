@@ -99,6 +99,9 @@ func (e *Env) newRun(t testing.TB, trees []tree.ID) *run {
 	t.Helper()
 	ctx, cancel := operation()
 	defer cancel()
+	if e.worker != nil {
+		check(t, e.worker.checkRow(ctx), "find the worker")
+	}
 	r := &run{Env: e, roots: []int64{}}
 	for _, id := range trees {
 		job, err := e.client.Store().Job(ctx, id)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/internal/bridge"
+	"github.com/coppicehq/coppice/internal/store/base/joblog"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -41,12 +42,15 @@ type runner struct {
 	// write records outcomes. poll, if not nil, is called periodically during an attempt.
 	write func(context.Context, []settle.Outcome) (*settle.Result, error)
 	poll  func(context.Context)
+	// sharesConn is set if the handler may be using the store's connection, so that nothing can be written in the background.
+	sharesConn bool
 
 	mu       sync.Mutex // protects following fields, and those of current
 	current  *Attempt
 	fence    jobsql.Fence
-	inFlight bool    // a once-only step has begun and not ended
-	script   *script // never nil during an attempt
+	inFlight bool             // a once-only step has begun and not ended
+	script   *script          // never nil during an attempt
+	logs     [][]joblog.Entry // that sharesConn has delayed
 }
 
 // script holds the functions that change the course of one attempt. Each may be nil.
@@ -125,7 +129,7 @@ func (r *runner) run(c *claim.Claim, s *script) (*Attempt, error) {
 		}
 		r.worker.Settled(ran.Outcomes, result)
 	}
-	if err := r.worker.FlushLogs(ctx); err != nil {
+	if err := r.flushLogs(ctx); err != nil {
 		return nil, err
 	}
 	if err := r.worker.FlushHooks(ctx); err != nil {
@@ -214,6 +218,34 @@ func (r *runner) inserted(ctx context.Context, in *engine.Insertion, result engi
 			a.Inserted = append(a.Inserted, plannedJobs(in)...)
 		}
 	})
+}
+
+// SaveLogs implements [bridge.Store].
+func (r *runner) SaveLogs(ctx context.Context, logs []joblog.Entry) error {
+	if !r.sharesConn {
+		return r.Store.SaveLogs(ctx, logs)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.logs = append(r.logs, slices.Clone(logs))
+	return nil
+}
+
+// flushLogs stores the log of an attempt that has ended.
+func (r *runner) flushLogs(ctx context.Context) error {
+	if err := r.worker.FlushLogs(ctx); err != nil {
+		return err
+	}
+	r.mu.Lock()
+	delayed := r.logs
+	r.logs = nil
+	r.mu.Unlock()
+	for _, logs := range delayed {
+		if err := r.Store.SaveLogs(ctx, logs); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // SaveProgress implements [bridge.Store].

@@ -19,9 +19,9 @@ const scheduleOwner = "enginetest"
 // handles ticks as time passes.
 func (e *Env) Scheduler() *schedule.Scheduler { return e.scheduler }
 
-// setClocksSQL sets the clocks of all schedules, and has their next ticks computed again. It scans and locks schedules.
+// setClocksSQL sets the clocks of the Env's schedules, and has their next ticks computed again. It scans and locks schedules.
 const setClocksSQL = `UPDATE {s}.schedules SET cursor_at = $1::timestamptz, covered = '{}', due_at = now(),
-	clock_offset_us = extract(epoch FROM $1::timestamptz - now()) * 1000000`
+	clock_offset_us = extract(epoch FROM $1::timestamptz - now()) * 1000000 WHERE owner = '` + scheduleOwner + `'`
 
 // declareSchedules creates the scheduler, stores the configured schedules, and triggers those with RunOnStart.
 func (e *Env) declareSchedules() (err error) {

@@ -6,7 +6,10 @@ import (
 	"math"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -50,8 +53,10 @@ SELECT now(), (SELECT count(*) FROM live WHERE covered),
 
 func (e *Env) snapshot(ctx context.Context, roots []int64) (s snapshot, err error) {
 	var job, timer *time.Time
-	err = e.database.pool.QueryRow(ctx, e.db.SQL(snapshotSQL), roots).
-		Scan(&s.now, &s.live, &s.roots, &s.queues, &s.due, &s.exclude, &job, &timer, &s.overdue, &s.schedules)
+	err = e.db.WithConn(ctx, pgdb.AdHoc(), func(conn *pgx.Conn) error {
+		return conn.QueryRow(ctx, e.db.SQL(snapshotSQL), roots).
+			Scan(&s.now, &s.live, &s.roots, &s.queues, &s.due, &s.exclude, &job, &timer, &s.overdue, &s.schedules)
+	})
 	if err != nil {
 		return s, fmt.Errorf("read the live jobs: %w", err)
 	}

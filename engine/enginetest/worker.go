@@ -21,6 +21,8 @@ import (
 )
 
 const (
+	// workerName is the name of every Env's worker.
+	workerName = "enginetest"
 	// leaseTime outlasts any test, since the worker sends no heartbeats.
 	leaseTime = 24 * time.Hour
 	// batchSize is the size of the batches in which jobs are rescued and terminated.
@@ -55,11 +57,25 @@ func newWorker(e *Env) (*worker, error) {
 	if w.fixed = len(w.queues) > 0; !w.fixed {
 		w.queues = []string{tree.DefaultQueue}
 	}
-	r.timeout, r.poll = e.config.Timeout, r.worker.ApplyDirectives
+	r.timeout = e.config.Timeout
+	r.sharesConn = e.tx != nil
+	if !r.sharesConn {
+		r.poll = r.worker.ApplyDirectives
+	}
 	r.write = func(ctx context.Context, outcomes []settle.Outcome) (*settle.Result, error) {
 		return settle.Settle(ctx, w.db, w.id, outcomes)
 	}
 	return w, nil
+}
+
+// checkRow notices if the worker's row is gone, as after another Env's reset or the application's TRUNCATE. It uses workers_pkey,
+// without locks.
+func (w *worker) checkRow(ctx context.Context) error {
+	found, err := w.db.QueryIDsTx(ctx, w.db.Bare(), `SELECT id FROM {s}.workers WHERE id = ANY ($1::bigint[])`, []int64{int64(w.id)})
+	if err == nil && len(found) == 0 {
+		w.id = 0
+	}
+	return err
 }
 
 // serve registers the worker if it has no row, or has to serve more queues.
@@ -76,7 +92,7 @@ func (w *worker) serve(ctx context.Context, queues []string) error {
 	}
 	work, finalize := w.driver.Kinds()
 	id, _, err := lease.Register(ctx, w.db, lease.WorkerInfo{
-		Name: "enginetest", PID: os.Getpid(), Queues: all, Kinds: work, Finalizes: finalize, Lease: leaseTime, Version: w.version,
+		Name: workerName, PID: os.Getpid(), Queues: all, Kinds: work, Finalizes: finalize, Lease: leaseTime, Version: w.version,
 	})
 	if err != nil {
 		return err

@@ -47,8 +47,8 @@ func serverAccount(ctx context.Context, f folder, b binaries) (*account, error) 
 			return nil, fmt.Errorf("pglocal: find the owner of %s: %w", f.data(), err)
 		}
 		acc, err := newAccount(u)
-		if err != nil {
-			return nil, err
+		if err != nil || b.tried {
+			return acc, err
 		}
 		return acc, acc.probe(ctx, f, b)
 	}

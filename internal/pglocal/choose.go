@@ -1,6 +1,7 @@
 package pglocal
 
 import (
+	"cmp"
 	"context"
 	"slices"
 )
@@ -32,6 +33,11 @@ func choose(ctx context.Context, o Options) (target, error) {
 	t := target{base: base, major: major}
 	if t.major == 0 && !o.Unsafe {
 		t.major = o.existing(ctx, base)
+	}
+	if p := o.Previous; p != nil && p.folder == clusterFolder(base, cmp.Or(t.major, p.bin.major), o.Unsafe) {
+		t.major = p.bin.major
+		t.bin = p.bin
+		t.bin.tried = true
 	}
 	if t.major == 0 {
 		t.anyVersion = true

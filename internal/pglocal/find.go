@@ -20,6 +20,7 @@ import (
 
 // binaries is a folder with the programs of one PostgreSQL version.
 type binaries struct {
+	tried   bool // they have run the cluster that is being started
 	folder  string
 	version string // as in "15.18" or "18beta2"
 	major   int

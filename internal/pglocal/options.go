@@ -53,6 +53,10 @@ type Options struct {
 	// goroutines. If another program stops that server, its process remains as a zombie until this program ends.
 	NoGoroutine bool
 
+	// Previous, if not nil, is a server that this program has used. If the options allow its cluster, its binaries are
+	// used without searching for them or trying them out, which takes several processes.
+	Previous *Server
+
 	// Progress, if not nil, is called before slow steps such as a download, on the caller's goroutine.
 	Progress func(step string)
 

@@ -47,7 +47,7 @@ func NewCommitWatcher(n *Notifier, wakeLocal func(queues []string)) *CommitWatch
 
 // Watch has the queues woken once tx has committed. It does not block.
 func (w *CommitWatcher) Watch(tx pgdb.TxID, queues []string) {
-	if len(queues) == 0 {
+	if len(queues) == 0 || pgdb.InTestTx(w.notifier.db) {
 		return
 	}
 	now := time.Now()

@@ -90,6 +90,9 @@ const sendTimeout = 10 * time.Second
 // Send sends best-effort notifications. The commit does not wait for the disk: they need not be durable, and the flush
 // would delay other commits. No other setting matters to it.
 func Send(ctx context.Context, db *pgdb.DB, channel string, messages []string) error {
+	if pgdb.InTestTx(db) {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
 	err := db.WithConn(ctx, pgdb.TxOptions{Retry: pgdb.NoRetry}, func(conn *pgx.Conn) error {

@@ -190,6 +190,9 @@ func (db *DB) WithConn(ctx context.Context, o TxOptions, f func(*pgx.Conn) error
 		if o.Conn != nil {
 			return db.call(o.Conn, f)
 		}
+		if InTestTx(db) {
+			return db.lend(ctx, f)
+		}
 		conn, err := db.acquire(ctx, o.PoolWait)
 		if err != nil {
 			return err

@@ -27,6 +27,7 @@ type DB struct {
 	textParams bool   // the pool sends parameters as text
 	statements *statementCache
 	cipher     payload.Cipher
+	lend       Lender // see UseTestTx; otherwise nil
 
 	// Redacted copies share the following fields.
 
@@ -43,14 +44,14 @@ func New(pool *pgxpool.Pool, schema string) (*DB, error) {
 	if pool == nil {
 		return nil, errors.New("coppice: a store needs a pool")
 	}
+	config := pool.Config()
 	if schema == "" {
-		schema = DefaultSchema
+		schema = defaultSchema(config.ConnConfig)
 	}
 	if err := migrations.ValidSchema(schema); err != nil {
 		return nil, err
 	}
 	quoted := pgx.Identifier{schema}.Sanitize()
-	config := pool.Config()
 	db := &DB{
 		pool: pool, schema: schema, quoted: quoted, textParams: SendsText(config.ConnConfig),
 		statements: newStatementCache(quoted, false), resets: new(resetLimiter), spares: newSpares(config), states: new(sync.Map),

@@ -11,12 +11,12 @@ import (
 // error from the server. o.Plan must be FixedPlan or CachedPlan.
 func Pipeline(ctx context.Context, db *DB, o TxOptions, f func(Tx) error) error {
 	return db.WithConn(ctx, o, func(conn *pgx.Conn) error {
-		defer rollback(conn)
-		tx := &pipelineTx{conn, o.opening()}
+		defer db.rollback(conn)
+		tx := &pipelineTx{conn, db.opening(o)}
 		if err := f(tx); err != nil {
 			return err
 		}
-		tx.queued.Queue("COMMIT")
+		tx.queued.Queue(db.commit())
 		return Flush(ctx, tx)
 	})
 }

@@ -47,17 +47,28 @@ const NoPoolWait time.Duration = -1
 func AdHoc() TxOptions { return TxOptions{Plan: FreePlan, Retry: NoRetry} }
 
 // begin returns the statement that starts the transaction, whatever the database's default isolation is.
-func (o TxOptions) begin() string {
+func (db *DB) begin(o TxOptions) string {
+	if InTestTx(db) {
+		return `SELECT`
+	}
 	if o.Snapshot {
 		return `BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY`
 	}
 	return `BEGIN ISOLATION LEVEL READ COMMITTED`
 }
 
+// commit returns the statement that commits the transaction.
+func (db *DB) commit() string {
+	if InTestTx(db) {
+		return `SELECT`
+	}
+	return `COMMIT`
+}
+
 // opening returns a batch that starts the transaction and applies its settings.
-func (o TxOptions) opening() *pgx.Batch {
+func (db *DB) opening(o TxOptions) *pgx.Batch {
 	var b pgx.Batch
-	b.Queue(o.begin())
+	b.Queue(db.begin(o))
 	b.Queue(o.Settings(), o.SetArgs...)
 	if o.Commit == DurableCommit {
 		b.Queue(durableSQL)
@@ -86,9 +97,9 @@ func (db *DB) Batch(ctx context.Context, o TxOptions, steps ...Step) error {
 		if o.Reset != nil {
 			o.Reset()
 		}
-		err := sendAndCommit(ctx, conn, o.opening(), steps, o)
+		err := db.sendAndCommit(ctx, conn, db.opening(o), steps, o)
 		if err != nil {
-			rollback(conn)
+			db.rollback(conn)
 		}
 		return err
 	})
@@ -112,9 +123,9 @@ func (db *DB) Lookup(ctx context.Context, poolWait time.Duration, step Step) err
 	})
 }
 
-func sendAndCommit(ctx context.Context, conn *pgx.Conn, b *pgx.Batch, steps []Step, o TxOptions) error {
+func (db *DB) sendAndCommit(ctx context.Context, conn *pgx.Conn, b *pgx.Batch, steps []Step, o TxOptions) error {
 	if o.BeforeCommit == nil {
-		return send(ctx, conn, b, steps, "COMMIT")
+		return send(ctx, conn, b, steps, db.commit())
 	}
 	if err := send(ctx, conn, b, steps, "SELECT"); err != nil {
 		return err
@@ -122,19 +133,26 @@ func sendAndCommit(ctx context.Context, conn *pgx.Conn, b *pgx.Batch, steps []St
 	if err := o.BeforeCommit(conn); err != nil {
 		return err
 	}
-	_, err := conn.Exec(ctx, "COMMIT")
+	_, err := conn.Exec(ctx, db.commit())
 	return err
 }
 
 // Transact runs f in a transaction, which it commits if f returns nil. Beginning it and applying its settings take one
 // round trip.
 func (db *DB) Transact(ctx context.Context, o TxOptions, f func(pgx.Tx) error) error {
-	begin := o.begin() + "; " + o.Settings()
+	begin := db.begin(o) + "; " + o.Settings()
 	if o.Commit == DurableCommit {
 		begin += "; " + durableSQL
 	}
 	return db.WithConn(ctx, o, func(conn *pgx.Conn) error {
-		return pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{BeginQuery: begin}, f)
+		if !InTestTx(db) {
+			return pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{BeginQuery: begin}, f)
+		}
+		tx, err := conn.BeginTx(ctx, pgx.TxOptions{BeginQuery: begin, CommitQuery: db.commit()})
+		if err != nil {
+			return err
+		}
+		return f(tx) // a rollback would end the test's transaction
 	})
 }
 
@@ -219,8 +237,8 @@ func readSteps(conn *pgx.Conn, results pgx.BatchResults, opening int, steps []St
 
 // rollback ends a failed transaction so that the pool can keep the connection. It takes no context: the
 // caller's may be what ended the transaction.
-func rollback(conn *pgx.Conn) {
-	if conn.IsClosed() || conn.PgConn().TxStatus() == 'I' {
+func (db *DB) rollback(conn *pgx.Conn) {
+	if InTestTx(db) || conn.IsClosed() || conn.PgConn().TxStatus() == 'I' {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
