@@ -4,8 +4,9 @@ import { Notice } from "../ui/layout";
 
 type Preview = Schema["FailurePreview"];
 
-/** The part of a dry run that is about failure jobs. */
+/** The part of a dry run that is about failures and failure jobs. */
 export interface FailurePlan {
+  failing?: number;
   failure_jobs?: Preview;
   failure_jobs_left?: Preview;
 }
@@ -19,10 +20,12 @@ function describe({ jobs, undos, first }: Preview) {
   return `${counts.join(" and ")}: ${names.join(", ")}${jobs > names.length ? ", …" : "."}`;
 }
 
-/** Names the failure jobs that an action starts, or that a move leaves in other queues. */
+/** Counts the other jobs that fail with an action. Names the failure jobs that it starts, or that a move leaves in other queues. */
 export function FailureJobsNotice({ plan }: { plan: FailurePlan | null | undefined }) {
+  const failing = plan?.failing ?? 0;
   return (
     <>
+      {failing > 0 && <Notice tone="warn">{`${plural(failing, "other job")} will fail too, and move to the dead-letter queue.`}</Notice>}
       {plan?.failure_jobs && <Notice tone="warn">{`This starts ${describe(plan.failure_jobs)}`}</Notice>}
       {plan?.failure_jobs_left && <Notice tone="warn">{`This does not move ${describe(plan.failure_jobs_left)}`}</Notice>}
     </>

@@ -42,7 +42,6 @@ interface Result extends FailurePlan, LeftOut, Lifting {
   /** The selected jobs whose descendants are affected too. */
   parents: number;
   finalizers?: Schema["FinalizersAbove"];
-  failing?: number;
   pipelines?: number;
   runs?: Schema["NamedRun"][];
   as_of?: string;
@@ -90,12 +89,11 @@ function FinalizersNotice({ above, cancelled }: { above: Schema["FinalizersAbove
 }
 
 /** Names the runs that a plan reaches, and what it does to jobs that are not selected. */
-function OtherEffects({ plan: { failing = 0, pipelines = 0, runs = [] } }: { plan: Result }) {
+function OtherEffects({ plan: { pipelines = 0, runs = [] } }: { plan: Result }) {
   const names = runs.flatMap(({ run }) => run ?? []);
   return (
     <>
       {names.length > 0 && <p class="muted wrap">{`Includes jobs of ${names.join("; ")}`}</p>}
-      {failing > 0 && <Notice tone="warn">{`${plural(failing, "other job")} will fail too, and move to the dead-letter queue.`}</Notice>}
       {pipelines > 0 && (
         <Notice tone="info">
           The jobs that a Go pipeline adds later follow it, except those of a stage that names its queue, is running now, or runs on a
