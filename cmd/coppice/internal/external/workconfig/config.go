@@ -80,6 +80,8 @@ type loader struct {
 	dir    string                   // of the file, absolute
 	getenv func(name string) string // nil: the file runs on other machines, so programs and secrets are not looked up
 
+	assumedOldShell string // for tests, whose machine has a new bash
+
 	params       []params.Param
 	sampleParams map[string]string // a harmless value for each param, with which placeholders are checked
 	// found has the path of each program by its name and PATH. It is nil once a pipeline is loaded, since a step may install programs.

@@ -1,6 +1,7 @@
 package workconfig
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -92,6 +93,9 @@ func resembling(word string, names []string) string {
 	return input.Nearest(word, names)
 }
 
+// oldShell is [program.OldShell], unless a test has named one.
+func (r review) oldShell() string { return cmp.Or(r.assumedOldShell, program.OldShell()) }
+
 func (r review) scriptField(v value) {
 	script := v.node.Value
 	facts := r.shellCode(v)
@@ -110,9 +114,9 @@ func (r review) scriptField(v value) {
 		r.config.warnf(r.positionIn(v, facts.UncheckedWait),
 			`"wait" succeeds even if a background command has failed; wait for each process ID, or make the commands separate steps`)
 	}
-	if facts.NeedsNewBash > 0 && r.getenv != nil && program.OldShell() != "" {
+	if facts.NeedsNewBash > 0 && r.getenv != nil && r.oldShell() != "" {
 		r.config.warnf(r.positionIn(v, facts.NeedsNewBash), "%s is old, and may continue after a failure in this line; "+
-			"install bash 4.4 or newer (on macOS: brew install bash), which is then used", program.OldShell())
+			"install bash 4.4 or newer (on macOS: brew install bash), which is then used", r.oldShell())
 	}
 	// Braces are no error, since they may belong to jq or find.
 	const noPlaceholders = `a script has no placeholders, so %s stays text; for the value, write "$%s"`
