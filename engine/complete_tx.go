@@ -104,6 +104,7 @@ func (j *JobInfo) writeCompletion(ctx context.Context, tx pgdb.Tx, result any) (
 	if err != nil {
 		return nil, err
 	}
+	a.expectLog(ctx)
 	done, err := settle.CompleteTx(ctx, r.client.db, tx, r.ID(), r.config.Version, outcome, r.config.Lease)
 	if errors.Is(err, settle.ErrStale) {
 		return nil, ErrClaimLost

@@ -65,7 +65,9 @@ func (w *fanOutWriter) settle(a *jobAttempt) bool {
 	}
 	r := enqueue.FanOutRequest{Fence: a.claim.Fence, Plan: plan, Progress: progress}
 	w.start(r, len(a.claim.Args), func() {
+		a.expectLog(w.ctx)
 		w.write(a, r, call)
+		a.expectLog(w.ctx)
 		a.endLog()
 	})
 	return true

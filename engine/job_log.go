@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"context"
 	"errors"
 	"io"
 	"log/slog"
@@ -35,8 +36,9 @@ func (j *JobInfo) LogWriter() io.Writer {
 
 // attemptLog is the log of an attempt, which its first write opens.
 type attemptLog struct {
-	opened atomic.Pointer[logwriter.Log]
-	ended  atomic.Bool
+	opened   atomic.Pointer[logwriter.Log]
+	ended    atomic.Bool
+	expected atomic.Bool // expectLog has succeeded
 }
 
 type logWriter struct{ a *jobAttempt }
@@ -63,6 +65,21 @@ func (a *jobAttempt) keepsLog(status string) bool {
 func (a *jobAttempt) logged() bool {
 	l := a.log.opened.Load()
 	return l != nil && !l.Empty()
+}
+
+// loggedSuccess reports whether the attempt has a log that its queue keeps even if it succeeds.
+func (a *jobAttempt) loggedSuccess() bool { return a.logged() && a.keepsLog(joblog.OK) }
+
+// expectLog records that the attempt has a log, for an outcome that the settler does not write. A failure must not affect the job, so
+// callers try once before they write the outcome, and once after.
+func (a *jobAttempt) expectLog(ctx context.Context) {
+	if !a.loggedSuccess() || a.log.expected.Load() {
+		return
+	}
+	r := a.info.runner
+	ctx, cancel := context.WithTimeout(ctx, r.config.callTimeout(0))
+	defer cancel()
+	a.log.expected.Store(joblog.Expect(ctx, r.client.db, joblog.Expected{Fence: a.claim.Fence}) == nil)
 }
 
 // endLog ends the attempt's log, once its outcome is decided.

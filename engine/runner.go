@@ -141,6 +141,7 @@ func (r *runner) concludeSafely(a *jobAttempt) {
 // conclude hands the outcome of a finished attempt to the settler. It calls no user code after doing so.
 func (r *runner) conclude(a *jobAttempt) {
 	if a.info.usedTx.Load() && r.concludeTx(a) {
+		a.expectLog(r.fanOuts.ctx)
 		a.endLog()
 		return
 	}
@@ -178,6 +179,7 @@ func (r *runner) queueOutcome(a *jobAttempt) {
 		return
 	}
 	outcome := failure.OutcomeOf(a.claim, settle.Completed)
+	settle.SetLogged(&outcome, a.loggedSuccess())
 	switch {
 	case a.err != nil:
 		outcome = classify(a)

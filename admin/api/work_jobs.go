@@ -107,13 +107,14 @@ type attemptOutcome struct {
 	Stack    string                  `json:"stack,omitempty" doc:"For retry and fatal."`
 	Failure  tree.Outcome            `json:"failure,omitempty" enum:"error,timeout,panic,bad_result,bad_fan_out,undecodable" doc:"How it failed."`
 	Delay    treedoc.Duration        `json:"delay,omitempty" doc:"For snooze, and for retry instead of the backoff."`
+	Logged   bool                    `json:"logged,omitempty" doc:"The attempt has written a log, so it counts as incomplete until that arrives."`
 }
 
 // report checks an item. decodeErr is the error from decoding it.
 func (o *attemptOutcome) report(decodeErr error) work.Report {
 	r := work.Report{
 		Fence: jobsql.Fence{ID: o.ID}, Outcome: o.Outcome, Result: valueOrNil(o.Result), Children: valueOrNil(o.Children.data),
-		Error: o.Error, Stack: o.Stack, Failure: o.Failure, Invalid: decodeErr,
+		Error: o.Error, Stack: o.Stack, Failure: o.Failure, Logged: o.Logged, Invalid: decodeErr,
 	}
 	if o.Claim != nil {
 		r.Seq = *o.Claim

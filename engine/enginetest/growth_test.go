@@ -36,6 +36,7 @@ func unusedTables() map[string]string {
 		"limits":        "one row for each limit that an operator sets",
 		"completions":   "a worker deletes its rows when it reads them, and those of workers that are gone",
 		"bulk_children": "a canary deletes the rows that it has counted, and the rest go with its bulk operation",
+		"expected_logs": "a reaper deletes a row when its log has arrived or its job is gone",
 		"archived_jobs": "at most one row for each dead letter",
 	}
 }

@@ -1,4 +1,4 @@
--- Coppice schema version 82, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 83, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -3163,7 +3163,6 @@ BEGIN
 END $$$$;
 CREATE TRIGGER refuse_leased_run BEFORE INSERT ON "${COPPICE_SCHEMA:-coppice}".workers FOR EACH ROW
   WHEN (NEW.knows_run_leases IS NULL AND NEW.name LIKE 'coppice.run-%') EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".refuse_leased_run();
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 82; oldest program version 1';
 CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}".keep_key() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
   SET enable_seqscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
 $$$$ DECLARE
@@ -3242,3 +3241,9 @@ CREATE INDEX kept_keys_expiry ON "${COPPICE_SCHEMA:-coppice}".kept_keys (expires
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".jobs ADD COLUMN dedup_ms bigint;
 CREATE TRIGGER keep_key AFTER DELETE ON "${COPPICE_SCHEMA:-coppice}".jobs FOR EACH ROW
   WHEN (OLD.dedup_ms IS NOT NULL) EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".keep_key();
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 83; oldest program version 1';
+CREATE TABLE "${COPPICE_SCHEMA:-coppice}".expected_logs (
+  job_id    bigint NOT NULL,
+  claim_seq bigint NOT NULL,
+  CONSTRAINT expected_logs_pkey PRIMARY KEY (job_id, claim_seq)
+);

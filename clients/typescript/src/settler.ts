@@ -17,6 +17,8 @@ const maxLength = 1 << 20;
 export class Settler {
   readonly #pending: Attempt[] = [];
   readonly #added = new Trigger();
+  /** True until a server of 0.4.0 or older refuses the field. */
+  #announcesLogs = true;
 
   constructor(
     readonly transport: Transport,
@@ -48,8 +50,14 @@ export class Settler {
     }
   }
 
+  /** Returns the outcome, which says whether a log follows, so that the server can tell if that is lost. */
+  #item({ outcome, log }: Attempt): string {
+    return this.#announcesLogs && log?.size ? `${outcome!.slice(0, -1)},"logged":true}` : outcome!;
+  }
+
   async #send(worker: string, batch: Attempt[]): Promise<void> {
-    const body = `{"outcomes":[${batch.map((attempt) => attempt.outcome).join(",")}]}`;
+    const announced = this.#announcesLogs;
+    const body = `{"outcomes":[${batch.map((attempt) => this.#item(attempt)).join(",")}]}`;
     let responses: Status[];
     try {
       const options = { body, signal: this.signal, expect: "outcomes" };
@@ -67,6 +75,9 @@ export class Settler {
     for (const [i, attempt] of batch.entries()) {
       const { status, error } = responses[i]!;
       if (status === "try_again") {
+        this.#pending.push(attempt);
+      } else if (status === "invalid" && announced && error?.includes('unknown field "logged"')) {
+        this.#announcesLogs = false;
         this.#pending.push(attempt);
       } else if (status === "invalid" && !attempt.refused) {
         attempt.refused = true;

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/store/base/joblog"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
@@ -57,6 +58,7 @@ type Report struct {
 	Error, Stack string
 	Failure      tree.Outcome // "": an error
 	Delay        *time.Duration
+	Logged       bool
 }
 
 // fatalCause returns the cause of a fatal report, and the reason of its dead letter.
@@ -109,7 +111,9 @@ func (s *Service) settle(
 		if reports[i].Outcome == FanOut && jobs[i].InFlight == "" {
 			fanOuts = append(fanOuts, i)
 		} else {
-			outcomes = append(outcomes, t.outcome(i))
+			outcome := t.outcome(i)
+			settle.SetLogged(&outcome, reports[i].Logged)
+			outcomes = append(outcomes, outcome)
 		}
 	}
 	if err := t.write(ctx, outcomes); err != nil {
@@ -193,7 +197,9 @@ func (t *settlement) refuse(i int, err error) settle.Outcome {
 		a.Cause = failure.BadFanOut
 	}
 	t.responses[i].Error = errorText(err)
-	return t.classify(&t.jobs[i].Claim, &a)
+	o := t.classify(&t.jobs[i].Claim, &a)
+	settle.SetLogged(&o, t.reports[i].Logged)
+	return o
 }
 
 func (t *settlement) classify(c *claim.Claim, a *failure.Attempt) settle.Outcome {
@@ -214,6 +220,7 @@ type fanOut struct {
 // It returns the outcomes of those that failed. It starts none after the deadline of ctx.
 func (t *settlement) fanOuts(ctx context.Context, reports []int) (failed []settle.Outcome, err error) {
 	var all []*fanOut
+	var logged []joblog.Expected
 	for _, i := range reports {
 		plan, err := treedoc.PlanFanOut(t.reports[i].Children)
 		if err == nil {
@@ -228,6 +235,12 @@ func (t *settlement) fanOuts(ctx context.Context, reports []int) (failed []settl
 		}
 		_ = t.db.Cipher().EncryptArgs(plan) // saves a copy of the plan; the write reports an error
 		all = append(all, &fanOut{FanOutRequest: enqueue.FanOutRequest{Fence: t.jobs[i].Fence, Plan: plan}, report: i})
+		if t.reports[i].Logged {
+			logged = append(logged, joblog.Expected{Fence: t.jobs[i].Fence})
+		}
+	}
+	if err := joblog.Expect(ctx, t.db, logged...); err != nil {
+		return nil, err
 	}
 	t.batchFanOuts(ctx, all)
 	left := slices.DeleteFunc(slices.Clone(all), func(f *fanOut) bool { return f.result != nil })

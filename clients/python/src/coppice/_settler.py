@@ -20,6 +20,7 @@ class Settler:
     def __init__(self, transport: Transport, abort: Abort, done: Callable[[list[Attempt]], None]) -> None:
         self._transport, self._abort, self._done = transport, abort, done
         self._pending: queue.SimpleQueue[Attempt | None] = queue.SimpleQueue()
+        self._announces_logs = True  # until a server of 0.4.0 or older refuses the field
 
     def add(self, attempt: Attempt, outcome: bytes) -> None:
         attempt.outcome = outcome
@@ -44,8 +45,14 @@ class Settler:
             for batch in batches.values():
                 self._send(batch)
 
+    def _item(self, attempt: Attempt) -> bytes:
+        """Returns the outcome, which says whether a log follows, so that the server can tell if that is lost."""
+        item = attempt.outcome or b""
+        return item[:-1] + b',"logged":true}' if self._announces_logs and attempt.log is not None else item
+
     def _send(self, batch: list[Attempt]) -> None:
-        body = b'{"outcomes":[' + b",".join(attempt.outcome or b"" for attempt in batch) + b"]}"
+        announced = self._announces_logs
+        body = b'{"outcomes":[' + b",".join(self._item(attempt) for attempt in batch) + b"]}"
         try:
             responses = self._transport.request("POST", batch[0].worker + "/settle", body, abort=self._abort)["outcomes"]
         except APIError as error:
@@ -62,6 +69,9 @@ class Settler:
         done = []
         for attempt, response in zip(batch, responses):
             if response["status"] == "try_again":
+                self._pending.put(attempt)
+            elif response["status"] == "invalid" and announced and 'unknown field "logged"' in response.get("error", ""):
+                self._announces_logs = False
                 self._pending.put(attempt)
             elif response["status"] == "invalid" and not attempt.if_unsent and attempt.outcome and _UNDECODABLE in attempt.outcome:
                 self.add(attempt, attempt.outcome.replace(_UNDECODABLE, b""))

@@ -42,8 +42,9 @@ const randomSQL = `SELECT coalesce(min(job_id) + floor(random() * (max(job_id) -
 type purger struct {
 	size pgdb.BatchSize
 
-	mu     sync.Mutex // protects following field
-	cursor *int64     // nil before the first scan
+	mu       sync.Mutex   // protects following fields
+	cursor   *int64       // nil before the first scan
+	expected jobsql.Fence // the last row of expected_logs that was examined
 }
 
 // Purge deletes discarded logs, and those whose job is gone, whatever removed it. Unless all is set, it examines only the
@@ -55,6 +56,9 @@ func Purge(ctx context.Context, db *pgdb.DB, all bool) (removed int64, err error
 	defer p.mu.Unlock()
 	if err := p.purge(ctx, db, all, &removed); err != nil {
 		return removed, fmt.Errorf("purge job logs: %w", err)
+	}
+	if err := p.purgeExpected(ctx, db, all); err != nil {
+		return removed, fmt.Errorf("purge expected logs: %w", err)
 	}
 	return removed, nil
 }

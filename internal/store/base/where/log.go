@@ -30,7 +30,7 @@ func logsOf(r row) string {
 }
 
 // logsIncomplete returns the condition that a job may have logged more than can be searched. An attempt that logs nothing stores no
-// log, so a missing log is a gap only if the queue or the worker would not have kept it.
+// log, so a missing log is a gap only if the worker has announced it, or if it would not have been kept.
 func logsIncomplete(r row) string {
 	c := r.column
 	partial := `CASE WHEN ` + unreadableJSON("w_log.log") + ` THEN true ELSE w_log.status = 'running' OR w_log.log -> 'omitted' IS NOT NULL END`
@@ -46,7 +46,8 @@ func logsIncomplete(r row) string {
 	reused := `(strpos(` + c("meta") + `::text, '"` + reserved.ReusedFrom + `":') > 0) IS TRUE`
 	succeeded := `(` + c("state") + ` = 'completed' OR ` + cancelledItself + ` OR ` + c("snoozes") + ` > 0 OR ` + c("round") + ` > 1
 		OR ` + c("round") + ` = 1 AND (SELECT ` + jobsql.FannedOut + ` FROM (SELECT ` + c("id") + `, ` + c("meta") + `) j))`
-	return `(` + c("state") + ` = 'running' OR ` + c("lost") + ` > 0 OR ` + reused + ` OR ` + jobsql.FailedWithoutLog(c("id")) + ` OR (
+	return `(` + c("state") + ` = 'running' OR ` + c("lost") + ` > 0 OR ` + reused + ` OR ` + jobsql.FailedWithoutLog(c("id")) + `
+		OR ` + joblog.Missing(c("id")) + ` OR (
 		SELECT count(*) >= ` + strconv.Itoa(joblog.MaxAttempts) + ` OR bool_or(` + partial + `) IS TRUE
 			OR NOT (` + counted + ` AND count(*) FILTER (WHERE w_log.status <> 'interrupted') >= ` + c("attempt") + `) AND ` + ran + `
 				AND (` + succeeded + ` AND ` + hadLogSetting(r, `<> 'all'`, since) + ` OR ` + hadLogSetting(r, `= 'none'`, since) + `)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/base/joblog"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/tree"
@@ -36,6 +37,9 @@ func Settle(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, outcomes []O
 func AndHandOver(
 	ctx context.Context, db *pgdb.DB, worker tree.WorkerID, outcomes []Outcome, handovers []*claim.Handover, sender string,
 ) (*Result, error) {
+	if err := joblog.Expect(ctx, db, expectedLogs(outcomes)...); err != nil {
+		return nil, err
+	}
 	batch := pgdb.Pointers(outcomes)
 	slices.SortFunc(batch, func(a, b *Outcome) int { return cmp.Compare(a.ID, b.ID) })
 	c := newCollector(len(batch))
@@ -47,6 +51,16 @@ func AndHandOver(
 		err = fmt.Errorf("settle %d jobs: %w", len(outcomes), err)
 	}
 	return result, err
+}
+
+// expectedLogs returns the attempts that have logged something, but store no error that would say so.
+func expectedLogs(outcomes []Outcome) (attempts []joblog.Expected) {
+	for i := range outcomes {
+		if o := &outcomes[i]; o.logged && o.End != Retry && o.End != Dead {
+			attempts = append(attempts, joblog.Expected{Fence: o.Fence, Interrupted: o.End == Released || o.End == Stopped})
+		}
+	}
+	return attempts
 }
 
 // settleSorted runs up to three transactions, each for the outcomes that the earlier ones did not write.

@@ -116,7 +116,7 @@ func kindsOfData(periods map[Records]Period, history, dead []queuePeriod) []Usag
 		data(deadData, byQueue("forever", dead), "dead_jobs dead_tallies dead_changes archived_jobs"),
 		records(Dismissed, "", "dismissed_jobs dismissed_results"),
 		records(Errors, "", "job_errors"),
-		data(logData, "as long as the job", "job_logs"),
+		data(logData, "as long as the job", "job_logs expected_logs"),
 		records(Audit, "", "audit bulks bulk_children bulk_deaths bulk_finalizers bulk_outcomes bulk_superseded job_bulks job_bulk_entries rerun_bulks"),
 		records(Idle, " after last use", "queues"),
 		records(Tokens, " after they expire or are revoked", "api_tokens"),
