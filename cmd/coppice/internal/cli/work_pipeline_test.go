@@ -274,7 +274,7 @@ on_failure: {script: 'cat >> alerts'}
 	d.edit("{v: one}", "{v: one, gained: {required: true}}")
 	d.serveFile()
 	d.ran("")
-	assert.JSONEq(t, `{"failed": ["a", "b"], "params": {"v": "late", "gained": ""}, "tree": `+late+`}`, d.read("alerts"))
+	assert.JSONEq(t, `{"failed": ["a", "b"], "params": {"v": "late", "gained": "coppice-invalid-param"}, "tree": `+late+`}`, d.read("alerts"))
 }
 
 func TestLateAlertReportsOnlyTheFailureThatRemains(t *testing.T) {
