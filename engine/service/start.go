@@ -50,7 +50,14 @@ func (s *Service) start(ctx context.Context) error {
 func (s *Service) tryStart(ctx context.Context) error {
 	limited, cancel := context.WithTimeout(ctx, pingTimeout)
 	defer cancel()
-	if err := s.pool.Ping(limited); err != nil {
+	conn, err := s.pool.Acquire(limited)
+	if err == nil {
+		err = conn.Ping(limited)
+		conn.Release()
+	} else if stat := s.pool.Stat(); stat.AcquiredConns() == stat.MaxConns() {
+		err = fmt.Errorf("every connection of the pool is in use (MaxConns is %d), and the service needs a free one: %w", stat.MaxConns(), err)
+	}
+	if err != nil {
 		if limited.Err() != nil && ctx.Err() == nil {
 			err = fmt.Errorf("%w: %w", errNoResponse, err)
 		}
