@@ -83,6 +83,9 @@ check-all: ## run .ci/run, then the long checks: all tests under the race detect
 test-conformance: build $(TYPESCRIPT_BUILD) ## run the same scenarios in every language, and kill each kind of worker; needs npm and python3
 	COPPICE_CONFORMANCE=$(CURDIR)/bin/coppice go test -count 1 -vet=off -timeout 15m -parallel 8 -run '$(RUN)' ./internal/tests/conformance
 
+test-migration-tools: ## run the files of coppice migrate files in golang-migrate and goose
+	go test -C internal/tests/migrationtools -vet=off -run '$(RUN)' .
+
 cover: ## run the tests and print the coverage of each package
 	go test -timeout 20m -p $(PARALLEL) -coverpkg=./... -coverprofile=coverage.out ./...
 	go tool cover -func=coverage.out | tail -1
@@ -210,6 +213,7 @@ vet: ## run go vet for Windows and macOS; make lint runs it for this system
 lint: $(GOLANGCI) ## run the linters of .golangci.yml
 	$(GOLANGCI) run ./... ./cmd/coppice/testdata/inprocess
 	cd bench && $(GOLANGCI) run ./...
+	cd internal/tests/migrationtools && $(GOLANGCI) run ./...
 	cd $(WEB) && $(GOLANGCI) run ./...
 
 clean: ## remove what the other targets built
@@ -237,4 +241,4 @@ $(GOLANGCI):
 	mv $(TOOLS)/install/bin/golangci-lint $@
 	rm -rf $(TOOLS)/install
 
-.PHONY: help list-packages test test-plain test-full check-all test-conformance test-versions test-pgbouncer test-cluster test-citus bench-citus cover chaos soak fuzz model bench bench-short bench-clients bench-costs bench-page bench-console bench-go readme-check test-memory deploy-check console console-lint console-test clients-lint clients-test generate release vulncheck build fmt vet lint clean
+.PHONY: help list-packages test test-plain test-full check-all test-conformance test-migration-tools test-versions test-pgbouncer test-cluster test-citus bench-citus cover chaos soak fuzz model bench bench-short bench-clients bench-costs bench-page bench-console bench-go readme-check test-memory deploy-check console console-lint console-test clients-lint clients-test generate release vulncheck build fmt vet lint clean
