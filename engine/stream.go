@@ -45,7 +45,7 @@ type Streamed struct {
 	// Dead counts children whose keys belong to dead letters. They are not created again, and the parent's policy for
 	// dead children applies to them.
 	Dead int
-	// Skipped counts children that were left out because live jobs hold their dedup keys (tree.Skip).
+	// Skipped counts children that were left out because other jobs hold their dedup keys (tree.Skip).
 	Skipped int
 	// IDs lists the ids of the children passed to AddChildren, in order, including those that already existed. Skipped
 	// children have id 0. It is nil for streams.

@@ -33,7 +33,7 @@ type DeadChildError = enqueue.DeadChildError
 // Insert writes a plan in one transaction, and returns a result for each of its jobs. Most programs should use an
 // engine client, which also builds the plan, batches concurrent inserts and wakes the workers.
 //
-// If a live job holds the dedup key of a single job, nothing is inserted and the result has the live job's id. A tree
+// If another job holds the dedup key of a single job, nothing is inserted and the result has that job's id. A tree
 // with such a node is rejected with [*DuplicateError]. The job's [tree.DuplicatePolicy] can change both rules.
 func (s *Store) Insert(ctx context.Context, plan *tree.Plan) ([]Inserted, error) {
 	return enqueue.Insert(ctx, s.db, plan)

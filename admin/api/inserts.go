@@ -27,7 +27,7 @@ func (s *server) insertRoutes() {
 	register(s, operation{
 		ID: "insertJob", Method: http.MethodPost, Path: "/jobs", Nodes: allNodes, Roles: producers, Scoped: true, OwnValidation: true,
 		Summary:     "Insert a job",
-		Description: "The job has no children. If a live job holds its dedup key, the response has that job's ID.",
+		Description: "The job has no children. If another job holds its dedup key, the response has that job's ID.",
 	}, insertOne(false))
 	register(s, operation{
 		ID: "insertTree", Method: http.MethodPost, Path: "/trees", Nodes: allNodes, Roles: producers, Scoped: true, OwnValidation: true,

@@ -175,6 +175,8 @@ export interface SentSignal {
   tree: number;
   /** it replaced a payload that the step's parent had failed on */
   corrected?: boolean;
+  /** in a dry run, the other jobs that a rejection would make dead letters */
+  failing?: number;
   /** in a dry run, the one that a rejection would start */
   failure_jobs?: FailurePreview;
   /** likewise; absent if a dry run would send it */
@@ -185,9 +187,9 @@ export interface SentSignal {
 export interface Inserted {
   /** that job is terminating */
   closing: boolean;
-  /** a live job holds the dedup key */
+  /** another job holds the dedup key */
   duplicate: boolean;
-  /** the job or root; for a duplicate, the live job that holds its dedup key */
+  /** the job or root; for a duplicate, the job that holds its dedup key */
   id: number;
   /** in the order of the document; 0 for a job that was skipped */
   ids: number[];
@@ -197,6 +199,8 @@ export interface Inserted {
   replaced: boolean;
   /** that job waits in a stalled tree */
   stalled: boolean;
+  /** the holder has completed, and keeps the key for a period */
+  completed?: boolean;
 }
 
 /** How a job ended, or that it has not. */

@@ -41,13 +41,13 @@ class Inserted:
     """What an insert did."""
 
     id: int
-    """The job or root; for a duplicate, the live job that holds its dedup key."""
+    """The job or root; for a duplicate, the job that holds its dedup key."""
     ids: list[int]
     """In the order of the document; 0 for a job that was skipped."""
     inserted: int
     """The number of new jobs."""
     duplicate: bool
-    """A live job holds the dedup key. The next three fields describe that job."""
+    """Another job holds the dedup key. The next three fields describe that job."""
     replaced: bool
     closing: bool
     stalled: bool

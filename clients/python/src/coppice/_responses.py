@@ -171,5 +171,6 @@ class SentSignal(_SentSignal, total=False):
     """What a signal did."""
 
     corrected: bool
+    failing: int
     failure_jobs: FailurePreview
     sent_at: str

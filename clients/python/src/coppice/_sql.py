@@ -21,7 +21,7 @@ class InsertedTx:
     """What an insert in a transaction did."""
 
     id: int
-    """The job or root; for a duplicate, the live job that holds its dedup key."""
+    """The job or root; for a duplicate, the job that holds its dedup key."""
     duplicate: bool
     replaced: bool
 
