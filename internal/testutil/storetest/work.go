@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"strings"
+	"sync"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -44,8 +45,17 @@ func (n *executedNode) rows() float64 {
 
 // WorkOf returns the work of an operation. The runs in before precede it on the same new connection, to which auto_explain reports
 // every plan that is executed.
-func (k *Fixture) WorkOf(run ScaleRun, before ...ScaleRun) (work ServerWork) {
+func (k *Fixture) WorkOf(run ScaleRun, before ...ScaleRun) ServerWork {
 	k.T.Helper()
+	var mu sync.Mutex // protects work: a worker also opens connections outside the pool
+	var work ServerWork
+	take := func() ServerWork {
+		mu.Lock()
+		defer mu.Unlock()
+		taken := work
+		work = ServerWork{}
+		return taken
+	}
 	config, err := pgxpool.ParseConfig(k.DB.Admin) // LOAD needs a superuser
 	require.NoError(k.T, err)
 	config.MaxConns = 1
@@ -58,6 +68,8 @@ func (k *Fixture) WorkOf(run ScaleRun, before ...ScaleRun) (work ServerWork) {
 		var report struct{ Plan executedNode }
 		_, text, _ := strings.Cut(notice.Message, "plan:")
 		assert.NoError(k.T, json.Unmarshal([]byte(text), &report), notice.Message)
+		mu.Lock()
+		defer mu.Unlock()
 		work.Statements++
 		work.Pages += report.Plan.Pages
 		work.Rows += report.Plan.rows()
@@ -68,8 +80,8 @@ func (k *Fixture) WorkOf(run ScaleRun, before ...ScaleRun) (work ServerWork) {
 	s, err := store.New(pool, k.DB.Schema)
 	require.NoError(k.T, err)
 	for _, run := range append(before, run) {
-		work = ServerWork{}
+		take()
 		require.NoError(k.T, run(k.T.Context(), s))
 	}
-	return work
+	return take()
 }
