@@ -2,7 +2,7 @@
 version: "2"
 
 run:
-  timeout: 0s # none: .ci/run gives the linters only the CPU time that the tests leave idle
+  timeout: 0s # none: .ci/run gives the linters a lower priority than the tests
 
 formatters:
   enable:
