@@ -52,7 +52,8 @@ type Config struct {
 	// and ages all jobs there, so tests that share them call [Env.Reset] and do not run in parallel.
 	Pool *pgxpool.Pool
 	// Tx is like Pool, but the Env and its client do everything in this transaction, so that a rollback undoes it. The reaper does
-	// not run, and a running handler is not told that its job was cancelled.
+	// not run, and a running handler is not told that its job was cancelled. Parallel tests need different dedup and group keys,
+	// because a transaction holds those until it ends.
 	Tx pgx.Tx
 	// SQLTx is like Tx, for database/sql. Assertions, [Env.Insert], [Env.Reset] and the client's InSQLTx work with any PostgreSQL
 	// driver. The rest, such as running jobs, needs that of pgx.

@@ -54,7 +54,7 @@ func beginTx(t testing.TB, pool *pgxpool.Pool) pgx.Tx {
 func runAlbum(t *testing.T, env *enginetest.Env) {
 	env.Inject(t, enginetest.OfKind("resize"),
 		enginetest.LoseWorker(), enginetest.Fail(errors.New("disk full")), enginetest.Fail(engine.Fatal(errCorrupt)))
-	id := env.Insert(t, tree.New(Album{Photos: []string{"a.jpg"}}))
+	id := env.Insert(t, tree.New(Album{Photos: []string{"a.jpg"}}, tree.MaxRunning(1)))
 	env.RunUntilBlocked(t)
 	env.Jobs(t).RequireShape(t, "album waiting\n  resize dead")
 	_, err := dlq.New(env.Client().Store()).Retry(t.Context(), byTester(), dlq.Options{}, env.Tree(t, id).Children[0].ID)

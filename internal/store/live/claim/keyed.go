@@ -216,5 +216,8 @@ var claimLockSQL = `SELECT ` + pgdb.Nanos("clock_timestamp() - statement_timesta
 
 // claimLockStep takes the claim lock until the end of the transaction.
 func claimLockStep(db *pgdb.DB) pgdb.Step {
+	if pgdb.InTestTx(db) { // it would block parallel tests until its own ends, although they cannot see its jobs
+		return pgdb.Step{SQL: `SELECT 0::bigint`}
+	}
 	return pgdb.Step{SQL: claimLockSQL, Args: []any{"coppice claim " + db.Schema()}}
 }
