@@ -39,8 +39,8 @@
 // an existing schema in which it may create tables.
 //
 // A caller may hold an advisory lock of its own, for which other replicas wait. A concurrent index build would wait for them
-// forever. Up detects that, and builds the index in a transaction, which blocks writes to the table. If a migration would index
-// more than 64 MiB that way, Up fails within seconds and names the lock. Call it again outside that lock.
+// forever. Up detects that from a third connection, and builds the index in a transaction, which blocks writes to the table.
+// If a migration would index more than 64 MiB that way, Up fails within seconds and names the lock. Call it again outside that lock.
 //
 // # Migrating under load
 //

@@ -20,20 +20,20 @@ const (
 )
 
 // lock waits until no other migration of schema is running in the database of
-// db, and keeps the others waiting until the returned transaction
-// ends. ctx bounds the wait and the hold. A wait is reported once, unless report is nil.
+// db, and keeps the others waiting until release is called or the connection is
+// lost. ctx bounds the wait and the hold. A wait is reported once, unless report is nil.
 //
 // It polls, and holds no transaction in between. If it queued for the lock instead,
 // enough programs starting at once would fill a PgBouncer's pool with waiting
 // transactions, and the lock's holder would get no server connection for its work.
-func lock(ctx context.Context, db *sql.DB, schema string, report func(string)) (*sql.Tx, error) {
+func lock(ctx context.Context, db *sql.DB, schema string, report func(string)) (release func(), err error) {
 	for try := 0; ; try++ {
-		tx, err := tryLock(ctx, db, schema)
+		release, err := tryLock(ctx, db, schema)
 		if err != nil {
 			return nil, fmt.Errorf("take the migration lock: %w", err)
 		}
-		if tx != nil {
-			return tx, nil
+		if release != nil {
+			return release, nil
 		}
 		if try == 0 && report != nil {
 			report("waiting for another program that is migrating this schema")
@@ -46,12 +46,12 @@ func lock(ctx context.Context, db *sql.DB, schema string, report func(string)) (
 
 // tryLock takes the lock if it is free, and returns nil if it is not.
 //
-// The lock is held by a transaction on a connection of its own, which changes
-// nothing. A session lock would be lost or leak where PgBouncer gives each
+// The lock is held by a transaction on a connection of its own, which does nothing
+// else. A session lock would be lost or leak where PgBouncer gives each
 // transaction another session. The transaction is read committed whatever the
 // server's default is: with no snapshot between its statements, it does not
 // block a CREATE INDEX CONCURRENTLY that it protects.
-func tryLock(ctx context.Context, db *sql.DB, schema string) (*sql.Tx, error) {
+func tryLock(ctx context.Context, db *sql.DB, schema string) (release func(), err error) {
 	tx, err := db.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelReadCommitted})
 	if err != nil {
 		return nil, err
@@ -79,7 +79,7 @@ func tryLock(ctx context.Context, db *sql.DB, schema string) (*sql.Tx, error) {
 		rollback()
 		return nil, err
 	}
-	return tx, nil
+	return rollback, nil
 }
 
 // lockKey returns the advisory lock key for migrations of schema. Advisory locks

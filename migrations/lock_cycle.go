@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/jackc/pgx/v5/stdlib"
+
 	"github.com/coppicehq/coppice/internal/util/backoff"
 )
 
@@ -15,7 +17,8 @@ import (
 // for that replica's statement, and the lock's holder waits for the build. The server sees no deadlock, because the holder
 // is idle, and waits in the application.
 const (
-	cyclePoll = 100 * time.Millisecond // below the shortest lock timeout of a migration, so that each wait is seen
+	cycleDelay = time.Second            // before the first look, and after an error
+	cyclePoll  = 100 * time.Millisecond // below the shortest lock timeout of a migration, so that each wait is seen
 
 	// The holder may instead be unrelated, and about to release the lock. So a cycle must last this long before the upgrade
 	// changes how it builds indexes, and before it fails.
@@ -27,7 +30,7 @@ const (
 )
 
 // cycleSQL returns a transaction that blocks the migration of schema $1, and that waits for or holds the advisory lock of an
-// idle session. A holder that nobody waits for counts only against an index build. This session's own lock counts too, because
+// idle session. A holder that nobody waits for counts only against an index build. The migration lock counts too, because
 // the SQL of [WriteFiles] waits for it. The state of another role's session is hidden, and is taken to be idle.
 //
 // It reads the server's lock table, and takes no locks.
@@ -41,7 +44,7 @@ const cycleSQL = `WITH locks AS MATERIALIZED (SELECT * FROM pg_locks)
 	JOIN locks blocker ON blocker.locktype = 'advisory' AND blocker.pid = ANY (pg_blocking_pids(waiting.pid))
 	JOIN locks held ON held.locktype = 'advisory' AND held.granted AND held.mode = 'ExclusiveLock'
 		AND (held.database, held.classid, held.objid, held.objsubid) = (blocker.database, blocker.classid, blocker.objid, blocker.objsubid)
-	JOIN pg_stat_activity holder ON holder.pid = held.pid AND (holder.state IS DISTINCT FROM 'active' OR holder.pid = pg_backend_pid())
+	JOIN pg_stat_activity holder ON holder.pid = held.pid AND holder.state IS DISTINCT FROM 'active'
 	WHERE NOT waiting.granted AND waiting.locktype IN ('virtualxid', 'relation')
 		AND EXISTS (SELECT FROM locks l JOIN pg_class c ON c.oid = l.relation WHERE l.pid = waiting.pid
 			AND c.relnamespace = to_regnamespace($1::text) AND l.mode NOT IN ('AccessShareLock', 'RowShareLock', 'RowExclusiveLock'))
@@ -75,7 +78,7 @@ func (e *cycleError) Error() string {
 
 // upgrade applies the pending migrations up to and including the version last. If it meets a cycle, it indexes small tables
 // in transactions, which do not wait for the second replica. If that does not help, it fails.
-func (m *Migrator) upgrade(ctx context.Context, db *sql.DB, lock *sql.Tx, last int64) ([]Applied, error) {
+func (m *Migrator) upgrade(ctx context.Context, db *sql.DB, last int64) ([]Applied, error) {
 	var done []Applied
 	files := rendered{files: m.files, schema: m.schema}
 	migrate := func(ctx context.Context) error {
@@ -87,14 +90,14 @@ func (m *Migrator) upgrade(ctx context.Context, db *sql.DB, lock *sql.Tx, last i
 		done = append(done, results...)
 		return err
 	}
-	err := m.untilCycle(ctx, lock, cycleBeforeChange, migrate)
+	err := m.untilCycle(ctx, cycleBeforeChange, migrate)
 	if !errors.As(err, new(*cycleError)) {
 		return done, err
 	}
 	if files.inTransaction, err = m.smallIndexBuilds(ctx, db); err != nil {
 		return done, err
 	}
-	err = m.untilCycle(ctx, lock, cycleBeforeFailure, migrate)
+	err = m.untilCycle(ctx, cycleBeforeFailure, migrate)
 	return done, err
 }
 
@@ -122,18 +125,25 @@ func (m *Migrator) smallIndexBuilds(ctx context.Context, db *sql.DB) (names []st
 	return names, nil
 }
 
-// untilCycle calls migrate, and interrupts it with a *cycleError once a cycle has lasted for limit. It watches from the
-// transaction of the migration lock, so it needs no further connection.
-func (m *Migrator) untilCycle(ctx context.Context, lock *sql.Tx, limit time.Duration, migrate func(context.Context) error) error {
+// untilCycle calls migrate, and interrupts it with a *cycleError once a cycle has lasted for limit. It watches from a connection
+// of its own: an index build that saw a query in the migration lock's transaction would wait for that transaction to end.
+func (m *Migrator) untilCycle(ctx context.Context, limit time.Duration, migrate func(context.Context) error) error {
 	migrating, stop := context.WithCancel(ctx)
 	defer stop()
 	var lasting *cycleError
 	var watching sync.WaitGroup
 	watching.Go(func() {
+		db := stdlib.OpenDB(*m.config.Copy(), m.options...)
+		defer db.Close() //nolint:errcheck // It has written nothing.
 		firstSeen := map[string]time.Time{}
-		for backoff.Sleep(migrating, cyclePoll) == nil {
+		for wait := cycleDelay; backoff.Sleep(migrating, wait) == nil; {
+			wait = cyclePoll
 			var c cycleError
-			if !queryInLock(ctx, lock, cycleSQL, quote(m.schema), &c.migration, &c.buildsIndex, &c.blocker, &c.transaction, &c.holder, &c.key) {
+			row := db.QueryRowContext(migrating, cycleSQL, quote(m.schema))
+			if err := row.Scan(&c.migration, &c.buildsIndex, &c.blocker, &c.transaction, &c.holder, &c.key); err != nil {
+				if !errors.Is(err, sql.ErrNoRows) {
+					wait = cycleDelay
+				}
 				continue
 			}
 			if firstSeen[c.transaction].IsZero() {
@@ -144,7 +154,7 @@ func (m *Migrator) untilCycle(ctx context.Context, lock *sql.Tx, limit time.Dura
 			}
 			lasting = &c
 			// A build could outlive a connection that is merely closed. Any other wait ends with its lock timeout.
-			if !c.buildsIndex || !queryInLock(ctx, lock, `SELECT pg_cancel_backend($1::integer)`, c.migration, new(bool)) {
+			if !c.buildsIndex || db.QueryRowContext(migrating, `SELECT pg_cancel_backend($1::integer)`, c.migration).Scan(new(bool)) != nil {
 				stop()
 			}
 		}
@@ -156,15 +166,4 @@ func (m *Migrator) untilCycle(ctx context.Context, lock *sql.Tx, limit time.Dura
 		return lasting
 	}
 	return err
-}
-
-// queryInLock reads one row in the transaction of the migration lock, and reports whether it got one. The savepoint keeps an
-// error from releasing the lock, and the last statement frees the query's snapshot, for which an index build would wait.
-func queryInLock(ctx context.Context, lock *sql.Tx, query string, arg any, into ...any) bool {
-	if _, err := lock.ExecContext(ctx, `SAVEPOINT watch; SET LOCAL jit = off; SELECT pg_stat_clear_snapshot()`); err != nil {
-		return false
-	}
-	queryErr := lock.QueryRowContext(ctx, query, arg).Scan(into...)
-	_, err := lock.ExecContext(ctx, `ROLLBACK TO watch; RELEASE watch`)
-	return queryErr == nil && err == nil
 }

@@ -127,6 +127,9 @@ func TestIndexBuildKeepsWaitingForAnUnrelatedTransaction(t *testing.T) {
 	var upgrade errgroup.Group
 	upgrade.Go(func() error { return second(m.Up(t.Context())) })
 	awaitSession(t, db, `wait_event = 'virtualxid' AND query_start < now() - interval '3 seconds'`)
+	// The build would also wait for the migration lock's transaction, if that ran queries.
+	awaitSession(t, db, `state = 'idle in transaction' AND state_change < now() - interval '3 seconds'
+		AND pid IN (SELECT pid FROM pg_locks WHERE locktype = 'advisory')`)
 	require.NoError(t, dump.Rollback(t.Context()))
 	require.NoError(t, upgrade.Wait())
 }

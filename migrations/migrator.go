@@ -122,7 +122,7 @@ func (m *Migrator) up(ctx context.Context, last int64) ([]Applied, error) {
 		return nil, err
 	}
 	done := []Applied{}
-	err := m.withLock(ctx, func(db *sql.DB, _ *goose.Provider, held *sql.Tx) (err error) {
+	err := m.withLock(ctx, func(db *sql.DB, _ *goose.Provider) (err error) {
 		if err := ensureSchema(ctx, db, m.schema); err != nil {
 			return err
 		}
@@ -145,7 +145,7 @@ func (m *Migrator) up(ctx context.Context, last int64) ([]Applied, error) {
 				return err
 			}
 		}
-		later, err := m.upgrade(ctx, db, held, last)
+		later, err := m.upgrade(ctx, db, last)
 		done = append(done, later...)
 		return err
 	})
@@ -194,7 +194,7 @@ func (m *Migrator) down(
 		return nil, err
 	}
 	done := []Applied{}
-	err := m.withLock(ctx, func(db *sql.DB, provider *goose.Provider, _ *sql.Tx) error {
+	err := m.withLock(ctx, func(db *sql.DB, provider *goose.Provider) error {
 		// goose would create the version table, or fail where there is no schema.
 		exists, err := m.hasVersionTable(ctx, db)
 		if err != nil || !exists {
@@ -218,21 +218,21 @@ func isBadVersionTable(err error) bool {
 }
 
 // withLock calls do with connections to the database and a goose provider on them,
-// while no other migration of the schema is running. The transaction holds the lock.
-func (m *Migrator) withLock(ctx context.Context, do func(*sql.DB, *goose.Provider, *sql.Tx) error) error {
+// while no other migration of the schema is running.
+func (m *Migrator) withLock(ctx context.Context, do func(*sql.DB, *goose.Provider) error) error {
 	local, err := m.forCitus(ctx)
 	if err != nil {
 		return err
 	}
 	return local.withProvider(func(db *sql.DB, provider *goose.Provider) error {
-		held, err := lock(ctx, db, m.schema, m.report)
+		release, err := lock(ctx, db, m.schema, m.report)
 		if err != nil {
 			return err
 		}
-		defer held.Rollback() //nolint:errcheck // If it fails, the connection is gone, and the lock with it.
+		defer release()
 		stop := m.watch(ctx)
 		defer stop()
-		return do(db, provider, held)
+		return do(db, provider)
 	})
 }
 
