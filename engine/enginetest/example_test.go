@@ -117,3 +117,15 @@ func ExampleEnv_RunFor() {
 	// 2026-03-09T09:00:00Z
 	// 2026-03-10T09:00:00Z
 }
+
+func ExampleEnv_Reset() {
+	asTest(func(t testing.TB) {
+		pool := applicationPool(t)
+
+		env := enginetest.New(t, handlers(), enginetest.Config{Pool: pool})
+		env.Reset(t)
+		env.Step(t, env.Insert(t, tree.New(Mail{To: "ann"}))).Require(t, engine.StatusCompleted)
+		env.Jobs(t).RequireMany(t, enginetest.Like(Mail{To: "ann"}))
+	})
+	// Output:
+}
