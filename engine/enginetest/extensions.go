@@ -1,7 +1,5 @@
 package enginetest
 
-import "github.com/coppicehq/coppice/internal/store/base/pgdb"
-
 // extensionSchema has the extensions of the tests that share a database, and is last in their search paths. A database can have
 // an extension only once. In the schema of the test that created it, the others would not find it, or would lose it.
 const extensionSchema = schemaPrefix + "extensions"
@@ -15,7 +13,7 @@ const shareExtensionsSQL = `DO $do$ BEGIN
 	CREATE SCHEMA ` + extensionSchema + `;
 	GRANT USAGE ON SCHEMA ` + extensionSchema + ` TO PUBLIC;
 	CREATE FUNCTION ` + extensionSchema + `.share_extension() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN
-		IF current_setting('` + pgdb.TestSchemaSetting + `', true) IS NULL OR current_query() !~* 'extension\s+if\s+not\s+exists' THEN
+		IF current_setting('coppice.test_schema', true) IS NULL OR current_query() !~* 'extension\s+if\s+not\s+exists' THEN
 			RETURN;
 		ELSIF TG_EVENT = 'ddl_command_start' THEN
 			PERFORM pg_advisory_xact_lock(hashtext('` + extensionSchema + `'));
