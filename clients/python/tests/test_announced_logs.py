@@ -11,7 +11,7 @@ class AnnouncedLogsTest(Case):
         request = Transport.request
 
         def older(transport, method, path, *args, **options):
-            if path.endswith("/settle"):
+            if method == "POST" and path.endswith("/settle"):
                 announced.append(b'"logged":true' in args[0])
                 if announced[-1]:
                     return {"outcomes": [{"status": "invalid", "error": 'unknown field "logged"'}]}
