@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 
 	"github.com/jackc/pgx/v5"
 
@@ -33,7 +34,8 @@ var (
 	// nextTurnSQL ends the wait of the oldest run if none is in progress, and of all if the schedule allows overlap or is gone. A held
 	// job keeps its place in its group, so a run must also start if the one in progress waits behind it there. It uses the
 	// primary keys, jobs_tree and jobs_group.
-	nextTurnSQL = `WITH waits AS MATERIALIZED (
+	nextTurnSQL = sync.OnceValue(func() string {
+		return `WITH waits AS MATERIALIZED (
 			SELECT root_id FROM {s}.schedule_waits WHERE schedule = $1::text
 		), active AS MATERIALIZED (
 			SELECT r.job_id FROM {s}.schedule_runs r WHERE r.schedule = $1::text AND r.started_at IS NOT NULL
@@ -46,6 +48,7 @@ var (
 				SELECT (SELECT f.root_id ` + jobsql.FromGroupHead + `) FROM active a CROSS JOIN LATERAL ` + members("a.job_id") + `
 				WHERE j.group_key IS NOT NULL AND j.state = 'ready'))
 		RETURNING w.root_id`
+	})
 
 	// releaseRunSQL releases the runs $1 as control.Release does, and returns the queues to wake. It locks their jobs by ascending id.
 	// An operator's hold on a waiting run sets hold_below, and so stays.
@@ -76,7 +79,7 @@ func releaseNextRun(ctx context.Context, db *pgdb.DB, schedule string) error {
 		if _, err := tx.Exec(ctx, db.SQL(forgetWaitsSQL), schedule); err != nil {
 			return err
 		}
-		rows, _ := tx.Query(ctx, db.SQL(nextTurnSQL), schedule) // CollectRows returns the error
+		rows, _ := tx.Query(ctx, db.SQL(nextTurnSQL()), schedule) // CollectRows returns the error
 		roots, err := pgx.CollectRows(rows, pgx.RowTo[int64])
 		if err != nil || len(roots) == 0 {
 			return err

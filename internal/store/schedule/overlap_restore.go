@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/reserved"
@@ -83,7 +84,8 @@ const (
 )
 
 // runStatesSQL returns inProgress and busy for the runs $1 of the schedules $2, using schedule_runs_pkey and schedule_waits_pkey.
-var runStatesSQL = `WITH busy AS MATERIALIZED (
+var runStatesSQL = sync.OnceValue(func() string {
+	return `WITH busy AS MATERIALIZED (
 		SELECT DISTINCT r.schedule FROM {s}.schedule_runs r
 		WHERE r.schedule = ANY ($2::text[]) AND r.started_at IS NOT NULL AND ` + isInProgress("r.schedule", "r.job_id") + `)
 	SELECT ` + isInProgress("u.name", "u.root") + ` AND NOT EXISTS (
@@ -91,6 +93,7 @@ var runStatesSQL = `WITH busy AS MATERIALIZED (
 				AND ` + hasJob("u.root", "j.held") + `),
 		u.name IN (SELECT schedule FROM busy)
 	FROM unnest($1::bigint[], $2::text[]) WITH ORDINALITY AS u(root, name, n) ORDER BY u.n`
+})
 
 // FindRestoredRuns returns the runs among some trees, oldest first. With lock set it locks their schedules, which must come before any
 // lock on a job, so that no other run starts until the transaction ends.
@@ -116,7 +119,7 @@ func FindRestoredRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int6
 		}
 	}
 	i := -1
-	return runs, pgdb.QueryTx(ctx, tx, db.SQL(runStatesSQL), []any{roots, names}, pgdb.EachRow(func(row pgdb.RowScanner) error {
+	return runs, pgdb.QueryTx(ctx, tx, db.SQL(runStatesSQL()), []any{roots, names}, pgdb.EachRow(func(row pgdb.RowScanner) error {
 		i++
 		return row.Scan(&runs[i].inProgress, &runs[i].busy)
 	}))

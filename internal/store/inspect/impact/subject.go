@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/jackc/pgx/v5"
 
@@ -36,7 +37,7 @@ type Origin struct {
 // subjectSQL reads a subject's jobs by origin, using jobs_subject and dead_jobs_subject. It skips from one origin to the
 // next, so a subject with a million jobs costs little more than one with a hundred. Being one statement, it cannot miss a
 // job that dies or is restored. It takes no locks.
-var subjectSQL = func() string {
+var subjectSQL = sync.OnceValue(func() string {
 	origin := jobsql.Origin("meta")
 	jobs := func(table string) string {
 		return ` FROM {s}.` + table + ` WHERE ` + jobsql.HasSubject("meta") + ` AND ` + jobsql.Subject("meta") + ` = $1::text`
@@ -57,14 +58,14 @@ var subjectSQL = func() string {
 	SELECT o.name, ` + jobsql.ImpactOfOrigin("o.name") + `, live.n, dead.n, coalesce(dead.id, live.id)
 	FROM o CROSS JOIN LATERAL ` + count("jobs") + ` live CROSS JOIN LATERAL ` + count("dead_jobs") + ` dead
 	WHERE o.name IS NOT NULL`
-}()
+})
 
 // OfSubject returns the worst impact of a subject's live and dead jobs, and those jobs by origin.
 func OfSubject(ctx context.Context, db *pgdb.DB, subject string) (Subject, error) {
 	if err := tree.CheckKey(subject); err != nil {
 		return Subject{}, fmt.Errorf("coppice: subject %w", err)
 	}
-	origins, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{Plan: pgdb.CachedPlan}, pgx.RowToStructByPos[Origin], subjectSQL, subject, MaxCount)
+	origins, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{Plan: pgdb.CachedPlan}, pgx.RowToStructByPos[Origin], subjectSQL(), subject, MaxCount)
 	if err != nil {
 		return Subject{}, fmt.Errorf("read the impact on subject %q: %w", subject, db.ExplainMissing(err))
 	}

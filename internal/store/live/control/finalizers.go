@@ -2,6 +2,7 @@ package control
 
 import (
 	"context"
+	"sync"
 
 	"github.com/jackc/pgx/v5"
 
@@ -27,7 +28,8 @@ type FinalizerAbove struct {
 
 // finalizersAboveSQL continues a [Selection]. It removes the selected jobs by grouping, because a join of two CTEs could
 // be quadratic.
-var finalizersAboveSQL = `, links AS MATERIALIZED (
+var finalizersAboveSQL = sync.OnceValue(func() string {
+	return `, links AS MATERIALIZED (
 		SELECT j.* FROM matched m CROSS JOIN LATERAL (SELECT ` + jobsql.LeavingColumns + ` FROM {s}.jobs j WHERE j.id = m.id OFFSET 0) j
 		WHERE m.root_id <> m.id
 	), outside AS (
@@ -39,10 +41,11 @@ var finalizersAboveSQL = `, links AS MATERIALIZED (
 	SELECT count(*) FILTER (WHERE NOT cancelled), count(*) FILTER (WHERE cancelled),
 		coalesce(json_agg(json_build_object('id', id, 'kind', kind, 'cancelled', cancelled) ORDER BY id) FILTER (WHERE n <= 10), '[]')
 	FROM outside`
+})
 
 // FinalizersAbove predicts what cancelling the selection would do to other jobs. It takes no locks.
 func (s Selection) FinalizersAbove(ctx context.Context, db *pgdb.DB, tx pgx.Tx) (f FinalizersAbove, err error) {
-	err = s.Scan(ctx, db, tx, finalizersAboveSQL, nil, &f.Run, &f.Cancelled, &f.First)
+	err = s.Scan(ctx, db, tx, finalizersAboveSQL(), nil, &f.Run, &f.Cancelled, &f.First)
 	return f, err
 }
 

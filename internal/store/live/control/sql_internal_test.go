@@ -9,5 +9,5 @@ import (
 
 func TestGoldenSQLIsCurrent(t *testing.T) {
 	t.Parallel()
-	golden.SQL(t, pgdb.ExpandDefault, map[string]string{"end_jobs": endJobsSQL})
+	golden.SQL(t, pgdb.ExpandDefault, map[string]string{"end_jobs": endJobsSQL()})
 }

@@ -209,7 +209,7 @@ type terminateResult struct {
 
 // endSteps returns the steps that run endJobsSQL on locked jobs and read its result.
 func (r *terminateResult) endSteps(db *pgdb.DB, ids []int64) []pgdb.Step {
-	return r.deaths.Watch(db, ids, pgdb.Step{SQL: db.SQL(endJobsSQL), Args: []any{ids}, Rows: r.readEnded})
+	return r.deaths.Watch(db, ids, pgdb.Step{SQL: db.SQL(endJobsSQL()), Args: []any{ids}, Rows: r.readEnded})
 }
 
 func (r *terminateResult) addSkipped(steps int, settled *settle.Result) {

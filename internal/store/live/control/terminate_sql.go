@@ -1,6 +1,8 @@
 package control
 
 import (
+	"sync"
+
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/live/settle"
 )
@@ -100,7 +102,8 @@ RETURNING j.id, j.worker_id`
 // children that it does not end too. A finalizer that ends with its children gets their counts on its way out, and a
 // later time of death, a microsecond apart, because a purge goes by that time and must meet children first. Locks: as
 // finishableSQL.
-var endJobsSQL = `WITH RECURSIVE ` + finishableSQL(`g.term_outcome IS NOT NULL`) + `, selected AS MATERIALIZED (
+var endJobsSQL = sync.OnceValue(func() string {
+	return `WITH RECURSIVE ` + finishableSQL(`g.term_outcome IS NOT NULL`) + `, selected AS MATERIALIZED (
 	SELECT id, max(term_outcome) AS term_outcome, max(term_actor) AS term_actor, max(term_reason) AS term_reason,
 		sum(cancelled + dead)::integer AS n, sum(cancelled)::integer AS cancelled, sum(dead)::integer AS dead,
 		sum((sum(cancelled + dead) > 0)::integer) OVER (ORDER BY id DESC) AS finalizers_before
@@ -113,11 +116,11 @@ var endJobsSQL = `WITH RECURSIVE ` + finishableSQL(`g.term_outcome IS NOT NULL`)
 ), removed AS (
 	DELETE FROM {s}.jobs p USING selected m WHERE p.id = ANY (ARRAY[m.id])
 	RETURNING ` + jobsql.JobColumnsWith(map[string]string{
-	"pending":    jobsql.PendingAfter + ` AS pending`,
-	"cancelled":  `p.cancelled + m.cancelled AS cancelled`,
-	"dead":       jobsql.DeadAfter + ` AS dead`,
-	"stalled_at": jobsql.StalledAfter + ` AS stalled_at`,
-}) + `, p.worker_id, p.dedup_key, p.awaited, p.judged,
+		"pending":    jobsql.PendingAfter + ` AS pending`,
+		"cancelled":  `p.cancelled + m.cancelled AS cancelled`,
+		"dead":       jobsql.DeadAfter + ` AS dead`,
+		"stalled_at": jobsql.StalledAfter + ` AS stalled_at`,
+	}) + `, p.worker_id, p.dedup_key, p.awaited, p.judged,
 		` + jobsql.LiveVersion("p") + ` AS app_version,
 		CASE WHEN m.term_outcome = 'cancelled' THEN 'cancelled' ELSE 'dead' END AS final_state, m.term_outcome, m.term_actor, m.term_reason,
 		now() + CASE WHEN m.n > 0 THEN m.finalizers_before ELSE 0 END * interval '1 microsecond' AS failed_at
@@ -126,3 +129,4 @@ SELECT final_state, NULL::text, count(*), NULL::bigint FROM removed GROUP BY fin
 UNION ALL SELECT NULL, queue, 0, NULL FROM live_parents WHERE queue IS NOT NULL
 UNION ALL SELECT NULL, NULL, 0, id FROM removed WHERE awaited
 UNION ALL SELECT DISTINCT NULL, queue, 0, NULL::bigint FROM removed WHERE group_key IS NOT NULL OR limit_key IS NOT NULL`
+})

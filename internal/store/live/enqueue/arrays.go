@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/jackc/pgx/v5/pgtype"
 
@@ -92,10 +93,12 @@ func allocatingInsertText(first, suffix string) string {
 }
 
 // insertAllocatingSQL allocates ids, inserts the jobs and returns the ids and the transaction's id.
-var insertAllocatingSQL = allocatingInsertText(``, ` RETURNING 1) SELECT d.ids, `+pgdb.TxIDExpr+` FROM allocated d`)
+var insertAllocatingSQL = sync.OnceValue(func() string {
+	return allocatingInsertText(``, ` RETURNING 1) SELECT d.ids, `+pgdb.TxIDExpr+` FROM allocated d`)
+})
 
 // insertPreallocatedSQL inserts jobs with preallocated ids. It has no RETURNING, which would need the SELECT privilege.
-var insertPreallocatedSQL = insertText(`%s`, ``)
+var insertPreallocatedSQL = sync.OnceValue(func() string { return insertText(`%s`, ``) })
 
 // allocateIDsSQL allocates $1 ids, and returns them and the transaction's id.
 const allocateIDsSQL = `SELECT array(SELECT nextval({seq}) FROM generate_series(1, $1::integer)), ` + pgdb.TxIDExpr
@@ -106,7 +109,7 @@ func insertOneStatement(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, in *insert
 		in.ids, in.tx, err = queryIDArray(ctx, db, tx, insertPlainSQL, plainArgs(plan)...)
 	} else {
 		args := append(arrayArgs(appendJobs(nil, plan, ordinals(plan), nil)), int32(len(plan.Specs)))
-		in.ids, in.tx, err = queryIDArray(ctx, db, tx, insertAllocatingSQL, args...)
+		in.ids, in.tx, err = queryIDArray(ctx, db, tx, insertAllocatingSQL(), args...)
 	}
 	in.out = newResults(in.ids)
 	return err

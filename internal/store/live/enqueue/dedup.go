@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/jackc/pgx/v5/pgtype"
 
@@ -62,15 +63,19 @@ func unlessHeld() string {
 const remainingSQL = `SELECT id FROM inserted WHERE id NOT IN (SELECT {s}.withdraw_duplicates(array(SELECT location FROM inserted)))`
 
 // insertKeyedSQL inserts jobs with preallocated ids.
-var insertKeyedSQL = `WITH inserted AS (` + insertPreallocatedSQL + unlessHeld() + remainingSQL
+var insertKeyedSQL = sync.OnceValue(func() string {
+	return `WITH inserted AS (` + insertPreallocatedSQL() + unlessHeld() + remainingSQL
+})
 
 // insertKeyedBatchSQL is insertKeyedSQL as a transaction of its own. It returns the allocated ids and those that it inserted.
 // Its last parameter, unless empty, limits the wait for a key that another transaction is taking or freeing. The timeout is
 // set once the table is locked, so a table lock does not break up every batch. It sets the keepalives itself, because the keys
 // stay locked until the client's last message, which a broken network may never deliver.
-var insertKeyedBatchSQL = allocatingInsertText(`,
+var insertKeyedBatchSQL = sync.OnceValue(func() string {
+	return allocatingInsertText(`,
 			CASE WHEN `+extraParam(2)+`::text <> '' THEN set_config('lock_timeout', `+extraParam(2)+`::text, true) END`, unlessHeld()+
-	`SELECT d.ids, array(`+remainingSQL+`) FROM allocated d, (SELECT `+pgdb.Keepalives+`) AS settings`)
+		`SELECT d.ids, array(`+remainingSQL+`) FROM allocated d, (SELECT `+pgdb.Keepalives+`) AS settings`)
+})
 
 // maxKeyTries bounds the tries of an insert whose keys keep changing holders.
 const maxKeyTries = 12
@@ -259,14 +264,14 @@ func (k *keyedInsert) write(ctx context.Context, tx pgdb.Tx, jobs []newJob) erro
 	if k.autocommit {
 		var ids, inserted pgtype.FlatArray[int64]
 		args := append(arrayArgs(jobs), int32(len(jobs)), k.keyWait)
-		err := pgdb.QueryTx(ctx, tx, k.db.SQL(insertKeyedBatchSQL), args, pgdb.ScanTxRow(&ids, &inserted))
+		err := pgdb.QueryTx(ctx, tx, k.db.SQL(insertKeyedBatchSQL()), args, pgdb.ScanTxRow(&ids, &inserted))
 		if err == nil {
 			k.batch[0].out, k.inserted = newResults(ids), pgdb.SetOf(inserted)
 		}
 		return err
 	}
 	k.inserted = make(map[int64]bool, len(jobs))
-	if err := queueChunks(ctx, tx, k.db.SQL(insertKeyedSQL), jobs, readSet(k.inserted)); err != nil {
+	if err := queueChunks(ctx, tx, k.db.SQL(insertKeyedSQL()), jobs, readSet(k.inserted)); err != nil {
 		return err
 	}
 	return pgdb.Flush(ctx, tx)

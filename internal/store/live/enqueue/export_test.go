@@ -6,4 +6,4 @@ import "github.com/coppicehq/coppice/internal/store/base/pgdb"
 func ColumnNames() []string { return pgdb.Column(jobColumns, func(c column) string { return c.name }) }
 
 // ReplaceSQL returns the statement that replaces jobs.
-func ReplaceSQL() string { return replaceSQL }
+func ReplaceSQL() string { return replaceSQL() }

@@ -3,6 +3,7 @@ package enqueue
 import (
 	"context"
 	"errors"
+	"sync"
 
 	"github.com/jackc/pgx/v5"
 
@@ -13,7 +14,8 @@ import (
 
 // insertClaimedSQL is insertPlainSQL for one job. If worker $5 may claim it, the row is written as a plain claim would
 // leave it, and otherwise as ready. It locks only the new row.
-var insertClaimedSQL = `WITH n AS MATERIALIZED (
+var insertClaimedSQL = sync.OnceValue(func() string {
+	return `WITH n AS MATERIALIZED (
 	SELECT nextval({seq}) AS id, ` + claim.MayClaimNew() + ` AS claimed
 )
 INSERT INTO {s}.jobs AS j (id, root_id, kind, args, queue, priority, max_attempts, tags, meta, state, worker_id, attempt, started_at)
@@ -22,6 +24,7 @@ SELECT id, id, $4::text, $6::text::json, $1::text, $7::integer, $8::integer, $9:
 	CASE WHEN claimed AND $8::integer > 1 THEN now() END
 FROM n
 ` + claim.ReturningNew
+})
 
 // ErrNotInserted means that [AndHandOver] wrote nothing, but that [Insert] may succeed. The server may have refused only
 // the claim, and retries are left to Insert.
@@ -48,7 +51,7 @@ func AndHandOver(ctx context.Context, db *pgdb.DB, plan *tree.Plan, r claim.Requ
 	}
 	s := &plan.Specs[0]
 	r.Queue = s.Queue
-	text, args := r.Bind(insertClaimedSQL,
+	text, args := r.Bind(insertClaimedSQL(),
 		s.Kind, int64(r.WorkerID), string(s.Args), int32(s.Priority), int32(s.MaxAttempts), arrayLiteral(s.Tags), metaJSON(s.Meta))
 	err = db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, Retry: pgdb.NoRetry}, pgdb.Step{
 		SQL: db.SQL(text), Args: args,

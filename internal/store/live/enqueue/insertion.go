@@ -74,7 +74,7 @@ func insertChunks(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, batch ...*insert
 		in.reset()
 		jobs = appendJobs(jobs, in.plan, in.ids, in.link)
 	}
-	return queueChunks(ctx, tx, db.SQL(insertPreallocatedSQL), jobs, pgdb.DiscardRows)
+	return queueChunks(ctx, tx, db.SQL(insertPreallocatedSQL()), jobs, pgdb.DiscardRows)
 }
 
 // allocateIDs gives ids to the insertions that have none.

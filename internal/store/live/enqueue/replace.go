@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
@@ -70,7 +71,8 @@ func lockReplaced(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan,
 // replaceSQL overwrites the already locked holders of dedup keys with new specs, using jobs_pkey, and resets their
 // attempts and progress. It writes unpark requests for their former groups and limits in their new queue, which is the
 // one that gets woken. The parameters are those of insertText, with the holders' ids.
-var replaceSQL = `WITH held AS MATERIALIZED (
+var replaceSQL = sync.OnceValue(func() string {
+	return `WITH held AS MATERIALIZED (
 	SELECT j.id, u.queue, j.group_key, j.limit_key, j.root_id, j.tree_limit
 	FROM unnest(` + arrayParam("id") + `, ` + arrayParam("queue") + `) AS u(id, queue)
 	CROSS JOIN LATERAL (SELECT * FROM {s}.jobs j WHERE j.id = u.id LIMIT 1) j
@@ -87,6 +89,7 @@ var replaceSQL = `WITH held AS MATERIALIZED (
 	SELECT queue, ` + jobsql.UnparkKeys + ` FROM held WHERE group_key IS NOT NULL OR limit_key IS NOT NULL GROUP BY queue
 )
 SELECT id FROM replaced`
+})
 
 func assignment(c column) string {
 	if c.replace == "" {
@@ -111,5 +114,5 @@ func replaceJobs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, in *insertion, by
 	ids := pgdb.Column(in.out, func(r Inserted) int64 { return int64(r.ID) })
 	jobs := pgdb.Column(slices.Sorted(maps.Keys(by)), func(id tree.ID) newJob { return *(&newJob{plan: in.plan, ids: ids}).moveTo(by[id]) })
 	var id tree.ID
-	return queueChunks(ctx, tx, db.SQL(replaceSQL), jobs, pgdb.ScanEach([]any{(*int64)(&id)}, func() { in.out[by[id]].Replaced = true }))
+	return queueChunks(ctx, tx, db.SQL(replaceSQL()), jobs, pgdb.ScanEach([]any{(*int64)(&id)}, func() { in.out[by[id]].Replaced = true }))
 }

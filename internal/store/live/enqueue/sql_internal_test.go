@@ -10,13 +10,13 @@ import (
 func TestGoldenSQLIsCurrent(t *testing.T) {
 	t.Parallel()
 	golden.SQL(t, pgdb.ExpandDefault, map[string]string{
-		"insert_allocating":   insertAllocatingSQL,
+		"insert_allocating":   insertAllocatingSQL(),
 		"insert_plain":        insertPlainSQL,
-		"insert_claimed":      insertClaimedSQL,
-		"insert_preallocated": insertPreallocatedSQL,
-		"insert_keyed":        insertKeyedSQL,
-		"insert_keyed_batch":  insertKeyedBatchSQL,
-		"replace":             replaceSQL,
+		"insert_claimed":      insertClaimedSQL(),
+		"insert_preallocated": insertPreallocatedSQL(),
+		"insert_keyed":        insertKeyedSQL(),
+		"insert_keyed_batch":  insertKeyedBatchSQL(),
+		"replace":             replaceSQL(),
 		"allocate_ids":        allocateIDsSQL,
 		"key_holders":         holdersSQL,
 		"existing_children":   existingChildrenSQL,

@@ -2,6 +2,7 @@ package fair
 
 import (
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -63,7 +64,7 @@ const queueLimited = `EXISTS (SELECT FROM {s}.queues q WHERE q.name = $1::text A
 // the named shares, in a circle from $6, and through the oldest trees, the later ones after $7, and the newest.
 //
 // It returns nothing without the index, or if the claim can take every job and $8 is false.
-var surveySQL = func() string {
+var surveySQL = sync.OnceValue(func() string {
 	namedJobs, oldestJobs := `$4::integer / $5::integer + 1`, fmt.Sprintf(`$4::integer / %d + 1`, oldestSteps)
 	const oldest = `(SELECT max(last) FROM oldest)`
 	const lowest, highest = `-9223372036854775807`, `9223372036854775807`
@@ -91,7 +92,7 @@ WHERE c.first < c.priority`
 UNION ALL SELECT '` + w.name + `', priority, more, shares, run_ats, ids, keyed FROM ` + w.name + ` WHERE shares IS NOT NULL`
 	}
 	return text + rows
-}()
+})
 
 // ifMoreTrees returns SQL for a number of steps, which is 0 if the walk through the oldest trees has found them all.
 func ifMoreTrees(steps int) string {
@@ -110,7 +111,7 @@ type survey struct {
 
 // surveyStep returns the step that fills in a survey. always also finds the shares if the claim could take every job.
 func surveyStep(db *pgdb.DB, r *claim.Request, from rotation, namedSteps int, always bool, into *survey) pgdb.Step {
-	return step(db, r, surveySQL, into.scan, int32(r.Limit), int32(namedSteps), from.named, from.tree, always)
+	return step(db, r, surveySQL(), into.scan, int32(r.Limit), int32(namedSteps), from.named, from.tree, always)
 }
 
 // step returns a step whose parameters are the queue, the two lists of kinds, and more.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -61,7 +62,7 @@ WHERE ` + jobsql.HasFairIndex("$1::text")
 // arrivalsSQL returns the same columns for the jobs that became ready in the last $5 milliseconds: new ones (jobs_ready,
 // jobs_keyed), unparked ones (jobs_unparked), and the finalizers among $6 (jobs_pkey). It takes no locks. At the priorities $4
 // it reads only recent index entries. At the others before the last of them it passes all entries, but not their rows.
-var arrivalsSQL = func() string {
+var arrivalsSQL = sync.OnceValue(func() string {
 	from, limit := `SELECT `+sampledColumns+` FROM {s}.jobs j WHERE `, fmt.Sprint(` LIMIT `, maxArrivals)
 	const recent = ` > now() - $5::bigint * interval '1 millisecond'`
 	newest := func(eligible string) string {
@@ -77,7 +78,7 @@ FROM (` + newest(jobsql.EligibleUnkeyed) + `
 	UNION ALL ` + from + `j.id = ANY ($6::bigint[]) AND (j.state = 'ready' AND ` + jobsql.Eligible + `) IS TRUE) j
 WHERE ` + jobsql.HasFairIndex("$1::text") + `
 GROUP BY priority, share`
-}()
+})
 
 func scanSample(row pgx.CollectableRow) (s sample, err error) {
 	var runAt time.Time
@@ -189,7 +190,7 @@ func (s *Scheduler) track(ctx context.Context, db *pgdb.DB, r *claim.Request) (*
 	var arrived, samples []sample
 	var limited bool
 	steps := []pgdb.Step{
-		step(db, r, arrivalsSQL, pgdb.ScanRows(&arrived, scanSample),
+		step(db, r, arrivalsSQL(), pgdb.ScanRows(&arrived, scanSample),
 			t.priorities, pgdb.Millis(min(began-t.lookedAt, time.Minute)+claim.CommitLag), parents),
 		{SQL: db.SQL(`SELECT ` + queueLimited), Args: []any{r.Queue}, Rows: pgdb.ScanValue(&limited)},
 	}

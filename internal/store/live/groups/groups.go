@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -66,9 +67,11 @@ func queuesIn(index, due, order string) string {
 const ready, queueOrder = `state = 'ready' AND NOT held AND `, `priority, run_at, id`
 
 // findSQL uses jobs_ready, jobs_keyed and jobs_scheduled, without locks.
-var findSQL = queuesIn(ready+`group_key IS NULL AND limit_key IS NULL`, ``, queueOrder) +
-	` UNION ` + queuesIn(ready+`(group_key IS NOT NULL OR limit_key IS NOT NULL) AND NOT parked`, ``, queueOrder) +
-	` UNION ` + queuesIn(`state = 'scheduled' AND NOT held`, ` AND run_at <= now()`, `run_at, id`) + ` ORDER BY 1`
+var findSQL = sync.OnceValue(func() string {
+	return queuesIn(ready+`group_key IS NULL AND limit_key IS NULL`, ``, queueOrder) +
+		` UNION ` + queuesIn(ready+`(group_key IS NOT NULL OR limit_key IS NOT NULL) AND NOT parked`, ``, queueOrder) +
+		` UNION ` + queuesIn(`state = 'scheduled' AND NOT held`, ` AND run_at <= now()`, `run_at, id`) + ` ORDER BY 1`
+})
 
 // Complete completes the due groups that the search finds, and those that become ready as a result, for a few seconds at most.
 // It wakes workers and waiters, and leaves cascades to the reaper. It returns how many it completed, even with an error.
@@ -78,7 +81,7 @@ func Complete(ctx context.Context, db *pgdb.DB, search Search) (completed int, e
 	s := sweep{db: db, again: true, stats: stats.Counter{Clock: clock}}
 	for err == nil && s.again && time.Since(began) < maxTime {
 		var names []string
-		names, err = pgdb.PollAll(ctx, db, pgdb.TxOptions{}, pgx.RowTo[string], findSQL, search.Depth, search.Served)
+		names, err = pgdb.PollAll(ctx, db, pgdb.TxOptions{}, pgx.RowTo[string], findSQL(), search.Depth, search.Served)
 		if s.again = false; len(names) > 0 {
 			err = s.round(ctx, names)
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -57,13 +58,15 @@ func DefinedFor(rootID string) string {
 
 // cancelledWithSQL lists the live jobs that are cancelled if the jobs $1 leave their trees, as far as these have failure jobs. It
 // uses the primary keys.
-var cancelledWithSQL = `WITH leaving AS MATERIALIZED (
+var cancelledWithSQL = sync.OnceValue(func() string {
+	return `WITH leaving AS MATERIALIZED (
 		SELECT j.* FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (
 			SELECT root_id, ` + jobsql.LeavingColumns + ` FROM {s}.jobs WHERE id = u.id
 			UNION ALL SELECT root_id, ` + jobsql.LeavingColumns + ` FROM {s}.dead_jobs WHERE id = u.id LIMIT 1) j
 		WHERE j.parent_id IS NOT NULL AND ` + DefinedFor("j.root_id") + `
 	)
 	SELECT id FROM (` + jobsql.FinalizersAbove(`SELECT * FROM leaving`) + `) f WHERE cancelled`
+})
 
 // AfterRemoval names the failure jobs that start if live jobs are cancelled with their descendants, or dead letters are deleted,
 // purged or dismissed.
@@ -71,7 +74,7 @@ func AfterRemoval(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []int64) (*t
 	if len(ids) == 0 {
 		return nil, nil
 	}
-	above, err := db.QueryIDsTx(ctx, tx, cancelledWithSQL, ids)
+	above, err := db.QueryIDsTx(ctx, tx, cancelledWithSQL(), ids)
 	if err != nil {
 		return nil, err
 	}
@@ -113,7 +116,7 @@ func AfterRetry(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, retried, ids []int
 	if err != nil {
 		return nil, err
 	}
-	above, err := db.QueryIDsTx(ctx, tx, cancelledWithSQL, ids)
+	above, err := db.QueryIDsTx(ctx, tx, cancelledWithSQL(), ids)
 	if err != nil {
 		return nil, err
 	}

@@ -98,7 +98,7 @@ func completeWithoutTrigger(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, worker
 		if err := pgdb.ExecSteps(ctx, tx, lockStepsFor(db, batch)); err != nil {
 			return err
 		}
-		text := db.SQL(forCallerTx(completeByIDSQL.trees, selectSettledAndParents))
+		text := db.SQL(forCallerTx(completeByIDSQL().trees, selectSettledAndParents))
 		return pgdb.QueryTx(ctx, tx, text, completeArgs(worker, batch), pgdb.EachRow(c.readJSON))
 	})
 	if err == nil && len(c.uncommitted[0].ids) == 0 {

@@ -3,6 +3,7 @@ package settle
 import (
 	"context"
 	"slices"
+	"sync"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -19,7 +20,9 @@ const vacateSQL = claim.VacatedSQL + `, unpark_requests AS (
 )`
 
 // completeAndVacateSQL is completeByIDSQL for a settle with handovers.
-var completeAndVacateSQL = newCompleteVariants(removeByIDSQL, vacateSQL, workerVersion)
+var completeAndVacateSQL = sync.OnceValue(func() completeVariants {
+	return newCompleteVariants(removeByIDSQL, vacateSQL, workerVersion)
+})
 
 // MayHandOver reports whether an outcome can take part in a handover: it moves a job with at most one key to the history.
 func MayHandOver(o *Outcome) bool {
@@ -36,7 +39,7 @@ func NewHandover(ended []*Outcome, workKinds, finalizeKinds []string) *claim.Han
 
 // completeStep returns the statement for the completed and cancelled jobs of a batch, which writes its own unpark requests.
 func completeStep(db *pgdb.DB, worker tree.WorkerID, finished []*Outcome, c *collector) pgdb.Step {
-	variants, args := completeByIDSQL, completeArgs(worker, finished)
+	variants, args := completeByIDSQL(), completeArgs(worker, finished)
 	if len(c.handovers) > 0 && slices.ContainsFunc(finished, MayHandOver) {
 		var ids, seqs []int64
 		for _, h := range c.handovers {
@@ -44,7 +47,7 @@ func completeStep(db *pgdb.DB, worker tree.WorkerID, finished []*Outcome, c *col
 				ids, seqs = append(ids, int64(job.ID)), append(seqs, job.Seq)
 			}
 		}
-		variants, args = completeAndVacateSQL, append(args, ids, seqs)
+		variants, args = completeAndVacateSQL(), append(args, ids, seqs)
 		variants.standalone = variants.keyed // the jobs of a limited queue have no keys
 	}
 	return pgdb.Step{SQL: db.SQL(variants.choose(finished)), Args: args, Rows: c.read}

@@ -63,7 +63,7 @@ func locatedSteps(db *pgdb.DB, worker tree.WorkerID, located []*Outcome, c *coll
 	if parents := parentsOf(located); len(parents) > 0 {
 		steps = LockSteps(db, parents, parents)
 	}
-	return append(steps, pgdb.Step{SQL: db.SQL(completeLocatedSQL.choose(located)), Args: locatedArgs(worker, located), Rows: c.read})
+	return append(steps, pgdb.Step{SQL: db.SQL(completeLocatedSQL().choose(located)), Args: locatedArgs(worker, located), Rows: c.read})
 }
 
 func locatedArgs(worker tree.WorkerID, outcomes []*Outcome) []any {

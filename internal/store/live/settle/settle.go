@@ -95,7 +95,7 @@ func stopUnwritten(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, unwri
 		return nil
 	}
 	stopped := pgdb.Column(batch, func(o *Outcome) *Outcome { return &Outcome{Fence: o.Fence, ParentID: o.ParentID, End: Stopped} })
-	stop := pgdb.Step{SQL: db.SQL(stopSQL), Args: stopArgs(worker, batch), Rows: c.read}
+	stop := pgdb.Step{SQL: db.SQL(stopSQL()), Args: stopArgs(worker, batch), Rows: c.read}
 	err := c.commit(ctx, db, append(lockStepsFor(db, stopped), c.deaths.Watch(db, sortedIDs(batch), stop)...), nil)
 	for _, o := range batch {
 		if _, written := c.written[o.Fence]; written {

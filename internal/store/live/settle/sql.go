@@ -2,6 +2,7 @@ package settle
 
 import (
 	"slices"
+	"sync"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 )
@@ -209,8 +210,12 @@ type completeVariants struct {
 
 // The statements that complete jobs, found by id or by location.
 var (
-	completeByIDSQL    = newCompleteVariants(removeByIDSQL, unparkSQL, workerVersion)
-	completeLocatedSQL = newCompleteVariants(removeLocatedSQL, unparkSQL, workerVersion)
+	completeByIDSQL = sync.OnceValue(func() completeVariants {
+		return newCompleteVariants(removeByIDSQL, unparkSQL, workerVersion)
+	})
+	completeLocatedSQL = sync.OnceValue(func() completeVariants {
+		return newCompleteVariants(removeLocatedSQL, unparkSQL, workerVersion)
+	})
 )
 
 // newCompleteVariants returns the statements for a CTE named removed, which deletes the jobs, and one that writes their
@@ -251,7 +256,8 @@ func deadBulkID(row string) string {
 
 // deadLetterSQL moves jobs to the dead-letter queue with the last attempt's error. Jobs that were asked to stop are
 // left to stopSQL. A once-only step in flight overrides any other reason.
-var deadLetterSQL = `WITH b AS (
+var deadLetterSQL = sync.OnceValue(func() string {
+	return `WITH b AS (
 	SELECT * FROM unnest($1::bigint[], $2::bigint[], $4::text[], $5::text[], $6::text[], $7::text[], $8::text[], $9::boolean[])
 		AS b(id, seq, new_reason, new_outcome, new_error, new_stack, new_fingerprint, logged)
 ), removed AS (` + deleteFencedSQL + ` AND j.closing IS NULL
@@ -260,8 +266,8 @@ var deadLetterSQL = `WITH b AS (
 ), dead_lettered AS (
 	INSERT INTO {s}.dead_jobs (` + jobsql.JobColumns + `, worker_id, app_version, state, dedup_key, dropped_key, reason, error, fingerprint)
 	SELECT ` + jobsql.JobColumnsWith(map[string]string{
-	"attempt": `p.attempt - (p.new_outcome = 'put_off')::integer`, "bulk_id": deadBulkID("p"),
-}) + `,
+		"attempt": `p.attempt - (p.new_outcome = 'put_off')::integer`, "bulk_id": deadBulkID("p"),
+	}) + `,
 		worker_id, app_version, final_state, NULL, dedup_key, new_reason, new_error, new_fingerprint
 	FROM removed p
 ), recorded_errors AS (
@@ -269,6 +275,7 @@ var deadLetterSQL = `WITH b AS (
 	SELECT id, root_id, worker_id, app_version, attempt, round, new_outcome, new_error, new_stack, ` + jobsql.LogsKept("removed") + `
 	FROM removed
 ), ` + unparkTreesOf("removed") + `, ` + updateParentsWhere(`true`, orStopsForUndo) + selectSettledAndParents
+})
 
 // rescheduleSQL returns jobs to their queue, to run now or later, and records the error if there is one. It leaves to
 // stopSQL jobs that were asked to stop and jobs with a once-only step in flight, which must not rerun automatically. A

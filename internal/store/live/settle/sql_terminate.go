@@ -2,6 +2,7 @@ package settle
 
 import (
 	"strings"
+	"sync"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 )
@@ -110,7 +111,8 @@ var TerminateSQL = `archived AS (
 // stopSQL ends the attempts of jobs that were asked to stop, under their fence, as jobs.closing specifies. A job with
 // a once-only step in flight is always dead-lettered, whether or not it was asked to stop, because an operator must
 // check whether the step took effect.
-var stopSQL = `WITH b AS (
+var stopSQL = sync.OnceValue(func() string {
+	return `WITH b AS (
 	SELECT * FROM unnest($1::bigint[], $2::bigint[], $4::text[], $5::text[], $6::text[], $7::boolean[])
 		AS b(id, seq, new_outcome, new_error, new_stack, logged)
 ), removed AS (` + deleteFencedSQL + ` AND (coalesce(j.closing, '') <> '' OR j.effect IS NOT NULL)
@@ -125,3 +127,4 @@ var stopSQL = `WITH b AS (
 	SELECT id, root_id, worker_id, app_version, attempt, round, new_outcome, new_error, new_stack, ` + jobsql.LogsKept("removed") + `
 	FROM removed WHERE new_outcome IS NOT NULL AND final_state = 'dead'
 ), ` + TerminateSQL + selectSettledAndParents
+})

@@ -47,10 +47,10 @@ func writeSteps(db *pgdb.DB, worker tree.WorkerID, batch []*Outcome, c *collecto
 	if len(finished) > 0 {
 		steps = append(steps, completeStep(db, worker, finished, c))
 	}
-	add(dead, deadLetterSQL, deadLetterArgs)
+	add(dead, deadLetterSQL(), deadLetterArgs)
 	add(rescheduled, rescheduleSQL, rescheduleArgs)
 	steps = append(steps, newKeysSteps(db, rescheduled)...)
-	add(stopped, stopSQL, stopArgs)
+	add(stopped, stopSQL(), stopArgs)
 	if len(dead)+len(stopped) > 0 {
 		steps = c.deaths.Watch(db, sortedIDs(slices.Concat(dead, stopped)), steps...)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -40,7 +41,8 @@ func countIn(state, condition, order string) string {
 
 // sampleSQL reads jobs_ready, jobs_keyed, jobs_scheduled and jobs_running, and adds the row that marks a sample. It takes
 // no locks. The age is capped at a year, because a job may have been inserted with any time.
-var sampleSQL = `SELECT now() AS at, queue,
+var sampleSQL = sync.OnceValue(func() string {
+	return `SELECT now() AS at, queue,
 	coalesce(sum(jobs) FILTER (WHERE state = 'ready'), 0)::bigint AS ready,
 	coalesce(sum(jobs) FILTER (WHERE state = 'scheduled'), 0)::bigint AS scheduled,
 	coalesce(sum(jobs) FILTER (WHERE state = 'running'), 0)::bigint AS running,
@@ -49,12 +51,13 @@ var sampleSQL = `SELECT now() AS at, queue,
 	bool_or(capped) AS capped
 FROM (` + countIn("ready", "NOT held AND group_key IS NULL AND limit_key IS NULL", "priority, run_at, id") + `
 	UNION ALL ` + countIn("ready", "NOT held AND NOT parked AND (group_key IS NOT NULL OR limit_key IS NOT NULL)",
-	"priority, run_at, id") + `
+		"priority, run_at, id") + `
 	UNION ALL ` + countIn("scheduled", "NOT held", "run_at, id") + `
 	UNION ALL SELECT 'running', queue, count(*), NULL, sum(count(*)) OVER () = $2::integer
 	FROM (SELECT queue FROM {s}.jobs WHERE state = 'running' ORDER BY worker_id, id LIMIT $2::integer) r GROUP BY queue
 	UNION ALL SELECT '', '', 0, NULL, false
 ) counts GROUP BY queue`
+})
 
 // Sample records the depth of every queue, unless this minute already has a sample. The timeout bounds its cost under an
 // old snapshot, when the indexes are full of dead entries.
@@ -71,7 +74,7 @@ func sample(ctx context.Context, db *pgdb.DB) error {
 	}
 	var rows []row
 	err := db.Batch(ctx, writeOptions(), pgdb.CancelAfter(sampleTimeout), pgdb.Step{
-		SQL: db.SQL(sampleSQL), Args: []any{int32(sampleQueues), int32(samplePerQueue), int32(sampleTotal)},
+		SQL: db.SQL(sampleSQL()), Args: []any{int32(sampleQueues), int32(samplePerQueue), int32(sampleTotal)},
 		Rows: pgdb.ScanRows(&rows, pgx.RowToStructByNameLax[row]),
 	})
 	if err != nil {

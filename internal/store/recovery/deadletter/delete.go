@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	sq "github.com/Masterminds/squirrel"
 	"github.com/jackc/pgx/v5"
@@ -72,7 +73,9 @@ const undosExpr = `count(DISTINCT d.root_id) FILTER (WHERE d.pending = 0 AND (SE
 	AND (SELECT job_id = j.job_id AND NOT retried FROM {s}.failures WHERE root_id = j.root_id) FROM {s}.failure_jobs j WHERE j.job_id = d.root_id))`
 
 // finalizersAboveSQL defines f as the live jobs that are affected if the deletable dead letters in d leave.
-var finalizersAboveSQL = `f AS MATERIALIZED (` + jobsql.AffectedWithout(`SELECT * FROM d WHERE d.pending = 0`) + `)`
+var finalizersAboveSQL = sync.OnceValue(func() string {
+	return `f AS MATERIALIZED (` + jobsql.AffectedWithout(`SELECT * FROM d WHERE d.pending = 0`) + `)`
+})
 
 // PlanDelete reports what deleting the dead letters that match f would do. It counts them like [CountDead],
 // samples the newest like [DeadLetters], and looks up their parents in jobs_pkey regardless of statistics. It
@@ -92,7 +95,7 @@ func PlanDelete(ctx context.Context, db *pgdb.DB, f DeadFilter) (plan DeletePlan
 			"count(*) FILTER (WHERE d.kept AND d.pending = 0)", orphansLeftExpr, undosExpr,
 			"array_agg(d.id) FILTER (WHERE d.pending = 0 AND d.parent_id IS NOT NULL AND "+onfailure.DefinedFor("d.root_id")+")").
 			From("d").PlaceholderFormat(sq.Dollar).
-			PrefixExpr(sq.ConcatExpr("WITH d AS MATERIALIZED (", sample.PlaceholderFormat(sq.Question), "), "+finalizersAboveSQL))
+			PrefixExpr(sq.ConcatExpr("WITH d AS MATERIALIZED (", sample.PlaceholderFormat(sq.Question), "), "+finalizersAboveSQL()))
 	}, pgdb.ScanRow(&examined, &plan.LiveChildren, &plan.Finalizers, &plan.Cancelled, &plan.Kept, &plan.Orphans, &plan.Undos, &mayFail))
 	if err == nil {
 		plan.FailureJobs, err = onfailure.AfterRemoval(ctx, db, db.Autocommit(), mayFail)

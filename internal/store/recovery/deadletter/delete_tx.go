@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
@@ -42,7 +43,8 @@ var (
 	// remains (@with_parent), it keeps the child key so that a fan-out does not recreate them. It lowers the dead counts of
 	// @parents by @removed_children, and unblocks those with nothing left to wait for. It uses the primary keys and
 	// job_errors_job; all jobs are already locked.
-	removeSQL = named(`WITH deleted AS (
+	removeSQL = sync.OnceValue(func() statement {
+		return named(`WITH deleted AS (
 			DELETE FROM {s}.dead_jobs d USING (SELECT unnest(@ids::bigint[]) AS id) u WHERE d.id = ANY (ARRAY[u.id]) RETURNING d.*
 		), deleted_errors AS (
 			DELETE FROM {s}.job_errors e USING (SELECT unnest(@ids::bigint[]) AS id) u WHERE e.job_id = u.id
@@ -60,6 +62,7 @@ var (
 			FROM deleted GROUP BY root_id, queue
 		)
 		SELECT count(*) FROM deleted`)
+	})
 )
 
 // lockParentsSQL locks live jobs in array order, using jobs_pkey, and returns whether each is waiting.
@@ -293,7 +296,7 @@ func removeEligible(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, r *removalSet,
 		"ids": removed, "with_parent": withParent, "parents": parents, "removed_children": counts,
 		"action": action, "actor": removal.Actor.Actor, "reason": pgdb.OrNull(removal.Actor.Reason),
 	}
-	if err := removeSQL.query(ctx, db, tx, pgdb.ScanTxRow(&out.Entries), values); err != nil {
+	if err := removeSQL().query(ctx, db, tx, pgdb.ScanTxRow(&out.Entries), values); err != nil {
 		return nil, err
 	}
 	err = eachLeftParent(ctx, db, tx, parents, func(p leftParent) {

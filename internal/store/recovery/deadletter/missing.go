@@ -2,6 +2,7 @@ package deadletter
 
 import (
 	"context"
+	"sync"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -36,14 +37,16 @@ func eachLeftParent(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parents []int6
 }
 
 // cancelledWithoutSQL uses dead_jobs_pkey.
-var cancelledWithoutSQL = `SELECT count(*) FROM (` + jobsql.AffectedWithout(`SELECT d.* FROM unnest($1::bigint[]) AS u(id)
+var cancelledWithoutSQL = sync.OnceValue(func() string {
+	return `SELECT count(*) FROM (` + jobsql.AffectedWithout(`SELECT d.* FROM unnest($1::bigint[]) AS u(id)
 	CROSS JOIN LATERAL (SELECT `+jobsql.LeavingColumns+` FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d`) + `) f
 	WHERE cancelled`
+})
 
 // countCancelledWithout counts the live jobs that some dead letters take with them if they leave.
 func countCancelledWithout(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []int64) (n int, err error) {
 	if len(ids) > 0 {
-		err = pgdb.QueryTx(ctx, tx, db.SQL(cancelledWithoutSQL), []any{ids}, pgdb.ScanTxRow(&n))
+		err = pgdb.QueryTx(ctx, tx, db.SQL(cancelledWithoutSQL()), []any{ids}, pgdb.ScanTxRow(&n))
 	}
 	return n, err
 }

@@ -7,6 +7,7 @@ import (
 	"hash/maphash"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pauses"
@@ -19,7 +20,8 @@ import (
 // planSQL counts the rows of pickedSQL except @skipped, using dead_jobs_pkey, dead_jobs_tree and the indexes of groups.
 // @waiting_parents would wait for a reopened child, and @skipped_children maps parents to their number of skipped children.
 // It takes no locks.
-var planSQL = named(`WITH RECURSIVE ` + pickedSQL + `, planned AS MATERIALIZED (
+var planSQL = sync.OnceValue(func() statement {
+	return named(`WITH RECURSIVE ` + pickedSQL + `, planned AS MATERIALIZED (
 	SELECT p.id, p.root_id, p.dropped_key, p.effect, b.inherited_hold AS held, ` + jobsql.MissingChild("p") + ` AS missing,
 		p.parent_id, ` + jobsql.Blocked + ` AS blocked, ` + jobsql.BlockedLeaf + ` AS blocked_leaf,
 		p.round = 0 OR (p.sealed AND ` + jobsql.PendingAfter + ` = coalesce(((SELECT @skipped_children::text::jsonb) ->> p.id::text)::integer, 0)
@@ -39,6 +41,7 @@ UNION ALL (SELECT 'interrupted', id, 0, 0, 0, 0, effect FROM planned WHERE effec
 UNION ALL SELECT 'held', root_id, count(*), 0, 0, 0, '' FROM planned WHERE held GROUP BY root_id
 UNION ALL SELECT DISTINCT 'blocked_group', 0, 0, 0, 0, 0, blocked_group FROM planned WHERE (open OR blocked_leaf) AND blocked_group IS NOT NULL
 UNION ALL SELECT 'cancelled', id, 0, 0, 0, 0, '' FROM (` + cancelledOnRestore("planned", "@skipped") + `) c`)
+})
 
 // planner builds a plan from batches of whole trees, all read from one snapshot.
 type planner struct {
@@ -164,7 +167,7 @@ func (p *planner) addRestored(ctx context.Context, rs *readSet, alike map[int64]
 	var n, waiting, keys, interrupted int
 	var id int64
 	var kind, text string
-	err = planSQL.query(ctx, p.db, p.tx, pgdb.ScanEach([]any{&kind, &id, &n, &waiting, &keys, &interrupted, &text}, func() {
+	err = planSQL().query(ctx, p.db, p.tx, pgdb.ScanEach([]any{&kind, &id, &n, &waiting, &keys, &interrupted, &text}, func() {
 		switch kind {
 		case "totals":
 			out.Jobs, out.Waiting, out.Keys = out.Jobs+n, waiting, keys

@@ -105,7 +105,7 @@ func (p *planner) findOverruled(ctx context.Context, rs *readSet, e *entrySet, s
 	}
 	var ids []int64
 	picked, _ := rs.pickedParams()
-	if err := rejectionsSQL.query(ctx, p.db, p.tx, scanIDs(&ids), picked, params{"trees": trees}); err != nil {
+	if err := rejectionsSQL().query(ctx, p.db, p.tx, scanIDs(&ids), picked, params{"trees": trees}); err != nil {
 		return err
 	}
 	var r Rejection

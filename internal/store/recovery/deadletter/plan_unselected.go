@@ -17,7 +17,7 @@ var pickedForBuilder = paramPattern.ReplaceAllString(pickedSQL, "?") //nolint:go
 func (p *planner) addUnselected(ctx context.Context, rs *readSet, entries []tree.ID) error {
 	picked, _ := rs.pickedParams()
 	q := sq.Select("d.id, d.kept, d.reason = 'rejected'").PlaceholderFormat(sq.Dollar).
-		Prefix("WITH RECURSIVE "+pickedForBuilder, pickedIDsSQL.args(picked)...).
+		Prefix("WITH RECURSIVE "+pickedForBuilder, pickedIDsSQL().args(picked)...).
 		From("subtree b CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs WHERE id = b.id OFFSET 0) d").
 		Where("b.id NOT IN (SELECT unnest(?::bigint[]))", append(pgdb.Bigints(entries), pgdb.SortedKeys(rs.skip.jobs)...)).
 		Where(p.unmatched())

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/jackc/pgx/v5"
 
@@ -49,8 +50,10 @@ func Restore(ctx context.Context, db *pgdb.DB, ids []tree.ID, o RestoreOptions, 
 //
 // It locks the dead letters by ascending id. Their parents are already locked, so a parent regains exactly the children that it
 // counts as dead.
-var restoreSQL = named(`WITH RECURSIVE ` + pickedSQL + `, ` + restoreSubtreeSQL + `, ` + suspendFinalizersSQL + `, ` + dropKeysSQL +
-	`, ` + restoreReportSQL)
+var restoreSQL = sync.OnceValue(func() statement {
+	return named(`WITH RECURSIVE ` + pickedSQL + `, ` + restoreSubtreeSQL() + `, ` + suspendFinalizersSQL + `, ` + dropKeysSQL +
+		`, ` + restoreReportSQL)
+})
 
 // restoreSubtreeSQL moves the dead letters that [pickedSQL] lists from dead_jobs to jobs. A job without children becomes ready,
 // or scheduled if it is delayed. A finalizer that was dead itself is inserted as waiting, unless it can run: it is sealed, has no
@@ -63,7 +66,8 @@ var restoreSQL = named(`WITH RECURSIVE ` + pickedSQL + `, ` + restoreSubtreeSQL 
 // The DELETE returns the ctid of the version it deleted, not of the one that was seen. Older minor versions of
 // PostgreSQL, such as 14.5, delete the newer version of a row they waited for. This statement cannot see that version,
 // so the row counts as not moved.
-var restoreSubtreeSQL = `ordered AS MATERIALIZED (
+var restoreSubtreeSQL = sync.OnceValue(func() string {
+	return `ordered AS MATERIALIZED (
 	SELECT tid, regained, inherited_hold, 0::bigint AS spread_us FROM subtree ORDER BY id
 ), deleted AS (
 	DELETE FROM {s}.dead_jobs d USING ordered o WHERE d.ctid = o.tid
@@ -72,24 +76,25 @@ var restoreSubtreeSQL = `ordered AS MATERIALIZED (
 ), ` + jobsql.SaveDeadlines("(SELECT id, inserted_at AS created_at, deadline_at FROM deleted) d") + `, restored AS (
 	INSERT INTO {s}.jobs (` + jobsql.JobColumns + `, judged, state)
 	SELECT ` + jobsql.RestartedColumns(map[string]string{
-	"run_at":     `CASE WHEN can_run AND g.delay_us > 0 THEN statement_timestamp() + g.delay_us * interval '1 microsecond' ELSE now() END`,
-	"bulk_id":    `@bulk_id::bigint`,
-	"stalled_at": `CASE WHEN NOT can_run AND NOT ` + jobsql.Tolerated + ` THEN now() END`,
-	"seal_by":    `CASE WHEN p.sealed THEN p.seal_by ELSE statement_timestamp() + ` + jobsql.TimeToSeal + ` END`,
-	"pending":    jobsql.PendingAfter,
-	"dead":       jobsql.DeadAfter,
-	"checkpoint": `CASE WHEN ` + jobsql.PendingAfter + ` > 0 THEN p.round_checkpoint ELSE p.checkpoint END`,
-	"restores":   restoreCountExpr,
-	"priority":   `coalesce(@priority::smallint, p.priority)`,
-	"held":       `g.inherited_hold`,
-	"hold_below": `g.inherited_hold`,
-	"effect":     `CASE WHEN @keep_effect::boolean THEN p.effect END`, // kept for an edit that resolves the step
-}) + `, @monitored::boolean, CASE WHEN NOT can_run THEN 'waiting' WHEN g.delay_us > 0 THEN 'scheduled' ELSE 'ready' END
+		"run_at":     `CASE WHEN can_run AND g.delay_us > 0 THEN statement_timestamp() + g.delay_us * interval '1 microsecond' ELSE now() END`,
+		"bulk_id":    `@bulk_id::bigint`,
+		"stalled_at": `CASE WHEN NOT can_run AND NOT ` + jobsql.Tolerated + ` THEN now() END`,
+		"seal_by":    `CASE WHEN p.sealed THEN p.seal_by ELSE statement_timestamp() + ` + jobsql.TimeToSeal + ` END`,
+		"pending":    jobsql.PendingAfter,
+		"dead":       jobsql.DeadAfter,
+		"checkpoint": `CASE WHEN ` + jobsql.PendingAfter + ` > 0 THEN p.round_checkpoint ELSE p.checkpoint END`,
+		"restores":   restoreCountExpr,
+		"priority":   `coalesce(@priority::smallint, p.priority)`,
+		"held":       `g.inherited_hold`,
+		"hold_below": `g.inherited_hold`,
+		"effect":     `CASE WHEN @keep_effect::boolean THEN p.effect END`, // kept for an edit that resolves the step
+	}) + `, @monitored::boolean, CASE WHEN NOT can_run THEN 'waiting' WHEN g.delay_us > 0 THEN 'scheduled' ELSE 'ready' END
 	FROM deleted g JOIN {s}.dead_jobs p ON p.ctid = g.tid
 	CROSS JOIN LATERAL (SELECT -g.regained AS n, -g.regained AS dead) m
 	CROSS JOIN LATERAL (SELECT p.round = 0 OR (p.sealed AND ` + jobsql.PendingAfter + ` = 0 AND ` + jobsql.Tolerated + `) AS can_run) o
 	RETURNING state, queue, held, id, root_id, parent_id, ` + jobsql.Blocked + ` AS blocked, ` + jobsql.MissingChild("jobs") + ` AS missing
 )`
+})
 
 // restoreCountExpr is the value of the restores column after dead letter p is restored.
 var restoreCountExpr = `p.restores + (` + strings.ReplaceAll(failedItself, "d.", "p.") + `)::integer`
@@ -129,8 +134,10 @@ var dropKeysSQL = `dropped_keys AS (
 const maxKeysPerAudit = 1_000
 
 // restoreSpreadSQL is restoreSQL with a spread: each job is delayed by its share of @spread_us, in id order.
-var restoreSpreadSQL = named(strings.Replace(restoreSQL.source, `0::bigint AS spread_us`,
-	`div((row_number() OVER (ORDER BY id) - 1)::numeric * @spread_us::bigint, count(*) OVER ())::bigint AS spread_us`, 1))
+var restoreSpreadSQL = sync.OnceValue(func() statement {
+	return named(strings.Replace(restoreSQL().source, `0::bigint AS spread_us`,
+		`div((row_number() OVER (ORDER BY id) - 1)::numeric * @spread_us::bigint, count(*) OVER ())::bigint AS spread_us`, 1))
+})
 
 // restorer holds the state of one transaction of a restore.
 type restorer struct {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -13,12 +14,14 @@ import (
 // interruptedSQL lists dead letters that died during a once-only step and would be restored without being entries (@entries)
 // themselves. It reads nothing else unless dead_jobs_effect shows an interrupted step in one of the trees (@trees). It
 // takes no locks.
-var interruptedSQL = named(`WITH RECURSIVE ` + pickedSQL + `
+var interruptedSQL = sync.OnceValue(func() statement {
+	return named(`WITH RECURSIVE ` + pickedSQL + `
 SELECT b.id FROM subtree b
 WHERE b.id NOT IN (SELECT unnest(@entries::bigint[]))
 	AND (SELECT d.effect FROM {s}.dead_jobs d WHERE d.id = b.id) IS NOT NULL
 	AND (SELECT true FROM unnest(@trees::bigint[]) AS u(root)
 		WHERE (SELECT true FROM {s}.dead_jobs d WHERE d.root_id = u.root AND d.effect IS NOT NULL LIMIT 1) LIMIT 1)`)
+})
 
 // decideRestorable determines whether and how each entry is restored. It refuses entries that would repeat a once-only
 // step of a dead letter that was not requested, since an operator must review that one first, or revive a rejection.
@@ -33,7 +36,7 @@ func decideRestorable(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet,
 	entries, rootOf := e.entriesOf(roots)
 	picked, _ := rs.pickedParams()
 	var interrupted []int64
-	err := interruptedSQL.query(ctx, db, tx, scanIDs(&interrupted), picked, params{"entries": entries, "trees": branched})
+	err := interruptedSQL().query(ctx, db, tx, scanIDs(&interrupted), picked, params{"entries": entries, "trees": branched})
 	if err != nil {
 		return err
 	}
@@ -146,17 +149,19 @@ func SkipsRejections(f *DeadFilter) bool {
 
 // rejectionsSQL lists the rejected steps that would be restored. It reads nothing else unless dead_jobs_rejected shows one in the
 // trees @trees. It takes no locks.
-var rejectionsSQL = named(`WITH RECURSIVE ` + pickedSQL + `
+var rejectionsSQL = sync.OnceValue(func() statement {
+	return named(`WITH RECURSIVE ` + pickedSQL + `
 SELECT b.id FROM subtree b WHERE (SELECT d.reason FROM {s}.dead_jobs d WHERE d.id = b.id) = 'rejected'
 	AND (SELECT true FROM unnest(@trees::bigint[]) AS u(root)
 		WHERE (SELECT true FROM {s}.dead_jobs d WHERE d.root_id = u.root AND d.reason = 'rejected' LIMIT 1) LIMIT 1)`)
+})
 
 // findRejections returns the rejected steps that a retry by f must not restore.
 func findRejections(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, f *DeadFilter, picked params, trees []int64) (ids []int64, err error) {
 	if !SkipsRejections(f) {
 		return nil, nil
 	}
-	if err := rejectionsSQL.query(ctx, db, tx, scanIDs(&ids), picked, params{"trees": trees}); err != nil || len(ids) == 0 {
+	if err := rejectionsSQL().query(ctx, db, tx, scanIDs(&ids), picked, params{"trees": trees}); err != nil || len(ids) == 0 {
 		return nil, err
 	}
 	anyTime := *f // also those that were rejected after the retry began

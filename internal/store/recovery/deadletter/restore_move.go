@@ -169,9 +169,9 @@ UNION ALL SELECT 'changed_entries', 0, '', count(*), 0, 0, 0
 // moveToJobs runs [restoreSQL] for the chosen dead letters, checks its result, writes the audit, and requests unparking for
 // voided claims.
 func (r *restorer) moveToJobs(ctx context.Context) error {
-	rs, out, move := r.rs, r.out, restoreSQL
+	rs, out, move := r.rs, r.out, restoreSQL()
 	if r.o.Spread > 0 {
-		move = restoreSpreadSQL
+		move = restoreSpreadSQL()
 	}
 	trees := make(map[int64][]restoreDetail, len(rs.chosen))
 	total := map[string]int{} // jobs, by the kind of row

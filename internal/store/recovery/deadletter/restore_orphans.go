@@ -3,6 +3,7 @@ package deadletter
 import (
 	"context"
 	"slices"
+	"sync"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -65,7 +66,9 @@ const (
 		SELECT count(*) FROM moved_dead WHERE id = top`
 )
 
-var pickedIDsSQL = named(`WITH RECURSIVE ` + pickedSQL + ` SELECT id FROM subtree`)
+var pickedIDsSQL = sync.OnceValue(func() statement {
+	return named(`WITH RECURSIVE ` + pickedSQL + ` SELECT id FROM subtree`)
+})
 
 // movedRows lists the dead letters to restore and the other dead descendants of detached orphans, by ascending id. It
 // uses pickedSQL and orphanSubtreesSQL, and takes no locks.
@@ -77,7 +80,7 @@ func movedRows(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet) (moved
 		}
 	}
 	picked, _ := rs.pickedParams()
-	err = pickedIDsSQL.query(ctx, db, tx, scanIDs(&moved), picked)
+	err = pickedIDsSQL().query(ctx, db, tx, scanIDs(&moved), picked)
 	return pgdb.SortedUnique(moved), err
 }
 
@@ -133,28 +136,30 @@ var (
 	// reopenSQL moves completed finalizers ($1; $5: whether held) from the history (history_id) back to waiting and
 	// saves their former results in the audit. Dead children deleted or detached since they completed count as removed
 	// (dead_jobs_tree). The rows are already locked.
-	reopenSQL = `WITH p AS (
+	reopenSQL = sync.OnceValue(func() string {
+		return `WITH p AS (
 			DELETE FROM {s}.history h USING unnest($1::bigint[], $5::boolean[]) AS u(id, held)
 			WHERE h.id = ANY (ARRAY[u.id]) AND h.state = 'completed' RETURNING h.*, u.held AS inherited_hold,
 				(SELECT count(*)::integer FROM {s}.dead_jobs c WHERE c.root_id = h.root_id AND c.parent_id = h.id) AS dead_now
 		), ` + jobsql.SaveDeadlines("p") + `, inserted AS (
 			INSERT INTO {s}.jobs (` + jobsql.JobColumns + `, judged, state)
 			SELECT ` + jobsql.RestartedColumns(map[string]string{
-		"run_at":     `now()`,
-		"bulk_id":    `$4::bigint`,
-		"stalled_at": `NULL`, // it has completed, so it tolerates the dead children that it has
-		"dead":       `p.dead_now`,
-		"removed":    `p.removed + p.dead - p.dead_now`,
-		"checkpoint": `p.round_checkpoint`,
-		"held":       `p.inherited_hold`,
-		"hold_below": `p.inherited_hold`,
-	}) + `, $6::boolean, 'waiting' FROM p
+			"run_at":     `now()`,
+			"bulk_id":    `$4::bigint`,
+			"stalled_at": `NULL`, // it has completed, so it tolerates the dead children that it has
+			"dead":       `p.dead_now`,
+			"removed":    `p.removed + p.dead - p.dead_now`,
+			"checkpoint": `p.round_checkpoint`,
+			"held":       `p.inherited_hold`,
+			"hold_below": `p.inherited_hold`,
+		}) + `, $6::boolean, 'waiting' FROM p
 		), audited AS (
 			INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason, detail)
 			SELECT root_id, id, 'reopen', queue, $2::text, $3::text,
 				json_build_object('finished_at', finished_at, 'key', dedup_key, 'result', result) FROM p
 		)
 		SELECT id, root_id, dead_now, dedup_key IS NOT NULL, queue FROM p`
+	})
 	// reopenResultsSQL restores the results of the children of reopened finalizers ($1, in the trees $2) from the
 	// history (history_tree), and counts each finalizer's completed children there.
 	reopenResultsSQL = `WITH c AS (
@@ -198,7 +203,7 @@ func (r *restorer) reopen(ctx context.Context) error {
 	args := []any{ids, r.by.Actor, pgdb.OrNull(r.by.Reason), pgdb.OrNull(r.o.bulk), held, r.o.monitored}
 	var row liveParent
 	var hadKey bool
-	err := pgdb.QueryTx(ctx, r.tx, r.db.SQL(reopenSQL), args, pgdb.ScanEach([]any{&row.id, &row.root, &row.dead, &hadKey, &row.queue}, func() {
+	err := pgdb.QueryTx(ctx, r.tx, r.db.SQL(reopenSQL()), args, pgdb.ScanEach([]any{&row.id, &row.root, &row.dead, &hadKey, &row.queue}, func() {
 		p := r.rs.live[row.id]
 		p.root, p.dead, p.queue = row.root, row.dead, row.queue
 		r.out.Reopened++

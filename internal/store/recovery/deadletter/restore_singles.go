@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
+	"sync"
 
 	"github.com/jackc/pgx/v5/pgtype"
 
@@ -17,22 +18,23 @@ import (
 // ctids, in id order, and returns how many jobs it moved in each queue, and how many keys it dropped in all. A row that has changed
 // since it was looked up is not inserted, though it may be deleted, so the caller must roll back unless every job is counted.
 // id + 0 keeps the planner from choosing dead_jobs_pkey.
-var restoreSinglesSQL = named(`WITH deleted AS (
+var restoreSinglesSQL = sync.OnceValue(func() statement {
+	return named(`WITH deleted AS (
 	DELETE FROM {s}.dead_jobs d USING (SELECT unnest(@ids::bigint[]) AS id, unnest(@versions::bigint[]) AS seq, unnest(@ctids::tid[]) AS tid) u
 	WHERE d.ctid = u.tid AND d.id + 0 = u.id AND d.claim_seq = u.seq
 	RETURNING d.ctid AS tid, d.id, d.queue, d.dropped_key, d.created_at, d.deadline_at
 ), ` + jobsql.SaveDeadlines("deleted") + `, restored AS (
 	INSERT INTO {s}.jobs (` + jobsql.JobColumns + `, judged, state)
 	SELECT ` + jobsql.RestartedColumns(map[string]string{
-	"run_at":     `CASE WHEN @delay_us::bigint > 0 THEN statement_timestamp() + @delay_us::bigint * interval '1 microsecond' ELSE now() END`,
-	"priority":   `coalesce(@priority::smallint, p.priority)`,
-	"bulk_id":    `@bulk_id::bigint`,
-	"restores":   restoreCountExpr,
-	"stalled_at": `NULL`,
-	"held":       `false`,
-	"hold_below": `false`,
-	"effect":     `NULL`,
-}) + `, @monitored::boolean, CASE WHEN @delay_us::bigint > 0 THEN 'scheduled' ELSE 'ready' END
+		"run_at":     `CASE WHEN @delay_us::bigint > 0 THEN statement_timestamp() + @delay_us::bigint * interval '1 microsecond' ELSE now() END`,
+		"priority":   `coalesce(@priority::smallint, p.priority)`,
+		"bulk_id":    `@bulk_id::bigint`,
+		"restores":   restoreCountExpr,
+		"stalled_at": `NULL`,
+		"held":       `false`,
+		"hold_below": `false`,
+		"effect":     `NULL`,
+	}) + `, @monitored::boolean, CASE WHEN @delay_us::bigint > 0 THEN 'scheduled' ELSE 'ready' END
 	FROM {s}.dead_jobs p WHERE p.ctid = ANY (ARRAY(SELECT tid FROM deleted))
 	RETURNING queue
 ), audited AS (
@@ -46,6 +48,7 @@ var restoreSinglesSQL = named(`WITH deleted AS (
 	FROM deleted
 )
 SELECT queue, count(*), (SELECT count(dropped_key) FROM deleted) FROM restored GROUP BY queue`)
+})
 
 // allowsSingles reports whether moveSingles supports the options.
 func (o *RestoreOptions) allowsSingles() bool {
@@ -64,7 +67,7 @@ func (r *restorer) moveSingles(ctx context.Context, roots []int64) error {
 	var queue string
 	var jobs int
 	read := pgdb.ScanEach([]any{&queue, &jobs, &out.Keys}, func() { out.Woken, out.Jobs = append(out.Woken, queue), out.Jobs+jobs })
-	err := restoreSinglesSQL.query(ctx, r.db, r.tx, read, r.requestParams(), params{
+	err := restoreSinglesSQL().query(ctx, r.db, r.tx, read, r.requestParams(), params{
 		"ids":                ids,
 		"versions":           pgdb.Column(infos, func(at entryInfo) int64 { return at.seq }),
 		"ctids":              pgdb.Column(infos, func(at entryInfo) pgtype.TID { return jobsql.TID(at.tid) }),

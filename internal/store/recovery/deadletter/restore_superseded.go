@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
@@ -20,7 +21,8 @@ import (
 // The history is read once for all keys, because a partition created before that index existed has to be scanned. The
 // hashed IN keeps such a scan from comparing each row with every key. The row comparisons keep the planner from
 // choosing dead_jobs_failed for its order.
-var successorsSQL = named(`WITH RECURSIVE ` + pickedSQL + `, keyed AS MATERIALIZED (
+var successorsSQL = sync.OnceValue(func() statement {
+	return named(`WITH RECURSIVE ` + pickedSQL + `, keyed AS MATERIALIZED (
 	SELECT d.id, d.dropped_key AS key, d.failed_at, d.failed_at <= ` + historyStart("d") + ` AS unknown
 	FROM (SELECT id FROM subtree UNION ALL SELECT unnest(@more::bigint[])) b
 	CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = b.id OFFSET 0) d WHERE d.dropped_key IS NOT NULL
@@ -45,6 +47,7 @@ LEFT JOIN LATERAL (SELECT id, dropped_key FROM {s}.dead_jobs d
 LEFT JOIN LATERAL (SELECT id, dropped_key FROM {s}.dead_jobs d
 	WHERE d.dropped_key IS NOT NULL AND (d.dropped_key, d.failed_at, d.id) < (k.key, k.failed_at, k.id)
 	ORDER BY d.dropped_key DESC, d.failed_at DESC, d.id DESC LIMIT 1) earlier ON earlier.dropped_key = k.key`)
+})
 
 // historyStart returns the expression for the time since which the history has all jobs that are kept as long as the given one.
 func historyStart(job string) string {
@@ -82,7 +85,7 @@ func eachSuccessor(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, mo
 	var s successors
 	targets := []any{&s.id, &s.key, &s.live, &s.terminating, &s.completed, &s.later, &s.hasEarlier, &s.unknown}
 	var list []successors
-	err := successorsSQL.query(ctx, db, tx, pgdb.ScanEach(targets, func() { list = append(list, s) }), picked, params{"more": more})
+	err := successorsSQL().query(ctx, db, tx, pgdb.ScanEach(targets, func() { list = append(list, s) }), picked, params{"more": more})
 	for chunk := range slices.Chunk(list, MaxRestoreEntries) {
 		if err == nil {
 			err = addRetried(ctx, db, tx, chunk)
@@ -151,7 +154,9 @@ var (
 			CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs c WHERE c.root_id = b.root_id AND c.parent_id = b.id OFFSET 0) c WHERE b.dead > 0
 		) SELECT id, coalesce(parent_id, 0), root_id, claim_seq, pending, dead, ` + endstate.OfDeadRow + ` FROM subtree`
 	// remainingTreesSQL lists the trees that have picked dead letters other than @excluded, which includes its descendants.
-	remainingTreesSQL = named(`WITH RECURSIVE ` + pickedSQL + ` SELECT DISTINCT root_id FROM picked WHERE id NOT IN (SELECT unnest(@excluded::bigint[]))`)
+	remainingTreesSQL = sync.OnceValue(func() statement {
+		return named(`WITH RECURSIVE ` + pickedSQL + ` SELECT DISTINCT root_id FROM picked WHERE id NOT IN (SELECT unnest(@excluded::bigint[]))`)
+	})
 )
 
 // decideSkipping is decideRestorable for options that skip. It fills in rs.skip, and leaves the read set as if those dead
@@ -294,7 +299,7 @@ func (rs *readSet) excludeSkipped(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) 
 	}
 	picked, _ := rs.pickedParams()
 	var remaining []int64
-	if err := remainingTreesSQL.query(ctx, db, tx, scanIDs(&remaining), picked, params{"excluded": excluded}); err != nil {
+	if err := remainingTreesSQL().query(ctx, db, tx, scanIDs(&remaining), picked, params{"excluded": excluded}); err != nil {
 		return err
 	}
 	remains := pgdb.SetOf(remaining)
@@ -328,7 +333,8 @@ func (rs *readSet) excludeSkipped(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) 
 // if they have nothing left to wait for. It audits each with the job that replaces it ($9). Those that their queues protect
 // are also kept as dismissed. It uses the primary keys; all rows are already locked. The caller must roll back unless
 // every row was moved.
-var cancelSkippedSQL = `WITH removed AS (
+var cancelSkippedSQL = sync.OnceValue(func() string {
+	return `WITH removed AS (
 		DELETE FROM {s}.dead_jobs d
 		USING (SELECT unnest($1::bigint[]) AS id, unnest($2::bigint[]) AS seq, unnest($3::integer[]) AS dead, unnest($4::text[]) AS note,
 			unnest($9::bigint[]) AS successor) u
@@ -339,9 +345,9 @@ var cancelSkippedSQL = `WITH removed AS (
 	), ` + StoreDismissedSQL(`$7::text`, `d.note`) + `, archived AS (
 		INSERT INTO {s}.history (` + jobsql.JobColumns + `, worker_id, app_version, state, dedup_key, error, actor)
 		SELECT ` + jobsql.JobColumnsWith(map[string]string{
-	"dead": `0`, "cancelled": `p.cancelled + p.dead`, "meta": jobsql.EndedMeta,
-	"keep_ms": `CASE WHEN protected THEN ` + DismissedKeepExpr + ` ELSE p.keep_ms END`,
-}) + `,
+		"dead": `0`, "cancelled": `p.cancelled + p.dead`, "meta": jobsql.EndedMeta,
+		"keep_ms": `CASE WHEN protected THEN ` + DismissedKeepExpr + ` ELSE p.keep_ms END`,
+	}) + `,
 			worker_id, app_version, 'cancelled', dropped_key, CASE WHEN protected THEN ` + jobsql.DismissedPrefix + ` ELSE '' END || note, $7::text
 		FROM removed p WHERE protected OR CASE WHEN keep_ms IS NULL
 			THEN NOT EXISTS (SELECT FROM {s}.queues q WHERE q.name = p.queue AND q.history_retention <= interval '0') ELSE keep_ms > 0 END
@@ -357,6 +363,7 @@ var cancelSkippedSQL = `WITH removed AS (
 			json_strip_nulls(json_build_object('key', dropped_key, 'by', successor, 'bulk', $10::bigint, 'field', $11::text)) FROM removed
 	)
 	SELECT count(*) FROM removed`
+})
 
 // cancelSkipped cancels the dead letters in rs.skip.
 func (r *restorer) cancelSkipped(ctx context.Context) error {
@@ -391,7 +398,7 @@ func (r *restorer) cancelSkipped(ctx context.Context) error {
 		parents, pgdb.Column(parents, func(id int64) int32 { return int32(r.rs.skip.perParent[id]) }), r.by.Actor, pgdb.OrNull(r.by.Reason),
 		pgdb.Column(ids, func(id int64) int64 { return int64(successor(id).By) }), pgdb.OrNull(r.o.bulk), pgdb.OrNull(r.o.SupersededBy),
 	}
-	if err := pgdb.QueryTx(ctx, r.tx, r.db.SQL(cancelSkippedSQL), args, pgdb.ScanTxRow(&r.out.Skipped)); err != nil {
+	if err := pgdb.QueryTx(ctx, r.tx, r.db.SQL(cancelSkippedSQL()), args, pgdb.ScanTxRow(&r.out.Skipped)); err != nil {
 		return err
 	}
 	if r.out.Skipped != len(ids) {

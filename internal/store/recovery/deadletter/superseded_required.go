@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -139,7 +140,7 @@ func findWorkBelow(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, to
 		retried = pgdb.Without(retried, func(id int64) bool { return superseded[id].By != 0 || unreadable[id] != 0 })
 	}
 	picked, _ := rs.pickedParams()
-	err = pickedIDsSQL.query(ctx, db, tx, scanIDs(&retried), picked)
+	err = pickedIDsSQL().query(ctx, db, tx, scanIDs(&retried), picked)
 	for _, id := range retried {
 		for _, top := range above[id] {
 			hasWork[top] = true
@@ -152,7 +153,9 @@ func findWorkBelow(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, to
 // stalled, that is still the same failure, so the tree must not get a second failure job.
 const declarePartialSQL = `SELECT set_config('coppice.whole_trees', 'false', true)`
 
-var pickedJobsSQL = named(`WITH RECURSIVE ` + pickedSQL + ` SELECT id, regained, inherited_hold FROM subtree`)
+var pickedJobsSQL = sync.OnceValue(func() statement {
+	return named(`WITH RECURSIVE ` + pickedSQL + ` SELECT id, regained, inherited_hold FROM subtree`)
+})
 
 // excludeRequired refuses the entries that stay, and lists the other dead letters, since their trees are no longer restored whole.
 func (rs *readSet) excludeRequired(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, e entrySet, roots []int64) error {
@@ -164,7 +167,7 @@ func (rs *readSet) excludeRequired(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 	var id int64
 	var job pickedJob
 	picked, _ := rs.pickedParams()
-	err := pickedJobsSQL.query(ctx, db, tx, pgdb.ScanEach([]any{&id, &job.regained, &job.held}, func() {
+	err := pickedJobsSQL().query(ctx, db, tx, pgdb.ScanEach([]any{&id, &job.regained, &job.held}, func() {
 		if required.jobs[id] == 0 {
 			rest[id] = &pickedJob{regained: job.regained - required.perParent[id], held: job.held}
 		}

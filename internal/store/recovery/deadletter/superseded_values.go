@@ -98,7 +98,7 @@ func eachValue(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, more [
 	field, err := where.ParseField(o.SupersededBy)
 	if err == nil && len(rs.chosen) > 0 {
 		picked, _ := rs.pickedParams()
-		err = pickedIDsSQL.query(ctx, db, tx, scanIDs(&ids), picked)
+		err = pickedIDsSQL().query(ctx, db, tx, scanIDs(&ids), picked)
 	}
 	if err != nil || len(ids) == 0 {
 		return err

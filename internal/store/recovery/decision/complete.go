@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
@@ -36,14 +37,15 @@ const latestKey = `CASE WHEN p.dropped_key IS NOT NULL THEN nullif(p.dropped_key
 
 // completeSQL moves the dead letters $1 to the history as completed by $4, with the results $6 for the kinds $5. The parents $2 count
 // $3 children each as completed, and a trigger unblocks the dependents. It uses the primary keys; all jobs are locked.
-var completeSQL = `WITH entries AS (
+var completeSQL = sync.OnceValue(func() string {
+	return `WITH entries AS (
 		DELETE FROM {s}.dead_jobs d USING (SELECT unnest($1::bigint[]) AS id) u WHERE d.id = ANY (ARRAY[u.id])
 		RETURNING d.*, nullif(($6::text[])[array_position($5::text[], d.kind)], 'null')::json AS result
 	), ended AS (
 		INSERT INTO {s}.history (` + jobsql.JobColumns + `, worker_id, app_version, state, dedup_key, actor, result)
 		SELECT ` + jobsql.JobColumnsWith(map[string]string{
-	"meta": jobsql.EndedMeta, "bulk_id": `NULL`, "sealed": `true`, "closing": `NULL`, "closing_by": `NULL`, "closing_why": `NULL`,
-}) + `, worker_id, app_version, 'completed', ` + latestKey + `, $4::text, result
+		"meta": jobsql.EndedMeta, "bulk_id": `NULL`, "sealed": `true`, "closing": `NULL`, "closing_by": `NULL`, "closing_why": `NULL`,
+	}) + `, worker_id, app_version, 'completed', ` + latestKey + `, $4::text, result
 		FROM entries p WHERE coalesce(keep_ms > 0, (SELECT history_retention > interval '0' FROM {s}.queues WHERE name = p.queue), true)
 	), deleted_results AS (
 		DELETE FROM {s}.results r USING entries g WHERE g.round > 0 AND r.parent_id = ANY (ARRAY[g.id])
@@ -51,6 +53,7 @@ var completeSQL = `WITH entries AS (
 	INSERT INTO {s}.results (parent_id, child_id, round, kind, child_key, value, outcome)
 	SELECT parent_id, id, coalesce(parent_round, 1), kind, child_key, result, CASE WHEN child_key IS NOT NULL THEN 'completed' END
 	FROM entries WHERE parent_id IS NOT NULL AND (result IS NOT NULL OR child_key IS NOT NULL)`
+})
 
 // Complete ends dead letters as if their handlers had returned result. Errors: [ErrBadResult].
 func Complete(ctx context.Context, db *pgdb.DB, r Request, result []byte, by jobsql.By) (Result, error) {
@@ -129,6 +132,6 @@ func applyComplete(ctx context.Context, b *batch, result []byte) error {
 	return pgdb.ExecSteps(ctx, b.tx, []pgdb.Step{
 		{SQL: completingSQL},
 		{SQL: b.db.SQL(rewindSQL), Args: []any{b.parents}},
-		{SQL: b.db.SQL(completeSQL), Args: []any{b.ids(), b.parents, b.counts, b.by.Actor, kinds, results}},
+		{SQL: b.db.SQL(completeSQL()), Args: []any{b.ids(), b.parents, b.counts, b.by.Actor, kinds, results}},
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -22,23 +23,27 @@ var ErrNoReason = errors.New("a dismissal needs a reason")
 
 // dismissSQL moves the dead letters $1 to dismissed_jobs, and records them in the history as cancelled by $4 for the reason $5. The
 // parents $2 count $3 children each as cancelled, and triggers apply their policies. It uses the primary keys; all jobs are locked.
-var dismissSQL = `WITH entries AS (
+var dismissSQL = sync.OnceValue(func() string {
+	return `WITH entries AS (
 		DELETE FROM {s}.dead_jobs d USING (SELECT unnest($1::bigint[]) AS id) u WHERE d.id = ANY (ARRAY[u.id])
 		RETURNING d.*, (d.parent_id IN (SELECT unnest($2::bigint[]))) IS TRUE AS counted
 	), ` + deadletter.StoreDismissedSQL(`$4::text`, `$5::text`) + `, ended AS (
 		INSERT INTO {s}.history (` + jobsql.JobColumns + `, worker_id, app_version, state, dedup_key, actor, error)
 		SELECT ` + jobsql.JobColumnsWith(map[string]string{
-	"meta": jobsql.EndedMeta, "bulk_id": `NULL`, "keep_ms": deadletter.DismissedKeepExpr,
-}) + `, worker_id, app_version, 'cancelled', dropped_key, $4::text, ` + jobsql.DismissedPrefix + ` || $5::text FROM entries p
+		"meta": jobsql.EndedMeta, "bulk_id": `NULL`, "keep_ms": deadletter.DismissedKeepExpr,
+	}) + `, worker_id, app_version, 'cancelled', dropped_key, $4::text, ` + jobsql.DismissedPrefix + ` || $5::text FROM entries p
 	), deleted_results AS (
 		DELETE FROM {s}.results r USING entries g WHERE g.round > 0 AND r.parent_id = ANY (ARRAY[g.id])
 	), ` + deadletter.LeaveParentsSQL("cancelled", `$2::bigint[], $3::integer[]`) + `
 	INSERT INTO {s}.results (parent_id, child_id, round, kind, child_key, outcome)
 	SELECT parent_id, id, coalesce(parent_round, 1), kind, child_key, 'cancelled' FROM entries WHERE counted AND child_key IS NOT NULL`
+})
 
 // withoutSQL counts the live jobs that go on without the dead letters $1, and those that are cancelled. It takes no locks.
-var withoutSQL = `SELECT count(*) FILTER (WHERE NOT cancelled), count(*) FILTER (WHERE cancelled)
+var withoutSQL = sync.OnceValue(func() string {
+	return `SELECT count(*) FILTER (WHERE NOT cancelled), count(*) FILTER (WHERE cancelled)
 	FROM (` + jobsql.AffectedWithout(`SELECT `+jobsql.LeavingColumns+each(deadTable)) + `) f`
+})
 
 // Dismiss takes dead letters out of the dead-letter queue, and keeps them as evidence. Errors: [ErrNoReason].
 func Dismiss(ctx context.Context, db *pgdb.DB, r Request, by jobsql.By) (Result, error) {
@@ -46,7 +51,7 @@ func Dismiss(ctx context.Context, db *pgdb.DB, r Request, by jobsql.By) (Result,
 		return Result{}, ErrNoReason
 	}
 	apply := func(ctx context.Context, b *batch) error {
-		return db.ExecTx(ctx, b.tx, dismissSQL, b.ids(), b.parents, b.counts, by.Actor, by.Reason)
+		return db.ExecTx(ctx, b.tx, dismissSQL(), b.ids(), b.parents, b.counts, by.Actor, by.Reason)
 	}
 	return operation{action: endstate.Dismiss, table: deadTable, decide: decideDismiss, apply: apply}.run(ctx, db, r, by)
 }
@@ -72,7 +77,7 @@ func decideDismiss(ctx context.Context, b *batch) (err error) {
 	if b.FailureJobs, err = onfailure.AfterRemoval(ctx, b.db, b.tx, b.ids()); err != nil {
 		return err
 	}
-	return b.query(ctx, withoutSQL, pgdb.ScanTxRow(&b.Finalizers, &b.Cancelled), b.ids())
+	return b.query(ctx, withoutSQL(), pgdb.ScanTxRow(&b.Finalizers, &b.Cancelled), b.ids())
 }
 
 // deleteSQL removes every record of the dismissed jobs $1, which are locked. It uses the primary keys, history_id and job_errors_job.

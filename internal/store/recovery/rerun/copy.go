@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"sync"
 
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
@@ -83,7 +84,7 @@ func newColumns(overrides map[string]string) string {
 
 // reuseSQL copies jobs to the history, and to the results of their parents if those run. They finish now, so that they are kept for
 // as long as the rest of the new tree. They keep the version that produced their results.
-var reuseSQL = reuseText(ownRetention)
+var reuseSQL = sync.OnceValue(func() string { return reuseText(ownRetention) })
 
 // reuseText returns reuseSQL with an expression for keep_ms.
 func reuseText(retention string) string {
@@ -108,15 +109,17 @@ func reuseText(retention string) string {
 const dueAt = `greatest(CASE WHEN p.started_at IS NULL THEN p.run_at END, now())`
 
 // runSQL copies jobs to the live table.
-var runSQL = `WITH copied AS (
+var runSQL = sync.OnceValue(func() string {
+	return `WITH copied AS (
 		INSERT INTO {s}.jobs (` + jobsql.JobColumns + `, state)
 		SELECT ` + newColumns(map[string]string{
-	"run_at": dueAt, "round": `n.round`, "sealed": `n.seal_ms IS NULL`,
-	"progress": `NULL`, "steps": `NULL`, "checkpoint": `CASE WHEN n.checkpoint THEN p.round_checkpoint END`,
-	"round_checkpoint": `CASE WHEN n.checkpoint THEN p.round_checkpoint END`,
-}) + `, CASE WHEN n.pending > 0 OR n.seal_ms IS NOT NULL THEN 'waiting' WHEN ` + dueAt + ` > now() THEN 'scheduled' ELSE 'ready' END
+		"run_at": dueAt, "round": `n.round`, "sealed": `n.seal_ms IS NULL`,
+		"progress": `NULL`, "steps": `NULL`, "checkpoint": `CASE WHEN n.checkpoint THEN p.round_checkpoint END`,
+		"round_checkpoint": `CASE WHEN n.checkpoint THEN p.round_checkpoint END`,
+	}) + `, CASE WHEN n.pending > 0 OR n.seal_ms IS NOT NULL THEN 'waiting' WHEN ` + dueAt + ` > now() THEN 'scheduled' ELSE 'ready' END
 		` + sourceRows + ` RETURNING 1
 	) SELECT count(*) FROM copied`
+})
 
 // insert writes the successors, and returns the new root.
 func insert(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job) (tree.ID, error) {
@@ -136,10 +139,10 @@ func insert(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job) (tree.ID,
 			blocked = append(blocked, int64(j.next.id))
 		}
 	}
-	if err := copyJobs(ctx, db, tx, reuseSQL, root, reused); err != nil {
+	if err := copyJobs(ctx, db, tx, reuseSQL(), root, reused); err != nil {
 		return 0, err
 	}
-	if err := copyJobs(ctx, db, tx, runSQL, root, running); err != nil || blocked == nil {
+	if err := copyJobs(ctx, db, tx, runSQL(), root, running); err != nil || blocked == nil {
 		return root.next.id, err
 	}
 	return root.next.id, db.ExecTx(ctx, tx, `SELECT {s}.unblock({name}, $1::bigint[], '{}')`, blocked)

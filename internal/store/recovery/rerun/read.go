@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
@@ -73,7 +74,8 @@ func (j *job) scan(row pgdb.RowScanner) error {
 
 // shapeSQL reads a tree in one snapshot, live jobs first. It uses the primary keys, history_id and the three indexes of trees,
 // without locks.
-var shapeSQL = `SELECT ` + shapeColumns + ` FROM (
+var shapeSQL = sync.OnceValue(func() string {
+	return `SELECT ` + shapeColumns + ` FROM (
 	SELECT ` + jobsql.JobColumns + `, state, dedup_key, 'live' AS end_state FROM {s}.jobs WHERE id = $1::bigint
 	UNION ALL (SELECT ` + jobsql.JobColumns + `, state, dedup_key, 'live' FROM {s}.jobs WHERE root_id = $1::bigint AND parent_id IS NOT NULL LIMIT 1)
 	UNION ALL SELECT ` + jobsql.JobColumns + `, state, dropped_key, ` + endstate.OfDeadRow + ` FROM {s}.dead_jobs WHERE root_id = $1::bigint
@@ -81,11 +83,12 @@ var shapeSQL = `SELECT ` + shapeColumns + ` FROM (
 	UNION ALL SELECT ` + jobsql.JobColumns + `, state, dedup_key, ` + endstate.OfHistoryRow + `
 		FROM {s}.history j WHERE root_id = $1::bigint AND parent_id IS NOT NULL
 ) j LIMIT $2::integer + 1`
+})
 
 // read returns the jobs of a tree whose ancestors are all stored, by id and so with the root first.
 func read(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID) ([]*job, error) {
 	var jobs []*job
-	err := pgdb.QueryTx(ctx, tx, db.SQL(shapeSQL), []any{int64(root), int32(maxJobs)}, pgdb.EachRow(func(row pgdb.RowScanner) error {
+	err := pgdb.QueryTx(ctx, tx, db.SQL(shapeSQL()), []any{int64(root), int32(maxJobs)}, pgdb.EachRow(func(row pgdb.RowScanner) error {
 		j := &job{}
 		jobs = append(jobs, j)
 		err := j.scan(row)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
@@ -54,8 +55,10 @@ const (
 var (
 	// substituteSQL keeps no copy for longer than its queue says, so that the time that renew has added does not pass from tree to tree.
 	// It also uses queues_pkey.
-	substituteSQL = reuseText(fmt.Sprintf(`(SELECT ms FROM `+ownRetention+` AS own(ms) WHERE ms <= coalesce(
+	substituteSQL = sync.OnceValue(func() string {
+		return reuseText(fmt.Sprintf(`(SELECT ms FROM `+ownRetention+` AS own(ms) WHERE ms <= coalesce(
 		(SELECT 1000 * extract(epoch FROM history_retention) FROM {s}.queues WHERE name = p.queue), %d))`, tree.DefaultHistoryRetention.Milliseconds()))
+	})
 
 	// finishedSQL reads the shapes of the jobs $1. It uses history_id, without locks.
 	finishedSQL = `SELECT ` + shapeColumns + ` FROM unnest($1::bigint[]) AS u(job) CROSS JOIN LATERAL (` + selectFinished + ` WHERE id = u.job LIMIT 1) j`
@@ -87,7 +90,7 @@ func substitute(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root, parent tree.
 		return 0, err
 	}
 	jobs = append(jobs, below...)
-	return len(jobs), copyJobs(ctx, db, tx, substituteSQL, &job{next: successor{id: root}}, jobs)
+	return len(jobs), copyJobs(ctx, db, tx, substituteSQL(), &job{next: successor{id: root}}, jobs)
 }
 
 // takePlaces deletes the marked children of a job, and returns the jobs that they name, by id. Each has its new place as its successor.
