@@ -64,8 +64,13 @@ test test-plain test-full test-conformance console-test clients-test readme-chec
 test test-plain test-full: export COPPICE_CACHE_DIR ?= $(shell .ci/database-folder)
 test test-plain: PARALLEL = 3
 test: ## run the tests against a real PostgreSQL, except the slow ones
-	@COPPICE_SEED=$(SEED) go test -short -vet=off -timeout 15m -p $(PARALLEL) -parallel $(TESTS) \
+	@COPPICE_SEED=$(SEED) go test $(if $(MODFILE),-modfile=$(MODFILE)) -short -vet=off -timeout 15m -p $(PARALLEL) -parallel $(TESTS) \
 		$$(go list -find $(PACKAGES) | grep -vxF "$$(go list -find $(NOT_QUICK))")
+
+test-newest: ## run make test with the newest version of every requirement, without changing go.mod; needs the network
+	@set -e; folder=$$(mktemp -d); trap 'rm -rf "$$folder"' EXIT; cp go.mod go.sum "$$folder"; \
+		go get -modfile="$$folder/go.mod" -u -t ./...; \
+		$(MAKE) --no-print-directory test MODFILE="$$folder/go.mod"
 
 test-plain: ## run the tests, including the slow ones; PACKAGES and RUN select some
 	COPPICE_SEED=$(SEED) go test -vet=off -timeout 40m -p $(PARALLEL) -parallel $(TESTS) -run '$(RUN)' $(PACKAGES)
@@ -135,6 +140,9 @@ bench-clients: ## compare the Python and TypeScript workers with Celery and Bull
 
 bench-costs: ## measure what each option costs: about twenty minutes; BENCH="limit tx" selects cases
 	cd bench && go build -o out/ . && out/bench costs --json out/results.json $(BENCH)
+
+bench-footprint: ## compare what Coppice and River add to an application: upgraded modules, memory at startup and binary size
+	cd bench && go run . footprint $(BENCH)
 
 bench-page: ## write the results of make bench into bench/RESULTS.md, docs/reference/performance.md and the README; RESULTS names other files
 	cd bench && go run . page $(RESULTS)
@@ -241,4 +249,4 @@ $(GOLANGCI):
 	mv $(TOOLS)/install/bin/golangci-lint $@
 	rm -rf $(TOOLS)/install
 
-.PHONY: help list-packages test test-plain test-full check-all test-conformance test-migration-tools test-versions test-pgbouncer test-cluster test-citus bench-citus cover chaos soak fuzz model bench bench-short bench-clients bench-costs bench-page bench-console bench-go readme-check test-memory deploy-check console console-lint console-test clients-lint clients-test generate release vulncheck build fmt vet lint clean
+.PHONY: help list-packages test test-newest test-plain test-full check-all test-conformance test-migration-tools test-versions test-pgbouncer test-cluster test-citus bench-citus cover chaos soak fuzz model bench bench-short bench-clients bench-costs bench-footprint bench-page bench-console bench-go readme-check test-memory deploy-check console console-lint console-test clients-lint clients-test generate release vulncheck build fmt vet lint clean

@@ -16,6 +16,6 @@ after Ctrl-C. bench/README.md describes the method, and bench/RESULTS.md has the
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
-	root.AddCommand(run(), pairs(), costs(), graphs(), side(), show(), page(), list())
+	root.AddCommand(run(), pairs(), costs(), graphs(), footprint(), side(), show(), page(), list())
 	return root
 }
