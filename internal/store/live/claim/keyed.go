@@ -167,19 +167,19 @@ func (c *keyedClaim) round(ctx context.Context, kind roundKind, before, after []
 	switch kind {
 	case saturatedRound:
 		c.Examined += int(want)
-		steps = append(steps, c.searchStep(saturatedSearchSQL, scanJobs, worker, want, c.prefetches()))
+		steps = append(steps, c.searchStep(saturatedSearchSQL(), scanJobs, worker, want, c.prefetches()))
 	case passOverRound:
 		read := min(readsPerJob*c.Limit, maxRead)
 		c.Examined += c.examine // reading these takes about as long as examining the usual number
-		steps = append(steps, c.searchStep(searchSQL{whole: passOverSQL}, scanJobs, worker, want, int32(read), int64(c.free)), c.leftStep(&nextToken))
+		steps = append(steps, c.searchStep(searchSQL{whole: passOverSQL()}, scanJobs, worker, want, int32(read), int64(c.free)), c.leftStep(&nextToken))
 	case admitRound:
 		examine := c.capRows(c.examine)
 		c.Examined += int(examine)
 		steps = append(steps,
-			c.searchStep(admitSearchSQL, scanJobs, worker, want, examine, int64(c.free-len(c.Jobs)), c.prefetches(), c.LimitsNeedSlots),
+			c.searchStep(admitSearchSQL(), scanJobs, worker, want, examine, int64(c.free-len(c.Jobs)), c.prefetches(), c.LimitsNeedSlots),
 			c.leftStep(&nextToken))
 		if c.hints.SkipBlocked {
-			steps = append(steps, c.searchStep(unblockedSearchSQL, c.scanUnblocked, c.capRows(maxExamine)))
+			steps = append(steps, c.searchStep(unblockedSearchSQL(), c.scanUnblocked, c.capRows(maxExamine)))
 		}
 	}
 	if err = c.run(ctx, func() []Claim { return jobs }, steps, c.unparkedSteps(), after); err == nil {
@@ -192,7 +192,7 @@ func (c *keyedClaim) round(ctx context.Context, kind roundKind, before, after []
 // leftStep reads the queue's state after a round, and the milliseconds until its next rate token.
 func (c *keyedClaim) leftStep(nextToken *int64) pgdb.Step {
 	left := &c.progress.Left
-	return c.searchStep(leftSearchSQL, pgdb.ScanRow(
+	return c.searchStep(leftSearchSQL(), pgdb.ScanRow(
 		nextToken, &left.Priority, (*jobsql.DueTime)(&left.RunAt), (*int64)(&left.ID), &c.leftHasLimit, &c.hasRequests,
 		&c.QueueLimited, &c.leftNeedsSlot, &c.alone, &c.hasJobs, &c.leftOnlyLimit))
 }

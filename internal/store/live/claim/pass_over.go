@@ -2,6 +2,7 @@ package claim
 
 import (
 	"slices"
+	"sync"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 )
@@ -24,10 +25,11 @@ const limitColumns = `, j.limit_key, j.group_key IS NULL AND j.tree_limit IS NUL
 // until it has found as many with capacity as admitSQL would examine jobs.
 //
 // As in plainSQL, a job that has changed since the snapshot has a new ctid and is skipped.
-var passOverSQL = `WITH keyed AS (
+var passOverSQL = sync.OnceValue(func() string {
+	return `WITH keyed AS (
 	SELECT j.place, j.limit_key, j.only_limit, row_number() OVER (ROWS UNBOUNDED PRECEDING) AS n FROM (` + search{
-	keyed: true, columns: limitColumns, limit: `$6::integer`, when: mayClaimUnlimited,
-}.text(0) + `) j
+		keyed: true, columns: limitColumns, limit: `$6::integer`, when: mayClaimUnlimited,
+	}.text(0) + `) j
 	WHERE ((j.priority, j.run_at, j.id) > (SELECT priority, run_at, id FROM (` + search{limit: `1`}.text(0) + `) plain)) IS NOT TRUE
 ), by_key AS MATERIALIZED (
 	SELECT k.*, l.capacity, CASE WHEN l.needs_slot THEN k.first ELSE k.first_other END AS stop
@@ -54,6 +56,7 @@ UPDATE {s}.jobs j
 SET worker_id = $4::bigint, followed = false, ` + claimAssignments("true") + `
 WHERE j.ctid = ANY (ARRAY(SELECT place FROM picked))
 RETURNING ` + claimedColumns + `, '', j.limit_key`
+})
 
 // passesOver reports whether the claim starts with passOverSQL. Only a large claim that prefetches does, since its jobs are short and
 // their limits soon have capacity again. A job that has been passed over for too long sets SkipBlocked, and is then parked.

@@ -57,8 +57,8 @@ func needsKeyedClaim(ranges int) string {
 // plainSteps returns the steps that claim jobs without keys, unless they find that the queue needs a keyed claim.
 func (o *operation) plainSteps() []pgdb.Step {
 	return []pgdb.Step{
-		o.searchStep(probeSearchSQL, pgdb.ScanValue(&o.progress.Keyed)),
-		o.searchStep(plainSearchSQL, func(rows pgx.Rows) error {
+		o.searchStep(probeSearchSQL(), pgdb.ScanValue(&o.progress.Keyed)),
+		o.searchStep(plainSearchSQL(), func(rows pgx.Rows) error {
 			o.Jobs = o.Jobs[:0]
 			return scanClaims(rows, &o.Request, false, &o.Jobs)
 		}, int32(o.Limit), int64(o.WorkerID), o.prefetches()),

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -141,12 +142,12 @@ type searchSQL struct {
 
 // The statements that search a queue.
 var (
-	plainSearchSQL     = newSearchSQL(plainSQL)
-	probeSearchSQL     = newSearchSQL(probeSQL)
-	admitSearchSQL     = newSearchSQL(admitSQL)
-	saturatedSearchSQL = newSearchSQL(saturatedSQL)
-	leftSearchSQL      = newSearchSQL(leftSQL)
-	unblockedSearchSQL = newSearchSQL(unblockedSQL)
+	plainSearchSQL     = sync.OnceValue(func() searchSQL { return newSearchSQL(plainSQL) })
+	probeSearchSQL     = sync.OnceValue(func() searchSQL { return newSearchSQL(probeSQL) })
+	admitSearchSQL     = sync.OnceValue(func() searchSQL { return newSearchSQL(admitSQL) })
+	saturatedSearchSQL = sync.OnceValue(func() searchSQL { return newSearchSQL(saturatedSQL) })
+	leftSearchSQL      = sync.OnceValue(func() searchSQL { return newSearchSQL(leftSQL) })
+	unblockedSearchSQL = sync.OnceValue(func() searchSQL { return newSearchSQL(unblockedSQL) })
 )
 
 // newSearchSQL builds the forms of a statement. The parameters of the ranges follow its own.
@@ -176,7 +177,7 @@ func (o *operation) searchStep(q searchSQL, rows func(pgx.Rows) error, more ...a
 	switch {
 	case o.Quotas != nil:
 		limit := o.offered()
-		if q.whole == plainSearchSQL.whole {
+		if q.whole == plainSearchSQL().whole {
 			limit = o.Limit
 		}
 		text, args = o.Bind(q.byShare, more...)

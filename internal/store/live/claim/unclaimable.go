@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 
 	"github.com/jackc/pgx/v5"
 
@@ -21,18 +22,20 @@ const (
 
 // candidatesSQL lists the jobs that a claim may touch, using the same indexes: ready plain jobs, keyed jobs and due
 // scheduled jobs. It takes no locks.
-var candidatesSQL = newSearchSQL(func(ranges int) string {
-	return `SELECT id FROM (` + search{limit: `$4::integer`}.text(ranges) + `) plain
+var candidatesSQL = sync.OnceValue(func() searchSQL {
+	return newSearchSQL(func(ranges int) string {
+		return `SELECT id FROM (` + search{limit: `$4::integer`}.text(ranges) + `) plain
 UNION ALL SELECT id FROM (` + search{keyed: true, limit: `$4::integer`}.text(ranges) + `) keyed
 UNION ALL (SELECT d.id FROM {s}.jobs d WHERE d.queue = $1::text AND d.state = 'scheduled' AND NOT d.held AND d.run_at <= now()
 	ORDER BY d.run_at, d.id LIMIT $4::integer)`
+	})
 })
 
 // listCandidates runs candidatesSQL for the first n jobs of each kind, or for the request's quotas. It omits excluded jobs.
 func listCandidates(ctx context.Context, db *pgdb.DB, r Request, n int) (ids []tree.ID, err error) {
 	r.Ranges = nil
 	o := operation{db: db, Request: r}
-	step := o.searchStep(candidatesSQL, pgdb.ScanRows(&ids, pgx.RowTo[tree.ID]), int32(max(n, r.offered())))
+	step := o.searchStep(candidatesSQL(), pgdb.ScanRows(&ids, pgx.RowTo[tree.ID]), int32(max(n, r.offered())))
 	err = db.Batch(ctx, claimOptions(r.Exclude), step)
 	return ids, err
 }
