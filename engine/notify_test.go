@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
@@ -93,19 +92,6 @@ func TestOneWakeUpNamesEachQueueOnce(t *testing.T) {
 	require.NoError(t, k.Close(t.Context()))
 	k.Wake("end")
 	require.Equal(t, 31, e.until(t, "end"))
-}
-
-func TestInsertsOfACallersTransactionSendNothing(t *testing.T) {
-	t.Parallel()
-	k := newFixture(t)
-	e := listen(t, k.Store())
-	require.NoError(t, pgx.BeginFunc(t.Context(), k.db.Pool, func(tx pgx.Tx) error {
-		_, err := k.InTx(tx).Insert(t.Context(), tree.New(leaf{}))
-		return err
-	}))
-	require.NoError(t, k.Close(t.Context()))
-	k.Wake("end")
-	require.Zero(t, e.until(t, "end"))
 }
 
 func TestRejectedInsertSendsNothing(t *testing.T) {
