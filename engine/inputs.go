@@ -45,7 +45,7 @@ func Input[T any](ctx context.Context, key string) (value T, err error) {
 // result. For a job without dependencies it is empty, and costs no query.
 func (j *JobInfo) Inputs(ctx context.Context) (map[string]json.RawMessage, error) {
 	values := map[string]json.RawMessage{}
-	if !jobsql.MetaHasInputs(j.meta) {
+	if j == nil || !jobsql.MetaHasInputs(j.meta) {
 		return values, nil
 	}
 	found, err := j.readInputs(ctx, attempt.InputsQuery{})

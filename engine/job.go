@@ -12,6 +12,9 @@ import (
 )
 
 // JobInfo describes the job that a handler runs, without its args.
+//
+// A test that calls a handler directly may build one, or leave it nil. Its methods then report no client, metadata or checkpoint,
+// and those that need a worker return an error.
 type JobInfo struct {
 	ID          tree.ID
 	RootID      tree.ID // the tree; the job's own id if it is a root
@@ -49,21 +52,37 @@ type Job[A tree.Args] struct {
 
 // Meta returns the metadata that the job was inserted with, or nil if there is none.
 func (j *JobInfo) Meta() map[string]string {
+	if j == nil {
+		return nil
+	}
 	return jobsql.HandlerMeta(j.meta)
 }
 
-// Client returns the client of the worker that runs the job, to insert other jobs with.
-func (j *JobInfo) Client() *Client { return j.client }
+// Client returns the client of the worker that runs the job, to insert other jobs with. It is nil if no worker runs the job.
+func (j *JobInfo) Client() *Client {
+	if j == nil {
+		return nil
+	}
+	return j.client
+}
 
 // FencingToken returns the number of this claim on the job. Every later claim on the same job has a higher one, also
 // after a restore or an attempt that was released. Send it with the job's ID to an external system that rejects
 // tokens below the highest it has seen for that ID: a worker that was frozen past its lease then cannot overwrite the
 // work of its successor. Tokens of different jobs are not comparable. If the database loses its last commits in a
 // crash, the tokens of those claims are given out again.
-func (j *JobInfo) FencingToken() int64 { return j.fence.Seq }
+func (j *JobInfo) FencingToken() int64 {
+	if j == nil {
+		return 0
+	}
+	return j.fence.Seq
+}
 
 // LogAttrs returns the keys under which the engine logs a job: job_id, kind, queue, attempt, root_id.
 func (j *JobInfo) LogAttrs() []slog.Attr {
+	if j == nil {
+		return nil
+	}
 	return []slog.Attr{
 		slog.Int64("job_id", int64(j.ID)), slog.String("kind", j.Kind), slog.String("queue", j.Queue),
 		slog.Int("attempt", j.Attempt), slog.Int64("root_id", int64(j.RootID)),

@@ -22,6 +22,9 @@ import (
 // the handler's context ends; a database error. While the database is unreachable or does not respond, the call is
 // retried until ctx ends. A [WorkBatch] handler gets ErrClaimLost only if no other job needs its call.
 func (j *JobInfo) SetProgress(ctx context.Context, fraction float64, checkpoint any) error {
+	if j == nil {
+		j = &JobInfo{} // fails below, like any job without a worker
+	}
 	if !(fraction >= 0 && fraction <= 1) { // written so that NaN fails
 		return fmt.Errorf("coppice: progress %v is outside 0 to 1", fraction)
 	}
@@ -75,7 +78,7 @@ func (a *jobAttempt) fanOutProgress() (progress *enqueue.Progress, err error) {
 // Checkpoint decodes the last checkpoint that an earlier attempt recorded with [JobInfo.SetProgress], and reports
 // whether there was one. It does not see checkpoints recorded by the current attempt.
 func (j *JobInfo) Checkpoint(into any) (bool, error) {
-	if len(j.checkpoint) == 0 {
+	if j == nil || len(j.checkpoint) == 0 {
 		return false, nil
 	}
 	if err := j.decodePayload(payload.Checkpoint(j.Kind), j.checkpoint, into); err != nil {
