@@ -11,13 +11,13 @@ import (
 )
 
 // pickedForBuilder is pickedSQL with the placeholders of a builder. It uses each parameter once, in order.
-var pickedForBuilder = paramPattern.ReplaceAllString(pickedSQL, "?") //nolint:gochecknoglobals // never changed
+func pickedForBuilder() string { return paramPattern.ReplaceAllString(pickedSQL, "?") }
 
 // addUnselected counts the dead letters that would be restored without being selected. It takes no locks.
 func (p *planner) addUnselected(ctx context.Context, rs *readSet, entries []tree.ID) error {
 	picked, _ := rs.pickedParams()
 	q := sq.Select("d.id, d.kept, d.reason = 'rejected'").PlaceholderFormat(sq.Dollar).
-		Prefix("WITH RECURSIVE "+pickedForBuilder, pickedIDsSQL().args(picked)...).
+		Prefix("WITH RECURSIVE "+pickedForBuilder(), pickedIDsSQL().args(picked)...).
 		From("subtree b CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs WHERE id = b.id OFFSET 0) d").
 		Where("b.id NOT IN (SELECT unnest(?::bigint[]))", append(pgdb.Bigints(entries), pgdb.SortedKeys(rs.skip.jobs)...)).
 		Where(p.unmatched())
