@@ -69,7 +69,7 @@ test: ## run the tests against a real PostgreSQL, except the slow ones
 
 test-newest: ## run make test with the newest version of every requirement, without changing go.mod; needs the network
 	@set -e; folder=$$(mktemp -d); trap 'rm -rf "$$folder"' EXIT; cp go.mod go.sum "$$folder"; \
-		go get -modfile="$$folder/go.mod" -u -t ./...; \
+		.ci/newest "$$folder/go.mod"; \
 		$(MAKE) --no-print-directory test MODFILE="$$folder/go.mod"
 
 test-plain: ## run the tests, including the slow ones; PACKAGES and RUN select some
