@@ -60,7 +60,6 @@ func Example_gettingStarted() {
 		return err
 	})
 	orExit(err)
-	client.Wake("mail")
 
 	_, err = engine.Wait[engine.None](ctx, client, receipt.ID)
 	orExit(err)

@@ -44,7 +44,6 @@ func ExampleClient_InTx() {
 		})
 	}
 	fmt.Println("committed:", signUp("ada") == nil)
-	client.Wake(tree.DefaultQueue) // or the workers find it at their next poll
 	fmt.Println("committed:", signUp("ada") == nil)
 	fmt.Println("committed:", signUp("bob") == nil)
 	orExit(client.Close(ctx))

@@ -133,9 +133,12 @@ func TestInsertHandsOverOnlyPlainJobsToFreeSlots(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, tx.Commit(t.Context()))
 	require.False(t, k.wasHandedOver(r.ID), "in the caller's transaction")
+	k.await(r.ID, tree.Completed)
+	require.NoError(t, k.Close(t.Context()))
+	k.eventually(w.AwaitsInsert, "the worker is not idle")
+	k.insertUnannounced()
 	behind := k.insertWhenIdle(w, tree.New(task{})).ID
 	require.False(t, k.wasHandedOver(behind), "behind a job that the worker does not know of")
-	k.await(r.ID, tree.Completed)
 	k.await(behind, tree.Completed)
 
 	for n, want := range []bool{true, true, false} { // the last slot is left to the claimer

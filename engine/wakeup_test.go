@@ -197,7 +197,7 @@ func TestJobExistsWhenTheCallersTransactionCommits(t *testing.T) {
 	require.Equal(t, 1, one[int](k, `SELECT count(*) FROM coppice.history`))
 }
 
-func TestWakeAfterACommitAvoidsThePollInterval(t *testing.T) {
+func TestCommitWakesAnotherClientsWorker(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
@@ -205,10 +205,9 @@ func TestWakeAfterACommitAvoidsThePollInterval(t *testing.T) {
 	k.work(engine.WorkerConfig{PollInterval: time.Hour})
 	k.listens(1)
 	require.NoError(t, pgx.BeginFunc(t.Context(), k.db.Pool, func(tx pgx.Tx) error {
-		_, err := k.InTx(tx).Insert(t.Context(), tree.New(task{1}))
+		_, err := k.remote().InTx(tx).Insert(t.Context(), tree.New(task{1}))
 		return err
 	}))
-	k.Wake(tree.DefaultQueue)
 	require.Equal(t, 1, receive(t, started))
 }
 

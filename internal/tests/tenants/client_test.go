@@ -4,6 +4,7 @@ package tenants
 
 import (
 	"context"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -117,7 +118,7 @@ func TestClusterClientFindsNodesByTenantAndID(t *testing.T) {
 	require.NoError(t, client.Close(ctx))
 	assert.EqualValues(t, 2, deaths.Load())
 
-	for _, node := range c.Nodes {
+	for i, node := range c.Nodes {
 		listener := must(pgx.Connect(ctx, node.URL))(t)
 		must(listener.Exec(ctx, "LISTEN "+pgx.Identifier{notify.WakeChannel(node.DB)}.Sanitize()))(t)
 		unused := newClient(t, c.URL) // it has yet to find the nodes
@@ -126,6 +127,17 @@ func TestClusterClientFindsNodesByTenantAndID(t *testing.T) {
 		cluster.Close(pgdb.Of(unused.Store()))
 		limited, cancel := context.WithTimeout(ctx, 30*time.Second)
 		assert.Contains(t, must(listener.WaitForNotification(limited))(t).Payload, "mail")
+
+		pool := node.Pool
+		if testcluster.IsCitus() {
+			pool = c.Pool // the insert is delegated, and the node's transaction has another id than the caller's
+		}
+		tx := begin(t, pool)
+		must(client.ForTenant(c.TenantOn(i+1)).InTx(tx).Insert(ctx, storetest.Tree().With(tree.Queue("committed"), tree.DedupByArgs())))(t)
+		require.NoError(t, tx.Commit(ctx))
+		for woken := ""; !strings.HasPrefix(woken, "committed"); {
+			woken = must(listener.WaitForNotification(limited))(t).Payload
+		}
 		cancel()
 		require.NoError(t, listener.Close(ctx))
 	}
