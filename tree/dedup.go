@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"reflect"
 	"slices"
 	"time"
 )
@@ -28,7 +29,8 @@ func DedupByArgs() Option { return dedupFrom(&dedupSource{args: true}) }
 // work. Without values, all jobs of the kind share one key.
 //
 // The values are compared as JSON. The order of an object's keys does not matter. Numbers are compared digit by digit, and
-// times with their zones. Like args, the values are encoded at the insert.
+// times with their zones. Like args, the values are encoded at the insert. A struct whose fields are all unexported is
+// rejected, because all its values would share one key.
 //
 // The key is the kind, a colon and a SHA-256 hash. It does not depend on encryption, so someone who can read it can
 // confirm a guess of the values. To prevent that, add a secret to them.
@@ -36,7 +38,7 @@ func DedupBy(values ...any) Option { return dedupFrom(&dedupSource{values: slice
 
 // DedupFor makes the job keep its dedup key for d after it completes or is skipped, by the database's clock, whether or not
 // its history is kept. Until then, every insert with that key is a duplicate, and [Replace] changes nothing. A job that dies or
-// is cancelled frees its key at once, and a retried dead letter has none.
+// is cancelled frees its key at once, and a retried dead letter has none. Nor has the job in a schedule's backfill.
 //
 // It needs [Dedup], [DedupByArgs] or [DedupBy]. d is at most [MaxDuration]. Zero, the default, frees the key at the completion.
 func DedupFor(d time.Duration) Option { return func(s *Spec) { s.DedupFor = d } }
@@ -78,6 +80,10 @@ func (s *Spec) deriveDedupKey() error {
 		if err := CheckStrings(value, raw); err != nil {
 			return fieldErrorf("dedup key", "the values of tree.DedupBy %v", err)
 		}
+		if bytes.Contains(raw, []byte("{}")) && !everyPart(reflect.ValueOf(asPointer(value)), 0, showsContent) {
+			return fieldErrorf("dedup key", "value %d of tree.DedupBy, a %T, has a struct with only unexported fields, "+
+				"so different jobs would share the key; export the fields, or pass each as a value", i+1, value)
+		}
 		// Objects are decoded as maps, which are encoded in the order of their keys. A newline ends each value.
 		var decoded any
 		decoder := json.NewDecoder(bytes.NewReader(raw))
@@ -88,6 +94,14 @@ func (s *Spec) deriveDedupKey() error {
 	}
 	Dedup(s.Kind + ":" + hex.EncodeToString(hash.Sum(nil)))(s)
 	return nil
+}
+
+// showsContent is false for a struct that has fields, but only unexported ones, and so always encodes as {}.
+func showsContent(v reflect.Value) bool {
+	if v.Kind() != reflect.Struct || v.Type().Size() == 0 {
+		return true
+	}
+	return slices.ContainsFunc(reflect.VisibleFields(v.Type()), reflect.StructField.IsExported)
 }
 
 func (s *Spec) checkDedupFor() error {

@@ -56,3 +56,23 @@ func TestInvalidDedupOptions(t *testing.T) {
 		require.ErrorContains(t, err, want)
 	}
 }
+
+func TestValuesThatJSONCannotTellApartAreRejected(t *testing.T) {
+	t.Parallel()
+	type private struct{ tenant, id int }
+	type mixed struct {
+		ID    int `json:",omitempty"`
+		cache private
+	}
+	plan := func(value any) error {
+		_, err := tree.NewPlan(tree.New(uniqueJSON(`1`), tree.DedupBy(value)))
+		return err
+	}
+	key := private{tenant: 1, id: 2}
+	for _, value := range []any{key, &key, []private{key}, map[string]any{"key": key}, struct{ Key private }{key}} {
+		require.ErrorContains(t, plan(value), "only unexported fields", "%T", value)
+	}
+	for _, value := range []any{struct{}{}, map[int]struct{}{1: {}}, mixed{cache: key}, struct{ mixed }{}, []any{time.Now(), "{}"}} {
+		require.NoError(t, plan(value), "%T", value)
+	}
+}

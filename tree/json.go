@@ -93,7 +93,8 @@ func CheckStrings(v any, raw []byte) error {
 	if !bytes.Contains(raw, []byte(`\ufffd`)) && !bytes.Contains(raw, []byte("\uFFFD")) {
 		return nil
 	}
-	if !validStrings(reflect.ValueOf(asPointer(v)), 0) {
+	valid := func(part reflect.Value) bool { return part.Kind() != reflect.String || utf8.ValidString(part.String()) }
+	if !everyPart(reflect.ValueOf(asPointer(v)), 0, valid) {
 		return fmt.Errorf("hold a string that is not valid UTF-8; encode bytes as []byte")
 	}
 	return nil
@@ -103,32 +104,34 @@ func CheckStrings(v any, raw []byte) error {
 // embedded struct), and the parts that encoding/json omits may contain a cycle.
 const maxValueDepth = 20 * MaxJSONDepth
 
-func validStrings(v reflect.Value, depth int) bool {
+// everyPart reports whether ok holds for v and for all its parts that encoding/json writes without a custom encoder.
+func everyPart(v reflect.Value, depth int, ok func(reflect.Value) bool) bool {
 	if !v.IsValid() || depth > maxValueDepth {
 		return true
 	}
 	if encodesItself(v) {
 		return true // its own encoder decided what to write
 	}
+	if !ok(v) {
+		return false
+	}
 	switch v.Kind() {
-	case reflect.String:
-		return utf8.ValidString(v.String())
 	case reflect.Pointer, reflect.Interface:
-		return validStrings(v.Elem(), depth+1)
+		return everyPart(v.Elem(), depth+1, ok)
 	case reflect.Struct:
 		for i := range v.NumField() {
 			f := v.Type().Field(i)
-			if (f.IsExported() || f.Anonymous) && f.Tag.Get("json") != "-" && !validStrings(v.Field(i), depth+1) {
+			if (f.IsExported() || f.Anonymous) && f.Tag.Get("json") != "-" && !everyPart(v.Field(i), depth+1, ok) {
 				return false
 			}
 		}
 	case reflect.Map:
 		for it := v.MapRange(); it.Next(); {
 			key := it.Key()
-			if key.Kind() == reflect.String && !utf8.ValidString(key.String()) {
+			if key.Kind() == reflect.String && !ok(key) {
 				return false // even with a custom encoder, which encoding/json ignores for string keys
 			}
-			if !validStrings(key, depth+1) || !validStrings(it.Value(), depth+1) {
+			if !everyPart(key, depth+1, ok) || !everyPart(it.Value(), depth+1, ok) {
 				return false
 			}
 		}
@@ -137,7 +140,7 @@ func validStrings(v reflect.Value, depth int) bool {
 			return true
 		}
 		for i := range v.Len() {
-			if !validStrings(v.Index(i), depth+1) {
+			if !everyPart(v.Index(i), depth+1, ok) {
 				return false
 			}
 		}
