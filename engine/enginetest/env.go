@@ -52,8 +52,8 @@ type Config struct {
 	// and ages all jobs there, so tests that share them call [Env.Reset] and do not run in parallel.
 	Pool *pgxpool.Pool
 	// Tx is like Pool, but the Env and its client do everything in this transaction, so that a rollback undoes it. The reaper does
-	// not run, and a running handler is not told that its job was cancelled. Parallel tests need different dedup and group keys,
-	// because a transaction holds those until it ends.
+	// not run, and a running handler is not told that its job was cancelled. Parallel tests need different dedup and group keys and
+	// schedule names, because a transaction holds those until it ends. Skipping time and resetting also lock all committed jobs.
 	Tx pgx.Tx
 	// SQLTx is like Tx, for database/sql. Assertions, [Env.Insert], [Env.Reset] and the client's InSQLTx work with any PostgreSQL
 	// driver. The rest, such as running jobs, needs that of pgx.
@@ -128,7 +128,7 @@ func (e *Env) URL() string { return e.url }
 // Schema returns the name of the schema that has Coppice's tables.
 func (e *Env) Schema() string { return e.db.Schema() }
 
-// Insert inserts a job or a tree and returns its id, or that of the live job that has its dedup key.
+// Insert inserts a job or a tree and returns its id, or that of the job that holds its dedup key.
 func (e *Env) Insert(t testing.TB, job *tree.Node) tree.ID {
 	t.Helper()
 	ctx, cancel := operation()
