@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
@@ -85,4 +86,29 @@ func TestEncryptedJobsAreUniqueByArgsForAPeriod(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, i < 2, len(env.Drain(t)) == 1, "run %d", i)
 	}
+}
+
+func TestKeptKeysDoNotSkipPastTicks(t *testing.T) {
+	t.Parallel()
+	const day = 24 * time.Hour
+	handlers := engine.NewRegistry()
+	engine.MustWork(handlers, engine.NoResult(func(context.Context, *engine.Job[weeklyDigest]) error { return nil }))
+	from := time.Date(2026, time.March, 10, 0, 10, 0, 0, time.UTC)
+	env := enginetest.New(t, handlers, enginetest.Config{SchedulesFrom: from, Schedules: []schedule.Definition{{
+		Name: "digest", Cron: "@daily", Missed: schedule.MissedAll, Window: 7 * day,
+		Job: tree.NewGroup().Add(tree.New(weeklyDigest{}, tree.OnDuplicate(tree.Skip))),
+	}}})
+
+	// No scheduler has run for three days.
+	_, err := env.Pool().Exec(t.Context(), `UPDATE `+env.Schema()+`.schedules SET cursor_at = $1, due_at = now()`, from.Add(-3*day))
+	require.NoError(t, err)
+	assert.Len(t, env.RunFor(t, time.Minute), 3, "missed ticks")
+	receipt, err := env.Client().Insert(t.Context(), tree.New(weeklyDigest{}))
+	require.NoError(t, err)
+	require.True(t, receipt.Completed, "the last one keeps the key")
+
+	earlier := schedule.BackfillOptions{From: from.Add(-7 * day), To: from.Add(-5 * day)}
+	_, err = env.Scheduler().Backfill(t.Context(), "digest", earlier, schedule.By{Actor: "test"})
+	require.NoError(t, err)
+	require.Len(t, env.RunFor(t, time.Minute), 2, "backfill")
 }

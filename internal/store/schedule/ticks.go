@@ -153,6 +153,9 @@ func (s *step) insert(ctx context.Context, r *run) (id tree.ID, duplicate bool, 
 	if err := s.setParams(job, r); err != nil {
 		return 0, false, err
 	}
+	if r.Cause == CauseBackfill || s.isCatchingUp(r) {
+		dropDedupPeriods(job, r.Cause == CauseBackfill)
+	}
 	node, err := job.Node()
 	if err != nil {
 		return 0, false, err
