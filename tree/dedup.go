@@ -36,9 +36,9 @@ func DedupByArgs() Option { return dedupFrom(&dedupSource{args: true}) }
 // confirm a guess of the values. To prevent that, add a secret to them.
 func DedupBy(values ...any) Option { return dedupFrom(&dedupSource{values: slices.Clone(values)}) }
 
-// DedupFor makes the job keep its dedup key for d after it completes or is skipped, by the database's clock, whether or not
-// its history is kept. Until then, every insert with that key is a duplicate, and [Replace] changes nothing. A job that dies or
-// is cancelled frees its key at once, and a retried dead letter has none. Nor has the job in a schedule's backfill.
+// DedupFor makes the job keep its dedup key for d after it completes or is skipped, by the database's clock, even without
+// history. Until then, every insert with that key is a duplicate, and [Replace] changes nothing. Death, cancellation, a completed
+// undo or a rerun of the job's fan-out frees the key. Retried dead letters and a backfill's own jobs have none.
 //
 // It needs [Dedup], [DedupByArgs] or [DedupBy]. d is at most [MaxDuration]. Zero, the default, frees the key at the completion.
 func DedupFor(d time.Duration) Option { return func(s *Spec) { s.DedupFor = d } }

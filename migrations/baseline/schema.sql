@@ -1,4 +1,4 @@
--- Coppice schema version 83, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 85, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -2883,11 +2883,18 @@ END $$$$;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._recover_tree FROM PUBLIC;
 CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}"._end_undo(job bigint, root_completed boolean) RETURNS void
 LANGUAGE plpgsql AS
-$$$$ BEGIN
+$$$$ DECLARE
+  undone bigint;
+BEGIN
   UPDATE failure_jobs SET completed = root_completed AND NOT EXISTS (SELECT FROM dead_jobs WHERE root_id = job)
     AND NOT EXISTS (SELECT FROM history WHERE root_id = job AND parent_id IS NOT NULL AND (state = 'cancelled' OR cancelled + removed > 0))
     AND NOT EXISTS (SELECT FROM audit WHERE root_id = job AND action IN ('delete', 'purge', 'discard'))
-  WHERE job_id = job AND undoes;
+  WHERE job_id = job AND undoes RETURNING CASE WHEN completed THEN root_id END INTO undone;
+  IF (SELECT job_id FROM failures WHERE root_id = undone) = job THEN -- not just a detached part of the undo
+    DELETE FROM kept_keys WHERE expires_at > clock_timestamp() AND root_id = ANY (undone || ARRAY(
+      SELECT o.root_id FROM reruns own CROSS JOIN LATERAL (SELECT * FROM reruns WHERE original_id = own.original_id OFFSET 0) o
+      WHERE own.root_id = undone AND o.work_id = own.work_id));
+  END IF;
 END $$$$;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._end_undo FROM PUBLIC;
 CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}"._link_rerun(old_root bigint, from_job bigint, detail json) RETURNS void
@@ -2914,6 +2921,7 @@ BEGIN
     UPDATE reruns SET original_id = least(other, source.original_id) WHERE original_id = greatest(other, source.original_id);
   END IF;
   other := least(other, source.original_id);
+  PERFORM _free_repeated_keys(other, new_root);
   began := coalesce((SELECT original_at FROM reruns WHERE root_id = other), (SELECT created_at FROM history WHERE id = other LIMIT 1),
     (SELECT created_at FROM dead_jobs WHERE id = other), (SELECT created_at FROM jobs WHERE id = other));
   UPDATE reruns SET original_at = began WHERE original_id = other AND original_at IS DISTINCT FROM began;
@@ -3168,6 +3176,7 @@ CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}".keep_key() RETURNS trigger LANGUAGE
 $$$$ DECLARE
   setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', TG_TABLE_SCHEMA), true); -- until this function returns
   completed boolean;
+  path bigint[];
 BEGIN
   IF OLD.state <> 'running' OR OLD.dedup_key IS NULL OR TG_TABLE_SCHEMA = '$$user' THEN -- no search_path can hold that name
     RETURN NULL;
@@ -3178,9 +3187,16 @@ BEGIN
       AND (SELECT bool_or(job_id = OLD.id AND action = 'discard') FROM audit WHERE root_id = OLD.root_id) IS NOT TRUE;
   END IF;
   IF completed THEN
-    INSERT INTO kept_keys (dedup_key, job_id, expires_at)
-    VALUES (OLD.dedup_key, OLD.id, clock_timestamp() + OLD.dedup_ms * interval '1 millisecond')
-    ON CONFLICT (dedup_key) DO UPDATE SET job_id = excluded.job_id, expires_at = excluded.expires_at;
+    IF OLD.parent_id IS NOT NULL THEN
+      WITH RECURSIVE above (id, parent_id, parent_round) AS (
+        SELECT OLD.id, OLD.parent_id, OLD.parent_round
+        UNION ALL SELECT j.* FROM above a CROSS JOIN LATERAL (SELECT id, parent_id, parent_round FROM jobs WHERE id = a.parent_id OFFSET 0) j)
+      SELECT array_agg(id) INTO path FROM above HAVING max(parent_round) > 0;
+    END IF;
+    INSERT INTO kept_keys (dedup_key, job_id, root_id, fan_out_path, expires_at)
+    VALUES (OLD.dedup_key, OLD.id, OLD.root_id, path, clock_timestamp() + OLD.dedup_ms * interval '1 millisecond')
+    ON CONFLICT (dedup_key)
+    DO UPDATE SET job_id = excluded.job_id, root_id = excluded.root_id, fan_out_path = excluded.fan_out_path, expires_at = excluded.expires_at;
   END IF;
   RETURN NULL;
 END $$$$;
@@ -3241,9 +3257,32 @@ CREATE INDEX kept_keys_expiry ON "${COPPICE_SCHEMA:-coppice}".kept_keys (expires
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".jobs ADD COLUMN dedup_ms bigint;
 CREATE TRIGGER keep_key AFTER DELETE ON "${COPPICE_SCHEMA:-coppice}".jobs FOR EACH ROW
   WHEN (OLD.dedup_ms IS NOT NULL) EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".keep_key();
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 83; oldest program version 1';
 CREATE TABLE "${COPPICE_SCHEMA:-coppice}".expected_logs (
   job_id    bigint NOT NULL,
   claim_seq bigint NOT NULL,
   CONSTRAINT expected_logs_pkey PRIMARY KEY (job_id, claim_seq)
 );
+CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}"._free_repeated_keys(original bigint, new_root bigint) RETURNS void
+LANGUAGE plpgsql AS
+$$$$ DECLARE
+  runs bigint[] := ARRAY(SELECT root_id FROM reruns WHERE original_id = original);
+BEGIN
+  IF NOT EXISTS (SELECT FROM kept_keys WHERE root_id = ANY (runs) AND fan_out_path IS NOT NULL) THEN
+    RETURN;
+  END IF;
+  WITH RECURSIVE reused (source, dedup_key) AS (
+    SELECT meta ->> 'coppice.reused_from', dedup_key FROM history WHERE root_id = new_root AND parent_id IS NOT NULL
+    UNION SELECT h.meta ->> 'coppice.reused_from', h.dedup_key FROM reused r
+    CROSS JOIN LATERAL (SELECT meta, dedup_key FROM history WHERE id = substring(r.source FROM '^[0-9]{1,18}$$')::bigint LIMIT 1) h
+  ), marked AS ( -- a window, because a join could become quadratic
+    SELECT dedup_key, bool_or(is_reused) OVER (PARTITION BY job) AS stays FROM (
+      SELECT unnest(fan_out_path)::text, dedup_key, false FROM kept_keys WHERE root_id = ANY (runs)
+      UNION ALL SELECT source, dedup_key, true FROM reused) u (job, dedup_key, is_reused)
+  )
+  DELETE FROM kept_keys WHERE dedup_key = ANY (ARRAY(SELECT dedup_key FROM marked GROUP BY dedup_key HAVING NOT bool_or(stays)))
+    AND (root_id = ANY (runs) AND expires_at > clock_timestamp()) IS TRUE;
+END $$$$;
+REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._free_repeated_keys FROM PUBLIC;
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".kept_keys ADD COLUMN root_id bigint, ADD COLUMN fan_out_path bigint[];
+CREATE INDEX kept_keys_tree ON "${COPPICE_SCHEMA:-coppice}".kept_keys (root_id) WHERE root_id IS NOT NULL;
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 85; oldest program version 1';

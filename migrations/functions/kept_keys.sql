@@ -10,6 +10,7 @@ CREATE FUNCTION coppice.keep_key() RETURNS trigger LANGUAGE plpgsql SECURITY DEF
 $$ DECLARE
   setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', TG_TABLE_SCHEMA), true); -- until this function returns
   completed boolean;
+  path bigint[];
 BEGIN
   IF OLD.state <> 'running' OR OLD.dedup_key IS NULL OR TG_TABLE_SCHEMA = '$user' THEN -- no search_path can hold that name
     RETURN NULL;
@@ -20,15 +21,46 @@ BEGIN
       AND (SELECT bool_or(job_id = OLD.id AND action = 'discard') FROM audit WHERE root_id = OLD.root_id) IS NOT TRUE;
   END IF;
   IF completed THEN
-    INSERT INTO kept_keys (dedup_key, job_id, expires_at)
-    VALUES (OLD.dedup_key, OLD.id, clock_timestamp() + OLD.dedup_ms * interval '1 millisecond')
-    ON CONFLICT (dedup_key) DO UPDATE SET job_id = excluded.job_id, expires_at = excluded.expires_at;
+    IF OLD.parent_id IS NOT NULL THEN
+      WITH RECURSIVE above (id, parent_id, parent_round) AS (
+        SELECT OLD.id, OLD.parent_id, OLD.parent_round
+        UNION ALL SELECT j.* FROM above a CROSS JOIN LATERAL (SELECT id, parent_id, parent_round FROM jobs WHERE id = a.parent_id OFFSET 0) j)
+      SELECT array_agg(id) INTO path FROM above HAVING max(parent_round) > 0;
+    END IF;
+    INSERT INTO kept_keys (dedup_key, job_id, root_id, fan_out_path, expires_at)
+    VALUES (OLD.dedup_key, OLD.id, OLD.root_id, path, clock_timestamp() + OLD.dedup_ms * interval '1 millisecond')
+    ON CONFLICT (dedup_key)
+    DO UPDATE SET job_id = excluded.job_id, root_id = excluded.root_id, fan_out_path = excluded.fan_out_path, expires_at = excluded.expires_at;
   END IF;
   RETURN NULL;
 END $$;
 
 CREATE TRIGGER keep_key AFTER DELETE ON coppice.jobs FOR EACH ROW
   WHEN (OLD.dedup_ms IS NOT NULL) EXECUTE FUNCTION coppice.keep_key();
+
+-- Frees the keys that the fan-outs of a rerun would meet, in all runs of its original. So far, the new tree's history has only the
+-- reused jobs, whose keys and whose descendants' keys stay. It uses reruns_original, kept_keys_tree, history_tree and history_id.
+-- It locks only unexpired keys, for which no completion waits.
+CREATE FUNCTION coppice._free_repeated_keys(original bigint, new_root bigint) RETURNS void
+LANGUAGE plpgsql AS
+$$ DECLARE
+  runs bigint[] := ARRAY(SELECT root_id FROM reruns WHERE original_id = original);
+BEGIN
+  IF NOT EXISTS (SELECT FROM kept_keys WHERE root_id = ANY (runs) AND fan_out_path IS NOT NULL) THEN
+    RETURN;
+  END IF;
+  WITH RECURSIVE reused (source, dedup_key) AS (
+    SELECT meta ->> 'coppice.reused_from', dedup_key FROM history WHERE root_id = new_root AND parent_id IS NOT NULL
+    UNION SELECT h.meta ->> 'coppice.reused_from', h.dedup_key FROM reused r
+    CROSS JOIN LATERAL (SELECT meta, dedup_key FROM history WHERE id = substring(r.source FROM '^[0-9]{1,18}$')::bigint LIMIT 1) h
+  ), marked AS ( -- a window, because a join could become quadratic
+    SELECT dedup_key, bool_or(is_reused) OVER (PARTITION BY job) AS stays FROM (
+      SELECT unnest(fan_out_path)::text, dedup_key, false FROM kept_keys WHERE root_id = ANY (runs)
+      UNION ALL SELECT source, dedup_key, true FROM reused) u (job, dedup_key, is_reused)
+  )
+  DELETE FROM kept_keys WHERE dedup_key = ANY (ARRAY(SELECT dedup_key FROM marked GROUP BY dedup_key HAVING NOT bool_or(stays)))
+    AND (root_id = ANY (runs) AND expires_at > clock_timestamp()) IS TRUE;
+END $$;
 
 -- Returns the completed jobs that still hold some of the keys (kept_keys_pkey). It takes no locks.
 CREATE FUNCTION coppice.completed_holders(keys text[], in_schema coppice.notify_flag DEFAULT true) RETURNS TABLE (dedup_key text, job_id bigint)

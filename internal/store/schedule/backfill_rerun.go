@@ -19,6 +19,7 @@ type earlierRuns map[int64][]tree.ID
 
 // earlierRunsSQL lists the runs of schedule $1 that it remembers, or that have dead letters, an operator's decision or an undo job.
 // It also finds a run through its failure job, which the new run must supersede even if the old one has left no history.
+// The same holds for a remembered run that keeps dedup keys (kept_keys_tree).
 // Failure jobs and detached orphans have a tick too, but are no runs. It scans dead_jobs, dismissed_jobs, failures and the audit log
 // since the first tick ($2), and uses the primary keys, history_id and audit_tree. It takes no locks.
 const earlierRunsSQL = `SELECT c.root, coalesce(r.meta ->> '` + reserved.ScheduledAt + `', '') FROM (
@@ -36,7 +37,11 @@ const earlierRunsSQL = `SELECT c.root, coalesce(r.meta ->> '` + reserved.Schedul
 	CROSS JOIN LATERAL (SELECT meta, queue FROM {s}.dead_jobs WHERE id = f.job_id UNION ALL SELECT meta, queue FROM {s}.jobs WHERE id = f.job_id
 		UNION ALL SELECT meta, queue FROM {s}.history WHERE id = f.job_id LIMIT 1) r
 	WHERE NOT f.undoes AND CASE WHEN ` + jobsql.RootMayHaveSchedule + ` THEN r.meta ->> '` + reserved.Schedule + `' = $1::text END
-		AND r.queue IN (SELECT unnest(queues) FROM {s}.schedules WHERE name = $1::text)`
+		AND r.queue IN (SELECT unnest(queues) FROM {s}.schedules WHERE name = $1::text)
+	UNION SELECT r.job_id, to_json(r.scheduled_at) #>> '{}' FROM {s}.schedule_runs r
+	WHERE r.schedule = $1::text AND r.started_at IS NOT NULL AND (SELECT true FROM {s}.kept_keys WHERE root_id = r.job_id LIMIT 1)
+		AND (SELECT true FROM {s}.dead_jobs WHERE id = r.job_id UNION ALL SELECT true FROM {s}.jobs WHERE id = r.job_id
+			UNION ALL SELECT true FROM {s}.history WHERE id = r.job_id LIMIT 1) IS NULL`
 
 // findEarlierRuns returns the trees that a backfill with the option Rerun would repeat, and the ticks that it must leave out. It
 // may take long, so it runs once for a backfill, and without the schedule's lock.
@@ -49,7 +54,7 @@ func findEarlierRuns(ctx context.Context, db *pgdb.DB, name string, o BackfillOp
 	var text string
 	err = pgdb.QueryTx(ctx, db.Autocommit(), db.SQL(earlierRunsSQL), []any{name, o.From}, pgdb.ScanEach([]any{&root, &text}, func() {
 		if tick, err := time.Parse(time.RFC3339Nano, text); err == nil && !tick.Before(o.From) && !tick.After(o.To) {
-			runs[tick.UnixMicro()] = append(runs[tick.UnixMicro()], root)
+			runs[tick.UnixMicro()] = pgdb.Union(runs[tick.UnixMicro()], []tree.ID{root})
 		}
 	}))
 	if err != nil {
