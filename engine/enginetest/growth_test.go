@@ -179,9 +179,11 @@ func (s *site) outage() {
 	s.runBulk(s.store.StartJobBulk(ctx, store.JobBulkSpec{Kind: store.BulkCancel, Scope: store.ScopeJob, IDs: []tree.ID{unwanted}}, s.by))
 }
 
-// unattendedFailures inserts trees that only retention will remove: one tolerates a dead child, one stalls, and one is undone.
+// unattendedFailures inserts trees that only retention will remove: one tolerates a dead child, one keeps its key, one stalls, and
+// one is undone.
 func (s *site) unattendedFailures() {
 	s.Insert(s.t, tree.New(stamped{}, tree.Tolerate(1)).Add(stamp("part"), stamp("bad")))
+	s.Insert(s.t, tree.New(stamped{"part"}, tree.DedupBy(s.day), tree.DedupFor(12*time.Hour)))
 	s.Insert(s.t, stamps(stamp("bad"), stamp("report", "bad")))
 	s.Insert(s.t, tree.New(stamped{"bad"}, tree.UndoOnFailure(tree.New(stamped{"undo"}))))
 }
