@@ -120,10 +120,11 @@ func (p *nodePool) moveTo(address Address) {
 
 // redirect replaces the hosts of c with one address. It keeps the first host's tries with and without TLS.
 func redirect(c *pgconn.Config, to Address) {
+	*c = *c.Copy() // unlike a clone of the TLS settings, this keeps the client certificate
 	var tries []*pgconn.FallbackConfig
 	for _, f := range append([]*pgconn.FallbackConfig{{Host: c.Host, Port: c.Port, TLSConfig: c.TLSConfig}}, c.Fallbacks...) {
 		if f.Host == c.Host && f.Port == c.Port {
-			tls := f.TLSConfig.Clone()
+			tls := f.TLSConfig
 			if tls != nil && tls.ServerName == c.Host {
 				tls.ServerName = to.Host
 			}

@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"net/url"
+	"reflect"
 	"strconv"
 	"strings"
 
@@ -31,5 +32,12 @@ func leaveSocket(c *pgx.ConnConfig, node Address) error {
 	}
 	c.Host, c.Port, c.TLSConfig, c.Fallbacks = parsed.Host, parsed.Port, parsed.TLSConfig, parsed.Fallbacks
 	c.Password = cmp.Or(c.Password, parsed.Password)
+	// The client certificate is in an unexported field of parsed, so all other settings move there.
+	for field, value := range reflect.ValueOf(&c.Config).Elem().Fields() {
+		if field.IsExported() {
+			reflect.ValueOf(parsed).Elem().FieldByIndex(field.Index).Set(value)
+		}
+	}
+	c.Config = *parsed
 	return nil
 }

@@ -66,7 +66,7 @@ func choosePrimary(ctx context.Context, c *pgconn.Config) error {
 	answers := make(chan answer, len(hosts)) // each host has one try at a time
 	try := func(host int, after time.Duration) {
 		one := c.Copy()
-		useHost(one, hosts[host])
+		useHost(one, candidateHosts(one)[host]) // pgx presents the client certificate only with the copy's own TLS settings
 		time.AfterFunc(after, func() {
 			conn, err := pgconn.ConnectConfig(ctx, one)
 			if err == nil {

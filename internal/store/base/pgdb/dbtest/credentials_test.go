@@ -1,44 +1,30 @@
 package dbtest_test
 
 import (
-	"crypto/ed25519"
-	"crypto/rand"
-	"crypto/x509"
-	"encoding/pem"
-	"net/url"
-	"os"
-	"path/filepath"
+	"fmt"
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/testutil/testtls"
 )
 
 func TestNewConnectionsUseARenewedCertificate(t *testing.T) {
 	t.Parallel()
-	certFile := filepath.Join(t.TempDir(), "cert")
-	keyFile := certFile + ".key"
-	issue := func() []byte {
-		public, private, err := ed25519.GenerateKey(nil)
+	for _, otherHost := range []string{"", fmt.Sprint(",127.0.0.1:", testtls.Start(t).Port)} {
+		server := testtls.Start(t)
+		address := fmt.Sprintf("postgres://app:oak@127.0.0.1:%d%s/jobs?target_session_attrs=primary&%s", server.Port, otherHost, server.Params)
+		config, err := pgxpool.ParseConfig(address)
 		require.NoError(t, err)
-		cert, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{}, &x509.Certificate{}, public, private)
+		pgdb.ConfigurePool(config)
+		pgdb.RereadCredentials(config, address)
+		pool, err := pgxpool.NewWithConfig(t.Context(), config)
 		require.NoError(t, err)
-		key, err := x509.MarshalPKCS8PrivateKey(private)
-		require.NoError(t, err)
-		require.NoError(t, os.WriteFile(certFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}), 0o600))
-		require.NoError(t, os.WriteFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}), 0o600))
-		return cert
+		t.Cleanup(pool.Close)
+		require.ErrorContains(t, pool.Ping(t.Context()), "certificate of first")
+		server.Issue(t, "second")
+		require.ErrorContains(t, pool.Ping(t.Context()), "certificate of second")
 	}
-	issue()
-	address := "postgres://app:oak@unused/jobs?sslmode=require&" + url.Values{"sslcert": {certFile}, "sslkey": {keyFile}}.Encode()
-	config, err := pgxpool.ParseConfig(address)
-	require.NoError(t, err)
-	pgdb.RereadCredentials(config, address)
-	renewed := issue()
-	next := config.ConnConfig.Copy()
-	require.NoError(t, config.BeforeConnect(t.Context(), next))
-	require.Equal(t, renewed, next.TLSConfig.Certificates[0].Certificate[0])
-	require.Equal(t, "oak", next.Password)
 }
