@@ -68,7 +68,7 @@ type taskKey struct{ *Service }
 //
 // The service's own handlers and tasks cannot wait for it, so they must pass their context. Stop then only begins the shutdown.
 func (s *Service) Stop(ctx context.Context) error {
-	s.requestStop()
+	s.stopOnce.Do(func() { close(s.stopRequested) })
 	if !s.used.Swap(true) {
 		go s.discard()
 	}

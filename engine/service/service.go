@@ -40,7 +40,7 @@ type Service struct {
 	background    bool        // Start runs it
 	started       chan struct{}
 	stopRequested chan struct{}
-	requestStop   func() // closes stopRequested
+	stopOnce      sync.Once // closes stopRequested
 	stopped       chan struct{}
 	err           error // of the run; written before stopped is closed
 }
@@ -55,7 +55,6 @@ func New(config Config) (*Service, error) {
 		logger: faultlog.Guard(logger), started: make(chan struct{}), stopRequested: make(chan struct{}), stopped: make(chan struct{}),
 		startTimeout: cmp.Or(config.StartTimeout, DefaultStartTimeout), grace: cmp.Or(config.Worker.Grace, engine.DefaultGrace),
 	}
-	s.requestStop = sync.OnceFunc(func() { close(s.stopRequested) })
 	var poolErr, clientErr, workerErr, scheduleErr, reaperErr, migratorErr error
 	s.pool, poolErr = config.openPool()
 	if poolErr != nil {
