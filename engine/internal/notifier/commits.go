@@ -18,7 +18,7 @@ const (
 	// minCheckDelay is the time from an insert to the first check. Most transactions commit right after their insert.
 	minCheckDelay = 200 * time.Microsecond
 	// Each check uses up checkCost times its duration, but at most maxCheckCost, of a budget that refills with time and holds
-	// checkBurst. Checks thus take about 3% of a busy client's time, and become rarer when the server is slow.
+	// checkBurst. Checks thus become rarer when the server is slow, down to one in each maxCheckCost.
 	checkCost    = 30
 	maxCheckCost = 50 * time.Millisecond
 	checkBurst   = 300 * time.Millisecond
