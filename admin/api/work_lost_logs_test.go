@@ -26,7 +26,7 @@ func TestARemoteLogThatWasAnnouncedIsMissedUntilItArrives(t *testing.T) {
 				selected := func() bool {
 					_, err := joblog.Purge(t.Context(), pgdb.Of(f.Store), true)
 					require.NoError(f.T, err)
-					found, err := f.Store.SearchJobs(t.Context(), store.JobSearch{Where: []string{fmt.Sprint("id=", id), "log!~paid"}})
+					found, err := f.SearchJobs(t.Context(), store.JobSearch{Where: []string{fmt.Sprint("id=", id), "log!~paid"}})
 					require.NoError(f.T, err)
 					return len(found.Jobs) == 1
 				}

@@ -32,7 +32,7 @@ func (f *fixture) startProcess(def schedule.Definition) int {
 	return f.runDue(f.process("app", def))
 }
 
-func TestRunOnStartObeysTheOverlapPolicy(t *testing.T) {
+func TestRunOnStartObeysTheOverlapPolicy(t *testing.T) { //nolint:tparallel // the subtests share a database
 	t.Parallel()
 	twice := func(overlap schedule.OverlapPolicy, want ...string) func(*fixture) {
 		return func(f *fixture) {
@@ -90,7 +90,7 @@ func (c commitLoser) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func TestRunOnStartAddsOneRunAtMost(t *testing.T) {
+func TestRunOnStartAddsOneRunAtMost(t *testing.T) { //nolint:tparallel // the subtests share a database
 	t.Parallel()
 	slowReplica := func(text string, want int) func(*fixture) {
 		return func(f *fixture) {

@@ -18,10 +18,10 @@ func TestARejectionCountsTheJobsThatFailWithIt(t *testing.T) {
 	}
 	const dead = `SELECT count(*)::text FROM {s}.dead_jobs`
 	root := insert("fail")
-	require.Contains(t, f.do("signal reject --why no --dry-run "+root+" approve"), "3 other jobs would fail too")
-	require.NotContains(t, f.do("signal send --dry-run "+root+" approve"), "fail")
+	require.Contains(t, f.do("signal reject --why no --dry-run %s approve", root), "3 other jobs would fail too")
+	require.NotContains(t, f.do("signal send --dry-run %s approve", root), "fail")
 	require.Equal(t, "3", fmt.Sprint(f.callAPI("/jobs/"+root+"/signal", `{"name": "approve", "reject": true, "dry_run": true}`)["failing"]))
-	require.Contains(t, f.do("signal reject --why no --yes "+root+" approve"), "3 other jobs fail too")
+	require.Contains(t, f.do("signal reject --why no --yes %s approve", root), "3 other jobs fail too")
 	require.Equal(t, "4", f.text(dead))
 
 	insert("fail")

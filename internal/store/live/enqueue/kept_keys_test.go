@@ -37,7 +37,7 @@ func TestKeptKeyHoldsAgainstEveryInsertUntilItExpires(t *testing.T) {
 		require.Equal(t, []enqueue.Inserted{want, want}, in.MustInsert(node, node.With()))
 		plan := storetest.PlanOf(t, node)
 		in.InEachTx(func(name string, tx store.Tx, _ func(string) error) error {
-			out, err := in.Store.InsertTx(t.Context(), tx, plan)
+			out, err := in.InsertTx(t.Context(), tx, plan)
 			require.Equal(t, []enqueue.Inserted{want}, out, "%s: %v", name, err)
 			return err
 		})
@@ -134,7 +134,7 @@ func TestInsertThatWaitsForACompletionIsADuplicate(t *testing.T) {
 				case "pool":
 					out, err = enqueue.Insert(t.Context(), db, plan)
 				case "tx":
-					out, err = in.Store.InsertTx(t.Context(), store.PgxTx(tx), plan)
+					out, err = in.InsertTx(t.Context(), store.PgxTx(tx), plan)
 				default:
 					err = tx.QueryRow(t.Context(), `SELECT coppice.insert_job('k', dedup_key => $1)`, key).Scan(&out[0].ID)
 				}
@@ -164,7 +164,7 @@ func TestSerializableInsertsOfDifferentKeysDoNotConflict(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	insert := func(tx pgx.Tx, key string) {
-		_, err := in.Store.InsertTx(t.Context(), store.PgxTx(tx), storetest.PlanOf(t, keeping(key)))
+		_, err := in.InsertTx(t.Context(), store.PgxTx(tx), storetest.PlanOf(t, keeping(key)))
 		require.NoError(t, err)
 	}
 	serializable := pgx.TxOptions{IsoLevel: pgx.Serializable}
