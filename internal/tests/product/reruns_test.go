@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/engine/enginetest"
+	"github.com/coppicehq/coppice/internal/store/base/endstate"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -87,7 +89,6 @@ func (s *scenario) rerun(from *job) bool {
 func (s *scenario) rerunInBulk(from *job, allowUndone, undoReused bool) (tree.ID, rerunPlan) {
 	spec := store.RerunBulkSpec{
 		Where: []string{fmt.Sprint("root=", from.root().id)}, AllowUndone: allowUndone, UndoReused: undoReused, Again: true, RepeatOnceOnly: true,
-		Canary: &store.Canary{Trees: 1}, // which names the new tree
 	}
 	if from.parent != nil {
 		spec.FromKey = from.key
@@ -113,7 +114,10 @@ func (s *scenario) rerunInBulk(from *job, allowUndone, undoReused bool) (tree.ID
 	for _, j := range r.Jobs {
 		got.Jobs = append(got.Jobs, struct{ ID tree.ID }{j.ID})
 	}
-	return bulk.CanaryTrees[0], got
+	db := pgdb.Of(s.store)
+	state, err := endstate.OfTree(s.ctx(), db, db.Autocommit(), r.Source)
+	s.check(nil, err)
+	return state.Runs[len(state.Runs)-1], got
 }
 
 // addCopy gives a job what it inherits, if a rerun has just inserted it.
