@@ -19,7 +19,7 @@ import (
 )
 
 // Reset deletes all that Coppice has stored in the schema, such as jobs, dead letters, history, keys, limits and the settings of
-// queues. The Env forgets its attempts, faults and skipped time, and declares [Config.Schedules] anew. Ids are not reused.
+// queues. The Env forgets its attempts, faults and skipped time, and declares [Config.Schedules] again. Ids are not reused.
 //
 // Clients and services can stay in use. Running workers keep their leases, and the schedules that their programs declare start
 // over. The handlers of deleted jobs are cancelled, but Reset does not wait for them.
