@@ -17,11 +17,6 @@ import (
 const (
 	// minCheckDelay is the time from an insert to the first check. Most transactions commit right after their insert.
 	minCheckDelay = 200 * time.Microsecond
-	// Each check uses up checkCost times its duration, but at most maxCheckCost, of a budget that refills with time and holds
-	// checkBurst. Checks thus become rarer when the server is slow, down to one in each maxCheckCost.
-	checkCost    = 30
-	maxCheckCost = 50 * time.Millisecond
-	checkBurst   = 300 * time.Millisecond
 	// Beyond maxWatched wake-ups, and after maxWatchTime, the jobs are left to polling.
 	maxWatched   = 10_000
 	maxWatchTime = time.Hour
@@ -33,11 +28,11 @@ type CommitWatcher struct {
 	notifier  *Notifier
 	wakeLocal func(queues []string)
 
-	mu        sync.Mutex                    // protects following fields
-	watched   map[notify.OnCommit]time.Time // the time of the latest insert
-	timer     *time.Timer                   // for the next check; nil: nothing is watched
-	due       time.Time                     // of timer
-	notBefore time.Time                     // when the budget allows the next check
+	mu      sync.Mutex                    // protects following fields
+	watched map[notify.OnCommit]time.Time // the time of the latest insert
+	timer   *time.Timer                   // for the next check; nil: nothing is watched
+	due     time.Time                     // of timer
+	budget  checkBudget
 }
 
 // NewCommitWatcher returns a watcher that sends wake-ups in the name of n, and also passes them to wakeLocal.
@@ -59,7 +54,7 @@ func (w *CommitWatcher) Watch(tx pgdb.TxID, queues []string) {
 		}
 	}
 	// If the timer cannot be stopped, a check is running, and schedules the next one.
-	if due := later(now.Add(minCheckDelay), w.notBefore); w.timer == nil || (due.Before(w.due) && w.timer.Stop()) {
+	if due := later(now.Add(minCheckDelay), w.budget.notBefore); w.timer == nil || (due.Before(w.due) && w.timer.Stop()) {
 		w.scheduleLocked(due)
 	}
 }
@@ -91,7 +86,7 @@ func (w *CommitWatcher) checkAndSchedule() {
 	for _, at := range w.watched {
 		latest = later(latest, at)
 	}
-	w.scheduleLocked(later(now.Add(checkDelay(now.Sub(latest))), w.notBefore))
+	w.scheduleLocked(later(now.Add(checkDelay(now.Sub(latest))), w.budget.notBefore))
 }
 
 // checkDelay returns the time until the next check of a transaction that is still open at the given time after its insert.
@@ -130,7 +125,7 @@ func (w *CommitWatcher) check(ctx context.Context, poolWait time.Duration) error
 			delete(w.watched, wakeup)
 		}
 	}
-	w.notBefore = later(w.notBefore, time.Now().Add(-checkBurst)).Add(min(checkCost*commits.Took, maxCheckCost))
+	w.budget.spend(time.Now(), commits.Took)
 	return err
 }
 
