@@ -35,7 +35,7 @@ bench/plots, the summary into docs/reference/performance.md and the ratios into 
 "measured" markers is replaced.
 
 A run must have all cases. Several files are applied in order. Results of --long runs go to bench/RESULTS-long.md and
-bench/plots-long instead, and those of "bench costs" to their table in docs/reference/performance.md.`,
+bench/plots-long instead, and those of "bench costs" to bench/COSTS.md.`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			for _, name := range args {

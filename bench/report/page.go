@@ -34,11 +34,10 @@ func Write(s *record.Results, required []record.Case, root string) error {
 			return fmt.Errorf("the run lacks the case %s: only a whole run is published", c.Name)
 		}
 	}
-	summary := filepath.Join(root, "docs", "reference", "performance.md")
-	if s.Size == record.Costs {
-		return fill(summary, costsMarker, Costs(s))
-	}
 	bench := filepath.Join(root, "bench")
+	if s.Size == record.Costs {
+		return fill(filepath.Join(bench, "COSTS.md"), costsMarker, Costs(s))
+	}
 	results := func(page, plots string) error {
 		return errors.Join(
 			Charts(s, filepath.Join(bench, plots)),
@@ -56,7 +55,7 @@ func Write(s *record.Results, required []record.Case, root string) error {
 	}
 	return errors.Join(
 		results("RESULTS.md", "plots"),
-		fill(summary, beginMarker, Summary(s)),
+		fill(filepath.Join(root, "docs", "reference", "performance.md"), beginMarker, Summary(s)),
 		fill(filepath.Join(root, "README.md"), beginMarker, Headline(s)),
 	)
 }
