@@ -45,8 +45,9 @@ const Manual = cron.Manual
 //	Name    string  // up to 64 letters, digits and underscores, not beginning with a digit or COPPICE_
 //	Default *string // up to 4,096 bytes; encrypted and redacted like args, and read as it is stored
 //	Date    string  // makes it a date, by default at this offset from the tick's day in the zone: "0d", "-1d", "+2w", "-1mo"
+//	Time    string  // makes it a time in RFC 3339, cut to the unit, by default at this offset from the tick: "0h", "-1h", "-15m"
 //
-// A param with neither Default nor Date is required, which only a [Manual] schedule allows.
+// A param with no Default, Date or Time is required, which only a [Manual] schedule allows.
 type Param = params.Param
 
 // TriggerOptions describes a run that is started on request.
@@ -54,6 +55,7 @@ type TriggerOptions struct {
 	// Overlap replaces the schedule's policy, unless it is empty.
 	Overlap OverlapPolicy
 	// Params has values for declared params. The others get their defaults. A date is written as 2006-01-02.
+	// A time without an offset is in the schedule's zone.
 	Params map[string]string
 }
 

@@ -25,13 +25,13 @@ func TimeIn(text string, zone *time.Location, now time.Time, endOfDay bool) (tim
 		zone = time.UTC
 	}
 	if m[4] == "" && endOfDay {
-		return inZone(at.AddDate(0, 0, 1), zone).Add(-time.Second), nil
+		return InZone(at.AddDate(0, 0, 1), zone).Add(-time.Second), nil
 	}
-	return inZone(at, zone), nil
+	return InZone(at, zone), nil
 }
 
-// inZone returns when a zone's clock first shows the time that wall has in UTC, or the end of the gap if it skips that time.
-func inZone(wall time.Time, zone *time.Location) time.Time {
+// InZone returns when a zone's clock first shows the time that wall has in UTC, or the end of the gap if it skips that time.
+func InZone(wall time.Time, zone *time.Location) time.Time {
 	offsetAt := func(t time.Time) time.Duration {
 		_, seconds := t.In(zone).Zone()
 		return time.Duration(seconds) * time.Second

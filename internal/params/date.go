@@ -19,6 +19,9 @@ func parseOffset(text string) (offset, error) {
 		return offset{}, nil
 	}
 	match := validOffset.FindStringSubmatch(text)
+	if match == nil && validTimeOffset.MatchString(text) {
+		return offset{}, fmt.Errorf(`invalid date offset %q: expected days, weeks or months, such as -1d or -1mo; for a shorter unit, use "time"`, text)
+	}
 	if match == nil {
 		return offset{}, fmt.Errorf("invalid date offset %q: expected up to 9999 days, weeks or months, such as 0d, -1d, +2w or -1mo", clip(text))
 	}

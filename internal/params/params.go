@@ -23,17 +23,47 @@ const (
 	MaxValueBytes = 4096
 )
 
-// Param declares a parameter. One that has neither a default nor a date is required.
+// Param declares a parameter. One that has no default, date or time is required.
 type Param struct {
 	Name    string  `json:"name"`
 	Default *string `json:"default,omitempty"`
 	// Date makes the value a date, written as 2006-01-02. It is the offset of the default from the day of the run: a whole number of
 	// days, weeks or months, as in "0d", "-1d", "+2w" and "-1mo".
 	Date string `json:"date,omitempty"`
+	// Time makes the value a time, in RFC 3339 with the offset of the run's zone. It is the offset of the default from the time of the
+	// run, as in "0h", "-1h" and "-15m". Every value is cut to that unit.
+	Time string `json:"time,omitempty"`
 }
 
 // Required reports whether every run must be given a value.
-func (p Param) Required() bool { return p.Default == nil && p.Date == "" }
+func (p Param) Required() bool { return p.Default == nil && !p.FromClock() }
+
+// FromClock reports whether the param is a date or a time, whose default depends on when the run is due.
+func (p Param) FromClock() bool { return p.Date != "" || p.Time != "" }
+
+// Period returns the param that names the period of a run, which is the first date or time.
+func Period(declared []Param) (Param, bool) {
+	if i := slices.IndexFunc(declared, Param.FromClock); i >= 0 {
+		return declared[i], true
+	}
+	return Param{}, false
+}
+
+// At returns the default of a date or time param for a run that is due at a time, in that time's zone.
+func (p Param) At(at time.Time) (string, error) {
+	if p.Time != "" {
+		return timeAt(at, p.Time)
+	}
+	return dateAt(at, p.Date)
+}
+
+// Normalize checks a value that someone has typed, and returns it as a run in the zone stores it.
+func (p Param) Normalize(value string, zone *time.Location) (string, error) {
+	if p.Time != "" && len(value) <= MaxValueBytes {
+		return normalizeTime(value, p.Time, zone)
+	}
+	return value, p.checkValue(value)
+}
 
 // validName accepts what a shell accepts as the name of a variable.
 var validName = lazyregexp.New(`^[A-Za-z_][A-Za-z0-9_]{0,63}$`)
@@ -62,10 +92,14 @@ func (p Param) check() error {
 		return errors.New("names that begin with COPPICE_ are reserved")
 	case p.Default != nil && p.Date != "":
 		return errors.New("it has both a default and a date; remove one")
+	case p.Default != nil && p.Time != "":
+		return errors.New("it has both a default and a time; remove one")
+	case p.Date != "" && p.Time != "":
+		return errors.New("it has both a date and a time; remove one")
 	case p.Default != nil:
 		return p.checkValue(*p.Default)
-	case p.Date != "":
-		_, err := parseOffset(p.Date)
+	case p.FromClock():
+		_, err := p.At(time.Time{})
 		return err
 	}
 	return nil
@@ -84,13 +118,26 @@ func (p Param) checkValue(value string) error {
 		if _, err := time.Parse(time.DateOnly, value); err != nil {
 			return errors.New("expected a date that exists, written as YYYY-MM-DD")
 		}
+	case p.Time != "":
+		if _, err := time.Parse(time.RFC3339, value); err != nil {
+			return errors.New("expected a time in RFC 3339, such as 2026-01-31T15:00:00+01:00")
+		}
 	}
 	return nil
 }
 
-// Resolve returns the value of every declared parameter: the given one, or else its default. Dates count from the day of at, in the
+// Resolve returns the value of every declared parameter: the given one, or else its default. Dates and times count from at, in the
 // zone of at. It refuses unknown names, invalid values, and required parameters that are not given.
 func Resolve(declared []Param, given map[string]string, at time.Time) (map[string]string, error) {
+	return resolve(declared, given, at, func(p Param, value string) (string, error) { return p.Normalize(value, at.Location()) })
+}
+
+// Complete is [Resolve] for the values that a run has stored. It keeps them as they are, even if the zone or the unit has changed.
+func Complete(declared []Param, stored map[string]string, at time.Time) (map[string]string, error) {
+	return resolve(declared, stored, at, func(p Param, value string) (string, error) { return value, p.checkValue(value) })
+}
+
+func resolve(declared []Param, given map[string]string, at time.Time, read func(Param, string) (string, error)) (map[string]string, error) {
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		if index(declared, name) < 0 {
 			return nil, unknown(declared, name)
@@ -103,11 +150,11 @@ func Resolve(declared []Param, given map[string]string, at time.Time) (map[strin
 		value, isGiven := given[p.Name]
 		switch {
 		case isGiven:
-			err = p.checkValue(value)
+			value, err = read(p, value)
 		case p.Default != nil:
 			value = *p.Default
-		case p.Date != "":
-			value, err = dateAt(at, p.Date)
+		case p.FromClock():
+			value, err = p.At(at)
 		default:
 			missing = append(missing, p.Name)
 		}

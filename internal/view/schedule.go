@@ -56,11 +56,12 @@ type Schedule struct {
 	TicksMissed  int64      `json:"ticks_missed"`  // the part of ticks_skipped that no scheduler handled in time
 }
 
-// ScheduleParam declares a param. One that has neither a default nor a date is required.
+// ScheduleParam declares a param. One that has no default, date or time is required.
 type ScheduleParam struct {
 	Name    string  `json:"name"`
 	Default *string `json:"default,omitempty"` // reads "(hidden)" if it is redacted or encrypted
 	Date    string  `json:"date,omitempty"`    // makes it a date, by default at this offset from the tick's day: 0d, -1d, +2w, -1mo
+	Time    string  `json:"time,omitempty"`    // makes it a time in RFC 3339, cut to the unit, by default at this offset from the tick: 0h, -1h, -15m
 }
 
 // ScheduleRun is what became of a tick, or of consecutive ticks that were skipped for the same reason.

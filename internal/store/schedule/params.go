@@ -183,7 +183,7 @@ func withParams(args []byte, values map[string]string) (json.RawMessage, error) 
 // BackfillDates describes the date params of the first and the last tick in a range, as in "day=2026-02-28 to day=2026-03-06". It
 // returns "" if there are none.
 func BackfillDates(def Definition, from, to time.Time) string {
-	dates := slices.DeleteFunc(slices.Clone(def.Params), func(p params.Param) bool { return p.Date == "" })
+	dates := slices.DeleteFunc(slices.Clone(def.Params), func(p params.Param) bool { return !p.FromClock() })
 	t, err := newTiming(def)
 	if err != nil || len(dates) == 0 {
 		return ""

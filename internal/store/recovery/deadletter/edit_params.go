@@ -189,7 +189,7 @@ func (c argsChange) checkParams() error {
 func (c argsChange) checkParam(name string) error {
 	var known []runparams.Param
 	for _, p := range c.run.declared {
-		if p.Date == "" {
+		if !p.FromClock() {
 			p.Default = new("")
 		}
 		known = append(known, p)
@@ -199,7 +199,7 @@ func (c argsChange) checkParam(name string) error {
 			known = append(known, runparams.Param{Name: own, Default: new("")})
 		}
 	}
-	_, err := runparams.Resolve(known, map[string]string{name: paramText(c.after[name])}, time.Unix(0, 0)) // the defaults are not used
+	_, err := runparams.Complete(known, map[string]string{name: paramText(c.after[name])}, time.Unix(0, 0)) // the defaults are not used
 	return err
 }
 

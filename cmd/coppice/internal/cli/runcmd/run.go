@@ -209,7 +209,7 @@ func (f *runFlags) resolveParams(r *localrun.Run) error {
 func (f *runFlags) datesOf(r *localrun.Run) map[string]string {
 	dates := map[string]string{}
 	for _, p := range r.Params {
-		if p.Date != "" && !assigns(f.params, p.Name) {
+		if p.FromClock() && !assigns(f.params, p.Name) {
 			dates[p.Name] = r.Values[p.Name]
 		}
 	}

@@ -56,7 +56,7 @@ func (f *scheduleFlags) applyPipeline(def *schedule.Definition) {
 	def.Document, def.Params = inFile.Document, inFile.Params
 }
 
-// applyParams makes the values of --param the defaults of a definition. That of a date is its offset from the tick.
+// applyParams makes the values of --param the defaults of a definition. That of a date or time is its offset from the tick.
 func (f *scheduleFlags) applyParams(def *schedule.Definition) error {
 	def.Params = slices.Clone(def.Params)
 	unknown := maps.Clone(f.defaults)
@@ -66,10 +66,12 @@ func (f *scheduleFlags) applyParams(def *schedule.Definition) error {
 		switch {
 		case !given:
 			continue
-		case p.Date == "":
+		case !p.FromClock():
 			p.Default = &value
 		case value == "":
 			return fmt.Errorf("invalid param %q: expected an offset from the tick, such as -1d", p.Name)
+		case p.Time != "":
+			p.Time = value
 		default:
 			p.Date = value
 		}

@@ -1,6 +1,7 @@
 package schedulecmd
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -98,7 +99,7 @@ func paramNamed(declared []params.Param, name string) (params.Param, bool) {
 // defaultOf returns the default or the offset of a param. A default that cannot be decrypted is returned as it is stored.
 func defaultOf(c payload.Cipher, p params.Param) string {
 	if p.Default == nil {
-		return p.Date
+		return cmp.Or(p.Date, p.Time)
 	}
 	if plain, err := c.Decrypt(schedules.DefaultField(p.Name), []byte(*p.Default)); err == nil {
 		return string(plain)

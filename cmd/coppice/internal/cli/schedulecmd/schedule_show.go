@@ -126,6 +126,8 @@ func describeParam(p view.ScheduleParam) string {
 	switch {
 	case p.Date != "":
 		return p.Name + " (a date, " + p.Date + " from the tick)"
+	case p.Time != "":
+		return p.Name + " (a time, " + p.Time + " from the tick)"
 	case p.Default == nil:
 		return p.Name + " (required)"
 	}

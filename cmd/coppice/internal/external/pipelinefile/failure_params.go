@@ -75,7 +75,7 @@ func (f *File) resolveFailedRun(ctx context.Context, job *external.Job, run onfa
 		if value, ok := stored[p.Name]; ok {
 			given[p.Name] = value
 		}
-		switch resolved, err := params.Resolve([]params.Param{p}, given, began); {
+		switch resolved, err := params.Complete([]params.Param{p}, given, began); {
 		case readable && err == nil:
 			values[p.Name] = resolved[p.Name]
 		case f.MentionsParam(job.Kind, p.Name):

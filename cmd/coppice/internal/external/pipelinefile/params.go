@@ -88,12 +88,12 @@ func (f *File) storedParams(ctx context.Context, job *external.Job, root tree.ID
 		}
 	}
 	var began time.Time
-	if slices.ContainsFunc(declared, func(p params.Param) bool { return p.Date != "" && given[p.Name] == "" }) {
+	if slices.ContainsFunc(declared, func(p params.Param) bool { return p.FromClock() && given[p.Name] == "" }) {
 		if began, err = f.timeOfRun(ctx, job, root); err != nil {
 			return nil, err
 		}
 	}
-	values, err := params.Resolve(usable, given, began)
+	values, err := params.Complete(usable, given, began)
 	if err != nil {
 		return nil, engine.Fatal(fmt.Errorf("%w: %w", errBadParams, err))
 	}

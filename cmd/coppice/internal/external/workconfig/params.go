@@ -10,7 +10,7 @@ import (
 	"github.com/coppicehq/coppice/internal/params"
 )
 
-// addParam reads a param: its default, or an object with "default", "date" or "required".
+// addParam reads a param: its default, or an object with "default", "date", "time" or "required".
 func (l *pipelineLoader) addParam(name, v value) error {
 	p := params.Param{Name: name.node.Value}
 	if isReservedVariable(p.Name) {
@@ -38,9 +38,12 @@ func (l *pipelineLoader) addParam(name, v value) error {
 
 func readParam(p *params.Param, v value) error {
 	var required bool
-	err := v.object(fields{"default": parsed(&p.Default, optional), "date": parsed(&p.Date, verbatim), "required": parsed(&required, boolean)})
-	if hasValue := p.Default != nil || p.Date != ""; err == nil && hasValue == required {
-		return v.errorf(`expected exactly one of "default", "date" and "required: true"`)
+	err := v.object(fields{
+		"default": parsed(&p.Default, optional), "required": parsed(&required, boolean),
+		"date": parsed(&p.Date, verbatim), "time": parsed(&p.Time, verbatim),
+	})
+	if err == nil && p.Required() != required {
+		return v.errorf(`expected exactly one of "default", "date", "time" and "required: true"`)
 	}
 	return err
 }
