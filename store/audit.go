@@ -224,7 +224,7 @@ func (s *Store) jobAncestry(ctx context.Context, id tree.ID) (root int64, ancest
 func AuditActions() []string {
 	return []string{
 		"cancel", "discard", "deadline", "never_sealed", "hold", "release", "run_now", "priority", "move", "rescue", "seal", "rerun",
-		"signal", "signal_early", "signal_timeout", "signal_skip", "warning",
+		"signal", "signal_early", "signal_timeout", "signal_skip", "skip_step", "warning",
 		"dead_letter", "restore", "drop_keys", "skip_superseded", "reopen", "detach", "edit", "keep", "unkeep", "delete", "purge",
 		"dismiss", "undismiss", "complete",
 		"bulk_start", "bulk_canary_passed", "bulk_pause", "bulk_resume", "bulk_cancel", "bulk_stop", "bulk_done",

@@ -11,6 +11,7 @@ const (
 	Share   = "coppice.share"
 
 	After       = "coppice.after"
+	PassedOn    = "coppice.passed_on"
 	OpenMillis  = "coppice.open_ms"
 	OnMissing   = "coppice.on_missing"
 	Missing     = "coppice.missing"

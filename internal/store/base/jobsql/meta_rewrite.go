@@ -10,7 +10,7 @@ import (
 
 // This file adds reserved keys to a job's stored metadata, and removes or hides them (docs/internals/reserved.md).
 
-// HandlerMeta decodes stored metadata for a handler, without what signals and fan-outs have added. It returns nil if nothing is left.
+// HandlerMeta decodes stored metadata for a handler, without what signals, fan-outs and skips have added. It returns nil if nothing is left.
 func HandlerMeta(stored []byte) map[string]string {
 	if len(stored) == 0 {
 		return nil
@@ -18,7 +18,7 @@ func HandlerMeta(stored []byte) map[string]string {
 	var meta map[string]string
 	_ = json.Unmarshal(stored, &meta) // written from such a map
 	maps.DeleteFunc(meta, func(key, _ string) bool {
-		return key == reserved.FannedOut || strings.HasPrefix(key, reserved.EarlyPrefix)
+		return key == reserved.FannedOut || key == reserved.PassedOn || strings.HasPrefix(key, reserved.EarlyPrefix)
 	})
 	if len(meta) == 0 {
 		return nil

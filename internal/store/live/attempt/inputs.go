@@ -43,10 +43,10 @@ type Input struct {
 const inputsSQL = `WITH RECURSIVE chain AS (
 		SELECT q.n, q.key, q.few, j.* FROM unnest($1::bigint[], $2::text[], $3::bigint[], $4::boolean[]) WITH ORDINALITY AS q(id, key, parent, few, n)
 		CROSS JOIN LATERAL (SELECT coalesce(nullif(q.parent, 0), parent_id) AS parent_id, parent_round,
-				CASE WHEN q.parent = 0 THEN ` + jobsql.After + ` ELSE ARRAY[q.key] END AS keys
+				CASE WHEN q.parent = 0 THEN ` + jobsql.DeclaredAfter + ` ELSE ARRAY[q.key] END AS keys
 			FROM {s}.jobs WHERE id = q.id AND CASE WHEN q.parent = 0 THEN ` + jobsql.HasInputs + ` ELSE true END OFFSET 0) j
 		UNION ALL
-		SELECT c.n, c.key, c.few, p.parent_id, p.parent_round, ` + jobsql.After + `
+		SELECT c.n, c.key, c.few, p.parent_id, p.parent_round, ` + jobsql.DeclaredAfter + `
 		FROM (SELECT * FROM chain WHERE key <> ALL (keys) AND coalesce(parent_round, 1) = 1 OFFSET 0) c CROSS JOIN LATERAL (
 			SELECT parent_id, parent_round, meta FROM {s}.jobs WHERE id = c.parent_id
 			UNION ALL SELECT parent_id, parent_round, meta FROM {s}.dead_jobs WHERE id = c.parent_id LIMIT 1) p
