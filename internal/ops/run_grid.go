@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strconv"
 
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
@@ -30,8 +31,27 @@ func (s *Session) LabelRuns(ctx context.Context, v view.Labeled, queues []string
 				label.Run = text
 			}
 		}
+		if job, ok := v.(*view.Job); ok && err == nil {
+			return node.labelRow(ctx, job)
+		}
 		return err
 	})
+}
+
+// labelRow says which row of a step a job is, if it is one. A row has the kind of its step, and its number as its key.
+func (s *Session) labelRow(ctx context.Context, job *view.Job) error {
+	number, _ := strconv.Atoi(job.Key)
+	if number < 1 || job.Run == "" || job.Parent == 0 || job.Parent == job.Tree {
+		return nil
+	}
+	step, err := s.Store.Job(ctx, job.Parent)
+	if errors.Is(err, store.ErrNotFound) {
+		return nil
+	}
+	if err == nil && step.ParentID == job.Tree && step.Kind == job.Kind && step.Queue == job.Queue {
+		job.Row = &view.StepRow{Step: step.ChildKey, Number: number}
+	}
+	return err
 }
 
 // LocalRuns names the runs of those queues that belong to "coppice run", by queue.

@@ -22,7 +22,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// statusListed is how many incomplete trees a status lists, and how many problems of each type.
+// statusListed is how many incomplete trees a status lists.
 const statusListed = 10
 
 // Status is the status of the nodes that could be reached.
@@ -86,7 +86,8 @@ func (s *Session) Status(ctx context.Context, queues []string) (out Status, err 
 		At: parts[0].At, DeadLetters: causes.Total, Causes: causes.Causes, MoreCauses: causes.More || causes.Other > 0,
 		PausedBy: map[string]string{}, Workers: countWorkers(parts),
 	}
-	out.Problems, out.MoreProblems = mergeProblems(parts, len(parts)+len(out.MissingNodes))
+	problems, unexamined := mergeProblems(parts, len(parts)+len(out.MissingNodes))
+	summary.ListProblems(out.Status, problems, unexamined)
 	created := map[tree.ID]time.Time{}
 	for _, p := range parts {
 		addStatus(out.Status, p)
@@ -150,7 +151,8 @@ func addStatus(sum *dlq.Status, p nodeStatus) {
 		sum.SupersededCauses[id] += n
 	}
 	maps.Copy(sum.PausedBy, p.PausedBy)
-	sum.StalledFor, sum.MoreProblems = max(sum.StalledFor, p.StalledFor), sum.MoreProblems || p.MoreProblems
+	sum.StalledFor = max(sum.StalledFor, p.StalledFor)
+	sum.MissingPeriods += p.MissingPeriods
 	sum.Bulks = append(sum.Bulks, p.Bulks...)
 }
 
@@ -210,9 +212,11 @@ func (p sharedProblem) key() [6]string {
 }
 
 // mergeProblems lists each problem once, and names its nodes unless all have it.
-func mergeProblems(parts []nodeStatus, nodes int) (problems []dlq.StatusProblem, more bool) {
+func mergeProblems(parts []nodeStatus, nodes int) (problems []dlq.StatusProblem, unexamined bool) {
 	lists := pgdb.Column(parts, func(part nodeStatus) []sharedProblem {
-		return pgdb.Column(part.Problems, func(p dlq.StatusProblem) sharedProblem {
+		all, more := summary.AllProblems(part.Status)
+		unexamined = unexamined || more
+		return pgdb.Column(all, func(p dlq.StatusProblem) sharedProblem {
 			return sharedProblem{p, p.Count, []string{strconv.Itoa(part.node)}}
 		})
 	})
@@ -222,7 +226,6 @@ func mergeProblems(parts []nodeStatus, nodes int) (problems []dlq.StatusProblem,
 		return cmp.Or(slices.Index(types, a.Type)-slices.Index(types, b.Type), urgency[b.NeedsAttention]-urgency[a.NeedsAttention],
 			cmp.Compare(b.total.N, a.total.N))
 	})
-	listed := map[string]int{}
 	for _, p := range shared {
 		p.Text, p.Count = strings.Replace(p.Text, hasJobs(p.Count), hasJobs(p.total), 1), p.total
 		switch {
@@ -232,12 +235,9 @@ func mergeProblems(parts []nodeStatus, nodes int) (problems []dlq.StatusProblem,
 		default:
 			p.Text = fmt.Sprintf("on nodes %s, %s", strings.Join(p.nodes, " and "), p.Text)
 		}
-		listed[p.Type]++
-		if listed[p.Type] <= statusListed {
-			problems = append(problems, p.StatusProblem)
-		}
+		problems = append(problems, p.StatusProblem)
 	}
-	return problems, len(problems) < len(shared)
+	return problems, unexamined
 }
 
 func addProblem(sum *sharedProblem, p sharedProblem) {

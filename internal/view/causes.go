@@ -38,6 +38,7 @@ type DeadCause struct {
 	Sample    tree.ID       `json:"sample"`
 	Error     string        `json:"error"`              // of the sample
 	Headline  string        `json:"headline,omitempty"` // the part of the error that says what went wrong
+	Differs   string        `json:"differs,omitempty"`  // what sets it apart from the other listed causes with the same headline
 
 	Examined int            `json:"examined,omitempty"` // dead letters read for deaths and varies, which only the list of causes has
 	Sampled  bool           `json:"sampled,omitempty"`  // not all were read, so their counts are estimates
@@ -94,7 +95,8 @@ func NewDeadCauses(b *dlq.Breakdown) DeadCauses {
 		return out
 	}
 	return DeadCauses{
-		Causes: List(b.List.Causes, detailed), Total: b.List.Total, Other: b.List.Other, More: b.List.More, From: orNil(b.From), To: orNil(b.To),
+		Causes: listCauses(b.List.Causes, detailed), Total: b.List.Total, Other: b.List.Other, More: b.List.More,
+		From: orNil(b.From), To: orNil(b.To),
 		Related: List(b.Related, func(r dlq.RelatedCauses) RelatedCauses { return RelatedCauses(r) }),
 	}
 }

@@ -78,6 +78,14 @@ type Job struct {
 	PurgeAt        *time.Time      `json:"purge_at,omitempty"`    // when the retention of a dead letter ends
 	Dismissal      *Dismissal      `json:"dismissal,omitempty"`   // if it was dismissed
 	Failures       []Failure       `json:"failures"`              // newest first
+
+	Row *StepRow `json:"row,omitempty"` // if it is a row of a pipeline's step; its args are the row's value
+}
+
+// StepRow says which row of a step a job is.
+type StepRow struct {
+	Step   string `json:"step"`
+	Number int    `json:"number"` // from 1
 }
 
 // Failure is one failed attempt of a job.

@@ -19,6 +19,9 @@ type RunGrid struct {
 	Next     string    `json:"next"`               // cursor of the next page; "" on the last page
 	// Truncated says that the search for runs that the schedule does not record stopped before the oldest tree.
 	Truncated bool `json:"truncated,omitempty"`
+
+	Zone        string `json:"zone,omitempty"`         // of the schedule, in which to show the times
+	PeriodParam string `json:"period_param,omitempty"` // the date or time param whose values are the periods
 }
 
 // GridRun is a row of a [RunGrid]. A run that no schedule started has the ID 0 and the cause insert or local, and counts as
@@ -33,6 +36,17 @@ type GridRun struct {
 	Unlisted int        `json:"unlisted,omitempty"` // children without a cell, because they are too many or have left the history
 	// Versions are those of the application that ran its root, its steps and the first rows of each step.
 	Versions []string `json:"versions,omitempty"`
+
+	Period  string        `json:"period,omitempty"`   // the value of the grid's period_param
+	Missing bool          `json:"missing,omitempty"`  // of the period; only in the row of its current run or skipped tick
+	GivenUp *GridDecision `json:"given_up,omitempty"` // likewise
+}
+
+// GridDecision says who gave a period up.
+type GridDecision struct {
+	By     string    `json:"by"`
+	At     time.Time `json:"at"`
+	Reason string    `json:"reason"`
 }
 
 // StepStatus is how far a step has got.
@@ -45,6 +59,7 @@ type StepStatus struct {
 	Completed int      `json:"completed,omitempty"` // of the rows
 	Failed    int      `json:"failed,omitempty"`    // of the rows
 	Expired   bool     `json:"expired,omitempty"`   // it has left the history
+	Operator  string   `json:"operator,omitempty"`  // what an operator did to it: completed, dismissed or skipped
 }
 
 // GridCell is one step of a [GridRun]. If several jobs share it, it names the one that most needs attention.

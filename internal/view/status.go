@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/inspect/summary"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -41,19 +42,39 @@ type Status struct {
 	OverdueSchedules []string `json:"overdue_schedules"` // the first ten that no scheduler is running
 	FailingSchedules []string `json:"failing_schedules"` // the first ten whose last tick failed
 	PausedSchedules  []string `json:"paused_schedules"`  // the first ten
+	MissingPeriods   int64    `json:"missing_periods"`   // of all schedules; problems name them
 
 	Problems     []StatusProblem `json:"problems"`      // up to ten of each type
 	MoreProblems bool            `json:"more_problems"` // some were omitted, or not all live jobs were examined
+
+	ProblemGroups []ProblemGroup `json:"problem_groups"` // to show in place of the problems that are grouped
+	MoreUngrouped bool           `json:"more_ungrouped"` // like more_problems, but ignores omitted problems that a group covers
+}
+
+// ProblemGroup says once what several problems of one type have in common. It also covers those that were omitted.
+type ProblemGroup struct {
+	Type           string   `json:"type"`
+	NeedsAttention bool     `json:"needs_attention"`
+	Text           string   `json:"text"`    // for people
+	Command        []string `json:"command"` // the arguments of the coppice command to run next
+	Names          []string `json:"names"`   // the first ten of its queues or schedules
+	Count          int      `json:"count"`   // of its queues or schedules
+}
+
+func newProblemGroup(g summary.Group) ProblemGroup {
+	const named = 10
+	return ProblemGroup{g.Type, g.NeedsAttention, g.Text(), g.Command, g.Names[:min(len(g.Names), named)], len(g.Names)}
 }
 
 // StatusProblem is something that keeps jobs from finishing, or is about to remove dead letters.
 type StatusProblem struct {
-	// Type is no_worker, unhandled_kind, old_worker, held_jobs, open_jobs, backlog, blocked_schedule, no_scheduler, purge, no_archive
-	// or uneven_settings.
+	// Type is no_worker, unhandled_kind, old_worker, held_jobs, open_jobs, backlog, blocked_schedule, no_scheduler, missing_periods,
+	// slow_step, purge, no_archive or uneven_settings.
 	Type           string   `json:"type"`
-	NeedsAttention bool     `json:"needs_attention"` // false while it may well pass by itself
-	Text           string   `json:"text"`            // for people
-	Command        []string `json:"command"`         // the arguments of the coppice command to run next
+	NeedsAttention bool     `json:"needs_attention"`   // false while it may well pass by itself
+	Text           string   `json:"text"`              // for people
+	Command        []string `json:"command"`           // the arguments of the coppice command to run next
+	Grouped        bool     `json:"grouped,omitempty"` // one of problem_groups covers it
 
 	Queue    string  `json:"queue,omitempty"`
 	Kind     string  `json:"kind,omitempty"`
@@ -62,7 +83,7 @@ type StatusProblem struct {
 	Job      tree.ID `json:"job,omitempty"`  // one of its jobs, or the run that blocks a schedule
 	Tree     tree.ID `json:"tree,omitempty"` // of that job
 
-	Count        StatusCount `json:"count"`                   // jobs, dead letters or ticks
+	Count        StatusCount `json:"count"`                   // jobs, dead letters, ticks or periods
 	Cause        string      `json:"cause,omitempty"`         // of a backlog: limit, queue_limit, tree_limit, group, circuit, start or workers
 	WaitSeconds  float64     `json:"wait_seconds,omitempty"`  // the longest so far
 	DrainSeconds float64     `json:"drain_seconds,omitempty"` // estimated, without new jobs
@@ -104,16 +125,22 @@ type StatusWorkers struct {
 
 // NewStatus returns the view of a status.
 func NewStatus(s *dlq.Status) Status {
+	groups, incomplete := summary.GroupProblems(s)
+	problems := List(s.Problems, NewStatusProblem)
+	for i, p := range s.Problems {
+		problems[i].Grouped = groups.Covers(p)
+	}
 	return Status{
 		At: s.At, NeedsAttention: s.NeedsAttention(),
 		DeadLetters: s.DeadLetters, DeathsPerMinute: StatusCount(s.DeathsPerMinute),
-		Causes: List(s.Causes, NewDeadCause), MoreCauses: s.MoreCauses, DiedAgain: orEmpty(s.DiedAgain),
+		Causes: listCauses(s.Causes, NewDeadCause), MoreCauses: s.MoreCauses, DiedAgain: orEmpty(s.DiedAgain),
 		SupersededTrees: s.SupersededTrees, SupersededLetters: s.SupersededLetters, SupersededCauses: s.SupersededCauses,
 		StalledTrees: StatusCount(s.StalledTrees), StalledSeconds: s.StalledFor.Seconds(),
 		Orphans: StatusCount(s.Orphans), OrphanTrees: StatusCount(s.OrphanTrees), HeldTrees: StatusCount(s.HeldTrees),
 		IncompleteTrees: StatusCount(s.IncompleteTrees), IncompleteRoots: orEmpty(s.IncompleteRoots), WaitingSignals: StatusCount(s.WaitingSignals),
 		PausedQueues: orEmpty(s.PausedQueues), PausedBy: s.PausedBy, Workers: StatusWorkers(s.Workers), Bulks: List(s.Bulks, NewBulk),
 		OverdueSchedules: orEmpty(s.OverdueSchedules), FailingSchedules: orEmpty(s.FailingSchedules),
-		PausedSchedules: orEmpty(s.PausedSchedules), Problems: List(s.Problems, NewStatusProblem), MoreProblems: s.MoreProblems,
+		PausedSchedules: orEmpty(s.PausedSchedules), MissingPeriods: s.MissingPeriods,
+		Problems: problems, MoreProblems: s.MoreProblems, ProblemGroups: List(groups, newProblemGroup), MoreUngrouped: incomplete,
 	}
 }

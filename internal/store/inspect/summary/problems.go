@@ -23,6 +23,8 @@ const (
 	Backlog         = "backlog"
 	BlockedSchedule = "blocked_schedule"
 	NoScheduler     = "no_scheduler"
+	MissingPeriods  = "missing_periods"
+	SlowStep        = "slow_step"
 	Purge           = "purge"
 	NoArchive       = "no_archive"
 	UnevenSettings  = "uneven_settings" // between the nodes of a cluster
@@ -30,7 +32,9 @@ const (
 
 // ProblemTypes returns the types that one server can have, in the order in which a status lists them.
 func ProblemTypes() []string {
-	return []string{NoWorker, UnhandledKind, OldWorker, HeldJobs, OpenJobs, Backlog, BlockedSchedule, NoScheduler, Purge, NoArchive}
+	return []string{
+		NoWorker, UnhandledKind, OldWorker, HeldJobs, OpenJobs, Backlog, BlockedSchedule, NoScheduler, MissingPeriods, SlowStep, Purge, NoArchive,
+	}
 }
 
 // maxPerType is how many problems of one type a status lists.
@@ -53,6 +57,8 @@ type Problem struct {
 	Finalizers  []tree.ID
 	Change      *Change
 	OtherHolds  []Change
+
+	owner string // the program that declares an overdue schedule
 }
 
 // findings holds the rows from which problems are derived.
@@ -93,20 +99,33 @@ func (f *findings) problems() []Problem {
 
 func (s *Status) readProblems(ctx context.Context, db *pgdb.DB, queues []string, limit int) error {
 	var f findings
-	beyond := pgdb.Step{SQL: db.SQL(moreJobsSQL), Args: []any{int32(limit)}, Rows: pgdb.ScanRow(&s.MoreProblems)}
+	var unexamined bool
+	beyond := pgdb.Step{SQL: db.SQL(moreJobsSQL), Args: []any{int32(limit)}, Rows: pgdb.ScanRow(&unexamined)}
 	if err := db.Batch(ctx, pgdb.TxOptions{Snapshot: true}, append(f.steps(db, queues, limit), beyond)...); err != nil {
 		return err
 	}
+	ListProblems(s, f.problems(), unexamined)
+	return addChanges(ctx, db, s.Problems, limit)
+}
+
+// ListProblems gives a new status its problems, of which it lists the first of each type. unexamined says that there may be others.
+func ListProblems(s *Status, all []Problem, unexamined bool) {
 	listed := map[string]int{}
-	for _, p := range f.problems() {
+	for _, p := range all {
 		listed[p.Type]++
 		if listed[p.Type] > maxPerType {
-			s.MoreProblems = true
-			continue
+			s.unlisted = append(s.unlisted, p)
+		} else {
+			s.Problems = append(s.Problems, p)
 		}
-		s.Problems = append(s.Problems, p)
 	}
-	return addChanges(ctx, db, s.Problems, limit)
+	s.unexamined = unexamined
+	s.MoreProblems = unexamined || len(s.unlisted) > 0
+}
+
+// AllProblems returns what [ListProblems] was given, with the listed problems first.
+func AllProblems(s *Status) (all []Problem, unexamined bool) {
+	return slices.Concat(s.Problems, s.unlisted), s.unexamined
 }
 
 // Problems returns the problems that a status lists, however many there are of a type.

@@ -97,6 +97,7 @@ func (l lateSchedule) problem(ticks Count) Problem {
 		p.Text = fmt.Sprintf("schedule %s is overdue by %s because no scheduler is running it", l.Name, human.Duration(l.Wait))
 		p.Command = []string{"schedule", "run"}
 		if l.Owner != "" {
+			p.owner = l.Owner
 			p.Text += "; start " + l.Owner + ", which declares it"
 			p.Command = []string{"schedule", "list"}
 		}

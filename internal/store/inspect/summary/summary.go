@@ -63,9 +63,13 @@ type Status struct {
 	OverdueSchedules []string
 	FailingSchedules []string
 	PausedSchedules  []string
+	MissingPeriods   int64
 
 	Problems     []Problem
 	MoreProblems bool
+
+	unlisted   []Problem // beyond the limit of their type
+	unexamined bool      // there are too many live jobs to find all problems
 }
 
 // NeedsAttention reports whether there are dead letters, held trees, paused queues, expired workers, unfinished bulk

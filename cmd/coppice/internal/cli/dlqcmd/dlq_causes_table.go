@@ -10,10 +10,14 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/internal/view"
 )
 
 // minWidthForErrorColumn is the narrowest terminal on which a cause takes one line.
 const minWidthForErrorColumn = 150
+
+// headlineWidth is how many characters of a headline the table shows.
+const headlineWidth = 200
 
 // causeTable is the table of causes. It never hides or shortens an id.
 type causeTable struct {
@@ -30,6 +34,7 @@ func WriteCauses(a *app.App, b *dlq.Breakdown, expand bool) error {
 	if width := a.Width(); width > 0 && width < minWidthForErrorColumn {
 		t = causeTable{term.NewTable(columns...), true, width - columnsBeforeKinds}
 	}
+	differences := view.CauseDifferences(b.List.Causes, headlineWidth)
 	byID := map[string]dlq.Cause{}
 	for _, c := range b.List.Causes {
 		byID[c.ID] = c
@@ -49,6 +54,9 @@ func WriteCauses(a *app.App, b *dlq.Breakdown, expand bool) error {
 		for _, id := range set.Causes {
 			if !folded {
 				t.add(byID[id], b.Details[id].Deaths)
+				if differences[id] != "" {
+					t.AddLine("differs in: " + differences[id])
+				}
 			}
 			t.addVariants(byID[id], b.Details[id], folded)
 		}
@@ -67,7 +75,7 @@ func (t causeTable) add(c dlq.Cause, deaths []int64) {
 		c.ID, app.TextIf(c.Estimated, "~") + human.Count(c.Count), app.TextIf(c.Trees > 0, human.Count(c.Trees)) + app.TextIf(c.MoreTrees, "+"),
 		human.Duration(c.LastAge), sparkline(deaths), joinWithin(c.Kinds, t.kindsWidth),
 	}
-	text := human.OneLine(c.Headline, 200)
+	text := human.OneLine(c.Headline, headlineWidth)
 	if t.narrow {
 		t.AddRow(cells...)
 		t.AddNote(text)

@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/inspect/summary"
 	schedules "github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/store"
@@ -50,15 +51,21 @@ func scheduleNotes(ctx context.Context, st *store.Store, _ time.Time) (notes []s
 	return notes, err
 }
 
-// scheduleLines returns the lines of a status about schedules.
-func scheduleLines(s *dlq.Status) (lines []statusLine) {
-	add := func(label string, names []string, detail string) {
+// scheduleLines returns the lines of a status about schedules. A single overdue one has none, because its problem says the same.
+func scheduleLines(s *dlq.Status, groups summary.Groups) (lines []statusLine) {
+	add := func(label string, names []string) {
 		if len(names) > 0 {
-			lines = append(lines, statusLine{label, human.OneLine(strings.Join(names, ", "), 40) + detail, []string{"schedule", "list"}})
+			lines = append(lines, statusLine{label, human.OneLine(strings.Join(names, ", "), 40), []string{"schedule", "list"}})
 		}
 	}
-	add("overdue schedules", s.OverdueSchedules, "; no scheduler is running them")
-	add("failing schedules", s.FailingSchedules, "")
-	add("paused schedules", s.PausedSchedules, "")
+	for _, g := range groups {
+		if g.Type == summary.NoScheduler {
+			lines = append(lines,
+				statusLine{"overdue schedules", human.OneLine(summary.FirstNames(g.Names), 100) + "; no scheduler is running them", g.Command},
+				statusLine{value: human.OneLine(g.Advice, 300)})
+		}
+	}
+	add("failing schedules", s.FailingSchedules)
+	add("paused schedules", s.PausedSchedules)
 	return lines
 }

@@ -21,7 +21,7 @@ import (
 // StatusCommand returns "coppice status".
 func StatusCommand(a *app.App) *cobra.Command {
 	var queues []string
-	var exitCode bool
+	var exitCode, strict bool
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Summarize what needs attention",
@@ -42,11 +42,13 @@ Lines that would show zero are omitted, except for dead letters and workers:
 
 Problems follow, each with the last related change from the audit log: queues without workers,
 unhandled kinds, held and open jobs, backlogs with their cause and time to drain, blocked schedules,
-what retention purges within three days and which finalizers that resumes, and missing archives.
+missing periods, steps that run far longer than usual, what retention purges within three days and
+which finalizers that resumes, and missing archives. A problem that many share is shown once.
 
 Most counts stop at the newest 10,000 rows and then end in "+"; "~" marks an estimate. --exit-code
 ignores signals, incomplete trees, stopped bulks, paused or blocked schedules, backlogs, held
-and open jobs, and queues without workers.`,
+and open jobs, queues without workers, slow steps and missing periods. --strict ignores none of the
+problems, except those marked "note".`,
 		Example: `  coppice status
   coppice status --queue mail
   coppice status --json | jq .orphans.count`,
@@ -63,7 +65,7 @@ and open jobs, and queues without workers.`,
 			} else {
 				_, err = fmt.Fprint(a.Out, formatStatus(a, status.Status, queues, status.MissingNodes...))
 			}
-			if err == nil && exitCode && status.NeedsAttention() {
+			if err == nil && ((exitCode && status.NeedsAttention()) || (strict && !summary.AllClear(status.Status))) {
 				return app.ErrReported
 			}
 			return err
@@ -71,6 +73,7 @@ and open jobs, and queues without workers.`,
 	}
 	app.Repeatable(cmd, &queues, "queue", "string", "only this queue, without bulk operations")
 	cmd.Flags().BoolVar(&exitCode, "exit-code", false, "exit with 1 on dead letters and other serious problems")
+	cmd.Flags().BoolVar(&strict, "strict", false, "exit with 1 if anything needs attention, such as a missing period")
 	a.AddJSONFlag(cmd)
 	return cmd
 }
@@ -87,10 +90,14 @@ func formatStatus(a *app.App, s *dlq.Status, queues []string, missingNodes ...st
 	for _, queue := range queues {
 		scope = append(scope, "--queue", queue)
 	}
-	lines := statusLines(s, scope)
+	groups, incomplete := summary.GroupProblems(s)
+	lines := statusLines(s, groups, scope)
 	var labels, values int
 	for _, l := range lines {
-		labels, values = max(labels, len(l.label)), max(values, len([]rune(l.value)))
+		if l.label != "" { // otherwise it continues the line above
+			labels = max(labels, len(l.label))
+			values = max(values, len([]rune(l.value)))
+		}
 	}
 	var b strings.Builder
 	for _, node := range missingNodes {
@@ -106,7 +113,9 @@ func formatStatus(a *app.App, s *dlq.Status, queues []string, missingNodes ...st
 		}
 		fmt.Fprintf(&b, "%-*s  %-*s  %s\n", labels, l.label, values, l.value, suggest(a, l.next...))
 	}
-	formatProblems(a, &b, s)
+	if problems := formatProblems(a, s, groups, incomplete); problems != "" {
+		b.WriteString("\nproblems:\n" + problems)
+	}
 	formatCauses(a, &b, s, scope)
 	return b.String()
 }
@@ -118,7 +127,7 @@ func suggest(a *app.App, args ...string) string {
 // maxSuggestedTrees is how many trees a suggested command names.
 const maxSuggestedTrees = 10
 
-func statusLines(s *dlq.Status, scope []string) []statusLine {
+func statusLines(s *dlq.Status, groups summary.Groups, scope []string) []statusLine {
 	lines := []statusLine{{label: "dead letters", value: "none"}}
 	if s.DeadLetters > 0 {
 		lines[0].value = fmt.Sprintf("%s; %s in the last minute", human.Count(s.DeadLetters), formatCount(s.DeathsPerMinute))
@@ -154,7 +163,7 @@ func statusLines(s *dlq.Status, scope []string) []statusLine {
 	case n > 0:
 		lines = append(lines, statusLine{"paused queues", human.OneLine(strings.Join(paused, ", "), 60), []string{"queue", "list"}})
 	}
-	lines = append(append(lines, scheduleLines(s)...), workersLine(s.Workers))
+	lines = append(append(lines, scheduleLines(s, groups)...), workersLine(s.Workers))
 	for _, bulk := range s.Bulks {
 		verb := "watch"
 		switch bulk.State {
@@ -200,12 +209,16 @@ func workersLine(w dlq.StatusWorkers) statusLine {
 	return line
 }
 
-// formatProblems writes each problem with its last related change and next command.
-func formatProblems(a *app.App, b *strings.Builder, s *dlq.Status) {
-	if len(s.Problems) > 0 || s.MoreProblems {
-		b.WriteString("\nproblems:\n")
+// formatProblems returns the groups of problems, and each other problem with its last related change and next command.
+func formatProblems(a *app.App, s *dlq.Status, groups summary.Groups, incomplete bool) string {
+	b := &strings.Builder{}
+	for _, g := range groups {
+		if g.Type != summary.NoScheduler { // it has a line above
+			text := a.Invocation.Rewrite(human.OneLine(g.Text(), 1000))
+			fmt.Fprintf(b, "  %s%s\n    %s\n", app.TextIf(!g.NeedsAttention, "note: "), text, suggest(a, g.Command...))
+		}
 	}
-	for _, p := range view.List(s.Problems, view.NewStatusProblem) {
+	for _, p := range view.List(slices.DeleteFunc(slices.Clone(s.Problems), groups.Covers), view.NewStatusProblem) {
 		fmt.Fprintf(b, "  %s%s\n", app.TextIf(!p.NeedsAttention, "note: "), human.OneLine(p.Text, 1000))
 		if c := p.Change; c != nil {
 			change := fmt.Sprintf("last change: %s by %s, %s ago", c.Action, c.Actor, human.Duration(max(s.At.Sub(c.At), 0))) +
@@ -217,12 +230,13 @@ func formatProblems(a *app.App, b *strings.Builder, s *dlq.Status) {
 		}
 		fmt.Fprintf(b, "    %s\n", suggest(a, p.Command...))
 	}
-	if s.MoreProblems {
+	if incomplete {
 		fmt.Fprintf(b, "  this list may be incomplete; to examine every job: %s\n", suggest(a, "doctor"))
 	}
+	return b.String()
 }
 
-// formatCauses writes two lines for each cause: its size and next command, and a real error.
+// formatCauses writes two lines for each cause: its size and next command, and a real error. A third tells equal errors apart.
 func formatCauses(a *app.App, b *strings.Builder, s *dlq.Status, scope []string) {
 	if len(s.Causes) == 0 {
 		return
@@ -234,7 +248,9 @@ func formatCauses(a *app.App, b *strings.Builder, s *dlq.Status, scope []string)
 		subjects[i] += app.TextIf(s.SupersededCauses[c.ID] >= c.Count, ", superseded")
 		widest = max(widest, len([]rune(subjects[i])))
 	}
-	digits, width := len(human.Count(s.Causes[0].Count))+1, cmp.Or(a.Width(), 200)
+	digits := len(human.Count(s.Causes[0].Count)) + 1
+	width := max(cmp.Or(a.Width(), 200)-digits-4, 40)
+	differences := view.CauseDifferences(s.Causes, width)
 	b.WriteString("\ncauses:\n")
 	for i, c := range s.Causes {
 		next := append([]string{"dlq", "retry", "--dry-run", "--cause", c.ID}, scope...)
@@ -242,8 +258,11 @@ func formatCauses(a *app.App, b *strings.Builder, s *dlq.Status, scope []string)
 			next = append([]string{"dlq", "list", "--cause", c.ID}, scope...)
 		}
 		fmt.Fprintf(b, " %*s  %-*s  %s\n", digits, app.TextIf(c.Estimated, "~")+human.Count(c.Count), widest, subjects[i], suggest(a, next...))
-		sample := human.OneLine(cmp.Or(c.Headline, "(no error)"), max(width-digits-4, 40))
+		sample := human.OneLine(cmp.Or(c.Headline, "(no error)"), width)
 		fmt.Fprintf(b, " %*s  %s\n", digits, "", a.Paint(term.Faint, sample))
+		if differences[c.ID] != "" {
+			fmt.Fprintf(b, " %*s  differs in: %s\n", digits, "", differences[c.ID])
+		}
 	}
 	if len(s.DiedAgain) > 0 {
 		fmt.Fprintln(b, `  a retry did not help those that died again: fix the cause, or see "coppice dlq edit" and "coppice dlq dismiss"`)

@@ -75,6 +75,9 @@ func WriteJob(ctx context.Context, a *app.App, st *store.Store, job view.Job, fi
 		return a.WriteJSON(job)
 	}
 	fields = slices.Insert(fields, 1, term.Field{"run", human.Sanitize(job.Run)})
+	if row := job.Row; row != nil {
+		fields = slices.Insert(fields, 2, term.Field{"row", human.OneLine(fmt.Sprintf("%d of step %s: %s", row.Number, row.Step, job.Args), 200)})
+	}
 	if err := a.WriteFields(fields...); err != nil {
 		return err
 	}

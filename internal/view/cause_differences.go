@@ -1,0 +1,97 @@
+package view
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/util/headline"
+	"github.com/coppicehq/coppice/internal/util/human"
+)
+
+// maxDifference is how many characters of a difference are shown.
+const maxDifference = 100
+
+// CauseDifferences says what sets each cause apart from the others whose headlines are the same when cut to a width. The result has
+// the IDs of those causes as its keys.
+func CauseDifferences(causes []dlq.Cause, width int) map[string]string {
+	byLine := map[string][]dlq.Cause{}
+	for _, c := range causes {
+		line := human.OneLine(c.Headline, width)
+		byLine[line] = append(byLine[line], c)
+	}
+	differences := map[string]string{}
+	for _, alike := range byLine {
+		// The template comes before the error, in which IDs and times differ too.
+		tellApart(differences, alike,
+			func(c dlq.Cause) string { return c.Status },
+			func(c dlq.Cause) string { return c.Template },
+			func(c dlq.Cause) string { return c.Error },
+			func(c dlq.Cause) string { return "kind " + strings.Join(c.Kinds, ", ") },
+			func(c dlq.Cause) string { return "queue " + strings.Join(c.Queues, ", ") })
+	}
+	return differences
+}
+
+// tellApart adds the words in which the causes differ in the first aspect. Those that are still alike go on to the next.
+func tellApart(differences map[string]string, alike []dlq.Cause, aspects ...func(dlq.Cause) string) {
+	if len(alike) < 2 || len(aspects) == 0 {
+		return
+	}
+	texts := List(alike, func(c dlq.Cause) []string { return strings.Fields(aspects[0](c)) })
+	byPart := map[string][]dlq.Cause{}
+	for i, part := range differingParts(texts) {
+		byPart[part] = append(byPart[part], alike[i])
+	}
+	if len(byPart) == 1 {
+		tellApart(differences, alike, aspects[1:]...)
+		return
+	}
+	for part, same := range byPart {
+		for _, c := range same {
+			differences[c.ID] = strings.Trim(differences[c.ID]+"; "+part, "; ")
+		}
+		tellApart(differences, same, aspects...) // they may differ beyond the part that is shown
+	}
+}
+
+// differingParts removes the words with which all texts begin and end, except for a few as context.
+func differingParts(texts [][]string) []string {
+	const context = 2
+	shortest := slices.MinFunc(texts, func(a, b []string) int { return len(a) - len(b) })
+	agree := func(word func([]string) string) bool {
+		return !slices.ContainsFunc(texts, func(text []string) bool { return word(text) != word(shortest) })
+	}
+	var head, tail int
+	for head < len(shortest) && agree(func(text []string) string { return text[head] }) {
+		head++
+	}
+	for head+tail < len(shortest) && agree(func(text []string) string { return text[len(text)-1-tail] }) {
+		tail++
+	}
+	parts := List(texts, func(text []string) []rune {
+		return []rune(strings.Join(text[max(head-context, 0):len(text)-max(tail-context, 0)], " "))
+	})
+	// One long word, such as a URL, may still fill the line before it differs.
+	shared := len(parts[0])
+	for _, part := range parts {
+		n := 0
+		for n < min(shared, len(part)) && part[n] == parts[0][n] {
+			n++
+		}
+		shared = n
+	}
+	return List(parts, func(part []rune) string {
+		return human.OneLine(string(part[max(shared-maxDifference/2, 0):]), maxDifference)
+	})
+}
+
+// listCauses returns the views of causes, with their differences.
+func listCauses(causes []dlq.Cause, toView func(dlq.Cause) DeadCause) []DeadCause {
+	differences := CauseDifferences(causes, headline.MaxBytes)
+	out := List(causes, toView)
+	for i := range out {
+		out[i].Differs = differences[out[i].ID]
+	}
+	return out
+}

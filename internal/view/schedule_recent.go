@@ -1,0 +1,11 @@
+package view
+
+import "github.com/coppicehq/coppice/tree"
+
+// RecentPeriod is one of the last periods of a [Schedule].
+type RecentPeriod struct {
+	Period  string  `json:"period"`        // the value of the first date or time param, or else the tick in the schedule's zone
+	State   string  `json:"state"`         // completed, running, waiting, failed, cancelled, skipped, given_up or unknown
+	Job     tree.ID `json:"job,omitempty"` // the root of its current run
+	Missing bool    `json:"missing,omitempty"`
+}
