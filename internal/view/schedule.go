@@ -79,25 +79,6 @@ type ScheduleRun struct {
 	Explanation string     `json:"explanation,omitempty"` // of the state, for people
 }
 
-// ScheduleBackfill is the plan and the progress of a backfill.
-type ScheduleBackfill struct {
-	State      string     `json:"state"` // planned (a dry run), running, paused, done or cancelled
-	From       time.Time  `json:"from"`
-	To         time.Time  `json:"to"`
-	Pace       float64    `json:"pace"` // ticks started per second
-	Rerun      bool       `json:"rerun"`
-	Ticks      int64      `json:"ticks"`              // to run
-	AlreadyRun int64      `json:"already_run"`        // ticks of the range that are left out
-	Withheld   int64      `json:"withheld,omitempty"` // ticks that are left out despite rerun, for an operator's decision or an incomplete undo
-	Done       int64      `json:"done"`               // ticks handled so far
-	Actor      string     `json:"actor,omitempty"`
-	StartedAt  *time.Time `json:"started_at"`
-	FinishedAt *time.Time `json:"finished_at"`
-
-	Warning     string `json:"warning,omitempty"`      // at the start and in a dry run: work that an operator stopped runs again, or runs are cancelled
-	CancelsJobs int64  `json:"cancels_jobs,omitempty"` // likewise: the live jobs of the stalled runs that it replaces
-}
-
 // ScheduleDetail is a schedule with its recent runs.
 type ScheduleDetail struct {
 	Schedule Schedule      `json:"schedule"`
@@ -201,25 +182,6 @@ func explainRun(r schedule.Run) string {
 		reason = "no scheduler handled them in time"
 	}
 	return fmt.Sprintf("%s: %s", human.Plural(r.Ticks, "tick"), reason)
-}
-
-// NewScheduleBackfill returns the view of a backfill.
-func NewScheduleBackfill(b schedule.Backfill) ScheduleBackfill {
-	state := "running"
-	switch {
-	case b.StartedAt.IsZero():
-		state = "planned"
-	case b.Cancelled:
-		state = "cancelled"
-	case !b.FinishedAt.IsZero():
-		state = "done"
-	case b.Paused:
-		state = "paused"
-	}
-	return ScheduleBackfill{
-		state, b.From, b.To, b.Pace, b.Rerun, b.Ticks, b.AlreadyRun, b.Withheld, b.Done, b.Actor, orNil(b.StartedAt), orNil(b.FinishedAt),
-		b.Warning, b.CancelsJobs,
-	}
 }
 
 // NewScheduleTrigger returns the dry run of a trigger, given the runs in progress. An empty overlap means the schedule's.

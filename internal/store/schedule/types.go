@@ -152,34 +152,6 @@ type ListOptions struct {
 	Queues []string // only schedules whose jobs are all in these queues; nil: any
 }
 
-// BackfillOptions describes a backfill.
-type BackfillOptions struct {
-	From, To time.Time // inclusive
-	Pace     float64   // ticks per second; zero: the schedule's
-	Rerun    bool      // include ticks that have already run
-	DryRun   bool      // only count
-}
-
-// Backfill is the plan and the progress of a backfill. It is stored as JSON.
-type Backfill struct {
-	From       time.Time `json:"from"`
-	To         time.Time `json:"to"`
-	Pace       float64   `json:"pace"`
-	Rerun      bool      `json:"rerun"`
-	Ticks      int64     `json:"ticks"`
-	AlreadyRun int64     `json:"already_run"`
-	Withheld   int64     `json:"withheld,omitempty"`
-	Done       int64     `json:"done"`
-	Actor      string    `json:"actor"`
-	StartedAt  time.Time `json:"started_at"`
-	FinishedAt time.Time `json:"finished_at,omitzero"`
-	Cancelled  bool      `json:"cancelled"`
-	Paused     bool      `json:"paused"`
-	Warning    string    `json:"-"`
-
-	CancelsJobs int64 `json:"-"`
-}
-
 // Summary describes all schedules that are not removed.
 type Summary struct {
 	Schedules    int

@@ -1,0 +1,111 @@
+package schedule
+
+import (
+	"strings"
+	"time"
+
+	"github.com/coppicehq/coppice/tree"
+)
+
+// BackfillOptions describes a backfill.
+type BackfillOptions struct {
+	From, To time.Time // inclusive
+	Pace     float64   // ticks per second; zero: the schedule's
+	Rerun    bool      // include ticks that have already run
+	DryRun   bool      // only count
+
+	Periods  string // a list of periods; "": any
+	Missing  bool   // only missing periods
+	Skip     string // the keys of steps, with commas
+	MaxTicks int64  // refuse to run more; zero: no limit
+}
+
+// Backfill is the plan and the progress of a backfill. It is stored as JSON.
+type Backfill struct {
+	From       time.Time `json:"from"`
+	To         time.Time `json:"to"`
+	Pace       float64   `json:"pace"`
+	Rerun      bool      `json:"rerun"`
+	Ticks      int64     `json:"ticks"`
+	AlreadyRun int64     `json:"already_run"`
+	Withheld   int64     `json:"withheld,omitempty"`
+	Done       int64     `json:"done"`
+	Actor      string    `json:"actor"`
+	StartedAt  time.Time `json:"started_at"`
+	FinishedAt time.Time `json:"finished_at,omitzero"`
+	Cancelled  bool      `json:"cancelled"`
+	Paused     bool      `json:"paused"`
+	Warning    string    `json:"-"`
+
+	CancelsJobs int64 `json:"-"`
+
+	Zone    string `json:"zone,omitempty"`
+	Param   string `json:"param,omitempty"`
+	Periods string `json:"periods,omitempty"`
+	Missing bool   `json:"missing,omitempty"`
+	Skip    string `json:"skip,omitempty"`
+	Omitted int64  `json:"omitted,omitempty"`
+
+	// These lists of periods are only part of a plan.
+	Continued       string `json:"-"`
+	Retryable       string `json:"-"`
+	PartlyDone      string `json:"-"`
+	GivenUp         string `json:"-"`
+	WithheldPeriods string `json:"-"`
+	OutOfBounds     string `json:"-"`
+
+	retryTrees string // the runs of Retryable, with commas
+}
+
+// RetryTrees returns the ids of the runs that a plan leaves to a retry.
+func RetryTrees(b Backfill) []string { return SplitList(b.retryTrees) }
+
+// SplitList returns the items of a list of periods or steps.
+func SplitList(list string) []string {
+	if list == "" {
+		return nil
+	}
+	items := strings.Split(list, ",")
+	for i, item := range items {
+		items[i] = strings.TrimSpace(item)
+	}
+	return items
+}
+
+// Period is the record of a period.
+type Period struct {
+	Value     string
+	Position  int
+	Tick      time.Time
+	State     RunState
+	Reason    SkipReason
+	JobID     tree.ID
+	Missing   bool
+	GivenUpAt time.Time
+	GivenUpBy string
+	Note      string
+}
+
+// PeriodOptions selects periods.
+type PeriodOptions struct {
+	Periods string
+	Missing bool
+	After   string
+	Limit   int
+}
+
+// GiveUpOptions selects the periods to give up.
+type GiveUpOptions struct {
+	Periods    string
+	Missing    bool
+	MaxPeriods int64
+	DryRun     bool
+}
+
+// GiveUpResult says which periods are given up.
+type GiveUpResult struct {
+	Count      int64
+	Periods    string
+	FailedRuns []tree.ID
+	Pending    string
+}

@@ -1,0 +1,108 @@
+package view
+
+import (
+	"strings"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/store/schedule"
+	"github.com/coppicehq/coppice/internal/util/shell"
+)
+
+// ScheduleBackfill is the plan and the progress of a backfill.
+type ScheduleBackfill struct {
+	State      string     `json:"state"` // planned (a dry run), running, paused, done or cancelled
+	From       time.Time  `json:"from"`
+	To         time.Time  `json:"to"`
+	Pace       float64    `json:"pace"` // ticks started per second
+	Rerun      bool       `json:"rerun"`
+	Ticks      int64      `json:"ticks"`              // to run
+	AlreadyRun int64      `json:"already_run"`        // ticks of the range that are left out
+	Withheld   int64      `json:"withheld,omitempty"` // ticks that are left out despite rerun, for an operator's decision or an incomplete undo
+	Done       int64      `json:"done"`               // ticks handled so far
+	Actor      string     `json:"actor,omitempty"`
+	StartedAt  *time.Time `json:"started_at"`
+	FinishedAt *time.Time `json:"finished_at"`
+
+	Warning     string `json:"warning,omitempty"`      // at the start and in a dry run: work that an operator stopped runs again, or runs are cancelled
+	CancelsJobs int64  `json:"cancels_jobs,omitempty"` // likewise: the live jobs of the stalled runs that it replaces
+
+	Zone    string         `json:"zone,omitempty"`    // of the schedule
+	Param   string         `json:"param,omitempty"`   // the date or time param whose values the periods are; omitted if they are ticks
+	Periods []string       `json:"periods,omitempty"` // those that run, as single values and as ranges: 2026-03-05..2026-03-07
+	Missing bool           `json:"missing,omitempty"` // it runs only missing periods
+	Skip    []string       `json:"skip,omitempty"`    // the steps that do not run
+	Omitted int64          `json:"omitted,omitempty"` // planned ticks that were left out at their turn, and are not part of done
+	Notes   []BackfillNote `json:"notes,omitempty"`   // at the start and in a dry run
+}
+
+// BackfillNote names periods that a backfill leaves out, or does not run from the start.
+type BackfillNote struct {
+	Reason  string   `json:"reason"` // continued (they run), retryable, partly_done, withheld, given_up or out_of_bounds
+	Periods []string `json:"periods"`
+	Text    string   `json:"text"`              // for people
+	Command string   `json:"command,omitempty"` // the usual next step
+}
+
+// NewScheduleBackfill returns the view of a backfill.
+func NewScheduleBackfill(b schedule.Backfill) ScheduleBackfill {
+	state := "running"
+	switch {
+	case b.StartedAt.IsZero():
+		state = "planned"
+	case b.Cancelled:
+		state = "cancelled"
+	case !b.FinishedAt.IsZero():
+		state = "done"
+	case b.Paused:
+		state = "paused"
+	}
+	return ScheduleBackfill{
+		State: state, From: b.From, To: b.To, Pace: b.Pace, Rerun: b.Rerun, Ticks: b.Ticks, AlreadyRun: b.AlreadyRun, Withheld: b.Withheld,
+		Done: b.Done, Actor: b.Actor, StartedAt: orNil(b.StartedAt), FinishedAt: orNil(b.FinishedAt), Warning: b.Warning,
+		CancelsJobs: b.CancelsJobs, Zone: b.Zone, Param: b.Param, Periods: schedule.SplitList(b.Periods), Missing: b.Missing,
+		Skip: schedule.SplitList(b.Skip), Omitted: b.Omitted,
+	}
+}
+
+// maxCommandItems bounds the periods or trees that a suggested command lists.
+const maxCommandItems = 50
+
+// NewBackfillPlan returns the view of a backfill that was just planned or started, with its notes.
+func NewBackfillPlan(name string, b schedule.Backfill) ScheduleBackfill {
+	out := NewScheduleBackfill(b)
+	note := func(reason, list, text, command string) {
+		if periods := schedule.SplitList(list); periods != nil {
+			out.Notes = append(out.Notes, BackfillNote{reason, periods, DescribePeriods(b.Param, periods) + ": " + text, command})
+		}
+	}
+	command := func(verb, list string) string {
+		items := schedule.SplitList(list)
+		list = strings.Join(items[:min(len(items), maxCommandItems)], ",")
+		return "coppice schedule " + verb + " " + shell.Quote(name) + " --period " + shell.Quote(list)
+	}
+	giveUp := func(list string) string {
+		if !b.Missing {
+			return ""
+		}
+		return command("give-up", list) + " --why REASON"
+	}
+	retry := "coppice dlq retry --where " + shell.Quote("schedule="+name)
+	if trees := schedule.RetryTrees(b); len(trees) <= maxCommandItems {
+		retry = "coppice dlq retry --tree " + strings.Join(trees, ",")
+	}
+	rerun := command("backfill", b.PartlyDone) + " --rerun"
+	if b.Missing {
+		rerun += " --missing"
+	}
+	for _, step := range out.Skip {
+		rerun += " --skip " + shell.Quote(step)
+	}
+	note("continued", b.Continued, "the cancelled run continues, and its completed jobs are not repeated", "")
+	note("retryable", b.Retryable, "left out, because a retry can finish the failed run without repeating its completed steps", retry)
+	note("partly_done", b.PartlyDone, "left out, because the run did some work and cannot be continued; a rerun repeats that work", rerun)
+	note("withheld", b.WithheldPeriods, "left out, because an operator dismissed or completed a job, or an undo did not complete; "+
+		"a trigger with the same params runs all steps regardless", giveUp(b.WithheldPeriods))
+	note("given_up", b.GivenUp, "left out as given up; to run such a period after all, name it alone instead of in a range", "")
+	note("out_of_bounds", b.OutOfBounds, "left out, because the tick is outside the schedule's start and end", giveUp(b.OutOfBounds))
+	return out
+}

@@ -1,0 +1,94 @@
+package view
+
+import (
+	"strings"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/store/schedule"
+	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// SchedulePeriod is the record of one period of a schedule.
+type SchedulePeriod struct {
+	Period      string    `json:"period"`             // the value of the first date or time param, or else the tick
+	Position    int       `json:"position,omitempty"` // among the ticks that share the value, from 0
+	Tick        time.Time `json:"tick"`               // with the offset of the schedule's zone
+	State       string    `json:"state"`              // completed, running, waiting, failed, cancelled, skipped, given_up or unknown
+	Reason      string    `json:"reason,omitempty"`   // why its tick was skipped
+	Job         tree.ID   `json:"job,omitempty"`      // the root of its current run
+	Missing     bool      `json:"missing"`            // until a run completes or an operator gives it up
+	GivenUp     *GivenUp  `json:"given_up,omitempty"`
+	Explanation string    `json:"explanation,omitempty"` // of the state, for people
+}
+
+// GivenUp is an operator's decision that a period need not be made up.
+type GivenUp struct {
+	By     string    `json:"by"`
+	At     time.Time `json:"at"`
+	Reason string    `json:"reason"`
+}
+
+// ScheduleGiveUp is the result of giving periods up.
+type ScheduleGiveUp struct {
+	DryRun     bool      `json:"dry_run"`
+	Count      int64     `json:"count"`
+	Periods    []string  `json:"periods"`               // single values and ranges: 2026-03-05..2026-03-07
+	FailedRuns []tree.ID `json:"failed_runs,omitempty"` // their dead letters stay, and a retry can still finish them
+	Warning    string    `json:"warning,omitempty"`     // for people
+}
+
+// NewSchedulePeriod returns the view of a period.
+func NewSchedulePeriod(p schedule.Period) SchedulePeriod {
+	out := SchedulePeriod{
+		Period: p.Value, Position: p.Position, Tick: p.Tick, State: string(p.State), Reason: string(p.Reason), Job: p.JobID,
+		Missing: p.Missing, Explanation: explainRun(schedule.Run{State: p.State, Reason: p.Reason}),
+	}
+	switch p.State {
+	case schedule.RunQueued:
+		out.State = "waiting"
+	case schedule.RunStalled, schedule.RunDead:
+		out.State = "failed"
+	case schedule.RunEnded:
+		out.State = "unknown"
+	}
+	if p.GivenUpAt.IsZero() {
+		return out
+	}
+	out.GivenUp = &GivenUp{By: p.GivenUpBy, At: p.GivenUpAt, Reason: p.Note}
+	if p.State != schedule.RunRunning && p.State != schedule.RunQueued {
+		out.State = "given_up"
+		out.Explanation = "given up by " + p.GivenUpBy + ": " + p.Note
+	}
+	return out
+}
+
+// NewScheduleGiveUp returns the view of the periods that were given up, or would be.
+func NewScheduleGiveUp(r schedule.GiveUpResult, dryRun bool) ScheduleGiveUp {
+	var warnings []string
+	if len(r.FailedRuns) > 0 {
+		warnings = append(warnings, "the dead letters of "+human.Plural(len(r.FailedRuns), "failed run")+
+			" stay, and a retry would still run them; dismiss them to prevent that")
+	}
+	if r.Pending != "" {
+		warnings = append(warnings, "periods that are running, or will start when a scheduler has their tick, are left out: "+
+			DescribePeriods("", schedule.SplitList(r.Pending)))
+	}
+	return ScheduleGiveUp{
+		DryRun: dryRun, Count: r.Count, Periods: orEmpty(schedule.SplitList(r.Periods)), FailedRuns: r.FailedRuns,
+		Warning: strings.Join(warnings, ". Also, "),
+	}
+}
+
+// DescribePeriods names the first items of a list of periods, as in "day=2026-03-02, day=2026-03-05 to day=2026-03-07".
+func DescribePeriods(param string, items []string) string {
+	const shown = 20
+	if param != "" {
+		param += "="
+	}
+	names := List(items[:min(len(items), shown)], func(item string) string { return param + strings.Replace(item, "..", " to "+param, 1) })
+	if len(items) > shown {
+		names = append(names, "and later ones")
+	}
+	return strings.Join(names, ", ")
+}
