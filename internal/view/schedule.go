@@ -54,6 +54,11 @@ type Schedule struct {
 	RunsStarted  int64      `json:"runs_started"`
 	TicksSkipped int64      `json:"ticks_skipped"` // for any reason
 	TicksMissed  int64      `json:"ticks_missed"`  // the part of ticks_skipped that no scheduler handled in time
+
+	Recent         []RecentPeriod    `json:"recent"`                  // the last 14 periods, oldest first
+	FailedPeriods  int64             `json:"failed_periods"`          // their latest run failed, and nobody has given them up
+	MissingPeriods int64             `json:"missing_periods"`         // including the failed ones; 0 without a date or time param
+	DefaultDates   map[string]string `json:"default_dates,omitempty"` // the date and time params of a run that is triggered now
 }
 
 // ScheduleParam declares a param. One that has no default, date or time is required.
@@ -123,6 +128,7 @@ func NewSchedule(s schedule.Schedule) Schedule {
 		PauseOnFailure: s.PauseOnFailure, CreatedAt: s.CreatedAt, UpdatedAt: s.UpdatedAt, PausedAt: orNil(s.PausedAt),
 		PausedBy: s.PausedBy, PauseNote: s.Note, Next: orEmpty(s.Next), LagSeconds: s.Lag.Seconds(), Overdue: s.Overdue,
 		Error: s.Error, ErrorAt: orNil(s.ErrorAt), RunsStarted: s.RunsStarted, TicksSkipped: s.TicksSkipped, TicksMissed: s.TicksMissed,
+		Recent:            []RecentPeriod{},
 		ContinueOnFailure: s.ContinueOnFailure,
 	}
 	for _, p := range schedule.HideDefaults(s.Params, false) {
