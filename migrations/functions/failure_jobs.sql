@@ -216,6 +216,7 @@ BEGIN
   END IF;
   other := least(other, source.original_id);
   PERFORM _free_repeated_keys(other, new_root);
+  PERFORM _record_rerun(old_root, new_root);
   began := coalesce((SELECT original_at FROM reruns WHERE root_id = other), (SELECT created_at FROM history WHERE id = other LIMIT 1),
     (SELECT created_at FROM dead_jobs WHERE id = other), (SELECT created_at FROM jobs WHERE id = other));
   UPDATE reruns SET original_at = began WHERE original_id = other AND original_at IS DISTINCT FROM began;

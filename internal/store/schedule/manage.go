@@ -142,7 +142,9 @@ func (s *locked) redefine(ctx context.Context, p *Prepared, by jobsql.By) error 
 	}
 	old := settingsOf(s.Definition)
 	s.Definition, s.Kind, s.Queues, s.version, s.Error, s.ErrorAt = p.def, p.kind, p.queues, p.version, "", time.Time{}
+	oldTiming := s.timing
 	s.timing, s.timingErr = newTiming(p.def)
+	s.notePassedOver(oldTiming)
 	return s.audit(ctx, by, "schedule_update", "kind", p.kind, "before", old, "after", settingsOf(p.def),
 		"job_changed", string(before) != string(p.def.Document))
 }

@@ -32,6 +32,7 @@ type row struct {
 	watching      bool
 	covered       coverage
 	backfill      *backfillState
+	unrecorded
 
 	clock  time.Time     // the database's time; leases and dueAt use it
 	offset time.Duration // see SkipTime
@@ -42,7 +43,7 @@ const rowColumns = `name, created_at, updated_at, cron, zone, start_at, end_at, 
 	on_overlap, pause_on_failure, kind, queues, coalesce(owner, ''), version, versions, version_seen_at, seen_at, removed_at,
 	paused_at, coalesce(paused_by, ''), coalesce(note, ''), cursor_at, paced_at, due_at, watching, covered, backfill::text,
 	runs_started, ticks_skipped, ticks_missed, coalesce(error, ''), error_at, clock_offset_us * 1000, clock_timestamp(),
-	params::text, continue_on_failure`
+	covered_before, expired_from, expired_through, params::text, continue_on_failure`
 
 // utcScanner scans a timestamp in UTC, and NULL as the zero time.
 type utcScanner struct{ into *time.Time }
@@ -68,7 +69,8 @@ func scanRow(from pgx.Row, more ...any) (*row, error) {
 		(*int64)(&r.Window), &r.Pace, &r.Overlap, &r.PauseOnFailure, &r.Kind, &r.Queues, &r.Owner, &r.version, &r.versions,
 		utc(&r.versionSeenAt), utc(&r.seenAt), utc(&r.removedAt), utc(&r.PausedAt), &r.PausedBy, &r.Note, utc(&r.cursor), utc(&r.pacedAt),
 		utc(&r.dueAt), &r.watching, (*[]int64)(&r.covered), &backfill, &r.RunsStarted, &r.TicksSkipped, &r.TicksMissed, &r.Error,
-		utc(&r.ErrorAt), (*int64)(&r.offset), utc(&r.clock), &declared, &r.ContinueOnFailure,
+		utc(&r.ErrorAt), (*int64)(&r.offset), utc(&r.clock), (*[]int64)(&r.coveredBefore), utc(&r.expiredFrom), utc(&r.expiredThrough),
+		&declared, &r.ContinueOnFailure,
 	}
 	err := from.Scan(append(targets, more...)...)
 	if errors.Is(err, pgx.ErrNoRows) {
@@ -98,6 +100,7 @@ type locked struct {
 
 	timing    *timing // nil if this host cannot parse the expression or the zone
 	timingErr error
+	added     newRecords
 
 	// What the pending ticks wait for, if not for their time.
 	ticksBlocked, backfillBlocked bool
@@ -107,7 +110,7 @@ type locked struct {
 func txOptions() pgdb.TxOptions {
 	return pgdb.TxOptions{
 		LockWait: pgdb.InteractiveWait, PoolWait: pgdb.ShortPoolWait,
-		Set: `set_config('idle_in_transaction_session_timeout', '20s', true), ` + knowsSettings,
+		Set: `set_config('idle_in_transaction_session_timeout', '20s', true), ` + writesRecords + `, ` + knowsSettings,
 	}
 }
 
@@ -247,6 +250,9 @@ func (s *locked) save(ctx context.Context) error {
 		orNull(s.PausedAt), pgdb.OrNull(s.PausedBy), pgdb.OrNull(s.Note), s.cursor, orNull(s.pacedAt), orNull(s.dueAt), s.watching,
 		[]int64(s.covered), backfill, s.RunsStarted, s.TicksSkipped, s.TicksMissed, pgdb.OrNull(s.Error), orNull(s.ErrorAt))
 	if err != nil {
+		return err
+	}
+	if err := s.saveRecords(ctx); err != nil {
 		return err
 	}
 	return s.saveRuns(ctx)

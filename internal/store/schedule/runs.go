@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -30,6 +31,8 @@ type run struct {
 	undoing bool          // its tree has ended, and its undo job is live
 	stopped bool          // see HasStopped
 	changed bool
+
+	period *period.Period // nil: that of its tick or params
 }
 
 // runColumns reads row r of schedule_runs and the state of its tree, using jobs_stalled, jobs_pkey, jobs_tree,
@@ -105,6 +108,9 @@ func newRun(tick time.Time, cause Cause, policy OverlapPolicy) *run {
 
 // record sets the state of a run, and adds it to the schedule's if it is new.
 func (s *locked) record(r *run, state RunState) {
+	if state == RunQueued {
+		s.noteNotStarted(r, period.Queued, "")
+	}
 	if r.State == "" {
 		s.runs = append(s.runs, r)
 	}
@@ -113,6 +119,7 @@ func (s *locked) record(r *run, state RunState) {
 
 // skip records that a run does not start. Consecutive ticks that are skipped for one reason share a record.
 func (s *locked) skip(r *run, reason SkipReason, obstacle tree.ID) {
+	s.noteNotStarted(r, period.Skipped, reason)
 	if s.TicksSkipped += r.Ticks; reason == SkipMissed {
 		s.TicksMissed += r.Ticks
 	}

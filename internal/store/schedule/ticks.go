@@ -130,6 +130,9 @@ func (s *step) start(ctx context.Context, r *run) error {
 		s.covered = s.covered.with(r.ScheduledAt, end)
 	}
 	r.JobID, r.StartedAt = id, s.now
+	if err := s.recordStart(ctx, r); err != nil {
+		return err
+	}
 	s.record(r, RunRunning)
 	s.started, s.RunsStarted = append(s.started, r), s.RunsStarted+1
 	return nil

@@ -1,0 +1,132 @@
+package period
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// utc scans a timestamp in UTC, and NULL as the zero time.
+type utc struct{ into *time.Time }
+
+// Scan implements sql.Scanner.
+func (u utc) Scan(value any) error {
+	at, ok := value.(time.Time)
+	if !ok && value != nil {
+		return fmt.Errorf("expected a finite time, got %v", value)
+	}
+	*u.into = at.UTC()
+	return nil
+}
+
+func orNull(at time.Time) *time.Time {
+	if at.IsZero() {
+		return nil
+	}
+	return &at
+}
+
+const (
+	isWithheld = `(r.dismissed OR r.operator_completed OR r.undo_failed) IS TRUE`
+	// recordColumns reads period p and its run r, either of which may be absent.
+	recordColumns = `coalesce(p.kind, ''), p.starts_at, coalesce(p.position, 0), coalesce(p.value, ''), p.tick, coalesce(p.state, ''),
+		coalesce(p.reason, ''), coalesce(p.root_id, 0), coalesce(r.cause, 'tick'), r.started_at, r.ended_at, p.missing IS TRUE, r.partial IS TRUE,
+		` + isWithheld + `, p.given_up_at, coalesce(p.given_up_by, ''), coalesce(p.given_up_why, '')`
+	joinRun     = ` LEFT JOIN LATERAL (SELECT * FROM {s}.period_runs WHERE root_id = p.root_id OFFSET 0) r ON true `
+	oldestFirst = `p.starts_at, p.position, p.kind`
+	newestFirst = `p.starts_at DESC, p.position DESC, p.kind DESC`
+	// periodOfRun is true if p is the period of run r.
+	periodOfRun = `(p.schedule, p.starts_at, p.position, p.kind) = (r.schedule, r.starts_at, r.position, r.kind)`
+)
+
+// targets returns the destinations of a schedule's name and recordColumns.
+func (r *Record) targets() []any {
+	return []any{
+		&r.Schedule, (*string)(&r.Kind), utc{&r.Start}, &r.Position, &r.Value, utc{&r.Tick}, (*string)(&r.State), &r.Reason, (*int64)(&r.Root),
+		&r.Cause, utc{&r.StartedAt}, utc{&r.EndedAt}, &r.Missing, &r.Partial, &r.Withheld, utc{&r.GivenUpAt}, &r.GivenUpBy, &r.GivenUpWhy,
+	}
+}
+
+// Query selects periods of a schedule.
+type Query struct {
+	Schedule string
+	Kind     Kind      // "": any
+	From, To time.Time // the first and the last start; zero: no bound
+	Before   *Key      // only earlier periods
+	Missing  bool      // only those that are missing
+	Newest   bool      // the newest come first
+	Limit    int       // 0: all
+}
+
+// listSQL reads a range of periods_pkey, without locks. The order and the limit follow it.
+const listSQL = `SELECT p.schedule, ` + recordColumns + ` FROM {s}.periods p` + joinRun + `
+	WHERE p.schedule = $1::text AND $2::text IN ('', p.kind) AND (p.missing OR NOT $5::boolean)
+		AND p.starts_at BETWEEN coalesce($3::timestamptz, '-infinity') AND least($4::timestamptz, $6::timestamptz, 'infinity')
+		AND ((` + oldestFirst + `) < ($6::timestamptz, $7::integer, $8::text)) IS NOT FALSE ORDER BY `
+
+// List returns the records that a query selects.
+func List(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, q Query) ([]Record, error) {
+	order := oldestFirst
+	if q.Newest {
+		order = newestFirst
+	}
+	before := cmp.Or(q.Before, &Key{})
+	return collect(ctx, db, tx, (*Record).targets, listSQL+order+` LIMIT nullif($9::bigint, 0)`, q.Schedule, string(q.Kind),
+		orNull(q.From), orNull(q.To), q.Missing, orNull(before.Start), int32(before.Position), string(before.Kind), int64(q.Limit))
+}
+
+func collect[T any](ctx context.Context, db *pgdb.DB, tx pgdb.Tx, targets func(*T) []any, text string, args ...any) (all []T, err error) {
+	var row T
+	if err := pgdb.QueryTx(ctx, tx, db.SQL(text), args, pgdb.ScanEach(targets(&row), func() { all = append(all, row) })); err != nil {
+		return nil, fmt.Errorf("read the records of periods: %w", db.ExplainMissing(err))
+	}
+	return all, nil
+}
+
+// These statements use the primary keys and period_runs_period, without locks.
+const (
+	selectRuns = `SELECT r.root_id, r.schedule, coalesce(r.kind, ''), r.starts_at, coalesce(r.position, 0), coalesce(r.value, ''), r.tick, r.cause,
+		coalesce(r.rerun_of, 0), coalesce((SELECT p.root_id FROM {s}.periods p WHERE ` + periodOfRun + `), 0), r.state, r.started_at, r.ended_at,
+		r.partial, ` + isWithheld + ` FROM {s}.period_runs r `
+	ofTreesSQL = selectRuns + `WHERE r.root_id = ANY ($1::bigint[])`
+	runsSQL    = selectRuns + `WHERE r.schedule = $1::text
+		AND r.starts_at BETWEEN coalesce($2::timestamptz, '-infinity') AND coalesce($3::timestamptz, 'infinity')
+		ORDER BY r.starts_at, r.position, r.root_id`
+	stepsSQL = `SELECT root_id, job_id, name, state, by_operator, reused, started_at, ended_at, children, failed_children
+		FROM {s}.period_steps WHERE root_id = ANY ($1::bigint[]) ORDER BY root_id, job_id`
+)
+
+func (r *Run) targets() []any {
+	return []any{
+		&r.Root, &r.Schedule, &r.Kind, utc{&r.Start}, &r.Position, &r.Value, utc{&r.Tick}, &r.Cause, &r.RerunOf, &r.Current, &r.State,
+		utc{&r.StartedAt}, utc{&r.EndedAt}, &r.Partial, &r.Withheld,
+	}
+}
+
+// OfTrees returns those of the trees that are runs of schedules. A superseded run is known for as long as its tree is stored.
+func OfTrees(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []tree.ID) (map[tree.ID]Run, error) {
+	runs, err := collect(ctx, db, tx, (*Run).targets, ofTreesSQL, pgdb.Bigints(roots))
+	byRoot := make(map[tree.ID]Run, len(runs))
+	for _, r := range runs {
+		byRoot[r.Root] = r
+	}
+	return byRoot, err
+}
+
+// Runs returns all known trees of the periods that start in a range, by period and ID. A zero time is no bound.
+func Runs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, schedule string, from, to time.Time) ([]Run, error) {
+	return collect(ctx, db, tx, (*Run).targets, runsSQL, schedule, orNull(from), orNull(to))
+}
+
+func (s *Step) targets() []any {
+	return []any{&s.Root, &s.Job, &s.Name, &s.State, &s.ByOperator, &s.Reused, utc{&s.StartedAt}, utc{&s.EndedAt}, &s.Children, &s.FailedChildren}
+}
+
+// Steps returns the steps of runs, by root and ID.
+func Steps(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []tree.ID) ([]Step, error) {
+	return collect(ctx, db, tx, (*Step).targets, stepsSQL, pgdb.Bigints(roots))
+}

@@ -1,0 +1,80 @@
+package period
+
+import (
+	"context"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+)
+
+// startSQL locks only new rows. The run exists already if it supersedes another.
+const startSQL = `WITH run AS (
+		INSERT INTO {s}.period_runs (root_id, schedule, tick, cause, kind, starts_at, position, value)
+		VALUES ($1::bigint, $2::text, $3::timestamptz, $4::text, nullif($5::text, ''), CASE WHEN $5::text <> '' THEN $6::timestamptz END,
+			CASE WHEN $5::text <> '' THEN $7::integer END, nullif($8::text, ''))
+		ON CONFLICT (root_id) DO UPDATE SET tick = excluded.tick, cause = excluded.cause, kind = excluded.kind, starts_at = excluded.starts_at,
+			position = excluded.position, value = excluded.value
+	) INSERT INTO {s}.period_changes (root_id, job_id, event) VALUES ($1::bigint, $1::bigint, 'started') ON CONFLICT DO NOTHING`
+
+// Start records a tree that tx has inserted. At the commit, it becomes the current tree of its period.
+func Start(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, r Run) error {
+	return db.ExecTx(ctx, tx, startSQL, int64(r.Root), r.Schedule, r.Tick, r.Cause, string(r.Kind), r.Start, int32(r.Position), r.Value)
+}
+
+// notStartedSQL uses periods_pkey. It locks only new rows.
+const notStartedSQL = `WITH u AS (
+		SELECT * FROM unnest($2::text[], $3::timestamptz[], $4::integer[], $5::text[], $6::timestamptz[], $7::text[], $8::text[])
+			AS u(kind, starts_at, position, value, tick, state, reason)
+	) INSERT INTO {s}.periods (schedule, kind, starts_at, position, value, tick, state, reason, expected)
+	SELECT $1::text, u.kind, u.starts_at, u.position, u.value, u.tick, u.state, nullif(u.reason, ''), u.kind <> 'tick' AND u.kind = $9::text
+	FROM u ON CONFLICT DO NOTHING`
+
+// NotStarted records ticks that were skipped or queued, unless their periods have records. kind is that of the schedule, which must
+// be locked.
+func NotStarted(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, schedule string, kind Kind, records []Record) error {
+	if len(records) == 0 {
+		return nil
+	}
+	args := keyArgs(schedule, pgdb.Column(records, func(r Record) Key { return r.Key }))
+	return db.ExecTx(ctx, tx, notStartedSQL, append(args,
+		pgdb.Column(records, func(r Record) string { return r.Value }), pgdb.Column(records, func(r Record) time.Time { return r.Tick }),
+		pgdb.Column(records, func(r Record) string { return string(r.State) }), pgdb.Column(records, func(r Record) string { return r.Reason }),
+		string(kind))...)
+}
+
+// skipQueuedSQL uses periods_queued. It locks only a period without a tree, for which no settle waits.
+const skipQueuedSQL = `UPDATE {s}.periods p SET state = 'skipped', reason = $3::text, changed_at = now()
+	WHERE schedule = $1::text AND state = 'queued' AND tick = $2::timestamptz AND (` + oldestFirst + `) <> ($4::timestamptz, $5::integer, $6::text)`
+
+// SkipQueued skips the period for which the tick of r was queued, for the reason of r, unless it has the key of r. The schedule must be locked.
+func SkipQueued(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, schedule string, r Record) error {
+	return db.ExecTx(ctx, tx, skipQueuedSQL, schedule, r.Tick, r.Reason, r.Start, int32(r.Position), string(r.Kind))
+}
+
+func keyArgs(schedule string, keys []Key) []any {
+	return []any{
+		schedule, pgdb.Column(keys, func(k Key) string { return string(k.Kind) }), pgdb.Column(keys, func(k Key) time.Time { return k.Start }),
+		pgdb.Column(keys, func(k Key) int32 { return int32(k.Position) }),
+	}
+}
+
+// giveUpSQL locks periods in the order of periods_pkey.
+const giveUpSQL = `WITH locked AS MATERIALIZED (
+		SELECT p.* FROM (SELECT * FROM unnest($2::text[], $3::timestamptz[], $4::integer[]) AS p(kind, starts_at, position)
+			ORDER BY ` + oldestFirst + `) u
+		CROSS JOIN LATERAL (SELECT ` + oldestFirst + ` FROM {s}.periods p
+			WHERE (p.schedule, ` + oldestFirst + `) = ($1::text, u.starts_at, u.position, u.kind)
+				AND p.missing AND p.state NOT IN ('queued', 'running') FOR UPDATE) p
+	), changed AS (
+		UPDATE {s}.periods p SET given_up_at = now(), given_up_by = $5::text, given_up_why = $6::text, changed_at = now() FROM locked u
+		WHERE p.schedule = $1::text AND p.starts_at = ANY (ARRAY[u.starts_at]) AND p.position = ANY (ARRAY[u.position])
+			AND p.kind = ANY (ARRAY[u.kind]) RETURNING ` + oldestFirst + `
+	) SELECT * FROM changed ORDER BY 1, 2`
+
+// GiveUp records that nobody will make up those of the periods that are missing and not live, and returns them. The schedule must be
+// locked, and tx must not wait for a job afterward.
+func GiveUp(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, schedule string, keys []Key, by jobsql.By) ([]Key, error) {
+	targets := func(k *Key) []any { return []any{utc{&k.Start}, &k.Position, &k.Kind} }
+	return collect(ctx, db, tx, targets, giveUpSQL, append(keyArgs(schedule, keys), by.Actor, by.Reason)...)
+}

@@ -1,0 +1,208 @@
+package schedule
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/params"
+	"github.com/coppicehq/coppice/internal/store/base/period"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+)
+
+// writesRecords tells the trigger on schedule_runs that this program records periods itself.
+const writesRecords = `set_config('coppice.records_periods', 'on', true)`
+
+// unrecorded says which periods may have run although they have no record.
+type unrecorded struct {
+	coveredBefore               coverage  // the ticks that ran before the upgrade, or while the periods were of another kind
+	expiredFrom, expiredThrough time.Time // the first and the last start among the expired records
+}
+
+// newRecords is what a transaction adds to the records of a schedule.
+type newRecords struct {
+	calendar   *period.Calendar
+	calendarOf *timing
+	notStarted []period.Record // written when the row is saved
+	dequeued   []period.Record // the same, for period.SkipQueued
+	started    []period.Key
+}
+
+// calendar returns the calendar of the current definition. s.timing must not be nil.
+func (s *locked) calendar() *period.Calendar {
+	if s.added.calendarOf != s.timing {
+		s.added.calendar = period.NewCalendar(s.timing.cron, s.timing.def.Params)
+		s.added.calendarOf = s.timing
+	}
+	return s.added.calendar
+}
+
+// startedNow reports whether this transaction has started a run of a period. Its record shows that only after the commit.
+func (s *locked) startedNow(k period.Key) bool { return slices.Contains(s.added.started, k) }
+
+// ranUnrecorded reports whether a period without a record may have run. If it errs, it errs by saying yes. Periods that are named
+// by their ticks have other names under another expression, so only covered can tell.
+func (s *locked) ranUnrecorded(p period.Period) bool {
+	switch {
+	case p.Kind == period.ByTick:
+		return s.covered.contains(p.Tick)
+	case s.coveredBefore.contains(p.Tick), !p.Start.Before(s.expiredFrom) && !p.Start.After(s.expiredThrough):
+		return true
+	}
+	// An earlier expression may have run the period at a later time of the day.
+	next := s.coveredBefore.boundsUpTo(p.Tick.UnixMicro())
+	if next == len(s.coveredBefore) {
+		return false
+	}
+	ran := time.UnixMicro(s.coveredBefore[next])
+	return !s.timing.cron.Next(ran.Add(-time.Nanosecond)).Equal(ran) && s.calendar().At(ran).Start.Equal(p.Start)
+}
+
+// noteNotStarted records that the ticks of r are skipped or queued. A trigger or a backfill that does not start changes no period.
+func (s *locked) noteNotStarted(r *run, state period.State, reason SkipReason) {
+	if r.Cause != CauseTick || s.timing == nil {
+		return
+	}
+	if r.State == RunQueued {
+		s.added.dequeued = append(s.added.dequeued, period.Record{Period: period.Period{Tick: r.ScheduledAt}, Reason: string(reason)})
+		return
+	}
+	for _, p := range s.calendar().Latest(r.ScheduledAt, r.Through, period.MaxRecords) {
+		why := reason
+		if why == SkipPaused && s.timing.isMissed(p.Tick, s.PausedAt) { // it was lost before the pause began
+			why = SkipMissed
+		}
+		s.notePeriod(p, state, why)
+	}
+}
+
+func (s *locked) notePeriod(p period.Period, state period.State, reason SkipReason) {
+	if !s.coveredBefore.contains(p.Tick) { // otherwise a backfill was faster
+		s.added.notStarted = append(s.added.notStarted, period.Record{Period: p, State: state, Reason: string(reason)})
+	}
+}
+
+// notePassedOver records the periods that fall between two definitions. If the time moves from 04:00 to 03:00 at 03:30, the day's
+// old tick never comes, and its new one has passed.
+func (s *locked) notePassedOver(old *timing) {
+	if old == nil || s.timing == nil || s.calendar().Kind() == period.ByTick || s.calendar().Kind() != period.KindOf(old.def.Params) {
+		return
+	}
+	oldNext := old.next(s.cursor)
+	if oldNext.IsZero() {
+		return
+	}
+	reason := SkipMissed
+	if s.paused() {
+		reason = SkipPaused
+	}
+	before := period.NewCalendar(old.cron, old.def.Params)
+	start := before.At(oldNext).Start
+	from, _ := s.calendar().Span(start, start)
+	upcoming := s.calendar().At(s.timing.cron.Next(s.cursor)).Start
+	for _, p := range s.calendar().Latest(latest(from, s.Start), s.cursor, period.MaxRecords) {
+		if p.Position > 0 || !p.Start.Before(upcoming) || (!s.End.IsZero() && p.Tick.After(s.End)) {
+			continue
+		}
+		if tick, exact := before.TickOf(p.Key); exact && !tick.Before(oldNext) {
+			s.added.notStarted = append(s.added.notStarted, period.Record{Period: p, State: period.Skipped, Reason: string(reason)})
+		}
+	}
+}
+
+// saveRecords queues the writes of the ticks that did not start.
+func (s *locked) saveRecords(ctx context.Context) error {
+	if err := period.NotStarted(ctx, s.db, s.tx, s.Name, period.KindOf(s.Params), s.added.notStarted); err != nil {
+		return err
+	}
+	for _, r := range s.added.dequeued {
+		if err := period.SkipQueued(ctx, s.db, s.tx, s.Name, r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// recordStart records the tree of a run, before the run leaves the state in which it waited.
+func (s *locked) recordStart(ctx context.Context, r *run) error {
+	p, err := s.periodOf(ctx, r)
+	if err != nil {
+		return err
+	}
+	p.Tick = r.ScheduledAt
+	if r.State == RunQueued && r.Cause == CauseTick { // if the definition has changed, the tick was queued for another period
+		s.added.dequeued = append(s.added.dequeued, period.Record{Period: p, Reason: string(SkipMissed)})
+	}
+	s.added.started = append(s.added.started, p.Key)
+	return period.Start(ctx, s.db, s.tx, period.Run{Root: r.JobID, Schedule: s.Name, Period: p, Cause: string(r.Cause)})
+}
+
+// periodOf returns the period of a run, which is zero if it has none.
+func (s *locked) periodOf(ctx context.Context, r *run) (period.Period, error) {
+	switch {
+	case r.period != nil:
+		return *r.period, nil
+	case s.timing == nil: // only a schedule without params starts runs then
+		return period.NewCalendar(nil, nil).Of(r.ScheduledAt), nil
+	case r.Cause != CauseTrigger:
+		p := s.calendar().Of(r.ScheduledAt)
+		if r.State == RunQueued && !s.timing.cron.Next(p.Tick.Add(-time.Nanosecond)).Equal(p.Tick) { // a tick of an earlier expression
+			p.Position = max(p.Position-1, 0)
+		}
+		return p, nil
+	}
+	var given map[string]string
+	if r.given != nil {
+		if err := s.db.Cipher().Decode(GivenField(), r.given, &given); err != nil {
+			return period.Period{}, err
+		}
+	}
+	return periodOfValues(ctx, s.db, s.tx, s.timing, given, r.ScheduledAt)
+}
+
+// periodOfValues returns the period of a run that is started by hand, which is zero unless all its params are those that the period's
+// tick gives. If several ticks share the value, the run makes up the first missing one, or else repeats the latest.
+func periodOfValues(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, t *timing, given map[string]string, at time.Time) (period.Period, error) {
+	p, ok := matchPeriod(db, t, given, at)
+	if !ok || p.Kind == period.ByTick {
+		return p, nil
+	}
+	records, err := period.List(ctx, db, tx, period.Query{Schedule: t.def.Name, Kind: p.Kind, From: p.Start, To: p.Start})
+	for _, r := range records {
+		if p.Position = r.Position; r.Missing && !r.State.Live() {
+			break
+		}
+	}
+	return p, err
+}
+
+func matchPeriod(db *pgdb.DB, t *timing, given map[string]string, at time.Time) (period.Period, bool) {
+	declared := slices.Clone(t.def.Params)
+	for i, p := range declared {
+		if !hasEncryptedDefault(p) {
+			continue
+		}
+		if plain, err := db.Cipher().Decrypt(DefaultField(p.Name), []byte(*p.Default)); err == nil {
+			declared[i].Default = new(string(plain))
+		}
+	}
+	calendar := period.NewCalendar(t.cron, declared)
+	values, err := params.Resolve(declared, given, at.In(t.cron.Location()))
+	if err != nil {
+		return period.Period{}, false
+	}
+	p := calendar.At(at)
+	own := map[string]string{}
+	if name := calendar.Param(); name != "" && values[name] != p.Value {
+		own[name] = values[name]
+		if p, err = calendar.Parse(values[name]); err != nil {
+			return period.Period{}, false
+		}
+		at = p.Tick
+	}
+	if usual, err := params.Resolve(declared, own, at.In(t.cron.Location())); err != nil || !maps.Equal(usual, values) {
+		return period.Period{}, false
+	}
+	return p, true
+}
