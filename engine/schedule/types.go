@@ -19,8 +19,8 @@ type By = store.By
 //	Document       json.RawMessage // the same as a tree document (docs/reference/documents.md); ignored if Job is set
 //	Jitter         time.Duration   // delays each tick by up to this long, but not past the next tick
 //	Start, End     time.Time       // there are no ticks before Start or after End; zero: no bound
-//	Missed         MissedPolicy    // "": MissedLatest
-//	Window         time.Duration   // older missed ticks never run; 0: a day for MissedAll, otherwise no limit
+//	Missed         MissedPolicy    // "": MissedLatest, or MissedAll with OverlapWait
+//	Window         time.Duration   // older missed ticks never run; 0: a day for MissedAll without OverlapWait, otherwise no limit
 //	Pace           float64         // missed ticks started per second under MissedAll, 0.001 to 1,000; 0: 10
 //	Overlap        OverlapPolicy   // "": OverlapSkip
 //	PauseOnFailure bool            // pause when a run's root dies or its tree stalls
@@ -79,6 +79,7 @@ type OverlapPolicy = rows.OverlapPolicy
 const (
 	OverlapSkip   = rows.OverlapSkip   // "skip": the tick is skipped
 	OverlapQueue  = rows.OverlapQueue  // "queue": one tick waits for the run to end, and further ones are skipped
+	OverlapWait   = rows.OverlapWait   // "wait": every tick waits, and they run in order
 	OverlapCancel = rows.OverlapCancel // "cancel": the run is cancelled, and the tick starts when it has ended
 	OverlapAllow  = rows.OverlapAllow  // "allow": the tick starts at once
 )
@@ -98,7 +99,7 @@ const (
 //	Next         []time.Time     // up to 10 ticks that are yet to be handled, without jitter; none unless it is active
 //	Last         *Run            // the newest run that started; nil: none
 //	Backfill     *Backfill       // the newest backfill; nil: none
-//	Lag          time.Duration   // how long it has been waiting for a scheduler, or its oldest missed tick for its turn
+//	Lag          time.Duration   // how long it has been waiting for a scheduler, or its oldest missed or waiting tick for its turn
 //	Overdue      bool            // it has been waiting for a scheduler for more than a minute
 //	Error        string          // why a tick last failed; cleared by a success or a new definition
 //	ErrorAt      time.Time

@@ -76,7 +76,7 @@ func TestAnUndoJobIsPartOfItsRun(t *testing.T) { //nolint:tparallel // the scena
 			require.Zero(f.t, f.at(f.on(3)))
 			f.requireRunnable(first)
 		},
-		"a tick cancels a run and one that waits": func(f *fixture) {
+		"a tick cancels a run, and an operator one that waits": func(f *fixture) {
 			f.create(saga(schedule.OverlapCancel))
 			first, undo := f.failRun(1)
 			f.kill(undo)
@@ -86,6 +86,8 @@ func TestAnUndoJobIsPartOfItsRun(t *testing.T) { //nolint:tparallel // the scena
 			second := f.get().Last.JobID
 			f.retry(dlq.Options{AllowUndone: true}, first)
 			require.Zero(f.t, f.at(f.on(3)))
+			f.requireWaits(first)
+			f.kill(first)
 			f.requireWaits(f.undoOf(first))
 			for i, run := range []tree.ID{second, first} {
 				require.Zero(f.t, f.at(f.on(3).Add(time.Duration(i+1)*time.Minute)))

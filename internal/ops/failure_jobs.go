@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -61,6 +62,7 @@ func effectsOfRejection(ctx context.Context, db *pgdb.DB, steps ...tree.ID) (fai
 // PlanTrigger returns the dry run of a trigger. st is the store of the schedule's node. An empty overlap means the schedule's.
 func PlanTrigger(ctx context.Context, st *store.Store, s schedule.Schedule, overlap schedule.OverlapPolicy) (view.ScheduleTrigger, error) {
 	db := pgdb.Of(st)
+	s.Overlap = cmp.Or(overlap, s.Overlap)
 	runs, err := schedule.InProgress(ctx, db, s.Definition)
 	plan := view.NewScheduleTrigger(s, runs, overlap)
 	if err != nil || plan.Overlap != string(schedule.OverlapCancel) {

@@ -127,7 +127,7 @@ func ParseOverlap(text string) (schedule.OverlapPolicy, error) {
 		return "", nil
 	}
 	return input.Name("policy", text,
-		[]schedule.OverlapPolicy{schedule.OverlapSkip, schedule.OverlapQueue, schedule.OverlapCancel, schedule.OverlapAllow})
+		[]schedule.OverlapPolicy{schedule.OverlapSkip, schedule.OverlapQueue, schedule.OverlapCancel, schedule.OverlapAllow, schedule.OverlapWait})
 }
 
 // ParseBackfill parses the range and the pace of a backfill. Times without an offset are in the schedule's zone, and both dates are

@@ -31,7 +31,7 @@ type Schedule struct {
 	Missed         string     `json:"missed"`         // which missed ticks run: skip (none), latest or all
 	WindowSeconds  float64    `json:"window_seconds"` // older missed ticks never run; 0: no limit
 	Pace           float64    `json:"pace"`           // missed ticks started per second
-	Overlap        string     `json:"overlap"`        // what a tick does while a run is in progress: skip, queue, cancel or allow
+	Overlap        string     `json:"overlap"`        // what a tick does while a run is in progress: skip, queue, wait, cancel or allow
 	PauseOnFailure bool       `json:"pause_on_failure"`
 
 	Params            []ScheduleParam `json:"params,omitempty"`              // each run gets them in the args of its root

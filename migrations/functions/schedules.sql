@@ -47,3 +47,70 @@ CREATE TRIGGER guard_schedule BEFORE UPDATE OF runs_started, cron ON coppice.sch
 CREATE TRIGGER note_outdated_scheduler BEFORE UPDATE OF error_at ON coppice.schedules FOR EACH ROW
   WHEN ((OLD.params IS NOT NULL OR OLD.continue_on_failure) AND NEW.error_at = now())
   EXECUTE FUNCTION coppice.guard_schedule();
+
+-- A program that is older than needs_schema may pause and resume the schedule, and mark it as removed. It knows only part of a backfill,
+-- so the rest is kept. Its other writes fail, as does a pause that would drop a queued tick. Its error is recorded as in guard_schedule.
+CREATE FUNCTION coppice.require_schema() RETURNS trigger LANGUAGE plpgsql AS
+$$ BEGIN
+  IF nullif(current_setting('coppice.knows_schema', true), '')::integer >= OLD.needs_schema THEN
+    RETURN NEW;
+  ELSIF TG_NAME = 'note_older_schema' THEN
+    NEW.error := OLD.error;
+    NEW.error_at := OLD.error_at;
+    NEW.outdated_at := now();
+    NEW.outdated_program := format('%s (role %s, from %s)', coalesce(nullif(current_setting('application_name'), ''), 'a program'),
+      session_user, coalesce(host(inet_client_addr()), 'the database''s host'));
+    RETURN NEW;
+  ELSIF (NEW.runs_started, NEW.version, NEW.params::text) IS DISTINCT FROM (OLD.runs_started, OLD.version, OLD.params::text)
+      OR ((NEW.paused_at, NEW.note) IS NOT DISTINCT FROM (OLD.paused_at, OLD.note) AND NEW.removed_at IS NULL)
+      OR (NEW.paused_at IS NOT NULL AND NEW.ticks_skipped <> OLD.ticks_skipped) THEN
+    RAISE EXCEPTION 'this program is too old for schedule %; use a release of Coppice with schema version % or later',
+      OLD.name, OLD.needs_schema USING ERRCODE = 'object_not_in_prerequisite_state';
+  END IF;
+  NEW.needs_schema := OLD.needs_schema;
+  NEW.backfill := (OLD.backfill::jsonb || jsonb_build_object('paused', NEW.backfill -> 'paused'))::json;
+  RETURN NEW;
+END $$;
+
+CREATE TRIGGER require_schema BEFORE UPDATE OF runs_started, cron, params ON coppice.schedules FOR EACH ROW
+  WHEN (OLD.needs_schema > 0) EXECUTE FUNCTION coppice.require_schema();
+CREATE TRIGGER note_older_schema BEFORE UPDATE OF error_at ON coppice.schedules FOR EACH ROW
+  WHEN (OLD.needs_schema > 0 AND NEW.error_at = now()) EXECUTE FUNCTION coppice.require_schema();
+
+-- Sets the deadlines of a run aside while it waits for its turn, so that no reaper of any release cancels it. The transaction has
+-- inserted or locked the jobs. It uses the primary keys and jobs_tree.
+CREATE FUNCTION coppice.suspend_deadlines() RETURNS trigger LANGUAGE plpgsql SET enable_seqscan = off SET jit = off AS
+$$ BEGIN
+  EXECUTE format($q$WITH limited AS MATERIALIZED (
+      SELECT id, deadline_at - created_at AS deadline FROM %1$I.jobs
+      WHERE id = ANY ($2 || ARRAY(SELECT id FROM %1$I.jobs WHERE root_id = $2 AND parent_id IS NOT NULL))
+        AND (isfinite(deadline_at) AND closing IS NULL) IS TRUE FOR UPDATE SKIP LOCKED
+    ), saved AS (
+      INSERT INTO %1$I.lifted_deadlines (job_id, deadline) SELECT id, deadline FROM limited ON CONFLICT DO NOTHING
+    ), lifted AS (
+      UPDATE %1$I.jobs SET deadline_at = NULL WHERE id = ANY (ARRAY(SELECT id FROM limited))
+    )
+    UPDATE %1$I.schedule_waits SET deadline_jobs = ARRAY(SELECT id FROM limited)
+    WHERE schedule = $1 AND root_id = $2 AND EXISTS (SELECT FROM limited)$q$, TG_TABLE_SCHEMA)
+  USING NEW.schedule, NEW.root_id;
+  RETURN NULL;
+END $$;
+
+-- Starts those deadlines when the wait ends, however it ends. It locks the whole tree by ascending id, because the release that
+-- follows does so too. It uses the primary keys and jobs_tree.
+CREATE FUNCTION coppice.start_deadlines() RETURNS trigger LANGUAGE plpgsql SET enable_seqscan = off SET jit = off AS
+$$ BEGIN
+  EXECUTE format($q$WITH locked AS MATERIALIZED (
+      SELECT id FROM %1$I.jobs WHERE id = ANY ($1 || ARRAY(SELECT id FROM %1$I.jobs WHERE root_id = $1 AND parent_id IS NOT NULL))
+      ORDER BY id FOR UPDATE
+    )
+    UPDATE %1$I.jobs j SET deadline_at = clock_timestamp() + (SELECT deadline FROM %1$I.lifted_deadlines WHERE job_id = j.id)
+    WHERE id = ANY (ARRAY(SELECT id FROM locked INTERSECT SELECT unnest($2)))$q$, TG_TABLE_SCHEMA)
+  USING OLD.root_id, OLD.deadline_jobs;
+  RETURN NULL;
+END $$;
+
+CREATE TRIGGER suspend_deadlines AFTER INSERT OR UPDATE OF root_id ON coppice.schedule_waits FOR EACH ROW
+  EXECUTE FUNCTION coppice.suspend_deadlines();
+CREATE TRIGGER start_deadlines AFTER DELETE ON coppice.schedule_waits FOR EACH ROW
+  WHEN (OLD.deadline_jobs IS NOT NULL) EXECUTE FUNCTION coppice.start_deadlines();

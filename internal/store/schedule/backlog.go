@@ -8,10 +8,19 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 )
 
-// backlog returns for how long the oldest tick that is still to run has been due. Only under MissedAll does a tick stay
-// pending although a scheduler handles the schedule, so due_at does not show it.
+// waitingSinceExpr is row.waitingSince. It uses schedule_runs_pkey.
+const waitingSinceExpr = `CASE WHEN on_overlap = 'wait' AND watching THEN (SELECT min(q.scheduled_at) FROM {s}.schedule_runs q
+	WHERE q.schedule = name AND q.state = 'queued' AND q.cause = 'tick') END`
+
+// backlog returns for how long the oldest tick that is still to run has been due. Under MissedAll and OverlapWait, ticks pile up
+// although a scheduler handles the schedule, so due_at does not show it.
 func (r *row) backlog() time.Duration {
-	if r.Missed != MissedAll || r.paused() || r.removed() {
+	switch {
+	case r.paused(), r.removed():
+		return 0
+	case !r.waitingSince.IsZero():
+		return r.now.Sub(r.waitingSince)
+	case r.Missed != MissedAll:
 		return 0
 	}
 	timing, err := newTiming(r.Definition)
@@ -26,7 +35,7 @@ func (r *row) backlog() time.Duration {
 
 // backlogsSQL reads schedules_pkey, without locks. A pending tick waits for a run, for its pace or for a scheduler.
 const backlogsSQL = `SELECT ` + rowColumns + ` FROM {s}.schedules
-	WHERE name > '' AND on_missed = '` + string(MissedAll) + `' AND (watching OR due_at <= greatest(paced_at, now()))
+	WHERE name > '' AND (on_missed = 'all' OR on_overlap = 'wait') AND (watching OR due_at <= greatest(paced_at, now()))
 	ORDER BY name LIMIT $1::integer`
 
 // Backlog is the age of a schedule's oldest tick that is still to run.

@@ -50,9 +50,12 @@ func (p *Prepared) Name() string { return p.def.Name }
 // code. Errors: [ErrInvalid].
 func Prepare(def Definition, cipher payload.Cipher, declared bool) (*Prepared, error) {
 	def.Cron, def.Zone = strings.TrimSpace(def.Cron), strings.TrimSpace(def.Zone)
+	if def.Overlap == OverlapWait { // every tick runs, unless the definition says otherwise
+		def.Missed = cmp.Or(def.Missed, MissedAll)
+	}
 	def.Missed, def.Overlap = cmp.Or(def.Missed, MissedLatest), cmp.Or(def.Overlap, OverlapSkip)
 	def.Pace = cmp.Or(def.Pace, defaultPace)
-	if def.Missed == MissedAll {
+	if def.Missed == MissedAll && def.Overlap != OverlapWait {
 		def.Window = cmp.Or(def.Window, defaultWindow)
 	}
 	if err := cmp.Or(checkSettings(def), checkRunOnStart(def, declared)); err != nil {
@@ -112,8 +115,8 @@ func checkSettings(def Definition) error {
 }
 
 func checkOverlap(policy OverlapPolicy) error {
-	if !slices.Contains([]OverlapPolicy{OverlapSkip, OverlapQueue, OverlapCancel, OverlapAllow}, policy) {
-		return invalidf("invalid overlap policy %q: expected skip, queue, cancel or allow", tree.Clip(string(policy), 60))
+	if !slices.Contains([]OverlapPolicy{OverlapSkip, OverlapQueue, OverlapWait, OverlapCancel, OverlapAllow}, policy) {
+		return invalidf("invalid overlap policy %q: expected wait, skip, queue, cancel or allow", tree.Clip(string(policy), 60))
 	}
 	return nil
 }

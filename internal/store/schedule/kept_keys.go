@@ -4,8 +4,11 @@ import "github.com/coppicehq/coppice/internal/treedoc"
 
 // Past ticks run in quick succession. If one of them kept its dedup keys for a period, all later ones would be skipped as duplicates.
 
-// isCatchingUp reports whether r is a missed tick with another that is due to run behind it.
+// isCatchingUp reports whether r is a missed tick with another that is due to run behind it, or a run of a backlog.
 func (s *step) isCatchingUp(r *run) bool {
+	if r.waitsInOrder() {
+		return true
+	}
 	return r.Cause == CauseTick && s.Missed == MissedAll && s.timing != nil && s.timing.isDue(s.timing.next(r.ScheduledAt), s.now)
 }
 

@@ -144,6 +144,7 @@ func (s *locked) redefine(ctx context.Context, p *Prepared, by jobsql.By) error 
 	s.Definition, s.Kind, s.Queues, s.version, s.Error, s.ErrorAt = p.def, p.kind, p.queues, p.version, "", time.Time{}
 	oldTiming := s.timing
 	s.timing, s.timingErr = newTiming(p.def)
+	s.adaptBacklog()
 	s.notePassedOver(oldTiming)
 	return s.audit(ctx, by, "schedule_update", "kind", p.kind, "before", old, "after", settingsOf(p.def),
 		"job_changed", string(before) != string(p.def.Document))
@@ -186,7 +187,7 @@ func (s *locked) pause(ctx context.Context, by jobsql.By) error {
 	}
 	s.PausedBy, s.Note = by.Actor, by.Reason
 	s.backfill.setPaused(true)
-	if queued := s.find(RunQueued); queued != nil && queued.Cause == CauseTick {
+	if queued := s.queuedAhead(); queued != nil && queued.Cause == CauseTick {
 		s.skip(queued, SkipPaused, 0)
 	}
 	return s.audit(ctx, by, "schedule_pause")

@@ -25,6 +25,11 @@ const AdvancingSQL = `SELECT w.root_id FROM {s}.schedule_waits w WHERE w.schedul
 			OR t.root IN (SELECT root_id FROM {s}.jobs WHERE ` + jobsql.Stalled + `)
 				AND (t.root <> r.job_id OR r.schedule NOT IN (SELECT name FROM {s}.schedules WHERE continue_on_failure))))`
 
+// cancellingRunIsNext is true while a scheduler is about to start a run of the schedule $1 that would cancel any other. It uses the
+// primary keys.
+const cancellingRunIsNext = `EXISTS (SELECT FROM {s}.schedule_runs WHERE schedule = $1::text AND state = 'queued' AND on_overlap = 'cancel'
+	AND (SELECT NOT ` + jobsql.ScheduleOverdue + ` FROM {s}.schedules WHERE name = $1::text))`
+
 var (
 	// forgetWaitsSQL deletes the waits of runs that have ended, or that an operator has released. It uses schedule_waits_pkey. It lists
 	// them first, so that it spares a wait that passes to an undo job meanwhile.
@@ -43,7 +48,9 @@ var (
 		)
 		DELETE FROM {s}.schedule_waits w WHERE w.schedule = $1::text AND (
 			NOT EXISTS (SELECT FROM {s}.schedules WHERE name = $1::text AND on_overlap <> 'allow')
-			OR NOT EXISTS (SELECT FROM active) AND w.root_id = (SELECT min(root_id) FROM waits)
+			OR NOT EXISTS (SELECT FROM active) AND w.root_id = (SELECT n.root_id FROM waits n
+				WHERE NOT ` + cancellingRunIsNext + ` OR (SELECT undoes FROM {s}.failure_jobs WHERE job_id = n.root_id)
+				ORDER BY n.root_id LIMIT 1)
 			OR NOT EXISTS (SELECT FROM active a WHERE ` + hasJob("a.job_id", "j.state = 'running'") + `) AND w.root_id IN (
 				SELECT (SELECT f.root_id ` + jobsql.FromGroupHead + `) FROM active a CROSS JOIN LATERAL ` + members("a.job_id") + `
 				WHERE j.group_key IS NOT NULL AND j.state = 'ready'))

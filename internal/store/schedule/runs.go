@@ -28,6 +28,7 @@ type run struct {
 	current RunState      // of its tree when it was read; State is what a scheduler last saw
 	closing bool          // its root is already terminating
 	retried bool          // it was restored, and waits for its turn
+	held    bool          // it is retried, and no operator has released it
 	undoing bool          // its tree has ended, and its undo job is live
 	stopped bool          // see HasStopped
 	changed bool
@@ -49,19 +50,22 @@ var runColumns = `r.id, r.scheduled_at, r.through_at, r.ticks, r.cause, r.state,
 		(SELECT h.state FROM {s}.history h WHERE h.id = r.job_id LIMIT 1),
 		'ended') END,
 	coalesce((SELECT j.closing IS NOT NULL FROM {s}.jobs j WHERE j.id = r.job_id), false),
-	coalesce((SELECT true FROM {s}.schedule_waits w WHERE w.schedule = r.schedule
-		AND w.root_id = ANY (` + jobsql.TreesOfRun("r.job_id") + `) LIMIT 1), false),
+	(SELECT ` + hasJob("w.root_id", "j.held") + ` FROM {s}.schedule_waits w WHERE w.schedule = r.schedule
+		AND w.root_id = ANY (` + jobsql.TreesOfRun("r.job_id") + `) LIMIT 1),
 	r.started_at IS NOT NULL AND ` + isUndoing("r.job_id") + `,
 	r.started_at IS NOT NULL AND ` + HasStopped("r.schedule", "r.job_id") + `, r.params::text`
 
 // scanRun reads runColumns, followed by more.
 func scanRun(from pgx.Row, more ...any) (*run, error) {
 	r := new(run)
+	var held *bool // nil: it has no wait
 	targets := []any{
 		&r.ID, utc(&r.ScheduledAt), utc(&r.Through), &r.Ticks, &r.Cause, &r.State, &r.Reason, &r.JobID, utc(&r.StartedAt), &r.overlap,
-		&r.current, &r.closing, &r.retried, &r.undoing, &r.stopped, &r.given,
+		&r.current, &r.closing, &held, &r.undoing, &r.stopped, &r.given,
 	}
 	err := from.Scan(append(targets, more...)...)
+	r.retried = held != nil
+	r.held = r.retried && *held
 	return r, err
 }
 

@@ -127,7 +127,7 @@ func (r *Runner) Step(ctx context.Context, name string, force bool) (result Resu
 		r.Declared.finishStart(name)
 		result = Result{Handled: true, Missed: result.Missed + s.TicksMissed, Paused: s.note}
 		result.Started = pgdb.Column(s.started, (*run).public)
-		if !s.paused() && !s.ContinueOnFailure && (s.Overlap == OverlapSkip || s.Overlap == OverlapQueue) {
+		if !s.paused() && !s.ContinueOnFailure && s.Overlap != OverlapCancel && s.Overlap != OverlapAllow {
 			result.Stalled = pgdb.Column(s.stalled, (*run).public)
 		}
 		err = s.afterCommit(limited)
@@ -197,7 +197,7 @@ func (s *step) afterCommit(ctx context.Context) error {
 	if len(s.started) > 0 {
 		s.client.Wake(s.Queues...)
 	}
-	if queued := s.find(RunQueued); queued != nil && queued.overlap == OverlapCancel {
+	if queued := s.queuedAhead(); queued != nil && queued.overlap == OverlapCancel {
 		if err := s.cancelFor(ctx, queued); err != nil {
 			return err
 		}
@@ -219,7 +219,7 @@ func (s *step) cancelFor(ctx context.Context, queued *run) error {
 		Actor:  systemActor,
 		Reason: fmt.Sprintf("replaced by the run of schedule %s at %s", s.Name, queued.ScheduledAt.Format(time.RFC3339)),
 	}
-	for _, r := range s.inProgress() {
+	for _, r := range s.obstacles(queued) {
 		if r.closing || r.undoing || r.Cause == CauseBackfill && queued.Cause == CauseTick {
 			continue
 		}
@@ -238,7 +238,7 @@ const recordErrorSQL = `UPDATE {s}.schedules SET error = $2::text, error_at = no
 // recordError shows a failure in the schedule's status, if it can. The caller reports it too.
 func recordError(ctx context.Context, db *pgdb.DB, name string, failure error) {
 	text := tree.CleanText(failure.Error(), tree.MaxErrorBytes)
-	o := pgdb.TxOptions{PoolWait: pgdb.ShortPoolWait, Timeout: 5 * time.Second, Set: knowsSettings}
+	o := pgdb.TxOptions{PoolWait: pgdb.ShortPoolWait, Timeout: 5 * time.Second, Set: KnowsSettings()}
 	_ = db.Batch(ctx, o, pgdb.Step{SQL: db.SQL(recordErrorSQL), Args: []any{name, text}})
 }
 

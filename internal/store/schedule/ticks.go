@@ -11,9 +11,12 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// startWaiting starts the queued run if nothing is in its way any more, and then handles the requested ones.
+// startWaiting starts the next queued run if nothing is in its way any more, and then handles the requested ones.
 func (s *step) startWaiting(ctx context.Context) error {
-	if r := s.find(RunQueued); r != nil && (len(s.inProgress()) == 0 || r.Cause == CauseTick && s.Overlap == OverlapAllow) {
+	for r := s.nextQueued(); r != nil && s.hasBudget(); r = s.nextQueued() {
+		if len(s.obstacles(r)) > 0 && (r.Cause != CauseTick || s.Overlap != OverlapAllow) {
+			break
+		}
 		if err := s.start(ctx, r); err != nil {
 			return err
 		}
@@ -37,9 +40,13 @@ func (s *step) startTicks(ctx context.Context) error {
 			s.cursor = tick
 			continue
 		}
+		if s.Overlap == OverlapWait && s.backlogIsFull() {
+			s.ticksBlocked = true
+			return nil
+		}
 		if s.Missed == MissedAll && s.timing.isMissed(tick, s.now) {
 			// Missed ticks wait for each other, or the overlap policy would skip all but the first.
-			s.ticksBlocked = s.find(RunQueued) != nil || len(s.inProgress()) > 0 && (s.Overlap == OverlapSkip || s.Overlap == OverlapQueue)
+			s.ticksBlocked = s.queuedAhead() != nil || (len(s.inProgress()) > 0 && (s.Overlap == OverlapSkip || s.Overlap == OverlapQueue))
 			if s.ticksBlocked || s.pacedAt.After(s.now) {
 				return nil
 			}
@@ -64,11 +71,20 @@ func (s *step) hasBudget() bool {
 
 // offer starts, queues or skips a run, as its overlap policy says.
 func (s *step) offer(ctx context.Context, r *run) error {
-	busy, queued := s.inProgress(), s.find(RunQueued)
+	busy := s.obstacles(r)
+	queued := s.queuedAhead()
 	if r.overlap == OverlapAllow || len(busy) == 0 {
 		return s.start(ctx, r)
 	}
 	obstacle := busy[len(busy)-1].JobID
+	if r.overlap == OverlapWait {
+		if s.backlogIsFull() {
+			s.skip(r, SkipOverlap, obstacle)
+		} else {
+			s.record(r, RunQueued)
+		}
+		return nil
+	}
 	behindPastWork, err := s.isBehindPastWork(ctx, r, busy)
 	switch {
 	case err != nil:

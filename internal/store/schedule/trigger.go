@@ -87,6 +87,6 @@ func InProgress(ctx context.Context, db *pgdb.DB, def Definition) ([]Run, error)
 		return nil, wrap(db, "list the runs of", def.Name, err)
 	}
 	readElsewhere(ctx, db, runs)
-	runs = slices.DeleteFunc(runs, func(r *run) bool { return !r.inProgress(def) })
+	runs = slices.DeleteFunc(runs, func(r *run) bool { return !r.inProgress(def) || (r.isSpared() && def.Overlap == OverlapCancel) })
 	return pgdb.Column(runs, (*run).public), nil
 }

@@ -48,6 +48,7 @@ type OverlapPolicy string
 const (
 	OverlapSkip   OverlapPolicy = "skip"
 	OverlapQueue  OverlapPolicy = "queue"
+	OverlapWait   OverlapPolicy = "wait"
 	OverlapCancel OverlapPolicy = "cancel"
 	OverlapAllow  OverlapPolicy = "allow"
 )

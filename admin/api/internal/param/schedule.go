@@ -21,7 +21,7 @@ type ScheduleSettings struct {
 	Missed         string   `json:"missed,omitempty" minLength:"1" doc:"Which missed ticks run: latest (the default), all or skip."`
 	Window         Quantity `json:"window,omitempty" doc:"Older missed ticks never run. With none, it is a day for all, else unlimited."`
 	Pace           Quantity `json:"pace,omitempty" doc:"Missed ticks to start per second, or a rate such as 30/min. With none, it is 10."`
-	Overlap        string   `json:"overlap,omitempty" minLength:"1" doc:"For a tick during a run: skip (default), queue, cancel or allow."`
+	Overlap        string   `json:"overlap,omitempty" minLength:"1" doc:"For a tick during a run: skip (default), queue, wait, cancel or allow."`
 	PauseOnFailure *bool    `json:"pause_on_failure,omitempty" doc:"Pause when a run's root dies or its tree stalls."`
 
 	ContinueOnFailure *bool                `json:"continue_on_failure,omitempty" doc:"A stalled run with nothing left to do holds up no other run."`

@@ -9,6 +9,7 @@ func SaveDeadlines(rows string) string {
 )`
 }
 
-// GivenDeadline is the interval that job p was given as its deadline, even if a retry has lifted it. NULL means none.
-const GivenDeadline = `CASE WHEN isfinite(p.deadline_at) THEN p.deadline_at - p.created_at
-	ELSE (SELECT deadline FROM {s}.lifted_deadlines WHERE job_id = p.id) END`
+// GivenDeadline is the interval that job p was given as its deadline, even if a retry has lifted it, or it started only at the
+// turn of its run. NULL means none.
+const GivenDeadline = `coalesce((SELECT deadline FROM {s}.lifted_deadlines WHERE job_id = p.id),
+	CASE WHEN isfinite(p.deadline_at) THEN p.deadline_at - p.created_at END)`

@@ -69,7 +69,7 @@ func (f *scheduleFlags) declare(cmd *cobra.Command) {
 		{&f.form.Jitter, "jitter", "delay each tick by up to this long, e.g. 5m"},
 		{&f.form.Start, "start", "no ticks before this time, in the schedule's zone"},
 		{&f.form.End, "end", `no ticks after this time or date, e.g. "in 30d"`},
-		{&f.form.Overlap, "overlap", "if a run is in progress: skip, queue, cancel or allow"},
+		{&f.form.Overlap, "overlap", "if a run is in progress: skip, queue, wait, cancel or allow"},
 		{&f.form.Missed, "missed", "which missed ticks run: latest, all or skip"},
 		{&f.form.Window, "window", "never run missed ticks older than this, e.g. 6h"},
 		{&f.form.Pace, "pace", "missed ticks to start per second, or e.g. 30/min"},

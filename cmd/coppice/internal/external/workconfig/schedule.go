@@ -24,6 +24,9 @@ func (l *pipelineLoader) readSchedule(v value) error {
 	s := &Schedule{Zone: l.Zone, ContinueOnFailure: true}
 	l.Schedule = s
 	var start, end *value
+	overlaps := []schedule.OverlapPolicy{
+		schedule.OverlapSkip, schedule.OverlapQueue, schedule.OverlapCancel, schedule.OverlapAllow, schedule.OverlapWait,
+	}
 	known := fields{
 		"cron":                parsed(&s.Cron, verbatim),
 		"zone":                parsed(&s.Zone, zoneName),
@@ -33,7 +36,7 @@ func (l *pipelineLoader) readSchedule(v value) error {
 		"missed":              oneOf(&s.Missed, schedule.MissedSkip, schedule.MissedLatest, schedule.MissedAll),
 		"window":              duration(&s.Window, 0, tree.MaxDuration),
 		"pace":                parsed(&s.Pace, input.Rate),
-		"overlap":             oneOf(&s.Overlap, schedule.OverlapSkip, schedule.OverlapQueue, schedule.OverlapCancel, schedule.OverlapAllow),
+		"overlap":             oneOf(&s.Overlap, overlaps...),
 		"continue_on_failure": parsed(&s.ContinueOnFailure, boolean),
 		"pause_on_failure":    parsed(&s.PauseOnFailure, boolean),
 	}
