@@ -54,6 +54,8 @@ const (
 	// A failure job is also superseded when its own tree has been retried or completed.
 	// It cannot be completed while that run is live or has dead letters.
 	RefusedRerun RefusedBecause = deadletter.RefusedRerun
+	// RefusedGivenUp means that an operator has given up the period of the entry's run. Only a retry by id restores it.
+	RefusedGivenUp RefusedBecause = deadletter.RefusedGivenUp
 	// RefusedRelatedRun means that the entry's tree is a failure job or has an undo job, and that the tree in Ancestor is doing the
 	// same work or is restored by this retry. Try again after that tree has ended.
 	RefusedRelatedRun RefusedBecause = deadletter.RefusedRelatedRun

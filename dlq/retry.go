@@ -49,6 +49,7 @@ type Options = deadletter.RestoreOptions
 //   - Left (int): dead letters that remain in these trees: orphans, descendants of terminating jobs, and those excluded
 //     by the option Only.
 //   - AlreadyRerun (int): trees that were restored by id although a later run supersedes them, so work may be done twice.
+//   - GivenUp (int): trees that were restored by id although their periods were given up.
 //   - BesideFailureJob (int): trees that were restored while a failure job of theirs was in progress for the first time.
 //   - Refused ([]Refusal): the entries that were not restored, in request order.
 //   - Roots ([]tree.ID): the restored trees, in ascending order.

@@ -27,6 +27,12 @@ type RerunOptions struct {
 	// UndoReused starts the undo job if the new tree fails, even though it reuses jobs, whose work is then undone too. Otherwise such
 	// a tree fails as if it had no failure job.
 	UndoReused bool
+	// Skip has the keys of steps that complete as skipped instead of running again, with their descendants. Their dependents run
+	// without their results, but in the usual order. A retry keeps the skip, and a later rerun does not. An unknown key is refused.
+	Skip []string
+	// Replace accepts a stalled tree in which no job is running. The same transaction cancels its live jobs, and the dead letters
+	// whose work is repeated. That starts no failure job.
+	Replace bool
 }
 
 // Rerun is the result of [Store.RerunTree].
@@ -40,18 +46,25 @@ type Rerun struct {
 	Jobs     []RerunJob // the first 100 of the repeated jobs
 	Queues   []string   // the queues of all of them
 	Warnings []string   // for people; the wording may change
+
+	Skipped              []RerunJob // the steps that would have run, but for Skip
+	CancelledJobs        int        // the live jobs of the old tree that Replace cancels
+	CancelledDeadLetters int        // the dead letters that it cancels
+
+	Schedule string // whose period the tree runs; "": none
+	Period   string // the value of its date or time param, or else the tick in its zone
 }
 
-// RerunJob is a job that runs again.
+// RerunJob is a job that runs again, or is skipped.
 type RerunJob struct {
 	ID   tree.ID // in the old tree
 	Kind string
 	Key  string // "": none
 }
 
-// RerunTree inserts a new tree that repeats all or part of one without live jobs, and reuses the other results. The old tree is
-// unchanged, but superseded: a retry by filter leaves its dead letters. Each call makes another tree, and calls no insert hooks. See
-// docs/reference/end-states.md. Errors: [ErrNotFound], [ErrRerunRefused].
+// RerunTree inserts a new tree that repeats all or part of one without live jobs, and reuses the other results. Without Replace,
+// the old tree is unchanged, but superseded: a retry by filter leaves its dead letters. Each call makes another tree, and calls no
+// insert hooks. See docs/reference/end-states.md. Errors: [ErrNotFound], [ErrRerunRefused].
 func (s *Store) RerunTree(ctx context.Context, id tree.ID, o RerunOptions, by By) (Rerun, error) {
 	r, err := rerun.Run(ctx, s.db, id, rerun.Options(o), by)
 	if err != nil {
@@ -67,5 +80,7 @@ func newRerun(r rerun.Result) Rerun {
 	return Rerun{
 		Tree: r.Tree, Source: r.Source, From: r.From, Repeated: r.Repeated, Reused: r.Reused, OnceOnly: r.OnceOnly,
 		Jobs: pgdb.Column(r.Jobs, func(j rerun.Job) RerunJob { return RerunJob(j) }), Queues: r.Queues, Warnings: r.Warnings,
+		Skipped:       pgdb.Column(r.Skipped, func(j rerun.Job) RerunJob { return RerunJob(j) }),
+		CancelledJobs: r.CancelledJobs, CancelledDeadLetters: r.CancelledDeadLetters, Schedule: r.Schedule, Period: r.Period,
 	}
 }

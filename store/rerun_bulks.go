@@ -18,7 +18,7 @@ const (
 	RefusedRerunBefore   = deadletter.RefusedRerunBefore   // a bulk rerun has repeated one of its runs; Again accepts that
 	RefusedOnceOnly      = deadletter.RefusedOnceOnly      // once-only work would run again; RepeatOnceOnly accepts that
 	RefusedNotEnded      = deadletter.RefusedNotEnded      // the tree, or another of its runs, has live jobs
-	RefusedNoSuchJob     = deadletter.RefusedNoSuchJob     // none of its jobs has the key FromKey
+	RefusedNoSuchJob     = deadletter.RefusedNoSuchJob     // none of its jobs has the key FromKey, or a key of Skip
 	RefusedDismissed     = deadletter.RefusedDismissed     // it needs a job that an operator has dismissed, or completed in a later run
 	RefusedNotRepeatable = deadletter.RefusedNotRepeatable // any other refusal of [Store.RerunTree], which Detail explains
 )
@@ -35,7 +35,7 @@ type RerunBulkSpec struct {
 	AllowUndone bool            // likewise
 	UndoReused  bool            // likewise
 	// Again accepts a tree that has been rerun before, or that stems from a bulk rerun. Without it, starting the same operation
-	// twice repeats nothing twice.
+	// twice repeats only the reruns that died or were cancelled.
 	Again bool
 	// RepeatOnceOnly accepts a tree in which once-only steps, or jobs that an operator completed, would run again.
 	RepeatOnceOnly bool
@@ -44,20 +44,25 @@ type RerunBulkSpec struct {
 	Canary     *Canary // the oldest trees go first, and the others follow only if these complete; nil: none
 	MaxMatched *int64  // if more trees would be rerun, the start fails with [ErrTooManyMatches]; nil: no bound
 	Owner      string  // stored with the operation, for a front end that decides who may control it
+
+	Skip    []string // as in [RerunOptions]
+	Replace bool     // likewise
 }
 
 // RerunBulk is the Rerun field of a [Bulk]. The entries of such an operation are the trees that its plan accepted. Its Trees field
 // counts those that it has rerun, Jobs the jobs that run again, and CanaryTrees lists new trees. Fields:
 //
-//   - Where, Queues, FromKey, FansOut, AllowUndone, UndoReused, Again, RepeatOnceOnly: as in [RerunBulkSpec].
+//   - Where, Queues, FromKey, FansOut, AllowUndone, UndoReused, Again, RepeatOnceOnly, Skip, Replace: as in [RerunBulkSpec].
 //   - Unevaluated (int64): as in [RerunBulkPlan].
+//   - Outcomes: what has become of the new trees, even if their history has expired. Its fields (int64) add up to Trees: Completed,
+//     Failed (dead or stalled), Cancelled, Live and Unknown. It is zero in reports of progress.
 type RerunBulk = bulk.RerunBulk
 
 // RerunBulkPlan is the result of [Store.PlanRerunBulk].
 type RerunBulkPlan struct {
 	Jobs        int64     // jobs that match
 	Unevaluated int64     // jobs that are not selected because a condition cannot be evaluated, as for encrypted values
-	Trees       []tree.ID // the trees to rerun, oldest first
+	Trees       []tree.ID // the trees to rerun, oldest first; the runs of a schedule are in the order of their periods
 	// Unchecked counts those of the trees that follow the first 1,000. They may still be refused in their turn, and the next four
 	// fields and Warnings do not cover them.
 	Unchecked int64
@@ -71,6 +76,10 @@ type RerunBulkPlan struct {
 	RefusedBy map[RefusedBecause]int64 // their number by reason
 	Refusals  []Refusal                // the first few of each reason
 	Warnings  []string                 // for people; the wording may change
+
+	Skipped              int64 // the steps that the checked trees skip
+	CancelledJobs        int64 // the sum of that field of [Rerun]
+	CancelledDeadLetters int64 // likewise
 }
 
 // PlanRerunBulk reports what [Store.StartRerunBulk] would do now, and changes nothing. It may scan all stored jobs, in short
@@ -84,6 +93,7 @@ func (s *Store) PlanRerunBulk(ctx context.Context, spec RerunBulkSpec) (RerunBul
 		Jobs: p.Jobs, Unevaluated: p.Unevaluated, Trees: p.Trees, Unchecked: p.Unchecked,
 		Repeated: p.Repeated, Reused: p.Reused, OnceOnly: p.OnceOnly, First: pgdb.Column(p.First, newRerun),
 		Refused: p.Refused, RefusedBy: p.RefusedBy, Refusals: p.Refusals, Warnings: p.Warnings,
+		Skipped: p.Skipped, CancelledJobs: p.CancelledJobs, CancelledDeadLetters: p.CancelledDeadLetters,
 	}, nil
 }
 

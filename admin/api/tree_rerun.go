@@ -16,13 +16,13 @@ func (s *server) treeRerunRoutes() {
 		ID: "rerunTree", Method: http.MethodPost, Path: "/trees/{id}/rerun", Roles: operators, Scoped: true,
 		Summary: "Run a tree again, whole or from one job",
 		Description: "Inserts a new tree that repeats the job, its descendants, its dependents and its ancestors' finalizers, and reuses " +
-			"the other results. The old tree must have no live jobs. Each request makes another tree.",
+			"the other results. The old tree must have no live jobs, unless it is stalled and replace is set. Each request makes another tree.",
 	}, rerunTree)
 	register(s, operation{
 		ID: "rerunTrees", Method: http.MethodPost, Path: "/trees/rerun", Nodes: allNodes, Roles: operators, Scoped: true,
 		Summary: "Run the trees of matching jobs again",
 		Description: "Starts a bulk operation that reruns each tree once, oldest first. A tree that cannot be rerun is a refusal, not an " +
-			"error. Repeating the request repeats no work, unless again is set.",
+			"error. Repeating the request repeats only the reruns that died or were cancelled, unless again is set.",
 	}, rerunTrees)
 }
 
@@ -41,6 +41,7 @@ func rerunTree(ctx context.Context, c *call, in *jobActionInput[rerunRequest]) (
 	}
 	plan, err := c.ops.PlanRerun(ctx, ops.Rerun{
 		Tree: in.ID, From: in.Body.From, FansOut: in.Body.FansOut, AllowUndone: in.Body.AllowUndone, UndoReused: in.Body.UndoReused,
+		Skip: in.Body.Skip, Replace: in.Body.Replace,
 	})
 	if err != nil {
 		return out, err
@@ -68,7 +69,7 @@ type rerunsInput struct{ Body rerunsRequest }
 func rerunTrees(ctx context.Context, c *call, input *rerunsInput) (out view.Reruns, err error) {
 	in := input.Body
 	r := ops.Reruns{
-		Rerun:  ops.Rerun{From: in.From, FansOut: in.FansOut, AllowUndone: in.AllowUndone, UndoReused: in.UndoReused},
+		Rerun:  ops.Rerun{From: in.From, FansOut: in.FansOut, AllowUndone: in.AllowUndone, UndoReused: in.UndoReused, Skip: in.Skip, Replace: in.Replace},
 		Queues: c.Queues, Again: in.Again, RepeatOnceOnly: in.RepeatOnceOnly,
 	}
 	if r.Where, err = where.Restrict(in.Where, c.Queues); err != nil {

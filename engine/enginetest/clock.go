@@ -26,6 +26,7 @@ func movedColumns() map[string][]string {
 		"history":          slices.Concat(job, []string{"finished_at"}),
 		"history_parts":    {"due_at", "next_due"},
 		"failures":         {"due_at", "created_at"},
+		"rerun_outcomes":   {"due_at"},
 		"reruns":           {"due_at", "original_at"},
 		"lifted_deadlines": {"due_at"},
 		"periods":          {"changed_at", "given_up_at"},

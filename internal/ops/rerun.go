@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/store/live/skipstep"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -18,11 +19,15 @@ type Rerun struct {
 	From    *string         // a job's id or key, which "id:" or "key:" may precede; nil: the whole tree
 	FansOut map[string]bool // see store.RerunOptions
 
-	AllowUndone, UndoReused bool // likewise
+	Skip                             []string // likewise
+	AllowUndone, UndoReused, Replace bool     // likewise
 }
 
 func (r Rerun) options() (store.RerunOptions, error) {
-	o := store.RerunOptions{FansOut: r.FansOut, AllowUndone: r.AllowUndone, UndoReused: r.UndoReused}
+	o := store.RerunOptions{FansOut: r.FansOut, AllowUndone: r.AllowUndone, UndoReused: r.UndoReused, Skip: r.Skip, Replace: r.Replace}
+	if err := skipstep.CheckKeys(r.Skip); err != nil {
+		return o, invalid(err)
+	}
 	if r.From == nil {
 		return o, nil
 	}
@@ -53,7 +58,9 @@ func (s *Session) PlanRerun(ctx context.Context, r Rerun) (*Plan[view.Rerun], er
 	run := func(ctx context.Context, dryRun bool) error {
 		o.DryRun = dryRun
 		result, err := s.Store.RerunTree(ctx, r.Tree, o, s.By)
+		label := p.Result.RunLabel
 		p.Result = view.NewRerun(result)
+		p.Result.RunLabel = label
 		if result.Tree != 0 && s.OnWake != nil {
 			s.OnWake(result.Queues)
 		}

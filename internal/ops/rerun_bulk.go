@@ -39,7 +39,7 @@ func (r Reruns) spec() (bulk.RerunSpec, error) {
 	}
 	spec := bulk.RerunSpec{
 		Where: r.Where, Queues: r.Queues, FromKey: o.FromKey, FansOut: r.FansOut, AllowUndone: r.AllowUndone, UndoReused: r.UndoReused,
-		Again: r.Again, RepeatOnceOnly: r.RepeatOnceOnly, Pace: r.Pace, Canary: r.Canary,
+		Again: r.Again, RepeatOnceOnly: r.RepeatOnceOnly, Pace: r.Pace, Canary: r.Canary, Skip: r.Skip, Replace: r.Replace,
 	}
 	return spec, cmp.Or(err, invalid(spec.Check()))
 }
@@ -86,6 +86,7 @@ func (s *Session) planReruns(ctx context.Context, spec bulk.RerunSpec, progress 
 		Repeated: planned.Repeated, Reused: planned.Reused, OnceOnly: planned.OnceOnly, Trees: view.List(planned.First, plannedRerun),
 		Refused: planned.Refused, RefusedBy: maps.Clone(planned.RefusedBy), Refusals: append([]store.Refusal{}, planned.Refusals...),
 		Warnings: append([]string{}, planned.Warnings...), Selected: planned.Selected,
+		Skipped: planned.Skipped, CancelledJobs: planned.CancelledJobs, CancelledDeadLetters: planned.CancelledDeadLetters,
 	}
 	result.Unevaluated = planned.Unevaluated
 	p := newPlan(s, result, result.Matched)
@@ -100,6 +101,8 @@ func (s *Session) planReruns(ctx context.Context, spec bulk.RerunSpec, progress 
 func plannedRerun(r rerun.Result) view.Rerun {
 	return view.NewRerun(store.Rerun{
 		Source: r.Source, From: r.From, Repeated: r.Repeated, Reused: r.Reused, OnceOnly: r.OnceOnly, Warnings: r.Warnings,
-		Jobs: view.List(r.Jobs, func(j rerun.Job) store.RerunJob { return store.RerunJob(j) }),
+		Jobs:          view.List(r.Jobs, func(j rerun.Job) store.RerunJob { return store.RerunJob(j) }),
+		Skipped:       view.List(r.Skipped, func(j rerun.Job) store.RerunJob { return store.RerunJob(j) }),
+		CancelledJobs: r.CancelledJobs, CancelledDeadLetters: r.CancelledDeadLetters, Schedule: r.Schedule, Period: r.Period,
 	})
 }

@@ -46,6 +46,10 @@ type Retry struct {
 	BesideFailureJob int       `json:"beside_failure_job,omitempty"` // trees that are restored while their failure job is in progress
 	WaitingRuns      []tree.ID `json:"waiting_runs"`                 // the first few
 
+	ScheduledRuns int         `json:"scheduled_runs,omitempty"` // the trees of the plan that run a period of a schedule
+	Periods       []RunPeriod `json:"periods,omitempty"`        // the first 100, by schedule and period
+	GivenUp       int         `json:"given_up,omitempty"`       // trees that are restored by id although their periods were given up
+
 	Orphans       int               `json:"orphans"` // entries refused because an ancestor has ended
 	OrphanParents int               `json:"orphan_parents"`
 	OrphanGroups  []dlq.OrphanGroup `json:"orphan_groups"` // the largest few
@@ -121,6 +125,7 @@ func (r *Retry) SetResult(got *dlq.Retried) {
 	r.Reopened, r.Detached, r.Keys, r.Left = got.Reopened, got.Detached, got.Keys, got.Left
 	r.Held, r.Released, r.Skipped, r.Cancelled = got.Held, got.Released, got.Skipped, got.Cancelled
 	r.AlreadyRerun, r.BesideFailureJob = got.AlreadyRerun, got.BesideFailureJob
+	r.GivenUp = got.GivenUp
 	r.RefusalSummary = summarizeRefusals(got.Refused)
 	r.summarize()
 }
@@ -131,6 +136,9 @@ func (r *Retry) summarize() {
 	r.Orphans = by[dlq.RefusedOrphan] + by[dlq.RefusedCancelled] + by[dlq.RefusedGone] + by[dlq.RefusedResultsGone] + by[dlq.RefusedHalfDone] +
 		by[dlq.RefusedResultUsed] + by[dlq.RefusedOperatorResult]
 	r.correctRefusals(r.Refusals)
+	if r.ScheduledRuns = r.sideEffects.ScheduledRuns; r.ScheduledRuns > 0 {
+		r.Periods = List(r.sideEffects.Periods, newRunPeriod)
+	}
 	r.Warnings = r.warnings()
 }
 

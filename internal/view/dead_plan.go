@@ -29,6 +29,7 @@ const (
 	WarnLocalRun      = "local_run"  // one for each of the first few runs of "coppice run"
 	WarnGroups        = "groups"
 	WarnAlreadyRerun  = "already_rerun"
+	WarnGivenUp       = "given_up"
 	WarnBesideFailure = "beside_failure_job"
 	WarnOverlap       = "overlap" // examples: waiting_runs
 	WarnCanary        = "canary"  // examples: canary
@@ -135,6 +136,7 @@ func (r *Retry) warnings() []Warning {
 	const doneTwice = " work, including once-only steps, may be done twice, except that workers skip a pipeline file's on_failure"
 	add(WarnAlreadyRerun, r.AlreadyRerun, "tree is superseded by a rerun or a repair; its"+doneTwice,
 		"trees are superseded by reruns or repairs; their"+doneTwice)
+	add(WarnGivenUp, r.GivenUp, "tree runs although its period was given up", "trees run although their periods were given up")
 	add(WarnBesideFailure, r.BesideFailureJob, "tree has a failure job in progress, and does not wait for it",
 		"trees have failure jobs in progress, and do not wait for them")
 	add(WarnOverlap, r.RunsWaiting, "scheduled run waits for its turn, because its schedule allows no overlap",
@@ -151,6 +153,7 @@ func (r *Retry) warnings() []Warning {
 		{dlq.RefusedUndoing, "the failure job has not finished undoing the tree's work", nil},
 		{dlq.RefusedUndoFailed, "the undo did not complete, so any part of the tree's work may be left", []string{"allow_undone"}},
 		{dlq.RefusedRerun, "superseded by a rerun or a repair", nil},
+		{dlq.RefusedGivenUp, "the period was given up, and runs only if selected by ID", nil},
 		{dlq.RefusedRelatedRun, "a failure job must not run beside a run of its tree; retry again when that run has ended", nil},
 		{dlq.RefusedFailureJob, "the tree's failure job was retried, and has not ended", nil},
 		{dlq.RefusedInFlight, "another job of the tree died in a step that must not run twice", nil},

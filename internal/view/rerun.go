@@ -18,6 +18,13 @@ type Rerun struct {
 	OnceOnly int        `json:"once_only" doc:"The jobs whose recorded once-only steps run again, or that an operator had completed."`
 	Jobs     []RerunJob `json:"jobs" doc:"The first 100 of the repeated jobs."`
 	Warnings []string   `json:"warnings" doc:"For people. Their wording may change."`
+
+	Skipped              []RerunJob `json:"skipped,omitempty" doc:"The steps that would have run, but for the option skip."`
+	CancelledJobs        int        `json:"cancelled_jobs,omitempty" doc:"The old live jobs that the option replace cancels."`
+	CancelledDeadLetters int        `json:"cancelled_dead_letters,omitempty" doc:"The dead letters that it cancels."`
+
+	Schedule string `json:"schedule,omitempty" doc:"The schedule whose period the tree runs."`
+	Period   string `json:"period,omitempty" doc:"The value of its date or time param, or else the tick in its zone."`
 }
 
 // RerunJob is a job that runs again.
@@ -32,5 +39,7 @@ func NewRerun(r store.Rerun) Rerun {
 	return Rerun{
 		Tree: r.Tree, Source: r.Source, From: r.From, DryRun: r.Tree == 0, Repeated: r.Repeated, Reused: r.Reused, OnceOnly: r.OnceOnly,
 		Jobs: List(r.Jobs, func(j store.RerunJob) RerunJob { return RerunJob(j) }), Warnings: append([]string{}, r.Warnings...),
+		Skipped:       List(r.Skipped, func(j store.RerunJob) RerunJob { return RerunJob(j) }),
+		CancelledJobs: r.CancelledJobs, CancelledDeadLetters: r.CancelledDeadLetters, Schedule: r.Schedule, Period: r.Period,
 	}
 }

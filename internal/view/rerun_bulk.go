@@ -22,6 +22,10 @@ type Reruns struct {
 	OnceOnly int64   `json:"once_only" doc:"The jobs whose recorded once-only steps run again, or that an operator had completed."`
 	Trees    []Rerun `json:"trees" doc:"The dry runs of the first few trees."`
 
+	Skipped              int64 `json:"skipped,omitempty" doc:"The steps that would have run, but for the option skip."`
+	CancelledJobs        int64 `json:"cancelled_jobs,omitempty" doc:"The old live jobs that the option replace cancels."`
+	CancelledDeadLetters int64 `json:"cancelled_dead_letters,omitempty" doc:"The dead letters that it cancels."`
+
 	Refused   int64                          `json:"refused" doc:"The trees that have a matching job, and are not rerun."`
 	RefusedBy map[store.RefusedBecause]int64 `json:"refused_by"`
 	Refusals  []store.Refusal                `json:"refusals" doc:"The first few of each reason."`
@@ -41,6 +45,9 @@ func (r *Reruns) Add(o Reruns) {
 	r.Repeated, r.Reused, r.OnceOnly, r.Refused = r.Repeated+o.Repeated, r.Reused+o.Reused, r.OnceOnly+o.OnceOnly, r.Refused+o.Refused
 	r.Trees, r.Refusals = orEmpty(slices.Concat(r.Trees, o.Trees)), orEmpty(slices.Concat(r.Refusals, o.Refusals))
 	r.Warnings, r.Selected = orEmpty(slices.Concat(r.Warnings, o.Warnings)), slices.Concat(r.Selected, o.Selected)
+	r.Skipped += o.Skipped
+	r.CancelledJobs += o.CancelledJobs
+	r.CancelledDeadLetters += o.CancelledDeadLetters
 	r.RefusedBy = maps.Clone(r.RefusedBy)
 	for because, n := range o.RefusedBy {
 		r.RefusedBy[because] += n

@@ -61,6 +61,7 @@ func (r *Retry) Add(o Retry) {
 	r.KeysCompleted, r.CompletedKeys = r.KeysCompleted+o.KeysCompleted, firstOf(manyExamples, r.CompletedKeys, o.CompletedKeys)
 	r.KeysHeld, r.HeldKeys = r.KeysHeld+o.KeysHeld, firstOf(manyExamples, r.HeldKeys, o.HeldKeys)
 	r.ValuesMissing, r.ValuesUnknown = r.ValuesMissing+o.ValuesMissing, r.ValuesUnknown+o.ValuesUnknown
+	r.GivenUp += o.GivenUp
 	r.sideEffects.Add(o.sideEffects)
 	r.orphanAdvice = slices.Concat(r.orphanAdvice, o.orphanAdvice)
 	r.localRuns = firstOf(fewExamples, r.localRuns, o.localRuns)

@@ -22,7 +22,7 @@ type FailureJob struct {
 
 // EndState is something that a rerun or a failure job has done to a tree.
 type EndState struct {
-	// State is undoing, superseded, related_run_live, failure_job_retried, undo_failed, undone or failure_job_live.
+	// State is undoing, superseded, given_up, related_run_live, failure_job_retried, undo_failed, undone or failure_job_live.
 	State string  `json:"state"`
 	Tree  tree.ID `json:"tree"`          // the run that has failed, is in progress, or supersedes this tree
 	Job   tree.ID `json:"job,omitempty"` // the failure job of that run

@@ -1,4 +1,4 @@
--- Coppice schema version 87, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 88, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -2537,12 +2537,16 @@ BEGIN
       WHEN OLD.parent_id IS NOT NULL OR OLD.closing = 'cancelled' AND OLD.state <> 'running'
         OR (SELECT bool_or(job_id = OLD.id AND action = 'discard') FROM audit WHERE root_id = OLD.id) THEN 'cancelled'
       WHEN OLD.closing IS NULL AND (OLD.state = 'running' OR OLD.kind = 'coppice.signal') THEN 'completed' ELSE 'unknown' END);
+    IF OLD.parent_id IS NULL AND strpos(OLD.meta::text, '"coppice.rerun_of":') > 0 THEN
+      PERFORM _end_rerun(OLD.id, ended);
+    END IF;
     IF OLD.parent_id IS NOT NULL THEN -- a stalled branch
       PERFORM _recover_tree(OLD.root_id, 'removed') WHERE ended = 'cancelled';
     ELSIF strpos(OLD.meta::text, '"coppice.on_failure":') = 0 THEN
       PERFORM _end_undo(OLD.id, ended = 'completed' AND OLD.cancelled + OLD.removed = 0);
     ELSIF ended = 'cancelled' THEN
-      PERFORM _fail_tree(schema_name, OLD.id, OLD.meta, 'cancelled', OLD.id);
+      PERFORM _fail_tree(schema_name, OLD.id, OLD.meta, 'cancelled', OLD.id)
+      WHERE current_setting('coppice.replacing', true) IS DISTINCT FROM OLD.id::text;
       PERFORM _keep_params(OLD.id, OLD.kind, OLD.args, OLD.created_at);
     ELSIF ended = 'completed' THEN
       PERFORM _repair_failures(OLD.id);
@@ -2555,11 +2559,15 @@ BEGIN
     END IF;
   WHEN 'rerun' THEN
     PERFORM _link_rerun(NEW.root_id, NEW.job_id, NEW.detail);
+  WHEN 'bulk' THEN -- the step has locked this row of the original, so the latest run is its own
+    INSERT INTO rerun_outcomes (root_id, bulk_id) SELECT max(root_id), NEW.bulk_id FROM reruns WHERE original_id = NEW.original_id
+    ON CONFLICT DO NOTHING;
   WHEN 'detached' THEN
     PERFORM _refuse_undone(OLD.root_id);
     INSERT INTO failure_jobs (job_id, root_id, undoes) SELECT NEW.id, root_id, undoes FROM failure_jobs WHERE job_id = OLD.root_id;
   WHEN 'restored' THEN -- a statement restores either all of its rows or none
     IF current_setting('coppice.completing', true) = 'true' THEN
+      PERFORM _end_rerun(id, 'completed') FROM changed WHERE parent_id IS NULL AND strpos(meta::text, '"coppice.rerun_of":') > 0;
       PERFORM _end_undo(id, cancelled + removed = 0)
       FROM (SELECT * FROM changed WHERE parent_id IS NULL AND strpos(meta::text, '"coppice.failed_tree":') > 0 ORDER BY id) c;
       PERFORM _repair_failures(id)
@@ -2946,10 +2954,6 @@ $$$$ BEGIN
   END IF;
 END $$$$;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._refuse_older_bulk FROM PUBLIC;
-CREATE TRIGGER failed_tree_left AFTER DELETE ON "${COPPICE_SCHEMA:-coppice}".jobs FOR EACH ROW
-  WHEN (CASE WHEN OLD.parent_id IS NOT NULL THEN OLD.stalled_at IS NOT NULL
-    ELSE strpos(OLD.meta::text, '"coppice.on_failure":') > 0 OR strpos(OLD.meta::text, '"coppice.failed_tree":') > 0 END)
-  EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_failures('left');
 CREATE TRIGGER failed_tree_recovered AFTER UPDATE OF stalled_at ON "${COPPICE_SCHEMA:-coppice}".jobs FOR EACH ROW
   WHEN (NEW.dead < OLD.dead AND OLD.stalled_at IS NOT NULL AND NEW.pending = OLD.pending) EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_failures('recovered');
 CREATE TRIGGER tree_rerun AFTER INSERT ON "${COPPICE_SCHEMA:-coppice}".audit FOR EACH ROW
@@ -3720,4 +3724,27 @@ CREATE TRIGGER suspend_deadlines AFTER INSERT OR UPDATE OF root_id ON "${COPPICE
   EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".suspend_deadlines();
 CREATE TRIGGER start_deadlines AFTER DELETE ON "${COPPICE_SCHEMA:-coppice}".schedule_waits FOR EACH ROW
   WHEN (OLD.deadline_jobs IS NOT NULL) EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".start_deadlines();
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 87; oldest program version 1';
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 88; oldest program version 1';
+CREATE TABLE "${COPPICE_SCHEMA:-coppice}".rerun_outcomes (
+  root_id bigint      NOT NULL,
+  bulk_id bigint,
+  due_at  timestamptz NOT NULL DEFAULT now() + interval '1 day',
+  outcome text,
+  CONSTRAINT rerun_outcomes_pkey PRIMARY KEY (root_id)
+);
+CREATE INDEX rerun_outcomes_bulk ON "${COPPICE_SCHEMA:-coppice}".rerun_outcomes (bulk_id, root_id) WHERE bulk_id IS NOT NULL;
+CREATE INDEX rerun_outcomes_due ON "${COPPICE_SCHEMA:-coppice}".rerun_outcomes (due_at);
+CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}"._end_rerun(root bigint, how text) RETURNS void
+LANGUAGE plpgsql AS
+$$$$ BEGIN
+  INSERT INTO rerun_outcomes (root_id, outcome) SELECT root, how
+  WHERE EXISTS (SELECT FROM reruns WHERE root_id = root) ON CONFLICT (root_id) DO UPDATE SET outcome = how;
+END $$$$;
+REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._end_rerun FROM PUBLIC;
+CREATE TRIGGER failed_tree_left AFTER DELETE ON "${COPPICE_SCHEMA:-coppice}".jobs FOR EACH ROW
+  WHEN (CASE WHEN OLD.parent_id IS NOT NULL THEN OLD.stalled_at IS NOT NULL
+    ELSE strpos(OLD.meta::text, '"coppice.on_failure":') > 0 OR strpos(OLD.meta::text, '"coppice.failed_tree":') > 0
+      OR strpos(OLD.meta::text, '"coppice.rerun_of":') > 0 END)
+  EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_failures('left');
+CREATE TRIGGER bulk_rerun AFTER UPDATE OF bulk_id ON "${COPPICE_SCHEMA:-coppice}".reruns FOR EACH ROW
+  EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_failures('bulk');

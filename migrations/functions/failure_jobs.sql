@@ -226,6 +226,15 @@ BEGIN
   WHERE root_id = failed AND (SELECT r.original_id FROM reruns r WHERE r.root_id = f.job_id) = source.original_id;
 END $$;
 
+-- Records how the root of a rerun has ended, which outlasts its history. It locks the tree's row of rerun_outcomes, and uses the
+-- primary keys.
+CREATE FUNCTION coppice._end_rerun(root bigint, how text) RETURNS void
+LANGUAGE plpgsql AS
+$$ BEGIN
+  INSERT INTO rerun_outcomes (root_id, outcome) SELECT root, how
+  WHERE EXISTS (SELECT FROM reruns WHERE root_id = root) ON CONFLICT (root_id) DO UPDATE SET outcome = how;
+END $$;
+
 -- A reaper of an older release may take a step of any bulk retry, and does not know the states of trees. This keeps it from
 -- restoring a superseded tree by a filter, or a failure job beside its tree. It uses the primary keys and reruns_original.
 CREATE FUNCTION coppice._refuse_older_bulk(root bigint, bulk bigint) RETURNS void
@@ -281,12 +290,16 @@ BEGIN
       WHEN OLD.parent_id IS NOT NULL OR OLD.closing = 'cancelled' AND OLD.state <> 'running'
         OR (SELECT bool_or(job_id = OLD.id AND action = 'discard') FROM audit WHERE root_id = OLD.id) THEN 'cancelled'
       WHEN OLD.closing IS NULL AND (OLD.state = 'running' OR OLD.kind = 'coppice.signal') THEN 'completed' ELSE 'unknown' END);
+    IF OLD.parent_id IS NULL AND strpos(OLD.meta::text, '"coppice.rerun_of":') > 0 THEN
+      PERFORM _end_rerun(OLD.id, ended);
+    END IF;
     IF OLD.parent_id IS NOT NULL THEN -- a stalled branch
       PERFORM _recover_tree(OLD.root_id, 'removed') WHERE ended = 'cancelled';
     ELSIF strpos(OLD.meta::text, '"coppice.on_failure":') = 0 THEN
       PERFORM _end_undo(OLD.id, ended = 'completed' AND OLD.cancelled + OLD.removed = 0);
     ELSIF ended = 'cancelled' THEN
-      PERFORM _fail_tree(schema_name, OLD.id, OLD.meta, 'cancelled', OLD.id);
+      PERFORM _fail_tree(schema_name, OLD.id, OLD.meta, 'cancelled', OLD.id)
+      WHERE current_setting('coppice.replacing', true) IS DISTINCT FROM OLD.id::text;
       PERFORM _keep_params(OLD.id, OLD.kind, OLD.args, OLD.created_at);
     ELSIF ended = 'completed' THEN
       PERFORM _repair_failures(OLD.id);
@@ -299,11 +312,15 @@ BEGIN
     END IF;
   WHEN 'rerun' THEN
     PERFORM _link_rerun(NEW.root_id, NEW.job_id, NEW.detail);
+  WHEN 'bulk' THEN -- the step has locked this row of the original, so the latest run is its own
+    INSERT INTO rerun_outcomes (root_id, bulk_id) SELECT max(root_id), NEW.bulk_id FROM reruns WHERE original_id = NEW.original_id
+    ON CONFLICT DO NOTHING;
   WHEN 'detached' THEN
     PERFORM _refuse_undone(OLD.root_id);
     INSERT INTO failure_jobs (job_id, root_id, undoes) SELECT NEW.id, root_id, undoes FROM failure_jobs WHERE job_id = OLD.root_id;
   WHEN 'restored' THEN -- a statement restores either all of its rows or none
     IF current_setting('coppice.completing', true) = 'true' THEN
+      PERFORM _end_rerun(id, 'completed') FROM changed WHERE parent_id IS NULL AND strpos(meta::text, '"coppice.rerun_of":') > 0;
       PERFORM _end_undo(id, cancelled + removed = 0)
       FROM (SELECT * FROM changed WHERE parent_id IS NULL AND strpos(meta::text, '"coppice.failed_tree":') > 0 ORDER BY id) c;
       PERFORM _repair_failures(id)
@@ -334,8 +351,12 @@ END $$;
 
 CREATE TRIGGER failed_tree_left AFTER DELETE ON coppice.jobs FOR EACH ROW
   WHEN (CASE WHEN OLD.parent_id IS NOT NULL THEN OLD.stalled_at IS NOT NULL
-    ELSE strpos(OLD.meta::text, '"coppice.on_failure":') > 0 OR strpos(OLD.meta::text, '"coppice.failed_tree":') > 0 END)
+    ELSE strpos(OLD.meta::text, '"coppice.on_failure":') > 0 OR strpos(OLD.meta::text, '"coppice.failed_tree":') > 0
+      OR strpos(OLD.meta::text, '"coppice.rerun_of":') > 0 END)
   EXECUTE FUNCTION coppice.follow_failures('left');
+
+CREATE TRIGGER bulk_rerun AFTER UPDATE OF bulk_id ON coppice.reruns FOR EACH ROW
+  EXECUTE FUNCTION coppice.follow_failures('bulk');
 
 CREATE TRIGGER failed_tree_recovered AFTER UPDATE OF stalled_at ON coppice.jobs FOR EACH ROW
   WHEN (NEW.dead < OLD.dead AND OLD.stalled_at IS NOT NULL AND NEW.pending = OLD.pending) EXECUTE FUNCTION coppice.follow_failures('recovered');

@@ -85,6 +85,7 @@ func (c *tableCase) reach(state endstate.State) {
 		endstate.FailureJobLive:      func() { failed("", cleanup) },
 		endstate.FailureJobRetried:   func() { failed("", cleanup); c.MustRestore(dlq.Options{}, c.run("!failure")) },
 		endstate.Superseded:          func() { failed(""); c.backfill(); c.run("job other default") },
+		endstate.GivenUp:             func() { failed(""); c.giveUp(c.root) },
 		endstate.RelatedRunLive: func() {
 			failed("", tree.UndoOnFailure(failureJob(), tree.FailureCancelled))
 			first := c.root
@@ -113,7 +114,7 @@ func (c *tableCase) state() endstate.State {
 func (c *tableCase) snapshot() (restore func()) {
 	var script strings.Builder
 	for table := range strings.FieldsSeq(`history dismissed_jobs dismissed_results results dead_jobs jobs audit failures failure_jobs reruns
-		schedules schedule_runs`) {
+		schedules schedule_runs periods period_runs period_steps period_changes`) {
 		rows := c.QueryText(`SELECT quote_literal(ARRAY(SELECT t FROM coppice.` + table + ` t))`)
 		fmt.Fprintf(&script, `DELETE FROM coppice.%s; INSERT INTO coppice.%[1]s OVERRIDING SYSTEM VALUE
 			SELECT * FROM unnest(%s::coppice.%[1]s[]);`, table, rows)
@@ -133,7 +134,7 @@ func verdictOf(done, warned bool) endstate.Verdict {
 
 func (c *tableCase) retried(r *dlq.Retried, err error) endstate.Verdict {
 	require.NoError(c.T, err)
-	return verdictOf(c.state() == endstate.Live, r.AlreadyRerun+r.BesideFailureJob > 0)
+	return verdictOf(c.state() == endstate.Live, r.AlreadyRerun+r.GivenUp+r.BesideFailureJob > 0)
 }
 
 func (c *tableCase) decided(d *dlq.Decided, err error) endstate.Verdict {
@@ -151,7 +152,7 @@ func (c *tableCase) repeated(o store.RerunOptions) endstate.Verdict {
 	if copied == tree.Completed {
 		return endstate.Reuse
 	}
-	return verdictOf(copied.Live(), slices.ContainsFunc(r.Warnings, regexp.MustCompile("superseded by|in progress").MatchString))
+	return verdictOf(copied.Live(), slices.ContainsFunc(r.Warnings, regexp.MustCompile("superseded by|given up|in progress").MatchString))
 }
 
 // try applies an operation to the job, and reports what became of it. If insist is set, the operator asks for exactly that.
@@ -175,7 +176,7 @@ func (c *tableCase) try(ctx context.Context, op endstate.Operation, insist bool)
 		c.MustInsert(storetest.Deduped("k"))
 		r, err := c.letters.Retry(ctx, by, o, c.job)
 		require.NoError(c.T, err)
-		return verdictOf(c.state() != before, r.AlreadyRerun+r.BesideFailureJob > 0)
+		return verdictOf(c.state() != before, r.AlreadyRerun+r.GivenUp+r.BesideFailureJob > 0)
 	case endstate.Rerun:
 		if insist && !c.ofTree {
 			return c.repeated(store.RerunOptions{From: c.job})

@@ -6,4 +6,7 @@ type RerunOptions struct {
 
 	AllowUndone bool `json:"allow_undone,omitempty" doc:"Accept a tree whose undo job did not complete, so that any part of its work may be left."`
 	UndoReused  bool `json:"undo_reused,omitempty" doc:"Start the undo job if the new tree fails, even though that also undoes the reused work."`
+
+	Skip    []string `json:"skip,omitempty" doc:"The keys of steps that complete as skipped instead of running. Later steps run without their results."`
+	Replace bool     `json:"replace,omitempty" doc:"Accept a stalled tree, and cancel its live jobs and dead letters without starting its failure job."`
 }

@@ -34,10 +34,19 @@ func DecisionsIn(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID) (st
 	return states, err
 }
 
+// firstDecidedSQL also reads the audit log and the record of the period, which outlast the history. The record does not know a job
+// below a step, for which the root stands. It also uses audit_tree and the primary keys, without locks.
+const firstDecidedSQL = `SELECT coalesce(
+	(SELECT min(id) FROM ` + endedJobs + ` WHERE state IN ('dismissed', 'completed_by_operator') AND ` + jobsql.ReusedFrom + ` IS NULL),
+	(SELECT min(job_id) FILTER (WHERE action = 'complete') FROM {s}.audit WHERE root_id = $1::bigint),
+	(SELECT coalesce((SELECT min(job_id) FROM {s}.period_steps WHERE root_id = r.root_id AND NOT reused
+			AND ((r.dismissed AND state = 'dismissed') OR (r.operator_completed AND state = 'completed' AND by_operator))),
+		CASE WHEN (SELECT dismissed OR operator_completed FROM {s}.period_runs WHERE root_id = r.rerun_of) IS NOT TRUE THEN r.root_id END)
+	FROM {s}.period_runs r WHERE root_id = $1::bigint AND (dismissed OR operator_completed)), 0)`
+
 // FirstDecided returns the first job of a tree that an operator has dismissed or completed, or 0. Copies from earlier runs do not count.
 func FirstDecided(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID) (id tree.ID, err error) {
-	const text = `SELECT coalesce(min(id), 0) FROM ` + endedJobs + ` WHERE state IN ('dismissed', 'completed_by_operator') AND ` + jobsql.ReusedFrom + ` IS NULL`
-	err = pgdb.QueryTx(ctx, tx, db.SQL(text), []any{int64(root)}, pgdb.ScanTxRow(&id))
+	err = pgdb.QueryTx(ctx, tx, db.SQL(firstDecidedSQL), []any{int64(root)}, pgdb.ScanTxRow(&id))
 	return id, err
 }
 

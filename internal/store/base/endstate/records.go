@@ -15,6 +15,7 @@ import (
 type link struct {
 	root, original tree.ID
 	work           tree.ID // trees that share results have the same value
+	period         periodLink
 
 	// These are set for a failure job.
 	failedTree, failedOriginal tree.ID
@@ -28,26 +29,33 @@ func HasStates(root string) string {
 		return `CASE WHEN (SELECT true FROM {s}.` + table + ` ORDER BY ` + key + ` DESC LIMIT 1)
 			THEN (SELECT true FROM {s}.` + table + ` WHERE ` + key + ` = ` + root + `) END`
 	}
-	return `coalesce(` + in("failures", "root_id") + `, ` + in("failure_jobs", "job_id") + `, ` + in("reruns", "root_id") + `, false)`
+	return `coalesce(` + in("failures", "root_id") + `, ` + in("failure_jobs", "job_id") + `, ` + in("reruns", "root_id") + `,
+		` + in("period_runs", "root_id") + `, false)`
 }
 
 // linksSQL uses the primary keys, without locks. A bulk retry asks about thousands of trees at once, and usually none has a link.
 // The statement therefore looks up no tree unless one of the tables has a row between the lowest id, $2, and the highest, $3.
 var linksSQL = `SELECT u.root, coalesce(r.original_id, u.root), coalesce(r.work_id, u.root),
-		coalesce(j.root_id, 0), coalesce((SELECT original_id FROM {s}.reruns WHERE root_id = j.root_id), j.root_id, 0), j.undoes IS TRUE
+		coalesce(j.root_id, 0), coalesce((SELECT original_id FROM {s}.reruns WHERE root_id = j.root_id), j.root_id, 0), j.undoes IS TRUE,
+		p.others, coalesce(p.superseded_by, 0), coalesce(p.given_up, '')
 	FROM (SELECT root FROM unnest($1::bigint[]) AS u(root) WHERE ` + HasStates("u.root") + ` AND $3::bigint >= least(
 		(SELECT root_id FROM {s}.failures WHERE root_id >= $2::bigint ORDER BY 1 LIMIT 1),
 		(SELECT job_id FROM {s}.failure_jobs WHERE job_id >= $2::bigint ORDER BY 1 LIMIT 1),
+		(SELECT root_id FROM {s}.period_runs WHERE root_id >= $2::bigint ORDER BY 1 LIMIT 1),
 		(SELECT root_id FROM {s}.reruns WHERE root_id >= $2::bigint ORDER BY 1 LIMIT 1)) OFFSET 0) u
 	LEFT JOIN LATERAL (SELECT * FROM {s}.reruns WHERE root_id = u.root OFFSET 0) r ON true
-	LEFT JOIN LATERAL (SELECT * FROM {s}.failure_jobs WHERE job_id = u.root OFFSET 0) j ON true`
+	LEFT JOIN LATERAL (SELECT * FROM {s}.failure_jobs WHERE job_id = u.root OFFSET 0) j ON true
+	LEFT JOIN LATERAL ` + PeriodOf("u.root") + ` p ON true
+	WHERE num_nonnulls(r.root_id, j.job_id, p.others, p.given_up) > 0 OR (SELECT true FROM {s}.failures WHERE root_id = u.root)`
 
 func readLinks(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int64) (links []link, err error) {
 	if len(roots) == 0 {
 		return nil, nil
 	}
 	var l link
-	targets := []any{&l.root, &l.original, &l.work, &l.failedTree, &l.failedOriginal, &l.undoes}
+	targets := []any{
+		&l.root, &l.original, &l.work, &l.failedTree, &l.failedOriginal, &l.undoes, &l.period.others, &l.period.supersededBy, &l.period.givenUp,
+	}
 	err = pgdb.QueryTx(ctx, tx, db.SQL(linksSQL), []any{roots, slices.Min(roots), slices.Max(roots)}, pgdb.ScanEach(targets, func() { links = append(links, l) }))
 	return links, err
 }
@@ -214,12 +222,14 @@ var (
 	purgeRerunsSQL = purgeSQL("reruns", isStored("t.root_id")+` OR (SELECT true FROM {s}.failures WHERE root_id = t.root_id) IS TRUE
 		OR t.root_id IN (t.original_id, (SELECT max(root_id) FROM {s}.reruns WHERE original_id = t.original_id)) AND `+anyRunNeeded("true")) +
 		`SELECT`
+	purgeOutcomesSQL = purgeSQL("rerun_outcomes", `coalesce((SELECT true FROM {s}.reruns WHERE root_id = t.root_id),
+		(SELECT true FROM {s}.rerun_bulks WHERE id = t.bulk_id), false)`) + `SELECT`
 )
 
 // PurgeRecords deletes a batch of the records of failures and reruns on which no stored tree's state depends. It examines each
 // record once a day.
 func PurgeRecords(ctx context.Context, db *pgdb.DB) error {
-	for _, text := range []string{purgeFailuresSQL, purgeRerunsSQL} {
+	for _, text := range []string{purgeFailuresSQL, purgeRerunsSQL, purgeOutcomesSQL} {
 		if err := db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan}, pgdb.Step{SQL: db.SQL(text)}); err != nil {
 			return fmt.Errorf("purge the records of failures and reruns: %w", err)
 		}

@@ -7,6 +7,8 @@
 //   - stopped.go: the jobs that they have cancelled or rejected
 //   - tree.go: the states of a tree, which follow from its reruns and failure jobs
 //   - records.go: the queries for those reruns and failure jobs
+//   - periods.go: the states that follow from the record of a period
+//   - outcome.go: what has become of a rerun
 package endstate
 
 import (
@@ -31,6 +33,7 @@ purged                 no     no      no      no      no    no     no     yes   
 
 undoing                wait   wait    wait    wait    wait  wait   wait   wait      wait    wait      yes   wait      yes      yes        yes     yes
 superseded             warn   no      warn    warn    warn  warn   warn   yes       no      no        yes   yes       yes      yes        yes     yes
+given_up               warn   no      warn    warn    warn  warn   warn   yes       yes     yes       yes   yes       yes      yes        yes     yes
 related_run_live       wait   wait    wait    wait    wait  wait   wait   wait      wait    wait      yes   wait      yes      yes        yes     yes
 failure_job_retried    wait   wait    wait    wait    wait  wait   wait   wait      wait    wait      yes   wait      yes      yes        yes     yes
 undo_failed            ask    ask     ask     ask     ask   ask    ask    no        no      no        yes   no        yes      yes        yes     yes
@@ -58,6 +61,7 @@ const (
 const (
 	Undoing           State = "undoing"             // the undo job of a run is live, or is dead and can be retried
 	Superseded        State = "superseded"          // a later run has taken its place; for a failure job, any later outcome of the work
+	GivenUp           State = "given_up"            // an operator has given up its period
 	RelatedRunLive    State = "related_run_live"    // it has an undo job or is a failure job, and another run is in progress
 	FailureJobRetried State = "failure_job_retried" // the failure job of a run is in progress, after a retry
 	UndoFailed        State = "undo_failed"         // an undo job has ended without completing all of its work

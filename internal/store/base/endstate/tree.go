@@ -14,6 +14,8 @@ type Fact struct {
 	State State
 	Tree  tree.ID // the run that has failed, is in progress, or supersedes the tree
 	Job   tree.ID // the failure job of that run, or the one that it supersedes; 0: none is involved, or the database rejected it
+
+	text string // describes GivenUp
 }
 
 // String describes the fact in a clause.
@@ -26,6 +28,8 @@ func (f Fact) String() string {
 			return fmt.Sprintf("failure job %d belongs to an earlier failure, and is superseded by tree %d, which has run since", f.Job, f.Tree)
 		}
 		return fmt.Sprintf("it is superseded by tree %d, which has run since", f.Tree)
+	case GivenUp:
+		return f.text
 	case RelatedRunLive:
 		return fmt.Sprintf("tree %d is in progress, and an undo or cleanup of the same work must not run beside it", f.Tree)
 	case FailureJobRetried:
@@ -54,7 +58,8 @@ type Tree struct {
 	Outdated   *Fact // why its failure is no longer the latest outcome of the work; nil: it still is
 	MustFinish bool  // it is an undo job, or an operator has retried it
 
-	facts map[State]*Fact
+	facts    map[State]*Fact
+	ofPeriod []tree.ID // the other trees of its period
 }
 
 // Find returns why the tree is in a state, or nil if it is not.
@@ -131,6 +136,7 @@ func read(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int64, lock bool
 		for _, r := range runs[l.original] {
 			t.addRun(l, r)
 		}
+		t.addPeriod(l)
 		trees[int64(l.root)] = t
 	}
 	return trees, err

@@ -63,8 +63,6 @@ func Check(root *treedoc.Job, keys []string) error {
 		}
 		if doc.Key != nil {
 			j.Key = *doc.Key
-		} else if doc.WaitFor != nil {
-			j.Key = doc.WaitFor.Name
 		}
 		jobs = append(jobs, j)
 		for _, child := range doc.Children {

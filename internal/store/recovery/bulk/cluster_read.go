@@ -103,8 +103,12 @@ func ListReachable(ctx context.Context, db *pgdb.DB, before ID, limit int) (_ []
 	order := func(a, b Bulk) int { return cmp.Or(b.StartedAt.Compare(a.StartedAt), cmp.Compare(b.ID, a.ID)) }
 	var list []Bulk
 	for _, rows := range found {
-		if b := *rows.sum(); before == 0 || order(*last, b) < 0 {
-			list = append(list, b)
+		b, err := rows.sumWithOutcomes(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if before == 0 || order(*last, *b) < 0 {
+			list = append(list, *b)
 		}
 	}
 	slices.SortFunc(list, order)
@@ -218,6 +222,7 @@ func (b *Bulk) add(p *Bulk) {
 	if b.Rerun != nil && p.Rerun != nil {
 		b.Rerun = new(*b.Rerun)
 		b.Rerun.Unevaluated += p.Rerun.Unevaluated
+		b.Rerun.Outcomes.add(p.Rerun.Outcomes)
 	}
 	if b.Filter != nil && p.Filter != nil && len(p.Filter.IDs) > 0 {
 		b.Filter = new(*b.Filter)

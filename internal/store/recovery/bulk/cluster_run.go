@@ -32,8 +32,11 @@ func (rows nodeRows) run(ctx context.Context, db *pgdb.DB, id ID, progress func(
 		})
 	}
 	return pollParts(ctx, db, id, progress, func(rows nodeRows) (*Bulk, bool, error) {
-		b := rows.sum()
-		return b, b.State.Ended(), nil
+		if b := rows.sum(); !b.State.Ended() {
+			return b, false, nil
+		}
+		b, err := rows.sumWithOutcomes(ctx)
+		return b, true, err
 	})
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/where"
 	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/live/skipstep"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/tree"
@@ -39,6 +40,9 @@ type RerunSpec struct {
 	Canary     *Canary
 	MaxMatched *int64
 	Owner      string
+
+	Skip    []string
+	Replace bool
 }
 
 // Check reports what is wrong with the operation, or nil.
@@ -49,6 +53,9 @@ func (p RerunSpec) Check() error {
 	}
 	if err == nil && p.Canary != nil {
 		err = p.Canary.withDefaults().check()
+	}
+	if skipErr := skipstep.CheckKeys(p.Skip); err == nil && skipErr != nil {
+		err = fmt.Errorf("%w: %w", jobsql.ErrBadFilter, skipErr)
 	}
 	return cmp.Or(err, checkPace(p.Pace), control.CheckTerms(control.JobFilter{Queues: p.Queues}), jobsql.CheckSearchTerm("key", p.FromKey))
 }
@@ -64,13 +71,20 @@ type RerunBulk struct {
 	Again          bool            `json:"again,omitempty"`
 	RepeatOnceOnly bool            `json:"repeat_once_only,omitempty"`
 	Unevaluated    int64           `json:"unevaluated,omitempty"`
+	Skip           []string        `json:"skip,omitempty"`
+	Replace        bool            `json:"replace,omitempty"`
+
+	Outcomes RerunOutcomes `json:"outcomes,omitzero"` // of the new trees, counted when the operation is read
 }
 
 // rules returns how the operation reruns a tree. id is zero for a dry run.
 func (r *RerunBulk) rules(id ID, newestRun tree.ID) rerun.Selected {
 	return rerun.Selected{
-		Options: rerun.Options{FromKey: r.FromKey, FansOut: r.FansOut, AllowUndone: r.AllowUndone, UndoReused: r.UndoReused, DryRun: id == 0},
-		Again:   r.Again, RepeatOnceOnly: r.RepeatOnceOnly, NewestRun: newestRun, Bulk: int64(id),
+		Options: rerun.Options{
+			FromKey: r.FromKey, FansOut: r.FansOut, AllowUndone: r.AllowUndone, UndoReused: r.UndoReused, DryRun: id == 0,
+			Skip: r.Skip, Replace: r.Replace,
+		},
+		Again: r.Again, RepeatOnceOnly: r.RepeatOnceOnly, NewestRun: newestRun, Bulk: int64(id),
 	}
 }
 
@@ -122,5 +136,8 @@ func startRerun(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p *RerunPlan, by jo
 		string(carried), pgdb.OrNull(p.Spec.Pace), pgdb.Bigints(p.Trees), treesPerList, p.Refused, refusedBy, refusals,
 		pgdb.OrNull(canary.Trees), pgdb.OrNull(canary.Share), pgdb.OrNull(canary.Within.Milliseconds()))
 	err = tx.QueryRow(ctx, db.SQL(text), args...).Scan(&id)
+	if err == nil && (len(p.Spec.Skip) > 0 || p.Spec.Replace || p.repeatsUnfinished) {
+		err = reserveRerun(ctx, db, tx, id)
+	}
 	return id, err
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/idscan"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/where"
 	"github.com/coppicehq/coppice/internal/store/live/control"
@@ -29,7 +30,7 @@ const (
 type RerunPlan struct {
 	Spec     RerunSpec // its relative times are resolved
 	Selected []tree.ID // the trees of the matching jobs, oldest first
-	Trees    []tree.ID // those that are not refused
+	Trees    []tree.ID // those that are not refused, in the order in which they are rerun
 
 	Jobs, Unevaluated, Unchecked int64
 	Repeated, Reused, OnceOnly   int64
@@ -39,15 +40,18 @@ type RerunPlan struct {
 	Refusals                     []deadletter.Refusal
 	Warnings                     []string
 
-	newestRun tree.ID
-	ownMatch  map[tree.ID]bool // the trees in which a job matches that is not a reused copy
+	Skipped, CancelledJobs, CancelledDeadLetters int64
+
+	repeatsUnfinished bool // a tree is accepted without Again, although it has other runs
+	newestRun         tree.ID
+	ownMatch          map[tree.ID]bool // the trees in which a job matches that is not a reused copy
 }
 
 func (p *RerunPlan) parameters() *RerunBulk {
 	s := p.Spec
 	return &RerunBulk{
 		Where: s.Where, Queues: s.Queues, FromKey: s.FromKey, FansOut: s.FansOut, AllowUndone: s.AllowUndone, UndoReused: s.UndoReused,
-		Again: s.Again, RepeatOnceOnly: s.RepeatOnceOnly, Unevaluated: p.Unevaluated,
+		Again: s.Again, RepeatOnceOnly: s.RepeatOnceOnly, Unevaluated: p.Unevaluated, Skip: s.Skip, Replace: s.Replace,
 	}
 }
 
@@ -70,6 +74,9 @@ func PlanRerun(ctx context.Context, db *pgdb.DB, spec RerunSpec, progress func(e
 	err := p.selectTrees(ctx, db, progress)
 	if err == nil {
 		err = p.compareRuns(ctx, db)
+	}
+	if err == nil {
+		err = p.orderByPeriod(ctx, db)
 	}
 	if err == nil {
 		err = p.checkTrees(ctx, db)
@@ -174,11 +181,37 @@ func (p *RerunPlan) compareRuns(ctx context.Context, db *pgdb.DB) (err error) {
 		}
 		for _, c := range candidates {
 			if c.Refused == nil && !p.ownMatch[c.Root] {
-				c.Refused = rules.RefuseRepaired()
+				c.Refused = rules.RefuseRepaired(c)
 			}
 			if !p.selectsLaterRun(c) && !p.refuse(c.Root, c.Refused) {
 				p.Trees = append(p.Trees, c.Root)
+				p.repeatsUnfinished = p.repeatsUnfinished || (len(c.Runs) > 1 && !p.Spec.Again)
 			}
+		}
+	}
+	return nil
+}
+
+// orderByPeriod sorts the runs of each schedule by their periods, within the places that they have in Trees. Ids do not give that
+// order, because a backfill or a rerun makes a new tree for an old period.
+func (p *RerunPlan) orderByPeriod(ctx context.Context, db *pgdb.DB) error {
+	places := map[string][]int{}
+	runs := map[string][]period.RunName{}
+	for roots := range slices.Chunk(p.Trees, entriesPerList) {
+		found, err := period.RunNames(ctx, db, db.Autocommit(), roots)
+		if err != nil {
+			return err
+		}
+		for _, r := range found {
+			place, _ := slices.BinarySearch(p.Trees, r.Root)
+			places[r.Schedule] = append(places[r.Schedule], place)
+			runs[r.Schedule] = append(runs[r.Schedule], r)
+		}
+	}
+	for name, list := range runs {
+		slices.SortFunc(list, period.RunName.Compare)
+		for i, r := range list {
+			p.Trees[places[name][i]] = r.Root
 		}
 	}
 	return nil
@@ -223,6 +256,9 @@ func (p *RerunPlan) checkTrees(ctx context.Context, db *pgdb.DB) error {
 		}
 		accepted = append(accepted, root)
 		p.Repeated, p.Reused, p.OnceOnly = p.Repeated+int64(r.Repeated), p.Reused+int64(r.Reused), p.OnceOnly+int64(r.OnceOnly)
+		p.Skipped += int64(len(r.Skipped))
+		p.CancelledJobs += int64(r.CancelledJobs)
+		p.CancelledDeadLetters += int64(r.CancelledDeadLetters)
 		warnings.Add(r)
 		if len(p.First) < maxListed {
 			p.First = append(p.First, r)

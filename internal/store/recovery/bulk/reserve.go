@@ -5,6 +5,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
@@ -15,8 +16,10 @@ const (
 	conditionsSchema = `76`
 	// sparingSchema is the first whose programs spare the superseded dead letters that a parent requires or a queue protects.
 	sparingSchema = `79`
+	// periodsSchema is the first whose programs skip steps, replace stalled trees, and read the outcomes of reruns and periods.
+	periodsSchema = `88`
 	// withheldTokens is what this release adds back to the tokens of operation b.
-	withheldTokens = `CASE WHEN b.needs_schema <= ` + sparingSchema + ` THEN b.pace * ` + jobsql.WithheldSeconds + ` ELSE b.withheld_tokens END`
+	withheldTokens = `CASE WHEN b.needs_schema <= ` + periodsSchema + ` THEN b.pace * ` + jobsql.WithheldSeconds + ` ELSE b.withheld_tokens END`
 	// reservedNoPace replaces jobsql.NoPace if needs_schema is set. Release 0.3.0 knows that value, and would ignore the tokens.
 	reservedNoPace = jobsql.NoPace + ` + 1`
 	// needSchemaSQL precedes reserveSQL, and uses the primary key.
@@ -31,18 +34,36 @@ const reserveSQL = `UPDATE {s}.bulks SET (pace, withheld_tokens, tokens) = (
 		tokens - p * ` + jobsql.WithheldSeconds + `
 	FROM coalesce(pace, CASE WHEN needs_schema IS NULL THEN ` + jobsql.NoPace + ` ELSE ` + reservedNoPace + ` END) p) WHERE id = $1::bigint`
 
+// reserveRerun keeps release 0.4.0 from a new bulk rerun. It would run the steps to skip, and refuse the trees that are stalled or whose
+// reruns did not complete.
+func reserveRerun(ctx context.Context, db *pgdb.DB, tx pgx.Tx, id ID) error {
+	return pgdb.ExecSteps(ctx, pgdb.PgxTx(tx), []pgdb.Step{
+		{SQL: db.SQL(forRerunBulks(needSchemaSQL)), Args: []any{int64(id), periodsSchema}},
+		{SQL: db.SQL(forRerunBulks(reserveSQL)), Args: []any{int64(id)}},
+	})
+}
+
 // reserveIfNeeded reserves an operation that release 0.2.0 would run wrongly: it takes a variant for its whole cause, ignores
 // AllowUndone, and restores rejected steps. Like release 0.3.0, it also ignores Where and SupersededBy. Release 0.4.0 cancels
-// every superseded dead letter.
+// every superseded dead letter, and retries periods that have run since or were given up.
 func reserveIfNeeded(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p Spec, id ID) (err error) {
 	spares, err := deadletter.MaySpare(ctx, db, pgdb.PgxTx(tx), p.Options)
 	if err != nil {
 		return err
 	}
+	var leavesPeriods bool
+	if p.Kind == KindRetry && len(p.IDs) == 0 {
+		if leavesPeriods, err = endstate.AnyLeftForPeriod(ctx, db, pgdb.PgxTx(tx)); err != nil {
+			return err
+		}
+	}
 	var schema string
-	if spares {
+	switch {
+	case leavesPeriods:
+		schema = periodsSchema
+	case spares:
 		schema = sparingSchema
-	} else if len(p.Filter.Where) > 0 || p.Options.SupersededBy != "" {
+	case len(p.Filter.Where) > 0 || p.Options.SupersededBy != "":
 		schema = conditionsSchema
 	}
 	if schema != "" {

@@ -199,7 +199,7 @@ func Get(ctx context.Context, db *pgdb.DB, id ID) (*Bulk, error) {
 	case err != nil:
 		return nil, err
 	case rows != nil:
-		return rows.sum(), nil
+		return rows.sumWithOutcomes(ctx)
 	}
 	found, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, scanBulk, bulkSQL, int64(id))
 	if err == nil && len(found) == 0 {
@@ -208,7 +208,7 @@ func Get(ctx context.Context, db *pgdb.DB, id ID) (*Bulk, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read bulk operation %d: %w", id, err)
 	}
-	return &found[0].Bulk, nil
+	return &found[0].Bulk, found[0].countRerunOutcomes(ctx, db)
 }
 
 // List lists bulk operations with ids below before, newest first; zero starts at the newest. limit is 1 to
@@ -217,6 +217,11 @@ func List(ctx context.Context, db *pgdb.DB, before ID, limit int) ([]Bulk, error
 	found, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, scanBulk, bulksSQL, int64(before), int32(jobsql.PageSize(limit)))
 	if err != nil {
 		return nil, fmt.Errorf("list bulk operations: %w", err)
+	}
+	for _, b := range found {
+		if err := b.countRerunOutcomes(ctx, db); err != nil {
+			return nil, err
+		}
 	}
 	return pgdb.Column(found, func(b *bulkRow) Bulk { return b.Bulk }), nil
 }

@@ -198,6 +198,9 @@ func (p *planner) addRestored(ctx context.Context, rs *readSet, alike map[int64]
 	if err := p.addWaitingRuns(ctx, rs, out); err != nil {
 		return err
 	}
+	if err := p.addPeriods(ctx, out); err != nil {
+		return err
+	}
 	if err := p.addKeys(ctx, rs, out); err != nil {
 		return err
 	}

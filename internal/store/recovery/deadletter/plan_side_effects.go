@@ -8,6 +8,7 @@ import (
 	sq "github.com/Masterminds/squirrel"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/where"
 	"github.com/coppicehq/coppice/tree"
@@ -26,6 +27,9 @@ type SideEffects struct {
 
 	Stranded  int // jobs of pipeline files that are detached, and cannot run outside their runs
 	Dismissed int // superseded dead letters that are kept as dismissed, for their queues' archives or floors
+
+	ScheduledRuns int              // restored trees that have a period
+	Periods       []period.RunName // the first few, by schedule and period
 }
 
 // Rejection is a rejected signal step.
@@ -47,6 +51,15 @@ func (s *SideEffects) Add(more SideEffects) {
 	s.OtherParams += more.OtherParams
 	s.Stranded += more.Stranded
 	s.Dismissed += more.Dismissed
+	s.ScheduledRuns += more.ScheduledRuns
+	s.Periods = firstN(slices.Concat(s.Periods, more.Periods), planExamples, period.RunName.Compare)
+}
+
+// addPeriods names the scheduled runs among the restored trees.
+func (p *planner) addPeriods(ctx context.Context, out *Restored) error {
+	names, err := period.RunNames(ctx, p.db, p.tx, out.Roots)
+	p.plan.sideEffects.Add(SideEffects{ScheduledRuns: len(names), Periods: names})
+	return err
 }
 
 // eachDead reads the dead letters d with the given ids. It uses dead_jobs_pkey and takes no locks.

@@ -100,6 +100,8 @@ type Restored struct {
 	Left int `json:"left"`
 	// AlreadyRerun counts the trees that were restored by id although a later run supersedes them, so their work may be done twice.
 	AlreadyRerun int `json:"already_rerun,omitempty"`
+	// GivenUp counts the trees that were restored by id although their periods were given up.
+	GivenUp int `json:"given_up,omitempty"`
 	// BesideFailureJob counts the trees that were restored while a failure job of theirs was in progress for the first time.
 	BesideFailureJob int `json:"beside_failure_job,omitempty"`
 	// Refused lists the entries that were not restored, with reasons, in request order.
@@ -141,6 +143,7 @@ func (r *Restored) Add(more *Restored) {
 	r.cancelling = append(r.cancelling, more.cancelling...)
 	r.Left += more.Left
 	r.AlreadyRerun += more.AlreadyRerun
+	r.GivenUp += more.GivenUp
 	r.BesideFailureJob += more.BesideFailureJob
 	r.editApplied = r.editApplied || more.editApplied
 	r.Refused = append(r.Refused, more.Refused...)

@@ -67,6 +67,9 @@ func RefusalFor(id tree.ID, f *endstate.Fact, allowUndone bool) Refusal {
 		if f.Job != 0 {
 			r.Detail = fmt.Sprintf("dead letter %d stays: %v; dismiss or delete it", id, f)
 		}
+	case f.State == endstate.GivenUp:
+		r.Because = RefusedGivenUp
+		r.Detail = fmt.Sprintf("dead letter %d stays: %v; dismiss or delete it, or retry it by id to run it anyway", id, f)
 	case f.State == endstate.RelatedRunLive:
 		r.Because, r.Ancestor = RefusedRelatedRun, f.Tree
 	}
@@ -181,9 +184,12 @@ func (c *stateCheck) record(roots []int64, out *Restored) {
 		}
 		c.started[t.Runs[0]] = tree.ID(root)
 		for _, f := range t.With(c.o.operations()[0], endstate.Warn) {
-			if f.State == endstate.Superseded {
+			switch f.State {
+			case endstate.Superseded:
 				out.AlreadyRerun++
-			} else {
+			case endstate.GivenUp:
+				out.GivenUp++
+			default:
 				out.BesideFailureJob++
 			}
 		}

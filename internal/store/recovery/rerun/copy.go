@@ -40,7 +40,7 @@ type row struct {
 }
 
 // sourceRows joins the rows $1 to the old jobs p, unless these have changed, and to the limit t of the old tree $3. It uses
-// history_id and dead_jobs_pkey, without locks.
+// history_id and the primary keys, without locks.
 const sourceRows = `FROM json_to_recordset($1::text::json) AS n(old bigint, claim_seq bigint, id bigint, parent bigint, parent_round integer,
 		depth integer, round integer, pending integer, completed integer, cancelled integer, removed integer, seal_ms bigint,
 		checkpoint boolean, parent_runs boolean, meta json, key text)
@@ -48,16 +48,19 @@ const sourceRows = `FROM json_to_recordset($1::text::json) AS n(old bigint, clai
 		SELECT ` + jobsql.JobColumns + `, app_version, state, actor, error, result, skipped FROM {s}.history WHERE id = n.old
 		UNION ALL SELECT ` + jobsql.JobColumns + `, app_version, 'cancelled', NULL,
 			format('it died as job %s (%s), and was not repeated', id, reason), NULL, false
-		FROM {s}.dead_jobs WHERE id = n.old LIMIT 1) p
+		FROM {s}.dead_jobs WHERE id = n.old
+		UNION ALL SELECT ` + jobsql.JobColumns + `, NULL, 'cancelled', NULL, NULL, NULL, false FROM {s}.jobs WHERE id = n.old LIMIT 1) p
 	CROSS JOIN (SELECT nullif((SELECT tree_limit FROM {s}.history WHERE id = $3::bigint
-		UNION ALL SELECT tree_limit FROM {s}.dead_jobs WHERE id = $3::bigint LIMIT 1), 0) AS max_running) t
+		UNION ALL SELECT tree_limit FROM {s}.dead_jobs WHERE id = $3::bigint
+		UNION ALL SELECT tree_limit FROM {s}.jobs WHERE id = $3::bigint LIMIT 1), 0) AS max_running) t
 	WHERE p.claim_seq = n.claim_seq`
 
 // newMeta is the metadata of p with the entries of n, and without those that describe the old run. It is
 // compact and sorted, as after an insert.
 const newMeta = `(SELECT ('{' || string_agg(to_json(key)::text || ':' || value::text, ',' ORDER BY key COLLATE "C") || '}')::json FROM (
 		SELECT * FROM json_each(p.meta) WHERE n.meta -> key IS NULL AND NOT starts_with(key, '` + reserved.EarlyPrefix + `')
-			AND key NOT IN ('` + reserved.Missing + `', '` + reserved.MissingStep + `', '` + reserved.FannedOut + `', '` + reserved.ReusedFrom + `')
+			AND key NOT IN ('` + reserved.Missing + `', '` + reserved.MissingStep + `', '` + reserved.FannedOut + `', '` + reserved.ReusedFrom + `',
+				'` + reserved.PassedOn + `')
 		UNION ALL SELECT * FROM json_each(n.meta)) e)`
 
 // ownRetention is the keep_ms that p was inserted with. A dismissal sets that aside.
@@ -185,6 +188,9 @@ func (j *job) row() row {
 	}
 	if n.after != "" {
 		r.Meta[reserved.After] = n.after
+	} else if j.hasPassedOn {
+		declared, _ := json.Marshal(j.after) // strings always encode
+		r.Meta[reserved.After] = string(declared)
 	}
 	if j.parent == nil {
 		r.Meta[reserved.RerunOf] = j.ID.String()

@@ -43,7 +43,10 @@ func decide(jobs []*job, from *job, fansOut map[string]bool) error {
 	}
 	jobs[0].next.action = continuing(jobs[0], from)
 	for _, j := range jobs {
-		var err error
+		err := j.checkSkip()
+		if err != nil {
+			return err
+		}
 		switch j.next.action {
 		case omit:
 		case reuse:
@@ -58,7 +61,7 @@ func decide(jobs []*job, from *job, fansOut map[string]bool) error {
 		if err != nil {
 			return err
 		}
-		if j.mustNotRun() && j.next.action != reuse {
+		if j.mustNotRun() && j.next.action != reuse && !j.skipKeepsDismissal() {
 			return j.needsDismissed()
 		}
 		j.leaveOutDismissed(towards[j])
@@ -110,8 +113,11 @@ func (j *job) needsDismissed() error {
 		return refuseAs(deadletter.RefusedDismissed,
 			"%v is dismissed, and a repeated job would add it again; start from a later job, or insert the tree again", j)
 	}
-	return refuseAs(deadletter.RefusedDismissed,
-		"%v is dismissed, and the rerun cannot do without it; to run it after all, insert the tree again", j)
+	remedy := "to run it after all, insert the tree again"
+	if j.Key != "" && j.skippedWith == nil && !j.needsSignal && !j.isStage() {
+		remedy += "; to go on without it, use the option skip"
+	}
+	return refuseAs(deadletter.RefusedDismissed, "%v is dismissed, and the rerun cannot do without it; %s", j, remedy)
 }
 
 // continuing returns the action for a job that must run, although its inputs are unchanged.

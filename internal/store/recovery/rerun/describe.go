@@ -23,9 +23,12 @@ func describe(jobs, elsewhere []*job, from *job, runs []schedule.RestoredRun) Re
 	}
 	queues := map[string]bool{}
 	for _, j := range jobs {
-		if j.next.action == reuse {
+		switch {
+		case j.next.action == reuse:
 			out.Reused++
-		} else if j.runs() {
+		case j.isSkippedStep():
+			out.Skipped = append(out.Skipped, j.Job)
+		case j.runs() && j.repeatsWork():
 			out.Repeated++
 			queues[j.queue] = true
 			if len(out.Jobs) < maxListed {
@@ -59,26 +62,29 @@ func describe(jobs, elsewhere []*job, from *job, runs []schedule.RestoredRun) Re
 	}
 	name, steps := (*job).String, func(j *job) string { return tree.Clip(j.steps, 100) + " in " + j.String() }
 	out.OnceOnly = warn("once-only steps run again, and idempotency keys made from job ids will differ", steps,
-		func(j *job) bool { return j.steps != "" && j.next.action != reuse })
+		func(j *job) bool { return j.steps != "" && j.repeatsWork() })
 	out.OnceOnly += warnOf(elsewhere, "once-only steps have run in other runs of the tree, and run again", steps, func(*job) bool { return true })
 	out.OnceOnly += warn("jobs that an operator completed run again", name,
-		func(j *job) bool { return j.runsOnRequest() && j.steps == "" && j.next.action != reuse })
+		func(j *job) bool { return j.runsOnRequest() && j.steps == "" && j.repeatsWork() })
 	warn("jobs that an operator completed keep their results; to run one, rerun from it", name,
 		func(j *job) bool { return j.runsOnRequest() && j.next.action == reuse })
 	warn("dismissed jobs do not run", name, func(j *job) bool { return j.mustNotRun() })
-	warn("jobs that did not complete run too", name, func(j *job) bool { return j.next.unrequested })
+	warn("jobs that did not complete run too", name, func(j *job) bool { return j.next.unrequested && j.repeatsWork() })
+	warn("steps that the old tree skipped run this time, unless they are skipped again", name, (*job).endsSkip)
+	warn("steps run without the result of a skipped step", name, lacksSkippedInput(jobs))
+	warn("steps to skip would not run anyway, and keep their outcomes", name, func(j *job) bool { return j.skippedWith == j && !j.runs() })
 	warn("cancelled jobs stay cancelled", name, func(j *job) bool {
 		return j.next.action == reuse && j.parent.runs() && j.state == tree.Cancelled && !j.mustNotRun()
 	})
 	warn("parents run without their deleted children again", name, func(j *job) bool { return j.next.removed > 0 })
-	warn("signals must be sent again", name, func(j *job) bool { return j.Kind == tree.SignalKind && j.next.action != reuse })
+	warn("signals must be sent again", name, func(j *job) bool { return j.Kind == tree.SignalKind && j.repeatsWork() })
 	warn("signals are reused, because they do not depend on a repeated job", name,
 		func(j *job) bool {
 			return j.Kind == tree.SignalKind && j.next.action == reuse && j.state == tree.Completed
 		})
 	warn("dedup keys are dropped", name, func(j *job) bool { return j.hasDedupKey && j.runs() })
 	warn("the old tree keeps its dead letters, which are then superseded, so a retry by filter leaves them", name,
-		func(j *job) bool { return j.state == tree.Dead })
+		func(j *job) bool { return j.state == tree.Dead && !j.replaced })
 	if len(runs) > 0 && runs[0].Waits {
 		out.Warnings = append(out.Warnings, fmt.Sprintf("the new tree is held until the current run of schedule %q ends", runs[0].Schedule))
 	}

@@ -51,7 +51,7 @@ func readOtherRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job, st
 	uncounted := map[Job]int{} // the jobs that run again, and for which the old tree gives no warning
 	for _, j := range jobs {
 		n := uncounted[Job{Kind: j.Kind, Key: j.Key}]
-		if j.steps == "" && !j.runsOnRequest() && j.next.action != reuse {
+		if j.steps == "" && !j.runsOnRequest() && j.repeatsWork() {
 			n++
 		}
 		uncounted[Job{Kind: j.Kind, Key: j.Key}] = n
@@ -76,7 +76,7 @@ func (o otherRuns) warnings(jobs []*job) []string {
 	if o.unknown != 0 {
 		return []string{fmt.Sprintf(mayRepeat+"tree %d does the same work, and is live or no longer has all its jobs", o.unknown)}
 	}
-	if i := slices.IndexFunc(jobs, func(j *job) bool { return j.next.action != reuse && j.missing() > j.next.removed }); i >= 0 {
+	if i := slices.IndexFunc(jobs, func(j *job) bool { return j.repeatsWork() && j.missing() > j.next.removed }); i >= 0 {
 		return []string{fmt.Sprintf(mayRepeat+"%v no longer has all its children", jobs[i])}
 	}
 	return nil

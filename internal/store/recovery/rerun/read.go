@@ -37,7 +37,11 @@ type job struct {
 	sealed, wasBlocked, hasInputs, olderWorker      bool
 	fannedOut, neverRan, hasCheckpoint, hasDedupKey bool
 	requiresChildren, producer, mayListStages       bool
-	hasUndo                                         bool
+	hasUndo, hasPassedOn, skippedByOperator         bool
+	needsSignal, stalled, terminating               bool
+
+	skippedWith *job // the step that the option Skip names: the job itself or an ancestor; nil: none
+	replaced    bool // it is a dead letter that the option Replace cancels
 
 	parent   *job // nil for the root
 	children []*job
@@ -52,7 +56,7 @@ func (j *job) String() string { return fmt.Sprintf("job %d (%s)", j.ID, cmp.Or(j
 const stepNames = `concat_ws(', ', (SELECT string_agg(name, ', ') FROM json_object_keys(steps) AS name), effect)`
 
 // shapeColumns are the columns that read scans. The claim of an attempt that cannot be repeated may clear started_at.
-var shapeColumns = `id, kind, coalesce(child_key, ''), coalesce(parent_id, 0), claim_seq, queue, state, ` + jobsql.After + `,
+var shapeColumns = `id, kind, coalesce(child_key, ''), coalesce(parent_id, 0), claim_seq, queue, state, ` + jobsql.DeclaredAfter + `,
 	` + stepNames + `, ` + jobsql.ShownRound + `,
 	coalesce(parent_round, 0), pending + completed + cancelled + removed + dead, removed,
 	coalesce(CASE WHEN ` + jobsql.HasInputs + ` THEN (meta ->> '` + reserved.OpenMillis + `')::bigint
@@ -62,39 +66,42 @@ var shapeColumns = `id, kind, coalesce(child_key, ''), coalesce(parent_id, 0), c
 	round_checkpoint IS NOT NULL, dedup_key IS NOT NULL,
 	` + jobsql.RequiresChildren("meta") + `, ` + jobsql.HasProducerKey + `,
 	(starts_with(round_checkpoint::text, '{"stages":[') OR ` + jobsql.KeyOf("round_checkpoint") + ` IS NOT NULL) IS TRUE,
-	(` + jobsql.HasUndoJob + `) IS TRUE, coalesce(` + jobsql.ReusedFrom + `, 0), end_state`
+	(` + jobsql.HasUndoJob + `) IS TRUE, coalesce(` + jobsql.ReusedFrom + `, 0), end_state, ` + jobsql.HasPassedOn + `,
+	end_state = 'skipped' AND coalesce(actor, 'coppice') <> 'coppice', kind = '` + tree.SignalKind + `' AND skip_on_timeout IS NOT TRUE,
+	` + jobsql.Stalled + `, closing IS NOT NULL`
 
 // scan reads shapeColumns.
 func (j *job) scan(row pgdb.RowScanner) error {
 	return row.Scan(&j.ID, &j.Kind, &j.Key, &j.parentID, &j.claimSeq, &j.queue, &j.state, &j.after, &j.steps, &j.round,
 		&j.parentRound, &j.counted, &j.removed, &j.openMillis, &j.sealed, &j.wasBlocked, &j.hasInputs, &j.olderWorker,
 		&j.fannedOut, &j.neverRan, &j.hasCheckpoint, &j.hasDedupKey, &j.requiresChildren, &j.producer, &j.mayListStages,
-		&j.hasUndo, &j.copyOf, &j.end)
+		&j.hasUndo, &j.copyOf, &j.end, &j.hasPassedOn, &j.skippedByOperator, &j.needsSignal, &j.stalled, &j.terminating)
 }
 
 // shapeSQL reads a tree in one snapshot, live jobs first. It uses the primary keys, history_id and the three indexes of trees,
 // without locks.
 var shapeSQL = sync.OnceValue(func() string {
 	return `SELECT ` + shapeColumns + ` FROM (
-	SELECT ` + jobsql.JobColumns + `, state, dedup_key, 'live' AS end_state FROM {s}.jobs WHERE id = $1::bigint
-	UNION ALL (SELECT ` + jobsql.JobColumns + `, state, dedup_key, 'live' FROM {s}.jobs WHERE root_id = $1::bigint AND parent_id IS NOT NULL LIMIT 1)
-	UNION ALL SELECT ` + jobsql.JobColumns + `, state, dropped_key, ` + endstate.OfDeadRow + ` FROM {s}.dead_jobs WHERE root_id = $1::bigint
-	UNION ALL SELECT ` + jobsql.JobColumns + `, state, dedup_key, ` + endstate.OfHistoryRow + ` FROM {s}.history j WHERE id = $1::bigint
-	UNION ALL SELECT ` + jobsql.JobColumns + `, state, dedup_key, ` + endstate.OfHistoryRow + `
+	SELECT ` + jobsql.JobColumns + `, state, dedup_key, NULL::text AS actor, 'live' AS end_state FROM {s}.jobs WHERE id = $1::bigint
+	UNION ALL (SELECT ` + jobsql.JobColumns + `, state, dedup_key, NULL, 'live'
+		FROM {s}.jobs WHERE root_id = $1::bigint AND parent_id IS NOT NULL LIMIT $3::integer)
+	UNION ALL SELECT ` + jobsql.JobColumns + `, state, dropped_key, NULL, ` + endstate.OfDeadRow + ` FROM {s}.dead_jobs WHERE root_id = $1::bigint
+	UNION ALL SELECT ` + jobsql.JobColumns + `, state, dedup_key, actor, ` + endstate.OfHistoryRow + ` FROM {s}.history j WHERE id = $1::bigint
+	UNION ALL SELECT ` + jobsql.JobColumns + `, state, dedup_key, actor, ` + endstate.OfHistoryRow + `
 		FROM {s}.history j WHERE root_id = $1::bigint AND parent_id IS NOT NULL
 ) j LIMIT $2::integer + 1`
 })
 
-// read returns the jobs of a tree whose ancestors are all stored, by id and so with the root first.
-func read(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID) ([]*job, error) {
+// read returns the jobs of a tree whose ancestors are all stored, by id and so with the root first. It reads at most maxLive live
+// children, and passes each live job to accept.
+func read(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, maxLive int32, accept func(*job) error) ([]*job, error) {
 	var jobs []*job
-	err := pgdb.QueryTx(ctx, tx, db.SQL(shapeSQL()), []any{int64(root), int32(maxJobs)}, pgdb.EachRow(func(row pgdb.RowScanner) error {
+	err := pgdb.QueryTx(ctx, tx, db.SQL(shapeSQL()), []any{int64(root), int32(maxJobs), maxLive}, pgdb.EachRow(func(row pgdb.RowScanner) error {
 		j := &job{}
 		jobs = append(jobs, j)
 		err := j.scan(row)
 		if err == nil && j.state.Live() {
-			return refuseAs(deadletter.RefusedNotEnded,
-				"the tree has not ended: %v is %s; wait for it, retry its dead letters, or cancel it first", j, j.state)
+			return accept(j)
 		}
 		return err
 	}))

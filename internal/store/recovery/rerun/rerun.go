@@ -4,7 +4,9 @@
 //   - decide.go: which of its jobs run again, are reused or are left out
 //   - states.go: what the table of end states means for the rerun
 //   - other_runs.go: once-only steps in the tree's other runs
+//   - recorded.go: the decisions that only the record of a period still has
 //   - stopped.go: the jobs that an operator cancelled or rejected
+//   - skip.go, replace.go: the options of those names
 //   - describe.go: the counts and warnings
 //   - copy.go: the new rows
 //   - selected.go, warning_summary.go: the further rules and the warnings of a bulk rerun
@@ -43,6 +45,9 @@ type Options struct {
 
 	AllowUndone bool // accept an undo that did not complete
 	UndoReused  bool // start the undo job even if work is reused
+
+	Skip    []string // keys
+	Replace bool     // end what is left of the old tree
 }
 
 // Job is a job of the old tree.
@@ -57,10 +62,15 @@ type Result struct {
 	Repeated, Reused, OnceOnly int
 	Jobs                       []Job
 	Queues, Warnings           []string
+
+	Skipped                             []Job
+	CancelledJobs, CancelledDeadLetters int
+	Schedule, Period                    string
 }
 
 // Run repeats the tree of job id, in one transaction. After a broken connection, the old tree's audit log tells whether it
-// committed. Locks: the row of the tree's schedule, if that allows no overlap; the old dead letters; then as [endstate.Recheck].
+// committed. Locks: the row of the tree's schedule, if that allows no overlap; with Replace, the old live jobs; the old dead letters;
+// then as [endstate.Recheck].
 func Run(ctx context.Context, db *pgdb.DB, id tree.ID, o Options, by jobsql.By) (out Result, err error) {
 	if err := by.Check(); err != nil && !o.DryRun {
 		return out, err
@@ -91,7 +101,17 @@ func refuseLocalRun() error {
 }
 
 func run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Options, by jobsql.By) (out Result, err error) {
-	jobs, err := read(ctx, db, tx, root)
+	runs, err := schedule.FindRestoredRuns(ctx, db, tx, []int64{int64(root)}, !o.DryRun)
+	if err != nil {
+		return out, err
+	}
+	var jobs []*job
+	var end ending
+	if o.Replace {
+		jobs, err = end.readReplaceable(ctx, db, tx, root, o.DryRun)
+	} else {
+		jobs, err = read(ctx, db, tx, root, 1, refuseLive)
+	}
 	if err != nil {
 		return out, err
 	}
@@ -100,6 +120,9 @@ func run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Options, 
 	}
 	from, err := find(jobs, o)
 	if err != nil {
+		return out, err
+	}
+	if err := markSkipped(jobs, from, o.Skip); err != nil {
 		return out, err
 	}
 	if err := decide(jobs, from, o.FansOut); err != nil {
@@ -115,13 +138,22 @@ func run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Options, 
 	if err := checkLaterRuns(ctx, db, tx, jobs, state, o); err != nil {
 		return out, err
 	}
+	if err := checkFormerSkips(ctx, db, tx, jobs, state.SameWork()); err != nil {
+		return out, err
+	}
 	others, err := readOtherRuns(ctx, db, tx, jobs, state)
 	if err != nil {
 		return out, err
 	}
-	runs, err := schedule.FindRestoredRuns(ctx, db, tx, []int64{int64(root)}, !o.DryRun)
+	name, err := readRecord(ctx, db, tx, jobs, state.SameWork(), &others)
 	if err != nil {
 		return out, err
+	}
+	var endWarnings []string
+	if o.Replace {
+		if endWarnings, err = end.plan(ctx, db, tx, jobs, state); err != nil {
+			return out, err
+		}
 	}
 	runs = schedule.Turns{}.Assign(runs, []tree.ID{root})
 	stopped, err := stoppedWarnings(ctx, db, tx, jobs)
@@ -129,14 +161,24 @@ func run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Options, 
 		return out, err
 	}
 	out = describe(jobs, others.done, from, runs)
-	out.Warnings = slices.Concat(out.Warnings, stopped, others.warnings(jobs), stateWarnings(jobs[0], state, out, o))
+	out.Schedule = name.Schedule
+	out.Period = name.Period
+	out.CancelledJobs = end.live
+	out.CancelledDeadLetters = end.dead
+	out.Warnings = slices.Concat(out.Warnings, endWarnings, stopped, others.warnings(jobs), stateWarnings(jobs[0], state, out, o))
 	if o.DryRun {
 		return out, nil
 	}
-	if err := lockDeadLetters(ctx, db, tx, jobs); err != nil {
+	if err := lockDeadLetters(ctx, db, tx, jobs, o.Replace); err != nil {
 		return out, err
 	}
 	if out.Tree, err = insert(ctx, db, tx, jobs); err != nil {
+		return out, err
+	}
+	if err := skipSteps(ctx, db, tx, jobs, by); err != nil {
+		return out, err
+	}
+	if err := end.apply(ctx, db, tx, out.Tree, by); err != nil {
 		return out, err
 	}
 	replacement := endstate.Replacement{

@@ -25,16 +25,28 @@ type Selected struct {
 const (
 	// newestRunSQL uses reruns_pkey, without locks.
 	newestRunSQL = `SELECT coalesce(max(root_id), 0) FROM {s}.reruns`
-	// earlierWorkSQL returns, for those of the trees $1 that have several runs, the bulk operation that last repeated one, and
-	// another run that is live. It uses reruns_pkey, reruns_original and jobs_pkey, without locks.
-	earlierWorkSQL = `SELECT u.root, coalesce(max(o.bulk_id), 0),
-			coalesce(max(o.root_id) FILTER (WHERE o.root_id <> u.root AND (SELECT true FROM {s}.jobs WHERE id = o.root_id)), 0)
-		FROM unnest($1::bigint[]) AS u(root) CROSS JOIN LATERAL (
-			SELECT * FROM {s}.reruns WHERE original_id = (SELECT original_id FROM {s}.reruns WHERE root_id = u.root) OFFSET 0) o
-		GROUP BY u.root`
 	// markSQL records bulk operation $2 in the row of the original $1, which is already locked. It uses reruns_pkey.
+	// The trigger bulk_rerun then assigns the new tree to the operation, as it does for release 0.4.0.
 	markSQL = `UPDATE {s}.reruns SET bulk_id = $2::bigint WHERE root_id = $1::bigint`
 )
+
+// outcomesSQL returns the outcomes of the trees $1 and, for an original, the bulk operation that last repeated one of its runs. It
+// uses reruns_pkey and the indexes of [endstate.OutcomeOf], without locks.
+var outcomesSQL = `SELECT u.root, ` + endstate.OutcomeOf("u.root") + `, coalesce((SELECT bulk_id FROM {s}.reruns WHERE root_id = u.root), 0)
+	FROM unnest($1::bigint[]) AS u(root)`
+
+// runOutcome is a row of outcomesSQL.
+type runOutcome struct {
+	outcome string
+	bulk    int64
+}
+
+func (o runOutcome) isLive() bool { return o.outcome == "live" || o.outcome == "stalled" }
+
+// counts reports whether a rerun has done its work, or is doing it. If that is not known it counts, so that nothing is repeated unasked.
+func (o runOutcome) counts() bool {
+	return !slices.Contains([]string{"stalled", "dead", "cancelled"}, o.outcome)
+}
 
 // NewestRun returns the latest tree that is a rerun, or zero.
 func NewestRun(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) (id tree.ID, err error) {
@@ -45,16 +57,18 @@ func NewestRun(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) (id tree.ID, err er
 // Candidate is a selected tree.
 type Candidate struct {
 	Root    tree.ID
-	Runs    []tree.ID // the original and its reruns, ascending; they include Root
+	Runs    []tree.ID // those of [endstate.Tree.SameWork]; they include Root
 	Refused error     // why its other runs rule it out; nil: they do not
+
+	unfinished bool // it has other runs, and has failed or was cancelled
 }
 
 const againRemedy = "the option again repeats it all the same"
 
 // RefuseRepaired returns the refusal of a tree that matches only through the copies that it reused, or nil. Those keep the version
 // and the result of the old run, and say nothing about what the rerun did.
-func (s Selected) RefuseRepaired() error {
-	if s.Again {
+func (s Selected) RefuseRepaired(c Candidate) error {
+	if s.Again || c.unfinished {
 		return nil
 	}
 	return refuseAs(deadletter.RefusedRerun, "it is already a rerun, and only jobs that it reused match; "+againRemedy)
@@ -66,34 +80,67 @@ func (s Selected) Candidates(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots
 	if err != nil {
 		return nil, err
 	}
-	var id, bulk, live int64
-	bulks, liveRuns := map[int64]int64{}, map[int64]int64{}
-	read := pgdb.ScanEach([]any{&id, &bulk, &live}, func() { bulks[id], liveRuns[id] = bulk, live })
-	if err := pgdb.QueryTx(ctx, tx, db.SQL(earlierWorkSQL), []any{roots}, read); err != nil {
+	var related []int64
+	for _, state := range states {
+		related = append(related, pgdb.Bigints(state.SameWork())...)
+	}
+	var id tree.ID
+	var o runOutcome
+	outcomes := map[tree.ID]runOutcome{}
+	read := pgdb.ScanEach([]any{&id, &o.outcome, &o.bulk}, func() { outcomes[id] = o })
+	if err := pgdb.QueryTx(ctx, tx, db.SQL(outcomesSQL), []any{pgdb.SortedUnique(related)}, read); err != nil {
 		return nil, err
 	}
-	return pgdb.Column(roots, func(root int64) Candidate {
-		remedy := againRemedy
-		if live := liveRuns[root]; live != 0 {
-			remedy = fmt.Sprintf("tree %d does that work, and has not ended", live)
+	return pgdb.Column(roots, func(id int64) Candidate {
+		root := tree.ID(id)
+		return Candidate{
+			Root: root, Runs: pgdb.Union(states[id].SameWork(), []tree.ID{root}),
+			Refused: s.compare(root, states[id], outcomes), unfinished: !outcomes[root].counts(),
 		}
-		state := states[root]
-		c := Candidate{Root: tree.ID(root), Runs: pgdb.Union(state.Runs, []tree.ID{tree.ID(root)})}
-		switch superseded := state.Find(endstate.Superseded); {
-		case state.FailureJobOf != 0: // only the plans of older releases select one
-			c.Refused = refuse("it is a failure job, which belongs to one failure of tree %d", state.FailureJobOf)
-		case bulks[root] != 0 && !s.Again:
-			c.Refused = refuseAs(deadletter.RefusedRerunBefore, "bulk operation %d has already rerun this work; %s", bulks[root], remedy)
-		case superseded != nil && !s.Again:
-			c.Refused = refuseAs(deadletter.RefusedRerun, "%v; %s", superseded, remedy)
-		case superseded != nil && superseded.Tree > s.NewestRun:
-			c.Refused = refuseAs(deadletter.RefusedRerun, "it has been rerun as tree %d since it was selected", superseded.Tree)
-		case liveRuns[root] != 0:
-			c.Refused = refuseAs(deadletter.RefusedNotEnded,
-				"tree %d does the same work, and has not ended; wait for it, retry its dead letters, or cancel it first", liveRuns[root])
-		}
-		return c
 	}), nil
+}
+
+// compare returns why the other runs of a tree rule it out, or nil.
+func (s Selected) compare(root tree.ID, state endstate.Tree, outcomes map[tree.ID]runOutcome) error {
+	var live, repeated, newest tree.ID
+	var bulk int64
+	for _, run := range state.SameWork() {
+		if run != root && outcomes[run].isLive() {
+			live = run
+		}
+		if run > root && outcomes[run].counts() {
+			repeated = run
+		}
+	}
+	for i, run := range state.Runs {
+		newest = run
+		if i > 0 && run >= root && outcomes[run].counts() {
+			bulk = outcomes[state.Runs[0]].bulk
+		}
+	}
+	remedy := againRemedy
+	if live != 0 {
+		remedy = fmt.Sprintf("tree %d does that work, and has not ended", live)
+	}
+	switch givenUp := state.Find(endstate.GivenUp); {
+	case state.FailureJobOf != 0: // only the plans of older releases select one
+		return refuse("it is a failure job, which belongs to one failure of tree %d", state.FailureJobOf)
+	case bulk != 0 && !s.Again:
+		return refuseAs(deadletter.RefusedRerunBefore, "bulk operation %d has already rerun this work; %s", bulk, remedy)
+	case repeated != 0 && !s.Again:
+		return refuseAs(deadletter.RefusedRerun, "%v; %s", endstate.Fact{State: endstate.Superseded, Tree: repeated}, remedy)
+	case newest > max(root, s.NewestRun):
+		return refuseAs(deadletter.RefusedRerun, "it has been rerun as tree %d since it was selected", newest)
+	case givenUp != nil:
+		return refuseAs(deadletter.RefusedGivenUp, "%v; to run it after all, rerun the tree by its id", givenUp)
+	case live > root && outcomes[live].outcome == "stalled":
+		return refuseAs(deadletter.RefusedNotEnded,
+			"tree %d does the same work, and is stalled; retry its dead letters, or rerun that tree with the option replace", live)
+	case live != 0 && (outcomes[live].outcome != "stalled" || slices.Contains(state.Runs, live)):
+		return refuseAs(deadletter.RefusedNotEnded,
+			"tree %d does the same work, and has not ended; wait for it, retry its dead letters, or cancel it first", live)
+	}
+	return nil
 }
 
 // Run repeats one tree in tx, which the caller must roll back after an error. Locks: as the function [Run].
@@ -123,5 +170,5 @@ func (s Selected) Run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID
 	if slices.ContainsFunc(after.Runs, func(id tree.ID) bool { return id != out.Tree && !slices.Contains(before.Runs, id) }) {
 		return out, refuseAs(deadletter.RefusedRerun, "another operation has just rerun it")
 	}
-	return out, db.ExecTx(ctx, tx, markSQL, int64(before.Runs[0]), s.Bulk)
+	return out, db.ExecTx(ctx, tx, markSQL, int64(after.Runs[0]), s.Bulk)
 }

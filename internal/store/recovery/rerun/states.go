@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
@@ -47,7 +48,7 @@ func refuseFor(f *endstate.Fact) error {
 
 // checkLaterRuns refuses to go back behind a decision that an operator has made in a later run of the tree.
 func checkLaterRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job, state endstate.Tree, o Options) error {
-	for _, later := range slices.Backward(state.Runs) {
+	for _, later := range slices.Backward(state.SameWork()) {
 		if later <= jobs[0].ID {
 			break
 		}
@@ -92,16 +93,21 @@ func stateWarnings(root *job, state endstate.Tree, out Result, o Options) (warni
 const lockDeadSQL = `SELECT count(*) FROM unnest($1::bigint[], $2::bigint[]) AS u(id, seq)
 	CROSS JOIN LATERAL (SELECT FROM {s}.dead_jobs WHERE id = u.id AND claim_seq = u.seq FOR KEY SHARE SKIP LOCKED) l`
 
-// lockDeadLetters makes a retry of the old tree wait for the rerun, so that it finds the tree superseded.
-func lockDeadLetters(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job) error {
+// lockDeadLetters makes a retry of the old tree wait for the rerun, so that it finds the tree superseded. With exclusive set, the
+// rerun can also remove them without waiting.
+func lockDeadLetters(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job, exclusive bool) error {
 	var ids, seqs []int64
 	for _, j := range jobs {
 		if j.state == tree.Dead {
 			ids, seqs = append(ids, int64(j.ID)), append(seqs, j.claimSeq)
 		}
 	}
+	text := lockDeadSQL
+	if exclusive {
+		text = strings.Replace(text, "KEY SHARE", "UPDATE", 1)
+	}
 	var locked int
-	err := pgdb.QueryTx(ctx, tx, db.SQL(lockDeadSQL), []any{ids, seqs}, pgdb.ScanTxRow(&locked))
+	err := pgdb.QueryTx(ctx, tx, db.SQL(text), []any{ids, seqs}, pgdb.ScanTxRow(&locked))
 	if err == nil && locked != len(ids) {
 		return refuseAs(deadletter.RefusedBusy, "another operation is retrying or changing the tree's dead letters; try again")
 	}

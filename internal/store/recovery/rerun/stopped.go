@@ -17,7 +17,7 @@ func warnOfStopped(s endstate.Stopped) string { return overrules + s.String() }
 func stoppedWarnings(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job) ([]string, error) {
 	unfinished := map[tree.ID]bool{}
 	for _, j := range jobs {
-		if j.state != tree.Completed && j.next.action != reuse {
+		if j.state != tree.Completed && j.repeatsWork() {
 			unfinished[j.ID] = true
 		}
 	}

@@ -49,7 +49,7 @@ const (
 	countCopiesSQL = `UPDATE {s}.jobs SET pending = pending - $2::integer, completed = completed + $2::integer,
 		state = CASE WHEN pending = $2::integer AND sealed THEN 'ready' ELSE state END WHERE id = $1::bigint`
 
-	selectFinished = `SELECT ` + jobsql.JobColumns + `, state, dedup_key, ` + endstate.OfHistoryRow + ` AS end_state FROM {s}.history j`
+	selectFinished = `SELECT ` + jobsql.JobColumns + `, state, dedup_key, actor, ` + endstate.OfHistoryRow + ` AS end_state FROM {s}.history j`
 )
 
 var (
@@ -68,7 +68,7 @@ var (
 	endedChildrenSQL = `SELECT ` + shapeColumns + ` FROM unnest($1::bigint[]) AS u(job)
 		CROSS JOIN LATERAL (SELECT root_id FROM {s}.history WHERE id = u.job UNION ALL SELECT root_id FROM {s}.dead_jobs WHERE id = u.job LIMIT 1) t(root)
 		CROSS JOIN LATERAL (` + selectFinished + ` WHERE root_id = t.root AND parent_id = u.job
-			UNION ALL SELECT ` + jobsql.JobColumns + `, state, dropped_key, ` + endstate.OfDeadRow + `
+			UNION ALL SELECT ` + jobsql.JobColumns + `, state, dropped_key, NULL, ` + endstate.OfDeadRow + `
 			FROM {s}.dead_jobs WHERE root_id = t.root AND parent_id = u.job OFFSET 0) j`
 )
 

@@ -20,6 +20,9 @@ const maxPlanExamples = 2
 // maxPlanCauses is the same for the causes of unselected dead letters, of which a rare one may matter most.
 const maxPlanCauses = 10
 
+// maxPlanPeriods is the same for the periods of scheduled runs.
+const maxPlanPeriods = 10
+
 // planLines lists what the user should know about a retry, each with its option and a few examples.
 func planLines(a *app.App, r view.Retry) (lines []string) {
 	add := func(text string, examples []string, total int, all bool) {
@@ -35,6 +38,15 @@ func planLines(a *app.App, r view.Retry) (lines []string) {
 		}
 	}
 	lines = app.LiftLines("hold", r.Lifts)
+	if periods := r.Periods; len(periods) > 0 && r.Jobs > 0 {
+		if !a.Flags.Verbose {
+			periods = periods[:min(len(periods), maxPlanPeriods)]
+		}
+		lines = append(lines, view.DescribeRuns(periods)...)
+		if more := r.ScheduledRuns - len(periods); more > 0 {
+			lines = append(lines, "  and "+human.Plural(more, "more scheduled run"))
+		}
+	}
 	if r.Skipped > 0 {
 		add(human.Plural(r.Skipped, "superseded job")+app.TextIf(r.DryRun, " would be")+" cancelled",
 			supersededExamples(r), r.Skipped, false)

@@ -123,7 +123,7 @@ operation. After Ctrl-C, any reaper continues the operation: see "coppice bulk".
 		// A list of IDs needs no confirmation, unless a step would be repeated, or a person can still spare a kept, rejected or
 		// superseded job, or one that got further than the rest, or prevent a side effect.
 		others := p.Result.Unselected
-		maySpare := (others != nil && others.Kept+others.Rejected > 0) || p.Result.AlreadyRerun > 0 || p.Result.SomeGotFurther() ||
+		maySpare := (others != nil && others.Kept+others.Rejected > 0) || p.Result.AlreadyRerun+p.Result.GivenUp > 0 || p.Result.SomeGotFurther() ||
 			p.Result.HasSideEffects()
 		showsPlan := !sel.ByID && p.Result.Jobs+p.Result.Skipped > 0 || p.Result.InFlight > 0 || a.InTerminal && maySpare
 		if showsPlan {
@@ -195,7 +195,7 @@ func retryInBulk(ctx context.Context, a *app.App, st *store.Store, p *ops.Plan[v
 // rerun jobs alone, which is no failure. If strict is set, any refusal fails it.
 func retryExitError(sel ops.DeadSelection, r view.Retry, strict bool) error {
 	decided := r.Refused[dlq.RefusedRejected] + r.Refused[dlq.RefusedWithRejected] + r.Refused[dlq.RefusedRerun] + r.Refused[dlq.RefusedKept] +
-		r.Refused[dlq.RefusedRequired]
+		r.Refused[dlq.RefusedRequired] + r.Refused[dlq.RefusedGivenUp]
 	if strict && r.Total() > 0 || r.Jobs+r.Skipped == 0 && (sel.ByID || len(r.Refused) > 0 && decided == 0 && !r.DryRun) {
 		return app.ErrReported
 	}

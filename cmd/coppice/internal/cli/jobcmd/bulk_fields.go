@@ -45,10 +45,11 @@ func bulkNoun(b *store.Bulk) string {
 	return entryNoun(b.Live.Scope)
 }
 
-// bulkDeaths counts the restored jobs that died again, with "+" if more may follow.
+// bulkDeaths counts the restored jobs that died again, or the failed trees of a rerun, with "+" if more may follow.
 func bulkDeaths(b *store.Bulk) string {
-	if b.Rerun != nil { // they are not counted
-		return "-"
+	if b.Rerun != nil {
+		o := b.Rerun.Outcomes
+		return human.Count(o.Failed) + app.TextIf(o.Live+o.Unknown > 0 || !b.State.Ended(), "+")
 	}
 	if o := b.Outcomes; o != nil && o.Final {
 		return human.Count(o.Died)
@@ -129,6 +130,9 @@ func bulkFields(a *app.App, b *store.Bulk) []term.Field {
 	)
 	if o := b.Outcomes; o != nil {
 		fields = append(fields, term.Field{"outcomes", describeOutcomes(o)})
+	}
+	if b.Rerun != nil && b.Trees > 0 {
+		fields = append(fields, term.Field{"outcomes", describeRerunOutcomes(b.Rerun)})
 	}
 	for _, r := range b.Refusals {
 		text := r.String()

@@ -105,7 +105,10 @@ func writeEndedBulk(ctx context.Context, a *app.App, st *store.Store, b *store.B
 		a.Hint("to see what was refused and why, run: coppice bulk show %d", b.ID)
 	}
 	if b.Rerun != nil && b.Trees > 0 {
-		a.Hint("the new trees may still be running; to follow them, run: coppice tree list")
+		fmt.Fprintf(a.Out, "outcomes: %s\n", describeRerunOutcomes(b.Rerun))
+		if b.Rerun.Outcomes.Live > 0 {
+			a.Hint("for the final outcomes, run this later: coppice bulk show %d", b.ID)
+		}
 	}
 	if b.Kind != store.BulkRetry || b.Jobs == 0 {
 		return bulkExitError(b, wait)
@@ -206,6 +209,9 @@ func (w *bulkWatcher) writeJSON(b store.Bulk) {
 		state += describeOutcomes(b.Outcomes)
 	}
 	if state != w.last {
+		if b.Rerun != nil {
+			w.rerun.Outcomes = b.Rerun.Outcomes
+		}
 		b.Filter, b.Live, b.Rerun = w.filter, w.live, w.rerun
 		w.last, w.err = state, errors.Join(w.err, w.app.WriteJSONLine(view.NewBulk(b)))
 	}

@@ -2,6 +2,7 @@ package jobcmd
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -14,8 +15,8 @@ import (
 )
 
 func treeRerun(a *app.App) *cobra.Command {
-	var from, fansOut []string
-	var dryRun, allowUndone, undoReused bool
+	var from, fansOut, skip []string
+	var dryRun, allowUndone, undoReused, replace bool
 	var many rerunBulkFlags
 	cmd := &cobra.Command{
 		Use:   "rerun [ID]",
@@ -28,20 +29,25 @@ Use this for work that completed wrongly. For work that failed, use "coppice dlq
 any work that the old tree left unfinished. The other results are reused. If a number is both an ID
 and a key, write id:7 or key:7.
 
-The old tree is unchanged, but from then on a retry by filter skips its dead letters. The command
-asks before it repeats once-only effects, or jobs that an operator completed. If the new tree reuses
-results and then fails, its undo job starts only with --undo-reused.
+--skip leaves a step out of this run. The steps after it run without its result.
+
+--replace cancels what is left of a stalled tree, without starting its failure job. Otherwise the
+old tree is unchanged, but from then on a retry by filter skips its dead letters.
+
+The command asks before it cancels jobs, or repeats once-only effects or an operator's work. If the
+new tree reuses results and then fails, its undo job starts only with --undo-reused.
 
 To rerun many trees, pass --where instead of an ID, and give --from as a key. The command finds jobs
 as "coppice job search" does, and reruns each of their trees once, oldest first. This is a bulk
-operation: after Ctrl-C, any reaper continues it. It skips work that has been rerun before, so
-repeating the command is safe. To repeat once-only effects, it needs --repeat-once-only.`,
+operation: after Ctrl-C, any reaper continues it. It omits work whose rerun has completed or is
+live, so repeating the command is safe. Once-only effects need --repeat-once-only.`,
 		Example: `  coppice tree rerun 4711
   coppice tree rerun 4711 --from transform --dry-run
+  coppice tree rerun 4711 --from extract --skip mail --replace
   coppice tree rerun --where version=7.31 --where result.rows=10000 --from extract --canary 1`,
 		Args: many.checkOperands,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			request := ops.Rerun{FansOut: map[string]bool{}, AllowUndone: allowUndone, UndoReused: undoReused}
+			request := ops.Rerun{FansOut: map[string]bool{}, AllowUndone: allowUndone, UndoReused: undoReused, Skip: skip, Replace: replace}
 			if len(from) > 1 {
 				return app.Usage(cmd, "--from takes one job")
 			} else if len(from) == 1 {
@@ -74,7 +80,7 @@ repeating the command is safe. To repeat once-only effects, it needs --repeat-on
 			}
 			writeRuns(a, view.NamedRuns{{RunLabel: plan.Result.RunLabel, Tree: plan.Result.Source}})
 			confirm := a.ConfirmReversible
-			if plan.Result.OnceOnly > 0 {
+			if plan.Result.OnceOnly+plan.Result.CancelledJobs+plan.Result.CancelledDeadLetters > 0 {
 				confirm = a.Confirm
 			}
 			if err := confirm(cmd, describeRerun(plan.Result)); err != nil {
@@ -83,27 +89,65 @@ repeating the command is safe. To repeat once-only effects, it needs --repeat-on
 			if err := plan.Apply(cmd.Context()); err != nil {
 				return err
 			}
-			a.Hint("inserted tree %d; to follow it, run coppice tree watch %[1]d", plan.Result.Tree)
+			inserted := view.NamedRun{RunLabel: plan.Result.RunLabel, Tree: plan.Result.Tree}
+			if inserted.Run == "" {
+				inserted.Run = strings.TrimSpace(plan.Result.Schedule + " " + plan.Result.Period)
+			}
+			a.Hint("inserted %s; to follow it, run coppice tree watch %d", human.Sanitize(inserted.String()), inserted.Tree)
 			return a.WriteResult(plan.Result, "%d", plan.Result.Tree)
 		},
 	}
 	cmd.Flags().StringArrayVar(&from, "from", nil, "start from this `job`, by ID or key")
+	cmd.Flags().StringArrayVar(&skip, "skip", nil, "do not run this `step`; repeatable")
+	cmd.Flags().BoolVar(&replace, "replace", false, "cancel the live jobs and dead letters of a stalled tree")
 	cmd.Flags().StringArrayVar(&fansOut, "fans-out", nil, "KIND=true or KIND=false, if a refusal asks whether a `kind` fanned out")
 	cmd.Flags().BoolVar(&allowUndone, "allow-undone", false, "accept a tree whose undo job did not complete")
 	cmd.Flags().BoolVar(&undoReused, "undo-reused", false, "if the new tree fails, undo the reused work too")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "list the jobs or trees that would run again")
 	many.add(cmd)
 	a.AddChangeFlags(cmd)
-	app.UsualFlags(cmd, "from", "where", "dry-run", "canary", "why")
+	app.UsualFlags(cmd, "from", "skip", "replace", "where", "dry-run", "canary", "why")
 	return cmd
 }
 
 func describeRerun(r view.Rerun) string {
 	lines := []string{fmt.Sprintf("A rerun of tree %d repeats %s and reuses %s.", r.Source, human.Plural(r.Repeated, "job"), human.Count(r.Reused))}
+	lines = append(lines, describePeriods(r)...)
+	if len(r.Skipped) > 0 {
+		lines = append(lines, "It skips "+listSkipped(r)+".")
+	}
+	lines = append(lines, describeReplaced(int64(r.CancelledJobs), int64(r.CancelledDeadLetters))...)
 	for _, warning := range r.Warnings {
 		lines = append(lines, "warning: "+human.OneLine(warning, 1000))
 	}
 	return strings.Join(lines, "\n")
+}
+
+// describePeriods returns the lines of a plan that name the periods of scheduled runs.
+func describePeriods(reruns ...view.Rerun) []string {
+	runs := view.List(reruns, func(r view.Rerun) view.RunPeriod { return view.RunPeriod{Schedule: r.Schedule, Period: r.Period} })
+	return view.List(view.DescribeRuns(runs), func(line string) string { return "  " + line })
+}
+
+// listSkipped names the steps that any of the reruns skips.
+func listSkipped(reruns ...view.Rerun) string {
+	var keys []string
+	for _, r := range reruns {
+		for _, j := range r.Skipped {
+			if !slices.Contains(keys, j.Key) {
+				keys = append(keys, j.Key)
+			}
+		}
+	}
+	return human.OneLine(strings.Join(keys, ", "), 1000)
+}
+
+// describeReplaced returns the line of a plan that counts what --replace ends, if there is anything.
+func describeReplaced(jobs, deadLetters int64) []string {
+	if jobs+deadLetters == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("It cancels %s and %s, and starts no failure job.", human.Plural(jobs, "live job"), human.Plural(deadLetters, "dead letter"))}
 }
 
 func writeRerunPlan(a *app.App, r view.Rerun) error {

@@ -121,9 +121,9 @@ func writeRerunsPlan(a *app.App, r view.Reruns) error {
 	return err
 }
 
-// alreadyRerun counts the refusals that are no failure, because the work has been repeated.
+// alreadyRerun counts the refusals that are no failure, because the work has been repeated or given up.
 func alreadyRerun(refusedBy map[store.RefusedBecause]int64) int64 {
-	return refusedBy[store.RefusedRerunBefore] + refusedBy[dlq.RefusedRerun]
+	return refusedBy[store.RefusedRerunBefore] + refusedBy[dlq.RefusedRerun] + refusedBy[dlq.RefusedGivenUp]
 }
 
 func describeReruns(r view.Reruns) string {
@@ -133,6 +133,15 @@ func describeReruns(r view.Reruns) string {
 			human.Plural(r.Matched, "tree"), app.TextIf(r.Unchecked > 0, "at least "), human.Plural(r.Repeated, "job"), human.Count(r.Reused))
 	}
 	lines := []string{human.Inflect(r.Jobs, "job matches", "jobs match") + ". " + summary}
+	periods := describePeriods(r.Trees...)
+	if more := r.Matched - int64(len(r.Trees)); more > 0 && len(periods) > 0 {
+		periods = append(periods, "  and "+human.Plural(more, "more tree"))
+	}
+	lines = append(lines, periods...)
+	if r.Skipped > 0 {
+		lines = append(lines, fmt.Sprintf("It skips %s (%s).", human.Plural(r.Skipped, "step"), listSkipped(r.Trees...)))
+	}
+	lines = append(lines, describeReplaced(r.CancelledJobs, r.CancelledDeadLetters)...)
 	if r.Unchecked > 0 {
 		lines = append(lines, fmt.Sprintf("Not yet checked or counted: %s, which may still be refused.", human.Plural(r.Unchecked, "tree")))
 	}
@@ -149,10 +158,19 @@ func describeReruns(r view.Reruns) string {
 	return strings.Join(lines, "\n")
 }
 
-// rerunBulkSummary summarizes the progress of a bulk rerun.
+// rerunBulkSummary summarizes the progress of a bulk rerun. A tree whose rerun has failed or was cancelled does not count as rerun.
 func rerunBulkSummary(b *store.Bulk) string {
-	return fmt.Sprintf("%s of %s rerun (%s)", human.Count(b.Trees), human.Plural(b.Matched, "tree"), human.Plural(b.Jobs, "job")) +
+	o := b.Rerun.Outcomes
+	return fmt.Sprintf("%s of %s rerun (%s)", human.Count(b.Trees-o.Failed-o.Cancelled), human.Plural(b.Matched, "tree"), human.Plural(b.Jobs, "job")) +
+		app.TextIf(o.Failed > 0, ", "+human.Count(o.Failed)+" failed") + app.TextIf(o.Cancelled > 0, ", "+human.Count(o.Cancelled)+" cancelled") +
 		app.TextIf(b.Rerun.Unevaluated > 0, "; "+human.Plural(b.Rerun.Unevaluated, "job")+" could not be evaluated")
+}
+
+// describeRerunOutcomes counts the new trees by outcome.
+func describeRerunOutcomes(r *store.RerunBulk) string {
+	o := r.Outcomes
+	return fmt.Sprintf("%s completed, %s failed, %s cancelled", human.Count(o.Completed), human.Count(o.Failed), human.Count(o.Cancelled)) +
+		app.TextIf(o.Live > 0, ", "+human.Count(o.Live)+" still live") + app.TextIf(o.Unknown > 0, ", "+human.Count(o.Unknown)+" not recorded")
 }
 
 // describeRerunOptions lists the options of a bulk rerun by their flag names.
@@ -160,5 +178,6 @@ func describeRerunOptions(r *store.RerunBulk) string {
 	return strings.Join(app.Without([]string{
 		app.TextIf(r.FromKey != "", "from "+human.OneLine(r.FromKey, 200)), app.TextIf(r.Again, "again"),
 		app.TextIf(r.RepeatOnceOnly, "repeat once-only"), app.TextIf(r.AllowUndone, "allow undone"), app.TextIf(r.UndoReused, "undo reused"),
+		app.TextIf(r.Replace, "replace"), app.TextIf(len(r.Skip) > 0, "skip "+human.OneLine(strings.Join(r.Skip, " and "), 200)),
 	}, ""), ", ")
 }

@@ -1,0 +1,113 @@
+package rerun
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/coppicehq/coppice/internal/store/base/endstate"
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// ending is what the option Replace ends of the old tree. The zero value ends nothing.
+type ending struct {
+	locked      control.LockedTree
+	live        int
+	dead        int // that are cancelled
+	deadLetters deadletter.Replaced
+}
+
+func refuseLive(j *job) error {
+	return refuseAs(deadletter.RefusedNotEnded, "the tree has not ended: %v is %s; wait for it, retry its dead letters, or cancel it first; "+
+		"if it is stalled, the option replace cancels it and reruns it at once", j, j.state)
+}
+
+func refuseChanged() error {
+	return refuseAs(deadletter.RefusedBusy, "another operation is retrying or changing the tree; try again")
+}
+
+// readReplaceable is read for a tree that may be stalled. Outside a dry run it first locks the live jobs, so that none is claimed and no
+// dead letter below them is retried.
+func (e *ending) readReplaceable(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, dryRun bool) (jobs []*job, err error) {
+	if !dryRun {
+		if e.locked, err = control.LockTree(ctx, db, tx, root); err != nil {
+			return nil, err
+		}
+	}
+	var stalled, changed bool
+	jobs, err = read(ctx, db, tx, root, maxJobs, func(j *job) error {
+		switch {
+		case j.terminating:
+			return refuseAs(deadletter.RefusedNotEnded, "%v is being cancelled or stopped; try again when it has ended", j)
+		case j.state == tree.Running:
+			return refuseAs(deadletter.RefusedNotEnded, "%v is still running, and the new tree must not run beside it; wait for it", j)
+		}
+		e.live++
+		j.end = endstate.Cancelled
+		stalled = stalled || j.stalled
+		changed = changed || (!dryRun && !e.locked.Has(j.ID))
+		return nil
+	})
+	switch {
+	case err != nil:
+		return nil, err
+	case e.live > 0 && !stalled:
+		return nil, refuseAs(deadletter.RefusedNotEnded,
+			"only a stalled tree can be replaced, and this one is in progress, perhaps after a retry; wait for it, or cancel it first")
+	case changed:
+		return nil, refuseChanged()
+	}
+	return jobs, nil
+}
+
+// plan selects the dead letters to cancel. One below a reused job stays, because the new tree does not do its work.
+func (e *ending) plan(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job, state endstate.Tree) (warnings []string, err error) {
+	dead := slices.DeleteFunc(slices.Clone(jobs), func(j *job) bool { return j.state != tree.Dead || j.next.action == reuse })
+	if e.deadLetters, err = deadletter.ReadReplaced(ctx, db, tx, pgdb.Column(dead, func(j *job) int64 { return int64(j.ID) })); err != nil {
+		return nil, err
+	}
+	if e.deadLetters.Protected {
+		warnings = append(warnings, "the dead letters are not cancelled, because one is kept, or its queue has a floor or an archive")
+		dead = nil
+	}
+	e.dead = len(dead)
+	for _, j := range dead {
+		j.replaced = true
+	}
+	if f := state.Find(endstate.Superseded); f != nil && e.live+e.dead == 0 && jobs[0].state != tree.Completed {
+		if err := checkSuccessor(ctx, db, tx, f.Tree); err != nil {
+			return nil, err
+		}
+	}
+	if jobs[0].hasUndo && e.live > 0 {
+		warnings = append(warnings, "the old tree's undo job does not start, so its work is repeated without being undone")
+	}
+	return warnings, nil
+}
+
+// checkSuccessor refuses to replace a tree twice, so that a request can be repeated after its reply was lost.
+func checkSuccessor(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, successor tree.ID) error {
+	var o runOutcome
+	err := pgdb.QueryTx(ctx, tx, db.SQL(outcomesSQL), []any{[]int64{int64(successor)}}, pgdb.ScanTxRow(&successor, &o.outcome, &o.bulk))
+	if err == nil && (o.counts() || o.isLive()) {
+		return refuseAs(deadletter.RefusedRerun, "tree %d has already replaced it; rerun that tree instead", successor)
+	}
+	return err
+}
+
+// apply ends the old tree, once the new one has been copied from it.
+func (e *ending) apply(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, successor tree.ID, by jobsql.By) error {
+	cause := jobsql.By{Actor: by.Actor, Reason: fmt.Sprintf("replaced by tree %d", successor)}
+	if err := e.locked.CancelReplaced(ctx, db, tx, cause); err != nil || e.dead == 0 {
+		return err
+	}
+	n, err := e.deadLetters.Cancel(ctx, db, tx, successor, by)
+	if err == nil && n != e.dead {
+		return refuseChanged()
+	}
+	return err
+}
