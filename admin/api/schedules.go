@@ -70,8 +70,16 @@ type scheduleList struct {
 	Next      string          `json:"next" doc:"The cursor of the next page, or empty."`
 }
 
-func listSchedules(ctx context.Context, c *call, in *param.Page) (scheduleList, error) {
-	rows, next, err := c.scheduler().List(ctx, schedule.ListOptions{After: in.Cursor, Limit: in.Size(), Queues: c.Queues})
+type listSchedulesInput struct {
+	param.Page
+	Search  string `query:"search" doc:"Only schedules that have each of these words in their name, their kind or a queue, in any case."`
+	Missing bool   `query:"missing" doc:"Only schedules with missing periods."`
+}
+
+func listSchedules(ctx context.Context, c *call, in *listSchedulesInput) (scheduleList, error) {
+	rows, next, err := c.scheduler().List(ctx, schedule.ListOptions{
+		After: in.Cursor, Limit: in.Size(), Queues: c.Queues, Search: in.Search, Missing: in.Missing,
+	})
 	return scheduleList{view.List(rows, view.NewSchedule), next}, err
 }
 

@@ -106,6 +106,11 @@ const (
 //	RunsStarted  int64           // since it was created
 //	TicksSkipped int64           // for any reason
 //	TicksMissed  int64           // the part of TicksSkipped with SkipMissed
+//
+//	Recent                           // a slice of the last 14 periods, oldest first; each converts to a Period
+//	FailedPeriods  int64             // those whose latest run has failed, unless they were given up
+//	MissingPeriods int64             // including the failed ones; 0 without a date or time param
+//	DefaultDates   map[string]string // the date and time params of a run that is triggered now
 type Schedule = rows.Schedule
 
 // State says whether a schedule ticks.
@@ -176,6 +181,9 @@ const (
 //	After  string   // only names that sort after this one, bytewise
 //	Limit  int      // 1 to store.MaxPage; 0: store.DefaultPage
 //	Queues []string // only schedules whose jobs are all in these queues; nil: any
+//
+//	Search  string // only schedules that have each of these words in their name, their kind or a queue, in any case
+//	Missing bool   // only schedules with missing periods
 type ListOptions = rows.ListOptions
 
 // BackfillOptions describes a backfill. Its fields are:

@@ -193,6 +193,14 @@ groups:
           summary: The schedule {{ $labels.schedule }} has missed {{ $value | printf "%.0f" }} ticks
           description: No scheduler handled them in time. "coppice schedule backfill" runs them.
 
+      - alert: CoppicePeriodsMissing
+        expr: max by (database, schema, schedule) (coppice_schedule_missing_periods) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: The schedule {{ $labels.schedule }} has {{ $value | printf "%.0f" }} missing periods
+          description: Run "coppice status" for the command that makes them up, or give them up with "coppice schedule give-up".
+
   - name: coppice-problems
     rules:
       - alert: CoppiceUnhandledKind

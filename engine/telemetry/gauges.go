@@ -25,7 +25,7 @@ type databaseGauges struct {
 	bulks, bulkRemaining                              *observed
 	workers, reaperLag, reaperFailures                *observed
 	overdue, overdueFor, held                         *observed
-	scheduleLag, scheduleFailing, ticks               *observed
+	scheduleLag, scheduleFailing, ticks, missing      *observed
 	rows, size, vacuumAge, xidAge                     *observed
 	snapshotAge, snapshotLag                          *observed
 }
@@ -77,6 +77,8 @@ func observeDatabase(t *Telemetry) {
 		scheduleFailing: m.gauge("coppice.schedule.failing", "", "1 if a schedule's latest tick could not be handled.", math.Max, "schedule"),
 		ticks: m.counter("coppice.schedule.ticks", "{tick}",
 			"Runs started and ticks not run, by all schedulers.", "schedule", "outcome"),
+		missing: m.gauge("coppice.schedule.missing_periods", "{period}",
+			"Periods that were skipped, failed, were cancelled or are overdue, until they complete or are given up.", sum, "schedule"),
 
 		rows:      m.gauge("coppice.table.rows", "{row}", "The server's estimate of live and dead rows.", sum, "table", "state"),
 		size:      m.gauge("coppice.table.size", "By", "Size of a table with its indexes.", sum, "table"),
@@ -278,6 +280,7 @@ func (g *databaseGauges) addSchedules(ps points, schedules []summary.Schedule) {
 		name := admit(labels, g.t.config.MaxSchedules, s.Name, s.Name)
 		ps.add(g.scheduleLag, s.Lag.Seconds(), name)
 		ps.add(g.scheduleFailing, flag(s.Failing), name)
+		ps.add(g.missing, float64(s.MissingPeriods), name)
 		ps.add(g.ticks, float64(s.Started), name, "started")
 		ps.add(g.ticks, float64(s.Skipped), name, "skipped")
 		ps.add(g.ticks, float64(s.Missed), name, "missed")

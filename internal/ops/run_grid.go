@@ -1,7 +1,9 @@
 package ops
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"maps"
 	"slices"
@@ -93,30 +95,77 @@ func (s *Session) RunGrid(ctx context.Context, r GridRequest) (out view.RunGrid,
 	if err != nil {
 		return out, home.Wrap(err)
 	}
-	list, truncated, err := s.findRuns(ctx, source, home)
+	// A schedule may know of thousands of trees, but only those that can be on the page are worth reading.
+	candidates, _, err := r.page(runs.Merge(source.known, nil))
 	if err != nil {
 		return out, err
 	}
-	if r.Only != "" {
-		list = slices.DeleteFunc(list, func(run runs.Run) bool { return (run.State == schedule.RunSkipped) != (r.Only == "skipped") })
+	list, truncated, err := s.findRuns(ctx, source, candidates, home)
+	if err != nil {
+		return out, err
 	}
-	page, next, err := runs.Page(list, r.Cursor, r.Limit)
+	page, next, err := r.page(list)
 	if err != nil {
 		return out, err
 	}
 	if page, err = s.withSteps(ctx, page, r.Queues); err != nil {
 		return out, err
 	}
+	if err := source.addExpired(ctx, s.On(home), page, r.Queues != nil); err != nil {
+		return out, home.Wrap(err)
+	}
 	now, err := s.On(home).Store.Now(ctx)
 	out = view.NewRunGrid(page, now, s.down == nil)
-	out.Schedule, out.Next, out.Truncated = source.schedule, next, truncated
+	out.Schedule = source.schedule.Name
+	out.Zone = view.NewSchedule(source.schedule).Zone
+	out.PeriodParam = source.periodParam()
+	out.Next = next
+	out.Truncated = truncated
 	return out, err
 }
 
-// gridSource says where the runs of a grid come from. One of the names may be empty.
+// page selects from a sorted list, which it may change.
+func (r GridRequest) page(list []runs.Run) (page []runs.Run, next string, err error) {
+	if r.Only != "" {
+		list = slices.DeleteFunc(list, func(run runs.Run) bool { return (run.State == schedule.RunSkipped) != (r.Only == "skipped") })
+	}
+	return runs.Page(list, r.Cursor, r.Limit)
+}
+
+// gridSource says where the runs of a grid come from. Either the schedule or the pipeline may be zero.
 type gridSource struct {
-	schedule, pipeline string
-	records            []schedule.Run
+	schedule schedule.Schedule
+	pipeline string
+	known    []runs.Run // to the schedule
+}
+
+func (source gridSource) periodParam() string {
+	p, _ := params.Period(source.schedule.Params)
+	return p.Name
+}
+
+// addExpired adds the labels and steps that have left the history. The record does not say in which queue a step ran, so a caller
+// who is limited to some queues sees only the steps that the schedule still has.
+func (source gridSource) addExpired(ctx context.Context, home *Session, page []runs.Run, limited bool) error {
+	if source.schedule.Name == "" {
+		return nil
+	}
+	for i, run := range page {
+		if run.Root == nil && run.Recorded != nil && source.pipeline != "" {
+			page[i].Label = source.pipeline
+			if name := source.periodParam(); name != "" && run.Period != "" {
+				page[i].Label += " " + params.Format(map[string]string{name: run.Period})
+			}
+		}
+	}
+	declared := map[string]bool{}
+	var root struct{ Children []struct{ Key, Kind string } }
+	if limited && json.Unmarshal(source.schedule.Document, &root) == nil { // a hidden document declares none
+		for _, step := range root.Children {
+			declared[cmp.Or(step.Key, step.Kind)] = true
+		}
+	}
+	return runs.AddRecordedSteps(ctx, home.db(), page, func(name string) bool { return !limited || declared[name] })
 }
 
 func (s *Session) readGridSource(ctx context.Context, r GridRequest) (source gridSource, err error) {
@@ -131,17 +180,19 @@ func (s *Session) readGridSource(ctx context.Context, r GridRequest) (source gri
 	if r.Pipeline && !same {
 		return source, nil
 	}
-	source.schedule = r.Name
-	source.records, err = schedule.Runs(ctx, s.db(), r.Name, 0)
+	source.schedule = stored
+	source.known, err = runs.OfSchedule(ctx, s.db(), stored)
 	return source, err
 }
 
-// findRuns returns all runs in order, without their steps.
-func (s *Session) findRuns(ctx context.Context, source gridSource, home cluster.Node) (list []runs.Run, truncated bool, err error) {
+// findRuns returns all runs in order, without their steps. Of the schedule's older runs, only the candidates get their roots.
+func (s *Session) findRuns(
+	ctx context.Context, source gridSource, candidates []runs.Run, home cluster.Node,
+) (list []runs.Run, truncated bool, err error) {
 	var recorded []tree.ID
 	nodes := []int{home.Number}
-	for _, record := range source.records {
-		if id := (runs.Run{Run: record}).Tree(); id != 0 {
+	for i, run := range slices.Concat(candidates, source.known) {
+		if id := run.Tree(); id != 0 && (i < len(candidates) || run.ID != 0) {
 			recorded, nodes = append(recorded, id), append(nodes, cluster.NumberOf(id))
 		}
 	}
@@ -165,7 +216,7 @@ func (s *Session) findRuns(ctx context.Context, source gridSource, home cluster.
 	for _, a := range answers {
 		roots, truncated = append(roots, a.roots...), truncated || a.Truncated
 	}
-	return runs.Merge(source.records, roots), truncated, err
+	return runs.Merge(source.known, roots), truncated, err
 }
 
 // withSteps adds labels and steps to runs, and removes those that leave the queues. It checks the queues last, so that the check

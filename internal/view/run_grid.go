@@ -25,7 +25,7 @@ type RunGrid struct {
 }
 
 // GridRun is a row of a [RunGrid]. A run that no schedule started has the ID 0 and the cause insert or local, and counts as
-// scheduled for the time of its insert.
+// scheduled for the time of its insert. A row that only the record of a period provides has the ID 0 too.
 type GridRun struct {
 	ScheduleRun
 	RunLabel
@@ -37,16 +37,10 @@ type GridRun struct {
 	// Versions are those of the application that ran its root, its steps and the first rows of each step.
 	Versions []string `json:"versions,omitempty"`
 
-	Period  string        `json:"period,omitempty"`   // the value of the grid's period_param
-	Missing bool          `json:"missing,omitempty"`  // of the period; only in the row of its current run or skipped tick
-	GivenUp *GridDecision `json:"given_up,omitempty"` // likewise
-}
-
-// GridDecision says who gave a period up.
-type GridDecision struct {
-	By     string    `json:"by"`
-	At     time.Time `json:"at"`
-	Reason string    `json:"reason"`
+	Period  string   `json:"period,omitempty"`   // the value of the grid's period_param
+	Missing bool     `json:"missing,omitempty"`  // of the period; only in the row of its current run or skipped tick
+	GivenUp *GivenUp `json:"given_up,omitempty"` // likewise
+	Partial bool     `json:"partial,omitempty"`  // it completed without some of its jobs
 }
 
 // StepStatus is how far a step has got.
@@ -75,6 +69,7 @@ func NewRunGrid(page []runs.Run, now time.Time, allNodes bool) RunGrid {
 	for i, r := range page {
 		row := GridRun{ScheduleRun: NewScheduleRun(r.Run), RunLabel: RunLabel{r.Label}, Rerun: r.Rerun, Cells: []GridCell{}}
 		row.Versions = r.Versions()
+		row.addPeriod(r)
 		if r.Root != nil {
 			end := r.Root.EndedAt
 			if r.State == schedule.RunRunning {
@@ -92,8 +87,25 @@ func NewRunGrid(page []runs.Run, now time.Time, allNodes bool) RunGrid {
 	return out
 }
 
+// addPeriod adds what the record of a run's period knows.
+func (row *GridRun) addPeriod(r runs.Run) {
+	row.Period = r.Period
+	if t := r.Recorded; t != nil {
+		row.Partial = t.Partial
+		row.Seconds = secondsBetween(orNil(t.StartedAt), orNil(t.EndedAt))
+		row.Unlisted = len(r.Steps)
+	}
+	if p := r.Current; p != nil {
+		row.Missing = p.Missing
+		if !p.GivenUpAt.IsZero() {
+			row.GivenUp = &GivenUp{p.GivenUpBy, p.GivenUpAt, p.GivenUpWhy}
+		}
+	}
+}
+
 func newStepStatus(s runs.Step, now time.Time) StepStatus {
 	out := StepStatus{Job: s.ID, State: s.State, Rows: s.Rows, Completed: s.Completed, Failed: s.Failed, Expired: s.CreatedAt == nil}
+	out.Operator = s.Operator
 	if s.State != "reused" {
 		out.Seconds = secondsBetween(s.StartedAt, s.Until(now))
 	}

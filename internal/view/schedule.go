@@ -128,7 +128,7 @@ func NewSchedule(s schedule.Schedule) Schedule {
 		PauseOnFailure: s.PauseOnFailure, CreatedAt: s.CreatedAt, UpdatedAt: s.UpdatedAt, PausedAt: orNil(s.PausedAt),
 		PausedBy: s.PausedBy, PauseNote: s.Note, Next: orEmpty(s.Next), LagSeconds: s.Lag.Seconds(), Overdue: s.Overdue,
 		Error: s.Error, ErrorAt: orNil(s.ErrorAt), RunsStarted: s.RunsStarted, TicksSkipped: s.TicksSkipped, TicksMissed: s.TicksMissed,
-		Recent:            []RecentPeriod{},
+		Recent: List(s.Recent, newRecentPeriod), FailedPeriods: s.FailedPeriods, MissingPeriods: s.MissingPeriods, DefaultDates: s.DefaultDates,
 		ContinueOnFailure: s.ContinueOnFailure,
 	}
 	for _, p := range schedule.HideDefaults(s.Params, false) {

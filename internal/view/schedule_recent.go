@@ -1,6 +1,9 @@
 package view
 
-import "github.com/coppicehq/coppice/tree"
+import (
+	"github.com/coppicehq/coppice/internal/store/schedule"
+	"github.com/coppicehq/coppice/tree"
+)
 
 // RecentPeriod is one of the last periods of a [Schedule].
 type RecentPeriod struct {
@@ -8,4 +11,8 @@ type RecentPeriod struct {
 	State   string  `json:"state"`         // completed, running, waiting, failed, cancelled, skipped, given_up or unknown
 	Job     tree.ID `json:"job,omitempty"` // the root of its current run
 	Missing bool    `json:"missing,omitempty"`
+}
+
+func newRecentPeriod(p schedule.Period) RecentPeriod {
+	return RecentPeriod{Period: p.Value, State: NewSchedulePeriod(p).State, Job: p.JobID, Missing: p.Missing}
 }

@@ -161,6 +161,9 @@ tests:
       - {series: 'coppice_schedule_ticks_total{schedule="bad", outcome="missed"}', values: "3x34 5x25"}
       - {series: 'coppice_schedule_ticks_total{schedule="_other", outcome="missed"}', values: "9x34 5x25"}
       - {series: 'coppice_schedule_ticks_total{schedule="good", outcome="skipped"}', values: 0+1x60}
+      - {series: 'coppice_schedule_missing_periods{schedule="bad"}', values: 3x60}
+      - {series: 'coppice_schedule_missing_periods{schedule="made-up"}', values: "3x35 0x25"}
+      - {series: 'coppice_schedule_missing_periods{schedule="recent"}', values: "0x30 1x30"}
       - {series: 'coppice_database_up{part="queues"}', values: 1x60}
     promql_expr_test:
       - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})
@@ -169,6 +172,7 @@ tests:
           - {labels: '{alertname="CoppiceScheduleLagging", schedule="bad"}', value: 1}
           - {labels: '{alertname="CoppiceScheduleFailing", schedule="bad"}', value: 1}
           - {labels: '{alertname="CoppiceTicksMissed", schedule="bad"}', value: 1}
+          - {labels: '{alertname="CoppicePeriodsMissing", schedule="bad"}', value: 1}
 
   - name: vacuum
     interval: 1m

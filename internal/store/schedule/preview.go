@@ -35,7 +35,12 @@ func PreviewUpdate(ctx context.Context, db *pgdb.DB, name string, edit func(*Def
 		}
 		return s.preview(ctx, &out)
 	})
-	return out, err
+	if err != nil {
+		return out, err
+	}
+	found := []Schedule{out}
+	err = addRecent(ctx, db, found)
+	return found[0], err
 }
 
 // PreviewDelete returns the error that [Delete] would.

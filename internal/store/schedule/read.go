@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
 
@@ -20,11 +21,17 @@ const upcoming = 10
 // hiddenExpr is true if the data of schedule s must be withheld. It uses queues_pkey.
 var hiddenExpr = `EXISTS (SELECT FROM unnest(s.queues) AS u(queue) WHERE NOT ` + jobsql.Visible("u.queue") + `)`
 
-// These statements use the primary keys, without locks.
+// These statements use the primary keys and periods_attention, without locks. An overdue schedule may have missing periods that
+// have no records yet.
 var (
 	getSQL  = `SELECT ` + rowColumns + `, ` + hiddenExpr + `, job::text FROM {s}.schedules s WHERE name = $1::text`
 	listSQL = `SELECT ` + rowColumns + `, ` + hiddenExpr + `, NULL::text FROM {s}.schedules s
-		WHERE name > $1::text AND ($2::text[] IS NULL OR queues <@ $2::text[]) ORDER BY name LIMIT $3::integer`
+		WHERE name > $1::text AND ($2::text[] IS NULL OR queues <@ $2::text[])
+			AND NOT EXISTS (SELECT FROM unnest($4::text[]) AS u(word)
+				WHERE strpos(lower(array_to_string(queues || name || kind, ' ') COLLATE "default"), lower(u.word)) = 0)
+			AND (NOT $5::boolean OR (SELECT true FROM {s}.periods p WHERE p.schedule = s.name AND p.missing LIMIT 1)
+				OR (` + jobsql.ScheduleOverdue + ` AND paused_at IS NULL AND params::text ~ '"(date|time)":'))
+		ORDER BY name LIMIT $3::integer`
 	lastRunsSQL = `SELECT ` + runColumns + `, r.schedule FROM unnest($1::text[]) AS u(name) CROSS JOIN LATERAL (
 		SELECT * FROM {s}.schedule_runs r WHERE r.schedule = u.name AND r.started_at IS NOT NULL ORDER BY r.id DESC LIMIT 1) r`
 )
@@ -51,20 +58,28 @@ func List(ctx context.Context, db *pgdb.DB, o ListOptions) ([]Schedule, string, 
 			return nil, "", invalidf("list schedules: %w", err)
 		}
 	}
+	if err := jobsql.CheckSearchTerm("search", o.Search); err != nil {
+		return nil, "", invalidf("list schedules: %w", err)
+	}
 	limit := jobsql.PageSize(o.Limit)
-	page, err := read(ctx, db, listSQL, o.After, o.Queues, int32(limit+1))
+	page, err := read(ctx, db, listSQL, o.After, o.Queues, int32(limit+1), strings.Fields(o.Search), o.Missing)
 	if err != nil {
 		return nil, "", fmt.Errorf("list schedules: %w", db.ExplainMissing(err))
 	}
+	var next string
 	if len(page) > limit {
-		return page[:limit], page[limit-1].Name, nil
+		page = page[:limit]
+		next = page[limit-1].Name
 	}
-	return page, "", nil
+	return slices.DeleteFunc(page, func(s Schedule) bool { return o.Missing && s.MissingPeriods == 0 }), next, nil
 }
 
 func read(ctx context.Context, db *pgdb.DB, text string, args ...any) ([]Schedule, error) {
 	found, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, rowToSchedule, text, args...)
 	if err != nil || len(found) == 0 {
+		return nil, err
+	}
+	if err := addRecent(ctx, db, found); err != nil {
 		return nil, err
 	}
 	names := pgdb.Column(found, func(s Schedule) string { return s.Name })
@@ -116,6 +131,9 @@ func (r *row) status() Schedule {
 	}
 	s.Lag = max(s.Lag, r.backlog())
 	timing, err := newTiming(r.Definition)
+	if err == nil {
+		s.DefaultDates = timing.defaultDates(r.now)
+	}
 	switch {
 	case r.removed():
 		s.State = Removed

@@ -75,6 +75,11 @@ type Schedule struct {
 	RunsStarted  int64
 	TicksSkipped int64
 	TicksMissed  int64
+
+	Recent         []Period
+	FailedPeriods  int64
+	MissingPeriods int64
+	DefaultDates   map[string]string
 }
 
 // State says whether a schedule ticks.
@@ -148,9 +153,11 @@ const (
 
 // ListOptions selects schedules.
 type ListOptions struct {
-	After  string   // only names that sort after this one
-	Limit  int      // zero: the default page size
-	Queues []string // only schedules whose jobs are all in these queues; nil: any
+	After   string   // only names that sort after this one
+	Limit   int      // zero: the default page size
+	Queues  []string // only schedules whose jobs are all in these queues; nil: any
+	Search  string   // words that all occur in the name, the kind or a queue
+	Missing bool     // only schedules with missing periods
 }
 
 // Summary describes all schedules that are not removed.

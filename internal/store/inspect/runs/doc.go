@@ -3,6 +3,7 @@
 //
 //   - roots.go: the roots of runs, and their labels
 //   - list.go: the order and the pages of runs and skipped ticks
+//   - periods.go: what the records of a schedule add, which outlast the history
 //   - steps.go: the steps of runs
 //   - grid.go: the columns that runs of different shapes share
 //   - timeline.go: when each step of one run could start, and the longest path

@@ -1,6 +1,7 @@
 package runs
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -22,6 +23,7 @@ type Cell struct {
 // Arrange returns the names of the columns for a page of runs, and the cells of each run in the order of the columns. The columns
 // follow the first run. A step that it lacks comes after the step that precedes it in its own run.
 func Arrange(page []Run) (columns []string, cells [][]Cell) {
+	inferKinds(page)
 	folded := foldedKinds(page)
 	members := make([]map[string][]Step, len(page))
 	failed := map[string]bool{} // has a key for each column
@@ -30,7 +32,7 @@ func Arrange(page []Run) (columns []string, cells [][]Cell) {
 		var previous string
 		for _, s := range r.Steps {
 			name := s.Name()
-			if folded[s.Kind] {
+			if folded[s.Kind] && s.Kind != "" {
 				name = s.Kind
 			}
 			if _, known := failed[name]; !known {
@@ -70,6 +72,21 @@ func (r Run) Versions() (versions []string) {
 	return versions
 }
 
+// inferKinds gives each expired step the kind of a stored step with its name, so that both get the same column.
+func inferKinds(page []Run) {
+	kinds := map[string]string{}
+	for _, r := range page {
+		for _, s := range r.Steps {
+			kinds[s.Name()] = cmp.Or(kinds[s.Name()], s.Kind)
+		}
+	}
+	for _, r := range page {
+		for i, s := range r.Steps {
+			r.Steps[i].Kind = cmp.Or(s.Kind, kinds[s.Name()])
+		}
+	}
+}
+
 // foldedKinds returns the kinds whose keys name rows of data, as when a scheduled job fans out over customers. In a pipeline file
 // or a graph of dependencies, every key names a step.
 func foldedKinds(page []Run) map[string]bool {
@@ -95,6 +112,7 @@ func combine(steps []Step) Step {
 	sum := slices.MinFunc(steps, func(a, b Step) int { return a.urgency() - b.urgency() })
 	sum.Rows, sum.Completed, sum.Failed = len(steps), 0, 0
 	for _, s := range steps {
+		sum.Operator = cmp.Or(sum.Operator, s.Operator)
 		if s.failed() {
 			sum.Failed++
 		} else if s.urgency() >= (Step{State: "completed"}).urgency() {

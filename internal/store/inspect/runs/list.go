@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -20,12 +21,16 @@ const (
 	causeLocal  schedule.Cause = "local"
 )
 
-// Run is one row of a grid: a tree, or ticks that have none. If no schedule records it, its ID is zero. If it has no tick,
-// ScheduledAt is when the first of its chain of reruns was inserted.
+// Run is one row of a grid: a tree, or ticks that have none. Its ID is zero unless it is among the last runs of a schedule.
+// If it has no tick, ScheduledAt is when the first of its chain of reruns was inserted.
 type Run struct {
 	schedule.Run
 	Root  *Root // nil: no tree was found
 	Rerun bool
+
+	Period   string         // the value of the schedule's date or time param
+	Recorded *period.Run    // nil: the tree is not that of a period
+	Current  *period.Record // nil: another row has the outcome of its period
 
 	Label string
 	Steps []Step
@@ -52,13 +57,12 @@ func (p position) compare(o position) int {
 
 func (r Run) position() position { return position{r.ScheduledAt.UnixMicro(), int64(r.Tree()), r.ID} }
 
-// Merge joins a schedule's records with the roots that were found, and sorts them so that reruns follow the run that they repeat.
-func Merge(records []schedule.Run, roots []Root) []Run {
-	var list []Run
+// Merge joins a schedule's rows with the roots that were found, and sorts them so that reruns follow the run that they repeat.
+func Merge(known []Run, roots []Root) []Run {
+	list := slices.Clone(known)
 	recorded := map[tree.ID]int{}
-	for i, record := range records {
-		list = append(list, Run{Run: record})
-		recorded[list[i].Tree()] = i
+	for i, r := range list {
+		recorded[r.Tree()] = i
 	}
 	began := map[tree.ID]time.Time{} // by original
 	for _, root := range slices.SortedFunc(slices.Values(roots), func(a, b Root) int { return cmp.Compare(a.ID, b.ID) }) {
@@ -68,7 +72,8 @@ func Merge(records []schedule.Run, roots []Root) []Run {
 			i = len(list)
 			list = append(list, Run{Run: root.asRecord(began[root.Original])})
 		}
-		list[i].Root, list[i].Rerun = &root, root.Original != root.ID
+		list[i].Root = &root
+		list[i].Rerun = list[i].Rerun || root.Original != root.ID
 	}
 	slices.SortFunc(list, func(a, b Run) int { return a.position().compare(b.position()) })
 	for i := 1; i < len(list); i++ { // a backfill may repeat a run that it no longer knows
@@ -99,7 +104,7 @@ func Page(list []Run, cursor string, limit int) (page []Run, next string, err er
 			return nil, "", fmt.Errorf("%w: the cursor is not from an earlier page of runs", jobsql.ErrBadFilter)
 		}
 	}
-	var cells int
+	var cells, steps int
 	for _, r := range list {
 		if cursor != "" && r.position().compare(after) <= 0 {
 			continue
@@ -109,7 +114,10 @@ func Page(list []Run, cursor string, limit int) (page []Run, next string, err er
 		}
 		page = append(page, r)
 		if r.Root != nil {
-			cells += min(r.Root.Children, maxColumns)
+			steps = min(r.Root.Children, maxColumns)
+		}
+		if r.Root != nil || r.Recorded != nil { // an expired run is taken to have as many steps as the one above it
+			cells += steps
 		}
 	}
 	return page, "", nil

@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -20,7 +21,7 @@ type Step struct {
 	ID        tree.ID
 	Key, Kind string
 	State     string     // one of those in urgency
-	CreatedAt *time.Time // nil: it has left the history, and only its parent remembers how it ended
+	CreatedAt *time.Time // nil: it has left the history, and only its parent or the record of its period remembers it
 	StartedAt *time.Time // of its last attempt, or of its first children
 	EndedAt   *time.Time
 	Depends   bool     // it has dependencies
@@ -29,6 +30,7 @@ type Step struct {
 	Rows, Completed, Failed int // its children
 
 	Versions []string // of the application, in the step and in its first children; they may repeat
+	Operator string   // what an operator did to it: completed, dismissed or skipped
 }
 
 // Name returns the step's key, or else its kind.
@@ -40,12 +42,16 @@ func (s Step) failed() bool { return s.State == "dead" || s.State == "stalled" |
 // urgency is lower for the states that an operator wants to see first.
 func (s Step) urgency() int {
 	return slices.Index([]string{
-		"dead", "stalled", "running", "held", "scheduled", "ready", "waiting", "blocked", "cancelled", "completed", "skipped", "reused",
+		"dead", "stalled", "running", "held", "scheduled", "ready", "waiting", "blocked", "cancelled", "ended", "completed", "skipped", "reused",
 	}, s.State)
 }
 
 const stepColumns = `id, child_key, kind, state, held, created_at, started_at, meta, ` + jobsql.Blocked + ` AS blocked,
 	pending, completed, dead, pending + completed + dead + cancelled + removed AS children`
+
+// operatorExpr is what an operator did to the row j of history. A signal step that its timeout skips has the engine as its actor.
+const operatorExpr = `CASE ` + endstate.OfHistoryRow + ` WHEN 'dismissed' THEN 'dismissed' WHEN 'completed_by_operator' THEN 'completed'
+	ELSE CASE WHEN j.skipped AND j.actor <> 'coppice' THEN 'skipped' ELSE '' END END`
 
 // firstSteps is the first $3 children of u.parent. The order includes the parent, so that the primary key cannot provide it.
 const firstSteps = ` WHERE root_id = u.root AND parent_id BETWEEN u.parent AND u.parent ORDER BY parent_id, id LIMIT $3::integer`
@@ -66,12 +72,12 @@ var stepsSQL = `SELECT u.parent, s.* FROM unnest($1::bigint[], $2::bigint[]) u (
 		UNION SELECT p.* FROM stalled c CROSS JOIN LATERAL (SELECT id, parent_id FROM {s}.jobs WHERE id = c.parent_id OFFSET 0) p
 	), stored AS (
 		SELECT DISTINCT ON (id) * FROM (
-			SELECT j.*, NULL::timestamptz AS ended_at, 'stalled' AS mark, NULL::text AS version FROM stalled c
+			SELECT j.*, NULL::timestamptz AS ended_at, 'stalled' AS mark, NULL::text AS version, '' AS operator FROM stalled c
 				CROSS JOIN LATERAL (SELECT ` + stepColumns + ` FROM {s}.jobs WHERE id = c.id OFFSET 0) j WHERE c.parent_id = u.parent
-			UNION ALL (SELECT ` + stepColumns + `, NULL, NULL, ` + jobsql.LiveVersion("j") + ` FROM {s}.jobs j` + firstSteps + `)
-			UNION ALL (SELECT ` + stepColumns + `, failed_at, NULL, app_version FROM {s}.dead_jobs` + firstSteps + `)
-			UNION ALL (SELECT ` + stepColumns + `, finished_at, CASE WHEN skipped THEN 'skipped' END, app_version
-				FROM {s}.history` + firstSteps + `)
+			UNION ALL (SELECT ` + stepColumns + `, NULL, NULL, ` + jobsql.LiveVersion("j") + `, '' FROM {s}.jobs j` + firstSteps + `)
+			UNION ALL (SELECT ` + stepColumns + `, failed_at, NULL, app_version, '' FROM {s}.dead_jobs` + firstSteps + `)
+			UNION ALL (SELECT ` + stepColumns + `, finished_at, CASE WHEN skipped THEN 'skipped' END, app_version, ` + operatorExpr + `
+				FROM {s}.history j` + firstSteps + `)
 		) a ORDER BY id, mark
 	)
 	SELECT id, coalesce(child_key, ''), kind, CASE WHEN mark IS NOT NULL THEN mark
@@ -79,11 +85,11 @@ var stepsSQL = `SELECT u.parent, s.* FROM unnest($1::bigint[], $2::bigint[]) u (
 			WHEN ended_at IS NOT NULL OR state = 'running' THEN state WHEN held THEN 'held' WHEN blocked THEN 'blocked'
 			WHEN pending > 0 AND began.at IS NOT NULL THEN 'running' ELSE state END,
 		created_at, began.at, ended_at, ` + jobsql.HasInputs + `, CASE WHEN $4::boolean THEN ` + jobsql.After + ` END, children, completed, dead,
-		array_remove(began.versions || j.version, NULL)
+		array_remove(began.versions || j.version, NULL), operator
 	FROM stored j CROSS JOIN LATERAL (SELECT least(j.started_at, f.at) AS at, f.versions FROM (` + firstRowSQL + `) f OFFSET 0) began
 	UNION ALL
 	SELECT r.child_id, coalesce(r.child_key, ''), r.kind, coalesce(` + jobsql.ChildOutcome + `, 'completed'),
-		NULL, NULL, NULL, false, NULL, 0, 0, 0, NULL
+		NULL, NULL, NULL, false, NULL, 0, 0, 0, NULL, ''
 	FROM ((SELECT child_id FROM {s}.results WHERE parent_id = u.parent ORDER BY child_id LIMIT $3::integer) EXCEPT SELECT id FROM stored) gone
 	CROSS JOIN LATERAL (SELECT * FROM {s}.results WHERE parent_id = u.parent AND child_id = gone.child_id OFFSET 0) r
 ) s ORDER BY s.id`

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 )
@@ -58,6 +59,7 @@ type Schedule struct {
 	Lag                      time.Duration // for which it has had work for a scheduler, or a missed tick to run
 	Failing                  bool          // the latest try to do that work failed
 	Started, Skipped, Missed int64         // since it was created; Skipped does not include Missed
+	MissingPeriods           int64         `db:"-"` // including those whose ticks are overdue
 }
 
 // scheduleGaugesSQL reads the first entries of schedules_pkey, and the schedules that have waited longest (schedules_due).
@@ -72,10 +74,21 @@ const scheduleColumns = `SELECT name, due_at, error, runs_started, ticks_skipped
 func (r Gauges) Schedules(ctx context.Context) ([]Schedule, error) {
 	var schedules []Schedule
 	var backlogs []schedule.Backlog
+	var periods []period.Summary
 	err := r.read(ctx, pgdb.TxOptions{}, list(r, &schedules, scheduleGaugesSQL, int32(r.Limit)), schedule.ReadBacklogs(r.DB, r.Limit, &backlogs))
+	if err == nil && len(schedules) > 0 {
+		names := pgdb.Column(schedules, func(s Schedule) string { return s.Name })
+		err = r.read(ctx, pgdb.TxOptions{}, period.ReadSummaries(r.DB, names, 0, &periods))
+	}
+	byName := func(s Schedule, name string) int { return cmp.Compare(s.Name, name) }
 	for _, b := range backlogs {
-		if i, ok := slices.BinarySearchFunc(schedules, b.Name, func(s Schedule, name string) int { return cmp.Compare(s.Name, name) }); ok {
+		if i, ok := slices.BinarySearchFunc(schedules, b.Name, byName); ok {
 			schedules[i].Lag = max(schedules[i].Lag, b.Lag)
+		}
+	}
+	for _, p := range periods {
+		if i, ok := slices.BinarySearchFunc(schedules, p.Schedule, byName); ok {
+			schedules[i].MissingPeriods = int64(p.Missing + p.Overdue)
 		}
 	}
 	return schedules, err

@@ -66,6 +66,8 @@ type findings struct {
 	jobs      []jobGroup
 	starts    []startFault
 	schedules []lateSchedule
+	missing   []missingPeriods
+	longSteps []longStep
 	expiring  []expiring
 }
 
@@ -76,6 +78,8 @@ func (f *findings) steps(db *pgdb.DB, queues []string, limit int) []pgdb.Step {
 		{SQL: db.SQL(jobGroupsSQL), Args: args, Rows: pgdb.ScanRows(&f.jobs, pgx.RowToStructByPos[jobGroup])},
 		{SQL: db.SQL(startFaultsSQL), Args: args, Rows: pgdb.ScanRows(&f.starts, pgx.RowToStructByPos[startFault])},
 		{SQL: db.SQL(lateSchedulesSQL), Args: args, Rows: pgdb.ScanRows(&f.schedules, pgx.RowToStructByPos[lateSchedule])},
+		{SQL: db.SQL(missingPeriodsSQL), Args: args, Rows: pgdb.ScanRows(&f.missing, pgx.RowToStructByPos[missingPeriods])},
+		{SQL: db.SQL(longStepsSQL), Args: args, Rows: pgdb.ScanRows(&f.longSteps, pgx.RowToStructByPos[longStep])},
 		{SQL: db.SQL(expiringSQL), Args: args, Rows: pgdb.ScanRows(&f.expiring, pgx.RowToStructByPos[expiring])},
 	}
 }
@@ -83,7 +87,7 @@ func (f *findings) steps(db *pgdb.DB, queues []string, limit int) []pgdb.Step {
 // problems returns all problems, without their changes: by type, then those that need attention, then the largest.
 func (f *findings) problems() []Problem {
 	all := slices.Concat(jobProblems(f.jobs), pgdb.Column(f.starts, startFault.problem),
-		scheduleProblems(f.schedules), pgdb.Column(f.expiring, expiring.problem))
+		scheduleProblems(f.schedules), missingProblems(f.missing), slowStepProblems(f.longSteps), pgdb.Column(f.expiring, expiring.problem))
 	types := ProblemTypes()
 	rank := func(p Problem) int {
 		if p.NeedsAttention {
@@ -104,6 +108,11 @@ func (s *Status) readProblems(ctx context.Context, db *pgdb.DB, queues []string,
 	if err := db.Batch(ctx, pgdb.TxOptions{Snapshot: true}, append(f.steps(db, queues, limit), beyond)...); err != nil {
 		return err
 	}
+	missing, err := countMissing(ctx, db, f.missing)
+	if err != nil {
+		return err
+	}
+	s.MissingPeriods = missing
 	ListProblems(s, f.problems(), unexamined)
 	return addChanges(ctx, db, s.Problems, limit)
 }

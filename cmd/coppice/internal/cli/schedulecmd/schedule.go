@@ -16,10 +16,8 @@ import (
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/util/human"
-	"github.com/coppicehq/coppice/internal/util/shell"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
-	"github.com/coppicehq/coppice/tree"
 )
 
 // Command returns "coppice schedule".
@@ -109,52 +107,6 @@ func scheduleUsage(cmd *cobra.Command, err error) error {
 		return app.Usage(cmd, "%s", app.Unprefixed(err))
 	}
 	return err
-}
-
-func scheduleList(a *app.App) *cobra.Command {
-	var options schedule.ListOptions
-	cmd := &cobra.Command{
-		Use:   "list",
-		Short: "List schedules",
-		Long: `List schedules by name, with their last run and next tick.
-
-States:
-  active   it ticks; "overdue" if no scheduler has come for a minute, "failing" if a tick failed
-  paused   an operator or a failed run has paused it
-  ended    it has no more ticks
-  removed  its program no longer declares it`,
-		Example: "  coppice schedule list\n  coppice schedule list --json | jq '.[] | select(.overdue)'",
-		Args:    app.Operands(),
-		RunE: withHome(a, func(cmd *cobra.Command, st *store.Store, _ []string) error {
-			rows, next, err := schedule.ForStore(st, nil).List(cmd.Context(), options)
-			if err != nil {
-				return scheduleUsage(cmd, err)
-			}
-			if next != "" {
-				defer fmt.Fprintln(a.Err, "there are more rows; next page: --after "+shell.Quote(next))
-			}
-			return app.WriteList(a, rows, "schedules", view.NewSchedule, writeSchedules)
-		}),
-	}
-	app.AddLimitFlag(cmd, &options.Limit, 100)
-	cmd.Flags().StringVar(&options.After, "after", "", "list names after this one (for paging)")
-	a.AddJSONFlag(cmd)
-	return cmd
-}
-
-func writeSchedules(a *app.App, rows []schedule.Schedule) error {
-	t := term.NewTable("name~", "state", "cron~", "zone~", "kind~", "last run", "next tick")
-	for _, s := range view.List(rows, view.NewSchedule) {
-		last, next := "-", "-"
-		if s.Last != nil {
-			last = a.PaintState(tree.State(s.Last.State))
-		}
-		if len(s.Next) > 0 {
-			next = human.Time(&s.Next[0])
-		}
-		t.AddRow(s.Name, scheduleState(a, s), human.OneLine(s.Cron, 60), s.Zone, human.OneLine(s.Kind, 60), last, next)
-	}
-	return a.WriteTable(t)
 }
 
 func scheduleState(a *app.App, s view.Schedule) string {

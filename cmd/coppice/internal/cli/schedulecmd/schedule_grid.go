@@ -18,14 +18,16 @@ import (
 // maxStepColumns is how many steps get a column.
 const maxStepColumns = 8
 
-// writeGrid prints a row for each run and a column for each step. Of many steps, only failed and running ones get a column, and
-// another column counts those that are done.
-func writeGrid(a *app.App, grid view.RunGrid, zone string) error {
-	location, _ := cron.LoadZone(zone) // nil if this program does not know it
-	location = cmp.Or(location, time.UTC)
+// writeGrid prints a row for each run and a column for each step. Of many steps, only those that failed, run or were ended by an
+// operator get a column, and another column counts those that are done.
+func writeGrid(a *app.App, grid view.RunGrid) error {
+	location := zoneOrUTC(grid.Zone)
 	shown := stepColumns(grid)
 	counted := len(shown) < len(grid.Steps)
 	headings := []string{"scheduled", "cause?", "state", "tree>", "took>"}
+	if grid.PeriodParam != "" {
+		headings = slices.Replace(headings, 0, 1, "period", "scheduled?")
+	}
 	versioned := slices.ContainsFunc(grid.Runs, func(r view.GridRun) bool { return len(r.Versions) > 0 })
 	if versioned {
 		headings = append(headings, "version")
@@ -43,8 +45,12 @@ func writeGrid(a *app.App, grid view.RunGrid, zone string) error {
 			when = "  rerun"
 		}
 		row := []any{
-			when, human.OneLine(r.Cause, 20), a.PaintState(tree.State(r.State)), cmp.Or(app.TextIf(r.Job != 0, r.Job.String()), "-"),
+			when, human.OneLine(r.Cause, 20), runState(a, r),
+			cmp.Or(app.TextIf(r.Job != 0, r.Job.String()+app.TextIf(r.Expired, " (expired)")), "-"),
 			cmp.Or(took(r.Seconds), "-"),
+		}
+		if grid.PeriodParam != "" {
+			row = slices.Insert(row, 0, any(cmp.Or(r.Period, "-")))
 		}
 		if versioned {
 			row = append(row, cmp.Or(human.OneLine(strings.Join(r.Versions, ","), 48), "-"))
@@ -56,7 +62,7 @@ func writeGrid(a *app.App, grid view.RunGrid, zone string) error {
 			row = append(row, describeCell(a, r, step))
 		}
 		t.AddRow(row...)
-		if note := runNote(r, location); note != "" {
+		if note := runNote(r, grid.PeriodParam, location); note != "" {
 			t.AddNote(note)
 		}
 	}
@@ -71,6 +77,27 @@ func writeGrid(a *app.App, grid view.RunGrid, zone string) error {
 	return nil
 }
 
+// zoneOrUTC returns a schedule's zone, or UTC if this program does not know it.
+func zoneOrUTC(zone string) *time.Location {
+	location, _ := cron.LoadZone(zone)
+	return cmp.Or(location, time.UTC)
+}
+
+// runState returns the state of a run, and of its period. A cancelled run lacks results, so it must not look like a skipped step.
+func runState(a *app.App, r view.GridRun) string {
+	switch {
+	case r.GivenUp != nil:
+		return "given up"
+	case r.Missing && (r.State == "skipped" || r.State == "cancelled"):
+		return a.Paint(term.Red, r.State+" (missing)")
+	case r.State == "cancelled":
+		return a.Paint(term.Yellow, r.State)
+	case r.Partial:
+		return a.Paint(term.Yellow, r.State+" (in part)")
+	}
+	return a.PaintState(tree.State(r.State))
+}
+
 // stepColumns returns the indexes of the steps that get a column.
 func stepColumns(grid view.RunGrid) (shown []int) {
 	add := func(wanted func(view.GridCell) bool) {
@@ -83,7 +110,9 @@ func stepColumns(grid view.RunGrid) (shown []int) {
 		}
 	}
 	add(func(c view.GridCell) bool { return c.State == "dead" || c.State == "stalled" || c.Failed > 0 })
-	add(func(c view.GridCell) bool { return c.State == "running" || len(grid.Steps) <= maxStepColumns })
+	add(func(c view.GridCell) bool {
+		return c.State == "running" || c.Operator != "" || len(grid.Steps) <= maxStepColumns
+	})
 	slices.Sort(shown)
 	return shown
 }
@@ -109,6 +138,10 @@ func describeCell(a *app.App, r view.GridRun, step int) string {
 	c := r.Cells[i]
 	state := a.PaintState(tree.State(c.State))
 	switch {
+	case c.Operator == "dismissed":
+		return a.Paint(term.Yellow, c.Operator)
+	case c.Operator != "":
+		return a.Paint(term.Yellow, c.Operator+" by operator")
 	case c.Failed > 0:
 		return a.Paint(term.Red, fmt.Sprintf("%s/%s dead", human.Count(c.Failed), human.Count(c.Rows)))
 	case c.State == "running" && c.Rows > 0:
@@ -126,9 +159,15 @@ func took(seconds *float64) string {
 	return human.Duration(time.Duration(*seconds * float64(time.Second)))
 }
 
-// runNote returns the params of a run, or else explains its state.
-func runNote(r view.GridRun, location *time.Location) string {
-	if _, params, found := strings.Cut(r.Run, " "); found {
+// runNote says who gave a period up, or returns the params of a run if its period is not the only one, or else explains its state.
+func runNote(r view.GridRun, periodParam string, location *time.Location) string {
+	_, params, _ := strings.Cut(r.Run, " ")
+	switch {
+	case r.GivenUp != nil:
+		return human.OneLine(fmt.Sprintf("by %s on %s: %s", r.GivenUp.By, formatTick(r.GivenUp.At.In(location)), r.GivenUp.Reason), 300)
+	case params == periodParam+"="+r.Period, r.Expired && len(r.Cells) > 0:
+		return ""
+	case params != "":
 		return human.OneLine(params, 300)
 	}
 	return r.Explanation + app.TextIf(r.BlockedBy != 0, " (job "+r.BlockedBy.String()+")") +

@@ -36,9 +36,9 @@ func scheduleShow(a *app.App) *cobra.Command {
 A cell shows the state and duration of a step, or the number of its dead rows. If there are more
 than eight steps, only failed and running steps get a column. A rerun is listed next to its tick,
 and a skipped tick shows the reason. The grid of a pipeline includes its runs from "coppice run" and
-"coppice tree insert".
+"coppice tree insert". Runs keep their periods and steps when their history expires.
 
-Ticks are in the schedule's time zone. To inspect a run, pass its TREE to "coppice tree show".
+Times are in the schedule's time zone. To inspect a run, pass its TREE to "coppice tree show".
 For the definition of a tree, add --json.`,
 		Example: "  coppice schedule show nightly\n  coppice schedule show nightly --json | jq .schedule.job",
 		Args:    app.Operands("NAME"),
@@ -66,7 +66,7 @@ For the definition of a tree, add --json.`,
 				return err
 			}
 			fmt.Fprintln(a.Out)
-			return writeGrid(a, grid, detail.Schedule.Zone)
+			return writeGrid(a, grid)
 		}),
 	}
 	app.BoundedInt(cmd, &limit, "runs", 10, 1, store.MaxPage, "maximum number of runs and skipped ticks")
@@ -79,8 +79,8 @@ For the definition of a tree, add --json.`,
 func scheduleFields(a *app.App, s view.Schedule) []term.Field {
 	seconds := func(n float64) string { return human.Duration(time.Duration(n * float64(time.Second))) }
 	inZone := func(at *time.Time) string {
-		zone, err := time.LoadLocation(s.Zone)
-		if at == nil || err != nil || zone == time.UTC {
+		zone := zoneOrUTC(s.Zone)
+		if at == nil || zone == time.UTC {
 			return human.Time(at)
 		}
 		return formatTick(at.In(zone))
@@ -88,9 +88,9 @@ func scheduleFields(a *app.App, s view.Schedule) []term.Field {
 	fields := []term.Field{
 		{"schedule", s.Name},
 		{"state", scheduleState(a, s)},
-		{"paused", app.TextIf(s.PausedAt != nil, human.Time(s.PausedAt)+" by "+human.OneLine(s.PausedBy, 200))},
+		{"paused", app.TextIf(s.PausedAt != nil, inZone(s.PausedAt)+" by "+human.OneLine(s.PausedBy, 200))},
 		{"pause note", human.OneLine(s.PauseNote, 2000)},
-		{"error", app.TextIf(s.Error != "", human.OneLine(s.Error, 2000)+" ("+human.Time(s.ErrorAt)+")")},
+		{"error", app.TextIf(s.Error != "", human.OneLine(s.Error, 2000)+" ("+inZone(s.ErrorAt)+")")},
 		{"lag", app.TextIf(s.LagSeconds > app.ScheduleBehind.Seconds(), seconds(s.LagSeconds))},
 		{"cron", human.OneLine(s.Cron, cron.MaxLength)},
 		{"zone", s.Zone},
@@ -108,6 +108,9 @@ func scheduleFields(a *app.App, s view.Schedule) []term.Field {
 			app.TextIf(s.Missed == string(schedule.MissedAll), ", "+human.Rate(s.Pace))},
 		{"on failure", cmp.Or(app.TextIf(s.PauseOnFailure, "pause"), app.TextIf(s.ContinueOnFailure, "continue with the next tick"))},
 		{"runs", fmt.Sprintf("%s started, %s skipped", human.Count(s.RunsStarted), human.Plural(s.TicksSkipped, "tick"))},
+		{"failed", app.TextIf(s.FailedPeriods > 0, human.Plural(s.FailedPeriods, "period"))},
+		{"missing", app.TextIf(s.MissingPeriods > 0,
+			human.Plural(s.MissingPeriods, "period")+"; see "+a.Invocation.Command("schedule", "periods", s.Name, "--missing"))},
 	}
 	if b := s.Backfill; b != nil {
 		fields = append(fields, term.Field{"backfill", fmt.Sprintf("%s: %s of %s from %s to %s",

@@ -1,0 +1,112 @@
+package schedulecmd
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/internal/util/shell"
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// stripLegend explains the marks of [periodMark].
+const stripLegend = "+ completed  > running  . waiting  F failed  M missing  c cancelled\n- skipped    g given up  ? unknown"
+
+func scheduleList(a *app.App) *cobra.Command {
+	var options schedule.ListOptions
+	cmd := &cobra.Command{
+		Use:   "list",
+		Short: "List schedules",
+		Long: `List schedules by name, with their last run, next tick and recent periods.
+
+States:
+  active   it ticks; "overdue" if no scheduler has come for a minute, "failing" if a tick failed
+  paused   an operator or a failed run has paused it
+  ended    it has no more ticks
+  removed  its program no longer declares it
+
+RECENT has a mark for each of the last 14 periods, oldest first:
+  ` + strings.ReplaceAll(stripLegend, "\n", "\n  ") + `
+
+FAILED and MISSING also count older periods. Only a schedule with a date or time param has missing
+periods, and they include its failed ones.`,
+		Example: `  coppice schedule list
+  coppice schedule list --missing --search sales
+  coppice schedule list --json | jq '.[] | select(.overdue)'`,
+		Args: app.Operands(),
+		RunE: withHome(a, func(cmd *cobra.Command, st *store.Store, _ []string) error {
+			rows, next, err := schedule.ForStore(st, nil).List(cmd.Context(), options)
+			if err != nil {
+				return scheduleUsage(cmd, err)
+			}
+			if next != "" {
+				defer fmt.Fprintln(a.Err, "there are more rows; next page: --after "+shell.Quote(next))
+			}
+			return app.WriteList(a, rows, "schedules", view.NewSchedule, writeSchedules)
+		}),
+	}
+	app.AddLimitFlag(cmd, &options.Limit, 100)
+	cmd.Flags().StringVar(&options.After, "after", "", "list names after this one (for paging)")
+	cmd.Flags().StringVar(&options.Search, "search", "", "only those with each of these words in their name, kind or queues")
+	cmd.Flags().BoolVar(&options.Missing, "missing", false, "only those with missing periods")
+	a.AddJSONFlag(cmd)
+	return cmd
+}
+
+func writeSchedules(a *app.App, rows []schedule.Schedule) error {
+	t := term.NewTable("name~", "state", "cron~?", "zone~?", "kind~?", "last run?", "next tick", "recent", "failed>", "missing>")
+	var explain bool
+	for _, s := range view.List(rows, view.NewSchedule) {
+		last := "-"
+		if s.Last != nil {
+			last = a.PaintState(tree.State(s.Last.State))
+		}
+		next := "-"
+		if len(s.Next) > 0 {
+			next = s.Next[0].Format(time.DateTime + " MST")
+		}
+		t.AddRow(s.Name, scheduleState(a, s), human.OneLine(s.Cron, 60), s.Zone, human.OneLine(s.Kind, 60), last, next,
+			cmp.Or(periodStrip(a, s), "none"), redUnlessZero(a, s.FailedPeriods), redUnlessZero(a, s.MissingPeriods))
+		explain = explain || slices.ContainsFunc(s.Recent, func(p view.RecentPeriod) bool { return p.State != "completed" })
+	}
+	if explain {
+		defer a.Hint("recent periods, oldest first:\n%s", stripLegend)
+	}
+	return a.WriteTable(t)
+}
+
+func redUnlessZero(a *app.App, n int64) string {
+	if n == 0 {
+		return "0"
+	}
+	return a.Paint(term.Red, human.Count(n))
+}
+
+// periodStrip returns a mark for each recent period of a schedule.
+func periodStrip(a *app.App, s view.Schedule) string {
+	return strings.Join(view.List(s.Recent, func(p view.RecentPeriod) string { return a.Paint(periodMark(p)) }), "")
+}
+
+func periodMark(p view.RecentPeriod) (term.Color, string) {
+	switch {
+	case p.State == "completed":
+		return term.Green, "+"
+	case p.State == "running":
+		return term.Blue, ">"
+	case p.State == "failed":
+		return term.Red, "F"
+	case p.Missing:
+		return term.Red, "M"
+	}
+	return term.Faint, cmp.Or(map[string]string{"waiting": ".", "cancelled": "c", "skipped": "-", "given_up": "g"}[p.State], "?")
+}

@@ -1,0 +1,93 @@
+package summary
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/period"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// missingPeriods is a row of missingPeriodsSQL: a schedule that has missing periods, or is overdue.
+type missingPeriods struct {
+	Schedule, Queue string
+	Overdue         bool
+	Count           int64
+	Live, Failed    int64     // of those: the ones that run again, and the ones that a retry can finish
+	FailedRuns      []tree.ID // the first ten
+	Oldest, Newest  string
+}
+
+// missingPeriodsSQL reads the first entries of schedules_pkey, and their entries in periods_attention.
+const missingPeriodsSQL = `SELECT s.name, s.queues[1], s.overdue, m.* FROM (
+	SELECT name, queues, (` + jobsql.ScheduleOverdue + `) IS TRUE AS overdue FROM {s}.schedules
+	WHERE removed_at IS NULL AND ($1::text[] IS NULL OR queues <@ $1::text[]) ORDER BY name LIMIT $2::integer) s
+CROSS JOIN LATERAL (
+	SELECT count(*) AS n, count(*) FILTER (WHERE state IN ('queued', 'running')), count(*) FILTER (WHERE failed),
+		(array_agg(root_id ORDER BY starts_at) FILTER (WHERE failed))[:10], coalesce(min(value), ''), coalesce(max(value), '')
+	FROM (SELECT *, state IN ('stalled', 'dead') AND reason IS NULL AS failed FROM {s}.periods WHERE schedule = s.name AND missing) p) m
+WHERE m.n > 0 OR s.overdue`
+
+// countMissing counts the missing periods, and those whose ticks are overdue. Only the former make a problem of this type: the
+// latter need a scheduler and no backfill, which the problem [NoScheduler] says.
+func countMissing(ctx context.Context, db *pgdb.DB, schedules []missingPeriods) (total int64, err error) {
+	var overdue []string
+	for _, m := range schedules {
+		total += m.Count
+		if m.Overdue {
+			overdue = append(overdue, m.Schedule)
+		}
+	}
+	if len(overdue) == 0 {
+		return total, nil
+	}
+	summaries, err := period.Summaries(ctx, db, overdue, 0)
+	for _, s := range summaries {
+		total += int64(s.Overdue)
+	}
+	return total, err
+}
+
+func missingProblems(schedules []missingPeriods) (problems []Problem) {
+	for _, m := range schedules {
+		if m.Count > 0 {
+			problems = append(problems, m.problem())
+		}
+	}
+	return problems
+}
+
+func (m missingPeriods) problem() Problem {
+	p := Problem{
+		Type: MissingPeriods, NeedsAttention: true, Schedule: m.Schedule, Queue: m.Queue, Count: Count{N: m.Count},
+		Text:    fmt.Sprintf("schedule %s has %s", m.Schedule, human.Plural(m.Count, "missing period")),
+		Command: []string{"schedule", "backfill", m.Schedule, "--missing"},
+	}
+	switch {
+	case m.Oldest == m.Newest:
+		p.Text += ": " + m.Oldest
+	case m.Count == 2:
+		p.Text += ": " + m.Oldest + " and " + m.Newest
+	default:
+		p.Text += " between " + m.Oldest + " and " + m.Newest
+	}
+	if m.Failed > 0 {
+		p.Text += "; " + human.Inflect(m.Failed, "has failed and needs", "have failed and need") + " a retry"
+	}
+	if m.Live > 0 {
+		p.Text += "; " + human.Inflect(m.Live, "is", "are") + " being made up"
+	}
+	switch m.Count { // a backfill leaves both kinds alone
+	case m.Live:
+		p.Command = []string{"schedule", "show", m.Schedule}
+	case m.Live + m.Failed:
+		p.Command = []string{"dlq", "retry", "--dry-run"}
+		for _, root := range m.FailedRuns {
+			p.Command = append(p.Command, "--tree", root.String())
+		}
+	}
+	return p
+}
