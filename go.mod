@@ -14,7 +14,7 @@ require (
 	github.com/jackc/puddle/v2 v2.2.4
 	github.com/jedib0t/go-pretty/v6 v6.8.3
 	github.com/lib/pq v1.10.9
-	github.com/mfridman/interpolate v0.0.2
+	github.com/mfridman/interpolate v0.0.2 // indirect
 	github.com/peterldowns/pgtestdb v0.1.1
 	github.com/pressly/goose/v3 v3.24.1
 	github.com/prometheus/client_golang v1.19.1

@@ -6,18 +6,10 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
-
-	"github.com/mfridman/interpolate"
 )
 
-const (
-	schemaVariable = "COPPICE_SCHEMA"
-
-	// At the start of a string literal a single quote in the name has to be doubled
-	// as well as a double quote, so the placeholder there becomes another variable.
-	placeholderLiteral = `'"${COPPICE_SCHEMA:-coppice}"`
-	literalVariable    = "COPPICE_SCHEMA_IN_LITERAL"
-)
+// schemaVariable stands for the name of the schema in a migration file.
+const schemaVariable = "${COPPICE_SCHEMA:-coppice}"
 
 // script is a parsed migration file, with the schema filled in.
 type script struct {
@@ -29,11 +21,8 @@ type script struct {
 // parse splits a migration file into its sections and fills in the schema. It
 // follows goose's rules for annotations and ENVSUB, but ignores the environment.
 func parse(text, schema string) (script, error) {
-	name := strings.ReplaceAll(schema, `"`, `""`)
-	env := interpolate.NewMapEnv(map[string]string{
-		schemaVariable:  name,
-		literalVariable: strings.ReplaceAll(name, `'`, `''`),
-	})
+	substitute := substitution(schema, "$")
+	removeKnown := substitution("", "")
 
 	var (
 		parsed   script
@@ -60,11 +49,11 @@ func parse(text, schema string) (script, error) {
 			continue
 		}
 		if expand {
-			expanded, err := substitute(line, env)
-			if err != nil {
-				return script{}, err
+			// goose would silently remove a $tag$ or a $1.
+			if strings.Contains(line, "$") && strings.Contains(removeKnown.Replace(line), "$") {
+				return script{}, fmt.Errorf("a dollar sign meant for the server must be doubled in %q", line)
 			}
-			line = expanded
+			line = substitute.Replace(line)
 		}
 		section.WriteString(line)
 	}
@@ -96,21 +85,17 @@ func annotation(line string) string {
 	return strings.ToLower(strings.TrimSpace(rest))
 }
 
-// substitute replaces the placeholders of one line, and "$$" with "$". It rejects any
-// other variable, because goose would silently remove a $tag$ or a $1 that was meant
-// for the server.
-func substitute(line string, env interpolate.Env) (string, error) {
-	line = strings.ReplaceAll(line, placeholderLiteral, `'"${`+literalVariable+`:-coppice}"`)
-	names, err := interpolate.Identifiers(line)
-	if err != nil {
-		return "", fmt.Errorf("a dollar sign meant for the server must be doubled: %w in %q", err, line)
-	}
-	for _, name := range names {
-		if name != schemaVariable && name != literalVariable {
-			return "", fmt.Errorf("a dollar sign meant for the server must be doubled: unknown variable %s in %q", name, line)
-		}
-	}
-	return interpolate.Interpolate(env, line)
+// substitution replaces the schema's variable and escaped dollar signs, as goose does. It does not call goose's library for
+// that, whose API differs between the versions that an application's goose may require.
+func substitution(schema, dollar string) *strings.Replacer {
+	name := strings.ReplaceAll(schema, `"`, `""`)
+	return strings.NewReplacer(
+		`'"`+schemaVariable, `'"`+strings.ReplaceAll(name, `'`, `''`), // at the start of a string literal
+		schemaVariable, name,
+		`\\`, `\\`,
+		`\$`, dollar,
+		`$$`, dollar,
+	)
 }
 
 // gooseFile writes s as a migration file for goose, without ENVSUB.
