@@ -3,6 +3,7 @@ package dlq
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
@@ -42,6 +43,35 @@ func (l *Letters) eachBatch(ctx context.Context, f Filter, do func(bounded *Filt
 	}
 }
 
+// eachBatchInTurn is eachBatch for a retry. If there are several batches, scheduled runs come last, in the order of their periods.
+func (l *Letters) eachBatchInTurn(ctx context.Context, f Filter, do func(bounded *Filter, ids []tree.ID) error) error {
+	postponed := deadletter.PostponedRuns{}
+	var filter *Filter
+	err := l.eachBatch(ctx, f, func(bounded *Filter, ids []tree.ID) (err error) {
+		filter = bounded
+		if len(ids) == matchingBatch || len(postponed) > 0 {
+			ids, err = postponed.Take(ctx, l.db, ids)
+		}
+		if err != nil || len(ids) == 0 {
+			return err
+		}
+		return do(bounded, ids)
+	})
+	if err != nil {
+		return err
+	}
+	entries, err := postponed.Entries(ctx, l.db)
+	if err != nil {
+		return err
+	}
+	for ids := range slices.Chunk(entries, matchingBatch) {
+		if err := do(filter, ids); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // RetryMatching retries the dead letters that match f when it is called, oldest first, in batches of 5,000.
 // Jobs that die later are excluded, and no entry is retried twice. If progress is not nil, it is called with
 // the running totals after each batch. The result's Refused field lists the first 1,000 refused entries.
@@ -54,7 +84,7 @@ func (l *Letters) eachBatch(ctx context.Context, f Filter, do func(bounded *Filt
 func (l *Letters) RetryMatching(ctx context.Context, by By, o Options, f Filter, progress func(Retried)) (*Retried, error) {
 	total := &Retried{}
 	var skipped deadletter.Skipped
-	err := l.eachBatch(ctx, f, func(bounded *Filter, ids []tree.ID) error {
+	err := l.eachBatchInTurn(ctx, f, func(bounded *Filter, ids []tree.ID) error {
 		var err error
 		if o, err = deadletter.Compare(ctx, l.db, *bounded, o, nil); err != nil { // only before the first batch
 			return err

@@ -40,6 +40,8 @@ func TestOlderProgramsLeaveNewerSchedulesAlone(t *testing.T) { //nolint:tparalle
 			outdated, err := rows.ListOutdated(f.t.Context(), pgdb.Of(f.client.Store()))
 			require.NoError(f.t, err)
 			require.Len(f.t, outdated, 1)
+			f.travel(f.on(2))
+			require.Contains(f.t, f.status(), "its scheduler is too old")
 
 			_, err = f.Pause(f.t.Context(), "s", ann())
 			require.NoError(f.t, err)

@@ -61,6 +61,7 @@ func TestOverlapWaitRunsEveryTickInOrder(t *testing.T) { //nolint:tparallel // t
 			f.behindSlowRun(schedule.Definition{Missed: schedule.MissedSkip, Window: time.Hour}, 5)
 			f.requireLag(3 * day)
 			require.False(f.t, f.get().Overdue)
+			require.Contains(f.t, f.status(), "4 ticks not run")
 			f.endInTurn()
 			require.Equal(f.t, []int{1, 2, 3, 4, 5}, f.insertedDays())
 			f.requireLag(0)

@@ -38,6 +38,7 @@ const (
 	WarnUnselectedCancelled = "unselected_cancelled"
 	WarnOtherParams         = "other_params"
 	WarnRejectionLapses     = "rejection_lapses"
+	WarnRemovedStep         = "removed_step"
 	WarnStranded            = "stranded"
 	WarnDismissed           = "dismissed"
 	WarnNeedsRerun          = "needs_rerun" // one for each of the first few trees whose orphans no option restores

@@ -38,6 +38,9 @@ func (r *Retry) SideEffectWarnings() (out []Warning) {
 	add(WarnRejectionLapses, s.Rejected, "rejected step has skip_on_timeout, so its tree goes on",
 		"rejected steps have skip_on_timeout, so their trees go on", " if nobody answers again ("+strings.Join(rejections, "; ")+
 			"); to uphold a rejection, dismiss the step before the retry, or reject it again afterwards")
+	add(WarnRemovedStep, s.RunsWithRemovedSteps, "run will wait for a step", "runs will wait for steps",
+		" that the schedule no longer has and no worker runs ("+human.OneLine(strings.Join(s.RemovedKinds, ", "), 200)+
+			"); put a renamed or removed step back, or run the period with today's steps: coppice schedule backfill NAME --period PERIOD --rerun")
 	add(WarnStranded, s.Stranded, "detached job belongs", "detached jobs belong",
 		" to a pipeline file, and cannot run outside its run; without the option detach, the plan shows what works")
 	add(WarnDismissed, s.Dismissed, "superseded job is kept as dismissed, because its queue has",

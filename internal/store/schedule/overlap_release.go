@@ -36,9 +36,9 @@ var (
 	forgetWaitsSQL = `DELETE FROM {s}.schedule_waits WHERE schedule = $1::text AND root_id = ANY (ARRAY(
 		SELECT root_id FROM {s}.schedule_waits w WHERE w.schedule = $1::text AND NOT ` + hasJob("w.root_id", "j.held") + `))`
 
-	// nextTurnSQL ends the wait of the oldest run if none is in progress, and of all if the schedule allows overlap or is gone. A held
-	// job keeps its place in its group, so a run must also start if the one in progress waits behind it there. It uses the
-	// primary keys, jobs_tree and jobs_group.
+	// nextTurnSQL ends the wait of the run of the earliest period if none is in progress, and of all if the schedule allows overlap
+	// or is gone. The runs $2 give way, and so come last. A held job keeps its place in its group, so a run must also start if
+	// the one in progress waits behind it there. It uses the primary keys, jobs_tree and jobs_group.
 	nextTurnSQL = sync.OnceValue(func() string {
 		return `WITH waits AS MATERIALIZED (
 			SELECT root_id FROM {s}.schedule_waits WHERE schedule = $1::text
@@ -50,7 +50,7 @@ var (
 			NOT EXISTS (SELECT FROM {s}.schedules WHERE name = $1::text AND on_overlap <> 'allow')
 			OR NOT EXISTS (SELECT FROM active) AND w.root_id = (SELECT n.root_id FROM waits n
 				WHERE NOT ` + cancellingRunIsNext + ` OR (SELECT undoes FROM {s}.failure_jobs WHERE job_id = n.root_id)
-				ORDER BY n.root_id LIMIT 1)
+				ORDER BY n.root_id = ANY ($2::bigint[]), ` + periodOrder("n.root_id") + ` LIMIT 1)
 			OR NOT EXISTS (SELECT FROM active a WHERE ` + hasJob("a.job_id", "j.state = 'running'") + `) AND w.root_id IN (
 				SELECT (SELECT f.root_id ` + jobsql.FromGroupHead + `) FROM active a CROSS JOIN LATERAL ` + members("a.job_id") + `
 				WHERE j.group_key IS NOT NULL AND j.state = 'ready'))
@@ -86,7 +86,11 @@ func releaseNextRun(ctx context.Context, db *pgdb.DB, schedule string) error {
 		if _, err := tx.Exec(ctx, db.SQL(forgetWaitsSQL), schedule); err != nil {
 			return err
 		}
-		rows, _ := tx.Query(ctx, db.SQL(nextTurnSQL()), schedule) // CollectRows returns the error
+		last, err := giveWayToWaiting(ctx, db, pgdb.PgxTx(tx), schedule)
+		if err != nil {
+			return err
+		}
+		rows, _ := tx.Query(ctx, db.SQL(nextTurnSQL()), schedule, last) // CollectRows returns the error
 		roots, err := pgx.CollectRows(rows, pgx.RowTo[int64])
 		if err != nil || len(roots) == 0 {
 			return err

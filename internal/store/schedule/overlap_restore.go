@@ -59,29 +59,26 @@ func isInProgress(schedule, root string) string {
 	return `(` + hasJob(root, "true") + ` AND NOT ` + HasStopped(schedule, root) + `)`
 }
 
-const (
-	// restoredRunsSQL finds the runs among the trees $1 by their roots' metadata, since a schedule forgets old runs. A detached orphan
-	// or failure job has a tick too, but is no run, nor is an unknown root outside the schedule's queues. An undo job stands for its run.
-	// Other metadata is not parsed, which may fail. It uses the primary keys, history_id and audit_tree, without locks.
-	restoredRunsSQL = `SELECT u.id, s.name, coalesce(r.meta ->> '` + reserved.ScheduledAt + `', ''), coalesce(r.meta ->> '` + reserved.ScheduleCause + `', ''),
-			coalesce(f.root_id, 0)
-		FROM unnest($1::bigint[]) AS u(id)
-		CROSS JOIN LATERAL (SELECT meta, queue FROM {s}.dead_jobs WHERE id = u.id
-			UNION ALL SELECT meta, queue FROM {s}.jobs WHERE id = u.id
-			UNION ALL SELECT meta, queue FROM {s}.history WHERE id = u.id LIMIT 1) r
-		CROSS JOIN LATERAL (SELECT name FROM {s}.schedules s
-			WHERE name = CASE WHEN ` + jobsql.RootMayHaveSchedule + ` THEN r.meta ->> '` + reserved.Schedule + `' END
-				AND on_overlap <> 'allow' AND (r.queue = ANY (queues)
-					OR (SELECT true FROM {s}.schedule_runs WHERE schedule = s.name AND job_id = u.id LIMIT 1)) OFFSET 0) s
-		LEFT JOIN LATERAL (SELECT root_id FROM {s}.failures WHERE undoes AND job_id = u.id
-			AND root_id = ` + jobsql.FailedTreeOfRoot + ` OFFSET 0) f ON true
-		WHERE EXISTS (SELECT FROM {s}.schedules WHERE name > '' AND on_overlap <> 'allow')
-			AND (f.root_id IS NOT NULL OR ` + jobsql.RootIsNoFailureJob + `)
-			AND (SELECT s.name FROM {s}.audit a WHERE a.root_id = u.id AND a.job_id = u.id AND a.action = 'detach' LIMIT 1) IS NULL
-		ORDER BY u.id`
-	// lockSchedulesSQL locks schedules by ascending name, using schedules_pkey.
-	lockSchedulesSQL = `SELECT true FROM {s}.schedules WHERE name = ANY ($1::text[]) ORDER BY name FOR UPDATE`
-)
+// restoredRunsSQL finds the runs among the trees $1. A detached orphan or failure job has a tick too, but is no run. An undo job
+// stands for its run. Other metadata is not parsed, which may fail. It uses the primary keys, history_id and audit_tree, without locks.
+var restoredRunsSQL = `SELECT u.id, s.name, coalesce(r.meta ->> '` + reserved.ScheduledAt + `',
+			(SELECT to_json(tick) #>> '{}' FROM {s}.period_runs WHERE root_id = coalesce(f.root_id, u.id)), ''),
+		coalesce(r.meta ->> '` + reserved.ScheduleCause + `', ''), coalesce(f.root_id, 0)
+	FROM unnest($1::bigint[]) AS u(id)
+	CROSS JOIN LATERAL (SELECT meta, queue, created_at FROM {s}.dead_jobs WHERE id = u.id
+		UNION ALL SELECT meta, queue, created_at FROM {s}.jobs WHERE id = u.id
+		UNION ALL SELECT meta, queue, created_at FROM {s}.history WHERE id = u.id LIMIT 1) r
+	CROSS JOIN LATERAL (SELECT name, queues, created_at FROM {s}.schedules
+		WHERE name = CASE WHEN ` + jobsql.RootMayHaveSchedule + ` THEN r.meta ->> '` + reserved.Schedule + `' END AND on_overlap <> 'allow' OFFSET 0) s
+	LEFT JOIN LATERAL (SELECT root_id FROM {s}.failures WHERE undoes AND job_id = u.id
+		AND root_id = ` + jobsql.FailedTreeOfRoot + ` OFFSET 0) f ON true
+	WHERE EXISTS (SELECT FROM {s}.schedules WHERE name > '' AND on_overlap <> 'allow')
+		AND (f.root_id IS NOT NULL OR ` + jobsql.RootIsNoFailureJob + `) AND ` + jobsql.IsRunOfSchedule("coalesce(f.root_id, u.id)") + `
+		AND (SELECT s.name FROM {s}.audit a WHERE a.root_id = u.id AND a.job_id = u.id AND a.action = 'detach' LIMIT 1) IS NULL
+	ORDER BY ` + periodOrder("u.id")
+
+// lockSchedulesSQL locks schedules by ascending name, using schedules_pkey.
+const lockSchedulesSQL = `SELECT true FROM {s}.schedules WHERE name = ANY ($1::text[]) ORDER BY name FOR UPDATE`
 
 // runStatesSQL returns inProgress and busy for the runs $1 of the schedules $2, using schedule_runs_pkey and schedule_waits_pkey.
 var runStatesSQL = sync.OnceValue(func() string {
@@ -95,7 +92,7 @@ var runStatesSQL = sync.OnceValue(func() string {
 	FROM unnest($1::bigint[], $2::text[]) WITH ORDINALITY AS u(root, name, n) ORDER BY u.n`
 })
 
-// FindRestoredRuns returns the runs among some trees, oldest first. With lock set it locks their schedules, which must come before any
+// FindRestoredRuns returns the runs among some trees, by period. With lock set it locks their schedules, which must come before any
 // lock on a job, so that no other run starts until the transaction ends.
 func FindRestoredRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int64, lock bool) (runs []RestoredRun, err error) {
 	err = pgdb.QueryTx(ctx, tx, db.SQL(restoredRunsSQL), []any{roots}, pgdb.EachRow(func(row pgdb.RowScanner) error {

@@ -14,10 +14,10 @@ import (
 type StoppedRuns []RestoredRun
 
 // continuingRunsSQL lists the trees of the live jobs $1 whose schedules continue on failure. It uses the primary keys, without locks.
-const continuingRunsSQL = `SELECT t.root_id FROM (SELECT DISTINCT (SELECT root_id FROM {s}.jobs WHERE id = u.id)
+var continuingRunsSQL = `SELECT t.root_id FROM (SELECT DISTINCT (SELECT root_id FROM {s}.jobs WHERE id = u.id)
 		FROM unnest($1::bigint[]) AS u(id)) t
-	CROSS JOIN LATERAL (SELECT meta FROM {s}.jobs WHERE id = t.root_id OFFSET 0) r
-	WHERE EXISTS (SELECT FROM {s}.schedules WHERE name > '' AND continue_on_failure) AND ` + control.RootContinuesOnFailure
+	CROSS JOIN LATERAL (SELECT * FROM {s}.jobs WHERE id = t.root_id OFFSET 0) r
+	WHERE EXISTS (SELECT FROM {s}.schedules WHERE name > '' AND continue_on_failure) AND ` + control.RootContinuesOnFailure()
 
 // LockStoppedRuns returns the stopped runs to which the parents of some dead letters belong. It locks their schedules, which must come
 // before any lock on a job.

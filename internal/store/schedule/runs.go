@@ -33,6 +33,8 @@ type run struct {
 	stopped bool          // see HasStopped
 	changed bool
 
+	givesWay bool // see removed_steps.go; only a step sets it
+
 	period *period.Period // nil: that of its tick or params
 }
 
@@ -97,7 +99,7 @@ func (r *run) public() Run {
 
 // inProgress reports whether the run is in the way of others.
 func (r *run) inProgress(def Definition) bool {
-	if r.stopped && def.ContinueOnFailure {
+	if r.givesWay || (r.stopped && def.ContinueOnFailure) {
 		return false
 	}
 	return r.current.inProgress() || r.undoing

@@ -180,6 +180,9 @@ func (s *step) observe(ctx context.Context) error {
 		}
 		r.setState(r.current)
 	}
+	if err := s.markGivingWay(ctx); err != nil {
+		return err
+	}
 	if failed == nil || !s.PauseOnFailure {
 		return nil
 	}

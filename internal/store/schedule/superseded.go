@@ -14,13 +14,13 @@ import (
 // endsIfSuperseded returns the condition that the root r is cancelled once a later tree replaces it. A cancellation must not start an
 // undo job.
 func endsIfSuperseded() string {
-	return control.RootContinuesOnFailure + ` AND NOT ` + jobsql.HasUndoJob + ` AND ` + control.HasStopped("r.id")
+	return control.RootContinuesOnFailure() + ` AND NOT ` + jobsql.HasUndoJob + ` AND ` + control.HasStopped("r.id")
 }
 
 // stalledJobsSQL counts the live jobs of such roots among $1, by their ticks $2. It uses jobs_pkey, jobs_stalled and jobs_tree, without locks.
 var stalledJobsSQL = `SELECT u.tick, 1 + (SELECT count(*) FROM {s}.jobs WHERE root_id = r.id AND parent_id IS NOT NULL)
 	FROM unnest($1::bigint[], $2::bigint[]) AS u(root, tick)
-	CROSS JOIN LATERAL (SELECT id, meta FROM {s}.jobs WHERE id = u.root OFFSET 0) r
+	CROSS JOIN LATERAL (SELECT * FROM {s}.jobs WHERE id = u.root OFFSET 0) r
 	WHERE ` + endsIfSuperseded()
 
 // countStalledJobs returns, by tick, how many jobs [CancelSupersededRuns] would cancel if the tick were repeated now.
@@ -46,7 +46,7 @@ func (runs earlierRuns) countStalledJobs(ctx context.Context, db *pgdb.DB) (map[
 // that an operator has retried although it was superseded.
 var supersededRunsSQL = `SELECT r.id FROM (SELECT DISTINCT root_id FROM {s}.jobs WHERE ` + jobsql.Stalled + `) t
 	CROSS JOIN LATERAL (SELECT original_id FROM {s}.reruns WHERE root_id = t.root_id OFFSET 0) own
-	CROSS JOIN LATERAL (SELECT id, meta FROM {s}.jobs WHERE id = t.root_id OFFSET 0) r
+	CROSS JOIN LATERAL (SELECT * FROM {s}.jobs WHERE id = t.root_id OFFSET 0) r
 	WHERE EXISTS (SELECT FROM {s}.schedules WHERE name > '' AND continue_on_failure)
 		AND CASE WHEN (SELECT max(root_id) FROM {s}.reruns WHERE original_id = own.original_id) > r.id
 			THEN ` + endsIfSuperseded() + `

@@ -151,7 +151,7 @@ func (s *step) start(ctx context.Context, r *run) error {
 	}
 	s.record(r, RunRunning)
 	s.started, s.RunsStarted = append(s.started, r), s.RunsStarted+1
-	return nil
+	return s.holdGivingWay(ctx)
 }
 
 func (s *step) insert(ctx context.Context, r *run) (id tree.ID, duplicate bool, err error) {

@@ -72,8 +72,7 @@ func FannedOut(ctx context.Context, db *pgdb.DB, id tree.ID) (bool, error) {
 // this record cannot be written by an insert. It uses the primary keys and takes no locks.
 func StartedBySchedule(ctx context.Context, db *pgdb.DB, schedule string, root tree.ID) (bool, error) {
 	found, err := pgdb.QueryOne(ctx, db, pgdb.TxOptions{}, pgx.RowTo[bool],
-		`SELECT EXISTS (SELECT FROM {s}.schedule_runs WHERE schedule = $1::text AND state <> 'skipped'
-		AND job_id IN ($2::bigint, (SELECT original_id FROM {s}.reruns WHERE root_id = $2::bigint)))`, schedule, int64(root))
+		`SELECT EXISTS (SELECT FROM {s}.period_runs WHERE root_id = $2::bigint AND schedule = $1::text AND cause <> 'insert')`, schedule, int64(root))
 	if err != nil {
 		return false, fmt.Errorf("find the scheduled run of tree %d: %w", root, err)
 	}

@@ -38,6 +38,8 @@ type lateSchedule struct {
 	Cron, Zone  string
 	Cursor, End *time.Time
 	Now         time.Time // less its jitter
+
+	Outdated bool // a program that is too old for it has tried to run it
 }
 
 // lateSchedulesSQL reads the first entries of schedules_pkey, the newest runs of each (schedule_runs_pkey), and the tree that is
@@ -45,15 +47,17 @@ type lateSchedule struct {
 var lateSchedulesSQL = `SELECT s.name, s.queues[1], coalesce(s.owner, ''), s.overdue,
 	` + age("CASE WHEN s.overdue THEN s.due_at WHEN r.behind THEN r.scheduled_at END") + `,
 	CASE WHEN r.behind THEN r.ticks ELSE 0 END, coalesce(j.id, 0), coalesce(j.stalled, false),
-	s.cron, s.zone, s.cursor_at, s.end_at, now() + (s.clock_offset_us - s.jitter_us) * interval '1 microsecond'
+	s.cron, s.zone, s.cursor_at, s.end_at, now() + (s.clock_offset_us - s.jitter_us) * interval '1 microsecond', s.outdated
 FROM (
 	SELECT name, queues, owner, due_at, paused_at, on_overlap, coalesce(error IS NULL AND ` + jobsql.ScheduleOverdue + `, false) AS overdue,
-		cron, zone, end_at, clock_offset_us, jitter_us, continue_on_failure,
+		cron, zone, end_at, clock_offset_us, jitter_us, continue_on_failure, (outdated_at >= due_at) IS TRUE AS outdated,
 		CASE WHEN watching AND on_missed = 'all' THEN greatest(cursor_at, start_at) END AS cursor_at
 	FROM {s}.schedules WHERE removed_at IS NULL AND ($1::text[] IS NULL OR queues <@ $1::text[]) ORDER BY name LIMIT $2::integer) s
 LEFT JOIN LATERAL (
-	SELECT *, reason = 'overlap' OR on_overlap IS NOT NULL AS behind FROM {s}.schedule_runs
-	WHERE schedule = s.name ORDER BY id DESC LIMIT 1) r ON true
+	SELECT min(scheduled_at) AS scheduled_at, count(*) AS ticks, true AS behind FROM {s}.schedule_runs
+	WHERE s.on_overlap = 'wait' AND schedule = s.name AND state = 'queued' HAVING count(*) > 0
+	UNION ALL (SELECT scheduled_at, ticks, reason = 'overlap' OR on_overlap IS NOT NULL FROM {s}.schedule_runs
+		WHERE schedule = s.name ORDER BY id DESC LIMIT 1) LIMIT 1) r ON true
 LEFT JOIN LATERAL (
 	SELECT j.id, (SELECT j.id <> started.job_id OR NOT s.continue_on_failure FROM {s}.jobs
 		WHERE root_id = j.id AND ` + jobsql.Stalled + ` LIMIT 1) AS stalled
@@ -63,7 +67,7 @@ LEFT JOIN LATERAL (
 	WHERE NOT ` + schedule.HasStopped("s.name", "started.job_id") + `
 	ORDER BY started.id DESC LIMIT 1) j ON true
 WHERE s.overdue OR s.paused_at IS NULL AND j.id IS NOT NULL
-	AND (r.behind OR (j.stalled OR s.cursor_at IS NOT NULL) AND s.on_overlap IN ('skip', 'queue'))`
+	AND (r.behind OR (j.stalled OR s.cursor_at IS NOT NULL) AND s.on_overlap IN ('skip', 'queue', 'wait'))`
 
 func scheduleProblems(schedules []lateSchedule) (problems []Problem) {
 	for _, l := range schedules {
@@ -100,6 +104,11 @@ func (l lateSchedule) problem(ticks Count) Problem {
 			p.owner = l.Owner
 			p.Text += "; start " + l.Owner + ", which declares it"
 			p.Command = []string{"schedule", "list"}
+		}
+		if l.Outdated {
+			p.Text = fmt.Sprintf("schedule %s is overdue by %s because its scheduler is too old for it; upgrade that program",
+				l.Name, human.Duration(l.Wait))
+			p.Command = []string{"doctor"}
 		}
 		return p
 	}

@@ -28,10 +28,19 @@ func WasResumed(root string) string {
 		AND action IN ('restore', 'complete', 'dismiss', 'delete') LIMIT 1) IS TRUE)`
 }
 
-// RootContinuesOnFailure is true if the root r belongs to a schedule that continues on failure. It uses schedules_pkey.
-const RootContinuesOnFailure = `(CASE WHEN ` + jobsql.RootMayHaveSchedule + `
-	AND EXISTS (SELECT FROM {s}.schedules WHERE name > '' AND continue_on_failure)
-	THEN (SELECT continue_on_failure FROM {s}.schedules WHERE name = r.meta ->> '` + reserved.Schedule + `') END IS TRUE)`
+// RootContinuesOnFailure is true if the root r is a run of a schedule that continues on failure. It uses the primary keys.
+func RootContinuesOnFailure() string {
+	return `(CASE WHEN ` + jobsql.RootMayHaveSchedule + ` AND EXISTS (SELECT FROM {s}.schedules WHERE name > '' AND continue_on_failure)
+		THEN (SELECT continue_on_failure AND ` + jobsql.IsRunOfSchedule("r.id") + `
+			FROM {s}.schedules s WHERE name = r.meta ->> '` + reserved.Schedule + `') END IS TRUE)`
+}
+
+// isFileRun is true if the root r is that of a pipeline file on workers. An inserted run may have no record, so one that has moved to
+// another queue is known by the options of its root.
+func isFileRun() string {
+	return `(r.kind = '` + params.RootKindPrefix + `' || r.queue OR (starts_with(r.kind, '` + params.RootKindPrefix + `')
+		AND NOT starts_with(r.queue, '` + jobsql.LocalRunPrefix + `') AND ` + jobsql.RequiresChildren("r.meta") + `))`
+}
 
 // outlivesDeadline is true if job r is the root of a failed run that must stay retryable: that of a pipeline file on workers, or of a
 // schedule that continues on failure. A retry lifts the deadline of a dead job. Such a root has only stalled, so its deadline would
@@ -39,7 +48,7 @@ const RootContinuesOnFailure = `(CASE WHEN ` + jobsql.RootMayHaveSchedule + `
 //
 //nolint:gochecknoglobals // SQL that is never changed
 var outlivesDeadline = `CASE WHEN r.parent_id IS NOT NULL OR r.round = 0 THEN false
-	WHEN r.kind = '` + params.RootKindPrefix + `' || r.queue OR ` + RootContinuesOnFailure + `
+	WHEN ` + isFileRun() + ` OR ` + RootContinuesOnFailure() + `
 	THEN ` + WasResumed("r.id") + ` OR ` + HasStopped("r.id") + ` ELSE false END`
 
 // liftDeadlinesSQL examines the first $1 entries of jobs_deadline, and locks roots by jobs_pkey with SKIP LOCKED.

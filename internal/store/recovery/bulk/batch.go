@@ -63,6 +63,9 @@ func processEntries(ctx context.Context, db *pgdb.DB, tx pgx.Tx,
 	b *bulkRow, list []deadletter.Entry, after *deadletter.Restored,
 ) (taken int, all bool, err error) {
 	deferred, err := deferFailureJobs(ctx, db, tx, b, list)
+	if err == nil {
+		deferred, err = deferLaterPeriods(ctx, db, tx, b, list, deferred)
+	}
 	if err != nil {
 		return 0, false, err
 	}

@@ -34,7 +34,8 @@ type deferral struct {
 	After *deadletter.DeadKey `json:"after,omitempty"`
 	Row   int64               `json:"row,omitempty"` // the job that was locked; 0: the lock was not on a job
 
-	FailureJob bool `json:"failure_job,omitempty"` // the tree is not locked, but waits for the canary
+	FailureJob bool `json:"failure_job,omitempty"` // the tree is not locked, but waits for the canary or for its run
+	Turn       bool `json:"turn,omitempty"`        // it is not locked, but follows the runs of earlier periods
 }
 
 // deferredBatch is the deferred work now being processed: either entries or all matches in some trees. If both are
@@ -156,7 +157,11 @@ func nextDeferredBatch(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow) 
 		b.idle = true
 		return true, describeLock(ctx, db, tx, b, locked[0])
 	}
-	b.carried.Deferred = slices.Concat(afterCanary, locked)
+	free, rest, err := nextInTurn(ctx, db, tx, free)
+	if err != nil {
+		return false, err
+	}
+	b.carried.Deferred = slices.Concat(rest, afterCanary, locked)
 	b.cursor = free[0].After
 	for _, d := range free {
 		switch {

@@ -7,6 +7,7 @@
 //   - batch.go reads the next entries and deletes or, with restore.go, restores them.
 //   - unblocked.go adds the steps that wait for restored jobs to the operation.
 //   - deferred.go defers locked entries, and refusals.go counts those that were refused or rejected.
+//   - turns.go defers scheduled runs, so that they are restored by period.
 //   - jobs_step.go does the work of an operation on live jobs, which jobs.go starts, with package control.
 //   - rerun_step.go does that of a bulk rerun, which rerun_plan.go plans and rerun.go starts, with package rerun.
 //

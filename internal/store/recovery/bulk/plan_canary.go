@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/onfailure"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -115,11 +116,31 @@ func markTried(ctx context.Context, db *pgdb.DB, spec Spec, causes, kinds map[st
 func canaryMembers(ctx context.Context, db *pgdb.DB, spec Spec, withFailureJobs bool) (entries, roots []tree.ID, err error) {
 	page := deadletter.DeadPage{OldestFirst: true, Limit: MaxCanaryTrees}
 	options := deadletter.FoundBy(&spec.Filter, spec.Options)
+	take := func(d deadletter.DeadRow, detached bool) (full bool) {
+		if spec.Options.Only || detached {
+			entries = append(entries, d.ID)
+		} else if !slices.Contains(roots, d.RootID) {
+			roots = append(roots, d.RootID)
+		}
+		return len(entries)+len(roots) == spec.Canary.Trees
+	}
+	var postponed []int64 // runs that follow those of earlier periods
+	entriesOf := map[int64][]deadletter.DeadRow{}
 	for range deadletter.MaxRestoreEntries / MaxCanaryTrees {
 		list, next, err := deadletter.DeadLetters(ctx, db, spec.Filter, page)
-		if err != nil || len(list) == 0 {
-			return entries, roots, err
+		if err != nil {
+			return nil, nil, err
 		}
+		if len(list) == 0 {
+			break
+		}
+		last := list[len(list)-1]
+		trees := pgdb.Column(list, func(d deadletter.DeadRow) int64 { return int64(d.RootID) })
+		early, err := deadletter.OutOfTurn(ctx, db, db.Autocommit(), spec.Filter, trees, deadletter.DeadKey{FailedAt: last.FailedAt, ID: last.ID}, postponed)
+		if err != nil {
+			return nil, nil, err
+		}
+		postponed = append(postponed, early...)
 		plan, err := deadletter.PlanRestore(ctx, db, pgdb.Column(list, func(d deadletter.DeadRow) tree.ID { return d.ID }), options)
 		if err != nil {
 			return nil, nil, err
@@ -133,12 +154,9 @@ func canaryMembers(ctx context.Context, db *pgdb.DB, spec Spec, withFailureJobs 
 			switch {
 			case refused[d.ID] || !restored[d.ID] && !restored[d.RootID]:
 			case !withFailureJobs && slices.Contains(failureJobs, int64(d.RootID)):
-			case spec.Options.Only || restored[d.ID] && d.ID != d.RootID: // the latter is detached
-				entries = append(entries, d.ID)
-			case !slices.Contains(roots, d.RootID):
-				roots = append(roots, d.RootID)
-			}
-			if len(entries)+len(roots) == spec.Canary.Trees {
+			case slices.Contains(postponed, int64(d.RootID)):
+				entriesOf[int64(d.RootID)] = append(entriesOf[int64(d.RootID)], d)
+			case take(d, restored[d.ID] && d.ID != d.RootID):
 				return entries, roots, nil
 			}
 		}
@@ -146,5 +164,13 @@ func canaryMembers(ctx context.Context, db *pgdb.DB, spec Spec, withFailureJobs 
 			break
 		}
 	}
-	return entries, roots, nil
+	turns, err := schedule.ByPeriod(ctx, db, db.Autocommit(), postponed)
+	for _, t := range turns {
+		for _, d := range entriesOf[t.Root] {
+			if take(d, false) {
+				return entries, roots, err
+			}
+		}
+	}
+	return entries, roots, err
 }

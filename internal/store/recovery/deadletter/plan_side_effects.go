@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/where"
+	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -27,6 +28,9 @@ type SideEffects struct {
 
 	Stranded  int // jobs of pipeline files that are detached, and cannot run outside their runs
 	Dismissed int // superseded dead letters that are kept as dismissed, for their queues' archives or floors
+
+	RunsWithRemovedSteps int      // scheduled runs that would wait for a step that no longer exists
+	RemovedKinds         []string // the kinds of those steps, in order
 
 	ScheduledRuns int              // restored trees that have a period
 	Periods       []period.RunName // the first few, by schedule and period
@@ -51,6 +55,8 @@ func (s *SideEffects) Add(more SideEffects) {
 	s.OtherParams += more.OtherParams
 	s.Stranded += more.Stranded
 	s.Dismissed += more.Dismissed
+	s.RunsWithRemovedSteps += more.RunsWithRemovedSteps
+	s.RemovedKinds = pgdb.SortedUnique(slices.Concat(s.RemovedKinds, more.RemovedKinds))
 	s.ScheduledRuns += more.ScheduledRuns
 	s.Periods = firstN(slices.Concat(s.Periods, more.Periods), planExamples, period.RunName.Compare)
 }
@@ -87,7 +93,19 @@ func (p *planner) addSideEffects(ctx context.Context, rs *readSet, e *entrySet, 
 	if err == nil {
 		s.OtherParams, err = p.countOtherParams(ctx, rs)
 	}
+	if err == nil {
+		err = p.findRemovedSteps(ctx, rs, &s)
+	}
 	p.plan.sideEffects.Add(s)
+	return err
+}
+
+func (p *planner) findRemovedSteps(ctx context.Context, rs *readSet, s *SideEffects) error {
+	byRun, err := schedule.RemovedSteps(ctx, p.db, p.tx, rs.chosen)
+	s.RunsWithRemovedSteps = len(byRun)
+	for _, kinds := range byRun {
+		s.RemovedKinds = append(s.RemovedKinds, kinds...)
+	}
 	return err
 }
 

@@ -26,7 +26,7 @@ type Request struct {
 	DetachedTrees []int64        // trees that were detached from the filter's, and still match it
 	Options       RestoreOptions // for a retry
 	Monitored     bool           // a canary or stop condition counts the restored jobs
-	PlainOnly     bool           // a restore returns pgdb.ErrRollback if a tree is, or has, a failure job or a rerun
+	PlainOnly     bool           // a restore returns pgdb.ErrRollback for a scheduled run, or a tree that is or has a failure job or a rerun
 }
 
 func (r *Request) entryFilter() *DeadFilter {

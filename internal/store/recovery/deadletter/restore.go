@@ -162,6 +162,9 @@ func restoreTrees(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 	}
 	r := &restorer{db: db, tx: tx, o: o, by: by, entries: e, out: &Restored{}}
 	runs, err := schedule.FindRestoredRuns(ctx, db, tx, roots, true) // schedules come first in the lock order
+	if err == nil && o.plainOnly && len(runs) > 0 {                  // an ordinary step puts runs in order
+		err = pgdb.ErrRollback
+	}
 	if err == nil {
 		err = r.run(ctx, roots, joined)
 	}
@@ -259,6 +262,9 @@ func restoreInBatches(ctx context.Context, db *pgdb.DB, ids []tree.ID, o Restore
 	var entries entrySet
 	err = db.Retry(ctx, pgdb.RetryConflicts, func() (err error) {
 		entries, out.Refused, err = loadEntries(ctx, db, db.Autocommit(), ids, nil, o, by)
+		if err == nil && !entries.fitOneBatch() {
+			entries.roots, err = schedule.SortByPeriod(ctx, db, db.Autocommit(), entries.roots)
+		}
 		return err
 	})
 	if err == nil {

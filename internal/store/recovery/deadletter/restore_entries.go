@@ -155,6 +155,15 @@ func groupEntries(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 // weight is how much of a transaction's restoreBatchSize a tree takes.
 func (e *entrySet) weight(root int64) int { return max(e.size[root], 1) }
 
+// fitOneBatch reports whether one transaction restores all the trees.
+func (e *entrySet) fitOneBatch() bool {
+	size := 0
+	for _, root := range e.roots {
+		size += e.weight(root)
+	}
+	return size <= restoreBatchSize
+}
+
 // TreeSizes counts each tree's dead letters, up to limit.
 func TreeSizes(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int64, limit int32) (map[int64]int, error) {
 	size := make(map[int64]int, len(roots))

@@ -183,7 +183,7 @@ func scheduleCreate(a *app.App) *cobra.Command {
 Describe a single job with --kind, --queue and --args. For a tree or for other job options, pass
 --job a document as for "coppice tree insert", such as {"kind": "report", "children": [...]}.
 A pipeline file also gives its params and its schedule, whose settings the flags override. --param
-replaces the default of a param. For a date, it takes an offset from the tick, such as -7d.
+replaces the default of a param. For a date or time, give an offset from the tick, such as -7d.
 
 ` + schedulePoliciesHelp,
 		Example: `  coppice schedule create digest --cron "0 7 * * MON-FRI" --zone Europe/Berlin --kind mail.digest
