@@ -30,7 +30,7 @@ func TestGridAndListReadTheRecordOfPeriods(t *testing.T) {
 	root := decode[view.ScheduleTrigger](f.post("/schedules/sales/trigger", object{})).Run.Job
 	f.Kill(f.Worker(), q, 2)
 	f.CompleteNext(f.Worker(), "bank", 1)
-	decode[object](f.post("/dead-letters/complete", object{"ids": []any{root + 1}, "reason": "done by hand"}))
+	decode[object](f.post("/dead-letters/complete", object{"ids": []any{root + 1}, "result": 1, "reason": "done by hand"}))
 	decode[object](f.post("/dead-letters/dismiss", object{"ids": []any{root + 2}, "reason": "not needed"}))
 	f.finishRuns(q)
 

@@ -141,7 +141,7 @@ func testGridAfterExpiry(t *testing.T, f *fixture) {
 	f.Exec(`DELETE FROM coppice.history WHERE queue = $1`, q)
 
 	grid := f.grid("/schedules/expiring/grid")
-	require.Equal(t, []string{"trigger ended", "rerun stalled a:completed b:dead"}, gridLines(grid))
+	require.Equal(t, []string{"trigger completed a:completed b:completed", "rerun stalled a:completed b:dead"}, gridLines(grid))
 	assert.True(t, grid.Runs[0].Expired)
 	assert.True(t, grid.Runs[1].Cells[0].Expired)
 	assert.Empty(t, f.grid("/pipelines/expiring/grid").Runs, "the schedule is not that of a pipeline")

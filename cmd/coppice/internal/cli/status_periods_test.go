@@ -44,7 +44,7 @@ func TestMissingPeriodsShowUntilTheyAreMadeUp(t *testing.T) {
 		"schedule sales has 2 missing periods: 2025-03-02 and 2025-03-03\n    coppice schedule backfill sales --missing\n")
 	require.Equal(t, 1, f.run("status", "--strict").code)
 	f.run("status", "--strict", "--queue", "stock").ok()
-	require.Regexp(t, `13:00:00 \+09:00 +\+MM +0 +2\n$`, f.schedule("list --missing").ok())
+	require.Regexp(t, `UTC +\+MM +0 +2\n$`, f.schedule("list --missing").ok())
 	require.Regexp(t, `MISSING\nstock .* none +0 +0\n$`, f.schedule("list --search", "TASK ock").ok())
 
 	f.schedule("give-up sales --period 2025-03-03 --why holiday --actor ann --yes").ok()
@@ -59,7 +59,7 @@ func TestMissingPeriodsShowUntilTheyAreMadeUp(t *testing.T) {
 	require.Regexp(t, `\+Fg +1 +1\n`, f.schedule("list").ok())
 	require.Equal(t, []string{"dlq", "retry", "--dry-run", "--tree", (dead - 1).String()},
 		readJSON[view.Status](f.run("status", "--json")).Problems[1].Command)
-	f.run("dlq", "complete", dead.String(), "--why", "loaded by hand", "--yes").ok()
+	f.run("dlq", "complete", dead.String(), "--result", "1", "--why", "loaded by hand", "--yes").ok()
 	k.FinishAll(k.Worker(), "sales")
 	require.Contains(t, f.schedule("show sales").ok(), "completed by operator")
 	f.run("status", "--strict").ok()
@@ -87,7 +87,8 @@ func TestStatusSaysOnceWhatManySchedulesShare(t *testing.T) {
 
 	status := readJSON[view.Status](f.run("status", "--json"))
 	require.Len(t, status.Problems, 30)
-	require.Equal(t, []any{"p00", true, true, false}, []any{status.Problems[0].Queue, status.Problems[0].Grouped, status.MoreProblems, status.MoreUngrouped})
+	require.Equal(t, []any{"p00", true, true, false},
+		[]any{status.Problems[0].Queue, status.Problems[0].Grouped, status.MoreProblems, status.MoreUngrouped})
 	require.GreaterOrEqual(t, status.MissingPeriods, int64(48), "overdue ticks count")
 	for _, g := range status.ProblemGroups {
 		require.Equal(t, 12, g.Count)

@@ -87,7 +87,7 @@ func TestStatusAndListCostNoMoreAsPeriodsAccumulate(t *testing.T) {
 		read(t, st, summary.MaxRows)
 		_, _, err := schedule.ForStore(st, nil).List(t.Context(), schedule.ListOptions{})
 		require.NoError(t, err)
-		return slices.DeleteFunc(recorder.Sent, func(s storetest.Statement) bool { return !strings.Contains(s.SQL, ".period") })
+		return slices.DeleteFunc(recorder.Sent, func(s storetest.Statement) bool { return s.Settings() == "" && !strings.Contains(s.SQL, ".period") })
 	}
 	start := func(name string) {
 		startNightly(t, k, name, oneStep)

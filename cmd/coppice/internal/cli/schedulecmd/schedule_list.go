@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -73,7 +72,7 @@ func writeSchedules(a *app.App, rows []schedule.Schedule) error {
 		}
 		next := "-"
 		if len(s.Next) > 0 {
-			next = s.Next[0].Format(time.DateTime + " MST")
+			next = human.Time(&s.Next[0])
 		}
 		t.AddRow(s.Name, scheduleState(a, s), human.OneLine(s.Cron, 60), s.Zone, human.OneLine(s.Kind, 60), last, next,
 			cmp.Or(periodStrip(a, s), "none"), redUnlessZero(a, s.FailedPeriods), redUnlessZero(a, s.MissingPeriods))
