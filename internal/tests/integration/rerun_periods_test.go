@@ -36,8 +36,9 @@ func TestBulkRerunReportsOutcomesAndRepeatsWhatDidNotComplete(t *testing.T) {
 	spec := store.RerunBulkSpec{Where: []string{"parent=null"}, Skip: []string{"ship"}}
 	started, err := e.StartRerunBulk(t.Context(), spec, storetest.Actor())
 	require.NoError(t, err)
-	require.Equal(t, 1, e.QueryInt(`SELECT count(*) FROM coppice.rerun_bulks WHERE needs_schema > 77 AND tokens + withheld_tokens < -1e9`),
+	require.Equal(t, 1, e.QueryInt(`SELECT count(*) FROM coppice.rerun_bulks WHERE needs_schema > 77 AND pace <= 1e6 AND tokens + withheld_tokens < -1e9`),
 		"release 0.4.0 would run the step")
+	require.Zero(t, started.Pace)
 	ended, err := e.Store.RunBulk(t.Context(), started.ID, nil)
 	require.NoError(t, err)
 	require.Equal(t, bulk.RerunOutcomes{Live: 5}, ended.Rerun.Outcomes)

@@ -90,7 +90,7 @@ func frontEndCases() []frontEndCase {
 		{"tree rerun 40 --skip typo", "/trees/40/rerun", `{"skip": ["typo"]}`, "1 rerun-refused", ""},
 		{"tree rerun 40 --skip=", "/trees/40/rerun", `{"skip": [""]}`, "2 invalid-request", ""},
 		{"tree rerun --where parent=40 --skip 42", "/trees/rerun", `{"where": ["parent=40"], "skip": ["42"]}`, `{"skipped": 1}`, "rerun"},
-		{"tree rerun 4 --replace", "/trees/4/rerun", `{"replace": true}`, `{"cancelled_dead_letters": 1}`, "rerun"},
+		{"tree rerun 20 --replace", "/trees/20/rerun", `{"replace": true}`, `{"cancelled_dead_letters": 1}`, "rerun"},
 		{"tree rerun 1", "/trees/1/rerun", `{}`, "1 rerun-refused", ""},
 
 		{"queue fair mail", "/queues/mail/fair", `{"fair": true}`, `{"fair": true, "changed": true}`, "queue_fair"},

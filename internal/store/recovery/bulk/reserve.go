@@ -22,6 +22,11 @@ const (
 	withheldTokens = `CASE WHEN b.needs_schema <= ` + periodsSchema + ` THEN b.pace * ` + jobsql.WithheldSeconds + ` ELSE b.withheld_tokens END`
 	// reservedNoPace replaces jobsql.NoPace if needs_schema is set. Release 0.3.0 knows that value, and would ignore the tokens.
 	reservedNoPace = jobsql.NoPace + ` + 1`
+	// highestPace is MaxPace. It replaces both after conditionsSchema, because release 0.4.0 obeys the tokens only with a valid pace.
+	highestPace = `1000000`
+	// requestedPace is the pace that operation b was given, or zero.
+	requestedPace = `CASE WHEN b.pace < CASE WHEN b.needs_schema > ` + conditionsSchema + ` THEN ` + highestPace + ` ELSE ` + jobsql.NoPace + ` END
+		THEN b.pace ELSE 0 END`
 	// needSchemaSQL precedes reserveSQL, and uses the primary key.
 	needSchemaSQL = `UPDATE {s}.bulks SET needs_schema = $2::text::integer WHERE id = $1::bigint`
 )
@@ -32,7 +37,8 @@ const (
 const reserveSQL = `UPDATE {s}.bulks SET (pace, withheld_tokens, tokens) = (
 	SELECT p, CASE WHEN needs_schema IS NULL THEN p * ` + jobsql.WithheldSeconds + ` ELSE 0 END,
 		tokens - p * ` + jobsql.WithheldSeconds + `
-	FROM coalesce(pace, CASE WHEN needs_schema IS NULL THEN ` + jobsql.NoPace + ` ELSE ` + reservedNoPace + ` END) p) WHERE id = $1::bigint`
+	FROM coalesce(pace, CASE WHEN needs_schema IS NULL THEN ` + jobsql.NoPace + `
+		WHEN needs_schema > ` + conditionsSchema + ` THEN ` + highestPace + ` ELSE ` + reservedNoPace + ` END) p) WHERE id = $1::bigint`
 
 // reserveRerun keeps release 0.4.0 from a new bulk rerun. It would run the steps to skip, and refuse the trees that are stalled or whose
 // reruns did not complete.

@@ -74,7 +74,7 @@ type stepState struct {
 const (
 	// bulkRowColumns selects a bulkRow from b, except for the number of deaths.
 	bulkRowColumns = `b.id, b.kind, b.state, b.actor, coalesce(b.reason, ''), coalesce(b.why, ''), b.filter, b.options,
-		CASE WHEN b.pace < ` + jobsql.NoPace + ` THEN b.pace ELSE 0 END, b.canary_trees, b.canary_share, b.canary_ms, b.stop_share, b.stop_after,
+		` + requestedPace + `, b.canary_trees, b.canary_share, b.canary_ms, b.stop_share, b.stop_after,
 		b.started_at, b.finished_at, b.stepped_at, clock_timestamp(), b.matched, b.done, b.entries,
 			b.trees, b.jobs, b.resumed, b.refused, b.failed,
 		b.sums, b.refused_by, b.refusals, b.failures, b.canary, b.canary_passed,
