@@ -78,7 +78,10 @@ type Config struct {
 	// KeepHeldHistory is how long the dead letters of a completed tree hold back its expired history, counted from its
 	// completion. Zero, the default, means forever.
 	KeepHeldHistory *time.Duration
-	// NoDefaultRetention makes this reaper purge errors, audit rows and queues only if their retention has been set.
+	// KeepPeriods is how long a schedule keeps the record of a period, counted from its last change. The default is 400 days; zero
+	// means forever. A schedule keeps only its latest 10,000 periods in any case.
+	KeepPeriods *time.Duration
+	// NoDefaultRetention makes this reaper purge errors, audit rows, periods and queues only if their retention has been set.
 	NoDefaultRetention bool
 
 	// Archiver stores the expired dead letters of queues that require archiving; see [Directory]. If it is nil, this reaper
@@ -110,6 +113,7 @@ func keepFields(c *Config) []keepField {
 		{"KeepTokens", retention.Tokens, &c.KeepTokens},
 		{"KeepLocalRuns", retention.LocalRuns, &c.KeepLocalRuns},
 		{"KeepHeldHistory", retention.HeldHistory, &c.KeepHeldHistory},
+		{"KeepPeriods", retention.SchedulePeriods, &c.KeepPeriods},
 	}
 }
 

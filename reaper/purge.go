@@ -105,7 +105,7 @@ func (r *Reaper) history(ctx context.Context, drain *DrainOptions) (result, erro
 	}
 	purgeFinished := func(ctx context.Context) (int64, bool, error) { return r.purgeFinished(ctx, drain != nil) }
 	for _, part := range []func(context.Context) (removed int64, more bool, err error){
-		purgeFinished, r.purgeErrors, r.purgeAudit, r.purgeKeptKeys, r.purgeIdempotencyKeys, r.purgeIfSet,
+		purgeFinished, r.purgeErrors, r.purgeAudit, r.purgeKeptKeys, r.purgeIdempotencyKeys, r.purgeIfSet, r.purgePeriods,
 	} {
 		for more := true; more; {
 			removed, remaining, err := part(ctx)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/access/idempotency"
+	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/recovery/decision"
 	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
@@ -54,6 +55,14 @@ func (r *Reaper) purgeIfSet(ctx context.Context) (removed int64, more bool, err 
 		}
 	}
 	return removed, more, err
+}
+
+func (r *Reaper) purgePeriods(ctx context.Context) (removed int64, more bool, err error) {
+	keep, err := r.keep(ctx, retention.SchedulePeriods)
+	if err != nil {
+		return 0, false, err
+	}
+	return period.Purge(ctx, r.db, keep)
 }
 
 // purgeLocalRuns skips the runs that a process has opened, even if it has no worker yet.

@@ -115,6 +115,7 @@ const (
 	HistoryDefault = integrity.HistoryDefault // the history has a default partition
 	HistoryDay     = integrity.HistoryDay     // only a purge drops a history partition
 	ScheduleRuns   = integrity.ScheduleRuns   // a schedule handles each tick once
+	PeriodRecord   = integrity.PeriodRecord   // the record of a period agrees with its tree
 	RemoteQueue    = integrity.RemoteQueue    // a remote worker runs only jobs of its queues
 )
 

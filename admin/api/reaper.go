@@ -58,6 +58,7 @@ type reaperRetentionRequest struct {
 	Tokens      param.Quantity `json:"keep_tokens,omitempty" doc:"Revoked and expired tokens."`
 	LocalRuns   param.Quantity `json:"keep_local_runs,omitempty" doc:"Failed and interrupted local runs."`
 	HeldHistory param.Quantity `json:"keep_held_history,omitempty" doc:"History that the dead letters of a completed tree hold back."`
+	Periods     param.Quantity `json:"keep_periods,omitempty" doc:"The records of the periods of schedules."`
 }
 
 func setReaperRetention(ctx context.Context, c *call, in *struct{ Body reaperRetentionRequest }) (out view.ReaperRetentions, err error) {
@@ -67,7 +68,7 @@ func setReaperRetention(ctx context.Context, c *call, in *struct{ Body reaperRet
 	}
 	periods, err := ops.ParseReaperRetention(periodValues(map[string]param.Quantity{
 		"keep-audit": b.Audit, "keep-errors": b.Errors, "keep-idle": b.Idle, "keep-dismissed": b.Dismissed,
-		"keep-tokens": b.Tokens, "keep-local-runs": b.LocalRuns, "keep-held-history": b.HeldHistory,
+		"keep-tokens": b.Tokens, "keep-local-runs": b.LocalRuns, "keep-held-history": b.HeldHistory, "keep-periods": b.Periods,
 	}))
 	if err != nil {
 		return out, bodyProblem(err)

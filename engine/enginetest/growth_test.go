@@ -32,12 +32,13 @@ const oneDay = 24 * time.Hour
 // unusedTables says what bounds each table to which the simulation does not write.
 func unusedTables() map[string]string {
 	return map[string]string{
-		"origins":       "one row for each origin that an operator describes",
-		"limits":        "one row for each limit that an operator sets",
-		"completions":   "a worker deletes its rows when it reads them, and those of workers that are gone",
-		"bulk_children": "a canary deletes the rows that it has counted, and the rest go with its bulk operation",
-		"expected_logs": "a reaper deletes a row when its log has arrived or its job is gone",
-		"archived_jobs": "at most one row for each dead letter",
+		"origins":        "one row for each origin that an operator describes",
+		"limits":         "one row for each limit that an operator sets",
+		"completions":    "a worker deletes its rows when it reads them, and those of workers that are gone",
+		"bulk_children":  "a canary deletes the rows that it has counted, and the rest go with its bulk operation",
+		"expected_logs":  "a reaper deletes a row when its log has arrived or its job is gone",
+		"period_changes": "a transaction deletes its rows when it commits",
+		"archived_jobs":  "at most one row for each dead letter",
 	}
 }
 

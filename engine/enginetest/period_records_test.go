@@ -199,6 +199,11 @@ func TestThePeriodFollowsItsTree(t *testing.T) { //nolint:tparallel // the cases
 			n.must(n.letters.Complete(n.t.Context(), n.by, about(root+2), []byte(`"ok"`)))
 			n.runsTo("completed,withheld a=completed")
 		},
+		"an approval is no operator's completion": func(n *night) {
+			root := n.start(stamps(tree.WaitFor("approval", time.Hour, tree.Key("a"))))
+			n.must(n.Client().SendSignal(n.t.Context(), root, engine.Delivery{Name: "approval", Actor: "ada"}))
+			n.runsTo("completed a=completed")
+		},
 		"the dead letters are deleted": func(n *night) {
 			n.start(twoSteps(tree.OnDead(tree.Fail)), "b")
 			n.RunUntilBlocked(n.t)
@@ -212,12 +217,13 @@ func TestThePeriodFollowsItsTree(t *testing.T) { //nolint:tparallel // the cases
 			n.runsTo("dead,missing a=completed b=dead")
 		},
 		"a completion ends the giving up": func(n *night) {
-			n.start(tree.New(stamped{"root"}), "root")
+			root := n.start(tree.New(stamped{"root"}), "root")
 			n.RunUntilBlocked(n.t)
 			r, _ := n.record()
 			n.must(period.GiveUp(n.t.Context(), n.db, n.db.Autocommit(), "s", []period.Key{r.Key}, n.by))
 			n.is("dead")
-			n.retry(dlq.Options{})
+			clear(n.errs)
+			n.must(n.letters.Retry(n.t.Context(), n.by, dlq.Options{}, root))
 			n.runsTo("completed")
 			n.errs["root"] = engine.Fatal(errDown)
 			n.trigger()
@@ -258,4 +264,15 @@ func TestThePeriodFollowsItsTree(t *testing.T) { //nolint:tparallel // the cases
 		n.runsTo("completed a=completed")
 	}
 	nights(t, 7*oneDay, cases)
+}
+
+func TestPeriodsAreRecordedInATestsTransaction(t *testing.T) {
+	t.Parallel()
+	reg := engine.NewRegistry()
+	engine.MustWork(reg, func(context.Context, *engine.Job[stamped]) (string, error) { return "ok", nil })
+	tx := beginTx(t, enginetest.New(t, reg, enginetest.Config{}).Pool())
+	n := &night{Env: enginetest.New(t, reg, enginetest.Config{Tx: tx}), t: t, by: engine.By{Actor: "ada"}}
+	n.db = pgdb.Of(n.Client().Store())
+	n.start(tree.New(stamped{}))
+	n.runsTo("completed")
 }

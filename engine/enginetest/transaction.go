@@ -22,7 +22,12 @@ type testTx struct {
 	tx   pgdb.Tx
 	conn *pgx.Conn     // nil: the driver is not pgx
 	turn chan struct{} // full while the connection is lent
+
+	atCommit string // does what the commit of one of those transactions would; "" until the schema is known to exist
 }
+
+// recordPeriodsSQL fires the deferred trigger that keeps the records of periods.
+const recordPeriodsSQL = `SET CONSTRAINTS {s}.record_periods IMMEDIATE; SET CONSTRAINTS {s}.record_periods DEFERRED`
 
 func newTestTx(ctx context.Context, config *Config) *testTx {
 	t := &testTx{turn: make(chan struct{}, 1)}
@@ -47,7 +52,8 @@ const changedSettings = ` FROM pg_settings WHERE source = 'session' AND name !~ 
 
 // ownSettings lists the settings, without their prefix, in which Coppice's statements pass values to later ones and to triggers.
 // pg_settings does not show them. A test checks that the list is complete.
-const ownSettings = `allow_undone,completing,except,keyed,knows_schedule_params,knows_schema,may_purge,sender,states_checked,vacated,whole_trees`
+const ownSettings = `allow_undone,completing,except,keyed,knows_schedule_params,knows_schema,may_purge,records_periods,` +
+	`replacing,sender,states_checked,vacated,whole_trees`
 
 // restoreSettingsSQL gives the settings the values in the object $1, or else their defaults.
 const restoreSettingsSQL = `SELECT set_config(name, $1::text::json ->> name, true)` + changedSettings + `
@@ -73,6 +79,9 @@ func (t *testTx) lend(ctx context.Context, f func(*pgx.Conn) error) error {
 		}
 		if err := f(t.conn); err != nil || t.conn.PgConn().TxStatus() == 'E' {
 			return cmp.Or(err, errHandled)
+		}
+		if _, err := t.conn.Exec(ctx, t.atCommit); err != nil {
+			return err
 		}
 		return pgdb.QueryTx(ctx, tx, restoreSettingsSQL, []any{saved}, pgdb.DiscardRows)
 	})

@@ -54,7 +54,7 @@ func TickOf(ctx context.Context, job *engine.JobInfo) (tick Tick, err error) {
 			return tick, err
 		}
 	}
-	if meta[MetaName] == "" {
+	if meta[MetaName] == "" || meta[MetaTime] == "" { // the inserted run of a period names its schedule, but has no tick
 		return tick, ErrNotScheduled
 	}
 	at, err := time.Parse(time.RFC3339Nano, meta[MetaTime])

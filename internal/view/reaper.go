@@ -42,7 +42,7 @@ func NewReaperRun(expired int64, dryRun bool) ReaperRun {
 
 // ReaperRetention is how long reapers keep records that belong to no queue's retention.
 type ReaperRetention struct {
-	Name    string   `json:"name"`              // audit, errors, idle, dismissed, tokens, local_runs or held_history
+	Name    string   `json:"name"`              // audit, errors, idle, dismissed, tokens, local_runs, held_history or periods
 	Seconds *float64 `json:"retention_seconds"` // with the reapers that are running; null: forever
 	Default bool     `json:"default"`           // nobody has set it
 }

@@ -53,7 +53,8 @@ BEGIN
     UNION ALL SELECT 'dead', false, started_at, failed_at, pending + completed + dead + cancelled + removed, dead, NULL
     FROM dead_jobs WHERE id = job
     UNION ALL SELECT CASE WHEN skipped THEN 'skipped' WHEN state = 'cancelled' AND starts_with(error, 'dismissed: ') THEN 'dismissed' ELSE state END,
-      state = 'completed' AND actor IS NOT NULL, started_at, finished_at, pending + completed + dead + cancelled + removed, dead,
+      state = 'completed' AND actor IS NOT NULL AND (skipped OR kind <> 'coppice.signal'), started_at, finished_at,
+      pending + completed + dead + cancelled + removed, dead,
       substring(meta::text FROM '[{,] *"coppice[.]reused_from": *"([0-9]{1,18})"')::bigint
     FROM history WHERE id = job
     UNION ALL SELECT _outcome_without_history(run.root_id, job, change.left_as), change.by_operator IS TRUE, change.started_at,
@@ -61,6 +62,7 @@ BEGIN
     WHERE change.left_as IS DISTINCT FROM 'dead' -- deleting a dead letter does not change how the step ended
   ) found_in LIMIT 1;
   IF j.state IS NULL THEN
+    UPDATE period_steps SET state = 'ended' WHERE root_id = run.root_id AND job_id = job AND state IN ('pending', 'stalled');
     RETURN;
   ELSIF j.copy_of IS NOT NULL THEN
     SELECT * INTO source FROM period_steps WHERE root_id = run.rerun_of AND job_id = j.copy_of AND state = j.state;
@@ -121,6 +123,10 @@ BEGIN
       OR (SELECT bool_or(failed_children > 0) FROM period_steps WHERE root_id = root)) IS TRUE;
     run.state := j.state;
     run.ended_at := j.ended_at;
+  ELSIF run.state IN ('running', 'stalled') THEN -- it left while no trigger followed it
+    run.state := 'ended';
+  ELSE
+    run.partial := run.state = 'completed' AND (run.partial OR run.dismissed);
   END IF;
   run.undo_failed := run.state IN ('dead', 'cancelled') AND coalesce((SELECT f.undoes AND NOT f.retried
     AND (SELECT completed FROM failure_jobs WHERE job_id = f.job_id) IS NOT TRUE AND (SELECT true FROM jobs WHERE id = f.job_id) IS NULL
@@ -139,8 +145,10 @@ $$ DECLARE
   of_root period_changes;
   takes_over boolean := false;
   why text;
+  previous bigint;
 BEGIN
-  PERFORM FROM periods p WHERE (p.schedule, p.starts_at, p.position, p.kind) = (run.schedule, run.starts_at, run.position, run.kind) FOR UPDATE;
+  SELECT p.root_id INTO previous FROM periods p
+  WHERE (p.schedule, p.starts_at, p.position, p.kind) = (run.schedule, run.starts_at, run.position, run.kind) FOR UPDATE;
   SELECT * INTO was FROM period_runs WHERE root_id = root FOR UPDATE;
   IF NOT FOUND THEN
     RETURN;
@@ -151,8 +159,8 @@ BEGIN
     run.operator_completed := run.operator_completed OR change.by_operator;
     IF change.event = 'started' THEN -- a rerun copies the jobs that an operator has decided about
       PERFORM _add_steps(run);
-      SELECT bool_or(state = 'cancelled' AND starts_with(error, 'dismissed: ')) IS TRUE,
-        run.operator_completed OR bool_or(state = 'completed' AND actor IS NOT NULL AND NOT skipped) IS TRUE
+      SELECT run.dismissed OR bool_or(state = 'cancelled' AND starts_with(error, 'dismissed: ')) IS TRUE,
+        run.operator_completed OR bool_or(state = 'completed' AND actor IS NOT NULL AND NOT skipped AND kind <> 'coppice.signal') IS TRUE
       INTO run.dismissed, run.operator_completed FROM history WHERE root_id = root AND parent_id IS NOT NULL AND run.rerun_of IS NOT NULL;
     END IF;
     IF change.event IN ('started', 'decided') THEN -- a dismissal outlasts its evidence, unless an operator removes that
@@ -187,6 +195,9 @@ BEGIN
     ON CONFLICT ON CONSTRAINT periods_pkey DO UPDATE SET state = run.state, reason = why, root_id = root, changed_at = now(),
       tick = CASE WHEN run.cause IN ('tick', 'backfill') THEN run.tick ELSE p.tick END
     WHERE takes_over OR p.root_id = root OR (run.state = 'completed' AND p.state IN ('stalled', 'dead', 'cancelled'));
+    IF FOUND AND previous <> root THEN
+      UPDATE period_runs SET due_at = DEFAULT WHERE root_id = previous;
+    END IF;
   END IF;
 END $$;
 
@@ -302,6 +313,9 @@ $$ BEGIN
     SELECT new_root, old_root, r.schedule, r.tick, r.cause, r.starts_at, r.position, r.kind, r.value FROM period_runs r
     WHERE r.root_id = old_root AND new_root IS NOT NULL ON CONFLICT DO NOTHING RETURNING root_id
   ) INSERT INTO period_changes (root_id, job_id, event) SELECT root_id, root_id, 'started' FROM added ON CONFLICT DO NOTHING;
+  IF NOT FOUND THEN
+    PERFORM _record_older_rerun(old_root, new_root) FROM jobs WHERE id = new_root AND strpos(meta::text, '"coppice.scheduled_at":') > 0;
+  END IF;
 END $$;
 
 -- Deletes the records of a schedule with it. If its periods become another kind, no backfill can make up the earlier ones, so they are

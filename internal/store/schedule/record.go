@@ -2,13 +2,10 @@ package schedule
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"time"
 
-	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/base/period"
-	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 )
 
 // writesRecords tells the trigger on schedule_runs that this program records periods itself.
@@ -158,51 +155,5 @@ func (s *locked) periodOf(ctx context.Context, r *run) (period.Period, error) {
 			return period.Period{}, err
 		}
 	}
-	return periodOfValues(ctx, s.db, s.tx, s.timing, given, r.ScheduledAt)
-}
-
-// periodOfValues returns the period of a run that is started by hand, which is zero unless all its params are those that the period's
-// tick gives. If several ticks share the value, the run makes up the first missing one, or else repeats the latest.
-func periodOfValues(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, t *timing, given map[string]string, at time.Time) (period.Period, error) {
-	p, ok := matchPeriod(db, t, given, at)
-	if !ok || p.Kind == period.ByTick {
-		return p, nil
-	}
-	records, err := period.List(ctx, db, tx, period.Query{Schedule: t.def.Name, Kind: p.Kind, From: p.Start, To: p.Start})
-	for _, r := range records {
-		if p.Position = r.Position; r.Missing && !r.State.Live() {
-			break
-		}
-	}
-	return p, err
-}
-
-func matchPeriod(db *pgdb.DB, t *timing, given map[string]string, at time.Time) (period.Period, bool) {
-	declared := slices.Clone(t.def.Params)
-	for i, p := range declared {
-		if !hasEncryptedDefault(p) {
-			continue
-		}
-		if plain, err := db.Cipher().Decrypt(DefaultField(p.Name), []byte(*p.Default)); err == nil {
-			declared[i].Default = new(string(plain))
-		}
-	}
-	calendar := period.NewCalendar(t.cron, declared)
-	values, err := params.Resolve(declared, given, at.In(t.cron.Location()))
-	if err != nil {
-		return period.Period{}, false
-	}
-	p := calendar.At(at)
-	own := map[string]string{}
-	if name := calendar.Param(); name != "" && values[name] != p.Value {
-		own[name] = values[name]
-		if p, err = calendar.Parse(values[name]); err != nil {
-			return period.Period{}, false
-		}
-		at = p.Tick
-	}
-	if usual, err := params.Resolve(declared, own, at.In(t.cron.Location())); err != nil || !maps.Equal(usual, values) {
-		return period.Period{}, false
-	}
-	return p, true
+	return period.Schedule{Name: s.Name, Cron: s.timing.cron, Params: s.Params, Now: r.ScheduledAt}.Match(ctx, s.db, s.tx, given)
 }

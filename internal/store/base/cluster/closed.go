@@ -56,9 +56,11 @@ func (g Guard) IsOn(ctx context.Context, node *pgdb.DB) (on bool, err error) {
 	return on, err
 }
 
-// ClearHomeSQL deletes what a former home node has handed over or given up. It locks those tables against all access.
+// ClearHomeSQL deletes what a former home node has handed over or given up. It locks those tables against all access. The new
+// home node still reads the runs that were in progress, so reapers delete period_runs later.
 func ClearHomeSQL() string {
-	return HomeMoving.OpenSQL() + `TRUNCATE {s}.schedules, {s}.schedule_runs, {s}.api_tokens, {s}.api_sessions, {s}.api_nonces;`
+	return HomeMoving.OpenSQL() + `TRUNCATE {s}.schedules, {s}.schedule_runs, {s}.periods, {s}.api_tokens, {s}.api_sessions, {s}.api_nonces;
+		UPDATE {s}.period_runs SET due_at = DEFAULT WHERE due_at IS NULL;`
 }
 
 // setGuards lets a node that enters service accept jobs, and schedules only if it is the home node, in one transaction.

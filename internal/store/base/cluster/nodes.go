@@ -43,6 +43,9 @@ func (n Node) Wrap(err error) error {
 // NumberOf returns the number of the node that issued the id of a job, worker, bulk operation or audit row.
 func NumberOf[ID ~int64](id ID) int { return int(id >> idBits) }
 
+// FirstID returns the lower bound of the ids of the node with a number.
+func FirstID(number int) int64 { return int64(number) << idBits }
+
 // Is reports whether db is the coordinator of a cluster. Only the first successful call asks the database.
 func Is(ctx context.Context, db *pgdb.DB) (bool, error) {
 	m, err := directoryOf(db).load(ctx, db)

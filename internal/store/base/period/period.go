@@ -1,6 +1,7 @@
 // Package period has the one record that a schedule keeps of each of its periods. docs/internals/schedules.md describes the protocol.
 //
 // calendar.go maps ticks to periods, read.go and summary.go read the records, and write.go has what schedulers and operators add.
+// match.go finds the period of a run that is started or edited by hand, and purge.go applies the retention.
 // Triggers follow the trees, and define which periods are missing (migrations/functions/periods.sql).
 package period
 

@@ -22,7 +22,7 @@ type Summary struct {
 	Recent   []Record // oldest first
 	Failed   int      // stalled or dead, and not given up
 	Missing  int
-	// Overdue counts the periods of a date or time param whose ticks no scheduler has handled, up to [MaxRecords]. They have no
+	// Overdue counts the periods of a date or time param whose ticks no scheduler has handled, up to 1,000. They have no
 	// records yet, and are not among the missing ones.
 	Overdue                      int
 	OldestMissing, NewestMissing string
@@ -83,6 +83,9 @@ func Summaries(ctx context.Context, db *pgdb.DB, names []string, recent int) (al
 	return all, nil
 }
 
+// maxOverdue bounds the ticks that a summary computes for one schedule.
+const maxOverdue = 1_000
+
 // unhandled is a range of ticks that wait for a scheduler.
 type unhandled struct {
 	Cron, Zone  string
@@ -101,7 +104,7 @@ func (s Summary) withOverdue(text string, recent int) Summary {
 	if err != nil {
 		return s
 	}
-	periods := slices.DeleteFunc(NewCalendar(parsed, u.Params).Latest(u.First, u.Last, MaxRecords), func(p Period) bool {
+	periods := slices.DeleteFunc(NewCalendar(parsed, u.Params).Latest(u.First, u.Last, maxOverdue), func(p Period) bool {
 		return slices.ContainsFunc(u.Recorded, func(k Key) bool { return k.Start.Equal(p.Start) && k.Position == p.Position })
 	})
 	s.Overdue = len(periods)

@@ -26,6 +26,10 @@ type Inserted struct {
 // with [*DuplicateError]. For both the spec's [tree.DuplicatePolicy] may say otherwise. Locks: only the new
 // rows and their unique keys, in ascending order of key.
 func Insert(ctx context.Context, db *pgdb.DB, plan *tree.Plan) (out []Inserted, err error) {
+	plan, runs, err := findPeriodRuns(ctx, db, nil, plan)
+	if err != nil {
+		return nil, err
+	}
 	if plan, err = storedForm(db, plan); err != nil {
 		return nil, err
 	}
@@ -36,11 +40,14 @@ func Insert(ctx context.Context, db *pgdb.DB, plan *tree.Plan) (out []Inserted, 
 		err = db.Retry(ctx, pgdb.RetryLockTimeouts, func() error {
 			return (&keyedInsert{db: db, batch: []*insertion{in}, autocommit: true}).run(ctx, oneStatement(db, plan))
 		})
-	case hasDedupKeys(plan), n >= minCopyRows, !fitsOneChunk(plan):
+	case hasDedupKeys(plan), n >= minCopyRows, !fitsOneChunk(plan), len(runs) > 0:
 		// A refusal commits too, which waits for the standby.
 		err = transact(ctx, db, func(tx pgdb.Tx) error {
 			in = &insertion{plan: plan}
-			return insertAll(ctx, db, tx, in)
+			if err := insertAll(ctx, db, tx, in); err != nil {
+				return err
+			}
+			return runs.record(ctx, db, tx, in)
 		})
 	default:
 		err = db.Retry(ctx, pgdb.RetryLockTimeouts, func() error { return insertOneStatement(ctx, db, oneStatement(db, plan), in) })
@@ -103,6 +110,10 @@ func InsertTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan) ([]
 
 // InsertTxWithID is [InsertTx] that also returns the transaction's id, unless the plan is empty. That takes no extra round trip.
 func InsertTxWithID(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan) (_ []Inserted, _ pgdb.TxID, err error) {
+	plan, runs, err := findPeriodRuns(ctx, db, tx, plan)
+	if err != nil {
+		return nil, 0, err
+	}
 	if plan, err = storedForm(db, plan); err != nil {
 		return nil, 0, err
 	}
@@ -114,6 +125,9 @@ func InsertTxWithID(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Pla
 		in.plan = plan
 		if err := insertTx(ctx, db, tx, &in); err != nil {
 			return err
+		}
+		if err := runs.record(ctx, db, tx, &in); err != nil {
+			return wrapInsert(db, err)
 		}
 		return wrapInsert(db, pgdb.Flush(ctx, tx))
 	})

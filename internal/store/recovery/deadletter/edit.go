@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/tree"
@@ -229,6 +230,9 @@ func writeEdit(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, table string, id tr
 		}
 		if err == nil {
 			edit, err = edit.resolve(c, jobs[int64(id)])
+		}
+		if job := jobs[int64(id)]; err == nil && job.scheduledRoot && edit.Args != nil {
+			err = period.FollowEdit(ctx, db, tx, id, job.kind, edit.Args)
 		}
 		if err == nil {
 			before, err = edit.encrypt(c, jobs[int64(id)])

@@ -62,6 +62,7 @@ func fixes() []fix {
 			SELECT 1 AS n, queue, kind, reason, fingerprint FROM {s}.dead_jobs
 			UNION ALL SELECT -n, queue, kind, reason, fingerprint FROM ` + deadletter.DeadTallies + ` t) AS both_counts
 		GROUP BY queue, kind, reason, fingerprint HAVING sum(n) <> 0`},
+		{PeriodRecord, periodRecordFix},
 	}
 }
 

@@ -142,6 +142,7 @@ func rules(history bool) []rule {
 		{DismissedJob, "A dismissed job is neither live nor dead, and only such a job has saved results.", dismissedRule},
 		{TallyCount, "The tallies of a group of dead letters add up to their number.", tallyRule},
 		{ScheduleRuns, "A schedule handles each tick once, and has at most one queued run.", scheduleRunsRule},
+		{PeriodRecord, "The record of a period agrees with its tree.", periodRecordRule},
 		{RemoteQueue, "A remote worker runs only jobs of its queues.", remoteQueueRule},
 		{
 			HistoryDefault, "The history has a default partition for rows that fit no daily partition.",

@@ -120,6 +120,9 @@ func Retire(ctx context.Context, db *pgdb.DB, number int, lost bool, by jobsql.B
 			err = alter(ctx, home.DB, cluster.NotHome.OpenSQL(), nil)
 		}
 		if err == nil {
+			err = endMovedRuns(ctx, home, n, lost)
+		}
+		if err == nil {
 			err = s.update(ctx, n, home, true)
 		}
 		if err != nil {

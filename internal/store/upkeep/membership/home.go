@@ -94,6 +94,9 @@ const (
 // copyHome copies what only the home node has, in one transaction.
 func copyHome(ctx context.Context, from, to *pgdb.DB) error {
 	return alter(ctx, to, cluster.NotHome.OpenSQL(), func(tx pgx.Tx) error {
+		if err := copyPeriods(ctx, from, tx); err != nil {
+			return err
+		}
 		if err := cluster.CopyRows(ctx, from, tx, readRunsSQL, writeRunsSQL); err != nil {
 			return err
 		}

@@ -26,6 +26,8 @@ const (
 	Tokens      Records = "tokens"
 	LocalRuns   Records = "local_runs"
 	HeldHistory Records = "held_history"
+
+	SchedulePeriods Records = "periods"
 )
 
 // Description says what some records are, and how long they stay unless a retention is set.
@@ -35,7 +37,8 @@ type Description struct {
 	Default time.Duration // zero: forever
 }
 
-// AllRecords lists the records that have a retention. New ones must stay forever by default, so that an upgrade deletes nothing.
+// AllRecords lists the records that have a retention. A new retention for existing data must be forever by default, so that an
+// upgrade deletes nothing.
 func AllRecords() []Description {
 	return []Description{
 		{Audit, "audit rows and ended bulk operations", DefaultAudit},
@@ -45,6 +48,7 @@ func AllRecords() []Description {
 		{Tokens, "revoked and expired tokens", 0},
 		{LocalRuns, "failed and interrupted local runs", 0},
 		{HeldHistory, "history that dead letters hold back", 0},
+		{SchedulePeriods, "the periods of schedules", DefaultPeriods},
 	}
 }
 
@@ -56,9 +60,10 @@ const cutoff = `now() - $2::bigint * interval '1 microsecond'`
 
 // The retentions of records for which none is stored.
 const (
-	DefaultAudit  = 400 * 24 * time.Hour
-	DefaultErrors = 30 * 24 * time.Hour
-	DefaultIdle   = 30 * 24 * time.Hour
+	DefaultAudit   = 400 * 24 * time.Hour
+	DefaultErrors  = 30 * 24 * time.Hour
+	DefaultPeriods = 400 * 24 * time.Hour
+	DefaultIdle    = 30 * 24 * time.Hour
 )
 
 // Periods holds how long records are kept. Zero means forever.

@@ -94,6 +94,10 @@ func TestClusterDrainRetiresOnlyAnEmptyNodeAndMovesTheHome(t *testing.T) {
 	s.run("job cancel --all --node 1 -y", 0)
 	await(t, second, `SELECT FROM coppice.jobs`)
 	stop()
+	const movedPeriod = `SELECT state FROM coppice.periods WHERE schedule = 'busy' ORDER BY root_id LIMIT 1`
+	assert.Equal(t, "running", value(t, second, movedPeriod))
+	s.run("reaper run", 0)
+	assert.Equal(t, "cancelled", value(t, second, movedPeriod))
 	s.run("job cancel --all --node 2 -y", 0)
 	s.run("cluster drain 1", 2, "history (2 jobs)")
 

@@ -24,8 +24,9 @@ A value is a duration or "forever". It stays until it is set again, here or by a
 program's reaper.Config. For jobs and dead letters, see "coppice queue retention".
 
 Once a value is set, every reaper applies it. Until then, Go programs and "coppice work" apply a
-default to the audit log, errors and unused queues, while "coppice serve" and "coppice reaper run"
-keep those records. The command shows the values that reapers have applied in the last week.`,
+default to the audit log, errors, periods and unused queues, while "coppice serve" and
+"coppice reaper run" keep those records. The command shows the values that reapers have applied
+in the last week.`,
 		Example: `  coppice reaper retention
   coppice reaper retention --keep-audit forever --keep-errors 90d
   coppice reaper retention --keep-dismissed 365d --keep-tokens 90d --keep-local-runs 30d`,

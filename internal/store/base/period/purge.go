@@ -1,0 +1,77 @@
+package period
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+)
+
+// purgeLimit is how many rows one statement of [Purge] examines.
+const purgeLimit = 5_000
+
+// isUnfinished is true while the tree of row p is live, or has a dead letter or a dismissed job. It uses the indexes of trees.
+const isUnfinished = `(SELECT true FROM {s}.jobs WHERE id = p.root_id UNION ALL SELECT true FROM {s}.dead_jobs WHERE root_id = p.root_id
+	UNION ALL SELECT true FROM {s}.dismissed_jobs WHERE root_id = p.root_id LIMIT 1) IS TRUE`
+
+// mayExpire is true unless something can still change period p. A backfill in progress would omit the rest of its range if the
+// range of expired periods grew over it.
+const mayExpire = `p.state <> 'queued' AND NOT ` + isUnfinished + `
+	AND (SELECT backfill IS NOT NULL AND backfill -> 'finished_at' IS NULL FROM {s}.schedules WHERE name = p.schedule) IS NOT TRUE`
+
+// purgeSQL deletes up to $1 periods that have not changed for $2 microseconds (periods_changed), and as many beyond the latest $3 of
+// their schedules (periods_pkey). Each schedule remembers the range of those that ran or were given up, which keeps backfills from
+// repeating them. It locks schedules and periods with SKIP LOCKED, and then their runs.
+const purgeSQL = `WITH expired AS MATERIALIZED (
+		(SELECT p.ctid AS location, p.schedule FROM {s}.periods p
+			WHERE p.changed_at < now() - nullif($2::bigint, 0) * interval '1 microsecond' AND ` + mayExpire + ` ORDER BY p.changed_at LIMIT $1::integer)
+		UNION (SELECT p.location, p.schedule FROM {s}.schedules s CROSS JOIN LATERAL (
+				SELECT p.ctid AS location, p.* FROM {s}.periods p WHERE p.schedule = s.name ORDER BY ` + newestFirst + ` OFFSET $3::integer) p
+			WHERE s.name > '' AND s.runs_started + s.ticks_skipped > $3::integer AND ` + mayExpire + ` LIMIT $1::integer)
+	), free AS MATERIALIZED (
+		SELECT name FROM {s}.schedules WHERE name = ANY (ARRAY(SELECT DISTINCT schedule FROM expired)) FOR UPDATE SKIP LOCKED
+	), deleted AS (
+		DELETE FROM {s}.periods WHERE ctid = ANY (ARRAY(SELECT ctid FROM {s}.periods
+			WHERE ctid = ANY (ARRAY(SELECT location FROM expired WHERE schedule = ANY (ARRAY(TABLE free)))) FOR UPDATE SKIP LOCKED)) RETURNING *
+	), remembered AS (
+		UPDATE {s}.schedules s SET expired_from = least(s.expired_from, d.first), expired_through = greatest(s.expired_through, d.last)
+		FROM (SELECT schedule, min(starts_at) AS first, max(starts_at) AS last FROM deleted
+			WHERE kind <> 'tick' AND (root_id IS NOT NULL OR given_up_at IS NOT NULL) GROUP BY schedule) d WHERE s.name = ANY (ARRAY[d.schedule])
+	), runs AS (
+		UPDATE {s}.period_runs SET due_at = now() WHERE root_id = ANY (ARRAY(SELECT r.root_id FROM deleted p CROSS JOIN LATERAL (
+			SELECT r.root_id FROM {s}.period_runs r WHERE ` + periodOfRun + ` OFFSET 0) r))
+	) SELECT count(*) FROM deleted`
+
+// purgeRunsSQL examines up to $1 runs that are due (period_runs_due, SKIP LOCKED). A run stays for as long as its period if it is the
+// current one, or an operator has decided about one of its jobs. Any other stays while its tree is stored.
+const purgeRunsSQL = `WITH due AS MATERIALIZED (
+		SELECT r.root_id, (SELECT p.root_id = r.root_id OR r.dismissed OR r.operator_completed FROM {s}.periods p WHERE ` + periodOfRun + `) IS TRUE AS stays
+		FROM {s}.period_runs r WHERE r.due_at <= now() ORDER BY r.due_at LIMIT $1::integer FOR UPDATE SKIP LOCKED
+	), checked AS MATERIALIZED (
+		SELECT p.*, p.stays OR ` + isUnfinished + ` OR (SELECT true FROM {s}.history WHERE id = p.root_id
+			UNION ALL SELECT true FROM {s}.failures WHERE root_id = p.root_id LIMIT 1) IS TRUE AS needed FROM due p
+	), postponed AS (
+		UPDATE {s}.period_runs r SET due_at = CASE WHEN NOT c.stays THEN now() + interval '1 day' END FROM checked c
+		WHERE r.root_id = ANY (ARRAY[c.root_id]) AND c.needed
+	), deleted AS (
+		DELETE FROM {s}.period_runs WHERE root_id = ANY (ARRAY(SELECT root_id FROM checked WHERE NOT needed))
+	), steps AS (
+		DELETE FROM {s}.period_steps WHERE root_id = ANY (ARRAY(SELECT root_id FROM checked WHERE NOT needed))
+	) SELECT count(*) FROM due`
+
+// Purge deletes a batch of the periods that have not changed for keep, unless that is zero, and of those beyond [MaxRecords]. It
+// reports whether another call may find more.
+func Purge(ctx context.Context, db *pgdb.DB, keep time.Duration) (removed int64, more bool, err error) {
+	var runs int64
+	removed, err = pgdb.QueryOne(ctx, db, pgdb.TxOptions{}, pgx.RowTo[int64], purgeSQL, int32(purgeLimit), pgdb.MicrosUp(keep), int32(MaxRecords))
+	if err == nil {
+		runs, err = pgdb.QueryOne(ctx, db, pgdb.TxOptions{}, pgx.RowTo[int64], purgeRunsSQL, int32(purgeLimit))
+	}
+	if err != nil {
+		return removed, false, fmt.Errorf("purge the records of periods: %w", err)
+	}
+	return removed, max(removed, runs) >= purgeLimit, nil
+}
