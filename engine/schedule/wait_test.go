@@ -98,6 +98,21 @@ func TestOverlapWaitRunsEveryTickInOrder(t *testing.T) { //nolint:tparallel // t
 			f.requireRuns("1 cancelled", "2 queued", "trigger queued", "trigger running")
 			require.Len(f.t, f.endInTurn(), 3)
 		},
+		"a backfill passes a paused backlog, and repeats none of it": func(f *fixture) {
+			f.behindSlowRun(schedule.Definition{Missed: schedule.MissedSkip, Params: []schedule.Param{{Name: "day", Date: "0d"}}}, 1)
+			f.at(f.on(3))
+			_, err := f.Pause(f.t.Context(), "s", ann())
+			require.NoError(f.t, err)
+			_, err = f.Backfill(f.t.Context(), "s", schedule.BackfillOptions{From: f.on(1), To: f.on(3)}, ann())
+			require.NoError(f.t, err)
+			f.endInTurn()
+			require.Zero(f.t, f.at(f.on(3).Add(time.Hour)))
+			require.Equal(f.t, []int{1, 2}, f.insertedDays())
+			_, err = f.Resume(f.t.Context(), "s", ann())
+			require.NoError(f.t, err)
+			f.endInTurn()
+			require.Equal(f.t, []int{1, 2, 3}, f.insertedDays())
+		},
 		"a new expression keeps the backlog": func(f *fixture) {
 			f.behindSlowRun(schedule.Definition{}, 3)
 			f.redefineWith(func(def *schedule.Definition) { def.Cron = "0 3 * * *" })

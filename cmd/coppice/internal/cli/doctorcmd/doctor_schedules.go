@@ -35,6 +35,9 @@ func scheduleNotes(ctx context.Context, st *store.Store, _ time.Time) (notes []s
 		case s.Overdue:
 			notes = append(notes, fmt.Sprintf(`schedule %s is overdue by %s because %s, which declares it, is not running it; `+
 				`start that program, or run "coppice schedule delete %[1]s"`, name, human.Duration(s.Lag), human.OneLine(s.Owner, 200)))
+		case s.Lag > app.ScheduleBehind && s.Overlap == schedule.OverlapWait:
+			notes = append(notes, fmt.Sprintf(`schedule %s is %s behind because every tick waits for the run before it; to drop these ticks, `+
+				`change its overlap to skip`, name, human.Duration(s.Lag)))
 		case s.Lag > app.ScheduleBehind:
 			notes = append(notes, fmt.Sprintf(`schedule %s is %s behind because it runs every missed tick; to drop these, `+
 				`pause and resume it`, name, human.Duration(s.Lag)))
@@ -45,6 +48,11 @@ func scheduleNotes(ctx context.Context, st *store.Store, _ time.Time) (notes []s
 	}
 	outdated, err := schedules.ListOutdated(ctx, pgdb.Of(st))
 	for _, o := range outdated {
+		if o.Needs > 0 {
+			notes = append(notes, fmt.Sprintf("%s is too old for schedule %s; it tried to run it %s ago. Upgrade it to a release with schema "+
+				"version %d or later", human.OneLine(o.Program, 250), human.OneLine(o.Schedule, 128), human.Duration(o.Ago), o.Needs))
+			continue
+		}
 		notes = append(notes, fmt.Sprintf("%s is too old for schedule %s, which has params or continues on failure; it tried to run it %s ago. "+
 			"Upgrade it to a release after 0.3.0", human.OneLine(o.Program, 250), human.OneLine(o.Schedule, 128), human.Duration(o.Ago)))
 	}
