@@ -38,6 +38,7 @@ func (s *server) scheduleActionRoutes() {
 		ID: "cancelBackfill", Method: http.MethodPost, Path: "/schedules/{name}/backfill/cancel", Nodes: homeNode, Roles: operators, Scoped: true,
 		Summary: "End a schedule's backfill", Description: "Runs that it has started continue.",
 	}, cancelBackfill)
+	s.periodRoutes()
 }
 
 func pauseSchedule(ctx context.Context, c *call, in *scheduleInput[param.Action]) (view.ScheduleChange, error) {
@@ -102,10 +103,15 @@ func triggerSchedule(ctx context.Context, c *call, in *scheduleInput[triggerRequ
 
 type backfillRequest struct {
 	param.Action
-	From  string         `json:"from" minLength:"1" doc:"The first time or date of the range, or an age such as 3d."`
+	From  string         `json:"from,omitempty" minLength:"1" doc:"The first time or date of the range, or an age such as 3d. Required without periods or missing."`
 	To    string         `json:"to,omitempty" minLength:"1" doc:"The last time or date of the range; by default, now."`
 	Pace  param.Quantity `json:"pace,omitempty" doc:"Ticks to start per second, or a rate such as 30/min; by default, the schedule's."`
 	Rerun bool           `json:"rerun,omitempty" doc:"Include ticks that have already run."`
+
+	Periods  []string `json:"periods,omitempty" minItems:"1" doc:"Only these periods: values, or ranges such as 2026-03-05..2026-03-07."`
+	Missing  bool     `json:"missing,omitempty" doc:"Only the missing periods. To confirm a dry run, also pass its periods."`
+	Skip     []string `json:"skip,omitempty" doc:"The keys of steps to leave out of every run."`
+	MaxTicks int64    `json:"max_ticks,omitempty" minimum:"1" doc:"Refuse to run more ticks than this, which is the count of a dry run."`
 }
 
 func backfillSchedule(ctx context.Context, c *call, in *scheduleInput[backfillRequest]) (out view.ScheduleBackfill, err error) {
@@ -120,13 +126,18 @@ func backfillSchedule(ctx context.Context, c *call, in *scheduleInput[backfillRe
 	if err != nil {
 		return out, err
 	}
-	options, err := ops.ParseBackfill(in.Body.From, in.Body.To, string(in.Body.Pace), s.Definition, now)
+	form := ops.BackfillForm{
+		From: in.Body.From, To: in.Body.To, Pace: string(in.Body.Pace), Periods: in.Body.Periods, Skip: in.Body.Skip,
+		Missing: in.Body.Missing, Rerun: in.Body.Rerun,
+	}
+	options, err := form.Parse(s.Definition, now)
 	if err != nil {
 		return out, bodyProblem(err)
 	}
-	options.Rerun, options.DryRun = in.Body.Rerun, in.Body.DryRun
+	options.MaxTicks = in.Body.MaxTicks
+	options.DryRun = in.Body.DryRun
 	backfill, err := c.scheduler().Backfill(ctx, in.Name, options, by)
-	return view.NewScheduleBackfill(backfill), err
+	return view.NewBackfillPlan(in.Name, backfill), err
 }
 
 func cancelBackfill(ctx context.Context, c *call, in *scheduleInput[param.Action]) (out view.ScheduleBackfill, err error) {

@@ -91,15 +91,16 @@ func (s *Scheduler) TriggerWith(ctx context.Context, name string, options Trigge
 	return run, err
 }
 
-// Backfill counts the ticks of a past range that have not run, at most 100,000, and has schedulers run them, oldest
+// Backfill plans the past ticks or periods that the options select, at most 100,000, and has schedulers run them, oldest
 // first. It returns at once, and [Schedule] has the progress. Unless the schedule allows overlap, each run waits for the
-// one before. Errors: [ErrNotFound], [ErrInvalid], [ErrConflict] if a backfill is in progress or the schedule was removed.
+// one before. Errors: [ErrNotFound], [ErrInvalid], [ErrConflict] if a backfill is in progress, the schedule was removed,
+// or more than MaxTicks would run.
 func (s *Scheduler) Backfill(ctx context.Context, name string, options BackfillOptions, by By) (Backfill, error) {
 	home, err := s.home(ctx)
 	if err != nil {
 		return Backfill{}, err
 	}
-	backfill, err := rows.StartBackfill(ctx, home.db, name, options, by)
+	backfill, err := home.runner.StartBackfill(ctx, name, options, by)
 	s.wake()
 	return backfill, err
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/coppicehq/coppice/engine/internal/bridge"
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	rows "github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/util/faultlog"
 	"github.com/coppicehq/coppice/store"
@@ -153,6 +154,11 @@ func (c engineClient) Insert(ctx context.Context, tx pgdb.Tx, node *tree.Node) (
 		return held.ID, true, nil
 	}
 	return receipt.ID, receipt.Duplicate && !receipt.Replaced, err
+}
+
+// Continue finishes a cancelled run. Like any rerun, it calls no insert hooks.
+func (c engineClient) Continue(ctx context.Context, tx pgdb.Tx, run rows.Continuation) (rows.Continued, error) {
+	return rerun.Continue(ctx, pgdb.Of(c.Store()), tx, run)
 }
 
 // Cancel cancels a whole tree.

@@ -188,10 +188,17 @@ type ListOptions = rows.ListOptions
 
 // BackfillOptions describes a backfill. Its fields are:
 //
-//	From, To time.Time // both inclusive and required; ticks in the future are left out
+//	From, To time.Time // the ticks, both inclusive; required without Periods or Missing; future ticks are left out
 //	Pace     float64   // ticks started per second, 0.001 to 1,000; 0: the schedule's
 //	Rerun    bool      // include ticks that have already run
 //	DryRun   bool      // only count
+//	Periods  string    // only these periods, as in PeriodOptions: "2026-03-02,2026-03-05..2026-03-07"
+//	Missing  bool      // only the missing periods
+//	Skip     string    // the keys of steps to leave out of every run, separated by commas
+//	MaxTicks int64     // refuse to run more than a dry run has counted; 0: no limit
+//
+// From and To alone select the ticks that have never started. Periods and Missing also make up cancelled runs, but repeat no
+// completed work without Rerun. A period that was given up runs only if Periods names it alone.
 type BackfillOptions = rows.BackfillOptions
 
 // Backfill is the plan and the progress of a backfill. Its fields are:
@@ -201,16 +208,30 @@ type BackfillOptions = rows.BackfillOptions
 //	Rerun      bool
 //	Ticks      int64     // to run, when it began
 //	AlreadyRun int64     // ticks of the range that were left out, when it began
-//	Withheld   int64     // ticks that were left out despite Rerun, when it began; see SkipWithheld
+//	Withheld   int64     // ticks that are left out even with Rerun, when it began; see SkipWithheld
 //	Done       int64     // ticks handled so far
 //	Actor      string
 //	StartedAt  time.Time // zero in a dry run
 //	FinishedAt time.Time // zero: in progress
 //	Cancelled  bool
 //	Paused     bool      // the schedule was paused after the backfill began, and it waits for the resume
+//	Zone       string    // of the schedule
+//	Param      string    // whose values the periods are; "": they are ticks
+//	Periods    string    // the list of those that run
+//	Missing    bool
+//	Skip       string
+//	Omitted    int64     // of Ticks, those that were left out at their turn, as when they had completed meanwhile
 //
 // In the result of [Scheduler.Backfill], the string Warning says if work that an operator cancelled or rejected runs again.
 // It also says if stalled runs are replaced and therefore cancelled, and the int64 CancelsJobs counts their live jobs.
+// Afterwards, Warning says if a change of the schedule has ended the backfill. The result also has these lists of periods:
+//
+//	Continued       string // their cancelled runs continue, and reuse the completed jobs
+//	Retryable       string // left out: a retry of their dead letters can finish them
+//	PartlyDone      string // left out: their runs did some work and cannot be continued, so they need Rerun
+//	GivenUp         string // left out: see Scheduler.GiveUp
+//	WithheldPeriods string // left out: see SkipWithheld
+//	OutOfBounds     string // left out: their ticks are outside the schedule's Start and End
 type Backfill = rows.Backfill
 
 // Summary describes all schedules that are not removed. Its fields are:

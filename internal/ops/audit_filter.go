@@ -55,6 +55,7 @@ func Actions(texts []string) (actions []string, err error) {
 		"retry":                {"restore"}, "dlq_hold": {"keep"}, "dlq_release": {"unkeep"}, "hide": {"queue_hide"}, "unhide": {"queue_unhide"},
 		"pause": {"queue_pause", "bulk_pause", "schedule_pause"}, "resume": {"queue_resume", "bulk_resume", "schedule_resume"},
 		"trigger": {"schedule_trigger"}, "backfill": {"schedule_backfill", "schedule_backfill_cancel"}, "set": {"limit_set"},
+		"give_up":   {"schedule_give_up"},
 		"update":    {"schedule_update"},
 		"fair":      {"queue_fair", "queue_unfair"},
 		"logs":      {"queue_logs"},

@@ -129,27 +129,3 @@ func ParseOverlap(text string) (schedule.OverlapPolicy, error) {
 	return input.Name("policy", text,
 		[]schedule.OverlapPolicy{schedule.OverlapSkip, schedule.OverlapQueue, schedule.OverlapCancel, schedule.OverlapAllow, schedule.OverlapWait})
 }
-
-// ParseBackfill parses the range and the pace of a backfill. Times without an offset are in the schedule's zone, and both dates are
-// included. The range ends now at the latest, so that a count of its ticks stays true.
-func ParseBackfill(from, to, pace string, def schedule.Definition, now time.Time) (options schedule.BackfillOptions, err error) {
-	expr, err := cron.Parse(def.Cron, def.Zone)
-	if err != nil {
-		return options, err
-	}
-	bound := func(endOfDay bool) func(string) (time.Time, error) {
-		return func(text string) (time.Time, error) { return input.TimeIn(text, expr.Location(), now, endOfDay) }
-	}
-	err = cmp.Or(
-		parseInto(&options.From, "from", from, bound(false)),
-		parseInto(&options.To, "to", to, bound(true)),
-		parseInto(&options.Pace, "pace", pace, parsePace),
-	)
-	if to == "" || options.To.After(now) {
-		options.To = now
-	}
-	if err == nil && options.From.After(now) {
-		err = &input.FieldError{Field: "from", Err: errors.New("it is in the future; a backfill runs past ticks")}
-	}
-	return options, err
-}

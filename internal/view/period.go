@@ -34,7 +34,7 @@ type ScheduleGiveUp struct {
 	DryRun     bool      `json:"dry_run"`
 	Count      int64     `json:"count"`
 	Periods    []string  `json:"periods"`               // single values and ranges: 2026-03-05..2026-03-07
-	FailedRuns []tree.ID `json:"failed_runs,omitempty"` // their dead letters stay, and a retry can still finish them
+	FailedRuns []tree.ID `json:"failed_runs,omitempty"` // their dead letters stay, and a retry by ID can still finish them
 	Warning    string    `json:"warning,omitempty"`     // for people
 }
 
@@ -68,7 +68,7 @@ func NewScheduleGiveUp(r schedule.GiveUpResult, dryRun bool) ScheduleGiveUp {
 	var warnings []string
 	if len(r.FailedRuns) > 0 {
 		warnings = append(warnings, "the dead letters of "+human.Plural(len(r.FailedRuns), "failed run")+
-			" stay, and a retry would still run them; dismiss them to prevent that")
+			" stay until you dismiss them, and only a retry by ID runs them")
 	}
 	if r.Pending != "" {
 		warnings = append(warnings, "periods that are running, or will start when a scheduler has their tick, are left out: "+

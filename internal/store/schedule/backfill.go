@@ -1,26 +1,54 @@
 package schedule
 
 import (
-	"cmp"
 	"context"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
-	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // backfillState is schedules.backfill. Its methods accept nil, which means that there never was one.
 type backfillState struct {
 	Backfill
-	Cursor  time.Time   `json:"cursor"`            // every tick of the range up to this time has been handled
-	PacedAt time.Time   `json:"paced_at"`          // the next does not start before
-	Earlier earlierRuns `json:"earlier,omitempty"` // with Rerun, the trees of the remaining ticks
+	PacedAt time.Time     `json:"paced_at"`       // the next run does not start before
+	Plan    *backfillPlan `json:"plan,omitempty"` // nil once it has finished, or if a release up to 0.4.0 wrote the row
+
+	// Releases up to 0.4.0 go by these instead of the plan.
+	Cursor  time.Time           `json:"cursor"`            // every tick of the range up to this time has been handled
+	Earlier map[int64][]tree.ID `json:"earlier,omitempty"` // with Rerun, the trees of the remaining ticks, by Unix microseconds
+}
+
+// backfillPlan is what a backfill may run. It keeps the settings that its periods follow from, because the schedule's may change.
+type backfillPlan struct {
+	Cron      string         `json:"cron"`
+	Zone      string         `json:"zone,omitempty"`
+	Params    []params.Param `json:"params,omitempty"`    // only the param of the period
+	ByPeriod  bool           `json:"by_period,omitempty"` // it was given periods, or takes the missing ones
+	Unchecked bool           `json:"unchecked,omitempty"` // Remaining is a whole range, with the ticks that the count left out
+	Reason    string         `json:"reason,omitempty"`    // the operator's
+	Started   []stretch      `json:"started,omitempty"`
+	Remaining []stretch      `json:"remaining"`
+}
+
+func (s *locked) newPlan() *backfillPlan {
+	plan := &backfillPlan{Cron: s.Cron, Zone: s.Zone}
+	if p, ok := params.Period(s.Params); ok {
+		plan.Params = []params.Param{p}
+	}
+	return plan
 }
 
 func (b *backfillState) open() bool { return b != nil && b.FinishedAt.IsZero() }
 
 func (b *backfillState) active() bool { return b.open() && !b.Paused }
+
+// needsPlan reports whether the backfill is more than a range of ticks, so that releases up to 0.4.0 cannot run it.
+func (b *backfillState) needsPlan() bool {
+	return b.open() && b.Plan != nil && (b.Plan.ByPeriod || b.Skip != "")
+}
 
 func (b *backfillState) setPaused(paused bool) {
 	if b.open() {
@@ -28,86 +56,72 @@ func (b *backfillState) setPaused(paused bool) {
 	}
 }
 
-// StartBackfill counts the ticks of a range and, unless it is a dry run or there are none, leaves them to schedulers.
-func StartBackfill(ctx context.Context, db *pgdb.DB, name string, o BackfillOptions, by jobsql.By) (b Backfill, err error) {
-	earlier, withheld, err := findEarlierRuns(ctx, db, name, o)
-	if err != nil {
-		return b, wrap(db, "backfill", name, err)
-	}
-	warning, err := earlier.warnOfStopped(ctx, db, withheld)
-	if err != nil {
-		return b, wrap(db, "backfill", name, err)
-	}
-	stalled, err := earlier.countStalledJobs(ctx, db)
-	if err != nil {
-		return b, wrap(db, "backfill", name, err)
-	}
-	err = modify(ctx, db, "backfill", name, func(s *locked) (err error) {
-		if b, err = s.countBackfill(o, withheld, stalled); err != nil {
-			return err
-		}
-		if b.Actor = by.Actor; o.DryRun {
-			return pgdb.ErrRollback
-		}
-		if err := by.Check(); err != nil {
-			return err
-		}
-		if b.StartedAt = s.now; b.Ticks == 0 {
-			b.FinishedAt = s.now
-			return pgdb.ErrRollback
-		}
-		s.backfill = &backfillState{Backfill: b, Cursor: b.From.Add(-time.Nanosecond), PacedAt: s.now, Earlier: earlier}
-		return s.audit(ctx, by, "schedule_backfill", "from", b.From, "to", b.To, "ticks", b.Ticks, "pace", b.Pace, "rerun", b.Rerun)
-	})
-	if err != nil {
-		return Backfill{}, err
-	}
-	b.Warning = warning
-	if b.CancelsJobs > 0 {
-		b.Warning = "the stalled runs of these ticks are cancelled, with " + human.Plural(b.CancelsJobs, "waiting job") +
-			"; to finish them instead, retry their dead letters"
-		if warning != "" {
-			b.Warning += ". Also, " + warning
-		}
-	}
-	return b, nil
+func (b *backfillState) finish(now time.Time) {
+	b.FinishedAt = now
+	b.Paused = false
+	b.Plan = nil
+	b.Earlier = nil
 }
 
-func (s *locked) countBackfill(o BackfillOptions, withheld map[int64]bool, stalled map[int64]int64) (Backfill, error) {
-	b := Backfill{From: o.From.UTC(), To: o.To.UTC(), Pace: cmp.Or(o.Pace, s.Pace), Rerun: o.Rerun}
-	switch err := cmp.Or(checkPace(b.Pace), checkTime("start", b.From), checkTime("end", b.To), s.timingErr); {
-	case err != nil:
-		return b, err
-	case s.timing.cron.IsManual():
-		return b, invalidf("it has no ticks; trigger it instead")
-	case b.From.IsZero() || b.To.IsZero():
-		return b, invalidf("the range needs a start and an end")
-	case b.To.Before(b.From):
-		return b, invalidf("the range ends at %s, before its start at %s", b.To.Format(time.RFC3339), b.From.Format(time.RFC3339))
-	case b.From.After(s.now):
-		return b, invalidf("the range starts in the future, at %s", b.From.Format(time.RFC3339))
-	case s.removed():
-		return b, s.errRemoved()
-	case s.backfill.open():
-		return b, conflictf("a backfill is in progress, with %d of %d ticks done; wait for it or cancel it",
-			s.backfill.Done, s.backfill.Ticks)
-	case b.To.After(s.now):
-		b.To = s.now
+// StartBackfill plans a backfill and, unless it is a dry run or has nothing to run, leaves it to schedulers.
+func (r *Runner) StartBackfill(ctx context.Context, name string, o BackfillOptions, by jobsql.By) (Backfill, error) {
+	planned, err := snapshot(ctx, r.DB, name)
+	if err != nil {
+		return Backfill{}, wrap(r.DB, "backfill", name, err)
 	}
-	for tick := s.timing.next(b.From.Add(-time.Nanosecond)); !tick.IsZero() && !tick.After(b.To); tick = s.timing.next(tick) {
-		switch {
-		case b.Ticks+b.AlreadyRun+b.Withheld == maxTicks:
-			return b, invalidf("the range has more than %d ticks; end it before %s", maxTicks, tick.Format(time.RFC3339))
-		case !b.Rerun && s.covered.contains(tick):
-			b.AlreadyRun++
-		case withheld[tick.UnixMicro()]:
-			b.Withheld++
-		default:
-			b.Ticks++
-			b.CancelsJobs += stalled[tick.UnixMicro()]
+	b, warning, err := planned.planBackfill(ctx, r.Client, o)
+	if err != nil {
+		return Backfill{}, wrap(r.DB, "backfill", name, err)
+	}
+	b.Actor = by.Actor
+	b.Plan.Reason = by.Reason
+	if !o.DryRun {
+		err := modify(ctx, r.DB, "backfill", name, func(s *locked) error { return s.beginBackfill(ctx, b, by) })
+		if err != nil {
+			return Backfill{}, err
 		}
 	}
-	return b, nil
+	b.Warning = warning
+	return b.Backfill, nil
+}
+
+func (s *locked) checkCanBackfill() error {
+	switch {
+	case s.removed():
+		return s.errRemoved()
+	case s.backfill.open():
+		return conflictf("a backfill is in progress, with %d of %d ticks done; wait for it or cancel it", s.backfill.Done, s.backfill.Ticks)
+	}
+	return nil
+}
+
+func (s *locked) beginBackfill(ctx context.Context, b *backfillState, by jobsql.By) error {
+	if err := s.checkCanBackfill(); err != nil {
+		return err
+	}
+	if err := by.Check(); err != nil {
+		return err
+	}
+	b.StartedAt = s.now
+	if b.Ticks == 0 {
+		b.FinishedAt = s.now
+		return pgdb.ErrRollback
+	}
+	b.PacedAt = s.now
+	b.Cursor = b.From.Add(-time.Nanosecond)
+	if b.needsPlan() { // if the plan were lost, as after a migration down, the range must not run in its place
+		b.Cursor = b.To
+		b.Earlier = nil
+	}
+	s.backfill = b
+	detail := []any{"from", b.From, "to", b.To, "ticks", b.Ticks, "pace", b.Pace, "rerun", b.Rerun, "periods", b.Periods}
+	if b.Missing {
+		detail = append(detail, "missing", true)
+	}
+	if b.Skip != "" {
+		detail = append(detail, "skip", SplitList(b.Skip))
+	}
+	return s.audit(ctx, by, "schedule_backfill", detail...)
 }
 
 // CancelBackfill ends the backfill in progress.
@@ -119,32 +133,22 @@ func CancelBackfill(ctx context.Context, db *pgdb.DB, name string, by jobsql.By)
 		if !s.backfill.open() {
 			return conflictf("no backfill is in progress")
 		}
-		s.backfill.FinishedAt, s.backfill.Cancelled, s.backfill.Paused = s.now, true, false
-		b, s.backfill.Earlier = s.backfill.Backfill, nil
-		return s.audit(ctx, by, "schedule_backfill_cancel", "ticks", b.Ticks, "done", b.Done)
+		err := s.cancelBackfill(ctx, by)
+		b = s.backfill.Backfill
+		return err
 	})
 	return b, err
 }
 
-// startBackfill starts the next ticks of the backfill. Regular ticks and triggers have had their turn.
-func (s *step) startBackfill(ctx context.Context) error {
-	for b := s.backfill; b.active(); {
-		tick := s.timing.next(b.Cursor)
-		switch {
-		case tick.IsZero() || tick.After(b.To):
-			b.FinishedAt, b.Earlier = s.now, nil
-		case !b.Rerun && s.covered.contains(tick):
-			b.Cursor = tick
-		case s.find(RunQueued) != nil || s.Overlap != OverlapAllow && len(s.inProgress()) > 0:
-			s.backfillBlocked = true
-			return nil
-		case b.PacedAt.After(s.now) || !s.hasBudget():
-			return nil
-		default:
-			if err := s.backfillTick(ctx, tick); err != nil || s.backfillBlocked {
-				return err
-			}
+func (s *locked) cancelBackfill(ctx context.Context, by jobsql.By) error {
+	b := s.backfill
+	if b.Plan != nil {
+		b.Plan.Remaining = nil
+		if t, err := b.Plan.timeline(); err == nil { // a host that lacks the zone can still cancel
+			b.namePeriods(t)
 		}
 	}
-	return nil
+	b.Cancelled = true
+	b.finish(s.now)
+	return s.audit(ctx, by, "schedule_backfill_cancel", "ticks", b.Ticks, "done", b.Done)
 }

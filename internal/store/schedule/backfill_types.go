@@ -35,7 +35,7 @@ type Backfill struct {
 	FinishedAt time.Time `json:"finished_at,omitzero"`
 	Cancelled  bool      `json:"cancelled"`
 	Paused     bool      `json:"paused"`
-	Warning    string    `json:"-"`
+	Warning    string    `json:"warning,omitempty"`
 
 	CancelsJobs int64 `json:"-"`
 

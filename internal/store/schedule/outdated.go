@@ -27,7 +27,7 @@ const periodsSchema = 87
 // neededSchema returns the oldest program version that would run the schedule correctly, or 0 for any. Every save stores it.
 func (r *row) neededSchema() int32 {
 	hasTime := slices.ContainsFunc(r.Params, func(p params.Param) bool { return p.Time != "" })
-	if hasTime || r.Overlap == OverlapWait {
+	if hasTime || r.Overlap == OverlapWait || r.backfill.needsPlan() {
 		return periodsSchema
 	}
 	return 0

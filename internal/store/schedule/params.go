@@ -122,6 +122,9 @@ func (s *step) setParams(root *treedoc.Job, r *run) error {
 	if err != nil {
 		return errParamsUnfit
 	}
+	if p, ok := params.Period(s.Params); ok && r.period != nil { // its tick may have another value by now
+		values[p.Name] = r.period.Value
+	}
 	for _, p := range s.Params {
 		if _, isGiven := given[p.Name]; !isGiven && hasEncryptedDefault(p) {
 			plain, err := cipher.Decrypt(DefaultField(p.Name), []byte(*p.Default))
@@ -178,26 +181,4 @@ func withParams(args []byte, values map[string]string) (json.RawMessage, error) 
 		return nil, fmt.Errorf("encode the params: %w", err)
 	}
 	return bytes.TrimSpace(out.Bytes()), nil
-}
-
-// BackfillDates describes the date params of the first and the last tick in a range, as in "day=2026-02-28 to day=2026-03-06". It
-// returns "" if there are none.
-func BackfillDates(def Definition, from, to time.Time) string {
-	dates := slices.DeleteFunc(slices.Clone(def.Params), func(p params.Param) bool { return !p.FromClock() })
-	t, err := newTiming(def)
-	if err != nil || len(dates) == 0 {
-		return ""
-	}
-	describe := func(tick time.Time) string {
-		values, _ := params.Resolve(dates, nil, tick.In(t.cron.Location())) // the offsets were checked
-		return params.Format(values)
-	}
-	switch ticks := t.leading(from.Add(-time.Nanosecond), to, func(time.Time) bool { return true }); {
-	case ticks.ticks == 0:
-		return ""
-	case describe(ticks.first) == describe(ticks.last):
-		return describe(ticks.first)
-	default:
-		return describe(ticks.first) + " to " + describe(ticks.last)
-	}
 }

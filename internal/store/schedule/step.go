@@ -19,6 +19,8 @@ import (
 type Client interface {
 	// Insert inserts a node in tx. If a live job holds a dedup key of the node, it returns that job and true.
 	Insert(ctx context.Context, tx pgdb.Tx, node *tree.Node) (id tree.ID, duplicate bool, err error)
+	// Continue finishes a cancelled run in tx. Package rerun does that, and imports this package.
+	Continue(ctx context.Context, tx pgdb.Tx, c Continuation) (Continued, error)
 	// Cancel cancels a tree.
 	Cancel(ctx context.Context, root tree.ID, by jobsql.By) error
 	// Wake notifies the workers of queues.

@@ -17,29 +17,16 @@ func endsIfSuperseded() string {
 	return control.RootContinuesOnFailure() + ` AND NOT ` + jobsql.HasUndoJob + ` AND ` + control.HasStopped("r.id")
 }
 
-// stalledJobsSQL counts the live jobs of such roots among $1, by their ticks $2. It uses jobs_pkey, jobs_stalled and jobs_tree, without locks.
-var stalledJobsSQL = `SELECT u.tick, 1 + (SELECT count(*) FROM {s}.jobs WHERE root_id = r.id AND parent_id IS NOT NULL)
-	FROM unnest($1::bigint[], $2::bigint[]) AS u(root, tick)
-	CROSS JOIN LATERAL (SELECT * FROM {s}.jobs WHERE id = u.root OFFSET 0) r
+// stalledJobsSQL counts the live jobs of such roots among $1. It uses jobs_pkey, jobs_stalled and jobs_tree, without locks.
+var stalledJobsSQL = `SELECT coalesce(sum(1 + (SELECT count(*) FROM {s}.jobs WHERE root_id = r.id AND parent_id IS NOT NULL)), 0)::bigint
+	FROM unnest($1::bigint[]) AS u(root)
+	CROSS JOIN LATERAL (SELECT id, meta FROM {s}.jobs WHERE id = u.root OFFSET 0) r
 	WHERE ` + endsIfSuperseded()
 
-// countStalledJobs returns, by tick, how many jobs [CancelSupersededRuns] would cancel if the tick were repeated now.
-func (runs earlierRuns) countStalledJobs(ctx context.Context, db *pgdb.DB) (map[int64]int64, error) {
-	if len(runs) == 0 {
-		return nil, nil
-	}
-	var roots, ticks []int64
-	for tick, trees := range runs {
-		for _, root := range trees {
-			roots = append(roots, int64(root))
-			ticks = append(ticks, tick)
-		}
-	}
-	counts := map[int64]int64{}
-	var tick, jobs int64
-	add := func() { counts[tick] += jobs }
-	err := pgdb.QueryTx(ctx, db.Autocommit(), db.SQL(stalledJobsSQL), []any{roots, ticks}, pgdb.ScanEach([]any{&tick, &jobs}, add))
-	return counts, err
+// countStalledJobs returns how many jobs [CancelSupersededRuns] would cancel if the trees were replaced now.
+func countStalledJobs(ctx context.Context, db *pgdb.DB, roots []tree.ID) (jobs int64, err error) {
+	err = pgdb.QueryTx(ctx, db.Autocommit(), db.SQL(stalledJobsSQL), []any{pgdb.Bigints(roots)}, pgdb.ScanTxRow(&jobs))
+	return jobs, err
 }
 
 // supersededRunsSQL reads jobs_stalled, and uses the primary keys, reruns_original and audit_tree, without locks. It leaves out a run

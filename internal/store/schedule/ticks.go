@@ -138,6 +138,11 @@ func (s *step) start(ctx context.Context, r *run) error {
 		s.skip(r, SkipDuplicate, id)
 		return nil
 	}
+	return s.markStarted(ctx, r, id)
+}
+
+// markStarted records the tree that the transaction has inserted for a run.
+func (s *step) markStarted(ctx context.Context, r *run, id tree.ID) error {
 	if r.Cause != CauseTrigger {
 		end := r.ScheduledAt.Add(time.Microsecond)
 		if s.timing != nil {

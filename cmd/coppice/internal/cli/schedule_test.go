@@ -130,7 +130,7 @@ func testScheduleBackfill(t *testing.T, f *fixture) {
 	t.Helper()
 	f.schedule("create daily --kind k --zone Europe/Berlin --overlap allow --end 2025-12-31 --cron", "30 0 * * *").ok()
 	const march = "backfill daily --from 2025-03-01 --to 2025-03-31 --pace 1/h"
-	require.Equal(t, "would run 31 ticks from 2025-02-28 23:00:00 UTC to 2025-03-31 21:59:59 UTC; no changes made\n",
+	require.Equal(t, "would run 31 ticks from Sat 2025-03-01 00:00:00 +01:00 to Mon 2025-03-31 23:59:59 +02:00; no changes made\n",
 		f.schedule(march+" --dry-run --pace 1/min").ok())
 	f.schedule(march+" --yes").fails(exitUsage, "invalid pace")
 	f.schedule(march+" --yes --pace 0").fails(exitUsage, "more than 0")

@@ -33,6 +33,7 @@ Schedules that are created here run in any such program, or in "coppice schedule
   coppice schedule show nightly`,
 		scheduleList(a),
 		scheduleShow(a),
+		schedulePeriods(a),
 		scheduleCreate(a),
 		scheduleUpdate(a),
 		scheduleDelete(a),
@@ -40,6 +41,7 @@ Schedules that are created here run in any such program, or in "coppice schedule
 		scheduleResume(a),
 		scheduleTrigger(a),
 		scheduleBackfill(a),
+		scheduleGiveUp(a),
 		schedulePreview(a),
 		scheduleRun(a),
 	)

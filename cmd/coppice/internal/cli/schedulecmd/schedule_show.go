@@ -113,8 +113,7 @@ func scheduleFields(a *app.App, s view.Schedule) []term.Field {
 			human.Plural(s.MissingPeriods, "period")+"; see "+a.Invocation.Command("schedule", "periods", s.Name, "--missing"))},
 	}
 	if b := s.Backfill; b != nil {
-		fields = append(fields, term.Field{"backfill", fmt.Sprintf("%s: %s of %s from %s to %s",
-			b.State, human.Count(b.Done), human.Plural(b.Ticks, "tick"), inZone(&b.From), inZone(&b.To))})
+		fields = append(fields, term.Field{"backfill", describeProgress(*b, s.Zone)})
 	}
 	const shownTicks = 5
 	return append(fields, term.Field{"next ticks", strings.Join(view.List(s.Next[:min(len(s.Next), shownTicks)], formatTick), "\n")})

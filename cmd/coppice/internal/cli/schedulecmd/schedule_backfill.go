@@ -1,0 +1,182 @@
+package schedulecmd
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/ops"
+	"github.com/coppicehq/coppice/internal/util/cron"
+	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/internal/view"
+)
+
+// backfillFlags are the flags of "schedule backfill".
+type backfillFlags struct {
+	from, to, pace                 string
+	rerun, missing, dryRun, cancel bool
+}
+
+func scheduleBackfill(a *app.App) *cobra.Command {
+	var f backfillFlags
+	var periods, skip []string
+	cmd := &cobra.Command{
+		Use:   "backfill NAME",
+		Short: "Run a schedule's past ticks",
+		Long: `Run a schedule's missing periods, given periods, or the ticks of a past range.
+
+--missing and --period make up the periods that have not completed, and repeat no completed work.
+A cancelled run continues, and a failed one is left to "coppice dlq retry". The plan says what to do
+about the periods that it leaves out. With --rerun, they run from the start.
+
+` + periodsHelp + `
+
+--from and --to select the ticks that have never started. Both ends are included, and times without
+an offset are in the schedule's zone. With a date param of -1d, the tick of March 1 has the period
+February 28.
+
+The periods run oldest first. Unless the schedule allows overlap, each run waits for the one before.
+The command shows its plan, hands it to the schedulers and returns at once. "coppice schedule show"
+shows the progress.`,
+		Example: `  coppice schedule backfill nightly --missing --dry-run
+  coppice schedule backfill nightly --period 2026-03-01..2026-03-05 --rerun --skip mail
+  coppice schedule backfill nightly --from 3d --pace 30/min
+  coppice schedule backfill nightly --cancel`,
+		Args: app.Operands("NAME"),
+		PreRunE: func(cmd *cobra.Command, _ []string) error {
+			switch {
+			case f.cancel && (f != backfillFlags{cancel: true} || len(periods)+len(skip) > 0):
+				return app.Usage(cmd, "--cancel cannot be used with the flags that describe a backfill")
+			case !f.cancel && f.from == "" && !f.missing && len(periods) == 0:
+				return app.Usage(cmd, "--from is required, unless you pass --missing or --period")
+			case f.from == "" && cmd.Flags().Changed("from"):
+				return app.Usage(cmd, "--from is empty (is a shell variable unset?)")
+			case f.to == "" && cmd.Flags().Changed("to"):
+				return app.Usage(cmd, "--to is empty (is a shell variable unset?); omit it to backfill until now")
+			}
+			return cmp.Or(checkNotEmpty(cmd, "period", periods), checkNotEmpty(cmd, "skip", skip))
+		},
+		RunE: withSchedule(a, func(cmd *cobra.Command, target scheduleTarget) error {
+			if !f.cancel {
+				form := ops.BackfillForm{From: f.from, To: f.to, Pace: f.pace, Periods: periods, Skip: skip, Missing: f.missing, Rerun: f.rerun}
+				return startBackfill(a, cmd, target, form, f.dryRun)
+			}
+			if b := target.Backfill; b != nil && b.FinishedAt.IsZero() {
+				change := fmt.Sprintf("This cancels the backfill with %s of %s left.", human.Count(b.Ticks-b.Done-b.Omitted), human.Plural(b.Ticks, "tick"))
+				if err := a.ConfirmReversible(cmd, change); err != nil {
+					return err
+				}
+			}
+			b, err := target.scheduler.CancelBackfill(cmd.Context(), target.Name, a.Flags.By)
+			if err != nil {
+				return err
+			}
+			return a.WriteResult(view.NewScheduleBackfill(b), "backfill of %s cancelled after %s of %s",
+				target.Name, human.Count(b.Done), human.Plural(b.Ticks, "tick"))
+		}),
+	}
+	cmd.Flags().BoolVar(&f.missing, "missing", false, "only the missing periods")
+	addPeriodFlag(cmd, &periods)
+	cmd.Flags().StringArrayVar(&skip, "skip", nil, "leave this `step` out of every run; repeatable")
+	cmd.Flags().StringVar(&f.from, "from", "", "first time or date of the range, or an age such as 3d")
+	cmd.Flags().StringVar(&f.to, "to", "", "last time or date of the range (default now)")
+	cmd.Flags().StringVar(&f.pace, "pace", "", "ticks to start per second, or e.g. 30/min (default: the schedule's)")
+	cmd.Flags().BoolVar(&f.rerun, "rerun", false, "include ticks that have already run")
+	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "show the plan, without changing anything")
+	cmd.Flags().BoolVar(&f.cancel, "cancel", false, "end the backfill in progress")
+	a.AddChangeFlags(cmd)
+	app.UsualFlags(cmd, "missing", "period", "from", "to", "dry-run")
+	return cmd
+}
+
+func startBackfill(a *app.App, cmd *cobra.Command, target scheduleTarget, form ops.BackfillForm, dryRun bool) error {
+	ctx := cmd.Context()
+	now, err := target.store.Now(ctx)
+	if err != nil {
+		return err
+	}
+	options, err := form.Parse(target.Definition, now)
+	if err != nil {
+		return err
+	}
+	options.DryRun = true
+	b, err := target.scheduler.Backfill(ctx, target.Name, options, a.Flags.By)
+	if err != nil {
+		return err
+	}
+	plan := view.NewBackfillPlan(target.Name, b)
+	writeBackfillNotes(a, plan)
+	count := describePlan(plan, form.From != "")
+	if dryRun || b.Ticks == 0 {
+		return a.WriteResult(plan, "would run %s; no changes made", count)
+	}
+	if err := a.Confirm(cmd, "This runs "+count+"."); err != nil {
+		return err
+	}
+	options.DryRun = false
+	options.MaxTicks = b.Ticks
+	if options.Missing { // others may have gone missing since the plan
+		options.Periods = b.Periods
+	}
+	if b, err = target.scheduler.Backfill(ctx, target.Name, options, a.Flags.By); err != nil {
+		return err
+	}
+	started := view.NewScheduleBackfill(b)
+	started.Notes = plan.Notes
+	started.AlreadyRun = max(started.AlreadyRun, plan.AlreadyRun)
+	started.Withheld = max(started.Withheld, plan.Withheld)
+	defer hintScheduler(a, view.NewSchedule(target.Schedule))
+	defer a.Hint("for its progress, run coppice schedule show %s", target.Name)
+	return a.WriteResult(started, "backfill of %s started%s", human.Plural(b.Ticks, "tick"), describeWork(started, form.From != ""))
+}
+
+func writeBackfillNotes(a *app.App, plan view.ScheduleBackfill) {
+	for _, note := range plan.Notes {
+		fmt.Fprintln(a.Err, "note:", note.Text)
+		if note.Command != "" {
+			a.Hint("  %s", note.Command)
+		}
+	}
+	if plan.Warning != "" {
+		fmt.Fprintln(a.Err, "warning:", human.OneLine(plan.Warning, 1000))
+	}
+}
+
+// describePlan says what a backfill would run, and what it leaves out.
+func describePlan(b view.ScheduleBackfill, withRange bool) string {
+	alreadyRun := ", leaving out " + human.Count(b.AlreadyRun) + " that already ran (see --rerun)"
+	if b.Missing {
+		alreadyRun = ", leaving out " + human.Count(b.AlreadyRun) + " in progress"
+	}
+	return human.Plural(b.Ticks, "tick") + app.TextIf(withRange, describeRange(b, b.Zone)) + describeWork(b, withRange) +
+		app.TextIf(b.AlreadyRun > 0, alreadyRun) +
+		app.TextIf(b.Withheld > 0, ", leaving out "+human.Count(b.Withheld)+
+			` in which an operator dismissed or completed a job, or an undo did not complete ("coppice tree rerun" repeats those that need no dismissed job)`)
+}
+
+// describeProgress describes the backfill of a schedule.
+func describeProgress(b view.ScheduleBackfill, zone string) string {
+	return fmt.Sprintf("%s: %s of %s", b.State, human.Count(b.Done), human.Plural(b.Ticks, "tick")) +
+		app.TextIf(len(b.Periods) == 0, describeRange(b, zone)) + describeWork(b, false) +
+		app.TextIf(b.Omitted > 0, "; "+human.Count(b.Omitted)+" left out after a change since the plan") +
+		app.TextIf(b.Warning != "", "; "+human.OneLine(b.Warning, 1000))
+}
+
+func describeRange(b view.ScheduleBackfill, zoneName string) string {
+	zone, err := cron.LoadZone(zoneName)
+	if err != nil || zone == time.UTC {
+		return " from " + human.Time(&b.From) + " to " + human.Time(&b.To)
+	}
+	return " from " + formatTick(b.From.In(zone)) + " to " + formatTick(b.To.In(zone))
+}
+
+// describeWork names the periods that a backfill runs, unless they are simply the ticks of its range, and the steps that it skips.
+func describeWork(b view.ScheduleBackfill, withRange bool) string {
+	isWholeRange := withRange && b.Param == "" && len(b.Periods) == 1 && b.AlreadyRun+b.Withheld == 0
+	return app.TextIf(len(b.Periods) > 0 && !isWholeRange, " ("+view.DescribePeriods(b.Param, b.Periods)+")") +
+		app.TextIf(len(b.Skip) > 0, ", skipping "+human.OneLine(strings.Join(b.Skip, ", "), 1000))
+}

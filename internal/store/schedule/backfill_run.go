@@ -1,0 +1,185 @@
+package schedule
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/store/base/endstate"
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/period"
+	"github.com/coppicehq/coppice/internal/store/live/skipstep"
+)
+
+func (p *backfillPlan) timeline() (timeline, error) {
+	t, err := newTiming(Definition{Cron: p.Cron, Zone: p.Zone})
+	if err != nil {
+		return timeline{}, err
+	}
+	return timeline{t, period.NewCalendar(t.cron, p.Params)}, nil
+}
+
+// namePeriods lists the periods that the backfill has started or will start.
+func (b *backfillState) namePeriods(t timeline) {
+	if b.Plan.Unchecked {
+		return
+	}
+	var all []stretch
+	for _, s := range slices.Concat(b.Plan.Started, b.Plan.Remaining) {
+		if !s.Withheld {
+			all = t.extend(all, s)
+		}
+	}
+	b.Periods = t.format(all)
+}
+
+// advance removes the first of the remaining periods.
+func (b *backfillState) advance(t timeline) {
+	next := &b.Plan.Remaining[0]
+	b.Cursor = latest(b.Cursor, next.First.Tick)
+	delete(b.Earlier, next.First.Tick.UnixMicro())
+	if next.First.Tick.Before(next.Last.Tick) {
+		next.First = t.after(next.First)
+	} else {
+		b.Plan.Remaining = b.Plan.Remaining[1:]
+	}
+}
+
+// planRestOfRange returns the plan of a backfill that a release up to 0.4.0 has begun or continued.
+func (s *step) planRestOfRange() *backfillPlan {
+	plan := s.newPlan()
+	plan.Unchecked = true
+	if rest := s.timing.leading(s.backfill.Cursor, s.backfill.To, func(time.Time) bool { return true }); rest.ticks > 0 {
+		plan.Remaining = []stretch{{First: s.calendar().Of(rest.first), Last: s.calendar().Of(rest.last)}}
+	}
+	return plan
+}
+
+// startBackfill starts the next periods of the backfill. Regular ticks and triggers have had their turn.
+func (s *step) startBackfill(ctx context.Context) error {
+	b := s.backfill
+	if !b.active() {
+		return nil
+	}
+	if b.Plan == nil {
+		b.Plan = s.planRestOfRange()
+	}
+	t, err := b.Plan.timeline()
+	if err != nil {
+		return err
+	}
+	rules := &backfillRules{locked: s.locked, client: s.client, state: b}
+	isFinished := func() bool { return len(b.Plan.Remaining) == 0 || (b.Plan.Unchecked && b.Done >= b.Ticks) }
+	omitted := b.Omitted
+	for !isFinished() && s.isBackfillsTurn() {
+		err := rules.checkSkip(ctx, SplitList(b.Skip))
+		if b.Plan.ByPeriod && t.Kind() != s.calendar().Kind() {
+			err = invalidf("its date or time param was added, removed or replaced")
+		}
+		if errors.Is(err, ErrInvalid) { // an error would be tried again forever, and hold up the regular ticks
+			b.Warning = "the backfill ended because the schedule has changed: " + err.Error()
+			return s.cancelBackfill(ctx, jobsql.By{Actor: systemActor, Reason: b.Warning})
+		}
+		if err == nil {
+			err = s.backfillNext(ctx, rules, t)
+		}
+		if err != nil {
+			return err
+		}
+		if s.budget == nil { // periods that are left out take time too
+			break
+		}
+	}
+	if b.Omitted != omitted {
+		b.namePeriods(t)
+	}
+	if isFinished() {
+		b.finish(s.now)
+	}
+	return nil
+}
+
+func (s *step) isBackfillsTurn() bool {
+	if s.nextQueued() != nil || (s.Overlap != OverlapAllow && len(s.inProgress()) > 0) {
+		s.backfillBlocked = true
+	}
+	return !s.backfillBlocked && !s.backfill.PacedAt.After(s.now) && s.hasBudget()
+}
+
+// backfillNext starts the first of the remaining periods, leaves it out, or sets backfillBlocked.
+func (s *step) backfillNext(ctx context.Context, rules *backfillRules, t timeline) error {
+	b := s.backfill
+	next := b.Plan.Remaining[0]
+	p := next.First
+	if p.Kind != s.calendar().Kind() { // the tick was planned when the schedule had another param
+		p = s.calendar().Of(p.Tick)
+	}
+	found, err := s.readCandidates(ctx, []period.Period{p})
+	if err != nil {
+		return err
+	}
+	c := &found[0]
+	v := leaveWithheld
+	if !next.Withheld {
+		if v, err = rules.decide(ctx, c, next.GivenUp); err != nil {
+			return err
+		}
+	}
+	r := newRun(c.Tick, CauseBackfill, "")
+	r.period = &c.Period
+	switch v {
+	case runLater:
+		s.backfillBlocked = true
+		return nil
+	case runWhole, runRest:
+		err = s.startPeriod(ctx, rules, c, r, v)
+		b.Done++
+		b.PacedAt = paced(b.PacedAt, s.now, b.Pace)
+		b.Plan.Started = t.extend(b.Plan.Started, stretch{First: next.First, Last: next.First})
+	default:
+		if v == leaveWithheld {
+			s.skip(r, SkipWithheld, c.record.Root)
+		}
+		if !next.Withheld && !b.Plan.Unchecked {
+			b.Omitted++
+		}
+	}
+	b.advance(t)
+	return err
+}
+
+// startPeriod starts the run of a period, which supersedes the period's earlier trees.
+func (s *step) startPeriod(ctx context.Context, rules *backfillRules, c *candidate, r *run, v verdict) error {
+	if v == runRest {
+		rest, err := rules.continueRun(ctx, c, false)
+		if err != nil {
+			return err
+		}
+		if !rest.Possible {
+			return fmt.Errorf("tree %d changed while the backfill was continuing it", c.record.Root)
+		}
+		if err := s.markStarted(ctx, r, rest.Tree); err != nil {
+			return err
+		}
+	} else {
+		if err := s.start(ctx, r); err != nil || r.State == RunSkipped {
+			return err
+		}
+		if err := skipstep.Apply(ctx, s.db, s.tx, r.JobID, c.skip, rules.operator()); err != nil {
+			return err
+		}
+	}
+	by := jobsql.By{Actor: s.backfill.Actor, Reason: fmt.Sprintf("a backfill of schedule %s repeats the tick", s.Name)}
+	for _, old := range c.trees {
+		s.superseded = true
+		if v == runRest && old == c.record.Root { // it was superseded when it was continued
+			continue
+		}
+		if err := endstate.Supersede(ctx, s.db, s.tx, endstate.Replacement{Old: old, New: r.JobID, Queue: s.Queues[0]}, by); err != nil {
+			return err
+		}
+	}
+	return nil
+}
