@@ -20,7 +20,7 @@ func endsIfSuperseded() string {
 // stalledJobsSQL counts the live jobs of such roots among $1. It uses jobs_pkey, jobs_stalled and jobs_tree, without locks.
 var stalledJobsSQL = `SELECT coalesce(sum(1 + (SELECT count(*) FROM {s}.jobs WHERE root_id = r.id AND parent_id IS NOT NULL)), 0)::bigint
 	FROM unnest($1::bigint[]) AS u(root)
-	CROSS JOIN LATERAL (SELECT id, meta FROM {s}.jobs WHERE id = u.root OFFSET 0) r
+	CROSS JOIN LATERAL (SELECT * FROM {s}.jobs WHERE id = u.root OFFSET 0) r
 	WHERE ` + endsIfSuperseded()
 
 // countStalledJobs returns how many jobs [CancelSupersededRuns] would cancel if the trees were replaced now.
