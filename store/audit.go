@@ -230,7 +230,7 @@ func AuditActions() []string {
 		"bulk_start", "bulk_canary_passed", "bulk_pause", "bulk_resume", "bulk_cancel", "bulk_stop", "bulk_done",
 		"queue_pause", "queue_resume", "queue_limit", "queue_hide", "queue_unhide", "queue_logs", "queue_fair", "queue_unfair",
 		"dead_retention", "dead_floor", "dead_archive", "history_retention", "audit_retention", "errors_retention", "idle_retention",
-		"dismissed_retention", "tokens_retention", "local_runs_retention", "held_history_retention",
+		"dismissed_retention", "tokens_retention", "local_runs_retention", "held_history_retention", "periods_retention",
 		"limit_set", "limit_delete", "tree_limit", "impact_set", "impact_delete", "token_create", "token_revoke", "reencrypt", "repair",
 		"schedule_create", "schedule_update", "schedule_delete", "schedule_remove", "schedule_pause", "schedule_resume",
 		"schedule_trigger", "schedule_backfill", "schedule_backfill_cancel", "schedule_give_up", "node_drain", "node_retire", "home_move",

@@ -75,7 +75,8 @@ func TestSemanticsListsEveryReason(t *testing.T) {
 	page := read(t, "docs/reference/semantics.md")
 	found := map[string]bool{"Reason": false, "Outcome": false, "State": false, "Because": false, "RefusedBecause": false} // by type
 	for _, f := range goFiles(t) {
-		if f.isTest() || !f.under("tree", "store", "internal/store") || f.under("internal/store/recovery/bulk") { // its State is not a job's
+		if f.isTest() || !f.under("tree", "store", "internal/store") ||
+			f.under("internal/store/recovery/bulk", "internal/store/base/period") { // their State is not a job's
 			continue
 		}
 		for node := range ast.Preorder(f.ast) {
