@@ -68,7 +68,7 @@ func resumeSchedule(ctx context.Context, c *call, in *scheduleInput[param.Action
 
 type triggerRequest struct {
 	param.Action
-	Overlap string            `json:"overlap,omitempty" doc:"Replaces the schedule's policy for this run: skip, queue, cancel or allow."`
+	Overlap string            `json:"overlap,omitempty" doc:"Replaces the schedule's policy for this run: skip, queue, wait, cancel or allow."`
 	Params  map[string]string `json:"params,omitempty" doc:"Values for declared params. The others get their defaults."`
 }
 

@@ -155,7 +155,7 @@ Params that are not given get their defaults, with dates counted from today in t
 		}),
 	}
 	cmd.Flags().StringArrayVar(&values, "param", nil, "value of a declared param, as `NAME=VALUE`; repeatable")
-	cmd.Flags().StringVar(&policy, "overlap", "", "if a run is in progress: skip, queue, cancel or allow")
+	cmd.Flags().StringVar(&policy, "overlap", "", "if a run is in progress: skip, queue, wait, cancel or allow")
 	a.AddChangeFlags(cmd)
 	return cmd
 }
