@@ -55,9 +55,8 @@ func tellApart(differences map[string]string, alike []dlq.Cause, aspects ...func
 	}
 }
 
-// differingParts removes the words with which all texts begin and end, except for a few as context.
+// differingParts removes the words with which all texts begin and end. If hardly any are left, it keeps a few as context.
 func differingParts(texts [][]string) []string {
-	const context = 2
 	shortest := slices.MinFunc(texts, func(a, b []string) int { return len(a) - len(b) })
 	agree := func(word func([]string) string) bool {
 		return !slices.ContainsFunc(texts, func(text []string) bool { return word(text) != word(shortest) })
@@ -68,6 +67,10 @@ func differingParts(texts [][]string) []string {
 	}
 	for head+tail < len(shortest) && agree(func(text []string) string { return text[len(text)-1-tail] }) {
 		tail++
+	}
+	var context int
+	if len(shortest)-head-tail < 2 {
+		context = 2
 	}
 	parts := List(texts, func(text []string) []rune {
 		return []rune(strings.Join(text[max(head-context, 0):len(text)-max(tail-context, 0)], " "))

@@ -25,6 +25,6 @@ func TestCausesWithTheSameLineShowWhatDiffers(t *testing.T) {
 		{ID: "hidden too", Headline: "(hidden)"},
 	}, 80)
 	assert.Equal(t, map[string]string{
-		"disk": "it wrote: disk full", "denied": "it wrote: access denied", "404": "404", "503": "503", "a": long[:49] + "/a", "b": long[:49] + "/b",
+		"disk": "disk full", "denied": "access denied", "404": "404", "503": "503", "a": long[:49] + "/a", "b": long[:49] + "/b",
 	}, differences)
 }

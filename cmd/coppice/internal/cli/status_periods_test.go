@@ -80,16 +80,17 @@ func TestStatusSaysOnceWhatManySchedulesShare(t *testing.T) {
 	require.Contains(t, f.run("status").ok(), "12 schedules start nothing")
 	require.NoError(t, rows.SkipTime(t.Context(), pgdb.Of(k.Store), 48*time.Hour))
 	text := f.run("status").ok()
-	for _, once := range []string{"no scheduler", "12 queues have 12 jobs due and no worker", "12 schedules have 36 missing periods"} {
+	for _, once := range []string{"no scheduler", "12 queues have 12 jobs due and no worker", "missing periods"} {
 		require.Equal(t, 1, strings.Count(text, once), text)
 	}
-	require.LessOrEqual(t, strings.Count(text, "\n"), 11, text)
+	require.LessOrEqual(t, strings.Count(text, "\n"), 10, text)
 
 	status := readJSON[view.Status](f.run("status", "--json"))
 	require.Len(t, status.Problems, 30)
 	require.Equal(t, []any{"p00", true, true, false},
 		[]any{status.Problems[0].Queue, status.Problems[0].Grouped, status.MoreProblems, status.MoreUngrouped})
 	require.GreaterOrEqual(t, status.MissingPeriods, int64(48), "overdue ticks count")
+	require.Regexp(t, "12 schedules have (48|60) missing periods", text, "the last tick may be less than a minute old")
 	for _, g := range status.ProblemGroups {
 		require.Equal(t, 12, g.Count)
 		require.Contains(t, f.run(g.Command...).ok(), "p11")

@@ -3,6 +3,8 @@ package summary
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/period"
@@ -19,6 +21,8 @@ type missingPeriods struct {
 	Live, Failed    int64     // of those: the ones that run again, and the ones that a retry can finish
 	FailedRuns      []tree.ID // the first ten
 	Oldest, Newest  string
+
+	unhandled int64 // of Count: those without a record, because no scheduler has handled their ticks
 }
 
 // missingPeriodsSQL reads the first entries of schedules_pkey, and their entries in periods_attention.
@@ -31,24 +35,25 @@ CROSS JOIN LATERAL (
 	FROM (SELECT *, state IN ('stalled', 'dead') AND reason IS NULL AS failed FROM {s}.periods WHERE schedule = s.name AND missing) p) m
 WHERE m.n > 0 OR s.overdue`
 
-// countMissing counts the missing periods, and those whose ticks are overdue. Only the former make a problem of this type: the
-// latter need a scheduler and no backfill, which the problem [NoScheduler] says.
-func countMissing(ctx context.Context, db *pgdb.DB, schedules []missingPeriods) (total int64, err error) {
-	var overdue []string
-	for _, m := range schedules {
-		total += m.Count
+// addUnhandled adds the periods whose ticks are overdue.
+func addUnhandled(ctx context.Context, db *pgdb.DB, schedules []missingPeriods) error {
+	overdue := map[string]*missingPeriods{}
+	for i, m := range schedules {
 		if m.Overdue {
-			overdue = append(overdue, m.Schedule)
+			overdue[m.Schedule] = &schedules[i]
 		}
 	}
 	if len(overdue) == 0 {
-		return total, nil
+		return nil
 	}
-	summaries, err := period.Summaries(ctx, db, overdue, 0)
+	var summaries []period.Summary
+	err := db.Batch(ctx, pgdb.TxOptions{PoolWait: pgdb.ShortPoolWait}, period.ReadSummaries(db, slices.Collect(maps.Keys(overdue)), 0, &summaries))
 	for _, s := range summaries {
-		total += int64(s.Overdue)
+		m := overdue[s.Schedule]
+		m.unhandled = int64(s.Overdue)
+		m.Count += m.unhandled
 	}
-	return total, err
+	return err
 }
 
 func missingProblems(schedules []missingPeriods) (problems []Problem) {
@@ -67,6 +72,7 @@ func (m missingPeriods) problem() Problem {
 		Command: []string{"schedule", "backfill", m.Schedule, "--missing"},
 	}
 	switch {
+	case m.unhandled > 0: // the records do not have the whole range
 	case m.Oldest == m.Newest:
 		p.Text += ": " + m.Oldest
 	case m.Count == 2:

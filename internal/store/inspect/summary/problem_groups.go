@@ -60,6 +60,9 @@ func GroupProblems(s *Status) (groups Groups, incomplete bool) {
 	all, unexamined := AllProblems(s)
 	// Problems that each need their own command are grouped only when there are too many to read.
 	smallest := map[string]int{NoWorker: 2, NoScheduler: 2, BlockedSchedule: 3, MissingPeriods: 6}
+	if len(s.OverdueSchedules) > 1 { // no backfill runs before a scheduler does
+		smallest[MissingPeriods] = 2
+	}
 	for _, problemType := range ProblemTypes() {
 		members := slices.DeleteFunc(slices.Clone(all), func(p Problem) bool { return p.Type != problemType || !p.canJoinGroup() })
 		if n, ok := smallest[problemType]; ok && len(members) >= n {

@@ -108,11 +108,12 @@ func (s *Status) readProblems(ctx context.Context, db *pgdb.DB, queues []string,
 	if err := db.Batch(ctx, pgdb.TxOptions{Snapshot: true}, append(f.steps(db, queues, limit), beyond)...); err != nil {
 		return err
 	}
-	missing, err := countMissing(ctx, db, f.missing)
-	if err != nil {
+	if err := addUnhandled(ctx, db, f.missing); err != nil {
 		return err
 	}
-	s.MissingPeriods = missing
+	for _, m := range f.missing {
+		s.MissingPeriods += m.Count
+	}
 	ListProblems(s, f.problems(), unexamined)
 	return addChanges(ctx, db, s.Problems, limit)
 }
@@ -141,6 +142,9 @@ func AllProblems(s *Status) (all []Problem, unexamined bool) {
 func (r Gauges) Problems(ctx context.Context) ([]Problem, error) {
 	var f findings
 	if err := r.read(ctx, pgdb.TxOptions{}, f.steps(r.DB, nil, r.Limit)...); err != nil {
+		return nil, err
+	}
+	if err := addUnhandled(ctx, r.DB, f.missing); err != nil {
 		return nil, err
 	}
 	return f.problems(), nil

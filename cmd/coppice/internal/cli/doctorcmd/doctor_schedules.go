@@ -73,9 +73,6 @@ func scheduleLines(s *dlq.Status, groups summary.Groups) (lines []statusLine) {
 				statusLine{value: human.OneLine(g.Advice, 300)})
 		}
 	}
-	if s.MissingPeriods > 0 && len(s.OverdueSchedules) > 0 { // otherwise the problems name them all
-		lines = append(lines, statusLine{"missing periods", human.Count(s.MissingPeriods), []string{"schedule", "list", "--missing"}})
-	}
 	add("failing schedules", s.FailingSchedules)
 	add("paused schedules", s.PausedSchedules)
 	return lines
