@@ -65,12 +65,7 @@ func (s *locked) listPeriods(ctx context.Context, o PeriodOptions) (page []Perio
 		last := records[limit-1]
 		next = fmt.Sprintf("%d_%d_%s", last.Start.UnixMicro(), last.Position, last.Kind)
 	}
-	return pgdb.Column(records, func(r period.Record) Period {
-		return Period{
-			Value: t.name(r.Period), Position: r.Position, Tick: r.Tick.In(t.cron.Location()), State: RunState(r.State),
-			Reason: SkipReason(r.Reason), JobID: r.Root, Missing: r.Missing, GivenUpAt: r.GivenUpAt, GivenUpBy: r.GivenUpBy, Note: r.GivenUpWhy,
-		}
-	}), next, nil
+	return pgdb.Column(records, func(r period.Record) Period { return newPeriod(r, t.cron.Location()) }), next, nil
 }
 
 func parseCursor(text string) (*period.Key, error) {

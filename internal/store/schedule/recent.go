@@ -45,8 +45,8 @@ func OverdueAsMissed(r period.Record) period.Record {
 }
 
 func newPeriod(r period.Record, zone *time.Location) Period {
-	if r.Kind != period.ByDate {
-		r.Value = r.Start.In(zone).Format(time.RFC3339)
+	if r.Kind == period.ByTick {
+		r.Value = r.Start.In(zone).Format(time.RFC3339Nano)
 	}
 	return Period{
 		Value: r.Value, Position: r.Position, Tick: r.Tick.In(zone), State: RunState(r.State), Reason: SkipReason(r.Reason), JobID: r.Root,
