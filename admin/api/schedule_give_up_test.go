@@ -14,7 +14,7 @@ func TestMissingPeriodsAreListedGivenUpAndBackfilled(t *testing.T) {
 	f := newFixture(t)
 	settings := object{"cron": "@daily", "zone": "UTC", "missed": "skip", "params": []object{{"name": "day", "date": "-1d"}}}
 	decode[object](f.post("/schedules", newSchedule("s", object{"kind": "k"}, settings)))
-	f.Exec(`UPDATE coppice.schedules SET cursor_at = '2025-03-01T12:00Z', due_at = '2025-03-02', end_at = '2025-03-05T12:00Z'`)
+	f.Exec(`UPDATE coppice.schedules SET start_at = NULL, paused_at = NULL, cursor_at = '2025-03-01T12:00Z', due_at = '2025-03-02', end_at = '2025-03-05T12:00Z'`)
 	list := func(query string) []string {
 		page := decode[struct {
 			Periods []view.SchedulePeriod

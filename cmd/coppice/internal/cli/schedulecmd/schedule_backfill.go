@@ -138,7 +138,7 @@ func writeBackfillNotes(a *app.App, plan view.ScheduleBackfill) {
 	for _, note := range plan.Notes {
 		fmt.Fprintln(a.Err, "note:", note.Text)
 		if note.Command != "" {
-			a.Hint("  %s", note.Command)
+			fmt.Fprintln(a.Err, "  "+a.Invocation.Command()+strings.TrimPrefix(note.Command, "coppice"))
 		}
 	}
 	if plan.Warning != "" {
@@ -154,8 +154,7 @@ func describePlan(b view.ScheduleBackfill, withRange bool) string {
 	}
 	return human.Plural(b.Ticks, "tick") + app.TextIf(withRange, describeRange(b, b.Zone)) + describeWork(b, withRange) +
 		app.TextIf(b.AlreadyRun > 0, alreadyRun) +
-		app.TextIf(b.Withheld > 0, ", leaving out "+human.Count(b.Withheld)+
-			` in which an operator dismissed or completed a job, or an undo did not complete ("coppice tree rerun" repeats those that need no dismissed job)`)
+		app.TextIf(b.Withheld > 0, ", with "+human.Count(b.Withheld)+" withheld")
 }
 
 // describeProgress describes the backfill of a schedule.

@@ -36,7 +36,7 @@ func schedulePeriods(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "periods NAME",
 		Short: "List a schedule's periods and their outcomes",
-		Long: `List a schedule's periods, newest first. Their records outlast the history.
+		Long: `List a schedule's periods, newest first, from records that outlast the history.
 
 ` + periodsHelp + `
 
