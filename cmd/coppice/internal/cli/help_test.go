@@ -52,7 +52,7 @@ func TestHelpGroupsFlagsByPurpose(t *testing.T) {
 	} {
 		_, section, _ := strings.Cut(help, "\n"+heading+":\n")
 		section, _, _ = strings.Cut(section, "\n\n")
-		require.Contains(t, section, " "+flag+" ", heading)
+		require.Regexp(t, " "+flag+`[ \[]`, section, heading) // newer versions of pflag add [=true|false]
 	}
 	require.Contains(t, help, "\n\n"+app.FilterHelp+"\n\n"+app.RetryGroup, "the rules for filters follow their flags")
 	require.NotContains(t, help, "--leave")
@@ -79,7 +79,7 @@ func TestEveryCommandWithManyFlagsNamesItsUsualOnes(t *testing.T) {
 // The compatibility tests read a release's flags and defaults from these lines, so no flag may be missing.
 func TestHelpListsEachFlagOnceWithTheUsualFirstAndTheOlderLast(t *testing.T) {
 	t.Parallel()
-	flagLine := regexp.MustCompile(`(?m)^ +(?:-\w, )?--([\w-]+)(?: \S+)?  `)
+	flagLine := regexp.MustCompile(`(?m)^ +(?:-\w, )?--([\w-]+)(?:[ \[]\S+)?  `)
 	for _, cmd := range commands(newRoot()) {
 		var listed, all, older []string
 		own, _, _ := strings.Cut(cmd.UsageString(), "\nGlobal Flags:\n")

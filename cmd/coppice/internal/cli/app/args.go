@@ -79,7 +79,8 @@ func flagError(cmd *cobra.Command, err error) error {
 	if !errors.As(err, &invalid) {
 		return Usage(cmd, "%v", err)
 	}
-	if flag := invalid.GetFlag(); flag.Value.Type() == "bool" && errors.Is(err, strconv.ErrSyntax) {
+	_, notBool := strconv.ParseBool(invalid.GetValue())
+	if flag := invalid.GetFlag(); flag.Value.Type() == "bool" && notBool != nil {
 		return Usage(cmd, "--%s: invalid value %q: expected true or false", flag.Name, invalid.GetValue())
 	}
 	timeFlag := TimeFlagFor(invalid.GetFlag().Name)
