@@ -181,7 +181,7 @@ func (r *backfillRules) decide(ctx context.Context, c *candidate, overrule bool)
 	if c.record.Root == 0 {
 		return runWhole, nil
 	}
-	if f := c.states.Obstacle(endstate.Backfill, false); f != nil {
+	if f := c.states.Obstacle(endstate.Backfill, overrule); f != nil {
 		// Only an operator ends the wait for a dead letter, which would hold up all later periods.
 		dead, err := r.isDeadLetter(ctx, f.Job)
 		if dead || endstate.Decide(f.State, endstate.Backfill) != endstate.Wait {

@@ -32,13 +32,15 @@ type tableCase struct {
 	ofTree    bool    // the state is that of the tree, and the job is dead
 }
 
-func (c *tableCase) backfill() int {
+func (c *tableCase) backfill() int { return c.backfillPeriods("") }
+
+func (c *tableCase) backfillPeriods(periods string) int {
 	tick := time.Date(2024, time.February, 29, 0, 0, 0, 0, time.UTC)
-	plan, err := c.scheduler.Backfill(c.T.Context(), "s", schedule.BackfillOptions{From: tick, To: tick, Rerun: true}, storetest.Actor())
+	plan, err := c.scheduler.Backfill(c.T.Context(), "s", schedule.BackfillOptions{From: tick, To: tick, Rerun: true, Periods: periods}, storetest.Actor())
 	require.NoError(c.T, err)
 	started, err := c.scheduler.RunDue(c.T.Context())
 	require.NoError(c.T, err)
-	require.EqualValues(c.T, 1, plan.Ticks+plan.Withheld)
+	require.Equal(c.T, plan.GivenUp == "", plan.Ticks+plan.Withheld == 1)
 	return started
 }
 
@@ -185,6 +187,9 @@ func (c *tableCase) try(ctx context.Context, op endstate.Operation, insist bool)
 	case endstate.RerunFrom:
 		return c.repeated(store.RerunOptions{FromKey: "other", AllowUndone: insist})
 	case endstate.Backfill:
+		if insist && c.QueryInt(`SELECT count(given_up_at) FROM coppice.periods`) > 0 {
+			return verdictOf(c.backfillPeriods("2024-02-29T00:00:00Z") == 1, false)
+		}
 		return verdictOf(!insist && c.backfill() == 1, false)
 	case endstate.Complete:
 		return c.decided(c.letters.Complete(ctx, by, decisionOn(c.job), []byte(`1`)))

@@ -39,15 +39,6 @@ const endedJobs = `(SELECT id, meta, ` + OfDeadRow + ` AS state FROM {s}.dead_jo
 	UNION ALL SELECT id, meta, ` + OfHistoryRow + ` FROM {s}.history j WHERE id = $1::bigint
 	UNION ALL SELECT id, meta, ` + OfHistoryRow + ` FROM {s}.history j WHERE root_id = $1::bigint AND parent_id IS NOT NULL) j`
 
-// InTree returns the states in which jobs of a tree have ended, with the first job in each.
-func InTree(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID) (map[State]tree.ID, error) {
-	first := map[State]tree.ID{}
-	var state State
-	var id tree.ID
-	return first, pgdb.QueryTx(ctx, tx, db.SQL(`SELECT state, min(id) FROM `+endedJobs+` GROUP BY state`), []any{int64(root)},
-		pgdb.ScanEach([]any{&state, &id}, func() { first[state] = id }))
-}
-
 // JobsIn returns the jobs of a tree that have ended in one of the states, by ascending id.
 func JobsIn(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, states ...State) (ids []tree.ID, err error) {
 	var id tree.ID

@@ -33,7 +33,7 @@ purged                 no     no      no      no      no    no     no     yes   
 
 undoing                wait   wait    wait    wait    wait  wait   wait   wait      wait    wait      yes   wait      yes      yes        yes     yes
 superseded             warn   no      warn    warn    warn  warn   warn   yes       no      no        yes   yes       yes      yes        yes     yes
-given_up               warn   no      warn    warn    warn  warn   warn   yes       yes     yes       yes   yes       yes      yes        yes     yes
+given_up               warn   no      warn    warn    warn  warn   warn   ask       yes     yes       yes   yes       yes      yes        yes     yes
 related_run_live       wait   wait    wait    wait    wait  wait   wait   wait      wait    wait      yes   wait      yes      yes        yes     yes
 failure_job_retried    wait   wait    wait    wait    wait  wait   wait   wait      wait    wait      yes   wait      yes      yes        yes     yes
 undo_failed            ask    ask     ask     ask     ask   ask    ask    no        no      no        yes   no        yes      yes        yes     yes
