@@ -88,18 +88,18 @@ type Period struct {
 
 // PeriodOptions selects periods.
 type PeriodOptions struct {
-	Periods string
-	Missing bool
-	After   string
-	Limit   int
+	Periods string // a list of periods; "": any
+	Missing bool   // the missing periods
+	After   string // from the previous page
+	Limit   int    // zero: the default page size
 }
 
 // GiveUpOptions selects the periods to give up.
 type GiveUpOptions struct {
-	Periods    string
-	Missing    bool
-	MaxPeriods int64
-	DryRun     bool
+	Periods    string // a list of periods; "": any
+	Missing    bool   // the missing periods
+	MaxPeriods int64  // refuse to give up more; zero: no limit
+	DryRun     bool   // only count
 }
 
 // GiveUpResult says which periods are given up.
