@@ -40,7 +40,7 @@ func TestReaperRunRecordsPassesThatStatusLists(t *testing.T) {
 	f.run("reaper", "status", "--storage", "--pass", "purge").fails(2, "cannot be combined")
 	require.Regexp(t, `audit +forever \(not set; no reaper`, f.run("reaper", "retention").ok())
 	require.Len(t, readJSON[[]view.ReaperRetentionDetail](f.run("reaper", "retention", "--json")), 3)
-	require.Len(t, readJSON[[]view.ReaperRetentionDetail](f.run("reaper", "retention", "--json", "--all")), 7)
+	require.Len(t, readJSON[[]view.ReaperRetentionDetail](f.run("reaper", "retention", "--json", "--all")), 8)
 	f.run("reaper", "status", "--limit", "0").fails(2, "--limit")
 	f.exec(`ALTER TABLE {s}.dead_jobs RENAME TO lost`)
 	failed := f.run("reaper", "run")

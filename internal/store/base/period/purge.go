@@ -48,7 +48,8 @@ const purgeSQL = `WITH expired AS MATERIALIZED (
 // purgeRunsSQL examines up to $1 runs that are due (period_runs_due, SKIP LOCKED). A run stays for as long as its period if it is the
 // current one, or an operator has decided about one of its jobs. Any other stays while its tree is stored.
 const purgeRunsSQL = `WITH due AS MATERIALIZED (
-		SELECT r.root_id, (SELECT p.root_id = r.root_id OR r.dismissed OR r.operator_completed FROM {s}.periods p WHERE ` + periodOfRun + `) IS TRUE AS stays
+		SELECT r.root_id, (SELECT p.root_id = r.root_id OR r.dismissed OR r.operator_completed
+			FROM {s}.periods p WHERE ` + periodOfRun + `) IS TRUE AS stays
 		FROM {s}.period_runs r WHERE r.due_at <= now() ORDER BY r.due_at LIMIT $1::integer FOR UPDATE SKIP LOCKED
 	), checked AS MATERIALIZED (
 		SELECT p.*, p.stays OR ` + isUnfinished + ` OR (SELECT true FROM {s}.history WHERE id = p.root_id

@@ -64,16 +64,17 @@ in the last week.`,
 	}
 	flags = app.AddFields(cmd, "", ops.ReaperRetentionFields())
 	cmd.Flags().Bool("dry-run", false, "show the new settings without changing anything")
-	cmd.Flags().BoolVar(&all, "all", false, "with --json, also list settings with no value and no default")
+	cmd.Flags().BoolVar(&all, "all", false, "with --json, list every setting, even if it has not been set")
 	a.AddChangeFlags(cmd)
 	app.UsualFlags(cmd, "keep-audit", "keep-errors", "keep-dismissed", "dry-run")
 	return cmd
 }
 
 // setOrWithDefault leaves out the retentions that nobody has opted into, because scripts may rely on the length of the list.
+// That of periods has a default, but is newer than such scripts.
 func setOrWithDefault(all []view.ReaperRetentionDetail) (listed []view.ReaperRetentionDetail) {
 	for i, r := range retention.AllRecords() {
-		if r.Default > 0 || !all[i].Default {
+		if (r.Default > 0 && r.Name != retention.SchedulePeriods) || !all[i].Default {
 			listed = append(listed, all[i])
 		}
 	}
