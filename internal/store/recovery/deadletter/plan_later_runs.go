@@ -9,6 +9,7 @@ import (
 	"time"
 
 	runparams "github.com/coppicehq/coppice/internal/params"
+	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/where"
@@ -22,13 +23,15 @@ type runInput struct {
 	kind      string
 	args      [sha256.Size]byte
 	hasParams bool
+
+	superseded bool // the plan says so already, and needs no guess
 }
 
 func newRunInput(db *pgdb.DB, kind string, args []byte) runInput {
 	if plain, err := db.Cipher().Decrypt(payload.Args(kind), args); err == nil { // without the key, only the same ciphertext is equal
 		args = plain
 	}
-	return runInput{kind, sha256.Sum256(args), strings.HasPrefix(kind, runparams.RootKindPrefix) && string(args) != "{}"}
+	return runInput{kind: kind, args: sha256.Sum256(args), hasParams: strings.HasPrefix(kind, runparams.RootKindPrefix) && string(args) != "{}"}
 }
 
 // sameWork compares two runs of a schedule. If their args cannot be compared, it relies on the fact that only params vary by tick.
@@ -102,8 +105,13 @@ func (e *evidence) readRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) error 
 	if err != nil {
 		return err
 	}
+	states, err := endstate.OfTrees(ctx, db, tx, pgdb.SortedKeys(inputs))
+	if err != nil {
+		return err
+	}
 	for _, job := range jobs {
 		job.input = inputs[int64(job.root)]
+		job.input.superseded = states[int64(job.root)].Find(endstate.Superseded) != nil
 	}
 	var name, kind string
 	var args []byte
@@ -123,7 +131,7 @@ func (e *evidence) laterRuns() (found []proposal) {
 	mixed := map[string]bool{} // schedules with earlier runs that are not outdated
 	for _, job := range e.jobs {
 		switch runs := e.completed[job.schedule]; {
-		case job.tick == nil || len(runs) == 0 || !job.tick.Before(runs[0].tick):
+		case job.input.superseded || job.tick == nil || len(runs) == 0 || !job.tick.Before(runs[0].tick):
 		case slices.ContainsFunc(runs, func(r completedRun) bool { return job.tick.Before(r.tick) && job.input.sameWork(r.input) }):
 			outdated[job.schedule] = append(outdated[job.schedule], job)
 		default:
