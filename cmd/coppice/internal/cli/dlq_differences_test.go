@@ -103,7 +103,7 @@ func TestRetryLeavesOutPriceUpdatesThatAreOutOfDate(t *testing.T) {
 	f := newFixture(t)
 	f.run("schedule", "create", "prices", "--cron", "0 2 * * *", "--kind", "night").ok()
 	// Products 1 to 6 died in the first night, and 4 to 8 in the second. The third updated 1, 4 and 7. An update of 2 is live.
-	f.exec(`CREATE TEMP TABLE nights ON COMMIT DROP AS SELECT *, json_build_object('coppice.schedule', 'prices', 'coppice.scheduled_at', tick) AS meta
+	f.exec(`CREATE TEMP TABLE nights ON COMMIT DROP AS SELECT *, jsonb_build_object('coppice.schedule', 'prices', 'coppice.scheduled_at', tick)::json AS meta
 		FROM (VALUES (10, '{1,2,3,4,5,6}'::int[], '2025-03-01T02:00:00Z'), (20, '{4,5,6,7,8}', '2025-03-02T02:00:00Z'),
 			(30, '{1,4,7}', '2025-03-03T02:00:00Z')) v(root, skus, tick);
 		INSERT INTO {s}.jobs (id, root_id, state, kind, queue, args, round, dead, stalled_at, meta)

@@ -296,5 +296,7 @@ func TestOnlyALaterRunWithTheSameParamsMakesANightOutOfDate(t *testing.T) {
 	d.write("broken", "")
 	night("2026-03-02")
 	d.ran("2026-03-01 2026-03-02 2026-03-02 2026-03-03")
-	d.requireOneSplit(view.WarnLaterRun, 1, 1)
+	plan := d.planOf()
+	require.Equal(t, 1, plan.Refused["rerun"])
+	require.Equal(t, []string{"schedule p: 2026-03-01"}, view.DescribeRuns(plan.Periods))
 }

@@ -24,9 +24,7 @@ const (
 	Watched = `coalesce(waits_for, (meta ->> '` + reserved.After + `')::json ->> -1) COLLATE "C"`
 	// After is the keys of a job's own dependencies, as a text[].
 	After = `ARRAY(SELECT json_array_elements_text(CASE WHEN ` + HasInputs + ` THEN (meta ->> '` + reserved.After + `')::json END) COLLATE "C")`
-	// HasPassedOn is true of a job that also waits for the dependencies of a step that an operator skipped.
-	HasPassedOn = `(strpos(meta::text, '"` + reserved.PassedOn + `":') > 0) IS TRUE`
-	// DeclaredAfter is After without those dependencies, which only keep the order and are no inputs.
+	// DeclaredAfter is After without the dependencies that a skipped step passed on, which only keep the order and are no inputs.
 	DeclaredAfter = `CASE WHEN ` + HasPassedOn + ` THEN ARRAY(SELECT dependency FROM unnest(` + After + `) AS dependency
 		WHERE to_json(dependency)::text <> ALL (string_to_array(coalesce(meta ->> '` + reserved.PassedOn + `', ''), chr(10)))) ELSE ` + After + ` END`
 	// IsGroup is true of a job that needs no handler. Every worker with reads_inputs completes those of its queues.
