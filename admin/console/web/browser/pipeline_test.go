@@ -25,7 +25,7 @@ func TestAPipelineIsInspectedRetriedAndRerun(t *testing.T) {
 	s.startWorker(t)
 	b := openTab(t, s.url)
 	b.load(fmt.Sprint("/trees/", root))
-	b.seeIn(".step.warn", "Skipped")
+	b.seeIn(".step.neutral", "Skipped")
 	b.click("fees")
 	b.seeIn(".log pre", "the payment provider is unavailable")
 	b.seeExactly(".log strong", "Log of attempt 2", "Log of attempt 1")

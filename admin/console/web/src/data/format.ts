@@ -56,25 +56,21 @@ export function parseList(text: string): string[] {
 
 const formats = new Map<string, Intl.DateTimeFormat>();
 
-/** Formats a time in the chosen zone: "2026-03-01 14:05:09 UTC". */
-export function timestamp(time: string | number): string {
-  const zone = timeZone.value;
-  let format = formats.get(zone);
-  if (!format) {
-    const two = "2-digit";
-    format = new Intl.DateTimeFormat("en-US", {
-      year: "numeric",
-      month: two,
-      day: two,
-      hour: two,
-      minute: two,
-      second: two,
-      hourCycle: "h23",
-      timeZoneName: "short",
-      timeZone: zone || undefined,
-    });
-    formats.set(zone, format);
+function newFormat(zone: string): Intl.DateTimeFormat {
+  const two = "2-digit";
+  const parts = { year: "numeric", month: two, day: two, hour: two, minute: two, second: two } as const;
+  const options = { ...parts, hourCycle: "h23", timeZoneName: "short" } as const;
+  try {
+    return new Intl.DateTimeFormat("en-US", { ...options, timeZone: zone || undefined });
+  } catch {
+    return new Intl.DateTimeFormat("en-US", { ...options, timeZone: "UTC" }); // a schedule may have a zone that the browser lacks
   }
+}
+
+/** Formats a time in a zone, by default the one that the reader chose: "2026-03-01 14:05:09 UTC". */
+export function timestamp(time: string | number, zone = timeZone.value): string {
+  const format = formats.get(zone) ?? newFormat(zone);
+  formats.set(zone, format);
   const p = Object.fromEntries(format.formatToParts(new Date(time)).map((part) => [part.type, part.value]));
   return `${p.year}-${p.month}-${p.day} ${p.hour}:${p.minute}:${p.second} ${p.timeZoneName}`;
 }

@@ -30,9 +30,9 @@ export function hasFailed(step: StepStatus): boolean {
 }
 
 /** Describes a step in words: "stalled, 2/40 dead". */
-export function describeStep({ state, seconds, rows, completed = 0, failed, expired }: StepStatus): string {
+export function describeStep({ state, seconds, rows, completed = 0, failed, expired, operator }: StepStatus): string {
   const parts = [
-    state,
+    operator ? `${operator} by an operator` : state,
     seconds !== undefined && duration(seconds),
     rows && `${count(failed ?? completed)}/${count(rows)} ${failed ? "dead" : "completed"}`,
     expired && "no longer in the history",

@@ -13,7 +13,7 @@ import { Card, Facts, Notice, Page } from "../ui/layout";
 import { List, Loaded } from "../ui/loaded";
 import { Bar, Legend, State, type Part } from "../ui/state";
 import { Code, JobLink, Time, TreeLink } from "../ui/values";
-import { BulkProgress, bulkTitle } from "./bulks";
+import { BulkProgress, bulkTitle, rerunParts } from "./bulks";
 import { causeColumns, NoDeadLetters, useCauses } from "./causes";
 import { byFilter } from "./dead-selection";
 import { Lifts } from "./lifts";
@@ -101,6 +101,18 @@ function Progress({ bulk }: { bulk: Bulk }) {
   );
 }
 
+function RerunOutcome({ bulk }: { bulk: Bulk }) {
+  const parts = rerunParts(bulk);
+  return (
+    parts.length > 0 && (
+      <Card title="Outcome of the new trees">
+        <Bar large parts={parts} />
+        <Legend parts={parts} />
+      </Card>
+    )
+  );
+}
+
 function Problems({ bulk }: { bulk: Bulk }) {
   if (bulk.refused + bulk.failed === 0) return null;
   return (
@@ -151,6 +163,7 @@ function Settings({ bulk }: { bulk: Bulk }) {
           ),
           "Not evaluated": rerun?.unevaluated && plural(rerun.unevaluated, "job"),
           "From step": rerun?.from,
+          "Skipped steps": rerun?.skip?.join(", "),
           Options: [...options, ...overrides].join(", "),
           Rate: bulk.pace > 0 ? rate(bulk.pace) : "No limit",
           Canary: canary && `${plural(canary.trees, "tree")} within ${duration(canary.within_seconds)}${canary.passed ? ": passed" : ""}`,
@@ -203,7 +216,7 @@ export function BulkPage({ id }: { id: string }) {
   const [active, setActive] = useState(true);
   const query = useQuery("/bulks/{id}", { id }, { every: 1, poll: active });
   const bulk = query.data;
-  const settled = Boolean(bulk?.finished_at) && bulk?.outcomes?.final !== false;
+  const settled = Boolean(bulk?.finished_at) && bulk?.outcomes?.final !== false && !bulk?.rerun?.outcomes?.live;
   useEffect(() => setActive(!settled), [settled]);
   return (
     <Page
@@ -223,6 +236,7 @@ export function BulkPage({ id }: { id: string }) {
             <div class="columns">
               <div class="stack">
                 <Progress bulk={bulk} />
+                <RerunOutcome bulk={bulk} />
                 {operator && bulk.state === "paused" && <PausedBy id={bulk.id} />}
                 {bulk.why && <Notice tone={bulk.state === "stopped" ? "bad" : "info"}>{capitalize(bulk.why)}</Notice>}
                 <Problems bulk={bulk} />

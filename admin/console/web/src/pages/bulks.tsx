@@ -5,7 +5,7 @@ import { href } from "../data/route";
 import { useRows } from "../data/rows";
 import { Card, Empty, Page } from "../ui/layout";
 import { List } from "../ui/loaded";
-import { Bar, State } from "../ui/state";
+import { Bar, State, type Part } from "../ui/state";
 import { Count, Time } from "../ui/values";
 
 type Bulk = Schema["Bulk"];
@@ -21,6 +21,32 @@ export function BulkProgress({ bulk, large }: { bulk: Bulk; large?: boolean }) {
       total={bulk.matched}
       parts={[{ name: `of ${count(bulk.matched)} processed`, count: bulk.processed, tone: bulk.state === "done" ? "good" : "info" }]}
     />
+  );
+}
+
+/** Returns what has become of the trees that a bulk rerun inserted. */
+export function rerunParts({ rerun }: Bulk): Part[] {
+  const outcomes = rerun?.outcomes;
+  if (!outcomes) return [];
+  const parts: Part[] = [
+    { name: "completed", count: outcomes.completed, tone: "good" },
+    { name: "failed", count: outcomes.failed, tone: "bad" },
+    { name: "cancelled", count: outcomes.cancelled, tone: "neutral" },
+    { name: "in progress", count: outcomes.live, tone: "info" },
+    { name: "unknown", count: outcomes.unknown, tone: "neutral" },
+  ];
+  return parts.filter((part) => part.count > 0);
+}
+
+/** The progress of a rerun is that of its new trees, because inserting them is not yet success. */
+function ProgressCell({ bulk }: { bulk: Bulk }) {
+  const parts = rerunParts(bulk);
+  const outcomes = parts.map((part) => `${count(part.count)} ${part.name}`).join(", ");
+  return (
+    <div class="stack tight progress">
+      {outcomes ? <Bar total={bulk.matched} parts={parts} /> : <BulkProgress bulk={bulk} />}
+      <span class="muted small">{`${count(bulk.processed)} of ${count(bulk.matched)}${outcomes && `: ${outcomes}`}`}</span>
+    </div>
   );
 }
 
@@ -58,15 +84,7 @@ export function BulksPage() {
               ),
             },
             { name: "State", cell: (b) => <State state={b.state} /> },
-            {
-              name: "Progress",
-              cell: (b) => (
-                <div class="stack tight progress">
-                  <BulkProgress bulk={b} />
-                  <span class="muted small">{`${count(b.processed)} of ${count(b.matched)}`}</span>
-                </div>
-              ),
-            },
+            { name: "Progress", cell: (b) => <ProgressCell bulk={b} /> },
             { name: "Refused", kind: "number", cell: (b) => <Count n={b.refused} /> },
             {
               name: "Died again",

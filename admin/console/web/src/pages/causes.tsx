@@ -47,6 +47,11 @@ function selectCauses(params: DeadParams, causes: Cause[]): DeadSelection {
   return byFilter(narrowed(params, causes), `${plural(causes.length, "cause")}${within}: ${causes.map(headlineOf).join(" · ")}`);
 }
 
+/** What tells a cause from another with the same headline. */
+function Differs({ cause }: { cause?: Cause }) {
+  return cause?.differs && <div class="mono small wrap">{cause.differs}</div>;
+}
+
 /** The headline of related causes, what differs within them, and on request each of them. */
 export function CauseText({ causes, params }: { causes: Cause[]; params: DeadParams }) {
   const link = (of: Cause[]) => (
@@ -65,6 +70,7 @@ export function CauseText({ causes, params }: { causes: Cause[]; params: DeadPar
   return (
     <div class="cause">
       {link(causes)}
+      {causes.length === 1 && <Differs cause={causes[0]} />}
       <div class="muted small wrap">
         {filters("kind")} · {filters("queue")} · {filters("reason")} ·{" "}
         <span class="nowrap">{plural(trees, "tree", "trees", causes.length > 1 || causes[0]?.more_trees)}</span>
@@ -83,6 +89,7 @@ export function CauseText({ causes, params }: { causes: Cause[]; params: DeadPar
             {causes.map((cause) => (
               <li key={cause.id} class="row">
                 {link([cause])}
+                <Differs cause={cause} />
                 <strong>{about(cause.count, cause.estimated)}</strong>
               </li>
             ))}

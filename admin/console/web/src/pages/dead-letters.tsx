@@ -82,7 +82,7 @@ const entryColumns: Column<Schema["DeadLetter"]>[] = [
     cell: (entry) => (
       <span class="row">
         <span class="nowrap">{reasonLabel(entry.reason)}</span>
-        {entry.orphan && <State state="stalled" text="Orphan" />}
+        {entry.orphan && <State state="warning" text="Orphan" />}
         {entry.kept && <State state="kept" />}
       </span>
     ),

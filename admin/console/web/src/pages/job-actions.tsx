@@ -13,7 +13,7 @@ import { FailureJobsNotice } from "./failure-jobs";
 import { InsertDialog } from "./insert-dialog";
 import { LiveActions } from "./live-dialog";
 import { EditJobDialog } from "./live-edit";
-import { RerunButton, useFinished } from "./rerun";
+import { RerunButton, useRoot } from "./rerun";
 import { signalKind } from "./signals";
 
 type Job = Schema["Job"];
@@ -47,7 +47,7 @@ export function JobActions({ job }: { job: Job }) {
   const operator = useCan("operate");
   const producer = useCan("insert");
   const { id, state, held, kept } = job;
-  const finished = useFinished(job.place === "history" ? job : undefined);
+  const root = useRoot(job.place === "history" ? job : undefined);
   const select = () => byIDs([String(id)]);
   const target = () => ({
     of: "jobs" as const,
@@ -61,7 +61,7 @@ export function JobActions({ job }: { job: Job }) {
           Duplicate
         </Button>
       )}
-      {finished && <RerunButton job={job} />}
+      <RerunButton job={job} root={root} />
       {operator && job.place === "dead" && (
         <>
           <Button icon={kept ? PinOff : Pin} onClick={() => openDialog(<KeepDialog keep={!kept} selection={select()} />)}>

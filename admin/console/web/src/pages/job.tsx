@@ -60,6 +60,21 @@ export function JobError({ job: { error, headline, place } }: { job: Job }) {
   );
 }
 
+/** The row for which a job of a pipeline's step runs. */
+export function StepRow({ job: { row, args, parent } }: { job: Job }) {
+  if (!row) return null;
+  // A row that is not an object is stored under the name "line".
+  const { line, ...others } = (args ?? {}) as Record<string, unknown>;
+  const value = line !== undefined && Object.keys(others).length === 0 ? line : args;
+  return (
+    <p class="clamp">
+      {`Row ${row.number} of step `}
+      <a href={href(`/trees/${parent}`)}>{row.step}</a>
+      {!encryptionKey(args) && [": ", <code>{typeof value === "string" ? value : JSON.stringify(value)}</code>]}
+    </p>
+  );
+}
+
 function Attempts({ job }: { job: Job }) {
   if (job.failures.length === 0) return <p class="card-body muted">No failed attempts are recorded.</p>;
   return (
@@ -208,7 +223,7 @@ export function JobPage({ id }: { id: string }) {
         job && (
           <>
             <JobState job={job} />
-            {job.orphan && <State state="stalled" text="Orphan" />}
+            {job.orphan && <State state="warning" text="Orphan" />}
             {job.place === "dead" && job.parent && <DeadNeighbors id={job.id} />}
           </>
         )
@@ -227,6 +242,7 @@ export function JobPage({ id }: { id: string }) {
       <Loaded query={query} lines={8} missing={noSuchJob}>
         {(job) => (
           <>
+            <StepRow job={job} />
             {job.place === "live" && job.state === "waiting" && (job.kind === signalKind || !job.parent) && (
               <WaitingSteps tree={job.tree} only={job.parent ? job.id : undefined} />
             )}

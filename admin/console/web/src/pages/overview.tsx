@@ -25,7 +25,7 @@ import { CauseText, Deaths, rowsOf } from "./causes";
 import { Charts } from "./charts";
 import { byFilter } from "./dead-selection";
 import { LiveDialog } from "./live-dialog";
-import { Finding, LastChange, OtherHolds, ProblemFinding } from "./problems";
+import { Finding, GroupFinding, LastChange, OtherHolds, ProblemFinding } from "./problems";
 import { RetryDialog } from "./retry-dialog";
 import { Unusual } from "./traits";
 import { about } from "./variants";
@@ -95,9 +95,13 @@ export function Findings({ status }: { status: Status }) {
   const operator = useCan("operate");
   const { dead_letters, causes, stalled_trees, orphans, held_trees, incomplete_trees, paused_queues, workers } = status;
   const held = status.problems.filter((problem) => problem.type === "held_jobs" && held_trees.count > 0);
-  const others = status.problems.filter((problem) => !held.includes(problem));
-  const problems = (urgent: boolean) =>
-    others.map((problem, i) => problem.needs_attention === urgent && <ProblemFinding key={i} problem={problem} />);
+  const others = status.problems.filter((problem) => !problem.grouped && !held.includes(problem));
+  const problems = (urgent: boolean) => [
+    status.problem_groups.map((group, i) => group.needs_attention === urgent && <GroupFinding key={i} group={group} />),
+    others.map((problem, i) => problem.needs_attention === urgent && <ProblemFinding key={i} problem={problem} />),
+  ];
+  // A line about queues without a worker already says that none is running.
+  const noWorker = workers.live === 0 && !status.problems.some(({ type }) => type === "no_worker");
   const pausedBy = new Map(Object.entries(status.paused_by ?? {}));
   const paused = paused_queues.map((queue) => (pausedBy.has(queue) ? `${queue} (by ${pausedBy.get(queue)})` : queue));
   const superseded = status.superseded_letters ?? 0;
@@ -110,7 +114,7 @@ export function Findings({ status }: { status: Status }) {
           icon={CircleCheck}
           tone="good"
           title="Nothing needs attention"
-          detail="There are no dead letters, and no stalled or held trees."
+          detail="There are no dead letters, no missing periods, and no stalled or held trees."
         />
       )}
       {problems(true)}
@@ -248,18 +252,18 @@ export function Findings({ status }: { status: Status }) {
       )}
       <ScheduleFinding names={status.failing_schedules} tone="bad" noun="failing schedule" why="A tick could not start in" />
       <ScheduleFinding names={status.paused_schedules} tone="warn" noun="paused schedule" why="Ticks are skipped in" />
-      {(workers.live === 0 || workers.expired > 0) && (
+      {(noWorker || workers.expired > 0) && (
         <Finding
           icon={Cpu}
           tone="warn"
-          title={workers.live === 0 ? "No worker is running" : `${plural(workers.expired, "worker")} stopped responding`}
-          detail={workers.live === 0 ? "Jobs wait in their queues until one starts." : "A reaper will rescue their jobs."}
+          title={noWorker ? "No worker is running" : `${plural(workers.expired, "worker")} stopped responding`}
+          detail={noWorker ? "Jobs wait in their queues until one starts." : "A reaper will rescue their jobs."}
         >
           <Button href={href("/workers")}>Show workers</Button>
         </Finding>
       )}
       {problems(false)}
-      {status.more_problems && (
+      {status.more_ungrouped && (
         <Finding
           icon={ListChecks}
           tone="neutral"
@@ -290,7 +294,7 @@ export function OverviewPage() {
   return (
     <Page
       title="Overview"
-      badges={query.data && (attention ? <State state="stalled" text="Needs attention" /> : <State state="done" text="Healthy" />)}
+      badges={query.data && (attention ? <State state="warning" text="Needs attention" /> : <State state="done" text="Healthy" />)}
     >
       <Loaded query={query} lines={8}>
         {(status) => (
@@ -307,6 +311,9 @@ export function OverviewPage() {
                 value={count(status.stalled_trees.count, status.stalled_trees.at_least)}
                 href={href("/trees", { state: "stalled" })}
               />
+              {!!status.missing_periods && (
+                <Figure name="Missing periods" value={count(status.missing_periods)} href={href("/schedules", { tab: "missing" })} />
+              )}
               <Figure name="Live workers" value={count(status.workers.live)} href={href("/workers")} />
             </Figures>
             <Card flush>

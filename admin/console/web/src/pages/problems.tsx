@@ -1,4 +1,4 @@
-import { Archive, ArrowRightLeft, CalendarClock, CirclePause, Cpu, Gauge, TriangleAlert, type IconNode } from "lucide";
+import { Archive, ArrowRightLeft, CalendarClock, CalendarX, CirclePause, Cpu, Gauge, Timer, TriangleAlert, type IconNode } from "lucide";
 import type { ComponentChildren, VNode } from "preact";
 import { get, type Schema } from "../data/api";
 import { capitalize, label } from "../data/format";
@@ -49,6 +49,8 @@ const icons: Record<string, IconNode> = {
   backlog: Gauge,
   blocked_schedule: CalendarClock,
   no_scheduler: CalendarClock,
+  missing_periods: CalendarX,
+  slow_step: Timer,
   purge: Archive,
   no_archive: Archive,
 };
@@ -68,6 +70,8 @@ function opening(read: () => Promise<VNode>) {
 function Remedies({ problem: { type, cause, queue, kind, limit, schedule, job, tree } }: { problem: Problem }) {
   const [operator, admin] = [useCan("operate"), useCan("administer")];
   if (type === "uneven_settings") return <Button href={href("/audit")}>Show the audit log</Button>;
+  if (schedule && type === "missing_periods") return <Button href={scheduleLink(schedule)}>Show missing periods</Button>;
+  if (job && type === "slow_step") return <Button href={href(`/jobs/${job}`)}>Show the step</Button>;
   if (schedule || type === "no_scheduler")
     return (
       <>
@@ -148,6 +152,29 @@ export function OtherHolds({ holds }: { holds: Problem["other_holds"] }) {
         </strong>
       ))}
     </>
+  );
+}
+
+/** Several problems with one explanation. */
+export function GroupFinding({ group: { type, text, needs_attention } }: { group: Schema["ProblemGroup"] }) {
+  const [title = "", ...rest] = text.split("; ");
+  const missing = type === "missing_periods";
+  return (
+    <Finding
+      icon={icons[type] ?? TriangleAlert}
+      tone={needs_attention ? "warn" : "info"}
+      title={capitalize(title)}
+      detail={missing ? "Make them up, or give them up, on each schedule's page." : `${capitalize(rest.join("; "))}.`}
+    >
+      {type === "no_worker" ? (
+        <>
+          <Button href={href("/workers")}>Show workers</Button>
+          <Button href={href("/queues")}>Show queues</Button>
+        </>
+      ) : (
+        <Button href={href("/schedules", { tab: missing && "missing" })}>Show schedules</Button>
+      )}
+    </Finding>
   );
 }
 

@@ -1,14 +1,15 @@
-import { get, send, type Answer } from "../data/api";
-import { capitalize, count, label, plural } from "../data/format";
+import { send, type Answer } from "../data/api";
+import { capitalize, count, label, parseList, plural } from "../data/format";
 import { href } from "../data/route";
 import { Unevaluated } from "../search/coverage";
 import { ActionDialog, Previewed, usePreview, type Outcome } from "../ui/action";
-import { Combobox } from "../ui/combobox";
-import { Check, Field, useForm, type Binding } from "../ui/form";
+import { Check, Field, useForm } from "../ui/form";
 import { Figure, Figures, Notice } from "../ui/layout";
 import { TreeLink } from "../ui/values";
 import { CanaryFields, canaryOption, noCanary } from "./canary";
 import { confirmed } from "./confirmed";
+import { Replaced, runName } from "./rerun";
+import { FromStepInput, SkipStepsInput, useSteps } from "./step-input";
 
 type Plan = Answer<"/trees/rerun", "post">;
 
@@ -42,20 +43,22 @@ function PlanSummary({ plan }: { plan: Plan }) {
         <Figure name="Trees" value={count(plan.matched)} note={`from ${plural(plan.jobs, "matching job")}`} />
         <Figure name="Repeated" value={count(plan.repeated, partial)} note="jobs run again" />
         <Figure name="Reused" value={count(plan.reused, partial)} note="jobs keep their results" />
+        {!!plan.skipped && <Figure name="Skipped" value={count(plan.skipped, partial)} note="steps do not run" />}
         <Figure name="Refused" value={count(plan.refused, partial)} note="trees are not rerun" />
       </Figures>
       {plan.trees.length > 0 && (
         <p class="row small">
           <span class="muted">Reruns</span>
-          {plan.trees.map(({ source, run }) => (
-            <span key={String(source)} class="wrap">
-              <TreeLink id={source} />
-              {run && ` ${run}`}
+          {plan.trees.map((rerun) => (
+            <span key={String(rerun.source)} class="wrap">
+              <TreeLink id={rerun.source} />
+              {` ${runName(rerun)}`}
             </span>
           ))}
           {plan.matched > plan.trees.length && <span class="muted">{`and ${count(plan.matched - plan.trees.length)} more`}</span>}
         </p>
       )}
+      <Replaced plan={plan} />
       <Unevaluated of={plan} />
       {partial && (
         <Notice tone="info">{`The figures and warnings leave out ${plural(plan.unchecked, "tree")}. Each is checked when its turn comes.`}</Notice>
@@ -75,34 +78,23 @@ function PlanSummary({ plan }: { plan: Plan }) {
   );
 }
 
-/** An input for the key of a step, which suggests the steps of one tree. */
-function StepInput({ tree, ...input }: Binding<string> & { tree?: number }) {
-  const children = usePreview(tree, async (signal) =>
-    tree ? (await get("/jobs/{id}/children", { id: tree, limit: 100 }, signal)).children : [],
-  );
-  const suggestions =
-    children.data?.flatMap(({ key, kind }) => (key?.includes(input.value.trim()) ? { text: key, note: kind } : [])) ?? [];
-  return (
-    <Combobox
-      {...input}
-      labelled
-      label="From step"
-      placeholder="The whole tree, or the key of a step"
-      suggestions={suggestions}
-      onSubmit={input.onChange}
-    />
-  );
-}
-
 /** Plans and starts a rerun of every tree in which a job meets the conditions. */
 export function RerunAllDialog({ where }: { where: string[] }) {
-  const [form, bind] = useForm({ from: "", again: false, repeat_once_only: false, allow_undone: false, undo_reused: false });
+  const [form, bind] = useForm({
+    from: "",
+    skip: "",
+    replace: false,
+    again: false,
+    repeat_once_only: false,
+    allow_undone: false,
+    undo_reused: false,
+  });
   const [rollout, bindRollout] = useForm({ rate: "", canary: noCanary });
   const from = form.from.trim() || undefined;
-  const request = { ...form, where, from, undo_reused: form.undo_reused && Boolean(from) };
+  const request = { ...form, where, from, skip: parseList(form.skip), undo_reused: form.undo_reused && Boolean(from) };
   const preview = usePreview(request, (signal) => send("post", "/trees/rerun", { ...request, dry_run: true }, { signal }));
   const plan = preview.data;
-  const example = plan?.trees[0]?.source ?? plan?.refusals[0]?.id;
+  const steps = useSteps(plan?.trees[0]?.source ?? plan?.refusals[0]?.id);
   const run = async (reason?: string): Promise<Outcome> => {
     const pace = { rate: rollout.rate.trim() || undefined, canary: canaryOption(rollout.canary) };
     const { bulk } = await send("post", "/trees/rerun", { ...request, ...pace, ...confirmed(plan), reason });
@@ -113,16 +105,21 @@ export function RerunAllDialog({ where }: { where: string[] }) {
       wide
       title="Rerun trees"
       confirm={plan ? `Rerun ${plural(plan.matched, "tree")}` : "Rerun"}
+      danger={form.replace}
       disabled={!preview.current || !plan?.matched}
       run={run}
     >
       <p class="muted wrap">{["All trees with a matching job", ...where].join(" · ")}</p>
-      <StepInput tree={example} {...bind("from")} />
+      <div class="halves">
+        <FromStepInput steps={steps} {...bind("from")} />
+        <SkipStepsInput steps={steps} {...bind("skip")} />
+      </div>
       <Previewed preview={preview}>{(plan) => <PlanSummary plan={plan} />}</Previewed>
       {overrides.map(
         ({ name, reasons, ...texts }) =>
           (form[name] || reasons.some((because) => plan?.refused_by[because])) && <Check key={name} {...texts} {...bind(name)} />,
       )}
+      <Check label="Replace stalled and dead trees" hint="Their live jobs and dead letters are cancelled." {...bind("replace")} />
       {from && (
         <Check
           label="Undo everything if a new tree fails"

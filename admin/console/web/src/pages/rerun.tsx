@@ -1,6 +1,7 @@
 import { Repeat } from "lucide";
 import { get, send, type Schema } from "../data/api";
-import { capitalize, count, plural } from "../data/format";
+import { capitalize, count, parseList, plural } from "../data/format";
+import { periodName } from "../data/periods";
 import { useQuery } from "../data/query";
 import { href } from "../data/route";
 import { useCan } from "../data/session";
@@ -9,31 +10,52 @@ import { Button } from "../ui/button";
 import { openDialog } from "../ui/dialog";
 import { Check, useForm } from "../ui/form";
 import { Figure, Figures, Notice } from "../ui/layout";
+import { stateOf } from "../ui/state";
+import { Names } from "../ui/values";
+import { SkipStepsInput, useSteps } from "./step-input";
 
 type Job = Schema["Job"];
 
-const maxNamed = 20;
+function nameOf({ id, kind, key }: { id: number; kind: string; key?: string }): string {
+  return key || `${kind} #${id}`;
+}
 
-function RerunDialog({ job }: { job: Job }) {
+/** Names the run that a rerun repeats. The name of a pipeline's run includes its period, unless that is a tick. */
+export function runName({ run = "", period = "" }: Schema["Rerun"]): string {
+  return run.includes(period) ? run : `${run} ${periodName(period)}`.trim();
+}
+
+/** Says what a rerun cancels in the trees that it replaces. */
+export function Replaced({ plan }: { plan: { cancelled_jobs?: number; cancelled_dead_letters?: number } }) {
+  const { cancelled_jobs: jobs, cancelled_dead_letters: letters } = plan;
+  const text = [jobs && plural(jobs, "live job"), letters && plural(letters, "dead letter")].filter(Boolean).join(" and ");
+  return text && <Notice tone="warn">{`This cancels ${text}, and cannot be undone.`}</Notice>;
+}
+
+function RerunDialog({ job, root }: { job: Job; root: Job }) {
   const from = job.parent ? `id:${job.id}` : undefined;
   const params = { id: job.tree };
-  const [form, bind] = useForm({ allow_undone: false, undo_reused: false });
+  const [form, bind] = useForm({ allow_undone: false, undo_reused: false, replace: root.place === "live", skip: "" });
+  const request = { ...form, from, skip: parseList(form.skip) };
+  const steps = useSteps(job.tree);
   const states = usePreview(null, (signal) => get("/trees/{id}", { ...params, depth: 0 }, signal)).data?.end_states;
-  const root = usePreview(null, (signal) => get("/jobs/{id}", { ...params, failures: 0 }, signal)).data;
-  const hasUndo = "coppice.on_failure_undoes" in ((root?.meta ?? {}) as Record<string, string>);
-  const preview = usePreview(form, (signal) => send("post", "/trees/{id}/rerun", { ...form, from, dry_run: true }, { params, signal }));
+  const hasUndo = "coppice.on_failure_undoes" in ((root.meta ?? {}) as Record<string, string>);
+  const preview = usePreview(request, (signal) => send("post", "/trees/{id}/rerun", { ...request, dry_run: true }, { params, signal }));
   const run = async (reason?: string) => {
-    const { tree } = await send("post", "/trees/{id}/rerun", { ...form, from, reason }, { params });
+    const { tree } = await send("post", "/trees/{id}/rerun", { ...request, reason }, { params });
     return { message: `Inserted tree #${tree}.`, next: href(`/trees/${tree}`) };
   };
   return (
     <ActionDialog
       title={from ? `Rerun from ${job.key ?? `job #${job.id}`}` : `Rerun tree #${job.tree}`}
       confirm={preview.data ? `Rerun ${plural(preview.data.repeated, "job")}` : "Rerun"}
+      danger={form.replace}
       disabled={!preview.current}
       run={run}
     >
-      <p class="muted">{`A new tree repeats ${from ? "this job and all that depends on it" : "every job"}. Tree #${job.tree} stays as it is.`}</p>
+      <p class="muted">{`A new tree repeats ${from ? "this job and all that depends on it" : "every job"}. Tree #${job.tree} ${form.replace ? "is cancelled" : "stays as it is"}.`}</p>
+      {steps.some(({ key }) => key) && <SkipStepsInput steps={steps} {...bind("skip")} />}
+      {root.place === "dead" && <Check label="Replace the failed tree" hint="Its dead letters are cancelled." {...bind("replace")} />}
       {states?.some(({ state }) => state === "undo_failed") && (
         <Check label="Rerun although the undo did not complete" hint="Work that was not undone is done twice." {...bind("allow_undone")} />
       )}
@@ -41,22 +63,17 @@ function RerunDialog({ job }: { job: Job }) {
         <Check label="Undo everything if the new tree fails" hint="This includes the work that it reuses." {...bind("undo_reused")} />
       )}
       <Previewed preview={preview}>
-        {({ repeated, reused, jobs, warnings }) => (
+        {(plan) => (
           <>
             <Figures>
-              <Figure name="Repeated" value={count(repeated)} note="run again" />
-              <Figure name="Reused" value={count(reused)} note="keep their results" />
+              <Figure name="Repeated" value={count(plan.repeated)} note="run again" />
+              <Figure name="Reused" value={count(plan.reused)} note="keep their results" />
             </Figures>
-            <p class="row">
-              <span class="muted small">Repeats</span>
-              {jobs.slice(0, maxNamed).map(({ id, kind, key }) => (
-                <span key={String(id)} class="tag">
-                  {key || `${kind} #${id}`}
-                </span>
-              ))}
-              {repeated > maxNamed && <span class="muted small">{`and ${count(repeated - maxNamed)} more`}</span>}
-            </p>
-            {warnings.map((text) => (
+            {runName(plan) && <Names label="Run" names={[runName(plan)]} />}
+            <Names label="Repeats" names={plan.jobs.map(nameOf)} total={plan.repeated} />
+            <Names label="Skips" names={plan.skipped?.map(nameOf)} />
+            <Replaced plan={plan} />
+            {plan.warnings.map((text) => (
               <Notice key={text} tone="warn">
                 {capitalize(text)}
               </Notice>
@@ -68,19 +85,20 @@ function RerunDialog({ job }: { job: Job }) {
   );
 }
 
-/** Whether the tree of a job has finished or died, so that it can be rerun. */
-export function useFinished(job: Job | undefined): boolean {
-  const root = useQuery("/jobs/{id}", job?.parent && job.place !== "live" ? { id: job.tree, failures: 0 } : null, { every: 10 });
-  return ((job?.parent ? root.data : job)?.place ?? "live") !== "live";
+/** Returns the root of a job's tree, once it has been read. */
+export function useRoot(job: Job | undefined): Job | undefined {
+  const root = useQuery("/jobs/{id}", job?.parent ? { id: job.tree, failures: 0 } : null, { every: 10 });
+  return job?.parent ? root.data : job;
 }
 
-/** Reruns a finished tree from this job, or all of it if the job is its root. */
-export function RerunButton({ job }: { job: Job }) {
+/** Reruns a tree from this job, or all of it if the job is its root. The tree must have ended, or be stalled: then the rerun replaces it. */
+export function RerunButton({ job, root }: { job: Job; root: Job | undefined }) {
+  const operator = useCan("operate");
+  const live = root?.place === "live";
+  if (!operator || !root || (live && stateOf(root) !== "stalled")) return null;
   return (
-    useCan("operate") && (
-      <Button icon={Repeat} onClick={() => openDialog(<RerunDialog job={job} />)}>
-        {job.parent ? "Rerun from here" : "Rerun"}
-      </Button>
-    )
+    <Button icon={Repeat} onClick={() => openDialog(<RerunDialog job={job} root={root} />)}>
+      {(live ? "Replace" : "Rerun") + (job.parent ? " from here" : "")}
+    </Button>
   );
 }

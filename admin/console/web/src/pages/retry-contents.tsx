@@ -1,10 +1,11 @@
 import type { Answer, Schema } from "../data/api";
 import { plural } from "../data/format";
+import { periodName } from "../data/periods";
 import { href } from "../data/route";
 import type { Preview } from "../ui/action";
 import { Check, type Binding } from "../ui/form";
 import { Notice } from "../ui/layout";
-import { JobLink } from "../ui/values";
+import { JobLink, Names } from "../ui/values";
 import type { DeadParams } from "./dead-selection";
 import { about, headlineOf, narrowed, Variants } from "./variants";
 
@@ -37,6 +38,22 @@ export function SelectedCauses({
           ))}
       </ul>
     </Notice>
+  );
+}
+
+const maxSchedules = 8;
+
+/** Names the periods whose runs a retry restores, by schedule. */
+export function RetriedPeriods({ plan: { periods = [], scheduled_runs: runs = 0 } }: { plan: Schema["PlanResult"] }) {
+  return (
+    runs > 0 && (
+      <div class="stack tight">
+        {[...Map.groupBy(periods, ({ schedule }) => schedule)].slice(0, maxSchedules).map(([schedule, own]) => (
+          <Names key={schedule} label={`Periods of ${schedule}`} names={own.map(({ period }) => periodName(period))} />
+        ))}
+        {runs > maxSchedules && <p class="muted small">{`${plural(runs, "scheduled run")} in all`}</p>}
+      </div>
+    )
   );
 }
 

@@ -13,7 +13,7 @@ import { CanaryFields, canaryOption, noCanary } from "./canary";
 import { confirmed } from "./confirmed";
 import { Scope, similarJobs, type DeadSelection } from "./dead-selection";
 import { Lifts } from "./lifts";
-import { SelectedCauses, Unselected, unselectedWarnings } from "./retry-contents";
+import { RetriedPeriods, SelectedCauses, Unselected, unselectedWarnings } from "./retry-contents";
 import { Differences, Superseded } from "./retry-differences";
 import { Unusual } from "./traits";
 
@@ -241,6 +241,7 @@ export function RetryDialog({ selection: initial }: { selection: DeadSelection }
         )}
       </Previewed>
       {plan?.more && <Coverage plan={plan} stopped={preview.stopped} />}
+      {plan && <RetriedPeriods plan={plan} />}
       <Unevaluated of={plan} noun="dead letter" />
       {plan && <Differences plan={plan} selection={selection} narrow={narrow} />}
       {plan && <SelectedCauses preview={causes} params={selection.params} />}

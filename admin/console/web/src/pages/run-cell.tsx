@@ -12,9 +12,9 @@ import { Field } from "../ui/form";
 import { Loaded } from "../ui/loaded";
 import { JobState } from "../ui/state";
 import { byFilter } from "./dead-selection";
-import { Explanation, JobError, noSuchJob } from "./job";
+import { Explanation, JobError, noSuchJob, StepRow } from "./job";
 import { Logs } from "./logs";
-import { RerunButton, useFinished } from "./rerun";
+import { RerunButton, useRoot } from "./rerun";
 import { RetryDialog } from "./retry-dialog";
 import { signalKind, WaitingSteps } from "./signals";
 
@@ -26,6 +26,7 @@ function Output({ job }: { job: Job }) {
   return (
     <>
       {job.place === "live" && <Explanation id={String(job.id)} />}
+      <StepRow job={job} />
       <JobError job={job} />
       {job.kind === signalKind ? <WaitingSteps tree={job.tree} only={job.id} /> : <Logs job={job} />}
     </>
@@ -59,7 +60,7 @@ function ParentOutput({ job }: { job: Job }) {
 }
 
 function Actions({ job, runFailed }: { job: Job; runFailed: boolean }) {
-  const finished = useFinished(job);
+  const root = useRoot(job);
   const canRetry = useCan("operate") && runFailed;
   const selection = byFilter({ tree: [String(job.tree)] }, `The dead letters of ${job.run ?? "tree"} #${job.tree}`);
   return (
@@ -68,7 +69,7 @@ function Actions({ job, runFailed }: { job: Job; runFailed: boolean }) {
         Timeline
       </Button>
       <Button href={href(`/jobs/${job.id}`)}>{`Open job #${job.id}`}</Button>
-      {finished && !isLocal(job.queue) && <RerunButton job={job} />}
+      {!isLocal(job.queue) && <RerunButton job={job} root={root} />}
       {canRetry && (
         <Button kind="primary" icon={RotateCcw} onClick={() => openDialog(<RetryDialog selection={selection} />)}>
           Retry the run

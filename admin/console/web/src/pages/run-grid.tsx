@@ -2,6 +2,7 @@ import { CalendarClock, CornerDownRight, History } from "lucide";
 import { useState } from "preact/hooks";
 import type { Schema } from "../data/api";
 import { capitalize, count, duration, label, plural, timestamp } from "../data/format";
+import { canBackfill, periodName } from "../data/periods";
 import { useQuery } from "../data/query";
 import { href, hrefWith, useRoute } from "../data/route";
 import { describeStep, hasFailed } from "../data/runs";
@@ -15,9 +16,11 @@ import { Icon } from "../ui/icon";
 import { Card, Empty, Page, Tabs } from "../ui/layout";
 import { Loaded } from "../ui/loaded";
 import { look, State } from "../ui/state";
-import { JobLink, TreeLink } from "../ui/values";
+import { JobLink, Time, TreeLink } from "../ui/values";
+import { BackfillDialog } from "./backfill";
+import { MissingPeriods } from "./missing-periods";
 import { CellDialog } from "./run-cell";
-import { BackfillDialog, ScheduleActions } from "./schedule-actions";
+import { ScheduleActions } from "./schedule-actions";
 import { scheduleLink } from "./schedule-dialog";
 
 type Grid = Schema["RunGrid"];
@@ -57,12 +60,14 @@ function open(run: Run, id: number, step?: string) {
   openDialog(<CellDialog id={id} title={step ? `Step ${step} of ${name}` : name} runFailed={runFailed(run)} />);
 }
 
-/** A step that completed without some of its rows must not look like one that has them all. */
+/** A step that completed without some of its rows, or that an operator ended, must not look like one that did all its work. */
 function stateOf(cell: Cell): string {
+  if (cell.operator) return `${cell.operator}_by_operator`;
   return cell.state === "completed" && cell.failed ? "incomplete" : cell.state;
 }
 
-function cellText({ state, seconds, rows = 0, completed = 0, failed }: Cell): string {
+function cellText({ state, seconds, rows = 0, completed = 0, failed, operator }: Cell): string {
+  if (operator) return operator === "completed" ? "By operator" : label(operator);
   if (failed) return `${count(failed)}/${count(rows)} dead`;
   if (state === "running" && rows > 0) return `${count(completed)}/${count(rows)}`;
   return seconds !== undefined && (state === "completed" || state === "running") ? duration(seconds) : label(state);
@@ -72,29 +77,43 @@ function StepCell({ run, cell, column, compact }: { run: Run; cell?: Cell; colum
   if (!cell) return <td class="absent" title={run.unlisted ? "Not listed" : "Not a step of this run"} />;
   const [tone, icon] = look(stateOf(cell));
   const text = `${column.name}: ${describeStep(cell)}`;
+  const props = {
+    class: `run-cell ${tone}${hasFailed(cell) ? " failed" : ""}`,
+    style: { "--took": `${(100 * (cell.seconds ?? 0)) / (column.longest || 1)}%` },
+    title: text,
+    "aria-label": text,
+    children: [<Icon of={icon} />, !compact && cellText(cell)],
+  };
+  // A step that has left the history has no job to open.
   return (
     <td>
-      <button
-        type="button"
-        class={`run-cell ${tone}${hasFailed(cell) ? " failed" : ""}`}
-        style={{ "--took": `${(100 * (cell.seconds ?? 0)) / (column.longest || 1)}%` }}
-        title={text}
-        aria-label={text}
-        onClick={() => open(run, cell.job, column.name)}
-      >
-        <Icon of={icon} />
-        {!compact && cellText(cell)}
-      </button>
+      {cell.expired ? (
+        <span role="img" {...props} />
+      ) : (
+        <button type="button" {...props} onClick={() => open(run, cell.job, column.name)} />
+      )}
     </td>
   );
 }
 
-function RunHeader({ run, nested }: { run: Run; nested: boolean }) {
+interface RowProps {
+  grid: Grid;
+  run: Run;
+  /** Whether it is a rerun of the row above it. */
+  nested: boolean;
+}
+
+function RunHeader({ grid, run, nested }: RowProps) {
+  const tick = timestamp(run.scheduled_at, grid.zone);
   const notes = [
     run.rerun ? !nested && "rerun" : run.cause !== "tick" && run.cause,
-    run.run?.replace(/^\S+ ?/, ""), // the params
+    run.run
+      ?.replace(/^\S+ ?/, "")
+      .replace(`${grid.period_param}=${run.period}`, "")
+      .trim(), // the other params
+    run.period && !nested && tick,
     run.versions?.length && `version ${run.versions.join(", ")}`,
-    run.ticks > 1 && `to ${timestamp(run.through)}`,
+    run.ticks > 1 && `to ${timestamp(run.through, grid.zone)}`,
     run.unlisted && `${plural(run.unlisted, "job")} not listed`,
   ];
   const note = notes.filter(Boolean).join(" · ");
@@ -102,7 +121,8 @@ function RunHeader({ run, nested }: { run: Run; nested: boolean }) {
     <th scope="row" class={nested ? "rerun" : undefined}>
       <div>
         {nested && <Icon of={CornerDownRight} />}
-        {nested ? " Rerun" : timestamp(run.scheduled_at)} {run.job && <TreeLink id={run.job} />}
+        {nested ? " Rerun" : run.period ? <strong>{periodName(run.period)}</strong> : tick}{" "}
+        {run.job && (run.expired ? <span class="muted">{`#${run.job}`}</span> : <TreeLink id={run.job} />)}
       </div>
       <div class="muted small" title={note}>
         {note}
@@ -111,25 +131,37 @@ function RunHeader({ run, nested }: { run: Run; nested: boolean }) {
   );
 }
 
-/** Takes the place of the cells of a run that has none. */
+/** Ends a row with what its cells cannot say: why it has none, or who gave its period up. */
 function Remark({ run, span, schedule }: { run: Run; span: number; schedule?: Schedule }) {
-  const canBackfill = useCan("operate") && schedule && schedule.state !== "removed" && schedule.backfill?.finished_at !== null;
+  const { given_up: givenUp, period } = run;
+  const runnable = useCan("operate") && (givenUp || (run.state === "skipped" && run.cause !== "trigger"));
+  const selection = period && run.ticks <= 1 ? { periods: [period] } : { from: run.scheduled_at, to: run.through };
   return (
     <td colSpan={span} class="remark">
-      {capitalize(run.explanation ?? "")} {run.blocked_by && <JobLink id={run.blocked_by} />}
-      {canBackfill && run.state === "skipped" && run.cause !== "trigger" && (
+      {givenUp ? (
+        <span>
+          Given up <Time at={givenUp.at} zone={schedule?.zone} /> by <span>{givenUp.by}</span>: <span>{givenUp.reason}</span>
+        </span>
+      ) : run.cells.length === 0 ? (
+        <>
+          {capitalize(run.explanation ?? "")} {run.blocked_by && <JobLink id={run.blocked_by} />}
+        </>
+      ) : (
+        run.expired && "No longer in the history"
+      )}
+      {runnable && schedule && canBackfill(schedule) && (
         <Button
           kind="quiet"
           icon={History}
-          label={`Run the ${plural(run.ticks, "skipped tick")}`}
-          onClick={() => openDialog(<BackfillDialog schedule={schedule} from={run.scheduled_at} to={run.through} />)}
+          label={selection.periods ? `Run ${period}` : `Run the ${plural(run.ticks, "skipped tick")}`}
+          onClick={() => openDialog(<BackfillDialog schedule={schedule} {...selection} />)}
         />
       )}
     </td>
   );
 }
 
-function Row({ run, nested, columns, schedule }: { run: Run; nested: boolean; columns: Column[]; schedule?: Schedule }) {
+function Row({ grid, run, nested, columns, schedule }: RowProps & { columns: Column[]; schedule?: Schedule }) {
   const cells = new Map(run.cells.map((cell) => [cell.step, cell]));
   const { job } = run;
   const failedStep = run.cells.find(hasFailed)?.step;
@@ -137,7 +169,7 @@ function Row({ run, nested, columns, schedule }: { run: Run; nested: boolean; co
   const culprit = columns.length > maxWide && columns.find(({ index }) => index === failedStep)?.name;
   return (
     <tr>
-      <RunHeader run={run} nested={nested} />
+      <RunHeader grid={grid} run={run} nested={nested} />
       <td class="outcome">
         {job && !run.expired ? (
           <button type="button" onClick={() => open(run, job)}>
@@ -146,19 +178,17 @@ function Row({ run, nested, columns, schedule }: { run: Run; nested: boolean; co
         ) : (
           <State state={run.state} />
         )}
+        {run.partial && <State state="incomplete" />}
+        {run.missing && <State state="missing" />}
+        {run.given_up && <State state="given_up" />}
         {run.seconds !== undefined && <span class="muted small">{duration(run.seconds)}</span>}
         {culprit && <div class="muted small">{`at ${culprit}`}</div>}
       </td>
-      {cells.size === 0 ? (
-        <Remark run={run} span={columns.length + 1} schedule={schedule} />
-      ) : (
-        <>
-          {columns.map((column) => (
-            <StepCell key={column.name} run={run} cell={cells.get(column.index)} column={column} compact={columns.length > maxWide} />
-          ))}
-          <td />
-        </>
-      )}
+      {cells.size > 0 &&
+        columns.map((column) => (
+          <StepCell key={column.name} run={run} cell={cells.get(column.index)} column={column} compact={columns.length > maxWide} />
+        ))}
+      <Remark run={run} span={cells.size > 0 ? 1 : columns.length + 1} schedule={schedule} />
     </tr>
   );
 }
@@ -168,7 +198,7 @@ function GridTable({ grid, schedule }: { grid: Grid; schedule?: Schedule }) {
   const keys = useArrowKeys();
   const [onlyFailed, setOnlyFailed] = useState(false);
   const all = columnsOf(grid);
-  const failed = grid.runs.filter(runFailed);
+  const failed = grid.runs.filter((run) => run.missing || runFailed(run));
   const narrowed = onlyFailed && failed.length > 0;
   const runs = narrowed ? failed : grid.runs;
   const columns = narrowed && all.length > maxWide ? all.filter((column) => column.failed) : all;
@@ -191,7 +221,7 @@ function GridTable({ grid, schedule }: { grid: Grid; schedule?: Schedule }) {
         <table {...keys} aria-label="Runs by step">
           <thead>
             <tr>
-              <th scope="col">Run</th>
+              <th scope="col">{grid.period_param ? `Period (${grid.period_param})` : "Run"}</th>
               <th scope="col">State</th>
               {columns.map(({ name }) => (
                 <th key={name} scope="col" class="step-name" title={name}>
@@ -204,7 +234,8 @@ function GridTable({ grid, schedule }: { grid: Grid; schedule?: Schedule }) {
           <tbody>
             {runs.map((run, i) => (
               <Row
-                key={run.job ? `tree ${run.job}` : `tick ${run.id}`}
+                key={run.job ? `tree ${run.job}` : `tick ${run.id} ${run.scheduled_at}`}
+                grid={grid}
                 run={run}
                 nested={!!run.rerun && runs[i - 1]?.scheduled_at === run.scheduled_at}
                 columns={columns}
@@ -268,7 +299,7 @@ export function RunGrid({ name, only, cursor, query, schedule }: ReturnType<type
 /** All runs of a pipeline file, which need not have a schedule. */
 export function PipelinePage({ id: name }: { id: string }) {
   const grid = useGrid("pipelines", name);
-  const schedule = useQuery("/schedules/{name}", grid.query.data?.schedule ? { name, runs: 1 } : null).data?.schedule;
+  const schedule = useQuery("/schedules/{name}", grid.query.data?.schedule ? { name, runs: 1 } : null, { poll: true }).data?.schedule;
   return (
     <Page
       title={name}
@@ -276,6 +307,7 @@ export function PipelinePage({ id: name }: { id: string }) {
       summary={<>The runs of this pipeline. {schedule && <a href={scheduleLink(name)}>Show its schedule</a>}</>}
       actions={schedule && <ScheduleActions schedule={schedule} />}
     >
+      {!!schedule?.missing_periods && <MissingPeriods schedule={schedule} />}
       <RunGrid {...grid} schedule={schedule} />
     </Page>
   );

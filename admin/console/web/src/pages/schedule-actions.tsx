@@ -1,17 +1,19 @@
 import { History, Pause, Pencil, Play, Trash2, Zap } from "lucide";
-import { send, type Schema } from "../data/api";
-import { capitalize, count, duration, plural } from "../data/format";
+import { get, send, type Schema } from "../data/api";
+import { plural } from "../data/format";
+import { canBackfill } from "../data/periods";
 import { href } from "../data/route";
 import { useCan } from "../data/session";
 import { ActionDialog, Previewed, usePreview, type Outcome } from "../ui/action";
 import { Button } from "../ui/button";
 import { openDialog } from "../ui/dialog";
-import { Check, Field, useForm } from "../ui/form";
-import { Facts, Figure, Figures, Notice } from "../ui/layout";
-import { Time } from "../ui/values";
+import { Field, useForm } from "../ui/form";
+import { Notice } from "../ui/layout";
+import { BackfillDialog } from "./backfill";
 import { FailureJobsNotice } from "./failure-jobs";
 import { Lifts } from "./lifts";
-import { describeDefault, manual, overlapPolicies, ScheduleDialog } from "./schedule-dialog";
+import { overlapPolicies, ScheduleDialog } from "./schedule-dialog";
+import { describeDefault } from "./schedule-params";
 
 interface Props {
   schedule: Schema["Schedule"];
@@ -45,19 +47,34 @@ function ResumeDialog({ schedule: { name } }: Props) {
   );
 }
 
-function TriggerDialog({ schedule: { name, overlap, params: declared = [] } }: Props) {
+/** Returns the values that a run would get if it started when the schedule was read. */
+function defaultsOf({ params = [], default_dates }: Schema["Schedule"]): Record<string, string> {
+  return { ...Object.fromEntries(params.map((param) => [param.name, param.default ?? ""])), ...default_dates };
+}
+
+function hintFor(param: Schema["ScheduleParam"], zone: string): string {
+  if (param.date || param.time) return `Default: ${describeDefault(param)}, in ${zone}`;
+  return param.default == null ? "Required" : `Default: ${describeDefault(param)}`;
+}
+
+function TriggerDialog({ schedule }: Props) {
+  const { name, overlap, zone, params: declared = [] } = schedule;
   const [form, bind] = useForm({ overlap });
-  const initial = Object.fromEntries(declared.map((param) => [param.name, param.default ?? ""]));
-  const [values, bindParam] = useForm(initial);
-  // Only changed values are sent, because the server computes dates and may have concealed a default.
-  const given = Object.fromEntries(Object.entries(values).filter(([param, value]) => value !== initial[param]));
-  const required = declared.filter((param) => param.default == null && !param.date);
+  const [values, bindParam] = useForm(defaultsOf(schedule));
+  const required = declared.filter((param) => param.default == null);
   const complete = required.every((param) => values[param.name]);
-  const trigger = (body: { dry_run?: boolean; reason?: string }, signal?: AbortSignal) =>
-    send("post", "/schedules/{name}/trigger", { ...body, overlap: form.overlap, params: given }, { params: { name }, signal });
-  const preview = usePreview([form.overlap, given], async (signal) => (complete ? trigger({ dry_run: true }, signal) : null));
+  // Defaults are not sent, because the server may have concealed them.
+  const trigger = (defaults: Record<string, string>, body: { dry_run?: boolean; reason?: string }, signal?: AbortSignal) => {
+    const given = Object.fromEntries(Object.entries(values).filter(([param, value]) => value !== defaults[param]));
+    return send("post", "/schedules/{name}/trigger", { ...body, overlap: form.overlap, params: given }, { params: { name }, signal });
+  };
+  const preview = usePreview([form.overlap, values], async (signal) =>
+    complete ? trigger(defaultsOf(schedule), { dry_run: true }, signal) : null,
+  );
   const run = async (reason?: string): Promise<Outcome> => {
-    const { run } = await trigger({ reason });
+    // If the day has changed since the form opened, the run must still get the date that the form shows.
+    const current = await get("/schedules/{name}", { name, runs: 1 });
+    const { run } = await trigger(defaultsOf(current.schedule), { reason });
     if (run?.job) return { message: `Started job #${run.job}.` };
     return { tone: run?.state === "skipped" ? "warn" : "good", message: `The run is ${run?.state}: ${run?.explanation}.` };
   };
@@ -77,8 +94,8 @@ function TriggerDialog({ schedule: { name, overlap, params: declared = [] } }: P
         <Field
           key={param.name}
           label={param.name}
-          placeholder={param.date && "YYYY-MM-DD"}
-          hint={required.includes(param) ? "Required" : `Default: ${describeDefault(param)}`}
+          placeholder={schedule.default_dates?.[param.name]}
+          hint={hintFor(param, zone)}
           required={required.includes(param)}
           autofocus={i === 0}
           {...bindParam(param.name)}
@@ -89,69 +106,6 @@ function TriggerDialog({ schedule: { name, overlap, params: declared = [] } }: P
       </Previewed>
       <FailureJobsNotice plan={preview.data ?? undefined} />
       {busy > 0 && <Field label="For this run" options={Object.entries(overlapPolicies)} {...bind("overlap")} />}
-    </ActionDialog>
-  );
-}
-
-export function BackfillDialog({ schedule: { name, zone, overlap }, from = "", to = "" }: Props & { from?: string; to?: string }) {
-  const [form, bind] = useForm({ from, to, pace: "", rerun: false });
-  const request = { from: form.from.trim(), to: form.to.trim() || undefined, pace: form.pace.trim() || undefined, rerun: form.rerun };
-  const preview = usePreview(request, async (signal) =>
-    request.from ? send("post", "/schedules/{name}/backfill", { ...request, dry_run: true }, { params: { name }, signal }) : null,
-  );
-  const plan = preview.current ? preview.data : null;
-  const run = async (reason?: string) => {
-    const counted = { ...request, from: plan?.from ?? "", to: plan?.to, reason };
-    const { ticks } = await send("post", "/schedules/{name}/backfill", counted, { params: { name } });
-    return { message: `Started a backfill of ${plural(ticks, "tick")}.` };
-  };
-  return (
-    <ActionDialog
-      title={`Backfill schedule ${name}`}
-      confirm={plan ? `Run ${plural(plan.ticks, "tick")}` : "Run"}
-      disabled={!plan?.ticks}
-      run={run}
-    >
-      <p>{`This runs past ticks, oldest first. Both ends are included, and times without an offset are in ${zone}.`}</p>
-      <div class="fields">
-        <Field label="From" placeholder="2027-01-31, or 3d ago" required autofocus {...bind("from")} />
-        <Field label="To" placeholder="Now" {...bind("to")} />
-      </div>
-      <Field label="Ticks per second" placeholder="The schedule's pace, or 30/min" {...bind("pace")} />
-      <Check label="Include ticks that have already run" {...bind("rerun")} />
-      <Previewed preview={preview}>
-        {(b) =>
-          b &&
-          !preview.error && (
-            <>
-              <Figures>
-                <Figure
-                  name="To run"
-                  value={count(b.ticks)}
-                  note={b.ticks > b.pace ? `at least ${duration((b.ticks - 1) / b.pace)}` : ""}
-                />
-                <Figure name="Already run" value={count(b.already_run)} />
-                {!!b.withheld && <Figure name="Left out" value={count(b.withheld)} note="resolved by hand, or not undone" />}
-              </Figures>
-              <Facts of={{ From: <Time exact at={b.from} />, To: <Time exact at={b.to} /> }} />
-              {b.warning && <Notice tone="warn">{capitalize(b.warning)}</Notice>}
-              {b.ticks > 1 && overlap !== "allow" && <p class="muted">Each run waits for the one before it to end.</p>}
-            </>
-          )
-        }
-      </Previewed>
-    </ActionDialog>
-  );
-}
-
-export function CancelBackfillDialog({ name, backfill }: { name: string; backfill: Schema["ScheduleBackfill"] }) {
-  const run = async (reason?: string) => {
-    await send("post", "/schedules/{name}/backfill/cancel", { reason }, { params: { name } });
-    return { message: "Cancelled the backfill." };
-  };
-  return (
-    <ActionDialog danger title={`Cancel the backfill of ${name}`} confirm="Cancel the backfill" run={run}>
-      <p>{`${count(backfill.ticks - backfill.done)} of ${plural(backfill.ticks, "tick")} will not run. Runs that have started continue.`}</p>
     </ActionDialog>
   );
 }
@@ -174,12 +128,7 @@ export function ScheduleActions({ schedule }: Props) {
   const paused = schedule.paused_at !== null;
   const actions = [
     { text: "Trigger", icon: Zap, Dialog: TriggerDialog, shown: operator },
-    {
-      text: "Backfill",
-      icon: History,
-      Dialog: BackfillDialog,
-      shown: operator && schedule.cron !== manual && schedule.backfill?.finished_at !== null,
-    },
+    { text: "Backfill", icon: History, Dialog: BackfillDialog, shown: operator && canBackfill(schedule) },
     { text: "Pause", icon: Pause, Dialog: PauseDialog, shown: operator && !paused },
     { text: "Resume", icon: Play, Dialog: ResumeDialog, shown: operator && paused },
     { text: "Edit", icon: Pencil, Dialog: ScheduleDialog, shown: admin && !schedule.owner },

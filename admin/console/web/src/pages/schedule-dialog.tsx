@@ -1,10 +1,12 @@
 import { get, send, type Schema } from "../data/api";
 import { parseField, pretty } from "../data/json";
+import { manual } from "../data/periods";
 import { href, type Params } from "../data/route";
 import { timeZone } from "../data/store";
 import { ActionDialog, Previewed, usePreview, type Outcome } from "../ui/action";
 import { Check, Field, useForm } from "../ui/form";
 import { Notice } from "../ui/layout";
+import { ParamFields, toParam, toRow } from "./schedule-params";
 
 type Schedule = Schema["Schedule"];
 
@@ -13,18 +15,10 @@ export const missedPolicies: Record<string, string> = { latest: "Run the latest"
 export const overlapPolicies: Record<string, string> = {
   skip: "Skip the tick",
   queue: "Queue one tick",
+  wait: "Run every tick, in order",
   cancel: "Cancel the earlier run",
   allow: "Run both",
 };
-
-/** The expression of a schedule that has no ticks, and only runs when it is triggered. */
-export const manual = "@manual";
-
-/** Says what value a param has unless one is given. */
-export function describeDefault(param: NonNullable<Schedule["params"]>[number]): string {
-  if (param.date) return param.date === "0d" ? "the run's date" : `the run's date ${param.date}`;
-  return param.default === "" ? "empty" : (param.default ?? "required");
-}
 
 export function scheduleLink(name: string, params?: Params): string {
   return href(`/schedules/${name}`, params);
@@ -93,7 +87,8 @@ export function ScheduleDialog({ schedule }: { schedule?: Schedule }) {
   const job = hidden ? "" : pretty(schedule ? schedule.job : { kind: "", queue: "default", args: {} });
   const pauseOnFailure = schedule?.pause_on_failure ?? false;
   const continueOnFailure = schedule?.continue_on_failure ?? false;
-  const [form, bind] = useForm({ ...settings, job, pauseOnFailure, continueOnFailure, name: "", paused: false });
+  const params = schedule?.params?.map(toRow) ?? [];
+  const [form, bind] = useForm({ ...settings, job, params, pauseOnFailure, continueOnFailure, name: "", paused: false });
   const zone = /^\W*(CRON_)?TZ=/i.test(form.cron) ? "" : form.zone.trim();
 
   const run = async (reason?: string): Promise<Outcome> => {
@@ -109,6 +104,7 @@ export function ScheduleDialog({ schedule }: { schedule?: Schedule }) {
       pace: changed("pace", "none"),
       start: changed("start", "none"),
       end: changed("end", "none"),
+      params: pretty(form.params) === pretty(params) ? undefined : form.params.map(toParam),
       pause_on_failure: form.pauseOnFailure === pauseOnFailure ? undefined : form.pauseOnFailure,
       continue_on_failure: form.continueOnFailure === continueOnFailure ? undefined : form.continueOnFailure,
       reason,
@@ -139,9 +135,7 @@ export function ScheduleDialog({ schedule }: { schedule?: Schedule }) {
       {form.cron.trim() && form.cron.trim() !== manual && <TickPreview cron={form.cron} zone={zone} />}
       {hidden && <Notice tone="warn">The job is in a hidden queue. Leave its field empty to keep it.</Notice>}
       <Field label="Job" hint='JSON with a "kind". Add "children" for a tree.' rows={8} {...bind("job")} />
-      {!!schedule?.params?.length && (
-        <p class="muted small">{`Its params are kept, and are the root's args in each run: ${schedule.params.map(({ name }) => name).join(", ")}.`}</p>
-      )}
+      <ParamFields {...bind("params")} />
       <div class="fields">
         <Field label="If a run is in progress" options={Object.entries(overlapPolicies)} {...bind("overlap")} />
         <Field label="If ticks were missed" options={Object.entries(missedPolicies)} {...bind("missed")} />

@@ -1,20 +1,20 @@
-import { Ban } from "lucide";
 import { Problem, type Schema } from "../data/api";
-import { count, duration, plural } from "../data/format";
+import { count, duration } from "../data/format";
 import { pretty } from "../data/json";
+import { manual } from "../data/periods";
 import { useQuery } from "../data/query";
 import { href } from "../data/route";
 import { pipelineOf } from "../data/runs";
-import { useCan } from "../data/session";
-import { Button } from "../ui/button";
-import { openDialog } from "../ui/dialog";
 import { Card, Facts, Notice, Page } from "../ui/layout";
 import { Loaded } from "../ui/loaded";
-import { Bar, State } from "../ui/state";
+import { State } from "../ui/state";
 import { Code, Time } from "../ui/values";
+import { BackfillCard } from "./backfill";
+import { MissingPeriods } from "./missing-periods";
 import { RunGrid, useGrid } from "./run-grid";
-import { CancelBackfillDialog, ScheduleActions } from "./schedule-actions";
-import { describeDefault, manual, missedPolicies, overlapPolicies, Ticks } from "./schedule-dialog";
+import { ScheduleActions } from "./schedule-actions";
+import { missedPolicies, overlapPolicies, Ticks } from "./schedule-dialog";
+import { describeDefault } from "./schedule-params";
 import { ScheduleState } from "./schedules";
 
 type Schedule = Schema["Schedule"];
@@ -25,7 +25,7 @@ function Notices({ schedule: s }: { schedule: Schedule }) {
       {s.error && (
         <Notice tone="bad">
           <p>
-            A tick failed <Time at={s.error_at} />: <code>{s.error}</code>
+            A tick failed <Time at={s.error_at} zone={s.zone} />: <code>{s.error}</code>
           </p>
         </Notice>
       )}
@@ -46,42 +46,13 @@ function Notices({ schedule: s }: { schedule: Schedule }) {
       {s.paused_at && (
         <Notice tone="warn">
           <p>
-            Paused <Time at={s.paused_at} /> by <span>{s.paused_by}</span>
+            Paused <Time at={s.paused_at} zone={s.zone} /> by <span>{s.paused_by}</span>
             {s.pause_note && <span>{`: ${s.pause_note}`}</span>}
           </p>
         </Notice>
       )}
       {s.state === "removed" && <Notice tone="info">{`It has stopped, because ${s.owner} no longer declares it.`}</Notice>}
     </>
-  );
-}
-
-function Backfill({ name, backfill: b }: { name: string; backfill: Schema["ScheduleBackfill"] }) {
-  const cancellable = useCan("operate") && !b.finished_at;
-  return (
-    <Card
-      title="Backfill"
-      actions={
-        <>
-          <State state={b.state} />
-          {cancellable && (
-            <Button icon={Ban} onClick={() => openDialog(<CancelBackfillDialog name={name} backfill={b} />)}>
-              Cancel
-            </Button>
-          )}
-        </>
-      }
-    >
-      <Bar
-        large
-        total={b.ticks}
-        parts={[{ name: `of ${count(b.ticks)} handled`, count: b.done, tone: b.state === "done" ? "good" : "info" }]}
-      />
-      <p class="muted">
-        {`${count(b.done)} of ${plural(b.ticks, "tick")} from `}
-        <Time exact at={b.from} /> to <Time exact at={b.to} />, started <Time at={b.started_at} /> by <span>{b.actor}</span>
-      </p>
-    </Card>
   );
 }
 
@@ -97,11 +68,11 @@ function Settings({ schedule: s }: { schedule: Schedule }) {
           "On failure": s.pause_on_failure ? "Pause" : s.continue_on_failure ? "Continue, also after a stalled run" : "Continue",
           Params: s.params?.map((param) => <div key={param.name}>{`${param.name}: ${describeDefault(param)}`}</div>),
           Jitter: s.jitter_seconds > 0 && `Up to ${duration(s.jitter_seconds)}`,
-          Start: s.start && <Time exact at={s.start} />,
-          End: s.end && <Time exact at={s.end} />,
+          Start: s.start && <Time exact at={s.start} zone={s.zone} />,
+          End: s.end && <Time exact at={s.end} zone={s.zone} />,
           Runs: count(s.runs_started),
           Skipped: count(s.ticks_skipped) + (s.ticks_missed ? `, of which ${count(s.ticks_missed)} missed` : ""),
-          Changed: <Time at={s.updated_at} />,
+          Changed: <Time at={s.updated_at} zone={s.zone} />,
         }}
       />
     </Card>
@@ -109,7 +80,7 @@ function Settings({ schedule: s }: { schedule: Schedule }) {
 }
 
 export function SchedulePage({ id: name }: { id: string }) {
-  const query = useQuery("/schedules/{name}", { name, runs: 1 });
+  const query = useQuery("/schedules/{name}", { name, runs: 1 }, { poll: true });
   const grid = useGrid("schedules", name);
   const s = query.error instanceof Problem && query.error.status === 404 ? undefined : query.data?.schedule;
   return (
@@ -139,7 +110,8 @@ export function SchedulePage({ id: name }: { id: string }) {
         {({ schedule }) => (
           <>
             <Notices schedule={schedule} />
-            {schedule.backfill && <Backfill name={name} backfill={schedule.backfill} />}
+            {!!schedule.missing_periods && <MissingPeriods schedule={schedule} />}
+            {schedule.backfill && <BackfillCard schedule={schedule} backfill={schedule.backfill} />}
             <RunGrid {...grid} schedule={schedule} />
             <div class="columns">
               <div class="stack">

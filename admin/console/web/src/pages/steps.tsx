@@ -35,7 +35,7 @@ export function useGraph(parent: Branch): "whole" | "part" | undefined {
   if (listed || last.data?.children.some((child) => child.after)) return more > 0 ? "part" : "whole";
 }
 
-function SelectedStep({ id, finished }: { id: string; finished: boolean }) {
+function SelectedStep({ id, root }: { id: string; root?: Schema["Job"] }) {
   const query = useQuery("/jobs/{id}", { id, failures: 0 });
   const panel = useRef<HTMLDivElement>(null);
   useEffect(() => void panel.current?.scrollIntoView({ block: "nearest" }), []);
@@ -53,7 +53,7 @@ function SelectedStep({ id, finished }: { id: string; finished: boolean }) {
                     Show its children
                   </Button>
                 )}
-                {finished && <RerunButton job={job} />}
+                <RerunButton job={job} root={root} />
                 <Button href={href(`/jobs/${id}`)}>{`Open job #${id}`}</Button>
               </>
             }
@@ -102,8 +102,8 @@ function Pager({ page, size }: { page: number; size: number }) {
   );
 }
 
-/** The graph of a job's children, and the logs of the selected one. finished says whether the whole tree has finished. */
-export function Steps({ parent, finished }: { parent: Branch; finished: boolean }) {
+/** The graph of a job's children, and the logs of the selected one. root is that of the whole tree. */
+export function Steps({ parent, root }: { parent: Branch; root?: Schema["Job"] }) {
   const { query } = useRoute();
   const selected = query.get("job");
   const size = parent.children.length + unlisted(parent);
@@ -129,7 +129,7 @@ export function Steps({ parent, finished }: { parent: Branch; finished: boolean 
           }
         </Loaded>
       </Card>
-      {selected && <SelectedStep key={selected} id={selected} finished={finished} />}
+      {selected && <SelectedStep key={selected} id={selected} root={root} />}
     </>
   );
 }

@@ -17,7 +17,7 @@ import { byFilter } from "./dead-selection";
 import { noSuchJob } from "./job";
 import { LiveActions } from "./live-dialog";
 import { RelatedTrees } from "./related-trees";
-import { RerunButton, useFinished } from "./rerun";
+import { RerunButton, useRoot } from "./rerun";
 import { ResultsButton } from "./results";
 import { RetryDialog } from "./retry-dialog";
 import { WaitingSteps } from "./signals";
@@ -123,7 +123,7 @@ function Actions({ job, dead, maxRunning }: { job: Job; dead: number; maxRunning
   );
 }
 
-function Views({ top, isRun, finished, edition }: { top: Schema["Branch"]; isRun: boolean; finished: boolean; edition?: number }) {
+function Views({ top, isRun, root, edition }: { top: Schema["Branch"]; isRun: boolean; root?: Job; edition?: number }) {
   const { query } = useRoute();
   const current = query.get("job");
   const graph = useGraph(top);
@@ -145,11 +145,11 @@ function Views({ top, isRun, finished, edition }: { top: Schema["Branch"]; isRun
         tabs={Object.entries(names).map(([name, text]) => ({ text, href: hrefWith({ tab: name }), current: tab === name }))}
       />
       {tab === "graph" ? (
-        <Steps parent={top} finished={finished} />
+        <Steps parent={top} root={root} />
       ) : (
         <Card flush>
           {tab === "timeline" && (graph || isRun) ? (
-            <RunTimeline id={top.id} finished={finished} />
+            <RunTimeline id={top.id} finished={!!root && root.place !== "live"} />
           ) : tab === "timeline" ? (
             <Timeline top={top} />
           ) : tab === "audit" ? (
@@ -170,7 +170,7 @@ export function TreePage({ id }: { id: string }) {
   const detail = useQuery("/trees/{id}", { id, depth: 4, children: maxSteps, summary: true }, { every: 3 });
   const both = { ...detail, error: job.error ?? detail.error, data: job.data && detail.data && { job: job.data, detail: detail.data } };
   const top = job.data;
-  const finished = useFinished(top);
+  const root = useRoot(top);
   const maxRunning = detail.data?.max_running;
   const crumbs: [string, string][] = [["Trees", href("/trees")]];
   const pipeline = top && pipelineOf(top.kind);
@@ -209,7 +209,7 @@ export function TreePage({ id }: { id: string }) {
               </Button>
             )}
             {top.round > 0 && <ResultsButton id={top.id} pending={top.children.pending > 0} />}
-            {finished && <RerunButton job={top} />}
+            <RerunButton job={top} root={root} />
             {operator && <Actions job={top} dead={detail.data?.states.dead ?? 0} maxRunning={maxRunning} />}
           </>
         )
@@ -219,12 +219,7 @@ export function TreePage({ id }: { id: string }) {
         {({ job, detail }) => (
           <>
             <Summary job={job} detail={detail} />
-            <Views
-              top={{ ...detail.job, kind: jobName(job) }}
-              isRun={!!job.run && !job.parent}
-              finished={finished}
-              edition={both.edition}
-            />
+            <Views top={{ ...detail.job, kind: jobName(job) }} isRun={!!job.run && !job.parent} root={root} edition={both.edition} />
           </>
         )}
       </Loaded>

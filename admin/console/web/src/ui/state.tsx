@@ -1,6 +1,8 @@
 import {
   Ban,
   Bird,
+  CalendarOff,
+  CalendarX,
   CircleAlert,
   CircleCheck,
   CircleDashed,
@@ -19,6 +21,9 @@ import {
   Scale,
   SkipForward,
   TriangleAlert,
+  UserCheck,
+  UserMinus,
+  UserX,
   type IconNode,
 } from "lucide";
 import { count, label, sum } from "../data/format";
@@ -38,7 +43,7 @@ const looks: Record<string, [Tone, IconNode]> = {
   completed: ["good", CircleCheck],
   cancelled: ["neutral", Ban],
   dead: ["bad", CircleX],
-  stalled: ["warn", TriangleAlert],
+  stalled: ["bad", TriangleAlert],
   held: ["warn", CirclePause],
   // Bulk operations.
   canary: ["info", Bird],
@@ -57,13 +62,19 @@ const looks: Record<string, [Tone, IconNode]> = {
   degraded: ["warn", TriangleAlert],
   blocking: ["bad", OctagonX],
   // Schedules and their runs.
-  skipped: ["warn", SkipForward],
+  skipped: ["neutral", SkipForward],
   queued: ["neutral", Hourglass],
   requested: ["neutral", Hourglass],
   removed: ["neutral", Ban],
   reused: ["neutral", CopyCheck],
   incomplete: ["warn", CircleAlert],
+  missing: ["warn", CalendarX],
+  given_up: ["neutral", CalendarOff],
+  completed_by_operator: ["warn", UserCheck],
+  dismissed_by_operator: ["warn", UserX],
+  skipped_by_operator: ["neutral", UserMinus],
   // Others.
+  warning: ["warn", TriangleAlert],
   connected: ["good", Radio],
   polling: ["neutral", RefreshCw],
   fair: ["info", Scale],

@@ -12,12 +12,12 @@ import { toast } from "./toast";
 const ticks = new Store(0);
 setInterval(() => ticks.set(ticks.value + 1), 10_000);
 
-/** A time, relative to now unless exact is set. The other form is in its tooltip. */
-export function Time({ at, exact }: { at?: string | null; exact?: boolean }) {
+/** A time, relative to now unless exact is set. The other form is in its tooltip. The zone is by default the reader's. */
+export function Time({ at, exact, zone }: { at?: string | null; exact?: boolean; zone?: string }) {
   useStore(ticks);
   useStore(timeZone);
   if (!at) return <span class="muted">–</span>;
-  const [full, short] = [timestamp(at), relative(at, Date.now())];
+  const [full, short] = [timestamp(at, zone), relative(at, Date.now())];
   return (
     <time dateTime={at} title={exact ? short : full}>
       {exact ? full : short}
@@ -57,6 +57,26 @@ export function Tags({ tags }: { tags: string[] }) {
         </span>
       ))}
     </span>
+  );
+}
+
+const maxNames = 20;
+
+/** A line of a plan that names the first of some things. It is left out if there are none. */
+export function Names({ label, names = [], total = names.length }: { label: string; names?: string[]; total?: number }) {
+  const shown = names.slice(0, maxNames);
+  return (
+    shown.length > 0 && (
+      <p class="row">
+        <span class="muted small">{label}</span>
+        {shown.map((name, i) => (
+          <span key={i} class="tag">
+            {name}
+          </span>
+        ))}
+        {total > shown.length && <span class="muted small">{`and ${count(total - shown.length)} more`}</span>}
+      </p>
+    )
   );
 }
 

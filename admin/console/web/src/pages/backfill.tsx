@@ -1,0 +1,196 @@
+import { Ban } from "lucide";
+import { send, type Schema } from "../data/api";
+import { capitalize, count, duration, parseList, plural } from "../data/format";
+import { parsePeriods, periodName, periodParam } from "../data/periods";
+import { useCan } from "../data/session";
+import { ActionDialog, Previewed, usePreview } from "../ui/action";
+import { Button } from "../ui/button";
+import { openDialog } from "../ui/dialog";
+import { Check, Field, useForm } from "../ui/form";
+import { Card, Figure, Figures, Notice } from "../ui/layout";
+import { Bar, State } from "../ui/state";
+import { Names, Time } from "../ui/values";
+import { SkipStepsInput, type Step } from "./step-input";
+
+type Schedule = Schema["Schedule"];
+type Backfill = Schema["ScheduleBackfill"];
+
+function unitOf(schedule: Schedule): string {
+  return periodParam(schedule) ? "period" : "tick";
+}
+
+function handled(backfill: Backfill): number {
+  return backfill.done + (backfill.omitted ?? 0);
+}
+
+/** What a backfill runs, and without which steps. */
+function Contents({ backfill: { periods, param, skip } }: { backfill: Backfill }) {
+  return (
+    <>
+      <Names label={param ? `Runs for ${param}` : "Runs for"} names={periods?.map(periodName)} />
+      <Names label="Skips" names={skip} />
+    </>
+  );
+}
+
+function Plan({ plan, inTurn }: { plan: Backfill; inTurn: boolean }) {
+  const { ticks, pace, withheld, warning } = plan;
+  return (
+    <>
+      <Figures>
+        <Figure name="To run" value={count(ticks)} note={ticks > pace ? `at least ${duration((ticks - 1) / pace)}` : ""} />
+        {!plan.missing && <Figure name="Already run" value={count(plan.already_run)} />}
+        {!!withheld && <Figure name="Left out" value={count(withheld)} note="resolved by hand, or not undone" />}
+      </Figures>
+      <Contents backfill={plan} />
+      {plan.notes?.map(({ reason, text }) => (
+        <Notice key={reason} tone={reason === "continued" ? "info" : "warn"}>
+          {text}
+        </Notice>
+      ))}
+      {warning && <Notice tone="warn">{capitalize(warning)}</Notice>}
+      {ticks > 1 && inTurn && <p class="muted">Each run waits for the one before it to end.</p>}
+    </>
+  );
+}
+
+/** A schedule, and the first values of the form. */
+interface Props {
+  schedule: Schedule;
+  periods?: string[];
+  missing?: boolean;
+  from?: string;
+  to?: string;
+}
+
+export function BackfillDialog({ schedule, periods = [], missing = false, from = "", to = "" }: Props) {
+  const { name, zone, overlap } = schedule;
+  const param = periodParam(schedule);
+  const unit = unitOf(schedule);
+  const steps = (schedule.job as { children?: Step[] } | undefined)?.children ?? [];
+  const [form, bind] = useForm({ periods: periods.join(", "), missing, from, to, skip: "", pace: "", rerun: false });
+  const named = parsePeriods(form.periods);
+  const request = {
+    ...form,
+    periods: named.length > 0 ? named : undefined,
+    from: form.from.trim() || undefined,
+    to: form.to.trim() || undefined,
+    skip: parseList(form.skip),
+    pace: form.pace.trim() || undefined,
+  };
+  const selected = request.from || request.missing || request.periods;
+  const preview = usePreview(request, async (signal) =>
+    selected ? send("post", "/schedules/{name}/backfill", { ...request, dry_run: true }, { params: { name }, signal }) : null,
+  );
+  const plan = preview.current ? preview.data : null;
+  const run = async (reason?: string) => {
+    // Time passes while the plan is read, so the request is limited to what the plan showed.
+    const shown = {
+      ...(request.from && { from: plan?.from, to: plan?.to }),
+      ...(request.missing && { periods: plan?.periods }),
+      max_ticks: plan?.ticks,
+    };
+    const { ticks } = await send("post", "/schedules/{name}/backfill", { ...request, ...shown, reason }, { params: { name } });
+    return { message: `Started a backfill of ${plural(ticks, unit)}.` };
+  };
+  const range = (
+    <div class="stack tight">
+      <div class="fields">
+        <Field label="From" placeholder="2027-01-31, or 3d ago" required={!param} autofocus={!param} {...bind("from")} />
+        <Field label="To" placeholder="Now" {...bind("to")} />
+      </div>
+      <p class="muted small">{`Both ends are included, and times without an offset are in ${zone}.`}</p>
+    </div>
+  );
+  return (
+    <ActionDialog
+      title={`Backfill schedule ${name}`}
+      confirm={plan ? `Run ${plural(plan.ticks, unit)}` : "Run"}
+      disabled={!plan?.ticks}
+      run={run}
+    >
+      <p>{`This runs past ${unit}s, oldest first.`}</p>
+      {param ? (
+        <>
+          <Field
+            label="Periods"
+            placeholder={form.missing ? "All that are missing" : "2027-01-31, 2027-02-03..2027-02-07"}
+            hint={`Values or ranges of ${param.name}.${param.time ? ` A date means that whole day in ${zone}.` : ""}`}
+            autofocus
+            {...bind("periods")}
+          />
+          <details open={from !== ""}>
+            <summary>Select by the time of the tick</summary>
+            {range}
+          </details>
+          <Check label="Only missing periods" {...bind("missing")} />
+        </>
+      ) : (
+        range
+      )}
+      <Check
+        label={form.missing ? "Run failed and partly done periods from the start" : `Include ${unit}s that have already run`}
+        hint="Their completed steps run again."
+        {...bind("rerun")}
+      />
+      <div class="fields">
+        {(steps.length > 0 || schedule.job === "(hidden)") && <SkipStepsInput steps={steps} {...bind("skip")} />}
+        <Field label="Ticks per second" placeholder="The schedule's pace, or 30/min" {...bind("pace")} />
+      </div>
+      <Previewed preview={preview}>
+        {(latest) => latest && !preview.error && <Plan plan={latest} inTurn={overlap !== "allow"} />}
+      </Previewed>
+    </ActionDialog>
+  );
+}
+
+function CancelDialog({ schedule, backfill }: { schedule: Schedule; backfill: Backfill }) {
+  const { name } = schedule;
+  const run = async (reason?: string) => {
+    await send("post", "/schedules/{name}/backfill/cancel", { reason }, { params: { name } });
+    return { message: "Cancelled the backfill." };
+  };
+  return (
+    <ActionDialog danger title={`Cancel the backfill of ${name}`} confirm="Cancel the backfill" run={run}>
+      <p>{`${count(backfill.ticks - handled(backfill))} of ${plural(backfill.ticks, unitOf(schedule))} will not run. Runs that have started continue.`}</p>
+    </ActionDialog>
+  );
+}
+
+/** The progress of a schedule's latest backfill. */
+export function BackfillCard({ schedule, backfill: b }: { schedule: Schedule; backfill: Backfill }) {
+  const cancellable = useCan("operate") && !b.finished_at;
+  return (
+    <Card
+      title="Backfill"
+      actions={
+        <>
+          <State state={b.state} />
+          {cancellable && (
+            <Button icon={Ban} onClick={() => openDialog(<CancelDialog schedule={schedule} backfill={b} />)}>
+              Cancel
+            </Button>
+          )}
+        </>
+      }
+    >
+      <Bar
+        large
+        total={b.ticks}
+        parts={[{ name: `of ${count(b.ticks)} handled`, count: handled(b), tone: b.state === "done" ? "good" : "info" }]}
+      />
+      <p class="muted">
+        {`${count(b.done)} of ${plural(b.ticks, unitOf(schedule))}`}
+        {!b.periods?.length && (
+          <>
+            {" from "}
+            <Time exact at={b.from} zone={schedule.zone} /> to <Time exact at={b.to} zone={schedule.zone} />
+          </>
+        )}
+        {!!b.omitted && ` (${count(b.omitted)} left out since the plan)`}, started <Time at={b.started_at} zone={schedule.zone} /> by{" "}
+        <span>{b.actor}</span>
+      </p>
+      <Contents backfill={b} />
+    </Card>
+  );
+}
