@@ -63,7 +63,7 @@ func TestConsoleAtScale(t *testing.T) {
 	testspeed.Long(t)
 	b := newBench(t, "dead_jobs", consolebench.Load)
 	b.findNames(t)
-	t.Run("pages", b.timePages)
+	t.Run("pages", func(t *testing.T) { b.timePages(t, pages()) })
 	t.Run("consoles alone", b.timeConsoles)
 	t.Run("statistics alone", b.timeStatistics)
 	t.Run("drain with consoles", b.compareConsoles)

@@ -27,9 +27,10 @@ type page struct {
 	reads []read
 }
 
+func once(request string) []read { return []read{{request, 0}} }
+
 func pages() []page {
 	list := func(request string) []read { return []read{{request, 2}} }
-	once := func(request string) []read { return []read{{request, 0}} }
 	causes := func(filter string) []read { return list("/dead-letters/causes?quick=true" + filter) }
 	letters := func(filter string) []read { return list("/dead-letters?quick=true&limit=50" + filter) }
 	plan := func(filter string) []read {
@@ -105,10 +106,11 @@ func pages() []page {
 
 // timePages prints how long each page waits for all of its first answers: the first time, and the median of three. It repeats
 // no page that takes seconds.
-func (b *bench) timePages(t *testing.T) {
+func (b *bench) timePages(t *testing.T, pages []page) {
+	t.Helper()
 	var table strings.Builder
 	table.WriteString("\n| Page | First, ms | Median, ms | |\n| --- | ---:| ---:| --- |\n")
-	for _, p := range pages() {
+	for _, p := range pages {
 		t.Run(p.name, func(t *testing.T) {
 			var times []time.Duration
 			for len(times) == 0 || b.measuring && len(times) < 3 && times[0] < 4*pageTarget {
