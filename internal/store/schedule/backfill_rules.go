@@ -38,7 +38,7 @@ type candidate struct {
 	states endstate.Tree // of its current run
 	skip   []string      // the steps that a new run leaves out; set by [backfillRules.decide]
 
-	wasWithheld bool // true of any of its runs
+	withheld []tree.ID // those of its runs that an operator has decided about
 }
 
 func (c *candidate) isGivenUp() bool { return !c.record.GivenUpAt.IsZero() }
@@ -99,7 +99,9 @@ func (s *locked) readRuns(ctx context.Context, kind period.Kind, from, to time.T
 // addRuns adds the trees of the period, given oldest first. If the period's own record has expired, the last tree stands in for it.
 func (c *candidate) addRuns(runs []period.Run) {
 	for _, r := range runs {
-		c.wasWithheld = c.wasWithheld || r.Withheld
+		if r.Withheld {
+			c.withheld = append(c.withheld, r.Root)
+		}
 		isReplaced := slices.ContainsFunc(runs, func(later period.Run) bool { return later.RerunOf == r.Root })
 		if !isReplaced || r.Root == c.record.Root {
 			c.trees = append(c.trees, r.Root)
@@ -208,14 +210,8 @@ func (r *backfillRules) decideRepeat(ctx context.Context, c *candidate) (_ verdi
 	if c.record.Withheld {
 		return leaveWithheld, nil
 	}
-	if c.wasWithheld { // a rerun that skipped a dismissed step has not overruled the dismissal
-		steps, err := period.Steps(ctx, r.db, r.tx, []tree.ID{c.record.Root})
-		wouldRun := func(s period.Step) bool {
-			return s.State == period.Skipped && s.ByOperator && !slices.Contains(c.skip, s.Name)
-		}
-		if err != nil || slices.ContainsFunc(steps, wouldRun) {
-			return leaveWithheld, err
-		}
+	if overrules, err := r.runsDecidedStep(ctx, c); err != nil || overrules {
+		return leaveWithheld, err
 	}
 	var mayUndo bool
 	if c.record.State == period.Running || c.record.State == period.Stalled {
@@ -225,6 +221,24 @@ func (r *backfillRules) decideRepeat(ctx context.Context, c *candidate) (_ verdi
 		return runLater, err
 	}
 	return runWhole, err
+}
+
+// runsDecidedStep reports whether a new run would include a step that an operator dismissed or completed in an earlier run. A rerun that
+// skipped the step has not overruled that decision. The jobs below a step have no records, so any of them may be the one.
+func (r *backfillRules) runsDecidedStep(ctx context.Context, c *candidate) (bool, error) {
+	if len(c.withheld) == 0 {
+		return false, nil
+	}
+	steps, err := period.Steps(ctx, r.db, r.tx, append([]tree.ID{c.record.Root}, c.withheld...))
+	decided := map[string]bool{}
+	for _, s := range steps {
+		if s.Root != c.record.Root && (s.State == period.Dismissed || (s.State == period.Completed && s.ByOperator) || s.Children > 0) {
+			decided[s.Name] = true
+		}
+	}
+	return slices.ContainsFunc(steps, func(s period.Step) bool {
+		return s.Root == c.record.Root && s.State == period.Skipped && s.ByOperator && decided[s.Name] && !slices.Contains(c.skip, s.Name)
+	}), err
 }
 
 // decideUnfinished decides about a period whose run failed or was cancelled, when nobody has asked to repeat completed work.
