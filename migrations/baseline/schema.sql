@@ -1,4 +1,4 @@
--- Coppice schema version 90, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 91, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -3966,4 +3966,5 @@ END $$$$;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_older_scheduler FROM PUBLIC;
 CREATE CONSTRAINT TRIGGER follow_older_scheduler AFTER INSERT OR UPDATE ON "${COPPICE_SCHEMA:-coppice}".schedule_runs INITIALLY DEFERRED FOR EACH ROW
   WHEN (current_setting('coppice.records_periods', true) IS DISTINCT FROM 'on') EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_older_scheduler();
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 90; oldest program version 1';
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".schedule_runs ADD COLUMN period_value text, ADD COLUMN period_position integer;
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 91; oldest program version 1';

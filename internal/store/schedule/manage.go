@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pauses"
+	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 )
 
@@ -145,6 +146,7 @@ func (s *locked) redefine(ctx context.Context, p *Prepared, by jobsql.By) error 
 	oldTiming := s.timing
 	s.timing, s.timingErr = newTiming(p.def)
 	s.adaptBacklog()
+	s.keepQueuedPeriods(oldTiming)
 	s.notePassedOver(oldTiming)
 	return s.audit(ctx, by, "schedule_update", "kind", p.kind, "before", old, "after", settingsOf(p.def),
 		"job_changed", string(before) != string(p.def.Document))
@@ -189,6 +191,9 @@ func (s *locked) pause(ctx context.Context, by jobsql.By) error {
 	s.backfill.setPaused(true)
 	if queued := s.queuedAhead(); queued != nil && queued.Cause == CauseTick {
 		s.skip(queued, SkipPaused, 0)
+	}
+	if period.KindOf(s.Params) != period.ByTick { // the periods that were lost before the pause must stay missing during it
+		s.skipLeading(SkipPaused, func(tick time.Time) bool { return s.timing.isMissed(tick, s.PausedAt) })
 	}
 	return s.audit(ctx, by, "schedule_pause")
 }

@@ -12,7 +12,7 @@ import (
 // treesSQL is runColumns for the trees $1 of runs that another node records, last seen in the states $2.
 var treesSQL = `SELECT ` + runColumns + ` FROM (
 		SELECT *, now() AS scheduled_at, now() AS through_at, now() AS started_at, 1 AS ticks, '' AS schedule, '' AS cause, '' AS reason,
-			'' AS on_overlap, NULL::json AS params
+			'' AS on_overlap, NULL::json AS params, '' AS period_value, 0 AS period_position
 		FROM unnest($1::bigint[], $2::text[]) WITH ORDINALITY AS u(job_id, state, id)) r ORDER BY r.id`
 
 // readElsewhere corrects the runs whose trees are on a cluster's former home node. While that cannot be read, they stay as they were

@@ -35,7 +35,8 @@ type run struct {
 
 	givesWay bool // see removed_steps.go; only a step sets it
 
-	period *period.Period // nil: that of its tick or params
+	period    *period.Period // nil: that of its tick or params
+	queuedFor queuedPeriod
 }
 
 // runColumns reads row r of schedule_runs and the state of its tree, using jobs_stalled, jobs_pkey, jobs_tree,
@@ -55,7 +56,8 @@ var runColumns = `r.id, r.scheduled_at, r.through_at, r.ticks, r.cause, r.state,
 	(SELECT ` + hasJob("w.root_id", "j.held") + ` FROM {s}.schedule_waits w WHERE w.schedule = r.schedule
 		AND w.root_id = ANY (` + jobsql.TreesOfRun("r.job_id") + `) LIMIT 1),
 	r.started_at IS NOT NULL AND ` + isUndoing("r.job_id") + `,
-	r.started_at IS NOT NULL AND ` + HasStopped("r.schedule", "r.job_id") + `, r.params::text`
+	r.started_at IS NOT NULL AND ` + HasStopped("r.schedule", "r.job_id") + `, r.params::text,
+	coalesce(r.period_value, ''), coalesce(r.period_position, 0)`
 
 // scanRun reads runColumns, followed by more.
 func scanRun(from pgx.Row, more ...any) (*run, error) {
@@ -63,7 +65,7 @@ func scanRun(from pgx.Row, more ...any) (*run, error) {
 	var held *bool // nil: it has no wait
 	targets := []any{
 		&r.ID, utc(&r.ScheduledAt), utc(&r.Through), &r.Ticks, &r.Cause, &r.State, &r.Reason, &r.JobID, utc(&r.StartedAt), &r.overlap,
-		&r.current, &r.closing, &held, &r.undoing, &r.stopped, &r.given,
+		&r.current, &r.closing, &held, &r.undoing, &r.stopped, &r.given, &r.queuedFor.value, &r.queuedFor.position,
 	}
 	err := from.Scan(append(targets, more...)...)
 	r.retried = held != nil
@@ -184,12 +186,13 @@ func (s *locked) retriesWait() bool {
 // These statements use schedule_runs_pkey. The lock on the schedule's row protects its runs.
 const (
 	insertRunSQL = `INSERT INTO {s}.schedule_runs
-		(schedule, through_at, ticks, state, reason, job_id, started_at, on_overlap, params, scheduled_at, cause)
+		(schedule, through_at, ticks, state, reason, job_id, started_at, on_overlap, params, period_value, period_position, scheduled_at, cause)
 		VALUES ($1::text, $2::timestamptz, $3::bigint, $4::text, $5::text, $6::bigint, $7::timestamptz, $8::text, $9::text::json,
-			$10::timestamptz, $11::text) RETURNING id`
+			nullif($10::text, ''), nullif($11::integer, 0), $12::timestamptz, $13::text) RETURNING id`
 	updateRunSQL = `UPDATE {s}.schedule_runs SET through_at = $2::timestamptz, ticks = $3::bigint, state = $4::text, reason = $5::text,
-		job_id = $6::bigint, started_at = $7::timestamptz, on_overlap = $8::text, params = $9::text::json
-		WHERE schedule = $1::text AND id = $10::bigint`
+		job_id = $6::bigint, started_at = $7::timestamptz, on_overlap = $8::text, params = $9::text::json,
+		period_value = nullif($10::text, ''), period_position = nullif($11::integer, 0)
+		WHERE schedule = $1::text AND id = $12::bigint`
 	deleteRunsSQL = `DELETE FROM {s}.schedule_runs WHERE schedule = $1::text AND id = ANY ($2::bigint[])`
 )
 
@@ -204,7 +207,7 @@ func (s *locked) saveRuns(ctx context.Context) error {
 		}
 		args := []any{
 			s.Name, r.Through, r.Ticks, string(r.State), pgdb.OrNull(string(r.Reason)), pgdb.OrNull(int64(r.JobID)), orNull(r.StartedAt),
-			pgdb.OrNull(string(r.overlap)), pgdb.OrNull(string(r.given)),
+			pgdb.OrNull(string(r.overlap)), pgdb.OrNull(string(r.given)), r.queuedFor.value, int32(r.queuedFor.position),
 		}
 		var err error
 		if r.ID != 0 {

@@ -126,6 +126,7 @@ func (s *step) isBehindPastWork(ctx context.Context, r *run, busy []*run) (bool,
 
 // start inserts the job of a run.
 func (s *step) start(ctx context.Context, r *run) error {
+	s.useQueuedPeriod(r)
 	id, duplicate, err := s.insert(ctx, r)
 	if errors.Is(err, errParamsUnfit) {
 		s.skip(r, SkipParams, 0)

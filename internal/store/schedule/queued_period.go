@@ -1,0 +1,50 @@
+package schedule
+
+import (
+	"time"
+
+	"github.com/coppicehq/coppice/internal/params"
+	"github.com/coppicehq/coppice/internal/store/base/period"
+)
+
+// queuedPeriod is the period of a tick that was queued under an earlier expression or zone, and is otherwise zero. In another zone the
+// tick may fall on another day, so it would repeat that day and lose its own.
+type queuedPeriod struct {
+	value    string
+	position int
+}
+
+// keepQueuedPeriods lets the queued ticks keep their periods when the definition changes. If the param itself changes, they follow it.
+func (s *locked) keepQueuedPeriods(old *timing) {
+	if old == nil {
+		return
+	}
+	was, _ := params.Period(old.def.Params)
+	is, hasParam := params.Period(s.Params)
+	ticksChanged := !sameTicks(old.def, s.Definition)
+	before := period.NewCalendar(old.cron, old.def.Params)
+	for _, r := range s.runs {
+		switch {
+		case r.State != RunQueued || r.Cause != CauseTick:
+		case was.Date != is.Date || was.Time != is.Time:
+			r.queuedFor = queuedPeriod{}
+			r.changed = true
+		case hasParam && ticksChanged && r.queuedFor.value == "":
+			p := before.Of(r.ScheduledAt)
+			r.queuedFor = queuedPeriod{p.Value, p.Position}
+			r.changed = true
+		}
+	}
+}
+
+// useQueuedPeriod gives a run that starts the period that it has kept, if that is of the schedule's kind.
+func (s *locked) useQueuedPeriod(r *run) {
+	kind := period.KindOf(s.Params)
+	layout := time.RFC3339
+	if kind == period.ByDate {
+		layout = time.DateOnly
+	}
+	if start, err := time.Parse(layout, r.queuedFor.value); err == nil && kind != period.ByTick {
+		r.period = &period.Period{Key: period.Key{Kind: kind, Start: start.UTC(), Position: r.queuedFor.position}, Value: r.queuedFor.value}
+	}
+}
