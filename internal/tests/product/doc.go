@@ -32,6 +32,16 @@
 // COPPICE_TEST_COMMAND gives these scenarios the absolute path of another coppice binary, such as a release, which they test on its
 // own schema. To extend them, add an action to one of the lists in runDeployment, and the counts of its plan to printedPlan.promise.
 //
+// The scenarios in periods_*_test.go play two months of a schedule, across a change of the clocks. They move its clock and take each
+// step of the scheduler themselves. Their ledger computes the ticks on its own, and requires that:
+//
+//   - after every action, the record of each period and step says what the handlers and the operator have done;
+//   - a tick or the operator has asked for every tree, and for every step that it repeats;
+//   - no tick is skipped, and no run cancelled, without a cause;
+//   - after "dlq retry" and "backfill --missing", only periods that need a decision are left to give up.
+//
+// The schedules of such a scenario share one list of runs, so rules between them belong in ledgerRun.checkStepStarts.
+//
 // COPPICE_SEED sets the first seed, and COPPICE_SCENARIOS the number of scenarios. From 100 on, a search continues until every
 // action and event has occurred.
 //
