@@ -40,7 +40,7 @@ func (r *Retry) SideEffectWarnings() (out []Warning) {
 			"); to uphold a rejection, dismiss the step before the retry, or reject it again afterwards")
 	add(WarnRemovedStep, s.RunsWithRemovedSteps, "run will wait for a step", "runs will wait for steps",
 		" that the schedule no longer has and no worker runs ("+human.OneLine(strings.Join(s.RemovedKinds, ", "), 200)+
-			"); put the renamed or removed step back, or cancel the run and repeat its period with coppice schedule backfill --rerun")
+			"); put the renamed or removed step back, or cancel the run and repeat its period with coppice schedule backfill NAME --period PERIOD --rerun")
 	add(WarnStranded, s.Stranded, "detached job belongs", "detached jobs belong",
 		" to a pipeline file, and cannot run outside its run; without the option detach, the plan shows what works")
 	add(WarnDismissed, s.Dismissed, "superseded job is kept as dismissed, because its queue has",

@@ -19,7 +19,12 @@ import (
 func removedKinds(jobs string) string {
 	return `SELECT k.kind FROM (SELECT DISTINCT j.kind FROM ` + jobs + ` WHERE j.kind NOT IN ('` + tree.GroupKind + `', '` + tree.SignalKind + `')
 			AND (j.created_at = r.created_at OR (j.parent_id = r.id AND j.parent_round IS NULL)) OFFSET 0) k
-		WHERE CASE WHEN NOT ` + hasWorker("k.kind") + ` THEN strpos(s.job::text, '"kind":' || to_json(k.kind)::text) = 0 END`
+		WHERE ` + isRemovedKind()
+}
+
+// isRemovedKind returns the condition that neither the schedule s nor any live worker has k.kind.
+func isRemovedKind() string {
+	return `CASE WHEN NOT ` + hasWorker("k.kind") + ` THEN strpos(s.job::text, '"kind":' || to_json(k.kind)::text) = 0 END`
 }
 
 func hasWorker(kind string) string {
@@ -102,15 +107,18 @@ func giveWayToWaiting(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, schedule str
 	return roots, db.ExecTx(ctx, tx, giveWaySQL, schedule, roots)
 }
 
-// removedStepsSQL examines the live and dead jobs of the trees $1. A pipeline's run that has no record is compared with the schedule of
-// its file. It uses the primary keys and the indexes of trees, without locks.
+// changedScheduleOfRun selects the schedule of the root r, if it has ever changed. A pipeline's run that has no record gets the schedule
+// of its file.
+const changedScheduleOfRun = `(SELECT job FROM {s}.schedules WHERE updated_at > created_at AND name = coalesce(
+	(SELECT schedule FROM {s}.period_runs WHERE root_id = r.id),
+	CASE WHEN NOT starts_with(r.queue, '` + jobsql.LocalRunPrefix + `') THEN substring(r.kind FROM '^` + params.RootKindPrefix + `(.+)') END) OFFSET 0)`
+
+// removedStepsSQL examines the live and dead jobs of the trees $1. It uses the primary keys and the indexes of trees, without locks.
 var removedStepsSQL = sync.OnceValue(func() string {
 	const columns = `SELECT id, kind, queue, created_at, parent_id, parent_round FROM `
 	return `SELECT u.root, k.kind FROM unnest($1::bigint[]) AS u(root)
 	CROSS JOIN LATERAL (` + columns + `{s}.dead_jobs WHERE id = u.root UNION ALL ` + columns + `{s}.jobs WHERE id = u.root LIMIT 1) r
-	CROSS JOIN LATERAL (SELECT job FROM {s}.schedules WHERE updated_at > created_at AND name = coalesce(
-		(SELECT schedule FROM {s}.period_runs WHERE root_id = u.root),
-		CASE WHEN NOT starts_with(r.queue, '` + jobsql.LocalRunPrefix + `') THEN substring(r.kind FROM '^` + params.RootKindPrefix + `(.+)') END) OFFSET 0) s
+	CROSS JOIN LATERAL ` + changedScheduleOfRun + ` s
 	CROSS JOIN LATERAL (` + removedKinds(`(`+columns+`{s}.dead_jobs WHERE root_id = r.id UNION ALL `+columns+jobsOf("ARRAY[r.id]")+`) j`) + `) k
 	WHERE EXISTS (SELECT FROM {s}.schedules WHERE name > '' AND updated_at > created_at)`
 })
@@ -126,4 +134,15 @@ func RemovedSteps(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int64) (
 	var kind string
 	add := func() { kinds[root] = append(kinds[root], kind) }
 	return kinds, pgdb.QueryTx(ctx, tx, db.SQL(removedStepsSQL()), []any{roots}, pgdb.ScanEach([]any{&root, &kind}, add))
+}
+
+// RemovedAmong is like [RemovedSteps] for some kinds of one tree, which may have ended. It scans workers and uses the primary keys,
+// without locks.
+func RemovedAmong(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, rootKind string, kinds []string) (removed []string, err error) {
+	text := `SELECT k.kind FROM (SELECT $1::bigint AS id, $2::text AS kind, ''::text AS queue) r
+		CROSS JOIN LATERAL ` + changedScheduleOfRun + ` s, unnest($3::text[]) AS k(kind) WHERE ` + isRemovedKind() + ` ORDER BY 1`
+	var kind string
+	add := func() { removed = append(removed, kind) }
+	err = pgdb.QueryTx(ctx, tx, db.SQL(text), []any{int64(root), rootKind, kinds}, pgdb.ScanEach([]any{&kind}, add))
+	return removed, err
 }

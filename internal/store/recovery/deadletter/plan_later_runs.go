@@ -48,14 +48,18 @@ type completedRun struct {
 	input runInput
 }
 
-// completedRunsSQL lists the latest 100 completed runs of each schedule, latest first, using schedule_runs_pkey and history_id. A
-// scheduler may not have seen a run end yet, and the history may not be kept, so either counts. A run that was skipped, or that an
-// operator completed, does not.
-const completedRunsSQL = `SELECT u.name, r.* FROM unnest($1::text[]) AS u(name) CROSS JOIN LATERAL (
-	SELECT r.scheduled_at, coalesce(h.kind, ''), h.args::text FROM {s}.schedule_runs r
-	LEFT JOIN LATERAL (SELECT * FROM {s}.history WHERE id = r.job_id LIMIT 1) h ON true
-	WHERE r.schedule = u.name AND r.started_at IS NOT NULL AND 'completed' IN (r.state, h.state) AND h.skipped IS NOT TRUE AND h.actor IS NULL
-	ORDER BY r.scheduled_at DESC LIMIT 100) r`
+// completedRunsSQL lists the latest 100 completed runs of each schedule, latest first, and whether their params differ from run to
+// run, which the record still knows when the args have expired. A run does not count if it was skipped, an operator completed it, or
+// its date or time has run again since. It uses period_runs_period, history_id and the primary keys.
+const completedRunsSQL = `SELECT s.name, r.tick, coalesce(h.kind, ''), h.args::text, coalesce(r.kind <> 'tick', s.params IS NOT NULL)
+	FROM {s}.schedules s
+	CROSS JOIN LATERAL (SELECT * FROM {s}.period_runs WHERE schedule = s.name AND state IN ('completed', 'ended') ORDER BY tick DESC LIMIT 100) r
+	LEFT JOIN LATERAL (SELECT * FROM {s}.history WHERE id = r.root_id LIMIT 1) h ON true
+	WHERE s.name = ANY ($1::text[]) AND 'completed' IN (r.state, h.state)
+		AND h.skipped IS NOT TRUE AND h.actor IS NULL AND (h.id IS NOT NULL OR NOT r.operator_completed)
+		AND (SELECT p.kind <> 'tick' AND p.root_id <> r.root_id FROM {s}.periods p
+			WHERE (p.schedule, p.starts_at, p.position, p.kind) = (r.schedule, r.starts_at, r.position, r.kind)) IS NOT TRUE
+	ORDER BY r.tick DESC`
 
 // rootInputsSQL uses the primary keys and history_id.
 const rootInputsSQL = `SELECT u.id, r.kind, r.args::text FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (
@@ -116,9 +120,12 @@ func (e *evidence) readRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) error 
 	var name, kind string
 	var args []byte
 	var tick time.Time
+	var hasParams bool
 	names := pgdb.SortedUnique(pgdb.Column(jobs, func(job *examinedJob) string { return job.schedule }))
-	return pgdb.QueryTx(ctx, tx, db.SQL(completedRunsSQL), []any{names}, pgdb.ScanEach([]any{&name, &tick, &kind, &args}, func() {
-		e.completed[name] = append(e.completed[name], completedRun{tick, newRunInput(db, kind, args)})
+	return pgdb.QueryTx(ctx, tx, db.SQL(completedRunsSQL), []any{names}, pgdb.ScanEach([]any{&name, &tick, &kind, &args, &hasParams}, func() {
+		input := newRunInput(db, kind, args)
+		input.hasParams = input.hasParams || hasParams
+		e.completed[name] = append(e.completed[name], completedRun{tick, input})
 	}))
 }
 

@@ -6,6 +6,7 @@
 //   - other_runs.go: once-only steps in the tree's other runs
 //   - recorded.go: the decisions that only the record of a period still has
 //   - stopped.go: the jobs that an operator cancelled or rejected
+//   - removed_steps.go: the steps that a schedule has lost since
 //   - skip.go, replace.go: the options of those names
 //   - describe.go: the counts and warnings
 //   - copy.go: the new rows
@@ -160,12 +161,16 @@ func run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Options, 
 	if err != nil {
 		return out, err
 	}
+	removed, err := removedStepWarnings(ctx, db, tx, jobs)
+	if err != nil {
+		return out, err
+	}
 	out = describe(jobs, others.done, from, runs)
 	out.Schedule = name.Schedule
 	out.Period = name.Period
 	out.CancelledJobs = end.live
 	out.CancelledDeadLetters = end.dead
-	out.Warnings = slices.Concat(out.Warnings, endWarnings, stopped, others.warnings(jobs), stateWarnings(jobs[0], state, out, o))
+	out.Warnings = slices.Concat(out.Warnings, removed, endWarnings, stopped, others.warnings(jobs), stateWarnings(jobs[0], state, out, o))
 	if o.DryRun {
 		return out, nil
 	}
