@@ -11,6 +11,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/base/period"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -56,7 +57,7 @@ func (s *locked) planBackfill(ctx context.Context, client Client, o BackfillOpti
 	}
 	b.To = cmp.Or(b.To, s.now)
 	b.From = cmp.Or(b.From, b.To)
-	warning, err = s.warnOfReplaced(ctx, b, running)
+	warning, err = s.warnOfBackfill(ctx, b, running)
 	return b, warning, err
 }
 
@@ -190,7 +191,7 @@ func (r *backfillRules) count(ctx context.Context, candidates []candidate, list 
 		case leaveAlreadyRun:
 			b.AlreadyRun++
 		case leaveToRetry:
-			retry = append(retry, c.record.Root.String())
+			retry = append(retry, c.retry.String())
 		}
 	}
 	b.namePeriods(t)
@@ -204,9 +205,47 @@ func (r *backfillRules) count(ctx context.Context, candidates []candidate, list 
 	return running, nil
 }
 
+// warnOfBackfill returns all warnings of a plan as one text.
+func (s *locked) warnOfBackfill(ctx context.Context, b *backfillState, running []candidate) (string, error) {
+	if len(running) == 0 {
+		return "", nil
+	}
+	older, err := s.checkOlderWorkers(ctx, b)
+	if err != nil {
+		return "", err
+	}
+	replaced, err := s.warnOfReplaced(ctx, b, running)
+	if err != nil {
+		return "", err
+	}
+	skips, err := s.warnOfSkips(ctx, b, running)
+	if err != nil {
+		return "", err
+	}
+	stalled, err := s.warnOfStalled(ctx)
+	return strings.Join(slices.Concat(older, replaced, skips, stalled), ". Also, "), err
+}
+
+// stalledRunSQL finds a stalled run that takes turns in the schedule $1. It uses the primary keys, without locks.
+const stalledRunSQL = `SELECT job_id FROM {s}.schedule_runs r WHERE schedule = $1::text AND started_at IS NOT NULL
+	AND (SELECT state FROM {s}.period_runs WHERE root_id = r.job_id) = 'stalled' LIMIT 1`
+
+// warnOfStalled names a run that holds up the backfill until an operator acts.
+func (s *locked) warnOfStalled(ctx context.Context) ([]string, error) {
+	if s.ContinueOnFailure || s.Overlap == OverlapAllow {
+		return nil, nil
+	}
+	var root tree.ID
+	err := pgdb.QueryTx(ctx, s.tx, s.db.SQL(stalledRunSQL), []any{s.Name}, pgdb.ScanTxRow(&root))
+	if err != nil || root == 0 {
+		return nil, err
+	}
+	return []string{fmt.Sprintf("nothing starts while tree %d is stalled; retry its dead letters, or cancel it", root)}, nil
+}
+
 // warnOfReplaced sets CancelsJobs. It describes the stalled runs that the backfill cancels, and the work that runs again although an
 // operator stopped it.
-func (s *locked) warnOfReplaced(ctx context.Context, b *backfillState, running []candidate) (string, error) {
+func (s *locked) warnOfReplaced(ctx context.Context, b *backfillState, running []candidate) ([]string, error) {
 	var replaced []tree.ID
 	current := map[tree.ID]period.Period{}
 	for _, c := range running {
@@ -216,14 +255,14 @@ func (s *locked) warnOfReplaced(ctx context.Context, b *backfillState, running [
 		}
 	}
 	if len(replaced) == 0 {
-		return "", nil
+		return nil, nil
 	}
 	stopped, err := endstate.FirstStopped(ctx, s.db, s.tx, slices.Collect(maps.Keys(current)), nil)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	if b.CancelsJobs, err = countStalledJobs(ctx, s.db, replaced); err != nil {
-		return "", err
+		return nil, err
 	}
 	var warnings []string
 	if b.CancelsJobs > 0 {
@@ -238,5 +277,5 @@ func (s *locked) warnOfReplaced(ctx context.Context, b *backfillState, running [
 		warnings = append(warnings, fmt.Sprintf("work that an operator stopped runs again in %d of the ticks, as in that of %s: %v; %s",
 			len(stopped), s.timeline().name(current[stopped[0].Tree]), stopped[0], remedy))
 	}
-	return strings.Join(warnings, ". Also, "), nil
+	return warnings, nil
 }

@@ -37,8 +37,10 @@ type candidate struct {
 	trees  []tree.ID     // the runs that a new one supersedes
 	states endstate.Tree // of its current run
 	skip   []string      // the steps that a new run leaves out; set by [backfillRules.decide]
+	retry  tree.ID       // the run that a retry can finish; likewise
 
-	withheld []tree.ID // those of its runs that an operator has decided about
+	failed   []period.Run // those of its runs that are stalled or dead
+	withheld []tree.ID    // those of its runs that an operator has decided about
 }
 
 func (c *candidate) isGivenUp() bool { return !c.record.GivenUpAt.IsZero() }
@@ -99,6 +101,9 @@ func (s *locked) readRuns(ctx context.Context, kind period.Kind, from, to time.T
 // addRuns adds the trees of the period, given oldest first. If the period's own record has expired, the last tree stands in for it.
 func (c *candidate) addRuns(runs []period.Run) {
 	for _, r := range runs {
+		if r.State.Failed() {
+			c.failed = append(c.failed, r)
+		}
 		if r.Withheld {
 			c.withheld = append(c.withheld, r.Root)
 		}
@@ -194,6 +199,11 @@ func (r *backfillRules) decide(ctx context.Context, c *candidate, overrule bool)
 	if !b.Rerun && c.states.Find(endstate.Undone) == nil {
 		return r.decideUnfinished(ctx, c)
 	}
+	if b.Missing || !b.Rerun {
+		if err := r.keepSkips(ctx, c); err != nil {
+			return 0, err
+		}
+	}
 	return r.decideRepeat(ctx, c)
 }
 
@@ -241,9 +251,31 @@ func (r *backfillRules) runsDecidedStep(ctx context.Context, c *candidate) (bool
 	}), err
 }
 
+// findRetryable returns the run of a period that a retry by filter would finish, or zero. If a trigger of the period was cancelled,
+// that may be an earlier run than the current one.
+func (r *backfillRules) findRetryable(ctx context.Context, c *candidate) (tree.ID, error) {
+	current := period.Run{Root: c.record.Root, State: c.record.State}
+	for _, run := range append([]period.Run{current}, c.failed...) {
+		if run.Root != c.record.Root {
+			states, err := endstate.OfTree(ctx, r.db, r.tx, run.Root)
+			if err != nil {
+				return 0, err
+			}
+			if states.Obstacle(endstate.RetryByFilter, false) != nil {
+				continue
+			}
+		}
+		if dead, err := r.isDeadLetter(ctx, run.Root); err != nil || dead || run.State == period.Stalled {
+			return run.Root, err
+		}
+	}
+	return 0, nil
+}
+
 // decideUnfinished decides about a period whose run failed or was cancelled, when nobody has asked to repeat completed work.
 func (r *backfillRules) decideUnfinished(ctx context.Context, c *candidate) (verdict, error) {
-	if dead, err := r.isDeadLetter(ctx, c.record.Root); err != nil || dead || c.record.State == period.Stalled {
+	var err error
+	if c.retry, err = r.findRetryable(ctx, c); err != nil || c.retry != 0 {
 		if c.isGivenUp() { // a retry by filter would leave it out too
 			return leaveGivenUp, err
 		}

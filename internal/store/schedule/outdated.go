@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -31,6 +32,30 @@ func (r *row) neededSchema() int32 {
 		return periodsSchema
 	}
 	return 0
+}
+
+// onlyOlderWorkersSQL reports whether the kind $1 has live workers, and all are from releases up to 0.4.0, which leave
+// knows_run_leases empty. It scans workers, without locks.
+const onlyOlderWorkersSQL = `SELECT bool_and(knows_run_leases IS NULL) IS TRUE FROM {s}.workers
+	WHERE expires_at > now() AND $1::text = ANY (kinds || finalizes)`
+
+// checkOlderWorkers refuses a backfill that would shut out all schedulers of a pipeline file, and so stop its regular ticks. Other
+// schedules may have a scheduler apart from their workers, so they only get a warning.
+func (s *locked) checkOlderWorkers(ctx context.Context, b *backfillState) (warnings []string, err error) {
+	if !b.needsPlan() {
+		return nil, nil
+	}
+	var onlyOlder bool
+	err = pgdb.QueryTx(ctx, s.tx, s.db.SQL(onlyOlderWorkersSQL), []any{s.Kind}, pgdb.ScanTxRow(&onlyOlder))
+	if err != nil || !onlyOlder {
+		return nil, err
+	}
+	const text = "all its workers are from release 0.4.0 or earlier, whose schedulers would run neither this backfill nor the regular ticks; " +
+		"upgrade one first, or backfill a range of ticks without skipping steps"
+	if s.Owner != "" && strings.HasPrefix(s.Kind, params.RootKindPrefix) {
+		return nil, conflictf(text)
+	}
+	return []string{text}, nil
 }
 
 // Outdated is the last program that tried to run a schedule whose settings it does not know.

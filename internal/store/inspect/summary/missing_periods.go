@@ -17,6 +17,7 @@ import (
 type missingPeriods struct {
 	Schedule, Queue string
 	Overdue         bool
+	HasBackfill     bool // an unfinished one, which rules out another
 	Count           int64
 	Live, Failed    int64     // of those: the ones that run again, and the ones that a retry can finish
 	FailedRuns      []tree.ID // the first ten
@@ -26,8 +27,9 @@ type missingPeriods struct {
 }
 
 // missingPeriodsSQL reads the first entries of schedules_pkey, and their entries in periods_attention.
-const missingPeriodsSQL = `SELECT s.name, s.queues[1], s.overdue, m.* FROM (
-	SELECT name, queues, (` + jobsql.ScheduleOverdue + `) IS TRUE AS overdue FROM {s}.schedules
+const missingPeriodsSQL = `SELECT s.name, s.queues[1], s.overdue, s.has_backfill, m.* FROM (
+	SELECT name, queues, (` + jobsql.ScheduleOverdue + `) IS TRUE AS overdue,
+		backfill ->> 'started_at' IS NOT NULL AND backfill ->> 'finished_at' IS NULL AS has_backfill FROM {s}.schedules
 	WHERE removed_at IS NULL AND ($1::text[] IS NULL OR queues <@ $1::text[]) ORDER BY name LIMIT $2::integer) s
 CROSS JOIN LATERAL (
 	SELECT count(*) AS n, count(*) FILTER (WHERE state IN ('queued', 'running')), count(*) FILTER (WHERE failed),
@@ -85,6 +87,10 @@ func (m missingPeriods) problem() Problem {
 	}
 	if m.Live > 0 {
 		p.Text += "; " + human.Inflect(m.Live, "is", "are") + " being made up"
+	}
+	if m.HasBackfill {
+		p.Text += "; a backfill is in progress"
+		p.Command = []string{"schedule", "show", m.Schedule}
 	}
 	switch m.Count { // a backfill leaves both kinds alone
 	case m.Live:

@@ -85,10 +85,28 @@ func unfinishedSteps(root *job) []*job {
 	return append(pgdb.Without(root.children, func(j *job) bool { return j.parentRound != 0 || !j.repeatsWork() }), root)
 }
 
-// fitsDefinition reports whether the definition still has the unfinished steps and their queues. Otherwise no worker may run them.
+// fitsDefinition reports whether continuing a run does what the definition asks. The run must have all its steps, or the period would
+// complete without one, such as a new approval. The unfinished steps must have kept their order, and the kinds and queues that
+// workers serve.
 func fitsDefinition(root *job, definition *tree.Plan) bool {
+	for i := range definition.Specs {
+		s := &definition.Specs[i]
+		if s.Parent == 0 && !slices.ContainsFunc(root.children, func(j *job) bool { return j.Kind == s.Kind && j.Key == s.ChildKey }) {
+			return false
+		}
+	}
 	queues := definition.Queues()
-	return !slices.ContainsFunc(unfinishedSteps(root), func(j *job) bool { return specOf(j, definition) == nil || !slices.Contains(queues, j.queue) })
+	for _, j := range unfinishedSteps(root) {
+		s := specOf(j, definition)
+		if s == nil || !slices.Contains(queues, j.queue) {
+			return false
+		}
+		isNew := func(key string) bool { return !slices.Contains(j.after, key) }
+		if j.Key != "" && slices.ContainsFunc(s.After(), isNew) {
+			return false
+		}
+	}
+	return true
 }
 
 // deadlinesSQL gives the jobs $1 the deadlines $2, in microseconds. It uses jobs_pkey, and the transaction has inserted the rows.

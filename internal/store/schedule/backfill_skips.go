@@ -1,0 +1,62 @@
+package schedule
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// skippedStepsSQL lists the steps that operators skipped in the trees $1. It uses period_steps_pkey, without locks.
+const skippedStepsSQL = `SELECT root_id, name FROM {s}.period_steps WHERE root_id = ANY ($1::bigint[]) AND state = 'skipped' AND by_operator`
+
+func (s *locked) readSkippedSteps(ctx context.Context, candidates ...candidate) (map[tree.ID][]string, error) {
+	roots := pgdb.Column(candidates, func(c candidate) int64 { return int64(c.record.Root) })
+	skipped := map[tree.ID][]string{}
+	var root tree.ID
+	var name string
+	add := func() { skipped[root] = append(skipped[root], name) }
+	return skipped, pgdb.QueryTx(ctx, s.tx, s.db.SQL(skippedStepsSQL), []any{roots}, pgdb.ScanEach([]any{&root, &name}, add))
+}
+
+// warnOfSkips names the steps that the periods' latest runs skipped, unless the backfill names them too.
+func (s *locked) warnOfSkips(ctx context.Context, b *backfillState, running []candidate) (warnings []string, err error) {
+	skipped, err := s.readSkippedSteps(ctx, running...)
+	var ended, kept []string
+	for _, c := range running {
+		for _, step := range skipped[c.record.Root] {
+			if !slices.Contains(c.skip, step) {
+				ended = append(ended, step)
+			} else if !slices.Contains(SplitList(b.Skip), step) {
+				kept = append(kept, step)
+			}
+		}
+	}
+	warn := func(text string, steps []string) {
+		if len(steps) > 0 {
+			warnings = append(warnings, text+human.OneLine(strings.Join(pgdb.SortedUnique(steps), ", "), 200))
+		}
+	}
+	warn("steps that a period's latest run skipped run this time, unless they are skipped again: ", ended)
+	warn("steps that an unfinished run skipped stay skipped in its period: ", kept)
+	return warnings, err
+}
+
+// keepSkips makes a run that starts over skip what the unfinished run skipped. If the definition no longer allows that, the plan warns.
+func (r *backfillRules) keepSkips(ctx context.Context, c *candidate) error {
+	skipped, err := r.readSkippedSteps(ctx, *c)
+	if err != nil {
+		return err
+	}
+	steps := pgdb.Union(c.skip, skipped[c.record.Root])
+	err = r.checkSkip(ctx, steps)
+	if errors.Is(err, ErrInvalid) {
+		return nil
+	}
+	c.skip = steps
+	return err
+}
