@@ -68,6 +68,9 @@ func (o timeOffset) elapsed(at time.Time, unit time.Duration) time.Time {
 	return start
 }
 
+// CountsDays reports whether the param is a date, or a time that is cut to a day, a week or a month.
+func (p Param) CountsDays() bool { return p.Date != "" || validOffset.MatchString(p.Time) }
+
 // timeAt returns the default of a time param.
 func timeAt(at time.Time, offset string) (string, error) {
 	by, err := parseTimeOffset(offset)

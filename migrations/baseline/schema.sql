@@ -1,4 +1,4 @@
--- Coppice schema version 91, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 92, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -3377,7 +3377,8 @@ REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}".set_missing FROM PUBLIC;
 CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}"._period_kind(params json) RETURNS text
 LANGUAGE plpgsql AS
 $$$$ BEGIN
-  RETURN coalesce((SELECT k FROM json_array_elements(params) WITH ORDINALITY AS p(param, n), unnest('{date,time}'::text[]) AS k
+  RETURN coalesce((SELECT CASE WHEN param ->> k ~ '(d|w|mo)$$' THEN 'date' ELSE k END
+    FROM json_array_elements(params) WITH ORDINALITY AS p(param, n), unnest('{date,time}'::text[]) AS k
     WHERE param ->> k <> '' ORDER BY n LIMIT 1), 'tick');
 END $$$$;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}"._period_kind FROM PUBLIC;
@@ -3851,7 +3852,7 @@ $$$$ DECLARE
   shift interval := (SELECT replace(p ->> 'date', 'mo', 'mon') FROM json_array_elements(definition -> 'params') AS p WHERE p ->> 'date' <> '' LIMIT 1);
   ticks timestamptz[];
 BEGIN
-  IF _period_kind(definition -> 'params') = 'time' THEN
+  IF (SELECT p ->> 'time' FROM json_array_elements(definition -> 'params') AS p WHERE p ->> 'date' <> '' OR p ->> 'time' <> '' LIMIT 1) <> '' THEN
     RETURN;
   END IF;
   PERFORM set_config('timezone', CASE WHEN fixed IS NOT NULL THEN format('UTC%s%s:%s', translate(fixed[1], '+-', '-+'), fixed[2], coalesce(fixed[3], '00'))
@@ -3967,4 +3968,4 @@ REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_older_scheduler FROM 
 CREATE CONSTRAINT TRIGGER follow_older_scheduler AFTER INSERT OR UPDATE ON "${COPPICE_SCHEMA:-coppice}".schedule_runs INITIALLY DEFERRED FOR EACH ROW
   WHEN (current_setting('coppice.records_periods', true) IS DISTINCT FROM 'on') EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_older_scheduler();
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".schedule_runs ADD COLUMN period_value text, ADD COLUMN period_position integer;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 91; oldest program version 1';
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 92; oldest program version 1';

@@ -21,11 +21,12 @@ END $$;
 CREATE TRIGGER set_missing BEFORE INSERT OR UPDATE OF state, reason, expected, given_up_at ON coppice.periods FOR EACH ROW
   EXECUTE FUNCTION coppice.set_missing();
 
--- Returns the kind of the periods of a schedule with these params.
+-- Returns the kind of the periods of a schedule with these params. A time that is cut to whole days counts as a date.
 CREATE FUNCTION coppice._period_kind(params json) RETURNS text
 LANGUAGE plpgsql AS
 $$ BEGIN
-  RETURN coalesce((SELECT k FROM json_array_elements(params) WITH ORDINALITY AS p(param, n), unnest('{date,time}'::text[]) AS k
+  RETURN coalesce((SELECT CASE WHEN param ->> k ~ '(d|w|mo)$' THEN 'date' ELSE k END
+    FROM json_array_elements(params) WITH ORDINALITY AS p(param, n), unnest('{date,time}'::text[]) AS k
     WHERE param ->> k <> '' ORDER BY n LIMIT 1), 'tick');
 END $$;
 

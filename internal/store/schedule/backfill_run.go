@@ -14,7 +14,7 @@ import (
 )
 
 func (p *backfillPlan) timeline() (timeline, error) {
-	t, err := newTiming(Definition{Cron: p.Cron, Zone: p.Zone})
+	t, err := newTiming(Definition{Cron: p.Cron, Zone: p.Zone, Params: p.Params})
 	if err != nil {
 		return timeline{}, err
 	}

@@ -124,7 +124,7 @@ func (s *step) setParams(root *treedoc.Job, r *run) error {
 		return errParamsUnfit
 	}
 	if p, ok := params.Period(s.Params); ok && r.period != nil { // its tick may have another value by now
-		values[p.Name] = r.period.Value
+		values[p.Name] = s.calendar().ValueOf(*r.period)
 	}
 	for _, p := range s.Params {
 		if _, isGiven := given[p.Name]; !isGiven && hasEncryptedDefault(p) {

@@ -67,25 +67,47 @@ func (t timeline) parseList(text string) (periodList, error) {
 	return list, nil
 }
 
-// parseStart returns the start of a typed period, in UTC. If periods are times, a date stands for either end of that day.
-func (t timeline) parseStart(text string, endOfDay bool) (time.Time, error) {
+// parseStart returns the start of a typed period, in UTC. A month stands for either of its ends, as does a date if periods are times.
+// A value in the form that records have is not cut to the param's unit, since it may be from another zone or unit.
+func (t timeline) parseStart(text string, isEnd bool) (time.Time, error) {
+	if day, err := time.Parse("2006-01", text); err == nil {
+		if isEnd {
+			day = day.AddDate(0, 1, -1)
+		}
+		text = day.Format(time.DateOnly)
+	}
+	if t.Kind() == period.ByDate {
+		return t.parseDay(text)
+	}
 	moment, err := input.Time(text)
-	isFixed := err == nil && moment.At.Year() >= 1970
-	day, errDate := time.Parse(time.DateOnly, text)
+	_, errDate := time.Parse(time.DateOnly, text)
 	_, errExact := time.Parse(time.RFC3339, text)
 	switch {
-	case t.Kind() == period.ByDate && (errDate != nil || !isFixed):
-		return day, errors.New("expected a date that exists, from 1970 on, written as YYYY-MM-DD")
-	case t.Kind() == period.ByDate:
-		return day, nil
-	case t.Kind() == period.ByTime && errDate != nil && errExact != nil: // an exact time is not cut, since it may be from another zone or unit
+	case t.Kind() == period.ByTime && errDate != nil && errExact != nil:
 		p, err := t.Parse(text)
-		return p.Start.UTC(), err
-	case !isFixed:
-		return day, errors.New("expected a date or a time that exists, from 1970 on, such as 2026-01-31 or 2026-01-31T15:00")
+		return p.Start.UTC(), errors.Unwrap(err) // the caller quotes the text
+	case err != nil || moment.At.Year() < 1970:
+		return time.Time{}, errors.New("expected a date or a time that exists, from 1970 on, such as 2026-01-31 or 2026-01-31T15:00")
 	}
-	at, err := input.TimeIn(text, t.cron.Location(), moment.At, endOfDay)
+	at, err := input.TimeIn(text, t.cron.Location(), moment.At, isEnd)
 	return at.UTC(), err
+}
+
+// parseDay is parseStart for periods of whole days. A midnight names its own date in any zone.
+func (t timeline) parseDay(text string) (time.Time, error) {
+	if at, err := time.Parse(time.RFC3339, text); err == nil && at.Format(time.TimeOnly) == "00:00:00" {
+		text = at.Format(time.DateOnly)
+	}
+	day, err := time.Parse(time.DateOnly, text)
+	if err != nil {
+		var p period.Period
+		p, err = t.Parse(text)
+		day = p.Start
+	}
+	if err != nil || day.Year() < 1970 {
+		return day, errors.New("expected a date that exists, from 1970 on, written as YYYY-MM-DD")
+	}
+	return day, nil
 }
 
 // index returns the range that contains the start of a period.

@@ -1,8 +1,6 @@
 package schedule
 
 import (
-	"time"
-
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 )
@@ -40,11 +38,8 @@ func (s *locked) keepQueuedPeriods(old *timing) {
 // useQueuedPeriod gives a run that starts the period that it has kept, if that is of the schedule's kind.
 func (s *locked) useQueuedPeriod(r *run) {
 	kind := period.KindOf(s.Params)
-	layout := time.RFC3339
-	if kind == period.ByDate {
-		layout = time.DateOnly
-	}
-	if start, err := time.Parse(layout, r.queuedFor.value); err == nil && kind != period.ByTick {
-		r.period = &period.Period{Key: period.Key{Kind: kind, Start: start.UTC(), Position: r.queuedFor.position}, Value: r.queuedFor.value}
+	if p := period.Named(kind, r.queuedFor.value); !p.Start.IsZero() && kind != period.ByTick {
+		p.Position = r.queuedFor.position
+		r.period = &p
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"sort"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/util/cron"
 )
 
@@ -28,7 +29,7 @@ func newTiming(def Definition) (*timing, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &timing{def, parsed}, nil
+	return &timing{def, period.Ticks(parsed, def.Params)}, nil
 }
 
 // zone returns the name of the zone that runs record, which is empty for UTC.

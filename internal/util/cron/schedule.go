@@ -26,6 +26,7 @@ type Schedule struct {
 	every      int64          // the interval in seconds; zero: sets applies
 	sets       robfig.SpecSchedule
 	bothPasses uint64 // the hours that fire in both passes when they are repeated
+	skipsGaps  bool   // see WithoutGapTick
 	notes      []string
 }
 
@@ -48,6 +49,15 @@ func (s *Schedule) Equal(other *Schedule) bool {
 
 // Notes returns sentences about ticks that may surprise the expression's author, such as those of a step that does not divide the hour.
 func (s *Schedule) Notes() []string { return slices.Clone(s.notes) }
+
+// WithoutGapTick returns the schedule without the tick that stands in for whole hours which the clock skips, if it fires in every hour
+// anyway. Each hour that passes then has the same number of ticks.
+func (s *Schedule) WithoutGapTick() *Schedule {
+	const everyHour = 1<<24 - 1
+	changed := *s
+	changed.skipsGaps = s.sets.Hour&everyHour == everyHour
+	return &changed
+}
 
 // Next returns the first tick strictly after a time, in the schedule's zone. Ticks fall on whole seconds. It returns the zero time if
 // there is none before the year 10000.
@@ -80,7 +90,8 @@ func (s *Schedule) firstTick(from int64, zone *time.Location) (tick int64, found
 		offset, end := period(start, zone)
 		if end > from {
 			wall := max(start, from) + offset
-			if start >= from && wall > shown { // the period begins with a gap
+			isSkipped := s.skipsGaps && (wall-shown)%(60*60) == 0
+			if start >= from && wall > shown && !isSkipped { // the period begins with a gap
 				wall = shown
 			}
 			wall, found = s.firstMatch(wall)

@@ -2,6 +2,7 @@ package period
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/params"
@@ -21,7 +22,16 @@ type Calendar struct {
 // NewCalendar returns the calendar of a schedule whose params have been checked.
 func NewCalendar(c *cron.Schedule, declared []params.Param) *Calendar {
 	param, _ := params.Period(declared)
-	return &Calendar{cron: c, param: param, kind: KindOf(declared)}
+	return &Calendar{cron: Ticks(c, declared), param: param, kind: KindOf(declared)}
+}
+
+// Ticks returns the ticks that an expression has in a schedule with these params. An hour that the clock skips has no value of a
+// time param, so a tick for that hour would repeat another hour.
+func Ticks(c *cron.Schedule, declared []params.Param) *cron.Schedule {
+	if KindOf(declared) == ByTime {
+		return c.WithoutGapTick()
+	}
+	return c
 }
 
 // Kind returns the kind of the periods.
@@ -30,23 +40,35 @@ func (c *Calendar) Kind() Kind { return c.kind }
 // Param returns the name of the param that names the periods, or "".
 func (c *Calendar) Param() string { return c.param.Name }
 
-// named returns the first period with a value, without its tick. Its start is zero if the year does not have four digits.
-func (c *Calendar) named(value string) Period {
+// Named returns the first period with a value, without its tick. Its start is zero if the year does not have four digits.
+func Named(kind Kind, value string) Period {
 	layout := time.RFC3339
-	if c.kind == ByDate {
+	text := value
+	if kind == ByDate {
 		layout = time.DateOnly
+		text, _, _ = strings.Cut(value, "T")
 	}
-	start, _ := time.Parse(layout, value)
-	return Period{Key: Key{Kind: c.kind, Start: start.UTC()}, Value: value}
+	start, _ := time.Parse(layout, text)
+	return Period{Key: Key{Kind: kind, Start: start.UTC()}, Value: value}
+}
+
+// ValueOf returns the param's value in a run of a period, which may have been recorded before a date param became a time, or the reverse.
+func (c *Calendar) ValueOf(p Period) string {
+	date, _, isTime := strings.Cut(p.Value, "T")
+	if isTime == (c.param.Time != "") {
+		return p.Value
+	}
+	value, _ := c.param.Normalize(date, c.cron.Location()) // a record has a valid date
+	return value
 }
 
 // At returns the first period with the value that a run has at a time, without its tick.
 func (c *Calendar) At(t time.Time) Period {
 	if c.kind == ByTick {
-		return c.named(t.UTC().Format(time.RFC3339Nano))
+		return Named(c.kind, t.UTC().Format(time.RFC3339Nano))
 	}
 	value, _ := c.param.At(t.In(c.cron.Location())) // the offset was checked
-	return c.named(value)
+	return Named(c.kind, value)
 }
 
 // Of returns the period of a tick.
@@ -127,7 +149,7 @@ func (c *Calendar) Parse(text string) (Period, error) {
 	if err != nil {
 		return Period{}, fmt.Errorf("invalid period %q: %w", tree.Clip(text, 80), err)
 	}
-	p := c.named(value)
+	p := Named(c.kind, value)
 	if c.kind == ByTick {
 		return c.Of(p.Start), nil
 	}

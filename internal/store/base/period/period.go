@@ -21,7 +21,7 @@ type Kind string
 // The kinds of periods. Those that are named by their ticks are never missing.
 const (
 	ByTick Kind = "tick"
-	ByDate Kind = "date"
+	ByDate Kind = "date" // also a time that is cut to whole days, so that it is the same period in every zone
 	ByTime Kind = "time"
 )
 
@@ -30,7 +30,7 @@ func KindOf(declared []params.Param) Kind {
 	switch p, ok := params.Period(declared); {
 	case !ok:
 		return ByTick
-	case p.Date != "":
+	case p.CountsDays():
 		return ByDate
 	}
 	return ByTime
