@@ -122,6 +122,7 @@ Params that are not given get their defaults, with dates counted from today in t
 			if len(values) > 0 {
 				a.WarnOfPlaintext(cmd.Context(), target.store)
 			}
+			warnOfOtherDates(a, target.Definition, options.Params)
 			result, err := ops.PlanTrigger(cmd.Context(), target.store, target.Schedule, options.Overlap)
 			if err != nil {
 				return err
@@ -158,4 +159,15 @@ Params that are not given get their defaults, with dates counted from today in t
 	cmd.Flags().StringVar(&policy, "overlap", "", "if a run is in progress: skip, queue, wait, cancel or allow")
 	a.AddChangeFlags(cmd)
 	return cmd
+}
+
+// warnOfOtherDates warns if a trigger names a period, but leaves another date or time to count from now.
+func warnOfOtherDates(a *app.App, def schedule.Definition, given map[string]string) {
+	first, _ := params.Period(def.Params)
+	for _, p := range def.Params {
+		if given[first.Name] != "" && given[p.Name] == "" && p.FromClock() {
+			a.Hint("warning: %s counts from now, not from the given %s; a backfill with --period gives a period all of its own dates",
+				p.Name, first.Name)
+		}
+	}
 }

@@ -17,7 +17,8 @@ import (
 )
 
 const periodsHelp = `A period is the value of the schedule's first date or time param, or else the tick. --period takes
-one, or a range such as 2026-03-05..2026-03-07. If periods are times, a date means that whole day.`
+one, a range such as 2026-03-05..2026-03-07, or a month such as 2026-03. If periods are times, a
+date means that whole day.`
 
 func addPeriodFlag(cmd *cobra.Command, periods *[]string) {
 	cmd.Flags().StringArrayVar(periods, "period", nil, "only this `period`, or the range FIRST..LAST; repeatable")
