@@ -117,7 +117,7 @@ type backfillRequest struct {
 func backfillSchedule(ctx context.Context, c *call, in *scheduleInput[backfillRequest]) (out view.ScheduleBackfill, err error) {
 	s, by, err := c.scheduleToChange(ctx, in.Name, in.Body.Reason)
 	if err == nil {
-		err = c.checkRuns(ctx, in.Name, schedule.OverlapQueue) // a backfill cancels nothing
+		err = c.checkRuns(ctx, in.Name, schedule.OverlapQueue) // a backfill waits for the runs in progress
 	}
 	var now time.Time
 	if err == nil {
@@ -135,6 +135,16 @@ func backfillSchedule(ctx context.Context, c *call, in *scheduleInput[backfillRe
 		return out, bodyProblem(err)
 	}
 	options.MaxTicks = in.Body.MaxTicks
+	if c.limited() { // an earlier run of a period may be in other queues than the schedule is now
+		options.DryRun = true
+		plan, err := c.scheduler().Backfill(ctx, in.Name, options, by)
+		if err == nil {
+			err = c.checkTrees(ctx, schedules.UnfinishedTrees(plan)...)
+		}
+		if err != nil {
+			return out, err
+		}
+	}
 	options.DryRun = in.Body.DryRun
 	backfill, err := c.scheduler().Backfill(ctx, in.Name, options, by)
 	return view.NewBackfillPlan(in.Name, backfill), err

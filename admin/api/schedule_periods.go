@@ -58,10 +58,21 @@ func giveUpPeriods(ctx context.Context, c *call, in *scheduleInput[giveUpRequest
 	if err != nil {
 		return out, err
 	}
-	options := schedules.GiveUpOptions{Missing: in.Body.Missing, MaxPeriods: in.Body.MaxPeriods, DryRun: in.Body.DryRun}
+	options := schedules.GiveUpOptions{Missing: in.Body.Missing, MaxPeriods: in.Body.MaxPeriods}
 	if err := ops.JoinList(&options.Periods, "periods", in.Body.Periods); err != nil {
 		return out, bodyProblem(err)
 	}
+	if c.limited() { // retries leave out the dead letters of a period that was given up, and these may be in other queues
+		options.DryRun = true
+		plan, err := schedules.GiveUp(ctx, c.db, in.Name, options, by)
+		if err == nil {
+			err = c.checkTrees(ctx, plan.FailedRuns...)
+		}
+		if err != nil {
+			return out, err
+		}
+	}
+	options.DryRun = in.Body.DryRun
 	result, err := schedules.GiveUp(ctx, c.db, in.Name, options, by)
 	return view.NewScheduleGiveUp(result, in.Body.DryRun), err
 }

@@ -152,7 +152,8 @@ func checkAllFound(list periodList, found map[period.Key]period.Period) error {
 		used[i] = true
 	}
 	if i := slices.Index(used, false); i >= 0 {
-		return invalidf("it has had no tick for the period %q; to run it regardless, trigger the schedule", list.ranges[i].text)
+		return invalidf("it has had no tick for the period %q; a range selects the periods within it, and a trigger with params runs any other",
+			list.ranges[i].text)
 	}
 	return nil
 }
@@ -201,6 +202,7 @@ func (r *backfillRules) count(ctx context.Context, candidates []candidate, list 
 	b.GivenUp = t.format(byVerdict[leaveGivenUp])
 	b.WithheldPeriods = t.format(byVerdict[leaveWithheld])
 	b.OutOfBounds = t.format(byVerdict[leaveOutOfBounds])
+	b.unfinishedTrees = listUnfinishedTrees(running)
 	b.retryTrees = strings.Join(retry, ",")
 	return running, nil
 }

@@ -1,9 +1,12 @@
 package schedule
 
 import (
+	"strconv"
 	"strings"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/store/base/period"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -54,7 +57,27 @@ type Backfill struct {
 	WithheldPeriods string `json:"-"`
 	OutOfBounds     string `json:"-"`
 
-	retryTrees string // the runs of Retryable, with commas
+	retryTrees      string // the runs of Retryable, with commas
+	unfinishedTrees string // see UnfinishedTrees; text keeps the struct comparable
+}
+
+// UnfinishedTrees returns the earlier trees of the uncompleted periods that a plan runs. The backfill continues or supersedes them.
+func UnfinishedTrees(b Backfill) (roots []tree.ID) {
+	for _, text := range SplitList(b.unfinishedTrees) {
+		root, _ := strconv.ParseInt(text, 10, 64) // listUnfinishedTrees wrote it
+		roots = append(roots, tree.ID(root))
+	}
+	return roots
+}
+
+func listUnfinishedTrees(running []candidate) string {
+	var roots []string
+	for _, c := range running {
+		if c.record.State != period.Completed {
+			roots = append(roots, pgdb.Column(c.trees, tree.ID.String)...)
+		}
+	}
+	return strings.Join(roots, ",")
 }
 
 // RetryTrees returns the ids of the runs that a plan leaves to a retry.
