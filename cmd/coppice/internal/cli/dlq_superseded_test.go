@@ -176,6 +176,23 @@ func TestASupersededJobDoesNotCancelTheJobsThatAreRetried(t *testing.T) {
 	}
 }
 
+func TestASupersededJobDoesNotCancelTheJobsThatAreReopened(t *testing.T) {
+	t.Parallel()
+	s := newShop(t)
+	rows := storetest.Tree(priceOf("row")).With(tree.Tolerate(1))
+	ids := s.MustInsert(storetest.Tree(priceOf("pay"), rows).With(tree.OnMissing(tree.MissingCancel)))
+	s.Kill(s.worker, "row", 1)
+	s.CompleteNext(s.worker, tree.DefaultQueue, 1)
+	s.Kill(s.worker, "pay", 1)
+	s.completed("pay")
+	for _, flag := range []string{"--dry-run", "--yes"} {
+		r := readJSON[view.Retry](s.run("dlq retry --queue row --superseded-by args.sku --reopen --json %s", flag))
+		require.Equal(t, []int{1, 0, 0}, []int{r.Jobs, r.Skipped, r.Cancelled}, flag)
+	}
+	s.CompleteNext(s.worker, "row", 1)
+	s.RequireState(tree.Waiting, ids[0])
+}
+
 func TestTheStepsOfABulkRetryAgreeOnRequiredJobs(t *testing.T) {
 	t.Parallel()
 	s := newShop(t)

@@ -41,6 +41,7 @@ var requiringParentsSQL = `WITH RECURSIVE cancelled AS (
 //   - live: a job that is not waiting, in a tree that was retried;
 //   - earlier: a job that an earlier step of the bulk operation $2 has restored.
 //
+// It also descends through the jobs $3 that the retry reopens, whose parents are $4.
 // It uses the primary keys, the three indexes of trees and audit_tree, and takes no locks.
 var workBelowSQL = `WITH RECURSIVE below AS (
 		SELECT p.id AS top, p.id, p.root_id, true AS is_parent, NULL::text AS work,
@@ -54,7 +55,9 @@ var workBelowSQL = `WITH RECURSIVE below AS (
 			UNION ALL SELECT id, round, bulk_id, CASE WHEN b.retried AND state <> 'waiting' AND closing IS NULL THEN 'live' END
 			FROM {s}.jobs WHERE root_id = b.root_id AND parent_id = b.id
 			UNION ALL SELECT id, round, bulk_id, NULL
-			FROM {s}.history WHERE root_id = b.root_id AND parent_id = b.id AND b.retried AND $2::bigint <> 0 OFFSET 0) c
+			FROM {s}.history WHERE root_id = b.root_id AND parent_id = b.id AND b.retried AND $2::bigint <> 0
+			UNION ALL SELECT id, 1, NULL, NULL FROM unnest($3::bigint[], $4::bigint[]) AS r(id, parent_id)
+			WHERE parent_id = b.id AND (b.retried AND $2::bigint <> 0) IS NOT TRUE OFFSET 0) c
 		WHERE b.is_parent
 	) SELECT top, id, root_id, work FROM below WHERE work IS NOT NULL`
 
@@ -115,7 +118,9 @@ func findWorkBelow(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, to
 	above := map[int64][]int64{} // for each dead letter that is not skipped, those of tops
 	var top, id, root int64
 	var work string
-	err := pgdb.QueryTx(ctx, tx, db.SQL(workBelowSQL), []any{tops, o.bulk}, pgdb.ScanEach([]any{&top, &id, &root, &work}, func() {
+	reopened := pgdb.SortedKeys(rs.reopened)
+	args := []any{tops, o.bulk, reopened, pgdb.Column(reopened, rs.parentOf)}
+	err := pgdb.QueryTx(ctx, tx, db.SQL(workBelowSQL), args, pgdb.ScanEach([]any{&top, &id, &root, &work}, func() {
 		if work != "dead" {
 			hasWork[top] = true
 		} else if !rs.skip.has(id) {
