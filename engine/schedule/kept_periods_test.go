@@ -27,6 +27,15 @@ func TestChangesToAScheduleLoseNoPeriod(t *testing.T) { //nolint:tparallel // th
 			f.requireRecords("1 dead!", "2 running")
 			require.Equal(f.t, []string{"2099-03-02"}, column[string](f, `SELECT args ->> 'day' FROM coppice.jobs WHERE parent_id IS NULL`))
 		},
+		"a paused day is missing if its second tick is missed": func(f *fixture) {
+			f.define(atFour())
+			f.succeeds(f.Pause(f.t.Context(), "s", ann()))
+			f.travel(march(1, 5))
+			f.succeeds(f.Resume(f.t.Context(), "s", ann()))
+			f.alter(func(def *schedule.Definition) { def.Cron = "0 8 * * *" })
+			f.at(march(2, 8))
+			f.requireRecords("1 missed!", "2 running")
+		},
 		"a pause does not hide an outage": func(f *fixture) {
 			f.define(atFour())
 			f.travel(march(2, 9))

@@ -95,6 +95,8 @@ func (s *locked) readRecords(ctx context.Context, query period.Query, list perio
 		return nil, err
 	}
 	overdue, err := s.overdueRecords(ctx)
+	isOverdue := pgdb.SetOf(pgdb.Column(overdue, func(r period.Record) period.Key { return r.Key }))
+	records = slices.DeleteFunc(records, func(r period.Record) bool { return isOverdue[r.Key] })
 	records = slices.DeleteFunc(append(records, overdue...), func(r period.Record) bool {
 		return !list.contains(r.Period) || (query.Before != nil && compareKeys(r.Key, *query.Before) >= 0)
 	})
@@ -123,7 +125,7 @@ func (s *locked) overdueRecords(ctx context.Context) ([]period.Record, error) {
 	stored, err := period.List(ctx, s.db, s.tx, period.Query{Schedule: s.Name, Kind: t.Kind(), From: overdue[0].Start})
 	known := map[period.Key]bool{}
 	for _, r := range stored {
-		known[r.Key] = true
+		known[r.Key] = !r.OnlyPaused()
 	}
 	return slices.DeleteFunc(overdue, func(r period.Record) bool { return known[r.Key] }), err
 }

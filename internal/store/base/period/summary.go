@@ -35,7 +35,7 @@ const unhandledSQL = `CASE WHEN ` + jobsql.ScheduleOverdue + ` AND paused_at IS 
 	'last', least(now() + clock_offset_us * interval '1 microsecond' - interval '1 minute', end_at),
 	'recorded', ARRAY(SELECT json_build_object('start', p.starts_at, 'position', p.position) FROM (
 		SELECT * FROM {s}.periods p WHERE p.schedule = s.name ORDER BY ` + newestFirst + ` LIMIT 31) p
-		WHERE p.expected AND p.starts_at > '1980-01-01Z' AND p.tick > s.cursor_at - interval '1 day'))::text END`
+		WHERE p.expected AND NOT ` + onlyPaused + ` AND p.starts_at > '1980-01-01Z' AND p.tick > s.cursor_at - interval '1 day'))::text END`
 
 // summariesSQL returns a row for each of the $2 latest periods of the schedules $1, and at least one for each schedule. It uses the
 // primary keys and periods_attention, without locks.
@@ -109,6 +109,7 @@ func (s Summary) withOverdue(text string, recent int) Summary {
 	})
 	s.Overdue = len(periods)
 	for _, p := range periods[max(0, len(periods)-recent):] {
+		s.Recent = slices.DeleteFunc(s.Recent, func(r Record) bool { return r.OnlyPaused() && r.Key == p.Key })
 		s.Recent = append(s.Recent, Record{Schedule: s.Schedule, Period: p, State: Overdue, Cause: "tick"})
 	}
 	return s

@@ -22,16 +22,26 @@ func Start(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, r Run) error {
 	return db.ExecTx(ctx, tx, startSQL, int64(r.Root), r.Schedule, r.Tick, r.Cause, string(r.Kind), r.Start, int32(r.Position), r.Value)
 }
 
-// notStartedSQL uses periods_pkey. It locks only new rows.
+// onlyPaused is [Record.OnlyPaused] for row p.
+const onlyPaused = `(p.state = 'skipped' AND p.reason IS NOT DISTINCT FROM 'paused')`
+
+// OnlyPaused reports whether the period's tick fell in a pause. A new expression or zone may give it another tick, which then counts.
+func (r Record) OnlyPaused() bool { return r.State == Skipped && r.Reason == "paused" }
+
+// notStartedSQL uses periods_pkey. It locks only periods without a tree, for which no settle waits.
 const notStartedSQL = `WITH u AS (
 		SELECT * FROM unnest($2::text[], $3::timestamptz[], $4::integer[], $5::text[], $6::timestamptz[], $7::text[], $8::text[])
 			AS u(kind, starts_at, position, value, tick, state, reason)
+	), due_again AS (
+		UPDATE {s}.periods p SET tick = u.tick, state = u.state, reason = nullif(u.reason, ''), changed_at = now() FROM u
+		WHERE p.ctid = (SELECT ctid FROM {s}.periods p WHERE (schedule, starts_at, position, kind) = ($1::text, u.starts_at, u.position, u.kind)
+			AND ` + onlyPaused + `) AND u.reason <> 'paused'
 	) INSERT INTO {s}.periods (schedule, kind, starts_at, position, value, tick, state, reason, expected)
 	SELECT $1::text, u.kind, u.starts_at, u.position, u.value, u.tick, u.state, nullif(u.reason, ''), u.kind <> 'tick' AND u.kind = $9::text
 	FROM u ON CONFLICT DO NOTHING`
 
-// NotStarted records ticks that were skipped or queued, unless their periods have records. kind is that of the schedule, which must
-// be locked.
+// NotStarted records ticks that were skipped or queued, unless their periods have records other than of a pause. kind is that of the
+// schedule, which must be locked.
 func NotStarted(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, schedule string, kind Kind, records []Record) error {
 	if len(records) == 0 {
 		return nil
