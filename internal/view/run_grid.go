@@ -33,7 +33,7 @@ type GridRun struct {
 	Expired  bool       `json:"expired,omitempty"` // its root has left the history
 	Seconds  *float64   `json:"seconds,omitempty"` // from its insert to its end, or until now if it is running
 	Cells    []GridCell `json:"cells"`
-	Unlisted int        `json:"unlisted,omitempty"` // children without a cell, because they are too many or have left the history
+	Unlisted int        `json:"unlisted"` // children without a cell, because they are too many or have left the history
 	// Versions are those of the application that ran its root, its steps and the first rows of each step.
 	Versions []string `json:"versions,omitempty"`
 

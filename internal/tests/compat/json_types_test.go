@@ -202,6 +202,7 @@ func jsonBreaks(released, current *jsonTypes) (problems []string) {
 				all = append(all, fmt.Sprintf("%s.%s: removed (was %s)", path, field, a))
 			case released.structs[inner] != nil && current.structs[other] != nil && strings.Replace(a, inner, other, 1) == b:
 				all = append(all, differences(path+"."+field, inner, other, seen)...)
+			case a == "integer omitted" && b == "integer": // a count is now printed even if it is zero
 			case a != b:
 				all = append(all, fmt.Sprintf("%s.%s: changed from %s to %s", path, field, a, b))
 			}

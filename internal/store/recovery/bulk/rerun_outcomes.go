@@ -34,7 +34,7 @@ var rerunOutcomesSQL = `SELECT count(*) FILTER (WHERE outcome = 'completed'), co
 	FROM (SELECT ` + endstate.OutcomeOf("t.root_id") + ` AS outcome FROM {s}.rerun_outcomes t WHERE bulk_id = $1::bigint ORDER BY root_id LIMIT $2::bigint) o`
 
 // countRerunOutcomes sets the outcomes of a bulk rerun. Steps do not call it, because it reads a row for each tree.
-func (b *bulkRow) countRerunOutcomes(ctx context.Context, db *pgdb.DB) (err error) {
+func (b *Bulk) countRerunOutcomes(ctx context.Context, db *pgdb.DB) (err error) {
 	if b.Rerun == nil {
 		return nil
 	}

@@ -50,11 +50,8 @@ func Run(ctx context.Context, db *pgdb.DB, id ID, progress func(Bulk)) (*Bulk, e
 		if progress != nil {
 			progress(step.Bulk)
 		}
-		if step.State.Ended() && step.Rerun != nil { // a step does not count its outcomes
-			return Get(ctx, db, id)
-		}
 		if step.State.Ended() {
-			return &step.Bulk, nil
+			return &step.Bulk, step.countRerunOutcomes(ctx, db)
 		}
 		wait = min(step.Wait, pollInterval)
 	}
