@@ -149,7 +149,7 @@ bench-page: ## write the results of make bench into bench/RESULTS.md, docs/refer
 	cd bench && go run . page $(RESULTS)
 
 bench-console: ## time the console's pages at ROWS (ten million), and drains beside 50 consoles: 20 minutes and 15 GB of disk
-	COPPICE_ALL=1 COPPICE_CONSOLE_ROWS=$(or $(ROWS),10000000) go test -count 1 -v -timeout 90m ./internal/tests/consolebench
+	COPPICE_ALL=1 COPPICE_CONSOLE_ROWS=$(or $(ROWS),10000000) COPPICE_CONSOLE_SCHEDULES=1000 go test -count 1 -v -timeout 90m ./internal/tests/consolebench
 
 bench-citus: ## measure the CPU time per job with one, two and three nodes: a minute; needs COPPICE_CITUS_BIN and Linux
 	COPPICE_ALL=1 go test -v -run '^$$' -bench CPUPerJob -benchtime 45x ./internal/tests/citus
