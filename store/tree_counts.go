@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 
 	"github.com/jackc/pgx/v5"
 
@@ -57,7 +58,8 @@ func memberStates(table, root, condition string) string {
 // treeCountsSQL reads the root, and at most $2 members each from jobs_tree, dead_jobs_tree and history_tree, in index
 // order so that no other plan is cheaper. In a one-level tree, ended children are counted from the root's counters. It
 // takes no locks.
-var treeCountsSQL = `WITH ` + treeRootSQL("$1") + `
+var treeCountsSQL = sync.OnceValue(func() string {
+	return `WITH ` + treeRootSQL("$1") + `
 SELECT '' AS place, state, 1::bigint AS jobs FROM root
 UNION ALL
 SELECT '', c.state, c.n FROM flat,
@@ -69,13 +71,14 @@ UNION ALL
 SELECT 'dead', state, count(*) FROM ` + memberStates("dead_jobs", "$1", notFlat) + ` GROUP BY state
 UNION ALL
 SELECT 'history', state, count(*) FROM ` + memberStates("history", "$1", notFlat) + ` GROUP BY state`
+})
 
 // TreeCounts counts a tree's jobs by state. In a one-level tree with a live or dead root, ended children are counted
 // from the root's counters, which are exact, cost nothing, and include children whose history is gone. Otherwise it
 // counts rows, at most TreeCountCap per table, which bounds the cost for any tree. The error wraps [ErrNotFound] if
 // nothing is left of the tree.
 func (s *Store) TreeCounts(ctx context.Context, root tree.ID) (TreeCounts, error) {
-	rows, err := pgdb.QueryStructs[stateCount](ctx, s.db, treeCountsSQL, int64(root), TreeCountCap+1)
+	rows, err := pgdb.QueryStructs[stateCount](ctx, s.db, treeCountsSQL(), int64(root), TreeCountCap+1)
 	if err == nil && len(rows) == 0 {
 		err = ErrNotFound
 	}
@@ -109,7 +112,8 @@ const pageCountCap = 1_000_000
 // totalsSQL counts the jobs of the trees $1, in that order, as treeCountsSQL does for one, with at most $2 members from
 // each table. It needs no live job's state, so a one-level tree is counted from its root's counters alone. It takes no
 // locks.
-var totalsSQL = `SELECT t.* FROM unnest($1::bigint[]) AS u(root) CROSS JOIN LATERAL (
+var totalsSQL = sync.OnceValue(func() string {
+	return `SELECT t.* FROM unnest($1::bigint[]) AS u(root) CROSS JOIN LATERAL (
 	WITH ` + treeRootSQL("u.root") + `, counted AS (
 		SELECT state, 1::bigint AS n, '' AS place FROM root
 		UNION ALL SELECT c.*, '' FROM flat,
@@ -127,6 +131,7 @@ var totalsSQL = `SELECT t.* FROM unnest($1::bigint[]) AS u(root) CROSS JOIN LATE
 		greatest(max(n) FILTER (WHERE place <> ''), sum(n) FILTER (WHERE place = 'history')) >= $2::bigint
 	FROM counted
 ) t`
+})
 
 // countTotals sets the Totals of a page of trees.
 func (s *Store) countTotals(ctx context.Context, trees []TreeRow) error {
@@ -135,7 +140,7 @@ func (s *Store) countTotals(ctx context.Context, trees []TreeRow) error {
 	}
 	roots := pgdb.Column(trees, func(t TreeRow) int64 { return int64(t.RootID) })
 	totals, err := pgdb.QueryAll(ctx, s.db, pgdb.TxOptions{}, pgx.RowToStructByPos[TreeTotals],
-		totalsSQL, roots, int64(min(TreeCountCap, pageCountCap/len(trees))+1))
+		totalsSQL(), roots, int64(min(TreeCountCap, pageCountCap/len(trees))+1))
 	for i := range totals {
 		trees[i].Totals = totals[i]
 	}

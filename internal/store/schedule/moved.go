@@ -3,6 +3,7 @@ package schedule
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/base/cluster"
@@ -10,10 +11,12 @@ import (
 )
 
 // treesSQL is runColumns for the trees $1 of runs that another node records, last seen in the states $2.
-var treesSQL = `SELECT ` + runColumns + ` FROM (
+var treesSQL = sync.OnceValue(func() string {
+	return `SELECT ` + runColumns + ` FROM (
 		SELECT *, now() AS scheduled_at, now() AS through_at, now() AS started_at, 1 AS ticks, '' AS schedule, '' AS cause, '' AS reason,
 			'' AS on_overlap, NULL::json AS params, '' AS period_value, 0 AS period_position
 		FROM unnest($1::bigint[], $2::text[]) WITH ORDINALITY AS u(job_id, state, id)) r ORDER BY r.id`
+})
 
 // readElsewhere corrects the runs whose trees are on a cluster's former home node. While that cannot be read, they stay as they were
 // last seen, so no tick overlaps them. Once it is retired, they have ended.
@@ -31,7 +34,7 @@ func readElsewhere(ctx context.Context, db *pgdb.DB, runs []*run) {
 			continue
 		}
 		limited, cancel := context.WithTimeout(ctx, 2*time.Second)
-		trees, err := pgdb.QueryAll(limited, node.DB, pgdb.TxOptions{Retry: pgdb.NoRetry, PoolWait: pgdb.ShortPoolWait}, rowToRun, treesSQL,
+		trees, err := pgdb.QueryAll(limited, node.DB, pgdb.TxOptions{Retry: pgdb.NoRetry, PoolWait: pgdb.ShortPoolWait}, rowToRun, treesSQL(),
 			pgdb.Column(there, func(r *run) int64 { return int64(r.JobID) }), pgdb.Column(there, func(r *run) string { return string(r.State) }))
 		cancel()
 		for i, r := range there {

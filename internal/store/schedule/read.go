@@ -162,7 +162,7 @@ func Runs(ctx context.Context, db *pgdb.DB, name string, limit int) ([]Run, erro
 	if validName.MatchString(name) {
 		err = db.Batch(ctx, pgdb.TxOptions{},
 			pgdb.Step{SQL: db.SQL(`SELECT FROM {s}.schedules WHERE name = $1::text`), Args: []any{name}, Rows: pgdb.ScanFound(&exists)},
-			pgdb.Step{SQL: db.SQL(runsSQL), Args: []any{name}, Rows: pgdb.ScanRows(&runs, rowToRun)})
+			pgdb.Step{SQL: db.SQL(runsSQL()), Args: []any{name}, Rows: pgdb.ScanRows(&runs, rowToRun)})
 	}
 	if err == nil && !exists {
 		err = ErrNotFound

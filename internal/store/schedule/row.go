@@ -130,7 +130,7 @@ func lock(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, text string, args ...any
 		return err
 	}))
 	if err == nil {
-		err = pgdb.QueryTx(ctx, tx, db.SQL(lockedRunsSQL), args[:1], pgdb.EachRow(func(from pgdb.RowScanner) error {
+		err = pgdb.QueryTx(ctx, tx, db.SQL(lockedRunsSQL()), args[:1], pgdb.EachRow(func(from pgdb.RowScanner) error {
 			r, err := scanRun(from)
 			s.runs = append(s.runs, r)
 			return err

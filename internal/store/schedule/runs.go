@@ -3,6 +3,7 @@ package schedule
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -74,14 +75,18 @@ func scanRun(from pgx.Row, more ...any) (*run, error) {
 }
 
 // runsSQL lists a schedule's runs by schedule_runs_pkey, without locks.
-var runsSQL = `SELECT ` + runColumns + ` FROM {s}.schedule_runs r WHERE r.schedule = $1::text ORDER BY r.id`
+var runsSQL = sync.OnceValue(func() string {
+	return `SELECT ` + runColumns + ` FROM {s}.schedule_runs r WHERE r.schedule = $1::text ORDER BY r.id`
+})
 
 func rowToRun(row pgx.CollectableRow) (*run, error) { return scanRun(row) }
 
 // lockedRunsSQL is runsSQL after an attempt to lock the schedule. A lock gives the transaction an id, so schedulers that
 // lost the race need not read the runs.
-var lockedRunsSQL = `SELECT ` + runColumns + ` FROM {s}.schedule_runs r
+var lockedRunsSQL = sync.OnceValue(func() string {
+	return `SELECT ` + runColumns + ` FROM {s}.schedule_runs r
 	WHERE r.schedule = $1::text AND pg_current_xact_id_if_assigned() IS NOT NULL ORDER BY r.id`
+})
 
 // CountUndoing counts those of the runs with the given roots of which only the undo job is left. It takes no locks.
 func CountUndoing(ctx context.Context, db *pgdb.DB, roots []int64) (int, error) {

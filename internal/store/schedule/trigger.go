@@ -82,7 +82,7 @@ func (s *locked) request(given map[string]string) (*run, error) {
 
 // InProgress returns the runs that a trigger of the schedule would overlap. It takes no locks.
 func InProgress(ctx context.Context, db *pgdb.DB, def Definition) ([]Run, error) {
-	runs, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, rowToRun, runsSQL, def.Name)
+	runs, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, rowToRun, runsSQL(), def.Name)
 	if err != nil {
 		return nil, wrap(db, "list the runs of", def.Name, err)
 	}
