@@ -103,7 +103,7 @@ func canonically[T any](parse func(string) (T, error)) func(string) (string, err
 func isSelector(name string) bool {
 	switch name {
 	case "queue", "kind", "state", "action", "fingerprint", "tree", "parent", "job", "pass", "resume",
-		"held", "kept", "orphans", "roots", "stalled", "finished", "all", "step-done", "signal", "text":
+		"held", "kept", "orphans", "roots", "stalled", "finished", "all", "step-done", "signal", "text", "missing", "search":
 		return true
 	}
 	return false

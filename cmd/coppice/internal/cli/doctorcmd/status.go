@@ -46,9 +46,8 @@ missing periods, steps that run far longer than usual, what retention purges wit
 which finalizers that resumes, and missing archives. A problem that many share is shown once.
 
 Most counts stop at the newest 10,000 rows and then end in "+"; "~" marks an estimate. --exit-code
-ignores signals, incomplete trees, stopped bulks, paused or blocked schedules, backlogs, held
-and open jobs, queues without workers, slow steps and missing periods. --strict ignores none of the
-problems, except those marked "note".`,
+ignores signals, incomplete trees, stopped bulks, paused or blocked schedules, backlogs, held and
+open jobs, queues without workers, slow steps and missing periods. --strict ignores only notes.`,
 		Example: `  coppice status
   coppice status --queue mail
   coppice status --json | jq .orphans.count`,

@@ -21,7 +21,7 @@ one, a range such as 2026-03-05..2026-03-07, or a month such as 2026-03. If peri
 date means that whole day.`
 
 func addPeriodFlag(cmd *cobra.Command, periods *[]string) {
-	cmd.Flags().StringArrayVar(periods, "period", nil, "only this `period`, or the range FIRST..LAST; repeatable")
+	app.Repeatable(cmd, periods, "period", "stringArray", "only this `period`, or the range FIRST..LAST; repeatable")
 }
 
 func checkNotEmpty(cmd *cobra.Command, flag string, values []string) error {
