@@ -38,6 +38,21 @@ func TestPeriodsOfTimeParams(t *testing.T) { //nolint:tparallel // the scenarios
 			b.requireWork("load 02", "mail 02")
 			b.requireMissingDays()
 		},
+		"a missing day outlasts a change to hours": func(b *backfills) {
+			b.at(march(1, 12))
+			b.redefine(func(def *schedule.Definition) { def.Params = []schedule.Param{{Name: "day", Time: "0h"}} })
+			b.requireMissingDays("01")
+			plan := b.begin(schedule.BackfillOptions{Missing: true, DryRun: true})
+			require.Zero(b.t, plan.Ticks)
+			require.Contains(b.t, plan.Warning, "leaves out 1 missing period, from 2099-03-01")
+			by := ann()
+			by.Reason = "made up by the hour"
+			all, err := b.GiveUp(b.t.Context(), "s", schedule.GiveUpOptions{Missing: true, DryRun: true}, by)
+			require.NoError(b.t, err)
+			_, err = b.GiveUp(b.t.Context(), "s", schedule.GiveUpOptions{Periods: all.Periods}, by)
+			require.NoError(b.t, err)
+			b.requireMissingDays()
+		},
 		"no hour runs twice when summer time begins": func(b *backfills) {
 			b.redefine(func(def *schedule.Definition) {
 				def.Cron = "45 * * * *"

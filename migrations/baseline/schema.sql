@@ -1,4 +1,4 @@
--- Coppice schema version 92, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 93, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -3649,7 +3649,7 @@ BEGIN
   END IF;
   PERFORM FROM periods p WHERE p.schedule = OLD.name ORDER BY p.starts_at, p.position, p.kind FOR UPDATE;
   IF TG_OP = 'UPDATE' THEN
-    UPDATE periods SET expected = NOT expected WHERE schedule = OLD.name AND kind <> 'tick' AND expected <> (kind = new_kind);
+    UPDATE periods SET expected = NOT expected WHERE schedule = OLD.name AND kind <> 'tick' AND expected <> (new_kind <> 'tick');
     UPDATE schedules SET covered_before = covered WHERE name = OLD.name;
   ELSE
     PERFORM FROM period_runs WHERE schedule = OLD.name ORDER BY root_id FOR UPDATE;
@@ -3968,4 +3968,4 @@ REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_older_scheduler FROM 
 CREATE CONSTRAINT TRIGGER follow_older_scheduler AFTER INSERT OR UPDATE ON "${COPPICE_SCHEMA:-coppice}".schedule_runs INITIALLY DEFERRED FOR EACH ROW
   WHEN (current_setting('coppice.records_periods', true) IS DISTINCT FROM 'on') EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_older_scheduler();
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".schedule_runs ADD COLUMN period_value text, ADD COLUMN period_position integer;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 92; oldest program version 1';
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 93; oldest program version 1';

@@ -319,8 +319,8 @@ $$ BEGIN
   END IF;
 END $$;
 
--- Deletes the records of a schedule with it. If its periods become another kind, no backfill can make up the earlier ones, so they are
--- no longer expected, and only covered can tell which ticks have run. It locks the periods in order, and then the runs.
+-- Deletes the records of a schedule with it. If its periods become another kind, only covered can tell which ticks have run.
+-- Without a date or time param, no period is expected. It locks the periods in order, and then the runs.
 CREATE FUNCTION coppice.follow_schedule() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
   SET enable_seqscan = off SET enable_indexscan = on SET jit = off AS
 $$ DECLARE
@@ -336,7 +336,7 @@ BEGIN
   END IF;
   PERFORM FROM periods p WHERE p.schedule = OLD.name ORDER BY p.starts_at, p.position, p.kind FOR UPDATE;
   IF TG_OP = 'UPDATE' THEN
-    UPDATE periods SET expected = NOT expected WHERE schedule = OLD.name AND kind <> 'tick' AND expected <> (kind = new_kind);
+    UPDATE periods SET expected = NOT expected WHERE schedule = OLD.name AND kind <> 'tick' AND expected <> (new_kind <> 'tick');
     UPDATE schedules SET covered_before = covered WHERE name = OLD.name;
   ELSE
     PERFORM FROM period_runs WHERE schedule = OLD.name ORDER BY root_id FOR UPDATE;

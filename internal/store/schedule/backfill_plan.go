@@ -209,8 +209,9 @@ func (r *backfillRules) count(ctx context.Context, candidates []candidate, list 
 
 // warnOfBackfill returns all warnings of a plan as one text.
 func (s *locked) warnOfBackfill(ctx context.Context, b *backfillState, running []candidate) (string, error) {
-	if len(running) == 0 {
-		return "", nil
+	otherUnit, err := s.warnOfOtherUnit(ctx, b)
+	if err != nil || len(running) == 0 {
+		return strings.Join(otherUnit, ""), err
 	}
 	older, err := s.checkOlderWorkers(ctx, b)
 	if err != nil {
@@ -225,7 +226,7 @@ func (s *locked) warnOfBackfill(ctx context.Context, b *backfillState, running [
 		return "", err
 	}
 	stalled, err := s.warnOfStalled(ctx)
-	return strings.Join(slices.Concat(older, replaced, skips, stalled), ". Also, "), err
+	return strings.Join(slices.Concat(older, replaced, skips, stalled, otherUnit), ". Also, "), err
 }
 
 // stalledRunSQL finds a stalled run that takes turns in the schedule $1. It uses the primary keys, without locks.

@@ -62,10 +62,6 @@ func (s *locked) checkGiveUp(o GiveUpOptions, by jobsql.By) error {
 // findToGiveUp returns the missing periods of a list, and apart from them the list of those that are running or about to.
 func (s *locked) findToGiveUp(ctx context.Context, text string) (records []period.Record, pending string, err error) {
 	t := s.timeline()
-	list, err := t.parseList(text)
-	if err != nil {
-		return nil, "", err
-	}
 	if s.lacksScheduler() { // a decision needs a record, so drop the ticks that a scheduler would drop
 		s.skipLeading(SkipMissed, func(tick time.Time) bool { return t.isDropped(tick, s.now) })
 		if err := s.saveRecords(ctx); err != nil {
@@ -73,7 +69,7 @@ func (s *locked) findToGiveUp(ctx context.Context, text string) (records []perio
 		}
 		s.added.notStarted = nil
 	}
-	missing, err := s.readRecords(ctx, period.Query{Missing: true}, list)
+	missing, err := s.readMissing(ctx, text)
 	var others []stretch
 	for _, r := range missing {
 		if r.State.Live() || (r.Root == 0 && r.Tick.After(s.cursor)) {
