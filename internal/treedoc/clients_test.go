@@ -164,6 +164,7 @@ func TestResponseTypesOfTheClientsAreCurrent(t *testing.T) {
 		{schema: "Counters", name: "ChildCounts", doc: "The children of a job, by outcome."},
 		{schema: "Failure", name: "FailedAttempt", doc: "One failed attempt of a job."},
 		{schema: "Dismissal", doc: "When, by whom and why a dead letter was dismissed."},
+		{schema: "StepRow", doc: "Which row of a step a job is."},
 		{schema: "Job", name: "JobInfo", doc: "A job that is live, dead or in the history."},
 		{schema: "AttemptLog", doc: "The log of one attempt."},
 		{schema: "PlannedFailure", doc: "A failure job that an action would start."},

@@ -33,6 +33,13 @@ export interface Dismissal {
   reason: string;
 }
 
+/** Which row of a step a job is. */
+export interface StepRow {
+  /** from 1 */
+  number: number;
+  step: string;
+}
+
 /** A job that is live, dead or in the history. */
 export interface JobInfo {
   args: unknown;
@@ -105,6 +112,8 @@ export interface JobInfo {
   purge_at?: string;
   reason?: string;
   result?: unknown;
+  /** if it is a row of a pipeline's step; its args are the row's value */
+  row?: StepRow;
   /** the name and params of the pipeline's run to which it belongs, for people */
   run?: string;
   seal_by?: string;

@@ -42,6 +42,13 @@ class Dismissal(TypedDict):
     reason: str
 
 
+class StepRow(TypedDict):
+    """Which row of a step a job is."""
+
+    number: int
+    step: str
+
+
 class _JobInfo(TypedDict):
     args: Any
     attempt: int
@@ -104,6 +111,7 @@ class JobInfo(_JobInfo, total=False):
     purge_at: str
     reason: str
     result: Any
+    row: StepRow
     run: str
     seal_by: str
     share: str
