@@ -61,6 +61,8 @@ func (q *backfillRequest) mustRun(p *ledgerPeriod) bool {
 		return !p.hasTick(tickWaiting)
 	case q.Rerun:
 		return len(r.decided) == 0 && !r.skipsDecidedStep()
+	case len(r.schedule.runsThat(func(other *ledgerRun) bool { return other != r && other.period == p && other.hasFailed() })) > 0:
+		return false // a retry may finish that other run; the end of the season checks that one of the two commands does
 	}
 	return !r.has(rootStep) && !r.needsDecision() // otherwise a retry can finish it
 }
