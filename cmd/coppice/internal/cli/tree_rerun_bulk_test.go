@@ -83,7 +83,7 @@ func TestClusterBulkRerunWaitsForTheCanaryOfEachNode(t *testing.T) {
 	one.FinishAll(one.Worker(), tree.DefaultQueue)
 	require.Contains(t, c.stepUntil(1, id, store.BulkRunning).Why, "has yet to pass its canary")
 	two.Kill(two.Worker(), tree.DefaultQueue, 1)
-	require.Contains(t, c.run("bulk", "watch", fmt.Sprint(id)).out, "stopped: 2 of 4 trees rerun")
+	require.Contains(t, c.run("bulk", "watch", fmt.Sprint(id)).out, "stopped: 1 of 4 trees rerun (6 jobs), 1 failed")
 
 	rest := readJSON[view.Reruns](rerunTruncated(c.console, "--from extract --yes --json")).Bulk
 	require.Equal(t, []int64{2, 2}, []int64{rest.Trees, rest.Refused})
