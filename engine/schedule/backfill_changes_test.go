@@ -12,7 +12,7 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-func TestPlansAfterARunOrItsScheduleHasChanged(t *testing.T) { //nolint:tparallel // the scenarios share a database
+func TestPlansAfterARunOrItsScheduleHasChanged(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	missing := schedule.BackfillOptions{Missing: true}

@@ -12,7 +12,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestBackfillOfMissingPeriods(t *testing.T) { //nolint:tparallel // the scenarios share a database
+func TestBackfillOfMissingPeriods(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	missing := schedule.BackfillOptions{Missing: true}
@@ -103,7 +103,7 @@ func TestBackfillOfMissingPeriods(t *testing.T) { //nolint:tparallel // the scen
 	})
 }
 
-func TestBackfillReadsTheRecord(t *testing.T) { //nolint:tparallel // the scenarios share a database
+func TestBackfillReadsTheRecord(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	backfillScenarios(t, map[string]func(*backfills){
@@ -187,7 +187,7 @@ func TestBackfillReadsTheRecord(t *testing.T) { //nolint:tparallel // the scenar
 	})
 }
 
-func TestGivingPeriodsUp(t *testing.T) { //nolint:tparallel // the scenarios share a database
+func TestGivingPeriodsUp(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	backfillScenarios(t, map[string]func(*backfills){

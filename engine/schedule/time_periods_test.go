@@ -9,7 +9,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
-func TestPeriodsOfTimeParams(t *testing.T) { //nolint:tparallel // the scenarios share a database
+func TestPeriodsOfTimeParams(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	useTime := func(def *schedule.Definition) { def.Params = []schedule.Param{{Name: "day", Time: "0d"}} }

@@ -11,7 +11,7 @@ const (
 	Share   = "coppice.share"
 
 	After       = "coppice.after"
-	PassedOn    = "coppice.passed_on"
+	PassedOn    = "coppice.passed_on" //nolint:gosec // a key of metadata, not a password
 	OpenMillis  = "coppice.open_ms"
 	OnMissing   = "coppice.on_missing"
 	Missing     = "coppice.missing"

@@ -46,8 +46,17 @@ const (
 // targets returns the destinations of a schedule's name and recordColumns.
 func (r *Record) targets() []any {
 	return []any{
-		&r.Schedule, (*string)(&r.Kind), utc{&r.Start}, &r.Position, &r.Value, utc{&r.Tick}, (*string)(&r.State), &r.Reason, (*int64)(&r.Root),
-		&r.Cause, utc{&r.StartedAt}, utc{&r.EndedAt}, &r.Missing, &r.Partial, &r.Withheld, utc{&r.GivenUpAt}, &r.GivenUpBy, &r.GivenUpWhy,
+		&r.Schedule, (*string)(&r.Kind),
+		utc{&r.Start},
+		&r.Position, &r.Value,
+		utc{&r.Tick},
+		(*string)(&r.State), &r.Reason, (*int64)(&r.Root),
+		&r.Cause,
+		utc{&r.StartedAt},
+		utc{&r.EndedAt},
+		&r.Missing, &r.Partial, &r.Withheld,
+		utc{&r.GivenUpAt},
+		&r.GivenUpBy, &r.GivenUpWhy,
 	}
 }
 
@@ -102,8 +111,14 @@ const (
 
 func (r *Run) targets() []any {
 	return []any{
-		&r.Root, &r.Schedule, &r.Kind, utc{&r.Start}, &r.Position, &r.Value, utc{&r.Tick}, &r.Cause, &r.RerunOf, &r.Current, &r.State,
-		utc{&r.StartedAt}, utc{&r.EndedAt}, &r.Partial, &r.Withheld,
+		&r.Root, &r.Schedule, &r.Kind,
+		utc{&r.Start},
+		&r.Position, &r.Value,
+		utc{&r.Tick},
+		&r.Cause, &r.RerunOf, &r.Current, &r.State,
+		utc{&r.StartedAt},
+		utc{&r.EndedAt},
+		&r.Partial, &r.Withheld,
 	}
 }
 

@@ -35,7 +35,10 @@ func ReadReplaced(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []int64) (Re
 func (r Replaced) Cancel(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, successor tree.ID, by jobsql.By) (n int, err error) {
 	notes := slices.Repeat([]string{fmt.Sprintf("replaced by tree %d", successor)}, len(r.ids))
 	args := []any{
-		r.ids, r.seqs, r.deadChildren, notes, []int64{}, []int32{}, by.Actor, pgdb.OrNull(by.Reason),
+		r.ids, r.seqs, r.deadChildren, notes,
+		[]int64{},
+		[]int32{},
+		by.Actor, pgdb.OrNull(by.Reason),
 		slices.Repeat([]int64{int64(successor)}, len(r.ids)), nil, nil,
 	}
 	err = pgdb.QueryTx(ctx, tx, db.SQL(cancelSkippedSQL()), args, pgdb.ScanTxRow(&n))
