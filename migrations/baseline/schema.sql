@@ -1,4 +1,4 @@
--- Coppice schema version 93, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 94, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -3855,7 +3855,8 @@ BEGIN
   IF (SELECT p ->> 'time' FROM json_array_elements(definition -> 'params') AS p WHERE p ->> 'date' <> '' OR p ->> 'time' <> '' LIMIT 1) <> '' THEN
     RETURN;
   END IF;
-  PERFORM set_config('timezone', CASE WHEN fixed IS NOT NULL THEN format('UTC%s%s:%s', translate(fixed[1], '+-', '-+'), fixed[2], coalesce(fixed[3], '00'))
+  -- The offset is not named UTC, because PostgreSQL 18 would then give that name the offset too.
+  PERFORM set_config('timezone', CASE WHEN fixed IS NOT NULL THEN format('FIXED%s%s:%s', translate(fixed[1], '+-', '-+'), fixed[2], coalesce(fixed[3], '00'))
     WHEN upper(zone_name) = 'Z' THEN 'UTC' ELSE zone_name END, true); -- until this function returns
   IF shift IS NOT NULL OR first_tick < last_tick THEN -- with an offset in months, up to four days have one value
     ticks := _cron_ticks(definition ->> 'cron', first_tick::date - CASE WHEN date_trunc('month', shift) <> '0' THEN 3 ELSE 0 END, last_tick);
@@ -3968,4 +3969,4 @@ REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_older_scheduler FROM 
 CREATE CONSTRAINT TRIGGER follow_older_scheduler AFTER INSERT OR UPDATE ON "${COPPICE_SCHEMA:-coppice}".schedule_runs INITIALLY DEFERRED FOR EACH ROW
   WHEN (current_setting('coppice.records_periods', true) IS DISTINCT FROM 'on') EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_older_scheduler();
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".schedule_runs ADD COLUMN period_value text, ADD COLUMN period_position integer;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 93; oldest program version 1';
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 94; oldest program version 1';

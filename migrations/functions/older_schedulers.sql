@@ -101,7 +101,8 @@ BEGIN
   IF (SELECT p ->> 'time' FROM json_array_elements(definition -> 'params') AS p WHERE p ->> 'date' <> '' OR p ->> 'time' <> '' LIMIT 1) <> '' THEN
     RETURN;
   END IF;
-  PERFORM set_config('timezone', CASE WHEN fixed IS NOT NULL THEN format('UTC%s%s:%s', translate(fixed[1], '+-', '-+'), fixed[2], coalesce(fixed[3], '00'))
+  -- The offset is not named UTC, because PostgreSQL 18 would then give that name the offset too.
+  PERFORM set_config('timezone', CASE WHEN fixed IS NOT NULL THEN format('FIXED%s%s:%s', translate(fixed[1], '+-', '-+'), fixed[2], coalesce(fixed[3], '00'))
     WHEN upper(zone_name) = 'Z' THEN 'UTC' ELSE zone_name END, true); -- until this function returns
   IF shift IS NOT NULL OR first_tick < last_tick THEN -- with an offset in months, up to four days have one value
     ticks := _cron_ticks(definition ->> 'cron', first_tick::date - CASE WHEN date_trunc('month', shift) <> '0' THEN 3 ELSE 0 END, last_tick);
