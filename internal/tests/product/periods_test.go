@@ -140,7 +140,7 @@ func (s *season) toggle(name string, down *bool, chanceToStop float64) bool {
 
 // makeUp ends all faults, and then does what the manual tells an operator to do about missing periods.
 func (s *season) makeUp() {
-	s.logf("all faults are mended")
+	s.logf("all faults are fixed")
 	s.failureRate = 0
 	s.schedulerDown = false
 	s.workerDown = false
