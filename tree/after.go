@@ -45,7 +45,7 @@ func After(keys ...string) Option {
 // After returns the keys of the job's dependencies, sorted.
 func (s *Spec) After() []string { return slices.Clone(s.after) }
 
-// Blocked reports whether the job or an ancestor in its plan has dependencies.
+// Blocked reports whether the job or an ancestor in its plan has dependencies or needs.
 func (s *Spec) Blocked() bool { return s.blocked }
 
 // checkAfter validates the job's own dependencies, and stores them in the metadata. It drops those of copied metadata.

@@ -120,6 +120,7 @@ func (p *Plan) walk(maxNodes, first int, nodes []*Node) error {
 		s := &p.Specs[i]
 		if f.parent >= 0 {
 			s.Root, s.blocked = p.Specs[f.parent].Root, p.Specs[f.parent].blocked
+			s.isStep = !p.Specs[f.parent].child && !p.Specs[f.parent].isFailureJob
 		}
 		if f.node == nil {
 			return p.invalid(i, "node", "is nil; make nodes with tree.New")

@@ -6,7 +6,7 @@ import (
 )
 
 // Apply applies more options to spec i and validates it again. They cannot change what relates the job to others: its
-// kind, its keys ([Dedup], [Key], [After]), or whether it is a finalizer. After an [*InvalidError], the spec is unchanged.
+// kind, its keys ([Dedup], [Key], [After]), its [Needs], or whether it is a finalizer. After an [*InvalidError], the spec is unchanged.
 // A new [Share] passes to the descendants that had the old one. Other options change only this spec.
 func (p *Plan) Apply(i int, options ...Option) error {
 	old := &p.Specs[i]
@@ -41,6 +41,8 @@ func (s *Spec) checkChange(old *Spec) error {
 		return fieldErrorf("key", "cannot be changed once the job is planned")
 	case len(s.after) != len(old.after):
 		return fieldErrorf("after", "cannot be changed once the job is planned")
+	case len(s.needs) != len(old.needs):
+		return fieldErrorf("needs", "cannot be changed once the job is planned")
 	case (s.SealBy == 0) != (old.SealBy == 0):
 		return fieldErrorf("seal by", "a job cannot be opened or sealed once it is planned")
 	}

@@ -46,11 +46,13 @@ type Spec struct {
 	dedupSource      *dedupSource // until deriveDedupKey sets DedupKey
 	expect           []string     // until checkSignals moves them to Meta
 	after            []string     // see After
+	needs            []Need
 	failure          *FailureJob
 	ordinal          int // among its siblings, or among the plan's roots
 	hasDedup, hasKey bool
 	hasGroup         bool
 	blocked          bool
+	isStep           bool // a child of a root, in the same plan
 	isFailureJob     bool
 	hasLimit         bool
 	child            bool // has a parent, in the plan or in the database

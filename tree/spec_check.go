@@ -35,6 +35,9 @@ func (s *Spec) check() error {
 		return fieldErrorf("on dead", "%q is no dead-child policy; there are %q, %q and %q",
 			Clip(string(s.OnDead), 40), Wait, Proceed, Fail)
 	}
+	if err := s.checkNeeds(); err != nil {
+		return err
+	}
 	if err := s.checkAfter(); err != nil {
 		return err
 	}
@@ -174,9 +177,10 @@ func checkMeta(meta map[string]string) error {
 	if 6*size <= MaxMetaBytes { // escaping expands text at most sixfold
 		return nil
 	}
-	if meta[reserved.After] != "" { // which MaxAfter limits
+	if meta[reserved.After] != "" { // which MaxAfter and MaxNeeds limit
 		meta = maps.Clone(meta)
 		delete(meta, reserved.After)
+		delete(meta, reserved.Needs)
 	}
 	raw, err := json.Marshal(meta)
 	if err != nil {

@@ -11,6 +11,7 @@ const (
 	Share   = "coppice.share"
 
 	After       = "coppice.after"
+	Needs       = "coppice.needs"
 	PassedOn    = "coppice.passed_on" //nolint:gosec // a key of metadata, not a password
 	OpenMillis  = "coppice.open_ms"
 	OnMissing   = "coppice.on_missing"
@@ -54,6 +55,7 @@ const (
 	EncryptedPattern     = "coppice[.]encrypted"
 	FailedTreePattern    = "coppice[.]failed_tree"
 	MissingPattern       = "coppice[.]missing"
+	NeedsPattern         = "coppice[.]needs"
 	OnFailurePattern     = "coppice[.]on_failure"
 	OnFailureWhenPattern = "coppice[.]on_failure_when"
 	OnMissingPattern     = "coppice[.]on_missing"

@@ -16,6 +16,7 @@ type Job struct {
 	Children []*Job          `json:"children,omitzero" doc:"The jobs to wait for. Even an empty list makes this job a finalizer."`
 	Key      *string         `json:"key,omitempty" doc:"Names a child among its siblings."`
 	After    []string        `json:"after,omitempty" doc:"The keys of the siblings that must complete before it and its descendants start."`
+	Needs    []Need          `json:"needs,omitempty" doc:"Of a step of a schedule: the work of other runs that must complete before it starts."`
 
 	Queue    *string  `json:"queue,omitempty" doc:"By default, default. Children do not inherit it."`
 	Priority int      `json:"priority,omitempty" doc:"Lower values run first, from -32768 to 32767."`

@@ -72,6 +72,7 @@ func fromSpec(s *tree.Spec) *Job {
 		DedupKey: unless(s.DedupKey, ""), DedupFor: durationOf(s.DedupFor), Tolerate: s.Tolerate, TolerateRatio: s.TolerateRatio,
 		Deadline: durationOf(s.Deadline), Open: durationOf(s.SealBy), Tags: s.Tags, Meta: s.Meta,
 	}
+	j.setNeeds(s.Needs())
 	if s.Finalizes {
 		j.Children = []*Job{}
 	}

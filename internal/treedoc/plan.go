@@ -77,6 +77,9 @@ func (j *Job) node(path position) (*tree.Node, error) {
 	if options, err = j.appendFailureOption(options, path); err != nil {
 		return nil, err
 	}
+	if options, err = j.appendNeeds(options, path); err != nil {
+		return nil, err
+	}
 	args := rawArgs{j.Kind, j.Args}
 	if args.json == nil {
 		args.json = json.RawMessage("{}")

@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"strings"
 
+	"github.com/coppicehq/coppice/internal/util/offset"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -27,7 +28,9 @@ func JSONSchema() []byte {
 		"else": schema{"if": schema{"required": []string{"jobs"}}, "then": ref("list"), "else": ref("root")},
 		"$defs": schema{
 			"job": job, "list": list,
-			"root":        schema{"$ref": "#/$defs/job", "properties": schema{"key": schema{"type": "null"}, "after": schema{"maxItems": 0}}},
+			"root": schema{"$ref": "#/$defs/job", "properties": schema{
+				"key": schema{"type": "null"}, "after": schema{"maxItems": 0}, "needs": schema{"maxItems": 0},
+			}},
 			"failure_job": schema{"$ref": "#/$defs/root", "properties": absent("on_failure", "dedup_key")},
 			"child": schema{"$ref": "#/$defs/job", "properties": schema{
 				"max_running": schema{"enum": []any{0, nil}}, "on_duplicate": schema{"not": schema{"const": tree.Replace}},
@@ -73,6 +76,12 @@ func typeSchema(t reflect.Type, path string) schema {
 		return schema{}
 	case reflect.TypeFor[Duration]():
 		return schema{"type": []string{"number", "string"}, "minimum": 0, "maximum": tree.MaxDuration.Seconds(), "pattern": "[0-9]"}
+	case reflect.TypeFor[[]Need]():
+		need := objectSchema(t.Elem(), path+".")
+		need["if"] = schema{"required": []string{"previous"}, "properties": schema{"previous": schema{"const": true}}}
+		need["then"] = schema{"properties": absent("schedule", "step", "from", "to")}
+		need["else"] = schema{"required": []string{"schedule"}, "properties": schema{"schedule": schema{"type": "string"}}}
+		return schema{"type": []string{"array"}, "maxItems": tree.MaxNeeds, "items": need}
 	case reflect.TypeFor[*Job]():
 		return schema{"if": schema{"type": "null"}, "else": ref("failure_job")}
 	case reflect.TypeFor[[]*Job]():
@@ -110,6 +119,11 @@ func fieldLimits() map[string]schema {
 		"wait_for.timeout": {"pattern": "[0-9]|^none$"},
 		"wait_for.prompt":  {"maxLength": tree.MaxPromptBytes},
 		"after":            {"maxItems": tree.MaxAfter, "items": names(tree.MaxKeyBytes)},
+		"needs.schedule":   key,
+		"needs.step":       {"maxLength": tree.MaxKeyBytes},
+		"needs.from":       {"pattern": offset.Pattern},
+		"needs.to":         {"pattern": offset.Pattern},
+		"needs.timeout":    {"pattern": "[0-9]|^none$"},
 		"on_failure_when":  {"items": schema{"enum": []any{tree.FailureDead, tree.FailureStalled, tree.FailureCancelled}}},
 		"expect":           {"items": names(tree.MaxSignalNameBytes)},
 		"tags":             {"maxItems": tree.MaxTags, "items": names(tree.MaxTagBytes)},

@@ -37,7 +37,7 @@ type jobOption struct {
 // jobOptions returns a flag for each field of a document. The field determines the flag's name, type and help, and it
 // applies to children and to parents. The table lists only what differs from that.
 func jobOptions() (options []jobOption) {
-	withoutFlag := []string{"kind", "args", "children", "key", "after", "backoff", "open", "wait_for", "expect", "$schema"}
+	withoutFlag := []string{"kind", "args", "children", "key", "after", "needs", "backoff", "open", "wait_for", "expect", "$schema"}
 	overrides := map[string]jobOption{
 		"queue":          {help: `queue (default "default")`},
 		"priority":       {help: "lower values run first"},

@@ -1,0 +1,201 @@
+package period
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/reserved"
+	"github.com/coppicehq/coppice/internal/util/offset"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// MaxNeeded is how many periods one need can cover. A schedule keeps no more records.
+const MaxNeeded = MaxRecords
+
+// DecodeNeeds reads the value of [reserved.Needs], which may be empty.
+func DecodeNeeds(text string) ([]tree.Need, error) {
+	var stored []reserved.Need
+	if err := json.Unmarshal([]byte(cmp.Or(text, "[]")), &stored); err != nil {
+		return nil, fmt.Errorf("invalid needs in the job's metadata: %w", err)
+	}
+	var needs []tree.Need
+	for _, n := range stored {
+		needs = append(needs, tree.Need{
+			Schedule: n.Schedule, Step: n.Step, Previous: n.Previous, From: n.From, To: n.To,
+			Timeout: time.Duration(n.TimeoutMillis) * time.Millisecond,
+		})
+	}
+	return needs, nil
+}
+
+// Timetable is the periods that a schedule has: those whose ticks lie from its start to its end. Either may be zero.
+// In a schedule that is only triggered, every value of the param is a period.
+type Timetable struct {
+	*Calendar
+	Start, End time.Time
+}
+
+// Needed returns the periods of upstream that a need covers in the run of one of own's periods, oldest first. They are those that
+// overlap the run's period once From and To have moved its ends, or else those with the latest earlier value. The result is empty if
+// upstream starts later. For [tree.Need.Previous], upstream is the run's own schedule.
+func Needed(need tree.Need, own *Calendar, of Key, upstream Timetable) ([]Period, error) {
+	if upstream.cron.IsManual() && upstream.kind == ByTick {
+		return nil, errors.New("the needed schedule has no periods: give it ticks, or a date or time param")
+	}
+	if need.Previous && of.Kind == upstream.kind {
+		return upstream.previous(of), nil
+	}
+	first, last, err := own.moved(of, need, upstream.Calendar)
+	if err != nil {
+		return nil, err
+	}
+	earlier := upstream.previous(Key{Kind: upstream.kind, Start: first})
+	if need.Previous {
+		return earlier, nil
+	}
+	periods, err := upstream.between(first, last)
+	if err == nil && len(earlier) > 0 && (len(periods) == 0 || !upstream.lastSecond(earlier[0].Key).Before(first)) {
+		return upstream.between(earlier[0].Start, last)
+	}
+	return periods, err
+}
+
+// moved returns the first and the last second that a need covers, in the form of upstream's [Key.Start].
+func (c *Calendar) moved(of Key, need tree.Need, upstream *Calendar) (first, last time.Time, err error) {
+	from, fromErr := offset.Parse(need.From)
+	to, toErr := offset.Parse(need.To)
+	if err = cmp.Or(fromErr, toErr); err != nil {
+		return first, last, fmt.Errorf("invalid offset: %w", err)
+	}
+	last = c.lastSecond(of)
+	if end := last.Add(time.Second); to.Months != 0 && of.Kind == ByDate && of.Start.Day() == 1 && end.Day() == 1 {
+		last = to.Add(end).Add(-time.Second) // whole months stay whole
+		to = offset.Offset{}
+	}
+	if need.From != "" && from != to && from.Add(of.Start).After(to.Add(last)) {
+		return first, last, errors.New("from lies after to, so the need covers no time")
+	}
+	zone := c.cron.Location()
+	switch {
+	case of.Kind != ByDate:
+		first = upstream.startAt(from.Add(of.Start.In(zone)), of.Kind)
+		last = upstream.startAt(to.Add(last.In(zone)), of.Kind)
+	case upstream.kind == ByDate:
+		first = from.Add(of.Start)
+		last = to.Add(last)
+	default: // days are counted before the zone applies, and hours after it
+		first = input.InZone(from.Add(of.Start).Add(-from.Elapsed), zone).Add(from.Elapsed)
+		last = input.InZone(to.Add(last).Add(time.Second-to.Elapsed), zone).Add(to.Elapsed - time.Second)
+	}
+	if first.After(last) {
+		first = last
+	}
+	return first.UTC(), last.UTC(), nil
+}
+
+// startAt converts a moment of another schedule's period to the form of [Key.Start]. A tick says when a run happens, and not which
+// data it is about, so it stands for the value that this schedule would give a run at that moment.
+func (c *Calendar) startAt(t time.Time, other Kind) time.Time {
+	switch {
+	case other == ByTick:
+		return c.At(t).Start
+	case c.kind == ByDate:
+		return Named(ByDate, t.In(c.cron.Location()).Format(time.DateOnly)).Start
+	}
+	return t
+}
+
+// lastSecond returns the end of a period, in the form of [Key.Start]. A period lasts one unit of its param. If the param looks further
+// back, as -7d does in a weekly schedule, it lasts that long, but only until the next period.
+func (c *Calendar) lastSecond(k Key) time.Time {
+	end := k.Start.Add(time.Second)
+	if k.Kind == ByDate {
+		end = k.Start.AddDate(0, 0, 1)
+	}
+	if k.Kind == ByTick || k.Kind != c.kind {
+		return end.Add(-time.Second)
+	}
+	following := c.begins(k.Start.Add(time.Nanosecond))
+	if c.param.Time != "" {
+		end = c.At(following).Start
+	}
+	if text, back := strings.CutPrefix(cmp.Or(c.param.Date, c.param.Time), "-"); back && !c.cron.IsManual() {
+		length, _ := offset.Parse(text) // the param was checked
+		longest := length.Add(k.Start)
+		if next := c.At(c.tickFrom(following)).Start; next.Before(longest) {
+			longest = next
+		}
+		if longest.After(end) {
+			end = longest
+		}
+	}
+	return end.Add(-time.Second)
+}
+
+// between returns the periods that start from first to last.
+func (t Timetable) between(first, last time.Time) ([]Period, error) {
+	from, to := t.within(t.Span(first, last))
+	var periods []Period
+	for {
+		p, ok := t.firstBetween(from, to)
+		if !ok {
+			return periods, nil
+		}
+		if periods = append(periods, p); len(periods) > MaxNeeded {
+			return nil, fmt.Errorf("the need covers more than %d periods, which is all that a schedule remembers", MaxNeeded)
+		}
+		if from = p.Tick.Add(time.Second); t.cron.IsManual() {
+			from = t.begins(p.Start.Add(time.Nanosecond))
+		}
+	}
+}
+
+// firstBetween returns the period of the first tick from one time to another.
+func (t Timetable) firstBetween(from, to time.Time) (Period, bool) {
+	if t.cron.IsManual() {
+		p := t.At(from)
+		p.Tick = t.begins(p.Start)
+		return p, !from.After(to)
+	}
+	tick := t.tickFrom(from)
+	if tick.IsZero() || tick.After(to) {
+		return Period{}, false
+	}
+	return t.Of(tick), true
+}
+
+// previous returns the last period before a key, if there is one.
+func (t Timetable) previous(k Key) []Period {
+	before, last := t.Span(k.Start, k.Start)
+	if k.Position > 0 {
+		var exact bool
+		if before, exact = t.TickOf(k); !exact {
+			before = last.Add(time.Second)
+		}
+	}
+	from, to := t.within(time.Unix(0, 0), before.Add(-time.Nanosecond))
+	switch {
+	case from.After(to):
+		return nil
+	case t.cron.IsManual():
+		p, _ := t.firstBetween(to, to)
+		return []Period{p}
+	}
+	return t.Latest(from, to, 1)
+}
+
+// within cuts a range of ticks to the schedule's start and end.
+func (t Timetable) within(from, to time.Time) (first, last time.Time) {
+	if from.Before(t.Start) {
+		from = t.Start
+	}
+	if !t.End.IsZero() && to.After(t.End) {
+		to = t.End
+	}
+	return from, to
+}
