@@ -36,6 +36,7 @@ type Step struct {
 	Command func() (*program.Command, error)
 
 	at      position
+	needsAt []position        // of each of Job.Needs
 	needed  bool              // another step depends on it
 	results map[string]result // the dependencies that its script names, by variable
 }
@@ -96,6 +97,7 @@ func (l *pipelineLoader) step(s *Step, v value) error {
 	known["priority"] = integer(&s.Job.Priority, math.MinInt16, math.MaxInt16)
 	if s != l.OnFailure {
 		known["after"] = func(v value) (err error) { s.Job.After, err = v.texts(); return err }
+		known["needs"] = func(v value) error { return l.readNeeds(s, v) }
 		known["each"] = func(v value) error { return l.each(s, v) }
 		known["max_running"] = integer(&s.MaxRunning, 1, tree.MaxRunningLimit)
 		known["tolerate"] = s.readTolerate
