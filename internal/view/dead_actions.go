@@ -177,6 +177,8 @@ type Delete struct {
 	RefusalSummary
 
 	Bulk *Bulk `json:"bulk,omitempty"` // the bulk operation, if one was started
+
+	Blocks *tree.Blocks `json:"blocks,omitempty"` // steps that wait for them through needs
 }
 
 // NewDelete returns the plan of a delete, given the refusals that are known in advance. SetResult or SetBulk adds the

@@ -23,6 +23,8 @@ type Decision struct {
 	FailureJobs *tree.FailurePreview `json:"failure_jobs,omitempty"` // those that it starts
 
 	RefusalSummary
+
+	Blocks *tree.Blocks `json:"blocks,omitempty"` // steps that wait for them through needs
 }
 
 // NewDecision returns the view of a decision.

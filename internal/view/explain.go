@@ -18,6 +18,8 @@ type Explanation struct {
 
 	After   []string `json:"after,omitempty"`   // the keys of its dependencies
 	Blocked bool     `json:"blocked,omitempty"` // it waits for its or an ancestor's dependencies, or did when it ended
+
+	Needs *tree.StepNeeds `json:"needs,omitempty"` // if it has needs, waits behind one, or is needed by a waiting step
 }
 
 // Obstacle is one reason of an [Explanation], with the data that goes with it.

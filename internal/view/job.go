@@ -80,6 +80,8 @@ type Job struct {
 	Failures       []Failure       `json:"failures"`              // newest first
 
 	Row *StepRow `json:"row,omitempty"` // if it is a row of a pipeline's step; its args are the row's value
+
+	Needs *tree.StepNeeds `json:"needs,omitempty"` // if it has needs, waits behind one, or is needed by a waiting step
 }
 
 // StepRow says which row of a step a job is.

@@ -20,6 +20,8 @@ type SchedulePeriod struct {
 	Missing     bool      `json:"missing"`            // until a run completes or an operator gives it up
 	GivenUp     *GivenUp  `json:"given_up,omitempty"`
 	Explanation string    `json:"explanation,omitempty"` // of the state, for people
+
+	Outdated int `json:"outdated,omitempty"` // steps whose needs have run again since
 }
 
 // GivenUp is an operator's decision that a period need not be made up.
@@ -36,6 +38,8 @@ type ScheduleGiveUp struct {
 	Periods    []string  `json:"periods"`               // single values and ranges: 2026-03-05..2026-03-07
 	FailedRuns []tree.ID `json:"failed_runs,omitempty"` // their dead letters stay, and a retry by ID can still finish them
 	Warning    string    `json:"warning,omitempty"`     // for people
+
+	Blocks *tree.Blocks `json:"blocks,omitempty"` // steps that wait for them through needs
 }
 
 // NewSchedulePeriod returns the view of a period.

@@ -41,6 +41,8 @@ type GridRun struct {
 	Missing bool     `json:"missing,omitempty"`  // of the period; only in the row of its current run or skipped tick
 	GivenUp *GivenUp `json:"given_up,omitempty"` // likewise
 	Partial bool     `json:"partial,omitempty"`  // it completed without some of its jobs
+
+	Outdated int `json:"outdated,omitempty"` // steps whose needs have run again since
 }
 
 // StepStatus is how far a step has got.
@@ -60,6 +62,8 @@ type StepStatus struct {
 type GridCell struct {
 	Step int `json:"step"` // an index into the grid's steps
 	StepStatus
+
+	Needs *tree.StepNeeds `json:"needs,omitempty"` // if it waits for a need, is outdated or has a waiver; with up to three needs
 }
 
 // NewRunGrid returns the view of a page of runs. If not all nodes have answered, a tree that was not found may still exist.
@@ -80,7 +84,8 @@ func NewRunGrid(page []runs.Run, now time.Time, allNodes bool) RunGrid {
 			row.Expired, row.Explanation = true, explainRun(schedule.Run{State: schedule.RunEnded})
 		}
 		for _, c := range cells[i] {
-			row.Cells, row.Unlisted = append(row.Cells, GridCell{c.Column, newStepStatus(c.Step, now)}), max(row.Unlisted-c.Jobs, 0)
+			row.Cells = append(row.Cells, GridCell{Step: c.Column, StepStatus: newStepStatus(c.Step, now)})
+			row.Unlisted = max(row.Unlisted-c.Jobs, 0)
 		}
 		out.Runs = append(out.Runs, row)
 	}

@@ -59,6 +59,8 @@ type Schedule struct {
 	FailedPeriods  int64             `json:"failed_periods"`          // their latest run failed, and nobody has given them up
 	MissingPeriods int64             `json:"missing_periods"`         // including the failed ones; 0 without a date or time param
 	DefaultDates   map[string]string `json:"default_dates,omitempty"` // the date and time params of a run that is triggered now
+
+	OutdatedSteps int64 `json:"outdated_steps,omitempty"` // in all periods: steps whose needs have run again since
 }
 
 // ScheduleParam declares a param. One that has no default, date or time is required.
@@ -82,6 +84,8 @@ type ScheduleRun struct {
 	BlockedBy   tree.ID    `json:"blocked_by,omitempty"` // the job because of which it was skipped
 	StartedAt   *time.Time `json:"started_at"`
 	Explanation string     `json:"explanation,omitempty"` // of the state, for people
+
+	Waiting bool `json:"waiting,omitempty"` // its state is running, but it has nothing to do until a need is met
 }
 
 // ScheduleDetail is a schedule with its recent runs.
@@ -90,6 +94,9 @@ type ScheduleDetail struct {
 	Runs     []ScheduleRun `json:"runs"` // newest first, with the skipped ticks
 
 	Grid *RunGrid `json:"grid,omitempty"` // only from the command line; the API has a route for it
+
+	Needs    []tree.ScheduleNeed `json:"needs,omitempty"`     // of its steps
+	NeededBy []tree.ScheduleNeed `json:"needed_by,omitempty"` // the needs of other schedules that name it
 }
 
 // ScheduleChange is the result of creating, changing, pausing, resuming or deleting a schedule.

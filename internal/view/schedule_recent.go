@@ -11,6 +11,8 @@ type RecentPeriod struct {
 	State   string  `json:"state"`         // completed, running, waiting, failed, cancelled, skipped, given_up or unknown
 	Job     tree.ID `json:"job,omitempty"` // the root of its current run
 	Missing bool    `json:"missing,omitempty"`
+
+	Outdated int `json:"outdated,omitempty"` // steps whose needs have run again since
 }
 
 func newRecentPeriod(p schedule.Period) RecentPeriod {

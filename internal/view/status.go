@@ -49,6 +49,8 @@ type Status struct {
 
 	ProblemGroups []ProblemGroup `json:"problem_groups"` // to show in place of the problems that are grouped
 	MoreUngrouped bool           `json:"more_ungrouped"` // like more_problems, but ignores omitted problems that a group covers
+
+	WaitingSteps int64 `json:"waiting_steps,omitempty"` // steps that wait for needs, which is no problem in itself
 }
 
 // ProblemGroup says once what several problems of one type have in common. It also covers those that were omitted.

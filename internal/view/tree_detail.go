@@ -34,6 +34,9 @@ type TreeDetail struct {
 	// Failure is what Job was inserted for, if it is a failure job.
 	Failure *tree.Failure `json:"failure,omitempty"`
 	RunLabel
+
+	// Needs has the first 100 steps that wait for needs, are outdated, have waivers, or block other runs.
+	Needs []tree.StepNeeds `json:"needs,omitempty"`
 }
 
 // Branch is one job of a [TreeDetail], with the children that are listed below it.
