@@ -96,10 +96,20 @@ func (s *fetcherSet) wait() {
 	s.slots.Wait()
 }
 
-// nudge makes all fetchers check whether they should claim, for example because unwritten outcomes had stopped them.
+// nudge makes all fetchers check whether they should claim.
 func (s *fetcherSet) nudge() {
 	for _, f := range s.byQueue {
 		f.nudge()
+	}
+}
+
+// outcomesDequeued nudges the fetchers that unwritten outcomes may have stopped. A worker may serve a thousand queues, and waking
+// them all for every batch would cost more than its jobs do.
+func (s *fetcherSet) outcomesDequeued() {
+	for _, f := range s.byQueue {
+		if !f.wakeups.ignoresSettler.Load() {
+			f.nudge()
+		}
 	}
 }
 

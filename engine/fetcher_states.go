@@ -53,6 +53,7 @@ func (f *fetcher) loop(ctx context.Context) {
 // step makes one claim or sleeps once, as the fetcher's state requires.
 func (c *claimer) step(ctx context.Context) {
 	c.busySince.Store(int64(c.set.sinceStart()))
+	c.wakeups.ignoresSettler.Store(false) // before the state is chosen, so that no nudge is lost
 	c.expirePrefetched()
 	reserved, paused := c.set.reserved(), c.settings.paused.Load()
 	if reserved || paused {
@@ -60,6 +61,7 @@ func (c *claimer) step(ctx context.Context) {
 	}
 	now := c.set.sinceStart()
 	state, want := c.chooseState(now, reserved, paused)
+	c.wakeups.ignoresSettler.Store(state == fetcherIdle || state == fetcherClaiming)
 	if c.total != nil {
 		if want = c.total.Ask(want); want == 0 && state == fetcherClaiming {
 			state = fetcherFull

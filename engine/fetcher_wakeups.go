@@ -36,6 +36,8 @@ type wakeupState struct {
 	// empty is set if the last claim searched the whole queue and had nothing to do, so that a poll can replace the next one
 	// (fetcher_poll.go). Once the claimer has started, only it writes the field.
 	empty atomic.Bool
+	// ignoresSettler is set while the claimer sleeps for a reason that writing outcomes cannot end. Only the claimer writes it.
+	ignoresSettler atomic.Bool
 
 	// Only the claimer uses the following fields, which never decrease.
 	promotedAt time.Duration // the end of the last successful claim or poll that checked for due jobs

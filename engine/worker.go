@@ -80,7 +80,7 @@ func newWorker(client *Client, handlers handlerSet, handle Next, config WorkerCo
 		Sender: env.client.notifier.Sender(),
 		DB:     client.db, Logger: config.Logger, WorkerID: env.ID,
 		Timeout: config.callTimeout, RetryDelay: retryDelay, Linger: config.Linger,
-		OnWritten: w.settled, OnDequeue: func() { w.fetchers.nudge() },
+		OnWritten: w.settled, OnDequeue: func() { w.fetchers.outcomesDequeued() },
 	})
 	circuits := newCircuitSet(handlers, config.Logger, env.renewSoon)
 	w.runner = newRunner(env, handlers, handle, circuits, w.settler)

@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -104,7 +106,8 @@ ORDER BY id`
 // not exist has no children.
 func (s *Store) Children(ctx context.Context, root, parent, after tree.ID, limit int) ([]ChildRow, tree.ID, error) {
 	limit = jobsql.PageSize(limit)
-	out, err := pgdb.QueryStructs[ChildRow](ctx, s.db, childrenSQL, int64(root), int64(parent), int64(after), limit+1)
+	out, err := pgdb.QueryAll(ctx, s.db, pgdb.TxOptions{Plan: pgdb.CachedPlan}, pgx.RowToStructByName[ChildRow],
+		childrenSQL, int64(root), int64(parent), int64(after), limit+1)
 	if err != nil {
 		return nil, 0, fmt.Errorf("read children of job %d: %w", parent, err)
 	}

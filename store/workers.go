@@ -9,7 +9,6 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
-	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/internal/store/upkeep/retention"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -77,7 +76,7 @@ var unservedSQL = `SELECT d.*, w.served FROM (
 	SELECT queue, kind, round > 0 AS finalizes, count(*) AS jobs FROM {s}.jobs
 	WHERE (state = 'ready' OR state = 'scheduled' AND run_at <= now()) AND NOT held AND NOT ` + jobsql.IsGroup + ` GROUP BY 1, 2, 3
 ) d CROSS JOIN LATERAL (
-	SELECT count(*) > 0 AS served, count(*) FILTER (WHERE ` + lease.HasHandlerSQL + `) > 0 AS handled
+	SELECT count(*) > 0 AS served, count(*) FILTER (WHERE ` + jobsql.HasHandler + `) > 0 AS handled
 	FROM {s}.workers w WHERE expires_at > now() AND NOT stopping AND d.queue = ANY (queues)
 ) w WHERE NOT w.handled ORDER BY queue, kind, finalizes`
 

@@ -110,7 +110,7 @@ type locked struct {
 // txOptions keeps a frozen process from holding a schedule's lock for long.
 func txOptions() pgdb.TxOptions {
 	return pgdb.TxOptions{
-		LockWait: pgdb.InteractiveWait, PoolWait: pgdb.ShortPoolWait,
+		Plan: pgdb.CachedPlan, LockWait: pgdb.InteractiveWait, PoolWait: pgdb.ShortPoolWait,
 		Set: `set_config('idle_in_transaction_session_timeout', '20s', true), ` + writesRecords + `, ` + KnowsSettings(),
 	}
 }

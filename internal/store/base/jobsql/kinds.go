@@ -22,3 +22,8 @@ func BindHandled(text, queue string, work, finalize []string, indexed tree.Worke
 	}
 	return strings.ReplaceAll(text, kindIsListed, kindIsIndexed), []any{queue, int64(indexed), tree.GroupKind}
 }
+
+// HasHandler is true if worker w has the handler that jobs d need. It uses worker_kinds_pkey if the worker's kinds are indexed.
+const HasHandler = `CASE WHEN (SELECT true FROM {s}.worker_kinds k WHERE k.worker_id = w.id ORDER BY k.finalizes, k.kind LIMIT 1)
+	THEN (SELECT true FROM {s}.worker_kinds k WHERE k.worker_id = w.id AND k.finalizes = d.finalizes AND k.kind = d.kind) IS TRUE
+	ELSE d.kind = ANY (CASE WHEN d.finalizes THEN w.finalizes ELSE w.kinds END) END`

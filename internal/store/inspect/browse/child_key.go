@@ -65,7 +65,8 @@ func ChildKey(ctx context.Context, db *pgdb.DB, parent, id tree.ID, created time
 		Key     string
 	}
 	first := int64(id - id%keyBlock)
-	siblings, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowToStructByPos[sibling], blockKeysSQL, first, first+keyBlock-1, int64(parent))
+	siblings, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{Plan: pgdb.CachedPlan}, pgx.RowToStructByPos[sibling],
+		blockKeysSQL, first, first+keyBlock-1, int64(parent))
 	if err != nil {
 		return "", fmt.Errorf("read the key of job %d: %w", id, err)
 	}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
-	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -107,7 +106,7 @@ var jobGroupsSQL = `WITH waiting AS MATERIALIZED (
 SELECT g.queue, g.kind, g.key, g.obstacle, g.n, g.capped, g.job, (SELECT root_id FROM {s}.jobs WHERE id = g.job),
 	` + pgdb.NanosBetween("g.since", "now()") + `, g.finalizes,
 	q.paused_at IS NOT NULL, EXISTS (SELECT FROM live w WHERE g.queue = ANY (w.queues)),
-	EXISTS (SELECT FROM live w, (SELECT g.kind, g.finalizes) d WHERE g.queue = ANY (w.queues) AND ` + lease.HasHandlerSQL + `),
+	EXISTS (SELECT FROM live w, (SELECT g.kind, g.finalizes) d WHERE g.queue = ANY (w.queues) AND ` + jobsql.HasHandler + `),
 	coalesce(q.max_running, 0), coalesce(l.is_full, false), coalesce(l.rate, 0),
 	coalesce((SELECT (rates ->> g.queue)::float8 FROM throughput), 0)
 FROM waiting g

@@ -79,10 +79,8 @@ const (
 	treeOwner = `(SELECT coalesce(substring(r.kind FROM '^` + params.RootKindPrefix + `(.+)'), substring(r.kind FROM '^(.+)` + failureSuffix + `$'))
 		FROM (SELECT id, kind FROM {s}.jobs) r WHERE r.id = root_id)`
 	paused = `queue IN (SELECT name FROM {s}.queues WHERE paused_at IS NOT NULL)`
-	served = `(` + jobsql.IsGroup + ` OR (queue, kind, round > 0) IN (
-		SELECT q, k.name, k.finalizes FROM {s}.workers w, unnest(w.queues) q,
-			LATERAL (SELECT unnest(w.kinds), false UNION ALL SELECT unnest(w.finalizes), true) k (name, finalizes)
-		WHERE w.expires_at > now() AND NOT w.stopping))`
+	served = `(` + jobsql.IsGroup + ` OR EXISTS (SELECT FROM {s}.workers w, (SELECT queue, kind, round > 0 AS finalizes) d
+		WHERE w.expires_at > now() AND NOT w.stopping AND d.queue = ANY (w.queues) AND ` + jobsql.HasHandler + `))`
 	// due includes retries, however far away. A job that has both failed and snoozed may be in either state, so it counts
 	// if its delay could be the default backoff.
 	due = `(state = 'ready' OR state = 'scheduled' AND (run_at <= now() + $5::bigint * interval '1 millisecond' OR circuit IS NOT NULL

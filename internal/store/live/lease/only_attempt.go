@@ -12,7 +12,8 @@ import (
 
 // Losses returns how many workers a live job has lost. It uses jobs_pkey, without locks.
 func Losses(ctx context.Context, db *pgdb.DB, id tree.ID) (int, error) {
-	n, err := pgdb.QueryOne(ctx, db, pgdb.TxOptions{}, pgx.RowTo[int], `SELECT lost FROM {s}.jobs WHERE id = $1::bigint`, int64(id))
+	n, err := pgdb.QueryOne(ctx, db, pgdb.TxOptions{Plan: pgdb.CachedPlan}, pgx.RowTo[int],
+		`SELECT lost FROM {s}.jobs WHERE id = $1::bigint`, int64(id))
 	if err != nil {
 		return 0, fmt.Errorf("read job %d: %w", id, err)
 	}

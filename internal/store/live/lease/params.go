@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -23,7 +24,7 @@ func declareParams(ctx context.Context, db *pgdb.DB, tx pgx.Tx, id tree.WorkerID
 // declaredParamsSQL scans workers, without locks.
 const declaredParamsSQL = `SELECT DISTINCT ARRAY(SELECT jsonb_array_elements_text(w.params -> $1::text))
 	FROM {s}.workers w, (SELECT $3::text AS kind, $4::boolean AS finalizes) d
-	WHERE w.expires_at > now() AND NOT w.stopping AND $2::text = ANY (w.queues) AND ` + HasHandlerSQL
+	WHERE w.expires_at > now() AND NOT w.stopping AND $2::text = ANY (w.queues) AND ` + jobsql.HasHandler
 
 // DeclaredParams returns the names of the params in each version of a pipeline's file that a live worker could run a job with.
 func DeclaredParams(ctx context.Context, db *pgdb.DB, pipeline, queue, kind string, finalizes bool) ([][]string, error) {

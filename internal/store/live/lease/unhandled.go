@@ -11,11 +11,6 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// HasHandlerSQL is true if worker w has the handler that jobs d need. It uses worker_kinds_pkey if the worker's kinds are indexed.
-const HasHandlerSQL = `CASE WHEN (SELECT true FROM {s}.worker_kinds k WHERE k.worker_id = w.id ORDER BY k.finalizes, k.kind LIMIT 1)
-	THEN (SELECT true FROM {s}.worker_kinds k WHERE k.worker_id = w.id AND k.finalizes = d.finalizes AND k.kind = d.kind) IS TRUE
-	ELSE d.kind = ANY (CASE WHEN d.finalizes THEN w.finalizes ELSE w.kinds END) END`
-
 // Unhandled is a kind with ready jobs for which no live worker of their queue has a handler.
 type Unhandled struct {
 	Queue     string  `db:"queue"`
@@ -39,7 +34,7 @@ var unhandledSQL = `SELECT d.queue, d.kind, d.finalizes, min(d.id) AS first FROM
 	ORDER BY j.priority, j.run_at, j.id LIMIT $2::integer)
 ) d WHERE NOT ` + jobsql.IsGroup + `
 	AND NOT EXISTS (SELECT FROM {s}.queues p WHERE p.name = q.name AND p.paused_at IS NOT NULL) GROUP BY 1, 2, 3
-HAVING NOT EXISTS (SELECT FROM {s}.workers w WHERE expires_at > now() AND NOT stopping AND d.queue = ANY (queues) AND ` + HasHandlerSQL + `)
+HAVING NOT EXISTS (SELECT FROM {s}.workers w WHERE expires_at > now() AND NOT stopping AND d.queue = ANY (queues) AND ` + jobsql.HasHandler + `)
 ORDER BY 1, 2, 3`
 
 // FindUnhandled lists the kinds at the front of these queues for which no live worker has a handler. It is cheap enough for

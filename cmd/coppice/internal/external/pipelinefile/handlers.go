@@ -101,7 +101,7 @@ func (f *File) stepHandler(s *workconfig.Step, programs *program.Runner) externa
 		if err != nil {
 			return nil, engine.Fatal(confidential(job, err))
 		}
-		return programs.Handler(f.withFlags(*command))(ctx, job, kids)
+		return programs.Handler(f.withFlags(*command))(withInputs(ctx, values.Inputs), job, kids)
 	}
 }
 

@@ -37,6 +37,21 @@ func (f *File) addInputs(ctx context.Context, s *workconfig.Step, job *external.
 	return nil
 }
 
+// withInputs passes the inputs that [File.addInputs] has read on to the program's runner, which would otherwise read them again.
+func withInputs(ctx context.Context, inputs map[string]json.RawMessage) context.Context {
+	known := external.KnownFrom(ctx)
+	if known.Inputs != nil || len(inputs) == 0 {
+		return ctx
+	}
+	for _, value := range inputs {
+		if value == nil { // the dependency did not complete
+			return ctx
+		}
+	}
+	known.Inputs = inputs
+	return external.WithKnown(ctx, known)
+}
+
 // maxCachedSteps is the size of a [resultCache]. The rows of several steps and runs may take turns on a worker.
 const maxCachedSteps = 64
 
