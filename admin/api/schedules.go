@@ -72,7 +72,7 @@ type scheduleList struct {
 
 type listSchedulesInput struct {
 	param.Page
-	Search  string `query:"search" doc:"Only schedules that have each of these words in their name, their kind or a queue, in any case."`
+	Search  string `query:"search" doc:"Only schedules that have each of these words in their name, description, kind or queues, in any case."`
 	Missing bool   `query:"missing" doc:"Only schedules with missing periods."`
 }
 

@@ -30,6 +30,9 @@ type By = store.By
 //	ContinueOnFailure bool    // a stalled run that has nothing left to do holds up no other run
 //	RunOnStart        bool    // also run when a process that has it in Config.Schedules starts; false when read
 //
+//	Description      string            // plain text of up to 16 KiB, never encrypted or redacted; lists show its first line
+//	StepDescriptions map[string]string // likewise for the root's children, by key or else kind, and for "on_failure"; nil in a list
+//
 // With RunOnStart, a scheduler triggers the schedule once, when it first runs. The run has [CauseTrigger] and follows Overlap. There
 // is none if the schedule is paused or outside Start and End, or if another run is queued or began during the startup.
 //
@@ -46,6 +49,8 @@ const Manual = cron.Manual
 //	Default *string // up to 4,096 bytes; encrypted and redacted like args, and read as it is stored
 //	Date    string  // makes it a date, by default at this offset from the tick's day in the zone: "0d", "-1d", "+2w", "-1mo"
 //	Time    string  // makes it a time in RFC 3339, cut to the unit, by default at this offset from the tick: "0h", "-1h", "-15m"
+//
+//	Description string // shown to whoever gives the value; plain text of up to 16 KiB
 //
 // A param with no Default, Date or Time is required, which only a [Manual] schedule allows.
 type Param = params.Param

@@ -25,6 +25,9 @@ type ScheduleForm struct {
 	ContinueOnFailure    *bool
 	Params               []params.Param // replaces the declared ones, unless it is nil
 
+	Description      *string           // likewise
+	StepDescriptions map[string]string // likewise
+
 	Duration func(string) (time.Duration, error) // the front end's parser
 }
 
@@ -50,6 +53,14 @@ func (f ScheduleForm) Apply(def *schedule.Definition, now time.Time) error {
 	}
 	if f.Params != nil {
 		def.Params = f.Params
+	}
+	if f.Description != nil {
+		if def.Description, err = schedule.CleanDescription(*f.Description); err != nil {
+			return &input.FieldError{Field: "description", Err: err}
+		}
+	}
+	if f.StepDescriptions != nil {
+		def.StepDescriptions = f.StepDescriptions
 	}
 	bound := func(endOfDay bool) func(string) (time.Time, error) {
 		return func(text string) (time.Time, error) {

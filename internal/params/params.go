@@ -33,6 +33,8 @@ type Param struct {
 	// Time makes the value a time, in RFC 3339 with the offset of the run's zone. It is the offset of the default from the time of the
 	// run, as in "0h", "-1h" and "-15m". Every value is cut to that unit.
 	Time string `json:"time,omitempty"`
+	// Description is shown to whoever gives the value.
+	Description string `json:"description,omitempty"`
 }
 
 // Required reports whether every run must be given a value.

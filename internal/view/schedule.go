@@ -25,6 +25,9 @@ type Schedule struct {
 	Queues []string        `json:"queues"`          // of all its jobs, the root's first
 	Job    json.RawMessage `json:"job,omitempty"`   // a tree document, or "(hidden)"; omitted in a list
 
+	Description      string            `json:"description,omitempty"`       // plain text, which may have several lines
+	StepDescriptions map[string]string `json:"step_descriptions,omitempty"` // by step; omitted in a list
+
 	JitterSeconds  float64    `json:"jitter_seconds"`
 	Start          *time.Time `json:"start"`
 	End            *time.Time `json:"end"`
@@ -69,6 +72,8 @@ type ScheduleParam struct {
 	Default *string `json:"default,omitempty"` // reads "(hidden)" if it is redacted or encrypted
 	Date    string  `json:"date,omitempty"`    // makes it a date, by default at this offset from the tick's day: 0d, -1d, +2w, -1mo
 	Time    string  `json:"time,omitempty"`    // makes it a time in RFC 3339, cut to the unit, by default at this offset from the tick: 0h, -1h, -15m
+
+	Description string `json:"description,omitempty"` // plain text of up to 16 KiB
 }
 
 // ScheduleRun is what became of a tick, or of consecutive ticks that were skipped for the same reason.
@@ -136,7 +141,7 @@ func NewSchedule(s schedule.Schedule) Schedule {
 		PausedBy: s.PausedBy, PauseNote: s.Note, Next: orEmpty(s.Next), LagSeconds: s.Lag.Seconds(), Overdue: s.Overdue,
 		Error: s.Error, ErrorAt: orNil(s.ErrorAt), RunsStarted: s.RunsStarted, TicksSkipped: s.TicksSkipped, TicksMissed: s.TicksMissed,
 		Recent: List(s.Recent, newRecentPeriod), FailedPeriods: s.FailedPeriods, MissingPeriods: s.MissingPeriods, DefaultDates: s.DefaultDates,
-		ContinueOnFailure: s.ContinueOnFailure,
+		ContinueOnFailure: s.ContinueOnFailure, Description: s.Description, StepDescriptions: s.StepDescriptions,
 	}
 	for _, p := range schedule.HideDefaults(s.Params, false) {
 		out.Params = append(out.Params, ScheduleParam(p))

@@ -1,4 +1,4 @@
--- Coppice schema version 94, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 95, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -3969,4 +3969,5 @@ REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_older_scheduler FROM 
 CREATE CONSTRAINT TRIGGER follow_older_scheduler AFTER INSERT OR UPDATE ON "${COPPICE_SCHEMA:-coppice}".schedule_runs INITIALLY DEFERRED FOR EACH ROW
   WHEN (current_setting('coppice.records_periods', true) IS DISTINCT FROM 'on') EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_older_scheduler();
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".schedule_runs ADD COLUMN period_value text, ADD COLUMN period_position integer;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 94; oldest program version 1';
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 95; oldest program version 1';
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".schedules ADD COLUMN descriptions jsonb;

@@ -65,11 +65,12 @@ func (d *Declarations) setAccepted(name string, accepted bool) {
 func (r *row) isDeclared() bool { return r.Owner != "" && r.clock.Sub(r.seenAt) < declarationLease }
 
 const (
-	// renewSQL renews the declarations that are in effect, by schedules_pkey. It skips locked rows.
+	// renewSQL renews the declarations that are in effect, by schedules_pkey. It skips locked rows, and those in which an older
+	// program has left the descriptions of another version.
 	renewSQL = `UPDATE {s}.schedules SET version_seen_at = now(), seen_at = now() WHERE name = ANY (ARRAY(
-			SELECT s.name FROM unnest($1::text[], $2::text[]) AS u(name, version) CROSS JOIN LATERAL (
+			SELECT s.name FROM unnest($1::text[], $2::text[], $4::boolean[]) AS u(name, version, described) CROSS JOIN LATERAL (
 				SELECT name FROM {s}.schedules s WHERE s.name = u.name AND s.version = u.version AND s.owner = $3::text
-					AND s.removed_at IS NULL FOR UPDATE SKIP LOCKED) s))
+					AND s.removed_at IS NULL AND (s.descriptions IS NOT NULL) = u.described FOR UPDATE SKIP LOCKED) s))
 		RETURNING name`
 	// undeclaredSQL reads all of schedules_pkey, without locks.
 	undeclaredSQL = `SELECT name FROM {s}.schedules WHERE name > '' AND owner = $1::text AND removed_at IS NULL
@@ -85,9 +86,10 @@ func (d *Declarations) Declare(ctx context.Context, db *pgdb.DB, trustExpiry boo
 	}
 	names := pgdb.Column(d.Schedules, (*Prepared).Name)
 	versions := pgdb.Column(d.Schedules, func(p *Prepared) string { return p.version })
+	described := pgdb.Column(d.Schedules, func(p *Prepared) bool { return p.descriptions != "" })
 	var renewed, undeclared []string
 	err = db.Batch(ctx, pgdb.TxOptions{PoolWait: pgdb.ShortPoolWait, Timeout: stepTimeout},
-		pgdb.Step{SQL: db.SQL(renewSQL), Args: []any{names, versions, d.Owner}, Rows: pgdb.ScanRows(&renewed, pgx.RowTo[string])},
+		pgdb.Step{SQL: db.SQL(renewSQL), Args: []any{names, versions, d.Owner, described}, Rows: pgdb.ScanRows(&renewed, pgx.RowTo[string])},
 		pgdb.Step{
 			SQL: db.SQL(undeclaredSQL), Args: []any{d.Owner, declarationLease.Microseconds()},
 			Rows: pgdb.ScanRows(&undeclared, pgx.RowTo[string]),

@@ -41,6 +41,8 @@ type Prepared struct {
 	kind    string
 	queues  []string
 	version string
+
+	descriptions string // as JSON, or empty; def has none
 }
 
 // Name returns the schedule's name.
@@ -71,6 +73,10 @@ func Prepare(def Definition, cipher payload.Cipher, declared bool) (*Prepared, e
 		return nil, invalidf("invalid job: %w", cipher.RedactPlanError(err))
 	}
 	def.Job, def.Document = nil, document
+	described, err := takeDescriptions(&def)
+	if err != nil {
+		return nil, err
+	}
 	hashedParams := def.Params
 	var keyID, paramsKeyID string
 	if def.Params, paramsKeyID, err = prepareParams(timing, plan.Specs[0].Args, cipher); err != nil {
@@ -91,9 +97,13 @@ func Prepare(def Definition, cipher payload.Cipher, declared bool) (*Prepared, e
 	if len(def.Params) > 0 { // all releases must give any other definition the same version
 		parts = append(parts, hashedParams, paramsKeyID)
 	}
+	descriptions := described.encode()
+	if descriptions != "" {
+		parts = append(parts, descriptions)
+	}
 	identity, _ := json.Marshal(parts) // all values were checked
 	hash := sha256.Sum256(identity)
-	return &Prepared{def: def, kind: plan.Specs[0].Kind, queues: plan.Queues(), version: fmt.Sprintf("%x", hash[:12])}, nil
+	return &Prepared{def: def, kind: plan.Specs[0].Kind, queues: plan.Queues(), version: fmt.Sprintf("%x", hash[:12]), descriptions: descriptions}, nil
 }
 
 func checkSettings(def Definition) error {

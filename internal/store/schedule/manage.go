@@ -15,9 +15,9 @@ import (
 
 const (
 	definitionColumns = `(cron, zone, start_at, end_at, jitter_us, on_missed, window_us, pace, on_overlap, pause_on_failure,
-		kind, queues, job, version, params, continue_on_failure`
+		kind, queues, job, version, params, continue_on_failure, descriptions`
 	definitionValues = `($2::text, $3::text, $4::timestamptz, $5::timestamptz, $6::bigint, $7::text, $8::bigint, $9::float8, $10::text,
-		$11::boolean, $12::text, $13::text[], $14::text::json, $15::text, $16::text::json, $17::boolean`
+		$11::boolean, $12::text, $13::text[], $14::text::json, $15::text, $16::text::json, $17::boolean, $18::text::jsonb`
 
 	// createSQL waits only for a concurrent insert of the same name.
 	createSQL = `INSERT INTO {s}.schedules ` + definitionColumns + `, name, cursor_at) VALUES ` + definitionValues + `, $1::text, now())
@@ -38,7 +38,7 @@ func (p *Prepared) args() []any {
 	return []any{
 		d.Name, d.Cron, d.Zone, orNull(d.Start), orNull(d.End), pgdb.MicrosUp(d.Jitter), string(d.Missed), pgdb.MicrosUp(d.Window), d.Pace,
 		string(d.Overlap), d.PauseOnFailure, p.kind, p.queues, string(d.Document), p.version, pgdb.OrNull(string(declared)),
-		d.ContinueOnFailure,
+		d.ContinueOnFailure, pgdb.OrNull(p.descriptions),
 	}
 }
 
@@ -100,9 +100,15 @@ func (s *locked) update(ctx context.Context, edit func(*Definition) error, by jo
 	if def.Document, err = s.document(ctx); err != nil {
 		return err
 	}
+	described, err := s.descriptions(ctx)
+	if err != nil {
+		return err
+	}
+	described.addTo(&def)
 	if err := edit(&def); err != nil {
 		return err
 	}
+	described.dropRemovedSteps(&def)
 	if def.Name != s.Name {
 		return invalidf("a schedule cannot be renamed; create another and delete this one")
 	}
@@ -116,7 +122,12 @@ func (s *locked) update(ctx context.Context, edit func(*Definition) error, by jo
 // redefine replaces the definition if it differs. The new one has no ticks in the past, except for those that are
 // pending under the same expression and zone.
 func (s *locked) redefine(ctx context.Context, p *Prepared, by jobsql.By) error {
-	if p.version == s.version {
+	described, err := s.descriptions(ctx)
+	if err != nil {
+		return err
+	}
+	sameDescriptions := described.encode() == p.descriptions // the version that an older program stores does not cover them
+	if p.version == s.version && sameDescriptions {
 		return nil
 	}
 	before, err := s.document(ctx)
@@ -148,8 +159,11 @@ func (s *locked) redefine(ctx context.Context, p *Prepared, by jobsql.By) error 
 	s.adaptBacklog()
 	s.keepQueuedPeriods(oldTiming)
 	s.notePassedOver(oldTiming)
-	return s.audit(ctx, by, "schedule_update", "kind", p.kind, "before", old, "after", settingsOf(p.def),
-		"job_changed", string(before) != string(p.def.Document))
+	detail := []any{"kind", p.kind, "before", old, "after", settingsOf(p.def), "job_changed", string(before) != string(p.def.Document)}
+	if !sameDescriptions {
+		detail = append(detail, "descriptions_changed", true)
+	}
+	return s.audit(ctx, by, "schedule_update", detail...)
 }
 
 // Delete deletes a schedule and its runs.

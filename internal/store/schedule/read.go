@@ -24,11 +24,11 @@ var hiddenExpr = `EXISTS (SELECT FROM unnest(s.queues) AS u(queue) WHERE NOT ` +
 // These statements use the primary keys and periods_attention, without locks. An overdue schedule may have missing periods that
 // have no records yet.
 var (
-	getSQL  = `SELECT ` + rowColumns + `, ` + hiddenExpr + `, job::text FROM {s}.schedules s WHERE name = $1::text`
-	listSQL = `SELECT ` + rowColumns + `, ` + hiddenExpr + `, NULL::text FROM {s}.schedules s
+	getSQL  = `SELECT ` + rowColumns + `, ` + hiddenExpr + `, job::text, descriptions::text FROM {s}.schedules s WHERE name = $1::text`
+	listSQL = `SELECT ` + rowColumns + `, ` + hiddenExpr + `, NULL::text, (descriptions - 'steps')::text FROM {s}.schedules s
 		WHERE name > $1::text AND ($2::text[] IS NULL OR queues <@ $2::text[])
 			AND NOT EXISTS (SELECT FROM unnest($4::text[]) AS u(word)
-				WHERE strpos(lower(array_to_string(queues || name || kind, ' ') COLLATE "default"), lower(u.word)) = 0)
+				WHERE strpos(lower(array_to_string(queues || name || kind || (descriptions ->> 'schedule'), ' ') COLLATE "default"), lower(u.word)) = 0)
 			AND (NOT $5::boolean OR (SELECT true FROM {s}.periods p WHERE p.schedule = s.name AND p.missing LIMIT 1)
 				OR (` + jobsql.ScheduleOverdue + ` AND paused_at IS NULL AND params::text ~ '"(date|time)":'))
 		ORDER BY name LIMIT $3::integer`
@@ -100,11 +100,13 @@ func read(ctx context.Context, db *pgdb.DB, text string, args ...any) ([]Schedul
 func rowToSchedule(from pgx.CollectableRow) (Schedule, error) {
 	var hidden bool
 	var document *string
-	r, err := scanRow(from, &hidden, &document)
+	var described descriptions
+	r, err := scanRow(from, &hidden, &document, &described)
 	if err != nil {
 		return Schedule{}, err
 	}
 	s := r.status()
+	described.addTo(&s.Definition)
 	if document != nil {
 		if s.Document = json.RawMessage(*document); hidden {
 			s.Document = json.RawMessage(jobsql.HiddenJSON)

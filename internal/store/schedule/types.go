@@ -29,6 +29,9 @@ type Definition struct {
 	Params            []params.Param
 	ContinueOnFailure bool
 	RunOnStart        bool
+
+	Description      string
+	StepDescriptions map[string]string
 }
 
 // MissedPolicy decides what happens to missed ticks.

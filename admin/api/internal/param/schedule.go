@@ -26,6 +26,9 @@ type ScheduleSettings struct {
 
 	ContinueOnFailure *bool                `json:"continue_on_failure,omitempty" doc:"A stalled run with nothing left to do holds up no other run."`
 	Params            []view.ScheduleParam `json:"params,omitempty" doc:"Each run gets them in the args of its root. The list replaces the stored one."`
+
+	Description      *string           `json:"description,omitempty" doc:"Plain text of up to 16 KiB. An empty one removes it."`
+	StepDescriptions map[string]string `json:"step_descriptions,omitempty" doc:"Of the root's children, by key or else kind. They replace the stored ones."`
 }
 
 // Form returns the settings with an expression and a job, either of which may be empty.
@@ -37,6 +40,6 @@ func (s ScheduleSettings) Form(cron string, job []byte) ops.ScheduleForm {
 	return ops.ScheduleForm{
 		Cron: cron, Zone: s.Zone, Job: job, Jitter: string(s.Jitter), Window: string(s.Window), Pace: string(s.Pace), Start: s.Start,
 		End: s.End, Missed: s.Missed, Overlap: s.Overlap, PauseOnFailure: s.PauseOnFailure, Duration: input.DurationOrSeconds,
-		ContinueOnFailure: s.ContinueOnFailure, Params: declared,
+		ContinueOnFailure: s.ContinueOnFailure, Params: declared, Description: s.Description, StepDescriptions: s.StepDescriptions,
 	}
 }

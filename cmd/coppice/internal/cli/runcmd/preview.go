@@ -8,6 +8,7 @@ import (
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external/localrun"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external/workconfig"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/importer/tabular"
+	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/util/shell"
 	"github.com/coppicehq/coppice/internal/view"
 )
@@ -15,11 +16,16 @@ import (
 // preview prints the params, and the commands in an order in which they could run.
 func preview(a *app.App, r *localrun.Run) error {
 	var text strings.Builder
+	text.WriteString(comment("# ", r.Description))
 	if len(r.Values) > 0 {
 		fmt.Fprintln(&text, "#", localrun.ParamFlags(r.Values))
 	}
+	for _, p := range r.Params {
+		text.WriteString(comment("#   ", app.TextIf(p.Description != "", p.Name+": "+p.Description)))
+	}
 	for _, s := range r.Ordered() {
 		fmt.Fprintf(&text, "# %s%s\n", s.Name, app.TextIf(len(s.Job.After) > 0, ", after "+strings.Join(s.Job.After, ", ")))
+		text.WriteString(comment("#   ", s.Description))
 		rows, known := r.Rows(s)
 		if script := s.Script(); script != "" {
 			fmt.Fprintln(&text, strings.TrimRight(script, "\n"))
@@ -36,6 +42,11 @@ func preview(a *app.App, r *localrun.Run) error {
 	}
 	_, err := fmt.Fprint(a.Out, text.String())
 	return err
+}
+
+// comment puts a prefix before each line of a description, so that a shell would run none of them.
+func comment(prefix, description string) string {
+	return app.TextIf(description != "", prefix+strings.ReplaceAll(human.Sanitize(description), "\n", "\n"+prefix)+"\n")
 }
 
 // commandLine shows the filled arguments of a step. For a script, it shows only those that come from the row.

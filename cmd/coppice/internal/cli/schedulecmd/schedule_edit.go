@@ -46,6 +46,7 @@ type scheduleFlags struct {
 	job, kind, queue, args string
 	rootArgs               json.RawMessage    // args, once read
 	pipeline               *pipelinefile.File // job, if it names such a file
+	description            string
 	fileWarnings           []string
 	paramFlags             []string
 	defaults               map[string]string // paramFlags, once read
@@ -77,6 +78,7 @@ func (f *scheduleFlags) declare(cmd *cobra.Command) {
 		cmd.Flags().StringVar(flag.value, flag.name, "", flag.help)
 		f.names = append(f.names, flag.name)
 	}
+	cmd.Flags().StringVar(&f.description, "description", "", "what the schedule is for; lists show the first line")
 	cmd.Flags().StringArrayVar(&f.paramFlags, "param", nil, "default of a declared param, as `NAME=VALUE`; repeatable")
 	cmd.Flags().BoolVar(&f.pauseOnFailure, "pause-on-failure", false, "pause when a run's root dies or its tree stalls")
 	cmd.Flags().BoolVar(&f.continueOnFailure, "continue-on-failure", false, "let later runs start although an earlier one has stalled")
@@ -98,6 +100,10 @@ func (f *scheduleFlags) read(a *app.App, cmd *cobra.Command) (err error) {
 	}
 	if cmd.Flags().Changed("continue-on-failure") {
 		f.form.ContinueOnFailure, f.given = &f.continueOnFailure, f.given+1
+	}
+	if cmd.Flags().Changed("description") {
+		f.form.Description = &f.description
+		f.given++
 	}
 	if f.defaults, err = params.ParseFlags(f.paramFlags); err != nil {
 		return app.Usage(cmd, "%v", err)

@@ -1,6 +1,7 @@
 package schedulecmd
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -43,6 +44,7 @@ func (f *scheduleFlags) applyPipeline(def *schedule.Definition) {
 		return
 	}
 	inFile := f.pipeline.Definition()
+	inFile.Description = cmp.Or(inFile.Description, def.Description)
 	switch {
 	case f.fileHasSchedule():
 		inFile.Name, inFile.Paused = def.Name, def.Paused
@@ -54,6 +56,8 @@ func (f *scheduleFlags) applyPipeline(def *schedule.Definition) {
 		def.Zone = f.pipeline.Zone
 	}
 	def.Document, def.Params = inFile.Document, inFile.Params
+	def.Description = inFile.Description
+	def.StepDescriptions = inFile.StepDescriptions
 }
 
 // applyParams makes the values of --param the defaults of a definition. That of a date or time is its offset from the tick.

@@ -56,14 +56,20 @@ periods, and they include its failed ones.`,
 	}
 	app.AddLimitFlag(cmd, &options.Limit, 100)
 	cmd.Flags().StringVar(&options.After, "after", "", "list names after this one (for paging)")
-	cmd.Flags().StringVar(&options.Search, "search", "", "only those with each of these words in their name, kind or queues")
+	cmd.Flags().StringVar(&options.Search, "search", "", "only those with all these words in name, description, kind or queues")
 	cmd.Flags().BoolVar(&options.Missing, "missing", false, "only those with missing periods")
 	a.AddJSONFlag(cmd)
 	return cmd
 }
 
 func writeSchedules(a *app.App, rows []schedule.Schedule) error {
-	t := term.NewTable("name~", "state", "cron~?", "zone~?", "kind~?", "last run?", "next tick", "recent", "failed>", "missing>")
+	headings := []string{"name~", "state", "cron~?", "zone~?", "kind~?", "last run?", "next tick", "recent", "failed>", "missing>"}
+	// A terminal has no room for another column, and a script expects one line for each schedule.
+	inColumn := a.Width() == 0 && slices.ContainsFunc(rows, func(s schedule.Schedule) bool { return s.Description != "" })
+	if inColumn {
+		headings = append(headings, "description")
+	}
+	t := term.NewTable(headings...)
 	var explain bool
 	for _, s := range view.List(rows, view.NewSchedule) {
 		last := "-"
@@ -74,8 +80,18 @@ func writeSchedules(a *app.App, rows []schedule.Schedule) error {
 		if len(s.Next) > 0 {
 			next = human.Time(&s.Next[0])
 		}
-		t.AddRow(s.Name, scheduleState(a, s), human.OneLine(s.Cron, 60), s.Zone, human.OneLine(s.Kind, 60), last, next,
-			cmp.Or(periodStrip(a, s), "none"), redUnlessZero(a, s.FailedPeriods), redUnlessZero(a, s.MissingPeriods))
+		cells := []any{
+			s.Name, scheduleState(a, s), human.OneLine(s.Cron, 60), s.Zone, human.OneLine(s.Kind, 60), last, next,
+			cmp.Or(periodStrip(a, s), "none"), redUnlessZero(a, s.FailedPeriods), redUnlessZero(a, s.MissingPeriods),
+		}
+		summary, _, _ := strings.Cut(s.Description, "\n")
+		summary = human.OneLine(summary, 120)
+		if inColumn {
+			t.AddRow(append(cells, summary)...)
+		} else {
+			t.AddRow(cells...)
+			t.AddNote(summary)
+		}
 		explain = explain || slices.ContainsFunc(s.Recent, func(p view.RecentPeriod) bool { return p.State != "completed" })
 	}
 	if explain {

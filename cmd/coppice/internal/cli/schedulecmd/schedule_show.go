@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -85,8 +87,13 @@ func scheduleFields(a *app.App, s view.Schedule) []term.Field {
 		}
 		return formatTick(at.In(zone))
 	}
+	declared := view.List(s.Params, func(p view.ScheduleParam) string { return withDescription(describeParam(p), p.Description) })
+	steps := view.List(slices.Sorted(maps.Keys(s.StepDescriptions)), func(name string) string {
+		return withDescription(human.OneLine(name, 200), s.StepDescriptions[name])
+	})
 	fields := []term.Field{
 		{"schedule", s.Name},
+		{"description", human.Sanitize(s.Description)},
 		{"state", scheduleState(a, s)},
 		{"paused", app.TextIf(s.PausedAt != nil, inZone(s.PausedAt)+" by "+human.OneLine(s.PausedBy, 200))},
 		{"pause note", human.OneLine(s.PauseNote, 2000)},
@@ -98,7 +105,8 @@ func scheduleFields(a *app.App, s view.Schedule) []term.Field {
 		{"declared by", human.OneLine(s.Owner, 200)},
 		{"kind", human.OneLine(s.Kind, tree.MaxKindBytes)},
 		{"queues", human.OneLine(strings.Join(s.Queues, ", "), 2000)},
-		{"params", strings.Join(view.List(s.Params, describeParam), "\n")},
+		{"params", strings.Join(declared, "\n")},
+		{"steps", strings.Join(steps, "\n")},
 		{"job", app.FormatJSON(s.Job)},
 		{"jitter", app.TextIf(s.JitterSeconds > 0, seconds(s.JitterSeconds))},
 		{"start", inZone(s.Start)},
@@ -122,6 +130,11 @@ func scheduleFields(a *app.App, s view.Schedule) []term.Field {
 func isTree(document json.RawMessage) bool {
 	var root struct{ Children []struct{} }
 	return json.Unmarshal(document, &root) == nil && len(root.Children) > 0
+}
+
+// withDescription indents a description, if there is one, below a line.
+func withDescription(line, description string) string {
+	return line + app.TextIf(description != "", strings.ReplaceAll("\n"+human.Sanitize(description), "\n", "\n  "))
 }
 
 func describeParam(p view.ScheduleParam) string {

@@ -38,6 +38,13 @@ func (f *File) Definition() schedule.Definition {
 		def = *f.Schedule
 	}
 	def.Name, def.Document, def.Params = f.Name, encode(f.Tree(nil)), f.Params
+	def.Description = f.Description
+	def.StepDescriptions = map[string]string{}
+	for _, s := range f.allSteps() {
+		if s.Description != "" {
+			def.StepDescriptions[s.Name] = s.Description
+		}
+	}
 	return def
 }
 

@@ -16,6 +16,8 @@ type commandValues struct {
 	command, script, finalizer, dir, env, passEnv, fatalCodes *value
 
 	first *value // the first of them in the file
+
+	defaultEnv, defaultPassEnv *value // the variables that a step gets from "defaults"
 }
 
 func (c *commandValues) fields() fields {
@@ -38,6 +40,10 @@ func (c *commandValues) work() *value { return cmp.Or(c.command, c.script) }
 
 func (l *loader) command(values *commandValues) (*program.Command, error) {
 	c := &program.Command{Dir: l.dir}
+	pass := func(v value) error { return v.oneOrMore(func(name value) error { return l.passVariable(c, name) }) }
+	set := func(v value) error {
+		return v.entries(func(name, entry value) error { return setVariable(c, name, entry) })
+	}
 	for _, field := range []struct {
 		value *value
 		read  func(value) error
@@ -50,10 +56,10 @@ func (l *loader) command(values *commandValues) (*program.Command, error) {
 			_, err := os.Stat(dir + string(os.PathSeparator) + ".")
 			return dir, err
 		})},
-		{values.passEnv, func(v value) error { return v.oneOrMore(func(name value) error { return l.passVariable(c, name) }) }},
-		{values.env, func(v value) error {
-			return v.entries(func(name, entry value) error { return setVariable(c, name, entry) })
-		}},
+		{values.defaultPassEnv, pass},
+		{values.defaultEnv, set},
+		{values.passEnv, pass},
+		{values.env, set},
 		{values.command, func(v value) (err error) { c.Work, err = l.program(c, v); return err }},
 		{values.script, func(v value) (err error) { c.Work, err = l.script(v); return err }},
 		{values.finalizer, func(v value) (err error) { c.Finalize, err = l.program(c, v); return err }},

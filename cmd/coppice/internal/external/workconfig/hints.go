@@ -33,7 +33,9 @@ func portingHint(name string, known fields) string {
 		{"pokeinterval", "after", sensor},
 		{"always triggerrule", "after", cleanup},
 		{"finally onexit handleron", "steps", `use a last step together with "on_failure", as in docs/guides/porting.md`},
-		{"env passenv dir maxattempts backoff", "steps", "it belongs in each step that needs it"},
+		{"env passenv dir maxattempts backoff", "steps", `it belongs in each step that needs it, or in "defaults"`},
+		{"defaultargs", "defaults", ""},
+		{"doc docmd desc help", "description", ""},
 		{"format", "date", `a date is always YYYY-MM-DD; a script can shorten it, as in "${day%-*}"`},
 	} {
 		if known[hint.field] == nil || !slices.Contains(strings.Fields(hint.names), name) {

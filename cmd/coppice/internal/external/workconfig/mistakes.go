@@ -50,8 +50,8 @@ func (r review) check(values *commandValues) {
 	} else {
 		r.arguments(value{values.command.node, r.owner.path}, r.template.args, sample)
 	}
-	if values.env != nil {
-		_ = values.env.entries(func(name, entry value) error { // it has been read before
+	for _, env := range present(values.defaultEnv, values.env) {
+		_ = env.entries(func(name, entry value) error { // it has been read before
 			r.config.noteSetting(name.node.Value, setting{r.positionOf(name), &entry.node.Value})
 			r.filledText(entry, entry.node.Value)
 			return nil

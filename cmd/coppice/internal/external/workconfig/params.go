@@ -40,7 +40,7 @@ func readParam(p *params.Param, v value) error {
 	var required bool
 	err := v.object(fields{
 		"default": parsed(&p.Default, optional), "required": parsed(&required, boolean),
-		"date": parsed(&p.Date, verbatim), "time": parsed(&p.Time, verbatim),
+		"date": parsed(&p.Date, verbatim), "time": parsed(&p.Time, verbatim), "description": description(&p.Description),
 	})
 	if err == nil && p.Required() != required {
 		return v.errorf(`expected exactly one of "default", "date", "time" and "required: true"`)

@@ -33,6 +33,8 @@ type Pipeline struct {
 	Steps     []*Step        // in the order of the file
 	OnFailure *Step          // may be nil
 
+	Description string // may be empty
+
 	byName map[string]*Step // the steps that were read from the file
 }
 
@@ -69,6 +71,9 @@ type pipelineLoader struct {
 	*loader
 	*Pipeline
 	values map[*Step]value
+
+	defaults     *value // may be nil
+	defaultsSize int    // how many values they add to each step
 }
 
 func newPipelineLoader(path string, getenv func(name string) string) *pipelineLoader {
@@ -85,6 +90,7 @@ func LoadPipeline(path string, getenv func(name string) string) (*Pipeline, erro
 	err := l.load(path, l.parse)
 	l.found = nil
 	l.values = nil
+	l.defaults = nil
 	l.reading = reading{}
 	return l.Pipeline, err
 }
@@ -126,6 +132,7 @@ func (l *pipelineLoader) parse(text string, mustBeJSON bool) error {
 	delete(known, "queues")                          // the steps name them
 	known["$schema"] = parsed(new(string), verbatim) // for editors
 	known["name"] = parsed(&l.Name, pipelineName)
+	known["description"] = description(&l.Description)
 	known["zone"] = parsed(&l.Zone, zoneName)
 	known["params"] = func(v value) error { return v.entries(l.addParam) }
 	known["deadline"] = duration(&l.Deadline, time.Millisecond, tree.MaxDuration)
@@ -137,6 +144,7 @@ func (l *pipelineLoader) parse(text string, mustBeJSON bool) error {
 	}{
 		{name: "schedule", read: l.readSchedule},
 		{name: "kinds", read: known["kinds"]},
+		{name: "defaults", read: l.readDefaults},
 		{name: "steps", read: l.readSteps},
 		{name: failureStep, read: l.readFailureStep},
 	}

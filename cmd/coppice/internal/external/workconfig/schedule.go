@@ -74,6 +74,16 @@ func (l *pipelineLoader) readSchedule(v value) error {
 	return v.wrap(err)
 }
 
+// description returns a function for [fields] that stores a description. The pipeline's schedule keeps them all.
+func description(into *string) func(value) error {
+	return func(v value) error {
+		if _, err := v.text(); err != nil {
+			return err
+		}
+		return parsed(into, schedule.CleanDescription)(v)
+	}
+}
+
 // oneOf returns a function for [fields] that stores one of several policies.
 func oneOf[S ~string](into *S, known ...S) func(value) error {
 	return parsed(into, func(text string) (S, error) { return input.Name("policy", text, known) })

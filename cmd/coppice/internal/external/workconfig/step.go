@@ -25,6 +25,8 @@ type Step struct {
 	Kind     Kind        // its Command may be incomplete
 	Each     *Each       // nil: the command runs once
 
+	Description string // may be empty
+
 	MaxRunning int // how many of its rows or children may run at once; 0: no limit
 
 	Args         []string // of the command, with placeholders; nil for a signal step
@@ -82,12 +84,10 @@ func (l *pipelineLoader) addStep(name, v value) error {
 	return name.wrap(errors.Join(tree.CheckKey(s.Name), tree.CheckKind(s.Kind.Name)))
 }
 
-func (l *pipelineLoader) step(s *Step, v value) error {
-	if v.node.Kind != yaml.MappingNode {
-		return v.errorf(`expected an object with "command" or "script"`)
-	}
-	var command commandValues
+// stepFields returns the fields that a step can have.
+func (l *pipelineLoader) stepFields(s *Step, command *commandValues) fields {
 	known := command.fields()
+	known["description"] = description(&s.Description)
 	known["timeout"] = parsed(&s.Kind.Timeout, Timeout)
 	known["backoff"] = s.Kind.readBackoff
 	known["max_attempts"] = integer(s.Job.MaxAttempts, 1, 10_000)
@@ -104,7 +104,19 @@ func (l *pipelineLoader) step(s *Step, v value) error {
 		known["tolerate_ratio"] = parsed(&s.Job.TolerateRatio, input.Share)
 		known["wait_for"] = s.readSignal
 	}
+	return known
+}
+
+func (l *pipelineLoader) step(s *Step, v value) error {
+	if v.node.Kind != yaml.MappingNode {
+		return v.errorf(`expected an object with "command" or "script"`)
+	}
+	var command commandValues
+	known := l.stepFields(s, &command)
 	if err := cmp.Or(v.object(known), v.entries(refuseEmptyEach)); err != nil {
+		return err
+	}
+	if err := l.applyDefaults(s, v, known, &command); err != nil {
 		return err
 	}
 	if s.Each != nil && s.Each.Step != "" && !slices.Contains(s.Job.After, s.Each.Step) {

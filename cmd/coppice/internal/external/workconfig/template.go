@@ -86,11 +86,11 @@ func (l *loader) readVariableNames(t *template, values *commandValues) (err erro
 		}
 		return nil
 	}
-	if values.passEnv != nil {
-		err = values.passEnv.oneOrMore(add)
+	for _, v := range present(values.defaultPassEnv, values.passEnv) {
+		err = cmp.Or(err, v.oneOrMore(add))
 	}
-	if values.env != nil && err == nil {
-		err = values.env.entries(func(name, _ value) error { return add(name) })
+	for _, v := range present(values.defaultEnv, values.env) {
+		err = cmp.Or(err, v.entries(func(name, _ value) error { return add(name) }))
 	}
 	return err
 }
