@@ -77,6 +77,7 @@ func Prepare(def Definition, cipher payload.Cipher, declared bool) (*Prepared, e
 	if err != nil {
 		return nil, err
 	}
+	timing.def.Params = def.Params // without their descriptions
 	hashedParams := def.Params
 	var keyID, paramsKeyID string
 	if def.Params, paramsKeyID, err = prepareParams(timing, plan.Specs[0].Args, cipher); err != nil {
