@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/live/control"
+	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -160,10 +161,11 @@ func (s *step) markStarted(ctx context.Context, r *run, id tree.ID) error {
 	return s.holdGivingWay(ctx)
 }
 
-func (s *step) insert(ctx context.Context, r *run) (id tree.ID, duplicate bool, err error) {
+// documentOf returns the tree of a run.
+func (s *step) documentOf(ctx context.Context, r *run) (_ *treedoc.Job, err error) {
 	if s.job == nil {
 		if s.job, err = s.document(ctx); err != nil {
-			return 0, false, err
+			return nil, err
 		}
 	}
 	zone := s.Zone // a trigger also works on a host that does not know the zone
@@ -172,14 +174,22 @@ func (s *step) insert(ctx context.Context, r *run) (id tree.ID, duplicate bool, 
 	}
 	job, err := decodeJob(s.job, s.Name, zone, r.ScheduledAt, r.Cause)
 	if err != nil {
-		return 0, false, err
+		return nil, err
 	}
 	decryptArgs(s.db.Cipher(), job)
 	if err := s.setParams(job, r); err != nil {
-		return 0, false, err
+		return nil, err
 	}
 	if r.Cause == CauseBackfill || s.isCatchingUp(r) {
 		dropDedupPeriods(job, r.Cause == CauseBackfill)
+	}
+	return job, nil
+}
+
+func (s *step) insert(ctx context.Context, r *run) (id tree.ID, duplicate bool, err error) {
+	job, err := s.documentOf(ctx, r)
+	if err != nil {
+		return 0, false, err
 	}
 	node, err := job.Node()
 	if err != nil {
