@@ -116,6 +116,7 @@ const (
 	HistoryDay     = integrity.HistoryDay     // only a purge drops a history partition
 	ScheduleRuns   = integrity.ScheduleRuns   // a schedule handles each tick once
 	PeriodRecord   = integrity.PeriodRecord   // the record of a period agrees with its tree
+	StepNeeds      = integrity.StepNeeds      // a step is blocked until its needs are met, and no longer
 	RemoteQueue    = integrity.RemoteQueue    // a remote worker runs only jobs of its queues
 )
 

@@ -22,13 +22,15 @@ const (
 	ReasonRejected Reason = "rejected"
 	// ReasonSignalTimeout means that no signal arrived for a [WaitFor] step within its timeout.
 	ReasonSignalTimeout Reason = "signal_timeout"
+	// ReasonNeedTimeout means that a [Need] of the step was not met within its timeout.
+	ReasonNeedTimeout Reason = "need_timeout"
 )
 
 // Reasons returns all reasons.
 func Reasons() []Reason {
 	return []Reason{
 		ReasonFatal, ReasonAttemptsSpent, ReasonAgeSpent, ReasonUndecodable, ReasonBadResult, ReasonBadFanOut,
-		ReasonLost, ReasonFailFast, ReasonNeverSealed, ReasonByHand, ReasonEffectInFlight, ReasonRejected, ReasonSignalTimeout,
+		ReasonLost, ReasonFailFast, ReasonNeverSealed, ReasonByHand, ReasonEffectInFlight, ReasonRejected, ReasonSignalTimeout, ReasonNeedTimeout,
 	}
 }
 

@@ -41,6 +41,9 @@ func fixedColumns() map[string][]string {
 		},
 		"periods":       {"starts_at", "tick"},
 		"period_runs":   {"starts_at", "tick"},
+		"need_edges":    {"starts_at", "tick"},
+		"need_checks":   {"starts_at"},
+		"need_repeats":  {"starts_at"},
 		"schedule_runs": {"scheduled_at", "through_at", "started_at"},
 	}
 }

@@ -38,6 +38,10 @@ func unusedTables() map[string]string {
 		"bulk_children":  "a canary deletes the rows that it has counted, and the rest go with its bulk operation",
 		"expected_logs":  "a reaper deletes a row when its log has arrived or its job is gone",
 		"period_changes": "a transaction deletes its rows when it commits",
+		"need_steps":     "its rows are deleted with their row of period_runs",
+		"need_edges":     "its rows are deleted with their row of period_runs",
+		"need_checks":    "any scheduler deletes its rows",
+		"need_repeats":   "its rows are deleted when their bulk operation ends",
 		"archived_jobs":  "at most one row for each dead letter",
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine/internal/bridge"
 	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/internal/store/base/needs"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 )
 
@@ -54,9 +55,10 @@ type pendingSchedule struct {
 	Offset   time.Duration
 }
 
-// pendingSchedulesSQL scans schedules, without locks.
+// pendingSchedulesSQL scans schedules, without locks. The row without a name stands for the steps with needs.
 const pendingSchedulesSQL = `SELECT name, due_at, watching, clock_offset_us * 1000 FROM {s}.schedules
-	WHERE due_at IS NOT NULL AND coalesce(owner, $1::text) = $1::text`
+	WHERE due_at IS NOT NULL AND coalesce(owner, $1::text) = $1::text
+	UNION ALL SELECT '', due_at, false, 0 FROM (SELECT ` + needs.DueAt + `) AS n(due_at) WHERE due_at IS NOT NULL`
 
 func (e *Env) pendingSchedules(ctx context.Context) ([]pendingSchedule, error) {
 	pending, err := pgdb.QueryAll(ctx, e.db, pgdb.AdHoc(), pgx.RowToStructByPos[pendingSchedule], pendingSchedulesSQL, scheduleOwner)

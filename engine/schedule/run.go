@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -31,7 +32,7 @@ const (
 
 // RunDue declares the schedules of the configuration, handles each schedule that is due once, and returns how many runs
 // it started. It suits tests and programs that are started periodically. Paced ticks may remain. A schedule that fails
-// does not stop the others, and the errors are joined.
+// does not stop the others, and the errors are joined. It also releases the steps whose needs are met.
 func (s *Scheduler) RunDue(ctx context.Context) (started int, err error) {
 	startup{s}.Begin()
 	home, err := s.home(ctx)
@@ -47,11 +48,18 @@ func (s *Scheduler) runDue(ctx context.Context) (started int, err error) {
 		return 0, err
 	}
 	pending, err := s.runner.Pending(ctx, 0)
+	if slices.Contains(pending, rows.Pending{}) { // a run that only waits must be known as such before the next tick
+		failures = append(failures, s.runner.ReleaseNeeds(ctx))
+		pending, err = s.runner.Pending(ctx, 0)
+	}
 	for _, p := range pending {
-		if (p.In == 0 || p.Watching) && ctx.Err() == nil {
+		if p.Name != "" && (p.In == 0 || p.Watching) && ctx.Err() == nil {
 			result, err := s.step(ctx, p.Name, true)
 			started, failures = started+len(result.Started), append(failures, err)
 		}
+	}
+	if started > 0 && ctx.Err() == nil {
+		failures = append(failures, s.runner.ReleaseNeeds(ctx))
 	}
 	s.flush(ctx)
 	return started, errors.Join(append(failures, err, ctx.Err())...)
@@ -115,6 +123,7 @@ func (s *Scheduler) run(ctx context.Context) error {
 	}
 	defer l.failures.Flush()
 	defer s.flush(context.WithoutCancel(ctx))
+	defer l.startReleaser(ctx)()
 	for {
 		wait, err := l.pass(ctx)
 		switch {
@@ -151,6 +160,7 @@ type loop struct {
 	declaredAt        time.Time
 	interruptedAt     time.Time        // when the database may last have been out of reach
 	retries           map[string]retry // by schedule; local, because other hosts may succeed
+	needsDue          chan struct{}    // wakes the releaser
 }
 
 type retry struct {
@@ -177,9 +187,13 @@ func (l *loop) pass(ctx context.Context) (time.Duration, error) {
 	wait := min(l.poll, rows.DeclareEvery)
 	var due []string
 	for _, p := range pending {
-		if in := max(p.In, time.Until(l.retries[p.Name].at)); in > 0 {
+		switch in := max(p.In, time.Until(l.retries[p.Name].at)); {
+		case in > 0:
 			wait = min(wait, in)
-		} else {
+		case p.Name == "":
+			l.wakeReleaser()
+			wait = min(wait, lockedGap) // a release often leads to another
+		default:
 			due = append(due, p.Name)
 		}
 	}

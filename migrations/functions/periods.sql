@@ -200,6 +200,7 @@ BEGIN
       UPDATE period_runs SET due_at = DEFAULT WHERE root_id = previous;
     END IF;
   END IF;
+  PERFORM _follow_needs(run, was.state, previous, changes);
 END $$;
 
 -- Applies all changes of a transaction when it commits, in the order of their periods. By then it waits for no job, so the records
@@ -254,6 +255,9 @@ BEGIN
   IF NOT EXISTS (SELECT FROM period_runs WHERE root_id = root) THEN
     INSERT INTO period_changes (root_id, job_id, event) SELECT root_id, root_id, what FROM failure_jobs WHERE job_id = j.id AND undoes
     ON CONFLICT DO NOTHING;
+    IF strpos(j.meta::text, '"coppice.needs":') > 0 THEN -- its schedule is gone, so it would wait forever
+      INSERT INTO need_checks (root_id) SELECT root_id FROM jobs WHERE id = j.id;
+    END IF;
     RETURN NULL;
   END IF;
   job := coalesce((SELECT job_id FROM period_steps WHERE root_id = root AND job_id = j.id), root);
@@ -310,12 +314,17 @@ CREATE FUNCTION coppice._record_rerun(old_root bigint, new_root bigint) RETURNS 
 LANGUAGE plpgsql AS
 $$ BEGIN
   WITH added AS (
-    INSERT INTO period_runs (root_id, rerun_of, schedule, tick, cause, starts_at, position, kind, value)
-    SELECT new_root, old_root, r.schedule, r.tick, r.cause, r.starts_at, r.position, r.kind, r.value FROM period_runs r
+    INSERT INTO period_runs (root_id, rerun_of, schedule, tick, cause, starts_at, position, kind, value, named_value)
+    SELECT new_root, old_root, r.schedule, r.tick, r.cause, r.starts_at, r.position, r.kind, r.value, r.named_value FROM period_runs r
     WHERE r.root_id = old_root AND new_root IS NOT NULL ON CONFLICT DO NOTHING RETURNING root_id
   ) INSERT INTO period_changes (root_id, job_id, event) SELECT root_id, root_id, 'started' FROM added ON CONFLICT DO NOTHING;
   IF NOT FOUND THEN
     PERFORM _record_older_rerun(old_root, new_root) FROM jobs WHERE id = new_root AND strpos(meta::text, '"coppice.scheduled_at":') > 0;
+    IF (SELECT strpos(meta::text, '"coppice.schedule":') > 0 FROM jobs WHERE id = new_root)
+        AND NOT EXISTS (SELECT FROM period_runs WHERE root_id = new_root) AND EXISTS (SELECT FROM jobs
+          WHERE root_id = new_root AND parent_id BETWEEN new_root AND new_root AND strpos(meta::text, '"coppice.needs":') > 0) THEN
+      RAISE object_not_in_prerequisite_state USING MESSAGE = format('tree %s has steps with needs, and its schedule has been deleted', old_root);
+    END IF;
   END IF;
 END $$;
 

@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/needs"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/tree"
@@ -36,14 +37,16 @@ type Runner struct {
 
 // Pending is a schedule that has work, or soon will.
 type Pending struct {
-	Name     string
+	Name     string        // empty: the work is that of [Runner.ReleaseNeeds]
 	In       time.Duration // until it is due; zero: it is
 	Watching bool          // it waits for a run to end, and may have work before it is due
 }
 
 // pendingSQL uses schedules_due, without locks.
-var pendingSQL = `SELECT name, ` + pgdb.Nanos("due_at - now()") + `, watching FROM {s}.schedules
-	WHERE due_at <= now() + $1::bigint * interval '1 microsecond' AND (owner IS NULL OR name = ANY ($2::text[])) ORDER BY due_at`
+var pendingSQL = `SELECT name, ` + pgdb.Nanos("due_at - now()") + `, watching FROM (
+		SELECT name, due_at, watching FROM {s}.schedules WHERE owner IS NULL OR name = ANY ($2::text[])
+		UNION ALL (SELECT '', ` + needs.DueAt + `, false OFFSET 0)) work
+	WHERE due_at <= now() + $1::bigint * interval '1 microsecond' ORDER BY due_at`
 
 // Pending lists the schedules that are due within a time or wait for a run, the earliest first.
 func (r *Runner) Pending(ctx context.Context, within time.Duration) ([]Pending, error) {

@@ -53,6 +53,7 @@ func (on Handlers) byChannel(db *pgdb.DB) map[string]func(string) {
 			}
 		},
 		SettingsChannel(db):  on.Changed,
+		needsChannel(db):     needsHandler(db),
 		directiveChannel(db): idHandler(on.Directives),
 	}
 }

@@ -27,7 +27,7 @@ type Schedule struct {
 	Now    time.Time      // from which the defaults count
 }
 
-// Match returns the period of a run with the given params. It is zero unless the other params are those that the period's tick gives.
+// Match returns the period of a run with the given params. Unless the other params are those of its tick, it has only a value.
 // If several ticks share the value, the run makes up the first missing one, or else repeats the latest.
 func (s Schedule) Match(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, given map[string]string) (Period, error) {
 	p := s.match(db.Cipher(), given)
@@ -69,7 +69,7 @@ func (s Schedule) match(cipher payload.Cipher, given map[string]string) Period {
 		at = p.Tick
 	}
 	if usual, err := params.Resolve(declared, own, at.In(s.Cron.Location())); err != nil || !maps.Equal(usual, values) {
-		return Period{}
+		return Period{Value: p.Value}
 	}
 	p.Tick = s.Now
 	return p
@@ -116,8 +116,8 @@ const mayRecordSQL = `SELECT bool_and(has_table_privilege(to_regclass(format('%I
 	FROM (VALUES ('schedules', 'SELECT'), ('periods', 'SELECT'), ('period_runs', 'SELECT'), ('period_runs', 'INSERT'), ('period_runs', 'UPDATE'),
 		('period_changes', 'INSERT')) AS needed(t, p)`
 
-// OfInsert returns the run, without its ID, that the root of a pipeline file would be. It has no schedule if the tree is no run of a
-// period. Of several schedules of the file, the file's own comes first.
+// OfInsert returns the run, without its ID, that the root of a pipeline file would be. It has no kind if the tree is no run of a
+// period, and no schedule if its params name none. Of several schedules of the file, the file's own comes first.
 func OfInsert(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root *tree.Spec) (Run, error) {
 	var allowed bool
 	if err := pgdb.QueryTx(ctx, tx, db.SQL(mayRecordSQL), nil, pgdb.ScanTxRow(&allowed)); err != nil || !allowed {
@@ -125,16 +125,23 @@ func OfInsert(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root *tree.Spec) (Ru
 	}
 	const ofFile = `kind = $1::text AND queues[1] = $2::text ORDER BY kind <> '` + params.RootKindPrefix + `' || name, name`
 	schedules, err := readSchedules(ctx, db, tx, ofFile, root.Kind, root.Queue)
+	var other Run
 	for _, s := range schedules {
 		given := s.paramsIn(db.Cipher(), root.Kind, root.Args)
 		if given == nil {
 			continue
 		}
-		if p, err := s.Match(ctx, db, tx, given); err != nil || p.Kind != "" {
-			return Run{Schedule: s.Name, Period: p, Cause: "insert"}, err
+		p, err := s.Match(ctx, db, tx, given)
+		p.Tick = s.Now
+		run := Run{Schedule: s.Name, Period: p, Cause: "insert"}
+		if err != nil || p.Kind != "" {
+			return run, err
+		}
+		if other.Schedule == "" && p.Value != "" {
+			other = run
 		}
 	}
-	return Run{}, err
+	return other, err
 }
 
 // leaveSQL takes the run $1 from its period, which goes back to its latest other run. Without one, a period that was due counts as
@@ -171,7 +178,7 @@ func FollowEdit(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, kind
 		return nil
 	}
 	p, err := s.Match(ctx, db, tx, given)
-	if err != nil || (p.Kind == r.Kind && p.Start.Equal(r.Start)) {
+	if err != nil || (p.Kind != "" && p.Kind == r.Kind && p.Start.Equal(r.Start)) {
 		return err
 	}
 	if err := db.ExecTx(ctx, tx, leaveSQL, int64(root)); err != nil {

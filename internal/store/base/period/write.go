@@ -10,11 +10,12 @@ import (
 
 // startSQL locks only new rows. The run exists already if it supersedes another.
 const startSQL = `WITH run AS (
-		INSERT INTO {s}.period_runs (root_id, schedule, tick, cause, kind, starts_at, position, value)
+		INSERT INTO {s}.period_runs (root_id, schedule, tick, cause, kind, starts_at, position, value, named_value)
 		VALUES ($1::bigint, $2::text, $3::timestamptz, $4::text, nullif($5::text, ''), CASE WHEN $5::text <> '' THEN $6::timestamptz END,
-			CASE WHEN $5::text <> '' THEN $7::integer END, nullif($8::text, ''))
+			CASE WHEN $5::text <> '' THEN $7::integer END, CASE WHEN $5::text <> '' THEN $8::text END,
+			CASE WHEN $5::text = '' THEN nullif($8::text, '') END)
 		ON CONFLICT (root_id) DO UPDATE SET tick = excluded.tick, cause = excluded.cause, kind = excluded.kind, starts_at = excluded.starts_at,
-			position = excluded.position, value = excluded.value
+			position = excluded.position, value = excluded.value, named_value = excluded.named_value
 	) INSERT INTO {s}.period_changes (root_id, job_id, event) VALUES ($1::bigint, $1::bigint, 'started') ON CONFLICT DO NOTHING`
 
 // Start records a tree that tx has inserted. At the commit, it becomes the current tree of its period.

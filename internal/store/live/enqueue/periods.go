@@ -9,12 +9,13 @@ import (
 	"github.com/coppicehq/coppice/internal/params"
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/needs"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// periodRuns holds the trees of a plan that are runs of periods, by the indexes of their roots.
+// periodRuns holds the trees of a plan that are runs of periods or have needs, by the indexes of their roots.
 type periodRuns map[int]period.Run
 
 // findPeriodRuns finds the runs of pipeline files that have the params of a period. It returns a plan in which their jobs name the
@@ -22,19 +23,21 @@ type periodRuns map[int]period.Run
 func findPeriodRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan) (_ *tree.Plan, runs periodRuns, _ error) {
 	for i := 1; i < len(plan.Specs); i++ {
 		root := &plan.Specs[i-1]
-		if plan.Specs[i].Root != i-1 || !strings.HasPrefix(root.Kind, params.RootKindPrefix) || root.Meta[reserved.Schedule] != "" ||
-			strings.HasPrefix(root.Queue, jobsql.LocalRunPrefix) {
+		if plan.Specs[i].Root != i-1 {
 			continue
 		}
-		if tx == nil {
-			tx = db.Autocommit()
-		}
-		run, err := period.OfInsert(ctx, db, tx, root)
+		run, err := runOfInsert(ctx, db, tx, root)
 		if err != nil {
 			return nil, nil, wrapInsert(db, err)
 		}
-		if run.Schedule == "" {
+		switch step := firstWithNeeds(plan, i-1); {
+		case step < 0 && run.Kind == "":
 			continue
+		case run.Schedule == "" && root.Meta[reserved.Schedule] == "":
+			return nil, nil, &tree.InvalidError{
+				Path: plan.Path(step), Kind: plan.Specs[step].Kind, Field: "needs",
+				Problem: "they apply to a period of a schedule, and this tree belongs to none; trigger its schedule instead",
+			}
 		}
 		if runs == nil {
 			runs = periodRuns{}
@@ -42,13 +45,34 @@ func findPeriodRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Pla
 			plan.Specs = slices.Clone(plan.Specs)
 		}
 		runs[i-1] = run
-		for j := i - 1; j < len(plan.Specs) && plan.Specs[j].Root == i-1; j++ {
+		for j := i - 1; run.Schedule != "" && j < len(plan.Specs) && plan.Specs[j].Root == i-1; j++ {
 			meta := map[string]string{reserved.Schedule: run.Schedule}
 			maps.Copy(meta, plan.Specs[j].Meta)
 			plan.Specs[j].Meta = meta
 		}
 	}
 	return plan, runs, nil
+}
+
+// runOfInsert is [period.OfInsert] for the root of a pipeline file that no scheduler or local run inserts.
+func runOfInsert(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root *tree.Spec) (period.Run, error) {
+	if !strings.HasPrefix(root.Kind, params.RootKindPrefix) || root.Meta[reserved.Schedule] != "" || strings.HasPrefix(root.Queue, jobsql.LocalRunPrefix) {
+		return period.Run{}, nil
+	}
+	if tx == nil {
+		tx = db.Autocommit()
+	}
+	return period.OfInsert(ctx, db, tx, root)
+}
+
+// firstWithNeeds returns the index of the first step of a root that has needs, or -1.
+func firstWithNeeds(plan *tree.Plan, root int) int {
+	for i := root + 1; i < len(plan.Specs) && plan.Specs[i].Root == root; i++ {
+		if s := &plan.Specs[i]; s.Blocked() && s.Meta[reserved.Needs] != "" {
+			return i
+		}
+	}
+	return -1
 }
 
 // record makes the runs that were inserted the current trees of their periods.
@@ -64,7 +88,13 @@ func (runs periodRuns) record(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, in *
 			continue
 		}
 		run.Root = in.out[i].ID
-		if err := period.Start(ctx, db, tx, run); err != nil {
+		var err error
+		if run.Schedule != "" {
+			err = period.Start(ctx, db, tx, run)
+		} else { // a scheduler records its run itself; if the metadata was only copied from one, the steps must not wait forever
+			err = needs.Check(ctx, db, tx, int64(run.Root))
+		}
+		if err != nil {
 			return err
 		}
 	}

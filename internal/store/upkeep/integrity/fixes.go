@@ -63,6 +63,8 @@ func fixes() []fix {
 			UNION ALL SELECT -n, queue, kind, reason, fingerprint FROM ` + deadletter.DeadTallies + ` t) AS both_counts
 		GROUP BY queue, kind, reason, fingerprint HAVING sum(n) <> 0`},
 		{PeriodRecord, periodRecordFix},
+		{StepNeeds, blockEarlySQL},
+		{StepNeeds, recheckStuckSQL},
 	}
 }
 

@@ -132,7 +132,7 @@ func rules(history bool) []rule {
 		   format('it is %s and parked, of group %L and limit %L, which have capacity', j.state, j.group_key, j.limit_key) AS detail
 		 FROM {s}.jobs j WHERE (j.parked AND j.state <> 'ready') OR ` + claim.StrandedJob,
 		},
-		{StuckDependent, "A blocked job waits for a live or dead job.", stuckDependentRule},
+		{StuckDependent, "A blocked job waits for a live or dead job.", stuckDependentRule + withoutNeeds},
 		{EarlyDependent, "A job is blocked while a dependency is live or dead.", earlyDependentRule},
 		{
 			UndoneTree, "A tree whose work a failure job undoes is not live until it is retried.",
@@ -143,6 +143,7 @@ func rules(history bool) []rule {
 		{TallyCount, "The tallies of a group of dead letters add up to their number.", tallyRule},
 		{ScheduleRuns, "A schedule handles each tick once, and has at most one queued run.", scheduleRunsRule},
 		{PeriodRecord, "The record of a period agrees with its tree.", periodRecordRule},
+		{StepNeeds, "A step is blocked until its needs are met, and no longer.", stepNeedsRule},
 		{RemoteQueue, "A remote worker runs only jobs of its queues.", remoteQueueRule},
 		{
 			HistoryDefault, "The history has a default partition for rows that fit no daily partition.",

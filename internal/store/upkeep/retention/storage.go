@@ -121,7 +121,7 @@ func kindsOfData(periods map[Records]Period, history, dead []queuePeriod) []Usag
 		records(Idle, " after last use", "queues"),
 		records(Tokens, " after they expire or are revoked", "api_tokens"),
 		records(LocalRuns, "", ""), // their jobs are counted with all others
-		records(SchedulePeriods, "", "periods period_runs period_steps period_changes"),
+		records(SchedulePeriods, "", "periods period_runs period_steps period_changes need_steps need_edges need_repeats need_checks"),
 		data("statistics", human.Duration(stats.HourRetention), "queue_stats"),
 		data("passes", "the last "+human.Count(MaxPasses)+" of each type", "passes"),
 	}
