@@ -134,7 +134,7 @@ type createScheduleRequest struct {
 
 func createSchedule(ctx context.Context, c *call, in *struct{ Body createScheduleRequest }) (out view.ScheduleChange, err error) {
 	by, err := c.by(in.Body.Reason)
-	if err := cmp.Or(err, c.checkScheduledJob(in.Body.Job.data)); err != nil {
+	if err := cmp.Or(err, c.checkScheduledJob(ctx, in.Body.Job.data)); err != nil {
 		return out, err
 	}
 	now, err := c.ops.Now(ctx)
@@ -155,7 +155,7 @@ func createSchedule(ctx context.Context, c *call, in *struct{ Body createSchedul
 }
 
 // checkScheduledJob validates a document, and refuses one that the caller could not insert.
-func (c *call) checkScheduledJob(document []byte) error {
+func (c *call) checkScheduledJob(ctx context.Context, document []byte) error {
 	if err := treedoc.CheckSize(document, schedules.MaxDocumentBytes, schedules.MaxJobs); err != nil {
 		return invalidAt("body.job", fmt.Errorf("%w; let a handler fan out instead", err))
 	}
@@ -163,7 +163,7 @@ func (c *call) checkScheduledJob(document []byte) error {
 	if err != nil {
 		return err
 	}
-	return c.checkInsert(plan)
+	return cmp.Or(c.checkInsert(plan), c.checkNeededSchedules(ctx, plan))
 }
 
 func planScheduledJob(document []byte) (*tree.Plan, error) {
@@ -190,7 +190,7 @@ func updateSchedule(ctx context.Context, c *call, in *scheduleInput[updateSchedu
 	before, by, err := c.scheduleToChange(ctx, in.Name, in.Body.Reason)
 	if err == nil && in.Body.Job.data != nil {
 		c.warnOfPlaintext(ctx)
-		err = c.checkScheduledJob(in.Body.Job.data)
+		err = c.checkScheduledJob(ctx, in.Body.Job.data)
 	}
 	if err != nil {
 		return out, err

@@ -74,6 +74,9 @@ func New(client *engine.Client, config Config) (*Scheduler, error) {
 			declared.Schedules = append(declared.Schedules, p)
 		}
 	}
+	if err := rows.CheckNeeds(declared.Schedules); err != nil {
+		errs = append(errs, fmt.Errorf("coppice: %w", err))
+	}
 	if len(errs) > 0 {
 		return nil, errors.Join(errs...)
 	}

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"path"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -89,6 +90,12 @@ func (w *typeWriter) declare(name, doc string, object property) {
 	}
 	w.text.typeScript += fmt.Sprintf("\n/** %s */\nexport interface %s {\n%s}\n", doc, name, required.typeScript+optional.typeScript)
 
+	if _, hasKeyword := object.Properties["from"]; hasKeyword { // which a class cannot declare
+		require.Empty(w.t, required.python, name)
+		entries := regexp.MustCompile(`(\w+): (.+)`).ReplaceAllString(optional.python, `    "$1": $2,`)
+		w.text.python += fmt.Sprintf("\n\n%s = TypedDict(\n    %[1]q,\n    {\n%s    },\n    total=False,\n)\n\"\"\"%s\"\"\"\n", name, entries, doc)
+		return
+	}
 	base := "TypedDict"
 	if optional.python != "" {
 		if required.python != "" { // Python 3.9 has no NotRequired
@@ -136,6 +143,7 @@ func TestDocumentTypesOfTheClientsAreCurrent(t *testing.T) {
 	const duration = `Seconds, or a string with a unit, such as "90m".`
 	w := typeWriter{t: t, known: map[string]bothClients{
 		"backoff": {"Backoff", "Backoff"}, "wait_for": {"WaitFor", "WaitFor"},
+		"needs": {"Sequence[Need]", "readonly Need[]"},
 		"child": {"JobDocument", "JobDocument"}, "on_failure": {"JobDocument", "JobDocument"},
 		"meta": metaType(), "run_at": {"str", "string | Date"},
 		"on_failure_when": {"Sequence[str]", "readonly string[]"}, // as released
@@ -144,6 +152,7 @@ func TestDocumentTypesOfTheClientsAreCurrent(t *testing.T) {
 	w.text.typeScript = "\n/** " + duration + " */\nexport type Duration = number | string;\n"
 	w.declare("Backoff", "The delays between attempts.", job.Properties["backoff"])
 	w.declare("WaitFor", "Makes a job a step that waits for the signal `name`.", job.Properties["wait_for"])
+	w.declare("Need", "Work of another run that a step of a schedule waits for.", *job.Properties["needs"].Items)
 	w.declare("JobDocument", "A job and its descendants. Only `kind` is required. Children do not inherit the queue.", job)
 	w.check("document", "docs/tree.schema.json")
 }
@@ -165,6 +174,12 @@ func TestResponseTypesOfTheClientsAreCurrent(t *testing.T) {
 		{schema: "Failure", name: "FailedAttempt", doc: "One failed attempt of a job."},
 		{schema: "Dismissal", doc: "When, by whom and why a dead letter was dismissed."},
 		{schema: "StepRow", doc: "Which row of a step a job is."},
+		{schema: "StepRef", doc: "A step, or a whole run, in one period of a schedule."},
+		{schema: "Waived", doc: "When, by whom and why a need was waived."},
+		{schema: "NeededStep", doc: "What a step needs in one period."},
+		{schema: "NeedCause", doc: "The first cause for which a step waits."},
+		{schema: "Blocks", doc: "The steps of other runs that wait for a job."},
+		{schema: "StepNeeds", doc: "What a step needs, and what it blocks."},
 		{schema: "Job", name: "JobInfo", doc: "A job that is live, dead or in the history."},
 		{schema: "AttemptLog", doc: "The log of one attempt."},
 		{schema: "PlannedFailure", doc: "A failure job that an action would start."},

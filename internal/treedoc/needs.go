@@ -1,11 +1,15 @@
 package treedoc
 
 import (
+	"bytes"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/reserved"
+	"github.com/coppicehq/coppice/internal/util/bounded"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -26,6 +30,23 @@ func (n Need) Parse() (need tree.Need, err error) {
 		need.Timeout, err = input.DurationOrSeconds(string(n.Timeout))
 	}
 	return need, err
+}
+
+// needList is the needs of a job while they are decoded.
+type needList []Need
+
+// UnmarshalJSON counts the values before it decodes them.
+func (l *needList) UnmarshalJSON(data []byte) error {
+	if bounded.Check(data, bounded.Limits{Values: 20 * tree.MaxNeeds}) != nil {
+		return fmt.Errorf("too many items: a step has at most %d needs", tree.MaxNeeds)
+	}
+	decoder := json.NewDecoder(bytes.NewReader(data))
+	decoder.DisallowUnknownFields()
+	err := decoder.Decode((*[]Need)(l))
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field == "" {
+		return errors.New(`expected a list of objects, such as [{"schedule": "orders", "step": "load"}, {"previous": true}]`)
+	}
+	return err
 }
 
 func (j *Job) appendNeeds(options []tree.Option, path position) ([]tree.Option, error) {

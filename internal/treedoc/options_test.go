@@ -38,7 +38,8 @@ func TestEveryOptionIsInDocumentsAndInTheManual(t *testing.T) {
 	options := regexp.MustCompile(`(?m)^func ([A-Z]\w*)\(.*\) Option \{`).FindAllStringSubmatch(readFiles(t, "tree/*.go"), -1)
 	require.NotEmpty(t, options)
 	mention := regexp.MustCompile(`tree\.\w+`)
-	code, manual := mention.FindAllString(readFiles(t, "internal/treedoc/plan.go")+readFiles(t, "internal/treedoc/on_failure.go"), -1), readFiles(t, "docs/*/*.md")
+	code, manual := mention.FindAllString(readFiles(t, "internal/treedoc/plan.go")+readFiles(t, "internal/treedoc/needs.go")+
+		readFiles(t, "internal/treedoc/on_failure.go"), -1), readFiles(t, "docs/*/*.md")
 	documented := mention.FindAllString(strings.NewReplacer("`tree.", " tree.", "`", " tree.").Replace(manual), -1) // code may omit the package
 	for _, option := range options {
 		name := option[1]

@@ -164,7 +164,9 @@ func (p *parser) children() ([]*Job, error) {
 
 func (p *parser) value(name string, field reflect.Value) error {
 	into := field.Addr().Interface()
-	switch into.(type) {
+	switch list := into.(type) {
+	case *[]Need:
+		into = (*needList)(list)
 	case *[]string, *map[string]string:
 		into = &collection{into}
 	}
@@ -200,7 +202,7 @@ func fieldNames(t reflect.Type) (names []string) {
 var synonyms = map[string]string{
 	"type": "kind", "task": "kind", "name": "kind", "payload": "args", "data": "args", "params": "args", "arguments": "args",
 	"input": "args", "jobs": "children", "childs": "children", "steps": "children", "retries": "max_attempts", "max_retries": "max_attempts",
-	"scheduled_at": "run_at", "unique_key": "dedup_key", "metadata": "meta", "labels": "tags", "max": "cap",
+	"scheduled_at": "run_at", "unique_key": "dedup_key", "metadata": "meta", "labels": "tags", "max": "cap", "pipeline": "schedule",
 }
 
 // suggest says which of the known fields was meant by an unknown one.

@@ -27,6 +27,22 @@ export interface WaitFor {
   timeout?: Duration;
 }
 
+/** Work of another run that a step of a schedule waits for. */
+export interface Need {
+  /** Moves the start of this run's period, such as -6d. */
+  from?: string;
+  /** Instead of a schedule: this step in the period before. */
+  previous?: boolean;
+  /** The name of a schedule or a pipeline. */
+  schedule?: string;
+  /** One of its steps; by default, the whole run. */
+  step?: string;
+  /** How long the step waits before it becomes a dead letter; by default, indefinitely. */
+  timeout?: Duration;
+  /** Moves its end. */
+  to?: string;
+}
+
 /** A job and its descendants. Only `kind` is required. Children do not inherit the queue. */
 export interface JobDocument {
   /** Selects the handler. It is coppice.signal for a job with wait_for. */
@@ -64,6 +80,8 @@ export interface JobDocument {
   max_running?: number;
   /** Stored with the job. Keys with the prefix coppice. are reserved. */
   meta?: Readonly<Record<string, string>>;
+  /** Of a step of a schedule: the work of other runs that must complete before it starts. */
+  needs?: readonly Need[];
   /** What a finalizer does if a child dies. */
   on_dead?: "wait" | "proceed" | "fail";
   /** What happens if the key is held. */

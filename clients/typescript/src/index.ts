@@ -15,7 +15,7 @@ export { Kind, type Returns } from "./kind.js";
 export type { AttemptLog, ChildCounts, FailedAttempt, Inserted, JobInfo, SentSignal } from "./responses.js";
 export type { Connection, InsertedTx, InsertTxOptions } from "./sql.js";
 export type { TraceContext } from "./trace.js";
-export type { Backoff, Duration, JobDocument, WaitFor } from "./document.js";
+export type { Backoff, Duration, JobDocument, Need, WaitFor } from "./document.js";
 export {
   APIError,
   CoppiceError,

@@ -40,6 +40,118 @@ export interface StepRow {
   step: string;
 }
 
+/** A step, or a whole run, in one period of a schedule. */
+export interface StepRef {
+  /** Outside the caller's queues, it is (hidden), and the other fields are empty. */
+  schedule: string;
+  /** Its job in the period's current run, if it has one. */
+  job?: number;
+  /** The value of the schedule's date or time param, or else the tick. */
+  period?: string;
+  /** Empty for the whole run. */
+  step?: string;
+  /** The root of that run. */
+  tree?: number;
+}
+
+/** When, by whom and why a need was waived. */
+export interface Waived {
+  /** The time of the decision. */
+  at: string;
+  /** The operator. */
+  by: string;
+  /** The operator's reason. */
+  reason: string;
+}
+
+/** What a step needs in one period. */
+export interface NeededStep {
+  /** Outside the caller's queues, it is (hidden), and the other fields are empty. */
+  schedule: string;
+  /** It is waiting, met, waived or outdated. */
+  state: string;
+  /** Its job in the period's current run, if it has one. */
+  job?: number;
+  /** The value of the schedule's date or time param, or else the tick. */
+  period?: string;
+  /** Empty for the whole run. */
+  step?: string;
+  /** The root of that run. */
+  tree?: number;
+  /** Set if an operator has waived it, or has accepted that the step is outdated. */
+  waived?: Waived;
+}
+
+/** The first cause for which a step waits. */
+export interface NeedCause {
+  /** A stable word, such as dead, missing, signal, not_due, running or given_up. */
+  because: string;
+  /** From what the step waits for to the cause. Of more than 20, the first and the last ten. */
+  chain: StepRef[];
+  /** Outside the caller's queues, it is (hidden), and the other fields are empty. */
+  schedule: string;
+  /** For people. */
+  text: string;
+  /** The arguments of the coppice command that resolves it, or says more. */
+  command?: string[];
+  /** Its job in the period's current run, if it has one. */
+  job?: number;
+  /** Neither waiting nor a retry of all dead letters will meet the need. */
+  never?: boolean;
+  /** How many are left out in the middle of the chain. */
+  omitted?: number;
+  /** The value of the schedule's date or time param, or else the tick. */
+  period?: string;
+  /** Empty for the whole run. */
+  step?: string;
+  /** The root of that run. */
+  tree?: number;
+  /** With never: the arguments of the coppice command that waives it. */
+  waive?: string[];
+}
+
+/** The steps of other runs that wait for a job. */
+export interface Blocks {
+  /** The first ten of the schedules. */
+  names: string[];
+  /** The schedules of those runs. */
+  pipelines: number;
+  /** The runs of those steps. */
+  runs: number;
+  /** A step counts once for each run. */
+  steps: number;
+  /** The counts, for people. */
+  text: string;
+  /** Too many steps wait to examine all. */
+  at_least?: boolean;
+}
+
+/** What a step needs, and what it blocks. */
+export interface StepNeeds {
+  /** Outside the caller's queues, it is (hidden), and the other fields are empty. */
+  schedule: string;
+  /** The steps that wait for it, directly or not, if some are in other runs. */
+  blocks?: Blocks;
+  /** Set if it waits for a need, or for a sibling that does. */
+  cause?: NeedCause;
+  /** Its job in the period's current run, if it has one. */
+  job?: number;
+  /** How many are not listed. */
+  more_needs?: number;
+  /** Up to 20, in the order outdated, waiting, waived, met. */
+  needs?: NeededStep[];
+  /** A step that it needed has run again since. That is the first of its needs. */
+  outdated?: boolean;
+  /** The value of the schedule's date or time param, or else the tick. */
+  period?: string;
+  /** The arguments of the coppice command that repeats an outdated step. */
+  repair?: string[];
+  /** Empty for the whole run. */
+  step?: string;
+  /** The root of that run. */
+  tree?: number;
+}
+
 /** A job that is live, dead or in the history. */
 export interface JobInfo {
   args: unknown;
@@ -103,6 +215,8 @@ export interface JobInfo {
   /** of a root: the limit of its tree */
   max_running?: number;
   meta?: Readonly<Record<string, string>>;
+  /** if it has needs, waits behind one, or is needed by a waiting step */
+  needs?: StepNeeds;
   origin?: string;
   /** set by NewDeadLetter, like PurgeAt */
   orphan?: boolean;

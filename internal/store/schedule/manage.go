@@ -68,6 +68,11 @@ func create(ctx context.Context, db *pgdb.DB, p *Prepared, owner string, by jobs
 
 // insert adds the row of a schedule, which the caller must plan and save.
 func insert(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, p *Prepared, owner string, by jobsql.By) (*locked, error) {
+	if owner == "" { // a program's schedules are checked together, since the stored ones may be about to change
+		if err := checkStoredNeeds(ctx, db, tx, p); err != nil {
+			return nil, err
+		}
+	}
 	s, err := lock(ctx, db, tx, createSQL, p.args()...)
 	if errors.Is(err, ErrNotFound) {
 		return nil, ErrExists
@@ -105,6 +110,7 @@ func (s *locked) update(ctx context.Context, edit func(*Definition) error, by jo
 		return err
 	}
 	described.addTo(&def)
+	stored := def.Document
 	if err := edit(&def); err != nil {
 		return err
 	}
@@ -113,6 +119,9 @@ func (s *locked) update(ctx context.Context, edit func(*Definition) error, by jo
 		return invalidf("a schedule cannot be renamed; create another and delete this one")
 	}
 	p, err := Prepare(def, s.db.Cipher(), false)
+	if err == nil && (def.Job != nil || !slices.Equal(def.Document, stored)) {
+		err = checkStoredNeeds(ctx, s.db, s.tx, p)
+	}
 	if err != nil {
 		return err
 	}

@@ -3,7 +3,7 @@
 from ._async_client import AsyncClient
 from ._builders import chain, job, wait_for
 from ._client import Client, Inserted, ResultRow
-from ._document import Backoff, Duration, JobDocument, WaitFor
+from ._document import Backoff, Duration, JobDocument, Need, WaitFor
 from ._errors import (
     APIError,
     CoppiceError,
@@ -44,6 +44,7 @@ __all__ = [
     "JobInfo",
     "JobSkippedError",
     "JobStalledError",
+    "Need",
     "NotDone",
     "Result",
     "ResultRow",

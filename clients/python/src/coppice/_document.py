@@ -30,6 +30,21 @@ class WaitFor(_WaitFor, total=False):
     timeout: Duration
 
 
+Need = TypedDict(
+    "Need",
+    {
+        "from": str,
+        "previous": bool,
+        "schedule": str,
+        "step": str,
+        "timeout": Duration,
+        "to": str,
+    },
+    total=False,
+)
+"""Work of another run that a step of a schedule waits for."""
+
+
 class _JobDocument(TypedDict):
     kind: str
 
@@ -54,6 +69,7 @@ class JobDocument(_JobDocument, total=False):
     max_attempts: int
     max_running: int
     meta: Mapping[str, str]
+    needs: Sequence[Need]
     on_dead: Literal["wait", "proceed", "fail"]
     on_duplicate: Literal["ignore", "replace", "skip"]
     on_failure: JobDocument

@@ -49,6 +49,95 @@ class StepRow(TypedDict):
     step: str
 
 
+class _StepRef(TypedDict):
+    schedule: str
+
+
+class StepRef(_StepRef, total=False):
+    """A step, or a whole run, in one period of a schedule."""
+
+    job: int
+    period: str
+    step: str
+    tree: int
+
+
+class Waived(TypedDict):
+    """When, by whom and why a need was waived."""
+
+    at: str
+    by: str
+    reason: str
+
+
+class _NeededStep(TypedDict):
+    schedule: str
+    state: str
+
+
+class NeededStep(_NeededStep, total=False):
+    """What a step needs in one period."""
+
+    job: int
+    period: str
+    step: str
+    tree: int
+    waived: Waived
+
+
+class _NeedCause(TypedDict):
+    because: str
+    chain: Sequence[StepRef]
+    schedule: str
+    text: str
+
+
+class NeedCause(_NeedCause, total=False):
+    """The first cause for which a step waits."""
+
+    command: Sequence[str]
+    job: int
+    never: bool
+    omitted: int
+    period: str
+    step: str
+    tree: int
+    waive: Sequence[str]
+
+
+class _Blocks(TypedDict):
+    names: Sequence[str]
+    pipelines: int
+    runs: int
+    steps: int
+    text: str
+
+
+class Blocks(_Blocks, total=False):
+    """The steps of other runs that wait for a job."""
+
+    at_least: bool
+
+
+class _StepNeeds(TypedDict):
+    schedule: str
+
+
+class StepNeeds(_StepNeeds, total=False):
+    """What a step needs, and what it blocks."""
+
+    blocks: Blocks
+    cause: NeedCause
+    job: int
+    more_needs: int
+    needs: Sequence[NeededStep]
+    outdated: bool
+    period: str
+    repair: Sequence[str]
+    step: str
+    tree: int
+
+
 class _JobInfo(TypedDict):
     args: Any
     attempt: int
@@ -104,6 +193,7 @@ class JobInfo(_JobInfo, total=False):
     limit: str
     max_running: int
     meta: Mapping[str, str]
+    needs: StepNeeds
     origin: str
     orphan: bool
     parent: int

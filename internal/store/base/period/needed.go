@@ -44,7 +44,7 @@ type Timetable struct {
 // overlap the run's period once From and To have moved its ends, or else those with the latest earlier value. The result is empty if
 // upstream starts later. For [tree.Need.Previous], upstream is the run's own schedule.
 func Needed(need tree.Need, own *Calendar, of Key, upstream Timetable) ([]Period, error) {
-	if upstream.cron.IsManual() && upstream.kind == ByTick {
+	if !upstream.HasPeriods() {
 		return nil, errors.New("the needed schedule has no periods: give it ticks, or a date or time param")
 	}
 	if need.Previous && of.Kind == upstream.kind {
@@ -65,6 +65,15 @@ func Needed(need tree.Need, own *Calendar, of Key, upstream Timetable) ([]Period
 	return periods, err
 }
 
+// HasPeriods is false for a schedule that has neither ticks nor a date or time param.
+func (c *Calendar) HasPeriods() bool { return c.kind != ByTick || !c.cron.IsManual() }
+
+// CheckSpan returns the errors of [Needed] that do not depend on the needed schedule.
+func (c *Calendar) CheckSpan(need tree.Need, of Key) error {
+	_, _, err := c.moved(of, need, c)
+	return err
+}
+
 // moved returns the first and the last second that a need covers, in the form of upstream's [Key.Start].
 func (c *Calendar) moved(of Key, need tree.Need, upstream *Calendar) (first, last time.Time, err error) {
 	from, fromErr := offset.Parse(need.From)
@@ -78,7 +87,7 @@ func (c *Calendar) moved(of Key, need tree.Need, upstream *Calendar) (first, las
 		to = offset.Offset{}
 	}
 	if need.From != "" && from != to && from.Add(of.Start).After(to.Add(last)) {
-		return first, last, errors.New("from lies after to, so the need covers no time")
+		return first, last, errors.New(`"from" lies after "to", which by default is the end of the period; the past has a minus sign, as in -6d`)
 	}
 	zone := c.cron.Location()
 	switch {

@@ -75,6 +75,7 @@ Programs run as in "coppice work", without a shell. Their arguments can have pla
 			s := &session{App: a, run: r, screen: screen, version: f.appVersion}
 			if err == nil {
 				s.dates = f.datesOf(r)
+				noteNeeds(a, r)
 			}
 			bad, isBadInput := errors.AsType[*localrun.InputError](err)
 			announces := isBadInput && r.OnFailure != nil && !f.dryRun && cmd.Context().Err() == nil

@@ -148,7 +148,11 @@ func loadFiles(a *app.App, names []string, overridden func(flag string) bool) (*
 			}
 		}
 	}
-	return m.setup, nil
+	var pipelines []*workconfig.Pipeline
+	for _, file := range m.pipelines {
+		pipelines = append(pipelines, file.Pipeline)
+	}
+	return m.setup, workconfig.CheckNeeds(pipelines)
 }
 
 func (m *merger) addConfig(a *app.App) error {

@@ -6,6 +6,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/internal/util/offset"
 	"github.com/coppicehq/coppice/tree"
@@ -15,6 +16,16 @@ const (
 	previousNeed = "previous"
 	needForms    = `expected PIPELINE:STEP, PIPELINE or "previous"`
 )
+
+// DescribeNeeds lists the step's needs.
+func (s *Step) DescribeNeeds() string {
+	var names []string
+	for _, declared := range s.Job.Needs {
+		need, _ := declared.Parse() // it was checked
+		names = append(names, need.String())
+	}
+	return strings.Join(names, ", ")
+}
 
 // readNeeds reads one need or a list of them.
 func (l *pipelineLoader) readNeeds(s *Step, v value) error {
@@ -118,7 +129,7 @@ func (l *pipelineLoader) addNeed(s *Step, v value, need treedoc.Need) error {
 	case len(s.Job.Needs) == tree.MaxNeeds:
 		return v.errorf("a step can have at most %d needs", tree.MaxNeeds)
 	case need.Previous:
-	case !validName.MatchString(need.Schedule):
+	case !schedule.IsName(need.Schedule):
 		return v.errorf("%q cannot be the name of a pipeline; "+needForms, tree.Clip(need.Schedule, 80))
 	case need.Schedule == l.Name && need.From == "" && need.To == "":
 		return v.errorf(`names this very run; use "after" for one of its steps, or "previous" for this step in the period before`)
