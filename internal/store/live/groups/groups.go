@@ -57,8 +57,8 @@ func queuesIn(index, due, order string) string {
 		FROM names n WHERE n.queue IS NOT NULL
 	) SELECT queue FROM (
 		SELECT queue FROM names n WHERE NOT EXISTS (SELECT FROM {s}.queues WHERE name = n.queue AND paused_at IS NOT NULL)
-			AND ($2::boolean OR NOT EXISTS (SELECT FROM {s}.workers WHERE expires_at > now() AND NOT stopping AND reads_inputs
-				AND kinds || finalizes <> '{}' AND n.queue = ANY (queues))) OFFSET 0
+			AND ($2::boolean OR n.queue NOT IN (SELECT unnest(queues) FROM {s}.workers
+				WHERE expires_at > now() AND NOT stopping AND reads_inputs AND kinds || finalizes <> '{}')) OFFSET 0
 	) q WHERE EXISTS (SELECT FROM (
 		SELECT kind FROM {s}.jobs WHERE queue = q.queue AND ` + index + due + ` ORDER BY ` + order + ` LIMIT nullif($1::integer, 0)
 	) front WHERE ` + jobsql.IsGroup + `))`
