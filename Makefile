@@ -24,7 +24,7 @@ PACKAGES := ./engine ./cmd/coppice/internal/cli ./internal/tests/product ./inter
 # make test does not compile the tests of these packages. Most have too few quick tests to be worth linking twice, and make test
 # covers internal/store through the public packages and internal/tests/integration. .ci/run runs the first list whole, and the
 # others have targets of their own.
-SLOW_PACKAGES := $(addprefix ./internal/tests/,compat compat/upgrade product sqlinsert tenants consolebench) ./internal/pglocal \
+SLOW_PACKAGES := $(addprefix ./internal/tests/,compat compat/upgrade product sqlinsert tenants consolebench warehousebench) ./internal/pglocal \
 	./internal/store/... ./cmd/coppice/internal/cli/clustercmd ./cmd/coppice ./examples/... ./internal/demo/... ./internal/testutil/testdb
 NOT_QUICK := $(SLOW_PACKAGES) $(addprefix ./internal/tests/,chaos citus clienttest conformance)
 
@@ -148,6 +148,10 @@ bench-footprint: ## compare what Coppice and River add to an application: upgrad
 bench-page: ## write the results of make bench into bench/RESULTS.md, docs/reference/performance.md and the README; RESULTS names other files
 	cd bench && go run . page $(RESULTS)
 
+bench-warehouse: ## run nights of pipelines that need each other, generated or from the file WAREHOUSE: 20 minutes; needs Linux
+	COPPICE_ALL=1 COPPICE_WAREHOUSE=$(abspath $(WAREHOUSE)) COPPICE_WAREHOUSE_SIZE=157 \
+		go test -count 1 -v -timeout 90m -run '$(RUN)' ./internal/tests/warehousebench
+
 bench-console: ## time the console's pages at ROWS (ten million), and drains beside 50 consoles: 20 minutes and 15 GB of disk
 	COPPICE_ALL=1 COPPICE_CONSOLE_ROWS=$(or $(ROWS),10000000) COPPICE_CONSOLE_SCHEDULES=1000 go test -count 1 -v -timeout 90m ./internal/tests/consolebench
 
@@ -250,4 +254,4 @@ $(GOLANGCI):
 	mv $(TOOLS)/install/bin/golangci-lint $@
 	rm -rf $(TOOLS)/install
 
-.PHONY: help list-packages test test-newest test-plain test-full check-all test-conformance test-migration-tools test-versions test-pgbouncer test-cluster test-citus bench-citus cover chaos soak fuzz model bench bench-short bench-clients bench-costs bench-footprint bench-page bench-console bench-go readme-check test-memory deploy-check console console-lint console-test clients-lint clients-test generate release vulncheck build fmt vet lint clean
+.PHONY: help list-packages test test-newest test-plain test-full check-all test-conformance test-migration-tools test-versions test-pgbouncer test-cluster test-citus bench-citus cover chaos soak fuzz model bench bench-short bench-clients bench-costs bench-footprint bench-page bench-warehouse bench-console bench-go readme-check test-memory deploy-check console console-lint console-test clients-lint clients-test generate release vulncheck build fmt vet lint clean
