@@ -28,10 +28,11 @@ type ChildRow struct {
 	Round       int         `db:"round"`     // above zero: it has, or had, children of its own
 	Attempt     int         `db:"attempt"`
 	MaxAttempts int         `db:"max_attempts"`
-	Reason      tree.Reason `db:"reason"`  // of a dead letter
-	After       KeyList     `db:"after"`   // its dependencies
-	Blocked     bool        `db:"blocked"` // as in [JobRow]
-	Skipped     bool        `db:"skipped"` // as in [JobRow]
+	Reason      tree.Reason `db:"reason"`   // of a dead letter
+	After       KeyList     `db:"after"`    // its dependencies
+	Blocked     bool        `db:"blocked"`  // as in [JobRow]
+	Skipped     bool        `db:"skipped"`  // as in [JobRow]
+	Optional    bool        `db:"optional"` // it is a step of a pipeline file whose run goes on if it dies
 	Counters
 	// LastError is the first 500 characters of the reason why the job died or was cancelled or, for a live job, of its
 	// latest error since it was inserted or restored. It is empty if there is none.
@@ -54,7 +55,7 @@ func (l KeyList) Keys() (keys []string) {
 const (
 	// childColumns are the columns of a ChildRow that the three job tables share. They also apply to rows of storedChildColumns.
 	childColumns = plainChildColumns + `, ` + jobsql.ShownRound + ` AS round, ` + jobsql.Blocked + ` IS TRUE AS blocked,
-	CASE WHEN ` + jobsql.HasInputs + ` THEN meta ->> '` + reserved.After + `' ELSE '' END AS after`
+	CASE WHEN ` + jobsql.HasInputs + ` THEN meta ->> '` + reserved.After + `' ELSE '' END AS after, ` + jobsql.IsOptional + ` AS optional`
 	storedChildColumns = plainChildColumns + `, round, sealed, seal_by, meta`
 )
 

@@ -10,7 +10,7 @@ func (x *explainer) dependencies() {
 	j := x.job
 	jobs := collect[ObstacleJob](x, `SELECT d.* FROM unnest($2::text[]) AS k(key) CROSS JOIN LATERAL (
 			(SELECT id, kind, state FROM {s}.jobs `+byKey+`)
-			UNION ALL (SELECT id, kind, state FROM {s}.dead_jobs `+byKey+`) LIMIT 1) d
+			UNION ALL SELECT id, kind, state FROM (SELECT * FROM {s}.dead_jobs `+byKey+`) dead WHERE NOT `+jobsql.IsOptional+` LIMIT 1) d
 		ORDER BY state <> 'dead', id`, int64(j.ParentID), j.After)
 	o := Obstacle{Because: BecauseDependencies, Count: len(jobs), Most: len(j.After), Jobs: jobs[:min(len(jobs), maxObstacleJobs)]}
 	switch {

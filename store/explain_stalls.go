@@ -20,7 +20,7 @@ import (
 // because its subtree needs no operator's decision. It takes no locks.
 const stallsSQL = `WITH RECURSIVE path AS (
 	SELECT s.*, coalesce((
-		SELECT d.id FROM {s}.dead_jobs d WHERE d.root_id = $1::bigint AND d.parent_id BETWEEN s.id AND s.id
+		SELECT d.id FROM {s}.dead_jobs d WHERE d.root_id = $1::bigint AND d.parent_id BETWEEN s.id AND s.id AND NOT ` + jobsql.IsOptional + `
 		ORDER BY d.parent_id, d.id LIMIT 1), 0) AS first_dead
 	FROM (
 		SELECT id, coalesce(parent_id, 0) AS parent_id, dead, stalled_at FROM {s}.jobs
@@ -129,6 +129,7 @@ func (x *explainer) deadChildren(root tree.ID, parents []int64, limit int32) []O
 		SELECT d.* FROM unnest($2::bigint[]) AS u(parent)
 		CROSS JOIN LATERAL (
 			SELECT id, kind, state FROM {s}.dead_jobs WHERE root_id = $1::bigint AND parent_id BETWEEN u.parent AND u.parent
+				AND NOT `+jobsql.IsOptional+`
 			ORDER BY parent_id, id LIMIT $3::integer) d
 		LIMIT $3::integer`, int64(root), parents, limit)
 }

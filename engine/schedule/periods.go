@@ -26,6 +26,8 @@ type Period struct {
 	// Missing means that the tick was skipped or missed, or that a run failed or was cancelled. It holds until a run completes or
 	// the period is given up, and only in a schedule with a date or time param.
 	Missing bool
+	// Partial means that the run completed without some of its jobs, such as a dead optional step or tolerated rows.
+	Partial bool
 	// GivenUpAt is zero unless an operator has given the period up.
 	GivenUpAt time.Time
 	// GivenUpBy is that operator.

@@ -18,6 +18,8 @@ const (
 	Missing     = "coppice.missing"
 	MissingStep = "coppice.missing_step"
 	Producer    = "coppice.producer"
+	If          = "coppice.if"
+	Optional    = "coppice.optional"
 
 	Signal      = "coppice.signal"
 	Prompt      = "coppice.prompt"

@@ -45,7 +45,8 @@ func describeObstacle(o store.Obstacle) string {
 			o.Count, human.Inflect(o.Most, "dependency", "dependencies"), key, listRelated(o))
 	case store.BecauseOldWorker:
 		if o.Worker == 0 {
-			return "it waited for older workers to stop, and starts at a reaper's next pass"
+			return "it waited for older workers to stop, and starts at a reaper's next pass; " +
+				`if its "if" names an encrypted result, that reaper needs the key`
 		}
 		return fmt.Sprintf("worker %d is of an older release, which would run it without its inputs; upgrade or stop that worker", o.Worker)
 	case store.BecauseStalled:

@@ -18,6 +18,7 @@ type SchedulePeriod struct {
 	Reason      string    `json:"reason,omitempty"`   // why its tick was skipped
 	Job         tree.ID   `json:"job,omitempty"`      // the root of its current run
 	Missing     bool      `json:"missing"`            // until a run completes or an operator gives it up
+	Partial     bool      `json:"partial,omitempty"`  // its run completed without some of its jobs
 	GivenUp     *GivenUp  `json:"given_up,omitempty"`
 	Explanation string    `json:"explanation,omitempty"` // of the state, for people
 
@@ -46,7 +47,7 @@ type ScheduleGiveUp struct {
 func NewSchedulePeriod(p schedule.Period) SchedulePeriod {
 	out := SchedulePeriod{
 		Period: p.Value, Position: p.Position, Tick: p.Tick, State: string(p.State), Reason: string(p.Reason), Job: p.JobID,
-		Missing: p.Missing, Explanation: explainRun(schedule.Run{State: p.State, Reason: p.Reason}),
+		Missing: p.Missing, Partial: p.Partial, Explanation: explainRun(schedule.Run{State: p.State, Reason: p.Reason}),
 	}
 	switch p.State {
 	case schedule.RunQueued:

@@ -11,10 +11,11 @@ type RecentPeriod struct {
 	State   string  `json:"state"`         // completed, running, waiting, failed, cancelled, skipped, given_up or unknown
 	Job     tree.ID `json:"job,omitempty"` // the root of its current run
 	Missing bool    `json:"missing,omitempty"`
+	Partial bool    `json:"partial,omitempty"` // its run completed without some of its jobs
 
 	Outdated int `json:"outdated,omitempty"` // steps whose needs have run again since
 }
 
 func newRecentPeriod(p schedule.Period) RecentPeriod {
-	return RecentPeriod{Period: p.Value, State: NewSchedulePeriod(p).State, Job: p.JobID, Missing: p.Missing}
+	return RecentPeriod{Period: p.Value, State: NewSchedulePeriod(p).State, Job: p.JobID, Missing: p.Missing, Partial: p.Partial}
 }

@@ -71,9 +71,10 @@ type Child struct {
 	Headline    string      `json:"headline,omitempty"` // the part of the error that says what went wrong
 	Counters    *Counters   `json:"counters,omitempty"` // of its children, if it has or had any
 
-	After   []string `json:"after,omitempty"`   // the keys of its dependencies
-	Blocked bool     `json:"blocked,omitempty"` // it waits for its or an ancestor's dependencies, or did when it ended
-	Skipped bool     `json:"skipped,omitempty"` // it completed without doing its work
+	After    []string `json:"after,omitempty"`    // the keys of its dependencies
+	Blocked  bool     `json:"blocked,omitempty"`  // it waits for its or an ancestor's dependencies, or did when it ended
+	Skipped  bool     `json:"skipped,omitempty"`  // it completed without doing its work
+	Optional bool     `json:"optional,omitempty"` // it is a step whose run goes on if it dies
 }
 
 // NewTrees returns a page of trees. next is the cursor of the following page, or 0.
@@ -95,7 +96,7 @@ func NewChild(c store.ChildRow) Child {
 	out := Child{
 		ID: c.ID, Place: c.Place, Kind: c.Kind, Key: c.ChildKey, State: c.State, Held: c.Held, Queue: c.Queue,
 		Round: c.Round, Attempt: c.Attempt, MaxAttempts: c.MaxAttempts, Reason: c.Reason, LastError: c.LastError, Headline: c.Headline(),
-		After: c.After.Keys(), Blocked: c.Blocked, Skipped: c.Skipped,
+		After: c.After.Keys(), Blocked: c.Blocked, Skipped: c.Skipped, Optional: c.Optional,
 	}
 	if c.State.Live() {
 		out.Closing = c.Closing

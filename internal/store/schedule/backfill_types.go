@@ -104,6 +104,7 @@ type Period struct {
 	Reason    SkipReason
 	JobID     tree.ID
 	Missing   bool
+	Partial   bool
 	GivenUpAt time.Time
 	GivenUpBy string
 	Note      string

@@ -50,7 +50,7 @@ func newPeriod(r period.Record, zone *time.Location) Period {
 	}
 	return Period{
 		Value: r.Value, Position: r.Position, Tick: r.Tick.In(zone), State: RunState(r.State), Reason: SkipReason(r.Reason), JobID: r.Root,
-		Missing: r.Missing, GivenUpAt: r.GivenUpAt, GivenUpBy: r.GivenUpBy, Note: r.GivenUpWhy,
+		Missing: r.Missing, Partial: r.Partial, GivenUpAt: r.GivenUpAt, GivenUpBy: r.GivenUpBy, Note: r.GivenUpWhy,
 	}
 }
 

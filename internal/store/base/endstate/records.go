@@ -107,16 +107,19 @@ const eachRun = ` FROM unnest($1::bigint[]) AS u(original) CROSS JOIN LATERAL (
 
 // runsSQL also uses the primary keys, history_id, failure_jobs_tree and audit_tree, without locks. A failure from before
 // the column repaired_by existed has only the history to show that its tree completed.
+// A tree that goes on without an optional step has not recovered from its death.
 var runsSQL = `SELECT u.original, r.root, r.work, ` + isLive("r.root") + `, ` + isActive("r.root") + `,
 		(SELECT ` + jobsql.HasUndoJob + ` FROM (SELECT meta FROM {s}.jobs WHERE id = r.root UNION ALL SELECT meta FROM {s}.dead_jobs WHERE id = r.root
 			UNION ALL SELECT meta FROM {s}.history WHERE id = r.root LIMIT 1) m) IS TRUE,
 		(NOT f.retried AND f.recovery IS NULL) IS TRUE, coalesce(f.job_id, 0), f.undoes IS TRUE,
 		(SELECT true FROM {s}.dead_jobs WHERE id = f.job_id) IS TRUE, (SELECT completed FROM {s}.failure_jobs WHERE job_id = f.job_id) IS TRUE,
 		coalesce((SELECT original_id FROM {s}.reruns WHERE root_id = f.job_id), f.job_id, 0),
-		coalesce(f.repaired_by, (SELECT id FROM {s}.history WHERE id = f.root_id AND state = 'completed' LIMIT 1), 0),
-		CASE WHEN f.retried OR f.recovery = 'completed' THEN NOT ` + hasStall("r.root") + ` ELSE false END, (f.reason = 'cancelled') IS TRUE,
+		coalesce(nullif(coalesce(f.repaired_by, (SELECT id FROM {s}.history WHERE id = f.root_id AND state = 'completed' LIMIT 1)), o.unrepaired), 0),
+		CASE WHEN f.retried OR f.recovery = 'completed' THEN o.unrepaired IS NULL AND NOT ` + hasStall("r.root") + ` ELSE false END,
+		(f.reason = 'cancelled') IS TRUE,
 		coalesce(j.live_undo, 0), coalesce(j.active, 0), coalesce(j.retried, 0)` + eachRun + `
 	LEFT JOIN LATERAL (SELECT * FROM {s}.failures WHERE root_id = r.root OFFSET 0) f ON true
+	LEFT JOIN LATERAL (SELECT f.root_id AS unrepaired WHERE ` + jobsql.HasDeadOptionalStep("f.root_id") + ` OFFSET 0) o ON true
 	CROSS JOIN LATERAL (
 		SELECT max(job_id) FILTER (WHERE undoes) AS live_undo, max(job_id) FILTER (WHERE NOT undoes AND NOT retried) AS active,
 			max(job_id) FILTER (WHERE NOT undoes AND retried) AS retried

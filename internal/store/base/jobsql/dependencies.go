@@ -20,6 +20,8 @@ const (
 	Open = `(NOT sealed AND closing IS NULL AND seal_by <= ` + blockedFrom + `)`
 	// AwaitsUpgrade is true of a blocked job that waits only for the workers of older releases to stop. It is a range of jobs_unsealed.
 	AwaitsUpgrade = `(NOT sealed AND closing IS NULL AND seal_by > ` + blockedFrom + ` AND seal_by <= ` + upgradeDeadline + `)`
+	// AwaitsDecryption is true of those of them that wait instead for a process that can read the result of a condition.
+	AwaitsDecryption = `(` + AwaitsUpgrade + ` AND waits_for IS NOT NULL)`
 	// Watched is the key of the one dependency whose end makes the triggers look at a blocked job. It follows parent_id in jobs_blocked.
 	Watched = `coalesce(waits_for, (meta ->> '` + reserved.After + `')::json ->> -1) COLLATE "C"`
 	// After is the keys of a job's own dependencies, as a text[].

@@ -16,6 +16,8 @@ const (
 	HasInputs = `(meta::text ~ '[{,] *"` + reserved.AfterPattern + `": *"[[]') IS TRUE`
 	// HasPassedOn is true of a job that also waits for the dependencies of a step that an operator skipped.
 	HasPassedOn = `(strpos(meta::text, '"` + reserved.PassedOn + `":') > 0) IS TRUE`
+	// IsOptional is true of a step whose run goes on if it dies.
+	IsOptional = `((strpos(meta::text, '"` + reserved.Optional + `":') > 0) IS TRUE)`
 	// BlockedLeaf is true of a blocked job that will not start as a finalizer.
 	BlockedLeaf = Blocked + ` AND strpos(meta::text, '"` + reserved.OpenMillis + `"') = 0`
 	// StartsAsFinalizer is true of a job that was inserted blocked, and is a finalizer once it is unblocked.

@@ -12,7 +12,7 @@ func MissingChild(row string) string {
 }
 
 // LeavingColumns are what [FinalizersAbove] needs to know of a live or dead job that leaves its tree.
-const LeavingColumns = `parent_id, kind, child_key, state, ` + IsProducer + ` AS producer`
+const LeavingColumns = `parent_id, kind, child_key, state, ` + IsProducer + ` AS producer, ` + IsOptional + ` AS optional`
 
 // AffectedWithout is [FinalizersAbove] with the live descendants of the jobs that are cancelled, which are cancelled too. These may
 // include the jobs that leave. It also uses jobs_tree.
@@ -47,7 +47,7 @@ func FinalizersAbove(leaving string) string {
 			SELECT parent_id, bool_or(` + isSignalStep + `) AS step, bool_or(state <> 'dead') AS live, bool_or(producer) AS producer,
 				count(*) FILTER (WHERE state <> 'dead' AND ` + isSignalStep + `) AS dead,
 				array_agg(child_key) FILTER (WHERE child_key IS NOT NULL) AS keys, array_agg(kind) FILTER (WHERE child_key IS NOT NULL) AS kinds
-			FROM (` + leaving + `) l GROUP BY parent_id) m CROSS JOIN LATERAL (
+			FROM (` + leaving + `) l WHERE NOT (optional AND state = 'dead') GROUP BY parent_id) m CROSS JOIN LATERAL (
 			SELECT ` + columns + `, m.live OR p.state = 'waiting' AND p.stalled_at IS NOT NULL AS blocked
 			FROM (SELECT * FROM {s}.jobs p WHERE p.id = m.parent_id OFFSET 0) p WHERE p.closing IS NULL
 			UNION ALL ` + dependentsOf("m.parent_id", "m.keys", "m.kinds") + `) f

@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 )
 
@@ -30,7 +31,7 @@ FROM siblings ORDER BY root_id, parent_id LIMIT 1`
 // orphansSQL counts the dead children of the parents $4 in the trees $3, and their dead descendants, using dead_jobs_tree.
 // The recursion runs only as far as the limit reads.
 const orphansSQL = `WITH RECURSIVE orphans AS (
-	SELECT d.* FROM unnest($3::bigint[], $4::bigint[]) p (root_id, id) CROSS JOIN LATERAL ` + deadChildren + `
+	SELECT d.* FROM unnest($3::bigint[], $4::bigint[]) p (root_id, id) CROSS JOIN LATERAL ` + deadChildren + ` WHERE NOT d.outlives
 	UNION ALL
 	SELECT d.* FROM orphans p CROSS JOIN LATERAL ` + deadChildren + ` WHERE p.round > 0
 )
@@ -38,7 +39,8 @@ SELECT count(*) FILTER (WHERE wanted), count(DISTINCT root_id) FILTER (WHERE wan
 FROM (SELECT root_id, row_number() OVER () <= $2::integer AND ` + inQueues + ` AS wanted
 	FROM (SELECT * FROM orphans LIMIT $2::integer + 1) d) o`
 
-const deadChildren = `(SELECT root_id, id, round, queue FROM {s}.dead_jobs WHERE root_id = p.root_id AND parent_id = p.id
+const deadChildren = `(SELECT root_id, id, round, queue, ` + jobsql.OutlivesRun + ` AS outlives
+	FROM {s}.dead_jobs WHERE root_id = p.root_id AND parent_id = p.id
 	ORDER BY root_id, parent_id, id OFFSET 0) d`
 
 // Orphans counts the dead letters whose parents are gone, as [Read] does for all queues.

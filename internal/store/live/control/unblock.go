@@ -11,7 +11,7 @@ import (
 
 // upgradedSQL uses jobs_unsealed, without locks.
 const upgradedSQL = `SELECT parent_id FROM {s}.jobs j
-	WHERE ` + jobsql.AwaitsUpgrade + ` AND (SELECT true ` + jobsql.OlderWorkers + ` LIMIT 1) IS NULL AND parent_id + 0 > 0
+	WHERE ` + jobsql.AwaitsUpgrade + ` AND waits_for IS NULL AND (SELECT true ` + jobsql.OlderWorkers + ` LIMIT 1) IS NULL AND parent_id + 0 > 0
 	ORDER BY seal_by LIMIT $1::integer`
 
 // UnblockUpgraded starts a few thousand of the jobs that waited only for older workers, which have since stopped. Locks: their

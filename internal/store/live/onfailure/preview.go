@@ -99,7 +99,7 @@ func liveOrDead(id string) string {
 var requiringSQL = `WITH RECURSIVE lost (id, parent_id, signals, for_signal) AS (
 		SELECT j.id, j.parent_id, count(*) FILTER (WHERE j.kind = '` + tree.SignalKind + `') OVER (PARTITION BY j.parent_id),
 			` + jobsql.LacksStep + `
-		FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL ` + liveOrDead("u.id") + ` j
+		FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL ` + liveOrDead("u.id") + ` j WHERE NOT ` + jobsql.IsOptional + `
 		UNION SELECT p.id, p.parent_id, 0, m.signals > 0 FROM lost l CROSS JOIN LATERAL ` + liveOrDead("l.parent_id") + ` p
 		CROSS JOIN LATERAL (SELECT CASE WHEN l.for_signal AND p.sealed AND p.children = 1 THEN 1 ELSE l.signals END AS signals) m
 		WHERE (` + jobsql.RequiresChildren("p.meta") + ` AND NOT ` + jobsql.ToleratesDeadRows() + `)

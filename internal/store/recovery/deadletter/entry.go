@@ -7,18 +7,19 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // isOrphan is the condition that dead letter d has an ancestor that is neither live nor dead, so that a restore must
-// detach it or reopen that ancestor. It walks up using jobs_pkey and dead_jobs_pkey, and takes no locks.
+// detach it or reopen that ancestor. It walks up using jobs_pkey, dead_jobs_pkey and history_id, and takes no locks.
 const isOrphan = `(d.parent_id IS NOT NULL AND EXISTS (WITH RECURSIVE up (next, found) AS (
-		SELECT d.parent_id, true
+		SELECT parent_id, true FROM (SELECT d.parent_id, d.meta) own WHERE NOT ` + jobsql.OutlivesRun + `
 		UNION ALL
 		SELECT p.parent_id, p.id IS NOT NULL FROM up LEFT JOIN LATERAL (
 			SELECT id, parent_id FROM {s}.jobs WHERE id = up.next
-			UNION ALL SELECT id, parent_id FROM {s}.dead_jobs WHERE id = up.next LIMIT 1) p ON true
+			UNION ALL SELECT id, CASE WHEN NOT ` + jobsql.OutlivesRun + ` THEN parent_id END FROM {s}.dead_jobs WHERE id = up.next LIMIT 1) p ON true
 		WHERE up.next IS NOT NULL
 	) SELECT FROM up WHERE NOT found))`
 

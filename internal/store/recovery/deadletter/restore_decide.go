@@ -121,10 +121,12 @@ func (rs *readSet) pathEnds(o RestoreOptions) func(int64) pathEnd {
 		parent := rs.parentOf(id)
 		_, dead := rs.dead[parent]
 		live, ended := rs.live[parent], rs.ended[parent]
+		// The root of a pipeline file only collects results, so reopening it repeats no step.
+		optional := rs.dead[id].optional && parent == rs.dead[id].root
 		switch {
 		case parent == 0:
 			return 0, pathEnd{}
-		case rs.used[id] && (ended == nil || ended.refusal(o) == ""):
+		case rs.used[id] && !optional && (ended == nil || ended.refusal(o.Reopen) == ""):
 			return 0, pathEnd{reason: RefusedResultUsed, ancestor: parent, ended: true}
 		case dead && rs.lockedDead[parent]:
 			return parent, pathEnd{}
@@ -137,7 +139,7 @@ func (rs *readSet) pathEnds(o RestoreOptions) func(int64) pathEnd {
 		case live != nil:
 			return 0, pathEnd{}
 		}
-		if reason := ended.refusal(o); reason != "" {
+		if reason := ended.refusal(o.Reopen || optional); reason != "" {
 			return 0, pathEnd{reason: reason, ancestor: parent, ended: true}
 		}
 		return parent, pathEnd{}
@@ -156,13 +158,13 @@ func (rs *readSet) chainTops() func(int64) int64 {
 }
 
 // refusal returns the reason why an ended ancestor cannot regain children, or "" if it can.
-func (p *endedJob) refusal(o RestoreOptions) RefusedBecause {
+func (p *endedJob) refusal(reopen bool) RefusedBecause {
 	switch {
 	case p.state == tree.Cancelled:
 		return RefusedCancelled
 	case p.state != tree.Completed:
 		return RefusedGone
-	case !o.Reopen:
+	case !reopen:
 		return RefusedOrphan
 	case !endstate.Decide(p.end, endstate.Reopen).Allows():
 		return RefusedOperatorResult

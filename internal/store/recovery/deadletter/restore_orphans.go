@@ -165,7 +165,7 @@ var (
 	reopenResultsSQL = `WITH c AS (
 			SELECT c.* FROM unnest($1::bigint[], $2::bigint[]) AS u(id, root) CROSS JOIN LATERAL (
 				SELECT parent_id, id, parent_round, kind, child_key, state, result FROM {s}.history c
-				WHERE c.root_id = u.root AND c.parent_id = u.id OFFSET 0) c
+				WHERE c.root_id = u.root AND c.parent_id = u.id AND NOT (state = 'cancelled' AND ` + jobsql.IsOptional + `) OFFSET 0) c
 		), inserted_results AS (
 			INSERT INTO {s}.results (parent_id, child_id, round, kind, child_key, value)
 			SELECT parent_id, id, coalesce(parent_round, 1), kind, child_key, CASE WHEN state = 'completed' THEN result END

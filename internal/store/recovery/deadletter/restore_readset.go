@@ -43,7 +43,10 @@ type readSet struct {
 }
 
 // deadNode is a dead letter's position in its tree.
-type deadNode struct{ parent, root int64 }
+type deadNode struct {
+	parent, root int64
+	optional     bool // it is an optional step, whose retry reopens a completed root
+}
 
 // liveParent is a live job that may regain children, as read under its lock.
 type liveParent struct {
@@ -74,12 +77,12 @@ type endedJob struct {
 const (
 	// chainSQL climbs from dead letters through their dead ancestors, by dead_jobs_pkey.
 	chainSQL = `WITH RECURSIVE ancestors AS (
-			SELECT d.id, d.parent_id, d.root_id FROM unnest($1::bigint[]) AS u(id)
+			SELECT d.id, d.parent_id, d.root_id, ` + jobsql.IsOptional + ` AS optional FROM unnest($1::bigint[]) AS u(id)
 			CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d
 			UNION
-			SELECT d.id, d.parent_id, d.root_id FROM ancestors
+			SELECT d.id, d.parent_id, d.root_id, ` + jobsql.IsOptional + ` FROM ancestors
 				CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = ancestors.parent_id OFFSET 0) d
-		) SELECT id, coalesce(parent_id, 0), root_id FROM ancestors`
+		) SELECT id, coalesce(parent_id, 0), root_id, optional FROM ancestors`
 	// reopenableSQL lists jobs and their ancestors, climbing through dead letters and completed jobs. It uses
 	// dead_jobs_pkey and history_id.
 	reopenableSQL = `WITH RECURSIVE ancestors AS (
@@ -124,13 +127,13 @@ const (
 // dead_jobs_tree. A required child that left since the job started counts as a result that is gone.
 var nonDeadSQL = `SELECT u.id, EXISTS (SELECT FROM {s}.jobs j WHERE j.id = u.id OFFSET 0), coalesce(h.state, ''), coalesce(h.parent_id, 0),
 		coalesce(h.root_id, 0), d.n, coalesce(h.completed, 0) + (` + jobsql.MissingChild("h") + ` IS NOT NULL
-			OR ` + jobsql.RequiresChildren("h.meta") + ` AND d.n < h.dead)::integer,
+			OR ` + jobsql.RequiresChildren("h.meta") + ` AND d.n < h.dead AND d.optional IS NOT TRUE)::integer,
 		CASE WHEN $2::boolean AND h.state = 'completed' THEN (
 			SELECT count(*) FROM {s}.history c WHERE c.root_id = h.root_id AND c.parent_id = h.id AND c.state = 'completed')
 		ELSE 0 END, h.effect IS NOT NULL, coalesce(h.end_state, 'purged')
 	FROM unnest($1::bigint[]) AS u(id)
 	LEFT JOIN LATERAL (SELECT *, ` + endstate.OfHistoryRow + ` AS end_state FROM {s}.history j WHERE j.id = u.id LIMIT 1) h ON true
-	CROSS JOIN LATERAL (SELECT count(*) AS n FROM {s}.dead_jobs c
+	CROSS JOIN LATERAL (SELECT count(*) AS n, bool_or(` + jobsql.IsOptional + `) AS optional FROM {s}.dead_jobs c
 		WHERE $2::boolean AND h.state = 'completed' AND c.root_id = h.root_id AND c.parent_id = h.id) d`
 
 // lockLiveSQL locks and reads live jobs in array order, using jobs_pkey.
@@ -237,7 +240,9 @@ func readAncestors(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, en
 			return nil, err
 		}
 		unknown := pgdb.Without(climb, known) // the parents of ended jobs
+		mayReopen := reopen
 		for _, d := range rs.dead {
+			mayReopen = mayReopen || d.optional
 			if !known(d.parent) {
 				unknown = append(unknown, d.parent)
 			}
@@ -246,7 +251,7 @@ func readAncestors(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, en
 		var p endedJob
 		var live bool
 		targets := []any{&p.id, &live, &p.state, &p.parent, &p.root, &p.dead, &p.completed, &p.inHistory, &p.interrupted, &p.end}
-		err := pgdb.QueryTx(ctx, tx, db.SQL(nonDeadSQL), []any{pgdb.SortedUnique(unknown), reopen}, pgdb.ScanEach(targets, func() {
+		err := pgdb.QueryTx(ctx, tx, db.SQL(nonDeadSQL), []any{pgdb.SortedUnique(unknown), mayReopen}, pgdb.ScanEach(targets, func() {
 			notDead[p.id] = true
 			if live {
 				return
@@ -306,7 +311,7 @@ func (rs *readSet) orphans() []int64 {
 func readChain(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, from []int64, into map[int64]deadNode) error {
 	var id int64
 	var d deadNode
-	return pgdb.QueryTx(ctx, tx, db.SQL(chainSQL), []any{from}, pgdb.ScanEach([]any{&id, &d.parent, &d.root}, func() { into[id] = d }))
+	return pgdb.QueryTx(ctx, tx, db.SQL(chainSQL), []any{from}, pgdb.ScanEach([]any{&id, &d.parent, &d.root, &d.optional}, func() { into[id] = d }))
 }
 
 // lockHistory locks the ended ancestors that are in the history.

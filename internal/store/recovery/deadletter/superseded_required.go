@@ -26,7 +26,8 @@ func liveOrDeadParent(id string) string {
 var requiringParentsSQL = `WITH RECURSIVE cancelled AS (
 		SELECT p.id AS first, p.id, p.parent_id FROM (
 			SELECT parent_id, 0 AS dead, bool_or(kind = '` + tree.SignalKind + `') AS signal, bool_or(` + jobsql.IsProducer + `) AS producer
-			FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs WHERE id = u.id OFFSET 0) d GROUP BY parent_id) m
+			FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs WHERE id = u.id OFFSET 0) d
+			WHERE NOT ` + jobsql.IsOptional + ` GROUP BY parent_id) m
 		CROSS JOIN LATERAL ` + liveOrDeadParent("m.parent_id") + `
 		WHERE m.producer OR (m.signal AND NOT ` + jobsql.Tolerated + `)
 			OR (` + jobsql.RequiresChildren("p.meta") + ` AND NOT ` + jobsql.ToleratesDeadRows() + `)

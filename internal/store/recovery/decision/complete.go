@@ -67,8 +67,12 @@ func Complete(ctx context.Context, db *pgdb.DB, r Request, result []byte, by job
 	plaintext := !db.Cipher().Encrypts() && string(result) != "null"
 	decide := func(ctx context.Context, b *batch) error {
 		reruns, err := unfinishedReruns(ctx, b)
+		if err != nil {
+			return err
+		}
+		outliving, err := findOutliving(ctx, b)
 		if err == nil {
-			decideComplete(b, plaintext, reruns)
+			decideComplete(b, plaintext, reruns, outliving)
 		}
 		return err
 	}
@@ -98,7 +102,7 @@ func unfinishedReruns(ctx context.Context, b *batch) (map[int64]int64, error) {
 	return latest, err
 }
 
-func decideComplete(b *batch, plaintext bool, reruns map[int64]int64) {
+func decideComplete(b *batch, plaintext bool, reruns map[int64]int64, outliving map[int64]bool) {
 	b.refuse(func(e entry) (deadletter.RefusedBecause, int64) {
 		switch {
 		case e.pending > 0:
@@ -107,7 +111,7 @@ func decideComplete(b *batch, plaintext bool, reruns map[int64]int64) {
 			return deadletter.RefusedDeadChildren, 0
 		case e.kind == tree.SignalKind || e.producer || e.blocked:
 			return deadletter.RefusedMustRun, 0
-		case e.parent != 0 && (e.parentState == "" || e.parentState == tree.Running):
+		case e.hasEndedParent() && !outliving[e.id], e.parentState == tree.Running:
 			return deadletter.RefusedUnread, e.parent
 		case e.encrypted && plaintext:
 			return deadletter.RefusedEncrypted, 0
@@ -116,7 +120,7 @@ func decideComplete(b *batch, plaintext bool, reruns map[int64]int64) {
 		}
 		return "", 0
 	})
-	b.countParents(func(e entry) bool { return e.parent != 0 })
+	b.countParents(func(e entry) bool { return e.parentState != "" })
 }
 
 func applyComplete(ctx context.Context, b *batch, result []byte) error {
@@ -129,9 +133,13 @@ func applyComplete(ctx context.Context, b *batch, result []byte) error {
 		}
 		results[i] = pgdb.EscapeNonASCII(string(stored))
 	}
-	return pgdb.ExecSteps(ctx, b.tx, []pgdb.Step{
+	err := pgdb.ExecSteps(ctx, b.tx, []pgdb.Step{
 		{SQL: completingSQL},
 		{SQL: b.db.SQL(rewindSQL), Args: []any{b.parents}},
 		{SQL: b.db.SQL(completeSQL()), Args: []any{b.ids(), b.parents, b.counts, b.by.Actor, kinds, results}},
 	})
+	if err != nil {
+		return err
+	}
+	return countInEndedRuns(ctx, b)
 }

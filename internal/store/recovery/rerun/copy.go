@@ -99,7 +99,8 @@ func reuseText(retention string) string {
 		"completed": `greatest(` + jobsql.ChildCount + ` - n.cancelled - n.removed, 0)`,
 	}) + `, p.app_version, p.state, p.actor, p.error, p.result, p.skipped, statement_timestamp()
 		` + sourceRows + `
-		RETURNING id, parent_id, parent_round, kind, child_key, result, state, skipped
+		RETURNING id, parent_id, parent_round, kind, child_key, result, state,
+			skipped OR (state = 'cancelled' AND ` + jobsql.IsOptional + `) AS skipped
 	), stored_results AS (
 		INSERT INTO {s}.results (parent_id, child_id, round, kind, child_key, value, outcome)
 		SELECT parent_id, id, coalesce(parent_round, 1), kind, child_key, result, CASE WHEN skipped THEN 'skipped' ELSE state END

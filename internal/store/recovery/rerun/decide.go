@@ -35,6 +35,9 @@ type successor struct {
 
 func (j *job) runs() bool { return j.next.action >= resume }
 
+// wasTolerated reports whether the job is an optional step that has died, and may have been dismissed since.
+func (j *job) wasTolerated() bool { return j.optional && (j.state == tree.Dead || j.mustNotRun()) }
+
 // decide sets the successor of each job, from the root down.
 func decide(jobs []*job, from *job, fansOut map[string]bool) error {
 	towards := map[*job]*job{} // for each ancestor of from, its child on the way there
@@ -258,7 +261,7 @@ func (j *job) selectChildren(via, from *job) error {
 		}
 		// A cancellation stands if the parent went on without the child.
 		wentOn := !j.requiresChildren && (j.state == tree.Completed || max(c.parentRound, 1) < j.round)
-		if c == via || !c.hasResult() && (c.state != tree.Cancelled || !wentOn) {
+		if c == via || (!c.hasResult() && !c.wasTolerated() && (c.state != tree.Cancelled || !wentOn)) {
 			raise(c, continuing(c, from))
 		}
 	}
@@ -271,9 +274,14 @@ func (j *job) selectChildren(via, from *job) error {
 			switch needed := byKey[key]; {
 			case needed == nil:
 				return refuse("%v depends on %q, which is no longer stored; insert the tree again", c, key)
-			case !needed.hasResult() && c.wasBlocked:
+			case !needed.hasResult() && !needed.wasTolerated() && c.wasBlocked:
 				raise(needed, continuing(needed, from))
 			}
+		}
+	}
+	for _, c := range j.children { // as in a retry, the steps that went on without it are not repeated
+		if c.wasTolerated() && !c.mustNotRun() {
+			raise(c, continuing(c, from))
 		}
 	}
 	return nil

@@ -38,7 +38,7 @@ type job struct {
 	fannedOut, neverRan, hasCheckpoint, hasDedupKey bool
 	requiresChildren, producer, mayListStages       bool
 	hasUndo, hasPassedOn, skippedByOperator         bool
-	needsSignal, stalled, terminating               bool
+	needsSignal, stalled, terminating, optional     bool
 
 	skippedWith *job // the step that the option Skip names: the job itself or an ancestor; nil: none
 	replaced    bool // it is a dead letter that the option Replace cancels
@@ -68,14 +68,14 @@ var shapeColumns = `id, kind, coalesce(child_key, ''), coalesce(parent_id, 0), c
 	(starts_with(round_checkpoint::text, '{"stages":[') OR ` + jobsql.KeyOf("round_checkpoint") + ` IS NOT NULL) IS TRUE,
 	(` + jobsql.HasUndoJob + `) IS TRUE, coalesce(` + jobsql.ReusedFrom + `, 0), end_state, ` + jobsql.HasPassedOn + `,
 	end_state = 'skipped' AND coalesce(actor, 'coppice') <> 'coppice', kind = '` + tree.SignalKind + `' AND skip_on_timeout IS NOT TRUE,
-	` + jobsql.Stalled + `, closing IS NOT NULL`
+	` + jobsql.Stalled + `, closing IS NOT NULL, ` + jobsql.IsOptional
 
 // scan reads shapeColumns.
 func (j *job) scan(row pgdb.RowScanner) error {
 	return row.Scan(&j.ID, &j.Kind, &j.Key, &j.parentID, &j.claimSeq, &j.queue, &j.state, &j.after, &j.steps, &j.round,
 		&j.parentRound, &j.counted, &j.removed, &j.openMillis, &j.sealed, &j.wasBlocked, &j.hasInputs, &j.olderWorker,
 		&j.fannedOut, &j.neverRan, &j.hasCheckpoint, &j.hasDedupKey, &j.requiresChildren, &j.producer, &j.mayListStages,
-		&j.hasUndo, &j.copyOf, &j.end, &j.hasPassedOn, &j.skippedByOperator, &j.needsSignal, &j.stalled, &j.terminating)
+		&j.hasUndo, &j.copyOf, &j.end, &j.hasPassedOn, &j.skippedByOperator, &j.needsSignal, &j.stalled, &j.terminating, &j.optional)
 }
 
 // shapeSQL reads a tree in one snapshot, live jobs first. It uses the primary keys, history_id and the three indexes of trees,

@@ -127,6 +127,7 @@ func (d TreeDrawer) describe(b view.Branch) string {
 	line := strings.Join(words, " ")
 	line += app.TextIf(len(b.After) > 0, " (after "+human.OneLine(strings.Join(b.After, ", "), 80)+")")
 	line += app.TextIf(b.Blocked && b.State.Live(), ", blocked")
+	line += app.TextIf(b.Optional, ", optional")
 	if b.Counters != nil {
 		line += ", " + describeChildren(*b.Counters)
 	}

@@ -24,7 +24,8 @@ func preview(a *app.App, r *localrun.Run) error {
 		text.WriteString(comment("#   ", app.TextIf(p.Description != "", p.Name+": "+p.Description)))
 	}
 	for _, s := range r.Ordered() {
-		fmt.Fprintf(&text, "# %s%s\n", s.Name, app.TextIf(len(s.Job.After) > 0, ", after "+strings.Join(s.Job.After, ", ")))
+		fmt.Fprintf(&text, "# %s%s\n", s.Name, app.TextIf(len(s.Job.After) > 0, ", after "+strings.Join(s.Job.After, ", "))+
+			app.TextIf(s.If != "", ", if "+s.If)+app.TextIf(s.Optional, ", optional"))
 		text.WriteString(comment("#   ", s.Description))
 		rows, known := r.Rows(s)
 		if script := s.Script(); script != "" {

@@ -32,6 +32,13 @@ func (s *session) reportSuccess(ctx context.Context) error {
 	if err := s.run.Finish(ctx); err != nil { // first, since a reader such as head may end the command
 		return err
 	}
+	if len(s.failed) > 0 {
+		if err := s.printFailures(ctx); err != nil {
+			return err
+		}
+		s.Hint("warning: the run went on without %s: %s", human.Plural(len(s.failed), "failed optional step"),
+			human.OneLine(strings.Join(s.failed, ", "), 300))
+	}
 	reused := s.run.Reused()
 	s.Hint("tree %d completed in %s%s", s.run.ID, human.Duration(time.Since(s.progress.began)),
 		app.TextIf(reused > 0, "; "+human.Plural(reused, "job")+" had completed earlier, and did not run again"))
@@ -49,14 +56,17 @@ func (s *session) reportSuccess(ctx context.Context) error {
 	return cmp.Or(err, out.Flush())
 }
 
-func (s *session) reportFailure(ctx context.Context) error {
-	if err := s.printDead(ctx, s.run.ID); err != nil {
+// printFailures prints the dead letters of the run and of on_failure.
+func (s *session) printFailures(ctx context.Context) error {
+	if err := s.printDead(ctx, s.run.ID); err != nil || s.failure == nil {
 		return err
 	}
-	if s.failure != nil {
-		if err := s.printDead(ctx, s.failure.ID); err != nil {
-			return err
-		}
+	return s.printDead(ctx, s.failure.ID)
+}
+
+func (s *session) reportFailure(ctx context.Context) error {
+	if err := s.printFailures(ctx); err != nil {
+		return err
 	}
 	what := human.OneLine(strings.Join(s.failed, ", "), 300) + " failed"
 	if s.root.State == tree.Cancelled || len(s.failed) == 0 {

@@ -192,7 +192,7 @@ func (s *session) removeSettings(ctx context.Context) {
 
 func (s *session) waitForRun(ctx context.Context, client *engine.Client) (err error) {
 	defer s.screen.draw(nil)
-	if s.root, err = s.wait(ctx, s.run.ID); err != nil || s.root.State == tree.Completed {
+	if s.root, err = s.wait(ctx, s.run.ID); err != nil || (s.root.State == tree.Completed && s.root.Dead == 0) {
 		return err
 	}
 	if s.failed, err = pipelinefile.FailedSteps(ctx, s.store, s.run.ID); err != nil || s.run.OnFailure == nil {

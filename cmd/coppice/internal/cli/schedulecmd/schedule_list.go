@@ -19,7 +19,7 @@ import (
 )
 
 // stripLegend explains the marks of [periodMark].
-const stripLegend = "+ completed  > running  . waiting  F failed  M missing  c cancelled\n- skipped    g given up  ? unknown"
+const stripLegend = "+ completed  > running  . waiting  F failed  M missing  c cancelled\n- skipped    g given up  ? unknown  ! completed in part"
 
 func scheduleList(a *app.App) *cobra.Command {
 	var options schedule.ListOptions
@@ -92,7 +92,7 @@ func writeSchedules(a *app.App, rows []schedule.Schedule) error {
 			t.AddRow(cells...)
 			t.AddNote(summary)
 		}
-		explain = explain || slices.ContainsFunc(s.Recent, func(p view.RecentPeriod) bool { return p.State != "completed" })
+		explain = explain || slices.ContainsFunc(s.Recent, func(p view.RecentPeriod) bool { return p.State != "completed" || p.Partial })
 	}
 	if explain {
 		defer a.Hint("recent periods, oldest first:\n%s", stripLegend)
@@ -114,6 +114,8 @@ func periodStrip(a *app.App, s view.Schedule) string {
 
 func periodMark(p view.RecentPeriod) (term.Color, string) {
 	switch {
+	case p.Partial:
+		return term.Yellow, "!"
 	case p.State == "completed":
 		return term.Green, "+"
 	case p.State == "running":

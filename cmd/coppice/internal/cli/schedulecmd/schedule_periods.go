@@ -73,6 +73,8 @@ func writePeriods(a *app.App, page []schedules.Period) error {
 		state := strings.ReplaceAll(p.State, "_", " ")
 		if p.Missing {
 			state = a.Paint(term.Red, state+" (missing)")
+		} else if p.Partial {
+			state = a.Paint(term.Yellow, state+" (in part)")
 		}
 		root := "-"
 		if p.Job != 0 {

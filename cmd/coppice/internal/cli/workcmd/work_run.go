@@ -82,7 +82,7 @@ func work(ctx context.Context, a *app.App, config *setup, f *workFlags) error {
 	}
 	r.service.Client().AddHooks(engine.Hooks{BeforeInsert: passOnTrace})
 	for _, file := range config.pipelines {
-		r.service.Client().AddHooks(engine.Hooks{BeforeInsert: file.BeforeInsert})
+		r.service.Client().AddHooks(file.Hooks())
 	}
 	r.probes.add(r.service.Worker())
 	if f.untilIdle {

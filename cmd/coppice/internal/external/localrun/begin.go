@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/base/queues"
 	"github.com/coppicehq/coppice/internal/store/live/backlog"
+	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/internal/treedoc"
@@ -71,6 +72,11 @@ func queueOf(record string) string { return backlog.LocalRunPrefix + digest(reco
 func (r *Run) Poll(ctx context.Context, id tree.ID) (root *store.JobRow, over bool, err error) {
 	if root, err = r.store.Job(ctx, id); err != nil || root.Place != store.PlaceLive {
 		return root, true, err
+	}
+	if r.HasConditions() && r.db.Cipher().Encrypts() { // or a step that is about to start would look blocked
+		if err := control.EvaluateConditions(ctx, r.db); err != nil {
+			return nil, false, err
+		}
 	}
 	active, _, err := r.store.LiveJobs(ctx, store.LiveFilter{RootID: id, States: []tree.State{tree.Ready, tree.Running, tree.Scheduled}, Limit: 1})
 	if err != nil || len(active) > 0 {

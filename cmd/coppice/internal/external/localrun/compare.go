@@ -26,21 +26,26 @@ func (r *Run) compare(ctx context.Context, earlier tree.ID) (fits bool, err erro
 	// A deadline counts from the insert, so each invocation needs a tree of its own to get the full time.
 	fits = jobs.Len() > 0 && r.record.Shape == shape && len(r.From) == 0 && r.Deadline == 0
 	steps, inputs := make(map[string]stepRecord, len(r.Steps)), map[string][]string{}
+	tolerated := map[string]bool{} // the optional steps that only get another try, which repeats no later step
 	for _, s := range r.Ordered() {
 		step := r.record.Steps[s.Name]
 		if step.Work, err = r.record.workOf(ctx, jobs, s); err != nil {
 			return false, err
 		}
 		now := stepRecord{Digest: digest(s.Definition, inputsOf(s, inputs), s.Each != nil), Source: sourceOf(s)}
+		if s.If != "" {
+			now.Digest = digest(now.Digest, s.If)
+		}
 		change := rerun.Change{
 			Requested: slices.Contains(r.From, s.Name), Edited: step.Digest != now.Digest, MayOverrule: len(r.From) > 0,
-			NewInputs: slices.ContainsFunc(s.Job.After, func(name string) bool { return steps[name].Done == 0 }),
+			NewInputs: slices.ContainsFunc(s.Job.After, func(name string) bool { return steps[name].Done == 0 && !tolerated[name] }),
 		}
 		switch survives, err := step.Survives(change); {
 		case err != nil:
 			return false, advise(s, step, err)
 		case survives:
 			now.Work = step.Work
+			tolerated[s.Name] = s.Optional && step.Done == 0 && step.Digest != ""
 			same, err := r.compareRows(ctx, s, step, &now)
 			if err == nil {
 				err = r.warnOfEdit(ctx, s, step, &now, commands)

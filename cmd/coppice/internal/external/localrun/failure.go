@@ -23,7 +23,7 @@ func (r *Run) InsertFailure(ctx context.Context, root tree.State, failed []strin
 		return 0, err
 	}
 	reason, cause := string(root), r.ID
-	if root.Live() {
+	if root.Live() || root == tree.Completed { // workers give this reason for an optional step too
 		reason = string(tree.FailureStalled)
 	}
 	if len(dead) > 0 && root != tree.Cancelled {

@@ -30,7 +30,7 @@ func (r *Run) File() *pipelinefile.File { return r.file }
 // Attach adds the hooks of the translation to a client, and those with which a rerun reuses the children of earlier fan-outs.
 // It also lets the run see which results the database accepts.
 func (r *Run) Attach(client *engine.Client) {
-	client.AddHooks(engine.Hooks{BeforeInsert: r.file.BeforeInsert})
+	client.AddHooks(r.file.Hooks())
 	client.AddHooks(engine.Hooks{BeforeInsert: r.markCompleted, OnOutcome: r.observe})
 	rerun.ReuseInFanOuts(pgdb.Of(client.Store()), func(parent tree.ID, jobs int) { r.copies.Store(parent, jobs) })
 }

@@ -56,7 +56,7 @@ func (r *Run) Results(ctx context.Context, visit func(json.RawMessage) error) er
 }
 
 func (r *Run) stepResults(ctx context.Context, s *workconfig.Step, job store.ChildResult, visit func(json.RawMessage) error) error {
-	if s.Each == nil || s.HasFinalizer {
+	if s.Each == nil || s.HasFinalizer || job.State != tree.Completed {
 		return visit(job.Result)
 	}
 	stored, err := browse.OpenResults(ctx, r.db, job.ID)

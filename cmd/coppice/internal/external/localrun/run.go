@@ -74,7 +74,7 @@ func (r *Run) Check(ctx context.Context) error {
 			continue
 		}
 		err := s.CheckPlaces()
-		if err == nil && s.Each.Step == "" && (s.Each.File == "" || len(s.Job.After) == 0) {
+		if err == nil && s.Each.Step == "" && (s.Each.File == "" || (len(s.Job.After) == 0 && !s.Optional)) {
 			r.rows[s], err = r.readRows(ctx, s)
 			if err != nil && s.Each.File != "" {
 				err = &InputError{s, err}

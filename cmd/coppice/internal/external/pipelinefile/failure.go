@@ -65,7 +65,7 @@ func describeFailure(ctx context.Context, job *external.Job, values map[string]s
 	case errors.Is(err, store.ErrNotFound), job.Round > 0: // a finalizer completes what the command has begun
 	case err != nil:
 		return nil, err
-	case root.State == tree.Completed, root.State.Live() && root.Closing == "" && len(failed) == 0:
+	case len(failed) == 0 && (root.State == tree.Completed || (root.State.Live() && root.Closing == "")):
 		return nil, engine.Skip("the run has recovered")
 	case active:
 		now, err := st.Now(ctx)

@@ -74,7 +74,7 @@ func (f *File) BeforeInsert(ctx context.Context, in *engine.Insertion) (context.
 		s = f.OnFailure
 	case !f.hasKind(from.Kind):
 		return ctx, nil // it belongs to another of the worker's files
-	case slices.ContainsFunc(f.Steps, isLimited): // a child's children take nothing else from their step
+	case slices.ContainsFunc(f.Steps, isLimited), slices.ContainsFunc(f.Steps, isOptional): // a child's children take nothing else from their step
 		err := RetryInOutage(ctx, func() error {
 			at, err := browse.LineageOf(ctx, pgdb.Of(from.Client().Store()), from.ID)
 			s = f.StepOf(at.BranchKind)
@@ -92,6 +92,9 @@ func (f *File) BeforeInsert(ctx context.Context, in *engine.Insertion) (context.
 		options := []tree.Option{tree.Queue(from.Queue)}
 		if addsRows {
 			options = append(options, tree.MaxAttempts(from.MaxAttempts), tree.Priority(from.Priority))
+		}
+		if s != nil && s.Optional && job.Kind != tree.SignalKind && job.OnDead != tree.Proceed { // a stall would hold up the run
+			options = append(options, tree.OnDead(tree.Fail))
 		}
 		if s != nil && !isBuiltIn(job.Kind) {
 			options = append(options, f.limitOptions(s, &job, i)...)

@@ -73,9 +73,10 @@ func (f *File) Tree(values map[string]string) *treedoc.Job {
 func (f *File) job(s *workconfig.Step) *treedoc.Job {
 	job := s.Job
 	job.Queue = f.queue(job.Queue)
-	if s.Each != nil {
+	if s.Each != nil && !s.Optional { // see checkRows
 		job.OnMissing = tree.MissingCancel
-	} else if s.MaxRunning > 0 && job.Limit == nil {
+	}
+	if s.Each == nil && s.MaxRunning > 0 && job.Limit == nil {
 		job.Limit = new(f.limitKey(s))
 	}
 	return &job

@@ -22,7 +22,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Register adds the handlers of the file's jobs. Their client must have [File.BeforeInsert] as a hook, and their worker
+// Register adds the handlers of the file's jobs. Their client must have [File.Hooks], and their worker
 // [MaxResultBytes] as its limit.
 func (f *File) Register(handlers *engine.Registry, programs *program.Runner) error {
 	var errs []error
@@ -74,6 +74,9 @@ func (f *File) stepHandler(s *workconfig.Step, programs *program.Runner) externa
 		values, err := f.valuesOf(ctx, s, job)
 		if err == nil {
 			err = f.checkSignals(ctx, s, job)
+		}
+		if err == nil {
+			err = checkRows(ctx, s, job, kids)
 		}
 		hasRows := s.Each != nil && !isRow(job)
 		switch {

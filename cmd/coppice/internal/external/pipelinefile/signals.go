@@ -30,7 +30,8 @@ func (f *File) checkSignals(ctx context.Context, s *workconfig.Step, job *extern
 		return err
 	}
 	for i, in := range found {
-		if len(in) > 0 && in[0].Kind == tree.SignalKind && in[0].Outcome == string(tree.Completed) {
+		if len(in) > 0 && in[0].Kind == tree.SignalKind &&
+			(in[0].Outcome == string(tree.Completed) || (in[0].Outcome == "skipped" && mayRunWithout(s, f.Step(names[i])))) {
 			continue
 		}
 		if scheduled, err := browse.StartedBySchedule(ctx, dbOf(job), f.Name, job.RootID); scheduled || err != nil {

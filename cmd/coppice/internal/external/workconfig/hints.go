@@ -9,7 +9,7 @@ import (
 // portingHint says what replaces a field of another workflow tool in an object with the known fields. It is empty if nothing does.
 func portingHint(name string, known fields) string {
 	const (
-		condition = `a step skips itself by writing "skip" to $COPPICE_OUTCOME_FILE, as in docs/guides/porting.md`
+		condition = `use "if" with the name of a step that prints true or false, as in docs/guides/porting.md`
 		sensor    = `a step polls by writing "snooze 1m" to $COPPICE_OUTCOME_FILE, as in docs/guides/porting.md`
 		cleanup   = `a step runs once its dependencies have completed or been skipped; for cleanup after a failure, see docs/guides/porting.md`
 	)
@@ -29,7 +29,8 @@ func portingHint(name string, known fields) string {
 		{"inputs parameters", "params", ""},
 		{"tasks jobs", "steps", ""},
 		{"cron triggers scheduleinterval", "schedule", ""},
-		{"if when runif condition preconditions", "after", condition},
+		{"allowfailure continueon continueonerror ignoreerrors softfail", "optional", ""},
+		{"when runif condition preconditions", "after", condition},
 		{"pokeinterval", "after", sensor},
 		{"always triggerrule", "after", cleanup},
 		{"finally onexit handleron", "steps", `use a last step together with "on_failure", as in docs/guides/porting.md`},

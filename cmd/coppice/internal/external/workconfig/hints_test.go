@@ -14,7 +14,7 @@ func TestErrorsSayWhatReplacesTheSyntaxOfOtherTools(t *testing.T) {
 	for text, want := range map[string]string{
 		"steps: {s: {depends_on: a}}":     `steps.s.depends_on: unknown field; did you mean "after"?`,
 		"steps: {s: {withItems: [a]}}":    `did you mean "each"?`,
-		"steps: {s: {if: a}}":             `writing "skip"`,
+		"steps: {s: {when: a}}":           `use "if"`,
 		"steps: {s: {timezone: UTC}}":     "expected one of after,",
 		"schedule: {timezone: UTC}":       `did you mean "zone"?`,
 		"finally: {script: x}":            `together with "on_failure"`,

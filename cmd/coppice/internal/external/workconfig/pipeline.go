@@ -197,7 +197,10 @@ func (l *pipelineLoader) readSteps(v value) error {
 			}
 		}
 	}
-	return l.checkJobs(l.Steps...)
+	if err := l.checkJobs(l.Steps...); err != nil {
+		return err
+	}
+	return l.passOnConditions()
 }
 
 func (l *pipelineLoader) readFailureStep(v value) error {
@@ -228,6 +231,9 @@ func (l *pipelineLoader) checkJobs(steps ...*Step) error {
 	if end := strings.IndexAny(path, ".["); end >= 0 {
 		path = path[:end]
 	}
-	at, _ := l.values[steps[index]].field(path)
+	at, found := l.values[steps[index]].field(path)
+	if !found && path == "after" { // which "if" implies
+		at, _ = at.field("if")
+	}
 	return at.errorf("%s", strings.ReplaceAll(invalid.Problem, "sibling", "step"))
 }

@@ -27,6 +27,10 @@ type Step struct {
 
 	Description string // may be empty
 
+	If         string   // the step whose result decides whether it runs; "": none
+	Conditions []string // it is skipped unless one of these steps has a true result; nil: it always runs
+	Optional   bool     // later steps run although it has died
+
 	MaxRunning int // how many of its rows or children may run at once; 0: no limit
 
 	Args         []string // of the command, with placeholders; nil for a signal step
@@ -103,6 +107,8 @@ func (l *pipelineLoader) stepFields(s *Step, command *commandValues) fields {
 		known["tolerate"] = s.readTolerate
 		known["tolerate_ratio"] = parsed(&s.Job.TolerateRatio, input.Share)
 		known["wait_for"] = s.readSignal
+		known["if"] = func(value) error { return nil } // see readIf
+		known["optional"] = parsed(&s.Optional, boolean)
 	}
 	return known
 }
@@ -119,6 +125,9 @@ func (l *pipelineLoader) step(s *Step, v value) error {
 	if err := l.applyDefaults(s, v, known, &command); err != nil {
 		return err
 	}
+	if err := cmp.Or(l.readIf(s, v), s.applyOptional(v)); err != nil {
+		return err
+	}
 	if s.Each != nil && s.Each.Step != "" && !slices.Contains(s.Job.After, s.Each.Step) {
 		s.Job.After = append(s.Job.After, s.Each.Step)
 	}
@@ -126,7 +135,7 @@ func (l *pipelineLoader) step(s *Step, v value) error {
 	forWorkers := s.MaxRunning > 0 || s.Kind.Timeout != 0 || s.Job.Queue != nil || s.Job.Limit != nil || s.Job.Priority != 0
 	switch {
 	case s.Job.WaitFor != nil && (command.first != nil || s.Each != nil || forChildren || forWorkers):
-		return v.errorf(`a step with "wait_for" runs nothing, and takes only "after"`)
+		return v.errorf(`a step with "wait_for" runs nothing, and takes only "after", "needs", "if" and "description"`)
 	case s.Job.WaitFor != nil:
 		s.Job.Kind, s.Job.MaxAttempts = tree.SignalKind, nil
 		return nil
