@@ -27,6 +27,9 @@ func preview(a *app.App, r *localrun.Run) error {
 		fmt.Fprintf(&text, "# %s%s\n", s.Name, app.TextIf(len(s.Job.After) > 0, ", after "+strings.Join(s.Job.After, ", "))+
 			app.TextIf(s.If != "", ", if "+s.If)+app.TextIf(s.Optional, ", optional"))
 		text.WriteString(comment("#   ", s.Description))
+		if len(s.Job.Needs) > 0 {
+			fmt.Fprintln(&text, "# on workers, needs", s.DescribeNeeds())
+		}
 		rows, known := r.Rows(s)
 		if script := s.Script(); script != "" {
 			fmt.Fprintln(&text, strings.TrimRight(script, "\n"))

@@ -30,6 +30,7 @@ type File struct {
 	Local    *Local // nil: the runs are shared among workers
 
 	warnedOfQueue sync.Once
+	needs         needsCache
 	rowResults    resultCache
 	signals       sync.Map // the results of signalsBefore, by *workconfig.Step
 }
@@ -73,6 +74,9 @@ func (f *File) Tree(values map[string]string) *treedoc.Job {
 func (f *File) job(s *workconfig.Step) *treedoc.Job {
 	job := s.Job
 	job.Queue = f.queue(job.Queue)
+	if f.Local != nil { // a local run has no period
+		job.Needs = nil
+	}
 	if s.Each != nil && !s.Optional { // see checkRows
 		job.OnMissing = tree.MissingCancel
 	}

@@ -76,6 +76,9 @@ func (f *File) stepHandler(s *workconfig.Step, programs *program.Runner) externa
 			err = f.checkSignals(ctx, s, job)
 		}
 		if err == nil {
+			err = f.checkNeeds(ctx, s, job)
+		}
+		if err == nil {
 			err = checkRows(ctx, s, job, kids)
 		}
 		hasRows := s.Each != nil && !isRow(job)

@@ -19,7 +19,10 @@ func portingHint(name string, known fields) string {
 		field  string // the hint applies to the objects that have this field
 		advice string // if empty, the field itself is the replacement
 	}{
-		{"depends dependson dependencies needs", "after", ""},
+		{"depends dependson dependencies", "after", ""},
+		{"dependsonpast", "needs", `use "needs: previous"`},
+		{"externaldagid externaltaskid", "needs", `use "needs: PIPELINE:STEP"`},
+		{"needs", "steps", "it belongs in each step that must wait"},
 		{"foreach matrix parallel withitems withparam withsequence", "each", ""},
 		{"retries retry retrypolicy retrystrategy", "max_attempts", `use "max_attempts", which also counts the first attempt`},
 		{"retrydelay", "backoff", ""},
