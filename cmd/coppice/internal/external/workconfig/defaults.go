@@ -11,7 +11,7 @@ import (
 // This file gives the steps the options in "defaults". They keep their place in the file, so errors and warnings point there.
 
 // defaultFields are the fields of a step that can have a default. The others say what it runs, and when.
-const defaultFields = `allow_options backoff dir env fatal_codes limit max_attempts max_running pass_env priority queue timeout
+const defaultFields = `allow_options backoff dir env fatal_codes limit max_attempts max_running optional pass_env priority queue timeout
 	tolerate tolerate_ratio`
 
 // readDefaults checks the defaults on a step of their own, so that a mistake is reported even if no step takes that option.
