@@ -89,6 +89,8 @@ const leaveSQL = `WITH worker AS (
 	DELETE FROM {s}.workers WHERE id = $1::bigint AND NOT EXISTS (SELECT FROM {s}.jobs WHERE worker_id = $1::bigint)
 ), gone AS (
 	DELETE FROM {s}.schedules WHERE name = ANY ($2::text[]) AND owner = '` + scheduleOwner + `' RETURNING name
+), waiting AS (
+	DELETE FROM {s}.waiting_runs WHERE schedule IN (TABLE gone)
 ), waits AS (
 	DELETE FROM {s}.schedule_waits WHERE schedule IN (TABLE gone)
 )

@@ -40,6 +40,7 @@ func unusedTables() map[string]string {
 		"period_changes": "a transaction deletes its rows when it commits",
 		"need_steps":     "its rows are deleted with their row of period_runs",
 		"need_edges":     "its rows are deleted with their row of period_runs",
+		"waiting_runs":   "any scheduler deletes a row when its run stops waiting",
 		"need_checks":    "any scheduler deletes its rows",
 		"need_repeats":   "its rows are deleted when their bulk operation ends",
 		"archived_jobs":  "at most one row for each dead letter",

@@ -142,6 +142,7 @@ func (s *Scheduler) run(ctx context.Context) error {
 			return nil
 		case <-s.wakeups:
 			clear(l.retries) // the change may have fixed a schedule
+		case <-s.runner.Due:
 		case <-time.After(wait):
 		}
 	}

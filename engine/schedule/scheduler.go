@@ -94,7 +94,7 @@ func ForStore(st *store.Store, logger *slog.Logger) *Scheduler {
 func newScheduler(client *engine.Client, st *store.Store, declared *rows.Declarations, config Config) *Scheduler {
 	db := pgdb.Of(st)
 	s := &Scheduler{
-		db: db, client: client, runner: &rows.Runner{DB: db, Client: engineClient{client}, Declared: declared},
+		db: db, client: client, runner: &rows.Runner{DB: db, Client: engineClient{client}, Declared: declared, Due: make(chan struct{}, 1)},
 		poll: cmp.Or(config.PollInterval, time.Second), logger: faultlog.Guard(config.Logger), wakeups: make(chan struct{}, 1),
 	}
 	s.startupHandle = bridge.NewSchedulerHandle(startup{s})
@@ -114,7 +114,7 @@ func (s *Scheduler) on(node cluster.Node) *Scheduler {
 	}
 	on := *s
 	on.db, on.client = node.DB, bridge.On(s.client, node)
-	on.runner = &rows.Runner{DB: on.db, Client: engineClient{on.client}, Declared: s.runner.Declared}
+	on.runner = &rows.Runner{DB: on.db, Client: engineClient{on.client}, Declared: s.runner.Declared, Due: s.runner.Due}
 	return &on
 }
 

@@ -1,4 +1,4 @@
--- Coppice schema version 96, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 97, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -2858,10 +2858,13 @@ $$$$ BEGIN
   EXECUTE format($$q$$WITH passed AS (
       UPDATE %1$$I.schedule_waits SET root_id = $$2
       WHERE ctid = ANY (ARRAY(SELECT ctid FROM %1$$I.schedule_waits WHERE schedule > '' AND root_id = $$1 FOR UPDATE SKIP LOCKED)) RETURNING 1
+    ), added AS (
+      INSERT INTO %1$$I.schedule_waits (schedule, root_id) SELECT schedule, $$2 FROM %1$$I.waiting_runs
+      WHERE root_id = $$1 AND idle AND NOT EXISTS (SELECT FROM passed) ON CONFLICT DO NOTHING RETURNING 1
     )
     UPDATE %1$$I.jobs SET held = true
     WHERE id = ANY ($$2 || ARRAY(SELECT id FROM %1$$I.jobs WHERE root_id = $$2 AND parent_id IS NOT NULL))
-      AND EXISTS (SELECT FROM passed)$$q$$, TG_TABLE_SCHEMA)
+      AND EXISTS (TABLE passed UNION ALL TABLE added)$$q$$, TG_TABLE_SCHEMA)
   USING NEW.root_id, NEW.job_id;
   RETURN NULL;
 END $$$$;
@@ -3006,13 +3009,23 @@ $$$$ DECLARE
   most CONSTANT integer := 32; -- of the step's own tree: a claim calls this function for every job that it examines
   most_earlier CONSTANT integer := 256;
   step record;
+  head record;
   behind bigint[];
   older boolean;
   last_path bigint[]; -- of the step, or of the last job in the tree that it depends on
   path bigint[];
   job bigint;
 BEGIN
-  SELECT root_id, group_key INTO step FROM jobs WHERE id = blocked;
+  SELECT root_id, group_key, strpos(meta::text, '"coppice.schedule":') > 0 AS scheduled INTO step FROM jobs WHERE id = blocked;
+  IF step.scheduled AND is_behind_needs(schema_name, blocked) THEN
+    SELECT root_id, id INTO head FROM jobs WHERE group_key = step.group_key AND state <> 'waiting'
+    ORDER BY CASE WHEN state = 'running' THEN 0 ELSE id END LIMIT 1;
+    SELECT id INTO job FROM (SELECT id FROM jobs
+      WHERE group_key = step.group_key AND NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND strpos(meta::text, '"coppice.open_ms"') = 0
+        AND (root_id, id) > (step.root_id, blocked) AND (root_id, id) < (head.root_id, head.id) ORDER BY root_id, id LIMIT most) later
+    WHERE id < head.id AND NOT is_behind_needs(schema_name, id) LIMIT 1;
+    RETURN CASE WHEN FOUND THEN next_in_group(schema_name, job) ELSE head.id END;
+  END IF;
   SELECT array_agg(id ORDER BY tree, id), min(tree) < step.root_id INTO behind, older FROM (
     SELECT id, CASE WHEN strpos(meta::text, '"coppice.failed_tree":') > 0 THEN 0 ELSE root_id END AS tree FROM jobs
     WHERE group_key = step.group_key AND (state <> 'waiting' AND (parent_id IS NOT NULL OR strpos(meta::text, '"coppice.failed_tree":') > 0)) IS TRUE
@@ -3982,7 +3995,6 @@ CREATE CONSTRAINT TRIGGER follow_older_scheduler AFTER INSERT OR UPDATE ON "${CO
   WHEN (current_setting('coppice.records_periods', true) IS DISTINCT FROM 'on') EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_older_scheduler();
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".schedule_runs ADD COLUMN period_value text, ADD COLUMN period_position integer;
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".schedules ADD COLUMN descriptions jsonb;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 96; oldest program version 1';
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".period_runs ADD COLUMN has_needs boolean NOT NULL DEFAULT false, ADD COLUMN named_value text COLLATE "C";
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".schedules ADD COLUMN has_needs boolean NOT NULL DEFAULT false;
 CREATE TABLE "${COPPICE_SCHEMA:-coppice}".need_steps (
@@ -4340,3 +4352,23 @@ CREATE TRIGGER attempt_with_needs AFTER UPDATE OF snoozes, lost ON "${COPPICE_SC
   WHEN (OLD.state = 'running' AND NEW.state <> 'running' AND strpos(OLD.meta::text, '"coppice.needs":') > 0)
   EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_needs();
 CREATE TRIGGER wake_releasers AFTER INSERT ON "${COPPICE_SCHEMA:-coppice}".need_checks FOR EACH ROW EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".wake_releasers();
+CREATE TABLE "${COPPICE_SCHEMA:-coppice}".waiting_runs (
+  root_id       bigint   NOT NULL,
+  idle          boolean  NOT NULL,
+  schedule      text COLLATE "C" NOT NULL,
+  deadline_jobs bigint[] NOT NULL,
+  CONSTRAINT waiting_runs_pkey PRIMARY KEY (root_id)
+) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 1000);
+CREATE INDEX waiting_runs_schedule ON "${COPPICE_SCHEMA:-coppice}".waiting_runs (schedule);
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".schedule_runs ADD COLUMN resumed_at timestamptz;
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 97; oldest program version 1';
+CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}".is_behind_needs(schema_name text, step bigint) RETURNS boolean
+STABLE LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
+$$$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+BEGIN
+  RETURN EXISTS (SELECT FROM (SELECT unnest(job_path(schema_name, step)) UNION ALL SELECT job FROM live_dependencies(schema_name, step)) AS u(job)
+    WHERE (SELECT NOT sealed AND seal_by > '2210-01-01Z' AND strpos(meta::text, '"coppice.needs":') > 0 FROM jobs WHERE id = u.job));
+END $$$$;
+REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}".is_behind_needs FROM PUBLIC;

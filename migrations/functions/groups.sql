@@ -34,8 +34,21 @@ BEGIN
   ) SELECT id, id > dependent FROM needed WHERE id <> dependent;
 END $$;
 
+-- Reports whether a blocked job can start only after needs that have not been met: its own, or those of an ancestor or a dependency.
+-- It uses jobs_pkey and jobs_child.
+CREATE FUNCTION coppice.is_behind_needs(schema_name text, step bigint) RETURNS boolean
+STABLE LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
+$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+BEGIN
+  RETURN EXISTS (SELECT FROM (SELECT unnest(job_path(schema_name, step)) UNION ALL SELECT job FROM live_dependencies(schema_name, step)) AS u(job)
+    WHERE (SELECT NOT sealed AND seal_by > '2210-01-01Z' AND strpos(meta::text, '"coppice.needs":') > 0 FROM jobs WHERE id = u.job));
+END $$;
+
 -- Returns the job that goes next in a group in which a blocked step is first. That is the step itself, unless it might be waiting
 -- for a job behind it. It uses jobs_tree, and jobs_group_trees, in which failure jobs count as the oldest tree.
+-- A step that is behind needs may be waiting for any tree, so it keeps no place, and the next blocked step counts instead (jobs_group_blocked).
 CREATE FUNCTION coppice.next_in_group(schema_name text, blocked bigint) RETURNS bigint
 STABLE LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
   SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
@@ -44,13 +57,23 @@ $$ DECLARE
   most CONSTANT integer := 32; -- of the step's own tree: a claim calls this function for every job that it examines
   most_earlier CONSTANT integer := 256;
   step record;
+  head record;
   behind bigint[];
   older boolean;
   last_path bigint[]; -- of the step, or of the last job in the tree that it depends on
   path bigint[];
   job bigint;
 BEGIN
-  SELECT root_id, group_key INTO step FROM jobs WHERE id = blocked;
+  SELECT root_id, group_key, strpos(meta::text, '"coppice.schedule":') > 0 AS scheduled INTO step FROM jobs WHERE id = blocked;
+  IF step.scheduled AND is_behind_needs(schema_name, blocked) THEN
+    SELECT root_id, id INTO head FROM jobs WHERE group_key = step.group_key AND state <> 'waiting'
+    ORDER BY CASE WHEN state = 'running' THEN 0 ELSE id END LIMIT 1;
+    SELECT id INTO job FROM (SELECT id FROM jobs
+      WHERE group_key = step.group_key AND NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND strpos(meta::text, '"coppice.open_ms"') = 0
+        AND (root_id, id) > (step.root_id, blocked) AND (root_id, id) < (head.root_id, head.id) ORDER BY root_id, id LIMIT most) later
+    WHERE id < head.id AND NOT is_behind_needs(schema_name, id) LIMIT 1;
+    RETURN CASE WHEN FOUND THEN next_in_group(schema_name, job) ELSE head.id END;
+  END IF;
   SELECT array_agg(id ORDER BY tree, id), min(tree) < step.root_id INTO behind, older FROM (
     SELECT id, CASE WHEN strpos(meta::text, '"coppice.failed_tree":') > 0 THEN 0 ELSE root_id END AS tree FROM jobs
     WHERE group_key = step.group_key AND (state <> 'waiting' AND (parent_id IS NOT NULL OR strpos(meta::text, '"coppice.failed_tree":') > 0)) IS TRUE

@@ -2,17 +2,21 @@
 --
 -- The statements are generated from the migrations. To change one, see "Changing a function" in ../doc.go.
 
--- Holds the new undo job of a run that was ended while it waited for its turn. The wait passes to that job.
+-- Holds the new undo job of a run that was ended while it waited for its turn. The wait passes to that job. The undo job
+-- of a run that had given up its turn to wait for needs gets a new wait.
 -- A wait that is already locked is being released. It reads schedule_waits_pkey, and uses jobs_pkey and jobs_tree.
 CREATE FUNCTION coppice.hold_undo_job() RETURNS trigger LANGUAGE plpgsql SET enable_seqscan = off SET jit = off AS
 $$ BEGIN
   EXECUTE format($q$WITH passed AS (
       UPDATE %1$I.schedule_waits SET root_id = $2
       WHERE ctid = ANY (ARRAY(SELECT ctid FROM %1$I.schedule_waits WHERE schedule > '' AND root_id = $1 FOR UPDATE SKIP LOCKED)) RETURNING 1
+    ), added AS (
+      INSERT INTO %1$I.schedule_waits (schedule, root_id) SELECT schedule, $2 FROM %1$I.waiting_runs
+      WHERE root_id = $1 AND idle AND NOT EXISTS (SELECT FROM passed) ON CONFLICT DO NOTHING RETURNING 1
     )
     UPDATE %1$I.jobs SET held = true
     WHERE id = ANY ($2 || ARRAY(SELECT id FROM %1$I.jobs WHERE root_id = $2 AND parent_id IS NOT NULL))
-      AND EXISTS (SELECT FROM passed)$q$, TG_TABLE_SCHEMA)
+      AND EXISTS (TABLE passed UNION ALL TABLE added)$q$, TG_TABLE_SCHEMA)
   USING NEW.root_id, NEW.job_id;
   RETURN NULL;
 END $$;

@@ -105,7 +105,12 @@ func (s *step) isBackfillsTurn() bool {
 	if s.nextQueued() != nil || (s.Overlap != OverlapAllow && len(s.inProgress()) > 0) {
 		s.backfillBlocked = true
 	}
-	return !s.backfillBlocked && !s.backfill.PacedAt.After(s.now) && s.hasBudget()
+	return !s.backfillBlocked && !s.backfillIsBehindIdleRun() && !s.backfill.PacedAt.After(s.now) && s.hasBudget()
+}
+
+func (s *locked) backfillIsBehindIdleRun() bool {
+	plan := s.backfill.Plan
+	return plan != nil && len(plan.Remaining) > 0 && s.isBehindIdleRun(plan.Remaining[0].First.Tick, CauseBackfill)
 }
 
 // backfillNext starts the first of the remaining periods, leaves it out, or sets backfillBlocked.

@@ -25,7 +25,8 @@ const (
 	// redefineSQL updates the locked row by schedules_pkey.
 	redefineSQL = `UPDATE {s}.schedules SET ` + definitionColumns + `, updated_at) = ` + definitionValues + `, now()) WHERE name = $1::text`
 	// deleteSQL deletes the locked row and its runs, by their primary keys.
-	deleteSQL = `WITH runs AS (DELETE FROM {s}.schedule_runs WHERE schedule = $1::text) DELETE FROM {s}.schedules WHERE name = $1::text`
+	deleteSQL = `WITH runs AS (DELETE FROM {s}.schedule_runs WHERE schedule = $1::text),
+		waiting AS (DELETE FROM {s}.waiting_runs WHERE schedule = $1::text) DELETE FROM {s}.schedules WHERE name = $1::text`
 )
 
 // args returns the parameters of createSQL and redefineSQL.
@@ -162,10 +163,11 @@ func (s *locked) redefine(ctx context.Context, p *Prepared, by jobsql.By) error 
 		}
 	}
 	old := settingsOf(s.Definition)
+	oldOverlap := s.Overlap
 	s.Definition, s.Kind, s.Queues, s.version, s.Error, s.ErrorAt = p.def, p.kind, p.queues, p.version, "", time.Time{}
 	oldTiming := s.timing
 	s.timing, s.timingErr = newTiming(p.def)
-	s.adaptBacklog()
+	s.adaptBacklog(oldOverlap)
 	s.keepQueuedPeriods(oldTiming)
 	s.notePassedOver(oldTiming)
 	detail := []any{"kind", p.kind, "before", old, "after", settingsOf(p.def), "job_changed", string(before) != string(p.def.Document)}

@@ -14,7 +14,7 @@ import (
 var treesSQL = sync.OnceValue(func() string {
 	return `SELECT ` + runColumns + ` FROM (
 		SELECT *, now() AS scheduled_at, now() AS through_at, now() AS started_at, 1 AS ticks, '' AS schedule, '' AS cause, '' AS reason,
-			'' AS on_overlap, NULL::json AS params, '' AS period_value, 0 AS period_position
+			'' AS on_overlap, NULL::json AS params, '' AS period_value, 0 AS period_position, NULL::timestamptz AS resumed_at
 		FROM unnest($1::bigint[], $2::text[]) WITH ORDINALITY AS u(job_id, state, id)) r ORDER BY r.id`
 })
 

@@ -77,16 +77,23 @@ func (r *Runner) releaseBatch(ctx context.Context, limit int) ([]int64, error) {
 	defer cancel()
 	var batch needs.Batch
 	var ending []int64
+	var turns *turnChanges
 	err := pgdb.Pipeline(ctx, r.DB, releaseOptions(), func(tx pgdb.Tx) (err error) {
 		if batch, err = needs.Take(ctx, r.DB, tx, limit); err != nil || len(batch.Roots) == 0 {
 			return err
 		}
-		ending, err = batch.Release(ctx, r.DB, tx)
-		return err
+		if turns, err = followTurns(ctx, r.DB, tx, batch.Roots); err != nil {
+			return err
+		}
+		if ending, err = batch.Release(ctx, r.DB, tx); err != nil {
+			return err
+		}
+		return turns.update(ctx, r.DB, tx)
 	})
-	if err != nil {
+	if err != nil || len(batch.Roots) == 0 {
 		return batch.Roots, err
 	}
+	r.passOn(ctx, turns)
 	for _, root := range ending {
 		_, _ = control.Cascade(ctx, r.DB, tree.ID(root)) // a reaper finishes whatever is left
 	}

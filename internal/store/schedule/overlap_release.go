@@ -20,6 +20,7 @@ const AdvancingSQL = `SELECT w.root_id FROM {s}.schedule_waits w WHERE w.schedul
 	SELECT r.schedule FROM {s}.schedule_runs r,
 		unnest(ARRAY[r.job_id, (SELECT job_id FROM {s}.failures WHERE root_id = r.job_id AND undoes)]) AS t(root)
 	WHERE r.schedule IN (SELECT schedule FROM {s}.schedule_waits) AND r.started_at IS NOT NULL
+		AND (SELECT idle FROM {s}.waiting_runs WHERE root_id = t.root) IS NOT TRUE
 		AND t.root NOT IN (SELECT root_id FROM {s}.schedule_waits) AND ((SELECT held FROM {s}.jobs WHERE id = t.root)
 			OR t.root IN (SELECT root_id FROM {s}.jobs WHERE ` + jobsql.Open + ` AND stalled_at IS NULL)
 			OR t.root IN (SELECT root_id FROM {s}.jobs WHERE ` + jobsql.Stalled + `)
@@ -44,7 +45,8 @@ var (
 			SELECT root_id FROM {s}.schedule_waits WHERE schedule = $1::text
 		), active AS MATERIALIZED (
 			SELECT r.job_id FROM {s}.schedule_runs r WHERE r.schedule = $1::text AND r.started_at IS NOT NULL
-				AND NOT ` + jobsql.TreesOfRun("r.job_id") + ` && ARRAY(SELECT root_id FROM waits) AND ` + isInProgress("r.schedule", "r.job_id") + `
+				AND r.job_id NOT IN (TABLE waits) AND coalesce(` + jobsql.UndoJobOf("r.job_id") + `, 0) NOT IN (TABLE waits)
+				AND ` + isInProgress("r.schedule", "r.job_id") + `
 		)
 		DELETE FROM {s}.schedule_waits w WHERE w.schedule = $1::text AND (
 			NOT EXISTS (SELECT FROM {s}.schedules WHERE name = $1::text AND on_overlap <> 'allow')
@@ -57,8 +59,8 @@ var (
 		RETURNING w.root_id`
 	})
 
-	// releaseRunSQL releases the runs $1 as control.Release does, and returns the queues to wake. It locks their jobs by ascending id.
-	// An operator's hold on a waiting run sets hold_below, and so stays.
+	// releaseRunSQL releases the runs $1 for the reason $2, as control.Release does, and returns the queues to wake. It locks their jobs
+	// by ascending id. An operator's hold on a waiting run sets hold_below, and so stays.
 	releaseRunSQL = `WITH locked AS MATERIALIZED (
 			SELECT id, held AND NOT hold_below AS due FROM {s}.jobs WHERE id = ANY (ARRAY(
 				SELECT j.id FROM unnest($1::bigint[]) AS u(root) CROSS JOIN LATERAL ` + members("u.root") + `)) ORDER BY id FOR UPDATE
@@ -70,11 +72,15 @@ var (
 			SELECT queue, ` + jobsql.UnparkKeys + ` FROM released WHERE group_key IS NOT NULL OR limit_key IS NOT NULL GROUP BY queue
 		), audited AS (
 			INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason, detail)
-			SELECT id, id, 'release', queue, 'coppice', format('its turn in schedule %s has come', $2::text), '{"scope": "tree"}'
+			SELECT id, id, 'release', queue, 'coppice', $2::text, '{"scope": "tree"}'
 			FROM released WHERE id = root_id
 		)
 		SELECT DISTINCT queue FROM released WHERE state IN ('ready', 'scheduled')`
 )
+
+// beginLateTurnsSQL notes when the turn began for those of the runs $2 that have waited for needs. It uses the primary keys.
+const beginLateTurnsSQL = `UPDATE {s}.schedule_runs r SET resumed_at = ` + scheduleNow + `
+	WHERE schedule = $1::text AND job_id = ANY ($2::bigint[]) AND resumed_at IS NOT NULL`
 
 // releaseNextRun releases the run of a schedule whose turn has come, and wakes its workers. It locks the schedule, then the run's jobs.
 func releaseNextRun(ctx context.Context, db *pgdb.DB, schedule string) error {
@@ -95,7 +101,10 @@ func releaseNextRun(ctx context.Context, db *pgdb.DB, schedule string) error {
 		if err != nil || len(roots) == 0 {
 			return err
 		}
-		rows, _ = tx.Query(ctx, db.SQL(releaseRunSQL), roots, schedule)
+		if _, err := tx.Exec(ctx, db.SQL(beginLateTurnsSQL), schedule, roots); err != nil {
+			return err
+		}
+		rows, _ = tx.Query(ctx, db.SQL(releaseRunSQL), roots, "its turn in schedule "+schedule+" has come")
 		woken, err = pgx.CollectRows(rows, pgx.RowTo[string])
 		return err
 	})

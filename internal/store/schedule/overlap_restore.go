@@ -56,7 +56,7 @@ func HasStopped(schedule, root string) string {
 
 // isInProgress is true while a run is in the way of others.
 func isInProgress(schedule, root string) string {
-	return `(` + hasJob(root, "true") + ` AND NOT ` + HasStopped(schedule, root) + `)`
+	return `(` + hasJob(root, "true") + ` AND NOT ` + HasStopped(schedule, root) + ` AND NOT ` + IsIdle(root) + `)`
 }
 
 // restoredRunsSQL finds the runs among the trees $1. A detached orphan or failure job has a tick too, but is no run. An undo job
@@ -160,6 +160,8 @@ var recordTurnsSQL = `WITH u AS (
 		FROM u JOIN {s}.schedules s ON s.name = u.name WHERE u.root NOT IN (SELECT job_id FROM known WHERE started_at IS NOT NULL) ORDER BY u.root
 	), started AS (
 		DELETE FROM {s}.schedule_waits w USING u WHERE w.schedule = u.name AND w.root_id = u.tree AND NOT u.waits
+	), resumed AS (
+		UPDATE {s}.waiting_runs SET idle = false WHERE root_id = ANY ($1::bigint[]) AND idle
 	), waiting AS (
 		INSERT INTO {s}.schedule_waits (schedule, root_id) SELECT name, tree FROM u WHERE waits ON CONFLICT DO NOTHING
 	), held AS (

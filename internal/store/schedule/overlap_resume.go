@@ -13,11 +13,13 @@ import (
 // dismissed, deleted or purged. It must then wait for its turn, as it would after a retry.
 type StoppedRuns []RestoredRun
 
-// continuingRunsSQL lists the trees of the live jobs $1 whose schedules continue on failure. It uses the primary keys, without locks.
+// continuingRunsSQL lists the trees of the live jobs $1 that are idle, or whose schedules continue on failure. It uses the primary keys,
+// without locks.
 var continuingRunsSQL = `SELECT t.root_id FROM (SELECT DISTINCT (SELECT root_id FROM {s}.jobs WHERE id = u.id)
 		FROM unnest($1::bigint[]) AS u(id)) t
 	CROSS JOIN LATERAL (SELECT * FROM {s}.jobs WHERE id = t.root_id OFFSET 0) r
-	WHERE EXISTS (SELECT FROM {s}.schedules WHERE name > '' AND continue_on_failure) AND ` + control.RootContinuesOnFailure()
+	WHERE (EXISTS (SELECT FROM {s}.schedules WHERE name > '' AND continue_on_failure) OR EXISTS (SELECT FROM {s}.waiting_runs WHERE root_id > 0))
+		AND ((SELECT idle FROM {s}.waiting_runs WHERE root_id = r.id) OR ` + control.RootContinuesOnFailure() + `)`
 
 // LockStoppedRuns returns the stopped runs to which the parents of some dead letters belong. It locks their schedules, which must come
 // before any lock on a job.

@@ -37,7 +37,7 @@ func (s *locked) nextQueued() *run {
 		return r
 	}
 	for _, r := range s.runs {
-		if r.waitsInOrder() && (r.Cause != CauseTick || !s.paused()) {
+		if r.waitsInOrder() && (r.Cause != CauseTick || !s.paused()) && !s.isBehindIdleRun(r.ScheduledAt, r.Cause) {
 			return r
 		}
 	}
@@ -53,8 +53,9 @@ func (s *locked) obstacles(r *run) []*run {
 	return slices.DeleteFunc(s.inProgress(), func(other *run) bool { return r.overlap == OverlapCancel && other.isSpared() })
 }
 
-// adaptBacklog applies a new definition to the queued ticks. It skips those for which that definition would not wait.
-func (s *locked) adaptBacklog() {
+// adaptBacklog applies a new definition to the queued ticks. It skips those for which that definition would not wait. If the
+// old policy queues no ticks by itself, they are behind runs that waited for needs, and stay.
+func (s *locked) adaptBacklog(old OverlapPolicy) {
 	for _, r := range s.runs {
 		if r.State != RunQueued || r.Cause != CauseTick {
 			continue
@@ -64,7 +65,7 @@ func (s *locked) adaptBacklog() {
 			r.changed = true
 		}
 		inBounds := !r.ScheduledAt.Before(s.Start) && (s.End.IsZero() || !r.ScheduledAt.After(s.End))
-		stays := inBounds && (s.Overlap == OverlapWait || s.Overlap == OverlapAllow)
+		stays := inBounds && (s.Overlap == OverlapWait || s.Overlap == OverlapAllow || (old != OverlapWait && old != OverlapAllow))
 		if r.waitsInOrder() && !stays {
 			s.skip(r, SkipOverlap, 0)
 		}

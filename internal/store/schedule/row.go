@@ -105,6 +105,7 @@ type locked struct {
 
 	// What the pending ticks wait for, if not for their time.
 	ticksBlocked, backfillBlocked bool
+	orderLimits                   []orderLimit // only a step sets them
 }
 
 // txOptions keeps a frozen process from holding a schedule's lock for long.
@@ -198,14 +199,18 @@ func (s *locked) plan() {
 			consider(at)
 		}
 	}
-	if s.backfill.active() && !s.backfillBlocked {
+	if s.backfill.active() && !s.backfillBlocked && !s.backfillIsBehindIdleRun() {
 		consider(s.backfill.PacedAt)
 	}
 	if requested := s.find(RunRequested); requested != nil {
 		consider(requested.ScheduledAt)
 	}
 	busy := s.inProgress()
-	s.watching = s.ticksBlocked || s.backfillBlocked || s.nextQueued() != nil || s.PauseOnFailure && len(busy) > 0
+	behindIdleRun := len(s.orderLimits) > 0 && len(busy) == 0 // the release of that run makes the schedule due
+	if behindIdleRun {
+		consider(s.now.Add(orderWatch))
+	}
+	s.watching = (s.ticksBlocked && !behindIdleRun) || s.backfillBlocked || s.nextQueued() != nil || (s.PauseOnFailure && len(busy) > 0)
 	if s.watching {
 		var age time.Duration
 		if len(busy) > 0 {

@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -33,6 +34,10 @@ type run struct {
 	undoing bool          // its tree has ended, and its undo job is live
 	stopped bool          // see HasStopped
 	changed bool
+
+	idle       bool      // see IsIdle
+	unexamined bool      // it would be idle, or have work, if a scheduler had examined its needs
+	resumedAt  time.Time // when its turn began after a wait for needs; zero: it has not waited
 
 	givesWay bool // see removed_steps.go; only a step sets it
 
@@ -58,7 +63,8 @@ var runColumns = `r.id, r.scheduled_at, r.through_at, r.ticks, r.cause, r.state,
 		AND w.root_id = ANY (` + jobsql.TreesOfRun("r.job_id") + `) LIMIT 1),
 	r.started_at IS NOT NULL AND ` + isUndoing("r.job_id") + `,
 	r.started_at IS NOT NULL AND ` + HasStopped("r.schedule", "r.job_id") + `, r.params::text,
-	coalesce(r.period_value, ''), coalesce(r.period_position, 0)`
+	coalesce(r.period_value, ''), coalesce(r.period_position, 0), r.resumed_at,
+	r.started_at IS NOT NULL AND ` + IsIdle("r.job_id") + `, r.started_at IS NOT NULL AND ` + control.OnlyAwaitsNeeds("r.job_id")
 
 // scanRun reads runColumns, followed by more.
 func scanRun(from pgx.Row, more ...any) (*run, error) {
@@ -67,8 +73,10 @@ func scanRun(from pgx.Row, more ...any) (*run, error) {
 	targets := []any{
 		&r.ID, utc(&r.ScheduledAt), utc(&r.Through), &r.Ticks, &r.Cause, &r.State, &r.Reason, &r.JobID, utc(&r.StartedAt), &r.overlap,
 		&r.current, &r.closing, &held, &r.undoing, &r.stopped, &r.given, &r.queuedFor.value, &r.queuedFor.position,
+		utc(&r.resumedAt), &r.idle, &r.unexamined,
 	}
 	err := from.Scan(append(targets, more...)...)
+	r.unexamined = r.unexamined && !r.idle
 	r.retried = held != nil
 	r.held = r.retried && *held
 	return r, err
@@ -106,7 +114,7 @@ func (r *run) public() Run {
 
 // inProgress reports whether the run is in the way of others.
 func (r *run) inProgress(def Definition) bool {
-	if r.givesWay || (r.stopped && def.ContinueOnFailure) {
+	if r.givesWay || (r.stopped && def.ContinueOnFailure) || (r.idle && r.current == RunRunning) {
 		return false
 	}
 	return r.current.inProgress() || r.undoing

@@ -33,6 +33,7 @@ type Runner struct {
 	DB       *pgdb.DB
 	Client   Client
 	Declared *Declarations
+	Due      chan struct{} // gets a value, if it has room, when a release has made a schedule due
 }
 
 // Pending is a schedule that has work, or soon will.

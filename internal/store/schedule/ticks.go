@@ -14,6 +14,9 @@ import (
 
 // startWaiting starts the next queued run if nothing is in its way any more, and then handles the requested ones.
 func (s *step) startWaiting(ctx context.Context) error {
+	if err := s.readOrderLimits(ctx); err != nil {
+		return err
+	}
 	for r := s.nextQueued(); r != nil && s.hasBudget(); r = s.nextQueued() {
 		if len(s.obstacles(r)) > 0 && (r.Cause != CauseTick || s.Overlap != OverlapAllow) {
 			break
@@ -72,7 +75,14 @@ func (s *step) hasBudget() bool {
 
 // offer starts, queues or skips a run, as its overlap policy says.
 func (s *step) offer(ctx context.Context, r *run) error {
+	if r.overlap != OverlapAllow && s.isBehindLateRuns(r) {
+		r.overlap = OverlapWait
+	}
 	busy := s.obstacles(r)
+	if len(busy) == 0 && s.isBehindIdleRun(r.ScheduledAt, r.Cause) {
+		s.record(r, RunQueued)
+		return nil
+	}
 	queued := s.queuedAhead()
 	if r.overlap == OverlapAllow || len(busy) == 0 {
 		return s.start(ctx, r)
@@ -95,6 +105,12 @@ func (s *step) offer(ctx context.Context, r *run) error {
 	case queued != nil, r.overlap == OverlapSkip && !behindPastWork:
 		s.skip(r, SkipOverlap, obstacle)
 		return nil
+	case r.Cause == CauseTick && r.overlap != OverlapCancel && s.hasBacklog(): // it must not overtake those ticks
+		if !behindPastWork || s.backlogIsFull() {
+			s.skip(r, SkipOverlap, obstacle)
+			return nil
+		}
+		r.overlap = OverlapWait
 	}
 	s.record(r, RunQueued)
 	return nil

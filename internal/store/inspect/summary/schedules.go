@@ -65,6 +65,7 @@ LEFT JOIN LATERAL (
 		ORDER BY id DESC LIMIT CASE WHEN r.behind OR s.cursor_at IS NOT NULL THEN $2::integer ELSE 1 END) started
 	CROSS JOIN LATERAL (SELECT id FROM {s}.jobs WHERE id = ANY (` + jobsql.TreesOfRun("started.job_id") + `) OFFSET 0) j
 	WHERE NOT ` + schedule.HasStopped("s.name", "started.job_id") + `
+		AND NOT (` + schedule.IsIdle("started.job_id") + ` AND (SELECT state = 'running' FROM {s}.period_runs WHERE root_id = started.job_id))
 	ORDER BY started.id DESC LIMIT 1) j ON true
 WHERE s.overdue OR s.paused_at IS NULL AND j.id IS NOT NULL
 	AND (r.behind OR (j.stalled OR s.cursor_at IS NOT NULL) AND s.on_overlap IN ('skip', 'queue', 'wait'))`

@@ -10,15 +10,28 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 )
 
+// HasWork is true for a live job unless it waits for other jobs, or for needs.
+const HasWork = `(state <> 'waiting' OR closing IS NOT NULL OR (stalled_at IS NULL AND ` + jobsql.Open + `) OR ` + jobsql.AwaitsUpgrade + `)`
+
+// lacksWork is true if no live job of a tree has work. It uses jobs_pkey and jobs_tree.
+func lacksWork(root string) string {
+	return `(SELECT true FROM (SELECT * FROM {s}.jobs WHERE id = ` + root + `
+			UNION ALL SELECT * FROM {s}.jobs WHERE root_id = ` + root + ` AND parent_id IS NOT NULL OFFSET 0) j
+		WHERE ` + HasWork + ` LIMIT 1) IS NULL`
+}
+
+// OnlyAwaitsNeeds returns an expression that is true for a run that has not failed, and can do nothing until a scheduler releases one of
+// its steps. It uses the primary keys and jobs_tree.
+func OnlyAwaitsNeeds(root string) string {
+	return `CASE WHEN (SELECT has_needs AND state = 'running' FROM {s}.period_runs WHERE root_id = ` + root + `)
+		THEN ` + lacksWork(root) + ` ELSE false END`
+}
+
 // HasStopped returns an expression that is true for a tree that has stalled and has nothing left to do: all of its live jobs wait for
 // other jobs. It uses jobs_stalled, jobs_pkey and jobs_tree.
 func HasStopped(root string) string {
 	return `CASE WHEN (SELECT true FROM {s}.jobs WHERE root_id = ` + root + ` AND ` + jobsql.Stalled + ` LIMIT 1)
-		THEN (SELECT true FROM (SELECT * FROM {s}.jobs WHERE id = ` + root + `
-				UNION ALL SELECT * FROM {s}.jobs WHERE root_id = ` + root + ` AND parent_id IS NOT NULL OFFSET 0) j
-			WHERE state <> 'waiting' OR closing IS NOT NULL OR stalled_at IS NULL AND ` + jobsql.Open + ` OR ` + jobsql.AwaitsUpgrade + `
-			LIMIT 1) IS NULL
-		ELSE false END`
+		THEN ` + lacksWork(root) + ` ELSE false END`
 }
 
 // WasResumed returns an expression that is true for a tree in which a dead letter has been retried or otherwise resolved. It uses

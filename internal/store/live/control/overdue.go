@@ -87,9 +87,9 @@ func (t *terminator) terminateListed(ctx context.Context, query string, limit in
 	return nil
 }
 
-// overdueSQL uses jobs_deadline.
+// overdueSQL uses jobs_deadline. A run that waits for needs has a deadline only until a scheduler sets it aside.
 var overdueSQL = `SELECT id FROM {s}.jobs r WHERE deadline_at <= now() AND closing IS NULL AND NOT ` + outlivesDeadline + `
-	ORDER BY deadline_at LIMIT $1::integer`
+	AND NOT ` + OnlyAwaitsNeeds("r.root_id") + ` ORDER BY deadline_at LIMIT $1::integer`
 
 const (
 	// The next three use jobs_unsealed. They skip held jobs, whose time restarts when they are released.

@@ -17,14 +17,20 @@ import (
 // The statement uses jobs_pkey, the index of a tree's jobs and queues_pkey, and scans workers, without locks.
 const canaryCanRunSQL = `SELECT EXISTS (SELECT FROM unnest($1::bigint[]) AS u(root) CROSS JOIN LATERAL (
 		SELECT * FROM {s}.jobs WHERE id = u.root UNION ALL SELECT * FROM {s}.jobs WHERE root_id = u.root AND parent_id IS NOT NULL OFFSET 0) j
-	WHERE j.state = 'running' OR ((j.state IN ('ready', 'scheduled') OR j.closing IS NOT NULL) AND j.held IS NOT TRUE
+	WHERE j.state = 'running' OR ((j.state IN ('ready', 'scheduled') OR j.closing IS NOT NULL OR u.root IN (` + soonExamined + `))
+		AND j.held IS NOT TRUE
 		AND (SELECT paused_at FROM {s}.queues WHERE name = j.queue) IS NULL
 		AND EXISTS (SELECT FROM {s}.workers w WHERE w.expires_at > now() AND w.name <> 'enginetest' AND (j.` + jobsql.IsGroup + `
-			OR (j.queue = ANY (w.queues) AND j.kind = ANY (CASE WHEN j.round = 0 THEN w.kinds ELSE w.finalizes END))))))`
+			OR (j.queue = ANY (w.queues) AND j.kind = ANY (CASE WHEN ` + jobsql.ShownRound + ` = 0 THEN w.kinds ELSE w.finalizes END))))))`
 
 func canaryCanRun(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow) (can bool, err error) {
 	err = pgdb.ReadWithFixedPlan(ctx, pgdb.PgxTx(tx), func(tx pgdb.Tx) error {
-		return pgdb.QueryTx(ctx, tx, db.SQL(canaryCanRunSQL), []any{pgdb.Bigints(b.CanaryTrees)}, pgdb.ScanTxRow(&can))
+		trees := pgdb.Bigints(b.CanaryTrees)
+		awaited, _, err := awaitedTrees(ctx, db, tx, trees)
+		if err != nil {
+			return err
+		}
+		return pgdb.QueryTx(ctx, tx, db.SQL(canaryCanRunSQL), []any{append(awaited, trees...)}, pgdb.ScanTxRow(&can))
 	})
 	return can, err
 }

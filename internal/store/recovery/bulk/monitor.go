@@ -173,6 +173,7 @@ func evaluateCanary(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow) (ti
 	trees := pgdb.Bigints(b.CanaryTrees)
 	var succeeded, failed, skipped []int64
 	var oneLive tree.ID
+	var needsMore bool
 	remaining := b.Canary.Within - b.now.Sub(*b.canaryAt)
 	awaited, err := canaryIsAwaited(ctx, db, tx, b) // before the outcomes, so that they include a job that ends in between
 	if err != nil {
@@ -188,6 +189,9 @@ func evaluateCanary(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow) (ti
 			text, args = rerunCanarySQL, []any{trees, c.CanarySucceeded, c.CanaryFailed}
 		}
 		if err := pgdb.QueryTx(ctx, tx, db.SQL(text), args, pgdb.ScanTxRow(&succeeded, &failed, &oneLive)); err != nil {
+			return err
+		}
+		if needsMore, err = canaryNeedsMore(ctx, db, tx, b); err != nil {
 			return err
 		}
 		skipped, err = findSkipped(ctx, db, tx, b, succeeded)
@@ -222,6 +226,9 @@ func evaluateCanary(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow) (ti
 	case len(failed) > len(trees)-need:
 		b.Why = fmt.Sprintf("canary failed: %d of %d trees succeeded (%d required); %d failed, including %d",
 			len(succeeded), len(trees), need, len(failed), failed[0])
+	case needsMore:
+		b.widenCanary()
+		return 0, nil
 	case !awaited:
 		b.State = StateDone
 		b.Why = "the canary took the whole selection, and its outcome is not known: " + cmp.Or(waitsFor, "no worker can run its jobs now")

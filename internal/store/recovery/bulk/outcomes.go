@@ -20,7 +20,7 @@ type Outcomes struct {
 	Live      int64  `json:"live"`
 	Held      int64  `json:"held"`     // live jobs on hold
 	Stalled   int64  `json:"stalled"`  // live finalizers, not on hold, that wait in a stalled tree
-	Awaiting  int64  `json:"awaiting"` // other live jobs that cannot end before a signal, such as an approval
+	Awaiting  int64  `json:"awaiting"` // other live jobs that cannot end before a signal, such as an approval, or a need on which nothing works
 	Signals   string `json:"signals"`  // names the first few of these signals and their steps, for people
 	// Final is set if the operation and all these jobs have ended. Otherwise the counts are provisional.
 	Final     bool      `json:"final"`
@@ -140,8 +140,12 @@ func CountOutcomes(ctx context.Context, db *pgdb.DB, id ID) (*Bulk, error) {
 func countOutcomes(ctx context.Context, db *pgdb.DB, id ID) (*Outcomes, error) {
 	var steps awaited
 	o, mayStore := &Outcomes{}, false
-	err := db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.FreePlan}, pgdb.Step{SQL: pgdb.NoTimeoutsSQL}, pgdb.Step{
-		SQL: db.SQL(countOutcomesSQL), Args: []any{int64(id)},
+	waiting, err := runsLeftWaiting(ctx, db, id)
+	if err != nil {
+		return nil, fmt.Errorf("find the waiting runs of bulk operation %d: %w", id, err)
+	}
+	err = db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.FreePlan}, pgdb.Step{SQL: pgdb.NoTimeoutsSQL}, pgdb.Step{
+		SQL: db.SQL(countOutcomesSQL), Args: []any{int64(id), waiting},
 		Rows: pgdb.ScanRow(&o.Completed, &o.Died, &o.Cancelled, &o.Live, &o.Held, &o.Stalled, &o.Final, &o.CountedAt,
 			&o.Awaiting, &steps.count, &steps.ids, &steps.names),
 	}, pgdb.Step{

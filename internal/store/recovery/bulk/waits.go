@@ -16,8 +16,9 @@ const waitingSteps = `SELECT id, root_id, parent_id, bulk_id, ` + signals.NameSQ
 
 // awaitingSQL defines awaiting: the jobs of bulk operation $1 that cannot end before a signal, each with the steps at or below
 // it. A blocked job counts if its tree has such a step. It climbs by jobs_pkey, and reads all blocked jobs (jobs_unsealed).
+// In the trees $2, a step that waits for needs counts too.
 const awaitingSQL = `awaiting AS MATERIALIZED (
-		WITH RECURSIVE steps AS (` + waitingSteps + `), path AS (
+		WITH RECURSIVE steps AS ((` + waitingSteps + `) UNION ALL ` + stepsAwaitingNeeds + `), path AS (
 			SELECT id AS step, name, id, parent_id, bulk_id FROM steps
 			UNION ALL
 			SELECT s.id, s.name, j.id, j.parent_id, j.bulk_id FROM (SELECT DISTINCT ON (root_id) * FROM steps ORDER BY root_id, id) s
@@ -31,7 +32,7 @@ const awaitingSQL = `awaiting AS MATERIALIZED (
 // awaitedColumns aggregate rows of steps into the fields of [awaited].
 const awaitedColumns = `count(*), (array_agg(step ORDER BY step))[:5], (array_agg(name ORDER BY step))[:5]`
 
-// awaited counts steps that wait for a signal, and names the first few.
+// awaited counts steps that wait for a signal or for needs, and names the first few.
 type awaited struct {
 	count int
 	ids   []int64
@@ -42,7 +43,11 @@ type awaited struct {
 func (a awaited) String() string {
 	var steps []string
 	for i, id := range a.ids {
-		steps = append(steps, fmt.Sprintf("%q (job %d)", a.names[i], id))
+		if a.names[i] == "" {
+			steps = append(steps, fmt.Sprintf("the needs of job %d", id))
+		} else {
+			steps = append(steps, fmt.Sprintf("%q (job %d)", a.names[i], id))
+		}
 	}
 	if more := a.count - len(steps); more > 0 {
 		steps = append(steps, fmt.Sprintf("and %d more", more))
@@ -50,18 +55,26 @@ func (a awaited) String() string {
 	return strings.Join(steps, ", ")
 }
 
-// describeCanaryWait names the holds and signals that a canary's trees wait for, or returns "". It takes no locks.
+// describeCanaryWait names the holds, signals and needs that a canary's trees wait for, or returns "". It takes no locks.
 func describeCanaryWait(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, b *bulkRow) (string, error) {
 	const stepsSQL = `SELECT ` + awaitedColumns + ` FROM (` + waitingSteps + `) AS s(step) WHERE root_id = ANY ($1::bigint[])`
-	var a awaited
-	hold, err := describeCanaryHold(ctx, db, tx, b)
-	if err == nil {
-		err = pgdb.QueryTx(ctx, tx, db.SQL(stepsSQL), []any{pgdb.Bigints(b.CanaryTrees)}, pgdb.ScanTxRow(&a.count, &a.ids, &a.names))
+	const needsSQL = `SELECT ` + awaitedColumns + ` FROM (SELECT job_id, '' FROM {s}.need_steps
+		WHERE root_id = ANY ($1::bigint[]) AND waiting_since IS NOT NULL) AS s(step, name)`
+	text, err := describeCanaryHold(ctx, db, tx, b)
+	if err != nil {
+		return "", err
 	}
-	if err != nil || a.count == 0 {
-		return hold, err
+	for _, wait := range []struct{ query, label string }{{stepsSQL, "signals: "}, {needsSQL, ""}} {
+		var a awaited
+		err := pgdb.QueryTx(ctx, tx, db.SQL(wait.query), []any{pgdb.Bigints(b.CanaryTrees)}, pgdb.ScanTxRow(&a.count, &a.ids, &a.names))
+		if err != nil {
+			return "", err
+		}
+		if a.count > 0 {
+			text += "; the canary waits for " + wait.label + a.String()
+		}
 	}
-	return strings.TrimPrefix(hold+"; the canary waits for signals: "+a.String(), "; "), nil
+	return strings.TrimPrefix(text, "; "), nil
 }
 
 // canaryHoldSQL finds a tree among $2 in which a job restored by bulk operation $1 is held, and counts such trees. It

@@ -75,6 +75,12 @@ func (r *Request) OutOfTurn(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, list [
 	return OutOfTurn(ctx, db, tx, *r.entryFilter(), pgdb.Column(list, Entry.Root), list[len(list)-1].DeadKey, postponed)
 }
 
+// HasMatchIn reports whether the request selects a dead letter after a key in one of the trees.
+func (r *Request) HasMatchIn(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int64, after DeadKey) (bool, error) {
+	found, err := treesWithMatches(ctx, db, tx, *r.entryFilter(), roots, after)
+	return len(found) > 0, err
+}
+
 // PostponedRuns holds the entries of scheduled runs, by tree, until a retry has read all its pages.
 type PostponedRuns map[int64][]tree.ID
 

@@ -133,7 +133,7 @@ func writeEndedBulk(ctx context.Context, a *app.App, st *store.Store, b *store.B
 		a.Hint(`stalled finalizers wait for their dead children; see "coppice tree list --stalled"`)
 	}
 	if o != nil && o.Awaiting > 0 {
-		a.Hint(`to answer the signals, see "coppice signal list"`)
+		a.Hint(`to answer the signals, see "coppice signal list"; for unmet needs, see "coppice status"`)
 	}
 	if !wait && (o == nil || o.Live > o.Held+o.Stalled+o.Awaiting) {
 		a.Hint("for the final outcomes, run: coppice bulk watch %d --wait", b.ID)
