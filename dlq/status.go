@@ -33,6 +33,7 @@ import (
 //   - OverdueSchedules, FailingSchedules, PausedSchedules ([]string): the first ten names each of the schedules that
 //     have waited more than a minute for a scheduler, whose last tick failed, and that are paused.
 //   - MissingPeriods (int64): those of all schedules. Problems name them, and NeedsAttention ignores them.
+//   - WaitingSteps (int64): the steps that wait for their needs. Problems name the causes that need an operator.
 //   - Problems ([]StatusProblem): up to ten of each type.
 //   - MoreProblems (bool): whether some were omitted, or there are too many live jobs to examine all.
 type Status = summary.Status
@@ -40,14 +41,16 @@ type Status = summary.Status
 // StatusProblem is something that keeps jobs from finishing, or is about to remove dead letters. Fields that do not apply are zero:
 //
 //   - Type (string): no_worker, unhandled_kind, old_worker, held_jobs, open_jobs, backlog, blocked_schedule, no_scheduler,
-//     missing_periods, slow_step, purge, no_archive or uneven_settings. docs/operations/monitoring.md defines them.
+//     blocked_steps, unmet_need, outdated_steps, missing_periods, slow_step, purge, no_archive or uneven_settings.
+//     docs/operations/monitoring.md defines them.
 //   - NeedsAttention (bool): false while it may well pass by itself.
 //   - Text (string): a description for people.
 //   - Command ([]string): the arguments of the coppice command to run next.
 //   - Queue, Kind, Limit, Schedule (string): what it concerns.
 //   - Job, Tree (tree.ID): one of its jobs, or the run that blocks a schedule.
 //   - Count ([StatusCount]): its jobs, dead letters, ticks or periods.
-//   - Cause (string): of a backlog: limit, queue_limit, tree_limit, group, circuit, start or workers.
+//   - Cause (string): of a backlog: limit, queue_limit, tree_limit, group, circuit, start or workers. Of blocked steps or an unmet
+//     need: as in tree.NeedCause.
 //   - Wait (time.Duration): the longest so far.
 //   - Drain (time.Duration): the estimated time that a backlog needs without new jobs, or 0 if unknown.
 //   - PurgeAt (*time.Time): when the first dead letter expires.

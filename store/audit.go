@@ -233,6 +233,7 @@ func AuditActions() []string {
 		"dismissed_retention", "tokens_retention", "local_runs_retention", "held_history_retention", "periods_retention",
 		"limit_set", "limit_delete", "tree_limit", "impact_set", "impact_delete", "token_create", "token_revoke", "reencrypt", "repair",
 		"schedule_create", "schedule_update", "schedule_delete", "schedule_remove", "schedule_pause", "schedule_resume",
-		"schedule_trigger", "schedule_backfill", "schedule_backfill_cancel", "schedule_give_up", "node_drain", "node_retire", "home_move",
+		"schedule_trigger", "schedule_backfill", "schedule_backfill_cancel", "schedule_give_up", "waive_need", "need_timeout",
+		"node_drain", "node_retire", "home_move",
 	}
 }

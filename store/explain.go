@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/inspect/waits"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -42,6 +43,9 @@ const (
 	BecauseDependencies Because = "dependencies"
 	BecauseOldWorker    Because = "old_worker" // its dependencies have completed, but Worker is of a release that gives no inputs
 
+	// BecauseNeeds: waiting for steps of other runs (Since), which [Explanation.Needs] names; In is the time to its timeout, or 0.
+	BecauseNeeds Because = "needs"
+
 	// BecauseSuspect: it has lost Count workers, and may have crashed them. It runs with at most Most such jobs on a worker, or alone if
 	// Most is 0. It is deferred for In or, if Worker is set, waits for that worker's other jobs to end.
 	BecauseSuspect Because = "suspect"
@@ -65,6 +69,9 @@ type Explanation struct {
 	Reasons []Obstacle
 	After   []string // as in [JobRow]
 	Blocked bool     // as in [JobRow]
+
+	// Needs is nil unless the job, or the step above it, has needs, waits behind one or blocks other runs.
+	Needs *tree.StepNeeds
 }
 
 // Obstacle is one reason why a job does not run. Which of the other fields are set depends on Because, whose
@@ -102,17 +109,31 @@ const (
 
 // Explain reports why a job is not running. A job that waits for a stalled descendant is stalled too. Explain reads the
 // tree's stalled jobs and their ancestors, and otherwise a bounded number of rows through indexes, however large the
-// tree or queue is. The error wraps [ErrNotFound] if the job is in no table.
+// tree or queue is. For a step with a part in needs, it also reads the runs that wait.
+// The error wraps [ErrNotFound] if the job is in no table.
 func (s *Store) Explain(ctx context.Context, id tree.ID) (*Explanation, error) {
-	return s.explain(ctx, id, nil)
+	job, err := jobsql.ReadJob(ctx, s.db, id)
+	if err != nil {
+		return nil, err
+	}
+	e, err := s.explainRow(ctx, job, nil)
+	if err == nil && waits.InRun(job.Meta) {
+		e.Needs, err = waits.Reader{DB: s.db}.Job(ctx, id, job.RootID)
+	}
+	return e, err
 }
 
-// explain is Explain with the stalls of the job's tree, or nil to read them if they are needed.
+// explain is Explain with the stalls of the job's tree, and without its needs.
 func (s *Store) explain(ctx context.Context, id tree.ID, known stalls) (*Explanation, error) {
 	job, err := jobsql.ReadJob(ctx, s.db, id)
 	if err != nil {
 		return nil, err
 	}
+	return s.explainRow(ctx, job, known)
+}
+
+// explainRow explains a job that has been read. If known is nil, it reads the stalls when it needs them.
+func (s *Store) explainRow(ctx context.Context, job *JobRow, known stalls) (*Explanation, error) {
 	e := &Explanation{ID: job.ID, RootID: job.RootID, Kind: job.Kind, Queue: job.Queue, State: job.State, After: job.After, Blocked: job.Blocked}
 	x := explainer{db: s.db, ctx: ctx, job: job, e: e, stalls: known}
 	switch {
@@ -133,7 +154,7 @@ func (s *Store) explain(ctx context.Context, id tree.ID, known stalls) (*Explana
 		x.live()
 	}
 	if x.err != nil {
-		return nil, fmt.Errorf("explain job %d: %w", id, x.err)
+		return nil, fmt.Errorf("explain job %d: %w", job.ID, x.err)
 	}
 	return e, nil
 }

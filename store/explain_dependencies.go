@@ -3,7 +3,7 @@ package store
 import "github.com/coppicehq/coppice/internal/store/base/jobsql"
 
 // dependencies explains a blocked job by its unfinished dependencies (jobs_child, dead_jobs_child), dead ones first, or else by its
-// blocked parent or the older workers.
+// needs, its blocked parent or the older workers.
 func (x *explainer) dependencies() {
 	// The ordered range rules out the other indexes with parent_id.
 	const byKey = `WHERE parent_id = $1::bigint AND child_key BETWEEN k.key AND k.key ORDER BY child_key LIMIT 1`
@@ -17,6 +17,8 @@ func (x *explainer) dependencies() {
 	case len(jobs) > 0:
 		x.queryRow([]any{&o.Key}, `SELECT child_key FROM {s}.jobs WHERE id = $1::bigint
 			UNION ALL SELECT child_key FROM {s}.dead_jobs WHERE id = $1::bigint`, int64(jobs[0].ID))
+	case x.needs():
+		return
 	case x.queryRow([]any{&o.Worker}, `SELECT coalesce((SELECT min(w.id) `+jobsql.OlderWorkers+`), 0)
 		FROM (SELECT * FROM {s}.jobs WHERE id = $1::bigint OFFSET 0) j WHERE `+jobsql.AwaitsUpgrade, int64(j.ID)):
 		o = Obstacle{Because: BecauseOldWorker, Worker: o.Worker}

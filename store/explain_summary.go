@@ -52,6 +52,7 @@ type sampledJob struct {
 	Signal             string // the signal that it waits for
 	Blocked, Upgrade   bool   // by dependencies; only by older workers
 	Suspect            bool   // if it is running: one that waits to run alone
+	Needs              bool   // it waits for them
 }
 
 // sample reads the tree's root (jobs_pkey) and its live jobs from both ends (jobs_tree). more is set if some may have
@@ -64,7 +65,8 @@ func (x *explainer) sample(root tree.ID) (jobs []sampledJob, more bool) {
 				`+pgdb.NanosBetween("now()", "run_at")+`, coalesce(worker_id, 0), coalesce(circuit, ''), `+signals.NameSQL+`,
 				`+jobsql.Blocked+` IS TRUE, `+jobsql.AwaitsUpgrade+` IS TRUE,
 				CASE WHEN state = 'running' THEN started_at IS NULL AND `+jobsql.MaxSuspects+` = 0
-					ELSE `+jobsql.MaxSuspects+` IS NOT NULL END IS TRUE
+					ELSE `+jobsql.MaxSuspects+` IS NOT NULL END IS TRUE,
+				(`+jobsql.Blocked+` AND `+jobsql.WaitsForNeeds("jobs.id")+`) IS TRUE
 			FROM {s}.jobs WHERE `+where, args...)
 	}
 	jobs = read(`id = $1::bigint AND parent_id IS NULL`, int64(root))
@@ -139,6 +141,8 @@ func (f *classifier) classify(j *sampledJob) Crowd {
 		c.Because = BecauseClosing
 	case j.Held:
 		c.Because = BecauseHeld
+	case j.Needs:
+		c.Because = BecauseNeeds
 	case j.Upgrade:
 		c.Because = BecauseOldWorker
 	case j.Blocked:

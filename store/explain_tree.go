@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/inspect/waits"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -44,6 +45,11 @@ func (s *Store) ExplainTree(ctx context.Context, id tree.ID, limit int) (*TreeEx
 	}
 	if out.Jobs, err = s.explainFromRoot(ctx, job, limit, x.stalls); err != nil {
 		return nil, err
+	}
+	if waits.InRun(job.Meta) {
+		var steps []tree.StepNeeds
+		steps, x.err = waits.Reader{DB: s.db}.Runs(ctx, []tree.ID{job.RootID}, waits.Notable)
+		addNeeds(out.Jobs, steps)
 	}
 	x.summarize(out)
 	if x.err != nil {

@@ -68,7 +68,11 @@ func getJob(ctx context.Context, c *call, in *getJobInput) (out view.Job, err er
 	if err != nil {
 		return out, err
 	}
-	return c.ops.WithDismissal(ctx, view.NewJob(job, stalledBy[in.ID], failed[:min(in.Failures, len(failed))]))
+	out = view.NewJob(job, stalledBy[in.ID], failed[:min(in.Failures, len(failed))])
+	if err := c.ops.AddJobNeeds(ctx, &out); err != nil {
+		return out, err
+	}
+	return c.ops.WithDismissal(ctx, out)
 }
 
 // errOutsideQueues refuses a job without naming its queue.

@@ -54,7 +54,7 @@ type giveUpRequest struct {
 }
 
 func giveUpPeriods(ctx context.Context, c *call, in *scheduleInput[giveUpRequest]) (out view.ScheduleGiveUp, err error) {
-	_, by, err := c.scheduleToChange(ctx, in.Name, in.Body.Reason)
+	s, by, err := c.scheduleToChange(ctx, in.Name, in.Body.Reason)
 	if err != nil {
 		return out, err
 	}
@@ -74,5 +74,9 @@ func giveUpPeriods(ctx context.Context, c *call, in *scheduleInput[giveUpRequest
 	}
 	options.DryRun = in.Body.DryRun
 	result, err := schedules.GiveUp(ctx, c.db, in.Name, options, by)
-	return view.NewScheduleGiveUp(result, in.Body.DryRun), err
+	out = view.NewScheduleGiveUp(result, in.Body.DryRun)
+	if err == nil && in.Body.DryRun {
+		out.Blocks, err = c.ops.BlockedByPeriods(ctx, s, out.Periods)
+	}
+	return out, err
 }

@@ -45,6 +45,7 @@ func (s *server) scheduleRoutes() {
 		Summary: "Delete a schedule and the record of its runs", Description: "Jobs that it inserted are unaffected.",
 	}, deleteSchedule)
 	s.scheduleActionRoutes()
+	s.waiveRoutes()
 }
 
 func (c *call) scheduler() *schedule.Scheduler { return schedule.ForStore(c.store, nil) }
@@ -94,7 +95,11 @@ func getSchedule(ctx context.Context, c *call, in *getScheduleInput) (view.Sched
 		return view.ScheduleDetail{}, err
 	}
 	runs, err := c.scheduler().Runs(ctx, in.Name, in.Runs)
-	return view.NewScheduleDetail(s, runs), err
+	detail := view.NewScheduleDetail(s, runs)
+	if err == nil {
+		detail.Needs, detail.NeededBy, err = c.ops.Waits().Declared(ctx, in.Name)
+	}
+	return detail, err
 }
 
 type previewTicksInput struct {
@@ -223,6 +228,10 @@ func updateSchedule(ctx context.Context, c *call, in *scheduleInput[updateSchedu
 
 func deleteSchedule(ctx context.Context, c *call, in *scheduleInput[param.Action]) (out view.ScheduleChange, err error) {
 	s, by, err := c.scheduleToChange(ctx, in.Name, in.Body.Reason)
+	var warnings []string
+	if err == nil {
+		warnings, err = c.ops.WarnOfDelete(ctx, in.Name)
+	}
 	switch {
 	case err != nil:
 	case in.Body.DryRun:
@@ -230,7 +239,7 @@ func deleteSchedule(ctx context.Context, c *call, in *scheduleInput[param.Action
 	default:
 		err = c.scheduler().Delete(ctx, in.Name, by)
 	}
-	return view.ScheduleChange{DryRun: in.Body.DryRun, Changed: true, Schedule: view.NewSchedule(s)}, err
+	return view.ScheduleChange{DryRun: in.Body.DryRun, Changed: true, Schedule: view.NewSchedule(s), Warnings: warnings}, err
 }
 
 // scheduleToChange reads a schedule that the caller may use, and checks the reason for changing it.

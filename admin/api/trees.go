@@ -88,6 +88,9 @@ func getTree(ctx context.Context, c *call, in *getTreeInput) (*view.TreeDetail, 
 		return nil, err
 	}
 	t, err := view.ReadTree(ctx, c.store, in.ID, in.Depth, min(in.Children, store.MaxPage))
+	if err == nil {
+		err = c.ops.AddTreeNeeds(ctx, t)
+	}
 	if err == nil && in.Summary {
 		err = t.Summarize(ctx, c.store)
 	}

@@ -34,6 +34,11 @@ type Period struct {
 	GivenUpBy string
 	// Note is that operator's reason.
 	Note string
+
+	// Waiting means that its state is [RunRunning], but its run has nothing to do until a need is met.
+	Waiting bool
+	// Outdated counts its steps whose needs have run again since. [Scheduler.StepNeeds] names them.
+	Outdated int
 }
 
 // PeriodOptions selects periods.

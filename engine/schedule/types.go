@@ -115,6 +115,7 @@ const (
 //	Recent                           // a slice of the last 14 periods, oldest first; each converts to a Period
 //	FailedPeriods  int64             // those whose latest run has failed, unless they were given up
 //	MissingPeriods int64             // including the failed ones; 0 without a date or time param
+//	OutdatedSteps  int64             // in all periods: steps whose needs have run again since
 //	DefaultDates   map[string]string // the date and time params of a run that is triggered now
 type Schedule = rows.Schedule
 
@@ -140,6 +141,7 @@ const (
 //	Reason      SkipReason // "": not skipped
 //	JobID       tree.ID    // the root that was inserted; if skipped, the job that was in the way; 0: none
 //	StartedAt   time.Time  // when the job was inserted; zero: it was not
+//	Waiting     bool       // its state is RunRunning, but it has nothing to do until a need is met
 type Run = rows.Run
 
 // Cause is what made a run.

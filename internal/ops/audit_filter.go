@@ -56,6 +56,7 @@ func Actions(texts []string) (actions []string, err error) {
 		"pause": {"queue_pause", "bulk_pause", "schedule_pause"}, "resume": {"queue_resume", "bulk_resume", "schedule_resume"},
 		"trigger": {"schedule_trigger"}, "backfill": {"schedule_backfill", "schedule_backfill_cancel"}, "set": {"limit_set"},
 		"give_up":   {"schedule_give_up"},
+		"waive":     {"waive_need"},
 		"update":    {"schedule_update"},
 		"fair":      {"queue_fair", "queue_unfair"},
 		"logs":      {"queue_logs"},

@@ -170,6 +170,9 @@ func (s *Session) planDelete(ctx context.Context, sel DeadSelection, pace float6
 		return nil, err
 	}
 	p := newPlan(s, view.NewDelete(plan, refused, s.DryRun), plan.Matched)
+	if p.Result.Blocks, err = s.blockedByDead(ctx, sel.Filter); err != nil {
+		return nil, err
+	}
 	p.Result.Partial, p.Empty, p.InBulk = partial, plan.Matched == 0, !sel.ByID || pace != 0
 	p.parts = func() []bulk.Part {
 		return p.asParts(s.selecting(dlq.BulkSpec{Kind: dlq.BulkDelete, Pace: pace}, sel), nil)

@@ -34,7 +34,9 @@ func (s *Session) planDecision(ctx context.Context, sel DeadSelection, decide De
 		d := dlq.Decision{DryRun: dryRun}
 		d.Filter, d.MaxMatched = s.bounded(sel)
 		got, err := decide(s.letters(), ctx, s.By, d)
+		blocks := p.Result.Blocks
 		p.Result = view.NewDecision(got, s.DryRun)
+		p.Result.Blocks = blocks
 		if errors.Is(err, dlq.ErrNoReason) || errors.Is(err, dlq.ErrBadResult) {
 			return invalid(err)
 		}
@@ -47,6 +49,9 @@ func (s *Session) planDecision(ctx context.Context, sel DeadSelection, decide De
 	}
 	err := run(ctx, true)
 	p.count, p.Empty = int64(p.Result.Matched), p.Result.Changed == 0
+	if err == nil && !p.Empty {
+		p.Result.Blocks, err = s.blockedByDead(ctx, sel.Filter)
+	}
 	return p, err
 }
 

@@ -62,6 +62,11 @@ func (s *Session) planJob(ctx context.Context, r JobChange, id tree.ID) (*Plan[v
 		p.Result.Above, p.Result.FailureJobsLeft, p.Result.Lifts = counts.Above, counts.FailureJobsLeft, counts.Lifts
 		p.Result.Pipelines = counts.Pipelines
 	}
+	if r.Bulk == store.BulkCancel {
+		if p.Result.Blocks, err = s.blockedByLive(ctx, p.Result); err != nil {
+			return nil, err
+		}
+	}
 	if r.failing != nil && r.Scope != store.ScopeTree {
 		if p.Result.Failing, err = r.failing(ctx, s.db(), id); err != nil {
 			return nil, err

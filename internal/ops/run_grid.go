@@ -121,6 +121,9 @@ func (s *Session) RunGrid(ctx context.Context, r GridRequest) (out view.RunGrid,
 	out.PeriodParam = source.periodParam()
 	out.Next = next
 	out.Truncated = truncated
+	if err == nil {
+		err = s.On(home).addGridNeeds(ctx, &out, r.Queues)
+	}
 	return out, err
 }
 

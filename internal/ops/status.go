@@ -152,6 +152,7 @@ func addStatus(sum *dlq.Status, p nodeStatus) {
 	}
 	maps.Copy(sum.PausedBy, p.PausedBy)
 	sum.StalledFor = max(sum.StalledFor, p.StalledFor)
+	sum.WaitingSteps += p.WaitingSteps
 	sum.MissingPeriods += p.MissingPeriods
 	sum.Bulks = append(sum.Bulks, p.Bulks...)
 }

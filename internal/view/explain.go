@@ -72,6 +72,7 @@ type ReasonGroup struct {
 // NewExplanation returns the view of a job's explanation, with a sentence for each reason.
 func NewExplanation(e *store.Explanation) Explanation {
 	out := Explanation{Job: e.ID, Tree: e.RootID, Kind: e.Kind, Queue: e.Queue, State: e.State, After: e.After, Blocked: e.Blocked}
+	out.Needs = e.Needs
 	for _, o := range e.Reasons {
 		r := Obstacle{
 			Because: o.Because, Text: describeObstacle(o), Since: o.Since, InSeconds: o.In.Seconds(), Count: o.Count, Max: o.Most,

@@ -43,6 +43,14 @@ func describeObstacle(o store.Obstacle) string {
 		}
 		return fmt.Sprintf("it is waiting for %d of its %s, first for %s%s",
 			o.Count, human.Inflect(o.Most, "dependency", "dependencies"), key, listRelated(o))
+	case store.BecauseNeeds:
+		switch {
+		case o.Since == nil:
+			return "it is waiting for a scheduler to check its needs"
+		case o.In == 0:
+			return "it has been waiting for its needs" + since(o)
+		}
+		return fmt.Sprintf("it has been waiting for its needs%s; it times out in %s", since(o), human.Duration(o.In))
 	case store.BecauseOldWorker:
 		if o.Worker == 0 {
 			return "it waited for older workers to stop, and starts at a reaper's next pass; " +
@@ -232,6 +240,7 @@ func describeReasonGroup(c store.Crowd) string {
 		store.BecauseDead:      "dead letters blocking their parents",
 
 		store.BecauseDependencies: "waiting for dependencies",
+		store.BecauseNeeds:        "waiting for steps of other runs",
 		store.BecauseOldWorker:    "waiting until the workers of older releases have stopped",
 	}[c.Because]
 	switch {

@@ -57,6 +57,13 @@ func NewSchedulePeriod(p schedule.Period) SchedulePeriod {
 	case schedule.RunEnded:
 		out.State = "unknown"
 	}
+	if out.Outdated = p.Outdated; p.Outdated > 0 && out.Explanation == "" {
+		out.Explanation = human.Inflect(p.Outdated, "step is", "steps are") + " outdated"
+	}
+	if p.Waiting {
+		out.State = "waiting"
+		out.Explanation = "waiting for steps of other runs"
+	}
 	if p.GivenUpAt.IsZero() {
 		return out
 	}

@@ -112,7 +112,7 @@ type ScheduleChange struct {
 
 	Lifts []store.Pause `json:"lifts,omitempty"` // the pauses that a resume lifts, oldest first
 
-	Warnings []string `json:"warnings,omitempty"` // a pipeline file's likely mistakes and the settings that it replaces, for people
+	Warnings []string `json:"warnings,omitempty"` // a pipeline file's likely mistakes and the settings that it replaces, or what needs a deleted schedule
 }
 
 // ScheduleTrigger is the result of running a schedule at once.
@@ -141,7 +141,7 @@ func NewSchedule(s schedule.Schedule) Schedule {
 		PausedBy: s.PausedBy, PauseNote: s.Note, Next: orEmpty(s.Next), LagSeconds: s.Lag.Seconds(), Overdue: s.Overdue,
 		Error: s.Error, ErrorAt: orNil(s.ErrorAt), RunsStarted: s.RunsStarted, TicksSkipped: s.TicksSkipped, TicksMissed: s.TicksMissed,
 		Recent: List(s.Recent, newRecentPeriod), FailedPeriods: s.FailedPeriods, MissingPeriods: s.MissingPeriods, DefaultDates: s.DefaultDates,
-		ContinueOnFailure: s.ContinueOnFailure, Description: s.Description, StepDescriptions: s.StepDescriptions,
+		ContinueOnFailure: s.ContinueOnFailure, OutdatedSteps: s.OutdatedSteps, Description: s.Description, StepDescriptions: s.StepDescriptions,
 	}
 	for _, p := range schedule.HideDefaults(s.Params, false) {
 		out.Params = append(out.Params, ScheduleParam(p))
@@ -168,7 +168,7 @@ func NewScheduleDetail(s schedule.Schedule, runs []schedule.Run) ScheduleDetail 
 func NewScheduleRun(r schedule.Run) ScheduleRun {
 	out := ScheduleRun{
 		ID: r.ID, ScheduledAt: r.ScheduledAt, Through: r.Through, Ticks: r.Ticks, Cause: string(r.Cause), State: string(r.State),
-		Reason: string(r.Reason), Job: r.JobID, StartedAt: orNil(r.StartedAt), Explanation: explainRun(r),
+		Reason: string(r.Reason), Job: r.JobID, StartedAt: orNil(r.StartedAt), Explanation: explainRun(r), Waiting: r.Waiting,
 	}
 	if r.State == schedule.RunSkipped {
 		out.Job, out.BlockedBy = 0, r.JobID

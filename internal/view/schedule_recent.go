@@ -17,5 +17,5 @@ type RecentPeriod struct {
 }
 
 func newRecentPeriod(p schedule.Period) RecentPeriod {
-	return RecentPeriod{Period: p.Value, State: NewSchedulePeriod(p).State, Job: p.JobID, Missing: p.Missing, Partial: p.Partial}
+	return RecentPeriod{Period: p.Value, State: NewSchedulePeriod(p).State, Job: p.JobID, Missing: p.Missing, Outdated: p.Outdated, Partial: p.Partial}
 }

@@ -71,7 +71,7 @@ func newProblemGroup(g summary.Group) ProblemGroup {
 // StatusProblem is something that keeps jobs from finishing, or is about to remove dead letters.
 type StatusProblem struct {
 	// Type is no_worker, unhandled_kind, old_worker, held_jobs, open_jobs, backlog, blocked_schedule, no_scheduler, missing_periods,
-	// slow_step, purge, no_archive or uneven_settings.
+	// blocked_steps, unmet_need, outdated_steps, slow_step, purge, no_archive or uneven_settings.
 	Type           string   `json:"type"`
 	NeedsAttention bool     `json:"needs_attention"`   // false while it may well pass by itself
 	Text           string   `json:"text"`              // for people
@@ -86,7 +86,7 @@ type StatusProblem struct {
 	Tree     tree.ID `json:"tree,omitempty"` // of that job
 
 	Count        StatusCount `json:"count"`                   // jobs, dead letters, ticks or periods
-	Cause        string      `json:"cause,omitempty"`         // of a backlog: limit, queue_limit, tree_limit, group, circuit, start or workers
+	Cause        string      `json:"cause,omitempty"`         // of a backlog: limit, queue_limit, tree_limit, group, circuit, start or workers; or why a need is not met
 	WaitSeconds  float64     `json:"wait_seconds,omitempty"`  // the longest so far
 	DrainSeconds float64     `json:"drain_seconds,omitempty"` // estimated, without new jobs
 	PurgeAt      *time.Time  `json:"purge_at,omitempty"`      // when the first dead letter expires
@@ -142,7 +142,7 @@ func NewStatus(s *dlq.Status) Status {
 		IncompleteTrees: StatusCount(s.IncompleteTrees), IncompleteRoots: orEmpty(s.IncompleteRoots), WaitingSignals: StatusCount(s.WaitingSignals),
 		PausedQueues: orEmpty(s.PausedQueues), PausedBy: s.PausedBy, Workers: StatusWorkers(s.Workers), Bulks: List(s.Bulks, NewBulk),
 		OverdueSchedules: orEmpty(s.OverdueSchedules), FailingSchedules: orEmpty(s.FailingSchedules),
-		PausedSchedules: orEmpty(s.PausedSchedules), MissingPeriods: s.MissingPeriods,
+		PausedSchedules: orEmpty(s.PausedSchedules), MissingPeriods: s.MissingPeriods, WaitingSteps: s.WaitingSteps,
 		Problems: problems, MoreProblems: s.MoreProblems, ProblemGroups: List(groups, newProblemGroup), MoreUngrouped: incomplete,
 	}
 }

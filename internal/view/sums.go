@@ -96,6 +96,7 @@ func (s *RefusalSummary) addRefusals(o RefusalSummary) {
 
 // Add adds the delete of another node.
 func (d *Delete) Add(o Delete) {
+	d.Blocks = cmp.Or(d.Blocks, o.Blocks) // only the home node has any
 	d.FailureJobs = onfailure.Sum(d.FailureJobs, o.FailureJobs)
 	d.Matched, d.Children, d.Stalled, d.Kept = d.Matched+o.Matched, d.Children+o.Children, d.Stalled+o.Stalled, d.Kept+o.Kept
 	d.Undos += o.Undos
@@ -119,6 +120,7 @@ func (e *Expiry) Add(o Expiry) {
 
 // Add adds the decision of another node.
 func (d *Decision) Add(o Decision) {
+	d.Blocks = cmp.Or(d.Blocks, o.Blocks) // only the home node has any
 	d.FailureJobs = onfailure.Sum(d.FailureJobs, o.FailureJobs)
 	d.Expired += o.Expired
 	d.Matched, d.Changed, d.Finalizers = d.Matched+o.Matched, d.Changed+o.Changed, d.Finalizers+o.Finalizers

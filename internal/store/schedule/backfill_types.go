@@ -108,6 +108,9 @@ type Period struct {
 	GivenUpAt time.Time
 	GivenUpBy string
 	Note      string
+
+	Waiting  bool
+	Outdated int
 }
 
 // PeriodOptions selects periods.

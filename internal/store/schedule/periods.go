@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/needs"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 )
@@ -65,7 +67,23 @@ func (s *locked) listPeriods(ctx context.Context, o PeriodOptions) (page []Perio
 		last := records[limit-1]
 		next = fmt.Sprintf("%d_%d_%s", last.Start.UnixMicro(), last.Position, last.Kind)
 	}
-	return pgdb.Column(records, func(r period.Record) Period { return newPeriod(r, t.cron.Location()) }), next, nil
+	page = pgdb.Column(records, func(r period.Record) Period { return newPeriod(r, t.cron.Location()) })
+	marks, err := needs.ReadMarks(ctx, s.db, s.Name)
+	markPeriods(page, marks)
+	return page, next, err
+}
+
+// ParsePeriods parses the items of a list of a schedule's periods, and returns a test for the start of a period.
+func ParsePeriods(ctx context.Context, db *pgdb.DB, name string, items []string) (contains func(start time.Time) bool, err error) {
+	var list periodList
+	s, err := snapshot(ctx, db, name)
+	if err == nil {
+		list, err = s.timeline().parseList(cmp.Or(strings.Join(items, ","), " ")) // an empty item must not select all
+	}
+	return func(start time.Time) bool {
+		_, found := list.index(start)
+		return found
+	}, wrap(db, "read the periods of", name, err)
 }
 
 func parseCursor(text string) (*period.Key, error) {

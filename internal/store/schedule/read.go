@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/needs"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -90,11 +91,14 @@ func read(ctx context.Context, db *pgdb.DB, text string, args ...any) ([]Schedul
 		owners[r] = name
 		return r, err
 	}, lastRunsSQL, names)
+	if err != nil {
+		return nil, err
+	}
 	readElsewhere(ctx, db, last)
 	for _, r := range last {
 		found[slices.Index(names, owners[r])].Last = new(r.public())
 	}
-	return found, err
+	return found, markSchedules(ctx, db, found)
 }
 
 func rowToSchedule(from pgx.CollectableRow) (Schedule, error) {
@@ -176,7 +180,8 @@ func Runs(ctx context.Context, db *pgdb.DB, name string, limit int) ([]Run, erro
 		runs = runs[:min(limit, len(runs))]
 	}
 	readElsewhere(ctx, db, runs)
-	return pgdb.Column(runs, (*run).public), nil
+	marks, err := needs.ReadMarks(ctx, db, name)
+	return pgdb.Column(runs, func(r *run) Run { return markRun(r.public(), marks) }), err
 }
 
 // summarySQL reads the whole table, without locks.

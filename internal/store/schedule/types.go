@@ -82,6 +82,7 @@ type Schedule struct {
 	Recent         []Period
 	FailedPeriods  int64
 	MissingPeriods int64
+	OutdatedSteps  int64
 	DefaultDates   map[string]string
 }
 
@@ -107,6 +108,8 @@ type Run struct {
 	Reason      SkipReason
 	JobID       tree.ID
 	StartedAt   time.Time
+
+	Waiting bool
 }
 
 // Cause is what made a run.
@@ -192,6 +195,9 @@ type classifiedError struct {
 }
 
 func (e classifiedError) Unwrap() []error { return []error{e.error, e.class} }
+
+// Classify makes err match one of the errors above.
+func Classify(err, class error) error { return classifiedError{err, class} }
 
 func invalidf(format string, args ...any) error {
 	return classifiedError{fmt.Errorf(format, args...), ErrInvalid}

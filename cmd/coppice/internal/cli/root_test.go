@@ -163,7 +163,7 @@ func TestExpectedCommandsHaveAJSONFlag(t *testing.T) {
 		"coppice queue shares", "coppice queue unhide", "coppice reaper retention", "coppice reaper run", "coppice reaper status", "coppice run",
 		"coppice schedule backfill", "coppice schedule create", "coppice schedule delete", "coppice schedule give-up", "coppice schedule list",
 		"coppice schedule pause", "coppice schedule periods", "coppice schedule preview", "coppice schedule resume", "coppice schedule run", "coppice schedule show",
-		"coppice schedule trigger", "coppice schedule update",
+		"coppice schedule trigger", "coppice schedule update", "coppice schedule waive",
 		"coppice signal list", "coppice signal reject", "coppice signal send", "coppice status",
 		"coppice token create", "coppice token list", "coppice token revoke",
 		"coppice tree cancel", "coppice tree dead-letter", "coppice tree explain", "coppice tree hold",

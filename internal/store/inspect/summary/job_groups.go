@@ -62,7 +62,11 @@ func headsSQL(column, where, order, wanted string) string {
 const (
 	claimOrder = `priority, run_at, id`
 	// unindexed is true of the jobs that no index lists. They are looked for among the oldest and the newest.
-	unindexed = `closing IS NULL AND (held OR parked AND followed AND group_key IS NULL)`
+	unindexed = `closing IS NULL AND CASE WHEN held THEN NOT ` + awaitsTurn + ` ELSE parked AND followed AND group_key IS NULL END`
+	// awaitsTurn is true of a held job whose run has needs, and is held only until another run of its schedule ends. That happens
+	// without any operator, so it is no problem. It uses the primary keys.
+	awaitsTurn = `(NOT hold_below AND (SELECT (SELECT true FROM {s}.schedule_waits w WHERE w.schedule = r.schedule AND w.root_id = r.root_id)
+		FROM {s}.period_runs r WHERE r.root_id = jobs.root_id AND r.has_needs) IS TRUE)`
 	// moreJobsSQL reports whether jobs_pkey has more than $1 entries.
 	moreJobsSQL = `SELECT (SELECT id FROM {s}.jobs ORDER BY id OFFSET $1::integer LIMIT 1) IS NOT NULL`
 )
@@ -75,7 +79,8 @@ const probesSQL = `(SELECT j.*, true, true, true FROM (
 		UNION (SELECT id FROM {s}.jobs ORDER BY id DESC LIMIT $2::integer / 10)
 		UNION SELECT coalesce(job_id, root_id) FROM (SELECT * FROM {s}.audit ORDER BY id DESC LIMIT $2::integer) a WHERE action = 'hold'
 	) p (id) CROSS JOIN LATERAL (
-		SELECT ` + waitColumns + ` FROM {s}.jobs WHERE id = p.id AND closing IS NULL AND (held OR state = 'ready' AND NOT parked) OFFSET 0) j
+		SELECT ` + waitColumns + ` FROM {s}.jobs WHERE id = p.id AND closing IS NULL
+			AND CASE WHEN held THEN NOT ` + awaitsTurn + ` ELSE state = 'ready' AND NOT parked END OFFSET 0) j
 	WHERE (SELECT id FROM {s}.jobs ORDER BY id OFFSET $2::integer LIMIT 1) IS NOT NULL)`
 
 // jobGroupsSQL reads the first entries of jobs_ready, jobs_keyed, jobs_scheduled, jobs_limit_parked, jobs_group_parked and

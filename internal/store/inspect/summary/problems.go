@@ -24,6 +24,9 @@ const (
 	BlockedSchedule = "blocked_schedule"
 	NoScheduler     = "no_scheduler"
 	MissingPeriods  = "missing_periods"
+	BlockedSteps    = "blocked_steps"
+	UnmetNeed       = "unmet_need"
+	OutdatedSteps   = "outdated_steps"
 	SlowStep        = "slow_step"
 	Purge           = "purge"
 	NoArchive       = "no_archive"
@@ -33,7 +36,8 @@ const (
 // ProblemTypes returns the types that one server can have, in the order in which a status lists them.
 func ProblemTypes() []string {
 	return []string{
-		NoWorker, UnhandledKind, OldWorker, HeldJobs, OpenJobs, Backlog, BlockedSchedule, NoScheduler, MissingPeriods, SlowStep, Purge, NoArchive,
+		NoWorker, UnhandledKind, OldWorker, HeldJobs, OpenJobs, Backlog, BlockedSchedule, NoScheduler,
+		BlockedSteps, UnmetNeed, OutdatedSteps, MissingPeriods, SlowStep, Purge, NoArchive,
 	}
 }
 
@@ -69,24 +73,25 @@ type findings struct {
 	missing   []missingPeriods
 	longSteps []longStep
 	expiring  []expiring
+	needs     needFindings
 }
 
 // steps returns the statements that fill f. Nil queues means all.
 func (f *findings) steps(db *pgdb.DB, queues []string, limit int) []pgdb.Step {
 	args := []any{queues, int32(limit)}
-	return []pgdb.Step{
+	return append([]pgdb.Step{
 		{SQL: db.SQL(jobGroupsSQL), Args: args, Rows: pgdb.ScanRows(&f.jobs, pgx.RowToStructByPos[jobGroup])},
 		{SQL: db.SQL(startFaultsSQL), Args: args, Rows: pgdb.ScanRows(&f.starts, pgx.RowToStructByPos[startFault])},
 		{SQL: db.SQL(lateSchedulesSQL), Args: args, Rows: pgdb.ScanRows(&f.schedules, pgx.RowToStructByPos[lateSchedule])},
 		{SQL: db.SQL(missingPeriodsSQL), Args: args, Rows: pgdb.ScanRows(&f.missing, pgx.RowToStructByPos[missingPeriods])},
 		{SQL: db.SQL(longStepsSQL), Args: args, Rows: pgdb.ScanRows(&f.longSteps, pgx.RowToStructByPos[longStep])},
 		{SQL: db.SQL(expiringSQL), Args: args, Rows: pgdb.ScanRows(&f.expiring, pgx.RowToStructByPos[expiring])},
-	}
+	}, f.needs.steps(db, queues, limit)...)
 }
 
 // problems returns all problems, without their changes: by type, then those that need attention, then the largest.
 func (f *findings) problems() []Problem {
-	all := slices.Concat(jobProblems(f.jobs), pgdb.Column(f.starts, startFault.problem),
+	all := slices.Concat(jobProblems(f.jobs), pgdb.Column(f.starts, startFault.problem), f.needs.problems(),
 		scheduleProblems(f.schedules), missingProblems(f.missing), slowStepProblems(f.longSteps), pgdb.Column(f.expiring, expiring.problem))
 	types := ProblemTypes()
 	rank := func(p Problem) int {
@@ -111,6 +116,10 @@ func (s *Status) readProblems(ctx context.Context, db *pgdb.DB, queues []string,
 	if err := addUnhandled(ctx, db, f.missing); err != nil {
 		return err
 	}
+	if err := f.needs.addBlockers(ctx, db, queues); err != nil {
+		return err
+	}
+	s.WaitingSteps = f.needs.waiting
 	for _, m := range f.missing {
 		s.MissingPeriods += m.Count
 	}
@@ -145,6 +154,9 @@ func (r Gauges) Problems(ctx context.Context) ([]Problem, error) {
 		return nil, err
 	}
 	if err := addUnhandled(ctx, r.DB, f.missing); err != nil {
+		return nil, err
+	}
+	if err := f.needs.addBlockers(ctx, r.DB, nil); err != nil {
 		return nil, err
 	}
 	return f.problems(), nil

@@ -64,6 +64,7 @@ type Status struct {
 	FailingSchedules []string
 	PausedSchedules  []string
 	MissingPeriods   int64
+	WaitingSteps     int64
 
 	Problems     []Problem
 	MoreProblems bool
@@ -111,7 +112,7 @@ const (
 
 	// heldSQL reads the newest live roots, using jobs_roots.
 	heldSQL = `SELECT count(*) FILTER (WHERE held AND n <= $2::integer AND ` + inQueues + `), count(*) > $2::integer FROM (
-		SELECT queue, held, row_number() OVER (ORDER BY id DESC) AS n FROM {s}.jobs
+		SELECT queue, held AND NOT ` + awaitsTurn + ` AS held, row_number() OVER (ORDER BY id DESC) AS n FROM {s}.jobs
 		WHERE parent_id IS NULL AND round > 0 ORDER BY id DESC LIMIT $2::integer + 1) r`
 
 	// signalsSQL reads the first entries of jobs_unsealed.

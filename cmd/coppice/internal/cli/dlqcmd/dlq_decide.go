@@ -144,7 +144,7 @@ func (d decision) describe(r view.Decision, verb string) string {
 	return human.Plural(r.Changed, "dead letter") + verb +
 		app.TextIf(r.Finalizers > 0, "; "+human.Plural(r.Finalizers, "finalizer")+" will "+d.finalizers) +
 		app.TextIf(r.Cancelled > 0, "; this cancels "+human.Inflect(r.Cancelled, "job that requires them", "jobs that require them")) +
-		app.DescribeFailureJobs(r.FailureJobs) +
+		app.DescribeFailureJobs(r.FailureJobs) + app.TextIf(d.verb == "dismiss", app.DescribeBlocks(r.Blocks)) +
 		app.TextIf(r.Expired > 0, "; "+human.Inflect(r.Expired, "dead letter is past its queue's", "dead letters are past their queues'")+
 			" retention, and will be permanently deleted, starting with the next reaper pass") +
 		app.TextIf(r.DeadParents > 0, "; "+human.Inflect(r.DeadParents, "parent stays", "parents stay")+" dead until retried") +

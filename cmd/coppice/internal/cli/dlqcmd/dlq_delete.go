@@ -117,7 +117,7 @@ func describeDelete(r view.Delete, verb string) string {
 		text += "; " + human.Inflect(r.Orphans, "dead letter below them becomes an orphan", "dead letters below them become orphans")
 	}
 	text += app.DescribeUnblocked(r.Stalled, r.AtLeast) + app.DescribeRequiring(r.Requiring) + app.DescribeFailureJobs(r.FailureJobs)
-	text += describeLostUndos(r)
+	text += describeLostUndos(r) + app.DescribeBlocks(r.Blocks)
 	if r.Children > 0 {
 		text += fmt.Sprintf("; %s%s refused because of live children", atLeast, human.Count(r.Children))
 	}

@@ -199,7 +199,7 @@ func describeSelection(change ops.JobChange, r view.JobAction) string {
 		selection = "job " + r.Job.String() + " and its descendants"
 	}
 	return fmt.Sprintf("%s: %s: %s", describeChange(change, selection), human.Plural(r.Reached.Jobs, "live job"),
-		describeStates(r.Reached)+describeAbove(r.Above)+describeFailing(r.Failing)+
+		describeStates(r.Reached)+describeAbove(r.Above)+describeFailing(r.Failing)+app.DescribeBlocks(r.Blocks)+
 			app.DescribeFailureJobs(r.FailureJobs)+app.DescribeLeftBehind(r.FailureJobsLeft))
 }
 

@@ -21,6 +21,7 @@ func jobExplain(a *app.App) *cobra.Command {
 
 Reasons include its scheduled time, a hold, an open circuit, a paused or full queue, a missing
 worker, an earlier job in its group, a limit, unfinished children, and a dead letter at any depth.
+A step that waits for another pipeline is followed to the first cause.
 For a running, finished or dead job, the command reports that state.`,
 		Example: `  coppice job explain 4711
   coppice job explain 4711 --json | jq '.[0].reasons[0].because'`,
@@ -63,6 +64,9 @@ func formatExplanation(a *app.App, e view.Explanation) string {
 	fmt.Fprintf(&b, "job %d, %s, %s\n", e.Job, human.OneLine(e.Kind, tree.MaxKindBytes), a.PaintState(e.State))
 	for _, o := range e.Reasons {
 		fmt.Fprintf(&b, "  %s\n", a.Invocation.Rewrite(o.Text))
+	}
+	for _, line := range a.NeedLines(e.Needs) {
+		fmt.Fprintln(&b, line)
 	}
 	return b.String()
 }

@@ -67,6 +67,9 @@ func WriteJob(ctx context.Context, a *app.App, st *store.Store, job view.Job, fi
 	if err := s.LabelRuns(ctx, &job, nil); err != nil {
 		return err
 	}
+	if err := s.AddJobNeeds(ctx, &job); err != nil {
+		return err
+	}
 	if a.Flags.JSON {
 		job, err := s.WithDismissal(ctx, job)
 		if err != nil {
@@ -78,7 +81,7 @@ func WriteJob(ctx context.Context, a *app.App, st *store.Store, job view.Job, fi
 	if row := job.Row; row != nil {
 		fields = slices.Insert(fields, 2, term.Field{"row", human.OneLine(fmt.Sprintf("%d of step %s: %s", row.Number, row.Step, job.Args), 200)})
 	}
-	if err := a.WriteFields(fields...); err != nil {
+	if err := a.WriteFields(append(fields, a.NeedFields(job.Needs)...)...); err != nil {
 		return err
 	}
 	for _, f := range failed {

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -44,6 +45,9 @@ the whole tree, and says "at least" if there are too many to count.`,
 			detail, err := view.ReadTree(ctx, st, id, show.depth, show.children)
 			if err != nil {
 				return app.NotFound(err, "job", id)
+			}
+			if err := (&ops.Session{Store: st}).AddTreeNeeds(ctx, detail); err != nil {
+				return err
 			}
 			if a.Flags.JSON {
 				return a.WriteJSON(detail)

@@ -42,6 +42,7 @@ Schedules that are created here run in any such program, or in "coppice schedule
 		scheduleTrigger(a),
 		scheduleBackfill(a),
 		scheduleGiveUp(a),
+		scheduleWaive(a),
 		schedulePreview(a),
 		scheduleRun(a),
 	)

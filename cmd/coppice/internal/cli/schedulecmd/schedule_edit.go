@@ -321,6 +321,13 @@ remove it from the code, or pause it.`,
 			if err := schedules.PreviewDelete(cmd.Context(), pgdb.Of(target.store), target.Name); err != nil {
 				return err
 			}
+			warnings, err := (&ops.Session{Store: target.store}).WarnOfDelete(cmd.Context(), target.Name)
+			if err != nil {
+				return err
+			}
+			for _, warning := range warnings {
+				fmt.Fprintln(a.Err, "warning:", warning)
+			}
 			change := fmt.Sprintf("This deletes schedule %s (%s) and the record of its %s. Jobs that it inserted are unaffected.",
 				target.Name, human.OneLine(target.Cron, 60), human.Plural(target.RunsStarted, "run"))
 			if err := a.Confirm(cmd, change); err != nil {
@@ -329,7 +336,8 @@ remove it from the code, or pause it.`,
 			if err := target.scheduler.Delete(cmd.Context(), target.Name, a.Flags.By); err != nil {
 				return err
 			}
-			return a.WriteResult(view.ScheduleChange{Changed: true, Schedule: view.NewSchedule(target.Schedule)}, "schedule %s deleted", target.Name)
+			return a.WriteResult(view.ScheduleChange{Changed: true, Schedule: view.NewSchedule(target.Schedule), Warnings: warnings},
+				"schedule %s deleted", target.Name)
 		}),
 	}
 	a.AddChangeFlags(cmd)

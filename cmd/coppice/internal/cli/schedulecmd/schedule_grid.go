@@ -65,6 +65,9 @@ func writeGrid(a *app.App, grid view.RunGrid) error {
 		if note := runNote(r, grid.PeriodParam, location); note != "" {
 			t.AddNote(note)
 		}
+		for _, note := range needNotes(a, r) {
+			t.AddLine(note)
+		}
 	}
 	if err := a.WriteTable(t); err != nil {
 		return err
@@ -92,6 +95,10 @@ func runState(a *app.App, r view.GridRun) string {
 		return a.Paint(term.Red, r.State+" (missing)")
 	case r.State == "cancelled":
 		return a.Paint(term.Yellow, r.State)
+	case r.Waiting:
+		return a.PaintState(tree.Waiting)
+	case r.Outdated > 0:
+		return a.Paint(term.Yellow, r.State+" (outdated)")
 	case r.Partial:
 		return a.Paint(term.Yellow, r.State+" (in part)")
 	}
@@ -111,7 +118,7 @@ func stepColumns(grid view.RunGrid) (shown []int) {
 	}
 	add(func(c view.GridCell) bool { return c.State == "dead" || c.State == "stalled" || c.Failed > 0 })
 	add(func(c view.GridCell) bool {
-		return c.State == "running" || c.Operator != "" || len(grid.Steps) <= maxStepColumns
+		return c.State == "running" || c.Operator != "" || waitsForNeed(c) || isOutdated(c) || len(grid.Steps) <= maxStepColumns
 	})
 	slices.Sort(shown)
 	return shown
@@ -144,6 +151,10 @@ func describeCell(a *app.App, r view.GridRun, step int) string {
 		return a.Paint(term.Yellow, c.Operator+" by operator")
 	case c.Failed > 0:
 		return a.Paint(term.Red, fmt.Sprintf("%s/%s dead", human.Count(c.Failed), human.Count(c.Rows)))
+	case isOutdated(c) && c.State != "dead":
+		return a.Paint(term.Yellow, "outdated")
+	case waitsForNeed(c):
+		return a.PaintState(tree.Waiting)
 	case c.State == "running" && c.Rows > 0:
 		return fmt.Sprintf("%s %s/%s", state, human.Count(c.Completed), human.Count(c.Rows))
 	case c.State == "completed":

@@ -19,7 +19,7 @@ import (
 )
 
 // stripLegend explains the marks of [periodMark].
-const stripLegend = "+ completed  > running  . waiting  F failed  M missing  c cancelled\n- skipped    g given up  ? unknown  ! completed in part"
+const stripLegend = "+ completed  > running  . waiting  F failed  M missing  c cancelled\n- skipped    g given up  ? unknown  o outdated  ! completed in part"
 
 func scheduleList(a *app.App) *cobra.Command {
 	var options schedule.ListOptions
@@ -74,7 +74,7 @@ func writeSchedules(a *app.App, rows []schedule.Schedule) error {
 	for _, s := range view.List(rows, view.NewSchedule) {
 		last := "-"
 		if s.Last != nil {
-			last = a.PaintState(tree.State(s.Last.State))
+			last = a.PaintState(tree.State(cmp.Or(app.TextIf(s.Last.Waiting, "waiting"), s.Last.State)))
 		}
 		next := "-"
 		if len(s.Next) > 0 {
@@ -92,7 +92,10 @@ func writeSchedules(a *app.App, rows []schedule.Schedule) error {
 			t.AddRow(cells...)
 			t.AddNote(summary)
 		}
-		explain = explain || slices.ContainsFunc(s.Recent, func(p view.RecentPeriod) bool { return p.State != "completed" || p.Partial })
+		if s.OutdatedSteps > 0 {
+			t.AddLine(human.Plural(s.OutdatedSteps, "outdated step"))
+		}
+		explain = explain || s.OutdatedSteps > 0 || slices.ContainsFunc(s.Recent, func(p view.RecentPeriod) bool { return p.State != "completed" || p.Partial })
 	}
 	if explain {
 		defer a.Hint("recent periods, oldest first:\n%s", stripLegend)
@@ -114,6 +117,8 @@ func periodStrip(a *app.App, s view.Schedule) string {
 
 func periodMark(p view.RecentPeriod) (term.Color, string) {
 	switch {
+	case p.State == "completed" && p.Outdated > 0:
+		return term.Yellow, "o"
 	case p.Partial:
 		return term.Yellow, "!"
 	case p.State == "completed":

@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	schedules "github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/util/human"
@@ -53,6 +54,7 @@ or was cancelled. It stays missing until a run completes or you give it up.`,
 				return err
 			}
 			defer hintScheduler(a, view.NewSchedule(target.Schedule))
+			defer hintOutdated(a, target.Name, page)
 			if next != "" {
 				defer fmt.Fprintln(a.Err, "there are more rows; next page: --cursor "+next)
 			}
@@ -67,6 +69,19 @@ or was cancelled. It stays missing until a run completes or you give it up.`,
 	return cmd
 }
 
+// hintOutdated suggests the repair of a page's outdated periods.
+func hintOutdated(a *app.App, name string, page []schedules.Period) {
+	var outdated []string
+	for _, p := range slices.Backward(page) {
+		if p.Outdated > 0 {
+			outdated = append(outdated, p.Value)
+		}
+	}
+	if outdated != nil {
+		a.Hint("to repeat the outdated steps, run coppice schedule backfill %s --period %s --downstream", name, strings.Join(outdated, ","))
+	}
+}
+
 func writePeriods(a *app.App, page []schedules.Period) error {
 	t := term.NewTable("period", "tick", "state", "tree", "note~")
 	for _, p := range view.List(page, view.NewSchedulePeriod) {
@@ -76,6 +91,7 @@ func writePeriods(a *app.App, page []schedules.Period) error {
 		} else if p.Partial {
 			state = a.Paint(term.Yellow, state+" (in part)")
 		}
+		state += app.TextIf(p.Outdated > 0, a.Paint(term.Yellow, " (outdated)"))
 		root := "-"
 		if p.Job != 0 {
 			root = p.Job.String()
@@ -131,9 +147,15 @@ func giveUp(a *app.App, cmd *cobra.Command, target scheduleTarget, options sched
 		return err
 	}
 	describe := func(r view.ScheduleGiveUp) string {
-		return human.Plural(r.Count, "period") + " of " + target.Name + app.TextIf(r.Count > 0, " ("+view.DescribePeriods("", r.Periods)+")")
+		return human.Plural(r.Count, "period") + " of " + target.Name + app.TextIf(r.Count > 0, " ("+view.DescribePeriods("", r.Periods)+")") +
+			app.DescribeBlocks(r.Blocks)
 	}
 	shown := view.NewScheduleGiveUp(plan, dryRun)
+	blocks, err := (&ops.Session{Store: target.store}).BlockedByPeriods(cmd.Context(), target.Schedule, shown.Periods)
+	if err != nil {
+		return err
+	}
+	shown.Blocks = blocks
 	if shown.Warning != "" {
 		fmt.Fprintln(a.Err, "warning:", shown.Warning)
 	}
@@ -155,5 +177,6 @@ func giveUp(a *app.App, cmd *cobra.Command, target scheduleTarget, options sched
 	}
 	result.Pending = plan.Pending
 	shown = view.NewScheduleGiveUp(result, false)
+	shown.Blocks = blocks
 	return a.WriteResult(shown, "gave up %s", describe(shown))
 }

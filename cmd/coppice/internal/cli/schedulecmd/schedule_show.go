@@ -56,6 +56,10 @@ For the definition of a tree, add --json.`,
 				return err
 			}
 			detail := view.NewScheduleDetail(target.Schedule, runs)
+			detail.Needs, detail.NeededBy, err = target.scheduler.Needs(cmd.Context(), target.Name)
+			if err != nil {
+				return err
+			}
 			defer hintScheduler(a, detail.Schedule)
 			if a.Flags.JSON {
 				detail.Grid = &grid
@@ -64,7 +68,7 @@ For the definition of a tree, add --json.`,
 			if isTree(target.Document) { // the grid shows its steps
 				detail.Schedule.Job = nil
 			}
-			if err := a.WriteFields(scheduleFields(a, detail.Schedule)...); err != nil || len(grid.Runs) == 0 {
+			if err := a.WriteFields(append(scheduleFields(a, detail.Schedule), needFields(a, detail)...)...); err != nil || len(grid.Runs) == 0 {
 				return err
 			}
 			fmt.Fprintln(a.Out)

@@ -1,0 +1,68 @@
+package schedulecmd
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// needFields says what a schedule needs, what needs it, and how many of its steps are outdated.
+func needFields(a *app.App, d view.ScheduleDetail) []term.Field {
+	describe := func(needs []tree.ScheduleNeed) string {
+		const shown = 15
+		lines := view.List(needs[:min(len(needs), shown)], func(n tree.ScheduleNeed) string {
+			need := tree.Need{Schedule: n.NeedsSchedule, Step: n.NeedsStep, Previous: n.Previous, From: n.From, To: n.To}
+			return human.OneLine(app.TextIf(n.Schedule != d.Schedule.Name, n.Schedule+":")+n.Step+" needs "+need.String(), 400) +
+				app.TextIf(n.Unknown, a.Paint(term.Red, " (unknown)"))
+		})
+		return strings.Join(lines, "\n") + app.TextIf(len(needs) > shown, "\nand "+human.Count(len(needs)-shown)+" more; see --json")
+	}
+	return []term.Field{
+		{"needs", describe(d.Needs)},
+		{"needed by", describe(d.NeededBy)},
+		{"outdated", app.TextIf(d.Schedule.OutdatedSteps > 0,
+			human.Plural(d.Schedule.OutdatedSteps, "step")+"; see "+a.Invocation.Command("schedule", "periods", d.Schedule.Name))},
+	}
+}
+
+// needNotes returns a run's first few causes, outdated steps and waivers.
+func needNotes(a *app.App, r view.GridRun) (notes []string) {
+	const shown = 3
+	for _, c := range r.Cells {
+		var note string
+		var command []string
+		switch s := c.Needs; {
+		case s == nil:
+		case s.Cause != nil:
+			note = "waiting because " + s.Cause.Text
+			if command = s.Cause.Command; s.Cause.Never {
+				command = []string{"job", "explain", r.Job.String()}
+			}
+		case s.Outdated:
+			note = "outdated by " + s.Needs[0].String()
+			command = s.Repair
+		case s.Needs[0].Waived != nil:
+			note = app.DescribeNeed(s.Needs[0])
+		}
+		note = human.OneLine(note, 400)
+		if command != nil {
+			note += ": " + human.Sanitize(a.Invocation.Command(command...))
+		}
+		if note != "" && len(notes) < shown && !slices.Contains(notes, note) {
+			notes = append(notes, note)
+		}
+	}
+	return notes
+}
+
+// waitsForNeed reports whether a cell's step lacks a need of its own.
+func waitsForNeed(c view.GridCell) bool {
+	return c.State == "blocked" && c.Needs != nil && len(c.Needs.Needs) > 0 && c.Needs.Needs[0].State == "waiting"
+}
+
+func isOutdated(c view.GridCell) bool { return c.Needs != nil && c.Needs.Outdated }

@@ -1,0 +1,50 @@
+package summary
+
+import (
+	"context"
+
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/inspect/waits"
+)
+
+// needFindings holds what a status says of needs.
+type needFindings struct {
+	anyWaits           bool
+	waiting            int64
+	blockers, outdated []waits.Finding
+}
+
+func (f *needFindings) steps(db *pgdb.DB, queues []string, limit int) []pgdb.Step {
+	return []pgdb.Step{
+		{SQL: db.SQL(`SELECT ` + waits.AnyWaitsSQL), Rows: pgdb.ScanRow(&f.anyWaits)},
+		waits.Reader{DB: db, Queues: queues}.ReadOutdated(limit, &f.outdated),
+	}
+}
+
+// addBlockers follows the waiting steps to their causes, if the steps of f have found any.
+func (f *needFindings) addBlockers(ctx context.Context, db *pgdb.DB, queues []string) (err error) {
+	if f.anyWaits {
+		f.blockers, f.waiting, err = waits.Reader{DB: db, Queues: queues}.Blockers(ctx)
+	}
+	return err
+}
+
+func (f *needFindings) problems() (problems []Problem) {
+	add := func(problemType string, w waits.Finding) {
+		problems = append(problems, Problem{
+			Type: problemType, NeedsAttention: w.Failed, Text: w.Text, Command: w.Command, Cause: w.Because,
+			Queue: w.Queue, Schedule: w.Schedule, Job: w.Job, Tree: w.Tree, Count: Count{N: int64(w.Steps.Steps), AtLeast: w.Steps.AtLeast},
+		})
+	}
+	for _, w := range f.blockers {
+		if w.Never {
+			add(UnmetNeed, w)
+		} else {
+			add(BlockedSteps, w)
+		}
+	}
+	for _, w := range f.outdated {
+		add(OutdatedSteps, w)
+	}
+	return problems
+}

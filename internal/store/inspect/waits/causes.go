@@ -1,0 +1,248 @@
+package waits
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/coppicehq/coppice/internal/store/base/cluster"
+	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// The values of [tree.NeedCause.Because].
+const (
+	becauseReleasing   = "releasing"
+	becauseRunning     = "running"
+	becauseQueued      = "queued"
+	becauseNotDue      = "not_due"
+	becauseRepeat      = "repeat"
+	becauseHidden      = "hidden"
+	becauseNoScheduler = "no_scheduler"
+	becauseNoWorker    = "no_worker"
+	becauseSignal      = "signal"
+	becausePausedQueue = "paused_queue"
+	becausePaused      = "paused"
+	becauseHeld        = "held"
+	becauseMissing     = "missing"
+	becauseDead        = "dead"
+
+	becausePausedTick      = "paused_tick"
+	becauseCancelled       = "cancelled"
+	becauseDismissed       = "dismissed"
+	becauseGivenUp         = "given_up"
+	becauseNoPeriod        = "no_period"
+	becauseUnknownStep     = "unknown_step"
+	becauseRemoved         = "removed"
+	becauseUnknownSchedule = "unknown_schedule"
+	becauseCycle           = "cycle"
+)
+
+// noPeriod selects, in a waiver, the needs for which their schedule has no period.
+const noPeriod = "none"
+
+// cause says why a node does not go on.
+type cause struct {
+	because     string
+	fact        string   // follows the node's name in a sentence
+	command     []string // resolves it, or says more
+	wholePeriod bool     // it concerns every step of the period
+	cycle       link     // closes the cycle
+}
+
+// urgency is higher for the causes that need an operator more, and lowest for none.
+func (c cause) urgency() int {
+	return slices.Index([]string{
+		becauseReleasing, becauseRunning, becauseQueued, becauseNotDue, becauseRepeat, becauseHidden, becauseNoScheduler, becauseNoWorker,
+		becauseSignal, becausePausedQueue, becausePaused, becauseHeld, becauseMissing, becauseDead,
+		becausePausedTick, becauseCancelled, becauseDismissed, becauseGivenUp, becauseNoPeriod, becauseUnknownStep, becauseRemoved,
+		becauseUnknownSchedule, becauseCycle,
+	}, c.because)
+}
+
+func (c cause) atLeast(because string) bool { return c.urgency() >= cause{because: because}.urgency() }
+
+func (c cause) never() bool { return c.atLeast(becausePausedTick) }
+
+func ofStep(because, fact string, command ...string) cause {
+	return cause{because: because, fact: fact, command: command}
+}
+
+func ofPeriod(because, fact string, command ...string) cause {
+	return cause{because: because, fact: fact, command: command, wholePeriod: true}
+}
+
+// describe explains a job that waits for no other node.
+func (j *jobRow) describe() cause {
+	id := j.leaf.String()
+	switch {
+	case j.state == tree.Dead && j.givenUp:
+		return ofPeriod(becauseGivenUp, "has failed and was given up", "dlq", "retry", id)
+	case j.state == tree.Dead:
+		return ofStep(becauseDead, "has failed", "dlq", "retry", id)
+	case j.state == tree.Running:
+		return ofStep(becauseRunning, "is running", "job", "show", id)
+	case j.held && j.awaitsTurn:
+		return ofStep(becauseQueued, "waits for another run of its schedule to end", "schedule", "show", j.Schedule)
+	case j.held:
+		return ofStep(becauseHeld, "is on hold", "tree", "release", j.Tree.String())
+	case j.waits:
+		return ofStep(becauseReleasing, "has all its needs, and waits for a scheduler to release it", "schedule", "run", "--once")
+	case j.signal != "" && !j.blocked:
+		return ofStep(becauseSignal, "waits for the signal "+j.signal, "signal", "send", id, j.signal)
+	case j.paused:
+		return ofStep(becausePausedQueue, "is in the paused queue "+j.leafQueue, "queue", "resume", j.leafQueue)
+	case j.lacksWorkers:
+		return ofStep(becauseNoWorker, "has no worker in queue "+j.leafQueue, "job", "explain", id)
+	}
+	return ofStep(becauseQueued, "is waiting to run", "job", "explain", id)
+}
+
+// describe explains a need that has no job in the graph. In a partial graph, it may have one all the same.
+func (u *unmetRow) describe(partial bool) cause {
+	state := u.stepState
+	if u.Job == u.Tree {
+		state = u.state
+	}
+	switch {
+	case u.queues == nil:
+		return ofPeriod(becauseUnknownSchedule, "is not a schedule", "schedule", "list")
+	case u.bulk != 0:
+		return ofStep(becauseRepeat, "is to be repeated by a bulk operation", "bulk", "show", strconv.FormatInt(u.bulk, 10))
+	case state == "pending" || state == "running":
+		return ofStep(becauseRunning, "has not ended", "job", "explain", u.Job.String())
+	case (state == "dead" || state == "stalled") && (partial || cluster.NumberOf(u.Job) != cluster.NumberOf(tree.ID(u.waiting[0]))):
+		return ofStep(becauseDead, "has failed", "tree", "show", u.Tree.String())
+	case u.removed:
+		return ofPeriod(becauseRemoved, "cannot run, because its program no longer declares the schedule", "schedule", "show", u.Schedule)
+	case u.tick == nil:
+		return ofPeriod(becauseNoPeriod, "has no period that fits ("+u.problem+")", "schedule", "show", u.Schedule)
+	case !u.declared:
+		return ofStep(becauseUnknownStep, "is not a step of that schedule", "schedule", "show", u.Schedule)
+	case u.state == "queued" && u.paused:
+		return ofPeriod(becausePaused, "cannot start while its schedule is paused", "schedule", "resume", u.Schedule)
+	case u.state == "queued":
+		return ofPeriod(becauseQueued, "waits for an earlier run to end", "schedule", "show", u.Schedule)
+	case state == "dismissed":
+		return ofStep(becauseDismissed, "was dismissed")
+	case u.givenUp:
+		return ofPeriod(becauseGivenUp, "was given up", u.start(u.Tree != 0 && u.state != "cancelled")...)
+	case u.Tree == 0:
+		return u.describeUnstarted()
+	case u.state == "ended":
+		return ofPeriod(becauseNoPeriod, "has no recorded outcome", u.start(true)...)
+	case u.Job == 0:
+		return ofStep(becauseUnknownStep, "is not a step of that period's run", u.start(true)...)
+	case u.state == "cancelled":
+		return ofPeriod(becauseCancelled, "was cancelled", u.start(false)...)
+	}
+	return ofStep(becauseCancelled, "was cancelled or deleted", u.start(true)...)
+}
+
+// describeUnstarted explains a period without a run.
+func (u *unmetRow) describeUnstarted() cause {
+	show := []string{"schedule", "show", u.Schedule}
+	switch {
+	case u.manual:
+		return ofPeriod(becauseSignal, "waits for a trigger", u.start(false)...)
+	case u.backfilling:
+		return ofPeriod(becauseQueued, "has not run, and a backfill is in progress", show...)
+	case u.reason == "paused" || (u.state == "" && !u.handled && u.paused && u.due):
+		return ofPeriod(becausePausedTick, "was skipped during a pause", u.start(false)...)
+	case u.state != "":
+		return ofPeriod(becauseMissing, "is missing", u.start(false)...)
+	case u.handled:
+		return ofPeriod(becauseNoPeriod, "has no record: it is before the schedule's first run, or has expired", u.start(true)...)
+	case u.paused:
+		return ofPeriod(becausePaused, "cannot start while its schedule is paused", "schedule", "resume", u.Schedule)
+	case !u.due:
+		return ofPeriod(becauseNotDue, "is not due until "+human.Time(u.tick), show...)
+	case u.overdue:
+		return ofPeriod(becauseNoScheduler, "is overdue, because no scheduler has started it", show...)
+	}
+	return ofPeriod(becauseQueued, "is due, and has not started", show...)
+}
+
+// start returns the command that runs the period. The period is its fifth argument.
+func (u *unmetRow) start(again bool) []string {
+	if u.manual {
+		return []string{"schedule", "trigger", u.Schedule, "--param", u.param + "=" + u.Period}
+	}
+	command := []string{"schedule", "backfill", u.Schedule, "--period", u.Period}
+	if again {
+		command = append(command, "--rerun")
+	}
+	return command
+}
+
+// waiveCommand returns the command that waives the node's need in the given periods, if it can never be met.
+func (n *node) waiveCommand(periods ...string) []string {
+	if !n.cause.never() {
+		return nil
+	}
+	needed := n
+	var only []string
+	if n.cause.because == becauseCycle {
+		var waiting *node
+		waiting, needed = n.needInCycle()
+		only = []string{"--job", waiting.Job.String()}
+		periods = []string{needed.Period}
+	}
+	command := []string{"schedule", "waive", needed.Schedule}
+	if needed.Step != "" && !n.cause.wholePeriod {
+		command = append(command, "--step", needed.Step)
+	}
+	if n.cause.because != becauseUnknownSchedule {
+		command = append(command, "--period", cmp.Or(strings.Join(periods, ","), noPeriod))
+	}
+	return slices.Concat(command, only, []string{"--why", "REASON"})
+}
+
+// needInCycle returns the ends of a need on the node's cycle. The waits within a run cannot be waived.
+func (n *node) needInCycle() (waiting, needed *node) {
+	if !n.cause.cycle.need {
+		for from := n.cause.cycle.node; from.next != nil; from = from.next {
+			if slices.Contains(from.waitsFor, link{from.next, true}) {
+				return from, from.next
+			}
+		}
+	}
+	return n, n.cause.cycle.node
+}
+
+// causeRef names a node as a cause, with the job that decides.
+func (n *node) causeRef() tree.StepRef {
+	ref := n.StepRef
+	if n.job != nil {
+		ref.Job = n.job.leaf
+	}
+	return ref
+}
+
+// firstCause describes why a node waits, or returns nil if no need has a part in that.
+func (n *node) firstCause() *tree.NeedCause {
+	const ends = 10
+	if !n.viaNeed && n.cause.because != becauseReleasing {
+		return nil
+	}
+	first := n.first
+	c := &tree.NeedCause{
+		StepRef: first.causeRef(), Because: first.cause.because, Never: first.cause.never(), Text: first.String() + " " + first.cause.fact,
+		Command: slices.Clone(first.cause.command), Waive: first.waiveCommand(first.Period), Chain: []tree.StepRef{},
+	}
+	if c.Because == becauseHidden {
+		c.Text = "a step in other queues has not completed"
+	}
+	var chain []*node
+	for step := n.next; step != nil; step = step.next {
+		chain = append(chain, step)
+	}
+	c.Omitted = max(len(chain)-2*ends, 0)
+	for i, step := range chain {
+		if i < ends || i >= ends+c.Omitted {
+			c.Chain = append(c.Chain, step.StepRef)
+		}
+	}
+	return c
+}

@@ -1,0 +1,103 @@
+package waits
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+const (
+	// mentioningSQL scans the definitions for the schedule $1, and for those with needs that mention it. Only args are ever encrypted.
+	mentioningSQL = `SELECT name, queues, removed_at IS NOT NULL, job::text FROM {s}.schedules WHERE name > '' AND (name = $1::text
+		OR (removed_at IS NULL AND strpos(job::text, to_json($1::text)::text) > 0 AND strpos(job::text, '"needs"') > 0)) ORDER BY name LIMIT 10000`
+	// definitionsSQL uses schedules_pkey.
+	definitionsSQL = `SELECT name, queues, removed_at IS NOT NULL, job::text FROM {s}.schedules WHERE name = ANY ($1::text[])`
+)
+
+// definition is what a schedule declares of steps and needs.
+type definition struct {
+	name    string
+	queues  []string
+	removed bool
+	steps   []string
+	needs   []tree.ScheduleNeed
+}
+
+func scanDefinition(row pgx.CollectableRow) (d definition, err error) {
+	var document string
+	if err := row.Scan(&d.name, &d.queues, &d.removed, &document); err != nil {
+		return d, err
+	}
+	var root struct {
+		Children []struct {
+			Key, Kind string
+			Needs     []struct {
+				Schedule, Step, From, To string
+				Previous                 bool
+			}
+		}
+	}
+	_ = json.Unmarshal([]byte(document), &root) // a field that a newer release has changed stays empty
+	for _, child := range root.Children {
+		step := cmp.Or(child.Key, child.Kind, tree.SignalKind)
+		d.steps = append(d.steps, step)
+		for _, n := range child.Needs {
+			if n.Previous {
+				n.Schedule = d.name
+				n.Step = step
+			}
+			d.needs = append(d.needs, tree.ScheduleNeed{
+				Schedule: d.name, Step: step, NeedsSchedule: n.Schedule, NeedsStep: n.Step, Previous: n.Previous, From: n.From, To: n.To,
+			})
+		}
+	}
+	return d, nil
+}
+
+// lacks reports whether a schedule, which may be the zero value, cannot meet a need.
+func (d definition) lacks(n tree.ScheduleNeed) bool {
+	return d.name == "" || d.removed || (n.NeedsStep != "" && !slices.Contains(d.steps, n.NeedsStep))
+}
+
+// Declared returns the needs in a schedule's definition, and those of other definitions that name it. A schedule's own needs are
+// shown as it declares them, also if they name other queues' schedules.
+func (r Reader) Declared(ctx context.Context, name string) (needs, neededBy []tree.ScheduleNeed, err error) {
+	mentioning, err := pgdb.QueryAll(ctx, r.DB, pgdb.TxOptions{}, scanDefinition, mentioningSQL, name)
+	own := findDefinition(mentioning, name)
+	var upstream []definition
+	if own.needs != nil {
+		upstream, err = pgdb.QueryAll(ctx, r.DB, pgdb.TxOptions{}, scanDefinition, definitionsSQL,
+			pgdb.Column(own.needs, func(n tree.ScheduleNeed) string { return n.NeedsSchedule }))
+	}
+	if err != nil {
+		return nil, nil, fmt.Errorf("read the needs of schedule %q: %w", name, err)
+	}
+	for _, n := range own.needs {
+		d := findDefinition(upstream, n.NeedsSchedule)
+		n.Unknown = r.allows(d.queues...) && d.lacks(n)
+		needs = append(needs, n)
+	}
+	for _, d := range mentioning {
+		for _, n := range d.needs {
+			if n.NeedsSchedule == name && d.name != name && r.allows(d.queues...) {
+				n.Unknown = own.lacks(n)
+				neededBy = append(neededBy, n)
+			}
+		}
+	}
+	return needs, neededBy, nil
+}
+
+func findDefinition(all []definition, name string) definition {
+	if i := slices.IndexFunc(all, func(d definition) bool { return d.name == name }); i >= 0 {
+		return all[i]
+	}
+	return definition{}
+}

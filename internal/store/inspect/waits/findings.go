@@ -1,0 +1,172 @@
+package waits
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/coppicehq/coppice/internal/store/base/needs"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/internal/util/shell"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// maxArguments is how many jobs or periods a suggested command names.
+const maxArguments = 31
+
+// Finding is one cause, in all its periods, with the steps that it blocks or has outdated.
+type Finding struct {
+	tree.StepRef        // in its first period
+	Queue        string // of one of the steps
+	Because      string
+	Never        bool
+	Failed       bool // the cause is no operator's choice, and will not pass
+	Steps        tree.Blocks
+	Text         string
+	Command      []string
+}
+
+// Blockers returns the causes that wait for an operator, and counts the steps that wait for their needs. It leaves out absent workers
+// and schedulers, which a status reports anyway.
+func (r Reader) Blockers(ctx context.Context) (found []Finding, waiting int64, err error) {
+	g, err := r.readGraph(ctx, nil, true)
+	if err != nil {
+		return nil, 0, err
+	}
+	groups := map[[3]string][]*node{}
+	for _, n := range g.nodes {
+		if n.job != nil && n.job.waits {
+			waiting++
+		}
+		if n.cause.atLeast(becauseSignal) {
+			key := [3]string{n.Schedule, n.Step, n.cause.fact}
+			groups[key] = append(groups[key], n)
+		}
+	}
+	for _, group := range groups {
+		if blocks := g.blocks(group...); blocks != nil {
+			found = append(found, newFinding(group, *blocks))
+		}
+	}
+	return found, waiting, nil
+}
+
+func newFinding(group []*node, blocks tree.Blocks) Finding {
+	slices.SortStableFunc(group, func(a, b *node) int { return strings.Compare(a.Period, b.Period) })
+	periods := slices.Compact(pgdb.Column(group, func(n *node) string { return n.Period }))
+	named := periods[:min(len(periods), maxArguments)]
+	n := group[0]
+	f := Finding{
+		StepRef: n.causeRef(), Because: n.cause.because, Never: n.cause.never(), Failed: n.cause.atLeast(becauseMissing), Steps: blocks,
+		Text: fmt.Sprintf("%s %s; this blocks %s", inPeriods(n.StepRef, periods), n.cause.fact, blocks.Text), Command: slices.Clone(n.cause.command),
+	}
+	if n.job != nil {
+		f.Queue = n.job.queue
+	} else if len(n.neededBy) > 0 {
+		f.Queue = n.neededBy[0].job.queue
+	}
+	var verb string
+	if f.Command != nil {
+		verb = f.Command[1]
+	}
+	switch verb {
+	case "backfill":
+		f.Command[4] = strings.Join(named, ",")
+	case "retry":
+		for _, other := range group[1:min(len(group), maxArguments)] {
+			f.Command = append(f.Command, other.causeRef().Job.String())
+		}
+	}
+	if f.Never {
+		if verb == "backfill" || verb == "retry" || verb == "trigger" {
+			f.Text += "; run " + quote(f.Command...) + ", or waive the need"
+		}
+		f.Command = n.waiveCommand(named...)
+	}
+	return f
+}
+
+func quote(command ...string) string {
+	return `"coppice ` + strings.Join(pgdb.Column(command, shell.Quote), " ") + `"`
+}
+
+// inPeriods names a step in some ascending periods.
+func inPeriods(ref tree.StepRef, periods []string) string {
+	ref.Period = strings.Join(periods, " and ")
+	if n := len(periods); n > 2 {
+		ref.Period = fmt.Sprintf("%s from %s to %s", human.Plural(n, "period"), periods[0], periods[n-1])
+	}
+	return ref.String()
+}
+
+// outdatedSQL lists the outdated edges of the schedules in the queues $1, unless a bulk operation is about to repeat their steps. It
+// omits a cause that is deleted or in other queues. Besides the indexes of [needs.FromOutdated], it uses the primary keys.
+const outdatedSQL = `SELECT r.schedule, r.value, s.name, s.job_id, s.root_id, c.queues[1],
+	coalesce((SELECT name FROM {s}.schedules WHERE name = e.upstream AND NOT ` + foreignUpstream + `), ''), e.step, coalesce(e.value, '') ` + needs.FromOutdated + `
+	CROSS JOIN LATERAL (SELECT queues FROM {s}.schedules WHERE name = r.schedule AND removed_at IS NULL OFFSET 0) c
+	WHERE ($1::text[] IS NULL OR c.queues <@ $1::text[]) AND (SELECT true FROM {s}.need_repeats x
+		WHERE (x.schedule, x.starts_at, x.position, x.kind) = (r.schedule, r.starts_at, r.position, r.kind) AND x.step IN ('', s.name) LIMIT 1) IS NULL
+	LIMIT $2::integer`
+
+// outdatedRow is a row of outdatedSQL.
+type outdatedRow struct {
+	tree.StepRef
+	Queue                                  string
+	Upstream, UpstreamStep, UpstreamPeriod string
+}
+
+// ReadOutdated returns a step that reads up to limit outdated needs, and groups them by the schedule that has run again.
+func (r Reader) ReadOutdated(limit int, into *[]Finding) pgdb.Step {
+	return pgdb.Step{SQL: r.DB.SQL(outdatedSQL), Args: []any{r.Queues, int32(limit)}, Rows: func(rows pgx.Rows) error {
+		all, err := pgx.CollectRows(rows, pgx.RowToStructByPos[outdatedRow])
+		groups := map[[2]string][]outdatedRow{}
+		for _, row := range all {
+			key := [2]string{row.Upstream}
+			if row.Upstream == "" {
+				key[1] = row.Schedule
+			}
+			groups[key] = append(groups[key], row)
+		}
+		*into = nil
+		for _, group := range groups {
+			*into = append(*into, outdatedFinding(group, len(all) == limit))
+		}
+		return err
+	}}
+}
+
+func outdatedFinding(group []outdatedRow, atLeast bool) Finding {
+	first := group[0]
+	cause := tree.StepRef{Schedule: first.Upstream, Step: first.UpstreamStep}
+	steps := map[tree.StepRef]bool{}
+	var periods []string
+	for _, row := range group {
+		steps[row.StepRef] = true
+		if row.UpstreamStep != cause.Step {
+			cause.Step = ""
+		}
+		if row.Upstream != "" {
+			row.Period = row.UpstreamPeriod
+		}
+		periods = append(periods, row.Period)
+	}
+	slices.Sort(periods)
+	periods = slices.Compact(periods)
+	f := Finding{StepRef: first.StepRef, Queue: first.Queue, Failed: true, Steps: count(slices.Collect(maps.Keys(steps)), atLeast)}
+	f.Text = "a needed step has run again, which has outdated " + f.Steps.Text
+	if cause.Schedule != "" {
+		f.Schedule = cause.Schedule
+		f.Text = fmt.Sprintf("%s has run again, which has outdated %s; repeat them, or accept them with %s",
+			inPeriods(cause, periods), f.Steps.Text, quote("schedule", "waive", cause.Schedule, "--outdated", "--why", "REASON"))
+	}
+	if len(periods) > maxArguments {
+		periods = []string{periods[0] + ".." + periods[len(periods)-1]}
+	}
+	f.Command = repairCommand(f.Schedule, strings.Join(periods, ","))
+	return f
+}

@@ -1,0 +1,213 @@
+package waits
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// node is an unfinished step or run, or one that is needed and has no job that could complete.
+type node struct {
+	tree.StepRef
+	job *jobRow // nil if it has none
+
+	cause cause // why it does not go on, unless that is only what it waits for
+
+	waitsFor, neededBy []link
+
+	// findCause sets these.
+	visited bool
+	first   *node // its first cause
+	next    *node // on the way there; nil if that is itself
+	viaNeed bool  // some chain from it has a need
+}
+
+// link is one end of a wait: for a need, or else within a run.
+type link struct {
+	*node
+	need bool
+}
+
+// graph has the waits that a caller may see. All others end in one hidden node, so that no search passes through them.
+type graph struct {
+	nodes   []*node
+	byJob   map[tree.ID]*node
+	hidden  *node
+	partial bool
+}
+
+func hiddenRef() tree.StepRef { return tree.StepRef{Schedule: jobsql.Hidden} }
+
+func (r Reader) newGraph(s snapshot) *graph {
+	g := &graph{byJob: make(map[tree.ID]*node, len(s.jobs)), partial: s.partial}
+	g.hidden = &node{StepRef: hiddenRef(), cause: cause{because: becauseHidden, fact: "is in other queues"}}
+	steps := map[tree.ID][]*jobRow{}
+	for i := range s.jobs {
+		j := &s.jobs[i]
+		steps[j.Tree] = append(steps[j.Tree], j)
+		g.byJob[j.Job] = g.hidden
+		if r.allows(j.scheduleQueues...) && r.allows(j.queue, j.leafQueue) {
+			g.byJob[j.Job] = g.add(&node{StepRef: j.StepRef, job: j})
+		}
+	}
+	for _, root := range slices.Sorted(maps.Keys(steps)) {
+		g.linkRun(steps[root])
+	}
+	for _, u := range s.unmet {
+		needed := g.hidden
+		if r.allows(u.queues...) {
+			needed = g.neededNode(u)
+		}
+		for _, job := range u.waiting {
+			g.link(g.byJob[tree.ID(job)], needed, true)
+		}
+	}
+	for _, n := range g.nodes {
+		if n.job != nil && n.waitsFor == nil {
+			n.cause = n.job.describe()
+		}
+	}
+	for _, n := range g.nodes {
+		findCause(n)
+	}
+	return g
+}
+
+func (g *graph) add(n *node) *node {
+	g.nodes = append(g.nodes, n)
+	return n
+}
+
+func (g *graph) link(from, to *node, need bool) {
+	if from != g.hidden && to != nil {
+		from.waitsFor = append(from.waitsFor, link{to, need})
+		to.neededBy = append(to.neededBy, link{from, need})
+	}
+}
+
+// linkRun adds the waits among the jobs of one run.
+func (g *graph) linkRun(jobs []*jobRow) {
+	byKey := map[string]*node{}
+	var failure *node // for which other jobs failed fast
+	for _, j := range jobs {
+		if j.dead && j.optional {
+			continue
+		}
+		byKey[j.key] = g.byJob[j.Job]
+		if j.dead && !j.failedFast {
+			failure = g.byJob[j.Job]
+		}
+	}
+	for _, j := range jobs {
+		n := g.byJob[j.Job]
+		switch {
+		case j.dead && j.failedFast:
+			g.link(n, failure, false)
+		case j.dead:
+		case j.Job == j.Tree:
+			for _, step := range jobs {
+				if step != j && (!step.dead || (j.stalled && !step.optional)) {
+					g.link(n, g.byJob[step.Job], false)
+				}
+			}
+		default:
+			for _, key := range j.after {
+				g.link(n, byKey[key], false)
+			}
+		}
+	}
+}
+
+// neededNode returns the node of a need's job if it has one, and otherwise a new node.
+func (g *graph) neededNode(u unmetRow) *node {
+	if u.stepState == "unlisted" { // the record is full, so the whole run counts
+		u.Job = u.Tree
+	}
+	if n := g.byJob[u.Job]; n != nil && (u.bulk == 0 || n == g.hidden) {
+		return n
+	}
+	if g.byJob[u.Tree] == g.hidden {
+		return g.hidden
+	}
+	n := g.add(&node{StepRef: u.StepRef, cause: u.describe(g.partial)})
+	if n.cause.wholePeriod {
+		n.Step = ""
+		n.Job = n.Tree
+	}
+	g.link(n, g.byJob[u.ahead], false)
+	return n
+}
+
+// findCause gives a node the most urgent cause that it leads to. It visits each link once.
+func findCause(n *node) {
+	if n.visited {
+		return
+	}
+	n.visited = true
+	first := n
+	for _, l := range n.waitsFor {
+		findCause(l.node)
+		n.viaNeed = n.viaNeed || l.need || l.viaNeed
+		switch {
+		case l.first == nil: // the search came from there
+			n.cause = cause{because: becauseCycle, fact: "is part of a cycle: it waits for " + l.String() + ", which waits for it", cycle: l}
+			n.viaNeed = true
+			n.next = nil
+			first = n
+		case l.first.cause.urgency() > first.cause.urgency():
+			first = l.first
+			n.next = l.node
+		}
+	}
+	n.first = first
+}
+
+// blocks counts the steps that wait for any of the nodes, directly or not. It returns nil if no need is among those waits.
+func (g *graph) blocks(from ...*node) *tree.Blocks {
+	seen := map[*node]bool{}
+	var steps []tree.StepRef
+	var needed bool
+	for todo := slices.Clone(from); len(todo) > 0; todo = todo[1:] {
+		for _, l := range todo[0].neededBy {
+			needed = needed || l.need
+			if seen[l.node] {
+				continue
+			}
+			seen[l.node] = true
+			todo = append(todo, l.node)
+			if l.job != nil && !l.job.dead && l.Job != l.Tree {
+				steps = append(steps, l.StepRef)
+			}
+		}
+	}
+	if !needed || steps == nil {
+		return nil
+	}
+	return new(count(steps, g.partial))
+}
+
+// count sums up distinct steps.
+func count(steps []tree.StepRef, atLeast bool) tree.Blocks {
+	const named = 10
+	runs := map[tree.ID]bool{}
+	schedules := map[string]bool{}
+	for _, s := range steps {
+		runs[s.Tree] = true
+		schedules[s.Schedule] = true
+	}
+	b := tree.Blocks{Steps: len(steps), Runs: len(runs), Pipelines: len(schedules), AtLeast: atLeast}
+	b.Names = append([]string{}, slices.Sorted(maps.Keys(schedules))[:min(b.Pipelines, named)]...)
+	where := human.Plural(b.Pipelines, "pipeline")
+	if b.Pipelines == 1 {
+		where = b.Names[0]
+	}
+	b.Text = fmt.Sprintf("%s in %s of %s", human.Plural(b.Steps, "step"), human.Plural(b.Runs, "run"), where)
+	if atLeast {
+		b.Text = "at least " + b.Text
+	}
+	return b
+}

@@ -1,0 +1,208 @@
+package waits
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/needs"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/schedule"
+	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// WaiveOptions selects needs. For the fields, see the public schedule.WaiveOptions.
+type WaiveOptions struct {
+	Schedule, Step, Periods string
+	Job                     tree.ID
+	Outdated                bool
+	MaxNeeds                int
+	DryRun                  bool
+}
+
+// WaiveResult counts the needs that are waived. For the fields, see the public schedule.WaiveResult.
+type WaiveResult struct {
+	Needs  int
+	Steps  tree.Blocks
+	Waived []tree.StepRef
+	Dead   []tree.ID
+}
+
+// Waiver is the plan of a waiver.
+type Waiver struct {
+	db      *pgdb.DB
+	options WaiveOptions
+	steps   [][]waivable // by step
+}
+
+// waivable is a row of waivableSQL.
+type waivable struct {
+	tree.StepRef
+	Upstream, UpstreamStep, UpstreamPeriod string
+	Start                                  *time.Time
+	Hidden, Dead                           bool
+}
+
+func (w waivable) needed() tree.StepRef {
+	return tree.StepRef{Schedule: w.Upstream, Step: w.UpstreamStep, Period: w.UpstreamPeriod}
+}
+
+// waivableSQL lists the unmet edges, or with $5 the outdated ones, of the steps in the queues $1. They belong to job $2 if that is not
+// 0 (need_edges_pkey), and name the schedule $3 (need_edges_upstream) and the step $4 if those are not empty.
+const waivableSQL = `SELECT r.schedule, ` + runPeriod + `, s.name, s.job_id, s.root_id, e.upstream, e.step, coalesce(e.value, ''), e.starts_at,
+	` + foreignUpstream + `, j.dead IS TRUE
+FROM (SELECT job_id, number FROM {s}.need_edges WHERE job_id = $2::bigint AND $3::text IN ('', upstream || '')
+	UNION ALL SELECT job_id, number FROM {s}.need_edges WHERE upstream = $3::text AND $2::bigint = 0 AND (outdated_at IS NOT NULL OR NOT $5::boolean) OFFSET 0) k
+CROSS JOIN LATERAL (SELECT * FROM {s}.need_steps WHERE job_id = k.job_id AND (released_at IS NOT NULL) = $5::boolean OFFSET 0) s
+CROSS JOIN LATERAL (SELECT * FROM {s}.need_edges e WHERE job_id = s.job_id AND number = k.number AND $4::text IN ('', step)
+	AND CASE WHEN $5::boolean THEN ` + needs.Outdated + ` ELSE ` + needs.Unmet + ` END OFFSET 0) e
+CROSS JOIN LATERAL (SELECT * FROM {s}.period_runs WHERE root_id = s.root_id OFFSET 0) r` + joinCurrent + `
+LEFT JOIN LATERAL (SELECT queue, false AS dead FROM {s}.jobs WHERE id = s.job_id
+	UNION ALL SELECT queue, true FROM {s}.dead_jobs WHERE id = s.job_id LIMIT 1) j ON true
+WHERE CASE WHEN $5::boolean THEN p.root_id IS NOT NULL AND p.given_up_at IS NULL ELSE j.queue IS NOT NULL END
+	AND ($1::text[] IS NULL OR (SELECT array_remove(queues || j.queue, NULL) <@ $1::text[] FROM {s}.schedules WHERE name = r.schedule))
+ORDER BY s.job_id + 0, e.number`
+
+// isStepSQL reports whether job $2 is a step with needs, of a schedule in the queues $1. It uses the primary keys.
+const isStepSQL = `SELECT (SELECT $1::text[] IS NULL OR queues <@ $1::text[] FROM {s}.schedules WHERE name = (
+	SELECT schedule FROM {s}.period_runs WHERE root_id = (SELECT root_id FROM {s}.need_steps WHERE job_id = $2::bigint))) IS TRUE`
+
+func (o WaiveOptions) check(by jobsql.By) error {
+	switch {
+	case o.Schedule == "" && o.Job == 0:
+		return errors.New("name the schedule that is needed, or the job of the step that needs it")
+	case o.Schedule == "" && o.Step+o.Periods != "":
+		return errors.New("a step or a period requires the name of the schedule that is needed")
+	case o.MaxNeeds < 0:
+		return errors.New("the maximum number of needs is negative")
+	case o.DryRun:
+	case strings.TrimSpace(by.Reason) == "":
+		return errors.New("waiving needs a reason")
+	case by.Check() != nil:
+		return by.Check()
+	}
+	return errors.Join(jobsql.CheckSearchTerm("schedule", o.Schedule), jobsql.CheckSearchTerm("step", o.Step))
+}
+
+// PlanWaiver finds the selected needs of the steps in the reader's queues. The caller has checked that it may name the schedule.
+// Errors: [schedule.ErrInvalid], [schedule.ErrNotFound], [schedule.ErrConflict].
+func (r Reader) PlanWaiver(ctx context.Context, o WaiveOptions, by jobsql.By) (*Waiver, error) {
+	if err := o.check(by); err != nil {
+		return nil, schedule.Classify(err, schedule.ErrInvalid)
+	}
+	rows, err := pgdb.QueryAll(ctx, r.DB, pgdb.TxOptions{}, pgx.RowToStructByPos[waivable], waivableSQL,
+		r.Queues, int64(o.Job), o.Schedule, o.Step, o.Outdated)
+	if err == nil && len(rows) == 0 {
+		err = r.checkExists(ctx, o)
+	}
+	if err == nil && o.Periods != "" {
+		rows, err = r.keepPeriods(ctx, rows, o)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("waive needs: %w", r.DB.ExplainMissing(err))
+	}
+	w := &Waiver{db: r.DB, options: o}
+	for i, row := range rows {
+		if i == 0 || rows[i-1].Job != row.Job {
+			w.steps = append(w.steps, nil)
+		}
+		w.steps[len(w.steps)-1] = append(w.steps[len(w.steps)-1], row)
+	}
+	if n := w.Result().Needs; o.MaxNeeds > 0 && n > o.MaxNeeds {
+		return nil, schedule.Classify(fmt.Errorf("%d needs match by now, but the plan had %d; make a new plan", n, o.MaxNeeds), schedule.ErrConflict)
+	}
+	return w, nil
+}
+
+// checkExists explains an empty selection that is likely a mistake.
+func (r Reader) checkExists(ctx context.Context, o WaiveOptions) error {
+	if o.Job == 0 {
+		_, err := schedule.Get(ctx, r.DB, o.Schedule)
+		return err
+	}
+	isStep, err := pgdb.QueryOne(ctx, r.DB, pgdb.TxOptions{}, pgx.RowTo[bool], isStepSQL, r.Queues, int64(o.Job))
+	if err == nil && !isStep {
+		err = schedule.Classify(fmt.Errorf("job %d is not a step with needs", o.Job), schedule.ErrInvalid)
+	}
+	return err
+}
+
+// keepPeriods applies the list of periods. A value as it is stored always matches, since its schedule may have changed or be gone.
+func (r Reader) keepPeriods(ctx context.Context, rows []waivable, o WaiveOptions) ([]waivable, error) {
+	stored := pgdb.SetOf(pgdb.Column(rows, func(row waivable) string { return row.UpstreamPeriod }))
+	listed := pgdb.SetOf(schedule.SplitList(o.Periods))
+	typed := slices.DeleteFunc(schedule.SplitList(o.Periods), func(item string) bool { return item == noPeriod || (item != "" && stored[item]) })
+	contains := func(time.Time) bool { return false }
+	if len(typed) > 0 {
+		var err error
+		if contains, err = schedule.ParsePeriods(ctx, r.DB, o.Schedule, typed); err != nil {
+			return nil, err
+		}
+	}
+	return slices.DeleteFunc(rows, func(row waivable) bool {
+		if row.Start == nil {
+			return !listed[noPeriod]
+		}
+		return !listed[row.UpstreamPeriod] && !contains(*row.Start)
+	}), nil
+}
+
+// Trees returns the runs that the waiver changes.
+func (w *Waiver) Trees() []tree.ID {
+	return slices.Compact(pgdb.Column(w.steps, func(edges []waivable) tree.ID { return edges[0].Tree }))
+}
+
+// Result counts the plan. A step's needs of other queues count as one.
+func (w *Waiver) Result() WaiveResult {
+	const listed = 20
+	out := WaiveResult{Steps: count(pgdb.Column(w.steps, func(edges []waivable) tree.StepRef { return edges[0].StepRef }), false)}
+	for _, edges := range w.steps {
+		seen := map[tree.StepRef]bool{}
+		for _, e := range edges {
+			ref := e.needed()
+			if e.Hidden {
+				ref = hiddenRef()
+			}
+			seen[ref] = true
+			if len(out.Waived) < listed && !slices.Contains(out.Waived, ref) {
+				out.Waived = append(out.Waived, ref)
+			}
+		}
+		out.Needs += len(seen)
+		if edges[0].Dead && !w.options.Outdated {
+			out.Dead = append(out.Dead, edges[0].Job)
+		}
+	}
+	return out
+}
+
+// Apply waives the planned needs and no others, in one transaction for each step. In a dry run, it returns the plan.
+func (w *Waiver) Apply(ctx context.Context, by jobsql.By) (WaiveResult, error) {
+	if w.options.DryRun {
+		return w.Result(), nil
+	}
+	refOf := func(e needs.Edge) tree.StepRef {
+		return tree.StepRef{Schedule: e.Upstream, Step: e.Step, Period: e.Value}
+	}
+	done := Waiver{options: w.options}
+	for _, edges := range w.steps {
+		planned := pgdb.SetOf(pgdb.Column(edges, waivable.needed))
+		changed, err := needs.Waive(ctx, w.db, needs.Waiver{
+			Job: edges[0].Job, Outdated: w.options.Outdated, Match: func(e needs.Edge) bool { return planned[refOf(e)] },
+		}, by)
+		if err != nil && !errors.Is(err, needs.ErrNotWaiting) { // otherwise it has started or ended since the plan
+			return done.Result(), fmt.Errorf("%w; this was after %s, so repeat it for the others", err, human.Plural(len(done.steps), "step"))
+		}
+		if waived := pgdb.SetOf(pgdb.Column(changed, refOf)); len(waived) > 0 {
+			done.steps = append(done.steps, slices.DeleteFunc(slices.Clone(edges), func(e waivable) bool { return !waived[e.needed()] }))
+		}
+	}
+	return done.Result(), nil
+}
