@@ -243,6 +243,14 @@ groups:
           summary: A schedule of {{ $labels.queue }} starts nothing because an earlier run has not ended
           description: Run "coppice status" to see the schedule and the run.
 
+      - alert: CoppiceNeedUnmet
+        expr: max by (database, schema, queue) (coppice_problems{type="unmet_need"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A need that concerns the queue {{ $labels.queue }} cannot be met by waiting
+          description: Run "coppice status" for its cause, and for the commands that meet or waive it.
+
       - alert: CoppicePurgeResumesFinalizers
         expr: max by (database, schema, queue) (coppice_purge_resumes_finalizers) > 0
         for: 5m

@@ -245,6 +245,8 @@ tests:
       - {series: 'coppice_problems{queue="good", type="blocked_schedule"}', values: 0x60}
       - {series: 'coppice_purge_resumes_finalizers{queue="purgeresumesfinalizers"}', values: 1x60}
       - {series: 'coppice_purge_resumes_finalizers{queue="good"}', values: 0x60}
+      - {series: 'coppice_problems{queue="unmet", type="unmet_need"}', values: 1x60}
+      - {series: 'coppice_problems{queue="good", type="blocked_steps"}', values: 1x60}
       - {series: 'coppice_problems{queue="noarchive", type="no_archive"}', values: 1x60}
       - {series: 'coppice_problems{queue="good", type="no_archive"}', values: 0x60}
       - {series: 'coppice_database_up{part="problems"}', values: 1x1500}
@@ -260,6 +262,7 @@ tests:
           - {labels: '{alertname="CoppiceBacklogSlow", queue="backlogslow"}', value: 1}
           - {labels: '{alertname="CoppiceScheduleBlocked", queue="scheduleblocked"}', value: 1}
           - {labels: '{alertname="CoppicePurgeResumesFinalizers", queue="purgeresumesfinalizers"}', value: 1}
+          - {labels: '{alertname="CoppiceNeedUnmet", queue="unmet"}', value: 1}
           - {labels: '{alertname="CoppiceNoArchive", queue="noarchive"}', value: 1}
       - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})
         eval_time: 24h1m
