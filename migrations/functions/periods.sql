@@ -50,16 +50,17 @@ $$ DECLARE
 BEGIN
   SELECT * INTO j FROM (
     SELECT 'pending' AS state, false AS by_operator, NULL::timestamptz AS started_at, NULL::timestamptz AS ended_at,
-      pending + completed + dead + cancelled + removed AS children, dead, NULL::bigint AS copy_of FROM jobs WHERE id = job
-    UNION ALL SELECT 'dead', false, started_at, failed_at, pending + completed + dead + cancelled + removed, dead, NULL
+      pending + completed + dead + cancelled + removed AS children, dead, NULL::bigint AS copy_of, false AS has_result FROM jobs WHERE id = job
+    UNION ALL SELECT 'dead', false, started_at, failed_at, pending + completed + dead + cancelled + removed, dead, NULL, false
     FROM dead_jobs WHERE id = job
     UNION ALL SELECT CASE WHEN skipped THEN 'skipped' WHEN state = 'cancelled' AND starts_with(error, 'dismissed: ') THEN 'dismissed' ELSE state END,
       state = 'completed' AND actor IS NOT NULL AND (skipped OR kind <> 'coppice.signal'), started_at, finished_at,
       pending + completed + dead + cancelled + removed, dead,
-      substring(meta::text FROM '[{,] *"coppice[.]reused_from": *"([0-9]{1,18})"')::bigint
+      substring(meta::text FROM '[{,] *"coppice[.]reused_from": *"([0-9]{1,18})"')::bigint, result IS NOT NULL
     FROM history WHERE id = job
     UNION ALL SELECT _outcome_without_history(run.root_id, job, change.left_as), change.by_operator IS TRUE, change.started_at,
-      CASE WHEN change.left_as IS NOT NULL THEN statement_timestamp() END, coalesce(change.children, 0), coalesce(change.dead, 0), NULL
+      CASE WHEN change.left_as IS NOT NULL THEN statement_timestamp() END, coalesce(change.children, 0), coalesce(change.dead, 0), NULL,
+      (SELECT value IS NOT NULL FROM results WHERE parent_id = run.root_id AND child_id = job)
     WHERE change.left_as IS DISTINCT FROM 'dead' -- deleting a dead letter does not change how the step ended
   ) found_in LIMIT 1;
   IF j.state IS NULL THEN
@@ -67,12 +68,17 @@ BEGIN
     RETURN;
   ELSIF j.copy_of IS NOT NULL THEN
     SELECT * INTO source FROM period_steps WHERE root_id = run.rerun_of AND job_id = j.copy_of AND state = j.state;
+    IF FOUND AND j.state = 'completed' AND NOT j.has_result THEN -- the copy may be of a job that had expired
+      j.has_result := coalesce(source.has_result, NOT EXISTS (SELECT FROM history WHERE id = j.copy_of));
+      j.children := greatest(j.children, source.children);
+    END IF;
   ELSIF j.children > 0 AND j.state <> 'pending' THEN -- its own start is only that of its roll-up
     j.started_at := least(j.started_at, (SELECT min(started_at) FROM (
       SELECT started_at FROM history WHERE root_id = run.root_id AND parent_id BETWEEN job AND job ORDER BY parent_id, id LIMIT 8) c));
   END IF;
   UPDATE period_steps SET state = j.state, by_operator = j.by_operator, reused = j.copy_of IS NOT NULL, children = j.children,
-    failed_children = j.dead, started_at = coalesce(source.started_at, j.started_at), ended_at = coalesce(source.ended_at, j.ended_at)
+    failed_children = j.dead, started_at = coalesce(source.started_at, j.started_at), ended_at = coalesce(source.ended_at, j.ended_at),
+    has_result = j.has_result
   WHERE root_id = run.root_id AND job_id = job;
 END $$;
 

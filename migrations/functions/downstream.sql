@@ -1,0 +1,16 @@
+-- Follows the bulk reruns that repeat what was built on some work (docs/internals/reruns.md, Downstream).
+--
+-- The statements are generated from the migrations. To change one, see "Changing a function" in ../doc.go.
+
+-- Removes the steps that an operation will no longer repeat, whichever release ends it. The operation's row protects them.
+CREATE FUNCTION coppice.end_repeats() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS
+$$ BEGIN
+  EXECUTE format('DELETE FROM %I.need_repeats WHERE bulk_id = $1', TG_TABLE_SCHEMA) USING OLD.id;
+  RETURN NULL;
+END $$;
+
+CREATE TRIGGER repair_ended AFTER UPDATE OF finished_at ON coppice.rerun_bulks FOR EACH ROW
+  WHEN (NEW.finished_at IS NOT NULL) EXECUTE FUNCTION coppice.end_repeats();
+
+CREATE TRIGGER repair_deleted AFTER DELETE ON coppice.rerun_bulks FOR EACH ROW
+  WHEN (OLD.finished_at IS NULL) EXECUTE FUNCTION coppice.end_repeats();
