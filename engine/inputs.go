@@ -49,7 +49,7 @@ func (j *JobInfo) Inputs(ctx context.Context) (map[string]json.RawMessage, error
 		return values, nil
 	}
 	found, err := j.readInputs(ctx, attempt.InputsQuery{})
-	if err == nil && len(found) == 0 {
+	if err == nil && found == nil {
 		err = errors.New("coppice: the job's inputs are gone: it has ended or was detached")
 	}
 	for _, in := range found {

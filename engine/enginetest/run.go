@@ -256,6 +256,9 @@ func (r *run) look() (err error) {
 			return err
 		}
 		r.last, err = r.snapshotTrees(ctx)
+		if err == nil && r.last.needsDue { // a group that completed may have met a need
+			return r.look()
+		}
 	}
 	r.last.timer = earliest(r.last.timer, timer)
 	return err

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/needs"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -25,6 +26,7 @@ type snapshot struct {
 	job       time.Time // when the next job is due or gets a rate token; zero: never
 	timer     time.Time // when the next deadline or schedule is due, in any tree; zero: never
 	schedules bool      // there are some
+	needsDue  bool      // a releaser has work
 	overdue   bool      // some job is past a deadline, or its tree is terminating
 }
 
@@ -49,13 +51,13 @@ SELECT now(), (SELECT count(*) FROM live WHERE covered),
 				SELECT limit_key FROM live WHERE covered AND NOT held AND NOT paused AND state = 'ready'))),
 	(SELECT min(at) FROM deadlines WHERE at > now() AND isfinite(at)),
 	EXISTS (SELECT FROM deadlines WHERE at <= now()) OR EXISTS (SELECT FROM live WHERE closing IS NOT NULL),
-	EXISTS (SELECT FROM {s}.schedules)`
+	EXISTS (SELECT FROM {s}.schedules) OR ` + needs.DueAt + ` IS NOT NULL, (` + needs.DueAt + ` <= now()) IS TRUE`
 
 func (e *Env) snapshot(ctx context.Context, roots []int64) (s snapshot, err error) {
 	var job, timer *time.Time
 	err = e.db.WithConn(ctx, pgdb.AdHoc(), func(conn *pgx.Conn) error {
 		return conn.QueryRow(ctx, e.db.SQL(snapshotSQL), roots).
-			Scan(&s.now, &s.live, &s.roots, &s.queues, &s.due, &s.exclude, &job, &timer, &s.overdue, &s.schedules)
+			Scan(&s.now, &s.live, &s.roots, &s.queues, &s.due, &s.exclude, &job, &timer, &s.overdue, &s.schedules, &s.needsDue)
 	})
 	if err != nil {
 		return s, fmt.Errorf("read the live jobs: %w", err)

@@ -37,10 +37,11 @@ var validName = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9._:@-]{0,127}$`)
 
 // Prepared is a valid definition in the form in which it is stored.
 type Prepared struct {
-	def     Definition // with defaults, and with a Document instead of a Job
-	kind    string
-	queues  []string
-	version string
+	def      Definition // with defaults, and with a Document instead of a Job
+	kind     string
+	queues   []string
+	version  string
+	hasNeeds bool
 
 	descriptions string // as JSON, or empty; def has none
 }
@@ -104,7 +105,10 @@ func Prepare(def Definition, cipher payload.Cipher, declared bool) (*Prepared, e
 	}
 	identity, _ := json.Marshal(parts) // all values were checked
 	hash := sha256.Sum256(identity)
-	return &Prepared{def: def, kind: plan.Specs[0].Kind, queues: plan.Queues(), version: fmt.Sprintf("%x", hash[:12]), descriptions: descriptions}, nil
+	return &Prepared{
+		def: def, kind: plan.Specs[0].Kind, queues: plan.Queues(), version: fmt.Sprintf("%x", hash[:12]), descriptions: descriptions,
+		hasNeeds: slices.ContainsFunc(plan.Specs, func(s tree.Spec) bool { return s.Meta[reserved.Needs] != "" }),
+	}, nil
 }
 
 func checkSettings(def Definition) error {

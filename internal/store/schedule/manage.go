@@ -80,6 +80,7 @@ func insert(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, p *Prepared, owner str
 	} else if err != nil {
 		return nil, err
 	}
+	s.hasNeeds = p.hasNeeds
 	if owner != "" {
 		s.Owner, s.versions, s.versionSeenAt, s.seenAt = owner, []string{p.version}, s.clock, s.clock
 	}
@@ -165,6 +166,7 @@ func (s *locked) redefine(ctx context.Context, p *Prepared, by jobsql.By) error 
 	old := settingsOf(s.Definition)
 	oldOverlap := s.Overlap
 	s.Definition, s.Kind, s.Queues, s.version, s.Error, s.ErrorAt = p.def, p.kind, p.queues, p.version, "", time.Time{}
+	s.hasNeeds = p.hasNeeds
 	oldTiming := s.timing
 	s.timing, s.timingErr = newTiming(p.def)
 	s.adaptBacklog(oldOverlap)

@@ -25,8 +25,14 @@ func KnowsSettings() string {
 // periodsSchema is the first program version that knows time params, OverlapWait and backfills by period.
 const periodsSchema = 87
 
+// needsSchema is the first that knows needs.
+const needsSchema = 96
+
 // neededSchema returns the oldest program version that would run the schedule correctly, or 0 for any. Every save stores it.
 func (r *row) neededSchema() int32 {
+	if r.hasNeeds {
+		return needsSchema
+	}
 	hasTime := slices.ContainsFunc(r.Params, func(p params.Param) bool { return p.Time != "" })
 	if hasTime || r.Overlap == OverlapWait || r.backfill.needsPlan() {
 		return periodsSchema

@@ -30,6 +30,7 @@ type row struct {
 	pacedAt       time.Time
 	dueAt         time.Time
 	watching      bool
+	hasNeeds      bool
 	waitingSince  time.Time // the oldest tick that is queued under OverlapWait; zero: none
 	covered       coverage
 	backfill      *backfillState
@@ -44,7 +45,7 @@ const rowColumns = `name, created_at, updated_at, cron, zone, start_at, end_at, 
 	on_overlap, pause_on_failure, kind, queues, coalesce(owner, ''), version, versions, version_seen_at, seen_at, removed_at,
 	paused_at, coalesce(paused_by, ''), coalesce(note, ''), cursor_at, paced_at, due_at, watching, covered, backfill::text,
 	runs_started, ticks_skipped, ticks_missed, coalesce(error, ''), error_at, clock_offset_us * 1000, clock_timestamp(),
-	covered_before, expired_from, expired_through, params::text, continue_on_failure, ` + waitingSinceExpr
+	covered_before, expired_from, expired_through, params::text, continue_on_failure, has_needs, ` + waitingSinceExpr
 
 // utcScanner scans a timestamp in UTC, and NULL as the zero time.
 type utcScanner struct{ into *time.Time }
@@ -71,7 +72,7 @@ func scanRow(from pgx.Row, more ...any) (*row, error) {
 		utc(&r.versionSeenAt), utc(&r.seenAt), utc(&r.removedAt), utc(&r.PausedAt), &r.PausedBy, &r.Note, utc(&r.cursor), utc(&r.pacedAt),
 		utc(&r.dueAt), &r.watching, (*[]int64)(&r.covered), &backfill, &r.RunsStarted, &r.TicksSkipped, &r.TicksMissed, &r.Error,
 		utc(&r.ErrorAt), (*int64)(&r.offset), utc(&r.clock), (*[]int64)(&r.coveredBefore), utc(&r.expiredFrom), utc(&r.expiredThrough),
-		&declared, &r.ContinueOnFailure, utc(&r.waitingSince),
+		&declared, &r.ContinueOnFailure, &r.hasNeeds, utc(&r.waitingSince),
 	}
 	err := from.Scan(append(targets, more...)...)
 	if errors.Is(err, pgx.ErrNoRows) {
@@ -239,7 +240,7 @@ const saveSQL = `UPDATE {s}.schedules SET owner = $2::text, versions = coalesce(
 	seen_at = $5::timestamptz, removed_at = $6::timestamptz, paused_at = $7::timestamptz, paused_by = $8::text, note = $9::text,
 	cursor_at = $10::timestamptz, paced_at = $11::timestamptz, due_at = $12::timestamptz, watching = $13::boolean,
 	covered = coalesce($14::bigint[], '{}'), backfill = $15::text::json, runs_started = $16::bigint, ticks_skipped = $17::bigint,
-	ticks_missed = $18::bigint, error = $19::text, error_at = $20::timestamptz, needs_schema = $21::integer,
+	ticks_missed = $18::bigint, error = $19::text, error_at = $20::timestamptz, needs_schema = $21::integer, has_needs = $22::boolean,
 	outdated_at = CASE WHEN $21::integer >= needs_schema THEN outdated_at END WHERE name = $1::text`
 
 // save queues the writes of the row and of the runs that changed.
@@ -256,7 +257,7 @@ func (s *locked) save(ctx context.Context) error {
 		s.Name, pgdb.OrNull(s.Owner), s.versions, orNull(s.versionSeenAt), orNull(s.seenAt), orNull(s.removedAt),
 		orNull(s.PausedAt), pgdb.OrNull(s.PausedBy), pgdb.OrNull(s.Note), s.cursor, orNull(s.pacedAt), orNull(s.dueAt), s.watching,
 		[]int64(s.covered), backfill, s.RunsStarted, s.TicksSkipped, s.TicksMissed, pgdb.OrNull(s.Error), orNull(s.ErrorAt),
-		s.neededSchema())
+		s.neededSchema(), s.hasNeeds)
 	if err != nil {
 		return err
 	}

@@ -125,7 +125,7 @@ func (s *Service) Inputs(ctx context.Context, w *remote.Worker, f jobsql.Fence, 
 	if err != nil {
 		return out, err
 	}
-	if len(found[0]) == 0 && jobsql.MetaHasInputs(job.Meta) {
+	if found[0] == nil && jobsql.MetaHasInputs(job.Meta) {
 		gone := failure.Classify(job, &failure.Attempt{
 			Cause: failure.Fatal, Outcome: tree.OutcomeError, Error: "the job's inputs are gone: it was detached",
 		})

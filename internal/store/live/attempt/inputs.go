@@ -39,21 +39,22 @@ type Input struct {
 }
 
 // inputsSQL reads the dependencies of each job, and then those of the ancestors that it was blocked with: those inserted as
-// finalizers, whose first round it is in. It uses the primary keys and results_child, without locks.
+// finalizers, whose first round it is in. It uses the primary keys and results_child, without locks. A step that was blocked
+// only by its needs gives a row without a key.
 const inputsSQL = `WITH RECURSIVE chain AS (
 		SELECT q.n, q.key, q.few, j.* FROM unnest($1::bigint[], $2::text[], $3::bigint[], $4::boolean[]) WITH ORDINALITY AS q(id, key, parent, few, n)
 		CROSS JOIN LATERAL (SELECT coalesce(nullif(q.parent, 0), parent_id) AS parent_id, parent_round,
-				CASE WHEN q.parent = 0 THEN ` + jobsql.DeclaredAfter + ` ELSE ARRAY[q.key] END AS keys
+				CASE WHEN q.parent = 0 THEN ` + jobsql.DeclaredAfter + ` ELSE ARRAY[q.key] END AS keys, ` + jobsql.HasNeeds + ` AS has_needs
 			FROM {s}.jobs WHERE id = q.id AND CASE WHEN q.parent = 0 THEN ` + jobsql.HasInputs + ` ELSE true END OFFSET 0) j
 		UNION ALL
-		SELECT c.n, c.key, c.few, p.parent_id, p.parent_round, ` + jobsql.DeclaredAfter + `
+		SELECT c.n, c.key, c.few, p.parent_id, p.parent_round, ` + jobsql.DeclaredAfter + `, ` + jobsql.HasNeeds + `
 		FROM (SELECT * FROM chain WHERE key <> ALL (keys) AND coalesce(parent_round, 1) = 1 OFFSET 0) c CROSS JOIN LATERAL (
 			SELECT parent_id, parent_round, meta FROM {s}.jobs WHERE id = c.parent_id
 			UNION ALL SELECT parent_id, parent_round, meta FROM {s}.dead_jobs WHERE id = c.parent_id LIMIT 1) p
 		WHERE ` + jobsql.HasInputs + ` AND ` + jobsql.StartsAsFinalizer + `
 	)
 	SELECT c.n, ` + inputColumns + `, CASE WHEN NOT c.few OR k.n <= $5::integer THEN r.value END, r.value IS NOT NULL
-	FROM chain c CROSS JOIN LATERAL unnest(c.keys) WITH ORDINALITY AS k(key, n)
+	FROM chain c CROSS JOIN LATERAL unnest(CASE WHEN c.has_needs AND c.keys = '{}' THEN '{""}' ELSE c.keys END) WITH ORDINALITY AS k(key, n)
 	LEFT JOIN LATERAL (` + jobsql.ResultByKey + `) r ON true
 	WHERE c.key IN ('', k.key)`
 
@@ -94,7 +95,7 @@ type queryKey struct {
 }
 
 // Inputs returns the inputs for each query, in one round trip. Of several with one key, the nearest counts. A job that is no longer
-// live has none.
+// live gets nil. One that waited only for needs gets an empty list.
 func Inputs(ctx context.Context, db *pgdb.DB, queries ...InputsQuery) (out [][]Input, err error) {
 	text, args := inputsStatement(queries)
 	err = db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, Retry: pgdb.RetryLockTimeouts}, pgdb.Step{
@@ -106,7 +107,10 @@ func Inputs(ctx context.Context, db *pgdb.DB, queries ...InputsQuery) (out [][]I
 			var hasValue bool
 			seen := map[queryKey]bool{}
 			_, err := pgx.ForEachRow(rows, []any{&n, &in.Key, &in.Kind, &in.ID, &in.Outcome, &in.Parent, &in.Value, &hasValue}, func() error {
-				if key := (queryKey{n, in.Key}); !seen[key] {
+				if out[n-1] == nil {
+					out[n-1] = []Input{}
+				}
+				if key := (queryKey{n, in.Key}); in.Key != "" && !seen[key] {
 					seen[key], in.Omitted = true, hasValue && in.Value == nil
 					out[n-1] = append(out[n-1], in)
 				}

@@ -115,7 +115,19 @@ UNION ALL
 		UNION ALL SELECT kind, queue FROM {s}.jobs WHERE root_id = j.root_id AND parent_id IS NOT NULL
 		UNION ALL (SELECT kind, queue FROM {s}.history WHERE root_id = j.root_id AND parent_id IS NOT NULL LIMIT 1000)
 	) members WHERE ` + inScope + `) LIMIT 1)
+UNION ALL ` + awaitedNeedSQL + `
 LIMIT 1`
+
+// awaitedNeedSQL finds a run in the scope, or one that such a run waits for, that a releaser is about to examine or that has an active
+// job. If a check is old, no scheduler seems to run.
+const awaitedNeedSQL = `(WITH RECURSIVE needed AS (
+		SELECT root_id FROM {s}.jobs WHERE root_id IN (SELECT root_id FROM {s}.need_steps WHERE waiting_since IS NOT NULL
+			UNION SELECT root_id FROM {s}.need_checks) AND ` + inScope + `
+		UNION SELECT p.root_id FROM needed n JOIN {s}.need_steps s ON s.root_id = n.root_id AND s.waiting_since IS NOT NULL
+		JOIN {s}.need_edges e USING (job_id)
+		JOIN {s}.periods p ON (p.schedule, p.starts_at, p.position, p.kind) = (e.upstream, e.starts_at, e.position, e.kind)
+	) SELECT j.id, j.kind, j.state FROM {s}.jobs j WHERE EXISTS (TABLE needed) AND j.root_id IN (TABLE needed) AND (` + active + ` OR EXISTS (
+		SELECT FROM {s}.need_checks c WHERE c.due_at > now() - interval '30 seconds' AND coalesce(c.root_id, j.id) = j.id)) LIMIT 1)`
 
 // Open is the state of an [Awaited] job that accepts more children.
 const Open = "open"

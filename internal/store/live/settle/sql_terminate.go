@@ -39,7 +39,7 @@ const quotedErrorSQL = `chr(96) || replace(translate(regexp_replace(CASE
 
 // terminationFingerprintSQL is the tree.Fingerprint of term_error. The only possible texts are "job 17 died", failFastErrorSQL, the
 // error of a failed seal, NeverSealedError, SignalTimeoutError, manualError and rejectedError (used whatever reason was
-// given), StepInFlightErrorSQL, and the default for no reason. Fingerprints never change, so they are hard-coded.
+// given), a need's timeout, StepInFlightErrorSQL, and the default for no reason. Fingerprints never change, so they are hard-coded.
 const terminationFingerprintSQL = `CASE WHEN term_reason IS NULL AND term_outcome <> 'by_hand' THEN '` + fingerprintStopped + `'
 		WHEN term_outcome = 'fail_fast' AND right(term_error, 1) = chr(96) THEN '` + fingerprintFailCause + `'
 		WHEN term_outcome = 'fail_fast' AND term_error LIKE '%sealed' THEN '` + fingerprintFailSealed + `'
@@ -48,6 +48,7 @@ const terminationFingerprintSQL = `CASE WHEN term_reason IS NULL AND term_outcom
 		WHEN term_outcome = 'by_hand' THEN '` + fingerprintByHand + `'
 		WHEN term_outcome = 'rejected' THEN '` + fingerprintRejected + `'
 		WHEN term_outcome = 'signal_timeout' THEN '` + fingerprintNoSignal + `'
+		WHEN term_outcome = 'need_timeout' THEN '` + fingerprintUnmetNeed + `'
 		WHEN term_outcome = 'effect_in_flight' THEN '` + fingerprintInFlight + `'
 		ELSE '` + fingerprintStopped + `' END`
 
@@ -73,6 +74,7 @@ const (
 	fingerprintStopped     = "c24c99292fa2e651" // of "it was asked to stop"
 	fingerprintRejected    = "17e02fe5e39b37a6" // of rejectedError
 	fingerprintNoSignal    = "e7258da84fefaf00" // of SignalTimeoutError
+	fingerprintUnmetNeed   = "3ccaf7b8ef6fb70f" // of "a need was not met in time: `...`"
 	fingerprintInFlight    = "21f6feab2727f469" // of StepInFlightErrorSQL
 )
 

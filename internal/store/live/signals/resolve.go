@@ -128,6 +128,9 @@ func (s session) resolve(ctx context.Context, to tree.ID, m message) (r Receipt,
 	waiting := only(found, func(j *job) bool { return j.step && j.state != tree.Dead })
 	if len(waiting) > 0 {
 		target, err = single(waiting, m.Name, "wait for")
+		if err == nil && target.meta[reserved.Needs] != "" {
+			err = s.checkReleased(ctx, target.id)
+		}
 		r.Status, r.JobID = Delivered, target.id
 		return r, target, err
 	}
@@ -176,6 +179,16 @@ func (s session) resolve(ctx context.Context, to tree.ID, m message) (r Receipt,
 	target, err = single(expecting, m.Name, "expect")
 	r.Status, r.JobID = Kept, target.id
 	return r, target, err
+}
+
+// checkReleased refuses a signal for a step whose needs are not met, because its dependents would start. It uses need_steps_pkey.
+func (s session) checkReleased(ctx context.Context, step tree.ID) error {
+	var waits bool
+	err := s.query(ctx, `SELECT released_at IS NULL FROM {s}.need_steps WHERE job_id = $1::bigint`, pgdb.ScanTxRow(&waits), int64(step))
+	if err == nil && waits {
+		return fmt.Errorf("%w: job %d takes no signal yet: it waits for its needs", ErrRefused, step)
+	}
+	return err
 }
 
 // besides returns the jobs that expect a signal, other than its recipient and the recipient's ancestors. There are none if

@@ -17,6 +17,9 @@ import (
 // ErrFailedRuns is wrapped by the error for a home node that must stay so for now.
 var ErrFailedRuns = errors.New("only the home node can keep a retried run from overlapping another")
 
+// ErrRunsWithNeeds is like [ErrFailedRuns], for steps with needs that have not ended.
+var ErrRunsWithNeeds = errors.New("only the home node can release their steps")
+
 // Successor returns the node that is the home node once n has gone.
 func (s *Survey) Successor(n Node) (Node, error) {
 	for _, other := range s.Nodes {
@@ -31,7 +34,7 @@ func (s *Survey) Successor(n Node) (Node, error) {
 
 // MoveHome hands the schedules and credentials of the home node to its successor. They are frozen before they are copied, and copied
 // before the catalog names their new home, so no tick can fire on both. After an interruption, a second call finishes the work.
-// [Node.ClearHome] must follow. Errors: [ErrFailedRuns].
+// [Node.ClearHome] must follow. Errors: [ErrFailedRuns], [ErrRunsWithNeeds].
 func MoveHome(ctx context.Context, db *pgdb.DB, number int, by jobsql.By) error {
 	return change(ctx, db, number, func(s *Survey, n Node) error {
 		if err := s.CheckDrain(ctx, n); err != nil || !n.Home {
@@ -70,10 +73,22 @@ const failedRunsSQL = `WITH names AS (SELECT name FROM {s}.schedules WHERE on_ov
 		WHERE root_id IN (SELECT job_id FROM {s}.schedule_runs WHERE started_at IS NOT NULL AND schedule IN (TABLE names))
 			OR CASE WHEN ` + jobsql.MayHaveSchedule + ` THEN meta ->> '` + reserved.Schedule + `' END IN (TABLE names)) r`
 
+// runsWithNeedsSQL counts the runs in which a step waits for needs or may do so again, and those that a bulk operation will repeat.
+// It takes no locks.
+const runsWithNeedsSQL = `SELECT count(*) FROM (
+	SELECT root_id FROM {s}.need_steps WHERE job_id IN (SELECT id FROM {s}.jobs UNION ALL SELECT id FROM {s}.dead_jobs)
+	UNION SELECT p.root_id FROM {s}.need_repeats JOIN {s}.periods p USING (schedule, starts_at, position, kind)) r`
+
 // freeze stops ticks and changes to credentials, after those in progress.
 func freeze(ctx context.Context, node *pgdb.DB) error {
 	return alter(ctx, node, cluster.NotHome.CloseSQL()+cluster.HomeMoving.CloseSQL(), func(tx pgx.Tx) error {
-		var failed int
+		var withNeeds, failed int
+		if err := tx.QueryRow(ctx, node.SQL(runsWithNeedsSQL)).Scan(&withNeeds); err != nil {
+			return err
+		}
+		if withNeeds > 0 {
+			return fmt.Errorf("it has %s with needs to finish or delete first, because %w", human.Plural(withNeeds, "run"), ErrRunsWithNeeds)
+		}
 		if err := tx.QueryRow(ctx, node.SQL(failedRunsSQL)).Scan(&failed); err != nil || failed == 0 {
 			return err
 		}

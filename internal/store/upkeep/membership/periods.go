@@ -26,14 +26,19 @@ func copyRecords(ctx context.Context, from *pgdb.DB, to pgx.Tx, table, condition
 		`INSERT INTO {s}.`+table+` SELECT * FROM unnest($1::text::{s}.`+table+`[])`)
 }
 
-// copyRuns copies runs and their steps in batches, by their primary keys.
+const ofNeedSteps = `job_id IN (SELECT job_id FROM {s}.need_steps WHERE root_id IN (`
+
+// copyRuns copies runs with their steps and edges in batches, by their primary keys.
 func copyRuns(ctx context.Context, from *pgdb.DB, to pgx.Tx, roots []int64) error {
 	for batch := range slices.Chunk(roots, 1000) {
 		ids := strings.Join(pgdb.Column(batch, func(id int64) string { return strconv.FormatInt(id, 10) }), ",")
-		for _, table := range []string{"period_runs", "period_steps"} {
+		for _, table := range []string{"period_runs", "period_steps", "need_steps"} {
 			if err := copyRecords(ctx, from, to, table, `root_id IN (`+ids+`)`); err != nil {
 				return err
 			}
+		}
+		if err := copyRecords(ctx, from, to, "need_edges", from.SQL(ofNeedSteps)+ids+`))`); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -74,6 +79,11 @@ const (
 		) UPDATE {s}.period_runs SET state = 'cancelled' WHERE root_id = ANY ($1::bigint[]) AND state IN ('running', 'stalled', 'dead')`
 	followRunsSQL = `UPDATE {s}.periods p SET state = r.state, changed_at = now()` + periodsOfRuns + `
 		AND r.root_id = ANY ($1::bigint[]) AND p.state <> r.state`
+	// checkNeedsSQL does for the copied runs $1 what triggers do for others: it has them examined, and the runs that need them.
+	checkNeedsSQL = `INSERT INTO {s}.need_checks (root_id, doubtful)
+		SELECT root_id, true FROM {s}.period_runs WHERE root_id = ANY ($1::bigint[]) AND has_needs
+		UNION SELECT s.root_id, true FROM {s}.period_runs r JOIN {s}.need_edges e ON (e.upstream, e.starts_at) = (r.schedule, r.starts_at)
+		JOIN {s}.need_steps s USING (job_id) WHERE r.root_id = ANY ($1::bigint[])`
 )
 
 // followRuns brings the periods whose trees are on a node up to date. from is nil if that node is lost. If it is leaving, its
@@ -98,7 +108,10 @@ func followRuns(ctx context.Context, home, from *pgdb.DB, number int, leaving bo
 				return err
 			}
 		}
-		_, err = tx.Exec(ctx, home.SQL(followRunsSQL), roots)
+		if _, err := tx.Exec(ctx, home.SQL(followRunsSQL), roots); err != nil {
+			return err
+		}
+		_, err = tx.Exec(ctx, home.SQL(checkNeedsSQL), roots)
 		return err
 	})
 }

@@ -55,6 +55,7 @@ func besideTheFourthRelease(t *testing.T, current programs) {
 		"what its reaper keeps is kept after the upgrade":               func(old, current site) { keptByTheRelease(old, current, "0.4.0") },
 		"its failures on the newest schema are recovered":               sharedRecovery,
 		"the periods of its scheduler are recorded":                     periodsOfAnOlderScheduler,
+		"it starts no step before its needs":                            needsBesideAnOlderRelease,
 		"its runs on the newest schema are finished": func(old, current site) {
 			testspeed.Long(old.t)
 			current.coppice("migrate up")

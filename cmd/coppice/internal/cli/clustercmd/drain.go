@@ -101,7 +101,7 @@ func (d drain) start(s *membership.Survey, n membership.Node) error {
 			return err
 		}
 	}
-	if err := d.moveHome(n); errors.Is(err, membership.ErrFailedRuns) {
+	if err := d.moveHome(n); errors.Is(err, membership.ErrFailedRuns) || errors.Is(err, membership.ErrRunsWithNeeds) {
 		fmt.Fprintln(d.Err, err)
 	} else if err != nil {
 		return err

@@ -84,6 +84,7 @@ WITH RECURSIVE given AS MATERIALIZED (
 		WHEN term_outcome = 'by_hand' THEN 'a57bd676711172f3'
 		WHEN term_outcome = 'rejected' THEN '17e02fe5e39b37a6'
 		WHEN term_outcome = 'signal_timeout' THEN 'e7258da84fefaf00'
+		WHEN term_outcome = 'need_timeout' THEN '3ccaf7b8ef6fb70f'
 		WHEN term_outcome = 'effect_in_flight' THEN '21f6feab2727f469'
 		ELSE 'c24c99292fa2e651' END, failed_at
 	FROM removed CROSS JOIN LATERAL (SELECT coalesce(CASE WHEN term_outcome = 'fail_fast' AND term_reason ~ '^job [0-9]+ died$' THEN (
