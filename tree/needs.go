@@ -99,11 +99,13 @@ func (s *Spec) checkNeeds() error {
 	}
 	var distinct []Need
 	var stored []reserved.Need
+	seen := map[Need]bool{}
 	for _, n := range s.needs {
 		if err := n.check(); err != nil {
 			return fieldErrorf("needs", "%v", err)
 		}
-		if !slices.Contains(distinct, n) {
+		if !seen[n] {
+			seen[n] = true
 			distinct = append(distinct, n)
 			stored = append(stored, reserved.Need{
 				Schedule: n.Schedule, Step: n.Step, Previous: n.Previous, From: n.From, To: n.To,

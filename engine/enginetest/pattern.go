@@ -61,6 +61,9 @@ func OfKind(kind string, options ...tree.Option) Pattern {
 			p.named = append(p.named, f.Name)
 		}
 	}
+	if len(p.options.Needs()) > 0 {
+		p.named = append(p.named, "Needs")
+	}
 	if len(p.options.After()) > 0 {
 		p.named = append(p.named, "After")
 	}
@@ -154,7 +157,10 @@ func (j *Job) withoutTxAge(name string, got, want any) any {
 
 // option returns a field of a spec, or what it points to. It returns nil for a nil pointer.
 func option(s *tree.Spec, name string) any {
-	if name == "After" {
+	switch name {
+	case "Needs":
+		return s.Needs()
+	case "After":
 		return s.After()
 	}
 	v := reflect.Indirect(reflect.ValueOf(s).Elem().FieldByName(name))

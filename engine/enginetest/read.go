@@ -17,6 +17,7 @@ import (
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/payload"
+	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -166,7 +167,7 @@ func storedOptions() []string {
 	return []string{
 		"Queue", "Priority", "Delay", "DueAt", "MaxAttempts", "Timeout", "MaxAge", "Backoff", "DedupKey", "ChildKey", "Tags", "Meta",
 		"KeepFor", "OnDead", "Tolerate", "TolerateRatio", "OnLost", "GroupKey", "LimitKey", "Deadline", "SealBy", "MaxRunning", "After",
-		"SkipOnTimeout", "DedupFor",
+		"SkipOnTimeout", "DedupFor", "Needs",
 	}
 }
 
@@ -195,6 +196,9 @@ func (r *row) job(cipher payload.Cipher) *Job {
 	var after []string
 	if json.Unmarshal([]byte(r.Meta[reserved.After]), &after) == nil {
 		tree.After(after...)(&j.Options)
+	}
+	if needs, err := period.DecodeNeeds(r.Meta[reserved.Needs]); err == nil {
+		tree.Needs(needs...)(&j.Options)
 	}
 	if r.BackoffBase > 0 {
 		j.Options.Backoff = &tree.Backoff{

@@ -90,6 +90,7 @@ func Await[Payload any, A tree.Args, In any](
 
 // Node describes a run of the pipeline, which can be inserted, scheduled or made the child of another job. The options
 // apply to the pipeline's own job. It expects the signals of its [Await] stages, so they may be sent early.
+// To give it [tree.Needs], make it a child of the schedule's root.
 func (p *Pipeline[A, Out]) Node(args A, options ...tree.Option) *tree.Node {
 	node := tree.New(args, options...).With(tree.OnMissing(tree.MissingCancel))
 	for _, s := range p.stages {

@@ -1,4 +1,4 @@
--- Coppice schema version 98, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 99, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -1137,7 +1137,7 @@ BEGIN
     PERFORM _refuse('meta', format('the key %s is reserved for a signal that the job has received', _quote(name)))
     FROM jsonb_object_keys(meta) AS name WHERE starts_with(name, 'coppice.early.');
   END IF;
-  meta := meta - 'coppice.after' - 'coppice.open_ms' - 'coppice.fanned_out'; -- copied from another job
+  meta := meta - 'coppice.after' - 'coppice.needs' - 'coppice.open_ms' - 'coppice.fanned_out'; -- copied from another job
   meta := meta - '' - 'coppice.on_failure' - 'coppice.on_failure_when' - 'coppice.on_failure_undoes';
   IF fields ? 'after' THEN
     meta := meta || jsonb_strip_nulls(jsonb_build_object('coppice.after', _after(_strings('after', fields ->> 'after'))));
@@ -1193,7 +1193,7 @@ LANGUAGE plpgsql AS
 $$$$ DECLARE
   known CONSTANT text[] := '{kind,args,children,key,queue,priority,delay,run_at,group,limit,max_running,max_attempts,timeout,max_age,
     backoff,on_lost,dedup_key,dedup_for,on_duplicate,on_dead,tolerate,tolerate_ratio,deadline,open,subject,origin,share,wait_for,expect,tags,meta,
-    on_missing,on_failure,on_failure_when,on_failure_undoes,after,keep_for,$$schema}';
+    on_missing,on_failure,on_failure_when,on_failure_undoes,after,needs,keep_for,$$schema}';
   name text;
   value text;
   names text[];
@@ -1207,6 +1207,8 @@ BEGIN
       PERFORM _refuse(left(name, 60), 'unknown field; expected one of ' || array_to_string(known, ', '));
     ELSIF name = ANY (names) THEN
       PERFORM _refuse(name, 'given more than once');
+    ELSIF name = 'needs' AND value !~ '^(null|[[][[:space:]]*])$$' THEN
+      PERFORM _refuse(name, 'applies only to a step of a schedule, and an insert from SQL is no run of one; trigger the schedule instead');
     END IF;
     names := names || name;
     texts := texts || CASE WHEN value <> 'null' OR name = 'args' THEN value END;
@@ -4377,7 +4379,6 @@ BEGIN
     WHERE (SELECT NOT sealed AND seal_by > '2210-01-01Z' AND strpos(meta::text, '"coppice.needs":') > 0 FROM jobs WHERE id = u.job));
 END $$$$;
 REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}".is_behind_needs FROM PUBLIC;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 98; oldest program version 1';
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".period_steps ADD COLUMN has_result boolean;
 CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}".end_repeats() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS
 $$$$ BEGIN
@@ -4389,3 +4390,4 @@ CREATE TRIGGER repair_ended AFTER UPDATE OF finished_at ON "${COPPICE_SCHEMA:-co
   WHEN (NEW.finished_at IS NOT NULL) EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".end_repeats();
 CREATE TRIGGER repair_deleted AFTER DELETE ON "${COPPICE_SCHEMA:-coppice}".rerun_bulks FOR EACH ROW
   WHEN (OLD.finished_at IS NULL) EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".end_repeats();
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 99; oldest program version 1';

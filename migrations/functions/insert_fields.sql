@@ -160,7 +160,7 @@ BEGIN
     PERFORM _refuse('meta', format('the key %s is reserved for a signal that the job has received', _quote(name)))
     FROM jsonb_object_keys(meta) AS name WHERE starts_with(name, 'coppice.early.');
   END IF;
-  meta := meta - 'coppice.after' - 'coppice.open_ms' - 'coppice.fanned_out'; -- copied from another job
+  meta := meta - 'coppice.after' - 'coppice.needs' - 'coppice.open_ms' - 'coppice.fanned_out'; -- copied from another job
   meta := meta - '' - 'coppice.on_failure' - 'coppice.on_failure_when' - 'coppice.on_failure_undoes';
   IF fields ? 'after' THEN
     meta := meta || jsonb_strip_nulls(jsonb_build_object('coppice.after', _after(_strings('after', fields ->> 'after'))));
@@ -220,7 +220,7 @@ LANGUAGE plpgsql AS
 $$ DECLARE
   known CONSTANT text[] := '{kind,args,children,key,queue,priority,delay,run_at,group,limit,max_running,max_attempts,timeout,max_age,
     backoff,on_lost,dedup_key,dedup_for,on_duplicate,on_dead,tolerate,tolerate_ratio,deadline,open,subject,origin,share,wait_for,expect,tags,meta,
-    on_missing,on_failure,on_failure_when,on_failure_undoes,after,keep_for,$schema}';
+    on_missing,on_failure,on_failure_when,on_failure_undoes,after,needs,keep_for,$schema}';
   name text;
   value text;
   names text[];
@@ -234,6 +234,8 @@ BEGIN
       PERFORM _refuse(left(name, 60), 'unknown field; expected one of ' || array_to_string(known, ', '));
     ELSIF name = ANY (names) THEN
       PERFORM _refuse(name, 'given more than once');
+    ELSIF name = 'needs' AND value !~ '^(null|[[][[:space:]]*])$' THEN
+      PERFORM _refuse(name, 'applies only to a step of a schedule, and an insert from SQL is no run of one; trigger the schedule instead');
     END IF;
     names := names || name;
     texts := texts || CASE WHEN value <> 'null' OR name = 'args' THEN value END;

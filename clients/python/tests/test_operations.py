@@ -103,6 +103,10 @@ class OperationsTest(Case):
         step = coppice.wait_for("go", timeout="10m", skip_on_timeout=True)
         self.assertEqual(step["wait_for"], {"name": "go", "timeout": "10m", "skip_on_timeout": True})
 
+    def test_a_step_has_needs(self):
+        week: coppice.Need = {"schedule": "visits", "step": "count", "from": "-6d"}
+        self.assertEqual(coppice.job("trend", needs=[week]), {"kind": "trend", "needs": [week]})
+
     def test_a_step_is_rejected(self):
         step = self.client.insert(coppice.wait_for("go", prompt="Go?", queue=self.queue))
         self.client.signal(step, reject=True, reason="too dear")

@@ -88,6 +88,7 @@ func fields() map[string]values {
 		"on_duplicate":      {quoted("ignore", "replace", "skip", "skip"), quoted("", "x", "replace", "skip")},
 		"on_dead":           {quoted("wait", "proceed", "fail"), quoted("", "x")},
 		"on_missing":        {quoted("proceed", "cancel"), quoted("", "x")},
+		"needs":             {list(`[]`), list(`["a"] | [{}] | "a"`)},
 		"after":             {list(`[]`), list(`["a"] | [""] | [1] | [null] | "a"`)},
 		"on_failure":        {list(`null`), list(`{"kind":"f","args":{}} | {"kind": ""} | {"kind": "f", "x": 1} | "f"`)},
 		"on_failure_when":   {list(`[]`), list(`["dead"] | ["x"] | "dead"`)},

@@ -14,6 +14,7 @@ import (
 
 const (
 	previousNeed = "previous"
+	maxNeeds     = 100_000 // of all steps together, which an alias can multiply
 	needForms    = `expected PIPELINE:STEP, PIPELINE or "previous"`
 )
 
@@ -128,12 +129,15 @@ func (l *pipelineLoader) addNeed(s *Step, v value, need treedoc.Need) error {
 	switch {
 	case len(s.Job.Needs) == tree.MaxNeeds:
 		return v.errorf("a step can have at most %d needs", tree.MaxNeeds)
+	case l.needs == maxNeeds:
+		return v.errorf("the steps have more than %d needs in all; give shared needs to one step, and put the others after it", maxNeeds)
 	case need.Previous:
 	case !schedule.IsName(need.Schedule):
 		return v.errorf("%q cannot be the name of a pipeline; "+needForms, tree.Clip(need.Schedule, 80))
 	case need.Schedule == l.Name && need.From == "" && need.To == "":
 		return v.errorf(`names this very run; use "after" for one of its steps, or "previous" for this step in the period before`)
 	}
+	l.needs++
 	s.Job.Needs = append(s.Job.Needs, need)
 	s.needsAt = append(s.needsAt, l.positionOf(v))
 	return nil

@@ -62,6 +62,16 @@ func TestMistakesInNeedsHaveTheirLine(t *testing.T) {
 	}
 }
 
+func TestAnAliasCannotMultiplyNeeds(t *testing.T) {
+	t.Parallel()
+	lines := []string{fileBeforeNeeds + "&many [" + strings.Repeat("a,", 1000) + "]"}
+	for i := range 100 {
+		lines = append(lines, fmt.Sprintf(" s%d: {script: x, needs: *many}", i))
+	}
+	_, err := parsePipeline(strings.Join(lines, "\n"))
+	assert.ErrorContains(t, err, "more than 100000 needs in all")
+}
+
 // dailyPipeline has the steps x and y, which comes after x.
 func dailyPipeline(t *testing.T, name, xNeeds, yNeeds string) *Pipeline {
 	t.Helper()

@@ -71,6 +71,7 @@ type pipelineLoader struct {
 	*loader
 	*Pipeline
 	values map[*Step]value
+	needs  int // of all steps so far
 
 	defaults     *value // may be nil
 	defaultsSize int    // how many values they add to each step
@@ -200,7 +201,7 @@ func (l *pipelineLoader) readSteps(v value) error {
 	if err := l.checkJobs(l.Steps...); err != nil {
 		return err
 	}
-	return l.passOnConditions()
+	return cmp.Or(l.checkOwnNeeds(), l.passOnConditions())
 }
 
 func (l *pipelineLoader) readFailureStep(v value) error {
