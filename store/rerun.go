@@ -53,6 +53,7 @@ type Rerun struct {
 
 	Schedule string // whose period the tree runs; "": none
 	Period   string // the value of its date or time param, or else the tick in its zone
+	Outdates int64  // the steps of other runs that needed the repeated ones; see [Store.PlanDownstream]
 }
 
 // RerunJob is a job that runs again, or is skipped.
@@ -81,6 +82,6 @@ func newRerun(r rerun.Result) Rerun {
 		Tree: r.Tree, Source: r.Source, From: r.From, Repeated: r.Repeated, Reused: r.Reused, OnceOnly: r.OnceOnly,
 		Jobs: pgdb.Column(r.Jobs, func(j rerun.Job) RerunJob { return RerunJob(j) }), Queues: r.Queues, Warnings: r.Warnings,
 		Skipped:       pgdb.Column(r.Skipped, func(j rerun.Job) RerunJob { return RerunJob(j) }),
-		CancelledJobs: r.CancelledJobs, CancelledDeadLetters: r.CancelledDeadLetters, Schedule: r.Schedule, Period: r.Period,
+		CancelledJobs: r.CancelledJobs, CancelledDeadLetters: r.CancelledDeadLetters, Schedule: r.Schedule, Period: r.Period, Outdates: r.Outdates,
 	}
 }

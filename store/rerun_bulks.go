@@ -53,6 +53,7 @@ type RerunBulkSpec struct {
 // counts those that it has rerun, Jobs the jobs that run again, and CanaryTrees lists new trees. Fields:
 //
 //   - Where, Queues, FromKey, FansOut, AllowUndone, UndoReused, Again, RepeatOnceOnly, Skip, Replace: as in [RerunBulkSpec].
+//   - Downstream (bool): [Store.StartDownstream] started it. Where then describes only where its plan began.
 //   - Unevaluated (int64): as in [RerunBulkPlan].
 //   - Outcomes: what has become of the new trees, even if their history has expired. Its fields (int64) add up to Trees: Completed,
 //     Failed (dead or stalled), Cancelled, Live and Unknown. It is zero in reports of progress.
@@ -80,6 +81,7 @@ type RerunBulkPlan struct {
 	Skipped              int64 // the steps that the checked trees skip
 	CancelledJobs        int64 // the sum of that field of [Rerun]
 	CancelledDeadLetters int64 // likewise
+	Outdates             int64 // as in [Rerun], counting each step once
 }
 
 // PlanRerunBulk reports what [Store.StartRerunBulk] would do now, and changes nothing. It may scan all stored jobs, in short
@@ -93,7 +95,7 @@ func (s *Store) PlanRerunBulk(ctx context.Context, spec RerunBulkSpec) (RerunBul
 		Jobs: p.Jobs, Unevaluated: p.Unevaluated, Trees: p.Trees, Unchecked: p.Unchecked,
 		Repeated: p.Repeated, Reused: p.Reused, OnceOnly: p.OnceOnly, First: pgdb.Column(p.First, newRerun),
 		Refused: p.Refused, RefusedBy: p.RefusedBy, Refusals: p.Refusals, Warnings: p.Warnings,
-		Skipped: p.Skipped, CancelledJobs: p.CancelledJobs, CancelledDeadLetters: p.CancelledDeadLetters,
+		Skipped: p.Skipped, CancelledJobs: p.CancelledJobs, CancelledDeadLetters: p.CancelledDeadLetters, Outdates: p.Outdates,
 	}, nil
 }
 

@@ -147,6 +147,9 @@ func backfillSchedule(ctx context.Context, c *call, in *scheduleInput[backfillRe
 	}
 	options.DryRun = in.Body.DryRun
 	backfill, err := c.scheduler().Backfill(ctx, in.Name, options, by)
+	if c.limited() { // those steps may be in any queue
+		backfill.Outdates = 0
+	}
 	return view.NewBackfillPlan(in.Name, backfill), err
 }
 

@@ -24,6 +24,7 @@ func (s *server) treeRerunRoutes() {
 		Description: "Starts a bulk operation that reruns each tree once, oldest first. A tree that cannot be rerun is a refusal, not an " +
 			"error. Repeating the request repeats only the reruns that died or were cancelled, unless again is set.",
 	}, rerunTrees)
+	s.downstreamRoutes()
 }
 
 type rerunRequest struct {

@@ -231,6 +231,7 @@ type BackfillOptions = rows.BackfillOptions
 //
 // In the result of [Scheduler.Backfill], the string Warning says if work that an operator cancelled or rejected runs again.
 // It also says if stalled runs are replaced and therefore cancelled, and the int64 CancelsJobs counts their live jobs.
+// The int64 Outdates counts the steps that needed the repeated periods. store.Store.PlanDownstream repeats those too.
 // Afterwards, Warning says if a change of the schedule has ended the backfill. The result also has these lists of periods:
 //
 //	Continued       string // their cancelled runs continue, and reuse the completed jobs

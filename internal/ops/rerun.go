@@ -24,8 +24,13 @@ type Rerun struct {
 }
 
 func (r Rerun) options() (store.RerunOptions, error) {
-	o := store.RerunOptions{FansOut: r.FansOut, AllowUndone: r.AllowUndone, UndoReused: r.UndoReused, Skip: r.Skip, Replace: r.Replace}
-	if err := skipstep.CheckKeys(r.Skip); err != nil {
+	o := store.RerunOptions{FansOut: r.FansOut, AllowUndone: r.AllowUndone, UndoReused: r.UndoReused, Replace: r.Replace}
+	for _, list := range r.Skip { // as in a backfill
+		for key := range strings.SplitSeq(list, ",") {
+			o.Skip = append(o.Skip, strings.TrimSpace(key))
+		}
+	}
+	if err := skipstep.CheckKeys(o.Skip); err != nil {
 		return o, invalid(err)
 	}
 	if r.From == nil {
@@ -58,6 +63,9 @@ func (s *Session) PlanRerun(ctx context.Context, r Rerun) (*Plan[view.Rerun], er
 	run := func(ctx context.Context, dryRun bool) error {
 		o.DryRun = dryRun
 		result, err := s.Store.RerunTree(ctx, r.Tree, o, s.By)
+		if s.Scope != nil { // those steps may be in any queue
+			result.Outdates = 0
+		}
 		label := p.Result.RunLabel
 		p.Result = view.NewRerun(result)
 		p.Result.RunLabel = label

@@ -39,7 +39,7 @@ func (r Reruns) spec() (bulk.RerunSpec, error) {
 	}
 	spec := bulk.RerunSpec{
 		Where: r.Where, Queues: r.Queues, FromKey: o.FromKey, FansOut: r.FansOut, AllowUndone: r.AllowUndone, UndoReused: r.UndoReused,
-		Again: r.Again, RepeatOnceOnly: r.RepeatOnceOnly, Pace: r.Pace, Canary: r.Canary, Skip: r.Skip, Replace: r.Replace,
+		Again: r.Again, RepeatOnceOnly: r.RepeatOnceOnly, Pace: r.Pace, Canary: r.Canary, Skip: o.Skip, Replace: r.Replace,
 	}
 	return spec, cmp.Or(err, invalid(spec.Check()))
 }
@@ -87,6 +87,9 @@ func (s *Session) planReruns(ctx context.Context, spec bulk.RerunSpec, progress 
 		Refused: planned.Refused, RefusedBy: maps.Clone(planned.RefusedBy), Refusals: append([]store.Refusal{}, planned.Refusals...),
 		Warnings: append([]string{}, planned.Warnings...), Selected: planned.Selected,
 		Skipped: planned.Skipped, CancelledJobs: planned.CancelledJobs, CancelledDeadLetters: planned.CancelledDeadLetters,
+	}
+	if s.Scope == nil { // those steps may be in any queue
+		result.Outdates = planned.Outdates
 	}
 	result.Unevaluated = planned.Unevaluated
 	p := newPlan(s, result, result.Matched)

@@ -25,6 +25,7 @@ type ScheduleBackfill struct {
 
 	Warning     string `json:"warning,omitempty"`      // at the start and in a dry run: work that an operator stopped runs again, or runs are cancelled
 	CancelsJobs int64  `json:"cancels_jobs,omitempty"` // likewise: the live jobs of the stalled runs that it replaces
+	Outdates    int64  `json:"outdates,omitempty"`     // likewise: the steps that needed these periods; omitted for limited credentials
 
 	Zone    string         `json:"zone,omitempty"`    // of the schedule
 	Param   string         `json:"param,omitempty"`   // the date or time param whose values the periods are; omitted if they are ticks
@@ -60,7 +61,7 @@ func NewScheduleBackfill(b schedule.Backfill) ScheduleBackfill {
 		State: state, From: b.From, To: b.To, Pace: b.Pace, Rerun: b.Rerun, Ticks: b.Ticks, AlreadyRun: b.AlreadyRun, Withheld: b.Withheld,
 		Done: b.Done, Actor: b.Actor, StartedAt: orNil(b.StartedAt), FinishedAt: orNil(b.FinishedAt), Warning: b.Warning,
 		CancelsJobs: b.CancelsJobs, Zone: b.Zone, Param: b.Param, Periods: schedule.SplitList(b.Periods), Missing: b.Missing,
-		Skip: schedule.SplitList(b.Skip), Omitted: b.Omitted,
+		Skip: schedule.SplitList(b.Skip), Omitted: b.Omitted, Outdates: b.Outdates,
 	}
 }
 

@@ -25,6 +25,7 @@ type Rerun struct {
 
 	Schedule string `json:"schedule,omitempty" doc:"The schedule whose period the tree runs."`
 	Period   string `json:"period,omitempty" doc:"The value of its date or time param, or else the tick in its zone."`
+	Outdates int64  `json:"outdates,omitempty" doc:"The steps of other runs that needed this work. Omitted for credentials that are limited to queues."`
 }
 
 // RerunJob is a job that runs again.
@@ -40,6 +41,6 @@ func NewRerun(r store.Rerun) Rerun {
 		Tree: r.Tree, Source: r.Source, From: r.From, DryRun: r.Tree == 0, Repeated: r.Repeated, Reused: r.Reused, OnceOnly: r.OnceOnly,
 		Jobs: List(r.Jobs, func(j store.RerunJob) RerunJob { return RerunJob(j) }), Warnings: append([]string{}, r.Warnings...),
 		Skipped:       List(r.Skipped, func(j store.RerunJob) RerunJob { return RerunJob(j) }),
-		CancelledJobs: r.CancelledJobs, CancelledDeadLetters: r.CancelledDeadLetters, Schedule: r.Schedule, Period: r.Period,
+		CancelledJobs: r.CancelledJobs, CancelledDeadLetters: r.CancelledDeadLetters, Schedule: r.Schedule, Period: r.Period, Outdates: r.Outdates,
 	}
 }

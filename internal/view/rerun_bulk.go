@@ -26,6 +26,8 @@ type Reruns struct {
 	CancelledJobs        int64 `json:"cancelled_jobs,omitempty" doc:"The old live jobs that the option replace cancels."`
 	CancelledDeadLetters int64 `json:"cancelled_dead_letters,omitempty" doc:"The dead letters that it cancels."`
 
+	Outdates int64 `json:"outdates,omitempty" doc:"The steps of other runs that needed this work. Omitted for credentials that are limited to queues."`
+
 	Refused   int64                          `json:"refused" doc:"The trees that have a matching job, and are not rerun."`
 	RefusedBy map[store.RefusedBecause]int64 `json:"refused_by"`
 	Refusals  []store.Refusal                `json:"refusals" doc:"The first few of each reason."`
@@ -45,6 +47,7 @@ func (r *Reruns) Add(o Reruns) {
 	r.Repeated, r.Reused, r.OnceOnly, r.Refused = r.Repeated+o.Repeated, r.Reused+o.Reused, r.OnceOnly+o.OnceOnly, r.Refused+o.Refused
 	r.Trees, r.Refusals = orEmpty(slices.Concat(r.Trees, o.Trees)), orEmpty(slices.Concat(r.Refusals, o.Refusals))
 	r.Warnings, r.Selected = orEmpty(slices.Concat(r.Warnings, o.Warnings)), slices.Concat(r.Selected, o.Selected)
+	r.Outdates += o.Outdates
 	r.Skipped += o.Skipped
 	r.CancelledJobs += o.CancelledJobs
 	r.CancelledDeadLetters += o.CancelledDeadLetters

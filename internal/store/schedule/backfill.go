@@ -19,6 +19,8 @@ type backfillState struct {
 	// Releases up to 0.4.0 go by these instead of the plan.
 	Cursor  time.Time           `json:"cursor"`            // every tick of the range up to this time has been handled
 	Earlier map[int64][]tree.ID `json:"earlier,omitempty"` // with Rerun, the trees of the remaining ticks, by Unix microseconds
+
+	selected []BackfillPeriod // only while it is planned
 }
 
 // backfillPlan is what a backfill may run. It keeps the settings that its periods follow from, because the schedule's may change.

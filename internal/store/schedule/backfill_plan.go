@@ -57,6 +57,9 @@ func (s *locked) planBackfill(ctx context.Context, client Client, o BackfillOpti
 	}
 	b.To = cmp.Or(b.To, s.now)
 	b.From = cmp.Or(b.From, b.To)
+	if b.Outdates, err = s.countOutdated(ctx, b.selected, running); err != nil {
+		return nil, "", err
+	}
 	warning, err = s.warnOfBackfill(ctx, b, running)
 	return b, warning, err
 }
@@ -174,6 +177,7 @@ func (r *backfillRules) count(ctx context.Context, candidates []candidate, list 
 		if err != nil {
 			return nil, err
 		}
+		b.addSelected(c, v)
 		byVerdict[v] = t.extend(byVerdict[v], one)
 		if b.Rerun && len(c.trees) > 0 {
 			b.Earlier[c.Tick.UnixMicro()] = c.trees

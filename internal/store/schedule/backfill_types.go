@@ -41,6 +41,7 @@ type Backfill struct {
 	Warning    string    `json:"warning,omitempty"`
 
 	CancelsJobs int64 `json:"-"`
+	Outdates    int64 `json:"-"`
 
 	Zone    string `json:"zone,omitempty"`
 	Param   string `json:"param,omitempty"`

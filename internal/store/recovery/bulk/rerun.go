@@ -73,6 +73,7 @@ type RerunBulk struct {
 	Unevaluated    int64           `json:"unevaluated,omitempty"`
 	Skip           []string        `json:"skip,omitempty"`
 	Replace        bool            `json:"replace,omitempty"`
+	Downstream     bool            `json:"downstream,omitempty"`
 
 	Outcomes RerunOutcomes `json:"outcomes,omitzero"` // of the new trees, counted when the operation is read
 }
@@ -136,8 +137,12 @@ func startRerun(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p *RerunPlan, by jo
 		string(carried), pgdb.OrNull(p.Spec.Pace), pgdb.Bigints(p.Trees), treesPerList, p.Refused, refusedBy, refusals,
 		pgdb.OrNull(canary.Trees), pgdb.OrNull(canary.Share), pgdb.OrNull(canary.Within.Milliseconds()))
 	err = tx.QueryRow(ctx, db.SQL(text), args...).Scan(&id)
-	if err == nil && (len(p.Spec.Skip) > 0 || p.Spec.Replace || p.repeatsUnfinished) {
-		err = reserveRerun(ctx, db, tx, id)
+	switch {
+	case err != nil:
+	case p.downstream != nil:
+		err = startDownstream(ctx, db, tx, id, p.downstream)
+	case len(p.Spec.Skip) > 0 || p.Spec.Replace || p.repeatsUnfinished:
+		err = reserveRerun(ctx, db, tx, id, periodsSchema)
 	}
 	return id, err
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/where"
 	"github.com/coppicehq/coppice/internal/store/live/control"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/store/recovery/downstream"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -40,7 +41,10 @@ type RerunPlan struct {
 	Refusals                     []deadletter.Refusal
 	Warnings                     []string
 
-	Skipped, CancelledJobs, CancelledDeadLetters int64
+	Skipped, CancelledJobs, CancelledDeadLetters, Outdates int64
+
+	downstream   *downstream.Plan // nil: the trees are all that it reruns
+	refusedTrees []tree.ID
 
 	repeatsUnfinished bool // a tree is accepted without Again, although it has other runs
 	newestRun         tree.ID
@@ -52,6 +56,7 @@ func (p *RerunPlan) parameters() *RerunBulk {
 	return &RerunBulk{
 		Where: s.Where, Queues: s.Queues, FromKey: s.FromKey, FansOut: s.FansOut, AllowUndone: s.AllowUndone, UndoReused: s.UndoReused,
 		Again: s.Again, RepeatOnceOnly: s.RepeatOnceOnly, Unevaluated: p.Unevaluated, Skip: s.Skip, Replace: s.Replace,
+		Downstream: p.downstream != nil,
 	}
 }
 
@@ -230,6 +235,7 @@ func (p *RerunPlan) refuse(root tree.ID, err error) bool {
 	if !refused {
 		return false
 	}
+	p.refusedTrees = append(p.refusedTrees, root)
 	p.Refused++
 	p.RefusedBy[refusal.Because]++
 	if p.RefusedBy[refusal.Because] <= listedPerReason {
@@ -239,9 +245,10 @@ func (p *RerunPlan) refuse(root tree.ID, err error) bool {
 }
 
 // checkTrees makes a dry run of the oldest trees, and removes those that it refuses.
-func (p *RerunPlan) checkTrees(ctx context.Context, db *pgdb.DB) error {
+func (p *RerunPlan) checkTrees(ctx context.Context, db *pgdb.DB) (err error) {
 	rules, checked := p.parameters().rules(0, p.newestRun), min(len(p.Trees), maxCheckedTrees)
 	var accepted []tree.ID
+	steps := map[tree.ID][]string{}
 	var warnings rerun.WarningSummary
 	for _, root := range p.Trees[:checked] {
 		var r rerun.Result
@@ -260,6 +267,9 @@ func (p *RerunPlan) checkTrees(ctx context.Context, db *pgdb.DB) error {
 		p.CancelledJobs += int64(r.CancelledJobs)
 		p.CancelledDeadLetters += int64(r.CancelledDeadLetters)
 		warnings.Add(r)
+		if r.Schedule != "" {
+			steps[root] = r.Steps
+		}
 		if len(p.First) < maxListed {
 			p.First = append(p.First, r)
 		}
@@ -271,7 +281,8 @@ func (p *RerunPlan) checkTrees(ctx context.Context, db *pgdb.DB) error {
 	}
 	p.Unchecked, p.Trees = int64(len(p.Trees)-checked), append(accepted, p.Trees[checked:]...)
 	p.Warnings = append(p.Warnings, warnings.Lines()...)
-	return nil
+	p.Outdates, err = period.Outdates(ctx, db, db.Autocommit(), steps)
+	return err
 }
 
 // openRerunsSQL finds the unfinished bulk reruns that have yet to reach one of the trees $1. It scans rerun_bulks and uses

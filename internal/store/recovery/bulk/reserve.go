@@ -18,8 +18,10 @@ const (
 	sparingSchema = `79`
 	// periodsSchema is the first whose programs skip steps, replace stalled trees, and read the outcomes of reruns and periods.
 	periodsSchema = `88`
+	// downstreamSchema is the first whose programs repeat what was built on a rerun.
+	downstreamSchema = `98`
 	// withheldTokens is what this release adds back to the tokens of operation b.
-	withheldTokens = `CASE WHEN b.needs_schema <= ` + periodsSchema + ` THEN b.pace * ` + jobsql.WithheldSeconds + ` ELSE b.withheld_tokens END`
+	withheldTokens = `CASE WHEN b.needs_schema <= ` + downstreamSchema + ` THEN b.pace * ` + jobsql.WithheldSeconds + ` ELSE b.withheld_tokens END`
 	// reservedNoPace replaces jobsql.NoPace if needs_schema is set. Release 0.3.0 knows that value, and would ignore the tokens.
 	reservedNoPace = jobsql.NoPace + ` + 1`
 	// highestPace is MaxPace. It replaces both after conditionsSchema, because release 0.4.0 obeys the tokens only with a valid pace.
@@ -42,9 +44,9 @@ const reserveSQL = `UPDATE {s}.bulks SET (pace, withheld_tokens, tokens) = (
 
 // reserveRerun keeps release 0.4.0 from a new bulk rerun. It would run the steps to skip, and refuse the trees that are stalled or whose
 // reruns did not complete.
-func reserveRerun(ctx context.Context, db *pgdb.DB, tx pgx.Tx, id ID) error {
+func reserveRerun(ctx context.Context, db *pgdb.DB, tx pgx.Tx, id ID, schema string) error {
 	return pgdb.ExecSteps(ctx, pgdb.PgxTx(tx), []pgdb.Step{
-		{SQL: db.SQL(forRerunBulks(needSchemaSQL)), Args: []any{int64(id), periodsSchema}},
+		{SQL: db.SQL(forRerunBulks(needSchemaSQL)), Args: []any{int64(id), schema}},
 		{SQL: db.SQL(forRerunBulks(reserveSQL)), Args: []any{int64(id)}},
 	})
 }

@@ -192,6 +192,8 @@ func stepLocked(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, out *St
 	switch {
 	case b.Live != nil:
 		return true, stepJobs(ctx, db, tx, b, want, out, after)
+	case b.Rerun != nil && b.Rerun.Downstream:
+		return true, stepDownstream(ctx, db, tx, b, out, after)
 	case b.Rerun != nil:
 		return true, stepRerun(ctx, db, tx, b, out, after)
 	}

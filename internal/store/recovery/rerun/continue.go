@@ -25,11 +25,7 @@ func Continue(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, c schedule.Continuat
 	if !out.DidWork {
 		return out, nil
 	}
-	node, err := c.Definition.Node()
-	if err != nil {
-		return out, err
-	}
-	definition, err := tree.NewPlan(node)
+	definition, err := planOf(c.Definition)
 	if err != nil {
 		return out, err
 	}

@@ -264,6 +264,9 @@ func (j *job) selectChildren(via, from *job) error {
 		if c == via || (!c.hasResult() && !c.wasTolerated() && (c.state != tree.Cancelled || !wentOn)) {
 			raise(c, continuing(c, from))
 		}
+		if c.requested {
+			raise(c, repeat)
+		}
 	}
 	for i := 0; i < len(changed); i++ {
 		c := changed[i]

@@ -41,6 +41,7 @@ type job struct {
 	needsSignal, stalled, terminating, optional     bool
 
 	skippedWith *job // the step that the option Skip names: the job itself or an ancestor; nil: none
+	requested   bool // it is a step that a repair starts over
 	replaced    bool // it is a dead letter that the option Replace cancels
 
 	parent   *job // nil for the root

@@ -15,6 +15,7 @@ import (
 
 // ending is what the option Replace ends of the old tree. The zero value ends nothing.
 type ending struct {
+	whenIdle    bool // the tree need not be stalled; while it is at work, the refusal is RefusedBusy
 	locked      control.LockedTree
 	live        int
 	dead        int // that are cancelled
@@ -38,9 +39,15 @@ func (e *ending) readReplaceable(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, r
 			return nil, err
 		}
 	}
+	if e.whenIdle && !dryRun {
+		if err := checkIdle(ctx, db, tx, root); err != nil {
+			return nil, err
+		}
+	}
 	var stalled, changed bool
 	jobs, err = read(ctx, db, tx, root, maxJobs, func(j *job) error {
 		switch {
+		case e.whenIdle:
 		case j.terminating:
 			return refuseAs(deadletter.RefusedNotEnded, "%v is being cancelled or stopped; try again when it has ended", j)
 		case j.state == tree.Running:
@@ -55,7 +62,7 @@ func (e *ending) readReplaceable(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, r
 	switch {
 	case err != nil:
 		return nil, err
-	case e.live > 0 && !stalled:
+	case e.live > 0 && !stalled && !e.whenIdle:
 		return nil, refuseAs(deadletter.RefusedNotEnded,
 			"only a stalled tree can be replaced, and this one is in progress, perhaps after a retry; wait for it, or cancel it first")
 	case changed:

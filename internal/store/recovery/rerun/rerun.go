@@ -11,6 +11,7 @@
 //   - describe.go: the counts and warnings
 //   - copy.go: the new rows
 //   - selected.go, warning_summary.go: the further rules and the warnings of a bulk rerun
+//   - repair.go, rebuild.go, skipped_needs.go: the new trees of package downstream
 //
 // The new tree may also have another shape, as when a pipeline continues after its file was edited:
 //
@@ -22,6 +23,7 @@
 package rerun
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -31,6 +33,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/backlog"
 	"github.com/coppicehq/coppice/internal/store/schedule"
@@ -67,6 +70,9 @@ type Result struct {
 	Skipped                             []Job
 	CancelledJobs, CancelledDeadLetters int
 	Schedule, Period                    string
+
+	Steps    []string // of a period's run, those that run again
+	Outdates int64    // set by the function Run
 }
 
 // Run repeats the tree of job id, in one transaction. After a broken connection, the old tree's audit log tells whether it
@@ -88,6 +94,9 @@ func Run(ctx context.Context, db *pgdb.DB, id tree.ID, o Options, by jobsql.By) 
 	default:
 		err = db.Transact(ctx, pgdb.TxOptions{Snapshot: o.DryRun}, func(tx pgx.Tx) (err error) {
 			out, err = run(ctx, db, pgdb.PgxTx(tx), named.RootID, o, by)
+			if err == nil && out.Schedule != "" {
+				out.Outdates, err = period.Outdates(ctx, db, pgdb.PgxTx(tx), map[tree.ID][]string{out.Source: out.Steps})
+			}
 			return err
 		})
 	}
@@ -101,13 +110,20 @@ func refuseLocalRun() error {
 	return refuse("only its pipeline has the programs, so no worker would run a copy; use coppice run FILE --from STEP, or --new")
 }
 
-func run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Options, by jobsql.By) (out Result, err error) {
-	runs, err := schedule.FindRestoredRuns(ctx, db, tx, []int64{int64(root)}, !o.DryRun)
-	if err != nil {
-		return out, err
+func run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Options, by jobsql.By) (Result, error) {
+	return runRepair(ctx, db, tx, root, o, nil, by)
+}
+
+// runRepair is run with the rules of a repair, unless that is nil.
+func runRepair(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Options, repair *Repair, by jobsql.By) (out Result, err error) {
+	var runs []schedule.RestoredRun
+	if repair == nil { // which takes its turn once the old tree has given up its own
+		if runs, err = schedule.FindRestoredRuns(ctx, db, tx, []int64{int64(root)}, !o.DryRun); err != nil {
+			return out, err
+		}
 	}
 	var jobs []*job
-	var end ending
+	end := ending{whenIdle: repair != nil}
 	if o.Replace {
 		jobs, err = end.readReplaceable(ctx, db, tx, root, o.DryRun)
 	} else {
@@ -123,10 +139,14 @@ func run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Options, 
 	if err != nil {
 		return out, err
 	}
+	from = repair.request(jobs[0], from)
 	if err := markSkipped(jobs, from, o.Skip); err != nil {
 		return out, err
 	}
 	if err := decide(jobs, from, o.FansOut); err != nil {
+		return out, err
+	}
+	if err := cmp.Or(repair.checkPlanned(jobs[0]), checkLostResults(ctx, db, tx, jobs)); err != nil {
 		return out, err
 	}
 	state, err := endstate.OfTree(ctx, db, tx, root)
@@ -168,6 +188,11 @@ func run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Options, 
 	out = describe(jobs, others.done, from, runs)
 	out.Schedule = name.Schedule
 	out.Period = name.Period
+	for _, j := range jobs[0].children {
+		if name.Schedule != "" && j.parentRound == 0 && j.repeatsWork() {
+			out.Steps = append(out.Steps, j.stepName())
+		}
+	}
 	out.CancelledJobs = end.live
 	out.CancelledDeadLetters = end.dead
 	out.Warnings = slices.Concat(out.Warnings, removed, endWarnings, stopped, others.warnings(jobs), stateWarnings(jobs[0], state, out, o))
@@ -178,6 +203,9 @@ func run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Options, 
 		return out, err
 	}
 	if out.Tree, err = insert(ctx, db, tx, jobs); err != nil {
+		return out, err
+	}
+	if err := repair.adjust(ctx, db, tx, jobs[0]); err != nil {
 		return out, err
 	}
 	if err := skipSteps(ctx, db, tx, jobs, by); err != nil {

@@ -143,6 +143,10 @@ func (s Selected) compare(root tree.ID, state endstate.Tree, outcomes map[tree.I
 	return nil
 }
 
+func refuseOnceOnly(r Result) error {
+	return refuseAs(deadletter.RefusedOnceOnly, "%s; the option repeat-once-only accepts that", r.Warnings[0]) // describe puts these first
+}
+
 // Run repeats one tree in tx, which the caller must roll back after an error. Locks: as the function [Run].
 func (s Selected) Run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, by jobsql.By) (Result, error) {
 	candidates, err := s.Candidates(ctx, db, tx, []int64{int64(root)})
@@ -157,8 +161,8 @@ func (s Selected) Run(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID
 	switch {
 	case err != nil:
 		return out, err
-	case out.OnceOnly > 0 && !s.RepeatOnceOnly: // describe puts these warnings first
-		return out, refuseAs(deadletter.RefusedOnceOnly, "%s; the option repeat-once-only accepts that", out.Warnings[0])
+	case out.OnceOnly > 0 && !s.RepeatOnceOnly:
+		return out, refuseOnceOnly(out)
 	case s.DryRun:
 		return out, nil
 	}

@@ -21,18 +21,19 @@ func treeRerun(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rerun [ID]",
 		Short: "Run trees again, whole or from one job",
-		Long: `Insert a new tree that repeats one that has ended, and print its ID.
-
-Use this for work that completed wrongly. For work that failed, use "coppice dlq retry".
+		Long: `Insert a new tree that repeats one that has ended, and print its ID. Use this for work that
+completed wrongly. For work that failed, use "coppice dlq retry".
 
 --from repeats one job, its descendants, its dependents and its ancestors' finalizers, as well as
 any work that the old tree left unfinished. The other results are reused. If a number is both an ID
 and a key, write id:7 or key:7.
 
 --skip leaves a step out of this run. The steps after it run without its result.
-
 --replace cancels what is left of a stalled tree, without starting its failure job. Otherwise the
 old tree is unchanged, but from then on a retry by filter skips its dead letters.
+
+--downstream also repeats what was built on this work in any pipeline, and takes --skip
+PIPELINE:STEP. If the tree has already been rerun, it repeats only the outdated steps.
 
 The command asks before it cancels jobs, or repeats once-only effects or an operator's work. If the
 new tree reuses results and then fails, its undo job starts only with --undo-reused.
@@ -42,7 +43,7 @@ as "coppice job search" does, and reruns each of their trees once, oldest first.
 operation: after Ctrl-C, any reaper continues it. It omits work whose rerun has completed or is
 live, so repeating the command is safe. Once-only effects need --repeat-once-only.`,
 		Example: `  coppice tree rerun 4711
-  coppice tree rerun 4711 --from transform --dry-run
+  coppice tree rerun 4711 --from transform --downstream --dry-run
   coppice tree rerun 4711 --from extract --skip mail --replace
   coppice tree rerun --where version=7.31 --where result.rows=10000 --from extract --canary 1`,
 		Args: many.checkOperands,
@@ -56,6 +57,9 @@ live, so repeating the command is safe. Once-only effects need --repeat-once-onl
 			for _, text := range fansOut {
 				kind, inserted := strings.CutSuffix(text, "=false")
 				request.FansOut[strings.TrimSuffix(kind, "=true")] = !inserted
+			}
+			if many.downstream {
+				return many.runDownstream(a, cmd, args, request)
 			}
 			if many.where != nil {
 				return many.run(a, cmd, request)
@@ -106,7 +110,7 @@ live, so repeating the command is safe. Once-only effects need --repeat-once-onl
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "list the jobs or trees that would run again")
 	many.add(cmd)
 	a.AddChangeFlags(cmd)
-	app.UsualFlags(cmd, "from", "skip", "replace", "where", "dry-run", "canary", "why")
+	app.UsualFlags(cmd, "from", "skip", "replace", "downstream", "where", "dry-run", "canary", "why")
 	return cmd
 }
 
@@ -117,6 +121,7 @@ func describeRerun(r view.Rerun) string {
 		lines = append(lines, "It skips "+listSkipped(r)+".")
 	}
 	lines = append(lines, describeReplaced(int64(r.CancelledJobs), int64(r.CancelledDeadLetters))...)
+	lines = append(lines, DescribeOutdated(r.Outdates)...)
 	for _, warning := range r.Warnings {
 		lines = append(lines, "warning: "+human.OneLine(warning, 1000))
 	}

@@ -21,12 +21,14 @@ import (
 type rerunBulkFlags struct {
 	where                 []string
 	again, repeatOnceOnly bool
+	downstream            bool
 	bulk                  BulkFlags
 }
 
 func (f *rerunBulkFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.where, "where", nil, "rerun the trees of the jobs that meet this `condition`; repeatable")
+	flags.BoolVar(&f.downstream, "downstream", false, "also repeat the steps that were built on this work")
 	flags.BoolVar(&f.again, "again", false, "accept trees whose work has been rerun before")
 	flags.BoolVar(&f.repeatOnceOnly, "repeat-once-only", false, "accept trees in which once-only effects would run again")
 	app.GroupFlags(flags, app.BulkGroup, "again", "repeat-once-only")
@@ -41,8 +43,8 @@ func (f *rerunBulkFlags) checkOperands(cmd *cobra.Command, args []string) error 
 		return app.Usage(cmd, "unexpected argument %q: pass either an ID or --where", args[0])
 	case f.where != nil:
 		return nil
-	case AnyBulkFlagSet(cmd.Flags()):
-		return app.Usage(cmd, "the flags of a bulk operation require --where")
+	case AnyBulkFlagSet(cmd.Flags()) && !f.downstream:
+		return app.Usage(cmd, "the flags of a bulk operation require --where or --downstream")
 	}
 	return app.Operands("ID")(cmd, args)
 }
@@ -152,6 +154,7 @@ func describeReruns(r view.Reruns) string {
 	for _, refusal := range r.Refusals {
 		lines = append(lines, "  "+human.OneLine(refusal.String(), 1000))
 	}
+	lines = append(lines, DescribeOutdated(r.Outdates)...)
 	for _, warning := range r.Warnings {
 		lines = append(lines, "warning: "+human.OneLine(warning, 1000))
 	}
@@ -176,7 +179,7 @@ func describeRerunOutcomes(r *store.RerunBulk) string {
 // describeRerunOptions lists the options of a bulk rerun by their flag names.
 func describeRerunOptions(r *store.RerunBulk) string {
 	return strings.Join(app.Without([]string{
-		app.TextIf(r.FromKey != "", "from "+human.OneLine(r.FromKey, 200)), app.TextIf(r.Again, "again"),
+		app.TextIf(r.FromKey != "", "from "+human.OneLine(r.FromKey, 200)), app.TextIf(r.Again, "again"), app.TextIf(r.Downstream, "downstream"),
 		app.TextIf(r.RepeatOnceOnly, "repeat once-only"), app.TextIf(r.AllowUndone, "allow undone"), app.TextIf(r.UndoReused, "undo reused"),
 		app.TextIf(r.Replace, "replace"), app.TextIf(len(r.Skip) > 0, "skip "+human.OneLine(strings.Join(r.Skip, " and "), 200)),
 	}, ""), ", ")

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/jobcmd"
 	"github.com/coppicehq/coppice/internal/ops"
 	"github.com/coppicehq/coppice/internal/util/cron"
 	"github.com/coppicehq/coppice/internal/util/human"
@@ -19,6 +20,8 @@ import (
 type backfillFlags struct {
 	from, to, pace                 string
 	rerun, missing, dryRun, cancel bool
+
+	downstream, repeatOnceOnly, noWait bool
 }
 
 func scheduleBackfill(a *app.App) *cobra.Command {
@@ -41,9 +44,12 @@ February 28.
 
 The periods run oldest first. Unless the schedule allows overlap, each run waits for the one before.
 The command shows its plan, hands it to the schedulers and returns at once. "coppice schedule show"
-shows the progress.`,
+shows the progress.
+
+--downstream makes it a bulk operation that also repeats what was built on these periods, and takes
+--skip PIPELINE:STEP. Without --rerun, a period that has run contributes only the outdated steps.`,
 		Example: `  coppice schedule backfill nightly --missing --dry-run
-  coppice schedule backfill nightly --period 2026-03-01..2026-03-05 --rerun --skip mail
+  coppice schedule backfill nightly --period 2026-03-01..2026-03-05 --rerun --downstream --skip report:mail
   coppice schedule backfill nightly --from 3d --pace 30/min
   coppice schedule backfill nightly --cancel`,
 		Args: app.Operands("NAME"),
@@ -53,6 +59,8 @@ shows the progress.`,
 				return app.Usage(cmd, "--cancel cannot be used with the flags that describe a backfill")
 			case !f.cancel && f.from == "" && !f.missing && len(periods) == 0:
 				return app.Usage(cmd, "--from is required, unless you pass --missing or --period")
+			case (f.repeatOnceOnly || f.noWait) && !f.downstream:
+				return app.Usage(cmd, "--repeat-once-only and --no-wait require --downstream")
 			case f.from == "" && cmd.Flags().Changed("from"):
 				return app.Usage(cmd, "--from is empty (is a shell variable unset?)")
 			case f.to == "" && cmd.Flags().Changed("to"):
@@ -63,7 +71,7 @@ shows the progress.`,
 		RunE: withSchedule(a, func(cmd *cobra.Command, target scheduleTarget) error {
 			if !f.cancel {
 				form := ops.BackfillForm{From: f.from, To: f.to, Pace: f.pace, Periods: periods, Skip: skip, Missing: f.missing, Rerun: f.rerun}
-				return startBackfill(a, cmd, target, form, f.dryRun)
+				return startBackfill(a, cmd, target, form, f)
 			}
 			if b := target.Backfill; b != nil && b.FinishedAt.IsZero() {
 				change := fmt.Sprintf("This cancels the backfill with %s of %s left.", human.Count(b.Ticks-b.Done-b.Omitted), human.Plural(b.Ticks, "tick"))
@@ -86,14 +94,17 @@ shows the progress.`,
 	cmd.Flags().StringVar(&f.to, "to", "", "last time or date of the range (default now)")
 	cmd.Flags().StringVar(&f.pace, "pace", "", "ticks to start per second, or e.g. 30/min (default: the schedule's)")
 	cmd.Flags().BoolVar(&f.rerun, "rerun", false, "include ticks that have already run")
+	cmd.Flags().BoolVar(&f.downstream, "downstream", false, "also repeat the steps that were built on these periods")
+	cmd.Flags().BoolVar(&f.repeatOnceOnly, "repeat-once-only", false, "with --downstream, let once-only effects run again")
+	cmd.Flags().BoolVar(&f.noWait, "no-wait", false, "with --downstream, exit without watching the operation")
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "show the plan, without changing anything")
 	cmd.Flags().BoolVar(&f.cancel, "cancel", false, "end the backfill in progress")
 	a.AddChangeFlags(cmd)
-	app.UsualFlags(cmd, "missing", "period", "from", "to", "dry-run")
+	app.UsualFlags(cmd, "missing", "period", "from", "to", "downstream", "dry-run")
 	return cmd
 }
 
-func startBackfill(a *app.App, cmd *cobra.Command, target scheduleTarget, form ops.BackfillForm, dryRun bool) error {
+func startBackfill(a *app.App, cmd *cobra.Command, target scheduleTarget, form ops.BackfillForm, f backfillFlags) error {
 	ctx := cmd.Context()
 	now, err := target.store.Now(ctx)
 	if err != nil {
@@ -103,6 +114,11 @@ func startBackfill(a *app.App, cmd *cobra.Command, target scheduleTarget, form o
 	if err != nil {
 		return err
 	}
+	if f.downstream {
+		s := &ops.Session{Store: target.store, By: a.Flags.By, DryRun: f.dryRun}
+		request := ops.Downstream{Reruns: ops.Reruns{RepeatOnceOnly: f.repeatOnceOnly}, Schedule: target.Name, Backfill: options}
+		return jobcmd.RunDownstream(a, cmd, s, request, jobcmd.BulkFlags{NoWait: f.noWait})
+	}
 	options.DryRun = true
 	b, err := target.scheduler.Backfill(ctx, target.Name, options, a.Flags.By)
 	if err != nil {
@@ -111,7 +127,7 @@ func startBackfill(a *app.App, cmd *cobra.Command, target scheduleTarget, form o
 	plan := view.NewBackfillPlan(target.Name, b)
 	writeBackfillNotes(a, plan)
 	count := describePlan(plan, form.From != "")
-	if dryRun || b.Ticks == 0 {
+	if f.dryRun || b.Ticks == 0 {
 		return a.WriteResult(plan, "would run %s; no changes made", count)
 	}
 	if err := a.Confirm(cmd, "This runs "+count+"."); err != nil {
@@ -140,6 +156,9 @@ func writeBackfillNotes(a *app.App, plan view.ScheduleBackfill) {
 		if note.Command != "" {
 			fmt.Fprintln(a.Err, "  "+a.Invocation.Command()+strings.TrimPrefix(note.Command, "coppice"))
 		}
+	}
+	for _, line := range jobcmd.DescribeOutdated(plan.Outdates) {
+		fmt.Fprintln(a.Err, line)
 	}
 	if plan.Warning != "" {
 		fmt.Fprintln(a.Err, "warning:", human.OneLine(plan.Warning, 1000))

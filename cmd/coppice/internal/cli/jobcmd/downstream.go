@@ -1,0 +1,119 @@
+package jobcmd
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coppicehq/coppice/cmd/coppice/internal/cli/app"
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/ops"
+	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// maxPlanLines bounds each list in a question. A dry run lists everything.
+const maxPlanLines = 20
+
+// runDownstream is "tree rerun --downstream".
+func (f *rerunBulkFlags) runDownstream(a *app.App, cmd *cobra.Command, args []string, each ops.Rerun) error {
+	if err := f.bulk.Check(cmd, dlq.Options{}); err != nil {
+		return err
+	}
+	if cmd.Flags().Changed("canary") {
+		return app.Usage(cmd, "--canary cannot be used with --downstream, where each step already waits for those that it needs")
+	}
+	if f.where == nil {
+		id, err := input.ID(args[0])
+		if err != nil {
+			return app.Usage(cmd, "%v", err)
+		}
+		each.Tree = tree.ID(id)
+	}
+	s, err := a.SessionOfAll(cmd)
+	if err != nil {
+		return err
+	}
+	request := ops.Reruns{Rerun: each, Where: f.where, Again: f.again, RepeatOnceOnly: f.repeatOnceOnly, Pace: f.bulk.Rate}
+	return app.NotFound(RunDownstream(a, cmd, s, ops.Downstream{Reruns: request}, f.bulk), "tree", each.Tree)
+}
+
+// RunDownstream plans a rerun or backfill with --downstream, asks for confirmation, and starts and watches it. Outside a dry run, it
+// fails if all runs are left out, unless their periods were given up.
+func RunDownstream(a *app.App, cmd *cobra.Command, s *ops.Session, request ops.Downstream, flags BulkFlags) error {
+	p, err := s.PlanDownstream(cmd.Context(), request)
+	if err != nil {
+		return app.AsUsage(cmd, err)
+	}
+	if p.Empty || s.DryRun {
+		err = a.WriteResult(p.Result, "%s\n%sno changes made", describeDownstream(p.Result, false), app.TextIf(s.DryRun, "dry run: "))
+	} else if err = a.Confirm(cmd, describeDownstream(p.Result, true)); err == nil {
+		err = RunBulk(cmd.Context(), a, s.Store, p, flags, func(b store.Bulk) error {
+			p.Result.SetBulk(b)
+			return a.WriteJSON(p.Result)
+		})
+	}
+	remains := func(l view.DownstreamRefusal) bool { return l.Because != dlq.RefusedGivenUp }
+	if err == nil && !s.DryRun && p.Empty && slices.ContainsFunc(p.Result.LeftOut, remains) {
+		return app.ErrReported
+	}
+	return err
+}
+
+func describeDownstream(d view.Downstream, short bool) string {
+	var lines []string
+	list := func(items []string) {
+		if more := len(items) - maxPlanLines; short && more > 0 {
+			items = append(items[:maxPlanLines], "and "+human.Count(more)+" more; --dry-run lists all")
+		}
+		for _, item := range items {
+			lines = append(lines, "  "+human.Sanitize(item))
+		}
+	}
+	if len(d.Runs) == 0 {
+		lines = append(lines, "There is nothing to repeat.")
+	} else {
+		lines = append(lines, fmt.Sprintf("This runs %s in %s of %s, each after the steps that it needs:",
+			human.Plural(d.Steps, "step"), human.Plural(len(d.Runs), "run"), human.Plural(d.Pipelines, "pipeline")))
+	}
+	list(view.List(d.Runs, describeDownstreamRun))
+	var jobs, deadLetters int64
+	for _, r := range d.Runs {
+		jobs += int64(r.CancelledJobs)
+		deadLetters += int64(r.CancelledDeadLetters)
+	}
+	lines = append(lines, describeReplaced(jobs, deadLetters)...)
+	if len(d.LeftOut) > 0 {
+		lines = append(lines, human.Inflect(len(d.LeftOut), "run is", "runs are")+" left out, and not brought up to date:")
+	}
+	list(view.List(d.LeftOut, func(l view.DownstreamRefusal) string {
+		return cmp.Or(strings.TrimSpace(l.Schedule+" "+l.Period), "tree "+l.Tree.String()) + ": " + l.Detail
+	}))
+	for _, note := range d.Notes {
+		lines = append(lines, "note: "+note.Text+app.TextIf(note.Command != "", "\n  "+note.Command))
+	}
+	for _, warning := range d.Warnings {
+		lines = append(lines, "warning: "+human.OneLine(warning, 1000))
+	}
+	return strings.Join(lines, "\n")
+}
+
+func describeDownstreamRun(r view.DownstreamRun) string {
+	remarks := map[string]string{"input": " (for its result)", "unfinished": " (unfinished)"}
+	steps := view.List(r.Steps, func(s view.DownstreamStep) string { return cmp.Or(s.Name, "the whole run") + remarks[s.Why] })
+	return r.Schedule + " " + r.Period + ": " + strings.Join(steps, ", ") + app.TextIf(len(r.Skipped) > 0, "; skips "+strings.Join(r.Skipped, ", "))
+}
+
+// DescribeOutdated returns the warning of a plan without --downstream, if it outdates any step.
+func DescribeOutdated(steps int64) []string {
+	if steps == 0 {
+		return nil
+	}
+	return []string{"warning: this outdates " + human.Plural(steps, "step") + " of other runs; --downstream also repeats all that was built on this work"}
+}

@@ -1,0 +1,261 @@
+package bulk
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/coppicehq/coppice/internal/store/base/cluster"
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/payload"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/skipstep"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/store/recovery/downstream"
+	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
+	"github.com/coppicehq/coppice/internal/store/schedule"
+	"github.com/coppicehq/coppice/internal/util/human"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// DownstreamSpec describes a bulk rerun that also repeats what was built on its selection. That is one of Tree, Where and Schedule.
+type DownstreamSpec struct {
+	RerunSpec // without a canary, whose trees could wait for later ones
+
+	Tree, From tree.ID
+	Schedule   string
+	Backfill   schedule.BackfillOptions // only its selection
+}
+
+// Check reports what is wrong with the operation, or nil.
+func (s DownstreamSpec) Check() error {
+	var err error
+	selections := pgdb.Without([]bool{s.Tree != 0, s.Where != nil, s.Schedule != ""}, func(given bool) bool { return !given })
+	switch {
+	case len(selections) != 1:
+		err = errors.New("select either a tree, or jobs by conditions, or periods of a schedule")
+	case s.Schedule == "" && s.Backfill != (schedule.BackfillOptions{}):
+		err = errors.New("the options of a backfill need a schedule")
+	case s.Schedule != "" && (s.From != 0 || s.FromKey != ""):
+		err = errors.New("a backfill runs whole periods; to start from a step, rerun their trees")
+	case s.Where != nil && s.From != 0:
+		err = errors.New("the job to start from must be named by its key, because an ID belongs to only one tree")
+	case s.Where != nil:
+		return s.RerunSpec.Check()
+	default:
+		err = skipstep.CheckKeys(s.Skip)
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %w", jobsql.ErrBadFilter, err)
+	}
+	return cmp.Or(checkPace(s.Pace), jobsql.CheckSearchTerm("key", s.FromKey))
+}
+
+// DownstreamPlan is what such an operation would do.
+type DownstreamPlan struct {
+	*downstream.Plan
+	Backfill schedule.Backfill // the plan of the selected periods
+	Part     Part              // for [StartParts]
+}
+
+func (r *RerunBulk) downstreamOptions() downstream.Options {
+	return downstream.Options{
+		FansOut: r.FansOut, AllowUndone: r.AllowUndone, UndoReused: r.UndoReused, RepeatOnceOnly: r.RepeatOnceOnly, Queues: r.Queues,
+	}
+}
+
+// PlanDownstream plans the operation on the node that has the schedules. It takes no locks. Errors: [jobsql.ErrBadFilter]; for one
+// tree, [jobsql.ErrNotFound] and [rerun.ErrRefused]; and those of a backfill.
+func PlanDownstream(ctx context.Context, all *pgdb.DB, spec DownstreamSpec) (*DownstreamPlan, error) {
+	if err := spec.Check(); err != nil {
+		return nil, err
+	}
+	home, err := cluster.Home(ctx, all)
+	if err != nil {
+		return nil, err
+	}
+	db := home.DB
+	p := &RerunPlan{Spec: spec.RerunSpec, RefusedBy: map[deadletter.RefusedBecause]int64{}}
+	out := &DownstreamPlan{Part: Part{DB: db, Node: home, Rerun: p}}
+	request := downstream.Request{
+		Options: p.parameters().downstreamOptions(), From: spec.From, FromKey: spec.FromKey, Again: spec.Again, Schedule: spec.Schedule, Skip: spec.Skip,
+	}
+	switch {
+	case spec.Tree != 0:
+		request.Trees = []tree.ID{spec.Tree}
+		p.Spec.Where = []string{"root=" + spec.Tree.String()}
+	case spec.Schedule != "":
+		p.Spec.Where = []string{"schedule=" + spec.Schedule}
+		out.Backfill, request.Periods, err = schedule.SelectBackfill(ctx, db, spec.Schedule, spec.Backfill,
+			func(ctx context.Context, tx pgdb.Tx, c schedule.Continuation) (schedule.Continued, error) {
+				return rerun.Continue(ctx, db, tx, c)
+			})
+	default:
+		err = p.selectSources(ctx, db, &request)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if out.Plan, err = downstream.NewPlan(ctx, db, request); err != nil {
+		return nil, db.ExplainMissing(err)
+	}
+	if out.Backfill.Warning != "" {
+		p.Warnings = append(p.Warnings, out.Backfill.Warning)
+	}
+	out.Warnings = append(p.Warnings, out.Warnings...)
+	p.downstream = out.Plan
+	p.Trees = pgdb.Column(out.Runs, func(r downstream.Run) tree.ID { return r.Tree })
+	for _, l := range out.LeftOut {
+		refusal := rerun.Refuse(l.Because, "%s", l.Detail)
+		if spec.Tree != 0 && l.Tree == spec.Tree {
+			if _, err := jobsql.ReadJob(ctx, all, l.Tree); err != nil && l.Schedule == "" {
+				return nil, err
+			}
+			return nil, fmt.Errorf("rerun tree %d: %w", l.Tree, refusal)
+		}
+		p.refuse(l.Tree, refusal)
+	}
+	return out, nil
+}
+
+// selectSources selects trees as any bulk rerun does. Of those that it refuses, what is outdated is still repaired.
+func (p *RerunPlan) selectSources(ctx context.Context, db *pgdb.DB, request *downstream.Request) error {
+	if err := p.selectTrees(ctx, db, nil); err != nil {
+		return err
+	}
+	if err := p.compareRuns(ctx, db); err != nil {
+		return err
+	}
+	request.Trees = p.Trees
+	request.Examined = p.refusedTrees
+	for _, because := range slices.Sorted(maps.Keys(p.RefusedBy)) {
+		example := p.Refusals[slices.IndexFunc(p.Refusals, func(r deadletter.Refusal) bool { return r.Because == because })]
+		p.Warnings = append(p.Warnings, fmt.Sprintf("for %s, only outdated steps run, as for %s",
+			human.Plural(p.RefusedBy[because], "selected tree"), example.Detail))
+	}
+	if p.Unevaluated > 0 {
+		p.Warnings = append(p.Warnings, "the conditions could not be evaluated for "+human.Plural(p.Unevaluated, "job"))
+	}
+	return p.warnOfExpired(ctx, db)
+}
+
+// expiredBeforeSQL finds a schedule in which the period before that of one of the trees $1 has lost its jobs. It uses the primary keys
+// and history_id, without locks.
+const expiredBeforeSQL = `SELECT r.schedule || ' ' || p.value FROM {s}.period_runs r CROSS JOIN LATERAL (
+		SELECT * FROM {s}.periods WHERE schedule = r.schedule AND starts_at < r.starts_at ORDER BY starts_at DESC LIMIT 1) p
+	WHERE r.root_id = ANY ($1::bigint[]) AND p.state = 'completed' AND (SELECT true FROM {s}.history WHERE id = p.root_id LIMIT 1) IS NULL LIMIT 1`
+
+// warnOfExpired is for conditions that reach the end of the history, and so may select fewer periods than were meant.
+func (p *RerunPlan) warnOfExpired(ctx context.Context, db *pgdb.DB) error {
+	found, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowTo[string], expiredBeforeSQL, pgdb.Bigints(p.Selected))
+	for _, run := range found {
+		p.Warnings = append(p.Warnings, "conditions cannot select a run whose jobs have expired, such as "+run+"; name its tree, or backfill its period")
+	}
+	return err
+}
+
+// These statements use job_bulk_entries_pkey. Each list of such an operation has one run, with its plan as the progress.
+const (
+	storeRunsSQL = `INSERT INTO {s}.job_bulk_entries (bulk_id, list, ids, progress)
+		SELECT $1::bigint, n, ARRAY[coalesce((run ->> 'tree')::bigint, 0)], run FROM json_array_elements($2::text::json) WITH ORDINALITY AS u(run, n)`
+	postponeRunSQL = `UPDATE {s}.job_bulk_entries SET list = (SELECT max(list) + 1 FROM {s}.job_bulk_entries WHERE bulk_id = $1::bigint)
+		WHERE bulk_id = $1::bigint AND list = $2::bigint`
+)
+
+// startDownstream gives a new bulk rerun the runs of a plan as its entries.
+func startDownstream(ctx context.Context, db *pgdb.DB, tx pgx.Tx, id ID, p *downstream.Plan) error {
+	runs, err := json.Marshal(append([]downstream.Run{}, p.Runs...))
+	if err != nil {
+		return err
+	}
+	err = pgdb.ExecSteps(ctx, pgdb.PgxTx(tx), []pgdb.Step{
+		{SQL: db.SQL(deleteEntriesSQL), Args: []any{int64(id)}},
+		{SQL: db.SQL(storeRunsSQL), Args: []any{int64(id), string(runs)}},
+	})
+	if err != nil {
+		return err
+	}
+	if err := reserveRerun(ctx, db, tx, id, downstreamSchema); err != nil {
+		return err
+	}
+	return downstream.Mark(ctx, db, pgdb.PgxTx(tx), int64(id), p)
+}
+
+// stepDownstream is stepRerun for such an operation. Its marks keep the order, so a run that is busy goes to the end of the entries.
+func stepDownstream(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, out *StepResult, after *afterStep) error {
+	var list int64
+	var stored []byte
+	err := tx.QueryRow(ctx, db.SQL(firstListSQL), int64(b.ID)).Scan(&list, nil, &stored)
+	if errors.Is(err, pgx.ErrNoRows) {
+		b.State = StateDone
+		return nil
+	}
+	var run downstream.Run
+	if err := cmp.Or(err, decodeJSON(stored, &run)); err != nil {
+		return err
+	}
+	operation := downstream.Operation{Options: b.Rerun.downstreamOptions(), ID: int64(b.ID), StartedAt: b.StartedAt, By: b.By}
+	var result rerun.Result
+	err = pgdb.WithSavepoint(ctx, pgdb.PgxTx(tx), func(tx pgdb.Tx) (err error) {
+		result, err = operation.Repeat(ctx, db, tx, run)
+		return err
+	})
+	name := run.Schedule + " " + run.Name
+	switch refusal, refused := rerun.AsRefusal(run.Tree, err); {
+	case err == nil:
+		b.Entries++
+		b.Trees++
+		b.Jobs += int64(result.Repeated)
+		b.tokens--
+		after.restored.Woken = result.Queues
+	case pgdb.IsLockTimeout(err): // such a lock is brief, and periods should take their turns in order
+		b.Why = fmt.Sprintf("waiting for %s, which is locked by %v", name, jobsql.Locker{})
+		b.idle = true
+		out.Locked = true
+		out.Wait = busyWait
+		return nil
+	case errors.Is(err, payload.ErrDecrypt):
+		return postponeRun(ctx, db, tx, b, list, out, "a reaper or command that has the keys for the params of "+name)
+	case refusal.Because == deadletter.RefusedBusy:
+		return postponeRun(ctx, db, tx, b, list, out, name+", "+refusal.Detail)
+	case refused:
+		refusal.Detail = name + ", " + refusal.Detail
+		b.refuse([]deadletter.Refusal{refusal})
+	case pgdb.IsItemError(err), errors.Is(err, tree.ErrInvalid):
+		b.fail([]tree.ID{run.Tree}, fmt.Errorf("%s: %w", name, err))
+	default:
+		return err
+	}
+	b.Done++
+	b.Why = ""
+	b.carried.Locked = 0
+	out.Taken = 1
+	if b.Left() == 0 {
+		b.State = StateDone
+	} else {
+		out.Wait = b.paceWait(1)
+	}
+	if _, err := tx.Exec(ctx, db.SQL(deleteListSQL), int64(b.ID), list); err != nil {
+		return err
+	}
+	return downstream.Unmark(ctx, db, pgdb.PgxTx(tx), int64(b.ID), run)
+}
+
+func postponeRun(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, list int64, out *StepResult, awaited string) error {
+	b.idle = true
+	b.carried.Locked++
+	if b.carried.Locked >= b.Left() { // every remaining run has been tried since the last progress
+		b.carried.Locked = 0
+		b.Why = "waiting for " + awaited
+		out.Locked = true
+		out.Wait = b.lockedWait()
+	}
+	_, err := tx.Exec(ctx, db.SQL(postponeRunSQL), int64(b.ID), list)
+	return err
+}

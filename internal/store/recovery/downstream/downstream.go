@@ -1,0 +1,114 @@
+// Package downstream repeats steps of scheduled runs together with all that was built on them (docs/internals/reruns.md, Downstream).
+// Package bulk runs its plans.
+//
+//   - read.go: runs, steps and needs, from the record
+//   - run.go: which steps of one run are repeated, and whether that is allowed
+//   - sources.go: the steps that the operator has selected
+//   - plan.go: the search through needs
+//   - skips.go: the option of that name
+//   - repeat.go: the new tree of one run
+package downstream
+
+import (
+	"github.com/coppicehq/coppice/internal/store/base/period"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/store/schedule"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Why says why a step runs. Package store documents the values.
+type Why string
+
+// The reasons for which a step runs.
+const (
+	Selected   Why = "selected"
+	Outdated   Why = "outdated"
+	Needs      Why = "needs"
+	After      Why = "after"
+	Input      Why = "input"
+	Unfinished Why = "unfinished"
+)
+
+// Options apply to every run of an operation.
+type Options struct {
+	FansOut                                 map[string]bool
+	AllowUndone, UndoReused, RepeatOnceOnly bool
+	Queues                                  []string // a run with a job in any other queue is treated as absent; nil: all
+}
+
+// Request says where a plan starts.
+type Request struct {
+	Options
+
+	Trees    []tree.ID // to rerun
+	Examined []tree.ID // of these and of what was built on them, only the outdated steps are repeated
+	From     tree.ID
+	FromKey  string
+	Again    bool // repeat the work of a tree even if a later run of its period has done so
+
+	Schedule string // of a backfill
+	Periods  []schedule.BackfillPeriod
+
+	Skip []string // PIPELINE:STEP, or a step of the selected runs
+}
+
+// Plan lists the runs that get a new tree.
+type Plan struct {
+	Runs     []Run // those of one schedule are adjacent, and in the order of their periods
+	LeftOut  []LeftOut
+	Warnings []string
+}
+
+// Steps counts the steps that run.
+func (p *Plan) Steps() (n int64) {
+	for _, r := range p.Runs {
+		n += int64(len(r.Steps))
+	}
+	return n
+}
+
+// scope is how much of a run the operator has selected.
+type scope string
+
+const (
+	someSteps scope = ""
+	wholeTree scope = "tree"
+	newRun    scope = "new"  // a backfill runs the current definition
+	restOfRun scope = "rest" // a backfill continues a cancelled run
+)
+
+// Run is the part of a plan for one period. An operation stores it as JSON until its turn.
+type Run struct {
+	Schedule string        `json:"schedule"`
+	Period   period.Period `json:"period"`
+	Name     string        `json:"name"`          // of the period
+	Tree     tree.ID       `json:"tree,omitzero"` // the current one; 0: none
+	Steps    []Step        `json:"steps"`
+	Skipped  []string      `json:"skipped,omitempty"`
+
+	Scope     scope     `json:"scope,omitzero"`
+	From      tree.ID   `json:"from,omitzero"`       // a selected job below a step
+	Starts    []string  `json:"starts,omitempty"`    // the steps from which the others follow
+	Upstreams []string  `json:"upstreams,omitempty"` // the schedules with repeated steps that the skipped steps need
+	Earlier   []tree.ID `json:"earlier,omitempty"`   // further trees of the period that a backfill supersedes
+	Stopped   bool      `json:"stopped,omitzero"`    // it runs although it was cancelled or given up
+
+	FromDefinition       bool `json:"-"`
+	CancelledJobs        int  `json:"-"`
+	CancelledDeadLetters int  `json:"-"`
+}
+
+// Step is a step that runs. A run without steps has one with an empty name.
+type Step struct {
+	Name string `json:"name"`
+	Why  Why    `json:"why"`
+}
+
+// LeftOut is a run with steps that should be repeated, but cannot be.
+type LeftOut struct {
+	Schedule string
+	Period   string
+	Tree     tree.ID
+	Because  deadletter.RefusedBecause
+	Detail   string
+}

@@ -1,0 +1,288 @@
+package downstream
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/period"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
+)
+
+// planner makes one plan.
+type planner struct {
+	*reader
+	Plan
+	request Request
+
+	sources  []string // the schedules of the selection
+	selected []*step
+	examined []*step // from which outdated steps are sought
+	outdated []*step
+
+	reached  []*run // in the order of the search
+	refused  map[*run]bool
+	warnings map[string][]string // the runs to which each applies
+}
+
+// NewPlan finds the steps to repeat, in one snapshot and without locks. Errors: [jobsql.ErrBadFilter] for a step that cannot be skipped.
+func NewPlan(ctx context.Context, db *pgdb.DB, request Request) (plan *Plan, err error) {
+	err = db.Transact(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, Snapshot: true}, func(tx pgx.Tx) error {
+		p := &planner{reader: newReader(db, pgdb.PgxTx(tx), request.Options), request: request, refused: map[*run]bool{}, warnings: map[string][]string{}}
+		err := p.plan(ctx)
+		plan = new(p.Plan)
+		return err
+	})
+	return plan, err
+}
+
+func (p *planner) plan(ctx context.Context) error {
+	if p.request.Schedule != "" {
+		p.sources = []string{p.request.Schedule}
+	}
+	if err := p.selectPeriods(ctx); err != nil {
+		return err
+	}
+	if err := p.selectTrees(ctx, p.request.Trees, false); err != nil {
+		return err
+	}
+	if err := p.selectTrees(ctx, p.request.Examined, true); err != nil {
+		return err
+	}
+	p.sources = pgdb.SortedUnique(p.sources)
+	if err := p.findOutdated(ctx); err != nil {
+		return err
+	}
+	if err := p.search(ctx); err != nil {
+		return err
+	}
+	if err := p.checkSkips(ctx); err != nil {
+		return err
+	}
+	for { // a run that is left out repeats nothing, so what was built on it is not reached
+		before := len(p.refused)
+		results, err := p.checkRuns(ctx)
+		if err != nil {
+			return err
+		}
+		if len(p.refused) == before {
+			p.describe(results)
+			return nil
+		}
+		if err := p.search(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// eachUser calls visit for the steps that need any of the given ones.
+func (p *planner) eachUser(ctx context.Context, steps []*step, visit func(needed, s *step, u user)) error {
+	if err := p.readUsers(ctx, steps); err != nil {
+		return err
+	}
+	usersOf := func(s *step) []user { return slices.Concat(s.run.users[s.name], s.run.users[""]) }
+	var keys []key
+	for _, s := range steps {
+		for _, u := range usersOf(s) {
+			keys = append(keys, u.key)
+		}
+	}
+	if err := p.read(ctx, keys); err != nil {
+		return err
+	}
+	for _, needed := range steps {
+		for _, u := range usersOf(needed) {
+			for _, s := range p.runs[u.key].byName[u.step] { // a hidden run has none
+				visit(needed, s, u)
+			}
+		}
+	}
+	return nil
+}
+
+// findOutdated finds the outdated steps among the examined ones and all that was built on them.
+func (p *planner) findOutdated(ctx context.Context) error {
+	seen := map[*step]bool{}
+	var next []*step
+	var reach func(s *step, outdated bool)
+	reach = func(s *step, outdated bool) {
+		if outdated && slices.Contains(s.run.marked, s.name) {
+			p.warn(s.run, fmt.Sprintf("outdated steps are left to bulk operation %d, which has yet to repeat them", s.run.markedBy))
+		} else if outdated {
+			p.outdated = append(p.outdated, s)
+		}
+		if seen[s] {
+			return
+		}
+		seen[s] = true
+		next = append(next, s)
+		for _, d := range s.dependents {
+			reach(d, false)
+		}
+	}
+	for _, s := range p.examined {
+		reach(s, s.outdated)
+	}
+	for len(next) > 0 {
+		level := next
+		next = nil
+		if err := p.eachUser(ctx, level, func(_, s *step, u user) { reach(s, u.outdated) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// search decides which steps run. A step that has not started is passed over: it will wait for the new run of what it needs.
+func (p *planner) search(ctx context.Context) error {
+	for _, r := range p.reached {
+		r.reset()
+	}
+	p.reached = nil
+	isReached := map[*run]bool{}
+	var next []*step
+	start := func(s *step, why Why) {
+		if p.refused[s.run] || (s.run.scope != someSteps && s.run.fromDefinition && s.isRemoved()) {
+			return
+		}
+		if !isReached[s.run] {
+			isReached[s.run] = true
+			p.reached = append(p.reached, s.run)
+			p.applySkips(s.run)
+		}
+		if why != Outdated || !s.isSkipped() || !s.wasSkipped() { // otherwise the same request has already repeated the steps after it
+			s.start(why, func(s *step) { next = append(next, s) })
+		}
+	}
+	for _, s := range p.selected {
+		start(s, Selected)
+	}
+	for _, s := range p.outdated {
+		start(s, Outdated)
+	}
+	for len(next) > 0 {
+		level := next
+		next = nil
+		err := p.eachUser(ctx, level, func(needed, s *step, u user) {
+			if u.released && s.started {
+				start(s, Needs)
+			}
+			s.run.upstreams = pgdb.Union(s.run.upstreams, []string{needed.run.schedule})
+			if s.why == Selected && s.run.from != 0 { // all of the step was built on the old data
+				s.run.from = 0
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkRuns leaves out the runs that cannot be repeated, and returns the dry runs of the others that need one.
+func (p *planner) checkRuns(ctx context.Context) (map[*run]rerun.Result, error) {
+	results := map[*run]rerun.Result{}
+	for _, r := range p.reached {
+		if !r.repeats {
+			continue
+		}
+		err := r.check(p.Options)
+		if err == nil && r.needsDryRun() {
+			results[r], err = p.insert(ctx, r, 0, jobsql.By{})
+		}
+		if p.leaveOut(LeftOut{Schedule: r.schedule, Period: r.name(), Tree: r.root}, err) {
+			p.refused[r] = true
+		} else if err != nil {
+			return nil, fmt.Errorf("tree %d: %w", r.root, err)
+		}
+	}
+	return results, nil
+}
+
+// leaveOut reports whether err is a refusal, and if so lists the run.
+func (p *planner) leaveOut(l LeftOut, err error) bool {
+	refusal, refused := rerun.AsRefusal(l.Tree, err)
+	if refused {
+		l.Because = refusal.Because
+		l.Detail = strings.TrimPrefix(refusal.Detail, fmt.Sprintf("tree %d: ", l.Tree))
+		p.LeftOut = append(p.LeftOut, l)
+	}
+	return refused
+}
+
+func (p *planner) warn(r *run, text string) {
+	p.warnings[text] = append(p.warnings[text], r.schedule+" "+r.name())
+}
+
+// describe fills in the plan.
+func (p *planner) describe(results map[*run]rerun.Result) {
+	place := map[string]int{}
+	for i, r := range slices.Backward(p.reached) {
+		place[r.schedule] = i
+	}
+	slices.SortFunc(p.reached, func(a, b *run) int {
+		return cmp.Or(cmp.Compare(place[a.schedule], place[b.schedule]), a.Start.Compare(b.Start), cmp.Compare(a.Position, b.Position))
+	})
+	var summary rerun.WarningSummary
+	for _, r := range p.reached {
+		p.warnOfRun(r)
+		if !r.repeats {
+			continue
+		}
+		summary.Add(results[r])
+		planned := Run{
+			Schedule: r.schedule, Period: r.period(), Name: r.name(), Tree: r.root, Scope: r.scope, From: r.from, Earlier: r.earlier,
+			Skipped: r.names(func(s *step) bool { return s.why != "" && s.isSkipped() }), Upstreams: r.upstreams,
+			Starts: r.names(func(s *step) bool { return s.isStart }), FromDefinition: r.fromDefinition,
+			CancelledJobs: results[r].CancelledJobs, CancelledDeadLetters: results[r].CancelledDeadLetters,
+			Stopped: r.givenUp || r.state == period.Cancelled,
+		}
+		for _, s := range r.steps {
+			if s.runs() {
+				planned.Steps = append(planned.Steps, Step{s.name, s.why})
+			}
+		}
+		p.Runs = append(p.Runs, planned)
+	}
+	for _, text := range slices.Sorted(maps.Keys(p.warnings)) {
+		p.Warnings = append(p.Warnings, text+" ("+listSome(pgdb.SortedUnique(p.warnings[text]), 3)+")")
+	}
+	p.Warnings = append(p.Warnings, summary.Lines()...)
+}
+
+func (r *run) period() period.Period {
+	return period.Period{Key: r.Key, Value: r.value, Tick: r.tick.UTC()}
+}
+
+func (p *planner) warnOfRun(r *run) {
+	for _, s := range r.steps {
+		switch {
+		case s.why == "":
+		case s.isSkipped():
+			p.warn(r, "the skipped step "+r.schedule+":"+s.name+" is not brought up to date, nor is a step that only needs it")
+		case s.why == Input:
+			p.warn(r, "further steps run because repeated steps read their results, which are not stored; skip one to go without its result")
+		case s.waived:
+			p.warn(r, "steps wait again for needs that were waived")
+		}
+	}
+	if !r.repeats {
+		return
+	}
+	if r.fromDefinition && r.scope != newRun {
+		p.warn(r, "runs whose jobs have expired get the current definition, and it is not known whether they had once-only effects")
+	}
+	if r.state == period.Running {
+		p.warn(r, "runs in progress are replaced as soon as none of their jobs is running")
+	}
+	if r.markedBy != 0 {
+		p.warn(r, fmt.Sprintf("bulk operation %d has yet to repeat steps of the same runs, and what needs those steps waits for it too", r.markedBy))
+	}
+}

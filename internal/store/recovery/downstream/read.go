@@ -1,0 +1,276 @@
+package downstream
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/needs"
+	"github.com/coppicehq/coppice/internal/store/base/period"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/treedoc"
+	"github.com/coppicehq/coppice/internal/util/cron"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// key names a period among those of all schedules.
+type key struct {
+	schedule string
+	period.Key
+}
+
+// keysSQL is the FROM item u of the periods that keyArgs lists.
+const keysSQL = `unnest($1::text[], $2::timestamptz[], $3::integer[], $4::text[]) WITH ORDINALITY AS u(schedule, starts_at, position, kind, n)`
+
+// isPeriod is true for a row of the period u.
+const isPeriod = `(schedule, starts_at, position, kind) = (u.schedule, u.starts_at, u.position, u.kind)`
+
+func keyArgs(keys []key) []any {
+	return []any{
+		pgdb.Column(keys, func(k key) string { return k.schedule }), pgdb.Column(keys, func(k key) time.Time { return k.Start }),
+		pgdb.Column(keys, func(k key) int32 { return int32(k.Position) }), pgdb.Column(keys, func(k key) string { return string(k.Kind) }),
+	}
+}
+
+func keysOf(runs []*run) []key { return pgdb.Column(runs, func(r *run) key { return r.key }) }
+
+// definition is what a schedule would insert now.
+type definition struct {
+	document *treedoc.Job
+	steps    []*tree.Spec // the root's children
+	zone     *time.Location
+	removed  bool
+}
+
+func nameOf(s *tree.Spec) string { return cmp.Or(s.ChildKey, s.Kind) }
+
+func (d *definition) has(name string) bool {
+	return slices.ContainsFunc(d.steps, func(s *tree.Spec) bool { return nameOf(s) == name })
+}
+
+// reader reads many runs with each statement, and each run once. It takes no locks.
+type reader struct {
+	Options
+	db          *pgdb.DB
+	tx          pgdb.Tx
+	runs        map[key]*run
+	definitions map[string]*definition // nil: there is no such schedule within the queues
+}
+
+func newReader(db *pgdb.DB, tx pgdb.Tx, o Options) *reader {
+	return &reader{Options: o, db: db, tx: tx, runs: map[key]*run{}, definitions: map[string]*definition{}}
+}
+
+func (r *reader) each(ctx context.Context, text string, args []any, scan func(pgdb.RowScanner) error) error {
+	return pgdb.QueryTx(ctx, r.tx, r.db.SQL(text), args, pgdb.EachRow(scan))
+}
+
+// definitionsSQL uses schedules_pkey.
+const definitionsSQL = `SELECT name, zone, removed_at IS NOT NULL, job::text FROM {s}.schedules
+	WHERE name = ANY ($1::text[]) AND (queues <@ $2::text[]) IS NOT FALSE`
+
+func (r *reader) readDefinitions(ctx context.Context, names []string) error {
+	var unknown []string
+	for _, name := range names {
+		if _, known := r.definitions[name]; !known {
+			r.definitions[name] = nil
+			unknown = append(unknown, name)
+		}
+	}
+	if unknown == nil {
+		return nil
+	}
+	return r.each(ctx, definitionsSQL, []any{unknown, r.Queues}, func(row pgdb.RowScanner) error {
+		d := &definition{}
+		var name, zone string
+		var document []byte
+		if err := row.Scan(&name, &zone, &d.removed, &document); err != nil {
+			return err
+		}
+		location, _ := cron.LoadZone(zone) // this program may not know it
+		d.zone = cmp.Or(location, time.UTC)
+		r.definitions[name] = d
+		return d.parse(document)
+	})
+}
+
+func (d *definition) parse(document []byte) (err error) {
+	if d.document, err = treedoc.Parse(document); err != nil {
+		return err
+	}
+	node, err := d.document.Node()
+	if err != nil {
+		return err
+	}
+	plan, err := tree.NewPlan(node)
+	if err != nil {
+		return err
+	}
+	for i := 1; i < len(plan.Specs); i++ {
+		if plan.Specs[i].Parent == 0 {
+			d.steps = append(d.steps, &plan.Specs[i])
+		}
+	}
+	return nil
+}
+
+// runsSQL reads the records of periods, with what operators have decided in any of their runs. It uses the primary keys and
+// period_runs_period.
+const runsSQL = `SELECT u.n, p.value, p.tick, coalesce(p.root_id, 0), p.state, p.given_up_at IS NOT NULL, coalesce(r.started_at, p.tick),
+		r.partial IS TRUE, r.undo_failed IS TRUE, (r.dismissed OR r.operator_completed) IS TRUE, d.dismissed IS TRUE, d.completed IS TRUE,
+		m.steps, coalesce(m.bulk, 0)
+	FROM ` + keysSQL + ` CROSS JOIN LATERAL (SELECT * FROM {s}.periods WHERE ` + isPeriod + ` OFFSET 0) p
+	LEFT JOIN LATERAL (SELECT * FROM {s}.period_runs WHERE root_id = p.root_id OFFSET 0) r ON true
+	CROSS JOIN LATERAL (SELECT bool_or(dismissed) AS dismissed, bool_or(operator_completed) AS completed FROM {s}.period_runs WHERE ` + isPeriod + `) d
+	CROSS JOIN LATERAL (SELECT array_agg(step) AS steps, max(bulk_id) AS bulk FROM {s}.need_repeats WHERE ` + isPeriod + `) m`
+
+// read reads those of the periods that are not known yet.
+func (r *reader) read(ctx context.Context, keys []key) error {
+	if err := r.readDefinitions(ctx, pgdb.Column(keys, func(k key) string { return k.schedule })); err != nil {
+		return err
+	}
+	var runs []*run
+	for _, k := range keys {
+		if r.runs[k] == nil {
+			d := r.definitions[k.schedule]
+			r.runs[k] = &run{key: k, definition: d, hidden: d == nil}
+			runs = append(runs, r.runs[k])
+		}
+	}
+	if runs == nil {
+		return nil
+	}
+	err := r.each(ctx, runsSQL, keyArgs(keysOf(runs)), func(row pgdb.RowScanner) error {
+		var n int
+		var c record
+		err := row.Scan(&n, &c.value, &c.tick, &c.root, &c.state, &c.givenUp, &c.startedAt, &c.partial, &c.undoFailed, &c.decided,
+			&c.everDismissed, &c.everCompletedByOperator, &c.marked, &c.markedBy)
+		if err == nil {
+			runs[n-1].record = c
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if err := r.readSteps(ctx, runs); err != nil {
+		return err
+	}
+	for _, run := range runs {
+		if !run.hidden {
+			run.arrange()
+		}
+	}
+	return nil
+}
+
+// stepsSQL reads the recorded steps of the trees $1. It uses the primary keys.
+const stepsSQL = `SELECT u.n, p.job_id, p.name, p.state, p.by_operator, p.reused, p.children > 0, p.has_result IS NOT FALSE AND p.state = 'completed',
+		p.has_result IS TRUE, d.outdated IS TRUE, d.waived IS TRUE
+	FROM unnest($1::bigint[]) WITH ORDINALITY AS u(root, n) CROSS JOIN LATERAL (SELECT * FROM {s}.period_steps WHERE root_id = u.root OFFSET 0) p
+	CROSS JOIN LATERAL (SELECT bool_or(` + needs.Outdated + `) AS outdated, bool_or(e.waived_at IS NOT NULL AND e.outdated_at IS NULL AND e.used_at IS NULL) AS waived
+		FROM {s}.need_steps s CROSS JOIN LATERAL (SELECT * FROM {s}.need_edges WHERE job_id = s.job_id OFFSET 0) e WHERE s.job_id = p.job_id) d
+	ORDER BY u.n, p.job_id`
+
+// jobsSQL reads the roots $1 and their steps, as far as they are stored. It uses the primary keys, history_id and the indexes of trees.
+var jobsSQL = sync.OnceValue(func() string {
+	from := func(table, facts string) string {
+		text := `SELECT id, kind, child_key, queue, meta, steps, effect, round, ` + facts + ` FROM {s}.` + table
+		return text + ` WHERE id = u.root UNION ALL ` + text + ` WHERE root_id = u.root AND parent_id = u.root AND parent_round IS NULL`
+	}
+	return `SELECT u.n, id, coalesce(child_key, kind), kind, queue, state, started, has_result, ` + jobsql.DeclaredAfter + `,
+		(steps IS NOT NULL OR effect IS NOT NULL OR round > 1 OR kind = '` + tree.SignalKind + `' OR ` + jobsql.HasUndoJob + `) IS TRUE
+	FROM unnest($1::bigint[]) WITH ORDINALITY AS u(root, n) CROSS JOIN LATERAL (
+		` + from("jobs", `'pending' AS state, state = 'running' OR (round > 0 AND (`+jobsql.Blocked+`) IS NOT TRUE) AS started, false AS has_result`) + `
+		UNION ALL ` + from("dead_jobs", `'dead', true, false`) + `
+		UNION ALL ` + from("history", `state, true, result IS NOT NULL`) + ` OFFSET 0) j ORDER BY u.n, id`
+})
+
+func (r *reader) readSteps(ctx context.Context, runs []*run) error {
+	args := []any{pgdb.Column(runs, func(run *run) int64 { return int64(run.root) })}
+	byID := map[tree.ID]*step{}
+	var n int
+	err := r.each(ctx, stepsSQL, args, func(row pgdb.RowScanner) error {
+		s := &step{started: true}
+		err := row.Scan(&n, &s.job, &s.name, &s.state, &s.byOperator, &s.reused, &s.hasChildren, &s.lost, &s.hadResult, &s.outdated, &s.waived)
+		if err != nil {
+			return err
+		}
+		byID[s.job] = s
+		runs[n-1].steps = append(runs[n-1].steps, s)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return r.each(ctx, jobsSQL(), args, func(row pgdb.RowScanner) error {
+		var j step
+		var kind, queue string
+		var special bool
+		if err := row.Scan(&n, &j.job, &j.name, &kind, &queue, &j.state, &j.started, &j.keepsResult, &j.after, &special); err != nil {
+			return err
+		}
+		run := runs[n-1]
+		run.special = run.special || special
+		run.hidden = run.hidden || (r.Queues != nil && !slices.Contains(r.Queues, queue))
+		if j.job == run.root {
+			run.rootKind = kind
+			return nil
+		}
+		s := byID[j.job]
+		if s == nil { // the record has only the first steps of a large run
+			s = &j
+			run.steps = append(run.steps, s)
+		}
+		s.stored = true
+		s.started = j.started || s.outdated
+		s.keepsResult = j.keepsResult
+		s.lost = s.hadResult && !j.keepsResult
+		s.after = j.after
+		return nil
+	})
+}
+
+// user is a step of a current run that needs another step.
+type user struct {
+	key
+	step               string
+	released, outdated bool
+}
+
+// usersSQL lists the steps that need the periods u. It uses need_edges_upstream and the primary keys.
+const usersSQL = `SELECT u.n, e.step, r.schedule, r.starts_at, r.position, r.kind, s.name, s.released_at IS NOT NULL, (` + needs.Outdated + `) IS TRUE
+	FROM ` + keysSQL + ` CROSS JOIN LATERAL (SELECT * FROM {s}.need_edges
+		WHERE (upstream, starts_at, position, kind) = (u.schedule, u.starts_at, u.position, u.kind) OFFSET 0) e
+	CROSS JOIN LATERAL (SELECT * FROM {s}.need_steps WHERE job_id = e.job_id OFFSET 0) s
+	CROSS JOIN LATERAL (SELECT * FROM {s}.period_runs WHERE root_id = s.root_id OFFSET 0) r
+	WHERE r.root_id = (SELECT root_id FROM {s}.periods WHERE (schedule, starts_at, position, kind) = (r.schedule, r.starts_at, r.position, r.kind))
+	ORDER BY r.schedule, s.job_id`
+
+// readUsers sets the users of the runs of some steps.
+func (r *reader) readUsers(ctx context.Context, steps []*step) error {
+	var runs []*run
+	for _, s := range steps {
+		if s.run.users == nil {
+			s.run.users = map[string][]user{}
+			runs = append(runs, s.run)
+		}
+	}
+	if runs == nil {
+		return nil
+	}
+	return r.each(ctx, usersSQL, keyArgs(keysOf(runs)), func(row pgdb.RowScanner) error {
+		var n int
+		var needed string
+		var u user
+		if err := row.Scan(&n, &needed, &u.schedule, &u.Start, &u.Position, &u.Kind, &u.step, &u.released, &u.outdated); err != nil {
+			return err
+		}
+		u.Start = u.Start.UTC()
+		runs[n-1].users[needed] = append(runs[n-1].users[needed], u)
+		return nil
+	})
+}

@@ -1,0 +1,140 @@
+package downstream
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/period"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
+	"github.com/coppicehq/coppice/internal/store/schedule"
+)
+
+// Operation is a bulk operation that carries out a plan.
+type Operation struct {
+	Options
+	ID        int64
+	StartedAt time.Time
+	By        jobsql.By
+}
+
+// These statements use the primary key of need_repeats. The operation's row protects its marks.
+const (
+	markSQL = `INSERT INTO {s}.need_repeats (schedule, starts_at, position, kind, step, bulk_id)
+		SELECT *, $6::bigint FROM unnest($1::text[], $2::timestamptz[], $3::integer[], $4::text[], $5::text[]) ON CONFLICT DO NOTHING`
+	unmarkSQL = `DELETE FROM {s}.need_repeats
+		WHERE (schedule, starts_at, position, kind) = ($1::text, $2::timestamptz, $3::integer, $4::text) AND bulk_id = $5::bigint`
+)
+
+// Mark makes the steps of a plan count as not completed, so that whatever needs them waits, in any order of the new trees. A trigger
+// removes the marks that are left when the operation ends.
+func Mark(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, bulk int64, p *Plan) error {
+	var keys []key
+	var names []string
+	for _, r := range p.Runs {
+		for _, s := range r.Steps {
+			if s.Why != Unfinished {
+				keys = append(keys, key{r.Schedule, r.Period.Key})
+				names = append(names, s.Name)
+			}
+		}
+	}
+	return db.ExecTx(ctx, tx, markSQL, append(keyArgs(keys), names, bulk)...)
+}
+
+// Unmark removes the marks of a run that the operation has repeated or refused.
+func Unmark(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, bulk int64, r Run) error {
+	return db.ExecTx(ctx, tx, unmarkSQL, r.Schedule, r.Period.Start, int32(r.Period.Position), string(r.Period.Kind), bulk)
+}
+
+// Repeat inserts the new tree of a planned run. The period may have changed since the plan, so it decides again, and refuses to repeat
+// any step that the plan did not show. The caller must roll tx back after an error. Locks: the schedule, and then as [rerun.Run].
+func (o Operation) Repeat(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, planned Run) (out rerun.Result, err error) {
+	if err := schedule.Lock(ctx, db, tx, planned.Schedule); err != nil {
+		return out, err
+	}
+	k := key{planned.Schedule, planned.Period.Key}
+	reader := newReader(db, tx, o.Options)
+	if err := reader.read(ctx, []key{k}); err != nil {
+		return out, err
+	}
+	r := reader.runs[k]
+	if r.hidden || (r.root == 0 && planned.Tree != 0) {
+		return out, rerun.Refuse(deadletter.RefusedNotRepeatable, "its schedule or its record has been deleted or moved")
+	}
+	o.follow(r, planned)
+	if !r.repeats {
+		return out, rerun.Refuse(deadletter.RefusedRerun, "tree %d has repeated these steps meanwhile", r.root)
+	}
+	for _, s := range r.steps {
+		isPlanned := slices.ContainsFunc(planned.Steps, func(p Step) bool { return p.Name == s.name })
+		if s.runs() && !isPlanned && s.state != period.Pending {
+			return out, rerun.Refuse(deadletter.RefusedNotRepeatable, "the step %q would run too, which the plan did not show; make a new plan", s.name)
+		}
+	}
+	if err := r.check(o.Options); err != nil {
+		return out, err
+	}
+	return reader.insert(ctx, r, o.ID, o.By)
+}
+
+// follow applies a plan to the run that its period has now.
+func (o Operation) follow(r *run, planned Run) {
+	isSameTree := r.root == planned.Tree
+	r.isSource = planned.Stopped
+	r.skip = planned.Skipped
+	r.upstreams = planned.Upstreams
+	if isSameTree {
+		r.scope = planned.Scope
+		r.from = planned.From
+		r.earlier = planned.Earlier
+		r.value = planned.Period.Value
+		r.tick = planned.Period.Tick
+		r.arrange()
+	} else if planned.Tree == 0 || planned.Scope == restOfRun { // another run has made the period up
+		return
+	}
+	starts := r.named(planned.Starts...)
+	if r.scope == wholeTree || r.scope == newRun {
+		starts = r.allSteps()
+	}
+	for _, s := range starts {
+		// In a tree that began after the operation, the marks have kept each step from running on the old data.
+		if isSameTree || s.reused || (s.wasSkipped() && !s.isSkipped()) || (s.started && r.startedAt.Before(o.StartedAt)) {
+			s.start(Selected, func(*step) {})
+		}
+	}
+}
+
+// insert inserts the new tree of a run whose steps are decided. If bulk is zero, it only checks.
+func (r *reader) insert(ctx context.Context, run *run, bulk int64, by jobsql.By) (rerun.Result, error) {
+	repair := rerun.Repair{
+		Options: rerun.Options{
+			From: run.from, FansOut: r.FansOut, AllowUndone: r.AllowUndone, UndoReused: r.UndoReused, DryRun: bulk == 0, Skip: run.skipped(),
+		},
+		Old: run.root, Bulk: bulk, RepeatOnceOnly: r.RepeatOnceOnly, Upstreams: run.upstreams, Whole: run.scope == wholeTree,
+		Planned: run.names(func(s *step) bool { return s.why != "" }),
+		Steps: run.names(func(s *step) bool {
+			isContinued := s.why == Unfinished || (run.scope == restOfRun && !s.isDone() && !s.outdated)
+			return s.why != "" && !isContinued && (s.why != Input || !s.isSkipped())
+		}),
+	}
+	if run.scope == restOfRun {
+		repair.Deadlines = run.definition.document
+	}
+	if !run.fromDefinition {
+		return repair.Copy(ctx, r.db, r.tx, by)
+	}
+	shape := rerun.Rebuilt{Schedule: run.schedule, Period: run.period(), IsStored: run.rootKind != "", Earlier: run.earlier}
+	for _, s := range run.steps {
+		if s.why == "" && s.job != 0 && !s.isRemoved() {
+			shape.Reused = append(shape.Reused, rerun.RecordedStep{
+				Job: s.job, Name: s.name, Skipped: s.state == period.Skipped, ByOperator: s.byOperator, HasResult: s.keepsResult,
+			})
+		}
+	}
+	return repair.Rebuild(ctx, r.db, r.tx, shape, by)
+}

@@ -1,0 +1,73 @@
+package downstream
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// skips reports whether an item of the option names a step of a schedule. Either name may contain a colon, so the item is not split.
+func (p *planner) skips(item, schedule, step string) bool {
+	return item == schedule+":"+step || (item == step && slices.Contains(p.sources, schedule))
+}
+
+func (p *planner) applySkips(r *run) {
+	for _, item := range p.request.Skip {
+		r.skip = pgdb.Union(r.skip, r.names(func(s *step) bool { return s.name != "" && p.skips(item, r.schedule, s.name) }))
+	}
+}
+
+// checkSkips refuses an item that names no step, because the step that was meant would run.
+func (p *planner) checkSkips(ctx context.Context) error {
+	for _, s := range p.selected {
+		if s.isSkipped() && s.run.scope == someSteps {
+			return fmt.Errorf("%w: cannot skip %q: the rerun starts from that step; start from a later one", jobsql.ErrBadFilter, s.name)
+		}
+	}
+	for _, item := range p.request.Skip {
+		isReached := slices.ContainsFunc(p.reached, func(r *run) bool {
+			return slices.ContainsFunc(r.steps, func(s *step) bool { return s.why != "" && s.isSkipped() && p.skips(item, r.schedule, s.name) })
+		})
+		if isReached || len(p.sources) == 0 {
+			continue
+		}
+		if err := p.checkUnreached(ctx, item); err != nil {
+			return err
+		}
+		p.Warnings = append(p.Warnings, fmt.Sprintf("the step to skip, %s, is not among those to repeat", item))
+	}
+	return nil
+}
+
+func (p *planner) checkUnreached(ctx context.Context, item string) error {
+	names := slices.Clone(p.sources)
+	for i, c := range item {
+		if c == ':' {
+			names = append(names, item[:i])
+		}
+	}
+	if err := p.readDefinitions(ctx, names); err != nil {
+		return err
+	}
+	problem := "there is no such pipeline"
+	for _, name := range names {
+		if p.definitions[name] == nil {
+			continue
+		}
+		steps := pgdb.Column(p.definitions[name].steps, nameOf)
+		switch {
+		case slices.ContainsFunc(steps, func(step string) bool { return p.skips(item, name, step) }):
+			return nil
+		case strings.HasPrefix(item, name+":"):
+			problem = name + " has no such step; " + listSteps(steps)
+		case !strings.Contains(item, ":"):
+			problem = name + " has no such step; " + listSteps(steps) + "; for a step of another pipeline, write PIPELINE:STEP"
+		}
+	}
+	return fmt.Errorf("%w: cannot skip %q: %s", jobsql.ErrBadFilter, tree.Clip(item, 200), problem)
+}

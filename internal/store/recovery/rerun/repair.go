@@ -1,0 +1,193 @@
+package rerun
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/coppicehq/coppice/internal/params"
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
+	"github.com/coppicehq/coppice/internal/store/schedule"
+	"github.com/coppicehq/coppice/internal/treedoc"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Repair is the rerun of several steps of a scheduled run, for package downstream. It replaces a live tree at a moment when none of
+// its jobs is running, because that tree may itself be waiting for the repair.
+type Repair struct {
+	Options // From is a job below one of the steps, or zero
+
+	Old            tree.ID
+	Whole          bool
+	Steps          []string     // start over
+	Planned        []string     // may run; they include Steps
+	Upstreams      []string     // the steps after a skipped one take over its needs of these schedules
+	Deadlines      *treedoc.Job // the definition whose deadlines apply; nil: those of the old tree
+	RepeatOnceOnly bool
+	Bulk           int64
+}
+
+// Refuse returns an error for which [AsRefusal] gives the reason.
+func Refuse(because deadletter.RefusedBecause, format string, args ...any) error {
+	return refuseAs(because, format, args...)
+}
+
+// stepName is the name of a child of the root in the record.
+func (j *job) stepName() string { return cmp.Or(j.Key, j.Kind) }
+
+// step returns the child of the root that is the job or its ancestor.
+func (j *job) step() *job {
+	for j.depth > 1 {
+		j = j.parent
+	}
+	return j
+}
+
+// FindStep returns the step with the job that the options name, and that job if it is below the step. It takes no locks.
+func FindStep(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID, o Options) (name string, below tree.ID, err error) {
+	jobs, err := read(ctx, db, tx, root, maxJobs, func(*job) error { return nil })
+	if err != nil {
+		return "", 0, err
+	}
+	from, err := find(jobs, o)
+	if err != nil {
+		return "", 0, err
+	}
+	if from.depth > 1 {
+		below = from.ID
+	}
+	return from.step().stepName(), below, nil
+}
+
+// Copy makes the new tree from the old one. Unless it is a dry run, tx has locked the schedule. Locks: as [Run].
+func (r *Repair) Copy(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, by jobsql.By) (Result, error) {
+	o := r.Options
+	o.Replace = true
+	out, err := runRepair(ctx, db, tx, r.Old, o, r, by)
+	switch {
+	case err != nil:
+		return out, err
+	case out.OnceOnly > 0 && !r.RepeatOnceOnly:
+		return out, refuseOnceOnly(out)
+	case r.DryRun:
+		return out, nil
+	}
+	return out, r.finish(ctx, db, tx, out.Tree)
+}
+
+// request marks the steps to repeat, and returns the job that the rerun starts from, given the one that its options name.
+func (r *Repair) request(root, named *job) *job {
+	if r == nil || r.Whole {
+		return named
+	}
+	for _, j := range root.children {
+		if j.parentRound != 0 || j == named.step() || !slices.Contains(r.Steps, j.stepName()) {
+			continue
+		}
+		j.requested = true
+		if named == root && !slices.Contains(r.Skip, j.Key) {
+			named = j
+		}
+	}
+	if named == root {
+		return &job{} // only the unfinished jobs run
+	}
+	return named
+}
+
+// checkPlanned refuses to repeat a completed step that the caller did not foresee.
+func (r *Repair) checkPlanned(root *job) error {
+	if r == nil {
+		return nil
+	}
+	for _, j := range root.children {
+		if j.parentRound == 0 && j.hasResult() && j.repeatsWork() && !slices.Contains(r.Planned, j.stepName()) {
+			return refuse("%v would have to run too; rerun the whole tree", j)
+		}
+	}
+	return nil
+}
+
+// adjust changes the new tree before its steps are skipped.
+func (r *Repair) adjust(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root *job) error {
+	if r == nil {
+		return nil
+	}
+	if err := r.passOnNeeds(ctx, db, tx, root.next.id); err != nil || r.Deadlines == nil {
+		return err
+	}
+	definition, err := planOf(r.Deadlines)
+	if err != nil || !fitsDefinition(root, definition) {
+		return err
+	}
+	return setDeadlines(ctx, db, tx, root, definition)
+}
+
+func planOf(document *treedoc.Job) (*tree.Plan, error) {
+	node, err := document.Node()
+	if err != nil {
+		return nil, err
+	}
+	return tree.NewPlan(node)
+}
+
+// assignSQL makes the new tree $1 a tree of operation $2. It uses the primary keys, and the row of the original is locked.
+const assignSQL = `WITH outcome AS (
+		INSERT INTO {s}.rerun_outcomes (root_id, bulk_id) VALUES ($1::bigint, $2::bigint)
+	) UPDATE {s}.reruns SET bulk_id = $2::bigint WHERE root_id = (SELECT original_id FROM {s}.reruns WHERE root_id = $1::bigint)`
+
+func (r *Repair) finish(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID) error {
+	if err := db.ExecTx(ctx, tx, assignSQL, int64(root), r.Bulk); err != nil {
+		return err
+	}
+	return schedule.TakeTurn(ctx, db, tx, root)
+}
+
+// busyJobSQL finds a live job of tree $1 that would lose something if the tree were replaced: its attempt, its progress between two
+// attempts, or an operator's hold. It uses the primary keys and jobs_tree, without locks.
+const busyJobSQL = `SELECT id, CASE WHEN held AND state <> 'running' THEN 'held' ELSE 'in progress' END
+	FROM (SELECT * FROM {s}.jobs WHERE id = $1::bigint UNION ALL SELECT * FROM {s}.jobs WHERE root_id = $1::bigint AND parent_id IS NOT NULL) j
+	WHERE state = 'running' OR closing IS NOT NULL OR (state <> 'waiting' AND NOT held AND (steps IS NOT NULL OR checkpoint IS NOT NULL))
+		OR (held AND (hold_below OR NOT EXISTS (SELECT FROM {s}.schedule_waits
+			WHERE schedule = (SELECT schedule FROM {s}.period_runs WHERE root_id = $1::bigint) AND root_id = $1::bigint))) LIMIT 1`
+
+func checkIdle(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID) error {
+	var id tree.ID
+	var state string
+	if err := pgdb.QueryTx(ctx, tx, db.SQL(busyJobSQL), []any{int64(root)}, pgdb.ScanTxRow(&id, &state)); err != nil || id == 0 {
+		return err
+	}
+	return refuseAs(deadletter.RefusedBusy, "job %d is %s", id, state)
+}
+
+// ReadsResults reports whether a root of this kind may compute something from the results of its steps.
+func ReadsResults(rootKind string) bool {
+	return rootKind != tree.GroupKind && !strings.HasPrefix(rootKind, params.RootKindPrefix)
+}
+
+// lostResultsSQL lists the steps of the trees $1 that were reused after their results had expired. It uses period_steps_pkey and history_id,
+// without locks.
+const lostResultsSQL = `SELECT job_id FROM {s}.period_steps s WHERE root_id = ANY ($1::bigint[]) AND reused AND has_result
+	AND (SELECT result IS NULL FROM {s}.history WHERE id = s.job_id LIMIT 1)`
+
+// checkLostResults refuses to run a job without an input that it once had.
+func checkLostResults(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job) error {
+	steps := jobs[0].children
+	if !slices.ContainsFunc(steps, func(j *job) bool { return j.copyOf != 0 }) {
+		return nil
+	}
+	ids, err := db.QueryIDsTx(ctx, tx, lostResultsSQL, []int64{int64(jobs[0].ID)})
+	for _, id := range ids {
+		lost := byID(jobs, tree.ID(id))
+		if lost == nil || lost.next.action == repeat || lost.skippedWith != nil {
+			continue
+		}
+		if lost.runs() || slices.ContainsFunc(steps, func(j *job) bool { return j.repeatsWork() && slices.Contains(j.after, lost.Key) }) {
+			return refuse("the result of %v has expired, and a repeated job reads it; start from that step", lost)
+		}
+	}
+	return err
+}

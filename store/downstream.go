@@ -1,0 +1,119 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
+	"github.com/coppicehq/coppice/internal/store/recovery/downstream"
+	"github.com/coppicehq/coppice/internal/store/schedule"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// DownstreamSpec selects work of scheduled runs, which is repeated with the steps that needed it (tree.Needs) and the steps after
+// those, through all schedules and periods. Set one of Tree, Where and Schedule. If the selected work has been repeated already, or a
+// backfill would leave it out, only the outdated steps run.
+type DownstreamSpec struct {
+	Tree    tree.ID  // a run, whose jobs may have expired
+	Where   []string // as in [RerunBulkSpec]
+	From    tree.ID  // with Tree, as in [RerunOptions]
+	FromKey string   // with Tree or Where, likewise
+	Again   bool     // repeat the selected work even if a later run has done so
+
+	Schedule            string    // to backfill
+	FirstTick, LastTick time.Time // From and To of schedule.BackfillOptions
+	Periods             string    // as in those options
+	Missing             bool      // likewise
+	Rerun               bool      // likewise
+
+	// Skip names steps as SCHEDULE:STEP, or by the key alone in the selected schedules. The steps after them run without their results.
+	// Steps that only need them do not run.
+	Skip []string
+
+	FansOut        map[string]bool // as in [RerunBulkSpec]
+	AllowUndone    bool            // likewise
+	UndoReused     bool            // likewise
+	RepeatOnceOnly bool            // likewise
+	Pace           float64         // likewise
+	Owner          string          // likewise
+	Queues         []string        // runs with steps in other queues are neither listed nor repeated; nil: any
+}
+
+// DownstreamPlan is the result of [Store.PlanDownstream].
+type DownstreamPlan struct {
+	Runs     []DownstreamRun     // each gets one new tree, which reuses its other steps
+	LeftOut  []DownstreamRefusal // their steps stay outdated
+	Warnings []string            // for people; the wording may change
+
+	part bulk.Part
+}
+
+// DownstreamRun is a run that has steps to repeat.
+type DownstreamRun struct {
+	Schedule string
+	Period   string  // as in [Rerun]
+	Tree     tree.ID // the period's current tree; zero: none
+	Steps    []DownstreamStep
+	Skipped  []string // the steps that would have run, but for Skip
+
+	FromDefinition       bool // the new tree has the schedule's current definition, because of a backfill or expired jobs
+	CancelledJobs        int  // the live jobs of the old tree
+	CancelledDeadLetters int  // its dead letters whose work runs again
+}
+
+// DownstreamStep is a step that runs.
+type DownstreamStep struct {
+	Name string // its key, or else its kind; "": the run has no steps
+	// Why is selected; outdated; needs or after, if it follows a repeated step in that way; input, if a repeated step reads its result
+	// and that is not stored; or unfinished.
+	Why string
+}
+
+// DownstreamRefusal is a run that cannot be repeated.
+type DownstreamRefusal struct {
+	Schedule string // "": the tree is no run of a period
+	Period   string
+	Tree     tree.ID
+	Because  RefusedBecause
+	Detail   string // for people
+}
+
+// PlanDownstream lists every step that [Store.StartDownstream] would run, and changes nothing. Errors: [ErrBadFilter]; with Tree,
+// [ErrNotFound] and [ErrRerunRefused]; with Schedule, those of a backfill.
+func (s *Store) PlanDownstream(ctx context.Context, spec DownstreamSpec) (DownstreamPlan, error) {
+	p, err := bulk.PlanDownstream(ctx, s.db, bulk.DownstreamSpec{
+		RerunSpec: bulk.RerunSpec{
+			Where: spec.Where, Queues: spec.Queues, FromKey: spec.FromKey, FansOut: spec.FansOut, AllowUndone: spec.AllowUndone,
+			UndoReused: spec.UndoReused, Again: spec.Again, RepeatOnceOnly: spec.RepeatOnceOnly, Pace: spec.Pace, Owner: spec.Owner, Skip: spec.Skip,
+		},
+		Tree: spec.Tree, From: spec.From, Schedule: spec.Schedule,
+		Backfill: schedule.BackfillOptions{From: spec.FirstTick, To: spec.LastTick, Periods: spec.Periods, Missing: spec.Missing, Rerun: spec.Rerun},
+	})
+	if err != nil {
+		return DownstreamPlan{}, err
+	}
+	return DownstreamPlan{
+		Runs: pgdb.Column(p.Runs, newDownstreamRun), Warnings: p.Warnings, part: p.Part,
+		LeftOut: pgdb.Column(p.LeftOut, func(l downstream.LeftOut) DownstreamRefusal { return DownstreamRefusal(l) }),
+	}, nil
+}
+
+func newDownstreamRun(r downstream.Run) DownstreamRun {
+	return DownstreamRun{
+		Schedule: r.Schedule, Period: r.Name, Tree: r.Tree, Skipped: slices.Clone(r.Skipped), FromDefinition: r.FromDefinition,
+		CancelledJobs: r.CancelledJobs, CancelledDeadLetters: r.CancelledDeadLetters,
+		Steps: pgdb.Column(r.Steps, func(s downstream.Step) DownstreamStep { return DownstreamStep{s.Name, string(s.Why)} }),
+	}
+}
+
+// StartDownstream starts a bulk rerun that repeats at most the steps that [Store.PlanDownstream] returned, each once and in order.
+// Changes to the plan's fields have no effect. Reapers or [Store.RunBulk] insert the new trees, without insert hooks.
+func (s *Store) StartDownstream(ctx context.Context, plan DownstreamPlan, by By) (*Bulk, error) {
+	if plan.part.Rerun == nil {
+		return nil, errors.New("start a bulk operation: the plan must come from PlanDownstream")
+	}
+	return bulk.StartParts(ctx, s.db, []bulk.Part{plan.part}, nil, by)
+}
