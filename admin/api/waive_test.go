@@ -27,6 +27,7 @@ func TestNeedsRevealAndChangeNothingOutsideTheQueues(t *testing.T) {
 		roots[name] = decode[view.ScheduleTrigger](f.post("/schedules/"+name+"/trigger", object{"params": object{"day": "2025-03-05"}})).Run.Job
 		upstream = name
 	}
+	f.post("/needs/waive", object{"job": roots["report"] + 1, "dry_run": true}).requireProblem(409, "wrong-schedule-state") // no scheduler has run
 	dead := f.KillWithError(f.Worker(), "source", "failed")
 	_, err := schedule.ForStore(f.Store, nil).RunDue(t.Context())
 	require.NoError(t, err)

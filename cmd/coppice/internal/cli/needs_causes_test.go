@@ -12,6 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine/schedule"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/enqueue"
 	"github.com/coppicehq/coppice/internal/testutil/storetest"
 	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/view"
@@ -166,6 +168,9 @@ func TestEachCauseOfAWaitHasAWayOut(t *testing.T) {
 	}{
 		{"held", "load", "start;tree hold ROOT", false, false},
 		{"paused_queue", "load", "start;queue pause UP", false, false},
+		{"dead", "load", "start;tree dead-letter ROOT", false, false},
+		{"dead", "load", "start;fan out;kill", false, false},
+		{"signal", "load", "schedule update UP --cron @manual", false, false},
 		{"signal", "approve", "start", false, false},
 		{"missing", "load", skipped + "'missed', true)", false, false},
 		{"paused_tick", "load", skipped + "'paused', true)", true, false},
@@ -185,7 +190,7 @@ func TestEachCauseOfAWaitHasAWayOut(t *testing.T) {
 		up := fmt.Sprint("up", i)
 		down := fmt.Sprint("down", i)
 		needed := "load"
-		if c.because == "signal" {
+		if c.step == "approve" {
 			needed = c.step
 		}
 		f.define(up, c.step)
@@ -197,6 +202,10 @@ func TestEachCauseOfAWaitHasAWayOut(t *testing.T) {
 				upstream = f.start(up, 1)
 			case action == "kill":
 				f.jobs.Kill(f.worker, up, 1)
+			case action == "fan out":
+				fence := f.jobs.MustClaim(f.worker, up, 1)[0].Fence
+				_, err := enqueue.FanOut(t.Context(), pgdb.Of(f.store), f.worker, fence, f.jobs.MustFanOut(storetest.Tasks(2, tree.Queue(up))...))
+				require.NoError(t, err)
 			case action == "drain":
 				f.drain(up)
 			case strings.Contains(action, "{s}"):
@@ -220,6 +229,34 @@ func TestEachCauseOfAWaitHasAWayOut(t *testing.T) {
 		f.drain(up, down)
 		require.Equal(t, tree.Completed, f.shownJob(root.String()).State)
 	}
+}
+
+func TestAQueuedRunLeadsToTheStalledRunAheadOfIt(t *testing.T) {
+	t.Parallel()
+	f := newFeeders(t)
+	f.define("orders", "load")
+	f.define("report", "total orders:load")
+	f.schedule("update orders --continue-on-failure=false --overlap wait --yes").ok()
+	failed := f.start("orders", 1) + 1
+	f.jobs.Kill(f.worker, "orders", 1)
+	f.exec(`UPDATE {s}.schedules SET cursor_at = '2025-03-02 12:00Z', due_at = now(), end_at = '2025-03-03 12:00Z', on_missed = 'all' WHERE name = 'orders'`)
+	require.Equal(t, failed, f.needsOf(f.start("report", 2)).Cause.Job)
+	require.Equal(t, 1, f.needsOf(failed).Blocks.Steps)
+}
+
+func TestNeedsAreExplainedAndWaivedInACluster(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	r := newClusterReader(t)
+	f := feeders{fixture: &fixture{console: r.console, store: r.cluster.Store}}
+	f.define("report", "total nowhere:load")
+	root := f.start("report", 1)
+	require.Contains(t, r.get(200, "/schedules/report/grid"), "unknown_schedule")
+	require.Contains(t, r.get(200, "/jobs/"+root.String()+"/explain"), "unknown_schedule")
+	require.Contains(t, f.schedule("show report").ok(), "total needs nowhere:load (unknown)")
+	f.follow(f.problems("unmet_need")[0].Command)
+	f.release()
+	require.Equal(t, tree.Ready, f.shownJob((root + 1).String()).State)
 }
 
 func TestAWaitThatPassesByItselfIsNoProblem(t *testing.T) {

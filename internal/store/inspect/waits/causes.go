@@ -117,7 +117,7 @@ func (u *unmetRow) describe(partial bool) cause {
 	case u.removed:
 		return ofPeriod(becauseRemoved, "cannot run, because its program no longer declares the schedule", "schedule", "show", u.Schedule)
 	case u.tick == nil:
-		return ofPeriod(becauseNoPeriod, "has no period that fits ("+u.problem+")", "schedule", "show", u.Schedule)
+		return ofPeriod(becauseNoPeriod, "cannot meet a need: "+u.problem, "schedule", "show", u.Schedule)
 	case !u.declared:
 		return ofStep(becauseUnknownStep, "is not a step of that schedule", "schedule", "show", u.Schedule)
 	case u.state == "queued" && u.paused:
@@ -134,6 +134,8 @@ func (u *unmetRow) describe(partial bool) cause {
 		return ofPeriod(becauseNoPeriod, "has no recorded outcome", u.start(true)...)
 	case u.Job == 0:
 		return ofStep(becauseUnknownStep, "is not a step of that period's run", u.start(true)...)
+	case u.stepState == "completed":
+		return ofPeriod(becauseCancelled, "was undone", u.start(false)...)
 	case u.state == "cancelled":
 		return ofPeriod(becauseCancelled, "was cancelled", u.start(false)...)
 	}

@@ -36,6 +36,7 @@ type link struct {
 type graph struct {
 	nodes   []*node
 	byJob   map[tree.ID]*node
+	failed  map[tree.ID]*node // by run: a step that has a dead letter
 	hidden  *node
 	partial bool
 }
@@ -43,7 +44,7 @@ type graph struct {
 func hiddenRef() tree.StepRef { return tree.StepRef{Schedule: jobsql.Hidden} }
 
 func (r Reader) newGraph(s snapshot) *graph {
-	g := &graph{byJob: make(map[tree.ID]*node, len(s.jobs)), partial: s.partial}
+	g := &graph{byJob: make(map[tree.ID]*node, len(s.jobs)), failed: map[tree.ID]*node{}, partial: s.partial}
 	g.hidden = &node{StepRef: hiddenRef(), cause: cause{because: becauseHidden, fact: "is in other queues"}}
 	steps := map[tree.ID][]*jobRow{}
 	for i := range s.jobs {
@@ -52,6 +53,9 @@ func (r Reader) newGraph(s snapshot) *graph {
 		g.byJob[j.Job] = g.hidden
 		if r.allows(j.scheduleQueues...) && r.allows(j.queue, j.leafQueue) {
 			g.byJob[j.Job] = g.add(&node{StepRef: j.StepRef, job: j})
+		}
+		if j.state == tree.Dead && !j.failedFast && !j.optional {
+			g.failed[j.Tree] = g.byJob[j.Job]
 		}
 	}
 	for _, root := range slices.Sorted(maps.Keys(steps)) {
@@ -69,6 +73,9 @@ func (r Reader) newGraph(s snapshot) *graph {
 	for _, n := range g.nodes {
 		if n.job != nil && n.waitsFor == nil {
 			n.cause = n.job.describe()
+			if n.cause.because == becauseQueued {
+				g.link(n, g.failed[n.job.ahead], false)
+			}
 		}
 	}
 	for _, n := range g.nodes {
@@ -92,21 +99,16 @@ func (g *graph) link(from, to *node, need bool) {
 // linkRun adds the waits among the jobs of one run.
 func (g *graph) linkRun(jobs []*jobRow) {
 	byKey := map[string]*node{}
-	var failure *node // for which other jobs failed fast
 	for _, j := range jobs {
-		if j.dead && j.optional {
-			continue
-		}
-		byKey[j.key] = g.byJob[j.Job]
-		if j.dead && !j.failedFast {
-			failure = g.byJob[j.Job]
+		if !j.dead || !j.optional {
+			byKey[j.key] = g.byJob[j.Job]
 		}
 	}
 	for _, j := range jobs {
 		n := g.byJob[j.Job]
 		switch {
 		case j.dead && j.failedFast:
-			g.link(n, failure, false)
+			g.link(n, g.failed[j.Tree], false)
 		case j.dead:
 		case j.Job == j.Tree:
 			for _, step := range jobs {
@@ -124,7 +126,8 @@ func (g *graph) linkRun(jobs []*jobRow) {
 
 // neededNode returns the node of a need's job if it has one, and otherwise a new node.
 func (g *graph) neededNode(u unmetRow) *node {
-	if u.stepState == "unlisted" { // the record is full, so the whole run counts
+	undone := u.bulk == 0 && (u.stepState == "completed" || u.stepState == "skipped")
+	if undone || u.stepState == "unlisted" { // the whole run counts; a full record does not list every step
 		u.Job = u.Tree
 	}
 	if n := g.byJob[u.Job]; n != nil && (u.bulk == 0 || n == g.hidden) {
@@ -138,7 +141,7 @@ func (g *graph) neededNode(u unmetRow) *node {
 		n.Step = ""
 		n.Job = n.Tree
 	}
-	g.link(n, g.byJob[u.ahead], false)
+	g.link(n, g.failed[u.ahead], false)
 	return n
 }
 

@@ -40,7 +40,8 @@ type jobRow struct {
 	after          []string
 
 	dead, stalled, blocked, optional, waits bool
-	givenUp, awaitsTurn                     bool // its run
+	givenUp, awaitsTurn                     bool    // its run
+	ahead                                   tree.ID // a stalled run that keeps its own from its turn
 
 	// The rest describes the job that decides how it goes on: itself, or a descendant.
 	leaf                 tree.ID
@@ -58,6 +59,10 @@ const (
 	runPeriod   = `coalesce(r.value, r.named_value, '')`
 	joinCurrent = ` LEFT JOIN LATERAL (SELECT * FROM {s}.periods p WHERE (p.schedule, p.starts_at, p.position, p.kind) =
 		(r.schedule, r.starts_at, r.position, r.kind) AND p.root_id = r.root_id OFFSET 0) p ON true `
+
+	// stalledAhead is the stalled run behind which the other runs of schedule c wait. It uses periods_attention.
+	stalledAhead = `(SELECT root_id FROM {s}.periods WHERE schedule = c.name AND state = 'stalled'
+		AND NOT c.continue_on_failure AND c.on_overlap IN ('skip', 'queue', 'wait') ORDER BY starts_at LIMIT 1)`
 
 	jobColumns = `id, child_key, kind, queue, state, held, hold_below, meta, pending, dead,
 		(dead > 0 AND stalled_at IS NOT NULL) AS stalled, ` + jobsql.Blocked + ` IS TRUE AS blocked, ` + signals.NameSQL + ` AS signal`
@@ -80,6 +85,7 @@ const (
 		coalesce(j.child_key, ''), (SELECT ` + jobsql.After + ` FROM (SELECT j.meta) m WHERE j.blocked), j.state = 'dead', j.stalled, j.blocked,
 		(SELECT ` + jobsql.IsOptional + ` FROM (SELECT j.meta) m WHERE j.state = 'dead') IS TRUE,
 		(SELECT waiting_since FROM {s}.need_steps WHERE job_id = j.id) IS NOT NULL, u.given_up, u.awaits_turn AND NOT l.hold_below,
+		coalesce((SELECT ` + stalledAhead + ` FROM {s}.schedules c WHERE name = u.schedule AND u.awaits_turn AND l.held), 0),
 		l.id, l.state, l.queue, l.signal, l.failed_fast, l.held,
 		l.state IN ('ready', 'scheduled') AND (SELECT paused_at FROM {s}.queues WHERE name = l.queue) IS NOT NULL,
 		l.state IN ('ready', 'scheduled') AND l.kind <> '` + tree.GroupKind + `' AND (SELECT true FROM {s}.workers w
@@ -96,7 +102,8 @@ const (
 func (j *jobRow) targets() []any {
 	return []any{
 		&j.Schedule, &j.Period, &j.Step, &j.Job, &j.Tree, &j.queue, &j.scheduleQueues, &j.key, &j.after, &j.dead, &j.stalled, &j.blocked,
-		&j.optional, &j.waits, &j.givenUp, &j.awaitsTurn, &j.leaf, &j.state, &j.leafQueue, &j.signal, &j.failedFast, &j.held, &j.paused, &j.lacksWorkers,
+		&j.optional, &j.waits, &j.givenUp, &j.awaitsTurn, &j.ahead,
+		&j.leaf, &j.state, &j.leafQueue, &j.signal, &j.failedFast, &j.held, &j.paused, &j.lacksWorkers,
 	}
 }
 
@@ -134,8 +141,8 @@ const unmetSQL = `SELECT ` + upstreamColumns + `, g.jobs, coalesce(e.problem, ''
 	up.given_up_at IS NOT NULL,
 	coalesce((SELECT bulk_id FROM {s}.need_repeats x WHERE (x.schedule, x.starts_at, x.position, x.kind) = (e.upstream, e.starts_at, e.position, e.kind)
 		AND (e.step IN ('', x.step) OR x.step = '') LIMIT 1), 0),
-	coalesce((SELECT root_id FROM {s}.periods WHERE schedule = e.upstream AND state = 'stalled' AND up.state = 'queued' AND NOT c.continue_on_failure
-		ORDER BY starts_at LIMIT 1), 0),
+	coalesce(CASE WHEN up.state = 'queued' OR up.reason = 'overlap' OR (up.state IS NULL AND e.tick BETWEEN c.cursor_at AND now())
+		THEN ` + stalledAhead + ` END, 0),
 	c.queues, c.removed_at IS NOT NULL, c.paused_at IS NOT NULL, c.overdue IS TRUE, (c.cron = '@manual') IS TRUE,
 	(e.tick <= now() + c.clock_offset_us * interval '1 microsecond') IS TRUE, (e.tick <= c.cursor_at) IS TRUE,
 	(c.backfill ->> 'finished_at' IS NULL AND e.tick BETWEEN (c.backfill ->> 'from')::timestamptz AND (c.backfill ->> 'to')::timestamptz) IS TRUE,
@@ -216,12 +223,13 @@ func (s *snapshot) readRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots 
 	var blocked []int64
 	err = pgdb.QueryTx(ctx, tx, db.SQL(jobsSQL), []any{roots, int32(maxRows - len(s.jobs))}, pgdb.ScanEach(j.targets(), func() {
 		s.jobs = append(s.jobs, j)
+		needed = append(needed, j.ahead)
 		if j.blocked && !j.dead {
 			blocked = append(blocked, int64(j.Job))
 		}
 	}))
 	if err != nil || blocked == nil {
-		return nil, err
+		return needed, err
 	}
 	var more bool
 	args := []any{blocked, int32(maxRows)}

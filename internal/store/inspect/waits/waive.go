@@ -70,9 +70,11 @@ WHERE CASE WHEN $5::boolean THEN p.root_id IS NOT NULL AND p.given_up_at IS NULL
 	AND ($1::text[] IS NULL OR (SELECT array_remove(queues || j.queue, NULL) <@ $1::text[] FROM {s}.schedules WHERE name = r.schedule))
 ORDER BY s.job_id + 0, e.number`
 
-// isStepSQL reports whether job $2 is a step with needs, of a schedule in the queues $1. It uses the primary keys.
+// isStepSQL reports whether job $2 is a step with needs, of a schedule in the queues $1, and whether it still lacks its edges. It
+// uses the primary keys.
 const isStepSQL = `SELECT (SELECT $1::text[] IS NULL OR queues <@ $1::text[] FROM {s}.schedules WHERE name = (
-	SELECT schedule FROM {s}.period_runs WHERE root_id = (SELECT root_id FROM {s}.need_steps WHERE job_id = $2::bigint))) IS TRUE`
+	SELECT schedule FROM {s}.period_runs WHERE root_id = (SELECT root_id FROM {s}.need_steps WHERE job_id = $2::bigint))) IS TRUE,
+	(SELECT NOT resolved FROM {s}.need_steps WHERE job_id = (SELECT id FROM {s}.jobs WHERE id = $2::bigint)) IS TRUE`
 
 func (o WaiveOptions) check(by jobsql.By) error {
 	switch {
@@ -127,9 +129,13 @@ func (r Reader) checkExists(ctx context.Context, o WaiveOptions) error {
 		_, err := schedule.Get(ctx, r.DB, o.Schedule)
 		return err
 	}
-	isStep, err := pgdb.QueryOne(ctx, r.DB, pgdb.TxOptions{}, pgx.RowTo[bool], isStepSQL, r.Queues, int64(o.Job))
-	if err == nil && !isStep {
+	job, err := pgdb.QueryOne(ctx, r.DB, pgdb.TxOptions{}, pgx.RowToStructByPos[struct{ IsStep, Unresolved bool }], isStepSQL, r.Queues, int64(o.Job))
+	switch {
+	case err != nil:
+	case !job.IsStep:
 		err = schedule.Classify(fmt.Errorf("job %d is not a step with needs", o.Job), schedule.ErrInvalid)
+	case job.Unresolved:
+		err = schedule.Classify(fmt.Errorf("no scheduler has found the periods that job %d needs yet; start one, and try again", o.Job), schedule.ErrConflict)
 	}
 	return err
 }
