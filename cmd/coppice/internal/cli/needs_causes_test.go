@@ -329,4 +329,8 @@ func TestAWaivedStepIsOutdatedUntilAcceptedOrRepeated(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []bool{false, true}, []bool{steps[0].Outdated, steps[1].Outdated})
 	require.Equal(t, "same", steps[0].Needs[0].Waived.Reason)
+	require.Equal(t, 1, readJSON[view.Downstream](f.runWords(repair+" --dry-run --json")).Steps)
+	f.follow(f.problems("outdated_steps")[0].Command)
+	f.drain("report")
+	f.runWords("status --strict").ok()
 }

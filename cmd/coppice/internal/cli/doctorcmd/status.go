@@ -34,8 +34,7 @@ Lines that would show zero are omitted, except for dead letters and workers:
   orphans           dead letters whose parent has ended without them
   held trees        their jobs do not start, even after a retry, until they are released
   incomplete trees  the root completed in the last 24 hours without some of its children
-  signals           steps that wait for a signal or an approval
-  needs             steps that wait for other runs; problems name what blocks or has outdated them
+  signals, needs    steps that wait for a signal or an approval, or for steps of other runs
   paused queues     their jobs do not start until they are resumed
   schedules         overdue because no scheduler is running them, failing, or paused
   workers           live, stopping, or expired and not yet removed by a reaper
@@ -48,8 +47,7 @@ which finalizers that resumes, and missing archives. A problem that many share i
 
 Most counts stop at the newest 10,000 rows and then end in "+"; "~" marks an estimate. --exit-code
 ignores signals, incomplete trees, stopped bulks, paused or blocked schedules, backlogs, held and
-open jobs, queues without workers, slow steps, needs and missing periods. --strict ignores only
-notes.`,
+open jobs, unserved queues, slow steps, needs and missing periods. --strict ignores only notes.`,
 		Example: `  coppice status
   coppice status --queue mail
   coppice status --json | jq .orphans.count`,

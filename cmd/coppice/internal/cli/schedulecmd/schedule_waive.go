@@ -64,7 +64,7 @@ such steps as they are.`,
 			return scheduleUsage(cmd, err)
 		}),
 	}
-	cmd.Flags().StringArrayVar(&steps, "step", nil, "only the needs that name this `step` of NAME")
+	app.Repeatable(cmd, &steps, "step", "stringArray", "only the needs that name this `step` of NAME")
 	addPeriodFlag(cmd, &periods)
 	cmd.Flags().StringVar(&job, "job", "", "only the needs of the step with this `ID`")
 	cmd.Flags().BoolVar(&options.Outdated, "outdated", false, "accept outdated steps instead")
