@@ -1,4 +1,4 @@
--- Coppice schema version 99, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 100, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -1925,6 +1925,7 @@ $$$$ DECLARE
   child text;
   sample bigint;
   restored boolean;
+  optional boolean;
 BEGIN
   CASE TG_ARGV[0]
   WHEN 'step' THEN
@@ -1944,6 +1945,12 @@ BEGIN
     IF strpos(coalesce(NEW.meta::text, ''), 'coppice.on_missing') = 0 OR NEW.closing = 'cancelled' THEN
       RETURN NULL;
     END IF;
+    IF OLD.parent_id IS NULL AND OLD.tolerate_count > 0 AND NEW.cancelled > OLD.cancelled THEN -- see follow_optional_steps
+      EXECUTE format('SELECT cancelled = 0 FROM %I.%I WHERE id = $$1', TG_TABLE_SCHEMA, TG_TABLE_NAME) INTO optional USING NEW.id;
+    END IF;
+    IF optional THEN
+      RETURN NULL;
+    END IF;
     parent := NEW.id;
     IF NEW.closing IS NULL AND NEW.closing_why IS NOT NULL THEN -- the statement has named the child
       child := NEW.closing_why;
@@ -1961,7 +1968,8 @@ BEGIN
     EXECUTE format('SELECT EXISTS (SELECT FROM %I.jobs WHERE id = $$1)', TG_TABLE_SCHEMA) INTO restored USING sample;
     IF NOT restored THEN
       gone := $$q$$SELECT parent_id, kind = 'coppice.signal',
-        format('job %s (%s), which died (%s) and was removed from the dead-letter queue', id, kind, reason) FROM changed$$q$$;
+        format('job %s (%s), which died (%s) and was removed from the dead-letter queue', id, kind, reason) FROM changed
+        WHERE (parent_id = root_id AND strpos(meta::text, '"coppice.optional":') > 0) IS NOT TRUE$$q$$;
     ELSIF EXISTS (SELECT FROM changed WHERE cancelled + removed > 0) THEN
       gone := $$q$$SELECT id, false, CASE WHEN cancelled > 0 THEN 'a child that was cancelled' END FROM changed WHERE cancelled + removed > 0$$q$$;
     ELSE
@@ -2130,6 +2138,7 @@ $$$$ DECLARE
   setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
   name bytea := convert_to(schema_name, 'UTF8');
   woken text[];
+  skipped bigint[];
   sender text := coalesce(current_setting('coppice.sender', true), ''); -- which wakes its own workers for the given jobs
 BEGIN
   IF parents <> '{}' THEN
@@ -2147,7 +2156,9 @@ BEGIN
       SELECT j.id, k.remaining, (j.meta ->> 'coppice.open_ms')::bigint AS open_ms, CASE
         WHEN k.remaining IS NOT NULL OR coalesce((SELECT NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' OR closing IS NOT NULL FROM jobs WHERE id = j.parent_id),
           (SELECT NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' FROM dead_jobs WHERE id = j.parent_id), true) THEN 'wait'
-        WHEN strpos(j.meta::text, '"coppice.needs":') > 0 AND j.meta ->> 'coppice.needs' IS NOT NULL AND j.seal_by > '2210-01-01Z'
+        WHEN strpos(j.meta::text, '"coppice.if":') > 0 AND j.pending + j.dead = 0 AND conditions_hold(schema_name, j.parent_id, j.meta) IS NOT TRUE
+          THEN CASE WHEN NOT conditions_hold(schema_name, j.parent_id, j.meta) THEN 'skip' ELSE 'evaluate' END
+        WHEN strpos(j.meta::text, '"coppice.needs":') > 0 AND j.meta ->> 'coppice.needs' IS NOT NULL AND (j.seal_by > '2210-01-01Z' OR j.waits_for IS NOT NULL)
           AND current_setting('coppice.releasing', true) IS DISTINCT FROM 'on' THEN 'wait' -- for release_needs
         WHEN (SELECT bool_or(reads_inputs IS NULL) FROM workers) AND EXISTS (SELECT FROM workers w
           WHERE w.reads_inputs IS NULL AND j.queue = ANY (w.queues) AND j.kind = ANY (w.kinds || w.finalizes)) THEN 'upgrade'
@@ -2156,11 +2167,17 @@ BEGIN
       LEFT JOIN LATERAL (SELECT a.key AS remaining FROM ( -- in an order that is unrelated to the one in which they end
           SELECT key FROM json_array_elements_text((j.meta ->> 'coppice.after')::json) AS a(key) ORDER BY hashtext(key) OFFSET 0) a
         WHERE (SELECT true FROM results WHERE parent_id = j.parent_id AND child_key >= a.key AND child_key <= a.key
-          ORDER BY child_key LIMIT 1) IS NULL LIMIT 1) k ON true
+          ORDER BY child_key LIMIT 1) IS NULL AND coalesce(
+            (SELECT strpos(coalesce(meta::text, ''), '"coppice.optional":') > 0 AND parent_id = root_id FROM dead_jobs
+              WHERE parent_id = j.parent_id AND child_key BETWEEN a.key AND a.key ORDER BY child_key LIMIT 1),
+            strpos(j.meta::text, '"coppice.optional":') > 0 AND (SELECT true FROM jobs
+              WHERE parent_id = j.parent_id AND child_key BETWEEN a.key AND a.key ORDER BY child_key LIMIT 1) IS NULL) IS NOT TRUE
+        LIMIT 1) k ON true
       WHERE NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND closing IS NULL
     ), waiting AS (
-      UPDATE jobs j SET waits_for = d.remaining,
-        seal_by = CASE d.next WHEN 'upgrade' THEN '2210-01-01Z' ELSE greatest(j.seal_by, '2250-01-01Z') END
+      UPDATE jobs j SET waits_for = CASE d.next WHEN 'evaluate' THEN (j.meta ->> 'coppice.if')::json ->> 0 ELSE d.remaining END,
+        age_from = CASE WHEN d.next = 'evaluate' AND j.seal_by > '2210-01-01Z' THEN statement_timestamp() ELSE j.age_from END,
+        seal_by = CASE WHEN d.next IN ('upgrade', 'evaluate') THEN '2210-01-01Z' ELSE greatest(j.seal_by, '2250-01-01Z') END
       FROM decided d WHERE j.id = ANY (ARRAY[d.id]) AND d.next <> 'start'
     ), started AS (
       UPDATE jobs j SET waits_for = NULL, claim_seq = j.claim_seq + 1, age_from = statement_timestamp(), run_at = greatest(j.run_at, now()),
@@ -2177,14 +2194,18 @@ BEGIN
         FROM (SELECT * FROM started j WHERE coalesce( -- after a retry, which is audited, dead_jobs_tree is slow to search
             (SELECT true FROM audit WHERE root_id = j.root_id LIMIT 1), (SELECT true FROM dead_jobs WHERE root_id = j.root_id LIMIT 1)) OFFSET 0) s,
           json_array_elements_text((s.meta ->> 'coppice.after')::json) AS a(key))) AND used IS NULL
-    ) SELECT array_agg(id) FILTER (WHERE pending > 0), array_agg(DISTINCT queue) FILTER (WHERE state <> 'waiting') INTO parents, woken FROM started;
+    ) SELECT array_agg(id) FILTER (WHERE pending > 0), array_agg(DISTINCT queue) FILTER (WHERE state <> 'waiting'),
+      (SELECT array_agg(id) FROM decided WHERE next = 'skip') INTO parents, woken, skipped FROM started;
     PERFORM pg_notify(CASE WHEN length(name) <= 55 THEN 'coppice:' || schema_name ELSE 'coppice#' || left(encode(sha256(name), 'hex'), 48) END,
       CASE WHEN sender <> '' OR strpos(queue, chr(9)) > 0 THEN queue || chr(9) || sender ELSE queue END)
     FROM unnest(woken) AS queue; -- as _wake, which only its owner may call
-    EXIT WHEN parents IS NULL;
+    EXIT WHEN parents IS NULL AND skipped IS NULL;
     sender := '';
     ids := ARRAY(SELECT c.id FROM unnest(parents) AS u(parent) CROSS JOIN LATERAL (
       SELECT id FROM jobs WHERE coalesce(parent_id, 0) = u.parent AND NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND num_nulls(closing) = 1 OFFSET 0) c);
+    IF skipped IS NOT NULL THEN
+      ids := ids || skip_steps(schema_name, skipped);
+    END IF;
   END LOOP;
 END $$$$;
 CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}".unblock_after(schema_name text, parents bigint[], keys text[], doubtful bigint[]) RETURNS void
@@ -2216,7 +2237,7 @@ BEGIN
       UPDATE jobs SET claim_seq = claim_seq + 1, age_from = statement_timestamp(), run_at = greatest(run_at, now()), round = 0,
         sealed = true, seal_by = NULL, state = CASE WHEN run_at > clock_timestamp() THEN 'scheduled' ELSE 'ready' END
       WHERE ctid = ANY (locations) AND (NOT sealed AND closing IS NULL AND pending + dead = 0 AND strpos(meta::text, '"coppice.open_ms"') = 0
-        AND strpos(meta::text, '"coppice.needs":') = 0) IS TRUE
+        AND strpos(meta::text, '"coppice.needs":') = 0 AND strpos(meta::text, '"coppice.if":') = 0) IS TRUE
       RETURNING id, queue
     ) SELECT ARRAY(SELECT unnest(ids) EXCEPT SELECT id FROM started), ARRAY(SELECT DISTINCT queue FROM started) INTO ids, woken;
     PERFORM pg_notify(CASE WHEN length(name) <= 55 THEN 'coppice:' || schema_name ELSE 'coppice#' || left(encode(sha256(name), 'hex'), 48) END,
@@ -2938,6 +2959,12 @@ BEGIN
   END IF;
   other := least(other, source.original_id);
   PERFORM _free_repeated_keys(other, new_root);
+  IF (SELECT tolerate_count > 0 FROM jobs WHERE id = new_root) THEN -- the old root may have tolerated its dead optional steps
+    UPDATE jobs SET tolerate_count = 0 WHERE id = new_root AND EXISTS (SELECT FROM (
+      SELECT meta FROM jobs WHERE root_id = new_root AND parent_id BETWEEN new_root AND new_root
+      UNION ALL SELECT meta FROM history WHERE root_id = new_root AND parent_id BETWEEN new_root AND new_root) step
+      WHERE strpos(step.meta::text, '"coppice.optional":') > 0);
+  END IF;
   PERFORM _record_rerun(old_root, new_root);
   began := coalesce((SELECT original_at FROM reruns WHERE root_id = other), (SELECT created_at FROM history WHERE id = other LIMIT 1),
     (SELECT created_at FROM dead_jobs WHERE id = other), (SELECT created_at FROM jobs WHERE id = other));
@@ -3525,6 +3552,7 @@ BEGIN
   FOREACH change IN ARRAY changes LOOP
     takes_over := takes_over OR change.event IN ('started', 'retried');
     run.operator_completed := run.operator_completed OR change.by_operator;
+    run.partial := run.partial AND change.by_operator IS NOT TRUE; -- an optional step can be completed after its run
     IF change.event = 'started' THEN -- a rerun copies the jobs that an operator has decided about
       PERFORM _add_steps(run);
       SELECT run.dismissed OR bool_or(state = 'cancelled' AND starts_with(error, 'dismissed: ')) IS TRUE,
@@ -4184,13 +4212,24 @@ $$$$ DECLARE
   setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
   released bigint[] := ARRAY(SELECT job_id FROM need_steps WHERE root_id = ANY (doubtful) AND released_at IS NOT NULL);
   steps bigint[];
+  unwanted bigint[]; -- those whose conditions are not known to be true
 BEGIN
   steps := ARRAY(SELECT j.id FROM (
       SELECT job_id, root_id FROM need_steps WHERE root_id = ANY (roots) AND released_at IS NULL AND resolved ORDER BY job_id + 0 OFFSET 0) s
-    CROSS JOIN LATERAL (SELECT id FROM jobs WHERE id = s.job_id AND (closing IS NULL AND NOT EXISTS (
+    CROSS JOIN LATERAL (SELECT id FROM jobs step WHERE id = s.job_id AND (closing IS NULL AND NOT EXISTS (
         SELECT FROM json_array_elements_text((meta ->> 'coppice.after')::json) AS a(key) WHERE (SELECT true FROM results
-          WHERE parent_id = s.root_id AND child_key >= a.key AND child_key <= a.key ORDER BY child_key LIMIT 1) IS NULL)) IS TRUE
+          WHERE parent_id = s.root_id AND child_key >= a.key AND child_key <= a.key ORDER BY child_key LIMIT 1) IS NULL AND coalesce( -- as in unblock
+            (SELECT strpos(coalesce(meta::text, ''), '"coppice.optional":') > 0 FROM dead_jobs
+              WHERE parent_id = s.root_id AND child_key BETWEEN a.key AND a.key ORDER BY child_key LIMIT 1),
+            strpos(step.meta::text, '"coppice.optional":') > 0 AND (SELECT true FROM jobs
+              WHERE parent_id = s.root_id AND child_key BETWEEN a.key AND a.key ORDER BY child_key LIMIT 1) IS NULL) IS NOT TRUE)) IS TRUE
       FOR NO KEY UPDATE) j WHERE (SELECT closing IS NULL FROM jobs WHERE id = s.root_id));
+  unwanted := ARRAY(SELECT id FROM (SELECT id, parent_id, meta, pending, dead FROM jobs) j WHERE id = ANY (steps)
+    AND CASE WHEN strpos(meta::text, '"coppice.if":') > 0 AND pending + dead = 0 THEN conditions_hold(schema_name, parent_id, meta) IS NOT TRUE END);
+  IF unwanted <> '{}' THEN
+    PERFORM unblock(schema_name, unwanted, '{}');
+    steps := ARRAY(SELECT unnest(steps) EXCEPT SELECT unnest(unwanted) ORDER BY 1);
+  END IF;
   UPDATE need_steps SET waiting_since = NULL, timeout_at = NULL
   WHERE root_id = ANY (roots) AND waiting_since IS NOT NULL AND job_id NOT IN (SELECT unnest(steps));
   PERFORM FROM (SELECT DISTINCT upstream, starts_at, position, kind FROM (
@@ -4390,4 +4429,107 @@ CREATE TRIGGER repair_ended AFTER UPDATE OF finished_at ON "${COPPICE_SCHEMA:-co
   WHEN (NEW.finished_at IS NOT NULL) EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".end_repeats();
 CREATE TRIGGER repair_deleted AFTER DELETE ON "${COPPICE_SCHEMA:-coppice}".rerun_bulks FOR EACH ROW
   WHEN (OLD.finished_at IS NULL) EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".end_repeats();
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 99; oldest program version 1';
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 100; oldest program version 1';
+CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}".conditions_hold(schema_name text, parent bigint, meta json) RETURNS boolean
+STABLE LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
+$$$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+BEGIN
+  RETURN meta ->> 'coppice.if' IS NULL OR true = ANY (ARRAY(
+    SELECT CASE WHEN r.value IS NULL THEN false
+      WHEN left(r.value::text, 300) ~ E'^\\s*\\[\\s*"coppice[.]encrypted"' THEN r.is_true
+      ELSE r.value::text COLLATE "C" !~* E'^\\s*(null|false|\\[\\s*\\]|\\{\\s*\\}|"( |\\\\[nrt])*(false)?( |\\\\[nrt])*")\\s*$$' END
+    FROM json_array_elements_text((meta ->> 'coppice.if')::json) AS k(key) CROSS JOIN LATERAL (
+      SELECT * FROM results WHERE parent_id = parent AND child_key >= k.key AND child_key <= k.key ORDER BY child_key LIMIT 1) r));
+END $$$$;
+CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}".skip_steps(schema_name text, ids bigint[]) RETURNS bigint[]
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
+$$$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+  job bigint;
+  step record;
+  watchers bigint[] := '{}';
+BEGIN
+  FOREACH job IN ARRAY ids LOOP
+    WITH removed AS (
+      DELETE FROM jobs j WHERE id = job AND (closing IS NULL) IS TRUE RETURNING j, ARRAY(SELECT json_array_elements_text((meta ->> 'coppice.if')::json)) AS keys
+    ) INSERT INTO history SELECT h.* FROM removed, json_populate_record(json_populate_record(NULL::history, to_json(j)), json_build_object(
+      'state', 'completed', 'skipped', true, 'held', false, 'finished_at', statement_timestamp(), 'error', format(CASE cardinality(keys)
+        WHEN 1 THEN 'skipped because the result of %s is empty or false' ELSE 'skipped because the results of %s are empty or false' END,
+        array_to_string(keys, ', ')))) h
+    RETURNING parent_id, parent_round, kind, child_key INTO step;
+    CONTINUE WHEN NOT FOUND;
+    UPDATE jobs SET pending = pending - 1, completed = completed + 1 WHERE id = step.parent_id;
+    UPDATE dead_jobs SET pending = pending - 1, completed = completed + 1 WHERE id = step.parent_id;
+    PERFORM finalize_run(schema_name, step.parent_id);
+    INSERT INTO results (parent_id, child_id, round, kind, outcome) VALUES (step.parent_id, job, coalesce(step.parent_round, 1), step.kind, 'skipped');
+    UPDATE results SET child_key = step.child_key WHERE parent_id = step.parent_id AND child_id = job;
+    watchers := watchers || ARRAY(SELECT id FROM jobs
+      WHERE coalesce(parent_id, 0) = step.parent_id AND coalesce(waits_for, (meta ->> 'coppice.after')::json ->> -1) COLLATE "C" = step.child_key
+        AND NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND num_nulls(closing) = 1);
+  END LOOP;
+  RETURN watchers;
+END $$$$;
+CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}".finalize_run(schema_name text, root bigint) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_indexscan = on SET jit = off AS
+$$$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+  name bytea := convert_to(schema_name, 'UTF8');
+  woken text;
+BEGIN
+  UPDATE jobs SET state = CASE WHEN run_at > clock_timestamp() THEN 'scheduled' ELSE 'ready' END, run_at = greatest(run_at, now())
+  WHERE id = root AND (state = 'waiting' AND sealed AND closing IS NULL AND pending = 0 AND dead <= tolerate_count) IS TRUE
+  RETURNING queue INTO woken;
+  IF FOUND THEN
+    PERFORM pg_notify(CASE WHEN length(name) <= 55 THEN 'coppice:' || schema_name ELSE 'coppice#' || left(encode(sha256(name), 'hex'), 48) END,
+      CASE WHEN strpos(woken, chr(9)) > 0 THEN woken || chr(9) ELSE woken END);
+  END IF;
+END $$$$;
+CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_optional_steps() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan
+  SET standard_conforming_strings = on SET lock_timeout = '800ms' AS
+$$$$ DECLARE
+  schema_name text COLLATE "C" := TG_TABLE_SCHEMA;
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+  sender text := coalesce(current_setting('coppice.sender', true), '');
+  root bigint := coalesce(NEW.root_id, OLD.root_id);
+  tolerated integer;
+  gone integer;
+  run record;
+BEGIN
+  IF schema_name = '$$user' THEN -- which no search_path can hold
+    RETURN NULL;
+  END IF;
+  -- A step that is dismissed or deleted cancels neither its dependents nor its root, which counts it as removed for good.
+  UPDATE results SET outcome = 'skipped' WHERE parent_id = root AND child_id = OLD.id AND coalesce(outcome, 'cancelled') = 'cancelled';
+  gone := FOUND::integer;
+  UPDATE dismissed_jobs SET counted_in_round = NULL WHERE id = OLD.id;
+  SELECT count(*) INTO tolerated FROM dead_jobs
+  WHERE root_id = root AND parent_id BETWEEN root AND root AND strpos(meta::text, '"coppice.optional":') > 0;
+  UPDATE dead_jobs SET tolerate_count = tolerated, cancelled = cancelled - least(cancelled, gone), removed = removed + least(cancelled, gone)
+  WHERE id = root;
+  UPDATE jobs SET tolerate_count = tolerated, cancelled = cancelled - least(cancelled, gone), removed = removed + least(cancelled, gone),
+    stalled_at = CASE WHEN dead > tolerated THEN coalesce(stalled_at, now()) END,
+    state = CASE WHEN dead > tolerated AND state <> 'running' THEN 'waiting' ELSE state END
+  WHERE id = root RETURNING meta, stalled_at, closing INTO run;
+  IF NOT FOUND OR TG_OP = 'DELETE' OR run.closing IS NOT NULL THEN
+    RETURN NULL;
+  END IF;
+  IF run.stalled_at IS NULL THEN -- it counts as a stall that ends at once, so that a later failure is reported too
+    PERFORM _fail_tree(schema_name, root, run.meta, 'stalled', NEW.id);
+    PERFORM _recover_tree(root, 'completed');
+  END IF;
+  setting := set_config('coppice.sender', '', true); -- which does not expect a death to start anything
+  PERFORM unblock_after(schema_name, ARRAY[root], ARRAY[NEW.child_key], NULL);
+  setting := set_config('coppice.sender', sender, true);
+  PERFORM finalize_run(schema_name, root);
+  RETURN NULL;
+END $$$$;
+REVOKE ALL ON FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_optional_steps FROM PUBLIC;
+CREATE TRIGGER optional_step_died AFTER INSERT ON "${COPPICE_SCHEMA:-coppice}".dead_jobs FOR EACH ROW
+  WHEN (NEW.parent_id = NEW.root_id AND strpos(NEW.meta::text, '"coppice.optional":') > 0) EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_optional_steps();
+CREATE TRIGGER optional_step_left AFTER DELETE ON "${COPPICE_SCHEMA:-coppice}".dead_jobs FOR EACH ROW
+  WHEN (OLD.parent_id = OLD.root_id AND strpos(OLD.meta::text, '"coppice.optional":') > 0) EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_optional_steps();
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".results ADD COLUMN is_true boolean;

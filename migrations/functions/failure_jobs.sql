@@ -216,6 +216,12 @@ BEGIN
   END IF;
   other := least(other, source.original_id);
   PERFORM _free_repeated_keys(other, new_root);
+  IF (SELECT tolerate_count > 0 FROM jobs WHERE id = new_root) THEN -- the old root may have tolerated its dead optional steps
+    UPDATE jobs SET tolerate_count = 0 WHERE id = new_root AND EXISTS (SELECT FROM (
+      SELECT meta FROM jobs WHERE root_id = new_root AND parent_id BETWEEN new_root AND new_root
+      UNION ALL SELECT meta FROM history WHERE root_id = new_root AND parent_id BETWEEN new_root AND new_root) step
+      WHERE strpos(step.meta::text, '"coppice.optional":') > 0);
+  END IF;
   PERFORM _record_rerun(old_root, new_root);
   began := coalesce((SELECT original_at FROM reruns WHERE root_id = other), (SELECT created_at FROM history WHERE id = other LIMIT 1),
     (SELECT created_at FROM dead_jobs WHERE id = other), (SELECT created_at FROM jobs WHERE id = other));

@@ -15,6 +15,7 @@ $$ DECLARE
   child text;
   sample bigint;
   restored boolean;
+  optional boolean;
 BEGIN
   CASE TG_ARGV[0]
   WHEN 'step' THEN
@@ -34,6 +35,12 @@ BEGIN
     IF strpos(coalesce(NEW.meta::text, ''), 'coppice.on_missing') = 0 OR NEW.closing = 'cancelled' THEN
       RETURN NULL;
     END IF;
+    IF OLD.parent_id IS NULL AND OLD.tolerate_count > 0 AND NEW.cancelled > OLD.cancelled THEN -- see follow_optional_steps
+      EXECUTE format('SELECT cancelled = 0 FROM %I.%I WHERE id = $1', TG_TABLE_SCHEMA, TG_TABLE_NAME) INTO optional USING NEW.id;
+    END IF;
+    IF optional THEN
+      RETURN NULL;
+    END IF;
     parent := NEW.id;
     IF NEW.closing IS NULL AND NEW.closing_why IS NOT NULL THEN -- the statement has named the child
       child := NEW.closing_why;
@@ -51,7 +58,8 @@ BEGIN
     EXECUTE format('SELECT EXISTS (SELECT FROM %I.jobs WHERE id = $1)', TG_TABLE_SCHEMA) INTO restored USING sample;
     IF NOT restored THEN
       gone := $q$SELECT parent_id, kind = 'coppice.signal',
-        format('job %s (%s), which died (%s) and was removed from the dead-letter queue', id, kind, reason) FROM changed$q$;
+        format('job %s (%s), which died (%s) and was removed from the dead-letter queue', id, kind, reason) FROM changed
+        WHERE (parent_id = root_id AND strpos(meta::text, '"coppice.optional":') > 0) IS NOT TRUE$q$;
     ELSIF EXISTS (SELECT FROM changed WHERE cancelled + removed > 0) THEN
       gone := $q$SELECT id, false, CASE WHEN cancelled > 0 THEN 'a child that was cancelled' END FROM changed WHERE cancelled + removed > 0$q$;
     ELSE

@@ -164,6 +164,7 @@ BEGIN
   FOREACH change IN ARRAY changes LOOP
     takes_over := takes_over OR change.event IN ('started', 'retried');
     run.operator_completed := run.operator_completed OR change.by_operator;
+    run.partial := run.partial AND change.by_operator IS NOT TRUE; -- an optional step can be completed after its run
     IF change.event = 'started' THEN -- a rerun copies the jobs that an operator has decided about
       PERFORM _add_steps(run);
       SELECT run.dismissed OR bool_or(state = 'cancelled' AND starts_with(error, 'dismissed: ')) IS TRUE,

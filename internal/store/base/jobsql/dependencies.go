@@ -22,6 +22,8 @@ const (
 	AwaitsUpgrade = `(NOT sealed AND closing IS NULL AND seal_by > ` + blockedFrom + ` AND seal_by <= ` + upgradeDeadline + `)`
 	// AwaitsDecryption is true of those of them that wait instead for a process that can read the result of a condition.
 	AwaitsDecryption = `(` + AwaitsUpgrade + ` AND waits_for IS NOT NULL)`
+	// EvaluatedSoon is true for a step that has just begun to wait for its encrypted condition. After that, no process seems to have the key.
+	EvaluatedSoon = `(` + AwaitsDecryption + ` AND age_from > now() - interval '30 seconds') IS TRUE`
 	// Watched is the key of the one dependency whose end makes the triggers look at a blocked job. It follows parent_id in jobs_blocked.
 	Watched = `coalesce(waits_for, (meta ->> '` + reserved.After + `')::json ->> -1) COLLATE "C"`
 	// After is the keys of a job's own dependencies, as a text[].

@@ -87,10 +87,8 @@ const (
 		OR attempt > 0 AND (snoozes = 0 OR run_at <= now() + interval '90 minutes')))`
 	// skippedSoon is true for a signal step that its timeout will skip within the horizon.
 	skippedSoon = `(skip_on_timeout AND NOT held AND seal_by <= now() + $5::bigint * interval '1 millisecond') IS TRUE`
-	// evaluatedSoon is true for a step that has just begun to wait for its encrypted condition. After that, no process seems to have the key.
-	evaluatedSoon = `(` + jobsql.AwaitsDecryption + ` AND age_from > now() - interval '30 seconds') IS TRUE`
 	// moving is true for a job that will change without an operator, unless it is behind others of its group.
-	moving = `(state = 'running' OR closing IS NOT NULL OR ` + skippedSoon + ` OR ` + evaluatedSoon + ` OR NOT held AND ` + due + ` AND NOT ` + paused + `
+	moving = `(state = 'running' OR closing IS NOT NULL OR ` + skippedSoon + ` OR ` + jobsql.EvaluatedSoon + ` OR NOT held AND ` + due + ` AND NOT ` + paused + `
 		AND (kind = ANY ($7::text[])) IS NOT TRUE AND (` + inScope + ` AND NOT $6::boolean OR ` + served + `))`
 	// active is moving for a row j, with its group considered (jobs_group).
 	active = `(` + moving + ` AND (j.group_key IS NULL OR j.closing IS NOT NULL OR (SELECT ` + moving + ` ` + jobsql.FromGroupHead + `)))`

@@ -26,8 +26,9 @@ const (
 		CROSS JOIN LATERAL (` + jobsql.ResultByKey + `) r
 		WHERE r.is_true IS NULL AND r.value IS NOT NULL AND r.child_id > $1::bigint ORDER BY r.child_id LIMIT 16`
 
-	// evaluatedSQL uses results_pkey. The parent is locked.
-	evaluatedSQL = `UPDATE {s}.results SET is_true = $3::boolean WHERE parent_id = $1::bigint AND child_id = $2::bigint`
+	// evaluatedSQL also has the needs of the run examined, which wait for its conditions. It uses the primary keys. The parent is locked.
+	evaluatedSQL = `WITH noted AS (INSERT INTO {s}.need_checks (root_id) SELECT root_id FROM {s}.period_runs WHERE root_id = $1::bigint AND has_needs)
+		UPDATE {s}.results SET is_true = $3::boolean WHERE parent_id = $1::bigint AND child_id = $2::bigint`
 )
 
 type conditionResult struct {

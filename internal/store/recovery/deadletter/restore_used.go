@@ -18,7 +18,7 @@ const usedRoundsExpr = `p.round - CASE WHEN ` + jobsql.IsBegunRun + ` AND '` + t
 		UNION ALL SELECT kind FROM {s}.dead_jobs WHERE root_id = p.root_id AND parent_id = p.id) THEN 2 ELSE 1 END`
 
 // usedSQL lists those of the ended jobs and orphans $1 whose parent has received a signal since they ended, or has passed on
-// their results, to a later round or to a dependent that is no longer blocked.
+// their results, to a later round or to a dependent that is no longer blocked, or that a condition has skipped.
 // It reads each parent's children once (history_tree), and otherwise uses the primary keys and history_id. The
 // parents are already locked. A step may have left no history, so it also reads each tree's signals (audit_tree).
 const usedSQL = `WITH siblings AS MATERIALIZED (
@@ -42,7 +42,8 @@ const usedSQL = `WITH siblings AS MATERIALIZED (
 			(SELECT jsonb_object_agg(k.key, true) FROM (
 				SELECT meta, sealed, seal_by FROM {s}.jobs WHERE root_id = s.root_id AND parent_id = s.parent_id
 				UNION ALL SELECT meta, sealed, seal_by FROM {s}.dead_jobs WHERE root_id = s.root_id AND parent_id = s.parent_id
-				UNION ALL SELECT meta, sealed, seal_by FROM {s}.history WHERE root_id = s.root_id AND parent_id = s.parent_id OFFSET 0
+				UNION ALL SELECT meta, sealed OR (skipped AND actor IS NULL), seal_by
+				FROM {s}.history WHERE root_id = s.root_id AND parent_id = s.parent_id OFFSET 0
 			) d, unnest(` + jobsql.After + `) AS k(key) WHERE s.keyed AND NOT ` + jobsql.Blocked + `) AS inputs
 		FROM siblings s
 	)

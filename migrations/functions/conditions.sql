@@ -1,0 +1,119 @@
+-- Skips the steps whose conditions are false, and lets a run go on without its optional steps (docs/internals/dependencies.md).
+--
+-- The statements are generated from the migrations. To change one, see "Changing a function" in ../doc.go.
+
+-- Reports whether any condition in a step's metadata has a result other than empty or false. It returns NULL if that depends on an
+-- encrypted result that no process has evaluated. Package control has the same pattern. It uses results_child, without locks.
+CREATE FUNCTION coppice.conditions_hold(schema_name text, parent bigint, meta json) RETURNS boolean
+STABLE LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
+$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+BEGIN
+  RETURN meta ->> 'coppice.if' IS NULL OR true = ANY (ARRAY(
+    SELECT CASE WHEN r.value IS NULL THEN false
+      WHEN left(r.value::text, 300) ~ E'^\\s*\\[\\s*"coppice[.]encrypted"' THEN r.is_true
+      ELSE r.value::text COLLATE "C" !~* E'^\\s*(null|false|\\[\\s*\\]|\\{\\s*\\}|"( |\\\\[nrt])*(false)?( |\\\\[nrt])*")\\s*$' END
+    FROM json_array_elements_text((meta ->> 'coppice.if')::json) AS k(key) CROSS JOIN LATERAL (
+      SELECT * FROM results WHERE parent_id = parent AND child_key >= k.key AND child_key <= k.key ORDER BY child_key LIMIT 1) r));
+END $$;
+
+-- Completes blocked steps as skipped, for unblock, and returns the jobs that watched them. Their rows in results get their keys in a
+-- second statement, because the trigger would otherwise recurse once for each step of a chain. The parents are locked. It uses the
+-- primary keys and jobs_blocked.
+CREATE FUNCTION coppice.skip_steps(schema_name text, ids bigint[]) RETURNS bigint[]
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
+$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+  job bigint;
+  step record;
+  watchers bigint[] := '{}';
+BEGIN
+  FOREACH job IN ARRAY ids LOOP
+    WITH removed AS (
+      DELETE FROM jobs j WHERE id = job AND (closing IS NULL) IS TRUE RETURNING j, ARRAY(SELECT json_array_elements_text((meta ->> 'coppice.if')::json)) AS keys
+    ) INSERT INTO history SELECT h.* FROM removed, json_populate_record(json_populate_record(NULL::history, to_json(j)), json_build_object(
+      'state', 'completed', 'skipped', true, 'held', false, 'finished_at', statement_timestamp(), 'error', format(CASE cardinality(keys)
+        WHEN 1 THEN 'skipped because the result of %s is empty or false' ELSE 'skipped because the results of %s are empty or false' END,
+        array_to_string(keys, ', ')))) h
+    RETURNING parent_id, parent_round, kind, child_key INTO step;
+    CONTINUE WHEN NOT FOUND;
+    UPDATE jobs SET pending = pending - 1, completed = completed + 1 WHERE id = step.parent_id;
+    UPDATE dead_jobs SET pending = pending - 1, completed = completed + 1 WHERE id = step.parent_id;
+    PERFORM finalize_run(schema_name, step.parent_id);
+    INSERT INTO results (parent_id, child_id, round, kind, outcome) VALUES (step.parent_id, job, coalesce(step.parent_round, 1), step.kind, 'skipped');
+    UPDATE results SET child_key = step.child_key WHERE parent_id = step.parent_id AND child_id = job;
+    watchers := watchers || ARRAY(SELECT id FROM jobs
+      WHERE coalesce(parent_id, 0) = step.parent_id AND coalesce(waits_for, (meta ->> 'coppice.after')::json ->> -1) COLLATE "C" = step.child_key
+        AND NOT sealed AND seal_by BETWEEN '2200-01-01Z' AND '9999-01-01Z' AND num_nulls(closing) = 1);
+  END LOOP;
+  RETURN watchers;
+END $$;
+
+-- Makes the locked root of a run ready if it has nothing left to wait for, and wakes its queue as unblock does. It uses jobs_pkey.
+CREATE FUNCTION coppice.finalize_run(schema_name text, root bigint) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_indexscan = on SET jit = off AS
+$$ DECLARE
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+  name bytea := convert_to(schema_name, 'UTF8');
+  woken text;
+BEGIN
+  UPDATE jobs SET state = CASE WHEN run_at > clock_timestamp() THEN 'scheduled' ELSE 'ready' END, run_at = greatest(run_at, now())
+  WHERE id = root AND (state = 'waiting' AND sealed AND closing IS NULL AND pending = 0 AND dead <= tolerate_count) IS TRUE
+  RETURNING queue INTO woken;
+  IF FOUND THEN
+    PERFORM pg_notify(CASE WHEN length(name) <= 55 THEN 'coppice:' || schema_name ELSE 'coppice#' || left(encode(sha256(name), 'hex'), 48) END,
+      CASE WHEN strpos(woken, chr(9)) > 0 THEN woken || chr(9) ELSE woken END);
+  END IF;
+END $$;
+
+-- Follows an optional step into and out of the dead-letter queue, so that its root tolerates exactly the optional steps that are dead.
+-- The statement has locked the root, and has judged it by the earlier tolerance. This runs before the statement's other triggers, which
+-- therefore see the corrected rows. It uses the primary keys and dead_jobs_tree.
+CREATE FUNCTION coppice.follow_optional_steps() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+  SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan
+  SET standard_conforming_strings = on SET lock_timeout = '800ms' AS
+$$ DECLARE
+  schema_name text COLLATE "C" := TG_TABLE_SCHEMA;
+  setting text := set_config('search_path', format('pg_catalog, %I, pg_temp', schema_name), true); -- until this function returns
+  sender text := coalesce(current_setting('coppice.sender', true), '');
+  root bigint := coalesce(NEW.root_id, OLD.root_id);
+  tolerated integer;
+  gone integer;
+  run record;
+BEGIN
+  IF schema_name = '$user' THEN -- which no search_path can hold
+    RETURN NULL;
+  END IF;
+  -- A step that is dismissed or deleted cancels neither its dependents nor its root, which counts it as removed for good.
+  UPDATE results SET outcome = 'skipped' WHERE parent_id = root AND child_id = OLD.id AND coalesce(outcome, 'cancelled') = 'cancelled';
+  gone := FOUND::integer;
+  UPDATE dismissed_jobs SET counted_in_round = NULL WHERE id = OLD.id;
+  SELECT count(*) INTO tolerated FROM dead_jobs
+  WHERE root_id = root AND parent_id BETWEEN root AND root AND strpos(meta::text, '"coppice.optional":') > 0;
+  UPDATE dead_jobs SET tolerate_count = tolerated, cancelled = cancelled - least(cancelled, gone), removed = removed + least(cancelled, gone)
+  WHERE id = root;
+  UPDATE jobs SET tolerate_count = tolerated, cancelled = cancelled - least(cancelled, gone), removed = removed + least(cancelled, gone),
+    stalled_at = CASE WHEN dead > tolerated THEN coalesce(stalled_at, now()) END,
+    state = CASE WHEN dead > tolerated AND state <> 'running' THEN 'waiting' ELSE state END
+  WHERE id = root RETURNING meta, stalled_at, closing INTO run;
+  IF NOT FOUND OR TG_OP = 'DELETE' OR run.closing IS NOT NULL THEN
+    RETURN NULL;
+  END IF;
+  IF run.stalled_at IS NULL THEN -- it counts as a stall that ends at once, so that a later failure is reported too
+    PERFORM _fail_tree(schema_name, root, run.meta, 'stalled', NEW.id);
+    PERFORM _recover_tree(root, 'completed');
+  END IF;
+  setting := set_config('coppice.sender', '', true); -- which does not expect a death to start anything
+  PERFORM unblock_after(schema_name, ARRAY[root], ARRAY[NEW.child_key], NULL);
+  setting := set_config('coppice.sender', sender, true);
+  PERFORM finalize_run(schema_name, root);
+  RETURN NULL;
+END $$;
+
+CREATE TRIGGER optional_step_died AFTER INSERT ON coppice.dead_jobs FOR EACH ROW
+  WHEN (NEW.parent_id = NEW.root_id AND strpos(NEW.meta::text, '"coppice.optional":') > 0) EXECUTE FUNCTION coppice.follow_optional_steps();
+
+CREATE TRIGGER optional_step_left AFTER DELETE ON coppice.dead_jobs FOR EACH ROW
+  WHEN (OLD.parent_id = OLD.root_id AND strpos(OLD.meta::text, '"coppice.optional":') > 0) EXECUTE FUNCTION coppice.follow_optional_steps();
