@@ -56,6 +56,7 @@ type StepStatus struct {
 	Failed    int      `json:"failed,omitempty"`    // of the rows
 	Expired   bool     `json:"expired,omitempty"`   // it has left the history
 	Operator  string   `json:"operator,omitempty"`  // what an operator did to it: completed, dismissed or skipped
+	Optional  bool     `json:"optional,omitempty"`  // its run goes on if it dies
 }
 
 // GridCell is one step of a [GridRun]. If several jobs share it, it names the one that most needs attention.
@@ -111,6 +112,7 @@ func (row *GridRun) addPeriod(r runs.Run) {
 func newStepStatus(s runs.Step, now time.Time) StepStatus {
 	out := StepStatus{Job: s.ID, State: s.State, Rows: s.Rows, Completed: s.Completed, Failed: s.Failed, Expired: s.CreatedAt == nil}
 	out.Operator = s.Operator
+	out.Optional = s.Optional
 	if s.State != "reused" {
 		out.Seconds = secondsBetween(s.StartedAt, s.Until(now))
 	}

@@ -31,6 +31,7 @@ type Step struct {
 
 	Versions []string // of the application, in the step and in its first children; they may repeat
 	Operator string   // what an operator did to it: completed, dismissed or skipped
+	Optional bool     // its run goes on if it dies
 }
 
 // Name returns the step's key, or else its kind.
@@ -85,11 +86,11 @@ var stepsSQL = `SELECT u.parent, s.* FROM unnest($1::bigint[], $2::bigint[]) u (
 			WHEN ended_at IS NOT NULL OR state = 'running' THEN state WHEN held THEN 'held' WHEN blocked THEN 'blocked'
 			WHEN pending > 0 AND began.at IS NOT NULL THEN 'running' ELSE state END,
 		created_at, began.at, ended_at, ` + jobsql.HasInputs + `, CASE WHEN $4::boolean THEN ` + jobsql.After + ` END, children, completed, dead,
-		array_remove(began.versions || j.version, NULL), operator
+		array_remove(began.versions || j.version, NULL), operator, ` + jobsql.IsOptional + `
 	FROM stored j CROSS JOIN LATERAL (SELECT least(j.started_at, f.at) AS at, f.versions FROM (` + firstRowSQL + `) f OFFSET 0) began
 	UNION ALL
 	SELECT r.child_id, coalesce(r.child_key, ''), r.kind, coalesce(` + jobsql.ChildOutcome + `, 'completed'),
-		NULL, NULL, NULL, false, NULL, 0, 0, 0, NULL, ''
+		NULL, NULL, NULL, false, NULL, 0, 0, 0, NULL, '', false
 	FROM ((SELECT child_id FROM {s}.results WHERE parent_id = u.parent ORDER BY child_id LIMIT $3::integer) EXCEPT SELECT id FROM stored) gone
 	CROSS JOIN LATERAL (SELECT * FROM {s}.results WHERE parent_id = u.parent AND child_id = gone.child_id OFFSET 0) r
 ) s ORDER BY s.id`

@@ -106,6 +106,7 @@ export const reasons: Record<string, string> = {
   never_sealed: "Never sealed",
   effect_in_flight: "Step interrupted",
   rejected: "Rejected",
+  need_timeout: "Need not met in time",
   signal_timeout: "No signal in time",
 };
 

@@ -1,5 +1,6 @@
 import type { Schema } from "./api";
 import { count, duration } from "./format";
+import { hasWaiver, refName } from "./needs";
 
 const rootKindPrefix = "pipeline:";
 
@@ -11,6 +12,11 @@ export function pipelineOf(kind: string): string | undefined {
 /** Returns a job's kind, or the name and params of the run whose root it is. A job without a tree counts as a root. */
 export function jobName(job: { id: number; tree?: number; kind: string; run?: string }): string {
   return (String(job.tree ?? job.id) === String(job.id) && job.run) || job.kind;
+}
+
+/** Returns the name of the schedule whose run a job belongs to. */
+export function scheduleOf(job: Schema["Job"]): string | undefined {
+  return (job.meta as Record<string, string> | undefined)?.["coppice.schedule"];
 }
 
 /** Whether a queue is the private one of a "coppice run". */
@@ -30,9 +36,13 @@ export function hasFailed(step: StepStatus): boolean {
 }
 
 /** Describes a step in words: "stalled, 2/40 dead". */
-export function describeStep({ state, seconds, rows, completed = 0, failed, expired, operator }: StepStatus): string {
+export function describeStep({ state, seconds, rows, completed = 0, failed, expired, operator, optional, needs }: StepStatus): string {
   const parts = [
     operator ? `${operator} by an operator` : state,
+    optional && "optional",
+    needs?.cause && `waits for a need: ${needs.cause.text}`,
+    needs?.outdated && needs.needs?.[0] && `outdated by ${refName(needs.needs[0])}`,
+    hasWaiver(needs) && "a need was waived",
     seconds !== undefined && duration(seconds),
     rows && `${count(failed ?? completed)}/${count(rows)} ${failed ? "dead" : "completed"}`,
     expired && "no longer in the history",

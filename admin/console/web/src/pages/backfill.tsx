@@ -10,6 +10,7 @@ import { Check, Field, useForm } from "../ui/form";
 import { Card, Figure, Figures, Notice } from "../ui/layout";
 import { Bar, State } from "../ui/state";
 import { Names, Time } from "../ui/values";
+import { useDownstream } from "./downstream";
 import { SkipStepsInput, type Step } from "./step-input";
 
 type Schedule = Schema["Schedule"];
@@ -59,16 +60,17 @@ interface Props {
   schedule: Schedule;
   periods?: string[];
   missing?: boolean;
+  rerun?: boolean;
   from?: string;
   to?: string;
 }
 
-export function BackfillDialog({ schedule, periods = [], missing = false, from = "", to = "" }: Props) {
+export function BackfillDialog({ schedule, periods = [], missing = false, rerun = false, from = "", to = "" }: Props) {
   const { name, zone, overlap } = schedule;
   const param = periodParam(schedule);
   const unit = unitOf(schedule);
   const steps = (schedule.job as { children?: Step[] } | undefined)?.children ?? [];
-  const [form, bind] = useForm({ periods: periods.join(", "), missing, from, to, skip: "", pace: "", rerun: false });
+  const [form, bind] = useForm({ periods: periods.join(", "), missing, from, to, skip: "", pace: "", rerun });
   const named = parsePeriods(form.periods);
   const request = {
     ...form,
@@ -83,6 +85,9 @@ export function BackfillDialog({ schedule, periods = [], missing = false, from =
     selected ? send("post", "/schedules/{name}/backfill", { ...request, dry_run: true }, { params: { name }, signal }) : null,
   );
   const plan = preview.current ? preview.data : null;
+  const downstream = useDownstream(selected ? request : null, (body, signal) =>
+    send("post", "/schedules/{name}/backfill/downstream", body, { params: { name }, signal }),
+  );
   const run = async (reason?: string) => {
     // Time passes while the plan is read, so the request is limited to what the plan showed.
     const shown = {
@@ -96,7 +101,13 @@ export function BackfillDialog({ schedule, periods = [], missing = false, from =
   const range = (
     <div class="stack tight">
       <div class="fields">
-        <Field label="From" placeholder="2027-01-31, or 3d ago" required={!param} autofocus={!param} {...bind("from")} />
+        <Field
+          label="From"
+          placeholder="2027-01-31, or 3d ago"
+          required={!param && named.length === 0}
+          autofocus={!param}
+          {...bind("from")}
+        />
         <Field label="To" placeholder="Now" {...bind("to")} />
       </div>
       <p class="muted small">{`Both ends are included, and times without an offset are in ${zone}.`}</p>
@@ -108,6 +119,7 @@ export function BackfillDialog({ schedule, periods = [], missing = false, from =
       confirm={plan ? `Run ${plural(plan.ticks, unit)}` : "Run"}
       disabled={!plan?.ticks}
       run={run}
+      {...downstream.action}
     >
       <p>{`This runs past ${unit}s, oldest first.`}</p>
       {param ? (
@@ -133,13 +145,18 @@ export function BackfillDialog({ schedule, periods = [], missing = false, from =
         hint="Their completed steps run again."
         {...bind("rerun")}
       />
+      {downstream.offer(plan?.outdates)}
       <div class="fields">
-        {(steps.length > 0 || schedule.job === "(hidden)") && <SkipStepsInput steps={steps} {...bind("skip")} />}
+        {(downstream.steps || steps.length > 0 || schedule.job === "(hidden)") && (
+          <SkipStepsInput steps={steps} downstream={downstream.steps} {...bind("skip")} />
+        )}
         <Field label="Ticks per second" placeholder="The schedule's pace, or 30/min" {...bind("pace")} />
       </div>
-      <Previewed preview={preview}>
-        {(latest) => latest && !preview.error && <Plan plan={latest} inTurn={overlap !== "allow"} />}
-      </Previewed>
+      {downstream.plan ?? (
+        <Previewed preview={preview}>
+          {(latest) => latest && !preview.error && <Plan plan={latest} inTurn={overlap !== "allow"} />}
+        </Previewed>
+      )}
     </ActionDialog>
   );
 }

@@ -29,6 +29,7 @@ function CancelDialog({ bulk }: { bulk: Bulk }) {
   return (
     <ActionDialog danger title={`Cancel bulk operation #${bulk.id}`} confirm="Cancel the operation" run={run}>
       <p>{`${count(bulk.left)} of ${count(bulk.matched)} will not be processed. What has been done is not undone, and the operation cannot be resumed.`}</p>
+      {bulk.rerun?.downstream && <p>Steps that it has not repeated may stay outdated. The overview lists them.</p>}
     </ActionDialog>
   );
 }
@@ -140,7 +141,7 @@ function Problems({ bulk }: { bulk: Bulk }) {
 function Settings({ bulk }: { bulk: Bulk }) {
   const { canary, stop, rerun } = bulk;
   const filter = bulk.filter ?? bulk.live?.filter;
-  const overrides = Object.entries(rerun ?? {}).flatMap(([name, value]) => (value === true ? label(name) : []));
+  const overrides = Object.entries(rerun ?? {}).flatMap(([name, value]) => (value === true && name !== "downstream" ? label(name) : []));
   const options = Object.entries(bulk.options).map(([name, value]) =>
     value === true
       ? label(name)
@@ -221,6 +222,10 @@ export function BulkPage({ id }: { id: string }) {
   return (
     <Page
       title={bulk ? bulkTitle(bulk) : `Bulk operation #${id}`}
+      summary={
+        bulk?.rerun?.downstream &&
+        "Each run gets a new tree, whose steps wait for their needs. The work is done when these trees have completed."
+      }
       crumbs={[["Bulk operations", href("/bulks")]]}
       badges={bulk && <State state={bulk.state} />}
       actions={

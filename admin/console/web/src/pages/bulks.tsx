@@ -11,6 +11,7 @@ import { Count, Time } from "../ui/values";
 type Bulk = Schema["Bulk"];
 
 export function bulkTitle(bulk: Bulk): string {
+  if (bulk.rerun?.downstream) return `Downstream rerun #${bulk.id}`;
   return `Bulk ${label(bulk.kind).toLowerCase()} #${bulk.id}`;
 }
 

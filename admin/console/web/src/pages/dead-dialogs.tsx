@@ -6,7 +6,7 @@ import { ActionDialog, Previewed, usePreview, type Outcome } from "../ui/action"
 import { Figure, Figures, Notice } from "../ui/layout";
 import { confirmed } from "./confirmed";
 import { Scope, type DeadSelection } from "./dead-selection";
-import { FailureJobsNotice } from "./failure-jobs";
+import { FailureJobsNotice, UnmetNeedsNotice } from "./failure-jobs";
 
 /** Returns the outcome of an action, and the first refusal if there was one. */
 export function withRefusals(message: string, result: { refused: Record<string, number>; refusals: Schema["Refusal"][] }): Outcome {
@@ -68,6 +68,7 @@ export function DeleteDialog({ selection }: { selection: DeadSelection }) {
           </>
         )}
       </Previewed>
+      <UnmetNeedsNotice blocks={preview.data?.blocks} />
       <FailureJobsNotice plan={preview.data} />
     </ActionDialog>
   );

@@ -8,7 +8,7 @@ import { Figure, Figures, Notice } from "../ui/layout";
 import { confirmed } from "./confirmed";
 import { withRefusals } from "./dead-dialogs";
 import { Scope, type DeadSelection } from "./dead-selection";
-import { FailureJobsNotice } from "./failure-jobs";
+import { FailureJobsNotice, UnmetNeedsNotice } from "./failure-jobs";
 
 const decisions = {
   dismiss: {
@@ -88,6 +88,7 @@ export function DecisionDialog({ action, selection }: { action: keyof typeof dec
           </>
         )}
       </Previewed>
+      {action === "dismiss" && <UnmetNeedsNotice blocks={preview.data?.blocks} />}
       <FailureJobsNotice plan={preview.data} />
       <Notice tone="info">{effect}</Notice>
       {action === "complete" && <Field label="Result" hint="JSON, or null." rows={4} required autofocus {...bind("result")} />}

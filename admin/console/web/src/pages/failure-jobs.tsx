@@ -7,6 +7,7 @@ type Preview = Schema["FailurePreview"];
 /** The part of a dry run that is about failures and failure jobs. */
 export interface FailurePlan {
   failing?: number;
+  blocks?: Schema["Blocks"];
   failure_jobs?: Preview;
   failure_jobs_left?: Preview;
 }
@@ -18,6 +19,11 @@ function describe({ jobs, undos, first }: Preview) {
   const counts = [undos > 0 && plural(undos, "undo job"), jobs > undos && plural(jobs - undos, "failure job")].filter(Boolean);
   const names = first.slice(0, shown).map((f) => `${f.kind}${f.job ? ` #${f.job}` : ""} in queue ${f.queue} for tree #${f.tree}`);
   return `${counts.join(" and ")}: ${names.join(", ")}${jobs > names.length ? ", …" : "."}`;
+}
+
+/** Warns that an action leaves steps waiting for work that will not be done. */
+export function UnmetNeedsNotice({ blocks }: { blocks?: Schema["Blocks"] }) {
+  return blocks && <Notice tone="warn">{`This leaves ${blocks.text} waiting, until you run the work again or waive their needs.`}</Notice>;
 }
 
 /** Counts the other jobs that fail with an action. Names the failure jobs that it starts, or that a move leaves in other queues. */

@@ -4,8 +4,9 @@ import { capitalize, count, duration, label, plural, reasonLabel } from "../data
 import { encryptionKey, pretty } from "../data/json";
 import { useQuery } from "../data/query";
 import { href } from "../data/route";
-import { jobName } from "../data/runs";
+import { jobName, scheduleOf } from "../data/runs";
 import { Button } from "../ui/button";
+import { Description, stepDescription } from "../ui/description";
 import { Card, Facts, Notice, Page } from "../ui/layout";
 import { Loaded } from "../ui/loaded";
 import { Bar, JobState, Legend, State, stateParts } from "../ui/state";
@@ -16,6 +17,7 @@ import { JobActions } from "./job-actions";
 import { Logs } from "./logs";
 import { RelatedTrees } from "./related-trees";
 import { signalKind, WaitingSteps } from "./signals";
+import { NeedNotices, NeedsCard } from "./step-needs";
 
 type Job = Schema["Job"];
 
@@ -75,6 +77,13 @@ export function StepRow({ job: { row, args, parent } }: { job: Job }) {
   );
 }
 
+/** The description of a step, which only its schedule stores. */
+export function StepDescription({ job }: { job: Job }) {
+  const name = String(job.parent) === String(job.tree) && scheduleOf(job);
+  const schedule = useQuery("/schedules/{name}", name ? { name, runs: 1 } : null, { every: "never" }).data?.schedule;
+  return <Description text={stepDescription(schedule, job.key ?? job.kind)} />;
+}
+
 function Attempts({ job }: { job: Job }) {
   if (job.failures.length === 0) return <p class="card-body muted">No failed attempts are recorded.</p>;
   return (
@@ -131,7 +140,9 @@ function Obstacle({ reason: { because, text, since, actor, why, key, worker, cou
 
 /** Says why a live job is not running. */
 export function Explanation({ id }: { id: string }) {
-  const reasons = useQuery("/jobs/{id}/explain", { id }).data?.reasons.filter((reason) => reason.because !== "signal") ?? [];
+  const { data } = useQuery("/jobs/{id}/explain", { id });
+  const shownElsewhere = ["signal", data?.needs?.cause && "needs"];
+  const reasons = data?.reasons.filter((reason) => !shownElsewhere.includes(reason.because)) ?? [];
   return (
     reasons.length > 0 && (
       <Notice tone={reasons.some((reason) => reason.because === "stalled") ? "warn" : "info"}>
@@ -149,7 +160,7 @@ function Details({ job }: { job: Job }) {
   const at = (time?: string | null) => time && <Time exact at={time} />;
   const { pending, completed, dead, cancelled } = job.children;
   const children = stateParts({ live: pending, completed, dead, cancelled });
-  const schedule = (job.meta as Record<string, string> | undefined)?.["coppice.schedule"];
+  const schedule = scheduleOf(job);
   return (
     <div class="stack">
       <Card title="Details">
@@ -242,15 +253,18 @@ export function JobPage({ id }: { id: string }) {
       <Loaded query={query} lines={8} missing={noSuchJob}>
         {(job) => (
           <>
+            <StepDescription job={job} />
             <StepRow job={job} />
             {job.place === "live" && job.state === "waiting" && (job.kind === signalKind || !job.parent) && (
               <WaitingSteps tree={job.tree} only={job.parent ? job.id : undefined} />
             )}
             {job.place === "live" && <Explanation id={id} />}
             {job.place !== "live" && <JobError job={job} />}
+            <NeedNotices step={job.needs} />
             <RelatedTrees job={job} />
             <div class="columns">
               <div class="stack">
+                <NeedsCard step={job.needs} />
                 <Data name="Args" value={job.args} />
                 <Data name="Result" value={job.result} />
                 {job.kind !== signalKind && (

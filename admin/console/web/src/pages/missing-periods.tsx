@@ -16,6 +16,7 @@ import { useSelection, type Column } from "../ui/table";
 import { Names, TreeLink } from "../ui/values";
 import { BackfillDialog } from "./backfill";
 import { byFilter } from "./dead-selection";
+import { UnmetNeedsNotice } from "./failure-jobs";
 import { RetryDialog } from "./retry-dialog";
 
 type Schedule = Schema["Schedule"];
@@ -54,6 +55,7 @@ function GiveUpDialog({ name, periods }: { name: string; periods?: string[] }) {
           </>
         )}
       </Previewed>
+      <UnmetNeedsNotice blocks={plan?.blocks} />
       <Field label="Reason" placeholder="Required; shown with the period and in the audit log" required autofocus {...bind("reason")} />
     </ActionDialog>
   );

@@ -314,6 +314,9 @@ export function OverviewPage() {
               {!!status.missing_periods && (
                 <Figure name="Missing periods" value={count(status.missing_periods)} href={href("/schedules", { tab: "missing" })} />
               )}
+              {!!status.waiting_steps && (
+                <Figure name="Steps waiting for needs" value={count(status.waiting_steps)} href={href("/schedules")} />
+              )}
               <Figure name="Live workers" value={count(status.workers.live)} href={href("/workers")} />
             </Figures>
             <Card flush>

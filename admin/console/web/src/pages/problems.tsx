@@ -1,14 +1,27 @@
-import { Archive, ArrowRightLeft, CalendarClock, CalendarX, CirclePause, Cpu, Gauge, Timer, TriangleAlert, type IconNode } from "lucide";
-import type { ComponentChildren, VNode } from "preact";
+import {
+  Archive,
+  ArrowRightLeft,
+  CalendarClock,
+  CalendarX,
+  CirclePause,
+  Cpu,
+  Gauge,
+  History,
+  Link,
+  OctagonX,
+  Timer,
+  TriangleAlert,
+  type IconNode,
+} from "lucide";
+import type { ComponentChildren } from "preact";
 import { get, type Schema } from "../data/api";
 import { capitalize, label } from "../data/format";
 import { href } from "../data/route";
 import { useCan } from "../data/session";
 import { Button } from "../ui/button";
-import { openDialog } from "../ui/dialog";
+import { openDialog, opening } from "../ui/dialog";
 import { Icon } from "../ui/icon";
 import type { Tone } from "../ui/state";
-import { toast } from "../ui/toast";
 import { JobLink, Time } from "../ui/values";
 import { byFilter } from "./dead-selection";
 import { ExportButton } from "./export";
@@ -17,6 +30,7 @@ import { LiveDialog } from "./live-dialog";
 import { matching } from "./live-selection";
 import { ConcurrencyDialog, RetentionDialog } from "./queues";
 import { scheduleLink } from "./schedule-dialog";
+import { Remedy, WaiveButton } from "./step-needs";
 
 type Problem = Schema["Status"]["problems"][number];
 
@@ -51,6 +65,9 @@ const icons: Record<string, IconNode> = {
   no_scheduler: CalendarClock,
   missing_periods: CalendarX,
   slow_step: Timer,
+  blocked_steps: Link,
+  unmet_need: OctagonX,
+  outdated_steps: History,
   purge: Archive,
   no_archive: Archive,
 };
@@ -62,9 +79,37 @@ async function findLimit(key: string, cursor?: string): Promise<Schema["Limit"]>
   return limit ?? findLimit(key, next);
 }
 
-/** Opens a dialog that starts from a current setting, once that has been read. */
-function opening(read: () => Promise<VNode>) {
-  return () => void read().then(openDialog, (error: Error) => toast(error.message, "bad"));
+const aboutNeeds = ["blocked_steps", "unmet_need", "outdated_steps"];
+
+function NeedRemedies({ problem: { type, cause, text, command, schedule, job } }: { problem: Problem }) {
+  const outdated = type === "outdated_steps";
+  return (
+    <>
+      <Remedy command={command} />
+      {/* The server suggests this unless the cause is deleted or outside the reader's queues. */}
+      {outdated && text.includes("--outdated") && <WaiveButton selection={{ schedule, outdated }} />}
+      {job && !outdated ? (
+        <Button href={href(`/jobs/${job}`)}>Show the cause</Button>
+      ) : (
+        schedule && cause !== "unknown_schedule" && <Button href={scheduleLink(schedule)}>Show the schedule</Button>
+      )}
+    </>
+  );
+}
+
+/** A problem with needs. Its text begins with a name, which keeps its case. Buttons replace the commands that it quotes. */
+function NeedFinding({ problem }: { problem: Problem }) {
+  const [title = "", ...rest] = problem.text.split("; ").filter((part) => !part.includes('"coppice '));
+  return (
+    <Finding
+      icon={icons[problem.type]!}
+      tone={problem.needs_attention ? "warn" : "info"}
+      title={title}
+      detail={rest.length > 0 ? `${capitalize(rest.join("; "))}.` : "Repeat these steps, or accept them as they are."}
+    >
+      <NeedRemedies problem={problem} />
+    </Finding>
+  );
 }
 
 function Remedies({ problem: { type, cause, queue, kind, limit, schedule, job, tree } }: { problem: Problem }) {
@@ -181,6 +226,7 @@ export function GroupFinding({ group: { type, text, needs_attention } }: { group
 /** A problem of the status, with the last change that may have caused it. */
 export function ProblemFinding({ problem }: { problem: Problem }) {
   const { type, text, needs_attention, change, finalizers } = problem;
+  if (aboutNeeds.includes(type)) return <NeedFinding problem={problem} />;
   const [title = "", ...rest] = text.split("; ");
   const detail = (
     <>

@@ -8,7 +8,8 @@ import { Figure, Figures, Notice } from "../ui/layout";
 import { TreeLink } from "../ui/values";
 import { CanaryFields, canaryOption, noCanary } from "./canary";
 import { confirmed } from "./confirmed";
-import { Replaced, runName } from "./rerun";
+import { Replaced, useDownstream } from "./downstream";
+import { runName } from "./rerun";
 import { FromStepInput, SkipStepsInput, useSteps } from "./step-input";
 
 type Plan = Answer<"/trees/rerun", "post">;
@@ -95,6 +96,12 @@ export function RerunAllDialog({ where }: { where: string[] }) {
   const preview = usePreview(request, (signal) => send("post", "/trees/rerun", { ...request, dry_run: true }, { signal }));
   const plan = preview.data;
   const steps = useSteps(plan?.trees[0]?.source ?? plan?.refusals[0]?.id);
+  const { skip, again, allow_undone, undo_reused } = request;
+  const downstream = useDownstream(
+    { where, from, skip, again, allow_undone, undo_reused, rate: rollout.rate.trim() || undefined },
+    (body, signal) => send("post", "/trees/rerun/downstream", body, { signal }),
+  );
+  const scheduled = plan?.outdates || plan?.trees.some(({ period }) => period);
   const run = async (reason?: string): Promise<Outcome> => {
     const pace = { rate: rollout.rate.trim() || undefined, canary: canaryOption(rollout.canary) };
     const { bulk } = await send("post", "/trees/rerun", { ...request, ...pace, ...confirmed(plan), reason });
@@ -108,18 +115,23 @@ export function RerunAllDialog({ where }: { where: string[] }) {
       danger={form.replace}
       disabled={!preview.current || !plan?.matched}
       run={run}
+      {...downstream.action}
     >
       <p class="muted wrap">{["All trees with a matching job", ...where].join(" · ")}</p>
       <div class="halves">
         <FromStepInput steps={steps} {...bind("from")} />
-        <SkipStepsInput steps={steps} {...bind("skip")} />
+        <SkipStepsInput steps={steps} downstream={downstream.steps} {...bind("skip")} />
       </div>
-      <Previewed preview={preview}>{(plan) => <PlanSummary plan={plan} />}</Previewed>
+      {(downstream.plan || scheduled) && downstream.offer(plan?.outdates)}
+      {downstream.plan ?? <Previewed preview={preview}>{(plan) => <PlanSummary plan={plan} />}</Previewed>}
       {overrides.map(
         ({ name, reasons, ...texts }) =>
+          !(downstream.plan && name === "repeat_once_only") &&
           (form[name] || reasons.some((because) => plan?.refused_by[because])) && <Check key={name} {...texts} {...bind(name)} />,
       )}
-      <Check label="Replace stalled and dead trees" hint="Their live jobs and dead letters are cancelled." {...bind("replace")} />
+      {!downstream.plan && (
+        <Check label="Replace stalled and dead trees" hint="Their live jobs and dead letters are cancelled." {...bind("replace")} />
+      )}
       {from && (
         <Check
           label="Undo everything if a new tree fails"
@@ -128,7 +140,7 @@ export function RerunAllDialog({ where }: { where: string[] }) {
         />
       )}
       <div class="halves">
-        <CanaryFields {...bindRollout("canary")} />
+        {!downstream.plan && <CanaryFields {...bindRollout("canary")} />}
         <Field label="Rate" placeholder="No limit, or 30/min" hint="Trees are rerun oldest first." {...bindRollout("rate")} />
       </div>
     </ActionDialog>

@@ -4,6 +4,7 @@ import { capitalize, count, parseList, plural } from "../data/format";
 import { periodName } from "../data/periods";
 import { useQuery } from "../data/query";
 import { href } from "../data/route";
+import { scheduleOf } from "../data/runs";
 import { useCan } from "../data/session";
 import { ActionDialog, Previewed, usePreview } from "../ui/action";
 import { Button } from "../ui/button";
@@ -12,6 +13,7 @@ import { Check, useForm } from "../ui/form";
 import { Figure, Figures, Notice } from "../ui/layout";
 import { stateOf } from "../ui/state";
 import { Names } from "../ui/values";
+import { Replaced, useDownstream } from "./downstream";
 import { SkipStepsInput, useSteps } from "./step-input";
 
 type Job = Schema["Job"];
@@ -25,13 +27,6 @@ export function runName({ run = "", period = "" }: Schema["Rerun"]): string {
   return run.includes(period) ? run : `${run} ${periodName(period)}`.trim();
 }
 
-/** Says what a rerun cancels in the trees that it replaces. */
-export function Replaced({ plan }: { plan: { cancelled_jobs?: number; cancelled_dead_letters?: number } }) {
-  const { cancelled_jobs: jobs, cancelled_dead_letters: letters } = plan;
-  const text = [jobs && plural(jobs, "live job"), letters && plural(letters, "dead letter")].filter(Boolean).join(" and ");
-  return text && <Notice tone="warn">{`This cancels ${text}, and cannot be undone.`}</Notice>;
-}
-
 function RerunDialog({ job, root }: { job: Job; root: Job }) {
   const from = job.parent ? `id:${job.id}` : undefined;
   const params = { id: job.tree };
@@ -41,6 +36,10 @@ function RerunDialog({ job, root }: { job: Job; root: Job }) {
   const states = usePreview(null, (signal) => get("/trees/{id}", { ...params, depth: 0 }, signal)).data?.end_states;
   const hasUndo = "coppice.on_failure_undoes" in ((root.meta ?? {}) as Record<string, string>);
   const preview = usePreview(request, (signal) => send("post", "/trees/{id}/rerun", { ...request, dry_run: true }, { params, signal }));
+  const { allow_undone, undo_reused, skip } = request;
+  const downstream = useDownstream({ tree: job.tree, from, skip, allow_undone, undo_reused }, (body, signal) =>
+    send("post", "/trees/rerun/downstream", body, { signal }),
+  );
   const run = async (reason?: string) => {
     const { tree } = await send("post", "/trees/{id}/rerun", { ...request, reason }, { params });
     return { message: `Inserted tree #${tree}.`, next: href(`/trees/${tree}`) };
@@ -52,35 +51,43 @@ function RerunDialog({ job, root }: { job: Job; root: Job }) {
       danger={form.replace}
       disabled={!preview.current}
       run={run}
+      {...downstream.action}
     >
       <p class="muted">{`A new tree repeats ${from ? "this job and all that depends on it" : "every job"}. Tree #${job.tree} ${form.replace ? "is cancelled" : "stays as it is"}.`}</p>
-      {steps.some(({ key }) => key) && <SkipStepsInput steps={steps} {...bind("skip")} />}
-      {root.place === "dead" && <Check label="Replace the failed tree" hint="Its dead letters are cancelled." {...bind("replace")} />}
+      {scheduleOf(root) && downstream.offer(preview.data?.outdates)}
+      {(downstream.steps || steps.some(({ key }) => key)) && (
+        <SkipStepsInput steps={steps} downstream={downstream.steps} {...bind("skip")} />
+      )}
+      {root.place === "dead" && !downstream.plan && (
+        <Check label="Replace the failed tree" hint="Its dead letters are cancelled." {...bind("replace")} />
+      )}
       {states?.some(({ state }) => state === "undo_failed") && (
         <Check label="Rerun although the undo did not complete" hint="Work that was not undone is done twice." {...bind("allow_undone")} />
       )}
       {from && hasUndo && (
         <Check label="Undo everything if the new tree fails" hint="This includes the work that it reuses." {...bind("undo_reused")} />
       )}
-      <Previewed preview={preview}>
-        {(plan) => (
-          <>
-            <Figures>
-              <Figure name="Repeated" value={count(plan.repeated)} note="run again" />
-              <Figure name="Reused" value={count(plan.reused)} note="keep their results" />
-            </Figures>
-            {runName(plan) && <Names label="Run" names={[runName(plan)]} />}
-            <Names label="Repeats" names={plan.jobs.map(nameOf)} total={plan.repeated} />
-            <Names label="Skips" names={plan.skipped?.map(nameOf)} />
-            <Replaced plan={plan} />
-            {plan.warnings.map((text) => (
-              <Notice key={text} tone="warn">
-                {capitalize(text)}
-              </Notice>
-            ))}
-          </>
-        )}
-      </Previewed>
+      {downstream.plan ?? (
+        <Previewed preview={preview}>
+          {(plan) => (
+            <>
+              <Figures>
+                <Figure name="Repeated" value={count(plan.repeated)} note="run again" />
+                <Figure name="Reused" value={count(plan.reused)} note="keep their results" />
+              </Figures>
+              {runName(plan) && <Names label="Run" names={[runName(plan)]} />}
+              <Names label="Repeats" names={plan.jobs.map(nameOf)} total={plan.repeated} />
+              <Names label="Skips" names={plan.skipped?.map(nameOf)} />
+              <Replaced plan={plan} />
+              {plan.warnings.map((text) => (
+                <Notice key={text} tone="warn">
+                  {capitalize(text)}
+                </Notice>
+              ))}
+            </>
+          )}
+        </Previewed>
+      )}
     </ActionDialog>
   );
 }

@@ -2,6 +2,7 @@ import { ChartGantt, RotateCcw } from "lucide";
 import { useState } from "preact/hooks";
 import type { Schema } from "../data/api";
 import { count, plural } from "../data/format";
+import { causeOf, refName } from "../data/needs";
 import { useQuery } from "../data/query";
 import { href } from "../data/route";
 import { isLocal } from "../data/runs";
@@ -9,14 +10,16 @@ import { useCan } from "../data/session";
 import { Button } from "../ui/button";
 import { Dialog, openDialog } from "../ui/dialog";
 import { Field } from "../ui/form";
+import { Card } from "../ui/layout";
 import { Loaded } from "../ui/loaded";
 import { JobState } from "../ui/state";
 import { byFilter } from "./dead-selection";
-import { Explanation, JobError, noSuchJob, StepRow } from "./job";
+import { Explanation, JobError, noSuchJob, StepDescription, StepRow } from "./job";
 import { Logs } from "./logs";
 import { RerunButton, useRoot } from "./rerun";
 import { RetryDialog } from "./retry-dialog";
 import { signalKind, WaitingSteps } from "./signals";
+import { NeedNotices, NeedsCard } from "./step-needs";
 
 type Job = Schema["Job"];
 
@@ -79,7 +82,24 @@ function Actions({ job, runFailed }: { job: Job; runFailed: boolean }) {
   );
 }
 
-/** What a cell of the grid leads to: the log of its job, and a retry or rerun. */
+/** What a waiting or outdated cell leads to: the cause, with its log. Either job may have left the history. */
+export function CauseDialog({ step, title, expired }: { step: Schema["StepNeeds"]; title: string; expired?: boolean }) {
+  const cause = causeOf(step);
+  const job = useQuery("/jobs/{id}", cause?.job ? { id: cause.job, failures: 0 } : null).data;
+  return (
+    <Dialog wide title={title} footer={!expired && <Button href={href(`/jobs/${step.job}`)}>{`Open job #${step.job}`}</Button>}>
+      <NeedNotices step={step} />
+      {cause && job && (
+        <Card title={refName(cause)} actions={<JobState job={job} />}>
+          <Output job={job} />
+        </Card>
+      )}
+      <NeedsCard step={step} />
+    </Dialog>
+  );
+}
+
+/** What any other cell of the grid leads to: the log of its job, and a retry or rerun. */
 export function CellDialog({ id, title, runFailed }: { id: number; title: string; runFailed: boolean }) {
   const query = useQuery("/jobs/{id}", { id, failures: 0 });
   return (
@@ -96,7 +116,10 @@ export function CellDialog({ id, title, runFailed }: { id: number; title: string
                   <span class="muted">{`${count(completed)} of ${plural(children, "child", "children")} completed, ${count(dead)} dead`}</span>
                 )}
               </div>
+              <StepDescription job={job} />
+              <NeedNotices step={job.needs} />
               {children > 0 ? <ParentOutput job={job} /> : <Output job={job} />}
+              <NeedsCard step={job.needs} />
             </>
           );
         }}

@@ -2,6 +2,7 @@ import { CalendarClock, CornerDownRight, History } from "lucide";
 import { useState } from "preact/hooks";
 import type { Schema } from "../data/api";
 import { capitalize, count, duration, label, plural, timestamp } from "../data/format";
+import { causeOf, hasWaiver } from "../data/needs";
 import { canBackfill, periodName } from "../data/periods";
 import { useQuery } from "../data/query";
 import { href, hrefWith, useRoute } from "../data/route";
@@ -10,6 +11,7 @@ import { useCan } from "../data/session";
 import { timeZone, useStore } from "../data/store";
 import { useArrowKeys } from "../ui/arrow-keys";
 import { Button } from "../ui/button";
+import { Description, firstLine, stepDescription } from "../ui/description";
 import { openDialog } from "../ui/dialog";
 import { Check } from "../ui/form";
 import { Icon } from "../ui/icon";
@@ -19,9 +21,10 @@ import { look, State } from "../ui/state";
 import { JobLink, Time, TreeLink } from "../ui/values";
 import { BackfillDialog } from "./backfill";
 import { MissingPeriods } from "./missing-periods";
-import { CellDialog } from "./run-cell";
+import { CauseDialog, CellDialog } from "./run-cell";
 import { ScheduleActions } from "./schedule-actions";
 import { scheduleLink } from "./schedule-dialog";
+import { ScheduleNeeds } from "./schedule-needs";
 
 type Grid = Schema["RunGrid"];
 type Run = Schema["GridRun"];
@@ -55,16 +58,36 @@ function runFailed(run: Run): boolean {
   return run.state === "dead" || run.state === "stalled" || run.cells.some(hasFailed);
 }
 
-function open(run: Run, id: number, step?: string) {
+/** Whether a cell opens its needs, and not its own job. A failure of its own matters more. */
+function opensNeeds(cell: Cell): boolean {
+  return cell.expired ? !!cell.needs : !!causeOf(cell.needs) && !hasFailed(cell);
+}
+
+function open(run: Run, id: number, step?: string, cell?: Cell) {
   const name = `${run.run ?? "run"} #${run.job}`;
-  openDialog(<CellDialog id={id} title={step ? `Step ${step} of ${name}` : name} runFailed={runFailed(run)} />);
+  const title = step ? `Step ${step} of ${name}` : name;
+  if (cell?.needs && opensNeeds(cell)) openDialog(<CauseDialog step={cell.needs} title={title} expired={cell.expired} />);
+  else openDialog(<CellDialog id={id} title={title} runFailed={runFailed(run)} />);
 }
 
 /** A step that completed without some of its rows, or that an operator ended, must not look like one that did all its work. */
 function stateOf(cell: Cell): string {
+  const { needs, state } = cell;
+  if (needs?.cause && !hasFailed(cell)) return needs.cause.never ? "unmet_need" : "waits_for_a_need";
+  if (needs?.outdated && state !== "dead" && state !== "stalled") return "outdated";
   if (cell.operator) return `${cell.operator}_by_operator`;
-  return cell.state === "completed" && cell.failed ? "incomplete" : cell.state;
+  if (cell.optional && state === "dead") return "optional_and_dead";
+  if (state === "completed" && !cell.failed && hasWaiver(needs)) return "waived";
+  return state === "completed" && cell.failed ? "incomplete" : cell.state;
 }
+
+const shortTexts: Record<string, string> = {
+  waits_for_a_need: "Waiting",
+  unmet_need: "Unmet",
+  outdated: "Outdated",
+  waived: "Waived",
+  optional_and_dead: "Dead, optional",
+};
 
 function cellText({ state, seconds, rows = 0, completed = 0, failed, operator }: Cell): string {
   if (operator) return operator === "completed" ? "By operator" : label(operator);
@@ -78,19 +101,19 @@ function StepCell({ run, cell, column, compact }: { run: Run; cell?: Cell; colum
   const [tone, icon] = look(stateOf(cell));
   const text = `${column.name}: ${describeStep(cell)}`;
   const props = {
-    class: `run-cell ${tone}${hasFailed(cell) ? " failed" : ""}`,
+    class: `run-cell ${tone}${hasFailed(cell) ? " failed" : ""}${causeOf(cell.needs) ? " has-cause" : ""}`,
     style: { "--took": `${(100 * (cell.seconds ?? 0)) / (column.longest || 1)}%` },
     title: text,
     "aria-label": text,
-    children: [<Icon of={icon} />, !compact && cellText(cell)],
+    children: [<Icon of={icon} />, !compact && (shortTexts[stateOf(cell)] ?? cellText(cell))],
   };
   // A step that has left the history has no job to open.
   return (
     <td>
-      {cell.expired ? (
+      {cell.expired && !cell.needs ? (
         <span role="img" {...props} />
       ) : (
-        <button type="button" {...props} onClick={() => open(run, cell.job, column.name)} />
+        <button type="button" {...props} onClick={() => open(run, cell.job, column.name, cell)} />
       )}
     </td>
   );
@@ -164,7 +187,8 @@ function Remark({ run, span, schedule }: { run: Run; span: number; schedule?: Sc
 function Row({ grid, run, nested, columns, schedule }: RowProps & { columns: Column[]; schedule?: Schedule }) {
   const cells = new Map(run.cells.map((cell) => [cell.step, cell]));
   const { job } = run;
-  const failedStep = run.cells.find(hasFailed)?.step;
+  const state = run.waiting ? "waiting" : run.state;
+  const failedStep = (run.cells.find(hasFailed) ?? run.cells.find((cell) => causeOf(cell.needs)))?.step;
   // Among many columns, the failed one may be out of sight.
   const culprit = columns.length > maxWide && columns.find(({ index }) => index === failedStep)?.name;
   return (
@@ -173,12 +197,13 @@ function Row({ grid, run, nested, columns, schedule }: RowProps & { columns: Col
       <td class="outcome">
         {job && !run.expired ? (
           <button type="button" onClick={() => open(run, job)}>
-            <State state={run.state} />
+            <State state={state} />
           </button>
         ) : (
-          <State state={run.state} />
+          <State state={state} />
         )}
         {run.partial && <State state="incomplete" />}
+        {!!run.outdated && <State state="outdated" />}
         {run.missing && <State state="missing" />}
         {run.given_up && <State state="given_up" />}
         {run.seconds !== undefined && <span class="muted small">{duration(run.seconds)}</span>}
@@ -224,7 +249,12 @@ function GridTable({ grid, schedule }: { grid: Grid; schedule?: Schedule }) {
               <th scope="col">{grid.period_param ? `Period (${grid.period_param})` : "Run"}</th>
               <th scope="col">State</th>
               {columns.map(({ name }) => (
-                <th key={name} scope="col" class="step-name" title={name}>
+                <th
+                  key={name}
+                  scope="col"
+                  class="step-name"
+                  title={[name, firstLine(stepDescription(schedule, name))].filter(Boolean).join(": ")}
+                >
                   <span>{name}</span>
                 </th>
               ))}
@@ -299,7 +329,8 @@ export function RunGrid({ name, only, cursor, query, schedule }: ReturnType<type
 /** All runs of a pipeline file, which need not have a schedule. */
 export function PipelinePage({ id: name }: { id: string }) {
   const grid = useGrid("pipelines", name);
-  const schedule = useQuery("/schedules/{name}", grid.query.data?.schedule ? { name, runs: 1 } : null, { poll: true }).data?.schedule;
+  const detail = useQuery("/schedules/{name}", grid.query.data?.schedule ? { name, runs: 1 } : null, { poll: true }).data;
+  const schedule = detail?.schedule;
   return (
     <Page
       title={name}
@@ -307,7 +338,9 @@ export function PipelinePage({ id: name }: { id: string }) {
       summary={<>The runs of this pipeline. {schedule && <a href={scheduleLink(name)}>Show its schedule</a>}</>}
       actions={schedule && <ScheduleActions schedule={schedule} />}
     >
+      <Description text={schedule?.description} />
       {!!schedule?.missing_periods && <MissingPeriods schedule={schedule} />}
+      <ScheduleNeeds detail={detail} />
       <RunGrid {...grid} schedule={schedule} />
     </Page>
   );

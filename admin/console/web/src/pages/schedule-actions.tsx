@@ -6,6 +6,7 @@ import { href } from "../data/route";
 import { useCan } from "../data/session";
 import { ActionDialog, Previewed, usePreview, type Outcome } from "../ui/action";
 import { Button } from "../ui/button";
+import { Description } from "../ui/description";
 import { openDialog } from "../ui/dialog";
 import { Field, useForm } from "../ui/form";
 import { Notice } from "../ui/layout";
@@ -89,13 +90,14 @@ function TriggerDialog({ schedule }: Props) {
       disabled={!preview.current || !complete}
       run={run}
     >
+      <Description text={schedule.description} />
       <p>This runs the schedule once, now, even if it is paused. Its ticks stay as they are.</p>
       {declared.map((param, i) => (
         <Field
           key={param.name}
           label={param.name}
           placeholder={schedule.default_dates?.[param.name]}
-          hint={hintFor(param, zone)}
+          hint={[param.description, hintFor(param, zone)].filter(Boolean).join("\n")}
           required={required.includes(param)}
           autofocus={i === 0}
           {...bindParam(param.name)}
@@ -111,6 +113,7 @@ function TriggerDialog({ schedule }: Props) {
 }
 
 function DeleteDialog({ schedule: { name, runs_started } }: Props) {
+  const preview = usePreview(null, (signal) => send("post", "/schedules/{name}/delete", { dry_run: true }, { params: { name }, signal }));
   const run = async (reason?: string) => {
     await send("post", "/schedules/{name}/delete", { reason }, { params: { name } });
     return { message: `Deleted schedule ${name}.`, next: href("/schedules") };
@@ -118,6 +121,15 @@ function DeleteDialog({ schedule: { name, runs_started } }: Props) {
   return (
     <ActionDialog danger title={`Delete schedule ${name}`} confirm="Delete" run={run}>
       <p>{`This deletes the schedule and the record of its ${plural(runs_started, "run")}, and cannot be undone. Jobs that it inserted are unaffected.`}</p>
+      <Previewed preview={preview}>
+        {({ warnings }) =>
+          warnings?.map((text) => (
+            <Notice key={text} tone="warn">
+              {text}
+            </Notice>
+          ))
+        }
+      </Previewed>
     </ActionDialog>
   );
 }

@@ -68,6 +68,7 @@ function exactDuration(seconds = 0): string {
 
 function settingsOf(s?: Schedule) {
   return {
+    description: s?.description ?? "",
     cron: s?.cron ?? "",
     zone: s?.zone ?? (timeZone.value || Intl.DateTimeFormat().resolvedOptions().timeZone),
     missed: s?.missed ?? "latest",
@@ -97,6 +98,7 @@ export function ScheduleDialog({ schedule }: { schedule?: Schedule }) {
       schedule && form[name] === settings[name] ? undefined : form[name].trim() || empty;
     const body = {
       zone: zone === form.zone.trim() ? changed("zone", "UTC") : undefined,
+      description: changed("description", ""),
       missed: changed("missed"),
       overlap: changed("overlap"),
       jitter: changed("jitter", "none"),
@@ -133,6 +135,7 @@ export function ScheduleDialog({ schedule }: { schedule?: Schedule }) {
         <Field label="Time zone" placeholder="UTC" {...bind("zone")} />
       </div>
       {form.cron.trim() && form.cron.trim() !== manual && <TickPreview cron={form.cron} zone={zone} />}
+      <Field label="Description" hint="Plain text. Lists show its first line." rows={2} {...bind("description")} />
       {hidden && <Notice tone="warn">The job is in a hidden queue. Leave its field empty to keep it.</Notice>}
       <Field label="Job" hint='JSON with a "kind". Add "children" for a tree.' rows={8} {...bind("job")} />
       <ParamFields {...bind("params")} />

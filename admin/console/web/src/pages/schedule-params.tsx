@@ -17,6 +17,7 @@ interface ParamRow {
   name: string;
   type: string;
   text: string;
+  description: string;
 }
 
 const types = { date: "Date", time: "Time", default: "Text with a default", required: "Required text" };
@@ -24,11 +25,11 @@ const usualOffsets: Record<string, string> = { date: "-1d", time: "-1h" };
 
 export function toRow(param: Param): ParamRow {
   const type = (["date", "time", "default"] as const).find((field) => param[field] != null);
-  return { name: param.name, type: type ?? "required", text: (type && param[type]) ?? "" };
+  return { name: param.name, type: type ?? "required", text: (type && param[type]) ?? "", description: param.description ?? "" };
 }
 
-export function toParam({ name, type, text }: ParamRow): Param {
-  return { name: name.trim(), ...(type !== "required" && { [type]: type === "default" ? text : text.trim() }) };
+export function toParam({ name, type, text, description }: ParamRow): Param {
+  return { name: name.trim(), description, ...(type !== "required" && { [type]: type === "default" ? text : text.trim() }) };
 }
 
 /** The fields that declare a schedule's params. */
@@ -55,6 +56,7 @@ export function ParamFields({ value: rows, onChange }: Binding<ParamRow[]>) {
               onChange={(text) => change({ text })}
             />
             <Button kind="quiet" icon={X} label={`Remove param ${row.name}`} onClick={() => onChange(rows.toSpliced(i, 1))} />
+            <Field label="Help for this param" rows={1} value={row.description} onChange={(description) => change({ description })} />
           </div>
         );
       })}

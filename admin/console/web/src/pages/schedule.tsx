@@ -5,6 +5,7 @@ import { manual } from "../data/periods";
 import { useQuery } from "../data/query";
 import { href } from "../data/route";
 import { pipelineOf } from "../data/runs";
+import { Description, stepDescription } from "../ui/description";
 import { Card, Facts, Notice, Page } from "../ui/layout";
 import { Loaded } from "../ui/loaded";
 import { State } from "../ui/state";
@@ -14,6 +15,7 @@ import { MissingPeriods } from "./missing-periods";
 import { RunGrid, useGrid } from "./run-grid";
 import { ScheduleActions } from "./schedule-actions";
 import { missedPolicies, overlapPolicies, Ticks } from "./schedule-dialog";
+import { ScheduleNeeds } from "./schedule-needs";
 import { describeDefault } from "./schedule-params";
 import { ScheduleState } from "./schedules";
 
@@ -66,7 +68,14 @@ function Settings({ schedule: s }: { schedule: Schedule }) {
           Overlap: overlapPolicies[s.overlap] ?? s.overlap,
           "Missed ticks": (missedPolicies[s.missed] ?? s.missed) + (s.window_seconds ? `, within ${duration(s.window_seconds)}` : ""),
           "On failure": s.pause_on_failure ? "Pause" : s.continue_on_failure ? "Continue, also after a stalled run" : "Continue",
-          Params: s.params?.map((param) => <div key={param.name}>{`${param.name}: ${describeDefault(param)}`}</div>),
+          Params: s.params?.map((param) => (
+            <div key={param.name}>
+              {`${param.name}: ${describeDefault(param)}`}
+              <div class="muted small">
+                <Description text={param.description} />
+              </div>
+            </div>
+          )),
           Jitter: s.jitter_seconds > 0 && `Up to ${duration(s.jitter_seconds)}`,
           Start: s.start && <Time exact at={s.start} zone={s.zone} />,
           End: s.end && <Time exact at={s.end} zone={s.zone} />,
@@ -76,6 +85,24 @@ function Settings({ schedule: s }: { schedule: Schedule }) {
         }}
       />
     </Card>
+  );
+}
+
+function StepDescriptions({ schedule, order = [] }: { schedule: Schedule; order?: string[] }) {
+  const names = [...new Set([...order, ...Object.keys(schedule.step_descriptions ?? {})])].filter((name) =>
+    stepDescription(schedule, name),
+  );
+  return (
+    names.length > 0 && (
+      <Card title="Steps">
+        {names.map((name) => (
+          <div key={name}>
+            <strong class="wrap">{name}</strong>
+            <Description text={stepDescription(schedule, name)} />
+          </div>
+        ))}
+      </Card>
+    )
   );
 }
 
@@ -109,12 +136,15 @@ export function SchedulePage({ id: name }: { id: string }) {
       <Loaded query={query}>
         {({ schedule }) => (
           <>
+            <Description text={schedule.description} />
             <Notices schedule={schedule} />
             {!!schedule.missing_periods && <MissingPeriods schedule={schedule} />}
             {schedule.backfill && <BackfillCard schedule={schedule} backfill={schedule.backfill} />}
+            <ScheduleNeeds detail={query.data} />
             <RunGrid {...grid} schedule={schedule} />
             <div class="columns">
               <div class="stack">
+                <StepDescriptions schedule={schedule} order={grid.query.data?.steps} />
                 <Card title="Job">{schedule.job === "(hidden)" ? <State state="hidden" /> : <Code text={pretty(schedule.job)} />}</Card>
               </div>
               <div class="stack">

@@ -5,6 +5,7 @@ import { hrefWith, useRoute } from "../data/route";
 import { useRows } from "../data/rows";
 import { useCan } from "../data/session";
 import { Button } from "../ui/button";
+import { firstLine } from "../ui/description";
 import { openDialog } from "../ui/dialog";
 import { Filters } from "../ui/filters";
 import { Card, Empty, Page, Tabs } from "../ui/layout";
@@ -23,6 +24,7 @@ export function ScheduleState({ schedule }: { schedule: Schedule }) {
     <span class="row job-state">
       {!schedule.overdue && <State state={schedule.state} />}
       {schedule.error ? <State state="failed" text="Failing" /> : schedule.overdue && <State state="warning" text="Overdue" />}
+      {!!schedule.outdated_steps && <State state="outdated" text={`${count(schedule.outdated_steps)} outdated`} />}
     </span>
   );
 }
@@ -46,6 +48,7 @@ const columns: Column<Schedule>[] = [
         <a class="wrap" href={scheduleLink(s.name)}>
           {s.name}
         </a>
+        {s.description && <div class="small clamp">{firstLine(s.description)}</div>}
         <div class="muted small clamp">
           <code>{s.cron}</code>
           <span>{` · ${s.zone} · ${s.kind}`}</span>
@@ -108,7 +111,7 @@ export function SchedulesPage() {
         )
       }
     >
-      <Filters filters={[{ name: "search", label: "Name, kind or queue", wide: true }]} />
+      <Filters filters={[{ name: "search", label: "Name, kind, queue or description", wide: true }]} />
       <Tabs
         name="Schedules"
         tabs={[

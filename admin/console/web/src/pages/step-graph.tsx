@@ -30,7 +30,7 @@ function Elapsed({ step: { state, summary, blocked } }: { step: Step }) {
 
 /** Whether a step has failed itself or through a descendant, rather than with its tree. */
 function failed(step: Step): boolean {
-  return stateOf(step) === "stalled" || (step.state === "dead" && !(step.blocked && step.reason === "fail_fast"));
+  return stateOf(step) === "stalled" || (step.state === "dead" && !step.optional && !(step.blocked && step.reason === "fail_fast"));
 }
 
 /** Returns the failed steps, and all that wait for them, directly or not. */

@@ -38,16 +38,19 @@ export function FromStepInput({ steps, ...input }: Props) {
   );
 }
 
-export function SkipStepsInput({ steps, ...input }: Props) {
+const maxSuggestions = 100;
+
+/** With downstream, it suggests those steps, whose keys include their pipelines. */
+export function SkipStepsInput({ steps, downstream, ...input }: Props & { downstream?: Step[] }) {
   const last = input.value.lastIndexOf(",") + 1;
-  const suggestions = suggest(steps, input.value.slice(last), parseList(input.value.slice(0, last)));
+  const suggestions = suggest(downstream ?? steps, input.value.slice(last), parseList(input.value.slice(0, last)));
   return (
     <Combobox
       {...input}
       labelled
       label="Skip steps"
-      placeholder="None, or report, mail"
-      suggestions={suggestions}
+      placeholder={downstream ? "None, or report:mail" : "None, or report, mail"}
+      suggestions={suggestions.slice(0, maxSuggestions)}
       onSubmit={input.onChange}
     />
   );

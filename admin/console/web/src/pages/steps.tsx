@@ -10,11 +10,12 @@ import { Card } from "../ui/layout";
 import { Loaded } from "../ui/loaded";
 import { JobState } from "../ui/state";
 import { Code, Tags } from "../ui/values";
-import { Explanation, JobError, noSuchJob } from "./job";
+import { Explanation, JobError, noSuchJob, StepDescription } from "./job";
 import { Logs } from "./logs";
 import { RerunButton } from "./rerun";
 import { signalKind, WaitingSteps } from "./signals";
 import { StepGraph, stepName } from "./step-graph";
+import { NeedNotices } from "./step-needs";
 
 type Branch = Schema["Branch"];
 
@@ -58,8 +59,10 @@ function SelectedStep({ id, root }: { id: string; root?: Schema["Job"] }) {
               </>
             }
           >
+            <StepDescription job={job} />
             {job.place === "live" && <Explanation id={id} />}
             <JobError job={job} />
+            <NeedNotices step={job.needs} />
             {job.kind === signalKind ? <WaitingSteps tree={job.tree} only={job.id} /> : <Logs job={job} />}
             {job.result != null && !encryptionKey(job.result) && (
               <details>

@@ -21,6 +21,7 @@ import { RerunButton, useRoot } from "./rerun";
 import { ResultsButton } from "./results";
 import { RetryDialog } from "./retry-dialog";
 import { WaitingSteps } from "./signals";
+import { RunNeedNotices } from "./step-needs";
 import { maxSteps, Steps, useGraph } from "./steps";
 import { RunTimeline, Timeline } from "./timeline";
 import { LimitTree } from "./tree-limit";
@@ -86,6 +87,7 @@ function Summary({ job, detail }: { job: Job; detail: Detail }) {
       <Bar large parts={parts} />
       {job.place === "live" && <WaitingSteps tree={job.tree} />}
       <Obstacles job={job} blocker={detail.job.stalled_by} />
+      <RunNeedNotices steps={detail.needs} />
       <RelatedTrees job={job} detail={detail} />
       {detail.orphans && (
         <Notice tone="warn">

@@ -4,6 +4,7 @@ import { useId, useLayoutEffect, useRef } from "preact/hooks";
 import { route } from "../data/route";
 import { Store, useStore } from "../data/store";
 import { Button } from "./button";
+import { toast } from "./toast";
 
 // A dialog lives outside the page that opened it, so a refresh of the page cannot close or change it.
 const current = new Store<VNode | null>(null);
@@ -11,6 +12,11 @@ route.subscribe(closeDialog);
 
 export function openDialog(dialog: VNode) {
   current.set(dialog);
+}
+
+/** Opens a dialog that starts from a current setting, once that has been read. */
+export function opening(read: () => Promise<VNode>) {
+  return () => void read().then(openDialog, (error: Error) => toast(error.message, "bad"));
 }
 
 export function closeDialog() {

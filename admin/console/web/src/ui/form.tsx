@@ -60,7 +60,7 @@ export function Field({ label, hint, value, onChange, rows, options, secret, pla
         <input {...text} type="text" />
       )}
       {hint && (
-        <span id={`${id}-hint`} class="muted small">
+        <span id={`${id}-hint`} class="muted small description">
           {hint}
         </span>
       )}

@@ -7,13 +7,16 @@ import {
   CircleCheck,
   CircleDashed,
   CircleDot,
+  CircleMinus,
   CirclePause,
   CirclePlay,
   CircleX,
   Clock,
   CopyCheck,
   EyeOff,
+  History,
   Hourglass,
+  Link,
   OctagonX,
   Pin,
   Radio,
@@ -21,6 +24,7 @@ import {
   Scale,
   SkipForward,
   TriangleAlert,
+  Unlink,
   UserCheck,
   UserMinus,
   UserX,
@@ -73,6 +77,13 @@ const looks: Record<string, [Tone, IconNode]> = {
   completed_by_operator: ["warn", UserCheck],
   dismissed_by_operator: ["warn", UserX],
   skipped_by_operator: ["neutral", UserMinus],
+  optional_and_dead: ["warn", CircleMinus],
+  // Needs.
+  waits_for_a_need: ["info", Link],
+  unmet_need: ["bad", OctagonX],
+  met: ["good", CircleCheck],
+  waived: ["neutral", Unlink],
+  outdated: ["warn", History],
   // Others.
   warning: ["warn", TriangleAlert],
   connected: ["good", Radio],
@@ -102,6 +113,8 @@ interface Stateful {
   held?: boolean;
   blocked?: boolean;
   skipped?: boolean;
+  optional?: boolean;
+  meta?: unknown;
   closing?: string;
   stalled?: boolean;
   stalled_at?: string | null;
@@ -117,9 +130,11 @@ export function stateOf(job: Stateful): string {
 /** A job's state, and whatever else keeps it from running. */
 export function JobState({ job }: { job: Stateful }) {
   const live = !["completed", "cancelled", "dead"].includes(job.state);
+  const optional = job.optional || "coppice.optional" in Object(job.meta);
   return (
     <span class="row job-state">
       <State state={stateOf(job)} />
+      {optional && <State state="optional" />}
       {live && job.held && <State state="held" />}
       {live && job.closing && <State state="cancelled" text="Stopping" />}
     </span>

@@ -1,0 +1,44 @@
+import type { Schema } from "./api";
+import { periodName } from "./periods";
+
+type StepRef = Schema["StepRef"];
+
+/** Whether a schedule is outside the reader's queues, so that the server has not named it. */
+export function isHidden(schedule: string): boolean {
+  return schedule === "(hidden)";
+}
+
+/** Names a step or a run: "orders:load for 2026-03-02". */
+export function refName({ schedule, step, period }: StepRef): string {
+  if (isHidden(schedule)) return "a pipeline outside your queues";
+  return schedule + (step ? `:${step}` : "") + (period ? ` for ${periodName(period)}` : "");
+}
+
+/** Returns the first cause of a step's wait, or the step that has outdated it. */
+export function causeOf(step?: Schema["StepNeeds"]): StepRef | undefined {
+  return step?.cause ?? (step?.outdated ? step.needs?.[0] : undefined);
+}
+
+export function hasWaiver(step?: Schema["StepNeeds"]): boolean {
+  return !!step?.needs?.some((need) => need.waived);
+}
+
+/** Returns what a suggested "coppice schedule VERB NAME" selects, so that a button can do the same. */
+export function selectedBy(verb: "waive" | "backfill", command: string[] = []) {
+  const [group, given, schedule, ...flags] = command;
+  if (group !== "schedule" || given !== verb || !schedule) return undefined;
+  const value = (flag: string) => (flags.includes(flag) ? flags[flags.indexOf(flag) + 1] : undefined);
+  return { schedule, step: value("--step"), periods: value("--period")?.split(","), job: value("--job") };
+}
+
+/** Groups items by a key, in the order in which the keys first appear. */
+export function groupBy<T>(items: T[], keyOf: (item: T) => string): [T, ...T[]][] {
+  const groups = new Map<string, [T, ...T[]]>();
+  for (const item of items) {
+    const key = keyOf(item);
+    const group = groups.get(key);
+    if (group) group.push(item);
+    else groups.set(key, [item]);
+  }
+  return [...groups.values()];
+}

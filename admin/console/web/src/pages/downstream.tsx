@@ -1,0 +1,183 @@
+import { send, type Schema } from "../data/api";
+import { capitalize, count, label, parseList, plural, sum } from "../data/format";
+import { groupBy, refName } from "../data/needs";
+import { periodName } from "../data/periods";
+import { href } from "../data/route";
+import { ActionDialog, Previewed, usePreview, type Outcome } from "../ui/action";
+import { Check, useForm } from "../ui/form";
+import { Figure, Figures, Notice } from "../ui/layout";
+import { Table, type Column } from "../ui/table";
+import { Names } from "../ui/values";
+import { SkipStepsInput } from "./step-input";
+
+type Plan = Schema["Downstream"];
+type Run = Schema["DownstreamRun"];
+
+/** Says what a rerun cancels in the trees that it replaces. */
+export function Replaced({ plan }: { plan: { cancelled_jobs?: number; cancelled_dead_letters?: number } }) {
+  const { cancelled_jobs: jobs, cancelled_dead_letters: letters } = plan;
+  const text = [jobs && plural(jobs, "live job"), letters && plural(letters, "dead letter")].filter(Boolean).join(" and ");
+  return text && <Notice tone="warn">{`This cancels ${text}, and cannot be undone.`}</Notice>;
+}
+
+/** The reasons for running a step that the reader may not expect. */
+const surprises: Record<string, string> = { input: " (its result has expired)", unfinished: " (unfinished)" };
+
+function stepsOf({ steps }: Run): string {
+  return steps.map(({ name, why }) => (name || "The whole run") + (surprises[why] ?? "")).join(", ");
+}
+
+function rowKey(run: Run): string {
+  return JSON.stringify([run.schedule, stepsOf(run), run.skipped]);
+}
+
+function periodsOf(runs: Run[]): string[] {
+  const names = runs.map(({ period }) => periodName(period));
+  return names.length <= 3 ? names : [plural(names.length, "period"), `from ${names[0]}`, `to ${names.at(-1)}`];
+}
+
+/** A row stands for the runs of one pipeline that repeat the same steps. */
+const columns: Column<[Run, ...Run[]]>[] = [
+  { name: "Pipeline", cell: ([run]) => <strong class="pipeline-name">{run.schedule}</strong> },
+  {
+    name: "Periods",
+    cell: (runs) =>
+      periodsOf(runs).map((text, i) => (
+        <div key={i} class="nowrap">
+          {text}
+        </div>
+      )),
+  },
+  {
+    name: "Steps",
+    kind: "main",
+    cell: ([run]) => (
+      <>
+        <div class="wrap">{stepsOf(run)}</div>
+        {run.skipped && <div class="muted wrap">{`Skips ${run.skipped.join(", ")}`}</div>}
+      </>
+    ),
+  },
+];
+
+function cancelledBy(runs: Run[]) {
+  return {
+    cancelled_jobs: sum(runs.map((run) => run.cancelled_jobs ?? 0)),
+    cancelled_dead_letters: sum(runs.map((run) => run.cancelled_dead_letters ?? 0)),
+  };
+}
+
+function PlanSummary({ plan }: { plan: Plan }) {
+  const selectedFirst = (run: Run) => (run.steps.some(({ why }) => why === "selected") ? 0 : 1);
+  const rows = groupBy(plan.runs, rowKey).sort(([a], [b]) => selectedFirst(a) - selectedFirst(b));
+  return (
+    <>
+      <Figures>
+        <Figure name="Steps" value={count(plan.steps)} note="run once, in order" />
+        <Figure name="Runs" value={count(plan.runs.length)} note={`of ${plural(plan.pipelines, "pipeline")}`} />
+      </Figures>
+      <Replaced plan={cancelledBy(plan.runs)} />
+      {groupBy(plan.left_out, (run) => run.because).map((runs) => (
+        <Notice key={runs[0].because} tone="warn">
+          <strong>{`${plural(runs.length, "run")} left out: ${label(runs[0].because).toLowerCase()}`}</strong>
+          <span class="wrap">{capitalize(runs[0].detail)}</span>
+          <Names label="Runs" names={runs.map((run) => refName(run) || `Tree #${run.tree}`)} />
+        </Notice>
+      ))}
+      {[...(plan.notes ?? []).map(({ text }) => text), ...plan.warnings.map(capitalize)].map((text) => (
+        <Notice key={text} tone="warn">
+          {text}
+        </Notice>
+      ))}
+      {rows.length > 0 ? (
+        <div class="card short-list">
+          <Table name="Steps that run" columns={columns} rows={rows} keyOf={([run]) => rowKey(run)} />
+        </div>
+      ) : (
+        <Notice tone="info">There is nothing to repeat.</Notice>
+      )}
+    </>
+  );
+}
+
+interface Options {
+  dry_run?: boolean;
+  reason?: string;
+  repeat_once_only: boolean;
+  max_steps?: number;
+}
+
+/**
+ * Lets the dialog of a rerun or a backfill also repeat what was built on it. While that is chosen, action replaces the dialog's own
+ * props, plan its preview, and steps its suggestions of what to skip. A null request is not complete yet.
+ */
+export function useDownstream<R extends object>(
+  request: R | null,
+  post: (body: R & Options, signal?: AbortSignal) => Promise<Plan>,
+  always = false,
+) {
+  const [{ chosen, repeat_once_only }, bind] = useForm({ chosen: always, repeat_once_only: false });
+  const body = chosen && request && { ...request, repeat_once_only };
+  const preview = usePreview(body, async (signal) => (body ? post({ ...body, dry_run: true }, signal) : null));
+  const plan = preview.data;
+  const offer = (outdates = 0) => (
+    <Check
+      label="Also repeat what is downstream"
+      hint={
+        outdates > 0
+          ? `Otherwise ${plural(outdates, "step")} that needed this work will be outdated.`
+          : "The steps that needed this work, in all pipelines, and the steps after them."
+      }
+      {...bind("chosen")}
+    />
+  );
+  if (!chosen) return { offer };
+
+  const run = async (reason?: string): Promise<Outcome> => {
+    const bulk = body && (await post({ ...body, max_steps: plan?.steps, reason })).bulk;
+    return bulk ? { next: href(`/bulks/${bulk.id}`) } : { message: "Nothing is left to repeat.", tone: "warn" };
+  };
+  const names = plan?.runs.flatMap(({ schedule, steps }) => steps.flatMap(({ name }) => (name ? `${schedule}:${name}` : [])));
+  return {
+    offer,
+    steps: [...new Set(names)].map((key) => ({ key })),
+    action: {
+      wide: true,
+      confirm: plan ? `Run ${plural(plan.steps, "step")}` : "Run",
+      danger: Object.values(cancelledBy(plan?.runs ?? [])).some(Boolean),
+      disabled: !preview.current || !plan?.runs.length,
+      run,
+    },
+    plan: (
+      <>
+        <Previewed preview={preview}>{(latest) => latest && !preview.error && <PlanSummary plan={latest} />}</Previewed>
+        {(repeat_once_only || plan?.left_out.some(({ because }) => because === "once_only")) && (
+          <Check
+            label="Repeat once-only effects"
+            hint="A payment, or work that an operator completed, happens a second time."
+            {...bind("repeat_once_only")}
+          />
+        )}
+      </>
+    ),
+  };
+}
+
+/** Repeats the steps that are outdated in some periods of a schedule, or downstream of them. */
+export function RepeatOutdatedDialog({ schedule: name, periods }: { schedule: string; periods?: string[] }) {
+  const [form, bind] = useForm({ skip: "" });
+  const { action, plan, steps } = useDownstream(
+    { periods, skip: parseList(form.skip) },
+    (body, signal) => send("post", "/schedules/{name}/backfill/downstream", body, { params: { name }, signal }),
+    true,
+  );
+  return (
+    action && (
+      <ActionDialog title="Repeat outdated steps" {...action}>
+        <p class="muted">This repeats the outdated steps, the steps after them, and all that needed those.</p>
+        <SkipStepsInput steps={[]} downstream={steps} {...bind("skip")} />
+        {plan}
+      </ActionDialog>
+    )
+  );
+}

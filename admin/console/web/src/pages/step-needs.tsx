@@ -1,0 +1,214 @@
+import { Check, History, Repeat, RotateCcw, Unlink } from "lucide";
+import { get, type Schema } from "../data/api";
+import { count, plural } from "../data/format";
+import { parse } from "../data/json";
+import { causeOf, groupBy, isHidden, refName, selectedBy } from "../data/needs";
+import { href } from "../data/route";
+import { useCan } from "../data/session";
+import { Button } from "../ui/button";
+import { openDialog, opening } from "../ui/dialog";
+import { Card, Notice } from "../ui/layout";
+import { State } from "../ui/state";
+import { Table, type Column } from "../ui/table";
+import { JobLink, Time } from "../ui/values";
+import { BackfillDialog } from "./backfill";
+import { byIDs } from "./dead-selection";
+import { RepeatOutdatedDialog } from "./downstream";
+import { RetryDialog } from "./retry-dialog";
+import { scheduleLink } from "./schedule-dialog";
+import { WaiveDialog, type NeedSelection } from "./waive";
+
+type Step = Schema["StepNeeds"];
+type Need = Schema["NeededStep"];
+
+/** Links to a step's pipeline, and to its job if it has one. */
+function StepLink({ to }: { to: Schema["StepRef"] }) {
+  if (isHidden(to.schedule)) return <span>{refName(to)}</span>;
+  return (
+    <span class="wrap">
+      <a href={scheduleLink(to.schedule)}>{refName(to)}</a> {to.job && <JobLink id={to.job} />}
+    </span>
+  );
+}
+
+export function WaiveButton({ selection, text }: { selection: NeedSelection; text?: string }) {
+  return (
+    useCan("operate") && (
+      <Button icon={selection.outdated ? Check : Unlink} onClick={() => openDialog(<WaiveDialog selection={selection} />)}>
+        {text ?? (selection.outdated ? "Accept" : "Waive")}
+      </Button>
+    )
+  );
+}
+
+/** The button for a command that the server suggests to resolve a need, if the console has its dialog. */
+export function Remedy({ command = [] }: { command?: string[] }) {
+  if (!useCan("operate")) return null;
+  const waive = selectedBy("waive", command);
+  if (waive) return <WaiveButton selection={{ ...waive, job: waive.job ? (parse(waive.job) as number) : undefined }} />;
+  const backfill = selectedBy("backfill", command);
+  if (backfill && command.includes("--downstream"))
+    return (
+      <Button icon={Repeat} onClick={() => openDialog(<RepeatOutdatedDialog {...backfill} />)}>
+        Repeat outdated steps
+      </Button>
+    );
+  if (backfill) {
+    const read = async () => {
+      const { schedule } = await get("/schedules/{name}", { name: backfill.schedule, runs: 1 });
+      return <BackfillDialog schedule={schedule} periods={backfill.periods} rerun={command.includes("--rerun")} />;
+    };
+    return (
+      <Button icon={History} onClick={opening(read)}>
+        Make up
+      </Button>
+    );
+  }
+  const [group, verb, ...ids] = command;
+  return (
+    group === "dlq" &&
+    verb === "retry" &&
+    ids.every((id) => /^\d+$/.test(id)) && (
+      <Button icon={RotateCcw} onClick={() => openDialog(<RetryDialog selection={byIDs(ids)} />)}>
+        Retry the cause
+      </Button>
+    )
+  );
+}
+
+/** The causes that pass without an operator. */
+const passing = ["running", "queued", "not_due", "repeat", "releasing", "hidden"];
+
+function Waiting({ step, cause }: { step: Step; cause: Schema["NeedCause"] }) {
+  const { because, never, chain, omitted } = cause;
+  const links = chain.map((link, i) => (
+    <li key={i}>
+      {i === 0 ? "waits for " : "which waits for "}
+      <StepLink to={link} />
+    </li>
+  ));
+  if (omitted) links.splice(chain.length / 2, 0, <li key="omitted">{`and so on, through ${plural(omitted, "more step")},`}</li>);
+  return (
+    <Notice tone={never || because === "dead" ? "bad" : passing.includes(because) ? "info" : "warn"}>
+      <strong class="wrap">{`${never ? "A need can never be met" : "First cause"}: ${cause.text}`}</strong>
+      <ol class="need-chain" aria-label="From the step to the first cause">
+        <li class="wrap">{refName(step)}</li>
+        {links}
+      </ol>
+      <div class="row need-actions">
+        {cause.job && <Button href={href(`/jobs/${cause.job}`)}>{because === "dead" ? "Open the dead letter" : "Open the cause"}</Button>}
+        <Remedy command={cause.command} />
+        {!selectedBy("waive", cause.command) && <Remedy command={cause.waive} />}
+      </div>
+    </Notice>
+  );
+}
+
+function Outdated({ step }: { step: Step }) {
+  return (
+    <Notice tone="warn">
+      <strong class="wrap">{`Outdated: ${refName(step)}`}</strong>
+      {step.needs?.map(
+        (need, i) =>
+          need.state === "outdated" && (
+            <p key={i}>
+              <StepLink to={need} /> has run since this step started.
+            </p>
+          ),
+      )}
+      <div class="row need-actions">
+        <Remedy command={step.repair} />
+        <WaiveButton selection={{ job: step.job, outdated: true }} />
+      </div>
+    </Notice>
+  );
+}
+
+function Blocking({ blocks: { text, names, pipelines } }: { blocks: Schema["Blocks"] }) {
+  return (
+    <Notice tone="warn">
+      <strong>{`It blocks ${text}`}</strong>
+      <p class="wrap">
+        In{" "}
+        {names.map((name, i) => [
+          i > 0 && ", ",
+          <a key={name} href={scheduleLink(name)}>
+            {name}
+          </a>,
+        ])}
+        {pipelines > names.length && ` and ${count(pipelines - names.length)} more`}
+      </p>
+    </Notice>
+  );
+}
+
+/** Says why a step waits or is outdated, and what waits for it. */
+export function NeedNotices({ step }: { step?: Step }) {
+  return (
+    <>
+      {step?.cause && <Waiting step={step} cause={step.cause} />}
+      {step?.outdated && <Outdated step={step} />}
+      {step?.blocks && !step.cause && <Blocking blocks={step.blocks} />}
+    </>
+  );
+}
+
+const maxCauses = 3;
+
+/** The same for a run, with one step for each cause. */
+export function RunNeedNotices({ steps = [] }: { steps?: Step[] }) {
+  const causes = groupBy(steps.filter(causeOf), (step) => refName(causeOf(step)!));
+  const [largest] = steps.flatMap((step) => (!step.cause && step.blocks) || []).sort((a, b) => b.steps - a.steps);
+  return (
+    <>
+      {causes.slice(0, maxCauses).map(([step]) => (
+        <NeedNotices key={String(step.job)} step={{ ...step, blocks: undefined }} />
+      ))}
+      {causes.length > maxCauses && <p class="muted">{`Its steps have ${plural(causes.length - maxCauses, "more cause")}.`}</p>}
+      {largest && <Blocking blocks={largest} />}
+    </>
+  );
+}
+
+const columns: Column<Need>[] = [
+  {
+    name: "Need",
+    kind: "main",
+    cell: (need) => (
+      <>
+        <StepLink to={need} />
+        {need.waived && (
+          <div class="muted small wrap">
+            Waived <Time at={need.waived.at} /> by <span>{need.waived.by}</span>: <span>{need.waived.reason}</span>
+          </div>
+        )}
+      </>
+    ),
+  },
+  { name: "State", cell: (need) => <State state={need.state} /> },
+];
+
+/** The needs of a step, by period. */
+export function NeedsCard({ step }: { step?: Step }) {
+  const operator = useCan("operate");
+  if (!step?.needs) return null;
+  const { job, needs, more_needs: more } = step;
+  const waiting = needs.filter((need) => need.state === "waiting");
+  const waiveOne: Column<Need> = {
+    name: "Actions",
+    kind: "actions",
+    cell: ({ state, schedule, step, period }) =>
+      state === "waiting" && !isHidden(schedule) && <WaiveButton selection={{ job, schedule, step, periods: [period ?? "none"] }} />,
+  };
+  return (
+    <Card flush title="Needs" actions={waiting.length > 0 && <WaiveButton selection={{ job }} text="Start without them" />}>
+      <Table
+        name="Needs"
+        columns={operator && waiting.length > 1 ? [...columns, waiveOne] : columns}
+        rows={needs}
+        keyOf={(need) => String(needs.indexOf(need))}
+      />
+      {more && <p class="card-footer muted">{`And ${count(more)} more.`}</p>}
+    </Card>
+  );
+}
