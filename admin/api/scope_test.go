@@ -30,6 +30,7 @@ func (r documentedRoute) attempts(f *fixture, ids []tree.ID) (requests []*http.R
 			queries[name] = append(queries[name], id)
 		}
 		bodies = append(bodies, object{"ids": []tree.ID{id}}, object{"filter": object{"tree": id}}, object{"where": []string{"id=" + id.String()}})
+		bodies = append(bodies, object{"job": id, "outdated": false})
 	}
 	bodies = append(bodies, object{"queue": "mail", "children": []object{{"kind": "k", "queue": "payroll"}}})
 	bodies = append(bodies, object{"jobs": []object{{"kind": "k", "queue": "mail"}, {"kind": "k", "queue": "payroll"}}})
