@@ -20,11 +20,11 @@ import (
 
 // WaiveOptions selects needs. For the fields, see the public schedule.WaiveOptions.
 type WaiveOptions struct {
-	Schedule, Step, Periods string
-	Job                     tree.ID
-	Outdated                bool
-	MaxNeeds                int
-	DryRun                  bool
+	Schedule, Step, Periods string  // what is needed; "": any
+	Job                     tree.ID // the step that needs it; 0: any
+	Outdated                bool    // accept outdated steps instead
+	MaxNeeds                int     // refuse to waive more; zero: no limit
+	DryRun                  bool    // only count
 }
 
 // WaiveResult counts the needs that are waived. For the fields, see the public schedule.WaiveResult.
