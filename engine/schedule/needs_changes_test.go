@@ -75,6 +75,9 @@ func TestNothingBypassesANeed(t *testing.T) { //nolint:tparallel // the scenario
 				return storetest.ErrorOf(f.client.SendSignal(f.t.Context(), root, engine.Delivery{Name: "go", Actor: "ann"}))
 			}
 			require.ErrorContains(f.t, signal(), "waits for its needs")
+			_, err := f.db.Pool.Exec(f.t.Context(), `INSERT INTO coppice.audit (job_id, action, actor) VALUES ($1, 'signal', 'an older release')`,
+				int64(f.newest(tree.SignalKind)))
+			require.ErrorContains(f.t, err, "waits for its needs")
 			_, _ = f.client.Store().SealJob(f.t.Context(), f.newest("sum"), ann())
 			f.succeeds(f.client.Hold(f.t.Context(), root, engine.ScopeTree, ann()))
 			f.passTimeouts()
@@ -82,6 +85,20 @@ func TestNothingBypassesANeed(t *testing.T) { //nolint:tparallel // the scenario
 			f.requireUnblocked()
 			f.complete("load sum")
 			require.NoError(f.t, signal())
+		},
+		"work that was undone": func(f *feeds) {
+			f.alter(func(def *schedule.Definition) {
+				def.Document = []byte(`{"kind": "pipeline:s", "on_failure_undoes": true, "on_failure": {"kind": "undo"},
+					"children": [{"kind": "load"}, {"kind": "mail"}]}`)
+			})
+			f.firstNight(sumOfLoad)
+			f.complete("load")
+			f.jobs.MustCancel(f.newest("mail"), engine.ScopeTree)
+			f.requireUnblocked()
+			f.complete("undo")
+			f.requireUnblocked()
+			f.rerun("s", store.RerunOptions{})
+			f.complete("load sum")
 		},
 		"a planned repeat": func(f *feeds) {
 			f.firstNight(sumOfLoad)

@@ -52,13 +52,15 @@ func (s *Scheduler) runDue(ctx context.Context) (started int, err error) {
 		failures = append(failures, s.runner.ReleaseNeeds(ctx))
 		pending, err = s.runner.Pending(ctx, 0)
 	}
+	var hasNeeds bool
 	for _, p := range pending {
 		if p.Name != "" && (p.In == 0 || p.Watching) && ctx.Err() == nil {
 			result, err := s.step(ctx, p.Name, true)
 			started, failures = started+len(result.Started), append(failures, err)
+			hasNeeds = hasNeeds || result.HasNeeds
 		}
 	}
-	if started > 0 && ctx.Err() == nil {
+	if hasNeeds && ctx.Err() == nil {
 		failures = append(failures, s.runner.ReleaseNeeds(ctx))
 	}
 	s.flush(ctx)

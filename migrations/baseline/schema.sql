@@ -1,4 +1,4 @@
--- Coppice schema version 100, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 101, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -4123,6 +4123,9 @@ BEGIN
     met := coalesce(outcome = 'ended', (SELECT true FROM periods p
       WHERE p.schedule = e.upstream AND (p.starts_at, p.position) < (e.starts_at, e.position) AND p.kind = e.kind LIMIT 1) IS NULL);
   END IF;
+  IF met AND outcome IN ('dead', 'cancelled') AND ended IS NOT NULL THEN
+    met := (SELECT undone FROM period_runs WHERE root_id = root) IS NOT TRUE;
+  END IF;
   IF met THEN
     met := NOT EXISTS (SELECT FROM need_repeats r WHERE (r.schedule, r.starts_at, r.position, r.kind) = (e.upstream, e.starts_at, e.position, e.kind)
       AND (e.step IN ('', r.step) OR r.step = ''));
@@ -4299,6 +4302,7 @@ $$$$ DECLARE
   started boolean := false;
   retried boolean := false;
   changed bigint[] := '{}';
+  is_undone boolean := false;
   names text[];
   edges need_edges[];
 BEGIN
@@ -4310,13 +4314,22 @@ BEGIN
   IF run.has_needs THEN
     UPDATE need_steps SET waiting_since = NULL, timeout_at = NULL WHERE job_id = ANY (ARRAY(SELECT job_id FROM need_steps s
       WHERE job_id = ANY (changed) AND waiting_since IS NOT NULL AND (SELECT true FROM jobs WHERE id = s.job_id) IS NULL FOR UPDATE SKIP LOCKED));
-    PERFORM block_for_needs(schema_name, job_id) FROM need_steps WHERE root_id = run.root_id AND (started OR retried);
+    PERFORM block_for_needs(schema_name, job_id) FROM need_steps s WHERE root_id = run.root_id AND (started OR retried)
+      AND (started OR job_id = ANY (changed) OR (SELECT pending > 0 FROM jobs WHERE id = s.job_id) -- changed has only recorded steps
+        OR (SELECT true FROM period_steps WHERE root_id = s.root_id AND job_id = s.job_id) IS NULL);
   ELSIF started AND _add_need_steps(schema_name, run.root_id, coalesce(run.rerun_of, previous)) THEN
     run.has_needs := true;
     UPDATE period_runs SET has_needs = true WHERE root_id = run.root_id;
   END IF;
   IF run.has_needs THEN
     INSERT INTO need_checks (root_id, doubtful) VALUES (run.root_id, started OR retried);
+  END IF;
+  IF run.state IN ('dead', 'cancelled') THEN
+    is_undone := run.undone OR (SELECT f.undoes AND NOT f.retried AND f.job_id IS NOT NULL FROM failures f WHERE f.root_id = run.root_id) IS TRUE;
+  END IF;
+  IF is_undone <> run.undone THEN
+    UPDATE period_runs SET undone = is_undone WHERE root_id = run.root_id;
+    retried := true; -- for the steps that need it, the effect is the same
   END IF;
   IF started AND previous IS NULL AND run.kind IS NOT NULL THEN -- a releaser that is adding edges could not lock a new period
     INSERT INTO need_checks (upstream, starts_at) SELECT run.schedule, run.starts_at
@@ -4367,6 +4380,10 @@ BEGIN
     IF TG_OP = 'INSERT' THEN
       PERFORM _examine_edges(TG_TABLE_SCHEMA, ARRAY(SELECT e FROM (SELECT DISTINCT schedule, starts_at FROM changed) r CROSS JOIN LATERAL (
         SELECT e FROM need_edges e WHERE upstream = r.schedule AND starts_at = r.starts_at AND (SELECT true FROM jobs WHERE id = e.job_id) OFFSET 0) x), true);
+    END IF;
+  ELSIF TG_TABLE_NAME = 'audit' THEN -- a signal completes even a blocked step, and its dependents would start
+    IF (SELECT released_at IS NULL FROM need_steps WHERE job_id = NEW.job_id) THEN
+      RAISE object_not_in_prerequisite_state USING MESSAGE = format('job %s takes no signal yet: it waits for its needs', NEW.job_id);
     END IF;
   ELSIF TG_TABLE_NAME = 'period_runs' THEN
     WITH steps AS (DELETE FROM need_steps WHERE root_id = OLD.root_id RETURNING job_id)
@@ -4429,7 +4446,6 @@ CREATE TRIGGER repair_ended AFTER UPDATE OF finished_at ON "${COPPICE_SCHEMA:-co
   WHEN (NEW.finished_at IS NOT NULL) EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".end_repeats();
 CREATE TRIGGER repair_deleted AFTER DELETE ON "${COPPICE_SCHEMA:-coppice}".rerun_bulks FOR EACH ROW
   WHEN (OLD.finished_at IS NULL) EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".end_repeats();
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 100; oldest program version 1';
 CREATE FUNCTION "${COPPICE_SCHEMA:-coppice}".conditions_hold(schema_name text, parent bigint, meta json) RETURNS boolean
 STABLE LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
   SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan AS
@@ -4533,3 +4549,7 @@ CREATE TRIGGER optional_step_died AFTER INSERT ON "${COPPICE_SCHEMA:-coppice}".d
 CREATE TRIGGER optional_step_left AFTER DELETE ON "${COPPICE_SCHEMA:-coppice}".dead_jobs FOR EACH ROW
   WHEN (OLD.parent_id = OLD.root_id AND strpos(OLD.meta::text, '"coppice.optional":') > 0) EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_optional_steps();
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".results ADD COLUMN is_true boolean;
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 101; oldest program version 1';
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".period_runs ADD COLUMN undone boolean NOT NULL DEFAULT false;
+CREATE TRIGGER signal_before_needs AFTER INSERT ON "${COPPICE_SCHEMA:-coppice}".audit FOR EACH ROW
+  WHEN (NEW.action = 'signal') EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_needs();

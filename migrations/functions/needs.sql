@@ -35,6 +35,9 @@ BEGIN
     met := coalesce(outcome = 'ended', (SELECT true FROM periods p
       WHERE p.schedule = e.upstream AND (p.starts_at, p.position) < (e.starts_at, e.position) AND p.kind = e.kind LIMIT 1) IS NULL);
   END IF;
+  IF met AND outcome IN ('dead', 'cancelled') AND ended IS NOT NULL THEN
+    met := (SELECT undone FROM period_runs WHERE root_id = root) IS NOT TRUE;
+  END IF;
   IF met THEN
     met := NOT EXISTS (SELECT FROM need_repeats r WHERE (r.schedule, r.starts_at, r.position, r.kind) = (e.upstream, e.starts_at, e.position, e.kind)
       AND (e.step IN ('', r.step) OR r.step = ''));
@@ -222,6 +225,7 @@ $$ DECLARE
   started boolean := false;
   retried boolean := false;
   changed bigint[] := '{}';
+  is_undone boolean := false;
   names text[];
   edges need_edges[];
 BEGIN
@@ -233,13 +237,22 @@ BEGIN
   IF run.has_needs THEN
     UPDATE need_steps SET waiting_since = NULL, timeout_at = NULL WHERE job_id = ANY (ARRAY(SELECT job_id FROM need_steps s
       WHERE job_id = ANY (changed) AND waiting_since IS NOT NULL AND (SELECT true FROM jobs WHERE id = s.job_id) IS NULL FOR UPDATE SKIP LOCKED));
-    PERFORM block_for_needs(schema_name, job_id) FROM need_steps WHERE root_id = run.root_id AND (started OR retried);
+    PERFORM block_for_needs(schema_name, job_id) FROM need_steps s WHERE root_id = run.root_id AND (started OR retried)
+      AND (started OR job_id = ANY (changed) OR (SELECT pending > 0 FROM jobs WHERE id = s.job_id) -- changed has only recorded steps
+        OR (SELECT true FROM period_steps WHERE root_id = s.root_id AND job_id = s.job_id) IS NULL);
   ELSIF started AND _add_need_steps(schema_name, run.root_id, coalesce(run.rerun_of, previous)) THEN
     run.has_needs := true;
     UPDATE period_runs SET has_needs = true WHERE root_id = run.root_id;
   END IF;
   IF run.has_needs THEN
     INSERT INTO need_checks (root_id, doubtful) VALUES (run.root_id, started OR retried);
+  END IF;
+  IF run.state IN ('dead', 'cancelled') THEN
+    is_undone := run.undone OR (SELECT f.undoes AND NOT f.retried AND f.job_id IS NOT NULL FROM failures f WHERE f.root_id = run.root_id) IS TRUE;
+  END IF;
+  IF is_undone <> run.undone THEN
+    UPDATE period_runs SET undone = is_undone WHERE root_id = run.root_id;
+    retried := true; -- for the steps that need it, the effect is the same
   END IF;
   IF started AND previous IS NULL AND run.kind IS NOT NULL THEN -- a releaser that is adding edges could not lock a new period
     INSERT INTO need_checks (upstream, starts_at) SELECT run.schedule, run.starts_at
@@ -294,6 +307,10 @@ BEGIN
       PERFORM _examine_edges(TG_TABLE_SCHEMA, ARRAY(SELECT e FROM (SELECT DISTINCT schedule, starts_at FROM changed) r CROSS JOIN LATERAL (
         SELECT e FROM need_edges e WHERE upstream = r.schedule AND starts_at = r.starts_at AND (SELECT true FROM jobs WHERE id = e.job_id) OFFSET 0) x), true);
     END IF;
+  ELSIF TG_TABLE_NAME = 'audit' THEN -- a signal completes even a blocked step, and its dependents would start
+    IF (SELECT released_at IS NULL FROM need_steps WHERE job_id = NEW.job_id) THEN
+      RAISE object_not_in_prerequisite_state USING MESSAGE = format('job %s takes no signal yet: it waits for its needs', NEW.job_id);
+    END IF;
   ELSIF TG_TABLE_NAME = 'period_runs' THEN
     WITH steps AS (DELETE FROM need_steps WHERE root_id = OLD.root_id RETURNING job_id)
     DELETE FROM need_edges WHERE job_id = ANY (ARRAY(SELECT job_id FROM steps));
@@ -312,6 +329,9 @@ CREATE TRIGGER repeat_planned AFTER INSERT ON coppice.need_repeats REFERENCING N
 
 CREATE TRIGGER repeat_ended AFTER DELETE ON coppice.need_repeats REFERENCING OLD TABLE AS changed
   FOR EACH STATEMENT EXECUTE FUNCTION coppice.follow_needs();
+
+CREATE TRIGGER signal_before_needs AFTER INSERT ON coppice.audit FOR EACH ROW
+  WHEN (NEW.action = 'signal') EXECUTE FUNCTION coppice.follow_needs();
 
 CREATE TRIGGER run_forgotten AFTER DELETE ON coppice.period_runs FOR EACH ROW
   WHEN (OLD.has_needs) EXECUTE FUNCTION coppice.follow_needs();

@@ -86,6 +86,8 @@ type Result struct {
 	Missed  int64  // ticks that were dropped
 	Paused  string // the note, if a failure paused the schedule
 	Stalled []Run  // runs that have newly stalled, and so hold up later ticks
+
+	HasNeeds bool // the runs that it started have steps with needs
 }
 
 // step is one transaction that may start runs.
@@ -131,7 +133,7 @@ func (r *Runner) Step(ctx context.Context, name string, force bool) (result Resu
 	})
 	if err == nil {
 		r.Declared.finishStart(name)
-		result = Result{Handled: true, Missed: result.Missed + s.TicksMissed, Paused: s.note}
+		result = Result{Handled: true, Missed: result.Missed + s.TicksMissed, Paused: s.note, HasNeeds: s.hasNeeds && len(s.started) > 0}
 		result.Started = pgdb.Column(s.started, (*run).public)
 		if !s.paused() && !s.ContinueOnFailure && s.Overlap != OverlapCancel && s.Overlap != OverlapAllow {
 			result.Stalled = pgdb.Column(s.stalled, (*run).public)

@@ -18,6 +18,8 @@ const (
 	HasPassedOn = `(strpos(meta::text, '"` + reserved.PassedOn + `":') > 0) IS TRUE`
 	// IsOptional is true of a step whose run goes on if it dies.
 	IsOptional = `((strpos(meta::text, '"` + reserved.Optional + `":') > 0) IS TRUE)`
+	// HasNeeds is true of a step that declares needs.
+	HasNeeds = `(meta::text ~ '[{,] *"` + reserved.NeedsPattern + `": *"[[]') IS TRUE`
 	// BlockedLeaf is true of a blocked job that will not start as a finalizer.
 	BlockedLeaf = Blocked + ` AND strpos(meta::text, '"` + reserved.OpenMillis + `"') = 0`
 	// StartsAsFinalizer is true of a job that was inserted blocked, and is a finalizer once it is unblocked.

@@ -11,15 +11,14 @@ func needsBesideAnOlderRelease(old, current site) {
 	f.write("report.yaml", `{name: report, `+head+`, steps: {first: {script: "true"}, sum: {after: [first], needs: ["orders:load"], script: "true"}}}`)
 	work := f.worker("--until-idle", "orders", "report")
 	current.coppice("", work...)
+	current.coppice("tree insert --param day=2024-03-01", f.path("report.yaml"))
 	f.write("report.yaml", `{name: report, `+head+`, steps: {first: {script: "true"}, sum: {after: [first], script: "true"}}}`)
 	requireSums := func(n string) {
 		old.t.Helper()
 		old.coppice("", work...)
 		require.Equal(old.t, n, current.value(`count(*) FROM coppice.history WHERE child_key = 'sum' AND state = 'completed'`))
 	}
-	const trigger = "schedule trigger --yes --param day=2024-03-01"
-	old.fails(trigger, "report")
-	current.coppice(trigger, "report")
+	old.fails("", "schedule", "trigger", "--yes", "report")
 	current.coppice("schedule run --once")
 	requireSums("0")
 	require.Equal(old.t, "1", current.value(`count(*) FROM coppice.schedules WHERE has_needs AND strpos(job::text, '"needs"') > 0`))
@@ -31,7 +30,7 @@ func needsBesideAnOlderRelease(old, current site) {
 	requireSums("0")
 	old.coppice("tree cancel --yes", report)
 	old.coppice("tree rerun --yes --from sum", report)
-	old.coppice(trigger, "orders")
+	old.coppice("schedule trigger orders --yes --param day=2024-03-01")
 	requireSums("0")
 
 	current.coppice("schedule run --once")
