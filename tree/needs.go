@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/offset"
 	"github.com/coppicehq/coppice/internal/reserved"
-	"github.com/coppicehq/coppice/internal/util/offset"
 )
 
 // MaxNeeds is how many needs one step can have. They do not count toward [MaxMetaBytes].
@@ -98,7 +98,7 @@ func (s *Spec) checkNeeds() error {
 		return fieldErrorf("needs", "%d needs are more than %d", len(s.needs), MaxNeeds)
 	}
 	var distinct []Need
-	var stored []reserved.Need
+	var stored []storedNeed
 	seen := map[Need]bool{}
 	for _, n := range s.needs {
 		if err := n.check(); err != nil {
@@ -107,7 +107,7 @@ func (s *Spec) checkNeeds() error {
 		if !seen[n] {
 			seen[n] = true
 			distinct = append(distinct, n)
-			stored = append(stored, reserved.Need{
+			stored = append(stored, storedNeed{
 				Schedule: n.Schedule, Step: n.Step, Previous: n.Previous, From: n.From, To: n.To,
 				TimeoutMillis: (n.Timeout + time.Millisecond - 1).Milliseconds(),
 			})
@@ -118,4 +118,14 @@ func (s *Spec) checkNeeds() error {
 	s.needs = distinct
 	s.blocked = true
 	return nil
+}
+
+// storedNeed is an element of the JSON list in the metadata.
+type storedNeed struct {
+	Schedule      string `json:"schedule,omitempty"`
+	Step          string `json:"step,omitempty"`
+	Previous      bool   `json:"previous,omitempty"`
+	From          string `json:"from,omitempty"`
+	To            string `json:"to,omitempty"`
+	TimeoutMillis int64  `json:"timeout_ms,omitempty"`
 }

@@ -6,7 +6,7 @@ import (
 	"reflect"
 	"strings"
 
-	"github.com/coppicehq/coppice/internal/util/offset"
+	"github.com/coppicehq/coppice/internal/offset"
 	"github.com/coppicehq/coppice/tree"
 )
 

@@ -72,7 +72,8 @@ func checkStoredNeeds(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, p *Prepared)
 }
 
 // outlinesSQL uses schedules_pkey, without locks.
-const outlinesSQL = `SELECT name, cron, zone, params, job::text FROM {s}.schedules WHERE name = ANY ($1::text[]) AND removed_at IS NULL ORDER BY name`
+const outlinesSQL = `SELECT name, cron, zone, params, job::text FROM {s}.schedules
+	WHERE name = ANY ($1::text[]) AND removed_at IS NULL ORDER BY name`
 
 // readNeededOutlines returns the schedules that one needs, directly or not.
 func readNeededOutlines(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, own needgraph.Schedule) ([]needgraph.Schedule, error) {

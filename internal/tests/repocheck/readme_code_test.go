@@ -80,7 +80,7 @@ func TestManualNamesTheLimits(t *testing.T) {
 		"MaxJSONDepth": tree.MaxJSONDepth, "MaxKindBytes": tree.MaxKindBytes, "MaxQueueBytes": tree.MaxQueueBytes,
 		"MaxKeyBytes": tree.MaxKeyBytes, "MaxTagBytes": tree.MaxTagBytes, "MaxTags": tree.MaxTags,
 		"MaxFailureJobs": tree.MaxFailureJobs, "MaxFailureBytes": tree.MaxFailureBytes,
-		"MaxAfter": tree.MaxAfter,
+		"MaxAfter": tree.MaxAfter, "MaxNeeds": tree.MaxNeeds,
 		"MaxNodes": tree.MaxNodes, "MaxDepth": tree.MaxDepth, "MaxAttemptLimit": tree.MaxAttemptLimit,
 		"MinPriority": tree.MinPriority, "MaxPriority": tree.MaxPriority, "MaxRunningLimit": tree.MaxRunningLimit,
 		"MaxErrorBytes": tree.MaxErrorBytes, "MaxStackBytes": tree.MaxStackBytes,

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coppicehq/coppice/internal/offset"
 	"github.com/coppicehq/coppice/internal/store/base/period"
-	"github.com/coppicehq/coppice/internal/util/offset"
 )
 
 // endsEarlier reports whether the edge's span ends before the run's period does.

@@ -9,26 +9,26 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/input"
-	"github.com/coppicehq/coppice/internal/reserved"
-	"github.com/coppicehq/coppice/internal/util/offset"
+	"github.com/coppicehq/coppice/internal/offset"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // MaxNeeded is how many periods one need can cover. A schedule keeps no more records.
 const MaxNeeded = MaxRecords
 
-// DecodeNeeds reads the value of [reserved.Needs], which may be empty.
+// DecodeNeeds reads the needs in a job's metadata. The text may be empty.
 func DecodeNeeds(text string) ([]tree.Need, error) {
-	var stored []reserved.Need
+	var stored []struct {
+		tree.Need
+		TimeoutMillis int64 `json:"timeout_ms"`
+	}
 	if err := json.Unmarshal([]byte(cmp.Or(text, "[]")), &stored); err != nil {
 		return nil, fmt.Errorf("invalid needs in the job's metadata: %w", err)
 	}
 	var needs []tree.Need
 	for _, n := range stored {
-		needs = append(needs, tree.Need{
-			Schedule: n.Schedule, Step: n.Step, Previous: n.Previous, From: n.From, To: n.To,
-			Timeout: time.Duration(n.TimeoutMillis) * time.Millisecond,
-		})
+		n.Timeout = time.Duration(n.TimeoutMillis) * time.Millisecond
+		needs = append(needs, n.Need)
 	}
 	return needs, nil
 }

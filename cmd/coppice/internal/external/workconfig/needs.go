@@ -6,9 +6,9 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/coppicehq/coppice/internal/offset"
 	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/treedoc"
-	"github.com/coppicehq/coppice/internal/util/offset"
 	"github.com/coppicehq/coppice/tree"
 )
 

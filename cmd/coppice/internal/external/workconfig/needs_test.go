@@ -75,7 +75,8 @@ func TestAnAliasCannotMultiplyNeeds(t *testing.T) {
 // dailyPipeline has the steps x and y, which comes after x.
 func dailyPipeline(t *testing.T, name, xNeeds, yNeeds string) *Pipeline {
 	t.Helper()
-	const text = "name: %s\nschedule: '@daily'\nparams: {day: {date: -1d}}\nsteps:\n x: {script: x, needs: [%s]}\n y: {script: x, after: x, needs: [%s]}"
+	const text = "name: %s\nschedule: '@daily'\nparams: {day: {date: -1d}}\nsteps:\n" +
+		" x: {script: x, needs: [%s]}\n y: {script: x, after: x, needs: [%s]}"
 	l := newPipelineLoader(name+".yaml", nil)
 	require.NoError(t, l.parse(fmt.Sprintf(text, name, xNeeds, yNeeds), false))
 	return l.Pipeline
