@@ -155,6 +155,18 @@ func TestDownstreamMeetsUnfinishedRuns(t *testing.T) { //nolint:tparallel // the
 			require.Contains(r.t, left.Detail, "backfill report --period "+left.Period+" --downstream")
 			r.repair(store.DownstreamSpec{Schedule: "report", Periods: left.Period}, "sum1<mail1 sum1<copy1")
 		},
+		"a replaced run is not missing, and an operator's hold delays it": func(r *repairs) {
+			r.pipeline("a", "sum s:load", "later unknown:step")
+			r.nights(1)
+			old := r.tree("a", 1)
+			r.succeeds(r.client.Hold(r.t.Context(), old, engine.ScopeTree, ann()))
+			id := r.start(r.plan(r.fromLoad(), "load1 sum1 later1"))
+			require.Contains(r.t, r.finish(id).Why, "is held")
+			r.succeeds(r.client.Release(r.t.Context(), old, engine.ScopeTree, ann()))
+			r.finish(id)
+			r.requireDone("load1<sum1")
+			require.Empty(r.t, column[string](r.fixture, `SELECT schedule FROM coppice.periods WHERE missing`))
+		},
 		"a period that was given up is left out": func(r *repairs) {
 			r.chain()
 			r.failing = "mail1"

@@ -67,7 +67,7 @@ func (p *planner) selectTrees(ctx context.Context, roots []tree.ID, onlyOutdated
 		r := p.runs[keys[i]]
 		if r.hidden || r.root == 0 {
 			p.leaveOut(LeftOut{Tree: root}, rerun.Refuse(deadletter.RefusedNotRepeatable,
-				"it is not the root of a period's run, so no step can need it; rerun it without the option downstream"))
+				"it is not the root of a period's run; name such a root, or omit the option downstream"))
 			continue
 		}
 		steps, below, err := p.findFrom(ctx, r, root)

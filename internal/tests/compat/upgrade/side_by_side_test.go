@@ -50,6 +50,7 @@ func besideTheFourthRelease(t *testing.T, current programs) {
 		"its worker serves a pipeline file through the migration":       sharedPipelineFiles,
 		"neither release takes over a local run behind a pooler":        pooledLocalRuns,
 		"it leaves a bulk rerun that skips a step":                      skippingBulks,
+		"it leaves a rerun with downstream, but can cancel it":          downstreamBulks,
 		"it leaves schedules with newer settings alone":                 schedulesThatNeedASchema,
 		"it keeps to limits beside handovers":                           sharedLimits,
 		"what its reaper keeps is kept after the upgrade":               func(old, current site) { keptByTheRelease(old, current, "0.4.0") },

@@ -21,8 +21,9 @@ func treeRerun(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rerun [ID]",
 		Short: "Run trees again, whole or from one job",
-		Long: `Insert a new tree that repeats one that has ended, and print its ID. Use this for work that
-completed wrongly. For work that failed, use "coppice dlq retry".
+		Long: `Insert a new tree that repeats one that has ended, and print its ID.
+
+Use this for work that completed wrongly. For work that failed, use "coppice dlq retry".
 
 --from repeats one job, its descendants, its dependents and its ancestors' finalizers, as well as
 any work that the old tree left unfinished. The other results are reused. If a number is both an ID

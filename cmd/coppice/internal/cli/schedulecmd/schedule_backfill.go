@@ -49,7 +49,8 @@ shows the progress.
 --downstream makes it a bulk operation that also repeats what was built on these periods, and takes
 --skip PIPELINE:STEP. Without --rerun, a period that has run contributes only the outdated steps.`,
 		Example: `  coppice schedule backfill nightly --missing --dry-run
-  coppice schedule backfill nightly --period 2026-03-01..2026-03-05 --rerun --downstream --skip report:mail
+  coppice schedule backfill nightly --period 2026-03-01..2026-03-05 --rerun --skip mail
+  coppice schedule backfill nightly --period 2026-03-02 --rerun --downstream --skip report:mail
   coppice schedule backfill nightly --from 3d --pace 30/min
   coppice schedule backfill nightly --cancel`,
 		Args: app.Operands("NAME"),
