@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/cmd/coppice/internal/external"
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/live/backlog"
 	"github.com/coppicehq/coppice/internal/store/live/onfailure"
 	"github.com/coppicehq/coppice/store"
@@ -70,6 +71,13 @@ func describeFailure(ctx context.Context, job *external.Job, values map[string]s
 	case active:
 		now, err := st.Now(ctx)
 		return nil, cmp.Or(err, engine.Snooze(min(max(now.Sub(job.CreatedAt)/4, shortestWait), longestWait)))
+	}
+	// A run goes on after an optional step has died. If it has failed again since this attempt began, a newer job reports both failures.
+	switch state, err := endstate.OfTree(ctx, dbOf(job), dbOf(job).Autocommit(), job.RootID); {
+	case err != nil:
+		return nil, err
+	case state.Outdated != nil:
+		return nil, engine.Skip(state.Outdated.String())
 	}
 	return FailureInput(run.ID, failed, values), nil
 }
