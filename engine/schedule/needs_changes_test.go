@@ -138,6 +138,17 @@ func TestNeedsFollowTheirUpstream(t *testing.T) { //nolint:tparallel // the scen
 			f.requireEdges("2099-03-01", "2099-03-01")
 			f.requireUnblocked()
 		},
+		"its whole run is repeated, and cancelled before or after it begins": func(f *feeds) {
+			f.firstNight(`{"kind": "sum", "needs": [{"schedule": "s"}]}`)
+			f.complete("load mail pipeline:s sum")
+			f.rerun("s", store.RerunOptions{})
+			f.jobs.MustCancel(f.newest("mail"), engine.ScopeTree)
+			f.requireOutdated()
+			f.rerun("s", store.RerunOptions{})
+			f.complete("load")
+			f.jobs.MustCancel(f.newest("mail"), engine.ScopeTree)
+			f.requireOutdated("sum")
+		},
 		"its step is renamed": func(f *feeds) {
 			f.pipeline("down", sumOfLoad)
 			f.alter(func(def *schedule.Definition) { def.Document = feedDocument("s", `{"kind": "read"}`) })

@@ -1,4 +1,4 @@
--- Coppice schema version 101, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 102, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -4115,6 +4115,9 @@ BEGIN
       met := outcome = 'completed';
       ended := (SELECT ended_at FROM period_runs WHERE root_id = root);
       newer := CASE WHEN e.used_at IS NULL THEN met ELSE coalesce(ended > e.used_at, true) END;
+      IF newer AND outcome = 'cancelled' THEN -- without steps, the record does not tell whether it began
+        newer := (SELECT bool_or(started_at IS NOT NULL AND NOT reused) FROM period_steps WHERE root_id = root) IS NOT FALSE;
+      END IF;
     ELSIF e.own THEN -- a new step has no predecessor
       met := e.step = (SELECT name FROM need_steps WHERE job_id = e.job_id);
     END IF;
@@ -4549,7 +4552,7 @@ CREATE TRIGGER optional_step_died AFTER INSERT ON "${COPPICE_SCHEMA:-coppice}".d
 CREATE TRIGGER optional_step_left AFTER DELETE ON "${COPPICE_SCHEMA:-coppice}".dead_jobs FOR EACH ROW
   WHEN (OLD.parent_id = OLD.root_id AND strpos(OLD.meta::text, '"coppice.optional":') > 0) EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_optional_steps();
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".results ADD COLUMN is_true boolean;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 101; oldest program version 1';
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".period_runs ADD COLUMN undone boolean NOT NULL DEFAULT false;
 CREATE TRIGGER signal_before_needs AFTER INSERT ON "${COPPICE_SCHEMA:-coppice}".audit FOR EACH ROW
   WHEN (NEW.action = 'signal') EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_needs();
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 102; oldest program version 1';

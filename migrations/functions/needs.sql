@@ -27,6 +27,9 @@ BEGIN
       met := outcome = 'completed';
       ended := (SELECT ended_at FROM period_runs WHERE root_id = root);
       newer := CASE WHEN e.used_at IS NULL THEN met ELSE coalesce(ended > e.used_at, true) END;
+      IF newer AND outcome = 'cancelled' THEN -- without steps, the record does not tell whether it began
+        newer := (SELECT bool_or(started_at IS NOT NULL AND NOT reused) FROM period_steps WHERE root_id = root) IS NOT FALSE;
+      END IF;
     ELSIF e.own THEN -- a new step has no predecessor
       met := e.step = (SELECT name FROM need_steps WHERE job_id = e.job_id);
     END IF;

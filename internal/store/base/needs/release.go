@@ -8,6 +8,9 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
+// ActionTimeout is the action in the audit log for a step that has waited too long.
+const ActionTimeout = "need_timeout"
+
 // lockRootsSQL locks jobs by ascending id, using jobs_pkey.
 const lockRootsSQL = `SELECT FROM {s}.jobs WHERE id = ANY ($1::bigint[]) ORDER BY id FOR NO KEY UPDATE`
 
@@ -21,7 +24,7 @@ const endSQL = `WITH late AS MATERIALIZED (
 			timeout_at = CASE WHEN l.held THEN now() + greatest(timeout_at - waiting_since, '1 second') END
 		FROM late l WHERE s.job_id = ANY (ARRAY[l.job_id])
 	), ending AS MATERIALIZED (
-		SELECT job_id, '` + string(tree.ReasonNeedTimeout) + `' AS outcome, 'need_timeout' AS action, (
+		SELECT job_id, '` + string(tree.ReasonNeedTimeout) + `' AS outcome, '` + ActionTimeout + `' AS action, (
 			SELECT concat('a need was not met in time: ', chr(96), upstream, ':' || nullif(step, ''), ' for ' || value, ' (' || problem || ')', chr(96))
 			FROM {s}.need_edges e WHERE job_id = l.job_id AND ` + Unmet + ` ORDER BY timeout_ms, number LIMIT 1) AS why
 		FROM late l WHERE NOT held
