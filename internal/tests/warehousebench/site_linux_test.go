@@ -89,6 +89,7 @@ func (s *site) command(args ...string) *exec.Cmd {
 	cmd.Env = []string{"PATH=/usr/bin:/bin", "COPPICE_DATABASE_URL=" + s.server.URL() + "&application_name=" + args[0]}
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.WaitDelay = time.Minute
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // in case the test times out
 	return cmd
 }
 

@@ -153,8 +153,8 @@ func (s *site) countStatements() int {
 	s.t.Helper()
 	const total = `SELECT sum(calls)::bigint FROM pg_stat_statements`
 	span := sized(time.Minute, 2*time.Second)
-	<-time.After(span / 6)
+	time.Sleep(span / 6) // the work that has just ended must not count
 	before := s.number(total)
-	<-time.After(span)
+	time.Sleep(span) // the count is for this time
 	return s.number(total) - before - 1
 }
