@@ -29,6 +29,7 @@ func neighborScenarios(t *testing.T, tests map[string]func(*neighbors)) {
 		all[name] = func(f *fixture) {
 			f.exec(`DELETE FROM coppice.waiting_runs; DELETE FROM coppice.schedule_waits; DELETE FROM coppice.bulks`)
 			n := &neighbors{fixture: f, jobs: &storetest.Fixture{Store: f.client.Store(), T: f.t, DB: f.db}}
+			n.zero = march(0, 0)
 			n.worker = n.jobs.Worker()
 			test(n)
 		}

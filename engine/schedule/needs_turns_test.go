@@ -50,7 +50,7 @@ func TestRunsThatWaitForNeedsTakeTurns(t *testing.T) { //nolint:tparallel // the
 			n.tickAt(march(2, 4))
 			require.NotEmpty(n.t, n.hoursLeft(n.rootOf("s", 1)))
 			n.runNights(3, 3)
-			n.requireDays("sum", "2 3")
+			n.requireRuns("1 cancelled", "2 overlap", "3 completed")
 		},
 		"runs that the schedule has forgotten": func(n *neighbors) {
 			n.addReport(schedule.Definition{})

@@ -1,4 +1,4 @@
--- Coppice schema version 102, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 103, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -3615,7 +3615,8 @@ BEGIN
     SELECT r.run, g.changes
     FROM (SELECT root_id, array_agg(c ORDER BY event <> 'started', event = 'left') AS changes FROM taken GROUP BY root_id) g
     CROSS JOIN LATERAL (SELECT run, run.* FROM period_runs run WHERE root_id = g.root_id OFFSET 0) r
-    ORDER BY r.schedule, r.starts_at, r.position, r.kind, r.root_id
+    ORDER BY r.schedule, r.starts_at, r.position, r.kind,
+      (g.changes[1]).event <> 'started', r.root_id -- a run that is cancelled for its replacement does not make its period missing
   LOOP
     PERFORM _record_run(t.run, t.changes);
   END LOOP;
@@ -4555,4 +4556,4 @@ ALTER TABLE "${COPPICE_SCHEMA:-coppice}".results ADD COLUMN is_true boolean;
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".period_runs ADD COLUMN undone boolean NOT NULL DEFAULT false;
 CREATE TRIGGER signal_before_needs AFTER INSERT ON "${COPPICE_SCHEMA:-coppice}".audit FOR EACH ROW
   WHEN (NEW.action = 'signal') EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_needs();
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 102; oldest program version 1';
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 103; oldest program version 1';

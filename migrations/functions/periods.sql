@@ -229,7 +229,8 @@ BEGIN
     SELECT r.run, g.changes
     FROM (SELECT root_id, array_agg(c ORDER BY event <> 'started', event = 'left') AS changes FROM taken GROUP BY root_id) g
     CROSS JOIN LATERAL (SELECT run, run.* FROM period_runs run WHERE root_id = g.root_id OFFSET 0) r
-    ORDER BY r.schedule, r.starts_at, r.position, r.kind, r.root_id
+    ORDER BY r.schedule, r.starts_at, r.position, r.kind,
+      (g.changes[1]).event <> 'started', r.root_id -- a run that is cancelled for its replacement does not make its period missing
   LOOP
     PERFORM _record_run(t.run, t.changes);
   END LOOP;

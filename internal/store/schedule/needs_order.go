@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/needs"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // Under OverlapWait, an idle run keeps later periods from starting, except those that it waits for itself through other schedules.
@@ -136,6 +137,17 @@ func (s *locked) isBehindLateRuns(r *run) bool {
 		}
 	}
 	return late && !overlong
+}
+
+// replaceOldestTick applies OverlapCancel to a tick r that comes while others are queued in order. It replaces the first of them, so
+// that runs which are always too slow build up no backlog, and the next one cancels the run in progress.
+func (s *locked) replaceOldestTick(r *run, obstacle tree.ID) {
+	s.skip(s.nextQueued(), SkipOverlap, obstacle)
+	r.overlap = OverlapWait
+	s.record(r, RunQueued)
+	next := s.nextQueued()
+	next.overlap = OverlapCancel
+	next.changed = true
 }
 
 // hasBacklog reports whether ticks are queued in order.

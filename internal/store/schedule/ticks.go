@@ -100,12 +100,15 @@ func (s *step) offer(ctx context.Context, r *run) error {
 	switch {
 	case err != nil:
 		return err
+	case r.overlap == OverlapCancel && r.Cause == CauseTick && s.hasBacklog():
+		s.replaceOldestTick(r, obstacle)
+		return nil
 	case r.overlap == OverlapCancel && queued != nil:
 		s.skip(queued, SkipOverlap, obstacle)
 	case queued != nil, r.overlap == OverlapSkip && !behindPastWork:
 		s.skip(r, SkipOverlap, obstacle)
 		return nil
-	case r.Cause == CauseTick && r.overlap != OverlapCancel && s.hasBacklog(): // it must not overtake those ticks
+	case r.Cause == CauseTick && s.hasBacklog(): // it must not overtake those ticks
 		if !behindPastWork || s.backlogIsFull() {
 			s.skip(r, SkipOverlap, obstacle)
 			return nil
