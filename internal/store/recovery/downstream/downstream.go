@@ -31,9 +31,9 @@ const (
 
 // Options apply to every run of an operation.
 type Options struct {
-	FansOut                                 map[string]bool
-	AllowUndone, UndoReused, RepeatOnceOnly bool
-	Queues                                  []string // a run with a job in any other queue is treated as absent; nil: all
+	FansOut                                 map[string]bool // as in a bulk rerun
+	AllowUndone, UndoReused, RepeatOnceOnly bool            // likewise
+	Queues                                  []string        // a run with a job in any other queue is treated as absent; nil: all
 }
 
 // Request says where a plan starts.
@@ -42,12 +42,12 @@ type Request struct {
 
 	Trees    []tree.ID // to rerun
 	Examined []tree.ID // of these and of what was built on them, only the outdated steps are repeated
-	From     tree.ID
-	FromKey  string
-	Again    bool // repeat the work of a tree even if a later run of its period has done so
+	From     tree.ID   // the job to start from; 0: none
+	FromKey  string    // the same by its key
+	Again    bool      // repeat the work of a tree even if a later run of its period has done so
 
-	Schedule string // of a backfill
-	Periods  []schedule.BackfillPeriod
+	Schedule string                    // of a backfill
+	Periods  []schedule.BackfillPeriod // that it selects
 
 	Skip []string // PIPELINE:STEP, or a step of the selected runs
 }
