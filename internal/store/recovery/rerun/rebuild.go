@@ -119,7 +119,7 @@ func (r *Repair) Rebuild(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, shape Reb
 	if err := confirm(ctx, db, tx, root); err != nil {
 		return out, err
 	}
-	return out, r.finish(ctx, db, tx, out)
+	return out, r.finish(ctx, db, tx, out.Tree)
 }
 
 // checkOld checks the state of the old tree, and plans the end of what is left of it.

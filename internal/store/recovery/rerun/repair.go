@@ -75,7 +75,7 @@ func (r *Repair) Copy(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, by jobsql.By
 	case r.DryRun:
 		return out, nil
 	}
-	return out, r.finish(ctx, db, tx, out)
+	return out, r.finish(ctx, db, tx, out.Tree)
 }
 
 // request marks the steps to repeat, and returns the job that the rerun starts from, given the one that its options name.
@@ -139,19 +139,11 @@ const assignSQL = `WITH outcome AS (
 		INSERT INTO {s}.rerun_outcomes (root_id, bulk_id) VALUES ($1::bigint, $2::bigint)
 	) UPDATE {s}.reruns SET bulk_id = $2::bigint WHERE root_id = (SELECT original_id FROM {s}.reruns WHERE root_id = $1::bigint)`
 
-// endReplacedSQL records the end of the replaced run $1 ahead of the commit, which would take that cancellation for a failure and make
-// the period missing. It locks the period and then the run, by their primary keys, so the transaction must wait for no job afterward.
-const endReplacedSQL = `UPDATE {s}.period_runs r SET state = 'cancelled' WHERE root_id = $1::bigint AND state = 'running' AND (SELECT true
-	FROM {s}.periods p WHERE (p.schedule, p.starts_at, p.position, p.kind) = (r.schedule, r.starts_at, r.position, r.kind) FOR UPDATE)`
-
-func (r *Repair) finish(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, out Result) error {
-	if err := db.ExecTx(ctx, tx, assignSQL, int64(out.Tree), r.Bulk); err != nil {
+func (r *Repair) finish(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root tree.ID) error {
+	if err := db.ExecTx(ctx, tx, assignSQL, int64(root), r.Bulk); err != nil {
 		return err
 	}
-	if err := schedule.TakeTurn(ctx, db, tx, out.Tree); err != nil || out.CancelledJobs == 0 {
-		return err
-	}
-	return db.ExecTx(ctx, tx, endReplacedSQL, int64(r.Old))
+	return schedule.TakeTurn(ctx, db, tx, root)
 }
 
 // busyJobSQL finds a live job of tree $1 that would lose something if the tree were replaced: its attempt, its progress between two
