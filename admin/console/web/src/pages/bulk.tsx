@@ -13,7 +13,7 @@ import { Card, Facts, Notice, Page } from "../ui/layout";
 import { List, Loaded } from "../ui/loaded";
 import { Bar, Legend, State, type Part } from "../ui/state";
 import { Code, JobLink, Time, TreeLink } from "../ui/values";
-import { BulkProgress, bulkTitle, rerunParts } from "./bulks";
+import { BulkProgress, BulkState, bulkTitle, rerunParts } from "./bulks";
 import { causeColumns, NoDeadLetters, useCauses } from "./causes";
 import { byFilter } from "./dead-selection";
 import { Lifts } from "./lifts";
@@ -62,7 +62,9 @@ function Progress({ bulk }: { bulk: Bulk }) {
   const { jobs, trees, refused, failed, sums, outcomes } = bulk;
   const counts = [
     bulk.kind === "retry" && `${plural(jobs, "job")} restored in ${plural(trees, "tree")}`,
-    bulk.rerun && `${plural(trees, "tree")} rerun, repeating ${plural(jobs, "job")}`,
+    bulk.rerun?.downstream
+      ? `${plural(trees, "run has", "runs have")} a new tree`
+      : bulk.rerun && `${plural(trees, "tree")} rerun, repeating ${plural(jobs, "job")}`,
     sums.skipped > 0 && `${count(sums.skipped)} skipped as superseded`,
     sums.released > 0 && `${count(sums.released)} released`,
     sums.detached > 0 && `${count(sums.detached)} detached`,
@@ -106,7 +108,10 @@ function RerunOutcome({ bulk }: { bulk: Bulk }) {
   const parts = rerunParts(bulk);
   return (
     parts.length > 0 && (
-      <Card title="Outcome of the new trees">
+      <Card
+        title="Outcome of the new trees"
+        actions={bulk.rerun?.downstream && !!bulk.rerun.outcomes?.failed && <Button href={href("/")}>Show what has failed</Button>}
+      >
         <Bar large parts={parts} />
         <Legend parts={parts} />
       </Card>
@@ -227,7 +232,7 @@ export function BulkPage({ id }: { id: string }) {
         "Each run gets a new tree, whose steps wait for their needs. The work is done when these trees have completed."
       }
       crumbs={[["Bulk operations", href("/bulks")]]}
-      badges={bulk && <State state={bulk.state} />}
+      badges={bulk && <BulkState bulk={bulk} />}
       actions={
         <>
           {bulk?.filter?.root_id && <Button href={href(`/trees/${bulk.filter.root_id}`)}>Show the tree</Button>}

@@ -1,6 +1,6 @@
 import { ListChecks } from "lucide";
 import type { Schema } from "../data/api";
-import { count, label } from "../data/format";
+import { count, label, plural } from "../data/format";
 import { href } from "../data/route";
 import { useRows } from "../data/rows";
 import { Card, Empty, Page } from "../ui/layout";
@@ -13,6 +13,14 @@ type Bulk = Schema["Bulk"];
 export function bulkTitle(bulk: Bulk): string {
   if (bulk.rerun?.downstream) return `Downstream rerun #${bulk.id}`;
   return `Bulk ${label(bulk.kind).toLowerCase()} #${bulk.id}`;
+}
+
+/** A downstream rerun ends when it has inserted its trees, long before they have repaired anything. */
+export function BulkState({ bulk: { state, rerun } }: { bulk: Bulk }) {
+  const outcomes = state === "done" && rerun?.downstream ? rerun.outcomes : undefined;
+  if (outcomes?.failed) return <State state="failed" text={`${plural(outcomes.failed, "run")} failed`} />;
+  if (outcomes?.live) return <State state="running" text={`${plural(outcomes.live, "run")} in progress`} />;
+  return <State state={state} />;
 }
 
 export function BulkProgress({ bulk, large }: { bulk: Bulk; large?: boolean }) {
@@ -84,7 +92,7 @@ export function BulksPage() {
                 </>
               ),
             },
-            { name: "State", cell: (b) => <State state={b.state} /> },
+            { name: "State", cell: (b) => <BulkState bulk={b} /> },
             { name: "Progress", cell: (b) => <ProgressCell bulk={b} /> },
             { name: "Refused", kind: "number", cell: (b) => <Count n={b.refused} /> },
             {

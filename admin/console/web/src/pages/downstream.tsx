@@ -68,8 +68,7 @@ function cancelledBy(runs: Run[]) {
 }
 
 function PlanSummary({ plan }: { plan: Plan }) {
-  const selectedFirst = (run: Run) => (run.steps.some(({ why }) => why === "selected") ? 0 : 1);
-  const rows = groupBy(plan.runs, rowKey).sort(([a], [b]) => selectedFirst(a) - selectedFirst(b));
+  const rows = groupBy(plan.runs, rowKey);
   return (
     <>
       <Figures>

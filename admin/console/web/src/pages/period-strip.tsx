@@ -50,7 +50,7 @@ export function StripLegend() {
           {mark === "other" ? "Skipped, cancelled or unknown" : label(mark)}
         </li>
       ))}
-      <li class="graph-hint">The latest period is on the right.</li>
+      <li class="graph-hint">Oldest first</li>
     </ul>
   );
 }

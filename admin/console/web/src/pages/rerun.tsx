@@ -40,6 +40,7 @@ function RerunDialog({ job, root }: { job: Job; root: Job }) {
   const downstream = useDownstream({ tree: job.tree, from, skip, allow_undone, undo_reused }, (body, signal) =>
     send("post", "/trees/rerun/downstream", body, { signal }),
   );
+  const replaces = downstream.plan ? root.place !== "history" : form.replace;
   const run = async (reason?: string) => {
     const { tree } = await send("post", "/trees/{id}/rerun", { ...request, reason }, { params });
     return { message: `Inserted tree #${tree}.`, next: href(`/trees/${tree}`) };
@@ -53,7 +54,7 @@ function RerunDialog({ job, root }: { job: Job; root: Job }) {
       run={run}
       {...downstream.action}
     >
-      <p class="muted">{`A new tree repeats ${from ? "this job and all that depends on it" : "every job"}. Tree #${job.tree} ${form.replace ? "is cancelled" : "stays as it is"}.`}</p>
+      <p class="muted">{`A new tree repeats ${from ? "this job and all that depends on it" : "every job"}. Tree #${job.tree} ${replaces ? "is cancelled" : "stays as it is"}.`}</p>
       {scheduleOf(root) && downstream.offer(preview.data?.outdates)}
       {(downstream.steps || steps.some(({ key }) => key)) && (
         <SkipStepsInput steps={steps} downstream={downstream.steps} {...bind("skip")} />

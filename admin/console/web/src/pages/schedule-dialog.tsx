@@ -4,9 +4,11 @@ import { manual } from "../data/periods";
 import { href, type Params } from "../data/route";
 import { timeZone } from "../data/store";
 import { ActionDialog, Previewed, usePreview, type Outcome } from "../ui/action";
-import { Check, Field, useForm } from "../ui/form";
+import { stepDescription } from "../ui/description";
+import { Check, Field, useForm, type Binding } from "../ui/form";
 import { Notice } from "../ui/layout";
 import { ParamFields, toParam, toRow } from "./schedule-params";
+import type { Step } from "./step-input";
 
 type Schedule = Schema["Schedule"];
 
@@ -81,6 +83,31 @@ function settingsOf(s?: Schedule) {
   };
 }
 
+const maxStepFields = 300;
+
+function StepDescriptionFields({ schedule, value, onChange }: Binding<Record<string, string>> & { schedule: Schedule }) {
+  const steps = (schedule.job as { children?: Step[] } | undefined)?.children ?? [];
+  const names = [...new Set(steps.map(({ key, kind = "" }) => key ?? kind))];
+  return (
+    names.length > 0 && (
+      <details>
+        <summary>{`Descriptions of the ${names.length > maxStepFields ? `first ${maxStepFields} ` : ""}steps`}</summary>
+        <div class="stack options">
+          {names.slice(0, maxStepFields).map((name) => (
+            <Field
+              key={name}
+              label={name}
+              rows={1}
+              value={stepDescription({ step_descriptions: value }, name) ?? ""}
+              onChange={(text) => onChange({ ...value, [name]: text })}
+            />
+          ))}
+        </div>
+      </details>
+    )
+  );
+}
+
 /** A form for a new schedule, or for changing the given one. */
 export function ScheduleDialog({ schedule }: { schedule?: Schedule }) {
   const hidden = schedule?.job === "(hidden)";
@@ -89,7 +116,8 @@ export function ScheduleDialog({ schedule }: { schedule?: Schedule }) {
   const pauseOnFailure = schedule?.pause_on_failure ?? false;
   const continueOnFailure = schedule?.continue_on_failure ?? false;
   const params = schedule?.params?.map(toRow) ?? [];
-  const [form, bind] = useForm({ ...settings, job, params, pauseOnFailure, continueOnFailure, name: "", paused: false });
+  const steps = schedule?.step_descriptions ?? {};
+  const [form, bind] = useForm({ ...settings, job, params, steps, pauseOnFailure, continueOnFailure, name: "", paused: false });
   const zone = /^\W*(CRON_)?TZ=/i.test(form.cron) ? "" : form.zone.trim();
 
   const run = async (reason?: string): Promise<Outcome> => {
@@ -107,6 +135,7 @@ export function ScheduleDialog({ schedule }: { schedule?: Schedule }) {
       start: changed("start", "none"),
       end: changed("end", "none"),
       params: pretty(form.params) === pretty(params) ? undefined : form.params.map(toParam),
+      step_descriptions: pretty(form.steps) === pretty(steps) ? undefined : form.steps,
       pause_on_failure: form.pauseOnFailure === pauseOnFailure ? undefined : form.pauseOnFailure,
       continue_on_failure: form.continueOnFailure === continueOnFailure ? undefined : form.continueOnFailure,
       reason,
@@ -150,6 +179,7 @@ export function ScheduleDialog({ schedule }: { schedule?: Schedule }) {
         {...bind("continueOnFailure")}
       />
       {!schedule && <Check label="Paused at first" {...bind("paused")} />}
+      {schedule && <StepDescriptionFields schedule={schedule} {...bind("steps")} />}
       <details>
         <summary>Start, end, jitter and pace</summary>
         <div class="fields">

@@ -14,13 +14,11 @@ const few = 3;
 
 function needed({ needs_step, previous, from, to }: Need): string {
   if (previous) return "the period before";
-  return [needs_step || "the whole run", from && `from ${from}`, to && `to ${to}`]
-    .filter(Boolean)
-    .join(" ");
+  return [needs_step || "the whole run", from && `from ${from}`, to && `to ${to}`].filter(Boolean).join(" ");
 }
 
 function describe(needs: Need[], all: boolean): string {
-  const shown = (all ? needs : needs.slice(0, few));
+  const shown = all ? needs : needs.slice(0, few);
   const parts = groupBy(shown, needed).map(
     (group) => `${group.map(({ step }) => step).join(", ")} ${group.length > 1 ? "need" : "needs"} ${needed(group[0])}`,
   );
@@ -49,9 +47,8 @@ function Pipelines({ title, needs = [], end }: { title: string; needs?: Need[]; 
         {(all ? groups : groups.slice(0, few)).map((group) => {
           const { [end]: name, unknown } = group[0];
           return (
-            <li key={name} class="wrap">
-              <a href={scheduleLink(name)}>{name}</a>{" "}
-              {unknown && <State state="failed" text="Not found" />}
+            <li key={name} class={all && group.length > few ? "wrap long" : "wrap"}>
+              <a href={scheduleLink(name)}>{name}</a> {unknown && <State state="failed" text="Not found" />}
               <div class="muted small">{describe(group, all)}</div>
             </li>
           );

@@ -6,7 +6,7 @@ import { causeOf, groupBy, isHidden, refName, selectedBy } from "../data/needs";
 import { href } from "../data/route";
 import { useCan } from "../data/session";
 import { Button } from "../ui/button";
-import { openDialog, opening } from "../ui/dialog";
+import { closeDialog, openDialog, opening } from "../ui/dialog";
 import { Card, Notice } from "../ui/layout";
 import { State } from "../ui/state";
 import { Table, type Column } from "../ui/table";
@@ -21,12 +21,15 @@ import { WaiveDialog, type NeedSelection } from "./waive";
 type Step = Schema["StepNeeds"];
 type Need = Schema["NeededStep"];
 
-/** Links to a step's pipeline, and to its job if it has one. */
+/** Links to a step's pipeline, and to its job if it has one. That pipeline's page may be the one behind the dialog. */
 function StepLink({ to }: { to: Schema["StepRef"] }) {
   if (isHidden(to.schedule)) return <span>{refName(to)}</span>;
   return (
     <span class="wrap">
-      <a href={scheduleLink(to.schedule)}>{refName(to)}</a> {to.job && <JobLink id={to.job} />}
+      <a href={scheduleLink(to.schedule)} onClick={closeDialog}>
+        {refName(to)}
+      </a>{" "}
+      {to.job && <JobLink id={to.job} />}
     </span>
   );
 }
