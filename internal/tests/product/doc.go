@@ -40,7 +40,12 @@
 //   - no tick is skipped, and no run cancelled, without a cause;
 //   - after "dlq retry" and "backfill --missing", only periods that need a decision are left to give up.
 //
-// The schedules of such a scenario share one list of runs, so rules between them belong in ledgerRun.checkStepStarts.
+// Even seeds play two weeks of schedules that need each other, with waivers, timeouts and reruns downstream. One action races a rerun
+// against a release, so their seeds may not reproduce a failure every time. The ledger also maps the needs to periods, and requires that:
+//
+//   - no step starts before its needs, none waits without a cause, and a released run works beside no other;
+//   - a step is shown as outdated if a later completion has replaced one that it used, and only if that work was started again;
+//   - nothing waits in the end, although only the needs that no run will meet are waived.
 //
 // COPPICE_SEED sets the first seed, and COPPICE_SCENARIOS the number of scenarios. From 100 on, a search continues until every
 // action and event has occurred.

@@ -61,7 +61,9 @@ func (l *scheduleLedger) followTick(t *ledgerTick, got schedule.Period, handled 
 	isBlocked := len(l.runsThat((*ledgerRun).isInProgress)) > 0 && l.def.Overlap != schedule.OverlapAllow
 	switch {
 	case got.State != schedule.RunSkipped:
-		l.requiref(isBlocked || l.paused, "the tick of %v waits for nothing", key)
+		isEarlier := func(r *ledgerRun) bool { return r.isIdle() && r.period.key.compare(key) < 0 }
+		keepsOrder := l.def.Overlap == schedule.OverlapWait && len(l.runsThat(isEarlier)) > 0
+		l.requiref(isBlocked || l.paused || keepsOrder, "the tick of %v waits for nothing", key)
 		t.state = tickWaiting
 		t.queued = got.State == schedule.RunQueued
 		l.requiref(t.queued || l.def.Missed == schedule.MissedAll, "the tick of %v has no record", key)

@@ -19,6 +19,7 @@ type scheduleLedger struct {
 	def       schedule.Definition
 	timetable timetable
 	steps     []string // each needs the one before
+	needs     map[string][]*ledgerNeed
 	deadline  time.Duration
 	proceeds  bool // its root goes on without steps that are dismissed or deleted
 	paused    bool
@@ -45,6 +46,7 @@ type ledgerPeriod struct {
 	failed  bool       // a tick was lost or the current run went wrong, and no run has completed since
 	unsure  bool       // its first run began before the ledger learned whether its tick was lost
 	givenUp bool
+	needed  map[string][]neededStep // by step
 }
 
 type ledgerTick struct {
@@ -136,6 +138,11 @@ func (s *season) enterJobs(roots []newRoot, jobs []seenJob) {
 		byRoot[j.Root][j.Key] = j
 	}
 	known := s.runs
+	for _, r := range known {
+		if !r.waitingSince.IsZero() && len(r.unmet(r.nextStep())) == 0 { // it may have been released, and wait again by now
+			r.waitingSince = s.now
+		}
+	}
 	for _, root := range roots {
 		for _, l := range s.schedules {
 			if l.def.Name == root.Meta[schedule.MetaName] && s.runOf(root.ID) == nil {
@@ -143,16 +150,27 @@ func (s *season) enterJobs(roots []newRoot, jobs []seenJob) {
 			}
 		}
 	}
-	var turns []*ledgerRun
+	var turns, resumed []*ledgerRun
 	for _, r := range known {
 		// A retried root that lacks a required step is cancelled at once.
 		retried := r.isRetriedIn(byRoot[r.id]) || slices.ContainsFunc(roots, func(root newRoot) bool { return root.ID == r.id })
 		waited := r.isHeld() || (retried && !r.isInProgress())
+		waitedForNeeds := !r.waitingSince.IsZero()
 		r.update(byRoot[r.id], retried)
-		if waited && r.isLive() && !r.isHeld() {
+		if waited && r.isLive() && !r.isHeld() && !r.isIdle() {
 			turns = append(turns, r)
 		}
+		if waitedForNeeds && r.isWorking() {
+			resumed = append(resumed, r)
+		}
 	}
+	for _, r := range resumed {
+		r.checkLateTurn()
+	}
+	if s.racing {
+		return
+	}
+	turns = append(turns, resumed...)
 	for _, r := range turns {
 		r.checkTurn()
 	}
@@ -161,12 +179,17 @@ func (s *season) enterJobs(roots []newRoot, jobs []seenJob) {
 // enterRun finds out who has asked for a new tree, and makes it the current run of its period.
 func (l *scheduleLedger) enterRun(root newRoot, jobs map[string]seenJob) {
 	r := &ledgerRun{id: root.ID, schedule: l, jobs: jobs, outcomes: map[string]stepOutcome{}, reused: map[string]bool{}, agedAtStart: l.aged}
+	r.work = map[string]stepWork{}
+	r.waived = map[neededStep]bool{}
+	r.idleSince = l.now
 	value := valueInUTC(root.Args[periodParam])
 	cause := schedule.Cause(root.Meta[schedule.MetaCause])
 	var source tree.ID
 	_, _ = fmt.Sscan(root.Meta["coppice.rerun_of"], &source) // most trees have none
 	l.logf("  tree %d of %s starts for %s (%s at %s, rerun of %d)", r.id, l.def.Name, value, cause, root.Meta[schedule.MetaTime], source)
 	switch {
+	case l.downstream != nil:
+		l.downstream.enter(r, l.chosenPeriod(r, value))
 	case l.rerun != nil:
 		l.rerun.enter(r, l.runOf(source))
 	case cause == schedule.CauseBackfill || source != 0:
@@ -181,7 +204,7 @@ func (l *scheduleLedger) enterRun(root newRoot, jobs map[string]seenJob) {
 	l.requiref(value == p.key.value, "%v runs with the param %s", r, value)
 	p.unsure = p.unsure || (p.current == nil && p.hasTick(tickUnhandled, tickWaiting))
 	p.newest = r
-	p.current = r
+	r.becomeCurrent()
 	l.runs = append(l.runs, r)
 	r.enterState()
 }

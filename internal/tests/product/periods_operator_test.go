@@ -19,13 +19,26 @@ type nightArgs struct{}
 
 func (nightArgs) Kind() string { return nightKind }
 
-func (s *season) createSchedule(name string) {
+func (s *season) addSchedule(name string) {
 	l := &scheduleLedger{season: s, periods: map[periodKey]*ledgerPeriod{}, triggers: map[string]int{}}
 	l.timetable.param = oneOf(s, schedule.Param{Date: "-1d"}, schedule.Param{Date: "0d"}, schedule.Param{Time: "-1h"})
 	l.timetable.param.Name = periodParam
 	l.timetable.chooseExpression(s.trial)
 	l.timetable.chooseZone(s.trial)
 	l.steps = []string{"extract", "load", "mail"}[oneOf(s, 0, 0, 1, 1, 1, 3):]
+	if s.hasNeeds {
+		l.steps = []string{"load", "mail"}
+	}
+	l.def.Name = name
+	s.schedules = append(s.schedules, l)
+}
+
+func (l *scheduleLedger) create() {
+	s := l.season
+	name := l.def.Name
+	if s.hasNeeds {
+		l.chooseNeeds()
+	}
 	l.deadline = oneOf(s, 0, 5*time.Hour+15*time.Minute, 50*time.Hour+15*time.Minute)
 	options := []tree.Option{tree.Queue(remoteQueue), tree.Deadline(l.deadline)}
 	failsFast := len(l.steps) > 0 && s.chance(0.3)
@@ -38,14 +51,14 @@ func (s *season) createSchedule(name string) {
 	}
 	root := tree.New(nightArgs{}, options...)
 	for i, step := range l.steps {
-		root.Add(tree.New(nightArgs{}, tree.Queue(remoteQueue), tree.Key(step), tree.After(l.steps[max(i-1, 0):i]...)))
+		needs := tree.Needs(mapped(l.needs[step], l.declared)...)
+		root.Add(tree.New(nightArgs{}, tree.Queue(remoteQueue), tree.Key(step), tree.After(l.steps[max(i-1, 0):i]...), needs))
 	}
 	l.def = schedule.Definition{Name: name, Job: root, Params: []schedule.Param{l.timetable.param}, Pace: 1_000, ContinueOnFailure: s.chance(0.7)}
 	s.logf("%s has the param %+v and the steps %q; deadline: %v, fails fast: %t, proceeds: %t, continues on failure: %t",
 		name, l.timetable.param, l.steps, l.deadline, failsFast, l.proceeds, l.def.ContinueOnFailure)
 	l.choosePolicies()
 	s.check(s.scheduler.Create(s.ctx(), l.definition(), operator()))
-	s.schedules = append(s.schedules, l)
 }
 
 func (l *scheduleLedger) choosePolicies() {
@@ -77,6 +90,9 @@ func (l *scheduleLedger) changePolicies() bool {
 }
 
 func (l *scheduleLedger) changeTimetable() bool {
+	if l.hasNeeds { // the ledger maps each need to its periods only once
+		return false
+	}
 	old := l.timetable
 	oneOf(l, l.timetable.chooseExpression, l.timetable.chooseZone)(l.trial)
 	if old.expression() == l.timetable.expression() && old.zone.String() == l.timetable.zone.String() {
@@ -116,9 +132,18 @@ func (l *scheduleLedger) pauseOrResume() bool {
 	for _, t := range l.ticks {
 		if t.isOpen() && t.queued && l.def.Overlap != schedule.OverlapWait {
 			t.state = tickPaused
+			if l.hasNeeds && l.isStillQueued(t) { // it came while late runs were catching up
+				t.state = tickWaiting
+			}
 		}
 	}
 	return true
+}
+
+func (l *scheduleLedger) isStillQueued(t *ledgerTick) bool {
+	runs, err := l.scheduler.Runs(l.ctx(), l.def.Name, 0)
+	l.check(nil, err)
+	return slices.ContainsFunc(runs, func(r schedule.Run) bool { return r.State == schedule.RunQueued && r.ScheduledAt.Equal(t.at) })
 }
 
 // recentOf chooses among the last items, so that actions meet on the same periods.
@@ -304,6 +329,9 @@ func (s *season) deleteStep(r *ledgerRun, j seenJob) bool {
 func (r *ledgerRun) enterDecision(step string, outcome stepOutcome) bool {
 	r.schedule.logf("step %q of %v is %s", step, r, outcome)
 	r.outcomes[step] = outcome
+	if outcome == stepByOperator {
+		r.enterCompletion(step)
+	}
 	if outcome != stepDeleted {
 		r.decided = append(r.decided, step)
 	}

@@ -39,6 +39,12 @@ type ledgerRun struct {
 	reused   map[string]bool
 	decided  []string // the steps that the operator has dismissed or completed, and has not asked for since
 
+	work         map[string]stepWork
+	waived       map[neededStep]bool
+	currentAt    int // when it last became current, on the season's count of events
+	idleSince    time.Time
+	waitingSince time.Time // when a scheduler first found it idle; zero: none has
+
 	turnAt      time.Time // zero: it has been held since its insert
 	agedAtStart time.Duration
 	named       bool // the operator's present action names it
@@ -60,7 +66,7 @@ func (r *ledgerRun) hasFailed() bool {
 func (r *ledgerRun) wentWrong() bool { return r.hasFailed() || r.state() == schedule.RunCancelled }
 
 func (r *ledgerRun) isInProgress() bool {
-	return r.isLive() && (!r.hasFailed() || !r.schedule.def.ContinueOnFailure)
+	return r.isLive() && r.waitingSince.IsZero() && (!r.hasFailed() || !r.schedule.def.ContinueOnFailure)
 }
 
 func (r *ledgerRun) state() schedule.RunState {
@@ -111,13 +117,14 @@ func (r *ledgerRun) update(jobs map[string]seenJob, retried bool) {
 	p := r.period
 	if retried {
 		l.requiref(r.named || ((r == p.current || r == p.newest) && !p.givenUp), "a retry by filter restores %v, which was replaced or given up", r)
-		p.current = r
+		r.becomeCurrent()
 	}
 	before := *r
 	r.jobs = jobs
 	r.compared = false
-	if r.state() != before.state() || r.isHeld() != before.isHeld() {
-		l.logf("  %v is %s, held: %t", r, r.state(), r.isHeld())
+	r.followNeeds(&before)
+	if r.state() != before.state() || r.isHeld() != before.isHeld() || r.isIdle() != before.isIdle() {
+		l.logf("  %v is %s, held: %t, idle: %t", r, r.state(), r.isHeld(), r.isIdle())
 	}
 	if before.isLive() && r.state() == schedule.RunCancelled && !r.named {
 		before.checkCancelled()
@@ -126,6 +133,12 @@ func (r *ledgerRun) update(jobs map[string]seenJob, retried bool) {
 		p.current = r
 	}
 	r.enterState()
+}
+
+func (r *ledgerRun) becomeCurrent() {
+	r.schedule.serial++
+	r.currentAt = r.schedule.serial
+	r.period.current = r
 }
 
 // enterState applies the definition of a missing period: its latest run failed or was cancelled, until a run completes.
@@ -177,6 +190,7 @@ func (r *ledgerRun) checkStepStarts(step string) {
 		goesOnWithout := step == rootStep && l.proceeds && !r.has(needed)
 		l.requiref(r.outcomes[needed].isDone() || goesOnWithout, "step %q of %v runs without %q", step, r, needed)
 	}
+	r.enterStart(step)
 }
 
 // inherit compares the steps of a new run with what the operator asked for, which is to repeat some and to skip one. The other steps
@@ -201,6 +215,7 @@ func (r *ledgerRun) inherit(source *ledgerRun, repeat []string, skip string) {
 			l.requiref(!asked || was != stepCompleted, "%v does not repeat %q", r, step)
 			r.outcomes[step] = was
 			r.reused[step] = true
+			r.work[step] = source.work[step]
 			l.count("step reused")
 		}
 		if slices.Contains(source.decided, step) {

@@ -18,6 +18,9 @@ import (
 // seasonLength covers the changes of the clocks in all zones, from either of the first days.
 const seasonLength = 62 * oneDay
 
+// neededSeasonLength is shorter, because a season with needs has more schedules.
+const neededSeasonLength = 14 * oneDay
+
 func TestEveryPeriodIsAccountedFor(t *testing.T) {
 	testspeed.Slow(t)
 	db := testdb.New(t)
@@ -41,6 +44,10 @@ type season struct {
 	db        *pgdb.DB
 	scheduler *schedule.Scheduler
 
+	hasNeeds   bool
+	racing     bool // the ledger has missed some changes, and so cannot tell their order
+	downstream downstreamRequest
+
 	now           time.Time
 	schedulerDown bool
 	workerDown    bool
@@ -56,10 +63,15 @@ type season struct {
 func (s *season) play() {
 	s.setUp()
 	actions := s.actions()
+	length := seasonLength
+	if s.hasNeeds {
+		actions = append(actions, s.needActions()...)
+		length = neededSeasonLength
+	}
 	for _, a := range actions {
 		s.events.expect(a.name)
 	}
-	for end := s.now.Add(seasonLength); s.now.Before(end); {
+	for end := s.now.Add(length); s.now.Before(end); {
 		s.perform(actions, 1, s.step)
 	}
 	s.makeUp()
@@ -72,14 +84,25 @@ func (s *season) play() {
 
 func (s *season) setUp() {
 	s.now = time.Date(2026, oneOf(s, time.February, time.September), 10+s.intN(14), s.intN(24), 0, 0, 0, time.UTC).Add(offGrid)
+	s.hasNeeds = s.seed%2 == 0
+	if s.hasNeeds {
+		s.now = s.now.AddDate(0, 0, 10+s.intN(30))
+	}
 	s.failureRate = oneOf(s, 0.05, 0.15, 0.3)
 	s.keepHistory = oneOf(s, 0, oneDay, 7*oneDay, 7*oneDay, 7*oneDay)
 	s.logf("it is %s, and the history is kept for %v", s.now.Format(time.RFC3339), s.keepHistory)
 	s.check(s.store.SetHistoryRetention(s.ctx(), remoteQueue, &s.keepHistory, operator()))
 	s.check(s.letters.KeepForEver(s.ctx(), operator(), remoteQueue))
 	s.registerWorker()
-	for i := range oneOf(s, 1, 1, 1, 1, 1, 2) {
-		s.createSchedule(fmt.Sprint("nightly", i))
+	count := oneOf(s, 1, 1, 1, 1, 1, 2)
+	if s.hasNeeds {
+		count = oneOf(s, 2, 2, 3)
+	}
+	for i := range count {
+		s.addSchedule(fmt.Sprint("nightly", i))
+	}
+	for _, l := range s.schedules {
+		l.create()
 	}
 	s.exec(startClocksSQL, s.now)
 	s.moveClock(s.now)
@@ -90,9 +113,13 @@ func (s *season) actions() []action {
 	onSchedule := func(do func(*scheduleLedger) bool) func() bool {
 		return func() bool { return do(oneOf(s, s.schedules...)) }
 	}
+	longestOutage := 9 * 24
+	if s.hasNeeds {
+		longestOutage = 3 * 24
+	}
 	return []action{
 		{"hours pass", 22, func() bool { s.pass(time.Duration(1+s.intN(40)) * time.Hour); return true }},
-		{"outage", 2, func() bool { s.outage(time.Duration(1+s.intN(9*24)) * time.Hour); return true }},
+		{"outage", 2, func() bool { s.outage(time.Duration(1+s.intN(longestOutage)) * time.Hour); return true }},
 		{"scheduler stops or starts", 14, func() bool { return s.toggle("scheduler", &s.schedulerDown, 0.1) }},
 		{"worker stops or starts", 8, func() bool { return s.toggle("worker", &s.workerDown, 0.4) }},
 		{"one job runs", 8, s.runJob},
@@ -125,6 +152,7 @@ func (s *season) step(do func() bool) bool {
 	for _, l := range s.schedules {
 		l.compareCounts()
 		l.compareBulk()
+		l.compareOutdated()
 	}
 	return true
 }
@@ -167,10 +195,12 @@ func (s *season) makeUp() {
 			}
 		}
 	}
-	s.runAllJobs()
+	s.finishWork()
 	for _, l := range s.schedules {
 		l.makeUpMissing()
 	}
+	s.repairOutdated()
+	s.requiref(!slices.ContainsFunc(s.runs, (*ledgerRun).isLive), "a run still waits after the repair")
 	s.compareStatus()
 	s.compareSteps(s.runs)
 }
@@ -184,7 +214,7 @@ func (l *scheduleLedger) makeUpMissing() {
 		l.requiref(out.code == 0, "the backfill failed")
 		return true
 	})
-	l.runAllJobs()
+	l.finishWork()
 	for _, key := range l.missingKeys() {
 		r := l.periods[key].current
 		l.requiref(r != nil && r.needsDecision(), "%v is still missing, although nothing keeps it from running", key)

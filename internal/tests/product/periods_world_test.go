@@ -21,8 +21,8 @@ const (
 	// lookSQL reads nothing of the record.
 	lookSQL = `WITH roots AS (DELETE FROM new_roots RETURNING *) SELECT (SELECT json_agg(roots ORDER BY id) FROM roots),
 		(SELECT json_agg(j ORDER BY id) FROM (
-			SELECT id, root_id AS root, child_key AS key, held, state = 'ready' AS ready, false AS dead FROM {s}.jobs
-			UNION ALL SELECT id, root_id, child_key, false, false, true FROM {s}.dead_jobs) j),
+			SELECT id, root_id AS root, child_key AS key, held, state IN ('ready', 'running') AS ready, false AS dead, '' AS reason FROM {s}.jobs
+			UNION ALL SELECT id, root_id, child_key, false, false, true, reason FROM {s}.dead_jobs) j),
 		(SELECT string_agg(concat(cursor_at, ticks_skipped, backfill), '' ORDER BY name) FROM {s}.schedules)`
 
 	startClocksSQL = `UPDATE {s}.schedules SET cursor_at = $1::timestamptz, due_at = now()`
@@ -30,12 +30,14 @@ const (
 	// moveClockSQL sets the schedules' clocks to $1, and makes live jobs older by $2.
 	moveClockSQL = `WITH aged AS (
 			UPDATE {s}.jobs SET created_at = created_at - $2::interval, run_at = run_at - $2::interval, deadline_at = deadline_at - $2::interval
+		), waited AS (
+			UPDATE {s}.need_steps SET waiting_since = waiting_since - $2::interval, timeout_at = timeout_at - $2::interval WHERE waiting_since IS NOT NULL
 		) UPDATE {s}.schedules SET clock_offset_us = extract(epoch FROM $1::timestamptz - now()) * 1000000,
 			due_at = CASE WHEN $2::interval = '0' THEN due_at
 				ELSE now() + (extract(epoch FROM due_at - $1::timestamptz) * 1000000 + clock_offset_us) * interval '1 microsecond' END`
 
-	// delaySchedulesSQL keeps the test kit from running the schedules.
-	delaySchedulesSQL = `UPDATE {s}.schedules SET due_at = due_at + $1::integer * interval '1 hour'`
+	// setOwnerSQL keeps the test kit from running the schedules, unless $1 is NULL.
+	setOwnerSQL = `UPDATE {s}.schedules SET owner = $1::text`
 )
 
 // newRoot is a row of new_roots.
@@ -49,6 +51,7 @@ type seenJob struct {
 	ID, Root          tree.ID
 	Key               string
 	Held, Ready, Dead bool
+	Reason            tree.Reason
 }
 
 func (s *season) exec(sql string, args ...any) {
@@ -76,6 +79,9 @@ func (s *season) runScheduler() {
 		s.check(s.scheduler.RunDue(s.ctx()))
 	}
 	for _, l := range s.schedules {
+		if s.hasNeeds {
+			l.checkWaits()
+		}
 		l.compareRecords(true)
 	}
 }
@@ -106,26 +112,34 @@ func (s *season) finishTerminations() {
 func (s *season) pass(d time.Duration) {
 	s.runAllJobs()
 	for end := s.now.Add(d); s.now.Before(end); {
-		next := end
-		for _, l := range s.schedules {
-			if ticks := l.timetable.ticks(s.now, next); len(ticks) > 0 {
-				next = ticks[0]
-			}
-		}
-		s.moveClock(next)
+		s.moveClock(s.nextTick(end))
 		s.runScheduler()
 		s.runAllJobs()
 	}
 }
 
+// nextTick returns the next tick of any schedule, or end if that is earlier.
+func (s *season) nextTick(end time.Time) time.Time {
+	for _, l := range s.schedules {
+		if ticks := l.timetable.ticks(s.now, end); len(ticks) > 0 {
+			end = ticks[0]
+		}
+	}
+	return end
+}
+
 // outage lets time pass without a scheduler or a worker. The history ages, and a reaper purges it.
 func (s *season) outage(d time.Duration) {
+	if s.hasNeeds { // the test kit would do this unseen, and so start deadlines
+		s.release()
+		s.look()
+	}
 	s.logf("nothing runs for %v", d)
 	s.schedulerDown = true
 	s.aged += d
-	s.exec(delaySchedulesSQL, 1_000)
+	s.exec(setOwnerSQL, "another program")
 	s.env.Advance(s.t, d)
-	s.exec(delaySchedulesSQL, -1_000)
+	s.exec(setOwnerSQL, nil)
 	s.enterTime(s.now.Add(d))
 	s.look()
 	s.compareSteps(s.runs)
@@ -143,7 +157,7 @@ func (s *season) registerWorker() {
 // runAllJobs runs jobs until none is left, unless the worker is down.
 func (s *season) runAllJobs() {
 	for !s.workerDown && s.runJob() {
-		if !s.hasReadyJob() {
+		if !s.hasReadyJob() || (s.hasNeeds && s.chance(0.2)) {
 			s.compare()
 			s.runScheduler()
 		}
@@ -166,23 +180,45 @@ func (s *season) runJob() bool {
 	if !s.hasReadyJob() {
 		return false
 	}
+	claimed := s.claimJob()
+	s.requiref(len(claimed) == 1, "a job is ready, but the worker gets none")
+	s.requiref(s.startJob(claimed[0]), "job %d belongs to no run", claimed[0].ID)
+	s.settleJob(claimed[0])
+	return true
+}
+
+type claimedJob struct {
+	ID    tree.ID
+	Claim int64
+}
+
+// claimJob claims at most one job.
+func (s *season) claimJob() []claimedJob {
 	var claimed struct {
 		Cursor string
-		Jobs   []struct {
-			ID    tree.ID
-			Claim int64
-		}
+		Jobs   []claimedJob
 	}
 	s.call(http.MethodPost, "/claim", object{"limit": 1, "wait": 0, "cursor": s.worker.cursor}, &claimed)
 	s.worker.cursor = claimed.Cursor
-	s.requiref(len(claimed.Jobs) == 1, "a job is ready, but the worker gets none")
-	got := claimed.Jobs[0]
+	return claimed.Jobs
+}
+
+// startJob reports false if the ledger does not know the job.
+func (s *season) startJob(got claimedJob) bool {
 	r, step := s.stepOfJob(got.ID)
-	r.checkStepStarts(step)
+	if r != nil {
+		r.checkStepStarts(step)
+	}
+	return r != nil
+}
+
+func (s *season) settleJob(got claimedJob) {
+	r, step := s.stepOfJob(got.ID)
 	outcome := "fatal"
 	if !s.chance(s.failureRate) {
 		outcome = "complete"
 		r.outcomes[step] = stepCompleted
+		r.enterCompletion(step)
 	}
 	s.logf("  %v, step %q: %s", r, step, outcome)
 	s.call(http.MethodPost, "/settle", object{"outcomes": []object{{"id": got.ID, "claim": got.Claim, "outcome": outcome}}}, nil)
@@ -190,7 +226,6 @@ func (s *season) runJob() bool {
 		s.finishTerminations()
 	}
 	s.look()
-	return true
 }
 
 func (s *season) stepOfJob(id tree.ID) (*ledgerRun, string) {
@@ -201,6 +236,5 @@ func (s *season) stepOfJob(id tree.ID) (*ledgerRun, string) {
 			}
 		}
 	}
-	s.requiref(false, "job %d belongs to no run", id)
 	return nil, ""
 }
