@@ -1,4 +1,4 @@
--- Coppice schema version 103, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 104, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -4522,6 +4522,13 @@ BEGIN
   IF schema_name = '$$user' THEN -- which no search_path can hold
     RETURN NULL;
   END IF;
+  -- Dependents that this statement has restored with the step wait for it again. They may have died for lack of its work.
+  IF EXISTS (SELECT FROM jobs WHERE id = OLD.id) THEN
+    UPDATE jobs SET state = 'waiting', sealed = false, seal_by = '2250-01-01Z', round = 1, waits_for = OLD.child_key
+    WHERE root_id = root AND parent_id BETWEEN root AND root AND CASE
+      WHEN round = 0 AND age_from = statement_timestamp() AND state <> 'running' AND strpos(meta::text, '"coppice.after":') > 0
+      THEN (meta ->> 'coppice.after')::jsonb ? OLD.child_key END;
+  END IF;
   -- A step that is dismissed or deleted cancels neither its dependents nor its root, which counts it as removed for good.
   UPDATE results SET outcome = 'skipped' WHERE parent_id = root AND child_id = OLD.id AND coalesce(outcome, 'cancelled') = 'cancelled';
   gone := FOUND::integer;
@@ -4556,4 +4563,4 @@ ALTER TABLE "${COPPICE_SCHEMA:-coppice}".results ADD COLUMN is_true boolean;
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".period_runs ADD COLUMN undone boolean NOT NULL DEFAULT false;
 CREATE TRIGGER signal_before_needs AFTER INSERT ON "${COPPICE_SCHEMA:-coppice}".audit FOR EACH ROW
   WHEN (NEW.action = 'signal') EXECUTE FUNCTION "${COPPICE_SCHEMA:-coppice}".follow_needs();
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 103; oldest program version 1';
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 104; oldest program version 1';

@@ -70,7 +70,7 @@ END $$;
 
 -- Follows an optional step into and out of the dead-letter queue, so that its root tolerates exactly the optional steps that are dead.
 -- The statement has locked the root, and has judged it by the earlier tolerance. This runs before the statement's other triggers, which
--- therefore see the corrected rows. It uses the primary keys and dead_jobs_tree.
+-- therefore see the corrected rows. It uses the primary keys and the indexes of trees.
 CREATE FUNCTION coppice.follow_optional_steps() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
   SET enable_seqscan = off SET enable_bitmapscan = off SET enable_indexscan = on SET jit = off SET plan_cache_mode = force_generic_plan
   SET standard_conforming_strings = on SET lock_timeout = '800ms' AS
@@ -85,6 +85,13 @@ $$ DECLARE
 BEGIN
   IF schema_name = '$user' THEN -- which no search_path can hold
     RETURN NULL;
+  END IF;
+  -- Dependents that this statement has restored with the step wait for it again. They may have died for lack of its work.
+  IF EXISTS (SELECT FROM jobs WHERE id = OLD.id) THEN
+    UPDATE jobs SET state = 'waiting', sealed = false, seal_by = '2250-01-01Z', round = 1, waits_for = OLD.child_key
+    WHERE root_id = root AND parent_id BETWEEN root AND root AND CASE
+      WHEN round = 0 AND age_from = statement_timestamp() AND state <> 'running' AND strpos(meta::text, '"coppice.after":') > 0
+      THEN (meta ->> 'coppice.after')::jsonb ? OLD.child_key END;
   END IF;
   -- A step that is dismissed or deleted cancels neither its dependents nor its root, which counts it as removed for good.
   UPDATE results SET outcome = 'skipped' WHERE parent_id = root AND child_id = OLD.id AND coalesce(outcome, 'cancelled') = 'cancelled';
