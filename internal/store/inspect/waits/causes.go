@@ -126,6 +126,8 @@ func (u *unmetRow) describe(partial bool) cause {
 		return ofPeriod(becauseQueued, "waits for an earlier run to end", "schedule", "show", u.Schedule)
 	case state == "dismissed":
 		return ofStep(becauseDismissed, "was dismissed")
+	case u.dismissed && u.state == "cancelled": // which a backfill would leave out
+		return ofPeriod(becauseDismissed, "was cancelled, and has a dismissed job")
 	case u.givenUp:
 		return ofPeriod(becauseGivenUp, "was given up", u.start(u.Tree != 0 && u.state != "cancelled")...)
 	case u.Tree == 0:
@@ -134,7 +136,7 @@ func (u *unmetRow) describe(partial bool) cause {
 		return ofPeriod(becauseNoPeriod, "has no recorded outcome", u.start(true)...)
 	case u.Job == 0:
 		return ofStep(becauseUnknownStep, "is not a step of that period's run", u.start(true)...)
-	case u.stepState == "completed":
+	case u.undone:
 		return ofPeriod(becauseCancelled, "was undone", u.start(false)...)
 	case u.state == "cancelled":
 		return ofPeriod(becauseCancelled, "was cancelled", u.start(false)...)

@@ -126,11 +126,11 @@ func (g *graph) linkRun(jobs []*jobRow) {
 
 // neededNode returns the node of a need's job if it has one, and otherwise a new node.
 func (g *graph) neededNode(u unmetRow) *node {
-	undone := u.bulk == 0 && (u.stepState == "completed" || u.stepState == "skipped")
-	if undone || u.stepState == "unlisted" { // the whole run counts; a full record does not list every step
+	if u.stepState == "unlisted" { // the whole run counts; a full record does not list every step
 		u.Job = u.Tree
 	}
-	if n := g.byJob[u.Job]; n != nil && (u.bulk == 0 || n == g.hidden) {
+	mayComplete := u.bulk == 0 && u.state != "cancelled" && !u.undone // a retry refuses the dead letters of such runs
+	if n := g.byJob[u.Job]; n != nil && (mayComplete || n == g.hidden) {
 		return n
 	}
 	if g.byJob[u.Tree] == g.hidden {
@@ -165,6 +165,12 @@ func findCause(n *node) {
 			first = l.first
 			n.next = l.node
 		}
+	}
+	// A step that died while it waited would only time out again, as long as its need waits for an operator. Otherwise its retry is next.
+	if n.job != nil && n.job.dead && !n.job.failedFast && !first.cause.atLeast(becauseSignal) {
+		n.cause = n.job.describe()
+		n.next = nil
+		first = n
 	}
 	n.first = first
 }

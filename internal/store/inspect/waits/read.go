@@ -114,10 +114,10 @@ type unmetRow struct {
 	problem string // why the need has no period
 	tick    *time.Time
 
-	state, reason, stepState string // of the record; "": there is none
-	givenUp                  bool
-	bulk                     int64   // the operation that is going to repeat it
-	ahead                    tree.ID // a stalled run behind which its own waits
+	state, reason, stepState   string  // of the record; "": there is none
+	givenUp, undone, dismissed bool    // dismissed: a job of its run was
+	bulk                       int64   // the operation that is going to repeat it
+	ahead                      tree.ID // a stalled run behind which its own waits
 
 	queues                              []string // of the schedule; nil: there is none
 	removed, paused, overdue, manual    bool
@@ -138,7 +138,7 @@ const upstreamColumns = `e.upstream, coalesce(e.value, ''), e.step, coalesce(CAS
 // such group. A group that is met has no row.
 const unmetSQL = `SELECT ` + upstreamColumns + `, g.jobs, coalesce(e.problem, ''), e.tick,
 	coalesce(up.state, ''), coalesce(up.reason, ''), coalesce(us.state, (SELECT 'unlisted' FROM {s}.period_steps WHERE root_id = up.root_id OFFSET 999 LIMIT 1), ''),
-	up.given_up_at IS NOT NULL,
+	up.given_up_at IS NOT NULL, r.undone IS TRUE, r.dismissed IS TRUE,
 	coalesce((SELECT bulk_id FROM {s}.need_repeats x WHERE (x.schedule, x.starts_at, x.position, x.kind) = (e.upstream, e.starts_at, e.position, e.kind)
 		AND (e.step IN ('', x.step) OR x.step = '') LIMIT 1), 0),
 	coalesce(CASE WHEN up.state = 'queued' OR up.reason = 'overlap' OR (up.state IS NULL AND e.tick BETWEEN c.cursor_at AND now())
@@ -155,6 +155,7 @@ FROM (SELECT array_agg(job_id) AS jobs, min(ARRAY[job_id, number]) AS sample FRO
 	GROUP BY upstream, starts_at, position, kind, step, problem, own, itself) g
 CROSS JOIN LATERAL (SELECT * FROM {s}.need_edges e WHERE job_id = g.sample[1] AND number = g.sample[2] AND ` + needs.Unmet + ` OFFSET 0) e` + joinUpstream + `
 LEFT JOIN LATERAL (SELECT *, ` + jobsql.ScheduleOverdue + ` AS overdue FROM {s}.schedules WHERE name = e.upstream OFFSET 0) c ON true
+LEFT JOIN LATERAL (SELECT undone, dismissed FROM {s}.period_runs WHERE root_id = up.root_id OFFSET 0) r ON true
 ORDER BY e.starts_at, e.upstream, e.step`
 
 // moreEdgesSQL reports whether the jobs $1 have more than $2 entries in need_edges_pkey.
@@ -162,8 +163,9 @@ const moreEdgesSQL = `SELECT EXISTS (SELECT FROM {s}.need_edges WHERE job_id = A
 
 func (u *unmetRow) targets() []any {
 	return []any{
-		&u.Schedule, &u.Period, &u.Step, &u.Job, &u.Tree, &u.waiting, &u.problem, &u.tick, &u.state, &u.reason, &u.stepState, &u.givenUp, &u.bulk,
-		&u.ahead, &u.queues, &u.removed, &u.paused, &u.overdue, &u.manual, &u.due, &u.handled, &u.backfilling, &u.declared, &u.param,
+		&u.Schedule, &u.Period, &u.Step, &u.Job, &u.Tree, &u.waiting, &u.problem, &u.tick, &u.state, &u.reason, &u.stepState, &u.givenUp, &u.undone,
+		&u.dismissed, &u.bulk, &u.ahead, &u.queues, &u.removed, &u.paused, &u.overdue, &u.manual, &u.due, &u.handled, &u.backfilling,
+		&u.declared, &u.param,
 	}
 }
 
@@ -224,7 +226,7 @@ func (s *snapshot) readRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots 
 	err = pgdb.QueryTx(ctx, tx, db.SQL(jobsSQL), []any{roots, int32(maxRows - len(s.jobs))}, pgdb.ScanEach(j.targets(), func() {
 		s.jobs = append(s.jobs, j)
 		needed = append(needed, j.ahead)
-		if j.blocked && !j.dead {
+		if j.blocked && !j.failedFast {
 			blocked = append(blocked, int64(j.Job))
 		}
 	}))
