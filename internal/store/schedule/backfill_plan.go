@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/skipstep"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -60,7 +61,7 @@ func (s *locked) planBackfill(ctx context.Context, client Client, o BackfillOpti
 	if b.Outdates, err = s.countOutdated(ctx, b.selected, running); err != nil {
 		return nil, "", err
 	}
-	warning, err = s.warnOfBackfill(ctx, b, running)
+	warning, err = rules.warnOfBackfill(ctx, running)
 	return b, warning, err
 }
 
@@ -212,25 +213,46 @@ func (r *backfillRules) count(ctx context.Context, candidates []candidate, list 
 }
 
 // warnOfBackfill returns all warnings of a plan as one text.
-func (s *locked) warnOfBackfill(ctx context.Context, b *backfillState, running []candidate) (string, error) {
-	otherUnit, err := s.warnOfOtherUnit(ctx, b)
+func (r *backfillRules) warnOfBackfill(ctx context.Context, running []candidate) (string, error) {
+	b := r.state
+	otherUnit, err := r.warnOfOtherUnit(ctx, b)
 	if err != nil || len(running) == 0 {
 		return strings.Join(otherUnit, ""), err
 	}
-	older, err := s.checkOlderWorkers(ctx, b)
+	older, err := r.checkOlderWorkers(ctx, b)
 	if err != nil {
 		return "", err
 	}
-	replaced, err := s.warnOfReplaced(ctx, b, running)
+	replaced, err := r.warnOfReplaced(ctx, b, running)
 	if err != nil {
 		return "", err
 	}
-	skips, err := s.warnOfSkips(ctx, b, running)
+	skips, err := r.warnOfSkips(ctx, b, running)
 	if err != nil {
 		return "", err
 	}
-	stalled, err := s.warnOfStalled(ctx)
-	return strings.Join(slices.Concat(older, replaced, skips, stalled, otherUnit), ". Also, "), err
+	branches, err := r.warnOfConditions(ctx)
+	if err != nil {
+		return "", err
+	}
+	stalled, err := r.warnOfStalled(ctx)
+	return strings.Join(slices.Concat(older, replaced, skips, branches, stalled, otherUnit), ". Also, "), err
+}
+
+// warnOfConditions names the steps that are left out with their skipped conditions.
+func (r *backfillRules) warnOfConditions(ctx context.Context) ([]string, error) {
+	if r.state.Skip == "" {
+		return nil, nil
+	}
+	definition, err := r.definition(ctx)
+	if err != nil {
+		return nil, err
+	}
+	steps := skipstep.WithoutCondition(definition, SplitList(r.state.Skip))
+	if steps == nil {
+		return nil, nil
+	}
+	return []string{skipstep.ConditionWarning + ": " + human.OneLine(strings.Join(steps, ", "), 200)}, nil
 }
 
 // stalledRunSQL finds a stalled run that takes turns in the schedule $1. It uses the primary keys, without locks.

@@ -37,8 +37,8 @@ func (c planningClient) Continue(ctx context.Context, tx pgdb.Tx, run Continuati
 	return c.continueRun(ctx, tx, run)
 }
 
-// SelectBackfill plans a backfill for a caller that runs it. It returns the periods that run, and those that are left out because they
-// have run. It takes no locks.
+// SelectBackfill plans a backfill for a caller that runs it. It also returns the periods that are left out, since what was built on them
+// may be outdated. It takes no locks.
 func SelectBackfill(ctx context.Context, db *pgdb.DB, name string, o BackfillOptions, continueRun ContinueFunc) (Backfill, []BackfillPeriod, error) {
 	s, err := snapshot(ctx, db, name)
 	if err != nil {
@@ -56,7 +56,7 @@ func (b *backfillState) addSelected(c candidate, v verdict) {
 	switch v {
 	case runWhole, runLater, runRest:
 		b.selected = append(b.selected, BackfillPeriod{Period: c.Period, Runs: v != runRest, Continues: v == runRest, Skip: c.skip, Trees: c.trees})
-	case leaveAlreadyRun, leaveToRetry, leavePartlyDone:
+	default:
 		b.selected = append(b.selected, BackfillPeriod{Period: c.Period})
 	}
 }

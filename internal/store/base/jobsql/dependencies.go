@@ -31,6 +31,8 @@ const (
 	// DeclaredAfter is After without the dependencies that a skipped step passed on, which only keep the order and are no inputs.
 	DeclaredAfter = `CASE WHEN ` + HasPassedOn + ` THEN ARRAY(SELECT dependency FROM unnest(` + After + `) AS dependency
 		WHERE to_json(dependency)::text <> ALL (string_to_array(coalesce(meta ->> '` + reserved.PassedOn + `', ''), chr(10)))) ELSE ` + After + ` END`
+	// Conditions is the keys of the steps whose results decide whether a job runs, or NULL. They need not be its own dependencies.
+	Conditions = `CASE WHEN ` + hasConditions + ` THEN ARRAY(SELECT json_array_elements_text((meta ->> '` + reserved.If + `')::json)) END`
 	// IsGroup is true of a job that needs no handler. Every worker with reads_inputs completes those of its queues.
 	IsGroup = `kind = '` + tree.GroupKind + `'`
 	// OlderWorkers is the FROM clause for the workers w that could run job j, but cannot give it its inputs.

@@ -215,7 +215,9 @@ func stepDownstream(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, out
 		b.tokens--
 		after.restored.Woken = result.Queues
 	case pgdb.IsLockTimeout(err): // such a lock is brief, and periods should take their turns in order
-		b.Why = fmt.Sprintf("waiting for %s, which is locked by %v", name, jobsql.Locker{})
+		if b.lockedWait() > idleWait { // it has lasted longer than a scheduler's would
+			b.Why = fmt.Sprintf("waiting for %s, which is locked by %v", name, jobsql.Locker{})
+		}
 		b.idle = true
 		out.Locked = true
 		out.Wait = busyWait

@@ -13,6 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/live/skipstep"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
 )
 
@@ -66,20 +67,25 @@ func (p *planner) plan(ctx context.Context) error {
 	if err := p.checkSkips(ctx); err != nil {
 		return err
 	}
+	var results map[*run]rerun.Result
 	for { // a run that is left out repeats nothing, so what was built on it is not reached
 		before := len(p.refused)
-		results, err := p.checkRuns(ctx)
-		if err != nil {
+		var err error
+		if results, err = p.checkRuns(ctx); err != nil {
 			return err
 		}
 		if len(p.refused) == before {
-			p.describe(results)
-			return nil
+			break
 		}
 		if err := p.search(ctx); err != nil {
 			return err
 		}
 	}
+	if err := p.warnOfNewNeeds(ctx); err != nil {
+		return err
+	}
+	p.describe(results)
+	return nil
 }
 
 // eachUser calls visit for the steps that need any of the given ones.
@@ -267,6 +273,8 @@ func (p *planner) warnOfRun(r *run) {
 		case s.why == "":
 		case s.isSkipped():
 			p.warn(r, "the skipped step "+r.schedule+":"+s.name+" is not brought up to date, nor is a step that only needs it")
+		case r.fromDefinition && s.lacksCondition(): // otherwise the dry run warns
+			p.warn(r, skipstep.ConditionWarning+": "+s.name)
 		case s.why == Input:
 			p.warn(r, "further steps run because repeated steps read their results, which are not stored; skip one to go without its result")
 		case s.waived:

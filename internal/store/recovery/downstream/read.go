@@ -181,7 +181,7 @@ var jobsSQL = sync.OnceValue(func() string {
 		text := `SELECT id, kind, child_key, queue, meta, steps, effect, round, ` + facts + ` FROM {s}.` + table
 		return text + ` WHERE id = u.root UNION ALL ` + text + ` WHERE root_id = u.root AND parent_id = u.root AND parent_round IS NULL`
 	}
-	return `SELECT u.n, id, coalesce(child_key, kind), kind, queue, state, started, has_result, ` + jobsql.DeclaredAfter + `,
+	return `SELECT u.n, id, coalesce(child_key, kind), kind, queue, state, started, has_result, ` + jobsql.DeclaredAfter + `, ` + jobsql.Conditions + `,
 		(steps IS NOT NULL OR effect IS NOT NULL OR round > 1 OR kind = '` + tree.SignalKind + `' OR ` + jobsql.HasUndoJob + `) IS TRUE
 	FROM unnest($1::bigint[]) WITH ORDINALITY AS u(root, n) CROSS JOIN LATERAL (
 		` + from("jobs", `'pending' AS state, state = 'running' OR (round > 0 AND (`+jobsql.Blocked+`) IS NOT TRUE) AS started, false AS has_result`) + `
@@ -210,7 +210,7 @@ func (r *reader) readSteps(ctx context.Context, runs []*run) error {
 		var j step
 		var kind, queue string
 		var special bool
-		if err := row.Scan(&n, &j.job, &j.name, &kind, &queue, &j.state, &j.started, &j.keepsResult, &j.after, &special); err != nil {
+		if err := row.Scan(&n, &j.job, &j.name, &kind, &queue, &j.state, &j.started, &j.keepsResult, &j.after, &j.conditions, &special); err != nil {
 			return err
 		}
 		run := runs[n-1]
@@ -230,6 +230,7 @@ func (r *reader) readSteps(ctx context.Context, runs []*run) error {
 		s.keepsResult = j.keepsResult
 		s.lost = s.hadResult && !j.keepsResult
 		s.after = j.after
+		s.conditions = j.conditions
 		return nil
 	})
 }

@@ -55,6 +55,7 @@ type step struct {
 	name       string
 	state      period.State
 	after      []string
+	conditions []string
 	dependents []*step
 
 	byOperator, reused, hasChildren bool
@@ -74,6 +75,13 @@ func (s *step) isSkipped() bool { return slices.Contains(s.run.skip, s.name) }
 func (s *step) wasSkipped() bool { return s.state == period.Skipped && s.byOperator }
 
 func (s *step) runs() bool { return s.why != "" && !s.isSkipped() }
+
+// lacksCondition reports whether an operator skips all the conditions of the step, now or in the run that is reused.
+func (s *step) lacksCondition() bool {
+	return skipstep.LacksCondition(s.conditions, func(name string) bool {
+		return slices.ContainsFunc(s.run.byName[name], func(c *step) bool { return !c.runs() && (c.why != "" || c.wasSkipped()) })
+	})
+}
 
 func (s *step) isRemoved() bool { return s.name != "" && !s.run.definition.has(s.name) }
 
@@ -101,6 +109,7 @@ func (r *run) arrange() {
 		s.dependents = nil
 		if r.fromDefinition {
 			s.after = nil
+			s.conditions = nil
 		}
 	}
 	add := func(s *step) {
@@ -114,6 +123,7 @@ func (r *run) arrange() {
 			}
 			s := r.byName[nameOf(spec)][0]
 			s.after = append(s.after, spec.After()...)
+			s.conditions = skipstep.Conditions(spec.Meta)
 		}
 	}
 	if r.byName[""] == nil && (len(r.steps) == 0 || (r.fromDefinition && len(r.definition.steps) == 0)) {
@@ -173,7 +183,7 @@ func (s *step) repeat(why Why, found func(*step)) {
 		return
 	}
 	found(s)
-	for _, in := range r.named(s.after...) {
+	for _, in := range r.named(slices.Concat(s.after, s.conditions)...) {
 		if in.lost || in.job == 0 {
 			in.repeat(Input, found)
 		}

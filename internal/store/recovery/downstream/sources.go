@@ -27,7 +27,7 @@ func (p *planner) selectPeriods(ctx context.Context) error {
 		if r.hidden {
 			continue
 		}
-		r.isSource = true
+		r.isSource = b.Runs || b.Continues || !r.givenUp
 		r.skip = b.Skip
 		switch {
 		case b.Continues:

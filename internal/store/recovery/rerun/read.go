@@ -28,6 +28,7 @@ type job struct {
 	queue            string
 	state            tree.State
 	after            []string // the keys of its dependencies
+	conditions       []string // as jobsql.Conditions
 	steps            string   // the names of its once-only steps since its last fan-out
 	round            int32    // 0 for a blocked job that would not start as a finalizer
 	parentRound      int32    // 0: it was inserted with its parent, or added before that ran
@@ -69,14 +70,15 @@ var shapeColumns = `id, kind, coalesce(child_key, ''), coalesce(parent_id, 0), c
 	(starts_with(round_checkpoint::text, '{"stages":[') OR ` + jobsql.KeyOf("round_checkpoint") + ` IS NOT NULL) IS TRUE,
 	(` + jobsql.HasUndoJob + `) IS TRUE, coalesce(` + jobsql.ReusedFrom + `, 0), end_state, ` + jobsql.HasPassedOn + `,
 	end_state = 'skipped' AND coalesce(actor, 'coppice') <> 'coppice', kind = '` + tree.SignalKind + `' AND skip_on_timeout IS NOT TRUE,
-	` + jobsql.Stalled + `, closing IS NOT NULL, ` + jobsql.IsOptional
+	` + jobsql.Stalled + `, closing IS NOT NULL, ` + jobsql.IsOptional + `, ` + jobsql.Conditions
 
 // scan reads shapeColumns.
 func (j *job) scan(row pgdb.RowScanner) error {
 	return row.Scan(&j.ID, &j.Kind, &j.Key, &j.parentID, &j.claimSeq, &j.queue, &j.state, &j.after, &j.steps, &j.round,
 		&j.parentRound, &j.counted, &j.removed, &j.openMillis, &j.sealed, &j.wasBlocked, &j.hasInputs, &j.olderWorker,
 		&j.fannedOut, &j.neverRan, &j.hasCheckpoint, &j.hasDedupKey, &j.requiresChildren, &j.producer, &j.mayListStages,
-		&j.hasUndo, &j.copyOf, &j.end, &j.hasPassedOn, &j.skippedByOperator, &j.needsSignal, &j.stalled, &j.terminating, &j.optional)
+		&j.hasUndo, &j.copyOf, &j.end, &j.hasPassedOn, &j.skippedByOperator, &j.needsSignal, &j.stalled, &j.terminating, &j.optional,
+		&j.conditions)
 }
 
 // shapeSQL reads a tree in one snapshot, live jobs first. It uses the primary keys, history_id and the three indexes of trees,

@@ -185,7 +185,10 @@ func checkLostResults(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job)
 		if lost == nil || lost.next.action == repeat || lost.skippedWith != nil {
 			continue
 		}
-		if lost.runs() || slices.ContainsFunc(steps, func(j *job) bool { return j.repeatsWork() && slices.Contains(j.after, lost.Key) }) {
+		readsIt := func(j *job) bool {
+			return j.repeatsWork() && (slices.Contains(j.after, lost.Key) || slices.Contains(j.conditions, lost.Key))
+		}
+		if lost.runs() || slices.ContainsFunc(steps, readsIt) {
 			return refuse("the result of %v has expired, and a repeated job reads it; start from that step", lost)
 		}
 	}

@@ -126,8 +126,8 @@ func skipSteps(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs []*job, by job
 	return skipstep.ApplyTo(ctx, db, tx, jobs[0].next.id, steps, by)
 }
 
-// lacksSkippedInput returns a test for the jobs that run without the result of a skipped step.
-func lacksSkippedInput(jobs []*job) func(*job) bool {
+// afterSkips returns tests for the jobs that run without the result of a skipped step, and for those whose conditions are all skipped.
+func afterSkips(jobs []*job) (lacksInput, lacksCondition func(*job) bool) {
 	type step struct {
 		parent *job
 		key    string
@@ -138,12 +138,11 @@ func lacksSkippedInput(jobs []*job) func(*job) bool {
 			skipped[step{j.parent, j.Key}] = true
 		}
 	}
-	return func(j *job) bool {
-		for _, key := range j.after {
-			if skipped[step{j.parent, key}] {
-				return j.repeatsWork()
-			}
-		}
-		return false
+	lacksCondition = func(j *job) bool {
+		return j.repeatsWork() && skipstep.LacksCondition(j.conditions, func(key string) bool { return skipped[step{j.parent, key}] })
 	}
+	lacksInput = func(j *job) bool {
+		return j.repeatsWork() && !lacksCondition(j) && slices.ContainsFunc(j.after, func(key string) bool { return skipped[step{j.parent, key}] })
+	}
+	return lacksInput, lacksCondition
 }

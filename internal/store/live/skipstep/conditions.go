@@ -1,0 +1,34 @@
+package skipstep
+
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/coppicehq/coppice/internal/reserved"
+	"github.com/coppicehq/coppice/internal/treedoc"
+)
+
+// ConditionWarning introduces, in a plan, the steps for which [LacksCondition] is true.
+const ConditionWarning = "further steps do not run, because a skipped condition counts as false"
+
+// Conditions returns the keys of the steps whose results decide whether a step with this metadata runs.
+func Conditions(meta map[string]string) (keys []string) {
+	_ = json.Unmarshal([]byte(meta[reserved.If]), &keys) // most steps have none
+	return keys
+}
+
+// LacksCondition reports whether a step has conditions, and all of them are skipped.
+func LacksCondition(conditions []string, isSkipped func(key string) bool) bool {
+	return len(conditions) > 0 && !slices.ContainsFunc(conditions, func(key string) bool { return !isSkipped(key) })
+}
+
+// WithoutCondition lists the other steps of a document that cannot run if those with the keys are skipped.
+func WithoutCondition(root *treedoc.Job, keys []string) (steps []string) {
+	isSkipped := func(key string) bool { return slices.Contains(keys, key) }
+	for _, j := range root.Children {
+		if j.Key != nil && !isSkipped(*j.Key) && LacksCondition(Conditions(j.Meta), isSkipped) {
+			steps = append(steps, *j.Key)
+		}
+	}
+	return steps
+}
