@@ -52,6 +52,11 @@ func TestRunsThatWaitForNeedsTakeTurns(t *testing.T) { //nolint:tparallel // the
 			n.runNights(3, 3)
 			n.requireRuns("1 cancelled", "2 overlap", "3 completed")
 		},
+		"a tick right after a missed one that will wait": func(n *neighbors) {
+			n.addReport(schedule.Definition{Missed: schedule.MissedAll, Window: 2 * day})
+			n.tickAt(march(2, 4))
+			n.requireRuns("1 running", "2 running")
+		},
 		"runs that the schedule has forgotten": func(n *neighbors) {
 			n.addReport(schedule.Definition{})
 			n.runNights(1, 3, "load")

@@ -172,6 +172,7 @@ func (s *step) markStarted(ctx context.Context, r *run, id tree.ID) error {
 		s.covered = s.covered.with(r.ScheduledAt, end)
 	}
 	r.JobID, r.StartedAt = id, s.now
+	r.unexamined = s.hasNeeds
 	if err := s.recordStart(ctx, r); err != nil {
 		return err
 	}
