@@ -46,8 +46,18 @@ func (b Batch) Release(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) (ending []i
 	if err := resolve(ctx, db, tx, b.Roots); err != nil {
 		return nil, err
 	}
-	if err := db.ExecTx(ctx, tx, `SELECT {s}.release_needs({name}, $1::bigint[], $2::bigint[])`, b.Roots, b.doubtful); err != nil {
-		return nil, err
+	for again := true; again; {
+		if err := db.ExecTx(ctx, tx, `SELECT {s}.release_needs({name}, $1::bigint[], $2::bigint[])`, b.Roots, b.doubtful); err != nil {
+			return nil, err
+		}
+		if again, err = lookPastSkipped(ctx, db, tx, b.Roots); err != nil {
+			return nil, err
+		}
+		if again { // as in resolve, a new period's commit cannot see the new edges
+			if err := Check(ctx, db, tx, b.Roots...); err != nil {
+				return nil, err
+			}
+		}
 	}
 	ending, err = db.QueryIDsTx(ctx, tx, endSQL, b.Roots)
 	return pgdb.SortedUnique(ending), err

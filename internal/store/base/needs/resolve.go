@@ -124,6 +124,16 @@ type edgeRow struct {
 	Problem       string      `json:"problem,omitzero"`
 }
 
+// in returns the edge for a period.
+func (e edgeRow) in(p period.Period) edgeRow {
+	e.Kind = p.Kind
+	e.Start = &p.Start
+	e.Position = &p.Position
+	e.Value = p.Value
+	e.Tick = p.Tick.UTC()
+	return e
+}
+
 // edges returns the edges of the step's needs that are not settled.
 func (s *step) edges(all timetables) (rows []edgeRow) {
 	add := func(row edgeRow) {
@@ -147,12 +157,7 @@ func (s *step) edges(all timetables) (rows []edgeRow) {
 			continue
 		}
 		for _, p := range periods {
-			row.Kind = p.Kind
-			row.Start = &p.Start
-			row.Position = &p.Position
-			row.Value = p.Value
-			row.Tick = p.Tick.UTC()
-			add(row)
+			add(row.in(p))
 		}
 	}
 	return rows
