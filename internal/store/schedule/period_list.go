@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/store/base/period"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -196,4 +198,31 @@ func (t timeline) format(all []stretch) string {
 		items = append(items, item)
 	}
 	return strings.Join(items, ",")
+}
+
+// AsRanges joins the consecutive ones among ascending periods of a schedule into ranges, which contain no other period.
+func AsRanges(ctx context.Context, db *pgdb.DB, name string, values []string) ([]string, error) {
+	s, err := snapshot(ctx, db, name)
+	if err != nil {
+		return nil, wrap(db, "read the periods of", name, err)
+	}
+	t := s.timeline()
+	var items []string
+	var first string
+	var next time.Time // the start of the period that would continue the range
+	for _, value := range values {
+		start, invalid := t.parseStart(value, false)
+		if invalid == nil && start.Equal(next) {
+			items[len(items)-1] = first + ".." + value
+		} else {
+			first = value
+			items = append(items, value)
+		}
+		next = time.Time{}
+		if invalid == nil && !t.cron.IsManual() {
+			_, last := t.Span(start, start)
+			next = t.At(t.cron.Next(last)).Start
+		}
+	}
+	return items, nil
 }

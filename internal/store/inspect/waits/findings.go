@@ -11,6 +11,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/needs"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/internal/store/schedule"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/internal/util/shell"
 	"github.com/coppicehq/coppice/tree"
@@ -50,17 +51,27 @@ func (r Reader) Blockers(ctx context.Context) (found []Finding, waiting int64, e
 	}
 	for _, group := range groups {
 		if blocks := g.blocks(group...); blocks != nil {
-			found = append(found, newFinding(group, *blocks))
+			found = append(found, r.newFinding(ctx, group, *blocks))
 		}
 	}
 	return found, waiting, nil
 }
 
-func newFinding(group []*node, blocks tree.Blocks) Finding {
+// listPeriods returns the items of a command's list of periods. Those that were given up run only if each is named.
+func (r Reader) listPeriods(ctx context.Context, n *node, periods []string) []string {
+	if len(periods) > 2 && n.cause.because != becauseGivenUp && n.cause.because != becauseDead {
+		if ranges, err := schedule.AsRanges(ctx, r.DB, n.Schedule, periods); err == nil { // the schedule may be gone
+			periods = ranges
+		}
+	}
+	return periods[:min(len(periods), maxArguments)]
+}
+
+func (r Reader) newFinding(ctx context.Context, group []*node, blocks tree.Blocks) Finding {
 	slices.SortStableFunc(group, func(a, b *node) int { return strings.Compare(a.Period, b.Period) })
 	periods := slices.Compact(pgdb.Column(group, func(n *node) string { return n.Period }))
-	named := periods[:min(len(periods), maxArguments)]
 	n := group[0]
+	named := r.listPeriods(ctx, n, periods)
 	f := Finding{
 		StepRef: n.causeRef(), Because: n.cause.because, Never: n.cause.never(), Failed: n.cause.atLeast(becauseMissing), Steps: blocks,
 		Text: fmt.Sprintf("%s %s; this blocks %s", inPeriods(n.StepRef, periods), n.cause.fact, blocks.Text), Command: slices.Clone(n.cause.command),
@@ -158,10 +169,10 @@ func outdatedFinding(group []outdatedRow, atLeast bool) Finding {
 	slices.Sort(periods)
 	periods = slices.Compact(periods)
 	f := Finding{StepRef: first.StepRef, Queue: first.Queue, Failed: true, Steps: count(slices.Collect(maps.Keys(steps)), atLeast)}
-	f.Text = "a needed step has run again, which has outdated " + f.Steps.Text
+	f.Text = "a needed step has a new run, which has outdated " + f.Steps.Text
 	if cause.Schedule != "" {
 		f.Schedule = cause.Schedule
-		f.Text = fmt.Sprintf("%s has run again, which has outdated %s; repeat them, or accept them with %s",
+		f.Text = fmt.Sprintf("%s has a new run, which has outdated %s; repeat them, or accept them with %s",
 			inPeriods(cause, periods), f.Steps.Text, quote("schedule", "waive", cause.Schedule, "--outdated", "--why", "REASON"))
 	}
 	if len(periods) > maxArguments {
