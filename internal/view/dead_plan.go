@@ -39,6 +39,7 @@ const (
 	WarnOtherParams         = "other_params"
 	WarnRejectionLapses     = "rejection_lapses"
 	WarnRemovedStep         = "removed_step"
+	WarnBypassed            = "bypassed"
 	WarnStranded            = "stranded"
 	WarnDismissed           = "dismissed"
 	WarnNeedsRerun          = "needs_rerun" // one for each of the first few trees whose orphans no option restores

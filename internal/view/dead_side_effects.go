@@ -10,7 +10,7 @@ import (
 
 // HasSideEffects reports whether the retry does something that the operator may not intend, and cannot take back.
 func (r *Retry) HasSideEffects() bool {
-	return r != nil && r.sideEffects.Cancelled+r.sideEffects.Rejected+r.sideEffects.Stranded+r.sideEffects.OtherParams > 0
+	return r != nil && r.sideEffects.Cancelled+r.sideEffects.Rejected+r.sideEffects.Stranded+r.sideEffects.OtherParams+r.sideEffects.Bypassed > 0
 }
 
 // SideEffectWarnings returns those of the warnings that are about side effects.
@@ -41,6 +41,12 @@ func (r *Retry) SideEffectWarnings() (out []Warning) {
 	add(WarnRemovedStep, s.RunsWithRemovedSteps, "run will wait for a step", "runs will wait for steps",
 		" that the schedule no longer has and no worker runs ("+human.OneLine(strings.Join(s.RemovedKinds, ", "), 200)+
 			"); put the renamed or removed step back, or cancel the run and repeat its period with coppice schedule backfill NAME --period PERIOD --rerun")
+	var reruns []string
+	for _, step := range s.BypassedSteps {
+		reruns = append(reruns, fmt.Sprintf("coppice tree rerun %d --from %d", step.Tree, step.ID))
+	}
+	add(WarnBypassed, s.Bypassed, "optional step is", "optional steps are", " retried without the later steps, which have already gone on; "+
+		"to repeat those too, rerun from the step once its run has ended: "+strings.Join(reruns, "; "))
 	add(WarnStranded, s.Stranded, "detached job belongs", "detached jobs belong",
 		" to a pipeline file, and cannot run outside its run; without the option detach, the plan shows what works")
 	add(WarnDismissed, s.Dismissed, "superseded job is kept as dismissed, because its queue has",

@@ -32,6 +32,9 @@ type SideEffects struct {
 	RunsWithRemovedSteps int      // scheduled runs that would wait for a step that no longer exists
 	RemovedKinds         []string // the kinds of those steps, in order
 
+	Bypassed      int            // optional steps whose dependents have gone on without them
+	BypassedSteps []BypassedStep // the first few
+
 	ScheduledRuns int              // restored trees that have a period
 	Periods       []period.RunName // the first few, by schedule and period
 }
@@ -57,6 +60,8 @@ func (s *SideEffects) Add(more SideEffects) {
 	s.Dismissed += more.Dismissed
 	s.RunsWithRemovedSteps += more.RunsWithRemovedSteps
 	s.RemovedKinds = pgdb.SortedUnique(slices.Concat(s.RemovedKinds, more.RemovedKinds))
+	s.Bypassed += more.Bypassed
+	s.BypassedSteps = firstN(slices.Concat(s.BypassedSteps, more.BypassedSteps), planExamples, func(a, b BypassedStep) int { return cmp.Compare(a.ID, b.ID) })
 	s.ScheduledRuns += more.ScheduledRuns
 	s.Periods = firstN(slices.Concat(s.Periods, more.Periods), planExamples, period.RunName.Compare)
 }
@@ -95,6 +100,9 @@ func (p *planner) addSideEffects(ctx context.Context, rs *readSet, e *entrySet, 
 	}
 	if err == nil {
 		err = p.findRemovedSteps(ctx, rs, &s)
+	}
+	if err == nil {
+		err = p.findBypassed(ctx, rs, e, &s)
 	}
 	p.plan.sideEffects.Add(s)
 	return err
