@@ -157,7 +157,7 @@ func (u *unmetRow) describeUnstarted() cause {
 	case u.state != "":
 		return ofPeriod(becauseMissing, "is missing", u.start(false)...)
 	case u.handled:
-		return ofPeriod(becauseNoPeriod, "has no record: it is before the schedule's first run, or has expired", u.start(true)...)
+		return ofPeriod(becauseNoPeriod, "has not run, or its record has expired", u.start(true)...)
 	case u.paused:
 		return ofPeriod(becausePaused, "cannot start while its schedule is paused", "schedule", "resume", u.Schedule)
 	case !u.due:
