@@ -40,6 +40,7 @@ BEGIN
   END IF;
   IF met AND outcome IN ('dead', 'cancelled') AND ended IS NOT NULL THEN
     met := (SELECT undone FROM period_runs WHERE root_id = root) IS NOT TRUE;
+    newer := newer OR (NOT met AND e.used_at IS NOT NULL); -- the work that the step used is gone
   END IF;
   IF met THEN
     met := NOT EXISTS (SELECT FROM need_repeats r WHERE (r.schedule, r.starts_at, r.position, r.kind) = (e.upstream, e.starts_at, e.position, e.kind)
@@ -229,6 +230,8 @@ $$ DECLARE
   retried boolean := false;
   changed bigint[] := '{}';
   is_undone boolean := false;
+  skipped record;
+  took_over boolean := false;
   names text[];
   edges need_edges[];
 BEGIN
@@ -248,7 +251,23 @@ BEGIN
     UPDATE period_runs SET has_needs = true WHERE root_id = run.root_id;
   END IF;
   IF run.has_needs THEN
-    INSERT INTO need_checks (root_id, doubtful) VALUES (run.root_id, started OR retried);
+    -- A step that its condition skips leaves the period's earlier work in place, so it takes over the edges of that work.
+    FOR skipped IN
+      SELECT s.job_id AS id, earlier.* FROM (
+        SELECT job_id, name FROM need_steps n WHERE root_id = run.root_id AND released_at IS NULL AND (started OR job_id = ANY (changed))
+          AND (SELECT state = 'skipped' FROM period_steps WHERE root_id = n.root_id AND job_id = n.job_id) OFFSET 0) s
+      CROSS JOIN LATERAL (SELECT n.* FROM period_runs r CROSS JOIN LATERAL (
+          SELECT * FROM need_steps WHERE root_id = r.root_id AND name = s.name AND released_at IS NOT NULL OFFSET 0) n
+        WHERE (r.schedule, r.starts_at, r.position, r.kind) = (run.schedule, run.starts_at, run.position, run.kind) AND r.root_id <> run.root_id
+        ORDER BY n.released_at DESC, n.job_id DESC LIMIT 1) earlier
+    LOOP
+      UPDATE need_steps SET released_at = skipped.released_at, resolved = true, resolved_for = skipped.resolved_for WHERE job_id = skipped.id;
+      DELETE FROM need_edges WHERE job_id = skipped.id;
+      INSERT INTO need_edges SELECT copy.* FROM need_edges e, jsonb_populate_record(e, jsonb_build_object('job_id', skipped.id)) copy
+      WHERE e.job_id = skipped.job_id;
+      took_over := true;
+    END LOOP;
+    INSERT INTO need_checks (root_id, doubtful) VALUES (run.root_id, started OR retried OR took_over);
   END IF;
   IF run.state IN ('dead', 'cancelled') THEN
     is_undone := run.undone OR (SELECT f.undoes AND NOT f.retried AND f.job_id IS NOT NULL FROM failures f WHERE f.root_id = run.root_id) IS TRUE;

@@ -118,7 +118,8 @@ func inPeriods(ref tree.StepRef, periods []string) string {
 // outdatedSQL lists the outdated edges of the schedules in the queues $1, unless a bulk operation is about to repeat their steps. It
 // omits a cause that is deleted or in other queues. Besides the indexes of [needs.FromOutdated], it uses the primary keys.
 const outdatedSQL = `SELECT r.schedule, r.value, s.name, s.job_id, s.root_id, c.queues[1],
-	coalesce((SELECT name FROM {s}.schedules WHERE name = e.upstream AND NOT ` + foreignUpstream + `), ''), e.step, coalesce(e.value, '') ` + needs.FromOutdated + `
+	coalesce((SELECT name FROM {s}.schedules WHERE name = e.upstream AND NOT ` + foreignUpstream + `), ''), e.step, coalesce(e.value, ''),
+	(SELECT undone FROM {s}.period_runs WHERE root_id = e.outdated_by) IS TRUE ` + needs.FromOutdated + `
 	CROSS JOIN LATERAL (SELECT queues FROM {s}.schedules WHERE name = r.schedule AND removed_at IS NULL OFFSET 0) c
 	WHERE ($1::text[] IS NULL OR c.queues <@ $1::text[]) AND (SELECT true FROM {s}.need_repeats x
 		WHERE (x.schedule, x.starts_at, x.position, x.kind) = (r.schedule, r.starts_at, r.position, r.kind) AND x.step IN ('', s.name) LIMIT 1) IS NULL
@@ -129,6 +130,7 @@ type outdatedRow struct {
 	tree.StepRef
 	Queue                                  string
 	Upstream, UpstreamStep, UpstreamPeriod string
+	Undone                                 bool
 }
 
 // ReadOutdated returns a step that reads up to limit outdated needs, and groups them by the schedule that has run again.
@@ -169,11 +171,15 @@ func outdatedFinding(group []outdatedRow, atLeast bool) Finding {
 	slices.Sort(periods)
 	periods = slices.Compact(periods)
 	f := Finding{StepRef: first.StepRef, Queue: first.Queue, Failed: true, Steps: count(slices.Collect(maps.Keys(steps)), atLeast)}
-	f.Text = "a needed step has a new run, which has outdated " + f.Steps.Text
+	event := "was undone"
+	if slices.ContainsFunc(group, func(row outdatedRow) bool { return !row.Undone }) {
+		event = "has a new run"
+	}
+	f.Text = "a needed step " + event + ", which has outdated " + f.Steps.Text
 	if cause.Schedule != "" {
 		f.Schedule = cause.Schedule
-		f.Text = fmt.Sprintf("%s has a new run, which has outdated %s; repeat them, or accept them with %s",
-			inPeriods(cause, periods), f.Steps.Text, quote("schedule", "waive", cause.Schedule, "--outdated", "--why", "REASON"))
+		f.Text = fmt.Sprintf("%s %s, which has outdated %s; repeat them, or accept them with %s",
+			inPeriods(cause, periods), event, f.Steps.Text, quote("schedule", "waive", cause.Schedule, "--outdated", "--why", "REASON"))
 	}
 	if len(periods) > maxArguments {
 		periods = []string{periods[0] + ".." + periods[len(periods)-1]}

@@ -130,7 +130,7 @@ func (r *reader) insert(ctx context.Context, run *run, bulk int64, by jobsql.By)
 	}
 	shape := rerun.Rebuilt{Schedule: run.schedule, Period: run.period(), IsStored: run.rootKind != "", Earlier: run.earlier}
 	for _, s := range run.steps {
-		if s.why == "" && s.job != 0 && !s.isRemoved() {
+		if s.why == "" && s.job != 0 && !s.isRemoved() && !s.isAbandoned() {
 			shape.Reused = append(shape.Reused, rerun.RecordedStep{
 				Job: s.job, Name: s.name, Skipped: s.state == period.Skipped, ByOperator: s.byOperator, HasResult: s.keepsResult,
 			})

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/live/skipstep"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
@@ -57,6 +58,7 @@ type step struct {
 	after      []string
 	conditions []string
 	dependents []*step
+	optional   bool // known only in a run that is rebuilt
 
 	byOperator, reused, hasChildren bool
 	stored, started                 bool
@@ -85,10 +87,19 @@ func (s *step) lacksCondition() bool {
 
 func (s *step) isRemoved() bool { return s.name != "" && !s.run.definition.has(s.name) }
 
+// isAbandoned reports whether the step is optional and its dead letter was dismissed or deleted. Unless something repeats it, a rebuilt
+// run lacks it: as a skipped step, it would meet needs.
+func (s *step) isAbandoned() bool {
+	if !s.optional || s.job == 0 || s.isDone() {
+		return false
+	}
+	return s.state == period.Dismissed || (!s.stored && (s.state == period.Dead || s.run.state == period.Completed))
+}
+
 // isUnfinished reports whether any new tree of the run has to run the step.
 func (s *step) isUnfinished() bool {
 	if s.run.fromDefinition {
-		return s.job != 0 && !s.isDone() && !s.isRemoved()
+		return s.job != 0 && !s.isDone() && !s.isRemoved() && !s.isAbandoned()
 	}
 	return !s.isDone() && (s.run.state != period.Completed || s.state == period.Dead)
 }
@@ -124,6 +135,7 @@ func (r *run) arrange() {
 			s := r.byName[nameOf(spec)][0]
 			s.after = append(s.after, spec.After()...)
 			s.conditions = skipstep.Conditions(spec.Meta)
+			s.optional = spec.Meta[reserved.Optional] == "true"
 		}
 	}
 	if r.byName[""] == nil && (len(r.steps) == 0 || (r.fromDefinition && len(r.definition.steps) == 0)) {
@@ -184,7 +196,7 @@ func (s *step) repeat(why Why, found func(*step)) {
 	}
 	found(s)
 	for _, in := range r.named(slices.Concat(s.after, s.conditions)...) {
-		if in.lost || in.job == 0 {
+		if in.lost || in.job == 0 || (in.isAbandoned() && slices.Contains(s.conditions, in.name)) {
 			in.repeat(Input, found)
 		}
 	}
@@ -272,7 +284,7 @@ func (r *run) check(o Options) error {
 // any of them may be the one that was decided.
 func (r *run) checkExpiredDecisions(o Options) error {
 	for _, s := range r.steps {
-		unknown := s.hasChildren || s.wasSkipped() || s.name == ""
+		unknown := s.hasChildren || s.wasSkipped() || s.name == "" || (s.optional && s.job == 0)
 		switch {
 		case !s.runs(), !r.fromDefinition && !s.lost:
 		case s.state == period.Dismissed, r.everDismissed && unknown:
