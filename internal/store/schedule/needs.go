@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	// releaseRuns is the most runs that one transaction examines.
-	releaseRuns = 128
+	// releaseRuns is the most runs that one transaction examines. Their steps cannot settle until it ends, and those that it
+	// releases cannot start, so it must be short.
+	releaseRuns = 16
 	// A run that is locked, or whose examination fails, is tried again after these delays.
 	lockedRunDelay = time.Second
 	failedRunDelay = 5 * time.Second

@@ -51,7 +51,7 @@ func (s *site) repairDownstream(wrong *task) {
 	written := len(s.ledger())
 	root := s.number(`SELECT root_id FROM coppice.periods WHERE schedule = $1 AND tick = $2`, wrong.pipeline.Name, wrong.tick)
 	command := []string{"tree", "rerun", strconv.Itoa(root), "--from", wrong.step, "--downstream"}
-	plan, planned := s.run(append(command, "--dry-run")...)
+	_, planned := s.run(append(command, "--dry-run")...)
 	began := time.Now()
 	s.run(append(command, "--yes")...)
 	s.awaitRest()
@@ -61,7 +61,7 @@ func (s *site) repairDownstream(wrong *task) {
 	s.requireSame(want, ended(entries[written:]))
 	s.requireOrder(entries, written)
 	s.requireComplete()
-	s.t.Logf("%s was wrong: %d steps ran again in %.1f s, each once. The plan took %.2f s:\n%s", wrong, len(want), took.Seconds(), planned.Seconds(), plan)
+	s.t.Logf("%s was wrong: %d steps ran again in %.1f s, each once. The plan took %.2f s", wrong, len(want), took.Seconds(), planned.Seconds())
 }
 
 func TestOneRetryFinishesThreeFailedNights(t *testing.T) {
