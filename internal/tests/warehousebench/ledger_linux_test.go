@@ -79,18 +79,26 @@ func (s *site) requireSame(want, got []string) {
 }
 
 // delays returns, in ascending order, how long each task took to start if the last thing that it waited for was in another pipeline.
-func delays(entries []entry) (all []time.Duration) {
+// firsts has only the first task after each completion, because hundreds that are released together also wait for slots and processors.
+func delays(entries []entry) (all, firsts []time.Duration) {
+	followed := map[*task]bool{}
 	ends := map[*task]time.Duration{}
 	for _, e := range entries {
 		if e.isEnd {
 			ends[e.task] = e.at
 		} else if len(e.task.before) > 0 {
 			last := slices.MaxFunc(e.task.before, func(a, b *task) int { return int(ends[a] - ends[b]) })
-			if last.pipeline != e.task.pipeline {
-				all = append(all, e.at-ends[last])
+			if last.pipeline == e.task.pipeline {
+				continue
 			}
+			all = append(all, e.at-ends[last])
+			if !followed[last] {
+				firsts = append(firsts, e.at-ends[last])
+			}
+			followed[last] = true
 		}
 	}
 	slices.Sort(all)
-	return all
+	slices.Sort(firsts)
+	return all, firsts
 }

@@ -116,9 +116,11 @@ func TestDelayAfterANeed(t *testing.T) {
 	entries := s.ledger()
 	s.requireOrder(entries, 0)
 	s.requireSame(s.names(), ended(entries))
-	all := delays(entries[2*len(independent):])
+	all, firsts := delays(entries[2*len(independent):])
 	require.NotEmpty(t, all)
-	t.Logf("from a need's last line to the first line of %d steps: p50 %v, p90 %v, at most %v", len(all), all[len(all)/2], all[len(all)*9/10], all[len(all)-1])
+	for what, sorted := range map[string][]time.Duration{"the first step that it releases": firsts, "every such step": all} {
+		t.Logf("from a need's last line to the first line of %s (%d): p50 %v, at most %v", what, len(sorted), sorted[len(sorted)/2], sorted[len(sorted)-1])
+	}
 }
 
 func TestStatementsWhileStepsWait(t *testing.T) {
