@@ -89,7 +89,8 @@ func PlanDelete(ctx context.Context, db *pgdb.DB, f DeadFilter) (plan DeletePlan
 	err = readDead(ctx, db, &f, true, func() sq.Sqlizer {
 		// Ask for no more than match, or the scan would read all other rows in search of one more.
 		sample := f.selectSample(int(min(plan.Matched, DeletePlanEntries)),
-			"d.id, d.root_id, d.pending, d.dead, d.kept, "+jobsql.LeavingColumns)
+			"d.id, d.root_id, d.pending, d.dead, d.kept, d.parent_id, d.kind, d.child_key, d.state, "+ // a filter may join other kinds
+				jobsql.IsProducer+" AS producer, "+jobsql.IsOptional+" AS optional")
 		return sq.Select("count(*)", "count(*) FILTER (WHERE d.pending > 0)",
 			"(SELECT count(*) FROM f WHERE blocked AND NOT cancelled)", "(SELECT count(*) FROM f WHERE cancelled)",
 			"count(*) FILTER (WHERE d.kept AND d.pending = 0)", orphansLeftExpr, undosExpr,
