@@ -61,7 +61,8 @@ func isInProgress(schedule, root string) string {
 
 // restoredRunsSQL finds the runs among the trees $1. A detached orphan or failure job has a tick too, but is no run. An undo job
 // stands for its run. Other metadata is not parsed, which may fail. It uses the primary keys, history_id and audit_tree, without locks.
-var restoredRunsSQL = `SELECT u.id, s.name, coalesce(r.meta ->> '` + reserved.ScheduledAt + `',
+var restoredRunsSQL = sync.OnceValue(func() string {
+	return `SELECT u.id, s.name, coalesce(r.meta ->> '` + reserved.ScheduledAt + `',
 			(SELECT to_json(tick) #>> '{}' FROM {s}.period_runs WHERE root_id = coalesce(f.root_id, u.id)), ''),
 		coalesce(r.meta ->> '` + reserved.ScheduleCause + `', ''), coalesce(f.root_id, 0)
 	FROM unnest($1::bigint[]) AS u(id)
@@ -76,6 +77,7 @@ var restoredRunsSQL = `SELECT u.id, s.name, coalesce(r.meta ->> '` + reserved.Sc
 		AND (f.root_id IS NOT NULL OR ` + jobsql.RootIsNoFailureJob + `) AND ` + jobsql.IsRunOfSchedule("coalesce(f.root_id, u.id)") + `
 		AND (SELECT s.name FROM {s}.audit a WHERE a.root_id = u.id AND a.job_id = u.id AND a.action = 'detach' LIMIT 1) IS NULL
 	ORDER BY ` + periodOrder("u.id")
+})
 
 // lockSchedulesSQL locks schedules by ascending name, using schedules_pkey.
 const lockSchedulesSQL = `SELECT true FROM {s}.schedules WHERE name = ANY ($1::text[]) ORDER BY name FOR UPDATE`
@@ -95,7 +97,7 @@ var runStatesSQL = sync.OnceValue(func() string {
 // FindRestoredRuns returns the runs among some trees, by period. With lock set it locks their schedules, which must come before any
 // lock on a job, so that no other run starts until the transaction ends.
 func FindRestoredRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int64, lock bool) (runs []RestoredRun, err error) {
-	err = pgdb.QueryTx(ctx, tx, db.SQL(restoredRunsSQL), []any{roots}, pgdb.EachRow(func(row pgdb.RowScanner) error {
+	err = pgdb.QueryTx(ctx, tx, db.SQL(restoredRunsSQL()), []any{roots}, pgdb.EachRow(func(row pgdb.RowScanner) error {
 		var r RestoredRun
 		var tick string
 		if err := row.Scan(&r.RootID, &r.Schedule, &tick, &r.cause, &r.undoes); err != nil {

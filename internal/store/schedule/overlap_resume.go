@@ -3,6 +3,7 @@ package schedule
 import (
 	"context"
 	"slices"
+	"sync"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/control"
@@ -37,8 +38,10 @@ func LockStoppedRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parents []int
 
 // resumedSQL lists those of the runs $1 of the schedules $2 that have work again, unless they are being cancelled or already wait.
 // It uses the primary keys, jobs_stalled and jobs_tree, without locks.
-var resumedSQL = `SELECT u.root FROM unnest($1::bigint[], $2::text[]) AS u(root, name)
+var resumedSQL = sync.OnceValue(func() string {
+	return `SELECT u.root FROM unnest($1::bigint[], $2::text[]) AS u(root, name)
 	WHERE (SELECT closing IS NULL AND NOT held FROM {s}.jobs WHERE id = u.root) AND ` + isInProgress("u.name", "u.root") + ` ORDER BY u.root`
+})
 
 // TakeTurns holds the runs that the transaction has resumed, as far as they would overlap others.
 func (runs StoppedRuns) TakeTurns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) error {
@@ -48,7 +51,7 @@ func (runs StoppedRuns) TakeTurns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) 
 	roots, names := keys(runs)
 	var resumed []tree.ID
 	var root tree.ID
-	err := pgdb.QueryTx(ctx, tx, db.SQL(resumedSQL), []any{roots, names}, pgdb.ScanEach([]any{&root}, func() { resumed = append(resumed, root) }))
+	err := pgdb.QueryTx(ctx, tx, db.SQL(resumedSQL()), []any{roots, names}, pgdb.ScanEach([]any{&root}, func() { resumed = append(resumed, root) }))
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -18,20 +19,23 @@ func endsIfSuperseded() string {
 }
 
 // stalledJobsSQL counts the live jobs of such roots among $1. It uses jobs_pkey, jobs_stalled and jobs_tree, without locks.
-var stalledJobsSQL = `SELECT coalesce(sum(1 + (SELECT count(*) FROM {s}.jobs WHERE root_id = r.id AND parent_id IS NOT NULL)), 0)::bigint
+var stalledJobsSQL = sync.OnceValue(func() string {
+	return `SELECT coalesce(sum(1 + (SELECT count(*) FROM {s}.jobs WHERE root_id = r.id AND parent_id IS NOT NULL)), 0)::bigint
 	FROM unnest($1::bigint[]) AS u(root)
 	CROSS JOIN LATERAL (SELECT * FROM {s}.jobs WHERE id = u.root OFFSET 0) r
 	WHERE ` + endsIfSuperseded()
+})
 
 // countStalledJobs returns how many jobs [CancelSupersededRuns] would cancel if the trees were replaced now.
 func countStalledJobs(ctx context.Context, db *pgdb.DB, roots []tree.ID) (jobs int64, err error) {
-	err = pgdb.QueryTx(ctx, db.Autocommit(), db.SQL(stalledJobsSQL), []any{pgdb.Bigints(roots)}, pgdb.ScanTxRow(&jobs))
+	err = pgdb.QueryTx(ctx, db.Autocommit(), db.SQL(stalledJobsSQL()), []any{pgdb.Bigints(roots)}, pgdb.ScanTxRow(&jobs))
 	return jobs, err
 }
 
 // supersededRunsSQL reads jobs_stalled, and uses the primary keys, reruns_original and audit_tree, without locks. It leaves out a run
 // that an operator has retried although it was superseded.
-var supersededRunsSQL = `SELECT r.id FROM (SELECT DISTINCT root_id FROM {s}.jobs WHERE ` + jobsql.Stalled + `) t
+var supersededRunsSQL = sync.OnceValue(func() string {
+	return `SELECT r.id FROM (SELECT DISTINCT root_id FROM {s}.jobs WHERE ` + jobsql.Stalled + `) t
 	CROSS JOIN LATERAL (SELECT original_id FROM {s}.reruns WHERE root_id = t.root_id OFFSET 0) own
 	CROSS JOIN LATERAL (SELECT * FROM {s}.jobs WHERE id = t.root_id OFFSET 0) r
 	WHERE EXISTS (SELECT FROM {s}.schedules WHERE name > '' AND continue_on_failure)
@@ -40,12 +44,13 @@ var supersededRunsSQL = `SELECT r.id FROM (SELECT DISTINCT root_id FROM {s}.jobs
 				AND (SELECT (array_agg(action ORDER BY id DESC))[1] FROM {s}.audit
 					WHERE root_id = r.id AND action IN ('rerun', 'restore')) = 'rerun' END
 	LIMIT 100`
+})
 
 // CancelSupersededRuns cancels a batch of the stalled runs that their schedules have continued past, and that a later tree has
 // replaced. No retry by filter would ever finish such a run, and removing its dead letters could resume it after its replacement.
 // The dead letters stay. Locks: as [control.Cancel].
 func CancelSupersededRuns(ctx context.Context, db *pgdb.DB) error {
-	roots, err := db.QueryIDs(ctx, supersededRunsSQL)
+	roots, err := db.QueryIDs(ctx, supersededRunsSQL())
 	if err != nil {
 		return fmt.Errorf("list superseded runs: %w", err)
 	}

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	runparams "github.com/coppicehq/coppice/internal/params"
@@ -45,7 +46,8 @@ const (
 )
 
 // fileRunsSQL reads the runs among the roots $1. It uses the primary keys, history_id, jobs_tree and dead_jobs_tree, and takes no locks.
-var fileRunsSQL = `SELECT p.id, p.queue, p.kind, p.args::text, p.state, (` + jobsql.RedactJSON(`'0'::json`, "p.queue") + `)::text <> '0',
+var fileRunsSQL = sync.OnceValue(func() string {
+	return `SELECT p.id, p.queue, p.kind, p.args::text, p.state, (` + jobsql.RedactJSON(`'0'::json`, "p.queue") + `)::text <> '0',
 		` + isBegunFileRun + `,
 		(SELECT true FROM {s}.jobs` + ownSteps + ` UNION ALL SELECT true FROM {s}.dead_jobs` + ownSteps + ` LIMIT 1) IS TRUE,
 		(SELECT coalesce(params::text, '[]') FROM {s}.schedules WHERE name = ` + pipelineName + ` AND kind = p.kind)
@@ -53,6 +55,7 @@ var fileRunsSQL = `SELECT p.id, p.queue, p.kind, p.args::text, p.state, (` + job
 		UNION ALL ` + fileRunColumns + ` FROM {s}.dead_jobs WHERE id = u.id
 		UNION ALL ` + fileRunColumns + ` FROM {s}.history WHERE id = u.id LIMIT 1) p
 	WHERE ` + isFileRun
+})
 
 // addFileRuns sets the run of each job that has one.
 func addFileRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs map[int64]editedJob) error {
@@ -65,7 +68,7 @@ func addFileRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, jobs map[int64]ed
 	if len(runs) == 0 {
 		return nil
 	}
-	err := pgdb.QueryTx(ctx, tx, db.SQL(fileRunsSQL), []any{pgdb.SortedKeys(runs)}, pgdb.EachRow(func(row pgdb.RowScanner) error {
+	err := pgdb.QueryTx(ctx, tx, db.SQL(fileRunsSQL()), []any{pgdb.SortedKeys(runs)}, pgdb.EachRow(func(row pgdb.RowScanner) error {
 		var id int64
 		var r fileRun
 		var declared []byte

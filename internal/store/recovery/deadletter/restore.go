@@ -52,7 +52,7 @@ func Restore(ctx context.Context, db *pgdb.DB, ids []tree.ID, o RestoreOptions, 
 // counts as dead.
 var restoreSQL = sync.OnceValue(func() statement {
 	return named(`WITH RECURSIVE ` + pickedSQL + `, ` + restoreSubtreeSQL() + `, ` + suspendFinalizersSQL + `, ` + dropKeysSQL +
-		`, ` + restoreReportSQL)
+		`, ` + restoreReportSQL())
 })
 
 // restoreSubtreeSQL moves the dead letters that [pickedSQL] lists from dead_jobs to jobs. A job without children becomes ready,

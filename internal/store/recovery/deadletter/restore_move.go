@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
@@ -148,7 +149,8 @@ func (r *restorer) requestParams() params {
 //   - unlocked_parents: parents of restored jobs that the transaction has not locked.
 //
 // The caller must roll back unless the last three count none. Checking after the move saves reading the wide rows twice.
-var restoreReportSQL = `parents AS (
+var restoreReportSQL = sync.OnceValue(func() string {
+	return `parents AS (
 	SELECT parent_id, count(*) AS children FROM deleted WHERE parent_id IS NOT NULL GROUP BY parent_id
 )
 SELECT 'restored' AS kind, root_id, queue, count(*) AS jobs, count(*) FILTER (WHERE round > 0) AS finalizers,
@@ -165,6 +167,7 @@ UNION ALL SELECT 'changed_entries', 0, '', count(*), 0, 0, 0
 	FROM (SELECT unnest(@entry_ids::bigint[]), unnest(@entry_roots::bigint[]), unnest(@entry_versions::bigint[])
 		EXCEPT SELECT id, root_id, claim_seq FROM deleted) AS e(id, root, seq)
 	WHERE (SELECT e.root IN (0, d.root_id) AND d.claim_seq = e.seq FROM {s}.dead_jobs d WHERE d.id = e.id) IS NOT TRUE`
+})
 
 // moveToJobs runs [restoreSQL] for the chosen dead letters, checks its result, writes the audit, and requests unparking for
 // voided claims.

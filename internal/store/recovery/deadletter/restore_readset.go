@@ -3,6 +3,7 @@ package deadletter
 import (
 	"context"
 	"slices"
+	"sync"
 
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
@@ -125,7 +126,8 @@ const (
 
 // nonDeadSQL finds the state of jobs that are not dead letters, using jobs_pkey, history_id, history_tree and
 // dead_jobs_tree. A required child that left since the job started counts as a result that is gone.
-var nonDeadSQL = `SELECT u.id, EXISTS (SELECT FROM {s}.jobs j WHERE j.id = u.id OFFSET 0), coalesce(h.state, ''), coalesce(h.parent_id, 0),
+var nonDeadSQL = sync.OnceValue(func() string {
+	return `SELECT u.id, EXISTS (SELECT FROM {s}.jobs j WHERE j.id = u.id OFFSET 0), coalesce(h.state, ''), coalesce(h.parent_id, 0),
 		coalesce(h.root_id, 0), d.n, coalesce(h.completed, 0) + (` + jobsql.MissingChild("h") + ` IS NOT NULL
 			OR ` + jobsql.RequiresChildren("h.meta") + ` AND d.n < h.dead AND d.optional IS NOT TRUE)::integer,
 		CASE WHEN $2::boolean AND h.state = 'completed' THEN (
@@ -135,6 +137,7 @@ var nonDeadSQL = `SELECT u.id, EXISTS (SELECT FROM {s}.jobs j WHERE j.id = u.id 
 	LEFT JOIN LATERAL (SELECT *, ` + endstate.OfHistoryRow + ` AS end_state FROM {s}.history j WHERE j.id = u.id LIMIT 1) h ON true
 	CROSS JOIN LATERAL (SELECT count(*) AS n, bool_or(` + jobsql.IsOptional + `) AS optional FROM {s}.dead_jobs c
 		WHERE $2::boolean AND h.state = 'completed' AND c.root_id = h.root_id AND c.parent_id = h.id) d`
+})
 
 // lockLiveSQL locks and reads live jobs in array order, using jobs_pkey.
 func lockLiveSQL(lock string) string {
@@ -251,7 +254,7 @@ func readAncestors(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, en
 		var p endedJob
 		var live bool
 		targets := []any{&p.id, &live, &p.state, &p.parent, &p.root, &p.dead, &p.completed, &p.inHistory, &p.interrupted, &p.end}
-		err := pgdb.QueryTx(ctx, tx, db.SQL(nonDeadSQL), []any{pgdb.SortedUnique(unknown), mayReopen}, pgdb.ScanEach(targets, func() {
+		err := pgdb.QueryTx(ctx, tx, db.SQL(nonDeadSQL()), []any{pgdb.SortedUnique(unknown), mayReopen}, pgdb.ScanEach(targets, func() {
 			notDead[p.id] = true
 			if live {
 				return

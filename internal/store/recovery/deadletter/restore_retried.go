@@ -2,6 +2,7 @@ package deadletter
 
 import (
 	"context"
+	"sync"
 
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -10,7 +11,8 @@ import (
 // retriedSQL lists the jobs that had one of the keys $1 until they were retried, with their states; "" means that no
 // table has the job. An audit row may name many of the keys, and is parsed once. It uses audit_dropped_keys, which needs a
 // bitmap scan, then audit_pkey, jobs_pkey, dead_jobs_pkey and history_id. It takes no locks.
-var retriedSQL = `SELECT r.key, r.job, coalesce(
+var retriedSQL = sync.OnceValue(func() string {
+	return `SELECT r.key, r.job, coalesce(
 		(SELECT CASE WHEN closing IS NULL THEN state ELSE 'cancelled' END FROM {s}.jobs WHERE id = r.job),
 		(SELECT state FROM {s}.dead_jobs WHERE id = r.job),
 		(SELECT CASE WHEN ` + stands("h") + ` THEN state ELSE 'cancelled' END FROM {s}.history h WHERE id = r.job LIMIT 1), '')
@@ -19,6 +21,7 @@ var retriedSQL = `SELECT r.key, r.job, coalesce(
 	CROSS JOIN LATERAL (SELECT detail FROM {s}.audit WHERE id = found.id OFFSET 0) a
 	CROSS JOIN LATERAL json_to_recordset(a.detail -> 'keys') AS r(job bigint, key text)
 	WHERE (r.key IN (SELECT unnest($1::text[]))) IS TRUE`
+})
 
 // retriedJobs are the newest jobs in each state that had a key until they were retried. Zero means none.
 type retriedJobs struct{ live, completed, dead, gone tree.ID }
@@ -52,7 +55,7 @@ func addRetried(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, list []successors)
 		if err := pgdb.QueryTx(ctx, tx, `SELECT set_config('enable_bitmapscan', 'on', true)`, nil, pgdb.DiscardRows); err != nil {
 			return err
 		}
-		return pgdb.QueryTx(ctx, tx, db.SQL(retriedSQL), []any{keys}, read)
+		return pgdb.QueryTx(ctx, tx, db.SQL(retriedSQL()), []any{keys}, read)
 	})
 	for i := range list {
 		list[i].add(byKey[list[i].key])

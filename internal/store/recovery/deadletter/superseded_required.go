@@ -23,7 +23,8 @@ func liveOrDeadParent(id string) string {
 
 // requiringParentsSQL lists the parents that cannot run without the dead letters $1, each with the highest ancestor that would be
 // cancelled with it. It uses the primary keys and takes no locks.
-var requiringParentsSQL = `WITH RECURSIVE cancelled AS (
+var requiringParentsSQL = sync.OnceValue(func() string {
+	return `WITH RECURSIVE cancelled AS (
 		SELECT p.id AS first, p.id, p.parent_id FROM (
 			SELECT parent_id, 0 AS dead, bool_or(kind = '` + tree.SignalKind + `') AS signal, bool_or(` + jobsql.IsProducer + `) AS producer
 			FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs WHERE id = u.id OFFSET 0) d
@@ -35,6 +36,7 @@ var requiringParentsSQL = `WITH RECURSIVE cancelled AS (
 		SELECT c.first, p.id, p.parent_id FROM cancelled c CROSS JOIN LATERAL ` + liveOrDeadParent("c.parent_id") + `
 		WHERE ` + jobsql.RequiresChildren("p.meta") + `
 	) SELECT first, min(id) FROM cancelled GROUP BY first`
+})
 
 // workBelowSQL lists the descendants of the jobs $1 that a retry may run, or has run:
 //
@@ -86,7 +88,7 @@ func findRequired(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, o R
 	ids := pgdb.SortedKeys(s.jobs)
 	children := pgdb.Without(ids, func(id int64) bool { return s.perParent[s.jobs[id].parent] == 0 })
 	topOf := map[int64]int64{}
-	if err := pgdb.QueryTx(ctx, tx, db.SQL(requiringParentsSQL), []any{children}, scanMap(topOf)); err != nil || len(topOf) == 0 {
+	if err := pgdb.QueryTx(ctx, tx, db.SQL(requiringParentsSQL()), []any{children}, scanMap(topOf)); err != nil || len(topOf) == 0 {
 		return err
 	}
 	s.required = requiredSet{jobs: map[int64]int64{}, perParent: map[int64]int{}, revisited: map[int64]int64{}}
@@ -194,11 +196,13 @@ func (rs *readSet) excludeRequired(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 
 // maySpareSQL examines the dead letters $1 and, if $2 is true, all that had a dedup key. It uses the primary keys and dead_jobs_dedup,
 // and takes no locks.
-var maySpareSQL = `SELECT EXISTS (SELECT FROM (
+var maySpareSQL = sync.OnceValue(func() string {
+	return `SELECT EXISTS (SELECT FROM (
 		SELECT d.* FROM unnest($1::bigint[]) AS u(id)
 		CROSS JOIN LATERAL (SELECT queue, failed_at, parent_id FROM {s}.dead_jobs WHERE id = u.id OFFSET 0) d
 		UNION ALL SELECT queue, failed_at, parent_id FROM {s}.dead_jobs WHERE $2::boolean AND dropped_key IS NOT NULL
 	) d WHERE ` + isProtected + ` OR (SELECT ` + jobsql.RequiresChildren("p.meta") + ` FROM ` + liveOrDeadParent("d.parent_id") + `))`
+})
 
 // MaySpare reports whether a retry may find a superseded dead letter that its parent requires, or that its queue protects. The options
 // come from [Compare].
@@ -210,6 +214,6 @@ func MaySpare(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, o RestoreOptions) (m
 	if o.compared != nil {
 		ids = pgdb.Without(pgdb.SortedKeys(o.compared.verdicts), func(id int64) bool { return o.compared.verdicts[id].newer == 0 })
 	}
-	err = pgdb.QueryTx(ctx, tx, db.SQL(maySpareSQL), []any{ids, o.SkipSuperseded}, pgdb.ScanTxRow(&may))
+	err = pgdb.QueryTx(ctx, tx, db.SQL(maySpareSQL()), []any{ids, o.SkipSuperseded}, pgdb.ScanTxRow(&may))
 	return may, err
 }
