@@ -17,7 +17,7 @@ import (
 
 const wholeChain = "load1<sum1<mail1 sum1<copy1"
 
-func TestDownstreamRepeatsWhatWasBuiltOnAStep(t *testing.T) { //nolint:tparallel // the cases share one database
+func TestDownstreamRepeatsWhatWasBuiltOnAStep(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	repairScenarios(t, map[string]func(*repairs){
@@ -118,7 +118,7 @@ func TestDownstreamRepeatsWhatWasBuiltOnAStep(t *testing.T) { //nolint:tparallel
 	})
 }
 
-func TestDownstreamMeetsUnfinishedRuns(t *testing.T) { //nolint:tparallel // the cases share one database
+func TestDownstreamMeetsUnfinishedRuns(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	all := dlq.Decision{Filter: dlq.Filter{All: true}}

@@ -34,7 +34,7 @@ func (f *feeds) requireEdges(want ...string) {
 	require.ElementsMatch(f.t, want, column[string](f.fixture, `SELECT coalesce(problem, value) FROM coppice.need_edges`))
 }
 
-func TestNothingBypassesANeed(t *testing.T) { //nolint:tparallel // the scenarios share one database
+func TestNothingBypassesANeed(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	feedScenarios(t, map[string]func(*feeds){
@@ -124,7 +124,7 @@ func TestNothingBypassesANeed(t *testing.T) { //nolint:tparallel // the scenario
 	})
 }
 
-func TestNeedsFollowTheirUpstream(t *testing.T) { //nolint:tparallel // the scenarios share one database
+func TestNeedsFollowTheirUpstream(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	feedScenarios(t, map[string]func(*feeds){

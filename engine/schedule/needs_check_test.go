@@ -9,7 +9,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestNeedsThatCannotBeMetAreRefused(t *testing.T) {
+func TestNeedsThatCannotBeMetAreRefused(t *testing.T) { //nolint:tparallel // the cases share one database
 	t.Parallel()
 	define := func(name string, needs ...tree.Need) schedule.Definition {
 		return schedule.Definition{

@@ -70,7 +70,7 @@ func (f *feeds) awaitRelease() {
 	}, time.Minute, 5*time.Millisecond)
 }
 
-func TestAReleaseMeetsOtherTransactions(t *testing.T) { //nolint:tparallel // the scenarios share one database
+func TestAReleaseMeetsOtherTransactions(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	feedScenarios(t, map[string]func(*feeds){

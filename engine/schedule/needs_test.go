@@ -129,7 +129,7 @@ func (f *feeds) passTimeouts() {
 	f.runDue(f.Scheduler)
 }
 
-func TestAStepWaitsForItsNeeds(t *testing.T) { //nolint:tparallel // the scenarios share one database
+func TestAStepWaitsForItsNeeds(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	feedScenarios(t, map[string]func(*feeds){

@@ -18,7 +18,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestRunsThatWaitForNeedsTakeTurns(t *testing.T) { //nolint:tparallel // the scenarios share one database
+func TestRunsThatWaitForNeedsTakeTurns(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	tests := map[string]func(*neighbors){
@@ -131,7 +131,7 @@ func TestRunsThatWaitForNeedsTakeTurns(t *testing.T) { //nolint:tparallel // the
 	neighborScenarios(t, tests)
 }
 
-func TestWaitingForNeedsUsesUpNoDeadline(t *testing.T) { //nolint:tparallel // the scenarios share one database
+func TestWaitingForNeedsUsesUpNoDeadline(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	neighborScenarios(t, map[string]func(*neighbors){
@@ -177,7 +177,7 @@ func (n *neighbors) addPair(s, up schedule.Definition) {
 	n.add("up", up, stepNamed("load", needing("s", "count")))
 }
 
-func TestTurnsDoNotDeadlockWithNeeds(t *testing.T) { //nolint:tparallel // the scenarios share one database
+func TestTurnsDoNotDeadlockWithNeeds(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	inOrder := schedule.Definition{Overlap: schedule.OverlapWait, Missed: schedule.MissedSkip, ContinueOnFailure: true}
@@ -288,7 +288,7 @@ func (n *neighbors) failBoth() (waiting []tree.ID) {
 	return waiting
 }
 
-func TestBulkOperationsOfRunsThatWaitForNeeds(t *testing.T) { //nolint:tparallel // the scenarios share one database
+func TestBulkOperationsOfRunsThatWaitForNeeds(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	canary := &dlq.Canary{Trees: 1, Share: 1, Within: time.Hour}

@@ -85,7 +85,7 @@ func TestDownstreamReportsOnlyALockThatLasts(t *testing.T) {
 	started, err := f.store.StartDownstream(t.Context(), plan, storetest.Actor())
 	require.NoError(t, err)
 	db := pgdb.Of(f.store)
-	tx, err := f.DB.Pool.Begin(t.Context())
+	tx, err := f.Pool.Begin(t.Context())
 	require.NoError(t, err)
 	defer func() { _ = tx.Rollback(t.Context()) }()
 	_, err = tx.Exec(t.Context(), db.SQL(`SELECT FROM {s}.schedules FOR UPDATE`))
