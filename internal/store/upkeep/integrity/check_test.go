@@ -20,7 +20,7 @@ func TestCheckPassesValidForest(t *testing.T) {
 	report, err := f.Check(t.Context(), store.CheckOptions{})
 	require.NoError(t, err)
 	require.True(t, report.OK(), report.String())
-	require.Equal(t, 29, report.Checked)
+	require.Equal(t, 30, report.Checked)
 	require.False(t, report.At.IsZero())
 }
 
