@@ -15,6 +15,8 @@ RECEIVED = {"Children", "DeadChild", "Inserted", "Job", "Result"}
 def accepts(name, annotation):
     """Prints a line for each alternative, so that more may be added."""
     text = getattr(annotation, "__forward_arg__", annotation)
+    if not isinstance(text, str):  # a TypedDict with a key such as "from" is made by a call, which evaluates its types
+        text = inspect.formatannotation(text)
     for alternative in re.findall(r"'\w+'", text) if text.startswith("Literal") else text.split(" | "):
         print(f"{name} as {alternative}: accepted")
 
