@@ -45,6 +45,7 @@ var completeSQL = sync.OnceValue(func() string {
 		INSERT INTO {s}.history (` + jobsql.JobColumns + `, worker_id, app_version, state, dedup_key, actor, result)
 		SELECT ` + jobsql.JobColumnsWith(map[string]string{
 		"meta": jobsql.EndedMeta, "bulk_id": `NULL`, "sealed": `true`, "closing": `NULL`, "closing_by": `NULL`, "closing_why": `NULL`,
+		"round": jobsql.ShownRound, "seal_by": `CASE WHEN ` + jobsql.Blocked + ` THEN NULL ELSE seal_by END`,
 	}) + `, worker_id, app_version, 'completed', ` + latestKey + `, $4::text, result
 		FROM entries p WHERE coalesce(keep_ms > 0, (SELECT history_retention > interval '0' FROM {s}.queues WHERE name = p.queue), true)
 	), deleted_results AS (
@@ -70,6 +71,9 @@ func Complete(ctx context.Context, db *pgdb.DB, r Request, result []byte, by job
 		if err != nil {
 			return err
 		}
+		if err := clearMetDependencies(ctx, b); err != nil {
+			return err
+		}
 		outliving, err := findOutliving(ctx, b)
 		if err == nil {
 			decideComplete(b, plaintext, reruns, outliving)
@@ -78,6 +82,28 @@ func Complete(ctx context.Context, db *pgdb.DB, r Request, result []byte, by job
 	}
 	apply := func(ctx context.Context, b *batch) error { return applyComplete(ctx, b, result) }
 	return operation{action: endstate.Complete, table: deadTable, decide: decide, apply: apply}.run(ctx, db, r, by)
+}
+
+// dependenciesMetSQL lists those of the blocked dead letters $1 that a retry would start at once, because their dependencies have
+// completed. It uses the primary keys and the index of the results' keys. The lock on the parent protects its results.
+const dependenciesMetSQL = `SELECT u.id FROM unnest($1::bigint[]) AS u(id) WHERE (
+	SELECT ` + jobsql.BlockedLeaf + ` AND NOT (` + jobsql.HasNeeds + `) AND ` + jobsql.Conditions + ` IS NULL
+		AND (SELECT closing IS NULL AND ` + jobsql.Blocked + ` IS NOT TRUE FROM {s}.jobs WHERE id = d.parent_id)
+		AND NOT EXISTS (SELECT FROM unnest(` + jobsql.After + `) AS a(key) WHERE (SELECT outcome FROM {s}.results
+			WHERE parent_id = d.parent_id AND child_key BETWEEN a.key AND a.key ORDER BY child_key LIMIT 1) IS DISTINCT FROM 'completed')
+	FROM {s}.dead_jobs d WHERE d.id = u.id)`
+
+// clearMetDependencies corrects the entries that died while they waited. Only live jobs are unblocked when their dependencies complete.
+func clearMetDependencies(ctx context.Context, b *batch) error {
+	if !slices.ContainsFunc(b.entries, func(e entry) bool { return e.blocked }) {
+		return nil
+	}
+	ids, err := b.db.QueryIDsTx(ctx, b.tx, dependenciesMetSQL, b.ids())
+	met := pgdb.SetOf(ids)
+	for i, e := range b.entries {
+		b.entries[i].blocked = e.blocked && !met[e.id]
+	}
+	return err
 }
 
 // unfinishedSQL lists those of the trees $1 that are live or have dead letters. It uses jobs_pkey and dead_jobs_tree, without locks.
