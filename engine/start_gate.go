@@ -85,7 +85,10 @@ func (r *runner) concludeGated(ctx context.Context, a *jobAttempt) {
 		if !a.fetcher.avoided.add(a.claim.ID, r.sinceStart()+otherWorkerTime) {
 			a.delay = backoff.Jitter(otherWorkerTime)
 		}
-	case g == nil, a.declined != holding.Ignore, find[StopError](a.cause) != nil:
+	case a.declined != holding.Ignore, find[StopError](a.cause) != nil:
+	case g == nil && a.handler.options.Gate.Root:
+		r.concludeRoot(ctx, a)
+	case g == nil:
 	case g.workerFailed():
 		g.putBack(ctx)
 	case g.passed:
@@ -95,6 +98,16 @@ func (r *runner) concludeGated(ctx context.Context, a *jobAttempt) {
 		if c := find[controlError](a.err); c == nil || (c.action != actFanOut && c.action != actSnooze) {
 			g.record(ctx) // an ended job without a start looks as if it never had its turn
 		}
+	}
+}
+
+// concludeRoot leaves the root of a run to a worker that has its key.
+func (r *runner) concludeRoot(ctx context.Context, a *jobAttempt) {
+	g := startGate{runner: r, attempt: a}
+	if a.err != nil && !a.panicked && isDecryptError(a.err) {
+		g.putBack(ctx)
+	} else {
+		g.Started()
 	}
 }
 

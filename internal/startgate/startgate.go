@@ -16,6 +16,10 @@ type Settings struct {
 	// of the machine fails the job.
 	Local bool
 
+	// Root is set for the handler that ends a run on workers. It has no program, but waits for a missing key as a step does.
+	// Its death would start the failure job of a run whose steps have all completed.
+	Root bool
+
 	// The worker publishes these, so that one whose file lacks a param can leave a job to it.
 	Pipeline string
 	Params   []string // the names

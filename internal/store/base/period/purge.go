@@ -47,14 +47,20 @@ const purgeSQL = `WITH expired AS MATERIALIZED (
 
 // purgeRunsSQL examines up to $1 runs that are due (period_runs_due, SKIP LOCKED). A run stays for as long as its period if it is the
 // current one, or an operator has decided about one of its jobs. Any other stays while its tree is stored. A run with other
-// params also stays while the period that it names is missing (periods_attention), so that a backfill can warn of it.
+// params also stays while the period that it names is missing (periods_attention), so that a backfill can warn of it. For the sake
+// of a retry, it stays while another such run of that period has failed (period_runs_period).
 const purgeRunsSQL = `WITH due AS MATERIALIZED (
-		SELECT r.root_id, r.schedule, r.named_value, (SELECT p.root_id = r.root_id OR r.dismissed OR r.operator_completed
+		SELECT r.root_id, r.schedule, r.named_value, r.state, (SELECT p.root_id = r.root_id OR r.dismissed OR r.operator_completed
 			FROM {s}.periods p WHERE ` + periodOfRun + `) IS TRUE AS stays
 		FROM {s}.period_runs r WHERE r.due_at <= now() ORDER BY r.due_at LIMIT $1::integer FOR UPDATE SKIP LOCKED
+	), failed AS MATERIALIZED (
+		SELECT f.* FROM (SELECT DISTINCT schedule FROM due WHERE named_value IS NOT NULL) d CROSS JOIN LATERAL (
+			SELECT DISTINCT schedule, named_value FROM {s}.period_runs
+			WHERE schedule = d.schedule AND starts_at IS NULL AND named_value IS NOT NULL AND state IN ('stalled', 'dead')) f
 	), checked AS MATERIALIZED (
 		SELECT p.*, p.stays OR ` + isUnfinished + ` OR (SELECT true FROM {s}.history WHERE id = p.root_id
 			UNION ALL SELECT true FROM {s}.periods WHERE p.named_value IS NOT NULL AND schedule = p.schedule AND missing AND value = p.named_value
+			UNION ALL SELECT true FROM failed WHERE p.state = 'completed' AND schedule = p.schedule AND named_value = p.named_value
 			UNION ALL SELECT true FROM {s}.failures WHERE root_id = p.root_id LIMIT 1) IS TRUE AS needed FROM due p
 	), postponed AS (
 		UPDATE {s}.period_runs r SET due_at = CASE WHEN NOT c.stays THEN now() + interval '1 day' END FROM checked c

@@ -23,15 +23,30 @@ type runInput struct {
 	kind      string
 	args      [sha256.Size]byte
 	hasParams bool
+	readable  bool // the args have not expired, and any key is at hand
+	record    runRecord
 
 	superseded bool // the plan says so already, and needs no guess
 }
 
-func newRunInput(db *pgdb.DB, kind string, args []byte) runInput {
-	if plain, err := db.Cipher().Decrypt(payload.Args(kind), args); err == nil { // without the key, only the same ciphertext is equal
+// runRecord is what period_runs says about the params of a run. The zero value says nothing.
+type runRecord struct {
+	value string // of its date or time param
+	usual bool   // the other params are those of a tick
+}
+
+// runRecordColumns reads a [runRecord] from the row r of period_runs.
+const runRecordColumns = `CASE WHEN r.kind = 'tick' THEN '' ELSE coalesce(r.value, r.named_value, '') END, r.kind IS NOT NULL`
+
+func newRunInput(db *pgdb.DB, kind string, args []byte, record runRecord) runInput {
+	plain, err := db.Cipher().Decrypt(payload.Args(kind), args)
+	if err == nil { // without the key, only the same ciphertext is equal
 		args = plain
 	}
-	return runInput{kind: kind, args: sha256.Sum256(args), hasParams: strings.HasPrefix(kind, runparams.RootKindPrefix) && string(args) != "{}"}
+	return runInput{
+		kind: kind, args: sha256.Sum256(args), readable: kind != "" && err == nil, record: record,
+		hasParams: strings.HasPrefix(kind, runparams.RootKindPrefix) && string(args) != "{}",
+	}
 }
 
 // sameWork compares two runs of a schedule. If their args cannot be compared, it relies on the fact that only params vary by tick.
@@ -40,6 +55,11 @@ func (in runInput) sameWork(other runInput) bool {
 		return in.args == other.args
 	}
 	return !in.hasParams && !other.hasParams
+}
+
+// maybeSameWork compares the records of two runs, if the args of either have expired or cannot be decrypted.
+func (in runInput) maybeSameWork(other runInput) bool {
+	return (!in.readable || !other.readable) && in.record != runRecord{} && in.record == other.record
 }
 
 // completedRun is a run of a schedule.
@@ -51,7 +71,8 @@ type completedRun struct {
 // completedRunsSQL lists the latest 100 completed runs of each schedule, latest first, and whether their params differ from run to
 // run, which the record still knows when the args have expired. A run does not count if it was skipped, an operator completed it, or
 // its date or time has run again since. It uses period_runs_period, history_id and the primary keys.
-const completedRunsSQL = `SELECT s.name, r.tick, coalesce(h.kind, ''), h.args::text, coalesce(r.kind <> 'tick', s.params IS NOT NULL)
+const completedRunsSQL = `SELECT s.name, r.tick, coalesce(h.kind, ''), h.args::text, coalesce(r.kind <> 'tick', s.params IS NOT NULL),
+		` + runRecordColumns + `
 	FROM {s}.schedules s
 	CROSS JOIN LATERAL (SELECT * FROM {s}.period_runs WHERE schedule = s.name AND state IN ('completed', 'ended') ORDER BY tick DESC LIMIT 100) r
 	LEFT JOIN LATERAL (SELECT * FROM {s}.history WHERE id = r.root_id LIMIT 1) h ON true
@@ -62,17 +83,20 @@ const completedRunsSQL = `SELECT s.name, r.tick, coalesce(h.kind, ''), h.args::t
 	ORDER BY r.tick DESC`
 
 // rootInputsSQL uses the primary keys and history_id.
-const rootInputsSQL = `SELECT u.id, r.kind, r.args::text FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (
+const rootInputsSQL = `SELECT u.id, j.kind, j.args::text, ` + runRecordColumns + ` FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (
 	SELECT kind, args FROM {s}.jobs WHERE id = u.id UNION ALL SELECT kind, args FROM {s}.dead_jobs WHERE id = u.id
-	UNION ALL SELECT kind, args FROM {s}.history WHERE id = u.id LIMIT 1) r`
+	UNION ALL SELECT kind, args FROM {s}.history WHERE id = u.id LIMIT 1) j
+	LEFT JOIN LATERAL (SELECT * FROM {s}.period_runs WHERE root_id = u.id OFFSET 0) r ON true`
 
 func readInputs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int64) (map[int64]runInput, error) {
 	inputs := map[int64]runInput{}
 	var root int64
 	var kind string
 	var args []byte
-	return inputs, pgdb.QueryTx(ctx, tx, db.SQL(rootInputsSQL), []any{pgdb.SortedUnique(roots)}, pgdb.ScanEach([]any{&root, &kind, &args}, func() {
-		inputs[root] = newRunInput(db, kind, args)
+	var record runRecord
+	targets := []any{&root, &kind, &args, &record.value, &record.usual}
+	return inputs, pgdb.QueryTx(ctx, tx, db.SQL(rootInputsSQL), []any{pgdb.SortedUnique(roots)}, pgdb.ScanEach(targets, func() {
+		inputs[root] = newRunInput(db, kind, args, record)
 	}))
 }
 
@@ -121,9 +145,11 @@ func (e *evidence) readRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx) error 
 	var args []byte
 	var tick time.Time
 	var hasParams bool
+	var record runRecord
+	targets := []any{&name, &tick, &kind, &args, &hasParams, &record.value, &record.usual}
 	names := pgdb.SortedUnique(pgdb.Column(jobs, func(job *examinedJob) string { return job.schedule }))
-	return pgdb.QueryTx(ctx, tx, db.SQL(completedRunsSQL), []any{names}, pgdb.ScanEach([]any{&name, &tick, &kind, &args, &hasParams}, func() {
-		input := newRunInput(db, kind, args)
+	return pgdb.QueryTx(ctx, tx, db.SQL(completedRunsSQL), []any{names}, pgdb.ScanEach(targets, func() {
+		input := newRunInput(db, kind, args, record)
 		input.hasParams = input.hasParams || hasParams
 		e.completed[name] = append(e.completed[name], completedRun{tick, input})
 	}))
@@ -136,11 +162,15 @@ const maxListedRuns = 100
 func (e *evidence) laterRuns() (found []proposal) {
 	outdated := map[string][]*examinedJob{}
 	mixed := map[string]bool{} // schedules with earlier runs that are not outdated
+	unsure := map[string]bool{}
 	for _, job := range e.jobs {
 		switch runs := e.completed[job.schedule]; {
 		case job.input.superseded || job.tick == nil || len(runs) == 0 || !job.tick.Before(runs[0].tick):
 		case slices.ContainsFunc(runs, func(r completedRun) bool { return job.tick.Before(r.tick) && job.input.sameWork(r.input) }):
 			outdated[job.schedule] = append(outdated[job.schedule], job)
+		case slices.ContainsFunc(runs, func(r completedRun) bool { return job.tick.Before(r.tick) && job.input.maybeSameWork(r.input) }):
+			outdated[job.schedule] = append(outdated[job.schedule], job)
+			unsure[job.schedule] = true
 		default:
 			mixed[job.schedule] = true
 		}
@@ -156,6 +186,10 @@ func (e *evidence) laterRuns() (found []proposal) {
 			list := "[" + strings.Join(roots[:min(len(roots), maxListedRuns)], ",") + "]"
 			p.reason += " with the same params; the other runs may still be needed, so compare by the field root.args"
 			p.criteria = []criterion{{"root=" + list, "root!=" + list}}
+		}
+		if unsure[name] {
+			p.reason = fmt.Sprintf("a later run of schedule %q has completed; check whether it had the same params, "+
+				"which have expired or are encrypted", name)
 		}
 		found = append(found, p)
 	}

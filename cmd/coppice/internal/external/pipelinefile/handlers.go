@@ -55,6 +55,7 @@ func (f *File) Handlers(programs *program.Runner) (handlers []Handler) {
 			h = f.Local.Wrap(h)
 		}
 		kind.Timeout = cmp.Or(kind.Timeout, f.Timeout, tree.NoTimeout)
+		gate.Root = f.Local == nil && kind.Name == f.RootKind()
 		handlers = append(handlers, Handler{kind, h, gate})
 	}
 	if f.Name != "" {
