@@ -75,3 +75,121 @@ func TestAnEarlierRecordDoesNotMisleadATick(t *testing.T) {
 		},
 	})
 }
+
+// startTooEarly is like runTooEarly, but runs no job of the trigger.
+func (b *backfills) startTooEarly() {
+	b.runNight(2)
+	b.triggerDay("02")
+}
+
+func (b *backfills) triggerDay(day string) {
+	b.succeeds(b.TriggerWith(b.t.Context(), "s", schedule.TriggerOptions{Params: map[string]string{"day": "2099-03-" + day}}, ann()))
+}
+
+// requireMadeUp checks that a day is the only missing one, and that a backfill runs all its steps.
+func (b *backfills) requireMadeUp(day string) {
+	b.t.Helper()
+	b.requireMissingDays(day)
+	b.begin(schedule.BackfillOptions{Missing: true})
+	b.requireWork("load "+day, "mail "+day)
+	b.requireMissingDays()
+}
+
+func TestEarlyWorkDoesNotHideALostTick(t *testing.T) {
+	testspeed.Long(t)
+	t.Parallel()
+	dayAfterScenarios(t, map[string]func(*backfills){
+		"the early run was a tick": func(b *backfills) {
+			b.changeOffset("0d")
+			b.runNight(2)
+			b.changeOffset("-1d")
+			b.at(march(3, 9))
+			b.requireMadeUp("02")
+		},
+		"the definition has changed, and the history has expired": func(b *backfills) {
+			b.runTooEarly()
+			b.forgetJobs()
+			b.changeExpression("0 6 * * *")
+			b.at(march(3, 9))
+			b.requireMadeUp("02")
+		},
+		"it was early in both zones": func(b *backfills) {
+			b.runTooEarly()
+			b.redefine(func(def *schedule.Definition) { def.Zone = "Europe/Berlin" })
+			b.at(march(3, 9))
+			b.requireMadeUp("02")
+		},
+		"ticks work on their own day": func(b *backfills) {
+			b.changeOffset("0d")
+			b.runNight(2)
+			b.triggerDay("03")
+			b.runAll()
+			b.at(march(3, 9))
+			b.requireMadeUp("03")
+		},
+		"the tick comes during the run": func(b *backfills) {
+			b.startTooEarly()
+			b.settleNext()
+			b.at(march(3, 4))
+			b.requireWork("mail 02")
+			b.requireMadeUp("02")
+		},
+		"the tick was queued": func(b *backfills) {
+			b.runTooEarly()
+			b.redefine(func(def *schedule.Definition) { def.Overlap = schedule.OverlapWait })
+			b.triggerDay("01")
+			b.at(march(3, 4))
+			b.redefine(func(def *schedule.Definition) { def.Overlap = schedule.OverlapSkip })
+			b.requireWork("load 01", "mail 01")
+			b.requireMadeUp("02")
+		},
+		"a retry finishes the early work": func(b *backfills) {
+			b.runTooEarly("mail")
+			b.at(march(3, 9))
+			b.retryDeadLetters()
+			b.requireWork("mail 02")
+			b.requireMadeUp("02")
+		},
+		"a backfill replaces the stalled run": func(b *backfills) {
+			b.runTooEarly("mail")
+			b.at(march(3, 9))
+			b.requireMadeUp("02")
+		},
+		"the run was cancelled": func(b *backfills) {
+			b.startTooEarly()
+			b.settleNext()
+			b.passDeadlines()
+			b.at(march(3, 9))
+			b.requireMadeUp("02")
+		},
+		"the run did nothing, and was given up": func(b *backfills) {
+			b.runTooEarly("load")
+			b.giveUpDays("2099-03-02")
+			b.at(march(3, 9))
+			b.requireMissingDays("02")
+			b.retryDeadLetters()
+			b.requireWork("load 02", "mail 02")
+			b.requireMissingDays()
+		},
+	})
+}
+
+func TestAnEarlyTriggerCountsIfItsWorkWasInTime(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	dayAfterScenarios(t, map[string]func(*backfills){
+		"no job began before the tick": func(b *backfills) {
+			b.startTooEarly()
+			b.at(march(3, 4))
+			b.requireWork("load 02", "mail 02")
+			b.requireMissingDays()
+		},
+		"its steps began after midnight": func(b *backfills) {
+			b.runTooEarly()
+			b.forgetJobs()
+			b.exec(`UPDATE coppice.period_steps SET started_at = '2099-03-03 01:00Z'`)
+			b.at(march(3, 9))
+			b.requireMissingDays()
+		},
+	})
+}

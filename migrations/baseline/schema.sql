@@ -1,4 +1,4 @@
--- Coppice schema version 114, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 115, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -3522,15 +3522,19 @@ BEGIN
   SELECT * INTO j FROM (
     SELECT CASE WHEN (closing IS NOT NULL AND run.state = 'stalled') OR (SELECT true FROM jobs
         WHERE root_id = root AND state = 'waiting' AND stalled_at IS NOT NULL AND closing IS NULL LIMIT 1) THEN 'stalled' ELSE 'running' END AS state,
-      NULL::timestamptz AS ended_at, false AS partial FROM jobs WHERE id = root
-    UNION ALL SELECT 'dead', failed_at, false FROM dead_jobs WHERE id = root
-    UNION ALL SELECT state, finished_at, dead + cancelled + removed > 0 FROM history WHERE id = root
-    UNION ALL SELECT _outcome_without_history(root, root, change.left_as), statement_timestamp(), change.partial WHERE change.left_as <> 'dead'
+      NULL::timestamptz AS ended_at, false AS partial, 0 AS children FROM jobs WHERE id = root
+    UNION ALL SELECT 'dead', failed_at, false, completed + cancelled FROM dead_jobs WHERE id = root
+    UNION ALL SELECT state, finished_at, dead + cancelled + removed > 0, completed + cancelled FROM history WHERE id = root
+    UNION ALL SELECT _outcome_without_history(root, root, change.left_as), statement_timestamp(), change.partial, change.children - change.dead
+    WHERE change.left_as <> 'dead'
   ) found_in LIMIT 1;
   IF FOUND THEN
     run.partial := j.state = 'completed' AND (run.partial OR j.partial OR run.dismissed
       OR (SELECT true FROM dead_jobs WHERE root_id = root LIMIT 1)
       OR (SELECT bool_or(failed_children > 0) FROM period_steps WHERE root_id = root)) IS TRUE;
+    IF j.state IN ('dead', 'cancelled') THEN
+      run.other_children := run.other_children OR (j.children > (SELECT count(*) FROM period_steps WHERE root_id = root)) IS TRUE;
+    END IF;
     run.state := j.state;
     run.ended_at := j.ended_at;
   ELSIF run.state IN ('running', 'stalled') THEN -- it left while no trigger followed it
@@ -3557,8 +3561,9 @@ $$$$ DECLARE
   takes_over boolean := false;
   why text;
   previous bigint;
+  lost_tick boolean; -- the period's runs came too early to stand for its tick, and a retry would keep their results
 BEGIN
-  SELECT p.root_id INTO previous FROM periods p
+  SELECT p.root_id, p.state = 'skipped' INTO previous, lost_tick FROM periods p
   WHERE (p.schedule, p.starts_at, p.position, p.kind) = (run.schedule, run.starts_at, run.position, run.kind) FOR UPDATE;
   SELECT * INTO was FROM period_runs WHERE root_id = root FOR UPDATE;
   IF NOT FOUND THEN
@@ -3566,7 +3571,7 @@ BEGIN
   END IF;
   run := was;
   FOREACH change IN ARRAY changes LOOP
-    takes_over := takes_over OR change.event IN ('started', 'retried');
+    takes_over := takes_over OR change.event = 'started' OR (change.event = 'retried' AND lost_tick IS NOT TRUE);
     run.operator_completed := run.operator_completed OR change.by_operator;
     run.partial := run.partial AND change.by_operator IS NOT TRUE; -- an optional step can be completed after its run
     IF change.event = 'started' THEN -- a rerun copies the jobs that an operator has decided about
@@ -3598,7 +3603,7 @@ BEGIN
   END IF;
   IF run IS DISTINCT FROM was THEN
     UPDATE period_runs SET state = run.state, ended_at = run.ended_at, partial = run.partial, dismissed = run.dismissed,
-      operator_completed = run.operator_completed, undo_failed = run.undo_failed WHERE root_id = root;
+      operator_completed = run.operator_completed, undo_failed = run.undo_failed, other_children = run.other_children WHERE root_id = root;
   END IF;
   IF run.kind IS NOT NULL AND (takes_over OR run.state <> was.state OR why IS NOT NULL) THEN
     INSERT INTO periods AS p (schedule, starts_at, position, kind, value, tick, state, reason, root_id, expected)
@@ -4814,9 +4819,10 @@ CREATE TABLE "${COPPICE_SCHEMA:-coppice}".kind_aliases (
 );
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".kind_aliases REPLICA IDENTITY FULL;
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".jobs ADD COLUMN skipped_hash bigint;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 114; oldest program version 1';
 CREATE TABLE "${COPPICE_SCHEMA:-coppice}".kind_secrets (
   name  text COLLATE "C" NOT NULL,
   kinds text[]           NOT NULL,
   CONSTRAINT kind_secrets_pkey PRIMARY KEY (name)
 );
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 115; oldest program version 1';
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".period_runs ADD COLUMN other_children boolean NOT NULL DEFAULT false;

@@ -139,15 +139,19 @@ BEGIN
   SELECT * INTO j FROM (
     SELECT CASE WHEN (closing IS NOT NULL AND run.state = 'stalled') OR (SELECT true FROM jobs
         WHERE root_id = root AND state = 'waiting' AND stalled_at IS NOT NULL AND closing IS NULL LIMIT 1) THEN 'stalled' ELSE 'running' END AS state,
-      NULL::timestamptz AS ended_at, false AS partial FROM jobs WHERE id = root
-    UNION ALL SELECT 'dead', failed_at, false FROM dead_jobs WHERE id = root
-    UNION ALL SELECT state, finished_at, dead + cancelled + removed > 0 FROM history WHERE id = root
-    UNION ALL SELECT _outcome_without_history(root, root, change.left_as), statement_timestamp(), change.partial WHERE change.left_as <> 'dead'
+      NULL::timestamptz AS ended_at, false AS partial, 0 AS children FROM jobs WHERE id = root
+    UNION ALL SELECT 'dead', failed_at, false, completed + cancelled FROM dead_jobs WHERE id = root
+    UNION ALL SELECT state, finished_at, dead + cancelled + removed > 0, completed + cancelled FROM history WHERE id = root
+    UNION ALL SELECT _outcome_without_history(root, root, change.left_as), statement_timestamp(), change.partial, change.children - change.dead
+    WHERE change.left_as <> 'dead'
   ) found_in LIMIT 1;
   IF FOUND THEN
     run.partial := j.state = 'completed' AND (run.partial OR j.partial OR run.dismissed
       OR (SELECT true FROM dead_jobs WHERE root_id = root LIMIT 1)
       OR (SELECT bool_or(failed_children > 0) FROM period_steps WHERE root_id = root)) IS TRUE;
+    IF j.state IN ('dead', 'cancelled') THEN
+      run.other_children := run.other_children OR (j.children > (SELECT count(*) FROM period_steps WHERE root_id = root)) IS TRUE;
+    END IF;
     run.state := j.state;
     run.ended_at := j.ended_at;
   ELSIF run.state IN ('running', 'stalled') THEN -- it left while no trigger followed it
@@ -176,8 +180,9 @@ $$ DECLARE
   takes_over boolean := false;
   why text;
   previous bigint;
+  lost_tick boolean; -- the period's runs came too early to stand for its tick, and a retry would keep their results
 BEGIN
-  SELECT p.root_id INTO previous FROM periods p
+  SELECT p.root_id, p.state = 'skipped' INTO previous, lost_tick FROM periods p
   WHERE (p.schedule, p.starts_at, p.position, p.kind) = (run.schedule, run.starts_at, run.position, run.kind) FOR UPDATE;
   SELECT * INTO was FROM period_runs WHERE root_id = root FOR UPDATE;
   IF NOT FOUND THEN
@@ -185,7 +190,7 @@ BEGIN
   END IF;
   run := was;
   FOREACH change IN ARRAY changes LOOP
-    takes_over := takes_over OR change.event IN ('started', 'retried');
+    takes_over := takes_over OR change.event = 'started' OR (change.event = 'retried' AND lost_tick IS NOT TRUE);
     run.operator_completed := run.operator_completed OR change.by_operator;
     run.partial := run.partial AND change.by_operator IS NOT TRUE; -- an optional step can be completed after its run
     IF change.event = 'started' THEN -- a rerun copies the jobs that an operator has decided about
@@ -217,7 +222,7 @@ BEGIN
   END IF;
   IF run IS DISTINCT FROM was THEN
     UPDATE period_runs SET state = run.state, ended_at = run.ended_at, partial = run.partial, dismissed = run.dismissed,
-      operator_completed = run.operator_completed, undo_failed = run.undo_failed WHERE root_id = root;
+      operator_completed = run.operator_completed, undo_failed = run.undo_failed, other_children = run.other_children WHERE root_id = root;
   END IF;
   IF run.kind IS NOT NULL AND (takes_over OR run.state <> was.state OR why IS NOT NULL) THEN
     INSERT INTO periods AS p (schedule, starts_at, position, kind, value, tick, state, reason, root_id, expected)

@@ -2,10 +2,10 @@ package schedule
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"strings"
 
+	"github.com/coppicehq/coppice/internal/store/base/payload"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/util/human"
 	"github.com/coppicehq/coppice/tree"
@@ -34,7 +34,7 @@ func (s *locked) warnOfOtherParams(ctx context.Context, running []candidate) ([]
 	var found []string
 	err := pgdb.QueryTx(ctx, s.tx, s.db.SQL(otherParamsSQL), []any{s.Name, values}, pgdb.ScanEach([]any{&root, &value, &args}, func() {
 		var fields map[string]any
-		if json.Unmarshal([]byte(args), &fields) == nil {
+		if args != "" && s.db.Cipher().Decode(payload.Args(s.Kind), []byte(args), &fields) == nil {
 			value, _ = fields[param].(string)
 		}
 		if isPlanned[value] {

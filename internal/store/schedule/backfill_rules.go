@@ -41,6 +41,8 @@ type candidate struct {
 
 	failed   []period.Run // those of its runs that are stalled or dead
 	withheld []tree.ID    // those of its runs that an operator has decided about
+
+	otherChildren bool // see [period.Run]; of its current run
 }
 
 func (c *candidate) isGivenUp() bool { return !c.record.GivenUpAt.IsZero() }
@@ -106,6 +108,9 @@ func (c *candidate) addRuns(runs []period.Run) {
 		}
 		if r.Withheld {
 			c.withheld = append(c.withheld, r.Root)
+		}
+		if r.Root == c.record.Root {
+			c.otherChildren = r.OtherChildren
 		}
 		isReplaced := slices.ContainsFunc(runs, func(later period.Run) bool { return later.RerunOf == r.Root })
 		if !isReplaced || r.Root == c.record.Root {
@@ -287,7 +292,7 @@ func (r *backfillRules) decideUnfinished(ctx context.Context, c *candidate) (ver
 	if err != nil {
 		return 0, err
 	}
-	didWork := false
+	didWork := c.otherChildren
 	for _, step := range steps {
 		switch {
 		case step.State == period.Skipped && step.ByOperator:

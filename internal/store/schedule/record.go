@@ -23,6 +23,7 @@ type newRecords struct {
 	calendarOf *timing
 	notStarted []period.Record // written when the row is saved
 	dequeued   []period.Record // the same, for period.SkipQueued
+	dropped    []period.Record // the skipped ticks among dequeued, with their periods
 	started    []period.Key
 	ticked     []period.Key // those of started that a regular tick began, unless they are named by it
 }
@@ -64,6 +65,7 @@ func (s *locked) noteNotStarted(r *run, state period.State, reason SkipReason) {
 	}
 	if r.State == RunQueued {
 		s.added.dequeued = append(s.added.dequeued, period.Record{Period: period.Period{Tick: r.ScheduledAt}, Reason: string(reason)})
+		s.added.dropped = append(s.added.dropped, period.Record{Period: s.calendar().Of(r.ScheduledAt), State: state, Reason: string(reason)})
 		return
 	}
 	for _, p := range s.calendar().Latest(r.ScheduledAt, r.Through, period.MaxRecords) {
@@ -140,6 +142,16 @@ func (s *locked) recordStart(ctx context.Context, r *run) error {
 		s.added.ticked = append(s.added.ticked, p.Key)
 	}
 	return period.Start(ctx, s.db, s.tx, period.Run{Root: r.JobID, Schedule: s.Name, Period: p, Cause: string(r.Cause)})
+}
+
+// matchEncryptedRuns records the periods of runs whose params only a program with the keys can compare.
+func (s *locked) matchEncryptedRuns(ctx context.Context) error {
+	if !s.db.Cipher().Encrypts() || s.calendar().Kind() == period.ByTick {
+		return nil
+	}
+	madeUp, err := period.Schedule{Name: s.Name, Cron: s.timing.cron, Params: s.Params}.MatchEncryptedRuns(ctx, s.db, s.tx)
+	s.added.started = append(s.added.started, madeUp...)
+	return err
 }
 
 // periodOf returns the period of a run, which is zero if it has none.

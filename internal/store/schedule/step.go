@@ -159,7 +159,9 @@ func (s *step) run(ctx context.Context) error {
 		return s.timingErr
 	}
 	missed := s.TicksMissed
-	for _, part := range []func(context.Context) error{s.observe, s.checkServed, s.startWaiting, s.startTicks, s.runOnStart, s.startBackfill} {
+	for _, part := range []func(context.Context) error{
+		s.observe, s.checkServed, s.matchEncryptedRuns, s.startWaiting, s.startTicks, s.runOnStart, s.startBackfill,
+	} {
 		if err := part(ctx); err != nil {
 			return err
 		}

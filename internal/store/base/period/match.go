@@ -139,6 +139,7 @@ func OfInsert(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, root *tree.Spec) (Ru
 		}
 		if other.Schedule == "" && p.Value != "" {
 			other = run
+			other.Uncompared = s.hasUnreadableDefault(db.Cipher())
 		}
 	}
 	return other, err

@@ -102,6 +102,8 @@ type Run struct {
 	StartedAt, EndedAt time.Time
 	Partial            bool // it completed without some of its jobs
 	Withheld           bool // an operator dismissed or completed one of its jobs, or its undo job did not complete
+	OtherChildren      bool // it died or was cancelled with children that are not among its steps, and may have done work
+	Uncompared         bool // set by [OfInsert] if it lacks the keys to compare the params
 }
 
 // Step is one of the children that the root of a run was inserted with.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // startSQL locks only new rows. The run exists already if it supersedes another.
@@ -63,16 +64,16 @@ func SkipQueued(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, schedule string, r
 	return db.ExecTx(ctx, tx, skipQueuedSQL, schedule, r.Tick, r.Reason, r.Start, int32(r.Position), string(r.Kind))
 }
 
-// skipCompletedSQL uses periods_pkey, and locks the period.
-const skipCompletedSQL = `UPDATE {s}.periods p SET state = 'skipped', reason = $5::text, tick = $6::timestamptz, root_id = NULL, changed_at = now()
-	WHERE (schedule, ` + oldestFirst + `) = ($1::text, $2::timestamptz, $3::integer, $4::text) AND state = 'completed'
-		AND root_id = $7::bigint AND tick = $8::timestamptz`
+// replaceRunSQL uses the primary keys. It locks the period and then the run, which may now expire.
+const replaceRunSQL = `WITH skipped AS (
+		UPDATE {s}.periods p SET state = 'skipped', reason = $5::text, tick = $6::timestamptz, root_id = NULL, changed_at = now()
+		WHERE (schedule, ` + oldestFirst + `) = ($1::text, $2::timestamptz, $3::integer, $4::text) AND root_id = $7::bigint RETURNING 1
+	) UPDATE {s}.period_runs SET due_at = DEFAULT WHERE root_id = $7::bigint AND EXISTS (TABLE skipped)`
 
-// SkipCompleted replaces the record of a completed period by that of the skipped tick r, if it began with the run first and has had
-// no other run since that was read. The schedule must be locked, and tx must not wait for a job afterward.
-func SkipCompleted(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, schedule string, r Record, first Run) error {
-	return db.ExecTx(ctx, tx, skipCompletedSQL, schedule, r.Start, int32(r.Position), string(r.Kind), r.Reason, r.Tick,
-		int64(first.Current), first.Tick)
+// ReplaceRun replaces the record of a period by that of the skipped tick r, if root is still its current tree. A retry does not make
+// that tree current again. The schedule must be locked, and tx must not wait for a job afterward.
+func ReplaceRun(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, schedule string, r Record, root tree.ID) error {
+	return db.ExecTx(ctx, tx, replaceRunSQL, schedule, r.Start, int32(r.Position), string(r.Kind), r.Reason, r.Tick, int64(root))
 }
 
 // expectAgainSQL uses periods_pkey. It locks only periods that were given up.
@@ -80,7 +81,7 @@ const expectAgainSQL = `UPDATE {s}.periods SET given_up_at = NULL, given_up_by =
 	SELECT (SELECT ctid FROM {s}.periods p WHERE (schedule, ` + oldestFirst + `) = ($1::text, u.starts_at, u.position, u.kind)
 		AND given_up_at IS NOT NULL) FROM unnest($2::text[], $3::timestamptz[], $4::integer[]) AS u(kind, starts_at, position)))`
 
-// ExpectAgain ends the decision to give up periods whose ticks have now started, because it was about an earlier run. The schedule must
+// ExpectAgain ends the decision to give up periods whose ticks have now come, because it was about an earlier run. The schedule must
 // be locked, and tx must not wait for a job afterward.
 func ExpectAgain(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, schedule string, keys []Key) error {
 	if len(keys) == 0 {

@@ -21,7 +21,7 @@ type missingPeriods struct {
 	Count           int64
 	Live, Failed    int64     // of those: the ones that run again, and the ones that a retry can finish
 	Dismissed       int64     // and the ones that a dismissal has cancelled
-	PartlyDone      int64     // and the other cancelled ones that completed a step, and whose jobs have expired
+	PartlyDone      int64     // and the other cancelled ones that did some work, and whose jobs have expired
 	FailedRuns      []tree.ID // the first ten that a retry can finish
 	Oldest, Newest  string
 
@@ -41,7 +41,8 @@ CROSS JOIN LATERAL (
 			HAVING bool_or(state = 'dismissed' OR (state = 'cancelled' AND children > 0)) IS NOT FALSE) END),
 		count(CASE WHEN state = 'cancelled' AND (SELECT true FROM {s}.history WHERE id = p.root_id LIMIT 1) IS NULL
 			AND (SELECT NOT (dismissed OR operator_completed OR undo_failed) FROM {s}.period_runs WHERE root_id = p.root_id) THEN (
-			SELECT true FROM {s}.period_steps WHERE root_id = p.root_id HAVING bool_or(state = 'completed')) END),
+			SELECT true FROM {s}.period_steps WHERE root_id = p.root_id HAVING bool_or(state = 'completed')
+				OR (SELECT other_children AND NOT undone FROM {s}.period_runs WHERE root_id = p.root_id)) END),
 		(array_agg(root_id ORDER BY starts_at) FILTER (WHERE failed))[:10], coalesce(min(value), ''), coalesce(max(value), '')
 	FROM (SELECT *, state IN ('stalled', 'dead') AND reason IS NULL AS failed FROM {s}.periods WHERE schedule = s.name AND missing) p) m
 WHERE m.n > 0 OR s.overdue`

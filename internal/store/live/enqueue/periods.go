@@ -31,7 +31,7 @@ func findPeriodRuns(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Pla
 			return nil, nil, wrapInsert(db, err)
 		}
 		switch step := firstWithNeeds(plan, i-1); {
-		case step < 0 && run.Kind == "":
+		case step < 0 && run.Kind == "" && !run.Uncompared:
 			continue
 		case run.Schedule == "" && root.Meta[reserved.Schedule] == "":
 			return nil, nil, &tree.InvalidError{
