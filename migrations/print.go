@@ -86,9 +86,9 @@ func (p *printer) migrations(schema string, after int64) error {
 		if s.version <= after {
 			continue
 		}
-		parsed, err := parse(s.text, schema)
+		parsed, err := s.script(schema)
 		if err != nil {
-			return fmt.Errorf("parse %s: %w", s.name, err)
+			return err
 		}
 		p.line("\n-- %s", s.name)
 		if parsed.noTransaction {

@@ -67,12 +67,7 @@ func (s source) script(schema string) (script, error) {
 	if err != nil {
 		return script{}, fmt.Errorf("parse %s: %w", s.name, err)
 	}
-	if s.name == "00053_end_states.sql" {
-		// Its Down section replaces a trigger of jobs, and then needs a stronger lock to drop another. A worker that reads jobs
-		// and then writes to it would deadlock with that. Files are never edited, so the stronger lock is taken first here.
-		parsed.down = "LOCK TABLE " + quote(schema) + ".jobs;\n" + parsed.down
-	}
-	return parsed, nil
+	return parsed.withSaferLocks(s.name, schema), nil
 }
 
 // annotation returns what follows "-- +goose" on line, in lower case, or the
