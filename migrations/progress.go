@@ -17,7 +17,7 @@ import (
 
 const (
 	progressDelay    = time.Second            // a shorter run reports nothing
-	progressPoll     = 200 * time.Millisecond // below the lock timeout, so that each wait is seen
+	progressPoll     = 100 * time.Millisecond // below the shortest lock timeout, so that each wait is seen
 	progressInterval = 10 * time.Second       // between reports, unless another session begins to block
 )
 

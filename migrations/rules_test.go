@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -108,4 +109,16 @@ func unsafeUpgrade(version int64, s script) string {
 		}
 	}
 	return ""
+}
+
+func TestNoWaitForALockIsTooShortToBeSeen(t *testing.T) {
+	t.Parallel()
+	setting := regexp.MustCompile(`lock_timeout = '(\d+ms)'`)
+	for _, s := range sources(embedded) {
+		for _, match := range setting.FindAllStringSubmatch(s.text, -1) {
+			timeout, err := time.ParseDuration(match[1])
+			require.NoError(t, err)
+			require.Greater(t, timeout, max(progressPoll, cyclePoll), s.name)
+		}
+	}
 }
