@@ -72,7 +72,7 @@ func (c *Cursor) Ranges() []claim.Range {
 		return nil
 	}
 	c.sent = c.known.take()
-	ranges := []claim.Range{}
+	ranges := make([]claim.Range, 0, len(c.sent)+2*len(c.last)+1)
 	next := math.MinInt16 // the first priority that is not in a range yet
 	for _, priority := range slices.Sorted(maps.Keys(c.last)) {
 		ranges = c.appendUntracked(ranges, next, int(priority)-1)

@@ -52,7 +52,10 @@ type stepBatch struct {
 
 // newStepBatch returns a batch that covers its whole list.
 func newStepBatch(list, todo []deadletter.Entry) *stepBatch {
-	todo = pgdb.Without(todo, func(e deadletter.Entry) bool { return e.ID == 0 || e.Deferred })
+	isLeftOut := func(e deadletter.Entry) bool { return e.ID == 0 || e.Deferred }
+	if slices.ContainsFunc(todo, isLeftOut) { // most batches need no copy
+		todo = pgdb.Without(todo, isLeftOut)
+	}
 	return &stepBatch{list: list, todo: todo, processed: len(list), trees: pgdb.Column(todo, deadletter.Entry.Root)}
 }
 

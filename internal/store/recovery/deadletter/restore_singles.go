@@ -62,7 +62,9 @@ func (r *restorer) moveSingles(ctx context.Context, roots []int64) error {
 	if err := cmp.Or(errWithout, errWith); err != nil {
 		return err
 	}
-	ids, out := slices.Sorted(slices.Values(roots)), r.out
+	ids := slices.Clone(roots)
+	slices.Sort(ids)
+	out := r.out
 	infos := pgdb.Column(ids, func(id int64) entryInfo { return r.entries.info[id] })
 	var queue string
 	var jobs int
