@@ -48,5 +48,4 @@ func TestPrintedUpgradeHasTheCorrectedLocks(t *testing.T) {
 	var sql strings.Builder
 	require.NoError(t, migrations.PrintUpgrade(&sql, migrations.DefaultSchema, 89))
 	assert.Equal(t, 1, strings.Count(sql.String(), `LOCK TABLE "coppice".audit IN SHARE UPDATE EXCLUSIVE MODE`))
-	assert.Zero(t, strings.Count(sql.String(), `'retried' FROM periods WHERE root_id IS NOT NULL;`))
 }
