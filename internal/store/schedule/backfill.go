@@ -72,6 +72,9 @@ func (r *Runner) StartBackfill(ctx context.Context, name string, o BackfillOptio
 		return Backfill{}, wrap(r.DB, "backfill", name, err)
 	}
 	b, warning, err := planned.planBackfill(ctx, r.Client, o)
+	if err == nil {
+		warning, err = planned.warnOfOutdated(ctx, b, warning)
+	}
 	if err != nil {
 		return Backfill{}, wrap(r.DB, "backfill", name, err)
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/base/endstate"
+	"github.com/coppicehq/coppice/internal/store/base/needs"
 	"github.com/coppicehq/coppice/internal/store/base/period"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/skipstep"
@@ -173,16 +174,13 @@ func (s *locked) isInBounds(tick time.Time) bool {
 func (r *backfillRules) count(ctx context.Context, candidates []candidate, list periodList) (running []candidate, err error) {
 	b := r.state
 	t := r.timeline()
-	byVerdict := map[verdict][]stretch{}
-	var retry []string
 	for _, c := range candidates {
 		one := stretch{First: c.Period, Last: c.Period, GivenUp: c.isGivenUp() && list.single[c.Start]}
 		v, err := r.decide(ctx, &c, one.GivenUp)
 		if err != nil {
 			return nil, err
 		}
-		b.addSelected(c, v)
-		byVerdict[v] = t.extend(byVerdict[v], one)
+		b.addSelected(c, v, one.GivenUp)
 		if b.Rerun && len(c.trees) > 0 {
 			b.Earlier[c.Tick.UnixMicro()] = c.trees
 		}
@@ -199,20 +197,54 @@ func (r *backfillRules) count(ctx context.Context, candidates []candidate, list 
 			}
 		case leaveAlreadyRun:
 			b.AlreadyRun++
-		case leaveToRetry:
-			retry = append(retry, c.retry.String())
 		}
 	}
 	b.namePeriods(t)
+	b.listVerdicts(t, b.selected)
+	b.unfinishedTrees = listUnfinishedTrees(running)
+	return running, nil
+}
+
+// listVerdicts names the periods that continue or are left out.
+func (b *Backfill) listVerdicts(t timeline, selected []BackfillPeriod) {
+	byVerdict := map[verdict][]stretch{}
+	var retry []string
+	for _, p := range selected {
+		byVerdict[p.verdict] = t.extend(byVerdict[p.verdict], stretch{First: p.Period, Last: p.Period, GivenUp: p.overruled})
+		if p.verdict == leaveToRetry {
+			retry = append(retry, p.retry.String())
+		}
+	}
 	b.Continued = t.format(byVerdict[runRest])
 	b.Retryable = t.format(byVerdict[leaveToRetry])
 	b.PartlyDone = t.format(byVerdict[leavePartlyDone])
 	b.GivenUp = t.format(byVerdict[leaveGivenUp])
 	b.WithheldPeriods = t.format(byVerdict[leaveWithheld])
 	b.OutOfBounds = t.format(byVerdict[leaveOutOfBounds])
-	b.unfinishedTrees = listUnfinishedTrees(running)
 	b.retryTrees = strings.Join(retry, ",")
-	return running, nil
+}
+
+// warnOfOutdated adds to a warning if cancelled runs continue although they have outdated steps.
+func (s *locked) warnOfOutdated(ctx context.Context, b *backfillState, warning string) (string, error) {
+	if b.Continued == "" {
+		return warning, nil
+	}
+	marks, err := needs.ReadMarks(ctx, s.db, s.Name)
+	t := s.timeline()
+	var outdated []stretch
+	for _, p := range b.selected {
+		if p.Continues && slices.ContainsFunc(p.Trees, func(root tree.ID) bool { return marks[root].Outdated > 0 }) {
+			outdated = t.extend(outdated, stretch{First: p.Period, Last: p.Period})
+		}
+	}
+	if outdated == nil {
+		return warning, err
+	}
+	if warning != "" {
+		warning += ". Also, "
+	}
+	return warning + "runs may continue from the old results of outdated steps (" + t.format(outdated) +
+		"); the option downstream repeats those steps first", nil
 }
 
 // warnOfBackfill returns all warnings of a plan as one text.

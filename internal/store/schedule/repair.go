@@ -21,6 +21,24 @@ type BackfillPeriod struct {
 	Continues bool      // its cancelled run does
 	Skip      []string  // the steps that stay skipped
 	Trees     []tree.ID // that a new run supersedes
+
+	verdict   verdict
+	overruled bool    // it is wanted although it was given up
+	retry     tree.ID // the run that a retry can finish
+}
+
+// Selection is the result of [SelectBackfill].
+type Selection struct {
+	Periods  []BackfillPeriod
+	plan     Backfill
+	timeline timeline
+}
+
+// Plan returns the plan of the backfill. The periods that the caller repeats, as for their outdated steps, are not listed as left out.
+func (s *Selection) Plan(repeated map[period.Key]bool) Backfill {
+	plan := s.plan
+	plan.listVerdicts(s.timeline, pgdb.Without(s.Periods, func(p BackfillPeriod) bool { return repeated[p.Key] && !p.Continues }))
+	return plan
 }
 
 // ContinueFunc is [Client.Continue].
@@ -39,26 +57,26 @@ func (c planningClient) Continue(ctx context.Context, tx pgdb.Tx, run Continuati
 
 // SelectBackfill plans a backfill for a caller that runs it. It also returns the periods that are left out, since what was built on them
 // may be outdated. It takes no locks.
-func SelectBackfill(ctx context.Context, db *pgdb.DB, name string, o BackfillOptions, continueRun ContinueFunc) (Backfill, []BackfillPeriod, error) {
+func SelectBackfill(ctx context.Context, db *pgdb.DB, name string, o BackfillOptions, continueRun ContinueFunc) (Selection, error) {
 	s, err := snapshot(ctx, db, name)
 	if err != nil {
-		return Backfill{}, nil, wrap(db, "backfill", name, err)
+		return Selection{}, wrap(db, "backfill", name, err)
 	}
 	b, warning, err := s.planBackfill(ctx, planningClient{continueRun: continueRun}, o)
 	if err != nil {
-		return Backfill{}, nil, wrap(db, "backfill", name, err)
+		return Selection{}, wrap(db, "backfill", name, err)
 	}
 	b.Warning = warning
-	return b.Backfill, b.selected, nil
+	return Selection{Periods: b.selected, plan: b.Backfill, timeline: s.timeline()}, nil
 }
 
-func (b *backfillState) addSelected(c candidate, v verdict) {
-	switch v {
-	case runWhole, runLater, runRest:
-		b.selected = append(b.selected, BackfillPeriod{Period: c.Period, Runs: v != runRest, Continues: v == runRest, Skip: c.skip, Trees: c.trees})
-	default:
-		b.selected = append(b.selected, BackfillPeriod{Period: c.Period})
+func (b *backfillState) addSelected(c candidate, v verdict, overruled bool) {
+	p := BackfillPeriod{Period: c.Period, Runs: v == runWhole || v == runLater, Continues: v == runRest, verdict: v, overruled: overruled, retry: c.retry}
+	if p.Runs || p.Continues {
+		p.Skip = c.skip
+		p.Trees = c.trees
 	}
+	b.selected = append(b.selected, p)
 }
 
 // countOutdated counts the steps that were built on the periods that a backfill runs from the start.

@@ -127,7 +127,7 @@ func (u *unmetRow) describe(partial bool) cause {
 		return ofPeriod(becauseQueued, "waits for an earlier run to end", "schedule", "show", u.Schedule)
 	case state == "dismissed":
 		return ofStep(becauseDismissed, "was dismissed")
-	case u.dismissed && u.state == "cancelled": // which a backfill would leave out
+	case u.run.HasDismissed && u.state == "cancelled": // which a backfill would leave out
 		return ofPeriod(becauseDismissed, "was cancelled, and has a dismissed job")
 	case u.givenUp:
 		return ofPeriod(becauseGivenUp, "was given up", u.start(u.Tree != 0 && u.state != "cancelled")...)
@@ -139,16 +139,19 @@ func (u *unmetRow) describe(partial bool) cause {
 
 // describeEnded explains a need that the run of its period has not met, and will not meet.
 func (u *unmetRow) describeEnded() cause {
+	remedy := u.run.remedy(u.Tree, true)
 	switch {
-	case u.outdatedBy == hiddenRef():
-		return ofStep(becauseOutdated, "is outdated", repairCommand(u.Schedule, u.Period)...)
+	case u.outdatedBy == hiddenRef(), u.outdatedBy.Schedule != "" && remedy.reason != "":
+		return ofStep(becauseOutdated, "is outdated", remedy.command(repairCommand(u.Schedule, u.Period))...)
 	case u.outdatedBy.Schedule != "":
 		return ofStep(becauseOutdated, "was built on an old run of "+u.outdatedBy.String(), repairCommand(u.outdatedBy.Schedule, u.outdatedBy.Period)...)
 	case u.state == "ended":
 		return ofPeriod(becauseNoPeriod, "has no recorded outcome", u.start(true)...)
 	case u.Job == 0:
 		return ofStep(becauseUnknownStep, "is not a step of that period's run", u.start(true)...)
-	case u.undone:
+	case u.run.UndoFailed, u.run.DeadUndo != 0:
+		return ofPeriod(becauseCancelled, "was to be undone, but "+remedy.reason, remedy.instead...)
+	case u.run.RunUndone:
 		return ofPeriod(becauseCancelled, "was undone", u.start(false)...)
 	case u.state == "cancelled":
 		return ofPeriod(becauseCancelled, "was cancelled", u.start(false)...)

@@ -92,6 +92,9 @@ func (r Reader) newFinding(ctx context.Context, group []*node, blocks tree.Block
 			f.Command[4] = strings.Join(named, ",")
 		}
 	case "retry":
+		if n.job == nil { // the command names the undo job, which the whole group shares
+			break
+		}
 		for _, other := range group[1:min(len(group), maxArguments)] {
 			f.Command = append(f.Command, other.causeRef().Job.String())
 		}
@@ -99,7 +102,7 @@ func (r Reader) newFinding(ctx context.Context, group []*node, blocks tree.Block
 	if f.Because == becauseOutdated { // a waiver would spread the old data, so the repair comes first
 		f.Text += "; repeat it, or go on with the old data: " + quote(n.waiveCommand(named...)...)
 	} else if f.Never {
-		if verb == "backfill" || verb == "retry" || verb == "trigger" {
+		if slices.Contains([]string{"backfill", "retry", "rerun", "trigger"}, verb) {
 			f.Text += "; run " + quote(f.Command...) + ", or waive the need"
 		}
 		f.Command = n.waiveCommand(named...)
@@ -127,7 +130,8 @@ const repeatIsPaused = `((SELECT state = 'paused' FROM {s}.rerun_bulks WHERE id 
 // omits a cause that is deleted or in other queues. Besides the indexes of [needs.FromOutdated], it uses the primary keys.
 const outdatedSQL = `SELECT r.schedule, ` + runPeriod + `, s.name, s.job_id, s.root_id, c.queues[1], r.kind IS NOT NULL,
 	coalesce((SELECT name FROM {s}.schedules WHERE name = e.upstream AND NOT ` + foreignUpstream + `), ''), e.step, coalesce(e.value, ''),
-	(SELECT undone FROM {s}.period_runs WHERE root_id = e.outdated_by) IS TRUE, coalesce(b.bulk_id, 0) ` + needs.FromOutdated + `
+	(SELECT undone FROM {s}.period_runs WHERE root_id = e.outdated_by) IS TRUE, coalesce(b.bulk_id, 0),
+	` + obstacleColumns + ` ` + needs.FromOutdated + `
 	CROSS JOIN LATERAL (SELECT queues FROM {s}.schedules WHERE name = r.schedule AND removed_at IS NULL OFFSET 0) c
 	LEFT JOIN LATERAL (SELECT bulk_id, ` + repeatIsPaused + ` AS paused FROM {s}.need_repeats x
 		WHERE (x.schedule, x.starts_at, x.position, x.kind) = (r.schedule, r.starts_at, r.position, r.kind) AND x.step IN ('', s.name)
@@ -143,6 +147,12 @@ type outdatedRow struct {
 	Upstream, UpstreamStep, UpstreamPeriod string
 	Undone                                 bool
 	PausedBulk                             int64 // the operation that is to repeat it; 0: none
+	obstacles
+}
+
+// needsOwnRepair reports whether a repair has to select the step's run, rather than the work that it needed.
+func (row *outdatedRow) needsOwnRepair() bool {
+	return row.Upstream == "" || (row.PausedBulk == 0 && row.remedy(row.Tree, row.HasPeriod).reason != "")
 }
 
 // ReadOutdated returns a step that reads up to limit outdated needs, and groups them by the schedule that has run again.
@@ -152,8 +162,8 @@ func (r Reader) ReadOutdated(limit int, into *[]Finding) pgdb.Step {
 		groups := map[[3]string][]outdatedRow{}
 		for _, row := range all {
 			key := [3]string{row.Upstream, "", strconv.FormatInt(row.PausedBulk, 10)}
-			if row.Upstream == "" {
-				key[1] = row.Schedule
+			if row.needsOwnRepair() {
+				key[1] = fmt.Sprint(row.Schedule, row.remedy(row.Tree, row.HasPeriod))
 				if !row.HasPeriod { // each such run takes its own command
 					key[1] += " " + row.Tree.String()
 				}
@@ -195,18 +205,27 @@ func outdatedFinding(group []outdatedRow, atLeast bool) Finding {
 	if slices.ContainsFunc(group, func(row outdatedRow) bool { return !row.Undone }) {
 		event = "has a new run"
 	}
-	f.Text = "a needed step " + event + ", which has outdated " + f.Steps.Text
+	remedy := first.remedy(first.Tree, first.HasPeriod)
+	outdated := f.Steps.Text
+	if remedy.reason != "" {
+		outdated += " (" + remedy.reason + ")"
+	}
+	f.Text = "a needed step " + event + ", which has outdated " + outdated
 	if cause.Schedule != "" {
 		f.Schedule = cause.Schedule
 		f.Text = fmt.Sprintf("%s %s, which has outdated %s; repeat them, or accept them with %s",
-			inPeriods(cause, periods), event, f.Steps.Text, quote("schedule", "waive", cause.Schedule, "--outdated", "--why", "REASON"))
+			inPeriods(cause, periods), event, outdated, quote("schedule", "waive", cause.Schedule, "--outdated", "--why", "REASON"))
 	}
 	if len(periods) > maxArguments {
 		periods = []string{periods[0] + ".." + periods[len(periods)-1]}
 	}
 	f.Command = repairCommand(f.Schedule, strings.Join(periods, ","))
-	if cause.Schedule == "" && !first.HasPeriod {
+	if first.needsOwnRepair() && !first.HasPeriod {
 		f.Command = rerunCommand(first.StepRef)
+	} else if remedy.reason != "" { // a range would also continue the cancelled runs in between
+		periods = pgdb.SortedUnique(pgdb.Column(group, func(row outdatedRow) string { return row.Period }))
+		f.Command = repairCommand(first.Schedule, strings.Join(periods[:min(len(periods), maxArguments)], ","))
 	}
+	f.Command = remedy.command(f.Command)
 	return f
 }

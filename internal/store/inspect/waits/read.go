@@ -117,10 +117,11 @@ type unmetRow struct {
 	problem string // why the need has no period
 	tick    *time.Time
 
-	state, reason, stepState   string  // of the record; "": there is none
-	givenUp, undone, dismissed bool    // dismissed: a job of its run was
-	bulk                       int64   // the operation that is going to repeat it
-	ahead                      tree.ID // a stalled run behind which its own waits
+	state, reason, stepState string // of the record; "": there is none
+	givenUp                  bool
+	run                      obstacles
+	bulk                     int64   // the operation that is going to repeat it
+	ahead                    tree.ID // a stalled run behind which its own waits
 
 	outdatedBy       tree.StepRef // the work that has run again since it completed, if any
 	outdatedByQueues []string     // of that schedule; nil: it is gone
@@ -144,7 +145,7 @@ const upstreamColumns = `e.upstream, coalesce(e.value, ''), e.step, coalesce(CAS
 // such group. A group that is met has no row.
 const unmetSQL = `SELECT ` + upstreamColumns + `, g.jobs, coalesce(e.problem, ''), e.tick,
 	coalesce(up.state, ''), coalesce(up.reason, ''), coalesce(us.state, (SELECT 'unlisted' FROM {s}.period_steps WHERE root_id = up.root_id OFFSET 999 LIMIT 1), ''),
-	up.given_up_at IS NOT NULL, r.undone IS TRUE, r.dismissed IS TRUE,
+	up.given_up_at IS NOT NULL,
 	coalesce((SELECT bulk_id FROM {s}.need_repeats x WHERE (x.schedule, x.starts_at, x.position, x.kind) = (e.upstream, e.starts_at, e.position, e.kind)
 		AND (e.step IN ('', x.step) OR x.step = '') LIMIT 1), 0),
 	coalesce(CASE WHEN up.state = 'queued' OR up.reason = 'overlap' OR (up.state IS NULL AND e.tick BETWEEN c.cursor_at AND now())
@@ -154,7 +155,8 @@ const unmetSQL = `SELECT ` + upstreamColumns + `, g.jobs, coalesce(e.problem, ''
 	(c.backfill ->> 'finished_at' IS NULL AND e.tick BETWEEN (c.backfill ->> 'from')::timestamptz AND (c.backfill ->> 'to')::timestamptz) IS TRUE,
 	us.job_id IS NOT NULL OR e.step = '' OR strpos(coalesce(c.job::text, ''), to_json(e.step)::text) > 0,
 	coalesce((SELECT d ->> 'name' FROM json_array_elements(c.params) d WHERE c.cron = '@manual' AND coalesce(d ->> 'date', d ->> 'time') <> '' LIMIT 1), ''),
-	coalesce(o.upstream, ''), coalesce(o.value, ''), (SELECT queues FROM {s}.schedules WHERE name = o.upstream AND removed_at IS NULL)
+	coalesce(o.upstream, ''), coalesce(o.value, ''), (SELECT queues FROM {s}.schedules WHERE name = o.upstream AND removed_at IS NULL),
+	` + obstacleColumns + `
 FROM (SELECT array_agg(job_id) AS jobs, min(ARRAY[job_id, number]) AS sample FROM (
 		SELECT e.*, e.own AND e.step = s.name AS itself FROM unnest($1::bigint[]) AS u(job)
 		CROSS JOIN LATERAL (SELECT name FROM {s}.need_steps WHERE job_id = u.job AND released_at IS NULL OFFSET 0) s
@@ -162,7 +164,7 @@ FROM (SELECT array_agg(job_id) AS jobs, min(ARRAY[job_id, number]) AS sample FRO
 	GROUP BY upstream, starts_at, position, kind, step, problem, own, itself) g
 CROSS JOIN LATERAL (SELECT * FROM {s}.need_edges e WHERE job_id = g.sample[1] AND number = g.sample[2] AND ` + needs.Unmet + ` OFFSET 0) e` + joinUpstream + `
 LEFT JOIN LATERAL (SELECT *, ` + jobsql.ScheduleOverdue + ` AS overdue FROM {s}.schedules WHERE name = e.upstream OFFSET 0) c ON true
-LEFT JOIN LATERAL (SELECT undone, dismissed FROM {s}.period_runs WHERE root_id = up.root_id OFFSET 0) r ON true
+LEFT JOIN LATERAL (SELECT * FROM {s}.period_runs WHERE root_id = up.root_id OFFSET 0) r ON true
 LEFT JOIN LATERAL (SELECT * FROM {s}.outdated_need({name}, up.root_id, e.step)
 	WHERE coalesce(us.state, up.state) IN ('completed', 'skipped') AND NOT r.undone OFFSET 0) o ON true
 ORDER BY e.starts_at, e.upstream, e.step`
@@ -171,11 +173,11 @@ ORDER BY e.starts_at, e.upstream, e.step`
 const moreEdgesSQL = `SELECT EXISTS (SELECT FROM {s}.need_edges WHERE job_id = ANY ($1::bigint[]) OFFSET $2::integer)`
 
 func (u *unmetRow) targets() []any {
-	return []any{
-		&u.Schedule, &u.Period, &u.Step, &u.Job, &u.Tree, &u.waiting, &u.problem, &u.tick, &u.state, &u.reason, &u.stepState, &u.givenUp, &u.undone,
-		&u.dismissed, &u.bulk, &u.ahead, &u.queues, &u.removed, &u.paused, &u.overdue, &u.manual, &u.due, &u.handled, &u.backfilling,
+	return append([]any{
+		&u.Schedule, &u.Period, &u.Step, &u.Job, &u.Tree, &u.waiting, &u.problem, &u.tick, &u.state, &u.reason, &u.stepState, &u.givenUp,
+		&u.bulk, &u.ahead, &u.queues, &u.removed, &u.paused, &u.overdue, &u.manual, &u.due, &u.handled, &u.backfilling,
 		&u.declared, &u.param, &u.outdatedBy.Schedule, &u.outdatedBy.Period, &u.outdatedByQueues,
-	}
+	}, u.run.targets()...)
 }
 
 // snapshot holds the rows of a graph.

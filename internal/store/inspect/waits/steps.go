@@ -44,7 +44,7 @@ const foreignUpstream = `((SELECT NOT queues <@ $1::text[] FROM {s}.schedules WH
 // other queues count as one, because their number tells of those schedules. It uses the primary keys and need_steps_run.
 const needsSQL = `SELECT r.schedule, ` + runPeriod + `, s.name, s.job_id, s.root_id, ` + upstreamColumns + `,
 	(ARRAY['outdated', 'waiting', 'waived', 'met'])[e.rank], e.hidden, e.total, e.waived_at, coalesce(e.waived_by, ''), coalesce(e.waived_why, ''),
-	r.kind IS NOT NULL
+	r.kind IS NOT NULL, ` + obstacleColumns + `
 FROM unnest($2::bigint[]) AS u(root) CROSS JOIN LATERAL (SELECT * FROM {s}.period_runs WHERE root_id = u.root OFFSET 0) r` + joinCurrent + `
 CROSS JOIN LATERAL (SELECT * FROM {s}.need_steps s WHERE root_id = u.root AND $3::bigint IN (0, job_id + 0) AND coalesce(
 	nullif(released_at IS NOT NULL, false), (SELECT true FROM {s}.jobs WHERE id = s.job_id), (SELECT true FROM {s}.dead_jobs WHERE id = s.job_id)) OFFSET 0) s
@@ -63,15 +63,19 @@ type needRow struct {
 	total int
 
 	hasPeriod bool
+	run       obstacles
 }
 
 func scanNeed(row pgx.CollectableRow) (r needRow, err error) {
 	var hidden bool
 	var at *time.Time
 	var waived tree.Waived
-	err = row.Scan(&r.step.Schedule, &r.step.Period, &r.step.Step, &r.step.Job, &r.step.Tree,
+	targets := []any{
+		&r.step.Schedule, &r.step.Period, &r.step.Step, &r.step.Job, &r.step.Tree,
 		&r.need.Schedule, &r.need.Period, &r.need.Step, &r.need.Job, &r.need.Tree, &r.need.State, &hidden, &r.total, &at, &waived.By, &waived.Reason,
-		&r.hasPeriod)
+		&r.hasPeriod,
+	}
+	err = row.Scan(append(targets, r.run.targets()...)...)
 	if hidden {
 		r.need.StepRef = hiddenRef()
 	}
@@ -147,6 +151,7 @@ func (r Reader) listNeeds(ctx context.Context, roots []tree.ID, only tree.ID, de
 			if !row.hasPeriod {
 				s.Repair = rerunCommand(s.StepRef)
 			}
+			s.Repair = row.run.remedy(s.Tree, row.hasPeriod).command(s.Repair)
 		}
 	}
 	return steps, err

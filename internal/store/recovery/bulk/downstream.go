@@ -86,16 +86,18 @@ func PlanDownstream(ctx context.Context, all *pgdb.DB, spec DownstreamSpec) (*Do
 	request := downstream.Request{
 		Options: p.parameters().downstreamOptions(), From: spec.From, FromKey: spec.FromKey, Again: spec.Again, Schedule: spec.Schedule, Skip: spec.Skip,
 	}
+	var selection schedule.Selection
 	switch {
 	case spec.Tree != 0:
 		request.Trees = []tree.ID{spec.Tree}
 		p.Spec.Where = []string{"root=" + spec.Tree.String()}
 	case spec.Schedule != "":
 		p.Spec.Where = []string{"schedule=" + spec.Schedule}
-		out.Backfill, request.Periods, err = schedule.SelectBackfill(ctx, db, spec.Schedule, spec.Backfill,
+		selection, err = schedule.SelectBackfill(ctx, db, spec.Schedule, spec.Backfill,
 			func(ctx context.Context, tx pgdb.Tx, c schedule.Continuation) (schedule.Continued, error) {
 				return rerun.Continue(ctx, db, tx, c)
 			})
+		request.Periods = selection.Periods
 	default:
 		err = p.selectSources(ctx, db, &request)
 	}
@@ -105,6 +107,7 @@ func PlanDownstream(ctx context.Context, all *pgdb.DB, spec DownstreamSpec) (*Do
 	if out.Plan, err = downstream.NewPlan(ctx, db, request); err != nil {
 		return nil, db.ExplainMissing(err)
 	}
+	out.Backfill = selection.Plan(out.PeriodsOf(spec.Schedule))
 	if out.Backfill.Warning != "" {
 		p.Warnings = append(p.Warnings, out.Backfill.Warning)
 	}

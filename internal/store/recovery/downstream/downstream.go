@@ -69,6 +69,17 @@ func (p *Plan) Steps() (n int64) {
 	return n
 }
 
+// PeriodsOf returns the periods of a schedule that get a new tree.
+func (p *Plan) PeriodsOf(name string) map[period.Key]bool {
+	keys := map[period.Key]bool{}
+	for _, r := range p.Runs {
+		if r.Schedule == name {
+			keys[r.Period.Key] = true
+		}
+	}
+	return keys
+}
+
 // scope is how much of a run the operator has selected.
 type scope string
 

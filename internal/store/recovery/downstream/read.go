@@ -127,7 +127,7 @@ func (d *definition) parse(document []byte) (err error) {
 // period_runs_period.
 const runsSQL = `SELECT u.n, p.value, p.tick, coalesce(p.root_id, 0), p.state, p.given_up_at IS NOT NULL, coalesce(r.started_at, p.tick),
 		r.partial IS TRUE, r.undo_failed IS TRUE, (r.dismissed OR r.operator_completed) IS TRUE, d.dismissed IS TRUE, d.completed IS TRUE,
-		m.steps, coalesce(m.bulk, 0)
+		m.steps, coalesce(m.bulk, 0), r.undone IS TRUE
 	FROM ` + keysSQL + ` CROSS JOIN LATERAL (SELECT * FROM {s}.periods WHERE ` + isPeriod + ` OFFSET 0) p
 	LEFT JOIN LATERAL (SELECT * FROM {s}.period_runs WHERE root_id = p.root_id OFFSET 0) r ON true
 	CROSS JOIN LATERAL (SELECT bool_or(dismissed) AS dismissed, bool_or(operator_completed) AS completed FROM {s}.period_runs WHERE ` + isPeriod + `) d
@@ -153,7 +153,7 @@ func (r *reader) read(ctx context.Context, keys []key) error {
 		var n int
 		var c record
 		err := row.Scan(&n, &c.value, &c.tick, &c.root, &c.state, &c.givenUp, &c.startedAt, &c.partial, &c.undoFailed, &c.decided,
-			&c.everDismissed, &c.everCompletedByOperator, &c.marked, &c.markedBy)
+			&c.everDismissed, &c.everCompletedByOperator, &c.marked, &c.markedBy, &c.undone)
 		if err == nil {
 			runs[n-1].record = c
 		}

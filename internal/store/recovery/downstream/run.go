@@ -8,6 +8,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/reserved"
 	"github.com/coppicehq/coppice/internal/store/base/period"
+	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/skipstep"
 	"github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 	"github.com/coppicehq/coppice/internal/store/recovery/rerun"
@@ -24,8 +25,8 @@ type record struct {
 	marked          []string // the steps that other operations have yet to repeat
 	markedBy        int64    // the latest of those
 
-	givenUp, partial, undoFailed, decided  bool
-	everDismissed, everCompletedByOperator bool // a job of any of its runs
+	givenUp, partial, undone, undoFailed, decided bool
+	everDismissed, everCompletedByOperator        bool // a job of any of its runs
 }
 
 // run is the current run of a period.
@@ -274,15 +275,27 @@ func (r *run) check(o Options) error {
 	case r.givenUp && !r.isSource:
 		return rerun.Refuse(deadletter.RefusedGivenUp, "its period was given up; to run it after all: %s --rerun --downstream", backfill)
 	case r.state == period.Cancelled && !r.isSource:
-		return rerun.Refuse(deadletter.RefusedNotRepeatable, "its run was cancelled; to finish it after all: %s --downstream", backfill)
+		return rerun.Refuse(deadletter.RefusedNotRepeatable, "its run was cancelled; to finish it after all: %s --downstream%s", backfill, r.skipDismissed())
 	case r.rootKind == "" && (r.state == period.Running || r.state == period.Stalled):
 		return rerun.Refuse(deadletter.RefusedNotEnded, "its run is in progress on another node")
 	case r.undoFailed && !o.AllowUndone:
 		return rerun.Refuse(deadletter.RefusedUndoFailed, "its undo job did not complete; check what is left, and rerun it with the option allow-undone")
-	case r.scope == newRun && r.decided:
+	case r.reusesUndoneWork() && !r.decided:
+		return rerun.Refuse(deadletter.RefusedUndone, "its work was undone, so no result can be reused; to run all of it again: %s --downstream", backfill)
+	case r.reusesUndoneWork(), r.scope == newRun && r.decided:
 		return rerun.Refuse(deadletter.RefusedDismissed, "an operator has dismissed or completed one of its jobs")
 	}
 	return r.checkSteps(o, backfill)
+}
+
+func (r *run) reusesUndoneWork() bool {
+	return r.undone && !r.undoFailed && r.scope == someSteps && r.hasPeriod()
+}
+
+// skipDismissed returns the flags with which a command goes on without the dismissed steps.
+func (r *run) skipDismissed() string {
+	names := r.names(func(s *step) bool { return s.state == period.Dismissed })
+	return strings.Join(pgdb.Column(names, func(name string) string { return " --skip " + shell.Quote(name) }), "")
 }
 
 // checkOwnParams refuses a run without a period unless its tree can be copied, because the record lacks its params.
