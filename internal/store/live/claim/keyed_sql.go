@@ -54,7 +54,8 @@ const (
 //
 // A job of a limited tree must also be among the next of its tree (nextOfTree). If it is not, it is parked for its tree, or
 // for its own limit if this claim uses that up. A request for the tree is written if one of its next jobs is left parked, or
-// if it may have capacity for more than were listed.
+// if it may have capacity for more than were listed. If the worker has just begun to stop or has dropped a kind, a tree may have
+// neither next jobs nor running ones. Its jobs are then not parked, because nothing would request to unpark them.
 //
 // $5 is the number of jobs wanted and $7 the number of free slots. Jobs that need a slot (with $9, all that have a limit) and
 // all jobs in a limited queue must be among the first $7.
@@ -105,10 +106,13 @@ func admitSQL(ranges int) string {
 			UNION ALL SELECT place, id, priority, run_at, group_key, limit_key, needs_slot, has_waiters FROM admitted WHERE admit) AS both_kinds
 	) AS merged WHERE limit_key IS NULL OR n <= $7::bigint OR NOT (needs_slot OR $9::boolean) AND n <= (` + limitedPrefetch + `)
 	ORDER BY n LIMIT coalesce((SELECT greatest(capacity, 0) FROM capacity), 0)
+), unserved_trees AS (
+	SELECT root_id FROM (SELECT root_id FROM keyed WHERE tree_limit IS NOT NULL EXCEPT SELECT root_id FROM tree_next) t
+	WHERE ` + jobsql.RunningInTree + ` = 0
 ), parked AS (
 	UPDATE {s}.jobs j SET parked = true, followed = NOT a.for_limit, tree_parked = nullif(a.is_head AND NOT a.for_limit, false)
 	FROM admitted a
-	WHERE j.ctid = a.place AND NOT a.admit
+	WHERE j.ctid = a.place AND NOT a.admit AND (a.tree_limit IS NULL OR a.root_id NOT IN (TABLE unserved_trees))
 		AND (a.is_head OR NOT a.running OR a.followed OR a.first IN (SELECT id FROM flagged))
 	RETURNING a.id, a.for_limit, a.limit_key
 ), spent AS (

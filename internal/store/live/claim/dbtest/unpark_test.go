@@ -193,3 +193,16 @@ func TestLockedParkedJobBlocksNoClaim(t *testing.T) {
 	commit()
 	require.Equal(t, ids[1:], storetest.IDsOf(k.MustClaim(w, tree.DefaultQueue, 10)))
 }
+
+// A claim can be in flight while its worker begins to stop, or reloads its kinds. No worker can then run the tree's jobs.
+func TestLateClaimLeavesALimitedTreeToTheNextWorker(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	for _, change := range []string{`stopping = true`, `kinds = '{}'`} {
+		old := k.Worker()
+		k.MustInsert(storetest.Tree(storetest.Tasks(2)...).With(tree.MaxRunning(1)))
+		k.Exec(`UPDATE coppice.workers SET ` + change)
+		require.Empty(t, k.MustClaim(old, tree.DefaultQueue, 10), change)
+		require.Len(t, k.MustClaim(k.Worker(), tree.DefaultQueue, 10), 1, change)
+	}
+}

@@ -80,10 +80,14 @@ WITH capacity AS MATERIALIZED (
 	) AS merged WHERE limit_key IS NULL OR n <= $7::bigint OR NOT (needs_slot OR $9::boolean) AND n <= (SELECT $7::bigint + (count(*) + (SELECT count(*) FROM plain) - $7::bigint)
 		/ (SELECT greatest(count(*), 1) FROM "coppice".workers w WHERE w.expires_at > now() AND NOT w.stopping AND $1::text = ANY (w.queues)) FROM admitted WHERE admit)
 	ORDER BY n LIMIT coalesce((SELECT greatest(capacity, 0) FROM capacity), 0)
+), unserved_trees AS (
+	SELECT root_id FROM (SELECT root_id FROM keyed WHERE tree_limit IS NOT NULL EXCEPT SELECT root_id FROM tree_next) t
+	WHERE (SELECT count(*) FROM (
+		SELECT FROM "coppice".jobs r WHERE r.root_id = t.root_id AND r.tree_limit IS NOT NULL AND r.state = 'running' ORDER BY r.queue) r) = 0
 ), parked AS (
 	UPDATE "coppice".jobs j SET parked = true, followed = NOT a.for_limit, tree_parked = nullif(a.is_head AND NOT a.for_limit, false)
 	FROM admitted a
-	WHERE j.ctid = a.place AND NOT a.admit
+	WHERE j.ctid = a.place AND NOT a.admit AND (a.tree_limit IS NULL OR a.root_id NOT IN (TABLE unserved_trees))
 		AND (a.is_head OR NOT a.running OR a.followed OR a.first IN (SELECT id FROM flagged))
 	RETURNING a.id, a.for_limit, a.limit_key
 ), spent AS (
