@@ -46,11 +46,11 @@ func (d *deployment) duringFault(do func()) {
 }
 
 // agingSQL returns statements that make everything nine days older, which is past the history's default retention. It reads the
-// catalog, so that it fits the schema of any release. Ticks are dates in a calendar, and stay.
+// catalog, so that it fits the schema of any release. Ticks and periods are dates in a calendar, and stay.
 const agingSQL = `SELECT format('UPDATE %s SET %s', c.oid::regclass, string_agg(format('%1$I = %1$I - interval ''9 days''', a.attname), ', '))
 FROM pg_class c JOIN pg_attribute a ON a.attrelid = c.oid
 WHERE c.relnamespace = '{s}'::regnamespace AND c.relkind IN ('r', 'p') AND NOT c.relispartition
-	AND a.atttypid = 'timestamptz'::regtype AND a.attgenerated = '' AND a.attname !~ 'tick|scheduled_at'
+	AND a.atttypid = 'timestamptz'::regtype AND a.attgenerated = '' AND a.attname !~ 'tick|scheduled_at|starts_at'
 	AND c.relname !~ '^(schedule|workers|queue_stats|goose)'
 GROUP BY c.oid`
 
