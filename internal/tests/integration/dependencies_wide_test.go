@@ -135,6 +135,39 @@ func TestWorkGrowsLinearlyWithTheDependenciesOfAStep(t *testing.T) {
 	}
 }
 
+// The planner tests the cheapest condition first. If jobs and dead_jobs were analyzed while one tree filled them, looking for a
+// dependency there seems cheaper than looking for its result.
+func TestUnblockingDoesNotReadTheListOfDependenciesForEachOfThem(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	const n = 1000
+	k, ctx := storetest.New(t), t.Context()
+	w := k.Worker()
+	root, _ := hourglass(n)
+	ids := k.MustInsert(root)
+	k.Exec(`ALTER TABLE coppice.jobs SET (autovacuum_enabled = off); ALTER TABLE coppice.dead_jobs SET (autovacuum_enabled = off);
+		ALTER TABLE coppice.results SET (autovacuum_enabled = off); ANALYZE coppice.jobs`)
+	k.Kill(w, "first", 1)
+	require.NoError(t, control.CascadeWaiting(ctx, pgdb.Of(k.Store), ids[0]))
+	k.Exec(`ANALYZE coppice.dead_jobs`)
+	k.MustRestore(store.RestoreOptions{}, ids[0])
+	k.CompleteNext(w, "first", n-1)
+	outcome := storetest.Completed(&k.MustClaim(w, "first", 1)[0])
+	require.NoError(t, pgx.BeginFunc(ctx, k.Pool(), func(tx pgx.Tx) error {
+		reads := func() (count int) {
+			require.NoError(t, tx.QueryRow(ctx, `SELECT pg_stat_get_xact_numscans(indexrelid) FROM pg_index
+				WHERE indrelid = (SELECT reltoastrelid FROM pg_class WHERE oid = 'coppice.jobs'::regclass)`).Scan(&count))
+			return count
+		}
+		before := reads()
+		_, err := settle.WriteTx(ctx, pgdb.Of(k.Store), tx, w, []*settle.Outcome{&outcome})
+		assert.Greater(t, reads(), before, "the list is stored outside its row")
+		assert.Less(t, reads()-before, n/10)
+		return err
+	}))
+	requireReady(k, "join")
+}
+
 func TestUnblockingAfterARetryDoesNotSearchTheDeadLetters(t *testing.T) {
 	t.Parallel()
 	k, ctx := storetest.New(t), t.Context()
