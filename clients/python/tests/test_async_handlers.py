@@ -1,6 +1,7 @@
 import asyncio
 import contextvars
 import gc
+import logging
 import sys
 import threading
 import unittest
@@ -99,6 +100,25 @@ class AsyncHandlersTest(Case):
         for cancel in (True, False):
             asyncio.run(application(cancel))
             self.assertEqual(admin(f"/jobs/{id}")["state"], "ready")
+
+    def test_a_cancelled_handlers_job_is_released_if_the_shutdown_reaches_it_late(self):
+        jobs, interrupted = [], []
+
+        async def handler(job):
+            jobs.append(job)
+            raise asyncio.CancelledError
+
+        def stop_after_the_outcome_is_chosen(record):
+            if "failed in attempt" in record.getMessage():
+                worker.stop()
+                interrupted.append(jobs[0].interrupted.wait(TIMEOUT))
+
+        logging.getLogger("coppice").addFilter(stop_after_the_outcome_is_chosen)
+        self.addCleanup(logging.getLogger("coppice").removeFilter, stop_after_the_outcome_is_chosen)
+        id, worker = self.insert(max_attempts=1), self.worker(handler, grace=0)
+        asyncio.run(worker.run_async(until_idle=True))
+        self.assertEqual(interrupted, [True])
+        self.assertEqual(admin(f"/jobs/{id}")["state"], "ready")
 
     def test_each_job_gets_a_copy_of_the_context(self):
         tenant = contextvars.ContextVar("tenant", default="unset")

@@ -131,7 +131,8 @@ class Runner:
             self._running.remove(attempt)  # atomic; a lock here would make the handlers' threads take turns
         except KeyError:
             return
-        if attempt.cancelled and attempt.reason is None and self._stops():  # the application's event loop is ending
+        # The application's event loop is ending. The shutdown may have interrupted the attempt after the item was chosen.
+        if attempt.cancelled and attempt.reason in (None, "shutdown") and self._stops():
             item, attempt.log_status = attempt.item(outcome="release"), "interrupted"
         self._start_prefetched()
         if not self._claim_now.is_set() and len(self._prefetched) <= self._settings.prefetch // 2:
