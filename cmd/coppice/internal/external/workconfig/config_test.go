@@ -131,8 +131,3 @@ func TestEachWithoutAValueIsRefused(t *testing.T) {
 	_, err := LoadPipeline(path, os.Getenv)
 	assert.NoError(t, err, "words are text")
 }
-
-func loadKinds(path string, getenv func(string) string) (*Config, error) {
-	c, _, err := Machine{Env: getenv}.Load(path)
-	return c, err
-}

@@ -23,6 +23,11 @@ func signingSecret(letter string) string {
 	return "whsec_" + base64.StdEncoding.EncodeToString([]byte(strings.Repeat(letter, 32)))
 }
 
+func loadKinds(path string, getenv func(string) string) (*Config, error) {
+	c, _, err := Machine{Env: getenv}.Load(path)
+	return c, err
+}
+
 // loadWebhook loads a file with one kind, whose fields are given.
 func loadWebhook(t *testing.T, kind, address string) (*Config, error) {
 	t.Helper()
