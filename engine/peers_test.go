@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
@@ -153,7 +154,15 @@ func TestManyWorkersLeaveNoJobWaiting(t *testing.T) {
 		f.exec(`UPDATE coppice.jobs SET run_at = now() WHERE id = $1`, int64(id))
 		e := notify.Empty{ID: 2, Queue: tree.DefaultQueue, Handlers: f.workers[0].HandlersKey(), NextDue: time.Millisecond}
 		require.NoError(t, notify.AnnounceEmpty(t.Context(), pgdb.Of(f.Store()), []notify.Empty{e}))
-		require.Equal(t, 2, receive(t, f.started), "the others know the due time")
+		// The update sends no wake-up, so a worker that claimed just before it may still announce the old due time.
+		// It is then the watcher, and the announcement must be repeated.
+		f.eventually(func() bool {
+			if slices.ContainsFunc(f.workers, func(w *engine.Worker) bool { return w.Watches(tree.DefaultQueue) }) {
+				assert.NoError(t, notify.AnnounceEmpty(t.Context(), pgdb.Of(f.Store()), []notify.Empty{e}))
+			}
+			return len(f.started) > 0
+		}, "the others do not know the due time")
+		require.Equal(t, 2, receive(t, f.started))
 
 		for i := range 3 {
 			f.Wake(tree.DefaultQueue)
