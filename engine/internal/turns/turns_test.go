@@ -226,3 +226,18 @@ func TestBusyFetcherLeavesNewJobsToItsPeers(t *testing.T) {
 	require.False(t, turn.Wake(ms, true))
 	require.Zero(t, claim(turns.Claim{Busy: true}))
 }
+
+func TestAPeerChecksAtAnAnnouncedDueTime(t *testing.T) {
+	t.Parallel()
+	const heardAt, dueIn, poll = time.Second, time.Minute, time.Hour
+	var turn turns.Turn
+	turn.SetListening(true)
+	turn.SetPeers(10, 10)
+
+	require.True(t, turn.Hear(heardAt, 1, dueIn))
+	require.GreaterOrEqual(t, turn.NextCheck(heardAt, poll), heardAt+dueIn)
+	require.LessOrEqual(t, turn.NextCheck(heardAt, poll), heardAt+dueIn+turn.LongestDelay())
+
+	require.True(t, turn.Hear(heardAt, 3, -1))
+	require.Greater(t, turn.NextCheck(heardAt, poll), poll/2, "a later announcement says that no job is scheduled")
+}
