@@ -22,6 +22,7 @@ type release struct {
 // releases lists the newest first.
 func releases() []release {
 	return []release{
+		{version: "0.5.0", commit: "98dec728"},
 		{version: "0.4.0", commit: "2b108a08"},
 		{version: "0.3.0", commit: "efe0751b", exceptions: map[string]map[string]string{
 			"handlers.test.ts": {
