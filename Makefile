@@ -18,9 +18,12 @@ TESTS ?= 4
 # one, as do make soak and go test.
 SEED ?= 1
 
+# .ci/run replaces this with a program that also records the time of each test.
+GO_TEST ?= go test
+
 # go test under the race detector, without costs that find nothing here: the second that each process sleeps when it exits,
 # debugging symbols, inlining, checks of unsafe pointers (Coppice has none), and go vet (make lint runs it).
-RACE_TEST := CGO_ENABLED=1 GORACE="atexit_sleep_ms=0 $$GORACE" go test -race -vet=off -gcflags='all=-dwarf=false -l -d=checkptr=0'
+RACE_TEST := CGO_ENABLED=1 GORACE="atexit_sleep_ms=0 $$GORACE" $(GO_TEST) -race -vet=off -gcflags='all=-dwarf=false -l -d=checkptr=0'
 
 # The slowest packages come first, so that none is left running alone at the end.
 PACKAGES := ./engine ./cmd/coppice/internal/cli ./internal/tests/product ./internal/tests/integration ./internal/store/recovery/deadletter/... ./reaper ./...
@@ -31,6 +34,7 @@ PACKAGES := ./engine ./cmd/coppice/internal/cli ./internal/tests/product ./inter
 SLOW_PACKAGES := $(addprefix ./internal/tests/,compat compat/upgrade product sqlinsert tenants consolebench warehousebench) ./internal/pglocal \
 	./internal/store/... ./cmd/coppice/internal/cli/clustercmd ./cmd/coppice ./examples/... ./internal/demo/... ./internal/testutil/testdb
 NOT_QUICK := $(SLOW_PACKAGES) $(addprefix ./internal/tests/,chaos citus clienttest conformance)
+QUICK_PACKAGES = $$(go list -find $(PACKAGES) | grep -vxF "$$(go list -find $(NOT_QUICK))")
 
 # The PostgreSQL versions and the test target of make test-versions.
 VERSIONS ?= 14 15 16 17 18
@@ -68,8 +72,8 @@ test test-plain test-full test-conformance console-test clients-test readme-chec
 test test-plain test-full: export COPPICE_CACHE_DIR ?= $(shell .ci/database-folder)
 test test-plain: PARALLEL = 3
 test: ## run the tests against a real PostgreSQL, except the slow ones
-	@COPPICE_SEED=$(SEED) go test $(if $(MODFILE),-modfile=$(MODFILE)) -short -vet=off -timeout 15m -p $(PARALLEL) -parallel $(TESTS) \
-		$$(go list -find $(PACKAGES) | grep -vxF "$$(go list -find $(NOT_QUICK))")
+	@COPPICE_SEED=$(SEED) $(GO_TEST) $(if $(MODFILE),-modfile=$(MODFILE)) -short -vet=off -timeout 15m -p $(PARALLEL) -parallel $(TESTS) \
+		$(QUICK_PACKAGES)
 
 test-newest: ## run make test with the newest version of every requirement, without changing go.mod; needs the network
 	@set -e; folder=$$(mktemp -d); trap 'rm -rf "$$folder"' EXIT; cp go.mod go.sum "$$folder"; \
@@ -77,7 +81,7 @@ test-newest: ## run make test with the newest version of every requirement, with
 		$(MAKE) --no-print-directory test MODFILE="$$folder/go.mod"
 
 test-plain: ## run the tests, including the slow ones; PACKAGES and RUN select some
-	COPPICE_SEED=$(SEED) go test -vet=off -timeout 40m -p $(PARALLEL) -parallel $(TESTS) -run '$(RUN)' $(PACKAGES)
+	COPPICE_SEED=$(SEED) $(GO_TEST) -vet=off -timeout 40m -p $(PARALLEL) -parallel $(TESTS) -run '$(RUN)' $(PACKAGES)
 
 test-full: ## the same under the race detector
 	COPPICE_SEED=$(SEED) $(RACE_TEST) -timeout 40m -p $(PARALLEL) -parallel $(TESTS) -run '$(RUN)' $(PACKAGES)
@@ -85,12 +89,12 @@ test-full: ## the same under the race detector
 list-packages: ## print the folders with tests among PACKAGES, or among the variable that LIST names
 	@go list -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $($(or $(LIST),PACKAGES)) | sed "s|^$$(go list -m)|.|"
 
-check-all: ## run .ci/run, then the long checks: all tests under the race detector, fault injection, clusters, memory, benchmarks, other systems and a release build
-	.ci/run all
+check-all: ## run .ci/run, then the long checks; STEPS names some (see .ci/run --list all), and CONTINUE=1 leaves out those that have passed
+	MAKEFLAGS= .ci/run $(if $(CONTINUE),--continue) $(or $(STEPS),all)
 
 # Its scenarios mostly wait for other processes, so eight run in parallel on two cores.
 test-conformance: build $(TYPESCRIPT_BUILD) ## run the same scenarios in every language, and kill each kind of worker; needs npm and python3
-	COPPICE_CONFORMANCE=$(CURDIR)/bin/coppice go test -count 1 -vet=off -timeout 15m -parallel 8 -run '$(RUN)' ./internal/tests/conformance
+	COPPICE_CONFORMANCE=$(CURDIR)/bin/coppice $(GO_TEST) -count 1 -vet=off -timeout 15m -parallel 8 -run '$(RUN)' ./internal/tests/conformance
 
 test-migration-tools: ## run the files of coppice migrate files in golang-migrate and goose
 	go test -C internal/tests/migrationtools -vet=off -run '$(RUN)' .
@@ -198,7 +202,7 @@ console-lint: $(WEB_PACKAGES) ## check the console's types against the OpenAPI d
 	cd $(WEB) && npm run --silent types && npm run --silent lint
 
 console-test: $(WEB_PACKAGES) ## check that the bundle matches its source, and test the console in Chromium
-	cd $(WEB) && go test -count 1 -vet=off -timeout 30m -run '$(RUN)' ./...
+	cd $(WEB) && $(GO_TEST) -count 1 -vet=off -timeout 30m -run '$(RUN)' ./...
 
 clients-lint: $(CLIENT_TOOLS) $(TYPESCRIPT_BUILD) ## run ruff on all Python, and mypy, tsc, ESLint, Oxlint and Prettier on the clients; needs npm
 	$(PYTHON_TOOLS)/bin/ruff check --no-cache .
@@ -209,8 +213,8 @@ clients-lint: $(CLIENT_TOOLS) $(TYPESCRIPT_BUILD) ## run ruff on all Python, and
 	cd $(TYPESCRIPT) && npm run --silent --ignore-scripts lint
 
 clients-test: build $(CLIENT_TOOLS) $(TYPESCRIPT_BUILD) ## run the current and the released tests of the Python and TypeScript clients; needs npm
-	COPPICE_CLIENTS_PYTHON=$(PYTHON) go test -count 1 -vet=off -timeout 30m -parallel 4 -run '$(RUN)' ./internal/tests/clienttest
-	COPPICE_CLIENTS_PYTHON=$(PYTHON) go test -count 1 -vet=off -run TestReleasedClientsAreKept ./internal/tests/compat
+	COPPICE_CLIENTS_PYTHON=$(PYTHON) $(GO_TEST) -count 1 -vet=off -timeout 30m -parallel 4 -run '$(RUN)' ./internal/tests/clienttest
+	COPPICE_CLIENTS_PYTHON=$(PYTHON) $(GO_TEST) -count 1 -vet=off -run TestReleasedClientsAreKept ./internal/tests/compat
 
 # Each generated file has a test that it is current, which rewrites it if UPDATE_DOCS is set.
 generate: console ## rewrite all generated files: the command reference, OpenAPI document, schemas, SQL files and console; needs npm
