@@ -114,13 +114,22 @@ func (f folder) ping(ctx context.Context, a address) (string, error) {
 	return version, conn.Close(ctx)
 }
 
+// createDatabase creates the database with public as its search path. The default path begins with the schema that is named after
+// the role, which here is Coppice's. An application would create its tables there, and its goose would take Coppice's versions
+// for its own. The database gets its name last, so that an interrupted start cannot leave it without the setting.
 func (f folder) createDatabase(ctx context.Context, a address) error {
 	conn, _, err := f.connect(ctx, a, "postgres")
 	if err != nil {
 		return err
 	}
 	defer func() { _ = conn.Close(ctx) }()
-	if _, err := conn.Exec(ctx, "CREATE DATABASE "+superuser); err != nil {
+	const draft = `"coppice (being created)"`
+	const duplicateDatabase = "42P04"
+	_, err = conn.Exec(ctx, "CREATE DATABASE "+draft)
+	if err == nil || hasCode(err, duplicateDatabase) {
+		_, err = conn.Exec(ctx, "ALTER DATABASE "+draft+" SET search_path = public; ALTER DATABASE "+draft+" RENAME TO "+superuser)
+	}
+	if err != nil {
 		return fmt.Errorf("pglocal: create the database: %w", err)
 	}
 	return nil

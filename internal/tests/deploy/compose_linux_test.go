@@ -69,7 +69,7 @@ func (p *composeProject) check() {
 	for run, want := range p.ledgers {
 		require.Equal(p.t, want, p.run("cat "+composeVolume+run+".ledger"), run)
 	}
-	p.run(composeCoppice + "doctor --history")
+	require.NotContains(p.t, p.run(composeCoppice+"doctor --history"), "search_path")
 	require.Regexp(p.t, `dead letters +none`, p.run(composeCoppice+"status"))
 	require.Contains(p.t, p.run("curl -fsS http://127.0.0.1:8080/"), "<title>")
 	const list = "curl -fsS http://127.0.0.1:8080/api/v1/schedules"
