@@ -24,18 +24,19 @@ type FileOptions struct {
 	Tool string
 	// Schema is the schema of Coppice's tables. Empty means [DefaultSchema].
 	Schema string
-	// From is the version of tables that were created by other means. Zero means that there are none. If the folder already
-	// has files from WriteFiles, the upgrade continues from those.
+	// From is the oldest version that the migration can upgrade, which makes it shorter. Zero means any version. If the folder
+	// already has files from WriteFiles, the upgrade continues from those.
 	From int64
 }
 
 // WriteFiles adds one migration to an application's own folder of migrations, and returns the paths of the new files. The
-// first one installs Coppice's tables. A later one upgrades them to [Latest], and nothing is written if they are current.
+// first one installs Coppice's tables in a new database, and upgrades them in one that has them. A later one only upgrades,
+// and nothing is written if the folder already reaches [Latest].
 // The migration is numbered after the folder's last, in the same style. No file is overwritten, and a missing folder is created.
 //
 // The migration skips the versions that a database already has, so it can run again after a failure, or after [Migrator.Up].
 // Unlike Up, an upgrade blocks writes to a table while it indexes it, so run Up first if the tables are large.
-// Reverting an install deletes all jobs.
+// Reverting it undoes only what it did in that database. If it installed the tables there, that deletes all jobs.
 //
 // Errors: a wrapped [ErrUnknownTool], [ErrSchemaName] or [ErrUnknownVersion]; the folder has another tool's files, or cannot
 // be read or written.
@@ -57,10 +58,12 @@ func WriteFiles(folder string, options FileOptions) ([]string, error) {
 		}
 		options.From = found.version
 	}
-	if options.From >= Latest() {
+	if found.version >= Latest() {
 		return nil, nil
 	}
-	files, err := options.render(found.nextNumber(time.Now()))
+	options.From = max(options.From, 1) // the baseline takes the place of the first migration
+	name := fmt.Sprintf("%s_coppice_v%d", found.nextNumber(time.Now()), Latest())
+	files, err := toolMigration{FileOptions: options, name: name, installs: found.version == 0}.render()
 	if err != nil {
 		return nil, err
 	}
@@ -82,29 +85,28 @@ type toolFile struct {
 	name, text string
 }
 
-// render returns the files of the migration with the given number.
-func (o FileOptions) render(number string) ([]toolFile, error) {
+// render returns the files of the migration.
+func (o toolMigration) render() ([]toolFile, error) {
 	up, down, err := o.statements()
 	if err != nil {
 		return nil, err
 	}
-	name := fmt.Sprintf("%s_coppice_v%d", number, Latest())
 	header := fmt.Sprintf(fileHeader, o.Schema, Latest()) + "\n"
-	if o.From > 0 {
-		header += fmt.Sprintf("-- It upgrades from version %d, in a transaction for each version, and can run again after a failure.\n", o.From)
+	if o.installs {
+		header += "-- It installs the tables if they are missing.\n"
 	}
+	header += fmt.Sprintf("-- It upgrades from version %d or later, in a transaction for each version, and can run again after a failure.\n", o.From)
+	header += "-- Reverting it undoes only what it did in that database.\n"
 	if o.Tool == toolGoose {
-		if o.From > 0 {
-			header += "-- +goose NO TRANSACTION\n"
-		}
-		return []toolFile{{name + ".sql", header + gooseSection("Up", up) + gooseSection("Down", down)}}, nil
+		header += "-- +goose NO TRANSACTION\n"
+		return []toolFile{{o.name + ".sql", header + gooseSection("Up", up) + gooseSection("Down", down)}}, nil
 	}
 	// golang-migrate sends a file as one query, which is an implicit transaction. This pair commits it, and the next begins.
 	// A failure within an explicit transaction would leave the session unable to release the tool's advisory lock.
 	const commit = "\nBEGIN; COMMIT;\n\n"
 	return []toolFile{
-		{name + ".up.sql", header + strings.Join(up, commit) + "\n"},
-		{name + ".down.sql", header + strings.Join(down, commit) + "\n"},
+		{o.name + ".up.sql", header + strings.Join(up, commit) + "\n"},
+		{o.name + ".down.sql", header + strings.Join(down, commit) + "\n"},
 	}, nil
 }
 

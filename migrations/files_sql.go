@@ -15,6 +15,26 @@ import (
 //
 // Indexes are not built concurrently. Such a build waits for every older statement, including that of a second replica
 // that is waiting for the tool's advisory lock.
+//
+// One file meets databases in different states, and its revert must undo only what it did in each. For a file that ends at version 120:
+//
+//	The database has   The file                 Its revert
+//	no tables          installs the baseline    drops the tables
+//	version 77         applies 78 to 120        reverts 120 to 78
+//	version 120        does nothing             does nothing
+//
+// Afterwards all three have the same tables, so the file writes its name into the row of each version that it applies. The name
+// goes with the row when something else reverts that version, and a schema dump does not copy it to another database.
+
+// fileColumnVersion is the migration that adds applied_by_file to the version table.
+const fileColumnVersion = 117
+
+// These expressions scan the version table, or read the catalog by an index. They also work where the column is missing.
+const (
+	versionExpr       = `(SELECT max(version_id) FROM {versions} WHERE is_applied)`
+	ownVersionsSQL    = `SELECT version_id FROM {versions} v WHERE to_jsonb(v) ->> 'applied_by_file' = {file}`
+	hasFileColumnExpr = `EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass({versions_name}) AND attname = 'applied_by_file')`
+)
 
 // readVersionSQL takes the migration lock, and sets the variable have, by the rules of [Check]. It scans the version table.
 const readVersionSQL = `  PERFORM pg_advisory_xact_lock({lock});
@@ -40,11 +60,8 @@ DECLARE
   their_versions regclass := to_regclass('goose_db_version');
   checks_bodies text := current_setting('check_function_bodies');
 BEGIN
-` + readVersionSQL + `  IF have >= {to} THEN
+` + readVersionSQL + `  IF have > 0 THEN
     RETURN;
-  ELSIF have > 0 THEN
-    RAISE 'schema % already has Coppice''s tables at version %, and this file installs version {to}: first run %',
-      {schema_name}, have, {up_command};
   END IF;
   IF to_regnamespace({schema_name}) IS NULL THEN
     BEGIN
@@ -69,38 +86,56 @@ BEGIN
   EXECUTE {quote}
 {sql}
 {quote};
-  INSERT INTO {versions} (version_id, is_applied)
-  SELECT v, true FROM generate_series(0, {to}) v WHERE v NOT IN (SELECT version_id FROM {versions}) ORDER BY v;
+  INSERT INTO {versions} (version_id, is_applied, applied_by_file)
+  SELECT v, true, CASE WHEN v > 0 THEN {file} END
+  FROM generate_series(0, {to}) v WHERE v NOT IN (SELECT version_id FROM {versions}) ORDER BY v;
   PERFORM set_config('check_function_bodies', checks_bodies, true);
 END {block};`
 
-// checkUpgradeSQL precedes the steps of an upgrade. It advances the version table's sequence as a [Migrator] does.
-const checkUpgradeSQL = `DO {block}
+// startSQL is the first statement of a file. It advances the version table's sequence as a [Migrator] does.
+//
+// Two services may share the tables, and have files of the same name. A file that finds nothing to do therefore removes its
+// name from all versions, or its revert would drop what the other installed.
+const startSQL = `DO {block}
 DECLARE
   have bigint := 0;
 BEGIN
-` + readVersionSQL + `  IF have < {from} THEN
+` + readVersionSQL + `  IF have = 0 AND {installs} THEN
+    RETURN;
+  ELSIF have < {from} THEN
     RAISE 'this file upgrades Coppice''s tables from version {from}, but schema % is at version %: first run %',
       {schema_name}, have, {up_command};
+  ELSIF have >= {to} THEN
+    UPDATE {versions} SET applied_by_file = NULL WHERE applied_by_file = {file};
+    RETURN;
   END IF;
   PERFORM setval(s.name, v.id) FROM (SELECT max(id) AS id FROM {versions}) v, pg_get_serial_sequence({versions_name}, 'id') AS s(name)
   WHERE v.id > coalesce(pg_sequence_last_value(s.name::regclass), 0);
 END {block};`
 
-// revertSQL checks that the file can revert the schema's version, and then runs {sql}, which may be empty.
+// revertSQL is the first statement of a revert. It refuses if versions from elsewhere lie on top of the file's own. If the
+// file installed the tables, it runs {sql}, which drops them.
 const revertSQL = `DO {block}
 DECLARE
   have bigint := 0;
+  first_own bigint;
+  last_own bigint;
 BEGIN
 ` + readVersionSQL + `  IF have = 0 THEN
     RETURN;
-  ELSIF have > {to} THEN
-    RAISE 'this file reverts version {to} of Coppice''s tables, but schema % is at version %: first run % --to {to}',
-      {schema_name}, have, {down_command};
   END IF;
-{sql}END {block};`
+  SELECT min(version_id), max(version_id) INTO first_own, last_own FROM (` + ownVersionsSQL + `) own;
+  IF first_own IS NULL THEN
+    RAISE WARNING 'this file applied none of the versions of schema %, so Coppice''s tables stay at version %', {schema_name}, have;
+  ELSIF first_own = 1 AND have <= {to} THEN
+{sql}    RETURN;
+  ELSIF have > last_own THEN
+    RAISE 'this file reverts version % of Coppice''s tables, but schema % is at version %: first run % --to %',
+      last_own, {schema_name}, have, {down_command}, last_own;
+  END IF;
+END {block};`
 
-// stepSQL applies or reverts one migration, if the schema is at version {at}. Like a [Migrator], it waits briefly for each lock,
+// stepSQL runs {sql} if {needed} holds, which {sql} must make false. Like a [Migrator], it waits briefly for each lock,
 // and releases its table locks between tries. The session's own lock_timeout, if any, limits the time for all tries.
 const stepSQL = `DO {block} -- {name}
 DECLARE
@@ -108,7 +143,10 @@ DECLARE
   pause float8 := 0.25;
 BEGIN
   PERFORM pg_advisory_xact_lock({lock});
-  WHILE (SELECT max(version_id) FROM {versions} WHERE is_applied) = {at} LOOP
+  IF to_regclass({job_ids_name}) IS NULL THEN
+    RETURN;
+  END IF;
+  WHILE {needed} LOOP
     BEGIN
       EXECUTE {quote}
 ` + lockTimeout + `{sql}
@@ -124,16 +162,33 @@ BEGIN
   END LOOP;
 END {block};`
 
+// toolMigration is one migration in an application's folder.
+type toolMigration struct {
+	FileOptions
+
+	name     string // of its files, without their endings
+	installs bool   // it is the folder's first for the schema, so it also serves a database without the tables
+}
+
 // statements returns the statements that migrate up and down. Each needs a transaction of its own.
-func (o FileOptions) statements() (up, down []string, err error) {
-	if o.From == 0 {
+func (o toolMigration) statements() (up, down []string, err error) {
+	up = []string{o.fill(startSQL)}
+	var drop string
+	if o.installs {
 		parsed, err := parse(baseline, o.Schema)
 		if err != nil {
 			return nil, nil, fmt.Errorf("parse the baseline: %w", err)
 		}
-		return []string{o.fill(installSQL, "{sql}", parsed.up)}, []string{o.fill(revertSQL, "{sql}", dropSQL(parsed.up, o.Schema))}, nil
+		up = append(up, o.fill(installSQL, "{sql}", parsed.up))
+		drop = dropSQL(parsed.up, o.Schema)
 	}
-	up = append(up, o.fill(checkUpgradeSQL))
+	if o.From < fileColumnVersion {
+		const name = "the record of this file"
+		unused := fmt.Sprintf(`%s AND NOT EXISTS (SELECT FROM {versions} v WHERE version_id >= %d OR to_jsonb(v) ->> 'applied_by_file' IS NOT NULL)`,
+			hasFileColumnExpr, fileColumnVersion)
+		up = append(up, o.step(name, "NOT "+hasFileColumnExpr, o.fill("ALTER TABLE {versions} ADD COLUMN applied_by_file text;")))
+		down = append(down, o.step(name, unused, o.fill("ALTER TABLE {versions} DROP COLUMN applied_by_file;")))
+	}
 	for _, s := range sources(embedded) {
 		if s.version <= o.From {
 			continue
@@ -142,20 +197,26 @@ func (o FileOptions) statements() (up, down []string, err error) {
 		if err != nil {
 			return nil, nil, err
 		}
-		step := func(at int64, section, record string) string {
-			sql := inTransaction(section, o.Schema) + "\n" + fmt.Sprintf(record, versionTable(o.Schema), s.version)
-			return o.fill(stepSQL, "{name}", s.name, "{at}", strconv.FormatInt(at, 10), "{sql}", sql)
-		}
-		up = append(up, step(s.version-1, parsed.up, "INSERT INTO %s (version_id, is_applied) VALUES (%d, true);"))
-		down = append(down, step(s.version, parsed.down, "DELETE FROM %s WHERE version_id = %d;"))
+		isNext := fmt.Sprintf("%s = %d", versionExpr, s.version-1)
+		record := fmt.Sprintf("\nINSERT INTO {versions} (version_id, is_applied, applied_by_file) VALUES (%d, true, {file});", s.version)
+		up = append(up, o.step(s.name, isNext, inTransaction(parsed.up, o.Schema)+o.fill(record)))
+
+		isLastAndOwn := fmt.Sprintf("%s = %d AND %[2]d IN (%s)", versionExpr, s.version, ownVersionsSQL)
+		forget := fmt.Sprintf("\nDELETE FROM {versions} WHERE version_id = %d;", s.version)
+		down = append(down, o.step(s.name, isLastAndOwn, inTransaction(parsed.down, o.Schema)+o.fill(forget)))
 	}
-	down = append(down, o.fill(revertSQL, "{sql}", ""))
+	down = append(down, o.fill(revertSQL, "{sql}", drop))
 	slices.Reverse(down)
 	return up, down, nil
 }
 
+// step fills in stepSQL. The condition may have placeholders, but sql is taken literally.
+func (o toolMigration) step(name, needed, sql string) string {
+	return o.fill(stepSQL, "{name}", name, "{needed}", o.fill(needed), "{sql}", sql)
+}
+
 // fill replaces the placeholders of a statement: those that all share, and the given pairs of placeholder and value.
-func (o FileOptions) fill(statement string, pairs ...string) string {
+func (o toolMigration) fill(statement string, pairs ...string) string {
 	tag := "coppice" // of the dollar quotes, which the schema's name must not end
 	for strings.Contains(o.Schema, "$"+tag) {
 		tag += "x"
@@ -163,6 +224,8 @@ func (o FileOptions) fill(statement string, pairs ...string) string {
 	return strings.NewReplacer(append(pairs,
 		"{block}", "$"+tag+"$",
 		"{quote}", "$"+tag+"_sql$",
+		"{file}", literal(o.name),
+		"{installs}", strconv.FormatBool(o.installs),
 		"{from}", strconv.FormatInt(o.From, 10),
 		"{to}", strconv.FormatInt(Latest(), 10),
 		"{lock}", strconv.FormatInt(lockKey(o.Schema), 10),
@@ -197,7 +260,7 @@ func dropSQL(baseline, schema string) string {
 		}
 	}
 	drop := func(kind string, objects []string) string {
-		return "  DROP " + kind + " IF EXISTS\n    " + strings.Join(objects, ",\n    ") + ";\n"
+		return "    DROP " + kind + " IF EXISTS\n      " + strings.Join(objects, ",\n      ") + ";\n"
 	}
 	return drop("FUNCTION", ofRows) + drop("TABLE", names["TABLE"]) + drop("FUNCTION", names["FUNCTION"]) +
 		drop("DOMAIN", names["DOMAIN"]) + drop("SEQUENCE", names["SEQUENCE"])

@@ -1,4 +1,4 @@
--- Coppice schema version 116, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 117, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -4826,4 +4826,5 @@ CREATE TABLE "${COPPICE_SCHEMA:-coppice}".kind_secrets (
   CONSTRAINT kind_secrets_pkey PRIMARY KEY (name)
 );
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".period_runs ADD COLUMN other_children boolean NOT NULL DEFAULT false;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 116; oldest program version 1';
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version ADD COLUMN IF NOT EXISTS applied_by_file text;
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 117; oldest program version 1';

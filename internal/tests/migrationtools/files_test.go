@@ -107,7 +107,8 @@ func TestFailedUpgradeRunsAgain(t *testing.T) {
 		a.exec(`ALTER DATABASE ` + a.db.Name + ` SET lock_timeout = '100ms'`)
 		tool := a.tool()
 		a.exec(`ALTER DATABASE ` + a.db.Name + ` RESET lock_timeout`)
-		require.ErrorContains(t, tool.up(), `from version 77, but schema "coppice" is at version 0`)
+		a.upTo(1)
+		require.ErrorContains(t, tool.up(), `from version 77, but schema "coppice" is at version 1`)
 		require.NoError(t, tool.clean())
 
 		a.upTo(migrations.Latest())
@@ -120,6 +121,8 @@ func TestFailedUpgradeRunsAgain(t *testing.T) {
 		require.NoError(t, tool.clean())
 		require.NoError(t, tool.up())
 		assert.Equal(t, migrations.Latest(), a.version())
+		require.NoError(t, tool.down())
+		assert.EqualValues(t, 77, a.version(), "the revert covers both tries")
 	})
 }
 
@@ -128,11 +131,8 @@ func TestFilesLeaveWhatTheyDoNotKnow(t *testing.T) {
 	a := newApplication(t, "goose", "coppice")
 	a.addCoppice(0)
 	tool := a.tool()
-	a.upTo(1)
-	require.ErrorContains(t, tool.up(), "first run coppice migrate up")
-	a.upTo(migrations.Latest())
-	a.exec(`SELECT coppice.insert_job('mail'); INSERT INTO coppice.goose_db_version (version_id, is_applied) VALUES (9999, true)`)
 	require.NoError(t, tool.up())
+	a.exec(`SELECT coppice.insert_job('mail'); INSERT INTO coppice.goose_db_version (version_id, is_applied) VALUES (9999, true)`)
 	require.ErrorContains(t, tool.down(), fmt.Sprint("first run coppice migrate down --to ", migrations.Latest()))
 
 	a.exec(`DELETE FROM coppice.goose_db_version WHERE version_id = 9999; CREATE VIEW kinds AS SELECT kind FROM coppice.jobs`)

@@ -17,8 +17,12 @@ func migrateFiles(a *app.App) *cobra.Command {
 		Short: "Write a migration for golang-migrate or goose",
 		Long: `Add a migration to your own folder of migrations, numbered after its last, and print the new paths.
 
-The first one installs Coppice's tables. After you update Coppice, the same command writes the
-upgrade, if there is one. No file is overwritten, and no database connection is needed.
+The first one installs Coppice's tables in a new database, and upgrades them in one that has them.
+After you update Coppice, the same command writes the next upgrade, if there is one. No file is
+overwritten, and no database connection is needed.
+
+Reverting a migration undoes only what it did in that database. If it installed the tables there,
+that deletes all jobs.
 
 An upgrade blocks writes to a table while it indexes it. If the tables are large, run "migrate up"
 first: the migration skips the versions that a database already has.`,
@@ -47,6 +51,6 @@ first: the migration skips the versions that a database already has.`,
 		},
 	}
 	cmd.Flags().StringVar(&options.Tool, "tool", "", "your migration tool: golang-migrate or goose (required)")
-	cmd.Flags().Int64Var(&options.From, "from", 0, "version of tables that were created by other means (default: none)")
+	cmd.Flags().Int64Var(&options.From, "from", 0, "oldest version to upgrade from, for a shorter file (default: any)")
 	return cmd
 }
