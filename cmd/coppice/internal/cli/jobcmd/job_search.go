@@ -34,15 +34,15 @@ func jobSearch(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "search [TERM...]",
 		Short: "Search live, dead and finished jobs",
-		Long: `Search live, dead, dismissed and finished jobs, newest first.
+		Long: `Search live, dead, dismissed and finished jobs, newest first. A search runs until it has a full page
+or has examined all jobs, and prints how to continue if older ones remain.
 
 --where takes FIELD OP VALUE, with =, !=, <, <=, >, >=, ~ (contains) or !~. Fields include args.KEY,
-result.KEY, root.args.KEY, error, log, version, schedule, finished, duration and attempts. A search
-runs until it has a full page. A condition on finished makes it much faster in a long history.
+result.KEY, root.args.KEY, error, log, version, schedule, finished, duration and attempts.
+A condition on finished makes a search much faster in a long history.
 
 A term path=value matches a field of the args; dots separate nested keys. Any other term matches
-part of the args, in any letter case. The args of hidden queues never match. Without --where, one
-run examines at most 100,000 jobs, and prints how to continue if older ones remain.
+part of the args, in any letter case. The args of hidden queues never match.
 
 --count-by and --format always cover all matches. In CSV, text that a spreadsheet would evaluate or
 alter gets an apostrophe in front.`,
@@ -106,7 +106,8 @@ func (f *searchFlags) parse(a *app.App, cmd *cobra.Command, terms []string) (err
 	return cmp.Or(f.fields.Parse(cmd), refuseWith(cmd, "--format", "it exports all matches", "limit", "before", "cursor"))
 }
 
-// page reads one page. With conditions, it continues until the page is full or all jobs have been searched.
+// page reads one page. A call of the search has a time limit, so on a busy server it may return only some of the matches.
+// The command therefore continues until the page is full or all jobs have been searched.
 func (f *searchFlags) page(ctx context.Context, a *app.App, s *ops.Session) (view.SearchResult, error) {
 	var sum store.SearchResult
 	search, cursor, progress := f.JobSearch, f.cursor, newScanProgress(a)
@@ -115,7 +116,7 @@ func (f *searchFlags) page(ctx context.Context, a *app.App, s *ops.Session) (vie
 		sum.Jobs, sum.Next, sum.Remaining = append(sum.Jobs, part.Jobs...), part.Next, part.Remaining
 		sum.Examined, sum.Unevaluated = sum.Examined+part.Examined, sum.Unevaluated+part.Unevaluated
 		search.Limit -= len(part.Jobs)
-		if err != nil || len(f.Where) == 0 || part.Next == 0 || search.Limit == 0 {
+		if err != nil || part.Next == 0 || search.Limit == 0 {
 			out := view.NewSearchResult(sum)
 			out.NextCursor, out.Where = next, f.Where
 			progress.early = part.Next != 0
