@@ -78,6 +78,11 @@ type NewerError struct {
 
 // Error includes the remedy.
 func (e *NewerError) Error() string {
+	const firstDate = 2000_01_01 // goose numbers new migrations by the time, and Coppice counts its own from 1
+	if e.Have >= firstDate {
+		return fmt.Sprintf("schema %q is at version %d, which is not Coppice's: your own goose has probably recorded its migrations in "+
+			`Coppice's goose_db_version; see "Your own goose" in docs/guides/migrations.md`, e.Schema, e.Have)
+	}
 	if e.Oldest > 0 {
 		return fmt.Sprintf("schema %q is at version %d, which needs a program built for version %d or later; "+
 			"this one is built for %d: upgrade the program", e.Schema, e.Have, e.Oldest, e.Want)

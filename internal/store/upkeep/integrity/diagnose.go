@@ -39,7 +39,7 @@ func Diagnose(ctx context.Context, db *pgdb.DB) (Diagnosis, error) {
 	d := &diagnoser{db: db, want: schemaObjects(db.QuotedSchema())}
 	for _, check := range []func(context.Context) error{
 		d.readSession, d.checkCitus, d.readTables, d.checkTables, d.checkIndexes, d.checkTriggers, d.checkPublications,
-		d.checkSequences, d.checkPrivileges, d.checkSession, d.checkWrites,
+		d.checkSequences, d.checkPrivileges, d.checkSession, d.checkSearchPath, d.checkWrites,
 	} {
 		if err := check(ctx); err != nil {
 			return Diagnosis{}, fmt.Errorf("diagnose the database: %w", err)

@@ -16,6 +16,7 @@ type objects struct {
 	tables   []string // without the history's partitions
 	indexes  []object // primary keys too
 	triggers []object
+	others   []string // the names of functions, domains and sequences
 }
 
 // object is an index or a trigger.
@@ -37,6 +38,9 @@ func schemaObjects(quoted string) (all objects) {
 	}
 	for _, m := range find(`(?m)^CREATE TABLE (?:IF NOT EXISTS )?"s"\."?(\w+)"? \(`) {
 		all.tables = append(all.tables, m[1])
+	}
+	for _, m := range find(`(?m)^CREATE (?:OR REPLACE )?(?:FUNCTION|DOMAIN|SEQUENCE) "s"\.(\w+)`) {
+		all.others = append(all.others, m[1])
 	}
 	for _, m := range find(`CONSTRAINT ((\w+)_pkey) PRIMARY KEY \(.*?\)(?: WITH \(.*?\))?`) {
 		all.indexes = append(all.indexes, object{m[1], m[2], statement(`ALTER TABLE "s".` + m[2] + ` ADD ` + m[0])})
