@@ -1,4 +1,4 @@
--- Coppice schema version 117, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 119, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -4827,4 +4827,7 @@ CREATE TABLE "${COPPICE_SCHEMA:-coppice}".kind_secrets (
 );
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".period_runs ADD COLUMN other_children boolean NOT NULL DEFAULT false;
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version ADD COLUMN IF NOT EXISTS applied_by_file text;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 117; oldest program version 1';
+ALTER TABLE "${COPPICE_SCHEMA:-coppice}".queues ADD COLUMN declared_retention jsonb;
+CREATE INDEX audit_purged_children ON "${COPPICE_SCHEMA:-coppice}".audit (at)
+  WHERE CASE WHEN action = 'purge' THEN detail -> 'jobs' ->> 0 <> root_id::text END;
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 119; oldest program version 1';
