@@ -1,4 +1,4 @@
--- Coppice schema version 119, generated from the migrations by make generate. DO NOT EDIT.
+-- Coppice schema version 120, generated from the migrations by make generate. DO NOT EDIT.
 -- +goose Up
 -- +goose ENVSUB ON
 SET LOCAL check_function_bodies = off;
@@ -4830,4 +4830,5 @@ ALTER TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version ADD COLUMN IF NOT EXIS
 ALTER TABLE "${COPPICE_SCHEMA:-coppice}".queues ADD COLUMN declared_retention jsonb;
 CREATE INDEX audit_purged_children ON "${COPPICE_SCHEMA:-coppice}".audit (at)
   WHERE CASE WHEN action = 'purge' THEN detail -> 'jobs' ->> 0 <> root_id::text END;
-COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 119; oldest program version 1';
+CREATE INDEX bulk_finalizers_job ON "${COPPICE_SCHEMA:-coppice}".bulk_finalizers (job_id, bulk_id);
+COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version IS 'Coppice schema version 120; oldest program version 1';
