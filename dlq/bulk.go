@@ -47,6 +47,8 @@ func (l *Letters) Cancel(ctx context.Context, by By, id BulkID) (bool, error) {
 // step, or after two that ran at once: a retry of single jobs uses a second connection if the pool has two to spare
 // and no jobs are being inserted. While the operation is paused or another process is executing it, Run polls it.
 //
+// An operation that stops or refuses entries causes no error here. Call the Err method of the [Bulk].
+//
 // If ctx ends, Run returns its error and leaves the operation for a reaper or another Run to continue. It is
 // safe to call Run again after any error. Errors: [ErrNoBulk].
 func (l *Letters) Run(ctx context.Context, id BulkID, progress func(Bulk)) (*Bulk, error) {
@@ -54,7 +56,7 @@ func (l *Letters) Run(ctx context.Context, id BulkID, progress func(Bulk)) (*Bul
 }
 
 // Wait is like [Letters.Run], but for a retry it then waits until the [BulkOutcomes] are final. It returns earlier if every
-// restored job that is still live is held, stalled or awaiting a signal, because those need a person.
+// job of the retry that is still live is held, stalled or awaiting a signal, because those need a person.
 // progress is also called after each count.
 func (l *Letters) Wait(ctx context.Context, id BulkID, progress func(Bulk)) (*Bulk, error) {
 	return bulk.WaitOutcomes(ctx, l.db, id, progress)

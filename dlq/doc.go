@@ -35,10 +35,16 @@
 //
 // # Retrying
 //
-// [Letters.Retry] restores dead letters by id, and [Letters.RetryMatching] by filter. Each is restored atomically with the
-// other dead letters of its tree, and completed children do not run again. [Letters.Plan] and [Letters.PlanMatching] are
-// dry runs. [Options] can restore only part of a tree, detach or reopen orphans, delay or spread the jobs, and set their
-// priority.
+// There are three ways to retry:
+//
+//   - After an outage, and when in doubt, use [Letters.Start] (see below). Only it has a pace and a canary, survives a restart, and
+//     reports the outcomes.
+//   - For dead letters whose ids you have, as behind a button in your application, use [Letters.Retry].
+//   - For a small selection that may all run at once, as in a test, [Letters.RetryMatching] takes a filter and restores it in one call.
+//
+// A dead letter is restored atomically with the other dead letters of its tree, and completed children do not run again.
+// [Letters.Plan] and [Letters.PlanMatching] are dry runs. [Options] can restore only part of a tree, detach or reopen orphans, delay
+// or spread the jobs, and set their priority.
 //
 // A dead letter that cannot be restored causes no error. Check the result's Refused field, which has a [Refusal] for each,
 // or call its Err method for a [*RefusedError]. An empty filter is rejected with [ErrAll] unless its All field is set.
@@ -54,8 +60,9 @@
 //	by := dlq.By{Actor: "ann", Reason: "the bank is back"}
 //	bulk, err := letters.Start(ctx, by, dlq.BulkSpec{Kind: dlq.BulkRetry, Filter: outage, Pace: 100})
 //	bulk, err = letters.Run(ctx, bulk.ID, nil) // or leave it to the reapers
+//	err = bulk.Err() // not nil if it stopped, or left entries out
 //
-// [Letters.Wait] also waits for the outcomes of the restored jobs. [Letters.Bulk] reports progress, and [Letters.Pause],
+// [Letters.Wait] also waits for the [BulkOutcomes], which include later rounds. [Letters.Bulk] reports progress, and [Letters.Pause],
 // [Letters.Resume] and [Letters.Cancel] control the operation.
 //
 // # Retention

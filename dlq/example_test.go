@@ -49,6 +49,8 @@ func Example() {
 	orExit(err)
 	bulk, err = letters.Run(ctx, bulk.ID, nil) // or leave it to the reapers
 	orExit(err)
+	err = bulk.Err() // not nil if it stopped, or left entries out
+	orExit(err)
 	fmt.Println(bulk.State, "with", bulk.Jobs, "jobs restored")
 	// Output:
 	// 3 died: the bank is closed

@@ -14,7 +14,7 @@ import "github.com/coppicehq/coppice/internal/store/recovery/deadletter"
 type Refusal = deadletter.Refusal
 
 // RefusedError is what the Err method of a [Retried], [Plan] or [Deleted] returns if any entry was refused. The other
-// entries are not affected. Fields:
+// entries are not affected. The error of a [Bulk] wraps one. Fields:
 //
 //   - Refused ([]Refusal): the result's Refused field, which is not empty.
 type RefusedError = deadletter.RefusedError

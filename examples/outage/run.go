@@ -194,10 +194,7 @@ func (s *shop) bulk(ctx context.Context, filter dlq.Filter) error {
 		return err
 	}
 	s.printf("  %s: %d letters restored, %d refused, %d died again", ended.State, ended.Jobs, ended.Refused, ended.Died)
-	if ended.State != dlq.BulkDone {
-		return fmt.Errorf("bulk retry %d: %s: %s", ended.ID, ended.State, ended.Why)
-	}
-	return nil
+	return ended.Err()
 }
 
 // correct edits and retries the letter with the mistyped address.

@@ -1,6 +1,7 @@
 // Package bulk runs durable operations on many dead letters, live jobs or ended trees (docs/internals/dead-letters.md, Bulks).
 //
-// bulk.go has the types, row.go their storage, and control.go starts, pauses, cancels and purges operations.
+// bulk.go has the types, row.go their storage, and control.go starts, pauses, cancels and purges operations. shortfall.go says
+// what an operation has left undone.
 // A bulk step (step.go) locks the operation's row, and saves it after these:
 //
 //   - monitor.go evaluates the stop condition and the canary.

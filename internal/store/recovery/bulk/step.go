@@ -159,19 +159,6 @@ func stepBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, id ID, rest *others, 
 	return saveBulk(ctx, db, tx, b, oldState)
 }
 
-// explainVanished has a finished retry say if entries left before their turn, because its outcomes would look like a full success.
-// The count is a minimum, since Jobs includes the other dead letters of the entries' trees.
-func (b *bulkRow) explainVanished() {
-	vanished := b.Matched - b.Jobs - b.Sums.Skipped - b.Refused - b.Failed
-	if b.Kind != KindRetry || b.State != StateDone || vanished <= 0 {
-		return
-	}
-	if b.Why != "" {
-		b.Why += "; "
-	}
-	b.Why += fmt.Sprintf("it did not restore at least %d of its dead letters, which were purged or otherwise handled before their turn", vanished)
-}
-
 // stepLocked runs a step with the operation's row locked, and reports whether the row must be saved.
 func stepLocked(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, out *StepResult, after *afterStep) (changed bool, err error) {
 	if b.others.stopped != "" {
