@@ -36,12 +36,13 @@ const (
 //
 //   - Trees (int): how many, from 1 to [MaxCanaryTrees]. With the option Only, it counts dead letters.
 //   - Share (float64): the fraction that must succeed, above 0 and at most 1. Zero means all. A tree succeeds if every
-//     restored job completes, along with its new children and the finalizers that it unblocks.
+//     restored job completes, along with the finalizers that it unblocks and all jobs that either adds, in any round.
 //   - Within (time.Duration): the time allowed after the last of them is restored, from [MinCanaryWithin] to
 //     [MaxCanaryWithin]. Zero means [DefaultCanaryWithin].
 type Canary = bulk.Canary
 
-// BulkStop stops a bulk retry when too many of the restored jobs, or of their new descendants, die. Fields:
+// BulkStop stops a bulk retry when too many of its jobs die, including those of later rounds (see [BulkOutcomes]). Steps and finalizers
+// that only waited for restored jobs count only if they die. It can only hold back what is not restored yet, so set a Pace too. Fields:
 //
 //   - Share (float64): the fraction of the ended jobs that may have died, at least 0 and less than 1.
 //   - After (int): how many jobs must end before Share applies. Zero means [DefaultStopAfter].

@@ -3,7 +3,14 @@ package dlq
 import "github.com/coppicehq/coppice/internal/store/recovery/bulk"
 
 // Bulk holds the parameters and progress of a bulk operation. Its Left method estimates the entries that remain, and
-// its Tried method counts the canary's restored trees. Fields:
+// its Tried method counts the canary's restored trees.
+//
+// Its Err method returns an error if the operation has left part of its selection undone: it stopped or was cancelled, entries were
+// refused or rejected by the database, or a retry found that some had been purged or otherwise handled before their turn. If any
+// were refused, the error wraps a [*RefusedError] with the first few. Like the Err method of [Retried], it does not say whether the
+// restored jobs succeed. Outcomes does.
+//
+// Fields:
 //
 //   - ID ([BulkID]): identifies the operation.
 //   - State ([BulkState]): its current state.
@@ -23,7 +30,7 @@ import "github.com/coppicehq/coppice/internal/store/recovery/bulk"
 //   - Resumed (int64): finalizers unblocked by a delete.
 //   - Refused (int64): entries that could not be restored or deleted.
 //   - Failed (int64): entries whose trees the database rejected.
-//   - Died (int64): restored jobs, and their monitored new children, that died. It may lag by seconds.
+//   - Died (int64): the jobs of a retry that died; see [BulkOutcomes]. It may lag by seconds.
 //   - Sums ([BulkSums]): further totals of a retry.
 //   - RefusedBy (map[RefusedBecause]int64): the refusals by reason.
 //   - Refusals ([]Refusal): the first few refused entries.
@@ -35,17 +42,30 @@ import "github.com/coppicehq/coppice/internal/store/recovery/bulk"
 //   - Rerun (*store.RerunBulk): set for a bulk rerun; see store.Store.StartRerunBulk.
 type Bulk = bulk.Bulk
 
-// BulkOutcomes counts what became of the jobs that a bulk retry restored or reopened. Reapers recount it until it is final.
+// BulkOutcomes counts what became of the jobs of a bulk retry. Reapers recount it until it is final. The jobs of a retry are:
+//
+//   - those that it restored or reopened;
+//   - the steps that waited for them (tree.After); and
+//   - all jobs that are added after the restore, in any round and at any depth, to one of these or to a finalizer above them.
+//
+// Each counts once, however many attempts and rounds it takes, and whether or not its queue keeps history. A finalizer that stayed
+// live above the restored jobs is in Live while workers can advance it, and in Died if it dies, but never in Completed or Cancelled.
+// Other jobs that were live at the restore do not count, nor do their children. If a later bulk retry restores jobs below the same
+// finalizer, the rounds after that are its own.
+//
+// For example, a finalizer adds pages of 100 jobs, and 40 jobs of the third page die. A retry restores them, and seven more pages
+// follow. If all goes well, Completed is 740.
+//
 // Fields:
 //
-//   - Completed, Died, Cancelled, Live (int64): these add up to the jobs restored so far and the steps that waited for
-//     them (tree.After). Died includes those that have been retried or deleted since. A finalizer that stayed live above them counts
-//     as live once it can run, and then only if it dies.
+//   - Completed, Died, Cancelled, Live (int64): the jobs by outcome. Died includes those that their parent tolerates, and those that
+//     have been retried or deleted since.
 //   - Held (int64): live jobs on hold, and those that wait in a tree of steps with a held job.
 //   - Stalled (int64): live finalizers and steps, not on hold, that wait in a stalled tree.
 //   - Awaiting (int64): other live jobs that cannot end before a signal, such as an approval.
 //   - Signals (string): names the first few of these signals and their steps, for people.
-//   - Final (bool): the operation and all these jobs have ended. Otherwise the counts are provisional.
+//   - Final (bool): the operation and all these jobs have ended, and the finalizers above them have ended or are in stalled trees.
+//     Otherwise the counts are provisional.
 //   - CountedAt (time.Time): when they were counted.
 type BulkOutcomes = bulk.Outcomes
 

@@ -37,7 +37,7 @@ func unusedTables() map[string]string {
 		"kind_aliases":   "a worker adds a row only for an alias that has none",
 		"kind_secrets":   "one row for each name that a file of kinds lists as a secret",
 		"completions":    "a worker deletes its rows when it reads them, and those of workers that are gone",
-		"bulk_children":  "a canary deletes the rows that it has counted, and the rest go with its bulk operation",
+		"bulk_children":  "a bulk step deletes the rows that it has counted, and the rest go when the outcomes are final",
 		"expected_logs":  "a reaper deletes a row when its log has arrived or its job is gone",
 		"period_changes": "a transaction deletes its rows when it commits",
 		"need_steps":     "its rows are deleted with their row of period_runs",

@@ -98,6 +98,8 @@ func TestABulkRetryFollowsTheStepsThatItUnblocks(t *testing.T) { //nolint:tparal
 		require.Equal(t, store.BulkOutcomes{Live: 2, Held: 2}, count(second))
 		k.MustCancel(ids[1], store.ScopeJob)
 		k.RequireState(tree.Cancelled, ids[2])
+		require.Equal(t, store.BulkOutcomes{Cancelled: 2}, count(second), "the root may yet add a round")
+		k.MustCancel(ids[0], store.ScopeTree)
 		require.Equal(t, store.BulkOutcomes{Cancelled: 2, Final: true}, count(second))
 	})
 }

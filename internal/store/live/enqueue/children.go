@@ -115,28 +115,28 @@ func keyedChildren(batch ...*insertion) []member {
 	return members(batch, func(m member) bool { return m.Parent < 0 && m.ChildKey != "" })
 }
 
-// assignToBulkSQL assigns new jobs ($2) to their parent's bulk operation ($1) and records their number, if the operation's
-// canary or stop condition is still active. It only reads the operation's row, because a transaction that has locked a
-// job must not wait for it. It uses bulks_pkey and jobs_pkey; the jobs were inserted by this transaction.
-//
-// Jobs of a fair queue (queues_pkey) are also assigned, because the operation is their share, unless its outcomes would then
-// count them as restored (bulk_outcomes_pkey).
-const assignToBulkSQL = `WITH watching AS MATERIALIZED (
-		SELECT FROM {s}.bulks b WHERE b.id = $1::bigint
-			AND b.finished_at IS NULL AND (b.stop_share IS NOT NULL OR b.canary_trees IS NOT NULL AND NOT b.canary_passed)
-	), assigned AS (
-		UPDATE {s}.jobs j SET bulk_id = $1::bigint, judged = EXISTS (SELECT FROM watching)
-		WHERE id = ANY ($2::bigint[]) AND (EXISTS (SELECT FROM watching) OR (SELECT q.fair FROM {s}.queues q WHERE q.name = j.queue)
-			AND j.created_at >= (SELECT o.created_before FROM {s}.bulk_outcomes o WHERE o.bulk_id = $1::bigint))
-		RETURNING id, judged
-	)
-	INSERT INTO {s}.bulk_children (bulk_id, first_id, jobs)
-	SELECT $1::bigint, min(id), count(*) FROM assigned WHERE judged HAVING count(*) > 0`
+// parentBulk is the bulk retry that counts the new children of a row of jobs, or 0. A job that a retry has restored, released or gained
+// has its bulk_id. A finalizer that stayed live above such a job has none, although its next round is the retry's doing too, so it is looked
+// up (bulk_finalizers_job). If a canary has stopped and a second retry goes on with the same tree, the later one gets the children.
+const parentBulk = `greatest(0, bulk_id, CASE WHEN round > 0 THEN (
+		SELECT f.bulk_id FROM {s}.bulk_finalizers f WHERE f.job_id = id ORDER BY f.bulk_id DESC LIMIT 1) END)`
 
-// assignToBulk makes a bulk operation's canary and stop condition count the new children of a job that it restored.
+// assignToBulkSQL assigns new jobs ($2) to a bulk retry ($1) and records their number, because those that complete may leave no
+// history. They are judged while its canary or stop condition is active. It only reads the operation's rows, because a transaction
+// that has locked a job must not wait for them. It uses the primary keys; the jobs were inserted by this transaction.
+const assignToBulkSQL = `WITH retry AS MATERIALIZED (
+		SELECT b.finished_at IS NULL AND (b.stop_share IS NOT NULL OR b.canary_trees IS NOT NULL AND NOT b.canary_passed) AS judges
+		FROM {s}.bulks b WHERE b.id = $1::bigint AND (SELECT final FROM {s}.bulk_outcomes WHERE bulk_id = $1::bigint) IS NOT TRUE
+	), assigned AS (
+		UPDATE {s}.jobs SET bulk_id = $1::bigint, judged = (SELECT judges FROM retry)
+		WHERE id = ANY ($2::bigint[]) AND EXISTS (SELECT FROM retry) RETURNING id
+	)
+	INSERT INTO {s}.bulk_children (bulk_id, first_id, jobs) SELECT $1::bigint, min(id), count(*) FROM assigned HAVING count(*) > 0`
+
+// assignToBulk queues the statement that makes new jobs count for the outcomes, canary and stop condition of their parent's bulk retry.
 func assignToBulk(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, in *insertion) error {
 	if in.link.bulk == 0 || in.refused() {
 		return nil
 	}
-	return db.ExecTx(ctx, tx, assignToBulkSQL, in.link.bulk, in.ids) // no row has the id of a skipped spec
+	return pgdb.Queue(ctx, tx, db.SQL(assignToBulkSQL), []any{in.link.bulk, in.ids}, pgdb.DiscardRows) // no row has the id of a skipped spec
 }

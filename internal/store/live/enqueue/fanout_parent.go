@@ -93,7 +93,7 @@ func (p *parentJob) result(woken []string) *FanOutResult {
 // lockParentsText locks and reads the jobs whose fences are valid, using jobs_pkey. worker_id + 0 rules out jobs_running.
 func lockParentsText(lock string) string {
 	return `SELECT u.n, p.* FROM unnest($1::bigint[], $2::bigint[]) WITH ORDINALITY AS u(job, seq, n) CROSS JOIN LATERAL (
-	SELECT root_id, round + 1, hold_below, coalesce(bulk_id, 0), queue, coalesce(group_key, ''), coalesce(limit_key, ''),
+	SELECT root_id, round + 1, hold_below, ` + parentBulk + `, queue, coalesce(group_key, ''), coalesce(limit_key, ''),
 		closing IS NOT NULL OR effect IS NOT NULL, attempt >= max_attempts, coalesce(skipped_hash, 0), ` + inheritedColumns + `
 	FROM {s}.jobs WHERE id = u.job AND claim_seq = u.seq AND worker_id + 0 = $3::bigint ` + lock + `) AS p`
 }

@@ -276,5 +276,4 @@ func TestChildrenOfRetriedJobsStayInTheRetrysShare(t *testing.T) {
 	w.MustInsert(jobsOf("new", 20)...)
 	require.Equal(t, 10, count(w.fill(20))["new"])
 	require.Zero(t, w.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE judged`))
-	require.Zero(t, w.QueryInt(`SELECT count(*) FROM coppice.bulk_children`))
 }

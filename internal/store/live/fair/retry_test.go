@@ -12,7 +12,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestOutcomesOfARetryOmitNewChildren(t *testing.T) {
+func TestOutcomesOfARetryIncludeNewChildren(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for _, fairAtStart := range []bool{true, false} {
@@ -28,23 +28,22 @@ func TestOutcomesOfARetryOmitNewChildren(t *testing.T) {
 		w.Kill(w.id, w.queue, 1)
 		b, err := bulk.CountOutcomes(t.Context(), w.db, id)
 		require.NoError(t, err)
-		require.Equal(t, []int64{2, 1, 0}, []int64{b.Outcomes.Completed, b.Outcomes.Live, b.Outcomes.Died}, "completed, live, died")
-		require.Zero(t, b.Died)
+		require.Equal(t, []int64{2, 5, 1}, []int64{b.Outcomes.Completed, b.Outcomes.Live, b.Outcomes.Died}, "completed, live, died")
+		require.EqualValues(t, 1, b.Died)
 	}
 }
 
 // One new child dies, which terminates its siblings and the restored parent.
-func TestRetryCountsDeadChildrenOnlyWhileItMonitors(t *testing.T) {
+func TestRetryCountsDeadChildrenWhetherOrNotItMonitors(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		canary *bulk.Canary
 		stop   *bulk.Stop
-		want   int64
 	}{
-		"unmonitored":     {want: 1},
-		"during a canary": {canary: &bulk.Canary{Trees: 1}, want: 4},
-		"after its end":   {stop: &bulk.Stop{}, want: 1},
+		"unmonitored":     {},
+		"during a canary": {canary: &bulk.Canary{Trees: 1}},
+		"after its end":   {stop: &bulk.Stop{}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -62,7 +61,7 @@ func TestRetryCountsDeadChildrenOnlyWhileItMonitors(t *testing.T) {
 			require.Equal(t, 4, w.QueryInt(`SELECT count(*) FROM coppice.dead_jobs WHERE root_id = $1`, parent.ID))
 			b, err := bulk.Get(t.Context(), w.db, id)
 			require.NoError(t, err)
-			require.Equal(t, tc.want, b.Died)
+			require.EqualValues(t, 4, b.Died)
 		})
 	}
 }

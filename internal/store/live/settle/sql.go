@@ -247,13 +247,6 @@ func (c completeVariants) choose(batch []*Outcome) string {
 	return c.standalone
 }
 
-// deadBulkID returns the bulk_id that a job has as a dead letter. An unmonitored new child of a restored job has one only as its share
-// of a fair queue, and must not count among that retry's deaths. It uses bulk_outcomes_pkey.
-func deadBulkID(row string) string {
-	return `CASE WHEN bulk_id IS NULL OR judged OR (created_at >= (
-		SELECT o.created_before FROM {s}.bulk_outcomes o WHERE o.bulk_id = ` + row + `.bulk_id)) IS NOT TRUE THEN bulk_id END`
-}
-
 // deadLetterSQL moves jobs to the dead-letter queue with the last attempt's error. Jobs that were asked to stop are
 // left to stopSQL. A once-only effect in flight overrides any other reason.
 var deadLetterSQL = sync.OnceValue(func() string {
@@ -266,7 +259,7 @@ var deadLetterSQL = sync.OnceValue(func() string {
 ), dead_lettered AS (
 	INSERT INTO {s}.dead_jobs (` + jobsql.JobColumns + `, worker_id, app_version, state, dedup_key, dropped_key, reason, error, fingerprint)
 	SELECT ` + jobsql.JobColumnsWith(map[string]string{
-		"attempt": `p.attempt - (p.new_outcome = 'put_off')::integer`, "bulk_id": deadBulkID("p"),
+		"attempt": `p.attempt - (p.new_outcome = 'put_off')::integer`,
 	}) + `,
 		worker_id, app_version, final_state, NULL, dedup_key, new_reason, new_error, new_fingerprint
 	FROM removed p

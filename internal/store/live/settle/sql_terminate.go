@@ -83,7 +83,7 @@ const keepsHistory = `CASE WHEN keep_ms IS NULL
 		THEN NOT EXISTS (SELECT FROM {s}.queues q WHERE q.name = g.queue AND q.history_retention <= interval '0') ELSE keep_ms > 0 END`
 
 // TerminateSQL is the CTEs that move the rows of a CTE named removed to their destination: cancelled jobs to the history,
-// if it is kept for them, and others to the dead-letter queue. Besides a job's columns, removed has judged, final_state, failed_at,
+// if it is kept for them, and others to the dead-letter queue. Besides a job's columns, removed has final_state, failed_at,
 // app_version, and the term_outcome, term_actor and term_reason of the termination that ended it, either its own or its parent's. The
 // parents that remain are updated as in a settle, and live_parents.queue names the queues to wake.
 var TerminateSQL = `archived AS (
@@ -95,7 +95,7 @@ var TerminateSQL = `archived AS (
 ), dead_lettered AS (
 	INSERT INTO {s}.dead_jobs (` + jobsql.JobColumns + `, worker_id, app_version, state, dedup_key, dropped_key,
 		reason, error, fingerprint, failed_at)
-	SELECT ` + strings.NewReplacer("closing_by", "term_actor", "bulk_id", deadBulkID("removed")).Replace(jobsql.JobColumns) + `,
+	SELECT ` + strings.ReplaceAll(jobsql.JobColumns, "closing_by", "term_actor") + `,
 		worker_id, app_version, final_state, NULL, dedup_key, term_outcome, term_error, ` + terminationFingerprintSQL + `, failed_at
 	FROM removed CROSS JOIN LATERAL (SELECT ` + terminationErrorSQL + ` AS term_error OFFSET 0) e WHERE final_state = 'dead'
 ), stored_results AS (

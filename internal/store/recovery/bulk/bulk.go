@@ -81,15 +81,15 @@ type Spec struct {
 type Canary struct {
 	Trees int // 1 to MaxCanaryTrees; with Only, dead letters, plus any that a finalizer would otherwise run without
 	// Share is the fraction of the trees that must succeed, above 0 and at most 1; zero means all. A tree succeeds if
-	// every restored job completes, along with its new children and the finalizers that it unblocks.
+	// every restored job completes, along with the finalizers that it unblocks and all jobs that either adds.
 	Share float64
 	// Within is the time allowed, from the restore of the last tree. It ranges from MinCanaryWithin to MaxCanaryWithin;
 	// zero means DefaultCanaryWithin.
 	Within time.Duration
 }
 
-// Stop stops a retry when, of the restored jobs that have ended, more than Share died again. New descendants of
-// restored jobs are counted too.
+// Stop stops a retry when, of the restored jobs that have ended, more than Share died again. The jobs that they
+// and the finalizers above them add are counted too.
 type Stop struct {
 	Share float64 // at least 0 and less than 1; 0 tolerates no deaths
 	After int     // jobs that must end before Share applies; 0: DefaultStopAfter
@@ -217,7 +217,7 @@ type Bulk struct {
 	Resumed int64 // finalizers unblocked by a delete
 	Refused int64 // entries that could not be restored or deleted
 	Failed  int64 // entries whose trees the database rejected
-	Died    int64 // restored jobs and monitored new children that died; may lag by seconds; a read adds at most 100,000
+	Died    int64 // jobs of a retry that died; may lag by seconds; a read adds at most 100,000
 	Sums    Sums
 	// RefusedBy counts refusals by reason. Refusals and Failures list only the first few.
 	RefusedBy map[deadletter.RefusedBecause]int64

@@ -51,7 +51,7 @@ func TestStopConditionCountsChildrenOfRestoredJobs(t *testing.T) {
 	require.Contains(t, got.Why, "3 of 5 finished jobs")
 
 	fanOutNext(k, w, "grandchildren", 1, "late")
-	require.Zero(t, k.QueryInt(`SELECT count(bulk_id) FROM coppice.jobs WHERE queue = 'late'`), "nothing is monitored after the stop")
+	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE queue = 'late' AND judged`), "nothing is monitored after the stop")
 }
 
 func TestCanaryFailsWhenChildAddedToRestoredJobDies(t *testing.T) {

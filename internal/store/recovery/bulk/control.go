@@ -130,7 +130,7 @@ func startBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p Spec, by jobsql.By
 		err = deadletter.SaveComparison(ctx, db, pgdb.PgxTx(tx), id, p.Options)
 	}
 	if err == nil && p.Kind == KindRetry {
-		_, err = tx.Exec(ctx, db.SQL(trackOutcomesSQL), int64(id), p.Canary != nil || p.Stop != nil)
+		_, err = tx.Exec(ctx, db.SQL(trackOutcomesSQL), int64(id))
 	}
 	return id, err
 }
@@ -152,14 +152,14 @@ func Resume(ctx context.Context, db *pgdb.DB, id ID, by jobsql.By) (bool, error)
 // Cancel ends a bulk operation without undoing its work. It returns false and changes nothing if the operation has
 // already ended. Errors and locks: as Pause.
 func Cancel(ctx context.Context, db *pgdb.DB, id ID, by jobsql.By) (bool, error) {
-	// The sums column also holds the stepState, which may be large. Only the keys of Sums are kept.
+	// The sums column also holds the stepState, which may be large. Only the keys of Sums and the number of children are kept.
 	keep, err := json.Marshal(Sums{})
 	if err != nil {
 		return false, fmt.Errorf("bulk_cancel %d: %w", id, err)
 	}
 	return setBulkState(ctx, db, id, by, "bulk_cancel", `state = 'cancelled', finished_at = clock_timestamp(), filter = `+deadletter.UnguardedFilter+`,
 		options = `+deadletter.UnguardedOptions+`,
-		sums = (SELECT coalesce(json_object_agg(key, value), '{}') FROM json_each(sums) WHERE $6::text::jsonb ? key)`,
+		sums = (SELECT coalesce(json_object_agg(key, value), '{}') FROM json_each(sums) WHERE $6::text::jsonb ? key OR key = 'children')`,
 		`finished_at IS NULL`, string(keep))
 }
 

@@ -15,7 +15,7 @@ func TestCancelBulkClearsProgressStateAndKeepsTotals(t *testing.T) {
 	ids := k.InsertDeadTree(k.Worker(), 1)
 	for before, after := range map[string]string{
 		`{}`: `{}`,
-		`{"waiting": 2, "along": 3, "children": 4, "later": [{"root": 1}], "turn": {}}`: `{"waiting": 2, "along": 3}`,
+		`{"waiting": 2, "along": 3, "children": 4, "later": [{"root": 1}], "turn": {}}`: `{"waiting": 2, "along": 3, "children": 4}`,
 	} {
 		id := k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, IDs: ids}).ID
 		k.Exec(`UPDATE coppice.bulks SET sums = $2::text::json WHERE id = $1`, int64(id), before)

@@ -69,7 +69,7 @@ func checkStopCondition(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow)
 	b.State = StateStopped
 	b.Why = fmt.Sprintf("%d of %d finished jobs died again after the retry; the limit is %.6g%%", died, ended, b.Stop.Share*100)
 	if b.carried.Children > 0 {
-		b.Why += "; new children of restored jobs are counted too"
+		b.Why += "; new children of restored jobs are counted too, as are later rounds"
 	}
 	return true, nil
 }
@@ -113,7 +113,7 @@ func extendCanary(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, b *bulkRow, resu
 
 // canarySQL returns the canary trees that have passed, those that have failed, and one that is still live. A tree that
 // failed earlier ($5) stays failed. Otherwise it passes when:
-//   - none of its restored jobs is live or dead;
+//   - none of the jobs that the retry has restored or gained in it is live or dead;
 //   - nothing but this operation has restored, deleted or cancelled any of its jobs since the start; and
 //   - no restored job has cancelled itself, as the history or the audit log shows. The history is read once per tree, and not for
 //     trees that passed earlier ($4).

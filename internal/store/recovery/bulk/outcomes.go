@@ -10,9 +10,8 @@ import (
 	"github.com/coppicehq/coppice/internal/store/schedule"
 )
 
-// Outcomes counts what became of the jobs that a bulk retry restored or reopened, and of the steps that waited for them.
-// The first four fields add up to their number at CountedAt. A finalizer that stayed live above them counts while it can run, and
-// if it dies.
+// Outcomes counts what became of the jobs of a bulk retry, which dlq.BulkOutcomes defines. They are the jobs that have its bulk_id,
+// and the stop condition and the canary read the same column.
 type Outcomes struct {
 	Completed int64  `json:"completed"`
 	Died      int64  `json:"died"` // died again, even if they have been retried or deleted since
@@ -36,11 +35,14 @@ const (
 	outcomesColumn = `(SELECT (to_jsonb(o) - CASE WHEN o.awaiting_at = o.counted_at THEN '{}' ELSE ARRAY['awaiting', 'signals'] END)::json
 		FROM {s}.bulk_outcomes o WHERE o.bulk_id = b.id AND o.counted_at IS NOT NULL)`
 
-	// trackOutcomesSQL makes reapers count the outcomes of a new retry. The new children of a monitored job ($2), and those in
-	// a fair queue, get its bulk_id, and are distinguished by their age. That errs in one case: a job that is inserted after the
-	// operation began, dies, and is restored with its tree is mistaken for a new child, and counts as completed.
-	trackOutcomesSQL = `INSERT INTO {s}.bulk_outcomes (bulk_id, created_before)
-		VALUES ($1::bigint, CASE WHEN $2::boolean OR EXISTS (SELECT FROM {s}.queues WHERE fair) THEN now() ELSE 'infinity' END)`
+	// trackOutcomesSQL makes reapers count the outcomes of a new retry. The trigger tally_bulk_deaths and older releases leave out the
+	// jobs that are newer than created_before.
+	trackOutcomesSQL = `INSERT INTO {s}.bulk_outcomes (bulk_id, created_before) VALUES ($1::bigint, 'infinity')`
+
+	// totalJobs is how many jobs have been given to the retry b with the outcomes o. Fan-outs record theirs in bulk_children, and a step
+	// moves those numbers to sums in one transaction, so every snapshot sees each of them once.
+	totalJobs = `b.jobs + coalesce((b.sums ->> 'reopened')::bigint, 0) + o.followed + coalesce((b.sums ->> 'children')::bigint, 0)
+		+ (SELECT coalesce(sum(jobs), 0)::bigint FROM {s}.bulk_children WHERE bulk_id = b.id)`
 
 	// onHold is true if job j is held, or waits in a tree that has both blocked steps and a held job. Otherwise a wait would not
 	// end while a dependency is held.
@@ -54,10 +56,10 @@ const (
 	// Cancelled jobs without history are in the audit log. The deaths of finalizers that stayed live are found by dead_jobs_failed.
 	// No trigger records their removal, so the stored number of deaths is a lower bound.
 	countOutcomesSQL = `WITH tracked AS MATERIALIZED (
-			SELECT o.*, b.started_at, b.finished_at, b.jobs + coalesce((b.sums ->> 'reopened')::bigint, 0) + o.followed AS restored
+			SELECT o.*, b.started_at, b.finished_at, ` + totalJobs + ` AS total
 			FROM {s}.bulk_outcomes o JOIN {s}.bulks b ON b.id = o.bulk_id WHERE o.bulk_id = $1::bigint AND NOT o.final
 		), ` + awaitingSQL + `, counted AS MATERIALIZED (
-			SELECT t.*, j.*, (SELECT count(*) FROM {s}.dead_jobs d WHERE d.bulk_id = $1::bigint AND d.created_at < t.created_before)
+			SELECT t.*, j.*, (SELECT count(*) FROM {s}.dead_jobs d WHERE d.bulk_id = $1::bigint)
 				+ (SELECT coalesce(sum(jobs), 0)::bigint FROM {s}.bulk_deaths WHERE bulk_id = $1::bigint) AS now_died,
 				(SELECT count(*) FROM {s}.dead_jobs d WHERE ` + followsFinalizers + ` AND d.failed_at >= t.started_at
 					AND ` + isDeadFinalizer + `) AS finalizers_died
@@ -69,25 +71,27 @@ const (
 					count(*) FILTER (WHERE NOT j.on_hold AND j.id IN (SELECT id FROM awaiting)
 						AND j.root_id NOT IN (SELECT root_id FROM {s}.jobs WHERE ` + jobsql.Stalled + `)) AS now_awaiting
 				FROM (SELECT id, root_id, state, ` + onHold + ` AS on_hold, true AS own FROM {s}.jobs j
-					WHERE j.bulk_id = $1::bigint AND j.created_at < t.created_before
+					WHERE j.bulk_id = $1::bigint
 					UNION ALL SELECT id, root_id, state, ` + onHold + `, false ` + fromLiveFinalizers + ` OFFSET 0) j) j
 		)
-		SELECT restored - now_live - now_died, greatest(died, now_died + finalizers_died),
-			CASE WHEN restored - now_live - now_died = completed + cancelled THEN cancelled ELSE greatest(cancelled, (
+		SELECT total - now_live - now_died, greatest(died, now_died + finalizers_died),
+			CASE WHEN total - now_live - now_died = completed + cancelled THEN cancelled ELSE greatest(cancelled, (
 				SELECT count(*) FROM {s}.history h WHERE h.finished_at >= c.started_at AND h.bulk_id = $1::bigint AND h.state = 'cancelled'
-					AND h.created_at < c.created_before AND NOT EXISTS (SELECT FROM {s}.audit a
+					AND NOT EXISTS (SELECT FROM {s}.audit a
 						WHERE a.root_id = h.root_id AND a.action = 'skip_superseded' AND a.at = h.finished_at)) + (
 				SELECT count(*) FROM {s}.audit a WHERE a.at >= c.started_at AND CASE WHEN a.action = 'discard' THEN
-					(a.detail ->> 'bulk')::bigint = $1::bigint AND (a.detail ->> 'created_at')::timestamptz < c.created_before END)) END,
-			all_live, now_held, now_stalled, finished_at IS NOT NULL AND all_live = 0, statement_timestamp(), now_awaiting, steps.*
+					(a.detail ->> 'bulk')::bigint = $1::bigint END)) END,
+			CASE WHEN all_live > 0 THEN all_live ELSE (` + countBusyTrees + `) END, now_held, now_stalled,
+			finished_at IS NOT NULL AND all_live = 0 AND NOT EXISTS (SELECT ` + fromOpenFinalizers + `), statement_timestamp(), now_awaiting, steps.*
 		FROM counted c, (SELECT ` + awaitedColumns + ` FROM (SELECT DISTINCT step, name FROM awaiting) a) steps`
 
 	// saveOutcomesSQL stores the counts (bulk_outcomes_pkey), unless they are final or newer ones were stored meanwhile. The
-	// next count is due after twenty times as long as this one took, and later if nothing has changed for a while.
+	// next count is due after twenty times as long as this one took, and later if nothing has changed for a while. A retry that an
+	// older release started may have a finite created_before, which would hide the removal of its dead children.
 	saveOutcomesSQL = `WITH saved AS (
 			UPDATE {s}.bulk_outcomes o SET completed = $2::bigint, died = $3::bigint, cancelled = $4::bigint, live = $5::bigint,
 				held = $6::bigint, stalled = $7::bigint, final = $8::boolean, counted_at = $9::timestamptz,
-				awaiting = $10::bigint, signals = $11::text, awaiting_at = $9::timestamptz,
+				awaiting = $10::bigint, signals = $11::text, awaiting_at = $9::timestamptz, created_before = 'infinity',
 				(changed_at, due_at) = (
 					SELECT at, now() + greatest(20 * (now() - $9::timestamptz), least((now() - at) / 10, interval '5 minutes'))
 					FROM (SELECT CASE WHEN (o.completed, o.died, o.live, o.held) = ($2::bigint, $3::bigint, $5::bigint, $6::bigint)
@@ -97,6 +101,8 @@ const (
 			RETURNING o.final
 		), finalizers AS (
 			DELETE FROM {s}.bulk_finalizers WHERE bulk_id = $1::bigint AND (SELECT final FROM saved)
+		), children AS (
+			DELETE FROM {s}.bulk_children WHERE bulk_id = $1::bigint AND (SELECT final FROM saved)
 		)
 		DELETE FROM {s}.bulk_deaths WHERE bulk_id = $1::bigint AND (SELECT final FROM saved)`
 

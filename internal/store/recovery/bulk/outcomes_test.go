@@ -89,7 +89,7 @@ func TestBulkRetryReportsOutcomes(t *testing.T) { //nolint:tparallel // the subt
 		require.Equal(t, store.BulkOutcomes{Completed: 1, Died: 1, Final: true}, count(id))
 	})
 
-	t.Run("new children are not counted, and a stalled finalizer ends the wait", func(t *testing.T) {
+	t.Run("new children are counted, and a stalled finalizer ends the wait", func(t *testing.T) {
 		k.MustInsert(storetest.Tasks(1, tree.Queue("b"))...)
 		k.Kill(w, "b", 1)
 		k.MustInsert(storetest.Tasks(1, tree.Queue("b"))...)
@@ -101,9 +101,9 @@ func TestBulkRetryReportsOutcomes(t *testing.T) { //nolint:tparallel // the subt
 		_, err := k.FanOut(t.Context(), w, k.MustClaim(w, "b", 1)[0].Fence, k.MustFanOut(storetest.Tasks(3, tree.Queue("c"))...))
 		require.NoError(t, err)
 		require.Equal(t, 4, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE bulk_id = $1`, int64(id)))
-		require.Equal(t, store.BulkOutcomes{Live: 1}, count(id))
+		require.Equal(t, store.BulkOutcomes{Live: 4}, count(id))
 		k.Kill(w, "c", 3)
 		require.NoError(t, storetest.ErrorOf(k.CancelBulk(t.Context(), id, storetest.Actor())))
-		require.Equal(t, store.BulkOutcomes{Live: 1, Stalled: 1}, withoutTime(bulk.WaitOutcomes(t.Context(), db, id, nil)))
+		require.Equal(t, store.BulkOutcomes{Died: 3, Live: 1, Stalled: 1}, withoutTime(bulk.WaitOutcomes(t.Context(), db, id, nil)))
 	})
 }

@@ -35,7 +35,7 @@ type bulkRow struct {
 }
 
 // stepState is the state, besides the cursor, that is passed between steps. It is stored in the sums column and cleared
-// when the operation ends. Release 0.1.0 reads and writes the same JSON keys.
+// when the operation ends, except for Children. Release 0.1.0 reads and writes the same JSON keys.
 type stepState struct {
 	// DetachedTrees lists trees detached from the filter's tree that still had dead letters, which may yet be processed.
 	DetachedTrees []int64 `json:"apart,omitempty"`
@@ -56,7 +56,7 @@ type stepState struct {
 	CanaryAncestors []int64 `json:"above,omitempty"`
 	// CanaryIsAll means that the canary has taken the last entry, so the operation is done when it passes.
 	CanaryIsAll bool `json:"canary_is_all,omitempty"`
-	// Children counts the jobs that were added below restored ones, and are monitored with them.
+	// Children counts the jobs that the retry has gained, except those that are still in bulk_children.
 	Children int64 `json:"children,omitempty"`
 	// LimitRefusals lists recent entries refused with RefusedOften. The refusal is withdrawn if another entry restores the
 	// tree.
@@ -283,7 +283,7 @@ func saveBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, oldState 
 		action = "bulk_" + string(b.State)
 	}
 	if b.State.Ended() {
-		b.carried = stepState{}
+		b.carried = stepState{Children: b.carried.Children}
 	}
 	refusedBy, refusals, failures, err := b.encodeLists()
 	if err != nil {

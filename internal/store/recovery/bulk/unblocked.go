@@ -37,14 +37,14 @@ const followSQL = `WITH RECURSIVE steps AS (
 		UNION
 		SELECT c.id FROM steps s CROSS JOIN LATERAL (SELECT id FROM {s}.jobs WHERE ` + jobsql.BlockedBelow + `s.id OFFSET 0) c
 	), locked AS MATERIALIZED (
-		SELECT id, bulk_id, created_at FROM {s}.jobs WHERE id = ANY (ARRAY(SELECT id FROM steps) || $3::bigint[])
-			AND bulk_id IS DISTINCT FROM $1::bigint AND created_at < (SELECT created_before FROM {s}.bulk_outcomes WHERE bulk_id = $1::bigint)
+		SELECT id, bulk_id FROM {s}.jobs WHERE id = ANY (ARRAY(SELECT id FROM steps) || $3::bigint[])
+			AND bulk_id IS DISTINCT FROM $1::bigint AND EXISTS (SELECT FROM {s}.bulk_outcomes WHERE bulk_id = $1::bigint)
 		ORDER BY id FOR UPDATE
 	), assigned AS (
 		UPDATE {s}.jobs SET bulk_id = $1::bigint, judged = false WHERE id = ANY (ARRAY(SELECT id FROM locked))
 	)
 	UPDATE {s}.bulk_outcomes o SET followed = o.followed + (
-		SELECT count(l.id) FILTER (WHERE o.bulk_id = $1::bigint) - count(*) FILTER (WHERE l.bulk_id = o.bulk_id AND l.created_at < o.created_before)
+		SELECT count(l.id) FILTER (WHERE o.bulk_id = $1::bigint) - count(*) FILTER (WHERE l.bulk_id = o.bulk_id)
 		FROM locked l)
 	WHERE o.bulk_id = ANY (ARRAY(SELECT bulk_id FROM locked UNION SELECT $1::bigint FROM locked))`
 
@@ -104,7 +104,8 @@ func followDependents(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, b *bulkRow, 
 }
 
 // A retry also follows the finalizers that stayed live above its jobs. They do not get its bulk_id, because they may wait for
-// other children for any length of time, and because the outcomes do not count those that complete.
+// other children for any length of time, and because the outcomes do not count those that complete. The children that they
+// add from then on do get it, from package enqueue.
 const (
 	// followFinalizersSQL records the jobs $2 and their ancestors for bulk operation $1. It uses the primary keys, and locks no job.
 	followFinalizersSQL = `WITH RECURSIVE path AS (
@@ -121,10 +122,30 @@ const (
 	fromLiveFinalizers = `FROM {s}.bulk_finalizers f CROSS JOIN LATERAL (
 			SELECT id, root_id, queue, kind, state, held, bulk_id, started_at FROM {s}.jobs WHERE id = f.job_id OFFSET 0) j
 		WHERE f.bulk_id = $1::bigint AND j.bulk_id IS DISTINCT FROM $1::bigint
-			AND (j.state = 'running' OR j.started_at >= f.restored_at OR j.state = 'ready' AND NOT j.held
-				AND (SELECT paused_at FROM {s}.queues WHERE name = j.queue) IS NULL
-				AND EXISTS (SELECT FROM {s}.workers w WHERE w.expires_at > now()
-					AND (j.queue = ANY (w.queues) AND j.kind = ANY (w.finalizes) OR j.id <> j.root_id AND j.` + jobsql.IsGroup + `)))`
+			AND (j.state = 'running' OR j.started_at >= f.restored_at OR j.state = 'ready' AND ` + isServedFinalizer + `)`
+
+	// isServedFinalizer is true if a worker would run the finalizer j once it is ready.
+	isServedFinalizer = `NOT j.held AND (SELECT paused_at FROM {s}.queues WHERE name = j.queue) IS NULL
+		AND EXISTS (SELECT FROM {s}.workers w WHERE w.expires_at > now()
+			AND (j.queue = ANY (w.queues) AND j.kind = ANY (w.finalizes) OR j.id <> j.root_id AND j.` + jobsql.IsGroup + `))`
+
+	// fromOpenFinalizers selects the live finalizers j that operation $1 follows and that may yet add jobs. One may lack a worker during a
+	// restart, and add its next round afterwards, so the outcomes are not final. A group adds none, a stalled tree needs another retry,
+	// and a later retry gets the jobs itself. It uses the primary keys, bulk_finalizers_job and jobs_stalled.
+	fromOpenFinalizers = `FROM {s}.bulk_finalizers f CROSS JOIN LATERAL (
+			SELECT id, root_id, queue, kind, held FROM {s}.jobs WHERE id = f.job_id AND closing IS NULL OFFSET 0) j
+		WHERE f.bulk_id = $1::bigint AND NOT j.` + jobsql.IsGroup + `
+			AND (SELECT true FROM {s}.bulk_finalizers later WHERE later.job_id = j.id AND later.bulk_id > $1::bigint LIMIT 1) IS NULL
+			AND j.root_id NOT IN (SELECT root_id FROM {s}.jobs WHERE ` + jobsql.Stalled + `)`
+
+	// countBusyTrees counts the trees in which such a finalizer has a worker, and another job is in progress (jobs_tree). After an outage,
+	// half of a page may be dead while the other half is still backing off. A wait that ended with the restored half would miss the next page.
+	countBusyTrees = `SELECT count(*) FROM (SELECT DISTINCT j.root_id ` + fromOpenFinalizers + ` AND ` + isServedFinalizer + ` OFFSET 0) t
+		WHERE (SELECT true FROM {s}.jobs c
+		WHERE c.root_id = t.root_id AND c.parent_id IS NOT NULL AND (c.state IN ('ready', 'running') OR c.state = 'scheduled' AND c.attempt > 0)
+			AND NOT c.held AND (SELECT paused_at FROM {s}.queues WHERE name = c.queue) IS NULL
+			AND EXISTS (SELECT FROM {s}.workers w WHERE w.expires_at > now() AND c.queue = ANY (w.queues)
+				AND c.kind = ANY (CASE WHEN c.round = 0 THEN w.kinds ELSE w.finalizes END)) LIMIT 1)`
 
 	// isDeadFinalizer is true of a dead letter d that operation $1 follows, and that has run since the restore. One that only died
 	// with its child does not count. It uses bulk_finalizers_pkey.

@@ -45,8 +45,7 @@ WITH b AS (
 	skip_on_timeout, tree_limit, tree_level, checkpoint, round_checkpoint, steps, args, worker_id, app_version, state, dedup_key, dropped_key,
 		reason, error, fingerprint, failed_at)
 	SELECT id, root_id, parent_id, claim_seq, run_at, created_at, started_at, age_from, stalled_at,
-	deadline_at, seal_by, timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, keep_ms, CASE WHEN bulk_id IS NULL OR judged OR (created_at >= (
-		SELECT o.created_before FROM "coppice".bulk_outcomes o WHERE o.bulk_id = removed.bulk_id)) IS NOT TRUE THEN bulk_id END,
+	deadline_at, seal_by, timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, keep_ms, bulk_id,
 	pending, completed, dead, cancelled, removed, attempt, max_attempts, lost, snoozes, round, parent_round, restores,
 	tolerate_count, tolerate_ratio, backoff_factor, backoff_jitter, progress, priority, sealed, held,
 	hold_below, queue, kind, on_dead, on_lost, closing, term_actor, closing_why, child_key, group_key, limit_key, effect, tags, meta,
