@@ -34,8 +34,9 @@ func jobSearch(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "search [TERM...]",
 		Short: "Search live, dead and finished jobs",
-		Long: `Search live, dead, dismissed and finished jobs, newest first. A search runs until it has a full page
-or has examined all jobs, and prints how to continue if older ones remain.
+		Long: `Search live, dead, dismissed and finished jobs, newest first.
+
+A search runs until it has a full page or has examined all jobs.
 
 --where takes FIELD OP VALUE, with =, !=, <, <=, >, >=, ~ (contains) or !~. Fields include args.KEY,
 result.KEY, root.args.KEY, error, log, version, schedule, finished, duration and attempts.
