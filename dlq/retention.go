@@ -25,6 +25,8 @@ type FloorError = deadletter.FloorError
 // false if nothing changed. keep must be between [MinDeadRetention] and [MaxDeadRetention].
 // Errors: [*FloorError] if keep is less than the queue's floor.
 //
+// Called at every start of a program, it would undo an operator's change. Use Config.Retention of package engine/service for that.
+//
 // A pass purges at most 1,000 dead letters of a queue ([deadletter.PurgeLimit]), so that its locks are brief and every queue
 // gets its turn.
 func (l *Letters) SetRetention(ctx context.Context, by By, queue string, keep time.Duration) (bool, error) {

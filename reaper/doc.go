@@ -25,8 +25,9 @@
 //
 // # Retention
 //
-// By default, finished jobs are kept for 7 days and dead letters forever. Each queue can have its own periods: see
-// [store.Store.SetHistoryRetention] and package dlq. [Config] sets the periods of other records, with these defaults:
+// By default, finished jobs are kept for 7 days and dead letters forever. Each queue can have its own periods, which a program
+// declares in the Config.Retention of package engine/service. [Config] declares the periods of records that belong to no queue. There,
+// zero means forever, and nil leaves a period as it is. The defaults are:
 //
 //   - [DefaultKeepErrors]: 30 days for the error of an attempt, and at least as long as its job
 //   - [DefaultKeepAudit]: 400 days for the audit log

@@ -50,7 +50,8 @@
 //
 // [Store.Queues] returns each queue's job counts and settings. [Store.PauseQueue] and [Store.ResumeQueue] stop and restart
 // its claims, [Store.SetQueueFair] divides its slots among tenants, and [Store.SetHistoryRetention] sets how long it keeps
-// finished jobs.
+// finished jobs, where zero keeps none and nil restores the default. That method is for operators' tools. A program declares its
+// queues' retention in the Config.Retention of package engine/service, so that a restart keeps an operator's change.
 //
 // [Store.LimitQueue] and [Store.LimitTree] limit concurrency. [Store.SetLimit] limits the concurrency or rate of the jobs
 // that share a key, in any queue, and [Store.Limits] shows the usage.

@@ -43,3 +43,22 @@ func TestClusterServiceRunsOnStartWhenTheHomeNodeIsUp(t *testing.T) {
 	c.Nodes[0].Start()
 	seen.require(t, "warm in eu")
 }
+
+func TestClusterServiceChangesARetentionOnAllNodesOrNone(t *testing.T) {
+	t.Parallel()
+	c := testcluster.New(t, 2)
+	restart := func(r service.Retention) error {
+		return newService(t, service.Config{
+			Pool: c.Pool, StartTimeout: -1, Client: engine.ClientConfig{Logger: new(logs).logger()}, Retention: map[string]service.Retention{"mail": r},
+		}).Run(t.Context(), func(context.Context) error { return nil })
+	}
+	require.NoError(t, restart(service.Retention{Dead: oneWeek}))
+	c.Nodes[1].Exec(`CHECKPOINT`)
+	c.Nodes[1].Kill()
+	require.NoError(t, restart(service.Retention{Dead: oneWeek}))
+	require.ErrorContains(t, restart(service.Retention{Dead: 2 * oneWeek}), "needs every node")
+	c.Nodes[1].Start()
+	for _, node := range c.Nodes {
+		require.Equal(t, 1, countOn(t, "queues WHERE dead_retention = '7 days'", node))
+	}
+}

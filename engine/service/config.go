@@ -43,7 +43,10 @@ type Config struct {
 	Worker engine.WorkerConfig
 	// Schedule declares recurring jobs. Schedules that were created at run time are run even if it is zero.
 	Schedule schedule.Config
-	// Reaper sets the schedules of maintenance and some retention periods.
+	// Retention declares how long queues keep their dead letters and finished jobs, by the name of the queue. It is stored before the
+	// worker and the reaper start, also with NoReaper, and all reapers apply it. A restart keeps an operator's change.
+	Retention map[string]Retention
+	// Reaper sets the schedules of maintenance, and the retention of records that belong to no queue.
 	Reaper reaper.Config
 	// NoReaper leaves maintenance to another process, for a role that does not own the tables. Without any reaper, the
 	// jobs of a crashed worker stay running and nothing is purged.

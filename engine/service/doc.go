@@ -8,6 +8,9 @@
 //
 // Insert jobs with [Service.Client]. A program that only inserts jobs needs no service, only an [engine.Client].
 //
+// Declare how long queues keep their jobs in [Config.Retention], where zero leaves a setting as it is. The setters of packages dlq and
+// store are for operators' tools: called at every start, they would undo an operator's change.
+//
 // This package links no HTTP server and no telemetry library. For metrics and traces, pass the client to
 // engine/telemetry:
 //

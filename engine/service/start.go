@@ -23,7 +23,7 @@ const pingTimeout = 10 * time.Second
 
 var errNoResponse = errors.New("the database does not respond")
 
-// start migrates the schema, stores the schedules and starts the worker, and tries again while the database is unavailable.
+// start migrates the schema, stores the declarations and starts the worker, and tries again while the database is unavailable.
 func (s *Service) start(ctx context.Context) error {
 	failures := faultlog.New(s.logger, slog.LevelWarn,
 		"coppice: the database is unavailable; the service waits for it", "coppice: the database is available")
@@ -71,6 +71,9 @@ func (s *Service) tryStart(ctx context.Context) error {
 		if applied > 0 {
 			s.logger.Info("coppice: migrated the schema", "schema", s.migrator.Schema(), "migrations", applied)
 		}
+	}
+	if err := s.declareRetention(ctx); err != nil {
+		return fmt.Errorf("coppice: store the declared retention: %w", err)
 	}
 	if err := s.declareSchedules(ctx); err != nil {
 		return err

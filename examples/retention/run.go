@@ -39,6 +39,8 @@ func Run(ctx context.Context, pool *pgxpool.Pool, schema string, out io.Writer) 
 		Pool: pool, Migrate: true, Handlers: handlers(),
 		Client: engine.ClientConfig{Schema: schema, Logger: slog.New(slog.DiscardHandler)}, // or each dead letter would be logged
 		Worker: engine.WorkerConfig{Queues: map[string]engine.QueueConfig{receipts: {}, letters: {}, issues: {}}},
+		// A service declares its retention here. The steps below play an operator, whose changes a restart would keep.
+		Retention: map[string]service.Retention{receipts: {Dead: service.Forever, History: 24 * time.Hour}},
 		Reaper: reaper.Config{Purge: "@every 1s", History: "@every 1s", OnPass: func(p reaper.Pass) {
 			select {
 			case s.passes <- p:

@@ -75,48 +75,9 @@ func Update(ctx context.Context, db *pgdb.DB, name string, by jobsql.By, action,
 	if err := by.Check(); err != nil {
 		return false, err
 	}
-	changed := false
-	setting := auditedSetting(action)
-	read := func(tx pgx.Tx) (value *string, err error) {
-		if setting != "" {
-			query := `SELECT to_json(` + setting + `)::text FROM {s}.queues WHERE name = $1::text FOR UPDATE`
-			err = tx.QueryRow(ctx, db.SQL(query), name).Scan(&value)
-		}
-		if errors.Is(err, pgx.ErrNoRows) {
-			return nil, nil // it has the defaults
-		}
-		return value, err
-	}
-	err := db.Transact(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, func(tx pgx.Tx) error {
-		before, err := read(tx)
-		var lifted string
-		if err == nil && action == "queue_resume" {
-			lifted, err = pauses.AsJSON(pauses.OfQueue(ctx, db, pgdb.PgxTx(tx), name))
-		}
-		if err != nil {
-			return err
-		}
-		err = tx.QueryRow(ctx, db.SQL(change), args...).Scan(&changed)
-		if errors.Is(err, pgx.ErrNoRows) {
-			changed = false
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		after, err := read(tx)
-		if err != nil {
-			return err
-		}
-		if setting != "" && before == nil && after == nil { // the change only created a row with the defaults
-			changed = false
-			return pgdb.ErrRollback
-		}
-		_, err = tx.Exec(ctx, db.SQL(`
-			INSERT INTO {s}.audit (action, queue, actor, reason, detail) VALUES ($1::text, $2::text, $3::text, $4::text,
-				CASE WHEN $5::boolean THEN json_build_object('before', $6::text::json, 'after', $7::text::json)
-					WHEN $8::text <> '' THEN json_build_object('lifted', nullif($8::text, '')::json) END)`),
-			action, name, by.Actor, pgdb.OrNull(by.Reason), setting != "", before, after, lifted)
+	var changed bool
+	err := db.Transact(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, func(tx pgx.Tx) (err error) {
+		changed, err = UpdateTx(ctx, db, tx, name, by, action, change, args...)
 		return err
 	})
 	if err != nil && !errors.Is(err, pgdb.ErrRollback) {
@@ -128,4 +89,48 @@ func Update(ctx context.Context, db *pgdb.DB, name string, by jobsql.By, action,
 	// The change has committed. If the notification is lost, workers see it at their next heartbeat.
 	_ = notify.Send(ctx, db, notify.SettingsChannel(db), []string{name})
 	return true, nil
+}
+
+// UpdateTx is [Update] in a transaction, whose owner checks the arguments and notifies workers. It returns [pgdb.ErrRollback] if the
+// setting had its default before and after the change.
+func UpdateTx(ctx context.Context, db *pgdb.DB, tx pgx.Tx, name string, by jobsql.By, action, change string, args ...any) (changed bool, _ error) {
+	setting := auditedSetting(action)
+	read := func() (value *string, err error) {
+		if setting != "" {
+			query := `SELECT to_json(` + setting + `)::text FROM {s}.queues WHERE name = $1::text FOR UPDATE`
+			err = tx.QueryRow(ctx, db.SQL(query), name).Scan(&value)
+		}
+		if errors.Is(err, pgx.ErrNoRows) {
+			return nil, nil // it has the defaults
+		}
+		return value, err
+	}
+	before, err := read()
+	var lifted string
+	if err == nil && action == "queue_resume" {
+		lifted, err = pauses.AsJSON(pauses.OfQueue(ctx, db, pgdb.PgxTx(tx), name))
+	}
+	if err != nil {
+		return false, err
+	}
+	err = tx.QueryRow(ctx, db.SQL(change), args...).Scan(&changed)
+	if errors.Is(err, pgx.ErrNoRows) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	after, err := read()
+	if err != nil {
+		return false, err
+	}
+	if setting != "" && before == nil && after == nil { // the change only created a row with the defaults
+		return false, pgdb.ErrRollback
+	}
+	_, err = tx.Exec(ctx, db.SQL(`
+		INSERT INTO {s}.audit (action, queue, actor, reason, detail) VALUES ($1::text, $2::text, $3::text, $4::text,
+			CASE WHEN $5::boolean THEN json_build_object('before', $6::text::json, 'after', $7::text::json)
+				WHEN $8::text <> '' THEN json_build_object('lifted', nullif($8::text, '')::json) END)`),
+		action, name, by.Actor, pgdb.OrNull(by.Reason), setting != "", before, after, lifted)
+	return err == nil, err
 }

@@ -14,7 +14,7 @@ import (
 
 // changedSettingsSQL lists the settings that are not at their default. It reads limits by key, and scans the rest, without locks.
 const changedSettingsSQL = `SELECT json_object_agg(format('%s of %s %s', e.key, noun, to_json(name)), e.value) FROM (
-		SELECT 'queue' AS noun, name, to_jsonb(q) - '{name,created_at,paused_at,paused_by,idle_since}'::text[]
+		SELECT 'queue' AS noun, name, to_jsonb(q) - '{name,created_at,paused_at,paused_by,idle_since,declared_retention}'::text[]
 			|| jsonb_build_object('pause', paused_at IS NOT NULL) AS settings FROM {s}.queues q
 		UNION ALL (SELECT 'limit', key, jsonb_build_object('max_running', max_running, 'rate', rate, 'burst', burst) FROM {s}.limits
 			ORDER BY key LIMIT nullif($2::bigint, 0))

@@ -63,14 +63,16 @@ type Policy struct {
 	Archive   bool           `db:"archive"`           // dead letters are archived before a purge
 }
 
-// ReadPolicy reads the retention settings of a queue, using queues_pkey. A queue without a row has the defaults.
+// policySQL uses queues_pkey, without locks.
+var policySQL = `SELECT ` + pgdb.Nanos("coalesce(archive_after, dead_retention)") + ` AS dead_retention, ` + pgdb.Nanos("dead_floor") + ` AS dead_floor,
+	` + pgdb.Nanos("history_retention") + ` AS history_retention, archive IS TRUE AS archive FROM {s}.queues WHERE name = $1::text`
+
+// ReadPolicy reads the retention settings of a queue. A queue without a row has the defaults.
 func ReadPolicy(ctx context.Context, db *pgdb.DB, queue string) (Policy, error) {
 	if err := tree.CheckQueue(queue); err != nil {
 		return Policy{}, fmt.Errorf("coppice: queue %w", err)
 	}
-	r, err := pgdb.QueryOne(ctx, db, pgdb.AdHoc(), pgx.RowToStructByName[Policy],
-		`SELECT `+pgdb.Nanos("coalesce(archive_after, dead_retention)")+` AS dead_retention, `+pgdb.Nanos("dead_floor")+` AS dead_floor,
-		`+pgdb.Nanos("history_retention")+` AS history_retention, archive IS TRUE AS archive FROM {s}.queues WHERE name = $1::text`, queue)
+	r, err := pgdb.QueryOne(ctx, db, pgdb.AdHoc(), pgx.RowToStructByName[Policy], policySQL, queue)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return Policy{}, nil
 	}

@@ -1,0 +1,44 @@
+package retention
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestDeclarationsAndOperatorsTakeTurns(t *testing.T) {
+	t.Parallel()
+	// "7>30" declares 7, after which the queue has 30. "=90" is an operator's change.
+	for name, steps := range map[string]string{
+		"a restart":                           "7>7 7>7 =90 7>90 =1 7>1",
+		"a new value":                         "7>7 =90 30>30 3>3",
+		"the first after a longer setting":    "=90 7>90 7>90 14>14",
+		"the first after a shorter setting":   "=1 7>7",
+		"a rolling extension":                 "7>7 30>30 7>30 30>30",
+		"a rolling reduction":                 "30>30 7>7 30>30 7>7",
+		"an operator between two versions":    "7>7 30>30 =90 7>90 30>90",
+		"an extension to the earlier value":   "30>30 7>7 =30 30>30 7>30",
+		"a confirmed rollback":                "7>7 30>30 7>30 =7 7>7 30>30",
+		"an operator who returns to the code": "30>30 7>7 =90 =7 30>30",
+	} {
+		var record declarations
+		current := Forever
+		for step := range strings.FieldsSeq(steps) {
+			given, want, isDeclared := strings.Cut(strings.TrimPrefix(step, "="), ">")
+			value, err := strconv.Atoi(given)
+			require.NoError(t, err)
+			if !isDeclared {
+				current = time.Duration(value)
+				continue
+			}
+			var verdict Verdict
+			if record, verdict = record.declare(time.Duration(value), current, current != Forever); verdict == applies {
+				current = time.Duration(value)
+			}
+			require.Equal(t, want, strconv.Itoa(int(current)), "%s, at %s", name, step)
+		}
+	}
+}
