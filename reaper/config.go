@@ -44,7 +44,7 @@ type Config struct {
 	// capacity, removing idle queues, and sampling and expiring statistics. Empty means DefaultUpkeep.
 	Upkeep string
 	// Purge is the schedule for removing expired dead letters, at most 1,000 per queue per pass. Empty
-	// means the Upkeep schedule.
+	// means the Upkeep schedule. A pass that leaves some because of that limit logs a warning.
 	//
 	// Purge and History passes do a bounded amount of work, sized for one pass a minute. To purge only at night,
 	// call [Reaper.Drain] at that time. "@every 24h" counts from Start and never fires in a program that restarts

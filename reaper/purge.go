@@ -67,6 +67,11 @@ func (r *Reaper) purgeQueue(ctx context.Context, queue string, archived bool, dr
 		if len(got.Woken) > 0 { // even after an error, earlier work has committed
 			err = errors.Join(err, notify.Wake(ctx, r.db, got.Woken))
 		}
+		if drain == nil && got.Entries >= deadletter.PurgeLimit {
+			err = errors.Join(err, r.warnIfBehind(ctx, queue))
+		} else {
+			r.warnedOfBacklog.Delete(queue)
+		}
 		lastErr = err // every chunk reports the same unremovable rows
 		if more = drain != nil && got.Entries > 0; got.Entries == 0 {
 			break
@@ -80,6 +85,21 @@ func (r *Reaper) purgeQueue(ctx context.Context, queue string, archived bool, dr
 		}
 	}
 	return lastErr
+}
+
+// warnIfBehind reports what a pass has left in a queue because of its limit. A nightly pass may never catch up, and warns each night.
+// One that runs every minute warns once an hour, until it has caught up.
+func (r *Reaper) warnIfBehind(ctx context.Context, queue string) error {
+	if at, ok := r.warnedOfBacklog.Load(queue); ok && time.Since(at.(time.Time)) < time.Hour {
+		return nil
+	}
+	left, err := deadletter.LeftOver(ctx, r.db, queue)
+	if left > 0 {
+		r.warnedOfBacklog.Store(queue, time.Now())
+		r.config.Logger.Warn("coppice: the purge of dead letters is behind; to catch up, purge more often, call Reaper.Drain, "+
+			"or run coppice reaper run --drain", "queue", queue, "limit_per_pass", deadletter.PurgeLimit, "left_at_least", left)
+	}
+	return err
 }
 
 // purgeDead removes up to [deadletter.PurgeLimit] dead letters of a queue, unless it requires an archive that this reaper lacks.

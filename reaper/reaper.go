@@ -60,7 +60,8 @@ type Reaper struct {
 	cascadeMu     sync.Mutex // protects following field; held while a pass terminates trees
 	cascadeCursor tree.ID    // the last terminating tree that a pass reached
 
-	purgeCursor atomic.Pointer[string] // the last queue that a purge pass reached; nil: none
+	purgeCursor     atomic.Pointer[string] // the last queue that a purge pass reached; nil: none
+	warnedOfBacklog sync.Map               // by queue: the time.Time at which it logged that the purge is behind
 
 	archiving       *archiverState
 	warnedOfArchive atomic.Bool // it has logged that it lacks one

@@ -95,13 +95,14 @@ func runReaper(ctx context.Context, c *call, in *struct{ Body runReaperRequest }
 	if err != nil || out.DryRun {
 		return out, err
 	}
+	var passes []reaper.Pass
 	var mu sync.Mutex // OnPass may outlive a request that times out
 	r, err := reaper.New(c.store, reaper.Config{
 		NoDefaultRetention: true, Archiver: c.server.config.Archiver, Logger: c.server.config.Logger.With("actor", c.Actor),
 		OnPass: func(p reaper.Pass) {
 			mu.Lock()
 			defer mu.Unlock()
-			out.Passes = append(out.Passes, view.NewPass(p))
+			passes = append(passes, p)
 		},
 	})
 	switch {
@@ -116,5 +117,9 @@ func runReaper(ctx context.Context, c *call, in *struct{ Body runReaperRequest }
 	}
 	mu.Lock()
 	defer mu.Unlock()
+	out.Passes = append(out.Passes, view.List(passes, view.NewPass)...)
+	if err == nil && !in.Body.Drain {
+		out.Warnings, err = c.ops.WarnOfPurges(ctx, passes)
+	}
 	return out, err
 }

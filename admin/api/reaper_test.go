@@ -89,3 +89,15 @@ func TestStorageAddsUpTheNodes(t *testing.T) {
 	decode[object](f.post("/reaper/run", object{"drain": true}))
 	require.Zero(t, audit().Overdue)
 }
+
+func TestReaperRunWarnsThatThePurgeIsBehind(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	f := newFixture(t)
+	f.Exec(`INSERT INTO coppice.queues (name, dead_retention) VALUES ('mail', '1 day');
+		INSERT INTO coppice.dead_jobs (id, root_id, state, reason, kind, queue, args, failed_at, kept)
+		SELECT id, id, 'dead', 'fatal', 'k', 'mail', '{}', now() - interval '2 days', id = 1
+		FROM (SELECT nextval('coppice.job_ids') AS id FROM generate_series(1, 1003)) i`)
+	require.Equal(t, []string{"the purge of queue mail is behind by at least 2 expired dead letters, because a pass removes at most 1,000"},
+		decode[view.ReaperRun](f.post("/reaper/run", object{})).Warnings)
+}

@@ -32,6 +32,8 @@ type ReaperRun struct {
 	Expired int64  `json:"expired"` // dead letters that were past their retention before the run
 	Passes  []Pass `json:"passes"`
 
+	Warnings []string `json:"warnings,omitempty"` // for people: the queues whose purge is behind, and needs a drain
+
 	FailureJobs *tree.FailurePreview `json:"failure_jobs,omitempty"` // in a dry run, those that the purge would start
 }
 

@@ -149,3 +149,19 @@ func FailureJobsOfReaper(ctx context.Context, db *pgdb.DB) (*tree.FailurePreview
 	ofDeaths, err := onfailure.AfterDeaths(ctx, db, pgdb.Column(dying, func(id int64) tree.ID { return tree.ID(id) })...)
 	return onfailure.Sum(ofRemovals, ofDeaths), err
 }
+
+// maxLeftOver is where [LeftOver] stops counting.
+const maxLeftOver = 100 * PurgeLimit
+
+// LeftOver returns a lower bound of the expired dead letters that further purges would remove from a queue. It omits parents, which may
+// have to stay for their children. It uses queues_pkey and dead_jobs_due, without locks.
+func LeftOver(ctx context.Context, db *pgdb.DB, queue string) (int64, error) {
+	n, err := db.QueryIDs(ctx, `SELECT count(*) FROM {s}.queues q CROSS JOIN LATERAL (
+		SELECT pending, dead FROM {s}.dead_jobs d WHERE d.queue = q.name AND d.failed_at < now() - (`+DeadRetention+`) AND NOT d.kept
+		ORDER BY d.queue, d.failed_at, d.id LIMIT $2::integer) d
+		WHERE q.name = $1::text AND d.pending + d.dead = 0`, queue, int32(maxLeftOver))
+	if err != nil {
+		return 0, fmt.Errorf("count the expired dead letters of queue %q: %w", queue, err)
+	}
+	return n[0], nil
+}

@@ -96,6 +96,7 @@ has been set with "coppice reaper retention".`,
 				err = drainReaper(cmd.Context(), a, s, r)
 			} else {
 				err = r.Pass(cmd.Context())
+				err = cmp.Or(err, warnOfPurges(cmd.Context(), a, s, passes))
 			}
 			if err == nil && a.Archiver == nil {
 				err = warnOfArchives(cmd.Context(), a, s)
@@ -135,6 +136,14 @@ func previewPurge(ctx context.Context, a *app.App, s *ops.Session) error {
 		return err
 	}
 	return a.WriteResult(plan, "%s past retention%s; no changes made", human.Plural(due, "dead letter"), app.DescribeFailureJobs(plan.FailureJobs))
+}
+
+func warnOfPurges(ctx context.Context, a *app.App, s *ops.Session, passes []store.Pass) error {
+	warnings, err := s.WarnOfPurges(ctx, passes)
+	for _, warning := range warnings {
+		fmt.Fprintf(a.Err, "warning: %s; add --drain to remove them all\n", human.Sanitize(warning))
+	}
+	return err
 }
 
 func warnOfArchives(ctx context.Context, a *app.App, s *ops.Session) error {
