@@ -32,7 +32,7 @@ type TreeFilter struct {
 	OneOf *TreeLists // further conditions with several values each; nil: none
 
 	Held          bool      // only trees whose root is live and on hold
-	Incomplete    bool      // only trees whose root completed without some of its own children; implies Finished
+	Incomplete    bool      // only trees whose root completed without some of its own children, or after a purge at any depth; implies Finished
 	CreatedAfter  time.Time // the root was inserted at or after this time; zero: any
 	CreatedBefore time.Time // the root was inserted before this time; zero: any
 

@@ -128,7 +128,7 @@ const (
 	incompleteSQL = `SELECT count(*) FILTER (WHERE wanted), coalesce(bool_or(recent AND n > $2::integer), false),
 		coalesce((array_agg(id ORDER BY id DESC) FILTER (WHERE wanted))[1:10], '{}')
 	FROM (SELECT *, recent AND n <= $2::integer AND ` + inQueues + ` AND ` + control.IsIncomplete + ` AS wanted FROM (
-		SELECT id, queue, kind, state, dead, removed, cancelled, finished_at >= now() - interval '24 hours' AS recent,
+		SELECT id, queue, kind, state, dead, removed, cancelled, finished_at, finished_at >= now() - interval '24 hours' AS recent,
 			row_number() OVER (ORDER BY id DESC) AS n
 		FROM {s}.history WHERE parent_id IS NULL AND round > 0 ORDER BY id DESC LIMIT $2::integer + 1) r OFFSET 0) h`
 

@@ -109,8 +109,12 @@ func JobConditions(f JobFilter) sq.And {
 // Conditions on the root r of a tree.
 const (
 	HasStalledJob = `r.id IN (SELECT root_id FROM {s}.jobs WHERE ` + jobsql.Stalled + `)`
-	IsIncomplete  = `r.state = 'completed' AND (r.dead + r.removed + r.cancelled > 0 OR ` + jobsql.HasEarlySteps + `)`
+	IsIncomplete  = `r.state = 'completed' AND (r.dead + r.removed + r.cancelled > 0 OR ` + lostJobsToPurge + ` OR ` + jobsql.HasEarlySteps + `)`
 )
+
+// lostJobsToPurge is true if retention removed dead letters of a tree before its root r finished. The root's counters show that only for
+// its own children. It uses audit_tree.
+const lostJobsToPurge = `(SELECT true FROM {s}.audit a WHERE a.root_id = r.id AND a.action = 'purge' AND a.at <= r.finished_at LIMIT 1) IS TRUE`
 
 // MatchingIDs returns the live jobs that match the filter, by ascending id. If among is not nil, it looks only at those (jobs_pkey).
 // Otherwise it may read all of jobs. It takes no locks.

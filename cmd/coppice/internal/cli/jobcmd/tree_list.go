@@ -1,6 +1,7 @@
 package jobcmd
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -88,7 +89,7 @@ jobs are counted only while they are in the history.`,
 				fmt.Fprintln(a.Err, "no trees found"+hint)
 				return nil
 			}
-			return writeTrees(a, fields, page, out)
+			return writeTrees(a, fields, page, out, incomplete)
 		},
 	}
 	flags := cmd.Flags()
@@ -104,7 +105,7 @@ jobs are counted only while they are in the history.`,
 	return cmd
 }
 
-func writeTrees(a *app.App, fields *ListFields, page ops.Page[store.TreeRow, tree.ID], labeled view.Trees) error {
+func writeTrees(a *app.App, fields *ListFields, page ops.Page[store.TreeRow, tree.ID], labeled view.Trees, incomplete bool) error {
 	t := fields.NewTable(&labeled, "tree>", "kind~", "queue~", "state", "jobs>", "dead>", "age>", "note")
 	for i, r := range page.Rows {
 		state := r.State
@@ -115,7 +116,8 @@ func writeTrees(a *app.App, fields *ListFields, page ops.Page[store.TreeRow, tre
 		settled := c.Completed + c.Cancelled + c.Dead
 		t.AddRow(
 			r.RootID, ListedKind(r.Kind, labeled.Trees[i].Run, true), ListedQueue(r.Queue, 30), a.PaintState(state),
-			human.Count(settled)+"/"+human.Count(settled+c.Live)+more, human.Count(c.Dead)+more, human.Duration(r.Age), treeNote(r),
+			human.Count(settled)+"/"+human.Count(settled+c.Live)+more, human.Count(c.Dead)+more, human.Duration(r.Age),
+			cmp.Or(treeNote(r), app.TextIf(incomplete, "without some of its work")),
 		)
 	}
 	return writePage(a, t.Table, page.Next, page.Cursor)
