@@ -23,7 +23,7 @@ import (
 //     their trees.
 //   - HeldTrees ([StatusCount]): the live trees whose root is held.
 //   - IncompleteTrees ([StatusCount]): the trees whose root completed in the last 24 hours although some of its own
-//     children are dead, or were deleted or detached.
+//     children are dead, or were deleted or detached, or after a purge had removed dead letters at any depth.
 //   - IncompleteRoots ([]tree.ID): the newest ten of those.
 //   - WaitingSignals ([StatusCount]): the steps that wait for a signal. They do not count as needing attention.
 //   - PausedQueues ([]string): their names, in ascending order.
@@ -41,7 +41,7 @@ type Status = summary.Status
 // StatusProblem is something that keeps jobs from finishing, or is about to remove dead letters. Fields that do not apply are zero:
 //
 //   - Type (string): no_worker, unhandled_kind, old_worker, held_jobs, open_jobs, backlog, blocked_schedule, no_scheduler,
-//     failed_reload, different_files, lost_pause, undeclared_pipeline,
+//     failed_reload, different_files, lost_pause, undeclared_pipeline, dropped_ticks,
 //     blocked_steps, unmet_need, outdated_steps, missing_periods, slow_step, purge, purged_children, no_archive or uneven_settings.
 //     docs/operations/monitoring.md defines them.
 //   - NeedsAttention (bool): false while it may well pass by itself.
@@ -52,6 +52,7 @@ type Status = summary.Status
 //   - Count ([StatusCount]): its jobs, dead letters, ticks, periods or workers.
 //   - Cause (string): of a backlog: limit, queue_limit, tree_limit, group, circuit, start or workers. Of blocked steps or an unmet
 //     need: as in tree.NeedCause. Of a lost pause: schedule or queue. Of a pipeline that no worker declares: undeclared.
+//     Of the latest dropped tick: duplicate, deadline, purge, missed or params.
 //   - Wait (time.Duration): the longest so far.
 //   - Drain (time.Duration): the estimated time that a backlog needs without new jobs, or 0 if unknown.
 //   - PurgeAt (*time.Time): when the first dead letter expires.

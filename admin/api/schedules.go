@@ -156,7 +156,10 @@ func createSchedule(ctx context.Context, c *call, in *struct{ Body createSchedul
 	default:
 		s, err = c.scheduler().Create(ctx, def, by)
 	}
-	return view.ScheduleChange{DryRun: in.Body.DryRun, Changed: true, Schedule: view.NewSchedule(s)}, bodyProblem(err)
+	if err != nil {
+		return out, bodyProblem(err)
+	}
+	return view.ScheduleChange{DryRun: in.Body.DryRun, Changed: true, Schedule: view.NewSchedule(s), Warnings: schedules.Warnings(def, s.UpdatedAt)}, nil
 }
 
 // checkScheduledJob validates a document, and refuses one that the caller could not insert.
@@ -204,6 +207,7 @@ func updateSchedule(ctx context.Context, c *call, in *scheduleInput[updateSchedu
 	if err != nil {
 		return out, err
 	}
+	var edited schedule.Definition // unlike the result, it has the job of a hidden queue
 	edit := func(def *schedule.Definition) error {
 		if c.limited() { // the job may have changed before the schedule was locked
 			plan, err := planScheduledJob(def.Document)
@@ -211,7 +215,9 @@ func updateSchedule(ctx context.Context, c *call, in *scheduleInput[updateSchedu
 				return problemScope.errorf("the schedule's job cannot be checked against the queues of these credentials")
 			}
 		}
-		return in.Body.Form(in.Body.Cron, in.Body.Job.data).Apply(def, now)
+		err := in.Body.Form(in.Body.Cron, in.Body.Job.data).Apply(def, now)
+		edited = *def
+		return err
 	}
 	var s schedule.Schedule
 	if in.Body.DryRun || c.limited() {
@@ -222,8 +228,12 @@ func updateSchedule(ctx context.Context, c *call, in *scheduleInput[updateSchedu
 	if err == nil && !in.Body.DryRun {
 		s, err = c.scheduler().Update(ctx, in.Name, edit, by)
 	}
+	if err != nil {
+		return out, bodyProblem(err)
+	}
 	out = view.ScheduleChange{DryRun: in.Body.DryRun, Changed: !s.UpdatedAt.Equal(before.UpdatedAt), Schedule: view.NewSchedule(s)}
-	return out, bodyProblem(err)
+	out.Warnings = schedules.Warnings(edited, s.UpdatedAt)
+	return out, nil
 }
 
 func deleteSchedule(ctx context.Context, c *call, in *scheduleInput[param.Action]) (out view.ScheduleChange, err error) {

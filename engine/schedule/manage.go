@@ -15,7 +15,7 @@ func (s *Scheduler) Create(ctx context.Context, def Definition, by By) (Schedule
 	if err != nil {
 		return Schedule{}, err
 	}
-	return home.changed(ctx, def.Name, rows.Create(ctx, home.db, def, by))
+	return home.defined(ctx, def.Name, rows.Create(ctx, home.db, def, by))
 }
 
 // Update changes a schedule that is managed at run time. edit gets the stored definition, never redacted, while the
@@ -27,7 +27,7 @@ func (s *Scheduler) Update(ctx context.Context, name string, edit func(*Definiti
 	if err != nil {
 		return Schedule{}, err
 	}
-	return home.changed(ctx, name, rows.Update(ctx, home.db, name, edit, by))
+	return home.defined(ctx, name, rows.Update(ctx, home.db, name, edit, by))
 }
 
 // Delete deletes a schedule and the record of its runs. Jobs that it inserted are unaffected. Errors: [ErrNotFound],
@@ -159,4 +159,13 @@ func (s *Scheduler) changed(ctx context.Context, name string, err error) (Schedu
 	}
 	s.wake()
 	return s.Get(ctx, name)
+}
+
+// defined is like changed, after a change of the definition.
+func (s *Scheduler) defined(ctx context.Context, name string, err error) (Schedule, error) {
+	stored, err := s.changed(ctx, name, err)
+	if err == nil {
+		s.warnOf(stored.Definition)
+	}
+	return stored, err
 }

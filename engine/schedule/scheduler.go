@@ -35,7 +35,8 @@ type Config struct {
 	// PollInterval is how soon the scheduler notices changes made by other processes, from 10 ms to 30 seconds. It does
 	// not limit the precision of ticks. Zero means one second.
 	PollInterval time.Duration
-	// Logger gets failures, missed ticks, pauses on failure and stalled runs that hold up ticks. Nil disables logging.
+	// Logger gets likely mistakes in definitions, failures, missed ticks, pauses on failure and stalled runs that hold up ticks.
+	// Nil disables logging.
 	Logger *slog.Logger
 }
 
@@ -82,7 +83,18 @@ func New(client *engine.Client, config Config) (*Scheduler, error) {
 	if len(errs) > 0 {
 		return nil, errors.Join(errs...)
 	}
-	return newScheduler(client, client.Store(), declared, config), nil
+	s := newScheduler(client, client.Store(), declared, config)
+	for _, def := range config.Schedules {
+		s.warnOf(def)
+	}
+	return s, nil
+}
+
+// warnOf logs the likely mistakes in a valid definition.
+func (s *Scheduler) warnOf(def Definition) {
+	for _, warning := range rows.Warnings(def, time.Now()) {
+		s.logger.Warn("coppice: "+warning, "schedule", def.Name)
+	}
 }
 
 // ForStore returns a scheduler for an operator's tool. It declares nothing, and inserts jobs without hooks. If st is

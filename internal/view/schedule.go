@@ -112,7 +112,7 @@ type ScheduleChange struct {
 
 	Lifts []store.Pause `json:"lifts,omitempty"` // the pauses that a resume lifts, oldest first
 
-	Warnings []string `json:"warnings,omitempty"` // a pipeline file's likely mistakes and the settings that it replaces, or what needs a deleted schedule
+	Warnings []string `json:"warnings,omitempty"` // likely mistakes, the settings that a pipeline file replaces, or what needs a deleted schedule
 }
 
 // ScheduleTrigger is the result of running a schedule at once.
@@ -150,6 +150,7 @@ func NewSchedule(s schedule.Schedule) Schedule {
 		out.Cron, out.Zone, out.Notes = expr.String(), expr.Location().String(), expr.Notes()
 		out.Next = List(s.Next, func(at time.Time) time.Time { return at.In(expr.Location()) })
 	}
+	out.Notes = append(out.Notes, schedule.Warnings(s.Definition, s.UpdatedAt)...)
 	if s.Last != nil {
 		out.Last = new(NewScheduleRun(*s.Last))
 	}

@@ -40,7 +40,8 @@ WHERE action = ANY ($3::text[]) ORDER BY id DESC`
 // related returns the actions that can explain a problem, on its tree or on the limit, schedule or queue with the name.
 func (p *Problem) related() (name string, actions []string) {
 	switch {
-	case slices.Contains([]string{MissingPeriods, SlowStep, BlockedSteps, UnmetNeed, OutdatedSteps}, p.Type): // the last change is rarely their cause
+	case slices.Contains([]string{MissingPeriods, DroppedTicks, SlowStep, BlockedSteps, UnmetNeed, OutdatedSteps}, p.Type):
+		// The last change is rarely their cause.
 	case slices.Contains([]string{FailedReload, DifferentFiles, LostPause, UndeclaredPipeline}, p.Type): // the cause is in a file
 	case p.Schedule != "":
 		return p.Schedule, []string{"schedule_create", "schedule_update", "schedule_resume", "schedule_trigger", "hold", "dead_letter"}

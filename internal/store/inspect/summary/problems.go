@@ -24,13 +24,14 @@ const (
 	BlockedSchedule = "blocked_schedule"
 	NoScheduler     = "no_scheduler"
 	MissingPeriods  = "missing_periods"
+	DroppedTicks    = "dropped_ticks"
 	BlockedSteps    = "blocked_steps"
 	UnmetNeed       = "unmet_need"
 	OutdatedSteps   = "outdated_steps"
 	SlowStep        = "slow_step"
 	Purge           = "purge"
 	NoArchive       = "no_archive"
-	PurgedChildren  = "purged_children" // a note about the past, which has no gauge
+	PurgedChildren  = "purged_children" // about the past, so it has no gauge
 	UnevenSettings  = "uneven_settings" // between the nodes of a cluster
 
 	FailedReload       = "failed_reload"
@@ -44,7 +45,7 @@ func ProblemTypes() []string {
 	return []string{
 		NoWorker, UnhandledKind, OldWorker, HeldJobs, OpenJobs, Backlog, BlockedSchedule, NoScheduler,
 		FailedReload, DifferentFiles, LostPause, UndeclaredPipeline,
-		BlockedSteps, UnmetNeed, OutdatedSteps, MissingPeriods, SlowStep, Purge, NoArchive,
+		BlockedSteps, UnmetNeed, OutdatedSteps, MissingPeriods, DroppedTicks, SlowStep, Purge, NoArchive,
 	}
 }
 
@@ -81,6 +82,7 @@ type findings struct {
 	starts    []startFault
 	schedules []lateSchedule
 	missing   []missingPeriods
+	runs      []unfinishedRun
 	longSteps []longStep
 	expiring  []expiring
 	needs     needFindings
@@ -95,6 +97,7 @@ func (f *findings) steps(db *pgdb.DB, queues []string, limit int) []pgdb.Step {
 		{SQL: db.SQL(startFaultsSQL), Args: args, Rows: pgdb.ScanRows(&f.starts, pgx.RowToStructByPos[startFault])},
 		{SQL: db.SQL(lateSchedulesSQL), Args: args, Rows: pgdb.ScanRows(&f.schedules, pgx.RowToStructByPos[lateSchedule])},
 		{SQL: db.SQL(missingPeriodsSQL), Args: args, Rows: pgdb.ScanRows(&f.missing, pgx.RowToStructByPos[missingPeriods])},
+		{SQL: db.SQL(unfinishedRunsSQL), Args: args, Rows: pgdb.ScanRows(&f.runs, pgx.RowToStructByPos[unfinishedRun])},
 		{SQL: db.SQL(longStepsSQL), Args: args, Rows: pgdb.ScanRows(&f.longSteps, pgx.RowToStructByPos[longStep])},
 		{SQL: db.SQL(expiringSQL), Args: args, Rows: pgdb.ScanRows(&f.expiring, pgx.RowToStructByPos[expiring])},
 	}, f.needs.steps(db, queues, limit), f.pipelines.steps(db, queues, limit))
@@ -104,7 +107,7 @@ func (f *findings) steps(db *pgdb.DB, queues []string, limit int) []pgdb.Step {
 func (f *findings) problems() []Problem {
 	all := slices.Concat(jobProblems(f.jobs), pgdb.Column(f.starts, startFault.problem), f.needs.problems(),
 		f.pipelines.addProblems(append(scheduleProblems(f.schedules), missingProblems(f.missing)...)),
-		slowStepProblems(f.longSteps), pgdb.Column(f.expiring, expiring.problem))
+		droppedTickProblems(f.runs), slowStepProblems(f.longSteps), pgdb.Column(f.expiring, expiring.problem))
 	types := ProblemTypes()
 	rank := func(p Problem) int {
 		if p.NeedsAttention {

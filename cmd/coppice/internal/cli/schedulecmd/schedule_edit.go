@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -232,7 +233,7 @@ replaces the default of a param. For a date or time, give an offset from the tic
 			}
 			f.noteDeclaration(a, s.Name)
 			result := view.ScheduleChange{DryRun: f.dryRun, Changed: true, Schedule: view.NewSchedule(s), Warnings: f.fileWarnings}
-			return writeScheduleEdit(a, result, "created")
+			return writeScheduleEdit(a, result, schedules.Warnings(def, s.UpdatedAt), "created")
 		},
 	}
 	f.declare(cmd)
@@ -273,7 +274,12 @@ setting that the file changes, and asks first in a terminal.
 				return err
 			}
 			a.WarnOfPlaintext(cmd.Context(), target.store)
-			edit := func(def *schedule.Definition) error { return f.apply(def, now) }
+			var edited schedule.Definition // unlike the result, it has the job of a hidden queue
+			edit := func(def *schedule.Definition) error {
+				err := f.apply(def, now)
+				edited = *def
+				return err
+			}
 			warnings, err := f.confirmReplaced(a, cmd, target, edit)
 			if err != nil {
 				return err
@@ -289,7 +295,8 @@ setting that the file changes, and asks first in a terminal.
 			}
 			result := view.ScheduleChange{DryRun: f.dryRun, Changed: !s.UpdatedAt.Equal(target.UpdatedAt), Schedule: view.NewSchedule(s)}
 			result.Warnings = append(warnings, f.fileWarnings...)
-			return writeScheduleEdit(a, result, map[bool]string{true: "updated", false: "already had these settings"}[result.Changed])
+			return writeScheduleEdit(a, result, schedules.Warnings(edited, s.UpdatedAt),
+				map[bool]string{true: "updated", false: "already had these settings"}[result.Changed])
 		}),
 	}
 	f.declare(cmd)
@@ -298,8 +305,13 @@ setting that the file changes, and asks first in a terminal.
 	return cmd
 }
 
-func writeScheduleEdit(a *app.App, result view.ScheduleChange, done string) error {
+func writeScheduleEdit(a *app.App, result view.ScheduleChange, warnings []string, done string) error {
+	for _, warning := range warnings {
+		fmt.Fprintln(a.Err, "warning:", warning)
+	}
+	result.Warnings = append(result.Warnings, warnings...)
 	s := result.Schedule
+	s.Notes = slices.DeleteFunc(slices.Clone(s.Notes), func(note string) bool { return slices.Contains(warnings, note) })
 	if result.DryRun && !a.Flags.JSON {
 		defer fmt.Fprintln(a.Err, "dry run: no changes made")
 		return a.WriteFields(scheduleFields(a, s)...)
