@@ -72,8 +72,17 @@ func shiftSQL(db *pgdb.DB, d time.Duration) string {
 		}
 		script = append(script, fmt.Sprintf("UPDATE %s.%s SET %s", db.QuotedSchema(), table, strings.Join(set, ", ")))
 	}
+	script = append(script, fmt.Sprintf(shiftDeferredSQL, db.QuotedSchema(), pgdb.MicrosUp(d)))
 	return strings.Join(script, ";\n")
 }
+
+// shiftDeferredSQL moves the cursors that a bulk retry keeps for the trees that it has put off, such as failure jobs during a canary.
+// Their dead letters would otherwise move to before these cursors, and never be restored.
+const shiftDeferredSQL = `UPDATE %s.bulks SET sums = jsonb_set(sums::jsonb, '{later}', (
+		SELECT jsonb_agg(coalesce(jsonb_set(item, '{after,FailedAt}',
+			to_jsonb((item #>> '{after,FailedAt}')::timestamptz - %d * interval '1 microsecond')), item) ORDER BY n)
+		FROM jsonb_array_elements(sums::jsonb -> 'later') WITH ORDINALITY AS u(item, n)))::json
+	WHERE sums -> 'later' IS NOT NULL`
 
 // Skipped returns how much time the Env has skipped in all.
 func (e *Env) Skipped() time.Duration { return time.Duration(e.skipped.Load()) }

@@ -12,6 +12,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/live/claim"
 	"github.com/coppicehq/coppice/internal/store/live/groups"
 	"github.com/coppicehq/coppice/internal/store/live/onfailure"
+	"github.com/coppicehq/coppice/internal/store/recovery/bulk"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -53,7 +54,8 @@ func (e *Env) RunUntilBlocked(t testing.TB, trees ...tree.ID) []*Attempt {
 }
 
 // RunFor lets d pass with the worker running, and returns the attempts. Every job runs when it is due, and every deadline
-// and schedule applies at its time. Expired rows are purged at the end. With zero, it runs the jobs that are due now.
+// and schedule applies at its time. Bulk operations advance at their pace, and wait for their canaries. Expired rows are purged
+// at the end. With zero, it only runs the jobs that are due now.
 func (e *Env) RunFor(t testing.TB, d time.Duration) []*Attempt {
 	t.Helper()
 	defer e.acquire(t)()
@@ -93,6 +95,7 @@ type run struct {
 	attempts []*Attempt
 	skips    int
 	last     snapshot
+	bulks    map[bulk.ID]bulkTimer // the open bulk operations
 }
 
 func (e *Env) newRun(t testing.TB, trees []tree.ID) *run {
@@ -128,11 +131,17 @@ func (r *run) pass(d time.Duration, working bool) error {
 	if d < 0 || d > 2*tree.MaxDuration {
 		return fmt.Errorf("the duration is outside 0 to %v", 2*tree.MaxDuration)
 	}
+	withBulks := working && d > 0 && r.tx == nil // they are the reaper's work, and a test's transaction has none
+	bulk.SetTestWorkerRunning(r.db, withBulks)
+	defer bulk.SetTestWorkerRunning(r.db, false)
 	for left := d; ; {
 		var err error
-		if working {
+		switch {
+		case withBulks:
+			err = r.runDueWithBulks()
+		case working:
 			err = r.runDue()
-		} else {
+		default:
 			err = r.look()
 			r.last.job = time.Time{}
 		}
@@ -143,7 +152,13 @@ func (r *run) pass(d time.Duration, working bool) error {
 			break
 		}
 		by := min(left, r.last.untilNext())
-		if err := r.skip(by); err != nil {
+		if next := r.untilNextBulkStep(); next < by { // an operation ends by itself, so MaxSteps need not bound these skips
+			by = next
+			err = r.skipTime(by)
+		} else {
+			err = r.skip(by)
+		}
+		if err != nil {
 			return err
 		}
 		left -= by
