@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/base/notify"
@@ -51,7 +52,11 @@ func (l *listener) run(ctx context.Context) {
 			return
 		}
 		l.logs.notListening.Failed(err)
-		if backoff.Sleep(ctx, backoff.Delay(100*time.Millisecond, maxReconnectDelay, failures)) != nil {
+		maxDelay := maxReconnectDelay
+		if errors.Is(err, notify.ErrNotDelivered) { // a pooler's mode rarely changes
+			maxDelay = time.Minute
+		}
+		if backoff.Sleep(ctx, backoff.Delay(100*time.Millisecond, maxDelay, failures)) != nil {
 			return
 		}
 	}

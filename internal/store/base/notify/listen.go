@@ -2,10 +2,9 @@ package notify
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"strconv"
 	"time"
 
@@ -74,8 +73,7 @@ func idHandler[ID ~int64](f func(ID)) func(string) {
 
 // listen dispatches notifications to the function for their channel. A dead connection looks like an idle one, so after
 // an idle interval it pings the server and waits as long again for the reply. Setup times out after four intervals.
-// It calls ready only after receiving its own test notification, sent over another connection, because behind PgBouncer
-// in transaction mode LISTEN succeeds but nothing is delivered.
+// It calls ready only once notifications are known to arrive.
 func listen(ctx context.Context, db *pgdb.DB, interval time.Duration, ready func(), on map[string]func(payload string)) error {
 	setupCtx, cancel := context.WithTimeout(ctx, 4*interval)
 	defer cancel()
@@ -88,22 +86,18 @@ func listen(ctx context.Context, db *pgdb.DB, interval time.Duration, ready func
 		defer cancel()
 		_ = conn.Close(ctx)
 	}()
-	echo, confirmed := channelName(db, "coppice_echo"), false
-	for _, channel := range slices.Insert(slices.Collect(maps.Keys(on)), 0, echo) {
-		if _, err := conn.Exec(setupCtx, "LISTEN "+pgx.Identifier{channel}.Sanitize()); err != nil {
+	if err := checkDelivery(setupCtx, db, conn, interval); err != nil {
+		return fmt.Errorf("listen: %w", err)
+	}
+	for channel := range on {
+		if err := listenOn(setupCtx, conn, channel); err != nil {
 			return fmt.Errorf("listen: %w", err)
 		}
-	}
-	err = db.WithConn(setupCtx, pgdb.TxOptions{Retry: pgdb.NoRetry, PoolWait: pgdb.ShortPoolWait}, func(conn *pgx.Conn) error {
-		_, err := conn.Exec(setupCtx, `SELECT pg_notify($1::text, '')`, echo)
-		return err
-	})
-	if err != nil {
-		return fmt.Errorf("listen: %w", err)
 	}
 	affordable, giveWay := context.WithCancel(ctx)
 	defer giveWay()
 	defer pgdb.WhenStarved(db, giveWay)()
+	ready()
 	for {
 		waitCtx, cancel := context.WithTimeout(affordable, interval)
 		n, err := conn.WaitForNotification(waitCtx)
@@ -112,19 +106,12 @@ func listen(ctx context.Context, db *pgdb.DB, interval time.Duration, ready func
 			return errGaveWay
 		}
 		if err != nil && ctx.Err() == nil && pgconn.Timeout(err) {
-			if !confirmed {
-				return errNotDelivered
-			}
 			if err = checkWritable(ctx, conn, interval); err == nil {
 				continue
 			}
 		}
 		if err != nil {
 			return fmt.Errorf("listen: %w", err)
-		}
-		if n.Channel == echo && !confirmed { // another listener's test notification also counts
-			confirmed = true
-			ready()
 		}
 		if handle := on[n.Channel]; handle != nil { // AfterConnect may listen on the application's own channels
 			handle(n.Payload)
@@ -134,7 +121,56 @@ func listen(ctx context.Context, db *pgdb.DB, interval time.Duration, ready func
 
 var errGaveWay = errors.New("listen: the server has too many connections, and the pool needs this one")
 
-var errNotDelivered = errors.New("listen: no notifications arrive, which is typical behind a pooler in transaction mode")
+func listenOn(ctx context.Context, conn *pgx.Conn, channel string) error {
+	_, err := conn.Exec(ctx, "LISTEN "+pgx.Identifier{channel}.Sanitize())
+	return err
+}
+
+// ErrNotDelivered means that LISTEN succeeded, but a test notification did not arrive.
+var ErrNotDelivered = errors.New("no notifications arrive, which is typical behind a pooler such as PgBouncer in transaction mode")
+
+// poolerWait is how long a test notification may take to pass through a pooler.
+const poolerWait = time.Second
+
+// checkDelivery sends conn a test notification over another connection, and waits for it for at most wait.
+//
+// Behind a pooler in transaction mode, LISTEN succeeds, but the server's session then goes to other clients, who get its
+// notifications. So the test comes before conn listens on busy channels, and another listener's test does not count: it can arrive
+// by chance while conn has a session. A pooler shows itself by announcing a process id of its own. The wait is then short, so that
+// the warning appears as the program starts.
+func checkDelivery(ctx context.Context, db *pgdb.DB, conn *pgx.Conn, wait time.Duration) error {
+	var backend int64
+	if err := conn.QueryRow(ctx, `SELECT pg_backend_pid()`, pgx.QueryExecModeExec).Scan(&backend); err != nil {
+		return err
+	}
+	if backend != int64(conn.PgConn().PID()) {
+		wait = min(wait, poolerWait)
+	}
+	channel := channelName(db, "coppice_echo")
+	if err := listenOn(ctx, conn, channel); err != nil {
+		return err
+	}
+	token := rand.Text()
+	err := db.WithConn(ctx, pgdb.TxOptions{Retry: pgdb.NoRetry, PoolWait: pgdb.ShortPoolWait}, func(sender *pgx.Conn) error {
+		_, err := sender.Exec(ctx, `SELECT pg_notify($1::text, $2::text)`, channel, token)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	waitCtx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	for {
+		switch n, err := conn.WaitForNotification(waitCtx); {
+		case pgconn.Timeout(err) && ctx.Err() == nil:
+			return ErrNotDelivered
+		case err != nil:
+			return err
+		case n.Payload == token:
+			return nil
+		}
+	}
+}
 
 // checkWritable checks that the server responds and accepts writes. After a failover, a connection may lead to a standby,
 // which sends no wake-ups.
