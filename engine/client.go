@@ -70,6 +70,8 @@ type Client struct {
 
 	mu    sync.Mutex
 	local map[*fetcherSet]struct{} // of this client's workers, woken without a round trip; guarded by mu
+
+	otherQueues otherQueues
 }
 
 type clientHandle = bridge.ClientHandle[Inserter, *Client]

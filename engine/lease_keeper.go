@@ -180,6 +180,7 @@ func (k *leaseKeeper) inspect(ctx context.Context) {
 			}
 		}
 		k.monitor.checkUnhandled(ctx)
+		k.monitor.checkOtherQueues(ctx)
 	}
 }
 

@@ -18,6 +18,8 @@ type monitor struct {
 	// The following fields are owned by checkUnhandled.
 	nextScan  time.Duration           // since the worker's start
 	unhandled map[missingHandler]bool // at the last check; true if logged
+
+	unserved []string // the queues that had no worker at the last check; owned by checkOtherQueues
 }
 
 type missingHandler struct{ handler, kind string }

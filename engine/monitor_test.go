@@ -65,3 +65,28 @@ func TestLogCountsEveryJobThatDied(t *testing.T) {
 	require.Equal(t, 51, log.count("job is dead"))
 	require.Equal(t, 1, log.count("failures_since=9"))
 }
+
+func TestChildrenInAQueueWithoutAWorkerAreLoggedOnce(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := newFixture(t)
+	child := func(queue string, options ...tree.Option) *tree.Node {
+		return tree.New(album{}, tree.Queue(queue)).With(options...)
+	}
+	k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
+		return nil, engine.FanOut(child("nobody"), child("elsewhere", tree.Delay(time.Hour)), child("paused"))
+	})
+	k.exec(`INSERT INTO coppice.queues (name, paused_at) VALUES ('paused', now())`)
+	k.another(engine.WorkerConfig{Queues: map[string]engine.QueueConfig{"elsewhere": {}}}, func(reg *engine.Registry) {
+		engine.MustWork(reg, func(context.Context, *engine.Job[album]) (engine.None, error) { return engine.None{}, nil })
+	})
+	var log logText
+	k.work(engine.WorkerConfig{Lease: time.Hour, RenewInterval: 100 * time.Millisecond, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	k.insert(tree.New(task{}))
+	k.eventually(func() bool { return log.count("queue=nobody kind=album") == 1 }, "the queue of a fan-out is not logged")
+
+	k.await(k.insert(tree.New(task{})).ID, tree.Waiting)
+	k.insert(tree.New(roll{}).Add(child("later", tree.Delay(time.Hour))))
+	k.eventually(func() bool { return log.count("queue=later kind=album") == 1 }, "the queue of a scheduled child is not logged")
+	require.Equal(t, 2, log.count("a queue that no worker serves"))
+}

@@ -58,6 +58,9 @@ func (c *Client) wakeLocal(queues []string, wake func(*fetcher)) bool {
 				served = true
 			}
 		}
+		if !served {
+			c.otherQueues.add(queue)
+		}
 		all = all && served
 	}
 	return all

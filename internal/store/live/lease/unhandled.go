@@ -46,3 +46,29 @@ func FindUnhandled(ctx context.Context, db *pgdb.DB, queues []string) ([]Unhandl
 	}
 	return out, nil
 }
+
+// unservedSQL scans workers for each queue. Only for a queue without one does it read the first entry of jobs_ready, jobs_keyed or
+// jobs_scheduled. It takes no locks.
+var unservedSQL = `SELECT d.queue, d.kind, d.round > 0 AS finalizes, d.id AS first FROM (
+	SELECT name FROM unnest($1::text[]) AS u(name)
+	WHERE NOT EXISTS (SELECT FROM {s}.workers w WHERE w.expires_at > now() AND u.name = ANY (w.queues))
+		AND NOT EXISTS (SELECT FROM {s}.queues p WHERE p.name = u.name AND p.paused_at IS NOT NULL) OFFSET 0
+) q CROSS JOIN LATERAL (SELECT * FROM (
+	(SELECT queue, kind, round, id FROM {s}.jobs
+	WHERE queue = q.name AND state = 'ready' AND NOT held AND group_key IS NULL AND limit_key IS NULL ORDER BY priority, run_at, id LIMIT 1)
+	UNION ALL
+	(SELECT queue, kind, round, id FROM {s}.jobs
+	WHERE queue = q.name AND state = 'ready' AND NOT held AND NOT parked AND (group_key IS NOT NULL OR limit_key IS NOT NULL)
+	ORDER BY priority, run_at, id LIMIT 1)
+	UNION ALL
+	(SELECT queue, kind, round, id FROM {s}.jobs WHERE queue = q.name AND state = 'scheduled' AND NOT held ORDER BY run_at, id LIMIT 1)
+) d WHERE NOT ` + jobsql.IsGroup + ` LIMIT 1) d`
+
+// FindUnserved returns one ready or scheduled job for each of these queues that has no live worker and is not paused.
+func FindUnserved(ctx context.Context, db *pgdb.DB, queues []string) ([]Unhandled, error) {
+	out, err := pgdb.PollAll(ctx, db, pgdb.TxOptions{}, pgx.RowToStructByName[Unhandled], unservedSQL, queues)
+	if err != nil {
+		return nil, fmt.Errorf("list queues without a worker: %w", err)
+	}
+	return out, nil
+}
