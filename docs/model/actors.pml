@@ -144,6 +144,44 @@ inline fanOut() {
 	}
 }
 
+#ifdef FAN_OUT_TX
+byte marked;		/* how often the application has committed the rows that belong to the children */
+
+/* engine.FanOutTx. The call locks the job and checks its fence. The handler ignores an error, and commits or rolls back at any
+ * later time. Unless the fan-out has committed, the worker then settles the attempt. */
+inline fanOutTx() {
+#ifndef MUTANT_FAN_OUT_LOCKS_LATE
+	to_lock[_pid] = batch & jobs;
+	lock();
+#endif
+	if
+#ifdef MUTANT_FAN_OUT_NO_ABORT
+	:: true ->
+#else
+	:: FENCE(FAN_OUT_PARENT) && !job[FAN_OUT_PARENT].closing ->
+#endif
+#ifdef MUTANT_FAN_OUT_LOCKS_LATE
+		to_lock[_pid] = batch & jobs;
+		lock();
+#endif
+		atomic {
+			skip;
+			d_step {
+				printf("worker %d commits the handler's transaction with a fan-out\n", me);
+				marked = marked + 1;
+				fanOutSQL();
+				assert(marked == 1 && (finalizers & SET(FAN_OUT_PARENT)));
+				commit();
+				untrackClaims();
+				batch = 0
+			}
+		}
+	:: d_step { rollback() };		/* by the failed call, the handler, or the server after a lease */
+		settle()
+	fi
+}
+#endif
+
 /* An outcome that was not written belongs either to a job that was asked to stop, which ends here, or to a lost claim. */
 inline stopUnwritten() {
 	if
@@ -191,7 +229,11 @@ end2:
 #ifdef LEASES
 		:: me == 1 && !died -> died = true; break
 #endif
+#ifdef FAN_OUT_TX
+		:: FANS_OUT -> fanOutTx()
+#else
 		:: FANS_OUT -> fanOut()
+#endif
 		:: !batch			/* claimed before */
 		fi;
 		stopUnwritten();

@@ -32,6 +32,13 @@
 #define FINALIZERS SET(1)
 #define FAN_OUT_CHILDREN SET(4)
 
+#elif defined(FAN_OUT_CHAIN)	/*  1 ── 2 , and 2 fans out: 2 ── 3  */
+#define JOBS 3
+#define PARENT(id) ((id) > 1 -> (id) - 1 : 0)
+#define ROOT(id) 1
+#define FINALIZERS SET(1)
+#define FAN_OUT_CHILDREN SET(3)
+
 #elif defined(TWO_TREES)		/*  1 ── 2, 3  and  4 ── 5, 6 , two trees that are settled together */
 #define JOBS 6
 #define PARENT(id) ((id) == 2 || (id) == 3 -> 1 : ((id) > 4 -> 4 : 0))
