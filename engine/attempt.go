@@ -25,6 +25,7 @@ type jobAttempt struct {
 	declined holding.Disposition // holding.Release if the handler was not allowed to start
 	delay    time.Duration       // for the release of a declined job
 	err      error               // what the handler returned
+	returned error               // err before the worker replaced it, as it does for a skip
 	panicked bool
 	stack    string
 	inFlight string        // once-only effects in progress when the attempt ended; "": none

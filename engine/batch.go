@@ -41,7 +41,7 @@ type BatchResults[R any] map[tree.ID]BatchResult[R]
 // with each attempt, and a job runs alone if a failure or crash would dead-letter it: with tree.MaxAttempts(1), it always does.
 //
 // ctx ends with the jobs' timeout, which starts with the call, or when the contexts of all its jobs have ended. It has the values
-// of the first job's context, but [JobFrom] returns nil. Use [JobInfo.Inputs] instead of [Input]. [Once] steps and [CompleteTx]
+// of the first job's context, but [JobFrom] returns nil. Use [JobInfo.Inputs] instead of [Input]. [Once] steps, [CompleteTx] and [FanOutTx]
 // return an error.
 //
 // Errors: [ErrRegistered], or an invalid kind, option or configuration.

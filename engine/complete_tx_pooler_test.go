@@ -24,3 +24,20 @@ func TestCompleteTxWorksBehindPgBouncer(t *testing.T) {
 	k.work(engine.WorkerConfig{PollOnly: true})
 	k.await(k.insert(tree.New(roll{}).Add(tree.New(task{1}), tree.New(task{2}))).ID, tree.Completed)
 }
+
+func TestFanOutTxWorksBehindPgBouncer(t *testing.T) {
+	t.Parallel()
+	port := testpooler.Start(t, testdb.New(t).URL, "")
+	k := newFixtureIn(t, environment{pool: viaPgBouncer(port, pgx.QueryExecModeExec)})
+	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
+	k.onRoll(func(ctx context.Context, _ *engine.Job[roll], kids *engine.Children) (any, error) {
+		if kids.Completed == 4 {
+			return nil, nil
+		}
+		return nil, pgx.BeginFunc(ctx, k.Store().Pool(), func(tx pgx.Tx) error {
+			return engine.FanOutTx(ctx, tx, tree.New(task{1}, tree.Dedup("é")), tree.New(task{2}))
+		})
+	})
+	k.work(engine.WorkerConfig{PollOnly: true})
+	k.await(k.insert(tree.New(roll{}, tree.MaxAttempts(1)).Add()).ID, tree.Completed)
+}

@@ -39,6 +39,12 @@ type txHandler func(ctx context.Context, job *engine.JobInfo) (any, error)
 func newTxFixture(t *testing.T, config engine.WorkerConfig) *txFixture {
 	t.Helper()
 	k := &txFixture{fixture: newFixture(t), hooked: map[engine.Status][]tree.ID{}}
+	k.start(config)
+	return k
+}
+
+// start registers the handlers, and starts the worker.
+func (k *txFixture) start(config engine.WorkerConfig) {
 	k.exec(`CREATE TABLE effects (job bigint, attempt integer)`)
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 		h, _ := k.handlers.Load(job.Args.N)
@@ -58,7 +64,6 @@ func newTxFixture(t *testing.T, config engine.WorkerConfig) *txFixture {
 	config.Backoff, config.PollInterval = fast(), time.Minute // so that only wake-ups start jobs
 	config.Logger = slog.New(slog.NewTextHandler(&k.warnings, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	k.worker = k.work(config)
-	return k
 }
 
 func (k *txFixture) node(h txHandler, options ...tree.Option) *tree.Node {

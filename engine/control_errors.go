@@ -79,7 +79,7 @@ func (c *controlError) Skips() bool { return c.action == actSkip }
 
 // Fatal marks err, which may be nil, as an error that no retry can fix: the job goes to the dead-letter queue
 // immediately. Like the other control errors, it works anywhere in the chain of the handler's error. If there are
-// several, the outermost applies.
+// several, the outermost applies. Children or errors that are lost in this way are recorded as a warning of the job.
 //
 // It also counts after the handler's context has ended with [ErrShutdown] or [ErrClaimLost], as does [Cancel]. Check
 // ctx.Err() before marking an error that the cancellation may have caused, such as "signal: killed" from os/exec.
@@ -110,7 +110,8 @@ func Skip(reason string) error {
 //
 // One transaction inserts the children and makes the job wait. After a crash before the commit, no children exist and
 // the attempt is repeated. Each round has its own budget of attempts. A result returned along with the error is
-// discarded. The children's args are encoded after the handler has returned.
+// discarded. The children's args are encoded after the handler has returned. To commit your own writes together with the
+// children, use [FanOutTx].
 //
 // A child with a tree.Key is not created if the job has or had a child with that key, so a handler may return all of
 // its children each time, except dead ones. If the existing child is a dead letter, the attempt fails with

@@ -55,7 +55,7 @@ func (w *workerEnv) applyDirectives(ctx context.Context) {
 		return
 	}
 	w.held.Apply(directives, stopError)
-	w.held.Lose(w.withoutCompleted(ctx, gone...)...)
+	w.held.Lose(w.withoutEnded(ctx, gone...)...)
 }
 
 // ignoreStopRequest returns the context for an operation that may stop the calling handler's own job, as when a handler

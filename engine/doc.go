@@ -93,8 +93,13 @@
 //		tree.New(CountWords{"the woods are lovely"}),
 //		tree.New(CountWords{"dark and deep"})))
 //
-// A handler adds children by returning [FanOut]. For more children than fit in memory, use [Client.Stream]. A job that has
-// [tree.Open], or returned [FanOutOpen], accepts [Inserter.AddChildren] and [Client.AddStream] until [Inserter.Seal].
+// Add is for children that are known at the insert. For others, choose by who finds them:
+//
+//   - The job's handler: return [FanOut]. This is the usual way.
+//   - The job's handler, while it changes your rows, as when it marks a page of them as queued: call [FanOutTx] in that transaction.
+//   - A producer with more children than fit in memory: call [Client.Stream].
+//   - Other jobs or processes, over time: insert the job with [tree.Open], or return [FanOutOpen]. It then accepts
+//     [Inserter.AddChildren] and [Client.AddStream] until [Inserter.Seal].
 //
 // By default a dead child stalls its parent until an operator deals with it. [tree.OnDead] and [tree.Tolerate] change
 // that, and [Children.DeadJobs] lists such children.

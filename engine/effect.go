@@ -218,7 +218,7 @@ func (j *JobInfo) recordStepEnd(name string, inFlight []string, done bool, resul
 	for try := 0; ; try++ {
 		ctx, cancel := context.WithTimeout(context.Background(), w.config.callTimeout(try))
 		held, err := w.store.EndStep(ctx, w.ID(), j.fence, name, strings.Join(inFlight, tree.StepSeparator), done, result)
-		completed := err == nil && !held && len(w.withoutCompleted(ctx, j.fence)) == 0 // by CompleteTx, inside the step
+		completed := err == nil && !held && len(w.withoutEnded(ctx, j.fence)) == 0 // by CompleteTx, inside the step
 		cancel()
 		switch {
 		case err == nil && held:

@@ -57,7 +57,7 @@ func (w *fanOutWriter) settle(a *jobAttempt) bool {
 		a.err = err
 		return false
 	}
-	call, err := w.beginFanOut(a, plan)
+	call, err := w.client.beginFanOut(a.ctx, a.info, plan, false)
 	if err != nil {
 		a.err = err
 		return false

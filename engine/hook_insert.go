@@ -19,7 +19,7 @@ type Insertion struct {
 	ParentID tree.ID
 	// From is the attempt that inserts the jobs, by a fan-out or with its handler's context. Otherwise it is nil.
 	From *JobInfo
-	// FanOut is set if the jobs are the children that From returned with [FanOut] or [FanOutOpen].
+	// FanOut is set if the jobs are the children that From returned with [FanOut] or [FanOutOpen], or passed to [FanOutTx].
 	FanOut bool
 	// InTx is set if the jobs are written in the caller's transaction.
 	InTx bool
@@ -112,15 +112,18 @@ func (c *Client) beginInsert(ctx context.Context, plan *tree.Plan, parent tree.I
 	return call.begin(ctx)
 }
 
-// beginFanOut is beginInsert for the children that an attempt has returned.
-func (w *fanOutWriter) beginFanOut(a *jobAttempt, plan *tree.Plan) (*insertCall, error) {
-	hooks := w.client.hooks.load()
+// beginFanOut is beginInsert for the children that an attempt gives its own job.
+func (c *Client) beginFanOut(ctx context.Context, from *JobInfo, plan *tree.Plan, inTx bool) (*insertCall, error) {
+	hooks := c.hooks.load()
 	if !hooks.inserts {
 		return nil, nil
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(a.ctx), w.config.Lease)
-	defer cancel()
-	call := &insertCall{in: Insertion{ParentID: a.claim.ID, From: a.info, FanOut: true, client: w.client, plan: plan}, sets: hooks.sets}
+	if !inTx { // the handler has returned, so its context has ended
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), from.runner.config.Lease)
+		defer cancel()
+	}
+	call := &insertCall{in: Insertion{ParentID: from.ID, From: from, FanOut: true, InTx: inTx, client: c, plan: plan}, sets: hooks.sets}
 	return call.begin(ctx)
 }
 

@@ -35,7 +35,7 @@ type JobInfo struct {
 	attempt    *jobAttempt
 	fence      jobsql.Fence
 	steps      steps
-	usedTx     atomic.Bool // the handler called CompleteTx
+	usedTx     atomic.Bool // the handler called CompleteTx or FanOutTx
 
 	inputCalls   atomic.Int32                       // of Input
 	inputParents atomic.Pointer[map[string]tree.ID] // by the dependency's key; nil until there were many calls

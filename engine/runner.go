@@ -167,6 +167,11 @@ func (r *runner) conclude(a *jobAttempt) {
 		r.logs.job(slog.LevelDebug, "coppice: claim lost while the handler ran", a.claim)
 		return
 	}
+	if a.returned != nil && !a.panicked {
+		if ignored, ok := ignoredInJoin(a.returned); ok {
+			r.warnOfIgnored(a, ignored, r.logs.ignoredReturns)
+		}
+	}
 	if a.inFlight != "" || !r.fanOuts.settle(a) {
 		r.queueOutcome(a)
 	}
@@ -237,6 +242,7 @@ func (r *runner) try(ctx context.Context, a *jobAttempt) {
 		if a.batch != nil {
 			a.batch.finish()
 		}
+		a.returned = a.err
 		if c := find[controlError](a.err); c != nil && c.action == actSkip {
 			a.skipped, a.result, a.err = c.Error(), nil, nil
 		}

@@ -28,8 +28,8 @@ type workerEnv struct {
 	assigned   atomic.Pointer[assignment] // takes precedence over config
 	registered atomic.Pointer[assignment] // the one in the worker's row
 
-	completions sync.Map // of the attempts that called CompleteTx: jobsql.Fence to *txCalls
-	commits     *commitChecker
+	handlerTxs sync.Map // of the attempts that called CompleteTx or FanOutTx: jobsql.Fence to *txCalls
+	commits    *commitChecker
 
 	reservation *atomic.Pointer[reservation] // holds nil if there is none
 	nodes       *nodeWorkers                 // of a worker on a coordinator

@@ -108,7 +108,7 @@ const auditPeriodSQL = `SELECT unnest(ARRAY[coalesce(min(id), 0), coalesce(max(i
 func (s *Store) auditRows(ctx context.Context, f AuditFilter, after int64, order string, limit int) ([]AuditRow, error) {
 	q := sq.Select(`a.id, a.at, ` + pgdb.Nanos("now() - a.at") + ` AS age, coalesce(a.root_id, 0) AS root_id,
 		coalesce(a.job_id, 0) AS job_id, a.action, coalesce(a.queue, '') AS queue, a.actor, coalesce(a.reason, '') AS reason,
-		CASE WHEN a.action IN ('edit', 'reopen') THEN ` + jobsql.RedactJSON("a.detail", "a.queue") + ` ELSE a.detail END AS detail`)
+		CASE WHEN a.action IN ('edit', 'reopen', 'warning') THEN ` + jobsql.RedactJSON("a.detail", "a.queue") + ` ELSE a.detail END AS detail`)
 	from := sq.Select("*").From("{s}.audit")
 	for _, l := range f.lists() {
 		var trees []int64

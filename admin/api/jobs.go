@@ -72,6 +72,9 @@ func getJob(ctx context.Context, c *call, in *getJobInput) (out view.Job, err er
 	if err := c.ops.AddJobNeeds(ctx, &out); err != nil {
 		return out, err
 	}
+	if err := c.ops.AddJobWarnings(ctx, &out); err != nil {
+		return out, err
+	}
 	return c.ops.WithDismissal(ctx, out)
 }
 

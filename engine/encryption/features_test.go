@@ -132,6 +132,26 @@ func TestTransactionalCompletionEncryptsTheResult(t *testing.T) {
 	f.assertNoLeaks()
 }
 
+func TestTransactionalFanOutEncryptsTheChildren(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	c, handlers := f.client(ring(t, "a")), engine.NewRegistry()
+	cards := make(chan string, 1)
+	engine.MustWork(handlers, engine.NoResult(func(ctx context.Context, job *engine.Job[payment]) error {
+		if job.ParentID != 0 {
+			cards <- job.Args.Card
+			return nil
+		}
+		return pgx.BeginFunc(ctx, f.db.Pool, func(tx pgx.Tx) error { return engine.FanOutTx(ctx, tx, tree.New(job.Args)) })
+	}))
+	engine.MustFinalize(handlers, engine.NoResultFinalizer(func(context.Context, *engine.Job[payment], *engine.Children) error { return nil }))
+	f.work(c, handlers)
+	_, err := wait[engine.None](f, c, f.insert(c, tree.New(payment{Card: secret})))
+	require.NoError(t, err)
+	assert.Equal(t, secret, <-cards)
+	f.assertNoLeaks()
+}
+
 func TestSignalsAreEncryptedAndRotated(t *testing.T) {
 	t.Parallel()
 	f, ctx := newFixture(t), t.Context()

@@ -29,7 +29,7 @@ type Attempt struct {
 	Stack   string          // of a panic
 	Log     string          // what it wrote to JobInfo.Logger and LogWriter, whether or not its queue keeps that
 
-	Children   Jobs            // of a fan-out, as the handler returned them; they have no id or state
+	Children   Jobs            // of a fan-out, as the handler gave them; they have no id or state
 	Inserted   Jobs            // other jobs that it inserted, likewise; a transaction may have rolled them back
 	Progress   []float64       // each value that it recorded, to about seven digits
 	Checkpoint json.RawMessage // what the next attempt would get; nil: none

@@ -71,7 +71,8 @@ const (
 // through JSON, and its options and those of its handler apply.
 //
 // The handler can fan out, record progress, run steps, read its children, and insert jobs with job.Client(). Keys are
-// checked against in.Children only. Anything else that needs the database returns an error, including engine.CompleteTx.
+// checked against in.Children only. Anything else that needs the database returns an error, including engine.CompleteTx
+// and engine.FanOutTx. Test those with [New].
 //
 // Call stops the test if the job is invalid, has no handler, or could not be running in the given state.
 func Call(t testing.TB, reg *engine.Registry, job *tree.Node, in Input) *Attempt {

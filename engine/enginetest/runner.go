@@ -139,6 +139,7 @@ func (r *runner) run(c *claim.Claim, s *script) (*Attempt, error) {
 		a.Stack, a.Log = ran.Stack, ran.Log
 		if a.Status != engine.StatusFannedOut {
 			a.Err = ran.Err
+			a.Children = nil // those of engine.FanOutTx have been rolled back
 		}
 		switch {
 		case a.Status == engine.StatusCompleted:

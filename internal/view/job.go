@@ -82,6 +82,8 @@ type Job struct {
 	Row *StepRow `json:"row,omitempty"` // if it is a row of a pipeline's step; its args are the row's value
 
 	Needs *tree.StepNeeds `json:"needs,omitempty"` // if it has needs, waits behind one, or is needed by a waiting step
+
+	Warnings []string `json:"warnings,omitempty"` // such as children that its handler returned too late; the latest ten, newest first
 }
 
 // StepRow says which row of a step a job is.

@@ -29,7 +29,7 @@ type TreeDetail struct {
 	FailureJob *FailureJob `json:"failure_job,omitempty"`
 	// EndStates are what a retry or rerun of the tree has to respect.
 	EndStates []EndState `json:"end_states,omitempty"`
-	// Warnings name the steps of a pipeline's run that did not get all of its params.
+	// Warnings say that a step did not get all params of its run, or that part of what a handler returned was ignored.
 	Warnings []string `json:"warnings,omitempty"`
 	// Failure is what Job was inserted for, if it is a failure job.
 	Failure *tree.Failure `json:"failure,omitempty"`
@@ -80,9 +80,9 @@ func ReadTree(ctx context.Context, st *store.Store, id tree.ID, depth, children 
 			return nil, err
 		}
 		t.Run = labels[job.RootID]
-		if t.Warnings, err = attempt.Warnings(ctx, pgdb.Of(st), job.RootID); err != nil {
-			return nil, err
-		}
+	}
+	if t.Warnings, err = attempt.Warnings(ctx, pgdb.Of(st), job.RootID); err != nil {
+		return nil, err
 	}
 	if err := t.linkFailure(ctx, st, job); err != nil {
 		return nil, err

@@ -4,7 +4,7 @@ import "context"
 
 type refusalKey struct{}
 
-// RefuseCompletion returns a handler's context in which engine.CompleteTx fails with err.
+// RefuseCompletion returns a handler's context in which engine.CompleteTx and engine.FanOutTx fail with err.
 func RefuseCompletion(ctx context.Context, err error) context.Context {
 	return context.WithValue(ctx, refusalKey{}, err)
 }

@@ -58,7 +58,8 @@ func (s *scenario) outcome(a *attempt) string {
 func (sys *system) registerTasks(handlers *engine.Registry, batched bool) {
 	finalize := func(ctx context.Context, job *engine.Job[task], kids *engine.Children) (string, error) {
 		value, err := sys.current.handle(ctx, &attempt{info: job.JobInfo, revision: job.Args.Revision}, kids)
-		if err == nil && (!batched || kids != nil) && sys.current.chance(0.3) {
+		completes := err == nil && value != "" // after FanOutTx there is no value
+		if completes && (!batched || kids != nil) && sys.current.chance(0.3) {
 			err = pgx.BeginFunc(ctx, job.Client().Store().Pool(), func(tx pgx.Tx) error { return engine.CompleteTx(ctx, tx, value) })
 		}
 		return value, err
@@ -111,7 +112,11 @@ func (s *scenario) handle(ctx context.Context, a *attempt, kids *engine.Children
 	case "cancel":
 		return "", engine.Cancel(err)
 	case "fan_out":
-		return "", engine.FanOut(mapped(a.job.plan.children, (*plan).node)...)
+		children := mapped(a.job.plan.children, (*plan).node)
+		if inBatch || a.info.ID%2 == 0 {
+			return "", engine.FanOut(children...)
+		}
+		return "", pgx.BeginFunc(ctx, a.info.Client().Store().Pool(), func(tx pgx.Tx) error { return engine.FanOutTx(ctx, tx, children...) })
 	}
 	return s.newValue(), nil
 }

@@ -54,13 +54,18 @@ func ExecSteps(ctx context.Context, tx Tx, steps []Step) error {
 	return nil
 }
 
-// abortSQL discards the transaction's writes and savepoints, and leaves a failed transaction in its place. An error alone
-// could be undone by rolling back to a savepoint.
-const abortSQL = `ROLLBACK AND CHAIN; DO 'BEGIN RAISE EXCEPTION ''coppice: the job was not completed, so the transaction must fail''; END'`
+const failSQL = `DO 'BEGIN RAISE EXCEPTION ''coppice: the outcome of the job was not written, so the transaction must fail''; END'`
 
 // Abort makes the caller's transaction fail, so that its commit and every later statement return an error. It works even
-// if ctx has ended.
-func Abort(ctx context.Context, tx Tx) {
+// if ctx has ended. An error alone could be undone by rolling back to a savepoint, so it first discards the transaction's writes
+// and savepoints.
+func Abort(ctx context.Context, tx Tx) { abortWith(ctx, tx, `ROLLBACK AND CHAIN; `+failSQL) }
+
+// AbortSavepoint is [Abort] for the innermost savepoint. In a test's transaction, a savepoint stands for a handler's transaction,
+// and the rest of the test must survive it.
+func AbortSavepoint(ctx context.Context, tx Tx) { abortWith(ctx, tx, failSQL) }
+
+func abortWith(ctx context.Context, tx Tx, abortSQL string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
 	switch t := tx.(type) {

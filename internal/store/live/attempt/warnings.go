@@ -2,10 +2,12 @@ package attempt
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -29,6 +31,62 @@ func Warnings(ctx context.Context, db *pgdb.DB, root tree.ID) ([]string, error) 
 		`SELECT reason FROM {s}.audit WHERE root_id = $1::bigint AND action = 'warning' GROUP BY reason ORDER BY min(id) LIMIT 10`, int64(root))
 	if err != nil {
 		return nil, fmt.Errorf("read the warnings of tree %d: %w", root, err)
+	}
+	return texts, nil
+}
+
+// JobWarning is a warning about one job. Its JSON is the detail of the audit row.
+type JobWarning struct {
+	Text  string `json:"-"`
+	Round int    `json:"round,omitempty"`
+	Error string `json:"error,omitempty"` // the application's; it is kept apart from Text, so that a hidden queue can hide it
+}
+
+func (w JobWarning) String() string {
+	text := w.Text
+	if w.Round > 0 {
+		text = fmt.Sprintf("in round %d, %s", w.Round, text)
+	}
+	if w.Error != "" {
+		text += ": " + w.Error
+	}
+	return text
+}
+
+// warnOfJobSQL uses audit_tree, without locks. A job that snoozes could repeat its warning forever, so a repetition is left out.
+// It compares only the tree's latest rows, because each of a million siblings may have a warning.
+const warnOfJobSQL = `INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason, detail)
+	SELECT $1::bigint, $2::bigint, 'warning', $3::text, 'coppice', $4::text, $5::text::json
+	WHERE NOT EXISTS (SELECT FROM (
+		SELECT * FROM {s}.audit WHERE root_id BETWEEN $1::bigint AND $1::bigint ORDER BY root_id DESC, id DESC LIMIT 100) a
+		WHERE a.job_id = $2::bigint AND a.reason = $4::text AND a.detail::text = $5::text)`
+
+// WarnOfJob adds a warning to a job, which may have ended. It is stored as plaintext, like the job's errors.
+func WarnOfJob(ctx context.Context, db *pgdb.DB, root, job tree.ID, queue string, w JobWarning) error {
+	detail, _ := json.Marshal(w) // a string and a number always encode
+	args := []any{int64(root), int64(job), queue, w.Text, pgdb.EscapeNonASCII(string(detail))}
+	if err := db.Batch(ctx, pgdb.TxOptions{PoolWait: pgdb.ShortPoolWait}, pgdb.Step{SQL: db.SQL(warnOfJobSQL), Args: args}); err != nil {
+		return fmt.Errorf("record a warning of job %d: %w", job, err)
+	}
+	return nil
+}
+
+// jobWarningsSQL uses audit_tree, without locks.
+var jobWarningsSQL = `SELECT reason, coalesce((` + jobsql.RedactJSON("a.detail", "a.queue") + `)::text, '{}') FROM {s}.audit a
+	WHERE root_id BETWEEN $1::bigint AND $1::bigint AND job_id = $2::bigint AND action = 'warning' ORDER BY root_id DESC, id DESC LIMIT 10`
+
+// JobWarnings returns the latest ten warnings of a job, newest first.
+func JobWarnings(ctx context.Context, db *pgdb.DB, root, job tree.ID) ([]string, error) {
+	read := func(row pgx.CollectableRow) (string, error) {
+		var w JobWarning
+		var detail string
+		err := row.Scan(&w.Text, &detail)
+		_ = json.Unmarshal([]byte(detail), &w) // that of a hidden queue is not an object
+		return w.String(), err
+	}
+	texts, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, read, jobWarningsSQL, int64(root), int64(job))
+	if err != nil {
+		return nil, fmt.Errorf("read the warnings of job %d: %w", job, err)
 	}
 	return texts, nil
 }

@@ -41,6 +41,11 @@ func (r FanOutRequest) IsSmall() bool {
 	return len(r.Plan.Specs) < minCopyRows && planBytes(r.Plan) <= MaxBatchBytes/8
 }
 
+// parent returns the request's job, for a new try.
+func (r FanOutRequest) parent() *parentJob {
+	return &parentJob{fence: r.Fence, progress: r.Progress, insertion: &insertion{plan: r.Plan, link: &parentLink{parent: int64(r.Fence.ID)}}}
+}
+
 // FanOutResult is the result of [FanOut].
 type FanOutResult struct {
 	// Lost is set if nothing was written because the worker no longer has the claim.
@@ -123,13 +128,9 @@ func fanOuts(
 	var early signals.Effects
 	o.Plan = pgdb.CachedPlan
 	err = pgdb.Pipeline(ctx, db, o, func(tx pgdb.Tx) (err error) {
-		parents = pgdb.Column(requests, func(r FanOutRequest) *parentJob {
-			return &parentJob{fence: r.Fence, progress: r.Progress, insertion: &insertion{plan: r.Plan, link: &parentLink{parent: int64(r.Fence.ID)}}}
-		})
-		if early, err = writeFanOuts(ctx, db, tx, lock, worker, parents); err != nil {
-			return err
-		}
-		return callFanOutHook(ctx, db, tx, parents)
+		parents = pgdb.Column(requests, FanOutRequest.parent)
+		early, err = writeFanOuts(ctx, db, tx, lock, worker, parents)
+		return err
 	})
 	if err != nil {
 		return nil, fmt.Errorf("fan out from job %d: %w", requests[0].Fence.ID, err)
@@ -180,7 +181,11 @@ func writeFanOuts(
 	if err := suspendParents(ctx, db, tx, written); err != nil {
 		return none, err
 	}
-	return finishChildren(ctx, db, tx, expecting, insertions(parents, (*parentJob).accepted)...)
+	early, err := finishChildren(ctx, db, tx, expecting, insertions(parents, (*parentJob).accepted)...)
+	if err != nil {
+		return none, err
+	}
+	return early, callFanOutHook(ctx, db, tx, parents)
 }
 
 // insertions returns the children of the parents that match.

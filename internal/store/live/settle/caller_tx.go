@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/store/base/jobsql"
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -14,17 +15,18 @@ import (
 // ErrStale is returned by [CompleteTx] if the job is no longer running under the claim.
 var ErrStale = errors.New("the claim is stale")
 
-// Completion is a completion that was written in the caller's transaction, and takes effect if that commits.
+// Completion is the end of an attempt that was written in the caller's transaction, and takes effect if that commits.
 type Completion struct {
 	outcome Outcome
-	xid     string            // of the top-level transaction
+	fansOut bool              // the job gets children instead of completing; outcome has only its fence and round
+	xid     pgdb.TxID         // of the top-level transaction
 	results []statementResult // only from completeWithoutTrigger
 }
 
 // limitIdleSQL lowers idle_in_transaction_session_timeout to $1 milliseconds for the rest of the transaction, and returns
 // the transaction's id.
 const limitIdleSQL = `
-SELECT pg_current_xact_id()::text,
+SELECT ` + pgdb.TxIDExpr + `,
 	set_config('idle_in_transaction_session_timeout', least($1::bigint, 2147483647,
 		nullif(ceil(1000 * extract(epoch FROM current_setting('idle_in_transaction_session_timeout')::interval))::bigint, 0))::text, true)`
 
@@ -77,7 +79,7 @@ func CompleteTx(
 	if withoutTrigger {
 		text, args = limitIdleSQL, args[:1]
 	}
-	err := pgdb.QueryTx(ctx, tx, text, args, pgdb.ScanTxRow(&done.xid, new(string)))
+	err := pgdb.QueryTx(ctx, tx, text, args, pgdb.ScanTxRow((*int64)(&done.xid), new(string)))
 	if err == nil && withoutTrigger {
 		done.results, err = completeWithoutTrigger(ctx, db, tx, worker, &plain)
 	}
@@ -90,6 +92,16 @@ func CompleteTx(
 	}
 	return nil, err
 }
+
+// BeginFanOutTx prepares the caller's transaction for the fan-out of a claim in the given round, and returns what [LookUpTxs]
+// needs to learn whether that has committed. From now on, the server ends the session if the transaction is idle for maxIdle.
+func BeginFanOutTx(ctx context.Context, tx pgdb.Tx, f jobsql.Fence, round int, maxIdle time.Duration) (*Completion, error) {
+	done := &Completion{outcome: Outcome{Fence: f, Round: round}, fansOut: true}
+	return done, pgdb.QueryTx(ctx, tx, limitIdleSQL, []any{pgdb.MillisUp(maxIdle)}, pgdb.ScanTxRow((*int64)(&done.xid), new(string)))
+}
+
+// TxID returns the id of the top-level transaction.
+func (c *Completion) TxID() pgdb.TxID { return c.xid }
 
 // completeWithoutTrigger is for a schema named $user, where the trigger cannot find its tables: no search_path can hold that name.
 func completeWithoutTrigger(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, worker tree.WorkerID, o *Outcome) ([]statementResult, error) {

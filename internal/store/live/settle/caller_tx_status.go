@@ -3,6 +3,7 @@ package settle
 import (
 	"context"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
@@ -20,7 +21,7 @@ type TxLookup struct {
 type TxStatus struct {
 	Open      bool     // it may still commit
 	Committed *Outcome // nil: it has not committed
-	Result    *Result  // if it has
+	Result    *Result  // if it has completed the job
 }
 
 // txsOpenSQL lists which of the transactions $1 are in progress, by position. The snapshot alone would also say so of an id
@@ -32,16 +33,20 @@ WHERE CASE WHEN pg_visible_in_snapshot(tx, pg_current_snapshot()) THEN false
 
 const txCommitted = `CASE WHEN pg_visible_in_snapshot(tx, pg_current_snapshot()) THEN pg_xact_status(tx) = 'committed' END`
 
-// txsCompletedSQL lists which of the transactions $1 committed the completions of the jobs $2 under the claims $3, by position.
-// Their status alone is not enough, since they may have rolled back to a savepoint. Where $4 is true, it deletes and returns
-// the wake-ups, which are all that it locks. It uses the primary keys and history_id.
+// txsCompletedSQL lists which of the transactions $1 ended the attempts of the jobs $2 under the claims $3, by position.
+// Their status alone is not enough, since they may have rolled back to a savepoint, so it looks at the job too. After a
+// completion, the job is neither live nor dead. After a fan-out, it may be anywhere by now, but it has left the round $5, which is
+// NULL for a completion. Where $4 is true, it deletes and returns the wake-ups, which are all that it locks. It uses the primary
+// keys and history_id.
 const txsCompletedSQL = `
 WITH committed AS (
-	SELECT * FROM unnest($1::text[]::xid8[], $2::bigint[], $3::bigint[], $4::boolean[]) WITH ORDINALITY AS b(tx, id, seq, final, n)
+	SELECT * FROM unnest($1::text[]::xid8[], $2::bigint[], $3::bigint[], $4::boolean[], $5::integer[])
+		WITH ORDINALITY AS b(tx, id, seq, final, left_round, n)
 	WHERE ` + txCommitted + `
-		AND NOT EXISTS (SELECT FROM {s}.jobs WHERE id = b.id OFFSET 0)
-		AND NOT EXISTS (SELECT FROM {s}.dead_jobs WHERE id = b.id OFFSET 0)
-		AND NOT EXISTS (SELECT FROM {s}.history WHERE id = b.id AND (claim_seq <> b.seq OR state <> 'completed') OFFSET 0)
+		AND NOT EXISTS (SELECT FROM {s}.jobs WHERE id = b.id AND (round > b.left_round) IS NOT TRUE OFFSET 0)
+		AND NOT EXISTS (SELECT FROM {s}.dead_jobs WHERE id = b.id AND (round > b.left_round) IS NOT TRUE OFFSET 0)
+		AND NOT EXISTS (SELECT FROM {s}.history WHERE id = b.id
+			AND NOT coalesce(round > b.left_round, claim_seq = b.seq AND state = 'completed') OFFSET 0)
 ), taken AS (
 	DELETE FROM {s}.completions WHERE ctid = ANY (ARRAY(
 		SELECT c.ctid FROM committed b CROSS JOIN LATERAL (
@@ -69,14 +74,14 @@ func LookUpTxs(ctx context.Context, db *pgdb.DB, lookups []TxLookup, purge bool)
 		})
 		return err
 	}
-	xids := pgdb.Column(lookups, func(l TxLookup) string { return l.xid })
+	xids := pgdb.Column(lookups, func(l TxLookup) string { return strconv.FormatInt(int64(l.xid), 10) })
 	ids, seqs := fenceArgs(pgdb.Column(lookups, func(l TxLookup) *Outcome { return &l.outcome }))
 	final := pgdb.Column(lookups, func(l TxLookup) bool { return l.Final })
 	steps := []pgdb.Step{
 		{SQL: txsOpenSQL, Args: []any{xids}, Rows: readOpen},
-		{SQL: db.SQL(txsCompletedSQL), Args: []any{xids, ids, seqs, final}, Rows: readCompleted},
+		{SQL: db.SQL(txsCompletedSQL), Args: []any{xids, ids, seqs, final, pgdb.Column(lookups, TxLookup.leftRound)}, Rows: readCompleted},
 	}
-	if pgdb.InTestTx(db) { // there, a completion has taken effect if its job is gone
+	if pgdb.InTestTx(db) { // nothing commits there, so only the job shows what has taken effect
 		steps = steps[1:]
 		steps[0].SQL = db.SQL(strings.Replace(txsCompletedSQL, txCommitted, "true", 1))
 	}
@@ -90,8 +95,19 @@ func LookUpTxs(ctx context.Context, db *pgdb.DB, lookups []TxLookup, purge bool)
 	return statuses, nil
 }
 
+// leftRound returns the round that a fan-out ends, or nil if the job completes.
+func (c *Completion) leftRound() *int32 {
+	if !c.fansOut {
+		return nil
+	}
+	return new(int32(c.outcome.Round))
+}
+
 // committed returns the status of a completion that has committed.
 func (c *Completion) committed(wakeUps *string) (TxStatus, error) {
+	if c.fansOut {
+		return TxStatus{Committed: &c.outcome}, nil
+	}
 	results := newCollector(0)
 	results.uncommitted = c.results
 	if wakeUps != nil {

@@ -70,6 +70,9 @@ func WriteJob(ctx context.Context, a *app.App, st *store.Store, job view.Job, fi
 	if err := s.AddJobNeeds(ctx, &job); err != nil {
 		return err
 	}
+	if err := s.AddJobWarnings(ctx, &job); err != nil {
+		return err
+	}
 	if a.Flags.JSON {
 		job, err := s.WithDismissal(ctx, job)
 		if err != nil {
@@ -80,6 +83,9 @@ func WriteJob(ctx context.Context, a *app.App, st *store.Store, job view.Job, fi
 	fields = slices.Insert(fields, 1, term.Field{"run", human.Sanitize(job.Run)})
 	if row := job.Row; row != nil {
 		fields = slices.Insert(fields, 2, term.Field{"row", human.OneLine(fmt.Sprintf("%d of step %s: %s", row.Number, row.Step, job.Args), 200)})
+	}
+	for _, warning := range job.Warnings {
+		fields = append(fields, term.Field{"warning", human.OneLine(warning, 1000)})
 	}
 	if err := a.WriteFields(append(fields, a.NeedFields(job.Needs)...)...); err != nil {
 		return err
