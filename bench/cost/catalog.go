@@ -103,6 +103,14 @@ func treeCases() []Case {
 			Name: "fanout/held", Title: "The same, with 5 more children that are duplicates", Jobs: jobs,
 			both: fanOuts(5), with: all(ownKeys(tree.Dedup), heldKeys),
 		},
+		{
+			Name: "fanout/tx100", Title: "`FanOutTx` of 100 children, against a commit and then `FanOut`", Jobs: 3 * jobs,
+			both: all(fanOuts(100), writes), with: fanOutTx, without: fanOutAfterTx,
+		},
+		{
+			Name: "fanout/tx5", Title: "The same, with 5 children", Jobs: jobs,
+			both: all(fanOuts(5), writes), with: fanOutTx, without: fanOutAfterTx,
+		},
 		{Name: "tree/deadline", Title: "A `Deadline` on trees of 5", Jobs: jobs, both: trees(5), with: onParents(tree.Deadline(time.Hour))},
 		{
 			Name: "tree/failure", Title: "An unused failure job on trees of 5", Jobs: jobs,

@@ -108,11 +108,14 @@ func (t *trial) registerSingle(handlers *engine.Registry) error {
 }
 
 func (t *trial) registerParents(handlers *engine.Registry) {
-	engine.MustWork(handlers, func(_ context.Context, j *engine.Job[parent]) (engine.None, error) {
+	engine.MustWork(handlers, func(ctx context.Context, j *engine.Job[parent]) (engine.None, error) {
 		t.startClock()
 		children := t.children(j.Args)
 		if t.duplicates != nil {
 			children = append(children, t.duplicates[j.Args.From:j.Args.To]...)
+		}
+		if t.addChildren != nil {
+			return engine.None{}, t.addChildren(ctx, j.Args, children)
 		}
 		return engine.None{}, engine.FanOut(children...)
 	})

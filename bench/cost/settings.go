@@ -153,6 +153,33 @@ func plainTx(t *trial) {
 	})(t)
 }
 
+type fanOutFunc func(ctx context.Context, p parent, children []*tree.Node) error
+
+// writePage inserts a row for each child of p, and calls last in the same transaction.
+func (t *trial) writePage(ctx context.Context, p parent, last func(pgx.Tx) error) error {
+	return pgx.BeginFunc(ctx, t.pool, func(tx pgx.Tx) error {
+		if _, err := tx.Exec(ctx, "INSERT INTO written SELECT generate_series($1::integer, $2::integer - 1)", p.From, p.To); err != nil {
+			return err
+		}
+		return last(tx)
+	})
+}
+
+func fanOutTx(t *trial) {
+	t.addChildren = func(ctx context.Context, p parent, children []*tree.Node) error {
+		return t.writePage(ctx, p, func(tx pgx.Tx) error { return engine.FanOutTx(ctx, tx, children...) })
+	}
+}
+
+func fanOutAfterTx(t *trial) {
+	t.addChildren = func(ctx context.Context, p parent, children []*tree.Node) error {
+		if err := t.writePage(ctx, p, func(pgx.Tx) error { return nil }); err != nil {
+			return err
+		}
+		return engine.FanOut(children...)
+	}
+}
+
 // serves makes the worker serve a queue, with the given number of slots.
 func serves(queue string, count int) setting {
 	return func(t *trial) { t.workerConfig.Queues[queue] = engine.QueueConfig{MaxRunning: count} }

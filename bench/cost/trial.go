@@ -32,6 +32,7 @@ type trial struct {
 	sleep          time.Duration
 	perTree        int                       // jobs under each parent; 0: they have none
 	fanOut         bool                      // the parents' handlers add the jobs
+	addChildren    fanOutFunc                // replaces their FanOut, unless it is nil
 	duplicates     []*tree.Node              // for each job of a fan-out, a sibling whose dedup key is held
 	options        []func(n int) tree.Option // of job n
 	parentOptions  []tree.Option
