@@ -16,7 +16,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestMain(m *testing.M) { testdb.Main(m) }
+func TestMain(m *testing.M) { testdb.MainWithFewPartitions(m) }
 
 // fixture is the dead-letter queue of a test's own database. The invariants are checked when the test ends.
 type fixture struct {

@@ -18,7 +18,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestMain(m *testing.M) { testdb.Main(m) }
+func TestMain(m *testing.M) { testdb.MainWithFewPartitions(m) }
 
 // fixture is a database for one test, with a client. The invariant check and the search for deadlocks
 // in the server's log run when the test ends, after every worker has stopped.

@@ -16,7 +16,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 )
 
-func TestMain(m *testing.M) { testdb.Main(m) }
+func TestMain(m *testing.M) { testdb.MainWithFewPartitions(m) }
 
 // prefix is where the fixture mounts the handler.
 const prefix = "/ops/jobs"

@@ -27,7 +27,7 @@ func TestMain(m *testing.M) {
 	if os.Args[0] == processName {
 		main()
 	}
-	testdb.Main(m)
+	testdb.MainWithFewPartitions(m)
 }
 
 func command(t *testing.T, db *testdb.DB, args ...string) *exec.Cmd {

@@ -21,7 +21,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestMain(m *testing.M) { testdb.Main(m) }
+func TestMain(m *testing.M) { testdb.MainWithFewPartitions(m) }
 
 // secret is in every payload of the tests. It is a number, so that errors from decoding would quote it.
 const secret = "4242424242424242424"

@@ -16,7 +16,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestMain(m *testing.M) { testdb.Main(m) }
+func TestMain(m *testing.M) { testdb.MainWithFewPartitions(m) }
 
 type job = engine.Job[Report]
 

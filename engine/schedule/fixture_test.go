@@ -18,7 +18,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestMain(m *testing.M) { testdb.Main(m) }
+func TestMain(m *testing.M) { testdb.MainWithFewPartitions(m) }
 
 type note struct{ Text string }
 

@@ -19,7 +19,7 @@ import (
 )
 
 // TestMain also fails the run if any test leaves a goroutine.
-func TestMain(m *testing.M) { testdb.Main(m) }
+func TestMain(m *testing.M) { testdb.MainWithFewPartitions(m) }
 
 func databaseOfExample() (release func()) { return testcheck.DatabaseOfExample() }
 

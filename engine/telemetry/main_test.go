@@ -24,7 +24,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestMain(m *testing.M) { testdb.Main(m) }
+func TestMain(m *testing.M) { testdb.MainWithFewPartitions(m) }
 
 // step is a job that does what its args say.
 type step struct{ Do string }

@@ -14,7 +14,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 )
 
-func TestMain(m *testing.M) { testdb.Main(m) }
+func TestMain(m *testing.M) { testdb.MainWithFewPartitions(m) }
 
 // inRepository returns the absolute path of a file.
 func inRepository(t *testing.T, name string) string {

@@ -21,7 +21,7 @@ const binaryEnv = "COPPICE_CONFORMANCE"
 func TestMain(m *testing.M) {
 	roles := map[string]func(args []string) error{"worker": runGoWorker, "program": runProgram, "receiver": runReceiver}
 	if len(os.Args) < 2 || roles[os.Args[1]] == nil {
-		testdb.Main(m)
+		testdb.MainWithFewPartitions(m)
 	}
 	if err := roles[os.Args[1]](os.Args[2:]); err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -38,7 +38,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv(asCommandEnv) != "" {
 		inprocess.Main()
 	}
-	testdb.Main(m)
+	testdb.MainWithFewPartitions(m)
 }
 
 func TestFeaturesWorkTogether(t *testing.T) {

@@ -24,6 +24,8 @@ type server struct {
 	local *pglocal.Server // nil for an external server, and before start
 	idle  idleConns
 
+	fewPartitions bool // set before the first test; see MainWithFewPartitions
+
 	mu sync.Mutex
 	// kept is set once a failed test's database is kept for debugging. mu guards it.
 	kept bool

@@ -34,6 +34,9 @@ type DB struct {
 // its URL is logged. Connections left open fail the test.
 func New(t testing.TB) *DB {
 	t.Helper()
+	if shared.fewPartitions {
+		return NewWith(t, fewPartitions{time.Now().UTC()})
+	}
 	return NewWith(t, tables{})
 }
 

@@ -20,7 +20,7 @@ import (
 	"github.com/coppicehq/coppice/reaper"
 )
 
-func TestMain(m *testing.M) { testdb.Main(m) }
+func TestMain(m *testing.M) { testdb.MainWithFewPartitions(m) }
 
 // prefix is where the tests mount the console.
 const prefix = "/ops/jobs"

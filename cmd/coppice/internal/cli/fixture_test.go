@@ -37,7 +37,7 @@ const (
 
 func TestMain(m *testing.M) {
 	runIfWorkerProcess()
-	testdb.Main(m)
+	testdb.MainWithFewPartitions(m)
 }
 
 // console runs commands as a user would, in this process.
