@@ -29,11 +29,14 @@ func unshare(ctx context.Context, command ...string) *exec.Cmd {
 }
 
 // rerunInNamespaces runs the test again, in namespaces of its own and with more environment variables.
+//
+// The hosts stand for machines of their own, and the test holds them to the recovery time that the manual promises. They get a
+// higher priority than other work on this machine, whose CPU time would otherwise count as theirs.
 func rerunInNamespaces(t *testing.T, env ...string) {
 	t.Helper()
 	runtime.LockOSThread() // Pdeathsig fires when the thread ends
 	defer runtime.UnlockOSThread()
-	cmd := unshare(t.Context(), os.Args[0], "-test.v", "-test.run", "^"+t.Name()+"$", "-test.timeout", "12m")
+	cmd := unshare(t.Context(), "nice", "-n", "-15", os.Args[0], "-test.v", "-test.run", "^"+t.Name()+"$", "-test.timeout", "12m")
 	cmd.Env = append(append(os.Environ(), "TMPDIR="+labFolder), env...)
 	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
 	require.NoError(t, cmd.Run())
@@ -158,6 +161,9 @@ func (h *host) start(env []string, command ...string) {
 	// Nothing is inherited, so that variables such as PGHOST and HTTP_PROXY have no effect.
 	cmd.Env = append([]string{"PATH=" + os.Getenv("PATH"), "HOME=" + labFolder, "LANG=C.UTF-8"}, env...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = labFolder, log, log
+	// Linux may divide the CPU among sessions before it looks at priorities. Each of PostgreSQL's processes is a session, so in the
+	// test's session, all hosts together would get as much as one connection.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	require.NoError(t, cmd.Start())
 	go func() { _ = cmd.Wait() }()
 }

@@ -56,6 +56,7 @@ type application struct {
 	acknowledged []tree.ID
 	delegated    int // of those, through the coordinator
 	refused      int
+	linesRun     map[tree.ID]bool
 }
 
 func (a *application) handlers() *engine.Registry {
@@ -64,6 +65,7 @@ func (a *application) handlers() *engine.Registry {
 		return 0, engine.FanOut(tree.New(line{1}), tree.New(line{2}), tree.New(line{3}))
 	})
 	engine.MustWork(r, func(_ context.Context, job *engine.Job[line]) (int, error) {
+		a.noteLine(job.ID)
 		if a.outage.Load() {
 			return 0, engine.Fatal(errors.New("the tax service is unavailable"))
 		}
@@ -133,9 +135,28 @@ func (a *application) start(t *testing.T, url string) *engine.Client {
 	})
 }
 
+func (a *application) noteLine(id tree.ID) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.linesRun == nil {
+		a.linesRun = map[tree.ID]bool{}
+	}
+	a.linesRun[id] = true
+}
+
+// pause returns the time between two inserts, which grows with the backlog. At a fixed rate, workers on a busy machine would fall
+// ever further behind, and each phase of a test would take longer than the last. The inserts never stop, because the backlog may
+// be on a node that is down.
+func (a *application) pause() time.Duration {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	backlog := len(a.acknowledged) - len(a.linesRun)/3
+	return max(25*time.Millisecond, time.Duration(backlog)*5*time.Millisecond)
+}
+
 // produce inserts invoices for each tenant in turn. On Citus, every third goes through a transaction on the coordinator.
 func (a *application) produce(ctx context.Context, client *engine.Client) {
-	for i := 0; backoff.Sleep(ctx, 25*time.Millisecond) == nil; i++ {
+	for i := 0; backoff.Sleep(ctx, a.pause()) == nil; i++ {
 		ctx := context.WithoutCancel(ctx)
 		job, tenant := tree.New(invoice{i % tenants}, tree.MaxAttempts(100)), client.ForTenant(strconv.Itoa(i%tenants))
 		var receipt engine.Receipt

@@ -4,8 +4,10 @@ package cli
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -52,11 +54,33 @@ type largeRequest struct {
 	want             string
 }
 
+// send repeats a request that the server has ended as too slow, as a client should. The server does that to an upload that pauses
+// for a second while others wait for memory, and on a busy machine this process can pause for that long. The client then gets
+// status 408, or a broken connection if it is still writing.
+func (s *serverProcess) send(l largeRequest) (*http.Response, error) {
+	const maxTries = 10
+	for try := 1; ; try++ {
+		r, _ := http.NewRequest(http.MethodPost, s.url+"api/v1"+l.path, strings.NewReader(l.body))
+		r.Header = http.Header{"Authorization": {"Bearer " + s.token}, "Content-Type": {"application/json"}, "Idempotency-Key": {l.name}}
+		response, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Do(r)
+		_, broken := errors.AsType[*net.OpError](err)
+		switch {
+		case try == maxTries:
+			return response, err
+		case broken:
+			s.t.Logf("%s is sent again: %v", l.name, err)
+		case err == nil && response.StatusCode == http.StatusRequestTimeout:
+			s.t.Logf("%s is sent again: %s", l.name, response.Status)
+			_ = response.Body.Close()
+		default:
+			return response, err
+		}
+	}
+}
+
 func (s *serverProcess) post(l largeRequest) {
-	r, _ := http.NewRequest(http.MethodPost, s.url+"api/v1"+l.path, strings.NewReader(l.body))
-	r.Header = http.Header{"Authorization": {"Bearer " + s.token}, "Content-Type": {"application/json"}, "Idempotency-Key": {l.name}}
 	began := time.Now()
-	response, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Do(r)
+	response, err := s.send(l)
 	if !assert.NoError(s.t, err, l.name) {
 		return
 	}
