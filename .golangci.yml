@@ -2,7 +2,7 @@
 version: "2"
 
 run:
-  timeout: 0s # none: .ci/run gives the linters a lower priority than the tests
+  timeout: 0s # none: .ci/run runs the linters beside the tests
 
 formatters:
   enable:

@@ -110,7 +110,7 @@ cover: ## run the tests and print the coverage of each package
 
 # Chaos tests mostly wait, so four run in parallel on two cores.
 chaos: ## inject faults into workers, the network and the server: under five minutes; RUN selects one test
-	COPPICE_CHAOS=1 COPPICE_PGBOUNCER=$$(command -v $(PGBOUNCER)) go test -count 1 -v -timeout 15m -parallel 4 -run '$(RUN)' ./internal/tests/chaos
+	COPPICE_ALL=1 COPPICE_CHAOS=1 COPPICE_PGBOUNCER=$$(command -v $(PGBOUNCER)) go test -count 1 -v -timeout 15m -parallel 4 -run '$(RUN)' ./internal/tests/chaos
 
 test-cluster: ## fail over a Patroni cluster under load, in network namespaces: four minutes; needs root, patroni and etcd
 	COPPICE_CLUSTER=1 go test -count 1 -v -vet=off -timeout 15m -run TestWorkContinuesOnAPatroniCluster ./internal/tests/chaos

@@ -13,16 +13,19 @@ import (
 
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 )
 
 // The kills include one after the commit, whose response is then lost.
 func TestKillAfterAnyStatementIsAtomic(t *testing.T) { //nolint:tparallel // the operations share a database
+	testspeed.Long(t)
 	t.Parallel()
 	atEveryStatement(t, "a client is killed after each statement of an operation in turn", func(int) []string { return []string{""} })
 }
 
 func TestConflictAtAnyStatementIsRetried(t *testing.T) { //nolint:tparallel // the operations share a database
+	testspeed.Long(t)
 	t.Parallel()
 	codes := []string{"40001", "40P01"}
 	atEveryStatement(t, "each statement of an operation in turn fails with 40001, and with 40P01", func(n int) []string {

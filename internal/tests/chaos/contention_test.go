@@ -18,6 +18,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -44,6 +45,7 @@ func startWorkers(t *testing.T, workers int, config engine.WorkerConfig) (*testd
 }
 
 func TestFiftyQueuesOfOneWorkerAndTenWorkersOfOneQueueDrain(t *testing.T) {
+	testspeed.Long(t)
 	t.Parallel()
 	trees := byMode(60, 1_000)
 	for name, c := range map[string]struct{ queues, workers int }{"50 queues": {50, 1}, "10 workers": {1, 10}} {
@@ -70,6 +72,7 @@ func TestFiftyQueuesOfOneWorkerAndTenWorkersOfOneQueueDrain(t *testing.T) {
 }
 
 func TestShortLeasesLoseNoJobsUnderCPUStarvation(t *testing.T) {
+	testspeed.Long(t)
 	t.Parallel()
 	db, client, j := startWorkers(t, 2, engine.WorkerConfig{Lease: time.Second, Queues: defaultQueue(8)})
 	defer startReaper(t, client)()
@@ -104,6 +107,7 @@ func (urgent) Kind() string { return "urgent" }
 // The test keeps a transaction open while a producer inserts and a worker drains, so that the index keeps the entries
 // of finished jobs. It measures the wait of jobs that sort before all others, both new and delayed ones.
 func TestOldSnapshotDoesNotSlowTheDrain(t *testing.T) {
+	testspeed.Long(t)
 	t.Parallel()
 	db := testdb.New(t)
 	client, err := engine.NewClient(db.Pool, engine.ClientConfig{Logger: slog.New(newLogRecorder(t))})
@@ -196,6 +200,7 @@ func TestOldSnapshotDoesNotSlowTheDrain(t *testing.T) {
 // The worker gets no notifications and has far more slots than work. The test keeps sampling the longest wait of any
 // due job.
 func TestNoJobWaitsForLongWhileSlotsAreFree(t *testing.T) {
+	testspeed.Long(t)
 	t.Parallel()
 	const poll = 500 * time.Millisecond
 	db, client, _ := startWorkers(t, 1, engine.WorkerConfig{

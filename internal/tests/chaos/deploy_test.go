@@ -11,10 +11,12 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
 // The test replaces workers one at a time, as a deployment does, during jobs that outlast the grace period.
 func TestRollingRestartsCostNoAttemptsAndCauseNoDeadLetters(t *testing.T) {
+	testspeed.Long(t)
 	t.Parallel()
 	db := testdb.New(t)
 	client, err := engine.NewClient(db.Pool, engine.ClientConfig{})

@@ -17,6 +17,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
 // zeros is an endless reader.
@@ -52,6 +53,7 @@ func (s *server) restartUntilWritable() {
 // The server is on a small file system that the test fills. PostgreSQL then rejects writes, or stops, until space is
 // freed.
 func TestNothingIsLostWhenTheServersDiskIsFull(t *testing.T) {
+	testspeed.Long(t)
 	t.Parallel()
 	folder := testdb.ServerFolder(t)
 	if err := syscall.Mount("tmpfs", folder, "tmpfs", 0, "size=256m,mode=755"); err != nil {

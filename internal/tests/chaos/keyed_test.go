@@ -12,18 +12,21 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // The test kills workers during keyed claims.
 func TestGroupsAndLimitsHoldWhenWorkersAreKilled(t *testing.T) {
+	testspeed.Long(t)
 	t.Parallel()
 	killDuringKeyedClaims(t, false)
 }
 
 // The queue is fair, except for a moment after each kill, and some jobs have no group or limit.
 func TestAFairQueueLosesNoJobWhenWorkersAreKilled(t *testing.T) {
+	testspeed.Long(t)
 	t.Parallel()
 	killDuringKeyedClaims(t, true)
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -191,6 +192,7 @@ func (h *workerGroup) freeze(f *fault) {
 
 // The test loses one of three to five workers every second, while deep and wide trees are inserted.
 func TestEveryTreeCompletesOnceWhenWorkersAreKilledAndFrozen(t *testing.T) {
+	testspeed.Long(t)
 	t.Parallel()
 	db := testdb.New(t)
 	client, err := engine.NewClient(db.Pool, engine.ClientConfig{})

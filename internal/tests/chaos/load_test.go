@@ -340,5 +340,15 @@ func workerProcess(ctx context.Context, url string) error {
 	if err != nil {
 		return err
 	}
+	if os.Getenv(reaperEnv) != "" {
+		r, err := reaper.New(client.Store(), reaper.Config{Rescue: "@every 1s", Logger: slog.New(log)})
+		if err != nil {
+			return err
+		}
+		if err := r.Start(); err != nil {
+			return err
+		}
+		defer func() { _ = r.Stop(context.WithoutCancel(ctx)) }()
+	}
 	return w.Run(ctx)
 }

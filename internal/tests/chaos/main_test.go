@@ -22,6 +22,7 @@ const (
 	leaseEnv   = "COPPICE_CHAOS_LEASE"   // that worker's lease; unset: shortLease
 	journalEnv = "COPPICE_CHAOS_JOURNAL" // the worker's journal; unset: none
 	ledgerEnv  = "COPPICE_CHAOS_LEDGER"  // the file that once-only effects write to
+	reaperEnv  = "COPPICE_CHAOS_REAPER"  // set: the process also runs a reaper
 
 	riskyEnv     = "COPPICE_CHAOS_RISKY"     // set: the worker runs jobs that may crash it
 	schedulerEnv = "COPPICE_CHAOS_SCHEDULER" // set: the process runs a scheduler instead of a worker
@@ -35,7 +36,7 @@ func TestMain(m *testing.M) {
 	url := os.Getenv(workerEnv)
 	if url == "" {
 		if flag.Parse(); testing.Short() {
-			return // fault injection is slow: make test-full runs it
+			return // fault injection is slow: .ci/run crash runs it
 		}
 		if os.Getenv(clusterEnv) != "" {
 			os.Exit(m.Run()) // it has servers of its own

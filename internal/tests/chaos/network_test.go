@@ -15,10 +15,12 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
 func TestNothingIsLostOnASlowNetworkThatDropsConnections(t *testing.T) {
+	testspeed.Long(t)
 	t.Parallel()
 	db, p, client, _ := newProxiedClient(t)
 	t.Cleanup(p.end) // before the pool closes, which waits for blackholed connections

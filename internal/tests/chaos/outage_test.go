@@ -24,6 +24,7 @@ import (
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/pglocal"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/migrations"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/tree"
@@ -195,6 +196,7 @@ func (r *deployment) addProcess(t *testing.T) {
 }
 
 func TestNothingIsLostWhenTheServerStopsAndCrashes(t *testing.T) {
+	testspeed.Long(t)
 	t.Parallel()
 	s := newServer(t)
 	url := s.up.URL()
@@ -316,6 +318,7 @@ func TestALongOutageLogsLittleAndLeaksNothing(t *testing.T) {
 }
 
 func TestNothingIsLostWhenConnectionsAreCutAtRandom(t *testing.T) {
+	testspeed.Long(t)
 	t.Parallel()
 	db := testdb.New(t)
 	admin, err := pgx.Connect(t.Context(), db.Admin)

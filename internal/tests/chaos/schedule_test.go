@@ -19,6 +19,7 @@ import (
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/engine/schedule"
 	"github.com/coppicehq/coppice/internal/testutil/testcheck"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -62,6 +63,7 @@ const slowTicksSQL = `
 // Of every three kills, one hits a random process, one a process that has inserted a tick's jobs, and one a process whose
 // commit is under way.
 func TestEveryTickHappensOnceWhenSchedulersAndTheServerAreKilled(t *testing.T) {
+	testspeed.Long(t)
 	t.Parallel()
 	s := newServer(t)
 	url := s.up.URL()

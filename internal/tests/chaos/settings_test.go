@@ -14,6 +14,7 @@ import (
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
 	"github.com/coppicehq/coppice/internal/testutil/testpooler"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
 // underLoad runs two workers and a reaper on the URL that reach returns, and inserts jobs while during runs.
@@ -45,6 +46,7 @@ func withSetting(name, value string) func(*testdb.DB) string {
 }
 
 func TestNothingIsLostAtStricterIsolationLevels(t *testing.T) {
+	testspeed.Long(t)
 	t.Parallel()
 	for _, level := range []string{"repeatable read", "serializable"} {
 		t.Run(level, func(t *testing.T) {
@@ -55,6 +57,7 @@ func TestNothingIsLostAtStricterIsolationLevels(t *testing.T) {
 }
 
 func TestNothingIsLostToATimeout(t *testing.T) {
+	testspeed.Long(t)
 	t.Parallel()
 	for _, of := range []string{"statement", "lock"} {
 		t.Run(of, func(t *testing.T) {
@@ -77,6 +80,7 @@ func TestNothingIsLostToATimeout(t *testing.T) {
 }
 
 func TestNothingIsLostBehindPgBouncer(t *testing.T) {
+	testspeed.Long(t)
 	t.Parallel()
 	for _, mode := range []string{"exec", "simple_protocol"} {
 		t.Run(mode, func(t *testing.T) {

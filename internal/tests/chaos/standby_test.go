@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 )
 
 // standby starts a synchronous standby of the server, and returns its socket folder.
@@ -72,6 +73,7 @@ func (s *server) standby() string {
 }
 
 func TestNothingIsLostWhenAStandbyTakesOver(t *testing.T) {
+	testspeed.Long(t)
 	t.Parallel()
 	s := newServer(t)
 	second := s.standby()

@@ -15,6 +15,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/base/pgdb"
 	"github.com/coppicehq/coppice/internal/store/live/lease"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/internal/util/backoff"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -64,6 +65,7 @@ func riskyProcess(ctx context.Context, url string) error {
 }
 
 func TestOnlyJobsThatCrashTheirProcessDie(t *testing.T) {
+	testspeed.Long(t)
 	t.Parallel()
 	const brief = 200 * time.Millisecond
 	job := func(args riskyJob, options ...tree.Option) *tree.Node {

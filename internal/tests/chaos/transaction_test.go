@@ -16,6 +16,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testutil/testdb"
+	"github.com/coppicehq/coppice/internal/testutil/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -149,6 +150,7 @@ func TestEffectsCommitOnceWhereverAWorkerIsKilledOrFrozen(t *testing.T) {
 }
 
 func TestEffectsCommitOnceWhenWorkersAreKilledAndFrozenAtRandom(t *testing.T) {
+	testspeed.Long(t)
 	t.Parallel()
 	db, client := newPostingsDB(t)
 	defer startReaper(t, client)()
