@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -40,12 +41,20 @@ func (w *reloadingWorker) launch(flags ...string) {
 		Env:  []string{"PATH=" + os.Getenv("PATH"), "TMPDIR=" + w.path("tmp"), "OUT=" + w.dir, "WORD=open-sesame"},
 		Args: append([]string{workerProcessName, "work", "--reload", "--config", "p", "--database-url", w.URL}, flags...),
 	}
+	races := w.t.TempDir()
+	process.Env = append(process.Env, fmt.Sprintf("GORACE=atexit_sleep_ms=0 log_path=%q", filepath.Join(races, "race")))
 	require.NoError(w.t, process.Start())
 	require.NoError(w.t, log.Close())
 	w.t.Cleanup(func() {
 		_ = process.Process.Kill()
 		_ = process.Wait()
 		w.t.Log(w.read("log"))
+		// A killed process has no exit code that could report a race, and a later launch empties its log.
+		reports, _ := filepath.Glob(filepath.Join(races, "*"))
+		for _, path := range reports {
+			report, _ := os.ReadFile(path)
+			w.t.Errorf("the worker has a data race:\n%s", report)
+		}
 	})
 	w.process = process
 	w.awaitText("log", "running ", 1)
