@@ -15,7 +15,7 @@ import (
 )
 
 func TestUpgradeWaitsForAVacuumWithoutBlockingWriters(t *testing.T) {
-	testspeed.Long(t)
+	testspeed.Slow(t)
 	t.Parallel()
 	ctx, pool := t.Context(), database(t)
 	m := migrator(t, pool, migrations.DefaultSchema)

@@ -40,7 +40,7 @@ func TestErrorsOfPurgedJobsAreRemovedAfterKeepErrors(t *testing.T) {
 
 // Errors of dead letters, which must stay, come before many expired ones.
 func TestPurgeOfErrorsKeepsUpWithABacklog(t *testing.T) {
-	testspeed.Long(t)
+	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	exec(t, db, `INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args)

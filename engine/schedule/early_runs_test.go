@@ -96,7 +96,7 @@ func (b *backfills) requireMadeUp(day string) {
 }
 
 func TestEarlyWorkDoesNotHideALostTick(t *testing.T) {
-	testspeed.Long(t)
+	testspeed.Slow(t)
 	t.Parallel()
 	dayAfterScenarios(t, map[string]func(*backfills){
 		"the early run was a tick": func(b *backfills) {

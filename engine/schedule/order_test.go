@@ -88,7 +88,7 @@ func TestRetriedRunsGoByPeriod(t *testing.T) { //nolint:tparallel // the scenari
 }
 
 func TestLargeRetriedRunsGoByPeriod(t *testing.T) { //nolint:tparallel // the scenarios share one database
-	testspeed.Long(t)
+	testspeed.Slow(t)
 	t.Parallel()
 	document := `{"kind": "a", "children": [` + strings.Join(slices.Repeat([]string{`{"kind": "b"}`}, 5_000), ",") + `]}`
 	scenarios(t, map[string]func(*fixture){

@@ -175,7 +175,7 @@ func encryptedParams(f *fixture) {
 }
 
 func TestAScheduleHoldsTheLargestPipeline(t *testing.T) { //nolint:tparallel // the scenarios share one database
-	testspeed.Long(t)
+	testspeed.Slow(t)
 	t.Parallel()
 	scenarios(t, map[string]func(*fixture){"a chain of 20,000 steps": func(f *fixture) {
 		def := sales()

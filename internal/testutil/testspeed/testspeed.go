@@ -32,7 +32,8 @@ func Short(t testing.TB) bool {
 	return testing.Short()
 }
 
-// Long skips the test unless $COPPICE_ALL is set. It is for long runs with injected faults, clusters or a large load.
+// Long skips the test unless $COPPICE_ALL is set. It is for long runs with random faults, clusters or a large load.
+// A plain regression test is at most [Slow], however long it takes, so that it runs before every merge.
 func Long(t testing.TB) {
 	t.Helper()
 	if !All(t) {

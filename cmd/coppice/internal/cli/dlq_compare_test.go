@@ -71,7 +71,7 @@ func TestCompareIsSilentAboutHiddenAndEncryptedData(t *testing.T) {
 }
 
 func TestCompareFindsABaselineInALongHistory(t *testing.T) {
-	testspeed.Long(t)
+	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
 	f := fixtureOn(t, k.DB)

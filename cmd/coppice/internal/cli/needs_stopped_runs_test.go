@@ -52,7 +52,7 @@ func (f feeders) repairAsAdvised(wantsDryRun bool) {
 }
 
 func TestStoppedRunWithOutdatedStepsHasWorkingAdvice(t *testing.T) {
-	testspeed.Long(t)
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, action := range []string{"tree cancel", "dlq dismiss", "dlq complete --result 1"} {
 		t.Run(action, func(t *testing.T) {
@@ -78,7 +78,7 @@ func TestStoppedRunWithOutdatedStepsHasWorkingAdvice(t *testing.T) {
 }
 
 func TestStoppedRunThatWasUndoneIsLeftOutAfterItExpires(t *testing.T) {
-	testspeed.Long(t)
+	testspeed.Slow(t)
 	t.Parallel()
 	f, _ := newFailedReport(t, true)
 	f.drain("undo")
@@ -89,7 +89,7 @@ func TestStoppedRunThatWasUndoneIsLeftOutAfterItExpires(t *testing.T) {
 }
 
 func TestStoppedRunWithADeadUndoJobNeedsItsRetryFirst(t *testing.T) {
-	testspeed.Long(t)
+	testspeed.Slow(t)
 	t.Parallel()
 	f, _ := newFailedReport(t, true)
 	f.jobs.Kill(f.worker, "undo", 1)
@@ -106,7 +106,7 @@ func TestStoppedRunWithADeadUndoJobNeedsItsRetryFirst(t *testing.T) {
 }
 
 func TestStoppedRunThatARepairRepeatsIsNotLeftToARetry(t *testing.T) {
-	testspeed.Long(t)
+	testspeed.Slow(t)
 	t.Parallel()
 	f, _ := newFailedReport(t, false)
 	f.start("orders", 2)
@@ -120,7 +120,7 @@ func TestStoppedRunThatARepairRepeatsIsNotLeftToARetry(t *testing.T) {
 }
 
 func TestStoppedRunContinuesFromOutdatedStepsWithAWarning(t *testing.T) {
-	testspeed.Long(t)
+	testspeed.Slow(t)
 	t.Parallel()
 	f, report := newFailedReport(t, false)
 	f.runWords(fmt.Sprint("tree cancel --yes ", report)).ok()
@@ -131,7 +131,7 @@ func TestStoppedRunContinuesFromOutdatedStepsWithAWarning(t *testing.T) {
 }
 
 func TestStoppedRunThatWasUndoneAndDismissedIsExplained(t *testing.T) {
-	testspeed.Long(t)
+	testspeed.Slow(t)
 	t.Parallel()
 	f, _ := newFailedReport(t, true)
 	f.drain("undo")
@@ -140,7 +140,7 @@ func TestStoppedRunThatWasUndoneAndDismissedIsExplained(t *testing.T) {
 }
 
 func TestStoppedRunWithACancelledUndoJobIsRerun(t *testing.T) {
-	testspeed.Long(t)
+	testspeed.Slow(t)
 	t.Parallel()
 	f, _ := newFailedReport(t, true)
 	f.runWords("job cancel --queue undo --yes").ok()

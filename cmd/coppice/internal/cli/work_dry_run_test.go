@@ -122,7 +122,7 @@ func TestWorkDryRunPrintsTheErrorsAfterAFileWithVeryMany(t *testing.T) {
 }
 
 func TestWorkDryRunRefusesARunThatNoScheduleCanHold(t *testing.T) {
-	testspeed.Long(t)
+	testspeed.Slow(t)
 	t.Parallel()
 	steps := []string{"x: &x {wait_for: {}}"}
 	for i := range 25_000 {

@@ -70,7 +70,7 @@ const stepsAfterOptional = `  extra: {optional: true, command: [sh, do, extra]}
 `
 
 func TestRunWithoutAPeriodStaysIncompleteUntilItsLaterStepsAreRepeated(t *testing.T) {
-	testspeed.Long(t)
+	testspeed.Slow(t)
 	t.Parallel()
 	d := newServedDir(t, "name: p\nschedule: '0 0 1 1 *'\nparams: {day: {date: 0d}, site: a}\nsteps:\n"+stepsAfterOptional)
 	latest := func() string { return d.column("SELECT max(root_id) FROM {s}.period_runs") }

@@ -10,7 +10,7 @@ import (
 )
 
 func TestRootWaitsForAWorkerWithItsKey(t *testing.T) {
-	testspeed.Long(t)
+	testspeed.Slow(t)
 	t.Parallel()
 	d := newPipelineDir(t, "name: p\nsteps: {approve: {wait_for: approve}}\non_failure: {command: [sh, do, cleanup]}")
 	d.env[app.KeysEnv] = d.runWords("encryption keygen k").ok()
@@ -25,7 +25,7 @@ func TestRootWaitsForAWorkerWithItsKey(t *testing.T) {
 }
 
 func TestRetryWarnsOfALaterRunWhoseParamsCannotBeRead(t *testing.T) {
-	testspeed.Long(t)
+	testspeed.Slow(t)
 	t.Parallel()
 	d := newPipelineDir(t, `name: p
 params: {day: {date: 0d}, region: eu}

@@ -92,7 +92,7 @@ func TestReloadReachesANodeThatWasDown(t *testing.T) {
 
 // The moment between a supervisor's fork and its new session cannot be held open, so this takes many signals and many supervisors.
 func TestReloadsOfTheProcessGroupCostNoAttempt(t *testing.T) {
-	testspeed.Long(t)
+	testspeed.Slow(t)
 	t.Parallel()
 	w := startReloading(t, newFixture(t), "--concurrency", "100")
 	w.deploy("a", "steps: {l: {script: seq 100}, s: {each: l, max_attempts: 5, script: 'echo try$COPPICE_ATTEMPT >> $OUT/ran; exec sleep 600'}}")

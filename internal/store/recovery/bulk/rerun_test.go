@@ -143,7 +143,7 @@ func TestBulkRerunFollowsItsCanaryAndPace(t *testing.T) {
 }
 
 func TestBulkRerunChecksTreesBeyondItsPlanInTheirTurn(t *testing.T) {
-	testspeed.Long(t)
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newRerunFixture(t, 1_000)
 	f.MustInsert(storetest.Tasks(2)...)
